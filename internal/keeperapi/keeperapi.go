@@ -124,6 +124,10 @@ type Decl struct {
 	Acts    string   `json:"acts,omitempty"`   // live, new connections, restart
 }
 
+// List tells whether the knob takes several items, which only nodes can judge. It is
+// declared as an enum of none and a form such as "NETWORK,…".
+func (d *Decl) List() bool { return len(d.Values) == 2 && strings.HasSuffix(d.Values[1], ",…") }
+
 // Schema is all that one build of pushd declares, sorted by name.
 type Schema []Decl
 

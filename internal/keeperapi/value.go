@@ -131,6 +131,7 @@ type Assign struct {
 	Scope Scope  `json:"scope"`
 	Value string `json:"value,omitempty"`
 	Unset bool   `json:"unset,omitempty"`
+	List  bool   `json:"-"` // see Decl.List; the leader finds it out
 }
 
 // Rollback makes every value what it was at a revision, by a new revision.

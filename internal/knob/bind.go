@@ -161,11 +161,11 @@ func Canonical(d State, text string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	bits, err := k.parse(text)
+	e, err := k.edit(text)
 	if err != nil {
 		return "", err
 	}
-	return k.format(bits), nil
+	return e.text(), nil
 }
 
 // declared reads a declaration back from its texts.

@@ -44,7 +44,7 @@ func staleRevision(want, have uint64) *Error {
 func brokenRule(sentence string, edits []edit) *Error {
 	var to []string
 	for _, e := range edits {
-		to = append(to, e.k.spec.Name+"="+e.k.format(e.bits))
+		to = append(to, e.k.spec.Name+"="+e.text())
 	}
 	return &Error{CodeRule, "", fmt.Sprintf("%s: %s", strings.Join(to, " "), sentence)}
 }

@@ -65,6 +65,7 @@ func wordAt(words []string, i int) string {
 // enums as the index.
 type cell struct {
 	bits atomic.Int64
+	list atomic.Pointer[list] // of a List
 	k    *declared
 }
 
@@ -124,6 +125,7 @@ type declared struct {
 	kind          kind
 	def, min, max int64 // as bits, see cell
 	values        []string
+	read          func(words []string) (any, error) // of a List
 	cell          *cell
 
 	source   string

@@ -105,7 +105,7 @@ func (r *Registry) find(name string) (*declared, error) {
 func (k *declared) state() State {
 	s := State{
 		Name: k.spec.Name, Type: k.kind.String(), Unit: k.spec.Unit, Help: k.spec.Help,
-		Value: k.format(k.cell.bits.Load()), Default: k.format(k.def),
+		Value: k.text(), Default: k.format(k.def),
 		Risk: k.spec.Risk, Acts: k.spec.Acts,
 		Source: k.source, At: k.at, Why: k.why, Revision: k.revision,
 	}
@@ -191,7 +191,26 @@ func (r *Registry) Apply(t Txn) ([]Change, error) {
 type edit struct {
 	k    *declared
 	bits int64
+	list *list
 }
+
+func (k *declared) edit(text string) (edit, error) {
+	if k.isList() {
+		return k.parseList(text)
+	}
+	bits, err := k.parse(text)
+	return edit{k: k, bits: bits}, err
+}
+
+func (e edit) text() string {
+	if e.list != nil {
+		return e.list.text
+	}
+	return e.k.format(e.bits)
+}
+
+// text is the value in force.
+func (k *declared) text() string { return edit{k, k.cell.bits.Load(), k.cell.list.Load()}.text() }
 
 func (r *Registry) apply(t Txn) (changes []Change, told []func(), err error) {
 	r.mu.Lock()
@@ -205,8 +224,8 @@ func (r *Registry) apply(t Txn) (changes []Change, told []func(), err error) {
 		revision++
 	}
 	for _, e := range edits {
-		changes = append(changes, Change{Name: e.k.spec.Name, Old: e.k.format(e.k.cell.bits.Load()),
-			New: e.k.format(e.bits), Acts: e.k.spec.Acts, Revision: revision})
+		changes = append(changes, Change{Name: e.k.spec.Name, Old: e.k.text(),
+			New: e.text(), Acts: e.k.spec.Acts, Revision: revision})
 	}
 	if t.DryRun {
 		return changes, nil, nil
@@ -220,6 +239,7 @@ func (r *Registry) apply(t Txn) (changes []Change, told []func(), err error) {
 			continue
 		}
 		e.k.cell.bits.Store(e.bits)
+		e.k.cell.list.Store(e.list)
 		e.k.revision = revision
 		state := e.k.state()
 		for _, f := range e.k.watchers {
@@ -242,12 +262,12 @@ func (r *Registry) check(t Txn) ([]edit, error) {
 			problems = append(problems, err)
 			continue
 		}
-		bits, err := k.parse(t.Set[name])
+		e, err := k.edit(t.Set[name])
 		if err != nil {
 			problems = append(problems, err)
 			continue
 		}
-		edits = append(edits, edit{k, bits})
+		edits = append(edits, e)
 	}
 	if len(problems) == 0 {
 		problems = r.broken(edits)

@@ -362,6 +362,7 @@ func (s *Server) canonical(changes []keeperapi.Assign) ([]keeperapi.Assign, erro
 		if err != nil {
 			return nil, err
 		}
+		out[i].List = decls[0].List()
 		if out[i].Value, err = canonicalFor(decls, a); err != nil {
 			return nil, err
 		}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 )
@@ -13,7 +14,10 @@ import (
 // reads. Each command carries the lowest that understands all of it, see Needs,
 // and a leader writes none that one of the members cannot read: so releases mix
 // during an upgrade, and can be taken back until something new is used.
-const Version = 3
+const Version = 4
+
+// versionLists is the one from which on knobs take lists.
+const versionLists = 4
 
 // CommandBytesMax bounds one encoded command.
 const CommandBytesMax = 4 << 20
@@ -93,12 +97,23 @@ func (c *Command) Needs() int {
 	switch b := c.Body.(type) {
 	case keeperapi.Backup:
 		return max(2, b.Version)
+	case keeperapi.Txn:
+		return needs(b.Changes)
+	case keeperapi.RolloutStart:
+		return needs(b.Changes)
 	case keeperapi.TokenUses:
 		return 3
 	case keeperapi.TokenSet:
 		if b.Role == keeperapi.RolePublish {
 			return 3
 		}
+	}
+	return 1
+}
+
+func needs(changes []keeperapi.Assign) int {
+	if slices.ContainsFunc(changes, func(a keeperapi.Assign) bool { return a.List }) {
+		return versionLists
 	}
 	return 1
 }

@@ -46,13 +46,14 @@ func (s *State) declares(n *keeperapi.Node, knob string) bool {
 // knob, everybody who does is asked, since a value that nobody takes is a
 // mistake. A node that does not declare the knob has no say: it is an older or
 // newer build and will ignore it.
-func (s *State) accepts(a keeperapi.Assign, at keeperapi.Time) *keeperapi.Error {
+func (s *State) accepts(a keeperapi.Assign, c *command) *keeperapi.Error {
+	lists := max(s.version, c.V) >= versionLists // before, a member may refuse them
 	known := false
 	refusing := map[string]bool{}
 	for hash, sc := range s.schemas { // any order: only sets are built
 		if d := sc.knobs[a.Knob]; d != nil {
 			known = true
-			if code, _ := d.judge(a.Value); code != "" {
+			if code, _ := d.judge(a.Value); code != "" && !(lists && d.List()) {
 				refusing[hash] = true
 			}
 		}
@@ -63,7 +64,7 @@ func (s *State) accepts(a keeperapi.Assign, at keeperapi.Time) *keeperapi.Error 
 	if e := s.knownByNode(a); e != nil || len(refusing) == 0 {
 		return e
 	}
-	if id, anyone := s.culprit(a, at, refusing); id != "" || anyone {
+	if id, anyone := s.culprit(a, c.At, refusing); id != "" || anyone {
 		return s.blame(a, id)
 	}
 	id, _ := s.culprit(keeperapi.Assign{Knob: a.Knob, Scope: keeperapi.Fleet}, 0, refusing)

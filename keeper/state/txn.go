@@ -131,7 +131,7 @@ func (s *State) judgeOne(c *command, a keeperapi.Assign, ifRev *uint64, nowAll b
 	if a.Unset {
 		return nil
 	}
-	return s.accepts(a, c.At)
+	return s.accepts(a, c)
 }
 
 func (s *State) judgeIfRev(ifRev *uint64) *keeperapi.Error {

@@ -67,6 +67,7 @@ func TestFieldsHaveAVersion(t *testing.T) {
 	for op, body := range bodies {
 		is = append(is, fields(string(op), reflect.TypeOf(body), nil)...)
 	}
+	is = slices.DeleteFunc(is, func(name string) bool { return strings.HasSuffix(name, ".-") }) // never written
 	slices.Sort(is)
 	for _, f := range is {
 		if !slices.ContainsFunc(listed, func(l string) bool { _, name, _ := strings.Cut(l, " "); return name == f }) {

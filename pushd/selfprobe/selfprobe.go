@@ -46,10 +46,11 @@ type Probe struct {
 	user  string
 	token string
 
-	mu   sync.Mutex // held while a check is under way
-	conn *conn      // nil: none now
-	sent uint64
-	seen uint64 // connections accepted by the node when the probe last came to nothing
+	mu     sync.Mutex // held while a check is under way
+	conn   *conn      // nil: none now
+	denied uint64     // clients, at the last excuse
+	sent   uint64
+	seen   uint64 // connections accepted by the node when the probe last came to nothing
 }
 
 // shareTries is how often the probe dials a shared port until the kernel
@@ -194,7 +195,10 @@ func (p *Probe) excuse(err error) error {
 	s := p.Figures(context.Background(), false)
 	others := s.Totals.Accepted > p.seen+1 // one may be the probe's own
 	p.seen = s.Totals.Accepted
-	if others || s.Connections.Total >= s.Connections.Max {
+	cut := s.ClosedBy[push.CloseDenied.String()] // before TLS, so without an answer
+	refused := cut > p.denied
+	p.denied = cut
+	if others || refused || s.Connections.Total >= s.Connections.Max {
 		return nil
 	}
 	return fmt.Errorf("a client connection is not served: %w", err)

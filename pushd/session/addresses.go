@@ -1,8 +1,10 @@
 package session
 
 import (
+	"errors"
 	"net/http"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -96,4 +98,34 @@ func (h *handshakes) crowded(slot uint32, r *wire.Request) bool {
 	e.RetryAfter = h.retryAfter()
 	h.reject(slot, push.CloseAddress, &e, r)
 	return true
+}
+
+var deniedAddress = &wire.HTTPError{Status: http.StatusForbidden, Code: "denied",
+	Message: "this address is not served: ask the operator about the knobs conns.allow and conns.deny"}
+
+// denied tells whether the operator wants no clients of an address.
+func (r *records) denied(a netip.Addr) bool {
+	allow := r.Knobs.Allow.Get()
+	return (within(r.Knobs.Deny.Get(), a) || len(allow) > 0 && !within(allow, a)) && !r.trusted(a)
+}
+
+func (r *records) trusted(a netip.Addr) bool { return within(r.ProxyTrusted, a) }
+
+func within(networks []netip.Prefix, a netip.Addr) bool {
+	return slices.ContainsFunc(networks, func(p netip.Prefix) bool { return p.Contains(a.Unmap().WithZone("")) })
+}
+
+// readNetwork reads a network, or an address for itself.
+func readNetwork(text string) (netip.Prefix, error) {
+	p, err := netip.ParsePrefix(text)
+	if a, notOne := netip.ParseAddr(text); notOne == nil {
+		p, err = a.Prefix(a.BitLen())
+	}
+	if err != nil {
+		return p, errors.New("is no address or network such as 192.0.2.7, 192.0.2.0/24 or 2001:db8::/32")
+	}
+	if p.Addr().Is4In6() && p.Bits() >= 96 { // as logs of other servers print them
+		p = netip.PrefixFrom(p.Addr().Unmap(), p.Bits()-96)
+	}
+	return p, nil
 }

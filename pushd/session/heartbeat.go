@@ -64,6 +64,9 @@ func (h *heartbeat) beat(slot uint32, c *Conn) {
 	case c.is(flagExpires) && uint32(h.Loop.Now()/1e9) >= c.expires:
 		h.out.end(slot, graceful, push.CloseExpired, "")
 		return
+	case h.denied(h.peerOf(c).Addr()):
+		h.out.end(slot, graceful, push.CloseDenied, "")
+		return
 	case idle >= h.Knobs.Timeout[c.proto].Get() && (c.proto == push.ProtoWS || c.is(flagBlocked)):
 		if c.is(flagBlocked) {
 			h.out.end(slot, abort, push.CloseHeartbeat, "")

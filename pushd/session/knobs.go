@@ -1,6 +1,7 @@
 package session
 
 import (
+	"net/netip"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/knob"
@@ -11,6 +12,7 @@ import (
 type Knobs struct {
 	ConnsMax         *knob.Int
 	AddressMax       *knob.Int
+	Allow, Deny      *knob.List[netip.Prefix]
 	HandshakeTimeout *knob.Duration
 	HandshakesMax    *knob.Int
 	Interval         [push.ProtoCount]*knob.Duration // heartbeat, by protocol
@@ -36,6 +38,10 @@ func NewKnobs(r *knob.Registry, fdMax int64) Knobs {
 			Help: "Client connections of the node; more are refused with 503 and reason max_conns."}, fdMax, 1, 1<<24),
 		AddressMax: r.Int(knob.Spec{Name: "conns.address_max", Unit: "connections", Risk: knob.High, Acts: knob.NewConns,
 			Help: "Connections of one client address, or /64 network of IPv6, counted from when this is set; more are refused with 429 and reason address. Addresses in proxy_trusted are exempt. 0 is no limit."}, 0, 0, 1<<24),
+		Allow: knob.NewList(r, knob.Spec{Name: "conns.allow", Risk: knob.High,
+			Help: "If there are any, only clients of these addresses and networks are served; others as in conns.deny."}, "NETWORK", readNetwork),
+		Deny: knob.NewList(r, knob.Spec{Name: "conns.deny", Risk: knob.High,
+			Help: "Clients of these addresses and networks are refused with 403 and reason denied, and closed within a heartbeat. Addresses in proxy_trusted are exempt."}, "NETWORK", readNetwork),
 		HandshakeTimeout: r.Duration(knob.Spec{Name: "handshake.timeout", Risk: knob.Medium, Acts: knob.NewConns,
 			Help: "Time for a client to send its whole request."}, 10*time.Second, 500*time.Millisecond, 2*time.Minute),
 		HandshakesMax: r.Int(knob.Spec{Name: "handshake.pending_max", Unit: "connections", Risk: knob.Medium,

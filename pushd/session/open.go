@@ -35,12 +35,16 @@ func (h *handshakes) open(fd int, peer netip.AddrPort, from *reactor.Listener) (
 	h.totals.Accepted++
 	over := h.Shared.Open.Add(1) - h.Knobs.ConnsMax.Get()
 	if over > RefusedMax || over > 0 && from.TLS { // a handshake would cost what the node does not have
-		h.refuse(fd)
+		h.refuse(fd, push.CloseMaxConns)
+		return 0, false
+	}
+	if from.TLS && !from.Proxy && h.denied(peer.Addr()) { // not worth a handshake
+		h.refuse(fd, push.CloseDenied)
 		return 0, false
 	}
 	slot, ok := h.slots.Take()
 	if !ok {
-		h.refuse(fd)
+		h.refuse(fd, push.CloseMaxConns)
 		return 0, false
 	}
 	h.Cols.Used.Store(h.slots.High())
@@ -73,24 +77,15 @@ func (h *handshakes) open(fd int, peer netip.AddrPort, from *reactor.Listener) (
 	return uint64(gen)<<32 | uint64(slot), true
 }
 
-func (h *handshakes) trusted(a netip.Addr) bool {
-	for _, p := range h.ProxyTrusted {
-		if p.Contains(a) {
-			return true
-		}
-	}
-	return false
-}
-
 // RefusedMax is how many connections beyond conns.max are heard out, to be told that
 // the node is full: an answer to a request that was not read is lost with it, and a
 // proxy takes the node for broken. More are cut off.
 const RefusedMax = 256
 
-// refuse cuts off a connection for which there is no room at all.
-func (h *handshakes) refuse(fd int) {
+// refuse cuts off a connection before it has a record.
+func (h *handshakes) refuse(fd int, why push.CloseReason) {
 	h.Shared.Open.Add(-1)
-	h.totals.Closed[push.CloseMaxConns]++
+	h.totals.Closed[why]++
 	h.Loop.CloseFD(fd)
 }
 
@@ -197,6 +192,9 @@ func (h *handshakes) request(slot uint32, b []byte) (n int) {
 	switch {
 	case h.conns[slot].why == push.CloseMaxConns:
 		h.full(slot, req)
+		return n
+	case h.denied(h.peerOf(&h.conns[slot]).Addr()):
+		h.reject(slot, push.CloseDenied, deniedAddress, req)
 		return n
 	case h.crowded(slot, req):
 		return n

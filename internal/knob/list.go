@@ -1,0 +1,78 @@
+package knob
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"strings"
+	"unicode"
+)
+
+// List is the handle of several items, written with commas between, or as none.
+type List[T any] struct{ cell }
+
+// Get returns the items in force, which nobody may change.
+func (h *List[T]) Get() []T {
+	items, _ := h.list.Load().items.([]T)
+	return items
+}
+
+// list is the value of a List. Its bits are a hash of the text.
+type list struct {
+	text  string
+	items any
+}
+
+// A list is declared as a choice between listNone and its form, which ends with listMore:
+// so keepers that know no lists take the declaration, and refuse values.
+const (
+	listNone     = "none"
+	listMore     = ",…"
+	listBytesMax = 1024 // what keepers hold of any value
+)
+
+// NewList declares a list that is empty at first. item is what help calls one, such as
+// NETWORK; the error of read follows the item in a sentence.
+func NewList[T any](r *Registry, s Spec, item string, read func(string) (T, error)) *List[T] {
+	h := &List[T]{}
+	h.list.Store(&list{text: listNone})
+	r.declare(&h.cell, &declared{spec: s, kind: kindEnum, values: []string{listNone, item + listMore}, read: func(words []string) (any, error) {
+		items := make([]T, len(words))
+		for i, w := range words {
+			var err error
+			if items[i], err = read(w); err != nil {
+				return nil, fmt.Errorf("has %q, which %w", w, err)
+			}
+		}
+		return items, nil
+	}})
+	return h
+}
+
+func (k *declared) isList() bool {
+	return len(k.values) == 2 && strings.HasSuffix(k.values[1], listMore)
+}
+
+// parseList takes blanks and line ends for commas. Who has the declaration only does not
+// judge the items.
+func (k *declared) parseList(text string) (edit, error) {
+	words := strings.FieldsFunc(text, func(c rune) bool { return c == ',' || unicode.IsSpace(c) })
+	l := &list{text: strings.Join(words, ",")}
+	var err error
+	switch {
+	case strings.EqualFold(l.text, listNone):
+		return edit{k: k, list: &list{text: listNone}}, nil
+	case len(words) == 0:
+		err = errors.New("is empty")
+	case len(l.text) > listBytesMax:
+		text, err = words[0]+listMore, fmt.Errorf("has more than %d bytes", listBytesMax)
+	case k.read != nil:
+		l.items, err = k.read(words)
+	}
+	if err != nil {
+		return edit{}, k.refuse(CodeSyntax, text, err.Error())
+	}
+	sum := sha256.Sum256([]byte(l.text))
+	return edit{k, int64(binary.LittleEndian.Uint64(sum[:])), l}, nil
+}
