@@ -26,6 +26,19 @@ func (p Proto) String() string { return name(protoNames[:], int(p)) }
 // ParseProto reads a transport's name.
 func ParseProto(s string) (Proto, error) { return parse[Proto](protoNames[:], "protocol", s) }
 
+// Network is what a client says that it is connected by. Who says so takes a heartbeat
+// that changes.
+type Network uint8
+
+// The networks.
+const (
+	NetworkNone Network = iota
+	NetworkWifi
+	NetworkCellular
+	NetworkOther
+	NetworkCount
+)
+
 // Class says what may happen to a message when a queue is full. Each class has
 // a policy knob.
 type Class uint8

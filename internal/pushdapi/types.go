@@ -190,6 +190,9 @@ type Totals struct {
 	BytesIn      uint64 `json:"bytes_in"`
 	AcceptErrors uint64 `json:"accept_errors"` // connections that could not be accepted
 	Upgrades     uint64 `json:"upgrades"`      // times that the node went on with another program
+
+	PingsSaved  uint64  `json:"pings_saved,omitempty"`  // not sent, since heartbeats have grown
+	DeadSeconds float64 `json:"dead_seconds,omitempty"` // silence of those closed by heartbeat, together
 }
 
 // Quantiles are in seconds.

@@ -23,6 +23,7 @@ const (
 func Stats(s *pushdapi.Stats, wide bool, st Style) []string {
 	lines := []string{statsTitle(s, st), statsHead(st)}
 	lines = append(lines, statsRates(s, wide)...)
+	lines = append(lines, statsHeartbeat(s)...)
 	lines = append(lines, statsLinks(s)...)
 	lines = append(lines, statsEvents(s)...)
 	lines = append(lines, statsProcess(s)...)
@@ -84,6 +85,16 @@ func statsLine(label, now, s1, s10, s100, text string) string {
 
 func windows(label, now string, w pushdapi.Windows, f func(float64) string, text string) string {
 	return statsLine(label, now, f(w.S1), f(w.S10), f(w.S100), text)
+}
+
+// statsHeartbeat tells what heartbeats have cost and found since the start.
+func statsHeartbeat(s *pushdapi.Stats) []string {
+	t, dead := &s.Totals, s.ClosedBy["heartbeat"]
+	if t.PingsSaved == 0 && t.DeadSeconds == 0 {
+		return nil
+	}
+	return []string{join("heartbeat", []string{units.Plural(int64(t.Pings), "ping"), orNone(t.PingsSaved > 0, units.Count(t.PingsSaved)+" saved"),
+		orNone(dead > 0, units.Count(dead)+" found dead after "+units.Seconds(t.DeadSeconds/float64(max(1, dead))))})}
 }
 
 // statsLinks tells of the queues to other nodes.

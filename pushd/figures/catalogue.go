@@ -73,6 +73,8 @@ func messages() []Figure {
 		total("writes", "pushd_writes_total", "", "Write system calls on client sockets.", func(s *Sample) uint64 { return s.Totals.Writes }),
 		total("write_stalls", "pushd_would_wait_total", "", "Of them, that the socket did not take whole (EAGAIN or short).", func(s *Sample) uint64 { return s.Totals.WouldWait }),
 		total("pings", "pushd_pings_total", "", "Heartbeats sent.", func(s *Sample) uint64 { return s.Totals.Pings }),
+		total("pings.saved", "pushd_pings_saved_total", "", "Heartbeats not sent, since their interval has grown.", func(s *Sample) uint64 { return s.Totals.PingsSaved }),
+		total("pings.dead_seconds", "pushd_dead_seconds_total", "", "Silence of the connections closed by heartbeat, together: the time to find them.", func(s *Sample) float64 { return s.Totals.DeadSeconds }),
 		total("uplink_none", "pushd_uplink_none_total", "", "Client messages with no back end to go to.", func(s *Sample) uint64 { return s.Totals.UplinkNo }),
 		total("drops", "", "", "Messages dropped for any reason.", func(s *Sample) uint64 { return sum(s.DroppedBy) }),
 	},

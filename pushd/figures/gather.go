@@ -125,6 +125,7 @@ func (l *Loops) total(s *Sample, t *stats.Totals, now uint32) {
 	s.Connections.Max = l.Shared.Knobs.ConnsMax.Get()
 	s.Totals = pushdapi.Totals{Accepted: t.Accepted, Published: c.Published, Absent: c.Absent, Kept: c.Kept,
 		Delivered: t.Delivered, BytesOut: t.BytesOut, Received: t.Received, Pings: t.Pings, Writes: t.Writes, WouldWait: t.WouldWait,
+		PingsSaved: t.PingsSaved, DeadSeconds: float64(t.DeadMS) / 1e3,
 		UplinkNo: t.UplinkNone, Upgrades: t.Upgrades, Offered: t.Offered, BytesIn: t.BytesIn, AcceptErrors: s.Totals.AcceptErrors}
 	s.DroppedBy, s.ClosedBy = t.DroppedBy(), t.ClosedBy()
 	s.Queued.Messages, s.Queued.Bytes = t.Queued, t.QueuedBytes

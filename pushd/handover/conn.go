@@ -20,6 +20,7 @@ type Conn struct {
 	Expires                         uint32 // s of the clock; with FlagExpires
 	ReadLeft, Answer                uint16
 	Beats                           uint8
+	Pace                            uint8 // of its heartbeat: network (2 bits), tried (1), step (5)
 	Delivered, Received             uint32
 	BytesOut                        uint64
 	Pos                             uint32 // in the replay ring of the user
@@ -139,6 +140,7 @@ func (c *Conn) Append(e *Enc) {
 	e.Uint(14, uint64(c.ReadLeft))
 	e.Uint(15, uint64(c.Answer))
 	e.Uint(16, uint64(c.Beats))
+	e.Uint(46, uint64(c.Pace))
 	e.Uint(17, uint64(c.Delivered))
 	e.Uint(18, uint64(c.Received))
 	e.Uint(19, c.BytesOut)
@@ -244,6 +246,8 @@ func (c *Conn) field(f *Fields) {
 		c.Answer = uint16(small)
 	case 16:
 		c.Beats = uint8(small)
+	case 46:
+		c.Pace = uint8(small)
 	case 17:
 		c.Delivered = small
 	case 18:

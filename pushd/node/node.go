@@ -198,7 +198,11 @@ func (n *Node) build() error {
 		Knobs:        n.knobs.session,
 		QueueKnobs:   n.knobs.queue,
 		RouterKnobs:  n.knobs.router,
-		Uplink:       n.events.uplink(),
+		Doubt: func(h push.Handle) {
+			w := n.workers.All[h.Loop()]
+			w.Call(func() { w.Table.Doubt(h) })
+		},
+		Uplink: n.events.uplink(),
 	}
 	if n.fleet != nil {
 		n.shared.Others = n.fleet

@@ -137,6 +137,7 @@ func (t *Table) endPoll(slot uint32, c *Conn) {
 // closed connections.
 func (t *Table) release(slot uint32, c *Conn) {
 	why := c.why
+	t.heartbeat.ended(slot, c)
 	t.Shared.Closed.Add(t.epitaph(slot, c, t.out.ends[slot]))
 	if c.is(flagTraced) {
 		t.trace.event(slot, c, pushdapi.TraceEvent{Event: "close", Note: why.String()})

@@ -36,7 +36,7 @@ func (h *handshakes) cameFrom(last string, id auth.Identity) *absence {
 // resume fills q with what was missed, if this node knows, or has the others asked.
 func (a *absence) resume(h *handshakes, slot uint32, c *Conn, q *router.Resume) {
 	at := q.Pos
-	if a.asks = !h.back(c, a, q); a.asks {
+	if a.asks = !h.back(slot, c, a, q); a.asks {
 		for _, m := range q.Messages {
 			h.Messages.Release(m.Msg)
 		}
@@ -46,9 +46,9 @@ func (a *absence) resume(h *handshakes, slot uint32, c *Conn, q *router.Resume) 
 }
 
 // back looks up what a client has missed; false if there is a gap.
-func (h *handshakes) back(c *Conn, a *absence, q *router.Resume) bool {
+func (h *handshakes) back(slot uint32, c *Conn, a *absence, q *router.Resume) bool {
 	all := h.Router.Back(&a.Recall, q)
-	if a.torn || q.Away && h.Router.SentSince(a.Groups, h.deafSince(c, q)) {
+	if a.torn || q.Away && h.Router.SentSince(a.Groups, h.deafSince(slot, c, q)) {
 		q.Gap, all = true, false
 	}
 	return all
@@ -79,7 +79,7 @@ func (h *handshakes) answered(to push.Handle) {
 	}
 	h.nowMS = reactor.MS(h.Loop.Now())
 	q := &router.Resume{Pos: c.pos}
-	if !h.back(c, a, q) || !c.is(flagResume) { // a further user has logged in: no position holds any more
+	if !h.back(slot, c, a, q) || !c.is(flagResume) { // a further user has logged in: no position holds any more
 		q.Gap = true
 	}
 	if !q.Gap && len(q.Messages) == 0 {

@@ -145,7 +145,7 @@ var told = [...]struct {
 func (t *Table) handOver(slot uint32, c *Conn, d *handover.Conn, out *slab.Outgoing) {
 	*d = handover.Conn{Known: d.Known, Slot: slot, Gen: c.gen, Proto: uint8(c.proto), State: uint8(c.state), Port: c.port,
 		Opened: c.opened, LastSeen: t.lastSeen[slot], ReadAt: c.readAt, Asked: c.asked, Expires: c.expires, ReadLeft: c.readLeft, Answer: c.answer,
-		Beats: c.beats, Delivered: c.delivered, Received: c.received, BytesOut: c.bytesOut, Pos: c.pos, Drops: t.Cols.Drops[slot], RTT: t.Cols.RTT[slot],
+		Beats: c.beats, Pace: uint8(t.paces[slot]), Delivered: c.delivered, Received: c.received, BytesOut: c.bytesOut, Pos: c.pos, Drops: t.Cols.Drops[slot], RTT: t.Cols.RTT[slot],
 		Decoder: d.Decoder[:0], Groups: d.Groups[:0], Queue: d.Queue[:0], Windows: d.Windows[:0], Mail: d.Mail[:0]}
 	for _, f := range told {
 		if c.is(f.here) {

@@ -25,6 +25,10 @@ type heartbeat struct {
 	timeouts   timeouts      // that sockets have
 	reviewTo   uint32        // of sweeps: until then connections are given them anew
 	slowCursor uint32        // of the search for messages that wait too long
+
+	lessons [push.ProtoCount][push.NetworkCount]lesson
+	saved   float64           // part of a ping
+	doubted map[uint32]uint32 // by slot, since when
 }
 
 // sweep looks at a share of the connections per tick, so that it comes round
@@ -59,7 +63,7 @@ func (h *heartbeat) sweep() {
 
 // beat is one heartbeat's look at a connection.
 func (h *heartbeat) beat(slot uint32, c *Conn) {
-	idle := time.Duration(h.nowMS-h.lastSeen[slot]) * time.Millisecond
+	idle := time.Duration(h.nowMS-h.lastSeen[slot])*time.Millisecond - h.longer(c.proto, h.paces[slot].step())
 	switch {
 	case c.is(flagExpires) && uint32(h.Loop.Now()/1e9) >= c.expires:
 		h.out.end(slot, graceful, push.CloseExpired, "")
@@ -88,8 +92,13 @@ func (h *heartbeat) beat(slot uint32, c *Conn) {
 // ping asks for a sign of life, unless something waits: then the socket's
 // progress is the sign.
 func (h *heartbeat) ping(slot uint32, c *Conn) {
+	if !h.answers.ask(slot, c) {
+		return
+	}
+	if h.paces[slot] != 0 && c.beats == 0 {
+		h.adapt(slot, c)
+	}
 	switch {
-	case !h.answers.ask(slot, c):
 	case c.proto != push.ProtoWS:
 		h.lastSeen[slot] = h.nowMS // nothing ever comes back; the kernel watches
 	case c.beats < 255:

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"math/rand/v2"
 	"net/netip"
 	"time"
 
@@ -10,24 +11,25 @@ import (
 
 // Knobs are the hot settings of connections.
 type Knobs struct {
-	ConnsMax         *knob.Int
-	AddressMax       *knob.Int
-	Allow, Deny      *knob.List[netip.Prefix]
-	HandshakeTimeout *knob.Duration
-	HandshakesMax    *knob.Int
-	Interval         [push.ProtoCount]*knob.Duration // heartbeat, by protocol
-	Timeout          [push.ProtoCount]*knob.Duration // likewise
-	ReadBytesMax     *knob.Int
-	ReadRate         *knob.Int
-	ControlMax       *knob.Int
-	BuffersMax       *knob.Int
-	BroadcastRate    *knob.Int
-	BroadcastSlice   *knob.Int
-	SampleRTT        *knob.Bool
-	CloseWait        *knob.Duration
-	CoalesceDelay    *knob.Duration
-	SlowWait         *knob.Duration
-	GroupsOpen       *knob.Bool
+	ConnsMax                                   *knob.Int
+	AddressMax                                 *knob.Int
+	Allow, Deny                                *knob.List[netip.Prefix]
+	HandshakeTimeout                           *knob.Duration
+	HandshakesMax                              *knob.Int
+	Interval                                   [push.ProtoCount]*knob.Duration // heartbeat, by protocol
+	Timeout                                    [push.ProtoCount]*knob.Duration // likewise
+	IntervalMax, ProbeTimeout, ReconnectSpread *knob.Duration
+	ReadBytesMax                               *knob.Int
+	ReadRate                                   *knob.Int
+	ControlMax                                 *knob.Int
+	BuffersMax                                 *knob.Int
+	BroadcastRate                              *knob.Int
+	BroadcastSlice                             *knob.Int
+	SampleRTT                                  *knob.Bool
+	CloseWait                                  *knob.Duration
+	CoalesceDelay                              *knob.Duration
+	SlowWait                                   *knob.Duration
+	GroupsOpen                                 *knob.Bool
 }
 
 // NewKnobs declares them. fdMax is the number of client connections that the
@@ -46,6 +48,12 @@ func NewKnobs(r *knob.Registry, fdMax int64) Knobs {
 			Help: "Time for a client to send its whole request."}, 10*time.Second, 500*time.Millisecond, 2*time.Minute),
 		HandshakesMax: r.Int(knob.Spec{Name: "handshake.pending_max", Unit: "connections", Risk: knob.Medium,
 			Help: "Connections that have not sent their request yet; the oldest gives way, with reason handshake_pressure."}, 8192, 16, 1<<20),
+		IntervalMax: r.Duration(knob.Spec{Name: "heartbeat.interval_max", Risk: knob.Medium,
+			Help: "Up to which the heartbeat of a client that names its network grows while it survives; its timeout grows by as much. Keep it below the idle timeout of proxies. 0: none grows."}, 50*time.Second, 0, 10*time.Minute),
+		ProbeTimeout: r.Duration(knob.Spec{Name: "heartbeat.probe_timeout", Risk: knob.Medium,
+			Help: "Time for the connections of a user who was refused by user.sessions_max to show that they are alive; others are closed with reason heartbeat."}, 5*time.Second, time.Second, 10*time.Minute),
+		ReconnectSpread: r.Duration(knob.Spec{Name: "reconnect.spread", Risk: knob.Medium, Acts: knob.NewConns,
+			Help: "Each client is told a time of its own, up to this, to wait when its line breaks; about connections divided by accept.rate_max. 0: no advice, clients come within a second."}, 0, 0, 10*time.Minute),
 		ReadBytesMax: r.Bytes(knob.Spec{Name: "read.message_bytes_max", Risk: knob.Low,
 			Help: "Largest message a client may send; larger ones close with reason oversize."}, 64<<10, 128, 1<<20),
 		ReadRate: r.Int(knob.Spec{Name: "read.rate_max", Unit: "messages/s", Risk: knob.Medium,
@@ -75,6 +83,14 @@ func NewKnobs(r *knob.Registry, fdMax int64) Knobs {
 	})
 	k.heartbeats(r)
 	return k
+}
+
+// RetryMS draws how long one client is to wait when its line breaks; 0 is no advice.
+func (k *Knobs) RetryMS() int64 {
+	if spread := k.ReconnectSpread.Get().Milliseconds(); spread > 0 {
+		return 1 + rand.Int64N(spread)
+	}
+	return 0
 }
 
 // heartbeats declares interval and timeout of each transport.

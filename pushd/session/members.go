@@ -1,6 +1,7 @@
 package session
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"unique"
@@ -59,6 +60,11 @@ func (m *membership) loginAll(slot uint32, c *Conn, users []string, resume *rout
 // login makes a user reachable over the connection.
 func (m *membership) login(slot uint32, c *Conn, user string, resume *router.Resume) error {
 	head, err := m.Router.Login(user, m.handle(slot), c.users, resume)
+	if errors.Is(err, router.ErrSessions) && m.Doubt != nil {
+		for _, h := range m.Router.Sessions(user) {
+			m.Doubt(h)
+		}
+	}
 	if err != nil {
 		return err
 	}

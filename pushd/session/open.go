@@ -317,6 +317,8 @@ func (h *handshakes) welcome(slot uint32, r *wire.Request, id auth.Identity) {
 	}
 	c.readLeft, c.readAt = uint16(h.Knobs.ReadRate.Get()), h.nowMS
 	h.setExpiry(c, id.Expires)
+	h.heartbeat.offer(slot, c, r.Network)
+	r.RetryMS = h.Knobs.RetryMS()
 	h.members.permit(slot, id)
 	h.totals.Open[push.ProtoNone]--
 	h.totals.Open[r.Proto]++
@@ -331,7 +333,7 @@ func (h *handshakes) welcome(slot uint32, r *wire.Request, id auth.Identity) {
 		case away != nil:
 			away.torn = !whole
 			away.resume(h, slot, c, resume)
-		case resume.Ask && (!whole || h.Router.SentSince(id.Groups, h.deafSince(c, resume))):
+		case resume.Ask && (!whole || h.Router.SentSince(id.Groups, h.deafSince(slot, c, resume))):
 			resume.Gap = true // what goes to many is held only if it is stored
 		}
 	}
@@ -382,7 +384,7 @@ func (h *handshakes) greet(slot uint32, c *Conn, r *wire.Request, resume *router
 		pos = h.placed(slot, c, resume.From())
 	}
 	b := codec.Hello(h.scratch[:0], r)
-	hello := wire.Hello(make([]byte, 0, 128), h.handle(slot).String(), int(h.Knobs.Interval[c.proto].Get()/time.Millisecond), h.ttlMS(c), h.Epoch, pos)
+	hello := wire.Hello(make([]byte, 0, 128), h.handle(slot).String(), int(h.interval(slot, c).Milliseconds()), h.ttlMS(c), r.RetryMS, h.Epoch, pos)
 	h.out.queueControl(slot, c, codec.Control(b, wire.TypeHello, pos, hello))
 }
 
@@ -408,7 +410,7 @@ func (h *handshakes) resumption(last string) *router.Resume {
 // deafSince is the ms clock from which on the client may not have heard. A poll
 // ends when it is answered; of other connections nobody knows before their
 // heartbeat fails.
-func (h *handshakes) deafSince(c *Conn, resume *router.Resume) uint32 {
+func (h *handshakes) deafSince(slot uint32, c *Conn, resume *router.Resume) uint32 {
 	since := h.nowMS
 	if resume.Away {
 		since = resume.Since
@@ -416,7 +418,11 @@ func (h *handshakes) deafSince(c *Conn, resume *router.Resume) uint32 {
 	if c.proto == push.ProtoPoll && resume.Away {
 		return since
 	}
-	return since - uint32(h.Knobs.Timeout[c.proto].Get()/time.Millisecond)
+	longer := time.Duration(0)
+	if h.paces[slot] != 0 {
+		longer = h.longer(c.proto, paceSteps)
+	}
+	return since - uint32((h.Knobs.Timeout[c.proto].Get() + longer).Milliseconds())
 }
 
 // replay offers what a resumable client missed after its last position.

@@ -7,6 +7,8 @@ import (
 	"time"
 	"unsafe"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/pushfleet/pushfleet/internal/decay"
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/queue"
@@ -17,7 +19,6 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/tlsconn"
 	"github.com/pushfleet/pushfleet/pushd/wire"
 	"github.com/pushfleet/pushfleet/pushd/wire/ws"
-	"golang.org/x/sys/unix"
 )
 
 // State is where a connection stands.
@@ -140,6 +141,7 @@ type records struct {
 	mapping  *slab.Mapping
 	conns    []Conn
 	lastSeen []uint32 // ms clock of the last sign of life
+	paces    []pace
 	slots    slab.Slots
 	buffers  *slab.Blocks
 	tls      *tlsconn.Conns
@@ -189,6 +191,7 @@ func (r *records) mapColumns(n int64) error {
 	}
 	column := func() []uint32 { return slab.Take[uint32](m, n) }
 	r.mapping, r.conns, r.slots, r.lastSeen = m, slab.Take[Conn](m, n), slab.NewSlots(column()), column()
+	r.paces = slab.Take[pace](m, n)
 	r.Cols = &stats.Columns{Loop: r.Loop.Index, Node: r.Node,
 		Ident: column(), Queued: column(), QBytes: column(), Drops: column(), RTT: column(), Owner: column(), WinOf: column(),
 		Win: slab.Take[decay.Windows](m, n), Keys: slab.Take[decay.Keys](m, n)}

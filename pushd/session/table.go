@@ -50,6 +50,8 @@ type Shared struct {
 	Open         atomic.Int64    // connections of the node, handshakes included
 	Others       Others          // nil: there are no other nodes
 	Inbox        Inbox           // nil: class stored is a policy of queues only
+	// Doubt has Table.Doubt called for a connection of any loop, and does not wait; or nil.
+	Doubt func(push.Handle)
 	// Uplink takes what a client sends to the back end, or refuses it with a code for the
 	// client; it must not wait. nil: there is none.
 	Uplink    func(users []string, conn string, data, ref []byte) (code string, err error)
@@ -113,7 +115,7 @@ func NewTable(s *Shared, loop *reactor.Loop, slots int) (*Table, error) {
 	t.held.records = r
 	t.delivery = delivery{records: r, out: &t.out, members: &t.members, mail: &t.mail}
 	t.answers.records, t.answers.out = r, &t.out
-	t.heartbeat = heartbeat{records: r, out: &t.out, answers: &t.answers}
+	t.heartbeat = heartbeat{records: r, out: &t.out, answers: &t.answers, doubted: map[uint32]uint32{}}
 	t.heartbeat.timeouts = t.heartbeat.timeoutsNow()
 	t.handshakes = handshakes{records: r, out: &t.out, members: &t.members, trace: &t.trace, tee: &t.tee, heartbeat: &t.heartbeat, mail: &t.mail}
 	t.commands = commands{r, &t.out, &t.members, &t.trace, &t.tee, &t.mail}
@@ -248,6 +250,8 @@ func (t *Table) comeDue(e entry) {
 		t.out.end(e.slot, graceful, push.CloseDrain, "")
 	case e.kind == dueMail && t.mail.first != nil:
 		t.mail.look(e.slot)
+	case e.kind == dueDoubt:
+		t.heartbeat.judge(e.slot, c)
 	case e.kind == dueAnswer:
 		t.unanswered(e.slot, c)
 	case e.kind == dueClose && c.state == StateClosing:

@@ -167,6 +167,7 @@ func (t *Table) takeOver(d *handover.Conn, fd int, in *slab.Incoming) error {
 	ip, _ := netip.AddrFromSlice(d.Peer)
 	t.setPeer(slot, c, netip.AddrPortFrom(ip, d.Port))
 	t.lastSeen[slot] = d.LastSeen
+	t.setPace(slot, pace(d.Pace))
 	t.Cols.SetDrops(slot, d.Drops)
 	t.Cols.SetRTT(slot, d.RTT)
 	t.totals.Open[c.proto]++

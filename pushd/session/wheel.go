@@ -28,6 +28,7 @@ const (
 	dueAnswer  // to a ping
 	dueKeys    // look at the request again: the keys of its token may be there
 	dueMail    // ask the inbox again
+	dueDoubt   // has it shown that it is alive?
 )
 
 // add makes the entry come due after so many ticks, at least one.

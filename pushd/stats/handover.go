@@ -17,6 +17,8 @@ func (t *Totals) Each(f func(name string, v *uint64)) {
 	f("bytes_in", &t.BytesIn)
 	f("received", &t.Received)
 	f("pings", &t.Pings)
+	f("pings_saved", &t.PingsSaved)
+	f("dead_ms", &t.DeadMS)
 	f("writes", &t.Writes)
 	f("would_wait", &t.WouldWait)
 	f("uplink_none", &t.UplinkNone)

@@ -12,6 +12,8 @@ type Totals struct {
 	BytesIn     uint64 // bytes read from sockets
 	Received    uint64 // messages from clients
 	Pings       uint64 // heartbeats sent
+	PingsSaved  uint64 // not sent, since heartbeats have grown
+	DeadMS      uint64 // silence of those closed by heartbeat, together
 	Writes      uint64 // write system calls on client sockets
 	WouldWait   uint64 // of them, that the socket did not take whole
 	UplinkNone  uint64 // client uplink frames with nowhere to go
@@ -33,6 +35,8 @@ func (t *Totals) Add(o *Totals) {
 	t.BytesIn += o.BytesIn
 	t.Received += o.Received
 	t.Pings += o.Pings
+	t.PingsSaved += o.PingsSaved
+	t.DeadMS += o.DeadMS
 	t.Writes += o.Writes
 	t.WouldWait += o.WouldWait
 	t.UplinkNone += o.UplinkNone

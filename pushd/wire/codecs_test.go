@@ -86,7 +86,7 @@ func controls(t *testing.T, c wire.Codec, decode decoder) {
 	s := newScript(c)
 	ref := json.RawMessage(`"r\n1"`)
 	for _, text := range []string{"", "plain", "two\nlines\r\n", `"quoted\"`, "\x00\x1f\x7f", "é世\u2028", "\xff\xfe"} {
-		s.control(wire.TypeHello, "k3x9-7", wire.Hello(nil, text, 25000, 1000, "k3x9", "k3x9-7"))
+		s.control(wire.TypeHello, "k3x9-7", wire.Hello(nil, text, 25000, 1000, 0, "k3x9", "k3x9-7"))
 		s.control(wire.TypeGap, "", wire.GapReplay(nil, text, ""))
 		s.control(wire.TypeGap, "k3x9-0", wire.GapReplay(nil, text, "k3x9-0"))
 		s.control(wire.TypeError, "", wire.Err(nil, ref, "bad_json", text))
@@ -138,7 +138,7 @@ func appends(t *testing.T, c wire.Codec) {
 func allocations(t *testing.T, c wire.Codec) {
 	dst := make([]byte, 0, 1024)
 	f := &wire.Frame{Seq: 123456, Pos: 42, Epoch: "k3x9", Tail: tail(200)}
-	json := wire.Hello(nil, "3.1f20.2", 25000, 0, "k3x9", "k3x9-41")
+	json := wire.Hello(nil, "3.1f20.2", 25000, 0, 0, "k3x9", "k3x9-41")
 	run := map[string]func(){
 		"Head":    func() { c.Head(dst, f) },
 		"Ping":    func() { c.Ping(dst) },

@@ -24,11 +24,14 @@ const (
 // Hello appends a TypeHello object: the connection's name, the heartbeat and the
 // time that its token leaves it in milliseconds, the node's epoch, and the position
 // to resume from as long as no data frame with one has come. An empty pos is left
-// out, and so is a ttlMS of 0: no end.
-func Hello(dst []byte, conn string, pingMS int, ttlMS int64, epoch, pos string) []byte {
+// out, and so is a ttlMS of 0: no end, and a retryMS of 0: no advice when to come back.
+func Hello(dst []byte, conn string, pingMS int, ttlMS, retryMS int64, epoch, pos string) []byte {
 	dst = appendString(append(dst, `{"type":"hello","conn":`...), conn)
 	dst = strconv.AppendInt(append(dst, `,"ping_ms":`...), int64(pingMS), 10)
 	dst = appendTTL(dst, ttlMS)
+	if retryMS > 0 {
+		dst = strconv.AppendInt(append(dst, `,"retry_ms":`...), retryMS, 10)
+	}
 	dst = appendString(append(dst, `,"epoch":`...), epoch)
 	return append(appendPosField(dst, pos), '}')
 }
@@ -79,6 +82,11 @@ func OK(dst []byte, ref json.RawMessage, ttlMS int64) []byte {
 
 // PingJSON is the TypePing object.
 const PingJSON = `{"type":"ping"}`
+
+// PingEvery appends a TypePing object with the heartbeat from now on.
+func PingEvery(dst []byte, pingMS int64) []byte {
+	return append(strconv.AppendInt(append(dst, `{"type":"ping","ping_ms":`...), pingMS, 10), '}')
+}
 
 // PingAt appends a TypePing object with a position, for a client that has missed nothing
 // since one of another node.

@@ -41,7 +41,21 @@ func readQuery(r *Request, raw string) *HTTPError {
 	r.Token, r.Tee = q.Get("token"), q.Get("tee") == "1"
 	r.TextPing = q.Get("ping") == "text" && r.Proto != push.ProtoStream
 	r.Last = newest(q.Get("lastEventId"), q.Get("last")) // the first is what polyfills of EventSource add
+	r.Network = network(q.Get("network"))
 	return readPoll(r, q)
+}
+
+// network reads the words of navigator.connection.type.
+func network(word string) push.Network {
+	switch word {
+	case "":
+		return push.NetworkNone
+	case "wifi":
+		return push.NetworkWifi
+	case "cellular":
+		return push.NetworkCellular
+	}
+	return push.NetworkOther
 }
 
 func names(q url.Values, key string, limit int) ([]string, *HTTPError) {
@@ -82,7 +96,7 @@ func readPoll(r *Request, q url.Values) *HTTPError {
 	if err != nil {
 		return bad("bad_poll", fmt.Sprintf("?poll= must be a number of seconds from %d to %d", PollMin/time.Second, PollMax/time.Second))
 	}
-	r.Proto, r.Resume = push.ProtoPoll, true
+	r.Proto, r.Resume, r.Network = push.ProtoPoll, true, push.NetworkNone
 	r.Poll = min(max(time.Duration(s)*time.Second, PollMin), PollMax)
 	return nil
 }

@@ -25,6 +25,8 @@ type Request struct {
 	Resume bool       // frames carry positions; always on SSE and poll
 	Poll   time.Duration
 
+	Network push.Network // ?network=; none for a poll
+
 	WSKey      string // Sec-WebSocket-Key
 	WSProtocol string // Subprotocol if the client offered it, else empty
 
@@ -38,6 +40,9 @@ type Request struct {
 	// AllowOrigin is set by the session, from its own configuration or from
 	// Origin. Hello and AppendPreflight write it as Access-Control-Allow-Origin.
 	AllowOrigin string
+
+	// RetryMS is set by the session too: how long to wait when the line breaks; 0 says nothing.
+	RetryMS int64
 
 	askedHeaders string // that the page of a preflight wants to send
 	head         bool   // HEAD: the answer has no body

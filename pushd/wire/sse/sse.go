@@ -4,18 +4,23 @@
 package sse
 
 import (
+	"cmp"
+	"strconv"
+
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/wire"
 )
 
-// retry is how long an EventSource waits before it reconnects. It goes out at
-// once with the head, so that the browser's open event does too.
-const retry = "d\r\nretry: 1000\n\n\r\n"
+// retryMS is how long an EventSource waits before it reconnects, without other advice. It
+// goes out at once with the head, so that the browser's open event does too.
+const retryMS = 1000
 
 // Hello is the response head and the reconnection time. The connection ends
 // with the response.
 func (Codec) Hello(dst []byte, r *wire.Request) []byte {
-	return append(wire.AppendOK(dst, r, "text/event-stream", false), retry...)
+	retry := strconv.AppendInt(append(make([]byte, 0, 32), "retry: "...), cmp.Or(r.RetryMS, retryMS), 10)
+	dst = wire.AppendChunkHead(wire.AppendOK(dst, r, "text/event-stream", false), len(retry)+2)
+	return append(append(dst, retry...), "\n\n\r\n"...)
 }
 
 // Codec implements wire.Codec.
