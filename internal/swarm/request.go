@@ -39,7 +39,7 @@ func (w *worker) appendRequest(b []byte, slot uint32, c *record) []byte {
 	switch c.proto {
 	case push.ProtoWS:
 		b = append(b, "\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Version: 13\r\n"+
-			"Sec-WebSocket-Protocol: push.v1\r\nSec-WebSocket-Key: "...)
+			"Sec-WebSocket-Key: "...)
 		b = append(b, w.wsKey...)
 	case push.ProtoSSE:
 		b = append(b, "\r\nAccept: text/event-stream"...)
