@@ -11,6 +11,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/internal/settings"
 	"github.com/pushfleet/pushfleet/pushd/auth"
+	"github.com/pushfleet/pushfleet/pushd/dispatch"
 )
 
 const (
@@ -55,6 +56,14 @@ func (c *Config) checkAddresses(add settings.Adder, ports *settings.Ports) {
 				}
 			}
 		}
+	}
+	for _, text := range c.Advertise {
+		if _, err := dispatch.URL(text); err != nil {
+			add("advertise", "%s", err)
+		}
+	}
+	if len(c.Advertise) > dispatch.URLsMax {
+		add("advertise", "%d addresses: give at most %d", len(c.Advertise), dispatch.URLsMax)
 	}
 	if a, ok := ports.Take("private", c.Private); ok && !a.Addr().IsLoopback() {
 		add("private", "%s can be reached from other machines, and the server API asks nobody who he is: keep it on 127.0.0.1 and reach it by ssh -L or through a proxy that authenticates", c.Private)

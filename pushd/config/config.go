@@ -23,6 +23,7 @@ type Config struct {
 	ListenProxy  []string       // client addresses whose connections begin with a PROXY header
 	ListenTLS    []string       // client addresses that speak TLS
 	ListenBoth   []string       // client addresses that speak it after a PROXY header
+	Advertise    []string       // URLs by which clients reach this very node
 	TLS          TLS            // of ListenTLS and ListenBoth
 	ProxyTrusted []netip.Prefix // peers that may send a PROXY header
 	CORSOrigins  []string       // origins whose pages may read answers; "*" = any
@@ -101,6 +102,7 @@ func Default(getenv func(string) string) Config {
 		ListenProxy:  []string{},
 		ListenTLS:    []string{},
 		ListenBoth:   []string{},
+		Advertise:    []string{},
 		TLS:          TLS{Certs: []string{}, Keys: []string{}},
 		ProxyTrusted: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("::1/128")},
 		CORSOrigins:  []string{},

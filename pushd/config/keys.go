@@ -33,6 +33,8 @@ func clientKeys() []key {
 			Value: settings.Addrs(func(c *Config) *[]string { return &c.Listen })},
 		{Name: "listen_proxy", Flag: "listen-proxy", Group: groupClients, Arg: "IP:PORT", Help: "client address behind a proxy that sends the PROXY protocol; repeatable",
 			Value: settings.Addrs(func(c *Config) *[]string { return &c.ListenProxy })},
+		{Name: "advertise", Flag: "advertise", Group: groupClients, Arg: "URL", Help: "by which clients reach this very node, as https://gw-1.example; GET /v1/dispatch and drains then name nodes; repeatable",
+			Value: settings.List(func(c *Config) *[]string { return &c.Advertise })},
 		{Name: "share_port", Flag: "share-port", Group: groupClients, Arg: "", Help: "let other pushd of the same user listen on the client addresses too; each then holds a part of the users and is published to by itself",
 			Value: settings.Toggle(func(c *Config) *bool { return &c.SharePort })},
 		{Name: "proxy_trusted", Flag: "proxy-trusted", Group: groupClients, Arg: "CIDR", Help: "peers that may send a PROXY header; repeatable",

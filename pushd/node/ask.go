@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"encoding/json"
 
 	"github.com/pushfleet/pushfleet/pushd/ask"
 	"github.com/pushfleet/pushfleet/pushd/engine"
@@ -10,10 +11,11 @@ import (
 // askOthers has the server API answer for all nodes.
 func (n *Node) askOthers() {
 	n.publish.Node = n.cfg.NodeName
+	a := ask.New(n.cfg.NodeName, n.answer)
+	n.asker = a
 	if n.cfg.StandsAlone() {
 		return
 	}
-	a := ask.New(n.cfg.NodeName, n.publish.Answer)
 	n.publish.Others = a
 	n.engine.users = append(n.engine.users, func(e *engine.Engine) func(context.Context) {
 		end, err := a.Join(e)
@@ -23,4 +25,15 @@ func (n *Node) askOthers() {
 		}
 		return func(context.Context) { end() }
 	})
+}
+
+// questionCard asks for a dispatch.Card. Other questions are calls of the server API.
+const questionCard = "card"
+
+func (n *Node) answer(ctx context.Context, question string) []byte {
+	if question != questionCard {
+		return n.publish.Answer(ctx, question)
+	}
+	text, _ := json.Marshal(n.card()) // without it the node is one that is silent
+	return text
 }

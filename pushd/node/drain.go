@@ -129,6 +129,7 @@ var errDrained = errors.New("node is draining: pushctl undrain ends that")
 func (n *Node) sendAway(ctx context.Context, o *drainOrder) {
 	defer close(o.ended)
 	defer o.stop()
+	n.gatherCards(ctx)
 	tick := time.NewTicker(drainEvery)
 	defer tick.Stop()
 	for last, due, first := time.Now(), 1.0, 0; ; first++ {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/pushd/admin"
+	"github.com/pushfleet/pushfleet/pushd/dispatch"
 	"github.com/pushfleet/pushfleet/pushd/events"
 	"github.com/pushfleet/pushfleet/pushd/fleet"
 	"github.com/pushfleet/pushfleet/pushd/inbox"
@@ -35,6 +36,7 @@ type knobs struct {
 	recorder recorder.Knobs
 	inbox    inbox.Knobs
 	events   events.Knobs
+	dispatch dispatch.Knobs
 	messages *knob.Int
 	closed   *knob.Int
 	drain    *knob.Duration
@@ -61,6 +63,7 @@ func newKnobs(connsMax int64) knobs {
 		recorder: recorder.NewKnobs(r),
 		inbox:    inbox.NewKnobs(r),
 		events:   events.NewKnobs(r),
+		dispatch: dispatch.NewKnobs(r),
 		messages: r.Bytes(knob.Spec{Name: "memory.message_bytes_max", Risk: knob.High,
 			Help: "Message bytes that all queues and replay rings of the node may hold; beyond it publishes are dropped with reason memory."},
 			512<<20, 1<<20, messageSpace),

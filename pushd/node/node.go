@@ -24,6 +24,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/access"
+	"github.com/pushfleet/pushfleet/pushd/ask"
 	"github.com/pushfleet/pushfleet/pushd/auth"
 	"github.com/pushfleet/pushfleet/pushd/config"
 	"github.com/pushfleet/pushfleet/pushd/conns"
@@ -71,6 +72,7 @@ type Node struct {
 	inbox    *inboxRoom   // nil while there can be none
 	fleet    *fleet.Fleet // nil: the node stands alone
 	events   telling
+	asker    *ask.Asker
 	bearers  *access.Book // that open the API; nil without one
 
 	planted planted // trouble, in builds for tests
@@ -237,6 +239,7 @@ func (n *Node) build() error {
 	n.publish = publish.New(api)
 	n.askOthers()
 	n.joinInbox()
+	n.buildDispatch()
 	n.tuner = tune.New(tune.Config{Knobs: n.knobs.tune, Registry: n.knobs.registry, Backlog: n.backlog})
 	n.workers.Shared, n.workers.Publisher = n.shared, n.publish
 	n.figures = figures.New(figures.Config{Node: n.tell})
@@ -290,6 +293,7 @@ func (n *Node) Start(ctx context.Context) error {
 		}
 	}
 	n.state.Store(stateServing)
+	n.startDispatch()
 	n.log.Info("serving", "node", n.cfg.NodeName, "clients", n.ClientAddrs(), "private", n.PrivateAddr(), "api", n.private.api, "health", n.private.health,
 		"admin", n.cfg.AdminSocket, "loops", n.loops, "conns_max", n.knobs.session.ConnsMax.Get(), "auth", n.cfg.Auth,
 		"keeper", n.keepers(), "shadow", n.cfg.Shadow)
@@ -419,6 +423,7 @@ func (n *Node) Stop(ctx context.Context) error {
 	if n.fleet == nil || !n.fleet.Takes() {
 		n.shared.Router.End()
 	}
+	n.gatherCards(ctx)
 	n.drainLoops(ctx, window)
 	n.handOn(ctx)
 	n.tuner.Close()

@@ -15,6 +15,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/keyed"
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushd/dispatch"
 	"github.com/pushfleet/pushfleet/pushd/reactor"
 	"github.com/pushfleet/pushfleet/pushd/receipt"
 	"github.com/pushfleet/pushfleet/pushd/router"
@@ -68,6 +69,8 @@ type Config struct {
 	Others   Others       // nil: the node stands alone; may be set until the first request
 	Inbox    Inbox        // nil: messages of the class stored are not; may be set until the first request
 	Fleet    Fleet        // nil: there are no other nodes
+
+	Dispatch *dispatch.Dispatcher // nil: no node is named to clients; may be set until the first request
 }
 
 // Publisher serves the API. Its methods may be called from any goroutine.

@@ -39,6 +39,7 @@ func (p *Publisher) routes() []route {
 			w.Header()["Content-Type"] = asJSON
 			_, _ = w.Write(described) // the client is gone; nobody to tell
 		}},
+		{"GET", "/v1/dispatch", keeperapi.CallUsers, p.serveDispatch},
 		{"GET", "/v1/inbox", keeperapi.CallUsers, func(w http.ResponseWriter, r *http.Request, _ names) { p.serveInbox(w, r) }},
 		{"GET", "/v1/users/{user}", keeperapi.CallUsers, func(w http.ResponseWriter, r *http.Request, n names) { p.serveUser(w, r, n.user) }},
 		{"GET", "/v1/users/{user}/messages", keeperapi.CallUsers, func(w http.ResponseWriter, r *http.Request, n names) { p.serveHistory(w, r, n.user, false) }},

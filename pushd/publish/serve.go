@@ -170,6 +170,18 @@ func (p *Publisher) serveUser(w http.ResponseWriter, r *http.Request, u string) 
 	answer(w, http.StatusOK, info)
 }
 
+// serveDispatch tells a back end where a user is to connect.
+func (p *Publisher) serveDispatch(w http.ResponseWriter, r *http.Request, _ names) {
+	q := r.URL.Query()
+	if q.Get("user") == "" {
+		refuse(w, http.StatusBadRequest, "bad_field", "say for whom: ?user=NAME")
+	} else if where, no := p.Dispatch.Where(q.Get("user"), q.Get("region")); no != nil {
+		access.Refuse(w, no)
+	} else {
+		answer(w, http.StatusOK, where)
+	}
+}
+
 // serveKick closes a user's connections.
 func (p *Publisher) serveKick(w http.ResponseWriter, r *http.Request, user string) {
 	var k pushdapi.Kicked

@@ -1,8 +1,10 @@
 package session
 
 import (
+	"encoding/json"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/reactor"
 	"github.com/pushfleet/pushfleet/pushd/wire"
 )
@@ -49,6 +51,19 @@ func (t *Table) SendAway(n int, notice time.Duration) (asked int) {
 
 // sayDrain asks a client to connect elsewhere, and says goodbye after a time.
 func (t *Table) sayDrain(slot uint32, c *Conn, after time.Duration) {
-	t.out.controlFrame(slot, c, wire.TypeDrain, wire.DrainMsg(nil, int(after/time.Millisecond)))
+	urls := t.Dispatch.Away(t.Router.First(t.handle(slot), c.users))
+	t.out.controlFrame(slot, c, wire.TypeDrain, wire.DrainMsg(nil, int(after/time.Millisecond), urls...))
 	t.due(slot, dueGoodbye, after)
+}
+
+// dispatch tells a user where to connect, and ends the connection.
+func (h *handshakes) dispatch(slot uint32, r *wire.Request, user string) {
+	where, no := h.Dispatch.Where(user, r.Region)
+	if no != nil {
+		h.reject(slot, push.CloseBadRequest, &wire.HTTPError{Status: no.Status, Code: no.Code, Message: no.Message, RetryAfter: h.retryAfter()}, r)
+		return
+	}
+	body, _ := json.Marshal(where) // strings and numbers
+	h.out.control(slot, &h.conns[slot], wire.AppendJSON(h.scratch[:0], r, append(body, '\n')))
+	h.out.end(slot, answered, push.CloseClient, "dispatch")
 }

@@ -190,7 +190,7 @@ func (h *handshakes) request(slot uint32, b []byte) (n int) {
 		return 0
 	}
 	switch {
-	case h.conns[slot].why == push.CloseMaxConns:
+	case h.conns[slot].why == push.CloseMaxConns && !req.Dispatch:
 		h.full(slot, req)
 		return n
 	case h.denied(h.peerOf(&h.conns[slot]).Addr()):
@@ -221,11 +221,14 @@ func (h *handshakes) request(slot uint32, b []byte) (n int) {
 	if bad == nil && slices.ContainsFunc(id.Users, h.Router.Orders.Barred) {
 		bad, why = barred, push.CloseKicked
 	}
-	if bad != nil {
+	switch {
+	case bad != nil:
 		h.reject(slot, why, bad, req)
-		return n
+	case req.Dispatch:
+		h.dispatch(slot, req, id.Users[0])
+	default:
+		h.welcome(slot, req, id)
 	}
-	h.welcome(slot, req, id)
 	return n
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/auth"
+	"github.com/pushfleet/pushfleet/pushd/dispatch"
 	"github.com/pushfleet/pushfleet/pushd/queue"
 	"github.com/pushfleet/pushfleet/pushd/reactor"
 	"github.com/pushfleet/pushfleet/pushd/receipt"
@@ -45,11 +46,12 @@ type Shared struct {
 	Knobs        Knobs
 	QueueKnobs   queue.Knobs
 	RouterKnobs  router.Knobs
-	Tap          *tap.Tap        // nil: nothing is mirrored
-	TLS          *tlsconn.Server // nil: no client speaks it
-	Open         atomic.Int64    // connections of the node, handshakes included
-	Others       Others          // nil: there are no other nodes
-	Inbox        Inbox           // nil: class stored is a policy of queues only
+	Tap          *tap.Tap             // nil: nothing is mirrored
+	TLS          *tlsconn.Server      // nil: no client speaks it
+	Open         atomic.Int64         // connections of the node, handshakes included
+	Others       Others               // nil: there are no other nodes
+	Inbox        Inbox                // nil: class stored is a policy of queues only
+	Dispatch     *dispatch.Dispatcher // nil: no node is named to clients
 	// Doubt has Table.Doubt called for a connection of any loop, and does not wait; or nil.
 	Doubt func(push.Handle)
 	// Uplink takes what a client sends to the back end, or refuses it with a code for the

@@ -68,9 +68,14 @@ func appendPosField(dst []byte, pos string) []byte {
 	return appendString(append(dst, `,"pos":`...), pos)
 }
 
-// DrainMsg appends a TypeDrain object: come back after so many milliseconds.
-func DrainMsg(dst []byte, afterMS int) []byte {
+// DrainMsg appends a TypeDrain object: come back after so many milliseconds, at
+// one of the addresses if there are any.
+func DrainMsg(dst []byte, afterMS int, urls ...string) []byte {
 	dst = strconv.AppendInt(append(dst, `{"type":"drain","after_ms":`...), int64(afterMS), 10)
+	if len(urls) > 0 {
+		list, _ := json.Marshal(urls) // strings
+		dst = append(append(dst, `,"urls":`...), list...)
+	}
 	return append(dst, '}')
 }
 

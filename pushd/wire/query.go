@@ -41,7 +41,7 @@ func readQuery(r *Request, raw string) *HTTPError {
 	r.Token, r.Tee = q.Get("token"), q.Get("tee") == "1"
 	r.TextPing = q.Get("ping") == "text" && r.Proto != push.ProtoStream
 	r.Last = newest(q.Get("lastEventId"), q.Get("last")) // the first is what polyfills of EventSource add
-	r.Network = network(q.Get("network"))
+	r.Network, r.Region = network(q.Get("network")), q.Get("region")
 	return readPoll(r, q)
 }
 

@@ -12,8 +12,11 @@ import (
 	"github.com/pushfleet/pushfleet/internal/push"
 )
 
-// Path is the one path of the client listener.
-const Path = "/connect"
+// The paths of the client listener.
+const (
+	Path         = "/connect"
+	PathDispatch = "/v1/dispatch"
+)
 
 // Request is what a client asks for when it connects.
 type Request struct {
@@ -25,7 +28,9 @@ type Request struct {
 	Resume bool       // frames carry positions; always on SSE and poll
 	Poll   time.Duration
 
-	Network push.Network // ?network=; none for a poll
+	Dispatch bool         // it only asks where to connect
+	Region   string       // ?region=, for that
+	Network  push.Network // ?network=; none for a poll
 
 	WSKey      string // Sec-WebSocket-Key
 	WSProtocol string // Subprotocol if the client offered it, else empty
@@ -102,6 +107,7 @@ func readRequest(h *http.Request) (*Request, *HTTPError) {
 		Host:       h.Host,
 		Origin:     h.Header.Get("Origin"),
 		KeepAlive:  !hasToken(h.Header, "Connection", "close"),
+		Dispatch:   h.URL.Path == PathDispatch,
 		Preflight:  h.Method == http.MethodOptions,
 		head:       h.Method == http.MethodHead,
 		authorized: bearer(h.Header.Get("Authorization")) != "",
@@ -306,7 +312,7 @@ func checkHead(h *http.Request) *HTTPError {
 	case h.ProtoMajor != 1 || h.ProtoMinor < 1:
 		return &HTTPError{Status: http.StatusHTTPVersionNotSupported, Code: "http_version",
 			Message: fmt.Sprintf("%s is not supported: use HTTP/1.1; a proxy in front must be told so (nginx: proxy_http_version 1.1)", h.Proto)}
-	case h.URL.Path != Path:
+	case h.URL.Path != Path && h.URL.Path != PathDispatch:
 		return &HTTPError{Status: http.StatusNotFound, Code: "not_found", Message: "there is only GET " + Path + " here; the server API is on the private listener"}
 	case h.Method != http.MethodGet && !preflight:
 		return &HTTPError{Status: http.StatusMethodNotAllowed, Code: "method", Message: "use GET " + Path}

@@ -71,6 +71,15 @@ func AppendHTTPError(dst []byte, e *HTTPError, r *Request) []byte {
 	body = appendString(append(body, `,"error":`...), e.Message)
 	body = append(body, "}\n"...)
 
+	return appendAnswer(dst, e, r, body)
+}
+
+// AppendJSON appends a whole response of status 200, which ends the connection.
+func AppendJSON(dst []byte, r *Request, body []byte) []byte {
+	return appendAnswer(dst, &HTTPError{Status: http.StatusOK}, r, body)
+}
+
+func appendAnswer(dst []byte, e *HTTPError, r *Request, body []byte) []byte {
 	dst = strconv.AppendInt(append(dst, "HTTP/1.1 "...), int64(e.Status), 10)
 	dst = append(append(dst, ' '), http.StatusText(e.Status)...)
 	dst = append(append(dst, "\r\n"...), errorHeaders(e.Status)...)

@@ -1,0 +1,98 @@
+package dispatch
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+)
+
+// URLsMax bounds the addresses of one node.
+const URLsMax = 4
+
+// Knobs are the hot settings of dispatching.
+type Knobs struct {
+	Weight *knob.Float
+	TTL    *knob.Duration
+}
+
+// NewKnobs declares them.
+func NewKnobs(r *knob.Registry) Knobs {
+	return Knobs{
+		Weight: r.Float(knob.Spec{Name: "dispatch.weight", Risk: knob.Medium, Acts: knob.NewConns,
+			Help: "Share of clients that GET /v1/dispatch sends to this node, beside others of its region: 2 is twice as many, 0 none."}, 1, 0, 100),
+		TTL: r.Duration(knob.Spec{Name: "dispatch.ttl", Risk: knob.Low,
+			Help: "How long a client may use the addresses that it was told."}, 5*time.Minute, time.Second, 24*time.Hour),
+	}
+}
+
+// Dispatcher answers for one node. Its methods may be called from any goroutine, and do not
+// wait; those that answer also on nil, which is a node that advertises nothing.
+type Dispatcher struct {
+	Knobs   Knobs
+	RetryMS func() int64 // advice for one client
+
+	now atomic.Pointer[view]
+}
+
+type view struct {
+	region    string
+	all, away board
+}
+
+// Set tells how this node and those that have answered are now. Call it before anybody asks.
+func (d *Dispatcher) Set(own Card, others []Card) {
+	all := append(slices.Clone(others), own)
+	v := &view{region: own.Region, all: newBoard(all)}
+	if own.Weight > 0 { // it only gives some away
+		v.away = newBoard(slices.DeleteFunc(lacking(all), func(c Card) bool { return c.Node == own.Node }))
+	}
+	if len(v.away) == 0 {
+		v.away = newBoard(others)
+	}
+	d.now.Store(v)
+}
+
+// Where is the answer for a user in a region, by default that of this node.
+func (d *Dispatcher) Where(user, region string) (*pushdapi.Dispatch, *pushdapi.Error) {
+	if d == nil {
+		return nil, &pushdapi.Error{Status: http.StatusNotFound, Code: "no_dispatch", Message: "this node does not know how clients reach it: start all with --advertise URL, or use /connect"}
+	}
+	v := d.now.Load()
+	urls := v.all.urls(user, cmp.Or(region, v.region))
+	if len(urls) == 0 {
+		return nil, &pushdapi.Error{Status: http.StatusServiceUnavailable, Code: "no_node", Message: "no node takes clients now: ask again later"}
+	}
+	return &pushdapi.Dispatch{URLs: urls, TTLMS: d.Knobs.TTL.Get().Milliseconds(), RetryMS: d.RetryMS()}, nil
+}
+
+// Away is where a user is to go whom this node sends away; nil if that is not known.
+func (d *Dispatcher) Away(user string) []string {
+	if d == nil {
+		return nil
+	}
+	v := d.now.Load()
+	return v.away.urls(user, v.region)
+}
+
+// URL reads an address that a node advertises, and returns it as clients are told it.
+func URL(text string) (string, error) {
+	u, err := url.Parse(text)
+	if err == nil {
+		u.Scheme = strings.Replace(u.Scheme, "ws", "http", 1)
+	}
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.User != nil || u.RawQuery+u.Fragment != "" || len(text) > 200 {
+		return "", fmt.Errorf("%.200q is no address for clients: write https://HOST[:PORT][/PATH]", text)
+	}
+	if u.Path == "" || u.Path == "/" {
+		u.Path = "/connect"
+	}
+	return u.String(), nil
+}

@@ -1,0 +1,94 @@
+package dispatch
+
+import (
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/pushfleet/pushfleet/internal/knob"
+)
+
+func card(name, region string, weight float64) Card {
+	return Card{Node: name, URLs: []string{name}, Region: region, Weight: weight}
+}
+
+// 10 million clients on 1,000 nodes in 5 regions; every hundredth node has twice or three
+// times the weight.
+func TestSimulation(t *testing.T) {
+	const nodes, regions, clients = 1000, 5, 10_000_000
+	var cards []Card
+	weights := map[string]float64{}
+	for i := range nodes {
+		c := card("gw-"+strconv.Itoa(i), strconv.Itoa(i*regions/nodes), 1)
+		if i%100 == 0 {
+			c.Weight = float64(2 + i/100%2)
+		}
+		cards, weights[c.Region] = append(cards, c), weights[c.Region]+c.Weight
+	}
+	lost := func(c Card) bool { return strings.HasSuffix(c.Node, "7") } // a tenth
+	b, after := newBoard(cards), newBoard(slices.DeleteFunc(slices.Clone(cards), lost))
+	got := map[*Card]float64{}
+	for i := range clients {
+		user, region := "u-"+strconv.Itoa(i), i%regions
+		first := best(hash(user), b[region*nodes/regions:][:nodes/regions])[0] // pick, but for its spare in another region
+		got[first]++
+		if i%97 != 0 {
+			continue
+		}
+		told, now := b.pick(user, first.Region), after.pick(user, first.Region)[0]
+		at := slices.IndexFunc(told[:2], func(c *Card) bool { return !lost(*c) })
+		if told[0] != first || at >= 0 && told[at].Node != now.Node {
+			t.Fatalf("%s was told %v and %v, after the loss %v", user, told[0], told[1], now)
+		}
+	}
+	worst := 0.0
+	for _, e := range b {
+		worst = max(worst, math.Abs(got[e.Card]/(clients/regions*e.Weight/weights[e.Region])-1))
+	}
+	if t.Logf("the worst node is %.1f %% off its weight", 100*worst); worst > 0.05 {
+		t.Fail()
+	}
+}
+
+func TestShares(t *testing.T) {
+	f := func(own Card, others []Card, region string, place int, want map[string]float64) {
+		t.Helper()
+		d := Dispatcher{Knobs: NewKnobs(knob.NewRegistry()), RetryMS: func() int64 { return 0 }}
+		d.Set(own, others)
+		got := map[string]float64{}
+		for i := range 10_000 {
+			urls := d.Away(strconv.Itoa(i))
+			if a, _ := d.Where(strconv.Itoa(i), region); region != "away" {
+				urls = a.URLs
+			}
+			got[urls[place]] += 1e-4
+		}
+		if !maps.EqualFunc(got, want, func(a, b float64) bool { return math.Abs(a-b) < 0.02 }) {
+			t.Errorf("%v, want %v", got, want)
+		}
+	}
+	a, b, c, far := card("a", "eu", 1), card("b", "eu", 1), card("c", "eu", 1), card("far", "us", 1)
+	with := func(c Card, load float64, conns int64) Card { c.Load, c.Conns = load, conns; return c }
+	f(a, []Card{b, far}, "", 0, map[string]float64{"a": 0.5, "b": 0.5})
+	f(a, []Card{b, c, far}, "", 2, map[string]float64{"far": 1})
+	f(a, []Card{b, far}, "us", 0, map[string]float64{"far": 1})
+	f(a, []Card{far}, "moon", 0, map[string]float64{"a": 0.5, "far": 0.5})
+	f(card("a", "eu", 0), []Card{far}, "", 0, map[string]float64{"far": 1})
+	f(with(a, 0.69, 0), []Card{with(b, 0.85, 0)}, "", 0, map[string]float64{"a": 0.8, "b": 0.2})
+	f(with(a, 0, 71), []Card{with(b, 0, 70), with(c, 0, 1)}, "away", 0, map[string]float64{"c": 1})
+	f(card("a", "eu", 0), []Card{with(b, 0, 70), with(c, 0, 1)}, "away", 0, map[string]float64{"b": 0.5, "c": 0.5})
+}
+
+func TestURL(t *testing.T) {
+	for text, want := range map[string]string{
+		"WSS://gw.example:8443/": "https://gw.example:8443/connect", "http://[::1]:80/push/connect": "http://[::1]:80/push/connect",
+		"gw.example:443": "", "https://:443": "", "https://a:b@gw.example": "", "https://gw.example?x=1": "",
+	} {
+		if got, err := URL(text); got != want || (err != nil) != (want == "") {
+			t.Errorf("%s: %q, %v", text, got, err)
+		}
+	}
+}
