@@ -89,9 +89,11 @@ type Client struct {
 	random  func(most time.Duration) time.Duration
 
 	// Of Run alone.
-	token string
-	fresh bool // the token has not served yet
-	tries int  // since a connection was good
+	token  string
+	fresh  bool // the token has not served yet
+	tries  int  // since a connection was good
+	route  route
+	advice time.Duration // how long to wait if the line breaks
 
 	mu      sync.Mutex
 	changed sync.Cond // anything below has
@@ -105,6 +107,7 @@ type Client struct {
 }
 
 // New returns a client of the node or balancer at url, such as https://push.example/connect.
+// With https://push.example/v1/dispatch the fleet is asked where to connect.
 func New(url string, o Options) *Client {
 	c := &Client{url: url, options: o, random: rand.N[time.Duration], handled: o.Pos, acked: o.Pos, groups: map[string]*group{}}
 	c.changed.L = &c.mu
@@ -142,6 +145,36 @@ func (c *Client) Run(ctx context.Context) error {
 		return nil
 	}
 	return err
+}
+
+// Up sends data, as JSON, to the back end (pushd --events-url), and returns when the node has it. It fails
+// at once while there is no connection. If ctx or the connection ends before the answer, nobody knows.
+func (c *Client) Up(ctx context.Context, data any) error {
+	text, err := json.Marshal(data)
+	if err != nil {
+		return err
+	}
+	done := make(chan error, 1)
+	c.update(func() {
+		l := c.line
+		if l == nil {
+			done <- errors.New("there is no connection")
+			return
+		}
+		l.tasks.Go(func() { // ends with the line
+			answer, err := c.ask(l, command{Type: "up", Data: text})
+			if err == nil && answer.Type != "ok" {
+				err = fmt.Errorf("%v: %s", answer.Code, answer.Text)
+			}
+			done <- err
+		})
+	})
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // update changes what others may wait for.

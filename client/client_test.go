@@ -14,7 +14,7 @@ import (
 func TestGoesOnBehindTheLastMessage(t *testing.T) {
 	inWorld(t, Options{Pos: "old-7"}, func(w *world) {
 		l := w.line()
-		if l.query.Encode() != "a=1&last=old-7&resume=1" || l.token != "" {
+		if l.query.Encode() != "a=1&last=old-7&network=other&resume=1" || l.token != "" {
 			t.Errorf("asked %v with token %q", l.query, l.token)
 		}
 		l.hello(`,"pos":"e-0"`)
@@ -322,4 +322,49 @@ func TestAddress(t *testing.T) {
 			t.Errorf("%s is an address", address)
 		}
 	}
+}
+
+func TestTheNodeSaysWhereAndWhen(t *testing.T) {
+	inWorld(t, Options{}, func(w *world) {
+		l := w.line()
+		goes := func(host string) (took time.Duration) {
+			l.close(0, "")
+			if l, took = w.next(); l.host != host || l.query.Get("a") != "1" {
+				t.Errorf("went to %s?%v, want %s", l.host, l.query, host)
+			}
+			return took
+		}
+		l.hello("")
+		l.say(`{"type":"drain","urls":["http://plain/connect","https://b/connect","https://c/connect"]}`)
+		goes("b")
+		goes("c")
+		l.hello(`,"retry_ms":17000`)
+		l.say(`{"type":"ping","ping_ms":200000}`)
+		if time.Sleep(200 * time.Second); len(l.commands()) > 0 {
+			t.Error("a heartbeat that has grown was taken for silence")
+		}
+		if took := goes("c"); took != 17*time.Second {
+			t.Errorf("came back after %s", took)
+		}
+		goes("push.example")
+	})
+}
+
+func TestUp(t *testing.T) {
+	inWorld(t, Options{}, func(w *world) {
+		l := w.line()
+		f := func(then func(), want string) {
+			done := make(chan error)
+			go func() { done <- w.Up(w.t.Context(), 7) }()
+			synctest.Wait()
+			then()
+			if got := fmt.Sprint(<-done); got != want {
+				t.Errorf("%s, want %s", got, want)
+			}
+		}
+		f(func() { l.hello("") }, "there is no connection")
+		f(func() { l.answer() }, "<nil>")
+		f(func() { l.answer("") }, "forbidden: no")
+		f(func() { l.close(0, "") }, "the line broke: EOF")
+	})
 }

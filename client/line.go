@@ -27,22 +27,25 @@ const (
 type frame struct {
 	Message
 	Gap
-	Type   string `json:"type"`
-	Pos    string `json:"pos"`
-	Ref    int    `json:"ref"`
-	Code   any    `json:"code"`
-	Text   string `json:"message"`
-	PingMS int64  `json:"ping_ms"`
-	TTLMS  int64  `json:"ttl_ms"`
+	Type    string   `json:"type"`
+	Pos     string   `json:"pos"`
+	Ref     int      `json:"ref"`
+	Code    any      `json:"code"`
+	Text    string   `json:"message"`
+	PingMS  int64    `json:"ping_ms"`
+	TTLMS   int64    `json:"ttl_ms"`
+	RetryMS int64    `json:"retry_ms"`
+	URLs    []string `json:"urls"`
 }
 
 // command is what a client sends.
 type command struct {
-	Type  string `json:"type"`
-	Ref   int    `json:"ref,omitempty"`
-	Group string `json:"group,omitempty"`
-	Token string `json:"token,omitempty"`
-	Pos   string `json:"pos,omitempty"`
+	Type  string          `json:"type"`
+	Ref   int             `json:"ref,omitempty"`
+	Group string          `json:"group,omitempty"`
+	Token string          `json:"token,omitempty"`
+	Pos   string          `json:"pos,omitempty"`
+	Data  json.RawMessage `json:"data,omitempty"`
 }
 
 // line is a WebSocket to a node. It lives as long as its context, whose cause says why it ended.
@@ -56,34 +59,41 @@ type line struct {
 	out   io.Writer
 
 	heard   atomic.Bool        // something, since that was last asked
+	pingMS  atomic.Int64       // the longest silence, as last told
 	answers map[int]chan frame // to commands under way; guarded by Client.mu
 	asked   int
 }
 
-// dial opens a line. A refusal by the node is a *CloseError.
-func dial(ctx context.Context, transport http.RoundTripper, url, token string) (*line, error) {
+// get returns an answer of the status that is wanted. A refusal by the node is a *CloseError.
+func get(ctx context.Context, transport http.RoundTripper, url, token string, headers map[string]string, want int) (*http.Response, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
 		return nil, err
 	}
-	nonce := make([]byte, 16)
-	rand.Read(nonce) // never fails
-	key := base64.StdEncoding.EncodeToString(nonce)
-	for name, value := range map[string]string{
-		"Connection": "Upgrade", "Upgrade": "websocket", "Sec-WebSocket-Version": "13", "Sec-WebSocket-Key": key,
-	} {
+	for name, value := range headers {
 		request.Header.Set(name, value)
 	}
 	if token != "" {
 		request.Header.Set("Authorization", "Bearer "+token)
 	}
 	response, err := transport.RoundTrip(request)
-	if err != nil {
-		return nil, err
-	}
-	if response.StatusCode != http.StatusSwitchingProtocols {
+	if err == nil && response.StatusCode != want {
 		defer response.Body.Close()
 		return nil, refusal(response)
+	}
+	return response, err
+}
+
+// dial opens a line.
+func dial(ctx context.Context, transport http.RoundTripper, url, token string) (*line, error) {
+	nonce := make([]byte, 16)
+	rand.Read(nonce) // never fails
+	key := base64.StdEncoding.EncodeToString(nonce)
+	response, err := get(ctx, transport, url, token, map[string]string{
+		"Connection": "Upgrade", "Upgrade": "websocket", "Sec-WebSocket-Version": "13", "Sec-WebSocket-Key": key,
+	}, http.StatusSwitchingProtocols)
+	if err != nil {
+		return nil, err
 	}
 	conn, ok := response.Body.(io.ReadWriteCloser)
 	if !ok || response.Header.Get("Sec-WebSocket-Accept") != accept(key) {
@@ -109,7 +119,8 @@ func refusal(response *http.Response) error {
 	if json.Unmarshal(text, &body) != nil || body.Code == "" {
 		return fmt.Errorf("%s, not said by a node", response.Status)
 	}
-	code := map[string]int{"expired": 4201, "shadow": 4004, "barred": 4001, "max_conns": 4104, "keys": 4105}[body.Code]
+	code := map[string]int{"expired": 4201, "shadow": 4004, "barred": 4001, "max_conns": 4104, "keys": 4105,
+		"address": 4109, "denied": 4110, "app_full": 4111}[body.Code]
 	switch {
 	case code != 0:
 	case response.StatusCode >= 500:
@@ -223,6 +234,12 @@ func (c *Client) ask(l *line, question command) (frame, error) {
 // read hands on the hello and what follows until the line ends.
 func (c *Client) read(l *line, f frame) {
 	for err := error(nil); err == nil; f, err = l.read() {
+		if f.PingMS > 0 {
+			l.pingMS.Store(f.PingMS)
+		}
+		if f.Type == "drain" {
+			c.route.steer(f)
+		}
 		if f.Ref == 0 {
 			c.add(l, f)
 			continue

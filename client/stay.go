@@ -21,6 +21,8 @@ const (
 // errNoToken ends it: the user has left.
 var errNoToken = errors.New("there is no token")
 
+var errSilence = errors.New("silence")
+
 // stay connects again and again. It returns why it does not any more.
 func (c *Client) stay(ctx context.Context, handled <-chan struct{}) error {
 	u, err := url.Parse(c.url)
@@ -30,8 +32,9 @@ func (c *Client) stay(ctx context.Context, handled <-chan struct{}) error {
 	if u.Scheme = strings.Replace(u.Scheme, "ws", "http", 1); u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
 		return fmt.Errorf("%q is no address of a node: say https://HOST/connect", c.url)
 	}
+	c.route = route{home: *u}
 	for {
-		opened, err := c.attempt(ctx, *u, handled)
+		opened, err := c.attempt(ctx, handled)
 		if ctx.Err() != nil {
 			return err
 		}
@@ -53,6 +56,8 @@ func (c *Client) stay(ctx context.Context, handled <-chan struct{}) error {
 func (c *Client) judge(opened time.Duration, why error) (retry time.Duration, final bool) {
 	if opened > steady {
 		c.tries, c.fresh = 0, false
+	} else {
+		c.route.failed()
 	}
 	code := 0
 	if e, ok := errors.AsType[*CloseError](why); ok {
@@ -71,6 +76,9 @@ func (c *Client) judge(opened time.Duration, why error) (retry time.Duration, fi
 		c.tries = max(c.tries, 3)
 	}
 	c.tries++
+	if opened > steady && code == 0 && c.advice > 0 && !errors.Is(why, errSilence) {
+		return c.advice, false
+	}
 	return c.random(backoff(c.tries)), false // others have lost the same node
 }
 
@@ -80,7 +88,7 @@ func backoff(tries int) time.Duration {
 }
 
 // attempt connects, and returns when that is over: how long the connection was open, and why it ended.
-func (c *Client) attempt(ctx context.Context, u url.URL, handled <-chan struct{}) (time.Duration, error) {
+func (c *Client) attempt(ctx context.Context, handled <-chan struct{}) (time.Duration, error) {
 	// The longer it has failed, the more others wait for the same node.
 	soon, cancel := context.WithTimeoutCause(ctx, helloWait+backoff(c.tries), errors.New("no answer in time"))
 	defer cancel()
@@ -90,14 +98,19 @@ func (c *Client) attempt(ctx context.Context, u url.URL, handled <-chan struct{}
 			return 0, err
 		}
 	}
-	query := u.Query()
-	query.Set("resume", "1")
-	query.Set("last", c.newest) // only lines change it
-	u.RawQuery = query.Encode()
 	transport := c.options.Transport
 	if transport == nil {
 		transport = http.DefaultTransport
 	}
+	u, err := c.route.next(soon, transport, c.token)
+	if err != nil {
+		return 0, err
+	}
+	query := u.Query()
+	query.Set("network", cmp.Or(query.Get("network"), "other"))
+	query.Set("resume", "1")
+	query.Set("last", c.newest) // only lines change it
+	u.RawQuery = query.Encode()
 	l, err := dial(soon, transport, u.String(), c.token)
 	if err != nil {
 		if soon.Err() != nil {
@@ -145,8 +158,10 @@ func (c *Client) renew(ctx context.Context) error {
 func (c *Client) serve(l *line, hello frame) {
 	context.AfterFunc(l.ctx, func() { c.update(func() {}) })
 	c.update(func() { c.acked = cmp.Or(hello.Pos, c.acked) }) // the node knows its own
+	c.advice = time.Duration(hello.RetryMS) * time.Millisecond
+	l.pingMS.Store(cmp.Or(hello.PingMS, 25_000))
 	l.tasks.Go(func() { c.read(l, hello) })
-	l.tasks.Go(func() { c.watch(l, time.Duration(hello.PingMS)*time.Millisecond) })
+	l.tasks.Go(func() { c.watch(l) })
 	if c.options.Token != nil && hello.TTLMS > 0 {
 		l.tasks.Go(func() { c.keepToken(l, time.Duration(hello.TTLMS)*time.Millisecond) })
 	}
@@ -157,10 +172,10 @@ func (c *Client) serve(l *line, hello frame) {
 }
 
 // watch sees to it that something is heard, and tells the node now and then what was handled.
-func (c *Client) watch(l *line, every time.Duration) {
-	for l.wait(cmp.Or(every, 25*time.Second)) {
+func (c *Client) watch(l *line) {
+	for l.wait(time.Duration(l.pingMS.Load()) * time.Millisecond) {
 		if !l.heard.Swap(false) && !c.full() && !l.alive() {
-			l.end(errors.New("silence"))
+			l.end(errSilence)
 		}
 		c.acknowledge(l)
 	}

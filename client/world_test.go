@@ -84,7 +84,7 @@ func (w *world) RoundTrip(r *http.Request) (*http.Response, error) {
 // open takes a client in.
 func (w *world) open(r *http.Request) (*end, *http.Response) {
 	here, there := net.Pipe()
-	e := &end{conn: there, query: r.URL.Query(), token: strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer "), came: time.Now()}
+	e := &end{conn: there, host: r.URL.Host, query: r.URL.Query(), token: strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer "), came: time.Now()}
 	w.mu.Lock()
 	w.lines = append(w.lines, e)
 	w.mu.Unlock()
@@ -97,6 +97,7 @@ func (w *world) open(r *http.Request) (*end, *http.Response) {
 type end struct {
 	conn  net.Conn
 	query url.Values
+	host  string
 	token string
 	came  time.Time
 

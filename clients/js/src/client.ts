@@ -6,6 +6,7 @@ import { openSocket, request, type Events, type Frame } from "./lines.js";
 const steadyMs = 5000; // open for so long, a connection counts as good
 const answerMs = 5000; // for a line to show that it is alive
 const offlineMs = 60_000; // between attempts of a machine that says it is offline: it errs
+const drainMs = 900_000; // for which the addresses of a drain are good
 const foreverMs = 2 ** 31 - 1; // the longest timer
 
 /** The longest wait after so many attempts in a row. */
@@ -17,7 +18,7 @@ const signs = ["online", "offline", "visibilitychange", "pageshow", "pagehide"];
 type Window = Partial<Pick<EventTarget, "addEventListener">> & {
   location?: { href: string };
   document?: { hidden: boolean };
-  navigator?: { onLine?: boolean };
+  navigator?: { onLine?: boolean; connection?: { type?: string } };
   WebSocket?: Options["WebSocket"];
 };
 const page = globalThis as Window;
@@ -42,6 +43,11 @@ export class Client implements Connection {
   #quiet = false; // nothing heard since the timer of silence was set
   #pingMs = 0;
   #said = ""; // by the node, of why it will close
+
+  #urls: string[] = []; // to try before its own address, the present one first
+  #at = ""; // where the present attempt goes
+  #until = 0; // when they are too old
+  #advice?: number; // how long to wait if this line breaks
 
   #pos: string; // of the newest frame
   #acked: string; // position up to which the node knows that messages were handled
@@ -72,6 +78,19 @@ export class Client implements Connection {
 
   readonly bind = (group: string): Promise<void> => this.#groups.bind(group);
   readonly unbind = (group: string): void => { this.#groups.unbind(group); };
+
+  readonly up = (data: unknown): Promise<void> => new Promise((resolve, reject) => {
+    const { signal } = this.#line;
+    const lost = (): void => { reject(new Error("no connection")); };
+    const asked = this.#ask({ type: "up", data });
+    if (asked) signal.addEventListener("abort", lost);
+    else lost();
+    void asked?.then(({ type, code, message }) => {
+      signal.removeEventListener("abort", lost);
+      if (type === "ok") resolve();
+      else reject(Object.assign(new Error(message), { code }));
+    });
+  });
 
   readonly check = (): void => {
     if (this.state === "waiting") void this.#attempt();
@@ -167,8 +186,29 @@ export class Client implements Connection {
     };
     this.#said = "";
     this.#byRequest = !this.#socket || this.#shut > (this.#blocked ? 0 : 1);
-    if (!this.#socket || this.#byRequest) void this.#request(signal, on);
+    if (Date.now() > this.#until) this.#urls = [];
+    this.#at = this.#urls[0] ?? this.#url.origin + this.#url.pathname;
+    if (!this.#urls.length && this.#url.pathname.endsWith("/v1/dispatch")) void this.#dispatch(signal, on);
+    else if (!this.#socket || this.#byRequest) void this.#request(signal, on);
     else this.#send = openSocket(this.#socket, this.#address(), this.#token, signal, on);
+  }
+
+  /** Asks where to connect, and does. */
+  async #dispatch(signal: AbortSignal, on: Events): Promise<void> {
+    const frame = (answer: Frame): void => { this.#steer(answer); };
+    await request(this.#options.fetch ?? fetch, this.#address(), this.#token, signal, { ...on, frame });
+    try {
+      if (this.#urls.length && !signal.aborted) this.#open(signal);
+      else on.end(1006, "no address");
+    } catch (error) {
+      on.end(1006, String(error));
+    }
+  }
+
+  /** Notes where to go next. A token that went by TLS goes nowhere without. */
+  #steer({ urls = [], ttl_ms = drainMs }: Frame): void {
+    this.#urls = urls.filter(url => url.startsWith("https:") || !/^(https|wss):/.test(this.#url.href));
+    this.#until = Date.now() + ttl_ms;
   }
 
   async #request(signal: AbortSignal, on: Events): Promise<void> {
@@ -181,8 +221,9 @@ export class Client implements Connection {
   }
 
   #address(poll?: number): string {
-    const url = new URL(this.#url);
-    const query = { resume: "1", ping: "text", last: this.#pos, ...poll && { poll: String(poll) } };
+    const url = new URL(this.#at + this.#url.search);
+    const network = page.navigator?.connection?.type ?? "other";
+    const query = { resume: "1", ping: "text", network, last: this.#pos, ...poll && { poll: String(poll) } };
     for (const [name, value] of Object.entries(query)) url.searchParams.set(name, value);
     return url.href;
   }
@@ -191,14 +232,17 @@ export class Client implements Connection {
     this.#quiet = false;
     this.#stop("answer");
     this.#pos = frame.pos ?? this.#pos;
+    this.#pingMs = frame.ping_ms ?? this.#pingMs;
     if (frame.ref) this.#answers.get(frame.ref)?.(frame);
+    else if (frame.type === "drain") this.#steer(frame);
     else if (frame.type === "close") this.#lost(Number(frame.code), String(frame.reason));
     else if (frame.type === "error" && !this.#opened) this.#said = `${frame.code}: ${frame.message}`;
     else this.#inbox.add(frame);
     if (frame.type === "hello") this.#hello(frame);
+    else if (frame.ping_ms) this.#listen();
   }
 
-  #hello({ ping_ms, ttl_ms, pos }: Frame): void {
+  #hello({ ping_ms, ttl_ms, retry_ms, pos }: Frame): void {
     if (this.#byRequest && this.#socket && !this.#blocked) {
       this.#blocked = true; // unless the next WebSocket opens
       this.#shut = 0;
@@ -209,6 +253,7 @@ export class Client implements Connection {
     this.#acked = pos ?? this.#acked; // the node knows its own
     if (this.#opened) return; // the next poll
     this.#opened = Date.now();
+    this.#advice = retry_ms;
     this.#stop("attempt");
     this.#blocked &&= this.#byRequest;
     this.#listen();
@@ -270,7 +315,10 @@ export class Client implements Connection {
     if (!this.#opened || !this.#send) return undefined;
     const ref = ++this.#commands;
     this.#send({ ...command, ref });
-    return new Promise(resolve => this.#answers.set(ref, resolve));
+    return new Promise(resolve => this.#answers.set(ref, answer => {
+      this.#answers.delete(ref);
+      resolve(answer);
+    }));
   }
 
   /** The line has ended: comes back after a while, unless the node says not to. */
@@ -282,6 +330,9 @@ export class Client implements Connection {
     if (good) {
       this.#tries = 0;
       this.#fresh = false;
+      if (code === 1006 && reason !== "silence") pause ??= this.#advice;
+    } else if (this.#urls[0] === this.#at) {
+      this.#urls.shift();
     }
     const refused = this.#token && (code === 4000 || code === 4201);
     if (refused) this.#token = "";

@@ -92,6 +92,11 @@ export interface Connection {
    */
   readonly bind: (group: string) => Promise<void>;
   readonly unbind: (group: string) => void;
+  /**
+   * Sends something to the back end (`pushd --events-url`). Resolves when the node has it. Rejects when
+   * there is no open WebSocket, the node refuses it, or the line ends before its answer: then nobody knows.
+   */
+  readonly up: (data: unknown) => Promise<void>;
   /** Connects now if it waits, and sees whether the line is alive if it is open. */
   readonly check: () => void;
   /** Ends it. No handler is called afterwards. */
@@ -101,7 +106,8 @@ export interface Connection {
 /**
  * Connects to a node and stays connected.
  *
- * @param url of `/connect` on the client listener, `https:` or `wss:`; relative to the page in browsers
+ * @param url of `/connect` on the client listener, `https:` or `wss:`; relative to the page in browsers.
+ * With that of `/v1/dispatch` the fleet is asked where to connect.
  */
 export function connect(url: string, options: Options): Connection {
   return new Client(url, options);

@@ -17,6 +17,8 @@ export interface Frame {
   count?: number;
   ping_ms?: number;
   ttl_ms?: number;
+  retry_ms?: number;
+  urls?: string[];
 }
 
 export interface Events {
@@ -67,6 +69,8 @@ function closeCode(status: number, code: string): number {
   if (code === "expired") return 4201;
   if (code === "shadow") return 4004;
   if (code === "barred") return 4001;
+  if (code === "denied") return 4110;
+  if (status === 429) return code === "app_full" ? 4111 : 4109;
   if (status >= 500) return 1006;
   return status === 401 ? 4000 : 4002;
 }

@@ -13,7 +13,7 @@ async function open(w: World, options = {}): Promise<void> {
 
 test("messages arrive, and the next line goes on behind them", inWorld(async w => {
   await open(w, { pos: "old-7" });
-  assert.equal(w.socket.url, "wss://push.example/connect?resume=1&ping=text&last=old-7");
+  assert.equal(w.socket.url, "wss://push.example/connect?resume=1&ping=text&network=other&last=old-7");
   assert.deepEqual(w.socket.protocols, ["push.v1"]);
   w.socket.say({ seq: 1, pos: "e-1", user: "a", data: 1 }, { type: "ping" }, { seq: 2, data: "to all" });
   assert.deepEqual(w.seen, [1, "to all"]);
@@ -163,3 +163,55 @@ test("close() in every handler is the last that is heard", async t => {
   }));
   for (const name of ["onState", "onMessage", "onGap", "onPresence", "token"]) await f(name);
 });
+
+test("a drain says where to go, and a hello when", inWorld(async w => {
+  await open(w);
+  w.socket.say({ type: "drain", after_ms: 0, urls: ["http://plain/connect", "https://b/connect", "https://c/connect"] });
+  for (const host of ["b", "c"]) {
+    w.socket.end();
+    await w.next();
+    assert.equal(new URL(w.socket.url).host, host);
+  }
+  w.socket.hello({ retry_ms: 17_000 });
+  await w.clock.pass(6000);
+  w.socket.end();
+  assert.equal(await w.next(), 17_000);
+  w.socket.end();
+  await w.next();
+  assert.equal(new URL(w.socket.url).host, "push.example");
+}));
+
+test("the fleet is asked where to connect, again when all have failed", inWorld(async w => {
+  let asked = 0;
+  const fetch = (): Promise<Response> => Promise.resolve(new Response(`{"urls":["https://gw-${++asked}/connect"],"ttl_ms":60000}\n`));
+  w.connect({ fetch }, "https://push.example/v1/dispatch?region=eu");
+  for (const host of ["gw-1", "gw-2"]) {
+    await w.next();
+    assert.match(w.socket.url, new RegExp(`^wss://${host}/connect\\?region=eu&`));
+    w.socket.end();
+  }
+}));
+
+test("a heartbeat that grows is no silence", inWorld(async w => {
+  await open(w);
+  w.socket.say({ type: "ping", ping_ms: 200_000 });
+  await w.clock.pass(200_000);
+  assert.deepEqual([w.socket.sent, w.sockets.length], [[], 1]);
+}));
+
+test("up is answered, refused or lost", inWorld(async w => {
+  await open(w);
+  const [taken, refused, lost] = [w.push.up(1), w.push.up(2), w.push.up(3)];
+  assert.deepEqual(w.socket.sent[0], { type: "up", data: 1, ref: 1 });
+  w.socket.say({ type: "ok", ref: 1 }, { type: "error", ref: 2, code: "busy", message: "later" });
+  await Promise.all([taken, assert.rejects(refused, { code: "busy" })]);
+  w.socket.end();
+  await assert.rejects(lost, /no connection/);
+  await assert.rejects(w.push.up(4), /no connection/);
+}));
+
+test("too many of one address is no end", inWorld(async w => {
+  w.connect({ WebSocket: undefined, fetch: () => Promise.resolve(new Response(`{"code":"address","error":"many"}`, { status: 429 })) }, "https://push.example/v1/dispatch");
+  await w.clock.pass(0);
+  assert.deepEqual(w.states, [["waiting", 4109]]);
+}));

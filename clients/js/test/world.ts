@@ -140,7 +140,7 @@ export class World {
   random = 0.5;
   push!: Connection;
 
-  connect(options: Partial<Options> = {}): this {
+  connect(options: Partial<Options> = {}, url = "https://push.example/connect"): this {
     Math.random = () => this.random;
     const { sockets } = this;
     class Opened extends Socket {
@@ -149,7 +149,7 @@ export class World {
         sockets.push(this);
       }
     }
-    this.push = connect("https://push.example/connect", {
+    this.push = connect(url, {
       onMessage: (m: Message) => { this.seen.push(m.data); },
       onGap: (g: Gap) => { this.seen.push(g.reason); },
       onState: (state, why) => {
