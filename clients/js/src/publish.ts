@@ -25,6 +25,8 @@ export interface Result {
   /** Of these, held for a client that may come back. */
   kept?: number;
   stored?: number;
+  /** Place of the one message that was stored, by which an event `ack` says that its user has it. */
+  seq?: number;
   /** By reason, as in docs/protocol.md. */
   dropped?: Record<string, number>;
   /** Not known in time. */
@@ -136,7 +138,8 @@ class Sender {
     await eachLine(answer.body, text => {
       const { line, id, code, error, ...result } = JSON.parse(text) as Answer;
       const message = line && batch[line - 1];
-      if (message) this.#settle(message, code ? failure(code, String(error)) : arrived(result, message.again));
+      if (result.dropped?.store ?? result.dropped?.draining) end = "the node stops, or cannot store"; // who had it does not get it again
+      else if (message) this.#settle(message, code ? failure(code, String(error)) : arrived(result, message.again));
       else end = error ?? end;
     });
     if (batch.some(message => this.#waiting.has(message))) throw new Error(end);

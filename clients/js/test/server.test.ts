@@ -110,7 +110,7 @@ test("groups and who is in them", needsNode, async t => {
 test("stored messages wait for their user, and do not come again", needsNode, async t => {
   const node = await Pushd.start(t, "--inbox", "1");
   const store = (data: number): Promise<unknown> => node.api("POST", "send", { user: "ann", class: "stored", data });
-  assert.deepEqual(await store(1), { delivered: 0, stored: 1 });
+  assert.match(JSON.stringify(await store(1)), /^{"delivered":0,"stored":1,"seq":\d+}$/);
   const first = client(t, node.clients, { WebSocket });
   await until("what was stored", () => first.seen.length === 1);
   await store(2);
