@@ -172,7 +172,7 @@ func TestKernelLocks(t *testing.T) {
 	r := watchLocks(t, c, LockOptions{Kernel: true}, func() { c.work() })
 	var all []string
 	for _, s := range r.Sites {
-		if !s.InKernel || len(s.Frames) == 0 {
+		if !s.InKernel || len(s.Frames) == 0 && r.Lost.Stacks == 0 { // two stacks may want one place in the map
 			t.Errorf("%+v", s)
 			continue
 		}

@@ -24,7 +24,10 @@ func TestWhoComesBackGetsWhatItsGroupsWereSent(t *testing.T) {
 	n := testnode.Start(t, withInbox)
 	const me = "user=u&group=a&group=b&resume=1&last="
 	store(t, n, "u", "mine") // it has come before there is anything of its groups
+	other := read(t, n, "user=v&group=a", 0)
 	storeToGroup(t, n, "a", "before")
+	other.next("before") // so the node has read it, and it is not new any more
+	other.leave(n)
 	c := read(t, n, me, 0)
 	c.next("mine")
 	storeToGroup(t, n, "a", "live")
