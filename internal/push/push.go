@@ -20,6 +20,9 @@ const (
 	IDMax      = 255
 )
 
+// ProbeUser begins the name by which a node connects to itself.
+const ProbeUser = "pushd-probe-"
+
 // Handle names one connection: node (16 bits), loop (8), slot (24),
 // generation (16). The generation grows each time a slot is used again, so an
 // old handle never reaches a new connection until it has wrapped after 65,536

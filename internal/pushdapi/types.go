@@ -66,9 +66,10 @@ type Stats struct {
 	Inbox      *Inbox            `json:"inbox,omitempty"`        // nil while nobody keeps stored messages
 	Links      []Link            `json:"links,omitempty"`        // to the other nodes of the fleet
 	Events     *Events           `json:"events,omitempty"`       // nil without --events-url
-	Tap        *Tap              `json:"tap,omitempty"`          // nil from a program without
-	Shadow     bool              `json:"shadow,omitempty"`       // takes the clients of a tee only
-	ShadowCut  map[string]uint64 `json:"shadow_cut,omitempty"`   // what a shadow did not let out, by where to
+	Apps       []App             `json:"apps,omitempty"`
+	Tap        *Tap              `json:"tap,omitempty"`        // nil from a program without
+	Shadow     bool              `json:"shadow,omitempty"`     // takes the clients of a tee only
+	ShadowCut  map[string]uint64 `json:"shadow_cut,omitempty"` // what a shadow did not let out, by where to
 	// Figures are the node's levels, and its rates over 1, 10 and 100 s, by the
 	// names that guards use; nil from a node of the first release.
 	Figures map[string]float64 `json:"figures,omitempty"`
@@ -513,6 +514,21 @@ type Result struct {
 	Kept      uint64            `json:"kept,omitempty"`   // of them, held in the replay ring of a user just gone
 	Dropped   map[string]uint64 `json:"dropped,omitempty"`
 	Pending   uint64            `json:"pending,omitempty"` // not decided within the wait
+}
+
+// Add adds the counts of another answer.
+func (r *Result) Add(o *Result) {
+	r.Delivered += o.Delivered
+	r.Stored += o.Stored
+	r.Absent += o.Absent
+	r.Kept += o.Kept
+	r.Pending += o.Pending
+	for reason, n := range o.Dropped {
+		if r.Dropped == nil {
+			r.Dropped = map[string]uint64{}
+		}
+		r.Dropped[reason] += n
+	}
 }
 
 // PublishResult is one line answered on POST /v1/publish: counts since the

@@ -15,11 +15,12 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/settings"
 	"github.com/pushfleet/pushfleet/pushctl/table"
-	"golang.org/x/sys/unix"
 )
 
 // sockets are where a program of this machine has its sockets: root's, then
@@ -334,4 +335,16 @@ func NodeName(ctx context.Context, c *pushdapi.Client) string {
 		return v.Node
 	}
 	return c.Addr()
+}
+
+// First is the answer of the first node that gives one: any knows all.
+func First[T any](ctx context.Context, nodes []*pushdapi.Client, ask func(context.Context, *pushdapi.Client) (T, error)) (v T, err error) {
+	for _, node := range nodes {
+		a := Ask(ctx, []*pushdapi.Client{node}, ask)
+		if len(a.Vals) > 0 {
+			return a.Vals[0], nil
+		}
+		err = a.Err()
+	}
+	return v, err
 }

@@ -3,10 +3,11 @@ package conns
 import (
 	"context"
 
+	"github.com/urfave/cli/v2"
+
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/table"
-	"github.com/urfave/cli/v2"
 )
 
 // Inbox tells what is stored for users who have not had it.
@@ -30,7 +31,7 @@ func Inbox(e *app.Env) *cli.Command {
 			if user := c.Args().First(); user != "" {
 				return ofUser(c.Context, o, nodes, user)
 			}
-			all, err := first(c.Context, nodes, func(ctx context.Context, node *pushdapi.Client) (*pushdapi.Inboxes, error) {
+			all, err := app.First(c.Context, nodes, func(ctx context.Context, node *pushdapi.Client) (*pushdapi.Inboxes, error) {
 				return node.Inbox(ctx, c.Int("n"))
 			})
 			if err != nil {
@@ -42,23 +43,11 @@ func Inbox(e *app.Env) *cli.Command {
 }
 
 func ofUser(ctx context.Context, o *app.Options, nodes []*pushdapi.Client, user string) error {
-	h, err := first(ctx, nodes, func(ctx context.Context, node *pushdapi.Client) (*pushdapi.History, error) {
+	h, err := app.First(ctx, nodes, func(ctx context.Context, node *pushdapi.Client) (*pushdapi.History, error) {
 		return node.Messages(ctx, user)
 	})
 	if err != nil {
 		return err
 	}
 	return o.Print(app.One(h, func() []string { return table.Messages(user, h, o.Wide(), o.Style) }))
-}
-
-// first is the answer of the first node that gives one: any knows all.
-func first[T any](ctx context.Context, nodes []*pushdapi.Client, ask func(context.Context, *pushdapi.Client) (T, error)) (v T, err error) {
-	for _, node := range nodes {
-		a := app.Ask(ctx, []*pushdapi.Client{node}, ask)
-		if len(a.Vals) > 0 {
-			return a.Vals[0], nil
-		}
-		err = a.Err()
-	}
-	return v, err
 }

@@ -5,11 +5,12 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/urfave/cli/v2"
+
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/units"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/table"
-	"github.com/urfave/cli/v2"
 )
 
 // Drain sends the clients of a node to the others.
@@ -32,7 +33,7 @@ func Drain(e *app.Env) *cli.Command {
 			if err != nil {
 				return err
 			}
-			d := drain{Options: o, node: node, name: table.Safe(app.NodeName(c.Context, node))}
+			d := drain{Progress: app.Progress{Options: o}, node: node, name: table.Safe(app.NodeName(c.Context, node))}
 			end, err := d.run(c.Context, pushdapi.DrainOrder{Rate: rate})
 			if err != nil {
 				return err
@@ -76,18 +77,14 @@ func oneNode(o *app.Options, c *cli.Context) (*pushdapi.Client, error) {
 
 // drain follows a node that sends its clients away.
 type drain struct {
-	*app.Options
+	app.Progress
 	node *pushdapi.Client
 	name string
-	said time.Time
-	last *block // nil: not on a terminal
+	once bool // it is over when as many were asked as there were, though they come back
 }
 
-// How often a drain is asked for, and told of where lines stay.
-const (
-	drainLook = 250 * time.Millisecond
-	drainSay  = 5 * time.Second
-)
+// drainLook is how often a drain is asked for.
+const drainLook = 250 * time.Millisecond
 
 // run begins a drain, or joins one, and returns when it is over.
 func (d *drain) run(ctx context.Context, order pushdapi.DrainOrder) (now pushdapi.Drain, err error) {
@@ -100,10 +97,7 @@ func (d *drain) run(ctx context.Context, order pushdapi.DrainOrder) (now pushdap
 	case now.Again:
 		fmt.Fprintf(d.Err, "%s is %s already, at %s, and goes on so\n", d.name, now.State, units.Rate(now.Rate))
 	}
-	if d.Terminal && d.ForPeople() {
-		d.last = &block{w: d.Err, size: d.Size}
-	}
-	for !now.Done() {
+	for !now.Done() && !(d.once && now.Asked >= now.Of) {
 		d.tell(&now)
 		select {
 		case <-ctx.Done():
@@ -131,14 +125,7 @@ func (d *drain) run(ctx context.Context, order pushdapi.DrainOrder) (now pushdap
 func (d *drain) tell(now *pushdapi.Drain) {
 	line := fmt.Sprintf("%s  %s of %s left, %s asked to leave at %s, about %s to go", d.name, units.Count(now.Connections), units.Count(now.Of),
 		units.Count(now.Asked), units.Rate(now.Rate), units.Seconds(float64(int64(float64(now.Connections)/now.Rate)+1)))
-	if d.last != nil {
-		_ = d.last.draw([]string{line})
-		return
-	}
-	if time.Since(d.said) >= drainSay {
-		d.said = time.Now()
-		fmt.Fprintln(d.Err, line)
-	}
+	d.Tell(line)
 }
 
 // left says how things stand when somebody goes away from a drain.

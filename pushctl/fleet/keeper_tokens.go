@@ -11,10 +11,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/urfave/cli/v2"
+
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/table"
-	"github.com/urfave/cli/v2"
 )
 
 func keeperTokensCommand(e *app.Env) *cli.Command {
@@ -40,6 +41,7 @@ func keeperTokensCommand(e *app.Env) *cli.Command {
 					app.ChoiceFlag("role", "what its bearer may do: `ROLE` is publish, read, operate or admin", "", []string{string(keeperapi.RolePublish), string(keeperapi.RoleRead), string(keeperapi.RoleOperate), string(keeperapi.RoleAdmin)}),
 					&cli.GenericFlag{Name: "for", Aliases: []string{"expires"}, Usage: "good for `TIME`, as 90d or 12h (default: for ever)", Value: &app.Span{}},
 					&cli.StringSliceFlag{Name: "only", Usage: "allow only these kinds of `CALL`: " + strings.Join(keeperapi.Calls(), ", ")},
+					&cli.StringSliceFlag{Name: "app", Usage: "allow only the users and groups of application `NAME`; repeatable"},
 					&cli.StringSliceFlag{Name: "users", Usage: "allow only users called `NAME`, or beginning as in 'shop:*'; repeatable"},
 					&cli.StringSliceFlag{Name: "groups", Usage: "allow only groups called `NAME`, or beginning as in 'shop:*'; repeatable"},
 					&cli.StringFlag{Name: "to", Usage: "add it to `FILE`, for a node without keepers, and ask no keeper"},
@@ -139,6 +141,9 @@ func askedToken(o *app.Options, c *cli.Context) (*newToken, error) {
 	}
 	t := &newToken{Name: c.Args().First(), Role: keeperapi.Role(c.String("role")), Token: rand.Text(),
 		Rights: keeperapi.Rights{Only: app.Several(c, "only"), Users: app.Several(c, "users"), Groups: app.Several(c, "groups")}}
+	for _, name := range app.Several(c, "app") {
+		t.Users, t.Groups = append(t.Users, name+":*"), append(t.Groups, name+":*")
+	}
 	if err := t.Check(t.Role); err != nil {
 		return nil, app.Usagef("keeper tokens add: %w", err)
 	}

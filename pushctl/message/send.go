@@ -10,13 +10,16 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
+	"github.com/urfave/cli/v2"
+
+	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/units"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/table"
-	"github.com/urfave/cli/v2"
 )
 
 // dataMax bounds what is read of a file or standard input, in bytes; the
@@ -72,15 +75,19 @@ func Send(e *app.Env) *cli.Command {
 func Broadcast(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "broadcast", Category: "by hand", Usage: "send a message to everyone",
-		UsageText: "pushctl broadcast DATA [--group GROUP]",
-		Description: `DATA is JSON, @FILE or - for standard input.
+		UsageText: "pushctl broadcast DATA [--group GROUP]\npushctl broadcast DATA --rate N/s [--group GROUP | --app NAME]",
+		Description: `DATA is JSON, @FILE or - for standard input. With --rate it is a job for the users who are there now, which any node goes on with: see pushctl job. That needs a node with --inbox.
 
   pushctl broadcast '"maintenance at 22:00"'
-  pushctl broadcast --group ops @notice.json`,
-		Flags: sendFlags(),
+  pushctl broadcast --group ops @notice.json
+  pushctl broadcast --rate 5000/s --class stored --id sale '"half price"'`,
+		Flags: append(sendFlags(), rateFlag(), &cli.StringFlag{Name: "app", Usage: "with --rate: to the users of application `NAME`"}),
 		Action: func(c *cli.Context) error {
 			if err := app.WantArgs(c, 1, 1); err != nil {
 				return err
+			}
+			if c.IsSet("app") && (c.String("app") == "" || !c.IsSet("rate")) {
+				return app.Usagef("broadcast: --app takes a name and a pace, as in --app shop --rate 5000/s")
 			}
 			return publish(e, c, pushdapi.Send{Group: c.String("group")}, c.Args().First(), (*pushdapi.Client).Broadcast, (*pushdapi.Client).BroadcastHere)
 		},
@@ -103,6 +110,14 @@ func publish(e *app.Env, c *cli.Context, s pushdapi.Send, data string,
 	if err != nil {
 		return err
 	}
+	if c.IsSet("rate") {
+		return startJob(o, c, nodes, s)
+	}
+	if len(nodes) > 1 && s.Class == push.ClassStored.String() { // each that has an inbox would store it
+		if i := slices.IndexFunc(nodes, func(n *pushdapi.Client) bool { s, err := n.Stats(c.Context); return err == nil && s.Inbox != nil }); i >= 0 {
+			nodes = nodes[i : i+1]
+		}
+	}
 	all := []pushdapi.Send{s}
 	if len(nodes) > 1 {
 		via = each
@@ -123,11 +138,11 @@ func publish(e *app.Env, c *cli.Context, s pushdapi.Send, data string,
 			return a.Err()
 		}
 		if len(nodes) > 1 && s.User != "" {
-			table.AddResult(sum, table.OfUser(a.Vals))
+			sum.Add(table.OfUser(a.Vals))
 			continue
 		}
 		for _, r := range a.Vals {
-			table.AddResult(sum, r)
+			sum.Add(r)
 		}
 	}
 	v := app.One(sum, func() []string { return []string{table.Result(sum)} })

@@ -76,6 +76,9 @@ func Result(r *pushdapi.Result) string {
 	if r.Delivered > 0 {
 		parts = append(parts, "delivered to "+units.Plural(int64(r.Delivered), "connection"))
 	}
+	if r.Stored > 0 {
+		parts = append(parts, "stored for "+units.Plural(int64(r.Stored), "receiver"))
+	}
 	if r.Kept > 0 {
 		parts = append(parts, "kept for "+units.Plural(int64(r.Kept), "user")+" just gone")
 	}
@@ -100,7 +103,7 @@ func OfUser(nodes []*pushdapi.Result) *pushdapi.Result {
 	sum := &pushdapi.Result{}
 	absent := true
 	for _, r := range nodes {
-		AddResult(sum, r)
+		sum.Add(r)
 		absent = absent && r.Absent > 0
 	}
 	if !absent {
@@ -108,18 +111,6 @@ func OfUser(nodes []*pushdapi.Result) *pushdapi.Result {
 	}
 	sum.Absent, sum.Kept = min(1, sum.Absent), min(1, sum.Kept)
 	return sum
-}
-
-// AddResult adds the counts of another node's answer.
-func AddResult(to, from *pushdapi.Result) {
-	to.Delivered += from.Delivered
-	to.Absent += from.Absent
-	to.Kept += from.Kept
-	to.Pending += from.Pending
-	if to.Dropped == nil && len(from.Dropped) > 0 {
-		to.Dropped = map[string]uint64{}
-	}
-	addTo(to.Dropped, from.Dropped)
 }
 
 // TraceHead is the heading over trace lines.

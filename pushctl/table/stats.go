@@ -25,7 +25,8 @@ func Stats(s *pushdapi.Stats, wide bool, st Style) []string {
 	lines = append(lines, statsRates(s, wide)...)
 	lines = append(lines, statsHeartbeat(s)...)
 	lines = append(lines, statsLinks(s)...)
-	lines = append(lines, statsEvents(s)...)
+	lines = append(lines, statsEvents("events", s.Events)...)
+	lines = append(lines, statsApps(s)...)
 	lines = append(lines, statsProcess(s)...)
 	if wide {
 		lines = append(lines, statsTotals(s)...)
@@ -112,9 +113,20 @@ func statsLinks(s *pushdapi.Stats) (lines []string) {
 	return lines
 }
 
+// statsApps tells of each application: its connections, and what they are delivered.
+func statsApps(s *pushdapi.Stats) (lines []string) {
+	for _, a := range s.Apps {
+		lines = append(lines, windows(Cut("app "+Safe(a.Name), statsLabel), units.Count(a.Connections), a.Out, units.Rate, orNone(a.Dropped > 0, units.Count(a.Dropped)+" dropped")))
+		if refused := counts(a.RefusedBy, " "); len(refused) > 0 {
+			lines = append(lines, join("  refused by", refused))
+		}
+		lines = append(lines, statsEvents("  events", a.Events)...)
+	}
+	return lines
+}
+
 // statsEvents tells of the queue to the back end.
-func statsEvents(s *pushdapi.Stats) []string {
-	e := s.Events
+func statsEvents(label string, e *pushdapi.Events) []string {
 	if e == nil {
 		return nil
 	}
@@ -127,7 +139,7 @@ func statsEvents(s *pushdapi.Stats) []string {
 	case e.WaitSeconds >= 1:
 		text = "oldest " + units.Seconds(e.WaitSeconds)
 	}
-	lines := []string{windows("events", units.Count(e.Queued), e.Out, units.Rate, Cut(text, statsText))}
+	lines := []string{windows(label, units.Count(e.Queued), e.Out, units.Rate, Cut(text, statsText))}
 	lost := counts(e.DroppedBy, " ")
 	if e.Busy > 0 {
 		lost = append(lost, "busy "+units.Count(e.Busy))

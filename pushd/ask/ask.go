@@ -117,6 +117,14 @@ func (a *Asker) Ask(ctx context.Context, question string) (answers map[string][]
 	return answers, silent
 }
 
+// AskOne returns the answer of one node, nil if it has none within a second.
+func (a *Asker) AskOne(ctx context.Context, node, question string) []byte {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	text, _ := a.others()[node].ask(ctx, question)
+	return text
+}
+
 // others are connections to all of them; nil is one that cannot be.
 func (a *Asker) others() map[string]conn {
 	a.mu.Lock()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/internal/settings"
+	"github.com/pushfleet/pushfleet/pushd/apps"
 )
 
 // FileDefault is read when --config is not given; it may be absent.
@@ -48,6 +49,7 @@ type Config struct {
 	Keeper Keeper
 	Fleet  Fleet
 	Events Events
+	Apps   []string // NAME, or NAME=URL with a back end of its own
 
 	// Shadow makes the node take the clients of a tee only. It must not follow
 	// the keepers of a fleet.
@@ -110,6 +112,7 @@ func Default(getenv func(string) string) Config {
 		Private:      "127.0.0.1:7401",
 		AdminSocket:  filepath.Join(settings.RuntimeDir(getenv, os.Geteuid(), "pushd"), "admin.sock"),
 		StateDir:     settings.StateDir(getenv, os.Geteuid(), "pushd"),
+		Apps:         []string{},
 		Hosts:        []string{},
 		NodeName:     settings.HostName("pushd"),
 		Keeper:       Keeper{Addresses: []string{}, Labels: []string{}, API: "127.0.0.1:7410", Raft: "127.0.0.1:7411"},
@@ -126,11 +129,16 @@ func Default(getenv func(string) string) Config {
 // Command does what the arguments (without the program's name) ask for, except
 // serving: serve is true when the node should now be started with cfg,
 // otherwise the process ends with exit. Start values of knobs are checked
-// against the registry; nil = they are not.
+// against the registry, which gets those of applications; nil = they are not.
 func Command(args []string, w settings.World, knobs *knob.Registry) (cfg Config, serve bool, exit int) {
 	p := program()
 	if knobs != nil {
-		p.Also = func(c *Config) settings.Problems { return c.CheckKnobs(knobs) }
+		p.Also = func(c *Config) settings.Problems {
+			if apps.Check(c.AppNames()) == nil {
+				apps.New(knobs, c.AppNames())
+			}
+			return c.CheckKnobs(knobs)
+		}
 	}
 	return p.Command(args, w)
 }

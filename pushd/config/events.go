@@ -1,9 +1,12 @@
 package config
 
 import (
-	"net/url"
+	"maps"
+	"slices"
+	"strings"
 
 	"github.com/pushfleet/pushfleet/internal/settings"
+	"github.com/pushfleet/pushfleet/pushd/apps"
 	"github.com/pushfleet/pushfleet/pushd/events"
 )
 
@@ -16,33 +19,62 @@ type Events struct {
 
 func eventsKeys() []key {
 	return []key{
-		{Name: "events.url", Flag: "events-url", Group: groupEvents, Arg: "URL", Help: "back end that gets what clients send (up), and is told who comes and goes, by signed POST (Standard Webhooks); none without it",
+		{Name: "events.url", Flag: "events-url", Group: groupEvents, Arg: "URL", Help: "back end that gets what clients send (up), and is told who comes and goes, by signed POST (Standard Webhooks), or as requests to nats://HOST/SUBJECT; none without it",
 			Value: settings.Text(func(c *Config) *string { return &c.Events.URL })},
 		{Name: "events.secret_file", Flag: "events-secret-file", Group: groupEvents, Arg: "FILE", Help: "secret that signs them, whsec_…, one a line while it is changed; read again when it changes",
 			Value: settings.Text(func(c *Config) *string { return &c.Events.SecretFile })},
 	}
 }
 
-func (c *Config) checkEvents(add settings.Adder, readFile func(string) ([]byte, error)) {
-	e := &c.Events
-	if e.URL == "" {
-		if e.SecretFile != "" {
-			add("events.url", "there is a secret and nobody to send events to: add --events-url https://HOST/PATH, or leave --events-secret-file out")
+// AppNames are those of the applications.
+func (c *Config) AppNames() (names []string) {
+	for _, text := range c.Apps {
+		name, _, _ := strings.Cut(text, "=")
+		names = append(names, name)
+	}
+	return names
+}
+
+// BackEnds are where events go, by application; "" is for all others.
+func (c *Config) BackEnds() map[string]Events {
+	all := map[string]Events{}
+	if c.Events.URL != "" {
+		all[""] = c.Events
+	}
+	for _, text := range c.Apps {
+		if name, to, ok := strings.Cut(text, "="); ok {
+			all[name] = Events{URL: to, SecretFile: c.Events.SecretFile + "." + name}
 		}
-		return
 	}
-	if u, err := url.Parse(e.URL); err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-		add("events.url", "%q is no address for events: write https://HOST/PATH, or http:// within your own network", e.URL)
+	return all
+}
+
+func (c *Config) checkEvents(add settings.Adder, readFile func(string) ([]byte, error)) {
+	if err := apps.Check(c.AppNames()); err != nil {
+		add("apps", "%s", err)
 	}
-	if e.SecretFile == "" {
-		add("events.secret_file", "a back end could not tell events from forgeries: %s, and name it with --events-secret-file", events.SecretAdvice)
-		return
+	all := c.BackEnds()
+	if len(all) == 0 && c.Events.SecretFile != "" {
+		add("events.url", "there is a secret and nobody to send events to: add --events-url https://HOST/PATH, or leave --events-secret-file out")
 	}
-	data, err := settings.ReadText(readFile, e.SecretFile)
-	if err == nil {
-		_, err = events.ParseSecrets(data)
-	}
-	if err != nil {
-		add("events.secret_file", "%s: %s", e.SecretFile, err)
+	for _, app := range slices.Sorted(maps.Keys(all)) {
+		e, key := all[app], "apps"
+		if app == "" {
+			key = "events.url"
+		}
+		if !events.GoodURL(e.URL) {
+			add(key, "%q is no address for events: write https://HOST/PATH, within your own network http:// or nats://HOST/SUBJECT", e.URL)
+		}
+		if c.Events.SecretFile == "" {
+			add("events.secret_file", "a back end could not tell events from forgeries: %s, and name it with --events-secret-file", events.SecretAdvice)
+			return
+		}
+		data, err := settings.ReadText(readFile, e.SecretFile)
+		if err == nil {
+			_, err = events.ParseSecrets(data)
+		}
+		if err != nil {
+			add("events.secret_file", "%s: %s", e.SecretFile, err)
+		}
 	}
 }

@@ -72,6 +72,8 @@ func nodeKeys() []key {
 			Value: settings.Text(func(c *Config) *string { return &c.StateDir })},
 		{Name: "node_name", Flag: "node-name", Group: groupNode, Arg: "NAME", Help: "how this node is called in reports; the machine's name without it", Sample: "gw-1",
 			Value: settings.Text(func(c *Config) *string { return &c.NodeName })},
+		{Name: "apps", Flag: "app", Group: groupNode, Arg: "NAME[=URL]", Help: "application that owns the users and groups NAME:…, with figures and knobs of its own; its events go to URL, signed by --events-secret-file with .NAME added; repeatable",
+			Value: settings.List(func(c *Config) *[]string { return &c.Apps })},
 		{Name: "loops", Flag: "loops", Group: groupNode, Arg: "N", Help: "event loops; 0 = one per core, fewer under a CPU quota",
 			Value: settings.Int(func(c *Config) *int { return &c.Loops })},
 		{Name: "unshare_files", Flag: "unshare-files", Group: groupNode, Arg: "", Help: "a file table per loop, to pass the fd limit of the process",

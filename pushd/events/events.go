@@ -43,7 +43,8 @@ const (
 
 // Config is what New needs.
 type Config struct {
-	URL        string // http or https
+	URL        string // see GoodURL
+	App        string // whose events it takes; "" for those of all others
 	SecretFile string // see ReadSecrets
 	Node       string
 	Epoch      string // of this start of the node
@@ -107,8 +108,15 @@ func New(c Config) (*Feed, error) {
 		return nil, err
 	}
 	f := &Feed{Config: c, to: u.Redacted(), wake: make(chan struct{}, 1), left: make(chan struct{}, 1), begin: time.Now()}
+	if _, both := u.User.Password(); !both && u.User != nil { // a token
+		u.User = nil
+		f.to = u.String()
+	}
 	if f.secrets, err = ReadSecrets(c.SecretFile); err != nil {
 		return nil, err
+	}
+	if isSubject(u) {
+		c.Transport = &subject{}
 	}
 	f.client = newClient(c.Transport)
 	f.ctx, f.end = context.WithCancel(context.Background())

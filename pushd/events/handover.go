@@ -24,7 +24,7 @@ func (f *Feed) HandOver(l *handover.Link) error {
 		d.Uint(2, n)
 		e.Bytes(5, d)
 	}
-	if err := l.Put(handover.KindEvents, e); err != nil {
+	if err := f.put(l, e); err != nil {
 		return err
 	}
 	for _, r := range f.waiting {
@@ -33,7 +33,7 @@ func (f *Feed) HandOver(l *handover.Link) error {
 		e.Uint(11, uint64(r.events))
 		e.Int(12, r.at.UnixMilli())
 		e.Bytes(13, r.text)
-		if err := l.Put(handover.KindEvents, e); err != nil {
+		if err := f.put(l, e); err != nil {
 			return err
 		}
 	}
@@ -47,11 +47,29 @@ func (f *Feed) HandOver(l *handover.Link) error {
 		if w.group {
 			e.Uint(22, 1)
 		}
-		if err := l.Put(handover.KindEvents, e); err != nil {
+		if err := f.put(l, e); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// fieldApp says in each record of which feed it is.
+const fieldApp = 30
+
+func (f *Feed) put(l *handover.Link, e handover.Enc) error {
+	e.Text(fieldApp, f.App)
+	return l.Put(handover.KindEvents, e)
+}
+
+// AppOf is the Config.App of the feed that has written a record.
+func AppOf(record []byte) string {
+	for v := handover.Read(record); v.Next(); {
+		if v.Num == fieldApp {
+			return v.Text()
+		}
+	}
+	return ""
 }
 
 // Release has a node go on that nobody has succeeded.

@@ -49,6 +49,7 @@ func (t *Taker) Write(p *prom.Page, s *Sample) {
 	p.Histogram("pushd_loop_turn_seconds", "Duration of one turn of a loop.", &s.Turns, hist.LatencyBounds())
 	p.Histogram("pushd_tls_wait_seconds", "Time of clients in line and for a processor, before their TLS handshake.", &s.Handshakes.Waits, hist.LatencyBounds())
 	loops(p, &s.Stats)
+	applications(p, s.Apps)
 	p.Go(s.Go)
 }
 
@@ -80,5 +81,32 @@ func loops(p *prom.Page, s *pushdapi.Stats) {
 	p.Family("pushd_loop_silent", "gauge", "1 if the loop did not answer in time.")
 	for _, loop := range slices.Sorted(maps.Keys(silent)) {
 		p.Sample(prom.Series("pushd_loop_silent", "loop", strconv.Itoa(loop)), silent[loop])
+	}
+}
+
+// applications writes what each does; nothing on a node without any.
+func applications(p *prom.Page, all []pushdapi.App) {
+	if len(all) == 0 {
+		return
+	}
+	each := func(name, kind, help string, v func(*pushdapi.App) uint64) {
+		p.Family(name, kind, help)
+		for _, a := range all {
+			a.Events = cmp.Or(a.Events, &pushdapi.Events{})
+			p.Sample(prom.Series(name, "application", a.Name), float64(v(&a)))
+		}
+	}
+	each("pushd_app_connections", "gauge", "Connections that came as a user of the application.", func(a *pushdapi.App) uint64 { return uint64(a.Connections) })
+	each("pushd_app_published_total", "counter", "Messages to its users and groups accepted by the server API.", func(a *pushdapi.App) uint64 { return a.Published })
+	each("pushd_app_delivered_total", "counter", "Messages written to its connections.", func(a *pushdapi.App) uint64 { return a.Delivered })
+	each("pushd_app_dropped_total", "counter", "Messages dropped from their queues.", func(a *pushdapi.App) uint64 { return a.Dropped })
+	each("pushd_app_up_total", "counter", "Messages of its clients for a back end.", func(a *pushdapi.App) uint64 { return a.Up })
+	each("pushd_app_events_queued", "gauge", "Events that its own back end has not taken.", func(a *pushdapi.App) uint64 { return uint64(a.Events.Queued) })
+	each("pushd_app_events_dropped_total", "counter", "Events that it was not told.", func(a *pushdapi.App) uint64 { return sum(a.Events.DroppedBy) })
+	p.Family("pushd_app_refused_total", "counter", "Connections and messages refused, by the knob of the application.")
+	for _, a := range all {
+		for _, knob := range slices.Sorted(maps.Keys(a.RefusedBy)) {
+			p.Sample(prom.Series("pushd_app_refused_total", "application", a.Name, "knob", knob), float64(a.RefusedBy[knob]))
+		}
 	}
 }

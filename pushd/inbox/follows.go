@@ -225,7 +225,7 @@ func (b *Inbox) Follow(ctx context.Context, user, group string, in bool) ([]stri
 		if err == nil {
 			return groups, b.follows.reached(ctx, ack.Sequence)
 		}
-		if bad, ok := errors.AsType[*jetstream.APIError](err); !ok || bad.ErrorCode != jetstream.JSErrCodeStreamWrongLastSequence && bad.ErrorCode != jetstream.JSErrCodeStreamWrongLastSequenceConstant {
+		if !overtaken(err) {
 			return nil, errors.Join(ErrStore, err)
 		}
 	}
@@ -234,20 +234,12 @@ func (b *Inbox) Follow(ctx context.Context, user, group string, in bool) ([]stri
 
 // followed reads the record of a user; without one seq is 0.
 func (b *Inbox) followed(ctx context.Context, subject string) (groups []string, seq uint64, err error) {
-	s, err := b.js.Stream(ctx, streamFollows)
-	if err != nil {
-		return nil, 0, err
+	data, seq, err := b.newest(ctx, streamFollows, subject)
+	now := record{Groups: []string{}}
+	if seq != 0 {
+		err = json.Unmarshal(data, &now)
 	}
-	m, err := s.GetLastMsgForSubject(ctx, subject)
-	if errors.Is(err, jetstream.ErrMsgNotFound) {
-		return []string{}, 0, nil
-	}
-	if err != nil {
-		return nil, 0, err
-	}
-	var now record
-	err = json.Unmarshal(m.Data, &now)
-	return now.Groups, m.Sequence, err
+	return now.Groups, seq, err
 }
 
 // begin has a user who follows its first group get what comes from now on.

@@ -1,8 +1,11 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"strings"
+	"sync"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
@@ -13,36 +16,66 @@ import (
 // farewellEvents is how long a node that stops waits for its back end.
 const farewellEvents = 5 * time.Second
 
-// telling is how the rest of the node reaches the feed to its back end; without one it
-// does nothing.
-type telling struct{ feed *events.Feed }
+// telling is how the rest of the node reaches the feeds to its back ends, by application; ""
+// is for all others.
+type telling map[string]*events.Feed
 
 func (n *Node) buildEvents() (err error) {
-	c := n.cfg.Events
-	if c.URL == "" || n.cfg.Shadow { // which lets nothing out
+	if n.cfg.Shadow { // which lets nothing out
 		return nil
 	}
-	n.events.feed, err = events.New(events.Config{URL: c.URL, SecretFile: c.SecretFile, Node: n.cfg.NodeName, Epoch: n.epoch,
-		Knobs: n.knobs.events, Log: n.log})
-	return err
+	n.events = telling{}
+	for app, c := range n.cfg.BackEnds() {
+		n.events[app], err = events.New(events.Config{URL: c.URL, SecretFile: c.SecretFile, App: app, Node: n.cfg.NodeName, Epoch: n.epoch,
+			Knobs: n.knobs.events, Log: n.log})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
+
+// of is the feed that is told of a user or a group, or nil.
+func (t telling) of(name string) *events.Feed {
+	if app, _, ok := strings.Cut(name, ":"); ok && t[app] != nil {
+		return t[app]
+	}
+	return t[""]
+}
+
+func (t telling) each(do func(*events.Feed)) {
+	for _, f := range t {
+		do(f)
+	}
+}
+
+func (t telling) start()   { t.each((*events.Feed).Start) }
+func (t telling) release() { t.each((*events.Feed).Release) }
+func (t telling) leave()   { t.each((*events.Feed).Leave) }
 
 // turn is for router.Config; nil while nobody asks.
 func (t telling) turn() func(group bool, name []byte, there bool) {
-	if t.feed == nil {
+	if len(t) == 0 {
 		return nil
 	}
-	return t.feed.Turn
+	return func(group bool, name []byte, there bool) {
+		if f := t.of(string(name)); f != nil {
+			f.Turn(group, name, there)
+		}
+	}
 }
 
 // uplink is for session.Shared; nil where clients have no back end.
 func (t telling) uplink() func(users []string, conn string, data, ref []byte) (string, error) {
-	if t.feed == nil {
+	if len(t) == 0 {
 		return nil
 	}
 	return func(users []string, conn string, data, ref []byte) (code string, err error) {
-		err = t.feed.Up(events.Sender{Users: users, Conn: conn}, data, ref)
-		if errors.Is(err, events.ErrBusy) {
+		f := t.of(cmp.Or(users...))
+		if f == nil {
+			return "no_uplink", errors.New("this node has no back end for this user")
+		}
+		if err = f.Up(events.Sender{Users: users, Conn: conn}, data, ref); errors.Is(err, events.ErrBusy) {
 			return "busy", err
 		}
 		return "no_uplink", err
@@ -50,61 +83,44 @@ func (t telling) uplink() func(users []string, conn string, data, ref []byte) (s
 }
 
 func (t telling) acked(user string, seq uint64) {
-	if t.feed != nil {
-		t.feed.Acked(user, seq)
+	if f := t.of(user); f != nil {
+		f.Acked(user, seq)
 	}
 }
 
-func (t telling) start() {
-	if t.feed != nil {
-		t.feed.Start()
-	}
-}
-
-func (t telling) handOver(l *handover.Link) error {
-	if t.feed == nil {
-		return nil
-	}
-	return t.feed.HandOver(l)
+func (t telling) handOver(l *handover.Link) (err error) {
+	t.each(func(f *events.Feed) { err = errors.Join(err, f.HandOver(l)) })
+	return err
 }
 
 func (t telling) takeOver(record []byte) error {
-	if t.feed == nil {
-		return nil
+	if f := t[events.AppOf(record)]; f != nil {
+		return f.TakeOver(record)
 	}
-	return t.feed.TakeOver(record)
-}
-
-func (t telling) release() {
-	if t.feed != nil {
-		t.feed.Release()
-	}
-}
-
-func (t telling) leave() {
-	if t.feed != nil {
-		t.feed.Leave()
-	}
+	return nil
 }
 
 // endEvents says that the node has stopped.
 func (n *Node) endEvents(ctx context.Context) {
-	if n.events.feed == nil {
-		return
-	}
 	ctx, cancel := context.WithTimeout(ctx, farewellEvents)
 	defer cancel()
-	if lost := n.events.feed.Close(ctx); lost > 0 {
-		n.log.Error("events are lost that the back end did not take", "to", n.events.feed.To(), "events", lost)
+	var all sync.WaitGroup
+	for _, f := range n.events {
+		all.Go(func() {
+			if lost := f.Close(ctx); lost > 0 {
+				n.log.Error("events are lost that the back end did not take", "to", f.To(), "events", lost)
+			}
+		})
 	}
+	all.Wait()
 }
 
-func (t telling) figures() *pushdapi.Events {
-	if t.feed == nil {
+func (t telling) figures(app string) *pushdapi.Events {
+	if t[app] == nil {
 		return nil
 	}
-	s := t.feed.Stats()
-	return &pushdapi.Events{To: t.feed.To(), Queued: int64(s.Events), Bytes: s.Bytes, WaitSeconds: s.Oldest.Seconds(),
+	s := t[app].Stats()
+	return &pushdapi.Events{To: t[app].To(), Queued: int64(s.Events), Bytes: s.Bytes, WaitSeconds: s.Oldest.Seconds(),
 		In: windowsOf(s.Windows.In), Out: windowsOf(s.Windows.Out), Level: windowsOf(s.Windows.Level), Peak: windowsOf(s.Windows.Peak),
 		Sent: s.Sent, Retries: s.Retries, Busy: s.Busy, DroppedBy: s.Dropped, Failing: s.Failing, Gone: s.Gone}
 }

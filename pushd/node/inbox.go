@@ -10,6 +10,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/engine"
 	"github.com/pushfleet/pushfleet/pushd/handover"
 	"github.com/pushfleet/pushfleet/pushd/inbox"
+	"github.com/pushfleet/pushfleet/pushd/jobs"
 )
 
 // inboxRoom is where loops and publishers find the inbox, which comes and goes with the
@@ -31,6 +32,7 @@ func (n *Node) joinInbox() {
 	n.inbox.known.Store(n.cfg.Fleet.Inbox > 0)
 	n.engine.users = append(n.engine.users, n.inbox.use)
 	n.shared.Inbox, n.publish.Inbox = n.inbox, n.inbox
+	n.publish.Jobs = jobs.New(jobs.Config{Node: n.cfg.NodeName, Store: n.inbox, Knobs: n.knobs.jobs, Send: n.publish.Send, SliceMax: n.knobs.publish.UsersMax.Get})
 }
 
 // use opens the inbox where the engine says, as long as that is open.
@@ -52,7 +54,7 @@ func (r *inboxRoom) use(e *engine.Engine) (end func(context.Context)) {
 				}
 				continue
 			}
-			<-ctx.Done()
+			r.n.publish.Jobs.Run(ctx)
 			r.now.Store(nil)
 			b.Close()
 			r.last.Store(b.Last())
@@ -151,6 +153,29 @@ func (r *inboxRoom) Survey(ctx context.Context, n int) (*pushdapi.Inboxes, error
 		return b.Survey(ctx, n)
 	}
 	return nil, inbox.ErrStore
+}
+
+// Get is inbox.Inbox.Get.
+func (r *inboxRoom) Get(ctx context.Context, key string) ([]byte, uint64, error) {
+	if b := r.now.Load(); b != nil {
+		return b.Get(ctx, key)
+	}
+	return nil, 0, inbox.ErrStore
+}
+
+// Put is inbox.Inbox.Put.
+func (r *inboxRoom) Put(ctx context.Context, key string, value []byte, revision uint64) (bool, error) {
+	if b := r.now.Load(); b != nil {
+		return b.Put(ctx, key, value, revision)
+	}
+	return false, inbox.ErrStore
+}
+
+// Drop is inbox.Inbox.Drop.
+func (r *inboxRoom) Drop(ctx context.Context, word string) {
+	if b := r.now.Load(); b != nil {
+		b.Drop(ctx, word)
+	}
 }
 
 // followed moves the connections of a user.

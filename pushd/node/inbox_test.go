@@ -53,28 +53,36 @@ func TestStoredMessagesWaitForTheirUser(t *testing.T) {
 // behind its position.
 func TestStoredMessagesInAFleet(t *testing.T) {
 	for _, copies := range []int{1, 3} {
-		t.Run(fmt.Sprint(copies, " copies"), func(t *testing.T) { testFleetInbox(t, copies) })
+		t.Run(fmt.Sprint(copies, " copies"), func(t *testing.T) { testFleetInbox(t, copies, &testnode.NATS{}) })
 	}
+	t.Run("in a NATS elsewhere", func(t *testing.T) { testFleetInbox(t, 1, testnode.StartNATS(t)) })
 }
 
-func testFleetInbox(t *testing.T, copies int) {
+func testFleetInbox(t *testing.T, copies int, elsewhere *testnode.NATS) {
 	keepers := testkeeper.Start(t, 1, nil)
 	start := func(name string, inbox int) *testnode.Node {
 		return testnode.Start(t, func(c *testnode.Config) {
 			c.NodeName, c.Keeper.Addresses, c.Fleet.Listen, c.Fleet.Inbox = name, keepers.Addresses(), "127.0.0.1:0", inbox
+			c.Fleet.NATS = elsewhere.URL
 		})
 	}
 	a, b := start("a", copies), start("b", 0)
 	for i := range copies - 1 {
 		start(fmt.Sprint("copy", i), copies)
 	}
-	for _, n := range []*testnode.Node{a, b} {
+	stores := func(n *testnode.Node) {
 		waitFor(t, n.Name()+" knows the inbox", func() bool {
 			got, err := n.API.Send(t.Context(), pushdapi.Send{User: "nobody", Class: "stored", Data: []byte("1")})
 			return err == nil && got.Stored == 1
 		})
 	}
+	stores(a)
 	store(t, a, "u", "m1")
+	if elsewhere.URL != "" {
+		elsewhere.Restart()
+	}
+	stores(a)
+	stores(b)
 	c := read(t, b, "user=u&resume=1", 0)
 	c.next("m1")
 	store(t, a, "u", "m2")
@@ -85,8 +93,9 @@ func testFleetInbox(t *testing.T, copies int) {
 	c.leave(b)
 	store(t, b, "u", "m4")
 	c = read(t, a, "user=u&resume=1&last="+pos, 0)
-	c.next(`"type":"gap"`) // messages that are not stored are on the other node
-	c.next("m4")
+	if c.next("{"); !strings.Contains(c.body.Text(), "m4") { // what the other node says of its own may come first
+		c.next("m4")
+	}
 	for i := range 50 { // who comes right after a message has it
 		user := fmt.Sprint("late", i)
 		store(t, a, user, "now")

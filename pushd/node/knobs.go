@@ -9,6 +9,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/events"
 	"github.com/pushfleet/pushfleet/pushd/fleet"
 	"github.com/pushfleet/pushfleet/pushd/inbox"
+	"github.com/pushfleet/pushfleet/pushd/jobs"
 	"github.com/pushfleet/pushfleet/pushd/publish"
 	"github.com/pushfleet/pushfleet/pushd/queue"
 	"github.com/pushfleet/pushfleet/pushd/reactor"
@@ -37,6 +38,7 @@ type knobs struct {
 	inbox    inbox.Knobs
 	events   events.Knobs
 	dispatch dispatch.Knobs
+	jobs     jobs.Knobs
 	messages *knob.Int
 	closed   *knob.Int
 	drain    *knob.Duration
@@ -64,6 +66,7 @@ func newKnobs(connsMax int64) knobs {
 		inbox:    inbox.NewKnobs(r),
 		events:   events.NewKnobs(r),
 		dispatch: dispatch.NewKnobs(r),
+		jobs:     jobs.NewKnobs(r),
 		messages: r.Bytes(knob.Spec{Name: "memory.message_bytes_max", Risk: knob.High,
 			Help: "Message bytes that all queues and replay rings of the node may hold; beyond it publishes are dropped with reason memory."},
 			512<<20, 1<<20, messageSpace),

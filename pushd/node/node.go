@@ -24,6 +24,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/access"
+	"github.com/pushfleet/pushfleet/pushd/apps"
 	"github.com/pushfleet/pushfleet/pushd/ask"
 	"github.com/pushfleet/pushfleet/pushd/auth"
 	"github.com/pushfleet/pushfleet/pushd/config"
@@ -133,6 +134,7 @@ func newNode(cfg config.Config, log *slog.Logger, h *heir) (*Node, error) {
 	}
 	n.slots = int(min(room+min(session.RefusedMax, fds/16), push.SlotMax-1))
 	n.knobs = newKnobs(min(connsMax, 1<<24))
+	n.knobs.queue.Apps = apps.New(n.knobs.registry, cfg.AppNames())
 	if err := tune.SetStart(n.knobs.registry, os.Getenv, cfg.LogLevel); err != nil {
 		return nil, err
 	}
@@ -204,6 +206,7 @@ func (n *Node) build() error {
 			w := n.workers.All[h.Loop()]
 			w.Call(func() { w.Table.Doubt(h) })
 		},
+		Apps:   n.knobs.queue.Apps,
 		Uplink: n.events.uplink(),
 	}
 	if n.fleet != nil {
@@ -232,7 +235,7 @@ func (n *Node) build() error {
 		n.addresses(n.heir)
 	}
 	api := publish.Config{Loops: n, Router: rt, Messages: msgs, Receipts: n.shared.Receipts,
-		Sessions: conns.Brief{Conns: &n.conns}, Knobs: n.knobs.publish, Clock: clock.Now, Tap: n.tap}
+		Sessions: conns.Brief{Conns: &n.conns}, Knobs: n.knobs.publish, Clock: clock.Now, Tap: n.tap, Apps: n.shared.Apps}
 	if n.fleet != nil {
 		api.Fleet = n.fleet
 	}

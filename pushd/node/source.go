@@ -32,7 +32,12 @@ func (n *Node) tell(ctx context.Context, s *figures.Sample) {
 	}
 	tee := n.tap.Status()
 	s.Inbox = n.inbox.figures()
-	s.Events = n.events.figures()
+	s.Events = n.events.figures("")
+	for _, a := range n.shared.Apps {
+		f := a.Figures(reactor.MS(n.shared.Clock.Now()))
+		f.Events = n.events.figures(a.Name)
+		s.Apps = append(s.Apps, f)
+	}
 	s.Tap, s.Tees = &tee, n.tap.Total()
 	if s.Shadow = n.cfg.Shadow; s.Shadow {
 		// What clients send to the back end ends at the node, answered as by one

@@ -167,6 +167,8 @@ func TestOpenAPI(t *testing.T) {
 		t.Errorf("served\n%s\ndescribed\n%s", strings.Join(served, "\n"), strings.Join(told, "\n"))
 	}
 	server := r.server(t)
+	r.withJobs()
+	slices.Reverse(told)        // a job is begun before it is changed
 	for _, path := range told { // the examples are obeyed
 		method, path, _ := strings.Cut(path, " ")
 		for _, content := range d.at(d.object, "paths", path, strings.ToLower(method), "requestBody", "content") {
@@ -175,7 +177,8 @@ func TestOpenAPI(t *testing.T) {
 			if bad := d.misfit(d.at(content)["schema"], example, "the example"); bad != "" {
 				t.Errorf("%s: %s", path, bad)
 			}
-			answer, err := http.Post(server.URL+path, "", bytes.NewReader(body))
+			request, _ := http.NewRequest(method, server.URL+strings.Replace(path, "{job}", "sale", 1), bytes.NewReader(body))
+			answer, err := http.DefaultClient.Do(request)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -17,6 +17,8 @@ import (
 type Others interface {
 	// Ask puts a question to all of them. silent are those that do not answer in time.
 	Ask(ctx context.Context, question string) (answers map[string][]byte, silent []string)
+	// AskOne puts it to one; nil is no answer.
+	AskOne(ctx context.Context, node, question string) []byte
 }
 
 // fromNode is the key of contexts in which another node asks, for itself alone.
@@ -46,7 +48,15 @@ func everywhere[T any](p *Publisher, r *http.Request, add func(*T)) (silent []st
 // Answer is what this node alone says to a question of another; nil if it cannot.
 func (p *Publisher) Answer(ctx context.Context, question string) []byte {
 	method, uri, _ := strings.Cut(question, " ")
-	r, err := http.NewRequestWithContext(context.WithValue(ctx, fromNode{}, true), method, uri, http.NoBody)
+	if method == questionRoll {
+		return p.rollPage(uri)
+	}
+	return p.serveItself(context.WithValue(ctx, fromNode{}, true), method, uri)
+}
+
+// serveItself is the answer to a call without a body, if that is 200.
+func (p *Publisher) serveItself(ctx context.Context, method, uri string) []byte {
+	r, err := http.NewRequestWithContext(ctx, method, uri, http.NoBody)
 	if err != nil {
 		return nil
 	}

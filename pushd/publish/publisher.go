@@ -15,7 +15,9 @@ import (
 	"github.com/pushfleet/pushfleet/internal/keyed"
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushd/apps"
 	"github.com/pushfleet/pushfleet/pushd/dispatch"
+	"github.com/pushfleet/pushfleet/pushd/jobs"
 	"github.com/pushfleet/pushfleet/pushd/reactor"
 	"github.com/pushfleet/pushfleet/pushd/receipt"
 	"github.com/pushfleet/pushfleet/pushd/router"
@@ -70,6 +72,8 @@ type Config struct {
 	Inbox    Inbox        // nil: messages of the class stored are not; may be set until the first request
 	Fleet    Fleet        // nil: there are no other nodes
 
+	Apps     apps.Set
+	Jobs     *jobs.Jobs           // set with Inbox
 	Dispatch *dispatch.Dispatcher // nil: no node is named to clients; may be set until the first request
 }
 

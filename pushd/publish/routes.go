@@ -25,7 +25,7 @@ type route struct {
 }
 
 // names are those in a path, "" if it has none.
-type names struct{ user, group string }
+type names struct{ user, group, job string }
 
 func (p *Publisher) routes() []route {
 	send := func(all bool) func(http.ResponseWriter, *http.Request, names) {
@@ -39,6 +39,10 @@ func (p *Publisher) routes() []route {
 			w.Header()["Content-Type"] = asJSON
 			_, _ = w.Write(described) // the client is gone; nobody to tell
 		}},
+		{"POST", "/v1/jobs", keeperapi.CallBroadcast, p.ofJobs(p.startJob)},
+		{"GET", "/v1/jobs", keeperapi.CallBroadcast, p.ofJobs(p.listJobs)},
+		{"GET", "/v1/jobs/{job}", keeperapi.CallBroadcast, p.ofJobs(p.showJob)},
+		{"PATCH", "/v1/jobs/{job}", keeperapi.CallBroadcast, p.ofJobs(p.changeJob)},
 		{"GET", "/v1/dispatch", keeperapi.CallUsers, p.serveDispatch},
 		{"GET", "/v1/inbox", keeperapi.CallUsers, func(w http.ResponseWriter, r *http.Request, _ names) { p.serveInbox(w, r) }},
 		{"GET", "/v1/users/{user}", keeperapi.CallUsers, func(w http.ResponseWriter, r *http.Request, n names) { p.serveUser(w, r, n.user) }},
@@ -108,6 +112,8 @@ func (t *route) match(u *url.URL) (n names, ok bool) {
 		switch {
 		case err != nil:
 			return n, false
+		case want[i] == "{job}":
+			n.job = name
 		case want[i] == "{group}":
 			n.group = name
 		case want[i] == "{user}" && (name != "" || n.group != ""):

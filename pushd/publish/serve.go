@@ -67,7 +67,7 @@ func (p *Publisher) takeSend(ctx context.Context, w http.ResponseWriter, body []
 		err = p.check(m, all)
 	}
 	if err == nil {
-		err = mayReach(access.From(ctx), m)
+		err = p.admit(access.From(ctx), m)
 	}
 	if err != nil {
 		p.refuseMessage(w, err)

@@ -276,7 +276,7 @@ func (s *stream) endLine(line []byte) {
 		err = s.p.check(m, false)
 	}
 	if err == nil {
-		err = mayReach(s.grant, m)
+		err = s.p.admit(s.grant, m)
 	}
 	if err != nil {
 		s.refuse(number, err)

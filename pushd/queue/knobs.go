@@ -1,8 +1,11 @@
 package queue
 
 import (
+	"cmp"
+
 	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/apps"
 )
 
 // Knobs are the bounds of queues and what happens at them.
@@ -11,6 +14,7 @@ type Knobs struct {
 	BytesMax    *knob.Int   // per connection, sum of message bytes
 	Soft        *knob.Float // percent of a bound at which a connection counts as over soft
 	Policy      [push.ClassCount]*knob.Enum
+	Apps        apps.Set // each may have a lower BytesMax
 }
 
 // NewKnobs declares them.
@@ -31,4 +35,13 @@ func NewKnobs(r *knob.Registry) Knobs {
 	k.Policy[push.ClassVolatile] = policy(push.ClassVolatile, push.PolicyCoalesce)
 	k.Policy[push.ClassStored] = policy(push.ClassStored, push.PolicyDisconnect)
 	return k
+}
+
+// Bytes is what may wait for a connection of an application; 0 is none.
+func (k *Knobs) Bytes(app uint8) int64 {
+	most := k.BytesMax.Get()
+	if a := k.Apps.At(app); a != nil {
+		return min(most, cmp.Or(a.QueueBytes.Get(), most))
+	}
+	return most
 }

@@ -26,6 +26,7 @@ type Q struct {
 	win        uint32 // window of this connection; 0 none yet
 	why        push.DropReason
 	Sealed     uint8 // messages at the front whose frames are encrypted and wait for the socket
+	App        uint8 // ID of the connection's application; 0 none
 }
 
 // firm is the number of messages at the front that can no longer be dropped:
@@ -133,7 +134,7 @@ func (s *Set) grow(q *Q, n int, bytes int64) {
 }
 
 func (s *Set) fits(q *Q, n uint32) bool {
-	return int64(q.Count) < s.Knobs.MessagesMax.Get() && int64(q.Bytes)+int64(n) <= s.Knobs.BytesMax.Get()
+	return int64(q.Count) < s.Knobs.MessagesMax.Get() && int64(q.Bytes)+int64(n) <= s.Knobs.Bytes(q.App)
 }
 
 func (s *Set) policy(m *slab.Meta) push.Policy {
@@ -142,7 +143,7 @@ func (s *Set) policy(m *slab.Meta) push.Policy {
 
 // Room tells whether a message of n bytes would fit into the first half of a queue.
 func (s *Set) Room(q *Q, n int) bool {
-	return q.Count == 0 || int64(q.Count) < s.Knobs.MessagesMax.Get()/2 && int64(q.Bytes)+int64(n) <= s.Knobs.BytesMax.Get()/2
+	return q.Count == 0 || int64(q.Count) < s.Knobs.MessagesMax.Get()/2 && int64(q.Bytes)+int64(n) <= s.Knobs.Bytes(q.App)/2
 }
 
 // makeRoom applies the class's policy to a full queue. What the inbox has is not for
@@ -155,7 +156,7 @@ func (s *Set) makeRoom(q *Q, slot uint32, m *slab.Meta) push.DropReason {
 		return push.DropDisconnect
 	}
 	// One that would not fit alone must not cost the others their place.
-	alone := Q{}
+	alone := Q{App: q.App}
 	for i := q.head; int(alone.Count) < q.firm(); i = s.nodes[i].next {
 		alone.Count++
 		alone.Bytes += s.nodes[i].Len
@@ -186,7 +187,7 @@ func (s *Set) replace(q *Q, slot uint32, msg slab.Ref, m *slab.Meta, pos, now ui
 			continue
 		}
 		// Decide before unlinking whether the newcomer may stay.
-		if int64(q.Bytes)-int64(s.nodes[i].Len)+int64(m.Len) > s.Knobs.BytesMax.Get() {
+		if int64(q.Bytes)-int64(s.nodes[i].Len)+int64(m.Len) > s.Knobs.Bytes(q.App) {
 			return false
 		}
 		s.unlink(q, slot, prev, i, push.DropCoalesced)
@@ -239,6 +240,9 @@ func (s *Set) drop(q *Q, slot uint32, msg slab.Ref, r push.DropReason) {
 	q.why = r
 	s.bin.Release(msg)
 	s.Dropped[r]++
+	if a := s.Knobs.Apps.At(q.App); a != nil {
+		a.Dropped.Add(1)
+	}
 	s.Cols.AddDrops(slot, 1)
 }
 

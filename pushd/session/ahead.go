@@ -259,6 +259,7 @@ func (t *Table) forget(slot uint32) {
 // strip leaves of a connection its users, groups and permissions.
 func (t *Table) strip(slot uint32) {
 	c := &t.conns[slot]
+	t.leaveApp(c)
 	t.queues.Forget(&c.queue, slot)
 	for _, r := range []*slab.Ref{&c.in, &c.msg, &c.ctl} {
 		t.free(r)

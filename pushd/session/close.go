@@ -114,6 +114,7 @@ func (t *Table) endPoll(slot uint32, c *Conn) {
 	c.in, c.inLen = 0, 0
 	c.proto = push.ProtoNone
 	c.clear(flagAnswer | flagResume | flagTraced | flagExpires)
+	t.leaveApp(c)
 	t.queues.Reset(&c.queue, slot)
 	// A new generation: what is still on its way to the old session is in the
 	// ring too, and must not arrive twice.
@@ -151,6 +152,7 @@ func (t *Table) release(slot uint32, c *Conn) {
 		t.free(r)
 	}
 	t.freePeer(slot, c)
+	t.leaveApp(c)
 	t.totals.Closed[why]++
 	t.totals.Open[c.proto]--
 	delete(t.out.ends, slot)

@@ -87,10 +87,7 @@ func (s *commands) execute(slot uint32, c *Conn, cmd *wire.Command) (code string
 			s.totals.UplinkNone++
 			return "no_uplink", errors.New("this node has no back end for uplink data")
 		}
-		h := s.handle(slot)
-		users := s.Router.Users(h, c.users)
-		slices.Reverse(users) // the first login first
-		return s.Uplink(users, h.String(), cmd.Data, cmd.Ref)
+		return s.up(slot, c, cmd)
 	}
 	return "", nil
 }

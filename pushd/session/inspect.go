@@ -57,7 +57,7 @@ func (v *view) Describe(h push.Handle) (d pushdapi.Conn, ok bool) {
 	d.State = c.state.String()
 	d.LastSeenAgo = float64(v.nowMS-v.lastSeen[slot]) / 1000
 	d.Queued, d.Bytes = int64(c.queue.Count), int64(c.queue.Bytes)
-	d.QueueLimit, d.QueueBytesMax = v.QueueKnobs.MessagesMax.Get(), v.QueueKnobs.BytesMax.Get()
+	d.QueueLimit, d.QueueBytesMax = v.QueueKnobs.MessagesMax.Get(), v.QueueKnobs.Bytes(c.queue.App)
 	if at, waits := v.queues.Oldest(&c.queue); waits {
 		d.OldestSeconds = float64(v.nowMS-at) / 1000
 	}

@@ -45,7 +45,7 @@ func (m *membership) mayBind(slot uint32, group string) bool {
 	if patterns, ok := m.binds[slot]; ok {
 		return auth.MayBind(strings.SplitSeq(patterns.Value(), "\n"), group)
 	}
-	return m.Verifier == nil || m.Knobs.GroupsOpen.Get()
+	return m.Verifier == nil || m.Knobs.GroupsOpen.Get() && m.sameApp(slot, group)
 }
 
 func (m *membership) loginAll(slot uint32, c *Conn, users []string, resume *router.Resume) error {

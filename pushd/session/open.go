@@ -226,7 +226,7 @@ func (h *handshakes) request(slot uint32, b []byte) (n int) {
 		h.reject(slot, why, bad, req)
 	case req.Dispatch:
 		h.dispatch(slot, req, id.Users[0])
-	default:
+	case !h.appFull(slot, req, id.Users[0]):
 		h.welcome(slot, req, id)
 	}
 	return n
@@ -323,6 +323,7 @@ func (h *handshakes) welcome(slot uint32, r *wire.Request, id auth.Identity) {
 	h.heartbeat.offer(slot, c, r.Network)
 	r.RetryMS = h.Knobs.RetryMS()
 	h.members.permit(slot, id)
+	h.enterApp(c, id.Users[0])
 	h.totals.Open[push.ProtoNone]--
 	h.totals.Open[r.Proto]++
 	h.setState(slot, StateOpen)

@@ -189,6 +189,9 @@ func (o *output) account(slot uint32, c *Conn, out, bytes uint32) {
 	c.delivered += out
 	c.bytesOut += uint64(bytes)
 	o.totals.Delivered += uint64(out)
+	if a := o.Apps.At(c.queue.App); a != nil {
+		a.Delivered.Add(uint64(out))
+	}
 	o.totals.BytesOut += uint64(bytes)
 	o.queues.Account(&c.queue, slot, out, bytes, o.nowMS64())
 }

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/apps"
 	"github.com/pushfleet/pushfleet/pushd/auth"
 	"github.com/pushfleet/pushfleet/pushd/dispatch"
 	"github.com/pushfleet/pushfleet/pushd/queue"
@@ -52,6 +53,7 @@ type Shared struct {
 	Others       Others               // nil: there are no other nodes
 	Inbox        Inbox                // nil: class stored is a policy of queues only
 	Dispatch     *dispatch.Dispatcher // nil: no node is named to clients
+	Apps         apps.Set
 	// Doubt has Table.Doubt called for a connection of any loop, and does not wait; or nil.
 	Doubt func(push.Handle)
 	// Uplink takes what a client sends to the back end, or refuses it with a code for the

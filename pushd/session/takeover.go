@@ -189,6 +189,10 @@ func (t *Table) takeOver(d *handover.Conn, fd int, in *slab.Incoming) error {
 			return err
 		}
 	}
+	if len(t.Apps) > 0 && c.users != 0 {
+		users := t.Router.Users(t.handle(slot), c.users)
+		t.enterApp(c, users[len(users)-1])
+	}
 	if err := t.queues.TakeOver(&c.queue, slot, d, in, t.nowMS64()); err != nil {
 		return err
 	}

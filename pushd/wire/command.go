@@ -31,7 +31,7 @@ type Command struct {
 	Type  string
 	Ref   json.RawMessage // number or string, echoed in the answer; nil: none
 	Group string          // bind, unbind
-	User  string          // login, logout
+	User  string          // login, logout, up
 	Token string          // login
 	Seq   uint32          // ack
 	Pos   string          // ack, in place of Seq
@@ -102,7 +102,7 @@ func (c *Command) readFields(f *fields) *CommandError {
 			return missing("data")
 		}
 		c.Data = f.data
-		return nil
+		return readString(&c.User, "user", f.user, push.UserIDMax, false)
 	case CmdPing:
 		return nil
 	}

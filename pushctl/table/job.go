@@ -1,0 +1,42 @@
+package table
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/units"
+)
+
+// JobBar is how far a job is, in one line.
+func JobBar(j *pushdapi.Job) string {
+	tail := Safe(j.State)
+	if j.State == pushdapi.JobRunning {
+		tail = units.Rate(j.Rate) + ", " + units.Seconds(math.Ceil(float64(j.Users-j.Sent)/j.Rate)) + " to go"
+	}
+	return fmt.Sprintf("%s  %s %s of %s  %s", Safe(j.ID), bar(time.Duration(j.Sent), time.Duration(j.Users), ""), units.Count(j.Sent), units.Count(j.Users), cmp.Or(Safe(j.Error), tail))
+}
+
+// Job tells what has become of one so far.
+func Job(j *pushdapi.Job) []string {
+	return []string{fmt.Sprintf("%s is %s: %s of %s, %s", Safe(j.ID), Safe(j.State), units.Count(j.Sent), units.Plural(int64(j.Users), "user"), Result(&j.Result))}
+}
+
+// Jobs lists them.
+func Jobs(all []pushdapi.Job, now time.Time, wide bool, st Style) []string {
+	if len(all) == 0 {
+		return []string{"no jobs; pushctl broadcast --rate 5000/s DATA begins one"}
+	}
+	g := Grid{Columns: []Column{{Head: "JOB"}, {Head: "STATE"}, {Head: "SENT", Right: true}, {Head: "USERS", Right: true}, {Head: "RATE", Right: true}, {Head: "AGE", Right: true}, {Head: "NODE"}}}
+	var trouble []string
+	for _, j := range all {
+		g.Rows = append(g.Rows, []Text{{S: Safe(j.ID)}, {S: Safe(j.State)}, {S: units.Count(j.Sent)}, {S: units.Count(j.Users)}, {S: units.Rate(j.Rate)},
+			{S: units.Seconds(round(now.Sub(j.Created).Seconds()))}, {S: or(j.Node)}})
+		if j.Error != "" {
+			trouble = append(trouble, Safe(j.ID+": "+j.Error))
+		}
+	}
+	return append(g.Lines(st.Columns(wide), st), trouble...)
+}

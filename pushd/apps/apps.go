@@ -1,0 +1,144 @@
+// Package apps keeps the products that share a node from harming each other. An application
+// owns the users and groups whose names begin with its own and a colon, so that a connection,
+// a message, a token or something stored says whose it is without a field for that.
+package apps
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/pushfleet/pushfleet/internal/decay"
+	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+)
+
+// Max bounds the applications of a node.
+const Max = 100
+
+// Set is the applications of a node. It does not change.
+type Set []*App
+
+// App is one of them. All of it may be used from any goroutine.
+type App struct {
+	Name        string
+	ID          uint8 // its place in the Set, from 1
+	ConnsMax    *knob.Int
+	QueueBytes  *knob.Int
+	Publish, Up Pace
+
+	Conns                    atomic.Int64
+	Delivered, Dropped, Full atomic.Uint64
+
+	mu      sync.Mutex
+	out     decay.Rate
+	counted uint64
+}
+
+var nameForm = regexp.MustCompile(`^[a-z][a-z0-9_]{0,31}$`)
+
+// Check says what is wrong with the names of applications.
+func Check(names []string) error {
+	for i, name := range names {
+		switch {
+		case !nameForm.MatchString(name):
+			return fmt.Errorf("%.40q is no name of an application: take up to 32 of a-z, 0-9 and _, a letter first", name)
+		case slices.Contains(names[:i], name):
+			return fmt.Errorf("%s is given twice: leave one out", name)
+		case i == Max:
+			return fmt.Errorf("%d applications: a node has at most %d", len(names), Max)
+		}
+	}
+	return nil
+}
+
+// New declares the knobs of applications whose names were checked.
+func New(r *knob.Registry, names []string) (s Set) {
+	for i, name := range names {
+		spec := func(last, unit, help string) knob.Spec {
+			return knob.Spec{Name: "app." + name + "." + last, Unit: unit, Risk: knob.Medium, Help: help + " 0 is no limit of its own."}
+		}
+		s = append(s, &App{Name: name, ID: uint8(i + 1),
+			ConnsMax:   r.Int(spec("conns_max", "connections", "Connections of the application on a node; more are refused with 429 and reason app_full."), 0, 0, 1<<24),
+			QueueBytes: r.Bytes(spec("queue_bytes_max", "", "Message bytes that may wait for one of its connections, if less than queue.bytes_max."), 0, 0, 1<<30),
+			Publish:    Pace{Max: r.Int(spec("publish_rate_max", "messages/s", "Messages to its users and groups that a node takes from back ends, with bursts of as many; more are refused with 429 app_rate."), 0, 0, 100_000_000)},
+			Up:         Pace{Max: r.Int(spec("up_rate_max", "messages/s", "What all its clients on a node may send up; more is answered busy."), 0, 0, 100_000_000)},
+		})
+	}
+	return s
+}
+
+// Of is the application that owns a user or a group; nil for none.
+func (s Set) Of(name string) *App {
+	if owner, _, ok := strings.Cut(name, ":"); ok {
+		for _, a := range s {
+			if a.Name == owner {
+				return a
+			}
+		}
+	}
+	return nil
+}
+
+// At is the application of an ID; nil for 0.
+func (s Set) At(id uint8) *App {
+	if id == 0 {
+		return nil
+	}
+	return s[id-1]
+}
+
+// Figures are those of now, by a clock of ms.
+func (a *App) Figures(now uint32) pushdapi.App {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	delivered := a.Delivered.Load()
+	a.out.Spread(now, delivered-a.counted)
+	a.counted = delivered
+	out := a.out.Read(now)
+	return pushdapi.App{Name: a.Name, Connections: a.Conns.Load(), Published: a.Publish.taken.Load(), Up: a.Up.taken.Load(),
+		Delivered: delivered, Out: pushdapi.Windows{S1: out[0], S10: out[1], S100: out[2]}, Dropped: a.Dropped.Load(),
+		RefusedBy: map[string]uint64{"conns_max": a.Full.Load(), "publish_rate_max": a.Publish.refused.Load(), "up_rate_max": a.Up.refused.Load()}}
+}
+
+// Pace lets so many through a second. It may run into debt, so that one message to more users
+// than that is taken too, and those after it are refused for longer.
+type Pace struct {
+	Max *knob.Int
+
+	taken, refused atomic.Uint64
+
+	mu   sync.Mutex
+	used float64
+	at   int64
+}
+
+// Open tells whether there is room, at a clock of ns, and counts a no.
+func (p *Pace) Open(now int64) bool {
+	rate := float64(p.Max.Get())
+	if rate == 0 {
+		return true
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if now > p.at {
+		p.used, p.at = max(0, p.used-rate*float64(now-p.at)/1e9), now
+	}
+	if p.used+1 > rate {
+		p.refused.Add(1)
+		return false
+	}
+	return true
+}
+
+// Take counts one for which there was room.
+func (p *Pace) Take() {
+	if p.taken.Add(1); p.Max.Get() > 0 {
+		p.mu.Lock()
+		p.used++
+		p.mu.Unlock()
+	}
+}

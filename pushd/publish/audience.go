@@ -1,0 +1,101 @@
+package publish
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+)
+
+// questionRoll, with a cursor and the beginning of names, asks a node for a page of its users.
+const questionRoll = "ROLL"
+
+type rollPage struct {
+	Users []string `json:"users"`
+	Next  uint64   `json:"next"`
+}
+
+func (p *Publisher) rollPage(where string) []byte {
+	at, prefix, _ := strings.Cut(where, " ")
+	cursor, _ := strconv.ParseUint(at, 10, 64) // else from the beginning
+	var page rollPage
+	page.Users, page.Next = p.Router.Roll(prefix, cursor)
+	page.Users = slices.DeleteFunc(page.Users, func(user string) bool { return strings.HasPrefix(user, push.ProbeUser) })
+	text, _ := json.Marshal(page) // strings and a number
+	return text
+}
+
+func silence(nodes ...string) error {
+	return &pushdapi.Error{Status: http.StatusServiceUnavailable, Code: push.DropUnreachable.String(),
+		Message: "nobody knows who is connected to " + strings.Join(nodes, ", ") + ": try again when it answers, or the keepers have given it up"}
+}
+
+func addAll(users []string, add func(string) error) error {
+	for _, user := range users {
+		if err := add(user); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// rollUsers names the users of all nodes whose names begin so, some more than once.
+func (p *Publisher) rollUsers(ctx context.Context, prefix string, add func(string) error) error {
+	question := func(cursor uint64) string { return fmt.Sprintf("%s %d %s", questionRoll, cursor, prefix) }
+	pages := map[string][]byte{p.Node: p.Answer(ctx, question(0))}
+	if p.Others != nil {
+		theirs, silent := p.Others.Ask(ctx, question(0))
+		if maps.Copy(pages, theirs); len(silent) > 0 {
+			return silence(silent...)
+		}
+	}
+	for len(pages) > 0 { // by turns, so that the job is not all on one node at a time
+		for node, text := range pages {
+			var page rollPage
+			if json.Unmarshal(text, &page) != nil {
+				return silence(node)
+			}
+			switch err := addAll(page.Users, add); {
+			case err != nil:
+				return err
+			case page.Next == 0:
+				delete(pages, node)
+			case node == p.Node:
+				pages[node] = p.Answer(ctx, question(page.Next))
+			default:
+				pages[node] = p.Others.AskOne(ctx, node, question(page.Next))
+			}
+		}
+	}
+	return nil
+}
+
+// rollGroup names the members of a group on all nodes.
+func (p *Publisher) rollGroup(group string, add func(string) error) error {
+	for after, more := "", true; more; {
+		var m pushdapi.Members
+		text := p.serveItself(context.Background(), http.MethodGet, "/v1/groups/"+url.PathEscape(group)+"/members?n=10000&after="+url.QueryEscape(after))
+		if json.Unmarshal(text, &m) != nil {
+			return &pushdapi.Error{Status: http.StatusBadRequest, Code: "bad_field", Message: "group is no name of one"}
+		}
+		if len(m.UnansweredNodes) > 0 {
+			return silence(m.UnansweredNodes...)
+		}
+		for _, member := range m.Members {
+			if err := add(member.User); err != nil {
+				return err
+			}
+			after = member.User
+		}
+		more = m.More
+	}
+	return nil
+}
