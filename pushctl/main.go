@@ -22,7 +22,7 @@ func commands() []app.Command {
 	return []app.Command{
 		conns.Stats, conns.Top, conns.User, conns.Inbox, conns.Conn, diagnose.Why, conns.Closed, conns.Trace, conns.Kick,
 		rec.Rec,
-		fleet.Knob, fleet.Nodes, fleet.Keeper, fleet.Upgrade, fleet.Drain, fleet.Undrain, fleet.Rebalance,
+		fleet.Knob, fleet.Nodes, fleet.Keeper, fleet.Upgrade, fleet.Restart, fleet.Drain, fleet.Undrain, fleet.Rebalance,
 		message.Send, message.Broadcast, message.Job, message.Listen, message.Token,
 		diagnose.Pprof, diagnose.Probe,
 		bench.Bench, tee.Tee,

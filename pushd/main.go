@@ -47,12 +47,31 @@ func run(args []string) int {
 		return 1
 	}
 	n.TurnLogLevel(level)
-	if err := serve(n, log); err != nil {
+	ctx, stop := context.WithCancelCause(context.Background())
+	defer stop(nil)
+	forGood := make(chan os.Signal, 1)
+	go obey(ctx, stop, n, forGood)
+	err = serve(ctx, n, log)
+	if program, ok := context.Cause(ctx).(restart); ok && len(forGood) == 0 {
+		if os.Getenv("NOTIFY_SOCKET") != "" { // systemd was told of the end, and has the sockets
+			return exitRestart
+		}
+		err = syscall.Exec(string(program), os.Args, os.Environ())
+	}
+	if err != nil {
 		log.Error("ended", "err", err)
 		return 1
 	}
 	return 0
 }
+
+// restart is the cause of a stop after which this program starts.
+type restart string
+
+func (restart) Error() string { return "restart" }
+
+// exitRestart has the units start pushd again.
+const exitRestart = 75
 
 func newNode(cfg config.Config, log *slog.Logger, links []*handover.Link) (*node.Node, error) {
 	if links != nil {
@@ -63,7 +82,7 @@ func newNode(cfg config.Config, log *slog.Logger, links []*handover.Link) (*node
 
 // serve runs the node until it is told to end, or another process has taken over,
 // with what systemd offers.
-func serve(n *node.Node, log *slog.Logger) error {
+func serve(ctx context.Context, n *node.Node, log *slog.Logger) error {
 	sockets, err := daemon.InheritedSockets(os.Getenv)
 	if err != nil {
 		return err
@@ -81,15 +100,12 @@ func serve(n *node.Node, log *slog.Logger) error {
 		parts = append(parts, daemon.Part{Name: "self-probe", Stop: probe.Close})
 	}
 	n.OnLeave(notify.Successor)
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
-	go upgrade(ctx, cancel, n)
 	return daemon.Run(ctx, o, parts...)
 }
 
-// upgrade makes way for a new program when SIGUSR2 asks for it or anybody else has
-// done so. It ends with ctx.
-func upgrade(ctx context.Context, end func(), n *node.Node) {
+// obey makes way for a new program when SIGUSR2 asks for it or anybody else has
+// done so, and begins a restart, which a signal in forGood makes a stop. It ends with ctx.
+func obey(ctx context.Context, end func(error), n *node.Node, forGood chan<- os.Signal) {
 	asked := make(chan os.Signal, 1)
 	signal.Notify(asked, syscall.SIGUSR2)
 	for {
@@ -97,7 +113,11 @@ func upgrade(ctx context.Context, end func(), n *node.Node) {
 		case <-ctx.Done():
 			return
 		case <-n.Left():
-			end()
+			end(nil)
+			return
+		case program := <-n.Restarts():
+			signal.Notify(forGood, syscall.SIGINT, syscall.SIGTERM)
+			end(restart(program))
 			return
 		case <-asked:
 			_, _ = n.Upgrade(func(string) {}) // the log tells

@@ -55,3 +55,13 @@ func (c *Client) Draining(ctx context.Context) (d Drain, err error) {
 func (c *Client) Undrain(ctx context.Context) (d Drain, err error) {
 	return d, c.do(ctx, http.MethodDelete, "/v1/drain", nil, nil, &d)
 }
+
+// RestartOrder is the body of POST /v1/restart, and its answer.
+type RestartOrder struct {
+	DryRun bool `json:"dry_run,omitempty"` // only refuse if the node would not start again
+}
+
+// Restart has the node say goodbye to its clients and start anew; it returns before that.
+func (c *Client) Restart(ctx context.Context, o RestartOrder) error {
+	return c.do(ctx, http.MethodPost, "/v1/restart", nil, o, nil)
+}

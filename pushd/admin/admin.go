@@ -60,6 +60,8 @@ type Config struct {
 	// Upgrade hands the node over to a new program; nil if it cannot. tell hears of
 	// each step.
 	Upgrade func(tell func(step string)) (pushdapi.UpgradeStep, error)
+	// Restart has the node stop and start anew, or with dry says whether it could.
+	Restart func(ctx context.Context, dry bool) error
 	// Drainer sends clients to other nodes.
 	Drainer Drainer
 	// Limits bound the work; the zero value is the defaults.

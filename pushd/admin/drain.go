@@ -28,3 +28,11 @@ func (a *API) drain(r *http.Request, _ url.Values) (any, error) {
 func (a *API) undrain(*http.Request, url.Values) (any, error) { return a.c.Drainer.Undrain(), nil }
 
 func (a *API) draining(*http.Request, url.Values) (any, error) { return a.c.Drainer.Draining(), nil }
+
+func (a *API) restart(r *http.Request, _ url.Values) (any, error) {
+	var o pushdapi.RestartOrder
+	if err := body(r, &o); err != nil {
+		return nil, err
+	}
+	return o, a.c.Restart(r.Context(), o.DryRun)
+}

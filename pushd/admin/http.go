@@ -55,6 +55,7 @@ func (a *API) routes() []route {
 		{"GET", "/v1/rec/bundles", read, a.answer(a.recBundles)},
 		{"GET", "/v1/rec/bundles/{id}", read, a.handle(a.recBundle)},
 		{"POST", "/v1/upgrade", operate, a.handle(a.upgrade)},
+		{"POST", "/v1/restart", operate, a.answer(a.restart)},
 		{"POST", "/v1/drain", operate, a.answer(a.drain)},
 		{"GET", "/v1/drain", read, a.answer(a.draining)},
 		{"DELETE", "/v1/drain", operate, a.answer(a.undrain)},

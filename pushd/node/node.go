@@ -87,6 +87,7 @@ type Node struct {
 	left      chan struct{} // closed when a successor has taken over
 	farewell  chan struct{} // closed when this process is of no more use
 	drainer   drainer
+	restart   chan string
 	probeUser string // as whom the node connects to itself; "" if it does not
 }
 
@@ -112,7 +113,7 @@ const fdReserve = 512
 func New(cfg config.Config, log *slog.Logger) (*Node, error) { return newNode(cfg, log, nil) }
 
 func newNode(cfg config.Config, log *slog.Logger, h *heir) (*Node, error) {
-	n := &Node{cfg: cfg, log: log, stop: make(chan struct{}), left: make(chan struct{}), loops: cfg.Loops, heir: h,
+	n := &Node{cfg: cfg, log: log, stop: make(chan struct{}), left: make(chan struct{}), restart: make(chan string, 1), loops: cfg.Loops, heir: h,
 		asked: map[*reactor.Listener]string{}, epoch: strconv.FormatInt(time.Now().UnixMilli(), 36)}
 	if h != nil {
 		n.epoch, n.started = h.Epoch, h.Started

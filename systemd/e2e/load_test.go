@@ -43,7 +43,7 @@ func TestClientsComeBackAfterARestartAndAnUpgrade(t *testing.T) {
 		return m.open("") >= loadConns
 	}
 	m.until("all are connected", all)
-	for _, script := range []string{"systemctl restart pushd", "systemctl kill -s KILL pushd", "echo RESTART_ON_UPGRADE=yes >/etc/default/pushfleet; dpkg -i /mnt/new.deb </dev/null"} {
+	for _, script := range []string{"systemctl restart pushd", "pushctl restart --rate max", "systemctl kill -s KILL pushd", "echo RESTART_ON_UPGRADE=yes >/etc/default/pushfleet; dpkg -i /mnt/new.deb </dev/null"} {
 		before := m.show("pushd", "MainPID")
 		m.run(script)
 		m.until("another process after "+script, func() bool {

@@ -1,0 +1,161 @@
+package fleet
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/pushfleet/pushfleet/internal/guard"
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/units"
+	"github.com/pushfleet/pushfleet/pushctl/app"
+	"github.com/pushfleet/pushfleet/pushctl/table"
+)
+
+func planFlags() []cli.Flag {
+	return []cli.Flag{
+		&cli.BoolFlag{Name: "all", Usage: "all nodes, one after another"},
+		&cli.GenericFlag{Name: "plan", Usage: "step by step: `STEPS` as 1,10%,all", Value: &app.Choice{Of: []string{"1,10%,all", "1,all"}, Free: true}},
+		&cli.DurationFlag{Name: "soak", Usage: "wait `TIME` after each step, then compare (30s)", Value: 30 * time.Second},
+		&cli.StringFlag{Name: "guard", Usage: "stop when `EXPR` does not hold on a node that has had its turn"},
+	}
+}
+
+// plan changes nodes one after the other, and stops where one is worse off.
+type plan struct {
+	*app.Options
+	nodes  []*pushdapi.Client
+	steps  []string
+	soak   time.Duration
+	guard  *guard.Expr // nil: none
+	gets   string      // what a node has then
+	change func(ctx context.Context, node *pushdapi.Client, was *pushdapi.Stats) error
+	were   []*pushdapi.Stats // what those that have it were before
+}
+
+func readPlan(o *app.Options, c *cli.Context) (u *plan, err error) {
+	u = &plan{Options: o, soak: c.Duration("soak"), steps: app.SplitList(c.String("plan"))}
+	all := c.Bool("all")
+	switch {
+	case all && c.NArg() > 0:
+		return nil, app.Usagef(c.Command.Name+": %s is one node and --all every one: leave one of them out", c.Args().First())
+	case !all && (len(u.steps) > 0 || c.IsSet("soak") || c.IsSet("guard")):
+		return nil, app.Usagef("%s: --plan, --soak and --guard are for several nodes: add --all", c.Command.Name)
+	case len(u.steps) == 0:
+		u.steps = []string{keeperapi.StepAll}
+	}
+	for _, s := range u.steps {
+		if _, ok := keeperapi.StepSize(s, 1); !ok {
+			return nil, app.Usagef(c.Command.Name+": --plan: step %q is neither a number of nodes, nor a share such as 10%%, nor all", s)
+		}
+	}
+	if err := checkPlan(u.steps); err != nil {
+		return nil, err
+	}
+	if text := c.String("guard"); text != "" {
+		if u.guard, err = guard.Parse(text); err != nil {
+			return nil, app.Misuse(err)
+		}
+	}
+	if u.nodes, err = o.Clients(c.Context); err == nil && c.NArg() > 0 {
+		u.nodes, err = app.Called(c.Context, u.nodes, c.Args().First())
+	}
+	if err == nil && !all && len(u.nodes) > 1 {
+		return nil, app.Usagef(c.Command.Name+": there are %d nodes: name one, or add --all", len(u.nodes))
+	}
+	return u, err
+}
+
+func (u *plan) run(ctx context.Context) error {
+	for i, step := range u.steps {
+		size, _ := keeperapi.StepSize(step, len(u.nodes))
+		for len(u.were) < size {
+			if err := u.next(ctx); err != nil {
+				return u.stopped(err)
+			}
+		}
+		if len(u.nodes) == 1 {
+			return nil
+		}
+		fmt.Fprintf(u.Err, "step %d of %d: %d of %d nodes have %s, compared in %s\n", i+1, len(u.steps), len(u.were), len(u.nodes), u.gets, u.soak)
+		select {
+		case <-ctx.Done():
+			return u.stopped(ctx.Err())
+		case <-time.After(u.soak):
+		}
+		if err := u.compare(ctx); err != nil {
+			return u.stopped(err)
+		}
+	}
+	return nil
+}
+
+// stopped says where a change of several nodes has ended.
+func (u *plan) stopped(err error) error {
+	if len(u.nodes) == 1 {
+		return err
+	}
+	return fmt.Errorf("%w\n%d of %d nodes have %s, the others stay as they are", err, len(u.were), len(u.nodes), u.gets)
+}
+
+// next changes the next node.
+func (u *plan) next(ctx context.Context) error {
+	node := u.nodes[len(u.were)]
+	name := table.Safe(app.NodeName(ctx, node))
+	was, err := node.Stats(ctx)
+	if err != nil {
+		return fmt.Errorf("%s: %w", name, err)
+	}
+	if u.guard != nil {
+		if err := u.guard.Check(slices.Collect(maps.Keys(was.Figures))); err != nil {
+			return app.Misuse(err)
+		}
+	}
+	if err := u.change(ctx, node, was); err != nil {
+		return fmt.Errorf("%s: %w", name, err)
+	}
+	u.were = append(u.were, was)
+	return nil
+}
+
+// compare holds the nodes that have changed against what they were.
+func (u *plan) compare(ctx context.Context) error {
+	now := app.Ask(ctx, u.nodes[:len(u.were)], func(ctx context.Context, n *pushdapi.Client) (*pushdapi.Stats, error) { return n.Stats(ctx) })
+	if err := now.Err(); err != nil {
+		return err
+	}
+	for i, s := range now.Vals {
+		worse := worse(u.were[i], s)
+		if u.guard != nil && worse == "" {
+			if o := u.guard.Eval(s.Figures); !o.Holds {
+				worse = o.Figures
+			}
+		}
+		if worse != "" {
+			return fmt.Errorf("%s is worse off with %s: %s", table.Safe(s.Node), u.gets, worse)
+		}
+	}
+	return nil
+}
+
+// worse tells what a node did better before; "" if nothing.
+func worse(was, is *pushdapi.Stats) string {
+	_, before := table.Health(was)
+	word, now := table.Health(is)
+	switch {
+	case now != table.Good && now > before:
+		return word
+	case is.Connections.Total*10 < was.Connections.Total*9:
+		return fmt.Sprintf("%s of %s are left", units.Count(is.Connections.Total), units.Plural(was.Connections.Total, "connection"))
+	case is.Dropped.S10 > 2*was.Dropped.S10+1:
+		return fmt.Sprintf("it drops %s, before %s", units.Rate(is.Dropped.S10), units.Rate(was.Dropped.S10))
+	case is.Latency.P99 > 2*was.Latency.P99+0.05:
+		return fmt.Sprintf("deliveries have a p99 of %s, before %s", units.Seconds(is.Latency.P99), units.Seconds(was.Latency.P99))
+	}
+	return ""
+}

@@ -1,0 +1,120 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/units"
+	"github.com/pushfleet/pushfleet/pushctl/app"
+	"github.com/pushfleet/pushfleet/pushctl/table"
+)
+
+// Restart drains nodes and has them start anew.
+func Restart(e *app.Env) *cli.Command {
+	return &cli.Command{
+		Name: "restart", Category: "change", Usage: "drain a node and have it start anew",
+		UsageText: "pushctl restart [NODE] [--rate N/s]\npushctl restart --all [--plan STEPS --soak TIME] [--guard EXPR]",
+		Description: `For what upgrade cannot change, such as the number of loops. A node whose configuration would be refused is left alone. The next one has its turn when this one is back with its keepers, the other nodes and the store. Plan and guard are as in upgrade; rebalance evens out the clients afterwards.
+
+  pushctl restart gw-1
+  pushctl restart --all --plan 1,10%,all --rate 2000/s`,
+		Flags: append(planFlags(), rateFlag(), &cli.DurationFlag{Name: "wait", Usage: "stop when a node is not back after `TIME` (2m)", Value: 2 * time.Minute}),
+		Action: e.On(0, 1, func(o *app.Options, c *cli.Context) error {
+			rate, err := readRate(c)
+			if err != nil {
+				return err
+			}
+			p, err := readPlan(o, c)
+			if err != nil {
+				return err
+			}
+			r := &restart{plan: p, rate: rate, wait: c.Duration("wait")}
+			p.gets, p.change = "a new start", r.one
+			if err = p.run(c.Context); len(r.done) == 0 {
+				return err
+			}
+			return errors.Join(o.Print(app.Rows(r.done, r.lines)), err)
+		}),
+	}
+}
+
+type restart struct {
+	*plan
+	rate float64
+	wait time.Duration
+	done []restarted
+}
+
+// restarted is the document of restart, for each node.
+type restarted struct {
+	Node        string  `json:"node"`
+	Connections int64   `json:"connections"` // that it had
+	Seconds     float64 `json:"seconds"`     // from the end of its drain until it was back
+}
+
+func (r *restart) one(ctx context.Context, node *pushdapi.Client, was *pushdapi.Stats) error {
+	if err := app.Ask(ctx, r.nodes, func(ctx context.Context, n *pushdapi.Client) (*pushdapi.Stats, error) { return n.Stats(ctx) }).Err(); err != nil {
+		return fmt.Errorf("not while another node is away: %w", err)
+	}
+	switch err := node.Restart(ctx, pushdapi.RestartOrder{DryRun: true}); {
+	case app.IsNotFound(err):
+		return fmt.Errorf("pushd %s cannot restart by itself: use systemctl restart pushd", table.Safe(was.Version))
+	case err != nil:
+		return err
+	}
+	d := drain{Progress: app.Progress{Options: r.Options}, node: node, name: table.Safe(was.Node), once: true}
+	if _, err := d.run(ctx, pushdapi.DrainOrder{Rate: r.rate}); err != nil {
+		return err
+	}
+	begin := time.Now()
+	if err := node.Restart(ctx, pushdapi.RestartOrder{}); err != nil {
+		return fmt.Errorf("%w; it is drained until pushctl undrain", err)
+	}
+	for lacks := "stops"; lacks != ""; lacks = missing(ctx, node, was) {
+		if time.Since(begin) > r.wait {
+			return fmt.Errorf("after %s it still %s: see its log", r.wait, lacks)
+		}
+		d.Tell(d.name + "  " + lacks)
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(drainLook):
+		}
+	}
+	r.done = append(r.done, restarted{was.Node, was.Connections.Total, time.Since(begin).Seconds()})
+	was.Connections.Total = 0 // it is not worse off for having none
+	return nil
+}
+
+// missing says what a node that restarts does not have again; "" when it is back.
+func missing(ctx context.Context, node *pushdapi.Client, was *pushdapi.Stats) string {
+	linked := func(s *pushdapi.Stats) int {
+		return len(slices.DeleteFunc(slices.Clone(s.Links), func(l pushdapi.Link) bool { return l.Silent }))
+	}
+	switch is, err := node.Stats(ctx); {
+	case err != nil:
+		return "does not answer"
+	case is.State != "serving" || is.UptimeSeconds > is.At.Sub(was.At).Seconds():
+		return "is " + table.Safe(is.State)
+	case was.Follow.Connected && !is.Follow.Connected:
+		return "waits for its keepers"
+	case linked(is) < linked(was):
+		return "waits for other nodes"
+	case was.Inbox != nil && was.Inbox.Ready && is.Inbox != nil && !is.Inbox.Ready:
+		return "waits for the store"
+	}
+	return ""
+}
+
+func (r *restart) lines() (lines []string) {
+	for _, n := range r.done {
+		lines = append(lines, fmt.Sprintf("%s has sent %s away, and was back after %s", table.Safe(n.Node), units.Plural(n.Connections, "connection"), units.Seconds(n.Seconds)))
+	}
+	return lines
+}

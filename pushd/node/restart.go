@@ -1,0 +1,42 @@
+package node
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushd/handover"
+)
+
+// Restart has the process stop and start anew, if the program that is installed accepts the
+// configuration as it is now; with dry it only finds that out. Restarts says when to do it.
+func (n *Node) Restart(ctx context.Context, dry bool) error {
+	no := func(text string) error {
+		return &pushdapi.Error{Status: http.StatusConflict, Code: "restart", Message: text}
+	}
+	if !n.upgrading.TryLock() {
+		return no("an upgrade is under way: try again when it is over")
+	}
+	defer n.upgrading.Unlock()
+	if s := n.state.Load(); s != stateServing {
+		return no("the node is " + stateNames[s])
+	}
+	program, err := handover.Program()
+	if err != nil {
+		return no(err.Error())
+	}
+	if said, err := exec.CommandContext(ctx, program, append([]string{"check-config"}, os.Args[1:]...)...).CombinedOutput(); err != nil {
+		return no(fmt.Sprintf("it would not start again (%v), and goes on as it is: %s", err, bytes.TrimSpace(said)))
+	}
+	if !dry && len(n.restart) == 0 {
+		n.restart <- program
+	}
+	return nil
+}
+
+// Restarts gives the program to start after Stop, when somebody has asked for that.
+func (n *Node) Restarts() <-chan string { return n.restart }
