@@ -27,7 +27,7 @@ packages = $(shell $(GO) list ./... | grep -v '/e2e')
 all: check build unit ## format check, vet, build and tests without a browser
 
 help: ## this list
-	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-15s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z0-9.\/-]+:.*## / { printf "  make %-17s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 build: ## bin/pushd, bin/keeper and bin/pushctl
 	$(GO) build -trimpath -ldflags '$(LDFLAGS)' -o bin/ ./pushd ./keeper ./pushctl
@@ -37,6 +37,10 @@ run: build ## a node on loopback with a little traffic, until ctrl-C
 
 $(JS)/dist/index.js: $(JS)/node_modules/.package-lock.json $(wildcard $(JS)/src/*)
 	cd $(JS) && npm run --silent build
+
+dist/pushfleet.js: $(JS)/dist/index.js ## the JavaScript client as one file, for a page
+	@mkdir -p dist
+	sed '/^..# sourceMappingURL/d' $< > $@
 
 chat: build $(JS)/dist/index.js ## an application to look at: people who talk, see examples/chat
 	@examples/run.sh chat
@@ -86,8 +90,8 @@ js: build $(JS)/node_modules/.package-lock.json ## dist/pushfleet-VERSION.tgz, t
 soak-keeper: build ## faults under keepers of two releases, judged by Porcupine, for NEMESIS (3m)
 	E2E_NEMESIS=$(NEMESIS) BIN=$(CURDIR)/bin $(GO) test -tags e2e -count=1 -timeout 0 -run Linearizable -v ./keeper/e2e
 
-soak-fleet: build ## faults under CLIENTS (30000) of a fleet of nodes for NEMESIS (3m), every message judged
-	E2E_CLIENTS=$(CLIENTS) E2E_NEMESIS=$(NEMESIS) BIN=$(CURDIR)/bin $(GO) test -tags e2e -count=1 -timeout 0 -run TestFleet -v ./pushd/fleet/e2e
+soak-fleet: build ## faults for NEMESIS (3m), drain, restart and a job under CLIENTS (30000), every message judged
+	E2E_CLIENTS=$(CLIENTS) E2E_NEMESIS=$(NEMESIS) BIN=$(CURDIR)/bin $(GO) test -tags e2e -count=1 -timeout 0 -run 'TestFleet|TestOperator' -v ./pushd/fleet/e2e
 
 bench: build ## Go benchmarks, then 200,000 connections to one node
 	$(GO) test -run '^$$' -bench . -benchmem $(packages)

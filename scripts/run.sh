@@ -16,7 +16,7 @@ stop() {
 trap stop INT TERM EXIT
 
 # What was tried last time is not in the way of this time.
-bin/pushd --auth none --node-name demo --state-dir "$state" &
+bin/pushd --auth none --node-name demo --inbox 1 --state-dir "$state" &
 node=$!
 pids=$node
 
@@ -54,6 +54,6 @@ keeper inside it on 127.0.0.1:7410. In another terminal:
   curl -N '127.0.0.1:7400/connect?user=alice'
   curl 127.0.0.1:7401/v1/send -d '{"user":"alice","data":{"hello":1}}'
 
-ctrl-C stops everything.
+A page of your own: docs/start.md. ctrl-C stops everything.
 HINTS
 wait $node

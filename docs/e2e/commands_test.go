@@ -58,7 +58,7 @@ func readSteps(page string) (steps []step) {
 			case strings.HasPrefix(line, "{"):
 				steps[last].answer = line
 			case strings.TrimSpace(line) != "":
-				steps = append(steps, step{command: line})
+				steps = append(steps, step{command: strings.TrimPrefix(line, "env ")}) // for shells in which pushd is a builtin
 			}
 			goesOn = strings.HasSuffix(line, "\\\n")
 		}

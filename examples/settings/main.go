@@ -16,17 +16,15 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/pushfleet/pushfleet/internal/agent"
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
-	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/client/knobs"
 )
 
 // settings are what operators may turn. The handles are read where they
 // matter; there is no reload.
 type settings struct {
-	Pace    *knob.Int      `knob:"shop.pace" unit:"orders" default:"20" min:"1" max:"1000" help:"Orders begun in a second."`
-	Timeout *knob.Duration `knob:"shop.timeout" default:"100ms" min:"1ms" max:"10s" risk:"medium" help:"After which an order has failed."`
-	Retry   *knob.Bool     `knob:"shop.retry" default:"off" help:"Try a failed order once more."`
+	Pace    *knobs.Int      `knob:"shop.pace" unit:"orders" default:"20" min:"1" max:"1000" help:"Orders begun in a second."`
+	Timeout *knobs.Duration `knob:"shop.timeout" default:"100ms" min:"1ms" max:"10s" risk:"medium" help:"After which an order has failed."`
+	Retry   *knobs.Bool     `knob:"shop.retry" default:"off" help:"Try a failed order once more."`
 }
 
 func main() {
@@ -50,60 +48,43 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 		return err
 	}
 
-	// Struct to knobs, then the file's values: they become the defaults that
-	// an unset returns to.
-	var s settings
-	registry := knob.NewRegistry()
-	if err := knob.Bind(registry, &s); err != nil {
-		return err
-	}
 	start, err := startValues(*config)
 	if err != nil {
 		return err
-	}
-	if _, err := registry.SetMany(start, "config", *config); err != nil {
-		return fmt.Errorf("%s: %w", *config, err)
 	}
 	secret, err := readToken(*token)
 	if err != nil {
 		return err
 	}
 
-	// From here on the keepers may turn them; what they said last is in force
-	// when New returns, whether or not a keeper answers.
+	var s settings
 	shop := newShop(&s)
-	a, err := agent.New(agent.Config{
-		Client:   keeperapi.NewClient(strings.Split(*keepers, ","), keeperapi.ClientOptions{Token: secret}),
-		Registry: registry, ID: *id, Epoch: fmt.Sprint(os.Getpid()), Version: "example",
-		Labels: map[string]string{"app": "shop"}, Dir: *dir,
+	k, err := knobs.Bind(&s, knobs.Options{
+		Keepers: strings.Split(*keepers, ","), Token: secret, ID: *id, Labels: map[string]string{"app": "shop"}, Start: start, Dir: *dir,
 		Log:     slog.New(slog.NewTextHandler(os.Stderr, nil)),
 		Figures: shop.figures, // what guards may ask for
-		Status:  func() (string, map[string]float64) { return "serving", shop.figures() },
-		OnStart: func() { fmt.Fprintln(out, "start ", list(registry)) },
-		OnStop:  func() { fmt.Fprintln(out, "stop  ", list(registry)) },
-		OnChange: func(changes []knob.Change) {
-			for _, c := range changes {
-				now, _ := registry.Get(c.Name) // it exists: it has just changed
-				fmt.Fprintf(out, "change %s %s → %s (%s)\n", c.Name, c.Old, c.New, now.Source)
-			}
+		OnChange: func(now knobs.Value, old string) {
+			fmt.Fprintf(out, "change %s %s → %s (%s)\n", now.Name, old, now.Text, now.Source)
 		},
 	})
 	if err != nil {
 		return err
 	}
+	list(out, "start ", k)
+	defer list(out, "stop  ", k)
+
 	ctx, cancel := context.WithCancel(ctx)
 	var work sync.WaitGroup
 	work.Go(func() { shop.run(ctx) }) // ends with ctx
 	defer work.Wait()
 	defer cancel()
-	return a.Run(ctx)
+	return k.Run(ctx)
 }
 
 // list prints all knobs with where their values come from.
-func list(r *knob.Registry) string {
-	var out []string
-	for _, s := range r.List() {
-		out = append(out, fmt.Sprintf("%s=%s (%s)", s.Name, s.Value, s.Source))
+func list(out io.Writer, line string, k *knobs.Knobs) {
+	for _, v := range k.Values() {
+		line += fmt.Sprintf(" %s=%s (%s)", v.Name, v.Text, v.Source)
 	}
-	return strings.Join(out, " ")
+	fmt.Fprintln(out, line)
 }

@@ -2,11 +2,10 @@ package main
 
 import (
 	"context"
+	"math"
 	"math/rand/v2"
 	"sync"
 	"time"
-
-	"github.com/pushfleet/pushfleet/internal/decay"
 )
 
 // slowest bounds what an order takes; any time up to it is as likely.
@@ -14,15 +13,14 @@ const slowest = 80 * time.Millisecond
 
 // shop handles made-up orders, so that there is something to turn.
 type shop struct {
-	s     *settings
-	began time.Time
+	s *settings
 
 	mu              sync.Mutex
-	handled, failed decay.Rate
+	handled, failed rate
 	waiting         int
 }
 
-func newShop(s *settings) *shop { return &shop{s: s, began: time.Now()} }
+func newShop(s *settings) *shop { return &shop{s: s} }
 
 // run begins orders at the pace of the moment until ctx ends, and returns when
 // all of them have. Each lives for no longer than two timeouts.
@@ -62,26 +60,28 @@ func (s *shop) try(ctx context.Context) bool {
 	}
 }
 
-func (s *shop) count(waiting int, rate *decay.Rate) {
+func (s *shop) count(waiting int, into *rate) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.waiting += waiting
-	if rate != nil {
-		rate.Add(s.clock(), 1)
+	if into != nil {
+		*into = rate{into.now() + 1/window.Seconds(), time.Now()}
 	}
 }
 
-// clock counts ms since the start.
-func (s *shop) clock() uint32 { return uint32(time.Since(s.began).Milliseconds()) }
+// rate is events a second, of which older ones count less.
+type rate struct {
+	was float64
+	at  time.Time
+}
 
-// figures are rates per second over 1 and 10 s, and what is under way.
+const window = 10 * time.Second
+
+func (r rate) now() float64 { return r.was * math.Exp(-float64(time.Since(r.at))/float64(window)) }
+
+// figures are rates, and what is under way.
 func (s *shop) figures() map[string]float64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	handled, failed := s.handled.Read(s.clock()), s.failed.Read(s.clock())
-	return map[string]float64{
-		"handled.1s": handled[0], "handled.10s": handled[1],
-		"failed.1s": failed[0], "failed.10s": failed[1],
-		"waiting": float64(s.waiting),
-	}
+	return map[string]float64{"handled.10s": s.handled.now(), "failed.10s": s.failed.now(), "waiting": float64(s.waiting)}
 }

@@ -22,7 +22,7 @@ func TestPublicNames(t *testing.T) {
 	}
 	promised := strings.Split(strings.TrimSpace(string(data)), "\n")
 	var names []string
-	for _, pkg := range []string{"client", "client/publish"} {
+	for _, pkg := range []string{"client", "client/publish", "client/knobs"} {
 		names = append(names, publicNames(t, pkg)...)
 	}
 	for _, name := range promised {

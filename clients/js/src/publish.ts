@@ -138,7 +138,7 @@ class Sender {
     await eachLine(answer.body, text => {
       const { line, id, code, error, ...result } = JSON.parse(text) as Answer;
       const message = line && batch[line - 1];
-      if (result.dropped?.store ?? result.dropped?.draining) end = "the node stops, or cannot store"; // who had it does not get it again
+      if (result.dropped?.["store"] ?? result.dropped?.["draining"]) end = "the node stops, or cannot store"; // who had it does not get it again
       else if (message) this.#settle(message, code ? failure(code, String(error)) : arrived(result, message.again));
       else end = error ?? end;
     });

@@ -1,7 +1,9 @@
 // The programs in /examples, in a real browser, while all goes wrong that may.
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
@@ -13,7 +15,7 @@ const examples = join(process.cwd(), "../../examples");
 
 /** An example between a browser and a node. */
 class Shop {
-  constructor(readonly site: string, readonly cut: () => void, readonly restart: (meanwhile: () => Promise<unknown>) => Promise<void>, readonly open: (user: string) => Promise<Page>) {}
+  constructor(readonly site: string, readonly troubles: Record<string, (meanwhile: () => Promise<unknown>) => Promise<unknown>>, readonly open: (user: string) => Promise<Page>) {}
 
   /** @param command what starts the example, given the addresses of the node and the file with its secret */
   static async start(t: TestContext, command: (api: string, clients: string, secret: string, dir: string) => [string, string[], NodeJS.ProcessEnv?]): Promise<Shop> {
@@ -33,13 +35,34 @@ class Shop {
       return /http:.*user=/.test(said);
     });
     const site = /http:[^?]*/.exec(said)![0];
-    return new Shop(site, () => { clients.cut(); }, async meanwhile => {
-      await node.stop();
-      const done = meanwhile();
-      node = await start();
-      clients.to = node.clients;
-      api.to = node.private;
-      await done;
+    const lid = async (state: "frozen" | "active"): Promise<void> => {
+      for (const tab of await browser.pages()) await (await tab.createCDPSession()).send("Page.setWebLifecycleState", { state });
+    };
+    return new Shop(site, {
+      cut: meanwhile => { clients.cut(); return meanwhile(); },
+      expiry: meanwhile => passed(2500).then(meanwhile),
+      upgrade: meanwhile => Promise.all([node.upgrade(), meanwhile()]),
+      async drain(meanwhile) {
+        const { of } = await node.api("POST", "drain", {});
+        await until("all were asked to leave", async () => Number((await node.api("GET", "drain"))["asked"]) >= Number(of ?? 1));
+        await meanwhile();
+        await node.api("DELETE", "drain");
+      },
+      async sleep(meanwhile) { // the page finds a line that says it is open
+        clients.mute();
+        await meanwhile();
+        await lid("frozen");
+        await passed(2500);
+        await lid("active");
+      },
+      async restart(meanwhile) {
+        await node.stop();
+        const done = meanwhile();
+        node = await start();
+        clients.to = node.clients;
+        api.to = node.private;
+        await done;
+      },
     }, async user => {
       const tab = await browser.newPage();
       await tab.goto(`${site}?user=${user}`);
@@ -64,15 +87,14 @@ test("chat", { ...needsNode, ...needsBrowser }, async t => {
   };
   await tabs[0]!.type("input", "one\n");
   await all("ann: one");
-  shop.cut();
-  await say("two");
-  await all("ann: one", "bob: two");
-  await passed(2500); // the first tokens have ended
-  await say("three");
-  await all("ann: one", "bob: two", "bob: three");
-  await shop.restart(() => say("four"));
+  const lines = ["ann: one"];
+  for (const [name, trouble] of Object.entries(shop.troubles)) {
+    await trouble(() => say(name));
+    lines.push(`bob: ${name}`);
+    await all(...lines);
+  }
   tabs.push(await shop.open("late"));
-  await all("ann: one", "bob: two", "bob: three", "bob: four");
+  await all(...lines);
 });
 
 test("orders", { ...needsNode, ...needsBrowser }, async t => {
@@ -86,11 +108,29 @@ test("orders", { ...needsNode, ...needsBrowser }, async t => {
   };
   await order();
   await sent(1);
-  await order();
-  shop.cut();
-  await sent(2);
-  await passed(2500); // the first tokens have ended
-  await shop.restart(() => order());
-  await sent(3);
+  for (const [i, trouble] of Object.values(shop.troubles).entries()) {
+    await trouble(order);
+    await sent(2 + i);
+  }
   assert.equal(await shown(bob), "");
+});
+
+test("the page of docs/start.md shows messages, and survives a restart", { ...needsNode, ...needsBrowser }, async t => {
+  let node = await Pushd.start(t);
+  const wire = await Wire.start(t, node.clients), browser = await openBrowser();
+  const page = /```html\n(.*?)```/s.exec(readFileSync("../../docs/start.md", "utf8"))![1]!.replace("127.0.0.1:7400", wire.address);
+  const site = createServer(({ url }, answer) => {
+    if (url === "/pushfleet.js") answer.setHeader("content-type", "text/javascript").end(readFileSync("dist/index.js"));
+    else answer.end(page);
+  }).listen(0, "127.0.0.1");
+  t.after(async () => { await browser.close(); site.close(); });
+  const tab = await browser.newPage();
+  await tab.goto(`http://127.0.0.1:${(site.address() as AddressInfo).port}/`);
+  for (const data of ["hello", "again"]) {
+    await until("it is there", async () => (await node.api("POST", "send", { user: "alice", data }))["delivered"]);
+    await until(data, async () => String(await shown(tab)).endsWith(data));
+    await node.stop();
+    node = await Pushd.start(t);
+    wire.to = node.clients;
+  }
 });

@@ -26,7 +26,12 @@ export class Pushd {
   clients = ""; // host:port of the client listener
   private = ""; // of the server API
 
-  constructor(readonly process: ChildProcess) {}
+  #pid?: number; // another one after an upgrade, none after the end
+
+  constructor(readonly process: ChildProcess) {
+    this.#pid = process.pid;
+    process.once("close", () => { this.#pid = undefined; });
+  }
 
   /** Runs a node until the end of the test. */
   static async start(t: TestContext, ...flags: string[]): Promise<Pushd> {
@@ -35,7 +40,7 @@ export class Pushd {
     const node = new Pushd(spawn(program, ["--listen", "127.0.0.1:0", "--private", "127.0.0.1:0", "--admin-socket", join(dir, "admin.sock"), "--state-dir", dir,
       "--log-format", "json", "--keeper", "off", "--knob", "drain.window=0s", ...flags.map(flag => flag.replace("SECRET", join(dir, "secret")))],
     { stdio: ["ignore", "ignore", "pipe"], env: { ...process.env, PUSHD_CONFIG: "/dev/null" } }));
-    const kill = (): void => { node.process.kill("SIGKILL"); };
+    const kill = (): void => { void node.stop("SIGKILL"); };
     process.once("exit", kill);
     t.after(async () => {
       process.off("exit", kill);
@@ -60,10 +65,18 @@ export class Pushd {
   }
 
   async stop(signal: NodeJS.Signals = "SIGTERM"): Promise<void> {
-    if (this.process.exitCode !== null || this.process.signalCode) return;
-    const ended = new Promise(resolve => this.process.once("exit", resolve));
-    this.process.kill(signal);
+    if (!this.#pid) return;
+    const ended = new Promise(resolve => this.process.once("close", resolve));
+    try {
+      process.kill(this.#pid, signal);
+    } catch { /* it has just ended */ }
     await ended;
+  }
+
+  async upgrade(): Promise<void> {
+    const end = await this.api("POST", "upgrade");
+    if (typeof end["pid"] !== "number") throw new Error(JSON.stringify(end));
+    this.#pid = end["pid"];
   }
 
   /** Asks the server API; a string is sent as it is. */
@@ -95,6 +108,11 @@ export class Wire {
 
   cut(): void {
     for (const line of this.#lines) line.destroy();
+  }
+
+  /** Passes nothing any more on the lines that there are, and tells neither side. */
+  mute(): void {
+    for (const line of this.#lines) line.unpipe().removeAllListeners("data").removeAllListeners("close");
   }
 
   #pass(client: Socket): void {
