@@ -128,6 +128,9 @@ func (b *Inbox) Figures() pushdapi.Inbox {
 		Read: c.read.Load(), Dropped: many + heavy, DroppedBy: map[string]uint64{pushdapi.InboxMessages: many, pushdapi.InboxBytes: heavy}, Parked: c.parked.Load()}
 }
 
+// Ready tells whether the streams are open.
+func (b *Inbox) Ready() bool { return b.ready.Load() }
+
 // Last is the newest message that Arrived was given.
 func (b *Inbox) Last() uint64 { return b.last.Load() }
 
@@ -168,6 +171,14 @@ func sleep(ctx context.Context, d time.Duration) {
 func (b *Inbox) open(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
+	// What three nodes are asked before they have a leader is never answered.
+	for wait := again / 4; ctx.Err() == nil; wait += again / 4 {
+		soon, cancel := context.WithTimeout(ctx, wait)
+		_, err := b.js.Stream(soon, streamMessages)
+		if cancel(); !errors.Is(err, context.DeadlineExceeded) {
+			break
+		}
+	}
 	messages, err := b.openStreams(ctx, b.Knobs.Bytes.Get())
 	if err != nil {
 		return err

@@ -104,9 +104,19 @@ func (r *inboxRoom) Read(a inbox.Ask) bool {
 	return b != nil && b.Read(a)
 }
 
+// await gives an inbox that is just opening, after a start or an upgrade, as long as a message
+// would; nil if there is none then.
+func (r *inboxRoom) await(ctx context.Context) *inbox.Inbox {
+	for end := time.Now().Add(r.Patience()); ; time.Sleep(10 * time.Millisecond) {
+		if b := r.now.Load(); b != nil && b.Ready() || ctx.Err() != nil || time.Now().After(end) {
+			return b
+		}
+	}
+}
+
 // Look is inbox.Inbox.Look.
 func (r *inboxRoom) Look(ctx context.Context, a inbox.Ask) (*inbox.Batch, error) {
-	b := r.now.Load()
+	b := r.await(ctx)
 	if b == nil {
 		return nil, inbox.ErrStore
 	}
@@ -141,7 +151,7 @@ func (r *inboxRoom) Follows(user string) []string {
 
 // Follow is inbox.Inbox.Follow.
 func (r *inboxRoom) Follow(ctx context.Context, user, group string, in bool) ([]string, error) {
-	if b := r.now.Load(); b != nil {
+	if b := r.await(ctx); b != nil {
 		return b.Follow(ctx, user, group, in)
 	}
 	return nil, inbox.ErrStore
@@ -149,7 +159,7 @@ func (r *inboxRoom) Follow(ctx context.Context, user, group string, in bool) ([]
 
 // Survey is inbox.Inbox.Survey.
 func (r *inboxRoom) Survey(ctx context.Context, n int) (*pushdapi.Inboxes, error) {
-	if b := r.now.Load(); b != nil {
+	if b := r.await(ctx); b != nil {
 		return b.Survey(ctx, n)
 	}
 	return nil, inbox.ErrStore
@@ -157,7 +167,7 @@ func (r *inboxRoom) Survey(ctx context.Context, n int) (*pushdapi.Inboxes, error
 
 // Get is inbox.Inbox.Get.
 func (r *inboxRoom) Get(ctx context.Context, key string) ([]byte, uint64, error) {
-	if b := r.now.Load(); b != nil {
+	if b := r.await(ctx); b != nil {
 		return b.Get(ctx, key)
 	}
 	return nil, 0, inbox.ErrStore
@@ -165,7 +175,7 @@ func (r *inboxRoom) Get(ctx context.Context, key string) ([]byte, uint64, error)
 
 // Put is inbox.Inbox.Put.
 func (r *inboxRoom) Put(ctx context.Context, key string, value []byte, revision uint64) (bool, error) {
-	if b := r.now.Load(); b != nil {
+	if b := r.await(ctx); b != nil {
 		return b.Put(ctx, key, value, revision)
 	}
 	return false, inbox.ErrStore
