@@ -316,6 +316,7 @@ type Top struct {
 	Scanned     int64     `json:"scanned"`
 	TookSeconds float64   `json:"took_seconds"`
 	Rows        []ConnRow `json:"rows"`
+	Links       []Link    `json:"links,omitempty"` // to other nodes, for which messages wait too
 }
 
 // TCP is what the kernel says of one socket (TCP_INFO), shares over the
@@ -445,10 +446,11 @@ type ClosedRow struct {
 
 // TraceEvent is one line of trace.
 type TraceEvent struct {
+	Node  string    `json:"node,omitempty"`
 	At    time.Time `json:"at"`
 	Conn  string    `json:"conn,omitempty"`
 	User  string    `json:"user"`
-	Event string    `json:"event"` // open, offer, write, drop, up, stall, resume, close, lost
+	Event string    `json:"event"` // publish, arrive, open, offer, write, drop, up, stall, resume, close, lost
 	Seq   uint32    `json:"seq,omitempty"`
 	ID    string    `json:"id,omitempty"`
 	Bytes int       `json:"bytes,omitempty"`

@@ -9,6 +9,7 @@ import (
 
 	tea "charm.land/bubbletea/v2"
 	"github.com/charmbracelet/x/ansi"
+
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/units"
 	"github.com/pushfleet/pushfleet/pushctl/table"
@@ -100,6 +101,8 @@ func (m *topModel) status() string {
 		return cut(table.Bad, m.silence())
 	case m.note != "":
 		return cut(table.Strong, m.note)
+	case m.view != nil && len(m.view.Links) > 0 && !m.paused:
+		return cut(table.Warn, m.view.Links[0])
 	case m.paused:
 		return cut(table.Warn, "paused: what you see is from "+table.Clock(m.view.At))
 	case m.query.Where != "":

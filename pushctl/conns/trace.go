@@ -10,11 +10,12 @@ import (
 	"sync"
 	"time"
 
+	"github.com/urfave/cli/v2"
+
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/units"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/table"
-	"github.com/urfave/cli/v2"
 )
 
 // Trace follows one user's messages.
@@ -22,7 +23,7 @@ func Trace(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "trace", Category: "look", Usage: "follow what happens to one user's messages",
 		UsageText: "pushctl trace USER [--for TIME]",
-		Description: `Shows each message offered, written or dropped, and connections that open, stall and close. "lost" says that the trace itself could not keep up: the node never waits for it.
+		Description: `Shows each message offered, written or dropped, and connections that open, stall and close; of a fleet also where it was published and where it arrived, each by the clock of that node. "lost" says that the trace itself could not keep up: the node never waits for it.
 
   pushctl trace u-88121 --for 30s
   pushctl trace u-88121 -o ndjson | jq 'select(.event == "drop")'`,
@@ -45,15 +46,16 @@ func Trace(e *app.Env) *cli.Command {
 // tracer prints the events of several nodes as they come.
 type tracer struct {
 	*app.Options
-	print  func(*app.View) error
-	mu     sync.Mutex // one event at a time
-	begun  bool
-	counts map[string]int64
-	events int64
+	several bool // nodes
+	print   func(*app.View) error
+	mu      sync.Mutex // one event at a time
+	begun   bool
+	counts  map[string]int64
+	events  int64
 }
 
 func trace(ctx context.Context, o *app.Options, nodes []*pushdapi.Client, user string) error {
-	t := &tracer{Options: o, print: o.Printer(), counts: map[string]int64{}}
+	t := &tracer{Options: o, print: o.Printer(), several: len(nodes) > 1, counts: map[string]int64{}}
 	a := app.Ask(ctx, nodes, func(ctx context.Context, c *pushdapi.Client) (struct{}, error) {
 		return struct{}{}, c.Trace(ctx, user, t.event)
 	})
@@ -75,11 +77,17 @@ func (t *tracer) event(ev pushdapi.TraceEvent) error {
 	if !t.ForPeople() {
 		return t.print(app.One(ev, nil))
 	}
+	node := func(name string) string {
+		if !t.several {
+			return ""
+		}
+		return table.Pad(table.Safe(name), 9, false) + " "
+	}
 	if !t.begun {
 		t.begun = true
-		fmt.Fprintln(t.Out, table.TraceHead(t.Style))
+		fmt.Fprintln(t.Out, node("NODE")+table.TraceHead(t.Style))
 	}
-	_, err := fmt.Fprintln(t.Out, table.Trace(&ev, t.Wide(), t.Style))
+	_, err := fmt.Fprintln(t.Out, node(ev.Node)+table.Trace(&ev, t.Wide(), t.Style))
 	return err
 }
 

@@ -13,12 +13,13 @@ import (
 	"sync"
 	"time"
 
+	"github.com/urfave/cli/v2"
+
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/units"
 	"github.com/pushfleet/pushfleet/internal/why"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/table"
-	"github.com/urfave/cli/v2"
 )
 
 // Bounds of how long why watches.
@@ -112,7 +113,15 @@ func (w *whying) conn(ctx context.Context, ref app.ConnRef) error {
 	if len(a.Vals) == 0 {
 		return app.GoneHint(err)
 	}
-	return cmp.Or(w.show(a.Vals, nil), err)
+	return cmp.Or(w.show(a.Vals, w.links(ctx)), err)
+}
+
+// links tells of what waits between nodes, which no connection shows.
+func (w *whying) links(ctx context.Context) (notes []string) {
+	for _, s := range app.Ask(ctx, w.nodes, func(ctx context.Context, c *pushdapi.Client) (*pushdapi.Stats, error) { return c.Stats(ctx) }).Vals {
+		notes = append(notes, table.SlowLinks(s.Node, s.Links)...)
+	}
+	return notes
 }
 
 // tooOld tells a node that does not know the question from a connection that
@@ -161,6 +170,12 @@ func (w *whying) user(ctx context.Context) error {
 		return app.Advise(fmt.Errorf("%s of %s: the loop that has it is too busy to tell more", units.Plural(int64(unanswered), "connection"), table.Safe(w.arg)),
 			"  what it is busy with   pushctl stats, pushctl probe cpu")
 	}
+	for _, there := range found.Vals[0].info.Elsewhere {
+		if len(online) == 0 && there.Online {
+			return app.Advise(fmt.Errorf("%s is connected to %s, which has not been asked or has not answered", table.Safe(w.arg), table.Safe(there.Node)),
+				"  ask there, or all nodes   pushctl --context NAME why "+table.Safe(w.arg))
+		}
+	}
 	if len(online) == 0 {
 		return w.absent(ctx, found)
 	}
@@ -192,7 +207,7 @@ func (w *whying) user(ctx context.Context) error {
 	if !explained && a.Err() == nil {
 		return w.absent(ctx, found) // it is just reconnecting
 	}
-	if err := w.show(a.Vals, notes); err != nil {
+	if err := w.show(a.Vals, append(notes, w.links(ctx)...)); err != nil {
 		return err
 	}
 	return cmp.Or(a.Err(), found.Err())

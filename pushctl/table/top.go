@@ -27,6 +27,7 @@ type TopView struct {
 	Connections int64
 	WithQueue   int64
 	Rows        []TopRow
+	Links       []string // see SlowLinks
 }
 
 // Columns to sort by, in the order the live view cycles through them.
@@ -43,6 +44,7 @@ func Merge(tops []*pushdapi.Top, n int) *TopView {
 		v.By, v.Window = t.By, t.Window
 		v.Connections += t.Connections
 		v.WithQueue += t.WithQueue
+		v.Links = append(v.Links, SlowLinks(t.Node, t.Links)...)
 		if t.At.After(v.At) {
 			v.At = t.At
 		}
@@ -59,6 +61,20 @@ func Merge(tops []*pushdapi.Top, n int) *TopView {
 		v.Rows = v.Rows[:n]
 	}
 	return v
+}
+
+// SlowLinks tells of those that hold messages back before any connection has them.
+func SlowLinks(node string, links []pushdapi.Link) (lines []string) {
+	for _, l := range links {
+		head := "link " + Safe(name(node)) + " → " + Safe(l.Node) + ": "
+		switch {
+		case l.Silent:
+			lines = append(lines, head+"no answer; what is for its users is dropped as unreachable")
+		case l.WaitSeconds >= 0.5:
+			lines = append(lines, fmt.Sprintf("%s%s queued, oldest %s, in %s, out %s", head, units.Count(l.Queued), units.Seconds(l.WaitSeconds), units.Rate(l.In.S10), units.Rate(l.Out.S10)))
+		}
+	}
+	return lines
 }
 
 // ConnID names a connection where several nodes are in sight, which number
@@ -238,7 +254,7 @@ func or(s string) string {
 
 // Top renders the whole screen of a single look.
 func Top(v *TopView, wide bool, st Style) []string {
-	lines := []string{st.Apply(Strong, TopTitle(v))}
+	lines := append([]string{st.Apply(Strong, TopTitle(v))}, v.Links...)
 	if len(v.Rows) == 0 {
 		return append(lines, NoRows(v))
 	}

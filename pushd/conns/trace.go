@@ -30,7 +30,7 @@ func (c *Conns) watchPublishers(more int) {
 }
 
 // published shows a message to whoever watches its user.
-func (c *Conns) published(user []byte, m *publish.Send, _ []push.Handle, o router.Outcome, dropped push.DropReason) {
+func (c *Conns) published(user []byte, m *publish.Send, hop publish.Hop, o router.Outcome, dropped push.DropReason) {
 	name, tracer := string(user), c.Loops.Shared.Tracer
 	if !tracer.Watched(name) {
 		return
@@ -39,6 +39,14 @@ func (c *Conns) published(user []byte, m *publish.Send, _ []push.Handle, o route
 	switch {
 	case dropped != push.DropNone:
 		e.Event, e.Note = "drop", dropped.String()
+	case hop == publish.HopToStore:
+		e.Note = "to the store"
+	case hop == publish.HopFromStore:
+		e.Event, e.Note = "arrive", "from the store"
+	case hop == publish.HopFromFleet:
+		e.Event, e.Note = "arrive", "from another node"
+	case hop == publish.HopToFleet && o != router.Routed:
+		e.Note = "not here, passed on"
 	case o == router.Absent:
 		e.Note = "absent"
 	case o == router.Kept:
@@ -65,11 +73,12 @@ func (c *Conns) Trace(ctx context.Context, user string, emit func(pushdapi.Trace
 		case <-ctx.Done():
 			return nil
 		case e := <-sub.C:
+			e.Node = c.Node
 			if err := emit(e); err != nil {
 				return err
 			}
 			if now := sub.Lost(); now > lost {
-				if err := emit(pushdapi.TraceEvent{At: time.Now(), User: user, Event: "lost", Queue: int64(now - lost),
+				if err := emit(pushdapi.TraceEvent{Node: c.Node, At: time.Now(), User: user, Event: "lost", Queue: int64(now - lost),
 					Note: "events that this watcher was too slow for"}); err != nil {
 					return err
 				}

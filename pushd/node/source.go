@@ -10,6 +10,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/conns"
 	"github.com/pushfleet/pushfleet/pushd/figures"
 	"github.com/pushfleet/pushfleet/pushd/reactor"
+	"github.com/pushfleet/pushfleet/pushd/stats"
 )
 
 // tell fills in what the node knows of itself.
@@ -65,6 +66,13 @@ func (n *Node) auth() pushdapi.Auth {
 type source struct {
 	*conns.Conns
 	*Node
+}
+
+// Top implements admin.Source.
+func (s source) Top(ctx context.Context, q stats.Query) (pushdapi.Top, error) {
+	top, err := s.Conns.Top(ctx, q)
+	top.Links = s.links()
+	return top, err
 }
 
 // Sample implements admin.Source.

@@ -79,7 +79,7 @@ func (b *batch) toUser(s *Send, user *Text) {
 		b.put(h.Loop(), reactor.Item{H: h, Msg: msg, Pos: pos})
 	}
 	if t := b.p.trace.Load(); t != nil {
-		(*t)(user.Val, s, handles, o, push.DropNone)
+		(*t)(user.Val, s, b.hop(), o, push.DropNone)
 	}
 }
 
@@ -100,12 +100,22 @@ func (b *batch) toMany(s *Send) {
 	b.found(s, nil, o)
 }
 
-// found notes what became of a message on this node, and has it passed on to others.
-func (b *batch) found(s *Send, user *Text, o router.Outcome) {
+func (b *batch) hop() Hop {
 	switch {
 	case b.relay != nil:
-		b.relay.found = append(b.relay.found, o)
+		return HopFromFleet
 	case b.p.Fleet != nil && !b.here && b.p.Fleet.Any():
+		return HopToFleet
+	}
+	return HopHere
+}
+
+// found notes what became of a message on this node, and has it passed on to others.
+func (b *batch) found(s *Send, user *Text, o router.Outcome) {
+	switch hop := b.hop(); {
+	case hop == HopFromFleet:
+		b.relay.found = append(b.relay.found, o)
+	case hop == HopToFleet:
 		b.pass(s, user, o)
 	case user != nil:
 		b.absent(o)
@@ -166,7 +176,7 @@ func (b *batch) drop(s *Send, user *Text, why push.DropReason) {
 	}
 	b.p.refused.add(user.Val, why)
 	if t := b.p.trace.Load(); t != nil {
-		(*t)(user.Val, s, nil, router.Absent, why)
+		(*t)(user.Val, s, b.hop(), router.Absent, why)
 	}
 }
 

@@ -48,7 +48,19 @@ var ErrGone = errors.New("the connection is gone")
 
 // Trace sees each message to a user: where it was routed, or why it was
 // dropped before. Its arguments are valid during the call only.
-type Trace func(user []byte, m *Send, to []push.Handle, o router.Outcome, dropped push.DropReason)
+type Trace func(user []byte, m *Send, hop Hop, o router.Outcome, dropped push.DropReason)
+
+// Hop is how far a message is when a Trace sees it.
+type Hop uint8
+
+// The hops.
+const (
+	HopHere      Hop = iota // published, for this node alone
+	HopToFleet              // published, and passed on to nodes that have the user
+	HopToStore              // published, and on its way to the inbox
+	HopFromFleet            // passed on by another node
+	HopFromStore            // read from the inbox
+)
 
 // Why a stream is refused.
 var (

@@ -207,7 +207,7 @@ func TestRefusedMessagesAreToldOfTheirUser(t *testing.T) {
 func TestTrace(t *testing.T) {
 	r := newRig(t)
 	var got []string
-	r.SetTrace(func(user []byte, m *Send, to []push.Handle, o router.Outcome, why push.DropReason) {
+	r.SetTrace(func(user []byte, m *Send, _ Hop, o router.Outcome, why push.DropReason) {
 		got = append(got, strings.Join([]string{string(user), string(m.Data), why.String()}, " "))
 	})
 	r.call("POST", "/v1/send", `{"users":["ann","nobody"],"id":"x","data":1}`)

@@ -10,6 +10,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/inbox"
 	"github.com/pushfleet/pushfleet/pushd/reactor"
 	"github.com/pushfleet/pushfleet/pushd/receipt"
+	"github.com/pushfleet/pushfleet/pushd/router"
 	"github.com/pushfleet/pushfleet/pushd/slab"
 )
 
@@ -49,6 +50,9 @@ func (b *batch) store(s *Send, user *Text) {
 	w := inbox.Write{Group: user == nil, To: s.Group.Val, ID: s.ID.Val, Data: b.scratch, Ticket: b.receipt.ID()}
 	if user != nil {
 		w.To = user.Val
+		if t := b.p.trace.Load(); t != nil {
+			(*t)(user.Val, s, HopToStore, router.Routed, push.DropNone)
+		}
 	}
 	if s.TTL > 0 {
 		w.Until = time.Now().Add(s.TTL).UnixMilli()
@@ -129,6 +133,11 @@ func (p *Publisher) Arrived(m *inbox.Message) {
 		return
 	}
 	a.to = p.Router.Find(m.To, a.to[:0])
+	if t := p.trace.Load(); t != nil && len(a.to) > 0 {
+		var s Send
+		_ = ParseSend(append([]byte{'{'}, m.Data...), &s) // else it is shown without its id
+		(*t)(m.To, &s, HopFromStore, router.Routed, push.DropNone)
+	}
 	msg := p.arrivedMessage(m, slab.Origin{Seq: m.Seq, User: inbox.Hash(m.To)}, len(a.to))
 	for _, h := range a.to {
 		p.hand(h.Loop(), reactor.Stored(h, msg, m.Seq))
