@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -29,6 +30,7 @@ type crowd struct {
 	swarms  []*swarm.Swarm // one per node; a client has the same number in each
 	devices []device       // by number of the client
 	open    atomic.Int64
+	adrift  atomic.Int64 // were sent away without an address
 	over    chan struct{}
 	dead    time.Duration // a connection that is silent for so long is given up
 
@@ -51,6 +53,7 @@ type device struct {
 	pos   string
 	code  int // of a close frame
 	tries int
+	told  string // where to go next
 }
 
 // frame is what a client reads of a frame.
@@ -60,12 +63,13 @@ type frame struct {
 	Pos    string
 	Code   int
 	Reason string
+	URLs   []string
 	Data   struct{ N *uint32 }
 }
 
 // newCrowd makes n clients, every twentieth of them a second one of a user, who are in
 // a group with some others, and waits until all are connected.
-func newCrowd(t testing.TB, f *fleet, h *history, n int, silence time.Duration) *crowd {
+func newCrowd(t testing.TB, f *fleet, h *history, n int, silence time.Duration, together bool) *crowd {
 	t.Helper()
 	c := &crowd{h: h, fleet: f, devices: make([]device, n), over: make(chan struct{}), dead: silence}
 	for i := range c.devices {
@@ -82,6 +86,9 @@ func newCrowd(t testing.TB, f *fleet, h *history, n int, silence time.Duration) 
 			d.proto = push.ProtoSSE
 		case 8:
 			d.proto = push.ProtoPoll
+		}
+		if together {
+			d.told = f.nodes[0].addr
 		}
 		h.clients[i].polls = d.proto == push.ProtoPoll
 		claims := jwt.MapClaims{"sub": userName(user), "exp": time.Now().Add(24 * time.Hour).Unix(), "groups": []string{groupName(group)}}
@@ -165,6 +172,11 @@ func (c *crowd) connect(i, node int) {
 	if d.fresh && d.tries == 0 && rand.IntN(4) == 0 {
 		d.pos = ""
 	}
+	for at, n := range c.fleet.nodes {
+		if strings.Contains(d.told, n.addr) {
+			node, d.told = at, ""
+		}
+	}
 	r := swarm.Request{Token: d.token, Proto: d.proto, Query: "ping=text&resume=1&last=" + d.pos}
 	d.node, d.live, d.heard, d.code = node, true, time.Now(), 0
 	d.mu.Unlock()
@@ -244,7 +256,12 @@ func (c *crowd) message(node, i int, text []byte) {
 	case "close":
 		d.code = f.Code
 		return
-	default: // ping, drain
+	case "drain":
+		if d.told = cmp.Or(f.URLs...); d.told == "" {
+			c.adrift.Add(1)
+		}
+		return
+	default: // ping
 		return
 	}
 	if f.Pos != "" {

@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -30,13 +31,14 @@ type fleet struct {
 
 // node is one of them.
 type node struct {
-	t     testing.TB
-	id    string
-	addr  string // of clients
-	state string // folder on a disk of its own
-	args  []string
-	proc  *testlan.Process
-	api   *pushdapi.Client // by its socket, which no cut cable cuts
+	t      testing.TB
+	id     string
+	addr   string // of clients
+	state  string // folder on a disk of its own
+	args   []string
+	socket string
+	proc   *testlan.Process
+	api    *pushdapi.Client // by its socket, which no cut cable cuts
 }
 
 // diskBytes has room for all that is stored, and can be filled quickly.
@@ -64,7 +66,8 @@ func startFleet(t testing.TB, n int, flags ...string) *fleet {
 		testlan.NewDisk(t, x.state, diskSize)
 		x.args = append([]string{"--node-name", x.id, "--listen", x.addr, "--auth", "jwt", "--auth-jwt-hs256-secret-file", key,
 			"--admin-socket", socket, "--state-dir", x.state, "--keeper", keeper, "--keeper-ca", ca, "--keeper-token-file", bearer,
-			"--log-format", "json", "--loops", "1"}, flags...)
+			"--advertise", "http://" + x.addr, "--log-format", "json", "--loops", "1"}, flags...)
+		x.socket = socket
 		x.api = pushdapi.New(socket, pushdapi.Options{Timeout: askMax})
 		t.Cleanup(x.end)
 		f.nodes = append(f.nodes, x)
@@ -142,6 +145,9 @@ func (f *fleet) healthy() {
 			s := n.stats()
 			return s != nil && s.Follow.Connected
 		})
+		if !slices.Contains(n.args, "--inbox") {
+			continue
+		}
 		testlan.Eventually(f.t, n.id+" stores messages", func() bool {
 			ctx, cancel := context.WithTimeout(context.Background(), askMax)
 			defer cancel()

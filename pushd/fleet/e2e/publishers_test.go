@@ -21,16 +21,11 @@ type publisher struct {
 	rand  *rand.Rand
 	users int            // how many there are
 	pace  time.Duration  // between two messages, on average
-	over  time.Time      // when nothing is tried any more; zero: never
 	again map[string]int // why messages were sent again
 }
 
-// giveUp bounds how long a message is tried, lastTries that of all messages that are
-// under way when a publisher ends.
-const (
-	giveUp    = time.Minute
-	lastTries = 20 * time.Second
-)
+// giveUp bounds how long a message is tried.
+const giveUp = time.Minute
 
 func newPublisher(f *fleet, h *history, id, users int, r *rand.Rand) *publisher {
 	return &publisher{id: id, h: h, fleet: f, rand: r, users: users, pace: 20 * time.Millisecond, again: map[string]int{}}
@@ -38,8 +33,6 @@ func newPublisher(f *fleet, h *history, id, users int, r *rand.Rand) *publisher 
 
 // run publishes until ctx ends; what is under way is finished.
 func (p *publisher) run(ctx context.Context) {
-	end, _ := ctx.Deadline()
-	p.over = end.Add(lastTries)
 	for {
 		select {
 		case <-ctx.Done():
@@ -111,7 +104,7 @@ func (p *publisher) send(to address, class push.Class) (n int, r pushdapi.Result
 
 // insist sends a message until it is answered.
 func (p *publisher) insist(n, asked int, s pushdapi.Send) pushdapi.Result {
-	for end := time.Now().Add(giveUp); time.Now().Before(end) && (p.over.IsZero() || time.Now().Before(p.over)); time.Sleep(time.Duration(p.rand.IntN(100*min(asked, 10)+1)) * time.Millisecond) {
+	for end := time.Now().Add(giveUp); time.Now().Before(end); time.Sleep(time.Duration(p.rand.IntN(100*min(asked, 10)+1)) * time.Millisecond) {
 		node := p.node()
 		call := node.api.Send
 		if s.User == "" && s.Users == nil && s.Group == "" {

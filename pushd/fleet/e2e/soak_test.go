@@ -20,35 +20,58 @@ import (
 // befalls the nodes, and judges what became of every message. E2E_CLIENTS and
 // E2E_NEMESIS make it large and long, as "make soak-fleet" does.
 func TestFleet(t *testing.T) {
-	seed := testlan.Seed(t)
-	clients := 200
-	if text := os.Getenv("E2E_CLIENTS"); text != "" {
-		var err error
-		if clients, err = strconv.Atoi(text); err != nil {
-			t.Fatalf("E2E_CLIENTS: %v", err)
-		}
-	}
-	beat := time.Duration(2+clients/2000) * time.Second
-	f := startFleet(t, 3, append(beats(beat), "--inbox", "3", "--knob", "inbox.bytes_max=64MB")...)
-	h := &history{began: time.Now(), notice: 1000}
-	c := newCrowd(t, f, h, clients, 3*beat)
+	underTraffic(t, false, func(c *crowd, check *publisher) {
+		ctx, cancel := context.WithTimeout(t.Context(), testlan.RageFor(t, 20*time.Second))
+		defer cancel()
+		done := testlan.Rage(ctx, check.rand, c.fleet.evils(check.rand), func() {
+			c.fleet.healthy()
+			c.whole(t)
+			c.census(t, check)
+		})
+		t.Logf("users were found after %s at most; the nemesis: %v", c.foundAfter.Round(time.Millisecond), done)
+	})
+}
 
-	ctx, cancel := context.WithTimeout(t.Context(), testlan.RageFor(t, 20*time.Second))
-	defer cancel()
+// crowdSize is what E2E_CLIENTS says, else usually.
+func crowdSize(t testing.TB, usually int) int {
+	n, err := strconv.Atoi(cmp.Or(os.Getenv("E2E_CLIENTS"), strconv.Itoa(usually)))
+	if err != nil {
+		t.Fatalf("E2E_CLIENTS: %v", err)
+	}
+	return n
+}
+
+// roomFor are flags for a node that holds so many whatever the limit of descriptors.
+func roomFor(clients int) []string {
+	if clients < 15_000 {
+		return nil
+	}
+	return []string{"--unshare-files", "--loops", strconv.Itoa((clients + 14_999) / 15_000)}
+}
+
+// underTraffic does something to three nodes while back ends publish, and judges every message.
+// With together all clients begin on the first node.
+func underTraffic(t *testing.T, together bool, do func(*crowd, *publisher)) {
+	seed, clients := testlan.Seed(t), crowdSize(t, 200)
+	beat := time.Duration(2+clients/2000) * time.Second
+	f := startFleet(t, 3, slices.Concat(beats(beat), roomFor(clients), []string{"--inbox", "3", "--knob", "inbox.bytes_max=64MB",
+		"--knob", "send.users_max=1M", "--knob", "drain.window=" + (beat / 2).String()})...)
+	h := &history{began: time.Now(), notice: 1000}
+	c := newCrowd(t, f, h, clients, 3*beat, together)
+
+	ctx, cancel := context.WithCancel(t.Context())
 	var work sync.WaitGroup
+	defer work.Wait()
+	defer cancel()
 	var all []*publisher
 	for i := range 8 {
 		p := newPublisher(f, h, 1+i, clients, rand.New(rand.NewPCG(seed, uint64(i))))
 		all = append(all, p)
 		work.Go(func() { p.run(ctx) }) // ends with ctx
 	}
-	r := rand.New(rand.NewPCG(seed, 1<<32))
-	check := newPublisher(f, h, 0, clients, r)
-	done := testlan.Rage(ctx, r, f.evils(r), func() {
-		f.healthy()
-		c.whole(t)
-		c.census(t, check)
-	})
+	check := newPublisher(f, h, 0, clients, rand.New(rand.NewPCG(seed, 1<<32)))
+	do(c, check)
+	cancel()
 	work.Wait()
 	c.settle(t, check)
 	v := judge(h)
@@ -57,8 +80,7 @@ func TestFleet(t *testing.T) {
 			v.counts["again: "+why] += n
 		}
 	}
-	t.Logf("%d messages to %d clients, %v; users were found after %s at most; the nemesis: %v",
-		len(h.sent), clients, v.counts, c.foundAfter.Round(time.Millisecond), done)
+	t.Logf("%d messages to %d clients, %v", len(h.sent), clients, v.counts)
 	for _, text := range append(v.faults, c.wrong...) {
 		t.Error(text)
 	}

@@ -1,0 +1,198 @@
+package e2e
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/golang-jwt/jwt/v5"
+
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/swarm"
+	"github.com/pushfleet/pushfleet/internal/testlan"
+)
+
+// cpu is what all nodes have used, in µs.
+func (f *fleet) cpu() (sum float64) {
+	for _, n := range f.nodes {
+		p := n.stats().Process
+		sum += (p.CPUUserSeconds + p.CPUSystemSeconds) * 1e6
+	}
+	return sum
+}
+
+// measure reports pace and cost of so many things.
+func (f *fleet) measure(b *testing.B, things int, unit string, do func()) {
+	used, begin := f.cpu(), time.Now()
+	do()
+	b.ReportMetric(time.Since(begin).Seconds(), "s")
+	b.ReportMetric(float64(things)/time.Since(begin).Seconds(), unit+"s/s")
+	b.ReportMetric((f.cpu()-used)/float64(things), "cpu-µs/"+unit)
+	b.ReportMetric(0, "ns/op")
+}
+
+// pour publishes messages of 200 B to users in turn, by one stream.
+func (f *fleet) pour(b *testing.B, class string, messages, users int) pushdapi.Result {
+	w := f.nodes[0].api.Publish(b.Context(), false, nil)
+	for i := range messages {
+		_ = w.Send(&pushdapi.Send{User: userName(i % users), Class: class, Data: fmt.Appendf(nil, `"%198d"`, i)}) // Close tells
+	}
+	r, err := w.Close()
+	if err != nil {
+		b.Fatal(err)
+	}
+	return r.Result
+}
+
+// herd is clients that only count, spread over the nodes.
+type herd struct {
+	swarms    []*swarm.Swarm
+	tokens    []string
+	advice    []atomic.Int64 // ms
+	open, got atomic.Int64
+}
+
+func newHerd(b *testing.B, f *fleet, n int) *herd {
+	h, source := &herd{advice: make([]atomic.Int64, n)}, f.lan.More(1+n/10_000)
+	for i := range n {
+		token, _ := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"sub": userName(i), "exp": 4e9}).SignedString(f.key)
+		h.tokens = append(h.tokens, token)
+	}
+	again := func(i int, _ string) {
+		time.AfterFunc(time.Duration(cmp.Or(h.advice[i].Swap(0), rand.Int64N(1000)))*time.Millisecond, func() { h.dial(i) })
+	}
+	for _, x := range f.nodes {
+		s, err := swarm.New(swarm.Options{Target: netip.MustParseAddrPort(x.addr), Conns: n, Manual: true, Source: source, Unshare: true, HandshakesMax: n,
+			Hooks: swarm.Hooks{Open: func(int) { h.open.Add(1) }, Closed: again, Failed: again, Message: h.message}})
+		if err != nil {
+			b.Fatal(err)
+		}
+		s.Start(context.Background())
+		b.Cleanup(func() { _ = s.Close() })
+		h.swarms = append(h.swarms, s)
+	}
+	return h
+}
+
+func (h *herd) message(i int, text []byte) {
+	var hello struct {
+		RetryMS int64 `json:"retry_ms"`
+	}
+	if bytes.HasPrefix(text, []byte(`{"seq"`)) {
+		h.got.Add(1)
+	} else if json.Unmarshal(text, &hello) == nil {
+		h.advice[i].Store(hello.RetryMS)
+	}
+}
+
+func (h *herd) dial(i int) {
+	_ = h.swarms[i%len(h.swarms)].Dial(i, swarm.Request{Token: h.tokens[i], Proto: push.ProtoWS}) // or it is closed
+}
+
+// come connects all, a thousand at a time.
+func (h *herd) come(b *testing.B) {
+	for i := range h.tokens {
+		reaches(b, &h.open, i-1000)
+		h.dial(i)
+	}
+	reaches(b, &h.open, len(h.tokens))
+}
+
+func reaches(b *testing.B, count *atomic.Int64, want int) {
+	for end := time.Now().Add(3 * time.Minute); count.Load() < int64(want); <-time.After(100 * time.Microsecond) {
+		if time.Now().After(end) {
+			b.Fatalf("%d of %d", count.Load(), want)
+		}
+	}
+}
+
+// BenchmarkWhoHas sends to users whom nobody has, so that all nodes are asked for each.
+func BenchmarkWhoHas(b *testing.B) {
+	for _, nodes := range []int{3, 10} {
+		b.Run(fmt.Sprint(nodes), func(b *testing.B) {
+			const users = 200_000
+			f := startFleet(b, nodes, "--knob", "publish.wait=30s")
+			testlan.Eventually(b, "all are linked", func() bool { return len(f.nodes[0].stats().Links) == nodes-1 && f.pour(b, "", 1, 1).Absent == 1 })
+			f.measure(b, users, "user", func() {
+				if r := f.pour(b, "", users, users); r.Absent != users {
+					b.Errorf("%+v", r)
+				}
+			})
+		})
+	}
+}
+
+// BenchmarkStored stores 5 messages for each of 10,000 users, who then come at once.
+func BenchmarkStored(b *testing.B) {
+	for _, nodes := range []int{1, 3} {
+		b.Run(fmt.Sprint(nodes), func(b *testing.B) {
+			const users, messages = 10_000, 50_000
+			f := startFleet(b, nodes, "--inbox", fmt.Sprint(nodes), "--knob", "inbox.bytes_max=128MB")
+			h := newHerd(b, f, users)
+			f.measure(b, messages, "message", func() {
+				if r := f.pour(b, "stored", messages, users); r.Stored != messages {
+					b.Errorf("%+v", r)
+				}
+			})
+			f.measure(b, users, "user", func() { h.come(b); reaches(b, &h.got, messages) })
+		})
+	}
+}
+
+// BenchmarkBroadcast sends 10 messages to 30,000 on three nodes, each when all have the last.
+func BenchmarkBroadcast(b *testing.B) {
+	const clients, times = 30_000, 10
+	f := startFleet(b, 3)
+	h := newHerd(b, f, clients)
+	h.come(b)
+	f.measure(b, clients*times, "frame", func() {
+		for i := range times {
+			if _, err := f.nodes[0].api.Broadcast(b.Context(), pushdapi.Send{Data: fmt.Appendf(nil, `"%198d"`, i)}); err != nil {
+				b.Fatal(err)
+			}
+			reaches(b, &h.got, (i+1)*clients)
+		}
+	})
+}
+
+// BenchmarkStorm cuts 20,000 clients off a node that takes 2,000 a second, while 200 stay and are sent to.
+func BenchmarkStorm(b *testing.B) {
+	for _, spread := range []string{"0s", "11s"} {
+		b.Run("spread="+spread, func(b *testing.B) {
+			const cut, stay = 20_000, 200
+			f := startFleet(b, 1, append(roomFor(cut), "--knob", "accept.rate_max=2000", "--knob", "reconnect.spread="+spread)...)
+			h := newHerd(b, f, cut+stay)
+			h.come(b)
+			for i := range cut {
+				_ = h.swarms[0].Hang(stay+i, false)
+			}
+			var took []time.Duration
+			begin, last, peak := time.Now(), f.nodes[0].stats(), 0.0
+			for ; h.open.Load() < 2*cut+stay && time.Since(begin) < 3*time.Minute; <-time.After(2 * time.Millisecond) {
+				sent := time.Now()
+				if r, err := f.nodes[0].api.Send(b.Context(), pushdapi.Send{User: userName(len(took) % stay), Data: []byte("1")}); err != nil || r.Delivered != 1 {
+					b.Fatalf("one who stayed: %+v, %v", r, err)
+				}
+				reaches(b, &h.got, len(took)+1)
+				if took = append(took, time.Since(sent)); time.Since(last.At) >= time.Second {
+					now := f.nodes[0].stats()
+					last, peak = now, max(peak, float64(now.Totals.Accepted-last.Totals.Accepted)/now.At.Sub(last.At).Seconds())
+				}
+			}
+			slices.Sort(took)
+			for unit, v := range map[string]float64{"ns/op": 0, "s": time.Since(begin).Seconds(), "peak-accepts/s": peak, "listen-drops": float64(last.Process.ListenOverflows),
+				"others-p99-ms": took[len(took)*99/100].Seconds() * 1e3, "others-max-ms": took[len(took)-1].Seconds() * 1e3} {
+				b.ReportMetric(v, unit)
+			}
+		})
+	}
+}
