@@ -121,7 +121,7 @@ func (l *follower) take(text []byte) {
 func TestStoredMessagesArrive(t *testing.T) {
 	b := newBuilds(t)
 	dir := shortDir(t)
-	flags := []string{"--inbox", "1", "--state-dir", dir, "--auth", "none"}
+	flags := []string{"--inbox", "1", "--state-dir", dir, "--auth", "none", "--knob", "inbox.messages_max=1000"} // a client may be behind by all
 	p := serving(t, launchAt(t, b.installed, flags...))
 	flags = append(flags, "--listen", p.client[0], "--private", p.private)
 
