@@ -34,6 +34,10 @@ type Config struct {
 	Dir     string            // holds the last known good; "" keeps none
 	Log     *slog.Logger      // nil: silent
 
+	// Successor says that the process which has written the last known good is alive, and
+	// makes way for this one.
+	Successor bool
+
 	// Figures are what guards may ask for, by name; nil for none. Times are
 	// in seconds, shares in percent. It is called often, from several
 	// goroutines, and must be quick; it may call State.

@@ -19,7 +19,7 @@ func (a *Agent) recall(now time.Time) {
 	before, _ := a.load(fileBefore, now)
 	if newest != nil {
 		newest.outlive(now)
-		if touched.Equal(inOrder()) {
+		if touched.Equal(inOrder()) || a.cfg.Successor {
 			newest.prove(now)
 		}
 	}

@@ -49,6 +49,18 @@ func TestLastKnownGoodIsInForceBeforeAnyDial(t *testing.T) {
 	})
 }
 
+func TestAnUpgradeSoonAfterAChangeIsNoCrash(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := fresh(t).start(true)
+		n.full(3, knobs{ping: fleet(3, "10s")})
+		n.die() // so its file looks to a successor
+		n.cfg.Successor = true
+		n.start(false)
+		n.holds(ping, "10s fleet r3")
+		n.end()
+	})
+}
+
 func TestDamagedNewestFallsBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := fresh(t).start(true)
