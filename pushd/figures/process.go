@@ -2,6 +2,7 @@ package figures
 
 import (
 	"bytes"
+	"cmp"
 	"os"
 	"runtime/debug"
 	"strconv"
@@ -36,7 +37,7 @@ func (u *usage) fill(s *Sample, weigh bool) {
 	p, m, now := &s.Process, &s.Memory, uint32(s.Mono.Milliseconds())
 	user, system := s.Usage.Utime.Nano(), s.Usage.Stime.Nano()
 	used := uint64(user+system) / 1e3
-	u.cpu.Spread(now, used-u.counted)
+	u.cpu.Spread(now, used-cmp.Or(u.counted, used)) // a process that has restarted itself begins with all that it used before
 	u.counted = used
 	p.CPUPercent = u.cpu.Read(now)[1] / 1e4
 	p.CPUUserSeconds, p.CPUSystemSeconds, p.VoluntarySwitch = float64(user)/1e9, float64(system)/1e9, uint64(s.Usage.Nvcsw)
