@@ -1,10 +1,12 @@
 #!/bin/sh
 # What a message costs whose user is on another node, beside one to a user of the same
-# node: processor time of both nodes, and how long an answer takes. The arms take turns
-# in every round, in a network of their own. Prints tables in Markdown. Needs python3.
+# node, a NATS cluster used directly and, if centrifugo and redis-server are on the PATH,
+# three Centrifugo with their broker: processor time of all servers, and the time until it
+# has arrived. The arms take turns in every round, in a network of their own. Prints a table
+# in Markdown. Needs python3.
 #
-#   scripts/bench-fleet.sh [ROUNDS]       5 if left out: about 80 seconds
-#   RATE=10000 WINDOW=6 scripts/bench-fleet.sh
+#   scripts/bench-fleet.sh [ROUNDS]       5 if left out: about 3 minutes
+#   RATE=2000 WINDOW=6 scripts/bench-fleet.sh
 set -eu
 if [ -z "${BENCH_ALONE:-}" ]; then
 	BENCH_ALONE=1 exec unshare -rn "$0" "$@"
@@ -28,11 +30,32 @@ node 1 --keeper-api 127.0.0.1:17520 --keeper-raft 127.0.0.1:17521
 node 2 --keeper 127.0.0.1:17520
 node 3 --keeper 127.0.0.1:17520
 
-PYTHONPATH=scripts python3 -B - "$rounds" "${WINDOW:-3}" "${RATE:-1000}" $pids <<'END'
-import json, sys
+ours=$pids nats= peers=
+"${GO:-go}" build -o "$dir/nats-server" github.com/nats-io/nats-server/v2
+echo 'ping_interval: "1h"' >"$dir/nats.conf" # the users here answer none
+for n in 1 2 3; do
+	"$dir/nats-server" -c "$dir/nats.conf" -a 127.0.0.1 -p "1753$n" --cluster_name bench --cluster "nats://127.0.0.1:1754$n" --routes nats://127.0.0.1:17541 2>/dev/null &
+	nats="$nats $!"
+done
+if command -v centrifugo >/dev/null && command -v redis-server >/dev/null; then
+	redis-server --bind 127.0.0.1 --save '' >/dev/null &
+	peers=$!
+	echo '{"engine":{"type":"redis"},"client":{"insecure":true,"ping_interval":"1h"},"http_api":{"insecure":true},"sse":{"enabled":true},
+		"usage_stats":{"disabled":true},"log":{"level":"error"}}' >"$dir/centrifugo.json"
+	sleep 1
+	for n in 1 2 3; do
+		centrifugo -c "$dir/centrifugo.json" -a 127.0.0.1 -p "1755$n" >&2 &
+		peers="$peers $!"
+	done
+fi
+pids="$ours $nats $peers"
+
+PYTHONPATH=scripts python3 -B - "$rounds" "${WINDOW:-2}" "${RATE:-1000}" "$ours" "$nats" "$peers" <<'END'
+import json, sys, bench_lib
 from bench_lib import *
 
-rounds, window, rate, pids = int(sys.argv[1]), float(sys.argv[2]), int(sys.argv[3]), sys.argv[4:]
+rounds, window, rate = int(sys.argv[1]), float(sys.argv[2]), int(sys.argv[3])
+pids, nats, peers = (text.split() for text in sys.argv[4:])
 users = 100
 
 def ask(s, who):
@@ -59,33 +82,46 @@ for i in range(users):
     until("a message reaches the other node", lambda: ask(first, there(i)).get("delivered") == 1)
     ask(first, here(i))
 
-def send(name): return lambda s, i: asked(s, post(b"/v1/send", b'{"user":"%s","data":%s}' % (name(i), data)))
-def stream(name):
-    def f(s, i):
-        line = b'{"user":"%s","data":%s}\n' % (name(i), data)
-        s.sendall(b"%x\r\n%s\r\n" % (len(line), line))
-    return f
+def nats_client(port):
+    until("NATS answers", lambda: dial(port))
+    s = dial(port)
+    s.recv(4096)
+    s.sendall(b'CONNECT {"verbose":false}\r\n')
+    return s
 
-arms = {}
-for what, how, conns in ("POST /v1/send", send, lambda: [dial(17511) for _ in range(4)]), ("a publish stream", stream, lambda: [open_stream(17511)]):
-    arms[what + ", same node"] = Arm(pids, how(here), conns())
-    arms[what + ", another node"] = Arm(pids, how(there), conns())
+for i in range(users):
+    subscribe(nats_client(17532), b"SUB %s 1\r\nPING\r\n" % there(i))
+    if peers:
+        until("Centrifugo answers", lambda: dial(17551) and dial(17552))
+        subscribe(dial(17552), post(b"/connection/sse", b'{"id":1,"connect":{}}\n{"id":2,"subscribe":{"channel":"%s"}}' % there(i)))
+
+def many(form, name, i, n): return [form % (name((i + k) % users), data) for k in range(n)]
+def stream(name, n):
+    def f(s, i):
+        lines = b"".join(many(b'{"user":"%s","data":%s}\n', name, i, n))
+        s.sendall(b"%x\r\n%s\r\n" % (len(lines), lines))
+    return f
+def direct(n): return lambda s, i: s.sendall(b"".join(many(b"PUB %s 200\r\n%s\r\n", there, i, n)))
+def batch(n): return lambda s, i: asked(s, post(b"/api/batch", b'{"parallel":true,"commands":[%s]}' % b",".join(many(b'{"publish":{"channel":"%s","data":%s}}', there, i, n))))
+
+sizes, arms = (1, 10, 50), {}
+for n in sizes:
+    arms["pushd, same node", n] = Arm(pids, stream(here, n), [open_stream(17511)], n)
+    arms["pushd, another node", n] = Arm(pids, stream(there, n), [open_stream(17511)], n)
+    arms["NATS cluster", n] = Arm(nats, direct(n), [nats_client(17531)], n)
+    if peers:
+        a = arms["Centrifugo and Redis", n] = Arm(peers, batch(n), [dial(17551)], n)
+        a.send(a.conns[0], 0)  # it closes a connection that begins with silence
 measure(arms, rounds, window, rate, users)
 
-print("%d messages a second, %d rounds of %g s.\n" % (rate, rounds, window))
-print("| | CPU-seconds of all nodes for 10,000 messages (least, most) | times the same node |\n|---|--:|--:|")
-for name, a in arms.items():
-    print("| %s | %s | %s |" % (name, middle(a.cost), times(a.cost, arms[name.replace("another", "same")].cost)))
+def way(a, i):
+    had, begin = bench_lib.got, time.monotonic()
+    a.send(a.conns[0], i)
+    time.sleep(0.005)
+    return (bench_lib.came - begin) * 1e6 if bench_lib.got > had else 5000
 
-took = {"same node": (here, []), "another node": (there, []), "nowhere: three nodes are asked": (lambda i: b"x%04d" % i, [])}
-for _ in turns(took, rounds):
-    who, all = took[_]
-    for i in range(300):
-        begin = time.monotonic()
-        ask(first, who(i % users))
-        all.append((time.monotonic() - begin) * 1e6)
-print("\n| one call after the other | p50 | p90 |\n|---|--:|--:|")
-for name, (_, all) in took.items():
-    all.sort()
-    print("| %s | %.0f us | %.0f us |" % (name, all[len(all) // 2], all[len(all) * 9 // 10]))
+print("%d messages a second, %d rounds of %g s; CPU-seconds of all servers for 10,000 (least, most).\n" % (rate, rounds, window))
+print("| | one at a time | 10 | 50 | one has arrived after, p50 |\n|---|--:|--:|--:|--:|")
+for name in dict.fromkeys(name for name, _ in arms):
+    print("| %s | %s | %.0f us |" % (name, " | ".join(middle(arms[name, n].cost) for n in sizes), statistics.median(way(arms[name, 1], i) for i in range(300))))
 END

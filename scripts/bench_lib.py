@@ -2,7 +2,7 @@
 ends that send each at its time, and what servers take of processor and memory."""
 import glob, select, socket, ssl, statistics, sys, threading, time
 
-data, got = b'"@' + b"x" * 197 + b'"', 0
+data, got, came = b'"@' + b"x" * 197 + b'"', 0, 0
 poll, subscribers = select.epoll(), {}
 
 
@@ -30,7 +30,7 @@ def subscribe(s, request):
 
 
 def receive():
-    global got
+    global got, came
     while True:
         for fd, _ in poll.poll():
             try:
@@ -39,7 +39,7 @@ def receive():
                 continue
             except OSError:
                 b = b""
-            got += b.count(b"@")
+            got, came = got + b.count(b"@"), time.monotonic()
             if not b:
                 poll.unregister(fd)
 
@@ -90,14 +90,14 @@ def cpu(pids):
 
 
 class Arm:
-    """A server: its processes, how one message is sent, and by which connections."""
+    """A server: its processes, how so many messages are sent, and by which connections."""
 
-    def __init__(self, pids, send, conns):
-        self.pids, self.send, self.conns, self.cost = pids, send, conns, []
+    def __init__(self, pids, send, conns, each=1):
+        self.pids, self.send, self.conns, self.each, self.cost = pids, send, conns, each, []
 
     def publish(self, begin, count, rate, users, k):
         """One connection's share of the messages, each at its time."""
-        for i in range(k, count, len(self.conns)):
+        for i in range(k * self.each, count, len(self.conns) * self.each):
             time.sleep(max(0, begin + i / rate - time.monotonic()))
             self.send(self.conns[k], i * 37 % users)
 
@@ -122,7 +122,7 @@ def measure(arms, rounds, window, rate, users):
         time.sleep(0.2)
         n = got - had
         if n != count:
-            print("%s: %d of %d messages arrived" % (name, n, count), file=sys.stderr)
+            print("%s: %d of %d messages arrived" % (str(name), n, count), file=sys.stderr)
         a.cost.append((cpu(a.pids) - used) / max(n, 1) * 1e4)
 
 

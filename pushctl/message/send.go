@@ -76,7 +76,7 @@ func Broadcast(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "broadcast", Category: "by hand", Usage: "send a message to everyone",
 		UsageText: "pushctl broadcast DATA [--group GROUP]\npushctl broadcast DATA --rate N/s [--group GROUP | --app NAME]",
-		Description: `DATA is JSON, @FILE or - for standard input. With --rate it is a job for the users who are there now, which any node goes on with: see pushctl job. That needs a node with --inbox.
+		Description: `DATA is JSON, @FILE or - for standard input. With --rate it is a job for the users who are there now, which any node goes on with: see pushctl job. That needs a node with --inbox, and for millions of users a longer --timeout.
 
   pushctl broadcast '"maintenance at 22:00"'
   pushctl broadcast --group ops @notice.json

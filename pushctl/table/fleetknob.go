@@ -36,7 +36,7 @@ func fleetKnobCells(k *keeperapi.KnobInfo, now time.Time, wide bool) []Text {
 	if v := At(k, keeperapi.Fleet); v != nil {
 		val, last = v.Value.Value, by(&v.Value, now)
 		if val != k.Default {
-			def, mark = value(k.Default), Warn
+			def, mark = listed(k.Default, wide), Warn
 		}
 	}
 	rev := units.Dash
@@ -47,7 +47,7 @@ func fleetKnobCells(k *keeperapi.KnobInfo, now time.Time, wide bool) []Text {
 	if !wide { // who differs is worth more room
 		span = Cut(span, 10)
 	}
-	return []Text{{S: Safe(k.Name)}, {value(val), mark}, {S: def}, {S: elsewhere(k, now)}, {S: span},
+	return []Text{{S: Safe(k.Name)}, {listed(val, wide), mark}, {S: def}, {S: elsewhere(k, now)}, {S: span},
 		{S: acts(k.Acts)}, {S: or(k.Risk)}, {S: units.Count(k.Nodes)}, {S: rev}, {S: last}, {S: Safe(k.Help)}}
 }
 

@@ -31,16 +31,24 @@ func Knobs(rows []KnobRow, wide bool, st Style) []string {
 		several = several || k.Node != rows[0].Node
 		mark, def := Plain, units.Dash
 		if k.Value != k.Default {
-			mark, def = Warn, value(k.Default)
+			mark, def = Warn, listed(k.Default, wide)
 			changed++
 		}
-		g.Rows = append(g.Rows, []Text{{S: Safe(name(k.Node))}, {S: k.Name}, {value(k.Value), mark}, {S: def},
+		g.Rows = append(g.Rows, []Text{{S: Safe(name(k.Node))}, {S: k.Name}, {listed(k.Value, wide), mark}, {S: def},
 			{S: knobRange(&k.Knob)}, {S: acts(k.Acts)}, {S: k.Risk}, {S: k.Source}, {S: Safe(k.Why)}, {S: k.Help}})
 	}
 	g.Columns[0].Wide = !several
 	lines := g.Lines(st.Columns(wide), st)
 	return append(lines, "", fmt.Sprintf("%s, %d not at default. Explain one: pushctl knob get NAME --local",
 		units.Plural(int64(len(rows)), "knob"), changed))
+}
+
+// listed is a value beside others, from which a list must not take the room.
+func listed(s string, wide bool) string {
+	if wide || !strings.Contains(s, ",") {
+		return value(s)
+	}
+	return Cut(value(s), 12)
 }
 
 // value shows an empty value as such.

@@ -14,7 +14,7 @@ import (
 	"github.com/gobwas/ws/wsutil"
 )
 
-// upgradeKeepsEvents changes the program while the back end takes nothing: it is told
+// upgradeKeepsEvents changes the program while the back end of an application takes nothing: it is told
 // each event later, and of nobody who has stayed.
 func upgradeKeepsEvents(t *testing.T, b *builds) {
 	type event struct {
@@ -41,12 +41,12 @@ func upgradeKeepsEvents(t *testing.T, b *builds) {
 	}))
 	defer back.Close()
 	secret := filepath.Join(t.TempDir(), "secret")
-	if err := os.WriteFile(secret, []byte("whsec_MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=\n"), 0o600); err != nil {
+	if err := os.WriteFile(secret+".shop", []byte("whsec_MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	b.put(b.versions[0])
-	p := serving(t, launchAt(t, b.installed, "--loops", "2", "--events-url", back.URL, "--events-secret-file", secret))
-	ann := dialWS(t, p, "user=ann")
+	p := serving(t, launchAt(t, b.installed, "--loops", "2", "--app", "shop="+back.URL, "--events-secret-file", secret))
+	ann := dialWS(t, p, "user=shop:ann")
 	up := func(n int) {
 		t.Helper()
 		if err := wsutil.WriteClientText(ann.conn, fmt.Appendf(nil, `{"type":"up","data":%d,"ref":%d}`, n, n)); err != nil {
@@ -67,6 +67,6 @@ func upgradeKeepsEvents(t *testing.T, b *builds) {
 		return fmt.Sprint(told)
 	}
 	eventually(t, "the back end is told all", func() bool {
-		return show() == "[{1 node.started  0} {2 user.online ann 0} {3 up ann 1} {4 up ann 2}]"
+		return show() == "[{1 node.started  0} {2 user.online shop:ann 0} {3 up shop:ann 1} {4 up shop:ann 2}]"
 	}, show)
 }

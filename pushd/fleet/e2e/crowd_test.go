@@ -48,6 +48,7 @@ type device struct {
 	fresh bool // comes back without its position now and then, and never acknowledges
 	node  int
 	open  bool // said hello
+	met   bool // ever
 	live  bool // has a connection, or an attempt under way
 	heard time.Time
 	pos   string
@@ -135,7 +136,7 @@ func (c *crowd) whole(t testing.TB) {
 			t.Logf("%d of %d clients are connected; %s", c.open.Load(), len(c.devices), c.missing())
 		}
 	}()
-	testlan.Within(t, 3*testlan.Patience, "all clients are connected", func() bool { return c.open.Load() >= int64(len(c.devices)-c.polls()) })
+	testlan.Within(t, 3*testlan.Patience, "all clients are connected", func() bool { return c.open.Load() >= int64(len(c.devices)-c.polls()) && c.missing() == "" })
 }
 
 // polls is how many clients may be between two requests.
@@ -147,7 +148,7 @@ func (c *crowd) missing() string {
 	for i := range c.devices {
 		d := &c.devices[i]
 		d.mu.Lock()
-		if !d.open && len(out) < 5 {
+		if between := d.proto == push.ProtoPoll && d.tries == 0 && d.met; !d.open && !between && len(out) < 5 {
 			out = append(out, fmt.Sprintf("client %d (%s) at %s, tries %d, last code %d", i, d.proto, c.fleet.nodes[d.node].id, d.tries, d.code))
 		}
 		d.mu.Unlock()
@@ -240,7 +241,7 @@ func (c *crowd) message(node, i int, text []byte) {
 			s.what = cameNew
 		}
 		s.msg = uint32(node)
-		d.open, d.tries = true, 0
+		d.open, d.met, d.tries = true, true, 0
 		c.open.Add(1)
 	case "gap":
 		s.what = gap

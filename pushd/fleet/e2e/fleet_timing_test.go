@@ -172,11 +172,13 @@ func BenchmarkStorm(b *testing.B) {
 			f := startFleet(b, 1, append(roomFor(cut), "--knob", "accept.rate_max=2000", "--knob", "reconnect.spread="+spread)...)
 			h := newHerd(b, f, cut+stay)
 			h.come(b)
+			begin := time.Now()
 			for i := range cut {
-				_ = h.swarms[0].Hang(stay+i, false)
+				_ = h.swarms[0].Hang(stay+i, true) // the node closes first: ports of this host stay free
 			}
+			testlan.Eventually(b, "all are cut", func() bool { return h.swarms[0].Snapshot().Closed >= cut })
 			var took []time.Duration
-			begin, last, peak := time.Now(), f.nodes[0].stats(), 0.0
+			last, peak := f.nodes[0].stats(), 0.0
 			for ; h.open.Load() < 2*cut+stay && time.Since(begin) < 3*time.Minute; <-time.After(2 * time.Millisecond) {
 				sent := time.Now()
 				if r, err := f.nodes[0].api.Send(b.Context(), pushdapi.Send{User: userName(len(took) % stay), Data: []byte("1")}); err != nil || r.Delivered != 1 {
