@@ -26,7 +26,7 @@ type LAN struct {
 func New(t testing.TB) *LAN {
 	t.Helper()
 	l := &LAN{t: t, name: "lan0", hosts: map[string]int{}}
-	l.IP("link", "add", l.name, "type", "bridge")
+	l.IP("link", "add", l.name, "address", "02:77:00:00:00:01", "type", "bridge") // else that of a host, which changes when that is unplugged
 	t.Cleanup(func() { l.IP("link", "del", l.name) })
 	l.IP("addr", "add", "10.77.0.1/24", "dev", l.name)
 	l.IP("link", "set", l.name, "up")
