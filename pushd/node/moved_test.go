@@ -166,3 +166,23 @@ func TestStoppedNodeHandsOnWhatItHolds(t *testing.T) {
 		r.conn.Close()
 	}
 }
+
+// Who has moved does not get again, when his old node stops, what only that one had.
+func TestHandingOnDoublesNothing(t *testing.T) {
+	nodes := fleetOf(t, "a", "b")
+	a, b := nodes[0], nodes[1]
+	read(t, b, "user=u&resume=1", 0).leave(b)
+	r := read(t, a, "user=u&resume=1", 0)
+	send(t, a, "u", `"both"`)
+	if _, err := a.API.SendHere(t.Context(), pushdapi.Send{User: "u", Data: []byte(`"only a"`)}); err != nil {
+		t.Fatal(err)
+	}
+	r.next("both")
+	r.next("only a")
+	r.leave(a)
+	r = read(t, b, "user=u&resume=1&last="+r.pos(), 0)
+	r.next(`"type":"ping"`)
+	a.Stop()
+	send(t, b, "u", `"next"`)
+	r.next("next")
+}

@@ -514,6 +514,10 @@ func (r *Router) adopt(m *Moved) (fresh []Replay, to []push.Handle, err error) {
 	if err != nil {
 		return nil, nil, err
 	}
+	var told []uint64 // by that node before: what is not here of it, the user has had there
+	if p := s.past(ring, m.epoch); p != nil {
+		told = p.marks
+	}
 	s.remember(ring, &m.past)
 	here := s.byMark(ring)
 	known := slices.IndexFunc(m.marks, func(mark uint64) bool { return here[mark] != 0 })
@@ -525,7 +529,7 @@ func (r *Router) adopt(m *Moved) (fresh []Replay, to []push.Handle, err error) {
 	}
 	for i := older; i < len(m.marks); i++ {
 		switch n := here[m.marks[i]]; {
-		case m.msgs[i] == 0:
+		case m.msgs[i] == 0, n == 0 && slices.Contains(told, m.marks[i]):
 		case n == 0:
 			pos, _ := s.append(u, m.msgs[i], m.marks[i])
 			fresh = append(fresh, Replay{m.msgs[i], pos})
