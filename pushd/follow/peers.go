@@ -20,13 +20,19 @@ import (
 // other. Both are on disk too, so that a node finds the others while no keeper
 // answers. Make it with NewPeers.
 type Peers struct {
+	// Answers tells whether the link to a node works. Such a one stays though keepers have
+	// given it up: it may be cut off from them alone, and its users are not absent. Set it
+	// before Take; nil: none does.
+	Answers func(node string) bool
+
 	file string
 	log  *slog.Logger
 	told signal.Signal[*keeperapi.Peers]
 
-	mu sync.Mutex // held for a change with its write to disk
-	me keeperapi.Peer
-	at addresses // where this node is reached, or was last
+	mu     sync.Mutex // held for a change with its write to disk
+	me     keeperapi.Peer
+	spared *keeperapi.Peers // what keepers told last, while it lacks one that answers
+	at     addresses        // where this node is reached, or was last
 }
 
 type addresses struct {
@@ -119,13 +125,29 @@ func (p *Peers) save(told *keeperapi.Peers) {
 func (p *Peers) Take(now keeperapi.Peers) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.take(now)
+}
+
+// Sweep gives up who was kept for answering, and does not any more. Call it now and then.
+func (p *Peers) Sweep() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.spared != nil {
+		p.take(*p.spared)
+	}
+}
+
+func (p *Peers) take(now keeperapi.Peers) {
 	old, _ := p.told.Get()
 	list := slices.DeleteFunc(slices.Clone(now.List), func(n keeperapi.Peer) bool { return n.ID == p.me.ID })
-	if now.Partial { // a new leader has not heard of the rest yet
-		for _, n := range old.List {
-			if !slices.ContainsFunc(list, func(m keeperapi.Peer) bool { return m.ID == n.ID }) {
-				list = append(list, n)
-			}
+	p.spared = nil
+	for _, n := range old.List {
+		switch {
+		case slices.ContainsFunc(list, func(m keeperapi.Peer) bool { return m.ID == n.ID }):
+		case now.Partial: // a new leader has not heard of the rest yet
+			list = append(list, n)
+		case p.Answers != nil && p.Answers(n.ID):
+			list, p.spared = append(list, n), new(now)
 		}
 	}
 	slices.SortFunc(list, func(a, b keeperapi.Peer) int { return strings.Compare(a.ID, b.ID) })

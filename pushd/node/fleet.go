@@ -47,6 +47,9 @@ func (n *Node) buildFleet() {
 	others, _ := n.engine.peers.Others()
 	n.fleet.SetApart(len(others.List) > 0)
 	n.engine.users = append(n.engine.users, n.join)
+	n.engine.peers.Answers = func(node string) bool {
+		return slices.ContainsFunc(n.links(), func(l pushdapi.Link) bool { return l.Node == node && !l.Silent })
+	}
 }
 
 // expectFleet has what is published from now on wait until the others know this process.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/testkeeper"
@@ -102,4 +103,28 @@ func TestWhoMissesARoomIsToldByAllNodes(t *testing.T) {
 	c.leave(b)
 	expectSend(t, a, pushdapi.Send{Group: "room"}, pushdapi.Result{Delivered: 1})
 	read(t, b, "user=u&group=room"+last, 0).next(`"type":"gap"`)
+}
+
+// A node that has lost its keepers, and nothing else, still gets what is for its users.
+func TestWhoAnswersStaysInTheFleet(t *testing.T) {
+	keeper := testkeeper.Start(t, 1, func(_ int, c *testkeeper.Config) { c.Timing.Lease = 2 * time.Second }).Addresses()[0]
+	wire := testnode.NewWire(t, strings.TrimPrefix(keeper, "http://"), nil)
+	start := func(name, keeper string) *testnode.Node {
+		return testnode.Start(t, func(c *testnode.Config) {
+			c.NodeName, c.Keeper.Addresses, c.Fleet.Listen, c.Knobs["link.silence_max"] = name, []string{keeper}, "127.0.0.1:0", "30s"
+		})
+	}
+	a, b, c := start("a", keeper), start("b", wire.Addr().String()), start("c", wire.Addr().String())
+	waitFor(t, "all are linked", func() bool { return linked(a) == 2 })
+	read(t, b, "user=u", 0)
+	wire.Lead("")
+	b.Eventually("it has lost them", func(s *pushdapi.Stats) bool { return !s.Follow.Connected })
+	c.Stop()
+	a.Eventually("who is silent too is given up", func(s *pushdapi.Stats) bool { return len(s.Links) < 2 })
+	for end := time.Now().Add(time.Second); time.Now().Before(end) && !t.Failed(); { // the lease of b ends about then
+		expectSend(t, a, pushdapi.Send{User: "u"}, pushdapi.Result{Delivered: 1})
+		<-time.After(50 * time.Millisecond)
+	}
+	b.Stop()
+	a.Eventually("and so is the other", func(s *pushdapi.Stats) bool { return len(s.Links) == 0 })
 }

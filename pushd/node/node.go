@@ -399,6 +399,9 @@ func (n *Node) housekeep() {
 		case <-tick.C:
 			n.shared.Router.Expire(reactor.MS(n.shared.Clock.Now()))
 			n.tuner.Trim()
+			if n.fleet != nil && n.state.Load() == stateServing {
+				n.engine.peers.Sweep()
+			}
 		}
 	}
 }
