@@ -18,3 +18,23 @@ func TestStatsTellOfLinks(t *testing.T) {
 		}
 	}
 }
+
+func TestSlowLinksAreNamed(t *testing.T) {
+	got := SlowLinks("a", []pushdapi.Link{{Node: "b", Queued: 3, WaitSeconds: 0.01}, {Node: "c", Queued: 1200, WaitSeconds: 2}, {Node: "d", Silent: true}})
+	if len(got) != 2 || !strings.Contains(got[0], "a → c: 1,200 queued") || !strings.Contains(got[1], "a → d: no answer") {
+		t.Errorf("%q", got)
+	}
+}
+
+func TestWhoCannotReachItsNeighboursIsNotCalledHealthy(t *testing.T) {
+	for want, s := range map[string]*pushdapi.Stats{
+		"no store":                 {Inbox: &pushdapi.Inbox{}},
+		"7 since start, 2 refused": {Inbox: &pushdapi.Inbox{Stored: 7, Refused: 2}},
+		"link silent":              {Links: []pushdapi.Link{{Silent: true}}},
+		"back end fails":           {Events: &pushdapi.Events{Failing: "it answers 500"}},
+	} {
+		if got := strings.Join(Stats(s, false, Style{}), "\n"); !strings.Contains(got, want) || strings.Contains(got, "healthy") {
+			t.Errorf("no %q in\n%s", want, got)
+		}
+	}
+}

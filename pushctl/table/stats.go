@@ -25,6 +25,7 @@ func Stats(s *pushdapi.Stats, wide bool, st Style) []string {
 	lines = append(lines, statsRates(s, wide)...)
 	lines = append(lines, statsHeartbeat(s)...)
 	lines = append(lines, statsLinks(s)...)
+	lines = append(lines, statsInbox(s.Inbox)...)
 	lines = append(lines, statsEvents("events", s.Events)...)
 	lines = append(lines, statsApps(s)...)
 	lines = append(lines, statsProcess(s)...)
@@ -37,7 +38,7 @@ func Stats(s *pushdapi.Stats, wide bool, st Style) []string {
 func statsTitle(s *pushdapi.Stats, st Style) string {
 	left := fmt.Sprintf("%s  up %s  pushd %s  knobs %s", Safe(name(s.Node)), units.Seconds(s.UptimeSeconds),
 		Safe(s.Version), s.Knobs())
-	word, mark := Health(s)
+	word, mark := standing(s)
 	gap := strings.Repeat(" ", max(2, Columns-Width(left)-Width(word)))
 	return st.Apply(Strong, left) + gap + st.Apply(mark, word)
 }
@@ -69,6 +70,21 @@ func Health(s *pushdapi.Stats) (string, Mark) {
 		return "short of cpu", Warn
 	}
 	return "healthy", Good
+}
+
+// standing is Health, or what a node that is well itself cannot reach.
+func standing(s *pushdapi.Stats) (string, Mark) {
+	word, mark := Health(s)
+	switch {
+	case mark != Good:
+	case s.Inbox != nil && !s.Inbox.Ready:
+		return "no store", Bad
+	case slices.ContainsFunc(s.Links, func(l pushdapi.Link) bool { return l.Silent }):
+		return "link silent", Warn
+	case s.Events != nil && s.Events.Failing != "":
+		return "back end fails", Warn
+	}
+	return word, mark
 }
 
 func statsHead(st Style) string {
@@ -113,6 +129,16 @@ func statsLinks(s *pushdapi.Stats) (lines []string) {
 	return lines
 }
 
+// statsInbox tells what became of stored messages since the start.
+func statsInbox(b *pushdapi.Inbox) []string {
+	if b == nil {
+		return nil
+	}
+	some := func(n uint64, what string) string { return orNone(n > 0, units.Count(n)+" "+what) }
+	return []string{join("stored", []string{units.Count(b.Stored) + " since start", some(uint64(b.Waiting), "on their way"),
+		some(b.Refused, "refused"), some(b.Dropped, "missed"), some(b.Parked, "parked")})}
+}
+
 // statsApps tells of each application: its connections, and what they are delivered.
 func statsApps(s *pushdapi.Stats) (lines []string) {
 	for _, a := range s.Apps {
@@ -134,12 +160,13 @@ func statsEvents(label string, e *pushdapi.Events) []string {
 	switch {
 	case e.Gone:
 		text = "it wants no more (410)"
-	case e.Failing != "":
-		text = Safe(e.Failing)
 	case e.WaitSeconds >= 1:
 		text = "oldest " + units.Seconds(e.WaitSeconds)
 	}
 	lines := []string{windows(label, units.Count(e.Queued), e.Out, units.Rate, Cut(text, statsText))}
+	if e.Failing != "" && !e.Gone {
+		lines = append(lines, Cut("  fails          "+Safe(e.Failing), Columns))
+	}
 	lost := counts(e.DroppedBy, " ")
 	if e.Busy > 0 {
 		lost = append(lost, "busy "+units.Count(e.Busy))
@@ -368,7 +395,7 @@ func Fleet(nodes []*pushdapi.Stats, silent int, st Style) []string {
 	left := fmt.Sprintf("fleet  %s", units.Plural(int64(len(nodes)), "node"))
 	word, mark := "healthy", Good
 	for _, n := range nodes {
-		if w, m := Health(n); m != Good {
+		if w, m := standing(n); m != Good {
 			word, mark = Safe(name(n.Node))+": "+w, m
 		}
 	}
