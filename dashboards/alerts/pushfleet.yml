@@ -55,6 +55,30 @@ groups:
           summary: "{{ $labels.instance }} records nothing"
           runbook: "pushctl rec status says why; usually the disk is full"
 
+  - name: pushfleet-neighbours
+    rules:
+      - alert: PushfleetLinkSilent
+        expr: pushd_links_silent > 0
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} does not reach another node, whose users get none of its messages"
+          runbook: "pushctl stats names the node; if that one runs, is its port 7405 open to this one?"
+      - alert: PushfleetInboxRefuses
+        expr: rate(pushd_inbox_refused_total[1m]) > 0
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} cannot store messages"
+          runbook: "pushctl nodes: do those with --inbox run, two of three? Then look at their disks and logs"
+      - alert: PushfleetBackEndFails
+        expr: pushd_events_failing > 0
+        for: 2m
+        labels: {severity: ticket}
+        annotations:
+          summary: "the back end does not take the events of {{ $labels.instance }}"
+          runbook: "pushctl stats says what it answers, and how many wait or were dropped"
+
   - name: pushfleet-queues
     rules:
       - alert: PushfleetOldestMessage

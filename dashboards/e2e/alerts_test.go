@@ -148,7 +148,8 @@ func (f *fleet) trouble(prom server, names []string, change func(...string), alo
 	f.knobTrouble()
 	f.queueTrouble()
 	f.smallNode()
-	change("a", "b", "c", "d", "s")
+	f.forsaken("e")
+	change("a", "b", "c", "d", "e", "s")
 	watch("knobs", "PushfleetKnobDrift", "PushfleetCanaryForgotten", "PushfleetNodeValueForgotten")
 	// Nodes that refuse a value end the canary.
 	f.ctl("knob", "set", "heartbeat.ws.timeout", "1s", "--now", "--all", "--why", "a value that no node takes", "--no-wait")
@@ -163,6 +164,11 @@ func (f *fleet) trouble(prom server, names []string, change func(...string), alo
 	watch("a node without descriptors, disk and recorder", "PushfleetDescriptors", "PushfleetRecorderPaused", "PushfleetKeeperDisk")
 	until("a listener that stands still", func() { f.overflow("d") }, "PushfleetListenOverflows")
 	until("a node that is stopped for a while", func() { f.nodes["c"].freeze(f.t, 2*time.Second) }, "PushfleetStandstill")
+	until("for longer", func() { f.nodes["c"].freeze(f.t, 8*time.Second) }, "PushfleetLinkSilent")
+	until("a store that is not there", func() {
+		run(f.t, "curl", "-s", private("e")+"/v1/send", "-d", `{"user":"u","class":"stored","data":1}`)
+	}, "PushfleetInboxRefuses")
+	watch("nor a back end", "PushfleetBackEndFails")
 	watch("readers that do not read", "PushfleetTimeToCap", "PushfleetNeverDrains", "PushfleetWait", "PushfleetManyNearTheirLimit",
 		"PushfleetOldestMessage", "PushfleetSlowDelivery", "PushfleetDrops")
 	f.ctlOf("b", "knob", "set", "queue.normal.policy", "disconnect", "--why", "test")
@@ -251,6 +257,15 @@ func (f *fleet) smallNode() {
 	eventually(f.t, "d tells of its descriptors", func() bool { open = f.metric("d", "pushd_fds "); return open > 0 })
 	conns := 185 - int(open)
 	f.load("d", "flood", "--conns", strconv.Itoa(conns), "--ramp", "100/s", "--for", "10m")
+}
+
+// forsaken starts a node whose store and back end do not answer.
+func (f *fleet) forsaken(node string) {
+	secret := filepath.Join(f.dir, "events.secret")
+	if err := os.WriteFile(secret, []byte("whsec_"+strings.Repeat("abcd", 8)), 0o600); err != nil {
+		f.t.Fatal(err)
+	}
+	f.node(node, "--inbox", "1", "--nats", "nats://127.0.0.1:1", "--events-url", "http://127.0.0.1:1/", "--events-secret-file", secret)
 }
 
 // overflow dials a node that stands still until its listen queue is full.

@@ -1,0 +1,63 @@
+rule_files: [pushfleet.yml]
+evaluation_interval: 10s
+tests:
+  - name: PushfleetLinkSilent fires
+    interval: 10s
+    input_series:
+      - {series: 'pushd_links_silent{job="pushd", instance="gw-1:7401"}', values: '0x6 1x60'}
+    alert_rule_test:
+      - alertname: PushfleetLinkSilent
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: page, job: pushd, instance: "gw-1:7401"}
+            exp_annotations:
+              summary: "gw-1:7401 does not reach another node, whose users get none of its messages"
+              runbook: "pushctl stats names the node; if that one runs, is its port 7405 open to this one?"
+  - name: PushfleetLinkSilent is silent
+    interval: 10s
+    input_series:
+      - {series: 'pushd_links_silent{job="pushd", instance="gw-1:7401"}', values: '0x24 1x3 0x60'}
+    alert_rule_test:
+      - alertname: PushfleetLinkSilent
+        eval_time: 5m
+        exp_alerts: []
+  - name: PushfleetInboxRefuses fires
+    interval: 10s
+    input_series:
+      - {series: 'pushd_inbox_refused_total{job="pushd", instance="gw-1:7401"}', values: '0+5x60'}
+    alert_rule_test:
+      - alertname: PushfleetInboxRefuses
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: page, job: pushd, instance: "gw-1:7401"}
+            exp_annotations:
+              summary: "gw-1:7401 cannot store messages"
+              runbook: "pushctl nodes: do those with --inbox run, two of three? Then look at their disks and logs"
+  - name: PushfleetInboxRefuses is silent
+    interval: 10s
+    input_series:
+      - {series: 'pushd_inbox_refused_total{job="pushd", instance="gw-1:7401"}', values: '0x26 90x60'}
+    alert_rule_test:
+      - alertname: PushfleetInboxRefuses
+        eval_time: 5m
+        exp_alerts: []
+  - name: PushfleetBackEndFails fires
+    interval: 10s
+    input_series:
+      - {series: 'pushd_events_failing{job="pushd", instance="gw-1:7401"}', values: '0x6 1x60'}
+    alert_rule_test:
+      - alertname: PushfleetBackEndFails
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: pushd, instance: "gw-1:7401"}
+            exp_annotations:
+              summary: "the back end does not take the events of gw-1:7401"
+              runbook: "pushctl stats says what it answers, and how many wait or were dropped"
+  - name: PushfleetBackEndFails is silent
+    interval: 10s
+    input_series:
+      - {series: 'pushd_events_failing{job="pushd", instance="gw-1:7401"}', values: '0x24 1x60'}
+    alert_rule_test:
+      - alertname: PushfleetBackEndFails
+        eval_time: 5m
+        exp_alerts: []
