@@ -82,7 +82,7 @@ func newTerminal(t *testing.T) *terminal {
 }
 
 // stays tells a command that serves or listens, until the reader ends it.
-var stays = regexp.MustCompile(`^(pushd |keeper |pushctl listen |curl .*/connect)`)
+var stays = regexp.MustCompile(`^(pushd |haproxy |keeper |pushctl listen |curl .*/connect)`)
 
 func (x *terminal) follow(steps []step) {
 	own := false
@@ -119,7 +119,7 @@ func (x *terminal) command(text string) *exec.Cmd {
 	cmd := exec.Command("sh", "-c", text)
 	cmd.Dir = x.dir
 	cmd.Env = append(os.Environ(), "HOME="+x.dir, "STATE_DIRECTORY="+x.dir+"/state", "PUSHD_CONFIG=/dev/null",
-		"PATH="+filepath.Dir(testlan.Program("pushd"))+":"+os.Getenv("PATH"))
+		"PATH="+filepath.Dir(testlan.Program("pushd"))+":"+os.Getenv("PATH")+":/usr/sbin")
 	return cmd
 }
 
@@ -146,6 +146,10 @@ func (x *terminal) leave(text string) {
 	})
 	if strings.Contains(text, "poll=") {
 		return // says nothing before there is a message
+	}
+	if strings.HasPrefix(text, "haproxy ") {
+		testlan.Eventually(x.t, text+"listens", func() bool { return x.command("curl -s 127.0.0.1:8080").Run() == nil })
+		return
 	}
 	if !strings.HasPrefix(text, "pushd ") {
 		if _, err := bufio.NewReader(out).ReadString('\n'); err != nil {
