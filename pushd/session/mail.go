@@ -8,7 +8,6 @@ import (
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/handover"
 	"github.com/pushfleet/pushfleet/pushd/inbox"
-	"github.com/pushfleet/pushfleet/pushd/queue"
 	"github.com/pushfleet/pushfleet/pushd/reactor"
 	"github.com/pushfleet/pushfleet/pushd/router"
 	"github.com/pushfleet/pushfleet/pushd/slab"
@@ -464,110 +463,6 @@ func (m *mail) release(msg slab.Ref) {
 	if msg != 0 {
 		m.queues.Bin().Release(msg)
 	}
-}
-
-// place is how far a client is: a frame tells of its ring and of its inbox, whichever of
-// both it is from, since clients keep the last position only.
-type place struct {
-	on     bool
-	pos    uint32
-	stored uint64
-	groups uint64
-}
-
-// place is that of what was sent last.
-func (m *mail) place(slot uint32, c *Conn) (p place) {
-	if b := m.sole(slot, c); b != nil {
-		b.settle(c)
-		p = place{on: true, pos: b.pos, stored: b.sent}
-		if g := m.box(slot, toGroups); g != nil {
-			g.settle(c)
-			p.groups = g.sent
-		}
-	}
-	return p
-}
-
-// advance goes on to the next message of a queue, and gives its frame its position.
-func (m *mail) advance(p *place, n *queue.Node, f *wire.Frame) {
-	at := m.Messages.Origin(n.Msg)
-	switch {
-	case at.Seq != 0 && at.User == toGroups:
-		p.groups = at.Seq
-	case at.Seq != 0:
-		p.stored = at.Seq
-	case n.Pos != 0:
-		p.pos = n.Pos
-	default:
-		return // to many
-	}
-	f.Pos, f.Stored, f.Groups = p.pos, p.stored, p.groups
-}
-
-// written notes that a message is in the socket. pos is its position in the ring.
-func (m *mail) written(slot uint32, c *Conn, msg slab.Ref, seq, pos uint32) {
-	at := m.Messages.Origin(msg)
-	if at.Seq == 0 {
-		if b := m.sole(slot, c); b != nil && pos != 0 {
-			b.pos = pos
-		}
-		return
-	}
-	b := m.box(slot, at.User)
-	if b == nil {
-		return
-	}
-	b.sent = at.Seq
-	b.waiting = max(b.waiting, 1) - 1 // it may have logged out and in meanwhile
-	if b.marked < uint8(len(b.marks)) {
-		b.marked++ // else the last one moves on: an ack in between counts less
-	}
-	b.marks[b.marked-1], b.seqs[b.marked-1] = at.Seq, seq
-	if b.waiting == 0 && b.behind() {
-		m.look(slot)
-	}
-}
-
-// ack takes the word of a client that it has had all frames up to seq.
-func (m *mail) ack(slot uint32, c *Conn, seq uint32) {
-	if m.first == nil {
-		return
-	}
-	for i := m.first[slot]; i != 0; i = m.boxes[i].next {
-		b := &m.boxes[i]
-		n := uint8(0)
-		for n < b.marked && int32(seq-b.seqs[n]) >= 0 {
-			n++
-		}
-		if n == 0 {
-			continue
-		}
-		if b.user == toGroups {
-			m.ackGroups(slot, c, b.marks[n-1])
-		} else {
-			m.Shared.Inbox.Ack(m.nameOf(slot, c, b.user), b.marks[n-1])
-		}
-		copy(b.marks[:], b.marks[n:])
-		copy(b.seqs[:], b.seqs[n:])
-		b.marked -= n
-		m.touched(slot)
-	}
-}
-
-// ackPos takes the word of a client that it has had all up to a position.
-func (m *mail) ackPos(slot uint32, c *Conn, pos string) error {
-	p, ok := wire.ParsePos(pos)
-	b := m.sole(slot, c)
-	if !ok {
-		return fmt.Errorf("%.40q is no position; send the pos of a frame", pos)
-	}
-	if b != nil && p.Stored > 0 {
-		m.Shared.Inbox.Ack(m.nameOf(slot, c, b.user), min(p.Stored, b.at))
-	}
-	if g := m.box(slot, toGroups); b != nil && g != nil && g.known && p.Groups > 0 {
-		m.ackGroups(slot, c, min(p.Groups, g.at))
-	}
-	return nil
 }
 
 func (m *mail) handOver(slot uint32, to []handover.Mail) []handover.Mail {

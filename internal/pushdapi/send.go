@@ -1,0 +1,137 @@
+package pushdapi
+
+import (
+	"encoding/json"
+	"time"
+)
+
+// Send is the body of POST /v1/send and one line of POST /v1/publish; for
+// POST /v1/broadcast User and Users stay empty.
+type Send struct {
+	User  string          `json:"user,omitempty"`
+	Users []string        `json:"users,omitempty"`
+	Group string          `json:"group,omitempty"`
+	Data  json.RawMessage `json:"data"`
+	ID    string          `json:"id,omitempty"`
+	Class string          `json:"class,omitempty"`
+	TTL   Duration        `json:"ttl,omitempty"`
+	Key   string          `json:"key,omitempty"`
+}
+
+// Result counts what became of a send, per connection.
+type Result struct {
+	Delivered uint64            `json:"delivered"`        // in a connection's queue or socket
+	Stored    uint64            `json:"stored,omitempty"` // in the inboxes of users, who have them or get them when they come
+	Seq       uint64            `json:"seq,omitempty"`    // of the one message that was stored, or was there before: its place in the inbox
+	Absent    uint64            `json:"absent,omitempty"` // users without a connection
+	Kept      uint64            `json:"kept,omitempty"`   // of them, held in the replay ring of a user just gone
+	Dropped   map[string]uint64 `json:"dropped,omitempty"`
+	Pending   uint64            `json:"pending,omitempty"` // not decided within the wait
+}
+
+// Add adds the counts of another answer.
+func (r *Result) Add(o *Result) {
+	r.Delivered += o.Delivered
+	r.Stored += o.Stored
+	r.Absent += o.Absent
+	r.Kept += o.Kept
+	r.Pending += o.Pending
+	for reason, n := range o.Dropped {
+		if r.Dropped == nil {
+			r.Dropped = map[string]uint64{}
+		}
+		r.Dropped[reason] += n
+	}
+}
+
+// PublishResult is one line answered on POST /v1/publish: counts since the
+// line before, or, with ?results=each, of one line.
+type PublishResult struct {
+	Lines uint64 `json:"lines,omitempty"`
+	Line  uint64 `json:"line,omitempty"` // with results=each, or of a line that was refused: 1-based
+	ID    string `json:"id,omitempty"`
+	Result
+	Code  string `json:"code,omitempty"`  // of a line that was refused: one stable word
+	Error string `json:"error,omitempty"` // with done: why not all lines were accepted
+	Done  bool   `json:"done,omitempty"`  // last line; counts are of the whole stream
+}
+
+// UserInfo is the answer to GET /v1/users/{u}.
+type UserInfo struct {
+	User     string     `json:"user"`
+	Node     string     `json:"node,omitempty"` // that Sessions, Replay and DroppedBy are of
+	Online   bool       `json:"online"`         // on any node
+	Sessions []UserConn `json:"sessions"`
+	// Unanswered counts connections of which nothing is known but that they are
+	// registered: their loop was too busy to tell.
+	Unanswered int `json:"unanswered,omitempty"`
+	Replay     int `json:"replay"` // messages held for resumption
+	// BarredSeconds is how long the user is still to stay away.
+	BarredSeconds float64 `json:"barred_seconds,omitempty"`
+	// DroppedBy counts messages to the user that were dropped before they were
+	// routed to a connection, by reason, as long as the node remembers.
+	DroppedBy map[string]uint64 `json:"dropped_by,omitempty"`
+	// Elsewhere is the same of other nodes that know the user.
+	Elsewhere       []UserInfo `json:"elsewhere,omitempty"`
+	UnansweredNodes []string   `json:"unanswered_nodes,omitempty"` // of which nothing is known now
+}
+
+// History is the answer to GET /v1/groups/{group}/messages and /v1/users/{u}/messages.
+type History struct {
+	Count    int64             `json:"count"`            // messages behind the position asked for
+	Messages []json.RawMessage `json:"messages"`         // the oldest of them first, each with seq, id and data
+	More     bool              `json:"more,omitempty"`   // ask again with the last seq
+	Missed   bool              `json:"missed,omitempty"` // something before them is not kept any more
+}
+
+// Inboxes is the answer to GET /v1/inbox: what is stored for users who have not
+// acknowledged it.
+type Inboxes struct {
+	Users   int64      `json:"users"`
+	Waiting int64      `json:"waiting"` // messages
+	Bytes   int64      `json:"bytes"`
+	Parked  int64      `json:"parked"`
+	Top     []InboxRow `json:"top"` // who has most waiting
+}
+
+// InboxRow is one user of Inboxes.
+type InboxRow struct {
+	User    string    `json:"user"`
+	Waiting int64     `json:"waiting"`
+	Bytes   int64     `json:"bytes"`
+	Oldest  time.Time `json:"oldest,omitzero"` // of those that wait
+	Tries   int64     `json:"tries"`           // how often they were sent and not acknowledged
+	Parked  int64     `json:"parked"`          // messages that were given up after inbox.tries_max of them
+}
+
+// Follows is the answer to the calls below /v1/users/{u}/groups.
+type Follows struct {
+	Groups []string `json:"groups"` // that the user follows, wherever it connects
+}
+
+// Members is the answer to GET /v1/groups/{group}/members: who is in a group by
+// connections that the fleet holds now.
+type Members struct {
+	Group       string   `json:"group"`
+	Count       int      `json:"count"`       // users
+	Connections int      `json:"connections"` // of them all
+	Members     []Member `json:"members"`     // by name
+	More        bool     `json:"more,omitempty"`
+	// UnansweredNodes are not counted.
+	UnansweredNodes []string `json:"unanswered_nodes,omitempty"`
+}
+
+// Member is a user in a group.
+type Member struct {
+	User        string `json:"user"`
+	Connections int    `json:"connections"`
+}
+
+// Moved is the answer to PUT and DELETE /v1/groups/{group}/members/{user}.
+type Moved struct {
+	Connections int    `json:"connections"`          // that have joined or left; those of later follow them
+	Unanswered  int    `json:"unanswered,omitempty"` // whose loop is busy: they do as soon as it gets to it
+	Refused     string `json:"refused,omitempty"`    // why others do not
+	// UnansweredNodes may not have heard of it: repeat the call.
+	UnansweredNodes []string `json:"unanswered_nodes,omitempty"`
+}

@@ -1,0 +1,242 @@
+package pushdapi
+
+import (
+	"time"
+)
+
+// Stats is one node at a glance. Rates are per second, times in seconds, sizes
+// in bytes.
+type Stats struct {
+	Node          string      `json:"node"`
+	Version       string      `json:"version"`
+	At            time.Time   `json:"at"`
+	UptimeSeconds float64     `json:"uptime_seconds"`
+	State         string      `json:"state"`                   // serving, draining
+	Clients       []string    `json:"clients,omitempty"`       // addresses that clients connect to
+	ClientsTLS    []string    `json:"clients_tls,omitempty"`   // those of them that speak TLS
+	ClientsProxy  []string    `json:"clients_proxy,omitempty"` // those of them that expect a PROXY header
+	KnobRevision  uint64      `json:"knob_revision"`           // changes on this node since its start
+	KnobsChanged  int         `json:"knobs_changed"`           // knobs that are not as the node started with
+	Follow        Follow      `json:"follow"`
+	Auth          Auth        `json:"auth"`
+	TLS           *TLS        `json:"tls,omitempty"` // nil: no client speaks it to the node
+	Connections   Connections `json:"connections"`
+	Users         int64       `json:"users"`
+	Groups        int64       `json:"groups"`
+	Published     Windows     `json:"published"` // messages accepted by the API, per second
+	Delivered     Windows     `json:"delivered"` // frames written to sockets, per second
+	BytesOut      Windows     `json:"bytes_out"`
+	Received      Windows     `json:"received"` // client messages, per second
+	Totals        Totals      `json:"totals"`
+	// Latency is from the API having read a message to the socket having it,
+	// over the last 10 to 20 s.
+	Latency    Quantiles         `json:"latency"`
+	Queued     Queued            `json:"queued"`
+	Dropped    Windows           `json:"dropped"`
+	DroppedBy  map[string]uint64 `json:"dropped_by"`
+	Closed     Windows           `json:"closed"`
+	ClosedBy   map[string]uint64 `json:"closed_by"`
+	Process    Process           `json:"process"`
+	Memory     Memory            `json:"memory"`
+	Loops      []Loop            `json:"loops"`
+	SilentLoop []int             `json:"silent_loops,omitempty"` // did not answer in time; not in the sums
+	Engine     *Engine           `json:"engine,omitempty"`       // nil while the node has nothing to do with others
+	Inbox      *Inbox            `json:"inbox,omitempty"`        // nil while nobody keeps stored messages
+	Links      []Link            `json:"links,omitempty"`        // to the other nodes of the fleet
+	Events     *Events           `json:"events,omitempty"`       // nil without --events-url
+	Apps       []App             `json:"apps,omitempty"`
+	Tap        *Tap              `json:"tap,omitempty"`        // nil from a program without
+	Shadow     bool              `json:"shadow,omitempty"`     // takes the clients of a tee only
+	ShadowCut  map[string]uint64 `json:"shadow_cut,omitempty"` // what a shadow did not let out, by where to
+	// Figures are the node's levels, and its rates over 1, 10 and 100 s, by the
+	// names that guards use; nil from a node of the first release.
+	Figures map[string]float64 `json:"figures,omitempty"`
+}
+
+// Inbox is what a node does with stored messages; totals are since its start.
+type Inbox struct {
+	Ready      bool   `json:"ready"`      // the store answers
+	Waiting    int64  `json:"waiting"`    // messages on their way to it
+	Stored     uint64 `json:"stored"`     // by this node
+	Duplicates uint64 `json:"duplicates"` // of them, that were there already
+	Refused    uint64 `json:"refused"`    // not stored, or nobody knows
+	Read       uint64 `json:"read"`       // for users who had been away, or were behind
+	Dropped    uint64 `json:"dropped"`    // that a user missed, since more waited than may
+	Parked     uint64 `json:"parked"`     // given up: sent inbox.tries_max times, and never acknowledged
+
+	DroppedBy map[string]uint64 `json:"dropped_by,omitempty"` // by the bound that they were over
+}
+
+// Why stored messages are missed: inbox.messages_max, inbox.user_bytes_max.
+const (
+	InboxMessages = "messages"
+	InboxBytes    = "bytes"
+)
+
+// Link is the queue of what goes to another node: messages, questions and answers.
+type Link struct {
+	Node        string  `json:"node"`
+	Silent      bool    `json:"silent,omitempty"` // it does not answer: nothing is queued for it
+	Queued      int64   `json:"queued"`           // what it has not acknowledged
+	Bytes       int64   `json:"bytes"`
+	WaitSeconds float64 `json:"wait_seconds"` // of the oldest
+	In          Windows `json:"in"`           // queued per second
+	Out         Windows `json:"out"`          // acknowledged per second
+	Level       Windows `json:"level"`        // mean queued
+	Peak        Windows `json:"peak"`         // most queued
+	Sent        uint64  `json:"sent"`         // acknowledged since the start
+	Received    uint64  `json:"received"`
+	Again       uint64  `json:"again"` // frames sent more than once
+	Lost        uint64  `json:"lost"`  // given up, as the node was silent: it may have some of it
+}
+
+// Events is the queue of what the back end is to be told; totals are since the start.
+type Events struct {
+	To          string            `json:"to"`     // URL, without its password
+	Queued      int64             `json:"queued"` // events that it has not taken
+	Bytes       int64             `json:"bytes"`
+	WaitSeconds float64           `json:"wait_seconds"` // of the oldest
+	In          Windows           `json:"in"`           // queued per second
+	Out         Windows           `json:"out"`          // taken or dropped per second
+	Level       Windows           `json:"level"`        // mean queued
+	Peak        Windows           `json:"peak"`         // most queued
+	Sent        uint64            `json:"sent"`
+	Retries     uint64            `json:"retries"`           // requests sent again
+	Busy        uint64            `json:"busy"`              // messages of clients refused, as the queue was full
+	DroppedBy   map[string]uint64 `json:"dropped_by"`        // by reason: full, refused, gone
+	Failing     string            `json:"failing,omitempty"` // why it has not taken the last request
+	Gone        bool              `json:"gone,omitempty"`    // it wants no more
+}
+
+// Engine is what leads to other nodes, and keeps stored messages.
+type Engine struct {
+	Address       string `json:"address,omitempty"` // where other nodes reach this one
+	Peers         int    `json:"peers"`             // other nodes that are known
+	Connections   int    `json:"connections"`
+	PendingBytes  int64  `json:"pending_bytes"`       // that they have not taken yet
+	SlowConsumers int64  `json:"slow_consumers"`      // connections cut since they took too little
+	StoreBytes    int64  `json:"store_bytes"`         // stored messages on disk
+	StoreMax      int64  `json:"store_max,omitempty"` // none where 0
+}
+
+// Auth says how clients prove who they are.
+type Auth struct {
+	Mode       string   `json:"mode"`                  // none or jwt; empty from an older node
+	SecretFile string   `json:"secret_file,omitempty"` // of HS256, on the node's machine
+	Audience   string   `json:"audience,omitempty"`    // that a token's aud must hold
+	Issuer     string   `json:"issuer,omitempty"`      // that its iss must be
+	Keys       int      `json:"keys"`                  // in force
+	Failing    []string `json:"failing,omitempty"`     // files and URLs of keys that could not be read last, and why; their old keys stay in force
+}
+
+// TLS tells of handshakes with clients.
+type TLS struct {
+	Handshakes Windows           `json:"handshakes"`        // that succeeded, per second
+	ByVersion  map[string]uint64 `json:"by_version"`        // since the start: 1.2, 1.3
+	Resumed    uint64            `json:"resumed"`           // of them, by a session ticket
+	FailedBy   map[string]uint64 `json:"failed_by"`         // by reason
+	Waiting    int64             `json:"waiting"`           // clients in line
+	Wait       Quantiles         `json:"wait"`              // in line and for a processor, since the start
+	Expires    time.Time         `json:"expires"`           // of the certificate that ends first
+	Failing    string            `json:"failing,omitempty"` // why new files of certificates are not in use
+}
+
+// Connections counts open connections.
+type Connections struct {
+	Total       int64            `json:"total"`
+	ByProto     map[string]int64 `json:"by_proto"`
+	Handshaking int64            `json:"handshaking"`
+	Max         int64            `json:"max"`
+	Sampled     int64            `json:"sampled"`  // in the sample of the tap
+	Accepted    Windows          `json:"accepted"` // per second
+}
+
+// Totals count since the node started.
+type Totals struct {
+	Accepted  uint64 `json:"accepted"`
+	Published uint64 `json:"published"`
+	Absent    uint64 `json:"absent"` // sends to a user with no connection
+	Kept      uint64 `json:"kept"`   // of them, held in a replay ring
+	Delivered uint64 `json:"delivered"`
+	BytesOut  uint64 `json:"bytes_out"`
+	Received  uint64 `json:"received"`
+	Pings     uint64 `json:"pings"`
+	Writes    uint64 `json:"writes"`      // write system calls on client sockets
+	WouldWait uint64 `json:"would_wait"`  // of them, that the socket did not take whole
+	UplinkNo  uint64 `json:"uplink_none"` // client uplink frames with nowhere to go
+
+	Offered      uint64 `json:"offered"` // put to a connection's queue, dropped ones included
+	BytesIn      uint64 `json:"bytes_in"`
+	AcceptErrors uint64 `json:"accept_errors"` // connections that could not be accepted
+	Upgrades     uint64 `json:"upgrades"`      // times that the node went on with another program
+
+	PingsSaved  uint64  `json:"pings_saved,omitempty"`  // not sent, since heartbeats have grown
+	DeadSeconds float64 `json:"dead_seconds,omitempty"` // silence of those closed by heartbeat, together
+}
+
+// Quantiles are in seconds.
+type Quantiles struct {
+	P50  float64 `json:"p50"`
+	P99  float64 `json:"p99"`
+	P999 float64 `json:"p999"`
+	Max  float64 `json:"max"`
+}
+
+// Queued sums the outbound queues.
+type Queued struct {
+	Messages      int64   `json:"messages"`
+	Bytes         int64   `json:"bytes"`
+	Level         Windows `json:"level"` // decayed mean of messages queued
+	OldestSeconds float64 `json:"oldest_seconds"`
+	Conns         int64   `json:"conns"`     // with a queue
+	OverSoft      int64   `json:"over_soft"` // above queue.soft_percent of the limit
+	OverHard      int64   `json:"over_hard"` // at the limit
+	Late          int64   `json:"late"`      // whose client reads over 1 s late, with a queue or without
+}
+
+// Process is the node's own use of the machine.
+type Process struct {
+	CPUUserSeconds   float64 `json:"cpu_user_seconds"`
+	CPUSystemSeconds float64 `json:"cpu_system_seconds"`
+	CPUPercent       float64 `json:"cpu_percent"`          // of one core, over the last 10 s
+	GCPercent        float64 `json:"gc_percent"`           // of the process's CPU, since start
+	GCPercent10      float64 `json:"gc_percent_10s"`       // of the process's CPU, over the last 10 to 20 s
+	GCCycles         uint64  `json:"gc_cycles"`            // since start
+	GCPaused         int64   `json:"gc_paused_ns"`         // in all of these cycles
+	GCLast           int64   `json:"gc_last_ns"`           // end of the last one, since 1970; 0 without any
+	GCPauseP99       float64 `json:"gc_pause_p99_seconds"` // over the last 10 to 20 s, 0 without a pause
+	GCHeld           bool    `json:"gc_held"`              // back, while much waits: gc.hold_while_backlog
+	SchedP99         float64 `json:"sched_p99_seconds"`    // of goroutines that waited for a processor, over the last 10 to 20 s
+	// Standstill is time in which the process did not run though it had to:
+	// stopped, or without a processor. What came in then waited unseen.
+	StandstillSeconds float64 `json:"standstill_seconds"`     // since start
+	StandstillMax     float64 `json:"standstill_max_seconds"` // the longest of the last 10 to 20 s
+	StandstillPercent float64 `json:"standstill_percent_10s"` // of the last 10 to 20 s
+	Goroutines        int     `json:"goroutines"`
+	VoluntarySwitch   uint64  `json:"voluntary_switches"`
+	FDs               int64   `json:"fds"`
+	FDMax             int64   `json:"fd_max"`
+	ListenOverflows   uint64  `json:"listen_overflows"` // connections that the node's full listen queues lost
+}
+
+// Memory says where it is.
+type Memory struct {
+	PSSBytes        int64 `json:"pss_bytes"`
+	OwnBytes        int64 `json:"own_bytes"` // of PSS, without pages of files, which processes of one program share; 0: not known
+	RSSBytes        int64 `json:"rss_bytes"`
+	HeapBytes       int64 `json:"heap_bytes"`
+	SlabBytes       int64 `json:"slab_bytes"`    // off-heap records and columns in use
+	MessageBytes    int64 `json:"message_bytes"` // bodies held by queues and replay rings
+	MessageBytesMax int64 `json:"message_bytes_max"`
+	PerConnBytes    int64 `json:"per_conn_bytes"` // PSS / connections
+}
+
+// Loop is one event loop.
+type Loop struct {
+	Loop      int     `json:"loop"`
+	Conns     int64   `json:"conns"`
+	Delivered Windows `json:"delivered"`
+	Queued    int64   `json:"queued"`
+	Inbox     int64   `json:"inbox"`
+	TurnP99   float64 `json:"turn_p99_seconds"`
+}
