@@ -102,7 +102,14 @@ def stream(name, n):
         s.sendall(b"%x\r\n%s\r\n" % (len(lines), lines))
     return f
 def direct(n): return lambda s, i: s.sendall(b"".join(many(b"PUB %s 200\r\n%s\r\n", there, i, n)))
-def batch(n): return lambda s, i: asked(s, post(b"/api/batch", b'{"parallel":true,"commands":[%s]}' % b",".join(many(b'{"publish":{"channel":"%s","data":%s}}', there, i, n))))
+def batch(n):
+    s, used = None, 0
+    def f(_, i):
+        nonlocal s, used
+        if time.monotonic() - used > 1: s = dial(17551)  # it ends connections that are silent
+        used = time.monotonic()
+        asked(s, post(b"/api/batch", b'{"parallel":true,"commands":[%s]}' % b",".join(many(b'{"publish":{"channel":"%s","data":%s}}', there, i, n))))
+    return f
 
 sizes, arms = (1, 10, 50), {}
 for n in sizes:
@@ -110,8 +117,7 @@ for n in sizes:
     arms["pushd, another node", n] = Arm(pids, stream(there, n), [open_stream(17511)], n)
     arms["NATS cluster", n] = Arm(nats, direct(n), [nats_client(17531)], n)
     if peers:
-        a = arms["Centrifugo and Redis", n] = Arm(peers, batch(n), [dial(17551)], n)
-        a.send(a.conns[0], 0)  # it closes a connection that begins with silence
+        arms["Centrifugo and Redis", n] = Arm(peers, batch(n), [None], n)
 measure(arms, rounds, window, rate, users)
 
 def way(a, i):

@@ -1,4 +1,4 @@
-"""What bench-send.sh and bench-tls.sh share: users who count their messages, back
+"""What the benchmarks in this folder share: users who count their messages, back
 ends that send each at its time, and what servers take of processor and memory."""
 import glob, select, socket, ssl, statistics, sys, threading, time
 
