@@ -92,6 +92,7 @@ func (p *peer) offered(body []byte) {
 		}
 	}
 	for _, q := range all {
+		q.Given = true
 		if r := p.f.recalls.rings; r == nil || r.Hold(q.User) != nil || !p.f.Recall(q, done) {
 			done()
 		}

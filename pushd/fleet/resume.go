@@ -413,6 +413,7 @@ func (p *peer) written(body []byte) {
 	case q == nil || m.User != q.User:
 		r.rings.Forget(m)
 	default:
+		m.Given = q.Given
 		q.got = append(q.got, m)
 	}
 }

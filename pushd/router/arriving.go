@@ -201,14 +201,22 @@ func (r *Router) adopt(m *Moved) (fresh []Replay, to []push.Handle, err error) {
 	}
 	var told []uint64 // by that node before: what is not here of it, the user has had there
 	if p := s.past(ring, m.epoch); p != nil {
-		told = p.marks
+		told, m.had = p.marks, slices.DeleteFunc(p.had, func(mark uint64) bool { return !slices.Contains(m.marks, mark) })
+	}
+	here := s.byMark(ring)
+	for i, mark := range m.marks {
+		if m.msgs[i] == 0 && here[mark] == 0 && !slices.Contains(told, mark) {
+			m.had = append(m.had, mark)
+		}
 	}
 	s.remember(ring, &m.past)
-	here := s.byMark(ring)
 	known := slices.IndexFunc(m.marks, func(mark uint64) bool { return here[mark] != 0 })
 	older := known
 	if known < 0 {
 		older = len(m.marks)
+		for m.Given && len(here) == 0 && older > 0 && m.msgs[older-1] != 0 && !r.settled(m.msgs[older-1], r.clock()) {
+			older-- // it may be on its way to connections here, and will count as come
+		}
 	}
 	for i := older - 1; i >= 0 && s.pushOldest(ring, m.msgs[i], m.marks[i]); i-- {
 	}

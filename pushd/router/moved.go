@@ -17,6 +17,8 @@ const (
 	movedRoom = 4096
 	// twiceMS is how long after a ring has come the same messages may come again.
 	twiceMS = 15_000
+	// onWayMS is how long after one node has got a message it is expected at the others.
+	onWayMS = 2000
 	// pastsMax is of how many nodes positions are known for a ring.
 	pastsMax = 4
 )
@@ -30,11 +32,13 @@ type Recall struct {
 	Epoch  string // of the position
 	After  uint32
 	Groups []string // that he is in
+	Given  bool     // he has not come: his node stops
 }
 
 // Moved is a ring as another node has it.
 type Moved struct {
-	User string
+	User  string
+	Given bool // see Recall
 	past
 	msgs []slab.Ref // of its marks; 0 what the user has had, or is lost
 }
@@ -44,6 +48,7 @@ type past struct {
 	epoch string
 	pos   uint32   // of the last of marks
 	marks []uint64 // oldest first, one for each position
+	had   []uint64 // those of them that the user has had there, and that had not come here yet
 	since uint32   // ms clock when the user's last session there ended
 	blind bool     // nobody said what was sent to his groups meanwhile
 }
@@ -51,12 +56,21 @@ type past struct {
 // first is the position before those of marks.
 func (p *past) first() uint32 { return p.pos - uint32(len(p.marks)) }
 
-// came tells that a ring has a message already.
+// came tells that a ring has a message already, or that its only client has.
 func (s *shard) came(ring uint32, mark uint64) bool {
 	if mark == 0 || len(s.pasts[ring]) == 0 || s.r.clock()-s.pastAt[ring] > twiceMS {
 		return false
 	}
-	return s.marked(ring, mark) != 0
+	if s.marked(ring, mark) != 0 {
+		return true
+	}
+	_, sessions := s.holds(s.rings[ring].user, 0)
+	return sessions <= 1 && slices.ContainsFunc(s.pasts[ring], func(p past) bool { return slices.Contains(p.had, mark) })
+}
+
+// settled tells that a message was on all nodes that were to get it, by a time of the ms clock.
+func (r *Router) settled(msg slab.Ref, by uint32) bool {
+	return msg != 0 && int32(by-uint32(r.msgs.Meta(msg).At/1e6)) > onWayMS
 }
 
 // marked is the node of a message in a ring; 0 if it is not there.
@@ -215,6 +229,7 @@ type unheard struct{ node, pos uint32 }
 // unseen are the messages of a ring that somebody has not had who was at a position of
 // another node: those behind it there, and what has come since to this one only. That is
 // all that came here after a position, and what came after something that he has had.
+// Where the rings have nothing of that in common, what is old is from before his time there.
 func (s *shard) unseen(ring uint32, p *past, after, came uint32) (all []unheard) {
 	had := make(map[uint64]bool, len(p.marks)) // false: not yet
 	for i, mark := range p.marks {
@@ -230,7 +245,8 @@ func (s *shard) unseen(ring uint32, p *past, after, came uint32) (all []unheard)
 	pos = 0
 	for i := g.head; i != 0; i = s.nodes[i].next {
 		pos++
-		if before, told := had[s.nodes[i].mark]; !before && (told || pos > last || int32(g.pos-g.count+pos-came) > 0) {
+		since := pos > last && (last > 0 || !s.r.settled(s.nodes[i].msg, p.since))
+		if before, told := had[s.nodes[i].mark]; !before && (told || since || int32(g.pos-g.count+pos-came) > 0) {
 			all = append(all, unheard{i, g.pos - g.count + pos})
 		}
 	}
