@@ -66,6 +66,7 @@ type Fleet struct {
 	recalls recalls
 
 	all   atomic.Uint64 // bits of the peers there are
+	going atomic.Uint64 // of those that are said goodbye to: they are sent nothing new, and still heard
 	apart atomic.Bool   // see SetApart
 	peers [PeersMax]atomic.Pointer[peer]
 	mu    sync.Mutex // held by whoever changes them
@@ -104,17 +105,21 @@ func (f *Fleet) SetPeers(ctx context.Context, now []Peer) error {
 		}
 	}
 	var ended sync.WaitGroup
-	f.each(f.all.Load()&^stays, func(p *peer) {
-		f.all.And(^p.bit)
-		ended.Go(func() { p.close(ctx, f.heir) })
-	})
+	f.going.Store(f.all.Load() &^ stays)
+	f.all.Store(stays)
+	f.each(f.going.Load(), func(p *peer) { ended.Go(func() { p.close(ctx, f.heir) }) })
 	ended.Wait()
+	f.going.Store(0)
 	var errs []error
+	all := stays
 	for _, p := range fresh {
-		if err := f.add(p); err != nil {
+		bit, err := f.add(p, ^all)
+		if all |= bit; err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", p.Name, err))
 		}
 	}
+	f.all.Store(all) // at once: with some of them, users of the rest would be called absent
+	f.each(all&^stays, func(p *peer) { p.link.Start() })
 	return errors.Join(errs...)
 }
 
@@ -127,20 +132,17 @@ func (f *Fleet) Leave(ctx context.Context) {
 	_ = f.SetPeers(ctx, nil) // there is none who could not be reached
 }
 
-func (f *Fleet) add(c Peer) error {
-	free := ^f.all.Load()
+func (f *Fleet) add(c Peer, free uint64) (bit uint64, err error) {
 	if free == 0 {
-		return fmt.Errorf("there are more than %d other nodes", PeersMax)
+		return 0, fmt.Errorf("there are more than %d other nodes", PeersMax)
 	}
 	send, end, err := c.Dial()
 	if err != nil {
-		return err
+		return 0, err
 	}
 	p := newPeer(f, c, free&-free, send, end)
 	f.peers[bits.TrailingZeros64(p.bit)].Store(p)
-	f.all.Or(p.bit)
-	p.link.Start()
-	return nil
+	return p.bit, nil
 }
 
 // Receive takes a frame of another node; false if there is none of that name.
@@ -154,7 +156,7 @@ func (f *Fleet) Receive(from string, frame []byte) bool {
 }
 
 func (f *Fleet) named(name string) (found *peer) {
-	f.each(f.all.Load(), func(p *peer) {
+	f.each(f.all.Load()|f.going.Load(), func(p *peer) {
 		if p.Name == name {
 			found = p
 		}

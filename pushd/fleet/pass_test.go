@@ -145,3 +145,31 @@ func TestOrder(t *testing.T) {
 		}
 	})
 }
+
+// Who says goodbye still hears: else it waits for link.silence_max, and all others with it.
+func TestGoodbyeWaitsForNoSilence(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		nodes := fleetOf("a", "b")
+		defer end(nodes...)
+		a, b := nodes[0], nodes[1]
+		a.post(t, "#", 1)
+		begin := time.Now()
+		a.meet(nil)
+		same(t, "seconds", time.Since(begin).Truncate(time.Second), "0s")
+		same(t, "b has", b.gets(), "[<#> 1]")
+	})
+}
+
+// While some peers are dialled and others not, nobody is called absent.
+func TestPeersAreMetAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := fleetOf("a")[0]
+		defer end(a)
+		a.SetApart(true)
+		dial := func() (func([]byte) error, func(), error) {
+			same(t, "meanwhile", a.send("bob", 1), "1 unreachable")
+			return func([]byte) error { return nil }, func() {}, nil
+		}
+		_ = a.SetPeers(t.Context(), []Peer{{Name: "b", Dial: dial}, {Name: "c", Dial: dial}})
+	})
+}
