@@ -44,6 +44,9 @@ func (n *Node) gatherCards(ctx context.Context) {
 	}
 	var others []dispatch.Card
 	answers, _ := n.asker.Ask(ctx, questionCard)
+	if ctx.Err() != nil { // they were not given the time
+		return
+	}
 	for _, text := range answers {
 		var c dispatch.Card
 		if json.Unmarshal(text, &c) == nil {

@@ -129,7 +129,9 @@ var errDrained = errors.New("node is draining: pushctl undrain ends that")
 func (n *Node) sendAway(ctx context.Context, o *drainOrder) {
 	defer close(o.ended)
 	defer o.stop()
-	n.gatherCards(ctx)
+	if n.gatherCards(ctx); ctx.Err() != nil {
+		return
+	}
 	tick := time.NewTicker(drainEvery)
 	defer tick.Stop()
 	for last, due, first := time.Now(), 1.0, 0; ; first++ {
