@@ -263,6 +263,7 @@ func (c *crowd) message(node, i int, text []byte) {
 		}
 		return
 	default: // ping
+		d.pos = cmp.Or(f.Pos, d.pos)
 		return
 	}
 	if f.Pos != "" {

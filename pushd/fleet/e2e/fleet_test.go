@@ -143,7 +143,7 @@ func (f *fleet) healthy() {
 				f.t.Fatalf("%s has ended:\n%s", n.id, n.proc.Tail(40))
 			}
 			s := n.stats()
-			return s != nil && s.Follow.Connected
+			return s != nil && s.Follow.Connected && s.State == "serving"
 		})
 		if !slices.Contains(n.args, "--inbox") {
 			continue
