@@ -107,6 +107,18 @@ func (f *Fleet) heard(p *peer, hash uint64, here bool) {
 	})
 }
 
+// hurry gives what waits for a user who moves to the peers that have not said yet whether they
+// have him: it must be in his old ring before that is written down.
+func (f *Fleet) hurry(user string) {
+	hash := hashOf(publish.Address{Name: []byte(user)})
+	s := f.names.shard(hash)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if q := s.asked[hash]; q != nil {
+		f.each(q.left, func(p *peer) { f.answered(s, hash, p, func(w *waiting) { p.give(w.record, w.fate) }) })
+	}
+}
+
 // answered ends the waiting for a peer.
 func (f *Fleet) answered(s *shard, hash uint64, p *peer, do func(*waiting)) {
 	q := s.asked[hash]

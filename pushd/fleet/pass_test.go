@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/pushfleet/pushfleet/pushd/handover"
 	"github.com/pushfleet/pushfleet/pushd/router"
 )
 
@@ -171,5 +172,25 @@ func TestPeersAreMetAtOnce(t *testing.T) {
 			return func([]byte) error { return nil }, func() {}, nil
 		}
 		_ = a.SetPeers(t.Context(), []Peer{{Name: "b", Dial: dial}, {Name: "c", Dial: dial}})
+	})
+}
+
+// A message that waits for an answer of a user's old node is not left behind when he moves.
+func TestWhatWaitsGoesBeforeTheMark(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		nodes := fleetOf("a", "old", "new")
+		defer end(nodes...)
+		a, old := nodes[0], nodes[1]
+		old.come("bob")
+		old.mute(true)
+		a.post(t, "bob", 1)
+		time.Sleep(10 * time.Millisecond)
+		var question handover.Enc
+		appendRecall(&question, &router.Recall{User: "bob"})
+		a.named("new").recalled(question)
+		same(t, "bytes that wait", a.names.waiting.Load(), 0)
+		old.mute(false)
+		time.Sleep(time.Second)
+		same(t, "the old one has", old.gets(), "[<bob> 1]")
 	})
 }

@@ -160,6 +160,9 @@ func (f *Fleet) askOnce() (more bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), f.knobs.Silence.Get())
 	r.rings.Settle(ctx) // what found them absent here is with the others before the question
 	cancel()
+	for _, q := range all {
+		f.hurry(q.User)
+	}
 	f.each(to, func(p *peer) {
 		if p.link.Reply(e) != nil {
 			f.said(n, p.bit)
@@ -279,6 +282,9 @@ func (p *peer) recalled(body []byte) {
 	f, r := p.f, &p.f.recalls
 	a := &asked{from: p, at: time.Now()}
 	a.n, a.all = readRecalls(body)
+	for _, q := range a.all {
+		f.hurry(q.User)
+	}
 	others := f.all.Load() &^ p.bit
 	mark := append(binary.AppendUvarint([]byte{kindMark}, a.n), p.Name...)
 	f.each(others, func(o *peer) { _ = o.link.Reply(mark) })

@@ -223,6 +223,7 @@ func (r *Router) adopt(m *Moved) (fresh []Replay, to []push.Handle, err error) {
 	for i := older; i < len(m.marks); i++ {
 		switch n := here[m.marks[i]]; {
 		case m.msgs[i] == 0, n == 0 && slices.Contains(told, m.marks[i]):
+		case n == 0 && m.Given && s.online(u) && r.settled(m.msgs[i], r.clock()): // he is past it
 		case n == 0:
 			pos, _ := s.append(u, m.msgs[i], m.marks[i])
 			fresh = append(fresh, Replay{m.msgs[i], pos})
