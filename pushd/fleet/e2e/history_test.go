@@ -25,6 +25,7 @@ type message struct {
 	stored bool
 	to     address
 	at     uint32 // when it was published first, in ms since the history began
+	done   uint32 // when it was answered at last
 	asked  int    // how often it was published
 	by     string // the node that was asked last
 	told   bool   // it was answered at last, with answer
@@ -111,7 +112,7 @@ func (h *history) answered(n, asked int, by string, told bool, r pushdapi.Result
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	m := &h.sent[n]
-	m.asked, m.by, m.told, m.answer = asked, by, told, r
+	m.asked, m.by, m.told, m.answer, m.done = asked, by, told, r, h.now()
 }
 
 // addressed tells whether a message is for a client.

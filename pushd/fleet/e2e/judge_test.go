@@ -109,8 +109,12 @@ func (j *bench) client(i int) {
 			continue
 		}
 		l := line{m.from, m.stored}
-		if n < last[l] {
-			j.v.fault("order", "client %d of %s got message %d after %d of the same publisher, at %d ms", i, userName(c.user), n, last[l], s.at)
+		switch later := &j.h.sent[last[l]]; {
+		case n >= last[l]:
+		case m.asked > 1 && later.at < m.done:
+			j.v.counts["sent again behind later lines"]++
+		default:
+			j.v.fault("order", "client %d of %s got message %d (%s) after %d (%s) of the same publisher, at %d ms", i, userName(c.user), n, m, last[l], later, s.at)
 		}
 		last[l] = max(last[l], n)
 	}
