@@ -2,6 +2,7 @@
 /* SPDX-License-Identifier: GPL-2.0 OR Apache-2.0 */
 /* Where a process is when the clock ticks, added up by stack. */
 #include "probe.h"
+#include "stacks.h"
 
 volatile const u32 tgid; /* of the target */
 
@@ -17,13 +18,6 @@ struct {
 	__type(value, u64);
 } places SEC(".maps");
 
-struct {
-	__uint(type, BPF_MAP_TYPE_STACK_TRACE);
-	__uint(max_entries, 16384);
-	__uint(key_size, sizeof(u32));
-	__uint(value_size, STACK_DEPTH * sizeof(u64));
-} stacks SEC(".maps");
-
 SEC("perf_event")
 int sample(void *ctx)
 {
@@ -32,8 +26,8 @@ int sample(void *ctx)
 		return 0;
 	count(HITS);
 	struct place p = {
-		.stack = bpf_get_stackid(ctx, &stacks, BPF_F_USER_STACK),
-		.kstack = bpf_get_stackid(ctx, &stacks, 0), /* none outside of the kernel */
+		.stack = stack_id(ctx, BPF_F_USER_STACK),
+		.kstack = stack_id(ctx, 0), /* none outside of the kernel */
 	};
 	if (p.stack < 0) {
 		count(LOST_STACKS);

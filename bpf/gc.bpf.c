@@ -4,6 +4,7 @@
  * own timestamps, begin and end of marking, and assists by stack.
  * The breakpoints lie on push %rbp, where arguments are still in registers. */
 #include "probe.h"
+#include "stacks.h"
 
 enum kind { CYCLE_START = 1, CYCLE_END = 2, PAUSE = 3 };
 
@@ -160,20 +161,13 @@ struct {
 	__type(value, struct waits);
 } assists SEC(".maps");
 
-struct {
-	__uint(type, BPF_MAP_TYPE_STACK_TRACE);
-	__uint(max_entries, 8192);
-	__uint(key_size, sizeof(u32));
-	__uint(value_size, STACK_DEPTH * sizeof(u64));
-} stacks SEC(".maps");
-
 SEC("uprobe.multi")
 int assist_begin(struct pt_regs *ctx)
 {
 	u64 g = ctx->r14;
 	struct begin b = { .time = bpf_ktime_get_ns() };
 	count(HITS);
-	b.stack = bpf_get_stackid(ctx, &stacks, BPF_F_USER_STACK);
+	b.stack = stack_id(ctx, BPF_F_USER_STACK);
 	if (b.stack < 0)
 		count(LOST_STACKS);
 	if (bpf_map_update_elem(&assisting, &g, &b, BPF_ANY))

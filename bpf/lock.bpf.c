@@ -3,6 +3,7 @@
 /* Contended locks of a Go program and of the kernel on its behalf, added up by
  * stack in the kernel. */
 #include "probe.h"
+#include "stacks.h"
 
 /* Kinds of locks: cookies of the breakpoints, and what kernel locks become. */
 enum kind { MUTEX = 1, RLOCK = 2, WLOCK = 3, HOLDER = 4, KERNEL = 5, RUNTIME = 6 };
@@ -52,13 +53,6 @@ struct {
 	__type(value, struct waits);
 } sites SEC(".maps");
 
-struct {
-	__uint(type, BPF_MAP_TYPE_STACK_TRACE);
-	__uint(max_entries, 16384);
-	__uint(key_size, sizeof(u32));
-	__uint(value_size, STACK_DEPTH * sizeof(u64));
-} stacks SEC(".maps");
-
 /* Since when the one who has a lock keeps others waiting. The oldest go when it
  * is full: most locks are never waited for again. */
 struct kept {
@@ -91,7 +85,7 @@ static __always_inline void waits_no_more(u64 lock)
 
 static __always_inline s32 stack_of(void *ctx, u64 flags)
 {
-	s32 id = bpf_get_stackid(ctx, &stacks, flags);
+	s32 id = stack_id(ctx, flags);
 	if (id < 0)
 		count(LOST_STACKS);
 	return id < 0 ? -1 : id;

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/cilium/ebpf"
+
 	"github.com/pushfleet/pushfleet/pushctl/probe/gobin"
 )
 
@@ -85,7 +86,12 @@ func (t *Target) userStack(objs *ebpf.Collection, id int32) Stack {
 // addresses reads a stack as the kernel keeps it.
 func addresses(objs *ebpf.Collection, id int32) []uint64 {
 	var raw [stackDepth]uint64
-	if id < 0 || objs.Maps["stacks"].Lookup(uint32(id), &raw) != nil {
+	const spare = 1 << 20 // see bpf/headers/stacks.h
+	from := objs.Maps["stacks"]
+	if id&spare != 0 {
+		from = objs.Maps["spare"]
+	}
+	if id < 0 || from.Lookup(uint32(id&^spare), &raw) != nil {
 		return nil
 	}
 	for i, pc := range raw {
