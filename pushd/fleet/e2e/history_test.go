@@ -14,6 +14,7 @@ import (
 type history struct {
 	began   time.Time
 	notice  uint32 // ms until all nodes know of a client that came, as docs/protocol.md says
+	rolling bool   // all nodes restart without a pause: see the known fault in docs/protocol.md, Resume
 	mu      sync.Mutex
 	sent    []message
 	clients []client

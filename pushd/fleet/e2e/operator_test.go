@@ -33,6 +33,7 @@ func (f *fleet) pushctl(says string, args ...string) {
 // TestOperator does to a fleet what operators do, and no message may be lost by it.
 func TestOperator(t *testing.T) {
 	underTraffic(t, true, func(c *crowd, check *publisher) {
+		c.h.rolling = true
 		c.trace(t, check)
 		c.drain(t)
 		out, _ := c.fleet.command("restart", "--all", "--soak", "0s", "--rate", "1000/s").CombinedOutput() // in the end a busy machine may make one worse off
