@@ -111,6 +111,9 @@ func (e *Engine) bringOnce(ctx context.Context, dir string) error {
 	}
 	streams := old.ListStreams(ctx)
 	for s := range streams.Info() {
+		if s.State.LastSeq == 0 {
+			continue // it is made anew; of a copy nobody could tell whether it was cut short
+		}
 		name := s.Config.Name
 		has, err := reaches(ctx, now, name, s.State.LastSeq)
 		if err == nil && !has {
@@ -180,7 +183,7 @@ func carry(ctx context.Context, from, to *nats.Conn, name string) error {
 		if status := m.Header.Get("Status"); len(m.Data) == 0 && status != "" && status != "204" {
 			return errors.New("the old stream cannot be read: " + m.Header.Get("Description"))
 		}
-		answer, err := to.RequestWithContext(ctx, give.DeliverSubject, m.Data)
+		answer, err := request(ctx, to, give.DeliverSubject, m.Data)
 		if err != nil {
 			return err
 		}
@@ -195,6 +198,15 @@ func carry(ctx context.Context, from, to *nats.Conn, name string) error {
 			if err := m.Respond(nil); err != nil {
 				return err
 			}
+		}
+	}
+}
+
+// request gives a chunk to the server that restores. That it listens may be heard of after it has said so.
+func request(ctx context.Context, c *nats.Conn, subject string, chunk []byte) (*nats.Msg, error) {
+	for end := time.Now().Add(askMax); ; time.Sleep(10 * time.Millisecond) {
+		if m, err := c.RequestWithContext(ctx, subject, chunk); !errors.Is(err, nats.ErrNoResponders) || time.Now().After(end) {
+			return m, err
 		}
 	}
 }
