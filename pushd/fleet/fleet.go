@@ -3,8 +3,8 @@
 //
 // Where somebody is, the others are asked once; from then on they tell when he comes.
 // Nobody tells when he goes: who gets a message for him says so, and is not sent the
-// next one. So what is known is right but for the time that a link takes. That he is
-// nowhere is not known but asked each time: what is sent to who has just come arrives.
+// next one. A client is greeted when all have heard that it came: from then on it
+// misses nothing. That somebody is nowhere is not remembered but asked each time.
 package fleet
 
 import (
@@ -12,13 +12,13 @@ import (
 	"errors"
 	"fmt"
 	"math/bits"
-	"slices"
 	"sync"
 	"sync/atomic"
 
 	"github.com/pushfleet/pushfleet/internal/keyed"
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushd/link"
 	"github.com/pushfleet/pushfleet/pushd/publish"
 	"github.com/pushfleet/pushfleet/pushd/receipt"
 	"github.com/pushfleet/pushfleet/pushd/router"
@@ -80,6 +80,8 @@ func New(local Local, knobs Knobs) *Fleet {
 	f.fates.end = local.End
 	f.came.wake = make(chan struct{}, 1)
 	f.recalls.init()
+	f.recalls.crew = crew[*recall]{size: 4, batch: recallsMost, do: f.recall}
+	f.came.crew = crew[func(bool)]{size: 1, batch: waitingMax, do: f.confirm}
 	return f
 }
 
@@ -110,6 +112,10 @@ func (f *Fleet) SetPeers(ctx context.Context, now []Peer) error {
 	f.each(f.going.Load(), func(p *peer) { ended.Go(func() { p.close(ctx, f.heir) }) })
 	ended.Wait()
 	f.going.Store(0)
+	if len(now) == 0 {
+		f.recalls.crew.wait()
+		f.came.crew.wait()
+	}
 	var errs []error
 	all := stays
 	for _, p := range fresh {
@@ -173,6 +179,16 @@ func (f *Fleet) each(which uint64, do func(*peer)) {
 	}
 }
 
+// where is the peers whose link is in a state.
+func (f *Fleet) where(state link.State) (bits uint64) {
+	f.each(f.all.Load(), func(p *peer) {
+		if p.link.State() == state {
+			bits |= p.bit
+		}
+	})
+	return bits
+}
+
 // Names are compared by a hash that is the same on all nodes. Who finds two with the
 // same hash gains nothing: a node looks at the whole name before it delivers.
 func hashOf(a publish.Address) uint64 {
@@ -187,7 +203,6 @@ func hashOf(a publish.Address) uint64 {
 func (f *Fleet) Run(stop <-chan struct{}) {
 	var on sync.WaitGroup
 	defer on.Wait()
-	on.Go(func() { f.putQuestions(stop) })
 	on.Go(func() { f.answer(stop) })
 	for {
 		select {
@@ -197,49 +212,6 @@ func (f *Fleet) Run(stop <-chan struct{}) {
 			f.tellCame()
 		}
 	}
-}
-
-// tellCame tells of all who have come before it was called.
-func (f *Fleet) tellCame() {
-	f.came.telling.Lock()
-	defer f.came.telling.Unlock()
-	for some := range slices.Chunk(f.came.take(), hashesMax) {
-		record := hashes(kindCame, some...)
-		f.each(f.all.Load(), func(p *peer) { _ = p.link.Reply(record) }) // who misses it forgets all that it knows of this node
-	}
-}
-
-// Came is called when a user or a group is new on this node. It does not wait.
-func (f *Fleet) Came(a publish.Address) {
-	if f.all.Load() != 0 {
-		f.came.add(hashOf(a))
-	}
-}
-
-// arrivals gathers who has come.
-type arrivals struct {
-	wake    chan struct{}
-	telling sync.Mutex // held until who was taken is told
-	mu      sync.Mutex
-	hashes  []uint64
-}
-
-func (a *arrivals) add(hash uint64) {
-	a.mu.Lock()
-	a.hashes = append(a.hashes, hash)
-	a.mu.Unlock()
-	select {
-	case a.wake <- struct{}{}:
-	default:
-	}
-}
-
-func (a *arrivals) take() []uint64 {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	hashes := a.hashes
-	a.hashes = nil
-	return hashes
 }
 
 // Links tells of the links to all other nodes.

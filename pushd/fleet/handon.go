@@ -83,7 +83,7 @@ func (f *Fleet) offer(ctx context.Context, p *peer, record []byte) bool {
 
 // offered takes users whom a peer holds.
 func (p *peer) offered(body []byte) {
-	_, all := readRecalls(body)
+	_, _, all := readRecalls(body)
 	var left atomic.Int32
 	left.Store(int32(len(all)) + 1)
 	done := func() {
@@ -91,9 +91,16 @@ func (p *peer) offered(body []byte) {
 			_ = p.link.Reply([]byte{kindTaken})
 		}
 	}
+	r := p.f.recalls.rings
+	adopt := func(q *router.Recall, m *router.Moved) {
+		if m != nil {
+			r.Adopt(q, m)
+		}
+		done()
+	}
 	for _, q := range all {
 		q.Given = true
-		if r := p.f.recalls.rings; r == nil || r.Hold(q.User) != nil || !p.f.Recall(q, done) {
+		if r == nil || r.Hold(&q) != nil || !p.f.Recall(q, adopt) {
 			done()
 		}
 	}

@@ -12,8 +12,9 @@ import (
 
 // Pass is described at publish.Fleet.
 func (f *Fleet) Pass(m []publish.Passed) int {
+	late := f.where(link.Late)
 	for i := range m {
-		if !f.pass(&m[i]) {
+		if !f.pass(&m[i], late) {
 			return i
 		}
 	}
@@ -23,7 +24,7 @@ func (f *Fleet) Pass(m []publish.Passed) int {
 // pass gives a message to the peers that have whom it is for, and keeps it for those
 // that have to be asked. Under the lock of the name, so that those who send to it one
 // after the other are not overtaken.
-func (f *Fleet) pass(m *publish.Passed) bool {
+func (f *Fleet) pass(m *publish.Passed, late uint64) bool {
 	all := f.all.Load()
 	if all == 0 && f.apart.Load() {
 		m.Away = true
@@ -41,6 +42,10 @@ func (f *Fleet) pass(m *publish.Passed) bool {
 	here, unknown := n.here&n.known&all, all&^n.known
 	if here == 0 && m.Here != router.Routed {
 		unknown = all // he may have come this moment: that nobody has him is asked each time
+	}
+	unknown |= all & late &^ here     // they may have given up telling who comes
+	if q := s.asked[hash]; q != nil { // behind those that wait
+		here, unknown = here&^q.left, unknown|here&q.left
 	}
 	return f.give(m, s, hash, here, unknown)
 }
@@ -109,8 +114,13 @@ func (f *Fleet) heard(p *peer, hash uint64, here bool) {
 
 // hurry gives what waits for a user who moves to the peers that have not said yet whether they
 // have him: it must be in his old ring before that is written down.
-func (f *Fleet) hurry(user string) {
-	hash := hashOf(publish.Address{Name: []byte(user)})
+func (f *Fleet) hurry(q *router.Recall) {
+	for hash := range hashesOf([]string{q.User}, q.Groups) {
+		f.hurryName(hash)
+	}
+}
+
+func (f *Fleet) hurryName(hash uint64) {
 	s := f.names.shard(hash)
 	s.mu.Lock()
 	defer s.mu.Unlock()

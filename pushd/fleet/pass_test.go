@@ -194,3 +194,44 @@ func TestWhatWaitsGoesBeforeTheMark(t *testing.T) {
 		same(t, "the old one has", old.gets(), "[<bob> 1]")
 	})
 }
+
+// Who is announced gets all from then on; or, where a node is cut off, its publishers hear that he may not.
+func TestAnnounce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		nodes := fleetOf("a", "b", "c")
+		defer end(nodes...)
+		a, b, c := nodes[0], nodes[1], nodes[2]
+		join := func(group string) {
+			known := make(chan bool)
+			c.come("#" + group)
+			same(t, "announced", c.Announce(nil, []string{group}, func(sure bool) { known <- sure }) && <-known, true)
+			same(t, "the next one waits", c.Announce(nil, []string{group}, nil), false)
+		}
+		for _, group := range []string{"#room", "#hall"} {
+			b.come(group)
+			a.send(group, 1)
+		}
+		join("room")
+		same(t, "both", a.send("#room", 2), "2 none x1, 2 none x1, 2 done")
+		c.mute(true)
+		join("hall")
+		same(t, "cut off", a.send("#hall", 3), "3 none x1, 3 unreachable")
+	})
+}
+
+func TestNothingOvertakesWhatWaitsForAnAnswer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		nodes := fleetOf("a", "b")
+		defer end(nodes...)
+		a, b := nodes[0], nodes[1]
+		a.send("bob", 1)
+		b.mute(true)
+		a.post(t, "bob", 2)
+		b.set("bob", router.Routed)
+		a.named("b").hear(kindCame, hashOf(message("bob", 0, 0)[0].To)) // crosses the question
+		a.post(t, "bob", 3)
+		b.mute(false)
+		time.Sleep(time.Second)
+		same(t, "b has", b.gets(), "[<bob> 2 <bob> 3]")
+	})
+}

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/pushd/handover"
-	"github.com/pushfleet/pushfleet/pushd/link"
 	"github.com/pushfleet/pushfleet/pushd/router"
 )
 
@@ -32,6 +31,9 @@ const (
 	fieldEpoch
 	fieldAfter
 	fieldMember
+	fieldBare // the question is for no ring
+	fieldPoll
+	fieldGiven
 )
 
 // recallsMost is for how many users one question asks.
@@ -42,8 +44,9 @@ type Rings interface {
 	Has(*router.Recall) bool
 	Write(*router.Recall, func(handover.Kind, handover.Enc) bool)
 	Arriving() *router.Arriving
-	Adopt(*router.Moved)
-	Hold(user string) error
+	Cut(*router.Recall)
+	Hold(*router.Recall) error
+	Adopt(*router.Recall, *router.Moved)
 	Forget(*router.Moved)
 	// Settle returns when what was routed here before is passed on, or ctx is done.
 	Settle(ctx context.Context)
@@ -51,39 +54,21 @@ type Rings interface {
 
 type recall struct {
 	router.Recall
-	then func()
-	got  []*router.Moved
+	then func(*router.Recall, *router.Moved)
+	got  *router.Moved
 }
-
-// batch is a question under way.
-type batch struct {
-	left  uint64 // peers that have not answered
-	all   []*recall
-	limit *time.Timer
-}
-
-// asked is a question of another node that this one can answer.
-type asked struct {
-	from *peer
-	n    uint64
-	left uint64 // peers whose marks have not come
-	all  []router.Recall
-	at   time.Time
-}
-
-type marked struct{ from, n uint64 }
 
 type recalls struct {
-	rings Rings
-	wake  chan struct{} // for putQuestions
-	ready chan struct{} // for answer
-	taken chan uint64   // peers that have taken what was offered
+	rings  Rings
+	crew   crew[*recall]
+	asking sync.Mutex
+	ready  chan struct{} // for answer
+	taken  chan uint64   // peers that have taken what was offered
 
 	mu      sync.Mutex
 	able    uint64 // peers that answer
-	fresh   []*recall
 	n       uint64 // of the last question
-	open    map[uint64]*batch
+	open    map[uint64]*round
 	asked   map[marked]*asked
 	early   map[marked]uint64 // marks that have come before their question
 	newest  map[uint64]uint64 // question by peer
@@ -91,27 +76,42 @@ type recalls struct {
 }
 
 func (r *recalls) init() {
-	r.wake, r.ready, r.taken = make(chan struct{}, 1), make(chan struct{}, 1), make(chan uint64, 1)
+	r.ready, r.taken = make(chan struct{}, 1), make(chan uint64, 1)
 	r.n = uint64(time.Now().UnixNano()) // above those of the process before
-	r.open, r.asked = map[uint64]*batch{}, map[marked]*asked{}
+	r.open, r.asked = map[uint64]*round{}, map[marked]*asked{}
 	r.early, r.newest = map[marked]uint64{}, map[uint64]uint64{}
 }
 
 // SetRings has the node ask for what others hold, and answer them. Call it before Run.
 func (f *Fleet) SetRings(r Rings) { f.recalls.rings = r }
 
-// Recall has Rings know what other nodes hold for a user, and calls then when it does, or
-// they are silent for link.silence_max. It does not wait; false if there is nobody to ask.
-func (f *Fleet) Recall(q router.Recall, then func()) bool {
-	r := &f.recalls
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.rings == nil || r.able&f.all.Load() == 0 {
-		return false
+// Recall is described at session.Others.
+func (f *Fleet) Recall(q router.Recall, then func(*router.Recall, *router.Moved)) bool {
+	return f.recalls.rings != nil && f.all.Load() != 0 && f.recalls.crew.add(&recall{Recall: q, then: then})
+}
+
+// recall takes the three steps that router.Recall needs.
+func (f *Fleet) recall(all []*recall) {
+	f.tellCame() // they are here
+	to := f.round(f.all.Load(), all, false)
+	for _, q := range all {
+		f.recalls.rings.Cut(&q.Recall)
 	}
-	r.fresh = append(r.fresh, &recall{Recall: q, then: then})
-	signal(r.wake)
-	return true
+	f.settle()
+	for _, q := range all {
+		f.hurry(&q.Recall)
+	}
+	f.round(f.round(to, all, true), all, false)
+	for _, q := range all {
+		q.then(&q.Recall, q.got)
+	}
+}
+
+// settle returns when what is in rings here is on its way to other nodes, or waits for hurry.
+func (f *Fleet) settle() {
+	ctx, cancel := context.WithTimeout(context.Background(), f.knobs.Silence.Get())
+	defer cancel()
+	f.recalls.rings.Settle(ctx)
 }
 
 func signal(c chan struct{}) {
@@ -119,57 +119,6 @@ func signal(c chan struct{}) {
 	case c <- struct{}{}:
 	default:
 	}
-}
-
-// putQuestions puts questions, until stop is closed.
-func (f *Fleet) putQuestions(stop <-chan struct{}) {
-	r := &f.recalls
-	for {
-		select {
-		case <-stop:
-			return
-		case <-r.wake:
-		}
-		for f.askOnce() {
-		}
-	}
-}
-
-func (f *Fleet) askOnce() (more bool) {
-	r := &f.recalls
-	r.mu.Lock()
-	all := r.fresh[:min(len(r.fresh), recallsMost)]
-	r.fresh = r.fresh[len(all):]
-	if len(all) == 0 {
-		r.fresh = nil
-		r.mu.Unlock()
-		return false
-	}
-	r.n++
-	n, b := r.n, &batch{left: r.able & f.all.Load(), all: all}
-	to := b.left
-	r.open[n] = b
-	b.limit = time.AfterFunc(f.knobs.Silence.Get(), func() { f.said(n, ^uint64(0)) })
-	r.mu.Unlock()
-	e := handover.Enc{kindRecall}
-	e.Uint(fieldNumber, n)
-	for _, q := range all {
-		appendRecall(&e, &q.Recall)
-	}
-	f.tellCame() // they are here
-	ctx, cancel := context.WithTimeout(context.Background(), f.knobs.Silence.Get())
-	r.rings.Settle(ctx) // what found them absent here is with the others before the question
-	cancel()
-	for _, q := range all {
-		f.hurry(q.User)
-	}
-	f.each(to, func(p *peer) {
-		if p.link.Reply(e) != nil {
-			f.said(n, p.bit)
-		}
-	})
-	f.said(n, 0)
-	return true
 }
 
 func appendRecall(e *handover.Enc, q *router.Recall) {
@@ -180,14 +129,22 @@ func appendRecall(e *handover.Enc, q *router.Recall) {
 	for _, g := range q.Groups {
 		one.Text(fieldMember, g)
 	}
+	if q.Poll {
+		one.Uint(fieldPoll, 1)
+	}
+	if q.Given {
+		one.Uint(fieldGiven, 1)
+	}
 	e.Bytes(fieldRecord, one)
 }
 
-func readRecalls(body []byte) (n uint64, all []router.Recall) {
+func readRecalls(body []byte) (n uint64, bare bool, all []router.Recall) {
 	for f := handover.Read(body); f.Next(); {
 		switch f.Num {
 		case fieldNumber:
 			n = f.Uint
+		case fieldBare:
+			bare = true
 		case fieldRecord:
 			var q router.Recall
 			for one := handover.Read(f.Raw); one.Next(); {
@@ -198,6 +155,10 @@ func readRecalls(body []byte) (n uint64, all []router.Recall) {
 					q.Epoch = one.Text()
 				case fieldAfter:
 					q.After = uint32(one.Uint)
+				case fieldPoll:
+					q.Poll = true
+				case fieldGiven:
+					q.Given = true
 				case fieldMember:
 					q.Groups = append(q.Groups, one.Text())
 				}
@@ -205,31 +166,7 @@ func readRecalls(body []byte) (n uint64, all []router.Recall) {
 			all = append(all, q)
 		}
 	}
-	return n, all
-}
-
-// said notes that peers have no more to say to a question. The last one ends it.
-func (f *Fleet) said(n, bits uint64) {
-	r := &f.recalls
-	r.mu.Lock()
-	b := r.open[n]
-	if b == nil {
-		r.mu.Unlock()
-		return
-	}
-	if b.left &^= bits; b.left != 0 {
-		r.mu.Unlock()
-		return
-	}
-	delete(r.open, n)
-	r.mu.Unlock()
-	b.limit.Stop()
-	for _, q := range b.all {
-		for _, m := range q.got {
-			r.rings.Adopt(m)
-		}
-		q.then()
-	}
+	return n, bare, all
 }
 
 // resume takes a record of the kinds above.
@@ -261,123 +198,7 @@ func (p *peer) resume(record []byte) {
 		r.able |= p.bit
 		r.mu.Unlock()
 		if n, k := binary.Uvarint(body); k > 0 && n != 0 {
-			p.f.said(n, p.bit)
-		}
-	}
-}
-
-// greet tells a peer that this node answers questions.
-func (p *peer) greet() {
-	r := &p.f.recalls
-	r.mu.Lock()
-	r.able &^= p.bit
-	r.mu.Unlock()
-	if r.rings != nil {
-		_ = p.link.Reply([]byte{kindSaid, 0})
-	}
-}
-
-// recalled takes a question.
-func (p *peer) recalled(body []byte) {
-	f, r := p.f, &p.f.recalls
-	a := &asked{from: p, at: time.Now()}
-	a.n, a.all = readRecalls(body)
-	for _, q := range a.all {
-		f.hurry(q.User)
-	}
-	others := f.all.Load() &^ p.bit
-	mark := append(binary.AppendUvarint([]byte{kindMark}, a.n), p.Name...)
-	f.each(others, func(o *peer) { _ = o.link.Reply(mark) })
-	some := false
-	for i := range a.all {
-		some = some || r.rings != nil && r.rings.Has(&a.all[i])
-	}
-	if !some {
-		a.all = nil
-	}
-	key := marked{p.bit, a.n}
-	r.mu.Lock()
-	a.left = others & r.able &^ r.early[key]
-	for k := range r.early {
-		if k.from == p.bit && k.n <= a.n {
-			delete(r.early, k)
-		}
-	}
-	for k, old := range r.asked { // whose marks do not come
-		if time.Since(old.at) > f.knobs.Silence.Get() {
-			delete(r.asked, k)
-		}
-	}
-	r.newest[p.bit] = a.n
-	if some {
-		r.asked[key] = a
-	}
-	r.mu.Unlock()
-	if !some {
-		_ = p.link.Reply(binary.AppendUvarint([]byte{kindSaid}, a.n))
-		return
-	}
-	f.mark(key, 0)
-}
-
-// mark notes that all has come from a peer that it sent before it knew who is where.
-func (f *Fleet) mark(key marked, bits uint64) {
-	r := &f.recalls
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	a := r.asked[key]
-	if a == nil {
-		if key.n > r.newest[key.from] {
-			r.early[key] |= bits
-		}
-		return
-	}
-	if a.left &^= bits; a.left == 0 {
-		delete(r.asked, key)
-		r.answers = append(r.answers, a)
-		signal(r.ready)
-	}
-}
-
-// answer writes down what was asked for, until stop is closed: as fast as the links take it.
-func (f *Fleet) answer(stop <-chan struct{}) {
-	r := &f.recalls
-	for {
-		select {
-		case <-stop:
-			return
-		case <-r.ready:
-		}
-		r.mu.Lock()
-		all := r.answers
-		r.answers = nil
-		r.mu.Unlock()
-		for _, a := range all {
-			for i := range a.all {
-				r.rings.Write(&a.all[i], func(k handover.Kind, record handover.Enc) bool {
-					e := handover.Enc{kindWritten}
-					e.Uint(fieldNumber, a.n)
-					e.Uint(fieldIndex, uint64(i))
-					e.Uint(fieldKind, uint64(k))
-					e.Bytes(fieldRecord, record)
-					return a.from.put(e, stop)
-				})
-			}
-			a.from.put(binary.AppendUvarint([]byte{kindSaid}, a.n), stop)
-		}
-	}
-}
-
-// put waits until the link has room; false if the peer is gone.
-func (p *peer) put(record []byte, stop <-chan struct{}) bool {
-	for {
-		if err := p.link.Put(record); err != link.ErrFull {
-			return err == nil
-		}
-		select {
-		case <-stop:
-			return false
-		case <-time.After(time.Millisecond):
+			r.said(n, p.bit, true)
 		}
 	}
 }
@@ -409,18 +230,14 @@ func (p *peer) written(body []byte) {
 	if b := r.open[n]; b != nil && i < uint64(len(b.all)) {
 		q = b.all[i]
 	}
-	groups := []string(nil)
-	if q != nil {
-		groups = q.Groups
-	}
-	m, err := p.arriving.Take(kind, record, groups)
+	m, err := p.arriving.Take(kind, record)
 	switch {
 	case err != nil || m == nil:
-	case q == nil || m.User != q.User:
+	case q == nil || m.User != q.User || q.got != nil && !m.Better(q.got, &q.Recall):
 		r.rings.Forget(m)
 	default:
-		m.Given = q.Given
-		q.got = append(q.got, m)
+		r.rings.Forget(q.got)
+		q.got = m
 	}
 }
 
@@ -448,7 +265,7 @@ func (r *recalls) silent(f *Fleet, p *peer) {
 	delete(r.newest, p.bit)
 	r.mu.Unlock()
 	for _, n := range open {
-		f.said(n, p.bit)
+		r.said(n, p.bit, false)
 	}
 	for _, k := range waits {
 		f.mark(k, p.bit)

@@ -76,6 +76,7 @@ type Mail struct {
 	Known    bool   // At is
 	Unread   bool   // there may be something behind it
 	Marks    []Mark
+	Came     uint64 // how far the inbox was when the client came
 }
 
 // Mark says that the client has all up to At when it has the frame Seq.
@@ -94,6 +95,7 @@ func (m *Mail) append(e *Enc) {
 	for _, k := range m.Marks {
 		list = append(list, uint64(k.Seq), k.At)
 	}
+	list = append(list, m.Came)
 	num := 44
 	if m.User == 0 {
 		num = 45 // builds that do not know it deliver nothing stored to groups
@@ -108,6 +110,9 @@ func readMail(v []uint64) (m Mail) {
 	m = Mail{User: v[0], At: v[1], Sent: v[2], Pos: uint32(v[3]), Known: v[4]&1 != 0, Unread: v[4]&2 != 0}
 	for v = v[5:]; len(v) >= 2; v = v[2:] {
 		m.Marks = append(m.Marks, Mark{uint32(v[0]), v[1]})
+	}
+	if len(v) > 0 {
+		m.Came = v[0]
 	}
 	return m
 }

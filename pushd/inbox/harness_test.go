@@ -22,6 +22,7 @@ const patience = 30 * time.Second
 // store is a node that keeps messages, as another one reaches it; it can be ended and
 // started again.
 type store struct {
+	since  time.Time // of inboxes that are opened
 	t      testing.TB
 	dir    string
 	at     string
@@ -97,7 +98,7 @@ func open(t testing.TB, s *store, knobs ...string) *box {
 	}
 	x := &box{t: t, became: map[uint32]Outcome{}}
 	x.changed = sync.NewCond(&x.mu)
-	b, err := New(Config{Conn: s.connect(), Replicas: 1, Knobs: k, Log: slog.New(slog.DiscardHandler),
+	b, err := New(Config{Conn: s.connect(), Since: s.since, Replicas: 1, Knobs: k, Log: slog.New(slog.DiscardHandler),
 		Settled: func(ticket uint32, o Outcome) {
 			x.mu.Lock()
 			defer x.mu.Unlock()

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -40,10 +41,11 @@ type Config struct {
 	// Settled tells what became of a Write. It must not wait.
 	Settled func(ticket uint32, o Outcome)
 	// Arrived is given each message once it is stored, in order, from the one behind
-	// From on, or without From from those that are stored after Start. While it waits,
+	// From on, or without From from those that are stored after Since, else Start. While it waits,
 	// the store keeps what follows.
 	Arrived func(*Message)
 	From    uint64
+	Since   time.Time
 	// Followed tells of groups that a user follows now, and of those that it does no more.
 	// late: it may have been so before the inbox has heard of it. It must not wait; nil:
 	// nobody asks.
@@ -171,14 +173,6 @@ func sleep(ctx context.Context, d time.Duration) {
 func (b *Inbox) open(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	// What three nodes are asked before they have a leader is never answered.
-	for wait := again / 4; ctx.Err() == nil; wait += again / 4 {
-		soon, cancel := context.WithTimeout(ctx, wait)
-		_, err := b.js.Stream(soon, streamMessages)
-		if cancel(); !errors.Is(err, context.DeadlineExceeded) {
-			break
-		}
-	}
 	messages, err := b.openStreams(ctx, b.Knobs.Bytes.Get())
 	if err != nil {
 		return err
@@ -187,24 +181,47 @@ func (b *Inbox) open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if info.Cluster != nil && b.Replicas > 1 && info.Cluster.Leader == "" { // who answers may not know all
+		return ErrStore
+	}
 	b.first.Store(info.State.FirstSeq)
 	if last := b.last.Load(); last == 0 || last > info.State.LastSeq { // the latter of a store that is lost
-		b.last.Store(info.State.LastSeq)
-		b.heard.from.Store(info.State.LastSeq)
+		if last = info.State.LastSeq; !b.Since.IsZero() && info.State.Msgs > 0 && info.State.LastTime.After(b.Since) {
+			if last, err = b.before(ctx, b.Since); err != nil {
+				return err
+			}
+		}
+		b.heard.from.Store(last)
+		b.last.Store(last)
 	}
 	return nil
 }
 
+// before is the position of the store at a time, after which there is a message.
+func (b *Inbox) before(ctx context.Context, t time.Time) (uint64, error) {
+	m, err := b.Conn.RequestWithContext(ctx, "$JS.API.DIRECT.GET."+streamMessages, fmt.Appendf(nil, `{"start_time":%q}`, t.UTC().Format(time.RFC3339Nano)))
+	if err != nil {
+		return 0, err
+	}
+	if seq := number(m, "Nats-Sequence"); seq > 0 {
+		return seq - 1, nil
+	}
+	return 0, fmt.Errorf("%w: %s", ErrStore, m.Header.Get("Description"))
+}
+
 // openStreams makes them for so many bytes, or for as many as there is room for.
 func (b *Inbox) openStreams(ctx context.Context, bytes int64) (jetstream.Stream, error) {
-	messages, err := b.openMessages(ctx, bytes)
+	want := b.streamConfig()
+	// A new one numbers from above all numbers of one that is lost: who shows a position of that is told of a gap.
+	want.MaxBytes, want.FirstSeq = bytes, uint64(time.Now().UnixMilli())
+	messages, err := b.openStream(ctx, want)
 	if err == nil {
-		_, err = b.js.CreateOrUpdateStream(ctx, jetstream.StreamConfig{
+		_, err = b.openStream(ctx, jetstream.StreamConfig{
 			Name: streamFloors, Subjects: []string{subjectFloor + "*"}, Storage: jetstream.FileStorage, Replicas: b.Replicas,
 			MaxMsgsPerSubject: 1, MaxAge: 2 * b.Knobs.Age.Get(), MaxBytes: bytes / 4, AllowDirect: true, Duplicates: time.Second})
 	}
 	if err == nil {
-		_, err = b.js.CreateOrUpdateStream(ctx, jetstream.StreamConfig{
+		_, err = b.openStream(ctx, jetstream.StreamConfig{
 			Name: streamFollows, Subjects: []string{subjectFollows + "*"}, Storage: jetstream.FileStorage, Replicas: b.Replicas,
 			MaxMsgsPerSubject: 1, MaxBytes: bytes / 8, Discard: jetstream.DiscardNew, Duplicates: time.Second})
 	}
@@ -218,20 +235,26 @@ func (b *Inbox) openStreams(ctx context.Context, bytes int64) (jetstream.Stream,
 	return b.openStreams(ctx, bytes)
 }
 
-// openMessages makes their stream if there is none. A new one numbers from above all
-// numbers of one that is lost: who shows a position of that is told of a gap.
-func (b *Inbox) openMessages(ctx context.Context, bytes int64) (jetstream.Stream, error) {
-	want := b.streamConfig()
-	want.MaxBytes = bytes
-	switch s, err := b.js.Stream(ctx, streamMessages); {
-	case err == nil:
-		want.FirstSeq = s.CachedInfo().Config.FirstSeq
-		return b.js.UpdateStream(ctx, want)
-	case !errors.Is(err, jetstream.ErrStreamNotFound):
-		return nil, err
+// openStream makes a stream, or changes its bounds. What three nodes are asked before they have a
+// leader, or by several at once, may never be answered: so it does not wait long at first.
+func (b *Inbox) openStream(ctx context.Context, want jetstream.StreamConfig) (s jetstream.Stream, err error) {
+	for wait := again / 4; ; wait += again / 4 {
+		soon, cancel := context.WithTimeout(ctx, wait)
+		if s, err = b.js.Stream(soon, want.Name); errors.Is(err, jetstream.ErrStreamNotFound) {
+			s, err = b.js.CreateStream(soon, want)
+		} else if err == nil && !sameBounds(&s.CachedInfo().Config, &want) {
+			want.FirstSeq = s.CachedInfo().Config.FirstSeq
+			s, err = b.js.UpdateStream(soon, want)
+		}
+		if cancel(); ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded) {
+			return s, err
+		}
 	}
-	want.FirstSeq = uint64(time.Now().UnixMilli())
-	return b.js.CreateStream(ctx, want)
+}
+
+func sameBounds(a, b *jetstream.StreamConfig) bool {
+	return a.MaxMsgsPerSubject == b.MaxMsgsPerSubject && a.MaxAge == b.MaxAge && a.MaxBytes == b.MaxBytes && a.Replicas == b.Replicas &&
+		a.AllowDirect == b.AllowDirect && a.Duplicates == b.Duplicates && slices.Equal(a.Subjects, b.Subjects)
 }
 
 func (b *Inbox) streamConfig() jetstream.StreamConfig {
@@ -276,7 +299,7 @@ func (b *Inbox) watch(ctx context.Context) {
 			return
 		case <-time.After(lookEvery):
 		}
-		if now := b.streamConfig(); now.MaxMsgsPerSubject != want.MaxMsgsPerSubject || now.MaxAge != want.MaxAge || now.MaxBytes != want.MaxBytes {
+		if now := b.streamConfig(); !sameBounds(&now, &want) {
 			return
 		}
 		if s, err := b.js.Stream(ctx, streamMessages); err == nil {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestStoredMessagesComeBackInOrder(t *testing.T) {
@@ -147,4 +148,27 @@ func TestSmallDisk(t *testing.T) {
 	x := open(t, s)
 	x.write("alice", "", "1")
 	x.expect(x.read("alice", -1), "1")
+}
+
+// A client comes before its node reaches the store, and another one acknowledges meanwhile.
+func TestWhoCameBeforeTheStore(t *testing.T) {
+	s := newStore(t)
+	other := open(t, s)
+	other.write("ann", "", "before")
+	s.since = time.Now()
+	seq := other.write("ann", "", "since").Seq
+	x := open(t, s)
+	x.Ack("ann", seq)
+	ask := func(came uint64) *Batch {
+		got, err := x.Look(t.Context(), Ask{To: "ann", Floor: true, Came: came})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return got
+	}
+	x.expect(ask(CameFirst), "since")
+	x.expect(ask(seq))
+	if !ask(CameOnce).Missed {
+		t.Error("who has left before the store came is told of no gap")
+	}
 }

@@ -22,8 +22,15 @@ type Ask struct {
 	After uint64       // position that the user has
 	First bool         // nothing was read from there yet: what is over inbox.user_bytes_max is left out
 	Floor bool         // it has told none: what it has not acknowledged, and all behind After if that is given
+	Came  uint64       // with Floor: Last when the client came. It gets what is behind that, whoever has acknowledged it
 	Got   func(*Batch) // called once, from another goroutine
 }
+
+// Stand-ins for Ask.Came, where the inbox was not open yet. Positions are far larger.
+const (
+	CameOnce  = 1 // on an earlier connection: what others have acknowledged counts as missed
+	CameFirst = 2 // on this one: it gets all that was stored since the node began
+)
 
 // Batch is the answer.
 type Batch struct {
@@ -145,6 +152,14 @@ func (r *reading) begin(a Ask) *question {
 		if q.got.From = q.low.Seq; a.After > 0 {
 			q.got.From = min(a.After, q.low.Seq)
 		}
+		switch {
+		case a.Came == CameOnce:
+			q.got.Missed = q.low.Seq > 0
+		case a.Came == CameFirst:
+			q.got.From = min(q.got.From, r.b.heard.from.Load())
+		case a.Came > 0 && q.low.Parked == 0:
+			q.got.From = min(q.got.From, a.Came)
+		}
 	}
 	if q.got.Err != nil {
 		a.Got(q.got)
@@ -184,7 +199,7 @@ func (r *reading) end(q *question) {
 	if got.Err != nil {
 		return
 	}
-	got.Missed = len(q.parts) > 0 && got.From > 0 && got.From+1 < r.b.first.Load()
+	got.Missed = got.Missed || len(q.parts) > 0 && got.From > 0 && got.From+1 < r.b.first.Load()
 	for i := range q.parts {
 		if got.Err = r.weigh(q, &q.parts[i]); got.Err != nil {
 			return

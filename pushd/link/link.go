@@ -87,6 +87,7 @@ type Link struct {
 	losing   bool      // and has not returned
 	over     bool      // too much waits
 	heir     bool      // one is to begin, or to go on in its place: what waits is for that
+	changing bool      // it has said so
 	followed bool      // Moved is to be called
 	heard    time.Time // when it last did
 	stamp    uint32    // the newest that it told
@@ -162,6 +163,35 @@ var (
 	ErrSilent = errors.New("the other node does not answer")
 	ErrFull   = errors.New("too much waits for the other node")
 )
+
+// State is what is known of the other side.
+type State uint8
+
+// The states.
+const (
+	Up       State = iota
+	Late           // it was not heard for so long that it may be the first to give up
+	Silent         // it is given up
+	Expected       // it was never heard
+	Changing       // another process is to go on in its place
+)
+
+// State tells the state.
+func (l *Link) State() State {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch {
+	case l.closed || !l.up && !l.heir:
+		return Silent
+	case time.Since(l.heard) > l.c.Silence()*2/3:
+		return Late
+	case l.up:
+		return Up
+	case l.changing:
+		return Changing
+	}
+	return Expected
+}
 
 // Ready tells whether Put would take a record: nil, ErrSilent or ErrFull.
 func (l *Link) Ready() error {

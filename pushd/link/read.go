@@ -41,7 +41,7 @@ func (l *Link) receive(h *head, records []byte, now time.Time) {
 			l.acknowledge(h, now)
 		}
 		if h.flags&flagHeir != 0 && l.up {
-			l.up, l.heir = false, true
+			l.up, l.heir, l.changing = false, true, true
 		} else if l.up {
 			l.giveUp()
 		}

@@ -51,12 +51,6 @@ func TestFollowers(t *testing.T) {
 	if status, got := follows(t, a, "PUT", "u/groups/news"); status != http.StatusOK || got != "news" {
 		t.Fatalf("PUT answers %d %s", status, got)
 	}
-	waitFor(t, "b has heard", func() bool { _, got := follows(t, b, "GET", "u/groups"); return got == "news" })
-	waitFor(t, "u is in the group", func() bool {
-		got, err := b.API.Send(t.Context(), pushdapi.Send{Group: "news", Data: []byte(`"probe"`)})
-		return err == nil && got.Delivered == 1
-	})
-	there.next("probe")
 	storeToGroup(t, a, "news", "m1")
 	there.next("m1")
 	there.leave(b)

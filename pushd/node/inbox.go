@@ -17,6 +17,7 @@ import (
 // engine.
 type inboxRoom struct {
 	n     *Node
+	since time.Time // no client came before
 	now   atomic.Pointer[inbox.Inbox]
 	last  atomic.Uint64 // newest message that was brought to its user before now
 	known atomic.Bool   // there is one in the fleet
@@ -28,7 +29,7 @@ func (n *Node) joinInbox() {
 	if n.engine.peers == nil && n.cfg.Fleet.Inbox == 0 {
 		return
 	}
-	n.inbox = &inboxRoom{n: n}
+	n.inbox = &inboxRoom{n: n, since: time.Now()}
 	n.inbox.known.Store(n.cfg.Fleet.Inbox > 0)
 	n.engine.users = append(n.engine.users, n.inbox.use)
 	n.shared.Inbox, n.publish.Inbox = n.inbox, n.inbox
@@ -69,7 +70,7 @@ func (r *inboxRoom) open(e *engine.Engine) (*inbox.Inbox, error) {
 		return nil, err
 	}
 	b, err := inbox.New(inbox.Config{Conn: conn, Replicas: e.Copies(), Knobs: r.n.knobs.inbox, Log: r.n.log,
-		Settled: r.n.publish.Stored, Arrived: r.n.publish.Arrived, From: r.last.Load(), Followed: r.followed})
+		Settled: r.n.publish.Stored, Arrived: r.n.publish.Arrived, From: r.last.Load(), Since: r.since, Followed: r.followed})
 	if err == nil {
 		err = b.Start()
 	}

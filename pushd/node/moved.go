@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 
-	"github.com/pushfleet/pushfleet/pushd/reactor"
 	"github.com/pushfleet/pushfleet/pushd/router"
 )
 
@@ -15,21 +14,6 @@ type rings struct {
 
 // Settle is described at publish.Publisher.
 func (r rings) Settle(ctx context.Context) { r.n.publish.Settle(ctx) }
-
-// Adopt also brings to connections of the user what only another node had.
-func (r rings) Adopt(m *router.Moved) {
-	fresh, to, err := r.Router.Adopt(m)
-	if err != nil {
-		r.n.log.Warn("what another node held for a user is lost: he is told of a gap", "err", err)
-	}
-	for _, f := range fresh {
-		for _, h := range to {
-			if r.n.Post(h.Loop(), []reactor.Item{{H: h, Msg: f.Msg, Pos: f.Pos}}) == 0 {
-				r.n.shared.Messages.Release(f.Msg) // it gets it from the ring with the next one
-			}
-		}
-	}
-}
 
 // handOn gives what is held for users to the other nodes, where they come back.
 func (n *Node) handOn(ctx context.Context) {

@@ -66,7 +66,7 @@ func (b *batch) toUser(s *Send, user *Text) {
 	if !ok {
 		return
 	}
-	if b.relay == nil && b.p.Fleet != nil {
+	if b.relay == nil && b.p.Fleet != nil && !b.here {
 		b.mark++
 		s.mark = b.mark
 	}
@@ -136,15 +136,13 @@ func (b *batch) absent(o router.Outcome) {
 // toGroup leaves a message for the members of a group, or for everybody if it has
 // no name: one item per loop that is concerned.
 func (b *batch) toGroup(group []byte, msg slab.Ref) (n int) {
-	it := reactor.Item{Kind: reactor.KindAll, Msg: msg}
-	b.p.Router.NoteSent(group, reactor.MS(b.at))
-	var on router.LoopSet
+	idx, place, on := b.p.Router.Send(group)
+	it := reactor.Item{Kind: reactor.KindAll, Msg: msg, Pos: place}
 	if len(group) > 0 {
-		idx, loops := b.p.Router.GroupLookup(group)
-		it.Kind, it.H, on = reactor.KindGroup, push.Handle(idx), loops
+		it.Kind, it.H = reactor.KindGroup, push.Handle(idx)
 	}
 	for loop := range b.items {
-		if it.Kind == reactor.KindAll || on.Has(loop) {
+		if on.Has(loop) {
 			b.put(loop, it)
 			n++
 		}
@@ -241,7 +239,7 @@ func (b *batch) post(wait time.Duration) {
 		for len(rest) > 0 && o.again() {
 			rest = rest[b.p.Loops.Post(loop, rest):]
 		}
-		b.refuse(rest)
+		b.refuse(loop, rest)
 		b.items[loop] = items[:0]
 	}
 	for len(away) > 0 && o.again() {
@@ -285,12 +283,15 @@ const (
 )
 
 // refuse drops items that their loop's inbox did not take.
-func (b *batch) refuse(items []reactor.Item) {
+func (b *batch) refuse(loop int, items []reactor.Item) {
 	if len(items) == 0 {
 		return
 	}
 	for i := range items {
 		b.p.Messages.Release(items[i].Msg)
+		if items[i].Kind != reactor.KindSend {
+			b.p.Router.Taken(loop, items[i].Pos)
+		}
 	}
 	b.receipt.Settle(push.DropInboxFull, uint32(len(items)))
 	b.tally.Dropped[push.DropInboxFull] += uint64(len(items))

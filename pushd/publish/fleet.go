@@ -20,6 +20,25 @@ type Fleet interface {
 	// room for, and says how many. It does not wait, and keeps nothing of m. Those that it
 	// marks Away are answered later, by Publisher.EndPassed.
 	Pass(m []Passed) int
+	// Announce is described at session.Others.
+	Announce(users, groups []string, then func(sure bool)) (waits bool)
+}
+
+// announceMax is less than other nodes wait for an answer of this one.
+const announceMax = 500 * time.Millisecond
+
+// announce waits until the other nodes know that groups have members here; false if some may not.
+func (p *Publisher) announce(groups ...string) bool {
+	known := make(chan bool, 1)
+	if p.Fleet == nil || !p.Fleet.Announce(nil, groups, func(sure bool) { known <- sure }) {
+		return true
+	}
+	select {
+	case sure := <-known:
+		return sure
+	case <-time.After(announceMax):
+		return false
+	}
 }
 
 // Passed is a message for other nodes.

@@ -122,3 +122,5 @@ func FuzzRelay(f *testing.F) {
 		}
 	})
 }
+
+func (*fakeFleet) Announce(_, _ []string, _ func(bool)) bool { return false }

@@ -52,7 +52,7 @@ func (p *Publisher) routes() []route {
 				p.serveKick(w, r, n.user)
 			}
 		}},
-		{"GET", "/v1/users/{user}/groups", keeperapi.CallUsers, func(w http.ResponseWriter, _ *http.Request, n names) { p.serveFollows(w, n.user) }},
+		{"GET", "/v1/users/{user}/groups", keeperapi.CallUsers, func(w http.ResponseWriter, r *http.Request, n names) { p.serveFollows(w, r, n.user) }},
 		{"PUT", "/v1/users/{user}/groups/{group}", keeperapi.CallGroups, func(w http.ResponseWriter, r *http.Request, n names) { p.follow(w, r, n.user, n.group) }},
 		{"DELETE", "/v1/users/{user}/groups/{group}", keeperapi.CallGroups, func(w http.ResponseWriter, r *http.Request, n names) { p.follow(w, r, n.user, n.group) }},
 		{"GET", "/v1/groups/{group}/messages", keeperapi.CallGroups, func(w http.ResponseWriter, r *http.Request, n names) { p.serveHistory(w, r, n.group, true) }},

@@ -22,7 +22,7 @@ const (
 type Item struct {
 	H       push.Handle
 	Msg     slab.Ref
-	Pos     uint32 // position in the user's replay ring; 0 none
+	Pos     uint32 // position in the user's replay ring, or the router.Place of a message to many; 0 none
 	Receipt uint32 // who asks what became of it; 0 nobody
 	Kind    uint8
 }

@@ -2,10 +2,8 @@ package router
 
 import (
 	"errors"
-	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/pushfleet/pushfleet/internal/keyed"
 	"github.com/pushfleet/pushfleet/internal/knob"
@@ -50,12 +48,7 @@ type Groups struct {
 	byID   map[uint32]*group
 	last   uint32
 
-	// sent has the ms clock of the last send to groups by their hash, and to
-	// everybody at 0. They outlive the members, who may come back.
-	sent   [1024]atomic.Uint32
-	left   [1024]atomic.Uint32 // likewise, when the last member of a group left
-	clock  func() uint32       // nil: nobody asks
-	secret keyed.Key
+	sends
 }
 
 type group struct {
@@ -68,7 +61,7 @@ type group struct {
 
 func (g *Groups) init(loops int, max *knob.Int) {
 	g.loops, g.max = loops, max
-	g.secret = keyed.New()
+	g.secret, g.coming = keyed.New(), make([][places]atomic.Int32, loops)
 	g.byName, g.byID = map[string]*group{}, map[uint32]*group{}
 }
 
@@ -87,6 +80,7 @@ func (g *Groups) GroupJoin(name string, loop int) (idx uint32, err error) {
 		}
 		e = &group{name: name, id: g.nextID(), counts: make([]int32, g.loops)}
 		g.byName[name], g.byID[e.id] = e, e
+		g.lapse(g.Place([]byte(name)))
 		if g.came != nil {
 			g.came(true, []byte(name))
 		}
@@ -127,22 +121,9 @@ func (g *Groups) GroupLeave(idx uint32, loop int) {
 			g.turn(true, []byte(e.name), false)
 		}
 		if g.clock != nil {
-			g.left[g.slot([]byte(e.name))].Store(max(1, g.clock()))
+			g.left[g.Place([]byte(e.name))].Store(max(1, g.clock()))
 		}
 	}
-}
-
-// slot is the place of a group in sent and left.
-func (g *Groups) slot(group []byte) uint64 { return 1 + g.secret.Sum(group)%uint64(len(g.sent)-1) }
-
-// KnowsGroup tells whether a group has members here, or had some who may come back to
-// what they missed. As groups share places, it may say so of others.
-func (r *Router) KnowsGroup(name []byte) bool {
-	if idx, _ := r.GroupLookup(name); idx != 0 {
-		return true
-	}
-	at := r.left[r.slot(name)].Load()
-	return at != 0 && r.Keeps() && r.Groups.clock()-at < uint32(r.knobs.ReplayTTL.Get()/time.Millisecond)
 }
 
 // GroupLookup finds a group by name: its index and the loops that have members;
@@ -155,33 +136,6 @@ func (g *Groups) GroupLookup(name []byte) (idx uint32, on LoopSet) {
 		return 0, on
 	}
 	return e.id, e.on
-}
-
-// NoteSent notes a send to a group, or to everybody if it has no name.
-func (g *Groups) NoteSent(group []byte, now uint32) { g.sentTo(group).Store(max(1, now)) }
-
-// noteSentAt notes a send of which another node has told.
-func (g *Groups) noteSentAt(group []byte, at uint32) {
-	if sent := g.sentTo(group); sent.Load() == 0 || int32(at-sent.Load()) > 0 {
-		sent.Store(max(1, at))
-	}
-}
-
-func (g *Groups) sentTo(group []byte) *atomic.Uint32 {
-	if len(group) == 0 {
-		return &g.sent[0]
-	}
-	return &g.sent[g.slot(group)]
-}
-
-// SentSince tells whether anything was sent to everybody or to one of these
-// groups after a time. As groups share places, it may say so of others.
-func (g *Groups) SentSince(groups []string, since uint32) bool {
-	after := func(group []byte) bool {
-		at := g.sentTo(group).Load()
-		return at != 0 && int32(at-since) > 0
-	}
-	return after(nil) || slices.ContainsFunc(groups, func(name string) bool { return after([]byte(name)) })
 }
 
 // GroupName returns the name of an index; "" if the group has no members.

@@ -92,25 +92,33 @@ func (s *shard) handOver(t *Telling, from uint32) (next uint32) {
 func (t *Telling) ring(s *shard, g *ring) {
 	t.name, t.messages, t.marks, t.enc = s.appendName(t.name[:0], &s.users[g.user]), t.messages[:0], t.marks[:0], t.enc[:0]
 	for i := g.head; i != 0; i = s.nodes[i].next {
-		if s.nodes[i].msg == 0 { // positions before it are unknown to the successor
-			t.messages, t.marks = t.messages[:0], t.marks[:0]
-			continue
+		name := uint64(0)
+		if msg := s.nodes[i].msg; msg != 0 {
+			name = t.out.Name(msg)
 		}
-		t.messages = append(t.messages, t.out.Name(s.nodes[i].msg))
+		t.messages = append(t.messages, name)
 		t.marks = append(t.marks, s.nodes[i].mark)
 	}
-	t.enc.Bytes(1, t.name)
-	t.enc.Uint(2, uint64(g.pos))
-	t.enc.Uint(3, uint64(g.base))
-	t.enc.Uint(4, uint64(g.used))
+	t.enc.Bytes(fieldUser, t.name)
+	t.enc.Uint(fieldPos, uint64(g.pos))
+	t.enc.Uint(fieldBase, uint64(g.base))
+	t.enc.Uint(fieldUsed, uint64(g.used))
 	since := g.since
 	if s.online(g.user) {
 		since = s.r.clock() // a connection that is not handed over ends now
 	}
-	t.enc.Uint(5, uint64(since))
-	t.enc.List(6, t.messages...)
+	t.enc.Uint(fieldSince, uint64(since))
+	if g.extra == 0 {
+		t.enc.List(fieldMessages, t.messages...)
+	} else { // to a build that knows no detours the ring is empty
+		t.enc.List(fieldNodes, t.messages...)
+	}
+	t.enc.Uint(fieldExtra, uint64(g.extra))
+	t.enc.Uint(fieldDeaf, uint64(g.deaf))
+	t.enc.Uint(fieldTurn, g.turn)
+	appendAliases(&t.enc, s.aliases[s.users[g.user].ring])
 	if s.r.epoch != "" {
-		t.enc.List(7, t.marks...)
+		t.enc.List(fieldMarks, t.marks...)
 	}
 	t.link.Add(handover.KindRing, t.enc)
 }
@@ -131,11 +139,13 @@ func (t *Telling) HandOver() error {
 	var e handover.Enc
 	e.Uint(1, uint64(floor))
 	e.List(2, r.Groups.secret[:]...)
-	sent := make([]uint64, len(r.Groups.sent))
-	for i := range sent {
-		sent[i] = uint64(r.Groups.sent[i].Load())
+	var sent, left, turns [places]uint64
+	for i := range places {
+		sent[i], left[i], turns[i] = uint64(r.sent[i].Load()), uint64(r.left[i].Load()), r.sentTurn[i].Load()
 	}
-	e.List(3, sent...)
+	e.List(3, sent[:]...)
+	e.List(4, left[:]...)
+	e.List(5, turns[:]...)
 	if err := link.Put(handover.KindRouter, e); err != nil {
 		return err
 	}
@@ -158,23 +168,32 @@ func (r *Router) TakeOver(k handover.Kind, record []byte, in *slab.Incoming) err
 	var g ring
 	var name []byte
 	var messages, marks []uint64
+	var aliases []alias
 	f := handover.Read(record)
 	for f.Next() {
 		small := uint32(f.Uint)
 		switch f.Num {
-		case 1:
+		case fieldUser:
 			name = f.Raw
-		case 2:
+		case fieldPos:
 			g.pos = small
-		case 3:
+		case fieldBase:
 			g.base = small
-		case 4:
+		case fieldUsed:
 			g.used = small
-		case 5:
+		case fieldSince:
 			g.since = small
-		case 6:
+		case fieldExtra:
+			g.extra = small
+		case fieldDeaf:
+			g.deaf = small
+		case fieldTurn:
+			g.turn = f.Uint
+		case fieldAlias:
+			aliases = append(aliases, readAlias(f.Raw))
+		case fieldMessages, fieldNodes:
 			messages = f.List(messages)
-		case 7:
+		case fieldMarks:
 			marks = f.List(marks)
 		default:
 			f.Skip()
@@ -183,19 +202,22 @@ func (r *Router) TakeOver(k handover.Kind, record []byte, in *slab.Incoming) err
 	if f.Err != nil {
 		return f.Err
 	}
-	refs := make([]slab.Ref, 0, len(messages))
-	for _, m := range messages {
+	nodes := make([]node, len(messages))
+	defer r.release(nodes)
+	for i, m := range messages {
+		if i < len(marks) {
+			nodes[i].mark = marks[i]
+		}
+		if m == 0 {
+			continue
+		}
 		ref, err := in.Ref(m)
 		if err != nil {
 			return err
 		}
-		refs = append(refs, ref)
+		nodes[i].msg = ref
 	}
-	err := r.takeRing(name, &g, refs, marks)
-	for _, ref := range refs {
-		r.msgs.Release(ref)
-	}
-	return err
+	return r.takeRing(name, &g, nodes, aliases)
 }
 
 func (r *Router) takeSelf(record []byte) error {
@@ -212,9 +234,17 @@ func (r *Router) takeSelf(record []byte) error {
 		case 2:
 			copy(r.Groups.secret[:], f.List(nil))
 		case 3:
-			sent := f.List(nil)
-			for i := range min(len(sent), len(r.Groups.sent)) {
-				r.Groups.sent[i].Store(uint32(sent[i]))
+			for i, at := range f.List(nil) {
+				r.sent[i%places].Store(uint32(at))
+			}
+		case 4:
+			for i, at := range f.List(nil) {
+				r.left[i%places].Store(uint32(at))
+			}
+		case 5:
+			for i, turn := range f.List(nil) {
+				r.sentTurn[i%places].Store(turn)
+				r.turns.Store(max(r.turns.Load(), turn))
 			}
 		default:
 			f.Skip()
@@ -330,7 +360,7 @@ func (p *Presence) takeOver(record []byte) error {
 }
 
 // takeRing makes a user's ring what it was; the references stay the caller's.
-func (r *Router) takeRing(name []byte, was *ring, refs []slab.Ref, marks []uint64) error {
+func (r *Router) takeRing(name []byte, was *ring, nodes []node, aliases []alias) error {
 	s, tag := r.lookup(name)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -346,14 +376,12 @@ func (r *Router) takeRing(name []byte, was *ring, refs []slab.Ref, marks []uint6
 		return ErrFull
 	}
 	s.emptyRing(i)
-	for k, ref := range refs {
-		mark := uint64(0)
-		if k < len(marks) {
-			mark = marks[k]
-		}
-		s.pushNewest(i, ref, mark)
-	}
 	g := &s.rings[i]
+	g.extra, g.deaf, g.turn = was.extra, was.deaf, was.turn
+	s.pushAll(i, nodes)
+	for _, a := range aliases {
+		s.remember(i, a)
+	}
 	g.pos, g.base, g.used = was.pos, was.base, was.used
 	if s.online(u) {
 		return nil

@@ -130,6 +130,9 @@ func (r *Router) end(l Link) {
 // end removes one session, and its user if nothing keeps it.
 func (s *shard) end(l Link, u uint32) {
 	s.detach(l)
+	if i := s.users[u].ring; i != 0 && s.online(u) {
+		s.rings[i].leftAt(s.r.clock())
+	}
 	if s.r.turn != nil && !s.online(u) {
 		s.r.turn(false, s.appendName(nil, &s.users[u]), false)
 	}

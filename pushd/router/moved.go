@@ -2,29 +2,18 @@ package router
 
 import (
 	"slices"
-
-	"github.com/pushfleet/pushfleet/pushd/handover"
-	"github.com/pushfleet/pushfleet/pushd/slab"
 )
 
-// Where a user has been on several nodes, each has a ring of his, with positions of its
-// own. A message has the same mark in all of them: so who comes with a position of
-// another node gets what he has not had, each once.
-
-const (
-	// movedRoom is how many positions are left free before the first one of a ring, for
-	// messages that are older and come from another node later: as many as a ring can have.
-	movedRoom = 4096
-	// twiceMS is how long after a ring has come the same messages may come again.
-	twiceMS = 15_000
-	// onWayMS is how long after one node has got a message it is expected at the others.
-	onWayMS = 2000
-	// pastsMax is of how many nodes positions are known for a ring.
-	pastsMax = 4
-)
-
-// everybody is the group of those who get what is sent to all.
-const everybody = ""
+// A node that has a ring of a user gets all his messages, also when he has left. So for who comes
+// with a position of another node, the ring there says what he has missed up to some moment, and
+// the ring here what follows. A message has the same mark in both. Together they become a detour
+// of the ring here: no position that another client of his has changes its meaning.
+//
+// That is exact if the steps keep their order, as package fleet sees to:
+//
+//  1. He logs in, and all that was on its way to this node arrives: Cut.
+//  2. All that was on its way to the other node arrives: Write there, Arriving here.
+//  3. What is written down and was on its way here too arrives: Back, or Adopt.
 
 // Recall asks what a node holds for a user who comes with a position of another one.
 type Recall struct {
@@ -32,308 +21,281 @@ type Recall struct {
 	Epoch  string // of the position
 	After  uint32
 	Groups []string // that he is in
-	Given  bool     // he has not come: his node stops
+	Poll   bool
+	Given  bool // he has not come: his node stops
+
+	Came uint32 // position in the ring here at which he has logged in
+	cut  uint32 // and that up to which the other node has all
 }
 
 // Moved is a ring as another node has it.
 type Moved struct {
-	User  string
-	Given bool // see Recall
-	past
-	msgs []slab.Ref // of its marks; 0 what the user has had, or is lost
+	User    string
+	pos     uint32
+	nodes   []node // oldest first; without their messages those that the user has had
+	aliases []alias
+	absence
 }
 
-// past is where the messages of a ring are in that of another node.
-type past struct {
-	epoch string
-	pos   uint32   // of the last of marks
-	marks []uint64 // oldest first, one for each position
-	had   []uint64 // those of them that the user has had there, and that had not come here yet
-	since uint32   // ms clock when the user's last session there ended
-	blind bool     // nobody said what was sent to his groups meanwhile
-}
+func (m *Moved) first() uint32 { return m.pos - uint32(len(m.nodes)) }
 
-// first is the position before those of marks.
-func (p *past) first() uint32 { return p.pos - uint32(len(p.marks)) }
-
-// came tells that a ring has a message already, or that its only client has.
-func (s *shard) came(ring uint32, mark uint64) bool {
-	if mark == 0 || len(s.pasts[ring]) == 0 || s.r.clock()-s.pastAt[ring] > twiceMS {
-		return false
+// Better tells whether m, of two answers, is to be taken rather than o.
+func (m *Moved) Better(o *Moved, q *Recall) bool {
+	if whole := int32(m.first()-q.After) <= 0; whole != (int32(o.first()-q.After) <= 0) {
+		return whole
 	}
-	if s.marked(ring, mark) != 0 {
-		return true
+	return int32(m.pos-o.pos) > 0
+}
+
+// alias says where the positions of a node that has stopped are in a ring.
+type alias struct {
+	epoch      string
+	first, pos uint32 // from and to which they go
+	shift      uint32 // makes one of this ring of them
+	since      uint32 // see absence
+	sent       uint32
+}
+
+// aliasesMax is of how many nodes a ring knows positions.
+const aliasesMax = 8
+
+// locate finds a position in a ring. That of this node has an alias without an epoch.
+func (s *shard) locate(ring uint32, q *Recall) (a alias, ok bool) {
+	g := &s.rings[ring]
+	a = alias{first: g.first(), pos: g.pos}
+	if q.Epoch != s.r.epoch {
+		i := slices.IndexFunc(s.aliases[ring], func(a alias) bool { return a.epoch == q.Epoch })
+		if i < 0 {
+			return a, false
+		}
+		a = s.aliases[ring][i]
 	}
-	_, sessions := s.holds(s.rings[ring].user, 0)
-	return sessions <= 1 && slices.ContainsFunc(s.pasts[ring], func(p past) bool { return slices.Contains(p.had, mark) })
+	return a, int32(a.pos-q.After) >= 0
 }
 
-// settled tells that a message was on all nodes that were to get it, by a time of the ms clock.
-func (r *Router) settled(msg slab.Ref, by uint32) bool {
-	return msg != 0 && int32(by-uint32(r.msgs.Meta(msg).At/1e6)) > onWayMS
+// withRing calls f with the ring of a user, locked, if he has one.
+func (r *Router) withRing(user string, f func(s *shard, ring uint32)) {
+	s, tag := r.lookup([]byte(user))
+	s.mu.Lock()
+	if _, u := s.find(tag, []byte(user)); u != 0 && s.users[u].ring != 0 {
+		f(s, s.users[u].ring)
+	}
+	s.mu.Unlock()
+	if r.ringBytes.Load() > r.knobs.ReplayBytes.Get() {
+		r.giveWay()
+	}
 }
 
-// marked is the node of a message in a ring; 0 if it is not there.
-func (s *shard) marked(ring uint32, mark uint64) uint32 {
-	for i := s.rings[ring].head; i != 0 && mark != 0; i = s.nodes[i].next {
-		if s.nodes[i].mark == mark {
-			return i
+// Has tells whether a position means something here.
+func (r *Router) Has(q *Recall) (ok bool) {
+	r.withRing(q.User, func(s *shard, ring uint32) { _, ok = s.locate(ring, q) })
+	return ok
+}
+
+// Cut notes that whatever comes from now on is new to the user.
+func (r *Router) Cut(q *Recall) {
+	r.withRing(q.User, func(s *shard, ring uint32) { q.cut = s.rings[ring].pos })
+}
+
+// recall copies a ring; nil if it does not know the position. The references are the caller's.
+func (s *shard) recall(ring uint32, q *Recall) *Moved {
+	a, ok := s.locate(ring, q)
+	if !ok {
+		return nil
+	}
+	g := &s.rings[ring]
+	m := &Moved{User: q.User, pos: g.pos - a.shift, absence: s.absenceOf(g, &a, q)}
+	way := reader{pos: g.first() - a.shift, after: a.clamp(q.After)}
+	for i := g.head; i != 0; i = s.nodes[i].next {
+		n := s.nodes[i]
+		if !way.meets(&n) && !q.Given {
+			n.msg = 0
+		}
+		if int32(way.pos-a.first) <= 0 {
+			continue
+		}
+		if m.nodes = append(m.nodes, n); n.msg != 0 {
+			s.r.msgs.Retain(n.msg, 1)
 		}
 	}
-	return 0
+	if q.Given {
+		m.aliases = slices.Clone(s.aliases[ring])
+	}
+	return m
 }
 
-// byMark is the nodes of a ring by what their messages are called.
-func (s *shard) byMark(ring uint32) map[uint64]uint32 {
-	all := make(map[uint64]uint32, s.rings[ring].count)
-	for i := s.rings[ring].head; i != 0; i = s.nodes[i].next {
-		if m := s.nodes[i].mark; m != 0 {
-			all[m] = i
+func (a *alias) clamp(pos uint32) uint32 {
+	if int32(a.first-pos) > 0 {
+		return a.first
+	}
+	return pos
+}
+
+// absenceOf is that of a client which is on another node now, or was.
+func (s *shard) absenceOf(g *ring, a *alias, q *Recall) absence {
+	sent, turn := s.r.lastSent(q.Groups)
+	if a.epoch != "" {
+		if len(q.Groups) > 0 {
+			sent = max(1, s.r.clock()) // nobody was in them here, maybe
 		}
+		return absence{elsewhere: true, since: a.since, sent: later(sent, a.sent)}
+	}
+	own := s.absence(g, !s.online(g.user))
+	if q.Poll && turn > own.turn {
+		own.since = sent - 1
+	}
+	return absence{elsewhere: true, away: own.away, since: own.since, sent: sent}
+}
+
+// Back fills q for somebody who has come with a position of another node, as Login does for
+// one of this node. m is used up. If it is nil and the position means nothing here either, there is
+// a gap, and then what has come since he did.
+func (r *Router) Back(c *Recall, m *Moved, q *Resume) {
+	defer r.Forget(m)
+	q.Gap, q.Messages, q.Pos = true, nil, c.Came
+	r.withRing(c.User, func(s *shard, ring uint32) {
+		g := &s.rings[ring]
+		after, gap := c.Came, true
+		if a, ok := s.locate(ring, c); ok {
+			after, gap, q.absence = a.clamp(c.After)+a.shift, a.clamp(c.After) != c.After, s.absenceOf(g, &a, c)
+		} else if m != nil {
+			gap, q.absence = int32(m.first()-c.After) > 0, m.absence
+			after = s.detour(ring, append(m.behind(c.After), s.beyond(g, c, m, gap)...))
+		}
+		s.replay(g, after, q)
+		q.Gap = q.Gap || gap
+	})
+}
+
+// behind is what is on the way of a client.
+func (m *Moved) behind(after uint32) (nodes []node) {
+	way := reader{pos: m.first(), after: after}
+	for _, n := range m.nodes {
+		if way.meets(&n) {
+			nodes = append(nodes, n)
+		}
+	}
+	return nodes
+}
+
+// beyond is what a ring has for a client that m has not. If m has overflowed, what is older
+// than it is left out.
+func (s *shard) beyond(g *ring, c *Recall, m *Moved, overflowed bool) (nodes []node) {
+	there := make(map[uint64]bool, len(m.nodes))
+	for _, n := range m.nodes {
+		there[n.mark] = n.mark != 0
+	}
+	if int32(g.first()-c.Came) > 0 {
+		nodes = []node{{}}
+	}
+	way := reader{pos: g.first(), after: c.Came}
+	for i := g.head; i != 0; i = s.nodes[i].next {
+		switch n := s.nodes[i]; {
+		case !way.meets(&n) || n.msg == 0:
+		case there[n.mark] && overflowed:
+			nodes = nodes[:0]
+		case n.mark == 0 || !there[n.mark] && int32(way.pos-c.cut) > 0: // without a mark it was for this node alone
+			nodes = append(nodes, n)
+		}
+	}
+	return nodes
+}
+
+// detour adds one, and returns the position from which it is taken.
+func (s *shard) detour(ring uint32, nodes []node) uint32 {
+	if len(nodes) == 0 {
+		return s.rings[ring].pos
+	}
+	for _, n := range nodes { // some are of this ring, which may have to make room
+		if n.msg != 0 {
+			s.r.msgs.Retain(n.msg, 1)
+		}
+	}
+	defer s.r.release(nodes)
+	return s.aside(ring, append([]node{{mark: uint64(len(nodes))}}, nodes...)...)
+}
+
+func (r *Router) release(nodes []node) {
+	for _, n := range nodes {
+		if n.msg != 0 {
+			r.msgs.Release(n.msg)
+		}
+	}
+}
+
+// Forget gives up a ring that came, if any.
+func (r *Router) Forget(m *Moved) {
+	if m != nil {
+		r.release(m.nodes)
+		m.nodes = nil
+	}
+}
+
+// Gone calls f with each user who is held for his return, until it is false.
+func (r *Router) Gone(f func(Recall) bool) {
+	for i := range r.shards {
+		for _, q := range r.shards[i].absent() {
+			if !f(q) {
+				return
+			}
+		}
+	}
+}
+
+func (s *shard) absent() (all []Recall) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for i := s.gone.first; i != 0; i = s.rings[i].goneNext {
+		g := &s.rings[i]
+		all = append(all, Recall{User: string(s.appendName(nil, &s.users[g.user])), Epoch: s.r.epoch, After: g.first(), Given: true})
 	}
 	return all
 }
 
-// Has tells whether Write would find something.
-func (r *Router) Has(q *Recall) bool {
-	s, tag := r.lookup([]byte(q.User))
+// Hold keeps a user as if he had come and gone: a node that stops is to give his ring.
+func (r *Router) Hold(q *Recall) error {
+	name := []byte(q.User)
+	s, tag := r.lookup(name)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	_, u := s.find(tag, []byte(q.User))
-	if u == 0 || s.users[u].ring == 0 {
-		return false
-	}
-	return q.Epoch == r.epoch || s.past(s.users[u].ring, q.Epoch) != nil
-}
-
-func (s *shard) past(ring uint32, epoch string) *past {
-	for i := range s.pasts[ring] {
-		if p := &s.pasts[ring][i]; p.epoch == epoch {
-			return p
+	_, u := s.find(tag, name)
+	fresh := u == 0
+	if fresh {
+		if u = s.insert(tag, name); u == 0 {
+			return ErrFull
 		}
 	}
+	ring := s.makeRing(u) // there are as many places as users
+	if !s.online(u) {
+		if !fresh {
+			s.comeBack(u, nil)
+		}
+		s.hold(ring, r.clock())
+	}
+	if fresh && r.came != nil {
+		r.came(false, name)
+	}
+	q.Came = s.rings[ring].pos
 	return nil
 }
 
-// Write writes down what a user has not had, as for an upgrade: messages, then the ring
-// that names them. put is called with one record after the other, until it is false.
-func (r *Router) Write(q *Recall, put func(handover.Kind, handover.Enc) bool) {
-	m, ok := r.recall(q)
-	if !ok {
-		return
-	}
-	defer func() {
-		for _, ref := range m.msgs {
-			if ref != 0 {
-				r.msgs.Release(ref)
-			}
+// Adopt makes all positions of a ring good here, whose node stops. m is used up.
+func (r *Router) Adopt(c *Recall, m *Moved) {
+	defer r.Forget(m)
+	r.withRing(c.User, func(s *shard, ring uint32) {
+		shift := s.detour(ring, slices.Concat(m.nodes, s.beyond(&s.rings[ring], c, m, false))) - m.first()
+		for _, a := range append(m.aliases, alias{epoch: c.Epoch, first: m.first(), pos: m.pos, since: m.since}) {
+			a.first, a.sent = a.clamp(m.first()-a.shift), later(a.sent, m.sent)
+			a.shift += shift
+			s.remember(ring, a)
 		}
-	}()
-	now := r.clock()
-	names := make([]uint64, len(m.msgs))
-	for i, ref := range m.msgs {
-		if ref == 0 {
-			continue
-		}
-		var e handover.Enc
-		names[i] = uint64(i) + 1
-		r.msgs.Describe(&e, names[i], ref)
-		e.Uint(9, uint64(now))
-		if !put(handover.KindMessage, e) {
-			return
-		}
-	}
-	var e handover.Enc
-	e.Text(1, q.User)
-	e.Uint(2, uint64(m.pos))
-	e.Uint(5, uint64(m.since))
-	e.List(6, names...)
-	e.List(7, m.marks...)
-	e.Text(8, q.Epoch)
-	e.Uint(9, uint64(now))
-	for _, g := range append([]string{everybody}, q.Groups...) {
-		sent := r.sentTo([]byte(g)).Load()
-		if q.Epoch != r.epoch && g != everybody {
-			sent = now // nobody was in the group here, maybe
-		}
-		e.Uint(10, uint64(sent)+1)
-	}
-	put(handover.KindRing, e)
+	})
 }
 
-// recall finds what a user has not had. The references are the caller's.
-func (r *Router) recall(q *Recall) (m Moved, ok bool) {
-	s, tag := r.lookup([]byte(q.User))
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	_, u := s.find(tag, []byte(q.User))
-	if u == 0 || s.users[u].ring == 0 {
-		return m, false
+func (s *shard) remember(ring uint32, a alias) {
+	if s.aliases == nil {
+		s.aliases = map[uint32][]alias{}
 	}
-	ring := s.users[u].ring
-	g, now := &s.rings[ring], r.clock()
-	add := func(mark uint64, node uint32) {
-		ref := slab.Ref(0)
-		if node != 0 && !s.lost(node, now) {
-			ref = s.nodes[node].msg
-			r.msgs.Retain(ref, 1)
-		}
-		m.marks, m.msgs = append(m.marks, mark), append(m.msgs, ref)
-	}
-	if q.Epoch == r.epoch {
-		after := q.After
-		if after == 0 && g.base == r.room {
-			after = g.base
-		}
-		if int32(g.pos-after) < 0 {
-			return m, false
-		}
-		m.pos, m.since = g.pos, now
-		if !s.online(u) {
-			m.since = g.since
-		}
-		pos := g.pos - g.count
-		for i := g.head; i != 0; i = s.nodes[i].next {
-			pos++
-			if int32(pos-after) > 0 {
-				add(s.nodes[i].mark, i)
-			} else { // what he has had says where he stands among what the other node has
-				add(s.nodes[i].mark, 0)
-			}
-		}
-		return m, true
-	}
-	p := s.past(ring, q.Epoch)
-	if p == nil || int32(p.pos-q.After) < 0 {
-		return m, false
-	}
-	here := s.byMark(ring)
-	m.since, m.pos = p.since, p.pos
-	for i, mark := range p.marks {
-		node := uint32(0)
-		if int32(p.first()+uint32(i)+1-q.After) > 0 {
-			node = here[mark]
-		}
-		add(mark, node)
-	}
-	for _, i := range s.unseen(ring, p, p.pos, s.rings[ring].pos) {
-		m.pos++
-		add(s.nodes[i.node].mark, i.node)
-	}
-	return m, true
-}
-
-// unheard is a message of a ring that a user has not had.
-type unheard struct{ node, pos uint32 }
-
-// unseen are the messages of a ring that somebody has not had who was at a position of
-// another node: those behind it there, and what has come since to this one only. That is
-// all that came here after a position, and what came after something that he has had.
-// Where the rings have nothing of that in common, what is old is from before his time there.
-func (s *shard) unseen(ring uint32, p *past, after, came uint32) (all []unheard) {
-	had := make(map[uint64]bool, len(p.marks)) // false: not yet
-	for i, mark := range p.marks {
-		had[mark] = int32(p.first()+uint32(i)+1-after) <= 0
-	}
-	delete(had, 0)
-	g, last, pos := &s.rings[ring], uint32(0), uint32(0)
-	for i := g.head; i != 0; i = s.nodes[i].next {
-		if pos++; had[s.nodes[i].mark] {
-			last = pos
-		}
-	}
-	pos = 0
-	for i := g.head; i != 0; i = s.nodes[i].next {
-		pos++
-		since := pos > last && (last > 0 || !s.r.settled(s.nodes[i].msg, p.since))
-		if before, told := had[s.nodes[i].mark]; !before && (told || since || int32(g.pos-g.count+pos-came) > 0) {
-			all = append(all, unheard{i, g.pos - g.count + pos})
-		}
-	}
-	return all
-}
-
-// Back fills q for somebody who has come with a position of another node, as Login does
-// for one of this node. It is false, and there is a gap, if not all is here that he has
-// missed; then q.Pos must be the position at which he has logged in.
-func (r *Router) Back(c *Recall, q *Resume) (all bool) {
-	s, tag := r.lookup([]byte(c.User))
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	q.Ask, q.Gap, q.Messages = true, true, nil
-	_, u := s.find(tag, []byte(c.User))
-	if u == 0 || s.users[u].ring == 0 {
-		return false
-	}
-	ring := s.users[u].ring
-	g := &s.rings[ring]
-	came := q.Pos
-	q.Pos = g.pos
-	p := s.past(ring, c.Epoch)
-	if p == nil || int32(p.pos-c.After) < 0 {
-		q.Messages, _ = s.collect(g, min(g.pos-came, g.count))
-		return false
-	}
-	here := s.byMark(ring)
-	q.Away, q.Since, q.Gap = true, p.since, int32(p.first()-c.After) > 0 || p.blind && len(c.Groups) > 0
-	for k, mark := range p.marks {
-		if int32(p.first()+uint32(k)+1-c.After) > 0 && here[mark] == 0 {
-			q.Gap = true
-		}
-	}
-	now := r.clock()
-	missed := s.unseen(ring, p, c.After, came)
-	if _, sessions := s.holds(u, 0); sessions <= 1 {
-		s.sort(ring, p, missed)
-		q.Pos = g.pos
-	}
-	for _, m := range missed {
-		if s.lost(m.node, now) {
-			q.Gap = true
-			continue
-		}
-		msg := s.nodes[m.node].msg
-		r.msgs.Retain(msg, 1)
-		q.Messages = append(q.Messages, Replay{msg, m.pos})
-	}
-	return !q.Gap
-}
-
-// sort puts what a user has not had behind all that he has, in the order of the other
-// node, under new positions: so each of them tells what is missing. Those that were told
-// before are followed by a gap. It changes nothing where all is in order.
-func (s *shard) sort(ring uint32, p *past, missed []unheard) {
-	there := make(map[uint64]int, len(p.marks))
-	for i, m := range p.marks {
-		there[m] = i - len(p.marks)
-	}
-	slices.SortStableFunc(missed, func(a, b unheard) int { return there[s.nodes[a.node].mark] - there[s.nodes[b.node].mark] })
-	g, behind := &s.rings[ring], make(map[uint32]bool, len(missed))
-	sorted := true
-	for i, m := range missed {
-		behind[m.node] = true
-		sorted = sorted && m.pos == g.pos-uint32(len(missed)-1-i)
-	}
-	if sorted {
-		return
-	}
-	order := make([]uint32, 0, g.count)
-	for i := g.head; i != 0; i = s.nodes[i].next {
-		if !behind[i] {
-			order = append(order, i)
-		}
-	}
-	g.pos += movedRoom + g.count
-	g.base = g.pos - g.count
-	for i := range missed {
-		order = append(order, missed[i].node)
-		missed[i].pos = g.base + uint32(len(order))
-	}
-	g.head, g.tail = order[0], order[len(order)-1]
-	for k, i := range order {
-		s.nodes[i].next = 0
-		if k > 0 {
-			s.nodes[order[k-1]].next = i
-		}
-	}
+	all := append(slices.DeleteFunc(s.aliases[ring], func(o alias) bool { return o.epoch == a.epoch }), a)
+	s.aliases[ring] = all[max(0, len(all)-aliasesMax):]
 }

@@ -3,12 +3,11 @@ package router
 import (
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/slab"
 )
 
 // ring holds the newest messages of a resumable user: positions pos-count+1 to
-// pos. 48 bytes, made when the user becomes resumable: from then on it is told
+// pos. 64 bytes, made when the user becomes resumable: from then on it is told
 // positions, which must not jump while other users of the shard come and go.
 type ring struct {
 	user       uint32
@@ -22,143 +21,55 @@ type ring struct {
 	lruPrev    uint32
 	goneNext   uint32
 	gonePrev   uint32
+	extra      uint32 // of count: holes and detours
+	deaf       uint32 // see sent.go: ms clock since which one of several clients may be away; 0 none
+	turn       uint64 // likewise: up to which message to many a poll has missed none unawares
 }
 
-// node is one message in a ring.
+// node is one position of a ring. Without a message it is the head of a detour, or a
+// hole: who resumes from before that is told of a gap.
 type node struct {
-	msg  slab.Ref // 0: one that the user had on another node
+	msg  slab.Ref
 	next uint32
 	mark uint64 // what the message is called on all nodes; 0 none
 }
 
+// detourMax bounds a detour. Marks of messages are random, and so larger.
+const detourMax = 1 << 16
+
+// detour is how many of the nodes that follow are only for who stands at this one or among
+// them: they are what he has missed on another node. All others go past.
+func (n *node) detour() uint32 {
+	if n.msg != 0 || n.mark > detourMax {
+		return 0
+	}
+	return uint32(n.mark)
+}
+
+// reader goes through the nodes of a ring for a client that is at after.
+type reader struct {
+	pos, after uint32 // pos is of the last node
+	skip       uint32
+}
+
+// meets tells whether the next node is on the client's way.
+func (r *reader) meets(n *node) bool {
+	switch r.pos++; {
+	case int32(r.pos-r.after) <= 0:
+	case r.skip > 0:
+		r.skip--
+	default:
+		r.skip = n.detour()
+		return r.skip == 0
+	}
+	return false
+}
+
+// first is the position before the oldest node.
+func (g *ring) first() uint32 { return g.pos - g.count }
+
 // nodeCost is added to a message's bytes for what keeps it.
 const nodeCost = 64
-
-// Resume asks a Login to make its user resumable, and is filled by it.
-type Resume struct {
-	Ask   bool   // the client told a position
-	Epoch bool   // which is of this node and this start of it
-	After uint32 // the position
-
-	// Elsewhere tells that the position is of another node, and stays good until one of
-	// this node follows.
-	Elsewhere bool
-
-	// Filled by Login.
-	Messages []Replay // newer than After, oldest first; one reference each is the caller's
-	Gap      bool     // something after After is not among them, or After is not known here
-	Pos      uint32   // the newest position; messages routed to the connection have later ones
-	Away     bool     // no session of the user was open
-	Since    uint32   // then the ms clock when the last one ended
-}
-
-// From is the position to resume from as long as none of Messages has come.
-func (q *Resume) From() uint32 {
-	if len(q.Messages) > 0 {
-		return q.Messages[0].Pos - 1
-	}
-	return q.Pos
-}
-
-// Replay is a message held for a user.
-type Replay struct {
-	Msg slab.Ref
-	Pos uint32
-}
-
-// resume makes a user resumable and says what it missed. again is true if the
-// user was logged in on the connection before: then it missed nothing.
-func (s *shard) resume(u uint32, q *Resume, again bool) {
-	if q == nil {
-		return
-	}
-	i := s.makeRing(u)
-	if i == 0 {
-		q.Pos, q.Messages, q.Gap = 0, nil, true
-		return
-	}
-	g := &s.rings[i]
-	if g.count > 0 {
-		s.touch(i)
-	}
-	q.Pos, q.Messages, q.Gap = g.pos, nil, false
-	if again || !q.Ask {
-		return
-	}
-	if q.After == 0 && g.base == s.r.room {
-		q.After = g.base // from the beginning
-	}
-	missed := g.pos - q.After
-	if !q.Epoch || int32(missed) < 0 {
-		q.Gap = true
-		return
-	}
-	q.Messages, q.Gap = s.collect(g, min(missed, g.count))
-	q.Gap = q.Gap || missed > g.count
-}
-
-// Missed returns what was routed to the first user of h after position after
-// and before position before, and has not reached the connection: publishers
-// take positions under the shard's lock, but their deliveries may overtake each
-// other or be refused by a full inbox. One reference of each message is the
-// caller's. gap tells that some of it is not held any more.
-//
-// Only the loop that owns h may call it.
-func (r *Router) Missed(h push.Handle, head Link, after, before uint32) (missed []Replay, gap bool) {
-	r.walk(h, head, func(s *shard, _ Link, e session) bool {
-		i := s.users[e.user].ring
-		if i == 0 {
-			return false
-		}
-		g := s.rings[i]
-		if int32(g.base-after) > 0 {
-			after = g.base // nothing was before
-		}
-		if first := g.pos - g.count; int32(first-after) > 0 {
-			gap = int32(before-after) > 1
-			after = first
-		}
-		held, late := s.collect(&g, g.pos-after)
-		gap = gap || late
-		for _, m := range held {
-			if int32(before-m.Pos) > 0 {
-				missed = append(missed, m)
-			} else {
-				s.r.msgs.Release(m.Msg)
-			}
-		}
-		return false
-	})
-	return missed, gap
-}
-
-// collect retains the newest n messages of a ring. gap tells that the time of one was
-// up, or that it is on another node only.
-func (s *shard) collect(g *ring, n uint32) (out []Replay, gap bool) {
-	if n == 0 {
-		return nil, false
-	}
-	out = make([]Replay, 0, n)
-	now, pos := s.r.clock(), g.pos-g.count
-	for i := g.head; i != 0; i = s.nodes[i].next {
-		pos++
-		switch {
-		case g.pos-pos >= n:
-		case s.lost(i, now):
-			gap = true
-		default:
-			s.r.msgs.Retain(s.nodes[i].msg, 1)
-			out = append(out, Replay{s.nodes[i].msg, pos})
-		}
-	}
-	return out, gap
-}
-
-// lost tells that a message of a ring cannot be delivered any more.
-func (s *shard) lost(node, now uint32) bool {
-	msg := s.nodes[node].msg
-	return msg == 0 || expired(s.r.msgs.Meta(msg).Deadline, now)
-}
 
 // expired compares on the wrapping clock; a deadline of 0 is none.
 func expired(deadline, now uint32) bool { return deadline != 0 && int32(now-deadline) >= 0 }
@@ -174,13 +85,39 @@ func (s *shard) append(u uint32, msg slab.Ref, mark uint64) (pos uint32, held bo
 		g.pos, g.base = 1, 0
 	}
 	limit := uint32(s.r.knobs.ReplayMessages.Get())
-	for g.count > 0 && g.count >= limit {
+	for g.count > 0 && g.count-g.extra >= limit {
 		s.popOldest(i)
 	}
 	if limit > 0 {
 		s.pushNewest(i, msg, mark)
 	}
 	return g.pos, g.count > 0
+}
+
+// aside adds a hole, or a detour with its head, and returns the position of the first node.
+// Such count apart from messages, up to some rings' worth.
+func (s *shard) aside(i uint32, nodes ...node) (pos uint32) {
+	g, n := &s.rings[i], uint32(len(nodes))
+	if g.pos+n < g.pos { // 0 is no position
+		s.emptyRing(i)
+		g.pos, g.base = 0, 0
+	}
+	for g.extra > 0 && int64(g.extra+n) > 4*(s.r.knobs.ReplayMessages.Get()+2) {
+		s.popOldest(i)
+	}
+	g.pos += n
+	g.extra += n
+	s.pushAll(i, nodes)
+	return g.pos - n + 1
+}
+
+// pushAll leaves a ring empty if there is no room for all.
+func (s *shard) pushAll(i uint32, nodes []node) {
+	for _, n := range nodes {
+		if s.pushNewest(i, n.msg, n.mark); s.rings[i].count == 0 {
+			return
+		}
+	}
 }
 
 // makeRing returns the user's ring, a new one if it has none. There are as many
@@ -194,7 +131,7 @@ func (s *shard) makeRing(u uint32) uint32 {
 	if i == 0 {
 		return 0
 	}
-	s.rings[i] = ring{user: u, pos: s.floor + s.r.room, base: s.floor + s.r.room}
+	s.rings[i] = ring{user: u, pos: s.floor, base: s.floor, turn: s.r.turns.Load()}
 	rec.ring = i
 	return i
 }
@@ -206,7 +143,10 @@ func (s *shard) pushNewest(i uint32, msg slab.Ref, mark uint64) {
 		s.emptyRing(i) // positions held must be without a hole
 		return
 	}
-	s.r.msgs.Retain(msg, 1)
+	if msg != 0 {
+		s.r.msgs.Retain(msg, 1)
+		s.r.ringBytes.Add(s.cost(msg))
+	}
 	s.nodes[n] = node{msg: msg, mark: mark}
 	if g.count == 0 {
 		g.head = n
@@ -216,13 +156,25 @@ func (s *shard) pushNewest(i uint32, msg slab.Ref, mark uint64) {
 	}
 	g.tail = n
 	g.count++
-	s.r.ringBytes.Add(s.cost(msg))
 	s.touch(i)
 }
 
 func (s *shard) cost(msg slab.Ref) int64 { return int64(s.r.msgs.Meta(msg).Len) + nodeCost }
 
+// popOldest drops a message, a hole or a whole detour.
 func (s *shard) popOldest(i uint32) {
+	g := &s.rings[i]
+	first := &s.nodes[g.head]
+	n := 1 + first.detour()
+	if first.msg == 0 {
+		g.extra -= n
+	}
+	for range n {
+		s.popNode(i)
+	}
+}
+
+func (s *shard) popNode(i uint32) {
 	g := &s.rings[i]
 	n := g.head
 	msg := s.nodes[n].msg
@@ -242,8 +194,9 @@ func (s *shard) popOldest(i uint32) {
 // emptyRing drops a ring's messages; the numbering stays.
 func (s *shard) emptyRing(i uint32) {
 	for s.rings[i].count > 0 {
-		s.popOldest(i)
+		s.popNode(i)
 	}
+	s.rings[i].extra = 0
 }
 
 // touch makes a ring with messages the most recently used.
@@ -272,8 +225,12 @@ func (s *shard) keep(u uint32) bool {
 // comeBack ends the keeping of a user that has logged in again.
 func (s *shard) comeBack(u uint32, q *Resume) {
 	i := s.users[u].ring
+	g := &s.rings[i]
+	if q == nil || !q.Epoch { // who has left is not who comes
+		g.leftAt(g.since)
+	}
 	if q != nil {
-		q.Away, q.Since = true, s.rings[i].since
+		q.away = true
 	}
 	s.gone.remove(i, s.goneLinks)
 	s.offline--
@@ -288,8 +245,7 @@ func (s *shard) dropRing(i uint32) {
 		s.floor = next
 	}
 	s.users[g.user].ring = 0
-	delete(s.pasts, i)
-	delete(s.pastAt, i)
+	delete(s.aliases, i)
 	s.ringFree.give(i, &g.head)
 }
 

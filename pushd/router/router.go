@@ -65,7 +65,6 @@ type Router struct {
 	came  func(group bool, name []byte)
 	turn  func(group bool, name []byte, there bool)
 	epoch string
-	room  uint32
 	seed  maphash.Seed // per router, so that nobody can aim names at one slot
 	mem   *slab.Mapping
 
@@ -92,8 +91,8 @@ func New(c Config) (*Router, error) {
 		c.UsersMax = 4 << 20
 	}
 	r := &Router{msgs: c.Messages, knobs: c.Knobs, clock: c.Clock, came: c.Came, turn: c.Turn, seed: maphash.MakeSeed()}
-	if c.Epoch != "" {
-		r.epoch, r.room = c.Epoch, movedRoom
+	if r.epoch = c.Epoch; c.Epoch != "" {
+		r.lasts = c.Knobs.ReplayTTL
 	}
 	r.Groups.init(max(1, c.Loops), c.Knobs.GroupsMax)
 	r.Groups.came, r.Groups.turn, r.Groups.clock = c.Came, c.Turn, c.Clock
@@ -168,8 +167,7 @@ const (
 // a replay ring, the message is added to it, with a reference of the ring's
 // own, and pos is its position; otherwise pos is 0.
 //
-// mark is what the message is called on all nodes, 0 nothing. One that the ring has
-// already, since the user came from a node that had it, is Kept.
+// mark is what the message is called on all nodes, 0 nothing.
 func (r *Router) Route(user []byte, msg slab.Ref, mark uint64, dst []push.Handle) (handles []push.Handle, pos uint32, o Outcome) {
 	s, tag := r.lookup(user)
 	s.mu.Lock()
@@ -177,10 +175,6 @@ func (r *Router) Route(user []byte, msg slab.Ref, mark uint64, dst []push.Handle
 	if u == 0 {
 		s.mu.Unlock()
 		return dst, 0, Absent
-	}
-	if s.came(s.users[u].ring, mark) {
-		s.mu.Unlock()
-		return dst, 0, Kept
 	}
 	n, held := len(dst), false
 	dst = s.handles(u, dst)
@@ -233,14 +227,16 @@ func (r *Router) Knows(user []byte) bool {
 }
 
 // Held returns the number of messages in a user's replay ring.
-func (r *Router) Held(user string) int {
+func (r *Router) Held(user string) (n int) {
 	s, tag := r.lookup([]byte(user))
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if _, u := s.find(tag, []byte(user)); u != 0 {
-		if g := s.users[u].ring; g != 0 {
-			return int(s.rings[g].count)
+		for i := s.rings[s.users[u].ring].head; i != 0; i = s.nodes[i].next {
+			if s.nodes[i].msg != 0 {
+				n++
+			}
 		}
 	}
-	return 0
+	return n
 }

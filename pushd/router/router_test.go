@@ -155,7 +155,7 @@ func TestRecordsStaySmall(t *testing.T) {
 	f("user", unsafe.Sizeof(user{}), 36)
 	f("link", unsafe.Sizeof(link{}), 20)
 	f("block", unsafe.Sizeof(block{}), 32)
-	f("ring", unsafe.Sizeof(ring{}), 48)
+	f("ring", unsafe.Sizeof(ring{}), 64)
 	f("node", unsafe.Sizeof(node{}), 16)
 	f("member", unsafe.Sizeof(member{}), 16)
 }

@@ -26,13 +26,12 @@ type shard struct {
 	blkFree  freelist
 	ringFree freelist
 	nodeFree freelist
-	sessions uint32            // user-session pairs
-	offline  uint32            // users kept for their ring only
-	floor    uint32            // position from which the next ring numbers on
-	lru      list              // rings with messages, least recently used first
-	pasts    map[uint32][]past // by ring, of users who were on other nodes
-	pastAt   map[uint32]uint32 // ms clock when the last of them came
-	gone     list              // rings without sessions, in the order they became so
+	sessions uint32             // user-session pairs
+	offline  uint32             // users kept for their ring only
+	floor    uint32             // position from which the next ring numbers on
+	lru      list               // rings with messages, least recently used first
+	aliases  map[uint32][]alias // by ring, of users whose node has stopped
+	gone     list               // rings without sessions, in the order they became so
 }
 
 // user is a record of 36 bytes. Its first session lies in it; most users have

@@ -98,6 +98,7 @@ func (o *output) part(slot uint32, c *Conn) {
 // endPoll ends the response to a long poll. The user's next messages wait in
 // its replay ring until it asks again.
 func (t *Table) endPoll(slot uint32, c *Conn) {
+	t.delivery.answered(slot, c)
 	t.out.control(slot, c, append(t.scratch[:0], wire.LastChunk...))
 	if !c.is(flagKeep) || c.is(flagDead) || t.drain != nil {
 		t.out.end(slot, answered, push.ClosePollDone, "")

@@ -66,6 +66,7 @@ func (s *commands) execute(slot uint32, c *Conn, cmd *wire.Command) (code string
 		if !s.members.mayBind(slot, cmd.Group) {
 			return "forbidden", fmt.Errorf("the token of this connection does not allow group %q: its claim binds must name it", cmd.Group)
 		}
+		defer s.out.announce(slot, nil, []string{cmd.Group})
 		return "group", s.members.bind(slot, c, cmd.Group)
 	case "unbind":
 		return "group", s.members.unbind(slot, c, cmd.Group)
@@ -128,6 +129,7 @@ func (s *commands) login(slot uint32, c *Conn, cmd *wire.Command) error {
 		}
 	}
 	s.tee.also(slot, c, users)
+	s.out.announce(slot, users, s.mail.groupsOf(c))
 	if len(s.Router.Users(s.handle(slot), c.users)) > 1 {
 		c.clear(flagResume) // a position would not say whose it is
 	}

@@ -2,6 +2,7 @@ package session
 
 import (
 	"runtime"
+	"slices"
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/reactor"
@@ -20,7 +21,8 @@ type walk struct {
 	group   uint32
 	cursor  uint32
 	all     bool
-	until   uint32 // slots that existed when an all-walk began
+	polls   map[push.Handle]bool // that have it
+	until   uint32               // slots that existed when an all-walk began
 }
 
 // delivery brings what comes by the inbox to the queues of its receivers.
@@ -52,6 +54,8 @@ func (d *delivery) startWalk(it *reactor.Item) {
 	}
 	if it.Kind == reactor.KindStoredGroup {
 		w.stored, w.receipt = it.StoredSeq(), 0
+	} else {
+		d.Router.Taken(d.Loop.Index, it.Pos)
 	}
 	if d.slots.Live() == 0 {
 		d.endWalk(&w) // nobody to wait for; the loop may be about to end
@@ -114,6 +118,12 @@ func (d *delivery) step(w *walk, slice int) (served int, done bool) {
 			d.mail.toMember(slot, c, w.msg, w.stored)
 			return
 		}
+		if c.proto == push.ProtoPoll {
+			if w.polls == nil {
+				w.polls = map[push.Handle]bool{}
+			}
+			w.polls[d.handle(slot)] = true
+		}
 		d.Messages.Retain(w.msg, 1)
 		became[d.out.offer(slot, c, w.msg, 0)]++
 	}
@@ -138,6 +148,14 @@ func (d *delivery) stepAll(w *walk, slice int, give func(uint32), served *int) (
 		w.cursor++
 	}
 	return w.cursor >= w.until
+}
+
+// answered tells the router of a poll that ends, unless a walk has yet to come to it.
+func (d *delivery) answered(slot uint32, c *Conn) {
+	h, groups := d.handle(slot), d.members.groups.Groups(c.groups)
+	if !slices.ContainsFunc(d.walks, func(w walk) bool { return w.stored == 0 && (w.all || slices.Contains(groups, w.group)) && !w.polls[h] }) {
+		d.Router.Answered(h, c.users, d.mail.groupsOf(c))
+	}
 }
 
 // stop gives up the walks under way.

@@ -2,7 +2,6 @@ package session
 
 import (
 	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/pushd/auth"
 	"github.com/pushfleet/pushfleet/pushd/reactor"
 	"github.com/pushfleet/pushfleet/pushd/router"
 	"github.com/pushfleet/pushfleet/pushd/wire"
@@ -10,9 +9,12 @@ import (
 
 // Others is the other nodes, from which clients come with positions.
 type Others interface {
-	// Recall has the router know what they hold for a user, and calls then when it does or
-	// nobody answers. It does not wait; false if there is nobody to ask.
-	Recall(q router.Recall, then func()) bool
+	// Recall asks what they hold for a user, and calls then with what router.Back needs when
+	// they have answered or are silent. It does not wait; false if there is nobody to ask.
+	Recall(q router.Recall, then func(*router.Recall, *router.Moved)) bool
+	// Announce calls then when they send here what is for these, who are here; sure is false if
+	// one was too slow to say so. It does not wait; false if they do already.
+	Announce(users, groups []string, then func(sure bool)) (waits bool)
 }
 
 // absence is what a client may have missed since it was on another node. While that is
@@ -20,48 +22,60 @@ type Others interface {
 type absence struct {
 	router.Recall
 	last string // position as the client has told it
-	asks bool
-	torn bool // what was stored for his groups may be missing
+	torn bool   // what was stored for his groups may be missing
 }
 
 // cameFrom is nil for a client that shows no position of another node.
-func (h *handshakes) cameFrom(last string, id auth.Identity) *absence {
+func (h *handshakes) cameFrom(last, user string, q *router.Resume) *absence {
 	p, ok := wire.ParsePos(last)
-	if !ok || p.Epoch == h.Epoch || h.Others == nil {
+	if !ok || q == nil || p.Epoch == h.Epoch || h.Others == nil {
 		return nil
 	}
-	return &absence{Recall: router.Recall{User: id.Users[0], Epoch: p.Epoch, After: p.N, Groups: id.Groups}, last: last}
+	return &absence{Recall: router.Recall{User: user, Epoch: p.Epoch, After: p.N, Groups: q.Groups, Poll: q.Poll, Came: q.Pos}, last: last}
 }
 
-// resume fills q with what was missed, if this node knows, or has the others asked.
-func (a *absence) resume(h *handshakes, slot uint32, c *Conn, q *router.Resume) {
-	at := q.Pos
-	if a.asks = !h.back(slot, c, a, q); a.asks {
-		for _, m := range q.Messages {
-			h.Messages.Release(m.Msg)
-		}
-		*q = router.Resume{Pos: at}
-	}
-	q.Elsewhere = a.asks || len(q.Messages) > 0
-}
-
-// back looks up what a client has missed; false if there is a gap.
-func (h *handshakes) back(slot uint32, c *Conn, a *absence, q *router.Resume) bool {
-	all := h.Router.Back(&a.Recall, q)
-	if a.torn || q.Away && h.Router.SentSince(a.Groups, h.deafSince(slot, c, q)) {
-		q.Gap, all = true, false
-	}
-	return all
-}
-
-// ask asks the other nodes what a client has missed.
+// ask asks the other nodes what a client has missed, unless this one has taken over from its node.
 func (h *handshakes) ask(slot uint32, a *absence) {
 	to := h.handle(slot)
 	h.absent[to] = a
-	then := func() { h.Loop.Call(func() { h.answered(to) }) }
-	if !h.Others.Recall(a.Recall, then) {
-		h.answered(to)
+	then := func(q *router.Recall, m *router.Moved) {
+		if !h.Loop.Call(func() { h.answered(to, q, m) }) {
+			h.Router.Forget(m)
+		}
 	}
+	if h.Router.Has(&a.Recall) || !h.Others.Recall(a.Recall, then) {
+		h.out.announce(slot, nil, a.Groups)
+		h.answered(to, &a.Recall, nil)
+	}
+}
+
+// announce holds back all that a connection is to read until the other nodes know of its users
+// and groups: who is told that he is in can be reached from everywhere.
+func (o *output) announce(slot uint32, users, groups []string) {
+	if o.Others == nil {
+		return
+	}
+	to := o.handle(slot)
+	if o.Others.Announce(users, groups, func(sure bool) { o.Loop.Call(func() { o.announced(to, sure) }) }) {
+		o.unknown[to]++
+	}
+}
+
+func (o *output) announced(to push.Handle, sure bool) {
+	if o.unknown[to]--; o.unknown[to] <= 0 {
+		delete(o.unknown, to)
+	}
+	if c := o.at(to); c != nil {
+		if !sure {
+			o.controlFrame(to.Slot(), c, wire.TypeGap, wire.GapReplay(nil, "", ""))
+		}
+		o.markDirty(to.Slot())
+	}
+}
+
+// mute tells that announce holds a connection back.
+func (o *output) mute(slot uint32, c *Conn) bool {
+	return len(o.unknown) > 0 && c.state == StateOpen && o.unknown[o.handle(slot)] > 0
 }
 
 // awaits tells that a connection waits for what other nodes hold.
@@ -70,16 +84,18 @@ func (r *records) awaits(h push.Handle) bool {
 }
 
 // answered goes on with a connection when the other nodes have said what they hold.
-func (h *handshakes) answered(to push.Handle) {
+func (h *handshakes) answered(to push.Handle, asked *router.Recall, m *router.Moved) {
 	a := h.absent[to]
 	delete(h.absent, to)
 	c, slot := h.at(to), to.Slot()
 	if a == nil || c == nil || c.state != StateOpen || c.is(flagDead) {
+		h.Router.Forget(m)
 		return
 	}
 	h.nowMS = reactor.MS(h.Loop.Now())
-	q := &router.Resume{Pos: c.pos}
-	if !h.back(slot, c, a, q) || !c.is(flagResume) { // a further user has logged in: no position holds any more
+	q := &router.Resume{Groups: a.Groups, Poll: a.Poll}
+	h.Router.Back(asked, m, q)
+	if a.torn || h.Router.Unheard(q, h.timeoutMS(slot, c)) || !c.is(flagResume) { // a further user has logged in: no position holds any more
 		q.Gap = true
 	}
 	if !q.Gap && len(q.Messages) == 0 {
@@ -95,7 +111,7 @@ func (h *handshakes) answered(to push.Handle) {
 
 // askNoMore tells all who wait of a gap: another process goes on with them.
 func (h *handshakes) askNoMore() {
-	for to := range h.absent {
-		h.answered(to)
+	for to, a := range h.absent {
+		h.answered(to, &a.Recall, nil)
 	}
 }

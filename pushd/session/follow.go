@@ -18,7 +18,7 @@ func (m *membership) follow(slot uint32, c *Conn, groups []string) (whole bool) 
 		return true
 	}
 	if b := m.mail.box(slot, toGroups); b != nil && first {
-		*b = mailbox{user: toGroups, next: b.next, unread: true}
+		*b = mailbox{user: toGroups, next: b.next, unread: true, came: b.came}
 		m.mail.look(slot)
 	}
 	return first

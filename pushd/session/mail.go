@@ -24,13 +24,14 @@ type Inbox interface {
 }
 
 // mailbox is how far a connection has come with the stored messages of one user, or of
-// all its groups, 104 bytes. While it is behind, new messages are only noted: what was missed is read from
+// all its groups, 112 bytes. While it is behind, new messages are only noted: what was missed is read from
 // the inbox first, and they after it.
 type mailbox struct {
 	user    uint64 // hash of the name; toGroups
 	at      uint64 // newest message that was offered, or that there was to offer; while it is not known, an upper bound or 0
 	sent    uint64 // up to where the client has all, as frames tell it
 	want    uint64 // newest one that is known of
+	came    uint64 // see inbox.Ask
 	marks   [4]uint64
 	seqs    [4]uint32 // of the frames in which marks were sent
 	pos     uint32    // position in the replay ring of what was sent last
@@ -78,6 +79,7 @@ type mail struct {
 	mem    *slab.Mapping
 	todo   []entry // connections to look at in this turn
 	held   held
+	begun  map[uint32]wire.Pos // by slot, of a frame that is partly written: a bind or login must not change the rest
 }
 
 const (
@@ -92,6 +94,7 @@ func (m *mail) open(slots int64) (err error) {
 		return nil
 	}
 	n := slots * mailboxesEach
+	m.begun = map[uint32]wire.Pos{}
 	if m.mem, err = slab.Map(fmt.Sprintf("mail-%d", m.Loop.Index), 4<<10+slots*4+n*128); err != nil {
 		return err
 	}
@@ -148,7 +151,7 @@ func (m *mail) add(slot uint32, user uint64) *mailbox {
 	if !ok {
 		return nil
 	}
-	m.boxes[i] = mailbox{user: user, next: m.first[slot], unread: true}
+	m.boxes[i] = mailbox{user: user, next: m.first[slot], unread: true, came: max(inbox.CameFirst, m.Shared.Inbox.Last())}
 	m.first[slot] = i
 	return &m.boxes[i]
 }
@@ -175,6 +178,7 @@ func (m *mail) leave(slot uint32) {
 		m.free.Give(i)
 	}
 	m.first[slot] = 0
+	delete(m.begun, slot)
 }
 
 // resume goes on behind the position that a client has shown, if any: it has what was
@@ -185,6 +189,12 @@ func (m *mail) resume(slot uint32, c *Conn, user, last string, groups bool) bool
 		return true // nothing is stored
 	}
 	p, _ := wire.ParsePos(last)
+	if p.Came == inbox.CameFirst {
+		p.Came = inbox.CameOnce
+	}
+	for i := m.first[slot]; i != 0 && p.Came > 0; i = m.boxes[i].next {
+		m.boxes[i].came = p.Came
+	}
 	if p.Stored > 0 {
 		b.begin(p.Stored)
 		m.Shared.Inbox.Ack(user, p.Stored)
@@ -256,7 +266,7 @@ func (m *mail) ask(slot uint32, c *Conn, b *mailbox) {
 		return
 	}
 	h, user := m.handle(slot), b.user
-	q := inbox.Ask{After: b.at, Floor: !b.known, First: !b.begun, Got: func(got *inbox.Batch) {
+	q := inbox.Ask{After: b.at, Floor: !b.known, Came: b.came, First: !b.begun, Got: func(got *inbox.Batch) {
 		m.Loop.Call(func() { m.got(h, user, got) })
 	}}
 	if user != toGroups {
@@ -363,7 +373,7 @@ func (m *mail) missed(slot uint32, c *Conn, b *mailbox, got *inbox.Batch) {
 func (m *mail) placeOf(slot uint32, c *Conn) string {
 	if b := m.sole(slot, c); b != nil {
 		p := m.place(slot, c)
-		return string(wire.AppendPos(nil, m.Epoch, b.pos, p.stored, p.groups))
+		return string(wire.Pos{Epoch: m.Epoch, N: b.pos, Stored: p.stored, Groups: p.groups, Came: p.came}.Append(nil))
 	}
 	return ""
 }
@@ -471,7 +481,7 @@ func (m *mail) handOver(slot uint32, to []handover.Mail) []handover.Mail {
 	}
 	for i := m.first[slot]; i != 0; i = m.boxes[i].next {
 		b := &m.boxes[i]
-		one := handover.Mail{User: b.user, At: b.at, Sent: b.sent, Pos: b.pos, Known: b.known, Unread: b.behind()}
+		one := handover.Mail{User: b.user, At: b.at, Sent: b.sent, Pos: b.pos, Known: b.known, Unread: b.behind(), Came: b.came}
 		for k := range b.marked {
 			one.Marks = append(one.Marks, handover.Mark{Seq: b.seqs[k], At: b.marks[k]})
 		}
@@ -491,7 +501,7 @@ func (m *mail) takeOver(slot uint32, c *Conn, from []handover.Mail) {
 		if b == nil {
 			return
 		}
-		b.at, b.sent, b.pos, b.known, b.unread = one.At, one.Sent, one.Pos, one.Known, one.Unread
+		b.at, b.sent, b.pos, b.known, b.unread, b.came = one.At, one.Sent, one.Pos, one.Known, one.Unread, one.Came
 		for _, k := range one.Marks[:min(len(one.Marks), len(b.marks))] {
 			b.marks[b.marked], b.seqs[b.marked] = k.At, k.Seq
 			b.marked++

@@ -11,21 +11,32 @@ import (
 // place is how far a client is: a frame tells of its ring and of its inbox, whichever of
 // both it is from, since clients keep the last position only.
 type place struct {
-	on     bool
-	pos    uint32
-	stored uint64
-	groups uint64
+	on       bool
+	inGroups bool
+	pos      uint32
+	stored   uint64
+	groups   uint64
+	came     uint64
+}
+
+// trim leaves out where the client came in once it is known how far it is.
+func (p *place) trim() {
+	if p.stored != 0 && (p.groups != 0 || !p.inGroups) {
+		p.came = 0
+	}
 }
 
 // place is that of what was sent last.
 func (m *mail) place(slot uint32, c *Conn) (p place) {
 	if b := m.sole(slot, c); b != nil {
 		b.settle(c)
-		p = place{on: true, pos: b.pos, stored: b.sent}
-		if g := m.box(slot, toGroups); g != nil {
+		p = place{on: true, pos: b.pos, stored: b.sent, came: b.came}
+		g := m.box(slot, toGroups)
+		if p.inGroups = g != nil; p.inGroups {
 			g.settle(c)
 			p.groups = g.sent
 		}
+		p.trim()
 	}
 	return p
 }
@@ -43,7 +54,8 @@ func (m *mail) advance(p *place, n *queue.Node, f *wire.Frame) {
 	default:
 		return // to many
 	}
-	f.Pos, f.Stored, f.Groups = p.pos, p.stored, p.groups
+	p.trim()
+	f.Pos, f.Stored, f.Groups, f.Came = p.pos, p.stored, p.groups, p.came
 }
 
 // written notes that a message is in the socket. pos is its position in the ring.

@@ -70,7 +70,7 @@ func TestOrderedGroupsCountForResumption(t *testing.T) {
 	c := r.stream("user=ann&resume=1", "*/*")
 	c.conn.Close()
 	r.eventually("gone", func() bool { return r.table.Live() == 0 })
-	r.do(func() { r.s.Router.NoteSent([]byte("news"), r.table.nowMS) })
+	r.do(func() { r.s.Router.Send([]byte("news")) })
 	r.stream("user=ann&resume=1&last="+c.hello.str("pos"), "*/*").expectType("gap")
 }
 

@@ -32,6 +32,7 @@ type writer struct {
 	start  int // of the run in buf that is not in iov yet
 	total  int
 	frames []int      // lengths of the message frames gathered
+	places []wire.Pos // of those, where messages are stored
 	record []byte     // see joined
 	place  place      // of the frame gathered last
 	one    wire.Frame // the frame to encode: a local one would escape to the heap
@@ -47,7 +48,7 @@ func newWriter() writer {
 
 func (w *writer) reset() {
 	w.buf, w.iov, w.frames = w.buf[:0], w.iov[:0], w.frames[:0]
-	w.start, w.total = 0, 0
+	w.places, w.start, w.total = w.places[:0], 0, 0
 }
 
 func (w *writer) full() bool {
@@ -154,6 +155,9 @@ func short(n, of int, err error) (int, bool, error) {
 // flush writes as much of a connection's queue as the socket takes: the rest
 // of a frame that is partly in it, then control frames, then messages.
 func (o *output) flush(slot uint32, c *Conn) (out uint32, empty bool) {
+	if o.mute(slot, c) {
+		return 0, false
+	}
 	var bytes uint32
 	taken, blocked := o.taken, c.is(flagBlocked)
 	if !c.is(flagBlocked|flagDead) && (c.queue.Sealed > 0 || o.tls.Waiting(slot)) {
@@ -207,7 +211,7 @@ func (o *output) gather(slot uint32, c *Conn) (ctl int) {
 	last := c.queue.Sent
 	if n != nil && c.queue.HeadOff > 0 {
 		last = n.Seq
-		o.gatherFrame(c, n, int(c.queue.HeadOff))
+		o.gatherFrame(slot, c, n, int(c.queue.HeadOff))
 		n = o.queues.After(n)
 	} else if o.gap(slot, c, n) {
 		last = c.queue.Sent
@@ -221,16 +225,24 @@ func (o *output) gather(slot uint32, c *Conn) (ctl int) {
 		return ctl
 	}
 	for ; n != nil && !w.full() && n.Seq == last+1 && !o.queues.Expired(n, o.nowMS); n = o.queues.After(n) {
-		o.gatherFrame(c, n, 0)
+		o.gatherFrame(slot, c, n, 0)
 		last = n.Seq
 	}
 	return ctl
 }
 
-func (o *output) gatherFrame(c *Conn, n *queue.Node, skip int) {
+func (o *output) gatherFrame(slot uint32, c *Conn, n *queue.Node, skip int) {
 	o.next.one = wire.Frame{Seq: n.Seq, Pos: n.Pos, Epoch: o.Epoch, Tail: o.queues.Tail(n)}
 	if o.next.place.on {
 		o.mail.advance(&o.next.place, n, &o.next.one)
+	}
+	if f := &o.next.one; o.mail.first != nil {
+		if skip > 0 {
+			if p, ok := o.mail.begun[slot]; ok {
+				f.Pos, f.Stored, f.Groups, f.Came = p.N, p.Stored, p.Groups, p.Came
+			}
+		}
+		o.next.places = append(o.next.places, f.Position())
 	}
 	o.next.frame(codecs[c.proto], &o.next.one, skip)
 }
@@ -290,6 +302,11 @@ func (o *output) sent(slot uint32, c *Conn, headOff, ctl int) (out, bytes uint32
 	if i < len(w.frames) {
 		c.queue.HeadOff = uint32(n)
 	}
+	if c.queue.HeadOff > 0 && o.mail.first != nil {
+		o.mail.begun[slot] = w.places[i]
+	} else if headOff > 0 {
+		delete(o.mail.begun, slot)
+	}
 	return out, bytes
 }
 
@@ -343,7 +360,7 @@ func (o *output) written(slot uint32, c *Conn, now int64) {
 // control writes a control frame at once if nothing is in its way; what the
 // socket does not take waits in front of all messages.
 func (o *output) control(slot uint32, c *Conn, b []byte) {
-	if c.ctlLen == 0 && c.queue.HeadOff == 0 && !c.is(flagBlocked) {
+	if c.ctlLen == 0 && c.queue.HeadOff == 0 && !c.is(flagBlocked) && !o.mute(slot, c) {
 		n, full, err := o.write(slot, c, b)
 		if err != nil {
 			o.end(slot, abort, push.CloseGone, err.Error())

@@ -148,6 +148,7 @@ type records struct {
 	queues   *queue.Set
 	wheel    wheel
 	dirty    []uint32                 // slots to be written to at the end of the turn
+	unknown  map[push.Handle]int      // see announce
 	absent   map[push.Handle]*absence // clients of which other nodes are asked what they have missed
 	ahead    *ahead                   // while a successor is told of connections that are still served
 	nowMS    uint32
@@ -171,7 +172,7 @@ const connSpace = 512
 
 // open makes room for n connections.
 func (r *records) open(n int64) (err error) {
-	r.absent = map[push.Handle]*absence{}
+	r.absent, r.unknown = map[push.Handle]*absence{}, map[push.Handle]int{}
 	if err = r.mapColumns(n); err != nil {
 		return err
 	}
@@ -277,4 +278,6 @@ func (r *records) ttlMS(c *Conn) int64 {
 	return max(1, int64(c.expires)*1000-r.Loop.Now()/1e6)
 }
 
-func (r *records) position(n uint32) string { return string(wire.AppendPos(nil, r.Epoch, n, 0, 0)) }
+func (r *records) position(n uint32) string {
+	return string(wire.Pos{Epoch: r.Epoch, N: n}.Append(nil))
+}

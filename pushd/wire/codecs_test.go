@@ -76,6 +76,7 @@ func randomFrame(r *rand.Rand) *wire.Frame {
 	f := &wire.Frame{Seq: r.Uint32() >> r.IntN(32), Tail: tail(1 + r.IntN(1<<(1+r.IntN(12))))}
 	if r.IntN(2) == 0 {
 		f.Pos, f.Epoch, f.Stored = 1+r.Uint32N(1<<31)>>r.IntN(31), "zz0919az"[:1+r.IntN(8)], r.Uint64()>>r.IntN(64)*uint64(r.IntN(2))
+		f.Came = r.Uint64() >> r.IntN(64) * uint64(r.IntN(2))
 		f.Groups = r.Uint64() >> r.IntN(64) * uint64(r.IntN(2))
 	}
 	return f
@@ -199,7 +200,7 @@ func (s *script) data(f *wire.Frame) {
 	s.stream = append(append(head, f.Tail...), foot...)
 	e := event{Kind: kindObject, JSON: string(wire.AppendDataHead(nil, f)) + string(f.Tail)}
 	if f.Pos != 0 {
-		e.ID = string(wire.AppendPos(nil, f.Epoch, f.Pos, f.Stored, f.Groups))
+		e.ID = string(f.Position().Append(nil))
 	}
 	s.want = append(s.want, e)
 }

@@ -67,7 +67,7 @@ func FuzzString(f *testing.F) {
 		if err := json.Unmarshal(b, &got); err != nil || got.After != string([]rune(s)) || got.Pos != got.After || !utf8.Valid(b) || bytes.ContainsAny(b, "\r\n") {
 			t.Fatalf("%q becomes %q, reads %q: %v", s, b, got.After, err)
 		}
-		if p, ok := ParsePos(s); ok && string(AppendPos(nil, p.Epoch, p.N, p.Stored, p.Groups)) != s {
+		if p, ok := ParsePos(s); ok && string(p.Append(nil)) != s {
 			t.Fatalf("position %q is not canonical", s)
 		}
 	})

@@ -65,17 +65,18 @@ func TestParsePos(t *testing.T) {
 		if p != want || good != ok {
 			t.Errorf("ParsePos(%q) = %+v, %v; want %+v, %v", in, p, good, want, ok)
 		}
-		if ok && string(AppendPos(nil, p.Epoch, p.N, p.Stored, p.Groups)) != in {
-			t.Errorf("AppendPos of %+v is not %q", p, in)
+		if ok && string(p.Append(nil)) != in {
+			t.Errorf("Append of %+v is not %q", p, in)
 		}
 	}
 	f("k3x9-17", Pos{Epoch: "k3x9", N: 17}, true)
-	f("k3x9-17-4", Pos{"k3x9", 17, 4, 0}, true)
-	f("k3x9-17-4-9", Pos{"k3x9", 17, 4, 9}, true)
-	f("k3x9-17-0-9", Pos{"k3x9", 17, 0, 9}, true)
+	f("k3x9-17-4", Pos{"k3x9", 17, 4, 0, 0}, true)
+	f("k3x9-17-4-9", Pos{"k3x9", 17, 4, 9, 0}, true)
+	f("k3x9-17-0-9", Pos{"k3x9", 17, 0, 9, 0}, true)
+	f("k3x9-17-0-0-9", Pos{"k3x9", 17, 0, 0, 9}, true)
 	f("0-0", Pos{Epoch: "0"}, true)
-	f("0123456789abcdef-4294967295-18446744073709551615", Pos{"0123456789abcdef", 1<<32 - 1, 1<<64 - 1, 0}, true)
-	for _, bad := range []string{"", "-", "a", "a-", "-1", "a--1", "a-+1", "a-01", "a-00", "a-1 ", "a-1-", "a-1-0", "a-1-02", "a-1-2-0", "a-1-2-3-4", "a-1-18446744073709551616", "A-1", "a.b-1", "a-4294967296", "0123456789abcdefg-1", "a-1_0"} {
+	f("0123456789abcdef-4294967295-18446744073709551615", Pos{"0123456789abcdef", 1<<32 - 1, 1<<64 - 1, 0, 0}, true)
+	for _, bad := range []string{"", "-", "a", "a-", "-1", "a--1", "a-+1", "a-01", "a-00", "a-1 ", "a-1-", "a-1-0", "a-1-02", "a-1-2-0", "a-1-2-3-4-5", "a-1-18446744073709551616", "A-1", "a.b-1", "a-4294967296", "0123456789abcdefg-1", "a-1_0"} {
 		f(bad, Pos{}, false)
 	}
 }

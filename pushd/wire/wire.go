@@ -28,10 +28,14 @@ type Frame struct {
 
 	Stored uint64 // position in the inbox; 0 none. With one there is a pos field too
 	Groups uint64 // the same for stored messages to groups
+	Came   uint64 // see Pos
 }
 
 // placed tells that a frame has a position.
 func (f *Frame) placed() bool { return f.Pos != 0 || f.Stored != 0 || f.Groups != 0 }
+
+// Position is that of a frame which has one.
+func (f *Frame) Position() Pos { return Pos{f.Epoch, f.Pos, f.Stored, f.Groups, f.Came} }
 
 // PosLen is the length of a frame's position; 0 if it has none.
 func (f *Frame) PosLen() int {
@@ -39,11 +43,8 @@ func (f *Frame) PosLen() int {
 		return 0
 	}
 	n := len(f.Epoch) + 1 + digits(uint64(f.Pos))
-	if f.Stored != 0 || f.Groups != 0 {
-		n += 1 + digits(f.Stored)
-	}
-	if f.Groups != 0 {
-		n += 1 + digits(f.Groups)
+	for _, v := range told([]uint64{f.Stored, f.Groups, f.Came}) {
+		n += 1 + digits(v)
 	}
 	return n
 }
@@ -69,7 +70,7 @@ type Codec interface {
 
 // HeadMax bounds, in bytes, what Head puts before a tail on any transport, for
 // an epoch of at most EpochMax bytes.
-const HeadMax = 240
+const HeadMax = 288
 
 const (
 	seqKey = `{"seq":`
@@ -85,7 +86,7 @@ func AppendDataHead(dst []byte, f *Frame) []byte {
 		return dst
 	}
 	dst = append(dst, posKey...)
-	dst = AppendPos(dst, f.Epoch, f.Pos, f.Stored, f.Groups)
+	dst = f.Position().Append(dst)
 	return append(dst, '"', ',')
 }
 
@@ -109,19 +110,20 @@ func digits(n uint64) int {
 // EpochMax bounds the epoch of a position, in bytes.
 const EpochMax = 16
 
-// AppendPos appends the position "EPOCH-N", with "-STORED" and then "-GROUPS" behind it
-// as far as these are not 0.
-func AppendPos(dst []byte, epoch string, n uint32, stored, groups uint64) []byte {
-	dst = append(dst, epoch...)
-	dst = append(dst, '-')
-	dst = strconv.AppendUint(dst, uint64(n), 10)
-	if stored != 0 || groups != 0 {
-		dst = strconv.AppendUint(append(dst, '-'), stored, 10)
-	}
-	if groups != 0 {
-		dst = strconv.AppendUint(append(dst, '-'), groups, 10)
+// Append appends "EPOCH-N-STORED-GROUPS-CAME", without zeros at the end but for N.
+func (p Pos) Append(dst []byte) []byte {
+	dst = strconv.AppendUint(append(append(dst, p.Epoch...), '-'), uint64(p.N), 10)
+	for _, v := range told([]uint64{p.Stored, p.Groups, p.Came}) {
+		dst = strconv.AppendUint(append(dst, '-'), v, 10)
 	}
 	return dst
+}
+
+func told(v []uint64) []uint64 {
+	for len(v) > 0 && v[len(v)-1] == 0 {
+		v = v[:len(v)-1]
+	}
+	return v
 }
 
 // Pos is a position: what a client has had.
@@ -130,15 +132,16 @@ type Pos struct {
 	N      uint32 // messages to its user that are not stored
 	Stored uint64 // up to where it has those that are; 0 unknown
 	Groups uint64 // the same for its groups
+	Came   uint64 // while one of these two is unknown: how far the inbox was when the client came
 }
 
-// ParsePos reads what AppendPos writes: an epoch of 1 to EpochMax characters
+// ParsePos reads what Append writes: an epoch of 1 to EpochMax characters
 // of [0-9a-z], a dash, and decimal numbers without leading zeros, of which the last is
 // not 0 unless it is the first. N is good as 0: it stands before the first message of
 // its epoch.
 func ParsePos(s string) (p Pos, ok bool) {
-	parts := strings.SplitN(s, "-", 5)
-	if len(parts) < 2 || len(parts) > 4 || parts[0] == "" || len(parts[0]) > EpochMax {
+	parts := strings.SplitN(s, "-", 6)
+	if len(parts) < 2 || len(parts) > 5 || parts[0] == "" || len(parts[0]) > EpochMax {
 		return p, false
 	}
 	for _, c := range []byte(parts[0]) {
@@ -146,7 +149,7 @@ func ParsePos(s string) (p Pos, ok bool) {
 			return p, false
 		}
 	}
-	var v [3]uint64
+	var v [4]uint64
 	for i, part := range parts[1:] {
 		bits := 64
 		if i == 0 {
@@ -159,7 +162,7 @@ func ParsePos(s string) (p Pos, ok bool) {
 	if last := len(parts) - 2; last > 0 && v[last] == 0 {
 		return p, false
 	}
-	return Pos{parts[0], uint32(v[0]), v[1], v[2]}, true
+	return Pos{parts[0], uint32(v[0]), v[1], v[2], v[3]}, true
 }
 
 func parseNumber(s string, bits int) (n uint64, ok bool) {

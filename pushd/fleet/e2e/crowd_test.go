@@ -91,7 +91,6 @@ func newCrowd(t testing.TB, f *fleet, h *history, n int, silence time.Duration, 
 		if together {
 			d.told = f.nodes[0].addr
 		}
-		h.clients[i].polls = d.proto == push.ProtoPoll
 		claims := jwt.MapClaims{"sub": userName(user), "exp": time.Now().Add(24 * time.Hour).Unix(), "groups": []string{groupName(group)}}
 		var err error
 		if d.token, err = jwt.NewWithClaims(jwt.SigningMethodHS256, claims).SignedString(f.key); err != nil {
@@ -270,6 +269,22 @@ func (c *crowd) message(node, i int, text []byte) {
 		d.pos = f.Pos
 	}
 	c.h.clients[i].notes = append(c.h.clients[i].notes, s)
+}
+
+// wander has one client after the other hang up and come back at once, until ctx ends.
+func (c *crowd) wander(ctx context.Context) {
+	for ; ctx.Err() == nil; time.Sleep(3 * time.Millisecond) {
+		i := rand.IntN(len(c.devices))
+		d := &c.devices[i]
+		d.mu.Lock()
+		if d.proto == push.ProtoPoll {
+			d.told = c.fleet.nodes[rand.IntN(len(c.swarms))].addr
+		} else if d.open {
+			d.code = 4200
+			_ = c.swarms[d.node].Hang(i, false) // closed follows
+		}
+		d.mu.Unlock()
+	}
 }
 
 // watch gives up connections that are silent.

@@ -13,8 +13,6 @@ import (
 // number is its index.
 type history struct {
 	began   time.Time
-	notice  uint32 // ms until all nodes know of a client that came, as docs/protocol.md says
-	rolling bool   // all nodes restart without a pause: see the known fault in docs/protocol.md, Resume
 	mu      sync.Mutex
 	sent    []message
 	clients []client
@@ -69,16 +67,8 @@ func (m *message) sure() bool {
 // client is one device of a user, and what it saw in this order.
 type client struct {
 	user  int
-	group int  // that its token names
-	polls bool // it asks again and again
+	group int // that its token names
 	notes []note
-}
-
-// came tells whether a client came less than so many ms before.
-func (c *client) came(at, within uint32) bool {
-	return slices.ContainsFunc(c.notes, func(s note) bool {
-		return (s.what == cameBack || s.what == cameNew) && s.at <= at && at-s.at < within
-	})
 }
 
 // note is one thing that a client saw.

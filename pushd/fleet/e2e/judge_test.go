@@ -93,8 +93,6 @@ func (j *bench) client(i int) {
 			anew := slices.ContainsFunc(c.notes[before:at], func(s note) bool { return s.what == cameNew })
 			if again := anew || m.kept() || len(m.to.users) == 0; again && opened > before || m.asked > 1 {
 				j.v.counts["doubled for a reason"]++
-			} else if j.h.rolling && !m.stored {
-				j.v.counts["KNOWN FAULT, doubled"]++
 			} else {
 				j.v.fault("doubled", "client %d of %s got message %d twice, at %d and %d ms", i, userName(c.user), n, c.notes[before].at, s.at)
 			}
@@ -115,8 +113,6 @@ func (j *bench) client(i int) {
 		case n >= last[l]:
 		case m.asked > 1 && later.at < m.done:
 			j.v.counts["sent again behind later lines"]++
-		case j.h.rolling && !m.stored:
-			j.v.counts["KNOWN FAULT, out of order"]++
 		default:
 			j.v.fault("order", "client %d of %s got message %d (%s) after %d (%s) of the same publisher, at %d ms", i, userName(c.user), n, m, last[l], later, s.at)
 		}
@@ -128,19 +124,8 @@ func (j *bench) client(i int) {
 			if _, ok := first[n]; ok || j.said(c, n) {
 				continue
 			}
-			switch m := &j.h.sent[n]; {
-			case c.polls && len(m.to.users) == 0:
-				j.v.counts["missed between polls"]++ // as docs/protocol.md says
-			case c.came(m.at, j.h.notice):
-				j.v.counts["missed by who just came"]++
-			case m.answer.Stored > 0:
-				// Who connects while a node has no store yet has no place in it, and begins
-				// where another client of the user, or the group, is by then.
-				j.v.counts["stored, and missed by one of the clients"]++
-			default:
-				j.silent[n]++
-				j.example[n] = i
-			}
+			j.silent[n]++
+			j.example[n] = i
 		}
 	}
 }

@@ -1,11 +1,13 @@
 package e2e
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os/exec"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/push"
@@ -33,7 +35,6 @@ func (f *fleet) pushctl(says string, args ...string) {
 // TestOperator does to a fleet what operators do, and no message may be lost by it.
 func TestOperator(t *testing.T) {
 	underTraffic(t, true, func(c *crowd, check *publisher) {
-		c.h.rolling = true
 		c.trace(t, check)
 		c.drain(t)
 		out, _ := c.fleet.command("restart", "--all", "--soak", "0s", "--rate", "1000/s").CombinedOutput() // in the end a busy machine may make one worse off
@@ -43,6 +44,22 @@ func TestOperator(t *testing.T) {
 		c.fleet.healthy()
 		c.whole(t)
 		c.job(t, check)
+	})
+}
+
+// TestRestlessClients has clients change nodes all the time, also while one node after the other restarts.
+func TestRestlessClients(t *testing.T) {
+	underTraffic(t, false, func(c *crowd, _ *publisher) {
+		ctx, cancel := context.WithCancel(t.Context())
+		var work sync.WaitGroup
+		defer work.Wait()
+		defer cancel()
+		work.Go(func() { c.wander(ctx) })
+		for _, n := range c.fleet.nodes {
+			n.proc.Term(t)
+			n.run()
+			c.fleet.healthy()
+		}
 	})
 }
 

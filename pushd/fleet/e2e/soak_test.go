@@ -56,7 +56,7 @@ func underTraffic(t *testing.T, together bool, do func(*crowd, *publisher)) {
 	beat := time.Duration(2+clients/2000) * time.Second
 	f := startFleet(t, 3, slices.Concat(beats(beat), roomFor(clients), []string{"--inbox", "3", "--knob", "inbox.bytes_max=64MB",
 		"--knob", "send.users_max=1M", "--knob", "drain.window=" + (beat / 2).String()})...)
-	h := &history{began: time.Now(), notice: 1000}
+	h := &history{began: time.Now()}
 	c := newCrowd(t, f, h, clients, 3*beat, together)
 
 	ctx, cancel := context.WithCancel(t.Context())
@@ -222,9 +222,9 @@ func (c *crowd) lacks(n int) (count int) {
 		d := &c.devices[i]
 		d.mu.Lock()
 		notes := c.h.clients[i].notes
-		found := d.proto == push.ProtoPoll && c.h.sent[n].to.toAll() // see the judge
+		found := false
 		for k := len(notes) - 1; k >= 0 && notes[k].at >= c.h.sent[n].at && !found; k-- {
-			found = notes[k].what == got && int(notes[k].msg) == n || notes[k].what == gap || notes[k].what == cameNew
+			found = notes[k].what == got && int(notes[k].msg) == n || !c.h.sent[n].kept() && notes[k].what == gap || notes[k].what == cameNew
 		}
 		d.mu.Unlock()
 		if !found {

@@ -1,0 +1,175 @@
+package router
+
+import (
+	"sync/atomic"
+
+	"github.com/pushfleet/pushfleet/internal/keyed"
+	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/push"
+)
+
+// What is sent to many is not held. Who comes back is told of a gap if there was some since he
+// may have stopped hearing: by the clock for a connection that broke, by count for a poll, which
+// is away for less than a tick of it.
+
+// places is how many groups are told apart. As they share them, a gap may be for another one.
+const places = 1024
+
+// sends knows when groups were sent something. It outlives their members, who may come back.
+type sends struct {
+	sent     [places]atomic.Uint32  // ms clock of the last message
+	sentTurn [places]atomic.Uint64  // and which one that was
+	turns    atomic.Uint64          // messages to many so far
+	left     [places]atomic.Uint32  // ms clock when the last member of a group left
+	coming   [][places]atomic.Int32 // by loop: messages that it has not taken yet
+	lasts    *knob.Duration         // how long other nodes send to a group that all have left; nil without any
+	clock    func() uint32          // nil: nobody asks
+	secret   keyed.Key
+}
+
+// Place stands for a group, or for everybody if it has no name. It is never 0.
+func (g *sends) Place(group []byte) uint32 {
+	if len(group) == 0 {
+		return places
+	}
+	return 1 + uint32(g.secret.Sum(group)%(places-1))
+}
+
+// Send notes a message to a group, or to everybody, and tells the group's index and the loops
+// that are to get it. For each of them Taken must follow.
+func (g *Groups) Send(name []byte) (idx, place uint32, on LoopSet) {
+	place = g.Place(name)
+	g.mu.RLock() // who joins is either found, or finds the note
+	defer g.mu.RUnlock()
+	if e := g.byName[string(name)]; e != nil {
+		idx, on = e.id, e.on
+	}
+	for loop := range g.loops {
+		if len(name) == 0 || on.Has(loop) {
+			on.set(loop, true)
+			g.coming[loop][place%places].Add(1)
+		}
+	}
+	g.sent[place%places].Store(max(1, g.clock()))
+	last, turn := &g.sentTurn[place%places], g.turns.Add(1)
+	for was := last.Load(); was < turn && !last.CompareAndSwap(was, turn); {
+		was = last.Load()
+	}
+	return idx, place, on
+}
+
+// Taken says that a message of Send has come to a loop, or never will.
+func (g *sends) Taken(loop int, place uint32) {
+	if place != 0 {
+		g.coming[loop][place%places].Add(-1)
+	}
+}
+
+// KnowsGroup tells whether a group has members here, or had some who may come back to
+// what they missed.
+func (r *Router) KnowsGroup(name []byte) bool {
+	if idx, _ := r.GroupLookup(name); idx != 0 {
+		return true
+	}
+	at := r.left[r.Place(name)%places].Load()
+	return at != 0 && r.Keeps() && int64(r.clock()-at) < r.knobs.ReplayTTL.Get().Milliseconds()
+}
+
+// lapse takes it that a group without members was sent something when other nodes stopped telling.
+func (g *sends) lapse(place uint32) {
+	left, sent := g.left[place].Load(), g.sent[place].Load()
+	if left == 0 || g.lasts == nil {
+		return
+	}
+	if at := left + uint32(g.lasts.Get().Milliseconds()); int32(g.clock()-at) >= 0 {
+		g.sent[place].CompareAndSwap(sent, later(sent, at))
+	}
+}
+
+// later is that of two times of the ms clock; 0 is never.
+func later(a, b uint32) uint32 {
+	if a == 0 || b != 0 && int32(b-a) > 0 {
+		return b
+	}
+	return a
+}
+
+// lastSent is the last message to everybody or to one of some groups.
+func (g *sends) lastSent(groups []string) (at uint32, turn uint64) {
+	at, turn = g.sent[0].Load(), g.sentTurn[0].Load()
+	for _, name := range groups {
+		p := g.Place([]byte(name)) % places
+		at, turn = later(at, g.sent[p].Load()), max(turn, g.sentTurn[p].Load())
+	}
+	return at, turn
+}
+
+// absence is since when a client that comes back may not have heard.
+type absence struct {
+	away  bool   // its connection is known to have ended
+	since uint32 // ms clock of that, else of now
+	turn  uint64 // see ring
+
+	elsewhere bool   // it was on another node,
+	sent      uint32 // which had the last message to many then
+}
+
+func (s *shard) absence(g *ring, away bool) absence {
+	a := absence{away: away, since: s.r.clock(), turn: g.turn}
+	if g.deaf != 0 {
+		a.since = g.deaf
+	} else if away {
+		a.since = g.since
+	}
+	return a
+}
+
+// leftAt notes that a client is away though its user is not.
+func (g *ring) leftAt(at uint32) {
+	if g.deaf == 0 {
+		g.deaf = max(1, at)
+	}
+}
+
+// listen notes that a client hears from now on. Nothing tells which of several it is. So
+// once one has missed something, a hole says that to all who are away.
+func (s *shard) listen(i uint32, q *Resume) {
+	g, now := &s.rings[i], s.r.turns.Load()
+	q.absence = s.absence(g, q.away)
+	switch {
+	case g.deaf != 0 && s.r.Unheard(q, 0):
+		s.aside(i, node{})
+		g.deaf, g.turn = 0, now
+	case g.deaf == 0 && q.away:
+		g.turn = now
+	}
+}
+
+// Unheard tells whether a client that came back, and is in its groups again, may have missed a
+// message to many. A connection is found dead timeout ms after it is.
+func (r *Router) Unheard(q *Resume, timeout uint32) bool {
+	at, turn := q.sent, q.turn
+	if !q.elsewhere {
+		at, turn = r.lastSent(q.Groups)
+	}
+	if q.Poll && q.away {
+		timeout = 0
+	}
+	return at != 0 && int32(at-q.since+timeout) > 0 || q.Poll && turn > q.turn
+}
+
+// Answered notes that a poll ends with all to many that its loop has taken. Only that loop may call it.
+func (r *Router) Answered(h push.Handle, head Link, groups []string) {
+	turn, coming := r.turns.Load(), &r.coming[h.Loop()]
+	n := coming[0].Load()
+	for _, name := range groups {
+		n += coming[r.Place([]byte(name))%places].Load()
+	}
+	r.walk(h, head, func(s *shard, _ Link, e session) bool {
+		i := s.users[e.user].ring
+		if _, sessions := s.holds(e.user, 0); n == 0 && i != 0 && sessions <= 1 && s.rings[i].deaf == 0 {
+			s.rings[i].turn = turn
+		}
+		return false
+	})
+}

@@ -1,0 +1,44 @@
+package router
+
+import "testing"
+
+// A client is away for long, while another one of its user stays and reconnects.
+func TestOneOfSeveralClientsMissesItsGroup(t *testing.T) {
+	b := newBench(t, 100)
+	defer b.close()
+	links := map[uint32]Link{}
+	back := func(slot, pos uint32) (now uint32, gap bool) {
+		b.Drop(h(slot), links[slot])
+		q := &Resume{Ask: true, Epoch: true, After: pos, Groups: []string{"room"}}
+		links[slot] = b.login(t, "u", slot, q)
+		return q.Pos, q.Gap || b.Unheard(q, 1000)
+	}
+	first, _ := back(1, 0)
+	back(2, 0)
+	b.Drop(h(1), links[1])
+	b.now += 10
+	b.Send([]byte("room"))
+	b.now += 1_000_000
+	back(2, first)
+	now, gap := back(1, first)
+	if _, again := back(1, now); !gap || again {
+		t.Errorf("gap: %v, and the next time: %v", gap, again)
+	}
+}
+
+func TestAPollThatEndsBeforeAMessageComesToItsLoop(t *testing.T) {
+	for _, taken := range []bool{false, true} {
+		b := newBench(t, 100)
+		q := &Resume{Epoch: true, Poll: true}
+		l := b.login(t, "u", 1, q)
+		if _, place, _ := b.Send(nil); taken {
+			b.Taken(h(1).Loop(), place)
+		}
+		b.Answered(h(1), l, nil)
+		b.Drop(h(1), l)
+		if b.login(t, "u", 2, q); b.Unheard(q, 1000) == taken {
+			t.Errorf("the loop has taken it: %v, and so is the gap", taken)
+		}
+		b.close()
+	}
+}

@@ -1,0 +1,174 @@
+package session
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/auth"
+	"github.com/pushfleet/pushfleet/pushd/router"
+	"github.com/pushfleet/pushfleet/pushd/wire"
+)
+
+// welcome turns a request into a session.
+func (h *handshakes) welcome(slot uint32, r *wire.Request, id auth.Identity) {
+	c := &h.conns[slot]
+	c.proto = r.Proto
+	for _, u := range id.Users {
+		id.Groups = append(id.Groups, h.Router.Orders.Groups(u)...)
+	}
+	groups := slices.Clip(id.Groups)
+	for _, u := range id.Users {
+		groups = append(groups, h.mail.follows(u)...)
+	}
+	var resume *router.Resume
+	if r.Resume && len(id.Users) == 1 {
+		c.set(flagResume) // a position is of one user; with several it would not say whose
+		resume = h.resumption(r.Last)
+		resume.Groups, resume.Poll = groups, r.Proto == push.ProtoPoll
+	} else if r.Last != "" {
+		defer func() { h.out.controlFrame(slot, c, wire.TypeGap, wire.GapReplay(nil, r.Last, "")) }()
+	}
+	c.clear(flagKeep)
+	if r.KeepAlive && r.Proto == push.ProtoPoll {
+		c.set(flagKeep)
+	}
+	if r.TextPing {
+		c.set(flagTextPing)
+	}
+	c.readLeft, c.readAt = uint16(h.Knobs.ReadRate.Get()), h.nowMS
+	h.setExpiry(c, id.Expires)
+	h.heartbeat.offer(slot, c, r.Network)
+	r.RetryMS = h.Knobs.RetryMS()
+	h.members.permit(slot, id)
+	h.enterApp(c, id.Users[0])
+	h.totals.Open[push.ProtoNone]--
+	h.totals.Open[r.Proto]++
+	h.setState(slot, StateOpen)
+	if h.Tracer.Active() {
+		h.trace.opened(slot, c, id.Users)
+	}
+	if err := h.members.loginAll(slot, c, id.Users, resume); err != nil {
+		h.greet(slot, c, r, h.startOf(slot, c, resume))
+		h.out.end(slot, graceful, whyRefused(err), err.Error())
+		return
+	}
+	whole := resume == nil || h.mail.resume(slot, c, id.Users[0], r.Last, len(id.Groups) > 0)
+	unbound := h.bindAll(slot, c, id.Groups)
+	if away := h.cameFrom(r.Last, id.Users[0], resume); away != nil {
+		c.pos, away.torn = resume.Pos, !whole
+		h.greet(slot, c, r, r.Last) // it stays good until one of this node follows
+		h.ask(slot, away)
+	} else {
+		if resume != nil && resume.Ask && (!whole || h.Router.Unheard(resume, h.timeoutMS(slot, c))) {
+			resume.Gap = true // what goes to many is held only if it is stored
+		}
+		h.greet(slot, c, r, h.startOf(slot, c, resume))
+		h.replay(slot, c, r.Last, resume)
+		h.out.announce(slot, id.Users, groups)
+	}
+	if unbound != nil {
+		h.out.error(slot, c, nil, "group", unbound.Error())
+	}
+	if r.Proto == push.ProtoPoll {
+		h.due(slot, duePoll, r.Poll)
+	}
+	h.heartbeat.watchSilence(c)
+	h.tee.sample(slot, c, id.Users, id.Groups, r.Poll)
+	h.markDirty(slot)
+}
+
+// bindAll joins the groups of a request. What fails is told in one frame: a
+// token may name so many that a frame each would not fit.
+func (h *handshakes) bindAll(slot uint32, c *Conn, groups []string) error {
+	failed, first := 0, error(nil)
+	for _, g := range groups {
+		if err := h.members.bind(slot, c, g); err != nil {
+			if failed++; first == nil {
+				first = fmt.Errorf("group %q: %w", g, err)
+			}
+		}
+	}
+	if failed > 0 {
+		return fmt.Errorf("%d of %d groups not joined; %w", failed, len(groups), first)
+	}
+	return nil
+}
+
+// greet queues the response head and the hello frame, after the users were
+// logged in: whoever has seen the hello can be reached.
+func (h *handshakes) greet(slot uint32, c *Conn, r *wire.Request, pos string) {
+	codec := codecs[c.proto]
+	b := codec.Hello(h.scratch[:0], r)
+	hello := wire.Hello(make([]byte, 0, 128), h.handle(slot).String(), int(h.interval(slot, c).Milliseconds()), h.ttlMS(c), r.RetryMS, h.Epoch, pos)
+	h.out.queueControl(slot, c, codec.Control(b, wire.TypeHello, pos, hello))
+}
+
+// startOf is the position of a hello. Where there is a gap, that tells it: a hello with one could
+// be all that arrives.
+func (h *handshakes) startOf(slot uint32, c *Conn, resume *router.Resume) string {
+	if resume == nil || resume.Gap {
+		return ""
+	}
+	return h.placed(slot, c, resume.From())
+}
+
+// placed is a position in the ring of the user, and in its inbox what the client has.
+func (h *handshakes) placed(slot uint32, c *Conn, n uint32) string {
+	if b := h.mail.sole(slot, c); b != nil {
+		b.pos = n
+		return h.mail.placeOf(slot, c)
+	}
+	return h.position(n)
+}
+
+// resumption asks for what came after the client's last position, if it told
+// one.
+func (h *handshakes) resumption(last string) *router.Resume {
+	q := &router.Resume{Ask: last != ""}
+	if p, ok := wire.ParsePos(last); ok && p.Epoch == h.Epoch {
+		q.Epoch, q.After = true, p.N
+	}
+	return q
+}
+
+// timeoutMS is how long a connection like this one may be dead before its heartbeat fails.
+func (h *handshakes) timeoutMS(slot uint32, c *Conn) uint32 {
+	longer := time.Duration(0)
+	if h.paces[slot] != 0 {
+		longer = h.longer(c.proto, paceSteps)
+	}
+	return uint32((h.Knobs.Timeout[c.proto].Get() + longer).Milliseconds())
+}
+
+// replay offers what a resumable client missed after its last position.
+func (h *handshakes) replay(slot uint32, c *Conn, last string, resume *router.Resume) {
+	if resume == nil {
+		return
+	}
+	c.pos = resume.Pos
+	if resume.Gap {
+		pos := h.placed(slot, c, resume.From())
+		gap := wire.GapReplay(nil, last, pos)
+		h.out.control(slot, c, codecs[c.proto].Control(make([]byte, 0, len(gap)+128), wire.TypeGap, pos, gap))
+	}
+	for _, m := range resume.Messages {
+		h.out.offer(slot, c, m.Msg, m.Pos)
+	}
+}
+
+// whyRefused is the reason for a login that the register refuses. What passes by
+// itself must not tell the client to stay away.
+func whyRefused(err error) push.CloseReason {
+	switch {
+	case errors.Is(err, router.ErrSessions):
+		return push.CloseSessions
+	case errors.Is(err, router.ErrFull):
+		return push.CloseMaxConns
+	case errors.Is(err, router.ErrBarred):
+		return push.CloseKicked
+	}
+	return push.CloseAuth
+}
