@@ -84,6 +84,12 @@ func (c *Client) AddMember(ctx context.Context, group, user string) (m Moved, er
 	return m, err
 }
 
+// Follow has a user follow a group for good.
+func (c *Client) Follow(ctx context.Context, user, group string) (f Follows, err error) {
+	err = c.do(ctx, http.MethodPut, userPath(user)+"/groups/"+escape(group), nil, nil, &f)
+	return f, err
+}
+
 // RemoveMember takes a user out of a group.
 func (c *Client) RemoveMember(ctx context.Context, group, user string) (m Moved, err error) {
 	err = c.do(ctx, http.MethodDelete, groupPath(group)+"/"+escape(user), nil, nil, &m)

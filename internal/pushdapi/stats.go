@@ -65,6 +65,14 @@ type Inbox struct {
 	Parked     uint64 `json:"parked"`     // given up: sent inbox.tries_max times, and never acknowledged
 
 	DroppedBy map[string]uint64 `json:"dropped_by,omitempty"` // by the bound that they were over
+	Stores    []Store           `json:"stores,omitempty"`     // the nodes with --inbox that this one knows of
+}
+
+// Store is a node that keeps stored messages.
+type Store struct {
+	Node   string `json:"node"`
+	Copies int    `json:"copies"`           // its --inbox
+	Brings bool   `json:"brings,omitempty"` // what it has kept alone is not with the other two yet
 }
 
 // Why stored messages are missed: inbox.messages_max, inbox.user_bytes_max.

@@ -28,6 +28,9 @@ func (e *Engine) HoldStore(held bool) {
 	}
 }
 
+// Held tells that there is no store yet, since a node brings streams.
+func (e *Engine) Held() bool { return e.held.Load() || e.bringing.Load() }
+
 // wake has those look again who wait for peers to change.
 func (e *Engine) wake() {
 	peers, _ := e.Peers()
@@ -82,20 +85,11 @@ func (e *Engine) bring(brought func()) {
 }
 
 func (e *Engine) bringOnce(ctx context.Context, dir string) error {
-	s, err := server.NewServer(&server.Options{ServerName: e.cfg.Node, DontListen: true, NoSigs: true, NoLog: true, JetStream: true, StoreDir: dir, MaxPayload: payloadMax})
+	from, end, err := e.private(dir)
 	if err != nil {
 		return err
 	}
-	defer func() { s.Shutdown(); s.WaitForShutdown() }()
-	s.Start()
-	if !s.ReadyForConnections(startMax) {
-		return errors.New("the old store does not open")
-	}
-	from, err := nats.Connect("", nats.InProcessServer(s))
-	if err != nil {
-		return err
-	}
-	defer from.Close()
+	defer end()
 	to, err := nats.Connect("", nats.InProcessServer(e.server))
 	if err != nil {
 		return err

@@ -46,6 +46,8 @@ type Store struct {
 	Copies string
 	// Brought is called when those have what this node Brings; may be nil.
 	Brought func()
+	// Blanks are subjects whose messages mean nothing, each with more than its stream takes in a second.
+	Blanks map[string]int
 }
 
 // Engine is open until Close.
@@ -142,7 +144,7 @@ func (e *Engine) Dial(p keeperapi.Peer) (*nats.Conn, error) {
 
 // Store returns a new connection to where JetStream is, or why there is none.
 func (e *Engine) Store() (*nats.Conn, error) {
-	if e.Copies() == 0 || e.held.Load() || e.bringing.Load() {
+	if e.Copies() == 0 || e.Held() {
 		return nil, ErrNoStore
 	}
 	if e.server == nil || e.cfg.Store != nil {

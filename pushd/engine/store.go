@@ -88,6 +88,9 @@ func (e *Engine) keep(o *server.Options) (err error) {
 	if err := os.MkdirAll(o.StoreDir, 0o700); err != nil {
 		return err
 	}
+	if err := e.rebooted(); err != nil {
+		e.cfg.Log.Warn("if the machine has lost power, clients may skip the first messages that are stored now", "err", err)
+	}
 	if o.JetStreamMaxStore = s.Max; s.Max == 0 {
 		if o.JetStreamMaxStore, err = room(o.StoreDir); err != nil {
 			return err

@@ -85,7 +85,7 @@ func (f *floors) write() {
 	f.mu.Unlock()
 	for user, to := range dirty {
 		data, _ := json.Marshal(to)
-		if f.b.Conn.Publish(subjectFloor+string(appendName(nil, []byte(user))), data) != nil {
+		if f.b.Conn.Publish(floorSubject(user), data) != nil {
 			return
 		}
 	}
@@ -94,12 +94,14 @@ func (f *floors) write() {
 	}
 }
 
+func floorSubject(user string) string { return subjectFloor + string(appendName(nil, []byte(user))) }
+
 // of returns the floor of a user; the zero one if it has acknowledged nothing.
 func (f *floors) of(user string) (at floor, err error) {
 	f.mu.Lock()
 	here, ok := f.dirty[user]
 	f.mu.Unlock()
-	m, err := f.b.Conn.Request("$JS.API.DIRECT.GET."+streamFloors+"."+subjectFloor+string(appendName(nil, []byte(user))), nil, readMax)
+	m, err := f.b.Conn.Request("$JS.API.DIRECT.GET."+streamFloors+"."+floorSubject(user), nil, readMax)
 	switch {
 	case err != nil:
 		return at, errors.Join(ErrStore, err)

@@ -120,6 +120,7 @@ func (b *Inbox) Start() error {
 func (b *Inbox) Close() {
 	b.stop()
 	b.tasks.Wait()
+	b.reader.close()
 }
 
 // Figures are what it has done since Start, and what it does now.
@@ -187,26 +188,18 @@ func (b *Inbox) open(ctx context.Context) error {
 	b.first.Store(info.State.FirstSeq)
 	if last := b.last.Load(); last == 0 || last > info.State.LastSeq { // the latter of a store that is lost
 		if last = info.State.LastSeq; !b.Since.IsZero() && info.State.Msgs > 0 && info.State.LastTime.After(b.Since) {
-			if last, err = b.before(ctx, b.Since); err != nil {
+			_, next, err := b.fromLeader(ctx, streamMessages, fmt.Appendf(nil, `{"next_by_subj":">","start_time":%q}`, b.Since.UTC().Format(time.RFC3339Nano)))
+			if bad, ok := errors.AsType[*jetstream.APIError](err); err != nil && (!ok || bad.Code != 400) { // of a NATS that cannot tell
 				return err
+			}
+			if next > 0 {
+				last = next - 1
 			}
 		}
 		b.heard.from.Store(last)
 		b.last.Store(last)
 	}
 	return nil
-}
-
-// before is the position of the store at a time, after which there is a message.
-func (b *Inbox) before(ctx context.Context, t time.Time) (uint64, error) {
-	m, err := b.Conn.RequestWithContext(ctx, "$JS.API.DIRECT.GET."+streamMessages, fmt.Appendf(nil, `{"start_time":%q}`, t.UTC().Format(time.RFC3339Nano)))
-	if err != nil {
-		return 0, err
-	}
-	if seq := number(m, "Nats-Sequence"); seq > 0 {
-		return seq - 1, nil
-	}
-	return 0, fmt.Errorf("%w: %s", ErrStore, m.Header.Get("Description"))
 }
 
 // openStreams makes them for so many bytes, or for as many as there is room for.

@@ -50,6 +50,11 @@ func readName(dst []byte, token string) ([]byte, bool) {
 	return dst, len(dst) > 0
 }
 
+// Blanks is for engine.Store: no name is written so.
+func Blanks() map[string]int {
+	return map[string]int{subjectGroup + "=": 250_000, subjectFollows + "=": 25_000}
+}
+
 func subjectOf(group bool, to []byte) string {
 	kind := subjectUser
 	if group {

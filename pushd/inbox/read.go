@@ -58,6 +58,8 @@ type reader struct {
 	asked chan Ask
 
 	sweeping sync.Mutex
+	asking   sync.RWMutex
+	closed   bool // under asking
 }
 
 func (r *reader) init(b *Inbox) { *r = reader{b: b, asked: make(chan Ask, askedMax)} }
@@ -83,8 +85,23 @@ func (r *reader) start(ctx context.Context) error {
 	return nil
 }
 
+// close refuses the questions that wait: they are to be put to the next inbox.
+func (r *reader) close() {
+	r.asking.Lock()
+	r.closed = true
+	r.asking.Unlock()
+	for len(r.asked) > 0 {
+		(<-r.asked).Got(&Batch{Err: ErrStore})
+	}
+}
+
 // Read has a question answered; false when too many wait: ask again.
 func (b *Inbox) Read(a Ask) bool {
+	b.reader.asking.RLock()
+	defer b.reader.asking.RUnlock()
+	if b.reader.closed {
+		return false
+	}
 	select {
 	case b.reader.asked <- a:
 		return true
@@ -143,12 +160,12 @@ type part struct {
 }
 
 // begin finds out from where a question is to be answered; nil if it cannot be.
-func (r *reading) begin(a Ask) *question {
+func (r *reading) begin(a Ask, floorOf func(string) (floor, error)) *question {
 	q := &question{Ask: a, got: &Batch{From: a.After}}
 	if !r.b.ready.Load() {
 		q.got.Err = ErrStore
 	} else if a.Floor {
-		q.low, q.got.Err = r.b.floors.of(a.To)
+		q.low, q.got.Err = floorOf(a.To)
 		if q.got.From = q.low.Seq; a.After > 0 {
 			q.got.From = min(a.After, q.low.Seq)
 		}
@@ -355,10 +372,14 @@ const floorAge = 10_000
 // fetch gives each the messages from seq on whose subject matches, as many as max and
 // maxBytes allow. more tells that there are others.
 func (r *reading) fetch(subject string, seq uint64, max, maxBytes int, each func(m *nats.Msg, seq uint64)) (more bool, err error) {
+	return r.direct(streamMessages, fmt.Appendf(nil, `{"next_by_subj":%q,"seq":%d,"batch":%d,"max_bytes":%d}`, subject, seq, max, maxBytes), each)
+}
+
+// direct asks any replica of a stream for several messages.
+func (r *reading) direct(stream string, ask []byte, each func(m *nats.Msg, seq uint64)) (more bool, err error) {
 	r.number++
 	reply := r.prefix + strconv.FormatUint(r.number, 36)
-	ask := fmt.Appendf(nil, `{"next_by_subj":%q,"seq":%d,"batch":%d,"max_bytes":%d}`, subject, seq, max, maxBytes)
-	if err := r.b.Conn.PublishRequest("$JS.API.DIRECT.GET."+streamMessages, reply, ask); err != nil {
+	if err := r.b.Conn.PublishRequest("$JS.API.DIRECT.GET."+stream, reply, ask); err != nil {
 		return false, err
 	}
 	late := time.NewTimer(readMax)

@@ -2,7 +2,9 @@ package inbox
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
@@ -21,20 +23,28 @@ func (b *Inbox) Get(ctx context.Context, key string) (value []byte, revision uin
 }
 
 func (b *Inbox) newest(ctx context.Context, stream, subject string) ([]byte, uint64, error) {
+	return b.fromLeader(ctx, stream, fmt.Appendf(nil, `{"last_by_subj":%q}`, subject))
+}
+
+// fromLeader asks for one message, and its position; 0 if there is none.
+func (b *Inbox) fromLeader(ctx context.Context, stream string, ask []byte) ([]byte, uint64, error) {
 	ctx, cancel := context.WithTimeout(ctx, b.Knobs.Timeout.Get())
 	defer cancel()
-	var m *jetstream.RawStreamMsg
-	s, err := b.js.Stream(ctx, stream)
-	if err == nil {
-		m, err = s.GetLastMsgForSubject(ctx, subject)
-	}
-	switch {
-	case errors.Is(err, jetstream.ErrMsgNotFound) || errors.Is(err, jetstream.ErrStreamNotFound):
-		return nil, 0, nil
-	case err != nil:
+	m, err := b.Conn.RequestWithContext(ctx, "$JS.API.STREAM.MSG.GET."+stream, ask)
+	if err != nil {
 		return nil, 0, err
 	}
-	return m.Data, m.Sequence, nil
+	var a struct {
+		Error   *jetstream.APIError
+		Message struct {
+			Seq  uint64
+			Data []byte
+		}
+	}
+	if err = json.Unmarshal(m.Data, &a); a.Error != nil && a.Error.ErrorCode != jetstream.JSErrCodeMessageNotFound && a.Error.ErrorCode != jetstream.JSErrCodeStreamNotFound {
+		err = a.Error
+	}
+	return a.Message.Data, a.Message.Seq, err
 }
 
 // Put writes a record if it is still at a revision, and tells whether it was.

@@ -2,6 +2,8 @@ package inbox
 
 import (
 	"cmp"
+	"encoding/json"
+	"maps"
 	"slices"
 
 	"github.com/nats-io/nats.go"
@@ -14,24 +16,33 @@ const (
 	sweepLeast    = 50  // questions from which on it is looked at
 	sweepPer      = 200 // messages that may be read for each of them
 	sweepMessages = 1000
+	sweepFloors   = 256 // in one question
 	sweepBytes    = 1 << 20
 )
 
 // serve answers a question, and with it those that wait if there are many.
 func (r *reading) serve(a Ask, asked <-chan Ask) {
-	all := []*question{r.begin(a)}
+	asks := []Ask{a}
 	if len(asked) >= sweepLeast {
 		r.b.reader.sweeping.Lock() // who comes meanwhile is in the next one
 		defer r.b.reader.sweeping.Unlock()
 		for n := len(asked); n > 0; n-- {
 			select {
 			case a := <-asked:
-				all = append(all, r.begin(a))
+				asks = append(asks, a)
 			default: // somebody was faster
 			}
 		}
 	}
-	all = slices.DeleteFunc(all, func(q *question) bool { return q == nil })
+	var all []*question
+	for some := range slices.Chunk(asks, sweepFloors) {
+		floorOf := r.floorsOf(some)
+		for _, a := range some {
+			if q := r.begin(a, floorOf); q != nil {
+				all = append(all, q)
+			}
+		}
+	}
 	slices.SortFunc(all, func(a, b *question) int { return cmp.Compare(b.got.From, a.got.From) })
 	swept := 0
 	for i, q := range all {
@@ -45,6 +56,33 @@ func (r *reading) serve(a Ask, asked <-chan Ask) {
 	for _, q := range all[swept:] {
 		r.answer(q)
 	}
+}
+
+// floorsOf is floors.of for the users of several questions, for whom it asks at once.
+func (r *reading) floorsOf(asks []Ask) func(user string) (floor, error) {
+	f := &r.b.floors
+	if len(asks) == 1 || !r.b.ready.Load() {
+		return f.of
+	}
+	known := map[string]floor{} // by subject
+	f.mu.Lock()
+	for _, a := range asks {
+		if a.Floor {
+			known[floorSubject(a.To)] = f.dirty[a.To]
+		}
+	}
+	f.mu.Unlock()
+	if len(known) == 0 {
+		return f.of
+	}
+	ask, _ := json.Marshal(map[string][]string{"multi_last": slices.Collect(maps.Keys(known))})
+	_, err := r.direct(streamFloors, ask, func(m *nats.Msg, _ uint64) {
+		var at floor
+		if subject := m.Header.Get("Nats-Subject"); json.Unmarshal(m.Data, &at) == nil && (at.Seq > known[subject].Seq || known[subject] == floor{}) {
+			known[subject] = at
+		}
+	})
+	return func(user string) (floor, error) { return known[floorSubject(user)], err }
 }
 
 // start is the position of the first message that may be in an answer.

@@ -30,6 +30,11 @@ func TestManyAtOnce(t *testing.T) {
 		}
 	}
 	x.wait("all to arrive", func() bool { return x.Last() >= last })
+	x.floors.write()
+	x.wait("floors to be stored", func() bool {
+		s, err := x.js.Stream(t.Context(), streamFloors)
+		return err == nil && s.CachedInfo().State.Msgs == users/3
+	})
 	r, end, err := newReading(x.Inbox)
 	if err != nil {
 		t.Fatal(err)

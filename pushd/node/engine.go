@@ -14,6 +14,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/pushd/engine"
 	"github.com/pushfleet/pushfleet/pushd/follow"
+	"github.com/pushfleet/pushfleet/pushd/inbox"
 )
 
 // engineUser begins to use an engine, and returns what ends that. It is called again
@@ -60,7 +61,7 @@ func (n *Node) Engine() *engine.Engine { return n.engine.open.Load() }
 func (n *Node) buildEngine() error {
 	f, me := &n.cfg.Fleet, keeperapi.Peer{ID: n.cfg.NodeName, Epoch: n.epoch, Inbox: n.cfg.Fleet.Inbox}
 	if f.Inbox > 0 && f.NATS == "" {
-		s := &engine.Store{Dir: filepath.Join(n.cfg.StateDir, "inbox"), Sync: f.Sync}
+		s := &engine.Store{Dir: filepath.Join(n.cfg.StateDir, "inbox"), Sync: f.Sync, Blanks: inbox.Blanks()}
 		if f.Inbox > 1 {
 			s.Copies, s.Brought = copiesLater, func() { n.keeper.follower.Brought() }
 		}

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/engine"
 	"github.com/pushfleet/pushfleet/pushd/handover"
@@ -55,13 +56,32 @@ func (r *inboxRoom) use(e *engine.Engine) (end func(context.Context)) {
 				}
 				continue
 			}
-			r.n.publish.Jobs.Run(ctx)
+			same, moved := context.WithCancel(ctx)
+			go func() { defer moved(); awaitMigration(same, e, b.Replicas) }()
+			r.n.publish.Jobs.Run(same)
+			r.last.Store(b.Last())
 			r.now.Store(nil)
 			b.Close()
+			b.Conn.Close()
 			r.last.Store(b.Last())
 		}
 	}()
 	return func(context.Context) { cancel(); <-done }
+}
+
+// awaitMigration returns when the store is no more the one with so many copies, or ctx is done.
+func awaitMigration(ctx context.Context, e *engine.Engine, copies int) {
+	for {
+		_, changed := e.Peers()
+		if e.Held() || e.Copies() > copies {
+			return
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-changed:
+		}
+	}
 }
 
 func (r *inboxRoom) open(e *engine.Engine) (*inbox.Inbox, error) {
@@ -202,11 +222,21 @@ func (r *inboxRoom) figures() *pushdapi.Inbox {
 	if r == nil || !r.Keeps() {
 		return nil
 	}
-	b := r.now.Load()
-	if b == nil {
-		return &pushdapi.Inbox{}
+	var f pushdapi.Inbox
+	if b := r.now.Load(); b != nil {
+		f = b.Figures()
 	}
-	f := b.Figures()
+	all := []keeperapi.Peer{{ID: r.n.cfg.NodeName, Inbox: r.n.cfg.Fleet.Inbox}}
+	if peers := r.n.engine.peers; peers != nil {
+		others, _ := peers.Others()
+		all[0], _ = peers.Known()
+		all = append(all, others.List...)
+	}
+	for _, p := range all {
+		if p.Inbox > 0 {
+			f.Stores = append(f.Stores, pushdapi.Store{Node: p.ID, Copies: p.Inbox, Brings: p.Brings})
+		}
+	}
 	return &f
 }
 

@@ -130,3 +130,29 @@ func TestTellRings(t *testing.T) {
 		t.Errorf("users who are gone stay when nobody took over: %+v", c)
 	}
 }
+
+// Positions of a node that has stopped hold over an upgrade, and what they stand for is for nobody else.
+func TestTellDetours(t *testing.T) {
+	old := newBench(t, 4000)
+	old.epoch = "here"
+	given := &Recall{User: "u", Epoch: "there", After: 6}
+	if err := old.Hold(given); err != nil {
+		t.Fatal(err)
+	}
+	old.Adopt(given, &Moved{pos: 7, nodes: []node{{msg: old.message("had", 0)}, {msg: old.message("missed", 0)}}})
+	old.publish("u", "new", 0)
+	to := tell(t, old)
+	to.settled(t, to.HandOver())
+	moved, other := &Resume{}, &Resume{Ask: true, Epoch: true}
+	to.heir.Back(given, nil, moved)
+	to.heir.login(t, "u", 1, other)
+	for q, want := range map[*Resume]string{moved: " missed new", other: " new"} {
+		got := ""
+		for _, m := range q.Messages {
+			got += " " + string(to.heir.msgs.Tail(m.Msg))
+		}
+		if q.Gap || got != want {
+			t.Errorf("%q, gap %t; want %q", got, q.Gap, want)
+		}
+	}
+}
