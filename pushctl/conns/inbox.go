@@ -1,6 +1,7 @@
 package conns
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/urfave/cli/v2"
@@ -14,12 +15,14 @@ import (
 func Inbox(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "inbox", Category: "look", Usage: "show for whom stored messages wait, or those of a user",
-		UsageText: "pushctl inbox [-n N]\npushctl inbox USER",
+		UsageText: "pushctl inbox [-n N]\npushctl inbox [--user] USER\npushctl inbox migrate",
 		Description: `Messages wait until a client acknowledges them. TRIES is how often they were sent since; after inbox.tries_max they are PARKED: not sent again. Any node answers for all of them.
 
   pushctl inbox
   pushctl inbox u-88121 -o json`,
-		Flags: []cli.Flag{&cli.IntFlag{Name: "n", Usage: "at most `N` users", Value: 20}},
+		Flags: []cli.Flag{&cli.IntFlag{Name: "n", Usage: "at most `N` users", Value: 20},
+			&cli.StringFlag{Name: "user", Usage: "the messages of `USER`, also of one who is called migrate"}},
+		Subcommands: []*cli.Command{migrate(e)}, HideHelpCommand: true,
 		Action: e.On(0, 1, func(o *app.Options, c *cli.Context) error {
 			if c.Int("n") < 1 {
 				return app.Usagef("-n %d: want at least 1", c.Int("n"))
@@ -28,7 +31,7 @@ func Inbox(e *app.Env) *cli.Command {
 			if err != nil {
 				return err
 			}
-			if user := c.Args().First(); user != "" {
+			if user := cmp.Or(c.String("user"), c.Args().First()); user != "" {
 				return ofUser(c.Context, o, nodes, user)
 			}
 			all, err := app.First(c.Context, nodes, func(ctx context.Context, node *pushdapi.Client) (*pushdapi.Inboxes, error) {
