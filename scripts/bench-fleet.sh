@@ -7,6 +7,7 @@
 #
 #   scripts/bench-fleet.sh [ROUNDS]       5 if left out: about 3 minutes
 #   RATE=2000 WINDOW=6 scripts/bench-fleet.sh
+#   CROWD=1 scripts/bench-fleet.sh 3      instead: stored messages, backlogs and a broadcast; 6 minutes
 set -eu
 if [ -z "${BENCH_ALONE:-}" ]; then
 	BENCH_ALONE=1 exec unshare -rn "$0" "$@"
@@ -23,7 +24,7 @@ node() {
 	shift
 	mkdir "$dir/$n"
 	"$dir/pushd" --auth none --listen "127.0.0.1:1750$n" --private "127.0.0.1:1751$n" --admin-socket "$dir/$n/admin.sock" \
-		--state-dir "$dir/$n" --node-name "n$n" --log-level error "$@" &
+		--state-dir "$dir/$n" --node-name "n$n" --log-level error ${CROWD:+--inbox 3} "$@" &
 	pids="$pids $!"
 }
 node 1 --keeper-api 127.0.0.1:17520 --keeper-raft 127.0.0.1:17521
@@ -32,15 +33,17 @@ node 3 --keeper 127.0.0.1:17520
 
 ours=$pids nats= peers=
 "${GO:-go}" build -o "$dir/nats-server" github.com/nats-io/nats-server/v2
-echo 'ping_interval: "1h"' >"$dir/nats.conf" # the users here answer none
 for n in 1 2 3; do
-	"$dir/nats-server" -c "$dir/nats.conf" -a 127.0.0.1 -p "1753$n" --cluster_name bench --cluster "nats://127.0.0.1:1754$n" --routes nats://127.0.0.1:17541 2>/dev/null &
+	echo 'ping_interval: "1h"' >"$dir/nats$n.conf" # the users here answer none
+	[ -z "${CROWD:-}" ] || echo "jetstream {store_dir: '$dir/nats$n', sync_interval: '1s'}" >>"$dir/nats$n.conf"
+	"$dir/nats-server" -n "n$n" -c "$dir/nats$n.conf" -a 127.0.0.1 -p "1753$n" --cluster_name bench --cluster "nats://127.0.0.1:1754$n" --routes nats://127.0.0.1:17541 2>/dev/null &
 	nats="$nats $!"
 done
 if command -v centrifugo >/dev/null && command -v redis-server >/dev/null; then
 	redis-server --bind 127.0.0.1 --save '' >/dev/null &
 	peers=$!
 	echo '{"engine":{"type":"redis"},"client":{"insecure":true,"ping_interval":"1h"},"http_api":{"insecure":true},"sse":{"enabled":true},
+		"channel":{"namespaces":[{"name":"kept","history_size":100,"history_ttl":"1h","force_recovery":true}]},
 		"usage_stats":{"disabled":true},"log":{"level":"error"}}' >"$dir/centrifugo.json"
 	sleep 1
 	for n in 1 2 3; do
@@ -49,6 +52,10 @@ if command -v centrifugo >/dev/null && command -v redis-server >/dev/null; then
 	done
 fi
 pids="$ours $nats $peers"
+if [ -n "${CROWD:-}" ]; then
+	prlimit --nofile=12000: python3 -B scripts/bench_crowd.py "$rounds" "$ours" "$nats" "$peers"
+	exit
+fi
 
 PYTHONPATH=scripts python3 -B - "$rounds" "${WINDOW:-2}" "${RATE:-1000}" "$ours" "$nats" "$peers" <<'END'
 import json, sys, bench_lib

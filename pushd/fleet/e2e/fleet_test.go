@@ -41,11 +41,14 @@ type node struct {
 	api    *pushdapi.Client // by its socket, which no cut cable cuts
 }
 
-// diskBytes has room for all that is stored, and can be filled quickly.
-const diskSize = "512m"
-
-// startFleet runs n nodes until the test ends.
+// startFleet runs n nodes until the test ends, on disks that can be filled quickly.
 func startFleet(t testing.TB, n int, flags ...string) *fleet {
+	t.Helper()
+	return startFleetOn(t, n, func(x *node) { testlan.NewDisk(t, x.state, "512m") }, flags...)
+}
+
+// startFleetOn has each node prepared before it runs.
+func startFleetOn(t testing.TB, n int, prepare func(*node), flags ...string) *fleet {
 	t.Helper()
 	f := &fleet{t: t, lan: testlan.New(t), key: []byte(rand.Text() + rand.Text())}
 	home := testlan.ShortDir(t)
@@ -63,12 +66,12 @@ func startFleet(t testing.TB, n int, flags ...string) *fleet {
 		if x.state = filepath.Join(home, x.id); os.Mkdir(x.state, 0o755) != nil {
 			t.Fatal("no folder for", x.id)
 		}
-		testlan.NewDisk(t, x.state, diskSize)
 		x.args = append([]string{"--node-name", x.id, "--listen", x.addr, "--auth", "jwt", "--auth-jwt-hs256-secret-file", key,
 			"--admin-socket", socket, "--state-dir", x.state, "--keeper", keeper, "--keeper-ca", ca, "--keeper-token-file", bearer,
 			"--advertise", "http://" + x.addr, "--log-format", "json", "--loops", "1"}, flags...)
 		x.socket = socket
 		x.api = pushdapi.New(socket, pushdapi.Options{Timeout: askMax})
+		prepare(x)
 		t.Cleanup(x.end)
 		f.nodes = append(f.nodes, x)
 		x.run()

@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"net/netip"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -62,17 +63,18 @@ type herd struct {
 }
 
 func newHerd(b *testing.B, f *fleet, n int) *herd {
-	h, source := &herd{advice: make([]atomic.Int64, n)}, f.lan.More(1+n/10_000)
+	h, source := &herd{advice: make([]atomic.Int64, n)}, f.lan.More(min(50, 1+n/10_000))
 	for i := range n {
 		token, _ := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"sub": userName(i), "exp": 4e9}).SignedString(f.key)
 		h.tokens = append(h.tokens, token)
 	}
-	again := func(i int, _ string) {
+	again := func(i int) {
 		time.AfterFunc(time.Duration(cmp.Or(h.advice[i].Swap(0), rand.Int64N(1000)))*time.Millisecond, func() { h.dial(i) })
 	}
-	for _, x := range f.nodes {
-		s, err := swarm.New(swarm.Options{Target: netip.MustParseAddrPort(x.addr), Conns: n, Manual: true, Source: source, Unshare: true, HandshakesMax: n,
-			Hooks: swarm.Hooks{Open: func(int) { h.open.Add(1) }, Closed: again, Failed: again, Message: h.message}})
+	for k, x := range f.nodes {
+		failed := func(conn int, _ string) { again(conn*len(f.nodes) + k) }
+		s, err := swarm.New(swarm.Options{Target: netip.MustParseAddrPort(x.addr), Conns: 1 + n/len(f.nodes), Manual: true, Source: source, Unshare: true, HandshakesMax: n,
+			Hooks: swarm.Hooks{Open: func(int) { h.open.Add(1) }, Closed: failed, Failed: failed, Message: func(conn int, text []byte) { h.message(conn*len(f.nodes)+k, text) }}})
 		if err != nil {
 			b.Fatal(err)
 		}
@@ -95,7 +97,7 @@ func (h *herd) message(i int, text []byte) {
 }
 
 func (h *herd) dial(i int) {
-	_ = h.swarms[i%len(h.swarms)].Dial(i, swarm.Request{Token: h.tokens[i], Proto: push.ProtoWS}) // or it is closed
+	_ = h.swarms[i%len(h.swarms)].Dial(i/len(h.swarms), swarm.Request{Token: h.tokens[i], Proto: push.ProtoWS}) // or it is closed
 }
 
 // come connects all, a thousand at a time.
@@ -162,6 +164,56 @@ func BenchmarkBroadcast(b *testing.B) {
 			reaches(b, &h.got, (i+1)*clients)
 		}
 	})
+}
+
+// BenchmarkFollowers has 10,000 users, or E2E_CLIENTS, follow a group. A message is stored for it while
+// they are away; they come to three nodes and get it, and then three more, each when all have the last.
+func BenchmarkFollowers(b *testing.B) {
+	users := crowdSize(b, 10_000)
+	f := startFleetOn(b, 3, func(n *node) {
+		if n.id == "n1" {
+			n.args = append(n.args, "--inbox", "1")
+		}
+	}, slices.Concat(roomFor(users/3+users/30), beats(10*time.Minute), []string{"--knob", "inbox.bytes_max=1GB"})...)
+	step := func(unit string, times int, do func()) {
+		used, begin := f.cpu(), time.Now()
+		do()
+		b.ReportMetric(time.Since(begin).Seconds()/float64(times), unit+"-s")
+		b.ReportMetric((f.cpu()-used)/float64(users*times), unit+"-cpu-µs/user")
+	}
+	send := func() {
+		if r, err := f.nodes[0].api.Broadcast(b.Context(), pushdapi.Send{Group: "star", Class: "stored", Data: fmt.Appendf(nil, `"%198d"`, 0)}); err != nil || r.Stored != 1 {
+			b.Fatal(r, err)
+		}
+	}
+	step("follow", 1, func() {
+		var all sync.WaitGroup
+		for k := range 32 {
+			all.Go(func() {
+				api := pushdapi.New(f.nodes[0].socket, pushdapi.Options{Timeout: testlan.Patience})
+				defer api.Close()
+				for i := k; i < users && !b.Failed(); i += 32 {
+					if _, err := api.Follow(b.Context(), userName(i), "star"); err != nil {
+						b.Error(i, err)
+					}
+				}
+			})
+		}
+		all.Wait()
+	})
+	send()
+	h := newHerd(b, f, users)
+	step("come", 1, func() { h.come(b); reaches(b, &h.got, users) })
+	step("message", 3, func() {
+		for i := range 3 {
+			send()
+			reaches(b, &h.got, (i+2)*users)
+		}
+	})
+	if h.got.Load() != int64(4*users) || h.open.Load() != int64(users) {
+		b.Errorf("%d messages on %d connections", h.got.Load(), h.open.Load())
+	}
+	b.ReportMetric(0, "ns/op")
 }
 
 // BenchmarkStorm cuts 20,000 clients off a node that takes 2,000 a second, while 200 stay and are sent to.

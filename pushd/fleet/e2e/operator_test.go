@@ -63,6 +63,44 @@ func TestRestlessClients(t *testing.T) {
 	})
 }
 
+// TestMigration does what pushctl inbox migrate says, and then loses the node that had the only copy.
+// A fourth one goes on all the while.
+func TestMigration(t *testing.T) {
+	f := startFleetOn(t, 4, func(n *node) {
+		if n.id == "n1" {
+			n.args = append(n.args, "--inbox", "1")
+		}
+	}, "--knob", "inbox.bytes_max=64MB")
+	_, err := f.nodes[0].api.Follow(t.Context(), "migrate", "news")
+	if _, again := f.nodes[0].api.Send(t.Context(), pushdapi.Send{User: "migrate", Class: "stored", Data: []byte(`"from before"`)}); err != nil || again != nil {
+		t.Fatal(err, again)
+	}
+	for i, step := range []string{"restart n1, which", "restart 2 more", "restart 1 more"} {
+		testlan.Eventually(t, "it says: "+step, func() bool {
+			out, err := f.command("inbox", "migrate", "--wait", "0s").CombinedOutput()
+			return err != nil && strings.Contains(string(out), step)
+		})
+		n := f.nodes[i]
+		n.proc.Term(t)
+		n.args = append(n.args, "--inbox", "3")
+		n.run()
+	}
+	f.pushctl("n1, n2, n3 have a copy each", "inbox", "migrate", "--wait", "3m")
+	f.nodes[0].proc.Kill()
+	f.nodes = f.nodes[1:]
+	f.healthy()
+	f.nodes = f.nodes[2:]
+	testlan.Eventually(t, "the fourth stores", func() bool {
+		r, err := f.nodes[0].api.Send(t.Context(), pushdapi.Send{User: "nobody", Class: "stored", Data: []byte("1")})
+		return err == nil && r.Stored == 1
+	})
+	f.pushctl("from before", "inbox", "--user", "migrate")
+	testlan.Eventually(t, "he follows both", func() bool {
+		now, _ := f.nodes[0].api.Follow(t.Context(), "migrate", "sport")
+		return len(now.Groups) == 2
+	})
+}
+
 // trace wants each hop from the last node to a user of the first.
 func (c *crowd) trace(t *testing.T, p *publisher) {
 	trace := testlan.Launch(t, "n1", append([]string{"sh", "-c", `exec "$0" "$@" >&2`}, c.fleet.command("trace", "u0", "--for", "5m", "-o", "wide").Args...)...)

@@ -14,59 +14,78 @@ import (
 	"github.com/pushfleet/pushfleet/internal/testlan"
 )
 
-// TestPowerCut has a file system forget all that is not on its device, while a node stores
-// messages on it. With --inbox-sync 0s none that was answered may be missing.
+// TestPowerCut has file systems forget all that is not on their devices, while nodes store messages on
+// them. None that was answered may be missing with --inbox-sync 0s, or if one of three loses power.
 func TestPowerCut(t *testing.T) {
-	for _, sync := range []string{"0s", "1s"} {
-		t.Run(sync, func(t *testing.T) {
-			home := testlan.ShortDir(t)
-			disk, socket := home+"/disk", home+"/sock"
-			sh := func(script string) error {
-				if out, err := exec.Command("sh", "-ec", "cd $0; "+script, home).CombinedOutput(); err != nil {
-					return fmt.Errorf("%w: %s", err, out)
+	for _, c := range []struct {
+		cut, of int
+		sync    string
+	}{{1, 1, "0s"}, {1, 1, "1s"}, {1, 3, "1s"}, {3, 3, "0s"}, {3, 3, "1s"}} {
+		t.Run(fmt.Sprint(c.cut, " of ", c.of, " with ", c.sync), func(t *testing.T) {
+			f := startFleetOn(t, c.of, func(n *node) {
+				if err := n.sh("truncate -s 400M $0.img; mkfs.ext4 -q $0.img; mount -o loop $0.img $0"); err != nil {
+					t.Skip("no ext4 on a loop device: ", err)
 				}
-				return nil
+				t.Cleanup(func() { _ = unix.Unmount(n.state, unix.MNT_DETACH) })
+			}, "--inbox", fmt.Sprint(c.of), "--inbox-sync", c.sync, "--knob", "inbox.bytes_max=64MB")
+			api, answered, last := f.nodes[0].api, []time.Time{}, uint64(0)
+			for end := time.Now().Add(2900 * time.Millisecond); time.Now().Before(end) || len(answered) == 0; {
+				if r, err := api.Send(t.Context(), pushdapi.Send{User: userName(len(answered)), Class: "stored", Data: []byte("1")}); err == nil && r.Stored == 1 {
+					answered, last = append(answered, time.Now()), r.Seq
+				}
 			}
-			if err := sh("truncate -s 400M image; mkfs.ext4 -q image; mkdir disk; mount -o loop image disk"); err != nil {
-				t.Skip("no ext4 on a loop device: ", err)
+			f.blackout(t, f.nodes[:c.cut])
+			if c.of == 1 {
+				if r, err := api.Send(t.Context(), pushdapi.Send{User: "nobody", Class: "stored", Data: []byte("1")}); err != nil || r.Seq <= last {
+					t.Errorf("the next message behind %d: %+v, %v", last, r, err)
+				}
 			}
-			t.Cleanup(func() { _ = unix.Unmount(disk, unix.MNT_DETACH) })
-			testlan.New(t).Host("n")
-			n := &node{t: t, id: "n", api: pushdapi.New(socket, pushdapi.Options{Timeout: testlan.Patience}),
-				args: []string{"--keeper", "off", "--inbox", "1", "--inbox-sync", sync, "--state-dir", disk, "--admin-socket", socket}}
-			t.Cleanup(n.end)
-			store := func(user string) bool {
-				r, err := n.api.Send(t.Context(), pushdapi.Send{User: user, Class: "stored", Data: []byte("1")})
-				return err == nil && r.Stored == 1
+			var all *pushdapi.Inboxes
+			testlan.Eventually(t, "the store is surveyed", func() bool {
+				var err error
+				all, err = api.Inbox(t.Context(), 100_000)
+				return err == nil
+			})
+			kept, lost, span := map[string]bool{}, 0, time.Duration(0)
+			for _, row := range all.Top {
+				kept[row.User] = true
 			}
-			start := func() {
-				n.run()
-				testlan.Eventually(t, "it stores", func() bool { return store("nobody") })
-			}
-			start()
-			var answered []time.Time
-			for end := time.Now().Add(2900 * time.Millisecond); time.Now().Before(end) && store(userName(len(answered))); {
-				answered = append(answered, time.Now())
-			}
-			cutPower(t, disk)
-			n.proc.Kill()
-			if err := sh("umount disk; mount -o loop image disk"); err != nil {
-				t.Fatal(err)
-			}
-			start()
-			lost, span := 0, time.Duration(0)
 			for i, at := range answered {
-				if h, err := n.api.Messages(t.Context(), userName(i)); err != nil {
-					t.Fatal(err)
-				} else if len(h.Messages) == 0 {
+				if !kept[userName(i)] {
 					lost, span = lost+1, max(span, answered[len(answered)-1].Sub(at))
 				}
 			}
-			if t.Logf("%d of %d are lost: those of the last %s", lost, len(answered), span.Round(time.Millisecond)); sync == "0s" && lost > 0 || len(answered) == 0 {
+			if t.Logf("%d of %d are lost: those of the last %s", lost, len(answered), span.Round(time.Millisecond)); lost > 0 && (c.sync == "0s" || c.cut < c.of) {
 				t.Fail()
 			}
 		})
 	}
+}
+
+// blackout cuts the power of nodes at once, and starts them again.
+func (f *fleet) blackout(t *testing.T, nodes []*node) {
+	for _, n := range nodes {
+		n.proc.Pause()
+	}
+	for _, n := range nodes {
+		cutPower(t, n.state)
+		n.proc.Kill()
+	}
+	for _, n := range nodes {
+		if err := n.sh("umount $0; mount -o loop $0.img $0; echo before >$0/inbox/boot_id"); err != nil {
+			t.Fatal(err)
+		}
+		n.run()
+	}
+	f.healthy()
+}
+
+// sh runs a script with the node's folder as $0.
+func (n *node) sh(script string) error {
+	if out, err := exec.Command("sh", "-ec", script, n.state).CombinedOutput(); err != nil {
+		return fmt.Errorf("%w: %s", err, out)
+	}
+	return nil
 }
 
 func cutPower(t *testing.T, disk string) {
