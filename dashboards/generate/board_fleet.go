@@ -32,6 +32,15 @@ func fleetBoard() *board {
 	b.add(8, height, graph("Closed per second by reason", look{unit: "short", stack: true}, closed()))
 	b.add(8, height, graph("Accepted per second by node", look{unit: "short", stack: true, about: "A reconnect storm is seen here first."}, line{`sum by (instance) (rate(pushd_accepted_total$S[$__rate_interval]))`, "{{instance}}"}))
 
+	b.head("Other nodes, the store, back ends")
+	b.add(8, height, graph("Waiting for another node", look{unit: "s", soft: 1, about: "The oldest record on any link of a node. pushctl stats names the link."}, line{`pushd_links_oldest_seconds$S`, "{{instance}}"}))
+	b.add(8, height, graph("Stored messages per second", look{unit: "short", soft: 1, about: "Read: for users who were away. Parked: never acknowledged. pushctl inbox says for whom."},
+		line{`sum(rate(pushd_inbox_stored_total$S[$__rate_interval]))`, "stored"},
+		line{`sum(rate(pushd_inbox_read_total$S[$__rate_interval]))`, "read"},
+		line{`sum(rate(pushd_inbox_refused_total$S[$__rate_interval]))`, "refused"},
+		line{`sum(rate(pushd_inbox_parked_total$S[$__rate_interval]))`, "parked"}))
+	b.add(8, height, graph("Waiting for a back end", look{unit: "s", soft: 1, about: "The oldest event that --events-url has not taken."}, line{`pushd_events_oldest_seconds$S`, "{{instance}}"}))
+
 	b.head("What it costs")
 	b.add(8, height, graph("CPU by node", look{unit: "short", about: "Cores in use by the process. CPU alone does not say whether a node is busy: see the run queue in Runtime and kernel."},
 		line{`rate(pushd_cpu_user_seconds_total$S[$__rate_interval]) + rate(pushd_cpu_system_seconds_total$S[$__rate_interval])`, "{{instance}}"}))
