@@ -24,6 +24,12 @@ type Value[C any] struct {
 	toggle bool // as a flag it needs no argument
 }
 
+// Shown is v, printed by get: for one whose default depends on others.
+func (v Value[C]) Shown(get func(*C) string) Value[C] {
+	v.get = get
+	return v
+}
+
 // single is a value of one text.
 func single[C any](set func(c *C, s string) error, get func(*C) string) Value[C] {
 	return Value[C]{get: get, set: func(c *C, texts []string) error {

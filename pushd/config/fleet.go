@@ -22,6 +22,15 @@ type Fleet struct {
 	Sync   time.Duration // how often those are forced to disk; 0 = each before it is acknowledged
 }
 
+// InboxSync is Fleet.Sync, or 0 for three unless it is given: copies that lose different ends
+// with their power may never agree again.
+func (c *Config) InboxSync() time.Duration {
+	if _, given := c.Sources["inbox_sync"]; !given && c.Fleet.Inbox > 1 {
+		return 0
+	}
+	return c.Fleet.Sync
+}
+
 // StandsAlone tells whether the node has nothing to do with others. One without keepers knows of no other, and
 // a shadow is to let nothing out.
 func (c *Config) StandsAlone() bool {
@@ -36,8 +45,8 @@ func fleetKeys() []key {
 			Value: settings.Text(func(c *Config) *string { return &c.Fleet.NATS })},
 		{Name: "inbox", Flag: "inbox", Group: groupFleet, Arg: "N", Help: "keep messages of the class stored on disk: 1 on this node alone, 3 as one of three nodes that each keep all; 0: not here",
 			Value: settings.Int(func(c *Config) *int { return &c.Fleet.Inbox })},
-		{Name: "inbox_sync", Flag: "inbox-sync", Group: groupFleet, Arg: "DURATION", Help: "how often stored messages are forced to disk, so that a power failure costs no more; 0s: each before its publisher is answered",
-			Value: settings.Duration(func(c *Config) *time.Duration { return &c.Fleet.Sync })},
+		{Name: "inbox_sync", Flag: "inbox-sync", Group: groupFleet, Arg: "DURATION", Help: "how often stored messages are forced to disk, so that a power failure costs no more; 0s, as with --inbox 3 unless given: each before its publisher is answered",
+			Value: settings.Duration(func(c *Config) *time.Duration { return &c.Fleet.Sync }).Shown(func(c *Config) string { return c.InboxSync().String() })},
 	}
 }
 

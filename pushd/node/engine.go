@@ -61,7 +61,7 @@ func (n *Node) Engine() *engine.Engine { return n.engine.open.Load() }
 func (n *Node) buildEngine() error {
 	f, me := &n.cfg.Fleet, keeperapi.Peer{ID: n.cfg.NodeName, Epoch: n.epoch, Inbox: n.cfg.Fleet.Inbox}
 	if f.Inbox > 0 && f.NATS == "" {
-		s := &engine.Store{Dir: filepath.Join(n.cfg.StateDir, "inbox"), Sync: f.Sync, Blanks: inbox.Blanks()}
+		s := &engine.Store{Dir: filepath.Join(n.cfg.StateDir, "inbox"), Sync: n.cfg.InboxSync(), Blanks: inbox.Blanks()}
 		if f.Inbox > 1 {
 			s.Copies, s.Brought = copiesLater, func() { n.keeper.follower.Brought() }
 		}

@@ -15,19 +15,25 @@ import (
 )
 
 // TestPowerCut has file systems forget all that is not on their devices, while nodes store messages on
-// them. None that was answered may be missing with --inbox-sync 0s, or if one of three loses power.
+// them. None that was answered may be missing with --inbox-sync 0s, the default of three, or if one of three loses power.
 func TestPowerCut(t *testing.T) {
 	for _, c := range []struct {
 		cut, of int
 		sync    string
-	}{{1, 1, "0s"}, {1, 1, "1s"}, {1, 3, "1s"}, {3, 3, "0s"}, {3, 3, "1s"}} {
+	}{{1, 1, "0s"}, {1, 1, "1s"}, {1, 3, "1s"}, {3, 3, "default"}, {3, 3, "1s"}} {
 		t.Run(fmt.Sprint(c.cut, " of ", c.of, " with ", c.sync), func(t *testing.T) {
+			if c.cut > 1 && c.sync == "1s" && os.Getenv("E2E_NEMESIS") == "" {
+				t.Skip("only with E2E_NEMESIS: the copies may never agree again, as docs/operating.md says")
+			}
 			f := startFleetOn(t, c.of, func(n *node) {
+				if c.sync != "default" {
+					n.args = append(n.args, "--inbox-sync", c.sync)
+				}
 				if err := n.sh("truncate -s 400M $0.img; mkfs.ext4 -q $0.img; mount -o loop $0.img $0"); err != nil {
 					t.Skip("no ext4 on a loop device: ", err)
 				}
 				t.Cleanup(func() { _ = unix.Unmount(n.state, unix.MNT_DETACH) })
-			}, "--inbox", fmt.Sprint(c.of), "--inbox-sync", c.sync, "--knob", "inbox.bytes_max=64MB")
+			}, "--inbox", fmt.Sprint(c.of), "--knob", "inbox.bytes_max=64MB")
 			api, answered, last := f.nodes[0].api, []time.Time{}, uint64(0)
 			for end := time.Now().Add(2900 * time.Millisecond); time.Now().Before(end) || len(answered) == 0; {
 				if r, err := api.Send(t.Context(), pushdapi.Send{User: userName(len(answered)), Class: "stored", Data: []byte("1")}); err == nil && r.Stored == 1 {
@@ -55,7 +61,7 @@ func TestPowerCut(t *testing.T) {
 					lost, span = lost+1, max(span, answered[len(answered)-1].Sub(at))
 				}
 			}
-			if t.Logf("%d of %d are lost: those of the last %s", lost, len(answered), span.Round(time.Millisecond)); lost > 0 && (c.sync == "0s" || c.cut < c.of) {
+			if t.Logf("%d of %d are lost: those of the last %s", lost, len(answered), span.Round(time.Millisecond)); lost > 0 && (c.sync != "1s" || c.cut < c.of) {
 				t.Fail()
 			}
 		})
