@@ -35,7 +35,7 @@ ours=$pids nats= peers=
 "${GO:-go}" build -o "$dir/nats-server" github.com/nats-io/nats-server/v2
 for n in 1 2 3; do
 	echo 'ping_interval: "1h"' >"$dir/nats$n.conf" # the users here answer none
-	[ -z "${CROWD:-}" ] || echo "jetstream {store_dir: '$dir/nats$n', sync_interval: '1s'}" >>"$dir/nats$n.conf"
+	[ -z "${CROWD:-}" ] || echo "jetstream {store_dir: '$dir/nats$n', sync_interval: always}" >>"$dir/nats$n.conf"
 	"$dir/nats-server" -n "n$n" -c "$dir/nats$n.conf" -a 127.0.0.1 -p "1753$n" --cluster_name bench --cluster "nats://127.0.0.1:1754$n" --routes nats://127.0.0.1:17541 2>/dev/null &
 	nats="$nats $!"
 done

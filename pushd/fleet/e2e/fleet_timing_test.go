@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"net/netip"
 	"slices"
 	"sync"
@@ -164,6 +165,25 @@ func BenchmarkBroadcast(b *testing.B) {
 			reaches(b, &h.got, (i+1)*clients)
 		}
 	})
+}
+
+// BenchmarkHello connects one client after the other, each when the last has been answered.
+func BenchmarkHello(b *testing.B) {
+	for _, nodes := range []int{1, 3} {
+		b.Run(fmt.Sprint(nodes), func(b *testing.B) {
+			f := startFleet(b, nodes)
+			h := newHerd(b, f, 2000)
+			f.measure(b, len(h.tokens), "client", func() {
+				for _, token := range h.tokens {
+					resp, err := (&http.Client{Transport: &http.Transport{}}).Get("http://" + f.nodes[0].addr + "/connect?token=" + token)
+					if err != nil {
+						b.Fatal(err)
+					}
+					resp.Body.Close()
+				}
+			})
+		})
+	}
 }
 
 // BenchmarkFollowers has 10,000 users, or E2E_CLIENTS, follow a group. A message is stored for it while

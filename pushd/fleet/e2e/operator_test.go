@@ -94,7 +94,10 @@ func TestMigration(t *testing.T) {
 		r, err := f.nodes[0].api.Send(t.Context(), pushdapi.Send{User: "nobody", Class: "stored", Data: []byte("1")})
 		return err == nil && r.Stored == 1
 	})
-	f.pushctl("from before", "inbox", "--user", "migrate")
+	testlan.Eventually(t, "it reads what was stored before", func() bool {
+		out, _ := f.command("inbox", "--user", "migrate").Output()
+		return strings.Contains(string(out), "from before")
+	})
 	testlan.Eventually(t, "he follows both", func() bool {
 		now, _ := f.nodes[0].api.Follow(t.Context(), "migrate", "sport")
 		return len(now.Groups) == 2

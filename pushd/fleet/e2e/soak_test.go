@@ -216,20 +216,27 @@ func (c *crowd) settle(t testing.TB, p *publisher) {
 }
 
 // lacks is how many clients do not have a message and were not told that they missed
-// something later.
+// something later; a stored one some client of their user must have all the same.
 func (c *crowd) lacks(n int) (count int) {
+	m, has := &c.h.sent[n], map[int]bool{}
 	for i := range c.devices {
 		d := &c.devices[i]
 		d.mu.Lock()
-		notes := c.h.clients[i].notes
-		found := false
-		for k := len(notes) - 1; k >= 0 && notes[k].at >= c.h.sent[n].at && !found; k-- {
-			found = notes[k].what == got && int(notes[k].msg) == n || !c.h.sent[n].kept() && notes[k].what == gap || notes[k].what == cameNew
+		notes, found := c.h.clients[i].notes, false
+		for k := len(notes) - 1; k >= 0 && notes[k].at >= m.at; k-- {
+			if s := notes[k]; s.what == got && int(s.msg) == n {
+				found, has[c.h.clients[i].user] = true, true
+			} else if s.what == cameNew || s.what == gap {
+				found = true
+			}
 		}
 		d.mu.Unlock()
 		if !found {
 			count++
 		}
+	}
+	if m.kept() {
+		count = max(count, len(m.to.users)-len(has))
 	}
 	return count
 }
