@@ -38,6 +38,10 @@ func TestOtherMachines(t *testing.T) {
 	}
 	admin := k.client(testlan.Patience)
 	follow(t, admin, len(nodes))
+	testlan.Eventually(t, "the nodes have met", func() bool { // while they do, nobody is absent for sure
+		s, err := nodes[0].api.Stats(t.Context())
+		return err == nil && len(s.Links) == 2 && !s.Links[0].Silent && !s.Links[1].Silent
+	})
 	l.Host("shop")
 	l.Host("desk")
 	b := &backEnd{t, k, "https://" + l.Addr("n1") + ":7403"}
