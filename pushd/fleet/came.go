@@ -72,7 +72,7 @@ func (f *Fleet) Announce(users, groups []string, then func(sure bool)) (waits bo
 // does not rely on what it knows of this node. Nor the next process of one, which knows nothing.
 func (f *Fleet) confirm(all []func(sure bool)) {
 	count := f.tellCame()
-	to := f.all.Load() &^ f.where(link.Silent) &^ f.where(link.Changing)
+	to := f.all.Load() &^ f.where(link.Silent, link.Changing)
 	sure := to&^f.round(to, nil, false)&f.where(link.Up) == 0
 	if sure {
 		f.came.mu.Lock()

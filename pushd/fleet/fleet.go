@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"math/bits"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -179,10 +180,10 @@ func (f *Fleet) each(which uint64, do func(*peer)) {
 	}
 }
 
-// where is the peers whose link is in a state.
-func (f *Fleet) where(state link.State) (bits uint64) {
+// where is the peers whose link is in one of some states.
+func (f *Fleet) where(states ...link.State) (bits uint64) {
 	f.each(f.all.Load(), func(p *peer) {
-		if p.link.State() == state {
+		if slices.Contains(states, p.link.State()) {
 			bits |= p.bit
 		}
 	})

@@ -12,7 +12,7 @@ import (
 
 // Pass is described at publish.Fleet.
 func (f *Fleet) Pass(m []publish.Passed) int {
-	late := f.where(link.Late)
+	late := f.where(link.Late, link.Silent)
 	for i := range m {
 		if !f.pass(&m[i], late) {
 			return i
