@@ -46,6 +46,10 @@ func brings(peers []keeperapi.Peer) bool {
 	return false
 }
 
+// lookAgain is after how long copies are looked at once more. One counts as current until its
+// leader hears it ask for the stream, which it repeats after 5 s.
+const lookAgain = 6 * time.Second
+
 // bring has the three keep what this node kept alone, with its positions, and tries
 // until it has.
 func (e *Engine) bring(brought func()) {
@@ -61,6 +65,14 @@ func (e *Engine) bring(brought func()) {
 	dir := filepath.Join(e.cfg.Store.Dir, dirAlone)
 	for told := false; ; told = true {
 		err := e.bringOnce(ctx, dir)
+		if err == nil {
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(lookAgain):
+			}
+			err = e.bringOnce(ctx, dir)
+		}
 		if err == nil {
 			err = os.Rename(dir, fmt.Sprintf("%s.%d", dir, time.Now().Unix()))
 		}
