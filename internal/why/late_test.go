@@ -44,6 +44,14 @@ func TestJustLate(t *testing.T) {
 	f("without a reason", starvedLoop, calm().Process, alone, Healthy, "")
 	f("on a busy machine", besideLoop, beside, alone, Healthy, "")
 
+	// The collector's part of next to nothing neither hides that, nor is the cause.
+	for _, cycles := range []uint64{2, 8} {
+		f("starved, with some garbage", starvedLoop, starved, func(w *pushdapi.Watched) {
+			w.Loop.LateMean, w.Loop.Late = 0.0059, pushdapi.Quantiles{P50: 0.0032, P99: 0.046}
+			w.Process.GCCycles, w.Process.GCShare = cycles, 0.23
+		}, Node, CPU)
+	}
+
 	// What waits has not waited for long enough to clear the node by itself.
 	slow := func(w *pushdapi.Watched) {
 		clientSlow(w, 0.95, 6000)

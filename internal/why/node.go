@@ -73,10 +73,11 @@ func (f *facts) collector() float64 {
 
 // gcShare: a collector that runs all the time is given a quarter of the
 // processors, and takes more only from those who allocate. A few cycles that
-// lasted long did not run all the time, they had no processor.
+// lasted long did not run all the time, they had no processor; nor had a
+// process that hardly ran, whatever it spent that little on.
 func (f *facts) gcShare() float64 {
 	p := &f.w.Process
-	return ramp(p.GCShare, 0.06, 0.2) * ramp(float64(p.GCCycles)/f.over, 0.3, 1.5)
+	return ramp(p.GCShare, 0.06, 0.2) * ramp(float64(p.GCCycles)/f.over, 0.3, 1.5) * ramp(p.CPUSeconds/f.over, 0.03, 0.08)
 }
 
 func (f *facts) pauseMax() float64 {
