@@ -11,8 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"golang.org/x/sys/unix"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
 )
 
 // Of ten connections with one planted cause at least nine must be told right,
@@ -170,10 +171,10 @@ func TestWhy(t *testing.T) {
 	})
 	t.Run("CPU-starved node", func(t *testing.T) {
 		n := startNode(t, nodeOptions{before: weak(t)})
-		starve(t)
 		n.connect(t, planted, fast())
 		n.publishing(t, 1, 50*time.Millisecond, 200)
 		n.delivered(t, 20)
+		n.starve(t)
 		n.toldAnyway(t, "node", "cpu")
 	})
 	t.Run("lock", func(t *testing.T) {
@@ -239,11 +240,31 @@ func pinned(t *testing.T) []string {
 	return []string{tool(t, "taskset"), "-c", fmt.Sprint(first)}
 }
 
-// hogs is how many compete with a starved node.
-const hogs = 6
+// starve adds rivals for that processor until the node is plainly late. How many
+// that takes depends on the machine: a fast one does with a small share.
+func (n *node) starve(t *testing.T) {
+	t.Helper()
+	const step, most, plainly = 4, 48, 0.007
+	u, err := n.API.User(t.Context(), user)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for hogs := step; hogs <= most; hogs += step {
+		occupy(t, step)
+		w, err := n.API.Watch(t.Context(), u.Sessions[0].Conn, time.Second)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if w.Loop.Late.P50 >= plainly {
+			t.Logf("beside %d others the node is late by %.1f ms at the median", hogs, 1000*w.Loop.Late.P50)
+			return
+		}
+	}
+	t.Fatalf("beside %d others the node is not late", most)
+}
 
-// starve keeps that processor busy until the test ends.
-func starve(t *testing.T) {
+// occupy keeps that processor busy until the test ends.
+func occupy(t *testing.T, hogs int) {
 	t.Helper()
 	run := append(pinned(t), "sh", "-c", "while :; do :; done")
 	for range hogs {
