@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
@@ -90,7 +91,11 @@ func Open(cfg Config) (*Engine, error) {
 	if cfg.URL != "" {
 		return e, nil
 	}
-	return e, e.serve()
+	err := e.serve()
+	if err != nil && strings.Contains(err.Error(), syscall.EADDRINUSE.Error()) { // the server tells it in words only
+		err = e.serve() // another node of this machine has found the port free too
+	}
+	return e, err
 }
 
 // Addr is where other nodes reach the server, with its real port; "" if it does not

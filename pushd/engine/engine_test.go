@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -374,4 +375,20 @@ func TestThreeKeepCopies(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+func TestNodesThatWantOnePortAtOnce(t *testing.T) {
+	gone, at := node(t, "gone", "127.0.0.1:0")
+	end(t, gone)
+	var all sync.WaitGroup
+	for i := range 8 {
+		all.Go(func() {
+			e, err := engine.Open(engine.Config{Node: fmt.Sprint("n", i), Listen: at.Address, Secret: []byte("secret"), Log: slog.New(slog.DiscardHandler)})
+			if err != nil {
+				t.Error(err)
+			}
+			t.Cleanup(func() { end(t, e) })
+		})
+	}
+	all.Wait()
 }
