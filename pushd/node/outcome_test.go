@@ -92,17 +92,20 @@ func TestWhoMissesARoomIsTold(t *testing.T) {
 	c.next("paid")
 	c.leave(n)
 	expectSend(t, n, pushdapi.Send{Group: "room"}, pushdapi.Result{})
+	c = read(t, n, "user=u&group=other"+last, 0)
+	c.next("paid")
+	c.leave(n)
 	c = read(t, n, "user=u&group=room"+last, 0)
 	c.next(`"type":"gap"`)
 	c.next("paid")
-	read(t, n, "user=u&group=other"+last, 0).next("paid")
 
 	// Between two polls nothing is missed by whoever was answered.
 	poll := "user=p&group=polls&poll=30"
 	c = read(t, n, poll, 0)
-	last = "&last=" + c.pos()
 	expectSend(t, n, pushdapi.Send{Group: "polls"}, pushdapi.Result{Delivered: 1})
-	for c.next("paid"); c.body.Scan(); { // to the end of the answer
+	c.next("paid")
+	last = "&last=" + c.pos()
+	for c.body.Scan() { // to the end of the answer
 	}
 	c = read(t, n, poll+last, 0)
 	expectSend(t, n, pushdapi.Send{User: "p"}, pushdapi.Result{Delivered: 1})

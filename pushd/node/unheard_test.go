@@ -53,6 +53,23 @@ func TestPollsMissNothingUnawares(t *testing.T) {
 			t.Fatalf("poll %d has %d of 2 messages, and no gap follows", i, got)
 		}
 	}
+	// An answer is lost on the way: one with a message, or one with the gap for a message.
+	for _, next := range nodes {
+		for _, between := range []bool{false, true} {
+			poll(nodes[0], user)
+			had := last
+			if between {
+				_, _ = nodes[0].API.Send(t.Context(), pushdapi.Send{Group: "room", Data: []byte("1")}) // to nobody
+				poll(nodes[0], user)
+			} else {
+				poll(nodes[0], room)
+			}
+			last = had
+			if _, gap := poll(next, user); !gap {
+				t.Errorf("no gap after a lost answer; sent between two polls: %v, same node: %v", between, next == nodes[0])
+			}
+		}
+	}
 }
 
 func TestAHelloMeansReachable(t *testing.T) {

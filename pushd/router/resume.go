@@ -67,10 +67,17 @@ func (s *shard) resume(u uint32, q *Resume, again bool) {
 // replay fills q with what is behind a position.
 func (s *shard) replay(g *ring, after uint32, q *Resume) {
 	missed, late, holes := s.collect(g, after, g.pos)
-	q.Pos, q.Messages, q.Gap = g.pos, missed, late || holes || int32(g.first()-after) > 0
-	if n := len(missed); n > 0 {
+	q.Messages, q.Gap = missed, late || holes || int32(g.first()-after) > 0
+	if len(missed) > 0 {
 		q.from = missed[0].Pos - 1
-		missed[n-1].Pos = g.pos // behind all that he was told of
+	}
+	q.endAt(g.pos)
+}
+
+// endAt leaves the client behind all that he is told of.
+func (q *Resume) endAt(pos uint32) {
+	if q.Pos = pos; len(q.Messages) > 0 {
+		q.Messages[len(q.Messages)-1].Pos = pos
 	}
 }
 

@@ -142,6 +142,18 @@ func (s *shard) listen(i uint32, q *Resume) {
 		g.deaf, g.turn = 0, now
 	case g.deaf == 0 && q.away:
 		g.turn = now
+		s.passed(i, q.After)
+	}
+}
+
+// passed frees holes that the only client of a user has behind it. A few may stay for the sake of
+// messages before them.
+func (s *shard) passed(i, pos uint32) {
+	const few = 2
+	for g := &s.rings[i]; g.count > 0 && int32(g.pos-pos) >= 0 && len(s.aliases[i]) == 0; s.popOldest(i) {
+		if n := &s.nodes[g.head]; int32(pos-g.first()) <= int32(n.detour()) || n.msg != 0 && g.extra <= few {
+			return
+		}
 	}
 }
 
@@ -165,10 +177,32 @@ func (r *Router) Answered(h push.Handle, head Link, groups []string) {
 	for _, name := range groups {
 		n += coming[r.Place([]byte(name))%places].Load()
 	}
+	if n == 0 {
+		r.alone(h, head, func(s *shard, ring uint32) { s.rings[ring].turn = turn })
+	}
+}
+
+// Number gives a message to many a position for a poll, or 0. It is that of a hole: if the answer
+// is lost, the next poll comes from before it. Only the loop that owns h may call it.
+func (r *Router) Number(h push.Handle, head Link) (pos uint32) {
+	r.alone(h, head, func(s *shard, ring uint32) { pos = s.aside(ring, node{}) })
+	return pos
+}
+
+// Tear gives q a gap which is told again if it does not arrive. Only the loop that owns h may call it.
+func (r *Router) Tear(h push.Handle, head Link, q *Resume) {
+	if !q.Gap && r.Number(h, head) == q.Pos+1 {
+		q.endAt(q.Pos + 1)
+	}
+	q.Gap = true
+}
+
+// alone calls f with the ring of the first user of h, unless he has other clients.
+func (r *Router) alone(h push.Handle, head Link, f func(s *shard, ring uint32)) {
 	r.walk(h, head, func(s *shard, _ Link, e session) bool {
 		i := s.users[e.user].ring
-		if _, sessions := s.holds(e.user, 0); n == 0 && i != 0 && sessions <= 1 && s.rings[i].deaf == 0 {
-			s.rings[i].turn = turn
+		if _, sessions := s.holds(e.user, 0); i != 0 && sessions <= 1 && s.rings[i].deaf == 0 {
+			f(s, i)
 		}
 		return false
 	})

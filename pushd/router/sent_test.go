@@ -42,3 +42,26 @@ func TestAPollThatEndsBeforeAMessageComesToItsLoop(t *testing.T) {
 		b.close()
 	}
 }
+
+// A poll's messages to many take no room for long, also behind one that is held.
+func TestHolesOfPollsAreFreed(t *testing.T) {
+	b := newBench(t, 100)
+	defer b.close()
+	q := &Resume{Ask: true, Epoch: true, Poll: true}
+	for i := range 1000 {
+		l := b.login(t, "u", 1, q)
+		if q.Gap {
+			t.Fatalf("poll %d has a gap", i)
+		}
+		if i%100 == 0 {
+			b.publish("u", "held", 0)
+		}
+		q.After = b.Number(h(1), l)
+		b.Drop(h(1), l)
+		b.withRing("u", func(s *shard, ring uint32) {
+			if n := s.rings[ring].count; n > 4 {
+				t.Fatalf("%d nodes after poll %d", n, i)
+			}
+		})
+	}
+}

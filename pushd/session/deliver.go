@@ -118,14 +118,12 @@ func (d *delivery) step(w *walk, slice int) (served int, done bool) {
 			d.mail.toMember(slot, c, w.msg, w.stored)
 			return
 		}
+		pos := uint32(0)
 		if c.proto == push.ProtoPoll {
-			if w.polls == nil {
-				w.polls = map[push.Handle]bool{}
-			}
-			w.polls[d.handle(slot)] = true
+			pos = d.toPoll(w, d.handle(slot), c)
 		}
 		d.Messages.Retain(w.msg, 1)
-		became[d.out.offer(slot, c, w.msg, 0)]++
+		became[d.out.offer(slot, c, w.msg, pos)]++
 	}
 	if w.all {
 		done = d.stepAll(w, slice, give, &served)
@@ -148,6 +146,21 @@ func (d *delivery) stepAll(w *walk, slice int, give func(uint32), served *int) (
 		w.cursor++
 	}
 	return w.cursor >= w.until
+}
+
+// toPoll notes that a walk comes to a poll, and returns the position that its message has there.
+func (d *delivery) toPoll(w *walk, h push.Handle, c *Conn) (pos uint32) {
+	if w.polls == nil {
+		w.polls = map[push.Handle]bool{}
+	}
+	w.polls[h] = true
+	if c.is(flagResume) && !d.awaits(h) {
+		pos = d.Router.Number(h, c.users)
+	}
+	if pos != 0 {
+		d.inOrder(h, c, pos)
+	}
+	return pos
 }
 
 // answered tells the router of a poll that ends, unless a walk has yet to come to it.

@@ -63,7 +63,7 @@ func (h *handshakes) welcome(slot uint32, r *wire.Request, id auth.Identity) {
 		h.ask(slot, away)
 	} else {
 		if resume != nil && resume.Ask && (!whole || h.Router.Unheard(resume, h.timeoutMS(slot, c))) {
-			resume.Gap = true // what goes to many is held only if it is stored
+			h.Router.Tear(h.handle(slot), c.users, resume) // what goes to many is held only if it is stored
 		}
 		h.greet(slot, c, r, h.startOf(slot, c, resume))
 		h.replay(slot, c, r.Last, resume)
