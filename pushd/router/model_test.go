@@ -181,14 +181,18 @@ func (m *model) checkResume(t *rapid.T, u *modelUser, q *Resume, again bool) {
 		gap = true
 	default:
 		gap = uint32(len(u.held)) < q.Pos-q.After
+		last := ""
 		for _, e := range u.held {
 			switch {
 			case e.pos <= q.After:
 			case expired(e.deadline, m.now):
 				gap = true
 			default:
-				want = append(want, fmt.Sprint(e.pos, e.text))
+				want, last = append(want, fmt.Sprint(e.pos, e.text)), e.text
 			}
+		}
+		if len(want) > 0 { // it leads past those whose time was up, or their gap would be told twice
+			want[len(want)-1] = fmt.Sprint(q.Pos, last)
 		}
 	}
 	var got []string

@@ -101,7 +101,7 @@ func TestConcurrent(t *testing.T) {
 		loops.Go(func() {
 			rnd := rand.New(rand.NewPCG(uint64(loop), 0))
 			for i := range 2000 {
-				c := push.MakeHandle(0, uint8(loop), uint32(i%7), uint16(i))
+				c := push.MakeHandle(0, uint8(loop), uint32(1+i%7), uint16(i)) // slot 0 is none
 				var head Link
 				for range rnd.IntN(5) {
 					q := &Resume{}
