@@ -172,3 +172,30 @@ func TestWhoCameBeforeTheStore(t *testing.T) {
 		t.Error("who has left before the store came is told of no gap")
 	}
 }
+
+// A node has read a message from one replica before the leader has written it.
+func TestALeaderThatIsBehindSkipsNothing(t *testing.T) {
+	x := open(t, newStore(t))
+	had := x.write("u", "", "one").Seq
+	x.wait("its arrival", func() bool { return x.Last() == had })
+	ahead, err := New(Config{Conn: x.Conn, Replicas: 3, Knobs: x.Knobs, From: had + 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	ahead.ready.Store(true)
+	r, end, err := newReading(ahead)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer end()
+	var got *Batch
+	ask := Ask{To: "u", After: had, Got: func(b *Batch) { got = b }}
+	if r.serve(ask, nil); !got.More || got.Upto > had {
+		t.Errorf("nothing is said to be behind %d: %+v", had, got)
+	}
+	x.write("u", "", "two")
+	if r.serve(ask, nil); got.More {
+		t.Errorf("once it is written: %+v", got)
+	}
+	x.expect(got, "two")
+}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -54,8 +55,9 @@ const (
 
 // reader answers questions, some at a time: all of them at once would hold up the store.
 type reader struct {
-	b     *Inbox
-	asked chan Ask
+	b       *Inbox
+	asked   chan Ask
+	written atomic.Uint64 // see leaderHas
 
 	sweeping sync.Mutex
 	asking   sync.RWMutex
@@ -316,6 +318,7 @@ func (q *question) gather() {
 
 // answer answers a question by itself.
 func (r *reading) answer(q *question) {
+	q.lags = r.b.Replicas > 1 && len(q.parts) > 0 && !r.leaderHas(q.upto)
 	for i := range q.parts {
 		p := &q.parts[i]
 		if q.got.Err = r.load(p, q.got.From, batchBytes/len(q.parts)); q.got.Err != nil {
@@ -409,7 +412,24 @@ func (r *reading) direct(stream string, ask []byte, each func(m *nats.Msg, seq u
 // any of them does, and only the leader knows all.
 func (r *reading) lags(subject string, from uint64) bool {
 	m, err := r.b.Conn.Request("$JS.API.STREAM.MSG.GET."+streamMessages, fmt.Appendf(nil, `{"next_by_subj":%q,"seq":%d}`, subject, from), readMax)
-	return err != nil || !bytes.Contains(m.Data, []byte(`"code":404`))
+	return err != nil || !bytes.Contains(m.Data, []byte(`"err_code":10037`)) // no such message; a stream that is away is a 404 too
+}
+
+// leaderHas tells whether the leader has written all up to a position. The replica that this node
+// reads along may be faster, and then the leader's "no such message" means nothing.
+func (r *reading) leaderHas(seq uint64) bool {
+	known := &r.b.reader.written
+	if seq <= known.Load() || seq < r.b.first.Load() {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), readMax)
+	defer cancel()
+	_, at, err := r.b.fromLeader(ctx, streamMessages, fmt.Appendf(nil, `{"next_by_subj":">","seq":%d}`, seq))
+	if err != nil || at == 0 {
+		return false
+	}
+	known.Store(at)
+	return true
 }
 
 func number(m *nats.Msg, header string) uint64 {
