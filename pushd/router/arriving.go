@@ -31,8 +31,12 @@ const (
 // that names them. put is called with one record after the other, until it is false.
 func (r *Router) Write(q *Recall, put func(handover.Kind, handover.Enc) bool) {
 	for _, g := range q.Groups {
-		if !r.KnowsGroup([]byte(g)) {
-			r.lapse(r.Place([]byte(g)) % places)
+		switch place := r.Place([]byte(g)) % places; {
+		case r.KnowsGroup([]byte(g)):
+		case r.Keeps():
+			r.lapse(place)
+		default: // other nodes stopped telling when its last member left
+			r.sent[place].Store(max(1, r.clock()))
 		}
 	}
 	var m *Moved

@@ -1,6 +1,10 @@
 package router
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/pushfleet/pushfleet/pushd/handover"
+)
 
 // A client is away for long, while another one of its user stays and reconnects.
 func TestOneOfSeveralClientsMissesItsGroup(t *testing.T) {
@@ -63,5 +67,29 @@ func TestHolesOfPollsAreFreed(t *testing.T) {
 				t.Fatalf("%d nodes after poll %d", n, i)
 			}
 		})
+	}
+}
+
+// Other nodes send nothing for groups without members to one that keeps nothing any more.
+func TestANodeThatStopsCannotVouchForAGroup(t *testing.T) {
+	for _, stops := range []bool{false, true} {
+		old, next := newBench(t, 100), newBench(t, 100)
+		old.epoch = "old"
+		old.Drop(h(1), old.login(t, "u", 1, &Resume{}))
+		if stops {
+			old.End()
+		}
+		q, asked := &Resume{}, &Recall{User: "u", Epoch: "old", Groups: []string{"room"}}
+		next.login(t, "u", 1, q)
+		old.Write(asked, func(k handover.Kind, record handover.Enc) bool {
+			m, err := next.Arriving().Take(k, record)
+			next.Back(asked, m, q)
+			return err == nil
+		})
+		if gap := q.Gap || next.Unheard(q, 1000); gap != stops {
+			t.Errorf("the node stops: %v, gap: %v", stops, gap)
+		}
+		old.close()
+		next.close()
 	}
 }
