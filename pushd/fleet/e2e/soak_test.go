@@ -201,17 +201,27 @@ func (c *crowd) settle(t testing.TB, p *publisher) {
 	t.Helper()
 	c.fleet.healthy()
 	c.whole(t)
+	await := func(n int) {
+		for end := time.Now().Add(testlan.Patience); !t.Failed() && c.lacks(n) > 0; <-time.After(20 * time.Millisecond) {
+			if time.Now().After(end) { // the judge says who
+				t.Errorf("%d clients lack message %d", c.lacks(n), n)
+			}
+		}
+	}
 	for _, class := range []push.Class{push.ClassNormal, push.ClassStored} {
 		for _, to := range []address{{}, {users: everybody(c.h)}} {
 			n, r := p.send(to, class)
 			t.Logf("the last message to all: %+v", r)
-			for end := time.Now().Add(testlan.Patience); c.lacks(n) > 0; <-time.After(20 * time.Millisecond) {
-				if time.Now().After(end) { // the judge says who
-					t.Errorf("%d clients lack it", c.lacks(n))
-					return
-				}
-			}
+			await(n)
 		}
+	}
+	var last []int // what is stored for groups has an order of its own
+	for group := range c.h.clients[len(c.h.clients)-1].group {
+		n, _ := p.send(address{group: 1 + group}, push.ClassStored)
+		last = append(last, n)
+	}
+	for _, n := range last {
+		await(n)
 	}
 }
 
@@ -220,6 +230,9 @@ func (c *crowd) settle(t testing.TB, p *publisher) {
 func (c *crowd) lacks(n int) (count int) {
 	m, has := &c.h.sent[n], map[int]bool{}
 	for i := range c.devices {
+		if m.to.group != 0 && m.to.group != c.h.clients[i].group {
+			continue
+		}
 		d := &c.devices[i]
 		d.mu.Lock()
 		notes, found := c.h.clients[i].notes, false
