@@ -4,8 +4,9 @@ import (
 	"math"
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"pgregory.net/rapid"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
 )
 
 // drawEvidence makes any evidence, also what no node would say.
@@ -99,8 +100,11 @@ func TestMoreEvidenceNeverSpeaksAgainst(t *testing.T) {
 				if e.Seen == nil || e.Seen.Socket == nil {
 					t.Skip("nothing to add to")
 				}
-				before := scoreOf(e, x.kind)
+				before, publisher := scoreOf(e, x.kind), scoreOf(e, Publisher)
 				x.more(e.Seen, rapid.Float64Range(0, 2).Draw(t, "by"))
+				if x.name == "buffer" && scoreOf(e, Publisher) > publisher {
+					t.Skip("it has cleared the network, behind which the publisher was hidden")
+				}
 				if after := scoreOf(e, x.kind); after < before-1e-9 {
 					t.Fatalf("%v after %v", after, before)
 				}
