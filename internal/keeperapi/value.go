@@ -267,7 +267,7 @@ type Event struct {
 	Deadline Time   `json:"deadline_ms,omitempty"`
 	Node     string `json:"node,omitempty"`
 	Rollout  string `json:"rollout,omitempty"`
-	// Nodes are those that gain or lose a canary value; All means everyone
+	// Nodes are those that gain or lose a canary value; All adds everyone
 	// in the rollout's scope, which Scope then names.
 	Nodes []string `json:"nodes,omitempty"`
 	All   bool     `json:"all,omitempty"`
@@ -297,8 +297,5 @@ func (e *Event) Touches(id string, labels map[string]string) bool {
 	if !e.ChangesValues() {
 		return false
 	}
-	if e.Rollout == "" || e.All {
-		return e.Scope.Covers(id, labels)
-	}
-	return slices.Contains(e.Nodes, id)
+	return (e.Rollout == "" || e.All) && e.Scope.Covers(id, labels) || slices.Contains(e.Nodes, id)
 }

@@ -78,7 +78,7 @@ func (s *State) judgeBackup(c *command, b *keeperapi.Backup) (commit, *keeperapi
 		s.rollouts, s.started, s.running = old.rollouts, old.started, old.running
 		for _, ro := range s.running { // its nodes begin anew
 			ro.StepAt = t.At
-			s.tellRollout(t, ro, keeperapi.KindRolloutStep, ro.Nodes)
+			s.tellRollout(t, ro, keeperapi.KindRolloutStep, ro.Nodes, ro.All)
 		}
 		s.trim()
 		return r

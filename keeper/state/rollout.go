@@ -241,14 +241,20 @@ func judgeEnd(phase keeperapi.Phase) func(*State, *command, *keeperapi.RolloutMo
 
 // step reaches further nodes.
 func (s *State) step(t *turn, r *rollout, step int, next choice) keeperapi.Result {
-	added := next.nodes
-	r.Nodes = append(slices.Clone(r.Nodes), added...)
+	told, all := next.nodes, r.All || next.all
+	r.Nodes = append(slices.Clone(r.Nodes), told...)
 	r.Step, r.Of, r.All, r.StepAt = step, next.of, next.all, t.At
 	if r.All {
-		added, r.Nodes = nil, nil
+		told = nil
+		for _, id := range r.Nodes {
+			if n := s.nodes[id]; n != nil && !r.Scope.Covers(id, n.Labels) { // it has other labels now, and loses the values
+				told = append(told, id)
+			}
+		}
+		r.Nodes = nil
 	}
 	r.read()
-	s.tellRollout(t, r, keeperapi.KindRolloutStep, added)
+	s.tellRollout(t, r, keeperapi.KindRolloutStep, told, all)
 	return r.result(next.nodes)
 }
 
@@ -271,7 +277,7 @@ var endKinds = map[keeperapi.Phase]keeperapi.Kind{
 // endRollout takes back what the rollout gave.
 func (s *State) endRollout(t *turn, r *rollout, phase keeperapi.Phase, who, why string) keeperapi.Result {
 	s.stop(t, r, phase, who, why)
-	s.tellRollout(t, r, endKinds[phase], r.Nodes)
+	s.tellRollout(t, r, endKinds[phase], r.Nodes, r.All)
 	return r.result(r.Nodes)
 }
 
@@ -286,10 +292,10 @@ func (s *State) stop(t *turn, r *rollout, phase keeperapi.Phase, who, why string
 }
 
 // tellRollout writes the history and an event for each knob.
-func (s *State) tellRollout(t *turn, r *rollout, kind keeperapi.Kind, nodes []string) {
+func (s *State) tellRollout(t *turn, r *rollout, kind keeperapi.Kind, nodes []string, all bool) {
 	for _, knob := range slices.Sorted(maps.Keys(r.Values)) {
 		c := keeperapi.Change{Revision: t.revision, Kind: kind, Scope: keeperapi.CanaryScope(r.ID), At: t.At}
-		e := keeperapi.Event{Kind: kind, Knob: knob, Scope: r.Scope, Rollout: r.ID, Nodes: nodes, All: r.All, Why: r.EndWhy}
+		e := keeperapi.Event{Kind: kind, Knob: knob, Scope: r.Scope, Rollout: r.ID, Nodes: nodes, All: all, Why: r.EndWhy}
 		if kind == keeperapi.KindRolloutStep {
 			c.New, e.Value, e.Deadline = r.given[knob], r.Values[knob], r.Deadline
 		} else {

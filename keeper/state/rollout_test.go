@@ -161,3 +161,38 @@ func TestAbortTakesBackOnlyItsOwn(t *testing.T) {
 		}
 	})
 }
+
+// TestWhoLosesACanaryIsTold: a node that has left the scope since it was reached, and
+// those whom a plan lets go of after all.
+func TestWhoLosesACanaryIsTold(t *testing.T) {
+	for app, steps := range map[string][]string{"chat": {"3", "all"}, "shop": {"all", "1", "all"}} {
+		rapid.Check(t, func(t *rapid.T) {
+			r, s := newTeller(t), New()
+			known := map[string]map[string]keeperapi.Held{}
+			do := func(op Op, body any) string {
+				at := s.Revision()
+				got := r.run(s, Command{Op: op, At: start, Body: body})
+				if got.Error != nil {
+					t.Fatal(got.Error)
+				}
+				events, _ := s.Since(at)
+				follow(s, known, events)
+				return got.Rollout
+			}
+			join := func(node int, app string) {
+				do(OpJoin, joinOf(fmt.Sprint("gw-", node), map[string]string{"app": app}, fleetSchema(), 100_000))
+			}
+			for node := range 3 {
+				join(node, "shop")
+			}
+			id := do(OpRolloutStart, keeperapi.RolloutStart{Steps: steps, Changes: []keeperapi.Assign{{Knob: "tap.on", Scope: "app=shop", Value: "on"}}})
+			join(r.number("node", 0, 2), app)
+			do(OpRolloutAdvance, keeperapi.RolloutMove{Rollout: id, Step: 1})
+			for node, knobs := range known {
+				if want := s.Effective(node).Knobs; len(knobs) != len(want) {
+					t.Fatalf("%v: %s holds %v, not %v", steps, node, knobs, want)
+				}
+			}
+		})
+	}
+}

@@ -146,7 +146,7 @@ func eventText(e *keeperapi.Event) string {
 
 // eventScope names the nodes that an event concerns.
 func eventScope(e *keeperapi.Event) string {
-	if len(e.Nodes) == 0 {
+	if len(e.Nodes) == 0 || e.All {
 		return ScopeName(e.Scope)
 	}
 	return Fit(safes(e.Nodes), " ", 24)
