@@ -184,6 +184,12 @@ func (e *Engine) Copies() int {
 	return most
 }
 
+// Together tells whether a connection leads to one of three nodes that keep the same streams,
+// whatever keepers have told.
+func (e *Engine) Together(c *nats.Conn) bool {
+	return e.server != nil && c.ConnectedClusterName() != ""
+}
+
 // Close ends all connections that the engine has given out, and the server.
 func (e *Engine) Close(ctx context.Context) error {
 	e.mu.Lock()

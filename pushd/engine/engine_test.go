@@ -232,6 +232,9 @@ func TestStore(t *testing.T) {
 	if i, err := stream(b).Info(t.Context()); err != nil || i.State.Msgs != 2 {
 		t.Errorf("%+v, %v: one message of before the restart and one of now are wanted", i, err)
 	}
+	if b.Together(conn(t, b.Store)) {
+		t.Error("one is taken for three")
+	}
 }
 
 func TestCloseEndsConnections(t *testing.T) {
@@ -324,6 +327,9 @@ func TestThreeKeepCopies(t *testing.T) {
 	other.SetPeers(all)
 	if n := other.Copies(); n != 3 {
 		t.Errorf("%d copies", n)
+	}
+	if !other.Together(conn(t, other.Store)) {
+		t.Error("three are taken for one")
 	}
 	js, err := jetstream.New(conn(t, other.Store))
 	if err != nil {

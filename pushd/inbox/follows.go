@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
 
@@ -34,8 +36,9 @@ type follows struct {
 	names []string
 	ids   map[string]uint32 // in names
 
-	late    bool   // it reads what is older than its question
-	last    uint64 // newest record that was read
+	late    bool          // it reads what is older than its question
+	created time.Time     // the stream
+	last    atomic.Uint64 // newest record that was read
 	changed chan struct{}
 }
 
@@ -45,7 +48,8 @@ func (f *follows) init(b *Inbox) {
 }
 
 func (f *follows) clear() {
-	f.users, f.lists, f.freed, f.names, f.ids, f.last = map[uint64]uint32{}, nil, 0, nil, map[string]uint32{}, 0
+	f.users, f.lists, f.freed, f.names, f.ids = map[uint64]uint32{}, nil, 0, nil, map[string]uint32{}
+	f.last.Store(0)
 }
 
 // record is what is stored for a user.
@@ -118,47 +122,46 @@ func (f *follows) tidy() {
 
 // run reads the records, again from the first when the store is another one.
 func (f *follows) run(ctx context.Context) {
+	t := &tail{b: f.b, stream: streamFollows, last: &f.last, each: f.came}
 	for ctx.Err() == nil {
 		if f.b.ready.Load() {
-			f.read(ctx)
+			f.read(ctx, t)
 		}
 		sleep(ctx, again)
 	}
 }
 
-func (f *follows) read(ctx context.Context) {
+func (f *follows) read(ctx context.Context, t *tail) {
 	s, err := f.b.js.Stream(ctx, streamFollows)
 	if err != nil {
 		return
 	}
-	newest := s.CachedInfo().State.LastSeq
-	if newest < f.last {
+	t.giving.Lock()
+	if f.another(s.CachedInfo(), f.last.Load()) {
 		f.mu.Lock()
 		f.clear()
 		f.mu.Unlock()
 	}
-	f.late = newest > f.last
-	cons, err := s.OrderedConsumer(ctx, jetstream.OrderedConsumerConfig{DeliverPolicy: jetstream.DeliverByStartSequencePolicy, OptStartSeq: f.last + 1})
-	if err != nil {
-		return
-	}
-	reading, err := cons.Consume(f.came, jetstream.PullMaxMessagesWithBytesLimit(aheadMessages, aheadBytes))
-	if err != nil {
-		return
-	}
-	defer reading.Stop()
-	select {
-	case <-ctx.Done():
-	case <-reading.Closed():
-	}
+	had := f.last.Load()
+	f.created, f.late = s.CachedInfo().Created, s.CachedInfo().State.LastSeq > had
+	t.giving.Unlock()
+	t.run(ctx, func(info *jetstream.StreamInfo) bool {
+		defer func() { had = f.last.Load() }()
+		return !f.another(info, had)
+	})
+}
+
+// another tells that a stream lacks a record that was read before it was asked, and not because
+// a leader is behind one of its copies.
+func (f *follows) another(info *jetstream.StreamInfo, had uint64) bool {
+	return info.State.LastSeq < had && (f.b.Replicas == 1 || !info.Created.Equal(f.created))
 }
 
 // came takes a record.
-func (f *follows) came(msg jetstream.Msg) {
-	meta, err := msg.Metadata()
+func (f *follows) came(msg jetstream.Msg, meta *jetstream.MsgMetadata) {
 	name, ok := readName(nil, strings.TrimPrefix(msg.Subject(), subjectFollows))
 	var now record
-	if err != nil || !ok || json.Unmarshal(msg.Data(), &now) != nil {
+	if !ok || json.Unmarshal(msg.Data(), &now) != nil {
 		return
 	}
 	before := f.set(f.secret.Sum(name), now.Groups)
@@ -170,7 +173,7 @@ func (f *follows) came(msg jetstream.Msg) {
 	f.late = f.late && meta.NumPending > 0
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.last = meta.Sequence.Stream
+	f.last.Store(meta.Sequence.Stream)
 	close(f.changed)
 	f.changed = make(chan struct{})
 }
@@ -179,7 +182,7 @@ func (f *follows) came(msg jetstream.Msg) {
 func (f *follows) reached(ctx context.Context, seq uint64) error {
 	for {
 		f.mu.RLock()
-		last, changed := f.last, f.changed
+		last, changed := f.last.Load(), f.changed
 		f.mu.RUnlock()
 		if last >= seq {
 			return nil

@@ -32,12 +32,15 @@ const (
 	subjectFollows = "push.s."
 )
 
-// Config is what New needs; all of it but Arrived must be given.
+// Config is what New needs; all of it but Arrived and Outgrown must be given.
 type Config struct {
 	Conn     *nats.Conn // to where JetStream is; for this room alone
 	Replicas int        // of each message: 1 or 3
 	Knobs    Knobs
 	Log      *slog.Logger
+	// Outgrown tells that the store has more copies than Replicas by now. No stream is opened then: an
+	// empty one would take the place of one that is being migrated.
+	Outgrown func() bool
 	// Settled tells what became of a Write. It must not wait.
 	Settled func(ticket uint32, o Outcome)
 	// Arrived is given each message once it is stored, in order, from the one behind
@@ -140,17 +143,24 @@ func (b *Inbox) Last() uint64 { return b.last.Load() }
 // ErrStore is why a message is not stored; it may have been all the same.
 var ErrStore = errors.New("the store of messages does not answer")
 
+var errOutgrown = errors.New("three nodes keep them now, which no keeper has told this one yet")
+
 // again is how soon what the store refused is tried again.
 const again = time.Second
 
 // follow opens the streams, as soon as there is a store, and reads on.
 func (b *Inbox) follow(ctx context.Context) {
+	var m Message
+	t := &tail{b: b, stream: streamMessages, last: &b.last, each: func(msg jetstream.Msg, at *jetstream.MsgMetadata) { b.arrived(&m, msg, at.Sequence.Stream) }}
 	told := false
 	for ctx.Err() == nil {
 		err := b.open(ctx)
 		if err == nil {
+			err = t.move(ctx, anywhere)
+		}
+		if err == nil {
 			told = false
-			b.watch(ctx)
+			b.watch(ctx, t)
 			continue
 		}
 		if ctx.Err() == nil && !told {
@@ -233,7 +243,9 @@ func (b *Inbox) openStreams(ctx context.Context, bytes int64) (jetstream.Stream,
 func (b *Inbox) openStream(ctx context.Context, want jetstream.StreamConfig) (s jetstream.Stream, err error) {
 	for wait := again / 4; ; wait += again / 4 {
 		soon, cancel := context.WithTimeout(ctx, wait)
-		if s, err = b.js.Stream(soon, want.Name); errors.Is(err, jetstream.ErrStreamNotFound) {
+		if s, err = b.js.Stream(soon, want.Name); b.Outgrown != nil && b.Outgrown() {
+			err = errOutgrown
+		} else if errors.Is(err, jetstream.ErrStreamNotFound) {
 			s, err = b.js.CreateStream(soon, want)
 		} else if err == nil && !sameBounds(&s.CachedInfo().Config, &want) {
 			want.FirstSeq = s.CachedInfo().Config.FirstSeq
@@ -263,61 +275,25 @@ const bytesMin = 16 << 20
 // dedupWindow is how long the store knows an id.
 const dedupWindow = time.Minute
 
-// lookEvery is how often the bounds of the streams are looked at.
-const lookEvery = 5 * time.Second
-
 // watch gives Arrived what comes, until the stream has to be opened again.
-func (b *Inbox) watch(ctx context.Context) {
-	cons, err := b.js.OrderedConsumer(ctx, streamMessages, jetstream.OrderedConsumerConfig{
-		DeliverPolicy: jetstream.DeliverByStartSequencePolicy, OptStartSeq: b.last.Load() + 1})
-	if err != nil {
-		sleep(ctx, again)
-		return
-	}
-	var m Message
-	reading, err := cons.Consume(func(msg jetstream.Msg) { b.arrived(&m, msg) }, jetstream.PullMaxMessagesWithBytesLimit(aheadMessages, aheadBytes))
-	if err != nil {
-		sleep(ctx, again)
-		return
-	}
+func (b *Inbox) watch(ctx context.Context, t *tail) {
+	want := b.streamConfig()
 	b.ready.Store(true)
 	defer b.ready.Store(false)
-	defer reading.Stop()
-	want := b.streamConfig()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-reading.Closed():
-			return
-		case <-time.After(lookEvery):
-		}
-		if now := b.streamConfig(); !sameBounds(&now, &want) {
-			return
-		}
-		if s, err := b.js.Stream(ctx, streamMessages); err == nil {
-			b.first.Store(s.CachedInfo().State.FirstSeq)
-		}
-	}
+	t.run(ctx, func(info *jetstream.StreamInfo) bool {
+		b.first.Store(info.State.FirstSeq)
+		now := b.streamConfig()
+		return sameBounds(&now, &want)
+	})
 }
 
-// What the store may send ahead of Arrived.
-const (
-	aheadMessages = 1000
-	aheadBytes    = 8 << 20
-)
-
-func (b *Inbox) arrived(m *Message, msg jetstream.Msg) {
-	meta, err := msg.Metadata()
-	if err != nil || meta.Sequence.Stream <= b.last.Load() {
-		return
-	}
+func (b *Inbox) arrived(m *Message, msg jetstream.Msg, seq uint64) {
 	if m.read(msg.Subject(), msg.Headers(), msg.Data()) && b.Arrived != nil {
-		m.Seq = meta.Sequence.Stream
+		m.Seq = seq
 		if m.Group {
 			b.heard.note(m.To, m.Seq)
 		}
 		b.Arrived(m)
 	}
-	b.last.Store(meta.Sequence.Stream)
+	b.last.Store(seq)
 }

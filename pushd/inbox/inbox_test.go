@@ -1,10 +1,13 @@
 package inbox
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/pushfleet/pushfleet/internal/knob"
 )
 
 func TestStoredMessagesComeBackInOrder(t *testing.T) {
@@ -198,4 +201,15 @@ func TestALeaderThatIsBehindSkipsNothing(t *testing.T) {
 		t.Errorf("once it is written: %+v", got)
 	}
 	x.expect(got, "two")
+}
+
+func TestNoStreamIsMadeInAStoreThatMigrates(t *testing.T) {
+	b, err := New(Config{Conn: newStore(t).connect(), Replicas: 1, Knobs: NewKnobs(knob.NewRegistry()), Outgrown: func() bool { return true }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = b.open(t.Context())
+	if made := <-b.js.StreamNames(t.Context()).Name(); !errors.Is(err, errOutgrown) || made != "" {
+		t.Errorf("made %q: %v", made, err)
+	}
 }

@@ -89,8 +89,10 @@ func (r *inboxRoom) open(e *engine.Engine) (*inbox.Inbox, error) {
 	if err != nil {
 		return nil, err
 	}
-	b, err := inbox.New(inbox.Config{Conn: conn, Replicas: e.Copies(), Knobs: r.n.knobs.inbox, Log: r.n.log,
-		Settled: r.n.publish.Stored, Arrived: r.n.publish.Arrived, From: r.last.Load(), Since: r.since, Followed: r.followed})
+	copies := e.Copies()
+	b, err := inbox.New(inbox.Config{Conn: conn, Replicas: copies, Knobs: r.n.knobs.inbox, Log: r.n.log,
+		Outgrown: func() bool { return copies == 1 && e.Together(conn) },
+		Settled:  r.n.publish.Stored, Arrived: r.n.publish.Arrived, From: r.last.Load(), Since: r.since, Followed: r.followed})
 	if err == nil {
 		err = b.Start()
 	}

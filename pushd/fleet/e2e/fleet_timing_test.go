@@ -59,7 +59,8 @@ func (f *fleet) pour(b *testing.B, class string, messages, users int) pushdapi.R
 type herd struct {
 	swarms    []*swarm.Swarm
 	tokens    []string
-	advice    []atomic.Int64 // ms
+	advice    []atomic.Int64  // ms
+	newest    [3]atomic.Int64 // data of the first ones' last message, if that is a number
 	open, got atomic.Int64
 }
 
@@ -92,6 +93,11 @@ func (h *herd) message(i int, text []byte) {
 	}
 	if bytes.HasPrefix(text, []byte(`{"seq"`)) {
 		h.got.Add(1)
+		if i < len(h.newest) {
+			var m struct{ Data int64 }
+			_ = json.Unmarshal(text, &m)
+			h.newest[i].Store(m.Data)
+		}
 	} else if json.Unmarshal(text, &hello) == nil {
 		h.advice[i].Store(hello.RetryMS)
 	}
@@ -147,6 +153,44 @@ func BenchmarkStored(b *testing.B) {
 				}
 			})
 			f.measure(b, users, "user", func() { h.come(b); reaches(b, &h.got, messages) })
+		})
+	}
+}
+
+// BenchmarkFailover takes each of three stores away, twice, while stored messages go to clients
+// of the two others. It reports how long the first one after that took, by repeated calls, until it
+// was stored and until both had it.
+func BenchmarkFailover(b *testing.B) {
+	for _, evil := range []string{"restart", "kill", "unplug"} {
+		b.Run(evil, func(b *testing.B) {
+			f := startFleet(b, 3, "--inbox", "3", "--knob", "inbox.bytes_max=32MB")
+			h := newHerd(b, f, 3)
+			h.come(b)
+			took := map[string][]float64{}
+			for round := range 6 {
+				undo := f.mishaps()[evil](f.nodes[round%3])
+				begin := time.Now()
+				for _, i := range []int{(round + 1) % 3, (round + 2) % 3} {
+					testlan.Eventually(b, "it is stored", func() bool {
+						ctx, cancel := context.WithTimeout(b.Context(), time.Second/2)
+						defer cancel()
+						r, err := f.nodes[i].api.Send(ctx, pushdapi.Send{User: userName(i), ID: fmt.Sprint(round), Class: "stored", Data: fmt.Append(nil, round+1)})
+						return err == nil && r.Seq > 0
+					})
+				}
+				took["stored"] = append(took["stored"], time.Since(begin).Seconds())
+				reaches(b, &h.newest[(round+1)%3], round+1)
+				reaches(b, &h.newest[(round+2)%3], round+1)
+				took["had"] = append(took["had"], time.Since(begin).Seconds())
+				undo()
+				f.healthy()
+				<-time.After(5 * time.Second) // for its copies to catch up
+			}
+			for what, s := range took {
+				b.Logf("%s after %.1f s", what, s)
+				b.ReportMetric(slices.Max(s), what+"-max-s")
+			}
+			b.ReportMetric(0, "ns/op")
 		})
 	}
 }

@@ -99,9 +99,9 @@ func beats(every time.Duration) (flags []string) {
 	return flags
 }
 
-// evils are what can befall a node, any of them, and two of them at once.
-func (f *fleet) evils(r *rand.Rand) testlan.Evils {
-	of := map[string]func(*node) (undo func()){
+// mishaps are what can befall a node.
+func (f *fleet) mishaps() map[string]func(*node) (undo func()) {
+	return map[string]func(*node) (undo func()){
 		"kill":      func(n *node) func() { n.proc.Kill(); return n.run },
 		"pause":     func(n *node) func() { n.proc.Pause(); return n.proc.Resume },
 		"restart":   func(n *node) func() { n.proc.Term(n.t); return n.run },
@@ -115,6 +115,11 @@ func (f *fleet) evils(r *rand.Rand) testlan.Evils {
 			return func() { f.lan.Join(n.id, other.id); f.lan.Join(other.id, n.id) }
 		},
 	}
+}
+
+// evils are a mishap of any node, and two of them at once.
+func (f *fleet) evils(r *rand.Rand) testlan.Evils {
+	of := f.mishaps()
 	names := slices.Sorted(maps.Keys(of))
 	do := func(name string, n *node) func() {
 		f.t.Logf("%s %s %s", time.Now().UTC().Format("15:04:05.000"), name, n.id)
