@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+	"testing/cryptotest"
 
 	"github.com/pushfleet/pushfleet/internal/teewire"
 )
@@ -52,8 +53,10 @@ func TestDataIsBlankedToItsLength(t *testing.T) {
 }
 
 // The same name stands for the same everywhere in a tee, and tells nothing but
-// its length.
+// its length. The key is fixed: one of 64 has a letter stand for itself, as it must
+// if nothing is to be learnt from it.
 func TestNamesAreHidden(t *testing.T) {
+	cryptotest.SetGlobalRandom(t, 1)
 	h := newKey(teewire.RedactNames).hider()
 	h2 := h.key.hider()
 	seen := map[string]string{}
