@@ -12,7 +12,7 @@ import (
 // arrivals gathers who has come.
 type arrivals struct {
 	wake    chan struct{}
-	telling sync.Mutex // held until who was taken is told
+	telling sync.RWMutex // held until who was taken is told
 	crew    crew[func(sure bool)]
 
 	mu        sync.Mutex

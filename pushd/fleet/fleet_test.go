@@ -162,6 +162,10 @@ func (n *fakeNode) send(who string, id uint32) string {
 		return "here"
 	}
 	time.Sleep(time.Second)
+	return n.tells()
+}
+
+func (n *fakeNode) tells() string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return strings.Join(n.told, ", ")

@@ -2,7 +2,6 @@ package fleet
 
 import (
 	"errors"
-	"slices"
 
 	"github.com/pushfleet/pushfleet/pushd/handover"
 	"github.com/pushfleet/pushfleet/pushd/link"
@@ -13,8 +12,10 @@ import (
 // Pass is described at publish.Fleet.
 func (f *Fleet) Pass(m []publish.Passed) int {
 	late := f.where(link.Late, link.Silent)
+	var q questions
+	defer f.put(&q)
 	for i := range m {
-		if !f.pass(&m[i], late) {
+		if !f.pass(&m[i], late, &q) {
 			return i
 		}
 	}
@@ -24,7 +25,7 @@ func (f *Fleet) Pass(m []publish.Passed) int {
 // pass gives a message to the peers that have whom it is for, and keeps it for those
 // that have to be asked. Under the lock of the name, so that those who send to it one
 // after the other are not overtaken.
-func (f *Fleet) pass(m *publish.Passed, late uint64) bool {
+func (f *Fleet) pass(m *publish.Passed, late uint64, q *questions) bool {
 	all := f.all.Load()
 	if all == 0 && f.apart.Load() {
 		m.Away = true
@@ -32,7 +33,7 @@ func (f *Fleet) pass(m *publish.Passed, late uint64) bool {
 		return true
 	}
 	if len(m.To.Name) == 0 {
-		return f.give(m, nil, 0, all, 0)
+		return f.give(m, nil, 0, all, 0, q)
 	}
 	hash := hashOf(m.To)
 	s := f.names.shard(hash)
@@ -43,14 +44,14 @@ func (f *Fleet) pass(m *publish.Passed, late uint64) bool {
 	if here == 0 && m.Here != router.Routed {
 		unknown = all // he may have come this moment: that nobody has him is asked each time
 	}
-	unknown |= all & late &^ here     // they may have given up telling who comes
-	if q := s.asked[hash]; q != nil { // behind those that wait
-		here, unknown = here&^q.left, unknown|here&q.left
+	unknown |= all & late &^ here           // they may have given up telling who comes
+	if open := s.asked[hash]; open != nil { // behind those that wait
+		here, unknown = here&^open.left, unknown|here&open.left
 	}
-	return f.give(m, s, hash, here, unknown)
+	return f.give(m, s, hash, here, unknown, q)
 }
 
-func (f *Fleet) give(m *publish.Passed, s *shard, hash, here, unknown uint64) bool {
+func (f *Fleet) give(m *publish.Passed, s *shard, hash, here, unknown uint64, q *questions) bool {
 	if m.Away = here|unknown != 0; !m.Away {
 		return true
 	}
@@ -63,93 +64,15 @@ func (f *Fleet) give(m *publish.Passed, s *shard, hash, here, unknown uint64) bo
 	e := handover.Enc(append(make([]byte, 0, len(m.Body)+24), kindMessage))
 	e.Uint(fieldFate, fate)
 	e.Uint(fieldReceipt, uint64(m.Receipt))
+	if m.Patient {
+		e.Uint(fieldPatient, 1)
+	}
 	record := append(e, m.Body...)
 	f.each(here, func(p *peer) { p.give(record, fate) })
 	if unknown != 0 {
-		f.ask(s, hash, &m.To, waiting{unknown, fate, record})
+		q.add(&m.To, hash, f.await(s, hash, waiting{unknown, fate, record}))
 	}
 	return true
-}
-
-// ask has a message wait for what peers say of its receiver.
-func (f *Fleet) ask(s *shard, hash uint64, who *publish.Address, w waiting) {
-	q := s.asked[hash]
-	if q == nil {
-		q = &question{}
-	}
-	kind := kindUser
-	if who.Group {
-		kind = kindGroup
-	}
-	f.each(w.on&^q.left, func(p *peer) {
-		if p.link.Reply(append([]byte{kind}, who.Name...)) == nil {
-			q.left |= p.bit
-		} else {
-			w.on &^= p.bit
-			f.fates.decide(w.fate, p.bit, saidNothing)
-		}
-	})
-	if w.on != 0 {
-		s.asked[hash] = q
-		q.waiting = append(q.waiting, w)
-		f.names.waiting.Add(int64(len(w.record)))
-	}
-}
-
-// heard takes a peer's answer to a question.
-func (f *Fleet) heard(p *peer, hash uint64, here bool) {
-	s := f.names.shard(hash)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.at(hash).known |= p.bit
-	s.note(hash, p.bit, here)
-	f.answered(s, hash, p, func(w *waiting) {
-		if here {
-			p.give(w.record, w.fate)
-		} else {
-			f.fates.decide(w.fate, p.bit, saidAbsent)
-		}
-	})
-}
-
-// hurry gives what waits for a user who moves to the peers that have not said yet whether they
-// have him: it must be in his old ring before that is written down.
-func (f *Fleet) hurry(q *router.Recall) {
-	for hash := range hashesOf([]string{q.User}, q.Groups) {
-		f.hurryName(hash)
-	}
-}
-
-func (f *Fleet) hurryName(hash uint64) {
-	s := f.names.shard(hash)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if q := s.asked[hash]; q != nil {
-		f.each(q.left, func(p *peer) { f.answered(s, hash, p, func(w *waiting) { p.give(w.record, w.fate) }) })
-	}
-}
-
-// answered ends the waiting for a peer.
-func (f *Fleet) answered(s *shard, hash uint64, p *peer, do func(*waiting)) {
-	q := s.asked[hash]
-	if q == nil || q.left&p.bit == 0 {
-		return
-	}
-	q.left &^= p.bit
-	q.waiting = slices.DeleteFunc(q.waiting, func(w waiting) bool {
-		if w.on&p.bit != 0 {
-			w.on &^= p.bit
-			do(&w)
-		}
-		if w.on&q.left != 0 {
-			return false
-		}
-		f.names.waiting.Add(-int64(len(w.record)))
-		return true
-	})
-	if q.left == 0 {
-		delete(s.asked, hash)
-	}
 }
 
 // forget makes a peer one that has to be asked for each name.
@@ -169,7 +92,7 @@ func (f *Fleet) broken(p *peer) {
 		s := &f.names.shards[i]
 		s.mu.Lock()
 		for hash := range s.asked {
-			f.answered(s, hash, p, func(w *waiting) { f.fates.decide(w.fate, p.bit, saidNothing) })
+			f.unanswered(s, hash, p)
 		}
 		s.mu.Unlock()
 	}

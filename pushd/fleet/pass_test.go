@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/pushd/handover"
+	"github.com/pushfleet/pushfleet/pushd/publish"
 	"github.com/pushfleet/pushfleet/pushd/router"
 )
 
@@ -233,5 +234,50 @@ func TestNothingOvertakesWhatWaitsForAnAnswer(t *testing.T) {
 		b.mute(false)
 		time.Sleep(time.Second)
 		same(t, "b has", b.gets(), "[<bob> 2 <bob> 3]")
+	})
+}
+
+func TestManyAreAskedForInOneFrame(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		nodes := fleetOf("a", "b")
+		defer end(nodes...)
+		a, b := nodes[0], nodes[1]
+		var all []publish.Passed
+		for i := range 1000 {
+			all = append(all, message(fmt.Sprint("u", i), 1, router.Absent)...)
+		}
+		asked, said := a.named("b").link.Stats(), b.named("a").link.Stats()
+		same(t, "taken", a.Pass(all), 1000)
+		time.Sleep(time.Second)
+		same(t, "frames of questions", a.named("b").link.Stats().Frames-asked.Frames, 1)
+		same(t, "records of answers", b.named("a").link.Stats().Out-said.Out, 1)
+		same(t, "told", len(a.told), 1000)
+		same(t, "of each", slices.Compact(a.told), "[1 absent]")
+	})
+}
+
+// Only who waits for an outcome has a frame sent for it.
+func TestOutcomesOfPatientPublishers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		nodes := fleetOf("a", "b")
+		defer end(nodes...)
+		a, b := nodes[0], nodes[1]
+		b.come("bob")
+		a.send("bob", 1)
+		b.gets()
+		f := func(patient bool, atOnce, soon string) {
+			t.Helper()
+			a.told = nil
+			m := message("bob", 2, router.Absent)
+			m[0].Patient = patient
+			a.Pass(m)
+			synctest.Wait()
+			same(t, "b has", b.gets(), "[<bob> 2]")
+			same(t, "at once", a.tells(), atOnce)
+			time.Sleep(25 * time.Millisecond)
+			same(t, "soon", a.tells(), soon)
+		}
+		f(true, "", "2 none x1, 2 done")
+		f(false, "2 none x1, 2 done", "2 none x1, 2 done")
 	})
 }

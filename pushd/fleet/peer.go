@@ -27,9 +27,10 @@ const (
 const (
 	fieldFate = iota + 1
 	fieldReceipt
-	fieldFates  // the first, then how much each is more than the last
-	fieldSaid   // for each, unless all were found
-	fieldCounts // a drop reason's number and how many connections, and so on
+	fieldFates   // the first, then how much each is more than the last
+	fieldSaid    // for each, unless all were found
+	fieldCounts  // a drop reason's number and how many connections, and so on
+	fieldPatient // of a message: its outcome may wait for others
 )
 
 // pending stands among the reasons for what nobody will know.
@@ -59,8 +60,11 @@ type peer struct {
 
 	from atomic.Uint32 // stream that its records come in; 0: the next one is nothing new
 
+	asked []publish.Address // see say
+
 	// Messages of one receipt that are delivered together.
 	receipt uint64
+	urgent  bool // the outcome of one is
 	fates   []uint64
 	bodies  [][]byte
 }
@@ -123,13 +127,14 @@ func (p *peer) take(stream uint32, records link.Records) bool {
 		switch r[0] {
 		case kindMessage:
 			if begun = begun || p.relay.Begin(); !begun {
+				p.asked = nil
 				return false
 			}
 			p.gather(r[1:])
 		case kindOutcome:
 			p.outcome(r[1:])
 		case kindUser, kindGroup:
-			p.say(publish.Address{Group: r[0] == kindGroup, Name: r[1:]}, kindHere)
+			p.asked = append(p.asked, publish.Address{Group: r[0] == kindGroup, Name: r[1:]})
 		case kindHere, kindGone, kindCame:
 			for b := r[1:]; len(b) >= 8; b = b[8:] {
 				p.hear(r[0], binary.LittleEndian.Uint64(b))
@@ -154,43 +159,23 @@ func (p *peer) hear(kind byte, hash uint64) {
 	s.mu.Unlock()
 }
 
-// say tells whether somebody is here. Who comes in the same moment tells so himself,
-// maybe before a no is on its way: hence it is looked at again behind it.
-func (p *peer) say(who publish.Address, kind byte) {
-	hash := hashOf(who)
-	if p.f.local.Knows(who) {
-		if kind == kindHere {
-			_ = p.link.Reply(hashes(kindHere, hash))
-		}
-		return
-	}
-	_ = p.link.Reply(hashes(kindGone, hash))
-	if p.f.local.Knows(who) {
-		_ = p.link.Reply(hashes(kindCame, hash))
-	}
-}
-
 // gather takes a message to those before it, if it is of the same receipt.
 func (p *peer) gather(body []byte) {
-	var fate, id uint64
-	f := handover.Read(body)
-	for f.Next() && f.Num <= fieldReceipt {
-		if f.Num == fieldFate {
-			fate = f.Uint
-		} else {
-			id = f.Uint
-		}
+	var said [fieldPatient + 1]uint64
+	for f := handover.Read(body); f.Next() && f.Num <= fieldPatient; {
+		said[f.Num] = f.Uint
 	}
-	if id != p.receipt {
+	if said[fieldReceipt] != p.receipt {
 		p.deliver()
 	}
-	p.receipt = id
-	p.fates, p.bodies = append(p.fates, fate), append(p.bodies, body)
+	p.receipt, p.urgent = said[fieldReceipt], p.urgent || said[fieldPatient] == 0
+	p.fates, p.bodies = append(p.fates, said[fieldFate]), append(p.bodies, body)
 }
 
-// deliver publishes what was gathered, and has it answered when all is known.
+// deliver answers the questions and publishes the messages that were gathered. It has those answered
+// when all is known.
 func (p *peer) deliver() {
-	if len(p.bodies) == 0 {
+	if p.say(); len(p.bodies) == 0 {
 		return
 	}
 	e := handover.Enc{kindOutcome}
@@ -201,10 +186,15 @@ func (p *peer) deliver() {
 	e.List(fieldFates, p.fates...)
 	var counts *receipt.Counts
 	var known atomic.Int32 // both what was found and what became of it
+	urgent := p.urgent
 	tell := func() {
-		if known.Add(1) == 2 {
-			e.List(fieldCounts, listed(counts)...)
+		if known.Add(1) < 2 {
+			return
+		}
+		if e.List(fieldCounts, listed(counts)...); urgent {
 			_ = p.link.Reply(e)
+		} else {
+			_ = p.link.Later(e)
 		}
 	}
 	found := p.relay.Deliver(p.bodies, func(c *receipt.Counts) {
@@ -217,7 +207,7 @@ func (p *peer) deliver() {
 		switch o {
 		case router.Absent:
 			p.fates[i], all = uint64(saidAbsent), false
-			p.say(publish.AddressOf(p.bodies[i]), kindGone)
+			p.asked = append(p.asked, publish.AddressOf(p.bodies[i]))
 		case router.Kept:
 			p.fates[i], all = uint64(saidKept), false
 		}
@@ -225,7 +215,8 @@ func (p *peer) deliver() {
 	if !all {
 		e.List(fieldSaid, p.fates...)
 	}
-	p.fates, p.bodies = p.fates[:0], p.bodies[:0]
+	p.fates, p.bodies, p.urgent = p.fates[:0], p.bodies[:0], false
+	p.say()
 	tell()
 }
 

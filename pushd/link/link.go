@@ -23,10 +23,11 @@ import (
 const (
 	frameSize = 64 << 10 // records are gathered up to it
 	inMax     = 1 << 20  // bytes of frames that came in and were not taken yet
-	burst     = 1        // frames in a millisecond that go though one is under way; beyond, records gather
+	ackBytes  = inMax / 4
+	burst     = 1 // frames in a millisecond that go though one is under way; beyond, records gather
 
 	beat       = 250 * time.Millisecond // something is said so often
-	ackWithin  = 5 * time.Millisecond   // unless something is sent anyway
+	ackWithin  = 20 * time.Millisecond  // unless something is sent anyway, or ackBytes were taken
 	againAfter = 200 * time.Millisecond // without an acknowledgement
 	askEvery   = 20 * time.Millisecond  // for what is missing
 )
@@ -59,6 +60,7 @@ type frame struct {
 	seq     uint64
 	records uint32
 	at      time.Time // of the first record
+	urgent  bool      // not all of them came by Later
 }
 
 // Link is one side. Its methods may be called from any goroutine.
@@ -116,6 +118,7 @@ type Link struct {
 	in     []arrived
 	inSize int64
 	owed   time.Time // when to acknowledge at the latest; zero: nothing is owed
+	unpaid int64     // bytes that were taken since the last acknowledgement
 	asked  time.Time
 	again  bool // ask for what is missing
 }
@@ -211,56 +214,69 @@ func (l *Link) ready(most int64) error {
 }
 
 // Put leaves a record for the other side.
-func (l *Link) Put(record []byte) error { return l.put(record, l.c.Bytes()) }
+func (l *Link) Put(record []byte) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.put(l.c.Bytes(), true, record)
+}
 
 // Reply is Put for what is small or was promised room: there is as much again for it. If
 // that is used up too, the stream is given up: Reply never leaves a hole.
-func (l *Link) Reply(record []byte) error {
-	err := l.put(record, 2*l.c.Bytes())
+func (l *Link) Reply(records ...[]byte) error { return l.reply(true, records...) }
+
+// Later is Reply for what nobody is waiting for: it goes with the next frame that is sent
+// anyway, within 20 ms. A frame wakes both processes, which costs more than all that is in it.
+func (l *Link) Later(record []byte) error { return l.reply(false, record) }
+
+func (l *Link) reply(urgent bool, records ...[]byte) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	err := l.put(2*l.c.Bytes(), urgent, records...)
 	if err == ErrFull {
-		l.mu.Lock()
-		l.over = true
+		l.over, err = true, ErrSilent
 		l.watch.Reset(0)
-		l.mu.Unlock()
-		err = ErrSilent
 	}
 	return err
 }
 
-func (l *Link) put(record []byte, most int64) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+// put takes all records or none.
+func (l *Link) put(most int64, urgent bool, records ...[]byte) error {
 	if err := l.ready(most); err != nil {
 		return err
 	}
-	if len(l.open.b) > headSize && len(l.open.b)+len(record) > frameSize {
-		l.shut()
-		rouse(l.wake)
-	}
-	if l.open.b == nil {
-		l.open.b, l.spare = l.spare, nil
-		if l.open.b == nil {
-			l.open.b = make([]byte, 0, 1<<10)
+	now, news := time.Now(), false
+	for _, record := range records {
+		if len(l.open.b) > headSize && len(l.open.b)+len(record) > frameSize {
+			l.shut()
 		}
-		l.open.b, l.open.at = l.open.b[:headSize], time.Now()
-		l.bytes += headSize
+		if l.open.b == nil {
+			l.open.b, l.spare = l.spare, nil
+			if l.open.b == nil {
+				l.open.b = make([]byte, 0, 1<<10)
+			}
+			l.open.b, l.open.at = l.open.b[:headSize], now
+			l.bytes += headSize
+			news = true
+		}
+		was := len(l.open.b)
+		l.open.b = append(binary.AppendUvarint(l.open.b, uint64(len(record))), record...)
+		l.open.records++
+		l.bytes += int64(len(l.open.b) - was)
+		if urgent && !l.open.urgent {
+			l.open.urgent, news = true, true
+		}
 	}
-	was := len(l.open.b)
-	l.open.b = append(binary.AppendUvarint(l.open.b, uint64(len(record))), record...)
-	l.open.records++
-	l.bytes += int64(len(l.open.b) - was)
-	l.count(1, 0, 0)
-	if l.open.records == 1 {
+	if l.count(now, uint32(len(records)), 0, 0); news {
 		rouse(l.wake)
 	}
 	return nil
 }
 
 // count keeps the windows of what waits.
-func (l *Link) count(in, out, bytes uint32) {
+func (l *Link) count(now time.Time, in, out, bytes uint32) {
 	before := l.stats.Records
 	l.stats.Records += in - out
-	l.stats.Windows.Add(l.clock(time.Now()), in, out, bytes, before, l.stats.Records)
+	l.stats.Windows.Add(l.clock(now), in, out, bytes, before, l.stats.Records)
 }
 
 // shut closes the frame that gathers.
@@ -338,7 +354,7 @@ func (l *Link) unlock() {
 func (l *Link) giveUp() {
 	l.lost, l.losing, l.over = true, true, false
 	l.stats.Lost += uint64(l.stats.Records)
-	l.count(0, l.stats.Records, 0)
+	l.count(time.Now(), 0, l.stats.Records, 0)
 	l.up, l.heir, l.stream = false, false, l.stream+1
 	l.open, l.frames, l.sent, l.flying, l.bytes, l.seq = frame{}, nil, 0, 0, 0, 0
 }

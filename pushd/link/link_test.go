@@ -378,6 +378,51 @@ func TestFull(t *testing.T) {
 	})
 }
 
+// What may wait shares a frame, keeps its place, and holds up nothing that may not.
+func TestLater(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, b := pair(&wire{}, &wire{})
+		defer a.close(t, b)
+		f := func(after time.Duration, records int, frames uint64) {
+			t.Helper()
+			time.Sleep(after)
+			synctest.Wait()
+			got, _, _ := b.told()
+			if len(got) != records || !slices.IsSorted(got) || a.Stats().Frames != frames {
+				t.Errorf("%v came in %d frames, want %d in %d", got, a.Stats().Frames, records, frames)
+			}
+		}
+		f(time.Second, 0, 0)
+		for i := range uint64(3) {
+			a.Later(number(i, 8))
+			f(ackWithin/4, 0, 0)
+		}
+		f(ackWithin/4, 3, 1)
+		a.Later(number(3, 8))
+		a.Reply(number(4, 8), number(5, 8))
+		f(0, 6, 2)
+		b.Put(number(0, 8))
+		f(ackWithin/2, 6, 2)
+		a.Later(number(6, 8))
+		f(ackWithin/2, 7, 3) // with the acknowledgement
+	})
+}
+
+// Much is acknowledged at once: else a link would carry inMax in ackWithin and no more.
+func TestBulkWaitsForNoClock(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, b := pair(&wire{}, &wire{})
+		defer a.close(t, b)
+		await(t, "up", func() bool { return a.Stats().Up && b.Stats().Up })
+		for i := range uint64(10 * inMax / frameSize) {
+			if err := a.Put(number(i, frameSize)); err != nil {
+				t.Fatal(i, err)
+			}
+			synctest.Wait()
+		}
+	})
+}
+
 // Close loses nothing, and the other side is told at once.
 func TestClose(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

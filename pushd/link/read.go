@@ -113,7 +113,7 @@ func (l *Link) acknowledge(h *head, now time.Time) {
 			l.flying -= size
 		}
 		l.stats.Out += uint64(f.records)
-		l.count(0, f.records, uint32(size))
+		l.count(now, 0, f.records, uint32(size))
 		if l.spare == nil && cap(f.b) <= 2*frameSize && &f.b[0] != l.writing {
 			l.spare = f.b
 		}
@@ -129,7 +129,7 @@ func (l *Link) acknowledge(h *head, now time.Time) {
 		if h.flags&flagAgain != 0 && l.sent > 0 {
 			l.rewind(now)
 		}
-		if len(l.frames) > l.sent || l.open.b != nil {
+		if len(l.frames) > l.sent || n > 0 && l.open.b != nil {
 			rouse(l.wake)
 		}
 	}
@@ -201,5 +201,9 @@ func (l *Link) took(a *arrived) {
 			break
 		}
 	}
-	l.owe(time.Now())
+	if l.unpaid += int64(len(a.records)); l.unpaid >= ackBytes {
+		l.pay(time.Now())
+	} else {
+		l.owe(time.Now())
+	}
 }

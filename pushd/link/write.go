@@ -71,9 +71,15 @@ func (l *Link) next(now time.Time) (b []byte, wait time.Duration) {
 // fits tells whether n more bytes may be under way; one frame always may.
 func (l *Link) fits(n int) bool { return l.flying == 0 || l.flying+int64(n) <= inMax }
 
-// gather is how long records are to wait for others: not at all unless many frames go
+// gather is how long records are to wait for others: urgent ones not at all unless many frames go
 // and one is under way.
 func (l *Link) gather(now time.Time) time.Duration {
+	if !l.open.urgent {
+		if due := l.open.at.Add(ackWithin); l.owed.IsZero() || due.Before(l.owed) {
+			return due.Sub(now)
+		}
+		return l.owed.Sub(now)
+	}
 	if past := now.Sub(l.milli); past < time.Millisecond {
 		if l.milliN >= burst && l.flying > 0 && len(l.open.b) < frameSize/2 {
 			return time.Millisecond - past
@@ -109,7 +115,7 @@ func (l *Link) bare(now time.Time, flags uint8) []byte {
 
 // head is what goes with any frame that is sent now; it pays what is owed.
 func (l *Link) head(now time.Time) head {
-	l.spoke, l.owed = now, time.Time{}
+	l.spoke, l.owed, l.unpaid = now, time.Time{}, 0
 	h := head{life: l.life, to: l.peer, stream: l.stream, of: l.from, got: l.done, room: uint32(max(0, inMax-l.inSize)),
 		good: uint32(l.c.Silence() / time.Millisecond * 2 / 3), stamp: l.clock(now), echo: l.stamp}
 	if l.again {

@@ -24,11 +24,12 @@ type batch struct {
 	tally   Counts
 	send    Send
 
-	mark   uint64   // what the last message to a user is called on all nodes
-	passed []Passed // for the other nodes
-	bodies []byte   // of those
-	relay  *Relay   // not nil: it comes from another node
-	here   bool     // it is for this node alone
+	mark    uint64   // what the last message to a user is called on all nodes
+	passed  []Passed // for the other nodes
+	bodies  []byte   // of those
+	relay   *Relay   // not nil: it comes from another node
+	here    bool     // it is for this node alone
+	patient bool     // see Passed
 
 	mirrored teewire.Message // a local one would escape to the heap
 	scratch  []byte

@@ -47,6 +47,7 @@ type Passed struct {
 	Body    []byte // for Relay.Deliver there
 	Receipt uint32
 	Here    router.Outcome // what became of it on this node
+	Patient bool           // its publisher is told counts from time to time, and waits for none
 	Away    bool           // another node has, or may have, whom it is for
 }
 
@@ -88,7 +89,7 @@ func (b *batch) pass(s *Send, user *Text, o router.Outcome) {
 	}
 	e.Uint(fieldMark, s.mark)
 	b.bodies = e
-	b.passed = append(b.passed, Passed{To: to, Body: e[start:len(e):len(e)], Receipt: b.receipt.ID(), Here: o})
+	b.passed = append(b.passed, Passed{To: to, Body: e[start:len(e):len(e)], Receipt: b.receipt.ID(), Here: o, Patient: b.patient})
 }
 
 // passOn offers messages to the other nodes and ends those that are for none of them.
