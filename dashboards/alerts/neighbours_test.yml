@@ -41,6 +41,27 @@ tests:
       - alertname: PushfleetInboxRefuses
         eval_time: 5m
         exp_alerts: []
+  - name: PushfleetInboxFull fires
+    interval: 10s
+    input_series:
+      - {series: 'pushd_inbox_missed_total{job="pushd", instance="gw-1:7401", reason="disk"}', values: '0x20 3x40'}
+    alert_rule_test:
+      - alertname: PushfleetInboxFull
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: page, job: pushd, instance: "gw-1:7401", reason: disk}
+            exp_annotations:
+              summary: "the store is full, and drops messages that their users have not acknowledged"
+              runbook: "raise inbox.bytes_max as far as the disks allow; pushctl inbox shows for whom most wait"
+  - name: PushfleetInboxFull is silent
+    interval: 10s
+    input_series:
+      - {series: 'pushd_inbox_missed_total{job="pushd", instance="gw-1:7401", reason="disk"}', values: '3x60'}
+      - {series: 'pushd_inbox_missed_total{job="pushd", instance="gw-1:7401", reason="age"}', values: '0+5x60'}
+    alert_rule_test:
+      - alertname: PushfleetInboxFull
+        eval_time: 5m
+        exp_alerts: []
   - name: PushfleetBackEndFails fires
     interval: 10s
     input_series:

@@ -71,6 +71,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot store messages"
           runbook: "pushctl nodes: do those with --inbox run, two of three? Then look at their disks and logs"
+      - alert: PushfleetInboxFull
+        expr: increase(pushd_inbox_missed_total{reason="disk"}[10m]) > 0
+        labels: {severity: page}
+        annotations:
+          summary: "the store is full, and drops messages that their users have not acknowledged"
+          runbook: "raise inbox.bytes_max as far as the disks allow; pushctl inbox shows for whom most wait"
       - alert: PushfleetBackEndFails
         expr: pushd_events_failing > 0
         for: 2m

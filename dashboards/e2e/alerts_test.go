@@ -149,7 +149,12 @@ func (f *fleet) trouble(prom server, names []string, change func(...string), alo
 	f.queueTrouble()
 	f.smallNode()
 	f.forsaken("e")
-	change("a", "b", "c", "d", "e", "s")
+	f.node("f", "--inbox", "1", "--knob", "inbox.bytes_max=1MiB")
+	fill := func() { // two thirds of it
+		run(f.t, "curl", "-s", private("f")+"/v1/send", "-d", `{"users":["a"`+strings.Repeat(`,"b"`, 20)+`],"class":"stored","data":"`+strings.Repeat("x", 33_000)+`"}`)
+	}
+	fill()
+	change("a", "b", "c", "d", "e", "f", "s")
 	watch("knobs", "PushfleetKnobDrift", "PushfleetCanaryForgotten", "PushfleetNodeValueForgotten")
 	// Nodes that refuse a value end the canary.
 	f.ctl("knob", "set", "heartbeat.ws.timeout", "1s", "--now", "--all", "--why", "a value that no node takes", "--no-wait")
@@ -168,6 +173,7 @@ func (f *fleet) trouble(prom server, names []string, change func(...string), alo
 	until("a store that is not there", func() {
 		run(f.t, "curl", "-s", private("e")+"/v1/send", "-d", `{"user":"u","class":"stored","data":1}`)
 	}, "PushfleetInboxRefuses")
+	until("one that is full", fill, "PushfleetInboxFull")
 	watch("nor a back end", "PushfleetBackEndFails")
 	watch("readers that do not read", "PushfleetTimeToCap", "PushfleetNeverDrains", "PushfleetWait", "PushfleetManyNearTheirLimit",
 		"PushfleetOldestMessage", "PushfleetSlowDelivery", "PushfleetDrops")

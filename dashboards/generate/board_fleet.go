@@ -34,10 +34,11 @@ func fleetBoard() *board {
 
 	b.head("Other nodes, the store, back ends")
 	b.add(8, height, graph("Waiting for another node", look{unit: "s", soft: 1, about: "The oldest record on any link of a node. pushctl stats names the link."}, line{`pushd_links_oldest_seconds$S`, "{{instance}}"}))
-	b.add(8, height, graph("Stored messages per second", look{unit: "short", soft: 1, about: "Read: for users who were away. Parked: never acknowledged. pushctl inbox says for whom."},
+	b.add(8, height, graph("Stored messages per second", look{unit: "short", soft: 1, about: "Read: for users who were away. Missed: over a bound before that. Parked: never acknowledged. pushctl inbox says for whom."},
 		line{`sum(rate(pushd_inbox_stored_total$S[$__rate_interval]))`, "stored"},
 		line{`sum(rate(pushd_inbox_read_total$S[$__rate_interval]))`, "read"},
 		line{`sum(rate(pushd_inbox_refused_total$S[$__rate_interval]))`, "refused"},
+		line{`sum(rate(pushd_inbox_dropped_total$S[$__rate_interval]))`, "missed"},
 		line{`sum(rate(pushd_inbox_parked_total$S[$__rate_interval]))`, "parked"}))
 	b.add(8, height, graph("Waiting for a back end", look{unit: "s", soft: 1, about: "The oldest event that --events-url has not taken."}, line{`pushd_events_oldest_seconds$S`, "{{instance}}"}))
 

@@ -61,7 +61,7 @@ type Inbox struct {
 	Duplicates uint64 `json:"duplicates"` // of them, that were there already
 	Refused    uint64 `json:"refused"`    // not stored, or nobody knows
 	Read       uint64 `json:"read"`       // for users who had been away, or were behind
-	Dropped    uint64 `json:"dropped"`    // that a user missed, since more waited than may
+	Dropped    uint64 `json:"dropped"`    // that a user missed, since they were over a bound
 	Parked     uint64 `json:"parked"`     // given up: sent inbox.tries_max times, and never acknowledged
 
 	DroppedBy map[string]uint64 `json:"dropped_by,omitempty"` // by the bound that they were over
@@ -75,10 +75,12 @@ type Store struct {
 	Brings bool   `json:"brings,omitempty"` // what it has kept alone is not with the other two yet
 }
 
-// Why stored messages are missed: inbox.messages_max, inbox.user_bytes_max.
+// Why stored messages are missed: inbox.messages_max, inbox.user_bytes_max, inbox.age_max, inbox.bytes_max.
 const (
 	InboxMessages = "messages"
 	InboxBytes    = "bytes"
+	InboxAge      = "age"
+	InboxDisk     = "disk"
 )
 
 // Link is the queue of what goes to another node: messages, questions and answers.

@@ -135,8 +135,12 @@ func statsInbox(b *pushdapi.Inbox) []string {
 		return nil
 	}
 	some := func(n uint64, what string) string { return orNone(n > 0, units.Count(n)+" "+what) }
-	return []string{join("stored", []string{units.Count(b.Stored) + " since start", some(uint64(b.Waiting), "on their way"),
+	lines := []string{join("stored", []string{units.Count(b.Stored) + " since start", some(uint64(b.Waiting), "on their way"),
 		some(b.Refused, "refused"), some(b.Dropped, "missed"), some(b.Parked, "parked")})}
+	if missed := counts(b.DroppedBy, " "); len(missed) > 0 {
+		lines = append(lines, join("  missed by", missed))
+	}
+	return lines
 }
 
 // statsApps tells of each application: its connections, and what they are delivered.

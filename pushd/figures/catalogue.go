@@ -324,14 +324,14 @@ func inbox() []Figure {
 		return *s.Inbox
 	}
 	return live(append(each("", "pushd_inbox_missed_total", "reason", "Stored messages that a user missed, by the bound that they were over.",
-		[]string{pushdapi.InboxMessages, pushdapi.InboxBytes}, func(s *Sample) map[string]uint64 { return of(s).DroppedBy }),
+		[]string{pushdapi.InboxMessages, pushdapi.InboxBytes, pushdapi.InboxAge, pushdapi.InboxDisk}, func(s *Sample) map[string]uint64 { return of(s).DroppedBy }),
 		level("", "pushd_inbox_ready", "", "1 while the store of messages answers.", func(s *Sample) int { return one(of(s).Ready) }),
 		level("inbox.writing", "pushd_inbox_writing_messages", "", "Messages on their way to the store.", func(s *Sample) int64 { return of(s).Waiting }),
 		total("inbox.stored", "pushd_inbox_stored_total", "", "Messages that this node has stored.", func(s *Sample) uint64 { return of(s).Stored }),
 		total("", "pushd_inbox_duplicates_total", "", "Messages that were stored already.", func(s *Sample) uint64 { return of(s).Duplicates }),
 		total("inbox.refused", "pushd_inbox_refused_total", "", "Messages that were not stored, or of which nobody knows.", func(s *Sample) uint64 { return of(s).Refused }),
 		total("", "pushd_inbox_read_total", "", "Stored messages read for users who had been away or were behind.", func(s *Sample) uint64 { return of(s).Read }),
-		total("inbox.dropped", "pushd_inbox_dropped_total", "", "Stored messages that a user missed, since more waited than may.", func(s *Sample) uint64 { return of(s).Dropped }),
+		total("inbox.dropped", "pushd_inbox_dropped_total", "", "Stored messages that a user missed, since they were over a bound.", func(s *Sample) uint64 { return of(s).Dropped }),
 		total("inbox.parked", "pushd_inbox_parked_total", "", "Stored messages given up: sent inbox.tries_max times, and never acknowledged.", func(s *Sample) uint64 { return of(s).Parked }),
 	)...)
 }

@@ -32,7 +32,7 @@ const (
 	subjectFollows = "push.s."
 )
 
-// Config is what New needs; all of it but Arrived and Outgrown must be given.
+// Config is what New needs; all of it but Arrived, Outgrown and Counts must be given.
 type Config struct {
 	Conn     *nats.Conn // to where JetStream is; for this room alone
 	Replicas int        // of each message: 1 or 3
@@ -41,6 +41,8 @@ type Config struct {
 	// Outgrown tells that the store has more copies than Replicas by now. No stream is opened then: an
 	// empty one would take the place of one that is being migrated.
 	Outgrown func() bool
+	// Counts tells whether this is the node of the fleet that counts what the store drops.
+	Counts func() bool
 	// Settled tells what became of a Write. It must not wait.
 	Settled func(ticket uint32, o Outcome)
 	// Arrived is given each message once it is stored, in order, from the one behind
@@ -79,12 +81,15 @@ type Inbox struct {
 	ready atomic.Bool
 	last  atomic.Uint64 // newest message that Arrived was given
 	first atomic.Uint64 // oldest message that is kept
+	drops atomic.Bool   // that may change any time
+	bound atomic.Pointer[bound]
+	looks chan *jetstream.StreamInfo // see expiry
 	stop  context.CancelFunc
 	tasks sync.WaitGroup
 	count counts
 }
 
-type counts struct{ stored, duplicates, refused, read, dropped, heavy, parked atomic.Uint64 }
+type counts struct{ stored, duplicates, refused, read, dropped, heavy, old, crowded, parked atomic.Uint64 }
 
 // New prepares an inbox.
 func New(c Config) (*Inbox, error) {
@@ -92,8 +97,9 @@ func New(c Config) (*Inbox, error) {
 	if err != nil {
 		return nil, fmt.Errorf("inbox: %w", err)
 	}
-	b := &Inbox{Config: c, js: js}
+	b := &Inbox{Config: c, js: js, looks: make(chan *jetstream.StreamInfo, 1)}
 	b.last.Store(c.From)
+	b.bound.Store(&bound{now: c.Knobs.Messages.Get()})
 	b.heard.from.Store(c.From)
 	b.writer.init(b)
 	b.reader.init(b)
@@ -106,7 +112,7 @@ func New(c Config) (*Inbox, error) {
 func (b *Inbox) Start() error {
 	ctx, stop := context.WithCancel(context.Background())
 	b.stop = stop
-	for _, begin := range []func(context.Context) error{b.writer.start, b.reader.start} {
+	for _, begin := range []func(context.Context) error{b.writer.start, b.reader.start, b.countExpired} {
 		if err := begin(ctx); err != nil {
 			stop()
 			b.tasks.Wait()
@@ -129,9 +135,10 @@ func (b *Inbox) Close() {
 // Figures are what it has done since Start, and what it does now.
 func (b *Inbox) Figures() pushdapi.Inbox {
 	c := &b.count
-	many, heavy := c.dropped.Load(), c.heavy.Load()
+	many, heavy, old, crowded := c.dropped.Load(), c.heavy.Load(), c.old.Load(), c.crowded.Load()
 	return pushdapi.Inbox{Ready: b.ready.Load(), Waiting: b.writer.waiting(), Stored: c.stored.Load(), Duplicates: c.duplicates.Load(), Refused: c.refused.Load(),
-		Read: c.read.Load(), Dropped: many + heavy, DroppedBy: map[string]uint64{pushdapi.InboxMessages: many, pushdapi.InboxBytes: heavy}, Parked: c.parked.Load()}
+		Read: c.read.Load(), Parked: c.parked.Load(), Dropped: many + heavy + old + crowded,
+		DroppedBy: map[string]uint64{pushdapi.InboxMessages: many, pushdapi.InboxBytes: heavy, pushdapi.InboxAge: old, pushdapi.InboxDisk: crowded}}
 }
 
 // Ready tells whether the streams are open.
@@ -195,7 +202,7 @@ func (b *Inbox) open(ctx context.Context) error {
 	if info.Cluster != nil && b.Replicas > 1 && info.Cluster.Leader == "" { // who answers may not know all
 		return ErrStore
 	}
-	b.first.Store(info.State.FirstSeq)
+	b.note(info)
 	if last := b.last.Load(); last == 0 || last > info.State.LastSeq { // the latter of a store that is lost
 		if last = info.State.LastSeq; !b.Since.IsZero() && info.State.Msgs > 0 && info.State.LastTime.After(b.Since) {
 			_, next, err := b.fromLeader(ctx, streamMessages, fmt.Appendf(nil, `{"next_by_subj":">","start_time":%q}`, b.Since.UTC().Format(time.RFC3339Nano)))
@@ -248,8 +255,7 @@ func (b *Inbox) openStream(ctx context.Context, want jetstream.StreamConfig) (s 
 		} else if errors.Is(err, jetstream.ErrStreamNotFound) {
 			s, err = b.js.CreateStream(soon, want)
 		} else if err == nil && !sameBounds(&s.CachedInfo().Config, &want) {
-			want.FirstSeq = s.CachedInfo().Config.FirstSeq
-			s, err = b.js.UpdateStream(soon, want)
+			s, err = b.update(soon, s.CachedInfo(), want)
 		}
 		if cancel(); ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded) {
 			return s, err
@@ -281,10 +287,23 @@ func (b *Inbox) watch(ctx context.Context, t *tail) {
 	b.ready.Store(true)
 	defer b.ready.Store(false)
 	t.run(ctx, func(info *jetstream.StreamInfo) bool {
-		b.first.Store(info.State.FirstSeq)
+		b.note(info)
 		now := b.streamConfig()
 		return sameBounds(&now, &want)
 	})
+}
+
+// note takes a look at the stream of messages.
+func (b *Inbox) note(info *jetstream.StreamInfo) {
+	b.first.Store(info.State.FirstSeq)
+	b.drops.Store(drops(info))
+	b.bound.Store(boundOf(info))
+	if b.Counts != nil && b.Counts() {
+		select {
+		case b.looks <- info:
+		default:
+		}
+	}
 }
 
 func (b *Inbox) arrived(m *Message, msg jetstream.Msg, seq uint64) {

@@ -99,6 +99,31 @@ func TestTooManyForAUserAreAGap(t *testing.T) {
 	}
 }
 
+// What was dropped under a bound stays a gap when that is raised, also for a node that starts later.
+func TestRaisingTheBoundHidesNoGap(t *testing.T) {
+	s := newStore(t)
+	x := open(t, s, "inbox.messages_max", "3")
+	for i := range 6 {
+		x.write("alice", "", fmt.Sprint(i))
+	}
+	x.write("bob", "", "0")
+	for _, knobs := range [][]string{{"inbox.messages_max", "10"}, {"inbox.messages_max", "20"}, {"inbox.messages_max", "20", "inbox.age_max", "1h"}} {
+		x = open(t, s, knobs...)
+		b := x.read("alice", 0)
+		x.expect(b, "2", "3", "4", "5")
+		if !b.Missed || x.read("bob", 0).Missed {
+			t.Errorf("%v: only alice has missed something: %+v", knobs, b)
+		}
+	}
+	last := x.Last()
+	for i := range 6 {
+		x.write("alice", "", fmt.Sprint(i))
+	}
+	if b := x.read("alice", int64(last)); b.Missed || len(b.Messages) != 6 {
+		t.Errorf("under the new bound: %+v", b)
+	}
+}
+
 // Of too many bytes the newest are left, also where one answer does not hold all.
 func TestTooMuchForAUserIsAGap(t *testing.T) {
 	x := open(t, newStore(t), "inbox.user_bytes_max", "1KiB")

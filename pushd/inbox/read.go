@@ -147,6 +147,7 @@ type question struct {
 	parts []part
 	low   floor // with Floor
 	upto  uint64
+	first uint64 // oldest message that was kept when all had been read
 	got   *Batch
 	lags  bool // who has answered may not know all
 }
@@ -218,7 +219,7 @@ func (r *reading) end(q *question) {
 	if got.Err != nil {
 		return
 	}
-	got.Missed = got.Missed || len(q.parts) > 0 && got.From > 0 && got.From+1 < r.b.first.Load()
+	got.Missed = got.Missed || len(q.parts) > 0 && got.From > 0 && got.From+1 < q.first
 	for i := range q.parts {
 		if got.Err = r.weigh(q, &q.parts[i]); got.Err != nil {
 			return
@@ -276,6 +277,7 @@ func (r *reading) weigh(q *question, p *part) (err error) {
 func (r *reading) trim(q *question, p *part) {
 	limit := r.b.Knobs.Messages.Get()
 	q.got.Waiting += min(p.waiting, limit)
+	q.got.Missed = q.got.Missed || r.b.bound.Load().over(q.got.From, p.waiting)
 	if over := p.waiting - limit; over > 0 {
 		q.got.Missed = true
 		p.messages = p.messages[min(int(over), len(p.messages)):]
@@ -327,6 +329,9 @@ func (r *reading) answer(q *question) {
 		if !p.more && r.b.Replicas > 1 {
 			q.lags = q.lags || r.lags(p.subject, max(q.got.From, p.last)+1)
 		}
+	}
+	if q.got.Err == nil && len(q.parts) > 0 && q.got.From > 0 {
+		q.first, q.got.Err = r.oldest()
 	}
 	r.end(q)
 }

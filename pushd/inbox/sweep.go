@@ -115,8 +115,12 @@ func (r *reading) sweep(all []*question) {
 			}
 		})
 	}
+	first := uint64(0)
+	if err == nil {
+		first, err = r.oldest()
+	}
 	for _, q := range all {
-		q.got.Err, q.upto = err, min(q.upto, upto)
+		q.got.Err, q.upto, q.first = err, min(q.upto, upto), first
 		q.lags = r.b.Replicas > 1 && at < upto
 		r.end(q)
 	}

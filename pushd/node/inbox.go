@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -92,6 +93,7 @@ func (r *inboxRoom) open(e *engine.Engine) (*inbox.Inbox, error) {
 	copies := e.Copies()
 	b, err := inbox.New(inbox.Config{Conn: conn, Replicas: copies, Knobs: r.n.knobs.inbox, Log: r.n.log,
 		Outgrown: func() bool { return copies == 1 && e.Together(conn) },
+		Counts:   func() bool { return r.firstStore(e) },
 		Settled:  r.n.publish.Stored, Arrived: r.n.publish.Arrived, From: r.last.Load(), Since: r.since, Followed: r.followed})
 	if err == nil {
 		err = b.Start()
@@ -107,6 +109,12 @@ func (r *inboxRoom) open(e *engine.Engine) (*inbox.Inbox, error) {
 		}
 	}
 	return b, nil
+}
+
+// firstStore tells whether this node is the first by name of those with --inbox.
+func (r *inboxRoom) firstStore(e *engine.Engine) bool {
+	others, _ := e.Peers()
+	return r.n.cfg.Fleet.Inbox > 0 && !slices.ContainsFunc(others, func(p keeperapi.Peer) bool { return p.Inbox > 0 && p.ID < r.n.cfg.NodeName })
 }
 
 // Keeps tells whether there is an inbox in the fleet, though it may be away.
