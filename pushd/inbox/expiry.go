@@ -83,12 +83,11 @@ func (e *expiry) look(info *jetstream.StreamInfo) {
 	if n := len(e.next); n > 0 {
 		at = e.next[n-1].seq
 	}
-	var one Message
 	for more := at < s.LastSeq; more && len(e.next) < doomedMax && e.bytes < doomedBytes; {
 		more, _ = e.fetch(">", at+1, sweepMessages, sweepBytes, func(m *nats.Msg, seq uint64) { // or at the next look
 			stored, _ := time.Parse(time.RFC3339Nano, m.Header.Get("Nats-Time-Stamp"))
 			d := doomed{seq: seq, at: stored.UnixNano(), size: len(m.Data)}
-			if one.read(m.Header.Get("Nats-Subject"), m.Header, nil) && !one.Group {
+			if _, one := messageOf(m, seq); !one.Group {
 				d.user = string(one.To)
 			}
 			at, e.next, e.bytes, e.largest = seq, append(e.next, d), e.bytes+d.size, max(e.largest, d.size)

@@ -57,6 +57,8 @@ const (
 type reader struct {
 	b       *Inbox
 	asked   chan Ask
+	alone   chan *question // that no sweep was made for so far
+	recent  atomic.Pointer[swept]
 	written atomic.Uint64 // see leaderHas
 
 	sweeping sync.Mutex
@@ -64,7 +66,9 @@ type reader struct {
 	closed   bool // under asking
 }
 
-func (r *reader) init(b *Inbox) { *r = reader{b: b, asked: make(chan Ask, askedMax)} }
+func (r *reader) init(b *Inbox) {
+	*r = reader{b: b, asked: make(chan Ask, askedMax), alone: make(chan *question, askedMax)}
+}
 
 func (r *reader) start(ctx context.Context) error {
 	for range readers {
@@ -80,6 +84,8 @@ func (r *reader) start(ctx context.Context) error {
 					return
 				case a := <-r.asked:
 					w.serve(a, r.asked)
+				case q := <-r.alone:
+					w.answer(q)
 				}
 			}
 		})
@@ -94,6 +100,9 @@ func (r *reader) close() {
 	r.asking.Unlock()
 	for len(r.asked) > 0 {
 		(<-r.asked).Got(&Batch{Err: ErrStore})
+	}
+	for len(r.alone) > 0 {
+		(<-r.alone).Got(&Batch{Err: ErrStore})
 	}
 }
 
@@ -198,18 +207,19 @@ func (r *reading) begin(a Ask, floorOf func(string) (floor, error)) *question {
 }
 
 // take adds a message to the answer, if there is room.
-func (p *part) take(m *nats.Msg, seq uint64) {
+func (p *part) take(m *Message) {
 	if len(p.messages) >= batchMessages || p.bytes >= batchBytes {
 		p.more = true
 		return
 	}
-	var one Message
-	p.last = seq
-	if one.read(m.Header.Get("Nats-Subject"), m.Header, m.Data) {
-		one.Seq = seq
-		p.bytes += len(m.Data)
-		p.messages = append(p.messages, one)
-	}
+	p.last, p.bytes, p.messages = m.Seq, p.bytes+len(m.Data), append(p.messages, *m)
+}
+
+// messageOf reads what fetch gives; a blank is to nobody.
+func messageOf(raw *nats.Msg, seq uint64) (subject string, m Message) {
+	subject, m.Seq = raw.Header.Get("Nats-Subject"), seq
+	m.read(subject, raw.Header, raw.Data)
+	return subject, m
 }
 
 // end answers a question whose messages were read.
@@ -342,7 +352,8 @@ func (r *reading) load(p *part, after uint64, bytes int) error {
 		if p.waiting == 0 {
 			p.waiting = int64(number(m, "Nats-Num-Pending")) + 1
 		}
-		p.take(m, seq)
+		_, one := messageOf(m, seq)
+		p.take(&one)
 	})
 	p.more = p.more || more
 	return err

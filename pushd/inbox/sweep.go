@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/nats-io/nats.go"
 )
@@ -18,24 +19,43 @@ const (
 	sweepMessages = 1000
 	sweepFloors   = 256 // in one question
 	sweepBytes    = 1 << 20
+
+	sweptFor   = 5 * time.Second // what was read is kept, unless it is more than
+	sweptBytes = 32 << 20
+	sweptEach  = 200 // bytes of a message beside its data
 )
+
+// swept is all messages behind one position and up to another. A crowd comes over seconds, and
+// would have the same ones read again and again. It belongs to who holds reader.sweeping.
+type swept struct {
+	after, upto uint64
+	by          map[string][]Message // subject
+	bytes       int
+}
 
 // serve answers a question, and with it those that wait if there are many.
 func (r *reading) serve(a Ask, asked <-chan Ask) {
-	asks := []Ask{a}
-	if len(asked) >= sweepLeast {
-		r.b.reader.sweeping.Lock() // who comes meanwhile is in the next one
-		defer r.b.reader.sweeping.Unlock()
-		for n := len(asked); n > 0; n-- {
-			select {
-			case a := <-asked:
-				asks = append(asks, a)
-			default: // somebody was faster
-			}
+	var alone []*question
+	if len(asked) >= sweepLeast || r.b.reader.recent.Load() != nil {
+		alone = r.serveAll(a, asked)
+	} else if q := r.begin(a, r.b.floors.of); q != nil {
+		r.answer(q)
+	}
+	for _, q := range alone {
+		select {
+		case r.b.reader.alone <- q:
+		default:
+			r.answer(q)
 		}
 	}
-	var all []*question
-	for some := range slices.Chunk(asks, sweepFloors) {
+}
+
+// serveAll answers by a sweep those for whom that is cheaper, and returns the others in their order.
+func (r *reading) serveAll(a Ask, asked <-chan Ask) (alone []*question) {
+	r.b.reader.sweeping.Lock() // who comes meanwhile is in the next one
+	defer r.b.reader.sweeping.Unlock()
+	all := waiting(nil, r.b.reader.alone)
+	for some := range slices.Chunk(waiting([]Ask{a}, asked), sweepFloors) {
 		floorOf := r.floorsOf(some)
 		for _, a := range some {
 			if q := r.begin(a, floorOf); q != nil {
@@ -43,19 +63,40 @@ func (r *reading) serve(a Ask, asked <-chan Ask) {
 			}
 		}
 	}
-	slices.SortFunc(all, func(a, b *question) int { return cmp.Compare(b.got.From, a.got.From) })
-	swept := 0
-	for i, q := range all {
-		if span := r.b.last.Load() - min(r.start(q), r.b.last.Load()); i+1 >= sweepLeast && span <= uint64(i+1)*sweepPer {
-			swept = i + 1
+	sorted := slices.SortedFunc(slices.Values(all), func(a, b *question) int { return cmp.Compare(b.got.From, a.got.From) })
+	recent, first, last := r.b.reader.recent.Load(), r.b.first.Load(), r.b.last.Load()
+	var s *swept
+	n := 0
+	for i, q := range sorted {
+		cheap := func(after uint64) bool { return last-min(after, last) <= uint64(i+1)*sweepPer }
+		if after := max(q.got.From+1, first) - 1; recent != nil && after >= recent.after && cheap(recent.upto) {
+			s, n = recent, i+1
+		} else if i+1 >= sweepLeast && cheap(after) {
+			s, n = &swept{after: after, upto: after}, i+1
 		}
 	}
-	if swept > 0 {
-		r.sweep(all[:swept])
+	if s == nil {
+		return all
 	}
-	for _, q := range all[swept:] {
-		r.answer(q)
+	if s != recent {
+		s.by = map[string][]Message{}
+		r.b.reader.recent.Store(s)
+		time.AfterFunc(sweptFor, func() { r.b.reader.recent.CompareAndSwap(s, nil) })
 	}
+	alone = slices.DeleteFunc(all, func(q *question) bool { return q.got.From >= sorted[n-1].got.From })
+	return append(alone, r.sweep(sorted[:n], s)...)
+}
+
+// waiting appends what is in a channel now.
+func waiting[T any](all []T, c <-chan T) []T {
+	for n := len(c); n > 0; n-- {
+		select {
+		case one := <-c:
+			all = append(all, one)
+		default: // somebody was faster
+		}
+	}
+	return all
 }
 
 // floorsOf is floors.of for the users of several questions, for whom it asks at once.
@@ -85,33 +126,37 @@ func (r *reading) floorsOf(asks []Ask) func(user string) (floor, error) {
 	return func(user string) (floor, error) { return known[floorSubject(user)], err }
 }
 
-// start is the position of the first message that may be in an answer.
-func (r *reading) start(q *question) uint64 { return max(q.got.From+1, r.b.first.Load()) }
-
-// sweep answers questions by reading all messages behind the lowest position, which is
-// that of the last question.
-func (r *reading) sweep(all []*question) {
+// sweep answers questions from s and all messages behind it. It returns those for which s is out of date.
+func (r *reading) sweep(all []*question, s *swept) (alone []*question) {
 	type wanted struct {
 		*part
 		from uint64
 	}
+	give := func(w wanted, m *Message) {
+		if m.Seq > w.from {
+			w.waiting++
+			w.take(m)
+		}
+	}
 	by := map[string][]wanted{}
 	for _, q := range all {
 		for i := range q.parts {
-			p := &q.parts[i]
-			by[p.subject] = append(by[p.subject], wanted{p, q.got.From})
+			w := wanted{&q.parts[i], q.got.From}
+			by[w.subject] = append(by[w.subject], w)
+			for k := range s.by[w.subject] {
+				give(w, &s.by[w.subject][k])
+			}
 		}
 	}
-	upto, at := r.b.last.Load(), r.start(all[len(all)-1])-1
-	more, err := true, error(nil)
+	upto, more, err := r.b.last.Load(), true, error(nil)
 	for more && err == nil {
-		more, err = r.fetch(">", at+1, sweepMessages, sweepBytes, func(m *nats.Msg, seq uint64) {
-			at = seq
-			for _, w := range by[m.Header.Get("Nats-Subject")] {
-				if seq > w.from {
-					w.waiting++
-					w.take(m, seq)
-				}
+		more, err = r.fetch(">", s.upto+1, sweepMessages, sweepBytes, func(raw *nats.Msg, seq uint64) {
+			subject, m := messageOf(raw, seq)
+			for _, w := range by[subject] {
+				give(w, &m)
+			}
+			if s.upto, s.bytes = m.Seq, s.bytes+sweptEach+len(m.Data); s.bytes <= sweptBytes {
+				s.by[subject] = append(s.by[subject], m)
 			}
 		})
 	}
@@ -119,9 +164,21 @@ func (r *reading) sweep(all []*question) {
 	if err == nil {
 		first, err = r.oldest()
 	}
+	if s.bytes > sweptBytes || err != nil {
+		r.b.reader.recent.Store(nil)
+	}
+	most := r.b.bound.Load().now + 1
 	for _, q := range all {
+		if slices.ContainsFunc(q.parts, func(p part) bool { return p.waiting > most }) { // the store has dropped some since
+			for i := range q.parts {
+				q.parts[i] = part{subject: q.parts[i].subject}
+			}
+			alone = append(alone, q)
+			continue
+		}
 		q.got.Err, q.upto, q.first = err, min(q.upto, upto), first
-		q.lags = r.b.Replicas > 1 && at < upto
+		q.lags = r.b.Replicas > 1 && s.upto < upto
 		r.end(q)
 	}
+	return alone
 }

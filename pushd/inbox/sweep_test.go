@@ -6,15 +6,16 @@ import (
 	"testing"
 )
 
-// Very many who come at once get what each would get alone.
+// Very many who come at once get what each would get alone; and so do those who come a little later,
+// when some have had so many more that the store has dropped what was read for the first.
 func TestManyAtOnce(t *testing.T) {
 	x := open(t, newStore(t), "inbox.messages_max", "5", "inbox.tries_max", "1000")
 	const users = 3 * sweepLeast
 	name := func(i int) string { return fmt.Sprint("user ", i) }
 	var last uint64
-	for n := range 7 {
+	write := func(n int, to func(i int) bool) {
 		for i := range users {
-			if i%7 < n { // from 6 messages down to none
+			if !to(i) {
 				continue
 			}
 			tickets++
@@ -23,13 +24,15 @@ func TestManyAtOnce(t *testing.T) {
 			}
 		}
 		last = x.outcome(tickets).Seq
-		if n == 2 {
+		x.wait("all to arrive", func() bool { return x.Last() >= last })
+	}
+	for n := range 7 {
+		if write(n, func(i int) bool { return i%7 >= n }); n == 2 { // from 7 messages down to one
 			for i := 0; i < users; i += 3 {
 				x.Ack(name(i), last)
 			}
 		}
 	}
-	x.wait("all to arrive", func() bool { return x.Last() >= last })
 	x.floors.write()
 	x.wait("floors to be stored", func() bool {
 		s, err := x.js.Stream(t.Context(), streamFloors)
@@ -40,17 +43,36 @@ func TestManyAtOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer end()
-	asked, got := make(chan Ask, users), make([]*Batch, users)
-	for i := range users {
-		a := Ask{To: name(i), Floor: i%2 == 0, After: last - uint64(i), Got: func(b *Batch) { got[i] = b }}
-		asked <- a
-	}
-	r.serve(<-asked, asked)
-	for i := range users {
-		alone := x.read(name(i), map[bool]int64{true: -1, false: int64(last) - int64(i)}[i%2 == 0])
-		b := got[i]
-		if b == nil || b.Err != nil || !slices.Equal(b.texts(), alone.texts()) || b.Missed != alone.Missed || b.More != alone.More || b.Upto != alone.Upto || b.Waiting != alone.Waiting {
-			t.Fatalf("%s gets %+v with others, %+v alone", name(i), b, alone)
+	position := last
+	f := func(count int) {
+		t.Helper()
+		ask := func(i int, got chan *Batch) Ask {
+			return Ask{To: name(i), Floor: i%2 == 0, After: position - uint64(i), Got: func(b *Batch) { got <- b }}
 		}
+		asked, got := make(chan Ask, count), make([]chan *Batch, count)
+		for i := range count {
+			got[i] = make(chan *Batch, 1)
+			asked <- ask(i, got[i])
+		}
+		r.serve(<-asked, asked)
+		for i := range count {
+			b := <-got[i]
+			r.answer(r.begin(ask(i, got[i]), x.floors.of))
+			alone := <-got[i]
+			if b.Err != nil || !slices.Equal(b.texts(), alone.texts()) || b.Missed != alone.Missed || b.More != alone.More || b.Upto != alone.Upto || b.Waiting != alone.Waiting {
+				t.Fatalf("%s gets %+v with others, %+v alone", name(i), b, alone)
+			}
+		}
+	}
+	f(users)
+
+	s := &swept{by: map[string][]Message{}} // which no timer takes away
+	r.sweep(nil, s)
+	x.reader.recent.Store(s)
+	for n := range 8 {
+		write(10+n, func(i int) bool { return i%9 > n })
+	}
+	if f(sweepLeast / 2); s.upto != last {
+		t.Errorf("what was read before is not used: up to %d of %d", s.upto, last)
 	}
 }
