@@ -5,7 +5,7 @@
 # has arrived. The arms take turns in every round, in a network of their own. Prints a table
 # in Markdown. Needs python3.
 #
-#   scripts/bench-fleet.sh [ROUNDS]       5 if left out: about 3 minutes
+#   scripts/bench-fleet.sh [ROUNDS]       5 if left out: about 4 minutes
 #   RATE=2000 WINDOW=6 scripts/bench-fleet.sh
 #   CROWD=1 scripts/bench-fleet.sh 3      instead: stored messages, backlogs and a broadcast; 6 minutes
 set -eu
@@ -108,6 +108,8 @@ def stream(name, n):
         lines = b"".join(many(b'{"user":"%s","data":%s}\n', name, i, n))
         s.sendall(b"%x\r\n%s\r\n" % (len(lines), lines))
     return f
+def call(name, n):
+    return lambda s, i: asked(s, post(b"/v1/send", b'{"users":["%s"],"data":%s}' % (b'","'.join(name((i + k) % users) for k in range(n)), data)))
 def direct(n): return lambda s, i: s.sendall(b"".join(many(b"PUB %s 200\r\n%s\r\n", there, i, n)))
 def batch(n):
     s, used = None, 0
@@ -122,6 +124,8 @@ sizes, arms = (1, 10, 50), {}
 for n in sizes:
     arms["pushd, same node", n] = Arm(pids, stream(here, n), [open_stream(17511)], n)
     arms["pushd, another node", n] = Arm(pids, stream(there, n), [open_stream(17511)], n)
+    arms["pushd by calls, same node", n] = Arm(pids, call(here, n), [first], n)
+    arms["pushd by calls, another node", n] = Arm(pids, call(there, n), [first], n)
     arms["NATS cluster", n] = Arm(nats, direct(n), [nats_client(17531)], n)
     if peers:
         arms["Centrifugo and Redis", n] = Arm(peers, batch(n), [None], n)
