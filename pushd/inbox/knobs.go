@@ -15,6 +15,7 @@ type Knobs struct {
 	Tries    *knob.Int
 	Timeout  *knob.Duration
 	Writes   *knob.Int
+	Cache    *knob.Int
 }
 
 // NewKnobs declares them.
@@ -35,5 +36,7 @@ func NewKnobs(r *knob.Registry) Knobs {
 			5*time.Second, 10*time.Millisecond, 30*time.Second),
 		Writes: r.Int(knob.Spec{Name: "inbox.writes_max", Unit: "messages", Risk: knob.Low, Acts: knob.Restart,
 			Help: "Messages on their way to the store at once; beyond it publishers wait."}, 4096, 16, 1<<20),
+		Cache: r.Bytes(knob.Spec{Name: "inbox.cache_bytes_max", Risk: knob.Low,
+			Help: "Memory in which a node keeps stored messages for 5 s when very many clients come at once; beyond it they are read again for those who come later."}, 128<<20, 0, 1<<36),
 	}
 }

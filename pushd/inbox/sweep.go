@@ -20,9 +20,8 @@ const (
 	sweepFloors   = 256 // in one question
 	sweepBytes    = 1 << 20
 
-	sweptFor   = 5 * time.Second // what was read is kept, unless it is more than
-	sweptBytes = 32 << 20
-	sweptEach  = 200 // bytes of a message beside its data
+	sweptFor  = 5 * time.Second // what was read is kept
+	sweptEach = 300             // bytes of a message beside its data
 )
 
 // swept is all messages behind one position and up to another. A crowd comes over seconds, and
@@ -81,7 +80,7 @@ func (r *reading) serveAll(a Ask, asked <-chan Ask) (alone []*question) {
 	if s != recent {
 		s.by = map[string][]Message{}
 		r.b.reader.recent.Store(s)
-		time.AfterFunc(sweptFor, func() { r.b.reader.recent.CompareAndSwap(s, nil) })
+		defer time.AfterFunc(sweptFor, func() { r.b.reader.recent.CompareAndSwap(s, nil) })
 	}
 	alone = slices.DeleteFunc(all, func(q *question) bool { return q.got.From >= sorted[n-1].got.From })
 	return append(alone, r.sweep(sorted[:n], s)...)
@@ -148,14 +147,15 @@ func (r *reading) sweep(all []*question, s *swept) (alone []*question) {
 			}
 		}
 	}
-	upto, more, err := r.b.last.Load(), true, error(nil)
+	upto, room := r.b.last.Load(), int(r.b.Knobs.Cache.Get())
+	more, err := true, error(nil)
 	for more && err == nil {
 		more, err = r.fetch(">", s.upto+1, sweepMessages, sweepBytes, func(raw *nats.Msg, seq uint64) {
 			subject, m := messageOf(raw, seq)
 			for _, w := range by[subject] {
 				give(w, &m)
 			}
-			if s.upto, s.bytes = m.Seq, s.bytes+sweptEach+len(m.Data); s.bytes <= sweptBytes {
+			if s.upto, s.bytes = m.Seq, s.bytes+sweptEach+len(m.Data); s.bytes <= room {
 				s.by[subject] = append(s.by[subject], m)
 			}
 		})
@@ -164,7 +164,7 @@ func (r *reading) sweep(all []*question, s *swept) (alone []*question) {
 	if err == nil {
 		first, err = r.oldest()
 	}
-	if s.bytes > sweptBytes || err != nil {
+	if s.bytes > room || err != nil {
 		r.b.reader.recent.Store(nil)
 	}
 	most := r.b.bound.Load().now + 1
