@@ -12,4 +12,6 @@ cd "$test"
 for _ in 1 2 3; do
 	./inbox -test.run '^$' -test.bench Store -test.benchtime "${n}x" | grep ^Benchmark
 done
-./inbox -test.run '^$' -test.bench 'ComeBack|Memory' -test.benchtime 1x | grep ^Benchmark
+for what in ComeBack Memory; do # apart: what one leaves on the heap would count for the other
+	./inbox -test.run '^$' -test.bench $what -test.benchtime 1x | grep ^Benchmark
+done
