@@ -45,21 +45,30 @@ func TestWhatTheStoreDropsIsCounted(t *testing.T) {
 		}
 		return last
 	}
+	ack := func(user string) {
+		x.Ack(user, write(user))
+		x.floors.write()
+		x.wait("a floor", func() bool {
+			s, err := x.js.Stream(t.Context(), streamFloors)
+			if err == nil {
+				_, err = s.GetLastMsgForSubject(t.Context(), floorSubject(user))
+			}
+			return err == nil
+		})
+	}
 	write("chatty")
-	x.Ack("prompt", write("prompt"))
+	ack("prompt")
 	write("a", "b", "c", "d", "e")
 	f(0, 0)
 	for i := range 4 { // the first message goes, but for another bound
 		x.write("chatty", "", fmt.Sprint(i))
 	}
 	f(0, 0)
-	x.floors.write()
 	write("f", "g", "h", "i", "j", "k", "l") // ten have room
 	f(0, 2)
 	f(0, 2)
 
-	x.Ack("l", write("l"))
-	x.floors.write()
+	ack("l")
 	f(0, 3)
 	c := info().Config
 	c.MaxAge, c.Duplicates = 100*time.Millisecond, 100*time.Millisecond

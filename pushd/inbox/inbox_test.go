@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nats-io/nats.go"
+
 	"github.com/pushfleet/pushfleet/internal/knob"
 )
 
@@ -165,6 +167,32 @@ func TestAStoreThatIsAwayRefuses(t *testing.T) {
 		}
 	}
 	x.wait("all to be told", func() bool { return x.writer.waiting() == 0 && x.writer.bytes.Load() == 0 })
+}
+
+// An answer is many messages of core NATS, any of which may be lost when a connection breaks.
+func TestAnAnswerWithAHoleIsNone(t *testing.T) {
+	x := open(t, newStore(t))
+	x.write("alice", "", "1")
+	x.write("alice", "", "2")
+	for lost := range 2 {
+		r, end, err := newReading(x.Inbox)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer end()
+		whole := r.replies
+		r.replies = make(chan *nats.Msg, 3)
+		go func(to chan *nats.Msg) {
+			for i := range 3 {
+				if m := <-whole; i != lost {
+					to <- m
+				}
+			}
+		}(r.replies)
+		if _, err := r.fetch(subjectOf(false, []byte("alice")), 1, 10, 1000, func(*nats.Msg, uint64) {}); !errors.Is(err, ErrStore) {
+			t.Errorf("without message %d: %v", lost, err)
+		}
+	}
 }
 
 // A disk smaller than inbox.bytes_max is no reason to store nothing.

@@ -403,7 +403,7 @@ func (r *reading) direct(stream string, ask []byte, each func(m *nats.Msg, seq u
 	}
 	late := time.NewTimer(readMax)
 	defer late.Stop()
-	for {
+	for last := uint64(0); ; {
 		var m *nats.Msg
 		select {
 		case m = <-r.replies:
@@ -412,8 +412,11 @@ func (r *reading) direct(stream string, ask []byte, each func(m *nats.Msg, seq u
 		}
 		switch status := m.Header.Get("Status"); {
 		case m.Subject != reply: // late, to a question before
+		case (status == "" || status == "204") && number(m, "Nats-Last-Sequence") != last:
+			return false, fmt.Errorf("%w: a part of its answer was lost on the way", ErrStore)
 		case status == "" || len(m.Data) > 0:
-			each(m, number(m, "Nats-Sequence"))
+			last = number(m, "Nats-Sequence")
+			each(m, last)
 		case status == "204":
 			return number(m, "Nats-Num-Pending") > 0, nil
 		case status == "404":
