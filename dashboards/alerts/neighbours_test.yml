@@ -52,7 +52,7 @@ tests:
           - exp_labels: {severity: page, job: pushd, instance: "gw-1:7401", reason: disk}
             exp_annotations:
               summary: "the store is full, and drops messages that their users have not acknowledged"
-              runbook: "raise inbox.bytes_max as far as the disks allow; pushctl inbox shows for whom most wait"
+              runbook: "pushctl inbox shows for whom most wait; raise inbox.bytes_max as far as the disks allow"
   - name: PushfleetInboxFull is silent
     interval: 10s
     input_series:

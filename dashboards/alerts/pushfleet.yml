@@ -76,7 +76,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "the store is full, and drops messages that their users have not acknowledged"
-          runbook: "raise inbox.bytes_max as far as the disks allow; pushctl inbox shows for whom most wait"
+          runbook: "pushctl inbox shows for whom most wait; raise inbox.bytes_max as far as the disks allow"
       - alert: PushfleetBackEndFails
         expr: pushd_events_failing > 0
         for: 2m
