@@ -12,6 +12,7 @@ type Stats struct {
 	At            time.Time   `json:"at"`
 	UptimeSeconds float64     `json:"uptime_seconds"`
 	State         string      `json:"state"`                   // serving, draining
+	Problems      []Problem   `json:"problems,omitempty"`      // the most serious first
 	Clients       []string    `json:"clients,omitempty"`       // addresses that clients connect to
 	ClientsTLS    []string    `json:"clients_tls,omitempty"`   // those of them that speak TLS
 	ClientsProxy  []string    `json:"clients_proxy,omitempty"` // those of them that expect a PROXY header
@@ -66,6 +67,14 @@ type Inbox struct {
 
 	DroppedBy map[string]uint64 `json:"dropped_by,omitempty"` // by the bound that they were over
 	Stores    []Store           `json:"stores,omitempty"`     // the nodes with --inbox that this one knows of
+	Retention *Retention        `json:"retention,omitempty"`  // nil until the store has answered
+}
+
+// Retention holds the limits that the store enforces, whatever a node's knobs say.
+type Retention struct {
+	Messages   int64   `json:"messages_max"` // per user or group
+	AgeSeconds float64 `json:"age_max_seconds"`
+	Bytes      int64   `json:"bytes_max"`
 }
 
 // Store is a node that keeps stored messages.

@@ -35,19 +35,15 @@ func (b *bound) over(after uint64, waiting int64) bool {
 	return waiting > b.now || after < b.upto && waiting > b.before
 }
 
-// update changes the bounds of a stream.
-func (b *Inbox) update(ctx context.Context, old *jetstream.StreamInfo, want jetstream.StreamConfig) (s jetstream.Stream, err error) {
-	want.FirstSeq, want.Metadata = old.Config.FirstSeq, old.Config.Metadata
-	if want.MaxMsgsPerSubject <= old.Config.MaxMsgsPerSubject {
-		return b.js.UpdateStream(ctx, want)
-	}
+// raiseBound gives a stream a configuration that keeps more messages per user, and records the old limit.
+func (b *Inbox) raiseBound(ctx context.Context, old *jetstream.StreamInfo, want jetstream.StreamConfig) (info *jetstream.StreamInfo, err error) {
 	was, upto := boundOf(old), old.State.LastSeq
 	for range 2 { // the second time with what was stored meanwhile
-		want.Metadata = map[string]string{metaBefore: fmt.Sprintf(formBefore, min(was.before, was.now), upto)}
-		if s, err = b.js.UpdateStream(ctx, want); err != nil {
+		want.Metadata = withEntry(want.Metadata, metaBefore, fmt.Sprintf(formBefore, min(was.before, was.now), upto))
+		if info, err = b.replace(ctx, want); err != nil {
 			return nil, err
 		}
-		upto = s.CachedInfo().State.LastSeq
+		upto = info.State.LastSeq
 	}
-	return s, nil
+	return info, nil
 }

@@ -9,8 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -32,7 +30,7 @@ const (
 	subjectFollows = "push.s."
 )
 
-// Config is what New needs; all of it but Arrived, Outgrown and Counts must be given.
+// Config is what New needs; all of it but Arrived, Outgrown, Counts, Authority, Fleet and Evicted must be given.
 type Config struct {
 	Conn     *nats.Conn // to where JetStream is; for this room alone
 	Replicas int        // of each message: 1 or 3
@@ -43,6 +41,12 @@ type Config struct {
 	Outgrown func() bool
 	// Counts tells whether this is the node of the fleet that counts what the store drops.
 	Counts func() bool
+	// Authority reports how far the named retention knob may change the store; nil means MaySet.
+	Authority func(knob string) Authority
+	// Fleet returns the identities of the fleet, for an external NATS; see Admit. Evicted must be given
+	// with it, and is called when another fleet has claimed the streams: close the inbox then.
+	Fleet   func() []string
+	Evicted func()
 	// Settled tells what became of a Write. It must not wait.
 	Settled func(ticket uint32, o Outcome)
 	// Arrived is given each message once it is stored, in order, from the one behind
@@ -75,6 +79,9 @@ type Inbox struct {
 	floors  floors
 	heard   heard
 	follows follows
+
+	health   health
+	adjusted adjustment // belongs to the goroutine that runs follow
 
 	surveying sync.Mutex
 
@@ -136,7 +143,7 @@ func (b *Inbox) Close() {
 func (b *Inbox) Figures() pushdapi.Inbox {
 	c := &b.count
 	many, heavy, old, crowded := c.dropped.Load(), c.heavy.Load(), c.old.Load(), c.crowded.Load()
-	return pushdapi.Inbox{Ready: b.ready.Load(), Waiting: b.writer.waiting(), Stored: c.stored.Load(), Duplicates: c.duplicates.Load(), Refused: c.refused.Load(),
+	return pushdapi.Inbox{Ready: b.Fault() == nil, Retention: b.health.retention().figures(), Waiting: b.writer.waiting(), Stored: c.stored.Load(), Duplicates: c.duplicates.Load(), Refused: c.refused.Load(),
 		Read: c.read.Load(), Parked: c.parked.Load(), Dropped: many + heavy + old + crowded,
 		DroppedBy: map[string]uint64{pushdapi.InboxMessages: many, pushdapi.InboxBytes: heavy, pushdapi.InboxAge: old, pushdapi.InboxDisk: crowded}}
 }
@@ -165,7 +172,7 @@ func (b *Inbox) follow(ctx context.Context) {
 		if err == nil {
 			err = t.move(ctx, anywhere)
 		}
-		if err == nil {
+		if b.health.opened(err); err == nil {
 			told = false
 			b.watch(ctx, t)
 			continue
@@ -187,20 +194,16 @@ func sleep(ctx context.Context, d time.Duration) {
 	}
 }
 
-// open makes the streams what the knobs say.
+// open opens the streams and finds the position from which to read.
 func (b *Inbox) open(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	messages, err := b.openStreams(ctx, b.Knobs.Bytes.Get())
+	info, err := b.openStreams(ctx)
 	if err != nil {
 		return err
 	}
-	info, err := messages.Info(ctx)
-	if err != nil {
-		return err
-	}
-	if info.Cluster != nil && b.Replicas > 1 && info.Cluster.Leader == "" { // who answers may not know all
-		return ErrStore
+	if !hasLeader(info) { // the replica that answered may lag
+		return errNoLeader
 	}
 	b.note(info)
 	if last := b.last.Load(); last == 0 || last > info.State.LastSeq { // the latter of a store that is lost
@@ -219,82 +222,32 @@ func (b *Inbox) open(ctx context.Context) error {
 	return nil
 }
 
-// openStreams makes them for so many bytes, or for as many as there is room for.
-func (b *Inbox) openStreams(ctx context.Context, bytes int64) (jetstream.Stream, error) {
-	want := b.streamConfig()
-	// A new one numbers from above all numbers of one that is lost: who shows a position of that is told of a gap.
-	want.MaxBytes, want.FirstSeq = bytes, uint64(time.Now().UnixMilli())
-	messages, err := b.openStream(ctx, want)
-	if err == nil {
-		_, err = b.openStream(ctx, jetstream.StreamConfig{
-			Name: streamFloors, Subjects: []string{subjectFloor + "*"}, Storage: jetstream.FileStorage, Replicas: b.Replicas,
-			MaxMsgsPerSubject: 1, MaxAge: 2 * b.Knobs.Age.Get(), MaxBytes: bytes / 4, AllowDirect: true, Duplicates: time.Second})
-	}
-	if err == nil {
-		_, err = b.openStream(ctx, jetstream.StreamConfig{
-			Name: streamFollows, Subjects: []string{subjectFollows + "*"}, Storage: jetstream.FileStorage, Replicas: b.Replicas,
-			MaxMsgsPerSubject: 1, MaxBytes: bytes / 8, Discard: jetstream.DiscardNew, Duplicates: time.Second})
-	}
-	if err == nil || !strings.Contains(err.Error(), "insufficient storage") {
-		return messages, err
-	}
-	if bytes /= 2; bytes < bytesMin {
-		return nil, fmt.Errorf("free some disk for stored messages, 20 MiB at least: %w", err)
-	}
-	b.Log.Warn("inbox: the disk has no room for inbox.bytes_max; stored messages get less", "bytes", bytes)
-	return b.openStreams(ctx, bytes)
-}
-
-// openStream makes a stream, or changes its bounds. What three nodes are asked before they have a
-// leader, or by several at once, may never be answered: so it does not wait long at first.
-func (b *Inbox) openStream(ctx context.Context, want jetstream.StreamConfig) (s jetstream.Stream, err error) {
-	for wait := again / 4; ; wait += again / 4 {
-		soon, cancel := context.WithTimeout(ctx, wait)
-		if s, err = b.js.Stream(soon, want.Name); b.Outgrown != nil && b.Outgrown() {
-			err = errOutgrown
-		} else if errors.Is(err, jetstream.ErrStreamNotFound) {
-			s, err = b.js.CreateStream(soon, want)
-		} else if err == nil && !sameBounds(&s.CachedInfo().Config, &want) {
-			s, err = b.update(soon, s.CachedInfo(), want)
-		}
-		if cancel(); ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded) {
-			return s, err
-		}
-	}
-}
-
-func sameBounds(a, b *jetstream.StreamConfig) bool {
-	return a.MaxMsgsPerSubject == b.MaxMsgsPerSubject && a.MaxAge == b.MaxAge && a.MaxBytes == b.MaxBytes && a.Replicas == b.Replicas &&
-		a.AllowDirect == b.AllowDirect && a.Duplicates == b.Duplicates && slices.Equal(a.Subjects, b.Subjects)
-}
-
-func (b *Inbox) streamConfig() jetstream.StreamConfig {
-	return jetstream.StreamConfig{
-		Name: streamMessages, Subjects: []string{subjectUser + "*", subjectGroup + "*"}, Storage: jetstream.FileStorage, Replicas: b.Replicas,
-		MaxMsgsPerSubject: b.Knobs.Messages.Get() + 1, // the one too many shows that others are missing
-		MaxAge:            b.Knobs.Age.Get(), MaxBytes: b.Knobs.Bytes.Get(), AllowDirect: true, Duplicates: dedupWindow}
-}
-
-// bytesMin is the least that messages are kept in.
-const bytesMin = 16 << 20
-
-// dedupWindow is how long the store knows an id.
-const dedupWindow = time.Minute
-
 // watch gives Arrived what comes, until the stream has to be opened again.
 func (b *Inbox) watch(ctx context.Context, t *tail) {
-	want := b.streamConfig()
 	b.ready.Store(true)
 	defer b.ready.Store(false)
 	t.run(ctx, func(info *jetstream.StreamInfo) bool {
 		b.note(info)
-		now := b.streamConfig()
-		return sameBounds(&now, &want)
+		if !hasLeader(info) {
+			return true
+		}
+		soon, cancel := context.WithTimeout(ctx, adjustMax)
+		defer cancel()
+		claimed, err := b.claim(soon, info)
+		if err == nil {
+			if now := b.adjustRetention(soon, claimed); now != info {
+				b.note(now)
+			}
+		}
+		return !errors.Is(err, ErrForeign)
 	})
 }
 
 // note takes a look at the stream of messages.
 func (b *Inbox) note(info *jetstream.StreamInfo) {
+	if hasLeader(info) {
+		b.health.sawLeader(retentionOf(info))
+	}
 	b.first.Store(info.State.FirstSeq)
 	b.drops.Store(drops(info))
 	b.bound.Store(boundOf(info))

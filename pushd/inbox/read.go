@@ -282,7 +282,7 @@ func (r *reading) weigh(q *question, p *part) (err error) {
 
 // trim leaves out the oldest messages of a user or group that are too many.
 func (r *reading) trim(q *question, p *part) {
-	limit := r.b.Knobs.Messages.Get()
+	limit := r.b.bound.Load().now // the store's limit, not this node's knob
 	q.got.Waiting += min(p.waiting, limit)
 	q.got.Missed = q.got.Missed || r.b.bound.Load().over(q.got.From, p.waiting)
 	if over := p.waiting - limit; over > 0 {

@@ -3,6 +3,8 @@ package inbox
 import (
 	"bytes"
 	"context"
+	"errors"
+	"fmt"
 	"strconv"
 	"strings"
 	"sync"
@@ -131,12 +133,19 @@ func (w *writer) send(ctx context.Context) {
 		}
 		now := time.Now()
 		w.stuck.Store(now.UnixMilli())
-		if !w.b.ready.Load() || w.late(f, now) || w.b.Conn.PublishMsg(&f.msg) != nil {
+		if !w.b.ready.Load() || w.late(f, now) {
+			w.land(place, f.number, Outcome{Err: ErrStore})
+		} else if err := w.b.Conn.PublishMsg(&f.msg); errors.Is(err, nats.ErrMaxPayload) {
+			w.land(place, f.number, Outcome{Err: errTooLarge})
+		} else if err != nil {
 			w.land(place, f.number, Outcome{Err: ErrStore})
 		}
 		w.stuck.Store(0)
 	}
 }
+
+// errTooLarge refuses one message and says nothing about the store's health.
+var errTooLarge = fmt.Errorf("%w: the message exceeds max_payload of the NATS server", ErrStore)
 
 // readyPoll is how often a write looks for a store that is not there yet.
 const readyPoll = 5 * time.Millisecond
@@ -161,6 +170,9 @@ func (w *writer) land(place, number uint32, o Outcome) {
 
 func (w *writer) settle(f *flight, o Outcome) {
 	w.bytes.Add(-int64(len(f.msg.Data)))
+	if o.Err != errTooLarge {
+		w.b.health.wrote(o.Err == nil)
+	}
 	switch {
 	case o.Err != nil:
 		w.b.count.refused.Add(1)

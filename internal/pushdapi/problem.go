@@ -1,0 +1,42 @@
+package pushdapi
+
+// Problem is one thing that is wrong with a node. /readyz, pushctl stats and the metric
+// pushd_problem all report the same list.
+type Problem struct {
+	Code    string `json:"code"`    // one of ProblemCodes
+	Summary string `json:"summary"` // two or three words
+	Message string `json:"message"` // what failed, and what to do
+	// NotReady is set if the problem makes /readyz fail: the node's clients would miss messages
+	// that they would get on another node.
+	NotReady bool `json:"not_ready,omitempty"`
+}
+
+// The codes of problems.
+const (
+	ProblemNameTaken        = "name_taken"        // another process is connected to the keepers under the node's name
+	ProblemFleetFull        = "fleet_full"        // the fleet has as many nodes as can be linked
+	ProblemCannotJoin       = "cannot_join"       // the embedded NATS server does not start
+	ProblemIsolated         = "isolated"          // the other nodes are linked, and this node reaches none of them
+	ProblemSecondStore      = "second_store"      // the node has --inbox 1 in a fleet that has a store already
+	ProblemNATSUnreachable  = "nats_unreachable"  // no connection to the external NATS
+	ProblemStoreUnavailable = "store_unavailable" // stored messages cannot be written or read
+	ProblemStoreDamaged     = "store_damaged"     // the node's copy of the store fails its checksums
+	ProblemNATSPayload      = "nats_payload"      // the external NATS cannot store the largest allowed message
+	ProblemRetention        = "retention_pending" // the store does not have the configured retention
+)
+
+// ProblemCodes returns all codes.
+func ProblemCodes() []string {
+	return []string{ProblemNameTaken, ProblemFleetFull, ProblemCannotJoin, ProblemIsolated, ProblemSecondStore,
+		ProblemNATSUnreachable, ProblemStoreUnavailable, ProblemStoreDamaged, ProblemNATSPayload, ProblemRetention}
+}
+
+// Unready returns the first of problems that makes /readyz fail, or nil.
+func Unready(problems []Problem) *Problem {
+	for i := range problems {
+		if problems[i].NotReady {
+			return &problems[i]
+		}
+	}
+	return nil
+}
