@@ -11,28 +11,60 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/stats"
 )
 
-// Hold has all who publish wait, none of them between routing a message and leaving
-// it with a loop. Release lets them go on here, Leave elsewhere. The error tells
-// that it took longer than ctx.
+// pause is a Hold in progress. New batches wait for its end, so that the batches under
+// way can finish however steady the traffic is.
+type pause struct {
+	begun time.Time
+	ended chan struct{}
+}
+
+// storeGrace is how long a Hold lets messages wait for room in the store. Their
+// publishers are then answered as on a timeout of the store, and retry.
+const storeGrace = 2 * time.Second
+
+// Hold pauses all publishers, none of them between routing a message and leaving it
+// with a loop. Release resumes them in this process, Leave in the successor. Hold fails,
+// and resumes them, if ctx ends first.
 func (p *Publisher) Hold(ctx context.Context) error {
-	p.holding.Lock()
-	defer p.holding.Unlock()
-	for {
-		for n := range cap(p.slots) {
-			select {
-			case p.slots <- struct{}{}:
-			case <-ctx.Done():
-				p.giveBack(n)
-				return fmt.Errorf("publishers do not pause: %w", ctx.Err())
-			}
+	p.paused.Store(&pause{begun: time.Now(), ended: make(chan struct{})})
+	for !p.takeAllIfIdle(ctx) {
+		if ctx.Err() != nil {
+			waiting := p.posting.Load()
+			p.resume()
+			return fmt.Errorf("publishers do not pause (%d wait for room in the queue of a loop or of a link to another node; see pushctl stats): %w", waiting, ctx.Err())
 		}
-		if p.posting.Load() == 0 {
-			p.arrival.Lock()
-			return nil
-		}
-		p.giveBack(cap(p.slots)) // some wait for room in an inbox, and need a place to end
 		time.Sleep(time.Millisecond)
 	}
+	p.arrival.Lock()
+	return nil
+}
+
+// takeAllIfIdle takes all slots and keeps them, unless a batch is half posted and needs
+// a slot to finish.
+func (p *Publisher) takeAllIfIdle(ctx context.Context) bool {
+	p.holding.Lock()
+	defer p.holding.Unlock()
+	for n := range cap(p.slots) {
+		select {
+		case p.slots <- struct{}{}:
+		case <-ctx.Done():
+			p.giveBack(n)
+			return false
+		}
+	}
+	if p.posting.Load() > 0 {
+		p.giveBack(cap(p.slots))
+		return false
+	}
+	return true
+}
+
+func (p *Publisher) resume() { close(p.paused.Swap(nil).ended) }
+
+// holdOverdue reports whether a Hold has waited for storeGrace.
+func (p *Publisher) holdOverdue() bool {
+	h := p.paused.Load()
+	return h != nil && time.Since(h.begun) >= storeGrace
 }
 
 // Settle returns when all messages that were routed before are passed on to other nodes,
@@ -59,6 +91,7 @@ func (p *Publisher) giveBack(places int) {
 // Release ends a Hold.
 func (p *Publisher) Release() {
 	p.arrival.Unlock()
+	p.resume()
 	p.giveBack(cap(p.slots))
 }
 

@@ -99,8 +99,9 @@ type Publisher struct {
 	trace   atomic.Pointer[Trace]
 
 	refused refusals
-	posting atomic.Int32 // batches that wait for room in an inbox, without a place
-	moved   atomic.Bool  // another process publishes
+	posting atomic.Int32          // batches that wait for room in an inbox, without a place
+	moved   atomic.Bool           // another process publishes
+	paused  atomic.Pointer[pause] // nil unless a Hold is in progress
 	arrival arrival
 
 	draining atomic.Bool
@@ -199,5 +200,28 @@ func (p *Publisher) leave(c net.Conn) {
 	p.running.Done()
 }
 
-func (p *Publisher) acquire() { p.slots <- struct{}{} }
+// acquire takes a slot of publish.concurrency for a new batch.
+func (p *Publisher) acquire() { p.acquireUnless(nil) }
+
+// acquireUnless is acquire that gives up, and returns false, when cancel is closed.
+func (p *Publisher) acquireUnless(cancel <-chan struct{}) bool {
+	for {
+		select {
+		case p.slots <- struct{}{}:
+		case <-cancel:
+			return false
+		}
+		h := p.paused.Load()
+		if h == nil {
+			return true
+		}
+		p.release()
+		select {
+		case <-h.ended:
+		case <-cancel:
+			return false
+		}
+	}
+}
+
 func (p *Publisher) release() { <-p.slots }

@@ -84,9 +84,7 @@ func (p *Publisher) send(ctx context.Context, w http.ResponseWriter, b *batch, w
 	}
 	defer rcpt.Close()
 	b.begin(rcpt)
-	select {
-	case p.slots <- struct{}{}:
-	case <-ctx.Done():
+	if !p.acquireUnless(ctx.Done()) {
 		return false
 	}
 	if p.moved.Load() {

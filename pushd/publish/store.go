@@ -63,7 +63,7 @@ func (b *batch) store(s *Send, user *Text) {
 		if until.IsZero() {
 			until = time.Now().Add(b.p.Inbox.Patience())
 		}
-		if !time.Now().Before(until) || b.p.draining.Load() {
+		if !time.Now().Before(until) || b.p.draining.Load() || b.p.holdOverdue() {
 			b.tally.Dropped[push.DropStore]++
 			b.receipt.Settle(push.DropStore, 1)
 			return
@@ -78,7 +78,7 @@ func (p *Publisher) rest(pause time.Duration) {
 	p.posting.Add(1)
 	p.release()
 	time.Sleep(pause)
-	p.acquire()
+	p.slots <- struct{}{} // not acquire: a Hold waits for this batch
 	p.posting.Add(-1)
 }
 

@@ -293,6 +293,10 @@ func (s *stream) refuse(number uint64, err error) {
 	if s.p.countBad(err, 1) {
 		s.results.receipt.Count(push.DropOversize, 1)
 	}
+	if s.results.each { // the batch is empty, and the result is written at once, which may block
+		s.p.release()
+		defer s.p.acquire()
+	}
 	s.results.badLine(number, err)
 }
 
@@ -305,7 +309,7 @@ func (s *stream) answer(number uint64, id string) {
 	ctx, cancel := context.WithTimeout(context.Background(), s.wait)
 	_ = b.receipt.Wait(ctx)
 	cancel()
+	s.results.line(number, id) // blocks while the publisher does not read
 	s.p.acquire()
-	s.results.line(number, id)
 	b.begin(b.receipt)
 }
