@@ -124,12 +124,14 @@ func (p *peer) take(stream uint32, records link.Records) bool {
 		if len(r) == 0 {
 			continue
 		}
-		switch r[0] {
-		case kindMessage:
+		if needsRings(r) {
 			if begun = begun || p.relay.Begin(); !begun {
 				p.asked = nil
 				return false
 			}
+		}
+		switch r[0] {
+		case kindMessage:
 			p.gather(r[1:])
 		case kindOutcome:
 			p.outcome(r[1:])
@@ -146,6 +148,19 @@ func (p *peer) take(stream uint32, records link.Records) bool {
 	}
 	p.deliver()
 	return true
+}
+
+// needsRings reports whether a record reads or changes replay rings. After an upgrade
+// only the successor may take it: the rings of the old process are out of date.
+func needsRings(record []byte) bool {
+	switch record[0] {
+	case kindMessage, kindMark, kindOffer:
+		return true
+	case kindRecall:
+		_, bare, _ := readRecalls(record[1:])
+		return !bare
+	}
+	return false
 }
 
 func (p *peer) hear(kind byte, hash uint64) {
