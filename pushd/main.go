@@ -4,6 +4,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -24,6 +25,10 @@ import (
 func main() { os.Exit(run(os.Args[1:])) }
 
 func run(args []string) int {
+	if handover.Supervising() {
+		return handover.Supervise()
+	}
+	handover.PinProgram()
 	links, err := handover.Inherited()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "pushd:", err)
@@ -41,6 +46,7 @@ func run(args []string) int {
 	}
 	level := new(slog.LevelVar) // turned by the knob log.level
 	log := daemon.Log(os.Stderr, level, cfg.LogFormat, os.Getenv)
+	stays := links == nil && handover.MustStay()
 	n, err := newNode(cfg, log, links)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "pushd:", err)
@@ -58,6 +64,13 @@ func run(args []string) int {
 		}
 		err = syscall.Exec(string(program), os.Args, os.Environ())
 	}
+	if stays && context.Cause(ctx) == errHandedOver {
+		if err != nil {
+			log.Error("the old program did not stop cleanly", "err", err)
+		}
+		log.Info("this process stays to pass on signals, because a container ends with its main process")
+		return handover.Stay(forGood)
+	}
 	if err != nil {
 		log.Error("ended", "err", err)
 		return 1
@@ -69,6 +82,9 @@ func run(args []string) int {
 type restart string
 
 func (restart) Error() string { return "restart" }
+
+// errHandedOver is the cause of a stop after a successor has taken over.
+var errHandedOver = errors.New("handed over")
 
 // exitRestart has the units start pushd again.
 const exitRestart = 75
@@ -113,7 +129,8 @@ func obey(ctx context.Context, end func(error), n *node.Node, forGood chan<- os.
 		case <-ctx.Done():
 			return
 		case <-n.Left():
-			end(nil)
+			signal.Notify(forGood, syscall.SIGINT, syscall.SIGTERM)
+			end(errHandedOver)
 			return
 		case program := <-n.Restarts():
 			signal.Notify(forGood, syscall.SIGINT, syscall.SIGTERM)

@@ -1,10 +1,12 @@
 package handover
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -32,6 +34,8 @@ type Link struct {
 	out     []byte
 	sent    int // of out
 	outFDs  []int
+	copies  []int         // the descriptors in outFDs that Retain has made
+	timeout time.Duration // see Patience
 	in      []byte
 	at      int // of in
 	fds     []int
@@ -54,13 +58,14 @@ func Pair() (a, b *Link, err error) {
 // Patience bounds how long the other end may say nothing, or take nothing; 0 is for
 // ever. What waits then gets os.ErrDeadlineExceeded or EAGAIN.
 func (l *Link) Patience(d time.Duration) {
+	l.timeout = d
 	tv := unix.NsecToTimeval(int64(d))
 	_ = unix.SetsockoptTimeval(l.FD, unix.SOL_SOCKET, unix.SO_RCVTIMEO, &tv)
 	_ = unix.SetsockoptTimeval(l.FD, unix.SOL_SOCKET, unix.SO_SNDTIMEO, &tv)
 }
 
 // Put adds a record, and descriptors of which the receiver gets copies. They must
-// stay open until Flush.
+// stay open until they are sent; see Retain.
 func (l *Link) Put(k Kind, record Enc, fds ...int) error {
 	if l.Add(k, record, fds...) {
 		return l.Flush()
@@ -76,6 +81,37 @@ func (l *Link) Add(k Kind, record Enc, fds ...int) (full bool) {
 	return len(l.outFDs) >= fdsPerSend || len(l.out) >= bytesPerSend
 }
 
+// Retain lets the caller close a descriptor that may still wait to be sent: the link
+// sends a copy instead. If no copy can be made, the next send fails.
+func (l *Link) Retain(fd int) {
+	i := slices.Index(l.outFDs, fd)
+	if i < 0 {
+		return
+	}
+	own, err := unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, 0)
+	if err != nil {
+		l.outFDs[i] = -1
+		return
+	}
+	l.outFDs[i], l.copies = own, append(l.copies, own)
+}
+
+func (l *Link) closeCopies() {
+	for _, fd := range l.copies {
+		unix.Close(fd)
+	}
+	l.copies = l.copies[:0]
+}
+
+// The kernel refuses to send descriptors while the user has more of them in flight, on
+// all sockets together, than the sender's open-file limit (ETOOMANYREFS in unix(7)). No
+// event signals the end of that, so a blocking send tries again every inFlightPoll, for
+// the link's timeout or else for inFlightTimeout.
+const (
+	inFlightPoll    = time.Millisecond
+	inFlightTimeout = 10 * time.Second
+)
+
 // Flush sends what was put.
 func (l *Link) Flush() error {
 	_, err := l.flush(0)
@@ -90,6 +126,7 @@ func (l *Link) flush(flags int) (all bool, err error) {
 	if l.Before != nil {
 		l.Before()
 	}
+	var refused time.Time // when the kernel first refused the descriptors
 	for l.sent < len(l.out) {
 		var rights []byte
 		if len(l.outFDs) > 0 {
@@ -99,13 +136,23 @@ func (l *Link) flush(flags int) (all bool, err error) {
 		switch {
 		case errors.Is(err, unix.EINTR):
 			continue
-		case errors.Is(err, unix.EAGAIN) && flags != 0:
+		case flags != 0 && (errors.Is(err, unix.EAGAIN) || errors.Is(err, unix.ETOOMANYREFS)):
 			return false, nil
+		case errors.Is(err, unix.ETOOMANYREFS):
+			if refused.IsZero() {
+				refused = time.Now()
+			}
+			if time.Since(refused) > cmp.Or(l.timeout, inFlightTimeout) {
+				return false, fmt.Errorf("send descriptors to the other process: %w: this user has more in flight than its open-file limit; raise LimitNOFILE (ulimit -n)", err)
+			}
+			time.Sleep(inFlightPoll)
+			continue
 		case err != nil:
 			return false, fmt.Errorf("tell the other process: %w", err)
 		}
 		l.sent += n
 		l.outFDs = l.outFDs[:0] // they go with the first byte
+		l.closeCopies()
 	}
 	clear(l.out) // of keys
 	l.out, l.sent = l.out[:0], 0
@@ -213,6 +260,7 @@ func (l *Link) Close() {
 		unix.Close(fd)
 	}
 	l.fds = nil
+	l.closeCopies()
 	clear(l.in[:cap(l.in)]) // of keys
 	clear(l.out[:cap(l.out)])
 	if l.FD >= 0 {

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -30,6 +31,27 @@ func Program() (string, error) {
 		return path, nil
 	}
 	return dir + "/" + path, err
+}
+
+// PinProgram makes a relative os.Args[0] absolute, for this process and its successors.
+// Call it at the start: $PWD names the working directory through its symbolic links only
+// until a deployment points one of them to the next release.
+func PinProgram() {
+	if path, err := exec.LookPath(os.Args[0]); (err == nil || errors.Is(err, exec.ErrDot)) && !filepath.IsAbs(path) {
+		if program, err := Program(); err == nil {
+			os.Args[0] = program
+		}
+	}
+}
+
+// Running reports whether this process was started from the file that is at path now.
+func Running(path string) bool {
+	self, err := os.Stat("/proc/self/exe")
+	if err != nil {
+		return false
+	}
+	other, err := os.Stat(path)
+	return err == nil && os.SameFile(self, other)
 }
 
 // Start runs a program as the successor of this process: with its arguments and

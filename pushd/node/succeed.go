@@ -11,6 +11,8 @@ import (
 	"os"
 	"slices"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/pushfleet/pushfleet/pushd/config"
 	"github.com/pushfleet/pushfleet/pushd/figures"
 	"github.com/pushfleet/pushfleet/pushd/handover"
@@ -24,6 +26,7 @@ type heir struct {
 	handover.Intro
 	talk, messages *handover.Link
 	loops          []*handover.Link
+	added          map[string]net.Listener // TCP listeners of the private side that the predecessor lacks, by name
 }
 
 // NewSuccessor is New for a process that takes over from another, to which links
@@ -73,8 +76,20 @@ func (n *Node) succeed() (err error) {
 		}
 	}()
 	passes("new-starts")
+	wanted := n.privateAddresses()
+	h.closeUnwanted(wanted) // first: loops with descriptor tables of their own would keep copies
 	if err := n.startLoops(); err != nil {
 		return err
+	}
+	if err := h.listenAdded(wanted); err != nil {
+		return err
+	}
+	// Before KindReady: afterwards the predecessor's descriptors can use up the user's
+	// limit of descriptors in flight, and only loops that have their link receive them.
+	for i, w := range n.workers.All {
+		if err := w.Lend(h.loops[i].FD); err != nil {
+			return err
+		}
 	}
 	var reads handover.Enc
 	reads.Uint(1, handover.Format)
@@ -92,10 +107,7 @@ func (n *Node) succeed() (err error) {
 	done := make(chan error, n.loops)
 	served := make(chan error, n.loops)
 	go func() { _ = in.Run(h.messages) }() // ends with what it has to hear
-	for i, w := range n.workers.All {
-		if err := w.Lend(h.loops[i].FD); err != nil {
-			return err
-		}
+	for _, w := range n.workers.All {
 		go func() { // ended by took
 			if err := w.Do(context.Background(), func() { n.takeOver(w, in, done, served, took, &ours) }); err != nil {
 				served <- err
@@ -256,11 +268,54 @@ func (n *Node) takeCaller(l *handover.Link, record []byte) {
 	c.Close() // nobody serves there any more
 }
 
-// inherit returns a socket of the private side that the predecessor has, if it has
-// one for the same address; else nil.
+// privateAddresses are the configured addresses of the private side, by socket name.
+func (n *Node) privateAddresses() map[string]string {
+	all := map[string]string{socketAdmin: n.cfg.AdminSocket, "private": n.cfg.Private}
+	if n.cfg.Health != "" {
+		all["health"] = n.cfg.Health
+	}
+	if n.cfg.API.On() {
+		all["api"] = n.cfg.API.Listen
+	}
+	return all
+}
+
+// closeUnwanted closes the predecessor's sockets whose address has left the configuration.
+func (h *heir) closeUnwanted(wanted map[string]string) {
+	h.Sockets = slices.DeleteFunc(h.Sockets, func(s handover.Socket) bool {
+		if wanted[s.Name] == s.Asked {
+			return false
+		}
+		unix.Close(s.FD)
+		return true
+	})
+}
+
+// listenAdded binds the TCP addresses that are new in the configuration, while a failure
+// still leaves the predecessor serving.
+func (h *heir) listenAdded(wanted map[string]string) error {
+	h.added = map[string]net.Listener{}
+	for name, addr := range wanted {
+		if name == socketAdmin || slices.ContainsFunc(h.Sockets, func(s handover.Socket) bool { return s.Name == name }) {
+			continue
+		}
+		l, err := net.Listen("tcp", addr)
+		if err != nil {
+			return fmt.Errorf("%s listener: %w; choose another address with --%s, or restart the node if it holds that port itself", name, err, name)
+		}
+		h.added[name] = l
+	}
+	return nil
+}
+
+// inherit returns the socket of the private side that the predecessor has for the same
+// address, or that listenAdded has bound; else nil.
 func (h *heir) inherit(name, asked string) net.Listener {
 	if h == nil {
 		return nil
+	}
+	if l := h.added[name]; l != nil {
+		return l
 	}
 	for _, s := range h.Sockets {
 		if s.Name != name || s.Asked != asked {

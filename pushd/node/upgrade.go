@@ -84,7 +84,11 @@ func (n *Node) startSuccessor(tell func(string)) (*successor, error) {
 	if err != nil {
 		return nil, err
 	}
-	tell("starting " + program)
+	if handover.Running(program) {
+		tell("starting " + program + " (the same file as is running)")
+	} else {
+		tell("starting " + program)
+	}
 	s := &successor{ended: make(chan struct{})}
 	var theirs []*handover.Link
 	pair := func() *handover.Link {
@@ -216,14 +220,16 @@ func (n *Node) switchTo(s *successor, tell func(string)) (u pushdapi.UpgradeStep
 	}
 	begin := time.Now()
 	s.talk.Patience(switchPatience)
-	f := n.freeze()
-	err = errors.Join(n.handOver(s), f.wait())
+	f, err := n.handOverRest(s)
 	passes("old-holds")
 	if err == nil { // once no loop has more to tell
 		err = n.events.handOver(s.talk)
 	}
 	if err == nil {
-		err = errors.Join(s.out.End(), s.talk.Say(handover.KindEnd, nil))
+		stuck := time.AfterFunc(switchPatience, func() { _ = s.cmd.Process.Kill() }) // End has no timeout
+		err = s.out.End()
+		stuck.Stop()
+		err = errors.Join(err, s.talk.Say(handover.KindEnd, nil))
 	}
 	passes("old-told")
 	if err == nil {
@@ -251,6 +257,15 @@ func (n *Node) switchTo(s *successor, tell func(string)) (u pushdapi.UpgradeStep
 	return u, nil
 }
 
+// handOverRest stops the loops and sends all that the pre-copy has not. The state that
+// loops share is read only once all of them have stopped: until then a login can still
+// move a replay ring on, and the successor would give out the same positions again.
+func (n *Node) handOverRest(s *successor) (*frozen, error) {
+	f := n.freeze()
+	f.stopped.Wait()
+	return f, errors.Join(n.handOver(s), f.wait())
+}
+
 // fate is what becomes of loops that have told all.
 type fate int
 
@@ -265,12 +280,14 @@ type frozen struct {
 	done    chan error
 	fate    chan fate
 	loops   int
+	stopped sync.WaitGroup // loops that may still change shared state
 	decided sync.WaitGroup
 }
 
 // freeze has each loop tell all that it has, and then do nothing until decide.
 func (n *Node) freeze() *frozen {
 	f := &frozen{done: make(chan error, n.loops), fate: make(chan fate), loops: n.loops}
+	f.stopped.Add(n.loops)
 	for _, w := range n.workers.All {
 		f.decided.Go(func() { // ended by decide
 			_ = w.Do(context.Background(), func() { f.hold(w) })
@@ -280,6 +297,8 @@ func (n *Node) freeze() *frozen {
 }
 
 func (f *frozen) hold(w figures.Loop) {
+	w.Table.Quiesce()
+	f.stopped.Done()
 	f.done <- w.Table.HandOver()
 	switch <-f.fate {
 	case leave:

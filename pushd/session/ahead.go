@@ -23,6 +23,7 @@ type ahead struct {
 	next   int64    // ns clock of the loop, when the next slice is due
 	slow   int64    // the pause between slices, as a multiple of what aheadRate asks for
 	begun  int64    // when the round was
+	moved  int64    // when the successor last had taken in all that was sent
 	rounds int
 	news   int  // connections told of in this round
 	full   bool // it is time to send
@@ -61,15 +62,33 @@ const (
 	aheadRounds = 10
 )
 
+// aheadStall is how long the successor may take nothing in before the pre-copy fails.
+const aheadStall = 30 * time.Second
+
 // HandOverAhead begins to tell a successor of all connections, between what else the
 // loop does, to one that reads a format; their messages go by out. HandOver must follow, or Keep. The channel gets
 // the error, nil when few are left to be told of; the successor says KindStep when it
 // has taken them in. Call it on the loop.
 func (t *Table) HandOverAhead(link *handover.Link, out *slab.Outgoing, reads int) <-chan error {
 	link.Before = out.Flush
-	t.ahead = &ahead{link: link, out: out, reads: reads, next: t.Loop.Now(), slow: 1, done: make(chan error, 1)}
+	t.ahead = &ahead{link: link, out: out, reads: reads, next: t.Loop.Now(), moved: t.Loop.Now(), slow: 1, done: make(chan error, 1)}
 	t.ahead.round(t)
 	return t.ahead.done
+}
+
+// Quiesce finishes the work that changes state shared between loops, such as replay
+// rings. Publishers must have stopped, and HandOver must follow in the same call on the loop.
+func (t *Table) Quiesce() {
+	t.Loop.Settle()
+	t.handshakes.askNoMore()
+	t.delivery.finish()
+	t.delivery.flushSettled()
+	for _, slot := range t.dirty { // the lost ones, which Settle would have found in one more turn
+		if c := &t.conns[slot]; c.is(flagDead) && c.state != StateFree {
+			t.release(slot, c)
+		}
+	}
+	t.queues.Bin().Flush()
 }
 
 // Keep has the loop go on with its connections: the successor is dead. Call it on the
@@ -103,14 +122,21 @@ func (t *Table) stepAhead() (more bool) {
 		return !t.Loop.Alarm(a.next)
 	}
 	all, err := a.link.Try()
+	blocked := !all || a.out.Behind()
+	if err == nil && blocked && t.Loop.Now()-a.moved > int64(aheadStall) {
+		err = fmt.Errorf("it has read nothing for %s: see its log", aheadStall)
+	}
 	if err != nil {
 		a.cursor = 0
-		a.done <- err
+		if !a.marked { // done takes one result; after that, HandOver meets the error itself
+			a.done <- err
+		}
 		return false
 	}
-	if !all || a.out.Behind() {
+	if blocked {
 		return !t.Loop.Alarm(t.Loop.Now() + int64(time.Millisecond))
 	}
+	a.moved = t.Loop.Now()
 	if a.slow = max(1, a.slow-1); late > aheadLate {
 		a.slow = min(aheadSlow, 2*a.slow+1)
 	}
@@ -199,6 +225,7 @@ func (r *records) again(slot uint32, but uint64) {
 func (r *records) hangUp(slot uint32, fd int) {
 	if a := r.ahead; a != nil && int(slot) < len(a.told) && a.told[slot] != 0 {
 		_ = unix.Shutdown(fd, unix.SHUT_RDWR)
+		a.link.Retain(fd)
 	}
 }
 

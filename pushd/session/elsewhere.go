@@ -109,9 +109,14 @@ func (h *handshakes) answered(to push.Handle, asked *router.Recall, m *router.Mo
 	h.markDirty(slot)
 }
 
-// askNoMore tells all who wait of a gap: another process goes on with them.
+// askNoMore ends the wait for other nodes, whose answers the successor would not get. A
+// client whose position is still valid is asked to reconnect, and resumes exactly. A gap
+// would cost it the messages on the other node, and repeat those still on their way here.
 func (h *handshakes) askNoMore() {
 	for to, a := range h.absent {
+		if c := h.at(to); c != nil && c.is(flagResume) {
+			h.out.end(to.Slot(), graceful, push.CloseDrain, "upgrade while resuming from another node")
+		}
 		h.answered(to, &a.Recall, nil)
 	}
 }
