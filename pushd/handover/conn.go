@@ -36,6 +36,8 @@ type Conn struct {
 	Binds   *string  // groups that its token lets it join, one a line; nil: the token does not say
 	Logins  []string // further users that its token lets it log in
 	AnyUser bool     // or all
+	Origins []byte   // why it is in each of Groups: 1 token, 2 client, 4 back end; older builds send none
+	Grants  []Grant  // by token, unless it has one token and one user; they replace Binds, Logins and AnyUser
 
 	Seq, Sent, Accounted uint32 // numbers of messages: offered, heard of, in the windows
 	HeadOff              uint32 // bytes of the first message's frame, behind Sealed, that the socket has taken
@@ -171,6 +173,10 @@ func (c *Conn) Append(e *Enc) {
 	if c.AnyUser {
 		e.Uint(31, 1)
 	}
+	e.Bytes(50, c.Origins)
+	for i := range c.Grants {
+		e.Bytes(51, c.Grants[i].record())
+	}
 	e.Uint(32, uint64(c.Seq))
 	e.Uint(33, uint64(c.Sent))
 	e.Uint(34, uint64(c.Accounted))
@@ -283,6 +289,12 @@ func (c *Conn) field(f *Fields) {
 		c.Logins = append(c.Logins, f.Text())
 	case 31:
 		c.AnyUser = f.Uint != 0
+	case 50:
+		c.Origins = f.Raw
+	case 51:
+		var g Grant
+		g, f.Err = readGrant(f.Raw)
+		c.Grants = append(c.Grants, g)
 	default:
 		c.queueField(f)
 	}

@@ -2,6 +2,7 @@ package router
 
 import (
 	"errors"
+	"iter"
 	"sync"
 	"sync/atomic"
 
@@ -160,7 +161,7 @@ type GLink uint32
 
 // member is one connection in one group, 16 bytes.
 type member struct {
-	slot  uint32 // of the connection; left when it is no member any more
+	slot  uint32 // of the connection, with the Origin above it; left when it is no member any more
 	group uint32
 	conn  GLink  // the connection's next group
 	next  uint32 // the group's next member, or the next free record
@@ -169,6 +170,53 @@ type member struct {
 // left marks a record that is out of its connection's list and waits to be
 // taken out of its group's.
 const left = 1 << 31
+
+// Origin is the set of reasons for which a connection is in a group. The values are part of
+// the handover format.
+type Origin uint8
+
+// The reasons.
+const (
+	ByToken   Origin = 1 << iota // the groups claim of a token names the group
+	ByClient                     // the client has joined it
+	ByBackEnd                    // a back end has added a user, or the user follows the group
+)
+
+// originShift puts an Origin into the bits that a slot leaves free.
+const originShift = 24
+
+func (r *member) connSlot() uint32 { return r.slot & push.SlotMax }
+
+// Origins yields the groups of a connection with their origins, the last joined first.
+func (m *Members) Origins(head GLink) iter.Seq2[uint32, Origin] {
+	return func(yield func(uint32, Origin) bool) {
+		for l := head; l != 0; l = m.rec(uint32(l)).conn {
+			if rec := m.rec(uint32(l)); !yield(rec.group, Origin(rec.slot>>originShift)) {
+				return
+			}
+		}
+	}
+}
+
+// Origin returns why a connection is in a group; 0 if it is not.
+func (m *Members) Origin(group uint32, head GLink) Origin {
+	for g, origin := range m.Origins(head) {
+		if g == group {
+			return origin
+		}
+	}
+	return 0
+}
+
+// SetOrigin records why a connection is in a group.
+func (m *Members) SetOrigin(group uint32, head GLink, o Origin) {
+	for ; head != 0; head = m.rec(uint32(head)).conn {
+		if rec := m.rec(uint32(head)); rec.group == group {
+			rec.slot = rec.connSlot() | uint32(o&(ByToken|ByClient|ByBackEnd))<<originShift
+			return
+		}
+	}
+}
 
 // roll is the list of a group's members on one loop.
 type roll struct {
@@ -235,7 +283,7 @@ func (m *Members) Add(group, slot uint32, head GLink) (newHead GLink, already bo
 func (m *Members) Remove(group, slot uint32, head GLink) (newHead GLink, was bool) {
 	for at := &head; *at != 0; at = &m.rec(uint32(*at)).conn {
 		i := uint32(*at)
-		if rec := m.rec(i); rec.group == group && rec.slot == slot {
+		if rec := m.rec(i); rec.group == group && rec.connSlot() == slot {
 			*at = rec.conn
 			m.leave(i)
 			return head, true
@@ -249,7 +297,7 @@ func (m *Members) DropAll(slot uint32, head GLink, f func(group uint32)) {
 	for head != 0 {
 		i := uint32(head)
 		rec := m.rec(i)
-		if rec.slot != slot {
+		if rec.slot == left || rec.connSlot() != slot {
 			return
 		}
 		group := rec.group
@@ -283,8 +331,8 @@ func (m *Members) Walk(group, cursor uint32, n int, fn func(slot uint32)) (next 
 		m.rolls[group] = r
 	}
 	for ; n > 0 && cursor != 0; cursor = m.rec(cursor).next {
-		if slot := m.rec(cursor).slot; slot != left {
-			fn(slot)
+		if rec := m.rec(cursor); rec.slot != left {
+			fn(rec.connSlot())
 			n--
 		}
 	}

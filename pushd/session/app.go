@@ -39,14 +39,6 @@ func (h *handshakes) appFull(slot uint32, r *wire.Request, user string) bool {
 	return true
 }
 
-// sameApp tells whether a group and a user of the connection belong to the same application,
-// or both to none.
-func (m *membership) sameApp(slot uint32, group string) bool {
-	return len(m.Apps) == 0 || slices.ContainsFunc(m.Router.Users(m.handle(slot), m.conns[slot].users), func(user string) bool {
-		return m.Apps.Of(user) == m.Apps.Of(group)
-	})
-}
-
 // up passes data on for the user that the command names, or the first login.
 func (s *commands) up(slot uint32, c *Conn, cmd *wire.Command) (code string, err error) {
 	h := s.handle(slot)

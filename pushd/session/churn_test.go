@@ -67,7 +67,7 @@ func (r *rig) nothingLeft(accepted uint64) {
 	zero("queued messages", t.queues.Messages)
 	zero("queued bytes", t.queues.MessageBytes)
 	zero("members", t.members.groups.Len())
-	zero("details", int64(len(t.out.ends)+len(t.members.logins)))
+	zero("details", int64(len(t.out.ends)+len(t.members.grants)))
 	zero("message bytes", r.s.Messages.Bytes())
 	for p, n := range t.totals.Open {
 		zero("open as "+push.Proto(p).String(), n)

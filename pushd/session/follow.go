@@ -3,6 +3,7 @@ package session
 import (
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/inbox"
+	"github.com/pushfleet/pushfleet/pushd/router"
 	"github.com/pushfleet/pushfleet/pushd/wire"
 )
 
@@ -12,7 +13,7 @@ import (
 func (m *membership) follow(slot uint32, c *Conn, groups []string) (whole bool) {
 	was, first := c.groups, c.groups == 0
 	for _, g := range groups {
-		_ = m.bind(slot, c, g) // one that is in too many groups stays as it is
+		_ = m.bind(slot, c, g, router.ByBackEnd) // one that is in too many groups stays as it is
 	}
 	if c.groups == was {
 		return true

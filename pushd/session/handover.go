@@ -146,7 +146,7 @@ func (t *Table) handOver(slot uint32, c *Conn, d *handover.Conn, out *slab.Outgo
 	*d = handover.Conn{Known: d.Known, Slot: slot, Gen: c.gen, Proto: uint8(c.proto), State: uint8(c.state), Port: c.port,
 		Opened: c.opened, LastSeen: t.lastSeen[slot], ReadAt: c.readAt, Asked: c.asked, Expires: c.expires, ReadLeft: c.readLeft, Answer: c.answer,
 		Beats: c.beats, Pace: uint8(t.paces[slot]), Delivered: c.delivered, Received: c.received, BytesOut: c.bytesOut, Pos: c.pos, Drops: t.Cols.Drops[slot], RTT: t.Cols.RTT[slot],
-		Decoder: d.Decoder[:0], Groups: d.Groups[:0], Queue: d.Queue[:0], Windows: d.Windows[:0], Mail: d.Mail[:0]}
+		Decoder: d.Decoder[:0], Groups: d.Groups[:0], Origins: d.Origins[:0], Queue: d.Queue[:0], Windows: d.Windows[:0], Mail: d.Mail[:0]}
 	for _, f := range told {
 		if c.is(f.here) {
 			d.Flags |= f.there
@@ -186,16 +186,7 @@ func (t *Table) handOver(slot uint32, c *Conn, d *handover.Conn, out *slab.Outgo
 func (t *Table) handOverMember(slot uint32, c *Conn, d *handover.Conn) {
 	d.Users = t.Router.Users(t.handle(slot), c.users)
 	slices.Reverse(d.Users)
-	for _, g := range t.members.groups.Groups(c.groups) {
-		d.Groups = append(d.Groups, t.Router.GroupName(g))
-	}
-	slices.Reverse(d.Groups)
-	if binds, ok := t.members.binds[slot]; ok {
-		d.Binds = new(binds.Value())
-	}
-	if id, ok := t.members.logins[slot]; ok {
-		d.Logins, d.AnyUser = slices.Concat(id.Users, id.Logins), id.AnyLogin
-	}
+	t.members.handOver(slot, c, d)
 }
 
 // frameLen is the length of a message's frame as this build writes it.

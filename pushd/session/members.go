@@ -3,11 +3,8 @@ package session
 import (
 	"errors"
 	"fmt"
-	"strings"
-	"unique"
 
 	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/pushd/auth"
 	"github.com/pushfleet/pushfleet/pushd/router"
 )
 
@@ -16,36 +13,8 @@ type membership struct {
 	*records
 	mail   *mail
 	groups *router.Members
-	logins map[uint32]auth.Identity         // of connections whose token names further users
-	binds  map[uint32]unique.Handle[string] // of those whose token has the claim: patterns, one a line; most have the same
-}
-
-// permit remembers what the token of a new connection allows beyond its user.
-func (m *membership) permit(slot uint32, id auth.Identity) {
-	if m.Verifier == nil {
-		return
-	}
-	if len(id.Logins) > 0 || id.AnyLogin {
-		m.logins[slot] = id
-	}
-	m.permitBinds(slot, id)
-}
-
-func (m *membership) permitBinds(slot uint32, id auth.Identity) {
-	m.changed(slot)
-	if id.Binds == nil {
-		delete(m.binds, slot)
-		return
-	}
-	m.binds[slot] = unique.Make(strings.Join(id.Binds, "\n"))
-}
-
-// mayBind tells whether the client may join a group by itself.
-func (m *membership) mayBind(slot uint32, group string) bool {
-	if patterns, ok := m.binds[slot]; ok {
-		return auth.MayBind(strings.SplitSeq(patterns.Value(), "\n"), group)
-	}
-	return m.Verifier == nil || m.Knobs.GroupsOpen.Get() && m.sameApp(slot, group)
+	grants map[uint32][]grant  // of connections with several tokens or users; see grant
+	binds  map[uint32]patterns // of the others, if their token has the claim
 }
 
 func (m *membership) loginAll(slot uint32, c *Conn, users []string, resume *router.Resume) error {
@@ -76,12 +45,30 @@ func (m *membership) login(slot uint32, c *Conn, user string, resume *router.Res
 		m.follow(slot, c, m.mail.follows(user))
 	}
 	for _, g := range m.Router.Orders.Groups(user) {
-		_ = m.bind(slot, c, g) // one that is in too many groups stays as it is
+		_ = m.bind(slot, c, g, router.ByBackEnd) // one that is in too many groups stays as it is
 	}
 	return nil
 }
 
-func (m *membership) bind(slot uint32, c *Conn, group string) error {
+// bindAll joins groups; origin gives the reason for each by its index. All failures make one
+// error: a token may name so many groups that a frame for each would not fit.
+func (m *membership) bindAll(slot uint32, c *Conn, groups []string, origin func(int) router.Origin) error {
+	failed, first := 0, error(nil)
+	for i, g := range groups {
+		if err := m.bind(slot, c, g, origin(i)); err != nil {
+			if failed++; first == nil {
+				first = fmt.Errorf("group %q: %w", g, err)
+			}
+		}
+	}
+	if failed > 0 {
+		return fmt.Errorf("%d of %d groups not joined; %w", failed, len(groups), first)
+	}
+	return nil
+}
+
+// bind joins a group, or adds a reason to a membership that exists.
+func (m *membership) bind(slot uint32, c *Conn, group string, origin router.Origin) error {
 	if m.Router.Orders.Any() && m.Router.Orders.KeptOut(m.Router.Users(m.handle(slot), c.users), group) {
 		return fmt.Errorf("a back end has taken a user of this connection out of group %q", group)
 	}
@@ -90,12 +77,15 @@ func (m *membership) bind(slot uint32, c *Conn, group string) error {
 		return err
 	}
 	head, already, err := m.groups.Add(idx, slot, c.groups)
+	if err == nil {
+		m.groups.SetOrigin(idx, head, m.groups.Origin(idx, head)|origin)
+		m.changed(slot)
+	}
 	if already || err != nil {
 		m.Router.GroupLeave(idx, m.Loop.Index)
 		return err
 	}
 	c.groups = head
-	m.changed(slot)
 	m.mail.join(slot)
 	m.attend(m.Router.Presence.Enter, c, []string{group}, m.users(slot, c))
 	return nil
@@ -103,6 +93,9 @@ func (m *membership) bind(slot uint32, c *Conn, group string) error {
 
 func (m *membership) unbind(slot uint32, c *Conn, group string) error {
 	if idx, _ := m.Router.GroupLookup([]byte(group)); idx != 0 {
+		if m.Verifier != nil && m.groups.Origin(idx, c.groups)&router.ByToken != 0 {
+			m.storeGrants(slot, m.grantsOf(slot, c)) // or a renewal would take the group for a new one
+		}
 		if head, was := m.groups.Remove(idx, slot, c.groups); was {
 			c.groups = head
 			m.changed(slot)
@@ -140,11 +133,16 @@ func (m *membership) attend(count func(groups, users []string), c *Conn, groups,
 		return
 	}
 	if groups == nil {
-		for _, g := range m.groups.Groups(c.groups) {
-			groups = append(groups, m.Router.GroupName(g))
-		}
+		groups = m.groupNames(c)
 	}
 	count(groups, users)
+}
+
+func (m *membership) groupNames(c *Conn) (names []string) {
+	for idx := range m.groups.Origins(c.groups) {
+		names = append(names, m.Router.GroupName(idx))
+	}
+	return names
 }
 
 // leave takes the connection out of the register and all groups.
@@ -153,7 +151,7 @@ func (m *membership) leave(slot uint32, c *Conn) {
 	m.Router.Drop(m.handle(slot), c.users)
 	c.users = 0
 	m.mail.leave(slot)
-	delete(m.logins, slot)
+	delete(m.grants, slot)
 	delete(m.binds, slot)
 	m.groups.DropAll(slot, c.groups, func(g uint32) { m.Router.GroupLeave(g, m.Loop.Index) })
 	c.groups = 0
@@ -166,11 +164,13 @@ func (t *Table) Move(h push.Handle, group string, in bool) (err error, ok bool) 
 	if c == nil || c.state != StateOpen {
 		return nil, false
 	}
-	command, move := "unbind", t.members.unbind
+	command := "unbind"
 	if in {
-		command, move = "bind", t.members.bind
+		command, err = "bind", t.members.bind(h.Slot(), c, group, router.ByBackEnd)
+	} else {
+		err = t.members.unbind(h.Slot(), c, group)
 	}
-	if err = move(h.Slot(), c, group); err == nil && c.is(flagsTee) {
+	if err == nil && c.is(flagsTee) {
 		t.tee.moved(h.Slot(), c, command, group)
 	}
 	return err, true

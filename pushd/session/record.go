@@ -2,7 +2,6 @@ package session
 
 import (
 	"fmt"
-	"math"
 	"net/netip"
 	"time"
 	"unsafe"
@@ -84,7 +83,7 @@ type Conn struct {
 	msgLen uint32
 
 	opened    uint32  // ms clock
-	expires   uint32  // s of the clock, when the token ends
+	expires   uint32  // s of the clock, when its earliest token ends
 	readAt    uint32  // ms clock of the last read-rate refill
 	readLeft  uint16  // messages the client may send now
 	answer    uint16  // how long the last pong took, in answerUnit
@@ -259,20 +258,32 @@ func (r *records) tcpInfo(fd int) (*unix.TCPInfo, bool) {
 	return &r.tcp, err == nil
 }
 
-// setExpiry ends the connection at the time given; zero changes nothing.
-func (r *records) setExpiry(c *Conn, at time.Time) {
+// deadline converts the end of a token to seconds of the clock; the zero time is never.
+func (r *records) deadline(at time.Time) uint32 {
 	if at.IsZero() {
-		return
+		return never
 	}
-	c.set(flagExpires)
 	// Rounded up; beyond 136 years a token lasts for ever.
 	end := r.Loop.Now() + min(int64(max(0, time.Until(at))), 1<<62)
-	c.expires = uint32(min((end+1e9-1)/1e9, math.MaxUint32))
+	return uint32(min((end+1e9-1)/1e9, never))
+}
+
+// setExpiry ends the connection at a deadline.
+func (c *Conn) setExpiry(deadline uint32) {
+	c.set(flagExpires)
+	c.expires = deadline
+}
+
+func (c *Conn) expiry() uint32 {
+	if !c.is(flagExpires) {
+		return never
+	}
+	return c.expires
 }
 
 // ttlMS is the time until the token ends, in ms; 0: it does not.
 func (r *records) ttlMS(c *Conn) int64 {
-	if !c.is(flagExpires) || c.expires == math.MaxUint32 {
+	if c.expiry() == never {
 		return 0
 	}
 	return max(1, int64(c.expires)*1000-r.Loop.Now()/1e6)

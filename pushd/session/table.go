@@ -7,7 +7,6 @@ package session
 import (
 	"net/netip"
 	"sync/atomic"
-	"unique"
 
 	"golang.org/x/sys/unix"
 
@@ -103,7 +102,7 @@ func NewTable(s *Shared, loop *reactor.Loop, slots int) (*Table, error) {
 	if err != nil {
 		return nil, err
 	}
-	t.members = membership{records: r, groups: router.NewMembers(s.RouterKnobs), logins: map[uint32]auth.Identity{}, binds: map[uint32]unique.Handle[string]{}}
+	t.members = membership{records: r, groups: router.NewMembers(s.RouterKnobs), grants: map[uint32][]grant{}, binds: map[uint32]patterns{}}
 	t.trace = tracing{r}
 	t.tee = tee{records: r, members: &t.members}
 	if s.Tap != nil {

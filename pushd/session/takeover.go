@@ -7,16 +7,14 @@ import (
 	"math"
 	"net/netip"
 	"slices"
-	"strings"
 	"time"
-	"unique"
 
 	"github.com/pushfleet/pushfleet/internal/decay"
 	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/pushd/auth"
 	"github.com/pushfleet/pushfleet/pushd/handover"
 	"github.com/pushfleet/pushfleet/pushd/queue"
 	"github.com/pushfleet/pushfleet/pushd/reactor"
+	"github.com/pushfleet/pushfleet/pushd/router"
 	"github.com/pushfleet/pushfleet/pushd/slab"
 	"github.com/pushfleet/pushfleet/pushd/stats"
 )
@@ -245,7 +243,7 @@ func (t *Table) takeOverMember(slot uint32, c *Conn, d *handover.Conn) (err erro
 			return err
 		}
 	}
-	for _, g := range d.Groups {
+	for i, g := range d.Groups {
 		idx, err := t.Router.GroupJoin(g, t.Loop.Index)
 		if err != nil {
 			return fmt.Errorf("group %q: %w", g, err)
@@ -253,14 +251,12 @@ func (t *Table) takeOverMember(slot uint32, c *Conn, d *handover.Conn) (err erro
 		if c.groups, _, err = t.members.groups.Add(idx, slot, c.groups); err != nil {
 			return fmt.Errorf("group %q: %w", g, err)
 		}
+		if i < len(d.Origins) {
+			t.members.groups.SetOrigin(idx, c.groups, router.Origin(d.Origins[i]))
+		}
 	}
 	t.members.attend(t.Router.Presence.Enter, c, nil, d.Users)
-	if d.Binds != nil {
-		t.members.binds[slot] = unique.Make(strings.Clone(*d.Binds))
-	}
-	if len(d.Logins) > 0 || d.AnyUser {
-		t.members.logins[slot] = auth.Identity{Logins: slices.Clone(d.Logins), AnyLogin: d.AnyUser}
-	}
+	t.members.takeOverRights(slot, c, d)
 	return nil
 }
 

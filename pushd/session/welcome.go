@@ -2,7 +2,6 @@ package session
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -16,6 +15,8 @@ import (
 func (h *handshakes) welcome(slot uint32, r *wire.Request, id auth.Identity) {
 	c := &h.conns[slot]
 	c.proto = r.Proto
+	h.members.permit(slot, c, id)
+	claimed := len(id.Groups)
 	for _, u := range id.Users {
 		id.Groups = append(id.Groups, h.Router.Orders.Groups(u)...)
 	}
@@ -39,10 +40,8 @@ func (h *handshakes) welcome(slot uint32, r *wire.Request, id auth.Identity) {
 		c.set(flagTextPing)
 	}
 	c.readLeft, c.readAt = uint16(h.Knobs.ReadRate.Get()), h.nowMS
-	h.setExpiry(c, id.Expires)
 	h.heartbeat.offer(slot, c, r.Network)
 	r.RetryMS = h.Knobs.RetryMS()
-	h.members.permit(slot, id)
 	h.enterApp(c, id.Users[0])
 	h.totals.Open[push.ProtoNone]--
 	h.totals.Open[r.Proto]++
@@ -56,7 +55,12 @@ func (h *handshakes) welcome(slot uint32, r *wire.Request, id auth.Identity) {
 		return
 	}
 	whole := resume == nil || h.mail.resume(slot, c, id.Users[0], r.Last, len(id.Groups) > 0)
-	unbound := h.bindAll(slot, c, id.Groups)
+	unbound := h.members.bindAll(slot, c, id.Groups, func(i int) router.Origin {
+		if i < claimed {
+			return router.ByToken
+		}
+		return router.ByBackEnd
+	})
 	if away := h.cameFrom(r.Last, id.Users[0], resume); away != nil {
 		c.pos, away.torn = resume.Pos, !whole
 		h.greet(slot, c, r, r.Last) // it stays good until one of this node follows
@@ -78,23 +82,6 @@ func (h *handshakes) welcome(slot uint32, r *wire.Request, id auth.Identity) {
 	h.heartbeat.watchSilence(c)
 	h.tee.sample(slot, c, id.Users, id.Groups, r.Poll)
 	h.markDirty(slot)
-}
-
-// bindAll joins the groups of a request. What fails is told in one frame: a
-// token may name so many that a frame each would not fit.
-func (h *handshakes) bindAll(slot uint32, c *Conn, groups []string) error {
-	failed, first := 0, error(nil)
-	for _, g := range groups {
-		if err := h.members.bind(slot, c, g); err != nil {
-			if failed++; first == nil {
-				first = fmt.Errorf("group %q: %w", g, err)
-			}
-		}
-	}
-	if failed > 0 {
-		return fmt.Errorf("%d of %d groups not joined; %w", failed, len(groups), first)
-	}
-	return nil
 }
 
 // greet queues the response head and the hello frame, after the users were

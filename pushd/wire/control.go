@@ -85,6 +85,45 @@ func OK(dst []byte, ref json.RawMessage, ttlMS int64) []byte {
 	return append(appendTTL(appendRef(append(dst, `{"type":"ok"`...), ref), ttlMS), '}')
 }
 
+// Lost is what a login or logout has taken from a connection, beside the user that a logout names.
+type Lost struct {
+	Groups []string // left
+	Users  []string // logged out
+}
+
+// lostBytesMax bounds the names of a Lost in a frame, so that the frame fits the smallest
+// queue.control_bytes_max.
+const lostBytesMax = 768
+
+// OKLost appends a TypeOK object that also lists what was lost, as logged_out and left. If not all
+// names fit, it has "more":true.
+func OKLost(dst []byte, ref json.RawMessage, ttlMS int64, lost Lost) []byte {
+	dst = OK(dst, ref, ttlMS)
+	dst = dst[:len(dst)-1]
+	limit, more := len(dst)+lostBytesMax, false
+	for _, list := range []struct {
+		field string
+		names []string
+	}{{`,"logged_out":[`, lost.Users}, {`,"left":[`, lost.Groups}} {
+		before := list.field
+		for _, name := range list.names {
+			longer := appendString(append(dst, before...), name)
+			if len(longer) > limit {
+				more = true
+				break
+			}
+			dst, before = longer, ","
+		}
+		if before == "," {
+			dst = append(dst, ']')
+		}
+	}
+	if more {
+		dst = append(dst, `,"more":true`...)
+	}
+	return append(dst, '}')
+}
+
 // PingJSON is the TypePing object.
 const PingJSON = `{"type":"ping"}`
 
