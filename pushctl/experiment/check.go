@@ -78,10 +78,7 @@ func (e *experiment) apart() error {
 	}
 	for _, s := range all[1:] {
 		if st := s.state().last; !st.Shadow {
-			if st.Connections.Total > 0 {
-				return fmt.Errorf("%s (%s) has %d connections and was not started as a shadow: name a node that nobody uses, best one started with pushd --shadow", s.node.Addr(), st.Node, st.Connections.Total)
-			}
-			e.note("%s was not started with --shadow: see to it that real clients do not come to it", st.Node)
+			return fmt.Errorf("%s (%s) has %d connections and was not started as a shadow, so mirrored messages could reach real users: name a node started with pushd --shadow", s.node.Addr(), st.Node, st.Connections.Total)
 		}
 	}
 	return nil

@@ -244,6 +244,7 @@ func TestWhatCannotBegin(t *testing.T) {
 	f("the shadow is away", func(p *pair) { p.shadow.dead = io.EOF }, "--to gw-shadow:7401: EOF")
 	f("production is away", func(p *pair) { p.production.dead = io.EOF }, "--from gw-1:7401: EOF")
 	f("itself", func(p *pair) { p.o.To.Node = p.production.fakeNode }, "are the same node, gw-1")
+	f("a drained node", func(p *pair) { p.shadow.shadow = false }, "was not started as a shadow")
 	f("a node in use", func(p *pair) { p.shadow.shadow, p.shadow.conns = false, 12 }, "has 12 connections and was not started as a shadow")
 	f("no room for the journal", func(p *pair) {
 		file := filepath.Join(p.o.Journals, "file")

@@ -66,9 +66,6 @@ func teeReplay(t *teeing) error {
 	}
 	defer d.Close()
 	show := newTeeScreen(t.Options)
-	for _, w := range d.Warnings() {
-		show.line("note: " + table.Safe(w))
-	}
 	r, err := experiment.Replay(c.Context, experiment.ReplayOptions{To: shadow, From: files, Allow: allow, Tell: show.tell,
 		Takes: time.Duration(float64(to-from) / speed)})
 	show.close()

@@ -16,6 +16,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/settings"
+	"github.com/pushfleet/pushfleet/internal/tlsfile"
 )
 
 // KeeperOff as the only address means that no keeper is followed.
@@ -80,7 +81,7 @@ func (c *Config) KeeperClient(readFile func(string) ([]byte, error)) (keeperapi.
 			return o, fmt.Errorf("keeper_ca: %w", err)
 		}
 		roots := x509.NewCertPool()
-		if !roots.AppendCertsFromPEM(b) {
+		if !roots.AppendCertsFromPEM(tlsfile.Tidy(b)) {
 			return o, fmt.Errorf("keeper_ca: no PEM certificate in %s", c.Keeper.CA)
 		}
 		o.TLS = &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}
@@ -120,6 +121,9 @@ const labelsMax = 32
 func (c *Config) checkKeeper(add settings.Adder, ports *settings.Ports, readFile func(string) ([]byte, error)) {
 	k := &c.Keeper
 	checkLabels(add, k.Labels)
+	if c.Shadow && c.Fleet.NATS != "" {
+		add("shadow", "a shadow would write mirrored messages into the store on that NATS, where real users get them: leave --nats out; --inbox 1 gives the shadow a store of its own")
+	}
 	if k.Embedded() {
 		c.checkEmbedded(add, ports)
 	} else if !k.Off() {

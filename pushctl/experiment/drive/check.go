@@ -15,7 +15,7 @@ import (
 // emptyWait is how long the clients of a run before may take to be gone.
 const emptyWait = 5 * time.Second
 
-// check refuses a shadow that is production, or that has clients of its own.
+// check refuses a shadow that is production, was not started as a shadow, or has clients.
 func (d *Driver) check() error {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*emptyWait)
 	defer cancel()
@@ -29,7 +29,7 @@ func (d *Driver) check() error {
 		}
 	}
 	if !s.Shadow {
-		d.warnings = append(d.warnings, fmt.Sprintf("%s was not started with --shadow: it takes other clients too and obeys its fleet", s.Node))
+		return fmt.Errorf("%s was not started with --shadow, so mirrored messages could reach real users, their stored messages and the back end; start a node with pushd --shadow and name that", s.Node)
 	}
 	d.between = bufferBytes(d.unsent(ctx), d.opts.Window)
 	if d.target = d.opts.Clients; !d.target.IsValid() {

@@ -316,12 +316,17 @@ func TestChecksTheShadow(t *testing.T) {
 	if _, err := New(Options{}); err == nil {
 		t.Error("no shadow: no error")
 	}
+	if _, err := New(Options{Shadow: n.API, ConnsMax: 10}); err == nil || !strings.Contains(err.Error(), "not started with --shadow") {
+		t.Errorf("an empty node that is no shadow: %v", err)
+	}
+	n = testnode.Start(t, func(c *testnode.Config) { c.Shadow = true })
+	defer n.API.Close()
 	d, err := New(Options{Shadow: n.API, ConnsMax: 10})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(d.Warnings()) != 1 || d.target != addrOf(n) {
-		t.Errorf("warnings %q, clients at %v", d.Warnings(), d.target)
+	if d.target != addrOf(n) {
+		t.Errorf("clients at %v", d.target)
 	}
 	if err := d.Close(); err != nil {
 		t.Error(err)

@@ -36,7 +36,6 @@ type Driver struct {
 	// Static after construction.
 	opts     Options
 	target   netip.AddrPort
-	warnings []string
 	log      *slog.Logger
 	base     time.Time
 	recordsN int // bound of the queue
@@ -129,9 +128,6 @@ func (o *Options) defaults() {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
 }
-
-// Warnings are what a user should know of the shadow before trusting it.
-func (d *Driver) Warnings() []string { return d.warnings }
 
 // Close gives up what New prepared, of a driver that is not run.
 func (d *Driver) Close() error { return d.swarm.Close() }

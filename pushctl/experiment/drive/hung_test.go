@@ -47,9 +47,6 @@ func TestShadowHangs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(d.Warnings()) > 0 {
-		t.Errorf("warnings %q", d.Warnings())
-	}
 	d.settle = 300 * time.Millisecond
 	f := newFeed(t)
 	f.open(teewire.Open{Conn: 1, Users: []string{"a"}})

@@ -1,0 +1,102 @@
+package tlsfile
+
+import (
+	"bytes"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Tidy repairs what editors and cat do to PEM files, and what encoding/pem would skip
+// without an error: a byte order mark or the end of another block in front of a block.
+func Tidy(text []byte) []byte {
+	text = bytes.ReplaceAll(text, []byte("\ufeff"), nil)
+	return bytes.ReplaceAll(text, []byte(blockStart), []byte("\n"+blockStart))
+}
+
+const blockStart = "-----BEGIN "
+
+// blocks decodes all PEM blocks of a file, and fails if one is damaged.
+func blocks(text []byte) (all []*pem.Block, err error) {
+	if bytes.HasPrefix(text, []byte("\xff\xfe")) || bytes.HasPrefix(text, []byte("\xfe\xff")) {
+		return nil, errors.New("is encoded as UTF-16: save it as ASCII or UTF-8")
+	}
+	for b, rest := pem.Decode(Tidy(text)); b != nil; b, rest = pem.Decode(rest) {
+		all = append(all, b)
+	}
+	if begun := bytes.Count(text, []byte(blockStart)); begun > len(all) {
+		return nil, fmt.Errorf("has %d PEM blocks, of which %d are damaged or cut off: copy the file again", begun, begun-len(all))
+	}
+	return all, nil
+}
+
+// ParsePair reads a certificate chain, in any order, and its key. The result has the
+// certificate of the key first, and each issuer after the certificate that it signed.
+func ParsePair(p Pair, certText, keyText []byte) (tls.Certificate, error) {
+	chain, err := parseChain(certText)
+	if err != nil {
+		return tls.Certificate{}, fmt.Errorf("certificate file %s %w", p.Cert, err)
+	}
+	if err := checkKey(keyText); err != nil {
+		return tls.Certificate{}, fmt.Errorf("key file %s %w", p.Key, err)
+	}
+	var first error
+	for i, leaf := range chain {
+		pair, err := tls.X509KeyPair(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: leaf.Raw}), Tidy(keyText))
+		if err == nil {
+			pair.Leaf, pair.Certificate = leaf, order(leaf, slices.Delete(chain, i, i+1))
+			return pair, nil
+		}
+		if first == nil {
+			first = err
+		}
+	}
+	return tls.Certificate{}, fmt.Errorf("%s and %s: %w; give a PEM certificate and its own key", p.Cert, p.Key, first)
+}
+
+func parseChain(text []byte) (chain []*x509.Certificate, err error) {
+	all, err := blocks(text)
+	if err != nil {
+		return nil, err
+	}
+	for _, b := range all {
+		if b.Type != "CERTIFICATE" {
+			continue
+		}
+		c, err := x509.ParseCertificate(b.Bytes)
+		if err != nil {
+			return nil, fmt.Errorf("has an unreadable certificate at position %d: %w; replace or remove it", len(chain)+1, err)
+		}
+		chain = append(chain, c)
+	}
+	if len(chain) == 0 {
+		return nil, errors.New("holds no certificate: give a PEM certificate and its own key")
+	}
+	return chain, nil
+}
+
+func checkKey(text []byte) error {
+	all, err := blocks(text)
+	for _, b := range all {
+		if b.Type == "ENCRYPTED PRIVATE KEY" || strings.Contains(b.Headers["Proc-Type"], "ENCRYPTED") {
+			return errors.New("is protected by a passphrase: write a copy without one, with openssl pkey -in KEY -out PLAIN")
+		}
+	}
+	return err
+}
+
+// order puts each issuer after the certificate that it signed. Certificates outside that
+// path follow in their order: a client may need them for another path.
+func order(leaf *x509.Certificate, rest []*x509.Certificate) [][]byte {
+	chain := [][]byte{leaf.Raw}
+	for last := leaf; len(rest) > 0; {
+		i := max(0, slices.IndexFunc(rest, func(c *x509.Certificate) bool { return bytes.Equal(c.RawSubject, last.RawIssuer) }))
+		last = rest[i]
+		chain, rest = append(chain, last.Raw), slices.Delete(rest, i, i+1)
+	}
+	return chain
+}
