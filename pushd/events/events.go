@@ -59,7 +59,8 @@ type Feed struct {
 	Config
 	to      string // URL for people, without its password
 	client  *http.Client
-	secrets [][]byte // as last read; of the sender
+	secrets [][]byte  // as last read; of the sender
+	dialed  time.Time // when the sender last dropped its connection
 	wake    chan struct{}
 	left    chan struct{} // holds one when somebody has left
 	running sync.WaitGroup
@@ -73,6 +74,7 @@ type Feed struct {
 	gone    bool // the back end wants none
 	seq     uint64
 	waiting []*request
+	aside   aside
 	away    away
 	stats   Stats
 	begin   time.Time
@@ -85,6 +87,9 @@ type request struct {
 	text   []byte // the events, with commas
 	at     time.Time
 	closed bool // it is, or was, on its way
+	part   bool // of a request that was split
+
+	refused, retry time.Time // when it was set aside, and its next try; zero if it was not
 }
 
 // Stats is what became of events since the node started.
@@ -247,8 +252,11 @@ func rouse(c chan struct{}) {
 func (f *Feed) next() (*request, time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.held || len(f.waiting) == 0 {
+	if f.held {
 		return nil, 0
+	}
+	if r, wait := f.aside.due(); r != nil || len(f.waiting) == 0 {
+		return r, wait
 	}
 	r := f.waiting[0]
 	if rest := time.Until(r.at.Add(gather)); rest > 0 && len(f.waiting) == 1 && len(r.text) < bodySize && !f.closing && !r.closed {
@@ -263,6 +271,14 @@ func (f *Feed) settle(r *request, dropped string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.waiting[0], f.waiting = nil, f.waiting[1:]
+	if dropped == "" {
+		f.aside.accepted()
+	}
+	f.account(r, dropped)
+}
+
+// account counts a request that waits no longer: sent, or dropped for a reason.
+func (f *Feed) account(r *request, dropped string) {
 	f.stats.Bytes -= int64(len(r.text))
 	f.count(0, r.events)
 	if dropped != "" {

@@ -2,6 +2,7 @@ package events
 
 import (
 	"bytes"
+	"slices"
 	"time"
 
 	"github.com/pushfleet/pushfleet/pushd/handover"
@@ -27,12 +28,15 @@ func (f *Feed) HandOver(l *handover.Link) error {
 	if err := f.put(l, e); err != nil {
 		return err
 	}
-	for _, r := range f.waiting {
+	for _, r := range slices.Concat(f.waiting, f.aside.requests) {
 		var e handover.Enc
 		e.Text(10, r.id)
 		e.Uint(11, uint64(r.events))
 		e.Int(12, r.at.UnixMilli())
 		e.Bytes(13, r.text)
+		if !r.refused.IsZero() {
+			e.Int(14, r.refused.UnixMilli())
+		}
 		if err := f.put(l, e); err != nil {
 			return err
 		}
@@ -119,6 +123,8 @@ func (f *Feed) TakeOver(record []byte) error {
 			r.at = time.UnixMilli(v.Int())
 		case 13:
 			r.text = bytes.Clone(v.Raw)
+		case 14:
+			r.refused = time.UnixMilli(v.Int())
 		case 20:
 			w.text = v.Text()
 		case 21:
@@ -132,7 +138,11 @@ func (f *Feed) TakeOver(record []byte) error {
 	switch {
 	case r.id != "":
 		r.closed = true // it may have been sent
-		f.waiting = append(f.waiting, &r)
+		if r.refused.IsZero() {
+			f.waiting = append(f.waiting, &r)
+		} else {
+			f.aside.push(&r)
+		}
 		f.stats.Bytes += int64(len(r.text))
 		f.count(r.events, 0)
 	case w.text != "":

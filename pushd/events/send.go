@@ -20,6 +20,7 @@ import (
 const (
 	answerWait = 15 * time.Second // for the answer to a request
 	pauseMax   = 30 * time.Second // between two tries
+	connAgeMax = time.Minute      // of a connection that works
 	obeyMax    = time.Hour        // of a Retry-After
 	answerSize = 16 << 10         // bytes of head, and of body, that are read
 )
@@ -46,6 +47,10 @@ func (f *Feed) send() {
 	defer f.client.CloseIdleConnections()
 	for f.ctx.Err() == nil {
 		r, wait := f.next()
+		if r != nil && !r.refused.IsZero() {
+			f.retryAside(r)
+			continue
+		}
 		if r != nil {
 			f.deliver(r)
 			continue
@@ -74,6 +79,7 @@ func (f *Feed) over() bool {
 // deliver sends a request until it was taken or given up, or the feed ends.
 func (f *Feed) deliver(r *request) {
 	var since time.Time // when the back end first refused it
+	refusals := 0
 	for try := 0; f.ctx.Err() == nil; try++ {
 		if try > 0 {
 			f.mu.Lock()
@@ -99,12 +105,24 @@ func (f *Feed) deliver(r *request) {
 			f.settle(r, DropRefused)
 			return
 		case !why.lasts:
-			since = time.Time{}
+			since, refusals = time.Time{}, 0
 		}
+		if why.lasts {
+			if refusals++; f.isolate(r, refusals, why) {
+				return
+			}
+		}
+		f.redial()
 		if !f.pause(try, why.after) {
 			return
 		}
 	}
+}
+
+// redial drops the connection to the back end: only a new one follows a change in DNS.
+func (f *Feed) redial() {
+	f.client.CloseIdleConnections()
+	f.dialed = time.Now()
 }
 
 // pause waits before the next try; false tells that there is none.
@@ -158,6 +176,7 @@ func (f *Feed) stop() {
 	lost := f.stats.Events
 	f.stats.Dropped[DropGone] += uint64(lost)
 	f.waiting, f.away, f.stats.Bytes = nil, away{since: map[name]time.Time{}}, 0
+	f.aside = aside{}
 	f.count(0, lost)
 	f.mu.Unlock()
 	f.Log.Error("the back end wants no more events (410): none is sent until the node starts again", "to", f.to, "dropped", lost)
@@ -167,6 +186,9 @@ func (f *Feed) stop() {
 func (f *Feed) attempt(r *request) *failure {
 	if s, err := ReadSecrets(f.SecretFile); err == nil {
 		f.secrets = s
+	}
+	if time.Since(f.dialed) > connAgeMax {
+		f.redial()
 	}
 	ctx, cancel := context.WithTimeout(f.ctx, answerWait)
 	defer cancel()

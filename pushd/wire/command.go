@@ -25,6 +25,10 @@ const (
 // RefMax bounds a command's ref, in bytes of JSON.
 const RefMax = 64
 
+// DepthMax limits the nesting of arrays and objects in the data of an up: the JSON parsers
+// of back ends recurse.
+const DepthMax = 256
+
 // Command is one client message. Ref and Data are parts of the message's
 // bytes: copy them to keep them.
 type Command struct {
@@ -40,7 +44,7 @@ type Command struct {
 
 // CommandError refuses a command; Code and Message are for Err.
 type CommandError struct {
-	Code    string // bad_json, unknown_type, missing_field, bad_field
+	Code    string // bad_json, unknown_type, missing_field, bad_field, too_deep
 	Message string // says what to send
 }
 
@@ -100,6 +104,9 @@ func (c *Command) readFields(f *fields) *CommandError {
 	case CmdUp:
 		if f.data == nil {
 			return missing("data")
+		}
+		if tooDeep(f.data) {
+			return &CommandError{"too_deep", fmt.Sprintf("field \"data\" is nested deeper than %d: flatten it", DepthMax)}
 		}
 		c.Data = f.data
 		return readString(&c.User, "user", f.user, push.UserIDMax, false)
@@ -279,6 +286,22 @@ func nestedLen(b []byte) int {
 			}
 		}
 	}
+}
+
+// tooDeep reports whether a valid JSON value nests deeper than DepthMax.
+func tooDeep(b []byte) bool {
+	depth := 0
+	for i := 0; i < len(b) && depth <= DepthMax; i++ {
+		switch b[i] {
+		case '"':
+			i += stringLen(b[i:]) - 1
+		case '{', '[':
+			depth++
+		case '}', ']':
+			depth--
+		}
+	}
+	return depth > DepthMax
 }
 
 func skipSpace(b []byte) []byte {
