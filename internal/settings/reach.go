@@ -1,12 +1,13 @@
 package settings
 
 import (
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
 	"net/netip"
 	"strconv"
+
+	"github.com/pushfleet/pushfleet/internal/tlsfile"
 )
 
 // CheckReachable complains of an address that says only on which interfaces to
@@ -42,8 +43,6 @@ func CheckPair(cert, key string, readFile func(string) ([]byte, error)) error {
 	if err != nil {
 		return fmt.Errorf("key: %w", err)
 	}
-	if _, err := tls.X509KeyPair(c, k); err != nil {
-		return fmt.Errorf("%s and %s: %w; give a PEM certificate and its own key", cert, key, err)
-	}
-	return nil
+	_, err = tlsfile.ParsePair(tlsfile.Pair{Cert: cert, Key: key}, c, k)
+	return err
 }

@@ -26,7 +26,8 @@ type Tickets struct {
 	log  *slog.Logger
 
 	mu     sync.Mutex
-	stamp  string // of the file when it was last tried
+	stamp  string    // of the file when it was last tried
+	retry  time.Time // when to read a refused file again; zero if it was accepted
 	secret [sha256.Size]byte
 }
 
@@ -72,10 +73,13 @@ func (t *Tickets) read() error {
 func (t *Tickets) Current(now time.Time) TicketKeys {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if at := stamp(t.path); t.path != "" && at != t.stamp {
-		t.stamp = at
+	at := stamp(t.path)
+	if changed := at != t.stamp; changed || !t.retry.IsZero() && now.After(t.retry) {
+		t.stamp, t.retry = at, time.Time{}
 		if err := t.read(); err != nil {
-			t.log.Error("new secret of session tickets refused, the old one stays in use", "err", err)
+			if t.retry = now.Add(retryEvery); changed {
+				t.log.Error("new secret of session tickets refused, the old one stays in use", "err", err)
+			}
 		}
 	}
 	return TicketKeys{t.secret, now.Unix() / int64(ticketPeriod/time.Second)}

@@ -13,6 +13,7 @@ import (
 	"os"
 	"sync"
 	"syscall"
+	"time"
 )
 
 // Files name PEM files; an empty CA means that nobody's certificate is asked
@@ -33,7 +34,8 @@ type Source struct {
 	log   *slog.Logger
 
 	mu    sync.Mutex
-	stamp string // sizes, times and inodes of the files when they were last tried
+	stamp string // of the files when they were last tried
+	tried time.Time
 	certs []tls.Certificate
 	roots *x509.CertPool
 	bad   error // of the files as they are now
@@ -69,18 +71,34 @@ func stamp(names ...string) (all string) {
 			continue
 		}
 		if i, err := os.Stat(name); err == nil {
-			all += fmt.Sprint(i.Size(), i.ModTime().UnixNano(), inode(i), ";")
+			all += fmt.Sprint(i.Size(), i.ModTime().UnixNano(), i.Mode(), identity(i), ";")
 		}
 	}
 	return all
 }
 
-// inode tells a file from one that was renamed over it.
-func inode(i os.FileInfo) uint64 {
+// identity tells a file from one that was renamed over it, and from itself before a chown.
+func identity(i os.FileInfo) [3]uint64 {
 	if st, ok := i.Sys().(*syscall.Stat_t); ok {
-		return st.Ino
+		return [3]uint64{st.Ino, uint64(st.Uid), uint64(st.Gid)}
 	}
-	return 0
+	return [3]uint64{}
+}
+
+// retryEvery is how often refused files are read although they look unchanged: an ACL or a
+// security label may have made them readable.
+const retryEvery = 5 * time.Second
+
+func (p Pair) load() (tls.Certificate, error) {
+	cert, err := os.ReadFile(p.Cert)
+	if err != nil {
+		return tls.Certificate{}, fmt.Errorf("certificate: %w", err)
+	}
+	key, err := os.ReadFile(p.Key)
+	if err != nil {
+		return tls.Certificate{}, fmt.Errorf("key: %w", err)
+	}
+	return ParsePair(p, cert, key)
 }
 
 func (s *Source) read() error {
@@ -93,9 +111,9 @@ func (s *Source) read() error {
 	}
 	var certs []tls.Certificate
 	for _, p := range s.files.pairs() {
-		cert, err := tls.LoadX509KeyPair(p.Cert, p.Key)
+		cert, err := p.load()
 		if err != nil {
-			return fmt.Errorf("certificate: %w", err)
+			return err
 		}
 		certs = append(certs, cert)
 	}
@@ -114,7 +132,7 @@ func pool(file string) (*x509.CertPool, error) {
 // Roots are the certificates in the text of a file.
 func Roots(file string, pem []byte) (*x509.CertPool, error) {
 	roots := x509.NewCertPool()
-	if !roots.AppendCertsFromPEM(pem) {
+	if !roots.AppendCertsFromPEM(Tidy(pem)) {
 		return nil, fmt.Errorf("CA: %s holds no certificate: give a PEM file", file)
 	}
 	return roots, nil
@@ -125,12 +143,13 @@ func Roots(file string, pem []byte) (*x509.CertPool, error) {
 func (s *Source) Current() ([]tls.Certificate, *x509.CertPool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if now := s.look(); now != s.stamp {
-		s.stamp = now
-		if s.bad = s.read(); s.bad != nil {
-			s.log.Error("new TLS files refused, the old ones stay in use", "err", s.bad)
-		} else {
+	now := s.look()
+	if changed := now != s.stamp; changed || s.bad != nil && time.Since(s.tried) >= retryEvery {
+		s.stamp, s.tried = now, time.Now()
+		if s.bad = s.read(); s.bad == nil {
 			s.log.Info("TLS files read again", "cert", s.files.Cert)
+		} else if changed {
+			s.log.Error("new TLS files refused, the old ones stay in use", "err", s.bad)
 		}
 	}
 	return s.certs, s.roots

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/settings"
+	"github.com/pushfleet/pushfleet/internal/tlsfile"
 )
 
 const (
@@ -105,7 +106,7 @@ func checkCA(file string, readFile func(string) ([]byte, error)) error {
 	if err != nil {
 		return err
 	}
-	if !x509.NewCertPool().AppendCertsFromPEM(pem) {
+	if !x509.NewCertPool().AppendCertsFromPEM(tlsfile.Tidy(pem)) {
 		return fmt.Errorf("%s holds no certificate: give a PEM file", file)
 	}
 	return nil

@@ -241,7 +241,7 @@ func trust(caFile string, also bool) (*tls.Config, error) {
 		roots, err := x509.SystemCertPool()
 		pem, rerr := os.ReadFile(caFile)
 		if err == nil && rerr == nil {
-			roots.AppendCertsFromPEM(pem)
+			roots.AppendCertsFromPEM(tlsfile.Tidy(pem))
 			c.RootCAs = roots
 		}
 	}

@@ -39,8 +39,7 @@ type Server struct {
 	fallen  atomic.Uint64 // that should have them
 
 	mu     sync.Mutex
-	certs  []tls.Certificate // that config was made of
-	roots  *x509.CertPool
+	roots  *x509.CertPool // that config was made of
 	epoch  tlsfile.TicketKeys
 	config *tls.Config
 	looked time.Time // when files were, to see whether config is to be another
@@ -107,13 +106,14 @@ func (s *Server) current() *tls.Config {
 	s.looked = now
 	certs, roots := s.files.Current()
 	epoch := s.tickets.Current(now)
-	if s.config != nil && &certs[0] == &s.certs[0] && roots == s.roots && epoch == s.epoch {
+	ordered := preferred(certs, now)
+	if s.config != nil && slices.EqualFunc(ordered, s.config.Certificates, func(a, b tls.Certificate) bool { return a.Leaf == b.Leaf }) && roots == s.roots && epoch == s.epoch {
 		return s.config
 	}
 	c := &tls.Config{
 		MinVersion:   tls.VersionTLS12,
 		NextProtos:   []string{"http/1.1"},
-		Certificates: cheapFirst(certs),
+		Certificates: ordered,
 		// A message is in one record; small ones at the beginning would only
 		// help pages that are shown while they load.
 		DynamicRecordSizingDisabled: true,
@@ -122,18 +122,22 @@ func (s *Server) current() *tls.Config {
 		c.ClientCAs, c.ClientAuth = roots, tls.VerifyClientCertIfGiven
 	}
 	c.SetSessionTicketKeys(epoch.Keys())
-	s.certs, s.roots, s.epoch, s.config = certs, roots, epoch, c
+	s.roots, s.epoch, s.config = roots, epoch, c
 	return c
 }
 
-// cheapFirst puts RSA last: the library takes the first certificate that the
-// client's name and algorithms allow, and RSA costs four times as much.
-func cheapFirst(certs []tls.Certificate) []tls.Certificate {
-	rsa := func(c tls.Certificate) int {
-		if c.Leaf != nil && c.Leaf.PublicKeyAlgorithm == x509.RSA {
-			return 1
+// preferred orders certificates for crypto/tls, which takes the first that the client's
+// name and algorithms allow: those valid now first, and among equals RSA last, which costs
+// four times as much.
+func preferred(certs []tls.Certificate, now time.Time) []tls.Certificate {
+	rank := func(c tls.Certificate) (n int) {
+		if now.Before(c.Leaf.NotBefore) || now.After(c.Leaf.NotAfter) {
+			n += 2
 		}
-		return 0
+		if c.Leaf.PublicKeyAlgorithm == x509.RSA {
+			n++
+		}
+		return n
 	}
-	return slices.SortedStableFunc(slices.Values(certs), func(a, b tls.Certificate) int { return rsa(a) - rsa(b) })
+	return slices.SortedStableFunc(slices.Values(certs), func(a, b tls.Certificate) int { return rank(a) - rank(b) })
 }
