@@ -28,11 +28,9 @@ type Loops struct {
 	Publisher *publish.Publisher
 
 	// Owned by who gathers.
-	published decay.Rate
-	counted   uint64
-	shaken    decay.Rate // TLS handshakes
-	shook     uint64
-	spare     sync.Pool // *session.Snapshot, 40 KB each
+	shaken decay.Rate // TLS handshakes
+	shook  uint64
+	spare  sync.Pool // *session.Snapshot, 40 KB each
 }
 
 // ask asks all loops at once; nil stands for one that is silent, which may still
@@ -87,7 +85,7 @@ func (l *Loops) Gather(ctx context.Context, s *Sample) {
 	}
 	s.Queued.Level = stats.Windows(level.Level)
 	s.Latency = Quantiles(&recent)
-	l.total(s, &t, now)
+	l.total(s, &t)
 	l.tls(s, now)
 	l.backlog(s)
 	counts := l.Shared.Router.Counts()
@@ -115,7 +113,7 @@ func addRates(s *pushdapi.Stats, r *session.Rates, now uint32) {
 	add(&s.Closed, &r.Closed)
 }
 
-func (l *Loops) total(s *Sample, t *stats.Totals, now uint32) {
+func (l *Loops) total(s *Sample, t *stats.Totals) {
 	c := l.Publisher.Snapshot()
 	for r, v := range c.Dropped {
 		t.Dropped[r] += v
@@ -129,9 +127,9 @@ func (l *Loops) total(s *Sample, t *stats.Totals, now uint32) {
 		UplinkNo: t.UplinkNone, Upgrades: t.Upgrades, Offered: t.Offered, BytesIn: t.BytesIn, AcceptErrors: s.Totals.AcceptErrors}
 	s.DroppedBy, s.ClosedBy = t.DroppedBy(), t.ClosedBy()
 	s.Queued.Messages, s.Queued.Bytes = t.Queued, t.QueuedBytes
-	l.published.Spread(now, c.Published-l.counted)
-	l.counted = c.Published
-	s.Published = stats.Windows(l.published.Read(now))
+	published, dropped := l.Publisher.Rates()
+	s.Published = stats.Windows(published)
+	s.Dropped.S1, s.Dropped.S10, s.Dropped.S100 = s.Dropped.S1+dropped[0], s.Dropped.S10+dropped[1], s.Dropped.S100+dropped[2]
 }
 
 func (l *Loops) tls(s *Sample, now uint32) {

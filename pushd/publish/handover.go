@@ -2,6 +2,7 @@ package publish
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -126,10 +127,11 @@ const seenPerRecord = 4096
 // takes a Hold.
 func (p *Publisher) HandOver(link *handover.Link) error {
 	p.mu.Lock()
-	total := p.total
+	p.rates.update(reactor.MS(p.Clock()), &p.total)
+	total, rates := p.total, p.rates
 	p.mu.Unlock()
 	var e handover.Enc
-	stats.Counts(&e, total.each)
+	stats.Counts(&e, func(f func(string, *uint64)) { total.each(f); rates.each(f) })
 	if err := link.Put(handover.KindCounts, e); err != nil {
 		return err
 	}
@@ -160,7 +162,8 @@ func (p *Publisher) HandOver(link *handover.Link) error {
 // TakeOver reads a record of HandOver.
 func (p *Publisher) TakeOver(k handover.Kind, record []byte) error {
 	if k == handover.KindCounts {
-		return stats.ReadCounts(record, p.total.each)
+		defer p.rates.startAt(&p.total) // also after a predecessor that sends no rates
+		return errors.Join(stats.ReadCounts(record, p.total.each), stats.ReadCounts(record, p.rates.each))
 	}
 	f := handover.Read(record)
 	for f.Next() {

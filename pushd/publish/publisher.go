@@ -107,6 +107,7 @@ type Publisher struct {
 	draining atomic.Bool
 	mu       sync.Mutex
 	total    Counts
+	rates    rates
 	open     int // streams
 	streams  map[net.Conn]struct{}
 	running  sync.WaitGroup // streams
