@@ -23,6 +23,7 @@ import (
 func main() { os.Exit(run(os.Args[1:])) }
 
 func run(args []string) int {
+	daemon.HonourCoreLimit()
 	w := settings.World{Getenv: os.Getenv, ReadFile: os.ReadFile, Stdout: os.Stdout, Stderr: os.Stderr, Version: build.String()}
 	if len(args) > 0 && args[0] == "recover" {
 		return recoverState(args[1:], w)

@@ -28,6 +28,7 @@ func run(args []string) int {
 	if handover.Supervising() {
 		return handover.Supervise()
 	}
+	daemon.HonourCoreLimit()
 	handover.PinProgram()
 	links, err := handover.Inherited()
 	if err != nil {
