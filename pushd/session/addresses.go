@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/wire"
 )
@@ -78,6 +80,36 @@ func (r *records) uncountPeer(slot uint32, c *Conn) {
 		r.Shared.addresses.add(r.peerOf(c).Addr(), -1)
 		r.sited.clear(slot)
 	}
+}
+
+// forwarded takes the client's address from the headers of a trusted proxy: the nearest
+// hop that is not trusted itself. Such an address has port 0, which no socket has. That
+// marks the connection as a proxy's, whose next request may be another client's.
+func (h *handshakes) forwarded(slot uint32, head []byte) {
+	c := &h.conns[slot]
+	if c.port != 0 && !h.trusted(h.peerOf(c).Addr()) {
+		return
+	}
+	hops := wire.Forwarded(head)
+	if c.port != 0 && len(hops) == 0 {
+		return
+	}
+	client := netip.IPv4Unspecified() // of a request without the header, after one with it
+	if len(hops) == 0 {
+		switch a, _ := unix.Getpeername(int(c.fd)); a := a.(type) {
+		case *unix.SockaddrInet4:
+			client = netip.AddrFrom4(a.Addr)
+		case *unix.SockaddrInet6:
+			client = netip.AddrFrom16(a.Addr)
+		}
+	}
+	for _, client = range hops {
+		if !h.trusted(client) {
+			break
+		}
+	}
+	h.freePeer(slot, c)
+	h.setPeer(slot, c, netip.AddrPortFrom(client, 0))
 }
 
 var crowdedAddress = wire.HTTPError{Status: http.StatusTooManyRequests, Code: "address",

@@ -162,7 +162,7 @@ func (h *handshakes) proxied(slot uint32, b []byte) (n int) {
 	}
 	if src.IsValid() {
 		h.freePeer(slot, c)
-		h.setPeer(slot, c, src)
+		h.setPeer(slot, c, netip.AddrPortFrom(src.Addr(), max(1, src.Port()))) // for port 0 see forwarded
 	}
 	h.setState(slot, StateHandshake)
 	return n
@@ -188,6 +188,7 @@ func (h *handshakes) request(slot uint32, b []byte) (n int) {
 		h.out.end(slot, answered, push.CloseClient, "preflight")
 		return 0
 	}
+	h.forwarded(slot, b[:n])
 	switch {
 	case h.conns[slot].why == push.CloseMaxConns && !req.Dispatch:
 		h.full(slot, req)
