@@ -15,19 +15,9 @@ import (
 )
 
 // HandOver tells a successor of all that is new since HandOverAhead. From here on
-// nothing may touch the connections until Leave or Keep says who has them. Publishers
-// must have stopped. It waits until the successor has taken all in. Call it on the loop.
+// nothing may touch the connections until Leave or Keep says who has them. Quiesce
+// must precede it. It waits until the successor has taken all in. Call it on the loop.
 func (t *Table) HandOver() error {
-	t.Loop.Settle()
-	t.handshakes.askNoMore()
-	t.delivery.finish()
-	t.delivery.flushSettled()
-	for _, slot := range t.dirty { // the lost ones, whom Settle would have found in one more turn
-		if c := &t.conns[slot]; c.is(flagDead) && c.state != StateFree {
-			t.release(slot, c)
-		}
-	}
-	t.queues.Bin().Flush()
 	a := t.ahead
 	a.round(t)
 	link := a.link
