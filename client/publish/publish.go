@@ -35,6 +35,7 @@ type Result struct {
 	Absent    int            `json:"absent"`
 	Kept      int            `json:"kept"` // of the absent, held for a client that may come back
 	Stored    int            `json:"stored"`
+	Seq       uint64         `json:"seq"`     // position of a message that was stored for one user or group
 	Dropped   map[string]int `json:"dropped"` // by reason, as in docs/protocol.md
 	Pending   int            `json:"pending"` // not known in time
 }

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 )
@@ -220,4 +221,14 @@ func (u *TokenUses) Add(token string, use TokenUse) {
 func HashToken(secret string) string {
 	sum := sha256.Sum256([]byte(secret))
 	return hex.EncodeToString(sum[:])
+}
+
+// BearerOf returns the secret in an Authorization header, with or without the scheme. The scheme
+// is not case-sensitive (RFC 9110 section 11.1).
+func BearerOf(h http.Header) string {
+	value := h.Get("Authorization")
+	if scheme, secret, ok := strings.Cut(value, " "); ok && strings.EqualFold(scheme, "Bearer") {
+		return strings.TrimSpace(secret)
+	}
+	return value
 }

@@ -27,7 +27,8 @@ type Job struct {
 	State   string    `json:"state"`
 	Rate    float64   `json:"rate"`
 	Users   int       `json:"users"`
-	Sent    int       `json:"sent"` // to so many of them
+	Skipped int       `json:"skipped,omitempty"` // members of the group that the token does not cover
+	Sent    int       `json:"sent"`              // to so many of them
 	Result  Result    `json:"result"`
 	Created time.Time `json:"created"`
 	By      string    `json:"by,omitempty"`    // name of the token

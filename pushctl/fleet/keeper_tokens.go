@@ -139,6 +139,11 @@ func askedToken(o *app.Options, c *cli.Context) (*newToken, error) {
 	if c.String("role") == "" {
 		return nil, app.Usagef("keeper tokens add: say what its bearer may do: --role publish, read, operate or admin")
 	}
+	for _, flag := range []string{"only", "app", "users", "groups"} { // no limit at all must not be the result of an unset variable
+		if names := app.Several(c, flag); c.IsSet(flag) && len(names) == 0 || slices.Contains(names, "") {
+			return nil, app.Usagef("keeper tokens add: --%s is empty: give a name, or leave the flag out", flag)
+		}
+	}
 	t := &newToken{Name: c.Args().First(), Role: keeperapi.Role(c.String("role")), Token: rand.Text(),
 		Rights: keeperapi.Rights{Only: app.Several(c, "only"), Users: app.Several(c, "users"), Groups: app.Several(c, "groups")}}
 	for _, name := range app.Several(c, "app") {

@@ -98,6 +98,9 @@ func Broadcast(e *app.Env) *cli.Command {
 // named, which may know nothing of each other, each takes it for its own connections.
 func publish(e *app.Env, c *cli.Context, s pushdapi.Send, data string,
 	via, each func(*pushdapi.Client, context.Context, pushdapi.Send) (*pushdapi.Result, error)) error {
+	if c.IsSet("group") && s.Group == "" { // a variable that was not set must not mean everybody
+		return app.Usagef("%s: --group is empty: name a group, or leave the flag out", app.Short(c.Command))
+	}
 	o, err := e.Options(c)
 	if err != nil {
 		return err

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
@@ -33,6 +34,7 @@ func refuse(code, format string, args ...any) error {
 // All its methods allow everything on nil.
 type Grant struct {
 	Name string
+	ID   string // distinguishes tokens that have had the same name, and reveals nothing of the secret
 	Role keeperapi.Role
 	keeperapi.Rights
 
@@ -50,6 +52,14 @@ func (g *Grant) Err() error {
 		return nil
 	}
 	return context.Cause(g.holds)
+}
+
+// Expires is the end of the token; zero if it has none.
+func (g *Grant) Expires() time.Time {
+	if g == nil || g.token.Expires == 0 {
+		return time.Time{}
+	}
+	return g.token.Expires.Go()
 }
 
 // NeedRole refuses whose role does not include another.

@@ -59,7 +59,7 @@ func (b *Book) replace(tokens []keeperapi.Token) {
 			fresh[t.Hash] = g
 			continue
 		}
-		g := &Grant{Name: t.Name, Role: t.Role, Rights: t.Rights, token: t}
+		g := &Grant{Name: t.Name, ID: keeperapi.HashToken(t.Hash)[:16], Role: t.Role, Rights: t.Rights, token: t}
 		g.holds, g.end = context.WithCancelCause(context.Background())
 		if t.Expires != 0 {
 			timer := time.AfterFunc(time.Until(t.Expires.Go()), func() { g.end(errExpired) })
@@ -99,6 +99,16 @@ func (b *Book) Bearer(secret, from string) (*Grant, error) {
 	}
 	g.used.note(keeperapi.TimeOf(now), from)
 	return g, nil
+}
+
+// Valid reports whether the token with a name and a Grant.ID is in force. An empty id matches any.
+func (b *Book) Valid(name, id string) bool {
+	for _, g := range *b.grants.Load() {
+		if g.Name == name && (id == "" || id == g.ID) {
+			return g.Err() == nil
+		}
+	}
+	return false
 }
 
 // usage is when and from where a token was last used.

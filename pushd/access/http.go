@@ -4,8 +4,8 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
-	"strings"
 
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 )
 
@@ -13,8 +13,7 @@ import (
 // ask, by From.
 func (b *Book) Bearers(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		secret, _ := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
-		g, err := b.Bearer(secret, r.RemoteAddr)
+		g, err := b.Bearer(keeperapi.BearerOf(r.Header), r.RemoteAddr)
 		if err != nil {
 			b.log.Debug("request refused", "from", r.RemoteAddr, "path", r.URL.Path, "err", err)
 			Refuse(w, err)

@@ -48,7 +48,10 @@ type Config struct {
 	Store    Store
 	Knobs    Knobs
 	SliceMax func() int64 // users of one Send
-	Send     func(context.Context, *pushdapi.Send) (pushdapi.Result, error)
+	// TokenValid reports whether this node accepts the token with a name and an Owner.Token, where ""
+	// matches any. It is nil on a node that knows no tokens.
+	TokenValid func(name, token string) bool
+	Send       func(context.Context, *pushdapi.Send) (pushdapi.Result, error)
 }
 
 // Jobs is one node's part. Its methods may be called from any goroutine; errors other than
@@ -70,6 +73,7 @@ type book struct {
 
 type job struct {
 	pushdapi.Job
+	Owner
 	Key string `json:"key"` // of its records: KEY.message, and KEY.N with pageSize users each
 }
 
@@ -159,12 +163,16 @@ func (s *Jobs) List(ctx context.Context) ([]pushdapi.Job, error) {
 	return all, err
 }
 
+// Roll calls add with the users of a job, and skip for each user that is left out.
+type Roll func(add func(user string) error, skip func()) error
+
 // Start begins a job for the users that roll names, each once. If the same bearer has one with
 // the message's id, that is returned.
-func (s *Jobs) Start(ctx context.Context, m pushdapi.Send, rate float64, by string, roll func(add func(user string) error) error) (pushdapi.Job, error) {
-	j := job{Key: strings.ToLower(rand.Text()[:10])}
+func (s *Jobs) Start(ctx context.Context, m pushdapi.Send, rate float64, by Owner, roll Roll) (pushdapi.Job, error) {
+	j := job{Owner: by, Key: strings.ToLower(rand.Text()[:10])}
 	m.ID, m.User, m.Users, m.Group = cmp.Or(m.ID, j.Key), "", nil, ""
-	j.Job = pushdapi.Job{ID: m.ID, State: pushdapi.JobRunning, Rate: rate, Created: time.Now().UTC(), By: by}
+	j.Job = pushdapi.Job{ID: m.ID, State: pushdapi.JobRunning, Rate: rate, Created: time.Now().UTC(), By: by.Name}
+	j.Origin = s.Node
 	switch {
 	case rate < 1 || rate > rateMax:
 		return j.Job, errRate
@@ -199,6 +207,9 @@ func (b *book) add(j job, most int) (job, error) {
 	case open >= most:
 		return job{}, refuse(http.StatusTooManyRequests, "busy", "%d jobs are under way: wait, cancel one, or raise the knob jobs.max", open)
 	}
+	if err := b.fair(&j, most-open); err != nil {
+		return job{}, err
+	}
 	for len(b.Jobs)-open > most {
 		i := slices.IndexFunc(b.Jobs, over)
 		b.Jobs = slices.Delete(b.Jobs, i, i+1)
@@ -211,7 +222,7 @@ func (j *job) page(user int) string { return j.Key + "." + strconv.Itoa(user/pag
 func (j *job) message() string      { return j.Key + ".message" }
 
 // write stores the message and the users of a job, and counts them.
-func (s *Jobs) write(ctx context.Context, j *job, m *pushdapi.Send, roll func(func(string) error) error) error {
+func (s *Jobs) write(ctx context.Context, j *job, m *pushdapi.Send, roll Roll) error {
 	if _, err := s.put(ctx, j.message(), m, 0); err != nil {
 		return err
 	}
@@ -232,7 +243,7 @@ func (s *Jobs) write(ctx context.Context, j *job, m *pushdapi.Send, roll func(fu
 			return nil
 		}
 		return flush()
-	})
+	}, func() { j.Skipped++ })
 	if err != nil {
 		return err
 	}

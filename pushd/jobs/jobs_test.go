@@ -86,7 +86,7 @@ func (w *world) node(t *testing.T, name string) (*Jobs, context.CancelFunc) {
 
 // start names each user twice.
 func start(t *testing.T, s *Jobs, id string, users int, rate float64) error {
-	_, err := s.Start(t.Context(), pushdapi.Send{ID: id, Class: "stored", Data: []byte("1")}, rate, "", func(add func(string) error) (err error) {
+	_, err := s.Start(t.Context(), pushdapi.Send{ID: id, Class: "stored", Data: []byte("1")}, rate, Owner{}, func(add func(string) error, _ func()) (err error) {
 		for i := 0; i < 2*users && err == nil; i++ {
 			err = add(strconv.Itoa(i % users))
 		}
@@ -168,4 +168,54 @@ func TestEachIsCountedOnce(t *testing.T) {
 			}
 		})
 	}
+}
+
+func startAs(t *testing.T, s *Jobs, by Owner) error {
+	_, err := s.Start(t.Context(), pushdapi.Send{Class: "stored", Data: []byte("1")}, 1, by, func(add func(string) error, _ func()) (err error) {
+		for i := 0; i < 500 && err == nil; i++ {
+			err = add(strconv.Itoa(i))
+		}
+		return err
+	})
+	return err
+}
+
+func TestJobEndsWithItsToken(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld()
+		node := func(name string, valid func(string, string) bool) *Jobs {
+			s := New(Config{Node: name, Store: w, Knobs: NewKnobs(knob.NewRegistry()), Send: w.send, SliceMax: func() int64 { return 700 }, TokenValid: valid})
+			go s.Run(t.Context())
+			return s
+		}
+		removed := time.Now().Add(10 * time.Second)
+		a := node("a", func(name, _ string) bool { return name != "shop" || time.Now().Before(removed) })
+		node("has other tokens", func(string, string) bool { return false })
+		if err := startAs(t, a, Owner{Name: "shop", Token: "1"}); err != nil {
+			t.Fatal(err)
+		}
+		after(t, a, 9*time.Second, "running", 8, 9)
+		after(t, a, time.Minute, "failed", 9, 10)
+		if err := startAs(t, a, Owner{Name: "brief", Expires: time.Now().Add(5 * time.Second)}); err != nil {
+			t.Fatal(err)
+		}
+		after(t, a, time.Minute, "failed", 4, 5)
+	})
+}
+
+func TestAnApplicationLeavesSlotsForOthers(t *testing.T) {
+	s := New(Config{Store: newWorld(), Knobs: NewKnobs(knob.NewRegistry())})
+	f := func(share string, want int) {
+		t.Helper()
+		n := 0
+		for startAs(t, s, Owner{Name: fmt.Sprint("token", n), Share: share}) == nil {
+			n++
+		}
+		if n != want {
+			t.Errorf("%q started %d jobs, want %d", share, n, want)
+		}
+	}
+	f("application shop", 8)
+	f("application chat", 4)
+	f("", 4)
 }

@@ -23,12 +23,13 @@ type runner struct {
 	*Jobs
 	beat  uint64
 	heard time.Time            // when that was new
+	known map[string]bool      // by job: this node has seen its token valid
 	paid  map[string]time.Time // by job: up to when its users have been sent to
 }
 
 // Run sends when it is this node's turn, until ctx ends.
 func (s *Jobs) Run(ctx context.Context) {
-	r := runner{Jobs: s, heard: time.Now()}
+	r := runner{Jobs: s, heard: time.Now(), known: map[string]bool{}}
 	for ctx.Err() == nil {
 		select {
 		case <-ctx.Done():
@@ -46,6 +47,7 @@ func (r *runner) turn(ctx context.Context) time.Duration {
 	if _, err := r.get(ctx, keyBook, &b); err != nil {
 		return lookEvery
 	}
+	r.failRevoked(ctx, &b)
 	if b.Beat != r.beat || !b.running() {
 		r.beat, r.heard = b.Beat, time.Now()
 	}

@@ -36,6 +36,9 @@ func (n *Node) joinInbox() {
 	n.engine.users = append(n.engine.users, n.inbox.use)
 	n.shared.Inbox, n.publish.Inbox = n.inbox, n.inbox
 	n.publish.Jobs = jobs.New(jobs.Config{Node: n.cfg.NodeName, Store: n.inbox, Knobs: n.knobs.jobs, Send: n.publish.Send, SliceMax: n.knobs.publish.UsersMax.Get})
+	if n.bearers != nil {
+		n.publish.Jobs.TokenValid = n.bearers.Valid
+	}
 }
 
 // use opens the inbox where the engine says, as long as that is open.

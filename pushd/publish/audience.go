@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -81,10 +80,9 @@ func (p *Publisher) rollUsers(ctx context.Context, prefix string, add func(strin
 // rollGroup names the members of a group on all nodes.
 func (p *Publisher) rollGroup(group string, add func(string) error) error {
 	for after, more := "", true; more; {
-		var m pushdapi.Members
-		text := p.serveItself(context.Background(), http.MethodGet, "/v1/groups/"+url.PathEscape(group)+"/members?n=10000&after="+url.QueryEscape(after))
-		if json.Unmarshal(text, &m) != nil {
-			return &pushdapi.Error{Status: http.StatusBadRequest, Code: "bad_field", Message: "group is no name of one"}
+		m, err := p.membersPage(group, after)
+		if err != nil {
+			return err
 		}
 		if len(m.UnansweredNodes) > 0 {
 			return silence(m.UnansweredNodes...)

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushd/access"
 	"github.com/pushfleet/pushfleet/pushd/inbox"
 )
 
@@ -19,7 +20,7 @@ func (p *Publisher) serveFollows(w http.ResponseWriter, r *http.Request, user st
 	if p.keeps(w) {
 		groups := append([]string{}, p.Inbox.Follows(user)...)
 		slices.Sort(groups)
-		answer(w, http.StatusOK, pushdapi.Follows{Groups: groups})
+		answer(w, http.StatusOK, pushdapi.Follows{Groups: p.visibleGroups(access.From(r.Context()), groups, user)})
 	}
 }
 
@@ -38,8 +39,9 @@ func (p *Publisher) follow(w http.ResponseWriter, r *http.Request, user, group s
 		if p.Others != nil {
 			p.Others.Ask(r.Context(), "GET "+path.Dir(r.URL.EscapedPath()))
 		}
+		groups = append([]string{}, groups...)
 		slices.Sort(groups)
-		answer(w, http.StatusOK, pushdapi.Follows{Groups: groups})
+		answer(w, http.StatusOK, pushdapi.Follows{Groups: p.visibleGroups(access.From(r.Context()), groups, user)})
 	}
 }
 

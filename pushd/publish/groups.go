@@ -12,6 +12,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushd/access"
 )
 
 // move puts a user into a group or takes it out: all connections, and those to come.
@@ -71,6 +72,10 @@ func (p *Publisher) serveMembers(w http.ResponseWriter, r *http.Request, group s
 	after := r.URL.Query().Get("after")
 	n, ok := rowsOf(w, r, membersUsual, ", and the last name with after= for more")
 	if !ok {
+		return
+	}
+	if g := access.From(r.Context()); g != nil && !g.All() {
+		p.serveVisibleMembers(w, r, group, after, n)
 		return
 	}
 	var users map[string]int

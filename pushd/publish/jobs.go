@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
@@ -64,9 +65,9 @@ func readJSON(r *http.Request, into any) error {
 		return badJSON("the body is not one JSON object in UTF-8")
 	}
 	var fields map[string]json.RawMessage
-	_ = json.Unmarshal(body, &fields)                      // what is no object is refused below
-	for _, to := range []string{"users", "group", "app"} { // a variable that was not set must not mean everybody
-		if v := string(fields[to]); v == `""` || v == "null" {
+	_ = json.Unmarshal(body, &fields) // what is no object is refused below
+	for to, value := range fields {   // a variable that was not set must not mean everybody
+		if v := string(value); isTarget(to) && (v == `""` || v == "null") && !(strings.EqualFold(to, "user") && namesTarget(fields)) {
 			return badField("%s is %s: name somebody, or leave it out", to, v)
 		}
 	}
@@ -78,24 +79,52 @@ func readJSON(r *http.Request, into any) error {
 	return nil
 }
 
+func namesTarget(fields map[string]json.RawMessage) bool {
+	for name := range fields {
+		if isTarget(name) && !strings.EqualFold(name, "user") {
+			return true
+		}
+	}
+	return false
+}
+
+// ownerOf describes the token that starts a job. Limited tokens of one application share job slots.
+func ownerOf(g *access.Grant) jobs.Owner {
+	if g == nil {
+		return jobs.Owner{}
+	}
+	o := jobs.Owner{Name: g.Name, Token: g.ID, Expires: g.Expires()}
+	if !g.All() {
+		names := slices.Concat(g.Users, g.Groups)
+		app, _, _ := strings.Cut(names[0], ":")
+		if o.Share = "application " + app; slices.ContainsFunc(names, func(n string) bool { return !strings.HasPrefix(n, app+":") }) {
+			o.Share = "token " + g.Name
+		}
+	}
+	return o
+}
+
 func (p *Publisher) startJob(r *http.Request, _ string) (any, error) {
 	var o pushdapi.JobOrder
 	if err := readJSON(r, &o); err != nil {
 		return nil, err
 	}
-	g, by := access.From(r.Context()), ""
-	if g != nil {
-		by = g.Name
-	}
+	g := access.From(r.Context())
 	if err := p.checkJob(g, &o); err != nil {
 		return nil, err
 	}
-	return p.Jobs.Start(r.Context(), o.Send, o.Rate, by, func(add func(string) error) error {
+	return p.Jobs.Start(r.Context(), o.Send, o.Rate, ownerOf(g), func(add func(string) error, skip func()) error {
 		switch {
 		case o.Users != nil:
 			return addAll(o.Users, add)
 		case o.Group != "":
-			return p.rollGroup(o.Group, add)
+			return p.rollGroup(o.Group, func(user string) error {
+				if g != nil && !g.User(user) { // a job writes to users, so covering the group is not enough
+					skip()
+					return nil
+				}
+				return add(user)
+			})
 		case o.App != "":
 			return p.rollUsers(r.Context(), o.App+":", add)
 		}
@@ -112,12 +141,19 @@ func (p *Publisher) checkJob(g *access.Grant, o *pushdapi.JobOrder) error {
 	switch {
 	case o.User != "" || o.App != "" && o.Group != "" || o.Users != nil && o.App+o.Group != "":
 		return &SendError{"bad_target", "a job goes to one of users, group and app, or to everybody"}
+	case o.Group != "" && g != nil && !g.All() && len(g.Users) == 0:
+		return &pushdapi.Error{Status: http.StatusForbidden, Code: access.CodeScope,
+			Message: "token " + g.Name + " covers no users, and a job sends to each member as a user: use POST /v1/broadcast, or a token with --users"}
 	case o.App == "":
 		return mayReach(g, &m)
-	case p.Apps.Of(o.App+":") == nil:
+	}
+	if err := g.NeedUser(o.App + ":*"); err != nil { // first, or the response would reveal which applications exist
+		return err
+	}
+	if p.Apps.Of(o.App+":") == nil {
 		return badField("there is no application %.40q: start the nodes with --app", o.App)
 	}
-	return g.NeedUser(o.App + ":*")
+	return nil
 }
 
 // jobsOf are all jobs, or their own for whose token covers some names only.

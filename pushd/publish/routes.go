@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
@@ -132,10 +133,17 @@ func (t *route) allowed(w http.ResponseWriter, r *http.Request, n names) {
 		refuse(w, http.StatusBadRequest, "bad_field", fmt.Sprintf("names of groups and users have 1 to %d bytes of UTF-8 without control characters", push.GroupIDMax))
 		return
 	}
+	if name := targetIn(r.URL); name != "" && t.call == keeperapi.CallBroadcast && t.method == http.MethodPost {
+		refuse(w, http.StatusBadRequest, "bad_target", "the query has "+name+", but the target is read from the body only: move it there")
+		return
+	}
 	grant := access.From(r.Context())
 	var err error
 	if t.call != "" {
 		err = grant.NeedCall(t.call)
+	}
+	if err == nil && strings.HasSuffix(t.path, "/messages") { // payloads are not for the role read
+		err = grant.NeedRole(keeperapi.RolePublish)
 	}
 	if err == nil && ofGroup {
 		err = grant.NeedGroup(n.group)
@@ -148,4 +156,22 @@ func (t *route) allowed(w http.ResponseWriter, r *http.Request, n names) {
 		return
 	}
 	t.serve(w, r, n)
+}
+
+// targetIn returns a parameter of the query that is named like a target, or "".
+func targetIn(u *url.URL) string {
+	if u.RawQuery == "" {
+		return ""
+	}
+	for name := range u.Query() {
+		if isTarget(name) {
+			return name
+		}
+	}
+	return ""
+}
+
+// isTarget ignores case, as encoding/json does.
+func isTarget(name string) bool {
+	return slices.ContainsFunc([]string{"user", "users", "group", "app"}, func(field string) bool { return strings.EqualFold(name, field) })
 }

@@ -28,6 +28,7 @@ type Send struct {
 
 	mark    uint64 // what the message is called on all nodes; 0 nothing
 	breaks  bool   // Data holds line breaks as white space
+	blank   string // a target field that was given as null or as an empty array
 	scratch []byte
 }
 
@@ -122,11 +123,11 @@ func (s *Send) field(sc *scanner, raw []byte) error {
 		s.Data, s.breaks = sc.b[start:sc.i], sc.breaks
 		return nil
 	case "user":
-		return s.str(sc, "user", push.UserIDMax, &s.User)
+		return s.noteBlank("user", s.str(sc, "user", push.UserIDMax, &s.User))
 	case "users":
-		return s.users(sc)
+		return s.noteBlank("users", s.users(sc))
 	case "group":
-		return s.str(sc, "group", push.GroupIDMax, &s.Group)
+		return s.noteBlank("group", s.str(sc, "group", push.GroupIDMax, &s.Group))
 	case "id":
 		return s.str(sc, "id", push.IDMax, &s.ID)
 	case "key":
@@ -137,6 +138,14 @@ func (s *Send) field(sc *scanner, raw []byte) error {
 		return s.ttl(sc)
 	}
 	return &SendError{"unknown_field", fmt.Sprintf("there is no field %q; use user, users, group, data, id, class, ttl, key", name)}
+}
+
+// noteBlank remembers a target field after which the message still has no target, and passes err on.
+func (s *Send) noteBlank(field string, err error) error {
+	if !s.User.given() && len(s.Users) == 0 && !s.Group.given() {
+		s.blank = field
+	}
+	return err
 }
 
 // str reads a string field. null leaves it as it is, like not giving it.
@@ -259,6 +268,8 @@ func (s *Send) target(all bool) error {
 		return &SendError{"bad_target", "more than one of user, users and group are given; send one message for each"}
 	case n == 0 && !all:
 		return &SendError{"no_target", "nobody to send to; give user, users or group (everybody: POST /v1/broadcast)"}
+	case n == 0 && s.blank != "": // a variable that was not set must not mean everybody
+		return badField("%s is null or empty: name a group, or leave the field out to send to everybody", s.blank)
 	case all && !s.Group.given() && n > 0:
 		return &SendError{"bad_target", "a broadcast goes to a group or everybody; use POST /v1/send for users"}
 	}

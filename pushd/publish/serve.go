@@ -165,6 +165,7 @@ func (p *Publisher) serveUser(w http.ResponseWriter, r *http.Request, u string) 
 			info.Elsewhere = append(info.Elsewhere, *there)
 		}
 	})
+	p.hideForeign(access.From(r.Context()), &info)
 	answer(w, http.StatusOK, info)
 }
 
@@ -173,6 +174,8 @@ func (p *Publisher) serveDispatch(w http.ResponseWriter, r *http.Request, _ name
 	q := r.URL.Query()
 	if q.Get("user") == "" {
 		refuse(w, http.StatusBadRequest, "bad_field", "say for whom: ?user=NAME")
+	} else if err := access.From(r.Context()).NeedUser(q.Get("user")); err != nil {
+		access.Refuse(w, err)
 	} else if where, no := p.Dispatch.Where(q.Get("user"), q.Get("region")); no != nil {
 		access.Refuse(w, no)
 	} else {

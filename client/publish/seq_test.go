@@ -1,0 +1,19 @@
+package publish
+
+import (
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+)
+
+func TestResultHasTheSeqOfAStoredMessage(t *testing.T) {
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		io.WriteString(w, `{"line":1,"delivered":0,"stored":1,"seq":1797864196843}`+"\n")
+	}))
+	defer node.Close()
+	r, err := New([]string{node.URL}, Options{}).Send(t.Context(), Message{User: "ann", Class: "stored"})
+	if err != nil || r.Seq != 1797864196843 {
+		t.Errorf("%+v, %v", r, err)
+	}
+}
