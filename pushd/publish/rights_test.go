@@ -2,6 +2,7 @@ package publish
 
 import (
 	"context"
+	"io"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -69,12 +70,19 @@ func bearers(t *testing.T) (*rig, []string, func(token, call, body string) (int,
 	book.Replace(tokens)
 	mux := http.NewServeMux()
 	r.Handle(mux)
+	server := httptest.NewServer(book.Bearers(mux))
+	t.Cleanup(server.Close)
 	return r, names, func(token, call, body string) (int, string) {
 		method, path, _ := strings.Cut(call, " ")
-		w, request := httptest.NewRecorder(), httptest.NewRequest(method, path, strings.NewReader(body))
+		request, _ := http.NewRequest(method, server.URL+path, strings.NewReader(body))
 		request.Header.Set("Authorization", "bearer "+token)
-		book.Bearers(mux).ServeHTTP(w, request)
-		return w.Code, w.Body.String()
+		response, err := server.Client().Do(request)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer response.Body.Close()
+		text, _ := io.ReadAll(response.Body)
+		return response.StatusCode, string(text)
 	}
 }
 
