@@ -30,11 +30,21 @@ const (
 type ClientOptions struct {
 	// Timeout bounds one call with all its attempts; 0 is 5 s. What a call
 	// waits for nodes (Ask.WaitMS) is added.
-	Timeout   time.Duration
-	Token     string      // sent as bearer; "" = none
-	TLS       *tls.Config // of https addresses; nil = the system's roots
-	Who       string      // who asks, for the audit; believed where no token says it
-	UserAgent string      // "" = keeperapi
+	Timeout time.Duration
+	Token   string      // sent as bearer; "" = none
+	TLS     *tls.Config // of https addresses; nil = the system's roots
+	// Credentials, if set, replaces Token and TLS. It is called for each request and each new
+	// connection, from any goroutine, so that both can be rotated.
+	Credentials func() (token string, config *tls.Config)
+	Who         string // who asks, for the audit; believed where no token says it
+	UserAgent   string // "" = keeperapi
+}
+
+func (o *ClientOptions) credentials() (string, *tls.Config) {
+	if o.Credentials != nil {
+		return o.Credentials()
+	}
+	return o.Token, o.TLS
 }
 
 // Client asks keepers. It asks one address after another until somebody
@@ -122,15 +132,21 @@ func newSite(addr string, o ClientOptions) *site {
 	}
 	s := &site{addr: addr, base: base}
 	s.http = &http.Client{Transport: &http.Transport{
-		DialContext: bare, TLSClientConfig: o.TLS, MaxIdleConnsPerHost: 4, IdleConnTimeout: 90 * time.Second,
-		DisableCompression: true, TLSHandshakeTimeout: o.Timeout,
+		DialContext: bare, MaxIdleConnsPerHost: 4, IdleConnTimeout: 90 * time.Second,
+		DisableCompression: true,
+		DialTLSContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			ctx, cancel := context.WithTimeout(ctx, o.Timeout)
+			defer cancel()
+			return s.dial(ctx)
+		},
 	}, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	s.dial = func(ctx context.Context) (net.Conn, error) {
 		conn, err := bare(ctx, "", "")
 		if err != nil || !strings.HasPrefix(base, "https:") {
 			return conn, err
 		}
-		cfg := o.TLS.Clone()
+		_, cfg := o.credentials()
+		cfg = cfg.Clone()
 		if cfg == nil {
 			cfg = &tls.Config{MinVersion: tls.VersionTLS12}
 		}
@@ -197,8 +213,8 @@ func (c *Client) open(ctx context.Context, s *site, r request, body *bytes.Reade
 // sign says who asks.
 func (c *Client) sign(h http.Header) {
 	h.Set("User-Agent", c.o.UserAgent)
-	if c.o.Token != "" {
-		h.Set("Authorization", "Bearer "+c.o.Token)
+	if token, _ := c.o.credentials(); token != "" {
+		h.Set("Authorization", "Bearer "+token)
 	}
 	if c.o.Who != "" {
 		h.Set("X-Who", c.o.Who)

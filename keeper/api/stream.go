@@ -21,7 +21,7 @@ const (
 
 // watch streams frames until the watcher goes. What is committed while it is
 // written to is in the next frame: nobody waits for a watcher.
-func (s *Server) watch(w http.ResponseWriter, r *http.Request, _ identity) error {
+func (s *Server) watch(w http.ResponseWriter, r *http.Request, who identity) error {
 	from := uint64(0)
 	if text := r.URL.Query().Get("from"); text != "" {
 		var err error
@@ -37,6 +37,8 @@ func (s *Server) watch(w http.ResponseWriter, r *http.Request, _ identity) error
 		return refuse(keeperapi.CodeBusy, "%d watchers are here already; ask another keeper", watchersMax)
 	}
 	defer s.watchers.Add(-1)
+	valid, cancel := s.whileValid(who)
+	defer cancel()
 	w.Header().Set("Content-Type", "application/x-ndjson")
 	out := http.NewResponseController(w)
 	feed := watch.NewFeed(s.cfg.State, from)
@@ -61,7 +63,7 @@ func (s *Server) watch(w http.ResponseWriter, r *http.Request, _ identity) error
 		case <-life.C:
 		case <-r.Context().Done():
 			return nil
-		case <-s.ctx.Done():
+		case <-valid.Done():
 			return nil
 		}
 	}
@@ -119,7 +121,9 @@ func (s *Server) session(w http.ResponseWriter, r *http.Request, who identity) e
 		conn.Close()
 		return nil
 	}
-	if err := s.cfg.Sessions.Serve(s.ctx, conn, rw.Reader, peer(r), who.Token, s.cfg.Member.Linearize); err != nil && !errors.Is(err, context.Canceled) {
+	valid, cancel := s.whileValid(who)
+	defer cancel()
+	if err := s.cfg.Sessions.Serve(valid, conn, rw.Reader, peer(r), who.Token, s.cfg.Member.Linearize); err != nil && !errors.Is(err, context.Canceled) {
 		s.cfg.Log.Debug("session ended", "from", peer(r), "who", who.Who, "err", err)
 	}
 	return nil

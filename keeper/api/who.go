@@ -10,6 +10,7 @@ import (
 	"os/user"
 	"strconv"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -24,6 +25,7 @@ type identity struct {
 	Role keeperapi.Role `json:"role"`
 	// Token is the name of the one that let him in, "" for none.
 	Token string `json:"token,omitempty"`
+	hash  string // of the token's secret; not passed between members
 }
 
 // Via is how a request came in.
@@ -97,9 +99,13 @@ func (s *Server) identify(r *http.Request, need keeperapi.Role) (identity, error
 		return fromSocket(e.uid, claimed), nil
 	}
 	t := ticket{who: claimed, from: peer(r), need: need}
-	t.secret, _ = strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
+	t.secret = keeperapi.BearerOf(r.Header)
 	t.local = e.via == ViaLoopback && browser.Known(r.Host, nil) || e.via == ViaMember && r.Header.Get(localHeader) != ""
-	return s.admit(r.Context(), t, e.via == ViaMember)
+	who, err := s.admit(r.Context(), t, e.via == ViaMember)
+	if who.Token != "" {
+		who.hash = keeperapi.HashToken(t.secret)
+	}
+	return who, err
 }
 
 func fromSocket(uid int, claimed string) identity {
@@ -194,6 +200,36 @@ func (s *Server) bearer(t ticket) (identity, bool) {
 	}
 	s.cfg.Sessions.Used(tok.Name, t.from)
 	return identity{Who: tok.Name, From: t.from, Role: tok.Role, Token: tok.Name}, true
+}
+
+// tokenCheck is how often the token of a session or a watch is checked.
+const tokenCheck = time.Second
+
+// whileValid returns a context that ends when the server closes, or when the caller's token has been
+// invalid at two checks in a row. The delay lets a node receive the new list of tokens first, or the
+// removed token would still open that node's own API.
+func (s *Server) whileValid(who identity) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(s.ctx)
+	if who.hash == "" {
+		return ctx, cancel
+	}
+	go func() { // ends with ctx
+		defer cancel()
+		tick := time.NewTicker(tokenCheck)
+		defer tick.Stop()
+		for failed := 0; failed < 2; failed++ {
+			select {
+			case <-ctx.Done():
+				return
+			case <-tick.C:
+			}
+			if tok, ok := s.cfg.State.TokenByHash(who.hash); ok && (tok.Expires == 0 || tok.Expires > s.cfg.Now()) {
+				failed = -1
+			}
+		}
+		s.cfg.Log.Info("stream closed: its token was removed or has expired", "token", who.Token, "from", who.From)
+	}()
+	return ctx, cancel
 }
 
 func somebody(t ticket, role keeperapi.Role) identity {

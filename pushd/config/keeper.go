@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/settings"
@@ -62,9 +63,25 @@ func (c *Config) KeeperSocket() string {
 // KeeperDir is where the embedded member keeps its log.
 func (c *Config) KeeperDir() string { return filepath.Join(c.StateDir, "keeper") }
 
-// KeeperClient reads the token and the roots, and returns how keepers are
-// asked.
+// KeeperClient returns how keepers are asked. The token and the roots must be readable now. They are
+// read again for each request; while a file cannot be used, as in the middle of a rotation, the last
+// good values stay in use.
 func (c *Config) KeeperClient(readFile func(string) ([]byte, error)) (keeperapi.ClientOptions, error) {
+	o, err := c.readKeeperFiles(readFile)
+	var mu sync.Mutex
+	last := o
+	o.Credentials = func() (string, *tls.Config) {
+		mu.Lock()
+		defer mu.Unlock()
+		if now, err := c.readKeeperFiles(readFile); err == nil {
+			last = now
+		}
+		return last.Token, last.TLS
+	}
+	return o, err
+}
+
+func (c *Config) readKeeperFiles(readFile func(string) ([]byte, error)) (keeperapi.ClientOptions, error) {
 	var o keeperapi.ClientOptions
 	if c.Keeper.TokenFile != "" {
 		b, err := settings.ReadText(readFile, c.Keeper.TokenFile)
