@@ -13,6 +13,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/golang-jwt/jwt/v5"
+
 	"github.com/pushfleet/pushfleet/internal/push"
 )
 
@@ -142,7 +144,7 @@ func parseToken(s string) (t token, ok bool) {
 	}
 	var header map[string]any // a struct would take ALG for alg
 	for i, into := range []any{&header, &t.claims} {
-		data, err := raw64.DecodeString(parts[i])
+		data, err := segments.DecodeSegment(parts[i])
 		if err != nil || json.Unmarshal(data, into) != nil {
 			return t, false
 		}
@@ -152,14 +154,18 @@ func parseToken(s string) (t token, ok bool) {
 	_, t.critical = header["crit"]
 	t.text = s[:len(parts[0])+1+len(parts[1])]
 	var err error
-	t.signature, err = raw64.DecodeString(parts[2])
+	t.signature, err = segments.DecodeSegment(parts[2])
 	return t, ok && err == nil && t.claims != nil
 }
 
-var raw64 = base64.RawURLEncoding.Strict()
+var (
+	raw64    = base64.RawURLEncoding.Strict()
+	segments = jwt.NewParser(jwt.WithStrictDecoding(), jwt.WithPaddingAllowed())
+)
 
 // identity reads the claims; the error names the one that does not fit.
 func (v *JWT) identity(m map[string]any) (Identity, error) {
+	m = v.rename(m)
 	c := claims{m, nil}
 	expires, begins, now := c.time("exp"), c.time("nbf"), v.Now()
 	sub, _ := m["sub"].(string)
@@ -182,9 +188,9 @@ func (v *JWT) identity(m map[string]any) (Identity, error) {
 		c.err = refuse(CodeExpired, "the token has expired (exp): connect with a new one")
 	case now.Before(begins.Add(-v.Leeway)):
 		c.refuse("nbf", "is ahead: wait, or compare the clocks")
-	case v.Audience != "" && !slices.Contains(audience, any(v.Audience)):
+	case len(v.audiences) > 0 && !slices.ContainsFunc(v.audiences, func(name string) bool { return slices.Contains(audience, any(name)) }):
 		c.refuse("aud", "does not name this server")
-	case v.Audience == "" && v.Keys != "" && m["aud"] != nil: // RFC 7519 section 4.1.3
+	case len(v.audiences) == 0 && v.Keys != "" && m["aud"] != nil: // RFC 7519 section 4.1.3
 		c.refuse("aud", "names another service: this server has no name of its own (auth.jwt.audience)")
 	case v.Issuer != "" && m["iss"] != v.Issuer:
 		c.refuse("iss", "is not the issuer that this server takes tokens from")

@@ -345,7 +345,7 @@ func TestNewJWTRefusesBadKeys(t *testing.T) {
 	f("keys", "{}", "no key in it")
 	f("keys", `{"keys":[{"kty":"oct","k":"c2hvcnQ"}]}`, "openssl rand")
 	f("keys", `{"keys":[{"kty":"EC","crv":"P-256","kid":"a","x":"AA","y":"AA"}]}`, `key 1 (kid "a")`)
-	f("keys", `{"keys":[{"kty":"EC","crv":"P-384"}]}`, "is none of RSA")
+	f("keys", `{"keys":[{"kty":"EC","crv":"secp256k1"}]}`, "is none of RSA")
 	f("keys", `{"keys":[{"kty":"OKP","crv":"Ed25519","x":"AA"}]}`, "length")
 	f("keys", `{"keys":[{"kty":"OKP","crv":"Ed25519","x":"AA","d":"AA"}]}`, "private")
 	f("keys", `{"keys":[{"kty":"RSA","n":"AQAB","e":"AQAB"}]}`, "at least 2048")

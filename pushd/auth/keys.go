@@ -2,20 +2,21 @@ package auth
 
 import (
 	"bytes"
-	"crypto"
 	"crypto/ecdsa"
 	"crypto/ed25519"
 	"crypto/elliptic"
-	"crypto/hmac"
 	"crypto/rsa"
-	"crypto/sha256"
 	"crypto/x509"
 	"encoding/json"
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"maps"
 	"math/big"
 	"slices"
+	"strings"
+
+	"github.com/golang-jwt/jwt/v5"
 )
 
 const (
@@ -25,12 +26,18 @@ const (
 	triedMax   = 16   // keys that a token without kid is held against; also of a PEM file, whose keys have none
 )
 
-// key verifies tokens of one algorithm; it is never tried for another.
+// key verifies tokens of the algorithms that fit its type, or of the one that its source names.
 type key struct {
-	id  string // kid; "" = it fits every token
-	alg string // HS256, RS256, ES256 or EdDSA
-	of  any    // []byte, *rsa.PublicKey, *ecdsa.PublicKey or ed25519.PublicKey
+	id   string   // kid; "" = it fits every token
+	algs []string // the usual one first
+	of   any      // []byte, *rsa.PublicKey, *ecdsa.PublicKey or ed25519.PublicKey
 }
+
+var (
+	rsaAlgs   = []string{"RS256", "RS384", "RS512", "PS256", "PS384", "PS512"}
+	curveAlgs = map[string]string{"P-256": "ES256", "P-384": "ES384", "P-521": "ES512"}
+	curves    = map[string]elliptic.Curve{"P-256": elliptic.P256(), "P-384": elliptic.P384(), "P-521": elliptic.P521()}
+)
 
 // newKey takes what crypto/x509 returns, or a secret.
 func newKey(id string, of any) (key, error) {
@@ -39,39 +46,27 @@ func newKey(id string, of any) (key, error) {
 		if len(k) < secretMin {
 			return key{}, fmt.Errorf("%d bytes, at least %d are needed: openssl rand -hex 32", len(k), secretMin)
 		}
-		return key{id, "HS256", k}, nil
+		return key{id, []string{"HS256"}, k}, nil
 	case *rsa.PublicKey:
 		if k.N.BitLen() < rsaBitsMin {
 			return key{}, fmt.Errorf("%d bits, at least %d are needed", k.N.BitLen(), rsaBitsMin)
 		}
-		return key{id, "RS256", k}, nil
+		return key{id, rsaAlgs, k}, nil
 	case *ecdsa.PublicKey:
-		if k.Curve != elliptic.P256() {
-			return key{}, fmt.Errorf("its curve is %s, ES256 needs P-256", k.Params().Name)
+		alg, ok := curveAlgs[k.Params().Name]
+		if !ok {
+			return key{}, fmt.Errorf("its curve is %s: use P-256, P-384 or P-521", k.Params().Name)
 		}
-		return key{id, "ES256", k}, nil
+		return key{id, []string{alg}, k}, nil
 	case ed25519.PublicKey:
-		return key{id, "EdDSA", k}, nil
+		return key{id, []string{"EdDSA"}, k}, nil
 	}
 	return key{}, fmt.Errorf("a %T verifies no tokens", of)
 }
 
-// signed tells whether the signature of a text is of this key.
-func (k *key) signed(text string, signature []byte) bool {
-	sum := sha256.Sum256([]byte(text))
-	switch of := k.of.(type) {
-	case []byte:
-		m := hmac.New(sha256.New, of)
-		m.Write([]byte(text))
-		return hmac.Equal(m.Sum(nil), signature)
-	case *rsa.PublicKey:
-		return rsa.VerifyPKCS1v15(of, crypto.SHA256, sum[:], signature) == nil
-	case *ecdsa.PublicKey:
-		return len(signature) == 64 && ecdsa.Verify(of, sum[:], new(big.Int).SetBytes(signature[:32]), new(big.Int).SetBytes(signature[32:]))
-	case ed25519.PublicKey:
-		return ed25519.Verify(of, []byte(text), signature)
-	}
-	return false
+// signed reports whether this key has signed a text with an algorithm, which must be one of its own.
+func (k *key) signed(alg, text string, signature []byte) bool {
+	return jwt.GetSigningMethod(alg).Verify(text, signature, k.of) == nil
 }
 
 // parseSecret reads the file of a shared secret. Issuers differ in whether blanks
@@ -84,7 +79,7 @@ func parseSecret(b []byte) (keys []key, err error) {
 	if err != nil {
 		return nil, err
 	}
-	keys = []key{line, {"", line.alg, b}}
+	keys = []key{line, {"", line.algs, b}}
 	if short, err := newKey("", bytes.TrimSpace(b)); err == nil {
 		keys = append(keys, short)
 	}
@@ -96,9 +91,10 @@ func parseSecret(b []byte) (keys []key, err error) {
 func parseFirst(alg, kind string) func([]byte) ([]key, error) {
 	return func(b []byte) ([]key, error) {
 		k, _, err := nextPEM(b)
-		if err == nil && k.alg != alg {
+		if err == nil && k.algs[0] != alg {
 			err = fmt.Errorf("it is a %T, not an %s key", k.of, kind)
 		}
+		k.algs = []string{alg}
 		return []key{k}, err
 	}
 }
@@ -131,6 +127,8 @@ func nextPEM(b []byte) (k key, rest []byte, err error) {
 		of, err = x509.ParsePKIXPublicKey(block.Bytes)
 	case "RSA PUBLIC KEY":
 		of, err = x509.ParsePKCS1PublicKey(block.Bytes)
+	case "CERTIFICATE":
+		of, err = certifiedKey(block.Bytes)
 	default:
 		err = fmt.Errorf("the PEM block is a %s: give the public key, openssl pkey -in KEY -pubout", block.Type)
 	}
@@ -140,16 +138,49 @@ func nextPEM(b []byte) (k key, rest []byte, err error) {
 	return k, rest, err
 }
 
+// certifiedKey returns the public key in a certificate. The certificate is only a container: the
+// key is trusted because of its source, so issuer and dates are not checked.
+func certifiedKey(der []byte) (any, error) {
+	c, err := x509.ParseCertificate(der)
+	if err != nil {
+		return nil, err
+	}
+	return c.PublicKey, nil
+}
+
+// parseCertificateMap reads a JSON object of PEM certificates by kid, as Firebase publishes it.
+func parseCertificateMap(byID map[string]string) (keys []key, err error) {
+	for _, id := range slices.Sorted(maps.Keys(byID)) {
+		k, _, err := nextPEM([]byte(byID[id]))
+		if err != nil {
+			return nil, fmt.Errorf("kid %q: %w", id, err)
+		}
+		k.id = id
+		keys = append(keys, k)
+	}
+	return keys, nil
+}
+
+// anyBase64 decodes both alphabets, with or without padding: providers publish all four forms.
+func anyBase64(s string) ([]byte, error) {
+	return raw64.DecodeString(strings.NewReplacer("+", "-", "/", "_").Replace(strings.TrimRight(s, "=")))
+}
+
 // jwk is a JSON Web Key, RFC 7517, with the members of RFC 7518 and 8037.
 type jwk struct {
 	Kty, Kid, Use, Alg, Crv string
 	Ops                     []string `json:"key_ops"`
+	X5c                     []string
 	N, E, X, Y, K, D        string
 }
 
 // parseJWKS reads a JSON Web Key Set. Keys for other purposes may be in it and
 // are left out, as RFC 7517 section 5 demands.
 func parseJWKS(b []byte) (keys []key, err error) {
+	var byID map[string]string
+	if bytes.Contains(b, []byte("-----BEGIN")) && json.Unmarshal(b, &byID) == nil && len(byID) > 0 && len(byID) <= keysMax {
+		return parseCertificateMap(byID)
+	}
 	var set struct{ Keys []json.RawMessage }
 	if err := json.Unmarshal(b, &set); err != nil {
 		return nil, fmt.Errorf("not a JSON Web Key Set: %w", err)
@@ -184,39 +215,46 @@ func (j *jwk) key() (k key, err error) {
 		return k, errors.New("it is private: keep it where tokens are made, and give the public one")
 	}
 	number := func(s string) []byte {
-		b, bad := raw64.DecodeString(s)
+		b, bad := anyBase64(s)
 		if bad != nil || len(b) == 0 {
 			err = errors.New("a member is missing or not in base64url")
 		}
 		return b
 	}
 	var of any
-	switch j.Kty + j.Crv {
-	case "RSA":
+	switch kind := j.Kty + j.Crv; {
+	case len(j.X5c) > 0 && j.N+j.X+j.K == "":
+		if der := number(j.X5c[0]); err == nil {
+			of, err = certifiedKey(der)
+		}
+	case kind == "RSA":
 		e := new(big.Int).SetBytes(number(j.E))
 		if of = (&rsa.PublicKey{N: new(big.Int).SetBytes(number(j.N)), E: int(e.Int64())}); e.BitLen() > 31 || e.Bit(0) == 0 {
 			err = errors.New("its exponent is no odd number of at most 31 bits")
 		}
-	case "ECP-256":
+	case j.Kty == "EC" && curves[j.Crv] != nil:
 		x, y := number(j.X), number(j.Y)
 		if err == nil {
-			of, err = ecdsa.ParseUncompressedPublicKey(elliptic.P256(), slices.Concat([]byte{4}, x, y))
+			of, err = ecdsa.ParseUncompressedPublicKey(curves[j.Crv], slices.Concat([]byte{4}, x, y))
 		}
-	case "OKPEd25519":
+	case kind == "OKPEd25519":
 		x := number(j.X)
 		if of = ed25519.PublicKey(x); len(x) != ed25519.PublicKeySize {
 			err = errors.New("x has not the length of an Ed25519 key")
 		}
-	case "oct":
+	case kind == "oct":
 		of = number(j.K)
 	default:
-		return k, fmt.Errorf("kty %q with crv %q is none of RSA, EC P-256, OKP Ed25519, oct", j.Kty, j.Crv)
+		return k, fmt.Errorf("kty %q with crv %q is none of RSA, EC P-256, P-384 or P-521, OKP Ed25519, oct", j.Kty, j.Crv)
 	}
 	if err == nil {
 		k, err = newKey(j.Kid, of)
 	}
-	if err == nil && j.Alg != "" && algorithm(j.Alg) != k.alg {
-		err = fmt.Errorf("alg %q is not what this server verifies with such a key, %s", j.Alg, k.alg)
+	if err == nil && j.Alg != "" {
+		if !slices.Contains(k.algs, algorithm(j.Alg)) {
+			return k, fmt.Errorf("alg %q is not what this server verifies with such a key, %s", j.Alg, strings.Join(k.algs, ", "))
+		}
+		k.algs = []string{algorithm(j.Alg)}
 	}
 	return k, err
 }

@@ -9,8 +9,6 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
-	"net/netip"
-	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -23,13 +21,15 @@ import (
 // JWTOptions name the keys and the claims that a token must carry. At least one
 // key is required.
 type JWTOptions struct {
-	HS256SecretFile      string // shared secret, 32 bytes or more; blanks and a newline at its end may be part of it or not
-	Ed25519PublicKeyFile string // PKIX PEM
-	RS256PublicKeyFile   string // PKIX or PKCS #1 PEM, 2048 bits or more
-	Keys                 string // JSON Web Key Set or PEM: a file, or the URL of a set
-	Saved                string // file for the last good keys of the URL
-	Audience             string // aud must hold it; empty = any, but with Keys only tokens without aud
-	Issuer               string // iss must be it; empty = any
+	HS256SecretFile      string   // shared secret, 32 bytes or more; blanks and a newline at its end may be part of it or not
+	Ed25519PublicKeyFile string   // PKIX PEM
+	RS256PublicKeyFile   string   // PKIX or PKCS #1 PEM, 2048 bits or more
+	Keys                 string   // JSON Web Key Set or PEM: a file, or the URL of a set
+	Saved                string   // file for the last good keys of the URL
+	Audience             string   // aud must hold it; empty = any, but with Keys only tokens without aud
+	Audiences            []string // further names, of which aud may hold one instead
+	Claims               []string // NAME=CLAIM reads sub, groups, binds or logins from another claim; NAME= ignores it
+	Issuer               string   // iss must be it; empty = any
 	Leeway               time.Duration
 
 	ReadFile func(string) ([]byte, error) // nil = os.ReadFile
@@ -52,7 +52,9 @@ const (
 // ones are not good the old ones stay in use.
 type JWT struct {
 	JWTOptions
-	keys atomic.Pointer[[]key]
+	keys      atomic.Pointer[[]key]
+	audiences []string
+	renamed   map[string]string // see JWTOptions.Claims
 
 	mu     sync.Mutex // held while files are read, never while the URL is asked
 	files  []*source
@@ -93,6 +95,9 @@ func NewJWT(o JWTOptions) (*JWT, error) {
 	add(o.Ed25519PublicKeyFile, parseFirst("EdDSA", "Ed25519"))
 	add(o.RS256PublicKeyFile, parseFirst("RS256", "RSA"))
 	var problems []error
+	if err := v.configureClaims(); err != nil {
+		problems = append(problems, err)
+	}
 	if strings.Contains(o.Keys, "://") {
 		if err := v.open(o.Keys); err != nil {
 			problems = append(problems, err)
@@ -222,7 +227,7 @@ func find(keys []key, t token) (known bool, _ error) {
 		k := &keys[i]
 		same := k.id == t.kid && t.kid != ""
 		known = known || same
-		if k.alg != alg {
+		if !slices.Contains(k.algs, alg) {
 			continue
 		}
 		if err.Code == CodeAlgorithm {
@@ -234,7 +239,7 @@ func find(keys []key, t token) (known bool, _ error) {
 			}
 		}
 		if same || k.id == "" || t.kid == "" {
-			if k.signed(t.text, t.signature) {
+			if k.signed(alg, t.text, t.signature) {
 				return true, nil
 			}
 			err = refuse(CodeSignature, "the token is not signed by a key of this server")
@@ -245,7 +250,7 @@ func find(keys []key, t token) (known bool, _ error) {
 
 // public tells whether a URL may tell a key of the algorithm.
 func public(alg string) bool {
-	return slices.Contains([]string{"RS256", "ES256", "EdDSA"}, algorithm(alg))
+	return slices.Contains(rsaAlgs, alg) || slices.Contains([]string{"ES256", "ES384", "ES512", "EdDSA"}, algorithm(alg))
 }
 
 // asks tells whether the URL is still to be asked for a token that came so long
@@ -296,12 +301,8 @@ func (v *JWT) pause(wanted bool) time.Duration {
 
 // open checks the URL and takes the keys that it last told.
 func (v *JWT) open(address string) error {
-	u, err := url.Parse(address)
-	if err != nil || u.Host == "" || u.User != nil || u.Scheme != "https" && u.Scheme != "http" {
-		return errors.New("the URL of keys must be https://HOST/PATH, without a password")
-	}
-	if ip, _ := netip.ParseAddr(u.Hostname()); u.Scheme == "http" && !ip.IsLoopback() {
-		return fmt.Errorf("keys of %s could be changed on their way: use https; http is for 127.0.0.1 only", address)
+	if err := checkURL(address); err != nil {
+		return err
 	}
 	if v.Client == nil {
 		v.Client = &http.Client{}
@@ -328,7 +329,7 @@ type saved struct {
 func parsePublicJWKS(b []byte) ([]key, error) {
 	keys, err := parseJWKS(b)
 	for _, k := range keys {
-		if k.alg == "HS256" {
+		if k.algs[0] == "HS256" {
 			return nil, errors.New("it tells a shared secret (kty oct), which everybody can read: have it removed, and make a new one")
 		}
 	}
@@ -337,7 +338,7 @@ func parsePublicJWKS(b []byte) ([]key, error) {
 
 func (v *JWT) fetch(ctx context.Context) {
 	began := v.Now()
-	data, err := v.get(ctx)
+	data, err := v.getKeys(ctx)
 	if ctx.Err() != nil {
 		return
 	}
@@ -357,10 +358,10 @@ func (v *JWT) fetch(ctx context.Context) {
 	}
 }
 
-func (v *JWT) get(ctx context.Context) ([]byte, error) {
+func (v *JWT) get(ctx context.Context, address string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, askWait)
 	defer cancel()
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, v.remote.name, nil)
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -370,14 +371,14 @@ func (v *JWT) get(ctx context.Context) ([]byte, error) {
 	}
 	defer answer.Body.Close()
 	if to := answer.Header.Get("Location"); answer.StatusCode/100 == 3 && to != "" {
-		return nil, fmt.Errorf("%s sends us to %q: if that is right, name it in auth.jwt.keys", v.remote.name, to)
+		return nil, fmt.Errorf("%s sends us to %q: if that is right, name it in auth.jwt.keys", address, to)
 	}
 	if answer.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("%s answers %s", v.remote.name, answer.Status)
+		return nil, fmt.Errorf("%s answers %s", address, answer.Status)
 	}
 	data, err := io.ReadAll(io.LimitReader(answer.Body, setMax+1))
 	if len(data) > setMax {
-		return nil, fmt.Errorf("%s answers more than 1 MiB", v.remote.name)
+		return nil, fmt.Errorf("%s answers more than 1 MiB", address)
 	}
 	return data, err
 }

@@ -346,8 +346,8 @@ func FuzzKeys(f *testing.F) {
 			t.Fatalf("%d keys and %v", len(keys), err)
 		}
 		for _, k := range keys {
-			if k.signed("text", nil) {
-				t.Errorf("%s key takes what nobody signed", k.alg)
+			if k.signed(k.algs[0], "text", nil) {
+				t.Errorf("%s key takes what nobody signed", k.algs)
 			}
 		}
 	})

@@ -105,7 +105,7 @@ func (c *Config) Verifier(readFile func(string) ([]byte, error), log *slog.Logge
 	return auth.NewJWT(auth.JWTOptions{
 		HS256SecretFile: c.JWT.HS256SecretFile, Ed25519PublicKeyFile: c.JWT.Ed25519PublicKeyFile, RS256PublicKeyFile: c.JWT.RS256PublicKeyFile,
 		Keys: c.JWT.Keys, Saved: filepath.Join(c.StateDir, "token-keys.json"),
-		Audience: c.JWT.Audience, Issuer: c.JWT.Issuer, Leeway: c.JWT.Leeway, Log: log,
+		Audience: c.JWT.Audience, Audiences: c.JWT.Audiences, Claims: c.JWT.Claims, Issuer: c.JWT.Issuer, Leeway: c.JWT.Leeway, Log: log,
 		ReadFile: func(path string) ([]byte, error) {
 			data, err := settings.ReadText(readFile, path)
 			if err != nil {

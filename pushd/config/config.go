@@ -79,6 +79,7 @@ type JWT struct {
 	HS256SecretFile      string
 	Ed25519PublicKeyFile string
 	RS256PublicKeyFile   string
+	Audiences, Claims    []string
 	Audience             string
 	Issuer               string
 	Leeway               time.Duration
@@ -118,7 +119,7 @@ func Default(getenv func(string) string) Config {
 		Keeper:       Keeper{Addresses: []string{}, Labels: []string{}, API: "127.0.0.1:7410", Raft: "127.0.0.1:7411"},
 		Fleet:        Fleet{Sync: time.Second},
 		Auth:         AuthNone,
-		JWT:          JWT{Leeway: 10 * time.Second},
+		JWT:          JWT{Audiences: []string{}, Claims: []string{}, Leeway: 10 * time.Second},
 		LogLevel:     "info",
 		LogFormat:    "text",
 		Knobs:        map[string]string{},

@@ -53,6 +53,9 @@ func (n *Node) auth() pushdapi.Auth {
 		return a
 	}
 	a.Audience, a.Issuer = n.cfg.JWT.Audience, n.cfg.JWT.Issuer
+	if a.Audience == "" && len(n.cfg.JWT.Audiences) > 0 {
+		a.Audience = n.cfg.JWT.Audiences[0]
+	}
 	if f := n.cfg.JWT.HS256SecretFile; f != "" {
 		if a.SecretFile = f; !filepath.IsAbs(f) {
 			a.SecretFile, _ = filepath.Abs(f)

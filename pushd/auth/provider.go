@@ -1,0 +1,77 @@
+package auth
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+)
+
+// discoveryPath ends the URL of an OpenID provider's metadata.
+const discoveryPath = "/.well-known/openid-configuration"
+
+func checkURL(address string) error {
+	u, err := url.Parse(address)
+	if err != nil || u.Host == "" || u.User != nil || u.Scheme != "https" && u.Scheme != "http" {
+		return errors.New("the URL of keys must be https://HOST/PATH, without a password")
+	}
+	if ip, _ := netip.ParseAddr(u.Hostname()); u.Scheme == "http" && !ip.IsLoopback() {
+		return fmt.Errorf("keys of %s could be changed on their way: use https; http is for 127.0.0.1 only", address)
+	}
+	return nil
+}
+
+// getKeys fetches the key set, through the provider's metadata if the URL names that.
+func (v *JWT) getKeys(ctx context.Context) ([]byte, error) {
+	address := v.remote.name
+	data, err := v.get(ctx, address)
+	if path, _, _ := strings.Cut(address, "?"); err != nil || !strings.HasSuffix(path, discoveryPath) {
+		return data, err
+	}
+	var metadata struct {
+		Keys string `json:"jwks_uri"`
+	}
+	if json.Unmarshal(data, &metadata) != nil || metadata.Keys == "" {
+		return nil, fmt.Errorf("%s has no jwks_uri: give the URL of the key set in auth.jwt.keys", address)
+	}
+	if err = checkURL(metadata.Keys); err == nil && strings.HasPrefix(address, "https:") && !strings.HasPrefix(metadata.Keys, "https:") {
+		err = errors.New("it does not use https")
+	}
+	if err != nil {
+		return nil, fmt.Errorf("jwks_uri of %s: %w", address, err)
+	}
+	return v.get(ctx, metadata.Keys)
+}
+
+func (v *JWT) configureClaims() error {
+	v.audiences = slices.DeleteFunc(append([]string{v.Audience}, v.Audiences...), func(name string) bool { return name == "" })
+	v.renamed = map[string]string{}
+	for _, text := range v.Claims {
+		name, claim, ok := strings.Cut(text, "=")
+		if _, twice := v.renamed[name]; !ok || twice || text == "sub=" || !slices.Contains([]string{"sub", "groups", "binds", "logins"}, name) {
+			return fmt.Errorf("auth.jwt.claims: cannot use %q: write NAME=CLAIM, at most once for each of sub, groups, binds and logins", text)
+		}
+		v.renamed[name] = claim
+	}
+	return nil
+}
+
+// rename returns the claims under the names that this package uses.
+func (v *JWT) rename(claims map[string]any) map[string]any {
+	if len(v.renamed) == 0 {
+		return claims
+	}
+	out := maps.Clone(claims)
+	for name, from := range v.renamed {
+		delete(out, name)
+		if value, ok := claims[from]; ok && from != "" {
+			out[name] = value
+		}
+	}
+	return out
+}
