@@ -9,6 +9,10 @@ type Peer struct {
 	Inbox   int    `json:"inbox,omitempty"`   // how many nodes keep stored messages with it; 0: it keeps none
 	Copies  string `json:"copies,omitempty"`  // where the others of those reach it, host:port
 	Brings  bool   `json:"brings,omitempty"`  // it has messages from when it kept them alone, for the others to keep too: nobody may store any before
+	// StoreCreated is when a node with Inbox 1 got its store, in ms since 1970; 0 is older than any other.
+	StoreCreated int64 `json:"store_created_ms,omitempty"`
+	// Linked is set while the node can exchange messages with at least one other node.
+	Linked bool `json:"linked,omitempty"`
 }
 
 // PeerElsewhere is the address of a node whose messages go through a NATS that runs

@@ -36,7 +36,8 @@ type Asker struct {
 
 type conn struct {
 	*nats.Conn
-	to keeperapi.Peer
+	to  keeperapi.Peer
+	tag uint16
 }
 
 // New returns the asker of a node. answer is what the node says by itself; nil is
@@ -66,7 +67,9 @@ func (a *Asker) Join(e *engine.Engine) (end func(), err error) {
 				case <-ctx.Done():
 					return
 				case m := <-questions:
-					a.reply(ctx, m)
+					if !foreign(m, e.Tag()) {
+						a.reply(ctx, local, m)
+					}
 				}
 			}
 		})
@@ -84,11 +87,11 @@ func (a *Asker) Join(e *engine.Engine) (end func(), err error) {
 	}, nil
 }
 
-func (a *Asker) reply(ctx context.Context, m *nats.Msg) {
+func (a *Asker) reply(ctx context.Context, c *nats.Conn, m *nats.Msg) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	if text := a.answer(ctx, string(m.Data)); text != nil && len(text) <= sizeMax {
-		_ = m.Respond(text) // who asks has gone
+		_ = respond(c, m, text) // the asking node reports this one as silent
 	}
 }
 
@@ -144,8 +147,9 @@ func (a *Asker) others() map[string]conn {
 			if c.Conn != nil {
 				c.Close()
 			}
-			c = conn{dialled, p}
+			c = conn{Conn: dialled, to: p}
 		}
+		c.tag = a.e.Tag()
 		now[p.ID] = c
 	}
 	for name, c := range a.conns {
@@ -173,9 +177,5 @@ func (c conn) ask(ctx context.Context, question string) ([]byte, error) {
 			return nil, ctx.Err()
 		}
 	}
-	m, err := c.RequestWithContext(ctx, subject(c.to.ID), []byte(question))
-	if err != nil {
-		return nil, err
-	}
-	return m.Data, nil
+	return request(ctx, c.Conn, subject(c.to.ID), question, c.tag)
 }

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"errors"
+	"fmt"
 	"net"
 	"slices"
 	"sync/atomic"
@@ -9,6 +10,8 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
+
+	"github.com/pushfleet/pushfleet/internal/redact"
 )
 
 // Who has not answered for pingEvery*pingsOut is gone. A write that takes longer than
@@ -30,15 +33,31 @@ func (e *Engine) connect(url string, more ...nats.Option) (*nats.Conn, error) {
 	o := []nats.Option{
 		nats.Name(e.cfg.Node), nats.PingInterval(pingEvery), nats.MaxPingsOutstanding(pingsOut), nats.FlusherTimeout(writeMax),
 		nats.MaxReconnects(-1), nats.CustomReconnectDelay(retryDelay), nats.RetryOnFailedConnect(true), nats.ReconnectBufSize(-1),
+		nats.IgnoreAuthErrorAbort(), // without it, a password that is refused twice closes the connection for good
 		nats.NoCallbacksAfterClientClose(), nats.ErrorHandler(e.complain), nats.ReconnectErrHandler(e.unreached(url)),
 		nats.SetCustomDialer(&dialer{net: net.Dialer{Timeout: dialMax}}),
 	}
 	c, err := nats.Connect(url, append(o, more...)...)
-	if err != nil {
-		return nil, err
+	if err != nil { // it may quote the URL
+		return nil, errors.New(redact.Text(err.Error()))
 	}
 	e.conns = append(slices.DeleteFunc(e.conns, (*nats.Conn).IsClosed), c)
 	return c, nil
+}
+
+// External returns the largest message that the external NATS takes, or why the node has no
+// connection to it. Both are zero for an embedded server.
+func (e *Engine) External() (maxPayload int64, err error) {
+	switch {
+	case e.probe == nil:
+		return 0, nil
+	case e.probe.IsConnected():
+		return e.probe.MaxPayload(), nil
+	}
+	if cause := e.unreachable.Load(); cause != nil {
+		return 0, fmt.Errorf("no connection to %s: %w", redact.URL(e.cfg.URL), *cause)
+	}
+	return 0, fmt.Errorf("no connection to %s", redact.URL(e.cfg.URL))
 }
 
 // retryDelay before the n-th attempt: none before the first, which is the one that
@@ -51,6 +70,9 @@ func retryDelay(n int) time.Duration {
 }
 
 func (e *Engine) complain(_ *nats.Conn, s *nats.Subscription, err error) {
+	if errors.Is(err, nats.ErrAuthorization) || errors.Is(err, nats.ErrAuthExpired) || errors.Is(err, nats.ErrAuthRevoked) {
+		e.unreachable.Store(&err)
+	}
 	subject := ""
 	if s != nil {
 		subject = s.Subject
@@ -62,11 +84,14 @@ func (e *Engine) complain(_ *nats.Conn, s *nats.Subscription, err error) {
 func (e *Engine) unreached(url string) nats.ConnErrHandler {
 	var told string // callbacks of a connection come one by one
 	return func(c *nats.Conn, err error) {
-		if errors.Is(err, nats.ErrNoServers) || err.Error() == told {
+		if errors.Is(err, nats.ErrNoServers) {
+			return
+		}
+		if e.unreachable.Store(&err); err.Error() == told {
 			return
 		}
 		told = err.Error()
-		e.cfg.Log.Warn("engine: cannot reach another node, and tries again", "url", url, "err", err)
+		e.cfg.Log.Warn("engine: cannot reach a NATS server; retrying", "url", redact.URL(url), "err", err)
 	}
 }
 

@@ -6,6 +6,8 @@ package engine
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -49,6 +51,9 @@ type Store struct {
 	Brought func()
 	// Blanks are subjects whose messages mean nothing, each with more than its stream takes in a second.
 	Blanks map[string]int
+	// Resumed skips the verification before the start: the previous process has just closed the
+	// streams for an upgrade, and the other nodes are waiting.
+	Resumed bool
 }
 
 // Engine is open until Close.
@@ -60,10 +65,14 @@ type Engine struct {
 	keys    *identity // nil without a secret
 	peers   signal.Signal[*[]keeperapi.Peer]
 	ended   chan struct{}
+	probe   *nats.Conn // to the external NATS; see External
 
-	held     atomic.Bool    // see HoldStore
-	bringing atomic.Bool    // this node does
-	tasks    sync.WaitGroup // end with it
+	held        atomic.Bool    // see HoldStore
+	bringing    atomic.Bool    // this node does
+	tasks       sync.WaitGroup // end with it
+	damage      damage
+	unreachable atomic.Pointer[error] // why a connection last failed
+	tag         atomic.Uint32         // see Tag
 
 	mu     sync.Mutex
 	conns  []*nats.Conn // to end with the engine
@@ -89,7 +98,9 @@ func Open(cfg Config) (*Engine, error) {
 		e.keys = keys
 	}
 	if cfg.URL != "" {
-		return e, nil
+		var err error
+		e.probe, err = e.connect(cfg.URL)
+		return e, err
 	}
 	err := e.serve()
 	if err != nil && strings.Contains(err.Error(), syscall.EADDRINUSE.Error()) { // the server tells it in words only
@@ -97,6 +108,16 @@ func Open(cfg Config) (*Engine, error) {
 	}
 	return e, err
 }
+
+// SetFleet derives the Tag from the fleet's secret.
+func (e *Engine) SetFleet(secret string) {
+	sum := sha256.Sum256([]byte("pushfleet tag " + secret))
+	e.tag.Store(max(1, uint32(binary.LittleEndian.Uint16(sum[:]))))
+}
+
+// Tag tells this fleet's traffic from that of other fleets on the same external NATS, whose nodes
+// may have the same names. It prevents accidents, not attacks. It is 0 until SetFleet is called.
+func (e *Engine) Tag() uint16 { return uint16(e.tag.Load()) }
 
 // Addr is where other nodes reach the server, with its real port; "" if it does not
 // listen.
@@ -157,8 +178,8 @@ func (e *Engine) Store() (*nats.Conn, error) {
 	}
 	var at []string
 	peers, _ := e.Peers()
-	for _, p := range peers {
-		if p.Inbox > 0 && p.Address != "" {
+	for _, p := range FleetStore(peers) {
+		if p.Address != "" {
 			at = append(at, p.Address)
 		}
 	}
@@ -178,6 +199,9 @@ func (e *Engine) Copies() int {
 	}
 	peers, _ := e.Peers()
 	most := 0
+	if e.server != nil {
+		peers = FleetStore(peers)
+	}
 	for _, p := range peers {
 		most = max(most, p.Inbox)
 	}

@@ -10,6 +10,7 @@ type Figures struct {
 	Slow       int64  // connections that were cut since they took too little, since the start
 	StoreBytes int64  // on disk
 	StoreMax   int64  // 0 where this node keeps no streams
+	Damaged    uint64 // copies of streams that failed their checksums, since the start
 	Address    string // see Addr
 }
 
@@ -27,6 +28,9 @@ func (e *Engine) Figures() Figures {
 		}
 	}
 	if e.cfg.Store != nil {
+		e.damage.mu.Lock()
+		f.Damaged = e.damage.found
+		e.damage.mu.Unlock()
 		if z, err := e.server.Jsz(nil); err == nil {
 			f.StoreBytes, f.StoreMax = int64(z.Store), z.Config.MaxStore
 		}

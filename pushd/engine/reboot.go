@@ -60,7 +60,7 @@ func (e *Engine) private(dir string) (c *nats.Conn, end func(), err error) {
 		return nil, nil, err
 	}
 	s, err := server.NewServer(&server.Options{ServerName: e.cfg.Node, DontListen: true, NoSigs: true, NoLog: true, JetStream: true, StoreDir: dir,
-		JetStreamMaxStore: most, MaxPayload: payloadMax})
+		JetStreamMaxStore: max(most, reserved(dir)+roomMin), MaxPayload: payloadMax})
 	if err != nil {
 		return nil, nil, err
 	}

@@ -15,6 +15,7 @@ const roomMin = 32 << 20
 
 // watchRoom has the server keep streams again when there is room on a disk that was full,
 // until the engine ends. The server by itself writes nothing more until it is restarted.
+// Repairs run here too, since they also close and open the streams.
 func (e *Engine) watchRoom(dir string) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
@@ -26,6 +27,7 @@ func (e *Engine) watchRoom(dir string) {
 		}
 		if e.writes() {
 			full, off = false, false
+			e.repair(dir)
 			continue
 		}
 		if !full {

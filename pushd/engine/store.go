@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"encoding/json"
 	"fmt"
 	"io/fs"
 	"net"
@@ -79,6 +80,21 @@ func room(dir string) (int64, error) {
 	return used + int64(st.Bavail)*int64(st.Bsize)/10*9, err
 }
 
+// reserved returns the sum of the size limits of the streams below dir. A server whose own limit
+// is lower refuses to create or change any stream, even to make it smaller.
+func reserved(dir string) (sum int64) {
+	streams, _ := os.ReadDir(streamsDir(dir)) // there are none before the first start
+	for _, s := range streams {
+		var c struct {
+			MaxBytes int64 `json:"max_bytes"`
+		}
+		if text, err := os.ReadFile(filepath.Join(streamsDir(dir), s.Name(), server.JetStreamMetaFile)); err == nil && json.Unmarshal(text, &c) == nil {
+			sum += max(0, c.MaxBytes)
+		}
+	}
+	return sum
+}
+
 // keep has a server keep streams.
 func (e *Engine) keep(o *server.Options) (err error) {
 	s := e.cfg.Store
@@ -88,6 +104,7 @@ func (e *Engine) keep(o *server.Options) (err error) {
 	if err := os.MkdirAll(o.StoreDir, 0o700); err != nil {
 		return err
 	}
+	e.verifyBeforeStart(o.StoreDir)
 	if err := e.rebooted(); err != nil {
 		e.cfg.Log.Warn("if the machine has lost power, clients may skip the first messages that are stored now", "err", err)
 	}
@@ -95,6 +112,11 @@ func (e *Engine) keep(o *server.Options) (err error) {
 		if o.JetStreamMaxStore, err = room(o.StoreDir); err != nil {
 			return err
 		}
+	}
+	if need := reserved(o.StoreDir); need > 0 && need >= o.JetStreamMaxStore {
+		e.cfg.Log.Warn("the disk may fill up before the store reaches inbox.bytes_max: free disk space, or lower the knob",
+			"folder", o.StoreDir, "available_bytes", o.JetStreamMaxStore, "reserved_bytes", need)
+		o.JetStreamMaxStore = need + roomMin // the rest is for streams without a limit
 	}
 	o.JetStream, o.SyncInterval, o.SyncAlways = true, s.Sync, s.Sync == 0
 	if s.Copies == "" {
@@ -164,7 +186,7 @@ func (e *Engine) reload(routes []*url.URL) error {
 func (e *Engine) settle(dir string) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
-	streams := filepath.Join(dir, "jetstream", "$G", "streams")
+	streams := streamsDir(dir)
 	for last := (time.Time{}); ; {
 		if i, err := os.Stat(streams); err == nil && !i.ModTime().Equal(last) {
 			last = i.ModTime()

@@ -35,7 +35,7 @@ var errFrame = errors.New("link: not a frame of a version that is known here")
 
 func (h *head) put(b []byte) {
 	le := binary.LittleEndian
-	b[0], b[1], b[2], b[3] = version, h.flags, 0, 0
+	b[0], b[1], b[2], b[3] = version, h.flags, 0, 0 // Sender.Put fills in the fleet tag
 	le.PutUint64(b[4:], h.life)
 	le.PutUint64(b[12:], h.to)
 	le.PutUint32(b[20:], h.stream)

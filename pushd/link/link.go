@@ -84,6 +84,7 @@ type Link struct {
 	// The other side.
 	peer     uint64    // its life; 0 unknown
 	past     [4]uint64 // those before
+	met      time.Time // when peer last changed
 	up       bool      // it answers
 	lost     bool      // Lost is to be called
 	losing   bool      // and has not returned

@@ -19,10 +19,11 @@ func (l *Link) Receive(b []byte) error {
 }
 
 func (l *Link) receive(h *head, records []byte, now time.Time) {
-	if l.closed || slices.Contains(l.past[:], h.life) {
+	if l.closed || h.life != l.peer && slices.Contains(l.past[:], h.life) && !l.abandoned(now) {
 		return
 	}
 	if h.life != l.peer {
+		l.met = now
 		l.meet(h.life)
 	}
 	if fresh := int32(h.stamp - l.stamp); fresh > 0 || l.stamp == 0 {
@@ -57,6 +58,14 @@ func (l *Link) receive(h *head, records []byte, now time.Time) {
 	if h.seq > 0 {
 		l.arrive(h, records, now)
 	}
+}
+
+// abandoned reports whether a displaced life of the other side may return. That happens when a
+// second process used the node's name for a while. By now the displaced process has given up its
+// stream, so it begins a new one.
+func (l *Link) abandoned(now time.Time) bool {
+	wait := 2 * l.c.Silence()
+	return !l.up && now.Sub(l.met) > wait && now.Sub(l.heard) > wait
 }
 
 // meet begins with another life of the other side.

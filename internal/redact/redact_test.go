@@ -1,0 +1,40 @@
+package redact
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestURL(t *testing.T) {
+	f := func(in, want string) {
+		t.Helper()
+		if got := URL(in); got != want {
+			t.Errorf("%s: %s, want %s", in, got, want)
+		}
+	}
+	f("", "")
+	f("nats://a:4222,nats://b:4222", "nats://a:4222,nats://b:4222")
+	f("nats://u:secret@a:4222, tls://u:secret@b", "nats://u:xxxxx@a:4222, tls://u:xxxxx@b")
+	f("nats://secret@a:4222", "nats://xxxxx@a:4222")
+	f("nats://u:se,c/r@e t#@a", "nats://u:xxxxx@a")
+	f("nats://u:sec?ret@a", "nats://xxxxx")
+	f("u:secret@a:4222", "u:xxxxx@a:4222")
+	f("u:secret@a:4222,nats://b", "u:xxxxx@a:4222,nats://b")
+	f("shop=https://u:secret@a/hook,chat=https://b/?code=secret&secret", "shop=https://u:xxxxx@a/hook,chat=https://b/?code=xxxxx&xxxxx")
+}
+
+func TestText(t *testing.T) {
+	in, want := `Get "https://a/keys?key=secret": refused; ask ops@example.com`, `Get "https://a/keys?key=xxxxx": refused; ask ops@example.com`
+	if got := Text(in); got != want {
+		t.Error(got)
+	}
+}
+
+func FuzzURL(f *testing.F) {
+	f.Add("a,b@c/?")
+	f.Fuzz(func(t *testing.T, rest string) {
+		if got := URL("nats://u:SECRET" + rest + "@host"); !strings.Contains(rest, "://") && strings.Contains(got, "SECRET") {
+			t.Error(got)
+		}
+	})
+}
