@@ -25,7 +25,7 @@ for shell in bash zsh fish; do
 	as pushctl completion $shell >"$STAGE/completion.$shell"
 done
 zip NEWS.md <CHANGELOG.md
-zip protocol.md <docs/protocol.md
+cat docs/protocol.md docs/protocol/*.md | zip protocol.md
 {
 	printf 'pushfleet (%s) stable; urgency=medium\n\n  * What is new: NEWS.md.gz beside this file.\n\n -- %s  %s\n' \
 		"$VERSION" "$MAINTAINER" "$(LC_ALL=C date -Rud "@$SOURCE_DATE_EPOCH")"

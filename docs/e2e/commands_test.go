@@ -1,14 +1,14 @@
 //go:build e2e
 
 // Package e2e runs the commands of the pages: each block that begins with
-// "```sh run", as a reader would type it, a command at a time.
+// "```sh run", as a reader would type it, a command at a time. A block that begins
+// with "```sh run on HOST…" runs on each of these hosts.
 package e2e
 
 import (
 	"bufio"
 	"encoding/json"
 	"maps"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -29,8 +29,12 @@ func TestCommands(t *testing.T) {
 	if err != nil || len(pages) == 0 {
 		t.Fatal(err, pages)
 	}
+	below, err := filepath.Glob("../*/*.md")
+	if err != nil || len(below) == 0 {
+		t.Fatal(err, below)
+	}
 	ran := 0
-	for _, page := range append(pages, "../../README.md", "../../clients/js/README.md") {
+	for _, page := range append(append(pages, below...), "../../README.md", "../../clients/js/README.md") {
 		text, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)
@@ -40,25 +44,28 @@ func TestCommands(t *testing.T) {
 			t.Run(filepath.Base(page), func(t *testing.T) { newTerminal(t).follow(steps) })
 		}
 	}
-	if ran < 10 {
+	if ran < 70 {
 		t.Errorf("only %d commands were found", ran)
 	}
 }
 
 // step is a command and, where the page shows it, the JSON that it answers.
-type step struct{ command, answer string }
+type step struct {
+	command, answer string
+	hosts           []string // "" is the reader's own machine
+}
 
 func readSteps(page string) (steps []step) {
-	for _, block := range regexp.MustCompile("(?ms)^```sh run\n(.*?)^```$").FindAllStringSubmatch(page, -1) {
-		goesOn := false
-		for line := range strings.Lines(block[1]) {
+	for _, block := range regexp.MustCompile("(?ms)^```sh run(?: on ([^\n]+))?\n(.*?)^```$").FindAllStringSubmatch(page, -1) {
+		goesOn, hosts := false, strings.Split(block[1], " ")
+		for line := range strings.Lines(block[2]) {
 			switch last := len(steps) - 1; {
-			case goesOn || strings.HasPrefix(line, " "):
+			case goesOn || strings.HasPrefix(line, " ") || line == "done\n":
 				steps[last].command += line
 			case strings.HasPrefix(line, "{"):
 				steps[last].answer = line
 			case strings.TrimSpace(line) != "":
-				steps = append(steps, step{command: strings.TrimPrefix(line, "env ")}) // for shells in which pushd is a builtin
+				steps = append(steps, step{command: strings.TrimPrefix(line, "env "), hosts: hosts}) // for shells in which pushd is a builtin
 			}
 			goesOn = strings.HasSuffix(line, "\\\n")
 		}
@@ -70,6 +77,7 @@ func readSteps(page string) (steps []step) {
 type terminal struct {
 	t   *testing.T
 	dir string
+	lan *testlan.LAN // nil unless the page names hosts
 }
 
 func newTerminal(t *testing.T) *terminal {
@@ -78,28 +86,46 @@ func newTerminal(t *testing.T) *terminal {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = syscall.Unmount("/run", syscall.MNT_DETACH) })
-	return &terminal{t, t.TempDir()}
+	return &terminal{t: t, dir: t.TempDir()}
 }
 
 // stays tells a command that serves or listens, until the reader ends it.
-var stays = regexp.MustCompile(`^(pushd |haproxy |keeper |pushctl listen |curl .*/connect)`)
+var stays = regexp.MustCompile(`^(pushd --|haproxy |keeper --|pushctl listen |curl .*/connect)`)
 
 func (x *terminal) follow(steps []step) {
+	x.addHosts(steps)
 	own := false
 	for _, s := range steps {
-		own = own || strings.HasPrefix(s.command, "pushd ")
+		own = own || strings.HasPrefix(s.command, "pushd --")
 	}
 	if !own {
-		x.leave("pushd --inbox 1\n")
+		x.leave("", "pushd --inbox 1\n")()
 	}
 	for _, s := range steps {
-		if stays.MatchString(s.command) {
-			x.leave(s.command)
+		if !stays.MatchString(s.command) {
+			x.run(s)
 			continue
 		}
-		out, err := x.command(s.command).Output()
+		// Members of a cluster become ready only when the others have started.
+		var waits []func()
+		for _, host := range s.hosts {
+			waits = append(waits, x.leave(host, s.command))
+		}
+		for _, wait := range waits {
+			wait()
+		}
+	}
+}
+
+// run runs a command that ends, and compares its output with the page.
+func (x *terminal) run(s step) {
+	for _, host := range s.hosts {
+		cmd := x.command(host, s.command)
+		var log strings.Builder
+		cmd.Stderr = &log
+		out, err := cmd.Output()
 		if err != nil {
-			x.t.Fatalf("%s%v\n%s", s.command, err, out)
+			x.t.Fatalf("%s%v\n%s%s", s.command, err, out, log.String())
 		}
 		var got, want map[string]any
 		if s.answer == "" {
@@ -115,18 +141,21 @@ func (x *terminal) follow(steps []step) {
 	}
 }
 
-func (x *terminal) command(text string) *exec.Cmd {
+func (x *terminal) command(host, text string) *exec.Cmd {
 	cmd := exec.Command("sh", "-c", text)
+	if host != "" {
+		cmd = x.onHost(host, text)
+	}
 	cmd.Dir = x.dir
 	cmd.Env = append(os.Environ(), "HOME="+x.dir, "STATE_DIRECTORY="+x.dir+"/state", "PUSHD_CONFIG=/dev/null",
 		"PATH="+filepath.Dir(testlan.Program("pushd"))+":"+os.Getenv("PATH")+":/usr/sbin")
 	return cmd
 }
 
-// leave starts a command that stays, and returns when it is at work.
-func (x *terminal) leave(text string) {
+// leave starts a command that stays, and returns a function that waits until it is ready.
+func (x *terminal) leave(host, text string) (wait func()) {
 	x.t.Helper()
-	cmd := x.command("exec " + text)
+	cmd := x.command(host, "exec "+text)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	out, err := cmd.StdoutPipe()
 	if err != nil {
@@ -144,25 +173,22 @@ func (x *terminal) leave(text string) {
 			x.t.Logf("%s%s", text, log.String())
 		}
 	})
-	if strings.Contains(text, "poll=") {
-		return // says nothing before there is a message
+	responds := func(check string) {
+		testlan.Eventually(x.t, text+"is ready", func() bool { return x.command(host, check).Run() == nil })
 	}
-	if strings.HasPrefix(text, "haproxy ") {
-		testlan.Eventually(x.t, text+"listens", func() bool { return x.command("curl -s 127.0.0.1:8080").Run() == nil })
-		return
-	}
-	if !strings.HasPrefix(text, "pushd ") {
-		if _, err := bufio.NewReader(out).ReadString('\n'); err != nil {
-			x.t.Fatalf("%sends and says nothing: %v", text, err)
+	return func() {
+		switch {
+		case strings.Contains(text, "poll="): // says nothing before there is a message
+		case strings.HasPrefix(text, "haproxy "):
+			responds("curl -s 127.0.0.1:8080")
+		case strings.HasPrefix(text, "keeper "):
+			responds("curl -fsk https://$ADDR:7410/readyz")
+		case strings.HasPrefix(text, "pushd "):
+			responds("curl -fs 127.0.0.1:7401/readyz")
+		default:
+			if _, err := bufio.NewReader(out).ReadString('\n'); err != nil {
+				x.t.Fatalf("%sends and says nothing: %v", text, err)
+			}
 		}
-		return
 	}
-	testlan.Eventually(x.t, text+"is ready", func() bool {
-		r, err := http.Get("http://127.0.0.1:7401/readyz")
-		if err != nil {
-			return false
-		}
-		r.Body.Close()
-		return r.StatusCode == http.StatusOK
-	})
 }

@@ -9,9 +9,10 @@ import (
 	"testing"
 )
 
-// TestLinks follows the links between pages.
+// TestLinks follows the links between pages, and to their headings. A link that
+// starts with a slash is relative to the repository.
 func TestLinks(t *testing.T) {
-	root, link := findRoot(t), regexp.MustCompile(`\]\(([^)#\s]+)`)
+	root, link := findRoot(t), regexp.MustCompile(`\]\(([^)#\s]*)(?:#([^)\s]+))?`)
 	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -27,8 +28,16 @@ func TestLinks(t *testing.T) {
 			if strings.Contains(m[1], "://") {
 				continue
 			}
-			if _, err := os.Stat(filepath.Join(filepath.Dir(path), m[1])); err != nil {
+			target := filepath.Join(filepath.Dir(path), m[1])
+			if m[1] == "" {
+				target = path
+			} else if m[1][0] == '/' {
+				target = filepath.Join(root, m[1])
+			}
+			if _, err := os.Stat(target); err != nil {
 				t.Errorf("%s: a link to %s, which is not there", strings.TrimPrefix(path, root+"/"), m[1])
+			} else if m[2] != "" && !hasHeading(t, target, m[2]) {
+				t.Errorf("%s: a link to %s#%s, but there is no such heading", strings.TrimPrefix(path, root+"/"), m[1], m[2])
 			}
 		}
 		return err
@@ -36,4 +45,19 @@ func TestLinks(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+}
+
+// hasHeading reports whether a page has a heading with this anchor, as GitHub derives it.
+func hasHeading(t *testing.T, path, anchor string) bool {
+	page, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	punctuation := regexp.MustCompile(`[^\pL\pN _-]`)
+	for _, m := range regexp.MustCompile(`(?m)^#+ (.*)$`).FindAllStringSubmatch(string(page), -1) {
+		if strings.ReplaceAll(punctuation.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-") == anchor {
+			return true
+		}
+	}
+	return false
 }

@@ -1,4 +1,4 @@
-// Runs a client of docs/protocol.md word for word. Arguments: how its block
+// Runs a client of docs/protocol/clients.md word for word. Arguments: how its block
 // begins, the call that starts it, the address of a node, the first token and the
 // one that newToken gives. Waits are told and not waited for.
 import { readFileSync } from "node:fs";
@@ -6,7 +6,7 @@ import WS from "ws";
 
 const [begin, start, node, first, fresh] = process.argv.slice(2);
 const say = (event, more) => process.stdout.write(JSON.stringify({ client: "page", event, ...more }) + "\n");
-const blocks = readFileSync("../../docs/protocol.md", "utf8").matchAll(/```js\n([\s\S]*?)```/g);
+const blocks = readFileSync("../../docs/protocol/clients.md", "utf8").matchAll(/```js\n([\s\S]*?)```/g);
 const text = [...blocks].map(b => b[1]).find(b => b.startsWith(begin));
 class WebSocket extends WS {
   constructor(...args) {

@@ -7,7 +7,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 )
 
-// TestDocumentedClient runs the client of docs/protocol.md: one whose token ends comes
+// TestDocumentedClient runs the client of docs/protocol/clients.md: one whose token ends comes
 // back with a new one, and one that a full node keeps out backs off.
 func TestDocumentedClient(t *testing.T) {
 	node := tool(t, "node")
