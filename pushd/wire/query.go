@@ -21,8 +21,8 @@ const (
 	PollMax  = 300 * time.Second
 )
 
-// readQuery reads the parameters. A parameter that stands twice and is not a
-// list counts once, the first. Unknown ones are left alone.
+// readQuery reads the parameters. Of several positions the newest counts; of any other
+// parameter that is repeated and is not a list, the first. Unknown parameters are ignored.
 func readQuery(r *Request, raw string) *HTTPError {
 	q, err := url.ParseQuery(raw)
 	if err != nil {
@@ -40,7 +40,12 @@ func readQuery(r *Request, raw string) *HTTPError {
 	}
 	r.Token, r.Tee = q.Get("token"), q.Get("tee") == "1"
 	r.TextPing = q.Get("ping") == "text" && r.Proto != push.ProtoStream
-	r.Last = newest(q.Get("lastEventId"), q.Get("last")) // the first is what polyfills of EventSource add
+	// A client that reconnects appends its position to its first URL, as lastEventId if it is a
+	// polyfill of EventSource. So the later parameter wins where positions cannot be compared.
+	for _, pos := range slices.Concat(q["last"], q["lastEventId"]) {
+		r.Last = newest(pos, r.Last)
+	}
+	r.NoAck = q.Get("ack") == "0"
 	r.Network, r.Region = network(q.Get("network")), q.Get("region")
 	return readPoll(r, q)
 }

@@ -25,6 +25,7 @@ type Request struct {
 	Groups []string   // ?group=, likewise
 	Token  string     // from Authorization, ?token= or a subprotocol, in this order
 	Last   string     // newest of Last-Event-ID, ?lastEventId= and ?last=; not yet parsed, at most LastMax bytes
+	NoAck  bool       // ?ack=0: Last says where to resume, but acknowledges no stored message
 	Resume bool       // frames carry positions; always on SSE and poll
 	Poll   time.Duration
 
