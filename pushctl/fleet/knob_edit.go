@@ -141,7 +141,7 @@ func (d *draft) commit(c *cli.Context, last uint64, ask keeperapi.Ask) error {
 		return err
 	}
 	as := d.have.changes(want, true)
-	if err := fewEnough(as); err != nil {
+	if err := errors.Join(notByAccident(want, as), fewEnough(as)); err != nil {
 		return err
 	}
 	if len(as) == 0 {

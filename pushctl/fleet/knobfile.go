@@ -156,12 +156,13 @@ func decodeKnobs(text string) (knobFile, error) {
 		return nil, err
 	}
 	delete(raw, "format")
-	file := knobFile{}
+	file := knobFile{} // has an entry for each table, also for an empty one
 	for _, scope := range slices.Sorted(maps.Keys(raw)) {
 		knobs, ok := raw[scope].(map[string]any)
 		if !ok || scope != string(keeperapi.Fleet) && !strings.Contains(scope, "=") {
 			return nil, fmt.Errorf("%s is no scope: put values below [fleet], [\"app=shop\"] or [\"node=gw-3\"]", scope)
 		}
+		file[keeperapi.Scope(scope)] = map[string]string{}
 		if err := file.fill(keeperapi.Scope(scope), "", knobs); err != nil {
 			return nil, err
 		}
@@ -263,7 +264,7 @@ func knobExport(f *app.Fleet, c *cli.Context) error {
 		rows := setRows(ks)
 		return f.Print(&app.View{Docs: []any{file}, Rows: app.Anys(rows)})
 	}
-	_, err = io.WriteString(f.Out, "# Values of knobs by scope. Put in force: pushctl knob import FILE --why TEXT\n\n"+file.encode())
+	_, err = io.WriteString(f.Out, "# Values of knobs by scope. Put in force: pushctl knob import FILE --why TEXT\n\n"+cmp.Or(file.encode(), "[fleet]\n"))
 	return err
 }
 
@@ -271,7 +272,7 @@ func knobImportCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "import", Usage: "apply the values of a TOML file",
 		UsageText: "pushctl knob import FILE|- [--prune] [--dry-run] [--why TEXT]",
-		Description: `Only what differs is changed, as one transaction of at most 1,000 changes. Values that the file does not name stay, unless --prune unsets them.
+		Description: `Only what differs is changed, as one transaction of at most 1,000 changes. Values that the file does not name stay, unless --prune unsets them. Empty input is refused with --prune; to unset every value, import the single line [fleet].
 
   pushctl knob import knobs.toml --dry-run
   pushctl knob import knobs.toml --prune --why 'as in git, 4f2c1'
@@ -298,6 +299,9 @@ func knobImport(f *app.Fleet, c *cli.Context) error {
 		return err
 	}
 	as := lasting(ks).changes(want, c.Bool("prune"))
+	if err := notByAccident(want, as); err != nil {
+		return fmt.Errorf("%s: %w", name, err)
+	}
 	if err := fewEnough(as); err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
@@ -329,6 +333,15 @@ func readKnobs(f *app.Fleet, name string) (knobFile, error) {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	return file, nil
+}
+
+// notByAccident refuses to unset every value because of input without any table: that is what a
+// failed command before a pipe, or a truncated file, looks like.
+func notByAccident(want knobFile, changes []keeperapi.Assign) error {
+	if len(want) > 0 || len(changes) == 0 {
+		return nil
+	}
+	return fmt.Errorf("the input is empty and would unset %d values, so nothing was changed: check the input, or give it the line [fleet] to unset them all", len(changes))
 }
 
 func fewEnough(as []keeperapi.Assign) error {
