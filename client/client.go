@@ -16,6 +16,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"net/http"
 	"sync"
@@ -56,6 +57,14 @@ func (e *CloseError) Error() string {
 	return fmt.Sprintf("the node closed the connection: %d %s", e.Code, e.Reason)
 }
 
+// Error is a refusal by the node that leaves the connection open.
+type Error struct {
+	Code    string // one word, as in docs/protocol.md
+	Message string // for people, not for programs
+}
+
+func (e *Error) Error() string { return e.Code + ": " + e.Message }
+
 // Options say what to do with what arrives. OnMessage, OnGap and OnPresence are called one after the
 // other. While one runs up to 1,000 others wait; then the node has to wait, and tells with a Gap what
 // it could not keep. Their context ends with Run's. If one returns an error, Run ends with it, and the
@@ -69,6 +78,11 @@ type Options struct {
 	// node has said so, and when the next attempt comes.
 	OnOpen func()
 	OnLost func(why error, retry time.Duration)
+
+	// OnError receives errors that belong to no call and leave the connection open, such as a group of
+	// the token that was not joined or a token that could not be renewed. It is called at once, beside
+	// the other handlers, and must not block. Without it, such errors go to slog's default logger.
+	OnError func(error)
 
 	// Token gets a token, for the first connection and whenever the last one has ended or is about to.
 	// An error is tried again later; an empty token means that the user has left: Run returns nil.
@@ -164,7 +178,7 @@ func (c *Client) Up(ctx context.Context, data any) error {
 		l.tasks.Go(func() { // ends with the line
 			answer, err := c.ask(l, command{Type: "up", Data: text})
 			if err == nil && answer.Type != "ok" {
-				err = fmt.Errorf("%v: %s", answer.Code, answer.Text)
+				err = answer.err()
 			}
 			done <- err
 		})
@@ -175,6 +189,14 @@ func (c *Client) Up(ctx context.Context, data any) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+}
+
+func (c *Client) report(err error) {
+	if c.options.OnError != nil {
+		c.options.OnError(err)
+		return
+	}
+	slog.Warn("pushfleet client", "error", err)
 }
 
 // update changes what others may wait for.

@@ -81,8 +81,12 @@ func TestRefused(t *testing.T) {
 	f(503, `{"code":"max_conns","error":"no"}`, closed+"4104 max_conns: no")
 	f(503, `{"code":"shadow","error":"no"}`, closed+"4004 shadow: no")
 	f(503, `{"code":"draining","error":"no"}`, "draining: no")
-	f(502, `<html>`, "502, not said by a node")
-	f(200, `{}`, "200, not said by a node")
+	const proxy = ": not from pushd; check the URL and any proxy"
+	f(502, `<html>`, "unexpected response 502"+proxy)
+	f(200, `{}`, "unexpected response 200"+proxy)
+	f(404, `{"code":"FST_ERR_NOT_FOUND","error":"Not Found"}`, "unexpected response 404"+proxy)
+	f(404, `{"code":"no_route","message":"no"}`, "unexpected response 404"+proxy)
+	f(401, `{"message":"Unauthorized"}`, closed+"4201 a proxy has refused the token")
 }
 
 func TestBacksOffFromANodeThatClosesSoonAfterEachHello(t *testing.T) {
@@ -291,7 +295,7 @@ func TestGroups(t *testing.T) {
 		bind("secret")
 		f(results())
 		f(l.answer("secret"), "bind a", "bind b", "bind secret")
-		f(results(), "a <nil>", "b <nil>", "b <nil>", "secret secret: no")
+		f(results(), "a <nil>", "b <nil>", "b <nil>", "secret secret: forbidden: no")
 
 		bind("lost") // its answer is
 		l.close(1012, "")

@@ -22,7 +22,7 @@ func (g *group) settle(err error) {
 }
 
 // Bind joins a group, again after each reconnection. It returns when messages to the group arrive, so
-// fetch what was before then; or with an error when the token does not allow it, or ctx ends. In the
+// fetch what was before then; or with an error when even a new token does not allow it, or ctx ends. In the
 // latter case the group is joined as soon as may be.
 func (c *Client) Bind(ctx context.Context, name string) error {
 	c.mu.Lock()
@@ -85,10 +85,20 @@ func (c *Client) rejoin(l *line) {
 
 // join joins a group on a line. If the line ends before the answer, the next one does it.
 func (c *Client) join(l *line, name string, g *group) {
+	logins := l.logins.Load()
 	answer, err := c.ask(l, command{Type: "bind", Group: name})
+	if err == nil && answer.Code == "forbidden" && c.refresh(l, logins) && c.wants(name, g) {
+		answer, err = c.ask(l, command{Type: "bind", Group: name})
+	}
 	if err == nil && c.joined(name, g, answer) {
 		c.add(l, frame{Type: "gap", Gap: Gap{Reason: fmt.Sprint(answer.Code), Groups: []string{name}}})
 	}
+}
+
+func (c *Client) wants(name string, g *group) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.groups[name] == g
 }
 
 // joined notes an answer, and tells whether the client was in the group and may not be any more.
@@ -104,6 +114,6 @@ func (c *Client) joined(name string, g *group, answer frame) (out bool) {
 		return false
 	}
 	delete(c.groups, name)
-	g.settle(fmt.Errorf("%s: %s", name, answer.Text))
+	g.settle(fmt.Errorf("%s: %w", name, answer.err()))
 	return g.known
 }

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -38,6 +39,11 @@ type frame struct {
 	URLs    []string `json:"urls"`
 }
 
+// err is the error that an error frame reports.
+func (f frame) err() *Error {
+	return &Error{Code: fmt.Sprint(f.Code), Message: f.Text}
+}
+
 // command is what a client sends.
 type command struct {
 	Type  string          `json:"type"`
@@ -54,10 +60,16 @@ type line struct {
 	end   context.CancelCauseFunc
 	tasks sync.WaitGroup // goroutines that end with the line
 
+	unacked bool // the request's position did not count as an acknowledgement
+
 	in    *bufio.Reader
 	write sync.Mutex
 	out   io.Writer
 
+	login sync.Mutex // held while a new token is fetched and presented
+	early bool       // the last login was refused because the token is not valid yet; guarded by login
+
+	logins  atomic.Int64       // that have succeeded
 	heard   atomic.Bool        // something, since that was last asked
 	pingMS  atomic.Int64       // the longest silence, as last told
 	answers map[int]chan frame // to commands under way; guarded by Client.mu
@@ -116,8 +128,11 @@ func accept(key string) string {
 func refusal(response *http.Response) error {
 	var body struct{ Code, Error string }
 	text, _ := io.ReadAll(io.LimitReader(response.Body, 64<<10))
-	if json.Unmarshal(text, &body) != nil || body.Code == "" {
-		return fmt.Errorf("%s, not said by a node", response.Status)
+	if json.Unmarshal(text, &body) != nil || body.Code == "" || body.Error == "" || strings.Trim(body.Code, "abcdefghijklmnopqrstuvwxyz_") != "" {
+		if response.StatusCode == http.StatusUnauthorized { // a proxy may check tokens too
+			return &CloseError{Code: 4201, Reason: "a proxy has refused the token"}
+		}
+		return fmt.Errorf("unexpected response %s: not from pushd; check the URL and any proxy", response.Status)
 	}
 	code := map[string]int{"expired": 4201, "shadow": 4004, "barred": 4001, "max_conns": 4104, "keys": 4105,
 		"address": 4109, "denied": 4110, "app_full": 4111}[body.Code]
@@ -239,6 +254,10 @@ func (c *Client) read(l *line, f frame) {
 		}
 		if f.Type == "drain" {
 			c.route.steer(f)
+		}
+		if f.Ref == 0 && f.Type == "error" {
+			c.report(f.err())
+			continue
 		}
 		if f.Ref == 0 {
 			c.add(l, f)

@@ -60,7 +60,7 @@ func (c *Client) judge(opened time.Duration, why error) (retry time.Duration, fi
 		c.route.failed()
 	}
 	code := 0
-	if e, ok := errors.AsType[*CloseError](why); ok {
+	if e, ok := errors.AsType[*CloseError](why); ok && (e.Code != 4000 || !tooEarly(e.Reason)) {
 		code = e.Code
 	}
 	if c.token != "" && (code == 4000 || code == 4201) {
@@ -110,6 +110,10 @@ func (c *Client) attempt(ctx context.Context, handled <-chan struct{}) (time.Dur
 	query.Set("network", cmp.Or(query.Get("network"), "other"))
 	query.Set("resume", "1")
 	query.Set("last", c.newest) // only lines change it
+	unacked := c.Pos() != c.newest
+	if unacked {
+		query.Set("ack", "0") // a position acknowledges the messages before it, but handlers have not finished them
+	}
 	u.RawQuery = query.Encode()
 	l, err := dial(soon, transport, u.String(), c.token)
 	if err != nil {
@@ -118,6 +122,7 @@ func (c *Client) attempt(ctx context.Context, handled <-chan struct{}) (time.Dur
 		}
 		return 0, err
 	}
+	l.unacked = unacked
 	defer l.tasks.Wait()
 	defer l.end(nil)
 	stop := context.AfterFunc(soon, func() { l.end(context.Cause(soon)) })
@@ -142,22 +147,14 @@ func (c *Client) attempt(ctx context.Context, handled <-chan struct{}) (time.Dur
 	return time.Since(opened), context.Cause(l.ctx)
 }
 
-// renew gets a new token.
-func (c *Client) renew(ctx context.Context) error {
-	token, err := c.options.Token(ctx)
-	if err == nil && token == "" {
-		return errNoToken
-	}
-	if err == nil {
-		c.token, c.fresh = token, true
-	}
-	return err
-}
-
 // serve starts what an open line needs, until it ends.
 func (c *Client) serve(l *line, hello frame) {
 	context.AfterFunc(l.ctx, func() { c.update(func() {}) })
-	c.update(func() { c.acked = cmp.Or(hello.Pos, c.acked) }) // the node knows its own
+	c.update(func() {
+		if !l.unacked {
+			c.acked = cmp.Or(hello.Pos, c.acked) // the node knows its own
+		}
+	})
 	c.advice = time.Duration(hello.RetryMS) * time.Millisecond
 	l.pingMS.Store(cmp.Or(hello.PingMS, 25_000))
 	l.tasks.Go(func() { c.read(l, hello) })
@@ -204,32 +201,4 @@ func (c *Client) acknowledge(l *line) {
 	if news {
 		l.send(command{Type: "ack", Pos: pos})
 	}
-}
-
-// keepToken has the line go on with a new token before the present one ends.
-func (c *Client) keepToken(l *line, ttl time.Duration) {
-	for l.wait(ttl - min(ttl/2, 30*time.Second+c.random(30*time.Second))) {
-		for ttl = c.login(l); ttl == 0; ttl = c.login(l) {
-			if !l.wait(5 * time.Second) {
-				return
-			}
-		}
-	}
-}
-
-// login returns how long a new token holds, or 0 if there is none for now.
-func (c *Client) login(l *line) time.Duration {
-	ctx, cancel := context.WithTimeout(l.ctx, helloWait)
-	defer cancel()
-	if err := c.renew(ctx); err != nil {
-		if errors.Is(err, errNoToken) {
-			l.end(err)
-		}
-		return 0
-	}
-	answer, err := c.ask(l, command{Type: "login", Token: c.token})
-	if err != nil || answer.Type != "ok" {
-		return 0
-	}
-	return time.Duration(answer.TTLMS) * time.Millisecond
 }

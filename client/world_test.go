@@ -73,8 +73,11 @@ func (w *world) run() {
 
 // RoundTrip is the network.
 func (w *world) RoundTrip(r *http.Request) (*http.Response, error) {
-	if w.refuse != nil {
-		status, body := w.refuse()
+	w.mu.Lock()
+	refuse := w.refuse
+	w.mu.Unlock()
+	if refuse != nil {
+		status, body := refuse()
 		return &http.Response{StatusCode: status, Status: fmt.Sprint(status), Body: io.NopCloser(strings.NewReader(body))}, nil
 	}
 	_, response := w.open(r)

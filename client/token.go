@@ -1,0 +1,77 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+)
+
+// tooEarly reports whether the node refused a token because its nbf claim is still ahead. Such a
+// token will work later, while a new token would be just as early.
+func tooEarly(reason string) bool { return strings.Contains(reason, "nbf") }
+
+// renew gets a new token.
+func (c *Client) renew(ctx context.Context) error {
+	token, err := c.options.Token(ctx)
+	if err == nil && token == "" {
+		return errNoToken
+	}
+	if err == nil {
+		c.token, c.fresh = token, true
+	}
+	return err
+}
+
+// keepToken logs in with a new token before the present one expires.
+func (c *Client) keepToken(l *line, ttl time.Duration) {
+	login := func() time.Duration {
+		l.login.Lock()
+		defer l.login.Unlock()
+		return c.login(l)
+	}
+	for l.wait(ttl - min(ttl/2, 30*time.Second+c.random(30*time.Second))) {
+		for ttl = login(); ttl == 0; ttl = login() {
+			if !l.wait(5 * time.Second) {
+				return
+			}
+		}
+	}
+}
+
+// refresh logs in with a new token, which may have more rights, unless the connection has had more
+// than so many logins already. It reports whether the connection has a newer token now.
+func (c *Client) refresh(l *line, logins int64) bool {
+	l.login.Lock()
+	defer l.login.Unlock()
+	return c.options.Token != nil && (l.logins.Load() > logins || c.login(l) > 0)
+}
+
+// login returns how long a new token is valid, or 0 if there is none for now. The caller holds l.login.
+func (c *Client) login(l *line) time.Duration {
+	ctx, cancel := context.WithTimeout(l.ctx, helloWait)
+	defer cancel()
+	if !l.early {
+		switch err := c.renew(ctx); {
+		case errors.Is(err, errNoToken):
+			l.end(err)
+			return 0
+		case err != nil:
+			if l.ctx.Err() == nil {
+				c.report(fmt.Errorf("renew the token: %w", err))
+			}
+			return 0
+		}
+	}
+	answer, err := c.ask(l, command{Type: "login", Token: c.token})
+	if err != nil {
+		return 0
+	}
+	if l.early = tooEarly(answer.Text); answer.Type != "ok" {
+		c.report(answer.err())
+		return 0
+	}
+	l.logins.Add(1)
+	return time.Duration(answer.TTLMS) * time.Millisecond
+}
