@@ -1,3 +1,4 @@
+import { failure, rethrow } from "./errors.js";
 import { Groups } from "./groups.js";
 import { Inbox } from "./inbox.js";
 import type { Connection, Gap, Message, Options, Presence, State, Why } from "./index.js";
@@ -5,12 +6,19 @@ import { openSocket, request, type Events, type Frame } from "./lines.js";
 
 const steadyMs = 5000; // open for so long, a connection counts as good
 const answerMs = 5000; // for a line to show that it is alive
+const refreshMs = 10_000; // for a new token that a refused bind waits for
 const offlineMs = 60_000; // between attempts of a machine that says it is offline: it errs
 const drainMs = 900_000; // for which the addresses of a drain are good
 const foreverMs = 2 ** 31 - 1; // the longest timer
 
 /** The longest wait after so many attempts in a row. */
 const backoffMs = (tries: number): number => Math.min(30_000, 500 * 2 ** tries);
+
+/** A token whose `nbf` is still ahead will work later, while a new token would be just as early. */
+const early = (reason = ""): boolean => /\bnbf\b/.test(reason);
+
+/** The answer to a command that could not be sent, or whose connection ended first. */
+const unsent = (code: string): Frame => ({ code, message: code.replace("_", " ") });
 
 /** What wakes a page, or tells of its network. */
 const signs = ["online", "offline", "visibilitychange", "pageshow", "pagehide"];
@@ -23,11 +31,12 @@ type Window = Partial<Pick<EventTarget, "addEventListener">> & {
 };
 const page = globalThis as Window;
 
-type Timer = "attempt" | "silence" | "answer" | "token";
+type Timer = "attempt" | "silence" | "answer" | "token" | "refresh";
 
 export class Client implements Connection {
   state: State = "connecting";
-  readonly #url: URL;
+  readonly #home: string; // the URL without its query, with the scheme http or https
+  readonly #query: string[]; // the application's parameters
   readonly #options: Options;
   readonly #socket: Options["WebSocket"];
   readonly #inbox: Inbox;
@@ -53,6 +62,8 @@ export class Client implements Connection {
   #acked: string; // position up to which the node knows that messages were handled
   #token = "";
   #fresh = false; // the token has not served yet
+  #early = false; // a login with the token was refused as too early
+  #refreshing?: Promise<unknown>;
   #tries = 0; // since a connection was good
 
   // WebSocket is for those whom it reaches. If it fails where a request gets through, requests do.
@@ -62,12 +73,16 @@ export class Client implements Connection {
   #buffered = false; // streams do not arrive before their end
 
   constructor(url: string, options: Options) {
-    this.#url = new URL(url, page.location?.href);
+    // Only a relative URL needs the URL class, which is incomplete in React Native.
+    const absolute = /^(http|ws)s?:\/\//.test(url) ? url : new URL(url, page.location?.href).href;
+    const [, home = "", query = ""] = /^([^?#]*)\??([^#]*)/.exec(absolute) ?? [];
+    this.#home = home.replace(/^ws/, "http");
+    this.#query = query.split("&").filter(Boolean);
     this.#options = options;
     this.#socket = options.WebSocket ?? page.WebSocket;
     this.#acked = this.#pos = options.pos ?? "";
     this.#inbox = new Inbox(frame => this.#handle(frame), this.#pos);
-    this.#groups = new Groups(command => this.#ask(command), (reason, groups) => { this.#inbox.add({ type: "gap", reason, groups }); });
+    this.#groups = new Groups(command => this.#ask(command), () => this.#refresh(), (reason, groups) => { this.#inbox.add({ type: "gap", reason, groups }); });
     for (const sign of signs) page.addEventListener?.(sign, this.#sign, { signal: this.#life.signal });
     this.#after("attempt", 0, () => this.#attempt()); // the caller has no connection yet
   }
@@ -79,18 +94,10 @@ export class Client implements Connection {
   readonly bind = (group: string): Promise<void> => this.#groups.bind(group);
   readonly unbind = (group: string): void => { this.#groups.unbind(group); };
 
-  readonly up = (data: unknown): Promise<void> => new Promise((resolve, reject) => {
-    const { signal } = this.#line;
-    const lost = (): void => { reject(new Error("no connection")); };
-    const asked = this.#ask({ type: "up", data });
-    if (asked) signal.addEventListener("abort", lost);
-    else lost();
-    void asked?.then(({ type, code, message }) => {
-      signal.removeEventListener("abort", lost);
-      if (type === "ok") resolve();
-      else reject(Object.assign(new Error(message), { code }));
-    });
-  });
+  readonly up = async (data: unknown): Promise<void> => {
+    const { code, message } = await this.#ask({ type: "up", data });
+    if (code) throw failure(String(code), String(message));
+  };
 
   readonly check = (): void => {
     if (this.state === "waiting") void this.#attempt();
@@ -100,8 +107,7 @@ export class Client implements Connection {
   readonly close = (): void => {
     this.#ack();
     this.state = "closed";
-    this.#hangUp();
-    this.#life.abort();
+    this.#end();
     this.#inbox.clear();
   };
 
@@ -125,7 +131,17 @@ export class Client implements Connection {
     try {
       this.#options.onState?.(state, why);
     } catch (error) {
-      queueMicrotask(() => { throw error; });
+      rethrow(error);
+    }
+  }
+
+  #report({ code, message }: Frame): void {
+    const error = failure(String(code), String(message));
+    try {
+      if (this.#options.onError) this.#options.onError(error);
+      else console.error(error);
+    } catch (thrown) {
+      rethrow(thrown);
     }
   }
 
@@ -143,7 +159,8 @@ export class Client implements Connection {
     this.#line.abort("over"); // an exception would cost a stack trace
     for (const timer of this.#timers.keys()) this.#stop(timer);
     this.#send = undefined;
-    this.#answers.clear();
+    for (const answer of this.#answers.values()) answer(unsent("no_connection"));
+    this.#early = false;
     this.#opened = 0;
   }
 
@@ -187,8 +204,8 @@ export class Client implements Connection {
     this.#said = "";
     this.#byRequest = !this.#socket || this.#shut > (this.#blocked ? 0 : 1);
     if (Date.now() > this.#until) this.#urls = [];
-    this.#at = this.#urls[0] ?? this.#url.origin + this.#url.pathname;
-    if (!this.#urls.length && this.#url.pathname.endsWith("/v1/dispatch")) void this.#dispatch(signal, on);
+    this.#at = this.#urls[0] ?? this.#home;
+    if (!this.#urls.length && this.#home.endsWith("/v1/dispatch")) void this.#dispatch(signal, on);
     else if (!this.#socket || this.#byRequest) void this.#request(signal, on);
     else this.#send = openSocket(this.#socket, this.#address(), this.#token, signal, on);
   }
@@ -207,7 +224,7 @@ export class Client implements Connection {
 
   /** Notes where to go next. A token that went by TLS goes nowhere without. */
   #steer({ urls = [], ttl_ms = drainMs }: Frame): void {
-    this.#urls = urls.filter(url => url.startsWith("https:") || !/^(https|wss):/.test(this.#url.href));
+    this.#urls = urls.filter(url => url.startsWith("https:") || !this.#home.startsWith("https:"));
     this.#until = Date.now() + ttl_ms;
   }
 
@@ -221,14 +238,20 @@ export class Client implements Connection {
   }
 
   #address(poll?: number): string {
-    const url = new URL(this.#at + this.#url.search);
     const network = page.navigator?.connection?.type ?? "other";
-    const query = { resume: "1", ping: "text", network, last: this.#pos, ...poll && { poll: String(poll) } };
-    for (const [name, value] of Object.entries(query)) url.searchParams.set(name, value);
-    return url.href;
+    // A position acknowledges the messages before it, so say when handlers have not finished them.
+    const own = { resume: 1, ping: "text", network, last: this.#pos, ...this.pos !== this.#pos && { ack: 0 }, ...poll && { poll } };
+    return `${this.#at}?${[
+      ...this.#query.filter(parameter => !(parameter.replace(/=.*/, "") in own)),
+      ...Object.entries(own).map(([name, value]) => `${name}=${encodeURIComponent(value)}`),
+    ].join("&")}`;
   }
 
   #frame(frame: Frame): void {
+    if (!this.#opened && !frame.type) { // a node starts with a hello or an error
+      this.#lost(1006, "the response is not from a node");
+      return;
+    }
     this.#quiet = false;
     this.#stop("answer");
     this.#pos = frame.pos ?? this.#pos;
@@ -237,6 +260,7 @@ export class Client implements Connection {
     else if (frame.type === "drain") this.#steer(frame);
     else if (frame.type === "close") this.#lost(Number(frame.code), String(frame.reason));
     else if (frame.type === "error" && !this.#opened) this.#said = `${frame.code}: ${frame.message}`;
+    else if (frame.type === "error") this.#report(frame);
     else this.#inbox.add(frame);
     if (frame.type === "hello") this.#hello(frame);
     else if (frame.ping_ms) this.#listen();
@@ -250,7 +274,7 @@ export class Client implements Connection {
       return;
     }
     this.#pingMs = ping_ms ?? 25_000;
-    this.#acked = pos ?? this.#acked; // the node knows its own
+    if (!this.#opened && this.pos === pos) this.#acked = pos; // the node knows its own position
     if (this.#opened) return; // the next poll
     this.#opened = Date.now();
     this.#advice = retry_ms;
@@ -280,13 +304,15 @@ export class Client implements Connection {
     this.#send?.({ type: "ack", pos: this.pos });
   }
 
-  #probe(): void {
+  /** Ends the connection unless the node answers a ping. */
+  #probe(again = true): void {
     if (this.#timers.has("answer")) return;
     this.#send?.({ type: "ping" });
     const due = Date.now() + answerMs;
     this.#after("answer", answerMs, () => {
       this.#stop("answer");
-      if (Date.now() > due + 1000) this.#probe(); // what has come meanwhile is still to be read
+      // After a sleep the answer may be unread. In a throttled tab every timer is late, so ask only once more.
+      if (again && Date.now() > due + 1000) this.#probe(false);
       else this.#lost(1006, "silence");
     });
   }
@@ -294,31 +320,69 @@ export class Client implements Connection {
   /** Has the line go on with a new token before the present one ends. */
   #renewIn(ttl?: number): void {
     if (!ttl || !this.#send) return;
-    const early = Math.min(ttl / 2, 30_000 * (1 + Math.random()));
-    this.#after("token", Math.min(ttl - early, foreverMs), () => this.#login());
+    const margin = Math.min(ttl / 2, 30_000 * (1 + Math.random()));
+    const attempt = (): void => {
+      this.#after("token", 5000, attempt); // unless this login succeeds
+      void this.#login();
+    };
+    this.#after("token", Math.min(ttl - margin, foreverMs), attempt);
+  }
+
+  /** Logs in with a new token, which may have more rights. Callers at the same time share the token. */
+  async #refresh(): Promise<boolean> {
+    if (!this.#options.token) return false;
+    await (this.#refreshing ??= new Promise<void>(resolve => {
+      const done = this.#await(++this.#commands, () => { resolve(); });
+      this.#after("refresh", refreshMs, done);
+      void this.#login().then(done);
+    }).then(() => { this.#refreshing = undefined; }));
+    return true;
   }
 
   async #login(): Promise<void> {
-    this.#after("token", 5000, () => this.#login()); // unless this one does
+    const { signal } = this.#line;
+    let answer: Frame;
     try {
-      if (!await this.#renew(this.#line.signal)) return;
-    } catch {
+      if (!this.#early && !await this.#renew(signal)) return;
+      answer = await this.#ask({ type: "login", token: this.#token });
+    } catch (error) {
+      answer = { code: "token", message: `cannot renew the token: ${error}` };
+    }
+    if (signal.aborted) return;
+    this.#early = early(answer.message);
+    if (answer.code) {
+      this.#report(answer);
       return;
     }
-    const answer = await this.#ask({ type: "login", token: this.#token });
-    if (answer?.type !== "ok") return;
     this.#stop("token");
     this.#renewIn(answer.ttl_ms);
   }
 
-  #ask(command: object): Promise<Frame> | undefined {
-    if (!this.#opened || !this.#send) return undefined;
-    const ref = ++this.#commands;
-    this.#send({ ...command, ref });
-    return new Promise(resolve => this.#answers.set(ref, answer => {
+  /** Sends a command. Always resolves: with the node's answer, or with an error of the client. */
+  #ask(command: object): Promise<Frame> {
+    return new Promise(resolve => {
+      if (!this.#opened || !this.#send) {
+        resolve(unsent(this.#opened ? "no_websocket" : "no_connection"));
+        return;
+      }
+      const ref = ++this.#commands;
+      try {
+        this.#send({ ...command, ref });
+        this.#await(ref, resolve);
+      } catch (error) {
+        resolve({ code: "bad_json", message: String(error) });
+      }
+    });
+  }
+
+  /** Calls f with the answer to a command, or when the connection ends. Returns a function that ends the wait. */
+  #await(ref: number, f: (answer: Frame) => void): () => void {
+    const done = (answer: Frame = {}): void => {
       this.#answers.delete(ref);
-      resolve(answer);
-    }));
+      f(answer);
+    };
+    this.#answers.set(ref, done);
+    return () => { done(); };
   }
 
   /** The line has ended: comes back after a while, unless the node says not to. */
@@ -334,6 +398,7 @@ export class Client implements Connection {
     } else if (this.#urls[0] === this.#at) {
       this.#urls.shift();
     }
+    if (code === 4000 && early(reason)) code = 1006;
     const refused = this.#token && (code === 4000 || code === 4201);
     if (refused) this.#token = "";
     if (refused && !this.#fresh) {
@@ -352,8 +417,9 @@ export class Client implements Connection {
   }
 
   /** Ends it for good. What has arrived is still handled. */
-  #end(why: Why): void {
+  #end(why?: Why): void {
     this.#hangUp();
+    this.#groups.close();
     this.#life.abort();
     this.#set("closed", why);
   }

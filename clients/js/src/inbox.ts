@@ -1,3 +1,4 @@
+import { rethrow } from "./errors.js";
 import type { Frame } from "./lines.js";
 
 const most = 1000; // that wait for a handler
@@ -6,6 +7,7 @@ const most = 1000; // that wait for a handler
 export class Inbox {
   #waiting: Frame[] = [];
   #busy = false;
+  #failed = false; // a handler has failed, and pos stays before its frame
   #newest: string; // position of what was added
 
   /** @param pos behind the last frame that was handled */
@@ -32,9 +34,10 @@ export class Inbox {
         const result = this.handle(frame) as Promise<unknown> | undefined;
         if (result?.then) await result; // what comes at once is handled at once
       } catch (error) {
-        queueMicrotask(() => { throw error; }); // the application's, not ours
+        this.#failed ||= !!frame.pos;
+        rethrow(error);
       }
-      this.pos = frame.pos ?? this.pos;
+      if (!this.#failed) this.pos = frame.pos ?? this.pos;
     }
     this.#busy = false;
   }

@@ -47,10 +47,15 @@ export interface Presence {
   user: string;
 }
 
+/** An error from the client or the node. README.md lists the codes. */
+export interface PushError extends Error {
+  code: string;
+}
+
 /**
- * Handlers are called one after the other. If one returns a promise, up to 1,000 messages wait
- * until it settles; beyond them there is a gap. What a handler throws is an uncaught error, as with
- * any event, and the next message comes.
+ * Handlers are called one after the other. If a handler returns a promise, up to 1,000 messages wait
+ * until it settles; beyond them there is a gap. An error that a handler throws is uncaught, as with
+ * any event, and the next message comes. The failed message is not acknowledged: `pos` stays before it.
  */
 export interface Options {
   /**
@@ -61,6 +66,11 @@ export interface Options {
   onMessage(message: Message): unknown;
   onGap?(gap: Gap): unknown;
   onPresence?(presence: Presence): unknown;
+  /**
+   * Receives the errors that belong to no call and leave the connection open, such as a group of the
+   * token that was not joined or a token that could not be renewed. The default is `console.error`.
+   */
+  onError?(error: PushError): void;
   /** Called at once when the state changes; not for `close()`. */
   onState?(state: State, why?: Why): void;
   /** Where to go on: the `pos` of an earlier connection of the same user. */
@@ -87,8 +97,9 @@ export interface Connection {
   /** Position behind the last message that was handled. Keep it to go on after a reload. */
   readonly pos: string;
   /**
-   * Joins a group, again after each reconnection. Resolves when messages to it arrive, so fetch
-   * what was before then; rejects when the token does not allow it.
+   * Joins a group, and again after each reconnection. Resolves when messages to the group arrive, so
+   * fetch the earlier state then. Rejects with a `PushError` if even a new token does not allow the
+   * group, if there is no WebSocket, or if the connection is closed.
    */
   readonly bind: (group: string) => Promise<void>;
   readonly unbind: (group: string) => void;

@@ -1,4 +1,5 @@
 // A line brings frames from the node and ends once: a WebSocket, or the answer to a request.
+import { refusal } from "./errors.js";
 import type { SocketClass } from "./index.js";
 
 /** What a node sends, with the fields of all frames. */
@@ -29,7 +30,13 @@ export interface Events {
 /** Opens a WebSocket until the signal; returns how to send a command. */
 export function openSocket(Socket: SocketClass, url: string, token: string, signal: AbortSignal, on: Events): (command: object) => void {
   const socket = new Socket(url.replace(/^http/, "ws"), token ? ["push.v1", "push.token." + token] : ["push.v1"]);
-  socket.onmessage = (event: { data: string }) => { on.frame(JSON.parse(event.data) as Frame); };
+  socket.onmessage = (event: { data: string }) => {
+    try {
+      on.frame(JSON.parse(event.data) as Frame);
+    } catch (error) { // a proxy has written it
+      on.end(1006, String(error));
+    }
+  };
   socket.onclose = (event: { code: number; reason: string }) => { on.end(event.code, event.reason); };
   socket.onerror = () => undefined; // its end follows
   signal.addEventListener("abort", () => { socket.close(); });
@@ -40,19 +47,25 @@ export function openSocket(Socket: SocketClass, url: string, token: string, sign
 export async function request(fetch: typeof globalThis.fetch, url: string, token: string, signal: AbortSignal, on: Events): Promise<void> {
   try {
     const answer = await fetch(url, { signal, headers: token ? { authorization: "Bearer " + token } : {} });
-    if (!answer.ok || !answer.body) {
-      const { code, error } = await answer.json() as { code: string; error: string };
-      on.end(closeCode(answer.status, code), `${code}: ${error}`);
+    if (answer.ok) {
+      await eachLine(answer, line => { on.frame(JSON.parse(line) as Frame); });
       return;
     }
-    await eachLine(answer.body, line => { on.frame(JSON.parse(line) as Frame); });
+    const refused = await refusal(answer);
+    if (refused) on.end(closeCode(answer.status, refused.code), `${refused.code}: ${refused.error}`);
+    else on.end(answer.status === 401 ? 4201 : 1006, `HTTP ${answer.status} from a proxy`); // a proxy may check tokens too
   } catch (error) { // also an answer that is no node's
     on.end(1006, String(error));
   }
 }
 
 /** Calls f with each line as it comes; a last one without its end is none. */
-export async function eachLine(body: ReadableStream<Uint8Array>, f: (line: string) => void): Promise<void> {
+export async function eachLine(response: Response, f: (line: string) => void): Promise<void> {
+  const { body } = response;
+  if (!body?.getReader) { // React Native has the body only as a whole
+    (await response.text()).split("\n").slice(0, -1).forEach(f);
+    return;
+  }
   const decoder = new TextDecoder();
   let rest = "";
   for (const reader = body.getReader(); ;) {

@@ -1,4 +1,5 @@
 // For back ends: sends messages to nodes, each once, whatever happens to the line.
+import { failure, refusal } from "./errors.js";
 import { eachLine } from "./lines.js";
 
 export interface Message {
@@ -41,8 +42,8 @@ export interface Options {
 
 export interface Publisher {
   /**
-   * Sends a message, behind all before it. Rejects with a `code` of docs/protocol.md if the node refuses it,
-   * `unreachable` if no node has taken it for 45 s, `busy` if 10,000 are unanswered.
+   * Sends a message after all earlier ones. Rejects with the node's `code` if the node refuses the message,
+   * `unreachable` if no node has taken it for 45 s, `busy` if 10,000 are unanswered, and `bad_json` if it is not JSON.
    */
   readonly send: (message: Message) => Promise<Result>;
   /** Resolves when at most so many messages are unanswered: before the end, or before the next of very many. */
@@ -63,21 +64,24 @@ interface Waiting {
 
 interface Answer extends Partial<Result> { line?: number; id?: string; code?: string; error?: string }
 
-const failure = (code: string, message: string): Error => Object.assign(new Error(message), { code });
+/** A prefix for ids that no other publisher has. Jest's jsdom and React Native lack `crypto.randomUUID`. */
+const uniqueName = (): string =>
+  (globalThis as { crypto?: Partial<Crypto> }).crypto?.randomUUID?.().slice(0, 13) ?? Date.now().toString(36) + Math.random().toString(36).slice(2);
 
 /**
  * @param nodes addresses of the server API, such as `http://127.0.0.1:7401`. Of several of one fleet the next
  * is taken when one does not answer.
  */
 export function publisher(nodes: string | string[], options: Options = {}): Publisher {
-  const sender = new Sender([nodes].flat(), options);
+  const sender = new Sender([nodes].flat().map(node => node.replace(/\/+$/, "")), options);
   return { send: message => sender.send(message), flush: atMost => sender.flush(atMost) };
 }
 
 class Sender {
   readonly #waiting = new Set<Waiting>();
   readonly #flushing = new Set<{ atMost: number; resolve: () => void }>();
-  readonly #name = crypto.randomUUID().slice(0, 13);
+  readonly #name = uniqueName();
+  #atOnce = atOnce; // less after a proxy has refused a request as too large
   #sent = 0;
   #node = 0;
   #running = false;
@@ -86,7 +90,13 @@ class Sender {
 
   async send(message: Message): Promise<Result> {
     if (this.#waiting.size >= most) throw failure("busy", `${most} messages are unanswered: await flush(${most / 2}) before the next`);
-    const line = JSON.stringify({ id: `${this.#name}:${++this.#sent}`, ...message }) + "\n";
+    if (!this.nodes.length) throw failure("unreachable", "the publisher has no node: give it at least one address");
+    let line: string;
+    try {
+      line = JSON.stringify({ ...message, id: message.id ?? `${this.#name}:${++this.#sent}` }) + "\n";
+    } catch (error) {
+      throw failure("bad_json", `the message cannot be written as JSON: ${error}`);
+    }
     return new Promise((resolve, reject) => {
       this.#waiting.add({ line, until: Date.now() + patienceMs, again: false, resolve, reject });
       if (!this.#running) void this.#run();
@@ -102,9 +112,9 @@ class Sender {
     this.#running = true;
     await Promise.resolve(); // what is sent at once goes together
     for (let tries = 0; this.#waiting.size;) {
-      const batch = [...this.#waiting].slice(0, atOnce);
+      const batch = [...this.#waiting].slice(0, this.#atOnce);
       try {
-        await this.#post(batch);
+        await withTimeout(patienceMs / 3, signal => this.#post(batch, signal));
         tries = 0;
       } catch (error) {
         for (const message of batch) message.again = true;
@@ -119,23 +129,21 @@ class Sender {
   }
 
   /** Throws what is worth another try. */
-  async #post(batch: Waiting[]): Promise<void> {
+  async #post(batch: Waiting[], signal: AbortSignal): Promise<void> {
     const { token, fetch = globalThis.fetch } = this.options;
     const bearer = typeof token === "function" ? await token() : token;
     const answer = await fetch(`${this.nodes[this.#node]}/v1/publish?results=each`, {
       method: "POST",
       body: batch.map(message => message.line).join(""),
       headers: bearer ? { authorization: `Bearer ${bearer}` } : {},
-      signal: AbortSignal.timeout(patienceMs / 3),
+      signal,
     });
-    if (!answer.ok || !answer.body) {
-      const { code, error } = await answer.json() as { code: string; error: string };
-      if (answer.status === 429 || answer.status === 503) throw failure(code, error);
-      for (const message of batch) this.#settle(message, failure(code, error));
+    if (!answer.ok) {
+      await this.#refused(batch, answer);
       return;
     }
     let end = "the answer has ended early";
-    await eachLine(answer.body, text => {
+    await eachLine(answer, text => {
       const { line, id, code, error, ...result } = JSON.parse(text) as Answer;
       const message = line && batch[line - 1];
       if (result.dropped?.["store"] ?? result.dropped?.["draining"]) end = "the node stops, or cannot store"; // who had it does not get it again
@@ -145,6 +153,19 @@ class Sender {
     if (batch.some(message => this.#waiting.has(message))) throw new Error(end);
   }
 
+  /** Rejects the messages if the refusal is final, and throws if another attempt may work. */
+  async #refused(batch: Waiting[], answer: Response): Promise<void> {
+    const { status } = answer;
+    if (status === 413 && batch.length > 1) {
+      this.#atOnce = batch.length >> 1;
+      return;
+    }
+    const refused = await refusal(answer) ?? (status === 413 ? { code: "oversize", error: "a proxy refuses the message as too large" } : undefined);
+    if (!refused) throw new Error(`HTTP ${status} from a proxy`);
+    if (status === 429 || status === 503) throw failure(refused.code, refused.error);
+    for (const message of batch) this.#settle(message, failure(refused.code, refused.error));
+  }
+
   #settle(message: Waiting, result: Result | Error): void {
     if (!this.#waiting.delete(message)) return;
     if (result instanceof Error) message.reject(result);
@@ -152,6 +173,23 @@ class Sender {
     for (const flushing of this.#flushing) {
       if (this.#waiting.size <= flushing.atMost && this.#flushing.delete(flushing)) flushing.resolve();
     }
+  }
+}
+
+/** Rejects after so long, even if the work ignores its signal, as a function for tokens may. */
+async function withTimeout(ms: number, work: (signal: AbortSignal) => Promise<void>): Promise<void> {
+  const controller = new AbortController();
+  let timer: ReturnType<typeof setTimeout> | undefined;
+  const late = new Promise<never>((_, reject) => {
+    timer = setTimeout(() => {
+      reject(new Error(`no token or no response within ${ms / 1000} s`));
+      controller.abort();
+    }, ms);
+  });
+  try {
+    await Promise.race([work(controller.signal), late]);
+  } finally {
+    clearTimeout(timer);
   }
 }
 

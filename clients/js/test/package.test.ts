@@ -40,7 +40,14 @@ test("the package", async t => {
   });
   await t.test("is in order for bundlers and for TypeScript", () => {
     run(installed, bin("publint"), "--strict");
-    run(dir, bin("attw"), tarball, "--profile", "esm-only");
+    run(dir, bin("attw"), tarball);
+  });
+  await t.test("loads as CommonJS, also by a resolver that ignores exports", () => {
+    const script = `for (const name of ["pushfleet", "./node_modules/pushfleet/"]) {
+      console.log(typeof require(name).connect, typeof require(name.replace(/\\/?$/, "/publish")).publisher);
+    }`;
+    const flags = process.allowedNodeEnvironmentFlags.has("--experimental-require-module") ? ["--no-experimental-require-module"] : [];
+    assert.equal(run(dir, "node", ...flags, "--input-type=commonjs", "-e", script), "function function\n".repeat(2));
   });
   await t.test("runs in Node, with types that need no browser's", () => {
     writeFileSync(join(dir, "page.ts"), page);

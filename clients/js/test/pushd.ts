@@ -16,9 +16,9 @@ export const needsNode = existsSync(program) ? {} : { skip: "no bin/pushd: make 
 const secret = "a secret of the tests, long enough";
 
 /** A token of a user that ends after so many seconds. */
-export function sign(sub: string, seconds: number): string {
+export function sign(sub: string, seconds: number, claims: object = {}): string {
   const part = (value: object): string => Buffer.from(JSON.stringify(value)).toString("base64url");
-  const text = `${part({ alg: "HS256" })}.${part({ sub, exp: Date.now() / 1000 + seconds })}`;
+  const text = `${part({ alg: "HS256" })}.${part({ sub, exp: Date.now() / 1000 + seconds, ...claims })}`;
   return `${text}.${createHmac("sha256", secret).update(text).digest("base64url")}`;
 }
 

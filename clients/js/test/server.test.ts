@@ -123,6 +123,15 @@ test("stored messages wait for their user, and do not come again", needsNode, as
   assert.deepEqual([first.seen, second.seen], [[1, 2], [3]]);
 });
 
+test("a token whose nbf is a moment ahead connects", needsNode, async t => {
+  const node = await Pushd.start(t, "--auth", "jwt", "--auth-jwt-hs256-secret-file", "SECRET", "--auth-jwt-leeway", "0s");
+  await Promise.all(Object.values(ways).map(async options => {
+    const c = client(t, node.clients, { ...options, token: () => sign("ann", 600, { nbf: Date.now() / 1000 + 1.5 }) });
+    await until("open or closed", () => c.state === "open" || c.state === "closed");
+    assert.equal(c.state, "open");
+  }));
+});
+
 test("a proxy that lets no WebSocket through", needsNode, async t => {
   const node = await Pushd.start(t);
   class Shut extends WebSocket {

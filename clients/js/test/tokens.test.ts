@@ -119,7 +119,7 @@ test("what no WebSocket takes is asked for again", inWorld(async w => {
 
 test("a connection is kept by a new token before the old one ends", inWorld(async w => {
   const t = tokens("t1", new Error("no network"), "bad");
-  await w.connect({ token: () => t.token() }).clock.pass(0);
+  await w.connect({ token: () => t.token(), onError: () => undefined }).clock.pass(0);
   w.socket.hello({ ttl_ms: 3600_000, ping_ms: 1e9 });
   await w.clock.pass(3600_000 - 60_000);
   assert.equal(t.asked, 1);

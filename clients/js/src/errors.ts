@@ -1,0 +1,19 @@
+/** An error with a code that programs can branch on. */
+export const failure = (code: string, message: string): Error & { code: string } => Object.assign(new Error(message), { code });
+
+/** Throws an error of the application where it is reported as uncaught, without unwinding the client. */
+export function rethrow(error: unknown): void {
+  queueMicrotask(() => { throw error; });
+}
+
+/** The body of a request that a node has refused. */
+export interface Refusal {
+  code: string;
+  error: string;
+}
+
+/** Returns the refusal in a response, or undefined if a proxy wrote the response. */
+export async function refusal(response: Response): Promise<Refusal | undefined> {
+  const body = await response.json().catch(() => undefined) as Partial<Record<keyof Refusal, unknown>> | null | undefined;
+  return typeof body?.code === "string" && /^[a-z_]+$/.test(body.code) && typeof body.error === "string" ? body as Refusal : undefined;
+}
