@@ -22,7 +22,7 @@ JS = clients/js
 # The browser and proxy tests have a target of their own.
 packages = $(shell $(GO) list ./... | grep -v '/e2e')
 
-.PHONY: all help build check lint test test-kernels unit race js bench bench-million bench-keeper fuzz e2e soak soak-keeper soak-fleet run chat orders package image install clean deps gen dashboards-png
+.PHONY: all help build check lint test test-kernels unit race js bench bench-million bench-keeper fuzz e2e soak soak-keeper soak-fleet run chat orders package image install clean deps gen gen-docs dashboards-png
 
 all: check build unit ## format check, vet, build and tests without a browser
 
@@ -131,6 +131,9 @@ install: build ## into PREFIX (/usr/local), with completions
 gen: ## what is generated and committed: dashboards, eBPF objects (clang-14)
 	$(GO) run ./dashboards/generate dashboards
 	@scripts/gen-bpf.sh
+
+gen-docs: build ## docs/reference, from the built programs (needs root)
+	GEN_DOCS=1 BIN=$(CURDIR)/bin $(GO) test -tags e2e -count=1 -run TestReference ./docs/e2e
 
 dashboards-png: build $(RENDER)/node_modules/.package-lock.json ## pictures of the dashboards, from a fleet that runs for 3 minutes
 	BIN=$(CURDIR)/bin DASHBOARDS_PNG=$(CURDIR)/dashboards/png $(GO) test -tags e2e -count=1 -run TestPictures ./dashboards/e2e
