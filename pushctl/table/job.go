@@ -21,7 +21,11 @@ func JobBar(j *pushdapi.Job) string {
 
 // Job tells what has become of one so far.
 func Job(j *pushdapi.Job) []string {
-	return []string{fmt.Sprintf("%s is %s: %s of %s, %s", Safe(j.ID), Safe(j.State), units.Count(j.Sent), units.Plural(int64(j.Users), "user"), Result(&j.Result))}
+	lines := []string{fmt.Sprintf("%s is %s: %s of %s, %s", Safe(j.ID), Safe(j.State), units.Count(j.Sent), units.Plural(int64(j.Users), "user"), Result(&j.Result))}
+	if j.Skipped > 0 {
+		lines = append(lines, units.Plural(int64(j.Skipped), "member")+" of the group skipped: not covered by the token")
+	}
+	return lines
 }
 
 // Jobs lists them.
