@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -114,7 +113,7 @@ func New(cfg config.Config, log *slog.Logger) (*Node, error) { return newNode(cf
 
 func newNode(cfg config.Config, log *slog.Logger, h *heir) (*Node, error) {
 	n := &Node{cfg: cfg, log: log, stop: make(chan struct{}), left: make(chan struct{}), restart: make(chan string, 1), loops: cfg.Loops, heir: h,
-		asked: map[*reactor.Listener]string{}, epoch: strconv.FormatInt(time.Now().UnixMilli(), 36)}
+		asked: map[*reactor.Listener]string{}, epoch: push.NewEpoch()}
 	if h != nil {
 		n.epoch, n.started = h.Epoch, h.Started
 	}

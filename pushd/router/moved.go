@@ -2,6 +2,8 @@ package router
 
 import (
 	"slices"
+
+	"github.com/pushfleet/pushfleet/internal/push"
 )
 
 // A node that has a ring of a user gets all his messages, also when he has left. So for who comes
@@ -63,8 +65,8 @@ const aliasesMax = 8
 func (s *shard) locate(ring uint32, q *Recall) (a alias, ok bool) {
 	g := &s.rings[ring]
 	a = alias{first: g.first(), pos: g.pos}
-	if q.Epoch != s.r.epoch {
-		i := slices.IndexFunc(s.aliases[ring], func(a alias) bool { return a.epoch == q.Epoch })
+	if !push.SameEpoch(q.Epoch, s.r.epoch) {
+		i := slices.IndexFunc(s.aliases[ring], func(a alias) bool { return push.SameEpoch(q.Epoch, a.epoch) })
 		if i < 0 {
 			return a, false
 		}
