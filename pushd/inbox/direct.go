@@ -3,6 +3,7 @@ package inbox
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"fmt"
 	"strconv"
 	"time"
@@ -49,11 +50,18 @@ func (r *reading) direct(stream string, ask []byte, each func(m *nats.Msg, seq u
 	}
 }
 
-// lags tells that the replica which has answered may lack something from a position on:
-// any of them does, and only the leader knows all.
-func (r *reading) lags(subject string, from uint64) bool {
-	m, err := r.b.Conn.Request("$JS.API.STREAM.MSG.GET."+streamMessages, fmt.Appendf(nil, `{"next_by_subj":%q,"seq":%d}`, subject, from), readMax)
-	return err != nil || !bytes.Contains(m.Data, []byte(`"err_code":10037`)) // no such message; a stream that is away is a 404 too
+// lags asks the leader whether a replica's answer lacks a message after a position. If so, the
+// answer is complete up to whole.
+func (r *reading) lags(subject string, after uint64) (whole uint64, lags bool) {
+	m, err := r.b.Conn.Request("$JS.API.STREAM.MSG.GET."+streamMessages, fmt.Appendf(nil, `{"next_by_subj":%q,"seq":%d}`, subject, after+1), readMax)
+	if err != nil {
+		return after, true
+	}
+	var next struct{ Message struct{ Seq uint64 } }
+	if json.Unmarshal(m.Data, &next) == nil && next.Message.Seq > after {
+		return next.Message.Seq - 1, true
+	}
+	return after, !bytes.Contains(m.Data, []byte(`"err_code":10037`)) // no such message; a stream that is away is a 404 too
 }
 
 // leaderHas tells whether the leader has written all up to a position. The replica that this node

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"maps"
 	"sync"
 	"time"
 )
@@ -60,6 +61,13 @@ func (f *floors) set(user string, to floor) {
 		default:
 		}
 	}
+}
+
+// forgetAfter drops the unwritten floors that lie after a position.
+func (f *floors) forgetAfter(seq uint64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	maps.DeleteFunc(f.dirty, func(_ string, at floor) bool { return at.Seq > seq })
 }
 
 func (f *floors) run(ctx context.Context) {

@@ -40,6 +40,8 @@ type follows struct {
 	created time.Time     // the stream
 	last    atomic.Uint64 // newest record that was read
 	changed chan struct{}
+	loaded  atomic.Bool // all records that existed at the start were read
+	stale   atomic.Bool // the store was rewound: read all records again
 }
 
 func (f *follows) init(b *Inbox) {
@@ -61,6 +63,9 @@ type record struct {
 func (b *Inbox) Follows(user string) []string {
 	return b.follows.of(b.follows.secret.Sum([]byte(user)))
 }
+
+// FollowsLoaded reports whether Follows is complete. Until then it may leave groups out.
+func (b *Inbox) FollowsLoaded() bool { return b.follows.loaded.Load() }
 
 func (f *follows) of(user uint64) (groups []string) {
 	f.mu.RLock()
@@ -124,9 +129,11 @@ func (f *follows) tidy() {
 func (f *follows) run(ctx context.Context) {
 	t := &tail{b: f.b, stream: streamFollows, last: &f.last, each: f.came}
 	for ctx.Err() == nil {
-		if f.b.ready.Load() {
-			f.read(ctx, t)
+		if !f.b.ready.Load() {
+			sleep(ctx, 4*readyPoll)
+			continue
 		}
+		f.read(ctx, t)
 		sleep(ctx, again)
 	}
 }
@@ -137,17 +144,20 @@ func (f *follows) read(ctx context.Context, t *tail) {
 		return
 	}
 	t.giving.Lock()
-	if f.another(s.CachedInfo(), f.last.Load()) {
+	if f.stale.Swap(false) || f.another(s.CachedInfo(), f.last.Load()) {
 		f.mu.Lock()
 		f.clear()
 		f.mu.Unlock()
 	}
 	had := f.last.Load()
 	f.created, f.late = s.CachedInfo().Created, s.CachedInfo().State.LastSeq > had
+	if !f.late || s.CachedInfo().State.Msgs == 0 {
+		f.loaded.Store(true)
+	}
 	t.giving.Unlock()
 	t.run(ctx, func(info *jetstream.StreamInfo) bool {
 		defer func() { had = f.last.Load() }()
-		return !f.another(info, had)
+		return !f.stale.Load() && !f.another(info, had)
 	})
 }
 
@@ -159,6 +169,9 @@ func (f *follows) another(info *jetstream.StreamInfo, had uint64) bool {
 
 // came takes a record.
 func (f *follows) came(msg jetstream.Msg, meta *jetstream.MsgMetadata) {
+	if meta.NumPending == 0 {
+		defer f.loaded.Store(true)
+	}
 	name, ok := readName(nil, strings.TrimPrefix(msg.Subject(), subjectFollows))
 	var now record
 	if !ok || json.Unmarshal(msg.Data(), &now) != nil {

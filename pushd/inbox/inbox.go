@@ -59,6 +59,9 @@ type Config struct {
 	// late: it may have been so before the inbox has heard of it. It must not wait; nil:
 	// nobody asks.
 	Followed func(user string, in, out []string, late bool)
+	// Rewound reports that the store no longer has the messages after a position that Arrived was
+	// given, and will use their numbers again. It must not wait; it may be nil.
+	Rewound func(to uint64)
 }
 
 // Message is one that is stored. Its parts are the callee's until it returns.
@@ -84,6 +87,9 @@ type Inbox struct {
 	adjusted adjustment // belongs to the goroutine that runs follow
 
 	surveying sync.Mutex
+
+	arriving atomic.Uint64 // the message that Arrived is being given, or was given last
+	storedAt atomic.Int64  // the store's time of the newest message that was read, ns since 1970
 
 	ready atomic.Bool
 	last  atomic.Uint64 // newest message that Arrived was given
@@ -165,7 +171,11 @@ const again = time.Second
 // follow opens the streams, as soon as there is a store, and reads on.
 func (b *Inbox) follow(ctx context.Context) {
 	var m Message
-	t := &tail{b: b, stream: streamMessages, last: &b.last, each: func(msg jetstream.Msg, at *jetstream.MsgMetadata) { b.arrived(&m, msg, at.Sequence.Stream) }}
+	t := &tail{b: b, stream: streamMessages, last: &b.last, each: func(msg jetstream.Msg, at *jetstream.MsgMetadata) {
+		b.storedAt.Store(max(b.storedAt.Load(), at.Timestamp.UnixNano()))
+		b.arrived(&m, msg, at.Sequence.Stream)
+	}}
+	t.check = func(ctx context.Context) error { return b.checkHistory(ctx, t) }
 	told := false
 	for ctx.Err() == nil {
 		err := b.open(ctx)
@@ -206,7 +216,7 @@ func (b *Inbox) open(ctx context.Context) error {
 		return errNoLeader
 	}
 	b.note(info)
-	if last := b.last.Load(); last == 0 || last > info.State.LastSeq { // the latter of a store that is lost
+	if last := b.last.Load(); last == 0 {
 		if last = info.State.LastSeq; !b.Since.IsZero() && info.State.Msgs > 0 && info.State.LastTime.After(b.Since) {
 			_, next, err := b.fromLeader(ctx, streamMessages, fmt.Appendf(nil, `{"next_by_subj":">","start_time":%q}`, b.Since.UTC().Format(time.RFC3339Nano)))
 			if bad, ok := errors.AsType[*jetstream.APIError](err); err != nil && (!ok || bad.Code != 400) { // of a NATS that cannot tell
@@ -265,6 +275,7 @@ func (b *Inbox) arrived(m *Message, msg jetstream.Msg, seq uint64) {
 		if m.Group {
 			b.heard.note(m.To, m.Seq)
 		}
+		b.arriving.Store(seq) // a client that joins from here on is not handed the message, and must read it
 		b.Arrived(m)
 	}
 	b.last.Store(seq)

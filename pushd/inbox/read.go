@@ -22,6 +22,8 @@ type Ask struct {
 	Floor bool         // it has told none: what it has not acknowledged, and all behind After if that is given
 	Came  uint64       // with Floor: Last when the client came. It gets what is behind that, whoever has acknowledged it
 	Got   func(*Batch) // called once, from another goroutine
+
+	rechecked bool // see pastEnd
 }
 
 // Stand-ins for Ask.Came, where the inbox was not open yet. Positions are far larger.
@@ -38,6 +40,7 @@ type Batch struct {
 	Waiting  int64     // how many there were behind From
 	More     bool      // there are others behind the last one
 	Missed   bool      // something behind the position is not kept any more
+	Rewound  bool      // the store ends before Ask.After: it was lost or restored. From is where to continue, and nothing else is set
 	Err      error
 }
 
@@ -155,7 +158,6 @@ type question struct {
 	upto  uint64
 	first uint64 // oldest message that was kept when all had been read
 	got   *Batch
-	lags  bool // who has answered may not know all
 }
 
 // part is the messages of one user or group in an answer.
@@ -166,6 +168,8 @@ type part struct {
 	bytes    int
 	last     uint64 // position of the newest of messages
 	more     bool   // there are others behind last
+	lags     bool   // the replica that answered may lack messages after whole
+	whole    uint64
 }
 
 // begin finds out from where a question is to be answered; nil if it cannot be.
@@ -173,8 +177,16 @@ func (r *reading) begin(a Ask, floorOf func(string) (floor, error)) *question {
 	q := &question{Ask: a, got: &Batch{From: a.After}}
 	if !r.b.ready.Load() {
 		q.got.Err = ErrStore
+	} else if !a.Floor && !a.Look && r.pastEnd(a) {
+		return nil
 	} else if a.Floor {
 		q.low, q.got.Err = floorOf(a.To)
+		if q.got.Err == nil {
+			var stored bool
+			if stored, q.got.Err = r.b.reaches(q.low.Seq); !stored {
+				q.low = floor{} // acknowledged in a store that is gone
+			}
+		}
 		if q.got.From = q.low.Seq; a.After > 0 {
 			q.got.From = min(a.After, q.low.Seq)
 		}
@@ -191,7 +203,7 @@ func (r *reading) begin(a Ask, floorOf func(string) (floor, error)) *question {
 		a.Got(q.got)
 		return nil
 	}
-	q.upto = r.b.last.Load()
+	q.upto = max(r.b.last.Load(), r.b.arriving.Load())
 	if a.All == nil {
 		q.parts = []part{{subject: subjectOf(a.Group, []byte(a.To))}}
 	}
@@ -234,7 +246,7 @@ func (r *reading) end(q *question) {
 		r.trim(q, &q.parts[i])
 	}
 	q.gather()
-	if got.More = got.More || q.lags; !got.More {
+	if !got.More {
 		got.Upto = q.upto
 		if n := len(got.Messages); n > 0 {
 			got.Upto = max(q.upto, got.Messages[n-1].Seq)
@@ -277,7 +289,9 @@ func (r *reading) weigh(q *question, p *part) (err error) {
 		r.b.count.heavy.Add(uint64(over))
 	}
 	*p = part{subject: p.subject}
-	return r.load(p, seqs[over-1], batchBytes/len(q.parts))
+	err = r.load(p, seqs[over-1], batchBytes/len(q.parts))
+	p.lags, p.whole = r.b.Replicas > 1, p.last
+	return err
 }
 
 // trim leaves out the oldest messages of a user or group that are too many.
@@ -295,11 +309,12 @@ func (r *reading) trim(q *question, p *part) {
 }
 
 // gather brings the messages of all parts into one order, as far as none can be missing
-// in between.
+// in between. An answer for groups ends where the node's own reading of the stream ends: a
+// group that was left out as silent may have messages after that.
 func (q *question) gather() {
 	got := q.got
-	if len(q.parts) == 1 {
-		got.Messages, got.More = q.parts[0].messages, q.parts[0].more
+	if q.All == nil {
+		got.Messages, got.More = q.parts[0].messages, q.parts[0].more || q.parts[0].lags
 		return
 	}
 	upto := q.upto
@@ -308,6 +323,9 @@ func (q *question) gather() {
 		got.Messages = append(got.Messages, p.messages...)
 		if p.more {
 			upto, got.More = min(upto, p.last), true
+		}
+		if p.lags && p.whole < q.upto {
+			upto, got.More = min(upto, p.whole), true
 		}
 	}
 	slices.SortFunc(got.Messages, func(a, b Message) int { return cmp.Compare(a.Seq, b.Seq) })
@@ -327,14 +345,16 @@ func (q *question) gather() {
 
 // answer answers a question by itself.
 func (r *reading) answer(q *question) {
-	q.lags = r.b.Replicas > 1 && len(q.parts) > 0 && !r.leaderHas(q.upto)
+	leaderLags := r.b.Replicas > 1 && len(q.parts) > 0 && !r.leaderHas(q.upto)
 	for i := range q.parts {
 		p := &q.parts[i]
 		if q.got.Err = r.load(p, q.got.From, batchBytes/len(q.parts)); q.got.Err != nil {
 			break
 		}
 		if !p.more && r.b.Replicas > 1 {
-			q.lags = q.lags || r.lags(p.subject, max(q.got.From, p.last)+1)
+			if p.whole, p.lags = max(q.got.From, p.last), true; !leaderLags {
+				p.whole, p.lags = r.lags(p.subject, p.whole)
+			}
 		}
 	}
 	if q.got.Err == nil && len(q.parts) > 0 && q.got.From > 0 {

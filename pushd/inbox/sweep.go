@@ -147,7 +147,7 @@ func (r *reading) sweep(all []*question, s *swept) (alone []*question) {
 			}
 		}
 	}
-	upto, room := r.b.last.Load(), int(r.b.Knobs.Cache.Get())
+	upto, room := max(r.b.last.Load(), r.b.arriving.Load()), int(r.b.Knobs.Cache.Get())
 	more, err := true, error(nil)
 	for more && err == nil {
 		more, err = r.fetch(">", s.upto+1, sweepMessages, sweepBytes, func(raw *nats.Msg, seq uint64) {
@@ -177,7 +177,9 @@ func (r *reading) sweep(all []*question, s *swept) (alone []*question) {
 			continue
 		}
 		q.got.Err, q.upto, q.first = err, min(q.upto, upto), first
-		q.lags = r.b.Replicas > 1 && s.upto < upto
+		for i := range q.parts {
+			q.parts[i].lags, q.parts[i].whole = r.b.Replicas > 1 && s.upto < upto, s.upto
+		}
 		r.end(q)
 	}
 	return alone

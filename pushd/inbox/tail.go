@@ -31,7 +31,8 @@ type tail struct {
 	stream string
 	last   *atomic.Uint64 // newest message that was read; each sets it
 	each   func(jetstream.Msg, *jetstream.MsgMetadata)
-	giving sync.Mutex // held for each
+	check  func(context.Context) error // called before each new consumer; may be nil
+	giving sync.Mutex                  // held for each
 
 	now   *consumer
 	wait  time.Duration // more for the next consumer, after some were not made in time
@@ -111,6 +112,11 @@ func current(c *jetstream.ClusterInfo, server string) bool {
 
 // move goes on with a new consumer on a server that is good. The old one serves until then.
 func (t *tail) move(ctx context.Context, good func(server string) bool) error {
+	if t.check != nil {
+		if err := t.check(ctx); err != nil {
+			return err
+		}
+	}
 	for range draws {
 		c := &consumer{name: rand.Text()}
 		soon, cancel := context.WithTimeout(ctx, again/2+t.wait) // a server that has died says nothing

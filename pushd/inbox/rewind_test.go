@@ -1,0 +1,52 @@
+package inbox
+
+import (
+	"os"
+	"testing"
+	"time"
+)
+
+// An answer for groups must not pass a message that it may lack.
+func TestGroupAnswerEndsWhereItIsComplete(t *testing.T) {
+	f := func(want int, parts ...part) {
+		t.Helper()
+		q := &question{Ask: Ask{All: []string{"a", "b"}}, parts: parts, upto: 10, got: &Batch{}}
+		if q.gather(); len(q.got.Messages) != want {
+			t.Errorf("answer %+v, want %d messages", q.got, want)
+		}
+	}
+	f(1, part{messages: []Message{{Seq: 5}, {Seq: 12}}, last: 12})                           // the node lags
+	f(1, part{messages: []Message{{Seq: 3}, {Seq: 7}}, last: 7}, part{lags: true, whole: 4}) // a replica lags
+}
+
+func TestNewStoreNumbersAboveABusyOne(t *testing.T) {
+	before := uint64(time.Now().UnixMicro())
+	if seq := open(t, newStore(t)).write("u", "", "1").Seq; seq < before || seq >= 1<<53 {
+		t.Errorf("the first message is %d, want at least %d and below 2^53", seq, before)
+	}
+}
+
+func TestRestoredStoreRewindsNodeAndClients(t *testing.T) {
+	s := newStore(t)
+	x := open(t, s)
+	x.write("u", "", "1")
+	s.end()
+	backup := t.TempDir()
+	if err := os.CopyFS(backup, os.DirFS(s.dir)); err != nil {
+		t.Fatal(err)
+	}
+	s.start()
+	x.wait("the store", func() bool { return x.write("u", "a", "2").Err == nil })
+	x.wait("the store", func() bool { return x.write("u", "b", "3").Err == nil })
+	x.hears("u 1", "u 2", "u 3")
+	x.mu.Lock()
+	passed := x.newest
+	x.newest = 0
+	x.mu.Unlock()
+	s.end()
+	s.dir = backup
+	s.start()
+	x.wait("the store", func() bool { return x.write("u", "c", "4").Err == nil })
+	x.hears("u 1", "u 2", "u 3", "u 4")
+	x.wait("a rewind", func() bool { return x.read("u", int64(passed)).Rewound })
+}
