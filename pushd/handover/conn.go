@@ -77,6 +77,7 @@ type Mail struct {
 	Pos      uint32 // in the replay ring, of what was written last
 	Known    bool   // At is
 	Unread   bool   // there may be something behind it
+	Unbound  bool   // the groups that its users follow are still to be joined
 	Marks    []Mark
 	Came     uint64 // how far the inbox was when the client came
 }
@@ -89,7 +90,7 @@ type Mark struct {
 
 func (m *Mail) append(e *Enc) {
 	list := append(make([]uint64, 0, 16), m.User, m.At, m.Sent, uint64(m.Pos), 0)
-	for i, is := range []bool{m.Known, m.Unread} {
+	for i, is := range []bool{m.Known, m.Unread, m.Unbound} {
 		if is {
 			list[4] |= 1 << i
 		}
@@ -109,7 +110,7 @@ func readMail(v []uint64) (m Mail) {
 	if len(v) < 5 {
 		return m
 	}
-	m = Mail{User: v[0], At: v[1], Sent: v[2], Pos: uint32(v[3]), Known: v[4]&1 != 0, Unread: v[4]&2 != 0}
+	m = Mail{User: v[0], At: v[1], Sent: v[2], Pos: uint32(v[3]), Known: v[4]&1 != 0, Unread: v[4]&2 != 0, Unbound: v[4]&4 != 0}
 	for v = v[5:]; len(v) >= 2; v = v[2:] {
 		m.Marks = append(m.Marks, Mark{uint32(v[0]), v[1]})
 	}

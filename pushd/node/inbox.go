@@ -97,7 +97,7 @@ func (r *inboxRoom) open(e *engine.Engine) (*inbox.Inbox, error) {
 	b, err := inbox.New(inbox.Config{Conn: conn, Replicas: copies, Knobs: r.n.knobs.inbox, Log: r.n.log,
 		Outgrown: func() bool { return copies == 1 && e.Together(conn) },
 		Counts:   func() bool { return r.firstStore(e) },
-		Settled:  r.n.publish.Stored, Arrived: r.n.publish.Arrived, From: r.last.Load(), Since: r.since, Followed: r.followed})
+		Settled:  r.n.publish.Stored, Arrived: r.n.publish.Arrived, From: r.last.Load(), Since: r.since, Followed: r.followed, Rewound: r.rewound})
 	if err == nil {
 		err = b.Start()
 	}

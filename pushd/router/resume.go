@@ -105,6 +105,21 @@ func (r *Router) Missed(h push.Handle, head Link, after, before uint32) (missed 
 	return missed, gap
 }
 
+// Continue returns the rest of a replay: the messages for the first user of h after a position.
+// Only the loop that owns h may call it.
+func (r *Router) Continue(h push.Handle, head Link, after uint32) *Resume {
+	q := &Resume{Pos: after}
+	r.walk(h, head, func(s *shard, _ Link, e session) bool {
+		if i := s.users[e.user].ring; i != 0 {
+			s.replay(&s.rings[i], after, q)
+		} else {
+			q.Gap = true
+		}
+		return false
+	})
+	return q
+}
+
 // collect retains the messages on the way from one position up to another. late tells that the
 // time of one was up.
 func (s *shard) collect(g *ring, after, upto uint32) (out []Replay, late, holes bool) {

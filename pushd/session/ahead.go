@@ -278,6 +278,7 @@ func (t *Table) takeOverEnd(record []byte) error {
 func (t *Table) forget(slot uint32) {
 	c := &t.conns[slot]
 	t.members.leave(slot, c)
+	delete(t.out.replaying, slot)
 	t.strip(slot)
 	t.Cols.ClearSlot(slot)
 	c.state = StateFree

@@ -105,6 +105,7 @@ func (t *Table) endPoll(slot uint32, c *Conn) {
 		return
 	}
 	t.members.leave(slot, c)
+	delete(t.out.replaying, slot)
 	if c.is(flagsTee) {
 		t.tee.closed(slot, c, push.ClosePollDone)
 	}
@@ -145,6 +146,7 @@ func (t *Table) release(slot uint32, c *Conn) {
 		t.trace.event(slot, c, pushdapi.TraceEvent{Event: "close", Note: why.String()})
 	}
 	t.members.leave(slot, c)
+	delete(t.out.replaying, slot)
 	if c.is(flagsTee) {
 		t.tee.closed(slot, c, why)
 	}

@@ -154,7 +154,7 @@ func (d *delivery) toPoll(w *walk, h push.Handle, c *Conn) (pos uint32) {
 		w.polls = map[push.Handle]bool{}
 	}
 	w.polls[h] = true
-	if c.is(flagResume) && !d.awaits(h) {
+	if c.is(flagResume) && !d.awaits(h) && !d.out.replays(h.Slot()) {
 		pos = d.Router.Number(h, c.users)
 	}
 	if pos != 0 {
@@ -209,7 +209,7 @@ func (d *delivery) item(it *reactor.Item) {
 		d.settled(it.Receipt, push.DropGone)
 		return
 	}
-	if it.Pos != 0 && d.awaits(it.H) {
+	if it.Pos != 0 && (d.awaits(it.H) || d.out.replays(it.H.Slot())) {
 		d.queues.Bin().Release(it.Msg)
 		d.settled(it.Receipt, receipt.Kept) // in the ring, and offered behind what was missed
 		return

@@ -102,6 +102,9 @@ func (h *handshakes) answered(to push.Handle, asked *router.Recall, m *router.Mo
 		pos := h.placed(slot, c, q.Pos)
 		h.out.control(slot, c, codecs[c.proto].Control(nil, wire.TypePing, pos, wire.PingAt(nil, pos)))
 	}
+	if b := h.mail.sole(slot, c); b != nil {
+		b.pos = q.From() // stored messages may be sent before a long replay ends
+	}
 	h.replay(slot, c, a.last, q)
 	if h.mail.first != nil {
 		h.mail.look(slot)

@@ -12,14 +12,16 @@ import (
 // was stored for these is not read.
 func (m *membership) follow(slot uint32, c *Conn, groups []string) (whole bool) {
 	was, first := c.groups, c.groups == 0
+	b := m.mail.box(slot, toGroups)
+	waits := b != nil && b.unbound // nothing was read yet, and the client's position stands
 	for _, g := range groups {
 		_ = m.bind(slot, c, g, router.ByBackEnd) // one that is in too many groups stays as it is
 	}
-	if c.groups == was {
+	if c.groups == was || waits {
 		return true
 	}
 	if b := m.mail.box(slot, toGroups); b != nil && first {
-		*b = mailbox{user: toGroups, next: b.next, unread: true, came: b.came}
+		*b = mailbox{user: toGroups, next: b.next, unread: true, came: b.came, reading: b.reading, stale: b.reading}
 		m.mail.look(slot)
 	}
 	return first

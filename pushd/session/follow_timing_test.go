@@ -34,3 +34,6 @@ func BenchmarkLogin(b *testing.B) {
 		})
 	}
 }
+
+func (following) FollowsLoaded() bool { return true }
+func (following) Began() uint64       { return 1 }

@@ -179,8 +179,14 @@ func (t *Table) handOverMember(slot uint32, c *Conn, d *handover.Conn) {
 	t.members.handOver(slot, c, d)
 }
 
-// frameLen is the length of a message's frame as this build writes it.
+// frameLen is the length of a partly written frame as this build writes it.
 func (t *Table) frameLen(slot uint32, c *Conn, of *queue.Node) uint32 {
+	f := t.frameOf(slot, c, of)
+	head, foot := codecs[c.proto].Head(nil, &f)
+	return uint32(len(head) + len(f.Tail) + len(foot))
+}
+
+func (t *Table) frameOf(slot uint32, c *Conn, of *queue.Node) wire.Frame {
 	f := wire.Frame{Seq: of.Seq, Pos: of.Pos, Epoch: t.Epoch, Tail: t.queues.Tail(of)}
 	if p := t.mail.place(slot, c); p.on {
 		for n := t.queues.Head(&c.queue); n != of; n = t.queues.After(n) {
@@ -188,12 +194,17 @@ func (t *Table) frameLen(slot uint32, c *Conn, of *queue.Node) uint32 {
 		}
 		t.mail.advance(&p, of, &f)
 	}
-	head, foot := codecs[c.proto].Head(nil, &f)
-	return uint32(len(head) + len(f.Tail) + len(foot))
+	if p, ok := t.mail.begun[slot]; ok {
+		f.SetPosition(p)
+	}
+	return f
 }
 
 // handOverDeadlines tells when something is due, in ms from now.
 func (t *Table) handOverDeadlines(link *handover.Link) error {
+	for slot := range t.out.replaying {
+		t.due(slot, dueReplay, time.Millisecond)
+	}
 	every := uint64(t.Loop.TickEvery() / time.Millisecond)
 	for i := range uint64(wheelSize) {
 		for _, due := range t.wheel.slots[(t.wheel.at+1+i)%wheelSize] {

@@ -19,6 +19,8 @@ type Inbox interface {
 	Ack(user string, seq uint64)
 	Last() uint64 // newest message that was brought to connections
 	Follows(user string) (groups []string)
+	FollowsLoaded() bool // Follows is complete
+	Began() uint64       // the node has seen every message after it
 }
 
 // mailbox is how far a connection has come with the stored messages of one user, or of
@@ -40,6 +42,9 @@ type mailbox struct {
 	unread  bool      // there may be something behind at
 	reading bool      // the inbox was asked
 	begun   bool      // the inbox has answered
+	unbound bool      // of groups: those that its users follow are to be joined once the node knows them
+	unacked bool      // the client's position counts as acknowledged once the store has confirmed it
+	stale   bool      // the answer under way is to an outdated request
 	held    bool      // it is to be asked when it answers others
 }
 
@@ -69,15 +74,16 @@ func (b *mailbox) settle(c *Conn) {
 // tables.
 type mail struct {
 	*records
-	out    *output
-	groups *router.Members
-	first  []uint32 // mailbox by slot; nil without an inbox
-	boxes  []mailbox
-	free   slab.Slots
-	mem    *slab.Mapping
-	todo   []entry // connections to look at in this turn
-	held   held
-	begun  map[uint32]wire.Pos // by slot, of a frame that is partly written: a bind or login must not change the rest
+	out     *output
+	groups  *router.Members
+	members *membership
+	first   []uint32 // mailbox by slot; nil without an inbox
+	boxes   []mailbox
+	free    slab.Slots
+	mem     *slab.Mapping
+	todo    []entry // connections to look at in this turn
+	held    held
+	begun   map[uint32]wire.Pos // by slot, of a frame that is partly written: a bind or login must not change the rest
 }
 
 const (
@@ -158,7 +164,10 @@ func (m *mail) logout(slot uint32, user string) {
 	if m.first == nil {
 		return
 	}
-	tag := inbox.Hash([]byte(user))
+	m.remove(slot, inbox.Hash([]byte(user)))
+}
+
+func (m *mail) remove(slot uint32, tag uint64) {
 	for at := &m.first[slot]; *at != 0; at = &m.boxes[*at].next {
 		if i := *at; m.boxes[i].user == tag {
 			*at = m.boxes[i].next
@@ -179,38 +188,6 @@ func (m *mail) leave(slot uint32) {
 	delete(m.begun, slot)
 }
 
-// resume goes on behind the position that a client has shown, if any: it has what was
-// before. It is false if something stored for its groups may be missing.
-func (m *mail) resume(slot uint32, c *Conn, user, last string, groups bool) bool {
-	b := m.sole(slot, c)
-	if b == nil {
-		return true // nothing is stored
-	}
-	p, _ := wire.ParsePos(last)
-	if p.Came == inbox.CameFirst {
-		p.Came = inbox.CameOnce
-	}
-	for i := m.first[slot]; i != 0 && p.Came > 0; i = m.boxes[i].next {
-		m.boxes[i].came = p.Came
-	}
-	if p.Stored > 0 {
-		b.begin(p.Stored)
-		m.Shared.Inbox.Ack(user, p.Stored)
-	}
-	if !groups && c.groups == 0 {
-		return true
-	}
-	g := m.join(slot)
-	if g == nil || p.Groups == 0 {
-		return g != nil && !g.known // else it is read from where the user has acknowledged it
-	}
-	g.begin(p.Groups)
-	m.ackGroups(slot, c, p.Groups)
-	g.unread = true
-	m.look(slot)
-	return true
-}
-
 // begin says that the client has all up to a position.
 func (b *mailbox) begin(at uint64) { b.at, b.sent, b.known = at, at, true }
 
@@ -222,10 +199,16 @@ func (m *mail) join(slot uint32) *mailbox {
 	b := m.box(slot, toGroups)
 	if b == nil {
 		if b = m.add(slot, toGroups); b != nil {
-			b.begin(m.Shared.Inbox.Last())
-			b.unread = false
+			if last := m.Shared.Inbox.Last(); last != 0 {
+				b.begin(last)
+				b.unread = false
+			} else { // the store has not been reached yet
+				m.look(slot)
+			}
 			m.changed(slot)
 		}
+	} else {
+		b.stale = b.reading // the request lacks the new group
 	}
 	return b
 }
@@ -233,6 +216,19 @@ func (m *mail) join(slot uint32) *mailbox {
 // look has a connection looked at at the end of the turn.
 func (m *mail) look(slot uint32) {
 	m.todo = append(m.todo, entry{slot: slot, gen: m.conns[slot].gen})
+}
+
+// drained resumes reading for a connection whose queue had no room for it.
+func (m *mail) drained(slot uint32) {
+	if m.first == nil {
+		return
+	}
+	for i := m.first[slot]; i != 0; i = m.boxes[i].next {
+		if b := &m.boxes[i]; b.behind() && !b.reading && !b.held {
+			m.look(slot)
+			return
+		}
+	}
 }
 
 // step asks the inbox for connections that are behind and have room.
@@ -263,6 +259,13 @@ func (m *mail) ask(slot uint32, c *Conn, b *mailbox) {
 		m.hold(slot, b)
 		return
 	}
+	follower := ""
+	if b.user == toGroups {
+		var ok bool
+		if follower, ok = m.prepareGroups(slot, c, b); !ok {
+			return
+		}
+	}
 	h, user := m.handle(slot), b.user
 	q := inbox.Ask{After: b.at, Floor: !b.known, Came: b.came, First: !b.begun, Got: func(got *inbox.Batch) {
 		m.Loop.Call(func() { m.got(h, user, got) })
@@ -270,13 +273,7 @@ func (m *mail) ask(slot uint32, c *Conn, b *mailbox) {
 	if user != toGroups {
 		q.To = m.nameOf(slot, c, user)
 	} else if q.All = m.groupsOf(c); q.Floor {
-		followers := m.followers(slot, c)
-		if len(followers) == 0 { // not any more
-			b.begin(m.Shared.Inbox.Last())
-			b.unread = false
-			return
-		}
-		q.To = inbox.GroupsOf(followers[0])
+		q.To = inbox.GroupsOf(follower)
 	}
 	if b.reading = m.Shared.Inbox.Read(q); !b.reading {
 		m.refused(slot, b, m.Loop.TickEvery())
@@ -320,7 +317,19 @@ func (m *mail) got(h push.Handle, user uint64, got *inbox.Batch) {
 		m.refused(slot, b, mailRetry)
 		return
 	}
-	m.held.away, b.begun = false, true
+	m.held.away = false
+	if b.stale {
+		b.stale = false
+		m.look(slot)
+		return
+	}
+	if got.Rewound {
+		m.rewind(slot, c, got.From, b.at)
+		return
+	}
+	if b.begun = true; b.unacked {
+		m.acknowledge(slot, c, b)
+	}
 	if !b.known {
 		if b.at != 0 && b.at < got.From { // another client has acknowledged what this one has not had
 			m.look(slot)
@@ -371,7 +380,7 @@ func (m *mail) missed(slot uint32, c *Conn, b *mailbox, got *inbox.Batch) {
 func (m *mail) placeOf(slot uint32, c *Conn) string {
 	if b := m.sole(slot, c); b != nil {
 		p := m.place(slot, c)
-		return string(wire.Pos{Epoch: m.Epoch, N: b.pos, Stored: p.stored, Groups: p.groups, Came: p.came}.Append(nil))
+		return string(wire.Pos{Epoch: m.Epoch, N: b.pos, Stored: p.stored, Groups: p.groups, Came: p.came, Owner: wire.OwnerOf(b.user)}.Append(nil))
 	}
 	return ""
 }
@@ -422,9 +431,8 @@ func (m *mail) arrived(it *reactor.Item) {
 	user := m.Messages.Origin(it.Msg).User
 	b := m.box(slot, user)
 	if b == nil { // who came when nothing was stored yet
-		if name := m.nameOf(slot, c, user); name != "" {
-			b = m.login(slot, name)
-		}
+		m.goOn(slot, c)
+		b = m.box(slot, user)
 	}
 	if b == nil {
 		m.release(it.Msg)
@@ -435,7 +443,11 @@ func (m *mail) arrived(it *reactor.Item) {
 
 // toMember takes a message to a group, of which a reference is left alone.
 func (m *mail) toMember(slot uint32, c *Conn, msg slab.Ref, seq uint64) {
-	b := m.join(slot)
+	b := m.box(slot, toGroups)
+	if b == nil {
+		m.goOn(slot, c)
+		b = m.box(slot, toGroups)
+	}
 	switch {
 	case b == nil && msg == 0:
 		return

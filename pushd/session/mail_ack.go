@@ -17,6 +17,7 @@ type place struct {
 	stored   uint64
 	groups   uint64
 	came     uint64
+	user     uint64 // hash of the name
 }
 
 // trim leaves out where the client came in once it is known how far it is.
@@ -30,7 +31,7 @@ func (p *place) trim() {
 func (m *mail) place(slot uint32, c *Conn) (p place) {
 	if b := m.sole(slot, c); b != nil {
 		b.settle(c)
-		p = place{on: true, pos: b.pos, stored: b.sent, came: b.came}
+		p = place{on: true, pos: b.pos, stored: b.sent, came: b.came, user: b.user}
 		g := m.box(slot, toGroups)
 		if p.inGroups = g != nil; p.inGroups {
 			g.settle(c)
@@ -47,6 +48,8 @@ func (m *mail) advance(p *place, n *queue.Node, f *wire.Frame) {
 	switch {
 	case at.Seq != 0 && at.User == toGroups:
 		p.groups = at.Seq
+	case at.Seq != 0 && at.User != p.user:
+		return // for a user who has logged out
 	case at.Seq != 0:
 		p.stored = at.Seq
 	case n.Pos != 0:
@@ -56,6 +59,7 @@ func (m *mail) advance(p *place, n *queue.Node, f *wire.Frame) {
 	}
 	p.trim()
 	f.Pos, f.Stored, f.Groups, f.Came = p.pos, p.stored, p.groups, p.came
+	f.Owner = wire.OwnerOf(p.user)
 }
 
 // written notes that a message is in the socket. pos is its position in the ring.
@@ -114,6 +118,9 @@ func (m *mail) ackPos(slot uint32, c *Conn, pos string) error {
 	b := m.sole(slot, c)
 	if !ok {
 		return fmt.Errorf("%.40q is no position; send the pos of a frame", pos)
+	}
+	if b != nil && p.Foreign(wire.OwnerOf(b.user)) {
+		return fmt.Errorf("position %.40q belongs to another user; send the pos of a frame of this connection", pos)
 	}
 	if b != nil && p.Stored > 0 {
 		m.Shared.Inbox.Ack(m.nameOf(slot, c, b.user), min(p.Stored, b.at))

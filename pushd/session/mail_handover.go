@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/pushfleet/pushfleet/pushd/handover"
+	"github.com/pushfleet/pushfleet/pushd/inbox"
 )
 
 func (m *mail) handOver(slot uint32, to []handover.Mail) []handover.Mail {
@@ -12,7 +13,7 @@ func (m *mail) handOver(slot uint32, to []handover.Mail) []handover.Mail {
 	}
 	for i := m.first[slot]; i != 0; i = m.boxes[i].next {
 		b := &m.boxes[i]
-		one := handover.Mail{User: b.user, At: b.at, Sent: b.sent, Pos: b.pos, Known: b.known, Unread: b.behind(), Came: b.came}
+		one := handover.Mail{User: b.user, At: b.at, Sent: b.sent, Pos: b.pos, Known: b.known, Unread: b.behind(), Came: b.came, Unbound: b.unbound}
 		for k := range b.marked {
 			one.Marks = append(one.Marks, handover.Mark{Seq: b.seqs[k], At: b.marks[k]})
 		}
@@ -33,6 +34,7 @@ func (m *mail) takeOver(slot uint32, c *Conn, from []handover.Mail) {
 			return
 		}
 		b.at, b.sent, b.pos, b.known, b.unread, b.came = one.At, one.Sent, one.Pos, one.Known, one.Unread, one.Came
+		b.unbound = one.Unbound
 		for _, k := range one.Marks[:min(len(one.Marks), len(b.marks))] {
 			b.marks[b.marked], b.seqs[b.marked] = k.At, k.Seq
 			b.marked++
@@ -49,32 +51,49 @@ func (m *mail) takeOver(slot uint32, c *Conn, from []handover.Mail) {
 
 // MailCame begins to deliver stored messages to those who came before the node had an
 // inbox. Only its loop may call it.
-func (t *Table) MailCame() { t.mailCame(1) }
+func (t *Table) MailCame() { t.eachOpen(1, t.mail.goOn) }
 
-func (t *Table) mailCame(slot uint32) {
+// eachOpen calls f for the open connections from a slot on, a slice per turn of the loop.
+func (t *Table) eachOpen(slot uint32, f func(uint32, *Conn)) {
+	if t.mail.first == nil {
+		return
+	}
 	for end := slot + mailSlice; slot < min(end, t.slots.High()); slot++ {
-		if t.mail.first != nil && t.mail.first[slot] == 0 {
-			t.mail.goOn(slot, &t.conns[slot])
+		if c := &t.conns[slot]; c.state == StateOpen && !c.is(flagDead) {
+			f(slot, c)
 		}
 	}
 	if slot < t.slots.High() {
-		t.Loop.Call(func() { t.mailCame(slot) })
+		t.Loop.Call(func() { t.eachOpen(slot, f) })
 	}
 }
 
-// goOn serves a connection that was taken over, or came before there was an inbox. Such a
-// one has no mailboxes.
+// goOn serves a connection that was taken over, or came before there was an inbox. The
+// mailboxes that it lacks start where the node began to read the store.
 func (m *mail) goOn(slot uint32, c *Conn) {
 	if m.first == nil || c.state != StateOpen {
 		return
 	}
-	if m.first[slot] == 0 && m.Shared.Inbox.Keeps() {
-		for _, user := range m.Router.Users(m.handle(slot), c.users) {
-			m.login(slot, user)
-		}
-	}
-	if c.groups != 0 {
-		m.join(slot)
-	}
 	m.look(slot)
+	if !m.Shared.Inbox.Keeps() {
+		return
+	}
+	start := func(tag uint64) *mailbox {
+		if m.box(slot, tag) != nil {
+			return nil
+		}
+		b := m.add(slot, tag)
+		if b != nil {
+			b.came, b.pos, b.unbound = inbox.CameFirst, c.pos, tag == toGroups
+			m.changed(slot)
+		}
+		return b
+	}
+	added := false
+	for _, user := range m.Router.Users(m.handle(slot), c.users) {
+		added = start(inbox.Hash([]byte(user))) != nil || added
+	}
+	if added || c.groups != 0 {
+		start(toGroups)
+	}
 }

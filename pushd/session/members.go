@@ -41,6 +41,7 @@ func (m *membership) login(slot uint32, c *Conn, user string, resume *router.Res
 		c.users = head
 		m.changed(slot)
 		m.mail.login(slot, user)
+		m.mail.awaitFollows(slot)
 		m.attend(m.Router.Presence.Enter, c, nil, []string{user})
 		m.follow(slot, c, m.mail.follows(user))
 	}

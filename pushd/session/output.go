@@ -108,13 +108,14 @@ func (w *writer) frame(codec wire.Codec, f *wire.Frame, skip int) {
 // frames, goodbyes.
 type output struct {
 	*records
-	trace   *tracing
-	tee     *tee
-	latency *hist.Log // publish to socket
-	mail    *mail
-	ends    map[uint32]ending // of connections about to close
-	next    writer
-	taken   uint64 // bytes that sockets took
+	trace     *tracing
+	tee       *tee
+	latency   *hist.Log // publish to socket
+	mail      *mail
+	ends      map[uint32]ending // of connections about to close
+	replaying map[uint32]bool   // slots whose replay continues as their queue drains
+	next      writer
+	taken     uint64 // bytes that sockets took
 }
 
 // send writes what was gathered in one call; see write.
@@ -239,7 +240,7 @@ func (o *output) gatherFrame(slot uint32, c *Conn, n *queue.Node, skip int) {
 	if f := &o.next.one; o.mail.first != nil {
 		if skip > 0 {
 			if p, ok := o.mail.begun[slot]; ok {
-				f.Pos, f.Stored, f.Groups, f.Came = p.N, p.Stored, p.Groups, p.Came
+				f.SetPosition(p)
 			}
 		}
 		o.next.places = append(o.next.places, f.Position())

@@ -112,9 +112,9 @@ func NewTable(s *Shared, loop *reactor.Loop, slots int) (*Table, error) {
 	if err := t.mail.open(int64(slots) + 1); err != nil {
 		return nil, err
 	}
-	t.members.mail = &t.mail
+	t.members.mail, t.mail.members = &t.mail, &t.members
 	t.meter.records = r
-	t.out = output{records: r, trace: &t.trace, tee: &t.tee, latency: &t.meter.latency, ends: map[uint32]ending{}, next: newWriter(), mail: &t.mail}
+	t.out = output{records: r, trace: &t.trace, tee: &t.tee, latency: &t.meter.latency, ends: map[uint32]ending{}, replaying: map[uint32]bool{}, next: newWriter(), mail: &t.mail}
 	t.held.records = r
 	t.delivery = delivery{records: r, out: &t.out, members: &t.members, mail: &t.mail}
 	t.answers.records, t.answers.out = r, &t.out
@@ -199,6 +199,15 @@ func (t *Table) Item(it *reactor.Item) { t.delivery.item(it) }
 // connection if nothing is left.
 func (t *Table) write(slot uint32, c *Conn) {
 	out, empty := t.out.flush(slot, c)
+	if t.out.replays(slot) && t.out.continueReplay(slot, c) {
+		if c.proto == push.ProtoPoll && out > 0 {
+			c.set(flagAnswer)
+		}
+		empty = false
+	}
+	if empty {
+		t.mail.drained(slot)
+	}
 	switch {
 	case c.is(flagDead):
 		t.release(slot, c)
@@ -253,6 +262,8 @@ func (t *Table) comeDue(e entry) {
 		t.out.end(e.slot, graceful, push.CloseDrain, "")
 	case e.kind == dueMail && t.mail.first != nil:
 		t.mail.look(e.slot)
+	case e.kind == dueReplay && c.state == StateOpen:
+		t.markDirty(e.slot)
 	case e.kind == dueDoubt:
 		t.heartbeat.judge(e.slot, c)
 	case e.kind == dueAnswer:

@@ -202,6 +202,11 @@ func (t *Table) takeOver(d *handover.Conn, fd int, in *slab.Incoming) error {
 func (t *Table) sameFrame(d *handover.Conn) bool {
 	c := &t.conns[d.Slot]
 	n := t.partly(c)
+	if n != nil && t.mail.first != nil && d.HeadLen != t.frameLen(d.Slot, c, n) { // older builds write no owner
+		f := t.frameOf(d.Slot, c, n)
+		f.Owner = 0
+		t.mail.begun[d.Slot] = f.Position()
+	}
 	return d.HeadOff == 0 || n != nil && d.HeadLen == t.frameLen(d.Slot, c, n)
 }
 
@@ -276,6 +281,9 @@ func (t *Table) takeOverDeadline(record []byte) error {
 		}
 	}
 	if kind > 0 && slot > 0 && slot < uint64(len(t.conns)) {
+		if uint8(kind-1) == dueReplay {
+			t.out.replaying[uint32(slot)] = true
+		}
 		t.due(uint32(slot), uint8(kind-1), time.Duration(after)*time.Millisecond)
 	}
 	return f.Err

@@ -25,9 +25,11 @@ func (h *handshakes) welcome(slot uint32, r *wire.Request, id auth.Identity) {
 		groups = append(groups, h.mail.follows(u)...)
 	}
 	var resume *router.Resume
+	last := ownPosition(r.Last, id.Users[0])
 	if r.Resume && len(id.Users) == 1 {
 		c.set(flagResume) // a position is of one user; with several it would not say whose
-		resume = h.resumption(r.Last)
+		resume = h.resumption(last)
+		resume.Ask = r.Last != "" // another user's position gets a gap
 		resume.Groups, resume.Poll = groups, r.Proto == push.ProtoPoll
 	} else if r.Last != "" {
 		defer func() { h.out.controlFrame(slot, c, wire.TypeGap, wire.GapReplay(nil, r.Last, "")) }()
@@ -50,18 +52,18 @@ func (h *handshakes) welcome(slot uint32, r *wire.Request, id auth.Identity) {
 		h.trace.opened(slot, c, id.Users)
 	}
 	if err := h.members.loginAll(slot, c, id.Users, resume); err != nil {
-		h.greet(slot, c, r, h.startOf(slot, c, resume))
+		h.greet(slot, c, r, "") // the client keeps the position that it has
 		h.out.end(slot, graceful, whyRefused(err), err.Error())
 		return
 	}
-	whole := resume == nil || h.mail.resume(slot, c, id.Users[0], r.Last, len(id.Groups) > 0)
+	whole := resume == nil || h.mail.resume(slot, c, id.Users[0], last, len(id.Groups) > 0)
 	unbound := h.members.bindAll(slot, c, id.Groups, func(i int) router.Origin {
 		if i < claimed {
 			return router.ByToken
 		}
 		return router.ByBackEnd
 	})
-	if away := h.cameFrom(r.Last, id.Users[0], resume); away != nil {
+	if away := h.cameFrom(last, id.Users[0], resume); away != nil {
 		c.pos, away.torn = resume.Pos, !whole
 		h.greet(slot, c, r, r.Last) // it stays good until one of this node follows
 		h.ask(slot, away)
@@ -135,15 +137,12 @@ func (h *handshakes) replay(slot uint32, c *Conn, last string, resume *router.Re
 	if resume == nil {
 		return
 	}
-	c.pos = resume.Pos
 	if resume.Gap {
 		pos := h.placed(slot, c, resume.From())
 		gap := wire.GapReplay(nil, last, pos)
 		h.out.control(slot, c, codecs[c.proto].Control(make([]byte, 0, len(gap)+128), wire.TypeGap, pos, gap))
 	}
-	for _, m := range resume.Messages {
-		h.out.offer(slot, c, m.Msg, m.Pos)
-	}
+	h.out.feed(slot, c, resume)
 }
 
 // whyRefused is the reason for a login that the register refuses. What passes by

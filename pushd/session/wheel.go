@@ -29,6 +29,7 @@ const (
 	dueKeys    // look at the request again: the keys of its token may be there
 	dueMail    // ask the inbox again
 	dueDoubt   // has it shown that it is alive?
+	dueReplay  // continue a replay after an upgrade
 )
 
 // add makes the entry come due after so many ticks, at least one.

@@ -29,13 +29,19 @@ type Frame struct {
 	Stored uint64 // position in the inbox; 0 none. With one there is a pos field too
 	Groups uint64 // the same for stored messages to groups
 	Came   uint64 // see Pos
+	Owner  uint32 // see Pos
 }
 
 // placed tells that a frame has a position.
 func (f *Frame) placed() bool { return f.Pos != 0 || f.Stored != 0 || f.Groups != 0 }
 
 // Position is that of a frame which has one.
-func (f *Frame) Position() Pos { return Pos{f.Epoch, f.Pos, f.Stored, f.Groups, f.Came} }
+func (f *Frame) Position() Pos { return Pos{f.Epoch, f.Pos, f.Stored, f.Groups, f.Came, f.Owner} }
+
+// SetPosition gives the frame a position of its own epoch.
+func (f *Frame) SetPosition(p Pos) {
+	f.Pos, f.Stored, f.Groups, f.Came, f.Owner = p.N, p.Stored, p.Groups, p.Came, p.Owner
+}
 
 // PosLen is the length of a frame's position; 0 if it has none.
 func (f *Frame) PosLen() int {
@@ -43,6 +49,9 @@ func (f *Frame) PosLen() int {
 		return 0
 	}
 	n := len(f.Epoch) + 1 + digits(uint64(f.Pos))
+	if f.Position().owned() {
+		n += push.OwnerLen
+	}
 	for _, v := range told([]uint64{f.Stored, f.Groups, f.Came}) {
 		n += 1 + digits(v)
 	}
@@ -110,9 +119,15 @@ func digits(n uint64) int {
 // EpochMax bounds the epoch of a position, in bytes.
 const EpochMax = 16
 
-// Append appends "EPOCH-N-STORED-GROUPS-CAME", without zeros at the end but for N.
+// Append appends "EPOCH[OWNER]-N-STORED-GROUPS-CAME", without zeros at the end but for N.
 func (p Pos) Append(dst []byte) []byte {
-	dst = strconv.AppendUint(append(append(dst, p.Epoch...), '-'), uint64(p.N), 10)
+	dst = append(dst, p.Epoch...)
+	if p.owned() {
+		for unit := uint32(owners / 36); unit > 0; unit /= 36 {
+			dst = append(dst, base36[p.Owner/unit%36])
+		}
+	}
+	dst = strconv.AppendUint(append(dst, '-'), uint64(p.N), 10)
 	for _, v := range told([]uint64{p.Stored, p.Groups, p.Came}) {
 		dst = strconv.AppendUint(append(dst, '-'), v, 10)
 	}
@@ -133,7 +148,24 @@ type Pos struct {
 	Stored uint64 // up to where it has those that are; 0 unknown
 	Groups uint64 // the same for its groups
 	Came   uint64 // while one of these two is unknown: how far the inbox was when the client came
+	// Owner is the tag of the user whose stored messages the position counts; 0 unknown. It is
+	// written as part of the epoch, where older nodes accept it.
+	Owner uint32
 }
+
+const (
+	base36 = "0123456789abcdefghijklmnopqrstuvwxyz"
+	owners = 36 * 36 * 36 * 36 * 36 * 36 // tags of push.OwnerLen characters
+)
+
+// OwnerOf returns the tag for the hash of a user's name. It prevents mix-ups and is no secret.
+func OwnerOf(hash uint64) uint32 { return 1 + uint32(hash%(owners-1)) }
+
+// owned reports whether the position is written with its owner: only stored parts need one.
+func (p Pos) owned() bool { return p.Owner != 0 && p.Stored|p.Groups|p.Came != 0 }
+
+// Foreign reports whether the position is known to belong to another user than owner.
+func (p Pos) Foreign(owner uint32) bool { return p.Owner != 0 && p.Owner != owner }
 
 // ParsePos reads what Append writes: an epoch of 1 to EpochMax characters
 // of [0-9a-z], a dash, and decimal numbers without leading zeros, of which the last is
@@ -162,7 +194,13 @@ func ParsePos(s string) (p Pos, ok bool) {
 	if last := len(parts) - 2; last > 0 && v[last] == 0 {
 		return p, false
 	}
-	return Pos{parts[0], uint32(v[0]), v[1], v[2], v[3]}, true
+	p = Pos{Epoch: parts[0], N: uint32(v[0]), Stored: v[1], Groups: v[2], Came: v[3]}
+	if cut := len(p.Epoch) - push.OwnerLen; len(parts) > 2 && len(p.Epoch) > push.EpochLen {
+		if owner, _ := strconv.ParseUint(p.Epoch[cut:], 36, 32); owner != 0 {
+			p.Epoch, p.Owner = p.Epoch[:cut], uint32(owner)
+		}
+	}
+	return p, true
 }
 
 func parseNumber(s string, bits int) (n uint64, ok bool) {
