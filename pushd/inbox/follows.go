@@ -232,7 +232,7 @@ func (b *Inbox) Follow(ctx context.Context, user, group string, in bool) ([]stri
 			return nil, ErrFollows
 		default:
 			groups = append(groups, group)
-			if err := b.begin(user); err != nil {
+			if err := b.begin(ctx, user); err != nil {
 				return nil, err
 			}
 		}
@@ -259,13 +259,22 @@ func (b *Inbox) followed(ctx context.Context, subject string) (groups []string, 
 }
 
 // begin has a user who follows its first group get what comes from now on.
-func (b *Inbox) begin(user string) error {
+func (b *Inbox) begin(ctx context.Context, user string) error {
 	to := GroupsOf(user)
 	at, err := b.floors.of(to)
-	if err == nil && at.Seq == 0 {
-		b.Ack(to, b.Last())
+	if err != nil || at.Seq != 0 {
+		return err
 	}
-	return err
+	s, err := b.leaderStream(ctx) // this node may not have read the newest messages yet
+	if err != nil {
+		return errors.Join(ErrStore, err)
+	}
+	end := floor{Seq: s.CachedInfo().State.LastSeq}
+	data, _ := json.Marshal(end)
+	if _, err := b.js.Publish(ctx, floorSubject(to), data); err != nil { // before any node hears of the follow
+		return errors.Join(ErrStore, err)
+	}
+	return nil
 }
 
 // GroupsOf is whom Ack and Ask know as the groups of a user. No user has such a name.

@@ -46,7 +46,10 @@ func TestFollowers(t *testing.T) {
 			return err == nil && got.Stored == 1
 		})
 	}
+	member := read(t, b, "user=member&group=news", 0)
 	storeToGroup(t, a, "news", "before anybody follows")
+	member.next("before anybody follows") // so b has read it before the follower connects
+	member.leave(b)
 	there := read(t, b, "user=u", 0)
 	if status, got := follows(t, a, "PUT", "u/groups/news"); status != http.StatusOK || got != "news" {
 		t.Fatalf("PUT answers %d %s", status, got)
