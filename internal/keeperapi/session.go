@@ -117,12 +117,15 @@ type Check struct {
 	ID     uint64            `json:"id"`
 	Values map[string]string `json:"values"`
 	Guard  string            `json:"guard,omitempty"`
+	// Limited names the knobs that are set for some nodes only, or that may be taken back automatically.
+	Limited []string `json:"limited,omitempty"`
 }
 
 // Bye ends a session; the node comes back, to Leader if it is given, after up
 // to WithinMS at random.
 type Bye struct {
 	Reason   string `json:"reason"`
+	Code     Code   `json:"code,omitempty"` // of a refusal; CodeExists: another process has the node's name
 	Leader   string `json:"leader,omitempty"`
 	WithinMS int64  `json:"within_ms,omitempty"`
 }
@@ -190,4 +193,6 @@ type NodeReport struct {
 // Leave forgets a node; the values set for it stay.
 type Leave struct {
 	ID string `json:"id"`
+	// Stopped takes a node that has already left off the list of stopped nodes.
+	Stopped bool `json:"stopped,omitempty"`
 }

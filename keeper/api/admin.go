@@ -59,13 +59,14 @@ func (s *Server) where(w http.ResponseWriter, r *http.Request, _ identity) error
 
 func (s *Server) forgetNode(ctx context.Context, r *http.Request, who identity) (any, error) {
 	id := r.PathValue("id")
-	if _, ok := s.cfg.State.Node(id); !ok {
+	stopped := slices.ContainsFunc(s.cfg.State.Stopped(s.cfg.Now()-stoppedFor), func(n keeperapi.StoppedNode) bool { return n.ID == id })
+	if _, ok := s.cfg.State.Node(id); !ok && !stopped {
 		return nil, s.noNode(id)
 	}
 	if _, connected := s.cfg.Sessions.Seen()[id]; connected {
 		return nil, refuse(keeperapi.CodeExists, "%s is connected and would be back at once: stop it first", id)
 	}
-	return nil, s.simple(ctx, r, who, state.OpLeave, keeperapi.Leave{ID: id})
+	return nil, s.simple(ctx, r, who, state.OpLeave, keeperapi.Leave{ID: id, Stopped: stopped})
 }
 
 func (s *Server) setToken(ctx context.Context, r *http.Request, who identity, b *keeperapi.TokenRequest) (any, error) {

@@ -14,7 +14,7 @@ import (
 // reads. Each command carries the lowest that understands all of it, see Needs,
 // and a leader writes none that one of the members cannot read: so releases mix
 // during an upgrade, and can be taken back until something new is used.
-const Version = 4
+const Version = 5
 
 // versionLists is the one from which on knobs take lists.
 const versionLists = 4
@@ -101,6 +101,10 @@ func (c *Command) Needs() int {
 		return needs(b.Changes)
 	case keeperapi.RolloutStart:
 		return needs(b.Changes)
+	case keeperapi.Leave:
+		if b.Stopped {
+			return 5
+		}
 	case keeperapi.TokenUses:
 		return 3
 	case keeperapi.TokenSet:

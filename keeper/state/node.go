@@ -107,14 +107,16 @@ func (s *State) dropNode(n *keeperapi.Node) {
 
 func (s *State) judgeLeave(c *command, b *keeperapi.Leave) (commit, *keeperapi.Error) {
 	n := s.nodes[b.ID]
-	if n == nil {
+	if n == nil && !b.Stopped {
 		return nil, refuse(keeperapi.CodeUnknownNode, "no node is called %q: see pushctl nodes", shortened(b.ID))
 	}
 	return func(t *turn) keeperapi.Result {
 		if t.Who != "" { // not the node itself
 			t.what = "forget node " + b.ID
 		}
-		s.dropNode(n)
+		if n != nil {
+			s.dropNode(n)
+		}
 		t.tell(keeperapi.Event{Kind: keeperapi.KindNodeLeft, Node: b.ID})
 		return keeperapi.Result{}
 	}, nil
