@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 	"syscall"
+
+	"github.com/pushfleet/pushfleet/internal/redact"
 )
 
 // Log returns the log of a process. It writes one line per record to f, but
@@ -23,13 +25,26 @@ func Log(f *os.File, level slog.Leveler, format string, getenv func(string) stri
 }
 
 func newLogger(w io.Writer, level slog.Leveler, json, journald bool) *slog.Logger {
-	h := &slog.HandlerOptions{Level: level}
+	h := &slog.HandlerOptions{Level: level, ReplaceAttr: withoutSecrets}
 	if !journald {
 		return slog.New(limitRepeats(formatter(w, json, h)))
 	}
-	h.ReplaceAttr = withoutTimeAndLevel
+	h.ReplaceAttr = func(groups []string, a slog.Attr) slog.Attr {
+		return withoutSecrets(groups, withoutTimeAndLevel(groups, a))
+	}
 	p := &priorityWriter{to: w}
 	return slog.New(limitRepeats(&priorityHandler{formatter(p, json, h), p}))
+}
+
+// withoutSecrets masks the secrets of all URLs in a text or an error.
+func withoutSecrets(_ []string, a slog.Attr) slog.Attr {
+	switch v := a.Value.Any().(type) {
+	case string:
+		a.Value = slog.StringValue(redact.Text(v))
+	case error:
+		a.Value = slog.StringValue(redact.Text(fmt.Sprint(v)))
+	}
+	return a
 }
 
 func formatter(w io.Writer, json bool, h *slog.HandlerOptions) slog.Handler {

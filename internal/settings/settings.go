@@ -11,6 +11,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/pushfleet/pushfleet/internal/redact"
 )
 
 // Program is what one command line can be told. C is its configuration.
@@ -184,6 +186,8 @@ func (p *Program[C]) Print(w io.Writer, c *C) {
 	line := func(key, value string) {
 		if value == "" {
 			value = "–"
+		} else if strings.Contains(value, "://") {
+			value = redact.URL(value)
 		}
 		fmt.Fprintf(w, "%-33s %-32s %s\n", key, value, sources.Source(key))
 	}
@@ -208,7 +212,7 @@ type Problem struct {
 }
 
 func (p Problem) String() string {
-	s := p.Text
+	s := redact.Text(p.Text)
 	if p.Key != "" {
 		s = p.Key + ": " + s
 	}

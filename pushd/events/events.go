@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/decay"
+	"github.com/pushfleet/pushfleet/internal/redact"
 )
 
 // Why a client's message is refused.
@@ -110,13 +111,9 @@ type Stats struct {
 func New(c Config) (*Feed, error) {
 	u, err := url.Parse(c.URL)
 	if err != nil {
-		return nil, err
+		return nil, errors.New("the events URL does not parse: " + redact.URL(c.URL))
 	}
-	f := &Feed{Config: c, to: u.Redacted(), wake: make(chan struct{}, 1), left: make(chan struct{}, 1), begin: time.Now()}
-	if _, both := u.User.Password(); !both && u.User != nil { // a token
-		u.User = nil
-		f.to = u.String()
-	}
+	f := &Feed{Config: c, to: redact.URL(c.URL), wake: make(chan struct{}, 1), left: make(chan struct{}, 1), begin: time.Now()}
 	if f.secrets, err = ReadSecrets(c.SecretFile); err != nil {
 		return nil, err
 	}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/build"
+	"github.com/pushfleet/pushfleet/internal/redact"
 )
 
 // Patience with a back end.
@@ -218,7 +219,7 @@ func judge(r *http.Response) *failure {
 	case code >= 200 && code < 300:
 		return nil
 	case code >= 300 && code < 400:
-		why.text = fmt.Sprintf("it redirects to %q, which is not followed: set that address as --events-url", r.Header.Get("Location"))
+		why.text = fmt.Sprintf("it redirects to %q, which is not followed: set that address as --events-url", redact.URL(r.Header.Get("Location")))
 	case code == http.StatusGone:
 		why.gone = true
 	case code == http.StatusTooManyRequests || code >= 502 && code <= 504:
