@@ -46,6 +46,9 @@ type Config struct {
 	// figures, for lists of nodes; nil for "serving".
 	Status func() (health string, load map[string]float64)
 
+	// Vet may refuse a change before it is committed; nil accepts all. See keeperapi.Check for limited.
+	Vet func(values map[string]string, limited []string) error
+
 	// Tokens hold the tokens of people and programs, for a node that lets them
 	// in itself; nil: keepers send none.
 	Tokens Tokens
@@ -280,6 +283,10 @@ type State struct {
 	Connected bool      // has a session with it
 	Since     time.Time // that Connected is so; without keepers since the start
 
+	Cluster   string // of the keepers, as last known
+	Err       error  // why there is no session
+	NameTaken string // the keepers' refusal of the node's name, until they accept it
+
 	Revision  uint64            // last one offered
 	Ack       keeperapi.Ack     // what the keepers were answered
 	Drift     []keeperapi.Drift // what the node holds otherwise than it should, by knob
@@ -296,11 +303,14 @@ func (a *Agent) State() State {
 	if a.session != nil {
 		s.Leader, s.Connected, s.Since = a.session.State()
 	}
+	if live, ok := a.session.(*keeperapi.Session); ok {
+		s.Err, s.NameTaken = live.Err(), live.NameTaken()
+	}
 	return s
 }
 
 func (a *Agent) publish() {
-	a.view.Store(&State{Revision: a.book.revision, Ack: a.book.ack, Drift: a.drifted, Held: len(a.book.items),
+	a.view.Store(&State{Cluster: a.book.cluster, Revision: a.book.revision, Ack: a.book.ack, Drift: a.drifted, Held: len(a.book.items),
 		LastGood: a.lastGood, Probation: a.book.onProbation()})
 }
 

@@ -127,6 +127,9 @@ func (h handler) Check(c keeperapi.Check) keeperapi.Checked {
 		set[name] = text
 	}
 	_, err := h.cfg.Registry.Apply(knob.Txn{Set: set, DryRun: true})
+	if err == nil && h.cfg.Vet != nil {
+		err = h.cfg.Vet(set, c.Limited)
+	}
 	for _, e := range problems(err) {
 		r := keeperapi.Refusal{Node: h.cfg.ID, Reason: reasonOf(e)}
 		if k, ok := e.(*knob.Error); ok {

@@ -41,6 +41,8 @@ type Update struct {
 // Session keeps a node connected with whichever keeper leads. Make it with
 // Client.NewSession and run it once.
 type Session struct {
+	nameTaken string // under mu; see NameTaken
+
 	c    *Client
 	h    Handler
 	log  *slog.Logger
@@ -168,12 +170,23 @@ func (s *Session) lost(heard time.Time, err error) {
 		s.connected, s.since = false, heard
 	}
 	s.err = err
+	if bye, ok := errors.AsType[*farewell](err); ok && bye.Code == CodeExists {
+		s.nameTaken = bye.Reason
+	}
+}
+
+// NameTaken returns the keepers' refusal if another process has the node's name, until they accept the node.
+func (s *Session) NameTaken() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.nameTaken
 }
 
 func (s *Session) welcomed(member string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.leader, s.connected, s.since, s.err = member, true, time.Now(), nil
+	s.nameTaken = ""
 }
 
 // sleep tells whether the time has passed before ctx was done.

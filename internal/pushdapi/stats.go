@@ -129,8 +129,9 @@ type Events struct {
 
 // Engine is what leads to other nodes, and keeps stored messages.
 type Engine struct {
-	Address       string `json:"address,omitempty"` // where other nodes reach this one
-	Peers         int    `json:"peers"`             // other nodes that are known
+	StoreDamaged  uint64 `json:"store_damaged,omitempty"` // copies of streams that failed their checksums
+	Address       string `json:"address,omitempty"`       // where other nodes reach this one
+	Peers         int    `json:"peers"`                   // other nodes that are known
 	Connections   int    `json:"connections"`
 	PendingBytes  int64  `json:"pending_bytes"`       // that they have not taken yet
 	SlowConsumers int64  `json:"slow_consumers"`      // connections cut since they took too little

@@ -25,6 +25,17 @@ type change struct {
 	all  bool               // break-glass: no node is asked
 }
 
+// limited names the knobs that the change sets for some nodes only, or that may be taken back automatically.
+func (c *change) limited(guarded string) (names []string) {
+	txn, _ := c.Body.(keeperapi.Txn)
+	for _, a := range c.want {
+		if !a.Unset && (a.Scope != keeperapi.Fleet || txn.ForMS > 0 || guarded != "" || c.Op == state.OpRolloutStart) {
+			names = append(names, a.Knob)
+		}
+	}
+	return names
+}
+
 func newChange(r *http.Request, who identity, op state.Op, ask keeperapi.Ask, b any) *change {
 	return &change{Command: state.Command{Op: op, ID: r.Header.Get("Idempotency-Key"), Who: who.Who, From: who.From,
 		Why: ask.Why, Body: b}, ask: ask}
@@ -213,7 +224,7 @@ func (s *Server) questions(c *change, text []byte, guarded string, out *keeperap
 	byNode := map[string]*nodes.Question{}
 	for _, d := range f.Diff {
 		if byNode[d.Node] == nil {
-			byNode[d.Node] = &nodes.Question{Values: map[string]string{}, Guard: guarded}
+			byNode[d.Node] = &nodes.Question{Values: map[string]string{}, Guard: guarded, Limited: c.limited(guarded)}
 		}
 		byNode[d.Node].Values[d.Knob] = d.New
 	}
@@ -244,7 +255,7 @@ func (s *Server) questionsOf(c *change, guarded string) func(string, map[string]
 			return nil
 		}
 		if shared[string(key)] == nil {
-			q := &nodes.Question{Values: map[string]string{}, Guard: guarded}
+			q := &nodes.Question{Values: map[string]string{}, Guard: guarded, Limited: c.limited(guarded)}
 			for i, a := range c.want {
 				if key[i] == 1 {
 					q.Values[a.Knob] = a.Value

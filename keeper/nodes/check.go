@@ -12,8 +12,9 @@ import (
 // Question is what one node is asked before a commit: the values by knob, an
 // empty text for its default.
 type Question struct {
-	Values map[string]string
-	Guard  string
+	Values  map[string]string
+	Guard   string
+	Limited []string // see keeperapi.Check
 }
 
 // AlikeMax is how many of nodes that are alike are asked about values: those of
@@ -45,7 +46,7 @@ func (d *Sessions) Check(ctx context.Context, ask func(id string, labels map[str
 			}
 		}
 		if encoded[q] == nil {
-			encoded[q] = encode(&keeperapi.KeeperFrame{Check: &keeperapi.Check{ID: id, Values: q.Values, Guard: q.Guard}})
+			encoded[q] = encode(&keeperapi.KeeperFrame{Check: &keeperapi.Check{ID: id, Values: q.Values, Guard: q.Guard, Limited: q.Limited}})
 		}
 		asked[s] = encoded[q]
 		return false

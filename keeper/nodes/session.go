@@ -88,6 +88,9 @@ func (s *session) admit(ctx context.Context, in *bufio.Reader, h *keeperapi.Hell
 	s.join.LeaseMS, s.join.Definition = t.Lease.Milliseconds(), nil
 	s.labels = labelled(h.Labels)
 	s.heard = time.Now()
+	if no := s.displaces(s.all.session(h.ID)); no != nil { // before the join overwrites the running node's record
+		return no
+	}
 	before, known := s.all.cfg.State.Node(h.ID)
 	if !known || !maps.Equal(before.Labels, h.Labels) {
 		s.position = 0 // other scopes may cover it now, which no event tells
@@ -115,6 +118,15 @@ func (s *session) admit(ctx context.Context, in *bufio.Reader, h *keeperapi.Hell
 	s.all.wake()
 	return s.send(&keeperapi.KeeperFrame{NowMS: s.all.cfg.Now(), Welcome: &keeperapi.Welcome{
 		Member: s.all.cfg.Member, Cluster: s.all.cfg.Cluster(), BeatMS: t.Beat.Milliseconds(), LeaseMS: t.Lease.Milliseconds()}})
+}
+
+// displaces refuses s if old is the live session of another process with the same name.
+func (s *session) displaces(old *session) *keeperapi.Error {
+	if old == nil || old.join.Epoch == s.join.Epoch || !old.lively() {
+		return nil
+	}
+	return &keeperapi.Error{Code: keeperapi.CodeExists, Node: s.join.ID, Message: "a node called " + s.join.ID + " is connected from " +
+		old.from + "; give each node its own name (pushd --node-name)"}
 }
 
 // propose commits the node's join; it asks for the definition of a schema that
@@ -369,7 +381,11 @@ func (s *session) end(bye *keeperapi.Bye) {
 
 // refuse tells the node why it is not let in.
 func (s *session) refuse(err error) {
-	_ = s.send(&keeperapi.KeeperFrame{Bye: &keeperapi.Bye{Reason: err.Error(), WithinMS: 1000}})
+	bye := &keeperapi.Bye{Reason: err.Error(), WithinMS: 1000}
+	if e, ok := errors.AsType[*keeperapi.Error](err); ok {
+		bye.Code = e.Code
+	}
+	_ = s.send(&keeperapi.KeeperFrame{Bye: bye})
 }
 
 // sendLeader sends the node on when this member does not lead any more.

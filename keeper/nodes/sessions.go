@@ -162,9 +162,8 @@ func (d *Sessions) enter(s *session) *keeperapi.Error {
 		return &keeperapi.Error{Code: keeperapi.CodeTooMany, Message: "this keeper has all the sessions it can hold; split the fleet"}
 	}
 	old := d.sessions[s.join.ID]
-	if old != nil && old.join.Epoch != s.join.Epoch && old.lively() {
-		return &keeperapi.Error{Code: keeperapi.CodeExists, Node: s.join.ID, Message: "a node called " + s.join.ID + " is connected from " +
-			old.from + "; give each node its own name (pushd --node-name)"}
+	if no := s.displaces(old); no != nil {
+		return no
 	}
 	d.sessions[s.join.ID] = s
 	if old != nil {

@@ -19,6 +19,9 @@ const certificateSoon = 14 * 24 * time.Hour
 func Advice(s *pushdapi.Stats, drain []TopRow) []string {
 	var lines []string
 	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
+	for _, p := range s.Problems {
+		add("%s", Safe(p.Message))
+	}
 	if n := len(s.SilentLoop); n > 0 {
 		add("%s did not answer, its figures are missing: pushctl pprof goroutine", units.Plural(int64(n), "loop"))
 	}

@@ -56,6 +56,8 @@ func Health(s *pushdapi.Stats) (string, Mark) {
 	switch {
 	case s.State != "" && s.State != "serving":
 		return Safe(s.State), Warn
+	case pushdapi.Unready(s.Problems) != nil:
+		return Safe(pushdapi.Unready(s.Problems).Summary), Bad
 	case len(s.SilentLoop) > 0:
 		return "loop silent", Bad
 	case s.Process.FDMax > 0 && s.Process.FDs*10 > s.Process.FDMax*9:
@@ -77,6 +79,8 @@ func standing(s *pushdapi.Stats) (string, Mark) {
 	word, mark := Health(s)
 	switch {
 	case mark != Good:
+	case len(s.Problems) > 0:
+		return Safe(s.Problems[0].Summary), Bad
 	case s.Inbox != nil && !s.Inbox.Ready:
 		return "no store", Bad
 	case slices.ContainsFunc(s.Links, func(l pushdapi.Link) bool { return l.Silent }):

@@ -48,7 +48,9 @@ type Config struct {
 	// Ready returns why the node should get no new connections, nil if it
 	// should. It is called often and must not wait.
 	Ready func() error
-	Log   *slog.Logger
+	// VetKnob returns why a knob must not get a value on this node alone; it may be nil.
+	VetKnob func(name, value string) error
+	Log     *slog.Logger
 	// Keeper writes the metrics of a keeper inside; nil for none.
 	Keeper func(*prom.Page)
 	// Recorder is the memory of the node; nil for none.

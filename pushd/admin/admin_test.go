@@ -145,6 +145,7 @@ func someStats(conns int64) pushdapi.Stats {
 	w := func(v float64) pushdapi.Windows { return pushdapi.Windows{S1: v, S10: v / 10, S100: v / 100} }
 	return pushdapi.Stats{
 		Node: "gw-1", Version: "1.2.3", At: time.UnixMilli(1_700_000_100_000), UptimeSeconds: 100.5, State: "serving", KnobRevision: 7,
+		Problems:    []pushdapi.Problem{{Code: pushdapi.ProblemStoreUnavailable}},
 		Follow:      pushdapi.Follow{Mode: pushdapi.FollowKeepers, Revision: 418, Connected: true, Drift: make([]pushdapi.KnobDrift, 2)},
 		Connections: pushdapi.Connections{Total: conns, ByProto: map[string]int64{"ws": conns}, Handshaking: 5, Max: 20000, Sampled: 6, Accepted: w(11)},
 		TLS:         &pushdapi.TLS{Handshakes: w(18), ByVersion: map[string]uint64{"1.3": 32}, Resumed: 33, FailedBy: map[string]uint64{"left": 34}, Waiting: 35, Expires: time.Unix(36, 0), Failing: "bad"},

@@ -42,6 +42,11 @@ func (a *API) setKnob(r *http.Request, _ url.Values) (any, error) {
 		return nil, badBody(`field "why" is longer than %d bytes; shorten it`, WhyMax)
 	}
 	name := r.PathValue("name")
+	if a.c.VetKnob != nil {
+		if err := a.c.VetKnob(name, s.Value); err != nil {
+			return nil, refuse(http.StatusConflict, "retention", "%s", err)
+		}
+	}
 	changes, err := a.c.Knobs.Apply(knob.Txn{Set: map[string]string{name: s.Value},
 		Source: "admin", Why: s.Why, IfRev: s.IfRev, DryRun: s.DryRun})
 	if err != nil {

@@ -4,7 +4,9 @@ import (
 	"net/url"
 	"strings"
 	"time"
+	"unicode"
 
+	"github.com/pushfleet/pushfleet/internal/redact"
 	"github.com/pushfleet/pushfleet/internal/settings"
 )
 
@@ -18,6 +20,7 @@ const syncMax = 2 * time.Minute
 type Fleet struct {
 	Listen string        // IP:PORT for other nodes; "" = by the keepers; FleetOff = for nobody
 	NATS   string        // URLs of a NATS that runs elsewhere, with commas; "" = one inside
+	Name   string        // by which the fleet owns its streams on that NATS; may be empty
 	Inbox  int           // how many nodes keep stored messages, with this one; 0 = it keeps none
 	Sync   time.Duration // how often those are forced to disk; 0 = each before it is acknowledged
 }
@@ -43,9 +46,11 @@ func fleetKeys() []key {
 			Value: settings.Text(func(c *Config) *string { return &c.Fleet.Listen })},
 		{Name: "nats", Flag: "nats", Group: groupFleet, Arg: "URL", Help: "NATS that carries messages between nodes and keeps stored ones, as nats://USER:PASSWORD@HOST:4222, several with commas; without it one runs inside pushd",
 			Value: settings.Text(func(c *Config) *string { return &c.Fleet.NATS })},
+		{Name: "fleet_name", Flag: "fleet-name", Group: groupFleet, Arg: "NAME", Help: "name by which this fleet owns its stored messages on an external NATS; needed if the state of all keepers and nodes can be lost at once",
+			Value: settings.Text(func(c *Config) *string { return &c.Fleet.Name })},
 		{Name: "inbox", Flag: "inbox", Group: groupFleet, Arg: "N", Help: "keep messages of the class stored on disk: 1 on this node alone, 3 as one of three nodes that each keep all; 0: not here",
 			Value: settings.Int(func(c *Config) *int { return &c.Fleet.Inbox })},
-		{Name: "inbox_sync", Flag: "inbox-sync", Group: groupFleet, Arg: "DURATION", Help: "how often stored messages are forced to disk, so that a power failure costs no more; 0s, as with --inbox 3 unless given: each before its publisher is answered",
+		{Name: "inbox_sync", Flag: "inbox-sync", Group: groupFleet, Arg: "DURATION", Help: "how often stored messages are forced to disk, so that a power failure costs no more; 0s, as with --inbox 3 unless given: each before its publisher is answered; no effect with --nats",
 			Value: settings.Duration(func(c *Config) *time.Duration { return &c.Fleet.Sync }).Shown(func(c *Config) string { return c.InboxSync().String() })},
 	}
 }
@@ -60,8 +65,12 @@ func (c *Config) checkFleet(add settings.Adder, ports *settings.Ports) {
 	}
 	for text := range strings.SplitSeq(f.NATS, ",") {
 		if u, err := url.Parse(strings.TrimSpace(text)); f.NATS != "" && (err != nil || u.Host == "" || u.Scheme != "nats" && u.Scheme != "tls") {
-			add("nats", "%q is no address of a NATS server: write nats://HOST:4222, or tls://HOST:4222", text)
+			add("nats", "%q is no address of a NATS server: write nats://HOST:4222, or tls://HOST:4222", redact.URL(f.NATS))
+			break
 		}
+	}
+	if strings.ContainsFunc(f.Name, unicode.IsSpace) || len(f.Name) > 64 {
+		add("fleet_name", "%q is not a valid name: use at most 64 bytes without spaces", f.Name)
 	}
 	if f.Sync < 0 || f.Sync > syncMax {
 		add("inbox_sync", "%s is outside 0s to %s", f.Sync, syncMax)

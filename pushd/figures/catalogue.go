@@ -25,7 +25,7 @@ func node() []Figure {
 		loops[i].ofLoops = true
 	}
 	silent := peak(level("loops.silent", "pushd_loops_silent", "", "Loops that did not answer in time; what they know is missing.", func(s *Sample) int { return len(s.SilentLoop) }))
-	return slices.Concat(loops, []Figure{silent}, state(), process(), goRuntime(), recorder(), tee(), engine(), inbox(), links(), backEnd())
+	return slices.Concat(loops, []Figure{silent}, state(), process(), goRuntime(), recorder(), tee(), engine(), inbox(), links(), backEnd(), problems())
 }
 
 func conns() []Figure {
@@ -172,7 +172,7 @@ func state() []Figure {
 			return one(s.TLS != nil && s.TLS.Failing != "")
 		}),
 		level("", "pushd_uptime_seconds", "s", "Time since the node started.", func(s *Sample) float64 { return s.UptimeSeconds }),
-		level("", "pushd_ready", "", "1 while the node should get new connections, as /readyz says.", func(s *Sample) int { return one(s.State == "serving") }),
+		level("", "pushd_ready", "", "1 while the node should get new connections, as /readyz says.", func(s *Sample) int { return one(s.State == "serving" && pushdapi.Unready(s.Problems) == nil) }),
 		level("", "pushd_draining", "", "1 while the node says goodbye to its connections.", func(s *Sample) int { return one(s.State == "draining") }),
 		level("", "pushd_knob_changed", "", "Knobs that are not as the node started with.", func(s *Sample) int { return s.KnobsChanged }),
 		level("", "pushd_knob_drift", "", "Knobs that differ from what the keepers want.", func(s *Sample) int { return len(s.Follow.Drift) }),
@@ -418,4 +418,21 @@ func one(on bool) int {
 func recorded(name string) string {
 	name, _, _ = strings.Cut(name, " ")
 	return name
+}
+
+func problems() (all []Figure) {
+	for _, code := range pushdapi.ProblemCodes() {
+		all = append(all, level("", `pushd_problem{reason="`+code+`"}`, "", "1 while the node has this problem, absent otherwise; pushctl stats describes it.", func(s *Sample) float64 {
+			if slices.ContainsFunc(s.Problems, func(p pushdapi.Problem) bool { return p.Code == code }) {
+				return 1
+			}
+			return math.NaN()
+		}))
+	}
+	return live(append(all, total("", "pushd_engine_store_damaged_total", "", "Copies of streams on this node that failed their checksums.", func(s *Sample) uint64 {
+		if s.Engine == nil {
+			return 0
+		}
+		return s.Engine.StoreDamaged
+	}))...)
 }

@@ -34,6 +34,8 @@ type Config struct {
 	Figures func() map[string]float64
 	// Health is the node's state in a word.
 	Health func() string
+	// Vet is agent.Config.Vet.
+	Vet func(values map[string]string, limited []string) error
 }
 
 // Follower is one node's way to the keepers. Make it with New and run it once.
@@ -53,7 +55,7 @@ func New(c Config) (*Follower, error) {
 	f.agent, err = agent.New(agent.Config{
 		Client: c.Client, Registry: c.Registry, Dir: c.Dir, Log: c.Log,
 		ID: c.ID, Epoch: c.Epoch, Address: c.Address, Version: c.Version, Labels: c.Labels, Tokens: c.Tokens, Peers: peers,
-		Figures: c.Figures, Successor: c.Successor,
+		Figures: c.Figures, Vet: c.Vet, Successor: c.Successor,
 		Status: func() (string, map[string]float64) { return c.Health(), load(c.Figures()) },
 	})
 	if err != nil {
@@ -81,6 +83,22 @@ func (f *Follower) Brought() {
 	f.c.Peers.brought()
 	f.agent.Moved()
 }
+
+// Announce edits what the other nodes know about this node, and tells them if it has changed.
+func (f *Follower) Announce(edit func(*keeperapi.Peer)) {
+	p := f.c.Peers
+	p.mu.Lock()
+	old := p.me
+	edit(&p.me)
+	changed := p.me != old
+	p.mu.Unlock()
+	if changed {
+		f.agent.Moved()
+	}
+}
+
+// Session returns the state of the session with the keepers.
+func (f *Follower) Session() agent.State { return f.agent.State() }
 
 // load sums a node up in a few figures, by the names that guards use.
 func load(figures map[string]float64) map[string]float64 {

@@ -28,7 +28,7 @@ func (n *Node) card() dispatch.Card {
 		url, _ := dispatch.URL(text) // checked at the start
 		c.URLs = append(c.URLs, url)
 	}
-	if c.Load = float64(c.Conns) / float64(n.knobs.session.ConnsMax.Get()); c.Load < 1 && n.Ready() == nil {
+	if c.Load = float64(c.Conns) / float64(n.knobs.session.ConnsMax.Get()); c.Load < 1 && n.readiness() == nil {
 		c.Weight = n.knobs.dispatch.Weight.Get()
 	}
 	if s := n.figures.Last(); s != nil {

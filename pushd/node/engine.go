@@ -3,7 +3,6 @@ package node
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"net"
 	"path/filepath"
 	"slices"
@@ -12,7 +11,9 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/engine"
+	"github.com/pushfleet/pushfleet/pushd/fleet"
 	"github.com/pushfleet/pushfleet/pushd/follow"
 	"github.com/pushfleet/pushfleet/pushd/inbox"
 )
@@ -30,12 +31,15 @@ type engineRoom struct {
 	leave context.CancelFunc
 	left  chan struct{}
 
-	open atomic.Pointer[engine.Engine] // nil while there is none
+	open    atomic.Pointer[engine.Engine]    // nil while there is none
+	problem atomic.Pointer[pushdapi.Problem] // why the node is no working member of its fleet; or nil
+	refusal atomic.Pointer[error]            // why the external NATS cannot be the store; or nil
 
 	// of the goroutine that runEngine is
-	held net.Listener // of store.Copies, until the store opens
-	with wanted       // what open was opened with
-	ends []func(context.Context)
+	held     net.Listener // of store.Copies, until the store opens
+	with     wanted       // what open was opened with
+	linkedAt time.Time    // see isolation
+	ends     []func(context.Context)
 }
 
 // wanted is what an engine has to have; with something else it is opened anew.
@@ -50,6 +54,7 @@ const copiesLater = "later"
 // Times of the engine.
 const (
 	engineRetry   = 5 * time.Second // after it could not open
+	engineCheck   = time.Second     // between checks of the node's membership
 	secretMax     = 5 * time.Second // that a node with an inbox waits for the keepers
 	engineGoodbye = 5 * time.Second // of connections, and of streams to disk
 )
@@ -61,7 +66,7 @@ func (n *Node) Engine() *engine.Engine { return n.engine.open.Load() }
 func (n *Node) buildEngine() error {
 	f, me := &n.cfg.Fleet, keeperapi.Peer{ID: n.cfg.NodeName, Epoch: n.epoch, Inbox: n.cfg.Fleet.Inbox}
 	if f.Inbox > 0 && f.NATS == "" {
-		s := &engine.Store{Dir: filepath.Join(n.cfg.StateDir, "inbox"), Sync: n.cfg.InboxSync(), Blanks: inbox.Blanks()}
+		s := &engine.Store{Dir: filepath.Join(n.cfg.StateDir, "inbox"), Sync: n.cfg.InboxSync(), Blanks: inbox.Blanks(), Resumed: n.heir != nil}
 		if f.Inbox > 1 {
 			s.Copies, s.Brought = copiesLater, func() { n.keeper.follower.Brought() }
 		}
@@ -69,6 +74,14 @@ func (n *Node) buildEngine() error {
 			return err
 		}
 		n.engine.store, me.Brings = s, s.Brings()
+		if f.Inbox == 1 {
+			var err error
+			if me.StoreCreated, err = s.Created(); err != nil {
+				return err
+			}
+		}
+	} else if f.Inbox > 0 {
+		n.log.Warn("--inbox-sync has no effect on an external NATS: a power failure loses acknowledged messages unless that server has sync_interval: always")
 	}
 	if !n.cfg.StandsAlone() {
 		n.engine.peers = follow.NewPeers(filepath.Join(n.cfg.StateDir, "fleet.json"), me, n.log)
@@ -101,28 +114,42 @@ func (n *Node) endEngine() {
 func (n *Node) runEngine(ctx context.Context) {
 	r := &n.engine
 	defer n.closeEngine()
-	again := time.NewTimer(secretMax)
-	defer again.Stop()
-	for waited := false; ; {
+	n.awaitVerdict(ctx)
+	check := time.NewTicker(engineCheck)
+	defer check.Stop()
+	begin, failed := time.Now(), error(nil)
+	r.linkedAt = begin
+	for retryAt := begin; ctx.Err() == nil; {
 		others, changed := &keeperapi.Peers{}, (<-chan struct{})(nil)
 		if r.peers != nil {
 			others, changed = r.peers.Others()
 			n.fleet.SetApart(len(others.List) > 0)
 		}
-		if err := n.adjustEngine(others, waited); err != nil {
-			n.log.Error("the node has nothing to do with others, and tries again", "err", err)
-			again.Reset(engineRetry)
+		problem := n.exclusion(others.List)
+		if problem != nil {
+			n.closeEngine()
+		} else if failed == nil || time.Now().After(retryAt) {
+			failed, retryAt = n.adjustEngine(others, time.Since(begin) >= secretMax), time.Now().Add(engineRetry)
 		}
+		if problem == nil && failed != nil {
+			problem = notReady(pushdapi.ProblemCannotJoin, "cannot join", "cannot start NATS for fleet links and stored messages: %s; check --fleet and the state directory", failed)
+			problem.NotReady = len(others.List) > 0
+		}
+		second := n.secondStore(others.List)
 		if e := r.open.Load(); e != nil {
-			e.HoldStore(slices.ContainsFunc(others.List, func(p keeperapi.Peer) bool { return p.Brings }))
+			e.SetFleet(others.Secret)
+			e.HoldStore(second != nil || slices.ContainsFunc(others.List, func(p keeperapi.Peer) bool { return p.Brings }))
 			e.SetPeers(n.reachable(others.List))
+		}
+		problem = cmp.Or(problem, second, n.isolation(others.List))
+		if old := r.problem.Swap(problem); problem != nil && (old == nil || old.Code != problem.Code) {
+			n.log.Error(problem.Message, "problem", problem.Code)
 		}
 		select {
 		case <-ctx.Done():
-			return
 		case <-changed:
-		case <-again.C:
-			waited = true
+			retryAt = begin
+		case <-check.C:
 		}
 	}
 }
@@ -131,11 +158,15 @@ func (n *Node) runEngine(ctx context.Context) {
 // are silent; then an inbox does without other nodes.
 func (n *Node) adjustEngine(others *keeperapi.Peers, waited bool) error {
 	r, f := &n.engine, &n.cfg.Fleet
+	if r.open.Load() != nil && r.with == (wanted{others.Secret, r.store != nil}) {
+		return nil
+	}
 	host := ""
 	if r.peers != nil && others.Secret != "" && f.NATS == "" {
 		var err error
+		n.dropSurplusReplica(others.List)
 		if host, err = n.hostForOthers(); err == nil && f.Inbox > 1 {
-			err = n.placeCopies(host, others.List)
+			err = n.placeCopies(host)
 		}
 		if err != nil {
 			return err
@@ -180,6 +211,10 @@ func (n *Node) openEngine(want wanted, host string, peers []keeperapi.Peer) erro
 	if err != nil {
 		return err
 	}
+	if r.peers != nil {
+		_, secret := r.peers.Known()
+		e.SetFleet(secret)
+	}
 	r.with = want
 	r.open.Store(e)
 	for _, use := range r.users {
@@ -209,13 +244,10 @@ func (n *Node) moveTo(address string) {
 
 // placeCopies chooses where those reach this node that keep the same messages, and
 // tells them: the three can only begin when each knows the others.
-func (n *Node) placeCopies(host string, others []keeperapi.Peer) error {
+func (n *Node) placeCopies(host string) error {
 	s := n.engine.store
 	if s == nil || s.Copies != copiesLater {
 		return nil
-	}
-	if s.New() && n.keepWith(others) > n.cfg.Fleet.Inbox {
-		return fmt.Errorf("%d nodes keep stored messages already: start this one without --inbox, or with the --node-name of one that is gone for good", n.cfg.Fleet.Inbox)
 	}
 	_, last := n.engine.peers.Last()
 	var err error
@@ -278,15 +310,19 @@ func (n *Node) closeEngine() {
 // reachable are the nodes that use the same kind of engine, and have it open.
 func (n *Node) reachable(list []keeperapi.Peer) []keeperapi.Peer {
 	elsewhere := n.cfg.Fleet.NATS != ""
-	return slices.DeleteFunc(slices.Clone(list), func(p keeperapi.Peer) bool {
+	list = slices.DeleteFunc(slices.Clone(list), func(p keeperapi.Peer) bool {
 		return p.Address == "" || (p.Address == keeperapi.PeerElsewhere) != elsewhere
 	})
+	for i := range list {
+		list[i].Linked = false // a change of it is no reason to reconnect
+	}
+	return list[:min(len(list), fleet.PeersMax)] // the others leave; see exceedsFleet
 }
 
 // hostForOthers is the address of this machine that leads to the keepers: other nodes
 // find it there. Keepers on this machine alone have no nodes on others.
 func (n *Node) hostForOthers() (string, error) {
-	if host, _, err := net.SplitHostPort(n.cfg.Fleet.Listen); err == nil && !net.ParseIP(host).IsUnspecified() {
+	if host, _, err := net.SplitHostPort(n.cfg.Fleet.Listen); err == nil && host != "" && !net.ParseIP(host).IsUnspecified() {
 		return host, nil
 	}
 	host := "127.0.0.1"

@@ -17,6 +17,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/engine"
 	"github.com/pushfleet/pushfleet/pushd/fleet"
+	"github.com/pushfleet/pushfleet/pushd/link"
 	"github.com/pushfleet/pushfleet/pushd/publish"
 )
 
@@ -66,7 +67,12 @@ func (n *Node) expectFleet() {
 func (n *Node) join(e *engine.Engine) (end func(context.Context)) {
 	c, err := e.Local()
 	if err == nil {
-		_, err = c.Subscribe(subjectOf(n.cfg.NodeName), func(m *nats.Msg) { n.fleet.Receive(m.Reply, m.Data) })
+		var frames link.Receiver
+		_, err = c.Subscribe(subjectOf(n.cfg.NodeName), func(m *nats.Msg) {
+			if frame := frames.Take(m.Reply, m.Data, e.Tag()); frame != nil {
+				n.fleet.Receive(m.Reply, frame)
+			}
+		})
 	}
 	if err != nil {
 		n.log.Error("other nodes do not reach this one", "err", err)
@@ -169,12 +175,13 @@ func (n *Node) meet(ctx context.Context, peers []keeperapi.Peer) {
 			if _, err := w.conn(); err != nil && err != errNoEngine {
 				return nil, nil, err
 			}
-			return func(frame []byte) error {
-				c, err := w.conn()
-				if err != nil {
+			var c *nats.Conn
+			frames := link.Sender{Send: func(message []byte) error { return c.PublishRequest(to, from, message) }}
+			return func(frame []byte) (err error) {
+				if c, err = w.conn(); err != nil {
 					return err
 				}
-				return c.PublishRequest(to, from, frame)
+				return frames.Put(frame, w.from.Tag(), int(c.MaxPayload()))
 			}, w.end, nil
 		}})
 	}
@@ -190,6 +197,7 @@ type way struct {
 
 	mu    sync.Mutex
 	c     *nats.Conn
+	from  *engine.Engine // of c; set once, with c
 	ended bool
 }
 
@@ -204,6 +212,7 @@ func (w *way) conn() (*nats.Conn, error) {
 		return nil, errNoEngine
 	}
 	var err error
+	w.from = e
 	w.c, err = e.Dial(w.to)
 	return w.c, err
 }

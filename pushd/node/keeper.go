@@ -62,7 +62,7 @@ func (n *Node) buildKeeper() error {
 			}
 			return nil
 		},
-		Health: n.word, Successor: n.heir != nil,
+		Health: n.word, Vet: n.vetKnobs, Successor: n.heir != nil,
 	})
 	if err != nil {
 		return fmt.Errorf("%w; choose a place that pushd may write to with --state-dir, or follow nobody with --keeper off", err)

@@ -66,7 +66,7 @@ func (s *socket) release() {
 func (n *Node) startPrivate() error {
 	mux, health := http.NewServeMux(), http.NewServeMux()
 	a := admin.New(admin.Config{Source: source{&n.conns, n}, Figures: n.figures, Knobs: n.knobs.registry, Closed: n.shared.Closed, Version: n.version(),
-		Ready: n.Ready, Recorder: n.recorder, Tap: mirror{n.tap}, Watcher: &n.conns, Keeper: n.keeperMetrics(), Upgrade: n.Upgrade, Drainer: n, Restart: n.Restart, Log: n.log, Limits: n.knobs.admin})
+		Ready: n.readiness, VetKnob: n.vetLocalKnob, Recorder: n.recorder, Tap: mirror{n.tap}, Watcher: &n.conns, Keeper: n.keeperMetrics(), Upgrade: n.Upgrade, Drainer: n, Restart: n.Restart, Log: n.log, Limits: n.knobs.admin})
 	a.Register(mux)
 	a.RegisterHealth(health)
 	n.publish.Handle(mux)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/build"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/redact"
 	"github.com/pushfleet/pushfleet/pushd/conns"
 	"github.com/pushfleet/pushfleet/pushd/figures"
 	"github.com/pushfleet/pushfleet/pushd/reactor"
@@ -21,7 +22,7 @@ func (n *Node) tell(ctx context.Context, s *figures.Sample) {
 	s.ClientsTLS = n.clientAddrs(func(l *reactor.Listener) bool { return l.TLS })
 	s.ClientsProxy = n.clientAddrs(func(l *reactor.Listener) bool { return l.Proxy })
 	s.KnobRevision, s.KnobsChanged, s.Follow = n.knobs.registry.Revision(), n.changed.Count(), n.followed()
-	s.Auth = n.auth()
+	s.Auth, s.Problems = n.auth(), n.problems()
 	s.TLSOwn, s.TLSOwnFailed = n.shared.TLS.OwnRecords()
 	s.Process.GCHeld = n.tuner.Held()
 	s.Recorder = n.recorder.Summary()
@@ -29,7 +30,7 @@ func (n *Node) tell(ctx context.Context, s *figures.Sample) {
 	if e := n.Engine(); e != nil {
 		f := e.Figures()
 		s.Engine = &pushdapi.Engine{Address: f.Address, Peers: f.Peers, Connections: f.Conns, PendingBytes: f.Pending, SlowConsumers: f.Slow,
-			StoreBytes: f.StoreBytes, StoreMax: f.StoreMax}
+			StoreBytes: f.StoreBytes, StoreMax: f.StoreMax, StoreDamaged: f.Damaged}
 	}
 	tee := n.tap.Status()
 	s.Inbox = n.inbox.figures()
@@ -62,6 +63,9 @@ func (n *Node) auth() pushdapi.Auth {
 		}
 	}
 	a.Keys, a.Failing = n.tokens.State()
+	for i, text := range a.Failing {
+		a.Failing[i] = redact.Text(text)
+	}
 	return a
 }
 
