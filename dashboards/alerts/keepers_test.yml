@@ -11,8 +11,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket, job: pushd, group: shop, instance: "gw-1:7401"}
             exp_annotations:
-              summary: "knobs of gw-1:7401 that are not what the keepers want: 2"
-              runbook: "pushctl knob drift says which and why"
+              summary: "knobs on gw-1:7401 that differ from the keepers' values: 2"
+              runbook: "pushctl knob drift lists the knobs and the reasons"
   - name: PushfleetKnobDrift is silent
     interval: 10s
     input_series:
@@ -31,8 +31,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket, job: pushd, group: shop, instance: "gw-1:7401"}
             exp_annotations:
-              summary: "gw-1:7401 cannot read new keys of tokens and goes on with the old ones"
-              runbook: "pushctl stats says what is wrong with them"
+              summary: "gw-1:7401 cannot load new token signing keys and is using the old keys"
+              runbook: "pushctl stats shows the error"
   - name: PushfleetTokenKeysFailing is silent
     interval: 10s
     input_series:
@@ -51,8 +51,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket, job: keeper}
             exp_annotations:
-              summary: "nodes that refuse a value: 1"
-              runbook: "pushctl nodes -o wide gives their reasons; pushctl knob rollback goes back"
+              summary: "nodes that rejected a knob value: 1"
+              runbook: "pushctl nodes -o wide shows their reasons; pushctl knob rollback undoes the change"
   - name: PushfleetNodeNacked is silent
     interval: 10s
     input_series:
@@ -72,8 +72,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket, job: pushd, group: shop, instance: "gw-1:7401"}
             exp_annotations:
-              summary: "gw-1:7401 has no session with the keepers; it keeps the knobs that it has"
-              runbook: "pushctl keeper status; a change will not reach this node until it is back"
+              summary: "gw-1:7401 has no session with the keepers and is using its last known knobs"
+              runbook: "pushctl keeper status shows the keepers; changes will not reach this node until it reconnects"
   - name: PushfleetKeeperLost is silent
     interval: 10s
     input_series:
@@ -94,7 +94,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket, job: keeper}
             exp_annotations:
-              summary: "a rollout is on its way since 1h 1m 40s"
+              summary: "a rollout has been unfinished for 1h 1m 40s"
               runbook: "pushctl knob rollout status shows it; pushctl knob rollout advance or abort ends it"
   - name: PushfleetCanaryForgotten is silent
     interval: 10s
@@ -115,8 +115,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket, job: keeper}
             exp_annotations:
-              summary: "a value for one node only, without a deadline, is 1d 1h 0m 0s old"
-              runbook: "pushctl knob list shows values by scope; pushctl knob unset NAME --on node=NODE takes one back"
+              summary: "a knob override for a single node has no deadline and is 1d 1h 0m 0s old"
+              runbook: "pushctl knob list shows values by scope; pushctl knob unset NAME --on node=NODE removes the override"
   - name: PushfleetNodeValueForgotten is silent
     interval: 10s
     input_series:
@@ -135,8 +135,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page, job: keeper, group: shop, instance: "k1:7410"}
             exp_annotations:
-              summary: "the keeper on k1:7410 knows no leader: no knob can be set"
-              runbook: "pushctl keeper status shows who is missing; keeper recover brings a lost majority back"
+              summary: "the keeper on k1:7410 has no leader, so knobs cannot be changed"
+              runbook: "pushctl keeper status shows the missing members; use keeper recover only if a majority is lost for good"
   - name: PushfleetNoLeader is silent
     interval: 10s
     input_series:
@@ -156,7 +156,7 @@ tests:
           - exp_labels: {severity: ticket, job: keeper}
             exp_annotations:
               summary: "a keeper is down"
-              runbook: "pushctl keeper status names it; one more and the majority may be lost"
+              runbook: "pushctl keeper status names it; another failure may lose the majority"
   - name: PushfleetKeeperDown is silent
     interval: 10s
     input_series:
@@ -195,8 +195,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page, job: keeper, group: shop, instance: "k1:7410"}
             exp_annotations:
-              summary: "the keeper on k1:7410 cannot write, or soon will not"
-              runbook: "pushctl keeper status; make room in its state directory, it goes on by itself"
+              summary: "the keeper on k1:7410 cannot write to its disk, or the disk is nearly full"
+              runbook: "pushctl keeper status shows the disk; free space in the state directory, and the keeper resumes by itself"
   - name: PushfleetKeeperDisk is silent
     interval: 10s
     input_series:

@@ -31,8 +31,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page, job: pushd, group: shop, instance: "gw-1:7401"}
             exp_annotations:
-              summary: "gw-1:7401 stands still for 20% of the time, with all its connections"
-              runbook: "pushctl rec show --fields process.standstill,cpu.steal,stall.cpu says whether the machine is full; else somebody stops the process"
+              summary: "gw-1:7401 is stalled for 20% of the time"
+              runbook: "pushctl rec show --fields process.standstill,cpu.steal,stall.cpu shows whether the machine is overloaded; otherwise something is pausing the process"
   - name: PushfleetStandstill is silent
     interval: 10s
     input_series:
@@ -53,7 +53,7 @@ tests:
           - exp_labels: {severity: page, job: pushd, instance: "gw-1:7401"}
             exp_annotations:
               summary: "gw-1:7401 accepts 6k connections a minute"
-              runbook: "pushctl closed says why they went; pushctl knob set accept.rate_max spreads their return"
+              runbook: "pushctl closed shows why clients disconnected; pushctl knob set accept.rate_max slows their reconnects"
   - name: PushfleetReconnectStorm is silent
     interval: 10s
     input_series:
@@ -74,8 +74,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket, job: pushd, group: shop, instance: "gw-1:7401"}
             exp_annotations:
-              summary: "gw-1:7401 spends 30% of its CPU on garbage"
-              runbook: "pushctl pprof heap says who allocates; pushctl knob set gc.percent trades memory for CPU"
+              summary: "gw-1:7401 spends 30% of its CPU on garbage collection"
+              runbook: "pushctl pprof heap shows the allocations; pushctl knob set gc.percent trades memory for CPU"
   - name: PushfleetGarbage is silent
     interval: 10s
     input_series:
@@ -98,7 +98,7 @@ tests:
           - exp_labels: {severity: ticket, job: pushd, instance: "gw-1:7401"}
             exp_annotations:
               summary: "goroutines of gw-1:7401 wait up to 235ms for a processor"
-              runbook: "pushctl rec show --fields cpu.runnable,stall.cpu says whether the machine or the process is full"
+              runbook: "pushctl rec show --fields cpu.runnable,stall.cpu shows whether the machine or the process is overloaded"
   - name: PushfleetSchedulerLatency is silent
     interval: 10s
     input_series:

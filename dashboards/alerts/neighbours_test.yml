@@ -11,8 +11,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page, job: pushd, instance: "gw-1:7401"}
             exp_annotations:
-              summary: "gw-1:7401 does not reach another node, whose users get none of its messages"
-              runbook: "pushctl stats names the node; if that one runs, is its port 7405 open to this one?"
+              summary: "gw-1:7401 cannot reach another node, so that node's users miss its messages"
+              runbook: "pushctl stats names the node; check that it is running and that its port 7405 is reachable"
   - name: PushfleetLinkSilent is silent
     interval: 10s
     input_series:
@@ -32,7 +32,7 @@ tests:
           - exp_labels: {severity: page, job: pushd, instance: "gw-1:7401"}
             exp_annotations:
               summary: "gw-1:7401 cannot store messages"
-              runbook: "pushctl nodes: do those with --inbox run, two of three? Then look at their disks and logs"
+              runbook: "pushctl nodes shows whether a majority of the nodes with --inbox is running; then check their disks and logs"
   - name: PushfleetInboxRefuses is silent
     interval: 10s
     input_series:
@@ -51,8 +51,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page, job: pushd, instance: "gw-1:7401", reason: disk}
             exp_annotations:
-              summary: "the store is full, and drops messages that their users have not acknowledged"
-              runbook: "pushctl inbox shows for whom most wait; raise inbox.bytes_max as far as the disks allow"
+              summary: "the message store is full and is deleting unacknowledged messages"
+              runbook: "pushctl inbox shows the largest backlogs; raise inbox.bytes_max as far as the disks allow"
   - name: PushfleetInboxFull is silent
     interval: 10s
     input_series:
@@ -72,8 +72,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket, job: pushd, instance: "gw-1:7401"}
             exp_annotations:
-              summary: "the back end does not take the events of gw-1:7401"
-              runbook: "pushctl stats says what it answers, and how many wait or were dropped"
+              summary: "the back end is not accepting events from gw-1:7401"
+              runbook: "pushctl stats shows the back end's response, and how many events are queued or were dropped"
   - name: PushfleetBackEndFails is silent
     interval: 10s
     input_series:

@@ -11,8 +11,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket, job: pushd, group: shop, instance: "gw-1:7401"}
             exp_annotations:
-              summary: "a certificate that gw-1:7401 shows to clients ends in 10d 0h 0m 0s"
-              runbook: "pushctl stats says when; write the new one to the files of --tls-cert and --tls-key, which are read again"
+              summary: "a TLS certificate of gw-1:7401 expires in 10d 0h 0m 0s"
+              runbook: "pushctl stats shows the date; replace the files of --tls-cert and --tls-key, and the node reloads them"
   - name: PushfleetCertificateEnds is silent
     interval: 10s
     input_series:
@@ -31,8 +31,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket, job: pushd, group: shop, instance: "gw-1:7401"}
             exp_annotations:
-              summary: "gw-1:7401 cannot use its new certificates and goes on with the old ones"
-              runbook: "pushctl stats says what is wrong with them"
+              summary: "gw-1:7401 cannot load its new certificates and is using the old certificates"
+              runbook: "pushctl stats shows the error"
   - name: PushfleetCertificateRefused is silent
     interval: 10s
     input_series:
@@ -52,7 +52,7 @@ tests:
           - exp_labels: {severity: page, job: pushd, group: shop, instance: "gw-1:7401"}
             exp_annotations:
               summary: "gw-1:7401 does not answer its scrapes"
-              runbook: "pushctl nodes: do the keepers still hear it? Then journalctl -u pushd on the machine"
+              runbook: "pushctl nodes shows whether the keepers still reach it; then read journalctl -u pushd on the machine"
   - name: PushfleetNodeDown is silent
     interval: 10s
     input_series:
@@ -71,8 +71,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket, job: keeper}
             exp_annotations:
-              summary: "nodes that the keepers do not hear: 2"
-              runbook: "pushctl nodes names them and since when; pushctl nodes forget NODE if one will not come back"
+              summary: "nodes that the keepers cannot reach: 2"
+              runbook: "pushctl nodes lists them; run pushctl nodes forget NODE if a node will not return"
   - name: PushfleetNodeDead is silent
     interval: 10s
     input_series:
@@ -92,7 +92,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page, job: pushd, group: shop, instance: "gw-1:7401"}
             exp_annotations:
-              summary: "gw-1:7401 runs and takes no connections"
+              summary: "gw-1:7401 is running but not ready for connections"
               runbook: "pushctl stats --node ADDR says why"
   - name: PushfleetNodeNotReady is silent
     interval: 10s
@@ -114,7 +114,7 @@ tests:
           - exp_labels: {severity: page, job: pushd, group: shop, instance: "gw-1:7401"}
             exp_annotations:
               summary: "pushd on gw-1:7401 has started 3 times in 15 min"
-              runbook: "pushctl knob drift: did it come back on the knobs before? Then journalctl -u pushd"
+              runbook: "pushctl knob drift shows whether it reverted a knob change; then read journalctl -u pushd"
   - name: PushfleetNodeRestarts is silent
     interval: 10s
     input_series:
@@ -133,8 +133,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page, job: pushd, group: shop, instance: "gw-1:7401"}
             exp_annotations:
-              summary: "loops of gw-1:7401 that do not answer, with all their connections: 1"
-              runbook: "pushctl stats names them; pushctl pprof goroutine says where they are"
+              summary: "unresponsive event loops on gw-1:7401: 1"
+              runbook: "pushctl stats lists them; pushctl pprof goroutine shows where they are stuck"
   - name: PushfleetLoopSilent is silent
     interval: 10s
     input_series:
@@ -154,8 +154,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page, job: pushd, group: shop, instance: "gw-1:7401"}
             exp_annotations:
-              summary: "gw-1:7401 has used over 90 % of its descriptors"
-              runbook: "pushctl doctor says what to raise; pushctl knob set conns.max bounds it meanwhile"
+              summary: "gw-1:7401 uses over 90 % of its file descriptors"
+              runbook: "pushctl doctor shows which limit to raise; meanwhile, limit connections with pushctl knob set conns.max"
   - name: PushfleetDescriptors is silent
     interval: 10s
     input_series:
@@ -175,7 +175,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket, job: pushd, group: shop, instance: "gw-1:7401"}
             exp_annotations:
-              summary: "gw-1:7401 records nothing"
+              summary: "the recorder on gw-1:7401 is paused"
               runbook: "pushctl rec status says why; usually the disk is full"
   - name: PushfleetRecorderPaused is silent
     interval: 10s

@@ -12,47 +12,47 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} does not answer its scrapes"
-          runbook: "pushctl nodes: do the keepers still hear it? Then journalctl -u pushd on the machine"
+          runbook: "pushctl nodes shows whether the keepers still reach it; then read journalctl -u pushd on the machine"
       - alert: PushfleetNodeDead
         expr: max by (job) (keeper_nodes{state="dead"}) > 0
         for: 1m
         labels: {severity: ticket}
         annotations:
-          summary: "nodes that the keepers do not hear: {{ $value }}"
-          runbook: "pushctl nodes names them and since when; pushctl nodes forget NODE if one will not come back"
+          summary: "nodes that the keepers cannot reach: {{ $value }}"
+          runbook: "pushctl nodes lists them; run pushctl nodes forget NODE if a node will not return"
       - alert: PushfleetNodeNotReady
         expr: pushd_ready == 0 and pushd_draining == 0
         for: 2m
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} runs and takes no connections"
+          summary: "{{ $labels.instance }} is running but not ready for connections"
           runbook: "pushctl stats --node ADDR says why"
       - alert: PushfleetNodeRestarts
         expr: changes(process_start_time_seconds{job=~"pushd|keeper"}[15m]) > 2
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.job }} on {{ $labels.instance }} has started {{ $value }} times in 15 min"
-          runbook: "pushctl knob drift: did it come back on the knobs before? Then journalctl -u {{ $labels.job }}"
+          runbook: "pushctl knob drift shows whether it reverted a knob change; then read journalctl -u {{ $labels.job }}"
       - alert: PushfleetLoopSilent
         expr: pushd_loops_silent > 0
         for: 30s
         labels: {severity: page}
         annotations:
-          summary: "loops of {{ $labels.instance }} that do not answer, with all their connections: {{ $value }}"
-          runbook: "pushctl stats names them; pushctl pprof goroutine says where they are"
+          summary: "unresponsive event loops on {{ $labels.instance }}: {{ $value }}"
+          runbook: "pushctl stats lists them; pushctl pprof goroutine shows where they are stuck"
       - alert: PushfleetDescriptors
         expr: pushd_fds > 0.9 * (pushd_fds_max > 0)
         for: 5m
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} has used over 90 % of its descriptors"
-          runbook: "pushctl doctor says what to raise; pushctl knob set conns.max bounds it meanwhile"
+          summary: "{{ $labels.instance }} uses over 90 % of its file descriptors"
+          runbook: "pushctl doctor shows which limit to raise; meanwhile, limit connections with pushctl knob set conns.max"
       - alert: PushfleetRecorderPaused
         expr: pushd_recorder_paused == 1
         for: 1m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} records nothing"
+          summary: "the recorder on {{ $labels.instance }} is paused"
           runbook: "pushctl rec status says why; usually the disk is full"
 
   - name: pushfleet-neighbours
@@ -62,28 +62,28 @@ groups:
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} does not reach another node, whose users get none of its messages"
-          runbook: "pushctl stats names the node; if that one runs, is its port 7405 open to this one?"
+          summary: "{{ $labels.instance }} cannot reach another node, so that node's users miss its messages"
+          runbook: "pushctl stats names the node; check that it is running and that its port 7405 is reachable"
       - alert: PushfleetInboxRefuses
         expr: rate(pushd_inbox_refused_total[1m]) > 0
         for: 2m
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} cannot store messages"
-          runbook: "pushctl nodes: do those with --inbox run, two of three? Then look at their disks and logs"
+          runbook: "pushctl nodes shows whether a majority of the nodes with --inbox is running; then check their disks and logs"
       - alert: PushfleetInboxFull
         expr: increase(pushd_inbox_missed_total{reason="disk"}[10m]) > 0
         labels: {severity: page}
         annotations:
-          summary: "the store is full, and drops messages that their users have not acknowledged"
-          runbook: "pushctl inbox shows for whom most wait; raise inbox.bytes_max as far as the disks allow"
+          summary: "the message store is full and is deleting unacknowledged messages"
+          runbook: "pushctl inbox shows the largest backlogs; raise inbox.bytes_max as far as the disks allow"
       - alert: PushfleetBackEndFails
         expr: pushd_events_failing > 0
         for: 2m
         labels: {severity: ticket}
         annotations:
-          summary: "the back end does not take the events of {{ $labels.instance }}"
-          runbook: "pushctl stats says what it answers, and how many wait or were dropped"
+          summary: "the back end is not accepting events from {{ $labels.instance }}"
+          runbook: "pushctl stats shows the back end's response, and how many events are queued or were dropped"
 
   - name: pushfleet-queues
     rules:
@@ -94,7 +94,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "a message has waited {{ $value | humanizeDuration }} on {{ $labels.instance }}"
-          runbook: "pushctl top --by wait names the connections, pushctl conn ID says whose fault it is"
+          runbook: "pushctl top --by wait lists the connections; pushctl conn ID shows the cause"
       - alert: PushfleetWait
         expr: >
           pushd_queued_messages / ignoring (window) clamp_min(pushd_delivered_rate{window="10s"}, 1) > 5
@@ -102,7 +102,7 @@ groups:
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "what is sent now on {{ $labels.instance }} waits {{ $value | humanizeDuration }}"
+          summary: "new messages on {{ $labels.instance }} wait {{ $value | humanizeDuration }}"
           runbook: "pushctl top --by wait; pushctl rec at TIME shows the machine at that moment"
       - alert: PushfleetNeverDrains
         expr: >
@@ -112,7 +112,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "the queues of {{ $labels.instance }} grow by {{ $value | humanize }} messages a second and do not drain"
-          runbook: "pushctl top --by drain names who grows; pushctl knob explain queue.messages_max says where it ends"
+          runbook: "pushctl top --by drain lists the growing queues; pushctl knob explain queue.messages_max shows their limit"
       - alert: PushfleetTimeToCap
         expr: >
           (pushd_memory_message_max_bytes - pushd_memory_message_bytes) / (deriv(pushd_memory_message_bytes[2m]) > 0) < 300
@@ -120,8 +120,8 @@ groups:
         for: 30s
         labels: {severity: page}
         annotations:
-          summary: "the messages of {{ $labels.instance }} take all their memory in {{ $value | humanizeDuration }}"
-          runbook: "pushctl top --by bytes names who holds it; pushctl knob set memory.message_bytes_max raises it"
+          summary: "{{ $labels.instance }} will run out of message memory in {{ $value | humanizeDuration }}"
+          runbook: "pushctl top --by bytes lists the largest queues; pushctl knob set memory.message_bytes_max raises the limit"
       - alert: PushfleetManyNearTheirLimit
         expr: >
           pushd_queued_over_soft_connections > on (job, instance) (0.05 * sum by (job, instance) (pushd_connections))
@@ -130,7 +130,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $value }} connections of {{ $labels.instance }}, over 5 %, are above the soft limit of their queue"
-          runbook: "pushctl top --by queued; if they read as fast as ever, the publisher bursts: pushctl stats"
+          runbook: "pushctl top --by queued lists them; if they read as fast as before, check pushctl stats for bursts from the publisher"
       - alert: PushfleetDrops
         expr: >
           sum by (job, instance, reason) (rate(pushd_dropped_total{reason!~"coalesced|duplicate|gone|draining"}[1m])) > 1
@@ -138,14 +138,14 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} drops {{ $value | humanize }} messages a second: {{ $labels.reason }}"
-          runbook: "pushctl top --by drops names the connections; pushctl closed --reason slow those that are gone"
+          runbook: "pushctl top --by drops lists open connections with drops; pushctl closed --reason slow lists closed ones"
       - alert: PushfleetSlowCloses
         expr: sum by (job, instance) (rate(pushd_closed_total{reason=~"slow|memory"}[1m])) > 1
         for: 1m
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} closes {{ $value | humanize }} slow readers a second"
-          runbook: "pushctl closed --reason slow says how far they were behind"
+          runbook: "pushctl closed --reason slow shows how far behind they were"
       - alert: PushfleetSlowDelivery
         # Prometheus 3 stores the bound 1 as 1.0.
         # 14.4 times the errors that 99.9 % in 1 s allow: a month's worth in two days.
@@ -159,7 +159,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $value | humanizePercentage }} of the messages take more than 1 s"
-          runbook: "pushctl stats shows which node; pushctl top --by wait who waits there"
+          runbook: "pushctl stats shows the slow node; pushctl top --by wait lists its slow connections"
 
   - name: pushfleet-machine
     rules:
@@ -175,8 +175,8 @@ groups:
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} stands still for {{ $value | humanizePercentage }} of the time, with all its connections"
-          runbook: "pushctl rec show --fields process.standstill,cpu.steal,stall.cpu says whether the machine is full; else somebody stops the process"
+          summary: "{{ $labels.instance }} is stalled for {{ $value | humanizePercentage }} of the time"
+          runbook: "pushctl rec show --fields process.standstill,cpu.steal,stall.cpu shows whether the machine is overloaded; otherwise something is pausing the process"
       - alert: PushfleetReconnectStorm
         # Half of all connections within a minute, and not just a few.
         expr: >
@@ -186,7 +186,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} accepts {{ $value | humanize }} connections a minute"
-          runbook: "pushctl closed says why they went; pushctl knob set accept.rate_max spreads their return"
+          runbook: "pushctl closed shows why clients disconnected; pushctl knob set accept.rate_max slows their reconnects"
       - alert: PushfleetGarbage
         expr: >
           rate(go_gc_cpu_seconds_total{job=~"pushd|keeper"}[2m]) / rate(process_cpu_seconds_total{job=~"pushd|keeper"}[2m]) > 0.25
@@ -194,15 +194,15 @@ groups:
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} spends {{ $value | humanizePercentage }} of its CPU on garbage"
-          runbook: "pushctl pprof heap says who allocates; pushctl knob set gc.percent trades memory for CPU"
+          summary: "{{ $labels.instance }} spends {{ $value | humanizePercentage }} of its CPU on garbage collection"
+          runbook: "pushctl pprof heap shows the allocations; pushctl knob set gc.percent trades memory for CPU"
       - alert: PushfleetSchedulerLatency
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(go_sched_latencies_seconds_bucket{job="pushd"}[5m]))) > 0.1
         for: 10m
         labels: {severity: ticket}
         annotations:
           summary: "goroutines of {{ $labels.instance }} wait up to {{ $value | humanizeDuration }} for a processor"
-          runbook: "pushctl rec show --fields cpu.runnable,stall.cpu says whether the machine or the process is full"
+          runbook: "pushctl rec show --fields cpu.runnable,stall.cpu shows whether the machine or the process is overloaded"
 
   - name: pushfleet-knobs
     rules:
@@ -211,57 +211,57 @@ groups:
         for: 30s
         labels: {severity: ticket}
         annotations:
-          summary: "knobs of {{ $labels.instance }} that are not what the keepers want: {{ $value }}"
-          runbook: "pushctl knob drift says which and why"
+          summary: "knobs on {{ $labels.instance }} that differ from the keepers' values: {{ $value }}"
+          runbook: "pushctl knob drift lists the knobs and the reasons"
       - alert: PushfleetTokenKeysFailing
         expr: pushd_token_keys_failing > 0
         for: 15m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} cannot read new keys of tokens and goes on with the old ones"
-          runbook: "pushctl stats says what is wrong with them"
+          summary: "{{ $labels.instance }} cannot load new token signing keys and is using the old keys"
+          runbook: "pushctl stats shows the error"
       - alert: PushfleetCertificateEnds
         expr: pushd_tls_certificate_expires_timestamp_seconds - time() < 14 * 86400
         for: 15m
         labels: {severity: ticket}
         annotations:
-          summary: "a certificate that {{ $labels.instance }} shows to clients ends in {{ $value | humanizeDuration }}"
-          runbook: "pushctl stats says when; write the new one to the files of --tls-cert and --tls-key, which are read again"
+          summary: "a TLS certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
+          runbook: "pushctl stats shows the date; replace the files of --tls-cert and --tls-key, and the node reloads them"
       - alert: PushfleetCertificateRefused
         expr: pushd_tls_files_failing > 0
         for: 15m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} cannot use its new certificates and goes on with the old ones"
-          runbook: "pushctl stats says what is wrong with them"
+          summary: "{{ $labels.instance }} cannot load its new certificates and is using the old certificates"
+          runbook: "pushctl stats shows the error"
       - alert: PushfleetNodeNacked
         expr: max by (job) (keeper_nodes{state="nacked"}) > 0
         for: 30s
         labels: {severity: ticket}
         annotations:
-          summary: "nodes that refuse a value: {{ $value }}"
-          runbook: "pushctl nodes -o wide gives their reasons; pushctl knob rollback goes back"
+          summary: "nodes that rejected a knob value: {{ $value }}"
+          runbook: "pushctl nodes -o wide shows their reasons; pushctl knob rollback undoes the change"
       - alert: PushfleetKeeperLost
         expr: pushd_keeper_connected == 0 and pushd_knob_fleet_revision > 0
         for: 1m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} has no session with the keepers; it keeps the knobs that it has"
-          runbook: "pushctl keeper status; a change will not reach this node until it is back"
+          summary: "{{ $labels.instance }} has no session with the keepers and is using its last known knobs"
+          runbook: "pushctl keeper status shows the keepers; changes will not reach this node until it reconnects"
       - alert: PushfleetCanaryForgotten
         expr: max by (job) (keeper_rollout_oldest_seconds) > 3600 or max by (job) (keeper_rollout_overdue_seconds) > 120
         for: 1m
         labels: {severity: ticket}
         annotations:
-          summary: "a rollout is on its way since {{ $value | humanizeDuration }}"
+          summary: "a rollout has been unfinished for {{ $value | humanizeDuration }}"
           runbook: "pushctl knob rollout status shows it; pushctl knob rollout advance or abort ends it"
       - alert: PushfleetNodeValueForgotten
         expr: max by (job) (keeper_node_value_oldest_seconds) > 86400
         for: 1m
         labels: {severity: ticket}
         annotations:
-          summary: "a value for one node only, without a deadline, is {{ $value | humanizeDuration }} old"
-          runbook: "pushctl knob list shows values by scope; pushctl knob unset NAME --on node=NODE takes one back"
+          summary: "a knob override for a single node has no deadline and is {{ $value | humanizeDuration }} old"
+          runbook: "pushctl knob list shows values by scope; pushctl knob unset NAME --on node=NODE removes the override"
 
   - name: pushfleet-tees
     rules:
@@ -270,15 +270,15 @@ groups:
         for: 1m
         labels: {severity: ticket}
         annotations:
-          summary: "the tee of {{ $labels.instance }} does not get {{ $value | humanize }} records a second"
-          runbook: "pushctl tee status says why and who reads; ask for a smaller sample, or stop it: what it measures is in doubt"
+          summary: "the tee of {{ $labels.instance }} is dropping {{ $value | humanize }} records a second"
+          runbook: "pushctl tee status shows the reason and the reader; its results are unreliable, so use a smaller sample or stop it"
       - alert: PushfleetTeeForgotten
         expr: time() - pushd_tap_started_timestamp_seconds > 3600 and on (job, instance) pushd_tap_active == 1
         for: 1m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} is mirrored since {{ $value | humanizeDuration }}"
-          runbook: "pushctl tee status says for whom; pushctl tee stop ends it"
+          summary: "{{ $labels.instance }} has been mirrored for {{ $value | humanizeDuration }}"
+          runbook: "pushctl tee status shows the reader; pushctl tee stop ends the tee"
       - alert: PushfleetShadowForgotten
         # Nobody is on it, so no experiment runs that could still put them back.
         expr: >
@@ -287,8 +287,8 @@ groups:
         for: 1h
         labels: {severity: ticket}
         annotations:
-          summary: "the shadow {{ $labels.instance }} was left with knobs that are not as at its start: {{ $value }}"
-          runbook: "pushctl tee stop puts back what an experiment that was cut off has left; pushctl knob history NAME says who set it"
+          summary: "knobs left changed on the idle shadow {{ $labels.instance }}: {{ $value }}"
+          runbook: "pushctl tee stop restores the knobs of an interrupted experiment; pushctl knob history NAME shows who set a knob"
 
   - name: pushfleet-keepers
     rules:
@@ -297,15 +297,15 @@ groups:
         for: 5s
         labels: {severity: page}
         annotations:
-          summary: "the keeper on {{ $labels.instance }} knows no leader: no knob can be set"
-          runbook: "pushctl keeper status shows who is missing; keeper recover brings a lost majority back"
+          summary: "the keeper on {{ $labels.instance }} has no leader, so knobs cannot be changed"
+          runbook: "pushctl keeper status shows the missing members; use keeper recover only if a majority is lost for good"
       - alert: PushfleetKeeperDown
         expr: up{job="keeper"} == 0 or max by (job) (keeper_members{state="failing"}) > 0
         for: 1m
         labels: {severity: ticket}
         annotations:
           summary: "a keeper is down{{ with $labels.instance }}: {{ . }}{{ end }}"
-          runbook: "pushctl keeper status names it; one more and the majority may be lost"
+          runbook: "pushctl keeper status names it; another failure may lose the majority"
       - alert: PushfleetElections
         expr: sum by (job) (increase(keeper_elections_total{job="keeper"}[10m])) > 3
         labels: {severity: ticket}
@@ -317,8 +317,8 @@ groups:
         for: 30s
         labels: {severity: page}
         annotations:
-          summary: "the keeper on {{ $labels.instance }} cannot write, or soon will not"
-          runbook: "pushctl keeper status; make room in its state directory, it goes on by itself"
+          summary: "the keeper on {{ $labels.instance }} cannot write to its disk, or the disk is nearly full"
+          runbook: "pushctl keeper status shows the disk; free space in the state directory, and the keeper resumes by itself"
       - alert: PushfleetKeeperDiskSlow
         expr: rate(keeper_log_append_seconds_total[2m]) / (rate(keeper_log_appends_total[2m]) > 0) > 0.1
         for: 2m

@@ -12,7 +12,7 @@ tests:
           - exp_labels: {severity: ticket, job: pushd, group: shop, instance: "gw-1:7401"}
             exp_annotations:
               summary: "a message has waited 1m 0s on gw-1:7401"
-              runbook: "pushctl top --by wait names the connections, pushctl conn ID says whose fault it is"
+              runbook: "pushctl top --by wait lists the connections; pushctl conn ID shows the cause"
   - name: PushfleetOldestMessage is silent
     interval: 10s
     input_series:
@@ -32,7 +32,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page, job: pushd, group: shop, instance: "gw-1:7401"}
             exp_annotations:
-              summary: "what is sent now on gw-1:7401 waits 6s"
+              summary: "new messages on gw-1:7401 wait 6s"
               runbook: "pushctl top --by wait; pushctl rec at TIME shows the machine at that moment"
   - name: PushfleetWait is silent
     interval: 10s
@@ -55,7 +55,7 @@ tests:
           - exp_labels: {severity: page, job: pushd, instance: "gw-1:7401"}
             exp_annotations:
               summary: "the queues of gw-1:7401 grow by 10 messages a second and do not drain"
-              runbook: "pushctl top --by drain names who grows; pushctl knob explain queue.messages_max says where it ends"
+              runbook: "pushctl top --by drain lists the growing queues; pushctl knob explain queue.messages_max shows their limit"
   - name: PushfleetNeverDrains is silent
     interval: 10s
     input_series:
@@ -76,8 +76,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page, job: pushd, group: shop, instance: "gw-1:7401"}
             exp_annotations:
-              summary: "the messages of gw-1:7401 take all their memory in 1m 50s"
-              runbook: "pushctl top --by bytes names who holds it; pushctl knob set memory.message_bytes_max raises it"
+              summary: "gw-1:7401 will run out of message memory in 1m 50s"
+              runbook: "pushctl top --by bytes lists the largest queues; pushctl knob set memory.message_bytes_max raises the limit"
   - name: PushfleetTimeToCap is silent
     interval: 10s
     input_series:
@@ -100,7 +100,7 @@ tests:
           - exp_labels: {severity: ticket, job: pushd, instance: "gw-1:7401"}
             exp_annotations:
               summary: "60 connections of gw-1:7401, over 5 %, are above the soft limit of their queue"
-              runbook: "pushctl top --by queued; if they read as fast as ever, the publisher bursts: pushctl stats"
+              runbook: "pushctl top --by queued lists them; if they read as fast as before, check pushctl stats for bursts from the publisher"
   - name: PushfleetManyNearTheirLimit is silent
     interval: 10s
     input_series:
@@ -122,7 +122,7 @@ tests:
           - exp_labels: {severity: ticket, job: pushd, instance: "gw-1:7401", reason: overflow}
             exp_annotations:
               summary: "gw-1:7401 drops 2 messages a second: overflow"
-              runbook: "pushctl top --by drops names the connections; pushctl closed --reason slow those that are gone"
+              runbook: "pushctl top --by drops lists open connections with drops; pushctl closed --reason slow lists closed ones"
   - name: PushfleetDrops is silent
     interval: 10s
     input_series:
@@ -144,7 +144,7 @@ tests:
           - exp_labels: {severity: ticket, job: pushd, instance: "gw-1:7401"}
             exp_annotations:
               summary: "gw-1:7401 closes 2 slow readers a second"
-              runbook: "pushctl closed --reason slow says how far they were behind"
+              runbook: "pushctl closed --reason slow shows how far behind they were"
   - name: PushfleetSlowCloses is silent
     interval: 10s
     input_series:
@@ -166,7 +166,7 @@ tests:
           - exp_labels: {severity: page, job: pushd}
             exp_annotations:
               summary: "3% of the messages take more than 1 s"
-              runbook: "pushctl stats shows which node; pushctl top --by wait who waits there"
+              runbook: "pushctl stats shows the slow node; pushctl top --by wait lists its slow connections"
   - name: PushfleetSlowDelivery is silent
     interval: 10s
     input_series:

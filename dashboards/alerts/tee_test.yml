@@ -12,8 +12,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket, job: pushd, instance: "gw-1:7401"}
             exp_annotations:
-              summary: "the tee of gw-1:7401 does not get 10 records a second"
-              runbook: "pushctl tee status says why and who reads; ask for a smaller sample, or stop it: what it measures is in doubt"
+              summary: "the tee of gw-1:7401 is dropping 10 records a second"
+              runbook: "pushctl tee status shows the reason and the reader; its results are unreliable, so use a smaller sample or stop it"
   - name: PushfleetTapDropping is silent
     interval: 10s
     input_series:
@@ -34,8 +34,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket, job: pushd, group: shop, instance: "gw-1:7401"}
             exp_annotations:
-              summary: "gw-1:7401 is mirrored since 1h 30m 0s"
-              runbook: "pushctl tee status says for whom; pushctl tee stop ends it"
+              summary: "gw-1:7401 has been mirrored for 1h 30m 0s"
+              runbook: "pushctl tee status shows the reader; pushctl tee stop ends the tee"
   - name: PushfleetTeeForgotten is silent
     interval: 1m
     input_series:
@@ -60,8 +60,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket, job: pushd, group: shop, instance: "gw-s:7401"}
             exp_annotations:
-              summary: "the shadow gw-s:7401 was left with knobs that are not as at its start: 2"
-              runbook: "pushctl tee stop puts back what an experiment that was cut off has left; pushctl knob history NAME says who set it"
+              summary: "knobs left changed on the idle shadow gw-s:7401: 2"
+              runbook: "pushctl tee stop restores the knobs of an interrupted experiment; pushctl knob history NAME shows who set a knob"
   - name: PushfleetShadowForgotten is silent
     interval: 1m
     input_series:
