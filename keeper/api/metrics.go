@@ -31,7 +31,7 @@ func (s *Server) Metrics(p *prom.Page) {
 	st, f := s.cfg.Member.Status(), s.cfg.Stats()
 	memberMetrics(p, &st, &f)
 	logMetrics(p, &st, &f)
-	p.Histogram("keeper_proposal_seconds", "From proposing a command to the answer of the state that carried it out.",
+	p.Histogram("keeper_proposal_seconds", "Time from proposing a command until it is applied.",
 		s.cfg.Proposals(), hist.LatencyBounds())
 	s.fleetMetrics(p)
 	stateMetrics(p, s.cfg.State.Sums(), s.cfg.Now())
@@ -45,7 +45,7 @@ func memberMetrics(p *prom.Page, st *keeperapi.Status, f *store.Stats) {
 	p.Gauge("keeper_uptime_seconds", "Time since the keeper started.", uptime)
 	p.Flag("keeper_leader", "1 on the keeper that leads.", st.Role == "leader")
 	p.Flag("keeper_has_leader", "1 while this keeper knows a leader.", st.LeaderID != "")
-	p.Gauge("keeper_term", "Number of the leadership; each election has a higher one.", float64(st.Term))
+	p.Gauge("keeper_term", "Raft term, which increases with each election.", float64(st.Term))
 	p.Counter("keeper_elections_total", "Times that this keeper became the leader.", float64(f.Elections))
 	contact := f.LastContact.Seconds()
 	if f.LastContact < 0 { // never since the start
@@ -56,7 +56,7 @@ func memberMetrics(p *prom.Page, st *keeperapi.Status, f *store.Stats) {
 	for _, m := range st.Members {
 		members[memberState(&m)]++
 	}
-	p.Family("keeper_members", "gauge", "Keepers by what this one knows of them; one that does not lead knows nothing.")
+	p.Family("keeper_members", "gauge", "Keepers by state; only the leader knows the states.")
 	for _, word := range []string{"ok", "failing", "unknown"} {
 		p.Sample(prom.Series("keeper_members", "state", word), members[word])
 	}
@@ -74,17 +74,17 @@ func memberState(m *keeperapi.Member) string {
 
 func logMetrics(p *prom.Page, st *keeperapi.Status, f *store.Stats) {
 	p.Gauge("keeper_revision", "Revision of the replicated state.", float64(st.Revision))
-	p.Gauge("keeper_values_revision", "Revision of the last change of a knob's value; a node that obeys it is current.", float64(st.ValuesRevision))
+	p.Gauge("keeper_values_revision", "Revision of the last knob change; a node at this revision is up to date.", float64(st.ValuesRevision))
 	p.Counter("keeper_commits_total", "Entries of the log known as committed, since the cluster was founded.", float64(st.Committed))
 	p.Gauge("keeper_log_index", "Last entry of the log.", float64(st.LogIndex))
-	p.Gauge("keeper_applied_index", "Last command carried out.", float64(f.Applied))
+	p.Gauge("keeper_applied_index", "Index of the last applied log entry.", float64(f.Applied))
 	p.Gauge("keeper_snapshot_index", "Last entry in the newest snapshot.", float64(st.SnapshotIndex))
 	p.Counter("keeper_log_appends_total", "Writes to the log, each with its fsync.", float64(f.Appends))
 	p.Counter("keeper_log_append_failures_total", "Writes to the log that the disk refused.", float64(f.AppendsFailed))
 	p.Counter("keeper_log_entries_total", "Entries written to the log.", float64(f.Entries))
 	p.Counter("keeper_log_append_seconds_total", "Time of all writes to the log, nearly all of it fsync.", f.AppendTime.Seconds())
-	p.Flag("keeper_disk_waiting", "1 while the keeper waits for its disk, out of the cluster.", f.DiskWaits)
-	p.Gauge("keeper_disk_free_bytes", "Room that the state directory has left.", float64(f.DiskFree))
+	p.Flag("keeper_disk_waiting", "1 while the keeper cannot write to its disk and takes no part in the cluster.", f.DiskWaits)
+	p.Gauge("keeper_disk_free_bytes", "Free disk space in the state directory.", float64(f.DiskFree))
 	p.Gauge("keeper_proposals_in_flight", "Commands on their way to being committed.", float64(f.InFlight))
 }
 
@@ -92,7 +92,7 @@ func logMetrics(p *prom.Page, st *keeperapi.Status, f *store.Stats) {
 // knows of drift, and of acknowledgements at once.
 func (s *Server) fleetMetrics(p *prom.Page) {
 	c := s.counts()
-	p.Family("keeper_nodes", "gauge", "Nodes by whether they live and hold what they should.")
+	p.Family("keeper_nodes", "gauge", "Nodes by liveness and by whether they have applied their knobs.")
 	for _, one := range []struct {
 		word string
 		n    int
@@ -122,10 +122,10 @@ func stateMetrics(p *prom.Page, sums state.Sums, now keeperapi.Time) {
 	}
 	p.Gauge("keeper_values_temporary", "Values with a deadline.", float64(sums.Temporary))
 	p.Gauge("keeper_node_value_oldest_seconds", "Age of the oldest value that is set for one node only, without a deadline.", since(sums.NodeValue))
-	p.Gauge("keeper_rollouts_running", "Rollouts on their way.", float64(sums.Rollouts))
-	p.Gauge("keeper_rollout_oldest_seconds", "Age of the oldest of them, 0 without any.", since(sums.Rollout))
-	p.Gauge("keeper_rollout_overdue_seconds", "Time that a rollout has been at a step beyond its soak time, the longest.", since(sums.Soaked))
-	p.Gauge("keeper_freezes", "Knobs, or all of them, that are held still.", float64(sums.Freezes))
+	p.Gauge("keeper_rollouts_running", "Running rollouts.", float64(sums.Rollouts))
+	p.Gauge("keeper_rollout_oldest_seconds", "Age of the oldest running rollout, 0 if there is none.", since(sums.Rollout))
+	p.Gauge("keeper_rollout_overdue_seconds", "Longest time that a rollout has stayed at a step after its soak time.", since(sums.Soaked))
+	p.Gauge("keeper_freezes", "Active knob freezes.", float64(sums.Freezes))
 	p.Gauge("keeper_tokens", "Tokens that are known.", float64(sums.Tokens))
 }
 

@@ -107,9 +107,9 @@ func selfKeys() []key {
 	return []key{
 		{Name: "id", Flag: "id", Group: groupSelf, Arg: "NAME", Help: "name of this member; stays the same when its address changes", Sample: "k1",
 			Value: settings.Text(func(c *Config) *string { return &c.ID })},
-		{Name: "state_dir", Flag: "state-dir", Group: groupSelf, Arg: "DIR", Help: "log and snapshots; one keeper each",
+		{Name: "state_dir", Flag: "state-dir", Group: groupSelf, Arg: "DIR", Help: "directory for the log and snapshots; one per keeper",
 			Value: settings.Text(func(c *Config) *string { return &c.StateDir })},
-		{Name: "socket", Flag: "socket", Group: groupSelf, Arg: "PATH", Help: "unix socket for pushctl, for who may open it; empty = none",
+		{Name: "socket", Flag: "socket", Group: groupSelf, Arg: "PATH", Help: "unix socket for pushctl, protected by file permissions; empty = none",
 			Value: settings.Text(func(c *Config) *string { return &c.Socket })},
 	}
 }
@@ -118,7 +118,7 @@ func apiKeys() []key {
 	return []key{
 		{Name: "api.listen", Flag: "api", Group: groupAPI, Arg: "IP:PORT", Help: "address of the API; repeatable; :7410 is all interfaces, which needs TLS",
 			Value: settings.Addrs(func(c *Config) *[]string { return &c.API })},
-		{Name: "api.advertise", Flag: "api-advertise", Group: groupAPI, Arg: "HOST:PORT", Help: "where nodes reach it, if not at the first --api",
+		{Name: "api.advertise", Flag: "api-advertise", Group: groupAPI, Arg: "HOST:PORT", Help: "address that nodes use, if different from the first --api",
 			Value: settings.Text(func(c *Config) *string { return &c.APIAdvertise })},
 		{Name: "api.tls_cert", Flag: "api-tls-cert", Group: groupAPI, Arg: "FILE", Help: "PEM certificate of the API, read again when it changes",
 			Value: settings.Text(func(c *Config) *string { return &c.APITLS.Cert })},
@@ -131,9 +131,9 @@ func memberKeys() []key {
 	return []key{
 		{Name: "raft.listen", Flag: "raft", Group: groupMembers, Arg: "IP:PORT", Help: "address for the other keepers",
 			Value: settings.Addr(func(c *Config) *string { return &c.Raft })},
-		{Name: "raft.advertise", Flag: "raft-advertise", Group: groupMembers, Arg: "HOST:PORT", Help: "where they reach it, if not at --raft",
+		{Name: "raft.advertise", Flag: "raft-advertise", Group: groupMembers, Arg: "HOST:PORT", Help: "address that other keepers use, if different from --raft",
 			Value: settings.Text(func(c *Config) *string { return &c.RaftAdvertise })},
-		{Name: "raft.tls_ca", Flag: "raft-tls-ca", Group: groupMembers, Arg: "FILE", Help: "PEM certificates; whoever they have signed is a keeper",
+		{Name: "raft.tls_ca", Flag: "raft-tls-ca", Group: groupMembers, Arg: "FILE", Help: "PEM CA certificates; every certificate that they sign is accepted as a keeper",
 			Value: settings.Text(func(c *Config) *string { return &c.RaftTLS.CA })},
 		{Name: "raft.tls_cert", Flag: "raft-tls-cert", Group: groupMembers, Arg: "FILE", Help: "PEM certificate for server and client use, read again when it changes",
 			Value: settings.Text(func(c *Config) *string { return &c.RaftTLS.Cert })},
@@ -143,18 +143,18 @@ func memberKeys() []key {
 			Value: settings.Text(func(c *Config) *string { return &c.RaftTLS.Name })},
 		{Name: "raft.log", Flag: "raft-log", Group: groupMembers, Arg: "wal|bolt", Help: `no effect: a log of the former kind "bolt" is taken over`,
 			Value: settings.Choice(func(c *Config) *string { return &c.RaftLog }, "wal", "bolt")},
-		{Name: "raft.heartbeat", Flag: "raft-heartbeat", Group: groupMembers, Arg: "DURATION", Help: "without a leader's sign of life until an election; more than 10 round trips",
+		{Name: "raft.heartbeat", Flag: "raft-heartbeat", Group: groupMembers, Arg: "DURATION", Help: "how long a follower waits for the leader before an election; use more than 10 round trips",
 			Value: settings.Duration(func(c *Config) *time.Duration { return &c.Heartbeat })},
-		{Name: "raft.election", Flag: "raft-election", Group: groupMembers, Arg: "DURATION", Help: "a candidate's wait for votes; not below the heartbeat",
+		{Name: "raft.election", Flag: "raft-election", Group: groupMembers, Arg: "DURATION", Help: "how long a candidate waits for votes; at least --raft-heartbeat",
 			Value: settings.Duration(func(c *Config) *time.Duration { return &c.Election })},
 	}
 }
 
 func clusterKeys() []key {
 	return []key{
-		{Name: "bootstrap_expect", Flag: "bootstrap-expect", Group: groupCluster, Arg: "N", Help: "so many keepers found the cluster, all with the same --join; once only",
+		{Name: "bootstrap_expect", Flag: "bootstrap-expect", Group: groupCluster, Arg: "N", Help: "number of keepers that form a new cluster, all with the same --join; used on the first start only",
 			Value: settings.Int(func(c *Config) *int { return &c.BootstrapExpect })},
-		{Name: "join", Flag: "join", Group: groupCluster, Arg: "HOST:PORT", Help: "the --raft address of a keeper; repeatable; tried until one lets this one in",
+		{Name: "join", Flag: "join", Group: groupCluster, Arg: "HOST:PORT", Help: "the --raft address of a keeper; repeatable; retried until this keeper is admitted",
 			Value: settings.List(func(c *Config) *[]string { return &c.Join })},
 	}
 }

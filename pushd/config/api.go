@@ -47,19 +47,19 @@ func (c *Config) TokensPath() string {
 
 func apiKeys() []key {
 	return []key{
-		{Name: "api.listen", Flag: "api", Group: groupAPI, Arg: "IP:PORT", Help: "server API and pushctl for the bearers of tokens; :7403 is all interfaces, which needs TLS; none without it",
+		{Name: "api.listen", Flag: "api", Group: groupAPI, Arg: "IP:PORT", Help: "address of the server API and pushctl for other machines, with token authentication; :7403 is all interfaces and needs TLS; off by default",
 			Value: settings.Addr(func(c *Config) *string { return &c.API.Listen })},
-		{Name: "api.advertise", Flag: "api-advertise", Group: groupAPI, Arg: "HOST:PORT", Help: "where others reach it, if not at --api; its certificate must hold the name",
+		{Name: "api.advertise", Flag: "api-advertise", Group: groupAPI, Arg: "HOST:PORT", Help: "address that other machines use, if different from --api; the certificate must contain this name",
 			Value: settings.Text(func(c *Config) *string { return &c.API.Advertise })},
 		{Name: "api.tls_cert", Flag: "api-tls-cert", Group: groupAPI, Arg: "FILE", Help: "PEM certificate of the API, read again when it changes",
 			Value: settings.Text(func(c *Config) *string { return &c.API.Cert })},
 		{Name: "api.tls_key", Flag: "api-tls-key", Group: groupAPI, Arg: "FILE", Help: "its PEM key",
 			Value: settings.Text(func(c *Config) *string { return &c.API.Key })},
-		{Name: "api.tokens_file", Flag: "api-tokens-file", Group: groupAPI, Arg: "FILE", Help: "tokens of a node with --keeper off, read again when it changes; others have them from their keepers",
+		{Name: "api.tokens_file", Flag: "api-tokens-file", Group: groupAPI, Arg: "FILE", Help: "API tokens for a node with --keeper off, reloaded when the file changes; other nodes get tokens from their keepers",
 			Value: settings.Text(func(c *Config) *string { return &c.API.TokensFile })},
-		{Name: "health", Flag: "health", Group: groupAPI, Arg: "IP:PORT", Help: "/healthz, /readyz and /metrics, for all who reach it; none without it",
+		{Name: "health", Flag: "health", Group: groupAPI, Arg: "IP:PORT", Help: "address for /healthz, /readyz and /metrics, without authentication; off by default",
 			Value: settings.Addr(func(c *Config) *string { return &c.Health })},
-		{Name: "hosts", Flag: "host", Group: groupAPI, Arg: "NAME", Help: "DNS name by which --private and --health may be asked, beside IP addresses and names of the local network; repeatable",
+		{Name: "hosts", Flag: "host", Group: groupAPI, Arg: "NAME", Help: "additional DNS name that --private and --health accept, besides IP addresses and local names; repeatable",
 			Value: settings.List(func(c *Config) *[]string { return &c.Hosts })},
 	}
 }

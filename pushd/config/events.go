@@ -19,9 +19,9 @@ type Events struct {
 
 func eventsKeys() []key {
 	return []key{
-		{Name: "events.url", Flag: "events-url", Group: groupEvents, Arg: "URL", Help: "back end that gets what clients send (up), and is told who comes and goes, by signed POST (Standard Webhooks), or as requests to nats://HOST/SUBJECT; none without it",
+		{Name: "events.url", Flag: "events-url", Group: groupEvents, Arg: "URL", Help: "back end that receives client messages (up) and presence events, as signed POST requests (Standard Webhooks) or at nats://HOST/SUBJECT; off by default",
 			Value: settings.Text(func(c *Config) *string { return &c.Events.URL })},
-		{Name: "events.secret_file", Flag: "events-secret-file", Group: groupEvents, Arg: "FILE", Help: "secret that signs them, whsec_…, one a line while it is changed; read again when it changes",
+		{Name: "events.secret_file", Flag: "events-secret-file", Group: groupEvents, Arg: "FILE", Help: "webhook signing secret (whsec_…), one per line during a rotation; reloaded when the file changes",
 			Value: settings.Text(func(c *Config) *string { return &c.Events.SecretFile })},
 	}
 }

@@ -30,15 +30,15 @@ func tlsKeys() []key {
 	return []key{
 		{Name: "listen_tls", Flag: "listen-tls", Group: groupTLS, Arg: "IP:PORT", Help: "client address for https:// and wss://; repeatable",
 			Value: settings.Addrs(func(c *Config) *[]string { return &c.ListenTLS })},
-		{Name: "listen_proxy_tls", Flag: "listen-proxy-tls", Group: groupTLS, Arg: "IP:PORT", Help: "the same behind a proxy that passes TLS on and sends the PROXY protocol before it; repeatable",
+		{Name: "listen_proxy_tls", Flag: "listen-proxy-tls", Group: groupTLS, Arg: "IP:PORT", Help: "TLS address behind a proxy that sends the PROXY protocol and passes TLS through; repeatable",
 			Value: settings.Addrs(func(c *Config) *[]string { return &c.ListenBoth })},
-		{Name: "tls.cert", Flag: "tls-cert", Group: groupTLS, Arg: "FILE", Help: "PEM certificate with its chain, read again when it changes; repeatable: clients get the one for the name that they ask for, else the first",
+		{Name: "tls.cert", Flag: "tls-cert", Group: groupTLS, Arg: "FILE", Help: "PEM certificate with its chain, reloaded when it changes; repeatable: chosen by server name, otherwise the first",
 			Value: settings.List(func(c *Config) *[]string { return &c.TLS.Certs })},
-		{Name: "tls.key", Flag: "tls-key", Group: groupTLS, Arg: "FILE", Help: "its PEM key; as many as certificates, in the same order",
+		{Name: "tls.key", Flag: "tls-key", Group: groupTLS, Arg: "FILE", Help: "PEM private key; one for each --tls-cert, in the same order",
 			Value: settings.List(func(c *Config) *[]string { return &c.TLS.Keys })},
-		{Name: "tls.client_ca", Flag: "tls-client-ca", Group: groupTLS, Arg: "FILE", Help: "PEM roots of client certificates: who shows one needs no token and is the user that it names",
+		{Name: "tls.client_ca", Flag: "tls-client-ca", Group: groupTLS, Arg: "FILE", Help: "PEM CA certificates for mutual TLS; a client with a valid certificate needs no token, and the certificate names the user",
 			Value: settings.Text(func(c *Config) *string { return &c.TLS.ClientCA })},
-		{Name: "tls.ticket_secret_file", Flag: "tls-ticket-secret-file", Group: groupTLS, Arg: "FILE", Help: "secret of 32 bytes or more that the nodes of a fleet share, so that clients resume their TLS session on any of them",
+		{Name: "tls.ticket_secret_file", Flag: "tls-ticket-secret-file", Group: groupTLS, Arg: "FILE", Help: "secret of at least 32 bytes, shared by all nodes so that clients can resume TLS sessions on any node",
 			Value: settings.Text(func(c *Config) *string { return &c.TLS.TicketSecret })},
 	}
 }

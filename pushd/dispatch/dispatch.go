@@ -27,9 +27,9 @@ type Knobs struct {
 func NewKnobs(r *knob.Registry) Knobs {
 	return Knobs{
 		Weight: r.Float(knob.Spec{Name: "dispatch.weight", Risk: knob.Medium, Acts: knob.NewConns,
-			Help: "Share of clients that GET /v1/dispatch sends to this node, beside others of its region: 2 is twice as many, 0 none."}, 1, 0, 100),
+			Help: "This node's share of the clients that GET /v1/dispatch assigns in its region: 2 doubles the share, and 0 sends it no clients."}, 1, 0, 100),
 		TTL: r.Duration(knob.Spec{Name: "dispatch.ttl", Risk: knob.Low,
-			Help: "How long a client may use the addresses that it was told."}, 5*time.Minute, time.Second, 24*time.Hour),
+			Help: "How long a client may cache the addresses from GET /v1/dispatch."}, 5*time.Minute, time.Second, 24*time.Hour),
 	}
 }
 

@@ -16,10 +16,10 @@ type Knobs struct {
 func NewKnobs(r *knob.Registry) Knobs {
 	return Knobs{
 		Bytes: r.Bytes(knob.Spec{Name: "events.bytes_max", Risk: knob.Medium,
-			Help: "Events that may wait for the back end; beyond it clients that send up are answered busy. Events of users, groups and acknowledgements are dropped from half of it on."},
+			Help: "Size of the queue of events for the back end. When the queue is full, up commands get busy; when it is half full, presence and acknowledgement events are dropped."},
 			16<<20, 64<<10, 1<<30),
 		Retry: r.Duration(knob.Spec{Name: "events.retry_max", Risk: knob.Low,
-			Help: "How long a request is repeated to which the back end answers with an error, before its events are dropped, so that others get through. While it does not answer, or answers 429, 502, 503 or 504, they wait."},
+			Help: "How long events that the back end refuses are retried before they are dropped. Events keep waiting while the back end is unreachable or responds with 429, 502, 503 or 504."},
 			15*time.Minute, time.Second, 7*24*time.Hour),
 	}
 }

@@ -45,9 +45,9 @@ func (t *Taker) Write(p *prom.Page, s *Sample) {
 		}
 		write(f.name, v)
 	}
-	p.Histogram("pushd_deliver_latency_seconds", "From the server API having read a message to the socket having it.", &s.Delays, hist.LatencyBounds())
-	p.Histogram("pushd_loop_turn_seconds", "Duration of one turn of a loop.", &s.Turns, hist.LatencyBounds())
-	p.Histogram("pushd_tls_wait_seconds", "Time of clients in line and for a processor, before their TLS handshake.", &s.Handshakes.Waits, hist.LatencyBounds())
+	p.Histogram("pushd_deliver_latency_seconds", "Time from reading a message at the server API to writing it to the socket.", &s.Delays, hist.LatencyBounds())
+	p.Histogram("pushd_loop_turn_seconds", "Duration of an event loop iteration.", &s.Turns, hist.LatencyBounds())
+	p.Histogram("pushd_tls_wait_seconds", "Time that clients waited before their TLS handshake started.", &s.Handshakes.Waits, hist.LatencyBounds())
 	loops(p, &s.Stats)
 	applications(p, s.Apps)
 	p.Go(s.Go)
@@ -63,9 +63,9 @@ func loops(p *prom.Page, s *pushdapi.Stats) {
 		}
 	}
 	each("pushd_loop_connections", "Connections that the loop owns.", func(l *pushdapi.Loop) float64 { return float64(l.Conns) })
-	each("pushd_loop_queued_messages", "Messages waiting in their queues.", func(l *pushdapi.Loop) float64 { return float64(l.Queued) })
-	each("pushd_loop_inbox", "Items in the loop's inbox.", func(l *pushdapi.Loop) float64 { return float64(l.Inbox) })
-	each("pushd_loop_turn_p99_seconds", "Time that 99 of 100 turns of the loop do not exceed.", func(l *pushdapi.Loop) float64 { return l.TurnP99 })
+	each("pushd_loop_queued_messages", "Messages queued for the loop's connections.", func(l *pushdapi.Loop) float64 { return float64(l.Queued) })
+	each("pushd_loop_inbox", "Items in the event loop's queue; unrelated to the message store.", func(l *pushdapi.Loop) float64 { return float64(l.Inbox) })
+	each("pushd_loop_turn_p99_seconds", "99th percentile of the duration of an event loop iteration.", func(l *pushdapi.Loop) float64 { return l.TurnP99 })
 	p.Family("pushd_loop_delivered_rate", "gauge", "Data frames that the loop wrote per second, decayed over the window.")
 	silent := map[int]float64{}
 	for i := range s.Loops {
@@ -96,13 +96,13 @@ func applications(p *prom.Page, all []pushdapi.App) {
 			p.Sample(prom.Series(name, "application", a.Name), float64(v(&a)))
 		}
 	}
-	each("pushd_app_connections", "gauge", "Connections that came as a user of the application.", func(a *pushdapi.App) uint64 { return uint64(a.Connections) })
+	each("pushd_app_connections", "gauge", "Connections of the application's users.", func(a *pushdapi.App) uint64 { return uint64(a.Connections) })
 	each("pushd_app_published_total", "counter", "Messages to its users and groups accepted by the server API.", func(a *pushdapi.App) uint64 { return a.Published })
 	each("pushd_app_delivered_total", "counter", "Messages written to its connections.", func(a *pushdapi.App) uint64 { return a.Delivered })
-	each("pushd_app_dropped_total", "counter", "Messages dropped from their queues.", func(a *pushdapi.App) uint64 { return a.Dropped })
+	each("pushd_app_dropped_total", "counter", "Messages dropped from the queues of the application's connections.", func(a *pushdapi.App) uint64 { return a.Dropped })
 	each("pushd_app_up_total", "counter", "Messages of its clients for a back end.", func(a *pushdapi.App) uint64 { return a.Up })
-	each("pushd_app_events_queued", "gauge", "Events that its own back end has not taken.", func(a *pushdapi.App) uint64 { return uint64(a.Events.Queued) })
-	each("pushd_app_events_dropped_total", "counter", "Events that it was not told.", func(a *pushdapi.App) uint64 { return sum(a.Events.DroppedBy) })
+	each("pushd_app_events_queued", "gauge", "Events queued for the application's back end.", func(a *pushdapi.App) uint64 { return uint64(a.Events.Queued) })
+	each("pushd_app_events_dropped_total", "counter", "Events for the application's back end that were dropped.", func(a *pushdapi.App) uint64 { return sum(a.Events.DroppedBy) })
 	p.Family("pushd_app_refused_total", "counter", "Connections and messages refused, by the knob of the application.")
 	for _, a := range all {
 		for _, knob := range slices.Sorted(maps.Keys(a.RefusedBy)) {

@@ -36,9 +36,9 @@ type Knobs struct{ Max, UsersMax *knob.Int }
 func NewKnobs(r *knob.Registry) Knobs {
 	return Knobs{
 		Max: r.Int(knob.Spec{Name: "jobs.max", Unit: "jobs", Risk: knob.Low,
-			Help: "Jobs of the fleet that may run or be paused; as many that are over are remembered."}, 16, 1, 256),
+			Help: "Maximum running or paused jobs in the fleet. The same number of finished jobs is remembered."}, 16, 1, 256),
 		UsersMax: r.Int(knob.Spec{Name: "jobs.users_max", Unit: "users", Risk: knob.Medium,
-			Help: "Users of one job. Their names go to disk, and the node that begins it holds about 40 B for each meanwhile."}, 10_000_000, 1, 1_000_000_000),
+			Help: "Maximum users in one job. Their names are written to disk, and the starting node temporarily needs about 40 B per user."}, 10_000_000, 1, 1_000_000_000),
 	}
 }
 

@@ -68,12 +68,12 @@ func newKnobs(connsMax int64) knobs {
 		dispatch: dispatch.NewKnobs(r),
 		jobs:     jobs.NewKnobs(r),
 		messages: r.Bytes(knob.Spec{Name: "memory.message_bytes_max", Risk: knob.High,
-			Help: "Message bytes that all queues and replay rings of the node may hold; beyond it publishes are dropped with reason memory."},
+			Help: "Memory limit for the messages in all queues and replay buffers of this node; beyond this limit new messages are dropped with reason memory."},
 			512<<20, 1<<20, messageSpace),
 		closed: r.Int(knob.Spec{Name: "stats.closed_max", Unit: "connections", Risk: knob.Low, Acts: knob.Restart,
 			Help: "Closed connections remembered per reason, for pushctl closed."}, 1024, 16, 65536),
 		drain: r.Duration(knob.Spec{Name: "drain.window", Risk: knob.Medium,
-			Help: "Time over which a stopping node spreads the goodbyes of its connections, and that a drain leaves each for its way."}, 5*time.Second, 0, 10*time.Minute),
+			Help: "Time over which a stopping node spreads the closing of its connections. During a drain, each client has this long to leave."}, 5*time.Second, 0, 10*time.Minute),
 	}
 }
 

@@ -29,7 +29,7 @@ func NewKnobs(r *knob.Registry) Knobs {
 		BytesMax: r.Bytes(knob.Spec{Name: "queue.bytes_max", Risk: knob.Medium,
 			Help: "Message bytes that may wait for one connection."}, 1<<20, 1<<10, 1<<30),
 		Soft: r.Float(knob.Spec{Name: "queue.soft_percent", Unit: "percent", Risk: knob.Low,
-			Help: "Share of a queue bound above which a connection is reported as over its soft limit."}, 50, 1, 100),
+			Help: "Percentage of a queue limit above which a connection is reported as over its soft limit."}, 50, 1, 100),
 	}
 	k.Policy[push.ClassNormal] = policy(push.ClassNormal, push.PolicyDropOldest)
 	k.Policy[push.ClassVolatile] = policy(push.ClassVolatile, push.PolicyCoalesce)

@@ -21,15 +21,15 @@ type Knobs struct {
 func NewKnobs(r *knob.Registry) Knobs {
 	k := Knobs{
 		Sample: r.Float(knob.Spec{Name: "tap.sample_percent", Unit: "percent", Risk: knob.Low,
-			Help: "Largest share of users, in steps of 0.01, whose traffic a tee may mirror; one that asks for more gets this. A smaller share is part of a larger one, on all nodes alike. 0 ends a tee at once and refuses others."}, 100, 0, 100),
+			Help: "Maximum percentage of users that a tee may mirror, in steps of 0.01. A larger sample includes every smaller sample, on all nodes. 0 stops a running tee and refuses new ones."}, 100, 0, 100),
 		Buffer: r.Bytes(knob.Spec{Name: "tap.buffer_bytes_max", Risk: knob.Low,
-			Help: "Mirrored traffic that may wait for the reader of a tee. Beyond it connections leave the sample with reason buffer; clients wait for nothing."}, 16<<20, 1<<20, 1<<30),
+			Help: "Size of the buffer for mirrored traffic. When the buffer is full, connections leave the sample with reason buffer; clients are never delayed."}, 16<<20, 1<<20, 1<<30),
 		CPU: r.Float(knob.Spec{Name: "tap.cpu_percent_max", Unit: "percent", Risk: knob.Low,
 			Help: "Share of one core that a tee may cost, as estimated. Above it for two seconds the sample is halved, with reason cpu."}, 5, 0.1, 1000),
 		Rate: r.Bytes(knob.Spec{Name: "tap.bytes_rate_max", Risk: knob.Low,
 			Help: "Bytes per second that a tee may mirror. Above it for two seconds the sample is halved, with reason rate."}, 64<<20, 64<<10, 1<<40),
 		Stall: r.Duration(knob.Spec{Name: "tap.stall_timeout", Risk: knob.Low,
-			Help: "How long the reader of a tee may take nothing before the tee ends, with reason stalled."}, 10*time.Second, 100*time.Millisecond, 10*time.Minute),
+			Help: "A tee ends with reason stalled if its reader reads nothing for this long."}, 10*time.Second, 100*time.Millisecond, 10*time.Minute),
 	}
 	k.onSample = func(f func()) { r.OnChange("tap.sample_percent", func(knob.State) { f() }) }
 	return k

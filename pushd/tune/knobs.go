@@ -34,13 +34,13 @@ func levels() []string { return []string{"debug", "info", "warn", "error"} }
 func NewKnobs(r *knob.Registry) Knobs {
 	k := Knobs{
 		Percent: r.Int(knob.Spec{Name: "gc.percent", Unit: "percent", Risk: knob.Medium,
-			Help: "Growth of the Go heap over what is live that starts a garbage collection (GOGC, which gives the start value if set). More is less CPU and more memory; connections and messages lie outside this heap."}, 200, 1, percentMax),
+			Help: "Heap growth that triggers a garbage collection; GOGC sets the start value. Higher values use less CPU and more memory. Connections and messages are outside the Go heap."}, 200, 1, percentMax),
 		Limit: r.Bytes(knob.Spec{Name: "gc.memory_limit", Risk: knob.High,
-			Help: "Memory of the Go runtime near which it collects garbage whatever gc.percent says (GOMEMLIMIT, which gives the start value if set). Records, queues and messages are not counted. 0 is none; too little for what is live burns CPU."}, 0, 0, 1<<50),
+			Help: "Soft memory limit of the Go runtime; GOMEMLIMIT sets the start value. Connection records, queues and messages do not count. 0 means no limit; a limit below the live heap wastes CPU."}, 0, 0, 1<<50),
 		Hold: r.Int(knob.Spec{Name: "gc.hold_while_backlog", Unit: "messages", Risk: knob.High,
-			Help: "Messages waiting on the node above which no garbage is collected until half of them are gone or the heap reaches 90% of gc.memory_limit, which must be set. 0 never holds it back."}, 0, 0, 1<<40),
+			Help: "Pauses garbage collection while more than this many messages are queued, until half of them are gone or the heap reaches 90% of gc.memory_limit, which must be set. 0 never pauses it."}, 0, 0, 1<<40),
 		LogLevel: r.Enum(knob.Spec{Name: "log.level", Risk: knob.Low,
-			Help: "Least level of what is logged; the setting log.level gives the start value."}, 1, levels()),
+			Help: "Minimum level of log messages; the setting log.level gives the start value."}, 1, levels()),
 	}
 	r.Constrain("gc.memory_limit must be 0 (none) or at least 16MiB", func(v knob.Values) bool {
 		return v.Int(k.Limit) == 0 || v.Int(k.Limit) >= limitMin
