@@ -281,7 +281,7 @@ func judge(t *testing.T, history []porcupine.Operation) {
 		return
 	}
 	if result == porcupine.Unknown {
-		t.Skipf("Porcupine has not decided about %d operations within %s", len(history), 5*testlan.Patience)
+		t.Fatalf("Porcupine has not decided about %d operations within %s", len(history), 5*testlan.Patience)
 	}
 	dir, err := os.MkdirTemp("", "linear")
 	if err != nil {

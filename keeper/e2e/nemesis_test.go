@@ -49,12 +49,8 @@ func newNemesis(t testing.TB, k *keepers, r *rand.Rand) *nemesis {
 		n.evils["fill the leader's disk"] = func() func() { return n.filled(n.k.leader()) }
 		n.evils["fill a follower's disk"] = func() func() { return n.filled(n.follower()) }
 	}
-	if former, why := released(t); why != "" {
-		t.Logf("without members of the release before: %s", why)
-	} else {
-		n.former = former
-		n.evils["change a release"], n.evils["change the leader's release"] = n.changed, n.changedLeader
-	}
+	n.former = released(t)
+	n.evils["change a release"], n.evils["change the leader's release"] = n.changed, n.changedLeader
 	return n
 }
 

@@ -4,44 +4,28 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/testlan"
+	"github.com/pushfleet/pushfleet/internal/testrelease"
 )
 
-// release is the commit of the first release.
-const release = "d0b9e33"
+const release = testrelease.First
 
-// released builds the keeper of the first release, or takes it from OLD_BIN; why
-// says why there is none.
-func released(t testing.TB) (file, why string) {
+// released returns the keeper of the first release.
+func released(t testing.TB) string {
 	t.Helper()
-	if dir := os.Getenv("OLD_BIN"); dir != "" {
-		return filepath.Join(dir, "keeper"), ""
-	}
-	dir := t.TempDir()
-	if out, err := exec.Command("git", "worktree", "list").CombinedOutput(); err != nil {
-		return "", fmt.Sprintf("no repository to build the release %s from: %s", release, out)
-	}
-	script := `git -C "$(git rev-parse --show-toplevel)" archive ` + release + ` | tar -x -C "$1" && cd "$1" && go build -trimpath -o "$1/bin/" ./keeper`
-	if out, err := exec.Command("sh", "-ec", script, "sh", dir).CombinedOutput(); err != nil {
-		return "", fmt.Sprintf("the release %s cannot be built here: %s", release, out)
-	}
-	return filepath.Join(dir, "bin", "keeper"), ""
+	return filepath.Join(testrelease.Programs(t, release), "keeper")
 }
 
 // TestUpgrade replaces the members of the first release one by one, and one of
 // them back again: whoever leads, all hold the same, snapshots of each pass to
 // the others, and what the release does not know waits until it is gone.
 func TestUpgrade(t *testing.T) {
-	old, why := released(t)
-	if why != "" {
-		t.Skip(why)
-	}
+	old := released(t)
 	k := newKeepers(t, testlan.New(t), 3)
 	for i, m := range k.all {
 		m.program = old

@@ -1,9 +1,7 @@
 package e2e
 
 import (
-	"context"
 	"encoding/json"
-	"errors"
 	"maps"
 	"os"
 	"os/exec"
@@ -13,6 +11,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/testrelease"
 )
 
 // command is a pushctl under way.
@@ -225,10 +224,10 @@ func differ(t *testing.T, from *node) map[string]string {
 	return out
 }
 
-// Production and control run the build of the previous commit, and the shadow
+// Production and control run the last release, and the shadow
 // this one.
 func TestTeeOldAndNew(t *testing.T) {
-	old := previous(t)
+	old := filepath.Join(testrelease.Programs(t, testrelease.Last), "pushd")
 	// A file of its own: processes that share one keep it warm in the caches of
 	// the machine for each other.
 	own := filepath.Join(t.TempDir(), "pushd")
@@ -249,39 +248,4 @@ func TestTeeOldAndNew(t *testing.T) {
 	if r.From.Version == "" || r.To.Version == "" {
 		t.Errorf("versions %q and %q", r.From.Version, r.To.Version)
 	}
-}
-
-// previous builds the node of the commit before this one.
-func previous(t *testing.T) string {
-	t.Helper()
-	git := tool(t, "git")
-	do := func(dir string, args ...string) error {
-		cmd := exec.Command(git, args...)
-		cmd.Dir = dir
-		out, err := cmd.CombinedOutput()
-		if err != nil {
-			return errors.New(string(out) + err.Error())
-		}
-		return nil
-	}
-	dir := filepath.Join(t.TempDir(), "old")
-	if err := do("../..", "rev-parse", "--verify", "--quiet", "HEAD~1^{commit}"); err != nil {
-		t.Skipf("there is no commit before this one here: %v", err)
-	}
-	if err := do("../..", "clone", "--quiet", "--shared", "--no-checkout", ".", dir); err != nil {
-		t.Skip("the sources cannot be cloned: ", err)
-	}
-	if err := do(dir, "checkout", "--quiet", "--detach", "HEAD~1"); err != nil {
-		t.Fatal(err)
-	}
-	path := filepath.Join(t.TempDir(), "pushd")
-	ctx, cancel := context.WithTimeout(context.Background(), 10*patience)
-	defer cancel()
-	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-o", path, "./pushd")
-	cmd.Dir = dir
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("build the previous commit: %v\n%s", err, out)
-	}
-	return path
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/gobwas/ws/wsutil"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/testrelease"
 )
 
 // client is one connection that a test looks at closely.
@@ -122,14 +123,15 @@ func TestUpgradeKeeps(t *testing.T) {
 	b := newBuilds(t)
 	t.Run("build", func(t *testing.T) { upgradeKeeps(t, b, b.versions[0], b.versions[1]) })
 	t.Run("events", func(t *testing.T) { upgradeKeepsEvents(t, b) })
-	dir := t.TempDir()
-	script := `git -C ../.. archive ` + handsOver + ` | tar -x -C "$1" && cd "$1" && CGO_ENABLED=0 go build -trimpath -o released ./pushd`
-	if out, err := exec.Command("sh", "-ec", script, "sh", dir).CombinedOutput(); err != nil {
-		t.Skipf("the release %s cannot be built here: %s", handsOver, out)
+	for _, commit := range []string{handsOver, testrelease.Last} {
+		// A copy, because the cache may be on another file system than the hard links to it.
+		old := filepath.Join(t.TempDir(), "released")
+		if out, err := exec.Command("cp", filepath.Join(testrelease.Programs(t, commit), "pushd"), old).CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+		t.Run("from "+commit, func(t *testing.T) { upgradeKeeps(t, b, old, b.versions[0]) })
+		t.Run("back to "+commit, func(t *testing.T) { upgradeKeeps(t, b, b.versions[0], old) })
 	}
-	old := filepath.Join(dir, "released")
-	t.Run("release", func(t *testing.T) { upgradeKeeps(t, b, old, b.versions[0]) })
-	t.Run("back", func(t *testing.T) { upgradeKeeps(t, b, b.versions[0], old) })
 }
 
 func upgradeKeeps(t *testing.T, b *builds, from, to string) {

@@ -7,11 +7,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/pushfleet/pushfleet/internal/testrelease"
 )
 
-// TestStoredData starts today's node on what one of the release left behind.
+// TestStoredData starts today's node on what a node of the first release left behind.
 func TestStoredData(t *testing.T) {
-	data, err := filepath.Abs("../testdata/" + release)
+	data, err := filepath.Abs("../testdata/" + testrelease.First)
 	if err != nil {
 		t.Fatal(err)
 	}

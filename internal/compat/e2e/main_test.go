@@ -4,7 +4,6 @@
 package e2e
 
 import (
-	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -13,18 +12,12 @@ import (
 	"testing"
 )
 
-// release is the last one; its programs are built from git.
-const release = "d0b9e33"
-
 // record makes the list of a release: what every run of its programs shows.
 //
 //	BIN=folder go test -run TestPromises -record ../testdata/NAME/promises.txt -count=3 ./internal/compat/e2e
 var record = flag.String("record", "", "write what BIN promises to `FILE`, or take from it what is not there in each run")
 
-var (
-	bin string // folder of the built programs
-	old string // folder of the release's programs, "" where git does not have it
-)
+var bin string // folder of the built programs
 
 func TestMain(m *testing.M) {
 	flag.Parse()
@@ -48,16 +41,7 @@ func build(dir string) error {
 			return err
 		}
 	}
-	if *record != "" || exec.Command("git", "cat-file", "-e", release).Run() != nil {
-		return nil // a shallow clone: tests that need the release skip
-	}
-	src := filepath.Join(dir, "src")
-	return errors.Join(
-		os.Mkdir(src, 0o755),
-		command("../../..", "sh", "-c", "git archive "+release+" | tar -x -C "+src),
-		command(src, "go", "build", "-trimpath", "-o", filepath.Join(dir, "old")+"/", "./pushd", "./pushctl", "./keeper"),
-		func() error { old = filepath.Join(dir, "old"); return nil }(),
-	)
+	return nil
 }
 
 func command(dir, name string, args ...string) error {

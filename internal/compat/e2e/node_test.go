@@ -25,7 +25,7 @@ type node struct {
 }
 
 // start runs pushd of a folder of programs until the test ends.
-func start(t *testing.T, programs, state string) *node {
+func start(t *testing.T, programs, state string, flags ...string) *node {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "compat") // socket paths are short
 	if err != nil {
@@ -43,6 +43,7 @@ func start(t *testing.T, programs, state string) *node {
 	defer log.Close()
 	cmd := exec.Command(filepath.Join(programs, "pushd"), "--node-name", "gw-1", "--label", "app=shop", "--auth", "none", "--listen", "127.0.0.1:0", "--private", "127.0.0.1:0", "--admin-socket", n.socket(), "--state-dir", state,
 		"--keeper-api", "127.0.0.1:0", "--keeper-raft", "127.0.0.1:0", "--knob", "drain.window=0s")
+	cmd.Args = append(cmd.Args, flags...)
 	cmd.Env = append(os.Environ(), "PUSHD_CONFIG=/dev/null")
 	cmd.Stderr = log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}

@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/pushfleet/pushfleet/internal/testrelease"
 )
 
 // list is a set of promises, a line each.
@@ -208,6 +210,7 @@ func TestPromises(t *testing.T) {
 	now := list{}
 	now.flags(t, bin)
 	now.use(t, bin, bin)
+	now.useStore(t)
 	if *record != "" {
 		now.write(t, *record)
 		return
@@ -221,18 +224,18 @@ func TestPromises(t *testing.T) {
 	}
 }
 
-// TestOldAndNew lets programs of the last release and today's work together.
+// TestOldAndNew lets the programs of each release work together with today's.
 func TestOldAndNew(t *testing.T) {
-	if old == "" {
-		t.Skipf("git has no %s here: fetch the whole history", release)
-	}
-	promised := read(t, "../testdata/"+release+"/promises.txt")
-	for name, programs := range map[string][2]string{"old pushctl, new node": {old, bin}, "new pushctl, old node": {bin, old}} {
-		t.Run(name, func(t *testing.T) {
-			now := list{}
-			now.use(t, programs[0], programs[1])
-			now.holds(t, promised, "field pushctl:")
-		})
+	for _, release := range []string{testrelease.First, testrelease.Last} {
+		old := testrelease.Programs(t, release)
+		promised := read(t, "../testdata/"+release+"/promises.txt")
+		for name, programs := range map[string][2]string{"old pushctl, new node": {old, bin}, "new pushctl, old node": {bin, old}} {
+			t.Run(release+"/"+name, func(t *testing.T) {
+				now := list{}
+				now.use(t, programs[0], programs[1])
+				now.holds(t, promised, "field pushctl:")
+			})
+		}
 	}
 }
 
