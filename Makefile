@@ -3,7 +3,7 @@
 PREFIX   ?= /usr/local
 DESTDIR  ?=
 FUZZTIME ?= 60s
-TIMEOUT  ?= 20m
+export TIMEOUT ?= 20m
 SOAK     ?= 30m
 NEMESIS  ?= 3m
 CLIENTS  ?= 30000
@@ -22,7 +22,9 @@ JS = clients/js
 # The browser and proxy tests have a target of their own.
 packages = $(shell $(GO) list ./... | grep -v '/e2e')
 
-.PHONY: all help build check lint test test-kernels unit race js bench bench-million bench-keeper fuzz e2e soak soak-keeper soak-fleet run chat orders package image install clean deps gen gen-docs dashboards-png
+gofmt = files=$$(gofmt -l $$(git ls-files -co --exclude-standard '*.go')); if [ -n "$$files" ]; then echo "gofmt -w $$files"; exit 1; fi
+
+.PHONY: modules warm quick all help build check lint test test-kernels unit race js bench bench-million bench-keeper fuzz e2e soak soak-keeper soak-fleet run chat orders package image install clean deps gen gen-docs dashboards-png
 
 all: check build unit ## format check, vet, build and tests without a browser
 
@@ -49,15 +51,15 @@ orders: build $(JS)/dist/index.js ## another one, with its back end in Node: see
 	@examples/run.sh orders
 
 check: ## gofmt, go vet, sh -n, no built programs
-	@files=$$(gofmt -l $$(git ls-files -co --exclude-standard '*.go')); \
-		if [ -n "$$files" ]; then echo "gofmt -w $$files"; exit 1; fi
-	$(GO) vet ./...
+	@$(gofmt)
+	$(GO) vet -trimpath ./...
 	@for f in scripts/*.sh examples/*.sh systemd/scripts/* examples/kubernetes/*.sh .ci/run; do sh -n $$f || exit 1; done
 	@! LC_ALL=C git grep -al -e '^.ELF' -- ':!*.o' || { echo "built programs are no source: git rm --cached them"; exit 1; }
 
 # Code that plants trouble does what staticcheck warns of, and a test of full disks
 # does the same thing twice (SA4000).
-lint: $(RENDER)/node_modules/.package-lock.json $(JS)/node_modules/.package-lock.json ## staticcheck, deadcode, tsc and eslint over all code, tests too
+lint: export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath
+lint: modules ## staticcheck, deadcode, tsc and eslint over all code, tests too
 	$(GO) run honnef.co/go/tools/cmd/staticcheck@v0.8.2 -tags e2e -checks inherit,-SA4000 ./...
 	@dead=$$($(GO) run golang.org/x/tools/cmd/deadcode@v0.54.0 -test -tags e2e,plant ./...) || exit 1; \
 		if [ -n "$$dead" ]; then echo "$$dead"; exit 1; fi
@@ -71,21 +73,30 @@ lint: $(RENDER)/node_modules/.package-lock.json $(JS)/node_modules/.package-lock
 deps: ## what the tests need of the machine
 	@scripts/test-deps.sh
 
-test: deps unit js e2e ## all tests, after installing what they need
+modules: $(RENDER)/node_modules/.package-lock.json $(JS)/node_modules/.package-lock.json
 
-unit: ## tests without browser and proxy
-	$(GO) test -count=1 -timeout $(TIMEOUT) $(packages)
+# Compiles the tests for the race detector ahead of time, without linking them.
+warm:
+	@CGO_ENABLED=1 $(GO) list -trimpath -race -export -test -deps $(packages) >/dev/null
 
-race: export CGO_ENABLED = 1
-race: ## tests under the race detector
-	$(GO) test -race -count=1 -timeout $(TIMEOUT) $(packages)
+quick: ## the short loop: format check and the fast Go tests, cached where nothing has changed
+	@$(gofmt)
+	@scripts/test.sh quick
 
-e2e: build ## tests with a real browser, proxy and curl
-	@scripts/e2e.sh -count=1 -timeout $(TIMEOUT)
+test: deps build $(JS)/node_modules/.package-lock.json ## all tests and the race detector, after installing what they need
+	@scripts/test.sh e2e js rest race
+
+unit: ## Go tests without browser and proxy
+	@scripts/test.sh unit
+
+race: ## Go tests under the race detector
+	@scripts/test.sh race
+
+e2e: build ## tests of the built programs with real browsers, proxies and kernels
+	@scripts/test.sh e2e
 
 js: build $(JS)/node_modules/.package-lock.json ## dist/pushfleet-VERSION.tgz, the JavaScript client, and its tests
-	@mkdir -p dist
-	cd $(JS) && npm pack --silent --pack-destination ../../dist && npm test --silent
+	@scripts/test.sh js
 
 soak-keeper: build ## faults under keepers of two releases, judged by Porcupine, for NEMESIS (3m)
 	E2E_NEMESIS=$(NEMESIS) BIN=$(CURDIR)/bin $(GO) test -tags e2e -count=1 -timeout 0 -run Linearizable -v ./keeper/e2e

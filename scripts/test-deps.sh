@@ -1,11 +1,16 @@
 #!/bin/sh
 # Installs what the tests need of the machine and says what it does. Quick when
-# everything is there. Without apt it names what is missing: tests that need it
-# then skip with a reason.
+# everything is there. If something cannot be installed, the tests that need it
+# skip with a reason; with CI set, this script fails instead.
 set -u
 cd "$(dirname "$0")/.."
 
 say() { echo "test-deps: $*"; }
+incomplete=
+lack() {
+	say "$@"
+	incomplete=yes
+}
 
 # need PROGRAM PACKAGE...: remembers the packages unless the program is there.
 packages=
@@ -24,6 +29,11 @@ need clang-14 clang-14 llvm-14 libbpf-dev # to see that the committed eBPF progr
 need ip iproute2
 need nft nftables # lossy links
 need strace strace
+need gcc gcc libc6-dev # the race detector
+need openssl openssl
+need groff groff-base
+need unshare util-linux
+need xz xz-utils
 need mkfs.ext4 e2fsprogs
 # The package on a real systemd, in a container.
 need systemd-nspawn systemd-container
@@ -46,9 +56,9 @@ if [ -n "$packages" ]; then
 		root=none
 	fi
 	if ! command -v apt-get >/dev/null 2>&1; then
-		say "missing:$packages; there is no apt-get here, install them yourself. Tests that need them skip."
+		lack "missing:$packages; there is no apt-get here, install them yourself. Tests that need them skip."
 	elif [ "$root" = none ]; then
-		say "missing:$packages; not root and no sudo. Tests that need them skip. As root: apt-get install$packages"
+		lack "missing:$packages; not root and no sudo. Tests that need them skip. As root: apt-get install$packages"
 	else
 		say "installing$packages"
 		export DEBIAN_FRONTEND=noninteractive
@@ -56,7 +66,7 @@ if [ -n "$packages" ]; then
 		# $packages and $root are lists, hence without quotes.
 		if ! { $root apt-get update -q && $root apt-get install -q -y --no-install-recommends $packages; } >"$log" 2>&1; then
 			tail -n 5 "$log"
-			say "could not install$packages; tests that need them skip"
+			lack "could not install$packages; tests that need them skip"
 		fi
 		rm -f "$log"
 	fi
@@ -71,14 +81,14 @@ if ! command -v prometheus >/dev/null 2>&1 && [ ! -x $tools/usr/bin/prometheus ]
 	if (cd "$dir" && apt-get download -q prometheus victoria-metrics && for deb in *.deb; do dpkg-deb -x "$deb" .; done) >"$dir/log" 2>&1; then
 		mkdir -p $tools && cp -r "$dir/usr" $tools/ && say "unpacked Prometheus and VictoriaMetrics into $tools"
 	else
-		say "no Prometheus from apt-get; tests that need it skip"
+		lack "no Prometheus from apt-get; tests that need it skip"
 	fi
 	rm -rf "$dir"
 fi
 
 # Node modules of the browser tests. The lock file's checksum tells whether they
 # are current.
-find . -name node_modules -prune -o -path '*/e2e/*' -name package.json -print | while read -r manifest; do
+for manifest in $(git ls-files '*/e2e/package.json'); do
 	dir=$(dirname "$manifest")
 	stamp=$dir/node_modules/.installed
 	lock=$dir/package-lock.json
@@ -86,7 +96,7 @@ find . -name node_modules -prune -o -path '*/e2e/*' -name package.json -print | 
 	want=$(cksum <"$lock")
 	[ -f "$stamp" ] && [ "$(cat "$stamp")" = "$want" ] && continue
 	if ! command -v npm >/dev/null 2>&1; then
-		say "no npm for $dir; its tests skip"
+		lack "no npm for $dir; its tests skip"
 		continue
 	fi
 	say "npm ci in $dir"
@@ -94,7 +104,7 @@ find . -name node_modules -prune -o -path '*/e2e/*' -name package.json -print | 
 	if (cd "$dir" && PUPPETEER_SKIP_DOWNLOAD=1 npm ci --no-audit --no-fund --loglevel=error); then
 		echo "$want" >"$stamp"
 	else
-		say "npm ci in $dir did not work; its tests skip"
+		lack "npm ci in $dir did not work; its tests skip"
 	fi
 done
-exit 0
+[ -z "$incomplete" ] || [ -z "${CI:-}" ]

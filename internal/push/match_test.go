@@ -17,7 +17,7 @@ func FuzzMatches(f *testing.F) {
 		if start, open := strings.CutSuffix(pattern, "*"); open && !want {
 			e, err := regexp.Compile(`(?s)\A` + regexp.QuoteMeta(start) + `.*\z`)
 			if err != nil {
-				t.Skip() // not UTF-8, which no name is
+				return // not UTF-8, which no name is
 			}
 			want = e.MatchString(name)
 		}

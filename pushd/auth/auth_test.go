@@ -388,7 +388,7 @@ func FuzzClaims(f *testing.F) {
 	f.Fuzz(func(t *testing.T, claims string) {
 		m := map[string]any(b.good(nil))
 		if json.Unmarshal([]byte("{"+claims+"}"), &m) != nil {
-			t.Skip()
+			return
 		}
 		id, err := v.identity(m)
 		if err != nil {

@@ -1,0 +1,51 @@
+// Command testreport turns the output of "go test -json" into the report of "make test".
+//
+//	go test -json ./... | testreport watch RESULTS   print packages and failures, and append to RESULTS
+//	testreport undecided RESULTS ALLOWED             print the package and name of each skip that is not allowed
+//	testreport summary RESULTS ALLOWED               list failures and skips, and exit with 1 if the run has failed
+//
+// With CI set in the environment, a skip fails the run unless the file ALLOWED lists it.
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+)
+
+func main() {
+	if err := run(os.Args[1:]); err != nil {
+		fmt.Fprintln(os.Stderr, "testreport:", err)
+		os.Exit(1)
+	}
+}
+
+func run(args []string) error {
+	if len(args) == 2 && args[0] == "watch" {
+		file, err := os.OpenFile(args[1], os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o644)
+		if err != nil {
+			return err
+		}
+		return errors.Join(watch(os.Stdin, os.Stdout, file), file.Close())
+	}
+	if len(args) != 3 || args[0] != "undecided" && args[0] != "summary" {
+		return errors.New("usage: testreport watch RESULTS | undecided RESULTS ALLOWED | summary RESULTS ALLOWED")
+	}
+	results, err := os.ReadFile(args[1])
+	if err != nil {
+		return err
+	}
+	allowed, err := os.ReadFile(args[2])
+	if err != nil {
+		return err
+	}
+	r, err := newReport(results, string(allowed))
+	if err != nil {
+		return err
+	}
+	if args[0] == "undecided" {
+		r.undecided(os.Stdout)
+		return nil
+	}
+	return r.summary(os.Stdout, os.Getenv("CI") != "")
+}

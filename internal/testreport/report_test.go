@@ -1,0 +1,45 @@
+package main
+
+import (
+	"bytes"
+	"encoding/json"
+	"strings"
+	"testing"
+)
+
+func TestReport(t *testing.T) {
+	// Each event is "ACTION TEST OUTPUT", with - for the package itself.
+	f := func(events []string, strict, wantOK bool, want ...string) {
+		t.Helper()
+		var in, screen, results bytes.Buffer
+		for _, e := range events {
+			words := strings.SplitN(e+" ", " ", 3)
+			json.NewEncoder(&in).Encode(event{Action: words[0], Package: modulePrefix + "p", Test: strings.Trim(words[1], "-"), Output: words[2] + "\n"})
+		}
+		if err := watch(&in, &screen, &results); err != nil {
+			t.Fatal(err)
+		}
+		r, err := newReport(results.Bytes(), "# a reason\np TestListed/*\n")
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.undecided(&screen)
+		if err := r.summary(&screen, strict); (err == nil) != wantOK {
+			t.Errorf("%q: %v", events, err)
+		}
+		for _, w := range want {
+			if !strings.Contains(screen.String(), w) {
+				t.Errorf("%q: no %q in\n%s", events, w, &screen)
+			}
+		}
+	}
+	skip := []string{"output TestA/b a_test.go:7: needs root", "skip TestA/b", "pass TestA", "pass -"}
+	f(skip, false, true, "p TestA/b\n\ta_test.go:7: needs root", "p ^TestA$", "2 passed, 0 failed, 1 skipped")
+	f(skip, true, false, "not allowed in CI: p TestA/b")
+	f(append(skip, "pass TestA/b"), true, true, "0 skipped")
+	f([]string{"skip TestListed/x", "pass -"}, true, true, "skipped: p TestListed/x")
+	f([]string{"output - e2e: skipped: no root", "pass -"}, true, false, "p\n\te2e: skipped: no root")
+	f([]string{"output TestA got 1", "fail TestA", "pass TestA", "pass -"}, false, false, "got 1", "FAILED: p TestA")
+	f([]string{"output TestA panic: timed out", "fail -"}, false, false, "panic: timed out", "FAILED: p")
+	f(nil, false, false)
+}
