@@ -85,3 +85,20 @@ func TestReconnectAcknowledgesOnlyHandledMessages(t *testing.T) {
 		}
 	})
 }
+
+func TestGroupThatARenewalTakesAwayIsAGap(t *testing.T) {
+	var asked atomic.Int64
+	inWorld(t, Options{Token: tokens(&asked, nil)}, func(w *world) {
+		l := w.line()
+		l.hello(`,"ttl_ms":20000`)
+		go w.Bind(w.t.Context(), "staff") // ends with the answer
+		l.answer()
+		time.Sleep(10 * time.Second)
+		l.commands()
+		l.say(`{"type":"ok","ref":2,"ttl_ms":3600000,"left":["staff"]}`)
+		for range 3 {
+			l.answer("staff")
+		}
+		w.saw("open", "gap forbidden[staff]")
+	})
+}

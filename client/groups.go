@@ -117,3 +117,15 @@ func (c *Client) joined(name string, g *group, answer frame) (out bool) {
 	g.settle(fmt.Errorf("%s: %w", name, answer.err()))
 	return g.known
 }
+
+// recheck binds the groups again that a renewed token has made the connection leave. The node's
+// refusal then reaches the application as a gap, as it does after a reconnect.
+func (c *Client) recheck(l *line, renewal frame) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for name, g := range c.groups {
+		if g.known && (renewal.More || slices.Contains(renewal.Left, name)) {
+			l.tasks.Go(func() { c.join(l, name, g) }) // ends with the line
+		}
+	}
+}

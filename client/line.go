@@ -37,6 +37,8 @@ type frame struct {
 	TTLMS   int64    `json:"ttl_ms"`
 	RetryMS int64    `json:"retry_ms"`
 	URLs    []string `json:"urls"`
+	Left    []string `json:"left"`
+	More    bool     `json:"more"` // Left is incomplete
 }
 
 // err is the error that an error frame reports.

@@ -73,5 +73,6 @@ func (c *Client) login(l *line) time.Duration {
 		return 0
 	}
 	l.logins.Add(1)
+	c.recheck(l, answer)
 	return time.Duration(answer.TTLMS) * time.Millisecond
 }

@@ -356,6 +356,7 @@ export class Client implements Connection {
     }
     this.#stop("token");
     this.#renewIn(answer.ttl_ms);
+    this.#groups.recheck(answer);
   }
 
   /** Sends a command. Always resolves: with the node's answer, or with an error of the client. */

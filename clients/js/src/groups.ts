@@ -57,6 +57,11 @@ export class Groups {
     if (missed.length && !codes.includes("no_connection")) this.gap(codes.includes("no_websocket") ? "no_websocket" : "groups", missed);
   }
 
+  /** Binds the groups again that a renewed token has made the connection leave, so that the refusal becomes a gap. */
+  recheck({ left, more }: Frame): void {
+    for (const [group, bound] of this.#bound) if (bound.joined && (more || left?.includes(group))) void this.#join(group, bound);
+  }
+
   /** Rejects the calls of `bind` that wait, and all later ones. */
   close(): void {
     this.#closed = true;

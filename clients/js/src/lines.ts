@@ -20,6 +20,8 @@ export interface Frame {
   ttl_ms?: number;
   retry_ms?: number;
   urls?: string[];
+  left?: string[];
+  more?: boolean;
 }
 
 export interface Events {

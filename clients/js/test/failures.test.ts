@@ -127,6 +127,17 @@ test("a refused bind is repeated once with a new token", inWorld(async w => {
   assert.equal(await bound, "forbidden");
 }));
 
+test("a group that a renewed token takes away is reported as a gap", inWorld(async w => {
+  await w.connect({ token: () => "t" }).clock.pass(0);
+  w.socket.hello({ ttl_ms: 20_000 });
+  void w.push.bind("staff");
+  await answer(w, { type: "ok" });
+  await w.clock.pass(10_000);
+  const forbidden = { type: "error", code: "forbidden", message: "no" };
+  for (const frame of [{ type: "ok", left: ["staff"] }, forbidden, { type: "ok" }, forbidden]) await answer(w, frame);
+  assert.deepEqual(w.seen, ["forbidden"]);
+}));
+
 test("every call settles, with a code", inWorld(async w => {
   await w.connect().clock.pass(0);
   assert.equal(await codeOf(w.push.up(1)), "no_connection");

@@ -1,5 +1,4 @@
 // The declarations of release 0.2.0. Never change this file.
-/* eslint-disable */
 export interface Message {
     user?: string;
     users?: string[];
