@@ -104,6 +104,7 @@ func (p *Publisher) Stored(ticket uint32, o inbox.Outcome) {
 type arrival struct {
 	sync.Mutex // of a Hold, too
 	to         []push.Handle
+	dropped    bool // a message was not handed over; a later one would move positions past it
 }
 
 // Arrived leaves a stored message with the connections of its user or group. It waits
@@ -113,7 +114,7 @@ func (p *Publisher) Arrived(m *inbox.Message) {
 	a := &p.arrival
 	a.Lock()
 	defer a.Unlock()
-	if p.moved.Load() {
+	if p.moved.Load() || a.dropped {
 		return
 	}
 	if m.Group {
@@ -163,6 +164,7 @@ func (p *Publisher) hand(loop int, it reactor.Item) {
 	one := [...]reactor.Item{it}
 	for pause := time.Duration(0); p.Loops.Post(loop, one[:]) == 0; time.Sleep(pause) {
 		if p.draining.Load() {
+			p.arrival.dropped = true
 			if it.Msg != 0 {
 				p.Messages.Release(it.Msg)
 			}
