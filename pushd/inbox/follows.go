@@ -181,7 +181,9 @@ func (f *follows) came(msg jetstream.Msg, meta *jetstream.MsgMetadata) {
 	in := slices.DeleteFunc(slices.Clone(now.Groups), func(g string) bool { return slices.Contains(before, g) })
 	out := slices.DeleteFunc(before, func(g string) bool { return slices.Contains(now.Groups, g) })
 	if f.b.Followed != nil && len(in)+len(out) > 0 {
-		f.b.Followed(string(name), in, out, f.late)
+		// Messages are read from another stream, and may have overtaken the record.
+		overtaken := slices.ContainsFunc(in, func(g string) bool { return f.b.heard.after(g, meta.Timestamp) })
+		f.b.Followed(string(name), in, out, f.late || overtaken)
 	}
 	f.late = f.late && meta.NumPending > 0
 	f.mu.Lock()

@@ -273,7 +273,7 @@ func (b *Inbox) arrived(m *Message, msg jetstream.Msg, seq uint64) {
 	if m.read(msg.Subject(), msg.Headers(), msg.Data()) && b.Arrived != nil {
 		m.Seq = seq
 		if m.Group {
-			b.heard.note(m.To, m.Seq)
+			b.heard.note(m.To, m.Seq, b.storedAt.Load())
 		}
 		b.arriving.Store(seq) // a client that joins from here on is not handed the message, and must read it
 		b.Arrived(m)

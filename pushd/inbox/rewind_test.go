@@ -19,6 +19,30 @@ func TestGroupAnswerEndsWhereItIsComplete(t *testing.T) {
 	f(1, part{messages: []Message{{Seq: 3}, {Seq: 7}}, last: 7}, part{lags: true, whole: 4}) // a replica lags
 }
 
+func TestFollowOvertakenByAMessageIsLate(t *testing.T) {
+	x := open(t, newStore(t))
+	x.wait("the follows", x.FollowsLoaded)
+	late := make(chan bool, 2)
+	y, err := New(Config{Conn: x.Conn, Replicas: 1, Knobs: x.Knobs, Log: x.Log, Followed: func(_ string, _, _ []string, l bool) { late <- l }})
+	if err == nil {
+		err = y.Start()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer y.Close()
+	x.wait("the follows", y.FollowsLoaded)
+	y.heard.note([]byte("busy"), 1, time.Now().Add(time.Hour).UnixNano())
+	for _, group := range []string{"silent", "busy"} {
+		if _, err := x.Follow(t.Context(), "u", group, true); err != nil {
+			t.Fatal(err)
+		}
+		if got := <-late; got != (group == "busy") {
+			t.Errorf("following %s: late is %v", group, got)
+		}
+	}
+}
+
 func TestNewStoreNumbersAboveABusyOne(t *testing.T) {
 	before := uint64(time.Now().UnixMicro())
 	if seq := open(t, newStore(t)).write("u", "", "1").Seq; seq < before || seq >= 1<<53 {
