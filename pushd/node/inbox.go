@@ -18,11 +18,12 @@ import (
 // inboxRoom is where loops and publishers find the inbox, which comes and goes with the
 // engine.
 type inboxRoom struct {
-	n     *Node
-	since time.Time // no client came before
-	now   atomic.Pointer[inbox.Inbox]
-	last  atomic.Uint64 // newest message that was brought to its user before now
-	known atomic.Bool   // there is one in the fleet
+	n        *Node
+	since    time.Time // no client came before
+	now      atomic.Pointer[inbox.Inbox]
+	last     atomic.Uint64 // newest message that was brought to its user before now
+	hadPeers atomic.Bool   // another node may have read the store since this process began
+	known    atomic.Bool   // there is one in the fleet
 }
 
 // joinInbox is called before loops are made. A node that is alone and keeps no messages
@@ -45,7 +46,8 @@ func (n *Node) joinInbox() {
 func (r *inboxRoom) use(e *engine.Engine) (end func(context.Context)) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
-	go func() { // ended by end
+	go r.awaitPeer(ctx) // ends with ctx
+	go func() {         // ended by end
 		defer close(done)
 		for ctx.Err() == nil {
 			_, changed := e.Peers()

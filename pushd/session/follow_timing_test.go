@@ -36,4 +36,5 @@ func BenchmarkLogin(b *testing.B) {
 }
 
 func (following) FollowsLoaded() bool { return true }
+func (following) Alone() bool         { return false }
 func (following) Began() uint64       { return 1 }

@@ -20,6 +20,7 @@ func (a *awayInbox) Ack(string, uint64)      {}
 func (a *awayInbox) Last() uint64            { return 7 }
 func (a *awayInbox) Follows(string) []string { return nil }
 func (a *awayInbox) FollowsLoaded() bool     { return true }
+func (a *awayInbox) Alone() bool             { return false }
 func (a *awayInbox) Began() uint64           { return 7 }
 func (a *awayInbox) Read(q inbox.Ask) bool {
 	a.mu.Lock()

@@ -20,6 +20,7 @@ type Inbox interface {
 	Last() uint64 // newest message that was brought to connections
 	Follows(user string) (groups []string)
 	FollowsLoaded() bool // Follows is complete
+	Alone() bool         // no other node has read the store since this one began
 	Began() uint64       // the node has seen every message after it
 }
 
@@ -44,6 +45,7 @@ type mailbox struct {
 	begun   bool      // the inbox has answered
 	unbound bool      // of groups: those that its users follow are to be joined once the node knows them
 	unacked bool      // the client's position counts as acknowledged once the store has confirmed it
+	earlier bool      // at is from an earlier run of a node that is alone; see checkEarlier
 	stale   bool      // the answer under way is to an outdated request
 	held    bool      // it is to be asked when it answers others
 }
@@ -257,6 +259,9 @@ func (m *mail) read(e entry) (asked bool) {
 func (m *mail) ask(slot uint32, c *Conn, b *mailbox) {
 	if m.held.away {
 		m.hold(slot, b)
+		return
+	}
+	if b.earlier && !m.checkEarlier(slot, c, b) {
 		return
 	}
 	follower := ""

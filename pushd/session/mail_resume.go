@@ -36,13 +36,14 @@ func (m *mail) resume(slot uint32, c *Conn, user, last string, groups bool) bool
 		m.boxes[i].came = p.Came
 	}
 	m.look(slot)
-	m.resumeAt(slot, c, b, p.Stored)
+	earlier := p.Epoch != m.Epoch && m.Shared.Inbox.Alone()
+	m.resumeAt(slot, c, b, p.Stored, earlier)
 	g := m.box(slot, toGroups)
 	switch {
 	case g == nil:
 		return !groups && c.groups == 0
 	case p.Groups > 0:
-		m.resumeAt(slot, c, g, p.Groups)
+		m.resumeAt(slot, c, g, p.Groups, earlier)
 		return true
 	case len(m.followers(slot, c)) > 0 || p.Came > inbox.CameFirst:
 		return true // read from the user's acknowledgement, or from where the client first connected
@@ -55,15 +56,31 @@ func (m *mail) resume(slot uint32, c *Conn, user, last string, groups bool) bool
 }
 
 // resumeAt starts a mailbox at a part of the client's position; 0 is none.
-func (m *mail) resumeAt(slot uint32, c *Conn, b *mailbox, seq uint64) {
+func (m *mail) resumeAt(slot uint32, c *Conn, b *mailbox, seq uint64, earlier bool) {
 	if seq == 0 {
 		return
 	}
 	b.begin(seq)
-	b.unread, b.unacked = true, true
-	if seq <= m.Shared.Inbox.Last() && m.Shared.Inbox.FollowsLoaded() {
+	b.unread, b.unacked, b.earlier = true, true, earlier && seq > m.Shared.Inbox.Began()
+	if !b.earlier && seq <= m.Shared.Inbox.Last() && m.Shared.Inbox.FollowsLoaded() {
 		m.acknowledge(slot, c, b)
 	}
+}
+
+// checkEarlier reports whether reading can start at a position from an earlier run of the node.
+// Such a position cannot lie past the end that the store had when this run began, unless the
+// store was restored from a copy in between.
+func (m *mail) checkEarlier(slot uint32, c *Conn, b *mailbox) bool {
+	switch began := m.Shared.Inbox.Began(); {
+	case began == 0:
+		m.refused(slot, b, m.Loop.TickEvery())
+	case b.at > began:
+		m.rewind(slot, c, began, began+1)
+	default:
+		b.earlier = false
+		return true
+	}
+	return false
 }
 
 // acknowledge records that the user has all messages up to where the mailbox started.

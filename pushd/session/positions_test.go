@@ -26,6 +26,7 @@ func (l *lateInbox) isOpen() bool {
 }
 func (l *lateInbox) Keeps() bool         { return l.isOpen() }
 func (l *lateInbox) FollowsLoaded() bool { return l.isOpen() }
+func (l *lateInbox) Alone() bool         { return false }
 func (l *lateInbox) Began() uint64       { return l.Last() }
 func (l *lateInbox) Last() uint64 {
 	if l.isOpen() {
