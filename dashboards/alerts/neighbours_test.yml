@@ -82,3 +82,43 @@ tests:
       - alertname: PushfleetBackEndFails
         eval_time: 5m
         exp_alerts: []
+  - name: PushfleetStoreUnavailable fires
+    interval: 10s
+    input_series:
+      - {series: 'pushd_problem{job="pushd", instance="gw-1:7401", reason="store_unavailable"}', values: '0x6 1x60'}
+    alert_rule_test:
+      - alertname: PushfleetStoreUnavailable
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: page, job: pushd, instance: "gw-1:7401", reason: store_unavailable}
+            exp_annotations:
+              summary: "gw-1:7401 cannot write or read stored messages"
+              runbook: "pushctl stats names the cause; check the nodes with --inbox, or the NATS servers, and their disks"
+  - name: PushfleetStoreUnavailable is silent
+    interval: 10s
+    input_series:
+      - {series: 'pushd_problem{job="pushd", instance="gw-1:7401", reason="store_unavailable"}', values: '0x24 1x3 0x60'}
+    alert_rule_test:
+      - alertname: PushfleetStoreUnavailable
+        eval_time: 5m
+        exp_alerts: []
+  - name: PushfleetStoreNeedsAttention fires
+    interval: 10s
+    input_series:
+      - {series: 'pushd_problem{job="pushd", instance="gw-1:7401", reason="store_damaged"}', values: '0x6 1x60'}
+    alert_rule_test:
+      - alertname: PushfleetStoreNeedsAttention
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: pushd, instance: "gw-1:7401", reason: store_damaged}
+            exp_annotations:
+              summary: "the store of gw-1:7401 has the problem store_damaged"
+              runbook: "pushctl stats describes the problem and what to do"
+  - name: PushfleetStoreNeedsAttention is silent
+    interval: 10s
+    input_series:
+      - {series: 'pushd_problem{job="pushd", instance="gw-1:7401", reason="store_damaged"}', values: '0x24 1x3 0x60'}
+    alert_rule_test:
+      - alertname: PushfleetStoreNeedsAttention
+        eval_time: 5m
+        exp_alerts: []

@@ -71,6 +71,20 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot store messages"
           runbook: "pushctl nodes shows whether a majority of the nodes with --inbox is running; then check their disks and logs"
+      - alert: PushfleetStoreUnavailable
+        expr: pushd_problem{reason="store_unavailable"} > 0
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} cannot write or read stored messages"
+          runbook: "pushctl stats names the cause; check the nodes with --inbox, or the NATS servers, and their disks"
+      - alert: PushfleetStoreNeedsAttention
+        expr: pushd_problem{reason=~"store_damaged|nats_payload|retention_pending"} > 0
+        for: 2m
+        labels: {severity: ticket}
+        annotations:
+          summary: "the store of {{ $labels.instance }} has the problem {{ $labels.reason }}"
+          runbook: "pushctl stats describes the problem and what to do"
       - alert: PushfleetInboxFull
         expr: increase(pushd_inbox_missed_total{reason="disk"}[10m]) > 0
         labels: {severity: page}

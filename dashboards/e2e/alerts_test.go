@@ -30,11 +30,12 @@ const calmFor = 25 * time.Second
 // machine brings about, and why. promtool proves them, in ../alerts.
 func notProvoked() map[string]string {
 	return map[string]string{
-		"PushfleetNodeNotReady":     "a node shows no metrics before it is ready, and is draining after",
-		"PushfleetLoopSilent":       "a loop hangs only by a bug; a stopped process answers no scrape",
-		"PushfleetSchedulerLatency": "takes a machine without a processor for a tenth of a second, again and again",
-		"PushfleetKeeperDiskSlow":   "takes a disk that needs a tenth of a second for an fsync",
-		"PushfleetSnapshotsFail":    "takes 50,000 commits while snapshots fail",
+		"PushfleetNodeNotReady":        "a node shows no metrics before it is ready, and is draining after",
+		"PushfleetLoopSilent":          "a loop hangs only by a bug; a stopped process answers no scrape",
+		"PushfleetSchedulerLatency":    "takes a machine without a processor for a tenth of a second, again and again",
+		"PushfleetKeeperDiskSlow":      "takes a disk that needs a tenth of a second for an fsync",
+		"PushfleetSnapshotsFail":       "takes 50,000 commits while snapshots fail",
+		"PushfleetStoreNeedsAttention": "takes a damaged disk or a reconfigured NATS server",
 	}
 }
 
@@ -172,7 +173,7 @@ func (f *fleet) trouble(prom server, names []string, change func(...string), alo
 	until("for longer", func() { f.nodes["c"].freeze(f.t, 8*time.Second) }, "PushfleetLinkSilent")
 	until("a store that is not there", func() {
 		run(f.t, "curl", "-s", private("e")+"/v1/send", "-d", `{"user":"u","class":"stored","data":1}`)
-	}, "PushfleetInboxRefuses")
+	}, "PushfleetInboxRefuses", "PushfleetStoreUnavailable")
 	until("one that is full", fill, "PushfleetInboxFull")
 	watch("nor a back end", "PushfleetBackEndFails")
 	watch("readers that do not read", "PushfleetTimeToCap", "PushfleetNeverDrains", "PushfleetWait", "PushfleetManyNearTheirLimit",
