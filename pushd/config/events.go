@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/pushfleet/pushfleet/internal/redact"
 	"github.com/pushfleet/pushfleet/internal/settings"
 	"github.com/pushfleet/pushfleet/pushd/apps"
 	"github.com/pushfleet/pushfleet/pushd/events"
@@ -63,7 +64,7 @@ func (c *Config) checkEvents(add settings.Adder, readFile func(string) ([]byte, 
 			key = "events.url"
 		}
 		if !events.GoodURL(e.URL) {
-			add(key, "%q is no address for events: write https://HOST/PATH, within your own network http:// or nats://HOST/SUBJECT", e.URL)
+			add(key, "%q is no address for events: write https://HOST/PATH, within your own network http:// or nats://HOST/SUBJECT", redact.URL(e.URL))
 		}
 		if c.Events.SecretFile == "" {
 			add("events.secret_file", "a back end could not tell events from forgeries: %s, and name it with --events-secret-file", events.SecretAdvice)

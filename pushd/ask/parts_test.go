@@ -1,0 +1,53 @@
+package ask_test
+
+import (
+	"bytes"
+	"context"
+	"log/slog"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/pushd/ask"
+	"github.com/pushfleet/pushfleet/pushd/engine"
+)
+
+func TestLargeAnswerComesFromTheOwnFleet(t *testing.T) {
+	s, err := server.NewServer(&server.Options{Host: "127.0.0.1", Port: -1, NoSigs: true, NoLog: true, MaxPayload: 1024})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.Start()
+	defer s.Shutdown()
+	if !s.ReadyForConnections(time.Minute) {
+		t.Fatal("NATS does not start")
+	}
+	join := func(fleet, name string, answer []byte) *ask.Asker {
+		e, err := engine.Open(engine.Config{Node: name, URL: s.ClientURL(), Peers: []keeperapi.Peer{{ID: "b"}}, Log: slog.New(slog.DiscardHandler)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		e.SetFleet(fleet)
+		a := ask.New(name, func(context.Context, string) []byte { return answer })
+		end, err := a.Join(e)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { end(); e.Close(context.Background()) })
+		return a
+	}
+	large := bytes.Repeat([]byte("0123456789"), 1000)
+	join("staging", "b", []byte("staging"))
+	join("production", "b", large)
+	a := join("production", "a", nil)
+	for answered, end := 0, time.Now().Add(time.Minute); answered < 20; {
+		switch got := a.AskOne(t.Context(), "b", "?"); {
+		case bytes.Equal(got, large):
+			answered++
+		case got != nil || time.Now().After(end):
+			t.Fatalf("an answer of %d bytes: %.20q", len(got), got)
+		}
+	}
+}
