@@ -20,14 +20,14 @@ func fleetBoard() *board {
 		line{`sum(rate(pushd_absent_total$S[$__rate_interval]))`, "absent"},
 		line{`sum(rate(pushd_received_total$S[$__rate_interval]))`, "received from clients"}))
 
-	b.head("How fast, how surely")
+	b.head("Latency and reliability")
 	b.add(8, height, graph("Delivery latency", look{unit: "s", log: true, about: "From the server API having read a message to the socket having it, over all nodes."},
 		quantiles("pushd_deliver_latency_seconds", "$S")...))
 	b.add(8, height, graph("Oldest message waiting by node", look{unit: "s", soft: 1}, line{`pushd_queued_oldest_seconds$S`, "{{instance}}"}))
 	b.add(8, height, graph("Delivered within 1 s", look{unit: "percentunit", percent: true, about: "Share of delivered messages; messages that still wait are not in it."},
 		line{`sum(rate(pushd_deliver_latency_seconds_bucket{$s,le=~"1|1.0"}[$__rate_interval])) / clamp_min(sum(rate(pushd_deliver_latency_seconds_count$S[$__rate_interval])), 1e-9)`, "within 1 s"}))
 
-	b.head("What is lost, who comes and goes")
+	b.head("Drops, connects and disconnects")
 	b.add(8, height, graph("Dropped per second by reason", look{unit: "short", soft: 1, stack: true}, dropped()))
 	b.add(8, height, graph("Closed per second by reason", look{unit: "short", stack: true}, closed()))
 	b.add(8, height, graph("Accepted per second by node", look{unit: "short", stack: true, about: "A reconnect storm is seen here first."}, line{`sum by (instance) (rate(pushd_accepted_total$S[$__rate_interval]))`, "{{instance}}"}))

@@ -7,7 +7,7 @@ func keeperBoard() *board {
 	b := newBoard("keeper", "Keeper and knobs", "Who leads, whether nodes hold what they should, what is being rolled out, and how fast a change is.", "keeper_build_info")
 	b.knobChanges(`max(changes(keeper_values_revision$S[1m])) > 0`, "values changed", "pushctl knob history NAME says who and why; pushctl keeper audit says all")
 	b.add(3, statHeight, figure("Leaders", look{warn: []float64{1}, less: true, about: "1 when all is well. See pushctl keeper status."}, `sum(keeper_leader$S)`))
-	b.add(3, statHeight, figure("Keepers well", look{about: "As the leader sees them."}, `max(keeper_members{$s,state="ok"})`))
+	b.add(3, statHeight, figure("Healthy keepers", look{about: "As the leader sees them."}, `max(keeper_members{$s,state="ok"})`))
 	b.add(3, statHeight, figure("Revision", look{}, `max(keeper_revision$S)`))
 	b.add(3, statHeight, figure("Nodes current", look{about: "Alive, and hold what they should."}, `sum(keeper_nodes{$s,state="current"} and on (job, instance) keeper_leader$S == 1)`))
 	b.add(3, statHeight, figure("Nodes dead", look{warn: []float64{1, 5}}, `sum(keeper_nodes{$s,state="dead"} and on (job, instance) keeper_leader$S == 1)`))
@@ -20,12 +20,12 @@ func keeperBoard() *board {
 	b.add(8, height, graph("Values set by layer", look{unit: "short", stack: true}, line{`max by (layer) (keeper_values$S)`, "{{layer}}"}, line{`max(keeper_values_temporary$S)`, "of these with a deadline"}))
 	b.add(8, height, graph("Knobs that differ, by node", look{unit: "short", soft: 1}, line{`pushd_knob_drift$G`, "{{instance}}"}))
 	b.add(8, height, graph("Nodes by state", look{unit: "short", stack: true, about: "As the leader sees them."}, line{`sum by (state) (keeper_nodes$S and on (job, instance) keeper_leader$S == 1)`, "{{state}}"}))
-	b.add(8, height, graph("Revision that nodes obey", look{unit: "short", about: "Below the keepers' for more than a moment: the node is cut off, or refused it."}, line{`pushd_knob_fleet_revision$G`, "{{instance}}"}, line{`max(keeper_values_revision$S)`, "keepers"}))
+	b.add(8, height, graph("Revision applied by nodes", look{unit: "short", about: "Below the keepers' for more than a moment: the node is cut off, or refused it."}, line{`pushd_knob_fleet_revision$G`, "{{instance}}"}, line{`max(keeper_values_revision$S)`, "keepers"}))
 	b.add(8, height, graph("Rollouts", look{unit: "s", soft: 60, about: "Age of the oldest, and how long one is at a step beyond its soak time. See pushctl knob rollout list."}, line{`max(keeper_rollout_oldest_seconds$S)`, "oldest"}, line{`max(keeper_rollout_overdue_seconds$S)`, "beyond its soak time"},
 		line{`max(keeper_node_value_oldest_seconds$S)`, "value for one node without a deadline"}))
 
 	b.head("Leadership")
-	b.add(8, height, graph("Who leads", look{unit: "short", stack: true}, line{`keeper_leader$S`, "{{instance}}"}))
+	b.add(8, height, graph("Leader", look{unit: "short", stack: true}, line{`keeper_leader$S`, "{{instance}}"}))
 	b.add(8, height, graph("Elections won, and the term", look{unit: "short", about: "A term that grows without a leader that changes: somebody cannot hear the others."}, line{`sum(increase(keeper_elections_total$S[5m]))`, "elections in 5 min"}, line{`max(keeper_term$S)`, "term"}))
 	b.add(8, height, graph("Time since the leader was heard", look{unit: "s", soft: 0.5}, line{`keeper_leader_contact_seconds$S`, "{{instance}}"}))
 

@@ -24,7 +24,7 @@ func nodeBoard() *board {
 	b.add(6, height, graph("Wait for a handshake", look{unit: "s", log: true, about: "In line and for a processor. Who finds the line full is closed with reason tls_busy: see the knob tls.handshakes_waiting_max."},
 		quantiles("pushd_tls_wait_seconds", "$S")...))
 	b.add(6, height, graph("Failed per second by reason", look{unit: "short", soft: 1, stack: true, about: "refused: clients that do not trust the certificate. not_tls: they were given http:// or ws://."}, byReason("pushd_tls_failed_total", "refused")))
-	b.add(6, height, figure("First certificate ends in", look{unit: "s", warn: []float64{7 * 86400, 14 * 86400}, less: true, about: "Of the chosen nodes. New files are read when they change; pushctl stats says if they are refused."},
+	b.add(6, height, figure("Next certificate expires in", look{unit: "s", warn: []float64{7 * 86400, 14 * 86400}, less: true, about: "Of the chosen nodes. New files are read when they change; pushctl stats says if they are refused."},
 		`min(pushd_tls_certificate_expires_timestamp_seconds$S) - time()`))
 
 	b.head("Messages")
@@ -37,19 +37,19 @@ func nodeBoard() *board {
 	b.head("Loops")
 	b.add(6, height, graph("Delivered per second by loop", look{unit: "short", about: "Loops share the work if these lie on each other."}, line{`pushd_loop_delivered_rate{$s,window="10s"}`, "{{instance}} {{loop}}"}))
 	b.add(6, height, graph("Connections by loop", look{unit: "short"}, line{`pushd_loop_connections$S`, "{{instance}} {{loop}}"}))
-	b.add(6, height, graph("Inbox by loop", look{unit: "short", soft: 10, about: "What waits for the loop itself. More than some thousands: the loop is the bottleneck."}, line{`pushd_loop_inbox$S`, "{{instance}} {{loop}}"}))
-	b.add(6, height, graph("99 of 100 turns are shorter than", look{unit: "s", log: true}, line{`pushd_loop_turn_p99_seconds$S > 0`, "{{instance}} {{loop}}"}))
+	b.add(6, height, graph("Queue length by loop", look{unit: "short", soft: 10, about: "What waits for the loop itself. More than some thousands: the loop is the bottleneck."}, line{`pushd_loop_inbox$S`, "{{instance}} {{loop}}"}))
+	b.add(6, height, graph("Loop iteration time, p99", look{unit: "s", log: true}, line{`pushd_loop_turn_p99_seconds$S > 0`, "{{instance}} {{loop}}"}))
 
 	b.head("Time")
 	b.add(12, height, heat("Delivery latency", look{unit: "s", about: "From the server API having read a message to the socket having it."}, counts("pushd_deliver_latency_seconds", "$S")))
-	b.add(12, height, heat("Turns of the loops", look{unit: "s", about: "A long turn makes all connections of its loop wait."}, counts("pushd_loop_turn_seconds", "$S")))
+	b.add(12, height, heat("Event loop iterations", look{unit: "s", about: "A long turn makes all connections of its loop wait."}, counts("pushd_loop_turn_seconds", "$S")))
 
 	b.head("Memory and descriptors")
 	b.add(8, height, graph("Memory", look{unit: "bytes"}, line{`sum(pushd_memory_pss_bytes$S)`, "process (PSS)"}, line{`sum(pushd_memory_slab_bytes$S)`, "records and buffers"},
 		line{`sum(pushd_memory_message_bytes$S)`, "messages"}, line{`sum(pushd_memory_heap_bytes$S)`, "Go heap"}))
-	b.add(8, height, graph("Messages held, of the most allowed", look{unit: "percentunit", percent: true, about: "Of the knob memory.message_bytes_max."},
+	b.add(8, height, graph("Message memory, share of limit", look{unit: "percentunit", percent: true, about: "Of the knob memory.message_bytes_max."},
 		line{`pushd_memory_message_bytes$S / (pushd_memory_message_max_bytes$S > 0)`, "{{instance}}"}))
-	b.add(8, height, graph("Descriptors, of the most allowed", look{unit: "percentunit", percent: true, about: "pushctl doctor says what to change."}, line{`pushd_fds$S / (pushd_fds_max$S > 0)`, "{{instance}}"}))
+	b.add(8, height, graph("File descriptors, share of limit", look{unit: "percentunit", percent: true, about: "pushctl doctor says what to change."}, line{`pushd_fds$S / (pushd_fds_max$S > 0)`, "{{instance}}"}))
 
 	b.head("Around it")
 	b.add(8, height, graph("Admin requests per second", look{unit: "short", stack: true}, line{`sum by (result) (rate(pushd_admin_requests_total$S[$__rate_interval])) > 0`, "{{result}}"}))

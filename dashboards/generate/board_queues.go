@@ -26,7 +26,7 @@ func queuesBoard() *board {
 	b.add(8, height, graph("Oldest message", look{unit: "s", soft: 1}, line{`pushd_queued_oldest_seconds$S`, "{{instance}}"}))
 	b.add(8, height, graph("Drain", look{unit: "s", soft: 1, about: "Time until the queues are empty at the pace of the last minute; an hour stands for never."}, line{drain, "{{instance}}"}))
 
-	b.head("Who, and how it will end")
+	b.head("Affected connections and outlook")
 	b.add(8, height, graph("Connections near or at their limit", look{unit: "short", soft: 1, about: "Soft: queue.soft_percent of a limit. pushctl top --by queued names them."},
 		line{`sum(pushd_queued_connections$S)`, "waiting"}, line{`sum(pushd_queued_over_soft_connections$S)`, "above the soft limit"}, line{`sum(pushd_queued_over_hard_connections$S)`, "at the limit"}))
 	b.add(8, height, graph("Time to cap", look{unit: "s", about: "Until messages take all of memory.message_bytes_max, at the pace of the last minute; an hour stands for never."}, line{full, "{{instance}}"}))

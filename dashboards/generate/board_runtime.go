@@ -7,7 +7,7 @@ func runtimeBoard() *board {
 	gc := `rate(go_gc_cpu_seconds_total$S[$__rate_interval]) / clamp_min(rate(process_cpu_seconds_total$S[$__rate_interval]), 0.001)`
 	retransmits := `rate(pushd_host_tcp_retransmits_total$S[$__rate_interval]) / clamp_min(rate(pushd_host_tcp_segments_out_total$S[$__rate_interval]), 1)`
 	b.add(4, statHeight, figure("CPU of the process", look{unit: "short", decimals: 3, about: "Cores."}, `sum(rate(process_cpu_seconds_total$S[$__rate_interval]))`))
-	b.add(4, statHeight, figure("Of it for garbage", look{unit: "percentunit", warn: []float64{0.1, 0.25}, decimals: 2}, `max(`+gc+`)`))
+	b.add(4, statHeight, figure("GC share of CPU", look{unit: "percentunit", warn: []float64{0.1, 0.25}, decimals: 2}, `max(`+gc+`)`))
 	b.add(4, statHeight, figure("Run queue", look{unit: "short", about: "Threads that run or wait for a core, on the busiest machine."}, `max(pushd_host_runnable_threads$S)`))
 	b.add(4, statHeight, figure("Stalled for CPU", look{unit: "percentunit", warn: []float64{0.3, 0.7}, decimals: 2, about: "Share of the time in which some thread of the machine waited for a core (PSI)."}, `max(rate(pushd_host_stall_seconds_total{$s,for="cpu"}[$__rate_interval]))`))
 	b.add(4, statHeight, figure("Sent again", look{unit: "percentunit", warn: []float64{0.01, 0.05}, decimals: 3, about: "TCP segments, of all sent."}, `max(`+retransmits+`)`))
@@ -15,13 +15,13 @@ func runtimeBoard() *board {
 
 	b.head("Collector and scheduler")
 	b.add(6, height, graph("Share of CPU for garbage", look{unit: "percentunit"}, line{gc, "{{instance}}"}))
-	b.add(6, height, graph("Stops by the collector", look{unit: "s", log: true}, quantiles("go_gc_pauses_seconds", "$S")...))
-	b.add(6, height, graph("Wait of goroutines for a processor", look{unit: "s", log: true}, quantiles("go_sched_latencies_seconds", "$S")...))
+	b.add(6, height, graph("GC pauses", look{unit: "s", log: true}, quantiles("go_gc_pauses_seconds", "$S")...))
+	b.add(6, height, graph("Scheduler latency", look{unit: "s", log: true}, quantiles("go_sched_latencies_seconds", "$S")...))
 	b.add(6, height, graph("Collections per second, collector held", look{unit: "short", about: "Held: see the knob gc.hold_while_backlog."},
 		line{`sum(rate(go_gc_cycles_total$S[$__rate_interval]))`, "collections"}, line{`sum(pushd_gc_held$S)`, "nodes that hold it"}))
 	b.add(6, height, graph("Standstill", look{unit: "percentunit", soft: 0.05, about: "Share of the time in which the node did not run though it had to: stopped, or without a processor. All its clients wait meanwhile."},
 		line{`rate(pushd_standstill_seconds_total$S[$__rate_interval])`, "{{instance}}"}))
-	b.add(6, height, heat("Wait of goroutines for a processor", look{unit: "s"}, counts("go_sched_latencies_seconds", "$S")))
+	b.add(6, height, heat("Scheduler latency", look{unit: "s"}, counts("go_sched_latencies_seconds", "$S")))
 	b.add(6, height, graph("Heap", look{unit: "bytes"}, line{`sum(go_memstats_heap_alloc_bytes$S)`, "objects"}, line{`sum(go_memstats_next_gc_bytes$S)`, "next collection ends at"},
 		line{`sum(go_memstats_heap_released_bytes$S)`, "given back"}))
 	b.add(6, height, graph("Goroutines and threads", look{unit: "short"}, line{`sum(go_goroutines$S)`, "goroutines"}, line{`sum(go_threads$S)`, "threads"}, line{`sum(go_gomaxprocs$S)`, "may run at once"}))

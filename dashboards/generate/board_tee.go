@@ -10,7 +10,7 @@ func teeBoard() *board {
 	b.add(4, statHeight, figure("Running for", look{unit: "s", warn: []float64{3600, 6 * 3600}, about: "The longest; one of hours may have been forgotten."}, `max(`+since+`)`))
 	b.add(4, statHeight, figure("Sample", look{unit: "percent", about: "Of users, the largest. What was asked for may be more: the knob tap.sample_percent and the budgets of the tap bound it."}, `max(pushd_tap_sample_percent$S)`))
 	b.add(4, statHeight, figure("Connections mirrored", look{unit: "short"}, `sum(pushd_tap_connections$S)`))
-	b.add(4, statHeight, figure("Left out per second", look{unit: "short", warn: []float64{0.1, 10}, decimals: 2, about: "Records that a tee did not get. Their connections have left its sample."}, `sum(rate(pushd_tap_dropped_total$S[$__rate_interval]))`))
+	b.add(4, statHeight, figure("Records dropped per second", look{unit: "short", warn: []float64{0.1, 10}, decimals: 2, about: "Records that a tee did not get. Their connections have left its sample."}, `sum(rate(pushd_tap_dropped_total$S[$__rate_interval]))`))
 	b.add(4, statHeight, figure("Cost", look{unit: "percentunit", warn: []float64{0.05, 0.2}, decimals: 2, about: "Of one core, estimated by the tap; the node that pays most."}, `max(rate(pushd_tap_cpu_seconds_total$S[$__rate_interval]))`))
 
 	b.head("What is mirrored")
@@ -23,14 +23,14 @@ func teeBoard() *board {
 	b.head("What it costs production")
 	b.add(8, height, graph("CPU of the tap", look{unit: "percentunit", about: "Of one core, estimated. Beyond tap.cpu_percent_max the tap makes its sample smaller."}, line{`rate(pushd_tap_cpu_seconds_total$S[$__rate_interval])`, "{{instance}}"}))
 	b.add(8, height, graph("Waiting for the reader", look{unit: "bytes", about: "At tap.buffer_bytes_max records are left out; the node waits for nobody."}, line{`pushd_tap_buffer_bytes$S`, "{{instance}}"}))
-	b.add(8, height, graph("Left out per second by reason", look{unit: "short", soft: 1, stack: true, about: "buffer: the reader is too slow. cpu, rate: a budget of the tap. size: too large. torn: of what has a hole already."},
+	b.add(8, height, graph("Records dropped per second by reason", look{unit: "short", soft: 1, stack: true, about: "buffer: the reader is too slow. cpu, rate: a budget of the tap. size: too large. torn: of what has a hole already."},
 		line{`sum by (reason) (rate(pushd_tap_dropped_total$S[$__rate_interval]))`, "{{reason}}"}))
 
 	b.head("Production and shadows side by side")
 	cpu := `sum by (job, instance) (rate(process_cpu_seconds_total$S[$__rate_interval]))`
 	b.add(8, height, graph("CPU per delivered message", look{unit: "s", about: "An experiment judges this over many windows: look at its report before you believe a difference."},
 		sides(cpu+` / clamp_min(sum by (job, instance) (rate(pushd_delivered_total$S[$__rate_interval])), 0.1)`)...))
-	b.add(8, height, graph("99 of 100 messages are delivered within", look{unit: "s", log: true},
+	b.add(8, height, graph("Delivery latency, p99", look{unit: "s", log: true},
 		sides(`histogram_quantile(0.99, sum by (job, instance, le) (rate(pushd_deliver_latency_seconds_bucket$S[$__rate_interval])))`)...))
 	b.add(8, height, graph("Waiting, mean over 10 s", look{unit: "short", soft: 1, about: "A shadow that is read as production is has the same queues, in proportion to what is mirrored."},
 		sides(`pushd_queued_level_messages{$s,window="10s"}`)...))
@@ -41,9 +41,9 @@ func teeBoard() *board {
 
 	b.head("Shadows")
 	b.add(6, height, graph("Connections", look{unit: "short", stack: true}, line{shadows(`sum by (job, instance) (pushd_connections$S)`), "{{instance}}"}))
-	b.add(6, height, graph("Knobs not as at the start", look{unit: "short", soft: 1, about: "Of an experiment that runs, or that did not put them back."}, line{shadows(`pushd_knob_changed$S`), "{{instance}}"}))
-	b.add(6, height, graph("Not let out, per second", look{unit: "short", soft: 1, about: "What a shadow would have sent on were it none."}, line{shadows(`sum by (job, instance, what) (rate(pushd_shadow_cut_total$S[$__rate_interval]))`), "{{what}} of {{instance}}"}))
-	b.add(6, height, graph("Clients of their own refused per second", look{unit: "short", soft: 1, about: "A shadow takes the clients of a tee only. Somebody has its address who should not."},
+	b.add(6, height, graph("Knobs changed since startup", look{unit: "short", soft: 1, about: "Of an experiment that runs, or that did not put them back."}, line{shadows(`pushd_knob_changed$S`), "{{instance}}"}))
+	b.add(6, height, graph("Outgoing messages discarded per second", look{unit: "short", soft: 1, about: "What a shadow would have sent on were it none."}, line{shadows(`sum by (job, instance, what) (rate(pushd_shadow_cut_total$S[$__rate_interval]))`), "{{what}} of {{instance}}"}))
+	b.add(6, height, graph("Unmirrored clients refused per second", look{unit: "short", soft: 1, about: "A shadow takes the clients of a tee only. Somebody has its address who should not."},
 		line{shadows(`rate(pushd_closed_total{$s,reason="shadow"}[$__rate_interval])`), "{{instance}}"}))
 	return b
 }
