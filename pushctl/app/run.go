@@ -35,7 +35,7 @@ func New(e *Env, commands ...Command) *cli.App {
 		cs = append(cs, c(e))
 	}
 	app := &cli.App{
-		Name: "pushctl", Usage: "see what push nodes do and why, and change it",
+		Name: "pushctl", Usage: "inspect and control pushfleet nodes and keepers",
 		UsageText:   "pushctl [--node ADDR]… [--keeper ADDR] [-o FORMAT] COMMAND [ARGUMENT]… [FLAG]…",
 		Description: "Exit status: 0 fine, 1 failed, 2 wrong usage, 3 some of the nodes did not answer, or have not applied a change yet, or a recording breaks off.\n\n  pushctl top --by wait      the slowest connections\n  pushctl help top           more on one command",
 		Commands:    cs, Flags: globalFlags(),

@@ -51,7 +51,7 @@ func benchFlood(e *app.Env) *cli.Command {
 
 func benchMsggen(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "msggen", Usage: "publish at a steady rate to users that others hold",
+		Name: "msggen", Usage: "publish at a steady rate to connected users",
 		UsageText: "pushctl bench msggen [--rate R] [--for TIME]\npushctl bench msggen --num N --interval TIME --count N",
 		Description: `The second form sends --num messages every --interval until --count are sent.
 

@@ -14,7 +14,7 @@ import (
 // Inbox tells what is stored for users who have not had it.
 func Inbox(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "inbox", Category: "look", Usage: "show for whom stored messages wait, or those of a user",
+		Name: "inbox", Category: "look", Usage: "list backlogs of stored messages, or one user's",
 		UsageText: "pushctl inbox [-n N]\npushctl inbox [--user] USER\npushctl inbox migrate",
 		Description: `Messages wait until a client acknowledges them. TRIES is how often they were sent since; after inbox.tries_max they are PARKED: not sent again. Any node answers for all of them.
 

@@ -24,7 +24,7 @@ type migrated struct {
 
 func migrate(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "migrate", Usage: "lead from one copy of stored messages to three",
+		Name: "migrate", Usage: "migrate the store from one replica to three",
 		UsageText: "pushctl inbox migrate [--wait TIME]",
 		Description: `Says which node to restart next with --inbox 3, and ends when three have all that the one had, under the same positions. The nodes copy by themselves; until they have, nothing can be stored. It changes nothing, and may be interrupted.
 

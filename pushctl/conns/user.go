@@ -14,7 +14,7 @@ import (
 func User(e *app.Env) *cli.Command {
 	every := &app.Seconds{}
 	return &cli.Command{
-		Name: "user", Category: "look", Usage: "show where a user is: connections on all nodes, groups, what waits",
+		Name: "user", Category: "look", Usage: "show a user's connections, groups and backlog",
 		UsageText: "pushctl user USER [-w [SECONDS]]",
 		Description: `Any node of a fleet answers for all of them. SINCE is how long a connection has been open, WAIT how long a message sent now would take.
 

@@ -34,7 +34,7 @@ const whyMax = 32
 // Why says who holds a connection back.
 func Why(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "why", Category: "look", Usage: "find who slows a connection: client, network or node",
+		Name: "why", Category: "look", Usage: "find the cause of a slow connection",
 		UsageText: "pushctl why ID|USER [--for TIME] [--no-probe]",
 		Description: `Has the node watch the connection for some seconds, and, where pushctl may and the node runs on this host, probes the node's locks, collector and run queue meanwhile. Ranks who may be to blame with what speaks for each, or says that the evidence does not decide. Of a user all connections are explained, the worst first.
 

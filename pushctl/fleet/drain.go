@@ -16,7 +16,7 @@ import (
 // Drain sends the clients of a node to the others.
 func Drain(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "drain", Category: "change", Usage: "send the clients of a node to the others, at a pace",
+		Name: "drain", Category: "change", Usage: "move a node's clients to other nodes gradually",
 		UsageText: "pushctl drain [NODE] [--rate N/s]",
 		Description: `The node is not ready any more, so that balancers send nobody new, and asks its clients to connect elsewhere, so many a second. Each has drain.window for it, and then is closed with code 1012. Messages go on, and the node stays as it is until undrain, a stop or a restart. A second drain shows how far the first is, and so does this one when it is called again after Ctrl-C, which leaves it under way.
 

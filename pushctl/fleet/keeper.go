@@ -22,7 +22,7 @@ func Keeper(e *app.Env) *cli.Command {
   pushctl keeper audit -n 20
   pushctl keeper tokens add maria --role operate --expires 90d`,
 		Subcommands: []*cli.Command{
-			{Name: "status", Usage: "show the members, the leader, and who is behind", UsageText: "pushctl keeper status",
+			{Name: "status", Usage: "show the members, the leader and replication lag", UsageText: "pushctl keeper status",
 				Description: "  pushctl keeper status\n  pushctl keeper status -o json | jq -r .leader_id",
 				Action:      e.OnFleet(0, 0, keeperapi.RoleRead, keeperStatus)},
 			keeperJoinCommand(e), keeperRemoveCommand(e), keeperTransferCommand(e), keeperSnapshotCommand(e), keeperRecoverCommand(),

@@ -17,7 +17,7 @@ import (
 
 func keeperBackupCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "backup", Usage: "write what the keepers know to a file", UsageText: "pushctl keeper backup FILE|-",
+		Name: "backup", Usage: "back up the keepers' state to a file", UsageText: "pushctl keeper backup FILE|-",
 		Description: `Values with their history, freezes, rollouts, tokens, limits and the audit; nodes come back by themselves. Of tokens it has the hashes, with which nobody gets in; names and reasons are readable, so the file is yours alone (mode 0600).
 
   pushctl keeper backup keepers.json
@@ -64,7 +64,7 @@ func writePrivate(name string, text []byte) error {
 
 func keeperRestoreCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "restore", Usage: "make everything what it was in a backup", UsageText: "pushctl keeper restore FILE|- [--dry-run] [--why TEXT]",
+		Name: "restore", Usage: "restore the keepers' state from a backup", UsageText: "pushctl keeper restore FILE|- [--dry-run] [--why TEXT]",
 		Description: `Into the same cluster or a new one. Values, freezes, rollouts, tokens and limits become those of the backup, tokens that were made since are gone; pushctl knob rollback takes the values back. Rollouts that were running soak anew.
 
   pushctl keeper restore keepers.json --dry-run

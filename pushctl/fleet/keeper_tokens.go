@@ -21,7 +21,7 @@ import (
 func keeperTokensCommand(e *app.Env) *cli.Command {
 	show := e.OnFleet(0, 0, keeperapi.RoleAdmin, tokensList)
 	return &cli.Command{
-		Name: "tokens", Usage: "manage the tokens that let people and programs in", UsageText: "pushctl keeper tokens [list|add|remove]",
+		Name: "tokens", Usage: "manage API tokens", UsageText: "pushctl keeper tokens [list|add|remove]",
 		Description: `A token opens the keepers' API and that of the nodes (pushd --api). Roles: publish (send through nodes, nothing else), read, operate (turn knobs, kick, mirror, publish), admin (tokens, limits, members, break-glass). Keepers and nodes know only a hash of each.
 
   pushctl keeper tokens

@@ -13,7 +13,7 @@ import (
 func knobRolloutCommand(e *app.Env) *cli.Command {
 	list := e.OnFleet(0, 0, keeperapi.RoleRead, rolloutList)
 	return &cli.Command{
-		Name: "rollout", Usage: "watch and control changes that go step by step",
+		Name: "rollout", Usage: "watch and control staged rollouts",
 		UsageText: "pushctl knob rollout [list|status|watch|advance|abort] [ID]",
 		Description: `Started by knob set --plan. ID may be left out when one is running.
 
@@ -33,7 +33,7 @@ func knobRolloutCommand(e *app.Env) *cli.Command {
 				Flags: []cli.Flag{&cli.BoolFlag{Name: "force", Usage: "before the soak time is over"},
 					&cli.StringFlag{Name: "why", Usage: "reason kept in the audit: `TEXT`"}},
 				BashComplete: app.FirstWord(rolloutsInReach), Action: onRollout(e, keeperapi.RoleOperate, moveBy((*keeperapi.Client).AdvanceRollout, "took its next step"))},
-			{Name: "abort", Usage: "end a rollout and take its values back", UsageText: "pushctl knob rollout abort [ID] [--why TEXT]",
+			{Name: "abort", Usage: "abort a rollout and revert its values", UsageText: "pushctl knob rollout abort [ID] [--why TEXT]",
 				Description:  "  pushctl knob rollout abort ro419 --why 'wrong value'",
 				Flags:        []cli.Flag{&cli.StringFlag{Name: "why", Usage: "reason kept in the history: `TEXT`"}},
 				BashComplete: app.FirstWord(rolloutsInReach), Action: onRollout(e, keeperapi.RoleOperate, moveBy((*keeperapi.Client).AbortRollout, "aborted"))},

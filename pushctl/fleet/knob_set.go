@@ -228,7 +228,7 @@ func localKnobSet(o *app.Options, nodes []*pushdapi.Client, c *cli.Context) erro
 
 func knobUnsetCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "unset", Usage: "remove a value, so that the next weaker one counts",
+		Name: "unset", Usage: "remove a value, so that a broader scope applies",
 		UsageText: "pushctl knob unset NAME… [--on SCOPE] [--why TEXT]",
 		Description: `  pushctl knob unset queue.messages_max
   pushctl knob unset queue.messages_max --on node=gw-3 --why 'gw-3 is repaired'`,

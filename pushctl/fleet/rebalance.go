@@ -15,7 +15,7 @@ import (
 // Rebalance evens out the connections of nodes.
 func Rebalance(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "rebalance", Category: "change", Usage: "have nodes with many clients send some to the others",
+		Name: "rebalance", Category: "change", Usage: "move clients from busy nodes to other nodes",
 		UsageText: "pushctl rebalance [--rate N/s] [--dry-run]",
 		Description: `After a restart a node has few clients, and the others theirs and its own. Each node with more than the mean asks as many as it has too many to connect elsewhere, at a pace; the balancer or the address that they come by decides where that is. Up to 5 % more than the mean are left alone. Nodes that drain, or do not serve, are left out.
 

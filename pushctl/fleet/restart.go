@@ -18,7 +18,7 @@ import (
 // Restart drains nodes and has them start anew.
 func Restart(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "restart", Category: "change", Usage: "drain a node and have it start anew",
+		Name: "restart", Category: "change", Usage: "drain a node and restart it",
 		UsageText: "pushctl restart [NODE] [--rate N/s]\npushctl restart --all [--plan STEPS --soak TIME] [--guard EXPR]",
 		Description: `For what upgrade cannot change, such as the number of loops. A node whose configuration would be refused is left alone. The next one has its turn when this one is back with its keepers, the other nodes and the store. Plan and guard are as in upgrade; rebalance evens out the clients afterwards.
 

@@ -23,7 +23,7 @@ type upgraded struct {
 // Upgrade puts a new program in the place of a running one.
 func Upgrade(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "upgrade", Category: "change", Usage: "go on with a new program, with all connections",
+		Name: "upgrade", Category: "change", Usage: "upgrade a node in place, keeping its connections",
 		UsageText: "pushctl upgrade [NODE]\npushctl upgrade --all [--plan STEPS --soak TIME] [--guard EXPR]",
 		Description: `The node starts the program that lies where it was started from, and hands everything over: listeners, connections, what waits for them. Clients notice nothing. If the new program does not start, the old one goes on.
 

@@ -33,7 +33,7 @@ func Job(e *app.Env) *cli.Command {
 			Action: e.On(1, 1, func(o *app.Options, c *cli.Context) error { return steerJob(o, c, state) })}
 	}
 	return &cli.Command{
-		Name: "job", Category: "by hand", Usage: "show, pause, resume or cancel broadcasts that have a pace",
+		Name: "job", Category: "by hand", Usage: "show and control rate-limited broadcasts",
 		UsageText: "pushctl job [list|watch|pause|resume|cancel]",
 		Description: `pushctl broadcast --rate begins a job. Any node answers for all, and goes on with it within 15 s when the one that runs it dies.
 
@@ -42,10 +42,10 @@ func Job(e *app.Env) *cli.Command {
   pushctl job resume sale --rate 1000/s`,
 		Subcommands: []*cli.Command{
 			{Name: "list", Usage: "list all jobs", UsageText: "pushctl job list", Description: "  pushctl job list", Action: list},
-			one("watch", "show its progress until it is over", ""),
-			one("pause", "send no more for now", pushdapi.JobPaused),
-			one("resume", "go on, also at another pace", pushdapi.JobRunning, rateFlag()),
-			one("cancel", "end it for good", pushdapi.JobCancelled),
+			one("watch", "show a job's progress until it ends", ""),
+			one("pause", "pause a job", pushdapi.JobPaused),
+			one("resume", "resume a job, optionally at a new rate", pushdapi.JobRunning, rateFlag()),
+			one("cancel", "cancel a job", pushdapi.JobCancelled),
 		},
 		Action: app.OrUnknown("job", list),
 	}

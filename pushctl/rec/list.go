@@ -50,7 +50,7 @@ func recFields(o *app.Options, c *cli.Context, ms []memory) error {
 
 func recStatusCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "status", Usage: "show whether it records, and what it costs",
+		Name: "status", Usage: "show the recorder's state and overhead",
 		UsageText: "pushctl rec status [--file DIR]",
 		Description: `  pushctl rec status
   pushctl rec status --file /var/lib/pushd/recorder`,
@@ -72,7 +72,7 @@ func recStatus(o *app.Options, c *cli.Context, ms []memory) error {
 
 func recBundlesCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "bundles", Usage: "list what was saved when something was slow",
+		Name: "bundles", Usage: "list the profiles captured during slow periods",
 		UsageText: "pushctl rec bundles",
 		Description: `A trigger (recorder.trigger_wait, recorder.trigger_sched) saves the records around it each 100 ms, profiles, the worst connections and the figures of the node. The latest first.
 

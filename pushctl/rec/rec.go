@@ -11,7 +11,7 @@ import (
 // Rec shows what was recorded.
 func Rec(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "rec", Category: "look", Usage: "look back: what happened at 14:03:07",
+		Name: "rec", Category: "look", Usage: "read a node's recorded metrics history",
 		UsageText: "pushctl rec at|show|find|export|plot|…",
 		Description: `Each node records a second of everything: kernel, Go runtime, connections, queues, knobs. A day of seconds is kept and two weeks of each 10 s, and around a moment when something was slow each 100 ms. With --file the records are read from the disk of a node that is dead.
 

@@ -26,7 +26,7 @@ const teeFor = 10 * time.Minute
 
 func teeRunCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "run", Usage: "run an experiment: is it better?",
+		Name: "run", Usage: "run an A/B experiment on a shadow",
 		UsageText: "pushctl tee run --from ADDR --to ADDR --set KNOB=VALUE [--for TIME]\npushctl tee run --from ADDR --to ADDR --sweep KNOB=VALUE,VALUE\npushctl tee run --from ADDR --to NEW --control OLD",
 		Description: `First the shadow runs as it is (A/A), which shows what these machines call a difference. Then what is tried (B) and what was (A) take turns in an order that is drawn. Knobs are set on the shadow only, and put back: at the end, after Ctrl-C, and by pushctl tee stop or the next experiment when pushctl itself was killed.
 
@@ -202,7 +202,7 @@ func teeResult(r *tee.Report) error {
 
 func teeReportCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "report", Usage: "show an experiment that is over",
+		Name: "report", Usage: "show the report of a finished experiment",
 		UsageText: "pushctl tee report FILE.json [--report FILE.html]",
 		Description: `The data beside the page holds all that the page shows. Exit status 1 if it is damaged: what of it can be read is shown.
 

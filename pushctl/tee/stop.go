@@ -18,7 +18,7 @@ import (
 
 func teeStopCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "stop", Usage: "end the tee of a node, and put shadows back",
+		Name: "stop", Usage: "stop a node's tee and restore the shadows' knobs",
 		UsageText: "pushctl tee stop [--from ADDR] [--id ID]",
 		Description: `Whoever began it: an experiment whose tee is ended puts its shadow back and reports. Shadows that an experiment of this machine has left changed because it was killed are put back too. Without --from it is the node of --node, this machine's, or those of the experiments that run here, whose own tees are ended and no others.
 
