@@ -42,15 +42,15 @@ func (c *Config) StandsAlone() bool {
 
 func fleetKeys() []key {
 	return []key{
-		{Name: "fleet", Flag: "fleet", Group: groupFleet, Arg: "IP:PORT", Help: "where other nodes reach this one; without it port 7405, or a free one, of the address that leads to the keepers; off: this node stands alone",
+		{Name: "fleet", Flag: "fleet", Group: groupFleet, Arg: "IP:PORT", Help: "address for other nodes; defaults to port 7405, or a free port, on the address that routes to the keepers; off: do not join a fleet",
 			Value: settings.Text(func(c *Config) *string { return &c.Fleet.Listen })},
-		{Name: "nats", Flag: "nats", Group: groupFleet, Arg: "URL", Help: "NATS that carries messages between nodes and keeps stored ones, as nats://USER:PASSWORD@HOST:4222, several with commas; without it one runs inside pushd",
+		{Name: "nats", Flag: "nats", Group: groupFleet, Arg: "URL", Help: "external NATS for traffic between nodes and for stored messages, as nats://USER:PASSWORD@HOST:4222, comma-separated; by default pushd embeds one",
 			Value: settings.Text(func(c *Config) *string { return &c.Fleet.NATS })},
 		{Name: "fleet_name", Flag: "fleet-name", Group: groupFleet, Arg: "NAME", Help: "name by which this fleet owns its stored messages on an external NATS; needed if the state of all keepers and nodes can be lost at once",
 			Value: settings.Text(func(c *Config) *string { return &c.Fleet.Name })},
-		{Name: "inbox", Flag: "inbox", Group: groupFleet, Arg: "N", Help: "keep messages of the class stored on disk: 1 on this node alone, 3 as one of three nodes that each keep all; 0: not here",
+		{Name: "inbox", Flag: "inbox", Group: groupFleet, Arg: "N", Help: "store messages of the class stored on this node: 1 as the only replica, 3 as one of three replicas; 0: no replica here",
 			Value: settings.Int(func(c *Config) *int { return &c.Fleet.Inbox })},
-		{Name: "inbox_sync", Flag: "inbox-sync", Group: groupFleet, Arg: "DURATION", Help: "how often stored messages are forced to disk, so that a power failure costs no more; 0s, as with --inbox 3 unless given: each before its publisher is answered; no effect with --nats",
+		{Name: "inbox_sync", Flag: "inbox-sync", Group: groupFleet, Arg: "DURATION", Help: "how often stored messages are synced to disk, which is the most that a power failure loses; 0s syncs before each response, and is the default with --inbox 3",
 			Value: settings.Duration(func(c *Config) *time.Duration { return &c.Fleet.Sync }).Shown(func(c *Config) string { return c.InboxSync().String() })},
 	}
 }
