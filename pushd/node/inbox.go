@@ -51,18 +51,19 @@ func (r *inboxRoom) use(e *engine.Engine) (end func(context.Context)) {
 		defer close(done)
 		for ctx.Err() == nil {
 			_, changed := e.Peers()
-			b, err := r.open(e)
+			same, moved := context.WithCancel(ctx)
+			b, err := r.open(same, e, moved)
 			if err != nil && !errors.Is(err, engine.ErrNoStore) {
 				r.n.log.Error("stored messages are not to be had, and are asked for again", "err", err)
 			}
 			if b == nil {
+				moved()
 				select {
 				case <-ctx.Done():
 				case <-changed:
 				}
 				continue
 			}
-			same, moved := context.WithCancel(ctx)
 			go func() { defer moved(); awaitMigration(same, e, b.Replicas) }()
 			r.n.publish.Jobs.Run(same)
 			r.last.Store(b.Last())
@@ -90,13 +91,19 @@ func awaitMigration(ctx context.Context, e *engine.Engine, copies int) {
 	}
 }
 
-func (r *inboxRoom) open(e *engine.Engine) (*inbox.Inbox, error) {
+func (r *inboxRoom) open(ctx context.Context, e *engine.Engine, evicted func()) (*inbox.Inbox, error) {
 	conn, err := e.Store()
 	if err != nil {
 		return nil, err
 	}
+	fleet, err := r.n.admitStore(ctx, conn, r.announce)
+	if err != nil {
+		conn.Close()
+		return nil, err
+	}
 	copies := e.Copies()
 	b, err := inbox.New(inbox.Config{Conn: conn, Replicas: copies, Knobs: r.n.knobs.inbox, Log: r.n.log,
+		Authority: r.n.retentionAuthority, Fleet: fleet, Evicted: evicted,
 		Outgrown: func() bool { return copies == 1 && e.Together(conn) },
 		Counts:   func() bool { return r.firstStore(e) },
 		Settled:  r.n.publish.Stored, Arrived: r.n.publish.Arrived, From: r.last.Load(), Since: r.since, Followed: r.followed, Rewound: r.rewound})
@@ -108,18 +115,23 @@ func (r *inboxRoom) open(e *engine.Engine) (*inbox.Inbox, error) {
 		return nil, err
 	}
 	r.now.Store(b)
+	r.announce()
+	return b, nil
+}
+
+// announce tells the loops that the fleet has a store.
+func (r *inboxRoom) announce() {
 	if !r.known.Swap(true) {
 		for _, w := range r.n.workers.All {
 			w.Call(w.Table.MailCame)
 		}
 	}
-	return b, nil
 }
 
 // firstStore tells whether this node is the first by name of those with --inbox.
 func (r *inboxRoom) firstStore(e *engine.Engine) bool {
 	others, _ := e.Peers()
-	return r.n.cfg.Fleet.Inbox > 0 && !slices.ContainsFunc(others, func(p keeperapi.Peer) bool { return p.Inbox > 0 && p.ID < r.n.cfg.NodeName })
+	return r.n.hasStore() && !slices.ContainsFunc(others, func(p keeperapi.Peer) bool { return p.Inbox > 0 && p.ID < r.n.cfg.NodeName })
 }
 
 // Keeps tells whether there is an inbox in the fleet, though it may be away.
