@@ -16,7 +16,7 @@ func ownPosition(last, user string) string {
 // resume continues after the position that a client has sent, if any. It works before the node
 // has reached the store: the mailboxes keep the position until then. It is false if stored
 // messages for the client's groups may be missing.
-func (m *mail) resume(slot uint32, c *Conn, user, last string, groups bool) bool {
+func (m *mail) resume(slot uint32, c *Conn, user, last string, groups, ack bool) bool {
 	p, _ := wire.ParsePos(last)
 	b := m.sole(slot, c)
 	if b == nil && m.first != nil && p.Stored|p.Groups|p.Came != 0 { // the position proves that there is a store
@@ -37,13 +37,13 @@ func (m *mail) resume(slot uint32, c *Conn, user, last string, groups bool) bool
 	}
 	m.look(slot)
 	earlier := p.Epoch != m.Epoch && m.Shared.Inbox.Alone()
-	m.resumeAt(slot, c, b, p.Stored, earlier)
+	m.resumeAt(slot, c, b, p.Stored, earlier, ack)
 	g := m.box(slot, toGroups)
 	switch {
 	case g == nil:
 		return !groups && c.groups == 0
 	case p.Groups > 0:
-		m.resumeAt(slot, c, g, p.Groups, earlier)
+		m.resumeAt(slot, c, g, p.Groups, earlier, ack)
 		return true
 	case len(m.followers(slot, c)) > 0 || p.Came > inbox.CameFirst:
 		return true // read from the user's acknowledgement, or from where the client first connected
@@ -55,14 +55,15 @@ func (m *mail) resume(slot uint32, c *Conn, user, last string, groups bool) bool
 	return !groups
 }
 
-// resumeAt starts a mailbox at a part of the client's position; 0 is none.
-func (m *mail) resumeAt(slot uint32, c *Conn, b *mailbox, seq uint64, earlier bool) {
+// resumeAt starts a mailbox at a part of the client's position; 0 is none. With ack, the position
+// also acknowledges the messages before it.
+func (m *mail) resumeAt(slot uint32, c *Conn, b *mailbox, seq uint64, earlier, ack bool) {
 	if seq == 0 {
 		return
 	}
 	b.begin(seq)
-	b.unread, b.unacked, b.earlier = true, true, earlier && seq > m.Shared.Inbox.Began()
-	if !b.earlier && seq <= m.Shared.Inbox.Last() && m.Shared.Inbox.FollowsLoaded() {
+	b.unread, b.unacked, b.earlier = true, ack, earlier && seq > m.Shared.Inbox.Began()
+	if ack && !b.earlier && seq <= m.Shared.Inbox.Last() && m.Shared.Inbox.FollowsLoaded() {
 		m.acknowledge(slot, c, b)
 	}
 }

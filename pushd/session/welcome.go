@@ -56,7 +56,7 @@ func (h *handshakes) welcome(slot uint32, r *wire.Request, id auth.Identity) {
 		h.out.end(slot, graceful, whyRefused(err), err.Error())
 		return
 	}
-	whole := resume == nil || h.mail.resume(slot, c, id.Users[0], last, len(id.Groups) > 0)
+	whole := resume == nil || h.mail.resume(slot, c, id.Users[0], last, len(id.Groups) > 0, !r.NoAck)
 	unbound := h.members.bindAll(slot, c, id.Groups, func(i int) router.Origin {
 		if i < claimed {
 			return router.ByToken

@@ -123,6 +123,24 @@ test("stored messages wait for their user, and do not come again", needsNode, as
   assert.deepEqual([first.seen, second.seen], [[1, 2], [3]]);
 });
 
+test("a stored message whose handler has not finished comes again, also after a reconnect", needsNode, async t => {
+  const node = await Pushd.start(t, "--inbox", "1");
+  const wire = await Wire.start(t, node.clients);
+  const store = (data: number): Promise<unknown> => node.api("POST", "send", { user: "ann", class: "stored", data });
+  let calls = 0;
+  const stuck = client(t, wire.address, { WebSocket, onMessage: () => new Promise(() => { calls++; }) });
+  await store(1);
+  await until("the handler runs", () => calls);
+  wire.cut();
+  await until("it is back", () => stuck.told.filter(state => state === "open").length === 2);
+  stuck.close();
+  await until("it has left", async () => !(await node.api("GET", "users/ann"))["online"]);
+  await store(2);
+  const next = client(t, node.clients, { WebSocket });
+  await until("the second message", () => next.seen.includes(2));
+  assert.deepEqual(next.seen, [1, 2]);
+});
+
 test("a token whose nbf is a moment ahead connects", needsNode, async t => {
   const node = await Pushd.start(t, "--auth", "jwt", "--auth-jwt-hs256-secret-file", "SECRET", "--auth-jwt-leeway", "0s");
   await Promise.all(Object.values(ways).map(async options => {
