@@ -47,7 +47,7 @@ func conns() []Figure {
 		total("accepts", "pushd_accepted_total", "", "Connections accepted.", func(s *Sample) uint64 { return s.Totals.Accepted }),
 		total("accept_errors", "", "", "Connections that could not be accepted.", func(s *Sample) uint64 { return s.Totals.AcceptErrors }),
 		total("closed", "", "", "Connections that ended.", func(s *Sample) uint64 { return sum(s.ClosedBy) }),
-		total("upgrades", "pushd_upgrades_total", "", "Times that the node went on with another program, with all its connections.", func(s *Sample) uint64 { return s.Totals.Upgrades }),
+		total("upgrades", "pushd_upgrades_total", "", "In-place upgrades of this node.", func(s *Sample) uint64 { return s.Totals.Upgrades }),
 		level("knobs.revision", "pushd_knob_revision", "", "Changes of knobs on this node since its start.", func(s *Sample) uint64 { return s.KnobRevision }),
 		level("knobs.fleet_revision", "pushd_knob_fleet_revision", "", "Revision of the keepers that is in force, 0 without keepers.", func(s *Sample) uint64 { return s.Follow.Revision }),
 	}, byProto,
@@ -64,17 +64,17 @@ func messages() []Figure {
 	return slices.Concat([]Figure{
 		total("published", "pushd_published_total", "", "Messages accepted by the server API.", func(s *Sample) uint64 { return s.Totals.Published }),
 		total("absent", "pushd_absent_total", "", "Sends to a user without a connection.", func(s *Sample) uint64 { return s.Totals.Absent }),
-		total("kept", "pushd_kept_total", "", "Of them, held for the user's resumption.", func(s *Sample) uint64 { return s.Totals.Kept }),
+		total("kept", "pushd_kept_total", "", "Messages to absent users that were buffered for replay.", func(s *Sample) uint64 { return s.Totals.Kept }),
 		total("offered", "", "", "Messages put to a connection's queue.", func(s *Sample) uint64 { return s.Totals.Offered }),
 		total("delivered", "pushd_delivered_total", "", "Messages written whole to a socket.", func(s *Sample) uint64 { return s.Totals.Delivered }),
 		total("received", "pushd_received_total", "", "Messages from clients.", func(s *Sample) uint64 { return s.Totals.Received }),
 		total("bytes_out", "pushd_out_bytes_total", "B", "Bytes written to client sockets.", func(s *Sample) uint64 { return s.Totals.BytesOut }),
 		total("bytes_in", "", "B", "Bytes read from client sockets.", func(s *Sample) uint64 { return s.Totals.BytesIn }),
 		total("writes", "pushd_writes_total", "", "Write system calls on client sockets.", func(s *Sample) uint64 { return s.Totals.Writes }),
-		total("write_stalls", "pushd_would_wait_total", "", "Of them, that the socket did not take whole (EAGAIN or short).", func(s *Sample) uint64 { return s.Totals.WouldWait }),
+		total("write_stalls", "pushd_would_wait_total", "", "Writes that a client socket did not accept completely (EAGAIN or a short write).", func(s *Sample) uint64 { return s.Totals.WouldWait }),
 		total("pings", "pushd_pings_total", "", "Heartbeats sent.", func(s *Sample) uint64 { return s.Totals.Pings }),
 		total("pings.saved", "pushd_pings_saved_total", "", "Heartbeats not sent, since their interval has grown.", func(s *Sample) uint64 { return s.Totals.PingsSaved }),
-		total("pings.dead_seconds", "pushd_dead_seconds_total", "", "Silence of the connections closed by heartbeat, together: the time to find them.", func(s *Sample) float64 { return s.Totals.DeadSeconds }),
+		total("pings.dead_seconds", "pushd_dead_seconds_total", "", "Total time for which connections were silent before the heartbeat timeout closed them.", func(s *Sample) float64 { return s.Totals.DeadSeconds }),
 		total("uplink_none", "pushd_uplink_none_total", "", "Client messages with no back end to go to.", func(s *Sample) uint64 { return s.Totals.UplinkNo }),
 		total("drops", "", "", "Messages dropped for any reason.", func(s *Sample) uint64 { return sum(s.DroppedBy) }),
 	},
@@ -93,7 +93,7 @@ func queues() []Figure {
 	}
 	return slices.Concat([]Figure{
 		peak(level("queued", "pushd_queued_messages", "", "Messages waiting in the queues of all connections.", func(s *Sample) int64 { return s.Queued.Messages })),
-		level("queued.bytes", "pushd_queued_bytes", "B", "Their bytes.", func(s *Sample) int64 { return s.Queued.Bytes }),
+		level("queued.bytes", "pushd_queued_bytes", "B", "Bytes of messages queued for all connections.", func(s *Sample) int64 { return s.Queued.Bytes }),
 		level("queued.conns", "pushd_queued_connections", "", "Connections with messages waiting.", func(s *Sample) int64 { return s.Queued.Conns }),
 		level("queued.over_soft", "pushd_queued_over_soft_connections", "", "Connections above queue.soft_percent of a limit.", func(s *Sample) int64 { return s.Queued.OverSoft }),
 		level("queued.over_hard", "pushd_queued_over_hard_connections", "", "Connections at a limit of their queue.", func(s *Sample) int64 { return s.Queued.OverHard }),
@@ -145,9 +145,9 @@ func handshakes() []Figure {
 	return slices.Concat(
 		each("tls.handshakes", "pushd_tls_handshakes_total", "version", "TLS handshakes with clients that succeeded, by version.", tlsconn.VersionNames(), func(s *Sample) map[string]uint64 { return of(s).ByVersion }),
 		rates("tls.handshakes", "pushd_tls_handshakes_rate", "TLS handshakes per second, decayed over the window.", func(s *Sample) pushdapi.Windows { return of(s).Handshakes }),
-		each("tls.failed", "pushd_tls_failed_total", "reason", "Connections with which TLS came to nothing, by reason.", tlsconn.FailureNames(), func(s *Sample) map[string]uint64 { return of(s).FailedBy }),
+		each("tls.failed", "pushd_tls_failed_total", "reason", "Failed TLS connections, by reason.", tlsconn.FailureNames(), func(s *Sample) map[string]uint64 { return of(s).FailedBy }),
 		[]Figure{
-			total("tls.resumed", "pushd_tls_resumed_total", "", "Handshakes that a session ticket made short.", func(s *Sample) uint64 { return of(s).Resumed }),
+			total("tls.resumed", "pushd_tls_resumed_total", "", "TLS handshakes that resumed a session.", func(s *Sample) uint64 { return of(s).Resumed }),
 			peak(level("tls.waiting", "pushd_tls_waiting", "", "Clients in line for their TLS handshake.", func(s *Sample) int64 { return of(s).Waiting })),
 		},
 		since("tls.wait", "of clients in line and for a processor, before their TLS handshake", func(s *Sample) *hist.Log { return &s.Handshakes.Waits }))
@@ -173,8 +173,8 @@ func state() []Figure {
 		}),
 		level("", "pushd_uptime_seconds", "s", "Time since the node started.", func(s *Sample) float64 { return s.UptimeSeconds }),
 		level("", "pushd_ready", "", "1 while the node should get new connections, as /readyz says.", func(s *Sample) int { return one(s.State == "serving" && pushdapi.Unready(s.Problems) == nil) }),
-		level("", "pushd_draining", "", "1 while the node says goodbye to its connections.", func(s *Sample) int { return one(s.State == "draining") }),
-		level("", "pushd_knob_changed", "", "Knobs that are not as the node started with.", func(s *Sample) int { return s.KnobsChanged }),
+		level("", "pushd_draining", "", "1 while the node is draining or stopping.", func(s *Sample) int { return one(s.State == "draining") }),
+		level("", "pushd_knob_changed", "", "Knobs that differ from their values at startup.", func(s *Sample) int { return s.KnobsChanged }),
 		level("", "pushd_knob_drift", "", "Knobs that differ from what the keepers want.", func(s *Sample) int { return len(s.Follow.Drift) }),
 		level("", "pushd_keeper_connected", "", "1 while the node has a session with the leading keeper.", func(s *Sample) int { return one(s.Follow.Connected) }),
 		level("", "pushd_token_keys", "", "Keys that tokens of clients are verified with.", func(s *Sample) int { return s.Auth.Keys }),
@@ -294,7 +294,7 @@ func tee() []Figure {
 	},
 		each("", "pushd_tap_records_total", "kind", "Records handed to tees, by kind.", pushdapi.TapKinds(), func(s *Sample) map[string]uint64 { return s.Tees.Sent }),
 		each("", "pushd_tap_dropped_total", "reason", "Records that tees did not get, by reason.", pushdapi.TapDrops(), func(s *Sample) map[string]uint64 { return s.Tees.DroppedBy }),
-		each("", "pushd_shadow_cut_total", "what", "What a shadow did not let out, by where to.", pushdapi.ShadowCuts(), func(s *Sample) map[string]uint64 { return s.ShadowCut }))...)
+		each("", "pushd_shadow_cut_total", "what", "Outgoing messages that a shadow discarded, by destination.", pushdapi.ShadowCuts(), func(s *Sample) map[string]uint64 { return s.ShadowCut }))...)
 }
 
 // engine is what leads to other nodes, and keeps stored messages.
@@ -307,11 +307,11 @@ func engine() []Figure {
 	}
 	return live(
 		level("fleet.peers", "pushd_engine_peers", "", "Other nodes of the fleet that are known.", func(s *Sample) int { return of(s).Peers }),
-		level("", "pushd_engine_connections", "", "Connections to the engine of the node, by other nodes and by itself.", func(s *Sample) int { return of(s).Connections }),
-		level("fleet.pending_bytes", "pushd_engine_pending_bytes", "", "Bytes that they have not taken yet.", func(s *Sample) int64 { return of(s).PendingBytes }),
-		total("", "pushd_engine_slow_consumers_total", "", "Connections that the engine cut since they took too little.", func(s *Sample) int64 { return of(s).SlowConsumers }),
+		level("", "pushd_engine_connections", "", "Connections to the embedded NATS server, from other nodes and from this node.", func(s *Sample) int { return of(s).Connections }),
+		level("fleet.pending_bytes", "pushd_engine_pending_bytes", "", "Bytes queued for the connections of the embedded NATS server.", func(s *Sample) int64 { return of(s).PendingBytes }),
+		total("", "pushd_engine_slow_consumers_total", "", "Connections that the embedded NATS server closed for reading too slowly.", func(s *Sample) int64 { return of(s).SlowConsumers }),
 		level("inbox.store_bytes", "pushd_engine_store_bytes", "", "Stored messages on disk.", func(s *Sample) int64 { return of(s).StoreBytes }),
-		level("", "pushd_engine_store_max_bytes", "", "Disk that they may take; 0 where none are kept.", func(s *Sample) int64 { return of(s).StoreMax }),
+		level("", "pushd_engine_store_max_bytes", "", "Disk limit for stored messages; 0 on a node without a replica.", func(s *Sample) int64 { return of(s).StoreMax }),
 	)
 }
 
@@ -323,15 +323,15 @@ func inbox() []Figure {
 		}
 		return *s.Inbox
 	}
-	return live(append(each("", "pushd_inbox_missed_total", "reason", "Stored messages that a user missed, by the bound that they were over.",
+	return live(append(each("", "pushd_inbox_missed_total", "reason", "Stored messages that a user missed, by the retention limit that removed them.",
 		[]string{pushdapi.InboxMessages, pushdapi.InboxBytes, pushdapi.InboxAge, pushdapi.InboxDisk}, func(s *Sample) map[string]uint64 { return of(s).DroppedBy }),
 		level("", "pushd_inbox_ready", "", "1 while the store of messages answers.", func(s *Sample) int { return one(of(s).Ready) }),
 		level("inbox.writing", "pushd_inbox_writing_messages", "", "Messages on their way to the store.", func(s *Sample) int64 { return of(s).Waiting }),
 		total("inbox.stored", "pushd_inbox_stored_total", "", "Messages that this node has stored.", func(s *Sample) uint64 { return of(s).Stored }),
 		total("", "pushd_inbox_duplicates_total", "", "Messages that were stored already.", func(s *Sample) uint64 { return of(s).Duplicates }),
-		total("inbox.refused", "pushd_inbox_refused_total", "", "Messages that were not stored, or of which nobody knows.", func(s *Sample) uint64 { return of(s).Refused }),
+		total("inbox.refused", "pushd_inbox_refused_total", "", "Messages that the store refused or did not confirm.", func(s *Sample) uint64 { return of(s).Refused }),
 		total("", "pushd_inbox_read_total", "", "Stored messages read for users who had been away or were behind.", func(s *Sample) uint64 { return of(s).Read }),
-		total("inbox.dropped", "pushd_inbox_dropped_total", "", "Stored messages that a user missed, since they were over a bound.", func(s *Sample) uint64 { return of(s).Dropped }),
+		total("inbox.dropped", "pushd_inbox_dropped_total", "", "Stored messages that a user missed because of a retention limit.", func(s *Sample) uint64 { return of(s).Dropped }),
 		total("inbox.parked", "pushd_inbox_parked_total", "", "Stored messages given up: sent inbox.tries_max times, and never acknowledged.", func(s *Sample) uint64 { return of(s).Parked }),
 	)...)
 }
@@ -348,8 +348,8 @@ func links() []Figure {
 	}
 	return []Figure{
 		peak(level("links.queued", "pushd_links_queued_records", "", "Messages, questions and answers that other nodes have not acknowledged.", all(func(l *pushdapi.Link) float64 { return float64(l.Queued) }))),
-		level("links.bytes", "pushd_links_queued_bytes", "B", "Their bytes.", all(func(l *pushdapi.Link) float64 { return float64(l.Bytes) })),
-		scaled(1e-3, peak(level("links.oldest", "pushd_links_oldest_seconds", "s", "How long the oldest of them waits.", func(s *Sample) (most float64) {
+		level("links.bytes", "pushd_links_queued_bytes", "B", "Bytes of records queued for other nodes.", all(func(l *pushdapi.Link) float64 { return float64(l.Bytes) })),
+		scaled(1e-3, peak(level("links.oldest", "pushd_links_oldest_seconds", "s", "Age of the oldest record queued for another node.", func(s *Sample) (most float64) {
 			for i := range s.Links {
 				most = max(most, s.Links[i].WaitSeconds)
 			}
@@ -372,13 +372,13 @@ func backEnd() []Figure {
 	}
 	return slices.Concat([]Figure{
 		peak(level("events.queued", "pushd_events_queued", "", "Events that the back end has not taken.", func(s *Sample) int64 { return of(s).Queued })),
-		level("events.bytes", "pushd_events_queued_bytes", "B", "Their bytes.", func(s *Sample) int64 { return of(s).Bytes }),
-		scaled(1e-3, peak(level("events.oldest", "pushd_events_oldest_seconds", "s", "How long the oldest of them waits.", func(s *Sample) float64 { return of(s).WaitSeconds }))),
+		level("events.bytes", "pushd_events_queued_bytes", "B", "Bytes of events queued for the back end.", func(s *Sample) int64 { return of(s).Bytes }),
+		scaled(1e-3, peak(level("events.oldest", "pushd_events_oldest_seconds", "s", "Age of the oldest event queued for the back end.", func(s *Sample) float64 { return of(s).WaitSeconds }))),
 		total("events.sent", "pushd_events_sent_total", "", "Events that the back end has taken.", func(s *Sample) uint64 { return of(s).Sent }),
 		total("events.retries", "pushd_events_retries_total", "", "Requests to the back end that were sent again.", func(s *Sample) uint64 { return of(s).Retries }),
 		total("events.busy", "pushd_events_busy_total", "", "Messages of clients refused, as too many events waited.", func(s *Sample) uint64 { return of(s).Busy }),
 	}, live(level("", "pushd_events_failing", "", "1 while the back end does not take events.", func(s *Sample) int { return one(of(s).Failing != "") })),
-		each("events.dropped", "pushd_events_dropped_total", "reason", "Events that the back end was not told, by reason.", events.Reasons(), func(s *Sample) map[string]uint64 { return of(s).DroppedBy }))
+		each("events.dropped", "pushd_events_dropped_total", "reason", "Events for the back end that were dropped, by reason.", events.Reasons(), func(s *Sample) map[string]uint64 { return of(s).DroppedBy }))
 }
 
 // spans are the median, the 99th percentile and the greatest of times since the
