@@ -3,9 +3,11 @@ package testnode
 import (
 	"bufio"
 	"errors"
-	"io"
+	"os"
 	"os/exec"
 	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
 )
 
@@ -15,12 +17,21 @@ type NATS struct {
 	t   testing.TB
 	dir string
 	cmd *exec.Cmd
+
+	refused atomic.Int64
 }
 
 // StartNATS builds and runs it until the test ends.
 func StartNATS(t testing.TB) *NATS {
 	t.Helper()
+	return StartNATSWith(t, "jetstream: enabled")
+}
+
+// StartNATSWith is StartNATS with the text of a configuration file, which decides about JetStream.
+func StartNATSWith(t testing.TB, config string) *NATS {
+	t.Helper()
 	s := &NATS{t: t, dir: t.TempDir()}
+	s.configure(config)
 	if out, err := exec.Command("go", "build", "-ldflags=-s", "-o", s.dir+"/nats-server", "github.com/nats-io/nats-server/v2").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
@@ -28,6 +39,23 @@ func StartNATS(t testing.TB) *NATS {
 	t.Cleanup(s.kill)
 	return s
 }
+
+func (s *NATS) configure(config string) {
+	if err := os.WriteFile(s.dir+"/nats.conf", []byte(config+"\n"), 0o600); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// Reload gives the running server another configuration.
+func (s *NATS) Reload(config string) {
+	s.configure(config)
+	if err := s.cmd.Process.Signal(syscall.SIGHUP); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// Refused returns how many logins the server has refused.
+func (s *NATS) Refused() int64 { return s.refused.Load() }
 
 // Restart kills it, and starts it at the same address.
 func (s *NATS) Restart() {
@@ -42,7 +70,7 @@ func (s *NATS) kill() {
 
 // run takes an address that no other test has, so that the port stays free over a restart.
 func (s *NATS) run(port string) {
-	s.cmd = exec.Command(s.dir+"/nats-server", "-a", "127.0.42.22", "-p", port, "-js", "-sd", s.dir)
+	s.cmd = exec.Command(s.dir+"/nats-server", "-a", "127.0.42.22", "-p", port, "-c", s.dir+"/nats.conf", "-sd", s.dir)
 	log, err := s.cmd.StderrPipe()
 	if err = errors.Join(err, s.cmd.Start()); err != nil {
 		s.t.Fatal(err)
@@ -51,7 +79,13 @@ func (s *NATS) run(port string) {
 	for lines := bufio.NewScanner(log); lines.Scan(); said = lines.Text() {
 		if _, at, ok := strings.Cut(lines.Text(), "Listening for client connections on "); ok {
 			s.URL = "nats://" + at
-			go io.Copy(io.Discard, log) // ends with the process
+			go func() { // ends with the process
+				for lines.Scan() {
+					if strings.Contains(lines.Text(), "authentication error") {
+						s.refused.Add(1)
+					}
+				}
+			}()
 			return
 		}
 	}

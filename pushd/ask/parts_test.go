@@ -7,25 +7,17 @@ import (
 	"testing"
 	"time"
 
-	"github.com/nats-io/nats-server/v2/server"
-
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/testnode"
 	"github.com/pushfleet/pushfleet/pushd/ask"
 	"github.com/pushfleet/pushfleet/pushd/engine"
 )
 
 func TestLargeAnswerComesFromTheOwnFleet(t *testing.T) {
-	s, err := server.NewServer(&server.Options{Host: "127.0.0.1", Port: -1, NoSigs: true, NoLog: true, MaxPayload: 1024})
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.Start()
-	defer s.Shutdown()
-	if !s.ReadyForConnections(time.Minute) {
-		t.Fatal("NATS does not start")
-	}
+	t.Parallel()
+	s := testnode.StartNATSWith(t, "max_payload: 1024")
 	join := func(fleet, name string, answer []byte) *ask.Asker {
-		e, err := engine.Open(engine.Config{Node: name, URL: s.ClientURL(), Peers: []keeperapi.Peer{{ID: "b"}}, Log: slog.New(slog.DiscardHandler)})
+		e, err := engine.Open(engine.Config{Node: name, URL: s.URL, Peers: []keeperapi.Peer{{ID: "b"}}, Log: slog.New(slog.DiscardHandler)})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -6,9 +6,6 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"time"
-
-	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
@@ -45,24 +42,10 @@ func TestRetentionIsFleetWide(t *testing.T) {
 	limit(2)
 }
 
-func externalNATS(t *testing.T, o *server.Options) (*server.Server, func(*testnode.Config)) {
-	t.Helper()
-	o.Host, o.Port, o.NoSigs, o.NoLog, o.StoreDir, o.Username, o.Password = "127.0.0.1", -1, true, true, t.TempDir(), "gw", "made-up-word"
-	s, err := server.NewServer(o.Clone())
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.Start()
-	t.Cleanup(func() { s.Shutdown(); s.WaitForShutdown() })
-	if !s.ReadyForConnections(time.Minute) {
-		t.Fatal("NATS does not start")
-	}
-	return s, func(c *testnode.Config) { c.Fleet.NATS = "nats://gw:made-up-word@" + s.Addr().String() }
-}
-
 func TestSecondFleetOnOneNATSIsRefused(t *testing.T) {
 	t.Parallel()
-	_, on := externalNATS(t, &server.Options{JetStream: true, JetStreamMaxStore: 8 << 30})
+	s := testnode.StartNATS(t)
+	on := func(c *testnode.Config) { c.Fleet.NATS = s.URL }
 	production := fleetMember(t, testkeeper.Start(t, 1, nil), "gw", 1, on, func(c *testnode.Config) { c.Fleet.Name = "production" })
 	wantNoProblem(production)
 	wantProblem(t, fleetMember(t, testkeeper.Start(t, 1, nil), "gw", 1, on), pushdapi.ProblemStoreUnavailable, "another fleet (production)", true)
@@ -72,8 +55,11 @@ func TestSecondFleetOnOneNATSIsRefused(t *testing.T) {
 
 func TestLimitsOfAnExternalNATS(t *testing.T) {
 	t.Parallel()
-	o := &server.Options{MaxPayload: 4096}
-	s, on := externalNATS(t, o)
+	config := func(password string) string {
+		return "max_payload: 4096\nauthorization { user: gw, password: " + password + " }"
+	}
+	s := testnode.StartNATSWith(t, config("made-up-word"))
+	on := func(c *testnode.Config) { c.Fleet.NATS = strings.Replace(s.URL, "//", "//gw:made-up-word@", 1) }
 	keepers := testkeeper.Start(t, 1, nil)
 	a, b := fleetMember(t, keepers, "a", 1, on), fleetMember(t, keepers, "b", 0, on)
 	wantProblem(t, a, pushdapi.ProblemStoreUnavailable, "no JetStream", true)
@@ -94,16 +80,9 @@ func TestLimitsOfAnExternalNATS(t *testing.T) {
 	}
 	waitFor(t, "a message beyond max_payload arrives", large)
 
-	password := func(word string) {
-		next := o.Clone()
-		if next.Password = word; s.ReloadOptions(next) != nil {
-			t.Fatal("NATS does not reload")
-		}
-	}
-	password("other")
+	s.Reload(config("other"))
 	wantProblem(t, a, pushdapi.ProblemNATSUnreachable, "gw:xxxxx@", true)
-	seen, _ := s.Varz(nil)
-	waitFor(t, "the connections are refused repeatedly", func() bool { now, _ := s.Varz(nil); return now.TotalConnections > seen.TotalConnections+25 })
-	password("made-up-word")
+	waitFor(t, "the connections are refused repeatedly", func() bool { return s.Refused() > 30 })
+	s.Reload(config("made-up-word"))
 	waitFor(t, "messages arrive again", large)
 }
