@@ -62,7 +62,8 @@ func (n *Node) secondStore(others []keeperapi.Peer) *pushdapi.Problem {
 		return nil
 	}
 	me, _ := n.engine.peers.Known()
-	if owner := engine.FleetStore(append(slices.Clone(others), me))[0]; owner.ID != me.ID {
+	embedded := slices.DeleteFunc(slices.Clone(others), func(p keeperapi.Peer) bool { return p.Address == keeperapi.PeerElsewhere })
+	if owner := engine.FleetStore(append(embedded, me))[0]; owner.ID != me.ID {
 		return notReady(pushdapi.ProblemSecondStore, "second store", "node %s already holds the fleet's stored messages, and this node's clients would not get them: restart this node without --inbox, or run three nodes with --inbox 3", owner.ID)
 	}
 	return nil

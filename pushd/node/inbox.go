@@ -24,6 +24,7 @@ type inboxRoom struct {
 	last     atomic.Uint64 // newest message that was brought to its user before now
 	hadPeers atomic.Bool   // another node may have read the store since this process began
 	known    atomic.Bool   // there is one in the fleet
+	refused  atomic.Uint64 // writes while the external NATS could not be the store
 }
 
 // joinInbox is called before loops are made. A node that is alone and keeps no messages
@@ -140,9 +141,14 @@ func (r *inboxRoom) Keeps() bool { return r.known.Load() }
 // Patience is how long a message may be on its way there.
 func (r *inboxRoom) Patience() time.Duration { return r.n.knobs.inbox.Timeout.Get() }
 
-// Write is inbox.Inbox.Write; false while there is none.
+// Write is inbox.Inbox.Write; false while there is none. It fails at once if the external NATS cannot be the store.
 func (r *inboxRoom) Write(w *inbox.Write) bool {
 	b := r.now.Load()
+	if b == nil && r.n.engine.refusal.Load() != nil {
+		r.refused.Add(1)
+		r.n.publish.Stored(w.Ticket, inbox.Outcome{Err: inbox.ErrStore})
+		return true
+	}
 	return b != nil && b.Write(w)
 }
 
@@ -253,6 +259,7 @@ func (r *inboxRoom) figures() *pushdapi.Inbox {
 	if b := r.now.Load(); b != nil {
 		f = b.Figures()
 	}
+	f.Refused += r.refused.Load()
 	all := []keeperapi.Peer{{ID: r.n.cfg.NodeName, Inbox: r.n.cfg.Fleet.Inbox}}
 	if peers := r.n.engine.peers; peers != nil {
 		others, _ := peers.Others()

@@ -64,6 +64,9 @@ func TestLimitsOfAnExternalNATS(t *testing.T) {
 	a, b := fleetMember(t, keepers, "a", 1, on), fleetMember(t, keepers, "b", 0, on)
 	wantProblem(t, a, pushdapi.ProblemStoreUnavailable, "no JetStream", true)
 	wantProblem(t, a, pushdapi.ProblemNATSPayload, "from 4096", true)
+	if r, err := a.API.Send(t.Context(), pushdapi.Send{User: "ann", Class: "stored", Data: []byte("1")}); err == nil && r.Stored > 0 || a.Stats().Inbox.Refused != 1 {
+		t.Errorf("a stored message: %+v, %v; %+v", r, err, a.Stats().Inbox)
+	}
 
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
