@@ -132,7 +132,7 @@ func TestStoreWrittenByLastRelease(t *testing.T) {
 			n.store(`"group":"news"`, id, "1")
 		}
 		pos = parseFrame(n.dial("user=alice").until(`"a2"`)).Pos
-		n.call("POST", "/v1/jobs", `{"id":"sale","rate":0.1,"users":["1","2","3","4","5","6","7","8","9","10","11","12"],"data":1}`)
+		n.call("POST", "/v1/jobs", `{"id":"sale","rate":1,"users":["1","2","3","4","5","6","7","8","9","10","11","12"],"data":1}`)
 		n.call("PATCH", "/v1/jobs/sale", `{"state":"paused"}`)
 	}) {
 		return
