@@ -1,6 +1,6 @@
 #!/bin/sh
 # Builds DIST/pushfleet_VERSION_ARCH.deb and prints its path. DIST is dist;
-# VERSION is what git describes, or 0.2.0~dev with the commit; set them to choose
+# VERSION is what git describes, or 0.3.0~dev with the commit; set them to choose
 # others.
 set -eu
 cd "$(dirname "$0")/.."

@@ -1,10 +1,10 @@
 # Read by package.sh and image.sh: builds the programs of a release into
-# STAGE/bin. VERSION is what git describes, or 0.2.0~dev with the commit; set it
+# STAGE/bin. VERSION is what git describes, or 0.3.0~dev with the commit; set it
 # to choose another.
 : "${GO:=go}"
 if [ -z "${VERSION:-}" ]; then
 	VERSION=$(git describe --tags 2>/dev/null | sed 's/^v//; s/-/+/; s/-/./g') || true
-	[ -n "$VERSION" ] || VERSION=0.2.0~dev+$(git rev-list --count HEAD).$(git rev-parse --short HEAD)
+	[ -n "$VERSION" ] || VERSION=0.3.0~dev+$(git rev-list --count HEAD).$(git rev-parse --short HEAD)
 fi
 ARCH=$($GO env GOARCH)
 # The time of what is packed, so that the same commit gives the same file.
