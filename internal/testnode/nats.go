@@ -32,7 +32,9 @@ func StartNATSWith(t testing.TB, config string) *NATS {
 	t.Helper()
 	s := &NATS{t: t, dir: t.TempDir()}
 	s.configure(config)
-	if out, err := exec.Command("go", "build", "-ldflags=-s", "-o", s.dir+"/nats-server", "github.com/nats-io/nats-server/v2").CombinedOutput(); err != nil {
+	build := exec.Command("go", "build", "-trimpath", "-ldflags=-s", "-o", s.dir+"/nats-server", "github.com/nats-io/nats-server/v2")
+	build.Env = append(os.Environ(), "CGO_ENABLED=0") // as in "make build", whose compiled packages it reuses
+	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	s.run("-1")
