@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -29,6 +30,23 @@ type backEnd struct {
 	times  []time.Time
 	ids    []string
 	got    []event // of requests that it took
+
+	mu sync.Mutex // see order
+}
+
+// order tells the race detector that the test and the back end take turns. In a bubble they do,
+// because the clock moves only while both are blocked.
+func (b *backEnd) order() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+}
+
+// sleep lets virtual time pass, in which the back end may get requests.
+func (b *backEnd) sleep(d time.Duration) {
+	b.order()
+	time.Sleep(d)
+	synctest.Wait()
+	b.order()
 }
 
 type event struct {
@@ -49,11 +67,14 @@ func status(code int, head ...string) (*http.Response, error) {
 }
 
 func (b *backEnd) RoundTrip(q *http.Request) (*http.Response, error) {
+	b.order()
+	defer b.order()
 	b.tries++
 	b.times, b.ids = append(b.times, time.Now()), append(b.ids, q.Header.Get("webhook-id"))
 	body, _ := io.ReadAll(q.Body)
-	if b.answer != nil {
-		if r, err := b.answer(b.tries); err != nil || r.StatusCode >= 300 {
+	if answer, try := b.answer, b.tries; answer != nil {
+		b.order() // the answer may take long
+		if r, err := answer(try); err != nil || r.StatusCode >= 300 {
 			return r, err
 		}
 	}
@@ -123,7 +144,7 @@ func TestEventsAreGathered(t *testing.T) {
 		f.Turn(true, []byte("news"), true)
 		up(t, f, `{"x":1}`)
 		f.Acked("ann", 17)
-		time.Sleep(time.Second)
+		b.sleep(time.Second)
 		want(t, b.told(), `1 node.started, 2 user.online ann, 3 group.occupied news, 4 up ann{"x":1}, 5 ack ann`)
 		if b.tries != 1 || b.got[4].Acked != 17 {
 			t.Errorf("%d requests, %+v", b.tries, b.got[4])
@@ -143,11 +164,11 @@ func TestLeavingIsTold5sLater(t *testing.T) {
 			f.Turn(false, []byte(who), true)
 			f.Turn(false, []byte(who), false)
 		}
-		time.Sleep(4 * time.Second)
+		b.sleep(4 * time.Second)
 		f.Turn(false, []byte("ann"), true)
-		time.Sleep(3 * time.Second)
+		b.sleep(3 * time.Second)
 		f.Turn(false, []byte("bob"), true)
-		time.Sleep(time.Second)
+		b.sleep(time.Second)
 		want(t, b.told(), "1 node.started, 2 user.online ann, 3 user.online bob, 4 user.offline bob, 5 user.online bob")
 		f.Leave()
 	})
@@ -167,13 +188,13 @@ func TestTroubledBackEnd(t *testing.T) {
 				f := newFeed(t, b, "")
 				f.Start()
 				up(t, f, "1")
-				time.Sleep(10 * time.Minute)
+				b.sleep(10 * time.Minute)
 				up(t, f, "2")
 				if s := f.Stats(); s.Failing == "" || s.Events != 3 || b.tries < 15 || b.tries > 50 {
 					t.Errorf("after %d tries %+v", b.tries, s)
 				}
 				b.answer = nil
-				time.Sleep(time.Minute)
+				b.sleep(time.Minute)
 				want(t, b.told(), "1 node.started, 2 up ann1, 3 up ann2")
 				want(t, b.ids[b.tries-2], b.ids[0])
 				want(t, f.Stats().Failing, "")
@@ -197,7 +218,7 @@ func TestRetryAfterIsObeyed(t *testing.T) {
 		}
 		f := newFeed(t, b, "")
 		f.Start()
-		time.Sleep(time.Hour)
+		b.sleep(time.Hour)
 		if b.tries != 3 || b.times[1].Sub(b.times[0]) < 300*time.Second || b.times[2].Sub(b.times[1]) < 599*time.Second {
 			t.Errorf("tries at %v", b.times)
 		}
@@ -210,7 +231,7 @@ func TestGone(t *testing.T) {
 		b := &backEnd{answer: func(int) (*http.Response, error) { return status(410) }}
 		f := newFeed(t, b, "")
 		f.Start()
-		time.Sleep(time.Hour)
+		b.sleep(time.Hour)
 		if err := f.Up(Sender{}, []byte("1"), nil); err != ErrGone {
 			t.Errorf("up: %v", err)
 		}
@@ -227,7 +248,7 @@ func TestRefusedForTooLong(t *testing.T) {
 		b := &backEnd{}
 		f := newFeed(t, b, "")
 		f.Start()
-		time.Sleep(time.Second)
+		b.sleep(time.Second)
 		b.answer = func(int) (*http.Response, error) {
 			if b.ids[len(b.ids)-1] == b.ids[1] {
 				return status(500)
@@ -235,9 +256,9 @@ func TestRefusedForTooLong(t *testing.T) {
 			return status(200)
 		}
 		up(t, f, `"poison"`)
-		time.Sleep(time.Second)
+		b.sleep(time.Second)
 		up(t, f, "2")
-		time.Sleep(20 * time.Minute)
+		b.sleep(20 * time.Minute)
 		want(t, b.told(), "1 node.started, 3 up ann2")
 		want(t, fmt.Sprint(f.Stats().Dropped[DropRefused]), "1")
 		f.Leave()
@@ -265,7 +286,7 @@ func TestRoom(t *testing.T) {
 			t.Errorf("%d messages of clients, then %+v", ups, s)
 		}
 		b.answer = nil
-		time.Sleep(time.Minute)
+		b.sleep(time.Minute)
 		last := b.got[len(b.got)-1]
 		if last.Type != "up" || last.Seq != uint64(10_001+ups) {
 			t.Errorf("the loss does not show: %+v", last)
@@ -283,7 +304,7 @@ func TestHandOver(t *testing.T) {
 		up(t, old, "1")
 		old.Turn(false, []byte("bob"), true)
 		old.Turn(false, []byte("bob"), false)
-		time.Sleep(time.Second)
+		b.sleep(time.Second)
 		up(t, old, "2")
 		a, z, err := handover.Pair()
 		if err != nil {
@@ -294,7 +315,7 @@ func TestHandOver(t *testing.T) {
 		if err := errors.Join(old.HandOver(a), a.Say(handover.KindEnd, nil)); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(time.Minute) // the old one tells nothing now
+		b.sleep(time.Minute) // the old one tells nothing now
 		tries := b.tries
 		heir := newFeed(t, b, "")
 		for {
@@ -313,7 +334,7 @@ func TestHandOver(t *testing.T) {
 		b.answer = nil
 		heir.Start()
 		up(t, heir, "3")
-		time.Sleep(10 * time.Second)
+		b.sleep(10 * time.Second)
 		want(t, b.told(), "1 node.started, 2 up ann1, 3 user.online bob, 4 up ann2, 5 up ann3, 6 user.offline bob")
 		want(t, b.ids[tries], b.ids[0])
 		heir.Leave()
