@@ -54,6 +54,9 @@ func (c *crowd) fall(down time.Duration) (most int) {
 }
 
 func TestTenThousandComeBackSpread(t *testing.T) {
+	if testing.Short() {
+		t.Skip("its clients share nothing, and take a minute under the race detector")
+	}
 	synctest.Test(t, func(t *testing.T) {
 		c := &crowd{world: &world{t: t}, came: map[int64]int{}}
 		ctx, stop := context.WithCancel(t.Context())

@@ -28,8 +28,9 @@ unit_packages() { packages | grep -v '/e2e$'; }
 matching() { while read -r dir; do if grep -qE "$1" "$dir"/*.go; then echo "$dir"; fi; done; }
 lacking() { while read -r dir; do if ! grep -qE "$1" "$dir"/*.go; then echo "$dir"; fi; done; }
 concurrency='^\s*go (func|[A-Za-z_.]+\()|"sync(/atomic)?"|\.Go\(|"net/http/httptest"|/internal/test(node|keeper)"'
-# Such packages count allocations, or take another path, without the detector.
-differs_in_race='^//go:build !?race|AllocsPerRun'
+# Under the detector, long simulations and property tests are shortened (-short) and allocations
+# differ. Packages with such tests also run in full without it.
+differs_in_race='^//go:build !?race|AllocsPerRun|testing\.Short|pgregory.net/rapid'
 
 # These packages take more than a few seconds, mostly waiting for real servers.
 slow='/(keeper/(store|member)|pushd/(node|session|engine|inbox|dispatch)|pushctl/(probe|probe/gobin|bench|experiment|experiment/drive)|dashboards/alerts)$'
@@ -53,7 +54,7 @@ for stage; do
 	case $stage in
 	quick) gotest -p 4 $(unit_packages | grep -vE "$slow") ;;
 	unit) gotest -count=1 -p 4 $(unit_packages) ;;
-	race) (export CGO_ENABLED=1 && gotest -count=1 -p 4 -race $(unit_packages | matching "$concurrency")) ;;
+	race) (export CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 && gotest -count=1 -p 4 -race -short $(unit_packages | matching "$concurrency")) ;;
 	rest) gotest -count=1 -p 4 $({ unit_packages | lacking "$concurrency"; unit_packages | matching "$differs_in_race"; } | sort -u) ;;
 	js) js ;;
 	e2e) gotest -count=1 -p 3 -tags e2e $(packages | grep '/e2e$' | sort -r) ;;

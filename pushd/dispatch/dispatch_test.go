@@ -18,6 +18,9 @@ func card(name, region string, weight float64) Card {
 // 10 million clients on 1,000 nodes in 5 regions; every hundredth node has twice or three
 // times the weight.
 func TestSimulation(t *testing.T) {
+	if testing.Short() {
+		t.Skip("computes for 20 s in one goroutine")
+	}
 	const nodes, regions, clients = 1000, 5, 10_000_000
 	var cards []Card
 	weights := map[string]float64{}

@@ -25,7 +25,7 @@ import (
 // replaced. From its hello on each client gets each message once and in the order of its node. With rings
 // that are large enough there is no gap; with small ones none is missing without one.
 func TestClientsThatMove(t *testing.T) {
-	for seed := range uint64(40) {
+	for seed := range seeds(40) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := &world{t: t, rand: rand.New(rand.NewPCG(seed, 1)), ring: []int{1000, 8}[seed%2]}
@@ -307,4 +307,12 @@ func (c *modelClient) finish() {
 			c.w.t.Errorf("of node %d it has %d of %d", n.id, c.had[n.id], n.sent)
 		}
 	}
+}
+
+// seeds is how many seeds to try: fewer with -short, as under the race detector.
+func seeds(all uint64) uint64 {
+	if testing.Short() {
+		return 4
+	}
+	return all
 }

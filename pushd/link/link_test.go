@@ -175,7 +175,7 @@ func await(t *testing.T, what string, f func() bool) {
 
 // Whatever the wire does for less than the silence, all arrives once and in order.
 func TestInOrderOnce(t *testing.T) {
-	for seed := range uint64(10) {
+	for seed := range seeds(10) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				bad := func(n uint64) *wire {
@@ -223,7 +223,7 @@ func TestInOrderOnce(t *testing.T) {
 // Over a wire that fails for any time nothing comes twice or out of order, and
 // nothing is missing without both sides being told.
 func TestNoSilentLoss(t *testing.T) {
-	for seed := range uint64(10) {
+	for seed := range seeds(10) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				rng := rand.New(rand.NewPCG(seed, 0))
@@ -444,7 +444,7 @@ func TestClose(t *testing.T) {
 
 // A process that goes on in the place of another gets what that has not taken.
 func TestHeir(t *testing.T) {
-	for seed := range uint64(10) {
+	for seed := range seeds(10) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				rng := rand.New(rand.NewPCG(seed, 0))
@@ -520,4 +520,12 @@ func FuzzReceive(f *testing.F) {
 		_ = l.Receive(b)
 		_ = l.Receive(b)
 	})
+}
+
+// seeds is how many seeds to try: fewer with -short, as under the race detector.
+func seeds(all uint64) uint64 {
+	if testing.Short() {
+		return 1
+	}
+	return all
 }
