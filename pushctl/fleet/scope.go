@@ -18,7 +18,13 @@ import (
 
 // onFlag says what a change is for.
 func onFlag() cli.Flag {
-	return &cli.StringFlag{Name: "on", Usage: "for `SCOPE`: fleet (the default), a label as app=shop, or node=NAME; --node NAME does too", Value: "fleet"}
+	return &cli.StringFlag{Name: "on", Usage: "for `SCOPE`: fleet (the default), a label as app=shop, or node=NAME; --node NAME does too", Value: "fleet",
+		Action: func(c *cli.Context, scope string) error {
+			if strings.TrimSpace(scope) == "" { // a variable that was not set must not mean the whole fleet
+				return app.Usagef("%s: --on is empty: name a scope, or leave the flag out", app.Short(c.Command))
+			}
+			return nil
+		}}
 }
 
 // scopes are what a change is for: --on, or each node that --node names, by what
@@ -29,6 +35,9 @@ func scopes(f *app.Fleet, c *cli.Context) ([]keeperapi.Scope, error) {
 		return nil, err
 	}
 	named := app.Several(c, "node")
+	if c.IsSet("node") && len(named) == 0 || slices.Contains(named, "") {
+		return nil, app.Usagef("%s: --node is empty: name a node, or leave the flag out", app.Short(c.Command))
+	}
 	if len(named) == 0 {
 		s := keeperapi.Scope(c.String("on"))
 		return []keeperapi.Scope{s}, somebodyIn(f, s, nodes)
