@@ -173,7 +173,8 @@ func (f *fleet) trouble(prom server, names []string, change func(...string), alo
 	until("for longer", func() { f.nodes["c"].freeze(f.t, 8*time.Second) }, "PushfleetLinkSilent")
 	until("a store that is not there", func() {
 		run(f.t, "curl", "-s", private("e")+"/v1/send", "-d", `{"user":"u","class":"stored","data":1}`)
-	}, "PushfleetInboxRefuses", "PushfleetStoreUnavailable")
+	}, "PushfleetInboxRefuses")
+	watch("and stays away", "PushfleetStoreUnavailable")
 	until("one that is full", fill, "PushfleetInboxFull")
 	watch("nor a back end", "PushfleetBackEndFails")
 	watch("readers that do not read", "PushfleetTimeToCap", "PushfleetNeverDrains", "PushfleetWait", "PushfleetManyNearTheirLimit",
