@@ -27,7 +27,8 @@ func (p *Publisher) serveHistory(w http.ResponseWriter, r *http.Request, to stri
 		a.Floor, a.First = false, false
 	}
 	got, err := p.Inbox.Look(r.Context(), a)
-	if err != nil {
+	// A replica that lags, or has no leader, may know only that more is to come. The caller could not continue from such a page.
+	if err != nil || got.More && len(got.Messages) == 0 {
 		refuseStore(w)
 		return
 	}

@@ -29,7 +29,9 @@ func (shared) Follows(string) []string { return []string{"chat:lobby", "shop:new
 func (s shared) Follow(context.Context, string, string, bool) ([]string, error) {
 	return s.Follows(""), nil
 }
-func (shared) Look(context.Context, inbox.Ask) (*inbox.Batch, error) { return &inbox.Batch{}, nil }
+func (shared) Look(_ context.Context, a inbox.Ask) (*inbox.Batch, error) {
+	return &inbox.Batch{More: a.To == "lagging"}, nil
+}
 func (shared) Survey(context.Context, int) (*pushdapi.Inboxes, error) {
 	return &pushdapi.Inboxes{}, nil
 }
@@ -190,6 +192,13 @@ func TestBlankTargetReachesNobody(t *testing.T) {
 	}
 	f("POST /v1/broadcast", `,"user":null,"users":null,"group":"news"`, 200) // as generated clients write it
 	f("POST /v1/jobs", `,"user":null,"group":"news"`, 200)
+}
+
+func TestHistoryFromALaggingReplicaIsRefused(t *testing.T) {
+	_, _, ask := bearers(t)
+	if status, text := ask("publish", "GET /v1/users/lagging/messages?after=7", ""); status != 503 || !strings.Contains(text, `"store"`) {
+		t.Errorf("%d %s", status, text)
+	}
 }
 
 func TestOpenAPIIntegersAreInt64(t *testing.T) {
