@@ -80,6 +80,7 @@ type message struct {
 	line  []byte
 	until time.Time
 	again bool // a node may have had it
+	store bool // its class is stored
 	done  func(Result, error)
 }
 
@@ -125,7 +126,7 @@ func (p *Publisher) Queue(ctx context.Context, m Message, done func(Result, erro
 	if p.made++; m.ID == "" {
 		m.ID = fmt.Sprintf("%s:%d", p.name, p.made)
 	}
-	p.waiting = append(p.waiting, &message{line: encode(m, data), until: time.Now().Add(patience), done: done})
+	p.waiting = append(p.waiting, &message{line: encode(m, data), until: time.Now().Add(patience), store: m.Class == "stored", done: done})
 	if p.idle == nil {
 		p.idle = make(chan struct{})
 		go p.run() // ends when nothing waits

@@ -120,8 +120,8 @@ func (p *Publisher) post(node string, batch []*message) error {
 func refusal(response *http.Response) error {
 	var body struct{ Code, Error string }
 	text, _ := io.ReadAll(io.LimitReader(response.Body, 64<<10))
-	if json.Unmarshal(text, &body) != nil || body.Code == "" {
-		return fmt.Errorf("%s, not said by a node", response.Status)
+	if json.Unmarshal(text, &body) != nil || body.Code == "" || body.Error == "" || strings.Trim(body.Code, "abcdefghijklmnopqrstuvwxyz_") != "" {
+		return fmt.Errorf("unexpected response %s: not from pushd; check the URL and any proxy", response.Status)
 	}
 	return &Error{body.Code, body.Error}
 }
@@ -154,6 +154,8 @@ func (p *Publisher) answers(r io.Reader, batch []*message) error {
 			p.settle(batch[a.Line-1], Result{}, &Error{a.Code, a.Error})
 		case a.Dropped["draining"]+a.Dropped["store"] > 0:
 			why = errors.New("the node stops, or cannot store") // who had it does not get it again
+		case a.Pending > 0 && batch[a.Line-1].store:
+			why = errors.New("the store has not confirmed the message")
 		default:
 			left--
 			p.settle(batch[a.Line-1], arrived(a.Result, batch[a.Line-1].again), nil)

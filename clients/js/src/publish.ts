@@ -30,7 +30,7 @@ export interface Result {
   seq?: number;
   /** By reason, as in docs/protocol.md. */
   dropped?: Record<string, number>;
-  /** Not known in time. */
+  /** Not known in time. A stored message is sent again instead. */
   pending?: number;
 }
 
@@ -58,6 +58,7 @@ interface Waiting {
   line: string;
   until: number;
   again: boolean; // a node may have had it
+  store: boolean; // its class is stored
   resolve: (result: Result) => void;
   reject: (error: Error) => void;
 }
@@ -90,7 +91,9 @@ class Sender {
 
   async send(message: Message): Promise<Result> {
     if (this.#waiting.size >= most) throw failure("busy", `${most} messages are unanswered: await flush(${most / 2}) before the next`);
-    if (!this.nodes.length) throw failure("unreachable", "the publisher has no node: give it at least one address");
+    if (!this.nodes.length || this.nodes.some(node => /^[\w.-]+:\d+$/.test(node))) {
+      throw failure("unreachable", "give the publisher at least one address, each with http:// or https://");
+    }
     let line: string;
     try {
       line = JSON.stringify({ ...message, id: message.id ?? `${this.#name}:${++this.#sent}` }) + "\n";
@@ -98,7 +101,7 @@ class Sender {
       throw failure("bad_json", `the message cannot be written as JSON: ${error}`);
     }
     return new Promise((resolve, reject) => {
-      this.#waiting.add({ line, until: Date.now() + patienceMs, again: false, resolve, reject });
+      this.#waiting.add({ line, until: Date.now() + patienceMs, again: false, store: message.class === "stored", resolve, reject });
       if (!this.#running) void this.#run();
     });
   }
@@ -145,8 +148,9 @@ class Sender {
     let end = "the answer has ended early";
     await eachLine(answer, text => {
       const { line, id, code, error, ...result } = JSON.parse(text) as Answer;
-      const message = line && batch[line - 1];
+      const message = line ? batch[line - 1] : undefined;
       if (result.dropped?.["store"] ?? result.dropped?.["draining"]) end = "the node stops, or cannot store"; // who had it does not get it again
+      else if (message?.store && result.pending) end = "the store has not confirmed the message";
       else if (message) this.#settle(message, code ? failure(code, String(error)) : arrived(result, message.again));
       else end = error ?? end;
     });

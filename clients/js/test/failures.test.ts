@@ -38,6 +38,15 @@ test("the publisher tries again after a proxy's own JSON", inWorld(async w => {
   assert.deepEqual(await sent, { delivered: 1 });
 }));
 
+test("a stored message that the store has not confirmed is sent again", inWorld(async w => {
+  const responses = [respond(200, { line: 1, pending: 1 }), respond(200, { line: 1, stored: 1 }), respond(200, { line: 1, pending: 1 })];
+  w.connect();
+  const push = publisher("http://node", { fetch: () => responses.shift()!() });
+  const sent = push.send({ user: "ann", class: "stored", data: 1 });
+  await w.clock.pass(1000);
+  assert.deepEqual([await sent, await push.send({ user: "ann", data: 1 })], [{ delivered: 0, stored: 1 }, { delivered: 0, pending: 1 }]);
+}));
+
 test("the publisher splits a request that a proxy finds too large", async () => {
   const fetch = (_: unknown, init?: RequestInit): Promise<Response> => (init!.body as string).length > 100 ? respond(413, "")() : respond(200, { line: 1, delivered: 1 })();
   const push = publisher("http://node", { fetch });
@@ -54,6 +63,7 @@ test("the publisher gives each message an id, and each error a code", inWorld(as
   assert.equal(url, "http://node/v1/publish?results=each");
   assert.equal(await codeOf(push.send({ user: "ann", data: 1n })), "bad_json");
   assert.equal(await codeOf(publisher([]).send({ user: "ann", data: 1 })), "unreachable");
+  assert.equal(await codeOf(publisher("127.0.0.1:7401").send({ user: "ann", data: 1 })), "unreachable");
   const hanging = codeOf(publisher("http://node", { token: () => new Promise(() => undefined) }).send({ user: "ann", data: 1 }));
   await w.clock.pass(70_000);
   assert.equal(await hanging, "unreachable");
