@@ -24,7 +24,7 @@ func Nodes(e *app.Env) *cli.Command {
   pushctl nodes forget gw-9           it will not come back`,
 		Subcommands: []*cli.Command{{
 			Name: "forget", Usage: "forget a node that is gone; its values stay",
-			UsageText: "pushctl nodes forget NAME", Description: "  pushctl nodes forget gw-9",
+			UsageText: "pushctl nodes forget NAME", Description: "After a stopped node has been forgotten, keepers cannot go back to release 0.2.0.\n\n  pushctl nodes forget gw-9",
 			BashComplete: app.FirstWord(nodesInReach),
 			Action:       e.OnFleet(1, 1, keeperapi.RoleOperate, nodesForget),
 		}},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -38,7 +39,7 @@ With --all the nodes follow one another. After each step of the plan those with 
 			if err != nil {
 				return err
 			}
-			u := &upgrade{Options: o}
+			u := &upgrade{Options: o, several: len(p.nodes) > 1}
 			p.gets, p.change = "the new program", u.one
 			if err = p.run(c.Context); len(u.done) == 0 {
 				return err
@@ -51,7 +52,8 @@ With --all the nodes follow one another. After each step of the plan those with 
 // upgrade takes nodes to a new program.
 type upgrade struct {
 	*app.Options
-	done []upgraded
+	several bool // nodes are upgraded
+	done    []upgraded
 }
 
 func (u *upgrade) one(ctx context.Context, node *pushdapi.Client, was *pushdapi.Stats) error {
@@ -59,10 +61,41 @@ func (u *upgrade) one(ctx context.Context, node *pushdapi.Client, was *pushdapi.
 	if app.IsNotFound(err) {
 		return fmt.Errorf("pushd %s cannot hand its connections over: restart it, which tells its clients to come back", table.Safe(was.Version))
 	}
-	if err == nil {
-		u.done = append(u.done, upgraded{was.Node, end})
+	if err != nil {
+		return err
 	}
-	return err
+	u.done = append(u.done, upgraded{was.Node, end})
+	if !u.several || !hasReplica(was) {
+		return nil
+	}
+	fmt.Fprintf(u.Err, "%s: waiting for its replica of the store\n", table.Safe(was.Node))
+	return awaitStore(ctx, node.Stats)
+}
+
+// storeWait limits the wait for a node to open its replica again.
+const storeWait = 2 * time.Minute
+
+// hasReplica reports whether a node holds one of three replicas of a store that works.
+func hasReplica(s *pushdapi.Stats) bool {
+	return s.Inbox != nil && s.Inbox.Ready &&
+		slices.ContainsFunc(s.Inbox.Stores, func(store pushdapi.Store) bool { return store.Node == s.Node && store.Copies > 1 })
+}
+
+// awaitStore returns when a node has its store open again. Upgrading the next replica before that
+// would leave the store without a majority.
+func awaitStore(ctx context.Context, stats func(context.Context) (*pushdapi.Stats, error)) error {
+	for limit := time.After(storeWait); ; {
+		if s, err := stats(ctx); err == nil && s.Inbox != nil && s.Inbox.Ready {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-limit:
+			return fmt.Errorf("it runs the new program, but has not opened the store within %s: see pushctl stats", storeWait)
+		case <-time.After(100 * time.Millisecond):
+		}
+	}
 }
 
 func (u *upgrade) lines() (lines []string) {
