@@ -57,7 +57,7 @@ for stage; do
 	race) (export CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 && gotest -count=1 -p 4 -race -short $(unit_packages | matching "$concurrency")) ;;
 	rest) gotest -count=1 -p 4 $({ unit_packages | lacking "$concurrency"; unit_packages | matching "$differs_in_race"; } | sort -u) ;;
 	js) js ;;
-	e2e) gotest -count=1 -p 3 -tags e2e $(packages | grep '/e2e$' | sort -r) ;;
+	e2e) gotest -count=1 -p 4 -tags e2e $(packages | grep '/e2e$' | sort -r) ;;
 	*) echo "scripts/test.sh: there is no stage $stage; see the top of this file" >&2 && exit 2 ;;
 	esac
 	echo "== $stage took $(($(date +%s) - began)) s"
