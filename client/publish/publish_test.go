@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/pushfleet/pushfleet/internal/testnode"
 )
@@ -60,7 +61,7 @@ func TestWhatBecameOfEachMessage(t *testing.T) {
 	}
 	f(Message{User: "ann", Data: "line\nend"}, Result{Delivered: 1}, "")
 	f(Message{User: "bob", Data: 2}, Result{Absent: 1}, "")
-	f(Message{Users: []string{"ann", "bob"}, Data: 3, ID: "own", TTL: 1, Class: "volatile"}, Result{Delivered: 1, Absent: 1}, "")
+	f(Message{Users: []string{"ann", "bob"}, Data: 3, ID: "own", TTL: time.Hour, Class: "volatile"}, Result{Delivered: 1, Absent: 1}, "")
 	f(Message{User: "ann", Data: 3, ID: "own"}, Result{Dropped: map[string]int{"duplicate": 1}}, "")
 	f(Message{Data: 0}, Result{}, "no_target")
 	if got := []string{<-seen, <-seen}; !slices.Equal(got, []string{`"line\nend"`, "3"}) {
