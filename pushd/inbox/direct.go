@@ -11,6 +11,8 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
+var errAnswerLost = fmt.Errorf("%w: a part of its answer was lost on the way", ErrStore)
+
 // fetch gives each the messages from seq on whose subject matches, as many as max and
 // maxBytes allow. more tells that there are others.
 func (r *reading) fetch(subject string, seq uint64, max, maxBytes int, each func(m *nats.Msg, seq uint64)) (more bool, err error) {
@@ -36,7 +38,7 @@ func (r *reading) direct(stream string, ask []byte, each func(m *nats.Msg, seq u
 		switch status := m.Header.Get("Status"); {
 		case m.Subject != reply: // late, to a question before
 		case (status == "" || status == "204") && number(m, "Nats-Last-Sequence") != last:
-			return false, fmt.Errorf("%w: a part of its answer was lost on the way", ErrStore)
+			return false, errAnswerLost
 		case status == "" || len(m.Data) > 0:
 			last = number(m, "Nats-Sequence")
 			each(m, last)

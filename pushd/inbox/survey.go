@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
 
@@ -72,37 +73,37 @@ func (b *Inbox) Survey(ctx context.Context, n int) (*pushdapi.Inboxes, error) {
 
 // all reads a stream as it is now. Names are as they stand in subjects.
 func (b *Inbox) all(ctx context.Context, stream, subjects string, heads bool, each func(name string, m jetstream.Msg, at *jetstream.MsgMetadata)) error {
-	cons, err := b.js.OrderedConsumer(ctx, stream, jetstream.OrderedConsumerConfig{FilterSubjects: []string{subjects}, HeadersOnly: heads})
+	cons, err := b.js.CreateConsumer(ctx, stream, jetstream.ConsumerConfig{FilterSubject: subjects, HeadersOnly: heads,
+		AckPolicy: jetstream.AckNonePolicy, Replicas: 1, MemoryStorage: true, InactiveThreshold: time.Minute})
 	if err != nil {
 		return err
 	}
-	info, err := cons.Info(ctx)
-	if err != nil || info.NumPending == 0 {
-		return err
-	}
-	left := make(chan struct{})
-	done := false
-	reading, err := cons.Consume(func(m jetstream.Msg) {
-		at, err := m.Metadata()
-		if done || err != nil {
-			return
+	defer b.deleteConsumer(stream, cons.CachedInfo().Name) // a stream has room for 1,000
+	var read uint64
+	for left := cons.CachedInfo().NumPending; left > 0; {
+		batch, err := cons.Fetch(int(min(left, aheadMessages)), jetstream.FetchMaxWait(readMax))
+		if err != nil {
+			return err
 		}
-		each(m.Subject()[strings.LastIndexByte(m.Subject(), '.')+1:], m, at)
-		if done = at.NumPending == 0; done {
-			close(left)
+		before := read
+		for m := range batch.Messages() {
+			at, err := m.Metadata()
+			if read++; err != nil || at.Sequence.Consumer != read {
+				return errAnswerLost
+			}
+			each(m.Subject()[strings.LastIndexByte(m.Subject(), '.')+1:], m, at)
+			left = at.NumPending
 		}
-	}, jetstream.PullMaxMessagesWithBytesLimit(aheadMessages, aheadBytes))
-	if err != nil {
-		return err
+		if err := cmp.Or(batch.Error(), ctx.Err()); err != nil {
+			return err
+		}
+		if read == before { // the pending messages were deleted, or the store is gone
+			info, err := cons.Info(ctx)
+			if err != nil || info.Delivered.Consumer != read {
+				return cmp.Or(err, errAnswerLost)
+			}
+			left = info.NumPending
+		}
 	}
-	select {
-	case <-left:
-	case <-reading.Closed():
-		err = ErrStore
-	case <-ctx.Done():
-		err = ctx.Err()
-	}
-	reading.Stop()
-	<-reading.Closed() // each is called no more
-	return err
+	return nil
 }

@@ -124,7 +124,7 @@ func (t *tail) move(ctx context.Context, good func(server string) bool) error {
 			OptStartSeq: t.last.Load() + 1, AckPolicy: jetstream.AckNonePolicy, Replicas: 1, MemoryStorage: true, InactiveThreshold: time.Minute})
 		if cancel(); errors.Is(err, context.DeadlineExceeded) {
 			t.wait = min(t.wait+again/4, 10*time.Second)
-			t.forget(c)
+			t.b.deleteConsumer(t.stream, c.name)
 		}
 		if err != nil {
 			return err
@@ -135,7 +135,7 @@ func (t *tail) move(ctx context.Context, good func(server string) bool) error {
 		if good(c.server) {
 			return t.consume(ctx, c, made)
 		}
-		t.forget(c)
+		t.b.deleteConsumer(t.stream, c.name)
 	}
 	return ErrStore
 }
@@ -168,12 +168,12 @@ func (t *tail) stop() {
 	if c := t.now; c != nil {
 		c.fail()
 		c.reading.Stop()
-		t.forget(c)
+		t.b.deleteConsumer(t.stream, c.name)
 		t.now = nil
 	}
 }
 
-// forget deletes a consumer without waiting; else it goes by itself.
-func (t *tail) forget(c *consumer) {
-	_ = t.b.Conn.PublishRequest("$JS.API.CONSUMER.DELETE."+t.stream+"."+c.name, nats.NewInbox(), nil)
+// deleteConsumer does not wait for the answer. If the request is lost, the consumer expires.
+func (b *Inbox) deleteConsumer(stream, name string) {
+	_ = b.Conn.PublishRequest("$JS.API.CONSUMER.DELETE."+stream+"."+name, nats.NewInbox(), nil)
 }

@@ -121,9 +121,14 @@ func TestSurveyOfInboxes(t *testing.T) {
 	store(t, n, "much", "1", "2", "3")
 	store(t, n, "gone", "1", "2")
 	store(t, n, "some", "1", "2")
-	for range 2 { // the second time it is not sent any more
-		read(t, n, "user=gone", 0).leave(n)
-	}
+	waitFor(t, "the unacknowledged messages are parked", func() bool {
+		read(t, n, "user=gone", 0).leave(n) // a client that leaves before the store has answered is no attempt
+		all, err := n.API.Inbox(t.Context(), 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return all.Parked > 0
+	})
 	c := read(t, n, "user=some&resume=1", 0)
 	c.next("1")
 	pos := c.pos()
