@@ -102,7 +102,7 @@ soak-keeper: build ## faults under keepers of two releases, judged by Porcupine,
 	E2E_NEMESIS=$(NEMESIS) BIN=$(CURDIR)/bin $(GO) test -tags e2e -count=1 -timeout 0 -run Linearizable -v ./keeper/e2e
 
 soak-fleet: build ## faults for NEMESIS (3m), drain, restart and a job under CLIENTS (30000), every message judged
-	E2E_CLIENTS=$(CLIENTS) E2E_NEMESIS=$(NEMESIS) BIN=$(CURDIR)/bin $(GO) test -tags e2e -count=1 -timeout 0 -run 'TestFleet|TestOperator|TestRestless' -v ./pushd/fleet/e2e
+	E2E_CLIENTS=$(CLIENTS) E2E_NEMESIS=$(NEMESIS) BIN=$(CURDIR)/bin $(GO) test -tags e2e -count=1 -timeout 0 -run 'TestFleet|TestOperator|TestRestless' -v ./pushd/cluster/e2e
 
 bench: build ## Go benchmarks, then 200,000 connections to one node
 	$(GO) test -run '^$$' -bench . -benchmem $(packages)

@@ -16,10 +16,10 @@ import (
 	"github.com/pushfleet/pushfleet/internal/build"
 	"github.com/pushfleet/pushfleet/internal/daemon"
 	"github.com/pushfleet/pushfleet/internal/settings"
-	"github.com/pushfleet/pushfleet/pushd/config"
-	"github.com/pushfleet/pushfleet/pushd/handover"
+	"github.com/pushfleet/pushfleet/pushd/control/config"
+	"github.com/pushfleet/pushfleet/pushd/control/tune"
+	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/node"
-	"github.com/pushfleet/pushfleet/pushd/tune"
 )
 
 func main() { os.Exit(run(os.Args[1:])) }

@@ -33,7 +33,7 @@ concurrency='^\s*go (func|[A-Za-z_.]+\()|"sync(/atomic)?"|\.Go\(|"net/http/httpt
 differs_in_race='^//go:build !?race|AllocsPerRun|testing\.Short|pgregory.net/rapid'
 
 # These packages take more than a few seconds, mostly waiting for real servers.
-slow='/(keeper/(store|member)|pushd/(node|session|engine|inbox|dispatch)|pushctl/(probe|probe/gobin|bench|experiment|experiment/drive)|dashboards/alerts)$'
+slow='/(keeper/(store|member)|pushd/(node|gateway/session|cluster/engine|store/inbox|cluster/dispatch)|pushctl/(probe|probe/gobin|bench|experiment|experiment/drive)|dashboards/alerts)$'
 
 # gotest FLAG... PACKAGE... runs tests. With -trimpath they share compiled packages with "make build".
 gotest() {

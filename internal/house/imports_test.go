@@ -96,7 +96,7 @@ func forTests(name string) bool {
 	case "internal/testnode", "internal/testkeeper", "internal/testlan", "internal/house", "internal/tlsfile/tlstest", "internal/prom/promtest", "pushctl/app/apptest":
 		return true
 	}
-	return strings.HasSuffix(name, "test") && strings.HasPrefix(name, "pushd/wire/")
+	return strings.HasSuffix(name, "test") && strings.HasPrefix(name, "pushd/gateway/wire/")
 }
 
 // keptTo returns the room that has a library for itself.
@@ -107,7 +107,7 @@ func keptTo(path string) string {
 	case strings.HasPrefix(path, "github.com/hashicorp/raft"):
 		return "keeper/store"
 	case strings.HasPrefix(path, "github.com/nats-io/nats-server"):
-		return "pushd/engine"
+		return "pushd/cluster/engine"
 	}
 	return ""
 }

@@ -15,8 +15,8 @@ text | with a bar
 | room | lives here | may import |
 |---|---|---|
 | ` + "`internal/a`, `internal/b`" + ` | names | – |
-| ` + "`pushd/wire`" + ` | codecs | ` + "`internal/a`" + ` |
-| ` + "`pushd/wire/*`" + ` | one each | ` + "`internal/*` `pushd/wire`" + ` |
+| ` + "`pushd/gateway/wire`" + ` | codecs | ` + "`internal/a`" + ` |
+| ` + "`pushd/gateway/wire/*`" + ` | one each | ` + "`internal/*` `pushd/gateway/wire`" + ` |
 | ` + "`keeper`" + ` (later) | members | ` + "`internal/*`" + ` |
 `
 
@@ -24,8 +24,8 @@ func TestReadRooms(t *testing.T) {
 	rooms, err := readRooms(page)
 	want := []room{
 		{"internal/a", nil, false, 9}, {"internal/b", nil, false, 9},
-		{"pushd/wire", []string{"internal/a"}, false, 10},
-		{"pushd/wire/*", []string{"internal/*", "pushd/wire"}, false, 11},
+		{"pushd/gateway/wire", []string{"internal/a"}, false, 10},
+		{"pushd/gateway/wire/*", []string{"internal/*", "pushd/gateway/wire"}, false, 11},
 		{"keeper", []string{"internal/*"}, true, 12},
 	}
 	if err != nil || !reflect.DeepEqual(rooms, want) {
@@ -74,22 +74,22 @@ func TestJudgeImports(t *testing.T) {
 	}
 	f("internal/a", "fmt golang.org/x/sys/unix", "")
 	f("internal/a", "internal/b", "", "internal/a imports internal/b, which its row does not allow (docs/architecture.md:9)")
-	f("internal/a", "", "internal/b internal/testnode pushd/wire/wiretest")
-	f("internal/a", "", "pushd/wire", "imports in a test pushd/wire")
-	f("pushd/wire", "internal/a", "")
-	f("pushd/wire", "pushd/wire/ws", "", "pushd/wire/ws")
-	f("pushd/wire/ws", "internal/a internal/b pushd/wire", "pushd/wire/wiretest")
-	f("pushd/wire/ws", "pushd/wire/sse", "", "pushd/wire/sse")
-	f("pushd/wire/ws", "internal/testnode", "", "for tests only")
-	f("pushd/wire/ws", "pushd/wire/wiretest", "", "for tests only")
-	f("pushd/wire/wiretest", "pushd/wire internal/a", "")
+	f("internal/a", "", "internal/b internal/testnode pushd/gateway/wire/wiretest")
+	f("internal/a", "", "pushd/gateway/wire", "imports in a test pushd/gateway/wire")
+	f("pushd/gateway/wire", "internal/a", "")
+	f("pushd/gateway/wire", "pushd/gateway/wire/ws", "", "pushd/gateway/wire/ws")
+	f("pushd/gateway/wire/ws", "internal/a internal/b pushd/gateway/wire", "pushd/gateway/wire/wiretest")
+	f("pushd/gateway/wire/ws", "pushd/gateway/wire/sse", "", "pushd/gateway/wire/sse")
+	f("pushd/gateway/wire/ws", "internal/testnode", "", "for tests only")
+	f("pushd/gateway/wire/ws", "pushd/gateway/wire/wiretest", "", "for tests only")
+	f("pushd/gateway/wire/wiretest", "pushd/gateway/wire internal/a", "")
 	f("pushd/other", "", "", "pushd/other has no row")
 	f("keeper", "", "", "keeper exists now")
 	f("internal/a", "github.com/urfave/cli/v2", "", "only pushctl may")
 	f("internal/a", "", "github.com/hashicorp/raft", "only keeper/store may")
 
 	missing := strings.Join(judgeImports(rooms, nil), "\n")
-	if !strings.Contains(missing, "there is no package pushd/wire:") || strings.Contains(missing, "keeper") {
+	if !strings.Contains(missing, "there is no package pushd/gateway/wire:") || strings.Contains(missing, "keeper") {
 		t.Errorf("of an empty tree: %s", missing)
 	}
 }

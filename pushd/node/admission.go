@@ -11,9 +11,9 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/pushd/engine"
-	"github.com/pushfleet/pushfleet/pushd/fleet"
-	"github.com/pushfleet/pushfleet/pushd/inbox"
+	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
+	"github.com/pushfleet/pushfleet/pushd/cluster/fleet"
+	"github.com/pushfleet/pushfleet/pushd/store/inbox"
 )
 
 // How long a starting node waits for the keepers to accept its name: at most, and if they fail.

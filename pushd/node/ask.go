@@ -4,8 +4,8 @@ import (
 	"context"
 	"encoding/json"
 
-	"github.com/pushfleet/pushfleet/pushd/ask"
-	"github.com/pushfleet/pushfleet/pushd/engine"
+	"github.com/pushfleet/pushfleet/pushd/cluster/ask"
+	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
 )
 
 // askOthers has the server API answer for all nodes.

@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"time"
 
-	"github.com/pushfleet/pushfleet/pushd/dispatch"
+	"github.com/pushfleet/pushfleet/pushd/cluster/dispatch"
 )
 
 // cardsEvery is how often a node that dispatches asks the others how they are.

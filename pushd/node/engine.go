@@ -12,10 +12,10 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/pushd/engine"
-	"github.com/pushfleet/pushfleet/pushd/fleet"
-	"github.com/pushfleet/pushfleet/pushd/follow"
-	"github.com/pushfleet/pushfleet/pushd/inbox"
+	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
+	"github.com/pushfleet/pushfleet/pushd/cluster/fleet"
+	"github.com/pushfleet/pushfleet/pushd/cluster/follow"
+	"github.com/pushfleet/pushfleet/pushd/store/inbox"
 )
 
 // engineUser begins to use an engine, and returns what ends that. It is called again

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/pushd/events"
-	"github.com/pushfleet/pushfleet/pushd/handover"
+	"github.com/pushfleet/pushfleet/pushd/broker/events"
+	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 )
 
 // farewellEvents is how long a node that stops waits for its back end.

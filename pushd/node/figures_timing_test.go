@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/pushfleet/pushfleet/pushd/config"
+	"github.com/pushfleet/pushfleet/pushd/control/config"
 )
 
 // BenchmarkSample is the cost of what a node looks at once a second, with

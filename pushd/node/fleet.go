@@ -15,10 +15,10 @@ import (
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/pushd/engine"
-	"github.com/pushfleet/pushfleet/pushd/fleet"
-	"github.com/pushfleet/pushfleet/pushd/link"
-	"github.com/pushfleet/pushfleet/pushd/publish"
+	"github.com/pushfleet/pushfleet/pushd/broker/publish"
+	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
+	"github.com/pushfleet/pushfleet/pushd/cluster/fleet"
+	"github.com/pushfleet/pushfleet/pushd/cluster/link"
 )
 
 // local is the node as other nodes use it.

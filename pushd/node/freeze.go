@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/pushd/figures"
+	"github.com/pushfleet/pushfleet/pushd/observe/figures"
 )
 
 // fate is what becomes of loops that have told all.

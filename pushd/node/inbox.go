@@ -9,10 +9,10 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/pushd/engine"
-	"github.com/pushfleet/pushfleet/pushd/handover"
-	"github.com/pushfleet/pushfleet/pushd/inbox"
-	"github.com/pushfleet/pushfleet/pushd/jobs"
+	"github.com/pushfleet/pushfleet/pushd/broker/jobs"
+	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
+	"github.com/pushfleet/pushfleet/pushd/memory/handover"
+	"github.com/pushfleet/pushfleet/pushd/store/inbox"
 )
 
 // inboxRoom is where loops and publishers find the inbox, which comes and goes with the

@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/pushfleet/pushfleet/internal/daemon"
-	"github.com/pushfleet/pushfleet/pushd/config"
-	"github.com/pushfleet/pushfleet/pushd/reactor"
+	"github.com/pushfleet/pushfleet/pushd/control/config"
+	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 )
 
 // listeners are those of the configuration.

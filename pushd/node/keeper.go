@@ -13,7 +13,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/keeper/member"
 	"github.com/pushfleet/pushfleet/keeper/store"
-	"github.com/pushfleet/pushfleet/pushd/follow"
+	"github.com/pushfleet/pushfleet/pushd/cluster/follow"
 )
 
 // memberID names the member inside. It is not the node's name, which may

@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/pushd/figures"
-	"github.com/pushfleet/pushfleet/pushd/reactor"
-	"github.com/pushfleet/pushfleet/pushd/session"
+	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session"
+	"github.com/pushfleet/pushfleet/pushd/observe/figures"
 )
 
 // startLoops makes all loops before it runs any: with descriptor tables of

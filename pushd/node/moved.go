@@ -3,7 +3,7 @@ package node
 import (
 	"context"
 
-	"github.com/pushfleet/pushfleet/pushd/router"
+	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 )
 
 // rings is the register as the fleet room uses it for users who come from another node.

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/pushfleet/pushfleet/pushd/reactor"
+	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 )
 
 // Trouble on demand, to see that probes and pushctl why find it. Only builds

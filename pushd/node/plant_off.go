@@ -2,7 +2,7 @@
 
 package node
 
-import "github.com/pushfleet/pushfleet/pushd/reactor"
+import "github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 
 // plant is where builds for tests make trouble, see plant.go; this one makes
 // none.

@@ -17,9 +17,9 @@ import (
 	"github.com/pushfleet/pushfleet/internal/daemon"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/tlsfile"
-	"github.com/pushfleet/pushfleet/pushd/access"
-	"github.com/pushfleet/pushfleet/pushd/admin"
-	"github.com/pushfleet/pushfleet/pushd/publish"
+	"github.com/pushfleet/pushfleet/pushd/broker/publish"
+	"github.com/pushfleet/pushfleet/pushd/control/access"
+	"github.com/pushfleet/pushfleet/pushd/control/admin"
 )
 
 // private is the side that clients do not see: server API, admin, metrics.

@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/pushd/reactor"
-	"github.com/pushfleet/pushfleet/pushd/selfprobe"
+	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
+	"github.com/pushfleet/pushfleet/pushd/observe/selfprobe"
 )
 
 // SelfProbe returns a probe for a watchdog; call it before Start, once.

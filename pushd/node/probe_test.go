@@ -18,9 +18,9 @@ import (
 	"github.com/pushfleet/pushfleet/internal/daemon"
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/tlsfile/tlstest"
-	"github.com/pushfleet/pushfleet/pushd/config"
-	"github.com/pushfleet/pushfleet/pushd/reactor"
-	"github.com/pushfleet/pushfleet/pushd/selfprobe"
+	"github.com/pushfleet/pushfleet/pushd/control/config"
+	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
+	"github.com/pushfleet/pushfleet/pushd/observe/selfprobe"
 )
 
 // probed is a node with its probe, on loopback.

@@ -9,7 +9,7 @@ import (
 	"os/exec"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/pushd/handover"
+	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 )
 
 // Restart has the process stop and start anew, if the program that is installed accepts the

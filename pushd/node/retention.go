@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
-	"github.com/pushfleet/pushfleet/pushd/inbox"
+	"github.com/pushfleet/pushfleet/pushd/store/inbox"
 )
 
 const (

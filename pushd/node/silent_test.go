@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushfleet/pushfleet/pushd/config"
+	"github.com/pushfleet/pushfleet/pushd/control/config"
 )
 
 // TestALateLoopIsNamedAndHarmless has a loop answer after those who asked gave

@@ -8,10 +8,10 @@ import (
 	"github.com/pushfleet/pushfleet/internal/build"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/redact"
-	"github.com/pushfleet/pushfleet/pushd/conns"
-	"github.com/pushfleet/pushfleet/pushd/figures"
-	"github.com/pushfleet/pushfleet/pushd/reactor"
-	"github.com/pushfleet/pushfleet/pushd/stats"
+	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
+	"github.com/pushfleet/pushfleet/pushd/observe/conns"
+	"github.com/pushfleet/pushfleet/pushd/observe/figures"
+	"github.com/pushfleet/pushfleet/pushd/observe/stats"
 )
 
 // tell fills in what the node knows of itself.

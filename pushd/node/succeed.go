@@ -13,12 +13,12 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/pushfleet/pushfleet/pushd/config"
-	"github.com/pushfleet/pushfleet/pushd/figures"
-	"github.com/pushfleet/pushfleet/pushd/handover"
-	"github.com/pushfleet/pushfleet/pushd/reactor"
-	"github.com/pushfleet/pushfleet/pushd/session"
-	"github.com/pushfleet/pushfleet/pushd/slab"
+	"github.com/pushfleet/pushfleet/pushd/control/config"
+	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session"
+	"github.com/pushfleet/pushfleet/pushd/memory/handover"
+	"github.com/pushfleet/pushfleet/pushd/memory/slab"
+	"github.com/pushfleet/pushfleet/pushd/observe/figures"
 )
 
 // heir is what a node has of its predecessor while it takes over.

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/pushfleet/pushfleet/pushd/admin"
-	"github.com/pushfleet/pushfleet/pushd/tap"
+	"github.com/pushfleet/pushfleet/pushd/control/admin"
+	"github.com/pushfleet/pushfleet/pushd/observe/tap"
 )
 
 // mirror is the node's tap as its API serves it.

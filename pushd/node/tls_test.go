@@ -24,7 +24,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/testnode"
 	"github.com/pushfleet/pushfleet/internal/tlsfile"
 	"github.com/pushfleet/pushfleet/internal/tlsfile/tlstest"
-	"github.com/pushfleet/pushfleet/pushd/config"
+	"github.com/pushfleet/pushfleet/pushd/control/config"
 )
 
 // startTLS runs a node whose clients speak TLS, and returns what they trust.

@@ -15,10 +15,10 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/pushd/handover"
-	"github.com/pushfleet/pushfleet/pushd/router"
-	"github.com/pushfleet/pushfleet/pushd/slab"
-	"github.com/pushfleet/pushfleet/pushd/tap"
+	"github.com/pushfleet/pushfleet/pushd/gateway/router"
+	"github.com/pushfleet/pushfleet/pushd/memory/handover"
+	"github.com/pushfleet/pushfleet/pushd/memory/slab"
+	"github.com/pushfleet/pushfleet/pushd/observe/tap"
 )
 
 // Patience with a successor.

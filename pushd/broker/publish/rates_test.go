@@ -1,0 +1,48 @@
+package publish
+
+import (
+	"errors"
+	"math"
+	"testing"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/memory/handover"
+)
+
+func TestRatesCountDropsAndContinueAcrossUpgrade(t *testing.T) {
+	now := int64(time.Second)
+	old, next := newRig(t), newRig(t)
+	old.Clock = func() int64 { return now }
+	next.Clock = old.Clock
+	old.Rates()
+	for range 100 {
+		now += int64(time.Second)
+		old.count(&Counts{Published: 50})
+		for _, reason := range []push.DropReason{push.DropUnreachable, push.DropStore, push.DropDuplicate} {
+			old.EndPassed(0, reason)
+		}
+		old.Rates()
+	}
+	check := func(r *rig) {
+		t.Helper()
+		if published, dropped := r.Rates(); math.Abs(published[1]-50) > 1 || math.Abs(dropped[1]-2) > 0.1 {
+			t.Errorf("published %v, dropped %v; want 50 and 2 over 10 s", published, dropped)
+		}
+	}
+	check(old)
+	a, b, err := handover.Pair()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer a.Close()
+	defer b.Close()
+	if err := errors.Join(old.HandOver(a), a.Flush()); err != nil {
+		t.Fatal(err)
+	}
+	kind, record, err := b.Next()
+	if err := errors.Join(err, next.TakeOver(kind, record)); err != nil {
+		t.Fatal(err)
+	}
+	check(next)
+}

@@ -1,0 +1,175 @@
+package publish
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushd/broker/receipt"
+	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
+	"github.com/pushfleet/pushfleet/pushd/gateway/router"
+	"github.com/pushfleet/pushfleet/pushd/memory/slab"
+	"github.com/pushfleet/pushfleet/pushd/store/inbox"
+)
+
+// Inbox keeps stored messages; see package inbox. Its methods must not wait.
+type Inbox interface {
+	Keeps() bool // stored messages are, on this node or another
+	Write(*inbox.Write) bool
+	Patience() time.Duration // with a message until it is stored
+	// Follows are the groups that a user follows. What has a context may wait.
+	Follows(user string) []string
+	Look(context.Context, inbox.Ask) (*inbox.Batch, error)
+	Follow(ctx context.Context, user, group string, in bool) ([]string, error)
+	Survey(ctx context.Context, n int) (*pushdapi.Inboxes, error)
+}
+
+// storeSlack is how much longer than its patience the inbox may take to say no.
+const storeSlack = 500 * time.Millisecond
+
+// stores tells that a message goes to the inboxes of its users or its group. They get it
+// from there.
+func (p *Publisher) stores(s *Send) bool {
+	return s.Class == push.ClassStored && p.Inbox != nil && (s.User.given() || len(s.Users) > 0 || s.Group.given()) && p.Inbox.Keeps()
+}
+
+// store leaves a message in the inbox of a user, or of its group if that is nil. It waits
+// while too many are on their way, like post.
+func (b *batch) store(s *Send, user *Text) {
+	if b.mirrors() {
+		b.mirror(s, user)
+	}
+	b.tally.Published++
+	n := s.tailLen(user)
+	if cap(b.scratch) < n {
+		b.scratch = make([]byte, 0, 2*n)
+	}
+	b.scratch = s.appendTail(b.scratch[:0], user)
+	w := inbox.Write{Group: user == nil, To: s.Group.Val, ID: s.ID.Val, Data: b.scratch, Ticket: b.receipt.ID()}
+	if user != nil {
+		w.To = user.Val
+		if t := b.p.trace.Load(); t != nil {
+			(*t)(user.Val, s, HopToStore, router.Routed, push.DropNone)
+		}
+	}
+	if s.TTL > 0 {
+		w.Until = time.Now().Add(s.TTL).UnixMilli()
+	}
+	b.receipt.Expect(1)
+	var until time.Time
+	for pause := time.Duration(0); !b.p.Inbox.Write(&w); {
+		if until.IsZero() {
+			until = time.Now().Add(b.p.Inbox.Patience())
+		}
+		if !time.Now().Before(until) || b.p.draining.Load() || b.p.holdOverdue() {
+			b.tally.Dropped[push.DropStore]++
+			b.receipt.Settle(push.DropStore, 1)
+			return
+		}
+		pause = min(2*pause+pauseMin, pauseMax)
+		b.p.rest(pause)
+	}
+}
+
+// rest gives the place of a publisher away for a while.
+func (p *Publisher) rest(pause time.Duration) {
+	p.posting.Add(1)
+	p.release()
+	time.Sleep(pause)
+	p.slots <- struct{}{} // not acquire: a Hold waits for this batch
+	p.posting.Add(-1)
+}
+
+// Stored tells who has published what became of a message for an inbox.
+func (p *Publisher) Stored(ticket uint32, o inbox.Outcome) {
+	became := push.DropReason(receipt.Stored)
+	switch {
+	case o.Err != nil:
+		became = push.DropStore
+	case o.Duplicate:
+		became = push.DropDuplicate
+	}
+	if became < push.DropReasonCount {
+		c := Counts{}
+		c.Dropped[became] = 1
+		p.count(&c)
+	}
+	p.Receipts.Place(ticket, o.Seq)
+	p.Receipts.Settle(ticket, became, 1)
+}
+
+// arrival brings what was stored to whom it is for.
+type arrival struct {
+	sync.Mutex // of a Hold, too
+	to         []push.Handle
+	dropped    bool // a message was not handed over; a later one would move positions past it
+}
+
+// Arrived leaves a stored message with the connections of its user or group. It waits
+// for loops that are busy. All nodes do that for groups, so nobody need know where members
+// are.
+func (p *Publisher) Arrived(m *inbox.Message) {
+	a := &p.arrival
+	a.Lock()
+	defer a.Unlock()
+	if p.moved.Load() || a.dropped {
+		return
+	}
+	if m.Group {
+		idx, on := p.Router.GroupLookup(m.To)
+		loops := 0
+		for loop := range p.Loops.Count() {
+			if on.Has(loop) {
+				loops++
+			}
+		}
+		msg := p.arrivedMessage(m, slab.Origin{Seq: m.Seq}, loops)
+		for loop := range p.Loops.Count() {
+			if on.Has(loop) {
+				p.hand(loop, reactor.StoredGroup(idx, msg, m.Seq))
+			}
+		}
+		return
+	}
+	a.to = p.Router.Find(m.To, a.to[:0])
+	if t := p.trace.Load(); t != nil && len(a.to) > 0 {
+		var s Send
+		_ = ParseSend(append([]byte{'{'}, m.Data...), &s) // else it is shown without its id
+		(*t)(m.To, &s, HopFromStore, router.Routed, push.DropNone)
+	}
+	msg := p.arrivedMessage(m, slab.Origin{Seq: m.Seq, User: inbox.Hash(m.To)}, len(a.to))
+	for _, h := range a.to {
+		p.hand(h.Loop(), reactor.Stored(h, msg, m.Seq))
+	}
+}
+
+// arrivedMessage makes one with n references; 0 if there is no memory or no need. Without
+// it connections read it when there is memory.
+func (p *Publisher) arrivedMessage(m *inbox.Message, o slab.Origin, n int) slab.Ref {
+	if n == 0 {
+		return 0
+	}
+	msg, ok := p.Messages.NewStored(m.Data, p.Clock(), o)
+	if !ok {
+		return 0
+	}
+	p.Messages.Retain(msg, int32(n-1))
+	return msg
+}
+
+// hand gives a loop an item, however long that takes, unless the node drains.
+func (p *Publisher) hand(loop int, it reactor.Item) {
+	one := [...]reactor.Item{it}
+	for pause := time.Duration(0); p.Loops.Post(loop, one[:]) == 0; time.Sleep(pause) {
+		if p.draining.Load() {
+			p.arrival.dropped = true
+			if it.Msg != 0 {
+				p.Messages.Release(it.Msg)
+			}
+			return
+		}
+		pause = min(2*pause+pauseMin, pauseMax)
+	}
+}

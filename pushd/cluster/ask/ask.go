@@ -1,0 +1,181 @@
+// Package ask puts a question to all other nodes and gathers their answers, and
+// answers theirs. It does not know what is asked.
+package ask
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
+)
+
+// Bounds of questions.
+const (
+	patience   = time.Second // for the answers of all
+	answersMax = 8           // of this node at a time; others wait
+	waitingMax = 1024        // beyond, the node is one that does not answer
+	sizeMax    = 4 << 20     // bytes of an answer
+)
+
+// Asker is one node. Its methods may be called from any goroutine.
+type Asker struct {
+	node   string
+	answer func(ctx context.Context, question string) []byte
+
+	mu    sync.Mutex
+	e     *engine.Engine // nil while there is nobody to ask
+	conns map[string]conn
+}
+
+type conn struct {
+	*nats.Conn
+	to  keeperapi.Peer
+	tag uint16
+}
+
+// New returns the asker of a node. answer is what the node says by itself; nil is
+// nothing.
+func New(node string, answer func(ctx context.Context, question string) []byte) *Asker {
+	return &Asker{node: node, answer: answer, conns: map[string]conn{}}
+}
+
+func subject(node string) string { return "push.q." + strings.ReplaceAll(node, ".", "%2E") }
+
+// Join asks and answers through an engine until end is called.
+func (a *Asker) Join(e *engine.Engine) (end func(), err error) {
+	local, err := e.Local()
+	if err != nil {
+		return nil, err
+	}
+	questions := make(chan *nats.Msg, waitingMax)
+	if _, err := local.ChanSubscribe(subject(a.node), questions); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	var workers sync.WaitGroup
+	for range answersMax {
+		workers.Go(func() { // ended by end
+			for {
+				select {
+				case <-ctx.Done():
+					return
+				case m := <-questions:
+					if !foreign(m, e.Tag()) {
+						a.reply(ctx, local, m)
+					}
+				}
+			}
+		})
+	}
+	a.mu.Lock()
+	a.e = e
+	a.mu.Unlock()
+	return func() {
+		a.mu.Lock()
+		a.e, a.conns = nil, map[string]conn{} // the engine closes them
+		a.mu.Unlock()
+		cancel()
+		workers.Wait()
+		local.Close()
+	}, nil
+}
+
+func (a *Asker) reply(ctx context.Context, c *nats.Conn, m *nats.Msg) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	if text := a.answer(ctx, string(m.Data)); text != nil && len(text) <= sizeMax {
+		_ = respond(c, m, text) // the asking node reports this one as silent
+	}
+}
+
+// Ask returns the answers of all other nodes, by name, and the names of those that
+// have not answered within a second.
+func (a *Asker) Ask(ctx context.Context, question string) (answers map[string][]byte, silent []string) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	answers = map[string][]byte{}
+	var mu sync.Mutex
+	var all sync.WaitGroup
+	for name, c := range a.others() {
+		all.Go(func() {
+			text, err := c.ask(ctx, question)
+			mu.Lock()
+			defer mu.Unlock()
+			if err != nil {
+				silent = append(silent, name)
+				return
+			}
+			answers[name] = text
+		})
+	}
+	all.Wait()
+	slices.Sort(silent)
+	return answers, silent
+}
+
+// AskOne returns the answer of one node, nil if it has none within a second.
+func (a *Asker) AskOne(ctx context.Context, node, question string) []byte {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	text, _ := a.others()[node].ask(ctx, question)
+	return text
+}
+
+// others are connections to all of them; nil is one that cannot be.
+func (a *Asker) others() map[string]conn {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.e == nil {
+		return nil
+	}
+	peers, _ := a.e.Peers()
+	now := make(map[string]conn, len(peers))
+	for _, p := range peers {
+		c, known := a.conns[p.ID]
+		if !known || c.to != p {
+			dialled, err := a.e.Dial(p)
+			if err != nil { // it is closing
+				dialled = nil
+			}
+			if c.Conn != nil {
+				c.Close()
+			}
+			c = conn{Conn: dialled, to: p}
+		}
+		c.tag = a.e.Tag()
+		now[p.ID] = c
+	}
+	for name, c := range a.conns {
+		if _, stays := now[name]; !stays && c.Conn != nil {
+			c.Close()
+		}
+	}
+	a.conns = now
+	return maps.Clone(now)
+}
+
+func (c conn) ask(ctx context.Context, question string) ([]byte, error) {
+	if c.Conn == nil {
+		return nil, nats.ErrConnectionClosed
+	}
+	changed := c.StatusChanged(nats.CONNECTED, nats.CLOSED)
+	defer c.RemoveStatusListener(changed)
+	for !c.IsConnected() {
+		select {
+		case <-changed:
+			if c.IsClosed() {
+				return nil, nats.ErrConnectionClosed
+			}
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	return request(ctx, c.Conn, subject(c.to.ID), question, c.tag)
+}

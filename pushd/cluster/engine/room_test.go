@@ -1,0 +1,127 @@
+package engine_test
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
+	"golang.org/x/sys/unix"
+
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
+)
+
+// TestDiskThatWasFull has a node store again without a restart once there is room, alone
+// and as one of three.
+func TestDiskThatWasFull(t *testing.T) {
+	for name, copies := range map[string]int{"alone": 1, "of three": 3} {
+		t.Run(name, func(t *testing.T) {
+			var peers []keeperapi.Peer
+			for _, id := range []string{"a", "b", "c"}[:copies] {
+				p := keeperapi.Peer{ID: id}
+				if copies > 1 {
+					p.Copies = freeAddress(t)
+				}
+				peers = append(peers, p)
+			}
+			dir := smallDisk(t)
+			told := make(lines, 10_000)
+			says := func(text string) func() bool {
+				return func() bool {
+					for len(told) > 0 {
+						if strings.Contains(<-told, text) {
+							return true
+						}
+					}
+					return false
+				}
+			}
+			var at *engine.Engine
+			for i, p := range peers {
+				cfg := engine.Config{Node: p.ID, Listen: "127.0.0.1:0", Secret: []byte("secret"), Peers: slices.Concat(peers[:i:i], peers[i+1:]),
+					Store: &engine.Store{Dir: t.TempDir(), Max: 1 << 30, Copies: p.Copies, Sync: time.Second}}
+				if i == 0 {
+					cfg.Store.Dir, cfg.Log = filepath.Join(dir, "inbox"), slog.New(slog.NewTextHandler(told, nil))
+				}
+				if e := open(t, cfg); i == 0 {
+					at = e
+				}
+			}
+			js, err := jetstream.New(conn(t, at.Store))
+			if err != nil {
+				t.Fatal(err)
+			}
+			until(t, "there is a stream", func() bool {
+				_, err := js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "S", Subjects: []string{"s"}, Replicas: copies, MaxBytes: 16 << 20})
+				return err == nil
+			})
+			write := func() bool {
+				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+				defer cancel()
+				_, err := js.Publish(ctx, "s", make([]byte, 64<<10))
+				return err == nil
+			}
+			until(t, "a message is stored", write)
+
+			ballast := filepath.Join(dir, "ballast")
+			if err := os.WriteFile(ballast, make([]byte, 1<<30), 0o600); err == nil {
+				t.Fatal("the disk is not full")
+			}
+			full := says("keeps no stored messages while its disk is full")
+			until(t, "this node says that its disk is full", func() bool { write(); return full() })
+			if err := os.Remove(ballast); err != nil {
+				t.Fatal(err)
+			}
+			until(t, "this node says that it goes on", says("keeps stored messages again"))
+			until(t, "a message is stored", write)
+			until(t, "this node has all of them", func() bool {
+				s, err := js.Stream(t.Context(), "S")
+				if err != nil {
+					return false
+				}
+				i := s.CachedInfo()
+				return i.State.NumDeleted == 0 && (i.Cluster == nil || !slices.ContainsFunc(i.Cluster.Replicas, func(r *jetstream.PeerInfo) bool { return !r.Current }))
+			})
+		})
+	}
+}
+
+func smallDisk(t *testing.T) string {
+	t.Helper()
+	dir := t.TempDir()
+	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, "size=80m"); err != nil {
+		t.Skip("a file system of its own cannot be mounted here: ", err)
+	}
+	t.Cleanup(func() { // engines are closed by then
+		if err := unix.Unmount(dir, 0); err != nil {
+			t.Error(err)
+		}
+	})
+	return dir
+}
+
+func freeAddress(t *testing.T) string {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	l.Close()
+	return l.Addr().String()
+}
+
+func until(t *testing.T, what string, ok func() bool) {
+	t.Helper()
+	for end := time.Now().Add(patience); !ok(); <-time.After(10 * time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatal("never: ", what)
+		}
+	}
+}

@@ -1,0 +1,318 @@
+package fleet
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/broker/publish"
+	"github.com/pushfleet/pushfleet/pushd/broker/receipt"
+	"github.com/pushfleet/pushfleet/pushd/gateway/router"
+	"github.com/pushfleet/pushfleet/pushd/memory/handover"
+	"github.com/pushfleet/pushfleet/pushd/memory/slab"
+)
+
+// TestClientsThatMove has real registers and links, whose delays differ a thousandfold. Three clients of
+// one user leave at any frame and come back anywhere, while all nodes publish and one after the other is
+// replaced. From its hello on each client gets each message once and in the order of its node. With rings
+// that are large enough there is no gap; with small ones none is missing without one.
+func TestClientsThatMove(t *testing.T) {
+	for seed := range seeds(40) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := &world{t: t, rand: rand.New(rand.NewPCG(seed, 1)), ring: []int{1000, 8}[seed%2]}
+				w.run()
+			})
+		})
+	}
+}
+
+type world struct {
+	t     *testing.T
+	ring  int
+	nodes []*modelNode // that live
+	all   []*modelNode
+	conns uint32
+
+	mu   sync.Mutex
+	rand *rand.Rand
+}
+
+func (w *world) draw(n int) int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.rand.IntN(n)
+}
+
+func (w *world) run() {
+	for range 4 {
+		w.start()
+	}
+	clients := []*modelClient{{w: w}, {w: w}, {w: w}}
+	for step := range 1200 {
+		c := clients[w.draw(min(len(clients), 1+step/100))]
+		switch n := w.draw(10); {
+		case step%300 == 299:
+			w.replace(clients)
+		case n < 3:
+			w.nodes[w.draw(len(w.nodes))].publish()
+		case c.on == nil && n < 7:
+			c.come(w.nodes[w.draw(len(w.nodes))])
+		case n == 9:
+			c.leave()
+		default:
+			c.read(w.draw(12))
+		}
+		time.Sleep(time.Duration(w.draw(20)) * time.Millisecond)
+		synctest.Wait()
+	}
+	for _, c := range clients {
+		c.finish()
+	}
+	for _, n := range w.nodes {
+		n.leave()
+	}
+	for _, n := range w.all {
+		if n.Router.Close(); n.msgs.Bytes() != 0 {
+			w.t.Errorf("%d bytes of messages are left", n.msgs.Bytes())
+		}
+		n.msgs.Close()
+	}
+	time.Sleep(time.Second) // for frames under way
+}
+
+// replace stops a node, while the others publish, and starts a new one.
+func (w *world) replace(clients []*modelClient) {
+	old := w.nodes[w.draw(len(w.nodes))]
+	w.nodes = slices.DeleteFunc(w.nodes, func(n *modelNode) bool { return n == old })
+	for _, c := range clients {
+		if c.on == old {
+			c.leave()
+		}
+	}
+	var work sync.WaitGroup
+	work.Go(func() { old.fleet.HandOn(w.t.Context(), old.Gone) })
+	for range 10 {
+		w.nodes[w.draw(len(w.nodes))].publish()
+		time.Sleep(time.Duration(w.draw(100)) * time.Millisecond)
+	}
+	work.Wait()
+	time.Sleep(2 * time.Second) // for those who ask it
+	old.leave()
+	w.start()
+}
+
+type modelNode struct {
+	*router.Router
+	w     *world
+	id    int
+	fleet *Fleet
+	msgs  *slab.Messages
+	stop  chan struct{}
+	sent  int
+}
+
+func (w *world) start() {
+	n, knobs, began := &modelNode{w: w, id: len(w.all), stop: make(chan struct{})}, knob.NewRegistry(), time.Now()
+	n.fleet = New(modelLocal{n}, NewKnobs(knobs))
+	n.msgs, _ = slab.NewMessages(64<<20, func() int64 { return 64 << 20 })
+	n.Router, _ = router.New(router.Config{UsersMax: 1, Messages: n.msgs, Knobs: router.NewKnobs(knobs), Epoch: fmt.Sprint(n.id),
+		Clock: func() uint32 { return uint32(time.Since(began).Milliseconds()) },
+		Came:  func(_ bool, name []byte) { n.fleet.Came(publish.Address{Name: name}) }})
+	if _, err := knobs.Set("replay.messages_max", fmt.Sprint(w.ring), "test", ""); err != nil {
+		w.t.Fatal(err)
+	}
+	n.fleet.SetRings(n)
+	go n.fleet.Run(n.stop)
+	w.nodes, w.all = append(w.nodes, n), append(w.all, n)
+	for _, from := range w.nodes {
+		var peers []Peer
+		for _, to := range w.nodes {
+			if to != from {
+				peers = append(peers, w.way(from, to))
+			}
+		}
+		_ = from.fleet.SetPeers(w.t.Context(), peers)
+	}
+	time.Sleep(time.Second)
+}
+
+func (w *world) way(from, to *modelNode) Peer {
+	delay, last := 100*time.Microsecond<<w.draw(11), time.Now()
+	send := func(frame []byte) error {
+		frame = slices.Clone(frame)
+		wait := max(delay, time.Until(last)+1)
+		last = time.Now().Add(wait)
+		time.AfterFunc(wait, func() { to.fleet.Receive(fmt.Sprint(from.id), frame) })
+		return nil
+	}
+	return Peer{Name: fmt.Sprint(to.id), Dial: func() (func([]byte) error, func(), error) { return send, func() {}, nil }}
+}
+
+func (n *modelNode) leave() {
+	close(n.stop)
+	_ = n.fleet.SetPeers(n.w.t.Context(), nil)
+}
+
+func (n *modelNode) Settle(context.Context) {}
+
+func (n *modelNode) publish() {
+	n.sent++
+	var body handover.Enc
+	body.Text(16, "u")
+	body.Text(22, fmt.Sprint("<", n.id, n.sent))
+	n.fleet.Pass([]publish.Passed{{To: publish.Address{Name: []byte("u")}, Body: body, Here: n.route(body)}})
+}
+
+func (n *modelNode) route(body []byte) router.Outcome {
+	text := body[bytes.LastIndexByte(body, '<')+1:]
+	msg, tail, _ := n.msgs.New(len(text), slab.Meta{})
+	defer n.msgs.Release(msg)
+	copy(tail, text)
+	_, _, o := n.Route([]byte("u"), msg, hashOf(publish.Address{Name: text}), nil)
+	return o
+}
+
+type modelLocal struct{ n *modelNode }
+
+func (l modelLocal) Knows(a publish.Address) bool        { return l.n.Knows(a.Name) }
+func (l modelLocal) Relay() Relay                        { return modelRelay(l) }
+func (modelLocal) Count(uint32, push.DropReason, uint32) {}
+func (modelLocal) End(uint32, push.DropReason)           {}
+
+type modelRelay modelLocal
+
+func (modelRelay) Begin() bool { return true }
+func (modelRelay) End()        {}
+func (r modelRelay) Deliver(bodies [][]byte, then func(*receipt.Counts)) (found []router.Outcome) {
+	for _, body := range bodies {
+		found = append(found, r.n.route(body))
+	}
+	then(&receipt.Counts{})
+	return found
+}
+
+// modelClient is a client and its connection.
+type modelClient struct {
+	w     *world
+	epoch string
+	pos   uint32
+	had   map[int]int // by node, the last message
+	may   map[int]int // and the last that may be missing
+
+	on     *modelNode
+	h      push.Handle
+	link   router.Link
+	ready  chan func() // nil once it is greeted
+	frames []modelFrame
+	at     uint32 // of the last of them
+}
+
+type modelFrame struct {
+	pos  uint32
+	text string
+}
+
+func (c *modelClient) come(n *modelNode) {
+	c.w.conns++
+	q, ready := &router.Resume{Ask: c.epoch != "", Epoch: c.epoch == fmt.Sprint(n.id), After: c.pos}, make(chan func(), 1)
+	c.on, c.h, c.ready = n, push.Handle(c.w.conns), ready
+	c.link, _ = n.Login("u", c.h, 0, q)
+	greet := func() {
+		frames := n.frames(q.From(), q.Gap, q.Messages)
+		ready <- func() { c.frames, c.at = frames, q.Pos }
+	}
+	back := func(r *router.Recall, m *router.Moved) { n.Back(r, m, q); greet() }
+	r := router.Recall{User: "u", Epoch: c.epoch, After: c.pos, Came: q.Pos}
+	if !q.Ask || q.Epoch {
+		if !n.fleet.Announce([]string{"u"}, nil, func(bool) { greet() }) {
+			greet()
+		}
+	} else if n.Has(&r) || !n.fleet.Recall(r, back) {
+		back(&r, nil)
+	}
+}
+
+func (n *modelNode) frames(from uint32, gap bool, all []router.Replay) []modelFrame {
+	frames := []modelFrame{{from, map[bool]string{true: "gap"}[gap]}}
+	for _, m := range all {
+		frames = append(frames, modelFrame{m.Pos, string(n.msgs.Tail(m.Msg))})
+		n.msgs.Release(m.Msg)
+	}
+	return frames
+}
+
+func (c *modelClient) leave() {
+	if c.on != nil {
+		c.on.Drop(c.h, c.link)
+	}
+	c.on, c.frames = nil, nil
+}
+
+// read takes up to n frames.
+func (c *modelClient) read(n int) {
+	if len(c.ready) > 0 {
+		(<-c.ready)()
+		c.ready = nil
+	}
+	if c.on == nil || c.ready != nil {
+		return
+	}
+	missed, gap := c.on.Missed(c.h, c.link, c.at, c.at+1<<20)
+	c.frames = append(c.frames, c.on.frames(c.at, gap, missed)...)
+	c.at = c.frames[len(c.frames)-1].pos
+	for ; n > 0 && len(c.frames) > 0; n-- {
+		c.take(c.frames[0])
+		c.frames = c.frames[1:]
+	}
+}
+
+func (c *modelClient) take(f modelFrame) {
+	if c.had == nil {
+		c.had, c.may = map[int]int{}, map[int]int{}
+	}
+	if f.text == "gap" || c.epoch == "" {
+		for _, n := range c.w.all {
+			c.may[n.id] = n.sent
+		}
+	}
+	var from, n int
+	if _, err := fmt.Sscan(f.text, &from, &n); err == nil {
+		if n <= c.had[from] || n > max(c.had[from], c.may[from])+1 {
+			c.w.t.Errorf("message %d of node %d comes after %d", n, from, c.had[from])
+		}
+		c.had[from] = n
+	} else if f.text == "gap" && c.w.ring > 100 {
+		c.w.t.Errorf("a gap behind %s-%d on node %d", c.epoch, c.pos, c.on.id)
+	}
+	c.epoch, c.pos = fmt.Sprint(c.on.id), f.pos
+}
+
+func (c *modelClient) finish() {
+	if c.on == nil {
+		c.come(c.w.nodes[0])
+	}
+	time.Sleep(5 * time.Second)
+	c.read(1 << 20)
+	for _, n := range c.w.all {
+		if max(c.had[n.id], c.may[n.id]) != n.sent {
+			c.w.t.Errorf("of node %d it has %d of %d", n.id, c.had[n.id], n.sent)
+		}
+	}
+}
+
+// seeds is how many seeds to try: fewer with -short, as under the race detector.
+func seeds(all uint64) uint64 {
+	if testing.Short() {
+		return 4
+	}
+	return all
+}

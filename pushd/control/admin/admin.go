@@ -1,0 +1,107 @@
+// Package admin serves what an operator asks a node: the state of all and of
+// one connection, knobs, traces, profiles and /metrics. It only serves; the
+// node knows.
+package admin
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+
+	"github.com/VictoriaMetrics/metrics"
+
+	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/prom"
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushd/observe/figures"
+	"github.com/pushfleet/pushfleet/pushd/observe/stats"
+)
+
+// Source is what a node tells. Its methods are called from many goroutines and
+// obey their context. An error that is a *pushdapi.Error with a Status reaches
+// the asker as it is.
+type Source interface {
+	// Sample returns all figures of the node as of now. Totals never go back,
+	// except for the part of a loop that is silent.
+	Sample(ctx context.Context) (*figures.Sample, error)
+	// Top returns the worst connections.
+	Top(ctx context.Context, q stats.Query) (pushdapi.Top, error)
+	// Conn explains one connection, its cause included, or returns conns.ErrNotFound.
+	Conn(ctx context.Context, h push.Handle) (pushdapi.Conn, error)
+	// Kick closes one connection or returns conns.ErrNotFound.
+	Kick(ctx context.Context, h push.Handle, why push.CloseReason) error
+	// Trace calls emit for what happens to a user until ctx is done or emit
+	// returns an error. An event without a word in Event is not shown, it only
+	// tests whether the asker is still there.
+	Trace(ctx context.Context, user string, emit func(pushdapi.TraceEvent) error) error
+}
+
+// Config is what an API needs. Source, Figures and Knobs must be there; the rest
+// may be missing, then what it feeds is empty.
+type Config struct {
+	Source  Source
+	Figures *figures.Taker // to write samples as /metrics
+	Knobs   *knob.Registry
+	Closed  *stats.Closed
+	Version pushdapi.Version
+	// Ready returns why the node should get no new connections, nil if it
+	// should. It is called often and must not wait.
+	Ready func() error
+	// VetKnob returns why a knob must not get a value on this node alone; it may be nil.
+	VetKnob func(name, value string) error
+	Log     *slog.Logger
+	// Keeper writes the metrics of a keeper inside; nil for none.
+	Keeper func(*prom.Page)
+	// Recorder is the memory of the node; nil for none.
+	Recorder Recorder
+	// Tap mirrors the traffic; nil for none.
+	Tap Tap
+	// Watcher watches connections; nil for none.
+	Watcher Watcher
+	// Upgrade hands the node over to a new program; nil if it cannot. tell hears of
+	// each step.
+	Upgrade func(tell func(step string)) (pushdapi.UpgradeStep, error)
+	// Restart has the node stop and start anew, or with dry says whether it could.
+	Restart func(ctx context.Context, dry bool) error
+	// Drainer sends clients to other nodes.
+	Drainer Drainer
+	// Limits bound the work; the zero value is the defaults.
+	Limits Knobs
+}
+
+// API answers an operator. Safe for concurrent use.
+type API struct {
+	c        Config
+	requests *metrics.Set // pushd_admin_requests_total and nothing else
+	work     limiter
+	traces   limiter
+	watches  limiter
+
+	profiling sync.Mutex // held while a profile is timed
+	waits     waits
+	floor     prom.Floor
+}
+
+// New makes an API over c. It panics without Source or Knobs.
+func New(c Config) *API {
+	if c.Source == nil || c.Knobs == nil {
+		panic("admin: Source and Knobs are needed")
+	}
+	if c.Log == nil {
+		c.Log = slog.New(slog.DiscardHandler)
+	}
+	if c.Ready == nil {
+		c.Ready = func() error { return nil }
+	}
+	if c.Limits == (Knobs{}) {
+		c.Limits = NewKnobs(knob.NewRegistry())
+	}
+	a := &API{c: c, requests: metrics.NewSet(),
+		work: limiter{max: c.Limits.Concurrency}, traces: limiter{max: c.Limits.Traces}, watches: limiter{max: c.Limits.Watches}}
+	for _, result := range results {
+		a.requests.NewCounter(requestsName(result))
+	}
+	a.waits.obey(c.Knobs, &a.c.Limits)
+	return a
+}

@@ -1,0 +1,137 @@
+package config
+
+import (
+	"fmt"
+	"log/slog"
+	"net/netip"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/settings"
+	"github.com/pushfleet/pushfleet/pushd/cluster/dispatch"
+	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
+)
+
+const (
+	loopsMax     = 256             // push.LoopMax + 1, the loop part of a handle
+	leewayMax    = 5 * time.Minute // more would make exp meaningless
+	publicAdvice = "set --auth jwt with a key (pushd --help), or listen on 127.0.0.1 behind a proxy that lets only the right people in"
+)
+
+// Check returns everything that is wrong with the configuration. It reads the
+// files of keys, so that a bad key is found before the first client. Knob names
+// and values are checked by CheckKnobs, which needs the registry.
+func (c *Config) Check(readFile func(string) ([]byte, error)) settings.Problems {
+	return c.Collect(func(add settings.Adder) {
+		ports := settings.NewPorts(add)
+		c.checkAddresses(add, ports)
+		c.checkTLS(add, readFile)
+		c.checkAPI(add, ports, readFile)
+		c.checkKeeper(add, ports, readFile)
+		c.checkFleet(add, ports)
+		c.checkEvents(add, readFile)
+		c.checkNode(add)
+		if _, err := c.Verifier(readFile, nil); err != nil {
+			for line := range strings.SplitSeq(err.Error(), "\n") {
+				add("auth.jwt", "%s", line)
+			}
+		}
+	})
+}
+
+func (c *Config) checkAddresses(add settings.Adder, ports *settings.Ports) {
+	if len(c.Listen)+len(c.ListenProxy)+len(c.ListenTLS)+len(c.ListenBoth) == 0 {
+		add("listen", "no client address is left: give --listen 127.0.0.1:7400")
+	}
+	for _, l := range []struct {
+		key  string
+		list []string
+	}{{"listen", c.Listen}, {"listen_proxy", c.ListenProxy}, {"listen_tls", c.ListenTLS}, {"listen_proxy_tls", c.ListenBoth}} {
+		for _, text := range l.list {
+			if a, ok := ports.Take(l.key, text); ok {
+				if err := c.CheckClients(a); err != nil {
+					add(l.key, "%s", err)
+				}
+			}
+		}
+	}
+	for _, text := range c.Advertise {
+		if _, err := dispatch.URL(text); err != nil {
+			add("advertise", "%s", err)
+		}
+	}
+	if len(c.Advertise) > dispatch.URLsMax {
+		add("advertise", "%d addresses: give at most %d", len(c.Advertise), dispatch.URLsMax)
+	}
+	if a, ok := ports.Take("private", c.Private); ok && !a.Addr().IsLoopback() {
+		add("private", "%s can be reached from other machines, and the server API asks nobody who he is: keep it on 127.0.0.1 and reach it by ssh -L or through a proxy that authenticates", c.Private)
+	}
+	if len(c.ListenProxy)+len(c.ListenBoth) > 0 && len(c.ProxyTrusted) == 0 {
+		add("proxy_trusted", "no peer may send a PROXY header, so nobody could connect to listen_proxy and listen_proxy_tls: name the proxy's address")
+	}
+}
+
+// CheckClients refuses a client address that anybody could reach as anybody.
+func (c *Config) CheckClients(a netip.AddrPort) error {
+	if c.Auth != AuthNone || a.Addr().IsLoopback() {
+		return nil
+	}
+	return fmt.Errorf("%s can be reached from other machines while auth is none, so anybody could be any user: %s", a, publicAdvice)
+}
+
+func (c *Config) checkNode(add settings.Adder) {
+	if c.Loops < 0 || c.Loops > loopsMax {
+		add("loops", "%d is outside 0 to %d; 0 is one per core", c.Loops, loopsMax)
+	}
+	settings.CheckName(add, "node_name", c.NodeName)
+	settings.CheckSocket(add, "admin_socket", c.AdminSocket)
+	settings.CheckPath(add, "state_dir", c.StateDir)
+	if c.JWT.Leeway < 0 || c.JWT.Leeway > leewayMax {
+		add("auth.jwt.leeway", "%s is outside 0s to %s", c.JWT.Leeway, leewayMax)
+	}
+}
+
+// Verifier reads the key files and returns what verifies tokens, which tells log
+// of keys that change; nil with auth none.
+func (c *Config) Verifier(readFile func(string) ([]byte, error), log *slog.Logger) (*auth.JWT, error) {
+	if c.Auth != AuthJWT {
+		if j := c.JWT; log != nil && j.Keys+j.HS256SecretFile+j.Ed25519PublicKeyFile+j.RS256PublicKeyFile != "" {
+			log.Warn("there are keys of tokens, but nobody is asked for a token: set --auth jwt")
+		}
+		return nil, nil
+	}
+	return auth.NewJWT(auth.JWTOptions{
+		HS256SecretFile: c.JWT.HS256SecretFile, Ed25519PublicKeyFile: c.JWT.Ed25519PublicKeyFile, RS256PublicKeyFile: c.JWT.RS256PublicKeyFile,
+		Keys: c.JWT.Keys, Saved: filepath.Join(c.StateDir, "token-keys.json"),
+		Audience: c.JWT.Audience, Audiences: c.JWT.Audiences, Claims: c.JWT.Claims, Issuer: c.JWT.Issuer, Leeway: c.JWT.Leeway, Log: log,
+		ReadFile: func(path string) ([]byte, error) {
+			data, err := settings.ReadText(readFile, path)
+			if err != nil {
+				err = fmt.Errorf("key file: %w", err)
+			}
+			return data, err
+		}})
+}
+
+// CheckKnobs returns what the registry would refuse of the start values.
+func (c *Config) CheckKnobs(r *knob.Registry) settings.Problems {
+	_, err := r.Apply(knob.Txn{Set: c.Knobs, Source: "config", DryRun: true})
+	if err == nil {
+		return nil
+	}
+	errs := []error{err}
+	if joined, ok := err.(interface{ Unwrap() []error }); ok {
+		errs = joined.Unwrap()
+	}
+	var p settings.Problems
+	for _, e := range errs {
+		source := "" // a rule over several
+		if k, ok := e.(*knob.Error); ok && k.Knob != "" {
+			source = c.Source("knobs." + k.Knob)
+		}
+		p = append(p, settings.Problem{Key: "knobs", Text: e.Error(), Source: source})
+	}
+	return p
+}

@@ -1,0 +1,81 @@
+package config
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/pushfleet/pushfleet/internal/redact"
+	"github.com/pushfleet/pushfleet/internal/settings"
+	"github.com/pushfleet/pushfleet/pushd/broker/apps"
+	"github.com/pushfleet/pushfleet/pushd/broker/events"
+)
+
+// Events is the back end that is told what happens on the node, and gets what clients
+// send.
+type Events struct {
+	URL        string // "" = none
+	SecretFile string // see events.ReadSecrets
+}
+
+func eventsKeys() []key {
+	return []key{
+		{Name: "events.url", Flag: "events-url", Group: groupEvents, Arg: "URL", Help: "back end that receives client messages (up) and presence events, as signed POST requests (Standard Webhooks) or at nats://HOST/SUBJECT; off by default",
+			Value: settings.Text(func(c *Config) *string { return &c.Events.URL })},
+		{Name: "events.secret_file", Flag: "events-secret-file", Group: groupEvents, Arg: "FILE", Help: "webhook signing secret (whsec_…), one per line during a rotation; reloaded when the file changes",
+			Value: settings.Text(func(c *Config) *string { return &c.Events.SecretFile })},
+	}
+}
+
+// AppNames are those of the applications.
+func (c *Config) AppNames() (names []string) {
+	for _, text := range c.Apps {
+		name, _, _ := strings.Cut(text, "=")
+		names = append(names, name)
+	}
+	return names
+}
+
+// BackEnds are where events go, by application; "" is for all others.
+func (c *Config) BackEnds() map[string]Events {
+	all := map[string]Events{}
+	if c.Events.URL != "" {
+		all[""] = c.Events
+	}
+	for _, text := range c.Apps {
+		if name, to, ok := strings.Cut(text, "="); ok {
+			all[name] = Events{URL: to, SecretFile: c.Events.SecretFile + "." + name}
+		}
+	}
+	return all
+}
+
+func (c *Config) checkEvents(add settings.Adder, readFile func(string) ([]byte, error)) {
+	if err := apps.Check(c.AppNames()); err != nil {
+		add("apps", "%s", err)
+	}
+	all := c.BackEnds()
+	if len(all) == 0 && c.Events.SecretFile != "" {
+		add("events.url", "there is a secret and nobody to send events to: add --events-url https://HOST/PATH, or leave --events-secret-file out")
+	}
+	for _, app := range slices.Sorted(maps.Keys(all)) {
+		e, key := all[app], "apps"
+		if app == "" {
+			key = "events.url"
+		}
+		if !events.GoodURL(e.URL) {
+			add(key, "%q is no address for events: write https://HOST/PATH, within your own network http:// or nats://HOST/SUBJECT", redact.URL(e.URL))
+		}
+		if c.Events.SecretFile == "" {
+			add("events.secret_file", "a back end could not tell events from forgeries: %s, and name it with --events-secret-file", events.SecretAdvice)
+			return
+		}
+		data, err := settings.ReadText(readFile, e.SecretFile)
+		if err == nil {
+			_, err = events.ParseSecrets(data)
+		}
+		if err != nil {
+			add("events.secret_file", "%s: %s", e.SecretFile, err)
+		}
+	}
+}

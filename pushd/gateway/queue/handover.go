@@ -1,0 +1,70 @@
+package queue
+
+import (
+	"github.com/pushfleet/pushfleet/internal/decay"
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/memory/handover"
+	"github.com/pushfleet/pushfleet/pushd/memory/slab"
+)
+
+// HandOver describes a queue for another process. The queue stays as it is.
+func (s *Set) HandOver(q *Q, c *handover.Conn, out *slab.Outgoing) {
+	c.Seq, c.Sent, c.Accounted, c.HeadOff, c.Sealed = q.Seq, q.Sent, q.accounted, q.HeadOff, q.Sealed
+	if q.why != push.DropNone {
+		c.DropWhy = q.why.String()
+	}
+	for n := s.Head(q); n != nil; n = s.After(n) {
+		c.Queue = append(c.Queue, handover.Queued{Msg: out.Name(n.Msg), Seq: n.Seq, Pos: n.Pos, At: n.At})
+	}
+	if w := s.Window(q); w != nil {
+		for _, v := range [...]*[3]float32{&w.In, &w.Out, &w.Bytes, &w.Level, &w.Peak} {
+			c.Windows = append(c.Windows, v[:]...)
+		}
+		c.WindowsAt = w.At
+	}
+}
+
+// Forget undoes TakeOver: another description follows, or the connection has ended
+// elsewhere. Nothing counts as dropped.
+func (s *Set) Forget(q *Q, slot uint32) {
+	for i := q.head; i != 0; {
+		n := s.nodes[i]
+		s.grow(q, -1, -int64(n.Len))
+		s.give(i)
+		s.bin.Release(n.Msg)
+		i = n.next
+	}
+	s.FreeWindow(q)
+	s.Cols.SetQueued(slot, 0, 0)
+	*q = Q{}
+}
+
+// TakeOver fills an empty queue from its description. What does not fit is dropped.
+func (s *Set) TakeOver(q *Q, slot uint32, c *handover.Conn, in *slab.Incoming, nowMS uint64) error {
+	q.Seq, q.Sent, q.accounted, q.HeadOff, q.Sealed = c.Seq, c.Sent, c.Accounted, c.HeadOff, c.Sealed
+	if c.DropWhy != "" {
+		q.why, _ = push.ParseDropReason(c.DropWhy)
+	}
+	for _, w := range c.Queue {
+		msg, err := in.Ref(w.Msg)
+		if err != nil {
+			return err
+		}
+		i, ok := s.take()
+		if !ok {
+			s.drop(q, slot, msg, push.DropMemory)
+			continue
+		}
+		s.push(q, i, Node{Msg: msg, Seq: w.Seq, Pos: w.Pos, At: w.At, Len: s.msgs.Meta(msg).Len})
+	}
+	if len(c.Windows) == 15 && s.newWindow(q, slot, nowMS) {
+		w := &s.Cols.Win[q.win]
+		*w = decay.Windows{At: c.WindowsAt}
+		for i, v := range [...]*[3]float32{&w.In, &w.Out, &w.Bytes, &w.Level, &w.Peak} {
+			copy(v[:], c.Windows[3*i:])
+		}
+		s.Cols.SetKeys(q.win, w.Keys(nowMS))
+	}
+	s.sync(q, slot, 0)
+	return nil
+}

@@ -1,0 +1,402 @@
+package router
+
+import (
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/memory/handover"
+	"github.com/pushfleet/pushfleet/pushd/memory/slab"
+)
+
+// Resume is Login for a connection of a predecessor, who has let it in: the only
+// error is ErrFull.
+func (r *Router) Resume(user string, h push.Handle, head Link) (Link, error) {
+	name := []byte(user)
+	s, tag := r.lookup(name)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	_, u := s.find(tag, name)
+	return s.login(tag, u, name, h, head, nil)
+}
+
+// Telling is what a successor knows of replay rings.
+type Telling struct {
+	r    *Router
+	link *handover.Link
+	out  *slab.Outgoing
+	told [shards][]ring // as they were told, by their place
+
+	name     []byte
+	messages []uint64
+	marks    []uint64
+	enc      handover.Enc
+}
+
+// Tell begins to tell of them by link; their messages go by out. Until End no ring is
+// forgotten, which the successor would have to be told.
+func (r *Router) Tell(link *handover.Link, out *slab.Outgoing) *Telling {
+	r.telling.Store(true)
+	return &Telling{r: r, link: link, out: out}
+}
+
+// End is for a node that goes on.
+func (t *Telling) End() { t.r.telling.Store(false) }
+
+// ringsPerLock bounds how long those who publish wait for a look at rings.
+const ringsPerLock = 64
+
+// Rings tells of replay rings, and of users who are away, what is new since the last
+// call. Messages may be published meanwhile.
+func (t *Telling) Rings() error {
+	for i := range t.r.shards {
+		for from := uint32(1); from != 0; {
+			from = t.r.shards[i].handOver(t, from)
+			if err := t.link.Flush(); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// handOver looks at some rings from one on, and returns the next; 0 is the end.
+func (s *shard) handOver(t *Telling, from uint32) (next uint32) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	told := &t.told[s.index]
+	if more := int(s.ringFree.high) + 1 - len(*told); more > 0 {
+		*told = append(*told, make([]ring, more)...)
+	}
+	for i := from; i <= s.ringFree.high; i++ {
+		if i == from+ringsPerLock {
+			return i
+		}
+		g := &s.rings[i]
+		if g.user == 0 || s.users[g.user].ring != i {
+			continue // given back
+		}
+		now := *g
+		now.lruNext, now.lruPrev, now.goneNext, now.gonePrev = 0, 0, 0, 0
+		if s.online(g.user) {
+			now.since = 0
+		}
+		if now == (*told)[i] {
+			continue
+		}
+		(*told)[i] = now
+		t.ring(s, g)
+	}
+	return 0
+}
+
+func (t *Telling) ring(s *shard, g *ring) {
+	t.name, t.messages, t.marks, t.enc = s.appendName(t.name[:0], &s.users[g.user]), t.messages[:0], t.marks[:0], t.enc[:0]
+	for i := g.head; i != 0; i = s.nodes[i].next {
+		name := uint64(0)
+		if msg := s.nodes[i].msg; msg != 0 {
+			name = t.out.Name(msg)
+		}
+		t.messages = append(t.messages, name)
+		t.marks = append(t.marks, s.nodes[i].mark)
+	}
+	t.enc.Bytes(fieldUser, t.name)
+	t.enc.Uint(fieldPos, uint64(g.pos))
+	t.enc.Uint(fieldBase, uint64(g.base))
+	t.enc.Uint(fieldUsed, uint64(g.used))
+	since := g.since
+	if s.online(g.user) {
+		since = s.r.clock() // a connection that is not handed over ends now
+	}
+	t.enc.Uint(fieldSince, uint64(since))
+	if g.extra == 0 {
+		t.enc.List(fieldMessages, t.messages...)
+	} else { // to a build that knows no detours the ring is empty
+		t.enc.List(fieldNodes, t.messages...)
+	}
+	t.enc.Uint(fieldExtra, uint64(g.extra))
+	t.enc.Uint(fieldDeaf, uint64(g.deaf))
+	t.enc.Uint(fieldTurn, g.turn)
+	appendAliases(&t.enc, s.aliases[s.users[g.user].ring])
+	if s.r.epoch != "" {
+		t.enc.List(fieldMarks, t.marks...)
+	}
+	t.link.Add(handover.KindRing, t.enc)
+}
+
+// HandOver tells a successor of all else, and what is new of replay rings. Nobody may
+// publish meanwhile.
+func (t *Telling) HandOver() error {
+	if err := t.Rings(); err != nil {
+		return err
+	}
+	r, link, floor := t.r, t.link, uint32(0)
+	for i := range r.shards {
+		s := &r.shards[i]
+		s.mu.Lock()
+		floor = max(floor, s.floor)
+		s.mu.Unlock()
+	}
+	var e handover.Enc
+	e.Uint(1, uint64(floor))
+	e.List(2, r.Groups.secret[:]...)
+	var sent, left, turns [places]uint64
+	for i := range places {
+		sent[i], left[i], turns[i] = uint64(r.sent[i].Load()), uint64(r.left[i].Load()), r.sentTurn[i].Load()
+	}
+	e.List(3, sent[:]...)
+	e.List(4, left[:]...)
+	e.List(5, turns[:]...)
+	if err := link.Put(handover.KindRouter, e); err != nil {
+		return err
+	}
+	if err := r.Orders.handOver(link); err != nil {
+		return err
+	}
+	return r.Presence.handOver(link)
+}
+
+// TakeOver reads a record of HandOver.
+func (r *Router) TakeOver(k handover.Kind, record []byte, in *slab.Incoming) error {
+	switch k {
+	case handover.KindRouter:
+		return r.takeSelf(record)
+	case handover.KindOrders:
+		return r.Orders.takeOver(record)
+	case handover.KindGuest:
+		return r.Presence.takeOver(record)
+	}
+	var g ring
+	var name []byte
+	var messages, marks []uint64
+	var aliases []alias
+	f := handover.Read(record)
+	for f.Next() {
+		small := uint32(f.Uint)
+		switch f.Num {
+		case fieldUser:
+			name = f.Raw
+		case fieldPos:
+			g.pos = small
+		case fieldBase:
+			g.base = small
+		case fieldUsed:
+			g.used = small
+		case fieldSince:
+			g.since = small
+		case fieldExtra:
+			g.extra = small
+		case fieldDeaf:
+			g.deaf = small
+		case fieldTurn:
+			g.turn = f.Uint
+		case fieldAlias:
+			aliases = append(aliases, readAlias(f.Raw))
+		case fieldMessages, fieldNodes:
+			messages = f.List(messages)
+		case fieldMarks:
+			marks = f.List(marks)
+		default:
+			f.Skip()
+		}
+	}
+	if f.Err != nil {
+		return f.Err
+	}
+	nodes := make([]node, len(messages))
+	defer r.release(nodes)
+	for i, m := range messages {
+		if i < len(marks) {
+			nodes[i].mark = marks[i]
+		}
+		if m == 0 {
+			continue
+		}
+		ref, err := in.Ref(m)
+		if err != nil {
+			return err
+		}
+		nodes[i].msg = ref
+	}
+	return r.takeRing(name, &g, nodes, aliases)
+}
+
+func (r *Router) takeSelf(record []byte) error {
+	f := handover.Read(record)
+	for f.Next() {
+		switch f.Num {
+		case 1:
+			for i := range r.shards {
+				s := &r.shards[i]
+				s.mu.Lock()
+				s.floor = max(s.floor, uint32(f.Uint))
+				s.mu.Unlock()
+			}
+		case 2:
+			copy(r.Groups.secret[:], f.List(nil))
+		case 3:
+			for i, at := range f.List(nil) {
+				r.sent[i%places].Store(uint32(at))
+			}
+		case 4:
+			for i, at := range f.List(nil) {
+				r.left[i%places].Store(uint32(at))
+			}
+		case 5:
+			for i, turn := range f.List(nil) {
+				r.sentTurn[i%places].Store(turn)
+				r.turns.Store(max(r.turns.Load(), turn))
+			}
+		default:
+			f.Skip()
+		}
+	}
+	return f.Err
+}
+
+func (o *Orders) handOver(link *handover.Link) error {
+	o.mu.RLock()
+	defer o.mu.RUnlock()
+	for user, orders := range o.users {
+		for _, order := range orders {
+			var e handover.Enc
+			e.Text(1, user)
+			e.Text(2, order.group)
+			if order.in {
+				e.Uint(3, 1)
+			}
+			e.Int(4, order.until.UnixMilli())
+			if err := link.Put(handover.KindOrders, e); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (o *Orders) takeOver(record []byte) error {
+	var user string
+	var was order
+	f := handover.Read(record)
+	for f.Next() {
+		switch f.Num {
+		case 1:
+			user = f.Text()
+		case 2:
+			was.group = f.Text()
+		case 3:
+			was.in = f.Uint != 0
+		case 4:
+			was.until = time.UnixMilli(f.Int())
+		default:
+			f.Skip()
+		}
+	}
+	if f.Err != nil {
+		return f.Err
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.users[user] = append(o.users[user], was)
+	o.count.Add(1)
+	return nil
+}
+
+// handOver tells of whom groups know that they are there: their connections are
+// counted again by the successor.
+func (p *Presence) handOver(link *handover.Link) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for group, there := range p.groups {
+		for user, g := range there {
+			if !g.told {
+				continue
+			}
+			var e handover.Enc
+			e.Text(1, group)
+			e.Text(2, user)
+			if g.conns == 0 {
+				e.Int(3, g.left.UnixMilli())
+			}
+			if err := link.Put(handover.KindGuest, e); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (p *Presence) takeOver(record []byte) error {
+	var group, user string
+	left := time.Now() // of one whose connection is not handed over
+	f := handover.Read(record)
+	for f.Next() {
+		switch f.Num {
+		case 1:
+			group = f.Text()
+		case 2:
+			user = f.Text()
+		case 3:
+			left = time.UnixMilli(f.Int())
+		default:
+			f.Skip()
+		}
+	}
+	if f.Err != nil {
+		return f.Err
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.groups[group] == nil {
+		p.groups[group] = map[string]*guest{}
+	}
+	g := p.groups[group][user]
+	if g == nil {
+		g = &guest{left: left}
+		p.groups[group][user] = g
+		p.went = append(p.went, Arrival{group, user, true, left.Add(leaveAfter)}) // void if a connection of his follows
+	}
+	g.told = true
+	return nil
+}
+
+// takeRing makes a user's ring what it was; the references stay the caller's.
+func (r *Router) takeRing(name []byte, was *ring, nodes []node, aliases []alias) error {
+	s, tag := r.lookup(name)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	_, u := s.find(tag, name)
+	if u == 0 {
+		if u = s.insert(tag, name); u == 0 {
+			return ErrFull
+		}
+	}
+	again := s.users[u].ring != 0
+	i := s.makeRing(u)
+	if i == 0 {
+		return ErrFull
+	}
+	s.emptyRing(i)
+	g := &s.rings[i]
+	g.extra, g.deaf, g.turn = was.extra, was.deaf, was.turn
+	s.pushAll(i, nodes)
+	for _, a := range aliases {
+		s.remember(i, a)
+	}
+	g.pos, g.base, g.used = was.pos, was.base, was.used
+	if s.online(u) {
+		return nil
+	}
+	if again {
+		s.gone.remove(i, s.goneLinks)
+		s.offline--
+	}
+	s.hold(i, was.since)
+	return nil
+}
+
+// hold begins to keep a user without a session.
+func (s *shard) hold(i, since uint32) {
+	s.rings[i].since = since
+	s.gone.pushLast(i, s.goneLinks)
+	s.offline++
+}

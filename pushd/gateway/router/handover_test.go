@@ -1,0 +1,158 @@
+package router
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/pushfleet/pushfleet/pushd/memory/handover"
+	"github.com/pushfleet/pushfleet/pushd/memory/slab"
+)
+
+// telling is a router that tells another one of its rings.
+type telling struct {
+	old, heir *bench
+	*Telling
+	heard chan int // records of rings that the heir has got, for each KindStep
+}
+
+func tell(t *testing.T, old *bench) *telling {
+	t.Helper()
+	link := func() (a, b *handover.Link) {
+		a, b, err := handover.Pair()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return a, b
+	}
+	talk, hears := link()
+	messages, arrive := link()
+	h := &telling{old: old, heir: newBench(t, 4000), heard: make(chan int)}
+	h.heir.now = old.now
+	in := slab.NewIncoming(h.heir.msgs)
+	go func() { _ = in.Run(arrive) }() // ends with the link
+	go func() {                        // likewise
+		defer close(h.heard)
+		for rings := 0; ; {
+			k, record, err := hears.Next()
+			switch {
+			case err != nil:
+				return
+			case k == handover.KindStep:
+				h.heard <- rings
+				rings = 0
+				continue
+			case k == handover.KindRing:
+				rings++
+			}
+			if err := h.heir.TakeOver(k, record, in); err != nil {
+				t.Error(err)
+			}
+		}
+	}()
+	out := slab.NewOutgoing(old.msgs, messages, handover.Format)
+	talk.Before = out.Flush
+	h.Telling = old.Tell(talk, out)
+	t.Cleanup(func() {
+		if err := out.End(); err != nil {
+			t.Error(err)
+		}
+		out.Close()
+		talk.Close()
+		<-h.heard
+		if err := in.End(); err != nil {
+			t.Error(err)
+		}
+		in.Close()
+		for _, l := range []*handover.Link{hears, messages, arrive} {
+			l.Close()
+		}
+		h.heir.close()
+		old.close()
+	})
+	return h
+}
+
+// settled waits until the heir has heard all, and returns the number of rings in it.
+func (h *telling) settled(t *testing.T, err error) int {
+	t.Helper()
+	if err == nil {
+		err = h.link.Say(handover.KindStep, nil)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return <-h.heard
+}
+
+// Rings are told of while messages come: the second time only what is new of them, and
+// in the end the heir has what there is.
+func TestTellRings(t *testing.T) {
+	old := newBench(t, 4000, "replay.ttl", "0")
+	const users = 500 // more than are looked at in one go
+	name := func(i int) string { return fmt.Sprint("u", i) }
+	links := [users]Link{}
+	for i := range users {
+		links[i] = old.login(t, name(i), uint32(i+1), &Resume{})
+		old.publish(name(i), fmt.Sprint("first for ", i), 0)
+	}
+	to := tell(t, old)
+	if n := to.settled(t, to.Rings()); n != users {
+		t.Fatalf("%d rings were told, want %d", n, users)
+	}
+	old.publish(name(7), "second", 0)
+	old.Drop(h(8), links[7])
+	old.Drop(h(9), links[8]) // replay.ttl is 0, but the heir has been told of it
+	if n := to.settled(t, to.Rings()); n != 2 {
+		t.Errorf("%d rings were told again, want 2", n)
+	}
+	old.publish(name(9), "third", 0)
+	if n := to.settled(t, to.HandOver()); n != 1 {
+		t.Errorf("%d rings were told in the end, want 1", n)
+	}
+	for i, want := range map[int][]string{7: {"first for 7", "second"}, 8: {"first for 8"}, 9: {"first for 9", "third"}, 10: {"first for 10"}} {
+		q := &Resume{Ask: true, Epoch: true}
+		to.heir.login(t, name(i), uint32(i+1), q)
+		var got []string
+		for _, m := range q.Messages {
+			got = append(got, string(to.heir.msgs.Tail(m.Msg)))
+			to.heir.msgs.Release(m.Msg)
+		}
+		if q.Gap || fmt.Sprint(got) != fmt.Sprint(want) {
+			t.Errorf("%s gets %q from the heir, gap %t; want %q", name(i), got, q.Gap, want)
+		}
+	}
+	if c := to.heir.Counts(); c.Users != 4 || c.Names != users {
+		t.Errorf("the heir knows %+v", c)
+	}
+	to.End()
+	old.Expire(old.now)
+	if c := old.Counts(); c.Names != users-2 {
+		t.Errorf("users who are gone stay when nobody took over: %+v", c)
+	}
+}
+
+// Positions of a node that has stopped hold over an upgrade, and what they stand for is for nobody else.
+func TestTellDetours(t *testing.T) {
+	old := newBench(t, 4000)
+	old.epoch = "here"
+	given := &Recall{User: "u", Epoch: "there", After: 6}
+	if err := old.Hold(given); err != nil {
+		t.Fatal(err)
+	}
+	old.Adopt(given, &Moved{pos: 7, nodes: []node{{msg: old.message("had", 0)}, {msg: old.message("missed", 0)}}})
+	old.publish("u", "new", 0)
+	to := tell(t, old)
+	to.settled(t, to.HandOver())
+	moved, other := &Resume{}, &Resume{Ask: true, Epoch: true}
+	to.heir.Back(given, nil, moved)
+	to.heir.login(t, "u", 1, other)
+	for q, want := range map[*Resume]string{moved: " missed new", other: " new"} {
+		got := ""
+		for _, m := range q.Messages {
+			got += " " + string(to.heir.msgs.Tail(m.Msg))
+		}
+		if q.Gap || got != want {
+			t.Errorf("%q, gap %t; want %q", got, q.Gap, want)
+		}
+	}
+}

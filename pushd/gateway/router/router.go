@@ -1,0 +1,242 @@
+// Package router says which connections a user has: users and groups to
+// handles, many to many, and for resumable users the last messages. State of
+// users lies outside the Go heap and holds no pointers.
+//
+// A connection keeps one Link, the head of the list of its users; only the
+// loop that owns the connection changes that list, everybody may read it.
+package router
+
+import (
+	"errors"
+	"hash/maphash"
+	"sync"
+	"sync/atomic"
+
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/memory/slab"
+)
+
+const (
+	shardBits = 6
+	shards    = 1 << shardBits
+)
+
+// What a login can be refused for.
+var (
+	ErrName     = errors.New("a user name has 1 to 255 bytes; use a shorter name")
+	ErrUsers    = errors.New("too many users on this connection; log one out first or raise the knob conn.users_max")
+	ErrSessions = errors.New("too many connections of this user; close one first or raise the knob user.sessions_max")
+	ErrBarred   = errors.New("this user was told to stay away for a time; come back later")
+	ErrFull     = errors.New("the table of users is full; start the node with room for more users")
+)
+
+// Config is what New needs.
+type Config struct {
+	// UsersMax is how many users the table can hold, at most 64 million. Only
+	// address space is reserved for it. 0 is 4 million.
+	UsersMax int
+	Loops    int // of the node, at most push.LoopMax+1
+	Messages *slab.Messages
+	Knobs    Knobs
+	Presence []string      // patterns of groups whose members are told who comes and goes
+	Clock    func() uint32 // the node's wrapping millisecond clock
+	// Came is told of each user and group that was not known here; nil if nobody asks. It
+	// must not wait, nor call the router.
+	Came func(group bool, name []byte)
+	// Turn is told when a user gets its first connection or a group its first member,
+	// and when the last one is gone; the same holds for it.
+	Turn func(group bool, name []byte, there bool)
+	// Epoch is what positions of this node begin with, for who asks from another one;
+	// "" on a node that stands alone.
+	Epoch string
+}
+
+// Router is the register of one node. All its methods may be called from any
+// goroutine.
+type Router struct {
+	Groups
+	Orders   Orders
+	Presence Presence
+
+	// Static after construction.
+	msgs  *slab.Messages
+	knobs Knobs
+	clock func() uint32
+	came  func(group bool, name []byte)
+	turn  func(group bool, name []byte, there bool)
+	epoch string
+	seed  maphash.Seed // per router, so that nobody can aim names at one slot
+	mem   *slab.Mapping
+
+	shards    [shards]shard
+	ending    atomic.Bool
+	telling   atomic.Bool // a successor: no ring is forgotten
+	ringBytes atomic.Int64
+	giving    sync.Mutex // held by whoever makes rings give way
+}
+
+// Counts is how much a router holds.
+type Counts struct {
+	Users     int64 // with at least one session
+	Links     int64 // user-session pairs
+	Rings     int64 // replay rings that exist, also of users just gone
+	RingBytes int64 // messages held by rings; a message in two rings counts twice
+	Names     int64 // user records: online or kept for their ring
+	Groups    int64
+}
+
+// New makes an empty router.
+func New(c Config) (*Router, error) {
+	if c.UsersMax <= 0 {
+		c.UsersMax = 4 << 20
+	}
+	r := &Router{msgs: c.Messages, knobs: c.Knobs, clock: c.Clock, came: c.Came, turn: c.Turn, seed: maphash.MakeSeed()}
+	if r.epoch = c.Epoch; c.Epoch != "" {
+		r.lasts = c.Knobs.ReplayTTL
+	}
+	r.Groups.init(max(1, c.Loops), c.Knobs.GroupsMax)
+	r.Groups.came, r.Groups.turn, r.Groups.clock = c.Came, c.Turn, c.Clock
+	r.Presence.init(c.Presence, c.Knobs.PresenceMax)
+	r.Orders = Orders{knobs: &r.knobs, users: map[string][]order{}}
+	n := shardUsers(min(c.UsersMax, 64<<20))
+	var err error
+	if r.mem, err = slab.Map("router", shards*space(n)); err != nil {
+		return nil, err
+	}
+	for i := range r.shards {
+		r.shards[i].open(r, r.mem, uint32(i), n)
+	}
+	return r, nil
+}
+
+// Close gives the memory back. Nothing may be called afterwards.
+func (r *Router) Close() error {
+	for i := range r.shards {
+		s := &r.shards[i]
+		s.mu.Lock()
+		for s.lru.first != 0 {
+			s.emptyRing(s.lru.first)
+		}
+		s.mu.Unlock()
+	}
+	return r.mem.Close()
+}
+
+// Counts locks each shard in turn; the sums are of slightly different moments.
+func (r *Router) Counts() Counts {
+	c := Counts{RingBytes: r.ringBytes.Load(), Groups: r.Groups.Len()}
+	for i := range r.shards {
+		s := &r.shards[i]
+		s.mu.Lock()
+		c.Users += int64(s.userFree.live) - int64(s.offline)
+		c.Names += int64(s.userFree.live)
+		c.Links += int64(s.sessions)
+		c.Rings += int64(s.ringFree.live)
+		s.mu.Unlock()
+	}
+	return c
+}
+
+// MemoryBytes returns the bytes of the router's mapping that exist in memory.
+func (r *Router) MemoryBytes() int64 {
+	n, err := r.mem.Used()
+	if err != nil {
+		return 0
+	}
+	return n
+}
+
+// lookup uses the high bits of the hash for the shard and leaves the low ones
+// for the place in its table.
+func (r *Router) lookup(user []byte) (s *shard, tag uint32) {
+	h := maphash.Bytes(r.seed, user)
+	return &r.shards[h>>(64-shardBits)], uint32(h)
+}
+
+// Outcome is what Route found.
+type Outcome uint8
+
+// The outcomes.
+const (
+	Absent Outcome = iota // the user has no connection here
+	Kept                  // absent, but held for a user just gone
+	Routed                // at least one connection
+)
+
+// Route looks the user up and appends its connections to dst. If the user has
+// a replay ring, the message is added to it, with a reference of the ring's
+// own, and pos is its position; otherwise pos is 0.
+//
+// mark is what the message is called on all nodes, 0 nothing.
+func (r *Router) Route(user []byte, msg slab.Ref, mark uint64, dst []push.Handle) (handles []push.Handle, pos uint32, o Outcome) {
+	s, tag := r.lookup(user)
+	s.mu.Lock()
+	_, u := s.find(tag, user)
+	if u == 0 {
+		s.mu.Unlock()
+		return dst, 0, Absent
+	}
+	n, held := len(dst), false
+	dst = s.handles(u, dst)
+	if s.users[u].ring != 0 {
+		pos, held = s.append(u, msg, mark)
+	}
+	s.mu.Unlock()
+	if held && r.ringBytes.Load() > r.knobs.ReplayBytes.Get() {
+		r.giveWay()
+	}
+	switch {
+	case len(dst) > n:
+		return dst, pos, Routed
+	case held && !r.ending.Load():
+		return dst, pos, Kept
+	}
+	return dst, pos, Absent
+}
+
+// Keeps tells whether what a resumable user misses from now on is held until it
+// comes back.
+func (r *Router) Keeps() bool {
+	return !r.ending.Load() && r.knobs.ReplayMessages.Get() > 0 && r.knobs.ReplayTTL.Get() > 0
+}
+
+// End says that the node stops: nobody can come back to what is held.
+func (r *Router) End() { r.ending.Store(true) }
+
+// Sessions returns the connections of a user.
+func (r *Router) Sessions(user string) []push.Handle { return r.Find([]byte(user), nil) }
+
+// Find appends the connections of a user to dst.
+func (r *Router) Find(user []byte, dst []push.Handle) []push.Handle {
+	s, tag := r.lookup(user)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if _, u := s.find(tag, user); u != 0 {
+		dst = s.handles(u, dst)
+	}
+	return dst
+}
+
+// Knows tells whether a user has connections here, or is held for one that comes back.
+func (r *Router) Knows(user []byte) bool {
+	s, tag := r.lookup(user)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	_, u := s.find(tag, user)
+	return u != 0
+}
+
+// Held returns the number of messages in a user's replay ring.
+func (r *Router) Held(user string) (n int) {
+	s, tag := r.lookup([]byte(user))
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if _, u := s.find(tag, []byte(user)); u != 0 {
+		for i := s.rings[s.users[u].ring].head; i != 0; i = s.nodes[i].next {
+			if s.nodes[i].msg != 0 {
+				n++
+			}
+		}
+	}
+	return n
+}

@@ -1,0 +1,264 @@
+package session
+
+import (
+	"runtime"
+	"slices"
+
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/broker/receipt"
+	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
+	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
+	"github.com/pushfleet/pushfleet/pushd/memory/slab"
+)
+
+// walk is a broadcast or group send under way on this loop: one inbox item
+// that becomes a message for each receiver, a slice at a time, so that other
+// work is not held up.
+type walk struct {
+	msg     slab.Ref // 0: there is only word of a stored one
+	stored  uint64   // its position in the inbox; 0 none
+	receipt uint32
+	group   uint32
+	cursor  uint32
+	all     bool
+	polls   map[push.Handle]bool // that have it
+	until   uint32               // slots that existed when an all-walk began
+}
+
+// delivery brings what comes by the inbox to the queues of its receivers.
+type delivery struct {
+	*records
+	out     *output
+	members *membership
+	mail    *mail
+	walks   []walk
+	paid    int64 // ns clock until which the budget of broadcasts is spent
+	pace    int64 // broadcast.rate_max that paid was reckoned with
+	settle  settling
+}
+
+// settling sums up what became of consecutive items of one receipt.
+type settling struct {
+	id     uint32
+	reason push.DropReason
+	n      uint32
+}
+
+// emptyPerStep bounds how many free slots one step may skip.
+const emptyPerStep = 8192
+
+func (d *delivery) startWalk(it *reactor.Item) {
+	w := walk{msg: it.Msg, receipt: it.Receipt, all: it.Kind == reactor.KindAll, until: d.slots.High(), cursor: 1}
+	if !w.all {
+		w.group, w.cursor = uint32(it.H), 0
+	}
+	if it.Kind == reactor.KindStoredGroup {
+		w.stored, w.receipt = it.StoredSeq(), 0
+	} else {
+		d.Router.Taken(d.Loop.Index, it.Pos)
+	}
+	if d.slots.Live() == 0 {
+		d.endWalk(&w) // nobody to wait for; the loop may be about to end
+		return
+	}
+	d.walks = append(d.walks, w)
+}
+
+// stepWalks gives each walk under way one slice.
+func (d *delivery) stepWalks() {
+	rate := d.Knobs.BroadcastRate.Get()
+	if rate != d.pace {
+		d.pace, d.paid = rate, 0 // what was owed at another rate would hold the new one up
+	}
+	if len(d.walks) == 0 || d.paid > d.Loop.Now() {
+		return
+	}
+	// With as many loops as processors nothing else would run meanwhile.
+	runtime.Gosched()
+	slice := int(d.Knobs.BroadcastSlice.Get())
+	served, left, stored := 0, d.walks[:0], false
+	for i := range d.walks {
+		w := &d.walks[i]
+		if w.stored != 0 && stored { // these have an order
+			left = append(left, *w)
+			continue
+		}
+		stored = stored || w.stored != 0
+		n, done := d.step(w, slice)
+		served += n
+		if done {
+			d.endWalk(w)
+		} else {
+			left = append(left, *w)
+		}
+	}
+	d.walks = left
+	if rate > 0 {
+		share := float64(rate) / float64(max(1, d.Loop.Loops))
+		// An idle loop looks again at the next tick: what is due until then adds up.
+		d.paid = max(d.paid, d.Loop.Now()-int64(d.Loop.TickEvery())) + int64(float64(served)/share*1e9)
+	}
+}
+
+func (d *delivery) endWalk(w *walk) {
+	d.mail.release(w.msg)
+	if w.receipt != 0 {
+		d.Receipts.Finish(w.receipt, 1)
+	}
+}
+
+func (d *delivery) step(w *walk, slice int) (served int, done bool) {
+	var became [push.DropReasonCount]uint32
+	give := func(slot uint32) {
+		c := &d.conns[slot]
+		if c.state != StateOpen {
+			return
+		}
+		if served++; w.stored != 0 {
+			d.mail.toMember(slot, c, w.msg, w.stored)
+			return
+		}
+		pos := uint32(0)
+		if c.proto == push.ProtoPoll {
+			pos = d.toPoll(w, d.handle(slot), c)
+		}
+		d.Messages.Retain(w.msg, 1)
+		became[d.out.offer(slot, c, w.msg, pos)]++
+	}
+	if w.all {
+		done = d.stepAll(w, slice, give, &served)
+	} else {
+		w.cursor, done = d.members.groups.Walk(w.group, w.cursor, slice, give)
+	}
+	if w.receipt != 0 {
+		for r, n := range became {
+			if n > 0 {
+				d.Receipts.Count(w.receipt, push.DropReason(r), n)
+			}
+		}
+	}
+	return served, done
+}
+
+func (d *delivery) stepAll(w *walk, slice int, give func(uint32), served *int) (done bool) {
+	for looked := 0; w.cursor < w.until && *served < slice && looked < emptyPerStep; looked++ {
+		give(w.cursor)
+		w.cursor++
+	}
+	return w.cursor >= w.until
+}
+
+// toPoll notes that a walk comes to a poll, and returns the position that its message has there.
+func (d *delivery) toPoll(w *walk, h push.Handle, c *Conn) (pos uint32) {
+	if w.polls == nil {
+		w.polls = map[push.Handle]bool{}
+	}
+	w.polls[h] = true
+	if c.is(flagResume) && !d.awaits(h) && !d.out.replays(h.Slot()) {
+		pos = d.Router.Number(h, c.users)
+	}
+	if pos != 0 {
+		d.inOrder(h, c, pos)
+	}
+	return pos
+}
+
+// answered tells the router of a poll that ends, unless a walk has yet to come to it.
+func (d *delivery) answered(slot uint32, c *Conn) {
+	h, groups := d.handle(slot), d.members.groups.Groups(c.groups)
+	if !slices.ContainsFunc(d.walks, func(w walk) bool { return w.stored == 0 && (w.all || slices.Contains(groups, w.group)) && !w.polls[h] }) {
+		d.Router.Answered(h, c.users, d.mail.groupsOf(c))
+	}
+}
+
+// stop gives up the walks under way.
+func (d *delivery) stop() {
+	for i := range d.walks {
+		w := &d.walks[i]
+		if !w.all && w.cursor != 0 {
+			d.members.groups.Stop(w.group)
+		}
+		d.endWalk(w)
+	}
+	d.walks = nil
+}
+
+// paced tells that walks wait for their pace only; the tick goes on with them.
+func (d *delivery) paced() bool { return len(d.walks) > 0 && d.paid > d.Loop.Now() }
+
+// item offers what came by the inbox to its receiver, or begins to offer it to
+// all of them.
+func (d *delivery) item(it *reactor.Item) {
+	switch it.Kind {
+	case reactor.KindSend:
+	case reactor.KindStored:
+		d.mail.arrived(it)
+		return
+	default:
+		d.startWalk(it)
+		return
+	}
+	c := d.at(it.H)
+	if c == nil || c.state != StateOpen || c.is(flagDead) {
+		d.queues.Bin().Release(it.Msg)
+		if it.Pos != 0 && d.Router.Keeps() {
+			d.settled(it.Receipt, receipt.Kept) // in the user's replay ring
+			return
+		}
+		d.totals.Dropped[push.DropGone]++
+		d.settled(it.Receipt, push.DropGone)
+		return
+	}
+	if it.Pos != 0 && (d.awaits(it.H) || d.out.replays(it.H.Slot())) {
+		d.queues.Bin().Release(it.Msg)
+		d.settled(it.Receipt, receipt.Kept) // in the ring, and offered behind what was missed
+		return
+	}
+	if c.is(flagResume) && it.Pos != 0 && !d.inOrder(it.H, c, it.Pos) {
+		d.queues.Bin().Release(it.Msg)
+		d.settled(it.Receipt, push.DropNone)
+		return
+	}
+	d.settled(it.Receipt, d.out.offer(it.H.Slot(), c, it.Msg, it.Pos))
+}
+
+// inOrder offers what was routed before a message but has not come, because
+// another publisher is late or an inbox was full: positions must not run
+// backwards nor leave anything out, or a client that resumes would lose it. It
+// is false for a message that was offered in this way.
+func (d *delivery) inOrder(h push.Handle, c *Conn, pos uint32) bool {
+	ahead := int32(pos - c.pos)
+	if ahead <= 0 {
+		return false
+	}
+	if ahead > 1 {
+		missed, gap := d.Router.Missed(h, c.users, c.pos, pos)
+		if gap {
+			d.out.controlFrame(h.Slot(), c, wire.TypeGap, wire.GapReplay(nil, d.position(c.pos), ""))
+		}
+		for _, m := range missed {
+			d.out.offer(h.Slot(), c, m.Msg, m.Pos)
+		}
+	}
+	c.pos = pos
+	return true
+}
+
+// settled notes what became of an item.
+func (d *delivery) settled(id uint32, r push.DropReason) {
+	if id == 0 {
+		return
+	}
+	if s := &d.settle; s.id != id || s.reason != r {
+		d.flushSettled()
+		s.id, s.reason = id, r
+	}
+	d.settle.n++
+}
+
+func (d *delivery) flushSettled() {
+	if d.settle.n > 0 {
+		d.Receipts.Settle(d.settle.id, d.settle.reason, d.settle.n)
+	}
+	d.settle = settling{}
+}

@@ -1,0 +1,70 @@
+package session
+
+import (
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/router"
+	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
+	"github.com/pushfleet/pushfleet/pushd/store/inbox"
+)
+
+// follow joins the groups that a user follows, and goes on where it has acknowledged
+// them. It is false if the connection is in groups already and has joined others: what
+// was stored for these is not read.
+func (m *membership) follow(slot uint32, c *Conn, groups []string) (whole bool) {
+	was, first := c.groups, c.groups == 0
+	b := m.mail.box(slot, toGroups)
+	waits := b != nil && b.unbound // nothing was read yet, and the client's position stands
+	for _, g := range groups {
+		_ = m.bind(slot, c, g, router.ByBackEnd) // one that is in too many groups stays as it is
+	}
+	if c.groups == was || waits {
+		return true
+	}
+	if b := m.mail.box(slot, toGroups); b != nil && first {
+		*b = mailbox{user: toGroups, next: b.next, unread: true, came: b.came, reading: b.reading, stale: b.reading}
+		m.mail.look(slot)
+	}
+	return first
+}
+
+// follows are the groups that a user follows.
+func (m *mail) follows(user string) []string {
+	if m.first == nil {
+		return nil
+	}
+	return m.Shared.Inbox.Follows(user)
+}
+
+// followers are the users of a connection who follow groups.
+func (m *mail) followers(slot uint32, c *Conn) (users []string) {
+	for _, user := range m.Router.Users(m.handle(slot), c.users) {
+		if len(m.follows(user)) > 0 {
+			users = append(users, user)
+		}
+	}
+	return users
+}
+
+// ackGroups notes that the users of a connection have had what is stored for their
+// groups. Of others than followers nobody asks.
+func (m *mail) ackGroups(slot uint32, c *Conn, seq uint64) {
+	for _, user := range m.followers(slot, c) {
+		m.Shared.Inbox.Ack(inbox.GroupsOf(user), seq)
+	}
+}
+
+// Follow has a connection join and leave groups since its user follows them, or does no
+// more. late tells that the user may have followed them before, unknown to this node.
+// Call it on the loop.
+func (t *Table) Follow(h push.Handle, in, out []string, late bool) {
+	c, slot := t.at(h), h.Slot()
+	if c == nil || c.state != StateOpen {
+		return
+	}
+	for _, g := range out {
+		_ = t.members.unbind(slot, c, g) // it may have left by itself
+	}
+	if whole := t.members.follow(slot, c, in); late && !whole {
+		t.out.controlFrame(slot, c, wire.TypeGap, wire.GapReplay(nil, t.mail.placeOf(slot, c), ""))
+	}
+}

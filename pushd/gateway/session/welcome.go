@@ -1,0 +1,160 @@
+package session
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
+	"github.com/pushfleet/pushfleet/pushd/gateway/router"
+	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
+)
+
+// welcome turns a request into a session.
+func (h *handshakes) welcome(slot uint32, r *wire.Request, id auth.Identity) {
+	c := &h.conns[slot]
+	c.proto = r.Proto
+	h.members.permit(slot, c, id)
+	claimed := len(id.Groups)
+	for _, u := range id.Users {
+		id.Groups = append(id.Groups, h.Router.Orders.Groups(u)...)
+	}
+	groups := slices.Clip(id.Groups)
+	for _, u := range id.Users {
+		groups = append(groups, h.mail.follows(u)...)
+	}
+	var resume *router.Resume
+	last := ownPosition(r.Last, id.Users[0])
+	if r.Resume && len(id.Users) == 1 {
+		c.set(flagResume) // a position is of one user; with several it would not say whose
+		resume = h.resumption(last)
+		resume.Ask = r.Last != "" // another user's position gets a gap
+		resume.Groups, resume.Poll = groups, r.Proto == push.ProtoPoll
+	} else if r.Last != "" {
+		defer func() { h.out.controlFrame(slot, c, wire.TypeGap, wire.GapReplay(nil, r.Last, "")) }()
+	}
+	c.clear(flagKeep)
+	if r.KeepAlive && r.Proto == push.ProtoPoll {
+		c.set(flagKeep)
+	}
+	if r.TextPing {
+		c.set(flagTextPing)
+	}
+	c.readLeft, c.readAt = uint16(h.Knobs.ReadRate.Get()), h.nowMS
+	h.heartbeat.offer(slot, c, r.Network)
+	r.RetryMS = h.Knobs.RetryMS()
+	h.enterApp(c, id.Users[0])
+	h.totals.Open[push.ProtoNone]--
+	h.totals.Open[r.Proto]++
+	h.setState(slot, StateOpen)
+	if h.Tracer.Active() {
+		h.trace.opened(slot, c, id.Users)
+	}
+	if err := h.members.loginAll(slot, c, id.Users, resume); err != nil {
+		h.greet(slot, c, r, "") // the client keeps the position that it has
+		h.out.end(slot, graceful, whyRefused(err), err.Error())
+		return
+	}
+	whole := resume == nil || h.mail.resume(slot, c, id.Users[0], last, len(id.Groups) > 0, !r.NoAck)
+	unbound := h.members.bindAll(slot, c, id.Groups, func(i int) router.Origin {
+		if i < claimed {
+			return router.ByToken
+		}
+		return router.ByBackEnd
+	})
+	if away := h.cameFrom(last, id.Users[0], resume); away != nil {
+		c.pos, away.torn = resume.Pos, !whole
+		h.greet(slot, c, r, r.Last) // it stays good until one of this node follows
+		h.ask(slot, away)
+	} else {
+		if resume != nil && resume.Ask && (!whole || h.Router.Unheard(resume, h.timeoutMS(slot, c))) {
+			h.Router.Tear(h.handle(slot), c.users, resume) // what goes to many is held only if it is stored
+		}
+		h.greet(slot, c, r, h.startOf(slot, c, resume))
+		h.replay(slot, c, r.Last, resume)
+		h.out.announce(slot, id.Users, groups)
+	}
+	if unbound != nil {
+		h.out.error(slot, c, nil, "group", unbound.Error())
+	}
+	if r.Proto == push.ProtoPoll {
+		h.due(slot, duePoll, r.Poll)
+	}
+	h.heartbeat.watchSilence(c)
+	h.tee.sample(slot, c, id.Users, id.Groups, r.Poll)
+	h.markDirty(slot)
+}
+
+// greet queues the response head and the hello frame, after the users were
+// logged in: whoever has seen the hello can be reached.
+func (h *handshakes) greet(slot uint32, c *Conn, r *wire.Request, pos string) {
+	codec := codecs[c.proto]
+	b := codec.Hello(h.scratch[:0], r)
+	hello := wire.Hello(make([]byte, 0, 128), h.handle(slot).String(), int(h.interval(slot, c).Milliseconds()), h.ttlMS(c), r.RetryMS, h.Epoch, pos)
+	h.out.queueControl(slot, c, codec.Control(b, wire.TypeHello, pos, hello))
+}
+
+// startOf is the position of a hello. Where there is a gap, that tells it: a hello with one could
+// be all that arrives.
+func (h *handshakes) startOf(slot uint32, c *Conn, resume *router.Resume) string {
+	if resume == nil || resume.Gap {
+		return ""
+	}
+	return h.placed(slot, c, resume.From())
+}
+
+// placed is a position in the ring of the user, and in its inbox what the client has.
+func (h *handshakes) placed(slot uint32, c *Conn, n uint32) string {
+	if b := h.mail.sole(slot, c); b != nil {
+		b.pos = n
+		return h.mail.placeOf(slot, c)
+	}
+	return h.position(n)
+}
+
+// resumption asks for what came after the client's last position, if it told
+// one.
+func (h *handshakes) resumption(last string) *router.Resume {
+	q := &router.Resume{Ask: last != ""}
+	if p, ok := wire.ParsePos(last); ok && p.Epoch == h.Epoch {
+		q.Epoch, q.After = true, p.N
+	}
+	return q
+}
+
+// timeoutMS is how long a connection like this one may be dead before its heartbeat fails.
+func (h *handshakes) timeoutMS(slot uint32, c *Conn) uint32 {
+	longer := time.Duration(0)
+	if h.paces[slot] != 0 {
+		longer = h.longer(c.proto, paceSteps)
+	}
+	return uint32((h.Knobs.Timeout[c.proto].Get() + longer).Milliseconds())
+}
+
+// replay offers what a resumable client missed after its last position.
+func (h *handshakes) replay(slot uint32, c *Conn, last string, resume *router.Resume) {
+	if resume == nil {
+		return
+	}
+	if resume.Gap {
+		pos := h.placed(slot, c, resume.From())
+		gap := wire.GapReplay(nil, last, pos)
+		h.out.control(slot, c, codecs[c.proto].Control(make([]byte, 0, len(gap)+128), wire.TypeGap, pos, gap))
+	}
+	h.out.feed(slot, c, resume)
+}
+
+// whyRefused is the reason for a login that the register refuses. What passes by
+// itself must not tell the client to stay away.
+func whyRefused(err error) push.CloseReason {
+	switch {
+	case errors.Is(err, router.ErrSessions):
+		return push.CloseSessions
+	case errors.Is(err, router.ErrFull):
+		return push.CloseMaxConns
+	case errors.Is(err, router.ErrBarred):
+		return push.CloseKicked
+	}
+	return push.CloseAuth
+}

@@ -1,0 +1,143 @@
+// Package tlsconn stands between sockets and plaintext. After its handshake a
+// connection has no goroutine: the loop that owns it opens what came from the
+// socket and seals what goes there.
+package tlsconn
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"log/slog"
+	"runtime"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/tlsfile"
+	"github.com/pushfleet/pushfleet/pushd/gateway/tlsrecord"
+)
+
+// Files name what a Server reads, again when it changes.
+type Files struct {
+	Pairs        []tlsfile.Pair // certificates and keys, at least one; the first is for clients who name none
+	ClientCA     string         // "" = clients are not asked for a certificate
+	TicketSecret string         // shared by the nodes of a fleet; "" = one of this node's own
+}
+
+// Server is what all loops of a node have in common. It is safe for concurrent
+// use.
+type Server struct {
+	Knobs Knobs
+
+	files   *tlsfile.Source
+	tickets *tlsfile.Tickets
+	gate    *gate
+	running sync.WaitGroup // goroutines of handshakes
+	broken  error          // why no connection can have tls.own_records
+	log     *slog.Logger
+	own     atomic.Int64  // connections with tls.own_records
+	fallen  atomic.Uint64 // that should have them
+
+	mu     sync.Mutex
+	roots  *x509.CertPool // that config was made of
+	epoch  tlsfile.TicketKeys
+	config *tls.Config
+	looked time.Time // when files were, to see whether config is to be another
+}
+
+// lookEvery is how often files are looked at while clients come.
+const lookEvery = time.Second
+
+// NewServer reads the files for the first time; then they must be good.
+func NewServer(f Files, k Knobs, log *slog.Logger) (*Server, error) {
+	files, err := tlsfile.Open(tlsfile.Files{CA: f.ClientCA, Cert: f.Pairs[0].Cert, Key: f.Pairs[0].Key, More: f.Pairs[1:]}, log)
+	if err != nil {
+		return nil, err
+	}
+	t, err := tlsfile.OpenTickets(f.TicketSecret, log)
+	if err != nil {
+		return nil, err
+	}
+	// Half of the processors: clients that are connected need the others.
+	return &Server{Knobs: k, files: files, tickets: t, gate: &gate{most: max(1, min(runtime.NumCPU(), runtime.GOMAXPROCS(0))/2)},
+		broken: tlsrecord.SelfTest(), log: log}, nil
+}
+
+// OwnRecords counts the connections that have tls.own_records now, and those since
+// the start that should have had them and were left to crypto/tls.
+func (s *Server) OwnRecords() (now int64, failed uint64) {
+	if s == nil {
+		return 0, 0
+	}
+	return s.own.Load(), s.fallen.Load()
+}
+
+func (s *Server) fellBack(err error) {
+	if s.fallen.Add(1) == 1 {
+		s.log.Warn("TLS stays with Go's library, which takes more memory: tls.own_records cannot be had", "err", err)
+	}
+}
+
+// Busy is how long handshakes have computed, all together.
+func (s *Server) Busy() time.Duration {
+	if s == nil {
+		return 0
+	}
+	return s.gate.spent()
+}
+
+// Wait returns when no handshake computes any more; their connections must have
+// ended.
+func (s *Server) Wait() {
+	if s != nil {
+		s.running.Wait()
+	}
+}
+
+// current is the configuration for the next handshake. Those who are connected
+// keep theirs.
+func (s *Server) current() *tls.Config {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now := time.Now()
+	if s.config != nil && now.Sub(s.looked) < lookEvery {
+		return s.config
+	}
+	s.looked = now
+	certs, roots := s.files.Current()
+	epoch := s.tickets.Current(now)
+	ordered := preferred(certs, now)
+	if s.config != nil && slices.EqualFunc(ordered, s.config.Certificates, func(a, b tls.Certificate) bool { return a.Leaf == b.Leaf }) && roots == s.roots && epoch == s.epoch {
+		return s.config
+	}
+	c := &tls.Config{
+		MinVersion:   tls.VersionTLS12,
+		NextProtos:   []string{"http/1.1"},
+		Certificates: ordered,
+		// A message is in one record; small ones at the beginning would only
+		// help pages that are shown while they load.
+		DynamicRecordSizingDisabled: true,
+	}
+	if roots != nil {
+		c.ClientCAs, c.ClientAuth = roots, tls.VerifyClientCertIfGiven
+	}
+	c.SetSessionTicketKeys(epoch.Keys())
+	s.roots, s.epoch, s.config = roots, epoch, c
+	return c
+}
+
+// preferred orders certificates for crypto/tls, which takes the first that the client's
+// name and algorithms allow: those valid now first, and among equals RSA last, which costs
+// four times as much.
+func preferred(certs []tls.Certificate, now time.Time) []tls.Certificate {
+	rank := func(c tls.Certificate) (n int) {
+		if now.Before(c.Leaf.NotBefore) || now.After(c.Leaf.NotAfter) {
+			n += 2
+		}
+		if c.Leaf.PublicKeyAlgorithm == x509.RSA {
+			n++
+		}
+		return n
+	}
+	return slices.SortedStableFunc(slices.Values(certs), func(a, b tls.Certificate) int { return rank(a) - rank(b) })
+}

@@ -1,0 +1,317 @@
+package slab
+
+import (
+	"errors"
+	"io"
+	"sync"
+	"sync/atomic"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/memory/handover"
+)
+
+// Outgoing tells a successor of messages, each once, however many queues and rings
+// hold it. They go over a link of their own, by a goroutine: who names one does not
+// wait, and may have a descriptor table in which the link is none. Safe for concurrent
+// use.
+type Outgoing struct {
+	m     *Messages
+	more  chan struct{} // there is something to send
+	ended chan struct{}
+
+	mu   sync.Mutex
+	link *handover.Link
+	err  error
+	told map[Ref]struct{} // one reference each, so that no other message gets the name
+	ids  []Ref            // of them, those with an id that nobody had had
+	enc  handover.Enc
+	end  bool
+
+	reads int // format that the successor reads
+}
+
+// NewOutgoing tells them by link, until End or Close, to who reads a format.
+func NewOutgoing(m *Messages, link *handover.Link, reads int) *Outgoing {
+	o := &Outgoing{m: m, link: link, reads: reads, told: map[Ref]struct{}{}, more: make(chan struct{}, 1), ended: make(chan struct{})}
+	go o.run() // ended by End and Close
+	return o
+}
+
+func (o *Outgoing) run() {
+	defer close(o.ended)
+	for range o.more {
+		for {
+			o.mu.Lock()
+			all, err := o.link.Try()
+			end := o.end && all
+			o.err = err
+			o.mu.Unlock()
+			if err != nil || end {
+				return
+			}
+			if all {
+				break
+			}
+			// The other end reads on, or has ended, which is told as well.
+			_, _ = unix.Poll([]unix.PollFd{{Fd: int32(o.link.FD), Events: unix.POLLOUT}}, -1)
+		}
+	}
+}
+
+// Name returns what a message is called on the way. Flush sends it.
+func (o *Outgoing) Name(r Ref) uint64 {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if _, ok := o.told[r]; ok {
+		return uint64(r)
+	}
+	o.m.Retain(r, 1)
+	o.told[r] = struct{}{}
+	meta := o.m.Meta(r)
+	if atomic.LoadUint32(&meta.ID) != 0 {
+		o.ids = append(o.ids, r)
+	}
+	o.enc = o.enc[:0]
+	o.m.Describe(&o.enc, uint64(r), r)
+	if o.reads < 2 {
+		o.enc.Uint(6, uint64(meta.ID)) // which later ones are told by KindUnheard
+	}
+	o.link.Add(handover.KindMessage, o.enc)
+	return uint64(r)
+}
+
+// Describe writes a message down under a name, for Read in another process.
+func (m *Messages) Describe(e *handover.Enc, name uint64, r Ref) {
+	meta := m.Meta(r)
+	e.Uint(1, name)
+	e.Int(2, meta.At)
+	e.Uint(3, uint64(meta.Deadline))
+	e.Uint(4, uint64(meta.Key))
+	e.Uint(5, uint64(meta.Class))
+	e.Bytes(7, m.Tail(r))
+	if at := m.Origin(r); at != (Origin{}) {
+		e.List(8, at.Seq, at.User)
+	}
+}
+
+// Flush has what has a name sent, and does not wait for it.
+func (o *Outgoing) Flush() {
+	select {
+	case o.more <- struct{}{}:
+	default:
+	}
+}
+
+// behindMax is what may wait to be sent while there is time.
+const behindMax = 1 << 20
+
+// Behind tells that enough waits to be sent.
+func (o *Outgoing) Behind() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.link.Waiting() > behindMax
+}
+
+// Forsake gives up messages that nobody else holds and no connection has had: their
+// ids may come again. Call it before a successor is told of ids.
+func (o *Outgoing) Forsake() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for _, r := range o.ids {
+		if meta := o.m.Meta(r); atomic.LoadInt32(&meta.refs) == 1 && atomic.LoadUint32(&meta.ID) != 0 {
+			o.m.Unheard(meta)
+			o.m.Heard(r)
+		}
+	}
+}
+
+// End says that there are no more, and which of them no connection has had yet. It
+// returns when all are sent.
+func (o *Outgoing) End() error {
+	o.mu.Lock()
+	for _, r := range o.ids {
+		if id := atomic.LoadUint32(&o.m.Meta(r).ID); id != 0 {
+			o.enc = o.enc[:0]
+			o.enc.Uint(1, uint64(r))
+			o.enc.Uint(6, uint64(id))
+			o.link.Add(handover.KindUnheard, o.enc)
+		}
+	}
+	o.link.Add(handover.KindEnd, nil)
+	o.end = true
+	o.mu.Unlock()
+	o.Flush()
+	<-o.ended
+	return o.err
+}
+
+// Close lets the messages go, for a node that goes on. The link must have ended.
+func (o *Outgoing) Close() {
+	o.mu.Lock()
+	o.end = true
+	o.mu.Unlock()
+	o.Flush()
+	<-o.ended
+	for r := range o.told {
+		o.m.Release(r)
+	}
+	o.told = nil
+}
+
+// Incoming is the other end of Outgoing.
+type Incoming struct {
+	m    *Messages
+	mu   sync.Mutex
+	more *sync.Cond
+	refs map[uint64]Ref // one reference each
+	err  error          // after which none come
+}
+
+// NewIncoming makes one; call Run.
+func NewIncoming(m *Messages) *Incoming {
+	in := &Incoming{m: m, refs: map[uint64]Ref{}}
+	in.more = sync.NewCond(&in.mu)
+	return in
+}
+
+// Run takes messages in until there are no more.
+func (in *Incoming) Run(link *handover.Link) error {
+	for {
+		k, record, err := link.Next()
+		switch {
+		case err != nil:
+		case k == handover.KindMessage:
+			err = in.take(record)
+		case k == handover.KindUnheard:
+			err = in.unheard(record)
+		}
+		if err != nil || k == handover.KindEnd {
+			in.mu.Lock()
+			if in.err = err; err == nil {
+				in.err = io.EOF
+			}
+			in.more.Broadcast()
+			in.mu.Unlock()
+			return err
+		}
+	}
+}
+
+func (in *Incoming) take(record []byte) error {
+	name, r, err := in.m.Read(record)
+	if err != nil {
+		return err
+	}
+	in.mu.Lock()
+	in.refs[name] = r
+	in.more.Broadcast()
+	in.mu.Unlock()
+	return nil
+}
+
+// Read makes a message of what Describe has written, and returns its name and a
+// reference that is the caller's.
+func (m *Messages) Read(record []byte) (name uint64, r Ref, err error) {
+	var meta Meta
+	var tail []byte
+	var origin []uint64
+	f := handover.Read(record)
+	for f.Next() {
+		switch f.Num {
+		case 1:
+			name = f.Uint
+		case 2:
+			meta.At = f.Int()
+		case 3:
+			meta.Deadline = uint32(f.Uint)
+		case 4:
+			meta.Key = uint32(f.Uint)
+		case 5:
+			meta.Class = push.Class(f.Uint)
+		case 6: // of format 1
+			meta.ID = uint32(f.Uint)
+		case 7:
+			tail = f.Raw
+		case 8:
+			origin = f.List(nil)
+			meta.Stored = len(origin) == 2
+		default:
+			f.Skip()
+		}
+	}
+	if f.Err != nil {
+		return 0, 0, f.Err
+	}
+	r, room, ok := m.make(len(tail), meta)
+	if !ok {
+		return 0, 0, errors.New("no memory for a message that is handed over")
+	}
+	copy(room, tail)
+	if meta.Stored {
+		m.setOrigin(r, Origin{origin[0], origin[1]})
+	}
+	return name, r, nil
+}
+
+// unheard hears of a message that no connection has had yet. Until it does nobody
+// misses those that were given up meanwhile.
+func (in *Incoming) unheard(record []byte) error {
+	var name uint64
+	var id uint32
+	f := handover.Read(record)
+	for f.Next() {
+		switch f.Num {
+		case 1:
+			name = f.Uint
+		case 6:
+			id = uint32(f.Uint)
+		default:
+			f.Skip()
+		}
+	}
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if r, ok := in.refs[name]; ok {
+		atomic.StoreUint32(&in.m.Meta(r).ID, id)
+	}
+	return f.Err
+}
+
+// Ref waits for a message by its name and returns a reference that is the caller's.
+func (in *Incoming) Ref(name uint64) (Ref, error) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	for {
+		if r, ok := in.refs[name]; ok {
+			in.m.Retain(r, 1)
+			return r, nil
+		}
+		if in.err != nil {
+			return 0, errors.New("a message is missing in what is handed over")
+		}
+		in.more.Wait()
+	}
+}
+
+// End waits until all have come.
+func (in *Incoming) End() error {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	for in.err == nil {
+		in.more.Wait()
+	}
+	if in.err == io.EOF {
+		return nil
+	}
+	return in.err
+}
+
+// Close gives up what nobody has asked for.
+func (in *Incoming) Close() {
+	for _, r := range in.refs {
+		in.m.Release(r)
+	}
+	in.refs = nil
+}

@@ -1,0 +1,162 @@
+package figures
+
+import (
+	"context"
+	"errors"
+	"math"
+	"sync"
+
+	"github.com/pushfleet/pushfleet/internal/decay"
+	"github.com/pushfleet/pushfleet/internal/hist"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushd/broker/publish"
+	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session"
+	"github.com/pushfleet/pushfleet/pushd/observe/stats"
+)
+
+// Loop is one loop and the connections on it.
+type Loop struct {
+	*reactor.Loop
+	Table *session.Table
+}
+
+// Loops add up what loops and the rooms that they share have counted.
+type Loops struct {
+	All       []Loop
+	Shared    *session.Shared
+	Publisher *publish.Publisher
+
+	// Owned by who gathers.
+	shaken decay.Rate // TLS handshakes
+	shook  uint64
+	spare  sync.Pool // *session.Snapshot, 40 KB each
+}
+
+// ask asks all loops at once; nil stands for one that is silent, which may still
+// write to what it was given.
+func (l *Loops) ask(ctx context.Context) (all []*session.Snapshot, ended bool) {
+	all = make([]*session.Snapshot, len(l.All))
+	errs := make([]error, len(l.All))
+	var asked sync.WaitGroup
+	for i := range l.All {
+		asked.Go(func() {
+			a, _ := l.spare.Get().(*session.Snapshot)
+			if a == nil {
+				a = new(session.Snapshot)
+			}
+			if errs[i] = l.All[i].Do(ctx, func() { l.All[i].Table.Snapshot(a) }); errs[i] == nil {
+				all[i] = a
+			}
+		})
+	}
+	asked.Wait()
+	return all, errors.Is(errors.Join(errs...), reactor.ErrEnded)
+}
+
+// Gather fills in what loops know. One goroutine at a time may call it.
+func (l *Loops) Gather(ctx context.Context, s *Sample) {
+	now := reactor.MS(l.Shared.Clock.Now())
+	var (
+		t      stats.Totals
+		recent hist.Log
+		level  decay.Sum
+	)
+	all, ended := l.ask(ctx)
+	s.ended = ended
+	for i, a := range all {
+		if a == nil {
+			s.SilentLoop = append(s.SilentLoop, l.All[i].Index)
+			continue
+		}
+		t.Add(&a.Totals)
+		recent.Merge(&a.Recent)
+		s.Delays.Merge(&a.Latency)
+		s.Turns.Merge(&a.Turns)
+		s.Handshakes.Add(&a.TLS)
+		level.Add(&a.Windows, now, uint32(min(a.Totals.Queued, math.MaxUint32)))
+		addRates(&s.Stats, &a.Rates, now)
+		s.Memory.SlabBytes += a.SlabBytes + a.BufferBytes
+		s.Totals.AcceptErrors += a.AcceptErrors
+		s.Process.ListenOverflows += a.ListenDrops
+		s.Loops = append(s.Loops, pushdapi.Loop{Loop: i, Conns: a.Live, Delivered: stats.Windows(a.Rates.Delivered.Read(now)),
+			Queued: a.Totals.Queued, Inbox: l.All[i].Inbox(), TurnP99: float64(a.Turns.Quantile(0.99)) / 1e9})
+		l.spare.Put(a)
+	}
+	s.Queued.Level = stats.Windows(level.Level)
+	s.Latency = Quantiles(&recent)
+	l.total(s, &t)
+	l.tls(s, now)
+	l.backlog(s)
+	counts := l.Shared.Router.Counts()
+	s.Users, s.Groups = counts.Users, counts.Groups
+	s.Memory.SlabBytes += l.Shared.Router.MemoryBytes()
+	s.Memory.MessageBytes, s.Memory.MessageBytesMax = l.Shared.Messages.Bytes(), l.Shared.Messages.Max()
+}
+
+// Quantiles are those of a histogram in seconds.
+func Quantiles(l *hist.Log) pushdapi.Quantiles {
+	f := func(q float64) float64 { return float64(l.Quantile(q)) / 1e9 }
+	return pushdapi.Quantiles{P50: f(0.5), P99: f(0.99), P999: f(0.999), Max: f(1)}
+}
+
+func addRates(s *pushdapi.Stats, r *session.Rates, now uint32) {
+	add := func(to *pushdapi.Windows, rate *decay.Rate) {
+		v := rate.Read(now)
+		to.S1, to.S10, to.S100 = to.S1+v[0], to.S10+v[1], to.S100+v[2]
+	}
+	add(&s.Connections.Accepted, &r.Accepted)
+	add(&s.Delivered, &r.Delivered)
+	add(&s.BytesOut, &r.Bytes)
+	add(&s.Received, &r.Received)
+	add(&s.Dropped, &r.Dropped)
+	add(&s.Closed, &r.Closed)
+}
+
+func (l *Loops) total(s *Sample, t *stats.Totals) {
+	c := l.Publisher.Snapshot()
+	for r, v := range c.Dropped {
+		t.Dropped[r] += v
+	}
+	s.Connections.Total, s.Connections.ByProto = t.Conns(), t.OpenBy()
+	s.Connections.Handshaking, s.Connections.Sampled = t.Handshaking(), t.Sampled
+	s.Connections.Max = l.Shared.Knobs.ConnsMax.Get()
+	s.Totals = pushdapi.Totals{Accepted: t.Accepted, Published: c.Published, Absent: c.Absent, Kept: c.Kept,
+		Delivered: t.Delivered, BytesOut: t.BytesOut, Received: t.Received, Pings: t.Pings, Writes: t.Writes, WouldWait: t.WouldWait,
+		PingsSaved: t.PingsSaved, DeadSeconds: float64(t.DeadMS) / 1e3,
+		UplinkNo: t.UplinkNone, Upgrades: t.Upgrades, Offered: t.Offered, BytesIn: t.BytesIn, AcceptErrors: s.Totals.AcceptErrors}
+	s.DroppedBy, s.ClosedBy = t.DroppedBy(), t.ClosedBy()
+	s.Queued.Messages, s.Queued.Bytes = t.Queued, t.QueuedBytes
+	published, dropped := l.Publisher.Rates()
+	s.Published = stats.Windows(published)
+	s.Dropped.S1, s.Dropped.S10, s.Dropped.S100 = s.Dropped.S1+dropped[0], s.Dropped.S10+dropped[1], s.Dropped.S100+dropped[2]
+}
+
+func (l *Loops) tls(s *Sample, now uint32) {
+	if l.Shared.TLS == nil {
+		return
+	}
+	t := &s.Handshakes
+	s.TLS = &pushdapi.TLS{ByVersion: t.Handshakes(), Resumed: t.Resumed, FailedBy: t.FailedBy(), Waiting: t.Waiting, Wait: Quantiles(&t.Waits)}
+	if n := sum(s.TLS.ByVersion); n > l.shook { // less while a loop is silent
+		l.shaken.Spread(now, n-l.shook)
+		l.shook = n
+	}
+	s.TLS.Handshakes = stats.Windows(l.shaken.Read(now))
+	expires, failing := l.Shared.TLS.State()
+	if s.TLS.Expires = expires; failing != nil {
+		s.TLS.Failing = failing.Error()
+	}
+}
+
+func (l *Loops) backlog(s *Sample) {
+	soft := l.Shared.QueueKnobs.Soft.Get() / 100
+	for i := range l.All {
+		b := l.All[i].Table.Backlog(soft)
+		s.Queued.Conns += b.Conns
+		s.Queued.OverSoft += b.OverSoft
+		s.Queued.OverHard += b.OverHard
+		s.Queued.Late += b.Late
+		s.Queued.OldestSeconds = max(s.Queued.OldestSeconds, b.OldestSeconds)
+	}
+}

@@ -1,0 +1,145 @@
+package stats
+
+import (
+	"net/netip"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/memory/handover"
+)
+
+// Each calls f with every total that only grows, by a name that stays.
+func (t *Totals) Each(f func(name string, v *uint64)) {
+	f("accepted", &t.Accepted)
+	f("offered", &t.Offered)
+	f("delivered", &t.Delivered)
+	f("bytes_out", &t.BytesOut)
+	f("bytes_in", &t.BytesIn)
+	f("received", &t.Received)
+	f("pings", &t.Pings)
+	f("pings_saved", &t.PingsSaved)
+	f("dead_ms", &t.DeadMS)
+	f("writes", &t.Writes)
+	f("would_wait", &t.WouldWait)
+	f("uplink_none", &t.UplinkNone)
+	f("upgrades", &t.Upgrades)
+	for i := range t.Dropped {
+		f("dropped."+push.DropReason(i).String(), &t.Dropped[i])
+	}
+	for i := range t.Closed {
+		f("closed."+push.CloseReason(i).String(), &t.Closed[i])
+	}
+}
+
+// Counts writes what each goes through, as fields 1 (name) and 2 (number) in turn.
+func Counts(e *handover.Enc, each func(f func(name string, v *uint64))) {
+	each(func(name string, v *uint64) {
+		if *v > 0 {
+			e.Text(1, name)
+			e.Uint(2, *v)
+		}
+	})
+}
+
+// ReadCounts is the other end of Counts; what has no place is left out.
+func ReadCounts(record []byte, each func(f func(name string, v *uint64))) error {
+	all, name := map[string]uint64{}, ""
+	f := handover.Read(record)
+	for f.Next() {
+		switch f.Num {
+		case 1:
+			name = f.Text()
+		case 2:
+			all[name] = f.Uint
+		default:
+			f.Skip()
+		}
+	}
+	each(func(name string, v *uint64) { *v = all[name] })
+	return f.Err
+}
+
+// HandOver tells a successor of the connections that are remembered, the oldest
+// first, and how many ended for each reason.
+func (c *Closed) HandOver(link *handover.Link) error {
+	totals := c.Totals()
+	var e handover.Enc
+	Counts(&e, func(f func(string, *uint64)) { eachReason(&totals, f) })
+	var all handover.Enc
+	all.Bytes(1, e)
+	if err := link.Put(handover.KindClosed, all); err != nil {
+		return err
+	}
+	conns := c.pick(push.CloseNone, 0)
+	for i := len(conns) - 1; i >= 0; i-- {
+		e = e[:0]
+		conns[i].append(&e)
+		if err := link.Put(handover.KindClosed, e); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func eachReason(totals *[push.CloseReasonCount]uint64, f func(string, *uint64)) {
+	for i := range totals {
+		f(push.CloseReason(i).String(), &totals[i])
+	}
+}
+
+func (c *ClosedConn) append(e *handover.Enc) {
+	e.Uint(2, uint64(c.Handle))
+	e.Int(3, c.At.UnixNano())
+	if c.Peer.IsValid() {
+		e.Text(4, c.Peer.String())
+	}
+	e.Text(5, c.User)
+	e.Text(6, c.Detail)
+	e.Text(7, c.Proto.String())
+	e.Text(8, c.Reason.String())
+	e.Int(9, int64(c.Age))
+	e.List(10, c.Delivered, c.Received, uint64(c.Drops), uint64(c.Queued), uint64(c.QueuedB), uint64(c.RTT))
+	e.Floats(11, c.In10, c.Out10, c.Peak100)
+}
+
+// TakeOver reads a record of HandOver.
+func (c *Closed) TakeOver(record []byte) error {
+	var conn ClosedConn
+	f := handover.Read(record)
+	for f.Next() {
+		switch f.Num {
+		case 1:
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			return ReadCounts(f.Raw, func(g func(string, *uint64)) { eachReason(&c.total, g) })
+		case 2:
+			conn.Handle = push.Handle(f.Uint)
+		case 3:
+			conn.At = time.Unix(0, f.Int())
+		case 4:
+			conn.Peer, _ = netip.ParseAddrPort(f.Text())
+		case 5:
+			conn.User = f.Text()
+		case 6:
+			conn.Detail = f.Text()
+		case 7:
+			conn.Proto, _ = push.ParseProto(f.Text())
+		case 8:
+			conn.Reason, _ = push.ParseCloseReason(f.Text())
+		case 9:
+			conn.Age = time.Duration(f.Int())
+		case 10:
+			var v [8]uint64
+			f.List(v[:0])
+			conn.Delivered, conn.Received, conn.Drops, conn.Queued, conn.QueuedB, conn.RTT = v[0], v[1], uint32(v[2]), uint32(v[3]), uint32(v[4]), uint32(v[5])
+		case 11:
+			var v [3]float32
+			f.Floats(v[:])
+			conn.In10, conn.Out10, conn.Peak100 = v[0], v[1], v[2]
+		default:
+			f.Skip()
+		}
+	}
+	c.add(conn)
+	return f.Err
+}

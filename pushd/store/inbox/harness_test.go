@@ -1,0 +1,190 @@
+package inbox
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
+)
+
+// patience is how long a test waits for what must come.
+const patience = 30 * time.Second
+
+// store is a node that keeps messages, as another one reaches it; it can be ended and
+// started again.
+type store struct {
+	since  time.Time // of inboxes that are opened
+	t      testing.TB
+	dir    string
+	at     string
+	room   int64
+	e      *engine.Engine
+	client *engine.Engine
+}
+
+var secret = []byte("of the test")
+
+func newStore(t testing.TB) *store {
+	s := &store{t: t, dir: t.TempDir(), at: "127.0.0.1:0", room: 8 << 30}
+	s.client = s.open(engine.Config{Node: "client", Secret: secret})
+	s.start()
+	t.Cleanup(func() { s.close(s.client); s.end() })
+	return s
+}
+
+func (s *store) open(c engine.Config) *engine.Engine {
+	s.t.Helper()
+	c.Log = slog.New(slog.DiscardHandler)
+	e, err := engine.Open(c)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return e
+}
+
+func (s *store) close(e *engine.Engine) {
+	if err := e.Close(context.Background()); err != nil {
+		s.t.Error(err)
+	}
+}
+
+func (s *store) start() {
+	s.t.Helper()
+	s.e = s.open(engine.Config{Node: "store", Listen: s.at, Secret: secret, Store: &engine.Store{Dir: s.dir, Max: s.room, Sync: time.Second}})
+	s.at = s.e.Addr()
+}
+
+func (s *store) end() { s.close(s.e) }
+
+func (s *store) connect() *nats.Conn {
+	s.t.Helper()
+	nc, err := s.client.Dial(keeperapi.Peer{Address: s.at})
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return nc
+}
+
+// box is an inbox whose outcomes and arrivals are noted.
+type box struct {
+	*Inbox
+	t testing.TB
+
+	mu      sync.Mutex
+	changed *sync.Cond
+	became  map[uint32]Outcome
+	arrived []string
+	newest  uint64
+}
+
+// open makes an inbox; knobs are names and values in turn.
+func open(t testing.TB, s *store, knobs ...string) *box {
+	t.Helper()
+	r := knob.NewRegistry()
+	k := NewKnobs(r)
+	for i := 0; i < len(knobs); i += 2 {
+		if _, err := r.Set(knobs[i], knobs[i+1], "test", ""); err != nil {
+			t.Fatal(err)
+		}
+	}
+	x := &box{t: t, became: map[uint32]Outcome{}}
+	x.changed = sync.NewCond(&x.mu)
+	b, err := New(Config{Conn: s.connect(), Since: s.since, Replicas: 1, Knobs: k, Log: slog.New(slog.DiscardHandler),
+		Settled: func(ticket uint32, o Outcome) {
+			x.mu.Lock()
+			defer x.mu.Unlock()
+			x.became[ticket] = o
+			x.changed.Broadcast()
+		},
+		Arrived: func(m *Message) {
+			x.mu.Lock()
+			defer x.mu.Unlock()
+			if m.Seq <= x.newest {
+				t.Errorf("%d arrives after %d", m.Seq, x.newest)
+			}
+			x.newest = m.Seq
+			x.arrived = append(x.arrived, fmt.Sprintf("%s %s", m.To, m.Data))
+			x.changed.Broadcast()
+		}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	x.Inbox = b
+	if err := b.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(b.Close)
+	x.wait("the store", b.ready.Load)
+	return x
+}
+
+// wait waits for what no lock guards.
+func (x *box) wait(what string, ok func() bool) {
+	x.t.Helper()
+	for end := time.Now().Add(patience); !ok(); {
+		if time.Now().After(end) {
+			x.t.Fatalf("waited for %s in vain", what)
+		}
+		select {
+		case <-time.After(time.Millisecond):
+		case <-x.t.Context().Done():
+			x.t.Fatal("the test has ended")
+		}
+	}
+}
+
+func (x *box) outcome(ticket uint32) (o Outcome) {
+	x.t.Helper()
+	x.wait("an outcome", func() (ok bool) {
+		x.mu.Lock()
+		defer x.mu.Unlock()
+		o, ok = x.became[ticket]
+		return ok
+	})
+	return o
+}
+
+var tickets uint32
+
+// write stores a message and returns what became of it.
+func (x *box) write(user, id, data string) Outcome {
+	x.t.Helper()
+	tickets++
+	x.wait("room", func() bool {
+		return x.Write(&Write{To: []byte(user), ID: []byte(id), Data: []byte(data), Ticket: tickets})
+	})
+	return x.outcome(tickets)
+}
+
+// read asks what is stored for a user behind a position, or behind its floor if that is
+// negative.
+func (x *box) read(user string, after int64) *Batch {
+	x.t.Helper()
+	got := make(chan *Batch, 1)
+	a := Ask{To: user, After: uint64(max(0, after)), Floor: after < 0, First: true, Got: func(b *Batch) { got <- b }}
+	x.wait("room", func() bool { return x.Read(a) })
+	return <-got
+}
+
+func (b *Batch) texts() (out []string) {
+	for _, m := range b.Messages {
+		out = append(out, string(m.Data))
+	}
+	return out
+}
+
+func (x *box) expect(got *Batch, want ...string) {
+	x.t.Helper()
+	if got.Err != nil || !slices.Equal(got.texts(), want) {
+		x.t.Fatalf("read %q, %v; want %q", got.texts(), got.Err, want)
+	}
+}
