@@ -60,11 +60,17 @@ func run(args []string) int {
 // open starts the member that the configuration describes.
 func open(cfg *config.Config, log *slog.Logger) (*member.Member, error) {
 	c := member.Config{Store: cfg.Store(), API: cfg.API, APIAdvertise: cfg.APIAdvertise, Socket: cfg.Socket, Log: log}
+	c.Certificates = map[string]*tlsfile.Source{}
 	if cfg.APITLS != (config.APITLS{}) {
-		var err error
-		if c.APITLS, err = tlsfile.Server(cfg.APITLS.Cert, cfg.APITLS.Key, log); err != nil {
+		files, err := tlsfile.Open(tlsfile.Files{Cert: cfg.APITLS.Cert, Key: cfg.APITLS.Key}, log)
+		if err != nil {
 			return nil, fmt.Errorf("API: %w", err)
 		}
+		c.APITLS, c.Certificates["--api-tls-cert"] = files.Server(nil), files
+	}
+	// The store opens these files too, and reports what is wrong with them.
+	if files, err := tlsfile.Open(tlsfile.Files{CA: c.Store.TLS.CA, Cert: c.Store.TLS.Cert, Key: c.Store.TLS.Key}, slog.New(slog.DiscardHandler)); err == nil {
+		c.Certificates["--raft-tls-cert"] = files
 	}
 	return member.Open(c)
 }

@@ -1,6 +1,7 @@
 # Alerts for Prometheus and vmalert. They are about time rather than counts:
 # how long something waits, and when it will be full. "page" wakes somebody,
-# "ticket" does not. Each says which command to begin with.
+# "ticket" does not. Each says which command to begin with. Every problem that
+# pushctl status shows on a node has an alert here; see internal/health.
 #
 # The jobs are called pushd and keeper, as in ../provisioning/prometheus.yml.
 groups:
@@ -27,6 +28,20 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is running but not ready for connections"
           runbook: "pushctl stats --node ADDR says why"
+      - alert: PushfleetNodeProblem
+        expr: pushd_problem{reason=~"connections_full|message_memory_low|handshake_backlog|nats_unreachable|certificate_expired"} > 0
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} has the problem {{ $labels.reason }}"
+          runbook: "pushctl status describes the problem and names the next command"
+      - alert: PushfleetNodeWarning
+        expr: pushd_problem{reason=~"link_slow|backend_slow|drain_forgotten"} > 0
+        for: 2m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} has the problem {{ $labels.reason }}"
+          runbook: "pushctl status describes the problem and names the next command"
       - alert: PushfleetNodeRestarts
         expr: changes(process_start_time_seconds{job=~"pushd|keeper"}[15m]) > 2
         labels: {severity: page}
@@ -98,6 +113,30 @@ groups:
         annotations:
           summary: "the back end is not accepting events from {{ $labels.instance }}"
           runbook: "pushctl stats shows the back end's response, and how many events are queued or were dropped"
+
+  - name: pushfleet-fleet
+    rules:
+      - alert: PushfleetClockSkew
+        expr: abs(pushd_time_seconds - timestamp(pushd_time_seconds)) > 5
+        for: 2m
+        labels: {severity: ticket}
+        annotations:
+          summary: "the clock of {{ $labels.instance }} is off by {{ $value | humanizeDuration }}"
+          runbook: "pushctl status shows the offset; check NTP on the node, and on Prometheus if all nodes are affected"
+      - alert: PushfleetSettingsDiffer
+        expr: count by (job) (count_values by (job) ("hash", pushd_settings_hash)) > 1
+        for: 30m
+        labels: {severity: ticket}
+        annotations:
+          summary: "the nodes run with {{ $value }} different sets of start settings"
+          runbook: "pushctl status -o wide lists the settings and the nodes"
+      - alert: PushfleetMixedVersions
+        expr: count by (job) (count by (job, version) (pushd_build_info)) > 1
+        for: 30m
+        labels: {severity: ticket}
+        annotations:
+          summary: "the nodes run {{ $value }} different versions"
+          runbook: "pushctl status shows the versions; pushctl upgrade --all finishes the upgrade"
 
   - name: pushfleet-queues
     rules:

@@ -36,6 +36,10 @@ func notProvoked() map[string]string {
 		"PushfleetKeeperDiskSlow":      "takes a disk that needs a tenth of a second for an fsync",
 		"PushfleetSnapshotsFail":       "takes 50,000 commits while snapshots fail",
 		"PushfleetStoreNeedsAttention": "takes a damaged disk or a reconfigured NATS server",
+		"PushfleetNodeWarning":         "takes a slow link, a slow back end or a drain of 15 minutes",
+		"PushfleetClockSkew":           "takes a process with another clock",
+		"PushfleetSettingsDiffer":      "takes two linked nodes that were started differently",
+		"PushfleetMixedVersions":       "takes the program of another release",
 	}
 }
 
@@ -174,7 +178,7 @@ func (f *fleet) trouble(prom server, names []string, change func(...string), alo
 	until("a store that is not there", func() {
 		run(f.t, "curl", "-s", private("e")+"/v1/send", "-d", `{"user":"u","class":"stored","data":1}`)
 	}, "PushfleetInboxRefuses")
-	watch("and stays away", "PushfleetStoreUnavailable")
+	watch("and stays away", "PushfleetStoreUnavailable", "PushfleetNodeProblem")
 	until("one that is full", fill, "PushfleetInboxFull")
 	watch("nor a back end", "PushfleetBackEndFails")
 	watch("readers that do not read", "PushfleetTimeToCap", "PushfleetNeverDrains", "PushfleetWait", "PushfleetManyNearTheirLimit",

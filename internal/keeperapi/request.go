@@ -1,5 +1,7 @@
 package keeperapi
 
+import "github.com/pushfleet/pushfleet/internal/tlsfile"
+
 // TxnRequest is the body of POST /v1/txn.
 type TxnRequest struct {
 	Txn
@@ -235,6 +237,8 @@ type Status struct {
 	NowMS          Time     `json:"now_ms"`
 	UptimeMS       int64    `json:"uptime_ms"`
 	DiskFree       uint64   `json:"disk_free_bytes,omitempty"` // of this member; absent where that cannot be told
+
+	Certificates []tlsfile.Certificate `json:"certificates,omitempty"` // of this member
 }
 
 // DiskLow is the room in bytes below which a keeper may soon take no change: a

@@ -1,17 +1,28 @@
 package pushdapi
 
-// Problem is one thing that is wrong with a node. /readyz, pushctl stats and the metric
-// pushd_problem all report the same list.
+import "time"
+
+// Problem is one thing that is wrong with a node or a fleet. The rules are in package health.
 type Problem struct {
-	Code    string `json:"code"`    // one of ProblemCodes
-	Summary string `json:"summary"` // two or three words
-	Message string `json:"message"` // what failed, and what to do
+	Code      string    `json:"code"`
+	Component string    `json:"component,omitempty"`
+	Severity  string    `json:"severity,omitempty"` // SeverityCritical or SeverityWarning
+	Summary   string    `json:"summary"`            // two or three words
+	Message   string    `json:"message"`            // what failed, and the effect
+	Next      string    `json:"next,omitempty"`     // the command to run next
+	Since     time.Time `json:"since,omitzero"`     // zero if not known
 	// NotReady is set if the problem makes /readyz fail: the node's clients would miss messages
 	// that they would get on another node.
 	NotReady bool `json:"not_ready,omitempty"`
 }
 
-// The codes of problems.
+// The severities of problems.
+const (
+	SeverityCritical = "critical" // clients, publishers or operators are affected now
+	SeverityWarning  = "warning"  // service is reduced, or will fail if nobody acts
+)
+
+// The codes of the problems that a node detects by itself, and not from its metrics.
 const (
 	ProblemNameTaken        = "name_taken"        // another process is connected to the keepers under the node's name
 	ProblemFleetFull        = "fleet_full"        // the fleet has as many nodes as can be linked
@@ -23,13 +34,11 @@ const (
 	ProblemStoreDamaged     = "store_damaged"     // the node's copy of the store fails its checksums
 	ProblemNATSPayload      = "nats_payload"      // the external NATS cannot store the largest allowed message
 	ProblemRetention        = "retention_pending" // the store does not have the configured retention
+	ProblemRecorderPaused   = "recorder_paused"   // the recorder cannot write
 )
 
-// ProblemCodes returns all codes.
-func ProblemCodes() []string {
-	return []string{ProblemNameTaken, ProblemFleetFull, ProblemCannotJoin, ProblemIsolated, ProblemSecondStore,
-		ProblemNATSUnreachable, ProblemStoreUnavailable, ProblemStoreDamaged, ProblemNATSPayload, ProblemRetention}
-}
+// Ready reports whether the node should get new connections.
+func (s *Stats) Ready() bool { return s.State == "serving" && Unready(s.Problems) == nil }
 
 // Unready returns the first of problems that makes /readyz fail, or nil.
 func Unready(problems []Problem) *Problem {

@@ -2,6 +2,8 @@ package pushdapi
 
 import (
 	"time"
+
+	"github.com/pushfleet/pushfleet/internal/tlsfile"
 )
 
 // Stats is one node at a glance. Rates are per second, times in seconds, sizes
@@ -49,6 +51,13 @@ type Stats struct {
 	Tap        *Tap              `json:"tap,omitempty"`        // nil from a program without
 	Shadow     bool              `json:"shadow,omitempty"`     // takes the clients of a tee only
 	ShadowCut  map[string]uint64 `json:"shadow_cut,omitempty"` // what a shadow did not let out, by where to
+	// Checked is set if the node has evaluated the health rules, so that Problems is complete.
+	Checked bool `json:"checked,omitempty"`
+	// Settings are the start settings that the nodes of a fleet should have in common, by flag.
+	Settings       map[string]string     `json:"settings,omitempty"`
+	Certificates   []tlsfile.Certificate `json:"certificates,omitempty"`    // other than those in TLS
+	ProcessSeconds float64               `json:"process_seconds,omitempty"` // since the last start or upgrade
+	DrainedSeconds float64               `json:"drained_seconds,omitempty"` // since pushctl drain; 0 without a drain
 	// Figures are the node's levels, and its rates over 1, 10 and 100 s, by the
 	// names that guards use; nil from a node of the first release.
 	Figures map[string]float64 `json:"figures,omitempty"`

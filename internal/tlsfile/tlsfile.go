@@ -162,6 +162,23 @@ func (s *Source) Failing() error {
 	return s.bad
 }
 
+// Certificate is the state of a certificate that a program serves.
+type Certificate struct {
+	Flag    string    `json:"flag"` // that names its file
+	Expires time.Time `json:"expires"`
+	Failing string    `json:"failing,omitempty"` // why newer files are not in use
+}
+
+// Describe reloads changed files and returns the state of the first certificate.
+func (s *Source) Describe(flag string) Certificate {
+	certs, _ := s.Current()
+	c := Certificate{Flag: flag, Expires: certs[0].Leaf.NotAfter}
+	if err := s.Failing(); err != nil {
+		c.Failing = err.Error()
+	}
+	return c
+}
+
 // Server is for those who dial us. With a CA they must have a certificate that
 // it signed, and verify, which may be nil, looks at it. Tickets are off: a
 // resumed session would outlive a change of the CA.

@@ -10,8 +10,10 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -19,6 +21,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/hist"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/prom"
+	"github.com/pushfleet/pushfleet/internal/tlsfile"
 	"github.com/pushfleet/pushfleet/keeper/api"
 	"github.com/pushfleet/pushfleet/keeper/nodes"
 	"github.com/pushfleet/pushfleet/keeper/state"
@@ -37,6 +40,8 @@ type Config struct {
 	Log          *slog.Logger     // nil = discard
 	Timing       nodes.Timing     // zero = nodes.DefaultTiming
 	Wall         func() time.Time // the wall clock; nil = the system's
+
+	Certificates map[string]*tlsfile.Source // that Status reports, by flag
 }
 
 // Member is one running keeper.
@@ -329,6 +334,9 @@ func (m *Member) Status() keeperapi.Status {
 		LeaderID: s.LeaderID, Term: s.Term, Revision: revision, ValuesRevision: values, LogIndex: s.LastIndex,
 		Committed: s.Committed, SnapshotIndex: s.SnapshotIndex, LogKind: "wal",
 		UptimeMS: time.Since(m.began).Milliseconds(), Members: []keeperapi.Member{}, DiskFree: s.DiskFree}
+	for _, flag := range slices.Sorted(maps.Keys(m.cfg.Certificates)) {
+		out.Certificates = append(out.Certificates, m.cfg.Certificates[flag].Describe(flag))
+	}
 	for _, o := range m.store.Members() {
 		one := keeperapi.Member{ID: o.ID, Address: o.Address, Voter: o.Voter, Leader: o.Leader, Known: o.Health.Known,
 			OK: o.Health.OK, Lag: o.Health.Lag, Reason: o.Health.Reason, DiskFree: o.Health.DiskFree}

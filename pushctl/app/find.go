@@ -166,3 +166,12 @@ func isName(s string) bool {
 	_, err := netip.ParseAddr(s)
 	return err != nil && s != "localhost" && !strings.ContainsAny(s, "/:@")
 }
+
+// Member returns a client of the node that the keepers know by that name, or nil if they know no
+// API address for it.
+func (o *Options) Member(name string) *pushdapi.Client {
+	if n, _ := o.known(name); n != nil {
+		return o.found(n)
+	}
+	return nil
+}

@@ -3,8 +3,10 @@
 package conns
 
 import (
+	"cmp"
 	"context"
 
+	"github.com/pushfleet/pushfleet/internal/health"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/table"
@@ -38,16 +40,18 @@ func Stats(e *app.Env) *cli.Command {
 type nodeStats struct {
 	*pushdapi.Stats
 	drain []table.TopRow
+	asked health.Exchange
 }
 
 // statsLook asks all nodes once.
 func statsLook(ctx context.Context, o *app.Options, nodes []*pushdapi.Client) (*app.View, error) {
 	a := app.Ask(ctx, nodes, func(ctx context.Context, c *pushdapi.Client) (nodeStats, error) {
+		sent := o.Now()
 		s, err := c.Stats(ctx)
 		if err != nil {
 			return nodeStats{}, err
 		}
-		n := nodeStats{Stats: s}
+		n := nodeStats{Stats: s, asked: health.Exchange{Sent: sent, Received: o.Now()}}
 		// Only for the advice on the screen, and only if there is a queue.
 		if o.ForPeople() && s.Queued.Conns > 0 {
 			if t, err := c.Top(ctx, pushdapi.TopQuery{By: "drain", Window: 10, N: 100}); err == nil {
@@ -78,7 +82,15 @@ func statsLines(o *app.Options, a *app.Answers[nodeStats], all []*pushdapi.Stats
 		}
 	}
 	if len(a.Vals) > 1 {
-		lines = append(append(lines, ""), table.Fleet(all, len(a.Silent), o.Style)...)
+		view := &health.View{Now: o.Now()}
+		for _, n := range a.Vals {
+			view.Nodes = append(view.Nodes, health.Node{Name: n.Node, Stats: n.Stats, Exchange: n.asked})
+		}
+		between := health.Compare(view)
+		for _, f := range between {
+			advice = append(advice, table.Next(table.Safe(cmp.Or(health.Names(f.Where), "fleet"))+": "+table.ProblemAdvice(&f.Problem))...)
+		}
+		lines = append(append(lines, ""), table.Fleet(all, len(a.Silent), between, o.Style)...)
 	}
 	if len(advice) > 0 {
 		lines = append(append(lines, ""), advice...)

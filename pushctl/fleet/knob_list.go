@@ -2,6 +2,7 @@ package fleet
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -119,7 +120,7 @@ func knobDiffCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "diff", Usage: "show values that are not the default, or compare nodes",
 		UsageText: "pushctl knob diff [NODE [NODE]]",
-		Description: `Without a node: every value that somebody has set. With one: what it must hold otherwise than by default. With two: what they must hold differently. What nodes really hold: knob drift.
+		Description: `Without a node: every value that somebody has set. With one: what it must hold otherwise than by default. With two: what they must hold differently. Values from a node's flags or file are marked start. What nodes really hold: knob drift.
 
   pushctl knob diff
   pushctl knob diff gw-3
@@ -178,7 +179,31 @@ func nodeDiff(f *app.Fleet, ctx context.Context, ks []keeperapi.KnobInfo, a, b s
 			return nil, err
 		}
 	}
-	return compare(ks, heldA.Knobs, heldB.Knobs), nil
+	return compare(ks, withStartValues(ctx, f, a, heldA.Knobs), withStartValues(ctx, f, b, heldB.Knobs)), nil
+}
+
+// withStartValues adds to the keepers' values those that a node got from its flags or its file.
+func withStartValues(ctx context.Context, f *app.Fleet, name string, held map[string]keeperapi.Held) map[string]keeperapi.Held {
+	if name == "" {
+		return held
+	}
+	var knobs []pushdapi.Knob
+	err := errors.New("the keepers know no --api address for it")
+	if node := f.Member(name); node != nil {
+		defer node.Close()
+		knobs, err = node.Knobs(ctx)
+	}
+	if err != nil {
+		fmt.Fprintf(f.Err, "the start values of %s are not compared: %s\n", table.Safe(name), app.Cause(err))
+	}
+	all := map[string]keeperapi.Held{}
+	for _, k := range knobs {
+		if k.Source == "config" {
+			all[k.Name] = keeperapi.Held{Value: k.Value, Scope: "start"}
+		}
+	}
+	maps.Copy(all, held)
+	return all
 }
 
 // compare lists the knobs whose values differ; who holds nothing has the

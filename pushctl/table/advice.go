@@ -2,8 +2,8 @@ package table
 
 import (
 	"fmt"
-	"time"
 
+	"github.com/pushfleet/pushfleet/internal/health"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/units"
 )
@@ -11,19 +11,13 @@ import (
 // soon is how far ahead, in seconds, a limit that will be hit is worth a line.
 const soon = 300
 
-// certificateSoon is how long before its end a certificate is worth a line.
-const certificateSoon = 14 * 24 * time.Hour
-
 // Advice says what to do next, the most urgent first, or nothing when all is
 // well. drain is top by drain of the same nodes; it may be nil.
 func Advice(s *pushdapi.Stats, drain []TopRow) []string {
 	var lines []string
 	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
-	for _, p := range s.Problems {
-		add("%s", Safe(p.Message))
-	}
-	if n := len(s.SilentLoop); n > 0 {
-		add("%s did not answer, its figures are missing: pushctl pprof goroutine", units.Plural(int64(n), "loop"))
+	for _, p := range health.Problems(s) {
+		lines = append(lines, ProblemAdvice(&p))
 	}
 	if n, at := willCap(drain); n > 0 {
 		will, first := "will hit its limit in ", ""
@@ -45,27 +39,15 @@ func Advice(s *pushdapi.Stats, drain []TopRow) []string {
 	if len(lines) == 0 && s.Dropped.S10 >= 0.05 {
 		add("messages are dropped, %s: pushctl top --by drops", units.Rate(s.Dropped.S10))
 	}
-	if c := &s.Connections; c.Max > 0 && c.Total*10 > c.Max*9 {
+	if c := &s.Connections; c.Total < c.Max && c.Total*10 > c.Max*9 {
 		add("%s of %s connections are open: pushctl knob list conns", units.Count(c.Total), units.Count(c.Max))
 	}
-	if p := &s.Process; p.FDMax > 0 && p.FDs*10 > p.FDMax*9 {
-		add("%s of %s fds are used: raise LimitNOFILE in the unit", units.Count(p.FDs), units.Count(p.FDMax))
-	}
-	if f := s.Auth.Failing; len(f) > 0 {
-		add("old keys of tokens stay in force, the new ones are refused: %s", f[0])
-	}
-	if t := s.TLS; t != nil {
-		if left := t.Expires.Sub(s.At); left < certificateSoon {
-			add("the certificate for clients ends on %s: write a new one to the files of --tls-cert", t.Expires.Format(time.DateOnly))
-		}
-		if t.Failing != "" {
-			add("the old certificate stays in use, the new one is refused: %s", t.Failing)
-		}
-	}
-	if s.Process.SchedP99 > 0.1 {
-		add("goroutines wait %s for a core: pushctl pprof profile", units.Seconds(s.Process.SchedP99))
-	}
 	return lines[:min(2, len(lines))]
+}
+
+// ProblemAdvice is a problem's message, followed by its next command.
+func ProblemAdvice(p *pushdapi.Problem) string {
+	return Safe(p.Message) + orNone(p.Next != "" && p.Next != "pushctl stats", ": "+Safe(p.Next))
 }
 
 // willCap counts the growing queues that hit their limit soon, and the time to

@@ -13,7 +13,7 @@ import (
 // KeeperStatus renders the keepers and what they know.
 func KeeperStatus(s *keeperapi.Status, wide bool, st Style) []string {
 	left := Cut(orName(s.Cluster, "cluster"), 40) + "  " + Rev(s.Revision)
-	right, mark := health(s)
+	right, mark := keepersVerdict(s)
 	head := Sides(left, right)
 	lines := []string{st.Apply(Strong, left) + head[len(left):len(head)-len(right)] + st.Apply(mark, right)}
 	now := s.NowMS.Go()
@@ -55,7 +55,7 @@ func orName(s, none string) string {
 	return Safe(s)
 }
 
-func health(s *keeperapi.Status) (string, Mark) {
+func keepersVerdict(s *keeperapi.Status) (string, Mark) {
 	switch down := silent(s); {
 	case s.LeaderID == "":
 		return "no leader", Bad

@@ -42,16 +42,16 @@ func TestAdvice(t *testing.T) {
 		"2 connections are at their limit: pushctl top --by queued")
 	f(pushdapi.Stats{Dropped: pushdapi.Windows{S10: 3}}, nil, "messages are dropped, 3/s: pushctl top --by drops")
 	f(pushdapi.Stats{SilentLoop: []int{2}}, nil,
-		"1 loop did not answer, its figures are missing: pushctl pprof goroutine")
+		"1 event loop did not answer, so its clients get nothing and its metrics are missing: pushctl pprof goroutine")
 	f(pushdapi.Stats{Process: pushdapi.Process{FDs: 950, FDMax: 1000}}, nil,
-		"950 of 1,000 fds are used: raise LimitNOFILE in the unit")
+		"950 of 1,000 file descriptors are used; raise LimitNOFILE before new clients are refused: pushctl doctor")
 	f(pushdapi.Stats{Auth: pushdapi.Auth{Failing: []string{"key file k is empty"}}}, nil,
-		"old keys of tokens stay in force, the new ones are refused: key file k is empty")
+		"cannot load the keys for client tokens, so the old keys stay in use: key file k is empty")
 	now := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 	f(pushdapi.Stats{At: now, TLS: &pushdapi.TLS{Expires: now.AddDate(0, 0, 13)}}, nil,
-		"the certificate for clients ends on 2026-03-14: write a new one to the files of --tls-cert")
+		"the certificate of --tls-cert expires on 2026-03-14; replace the file")
 	f(pushdapi.Stats{At: now, TLS: &pushdapi.TLS{Expires: now.AddDate(0, 0, 15), Failing: "key k is empty"}}, nil,
-		"the old certificate stays in use, the new one is refused: key k is empty")
+		"cannot load the new certificate of --tls-cert, so the old one stays in use: key k is empty")
 }
 
 func TestHealth(t *testing.T) {
@@ -144,7 +144,7 @@ func TestScreensFitWhateverTheFigures(t *testing.T) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		for what, lines := range map[string][]string{
 			"stats":  Stats(wildStats(r), false, Style{}),
-			"fleet":  Fleet([]*pushdapi.Stats{wildStats(r), wildStats(r)}, r.IntN(3), Style{}),
+			"fleet":  Fleet([]*pushdapi.Stats{wildStats(r), wildStats(r)}, r.IntN(3), nil, Style{}),
 			"top":    wildTop(r),
 			"conn":   Conn(wildConn(r), false, Style{}),
 			"closed": wildClosed(r),

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/pushfleet/pushfleet/internal/health"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/units"
 )
@@ -43,52 +44,27 @@ func statsTitle(s *pushdapi.Stats, st Style) string {
 	return st.Apply(Strong, left) + gap + st.Apply(mark, word)
 }
 
-// From where on a node that did not run though it had to is not well: messages
-// wait meanwhile, which no latency of its own shows.
-const (
-	stillPercent = 5 // of the last 10 to 20 s
-	stillSeconds = 1 // at once
-)
-
-// Health is one word or two on whether the node itself is well; slow clients
-// do not make it ill.
+// Health is one word or two on whether the node itself is well, whatever its clients, peers, store
+// and back ends do.
 func Health(s *pushdapi.Stats) (string, Mark) {
-	switch {
-	case s.State != "" && s.State != "serving":
-		return Safe(s.State), Warn
-	case pushdapi.Unready(s.Problems) != nil:
-		return Safe(pushdapi.Unready(s.Problems).Summary), Bad
-	case len(s.SilentLoop) > 0:
-		return "loop silent", Bad
-	case s.Process.FDMax > 0 && s.Process.FDs*10 > s.Process.FDMax*9:
-		return "few fds left", Bad
-	case s.Connections.Max > 0 && s.Connections.Total >= s.Connections.Max:
-		return "full", Bad
-	case s.Memory.MessageBytesMax > 0 && s.Memory.MessageBytes*10 > s.Memory.MessageBytesMax*9:
-		return "message memory low", Bad
-	case s.Process.StandstillPercent >= stillPercent || s.Process.StandstillMax >= stillSeconds:
-		return "stands still", Bad
-	case s.Process.SchedP99 > 0.1:
-		return "short of cpu", Warn
-	}
-	return "healthy", Good
+	return verdict(s, func(p pushdapi.Problem) bool { return p.NotReady || p.Component == health.Nodes })
 }
 
-// standing is Health, or what a node that is well itself cannot reach.
+// standing is the node's most serious problem of any kind.
 func standing(s *pushdapi.Stats) (string, Mark) {
-	word, mark := Health(s)
-	switch {
-	case mark != Good:
-	case len(s.Problems) > 0:
-		return Safe(s.Problems[0].Summary), Bad
-	case s.Inbox != nil && !s.Inbox.Ready:
-		return "no store", Bad
-	case slices.ContainsFunc(s.Links, func(l pushdapi.Link) bool { return l.Silent }):
-		return "link silent", Warn
-	case s.Events != nil && s.Events.Failing != "":
-		return "back end fails", Warn
+	return verdict(s, func(pushdapi.Problem) bool { return true })
+}
+
+func verdict(s *pushdapi.Stats, counts func(pushdapi.Problem) bool) (string, Mark) {
+	if s.State != "" && s.State != "serving" {
+		return Safe(s.State), Warn
 	}
-	return word, mark
+	for _, p := range health.Problems(s) {
+		if counts(p) {
+			return Safe(p.Summary), stateMark(p.Severity)
+		}
+	}
+	return "healthy", Good
 }
 
 func statsHead(st Style) string {
@@ -397,13 +373,16 @@ func sign(d float64) int {
 }
 
 // Fleet renders the sum of several nodes: rates add up, the worst time counts.
-// silent is the number of nodes that did not answer.
-func Fleet(nodes []*pushdapi.Stats, silent int, st Style) []string {
+// silent is the number of nodes that did not answer, and between is the result of health.Compare.
+func Fleet(nodes []*pushdapi.Stats, silent int, between []health.Finding, st Style) []string {
 	sum := Sum(nodes)
 	left := fmt.Sprintf("fleet  %s", units.Plural(int64(len(nodes)), "node"))
 	word, mark := "healthy", Good
+	if len(between) > 0 {
+		word, mark = between[0].Summary, stateMark(between[0].Severity)
+	}
 	for _, n := range nodes {
-		if w, m := standing(n); m != Good {
+		if w, m := standing(n); m > mark {
 			word, mark = Safe(name(n.Node))+": "+w, m
 		}
 	}

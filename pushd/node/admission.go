@@ -41,10 +41,10 @@ func (n *Node) exclusion(others []keeperapi.Peer) *pushdapi.Problem {
 		return nil
 	}
 	if why := n.keeper.follower.Session().NameTaken; why != "" {
-		return notReady(pushdapi.ProblemNameTaken, "name taken", "the keepers refuse this node: %s", why)
+		return notReady(pushdapi.ProblemNameTaken, "the keepers refuse this node: %s", why)
 	}
 	if exceedsFleet(n.cfg.NodeName, n.Engine() != nil || n.heir != nil, others) {
-		return notReady(pushdapi.ProblemFleetFull, "fleet full", "the fleet already has %d linked nodes, which is the limit: stop a node, or start this one with --fleet off", fleet.PeersMax+1)
+		return notReady(pushdapi.ProblemFleetFull, "the fleet already has %d linked nodes, which is the limit: stop a node, or start this one with --fleet off", fleet.PeersMax+1)
 	}
 	return nil
 }
@@ -64,7 +64,7 @@ func (n *Node) secondStore(others []keeperapi.Peer) *pushdapi.Problem {
 	me, _ := n.engine.peers.Known()
 	embedded := slices.DeleteFunc(slices.Clone(others), func(p keeperapi.Peer) bool { return p.Address == keeperapi.PeerElsewhere })
 	if owner := engine.FleetStore(append(embedded, me))[0]; owner.ID != me.ID {
-		return notReady(pushdapi.ProblemSecondStore, "second store", "node %s already holds the fleet's stored messages, and this node's clients would not get them: restart this node without --inbox, or run three nodes with --inbox 3", owner.ID)
+		return notReady(pushdapi.ProblemSecondStore, "node %s already holds the fleet's stored messages, and this node's clients would not get them: restart this node without --inbox, or run three nodes with --inbox 3", owner.ID)
 	}
 	return nil
 }

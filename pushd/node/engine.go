@@ -132,7 +132,7 @@ func (n *Node) runEngine(ctx context.Context) {
 			failed, retryAt = n.adjustEngine(others, time.Since(begin) >= secretMax), time.Now().Add(engineRetry)
 		}
 		if problem == nil && failed != nil {
-			problem = notReady(pushdapi.ProblemCannotJoin, "cannot join", "cannot start NATS for fleet links and stored messages: %s; check --fleet and the state directory", failed)
+			problem = notReady(pushdapi.ProblemCannotJoin, "cannot start NATS for fleet links and stored messages: %s; check --fleet and the state directory", failed)
 			problem.NotReady = len(others.List) > 0
 		}
 		second := n.secondStore(others.List)

@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/pushfleet/pushfleet/internal/build"
+	"github.com/pushfleet/pushfleet/internal/health"
 	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
@@ -49,6 +50,7 @@ type Node struct {
 	log      *slog.Logger
 	knobs    knobs
 	changed  *knob.Changed
+	settings map[string]string // see config.Shared
 	started  time.Time
 	state    atomic.Int32
 	loops    int
@@ -141,6 +143,7 @@ func newNode(cfg config.Config, log *slog.Logger, h *heir) (*Node, error) {
 	if _, err := n.knobs.registry.SetMany(cfg.Knobs, "config", ""); err != nil {
 		return nil, err
 	}
+	n.settings = cfg.Shared(n.knobs.registry)
 	if cfg.API.On() {
 		n.bearers = access.NewBook(cfg.TokensPath(), log)
 	}
@@ -245,7 +248,7 @@ func (n *Node) build() error {
 	n.buildDispatch()
 	n.tuner = tune.New(tune.Config{Knobs: n.knobs.tune, Registry: n.knobs.registry, Backlog: n.backlog})
 	n.workers.Shared, n.workers.Publisher = n.shared, n.publish
-	n.figures = figures.New(figures.Config{Node: n.tell})
+	n.figures = figures.New(figures.Config{Node: n.tell, Check: new(health.Monitor).Check})
 	n.conns.Node, n.conns.Loops, n.conns.Standstill = n.cfg.NodeName, &n.workers, n.figures.Standstill
 	n.recorder = recorder.New(recorder.Config{
 		Dir: filepath.Join(n.cfg.StateDir, "recorder"), Node: n.cfg.NodeName, Version: build.Version,

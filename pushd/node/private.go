@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -26,7 +27,8 @@ import (
 type private struct {
 	addr, api, health string
 	servers           []*http.Server
-	open              map[string]*socket // by name
+	open              map[string]*socket             // by name
+	apiFiles          atomic.Pointer[tlsfile.Source] // nil unless the API speaks TLS
 }
 
 // socketAdmin is the name of the unix socket; the others have that of their flag.
@@ -101,9 +103,12 @@ func (n *Node) startAPI(mux http.Handler) (err error) {
 	}
 	var secure *tls.Config
 	if n.cfg.API.TLS() {
-		if secure, err = tlsfile.Server(n.cfg.API.Cert, n.cfg.API.Key, n.log); err != nil {
+		files, err := tlsfile.Open(tlsfile.Files{Cert: n.cfg.API.Cert, Key: n.cfg.API.Key}, n.log)
+		if err != nil {
 			return fmt.Errorf("api: %w", err)
 		}
+		secure = files.Server(nil)
+		n.private.apiFiles.Store(files)
 	}
 	n.private.api, err = n.listenTCP(n.cfg.API.Listen, "api", secure, &http.Server{Handler: keepPages(n.bearers.Bearers(mux), anyName)})
 	return err

@@ -17,37 +17,40 @@ const isolatedAfter = 30 * time.Second
 // payloadOverhead is what the store adds to a message's data at most.
 const payloadOverhead = 2 << 10
 
-// problems lists what is wrong with the node, the most serious first. It is the only source for
-// /readyz, the stats and the metrics, and does not wait. A fault that all nodes share, such as
-// a store outage, leaves the node ready: no other node would serve its clients better.
+// problems lists the faults that the node detects directly; package health adds those that show in
+// its metrics. A fault that all nodes share, such as a store outage, leaves the node ready: no other
+// node would serve its clients better.
 func (n *Node) problems() (all []pushdapi.Problem) {
 	if p := n.engine.problem.Load(); p != nil {
 		all = append(all, *p)
 	}
-	add := func(code, summary, format string, args ...any) {
-		all = append(all, pushdapi.Problem{Code: code, Summary: summary, Message: fmt.Sprintf(format, args...)})
+	add := func(code, format string, args ...any) {
+		all = append(all, pushdapi.Problem{Code: code, Message: fmt.Sprintf(format, args...)})
+	}
+	if why := n.recorder.Summary().Paused; why != "" {
+		add(pushdapi.ProblemRecorderPaused, "the recorder cannot write: %s", why)
 	}
 	e, maxPayload := n.Engine(), int64(0)
 	if e != nil {
 		var err error
 		if maxPayload, err = e.External(); err != nil {
-			add(pushdapi.ProblemNATSUnreachable, "no NATS", "%s; check the server and --nats", err)
+			add(pushdapi.ProblemNATSUnreachable, "%s; check the server and --nats", err)
 		}
 	}
 	if n.inbox == nil || !n.inbox.Keeps() {
 		return all
 	}
-	if err := n.storeFault(); err != nil {
-		add(pushdapi.ProblemStoreUnavailable, "no store", "stored messages are refused: %s", err)
+	if err := n.storeFault(); err != nil && !n.reopening() {
+		add(pushdapi.ProblemStoreUnavailable, "stored messages are refused: %s", err)
 	}
 	if e != nil && e.Damage() != nil {
-		add(pushdapi.ProblemStoreDamaged, "store damaged", "%v; check the disk. A replica is rebuilt once the other two are running", e.Damage())
+		add(pushdapi.ProblemStoreDamaged, "%v; check the disk. A replica is rebuilt once the other two are running", e.Damage())
 	}
 	if need := n.knobs.publish.MessageBytes.Get() + payloadOverhead; maxPayload > 0 && maxPayload < need {
-		add(pushdapi.ProblemNATSPayload, "small max_payload", "large stored messages are refused: raise max_payload of the NATS server from %d to %d, or lower message.bytes_max", maxPayload, need)
+		add(pushdapi.ProblemNATSPayload, "large stored messages are refused: raise max_payload of the NATS server from %d to %d, or lower message.bytes_max", maxPayload, need)
 	}
 	if b := n.inbox.now.Load(); b != nil && b.PendingRetention() != nil {
-		add(pushdapi.ProblemRetention, "old retention", "the store keeps its previous limits: %v", b.PendingRetention())
+		add(pushdapi.ProblemRetention, "the store keeps its previous limits: %v", b.PendingRetention())
 	}
 	return all
 }
@@ -57,10 +60,16 @@ func (n *Node) readiness() error {
 	if err := n.Ready(); err != nil {
 		return err
 	}
-	if p := pushdapi.Unready(n.problems()); p != nil {
+	if p := n.engine.problem.Load(); p != nil && p.NotReady {
 		return errors.New(p.Message)
 	}
 	return nil
+}
+
+// reopening reports whether the node was upgraded so recently that writes still wait for the store
+// instead of failing.
+func (n *Node) reopening() bool {
+	return n.heir != nil && n.figures.Mono(time.Now()) < n.inbox.Patience()
 }
 
 // storeFault returns why the node cannot use the store, or nil.
@@ -75,8 +84,8 @@ func (n *Node) storeFault() error {
 }
 
 // notReady describes a problem that keeps the fleet's messages from this node's clients.
-func notReady(code, summary, format string, args ...any) *pushdapi.Problem {
-	return &pushdapi.Problem{Code: code, Summary: summary, Message: fmt.Sprintf(format, args...), NotReady: true}
+func notReady(code, format string, args ...any) *pushdapi.Problem {
+	return &pushdapi.Problem{Code: code, Message: fmt.Sprintf(format, args...), NotReady: true}
 }
 
 // isolation announces whether the node is linked to another, and returns a problem if it has had no
@@ -98,5 +107,5 @@ func (n *Node) isolation(others []keeperapi.Peer) *pushdapi.Problem {
 	if time.Since(r.linkedAt) < isolatedAfter {
 		return nil
 	}
-	return notReady(pushdapi.ProblemIsolated, "isolated", "the other nodes reach each other, but not this node: check --fleet, --nats and the firewall")
+	return notReady(pushdapi.ProblemIsolated, "the other nodes reach each other, but not this node: check --fleet, --nats and the firewall")
 }

@@ -23,6 +23,13 @@ func (n *Node) tell(ctx context.Context, s *figures.Sample) {
 	s.ClientsProxy = n.clientAddrs(func(l *reactor.Listener) bool { return l.Proxy })
 	s.KnobRevision, s.KnobsChanged, s.Follow = n.knobs.registry.Revision(), n.changed.Count(), n.followed()
 	s.Auth, s.Problems = n.auth(), n.problems()
+	s.Settings, s.ProcessSeconds = n.settings, s.Mono.Seconds()
+	if n.drained() {
+		s.DrainedSeconds = n.Draining().Seconds
+	}
+	if files := n.private.apiFiles.Load(); files != nil {
+		s.Certificates = append(s.Certificates, files.Describe("--api-tls-cert"))
+	}
 	s.TLSOwn, s.TLSOwnFailed = n.shared.TLS.OwnRecords()
 	s.Process.GCHeld = n.tuner.Held()
 	s.Recorder = n.recorder.Summary()

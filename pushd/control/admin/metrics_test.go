@@ -36,6 +36,9 @@ func scrapeText(t *testing.T, b *bench) (string, *promtest.Page) {
 // alerts of users depend on them. go test -run MetricNames -update rewrites it.
 func TestMetricNames(t *testing.T) {
 	b := newBench(t)
+	member := someStats(10) // of a fleet, which has more metrics than a lone node
+	member.Engine = &pushdapi.Engine{Peers: 2}
+	b.node.stats = func(context.Context) (pushdapi.Stats, error) { return member, nil }
 	_, x := scrapeText(t, b)
 	got := strings.Join(x.Names(), "\n") + "\n"
 	const file = "testdata/metrics.txt"

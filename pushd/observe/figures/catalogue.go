@@ -25,7 +25,7 @@ func node() []Figure {
 		loops[i].ofLoops = true
 	}
 	silent := peak(level("loops.silent", "pushd_loops_silent", "", "Loops that did not answer in time; what they know is missing.", func(s *Sample) int { return len(s.SilentLoop) }))
-	return slices.Concat(loops, []Figure{silent}, state(), process(), goRuntime(), recorder(), tee(), engine(), inbox(), links(), backEnd(), problems())
+	return slices.Concat(loops, []Figure{silent}, state(), process(), goRuntime(), recorder(), tee(), engine(), inbox(), links(), backEnd(), problems(), fleetWide())
 }
 
 func conns() []Figure {
@@ -172,7 +172,7 @@ func state() []Figure {
 			return one(s.TLS != nil && s.TLS.Failing != "")
 		}),
 		level("", "pushd_uptime_seconds", "s", "Time since the node started.", func(s *Sample) float64 { return s.UptimeSeconds }),
-		level("", "pushd_ready", "", "1 while the node should get new connections, as /readyz says.", func(s *Sample) int { return one(s.State == "serving" && pushdapi.Unready(s.Problems) == nil) }),
+		level("", "pushd_ready", "", "1 while the node should get new connections, as /readyz says.", func(s *Sample) int { return one(s.Ready()) }),
 		level("", "pushd_draining", "", "1 while the node is draining or stopping.", func(s *Sample) int { return one(s.State == "draining") }),
 		level("", "pushd_knob_changed", "", "Knobs that differ from their values at startup.", func(s *Sample) int { return s.KnobsChanged }),
 		level("", "pushd_knob_drift", "", "Knobs that differ from what the keepers want.", func(s *Sample) int { return len(s.Follow.Drift) }),
@@ -311,6 +311,7 @@ func engine() []Figure {
 		level("fleet.pending_bytes", "pushd_engine_pending_bytes", "", "Bytes queued for the connections of the embedded NATS server.", func(s *Sample) int64 { return of(s).PendingBytes }),
 		total("", "pushd_engine_slow_consumers_total", "", "Connections that the embedded NATS server closed for reading too slowly.", func(s *Sample) int64 { return of(s).SlowConsumers }),
 		level("inbox.store_bytes", "pushd_engine_store_bytes", "", "Stored messages on disk.", func(s *Sample) int64 { return of(s).StoreBytes }),
+		total("", "pushd_engine_store_damaged_total", "", "Copies of streams on this node that failed their checksums.", func(s *Sample) uint64 { return of(s).StoreDamaged }),
 		level("", "pushd_engine_store_max_bytes", "", "Disk limit for stored messages; 0 on a node without a replica.", func(s *Sample) int64 { return of(s).StoreMax }),
 	)
 }
@@ -418,21 +419,4 @@ func one(on bool) int {
 func recorded(name string) string {
 	name, _, _ = strings.Cut(name, " ")
 	return name
-}
-
-func problems() (all []Figure) {
-	for _, code := range pushdapi.ProblemCodes() {
-		all = append(all, level("", `pushd_problem{reason="`+code+`"}`, "", "1 while the node has this problem, absent otherwise; pushctl stats describes it.", func(s *Sample) float64 {
-			if slices.ContainsFunc(s.Problems, func(p pushdapi.Problem) bool { return p.Code == code }) {
-				return 1
-			}
-			return math.NaN()
-		}))
-	}
-	return live(append(all, total("", "pushd_engine_store_damaged_total", "", "Copies of streams on this node that failed their checksums.", func(s *Sample) uint64 {
-		if s.Engine == nil {
-			return 0
-		}
-		return s.Engine.StoreDamaged
-	}))...)
 }

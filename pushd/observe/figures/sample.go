@@ -42,6 +42,8 @@ type Config struct {
 	// Node fills in what the node knows. Loops that do not answer before ctx is
 	// done are silent.
 	Node func(ctx context.Context, s *Sample)
+	// Check completes the problems of a finished sample, one call at a time; it may be nil.
+	Check func(*pushdapi.Stats)
 	// Proc and Blocks are /proc and /sys/block, in tests others.
 	Proc, Blocks string
 }
@@ -136,6 +138,9 @@ func (t *Taker) take(ctx context.Context, weigh bool) *Sample {
 	t.c.Node(ctx, s)
 	s.Process.StandstillSeconds, s.Process.StandstillMax = t.Standstill()
 	t.process.fill(s, weigh)
+	if t.c.Check != nil {
+		t.c.Check(&s.Stats)
+	}
 	s.Figures = guarded(t.catalogue, s)
 	if t.last.Load() == nil || !s.ended {
 		t.last.Store(s)

@@ -1,0 +1,107 @@
+rule_files: [pushfleet.yml]
+evaluation_interval: 10s
+tests:
+  - name: PushfleetNodeProblem fires
+    interval: 10s
+    input_series:
+      - {series: 'pushd_problem{job="pushd", instance="gw-1:7401", reason="handshake_backlog"}', values: '1x60'}
+    alert_rule_test:
+      - alertname: PushfleetNodeProblem
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: page, job: pushd, instance: "gw-1:7401", reason: handshake_backlog}
+            exp_annotations:
+              summary: "gw-1:7401 has the problem handshake_backlog"
+              runbook: "pushctl status describes the problem and names the next command"
+  - name: PushfleetNodeProblem is silent
+    interval: 10s
+    input_series:
+      - {series: 'pushd_problem{job="pushd", instance="gw-1:7401", reason="link_slow"}', values: '1x60'}
+    alert_rule_test:
+      - alertname: PushfleetNodeProblem
+        eval_time: 5m
+        exp_alerts: []
+  - name: PushfleetNodeWarning fires
+    interval: 10s
+    input_series:
+      - {series: 'pushd_problem{job="pushd", instance="gw-1:7401", reason="link_slow"}', values: '1x60'}
+    alert_rule_test:
+      - alertname: PushfleetNodeWarning
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: pushd, instance: "gw-1:7401", reason: link_slow}
+            exp_annotations:
+              summary: "gw-1:7401 has the problem link_slow"
+              runbook: "pushctl status describes the problem and names the next command"
+  - name: PushfleetNodeWarning is silent
+    interval: 10s
+    input_series:
+      - {series: 'pushd_problem{job="pushd", instance="gw-1:7401", reason="link_slow"}', values: '_x24 1x60'}
+    alert_rule_test:
+      - alertname: PushfleetNodeWarning
+        eval_time: 5m
+        exp_alerts: []
+  - name: PushfleetClockSkew fires
+    interval: 10s
+    input_series:
+      - {series: 'pushd_time_seconds{job="pushd", instance="gw-1:7401"}', values: '120+10x60'}
+    alert_rule_test:
+      - alertname: PushfleetClockSkew
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: pushd, instance: "gw-1:7401"}
+            exp_annotations:
+              summary: "the clock of gw-1:7401 is off by 2m 0s"
+              runbook: "pushctl status shows the offset; check NTP on the node, and on Prometheus if all nodes are affected"
+  - name: PushfleetClockSkew is silent
+    interval: 10s
+    input_series:
+      - {series: 'pushd_time_seconds{job="pushd", instance="gw-1:7401"}', values: '4+10x60'}
+    alert_rule_test:
+      - alertname: PushfleetClockSkew
+        eval_time: 5m
+        exp_alerts: []
+  - name: PushfleetSettingsDiffer fires
+    interval: 10s
+    input_series:
+      - {series: 'pushd_settings_hash{job="pushd", instance="gw-1:7401"}', values: '7x220'}
+      - {series: 'pushd_settings_hash{job="pushd", instance="gw-2:7401"}', values: '8x220'}
+    alert_rule_test:
+      - alertname: PushfleetSettingsDiffer
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: pushd}
+            exp_annotations:
+              summary: "the nodes run with 2 different sets of start settings"
+              runbook: "pushctl status -o wide lists the settings and the nodes"
+  - name: PushfleetSettingsDiffer is silent
+    interval: 10s
+    input_series:
+      - {series: 'pushd_settings_hash{job="pushd", instance="gw-1:7401"}', values: '7x220'}
+      - {series: 'pushd_settings_hash{job="pushd", instance="gw-2:7401"}', values: '8x100 7x120'}
+    alert_rule_test:
+      - alertname: PushfleetSettingsDiffer
+        eval_time: 35m
+        exp_alerts: []
+  - name: PushfleetMixedVersions fires
+    interval: 10s
+    input_series:
+      - {series: 'pushd_build_info{job="pushd", instance="gw-1:7401", version="0.2.0"}', values: '1x220'}
+      - {series: 'pushd_build_info{job="pushd", instance="gw-2:7401", version="0.3.0"}', values: '1x220'}
+    alert_rule_test:
+      - alertname: PushfleetMixedVersions
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: pushd}
+            exp_annotations:
+              summary: "the nodes run 2 different versions"
+              runbook: "pushctl status shows the versions; pushctl upgrade --all finishes the upgrade"
+  - name: PushfleetMixedVersions is silent
+    interval: 10s
+    input_series:
+      - {series: 'pushd_build_info{job="pushd", instance="gw-1:7401", version="0.3.0"}', values: '1x220'}
+      - {series: 'pushd_build_info{job="pushd", instance="gw-2:7401", version="0.3.0"}', values: '1x220'}
+    alert_rule_test:
+      - alertname: PushfleetMixedVersions
+        eval_time: 35m
+        exp_alerts: []

@@ -1,0 +1,340 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/units"
+)
+
+// View is everything that one round of requests found out about a fleet.
+type View struct {
+	Now     time.Time // by the observer's clock
+	Nodes   []Node
+	Keepers []Keeper // those that answered
+	// KeepersErr is why no keeper answered, if the observer was told where they are.
+	KeepersErr string
+	Unseen     []string // what the observer already knows that it cannot see
+}
+
+// Exchange is when a request was sent and when its response arrived, by the observer's clock.
+type Exchange struct{ Sent, Received time.Time }
+
+// Node is one node's response, or its absence.
+type Node struct {
+	Name  string
+	Stats *pushdapi.Stats // nil if the node did not answer
+	Exchange
+	Err string // why it did not answer
+	// Alive is set for a node without Stats that is known to run: the fault is on the observer's side.
+	Alive    bool
+	LastSeen time.Time // by the keepers; zero if not known
+}
+
+// Keeper is one keeper's response.
+type Keeper struct {
+	Status *keeperapi.Status
+	Exchange
+}
+
+// Finding is a problem and the nodes or keepers that have it. If several have it, Message is that of the first.
+type Finding struct {
+	pushdapi.Problem
+	Where []string `json:"where,omitempty"`
+}
+
+func finding(message string, where ...string) Finding {
+	return Finding{Problem: pushdapi.Problem{Message: message}, Where: where}
+}
+
+// answered returns the stats of the nodes that answered.
+func (v *View) answered() (all []*pushdapi.Stats) {
+	for i := range v.Nodes {
+		if s := v.Nodes[i].Stats; s != nil {
+			all = append(all, s)
+		}
+	}
+	return all
+}
+
+// keepers returns the best-informed keeper's status, or nil.
+func (v *View) keepers() (best *keeperapi.Status) {
+	for _, k := range v.Keepers {
+		if s := k.Status; best == nil || best.LeaderID == "" && s.LeaderID != "" || s.LeaderID == s.ID && s.Term >= best.Term {
+			best = s
+		}
+	}
+	return best
+}
+
+// Compare returns the problems that no node can see by itself, the most serious first.
+func Compare(v *View) (all []Finding) {
+	for _, r := range Rules() {
+		if r.fleet == nil {
+			continue
+		}
+		for _, f := range r.fleet(v) {
+			r.describe(&f.Problem)
+			all = append(all, f)
+		}
+	}
+	sortBySeverity(all, func(f *Finding) *pushdapi.Problem { return &f.Problem })
+	return all
+}
+
+// findings returns all problems of the fleet. Nodes with the same problem share one finding, and
+// start times are converted to the observer's clock.
+func findings(v *View) []Finding {
+	all := Compare(v)
+	at := map[string]int{}
+	for _, s := range v.answered() {
+		for _, p := range Problems(s) {
+			if !p.Since.IsZero() {
+				p.Since = v.Now.Add(p.Since.Sub(s.At))
+			}
+			i, ok := at[p.Code]
+			if !ok {
+				i, at[p.Code] = len(all), len(all)
+				all = append(all, Finding{Problem: p})
+			}
+			f := &all[i]
+			f.Where, f.NotReady = append(f.Where, s.Node), f.NotReady || p.NotReady
+			if f.Since.IsZero() || !p.Since.IsZero() && p.Since.Before(f.Since) {
+				f.Since = p.Since
+			}
+		}
+	}
+	for i := range all {
+		if f := &all[i]; len(f.Where) > 0 && len(v.Nodes) > 1 && asksOneNode(f.Next) {
+			f.Next += " --node " + pushdapi.Quote(f.Where[0])
+		}
+	}
+	sortBySeverity(all, func(f *Finding) *pushdapi.Problem { return &f.Problem })
+	return all
+}
+
+// asksOneNode reports whether a command should be pointed at the node that has the problem.
+func asksOneNode(command string) bool {
+	words := strings.Fields(command)
+	return len(words) > 1 && slices.Contains([]string{"stats", "top", "pprof", "rec", "undrain", "tee"}, words[1])
+}
+
+func nodesDown(v *View) []Finding {
+	var f Finding
+	for i := range v.Nodes {
+		n := &v.Nodes[i]
+		if n.Stats != nil || n.Alive {
+			continue
+		}
+		if f.Where = append(f.Where, n.Name); f.Message == "" {
+			f.Message, f.Since = fmt.Sprintf("not answering (%s); clients must use other nodes", n.Err), n.LastSeen
+		}
+	}
+	if f.Where == nil {
+		return nil
+	}
+	return []Finding{f}
+}
+
+func keepersUnreachable(v *View) []Finding {
+	if v.KeepersErr == "" || slices.ContainsFunc(v.answered(), func(s *pushdapi.Stats) bool { return s.Follow.Connected }) {
+		return nil
+	}
+	return []Finding{finding(fmt.Sprintf("no keeper answers (%s); messages flow, but knobs and tokens cannot be changed and nodes cannot join", v.KeepersErr))}
+}
+
+func noLeader(v *View) []Finding {
+	if k := v.keepers(); k == nil || k.LeaderID != "" {
+		return nil
+	}
+	return []Finding{finding("no keeper leads; messages flow, but knobs and tokens cannot be changed and nodes cannot join")}
+}
+
+func keepersDown(v *View) []Finding {
+	k := v.keepers()
+	if k == nil {
+		return nil
+	}
+	var f Finding
+	voters, down := 0, 0
+	for _, m := range k.Members {
+		failing := m.Known && !m.OK
+		if failing {
+			f.Where, f.Since = append(f.Where, m.ID), v.Now.Add(m.SinceMS.Go().Sub(k.NowMS.Go()))
+		}
+		if failing && m.SinceMS == 0 {
+			f.Since = time.Time{}
+		}
+		if m.Voter {
+			if voters++; failing {
+				down++
+			}
+		}
+	}
+	if f.Where == nil {
+		return nil
+	}
+	f.Message = "not answering the leader" + when(down >= (voters-1)/2, "; one more failure loses the majority")
+	return []Finding{f}
+}
+
+func keeperDiskLow(v *View) (all []Finding) {
+	free := map[string]uint64{}
+	if k := v.keepers(); k != nil {
+		for _, m := range k.Members {
+			free[m.ID] = m.DiskFree
+		}
+	}
+	for _, k := range v.Keepers {
+		free[k.Status.ID] = k.Status.DiskFree
+	}
+	for _, id := range slices.Sorted(maps.Keys(free)) {
+		if free[id] != 0 && free[id] < keeperapi.DiskLow {
+			all = append(all, finding(fmt.Sprintf("only %s of disk are free, and a keeper with a full disk accepts no change", units.Bytes(free[id])), id))
+		}
+	}
+	return all
+}
+
+func onKeeperCertificates(checks ...certificateCheck) func(*View) []Finding {
+	return func(v *View) (all []Finding) {
+		for _, k := range v.Keepers {
+			if message := checkCertificates(k.Status.Certificates, k.Status.NowMS.Go(), checks...); message != "" {
+				all = append(all, finding(message, k.Status.ID))
+			}
+		}
+		return all
+	}
+}
+
+// clock bounds how far a process's clock is ahead of the observer's.
+type clock struct {
+	name        string
+	least, most time.Duration
+}
+
+func (c clock) middle() time.Duration { return c.least + (c.most-c.least)/2 }
+
+// clocks returns the clocks of all nodes and keepers, and the median as the reference. The
+// observer's own clock only decides between two medians.
+func clocks(v *View) (all []clock, reference clock) {
+	add := func(name string, at time.Time, e Exchange) {
+		all = append(all, clock{name, at.Sub(e.Received), at.Sub(e.Sent)})
+	}
+	for i := range v.Nodes {
+		if n := &v.Nodes[i]; n.Stats != nil {
+			add(n.Stats.Node, n.Stats.At, n.Exchange)
+		}
+	}
+	for _, k := range v.Keepers {
+		add(k.Status.ID, k.Status.NowMS.Go(), k.Exchange)
+	}
+	if len(all) == 0 {
+		return nil, clock{}
+	}
+	sorted := slices.SortedFunc(slices.Values(all), func(a, b clock) int { return cmp.Compare(a.middle(), b.middle()) })
+	low, high := sorted[(len(all)-1)/2], sorted[len(all)/2]
+	if low.middle().Abs() < high.middle().Abs() {
+		return all, low
+	}
+	return all, high
+}
+
+func clockSkew(v *View) (found []Finding) {
+	all, reference := clocks(v)
+	for _, c := range all {
+		if c.least-reference.most <= SkewMax && reference.least-c.most <= SkewMax { // a slow response is not skew
+			continue
+		}
+		off, direction := c.middle()-reference.middle(), "ahead of"
+		if off < 0 {
+			direction = "behind"
+		}
+		found = append(found, finding(fmt.Sprintf("the clock is %s %s the fleet's, so tokens and messages expire at the wrong time; check NTP on that host",
+			units.Seconds(off.Abs().Seconds()), direction), c.name))
+	}
+	return found
+}
+
+// Difference is a start setting that is not the same on all nodes.
+type Difference struct {
+	Setting string              `json:"setting"`
+	Nodes   map[string][]string `json:"nodes"` // by value; "" is the default
+}
+
+// differences compares the start settings of the nodes that report them. Shadows are meant to differ.
+func differences(v *View) (all []Difference) {
+	nodes := slices.DeleteFunc(v.answered(), func(s *pushdapi.Stats) bool { return s.Settings == nil || s.Shadow })
+	names := map[string]string{}
+	for _, s := range nodes {
+		maps.Copy(names, s.Settings)
+	}
+	for _, name := range slices.Sorted(maps.Keys(names)) {
+		d := Difference{name, map[string][]string{}}
+		for _, s := range nodes {
+			d.Nodes[s.Settings[name]] = append(d.Nodes[s.Settings[name]], s.Node)
+		}
+		if len(d.Nodes) > 1 {
+			all = append(all, d)
+		}
+	}
+	return all
+}
+
+// byCount returns the keys of groups, the key of the largest group first.
+func byCount(groups map[string][]string) []string {
+	return slices.SortedFunc(maps.Keys(groups), func(a, b string) int { return cmp.Or(len(groups[b])-len(groups[a]), cmp.Compare(a, b)) })
+}
+
+// Values returns the values of the setting, the most common first.
+func (d *Difference) Values() []string { return byCount(d.Nodes) }
+
+func settingsDiffer(v *View) []Finding {
+	var settings, odd []string
+	for _, d := range differences(v) {
+		settings = append(settings, d.Setting)
+		for _, value := range d.Values()[1:] {
+			odd = append(odd, d.Nodes[value]...)
+		}
+	}
+	if settings == nil {
+		return nil
+	}
+	slices.Sort(odd)
+	return []Finding{finding(fmt.Sprintf("start settings differ from those of other nodes (%s), so clients are treated differently by node", Names(settings)), slices.Compact(odd)...)}
+}
+
+// versions returns the nodes by version, and a description such as "0.3.0 on 11, 0.2.0 on 1".
+func versions(v *View) (nodes map[string][]string, text string) {
+	nodes = map[string][]string{}
+	for _, s := range v.answered() {
+		nodes[s.Version] = append(nodes[s.Version], s.Node)
+	}
+	var parts []string
+	for _, version := range byCount(nodes) {
+		parts = append(parts, fmt.Sprintf("%s on %d", version, len(nodes[version])))
+	}
+	return nodes, Names(parts)
+}
+
+// mixedVersions stays silent while an upgrade makes progress.
+func mixedVersions(v *View) []Finding {
+	nodes, text := versions(v)
+	if len(nodes) < 2 {
+		return nil
+	}
+	age := func(s *pushdapi.Stats) float64 { return cmp.Or(s.ProcessSeconds, s.UptimeSeconds) }
+	idle := time.Duration(age(slices.MinFunc(v.answered(), func(a, b *pushdapi.Stats) int { return cmp.Compare(age(a), age(b)) })) * 1e9)
+	if idle <= MixedMax {
+		return nil
+	}
+	f := finding("an upgrade was left unfinished (" + text + ")")
+	f.Since = v.Now.Add(-idle)
+	return []Finding{f}
+}

@@ -1,0 +1,112 @@
+package health
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/tlsfile"
+)
+
+func soundFleet(nodes int) *View {
+	v, instant := &View{Now: noon()}, Exchange{noon(), noon()}
+	for i := range nodes {
+		s := sound(fmt.Sprint("gw-", i+1), noon())
+		s.Checked = true
+		v.Nodes = append(v.Nodes, Node{Name: s.Node, Stats: s, Exchange: instant})
+	}
+	for _, id := range []string{"k1", "k2", "k3"} {
+		k := &keeperapi.Status{ID: id, LeaderID: "k2", NowMS: keeperapi.TimeOf(noon()), DiskFree: keeperapi.DiskLow,
+			Certificates: []tlsfile.Certificate{{Flag: "--raft-tls-cert", Expires: noon().AddDate(1, 0, 0)}}}
+		for _, id := range []string{"k1", "k2", "k3"} {
+			k.Members = append(k.Members, keeperapi.Member{ID: id, Voter: true, Known: true, OK: true})
+		}
+		v.Keepers = append(v.Keepers, Keeper{k, instant})
+	}
+	return v
+}
+
+func TestFleetRules(t *testing.T) {
+	tested := map[string]bool{}
+	// want is the state and each problem's code and place; text is in the first problem, or in what was not seen.
+	f := func(want, text string, fault func(*View)) {
+		t.Helper()
+		v := soundFleet(3)
+		fault(v)
+		r := Judge(v)
+		got, said := r.State, strings.Join(r.Unseen, "\n")
+		for i, p := range r.Problems {
+			if got, tested[p.Code] = got+fmt.Sprintf(" %s%v", p.Code, p.Where), true; i == 0 {
+				said = p.Message
+			}
+		}
+		if got != want || !strings.Contains(said, text) {
+			t.Errorf("got %q with %q, want %q with %q", got, said, want, text)
+		}
+	}
+	f("ok", "", func(*View) {})
+	f("critical node_down[gw-2]", "refused", func(v *View) { v.Nodes[1] = Node{Name: "gw-2", Err: "refused"} })
+	f("unknown", "gw-2: no route", func(v *View) { v.Nodes[1] = Node{Name: "gw-2", Err: "no route", Alive: true} })
+	f("unknown", "gw-1: in the fleet, but not asked", func(v *View) { v.Nodes = v.Nodes[1:] })
+
+	f("unknown", "this machine does not (timeout)", func(v *View) { v.Keepers, v.KeepersErr = nil, "timeout" })
+	f("critical keepers_unreachable[]", "timeout", func(v *View) { v.Keepers, v.KeepersErr, v.Nodes = nil, "timeout", nil })
+	f("critical no_leader[]", "cannot be changed", func(v *View) { v.Keepers = v.Keepers[:1]; v.Keepers[0].Status.LeaderID = "" })
+	f("ok", "", func(v *View) { v.Keepers[0].Status.LeaderID = "" })
+	f("warning keeper_down[k3]", "one more failure", func(v *View) { v.Keepers[1].Status.Members[2].OK = false })
+	f("critical keeper_disk_low[k1]", "free", func(v *View) { v.Keepers[0].Status.DiskFree-- })
+	f("critical keeper_certificate_expired[k3]", "--raft-tls-cert", func(v *View) { v.Keepers[2].Status.Certificates[0].Expires = noon() })
+	f("warning keeper_certificate[k3]", "expires on", func(v *View) { v.Keepers[2].Status.Certificates[0].Expires = noon().Add(time.Hour) })
+
+	f("warning clock_skew[gw-3]", "2m00s ahead", func(v *View) { v.Nodes[2].Stats.At = noon().Add(2 * time.Minute) })
+	f("warning clock_skew[k1]", "6 s behind", func(v *View) { v.Keepers[0].Status.NowMS -= 6000 })
+	f("warning clock_skew[gw-1]", "behind", func(v *View) {
+		v.Nodes, v.Keepers = v.Nodes[:2], nil
+		v.Nodes[0].Stats.At = noon().Add(-time.Minute)
+	})
+	f("ok", "", func(v *View) { // a slow response
+		v.Nodes[2].Stats.At, v.Nodes[2].Received = noon().Add(20*time.Second), noon().Add(20*time.Second)
+	})
+	f("ok", "", func(v *View) { // the observer's clock is wrong
+		late := Exchange{noon().Add(time.Hour), noon().Add(time.Hour)}
+		for i := range 3 {
+			v.Nodes[i].Exchange, v.Keepers[i].Exchange = late, late
+		}
+	})
+
+	f("warning settings_differ[gw-3]", "--events-url", func(v *View) { v.Nodes[2].Stats.Settings["--events-url"] = "https://shop" })
+	f("warning settings_differ[gw-1]", "--auth", func(v *View) { delete(v.Nodes[0].Stats.Settings, "--auth") })
+	f("ok", "", func(v *View) { v.Nodes[0].Stats.Settings = nil })
+	f("warning mixed_versions[]", "0.3.0 on 2, 0.2.0 on 1", func(v *View) { v.Nodes[0].Stats.Version = "0.2.0" })
+	f("ok", "", func(v *View) { v.Nodes[0].Stats.Version, v.Nodes[1].Stats.ProcessSeconds = "0.2.0", 60 })
+	for _, r := range Rules() {
+		if r.fleet != nil && !tested[r.Code] {
+			t.Errorf("rule %s is not tested", r.Code)
+		}
+	}
+}
+
+func TestNodesWithTheSameProblemShareOneFinding(t *testing.T) {
+	v := soundFleet(300)
+	for i, n := range v.Nodes[1:] {
+		n.Stats.At = noon().Add(time.Second)
+		n.Stats.Problems = []pushdapi.Problem{{Code: "dropping", Component: Delivery, Severity: pushdapi.SeverityWarning,
+			Next: "pushctl top --by drops", Since: n.Stats.At.Add(-time.Duration(i) * time.Second)}}
+	}
+	r := Judge(v)
+	if len(r.Problems) != 1 {
+		t.Fatalf("%d problems", len(r.Problems))
+	}
+	p := r.Problems[0]
+	if Names(p.Where) != "gw-2, gw-3, gw-4 and 296 more" || noon().Sub(p.Since) != 298*time.Second || p.Next != "pushctl top --by drops --node gw-2" {
+		t.Errorf("%s since %s: %s", Names(p.Where), p.Since, p.Next)
+	}
+	for _, c := range r.Components {
+		if (c.State == StateOK) == (c.Name == Delivery) {
+			t.Errorf("%+v", c)
+		}
+	}
+}

@@ -1,0 +1,220 @@
+package health
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/tlsfile"
+	"github.com/pushfleet/pushfleet/internal/units"
+)
+
+// when returns the message if the condition holds, and "" otherwise.
+func when(condition bool, format string, args ...any) string {
+	if !condition {
+		return ""
+	}
+	return fmt.Sprintf(format, args...)
+}
+
+func nearlyAll(used, limit int64) bool {
+	return limit > 0 && float64(used) > UsedShareMax*float64(limit)
+}
+
+// rate is the growth of a counter per second. It counts at least one window, so that a single
+// event just after a start is not a high rate.
+func rate(now, then uint64, s, before *pushdapi.Stats) float64 {
+	return float64(now-min(now, then)) / max(window, s.At.Sub(before.At)).Seconds()
+}
+
+// Names lists up to three names, and counts the rest.
+func Names(all []string) string {
+	if len(all) > 4 {
+		return fmt.Sprintf("%s and %d more", strings.Join(all[:3], ", "), len(all)-3)
+	}
+	return strings.Join(all, ", ")
+}
+
+func loopSilent(s, _ *pushdapi.Stats) string {
+	return when(len(s.SilentLoop) > 0, "%s did not answer, so its clients get nothing and its metrics are missing", units.Plural(len(s.SilentLoop), "event loop"))
+}
+
+func descriptorsLow(s, _ *pushdapi.Stats) string {
+	p := &s.Process
+	return when(nearlyAll(p.FDs, p.FDMax), "%s of %s file descriptors are used; raise LimitNOFILE before new clients are refused", units.Count(p.FDs), units.Count(p.FDMax))
+}
+
+func connectionsFull(s, _ *pushdapi.Stats) string {
+	c := &s.Connections
+	return when(c.Max > 0 && c.Total >= c.Max, "the limit of %s is reached, so new clients are refused", units.Plural(c.Max, "connection"))
+}
+
+func messageMemoryLow(s, _ *pushdapi.Stats) string {
+	m := &s.Memory
+	return when(nearlyAll(m.MessageBytes, m.MessageBytesMax), "queued messages use %s of %s; messages are dropped at that limit", units.Bytes(m.MessageBytes), units.Bytes(m.MessageBytesMax))
+}
+
+func stalled(s, _ *pushdapi.Stats) string {
+	p := &s.Process
+	return when(p.StandstillPercent >= 100*StallShareMax || p.StandstillMax >= stallMax.Seconds(),
+		"the process did not run for %s of the time, and for up to %s at once, which delays messages", units.Percent(p.StandstillPercent), units.Seconds(p.StandstillMax))
+}
+
+func cpuShort(s, _ *pushdapi.Stats) string {
+	return when(s.Process.SchedP99 > SchedulerMax.Seconds(), "goroutines wait %s for a core, which delays messages", units.Seconds(s.Process.SchedP99))
+}
+
+func handshakeBacklog(s, _ *pushdapi.Stats) string {
+	if s.TLS == nil {
+		return ""
+	}
+	return when(s.TLS.Waiting >= handshakeQueueMax, "%s wait for a TLS handshake, at %s", units.Plural(s.TLS.Waiting, "client"), units.Rate(s.TLS.Handshakes.S10))
+}
+
+func linkDown(s, _ *pushdapi.Stats) string {
+	var peers []string
+	for i := range s.Links {
+		if s.Links[i].Silent {
+			peers = append(peers, s.Links[i].Node)
+		}
+	}
+	return when(len(peers) > 0, "cannot reach %s, so clients there miss the messages that are published here", Names(peers))
+}
+
+func linkSlow(s, _ *pushdapi.Stats) string {
+	var peers []string
+	longest := 0.0
+	for i := range s.Links {
+		if l := &s.Links[i]; !l.Silent && l.WaitSeconds > linkWaitMax.Seconds() {
+			peers, longest = append(peers, l.Node), max(longest, l.WaitSeconds)
+		}
+	}
+	return when(len(peers) > 0, "messages to %s wait up to %s on the link", Names(peers), units.Seconds(longest))
+}
+
+// IntendedDrops are the reasons for a drop that indicate no fault.
+func IntendedDrops() []string { return []string{"coalesced", "duplicate", "gone", "draining"} }
+
+func dropping(s, before *pushdapi.Stats) string {
+	if before == nil {
+		return ""
+	}
+	var rates []string
+	for _, reason := range slices.Sorted(maps.Keys(s.DroppedBy)) {
+		if r := rate(s.DroppedBy[reason], before.DroppedBy[reason], s, before); r > DropRateMax && !slices.Contains(IntendedDrops(), reason) {
+			rates = append(rates, reason+" "+units.Rate(r))
+		}
+	}
+	return when(len(rates) > 0, "messages are dropped (%s)", strings.Join(rates, ", "))
+}
+
+func deliverySlow(s, _ *pushdapi.Stats) string {
+	return when(s.Latency.P99 > LatencyMax.Seconds(), "messages take up to %s (p99) to reach their socket", units.Seconds(s.Latency.P99))
+}
+
+// backEnds returns the event queues of the node and of its applications.
+func backEnds(s *pushdapi.Stats) (all []*pushdapi.Events) {
+	if s.Events != nil {
+		all = append(all, s.Events)
+	}
+	for i := range s.Apps {
+		if e := s.Apps[i].Events; e != nil {
+			all = append(all, e)
+		}
+	}
+	return all
+}
+
+func backEndFailing(s, _ *pushdapi.Stats) string {
+	for _, e := range backEnds(s) {
+		if e.Failing != "" {
+			return fmt.Sprintf("%s does not accept events (%s); %s queued", e.To, e.Failing, units.Count(e.Queued))
+		}
+	}
+	return ""
+}
+
+func backEndSlow(s, _ *pushdapi.Stats) string {
+	for _, e := range backEnds(s) {
+		if e.Failing == "" && e.WaitSeconds > eventWaitMax.Seconds() {
+			return fmt.Sprintf("%s is %s behind, with %s queued", e.To, units.Seconds(e.WaitSeconds), units.Plural(e.Queued, "event"))
+		}
+	}
+	return ""
+}
+
+func tokenKeysFailing(s, _ *pushdapi.Stats) string {
+	return when(len(s.Auth.Failing) > 0, "cannot load the keys for client tokens, so the old keys stay in use: %s", strings.Join(s.Auth.Failing, "; "))
+}
+
+// certificates returns all certificates that a node serves.
+func certificates(s *pushdapi.Stats) []tlsfile.Certificate {
+	if s.TLS == nil {
+		return s.Certificates
+	}
+	return append([]tlsfile.Certificate{{Flag: "--tls-cert", Expires: s.TLS.Expires, Failing: s.TLS.Failing}}, s.Certificates...)
+}
+
+// certificateCheck returns the message if a certificate has a problem at the time now.
+type certificateCheck func(c *tlsfile.Certificate, now time.Time) string
+
+func expired(c *tlsfile.Certificate, now time.Time) string {
+	return when(!c.Expires.After(now), "the certificate of %s expired at %s, so new connections fail; replace the file", c.Flag, c.Expires.UTC().Format("2006-01-02 15:04 MST"))
+}
+
+func expiring(c *tlsfile.Certificate, now time.Time) string {
+	left := c.Expires.Sub(now)
+	return when(left > 0 && left < CertificateDays*24*time.Hour, "the certificate of %s expires on %s; replace the file", c.Flag, c.Expires.UTC().Format(time.DateOnly))
+}
+
+func refused(c *tlsfile.Certificate, _ time.Time) string {
+	return when(c.Failing != "", "cannot load the new certificate of %s, so the old one stays in use: %s", c.Flag, c.Failing)
+}
+
+func checkCertificates(all []tlsfile.Certificate, now time.Time, checks ...certificateCheck) string {
+	var found []string
+	for i := range all {
+		for _, check := range checks {
+			if message := check(&all[i], now); message != "" {
+				found = append(found, message)
+			}
+		}
+	}
+	return strings.Join(found, "; ")
+}
+
+func onCertificates(check certificateCheck) func(s, _ *pushdapi.Stats) string {
+	return func(s, _ *pushdapi.Stats) string { return checkCertificates(certificates(s), s.At, check) }
+}
+
+// keeperLostAfter is longer than an election takes.
+const keeperLostAfter = 10 * time.Second
+
+func keeperLost(s, _ *pushdapi.Stats) string {
+	f := &s.Follow
+	follows := f.Mode == pushdapi.FollowKeepers || f.Mode == pushdapi.FollowEmbedded
+	return when(follows && !f.Connected && f.Since > keeperLostAfter.Seconds(), "no session with the keepers, so changes of knobs, tokens and nodes do not arrive")
+}
+
+func knobDrift(s, _ *pushdapi.Stats) string {
+	var knobs []string
+	for _, d := range s.Follow.Drift {
+		knobs = append(knobs, d.Knob)
+	}
+	return when(len(knobs) > 0, "knobs differ from the keepers' values (%s)", Names(knobs))
+}
+
+func drainForgotten(s, _ *pushdapi.Stats) string {
+	return when(s.DrainedSeconds > drainMax.Seconds(), "drained %s ago and still takes no clients", units.Seconds(s.DrainedSeconds))
+}
+
+func teeForgotten(s, _ *pushdapi.Stats) string {
+	if s.Tap == nil || !s.Tap.Active {
+		return ""
+	}
+	age := s.At.Sub(s.Tap.Since)
+	return when(age > TeeMax, "traffic has been mirrored for %s", units.Seconds(age.Seconds()))
+}

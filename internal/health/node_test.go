@@ -1,0 +1,150 @@
+package health
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/tlsfile"
+)
+
+type stats = pushdapi.Stats
+
+func noon() time.Time { return time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC) }
+
+// sound returns a busy node that is close to many limits and has no problem.
+func sound(name string, at time.Time) *stats {
+	return &stats{Node: name, Version: "0.3.0", At: at, State: "serving", ProcessSeconds: 7200,
+		Settings:     map[string]string{"--auth": "jwt"},
+		Auth:         pushdapi.Auth{Mode: "jwt", Keys: 1},
+		Follow:       pushdapi.Follow{Mode: pushdapi.FollowKeepers, Connected: true, Since: 7200},
+		Connections:  pushdapi.Connections{Total: 999, Max: 1000},
+		Process:      pushdapi.Process{FDs: 900, FDMax: 1000, StandstillPercent: 4, StandstillMax: 0.5, SchedP99: 0.09},
+		Memory:       pushdapi.Memory{MessageBytes: 90, MessageBytesMax: 100},
+		Latency:      pushdapi.Quantiles{P50: 0.001, P99: 0.9},
+		DroppedBy:    map[string]uint64{"overflow": 5000},
+		TLS:          &pushdapi.TLS{Waiting: 99, Expires: noon().AddDate(0, 0, 15)},
+		Certificates: []tlsfile.Certificate{{Flag: "--api-tls-cert", Expires: noon().AddDate(0, 0, 60)}},
+		Inbox:        &pushdapi.Inbox{Ready: true, Refused: 40, DroppedBy: map[string]uint64{pushdapi.InboxDisk: 3}},
+		Links:        []pushdapi.Link{{Node: "gw-1", WaitSeconds: 0.9}},
+		Events:       &pushdapi.Events{To: "https://shop/events", WaitSeconds: 9},
+	}
+}
+
+func codes(all []pushdapi.Problem) string {
+	var codes []string
+	for _, p := range all {
+		codes = append(codes, p.Code)
+	}
+	return strings.Join(codes, " ")
+}
+
+func TestNodeRules(t *testing.T) {
+	tested := map[string]bool{}
+	// The fault begins one second after a sound sample, and lasts longer than any rule's Hold.
+	f := func(want, text string, fault func(*stats)) {
+		t.Helper()
+		var m Monitor
+		var s *stats
+		for second := range 10 {
+			if s = sound("gw-2", noon().Add(time.Duration(second)*time.Second)); second > 0 {
+				fault(s)
+			}
+			m.Check(s)
+		}
+		if got := codes(s.Problems); got != want || want != "" && !strings.Contains(s.Problems[0].Message, text) {
+			t.Errorf("got %+v, want %q with %q", s.Problems, want, text)
+		}
+		tested[want] = true
+	}
+	f("", "", func(*stats) {})
+	f("loop_silent", "1 event loop", func(s *stats) { s.SilentLoop = []int{0} })
+	f("descriptors_low", "901 of 1,000", func(s *stats) { s.Process.FDs++ })
+	f("connections_full", "1,000 connections", func(s *stats) { s.Connections.Total++ })
+	f("message_memory_low", "91 B of 100 B", func(s *stats) { s.Memory.MessageBytes++ })
+	f("stalled", "5", func(s *stats) { s.Process.StandstillPercent = 5 })
+	f("stalled", "2 s", func(s *stats) { s.Process.StandstillMax = 2 })
+	f("cpu_short", "200 ms", func(s *stats) { s.Process.SchedP99 = 0.2 })
+	f("handshake_backlog", "1,800 clients", func(s *stats) { s.TLS.Waiting = 1800 })
+	f("link_down", "gw-1", func(s *stats) { s.Links[0].Silent = true })
+	f("link_slow", "gw-1 wait up to 1.6 s", func(s *stats) { s.Links[0].WaitSeconds = 1.6 })
+	f("dropping", "overflow 6/s", func(s *stats) { s.DroppedBy["overflow"] += 60 })
+	f("", "", func(s *stats) { s.DroppedBy["overflow"] += 10 })
+	f("", "", func(s *stats) { s.DroppedBy["coalesced"] += 9000 })
+	f("", "", func(s *stats) { s.DroppedBy["overflow"] = 0 })
+	f("delivery_slow", "3 s", func(s *stats) { s.Latency.P99 = 3 })
+	f("backend_failing", "https://shop/events does not accept events (500)", func(s *stats) { s.Events.Failing, s.Events.WaitSeconds = "500", 60 })
+	f("backend_failing", "https://chat", func(s *stats) {
+		s.Apps = []pushdapi.App{{}, {Events: &pushdapi.Events{To: "https://chat", Failing: "500"}}}
+	})
+	f("backend_slow", "11 s behind", func(s *stats) { s.Events.WaitSeconds = 11 })
+	f("certificate_expiring", "--tls-cert expires on 2026-03-14", func(s *stats) { s.TLS.Expires = noon().AddDate(0, 0, 13) })
+	f("certificate_expired", "--tls-cert expired", func(s *stats) { s.TLS.Expires = noon() })
+	f("certificate_expired", "--api-tls-cert expired", func(s *stats) { s.Certificates[0].Expires = noon() })
+	f("certificate_refused", "no key", func(s *stats) { s.Certificates[0].Failing = "no key" })
+	f("token_keys_failing", "404", func(s *stats) { s.Auth.Failing = []string{"jwks: 404"} })
+	f("keeper_lost", "no session", func(s *stats) { s.Follow.Connected, s.Follow.Since = false, 11 })
+	f("", "", func(s *stats) { s.Follow.Connected, s.Follow.Since = false, 9 })
+	f("", "", func(s *stats) { s.Follow = pushdapi.Follow{Mode: pushdapi.FollowOff, Since: 99} })
+	f("knob_drift", "conns.max", func(s *stats) { s.Follow.Drift = []pushdapi.KnobDrift{{Knob: "conns.max"}} })
+	f("drain_forgotten", "1h", func(s *stats) { s.State, s.DrainedSeconds = "draining", 3600 })
+	f("", "", func(s *stats) { s.State, s.DrainedSeconds = "draining", 600 })
+	f("tee_forgotten", "2h", func(s *stats) { s.Tap = &pushdapi.Tap{Active: true, Since: noon().Add(-2 * time.Hour)} })
+	f("store_full", "deletes", func(s *stats) { s.Inbox.DroppedBy[pushdapi.InboxDisk]++ })
+	f("store_refusing", "refused", func(s *stats) { s.Inbox.Refused++ })
+	f("store_unavailable", "no majority", func(s *stats) {
+		s.Inbox.Ready, s.Inbox.Refused, s.Problems = false, 90, []pushdapi.Problem{{Code: pushdapi.ProblemStoreUnavailable, Message: "no majority"}}
+	})
+	for _, r := range Rules() {
+		if r.node != nil && !tested[r.Code] {
+			t.Errorf("rule %s is not tested", r.Code)
+		}
+	}
+	f("isolated descriptors_low certificate_expired cpu_short of_a_later_release", "cut off", func(s *stats) {
+		s.Process.SchedP99, s.Process.FDs, s.TLS.Expires = 1, 1000, noon()
+		s.Problems = []pushdapi.Problem{{Code: "of_a_later_release", Message: "new"}, {Code: pushdapi.ProblemIsolated, Message: "cut off", NotReady: true}}
+	})
+}
+
+func TestProblemIsHeldBackAndKeepsItsStartTime(t *testing.T) {
+	var m Monitor
+	f := func(second int, silent bool, since int) {
+		t.Helper()
+		s := sound("gw-2", noon().Add(time.Duration(second)*time.Second))
+		s.Links[0].Silent = silent
+		m.Check(s)
+		if reported := len(s.Problems) > 0; reported != (since > 0) || reported && s.Problems[0].Since.Sub(noon()) != time.Duration(since)*time.Second {
+			t.Errorf("second %d: %+v, want a problem since second %d", second, s.Problems, since)
+		}
+	}
+	f(1, true, 0)
+	f(3, false, 0)
+	f(4, true, 0)
+	f(7, true, 4)
+	f(90, true, 4)
+	f(91, false, 0)
+}
+
+func TestCounterProblemEnds(t *testing.T) {
+	var m Monitor
+	for second := range 30 {
+		s := sound("gw-2", noon().Add(time.Duration(second)*time.Second))
+		s.Inbox.Refused += uint64(min(second, 1))
+		m.Check(s)
+		if got, want := len(s.Problems) > 0, second >= 1 && second < 20; got != want {
+			t.Errorf("second %d: %+v", second, s.Problems)
+		}
+	}
+}
+
+func TestNodeOfAnEarlierReleaseIsJudgedByTheObserver(t *testing.T) {
+	s := sound("gw-2", noon())
+	s.Inbox.Ready, s.TLS.Expires = false, noon()
+	if got := codes(Problems(s)); got != "store_unavailable certificate_expired" {
+		t.Errorf("got %q", got)
+	}
+	if s.Checked = true; Problems(s) != nil {
+		t.Error("the observer overrules a node that evaluates the rules")
+	}
+}

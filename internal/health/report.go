@@ -1,0 +1,242 @@
+package health
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/tlsfile"
+	"github.com/pushfleet/pushfleet/internal/units"
+)
+
+// The states of a fleet or a component, beside the severities of problems.
+const (
+	StateOK      = "ok"
+	StateUnknown = "unknown" // no problem was found, but something could not be seen
+)
+
+// Report is the verdict on a fleet, and the JSON document of pushctl status.
+type Report struct {
+	Fleet       string       `json:"fleet,omitempty"` // the keepers' name for their cluster
+	At          time.Time    `json:"at"`
+	State       string       `json:"state"` // ok, unknown, warning or critical
+	Nodes       int          `json:"nodes"`
+	Connections int64        `json:"connections"`
+	Published   float64      `json:"published_rate"` // messages per second, over 10 s
+	Problems    []Finding    `json:"problems"`       // the most serious first
+	Unseen      []string     `json:"unseen"`         // what could not be checked, and why
+	Components  []Component  `json:"components"`     // those that the fleet has
+	Differences []Difference `json:"differences,omitempty"`
+}
+
+// Component sums up one part of the fleet.
+type Component struct {
+	Name    string `json:"name"`
+	State   string `json:"state"`
+	Summary string `json:"summary"`
+}
+
+// Judge evaluates all rules on a view.
+func Judge(v *View) *Report {
+	r := &Report{At: v.Now, State: StateOK, Nodes: len(v.Nodes), Problems: append([]Finding{}, findings(v)...), Unseen: unseen(v), Differences: differences(v)}
+	if k := v.keepers(); k != nil {
+		r.Fleet = k.Cluster
+	}
+	for _, s := range v.answered() {
+		r.Connections += s.Connections.Total
+		r.Published += s.Published.S10
+	}
+	if len(r.Problems) > 0 {
+		r.State = r.Problems[0].Severity
+	} else if len(r.Unseen) > 0 {
+		r.State = StateUnknown
+	}
+	for _, c := range []struct {
+		name      string
+		summarize func(*View) string
+	}{{Nodes, sumNodes}, {Keepers, sumKeepers}, {Links, sumLinks}, {Store, sumStore}, {Delivery, sumDelivery}, {BackEnds, sumBackEnds},
+		{TokenKeys, sumTokenKeys}, {Certificates, sumCertificates}, {Config, sumConfig}, {Clocks, sumClocks}} {
+		summary, state := c.summarize(v), StateOK
+		if i := slices.IndexFunc(r.Problems, func(f Finding) bool { return f.Component == c.name }); i >= 0 {
+			state = r.Problems[i].Severity
+		} else if c.name == Nodes && len(v.answered()) < max(1, len(v.Nodes)) {
+			state = StateUnknown
+		}
+		if summary != "" {
+			r.Components = append(r.Components, Component{c.name, state, summary})
+		}
+	}
+	return r
+}
+
+func unseen(v *View) []string {
+	all := append([]string{}, v.Unseen...)
+	if v.KeepersErr != "" && keepersUnreachable(v) == nil {
+		all = append(all, fmt.Sprintf("the keepers: the nodes reach them, but this machine does not (%s)", v.KeepersErr))
+	}
+	hidden, others := map[string][]string{}, map[string]bool{}
+	for _, s := range v.answered() {
+		for i := range s.Links {
+			others[s.Links[i].Node] = true
+		}
+	}
+	for i := range v.Nodes {
+		n := &v.Nodes[i]
+		if delete(others, n.Name); n.Stats == nil && n.Alive {
+			hidden[n.Err] = append(hidden[n.Err], n.Name)
+		}
+	}
+	for _, why := range byCount(hidden) {
+		all = append(all, fmt.Sprintf("%s: %s", Names(hidden[why]), why))
+	}
+	if len(others) > 0 && len(v.answered()) == len(v.Nodes) { // a node that did not answer may be known by its address only
+		all = append(all, Names(slices.Sorted(maps.Keys(others)))+": in the fleet, but not asked")
+	}
+	return all
+}
+
+func sumNodes(v *View) string {
+	ready := 0
+	var draining []string
+	for _, s := range v.answered() {
+		if s.State == "draining" {
+			draining = append(draining, s.Node)
+		} else if s.Ready() {
+			ready++
+		}
+	}
+	return fmt.Sprintf("%d of %d ready", ready, len(v.Nodes)) + when(draining != nil, "; draining: %s", Names(draining))
+}
+
+func sumKeepers(v *View) string {
+	k := v.keepers()
+	if k == nil {
+		return ""
+	}
+	if k.LeaderID == "" {
+		return fmt.Sprintf("%d of %d answer, no leader", len(v.Keepers), len(k.Members))
+	}
+	up := 0
+	for _, m := range k.Members {
+		if m.OK || !m.Known {
+			up++
+		}
+	}
+	return fmt.Sprintf("%d of %d, leader %s", up, len(k.Members), k.LeaderID)
+}
+
+func sumLinks(v *View) string {
+	links, up, oldest := 0, 0, 0.0
+	for _, s := range v.answered() {
+		for i := range s.Links {
+			if links++; !s.Links[i].Silent {
+				up, oldest = up+1, max(oldest, s.Links[i].WaitSeconds)
+			}
+		}
+	}
+	return when(links > 0, "%s of %s up", units.Count(up), units.Count(links)) + when(oldest > 0, ", oldest message %s", units.Seconds(oldest))
+}
+
+func sumStore(v *View) string {
+	nodes, ready := 0, 0
+	for _, s := range v.answered() {
+		if s.Inbox == nil {
+			continue
+		}
+		if nodes++; s.Inbox.Ready {
+			ready++
+		}
+	}
+	return when(nodes > 0, "available to %d of %s", ready, units.Plural(nodes, "node"))
+}
+
+func sumDelivery(v *View) string {
+	var p50, p99, dropped float64
+	for _, s := range v.answered() {
+		p50, p99, dropped = max(p50, s.Latency.P50), max(p99, s.Latency.P99), dropped+s.Dropped.S100
+	}
+	latency, drops := "idle", "no drops"
+	if p99 > 0 {
+		latency = fmt.Sprintf("slowest node p50 %s, p99 %s", units.Seconds(p50), units.Seconds(p99))
+	}
+	if dropped >= 0.005 {
+		drops = fmt.Sprintf("about %s", units.Plural(int64(dropped*100+0.5), "drop"))
+	}
+	return when(v.answered() != nil, "%s; %s in 100 s", latency, drops)
+}
+
+func sumBackEnds(v *View) string {
+	failing, oldest := map[string]bool{}, 0.0
+	for _, s := range v.answered() {
+		for _, e := range backEnds(s) {
+			failing[e.To], oldest = failing[e.To] || e.Failing != "", max(oldest, e.WaitSeconds)
+		}
+	}
+	all := len(failing)
+	maps.DeleteFunc(failing, func(_ string, fails bool) bool { return !fails })
+	return when(all > 0, "%d of %d answer", all-len(failing), all) + when(oldest > 0, ", oldest event %s", units.Seconds(oldest))
+}
+
+func sumTokenKeys(v *View) string {
+	nodes, loaded := 0, 0
+	for _, s := range v.answered() {
+		if s.Auth.Mode != "jwt" {
+			continue
+		}
+		if nodes++; len(s.Auth.Failing) == 0 {
+			loaded++
+		}
+	}
+	return when(nodes > 0, "current on %d of %s", loaded, units.Plural(nodes, "node"))
+}
+
+func sumCertificates(v *View) (text string) {
+	var first time.Time
+	note := func(owner string, all []tlsfile.Certificate) {
+		for _, c := range all {
+			if !first.IsZero() && !c.Expires.Before(first) {
+				continue
+			}
+			first, text = c.Expires, "one has expired"
+			if left := c.Expires.Sub(v.Now); left > 0 {
+				text = "the first expires in " + units.Seconds(left.Seconds())
+			}
+			text += fmt.Sprintf(" (%s of %s)", c.Flag, owner)
+		}
+	}
+	for _, s := range v.answered() {
+		note(s.Node, certificates(s))
+	}
+	for _, k := range v.Keepers {
+		note(k.Status.ID, k.Status.Certificates)
+	}
+	return text
+}
+
+func sumConfig(v *View) string {
+	all := v.answered()
+	nodes, text := versions(v)
+	switch len(all) {
+	case 0:
+		return ""
+	case 1:
+		return all[0].Version
+	}
+	if len(nodes) == 1 {
+		text = "all " + all[0].Version
+	}
+	switch n := len(differences(v)); {
+	case n > 0:
+		return fmt.Sprintf("%s; nodes differ in %s", text, units.Plural(n, "start setting"))
+	case slices.ContainsFunc(all, func(s *pushdapi.Stats) bool { return s.Settings == nil }):
+		return text + "; older nodes report no start settings"
+	}
+	return text + "; same start settings"
+}
+
+func sumClocks(v *View) string {
+	all, _ := clocks(v)
+	return when(len(all) > 1, "%d of %d within %s of the median", len(all)-len(clockSkew(v)), len(all), units.Seconds(SkewMax.Seconds()))
+}

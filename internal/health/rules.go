@@ -1,0 +1,159 @@
+// Package health holds the rules that decide what is wrong with a node or a fleet. A node evaluates
+// the node rules on each sample; pushctl adds the rules that compare nodes and keepers. pushctl
+// status, the verdict of pushctl stats, /readyz and the metric pushd_problem all show the result.
+// The package does no I/O and reads no clock.
+package health
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+)
+
+// The components that a problem can belong to.
+const (
+	Nodes        = "nodes"
+	Keepers      = "keepers"
+	Links        = "links"
+	Store        = "store"
+	Delivery     = "delivery"
+	BackEnds     = "back ends"
+	TokenKeys    = "token keys"
+	Certificates = "certificates"
+	Config       = "config"
+	Clocks       = "clocks"
+	Operations   = "operations"
+)
+
+// The limits of the rules. The tests of the shipped alerts hold the alerts to the same values.
+const (
+	UsedShareMax    = 0.9 // of file descriptors or message memory
+	StallShareMax   = 0.05
+	SchedulerMax    = 100 * time.Millisecond
+	CertificateDays = 14
+	DropRateMax     = 1 // per second and reason
+	LatencyMax      = time.Second
+	TeeMax          = time.Hour
+	SkewMax         = 5 * time.Second
+	MixedMax        = 30 * time.Minute
+
+	stallMax          = time.Second
+	handshakeQueueMax = 100
+	linkWaitMax       = time.Second
+	eventWaitMax      = 10 * time.Second
+	drainMax          = 15 * time.Minute
+)
+
+// Rule describes one kind of problem.
+type Rule struct {
+	Code      string
+	Component string
+	Severity  string
+	Summary   string // the verdict in pushctl stats
+	Next      string // the command to run next; may be empty
+	Alert     string // the shipped alert, without its prefix; empty if no metric shows the problem
+	// Hold is how long a node must see the condition before it reports the problem. It keeps
+	// elections, restarts and upgrades from raising problems.
+	Hold time.Duration
+
+	// node returns the message if the node has the problem. before is a sample that is 10 to 20 s
+	// older, or younger on a node that has just started; it may be nil.
+	node func(s, before *pushdapi.Stats) string
+	// fleet returns the findings that only a view of several nodes or keepers shows.
+	fleet func(*View) []Finding
+}
+
+// Rules returns all rules. Among problems of equal severity, the earlier rule comes first.
+// A rule without a check is one whose problem the node detects by itself.
+func Rules() []Rule {
+	const critical, warning = pushdapi.SeverityCritical, pushdapi.SeverityWarning
+	const short, long = 3 * time.Second, 8 * time.Second
+	rule := func(code, component, severity, summary, next, alert string) Rule {
+		return Rule{Code: code, Component: component, Severity: severity, Summary: summary, Next: next, Alert: alert}
+	}
+	return []Rule{
+		rule("node_down", Nodes, critical, "down", "pushctl nodes", "NodeDown").onFleet(nodesDown),
+		rule(pushdapi.ProblemNameTaken, Nodes, critical, "name taken", "pushctl nodes", "NodeNotReady"),
+		rule(pushdapi.ProblemFleetFull, Nodes, critical, "fleet full", "pushctl nodes", "NodeNotReady"),
+		rule(pushdapi.ProblemCannotJoin, Nodes, critical, "cannot join", "pushctl doctor", "NodeNotReady"),
+		rule(pushdapi.ProblemIsolated, Links, critical, "isolated", "pushctl nodes", "NodeNotReady"),
+		rule(pushdapi.ProblemSecondStore, Store, critical, "second store", "pushctl nodes", "NodeNotReady"),
+		rule("loop_silent", Nodes, critical, "loop silent", "pushctl pprof goroutine", "LoopSilent").onNode(0, loopSilent),
+		rule("descriptors_low", Nodes, critical, "few fds left", "pushctl doctor", "Descriptors").onNode(0, descriptorsLow),
+		rule("connections_full", Nodes, critical, "full", "pushctl knob explain conns.max", "NodeProblem").onNode(0, connectionsFull),
+		rule("message_memory_low", Nodes, critical, "message memory low", "pushctl top --by bytes", "NodeProblem").onNode(0, messageMemoryLow),
+		rule("stalled", Nodes, critical, "stands still", "pushctl rec show --fields process.standstill,cpu.steal", "Standstill").onNode(0, stalled),
+		rule("handshake_backlog", Nodes, critical, "handshakes wait", "pushctl knob list tls", "NodeProblem").onNode(short, handshakeBacklog),
+		rule("cpu_short", Nodes, warning, "short of cpu", "pushctl pprof profile", "SchedulerLatency").onNode(0, cpuShort),
+
+		rule(pushdapi.ProblemNATSUnreachable, Links, critical, "no NATS", "pushctl stats", "NodeProblem"),
+		rule(pushdapi.ProblemStoreUnavailable, Store, critical, "no store", "pushctl nodes", "StoreUnavailable").onNode(0, storeNotReady),
+		rule("store_full", Store, critical, "store full", "pushctl inbox", "InboxFull").onNode(0, storeFull),
+		rule("store_refusing", Store, warning, "store refuses", "pushctl nodes", "InboxRefuses").onNode(0, storeRefusing),
+		rule(pushdapi.ProblemStoreDamaged, Store, warning, "store damaged", "pushctl nodes", "StoreNeedsAttention"),
+		rule(pushdapi.ProblemNATSPayload, Store, warning, "small max_payload", "pushctl knob explain message.bytes_max", "StoreNeedsAttention"),
+		rule(pushdapi.ProblemRetention, Store, warning, "old retention", "pushctl knob list inbox", "StoreNeedsAttention"),
+
+		rule("link_down", Links, critical, "link silent", "pushctl stats", "LinkSilent").onNode(short, linkDown),
+		rule("link_slow", Links, warning, "link slow", "pushctl stats", "NodeWarning").onNode(short, linkSlow),
+		rule("dropping", Delivery, warning, "drops messages", "pushctl top --by drops", "Drops").onNode(short, dropping),
+		rule("delivery_slow", Delivery, warning, "delivers late", "pushctl top --by wait", "SlowDelivery").onNode(short, deliverySlow),
+		rule("backend_failing", BackEnds, warning, "back end fails", "pushctl stats", "BackEndFails").onNode(short, backEndFailing),
+		rule("backend_slow", BackEnds, warning, "back end slow", "pushctl stats", "NodeWarning").onNode(0, backEndSlow),
+
+		rule("certificate_expired", Certificates, critical, "certificate expired", "", "NodeProblem").onNode(0, onCertificates(expired)),
+		rule("certificate_refused", Certificates, warning, "certificate refused", "", "CertificateRefused").onNode(0, onCertificates(refused)),
+		rule("certificate_expiring", Certificates, warning, "certificate expires", "", "CertificateEnds").onNode(0, onCertificates(expiring)),
+		rule("token_keys_failing", TokenKeys, warning, "old token keys", "", "TokenKeysFailing").onNode(0, tokenKeysFailing),
+
+		rule("keepers_unreachable", Keepers, critical, "no keeper", "pushctl keeper status", "KeeperDown").onFleet(keepersUnreachable),
+		rule("no_leader", Keepers, critical, "no leader", "pushctl keeper status", "NoLeader").onFleet(noLeader),
+		rule("keeper_disk_low", Keepers, critical, "keeper disk full", "pushctl keeper status", "KeeperDisk").onFleet(keeperDiskLow),
+		rule("keeper_certificate_expired", Certificates, critical, "certificate expired", "", "").onFleet(onKeeperCertificates(expired)),
+		rule("keeper_certificate", Certificates, warning, "keeper certificate", "", "").onFleet(onKeeperCertificates(refused, expiring)),
+		rule("keeper_down", Keepers, warning, "keeper down", "pushctl keeper status", "KeeperDown").onFleet(keepersDown),
+		rule("keeper_lost", Keepers, warning, "keepers silent", "pushctl keeper status", "KeeperLost").onNode(0, keeperLost),
+
+		rule("clock_skew", Clocks, warning, "clock skew", "", "ClockSkew").onFleet(clockSkew),
+		rule("settings_differ", Config, warning, "settings differ", "pushctl status -o wide", "SettingsDiffer").onFleet(settingsDiffer),
+		rule("mixed_versions", Config, warning, "mixed versions", "pushctl upgrade --all", "MixedVersions").onFleet(mixedVersions),
+		rule("knob_drift", Config, warning, "knobs differ", "pushctl knob drift", "KnobDrift").onNode(long, knobDrift),
+		rule("drain_forgotten", Operations, warning, "still drained", "pushctl undrain", "NodeWarning").onNode(0, drainForgotten),
+		rule("tee_forgotten", Operations, warning, "still mirrored", "pushctl tee status", "TeeForgotten").onNode(0, teeForgotten),
+		rule(pushdapi.ProblemRecorderPaused, Operations, warning, "recorder paused", "pushctl rec status", "RecorderPaused"),
+	}
+}
+
+func (r Rule) onNode(hold time.Duration, check func(s, before *pushdapi.Stats) string) Rule {
+	r.Hold, r.node = hold, check
+	return r
+}
+
+func (r Rule) onFleet(check func(*View) []Finding) Rule {
+	r.fleet = check
+	return r
+}
+
+// OfNode reports whether a node evaluates the rule, and so exports it as pushd_problem.
+func (r *Rule) OfNode() bool { return r.fleet == nil }
+
+// describe fills in the fields of p that are the same for all problems of the rule.
+func (r *Rule) describe(p *pushdapi.Problem) {
+	p.Code, p.Component, p.Severity, p.Summary, p.Next = r.Code, r.Component, r.Severity, r.Summary, r.Next
+}
+
+// sortBySeverity puts problems that fail readiness first, then the other critical ones, and keeps the order otherwise.
+func sortBySeverity[T any](all []T, problem func(*T) *pushdapi.Problem) {
+	rank := func(p *pushdapi.Problem) int {
+		switch {
+		case p.NotReady:
+			return 0
+		case p.Severity == pushdapi.SeverityCritical:
+			return 1
+		}
+		return 2
+	}
+	slices.SortStableFunc(all, func(a, b T) int { return cmp.Compare(rank(problem(&a)), rank(problem(&b))) })
+}

@@ -1,0 +1,225 @@
+package app
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/health"
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+)
+
+// Survey asks the keepers and nodes of a fleet for their state, as often as needed. Unlike other
+// commands it carries on with whatever answers.
+type Survey struct {
+	o       *Options
+	named   []string // the keepers that flags, environment or context name
+	keepers []*Fleet // one client for each address
+	clients map[[2]string]*pushdapi.Client
+}
+
+// keeperTimeout limits the wait for the other keepers once the first has answered.
+const keeperTimeout = 2 * time.Second
+
+// Survey prepares to ask the fleet that the flags name. Call Close afterwards.
+func (o *Options) Survey() (*Survey, error) {
+	s, f := &Survey{o: o, clients: map[[2]string]*pushdapi.Client{}}, o.find
+	if len(f.nodes) > 0 && f.context == "" && f.keepers.addrs == nil { // the default keepers may be another fleet's
+		return s, nil
+	}
+	k, _, err := credentials(f.keepers, false, f.context, o.Getenv, o.config)
+	if err == nil {
+		f.show, err = o.shown(k)
+	}
+	if err != nil {
+		return nil, err
+	}
+	addrs := k.addrs
+	if s.named = addrs; addrs == nil && o.Named == nil {
+		if local, err := findKeeper(f.ctx, defaultKeepers(o.Getenv, os.Geteuid())); err == nil {
+			addrs = []string{local}
+		}
+	}
+	for _, addr := range addrs {
+		k.addrs = []string{addr}
+		keeper, err := o.fleet(f.ctx, k)
+		if err != nil {
+			s.Close()
+			return nil, err
+		}
+		s.keepers = append(s.keepers, keeper)
+	}
+	return s, nil
+}
+
+// Close closes all connections.
+func (s *Survey) Close() {
+	for _, k := range s.keepers {
+		k.Close()
+	}
+	for _, c := range s.clients {
+		c.Close()
+	}
+}
+
+// Look asks everybody once. It fails only if there is nobody to ask, or the token is refused.
+func (s *Survey) Look(ctx context.Context) (*health.View, error) {
+	v := &health.View{}
+	known, err := s.askKeepers(ctx, v)
+	if err != nil {
+		return nil, err
+	}
+	var here *health.Node
+	switch {
+	case s.o.Named != nil:
+		known = nil
+	case known == nil && s.named != nil:
+		var listed time.Time
+		if known, listed = s.o.recallNodes(s.named); known != nil {
+			v.Unseen = append(v.Unseen, "nodes that joined after "+listed.Local().Format(time.DateTime)+", when the keepers last listed them")
+		} else {
+			v.Unseen = append(v.Unseen, "the nodes, which only the keepers can list: name them with --node")
+		}
+	case s.named != nil:
+		s.o.rememberNodes(s.named, known)
+	}
+	if s.o.Named == nil && !s.o.all { // the node of this machine may have no address that the keepers know
+		addr, err := findNode(ctx, defaultNodes(s.o.Getenv, os.Geteuid()))
+		if err == nil {
+			here = new(s.o.AskNode(ctx, s.client("", addr, func() *pushdapi.Client { return s.o.Client(addr) })))
+		} else if len(s.keepers) == 0 {
+			return nil, err
+		}
+	}
+	v.Nodes = s.askNodes(ctx, known, here)
+	if len(v.Keepers) == 0 && v.KeepersErr == "" && slices.ContainsFunc(v.Nodes, followsKeepers) {
+		v.Unseen = append(v.Unseen, "the keepers: name them with --keeper or --context")
+	}
+	v.Now = s.o.Now()
+	return v, nil
+}
+
+func followsKeepers(n health.Node) bool {
+	return n.Stats != nil && n.Stats.Follow.Mode == pushdapi.FollowKeepers
+}
+
+// askKeepers fills in the keepers of v, and returns the nodes that they know; nil if they cannot tell.
+func (s *Survey) askKeepers(ctx context.Context, v *health.View) ([]keeperapi.NodeInfo, error) {
+	answers, errs := make([]health.Keeper, len(s.keepers)), make([]error, len(s.keepers))
+	round, cancel := context.WithCancel(ctx)
+	defer cancel()
+	hurry := sync.OnceFunc(func() { time.AfterFunc(keeperTimeout, cancel) })
+	var all sync.WaitGroup
+	for i, k := range s.keepers {
+		all.Go(func() {
+			a := &answers[i]
+			a.Sent = s.o.Now()
+			if a.Status, errs[i] = k.Status(round); errs[i] == nil {
+				a.Received = s.o.Now()
+				hurry()
+			}
+		})
+	}
+	all.Wait()
+	best, silent := -1, []string(nil)
+	for i, a := range answers {
+		if errs[i] != nil {
+			if s.named != nil {
+				silent = append(silent, s.named[i])
+			}
+			continue
+		}
+		if !slices.ContainsFunc(v.Keepers, func(k health.Keeper) bool { return k.Status.ID == a.Status.ID }) {
+			v.Keepers = append(v.Keepers, a)
+		}
+		if best < 0 || a.Status.LeaderID == a.Status.ID || answers[best].Status.LeaderID == "" && a.Status.LeaderID != "" {
+			best = i
+		}
+	}
+	if best < 0 && len(errs) > 0 {
+		if e, refused := errors.AsType[*keeperapi.Error](errs[0]); refused && e.Status < http.StatusInternalServerError && s.o.Named == nil {
+			s.keepers[0].Need = keeperapi.RoleRead
+			return nil, s.keepers[0].Advised(ctx, errs[0])
+		}
+		v.KeepersErr = KeeperCause(errs[0])
+	}
+	if best < 0 {
+		return nil, nil
+	}
+	if silent != nil {
+		v.Unseen = append(v.Unseen, "the clock and certificates of the keeper at "+health.Names(silent))
+	}
+	led := answers[best].Status.LeaderID != ""
+	known, err := s.keepers[best].Nodes(ctx, keeperapi.Read{Stale: !led || answers[best].Status.LeaderID == answers[best].Status.ID})
+	if err != nil || !led && len(known) == 0 { // a keeper that has restarted without a leader may know nothing
+		if s.named == nil {
+			v.Unseen = append(v.Unseen, "the other nodes: the keeper of this machine cannot list them")
+		}
+		return nil, nil
+	}
+	return append([]keeperapi.NodeInfo{}, known...), nil
+}
+
+// askNodes asks the named or known nodes at once. here is the response of this machine's node, or nil.
+func (s *Survey) askNodes(ctx context.Context, known []keeperapi.NodeInfo, here *health.Node) []health.Node {
+	nodes := make([]health.Node, len(s.o.Named)+len(known))
+	var all sync.WaitGroup
+	for i, addr := range s.o.Named {
+		c := s.client("", addr, func() *pushdapi.Client { return s.o.Client(addr) })
+		all.Go(func() { nodes[i] = s.o.AskNode(ctx, c) })
+	}
+	for i := range known {
+		k, n := &known[i], &nodes[len(s.o.Named)+i]
+		if here != nil && here.Name == k.ID {
+			*n, here = *here, nil
+			continue
+		}
+		c := s.client(k.ID, fmt.Sprint(k.Address, k.DeadForMS > 0), func() *pushdapi.Client { return s.o.found(k) })
+		all.Go(func() {
+			*n = s.o.AskNode(ctx, c)
+			n.Alive, n.LastSeen = k.DeadForMS == 0 && (n.Alive || k.Connected), k.Seen.Go()
+			if k.DeadForMS > 0 && !strings.Contains(k.Address, "://") {
+				n.Err = "the keepers have lost it"
+			}
+		})
+	}
+	all.Wait()
+	if here != nil && s.named == nil {
+		nodes = append(nodes, *here)
+	}
+	slices.SortStableFunc(nodes, func(a, b health.Node) int { return cmp.Compare(a.Name, b.Name) })
+	return nodes
+}
+
+// client keeps connections open from one look to the next.
+func (s *Survey) client(name, addr string, open func() *pushdapi.Client) *pushdapi.Client {
+	key := [2]string{name, addr}
+	if s.clients[key] == nil {
+		s.clients[key] = open()
+	}
+	return s.clients[key]
+}
+
+// AskNode requests a node's stats and notes when the exchange took place.
+func (o *Options) AskNode(ctx context.Context, c *pushdapi.Client) health.Node {
+	n := health.Node{Name: cmp.Or(c.Name(), c.Addr()), Exchange: health.Exchange{Sent: o.Now()}}
+	stats, err := c.Stats(ctx)
+	if n.Received = o.Now(); err == nil {
+		n.Name, n.Stats = cmp.Or(stats.Node, n.Name), stats
+		return n
+	}
+	refusal, refused := errors.AsType[*pushdapi.Error](err)
+	n.Err, n.Alive = Cause(err), refused && refusal.Status < http.StatusInternalServerError || errors.Is(err, os.ErrPermission) || isTLS(err)
+	if errors.Is(err, errNoAPI) {
+		n.Err, n.Alive = errNoAPI.Error(), true
+	}
+	return n
+}

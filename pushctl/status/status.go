@@ -1,0 +1,62 @@
+// Package status has the commands that judge a whole fleet.
+package status
+
+import (
+	"context"
+	"errors"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/pushfleet/pushfleet/internal/health"
+	"github.com/pushfleet/pushfleet/pushctl/app"
+	"github.com/pushfleet/pushfleet/pushctl/table"
+)
+
+// Status shows what is wrong with a fleet.
+func Status(e *app.Env) *cli.Command {
+	every := &app.Seconds{}
+	return &cli.Command{
+		Name: "status", Category: "look", Usage: "show what is wrong with the fleet, and what to run next",
+		UsageText: "pushctl status [-w [SECONDS]]",
+		Description: `Asks the keepers and all nodes that they know, or only the nodes given with --node. Problems come first, each with its start time, its effect and the next command. Without keepers it asks the nodes that they listed last time.
+
+The exit code is 0 for a healthy fleet, 1 if there is a problem, and 3 if none was found but a part of the fleet could not be seen.
+
+  pushctl status
+  pushctl status -w 5
+  pushctl status -o json | jq .problems`,
+		Flags: []cli.Flag{app.WatchFlag(every)},
+		Action: e.On(0, 0, func(o *app.Options, c *cli.Context) error {
+			survey, err := o.Survey()
+			if err != nil {
+				return err
+			}
+			defer survey.Close()
+			var last *health.Report
+			err = o.Show(c.Context, every.D, func(ctx context.Context) (*app.View, error) {
+				v, err := survey.Look(ctx)
+				if err != nil {
+					return nil, err
+				}
+				r := health.Judge(v)
+				last = r
+				return app.One(r, func() []string { return table.Status(r, o.Wide(), o.Style) }), nil
+			})
+			if err != nil || every.D > 0 {
+				return err
+			}
+			return outcome(last.State)
+		}),
+	}
+}
+
+// outcome turns a state that the screen has shown into an exit code.
+func outcome(state string) error {
+	switch state {
+	case health.StateOK:
+		return nil
+	case health.StateUnknown:
+		return app.Told(app.Partial(errors.New("a part of the fleet could not be seen")))
+	}
+	return app.Told(errors.New("the fleet has problems"))
+}

@@ -1,0 +1,96 @@
+package table
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/pushfleet/pushfleet/internal/health"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/units"
+)
+
+// Widths of the status screen, and how many problems it shows unless it is wide.
+const (
+	statusSeverity  = 10
+	statusComponent = 14
+	statusProblems  = 10
+)
+
+// Status renders the verdict on a fleet: problems, what could not be seen, and a line per component.
+func Status(r *health.Report, wide bool, st Style) []string {
+	left := fmt.Sprintf("%s  %s  %s messages/s", units.Plural(r.Nodes, "node"), units.Plural(r.Connections, "connection"), units.Count(int64(r.Published+0.5)))
+	verdict := "healthy"
+	if len(r.Problems) > 0 {
+		verdict = units.Plural(len(r.Problems), "problem")
+	} else if r.State == health.StateUnknown {
+		verdict = "incomplete view"
+	}
+	head := Sides(left, verdict)
+	lines := []string{st.Apply(Strong, left) + head[len(left):len(head)-len(verdict)] + st.Apply(stateMark(r.State), verdict), ""}
+	for i := range r.Problems {
+		if i == statusProblems && !wide {
+			lines = append(lines, fmt.Sprintf("and %d more: pushctl status -o wide", len(r.Problems)-i))
+			break
+		}
+		lines = append(lines, statusProblem(r, &r.Problems[i], wide, st)...)
+	}
+	for _, text := range r.Unseen {
+		block := hang("NOT SEEN", Safe(text), statusSeverity)
+		lines = append(append(lines, st.Apply(Warn, block[0][:statusSeverity])+block[0][statusSeverity:]), block[1:]...)
+	}
+	if len(r.Problems)+len(r.Unseen) > 0 {
+		lines = append(lines, "")
+	}
+	for _, c := range r.Components {
+		word := cmp.Or(map[string]string{health.StateOK: "ok", health.StateUnknown: "??"}[c.State], "!!")
+		block := hang("    "+c.Name, Safe(c.Summary), 4+statusComponent)
+		lines = append(append(lines, st.Apply(stateMark(c.State), word)+block[0][len(word):]), block[1:]...)
+	}
+	if wide {
+		lines = append(lines, statusDifferences(r.Differences, st)...)
+	}
+	return lines
+}
+
+func stateMark(state string) Mark {
+	switch state {
+	case health.StateOK:
+		return Good
+	case pushdapi.SeverityCritical:
+		return Bad
+	}
+	return Warn
+}
+
+func statusProblem(r *health.Report, f *health.Finding, wide bool, st Style) []string {
+	title := []string{Safe(f.Component)}
+	if wide && len(f.Where) > 0 {
+		title = append(title, Safe(strings.Join(f.Where, ", ")))
+	} else if len(f.Where) > 0 {
+		title = append(title, Safe(health.Names(f.Where)))
+	}
+	if !f.Since.IsZero() {
+		title = append(title, fmt.Sprintf("since %s (%s)", clock(f.Since, r.At), units.Seconds(max(1, round(r.At.Sub(f.Since).Seconds())))))
+	}
+	indent := strings.Repeat(" ", statusSeverity)
+	lines := []string{st.Apply(stateMark(f.Severity), Pad(strings.ToUpper(Safe(f.Severity)), statusSeverity, false)) + strings.Join(title, "  ")}
+	lines = append(lines, Block(Safe(f.Message), indent)...)
+	if f.Next != "" {
+		lines = append(lines, indent+st.Apply(Strong, Safe(f.Next)))
+	}
+	return lines
+}
+
+func statusDifferences(all []health.Difference, st Style) []string {
+	if len(all) == 0 {
+		return nil
+	}
+	g := &Grid{Columns: []Column{{Head: "START SETTING"}, {Head: "VALUE"}, {Head: "NODES"}}}
+	for _, d := range all {
+		for _, value := range d.Values() {
+			g.Rows = append(g.Rows, []Text{{S: Safe(d.Setting)}, {S: cmp.Or(Safe(value), "default")}, {S: Safe(health.Names(d.Nodes[value]))}})
+		}
+	}
+	return append([]string{""}, g.Lines(0, st)...)
+}

@@ -1,0 +1,47 @@
+package config
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/redact"
+)
+
+// Shared returns the start settings that all nodes of a fleet should have in common, by flag,
+// without secrets. Addresses, files and the knobs that depend on a machine's size are left out, as
+// are empty values and knobs at their default. knobs must hold the start values.
+func (c *Config) Shared(knobs *knob.Registry) map[string]string {
+	set := func(list []string) string { return strings.Join(slices.Sorted(slices.Values(list)), ",") }
+	var apps []string
+	for _, app := range c.Apps {
+		apps = append(apps, redact.Text(app))
+	}
+	all := map[string]string{
+		"--auth":               c.Auth,
+		"--auth-jwt-issuer":    c.JWT.Issuer,
+		"--auth-jwt-audience":  set(append(strings.Fields(c.JWT.Audience), c.JWT.Audiences...)),
+		"--auth-jwt-claims":    set(c.JWT.Claims),
+		"--events-url":         redact.URL(c.Events.URL),
+		"--app":                set(apps),
+		"--presence-groups":    set(c.Presence),
+		"--cors-allow-origins": set(c.CORSOrigins),
+		"--fleet-name":         c.Fleet.Name,
+	}
+	if c.Fleet.NATS != "" {
+		all["--nats"] = "external" // each node may list the servers in its own way
+	}
+	for name := range c.Knobs {
+		if k, err := knobs.Get(name); err == nil && k.Value != k.Default && !sizesMachine(name) {
+			all["--knob "+name] = k.Value
+		}
+	}
+	maps.DeleteFunc(all, func(_, value string) bool { return value == "" })
+	return all
+}
+
+func sizesMachine(knob string) bool {
+	return slices.ContainsFunc([]string{"conns.max", "dispatch.weight", "memory.", "gc.", "log.", "profile.", "recorder.", "tls.handshake", "accept."},
+		func(prefix string) bool { return strings.HasPrefix(knob, prefix) })
+}
