@@ -123,7 +123,7 @@ func (p *probed) miss(what string, err error, again string) {
 }
 
 // loopFunc ends the name of a function on the stack of whatever a loop does.
-const loopFunc = pushdPath + "/reactor.(*Loop).Run"
+const loopFunc = "/reactor.(*Loop).Run" // the folder above differs between releases
 
 // locksOf sums waits by line, those of loops apart.
 func locksOf(r *probe.LockReport) *why.Locks {
