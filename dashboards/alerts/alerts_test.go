@@ -45,6 +45,28 @@ func TestEveryAlertSaysWhatToDo(t *testing.T) {
 	}
 }
 
+// Each alert links to the section of the runbook that has its entry, and each entry has an alert.
+func TestEveryAlertLeadsToItsRunbookEntry(t *testing.T) {
+	anchors := map[string]string{}
+	for _, section := range strings.Split(read(t, "../../docs/runbook.md"), "\n## ")[1:] {
+		title, _, _ := strings.Cut(section, "\n")
+		for _, row := range regexp.MustCompile("(?m)^\\| (`[A-Z][^|]*) \\|").FindAllStringSubmatch(section, -1) {
+			for name := range strings.SplitSeq(row[1], ", ") {
+				anchors["Pushfleet"+strings.Trim(name, "`")] = strings.ReplaceAll(strings.ToLower(title), " ", "-")
+			}
+		}
+	}
+	for name, text := range rules(t) {
+		if anchors[name] == "" || !strings.Contains(text, `runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#`+anchors[name]+`"`) {
+			t.Errorf("%s has no entry in docs/runbook.md, or no runbook_url that leads to its section %q", name, anchors[name])
+		}
+		delete(anchors, name)
+	}
+	for name := range anchors {
+		t.Errorf("docs/runbook.md has an entry for %s, which is no alert", name)
+	}
+}
+
 // Each alert is tested twice: it fires when it should, and is silent when the
 // figures come near to it.
 func TestEveryAlertIsTested(t *testing.T) {

@@ -13,6 +13,7 @@ tests:
             exp_annotations:
               summary: "gw-1:7401 has the problem handshake_backlog"
               runbook: "pushctl status describes the problem and names the next command"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
   - name: PushfleetNodeProblem is silent
     interval: 10s
     input_series:
@@ -33,6 +34,7 @@ tests:
             exp_annotations:
               summary: "gw-1:7401 has the problem link_slow"
               runbook: "pushctl status describes the problem and names the next command"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
   - name: PushfleetNodeWarning is silent
     interval: 10s
     input_series:
@@ -53,6 +55,7 @@ tests:
             exp_annotations:
               summary: "the clock of gw-1:7401 is off by 2m 0s"
               runbook: "pushctl status shows the offset; check NTP on the node, and on Prometheus if all nodes are affected"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
   - name: PushfleetClockSkew is silent
     interval: 10s
     input_series:
@@ -74,6 +77,7 @@ tests:
             exp_annotations:
               summary: "the nodes run with 2 different sets of start settings"
               runbook: "pushctl status -o wide lists the settings and the nodes"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#knobs-and-experiments"
   - name: PushfleetSettingsDiffer is silent
     interval: 10s
     input_series:
@@ -96,6 +100,7 @@ tests:
             exp_annotations:
               summary: "the nodes run 2 different versions"
               runbook: "pushctl status shows the versions; pushctl upgrade --all finishes the upgrade"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#knobs-and-experiments"
   - name: PushfleetMixedVersions is silent
     interval: 10s
     input_series:

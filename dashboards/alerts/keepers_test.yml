@@ -13,6 +13,7 @@ tests:
             exp_annotations:
               summary: "knobs on gw-1:7401 that differ from the keepers' values: 2"
               runbook: "pushctl knob drift lists the knobs and the reasons"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#knobs-and-experiments"
   - name: PushfleetKnobDrift is silent
     interval: 10s
     input_series:
@@ -33,6 +34,7 @@ tests:
             exp_annotations:
               summary: "gw-1:7401 cannot load new token signing keys and is using the old keys"
               runbook: "pushctl stats shows the error"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#certificates-and-keys"
   - name: PushfleetTokenKeysFailing is silent
     interval: 10s
     input_series:
@@ -53,6 +55,7 @@ tests:
             exp_annotations:
               summary: "nodes that rejected a knob value: 1"
               runbook: "pushctl nodes -o wide shows their reasons; pushctl knob rollback undoes the change"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#knobs-and-experiments"
   - name: PushfleetNodeNacked is silent
     interval: 10s
     input_series:
@@ -74,6 +77,7 @@ tests:
             exp_annotations:
               summary: "gw-1:7401 has no session with the keepers and is using its last known knobs"
               runbook: "pushctl keeper status shows the keepers; changes will not reach this node until it reconnects"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#keepers"
   - name: PushfleetKeeperLost is silent
     interval: 10s
     input_series:
@@ -96,6 +100,7 @@ tests:
             exp_annotations:
               summary: "a rollout has been unfinished for 1h 1m 40s"
               runbook: "pushctl knob rollout status shows it; pushctl knob rollout advance or abort ends it"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#knobs-and-experiments"
   - name: PushfleetCanaryForgotten is silent
     interval: 10s
     input_series:
@@ -117,6 +122,7 @@ tests:
             exp_annotations:
               summary: "a knob override for a single node has no deadline and is 1d 1h 0m 0s old"
               runbook: "pushctl knob list shows values by scope; pushctl knob unset NAME --on node=NODE removes the override"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#knobs-and-experiments"
   - name: PushfleetNodeValueForgotten is silent
     interval: 10s
     input_series:
@@ -137,6 +143,7 @@ tests:
             exp_annotations:
               summary: "the keeper on k1:7410 has no leader, so knobs cannot be changed"
               runbook: "pushctl keeper status shows the missing members; use keeper recover only if a majority is lost for good"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#keepers"
   - name: PushfleetNoLeader is silent
     interval: 10s
     input_series:
@@ -157,6 +164,7 @@ tests:
             exp_annotations:
               summary: "a keeper is down"
               runbook: "pushctl keeper status names it; another failure may lose the majority"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#keepers"
   - name: PushfleetKeeperDown is silent
     interval: 10s
     input_series:
@@ -177,6 +185,7 @@ tests:
             exp_annotations:
               summary: "the keepers have elected 6 leaders in 10 min"
               runbook: "pushctl keeper status; slow disks and lost packets are the usual reasons"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#keepers"
   - name: PushfleetElections is silent
     interval: 10s
     input_series:
@@ -197,6 +206,7 @@ tests:
             exp_annotations:
               summary: "the keeper on k1:7410 cannot write to its disk, or the disk is nearly full"
               runbook: "pushctl keeper status shows the disk; free space in the state directory, and the keeper resumes by itself"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#keepers"
   - name: PushfleetKeeperDisk is silent
     interval: 10s
     input_series:
@@ -220,6 +230,7 @@ tests:
             exp_annotations:
               summary: "one write to the keeper's log takes 200ms on k1:7410"
               runbook: "pushctl keeper transfer gives the leadership to a member with a better disk"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#keepers"
   - name: PushfleetKeeperDiskSlow is silent
     interval: 10s
     input_series:
@@ -242,6 +253,7 @@ tests:
             exp_annotations:
               summary: "the keeper on k1:7410 has 51856 entries beyond its last snapshot"
               runbook: "pushctl keeper snapshot tries one now and says why it fails"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#keepers"
   - name: PushfleetSnapshotsFail is silent
     interval: 10s
     input_series:

@@ -13,6 +13,7 @@ tests:
             exp_annotations:
               summary: "a full listen queue of gw-1:7401 has lost 11 connections"
               runbook: "pushctl doctor says which of somaxconn and backlog to raise; pushctl knob set accept.rate_max spreads a storm"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
   - name: PushfleetListenOverflows is silent
     interval: 10s
     input_series:
@@ -33,6 +34,7 @@ tests:
             exp_annotations:
               summary: "gw-1:7401 is stalled for 20% of the time"
               runbook: "pushctl rec show --fields process.standstill,cpu.steal,stall.cpu shows whether the machine is overloaded; otherwise something is pausing the process"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
   - name: PushfleetStandstill is silent
     interval: 10s
     input_series:
@@ -54,6 +56,7 @@ tests:
             exp_annotations:
               summary: "gw-1:7401 accepts 6k connections a minute"
               runbook: "pushctl closed shows why clients disconnected; pushctl knob set accept.rate_max slows their reconnects"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
   - name: PushfleetReconnectStorm is silent
     interval: 10s
     input_series:
@@ -76,6 +79,7 @@ tests:
             exp_annotations:
               summary: "gw-1:7401 spends 30% of its CPU on garbage collection"
               runbook: "pushctl pprof heap shows the allocations; pushctl knob set gc.percent trades memory for CPU"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
   - name: PushfleetGarbage is silent
     interval: 10s
     input_series:
@@ -99,6 +103,7 @@ tests:
             exp_annotations:
               summary: "goroutines of gw-1:7401 wait up to 235ms for a processor"
               runbook: "pushctl rec show --fields cpu.runnable,stall.cpu shows whether the machine or the process is overloaded"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
   - name: PushfleetSchedulerLatency is silent
     interval: 10s
     input_series:

@@ -13,6 +13,7 @@ tests:
             exp_annotations:
               summary: "gw-1:7401 cannot reach another node, so that node's users miss its messages"
               runbook: "pushctl stats names the node; check that it is running and that its port 7405 is reachable"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-are-late-or-dropped"
   - name: PushfleetLinkSilent is silent
     interval: 10s
     input_series:
@@ -33,6 +34,7 @@ tests:
             exp_annotations:
               summary: "gw-1:7401 cannot store messages"
               runbook: "pushctl nodes shows whether a majority of the nodes with --inbox is running; then check their disks and logs"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-cannot-be-stored"
   - name: PushfleetInboxRefuses is silent
     interval: 10s
     input_series:
@@ -53,6 +55,7 @@ tests:
             exp_annotations:
               summary: "the message store is full and is deleting unacknowledged messages"
               runbook: "pushctl inbox shows the largest backlogs; raise inbox.bytes_max as far as the disks allow"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-cannot-be-stored"
   - name: PushfleetInboxFull is silent
     interval: 10s
     input_series:
@@ -74,6 +77,7 @@ tests:
             exp_annotations:
               summary: "the back end is not accepting events from gw-1:7401"
               runbook: "pushctl stats shows the back end's response, and how many events are queued or were dropped"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-are-late-or-dropped"
   - name: PushfleetBackEndFails is silent
     interval: 10s
     input_series:
@@ -94,6 +98,7 @@ tests:
             exp_annotations:
               summary: "gw-1:7401 cannot write or read stored messages"
               runbook: "pushctl stats names the cause; check the nodes with --inbox, or the NATS servers, and their disks"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-cannot-be-stored"
   - name: PushfleetStoreUnavailable is silent
     interval: 10s
     input_series:
@@ -114,6 +119,7 @@ tests:
             exp_annotations:
               summary: "the store of gw-1:7401 has the problem store_damaged"
               runbook: "pushctl stats describes the problem and what to do"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-cannot-be-stored"
   - name: PushfleetStoreNeedsAttention is silent
     interval: 10s
     input_series:

@@ -13,6 +13,7 @@ tests:
             exp_annotations:
               summary: "a TLS certificate of gw-1:7401 expires in 10d 0h 0m 0s"
               runbook: "pushctl stats shows the date; replace the files of --tls-cert and --tls-key, and the node reloads them"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#certificates-and-keys"
   - name: PushfleetCertificateEnds is silent
     interval: 10s
     input_series:
@@ -33,6 +34,7 @@ tests:
             exp_annotations:
               summary: "gw-1:7401 cannot load its new certificates and is using the old certificates"
               runbook: "pushctl stats shows the error"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#certificates-and-keys"
   - name: PushfleetCertificateRefused is silent
     interval: 10s
     input_series:
@@ -53,6 +55,7 @@ tests:
             exp_annotations:
               summary: "gw-1:7401 does not answer its scrapes"
               runbook: "pushctl nodes shows whether the keepers still reach it; then read journalctl -u pushd on the machine"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
   - name: PushfleetNodeDown is silent
     interval: 10s
     input_series:
@@ -73,6 +76,7 @@ tests:
             exp_annotations:
               summary: "nodes that the keepers cannot reach: 2"
               runbook: "pushctl nodes lists them; run pushctl nodes forget NODE if a node will not return"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
   - name: PushfleetNodeDead is silent
     interval: 10s
     input_series:
@@ -94,6 +98,7 @@ tests:
             exp_annotations:
               summary: "gw-1:7401 is running but not ready for connections"
               runbook: "pushctl stats --node ADDR says why"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
   - name: PushfleetNodeNotReady is silent
     interval: 10s
     input_series:
@@ -115,6 +120,7 @@ tests:
             exp_annotations:
               summary: "pushd on gw-1:7401 has started 3 times in 15 min"
               runbook: "pushctl knob drift shows whether it reverted a knob change; then read journalctl -u pushd"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
   - name: PushfleetNodeRestarts is silent
     interval: 10s
     input_series:
@@ -135,6 +141,7 @@ tests:
             exp_annotations:
               summary: "unresponsive event loops on gw-1:7401: 1"
               runbook: "pushctl stats lists them; pushctl pprof goroutine shows where they are stuck"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
   - name: PushfleetLoopSilent is silent
     interval: 10s
     input_series:
@@ -156,6 +163,7 @@ tests:
             exp_annotations:
               summary: "gw-1:7401 uses over 90 % of its file descriptors"
               runbook: "pushctl doctor shows which limit to raise; meanwhile, limit connections with pushctl knob set conns.max"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
   - name: PushfleetDescriptors is silent
     interval: 10s
     input_series:
@@ -177,6 +185,7 @@ tests:
             exp_annotations:
               summary: "the recorder on gw-1:7401 is paused"
               runbook: "pushctl rec status says why; usually the disk is full"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
   - name: PushfleetRecorderPaused is silent
     interval: 10s
     input_series:

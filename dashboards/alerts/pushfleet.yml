@@ -14,6 +14,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not answer its scrapes"
           runbook: "pushctl nodes shows whether the keepers still reach it; then read journalctl -u pushd on the machine"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
       - alert: PushfleetNodeDead
         expr: max by (job) (keeper_nodes{state="dead"}) > 0
         for: 1m
@@ -21,6 +22,7 @@ groups:
         annotations:
           summary: "nodes that the keepers cannot reach: {{ $value }}"
           runbook: "pushctl nodes lists them; run pushctl nodes forget NODE if a node will not return"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
       - alert: PushfleetNodeNotReady
         expr: pushd_ready == 0 and pushd_draining == 0
         for: 2m
@@ -28,6 +30,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is running but not ready for connections"
           runbook: "pushctl stats --node ADDR says why"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
       - alert: PushfleetNodeProblem
         expr: pushd_problem{reason=~"connections_full|message_memory_low|handshake_backlog|nats_unreachable|certificate_expired"} > 0
         for: 1m
@@ -35,6 +38,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has the problem {{ $labels.reason }}"
           runbook: "pushctl status describes the problem and names the next command"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
       - alert: PushfleetNodeWarning
         expr: pushd_problem{reason=~"link_slow|backend_slow|drain_forgotten"} > 0
         for: 2m
@@ -42,12 +46,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has the problem {{ $labels.reason }}"
           runbook: "pushctl status describes the problem and names the next command"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
       - alert: PushfleetNodeRestarts
         expr: changes(process_start_time_seconds{job=~"pushd|keeper"}[15m]) > 2
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.job }} on {{ $labels.instance }} has started {{ $value }} times in 15 min"
           runbook: "pushctl knob drift shows whether it reverted a knob change; then read journalctl -u {{ $labels.job }}"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
       - alert: PushfleetLoopSilent
         expr: pushd_loops_silent > 0
         for: 30s
@@ -55,6 +61,7 @@ groups:
         annotations:
           summary: "unresponsive event loops on {{ $labels.instance }}: {{ $value }}"
           runbook: "pushctl stats lists them; pushctl pprof goroutine shows where they are stuck"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
       - alert: PushfleetDescriptors
         expr: pushd_fds > 0.9 * (pushd_fds_max > 0)
         for: 5m
@@ -62,6 +69,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} uses over 90 % of its file descriptors"
           runbook: "pushctl doctor shows which limit to raise; meanwhile, limit connections with pushctl knob set conns.max"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
       - alert: PushfleetRecorderPaused
         expr: pushd_recorder_paused == 1
         for: 1m
@@ -69,6 +77,7 @@ groups:
         annotations:
           summary: "the recorder on {{ $labels.instance }} is paused"
           runbook: "pushctl rec status says why; usually the disk is full"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
 
   - name: pushfleet-neighbours
     rules:
@@ -79,6 +88,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot reach another node, so that node's users miss its messages"
           runbook: "pushctl stats names the node; check that it is running and that its port 7405 is reachable"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-are-late-or-dropped"
       - alert: PushfleetInboxRefuses
         expr: rate(pushd_inbox_refused_total[1m]) > 0
         for: 2m
@@ -86,6 +96,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot store messages"
           runbook: "pushctl nodes shows whether a majority of the nodes with --inbox is running; then check their disks and logs"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-cannot-be-stored"
       - alert: PushfleetStoreUnavailable
         expr: pushd_problem{reason="store_unavailable"} > 0
         for: 2m
@@ -93,6 +104,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot write or read stored messages"
           runbook: "pushctl stats names the cause; check the nodes with --inbox, or the NATS servers, and their disks"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-cannot-be-stored"
       - alert: PushfleetStoreNeedsAttention
         expr: pushd_problem{reason=~"store_damaged|nats_payload|retention_pending"} > 0
         for: 2m
@@ -100,12 +112,14 @@ groups:
         annotations:
           summary: "the store of {{ $labels.instance }} has the problem {{ $labels.reason }}"
           runbook: "pushctl stats describes the problem and what to do"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-cannot-be-stored"
       - alert: PushfleetInboxFull
         expr: increase(pushd_inbox_missed_total{reason="disk"}[10m]) > 0
         labels: {severity: page}
         annotations:
           summary: "the message store is full and is deleting unacknowledged messages"
           runbook: "pushctl inbox shows the largest backlogs; raise inbox.bytes_max as far as the disks allow"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-cannot-be-stored"
       - alert: PushfleetBackEndFails
         expr: pushd_events_failing > 0
         for: 2m
@@ -113,6 +127,7 @@ groups:
         annotations:
           summary: "the back end is not accepting events from {{ $labels.instance }}"
           runbook: "pushctl stats shows the back end's response, and how many events are queued or were dropped"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-are-late-or-dropped"
 
   - name: pushfleet-fleet
     rules:
@@ -123,6 +138,7 @@ groups:
         annotations:
           summary: "the clock of {{ $labels.instance }} is off by {{ $value | humanizeDuration }}"
           runbook: "pushctl status shows the offset; check NTP on the node, and on Prometheus if all nodes are affected"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
       - alert: PushfleetSettingsDiffer
         expr: count by (job) (count_values by (job) ("hash", pushd_settings_hash)) > 1
         for: 30m
@@ -130,6 +146,7 @@ groups:
         annotations:
           summary: "the nodes run with {{ $value }} different sets of start settings"
           runbook: "pushctl status -o wide lists the settings and the nodes"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#knobs-and-experiments"
       - alert: PushfleetMixedVersions
         expr: count by (job) (count by (job, version) (pushd_build_info)) > 1
         for: 30m
@@ -137,6 +154,7 @@ groups:
         annotations:
           summary: "the nodes run {{ $value }} different versions"
           runbook: "pushctl status shows the versions; pushctl upgrade --all finishes the upgrade"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#knobs-and-experiments"
 
   - name: pushfleet-queues
     rules:
@@ -148,6 +166,7 @@ groups:
         annotations:
           summary: "a message has waited {{ $value | humanizeDuration }} on {{ $labels.instance }}"
           runbook: "pushctl top --by wait lists the connections; pushctl conn ID shows the cause"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-are-late-or-dropped"
       - alert: PushfleetWait
         expr: >
           pushd_queued_messages / ignoring (window) clamp_min(pushd_delivered_rate{window="10s"}, 1) > 5
@@ -157,6 +176,7 @@ groups:
         annotations:
           summary: "new messages on {{ $labels.instance }} wait {{ $value | humanizeDuration }}"
           runbook: "pushctl top --by wait; pushctl rec at TIME shows the machine at that moment"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-are-late-or-dropped"
       - alert: PushfleetNeverDrains
         expr: >
           sum by (job, instance) (deriv(pushd_queued_level_messages{window="10s"}[5m])) > 1
@@ -166,6 +186,7 @@ groups:
         annotations:
           summary: "the queues of {{ $labels.instance }} grow by {{ $value | humanize }} messages a second and do not drain"
           runbook: "pushctl top --by drain lists the growing queues; pushctl knob explain queue.messages_max shows their limit"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-are-late-or-dropped"
       - alert: PushfleetTimeToCap
         expr: >
           (pushd_memory_message_max_bytes - pushd_memory_message_bytes) / (deriv(pushd_memory_message_bytes[2m]) > 0) < 300
@@ -175,6 +196,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} will run out of message memory in {{ $value | humanizeDuration }}"
           runbook: "pushctl top --by bytes lists the largest queues; pushctl knob set memory.message_bytes_max raises the limit"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-are-late-or-dropped"
       - alert: PushfleetManyNearTheirLimit
         expr: >
           pushd_queued_over_soft_connections > on (job, instance) (0.05 * sum by (job, instance) (pushd_connections))
@@ -184,6 +206,7 @@ groups:
         annotations:
           summary: "{{ $value }} connections of {{ $labels.instance }}, over 5 %, are above the soft limit of their queue"
           runbook: "pushctl top --by queued lists them; if they read as fast as before, check pushctl stats for bursts from the publisher"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-are-late-or-dropped"
       - alert: PushfleetDrops
         expr: >
           sum by (job, instance, reason) (rate(pushd_dropped_total{reason!~"coalesced|duplicate|gone|draining"}[1m])) > 1
@@ -192,6 +215,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} drops {{ $value | humanize }} messages a second: {{ $labels.reason }}"
           runbook: "pushctl top --by drops lists open connections with drops; pushctl closed --reason slow lists closed ones"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-are-late-or-dropped"
       - alert: PushfleetSlowCloses
         expr: sum by (job, instance) (rate(pushd_closed_total{reason=~"slow|memory"}[1m])) > 1
         for: 1m
@@ -199,6 +223,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} closes {{ $value | humanize }} slow readers a second"
           runbook: "pushctl closed --reason slow shows how far behind they were"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-are-late-or-dropped"
       - alert: PushfleetSlowDelivery
         # Prometheus 3 stores the bound 1 as 1.0.
         # 14.4 times the errors that 99.9 % in 1 s allow: a month's worth in two days.
@@ -213,6 +238,7 @@ groups:
         annotations:
           summary: "{{ $value | humanizePercentage }} of the messages take more than 1 s"
           runbook: "pushctl stats shows the slow node; pushctl top --by wait lists its slow connections"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-are-late-or-dropped"
 
   - name: pushfleet-machine
     rules:
@@ -223,6 +249,7 @@ groups:
         annotations:
           summary: "a full listen queue of {{ $labels.instance }} has lost {{ $value | humanize }} connections"
           runbook: "pushctl doctor says which of somaxconn and backlog to raise; pushctl knob set accept.rate_max spreads a storm"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
       - alert: PushfleetStandstill
         expr: rate(pushd_standstill_seconds_total[1m]) > 0.05
         for: 1m
@@ -230,6 +257,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is stalled for {{ $value | humanizePercentage }} of the time"
           runbook: "pushctl rec show --fields process.standstill,cpu.steal,stall.cpu shows whether the machine is overloaded; otherwise something is pausing the process"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
       - alert: PushfleetReconnectStorm
         # Half of all connections within a minute, and not just a few.
         expr: >
@@ -240,6 +268,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} accepts {{ $value | humanize }} connections a minute"
           runbook: "pushctl closed shows why clients disconnected; pushctl knob set accept.rate_max slows their reconnects"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
       - alert: PushfleetGarbage
         expr: >
           rate(go_gc_cpu_seconds_total{job=~"pushd|keeper"}[2m]) / rate(process_cpu_seconds_total{job=~"pushd|keeper"}[2m]) > 0.25
@@ -249,6 +278,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} spends {{ $value | humanizePercentage }} of its CPU on garbage collection"
           runbook: "pushctl pprof heap shows the allocations; pushctl knob set gc.percent trades memory for CPU"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
       - alert: PushfleetSchedulerLatency
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(go_sched_latencies_seconds_bucket{job="pushd"}[5m]))) > 0.1
         for: 10m
@@ -256,6 +286,7 @@ groups:
         annotations:
           summary: "goroutines of {{ $labels.instance }} wait up to {{ $value | humanizeDuration }} for a processor"
           runbook: "pushctl rec show --fields cpu.runnable,stall.cpu shows whether the machine or the process is overloaded"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
 
   - name: pushfleet-knobs
     rules:
@@ -266,6 +297,7 @@ groups:
         annotations:
           summary: "knobs on {{ $labels.instance }} that differ from the keepers' values: {{ $value }}"
           runbook: "pushctl knob drift lists the knobs and the reasons"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#knobs-and-experiments"
       - alert: PushfleetTokenKeysFailing
         expr: pushd_token_keys_failing > 0
         for: 15m
@@ -273,6 +305,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot load new token signing keys and is using the old keys"
           runbook: "pushctl stats shows the error"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#certificates-and-keys"
       - alert: PushfleetCertificateEnds
         expr: pushd_tls_certificate_expires_timestamp_seconds - time() < 14 * 86400
         for: 15m
@@ -280,6 +313,7 @@ groups:
         annotations:
           summary: "a TLS certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           runbook: "pushctl stats shows the date; replace the files of --tls-cert and --tls-key, and the node reloads them"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#certificates-and-keys"
       - alert: PushfleetCertificateRefused
         expr: pushd_tls_files_failing > 0
         for: 15m
@@ -287,6 +321,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot load its new certificates and is using the old certificates"
           runbook: "pushctl stats shows the error"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#certificates-and-keys"
       - alert: PushfleetNodeNacked
         expr: max by (job) (keeper_nodes{state="nacked"}) > 0
         for: 30s
@@ -294,6 +329,7 @@ groups:
         annotations:
           summary: "nodes that rejected a knob value: {{ $value }}"
           runbook: "pushctl nodes -o wide shows their reasons; pushctl knob rollback undoes the change"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#knobs-and-experiments"
       - alert: PushfleetKeeperLost
         expr: pushd_keeper_connected == 0 and pushd_knob_fleet_revision > 0
         for: 1m
@@ -301,6 +337,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has no session with the keepers and is using its last known knobs"
           runbook: "pushctl keeper status shows the keepers; changes will not reach this node until it reconnects"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#keepers"
       - alert: PushfleetCanaryForgotten
         expr: max by (job) (keeper_rollout_oldest_seconds) > 3600 or max by (job) (keeper_rollout_overdue_seconds) > 120
         for: 1m
@@ -308,6 +345,7 @@ groups:
         annotations:
           summary: "a rollout has been unfinished for {{ $value | humanizeDuration }}"
           runbook: "pushctl knob rollout status shows it; pushctl knob rollout advance or abort ends it"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#knobs-and-experiments"
       - alert: PushfleetNodeValueForgotten
         expr: max by (job) (keeper_node_value_oldest_seconds) > 86400
         for: 1m
@@ -315,6 +353,7 @@ groups:
         annotations:
           summary: "a knob override for a single node has no deadline and is {{ $value | humanizeDuration }} old"
           runbook: "pushctl knob list shows values by scope; pushctl knob unset NAME --on node=NODE removes the override"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#knobs-and-experiments"
 
   - name: pushfleet-tees
     rules:
@@ -325,6 +364,7 @@ groups:
         annotations:
           summary: "the tee of {{ $labels.instance }} is dropping {{ $value | humanize }} records a second"
           runbook: "pushctl tee status shows the reason and the reader; its results are unreliable, so use a smaller sample or stop it"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#knobs-and-experiments"
       - alert: PushfleetTeeForgotten
         expr: time() - pushd_tap_started_timestamp_seconds > 3600 and on (job, instance) pushd_tap_active == 1
         for: 1m
@@ -332,6 +372,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has been mirrored for {{ $value | humanizeDuration }}"
           runbook: "pushctl tee status shows the reader; pushctl tee stop ends the tee"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#knobs-and-experiments"
       - alert: PushfleetShadowForgotten
         # Nobody is on it, so no experiment runs that could still put them back.
         expr: >
@@ -342,6 +383,7 @@ groups:
         annotations:
           summary: "knobs left changed on the idle shadow {{ $labels.instance }}: {{ $value }}"
           runbook: "pushctl tee stop restores the knobs of an interrupted experiment; pushctl knob history NAME shows who set a knob"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#knobs-and-experiments"
 
   - name: pushfleet-keepers
     rules:
@@ -352,6 +394,7 @@ groups:
         annotations:
           summary: "the keeper on {{ $labels.instance }} has no leader, so knobs cannot be changed"
           runbook: "pushctl keeper status shows the missing members; use keeper recover only if a majority is lost for good"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#keepers"
       - alert: PushfleetKeeperDown
         expr: up{job="keeper"} == 0 or max by (job) (keeper_members{state="failing"}) > 0
         for: 1m
@@ -359,12 +402,14 @@ groups:
         annotations:
           summary: "a keeper is down{{ with $labels.instance }}: {{ . }}{{ end }}"
           runbook: "pushctl keeper status names it; another failure may lose the majority"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#keepers"
       - alert: PushfleetElections
         expr: sum by (job) (increase(keeper_elections_total{job="keeper"}[10m])) > 3
         labels: {severity: ticket}
         annotations:
           summary: "the keepers have elected {{ $value | humanize }} leaders in 10 min"
           runbook: "pushctl keeper status; slow disks and lost packets are the usual reasons"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#keepers"
       - alert: PushfleetKeeperDisk
         expr: keeper_disk_waiting == 1 or increase(keeper_log_append_failures_total[5m]) > 0 or keeper_disk_free_bytes < 268435456
         for: 30s
@@ -372,6 +417,7 @@ groups:
         annotations:
           summary: "the keeper on {{ $labels.instance }} cannot write to its disk, or the disk is nearly full"
           runbook: "pushctl keeper status shows the disk; free space in the state directory, and the keeper resumes by itself"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#keepers"
       - alert: PushfleetKeeperDiskSlow
         expr: rate(keeper_log_append_seconds_total[2m]) / (rate(keeper_log_appends_total[2m]) > 0) > 0.1
         for: 2m
@@ -379,6 +425,7 @@ groups:
         annotations:
           summary: "one write to the keeper's log takes {{ $value | humanizeDuration }} on {{ $labels.instance }}"
           runbook: "pushctl keeper transfer gives the leadership to a member with a better disk"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#keepers"
       - alert: PushfleetSnapshotsFail
         # One is due after 8192 entries.
         expr: keeper_log_index - keeper_snapshot_index > 50000
@@ -387,3 +434,4 @@ groups:
         annotations:
           summary: "the keeper on {{ $labels.instance }} has {{ $value }} entries beyond its last snapshot"
           runbook: "pushctl keeper snapshot tries one now and says why it fails"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#keepers"

@@ -13,6 +13,7 @@ tests:
             exp_annotations:
               summary: "a message has waited 1m 0s on gw-1:7401"
               runbook: "pushctl top --by wait lists the connections; pushctl conn ID shows the cause"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-are-late-or-dropped"
   - name: PushfleetOldestMessage is silent
     interval: 10s
     input_series:
@@ -34,6 +35,7 @@ tests:
             exp_annotations:
               summary: "new messages on gw-1:7401 wait 6s"
               runbook: "pushctl top --by wait; pushctl rec at TIME shows the machine at that moment"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-are-late-or-dropped"
   - name: PushfleetWait is silent
     interval: 10s
     input_series:
@@ -56,6 +58,7 @@ tests:
             exp_annotations:
               summary: "the queues of gw-1:7401 grow by 10 messages a second and do not drain"
               runbook: "pushctl top --by drain lists the growing queues; pushctl knob explain queue.messages_max shows their limit"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-are-late-or-dropped"
   - name: PushfleetNeverDrains is silent
     interval: 10s
     input_series:
@@ -78,6 +81,7 @@ tests:
             exp_annotations:
               summary: "gw-1:7401 will run out of message memory in 1m 50s"
               runbook: "pushctl top --by bytes lists the largest queues; pushctl knob set memory.message_bytes_max raises the limit"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-are-late-or-dropped"
   - name: PushfleetTimeToCap is silent
     interval: 10s
     input_series:
@@ -101,6 +105,7 @@ tests:
             exp_annotations:
               summary: "60 connections of gw-1:7401, over 5 %, are above the soft limit of their queue"
               runbook: "pushctl top --by queued lists them; if they read as fast as before, check pushctl stats for bursts from the publisher"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-are-late-or-dropped"
   - name: PushfleetManyNearTheirLimit is silent
     interval: 10s
     input_series:
@@ -123,6 +128,7 @@ tests:
             exp_annotations:
               summary: "gw-1:7401 drops 2 messages a second: overflow"
               runbook: "pushctl top --by drops lists open connections with drops; pushctl closed --reason slow lists closed ones"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-are-late-or-dropped"
   - name: PushfleetDrops is silent
     interval: 10s
     input_series:
@@ -145,6 +151,7 @@ tests:
             exp_annotations:
               summary: "gw-1:7401 closes 2 slow readers a second"
               runbook: "pushctl closed --reason slow shows how far behind they were"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-are-late-or-dropped"
   - name: PushfleetSlowCloses is silent
     interval: 10s
     input_series:
@@ -167,6 +174,7 @@ tests:
             exp_annotations:
               summary: "3% of the messages take more than 1 s"
               runbook: "pushctl stats shows the slow node; pushctl top --by wait lists its slow connections"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-are-late-or-dropped"
   - name: PushfleetSlowDelivery is silent
     interval: 10s
     input_series:

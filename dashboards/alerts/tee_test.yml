@@ -14,6 +14,7 @@ tests:
             exp_annotations:
               summary: "the tee of gw-1:7401 is dropping 10 records a second"
               runbook: "pushctl tee status shows the reason and the reader; its results are unreliable, so use a smaller sample or stop it"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#knobs-and-experiments"
   - name: PushfleetTapDropping is silent
     interval: 10s
     input_series:
@@ -36,6 +37,7 @@ tests:
             exp_annotations:
               summary: "gw-1:7401 has been mirrored for 1h 30m 0s"
               runbook: "pushctl tee status shows the reader; pushctl tee stop ends the tee"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#knobs-and-experiments"
   - name: PushfleetTeeForgotten is silent
     interval: 1m
     input_series:
@@ -62,6 +64,7 @@ tests:
             exp_annotations:
               summary: "knobs left changed on the idle shadow gw-s:7401: 2"
               runbook: "pushctl tee stop restores the knobs of an interrupted experiment; pushctl knob history NAME shows who set a knob"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#knobs-and-experiments"
   - name: PushfleetShadowForgotten is silent
     interval: 1m
     input_series:
