@@ -72,7 +72,10 @@ func (p *Publisher) Handle(mux *http.ServeMux) {
 		under[fixed] = append(under[fixed], r)
 	}
 	for path, routes := range under {
-		mux.HandleFunc(path, func(w http.ResponseWriter, r *http.Request) { serveOne(w, r, routes) })
+		mux.HandleFunc(path, func(w http.ResponseWriter, r *http.Request) {
+			serveOne(w, r, routes)
+			countRefusal(r.Context(), w)
+		})
 	}
 }
 

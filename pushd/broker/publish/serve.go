@@ -13,6 +13,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/control/access"
+	"github.com/pushfleet/pushfleet/pushd/observe/traffic"
 )
 
 // check holds a parsed message to the limits in force.
@@ -38,7 +39,10 @@ func (p *Publisher) serveSend(w http.ResponseWriter, r *http.Request, all bool) 
 		return
 	}
 	if k, ok := w.(*keptAnswer); ok && r.Context() == k.ctx { // with a token, that is looked at each time
-		k.repeat = func(body []byte) { k.back = p.takeSend(k.ctx, k, body, all, false, p.Knobs.Wait.Get()) }
+		k.repeat = func(body []byte) {
+			k.back = p.takeSend(k.ctx, k, body, all, false, p.Knobs.Wait.Get())
+			countRefusal(k.ctx, k)
+		}
 	}
 	limit := p.Knobs.BodyBytes.Get()
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, limit))
@@ -73,6 +77,9 @@ func (p *Publisher) takeSend(ctx context.Context, w http.ResponseWriter, body []
 		p.refuseMessage(w, err)
 		return false
 	}
+	meter := traffic.From(ctx)
+	meter.Published(tokenName(access.From(ctx)), m.weight())
+	meter.Group(m.Group.Val)
 	return p.send(ctx, w, b, wait)
 }
 
@@ -216,6 +223,7 @@ func answer(w http.ResponseWriter, status int, v any) {
 }
 
 func refuse(w http.ResponseWriter, status int, code, message string) {
+	w.Header().Set(access.CodeHeader, code)
 	answer(w, status, &pushdapi.Error{Code: code, Message: message})
 }
 

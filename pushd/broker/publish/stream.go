@@ -17,6 +17,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/control/access"
+	"github.com/pushfleet/pushfleet/pushd/observe/traffic"
 )
 
 const (
@@ -26,12 +27,14 @@ const (
 
 // stream is one POST /v1/publish. It belongs to its goroutine.
 type stream struct {
-	p       *Publisher
-	grant   *access.Grant // of the publisher
-	in      io.Reader     // the body
-	results *results
-	batch   *batch
-	wait    time.Duration
+	p         *Publisher
+	grant     *access.Grant // of the publisher
+	in        io.Reader     // the body
+	results   *results
+	batch     *batch
+	wait      time.Duration
+	meter     *traffic.Meter
+	unmetered int // messages of this batch; counting each would lock the meter for every line
 
 	buf     []byte // lines not complete yet, then free space
 	end     int    // of the bytes in buf
@@ -89,7 +92,7 @@ func (p *Publisher) servePublish(w http.ResponseWriter, r *http.Request) {
 		in = io.MultiReader(bytes.NewReader(early), in)
 	}
 	defer context.AfterFunc(r.Context(), func() { _ = conn.SetReadDeadline(time.Now()) })()
-	s := &stream{p: p, grant: access.From(r.Context()), wait: wait, in: body(in, r), lineMax: int(p.Knobs.MessageBytes.Get()) + lineExtra,
+	s := &stream{p: p, grant: access.From(r.Context()), meter: traffic.From(r.Context()), wait: wait, in: body(in, r), lineMax: int(p.Knobs.MessageBytes.Get()) + lineExtra,
 		batch: p.newBatch(), results: newResults(conn, rcpt)}
 	s.results.allBad, s.results.each = asked == "refused", asked == "each"
 	s.batch.patient = !s.results.each
@@ -217,6 +220,8 @@ func (s *stream) work(f func()) {
 		return // what is in buf gets no answer; run ends
 	}
 	f()
+	s.meter.Published(tokenName(s.grant), s.unmetered)
+	s.unmetered = 0
 	if !s.results.each {
 		s.flush()
 	}
@@ -283,6 +288,8 @@ func (s *stream) endLine(line []byte) {
 		s.refuse(number, err)
 		return
 	}
+	s.unmetered += m.weight()
+	s.meter.Group(m.Group.Val)
 	s.batch.tally.Lines++
 	if s.batch.add(m); s.results.each {
 		s.answer(number, string(m.ID.Val))
@@ -290,6 +297,7 @@ func (s *stream) endLine(line []byte) {
 }
 
 func (s *stream) refuse(number uint64, err error) {
+	s.meter.Refused(tokenName(s.grant), codeOf(err))
 	if s.p.countBad(err, 1) {
 		s.results.receipt.Count(push.DropOversize, 1)
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/pushd/observe/traffic"
 )
 
 // Book is the list of tokens that open a node. It holds hashes only, and finds
@@ -25,13 +26,18 @@ type Book struct {
 	stamp     string                            // of the file when it was last read
 	seen      string                            // of the file when it was last looked at
 	grants    atomic.Pointer[map[string]*Grant] // by hash; never changed, but replaced
+	revoked   atomic.Pointer[[]keeperapi.Token] // the latest first, to name them when they are refused
 }
+
+// revokedMax limits the removed tokens that a book remembers.
+const revokedMax = 256
 
 // NewBook returns a book with the tokens of a file, which may be absent. One that
 // cannot be read is logged, and lets nobody in.
 func NewBook(file string, log *slog.Logger) *Book {
 	b := &Book{file: file, log: log, hash: keeperapi.TokensHash(nil)}
 	b.grants.Store(&map[string]*Grant{})
+	b.revoked.Store(new([]keeperapi.Token))
 	if stamp := stampOf(file); stamp != "" {
 		b.read(stamp)
 	}
@@ -67,6 +73,14 @@ func (b *Book) replace(tokens []keeperapi.Token) {
 		}
 		fresh[t.Hash] = g
 	}
+	var revoked []keeperapi.Token
+	for hash, g := range old {
+		if fresh[hash] == nil {
+			revoked = append(revoked, g.token)
+		}
+	}
+	revoked = append(revoked, *b.revoked.Load()...)
+	b.revoked.Store(new(revoked[:min(len(revoked), revokedMax)]))
 	b.grants.Store(&fresh)
 	for hash, g := range old {
 		if fresh[hash] != g {
@@ -99,6 +113,23 @@ func (b *Book) Bearer(secret, from string) (*Grant, error) {
 	}
 	g.used.note(keeperapi.TimeOf(now), from)
 	return g, nil
+}
+
+// nameOf returns the name of the token with a secret, even if it has expired or was recently removed.
+func (b *Book) nameOf(secret string) string {
+	if secret == "" {
+		return traffic.NoToken
+	}
+	hash := keeperapi.HashToken(secret)
+	if g := (*b.grants.Load())[hash]; g != nil {
+		return g.Name
+	}
+	for _, t := range *b.revoked.Load() {
+		if t.Hash == hash {
+			return t.Name
+		}
+	}
+	return traffic.UnknownToken
 }
 
 // Valid reports whether the token with a name and a Grant.ID is in force. An empty id matches any.

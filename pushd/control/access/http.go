@@ -7,6 +7,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushd/observe/traffic"
 )
 
 // Bearers lets those in who send a token of the book; what they may is for next to
@@ -17,6 +18,7 @@ func (b *Book) Bearers(next http.Handler) http.Handler {
 		if err != nil {
 			b.log.Debug("request refused", "from", r.RemoteAddr, "path", r.URL.Path, "err", err)
 			Refuse(w, err)
+			traffic.From(r.Context()).Refused(b.nameOf(keeperapi.BearerOf(r.Header)), CodeToken)
 			return
 		}
 		ctx, free := With(r.Context(), g)
@@ -25,6 +27,10 @@ func (b *Book) Bearers(next http.Handler) http.Handler {
 		next.ServeHTTP(w, r.WithContext(ctx))
 	})
 }
+
+// CodeHeader repeats the code of a refusal in the response's header, where the node's own counters
+// and the logs of a proxy can see it.
+const CodeHeader = "Pushfleet-Error"
 
 // Refuse answers with a refusal.
 func Refuse(w http.ResponseWriter, err error) {
@@ -38,6 +44,7 @@ func Refuse(w http.ResponseWriter, err error) {
 	if e.Status == http.StatusTooManyRequests {
 		w.Header().Set("Retry-After", "1")
 	}
+	w.Header().Set(CodeHeader, e.Code)
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
 	w.WriteHeader(e.Status)

@@ -16,6 +16,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/observe/figures"
 	"github.com/pushfleet/pushfleet/pushd/observe/stats"
+	"github.com/pushfleet/pushfleet/pushd/observe/traffic"
 )
 
 // Source is what a node tells. Its methods are called from many goroutines and
@@ -57,6 +58,8 @@ type Config struct {
 	Recorder Recorder
 	// Tap mirrors the traffic; nil for none.
 	Tap Tap
+	// Traffic counts the calls of the server API; nil for none.
+	Traffic *traffic.Meter
 	// Watcher watches connections; nil for none.
 	Watcher Watcher
 	// Upgrade hands the node over to a new program; nil if it cannot. tell hears of

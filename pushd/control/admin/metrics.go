@@ -36,6 +36,7 @@ func (a *API) scrape(ctx context.Context) ([]byte, error) {
 	p.Info("pushd_build_info", "Always 1; the labels say what runs.", "version", a.c.Version.Version, "go", a.c.Version.Go)
 	p.Info("go_info", "Always 1; the label says what built the program.", "version", runtime.Version())
 	a.c.Figures.Write(p, s)
+	a.trafficMetrics(p)
 	p.Family("pushd_admin_requests_total", "counter", "Admin requests answered, by result.")
 	var b bytes.Buffer
 	a.requests.WritePrometheus(&b)

@@ -1,0 +1,27 @@
+package publish
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/pushfleet/pushfleet/pushd/control/access"
+	"github.com/pushfleet/pushfleet/pushd/observe/traffic"
+)
+
+// tokenName is the name under which a caller's traffic is counted.
+func tokenName(g *access.Grant) string {
+	if g == nil || g.Name == "" {
+		return traffic.NoToken
+	}
+	return g.Name
+}
+
+// countRefusal counts a call that has been answered, if the answer was a refusal.
+func countRefusal(ctx context.Context, w http.ResponseWriter) {
+	if code := w.Header()[access.CodeHeader]; len(code) > 0 {
+		traffic.From(ctx).Refused(tokenName(access.From(ctx)), code[0])
+	}
+}
+
+// weight is how many messages m counts as: one for each user, or one for a group or a broadcast.
+func (m *Send) weight() int { return max(1, len(m.Users)) }
