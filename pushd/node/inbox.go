@@ -35,6 +35,9 @@ func (n *Node) joinInbox() {
 	}
 	n.inbox = &inboxRoom{n: n, since: time.Now()}
 	n.inbox.known.Store(n.cfg.Fleet.Inbox > 0)
+	if n.cfg.Fleet.Inbox == 0 { // a gateway: the store nodes send it only the messages for its own clients
+		n.shared.Receivers = inbox.NewReceivers()
+	}
 	n.engine.users = append(n.engine.users, n.inbox.use)
 	n.shared.Inbox, n.publish.Inbox = n.inbox, n.inbox
 	n.publish.Jobs = jobs.New(jobs.Config{Node: n.cfg.NodeName, Store: n.inbox, Knobs: n.knobs.jobs, Send: n.publish.Send, SliceMax: n.knobs.publish.UsersMax.Get})
@@ -107,7 +110,8 @@ func (r *inboxRoom) open(ctx context.Context, e *engine.Engine, evicted func()) 
 		Authority: r.n.retentionAuthority, Fleet: fleet, Evicted: evicted,
 		Outgrown: func() bool { return copies == 1 && e.Together(conn) },
 		Counts:   func() bool { return r.firstStore(e) },
-		Settled:  r.n.publish.Stored, Arrived: r.n.publish.Arrived, From: r.last.Load(), Since: r.since, Followed: r.followed, Rewound: r.rewound})
+		Settled:  r.n.publish.Stored, Arrived: r.n.publish.Arrived, From: r.last.Load(), Since: r.since, Followed: r.followed, Rewound: r.rewound,
+		Node: r.n.cfg.NodeName, Peers: r.peers(e), Receivers: r.n.shared.Receivers, Joined: r.n.publish.Joined})
 	if err == nil {
 		err = b.Start()
 	}
@@ -243,10 +247,10 @@ func (r *inboxRoom) Drop(ctx context.Context, word string) {
 }
 
 // followed moves the connections of a user.
-func (r *inboxRoom) followed(user string, in, out []string, late bool) {
-	for _, h := range r.n.shared.Router.Sessions(user) {
+func (r *inboxRoom) followed(change inbox.FollowChange) {
+	for _, h := range r.n.shared.Router.Sessions(change.User) {
 		w := r.n.workers.All[h.Loop()]
-		w.Call(func() { w.Table.Follow(h, in, out, late) })
+		w.Call(func() { w.Table.Follow(h, change) })
 	}
 }
 

@@ -2,10 +2,10 @@ package node
 
 import "context"
 
-// FollowsLoaded is inbox.Inbox.FollowsLoaded; false while there is no inbox.
-func (r *inboxRoom) FollowsLoaded() bool {
+// FollowsKnown is inbox.Inbox.FollowsKnown; false while there is no inbox.
+func (r *inboxRoom) FollowsKnown(user string) bool {
 	b := r.now.Load()
-	return b != nil && b.FollowsLoaded()
+	return b != nil && b.FollowsKnown(user)
 }
 
 // Began is inbox.Inbox.Began, or the last message that was read while there is no inbox.

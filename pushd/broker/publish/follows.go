@@ -11,17 +11,30 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/store/inbox"
 )
 
-// serveFollows tells which groups a user follows. Another node asks that when it has changed them.
+// serveFollows lists the groups that a user follows. Another node asks that when it has changed
+// them and does not know where the user is.
 func (p *Publisher) serveFollows(w http.ResponseWriter, r *http.Request, user string) {
 	if asksForItself(r) && p.Inbox != nil && len(p.Router.Sessions(user)) > 0 {
-		groups, _ := p.Inbox.Follow(r.Context(), user, "", false) // changes nothing, and waits until this node knows
-		p.joined(user, groups)
+		_, _ = p.Inbox.Follow(r.Context(), user, "", false) // changes nothing, and waits until this node knows
+		p.Joined(user)
 	}
-	if p.keeps(w) {
-		groups := append([]string{}, p.Inbox.Follows(user)...)
-		slices.Sort(groups)
-		answer(w, http.StatusOK, pushdapi.Follows{Groups: p.visibleGroups(access.From(r.Context()), groups, user)})
+	switch {
+	case !p.keeps(w):
+	case asksForItself(r): // the other node reads no more than the status
+		p.answerFollows(w, r, user, p.Inbox.Follows(user))
+	default:
+		if groups, err := p.Inbox.Following(r.Context(), user); err != nil {
+			refuseStore(w)
+		} else {
+			p.answerFollows(w, r, user, groups)
+		}
 	}
+}
+
+func (p *Publisher) answerFollows(w http.ResponseWriter, r *http.Request, user string, groups []string) {
+	groups = append([]string{}, groups...)
+	slices.Sort(groups)
+	answer(w, http.StatusOK, pushdapi.Follows{Groups: p.visibleGroups(access.From(r.Context()), groups, user)})
 }
 
 func (p *Publisher) follow(w http.ResponseWriter, r *http.Request, user, group string) {
@@ -35,18 +48,16 @@ func (p *Publisher) follow(w http.ResponseWriter, r *http.Request, user, group s
 	case err != nil:
 		refuseStore(w)
 	default:
-		p.joined(user, groups)
-		if p.Others != nil {
+		p.Joined(user)
+		if p.Others != nil && !p.Inbox.Spread(r.Context(), user) {
 			p.Others.Ask(r.Context(), "GET "+path.Dir(r.URL.EscapedPath()))
 		}
-		groups = append([]string{}, groups...)
-		slices.Sort(groups)
-		answer(w, http.StatusOK, pushdapi.Follows{Groups: p.visibleGroups(access.From(r.Context()), groups, user)})
+		p.answerFollows(w, r, user, groups)
 	}
 }
 
-// joined waits until the connections of a user here get what is sent to the groups that it follows.
-func (p *Publisher) joined(user string, groups []string) {
+// Joined waits until the connections of a user on this node get messages to the groups that the user follows.
+func (p *Publisher) Joined(user string) {
 	all := p.Router.Sessions(user)
 	if len(all) == 0 || p.Sessions == nil {
 		return
@@ -54,5 +65,5 @@ func (p *Publisher) joined(user string, groups []string) {
 	for _, h := range all {
 		_, _ = p.Sessions.Describe(h) // its loop has done what it was told before
 	}
-	p.announce(groups...)
+	p.announce(p.Inbox.Follows(user)...)
 }

@@ -37,6 +37,9 @@ func (p *Publisher) move(w http.ResponseWriter, r *http.Request, group, user str
 			m.Refused = refused.Error()
 		}
 	}
+	if in && m.Connections > 0 {
+		p.awaitStored(group)
+	}
 	if in && m.Connections > 0 && !p.announce(group) {
 		m.Connections, m.Unanswered = 0, m.Unanswered+m.Connections
 	}

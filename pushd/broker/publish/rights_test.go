@@ -29,6 +29,8 @@ func (shared) Follows(string) []string { return []string{"chat:lobby", "shop:new
 func (s shared) Follow(context.Context, string, string, bool) ([]string, error) {
 	return s.Follows(""), nil
 }
+func (s shared) Following(context.Context, string) ([]string, error) { return s.Follows(""), nil }
+func (shared) Prepare(_, _ []string, _ func()) bool                  { return false }
 func (shared) Look(_ context.Context, a inbox.Ask) (*inbox.Batch, error) {
 	return &inbox.Batch{More: a.To == "lagging"}, nil
 }

@@ -19,8 +19,11 @@ type Inbox interface {
 	Keeps() bool // stored messages are, on this node or another
 	Write(*inbox.Write) bool
 	Patience() time.Duration // with a message until it is stored
-	// Follows are the groups that a user follows. What has a context may wait.
+	// Follows are the groups that a connected user follows. Methods with a context may wait.
 	Follows(user string) []string
+	Following(ctx context.Context, user string) ([]string, error)
+	Spread(ctx context.Context, user string) bool
+	Prepare(users, groups []string, ready func()) (waits bool)
 	Look(context.Context, inbox.Ask) (*inbox.Batch, error)
 	Follow(ctx context.Context, user, group string, in bool) ([]string, error)
 	Survey(ctx context.Context, n int) (*pushdapi.Inboxes, error)
@@ -73,6 +76,14 @@ func (b *batch) store(s *Send, user *Text) {
 	}
 }
 
+// awaitStored waits until the stored messages to a group reach this node.
+func (p *Publisher) awaitStored(group string) {
+	ready := make(chan struct{})
+	if p.Inbox != nil && p.Inbox.Prepare(nil, []string{group}, func() { close(ready) }) {
+		<-ready
+	}
+}
+
 // rest gives the place of a publisher away for a while.
 func (p *Publisher) rest(pause time.Duration) {
 	p.posting.Add(1)
@@ -108,8 +119,7 @@ type arrival struct {
 }
 
 // Arrived leaves a stored message with the connections of its user or group. It waits
-// for loops that are busy. All nodes do that for groups, so nobody need know where members
-// are.
+// for loops that are busy.
 func (p *Publisher) Arrived(m *inbox.Message) {
 	a := &p.arrival
 	a.Lock()

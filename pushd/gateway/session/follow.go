@@ -54,17 +54,18 @@ func (m *mail) ackGroups(slot uint32, c *Conn, seq uint64) {
 }
 
 // Follow has a connection join and leave groups since its user follows them, or does no
-// more. late tells that the user may have followed them before, unknown to this node.
+// more. A connection that may have missed messages to the new groups gets a gap.
 // Call it on the loop.
-func (t *Table) Follow(h push.Handle, in, out []string, late bool) {
+func (t *Table) Follow(h push.Handle, change inbox.FollowChange) {
 	c, slot := t.at(h), h.Slot()
 	if c == nil || c.state != StateOpen {
 		return
 	}
-	for _, g := range out {
+	for _, g := range change.Out {
 		_ = t.members.unbind(slot, c, g) // it may have left by itself
 	}
-	if whole := t.members.follow(slot, c, in); late && !whole {
+	was := c.groups
+	if whole := t.members.follow(slot, c, change.In); change.Late && !whole || change.AfterLogin && c.groups != was {
 		t.out.controlFrame(slot, c, wire.TypeGap, wire.GapReplay(nil, t.mail.placeOf(slot, c), ""))
 	}
 }

@@ -8,7 +8,10 @@ import (
 )
 
 // following is an inbox whose users all follow the same groups.
-type following struct{ groups []string }
+type following struct {
+	storeNode
+	groups []string
+}
 
 func (f following) Keeps() bool             { return true }
 func (f following) Ack(string, uint64)      {}
@@ -35,6 +38,6 @@ func BenchmarkLogin(b *testing.B) {
 	}
 }
 
-func (following) FollowsLoaded() bool { return true }
-func (following) Alone() bool         { return false }
-func (following) Began() uint64       { return 1 }
+func (following) FollowsKnown(string) bool { return true }
+func (following) Alone() bool              { return false }
+func (following) Began() uint64            { return 1 }

@@ -8,20 +8,27 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/store/inbox"
 )
 
+// storeNode is the part of Inbox for a node that reads the whole store.
+type storeNode struct{}
+
+func (storeNode) Prepares() bool                       { return false }
+func (storeNode) Prepare(_, _ []string, _ func()) bool { return false }
+
 // awayInbox is one whose store does not answer until it is back.
 type awayInbox struct {
+	storeNode
 	mu    sync.Mutex
 	back  bool
 	asked map[string]int
 }
 
-func (a *awayInbox) Keeps() bool             { return true }
-func (a *awayInbox) Ack(string, uint64)      {}
-func (a *awayInbox) Last() uint64            { return 7 }
-func (a *awayInbox) Follows(string) []string { return nil }
-func (a *awayInbox) FollowsLoaded() bool     { return true }
-func (a *awayInbox) Alone() bool             { return false }
-func (a *awayInbox) Began() uint64           { return 7 }
+func (a *awayInbox) Keeps() bool              { return true }
+func (a *awayInbox) Ack(string, uint64)       {}
+func (a *awayInbox) Last() uint64             { return 7 }
+func (a *awayInbox) Follows(string) []string  { return nil }
+func (a *awayInbox) FollowsKnown(string) bool { return true }
+func (a *awayInbox) Alone() bool              { return false }
+func (a *awayInbox) Began() uint64            { return 7 }
 func (a *awayInbox) Read(q inbox.Ask) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -19,9 +19,11 @@ type Inbox interface {
 	Ack(user string, seq uint64)
 	Last() uint64 // newest message that was brought to connections
 	Follows(user string) (groups []string)
-	FollowsLoaded() bool // Follows is complete
-	Alone() bool         // no other node has read the store since this one began
-	Began() uint64       // the node has seen every message after it
+	FollowsKnown(user string) bool // Follows is complete
+	Alone() bool                   // no other node has read the store since this one began
+	Began() uint64                 // the node has seen every message after it
+	Prepares() bool                // the node is a gateway; Prepare never waits on other nodes
+	Prepare(users, groups []string, ready func()) (waits bool)
 }
 
 // mailbox is how far a connection has come with the stored messages of one user, or of
@@ -86,6 +88,9 @@ type mail struct {
 	todo    []entry // connections to look at in this turn
 	held    held
 	begun   map[uint32]wire.Pos // by slot, of a frame that is partly written: a bind or login must not change the rest
+
+	preparing   map[push.Handle]*preparation
+	registering map[push.Handle]int // see register
 }
 
 const (
@@ -100,7 +105,7 @@ func (m *mail) open(slots int64) (err error) {
 		return nil
 	}
 	n := slots * mailboxesEach
-	m.begun = map[uint32]wire.Pos{}
+	m.begun, m.preparing, m.registering = map[uint32]wire.Pos{}, map[push.Handle]*preparation{}, map[push.Handle]int{}
 	if m.mem, err = slab.Map(fmt.Sprintf("mail-%d", m.Loop.Index), 4<<10+slots*4+n*128); err != nil {
 		return err
 	}

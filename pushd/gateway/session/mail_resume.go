@@ -1,6 +1,8 @@
 package session
 
 import (
+	"slices"
+
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 	"github.com/pushfleet/pushfleet/pushd/store/inbox"
 )
@@ -21,7 +23,7 @@ func (m *mail) resume(slot uint32, c *Conn, user, last string, groups, ack bool)
 	b := m.sole(slot, c)
 	if b == nil && m.first != nil && p.Stored|p.Groups|p.Came != 0 { // the position proves that there is a store
 		b = m.add(slot, inbox.Hash([]byte(user)))
-		m.awaitFollows(slot)
+		m.awaitFollows(slot, user)
 	}
 	if b == nil {
 		return true // nothing is stored
@@ -37,13 +39,13 @@ func (m *mail) resume(slot uint32, c *Conn, user, last string, groups, ack bool)
 	}
 	m.look(slot)
 	earlier := p.Epoch != m.Epoch && m.Shared.Inbox.Alone()
-	m.resumeAt(slot, c, b, p.Stored, earlier, ack)
+	m.resumeAt(slot, c, b, user, p.Stored, earlier, ack)
 	g := m.box(slot, toGroups)
 	switch {
 	case g == nil:
 		return !groups && c.groups == 0
 	case p.Groups > 0:
-		m.resumeAt(slot, c, g, p.Groups, earlier, ack)
+		m.resumeAt(slot, c, g, user, p.Groups, earlier, ack)
 		return true
 	case len(m.followers(slot, c)) > 0 || p.Came > inbox.CameFirst:
 		return true // read from the user's acknowledgement, or from where the client first connected
@@ -57,13 +59,13 @@ func (m *mail) resume(slot uint32, c *Conn, user, last string, groups, ack bool)
 
 // resumeAt starts a mailbox at a part of the client's position; 0 is none. With ack, the position
 // also acknowledges the messages before it.
-func (m *mail) resumeAt(slot uint32, c *Conn, b *mailbox, seq uint64, earlier, ack bool) {
+func (m *mail) resumeAt(slot uint32, c *Conn, b *mailbox, user string, seq uint64, earlier, ack bool) {
 	if seq == 0 {
 		return
 	}
 	b.begin(seq)
 	b.unread, b.unacked, b.earlier = true, ack, earlier && seq > m.Shared.Inbox.Began()
-	if ack && !b.earlier && seq <= m.Shared.Inbox.Last() && m.Shared.Inbox.FollowsLoaded() {
+	if ack && !b.earlier && seq <= m.Shared.Inbox.Last() && m.Shared.Inbox.FollowsKnown(user) {
 		m.acknowledge(slot, c, b)
 	}
 }
@@ -94,9 +96,9 @@ func (m *mail) acknowledge(slot uint32, c *Conn, b *mailbox) {
 }
 
 // awaitFollows holds back a connection's stored group messages until the node knows which
-// groups its users follow.
-func (m *mail) awaitFollows(slot uint32) {
-	if m.first == nil || m.first[slot] == 0 || m.Shared.Inbox.FollowsLoaded() {
+// groups a user follows.
+func (m *mail) awaitFollows(slot uint32, user string) {
+	if m.first == nil || m.first[slot] == 0 || m.Shared.Inbox.FollowsKnown(user) {
 		return
 	}
 	b := m.box(slot, toGroups)
@@ -115,7 +117,8 @@ func (m *mail) prepareGroups(slot uint32, c *Conn, b *mailbox) (follower string,
 	if !b.unbound && b.known {
 		return "", true
 	}
-	if !m.Shared.Inbox.FollowsLoaded() {
+	// The empty name stands in on a connection without users, which must also wait for the store.
+	if slices.ContainsFunc(append(m.Router.Users(m.handle(slot), c.users), ""), func(user string) bool { return !m.Shared.Inbox.FollowsKnown(user) }) {
 		m.refused(slot, b, m.Loop.TickEvery())
 		return "", false
 	}

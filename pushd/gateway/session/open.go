@@ -25,7 +25,8 @@ type handshakes struct {
 	tee       *tee
 	heartbeat *heartbeat
 	mail      *mail
-	oldest    fifo[entry] // unfinished ones, in the order in which they came
+	reparse   func(slot uint32, c *Conn, more []byte) // input.plaintext
+	oldest    fifo[entry]                             // unfinished ones, in the order in which they came
 }
 
 // open takes a socket that was accepted.
@@ -188,6 +189,14 @@ func (h *handshakes) request(slot uint32, b []byte) (n int) {
 		h.out.end(slot, answered, push.CloseClient, "preflight")
 		return 0
 	}
+	if p := h.mail.preparationOf(slot); p != nil {
+		if !p.ready {
+			return 0
+		}
+		p.ready, h.conns[slot].asked = false, 0
+		h.admit(slot, req, p.id)
+		return n
+	}
 	h.forwarded(slot, b[:n])
 	switch {
 	case h.conns[slot].why == push.CloseMaxConns && !req.Dispatch:
@@ -226,10 +235,19 @@ func (h *handshakes) request(slot uint32, b []byte) (n int) {
 		h.reject(slot, why, bad, req)
 	case req.Dispatch:
 		h.dispatch(slot, req, id.Users[0])
-	case !h.appFull(slot, req, id.Users[0]):
-		h.welcome(slot, req, id)
+	case h.prepare(slot, c, id):
+		return 0
+	default:
+		h.admit(slot, req, id)
 	}
 	return n
+}
+
+// admit welcomes an authenticated request, if its application has room.
+func (h *handshakes) admit(slot uint32, r *wire.Request, id auth.Identity) {
+	if !h.appFull(slot, r, id.Users[0]) {
+		h.welcome(slot, r, id)
+	}
 }
 
 // anyPage tells that any web page could make the request: it shows no token, and

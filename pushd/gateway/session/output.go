@@ -156,7 +156,7 @@ func short(n, of int, err error) (int, bool, error) {
 // flush writes as much of a connection's queue as the socket takes: the rest
 // of a frame that is partly in it, then control frames, then messages.
 func (o *output) flush(slot uint32, c *Conn) (out uint32, empty bool) {
-	if o.mute(slot, c) {
+	if o.mute(slot, c) || o.mail.mutes(slot, c) {
 		return 0, false
 	}
 	var bytes uint32
@@ -361,7 +361,7 @@ func (o *output) written(slot uint32, c *Conn, now int64) {
 // control writes a control frame at once if nothing is in its way; what the
 // socket does not take waits in front of all messages.
 func (o *output) control(slot uint32, c *Conn, b []byte) {
-	if c.ctlLen == 0 && c.queue.HeadOff == 0 && !c.is(flagBlocked) && !o.mute(slot, c) {
+	if c.ctlLen == 0 && c.queue.HeadOff == 0 && !c.is(flagBlocked) && !o.mute(slot, c) && !o.mail.mutes(slot, c) {
 		n, full, err := o.write(slot, c, b)
 		if err != nil {
 			o.end(slot, abort, push.CloseGone, err.Error())

@@ -14,6 +14,7 @@ import (
 // lateInbox is a store that ends at 200 and that the node reaches when open is set. Every user
 // follows the group news, which has a message at 150 that another device has acknowledged.
 type lateInbox struct {
+	storeNode
 	mu   sync.Mutex
 	open bool
 	acks map[string]uint64
@@ -24,10 +25,10 @@ func (l *lateInbox) isOpen() bool {
 	defer l.mu.Unlock()
 	return l.open
 }
-func (l *lateInbox) Keeps() bool         { return l.isOpen() }
-func (l *lateInbox) FollowsLoaded() bool { return l.isOpen() }
-func (l *lateInbox) Alone() bool         { return false }
-func (l *lateInbox) Began() uint64       { return l.Last() }
+func (l *lateInbox) Keeps() bool              { return l.isOpen() }
+func (l *lateInbox) FollowsKnown(string) bool { return l.isOpen() }
+func (l *lateInbox) Alone() bool              { return false }
+func (l *lateInbox) Began() uint64            { return l.Last() }
 func (l *lateInbox) Last() uint64 {
 	if l.isOpen() {
 		return 200

@@ -26,6 +26,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 	"github.com/pushfleet/pushfleet/pushd/observe/stats"
 	"github.com/pushfleet/pushfleet/pushd/observe/tap"
+	"github.com/pushfleet/pushfleet/pushd/store/inbox"
 )
 
 // Shared is what the tables of a node have in common. All of it is static
@@ -51,6 +52,7 @@ type Shared struct {
 	Open         atomic.Int64         // connections of the node, handshakes included
 	Others       Others               // nil: there are no other nodes
 	Inbox        Inbox                // nil: class stored is a policy of queues only
+	Receivers    *inbox.Receivers     // nil except on a gateway
 	Dispatch     *dispatch.Dispatcher // nil: no node is named to clients
 	Apps         apps.Set
 	// Doubt has Table.Doubt called for a connection of any loop, and does not wait; or nil.
@@ -123,6 +125,7 @@ func NewTable(s *Shared, loop *reactor.Loop, slots int) (*Table, error) {
 	t.handshakes = handshakes{records: r, out: &t.out, members: &t.members, trace: &t.trace, tee: &t.tee, heartbeat: &t.heartbeat, mail: &t.mail}
 	t.commands = commands{r, &t.out, &t.members, &t.trace, &t.tee, &t.mail}
 	t.in = input{records: r, out: &t.out, handshakes: &t.handshakes, commands: &t.commands, answers: &t.answers, buf: make([]byte, 64<<10)}
+	t.handshakes.reparse = t.in.plaintext
 	t.view = view{r, &t.members, &t.meter, &t.answers, &t.delivery}
 	return t, nil
 }

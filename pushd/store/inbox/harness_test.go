@@ -89,6 +89,11 @@ type box struct {
 // open makes an inbox; knobs are names and values in turn.
 func open(t testing.TB, s *store, knobs ...string) *box {
 	t.Helper()
+	return openWith(t, s, func(*Config) {}, knobs...)
+}
+
+func openWith(t testing.TB, s *store, configure func(*Config), knobs ...string) *box {
+	t.Helper()
 	r := knob.NewRegistry()
 	k := NewKnobs(r)
 	for i := 0; i < len(knobs); i += 2 {
@@ -98,7 +103,7 @@ func open(t testing.TB, s *store, knobs ...string) *box {
 	}
 	x := &box{t: t, became: map[uint32]Outcome{}}
 	x.changed = sync.NewCond(&x.mu)
-	b, err := New(Config{Conn: s.connect(), Since: s.since, Replicas: 1, Knobs: k, Log: slog.New(slog.DiscardHandler),
+	c := Config{Conn: s.connect(), Since: s.since, Replicas: 1, Knobs: k, Log: slog.New(slog.DiscardHandler),
 		Settled: func(ticket uint32, o Outcome) {
 			x.mu.Lock()
 			defer x.mu.Unlock()
@@ -114,7 +119,9 @@ func open(t testing.TB, s *store, knobs ...string) *box {
 			x.newest = m.Seq
 			x.arrived = append(x.arrived, fmt.Sprintf("%s %s", m.To, m.Data))
 			x.changed.Broadcast()
-		}})
+		}}
+	configure(&c)
+	b, err := New(c)
 	if err != nil {
 		t.Fatal(err)
 	}

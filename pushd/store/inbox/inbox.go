@@ -1,7 +1,8 @@
 // Package inbox keeps stored messages until their receivers have had them. It is the
 // only room that knows the streams of JetStream: one holds all messages, in one order
-// for all users and groups, one how far each user has acknowledged. A node reads the
-// first as it grows, so a position in it means the same everywhere.
+// for all users and groups, one how far each user has acknowledged. A position in the first
+// means the same on every node. A store node reads that stream as it grows, and forwards to each
+// gateway the messages that have a receiver there.
 package inbox
 
 import (
@@ -17,6 +18,8 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/signal"
+	"github.com/pushfleet/pushfleet/pushd/store/forward"
 )
 
 // The streams and their subjects; see name.go for what stands behind the dot.
@@ -30,7 +33,7 @@ const (
 	subjectFollows = "push.s."
 )
 
-// Config is what New needs; all of it but Arrived, Outgrown, Counts, Authority, Fleet and Evicted must be given.
+// Config is what New needs. Conn, Replicas, Knobs, Log and Settled must be given.
 type Config struct {
 	Conn     *nats.Conn // to where JetStream is; for this room alone
 	Replicas int        // of each message: 1 or 3
@@ -55,13 +58,20 @@ type Config struct {
 	Arrived func(*Message)
 	From    uint64
 	Since   time.Time
-	// Followed tells of groups that a user follows now, and of those that it does no more.
-	// late: it may have been so before the inbox has heard of it. It must not wait; nil:
-	// nobody asks.
-	Followed func(user string, in, out []string, late bool)
+	// Followed reports a change of a user's follows. It must not wait; it may be nil.
+	Followed func(FollowChange)
 	// Rewound reports that the store no longer has the messages after a position that Arrived was
 	// given, and will use their numbers again. It must not wait; it may be nil.
 	Rewound func(to uint64)
+
+	// Peers returns the names of the other nodes: those with Receivers are gateways, the rest forward.
+	// It is nil on a node that stands alone, which also needs none of the following.
+	Peers func() (forwarders, gateways []string)
+	Node  string // this node's name
+	// Receivers makes the node a gateway: Arrived and Followed cover only these users and groups.
+	Receivers *Receivers
+	// Joined waits until a user's connections on this node have applied what Followed has reported.
+	Joined func(user string)
 }
 
 // Message is one that is stored. Its parts are the callee's until it returns.
@@ -82,6 +92,11 @@ type Inbox struct {
 	floors  floors
 	heard   heard
 	follows follows
+
+	messages   tail
+	forwarding *forwarding         // nil on a gateway and on a node that stands alone
+	feed       *feed               // nil except on a gateway
+	fed        signal.Signal[bool] // a forwarder's frames replace both tails
 
 	health   health
 	adjusted adjustment // belongs to the goroutine that runs follow
@@ -118,6 +133,13 @@ func New(c Config) (*Inbox, error) {
 	b.reader.init(b)
 	b.floors.init(b)
 	b.follows.init(b)
+	b.initMessages()
+	switch {
+	case c.Receivers != nil:
+		b.feed, b.follows.cache = &feed{b: b}, newFollowCache(b)
+	case c.Peers != nil:
+		b.forwarding = newForwarding(b)
+	}
 	return b, nil
 }
 
@@ -125,7 +147,7 @@ func New(c Config) (*Inbox, error) {
 func (b *Inbox) Start() error {
 	ctx, stop := context.WithCancel(context.Background())
 	b.stop = stop
-	for _, begin := range []func(context.Context) error{b.writer.start, b.reader.start, b.countExpired} {
+	for _, begin := range []func(context.Context) error{b.writer.start, b.reader.start, b.countExpired, b.startFleet} {
 		if err := begin(ctx); err != nil {
 			stop()
 			b.tasks.Wait()
@@ -135,6 +157,22 @@ func (b *Inbox) Start() error {
 	b.tasks.Go(func() { b.floors.run(ctx) }) // like the others ended by Close
 	b.tasks.Go(func() { b.follow(ctx) })
 	b.tasks.Go(func() { b.follows.run(ctx) })
+	return nil
+}
+
+// startFleet begins the node's part in routing messages and follows between nodes.
+func (b *Inbox) startFleet(ctx context.Context) error {
+	if b.Peers == nil {
+		return nil
+	}
+	if err := b.serveSpread(ctx); err != nil {
+		return err
+	}
+	if b.forwarding != nil {
+		return b.forwarding.start(ctx)
+	}
+	b.follows.cache.start(ctx)
+	b.tasks.Go(func() { b.feed.run(ctx) })
 	return nil
 }
 
@@ -157,7 +195,7 @@ func (b *Inbox) Figures() pushdapi.Inbox {
 // Ready tells whether the streams are open.
 func (b *Inbox) Ready() bool { return b.ready.Load() }
 
-// Last is the newest message that Arrived was given.
+// Last is the position up to which Arrived was given every message that it must get.
 func (b *Inbox) Last() uint64 { return b.last.Load() }
 
 // ErrStore is why a message is not stored; it may have been all the same.
@@ -168,15 +206,17 @@ var errOutgrown = errors.New("three nodes keep them now, which no keeper has tol
 // again is how soon what the store refused is tried again.
 const again = time.Second
 
-// follow opens the streams, as soon as there is a store, and reads on.
-func (b *Inbox) follow(ctx context.Context) {
+func (b *Inbox) initMessages() {
 	var m Message
-	t := &tail{b: b, stream: streamMessages, last: &b.last, each: func(msg jetstream.Msg, at *jetstream.MsgMetadata) {
-		b.storedAt.Store(max(b.storedAt.Load(), at.Timestamp.UnixNano()))
+	b.messages = tail{b: b, stream: streamMessages, last: &b.last, check: b.checkHistory, each: func(msg jetstream.Msg, at *jetstream.MsgMetadata) {
+		raise(&b.storedAt, at.Timestamp.UnixNano())
 		b.arrived(&m, msg, at.Sequence.Stream)
 	}}
-	t.check = func(ctx context.Context) error { return b.checkHistory(ctx, t) }
-	told := false
+}
+
+// follow opens the streams, as soon as there is a store, and reads on.
+func (b *Inbox) follow(ctx context.Context) {
+	t, told := &b.messages, false
 	for ctx.Err() == nil {
 		err := b.open(ctx)
 		if err == nil {
@@ -241,6 +281,7 @@ func (b *Inbox) watch(ctx context.Context, t *tail) {
 		if !hasLeader(info) {
 			return true
 		}
+		b.feed.compare(info)
 		soon, cancel := context.WithTimeout(ctx, adjustMax)
 		defer cancel()
 		claimed, err := b.claim(soon, info)
@@ -273,9 +314,10 @@ func (b *Inbox) arrived(m *Message, msg jetstream.Msg, seq uint64) {
 	if m.read(msg.Subject(), msg.Headers(), msg.Data()) && b.Arrived != nil {
 		m.Seq = seq
 		if m.Group {
-			b.heard.note(m.To, m.Seq, b.storedAt.Load())
+			b.heard.note(forward.KeyOf(true, m.To), m.Seq, b.storedAt.Load())
 		}
-		b.arriving.Store(seq) // a client that joins from here on is not handed the message, and must read it
+		b.forwarding.message(m)
+		raise(&b.arriving, seq) // a client that joins from here on is not handed the message, and must read it
 		b.Arrived(m)
 	}
 	b.last.Store(seq)

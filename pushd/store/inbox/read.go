@@ -107,7 +107,22 @@ func (r *reader) close() {
 }
 
 // Read has a question answered; false when too many wait: ask again.
+//
+// An answer claims to be complete up to the node's position, and leaves later messages to Arrived.
+// So on a gateway the question waits until the forwarder has confirmed its names.
 func (b *Inbox) Read(a Ask) bool {
+	if b.Receivers == nil || a.Look {
+		return b.enqueue(a)
+	}
+	ids := b.Receivers.ids([]string{a.To}, a.All)
+	return b.Receivers.names.Await(ids, func() {
+		if !b.enqueue(a) {
+			a.Got(&Batch{Err: ErrStore})
+		}
+	}) || b.enqueue(a)
+}
+
+func (b *Inbox) enqueue(a Ask) bool {
 	b.reader.asking.RLock()
 	defer b.reader.asking.RUnlock()
 	if b.reader.closed {

@@ -19,15 +19,22 @@ const (
 
 // Get returns a record as the leader has it; revision 0 if there is none.
 func (b *Inbox) Get(ctx context.Context, key string) (value []byte, revision uint64, err error) {
-	return b.newest(ctx, streamJobs, subjectJob+key)
+	return b.fromLeader(ctx, streamJobs, newestOf(subjectJob+key))
 }
 
-func (b *Inbox) newest(ctx context.Context, stream, subject string) ([]byte, uint64, error) {
-	return b.fromLeader(ctx, stream, fmt.Appendf(nil, `{"last_by_subj":%q}`, subject))
-}
+func newestOf(subject string) []byte { return fmt.Appendf(nil, `{"last_by_subj":%q}`, subject) }
 
-// fromLeader asks for one message, and its position; 0 if there is none.
+// fromLeader asks for one message, and its position; 0 if there is none, or no such stream.
 func (b *Inbox) fromLeader(ctx context.Context, stream string, ask []byte) ([]byte, uint64, error) {
+	data, seq, err := b.fromStream(ctx, stream, ask)
+	if bad, ok := errors.AsType[*jetstream.APIError](err); ok && bad.ErrorCode == jetstream.JSErrCodeStreamNotFound {
+		err = nil
+	}
+	return data, seq, err
+}
+
+// fromStream is fromLeader for a stream that must exist.
+func (b *Inbox) fromStream(ctx context.Context, stream string, ask []byte) ([]byte, uint64, error) {
 	ctx, cancel := context.WithTimeout(ctx, b.Knobs.Timeout.Get())
 	defer cancel()
 	m, err := b.Conn.RequestWithContext(ctx, "$JS.API.STREAM.MSG.GET."+stream, ask)
@@ -41,7 +48,7 @@ func (b *Inbox) fromLeader(ctx context.Context, stream string, ask []byte) ([]by
 			Data []byte
 		}
 	}
-	if err = json.Unmarshal(m.Data, &a); a.Error != nil && a.Error.ErrorCode != jetstream.JSErrCodeMessageNotFound && a.Error.ErrorCode != jetstream.JSErrCodeStreamNotFound {
+	if err = json.Unmarshal(m.Data, &a); a.Error != nil && a.Error.ErrorCode != jetstream.JSErrCodeMessageNotFound {
 		err = a.Error
 	}
 	return a.Message.Data, a.Message.Seq, err

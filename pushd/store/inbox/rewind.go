@@ -12,11 +12,13 @@ import (
 // A store that is restored from a copy uses sequence numbers again that nodes and clients have
 // already passed. This file detects that, so that they go back instead of skipping new messages.
 
+var errRewound = errors.New("the store was lost or restored from a copy")
+
 // firstSeq numbers a new stream from above all numbers of a lost one, provided that the lost
 // one took fewer than a million messages a second. It stays below 2^53, for JSON readers.
 func firstSeq() uint64 { return uint64(time.Now().UnixMicro()) }
 
-// Began is the position after which this node has seen every stored message.
+// Began is the position after which this node has seen every stored message that had a receiver here.
 func (b *Inbox) Began() uint64 { return b.heard.from.Load() }
 
 // reaches reports whether the stream of messages extends to a position.
@@ -67,8 +69,8 @@ func (r *reading) pastEnd(a Ask) bool {
 }
 
 // checkHistory rewinds the node if the stream no longer holds the history that it has read.
-func (b *Inbox) checkHistory(ctx context.Context, t *tail) error {
-	last := b.last.Load()
+func (b *Inbox) checkHistory(ctx context.Context) error {
+	t, last := &b.messages, b.last.Load()
 	common, err := b.commonHistory(ctx, last)
 	if err == nil && common < last && b.Replicas > 1 { // see pastEnd
 		sleep(ctx, again)
@@ -81,7 +83,9 @@ func (b *Inbox) checkHistory(ctx context.Context, t *tail) error {
 	t.stop()
 	t.giving.Lock()
 	defer t.giving.Unlock()
+	b.feed.end(errRewound)
 	b.last.Store(common)
+	b.forwarding.reset()
 	b.arriving.Store(common)
 	b.heard.from.Store(common)
 	b.reader.written.Store(0)

@@ -4,6 +4,8 @@ import (
 	"os"
 	"testing"
 	"time"
+
+	"github.com/pushfleet/pushfleet/pushd/store/forward"
 )
 
 // An answer for groups must not pass a message that it may lack.
@@ -21,9 +23,9 @@ func TestGroupAnswerEndsWhereItIsComplete(t *testing.T) {
 
 func TestFollowOvertakenByAMessageIsLate(t *testing.T) {
 	x := open(t, newStore(t))
-	x.wait("the follows", x.FollowsLoaded)
+	x.wait("the follows", x.follows.loaded.Load)
 	late := make(chan bool, 2)
-	y, err := New(Config{Conn: x.Conn, Replicas: 1, Knobs: x.Knobs, Log: x.Log, Followed: func(_ string, _, _ []string, l bool) { late <- l }})
+	y, err := New(Config{Conn: x.Conn, Replicas: 1, Knobs: x.Knobs, Log: x.Log, Followed: func(c FollowChange) { late <- c.Late }})
 	if err == nil {
 		err = y.Start()
 	}
@@ -31,8 +33,8 @@ func TestFollowOvertakenByAMessageIsLate(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer y.Close()
-	x.wait("the follows", y.FollowsLoaded)
-	y.heard.note([]byte("busy"), 1, time.Now().Add(time.Hour).UnixNano())
+	x.wait("the follows", y.follows.loaded.Load)
+	y.heard.note(forward.KeyOf(true, []byte("busy")), 1, time.Now().Add(time.Hour).UnixNano())
 	for _, group := range []string{"silent", "busy"} {
 		if _, err := x.Follow(t.Context(), "u", group, true); err != nil {
 			t.Fatal(err)

@@ -26,6 +26,7 @@ const (
 // JetStream puts a consumer on any server that has a copy, and the library's ordered consumer
 // stands still for 10 s when that one goes. So a tail draws consumers until one is on the server
 // that the node talks to anyway, and replaces one that fails or gets nothing of what the leader has.
+// On a gateway it has no consumer while a forwarder feeds the node.
 type tail struct {
 	b      *Inbox
 	stream string
@@ -48,6 +49,8 @@ type consumer struct {
 	reading      jetstream.ConsumeContext
 	alive        context.Context
 	fail         context.CancelFunc
+	fed          bool            // Inbox.fed when it was made,
+	switched     <-chan struct{} // and closed at the next change
 }
 
 func anywhere(string) bool { return true }
@@ -58,7 +61,11 @@ func (t *tail) run(ctx context.Context, look func(*jetstream.StreamInfo) (on boo
 	tick := time.NewTicker(lookEvery)
 	defer tick.Stop()
 	for ctx.Err() == nil {
-		if t.now == nil {
+		fed, switched := t.b.fed.Get()
+		alive := ctx
+		if fed {
+			t.stop()
+		} else if t.now == nil {
 			if err := t.move(ctx, anywhere); err != nil {
 				if sleep(ctx, again/4); errors.Is(err, jetstream.ErrStreamNotFound) {
 					return
@@ -66,12 +73,20 @@ func (t *tail) run(ctx context.Context, look func(*jetstream.StreamInfo) (on boo
 				continue
 			}
 		}
+		if t.now != nil {
+			alive = t.now.alive
+		}
 		select {
-		case <-t.now.alive.Done():
+		case <-switched:
+			t.stop()
+		case <-alive.Done():
 			t.stop()
 			sleep(ctx, again/20)
 		case <-tick.C:
-			soon, cancel := context.WithTimeout(t.now.alive, readMax)
+			if fed && t != &t.b.messages { // one look at the store is enough
+				continue
+			}
+			soon, cancel := context.WithTimeout(alive, readMax)
 			s, err := t.b.js.Stream(soon, t.stream)
 			if cancel(); err != nil {
 				continue
@@ -79,7 +94,9 @@ func (t *tail) run(ctx context.Context, look func(*jetstream.StreamInfo) (on boo
 			if !look(s.CachedInfo()) {
 				return
 			}
-			t.place(ctx, s.CachedInfo())
+			if !fed {
+				t.place(ctx, s.CachedInfo())
+			}
 		}
 	}
 }
@@ -119,6 +136,7 @@ func (t *tail) move(ctx context.Context, good func(server string) bool) error {
 	}
 	for range draws {
 		c := &consumer{name: rand.Text()}
+		c.fed, c.switched = t.b.fed.Get()
 		soon, cancel := context.WithTimeout(ctx, again/2+t.wait) // a server that has died says nothing
 		made, err := t.b.js.CreateConsumer(soon, t.stream, jetstream.ConsumerConfig{Name: c.name, DeliverPolicy: jetstream.DeliverByStartSequencePolicy,
 			OptStartSeq: t.last.Load() + 1, AckPolicy: jetstream.AckNonePolicy, Replicas: 1, MemoryStorage: true, InactiveThreshold: time.Minute})
@@ -150,6 +168,9 @@ func (t *tail) consume(ctx context.Context, c *consumer, from jetstream.Consumer
 		if count++; err != nil || meta.Sequence.Consumer != count { // one was lost on the way
 			c.fail()
 		}
+		if c.fed || closed(c.switched) { // frames have moved the position since the consumer was made
+			c.fail()
+		}
 		if c.alive.Err() == nil && meta.Sequence.Stream > t.last.Load() {
 			t.each(msg, meta)
 		}
@@ -162,6 +183,15 @@ func (t *tail) consume(ctx context.Context, c *consumer, from jetstream.Consumer
 	t.stop()
 	t.now = c
 	return nil
+}
+
+func closed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
 }
 
 func (t *tail) stop() {

@@ -1,0 +1,96 @@
+package session
+
+import (
+	"slices"
+	"sync"
+	"testing"
+
+	"github.com/pushfleet/pushfleet/pushd/store/inbox"
+)
+
+// gatewayInbox knows a name only after the test has confirmed it. Every user follows one group.
+type gatewayInbox struct {
+	following
+	requests chan func() // each confirms the names of one call of Prepare
+
+	mu    sync.Mutex
+	known map[string]bool
+}
+
+func (g *gatewayInbox) Prepares() bool { return true }
+
+func (g *gatewayInbox) FollowsKnown(user string) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return user == "" || g.known[user]
+}
+
+func (g *gatewayInbox) Follows(user string) []string {
+	if g.FollowsKnown(user) {
+		return []string{"followed"}
+	}
+	return nil
+}
+
+func (g *gatewayInbox) Prepare(users, groups []string, ready func()) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	names := slices.Concat(users, groups)
+	if !slices.ContainsFunc(names, func(name string) bool { return !g.known[name] }) {
+		return false
+	}
+	g.requests <- func() {
+		g.mu.Lock()
+		for _, name := range names {
+			g.known[name] = true
+		}
+		g.mu.Unlock()
+		ready()
+	}
+	return true
+}
+
+func gatewayRig(t *testing.T, known ...string) (*rig, *gatewayInbox) {
+	in := &gatewayInbox{requests: make(chan func(), 8), known: map[string]bool{"followed": true}}
+	for _, name := range known {
+		in.known[name] = true
+	}
+	return startRigWith(t, false, func(s *Shared) { s.Inbox = in }), in
+}
+
+func TestHelloWaitsForTheFollows(t *testing.T) {
+	r, in := gatewayRig(t)
+	go func() { (<-in.requests)() }()
+	c := r.ws("user=u&group=g")
+	r.sendGroup("followed", "1", 0)
+	c.expectData("1")
+	r.eventually("no preparation is left", func() bool { return len(r.table.mail.preparing) == 0 })
+}
+
+func TestOKWaitsForTheStore(t *testing.T) {
+	for _, command := range []string{`{"type":"bind","group":"g"}`, `{"type":"login","user":"v"}`} {
+		r, in := gatewayRig(t, "u")
+		c := r.ws("user=u")
+		c.say(command)
+		confirm := <-in.requests
+		for range 2 { // the turn that has taken the command is over then
+			r.do(func() {})
+		}
+		r.do(func() {
+			if r.table.conns[1].ctlLen == 0 {
+				t.Errorf("%s is answered before the store knows the name", command)
+			}
+		})
+		confirm()
+		c.expectType("ok")
+	}
+}
+
+func TestFollowsThatComeAfterTheHelloAreAGap(t *testing.T) {
+	r, _ := gatewayRig(t, "u", "late")
+	c := r.ws("user=u")
+	r.do(func() {
+		r.table.Follow(r.table.handle(1), inbox.FollowChange{User: "u", In: []string{"late"}, AfterLogin: true})
+	})
+	c.expectType("gap")
+}
