@@ -91,7 +91,7 @@ func (s *Survey) Look(ctx context.Context) (*health.View, error) {
 	case s.named != nil:
 		s.o.rememberNodes(s.named, known)
 	}
-	if s.o.Named == nil && !s.o.all { // the node of this machine may have no address that the keepers know
+	if s.o.Named == nil && s.named == nil { // the node of this machine may have no address that the keepers know
 		addr, err := findNode(ctx, defaultNodes(s.o.Getenv, os.Geteuid()))
 		if err == nil {
 			here = new(s.o.AskNode(ctx, s.client("", addr, func() *pushdapi.Client { return s.o.Client(addr) })))
@@ -192,7 +192,7 @@ func (s *Survey) askNodes(ctx context.Context, known []keeperapi.NodeInfo, here 
 		})
 	}
 	all.Wait()
-	if here != nil && s.named == nil {
+	if here != nil {
 		nodes = append(nodes, *here)
 	}
 	slices.SortStableFunc(nodes, func(a, b health.Node) int { return cmp.Compare(a.Name, b.Name) })
