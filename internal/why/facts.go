@@ -162,11 +162,12 @@ func (f *facts) owes(format string) string {
 	return fmt.Sprintf(format, units.Seconds(math.Round(f.w.Conn.LateSeconds)))
 }
 
-func (f *facts) network() Candidate {
+// networkScore is the candidate Network without its evidence.
+func (f *facts) networkScore() Candidate {
 	loss, silent, full := f.loss(), f.silent(), f.full()
 	// A client whose buffer is full loses segments too; one that is flooded
 	// leaves them waiting.
-	c := Candidate{Kind: Network, Score: max(loss, silent, full*f.bears()) * (1 - 0.7*f.closed()), Evidence: f.unasked()}
+	c := Candidate{Kind: Network, Score: max(loss, silent, full*f.bears()) * (1 - 0.7*f.closed())}
 	switch max(loss, silent, full) {
 	case 0:
 	case loss:
@@ -176,7 +177,13 @@ func (f *facts) network() Candidate {
 	default:
 		c.Cause = Full
 	}
+	return c
+}
+
+func (f *facts) network() Candidate {
+	c := f.networkScore()
 	if !f.socket {
+		c.Evidence = f.unasked()
 		return c
 	}
 	text := fmt.Sprintf("lost %s of %s, round trip up to %s", units.Count(f.lost), units.Plural(f.s.Segments, "segment"), units.Seconds(f.s.RTTMax))

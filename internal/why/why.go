@@ -140,7 +140,7 @@ func Judge(e Evidence) Verdict {
 		v.Kind, v.Sentence = Unsure, "Nothing is known of the connection."
 	case v.Held < heldLeast:
 		v.Kind, v.Sentence = Healthy, f.healthySentence()
-	case top.Score < ScoreLikely || top.Score-next.Score < aheadLeast:
+	case !decides(top, next):
 		v.Kind, v.Sentence = Unsure, f.unsureSentence(top, next)
 	default:
 		v.Kind, v.Cause, v.Sentence = top.Kind, top.Cause, f.sentence(top)
@@ -165,19 +165,28 @@ func (f *facts) candidates() []Candidate {
 	publisher := f.publisher(max(client.Score, network.Score))
 	all := []Candidate{client, network, publisher, f.node(max(client.Score, network.Score, publisher.Score))}
 	for i := range all {
-		switch c := &all[i]; {
-		case c.Score >= 0.75:
-			c.Strength = "strong"
-		case c.Score >= ScoreLikely:
-			c.Strength = "likely"
-		case c.Score >= ScoreWeak:
-			c.Strength = "weak"
-		default:
-			c.Strength = "none"
-		}
+		all[i].Strength = strength(all[i].Score)
 	}
 	slices.SortStableFunc(all, func(a, b Candidate) int { return cmp.Compare(b.Score, a.Score) })
 	return all
+}
+
+// decides reports whether the strongest candidate is strong enough, and far
+// enough ahead of the next, to be named.
+func decides(top, next *Candidate) bool {
+	return top.Score >= ScoreLikely && top.Score-next.Score >= aheadLeast
+}
+
+func strength(score float64) string {
+	switch {
+	case score >= 0.75:
+		return "strong"
+	case score >= ScoreLikely:
+		return "likely"
+	case score >= ScoreWeak:
+		return "weak"
+	}
+	return "none"
 }
 
 // ramp is 0 up to low, 1 from high on, and a straight line between. A value
