@@ -86,6 +86,19 @@ if ! command -v prometheus >/dev/null 2>&1 && [ ! -x $tools/usr/bin/prometheus ]
 	rm -rf "$dir"
 fi
 
+# nginx with its push module and mosquitto, for "pushctl why --pid". They are
+# unpacked for the same reason, with the two libraries that a base system lacks.
+if [ ! -x $tools/servers/usr/sbin/mosquitto ]; then
+	dir=$(mktemp -d)
+	chmod 755 "$dir"
+	if (cd "$dir" && apt-get download -q nginx libnginx-mod-nchan mosquitto libdlt2 libwrap0 && for deb in *.deb; do dpkg-deb -x "$deb" .; done) >"$dir/log" 2>&1; then
+		mkdir -p $tools/servers && cp -r "$dir/usr" $tools/servers/ && say "unpacked nginx and mosquitto into $tools/servers"
+	else
+		lack "no nginx and mosquitto from apt-get; tests that need them skip"
+	fi
+	rm -rf "$dir"
+fi
+
 # Node modules of the browser tests. The lock file's checksum tells whether they
 # are current.
 for manifest in $(git ls-files '*/e2e/package.json'); do

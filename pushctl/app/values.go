@@ -184,3 +184,16 @@ func ParseRate(s string) (float64, error) {
 	}
 	return v * scale, nil
 }
+
+// ParseMaxCPU reads the value of --max-cpu (2%, 2 % or 0.02) as a share of 0 to 1.
+func ParseMaxCPU(text string) (float64, error) {
+	s, percent := strings.CutSuffix(strings.TrimSpace(text), "%")
+	v, err := strconv.ParseFloat(strings.TrimSpace(s), 64)
+	if percent {
+		v /= 100
+	}
+	if err != nil || !(v >= 0 && v <= 1) {
+		return 0, Usagef("--max-cpu %s: want 0%% to 100%%, for example 2%%", text)
+	}
+	return v, nil
+}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushctl/app"
+	"github.com/pushfleet/pushfleet/pushctl/outside"
 	"github.com/pushfleet/pushfleet/pushctl/table"
 	"github.com/urfave/cli/v2"
 )
@@ -15,20 +16,26 @@ func Top(e *app.Env) *cli.Command {
 	every := &app.Seconds{}
 	return &cli.Command{
 		Name: "top", Category: "look", Usage: "list the slowest connections",
-		UsageText: "pushctl top [--by COLUMN] [--window S] [--where EXPR] [-n N] [-w [SECONDS]]",
+		UsageText: "pushctl top [--by COLUMN] [--window S] [--where EXPR] [-n N] [-w [SECONDS]]\n" +
+			"pushctl top --pid P|--unit NAME [--port N,…] [--by COLUMN] [-n N] [-w]",
 		Description: `WAIT is how long a message sent now will wait, DRAIN how long until the queue is empty: "never" when more comes in than goes out, "unsure" when the evidence does not decide. EXPR is evaluated on the node over conn, user, proto, age, queued, bytes, in, out, wait, drain, drops, rtt and peak; numbers may have a unit.
+
+With --pid or --unit, top reads the kernel's sockets of any server on this host. It then counts bytes instead of messages, and cannot see queues inside the server.
 
   pushctl top --by wait -n 4
   pushctl top --where 'proto == "sse" and wait > 5s'
-  pushctl top -w                live; s sorts, / filters, enter explains`,
-		Flags: []cli.Flag{
+  pushctl top -w                live; s sorts, / filters, enter explains
+  pushctl top --pid 4711 -w     nginx, mosquitto or any other server`,
+		Flags: app.Flags([]cli.Flag{
 			app.ChoiceFlag("by", "worst by `COLUMN`: "+strings.Join(table.TopKeys(), ", "), "wait", table.TopKeys()),
 			app.ChoiceFlag("window", "rates over the last `S` seconds: 1, 10 or 100", "10", []string{"1", "10", "100"}),
 			&cli.StringFlag{Name: "where", Usage: "only connections for which `EXPR` is true"},
 			&cli.IntFlag{Name: "n", Usage: "at most `N` rows", Value: 20},
 			app.WatchFlag(every),
-		},
-		Action: e.On(0, 0, func(o *app.Options, c *cli.Context) error {
+		}, outside.Flags(), outside.MaxCPUFlag()),
+		Action: outside.Or(e.Here(0, 0, func(o *app.Options, c *cli.Context) error {
+			return outside.Top(o, c, every.D)
+		}), e.On(0, 0, func(o *app.Options, c *cli.Context) error {
 			q := pushdapi.TopQuery{By: c.String("by"), Window: c.Int("window"), N: c.Int("n"), Where: c.String("where")}
 			if q.N < 1 {
 				return app.Usagef("-n %d: want at least 1", q.N)
@@ -42,7 +49,7 @@ func Top(e *app.Env) *cli.Command {
 				return topLive(c.Context, o, nodes, q, every.D)
 			}
 			return o.Show(c.Context, every.D, look)
-		}),
+		})),
 	}
 }
 

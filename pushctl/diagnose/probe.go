@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"strconv"
 	"strings"
 	"time"
 
@@ -88,7 +87,7 @@ func newProbing(e *app.Env, c *cli.Context, find func(pid int) (*probe.Target, e
 	if c.IsSet("top") && p.top < 1 {
 		return nil, app.Usagef("--top %d: want 1 or more", p.top)
 	}
-	if p.how.MaxCPU, err = parseShare(c.String("max-cpu")); err != nil {
+	if p.how.MaxCPU, err = app.ParseMaxCPU(c.String("max-cpu")); err != nil {
 		return nil, err
 	}
 	for flag, name := range map[string]string{"pprof": p.pprof, "flame": p.flame} {
@@ -119,19 +118,6 @@ func (p *probing) which(c *cli.Context) (int, error) {
 		return 0, app.Usagef("%s: which process? for example --pid $(pidof pushd), or --node ADDR", app.Short(c.Command))
 	}
 	return pid, nil
-}
-
-// parseShare reads 2%, 2 % and 0.02 as a share of 0 to 1.
-func parseShare(text string) (float64, error) {
-	s, percent := strings.CutSuffix(strings.TrimSpace(text), "%")
-	v, err := strconv.ParseFloat(strings.TrimSpace(s), 64)
-	if percent {
-		v /= 100
-	}
-	if err != nil || !(v >= 0 && v <= 1) {
-		return 0, app.Usagef("--max-cpu %s: want 0%% to 100%%, for example 2%%", text)
-	}
-	return v, nil
 }
 
 // files writes the profile and the flame graph, if they are wanted.

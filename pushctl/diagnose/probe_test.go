@@ -241,7 +241,7 @@ func TestProbeRefusesNoProcess(t *testing.T) {
 func TestParseShare(t *testing.T) {
 	f := func(text string, want float64) {
 		t.Helper()
-		got, err := parseShare(text)
+		got, err := app.ParseMaxCPU(text)
 		if (err != nil) != (want < 0) || err == nil && got != want {
 			t.Errorf("%q: %v, %v, want %v", text, got, err, want)
 		}

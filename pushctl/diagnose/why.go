@@ -19,6 +19,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/units"
 	"github.com/pushfleet/pushfleet/internal/why"
 	"github.com/pushfleet/pushfleet/pushctl/app"
+	"github.com/pushfleet/pushfleet/pushctl/outside"
 	"github.com/pushfleet/pushfleet/pushctl/table"
 )
 
@@ -35,22 +36,32 @@ const whyMax = 32
 func Why(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "why", Category: "look", Usage: "find the cause of a slow connection",
-		UsageText: "pushctl why ID|USER [--for TIME] [--no-probe]",
+		UsageText: "pushctl why ID|USER [--for TIME] [--no-probe]\npushctl why --pid P|--unit NAME [PEER] [--port N,…] [--for TIME]",
 		Description: `Has the node watch the connection for some seconds, and, where pushctl may and the node runs on this host, probes the node's locks, collector and run queue meanwhile. Ranks who may be to blame with what speaks for each, or says that the evidence does not decide. Of a user all connections are explained, the worst first.
+
+With --pid or --unit, why reads the kernel's sockets of any server on this host and names the client, the network or the server. It explains the worst connection for each cause, or the connections of PEER, an IP address with or without a port.
 
   pushctl why 3.1f20.2
   sudo pushctl why u-88121 --for 20s
-  pushctl why 3.1f20.2 -o json | jq -r .kind`,
-		Flags: []cli.Flag{
+  pushctl why 3.1f20.2 -o json | jq -r .kind
+  pushctl why --pid 4711
+  pushctl why --unit mosquitto 203.0.113.9`,
+		Flags: app.Flags([]cli.Flag{
 			&cli.DurationFlag{Name: "for", Value: whyFor, Usage: "watch for `TIME` (5s)"},
 			&cli.BoolFlag{Name: "no-probe", Usage: "only ask the node"},
 			&cli.BoolFlag{Name: "user", Usage: "the argument is a user, whatever it looks like"},
-		},
+		}, outside.Flags()),
 		BashComplete: app.FirstWord(connsInReach),
-		Action: e.On(1, 1, func(o *app.Options, c *cli.Context) error {
-			d := c.Duration("for")
-			if d < whyMin || d > pushdapi.WatchMax {
-				return app.Usagef("--for %s: want %s to %s", d, whyMin, pushdapi.WatchMax)
+		Action: outside.Or(e.Here(0, 1, func(o *app.Options, c *cli.Context) error {
+			d, err := watchTime(c)
+			if err != nil {
+				return err
+			}
+			return outside.Why(o, c, d)
+		}), e.On(1, 1, func(o *app.Options, c *cli.Context) error {
+			d, err := watchTime(c)
+			if err != nil {
+				return err
 			}
 			nodes, err := o.Clients(c.Context)
 			if err != nil {
@@ -61,8 +72,17 @@ func Why(e *app.Env) *cli.Command {
 				return w.conn(c.Context, ref)
 			}
 			return w.user(c.Context)
-		}),
+		})),
 	}
+}
+
+// watchTime is the value of --for.
+func watchTime(c *cli.Context) (time.Duration, error) {
+	d := c.Duration("for")
+	if d < whyMin || d > pushdapi.WatchMax {
+		return 0, app.Usagef("--for %s: want %s to %s", d, whyMin, pushdapi.WatchMax)
+	}
+	return d, nil
 }
 
 // whying is one question why.

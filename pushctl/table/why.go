@@ -16,7 +16,12 @@ const evidenceAt = 18
 // speaks for it, what is not known, and what to try. Wide has all evidence of
 // all candidates.
 func Why(w *pushdapi.Watched, v *why.Verdict, wide bool, st Style) []string {
-	lines := Wrap(whyTitle(w), "  ", Columns)
+	return Verdict(whyTitle(w), v, wide, st)
+}
+
+// Verdict is the screen of Why under any title.
+func Verdict(title string, v *why.Verdict, wide bool, st Style) []string {
+	lines := Wrap(title, "  ", Columns)
 	lines[0] = st.Apply(Strong, lines[0])
 	mark := Strong
 	if v.Kind == why.Healthy {
