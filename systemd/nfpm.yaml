@@ -39,6 +39,7 @@ contents:
   - {src: systemd/units/pushd@.service, dst: /lib/systemd/system/pushd@.service, file_info: {mode: 0644}}
   - {src: systemd/units/pushd.socket, dst: /lib/systemd/system/pushd.socket, file_info: {mode: 0644}}
   - {src: systemd/units/keeper.service, dst: /lib/systemd/system/keeper.service, file_info: {mode: 0644}}
+  - {src: systemd/units/pushctl-export@.service, dst: /lib/systemd/system/pushctl-export@.service, file_info: {mode: 0644}}
   - {src: systemd/units/pushfleet.target, dst: /lib/systemd/system/pushfleet.target, file_info: {mode: 0644}}
   - {src: systemd/sysusers.conf, dst: /usr/lib/sysusers.d/pushfleet.conf, file_info: {mode: 0644}}
   - {src: systemd/tmpfiles.conf, dst: /usr/lib/tmpfiles.d/pushfleet.conf, file_info: {mode: 0644}}

@@ -44,6 +44,9 @@ func newFleet(t *testing.T) *fleet {
 	return f
 }
 
+// exporterAddr is where pushctl export serves the sockets of the first node.
+const exporterAddr = "127.0.0.1:9400"
+
 func keeperAPI(i int) string  { return fmt.Sprintf("127.0.0.1:%d", 9410+10*i) }
 func keeperRaft(i int) string { return fmt.Sprintf("127.0.0.1:%d", 9411+10*i) }
 
@@ -143,5 +146,6 @@ func (f *fleet) targets(nodes ...string) string {
 	for i := range f.keepers {
 		out = append(out, fmt.Sprintf(`{"targets": [%q], "labels": {"job": "keeper", "group": "x"}}`, keeperAPI(i)))
 	}
+	out = append(out, fmt.Sprintf(`{"targets": [%q], "labels": {"job": "pushctl", "group": "x"}}`, exporterAddr))
 	return "[" + strings.Join(out, ", ") + "]"
 }

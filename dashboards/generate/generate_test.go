@@ -88,7 +88,7 @@ func TestPanelsHaveTheirPlace(t *testing.T) {
 	}
 }
 
-// Every metric that a panel asks for is one that pushd or the keeper shows.
+// Every metric that a panel asks for is one that pushd, the keeper or pushctl export shows.
 func TestMetricsExist(t *testing.T) {
 	known := golden(t)
 	for _, b := range boards() {
@@ -122,13 +122,13 @@ func TestMetricsExist(t *testing.T) {
 }
 
 func metricNames(expr string) []string {
-	return regexp.MustCompile(`\b(?:pushd|keeper|go|process)_[a-z0-9_]+`).FindAllString(expr, -1)
+	return regexp.MustCompile(`\b(?:pushd|pushctl|keeper|go|process)_[a-z0-9_]+`).FindAllString(expr, -1)
 }
 
 // golden are the names of the golden lists, without labels.
 func golden(t *testing.T) (names []string) {
 	t.Helper()
-	for _, file := range []string{"../../pushd/control/admin/testdata/metrics.txt", "../../keeper/api/testdata/metrics.txt"} {
+	for _, file := range []string{"../../pushd/control/admin/testdata/metrics.txt", "../../keeper/api/testdata/metrics.txt", "../../pushctl/outside/testdata/metrics.txt"} {
 		b, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)

@@ -24,3 +24,8 @@ scrape_configs:
     authorization: {credentials_file: /etc/prometheus/keeper.token}
     static_configs:
       - targets: ["keeper-1:7410", "keeper-2:7410", "keeper-3:7410"]
+
+  # Other push servers, through pushctl export --listen :7420.
+  # - job_name: pushctl
+  #   static_configs:
+  #     - targets: ["mqtt-1:7420"]
