@@ -52,6 +52,13 @@ func (n *fakeNode) handler() http.Handler {
 		}
 		apptest.Answer(w, h)
 	})
+	mux.HandleFunc("GET /v1/traffic", func(w http.ResponseWriter, r *http.Request) {
+		apptest.Answer(w, map[string][]pushdapi.TrafficRow{
+			pushdapi.TrafficTokens: {{Name: "shop", Rate: pushdapi.Windows{S1: 2, S10: 2, S100: 30}, Total: 5000},
+				{Name: "billing", Rate: pushdapi.Windows{S1: 40, S10: 35, S100: 9}, Total: 900}},
+			pushdapi.TrafficRefusals: {{Name: "old-shop", Code: "token", Rate: pushdapi.Windows{S10: 5}, Total: 70}},
+		}[r.URL.Query().Get("of")])
+	})
 	mux.HandleFunc("GET /v1/closed", n.closed)
 	mux.HandleFunc("GET /v1/trace", n.trace)
 	mux.HandleFunc("GET /v1/knobs", func(w http.ResponseWriter, _ *http.Request) {

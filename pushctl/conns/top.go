@@ -17,12 +17,14 @@ func Top(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "top", Category: "look", Usage: "list the slowest connections",
 		UsageText: "pushctl top [--by COLUMN] [--window S] [--where EXPR] [-n N] [-w [SECONDS]]\n" +
-			"pushctl top --pid P|--unit NAME [--port N,…] [--by COLUMN] [-n N] [-w]",
+			"pushctl top --pid P|--unit NAME [--port N,…] [--by COLUMN] [-n N] [-w]\n" +
+			"pushctl top tokens|groups|refusals",
 		Description: `WAIT is how long a message sent now will wait, DRAIN how long until the queue is empty: "never" when more comes in than goes out, "unsure" when the evidence does not decide. EXPR is evaluated on the node over conn, user, proto, age, queued, bytes, in, out, wait, drain, drops, rtt and peak; numbers may have a unit.
 
 With --pid or --unit, top reads the kernel's sockets of any server on this host. It then counts bytes instead of messages, and cannot see queues inside the server.
 
   pushctl top --by wait -n 4
+  pushctl top groups
   pushctl top --where 'proto == "sse" and wait > 5s'
   pushctl top -w                live; s sorts, / filters, enter explains
   pushctl top --pid 4711 -w     nginx, mosquitto or any other server`,
@@ -33,6 +35,7 @@ With --pid or --unit, top reads the kernel's sockets of any server on this host.
 			&cli.IntFlag{Name: "n", Usage: "at most `N` rows", Value: 20},
 			app.WatchFlag(every),
 		}, outside.Flags(), outside.MaxCPUFlag()),
+		Subcommands: trafficCommands(e), HideHelpCommand: true,
 		Action: outside.Or(e.Here(0, 0, func(o *app.Options, c *cli.Context) error {
 			return outside.Top(o, c, every.D)
 		}), e.On(0, 0, func(o *app.Options, c *cli.Context) error {

@@ -1,0 +1,33 @@
+package table
+
+import (
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/units"
+)
+
+// Traffic renders a ranking of tokens, groups or refusals.
+func Traffic(of string, rows []pushdapi.TrafficRow, wide bool, st Style) []string {
+	name, rate, none := "TOKEN", "PUBLISHED/s 1s", "nothing was published"
+	switch of {
+	case pushdapi.TrafficGroups:
+		name, none = "GROUP", "nothing was published to a group"
+	case pushdapi.TrafficRefusals:
+		rate, none = "REFUSED/s 1s", "no call was refused"
+	}
+	if len(rows) == 0 {
+		return []string{none + " since the nodes were started or upgraded"}
+	}
+	g := &Grid{Columns: []Column{{Head: name, Flex: true}}}
+	if of == pushdapi.TrafficRefusals {
+		g.Columns = append(g.Columns, Column{Head: "CODE"})
+	}
+	g.Columns = append(g.Columns, Column{Head: rate, Right: true}, Column{Head: "10s", Right: true}, Column{Head: "100s", Right: true}, Column{Head: "TOTAL", Right: true})
+	for _, r := range rows {
+		row := []Text{{S: Safe(r.Name)}}
+		if of == pushdapi.TrafficRefusals {
+			row = append(row, Text{S: Safe(r.Code)})
+		}
+		g.Rows = append(g.Rows, append(row, Text{S: units.Figure(r.Rate.S1)}, Text{S: units.Figure(r.Rate.S10)}, Text{S: units.Figure(r.Rate.S100)}, Text{S: units.Count(r.Total)}))
+	}
+	return g.Lines(st.Columns(wide), st)
+}
