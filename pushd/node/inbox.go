@@ -12,6 +12,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/broker/jobs"
 	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
+	"github.com/pushfleet/pushfleet/pushd/store"
 	"github.com/pushfleet/pushfleet/pushd/store/inbox"
 )
 
@@ -110,7 +111,8 @@ func (r *inboxRoom) open(ctx context.Context, e *engine.Engine, evicted func()) 
 		Authority: r.n.retentionAuthority, Fleet: fleet, Evicted: evicted,
 		Outgrown: func() bool { return copies == 1 && e.Together(conn) },
 		Counts:   func() bool { return r.firstStore(e) },
-		Settled:  r.n.publish.Stored, Arrived: r.n.publish.Arrived, From: r.last.Load(), Since: r.since, Followed: r.followed, Rewound: r.rewound,
+		Events:   store.Events{Settled: r.n.publish.Stored, Arrived: r.n.publish.Arrived, Followed: r.followed},
+		From:     r.last.Load(), Since: r.since, Rewound: r.rewound,
 		Node: r.n.cfg.NodeName, Peers: r.peers(e), Receivers: r.n.shared.Receivers, Joined: r.n.publish.Joined})
 	if err == nil {
 		err = b.Start()
@@ -146,18 +148,18 @@ func (r *inboxRoom) Keeps() bool { return r.known.Load() }
 func (r *inboxRoom) Patience() time.Duration { return r.n.knobs.inbox.Timeout.Get() }
 
 // Write is inbox.Inbox.Write; false while there is none. It fails at once if the external NATS cannot be the store.
-func (r *inboxRoom) Write(w *inbox.Write) bool {
+func (r *inboxRoom) Write(w *store.Write) bool {
 	b := r.now.Load()
 	if b == nil && r.n.engine.refusal.Load() != nil {
 		r.refused.Add(1)
-		r.n.publish.Stored(w.Ticket, inbox.Outcome{Err: inbox.ErrStore})
+		r.n.publish.Stored(w.Ticket, store.Outcome{Err: store.ErrUnavailable})
 		return true
 	}
 	return b != nil && b.Write(w)
 }
 
 // Read is inbox.Inbox.Read; false while there is none.
-func (r *inboxRoom) Read(a inbox.Ask) bool {
+func (r *inboxRoom) Read(a store.Ask) bool {
 	b := r.now.Load()
 	return b != nil && b.Read(a)
 }
@@ -173,10 +175,10 @@ func (r *inboxRoom) await(ctx context.Context) *inbox.Inbox {
 }
 
 // Look is inbox.Inbox.Look.
-func (r *inboxRoom) Look(ctx context.Context, a inbox.Ask) (*inbox.Batch, error) {
+func (r *inboxRoom) Look(ctx context.Context, a store.Ask) (*store.Batch, error) {
 	b := r.await(ctx)
 	if b == nil {
-		return nil, inbox.ErrStore
+		return nil, store.ErrUnavailable
 	}
 	return b.Look(ctx, a)
 }
@@ -185,7 +187,7 @@ func (r *inboxRoom) Look(ctx context.Context, a inbox.Ask) (*inbox.Batch, error)
 func (r *inboxRoom) Ack(user string, seq uint64) {
 	if b := r.now.Load(); b != nil {
 		b.Ack(user, seq)
-		if !inbox.IsGroupsOf(user) {
+		if !store.IsGroupsOf(user) {
 			r.n.events.acked(user, seq)
 		}
 	}
@@ -212,7 +214,7 @@ func (r *inboxRoom) Follow(ctx context.Context, user, group string, in bool) ([]
 	if b := r.await(ctx); b != nil {
 		return b.Follow(ctx, user, group, in)
 	}
-	return nil, inbox.ErrStore
+	return nil, store.ErrUnavailable
 }
 
 // Survey is inbox.Inbox.Survey.
@@ -220,7 +222,7 @@ func (r *inboxRoom) Survey(ctx context.Context, n int) (*pushdapi.Inboxes, error
 	if b := r.await(ctx); b != nil {
 		return b.Survey(ctx, n)
 	}
-	return nil, inbox.ErrStore
+	return nil, store.ErrUnavailable
 }
 
 // Get is inbox.Inbox.Get.
@@ -228,7 +230,7 @@ func (r *inboxRoom) Get(ctx context.Context, key string) ([]byte, uint64, error)
 	if b := r.await(ctx); b != nil {
 		return b.Get(ctx, key)
 	}
-	return nil, 0, inbox.ErrStore
+	return nil, 0, store.ErrUnavailable
 }
 
 // Put is inbox.Inbox.Put.
@@ -236,7 +238,7 @@ func (r *inboxRoom) Put(ctx context.Context, key string, value []byte, revision 
 	if b := r.await(ctx); b != nil {
 		return b.Put(ctx, key, value, revision)
 	}
-	return false, inbox.ErrStore
+	return false, store.ErrUnavailable
 }
 
 // Drop is inbox.Inbox.Drop.
@@ -247,7 +249,7 @@ func (r *inboxRoom) Drop(ctx context.Context, word string) {
 }
 
 // followed moves the connections of a user.
-func (r *inboxRoom) followed(change inbox.FollowChange) {
+func (r *inboxRoom) followed(change store.FollowChange) {
 	for _, h := range r.n.shared.Router.Sessions(change.User) {
 		w := r.n.workers.All[h.Loop()]
 		w.Call(func() { w.Table.Follow(h, change) })

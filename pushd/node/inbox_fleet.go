@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
-	"github.com/pushfleet/pushfleet/pushd/store/inbox"
+	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
 // peers returns the function for inbox.Config.Peers.
@@ -38,7 +38,7 @@ func (r *inboxRoom) Following(ctx context.Context, user string) ([]string, error
 	if b := r.await(ctx); b != nil {
 		return b.Following(ctx, user)
 	}
-	return nil, inbox.ErrStore
+	return nil, store.ErrUnavailable
 }
 
 // Spread is inbox.Inbox.Spread; false while there is no inbox.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/control/access"
-	"github.com/pushfleet/pushfleet/pushd/store/inbox"
+	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
 // serveFollows lists the groups that a user follows. Another node asks that when it has changed
@@ -43,7 +43,7 @@ func (p *Publisher) follow(w http.ResponseWriter, r *http.Request, user, group s
 	}
 	groups, err := p.Inbox.Follow(r.Context(), user, group, r.Method == http.MethodPut)
 	switch {
-	case errors.Is(err, inbox.ErrFollows):
+	case errors.Is(err, store.ErrFollows):
 		refuse(w, http.StatusConflict, "follows", err.Error())
 	case err != nil:
 		refuseStore(w)

@@ -8,7 +8,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/control/access"
-	"github.com/pushfleet/pushfleet/pushd/store/inbox"
+	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
 // serveHistory answers what is stored for a user or a group: of a user what it has not
@@ -17,7 +17,7 @@ func (p *Publisher) serveHistory(w http.ResponseWriter, r *http.Request, to stri
 	if !p.keeps(w) {
 		return
 	}
-	a := inbox.Ask{To: to, Group: group, Floor: !group, First: true}
+	a := store.Ask{To: to, Group: group, Floor: !group, First: true}
 	if text := r.URL.Query().Get("after"); text != "" {
 		var err error
 		if a.After, err = strconv.ParseUint(text, 10, 64); err != nil {

@@ -10,14 +10,14 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/pushfleet/pushfleet/pushd/store/inbox"
+	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
 // closedStore is a store that is configured and takes no writes, as while it opens.
 type closedStore struct{ Inbox }
 
 func (closedStore) Keeps() bool             { return true }
-func (closedStore) Write(*inbox.Write) bool { return false }
+func (closedStore) Write(*store.Write) bool { return false }
 func (closedStore) Patience() time.Duration { return time.Minute }
 
 // While requests overlap, some batch always waits for room. Hold must succeed all the same.

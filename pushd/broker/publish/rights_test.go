@@ -16,7 +16,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/broker/apps"
 	"github.com/pushfleet/pushfleet/pushd/control/access"
-	"github.com/pushfleet/pushfleet/pushd/store/inbox"
+	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
 // shared is a fleet in which every connection, group and subscription mixes two applications.
@@ -31,8 +31,8 @@ func (s shared) Follow(context.Context, string, string, bool) ([]string, error) 
 }
 func (s shared) Following(context.Context, string) ([]string, error) { return s.Follows(""), nil }
 func (shared) Prepare(_, _ []string, _ func()) bool                  { return false }
-func (shared) Look(_ context.Context, a inbox.Ask) (*inbox.Batch, error) {
-	return &inbox.Batch{More: a.To == "lagging"}, nil
+func (shared) Look(_ context.Context, a store.Ask) (*store.Batch, error) {
+	return &store.Batch{More: a.To == "lagging"}, nil
 }
 func (shared) Survey(context.Context, int) (*pushdapi.Inboxes, error) {
 	return &pushdapi.Inboxes{}, nil

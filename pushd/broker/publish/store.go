@@ -11,21 +11,19 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
-	"github.com/pushfleet/pushfleet/pushd/store/inbox"
+	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
-// Inbox keeps stored messages; see package inbox. Its methods must not wait.
+// Inbox is the node's store, which may be away. Only its methods with a context may wait.
 type Inbox interface {
-	Keeps() bool // stored messages are, on this node or another
-	Write(*inbox.Write) bool
+	store.Writer
+	Keeps() bool             // the fleet has a store
 	Patience() time.Duration // with a message until it is stored
-	// Follows are the groups that a connected user follows. Methods with a context may wait.
+	// Follows are the groups that a connected user follows.
 	Follows(user string) []string
-	Following(ctx context.Context, user string) ([]string, error)
 	Spread(ctx context.Context, user string) bool
 	Prepare(users, groups []string, ready func()) (waits bool)
-	Look(context.Context, inbox.Ask) (*inbox.Batch, error)
-	Follow(ctx context.Context, user, group string, in bool) ([]string, error)
+	Look(context.Context, store.Ask) (*store.Batch, error)
 	Survey(ctx context.Context, n int) (*pushdapi.Inboxes, error)
 }
 
@@ -50,7 +48,7 @@ func (b *batch) store(s *Send, user *Text) {
 		b.scratch = make([]byte, 0, 2*n)
 	}
 	b.scratch = s.appendTail(b.scratch[:0], user)
-	w := inbox.Write{Group: user == nil, To: s.Group.Val, ID: s.ID.Val, Data: b.scratch, Ticket: b.receipt.ID()}
+	w := store.Write{Group: user == nil, To: s.Group.Val, ID: s.ID.Val, Data: b.scratch, Ticket: b.receipt.ID()}
 	if user != nil {
 		w.To = user.Val
 		if t := b.p.trace.Load(); t != nil {
@@ -94,7 +92,7 @@ func (p *Publisher) rest(pause time.Duration) {
 }
 
 // Stored tells who has published what became of a message for an inbox.
-func (p *Publisher) Stored(ticket uint32, o inbox.Outcome) {
+func (p *Publisher) Stored(ticket uint32, o store.Outcome) {
 	became := push.DropReason(receipt.Stored)
 	switch {
 	case o.Err != nil:
@@ -120,7 +118,7 @@ type arrival struct {
 
 // Arrived leaves a stored message with the connections of its user or group. It waits
 // for loops that are busy.
-func (p *Publisher) Arrived(m *inbox.Message) {
+func (p *Publisher) Arrived(m *store.Message) {
 	a := &p.arrival
 	a.Lock()
 	defer a.Unlock()
@@ -149,7 +147,7 @@ func (p *Publisher) Arrived(m *inbox.Message) {
 		_ = ParseSend(append([]byte{'{'}, m.Data...), &s) // else it is shown without its id
 		(*t)(m.To, &s, HopFromStore, router.Routed, push.DropNone)
 	}
-	msg := p.arrivedMessage(m, slab.Origin{Seq: m.Seq, User: inbox.Hash(m.To)}, len(a.to))
+	msg := p.arrivedMessage(m, slab.Origin{Seq: m.Seq, User: store.Hash(m.To)}, len(a.to))
 	for _, h := range a.to {
 		p.hand(h.Loop(), reactor.Stored(h, msg, m.Seq))
 	}
@@ -157,7 +155,7 @@ func (p *Publisher) Arrived(m *inbox.Message) {
 
 // arrivedMessage makes one with n references; 0 if there is no memory or no need. Without
 // it connections read it when there is memory.
-func (p *Publisher) arrivedMessage(m *inbox.Message, o slab.Origin, n int) slab.Ref {
+func (p *Publisher) arrivedMessage(m *store.Message, o slab.Origin, n int) slab.Ref {
 	if n == 0 {
 		return 0
 	}

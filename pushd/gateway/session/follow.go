@@ -4,7 +4,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
-	"github.com/pushfleet/pushfleet/pushd/store/inbox"
+	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
 // follow joins the groups that a user follows, and goes on where it has acknowledged
@@ -49,14 +49,14 @@ func (m *mail) followers(slot uint32, c *Conn) (users []string) {
 // groups. Of others than followers nobody asks.
 func (m *mail) ackGroups(slot uint32, c *Conn, seq uint64) {
 	for _, user := range m.followers(slot, c) {
-		m.Shared.Inbox.Ack(inbox.GroupsOf(user), seq)
+		m.Shared.Inbox.Ack(store.GroupsOf(user), seq)
 	}
 }
 
 // Follow has a connection join and leave groups since its user follows them, or does no
 // more. A connection that may have missed messages to the new groups gets a gap.
 // Call it on the loop.
-func (t *Table) Follow(h push.Handle, change inbox.FollowChange) {
+func (t *Table) Follow(h push.Handle, change store.FollowChange) {
 	c, slot := t.at(h), h.Slot()
 	if c == nil || c.state != StateOpen {
 		return

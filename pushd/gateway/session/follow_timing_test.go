@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/pushfleet/pushfleet/pushd/store/inbox"
+	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
 // following is an inbox whose users all follow the same groups.
@@ -17,8 +17,8 @@ func (f following) Keeps() bool             { return true }
 func (f following) Ack(string, uint64)      {}
 func (f following) Last() uint64            { return 7 }
 func (f following) Follows(string) []string { return f.groups }
-func (f following) Read(q inbox.Ask) bool {
-	go q.Got(&inbox.Batch{Upto: 7})
+func (f following) Read(q store.Ask) bool {
+	go q.Got(&store.Batch{Upto: 7})
 	return true
 }
 

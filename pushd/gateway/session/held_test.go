@@ -5,7 +5,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/pushfleet/pushfleet/pushd/store/inbox"
+	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
 // storeNode is the part of Inbox for a node that reads the whole store.
@@ -29,13 +29,13 @@ func (a *awayInbox) Follows(string) []string  { return nil }
 func (a *awayInbox) FollowsKnown(string) bool { return true }
 func (a *awayInbox) Alone() bool              { return false }
 func (a *awayInbox) Began() uint64            { return 7 }
-func (a *awayInbox) Read(q inbox.Ask) bool {
+func (a *awayInbox) Read(q store.Ask) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.asked[q.To]++
-	got := &inbox.Batch{Upto: 7}
+	got := &store.Batch{Upto: 7}
 	if !a.back {
-		got.Err = inbox.ErrStore
+		got.Err = store.ErrUnavailable
 	}
 	go q.Got(got)
 	return true

@@ -9,20 +9,15 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
-	"github.com/pushfleet/pushfleet/pushd/store/inbox"
+	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
-// Inbox keeps stored messages; see package inbox. Its methods must not wait.
+// Inbox is the node's store, which may be away. Its methods must not wait.
 type Inbox interface {
-	Keeps() bool // stored messages are, on this node or another
-	Read(inbox.Ask) bool
-	Ack(user string, seq uint64)
-	Last() uint64 // newest message that was brought to connections
-	Follows(user string) (groups []string)
-	FollowsKnown(user string) bool // Follows is complete
-	Alone() bool                   // no other node has read the store since this one began
-	Began() uint64                 // the node has seen every message after it
-	Prepares() bool                // the node is a gateway; Prepare never waits on other nodes
+	store.Reader
+	Keeps() bool    // the fleet has a store
+	Alone() bool    // no other node has read the store since this one began
+	Prepares() bool // the node is a gateway; Prepare never waits on other nodes
 	Prepare(users, groups []string, ready func()) (waits bool)
 }
 
@@ -34,7 +29,7 @@ type mailbox struct {
 	at      uint64 // newest message that was offered, or that there was to offer; while it is not known, an upper bound or 0
 	sent    uint64 // up to where the client has all, as frames tell it
 	want    uint64 // newest one that is known of
-	came    uint64 // see inbox.Ask
+	came    uint64 // see store.Ask
 	marks   [4]uint64
 	seqs    [4]uint32 // of the frames in which marks were sent
 	pos     uint32    // position in the replay ring of what was sent last
@@ -152,7 +147,7 @@ func (m *mail) login(slot uint32, user string) *mailbox {
 		return nil
 	}
 	m.look(slot)
-	return m.add(slot, inbox.Hash([]byte(user)))
+	return m.add(slot, store.Hash([]byte(user)))
 }
 
 // add makes a mailbox; nil if there is no room. Then the user gets what is stored at its
@@ -162,7 +157,7 @@ func (m *mail) add(slot uint32, user uint64) *mailbox {
 	if !ok {
 		return nil
 	}
-	m.boxes[i] = mailbox{user: user, next: m.first[slot], unread: true, came: max(inbox.CameFirst, m.Shared.Inbox.Last())}
+	m.boxes[i] = mailbox{user: user, next: m.first[slot], unread: true, came: max(store.CameFirst, m.Shared.Inbox.Last())}
 	m.first[slot] = i
 	return &m.boxes[i]
 }
@@ -171,7 +166,7 @@ func (m *mail) logout(slot uint32, user string) {
 	if m.first == nil {
 		return
 	}
-	m.remove(slot, inbox.Hash([]byte(user)))
+	m.remove(slot, store.Hash([]byte(user)))
 }
 
 func (m *mail) remove(slot uint32, tag uint64) {
@@ -277,13 +272,13 @@ func (m *mail) ask(slot uint32, c *Conn, b *mailbox) {
 		}
 	}
 	h, user := m.handle(slot), b.user
-	q := inbox.Ask{After: b.at, Floor: !b.known, Came: b.came, First: !b.begun, Got: func(got *inbox.Batch) {
+	q := store.Ask{After: b.at, Floor: !b.known, Came: b.came, First: !b.begun, Got: func(got *store.Batch) {
 		m.Loop.Call(func() { m.got(h, user, got) })
 	}}
 	if user != toGroups {
 		q.To = m.nameOf(slot, c, user)
 	} else if q.All = m.groupsOf(c); q.Floor {
-		q.To = inbox.GroupsOf(follower)
+		q.To = store.GroupsOf(follower)
 	}
 	if b.reading = m.Shared.Inbox.Read(q); !b.reading {
 		m.refused(slot, b, m.Loop.TickEvery())
@@ -303,7 +298,7 @@ func (m *mail) groupsOf(c *Conn) []string {
 
 func (m *mail) nameOf(slot uint32, c *Conn, user uint64) string {
 	for _, name := range m.Router.Users(m.handle(slot), c.users) {
-		if inbox.Hash([]byte(name)) == user {
+		if store.Hash([]byte(name)) == user {
 			return name
 		}
 	}
@@ -311,7 +306,7 @@ func (m *mail) nameOf(slot uint32, c *Conn, user uint64) string {
 }
 
 // got offers what the inbox had for a user.
-func (m *mail) got(h push.Handle, user uint64, got *inbox.Batch) {
+func (m *mail) got(h push.Handle, user uint64, got *store.Batch) {
 	m.nowMS = reactor.MS(m.Loop.Now())
 	c, slot := m.at(h), h.Slot()
 	if c == nil || c.state != StateOpen || c.is(flagDead) {
@@ -374,7 +369,7 @@ func (m *mail) got(h push.Handle, user uint64, got *inbox.Batch) {
 }
 
 // missed tells a client that something is not kept any more.
-func (m *mail) missed(slot uint32, c *Conn, b *mailbox, got *inbox.Batch) {
+func (m *mail) missed(slot uint32, c *Conn, b *mailbox, got *store.Batch) {
 	after := m.placeOf(slot, c)
 	switch {
 	case len(got.Messages) > 0:
@@ -396,7 +391,7 @@ func (m *mail) placeOf(slot uint32, c *Conn) string {
 }
 
 // offer queues a message that was read; false if there is no room.
-func (m *mail) offer(slot uint32, c *Conn, b *mailbox, one *inbox.Message) bool {
+func (m *mail) offer(slot uint32, c *Conn, b *mailbox, one *store.Message) bool {
 	if !m.queues.Room(&c.queue, len(one.Data)) {
 		return false
 	}

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
-	"github.com/pushfleet/pushfleet/pushd/store/inbox"
+	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
 func (m *mail) handOver(slot uint32, to []handover.Mail) []handover.Mail {
@@ -84,14 +84,14 @@ func (m *mail) goOn(slot uint32, c *Conn) {
 		}
 		b := m.add(slot, tag)
 		if b != nil {
-			b.came, b.pos, b.unbound = inbox.CameFirst, c.pos, tag == toGroups
+			b.came, b.pos, b.unbound = store.CameFirst, c.pos, tag == toGroups
 			m.changed(slot)
 		}
 		return b
 	}
 	added := false
 	for _, user := range m.Router.Users(m.handle(slot), c.users) {
-		added = start(inbox.Hash([]byte(user))) != nil || added
+		added = start(store.Hash([]byte(user))) != nil || added
 	}
 	if added || c.groups != 0 {
 		start(toGroups)

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/pushfleet/pushfleet/pushd/store/inbox"
+	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
 // gatewayInbox knows a name only after the test has confirmed it. Every user follows one group.
@@ -90,7 +90,7 @@ func TestFollowsThatComeAfterTheHelloAreAGap(t *testing.T) {
 	r, _ := gatewayRig(t, "u", "late")
 	c := r.ws("user=u")
 	r.do(func() {
-		r.table.Follow(r.table.handle(1), inbox.FollowChange{User: "u", In: []string{"late"}, AfterLogin: true})
+		r.table.Follow(r.table.handle(1), store.FollowChange{User: "u", In: []string{"late"}, AfterLogin: true})
 	})
 	c.expectType("gap")
 }

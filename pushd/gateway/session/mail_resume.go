@@ -4,12 +4,12 @@ import (
 	"slices"
 
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
-	"github.com/pushfleet/pushfleet/pushd/store/inbox"
+	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
 // ownPosition returns the position that a client has sent, or "" if it is another user's.
 func ownPosition(last, user string) string {
-	if p, _ := wire.ParsePos(last); p.Foreign(wire.OwnerOf(inbox.Hash([]byte(user)))) {
+	if p, _ := wire.ParsePos(last); p.Foreign(wire.OwnerOf(store.Hash([]byte(user)))) {
 		return ""
 	}
 	return last
@@ -22,7 +22,7 @@ func (m *mail) resume(slot uint32, c *Conn, user, last string, groups, ack bool)
 	p, _ := wire.ParsePos(last)
 	b := m.sole(slot, c)
 	if b == nil && m.first != nil && p.Stored|p.Groups|p.Came != 0 { // the position proves that there is a store
-		b = m.add(slot, inbox.Hash([]byte(user)))
+		b = m.add(slot, store.Hash([]byte(user)))
 		m.awaitFollows(slot, user)
 	}
 	if b == nil {
@@ -31,8 +31,8 @@ func (m *mail) resume(slot uint32, c *Conn, user, last string, groups, ack bool)
 	if groups && m.box(slot, toGroups) == nil {
 		m.add(slot, toGroups)
 	}
-	if p.Came == inbox.CameFirst {
-		p.Came = inbox.CameOnce
+	if p.Came == store.CameFirst {
+		p.Came = store.CameOnce
 	}
 	for i := m.first[slot]; i != 0 && p.Came > 0; i = m.boxes[i].next {
 		m.boxes[i].came = p.Came
@@ -47,7 +47,7 @@ func (m *mail) resume(slot uint32, c *Conn, user, last string, groups, ack bool)
 	case p.Groups > 0:
 		m.resumeAt(slot, c, g, user, p.Groups, earlier, ack)
 		return true
-	case len(m.followers(slot, c)) > 0 || p.Came > inbox.CameFirst:
+	case len(m.followers(slot, c)) > 0 || p.Came > store.CameFirst:
 		return true // read from the user's acknowledgement, or from where the client first connected
 	}
 	if last := m.Shared.Inbox.Last(); last != 0 && !g.unbound && !g.known {
@@ -140,7 +140,7 @@ func (m *mail) prepareGroups(slot uint32, c *Conn, b *mailbox) (follower string,
 		return followers[0], true
 	}
 	from := b.came
-	if from <= inbox.CameFirst {
+	if from <= store.CameFirst {
 		from = m.Shared.Inbox.Began()
 	}
 	if b.at != 0 {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
-	"github.com/pushfleet/pushfleet/pushd/store/inbox"
+	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
 // lateInbox is a store that ends at 200 and that the node reaches when open is set. Every user
@@ -49,18 +49,18 @@ func (l *lateInbox) Ack(user string, seq uint64) {
 	l.acks[user] = seq
 }
 
-func (l *lateInbox) Read(q inbox.Ask) bool {
+func (l *lateInbox) Read(q store.Ask) bool {
 	if !l.isOpen() {
 		return false
 	}
-	got := &inbox.Batch{From: q.After, Upto: 200}
+	got := &store.Batch{From: q.After, Upto: 200}
 	switch {
 	case q.Floor:
 		got.From = 200
 	case q.After > 200:
-		got = &inbox.Batch{Rewound: true, From: 200}
+		got = &store.Batch{Rewound: true, From: 200}
 	case len(q.All) > 0 && q.After < 150:
-		got.Messages = []inbox.Message{{Seq: 150, Data: []byte(`"data":"news"}`)}}
+		got.Messages = []store.Message{{Seq: 150, Data: []byte(`"data":"news"}`)}}
 	}
 	go q.Got(got)
 	return true
@@ -72,7 +72,7 @@ func lateRig(t *testing.T, open bool) (*rig, *lateInbox) {
 }
 
 func positionOf(user string, seq uint64) string {
-	return string(wire.Pos{Epoch: "test1", Stored: seq, Groups: seq, Owner: wire.OwnerOf(inbox.Hash([]byte(user)))}.Append(nil))
+	return string(wire.Pos{Epoch: "test1", Stored: seq, Groups: seq, Owner: wire.OwnerOf(store.Hash([]byte(user)))}.Append(nil))
 }
 
 func TestPositionSurvivesUntilTheStoreIsOpen(t *testing.T) {

@@ -12,6 +12,8 @@ package forward
 import (
 	"encoding/binary"
 	"errors"
+
+	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
 // Key stands for the name of a user or group between nodes. Two names may have the same key,
@@ -22,10 +24,7 @@ const groupBit Key = 1 << 63
 
 // KeyOf returns the key of a name: its FNV-1a hash, with the top bit set for a group.
 func KeyOf(group bool, name []byte) Key {
-	k := Key(14695981039346656037)
-	for _, c := range name {
-		k = (k ^ Key(c)) * 1099511628211
-	}
+	k := Key(store.Hash(name))
 	if group {
 		return k | groupBit
 	}

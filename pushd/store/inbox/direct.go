@@ -9,9 +9,11 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
+
+	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
-var errAnswerLost = fmt.Errorf("%w: a part of its answer was lost on the way", ErrStore)
+var errAnswerLost = fmt.Errorf("%w: a part of its answer was lost on the way", store.ErrUnavailable)
 
 // fetch gives each the messages from seq on whose subject matches, as many as max and
 // maxBytes allow. more tells that there are others.
@@ -33,7 +35,7 @@ func (r *reading) direct(stream string, ask []byte, each func(m *nats.Msg, seq u
 		select {
 		case m = <-r.replies:
 		case <-late.C:
-			return false, ErrStore
+			return false, store.ErrUnavailable
 		}
 		switch status := m.Header.Get("Status"); {
 		case m.Subject != reply: // late, to a question before
@@ -47,7 +49,7 @@ func (r *reading) direct(stream string, ask []byte, each func(m *nats.Msg, seq u
 		case status == "404":
 			return false, nil
 		default:
-			return false, fmt.Errorf("%w: %s %s", ErrStore, status, m.Header.Get("Description"))
+			return false, fmt.Errorf("%w: %s %s", store.ErrUnavailable, status, m.Header.Get("Description"))
 		}
 	}
 }

@@ -7,6 +7,8 @@ import (
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
 // The store drops its oldest messages, for their age or for room, and tells nobody. So one node
@@ -101,9 +103,9 @@ func (e *expiry) count(first uint64, old time.Time, full bool) bool {
 	if n := slices.IndexFunc(gone, func(d doomed) bool { return d.seq >= first }); n >= 0 {
 		gone = gone[:n]
 	}
-	asks := make([]Ask, len(gone))
+	asks := make([]store.Ask, len(gone))
 	for i, d := range gone {
-		asks[i] = Ask{To: d.user, Floor: d.user != ""}
+		asks[i] = store.Ask{To: d.user, Floor: d.user != ""}
 	}
 	floorOf := e.floorsOf(asks)
 	for _, d := range gone {

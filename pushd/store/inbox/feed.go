@@ -11,6 +11,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/pushfleet/pushfleet/pushd/store"
 	"github.com/pushfleet/pushfleet/pushd/store/forward"
 )
 
@@ -236,7 +237,7 @@ func (s *feedSession) deliverMessage(m *forward.Message, seq uint64) {
 		return
 	}
 	if m != nil && b.Arrived != nil {
-		b.Arrived(&Message{Group: m.Group, To: m.To, Seq: seq, Until: m.Until, Data: m.Data})
+		b.Arrived(&store.Message{Group: m.Group, To: m.To, Seq: seq, Until: m.Until, Data: m.Data})
 	}
 	b.last.Store(seq)
 }

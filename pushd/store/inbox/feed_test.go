@@ -7,12 +7,14 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
 // fleet is inboxes on one store. Nodes whose names begin with "f" forward, and the rest are gateways.
 type fleet struct {
 	t       testing.TB
-	store   *store
+	store   *server
 	nodes   []string
 	tickets atomic.Uint32
 }
@@ -51,7 +53,7 @@ func (f *fleet) send(x *box, group bool, to, data string) {
 	f.t.Helper()
 	x.wait("the store", func() bool {
 		ticket := f.tickets.Add(1)
-		return x.Write(&Write{Group: group, To: []byte(to), ID: []byte(data), Data: []byte(data), Ticket: ticket}) && x.outcome(ticket).Err == nil
+		return x.Write(&store.Write{Group: group, To: []byte(to), ID: []byte(data), Data: []byte(data), Ticket: ticket}) && x.outcome(ticket).Err == nil
 	})
 }
 
@@ -149,8 +151,8 @@ func TestReadWaitsForItsName(t *testing.T) {
 		from := x.Last()
 		f.send(forwarder, true, name, "1")
 		x.Receivers.Add(true, name)
-		got := make(chan *Batch, 1)
-		x.Read(Ask{All: []string{name}, After: from, Got: func(b *Batch) { got <- b }})
+		got := make(chan *store.Batch, 1)
+		x.Read(store.Ask{All: []string{name}, After: from, Got: func(b *store.Batch) { got <- b }})
 		batch := <-got
 		x.wait("the message, read or live", func() bool {
 			x.mu.Lock()

@@ -7,6 +7,8 @@ import (
 	"maps"
 	"sync"
 	"time"
+
+	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
 // floor is how far a user has acknowledged, as it is stored.
@@ -112,11 +114,11 @@ func (f *floors) of(user string) (at floor, err error) {
 	m, err := f.b.Conn.Request("$JS.API.DIRECT.GET."+streamFloors+"."+floorSubject(user), nil, readMax)
 	switch {
 	case err != nil:
-		return at, errors.Join(ErrStore, err)
+		return at, errors.Join(store.ErrUnavailable, err)
 	case m.Header.Get("Status") == "":
 		_ = json.Unmarshal(m.Data, &at)
 	case m.Header.Get("Status") != "404":
-		return at, ErrStore
+		return at, store.ErrUnavailable
 	}
 	if ok && here.Seq >= at.Seq {
 		at = here

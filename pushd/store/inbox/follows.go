@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -14,24 +13,9 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/pushfleet/pushfleet/internal/keyed"
+	"github.com/pushfleet/pushfleet/pushd/store"
 	"github.com/pushfleet/pushfleet/pushd/store/forward"
 )
-
-// FollowsMax bounds the groups that a user follows.
-const FollowsMax = 256
-
-// ErrFollows is the answer to one group too many.
-var ErrFollows = fmt.Errorf("a user follows at most %d groups: take some away first", FollowsMax)
-
-// FollowChange lists the groups that a user has begun and ceased to follow.
-type FollowChange struct {
-	User    string
-	In, Out []string
-	// Late is set if the node may have passed stored messages to In that were for the user.
-	Late bool
-	// AfterLogin is set if the user's connections were greeted before the node could look up In.
-	AfterLogin bool
-}
 
 // follows knows which groups users follow. The store has a record per user with all of them.
 // A store node keeps all records in memory, and a gateway those of its own users. A user costs
@@ -249,7 +233,7 @@ func (f *follows) came(msg jetstream.Msg, meta *jetstream.MsgMetadata) {
 
 // report passes the difference between a record and the groups before it to Followed.
 func (f *follows) report(r *forward.Record, before []string, afterLogin bool) {
-	c := FollowChange{User: r.User, AfterLogin: afterLogin}
+	c := store.FollowChange{User: r.User, AfterLogin: afterLogin}
 	c.In = slices.DeleteFunc(slices.Clone(r.Groups), func(g string) bool { return slices.Contains(before, g) })
 	c.Out = slices.DeleteFunc(before, func(g string) bool { return slices.Contains(r.Groups, g) })
 	if f.b.Followed == nil || len(c.In)+len(c.Out) == 0 {
@@ -280,7 +264,7 @@ func (f *follows) reached(ctx context.Context, user string, seq uint64) error {
 		}
 		select {
 		case <-ctx.Done():
-			return errors.Join(ErrStore, ctx.Err())
+			return errors.Join(store.ErrUnavailable, ctx.Err())
 		case <-changed:
 		}
 	}
@@ -296,7 +280,7 @@ func (b *Inbox) Following(ctx context.Context, user string) ([]string, error) {
 }
 
 // Follow has a user follow a group from now on, or no more, and returns all that it
-// follows then. The error is ErrFollows or ErrStore.
+// follows then. The error is ErrFollows or ErrUnavailable.
 func (b *Inbox) Follow(ctx context.Context, user, group string, in bool) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, b.Knobs.Timeout.Get())
 	defer cancel()
@@ -306,7 +290,7 @@ func (b *Inbox) Follow(ctx context.Context, user, group string, in bool) ([]stri
 	for ctx.Err() == nil {
 		groups, seq, err := b.followed(ctx, user)
 		if err != nil {
-			return nil, errors.Join(ErrStore, err)
+			return nil, errors.Join(store.ErrUnavailable, err)
 		}
 		at := slices.Index(groups, group)
 		switch {
@@ -314,8 +298,8 @@ func (b *Inbox) Follow(ctx context.Context, user, group string, in bool) ([]stri
 			return groups, b.follows.reached(ctx, user, seq)
 		case !in:
 			groups = slices.Delete(groups, at, at+1)
-		case len(groups) >= FollowsMax:
-			return nil, ErrFollows
+		case len(groups) >= store.FollowsMax:
+			return nil, store.ErrFollows
 		default:
 			groups = append(groups, group)
 			if err := b.begin(ctx, user); err != nil {
@@ -328,10 +312,10 @@ func (b *Inbox) Follow(ctx context.Context, user, group string, in bool) ([]stri
 			return groups, b.follows.reached(ctx, user, ack.Sequence)
 		}
 		if !overtaken(err) {
-			return nil, errors.Join(ErrStore, err)
+			return nil, errors.Join(store.ErrUnavailable, err)
 		}
 	}
-	return nil, ErrStore
+	return nil, store.ErrUnavailable
 }
 
 func followsSubject(user string) string {
@@ -350,25 +334,19 @@ func (b *Inbox) followed(ctx context.Context, user string) (groups []string, seq
 
 // begin has a user who follows its first group get what comes from now on.
 func (b *Inbox) begin(ctx context.Context, user string) error {
-	to := GroupsOf(user)
+	to := store.GroupsOf(user)
 	at, err := b.floors.of(to)
 	if err != nil || at.Seq != 0 {
 		return err
 	}
 	s, err := b.leaderStream(ctx) // this node may not have read the newest messages yet
 	if err != nil {
-		return errors.Join(ErrStore, err)
+		return errors.Join(store.ErrUnavailable, err)
 	}
 	end := floor{Seq: s.CachedInfo().State.LastSeq}
 	data, _ := json.Marshal(end)
 	if _, err := b.js.Publish(ctx, floorSubject(to), data); err != nil { // before any node hears of the follow
-		return errors.Join(ErrStore, err)
+		return errors.Join(store.ErrUnavailable, err)
 	}
 	return nil
 }
-
-// GroupsOf is whom Ack and Ask know as the groups of a user. No user has such a name.
-func GroupsOf(user string) string { return "\x00" + user }
-
-// IsGroupsOf tells whether GroupsOf has made a name.
-func IsGroupsOf(name string) bool { return strings.HasPrefix(name, "\x00") }

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
 // What nodes are told at the same moment holds, on all of them and over restarts.
@@ -44,12 +46,12 @@ func TestFollow(t *testing.T) {
 
 func TestFollowHasABound(t *testing.T) {
 	x := open(t, newStore(t))
-	for i := range FollowsMax {
+	for i := range store.FollowsMax {
 		if _, err := x.Follow(t.Context(), "u", fmt.Sprint(i), true); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if _, err := x.Follow(t.Context(), "u", "more", true); err != ErrFollows {
+	if _, err := x.Follow(t.Context(), "u", "more", true); err != store.ErrFollows {
 		t.Errorf("one too many: %v", err)
 	}
 }

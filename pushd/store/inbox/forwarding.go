@@ -6,6 +6,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/pushfleet/pushfleet/pushd/store"
 	"github.com/pushfleet/pushfleet/pushd/store/forward"
 )
 
@@ -56,7 +57,7 @@ func everySecond(ctx context.Context, do func()) {
 	}
 }
 
-func (f *forwarding) message(m *Message) {
+func (f *forwarding) message(m *store.Message) {
 	if f != nil {
 		f.Message(m.Seq, &forward.Message{Group: m.Group, To: m.To, Until: m.Until, Data: m.Data})
 	}

@@ -14,14 +14,15 @@ import (
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
+	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
 // patience is how long a test waits for what must come.
 const patience = 30 * time.Second
 
-// store is a node that keeps messages, as another one reaches it; it can be ended and
+// server is a node that keeps messages, as another one reaches it; it can be ended and
 // started again.
-type store struct {
+type server struct {
 	since  time.Time // of inboxes that are opened
 	t      testing.TB
 	dir    string
@@ -33,15 +34,15 @@ type store struct {
 
 var secret = []byte("of the test")
 
-func newStore(t testing.TB) *store {
-	s := &store{t: t, dir: t.TempDir(), at: "127.0.0.1:0", room: 8 << 30}
+func newStore(t testing.TB) *server {
+	s := &server{t: t, dir: t.TempDir(), at: "127.0.0.1:0", room: 8 << 30}
 	s.client = s.open(engine.Config{Node: "client", Secret: secret})
 	s.start()
 	t.Cleanup(func() { s.close(s.client); s.end() })
 	return s
 }
 
-func (s *store) open(c engine.Config) *engine.Engine {
+func (s *server) open(c engine.Config) *engine.Engine {
 	s.t.Helper()
 	c.Log = slog.New(slog.DiscardHandler)
 	e, err := engine.Open(c)
@@ -51,21 +52,21 @@ func (s *store) open(c engine.Config) *engine.Engine {
 	return e
 }
 
-func (s *store) close(e *engine.Engine) {
+func (s *server) close(e *engine.Engine) {
 	if err := e.Close(context.Background()); err != nil {
 		s.t.Error(err)
 	}
 }
 
-func (s *store) start() {
+func (s *server) start() {
 	s.t.Helper()
 	s.e = s.open(engine.Config{Node: "store", Listen: s.at, Secret: secret, Store: &engine.Store{Dir: s.dir, Max: s.room, Sync: time.Second}})
 	s.at = s.e.Addr()
 }
 
-func (s *store) end() { s.close(s.e) }
+func (s *server) end() { s.close(s.e) }
 
-func (s *store) connect() *nats.Conn {
+func (s *server) connect() *nats.Conn {
 	s.t.Helper()
 	nc, err := s.client.Dial(keeperapi.Peer{Address: s.at})
 	if err != nil {
@@ -81,18 +82,18 @@ type box struct {
 
 	mu      sync.Mutex
 	changed *sync.Cond
-	became  map[uint32]Outcome
+	became  map[uint32]store.Outcome
 	arrived []string
 	newest  uint64
 }
 
 // open makes an inbox; knobs are names and values in turn.
-func open(t testing.TB, s *store, knobs ...string) *box {
+func open(t testing.TB, s *server, knobs ...string) *box {
 	t.Helper()
 	return openWith(t, s, func(*Config) {}, knobs...)
 }
 
-func openWith(t testing.TB, s *store, configure func(*Config), knobs ...string) *box {
+func openWith(t testing.TB, s *server, configure func(*Config), knobs ...string) *box {
 	t.Helper()
 	r := knob.NewRegistry()
 	k := NewKnobs(r)
@@ -101,25 +102,25 @@ func openWith(t testing.TB, s *store, configure func(*Config), knobs ...string) 
 			t.Fatal(err)
 		}
 	}
-	x := &box{t: t, became: map[uint32]Outcome{}}
+	x := &box{t: t, became: map[uint32]store.Outcome{}}
 	x.changed = sync.NewCond(&x.mu)
 	c := Config{Conn: s.connect(), Since: s.since, Replicas: 1, Knobs: k, Log: slog.New(slog.DiscardHandler),
-		Settled: func(ticket uint32, o Outcome) {
+		Events: store.Events{Settled: func(ticket uint32, o store.Outcome) {
 			x.mu.Lock()
 			defer x.mu.Unlock()
 			x.became[ticket] = o
 			x.changed.Broadcast()
 		},
-		Arrived: func(m *Message) {
-			x.mu.Lock()
-			defer x.mu.Unlock()
-			if m.Seq <= x.newest {
-				t.Errorf("%d arrives after %d", m.Seq, x.newest)
-			}
-			x.newest = m.Seq
-			x.arrived = append(x.arrived, fmt.Sprintf("%s %s", m.To, m.Data))
-			x.changed.Broadcast()
-		}}
+			Arrived: func(m *store.Message) {
+				x.mu.Lock()
+				defer x.mu.Unlock()
+				if m.Seq <= x.newest {
+					t.Errorf("%d arrives after %d", m.Seq, x.newest)
+				}
+				x.newest = m.Seq
+				x.arrived = append(x.arrived, fmt.Sprintf("%s %s", m.To, m.Data))
+				x.changed.Broadcast()
+			}}}
 	configure(&c)
 	b, err := New(c)
 	if err != nil {
@@ -149,7 +150,7 @@ func (x *box) wait(what string, ok func() bool) {
 	}
 }
 
-func (x *box) outcome(ticket uint32) (o Outcome) {
+func (x *box) outcome(ticket uint32) (o store.Outcome) {
 	x.t.Helper()
 	x.wait("an outcome", func() (ok bool) {
 		x.mu.Lock()
@@ -163,35 +164,35 @@ func (x *box) outcome(ticket uint32) (o Outcome) {
 var tickets uint32
 
 // write stores a message and returns what became of it.
-func (x *box) write(user, id, data string) Outcome {
+func (x *box) write(user, id, data string) store.Outcome {
 	x.t.Helper()
 	tickets++
 	x.wait("room", func() bool {
-		return x.Write(&Write{To: []byte(user), ID: []byte(id), Data: []byte(data), Ticket: tickets})
+		return x.Write(&store.Write{To: []byte(user), ID: []byte(id), Data: []byte(data), Ticket: tickets})
 	})
 	return x.outcome(tickets)
 }
 
 // read asks what is stored for a user behind a position, or behind its floor if that is
 // negative.
-func (x *box) read(user string, after int64) *Batch {
+func (x *box) read(user string, after int64) *store.Batch {
 	x.t.Helper()
-	got := make(chan *Batch, 1)
-	a := Ask{To: user, After: uint64(max(0, after)), Floor: after < 0, First: true, Got: func(b *Batch) { got <- b }}
+	got := make(chan *store.Batch, 1)
+	a := store.Ask{To: user, After: uint64(max(0, after)), Floor: after < 0, First: true, Got: func(b *store.Batch) { got <- b }}
 	x.wait("room", func() bool { return x.Read(a) })
 	return <-got
 }
 
-func (b *Batch) texts() (out []string) {
+func texts(b *store.Batch) (out []string) {
 	for _, m := range b.Messages {
 		out = append(out, string(m.Data))
 	}
 	return out
 }
 
-func (x *box) expect(got *Batch, want ...string) {
+func (x *box) expect(got *store.Batch, want ...string) {
 	x.t.Helper()
-	if got.Err != nil || !slices.Equal(got.texts(), want) {
-		x.t.Fatalf("read %q, %v; want %q", got.texts(), got.Err, want)
+	if got.Err != nil || !slices.Equal(texts(got), want) {
+		x.t.Fatalf("read %q, %v; want %q", texts(got), got.Err, want)
 	}
 }

@@ -19,6 +19,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/signal"
+	"github.com/pushfleet/pushfleet/pushd/store"
 	"github.com/pushfleet/pushfleet/pushd/store/forward"
 )
 
@@ -50,16 +51,11 @@ type Config struct {
 	// with it, and is called when another fleet has claimed the streams: close the inbox then.
 	Fleet   func() []string
 	Evicted func()
-	// Settled tells what became of a Write. It must not wait.
-	Settled func(ticket uint32, o Outcome)
-	// Arrived is given each message once it is stored, in order, from the one behind
-	// From on, or without From from those that are stored after Since, else Start. While it waits,
-	// the store keeps what follows.
-	Arrived func(*Message)
-	From    uint64
-	Since   time.Time
-	// Followed reports a change of a user's follows. It must not wait; it may be nil.
-	Followed func(FollowChange)
+	store.Events
+	// Arrived begins after the position From. Without From it begins with the messages that are
+	// stored after Since, or else after Start.
+	From  uint64
+	Since time.Time
 	// Rewound reports that the store no longer has the messages after a position that Arrived was
 	// given, and will use their numbers again. It must not wait; it may be nil.
 	Rewound func(to uint64)
@@ -74,16 +70,7 @@ type Config struct {
 	Joined func(user string)
 }
 
-// Message is one that is stored. Its parts are the callee's until it returns.
-type Message struct {
-	Group bool // To is one, not a user
-	To    []byte
-	Seq   uint64 // position among all stored messages
-	Until int64  // ms since 1970 after which it is not sent; 0 none
-	Data  []byte
-}
-
-// Inbox is open from Start to Close. Its methods may be called from any goroutine.
+// Inbox is the store.Store on JetStream. It is open from Start to Close. Its methods may be called from any goroutine.
 type Inbox struct {
 	Config
 	js      jetstream.JetStream
@@ -198,16 +185,13 @@ func (b *Inbox) Ready() bool { return b.ready.Load() }
 // Last is the position up to which Arrived was given every message that it must get.
 func (b *Inbox) Last() uint64 { return b.last.Load() }
 
-// ErrStore is why a message is not stored; it may have been all the same.
-var ErrStore = errors.New("the store of messages does not answer")
-
 var errOutgrown = errors.New("three nodes keep them now, which no keeper has told this one yet")
 
 // again is how soon what the store refused is tried again.
 const again = time.Second
 
 func (b *Inbox) initMessages() {
-	var m Message
+	var m store.Message
 	b.messages = tail{b: b, stream: streamMessages, last: &b.last, check: b.checkHistory, each: func(msg jetstream.Msg, at *jetstream.MsgMetadata) {
 		raise(&b.storedAt, at.Timestamp.UnixNano())
 		b.arrived(&m, msg, at.Sequence.Stream)
@@ -310,8 +294,8 @@ func (b *Inbox) note(info *jetstream.StreamInfo) {
 	}
 }
 
-func (b *Inbox) arrived(m *Message, msg jetstream.Msg, seq uint64) {
-	if m.read(msg.Subject(), msg.Headers(), msg.Data()) && b.Arrived != nil {
+func (b *Inbox) arrived(m *store.Message, msg jetstream.Msg, seq uint64) {
+	if readMessage(m, msg.Subject(), msg.Headers(), msg.Data()) && b.Arrived != nil {
 		m.Seq = seq
 		if m.Group {
 			b.heard.note(forward.KeyOf(true, m.To), m.Seq, b.storedAt.Load())

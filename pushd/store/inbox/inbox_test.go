@@ -10,6 +10,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
 func TestStoredMessagesComeBackInOrder(t *testing.T) {
@@ -53,7 +54,7 @@ func TestWhoAcknowledgesIsNotSentAgain(t *testing.T) {
 	x.Ack("alice", second.Seq)
 	x.Ack("alice", second.Seq-1) // late, of another connection
 	x.expect(x.read("alice", -1), "3")
-	got, err := x.Look(t.Context(), Ask{To: "alice", Floor: true, After: second.Seq - 1})
+	got, err := x.Look(t.Context(), store.Ask{To: "alice", Floor: true, After: second.Seq - 1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -162,7 +163,7 @@ func TestAStoreThatIsAwayRefuses(t *testing.T) {
 		t.Error("read without a store")
 	}
 	for i := range 3 * cap(x.writer.queue) { // bounded, and each is told
-		if x.Write(&Write{To: []byte("alice"), Data: []byte("x"), Ticket: uint32(1e6 + i)}) {
+		if x.Write(&store.Write{To: []byte("alice"), Data: []byte("x"), Ticket: uint32(1e6 + i)}) {
 			defer x.outcome(uint32(1e6 + i))
 		}
 	}
@@ -189,7 +190,7 @@ func TestAnAnswerWithAHoleIsNone(t *testing.T) {
 				}
 			}
 		}(r.replies)
-		if _, err := r.fetch(subjectOf(false, []byte("alice")), 1, 10, 1000, func(*nats.Msg, uint64) {}); !errors.Is(err, ErrStore) {
+		if _, err := r.fetch(subjectOf(false, []byte("alice")), 1, 10, 1000, func(*nats.Msg, uint64) {}); !errors.Is(err, store.ErrUnavailable) {
 			t.Errorf("without message %d: %v", lost, err)
 		}
 	}
@@ -215,16 +216,16 @@ func TestWhoCameBeforeTheStore(t *testing.T) {
 	seq := other.write("ann", "", "since").Seq
 	x := open(t, s)
 	x.Ack("ann", seq)
-	ask := func(came uint64) *Batch {
-		got, err := x.Look(t.Context(), Ask{To: "ann", Floor: true, Came: came})
+	ask := func(came uint64) *store.Batch {
+		got, err := x.Look(t.Context(), store.Ask{To: "ann", Floor: true, Came: came})
 		if err != nil {
 			t.Fatal(err)
 		}
 		return got
 	}
-	x.expect(ask(CameFirst), "since")
+	x.expect(ask(store.CameFirst), "since")
 	x.expect(ask(seq))
-	if !ask(CameOnce).Missed {
+	if !ask(store.CameOnce).Missed {
 		t.Error("who has left before the store came is told of no gap")
 	}
 }
@@ -244,8 +245,8 @@ func TestALeaderThatIsBehindSkipsNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer end()
-	var got *Batch
-	ask := Ask{To: "u", After: had, Got: func(b *Batch) { got = b }}
+	var got *store.Batch
+	ask := store.Ask{To: "u", After: had, Got: func(b *store.Batch) { got = b }}
 	if r.serve(ask, nil); !got.More || got.Upto > had {
 		t.Errorf("nothing is said to be behind %d: %+v", had, got)
 	}

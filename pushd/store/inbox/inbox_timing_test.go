@@ -15,6 +15,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
+	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
 // bench is an inbox in the process of its store, as on a node that is alone.
@@ -37,13 +38,13 @@ func newBench(b *testing.B) *bench {
 	}
 	x := &bench{e: e}
 	x.Inbox, err = New(Config{Conn: conn, Replicas: 1, Knobs: NewKnobs(knob.NewRegistry()), Log: slog.New(slog.DiscardHandler),
-		Settled: func(_ uint32, o Outcome) {
+		Events: store.Events{Settled: func(_ uint32, o store.Outcome) {
 			if o.Err != nil {
 				x.bad.Add(1)
 			}
 			x.done.Add(1)
 		},
-		Arrived: func(*Message) { x.came.Add(1) }})
+			Arrived: func(*store.Message) { x.came.Add(1) }}})
 	if err == nil {
 		err = x.Start()
 	}
@@ -68,7 +69,7 @@ const payload = 256
 func (x *bench) fill(n, users int) {
 	from := x.done.Load()
 	for i := range n {
-		w := Write{To: fmt.Append(nil, "user-", i%users), Data: make([]byte, payload)}
+		w := store.Write{To: fmt.Append(nil, "user-", i%users), Data: make([]byte, payload)}
 		until(func() bool { return x.Write(&w) })
 	}
 	until(func() bool { return x.done.Load() == from+int64(n) })
@@ -130,7 +131,7 @@ func BenchmarkComeBack(b *testing.B) {
 		var got atomic.Int64
 		for i := range users {
 			all.Add(1)
-			a := Ask{To: fmt.Sprint("user-", i), Floor: true, Got: func(b *Batch) { got.Add(int64(len(b.Messages))); all.Done() }}
+			a := store.Ask{To: fmt.Sprint("user-", i), Floor: true, Got: func(b *store.Batch) { got.Add(int64(len(b.Messages))); all.Done() }}
 			until(func() bool { return x.Read(a) })
 		}
 		all.Wait()

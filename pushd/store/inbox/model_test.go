@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
 // kept is what a model knows of a user: texts in order, by position.
@@ -78,9 +80,9 @@ func (u *kept) check(t *testing.T, x *box, name string, after int64) {
 	if after < 0 {
 		from = u.acked
 	}
-	var got []Message
+	var got []store.Message
 	for {
-		var b *Batch
+		var b *store.Batch
 		x.wait("the store", func() bool { b = x.read(name, at); return b.Err == nil })
 		got = append(got, b.Messages...)
 		if !b.More {

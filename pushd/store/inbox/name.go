@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/nats-io/nats.go"
+
+	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
 // headerUntil holds the time, in ms since 1970, after which a message is not sent.
@@ -69,8 +71,8 @@ func idOf(subject string, id []byte) string {
 	return base64.RawURLEncoding.EncodeToString(sum[:15])
 }
 
-// read fills m, but for its position.
-func (m *Message) read(subject string, h nats.Header, data []byte) (ok bool) {
+// readMessage fills m, but for its position.
+func readMessage(m *store.Message, subject string, h nats.Header, data []byte) (ok bool) {
 	name, user := strings.CutPrefix(subject, subjectUser)
 	if !user {
 		name = strings.TrimPrefix(subject, subjectGroup)
@@ -81,13 +83,4 @@ func (m *Message) read(subject string, h nats.Header, data []byte) (ok bool) {
 	}
 	m.To, ok = readName(m.To[:0], name)
 	return ok
-}
-
-// Hash stands for a name within one connection (FNV-1a).
-func Hash(name []byte) uint64 {
-	h := uint64(14695981039346656037)
-	for _, c := range name {
-		h = (h ^ uint64(c)) * 1099511628211
-	}
-	return h
 }

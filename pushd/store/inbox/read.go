@@ -9,40 +9,9 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
+
+	"github.com/pushfleet/pushfleet/pushd/store"
 )
-
-// Ask is a question for what is stored for a user or a group.
-type Ask struct {
-	To    string
-	Group bool         // To is one
-	All   []string     // instead of what is stored for To, what is for all of these groups, in one order
-	Look  bool         // it is not to be delivered: nothing counts as sent
-	After uint64       // position that the user has
-	First bool         // nothing was read from there yet: what is over inbox.user_bytes_max is left out
-	Floor bool         // it has told none: what it has not acknowledged, and all behind After if that is given
-	Came  uint64       // with Floor: Last when the client came. It gets what is behind that, whoever has acknowledged it
-	Got   func(*Batch) // called once, from another goroutine
-
-	rechecked bool // see pastEnd
-}
-
-// Stand-ins for Ask.Came, where the inbox was not open yet. Positions are far larger.
-const (
-	CameOnce  = 1 // on an earlier connection: what others have acknowledged counts as missed
-	CameFirst = 2 // on this one: it gets all that was stored since the node began
-)
-
-// Batch is the answer.
-type Batch struct {
-	From     uint64    // the position behind which Messages begin
-	Messages []Message // oldest first; they may be kept
-	Upto     uint64    // all that was stored for To up to here is among them or before
-	Waiting  int64     // how many there were behind From
-	More     bool      // there are others behind the last one
-	Missed   bool      // something behind the position is not kept any more
-	Rewound  bool      // the store ends before Ask.After: it was lost or restored. From is where to continue, and nothing else is set
-	Err      error
-}
 
 // Bounds of one answer.
 const (
@@ -56,7 +25,7 @@ const (
 // reader answers questions, some at a time: all of them at once would hold up the store.
 type reader struct {
 	b       *Inbox
-	asked   chan Ask
+	asked   chan store.Ask
 	alone   chan *question // that no sweep was made for so far
 	recent  atomic.Pointer[swept]
 	written atomic.Uint64 // see leaderHas
@@ -67,7 +36,7 @@ type reader struct {
 }
 
 func (r *reader) init(b *Inbox) {
-	*r = reader{b: b, asked: make(chan Ask, askedMax), alone: make(chan *question, askedMax)}
+	*r = reader{b: b, asked: make(chan store.Ask, askedMax), alone: make(chan *question, askedMax)}
 }
 
 func (r *reader) start(ctx context.Context) error {
@@ -99,10 +68,10 @@ func (r *reader) close() {
 	r.closed = true
 	r.asking.Unlock()
 	for len(r.asked) > 0 {
-		(<-r.asked).Got(&Batch{Err: ErrStore})
+		(<-r.asked).Got(&store.Batch{Err: store.ErrUnavailable})
 	}
 	for len(r.alone) > 0 {
-		(<-r.alone).Got(&Batch{Err: ErrStore})
+		(<-r.alone).Got(&store.Batch{Err: store.ErrUnavailable})
 	}
 }
 
@@ -110,19 +79,19 @@ func (r *reader) close() {
 //
 // An answer claims to be complete up to the node's position, and leaves later messages to Arrived.
 // So on a gateway the question waits until the forwarder has confirmed its names.
-func (b *Inbox) Read(a Ask) bool {
+func (b *Inbox) Read(a store.Ask) bool {
 	if b.Receivers == nil || a.Look {
 		return b.enqueue(a)
 	}
 	ids := b.Receivers.ids([]string{a.To}, a.All)
 	return b.Receivers.names.Await(ids, func() {
 		if !b.enqueue(a) {
-			a.Got(&Batch{Err: ErrStore})
+			a.Got(&store.Batch{Err: store.ErrUnavailable})
 		}
 	}) || b.enqueue(a)
 }
 
-func (b *Inbox) enqueue(a Ask) bool {
+func (b *Inbox) enqueue(a store.Ask) bool {
 	b.reader.asking.RLock()
 	defer b.reader.asking.RUnlock()
 	if b.reader.closed {
@@ -137,11 +106,11 @@ func (b *Inbox) enqueue(a Ask) bool {
 }
 
 // Look answers a question whose answer is not delivered to To.
-func (b *Inbox) Look(ctx context.Context, a Ask) (*Batch, error) {
-	got := make(chan *Batch, 1)
-	a.Look, a.Got = true, func(b *Batch) { got <- b }
+func (b *Inbox) Look(ctx context.Context, a store.Ask) (*store.Batch, error) {
+	got := make(chan *store.Batch, 1)
+	a.Look, a.Got = true, func(b *store.Batch) { got <- b }
 	if !b.ready.Load() || !b.Read(a) {
-		return nil, ErrStore
+		return nil, store.ErrUnavailable
 	}
 	select {
 	case b := <-got:
@@ -167,18 +136,18 @@ func newReading(b *Inbox) (r *reading, end func(), err error) {
 
 // question is an Ask while it is answered.
 type question struct {
-	Ask
+	store.Ask
 	parts []part
 	low   floor // with Floor
 	upto  uint64
 	first uint64 // oldest message that was kept when all had been read
-	got   *Batch
+	got   *store.Batch
 }
 
 // part is the messages of one user or group in an answer.
 type part struct {
 	subject  string
-	messages []Message
+	messages []store.Message
 	waiting  int64 // behind got.From, those included that have no place
 	bytes    int
 	last     uint64 // position of the newest of messages
@@ -188,10 +157,10 @@ type part struct {
 }
 
 // begin finds out from where a question is to be answered; nil if it cannot be.
-func (r *reading) begin(a Ask, floorOf func(string) (floor, error)) *question {
-	q := &question{Ask: a, got: &Batch{From: a.After}}
+func (r *reading) begin(a store.Ask, floorOf func(string) (floor, error)) *question {
+	q := &question{Ask: a, got: &store.Batch{From: a.After}}
 	if !r.b.ready.Load() {
-		q.got.Err = ErrStore
+		q.got.Err = store.ErrUnavailable
 	} else if !a.Floor && !a.Look && r.pastEnd(a) {
 		return nil
 	} else if a.Floor {
@@ -206,9 +175,9 @@ func (r *reading) begin(a Ask, floorOf func(string) (floor, error)) *question {
 			q.got.From = min(a.After, q.low.Seq)
 		}
 		switch {
-		case a.Came == CameOnce:
+		case a.Came == store.CameOnce:
 			q.got.Missed = q.low.Seq > 0
-		case a.Came == CameFirst:
+		case a.Came == store.CameFirst:
 			q.got.From = min(q.got.From, r.b.heard.from.Load())
 		case a.Came > 0 && q.low.Parked == 0:
 			q.got.From = min(q.got.From, a.Came)
@@ -231,7 +200,7 @@ func (r *reading) begin(a Ask, floorOf func(string) (floor, error)) *question {
 }
 
 // take adds a message to the answer, if there is room.
-func (p *part) take(m *Message) {
+func (p *part) take(m *store.Message) {
 	if len(p.messages) >= batchMessages || p.bytes >= batchBytes {
 		p.more = true
 		return
@@ -240,9 +209,9 @@ func (p *part) take(m *Message) {
 }
 
 // messageOf reads what fetch gives; a blank is to nobody.
-func messageOf(raw *nats.Msg, seq uint64) (subject string, m Message) {
+func messageOf(raw *nats.Msg, seq uint64) (subject string, m store.Message) {
 	subject, m.Seq = raw.Header.Get("Nats-Subject"), seq
-	m.read(subject, raw.Header, raw.Data)
+	readMessage(&m, subject, raw.Header, raw.Data)
 	return subject, m
 }
 
@@ -343,7 +312,7 @@ func (q *question) gather() {
 			upto, got.More = min(upto, p.whole), true
 		}
 	}
-	slices.SortFunc(got.Messages, func(a, b Message) int { return cmp.Compare(a.Seq, b.Seq) })
+	slices.SortFunc(got.Messages, func(a, b store.Message) int { return cmp.Compare(a.Seq, b.Seq) })
 	bytes := 0
 	for i := range got.Messages {
 		if i >= batchMessages || bytes >= batchBytes {
@@ -393,7 +362,7 @@ func (r *reading) load(p *part, after uint64, bytes int) error {
 
 // count notes that a user is sent again what it has not acknowledged, or parks it after
 // so many times.
-func (r *reading) count(user string, low floor, got *Batch) {
+func (r *reading) count(user string, low floor, got *store.Batch) {
 	n := len(got.Messages)
 	switch {
 	case n == 0:

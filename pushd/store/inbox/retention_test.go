@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
 func TestLowerLimitDeletesOnlyWhatWasAllowed(t *testing.T) {
@@ -13,7 +15,7 @@ func TestLowerLimitDeletesOnlyWhatWasAllowed(t *testing.T) {
 	s := newStore(t)
 	x := open(t, s, "inbox.messages_max", "50")
 	for i := range 30 {
-		x.Write(&Write{To: []byte("alice"), Data: fmt.Append(nil, i, strings.Repeat(" ", 50_000)), Ticket: uint32(i)})
+		x.Write(&store.Write{To: []byte("alice"), Data: fmt.Append(nil, i, strings.Repeat(" ", 50_000)), Ticket: uint32(i)})
 	}
 	x.outcome(29)
 	loss := func(want int64, changes map[string]string) {

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
 // A store that is restored from a copy uses sequence numbers again that nodes and clients have
@@ -30,7 +32,7 @@ func (b *Inbox) reaches(seq uint64) (bool, error) {
 	defer cancel()
 	s, err := b.leaderStream(ctx)
 	if err != nil {
-		return false, errors.Join(ErrStore, err)
+		return false, errors.Join(store.ErrUnavailable, err)
 	}
 	end := s.CachedInfo().State.LastSeq
 	b.reader.written.Store(end)
@@ -41,31 +43,36 @@ func (b *Inbox) reaches(seq uint64) (bool, error) {
 func (b *Inbox) leaderStream(ctx context.Context) (jetstream.Stream, error) {
 	s, err := b.js.Stream(ctx, streamMessages)
 	if err == nil && b.Replicas > 1 && s.CachedInfo().Cluster != nil && s.CachedInfo().Cluster.Leader == "" {
-		err = ErrStore
+		err = store.ErrUnavailable
 	}
 	return s, err
 }
 
 // pastEnd takes over a request whose position lies past the end of the stream. A leader can be a
 // moment behind the replica that the position came from, so a replicated store is asked twice.
-func (r *reading) pastEnd(a Ask) bool {
+func (r *reading) pastEnd(a store.Ask) bool {
 	b := r.b
 	switch stored, err := b.reaches(a.After); {
 	case stored:
 		return false
 	case err != nil:
-		a.Got(&Batch{Err: err})
-	case b.Replicas > 1 && !a.rechecked:
-		a.rechecked = true
-		time.AfterFunc(again, func() {
-			if !b.Read(a) {
-				a.Got(&Batch{Err: ErrStore})
-			}
-		})
+		a.Got(&store.Batch{Err: err})
+	case b.Replicas > 1:
+		time.AfterFunc(again, func() { b.recheckEnd(a) })
 	default:
-		a.Got(&Batch{Rewound: true, From: b.Began()})
+		a.Got(&store.Batch{Rewound: true, From: b.Began()})
 	}
 	return true
+}
+
+// recheckEnd is the second look of pastEnd.
+func (b *Inbox) recheckEnd(a store.Ask) {
+	switch stored, err := b.reaches(a.After); {
+	case err == nil && !stored:
+		a.Got(&store.Batch{Rewound: true, From: b.Began()})
+	case err != nil || !b.Read(a):
+		a.Got(&store.Batch{Err: store.ErrUnavailable})
+	}
 }
 
 // checkHistory rewinds the node if the stream no longer holds the history that it has read.

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pushfleet/pushfleet/pushd/store"
 	"github.com/pushfleet/pushfleet/pushd/store/forward"
 )
 
@@ -12,20 +13,20 @@ import (
 func TestGroupAnswerEndsWhereItIsComplete(t *testing.T) {
 	f := func(want int, parts ...part) {
 		t.Helper()
-		q := &question{Ask: Ask{All: []string{"a", "b"}}, parts: parts, upto: 10, got: &Batch{}}
+		q := &question{Ask: store.Ask{All: []string{"a", "b"}}, parts: parts, upto: 10, got: &store.Batch{}}
 		if q.gather(); len(q.got.Messages) != want {
 			t.Errorf("answer %+v, want %d messages", q.got, want)
 		}
 	}
-	f(1, part{messages: []Message{{Seq: 5}, {Seq: 12}}, last: 12})                           // the node lags
-	f(1, part{messages: []Message{{Seq: 3}, {Seq: 7}}, last: 7}, part{lags: true, whole: 4}) // a replica lags
+	f(1, part{messages: []store.Message{{Seq: 5}, {Seq: 12}}, last: 12})                           // the node lags
+	f(1, part{messages: []store.Message{{Seq: 3}, {Seq: 7}}, last: 7}, part{lags: true, whole: 4}) // a replica lags
 }
 
 func TestFollowOvertakenByAMessageIsLate(t *testing.T) {
 	x := open(t, newStore(t))
 	x.wait("the follows", x.follows.loaded.Load)
 	late := make(chan bool, 2)
-	y, err := New(Config{Conn: x.Conn, Replicas: 1, Knobs: x.Knobs, Log: x.Log, Followed: func(c FollowChange) { late <- c.Late }})
+	y, err := New(Config{Conn: x.Conn, Replicas: 1, Knobs: x.Knobs, Log: x.Log, Events: store.Events{Followed: func(c store.FollowChange) { late <- c.Late }}})
 	if err == nil {
 		err = y.Start()
 	}

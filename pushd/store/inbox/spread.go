@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
+
+	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
 const (
@@ -30,7 +32,7 @@ type spreadResponse struct {
 // digest stands for a set of node names. The digest of a union is the sum of its parts.
 func digest(nodes []string) (sum uint64) {
 	for _, node := range nodes {
-		h := Hash([]byte(node))
+		h := store.Hash([]byte(node))
 		sum += h * (h>>32 | 1)
 	}
 	return sum

@@ -13,6 +13,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
 // Survey tells what waits for users, and the n who have most. It reads the heads of all
@@ -44,7 +45,7 @@ func (b *Inbox) Survey(ctx context.Context, n int) (*pushdapi.Inboxes, error) {
 		})
 	}
 	if err != nil {
-		return nil, errors.Join(ErrStore, err)
+		return nil, errors.Join(store.ErrUnavailable, err)
 	}
 	for name, at := range acked {
 		if at.Parked > 0 && rows[name] == nil {
@@ -54,7 +55,7 @@ func (b *Inbox) Survey(ctx context.Context, n int) (*pushdapi.Inboxes, error) {
 	all := &pushdapi.Inboxes{Top: make([]pushdapi.InboxRow, 0, len(rows))}
 	for token, r := range rows {
 		name, ok := readName(nil, token)
-		if !ok || IsGroupsOf(string(name)) {
+		if !ok || store.IsGroupsOf(string(name)) {
 			continue
 		}
 		r.User = string(name)

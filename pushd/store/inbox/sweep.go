@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
+
+	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
 // To find the messages of one user the store looks at all between them: a millisecond,
@@ -28,12 +30,12 @@ const (
 // would have the same ones read again and again. It belongs to who holds reader.sweeping.
 type swept struct {
 	after, upto uint64
-	by          map[string][]Message // subject
+	by          map[string][]store.Message // subject
 	bytes       int
 }
 
 // serve answers a question, and with it those that wait if there are many.
-func (r *reading) serve(a Ask, asked <-chan Ask) {
+func (r *reading) serve(a store.Ask, asked <-chan store.Ask) {
 	var alone []*question
 	if len(asked) >= sweepLeast || r.b.reader.recent.Load() != nil {
 		alone = r.serveAll(a, asked)
@@ -50,11 +52,11 @@ func (r *reading) serve(a Ask, asked <-chan Ask) {
 }
 
 // serveAll answers by a sweep those for whom that is cheaper, and returns the others in their order.
-func (r *reading) serveAll(a Ask, asked <-chan Ask) (alone []*question) {
+func (r *reading) serveAll(a store.Ask, asked <-chan store.Ask) (alone []*question) {
 	r.b.reader.sweeping.Lock() // who comes meanwhile is in the next one
 	defer r.b.reader.sweeping.Unlock()
 	all := waiting(nil, r.b.reader.alone)
-	for some := range slices.Chunk(waiting([]Ask{a}, asked), sweepFloors) {
+	for some := range slices.Chunk(waiting([]store.Ask{a}, asked), sweepFloors) {
 		floorOf := r.floorsOf(some)
 		for _, a := range some {
 			if q := r.begin(a, floorOf); q != nil {
@@ -78,7 +80,7 @@ func (r *reading) serveAll(a Ask, asked <-chan Ask) (alone []*question) {
 		return all
 	}
 	if s != recent {
-		s.by = map[string][]Message{}
+		s.by = map[string][]store.Message{}
 		r.b.reader.recent.Store(s)
 		defer time.AfterFunc(sweptFor, func() { r.b.reader.recent.CompareAndSwap(s, nil) })
 	}
@@ -99,7 +101,7 @@ func waiting[T any](all []T, c <-chan T) []T {
 }
 
 // floorsOf is floors.of for the users of several questions, for whom it asks at once.
-func (r *reading) floorsOf(asks []Ask) func(user string) (floor, error) {
+func (r *reading) floorsOf(asks []store.Ask) func(user string) (floor, error) {
 	f := &r.b.floors
 	if len(asks) == 1 || !r.b.ready.Load() {
 		return f.of
@@ -131,7 +133,7 @@ func (r *reading) sweep(all []*question, s *swept) (alone []*question) {
 		*part
 		from uint64
 	}
-	give := func(w wanted, m *Message) {
+	give := func(w wanted, m *store.Message) {
 		if m.Seq > w.from {
 			w.waiting++
 			w.take(m)

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+
+	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
 // Very many who come at once get what each would get alone; and so do those who come a little later,
@@ -19,7 +21,7 @@ func TestManyAtOnce(t *testing.T) {
 				continue
 			}
 			tickets++
-			if !x.Write(&Write{To: []byte(name(i)), Data: fmt.Append(nil, i, " ", n), Ticket: tickets}) {
+			if !x.Write(&store.Write{To: []byte(name(i)), Data: fmt.Append(nil, i, " ", n), Ticket: tickets}) {
 				t.Fatal("no room")
 			}
 		}
@@ -46,12 +48,12 @@ func TestManyAtOnce(t *testing.T) {
 	position := last
 	f := func(count int) {
 		t.Helper()
-		ask := func(i int, got chan *Batch) Ask {
-			return Ask{To: name(i), Floor: i%2 == 0, After: position - uint64(i), Got: func(b *Batch) { got <- b }}
+		ask := func(i int, got chan *store.Batch) store.Ask {
+			return store.Ask{To: name(i), Floor: i%2 == 0, After: position - uint64(i), Got: func(b *store.Batch) { got <- b }}
 		}
-		asked, got := make(chan Ask, count), make([]chan *Batch, count)
+		asked, got := make(chan store.Ask, count), make([]chan *store.Batch, count)
 		for i := range count {
-			got[i] = make(chan *Batch, 1)
+			got[i] = make(chan *store.Batch, 1)
 			asked <- ask(i, got[i])
 		}
 		r.serve(<-asked, asked)
@@ -59,14 +61,14 @@ func TestManyAtOnce(t *testing.T) {
 			b := <-got[i]
 			r.answer(r.begin(ask(i, got[i]), x.floors.of))
 			alone := <-got[i]
-			if b.Err != nil || !slices.Equal(b.texts(), alone.texts()) || b.Missed != alone.Missed || b.More != alone.More || b.Upto != alone.Upto || b.Waiting != alone.Waiting {
+			if b.Err != nil || !slices.Equal(texts(b), texts(alone)) || b.Missed != alone.Missed || b.More != alone.More || b.Upto != alone.Upto || b.Waiting != alone.Waiting {
 				t.Fatalf("%s gets %+v with others, %+v alone", name(i), b, alone)
 			}
 		}
 	}
 	f(users)
 
-	s := &swept{by: map[string][]Message{}} // which no timer takes away
+	s := &swept{by: map[string][]store.Message{}} // which no timer takes away
 	r.sweep(nil, s)
 	x.reader.recent.Store(s)
 	for n := range 8 {

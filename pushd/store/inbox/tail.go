@@ -11,6 +11,8 @@ import (
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
 const (
@@ -155,7 +157,7 @@ func (t *tail) move(ctx context.Context, good func(server string) bool) error {
 		}
 		t.b.deleteConsumer(t.stream, c.name)
 	}
-	return ErrStore
+	return store.ErrUnavailable
 }
 
 func (t *tail) consume(ctx context.Context, c *consumer, from jetstream.Consumer) (err error) {

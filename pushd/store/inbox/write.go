@@ -12,24 +12,9 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
+
+	"github.com/pushfleet/pushfleet/pushd/store"
 )
-
-// Write is a message to be stored. All of it is copied.
-type Write struct {
-	Group  bool // To is one, not a user
-	To     []byte
-	ID     []byte // the same to the same receiver is stored once; empty: none
-	Until  int64  // see Message
-	Data   []byte
-	Ticket uint32 // comes back in Settled
-}
-
-// Outcome is what became of a Write. With an error nobody knows whether it is stored.
-type Outcome struct {
-	Seq       uint64
-	Duplicate bool // it was there already, at Seq
-	Err       error
-}
 
 // writer sends writes to the store and takes its answers. One goroutine may be held up
 // by the connection; publishers never are.
@@ -80,7 +65,7 @@ func (w *writer) waiting() int64 { return int64(len(w.queue) + cap(w.free) - len
 
 // Write begins to store a message; Settled tells how it went. It is false when as many
 // are on their way as may be: try again.
-func (b *Inbox) Write(m *Write) bool {
+func (b *Inbox) Write(m *store.Write) bool {
 	w := &b.writer
 	size := int64(len(m.Data))
 	if w.bytes.Load()+size > bytesMax {
@@ -120,7 +105,7 @@ func (w *writer) send(ctx context.Context) {
 		select {
 		case place = <-w.free:
 		case <-ctx.Done():
-			w.settle(f, Outcome{Err: ErrStore})
+			w.settle(f, store.Outcome{Err: store.ErrUnavailable})
 			return
 		}
 		f.number = w.next.Add(1)
@@ -134,18 +119,18 @@ func (w *writer) send(ctx context.Context) {
 		now := time.Now()
 		w.stuck.Store(now.UnixMilli())
 		if !w.b.ready.Load() || w.late(f, now) {
-			w.land(place, f.number, Outcome{Err: ErrStore})
+			w.land(place, f.number, store.Outcome{Err: store.ErrUnavailable})
 		} else if err := w.b.Conn.PublishMsg(&f.msg); errors.Is(err, nats.ErrMaxPayload) {
-			w.land(place, f.number, Outcome{Err: errTooLarge})
+			w.land(place, f.number, store.Outcome{Err: errTooLarge})
 		} else if err != nil {
-			w.land(place, f.number, Outcome{Err: ErrStore})
+			w.land(place, f.number, store.Outcome{Err: store.ErrUnavailable})
 		}
 		w.stuck.Store(0)
 	}
 }
 
 // errTooLarge refuses one message and says nothing about the store's health.
-var errTooLarge = fmt.Errorf("%w: the message exceeds max_payload of the NATS server", ErrStore)
+var errTooLarge = fmt.Errorf("%w: the message exceeds max_payload of the NATS server", store.ErrUnavailable)
 
 // readyPoll is how often a write looks for a store that is not there yet.
 const readyPoll = 5 * time.Millisecond
@@ -155,7 +140,7 @@ func (w *writer) late(f *flight, now time.Time) bool {
 }
 
 // land ends the flight in a place, if it is the one with that number.
-func (w *writer) land(place, number uint32, o Outcome) {
+func (w *writer) land(place, number uint32, o store.Outcome) {
 	w.mu.Lock()
 	if int(place) >= len(w.flying) || w.flying[place] == nil || w.flying[place].number != number {
 		w.mu.Unlock()
@@ -168,7 +153,7 @@ func (w *writer) land(place, number uint32, o Outcome) {
 	w.settle(f, o)
 }
 
-func (w *writer) settle(f *flight, o Outcome) {
+func (w *writer) settle(f *flight, o store.Outcome) {
 	w.bytes.Add(-int64(len(f.msg.Data)))
 	if o.Err != errTooLarge {
 		w.b.health.wrote(o.Err == nil)
@@ -193,14 +178,14 @@ func (w *writer) answered(m *nats.Msg) {
 }
 
 // readAnswer reads {"stream":"PUSH","seq":12,"duplicate":true}; all else is no yes.
-func readAnswer(b []byte) (o Outcome) {
+func readAnswer(b []byte) (o store.Outcome) {
 	_, rest, ok := bytes.Cut(b, []byte(`"seq":`))
 	end := bytes.IndexAny(rest, ",} ")
 	if ok && end > 0 && !bytes.Contains(b, []byte(`"error":`)) {
 		o.Seq, _ = strconv.ParseUint(string(rest[:end]), 10, 64)
 	}
 	if o.Seq == 0 {
-		return Outcome{Err: ErrStore}
+		return store.Outcome{Err: store.ErrUnavailable}
 	}
 	o.Duplicate = bytes.Contains(b, []byte(`"duplicate":`)) // left out if it is none
 	return o
@@ -221,7 +206,7 @@ func (w *writer) sweep(ctx context.Context) {
 			f := w.flying[place]
 			w.mu.Unlock()
 			if f != nil && (ctx.Err() != nil || w.late(f, now)) {
-				w.land(uint32(place), f.number, Outcome{Err: ErrStore})
+				w.land(uint32(place), f.number, store.Outcome{Err: store.ErrUnavailable})
 			}
 		}
 		if stuck := w.stuck.Load(); ctx.Err() != nil || stuck != 0 && now.Sub(time.UnixMilli(stuck)) > w.b.Knobs.Timeout.Get() {
@@ -235,7 +220,7 @@ func (w *writer) giveUp() {
 	for {
 		select {
 		case f := <-w.queue:
-			w.settle(f, Outcome{Err: ErrStore})
+			w.settle(f, store.Outcome{Err: store.ErrUnavailable})
 		default:
 			return
 		}

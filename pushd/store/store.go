@@ -1,0 +1,156 @@
+// Package store defines the message store in plain types. Package inbox implements it on
+// JetStream, and package storetest has an in-memory store and the suite that both must pass.
+//
+// A store gives all messages, to users and groups alike, one order. A position in that order is a
+// sequence number, and is valid on every node.
+package store
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+)
+
+// Store is a node's access to the message store. Its methods may be called from any goroutine.
+// Only those with a context wait.
+type Store interface {
+	Reader
+	Writer
+}
+
+// Reader is the part of a Store that connections use.
+type Reader interface {
+	// Read begins to answer a request. It is false if the store cannot take it now: try again.
+	Read(Ask) bool
+	// Ack records that a user has all messages up to a position. An acknowledgement may be lost.
+	Ack(user string, seq uint64)
+	// Last is the position up to which Events.Arrived has been given the messages for this node.
+	Last() uint64
+	// Began is the position after which Events.Arrived is given them.
+	Began() uint64
+	// Follows returns the groups that a connected user follows.
+	Follows(user string) (groups []string)
+	// FollowsKnown reports whether Follows is complete for a connected user.
+	FollowsKnown(user string) bool
+}
+
+// Writer is the part of a Store that publishers use.
+type Writer interface {
+	// Write begins to store a message, and Events.Settled reports the outcome. It is false if the
+	// store cannot take it now: try again.
+	Write(*Write) bool
+	// Follow adds a group to a user's follows or removes it, and returns all of them.
+	// The error is ErrFollows or ErrUnavailable.
+	Follow(ctx context.Context, user, group string, in bool) ([]string, error)
+	// Following returns the groups that any user follows.
+	Following(ctx context.Context, user string) ([]string, error)
+}
+
+// Events are the calls from a Store to its node.
+type Events struct {
+	// Settled reports the outcome of a Write. It must not wait.
+	Settled func(ticket uint32, o Outcome)
+	// Arrived is given each stored message that may have a receiver on this node, once and in
+	// order. It may wait, and may be nil.
+	Arrived func(*Message)
+	// Followed reports a change of a user's follows. It must not wait, and may be nil.
+	Followed func(FollowChange)
+}
+
+// ErrUnavailable is the error of a request that the store did not answer. A write may have
+// succeeded all the same.
+var ErrUnavailable = errors.New("the store of messages does not answer")
+
+// Message is a stored message. One that is passed to a function is valid until the function returns.
+type Message struct {
+	Group bool // To is a group, not a user
+	To    []byte
+	Seq   uint64 // position among all stored messages
+	Until int64  // ms since 1970 after which it is not sent; 0 means never
+	Data  []byte
+}
+
+// Write is a message to be stored. The store copies all of it.
+type Write struct {
+	Group  bool // To is a group, not a user
+	To     []byte
+	ID     []byte // if not empty, the store keeps only the first message with this ID and receiver
+	Until  int64  // see Message
+	Data   []byte
+	Ticket uint32 // comes back in Events.Settled
+}
+
+// Outcome is the result of a Write. With an error, the message may or may not be stored.
+type Outcome struct {
+	Seq       uint64
+	Duplicate bool // the message was stored already, at Seq
+	Err       error
+}
+
+// Ask requests the stored messages of a user or of groups.
+type Ask struct {
+	To    string
+	Group bool     // To is a group
+	All   []string // if not nil, read the messages to all these groups instead, in one order
+	Look  bool     // the messages are not to be delivered, and count as no delivery attempt
+	After uint64   // the client's position
+	First bool     // this is the first read from that position: the oldest messages over the byte limit are left out
+	// Floor is set if the client has no position. The read then starts after the acknowledgement
+	// of To, or after After if that is earlier and not 0.
+	Floor bool
+	// Came is Last at the time when a client without a position connected. The client gets the
+	// messages after it even if another client has acknowledged them.
+	Came uint64
+	Got  func(*Batch) // called once, from another goroutine
+}
+
+// Values of Ask.Came for a client that connected before the store was open. Positions are far larger.
+const (
+	CameOnce  = 1 // on an earlier connection: messages that others have acknowledged count as missed
+	CameFirst = 2 // on this connection: the client gets all that was stored since the node began
+)
+
+// Batch is the response to an Ask.
+type Batch struct {
+	From     uint64    // the position after which Messages begin
+	Messages []Message // oldest first; the receiver may keep them
+	Upto     uint64    // without More: no message up to this position is left to be read
+	Waiting  int64     // the number of messages after From
+	More     bool      // there may be messages after the last one
+	Missed   bool      // a message after From may have been deleted
+	Rewound  bool      // the store ends before Ask.After: it was lost or restored. Only From is set, to where to continue
+	Err      error
+}
+
+// FollowsMax limits the groups that a user follows.
+const FollowsMax = 256
+
+// ErrFollows is the error for one group too many.
+var ErrFollows = fmt.Errorf("a user follows at most %d groups: take some away first", FollowsMax)
+
+// FollowChange lists the groups that a user has begun and ceased to follow.
+type FollowChange struct {
+	User    string
+	In, Out []string
+	// Late is set if the node may have passed stored messages to In that were for the user.
+	Late bool
+	// AfterLogin is set if the user's connections were greeted before the node could look up In.
+	AfterLogin bool
+}
+
+// GroupsOf returns the name under which Ack and Ask keep a user's position in their groups.
+// No user has such a name.
+func GroupsOf(user string) string { return "\x00" + user }
+
+// IsGroupsOf reports whether GroupsOf has made a name.
+func IsGroupsOf(name string) bool { return strings.HasPrefix(name, "\x00") }
+
+// Hash is the FNV-1a hash of a name. It is part of the positions that clients hold.
+func Hash(name []byte) uint64 {
+	h := uint64(14695981039346656037)
+	for _, c := range name {
+		h = (h ^ uint64(c)) * 1099511628211
+	}
+	return h
+}
