@@ -40,6 +40,7 @@ func probeFlags(hist bool, more ...cli.Flag) []cli.Flag {
 		&cli.IntFlag{Name: "pid", Usage: "probe process `N`; --node ADDR instead: the node's"},
 		&cli.DurationFlag{Name: "duration", Aliases: []string{"d"}, Value: probeDuration, Usage: "watch for `TIME` (10s)"},
 		&cli.StringFlag{Name: "max-cpu", Value: "2%", Usage: "take at most `SHARE` of a processor: lock and --assist pause for it, others detach; 0 for no bound (2%)"},
+		&cli.BoolFlag{Name: "follow", Usage: "after a live upgrade of the node, probe its new process and print another report (default for tables only)"},
 	}
 	if hist {
 		flags = append(flags, &cli.BoolFlag{Name: "hist", Usage: "also show a histogram"})
@@ -60,6 +61,7 @@ type probing struct {
 	*app.Options
 	how          probe.Options
 	target       *probe.Target
+	find         func(pid int) (*probe.Target, error)
 	node         *pushdapi.Client // the process is this node's; nil if only its number was given
 	hist         bool
 	top          int
@@ -76,7 +78,7 @@ func newProbing(e *app.Env, c *cli.Context, find func(pid int) (*probe.Target, e
 	if err := app.WantArgs(c, 0, 0); err != nil {
 		return nil, err
 	}
-	p := &probing{Options: o, hist: c.Bool("hist"), top: c.Int("top"), pprof: c.String("pprof"), flame: c.String("flame")}
+	p := &probing{Options: o, find: find, hist: c.Bool("hist"), top: c.Int("top"), pprof: c.String("pprof"), flame: c.String("flame")}
 	p.how.Duration = c.Duration("duration")
 	if p.how.Duration <= 0 || p.how.Duration > probeDurationMax {
 		return nil, app.Usagef("--duration %s: want a time above zero, at most %s", p.how.Duration, probeDurationMax)

@@ -36,8 +36,7 @@ func probeCPUCommand(e *app.Env) *cli.Command {
 			if err != nil {
 				return err
 			}
-			defer p.target.Close()
-			return p.cpu(c, c.Int("hertz"))
+			return p.follow(c, func() error { return p.cpu(c, c.Int("hertz")) })
 		},
 	}
 }

@@ -31,8 +31,7 @@ func probeGCCommand(e *app.Env) *cli.Command {
 			if err != nil {
 				return err
 			}
-			defer p.target.Close()
-			return p.gc(c, c.Bool("assist"))
+			return p.follow(c, func() error { return p.gc(c, c.Bool("assist")) })
 		},
 	}
 }

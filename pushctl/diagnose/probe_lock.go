@@ -51,9 +51,10 @@ func probeLockCommand(e *app.Env) *cli.Command {
 			if err != nil {
 				return err
 			}
-			defer p.target.Close()
-			o.Options = p.how
-			return p.locks(c, o, lockSort(c.String("sort")))
+			return p.follow(c, func() error {
+				o.Options = p.how
+				return p.locks(c, o, lockSort(c.String("sort")))
+			})
 		},
 	}
 }

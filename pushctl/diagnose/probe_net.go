@@ -44,9 +44,10 @@ func probeNetCommand(e *app.Env) *cli.Command {
 			if err != nil {
 				return err
 			}
-			defer p.target.Close()
-			o.Options = p.how
-			return p.net(c, o)
+			return p.follow(c, func() error {
+				o.Options = p.how
+				return p.net(c, o)
+			})
 		},
 	}
 }

@@ -26,12 +26,13 @@ func probeSchedCommand(e *app.Env) *cli.Command {
 			if err != nil {
 				return err
 			}
-			defer p.target.Close()
-			r, err := probe.Sched(c.Context, p.target, p.how)
-			if err != nil {
-				return err
-			}
-			return p.Print(&app.View{Docs: []any{r}, Rows: app.Anys(r.Threads), Lines: func() []string { return schedLines(r, p.top, p.hist, p.Style) }})
+			return p.follow(c, func() error {
+				r, err := probe.Sched(c.Context, p.target, p.how)
+				if err != nil {
+					return err
+				}
+				return p.Print(&app.View{Docs: []any{r}, Rows: app.Anys(r.Threads), Lines: func() []string { return schedLines(r, p.top, p.hist, p.Style) }})
+			})
 		},
 	}
 }

@@ -2,8 +2,14 @@ package e2e
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
 	"strings"
+	"syscall"
 	"testing"
 )
 
@@ -66,5 +72,49 @@ func probeGC(t *testing.T, n *node) {
 	// A few cycles are a storm too where the node has a small part of a processor.
 	if len(r.Cycles) < 3 || marking < 0.2*r.Seconds || assists == 0 {
 		t.Error("that is no storm")
+	}
+}
+
+func TestProbeFollowsALiveUpgrade(t *testing.T) {
+	t.Parallel()
+	needRoot(t, "probes")
+	n := startNode(t, nodeOptions{})
+	profile := filepath.Join(t.TempDir(), "cpu.pprof")
+	cmd := exec.Command(filepath.Join(bin, "pushctl"), "probe", "cpu", "--node", n.admin, "--duration", "10m", "--max-cpu", "0", "--pprof", profile)
+	out := new(logged)
+	cmd.Stdout, cmd.Stderr = out, out
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	defer cmd.Process.Kill()
+	attached := func() bool {
+		fds, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", cmd.Process.Pid))
+		return slices.ContainsFunc(fds, func(fd string) bool {
+			link, _ := os.Readlink(fd)
+			return strings.Contains(link, "perf_event")
+		})
+	}
+	eventually(t, "the probe attaches", attached, out.text)
+
+	if _, errs, code := pushctl(t, "--node", n.admin, "--timeout", patience.String(), "upgrade"); code != 0 {
+		t.Fatalf("pushctl upgrade: exit %d: %s", code, errs)
+	}
+	v, err := n.API.Version(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	next := v.Place.PID
+	defer syscall.Kill(next, syscall.SIGKILL)
+	eventually(t, "the probe follows", func() bool {
+		return strings.Contains(out.text(), fmt.Sprintf("continues as process %d", next)) && attached()
+	}, out.text)
+
+	if err := errors.Join(cmd.Process.Signal(os.Interrupt), cmd.Wait()); err != nil {
+		t.Fatalf("%v\n%s", err, out.text())
+	}
+	for pid, file := range map[int]string{n.pid: profile, next: strings.Replace(profile, ".pprof", fmt.Sprintf(".%d.pprof", next), 1)} {
+		if _, err := os.Stat(file); err != nil || !strings.Contains(out.text(), fmt.Sprintf("pushd[%d]", pid)) {
+			t.Errorf("want a report and a profile for process %d: %v\n%s", pid, err, out.text())
+		}
 	}
 }
