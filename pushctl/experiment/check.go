@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
@@ -35,6 +36,9 @@ func (e *experiment) check(ctx context.Context) error {
 	if mute := e.production.state().mute; mute != nil {
 		e.note("production's recorder does not answer (%v): there is no telling whether its CPU or p99 rise, and no p99 in the verdict", mute)
 	}
+	if e.r.Unmirrored = unmirrored(e.production.state().last); e.r.Unmirrored != nil {
+		e.note("not mirrored and not counted: %s", strings.Join(e.r.Unmirrored, "; "))
+	}
 	if e.describe(); e.o.listens() {
 		return nil
 	}
@@ -54,6 +58,17 @@ func (e *experiment) check(ctx context.Context) error {
 		}
 	}
 	return e.knobs.begin()
+}
+
+// unmirrored lists what production delivers from its store without its tap seeing it.
+func unmirrored(production *pushdapi.Stats) (kinds []string) {
+	if production.Inbox == nil {
+		return nil
+	}
+	if len(production.Links) > 0 {
+		kinds = append(kinds, "stored messages that other nodes accepted")
+	}
+	return append(kinds, "stored messages from before the tee", "which groups users follow")
 }
 
 // alikeText says that there is nothing to be found out by a trial but noise:

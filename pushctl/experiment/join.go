@@ -71,6 +71,12 @@ func (e *experiment) join(ctx context.Context) error {
 		}
 		e.tell("join", 0, "", since, 0, e.o.Plan.Total())
 	}
+	for _, s := range e.shadows() {
+		c := s.Counts()
+		if err := c.AllRefused(); err != nil {
+			return &stop{reason: StopShadow, detail: shadowName(s) + ": " + err.Error()}
+		}
+	}
 	c := e.o.To.Counts()
 	switch {
 	case c.Open > 0 || c.Failed > 0:

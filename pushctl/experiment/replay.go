@@ -67,6 +67,9 @@ func Replay(ctx context.Context, o ReplayOptions) (*Replayed, error) {
 	default:
 		r.Ended, r.Detail = StopStream, err.Error()
 	}
+	if err := r.Driver.AllRefused(); err != nil && r.Ended == "" {
+		r.Ended, r.Detail = StopShadow, err.Error()
+	}
 	return r, nil
 }
 

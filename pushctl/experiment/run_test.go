@@ -295,6 +295,7 @@ func TestTornConnectionsAreNotWaitedFor(t *testing.T) {
 	f(drive.Counts{Open: 20, Torn: 20, Failed: 10}, 0, "")
 	f(drive.Counts{Open: 50, Torn: 20}, 20, "")
 	f(drive.Counts{Open: 30, Torn: 20}, 20, "gw-shadow:7401 (to) holds 30 of 50 mirrored connections, 0 refused and 20 torn")
+	f(drive.Counts{Failed: 50, FailedBy: map[string]int64{"status 401": 50}}, 0, "accepted none of 50 connections (status 401)")
 	f(drive.Counts{Torn: 50}, 0, "(to) holds 0 of 50 mirrored connections, 0 refused and 50 torn")
 }
 
@@ -468,4 +469,20 @@ func TestWithoutARecorder(t *testing.T) {
 			t.Errorf("stopped %+v, notes %q", r.Stopped, r.Notes)
 		}
 	})
+}
+
+func TestTeeNamesWhatItCannotMirror(t *testing.T) {
+	f := func(links []pushdapi.Link, want string) {
+		t.Helper()
+		synctest.Test(t, func(t *testing.T) {
+			p := newPair(t)
+			p.production.inbox, p.production.links = &pushdapi.Inbox{}, links
+			p.o.Mirror, p.o.Plan.AB = true, time.Second
+			if r := p.run(t.Context()); len(r.Notes) != 1 || !strings.Contains(r.Notes[0], want) || r.Unmirrored[0] != want {
+				t.Errorf("notes %q, unmirrored %q; want %q first", r.Notes, r.Unmirrored, want)
+			}
+		})
+	}
+	f(nil, "stored messages from before the tee")
+	f([]pushdapi.Link{{Node: "gw-2"}}, "stored messages that other nodes accepted")
 }

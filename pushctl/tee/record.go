@@ -47,6 +47,8 @@ type recorded struct {
 	Torn    uint64            `json:"torn"`
 	Ended   string            `json:"ended,omitempty"` // a word, "" when the time was over
 	Detail  string            `json:"detail,omitempty"`
+
+	Unmirrored []string `json:"unmirrored,omitempty"` // kinds of traffic that a tee does not see
 }
 
 func teeRecord(t *teeing) error {
@@ -88,7 +90,7 @@ func teeRecord(t *teeing) error {
 		return errors.Join(err, cerr)
 	}
 	out := &recorded{Path: path, Files: w.Files(), Bytes: w.Bytes(), Seconds: r.End.Sub(r.Begin).Seconds(),
-		Records: r.Driver.Read, Joined: r.Driver.Joined, Torn: r.Driver.Torn}
+		Records: r.Driver.Read, Joined: r.Driver.Joined, Torn: r.Driver.Torn, Unmirrored: r.Unmirrored}
 	if r.Stopped != nil {
 		out.Ended, out.Detail = r.Stopped.Reason, r.Stopped.Detail
 	}

@@ -21,7 +21,7 @@ func teeReplayCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "replay", Usage: "drive a shadow with a recording",
 		UsageText: "pushctl tee replay PATH --to ADDR [--speed 2x]",
-		Description: `As it was recorded, or faster or slower: with --speed 2x everything happens in half the time, and whoever read slowly reads twice as fast.
+		Description: `As it was recorded, or faster or slower: with --speed 2x everything happens in half the time, and whoever read slowly reads twice as fast. Message IDs get a suffix, so that a second replay is not dropped as duplicates.
 
 What is damaged is left out, its time does not count, and the rest is replayed. Exit status: 0 all of a whole recording was replayed, 1 it is damaged or the replay had to be stopped, 3 it breaks off: whoever recorded it was killed, or goes on.
 
@@ -60,7 +60,7 @@ func teeReplay(t *teeing) error {
 			return err
 		}
 	}
-	shadow, d, err := t.shadow("to", "clients", nil, drive.Options{Speed: speed})
+	shadow, d, err := t.shadow("to", "clients", nil, drive.Options{Speed: speed, FreshIDs: true})
 	if err != nil {
 		return err
 	}

@@ -4,12 +4,14 @@ package tee
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/pushfleet/pushfleet/internal/units"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/experiment"
 	"github.com/pushfleet/pushfleet/pushctl/experiment/drive"
 	tee "github.com/pushfleet/pushfleet/pushctl/experiment/report"
+	"github.com/pushfleet/pushfleet/pushctl/table"
 	"github.com/urfave/cli/v2"
 )
 
@@ -127,6 +129,12 @@ func teeStart(t *teeing) error {
 // mirrored says what a tee without a verdict came to.
 func mirrored(r *tee.Report) []string {
 	d := r.Driver
-	return []string{fmt.Sprintf("mirrored for %s: %s records replayed, %s left out; the shadow delivered %s messages",
-		teeTime(r.End.Sub(r.Begin)), units.Count(drive.Sum(d.Replayed)), units.Count(d.LeftOut()), units.Count(d.Frames))}
+	took, replayed := teeTime(r.End.Sub(r.Begin)), units.Count(drive.Sum(d.Replayed))
+	if len(r.Unmirrored) == 0 {
+		return []string{fmt.Sprintf("mirrored for %s: %s records replayed, %s left out; the shadow delivered %s messages",
+			took, replayed, units.Count(d.LeftOut()), units.Count(d.Frames))}
+	}
+	// A bare count would claim that nothing else is missing.
+	return append([]string{fmt.Sprintf("mirrored for %s: %s records replayed; the shadow delivered %s messages", took, replayed, units.Count(d.Frames))},
+		table.Wrap(fmt.Sprintf("left out: %s, and in unknown number: %s", units.Plural(d.LeftOut(), "record"), strings.Join(r.Unmirrored, "; ")), "  ", table.Columns)...)
 }

@@ -2,8 +2,10 @@ package drive
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
 	"net/netip"
+	"slices"
 	"sort"
 	"time"
 
@@ -32,9 +34,7 @@ func (d *Driver) check() error {
 		return fmt.Errorf("%s was not started with --shadow, so mirrored messages could reach real users, their stored messages and the back end; start a node with pushd --shadow and name that", s.Node)
 	}
 	d.between = bufferBytes(d.unsent(ctx), d.opts.Window)
-	if d.target = d.opts.Clients; !d.target.IsValid() {
-		d.target, err = clientAddr(s, d.opts.Shadow.Addr())
-	}
+	d.target, d.secure, err = clientAddr(s, d.opts.Shadow.Addr(), d.opts.Clients)
 	return err
 }
 
@@ -106,23 +106,38 @@ func (d *Driver) another(ctx context.Context, shadow *pushdapi.Stats) error {
 	return nil
 }
 
-// clientAddr is the first address of IPv4 at which the shadow listens for
-// clients. A wildcard is where its API is.
-func clientAddr(s *pushdapi.Stats, api string) (netip.AddrPort, error) {
+// clientAddr chooses the shadow's client listener and reports whether it speaks
+// TLS. It returns given if that is valid, and otherwise the first IPv4 listener
+// without a PROXY header, preferring one without TLS. A wildcard stands for the
+// host of the API.
+func clientAddr(s *pushdapi.Stats, api string, given netip.AddrPort) (addr netip.AddrPort, secure bool, err error) {
+	addr = given
 	for _, text := range s.Clients {
 		a, err := netip.ParseAddrPort(text)
-		if err != nil {
+		if err != nil || slices.Contains(s.ClientsProxy, text) {
 			continue
 		}
-		ip := a.Addr().Unmap()
+		ip, byTLS := a.Addr().Unmap(), slices.Contains(s.ClientsTLS, text)
+		if given.IsValid() {
+			if a.Port() == given.Port() && (ip.IsUnspecified() || ip == given.Addr()) {
+				return given, byTLS, nil
+			}
+			continue
+		}
 		if ip.IsUnspecified() {
 			ip = hostOf(api)
 		}
-		if ip.Is4() {
-			return netip.AddrPortFrom(ip, a.Port()), nil
+		if ip.Is4() && (!addr.IsValid() || secure && !byTLS) {
+			addr, secure = netip.AddrPortFrom(ip, a.Port()), byTLS
 		}
 	}
-	return netip.AddrPort{}, fmt.Errorf("%s does not tell an IPv4 address at which it takes clients (%v); give one, for example 127.0.0.1:7400", s.Node, s.Clients)
+	if given.IsValid() { // behind address translation
+		secure = len(s.Clients) > 0 && len(s.ClientsTLS) == len(s.Clients)
+	}
+	if !addr.IsValid() {
+		err = fmt.Errorf("%s reports no IPv4 address at which it takes clients without a PROXY header (%v); give one, for example 127.0.0.1:7400", s.Node, s.Clients)
+	}
+	return addr, secure, err
 }
 
 // hostOf is the IP address in the address of an API; a socket is on this host.
@@ -150,6 +165,10 @@ func (d *Driver) makeSwarm() (err error) {
 	o := swarm.Options{Target: d.target, Manual: true, Conns: d.opts.ConnsMax, Hooks: swarm.Hooks{
 		Open: d.opened, Closed: d.closed, Failed: d.failed,
 	}}
+	if d.secure {
+		// The certificate is not checked: it names production's host, not the shadow's address.
+		o.TLS = &tls.Config{InsecureSkipVerify: true}
+	}
 	if o.Conns <= 0 {
 		o.Conns = connsLeast + sort.Search(connsDefault-connsLeast, func(n int) bool {
 			o.Conns = connsLeast + n + 1

@@ -4,8 +4,12 @@
 package drive
 
 import (
+	"fmt"
 	"log/slog"
+	"maps"
 	"net/netip"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
@@ -16,13 +20,17 @@ import (
 type Options struct {
 	Shadow     *pushdapi.Client
 	Production *pushdapi.Client // whose traffic it is: refused if it is the shadow; nil: of files
-	Clients    netip.AddrPort   // the shadow's client listener, IPv4; zero: the first that it tells
+	Clients    netip.AddrPort   // the shadow's client listener, IPv4; zero: one that it reports
 	Amplify    int              // connections for each mirrored one; 0 is 1. Further ones have users u~2, u~3, …
 	Delay      time.Duration    // records are replayed so long after they happened, to put sources in order; 0 is 200 ms
 	Speed      float64          // of the clock, for files; 0 is 1
 	LateMax    time.Duration    // a record later than that is dropped (late); 0 is 2 s
 	ConnsMax   int              // connections held at most; 0 is 100,000, or fewer if this machine cannot hold so many
 	Window     int              // bytes that the kernel takes for a client that does not read; 0 is 16 KiB, see pace.go
+
+	// FreshIDs gives message IDs a suffix, so that the shadow does not drop them
+	// as duplicates of an earlier run. Duplicates within the run stay duplicates.
+	FreshIDs bool
 
 	// Token makes a JWT with the first user as its subject, the others as its
 	// logins, and the groups; nil: the shadow asks for none.
@@ -78,6 +86,15 @@ type Counts struct {
 
 	Tap teewire.Count `json:"-"` // the tap's books, as last heard
 	End teewire.End   `json:"-"`
+}
+
+// AllRefused returns an error if the shadow has refused connections and taken none.
+func (c *Counts) AllRefused() error {
+	if c.Failed == 0 || c.Open > 0 || c.Replayed[teewire.KindOpen.String()] > 0 {
+		return nil
+	}
+	return fmt.Errorf("the shadow accepted none of %d connections (%s): check --clients, and --secret-file if the shadow requires tokens",
+		c.Failed, strings.Join(slices.Sorted(maps.Keys(c.FailedBy)), "; "))
 }
 
 // Span is an interval of wall-clock time, of the replay.

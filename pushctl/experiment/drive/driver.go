@@ -2,6 +2,7 @@ package drive
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -36,6 +37,8 @@ type Driver struct {
 	// Static after construction.
 	opts     Options
 	target   netip.AddrPort
+	secure   bool   // target speaks TLS
+	idSuffix string // makes message IDs unique to this run; empty: they stay as they are
 	log      *slog.Logger
 	base     time.Time
 	recordsN int // bound of the queue
@@ -99,6 +102,9 @@ func New(o Options) (*Driver, error) {
 		queue: newQueue(), conns: map[uint64]*mirrored{}, users: map[string]bool{}, resting: resting{of: map[string]int32{}},
 		clock: clock{delay: o.Delay, speed: o.Speed}}
 	d.messages = newSender(d)
+	if o.FreshIDs {
+		d.idSuffix = "~" + rand.Text()[:5]
+	}
 	if err := d.check(); err != nil {
 		return nil, err
 	}

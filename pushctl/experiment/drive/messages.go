@@ -59,6 +59,7 @@ func newSender(d *Driver) *sender {
 // publish replays a message.
 func (d *Driver) publish(rec *record) {
 	p := rec.body.(*teewire.Publish)
+	p.ID = freshID(p.ID, d.idSuffix)
 	s := d.messages
 	switch {
 	case d.users[p.User]:

@@ -2,7 +2,9 @@ package drive
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"encoding/json"
+	"fmt"
 	"net/url"
 	"strconv"
 	"unicode/utf8"
@@ -32,6 +34,18 @@ func derive(user string, number int) string {
 		user = user[:n]
 	}
 	return user + suffix
+}
+
+// freshID appends a suffix to a message ID. An ID that would become too long is
+// replaced by its hash, because cutting it could make two IDs equal.
+func freshID(id, suffix string) string {
+	if id == "" {
+		return ""
+	}
+	if len(id)+len(suffix) > push.IDMax {
+		return fmt.Sprintf("%x%s", sha256.Sum256([]byte(id)), suffix)
+	}
+	return id + suffix
 }
 
 func deriveAll(users []string, number int) []string {

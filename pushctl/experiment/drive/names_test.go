@@ -111,3 +111,13 @@ func FuzzCommand(f *testing.F) {
 		}
 	})
 }
+
+func TestFreshID(t *testing.T) {
+	long := strings.Repeat("x", push.IDMax-1)
+	if a, b := freshID(long+"a", "~run"), freshID(long+"b", "~run"); a == b || len(a) > push.IDMax || a == freshID(long+"a", "~next") {
+		t.Errorf("long IDs became %q and %q", a, b)
+	}
+	if got := []string{freshID("", "~run"), freshID(long+"a", ""), freshID("m1", "~run")}; got[0] != "" || got[1] != long+"a" || got[2] != "m1~run" {
+		t.Errorf("got %q", got)
+	}
+}

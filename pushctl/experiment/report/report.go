@@ -42,6 +42,9 @@ type Report struct {
 	Beside *drive.Counts `json:"driver_control,omitempty"`
 	Cost   *Cost         `json:"cost,omitempty"`
 
+	// Unmirrored names the kinds of traffic that the tee neither mirrors nor counts.
+	Unmirrored []string `json:"unmirrored,omitempty"`
+
 	Stopped  *Stop    `json:"stopped,omitempty"` // nil when it ran to its end
 	Restored []Knob   `json:"restored,omitempty"`
 	Notes    []string `json:"notes,omitempty"`
