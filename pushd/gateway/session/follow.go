@@ -21,7 +21,8 @@ func (m *membership) follow(slot uint32, c *Conn, groups []string) (whole bool) 
 		return true
 	}
 	if b := m.mail.box(slot, toGroups); b != nil && first {
-		*b = mailbox{user: toGroups, next: b.next, unread: true, came: b.came, reading: b.reading, stale: b.reading}
+		b.Restart(b.Came)
+		*b = mailbox{Cursor: b.Cursor, user: toGroups, next: b.next}
 		m.mail.look(slot)
 	}
 	return first

@@ -73,7 +73,7 @@ func TestOneTriesForAll(t *testing.T) {
 	r.eventually("all have what is stored", func() bool {
 		r.table.mail.held.next = 0
 		for slot := uint32(1); slot < r.table.slots.High(); slot++ {
-			if b := &r.table.mail.boxes[r.table.mail.first[slot]]; b.behind() {
+			if b := &r.table.mail.boxes[r.table.mail.first[slot]]; b.Behind() {
 				return false
 			}
 		}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/cursor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
@@ -21,51 +22,32 @@ type Inbox interface {
 	Prepare(users, groups []string, ready func()) (waits bool)
 }
 
-// mailbox is how far a connection has come with the stored messages of one user, or of
-// all its groups, 112 bytes. While it is behind, new messages are only noted: what was missed is read from
-// the inbox first, and they after it.
+// mailbox is a connection's subscription to the stored messages of one user, or of all its groups.
+// It has 112 bytes. The cursor makes the decisions; the rest tracks the queue and the acknowledgements.
 type mailbox struct {
+	cursor.Cursor
 	user    uint64 // hash of the name; toGroups
-	at      uint64 // newest message that was offered, or that there was to offer; while it is not known, an upper bound or 0
 	sent    uint64 // up to where the client has all, as frames tell it
-	want    uint64 // newest one that is known of
-	came    uint64 // see store.Ask
 	marks   [4]uint64
 	seqs    [4]uint32 // of the frames in which marks were sent
 	pos     uint32    // position in the replay ring of what was sent last
 	next    uint32    // mailbox of the connection
 	waiting uint16    // messages in the queue
 	marked  uint8     // how many marks there are
-	known   bool      // at is: else it is what the user has acknowledged
-	unread  bool      // there may be something behind at
-	reading bool      // the inbox was asked
-	begun   bool      // the inbox has answered
 	unbound bool      // of groups: those that its users follow are to be joined once the node knows them
 	unacked bool      // the client's position counts as acknowledged once the store has confirmed it
-	earlier bool      // at is from an earlier run of a node that is alone; see checkEarlier
-	stale   bool      // the answer under way is to an outdated request
+	earlier bool      // At is from an earlier run of a node that is alone; see checkEarlier
 	held    bool      // it is to be asked when it answers others
 }
 
 // toGroups stands for the groups of a connection where else the hash of a user does.
 const toGroups = 0
 
-func (b *mailbox) behind() bool { return b.unread || b.want > b.at }
-
-// note has a message be read from the inbox, also if another client of the user has
-// acknowledged it by then.
-func (b *mailbox) note(seq uint64) {
-	b.want = max(b.want, seq)
-	if !b.known && (b.at == 0 || seq <= b.at) {
-		b.at = seq - 1
-	}
-}
-
 // settle brings sent up to date. A frame that is partly written must go on as it began,
 // hence not while there is one.
 func (b *mailbox) settle(c *Conn) {
-	if b.known && b.waiting == 0 && c.queue.HeadOff == 0 && c.queue.Sealed == 0 {
-		b.sent = b.at
+	if b.Known && b.waiting == 0 && c.queue.HeadOff == 0 && c.queue.Sealed == 0 {
+		b.sent = b.At
 	}
 }
 
@@ -157,7 +139,7 @@ func (m *mail) add(slot uint32, user uint64) *mailbox {
 	if !ok {
 		return nil
 	}
-	m.boxes[i] = mailbox{user: user, next: m.first[slot], unread: true, came: max(store.CameFirst, m.Shared.Inbox.Last())}
+	m.boxes[i] = mailbox{Cursor: cursor.New(max(store.CameFirst, m.Shared.Inbox.Last())), user: user, next: m.first[slot]}
 	m.first[slot] = i
 	return &m.boxes[i]
 }
@@ -190,8 +172,17 @@ func (m *mail) leave(slot uint32) {
 	delete(m.begun, slot)
 }
 
-// begin says that the client has all up to a position.
-func (b *mailbox) begin(at uint64) { b.at, b.sent, b.known = at, at, true }
+// resume continues after a position up to which the client has all messages.
+func (b *mailbox) resume(at uint64) {
+	b.Resume(at)
+	b.sent = at
+}
+
+// startLive starts at the node's own position.
+func (b *mailbox) startLive(last uint64) {
+	b.StartLive(last)
+	b.sent = last
+}
 
 // join begins to deliver what is stored for the groups of a connection: from now on.
 func (m *mail) join(slot uint32) *mailbox {
@@ -202,15 +193,14 @@ func (m *mail) join(slot uint32) *mailbox {
 	if b == nil {
 		if b = m.add(slot, toGroups); b != nil {
 			if last := m.Shared.Inbox.Last(); last != 0 {
-				b.begin(last)
-				b.unread = false
+				b.startLive(last)
 			} else { // the store has not been reached yet
 				m.look(slot)
 			}
 			m.changed(slot)
 		}
 	} else {
-		b.stale = b.reading // the request lacks the new group
+		b.Invalidate()
 	}
 	return b
 }
@@ -226,7 +216,7 @@ func (m *mail) drained(slot uint32) {
 		return
 	}
 	for i := m.first[slot]; i != 0; i = m.boxes[i].next {
-		if b := &m.boxes[i]; b.behind() && !b.reading && !b.held {
+		if b := &m.boxes[i]; b.NeedsFetch() && !b.held {
 			m.look(slot)
 			return
 		}
@@ -248,7 +238,7 @@ func (m *mail) read(e entry) (asked bool) {
 		return false
 	}
 	for i := m.first[e.slot]; i != 0; i = m.boxes[i].next {
-		if b := &m.boxes[i]; b.behind() && !b.reading && !b.held && m.queues.Room(&c.queue, 0) {
+		if b := &m.boxes[i]; b.NeedsFetch() && !b.held && m.queues.Room(&c.queue, 0) {
 			m.ask(e.slot, c, b)
 			asked = true
 		}
@@ -272,15 +262,16 @@ func (m *mail) ask(slot uint32, c *Conn, b *mailbox) {
 		}
 	}
 	h, user := m.handle(slot), b.user
-	q := store.Ask{After: b.at, Floor: !b.known, Came: b.came, First: !b.begun, Got: func(got *store.Batch) {
-		m.Loop.Call(func() { m.got(h, user, got) })
-	}}
+	q := b.Request()
+	q.Got = func(got *store.Batch) { m.Loop.Call(func() { m.got(h, user, got) }) }
 	if user != toGroups {
 		q.To = m.nameOf(slot, c, user)
 	} else if q.All = m.groupsOf(c); q.Floor {
 		q.To = store.GroupsOf(follower)
 	}
-	if b.reading = m.Shared.Inbox.Read(q); !b.reading {
+	if m.Shared.Inbox.Read(q) {
+		b.Sent()
+	} else {
 		m.refused(slot, b, m.Loop.TickEvery())
 	}
 }
@@ -317,53 +308,39 @@ func (m *mail) got(h push.Handle, user uint64, got *store.Batch) {
 		return
 	}
 	m.touched(slot)
-	b.reading = false
-	if got.Err != nil {
+	action := b.Fetched(got)
+	if action == cursor.Fail {
 		m.refused(slot, b, mailRetry)
 		return
 	}
-	m.held.away = false
-	if b.stale {
-		b.stale = false
+	switch m.held.away = false; action {
+	case cursor.Fetch:
 		m.look(slot)
-		return
-	}
-	if got.Rewound {
-		m.rewind(slot, c, got.From, b.at)
-		return
-	}
-	if b.begun = true; b.unacked {
-		m.acknowledge(slot, c, b)
-	}
-	if !b.known {
-		if b.at != 0 && b.at < got.From { // another client has acknowledged what this one has not had
-			m.look(slot)
-			return
+	case cursor.Rewind:
+		m.rewind(slot, c, got.From, b.At)
+	default:
+		if b.unacked {
+			m.acknowledge(slot, c, b)
 		}
-		b.known, b.at = true, got.From
+		if action == cursor.Gap {
+			m.missed(slot, c, b, got)
+		}
+		m.offerAll(slot, c, b, got)
 	}
-	b.unread = true
-	if got.Missed {
-		m.missed(slot, c, b, got)
-	}
-	before := b.at
+}
+
+// offerAll queues the messages of a batch that the connection lacks, as far as they fit.
+func (m *mail) offerAll(slot uint32, c *Conn, b *mailbox, got *store.Batch) {
+	from := b.At
 	for i := range got.Messages {
-		one := &got.Messages[i]
-		if one.Seq <= b.at {
-			continue
-		}
-		if !m.offer(slot, c, b, one) {
+		if one := &got.Messages[i]; !b.Has(one.Seq) && !m.offer(slot, c, b, one) {
 			return // the rest is read again when there is room
 		}
 	}
-	if b.unread = got.More; !got.More {
-		b.at = max(b.at, got.Upto)
-	}
-	switch {
-	case !b.behind():
-	case b.at == before: // what has come was not there yet
+	switch b.Finish(got, from) {
+	case cursor.Backoff:
 		m.later(slot, mailStale)
-	default:
+	case cursor.Fetch:
 		m.look(slot)
 	}
 }
@@ -371,12 +348,7 @@ func (m *mail) got(h push.Handle, user uint64, got *store.Batch) {
 // missed tells a client that something is not kept any more.
 func (m *mail) missed(slot uint32, c *Conn, b *mailbox, got *store.Batch) {
 	after := m.placeOf(slot, c)
-	switch {
-	case len(got.Messages) > 0:
-		b.at = max(b.at, got.Messages[0].Seq-1)
-	case !got.More:
-		b.at = max(b.at, got.Upto)
-	}
+	b.Skip(got)
 	pos := m.placeOf(slot, c)
 	m.out.control(slot, c, codecs[c.proto].Control(nil, wire.TypeGap, pos, wire.GapReplay(nil, after, pos)))
 }
@@ -406,7 +378,7 @@ func (m *mail) offer(slot uint32, c *Conn, b *mailbox, one *store.Message) bool 
 
 // put takes over a reference.
 func (m *mail) put(slot uint32, c *Conn, b *mailbox, msg slab.Ref, seq uint64, late bool) {
-	b.at = seq
+	b.Advance(seq)
 	if late {
 		m.queues.Skip(&c.queue, slot, msg, push.DropTTL)
 		m.markDirty(slot)
@@ -428,7 +400,7 @@ func (m *mail) arrived(it *reactor.Item) {
 	}
 	if it.Msg == 0 {
 		for i := m.first[slot]; i != 0; i = m.boxes[i].next {
-			m.boxes[i].note(seq)
+			m.boxes[i].Defer(seq)
 		}
 		m.look(slot)
 		return
@@ -457,7 +429,7 @@ func (m *mail) toMember(slot uint32, c *Conn, msg slab.Ref, seq uint64) {
 	case b == nil && msg == 0:
 		return
 	case msg == 0:
-		b.note(seq)
+		b.Defer(seq)
 		m.look(slot)
 		return
 	}
@@ -472,15 +444,15 @@ func (m *mail) toMember(slot uint32, c *Conn, msg slab.Ref, seq uint64) {
 // take offers a message that has just arrived, or has it be read later: after others, or
 // when there is room.
 func (m *mail) take(slot uint32, c *Conn, b *mailbox, msg slab.Ref, seq uint64) {
-	switch {
-	case b.known && seq <= b.at:
-		m.release(msg)
-	case b.behind() || b.reading || m.awaits(m.handle(slot)) || !m.queues.Room(&c.queue, int(m.Messages.Meta(msg).Len)):
-		b.note(seq)
+	blocked := m.awaits(m.handle(slot)) || !m.queues.Room(&c.queue, int(m.Messages.Meta(msg).Len))
+	switch b.Live(seq, blocked) {
+	case cursor.Deliver:
+		m.put(slot, c, b, msg, seq, false)
+	case cursor.Fetch:
 		m.release(msg)
 		m.look(slot)
 	default:
-		m.put(slot, c, b, msg, seq, false)
+		m.release(msg)
 	}
 }
 

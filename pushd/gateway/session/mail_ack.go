@@ -31,7 +31,7 @@ func (p *place) trim() {
 func (m *mail) place(slot uint32, c *Conn) (p place) {
 	if b := m.sole(slot, c); b != nil {
 		b.settle(c)
-		p = place{on: true, pos: b.pos, stored: b.sent, came: b.came, user: b.user}
+		p = place{on: true, pos: b.pos, stored: b.sent, came: b.Came, user: b.user}
 		g := m.box(slot, toGroups)
 		if p.inGroups = g != nil; p.inGroups {
 			g.settle(c)
@@ -81,7 +81,7 @@ func (m *mail) written(slot uint32, c *Conn, msg slab.Ref, seq, pos uint32) {
 		b.marked++ // else the last one moves on: an ack in between counts less
 	}
 	b.marks[b.marked-1], b.seqs[b.marked-1] = at.Seq, seq
-	if b.waiting == 0 && b.behind() {
+	if b.waiting == 0 && b.Behind() {
 		m.look(slot)
 	}
 }
@@ -123,10 +123,10 @@ func (m *mail) ackPos(slot uint32, c *Conn, pos string) error {
 		return fmt.Errorf("position %.40q belongs to another user; send the pos of a frame of this connection", pos)
 	}
 	if b != nil && p.Stored > 0 {
-		m.Shared.Inbox.Ack(m.nameOf(slot, c, b.user), min(p.Stored, b.at))
+		m.Shared.Inbox.Ack(m.nameOf(slot, c, b.user), min(p.Stored, b.At))
 	}
-	if g := m.box(slot, toGroups); b != nil && g != nil && g.known && p.Groups > 0 {
-		m.ackGroups(slot, c, min(p.Groups, g.at))
+	if g := m.box(slot, toGroups); b != nil && g != nil && g.Known && p.Groups > 0 {
+		m.ackGroups(slot, c, min(p.Groups, g.At))
 	}
 	return nil
 }

@@ -13,7 +13,7 @@ func (m *mail) handOver(slot uint32, to []handover.Mail) []handover.Mail {
 	}
 	for i := m.first[slot]; i != 0; i = m.boxes[i].next {
 		b := &m.boxes[i]
-		one := handover.Mail{User: b.user, At: b.at, Sent: b.sent, Pos: b.pos, Known: b.known, Unread: b.behind(), Came: b.came, Unbound: b.unbound}
+		one := handover.Mail{User: b.user, At: b.At, Sent: b.sent, Pos: b.pos, Known: b.Known, Unread: b.Behind(), Came: b.Came, Unbound: b.unbound}
 		for k := range b.marked {
 			one.Marks = append(one.Marks, handover.Mark{Seq: b.seqs[k], At: b.marks[k]})
 		}
@@ -33,7 +33,7 @@ func (m *mail) takeOver(slot uint32, c *Conn, from []handover.Mail) {
 		if b == nil {
 			return
 		}
-		b.at, b.sent, b.pos, b.known, b.unread, b.came = one.At, one.Sent, one.Pos, one.Known, one.Unread, one.Came
+		b.At, b.sent, b.pos, b.Known, b.Unread, b.Came = one.At, one.Sent, one.Pos, one.Known, one.Unread, one.Came
 		b.unbound = one.Unbound
 		for _, k := range one.Marks[:min(len(one.Marks), len(b.marks))] {
 			b.marks[b.marked], b.seqs[b.marked] = k.At, k.Seq
@@ -84,7 +84,7 @@ func (m *mail) goOn(slot uint32, c *Conn) {
 		}
 		b := m.add(slot, tag)
 		if b != nil {
-			b.came, b.pos, b.unbound = store.CameFirst, c.pos, tag == toGroups
+			b.Came, b.pos, b.unbound = store.CameFirst, c.pos, tag == toGroups
 			m.changed(slot)
 		}
 		return b

@@ -35,7 +35,7 @@ func (m *mail) resume(slot uint32, c *Conn, user, last string, groups, ack bool)
 		p.Came = store.CameOnce
 	}
 	for i := m.first[slot]; i != 0 && p.Came > 0; i = m.boxes[i].next {
-		m.boxes[i].came = p.Came
+		m.boxes[i].Came = p.Came
 	}
 	m.look(slot)
 	earlier := p.Epoch != m.Epoch && m.Shared.Inbox.Alone()
@@ -50,9 +50,8 @@ func (m *mail) resume(slot uint32, c *Conn, user, last string, groups, ack bool)
 	case len(m.followers(slot, c)) > 0 || p.Came > store.CameFirst:
 		return true // read from the user's acknowledgement, or from where the client first connected
 	}
-	if last := m.Shared.Inbox.Last(); last != 0 && !g.unbound && !g.known {
-		g.begin(last)
-		g.unread = false
+	if last := m.Shared.Inbox.Last(); last != 0 && !g.unbound && !g.Known {
+		g.startLive(last)
 	}
 	return !groups
 }
@@ -63,8 +62,8 @@ func (m *mail) resumeAt(slot uint32, c *Conn, b *mailbox, user string, seq uint6
 	if seq == 0 {
 		return
 	}
-	b.begin(seq)
-	b.unread, b.unacked, b.earlier = true, ack, earlier && seq > m.Shared.Inbox.Began()
+	b.resume(seq)
+	b.unacked, b.earlier = ack, earlier && seq > m.Shared.Inbox.Began()
 	if ack && !b.earlier && seq <= m.Shared.Inbox.Last() && m.Shared.Inbox.FollowsKnown(user) {
 		m.acknowledge(slot, c, b)
 	}
@@ -77,7 +76,7 @@ func (m *mail) checkEarlier(slot uint32, c *Conn, b *mailbox) bool {
 	switch began := m.Shared.Inbox.Began(); {
 	case began == 0:
 		m.refused(slot, b, m.Loop.TickEvery())
-	case b.at > began:
+	case b.At > began:
 		m.rewind(slot, c, began, began+1)
 	default:
 		b.earlier = false
@@ -89,9 +88,9 @@ func (m *mail) checkEarlier(slot uint32, c *Conn, b *mailbox) bool {
 // acknowledge records that the user has all messages up to where the mailbox started.
 func (m *mail) acknowledge(slot uint32, c *Conn, b *mailbox) {
 	if b.unacked = false; b.user == toGroups {
-		m.ackGroups(slot, c, b.at)
+		m.ackGroups(slot, c, b.At)
 	} else {
-		m.Shared.Inbox.Ack(m.nameOf(slot, c, b.user), b.at)
+		m.Shared.Inbox.Ack(m.nameOf(slot, c, b.user), b.At)
 	}
 }
 
@@ -106,7 +105,8 @@ func (m *mail) awaitFollows(slot uint32, user string) {
 		b = m.add(slot, toGroups)
 	}
 	if b != nil {
-		b.unbound, b.unread, b.stale = true, true, b.reading
+		b.unbound, b.Unread = true, true
+		b.Invalidate()
 		m.look(slot)
 	}
 }
@@ -114,7 +114,7 @@ func (m *mail) awaitFollows(slot uint32, user string) {
 // prepareGroups settles the groups and the start of a read. If the start is not known, it is
 // the acknowledgement of follower. ok is false if there is nothing to read yet.
 func (m *mail) prepareGroups(slot uint32, c *Conn, b *mailbox) (follower string, ok bool) {
-	if !b.unbound && b.known {
+	if !b.unbound && b.Known {
 		return "", true
 	}
 	// The empty name stands in on a connection without users, which must also wait for the store.
@@ -133,20 +133,20 @@ func (m *mail) prepareGroups(slot uint32, c *Conn, b *mailbox) (follower string,
 		m.remove(slot, toGroups)
 		return "", false
 	}
-	if b.known {
+	if b.Known {
 		return "", true
 	}
 	if followers := m.followers(slot, c); len(followers) > 0 {
 		return followers[0], true
 	}
-	from := b.came
+	from := b.Came
 	if from <= store.CameFirst {
 		from = m.Shared.Inbox.Began()
 	}
-	if b.at != 0 {
-		from = min(from, b.at)
+	if b.At != 0 {
+		from = min(from, b.At)
 	}
-	b.begin(from)
+	b.resume(from)
 	return "", true
 }
 
@@ -160,9 +160,8 @@ func (t *Table) RewindMail(to uint64) {
 func (m *mail) rewind(slot uint32, c *Conn, to, lost uint64) {
 	after, moved := m.placeOf(slot, c), false
 	for i := m.first[slot]; i != 0; i = m.boxes[i].next {
-		if b := &m.boxes[i]; b.at >= lost {
-			*b = mailbox{user: b.user, next: b.next, pos: b.pos, waiting: b.waiting, came: to, unread: true,
-				reading: b.reading, stale: b.reading, held: b.held, unbound: b.unbound}
+		if b := &m.boxes[i]; b.Rewind(to, lost) {
+			*b = mailbox{Cursor: b.Cursor, user: b.user, next: b.next, pos: b.pos, waiting: b.waiting, held: b.held, unbound: b.unbound}
 			moved = true
 		}
 	}

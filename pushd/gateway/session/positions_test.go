@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"sync"
 	"testing"
+	"unsafe"
 
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
@@ -73,6 +74,12 @@ func lateRig(t *testing.T, open bool) (*rig, *lateInbox) {
 
 func positionOf(user string, seq uint64) string {
 	return string(wire.Pos{Epoch: "test1", Stored: seq, Groups: seq, Owner: wire.OwnerOf(store.Hash([]byte(user)))}.Append(nil))
+}
+
+func TestMailboxSize(t *testing.T) {
+	if size := unsafe.Sizeof(mailbox{}); size != 112 {
+		t.Errorf("a mailbox has %d bytes, want 112", size)
+	}
 }
 
 func TestPositionSurvivesUntilTheStoreIsOpen(t *testing.T) {
