@@ -149,6 +149,14 @@ func (s *storedCheck) troubles(n *node) map[string]func() {
 			s.storeForAll(s.groups)
 			cables(s.fleet.lan.Join)
 		},
+		"a store node crashes": func() {
+			resume(time.Millisecond)
+			s.greeted(s.phones)
+			s.storeForAll(s.groups)
+			s.fleet.nodes[0].proc.Kill()
+			resume(200 * time.Millisecond)
+			s.fleet.nodes[0].run()
+		},
 		"the node is upgraded": func() {
 			resume(600 * time.Millisecond)
 			n.upgrade()
