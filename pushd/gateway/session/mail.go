@@ -11,6 +11,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 	"github.com/pushfleet/pushfleet/pushd/store"
+	"github.com/pushfleet/pushfleet/pushd/store/inbox"
 )
 
 // Inbox is the node's store, which may be away. Its methods must not wait.
@@ -66,6 +67,7 @@ type mail struct {
 	held    held
 	begun   map[uint32]wire.Pos // by slot, of a frame that is partly written: a bind or login must not change the rest
 
+	receivers   *inbox.Receivers // Shared.Receivers once the loop reports to it; see track
 	preparing   map[push.Handle]*preparation
 	registering map[push.Handle]int // see register
 }
@@ -135,6 +137,11 @@ func (m *mail) login(slot uint32, user string) *mailbox {
 // add makes a mailbox; nil if there is no room. Then the user gets what is stored at its
 // next login.
 func (m *mail) add(slot uint32, user uint64) *mailbox {
+	m.track()
+	return m.allocate(slot, user)
+}
+
+func (m *mail) allocate(slot uint32, user uint64) *mailbox {
 	i, ok := m.free.Take()
 	if !ok {
 		return nil

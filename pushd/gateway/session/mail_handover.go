@@ -29,7 +29,7 @@ func (m *mail) takeOver(slot uint32, c *Conn, from []handover.Mail) {
 		return
 	}
 	for _, one := range slices.Backward(from) {
-		b := m.add(slot, one.User)
+		b := m.allocate(slot, one.User) // goOn calls track, when the table is complete
 		if b == nil {
 			return
 		}
@@ -73,6 +73,9 @@ func (t *Table) eachOpen(slot uint32, f func(uint32, *Conn)) {
 func (m *mail) goOn(slot uint32, c *Conn) {
 	if m.first == nil || c.state != StateOpen {
 		return
+	}
+	if m.first[slot] != 0 {
+		m.track()
 	}
 	m.look(slot)
 	if !m.Shared.Inbox.Keeps() {

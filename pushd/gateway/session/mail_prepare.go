@@ -10,6 +10,33 @@ import (
 // store. This file holds a client back until that is done: a client that is told that it has
 // joined gets every message that is stored afterwards.
 
+// track begins to report the loop's users and groups to the Receivers of a gateway. That waits for
+// the first mailbox, so that a node without a store keeps no second table of names.
+func (m *mail) track() {
+	if m.receivers == m.Receivers {
+		return
+	}
+	m.receivers = m.Receivers
+	for slot := uint32(1); slot < m.slots.High(); slot++ {
+		if c := &m.conns[slot]; c.state != StateFree {
+			m.eachName(slot, c, m.receivers.Add)
+		}
+	}
+}
+
+// eachName calls do with the users and groups of a connection, if the loop tracks them.
+func (m *mail) eachName(slot uint32, c *Conn, do func(group bool, name string)) {
+	if m.receivers == nil {
+		return
+	}
+	for _, user := range m.Router.Users(m.handle(slot), c.users) {
+		do(false, user)
+	}
+	for _, group := range m.members.groupNames(c) {
+		do(true, group)
+	}
+}
+
 // preparation is an authenticated request that waits for Inbox.Prepare.
 type preparation struct {
 	id    auth.Identity

@@ -1,11 +1,13 @@
 package session
 
 import (
+	"fmt"
 	"slices"
 	"sync"
 	"testing"
 
 	"github.com/pushfleet/pushfleet/pushd/store"
+	"github.com/pushfleet/pushfleet/pushd/store/inbox"
 )
 
 // gatewayInbox knows a name only after the test has confirmed it. Every user follows one group.
@@ -84,6 +86,30 @@ func TestOKWaitsForTheStore(t *testing.T) {
 		confirm()
 		c.expectType("ok")
 	}
+}
+
+func TestReceiversAreTrackedOnlyWithAStore(t *testing.T) {
+	in, receivers := &lateInbox{acks: map[string]uint64{}}, inbox.NewReceivers()
+	r := startRigWith(t, false, func(s *Shared) { s.Inbox, s.Receivers = in, receivers })
+	expect := func(want int) {
+		t.Helper()
+		r.eventually(fmt.Sprint(want, " names"), func() bool { return receivers.Len() == want })
+	}
+	early := r.ws("user=u&group=g")
+	expect(0)
+	r.do(func() {
+		in.mu.Lock()
+		in.open = true
+		in.mu.Unlock()
+		r.table.MailCame()
+	})
+	expect(3) // with the group that all users follow
+	late := r.ws("user=v&group=g")
+	expect(4)
+	early.conn.Close()
+	expect(3)
+	late.conn.Close()
+	expect(0)
 }
 
 func TestFollowsThatComeAfterTheHelloAreAGap(t *testing.T) {

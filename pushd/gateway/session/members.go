@@ -42,7 +42,7 @@ func (m *membership) login(slot uint32, c *Conn, user string, resume *router.Res
 		c.users = head
 		m.changed(slot)
 		waits := m.mail.register(slot, user, false)
-		m.Receivers.Add(false, user)
+		m.mail.receivers.Add(false, user)
 		m.mail.login(slot, user)
 		if !waits || !further { // a further user gets only new messages
 			m.mail.awaitFollows(slot, user)
@@ -92,7 +92,7 @@ func (m *membership) bind(slot uint32, c *Conn, group string, origin router.Orig
 		return err
 	}
 	c.groups = head
-	m.Receivers.Add(true, group)
+	m.mail.receivers.Add(true, group)
 	m.mail.join(slot)
 	m.mail.register(slot, group, true)
 	m.attend(m.Router.Presence.Enter, c, []string{group}, m.users(slot, c))
@@ -108,7 +108,7 @@ func (m *membership) unbind(slot uint32, c *Conn, group string) error {
 			c.groups = head
 			m.changed(slot)
 			m.Router.GroupLeave(idx, m.Loop.Index)
-			m.Receivers.Remove(true, group)
+			m.mail.receivers.Remove(true, group)
 			m.attend(m.Router.Presence.Exit, c, []string{group}, m.users(slot, c))
 			return nil
 		}
@@ -122,7 +122,7 @@ func (m *membership) logout(slot uint32, c *Conn, user string) error {
 		return fmt.Errorf("user %q is not logged in on this connection", user)
 	}
 	c.users = head
-	m.Receivers.Remove(false, user)
+	m.mail.receivers.Remove(false, user)
 	m.mail.logout(slot, user)
 	m.changed(slot)
 	m.attend(m.Router.Presence.Exit, c, nil, []string{user})
@@ -158,14 +158,7 @@ func (m *membership) groupNames(c *Conn) (names []string) {
 // leave takes the connection out of the register and all groups.
 func (m *membership) leave(slot uint32, c *Conn) {
 	m.attend(m.Router.Presence.Exit, c, nil, m.users(slot, c))
-	if m.Receivers != nil {
-		for _, user := range m.Router.Users(m.handle(slot), c.users) {
-			m.Receivers.Remove(false, user)
-		}
-		for _, group := range m.groupNames(c) {
-			m.Receivers.Remove(true, group)
-		}
-	}
+	m.mail.eachName(slot, c, m.mail.receivers.Remove)
 	m.Router.Drop(m.handle(slot), c.users)
 	c.users = 0
 	m.mail.leave(slot)

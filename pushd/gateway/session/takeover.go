@@ -247,7 +247,6 @@ func (t *Table) takeOverMember(slot uint32, c *Conn, d *handover.Conn) (err erro
 		if c.users, err = t.Router.Resume(u, t.handle(slot), c.users); err != nil {
 			return err
 		}
-		t.Receivers.Add(false, u)
 	}
 	for i, g := range d.Groups {
 		idx, err := t.Router.GroupJoin(g, t.Loop.Index)
@@ -257,7 +256,6 @@ func (t *Table) takeOverMember(slot uint32, c *Conn, d *handover.Conn) (err erro
 		if c.groups, _, err = t.members.groups.Add(idx, slot, c.groups); err != nil {
 			return fmt.Errorf("group %q: %w", g, err)
 		}
-		t.Receivers.Add(true, g)
 		if i < len(d.Origins) {
 			t.members.groups.SetOrigin(idx, c.groups, router.Origin(d.Origins[i]))
 		}

@@ -52,7 +52,7 @@ func newFollowCache(b *Inbox) *followCache {
 
 func (c *followCache) start(ctx context.Context) {
 	c.mu.Lock()
-	c.stopped, c.scan, c.b.Receivers.cache = ctx.Done(), c.names.Len() > 0, c
+	c.stopped, c.scan, c.b.Receivers.cache = ctx.Done(), c.b.Receivers.Len() > 0, c
 	c.mu.Unlock()
 	for range fetchers {
 		c.b.tasks.Go(func() { c.fetch(ctx) })

@@ -23,6 +23,9 @@ type Receivers struct {
 // NewReceivers returns an empty set.
 func NewReceivers() *Receivers { return &Receivers{names: forward.NewNames()} }
 
+// Len returns the number of users and groups.
+func (r *Receivers) Len() int { return r.names.Len() }
+
 // Add counts a connection of a user or a member of a group. On nil Receivers it does nothing.
 func (r *Receivers) Add(group bool, name string) {
 	if r == nil {
