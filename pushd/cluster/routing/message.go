@@ -1,0 +1,149 @@
+package routing
+
+import (
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
+)
+
+// Message is a message to one user, one group or everyone.
+type Message struct {
+	To   partition.Name
+	ID   uint64 // hash of the target and the publisher's ID; 0 if there is none
+	Body []byte // opaque here
+
+	number   uint64 // counts the messages of the entry node
+	rerouted bool   // an earlier message of the partition may still be under way through another owner
+}
+
+// Result says what became of a message. The results of several gateways are combined with OR, and 0
+// means that no gateway has a receiver.
+type Result uint8
+
+// The bits of a Result.
+const (
+	Routed      Result = 1 << iota // a gateway has a connection; Counts has the details
+	Kept                           // a gateway holds the message in a replay buffer
+	Unreachable                    // a gateway that has or may have a receiver did not respond
+	Unknown                        // a gateway could not track the message
+	Duplicate                      // the owner has seen the ID before
+)
+
+// Counts is the number of connections by outcome, for a batch of messages. push.DropNone counts
+// deliveries.
+type Counts [push.DropReasonCount]uint64
+
+// Batch is the content of a publish or deliver record.
+type Batch struct {
+	Serial   uint64 // of the request
+	Patient  bool   // no publisher waits for the answer, so it may travel with a later frame
+	Messages []Message
+
+	origin uint64 // the process that accepted the messages
+}
+
+const (
+	flagID = 1 << iota
+	flagRerouted
+)
+
+func (b *Batch) record(kind byte) []byte {
+	size := 32
+	for i := range b.Messages {
+		size += 32 + len(b.Messages[i].Body)
+	}
+	w := append(make(writer, 0, size), kind)
+	w.uint(b.Serial)
+	w.bool(b.Patient)
+	w.uint(b.origin)
+	for i := range b.Messages {
+		m, flags := &b.Messages[i], uint64(0)
+		if m.ID != 0 && kind == kindPublish {
+			flags |= flagID
+		}
+		if m.rerouted {
+			flags |= flagRerouted
+		}
+		w.uint(flags)
+		w.uint(m.number)
+		if w.hash(uint64(m.To)); flags&flagID != 0 {
+			w.hash(m.ID)
+		}
+		w.bytes(m.Body)
+	}
+	return w
+}
+
+func readBatch(r *reader) Batch {
+	b := Batch{Serial: r.uint(), Patient: r.bool(), origin: r.uint()}
+	for r.more() {
+		flags := r.uint()
+		m := Message{number: r.uint(), To: r.name(), rerouted: flags&flagRerouted != 0}
+		if flags&flagID != 0 {
+			m.ID = r.hash()
+		}
+		m.Body = r.bytes()
+		b.Messages = append(b.Messages, m)
+	}
+	return b
+}
+
+// ReadDelivery returns the messages that a record asks a gateway to deliver, if it is such a record.
+func ReadDelivery(record []byte) (Batch, bool) {
+	if record[0] != kindDeliver {
+		return Batch{}, false
+	}
+	return readBatch(&reader{b: record[1:]}), true
+}
+
+// Answer is the response to a request.
+type Answer struct {
+	Serial  uint64
+	Results []Result // by message
+	Counts  Counts
+
+	payloads [][]byte // replay buffers
+}
+
+// Record encodes the answer.
+func (a *Answer) Record() []byte {
+	w := append(make(writer, 0, 24+len(a.Results)), kindAnswer)
+	w.uint(a.Serial)
+	w.uint(uint64(len(a.Results)))
+	for _, result := range a.Results {
+		w.uint(uint64(result))
+	}
+	for reason, n := range a.Counts {
+		if n > 0 {
+			w.uint(n)
+			w.uint(uint64(reason))
+		}
+	}
+	w.uint(0)
+	for _, p := range a.payloads {
+		w.bytes(p)
+	}
+	return w
+}
+
+func readAnswer(r *reader) *Answer {
+	a := &Answer{Serial: r.uint()}
+	a.Results = make([]Result, r.count())
+	for i := range a.Results {
+		a.Results[i] = Result(r.uint())
+	}
+	for n := r.uint(); n > 0; n = r.uint() {
+		a.Counts[min(r.uint(), uint64(len(a.Counts)-1))] += n
+	}
+	for r.more() {
+		a.payloads = append(a.payloads, r.bytes())
+	}
+	return a
+}
+
+// result returns the result of the i-th message. A nil answer is that of a failed request.
+func (a *Answer) result(i int) Result {
+	if a == nil || i >= len(a.Results) {
+		return Unreachable
+	}
+	return a.Results[i]
+}

@@ -1,0 +1,399 @@
+package routing
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
+)
+
+// traffic has clients connect and publishers send for some time.
+func (w *world) traffic(d time.Duration, names, perStep int) {
+	for end := w.now + d; w.now < end; w.run(20 * time.Millisecond) {
+		for range perStep {
+			n, name := w.anyNode(), user(w.rand.IntN(names))
+			switch w.rand.IntN(10) {
+			case 0:
+				name = channel(w.rand.IntN(1 + names/20))
+			case 1:
+				n = w.nodes[0] // a busy publisher, whose messages can overtake each other
+			}
+			if w.rand.IntN(20) == 0 {
+				n.connect(name)
+			} else {
+				n.send(name, 0)
+			}
+		}
+	}
+}
+
+// fault injects a failure or a change, and returns its end.
+func (w *world) fault(kind int) (end func()) {
+	n, other := w.anyNode(), w.anyNode()
+	switch kind {
+	case 0: // a crash, which the keepers notice later
+		n.dead = true
+		return func() { w.remove(n); w.add(); w.announce(20 * time.Millisecond) }
+	case 1:
+		n.stalled = true
+		return n.resume
+	case 2:
+		n.isolated = true
+		return func() { n.isolated = false }
+	case 3:
+		w.cut(n, other, true)
+		w.cut(w.nodes[0], other, true)
+		n.latency = 700 * time.Millisecond
+		return func() { clear(w.cuts); n.latency = time.Millisecond }
+	case 4:
+		n.latency = 500 * time.Millisecond
+		return func() { n.latency = time.Millisecond }
+	case 5: // the node stands still for longer than its lease
+		n.stalled = true
+		w.after(4*time.Second, func() { w.remove(n) })
+		return func() { n.resume(); w.nodes = append(w.nodes, n); w.announce(20 * time.Millisecond) }
+	}
+	n.do(func() { n.SetOwning(false) })
+	return func() { n.do(func() { n.SetOwning(true) }) }
+}
+
+const faultKinds = 7
+
+func TestFaults(t *testing.T) {
+	seeds := uint64(16)
+	if testing.Short() {
+		seeds = 2
+	}
+	for seed := range seeds {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			w := newWorld(t, seed, 3+int(seed%8))
+			for range 8 {
+				w.traffic(time.Second, 200, 10)
+				end := w.fault(w.rand.IntN(faultKinds))
+				w.traffic(time.Duration(4100+w.rand.IntN(3000))*time.Millisecond, 200, 10)
+				end()
+			}
+			w.run(10 * time.Second)
+			if w.check() < 1000 {
+				t.Error("too few deliveries")
+			}
+			w.checkAtRest()
+		})
+	}
+}
+
+// checkAtRest requires that the nodes agree on the owners again, and share the partitions evenly.
+func (w *world) checkAtRest() {
+	w.t.Helper()
+	total, mean := 0, float64(partition.Count)/float64(len(w.nodes))
+	for _, n := range w.nodes {
+		s := n.Stats()
+		if total += s.Owned; s.Moving+s.Flooded+s.Standby+len(n.open)+n.serving > 0 || float64(s.Owned) < 0.85*mean || float64(s.Owned) > 1.15*mean {
+			w.t.Errorf("%s: %+v with %d open requests; the mean is %.1f partitions", n.name, s, len(n.open), mean)
+		}
+	}
+	if total != partition.Count {
+		w.t.Errorf("the nodes own %d partitions", total)
+	}
+}
+
+func TestThousandNodes(t *testing.T) {
+	size := 1000
+	if testing.Short() {
+		size = 30
+	}
+	w := newWorld(t, 1, size)
+	for i := range 5 * size {
+		w.anyNode().connect(user(i))
+	}
+	var ends []func()
+	for kind := range faultKinds { // all at once
+		ends = append(ends, w.fault(kind))
+	}
+	w.traffic(6*time.Second, 5*size, size/10)
+	for _, end := range ends {
+		end()
+	}
+	w.traffic(2*time.Second, 5*size, size/10)
+	w.run(8 * time.Second)
+	t.Logf("%d messages, %d deliveries, %d records", len(w.sent), w.check(), w.records)
+	w.checkAtRest()
+}
+
+func TestPlannedMovesCostNoGap(t *testing.T) {
+	for seed := range uint64(5) {
+		w := newWorld(t, seed, 4)
+		for _, n := range w.nodes {
+			n.latency = time.Duration(1+w.rand.IntN(60)) * time.Millisecond
+		}
+		for range 4 {
+			w.traffic(time.Second, 100, 20)
+			n := w.anyNode()
+			n.do(func() { n.SetOwning(false) })
+			if w.traffic(time.Second, 100, 20); !n.Released() || n.Stats().Owned > 0 {
+				t.Errorf("%s still has work as an owner: %+v", n.name, n.Stats())
+			}
+			n.do(func() { n.SetOwning(true) })
+			joined := w.add()
+			w.nodes = w.nodes[:len(w.nodes)-1] // it takes no traffic until it has met the others
+			all := append(slices.Clone(w.nodes), joined)
+			for _, n := range all {
+				n.learn(all)
+			}
+			w.traffic(time.Second, 100, 20)
+			w.nodes = all
+		}
+		w.run(time.Second)
+		w.check()
+		for _, n := range w.nodes {
+			if n.gaps > 0 {
+				t.Errorf("seed %d: %d gaps on %s", seed, n.gaps, n.name)
+			}
+		}
+		if i := slices.IndexFunc(w.sent, func(m *sentMessage) bool { return m.result&Unreachable != 0 }); i >= 0 {
+			t.Errorf("seed %d: message %d is unreachable", seed, i)
+		}
+	}
+}
+
+func TestRecordsDoNotGrowWithTheFleet(t *testing.T) {
+	for _, size := range []int{6, 100} {
+		w := newWorld(t, 1, size)
+		entry, owner, gateway, other := w.nodes[0], w.nodes[1], w.nodes[2], w.nodes[3]
+		name := ownedBy(owner)
+		f := func(what string, want int, do func()) {
+			t.Helper()
+			before := w.records
+			do()
+			if w.run(time.Second); w.records-before != want {
+				t.Errorf("%s with %d nodes takes %d records, want %d", what, size, w.records-before, want)
+			}
+		}
+		f("nothing", 0, func() {})
+		f("a message to an absent user", 2, func() { entry.send(name, 0) })
+		f("a login", 2, func() { gateway.connect(name) })
+		f("a message", 4, func() { entry.send(name, 0) })
+		var buffers string
+		f("a resume on another node", 7, func() {
+			other.connect(name)
+			other.do(func() {
+				other.Recall(&Recall{User: name, Epoch: gateway.self.Epoch, Cut: func() {}, Done: func(b [][]byte, exact bool) { buffers = fmt.Sprintf("%s %t", b, exact) }})
+			})
+		})
+		if want := "[" + gateway.name + "] true"; buffers != want {
+			t.Errorf("recalled %s, want %s", buffers, want)
+		}
+	}
+}
+
+// The keepers take no part in this.
+func TestFailedNodeAffectsOnlyItsNames(t *testing.T) {
+	w := newWorld(t, 1, 10)
+	entry, owner, gateway, failed := w.nodes[0], w.nodes[1], w.nodes[2], w.nodes[6]
+	other, own := gateway.connect(ownedBy(owner)), gateway.connect(ownedBy(failed))
+	w.run(time.Second)
+	failed.dead = true
+	for range 20 {
+		m := entry.send(other.name, 0)
+		if w.run(TickEvery); m.result != Routed || m.answerAt-m.at > 5*time.Millisecond {
+			t.Fatalf("a message for another owner: %+v", m)
+		}
+	}
+	entry.send(own.name, 0)
+	if w.run(5 * time.Millisecond); len(own.got) != 1 || gateway.gaps > 0 {
+		t.Errorf("5 s after the crash: %d messages, %d gaps", len(own.got), gateway.gaps)
+	}
+}
+
+func TestDuplicatesAreDroppedFleetWide(t *testing.T) {
+	w := newWorld(t, 1, 4)
+	owner, name := w.nodes[3], ownedBy(w.nodes[3])
+	f := func(what string, from int, want Result) {
+		t.Helper()
+		m := w.nodes[from].send(name, 7)
+		if w.run(time.Second); m.result != want {
+			t.Errorf("%s: result %b, want %b", what, m.result, want)
+		}
+	}
+	f("to an absent user", 0, 0)
+	w.nodes[2].connect(name)
+	w.run(time.Second)
+	f("the retry", 1, Routed)
+	f("through another node", 0, Duplicate)
+	owner.do(func() { owner.SetOwning(false) })
+	w.run(time.Second)
+	f("after a move", 1, Duplicate)
+	w.run(time.Minute)
+	f("after the window", 1, Routed)
+}
+
+func TestFullLinkDropsWithAGap(t *testing.T) {
+	w := newWorld(t, 1, 3)
+	gateway := w.nodes[2]
+	c := gateway.connect(ownedBy(w.nodes[1]))
+	w.run(time.Second)
+	gateway.full = true
+	m := w.nodes[0].send(c.name, 0)
+	if w.run(time.Second); m.delivered != 0 || m.answerAt == 0 || gateway.gaps != 1 {
+		t.Errorf("%+v, %d gaps", m, gateway.gaps)
+	}
+}
+
+func TestSlowGatewayHoldsOnlyItsPublisher(t *testing.T) {
+	w := newWorld(t, 1, 3)
+	w.limits.Window = 1000
+	messages := slices.Repeat([]Message{{To: ownedBy(w.nodes[1]), Body: make([]byte, 400)}}, 5)
+	if n := w.nodes[0]; n.Publish(Publisher{Receipt: 1}, messages) != 3 || n.Publish(Publisher{Receipt: 1}, messages) != 0 || n.Publish(Publisher{Receipt: 2}, messages) != 3 {
+		t.Error("the window is not per publisher")
+	}
+}
+
+// A node that has lost its keepers does not learn of a new node, and must not hide that node's users.
+func TestOwnerWithAnOldMemberListIsAvoided(t *testing.T) {
+	w := newWorld(t, 1, 3)
+	stale, joined := w.nodes[2], w.add()
+	for _, n := range w.nodes[:2] {
+		n.learn(w.nodes)
+	}
+	joined.learn([]*simNode{w.nodes[0], w.nodes[1], joined})
+	w.run(5 * time.Second)
+	c := joined.connect(ownedBy(stale))
+	w.run(time.Second)
+	w.nodes[0].send(c.name, 0)
+	if w.run(time.Second); len(c.got) != 1 {
+		t.Error("the message did not arrive")
+	}
+}
+
+func TestPresence(t *testing.T) {
+	w := newWorld(t, 1, 5)
+	const room = "room"
+	var owner *simNode
+	others := slices.DeleteFunc(slices.Clone(w.nodes), func(n *simNode) bool {
+		if n.ownerOf(groupPartition(room)) == n.self {
+			owner = n
+		}
+		return owner == n
+	})
+	watcher := others[0]
+	attend := func(n *simNode, user string, present bool) func() {
+		return func() { n.do(func() { n.Attend(room, user, present) }) }
+	}
+	f := func(what string, do func(), want ...string) {
+		t.Helper()
+		watcher.frames = nil
+		do()
+		if w.run(10 * time.Second); !slices.Equal(watcher.frames, want) {
+			t.Errorf("%s: %v, want %v", what, watcher.frames, want)
+		}
+	}
+	f("an earlier member", attend(others[1], "ann", true))
+	f("the own join", attend(watcher, "me", true), "+me")
+	f("a join elsewhere", attend(owner, "bob", true), "+bob")
+	f("a second node", attend(others[2], "ann", true))
+	f("one of two nodes", attend(others[1], "ann", false))
+	f("a move", func() { owner.do(func() { owner.SetOwning(false) }) })
+	f("a move back", func() { owner.do(func() { owner.SetOwning(true) }) })
+	f("a crash of the owner", func() { owner.dead = true }, "-bob")
+	f("a further member", attend(others[3], "cy", true), "+cy")
+	f("a crash of a gateway", func() { others[3].dead = true }, "-cy")
+	w.limits.RoomUsers = 2
+	f("too many", attend(others[1], "dan", true))
+	f("few enough again", attend(others[1], "dan", false))
+	f("the last node", attend(others[2], "ann", false), "-ann")
+}
+
+func TestRoomsAgreeAfterFaults(t *testing.T) {
+	for seed := range uint64(10) {
+		w := newWorld(t, seed, 5)
+		for range 6 {
+			end := w.fault(w.rand.IntN(faultKinds))
+			for range 100 {
+				n := w.anyNode()
+				n.do(func() { n.Attend(fmt.Sprint("room", w.rand.IntN(8)), fmt.Sprint(w.rand.IntN(6)), w.rand.IntN(2) == 0) })
+				w.run(50 * time.Millisecond)
+			}
+			end()
+		}
+		w.run(10 * time.Second)
+		truth, views := map[string]map[string]struct{}{}, map[*roomView]string{}
+		for _, n := range w.nodes {
+			for _, s := range n.local {
+				for group, v := range s.rooms {
+					if views[v] = group; truth[group] == nil {
+						truth[group] = map[string]struct{}{}
+					}
+					maps.Copy(truth[group], v.here)
+				}
+			}
+		}
+		for v, group := range views {
+			if !maps.Equal(v.all, truth[group]) {
+				t.Errorf("seed %d: a node lists %v in %s, want %v", seed, v.all, group, truth[group])
+			}
+		}
+	}
+}
+
+// A successor process knows the rooms, and tells a node that its predecessor could not reach.
+func TestExport(t *testing.T) {
+	w := newWorld(t, 1, 2)
+	old, away := w.nodes[0], w.nodes[1]
+	away.connect(user(1))
+	old.do(func() { old.Attend("room", "ann", true) })
+	w.run(time.Second)
+	away.stalled = true
+	w.run(5 * time.Second)
+	old.dead, w.nodes = true, w.nodes[1:]
+	w.started = 0 // the same name and epoch
+	successor := w.add()
+	for _, record := range old.Export() {
+		if err := successor.Import(record); err != nil {
+			t.Fatal(err)
+		}
+	}
+	successor.do(func() { successor.Attend("room", "ann", true) })
+	away.resume()
+	w.announce(0)
+	if w.run(time.Second); away.gaps == 0 || len(successor.frames) > 0 {
+		t.Errorf("%d gaps, frames %v", away.gaps, successor.frames)
+	}
+}
+
+func FuzzReceive(f *testing.F) {
+	for _, kind := range "HSXMFUBNKPDAIJLRCW" {
+		f.Add([]byte{byte(kind), 1, 1, 1, 0, 1, 2, 3, 4, 5, 6, 7, 8, 0, 0})
+	}
+	f.Add((&Batch{Messages: []Message{{To: 1, ID: 2, Body: []byte("body")}}}).record(kindPublish))
+	f.Add(rosterRecord("room", rosterComplete, map[string]bool{"ann": true}))
+	f.Fuzz(func(t *testing.T, record []byte) {
+		w := &world{t: t, now: time.Hour, limits: Limits{Silence: silence}}
+		n := &simNode{w: w}
+		n.Node = New("a", "", 0, n)
+		n.SetMembers([]Member{{Name: "b", Link: &simLink{from: n, to: n}}})
+		_ = n.Receive("b", record)
+		_ = n.Import(record)
+		n.Flush()
+		n.Tick()
+	})
+}
+
+// A node that is left alone does not route its messages, and so cannot say which of them a returning node has missed.
+func TestOnlyPeerGetsAGapWhenItReturns(t *testing.T) {
+	w := newWorld(t, 1, 2)
+	away := w.nodes[1]
+	away.connect(user(1))
+	w.run(time.Second)
+	away.stalled = true
+	w.remove(away)
+	w.run(time.Second)
+	away.resume()
+	w.nodes = append(w.nodes, away)
+	w.announce(0)
+	if w.run(time.Second); away.gaps == 0 {
+		t.Error("no gap")
+	}
+}
