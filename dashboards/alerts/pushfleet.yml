@@ -40,7 +40,7 @@ groups:
           runbook: "pushctl status describes the problem and names the next command"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
       - alert: PushfleetNodeWarning
-        expr: pushd_problem{reason=~"link_slow|backend_slow|drain_forgotten"} > 0
+        expr: pushd_problem{reason=~"link_slow|flooding|backend_slow|drain_forgotten"} > 0
         for: 2m
         labels: {severity: ticket}
         annotations:

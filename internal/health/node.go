@@ -81,7 +81,7 @@ func linkDown(s, _ *pushdapi.Stats) string {
 			peers = append(peers, s.Links[i].Node)
 		}
 	}
-	return when(len(peers) > 0, "cannot reach %s, so clients there miss the messages that are published here", Names(peers))
+	return when(len(peers) > 0, "cannot reach %s, so clients there miss the messages that pass through this node", Names(peers))
 }
 
 func linkSlow(s, _ *pushdapi.Stats) string {
@@ -93,6 +93,14 @@ func linkSlow(s, _ *pushdapi.Stats) string {
 		}
 	}
 	return when(len(peers) > 0, "messages to %s wait up to %s on the link", Names(peers), units.Seconds(longest))
+}
+
+func flooding(s, _ *pushdapi.Stats) string {
+	if s.Partitions == nil {
+		return ""
+	}
+	return when(s.Partitions.Flooded > 0, "sends the messages of %s to nodes without a receiver, because the nodes disagree on the members or some run release 0.2.0",
+		units.Plural(s.Partitions.Flooded, "partition"))
 }
 
 // IntendedDrops are the reasons for a drop that indicate no fault.

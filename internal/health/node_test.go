@@ -42,12 +42,18 @@ func codes(all []pushdapi.Problem) string {
 
 func TestNodeRules(t *testing.T) {
 	tested := map[string]bool{}
-	// The fault begins one second after a sound sample, and lasts longer than any rule's Hold.
+	// The fault begins one second after a sound sample, and lasts longer than the rule's Hold.
 	f := func(want, text string, fault func(*stats)) {
 		t.Helper()
 		var m Monitor
 		var s *stats
-		for second := range 10 {
+		seconds := 10
+		for _, r := range Rules() {
+			if r.Code == want {
+				seconds = max(seconds, int(r.Hold.Seconds())+2)
+			}
+		}
+		for second := range seconds {
 			if s = sound("gw-2", noon().Add(time.Duration(second)*time.Second)); second > 0 {
 				fault(s)
 			}
@@ -68,6 +74,7 @@ func TestNodeRules(t *testing.T) {
 	f("cpu_short", "200 ms", func(s *stats) { s.Process.SchedP99 = 0.2 })
 	f("handshake_backlog", "1,800 clients", func(s *stats) { s.TLS.Waiting = 1800 })
 	f("link_down", "gw-1", func(s *stats) { s.Links[0].Silent = true })
+	f("flooding", "12 partitions", func(s *stats) { s.Partitions = &pushdapi.Partitions{Flooded: 12} })
 	f("link_slow", "gw-1 wait up to 1.6 s", func(s *stats) { s.Links[0].WaitSeconds = 1.6 })
 	f("dropping", "overflow 6/s", func(s *stats) { s.DroppedBy["overflow"] += 60 })
 	f("", "", func(s *stats) { s.DroppedBy["overflow"] += 10 })

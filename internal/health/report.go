@@ -56,7 +56,7 @@ func Judge(v *View) *Report {
 	for _, c := range []struct {
 		name      string
 		summarize func(*View) string
-	}{{Nodes, sumNodes}, {Keepers, sumKeepers}, {Links, sumLinks}, {Store, sumStore}, {Delivery, sumDelivery}, {BackEnds, sumBackEnds},
+	}{{Nodes, sumNodes}, {Keepers, sumKeepers}, {Links, sumLinks}, {Partitions, sumPartitions}, {Store, sumStore}, {Delivery, sumDelivery}, {BackEnds, sumBackEnds},
 		{TokenKeys, sumTokenKeys}, {Certificates, sumCertificates}, {Config, sumConfig}, {Clocks, sumClocks}} {
 		summary, state := c.summarize(v), StateOK
 		if i := slices.IndexFunc(r.Problems, func(f Finding) bool { return f.Component == c.name }); i >= 0 {
@@ -125,6 +125,19 @@ func sumKeepers(v *View) string {
 		}
 	}
 	return fmt.Sprintf("%d of %d, leader %s", up, len(k.Members), k.LeaderID)
+}
+
+func sumPartitions(v *View) string {
+	var sum pushdapi.Partitions
+	owners := 0
+	for _, s := range v.answered() {
+		if p := s.Partitions; p != nil && p.Owned > 0 {
+			owners++
+			sum.Total, sum.Owned, sum.Standby, sum.Flooded = p.Total, sum.Owned+p.Owned, sum.Standby+p.Standby, sum.Flooded+p.Flooded
+		}
+	}
+	return when(owners > 0, "%s of %s owned by %s", units.Count(sum.Owned), units.Count(sum.Total), units.Plural(owners, "node")) +
+		when(sum.Standby > 0, ", %s on a standby", units.Count(sum.Standby)) + when(sum.Flooded > 0, ", %s flooded", units.Count(sum.Flooded))
 }
 
 func sumLinks(v *View) string {

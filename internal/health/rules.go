@@ -17,6 +17,7 @@ const (
 	Nodes        = "nodes"
 	Keepers      = "keepers"
 	Links        = "links"
+	Partitions   = "partitions"
 	Store        = "store"
 	Delivery     = "delivery"
 	BackEnds     = "back ends"
@@ -41,6 +42,7 @@ const (
 
 	stallMax          = time.Second
 	handshakeQueueMax = 100
+	floodingMax       = 30 * time.Second
 	linkWaitMax       = time.Second
 	eventWaitMax      = 10 * time.Second
 	drainMax          = 15 * time.Minute
@@ -98,6 +100,7 @@ func Rules() []Rule {
 
 		rule("link_down", Links, critical, "link silent", "pushctl stats", "LinkSilent").onNode(short, linkDown),
 		rule("link_slow", Links, warning, "link slow", "pushctl stats", "NodeWarning").onNode(short, linkSlow),
+		rule("flooding", Partitions, warning, "floods messages", "pushctl nodes", "NodeWarning").onNode(floodingMax, flooding),
 		rule("dropping", Delivery, warning, "drops messages", "pushctl top --by drops", "Drops").onNode(short, dropping),
 		rule("delivery_slow", Delivery, warning, "delivers late", "pushctl top --by wait", "SlowDelivery").onNode(short, deliverySlow),
 		rule("backend_failing", BackEnds, warning, "back end fails", "pushctl stats", "BackEndFails").onNode(short, backEndFailing),

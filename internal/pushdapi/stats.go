@@ -46,6 +46,7 @@ type Stats struct {
 	Engine     *Engine           `json:"engine,omitempty"`       // nil while the node has nothing to do with others
 	Inbox      *Inbox            `json:"inbox,omitempty"`        // nil while nobody keeps stored messages
 	Links      []Link            `json:"links,omitempty"`        // to the other nodes of the fleet
+	Partitions *Partitions       `json:"partitions,omitempty"`   // nil on a node without peers
 	Events     *Events           `json:"events,omitempty"`       // nil without --events-url
 	Apps       []App             `json:"apps,omitempty"`
 	Tap        *Tap              `json:"tap,omitempty"`        // nil from a program without
@@ -116,6 +117,18 @@ type Link struct {
 	Received    uint64  `json:"received"`
 	Again       uint64  `json:"again"` // frames sent more than once
 	Lost        uint64  `json:"lost"`  // given up, as the node was silent: it may have some of it
+}
+
+// Partitions is a node's part in routing, as the owner of users and groups.
+type Partitions struct {
+	Total   int    `json:"total"`   // in the fleet
+	Owned   int    `json:"owned"`   // by this node
+	Standby int    `json:"standby"` // owned in place of a node that is down, stopping or being upgraded
+	Moving  int    `json:"moving"`  // this node holds its messages for these back until the move ends
+	Flooded int    `json:"flooded"` // owned, but their messages also go to nodes without a receiver
+	Names   int    `json:"names"`   // users and groups with a subscriber that this node owns
+	Routed  uint64 `json:"routed"`  // messages that this node has sent out as their owner
+	Losses  uint64 `json:"losses"`  // times that this node's clients were sent gaps for a failure between nodes
 }
 
 // Events is the queue of what the back end is to be told; totals are since the start.

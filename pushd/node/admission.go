@@ -12,7 +12,6 @@ import (
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
-	"github.com/pushfleet/pushfleet/pushd/cluster/fleet"
 	"github.com/pushfleet/pushfleet/pushd/store/inbox"
 )
 
@@ -43,17 +42,10 @@ func (n *Node) exclusion(others []keeperapi.Peer) *pushdapi.Problem {
 	if why := n.keeper.follower.Session().NameTaken; why != "" {
 		return notReady(pushdapi.ProblemNameTaken, "the keepers refuse this node: %s", why)
 	}
-	if exceedsFleet(n.cfg.NodeName, n.Engine() != nil || n.heir != nil, others) {
-		return notReady(pushdapi.ProblemFleetFull, "the fleet already has %d linked nodes, which is the limit: stop a node, or start this one with --fleet off", fleet.PeersMax+1)
+	if len(others) >= keeperapi.PeersMax { // the keepers' list is full, and this node is not in it
+		return notReady(pushdapi.ProblemFleetFull, "the keepers already list %d nodes, which is their limit: stop a node, or start this one with --fleet off", keeperapi.PeersMax)
 	}
 	return nil
-}
-
-// exceedsFleet reports whether a node has no place. A newcomer yields to all members; of nodes
-// that joined at the same moment, the last by name yield.
-func exceedsFleet(name string, member bool, others []keeperapi.Peer) bool {
-	ahead := slices.DeleteFunc(slices.Clone(others), func(p keeperapi.Peer) bool { return p.Address == "" || member && p.ID > name })
-	return len(ahead) > fleet.PeersMax
 }
 
 // secondStore returns a problem if the node has --inbox 1 and another store is the fleet's.

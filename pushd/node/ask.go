@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"encoding/json"
+	"strings"
 
 	"github.com/pushfleet/pushfleet/pushd/cluster/ask"
 	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
@@ -27,10 +28,19 @@ func (n *Node) askOthers() {
 	})
 }
 
-// questionCard asks for a dispatch.Card. Other questions are calls of the server API.
-const questionCard = "card"
+// Other questions are calls of the server API.
+const (
+	questionCard = "card"  // asks for a dispatch.Card
+	noticeCard   = "card=" // is followed by the sender's card
+)
 
 func (n *Node) answer(ctx context.Context, question string) []byte {
+	if card, ok := strings.CutPrefix(question, noticeCard); ok {
+		if n.shared.Dispatch != nil {
+			n.updateCards(map[string][]byte{"": []byte(card)}, func(string) bool { return false })
+		}
+		return []byte("{}")
+	}
 	if question != questionCard {
 		return n.publish.Answer(ctx, question)
 	}

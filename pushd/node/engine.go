@@ -13,7 +13,6 @@ import (
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
-	"github.com/pushfleet/pushfleet/pushd/cluster/fleet"
 	"github.com/pushfleet/pushfleet/pushd/cluster/follow"
 	"github.com/pushfleet/pushfleet/pushd/store/inbox"
 )
@@ -316,7 +315,7 @@ func (n *Node) reachable(list []keeperapi.Peer) []keeperapi.Peer {
 	for i := range list {
 		list[i].Linked = false // a change of it is no reason to reconnect
 	}
-	return list[:min(len(list), fleet.PeersMax)] // the others leave; see exceedsFleet
+	return list
 }
 
 // hostForOthers is the address of this machine that leads to the keepers: other nodes

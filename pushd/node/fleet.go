@@ -13,43 +13,36 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
-	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/pushd/broker/publish"
 	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
 	"github.com/pushfleet/pushfleet/pushd/cluster/fleet"
 	"github.com/pushfleet/pushfleet/pushd/cluster/link"
 )
-
-// local is the node as other nodes use it.
-type local struct{ *Node }
-
-func (l local) Knows(a publish.Address) bool {
-	if a.Group {
-		return l.shared.Router.KnowsGroup(a.Name)
-	}
-	return l.shared.Router.Knows(a.Name)
-}
-
-func (l local) Relay() fleet.Relay { return l.publish.NewRelay() }
-
-func (l local) Count(receipt uint32, what push.DropReason, n uint32) {
-	l.shared.Receipts.Count(receipt, what, n)
-}
-
-func (l local) End(receipt uint32, what push.DropReason) { l.publish.EndPassed(receipt, what) }
 
 // buildFleet makes what passes messages on. A node that stands alone has none.
 func (n *Node) buildFleet() {
 	if n.cfg.StandsAlone() {
 		return
 	}
-	n.fleet = fleet.New(local{n}, n.knobs.fleet)
-	others, _ := n.engine.peers.Others()
-	n.fleet.SetApart(len(others.List) > 0)
+	k := n.knobs.fleet
+	k.DedupWindow, k.DedupIDs = n.knobs.publish.DedupWindow, n.knobs.publish.DedupEntries
+	k.ReplayTTL, k.RoomUsers = n.knobs.router.ReplayTTL, n.knobs.router.PresenceMax
+	n.fleet = fleet.New(fleet.Config{Node: n.cfg.NodeName, Epoch: n.epoch, Knobs: k})
 	n.engine.users = append(n.engine.users, n.join)
 	n.engine.peers.Answers = func(node string) bool {
 		return slices.ContainsFunc(n.links(), func(l pushdapi.Link) bool { return l.Node == node && !l.Silent })
+	}
+}
+
+// attachFleet connects the fleet to the routing table and the publishers. A successor process learns
+// of its peers in expectFleet, once it has its connections.
+func (n *Node) attachFleet() {
+	if n.fleet == nil {
+		return
+	}
+	n.fleet.Attach(n.shared.Router, n.publish.NewRelay())
+	if others, _ := n.engine.peers.Others(); n.heir == nil {
+		n.fleet.SetApart(len(others.List) > 0)
 	}
 }
 
@@ -60,6 +53,7 @@ func (n *Node) expectFleet() {
 	}
 	n.engine.peers.Read()
 	others, _ := n.engine.peers.Others()
+	n.fleet.SetApart(len(others.List) > 0)
 	n.meet(context.Background(), others.List)
 }
 
@@ -80,8 +74,7 @@ func (n *Node) join(e *engine.Engine) (end func(context.Context)) {
 	}
 	ctx, leave := context.WithCancel(context.Background())
 	var on sync.WaitGroup
-	on.Go(func() { n.fleet.Run(ctx.Done()) }) // ended by leave
-	on.Go(func() {                            // likewise
+	on.Go(func() { // ended by leave
 		for {
 			peers, changed := e.Peers()
 			n.meet(ctx, peers)
@@ -95,10 +88,10 @@ func (n *Node) join(e *engine.Engine) (end func(context.Context)) {
 	return func(ctx context.Context) {
 		leave()
 		on.Wait()
-		if n.state.Load() == stateLeft {
-			n.fleet.Leave(ctx)
+		if state := n.state.Load(); state == stateLeft || state == stateDraining {
+			n.fleet.Leave(ctx, state == stateLeft)
 		} else {
-			_ = n.fleet.SetPeers(ctx, nil) // there is none who could not be reached
+			_ = n.fleet.SetPeers(ctx, nil) // there is nothing to dial
 		}
 		c.Close()
 	}
@@ -161,7 +154,7 @@ func (n *Node) met() bool {
 	others, _ := n.engine.peers.Others()
 	links := slices.DeleteFunc(n.fleet.Links(), func(l pushdapi.Link) bool { return l.Silent })
 	inbox := n.inbox.Keeps() || !slices.ContainsFunc(others.List, func(p keeperapi.Peer) bool { return p.Inbox > 0 })
-	return others.Secret != "" && len(links) >= len(others.List) && inbox
+	return others.Secret != "" && len(links) >= len(others.List) && inbox && n.fleet.Agreed()
 }
 
 // meet links the node with those that there are now. What is for them waits until the
@@ -170,7 +163,7 @@ func (n *Node) meet(ctx context.Context, peers []keeperapi.Peer) {
 	var all []fleet.Peer
 	for _, p := range n.reachable(peers) {
 		to, from := subjectOf(p.ID), subjectOf(n.cfg.NodeName)
-		all = append(all, fleet.Peer{Node: p.ID, Name: to, At: p.Address, Dial: func() (func([]byte) error, func(), error) {
+		all = append(all, fleet.Peer{Node: p.ID, Epoch: p.Epoch, Name: to, At: p.Address, Dial: func() (func([]byte) error, func(), error) {
 			w := &way{engine: &n.engine.open, to: p}
 			if _, err := w.conn(); err != nil && err != errNoEngine {
 				return nil, nil, err
@@ -239,4 +232,23 @@ func (n *Node) links() []pushdapi.Link {
 		return nil
 	}
 	return n.fleet.Links()
+}
+
+// releasePartitions gives the node's partitions to the other nodes, so that they are not affected
+// by its stop or upgrade. It returns a function that takes them back.
+func (n *Node) releasePartitions(ctx context.Context) (reclaim func()) {
+	if n.fleet == nil {
+		return func() {}
+	}
+	n.fleet.Release(ctx)
+	return n.fleet.Reclaim
+}
+
+// handOn gives the replay buffers of absent users to the other nodes.
+func (n *Node) handOn(ctx context.Context) {
+	if n.fleet != nil {
+		given, left := n.fleet.HandOn(ctx, n.shared.Router.Gone)
+		n.log.Info("other nodes have taken over the replay buffers", "users", given, "lost", left)
+	}
+	n.shared.Router.End()
 }

@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -17,7 +18,7 @@ func fleetOf(t *testing.T, names ...string) (nodes []*testnode.Node) {
 	for _, name := range names {
 		nodes = append(nodes, testnode.Start(t, func(c *testnode.Config) {
 			c.NodeName, c.Keeper.Addresses, c.Fleet.Listen = name, keepers.Addresses(), "127.0.0.1:0"
-			c.Knobs["publish.wait"] = "10s"
+			c.Knobs["publish.wait"], c.Presence = "10s", []string{"presence:*"}
 		}))
 	}
 	for _, n := range nodes {
@@ -127,4 +128,38 @@ func TestWhoAnswersStaysInTheFleet(t *testing.T) {
 	}
 	b.Stop()
 	a.Eventually("and so is the other", func(s *pushdapi.Stats) bool { return len(s.Links) == 0 })
+}
+
+func TestPresenceCoversTheFleet(t *testing.T) {
+	nodes := fleetOf(t, "a", "b", "c")
+	enter := func(node int, user string) *reader { return read(t, nodes[node], "user="+user+"&group=presence:1", 0) }
+	const join, leave = `"type":"join","group":"presence:1","user":`, `"type":"leave","group":"presence:1","user":`
+	ann := enter(0, "ann")
+	ann.next(join + `"ann"`)
+	tab := enter(0, "bob")
+	ann.next(join + `"bob"`)
+	enter(1, "bob")
+	cy := enter(2, "cy")
+	ann.next(join + `"cy"`)
+	tab.conn.Close() // bob stays through the other node
+	nodes[0].Eventually("the tab has gone", func(s *pushdapi.Stats) bool { return s.Users == 1 })
+	cy.conn.Close()
+	ann.next(leave + `"cy"`)
+	nodes[1].Stop()
+	ann.next(leave + `"bob"`)
+}
+
+func TestRetryIsDroppedAfterTheUserHasMoved(t *testing.T) {
+	nodes := fleetOf(t, "a", "b", "c")
+	waitFor(t, "the nodes agree on the owners", func() bool {
+		return !slices.ContainsFunc(nodes, func(n *testnode.Node) bool {
+			p := n.Stats().Partitions
+			return p.Flooded+p.Moving > 0 || p.Owned > p.Total/2
+		})
+	})
+	first := read(t, nodes[0], "user=u", 0)
+	expectSend(t, nodes[2], pushdapi.Send{User: "u", ID: "order-9"}, pushdapi.Result{Delivered: 1})
+	first.leave(nodes[0])
+	read(t, nodes[1], "user=u", 0)
+	expectSend(t, nodes[1], pushdapi.Send{User: "u", ID: "order-9"}, pushdapi.Result{Dropped: map[string]uint64{"duplicate": 1}})
 }

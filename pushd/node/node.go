@@ -88,6 +88,7 @@ type Node struct {
 	left      chan struct{} // closed when a successor has taken over
 	farewell  chan struct{} // closed when this process is of no more use
 	drainer   drainer
+	cards     cards
 	restart   chan string
 	probeUser string // as whom the node connects to itself; "" if it does not
 }
@@ -182,7 +183,7 @@ func (n *Node) build() error {
 		UsersMax: 8 << 20, Clock: func() uint32 { return reactor.MS(clock.Now()) }}
 	if n.fleet != nil {
 		users.Epoch = n.epoch
-		users.Came = func(group bool, name []byte) { n.fleet.Came(publish.Address{Group: group, Name: name}) }
+		users.Known = n.fleet.Known
 	}
 	rt, err := router.New(users)
 	if err != nil {
@@ -214,7 +215,6 @@ func (n *Node) build() error {
 	}
 	if n.fleet != nil {
 		n.shared.Others = n.fleet
-		n.fleet.SetRings(rings{rt, n})
 	}
 	switch {
 	case n.tokens != nil:
@@ -243,6 +243,7 @@ func (n *Node) build() error {
 		api.Fleet = n.fleet
 	}
 	n.publish = publish.New(api)
+	n.attachFleet()
 	n.askOthers()
 	n.joinInbox()
 	n.buildDispatch()
@@ -432,6 +433,7 @@ func (n *Node) Stop(ctx context.Context) error {
 	if n.fleet == nil || !n.fleet.Takes() {
 		n.shared.Router.End()
 	}
+	n.releasePartitions(ctx)
 	n.gatherCards(ctx)
 	n.drainLoops(ctx, window)
 	n.handOn(ctx)
@@ -453,6 +455,9 @@ func (n *Node) Stop(ctx context.Context) error {
 
 func (n *Node) close() error {
 	var errs []error
+	if n.fleet != nil {
+		n.fleet.Close()
+	}
 	n.shared.TLS.Wait()
 	for _, w := range n.workers.All {
 		errs = append(errs, w.Table.Close())

@@ -34,6 +34,9 @@ func (n *Node) tell(ctx context.Context, s *figures.Sample) {
 	s.Process.GCHeld = n.tuner.Held()
 	s.Recorder = n.recorder.Summary()
 	s.Links = n.links()
+	if n.fleet != nil {
+		s.Partitions = n.fleet.Partitions()
+	}
 	if e := n.Engine(); e != nil {
 		f := e.Figures()
 		s.Engine = &pushdapi.Engine{Address: f.Address, Peers: f.Peers, Connections: f.Conns, PendingBytes: f.Pending, SlowConsumers: f.Slow,

@@ -177,6 +177,10 @@ func (n *Node) hearAll(l *handover.Link, in *slab.Incoming) error {
 			err = n.publish.TakeOver(k, record)
 		case handover.KindInbox:
 			err = n.inbox.takeOver(record)
+		case handover.KindFleet:
+			if n.fleet != nil {
+				n.fleet.TakeOver(record)
+			}
 		case handover.KindEvents:
 			err = n.events.takeOver(record)
 		case handover.KindClosed:

@@ -206,6 +206,12 @@ func (n *Node) switchTo(s *successor, tell func(string)) (u pushdapi.UpgradeStep
 		n.keep(s)
 		return u, err
 	}
+	reclaim := n.releasePartitions(context.Background())
+	defer func() {
+		if err != nil {
+			reclaim()
+		}
+	}()
 	for _, p := range n.private.open {
 		p.callers.Pause()
 		defer p.callers.Resume()
@@ -336,6 +342,11 @@ func (n *Node) handOver(s *successor) error {
 		e.Text(2, k.Value)
 		e.Text(3, k.Why)
 		if err := l.Put(handover.KindKnob, e); err != nil {
+			return err
+		}
+	}
+	if n.fleet != nil {
+		if err := n.fleet.HandOver(l); err != nil {
 			return err
 		}
 	}

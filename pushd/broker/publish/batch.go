@@ -7,6 +7,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/teewire"
 	"github.com/pushfleet/pushfleet/pushd/broker/receipt"
+	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
@@ -24,12 +25,12 @@ type batch struct {
 	tally   Counts
 	send    Send
 
-	mark    uint64   // what the last message to a user is called on all nodes
-	passed  []Passed // for the other nodes
-	bodies  []byte   // of those
-	relay   *Relay   // not nil: it comes from another node
-	here    bool     // it is for this node alone
-	patient bool     // see Passed
+	mark    uint64            // what the last message to a user is called on all nodes
+	passed  []routing.Message // for the owners
+	bodies  []byte            // of those
+	relay   *Relay            // not nil: it comes from an owner
+	here    bool              // it is for this node alone
+	patient bool              // see routing.Batch
 
 	mirrored teewire.Message // a local one would escape to the heap
 	scratch  []byte
@@ -63,6 +64,10 @@ func (b *batch) toUser(s *Send, user *Text) {
 		b.store(s, user)
 		return
 	}
+	if b.passes() {
+		b.pass(s, user)
+		return
+	}
 	msg, ok := b.message(s, user)
 	if !ok {
 		return
@@ -74,7 +79,7 @@ func (b *batch) toUser(s *Send, user *Text) {
 	handles, pos, o := b.p.Router.Route(user.Val, msg, s.mark, b.handles[:0])
 	b.handles = handles
 	b.tally.Published++
-	b.found(s, user, o)
+	b.found(user, o)
 	b.retain(msg, len(handles))
 	for _, h := range handles {
 		b.put(h.Loop(), reactor.Item{H: h, Msg: msg, Pos: pos})
@@ -89,6 +94,10 @@ func (b *batch) toMany(s *Send) {
 		b.store(s, nil)
 		return
 	}
+	if b.passes() {
+		b.pass(s, nil)
+		return
+	}
 	msg, ok := b.message(s, nil)
 	if !ok {
 		return
@@ -98,26 +107,21 @@ func (b *batch) toMany(s *Send) {
 	if b.toGroup(s.Group.Val, msg) == 0 {
 		o = router.Absent
 	}
-	b.found(s, nil, o)
+	b.found(nil, o)
 }
 
 func (b *batch) hop() Hop {
-	switch {
-	case b.relay != nil:
+	if b.relay != nil && !b.relay.own {
 		return HopFromFleet
-	case b.p.Fleet != nil && !b.here && b.p.Fleet.Any():
-		return HopToFleet
 	}
 	return HopHere
 }
 
-// found notes what became of a message on this node, and has it passed on to others.
-func (b *batch) found(s *Send, user *Text, o router.Outcome) {
-	switch hop := b.hop(); {
-	case hop == HopFromFleet:
-		b.relay.found = append(b.relay.found, o)
-	case hop == HopToFleet:
-		b.pass(s, user, o)
+// found notes what became of a message on this node.
+func (b *batch) found(user *Text, o router.Outcome) {
+	switch {
+	case b.relay != nil:
+		b.relay.found(o)
 	case user != nil:
 		b.absent(o)
 	}
@@ -136,7 +140,14 @@ func (b *batch) absent(o router.Outcome) {
 
 // toGroup leaves a message for the members of a group, or for everybody if it has
 // no name: one item per loop that is concerned.
-func (b *batch) toGroup(group []byte, msg slab.Ref) (n int) {
+func (b *batch) toGroup(group []byte, msg slab.Ref) int {
+	n := b.toLoops(group, msg)
+	b.retain(msg, n)
+	return n
+}
+
+// toLoops is toGroup without counting references. Without a message, the members get a gap.
+func (b *batch) toLoops(group []byte, msg slab.Ref) (n int) {
 	idx, place, on := b.p.Router.Send(group)
 	it := reactor.Item{Kind: reactor.KindAll, Msg: msg, Pos: place}
 	if len(group) > 0 {
@@ -148,7 +159,6 @@ func (b *batch) toGroup(group []byte, msg slab.Ref) (n int) {
 			n++
 		}
 	}
-	b.retain(msg, n)
 	return n
 }
 
@@ -230,7 +240,7 @@ func (b *batch) sum(x, y []byte) uint64 {
 func (b *batch) post(wait time.Duration) {
 	o := offer{b: b, wait: wait}
 	b.receipt.Expect(uint32(len(b.passed)))
-	away := b.passed[b.passOn(b.passed):]
+	away := b.passOn(b.passed)
 	for loop, items := range b.items {
 		if len(items) == 0 {
 			continue
@@ -244,13 +254,13 @@ func (b *batch) post(wait time.Duration) {
 		b.items[loop] = items[:0]
 	}
 	for len(away) > 0 && o.again() {
-		away = away[b.passOn(away):]
+		away = b.passOn(away)
 	}
 	b.refusePassed(away)
 	b.receipt.Count(receipt.Absent, uint32(b.tally.Absent-b.tally.Kept))
 	b.receipt.Count(receipt.Kept, uint32(b.tally.Kept))
 	if b.relay != nil {
-		b.tally.Published, b.tally.Absent, b.tally.Kept = 0, 0, 0 // the other node counts them
+		b.tally.Published, b.tally.Absent, b.tally.Kept = 0, 0, 0 // the entry node counts them
 	}
 	b.p.count(&b.tally)
 }

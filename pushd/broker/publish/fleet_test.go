@@ -6,26 +6,26 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/pushd/broker/receipt"
+	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 )
 
 // fakeFleet takes as many messages as it has room for.
 type fakeFleet struct {
 	room int
-	away bool
-	got  []Passed
+	got  []routing.Message
 }
 
-func (f *fakeFleet) Any() bool { return true }
+func (*fakeFleet) Any() bool                    { return true }
+func (*fakeFleet) Idle() bool                   { return true }
+func (*fakeFleet) Attend([]router.Arrival) bool { return true }
 
-func (f *fakeFleet) Pass(m []Passed) int {
+func (f *fakeFleet) Publish(_ routing.Publisher, m []routing.Message) int {
 	n := min(len(m), f.room)
 	f.room -= n
 	for i := range m[:n] {
-		m[i].Away = f.away
 		p := m[i]
-		p.To.Name, p.Body = slices.Clone(p.To.Name), slices.Clone(p.Body)
+		p.Body = slices.Clone(p.Body)
 		f.got = append(f.got, p)
 	}
 	return n
@@ -34,9 +34,9 @@ func (f *fakeFleet) Pass(m []Passed) int {
 // What one node passes on is published by another as if it had come there.
 func TestRelay(t *testing.T) {
 	to := newRig(t)
-	f := func(body, tail string, o router.Outcome, want receipt.Counts) {
+	f := func(body, tail string, o routing.Result, want routing.Counts) {
 		t.Helper()
-		from, other := newRig(t), &fakeFleet{room: 1, away: true}
+		from, other := newRig(t), &fakeFleet{room: 1}
 		from.Publisher.Fleet = other
 		b := from.newBatch()
 		if err := ParseSend([]byte(body), &b.send); err != nil {
@@ -53,11 +53,12 @@ func TestRelay(t *testing.T) {
 			t.Fatalf("%s: %d passed on, %+v", body, len(other.got), r.Counts())
 		}
 		before := len(to.loops.seen())
-		var got *receipt.Counts
+		var got *routing.Counts
+		var found []routing.Result
 		relay := to.NewRelay()
 		relay.Begin()
 		defer relay.End()
-		found := relay.Deliver([][]byte{other.got[0].Body}, func(c *receipt.Counts) { got = c })
+		relay.Deliver([][]byte{other.got[0].Body}, false, func(r []routing.Result, c *routing.Counts) { found, got = r, c })
 		if got == nil || *got != want || len(found) != 1 || found[0] != o {
 			t.Errorf("%s: found %v, %+v; want %v, %+v", body, found, got, o, want)
 		}
@@ -66,16 +67,16 @@ func TestRelay(t *testing.T) {
 				t.Errorf("%s: %s, want %s", body, line, tail)
 			}
 		}
-		from.EndPassed(other.got[0].Receipt, receipt.Absent)
-		if c := r.Counts(); c.Pending != 0 {
+		from.NewRelay().Finished(r.ID(), found, got)
+		if c := r.Counts(); c.Pending != 0 || c.Delivered != want[push.DropNone] || (c.Absent == 1) != (o == 0) {
 			t.Errorf("answered, and pending: %+v", c)
 		}
 	}
-	f(`{"user":"bob","id":"\u0031","data":{"a":`+"\n"+`1},"ttl":"3s","class":"volatile","key":"k"}`, `"id":"\u0031","user":"bob","data":{"a": 1}}`, router.Routed, receipt.Counts{Delivered: 1})
-	f(`{"user":"bob","id":"1","data":2}`, "", router.Routed, receipt.Counts{Dropped: [push.DropReasonCount]uint64{push.DropDuplicate: 1}})
-	f(`{"user":"eve","data":2}`, "", router.Absent, receipt.Counts{})
-	f(`{"group":"nobody's","data":2}`, "", router.Absent, receipt.Counts{})
-	f(`{"data":2}`, `"data":2}`, router.Routed, receipt.Counts{Delivered: 10})
+	f(`{"user":"bob","id":"\u0031","data":{"a":`+"\n"+`1},"ttl":"3s","class":"volatile","key":"k"}`, `"id":"\u0031","user":"bob","data":{"a": 1}}`, routing.Routed, routing.Counts{push.DropNone: 1})
+	f(`{"user":"bob","id":"1","data":2}`, "", routing.Routed, routing.Counts{push.DropDuplicate: 1})
+	f(`{"user":"eve","data":2}`, "", 0, routing.Counts{})
+	f(`{"group":"nobody's","data":2}`, "", 0, routing.Counts{})
+	f(`{"data":2}`, `"data":2}`, routing.Routed, routing.Counts{push.DropNone: 10})
 	if c := to.Snapshot(); c.Published != 0 || c.Absent != 0 {
 		t.Errorf("counted twice in the fleet: %+v", c)
 	}
@@ -84,7 +85,7 @@ func TestRelay(t *testing.T) {
 	}
 }
 
-// Other nodes hold up what is for them, not what is for connections here.
+// A message whose owner cannot take it is dropped for all its receivers, and counted.
 func TestOtherNodesAreFull(t *testing.T) {
 	r := newRig(t)
 	other := &fakeFleet{}
@@ -102,7 +103,7 @@ func TestOtherNodesAreFull(t *testing.T) {
 		b.add(&b.send)
 	}
 	b.post(time.Millisecond)
-	if c := rcpt.Counts(); c.Delivered != 2 || c.Dropped[push.DropLinkFull] != 2 || c.Pending != 0 || c.Absent != 0 {
+	if c := rcpt.Counts(); c.Delivered != 0 || c.Dropped[push.DropLinkFull] != 2 || c.Pending != 0 || c.Absent != 0 {
 		t.Errorf("%+v", c)
 	}
 }
@@ -114,11 +115,10 @@ func FuzzRelay(f *testing.F) {
 	f.Add([]byte("\x82\x01\x03bob\xb2\x01\x011"))
 	f.Add([]byte("\x82\x01\x02\\u\xb2\x01\x011"))
 	f.Fuzz(func(t *testing.T, body []byte) {
-		AddressOf(body)
 		relay.Begin()
 		defer relay.End()
-		if found := relay.Deliver([][]byte{body, body}, func(*receipt.Counts) {}); len(found) != 2 {
-			t.Errorf("%d outcomes for two messages", len(found))
+		if relay.Deliver([][]byte{body, body}, false, func([]routing.Result, *routing.Counts) {}); len(relay.results) != 2 {
+			t.Errorf("%d outcomes for two messages", len(relay.results))
 		}
 	})
 }

@@ -53,7 +53,7 @@ func (p *Publisher) takeAllIfIdle(ctx context.Context) bool {
 			return false
 		}
 	}
-	if p.posting.Load() > 0 {
+	if p.posting.Load() > 0 || p.awaitsFleet() {
 		p.giveBack(cap(p.slots))
 		return false
 	}
@@ -68,19 +68,10 @@ func (p *Publisher) holdOverdue() bool {
 	return h != nil && time.Since(h.begun) >= storeGrace
 }
 
-// Settle returns when all messages that were routed before are passed on to other nodes,
-// or ctx is done.
-func (p *Publisher) Settle(ctx context.Context) {
-	p.holding.Lock()
-	defer p.holding.Unlock()
-	for range cap(p.slots) {
-		select {
-		case p.slots <- struct{}{}:
-			defer p.release()
-		case <-ctx.Done():
-			return
-		}
-	}
+// awaitsFleet reports whether a Hold still waits for the outcomes of messages that went to their
+// owners. The successor's messages could overtake those.
+func (p *Publisher) awaitsFleet() bool {
+	return p.Fleet != nil && !p.Fleet.Idle() && !p.holdOverdue()
 }
 
 func (p *Publisher) giveBack(places int) {

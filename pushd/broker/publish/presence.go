@@ -29,7 +29,10 @@ func (p *Publisher) TellPresence(stop <-chan struct{}) {
 		if !again.IsZero() {
 			timer.Reset(time.Until(again))
 		}
-		if p.draining.Load() || len(news) == 0 {
+		if len(news) == 0 || p.Fleet != nil && p.Fleet.Attend(news) {
+			continue
+		}
+		if p.draining.Load() {
 			continue // all go; to come back elsewhere
 		}
 		p.acquire()
@@ -39,7 +42,9 @@ func (p *Publisher) TellPresence(stop <-chan struct{}) {
 		}
 		b.begin(nil)
 		for i := range news {
-			b.arrival(&news[i])
+			if !news[i].Crowded { // every member would be told of every other
+				b.arrival(&news[i])
+			}
 		}
 		b.post(p.Knobs.InboxWait.Get())
 		p.release()

@@ -55,10 +55,10 @@ type Hop uint8
 
 // The hops.
 const (
-	HopHere      Hop = iota // published, for this node alone
-	HopToFleet              // published, and passed on to nodes that have the user
+	HopHere      Hop = iota // published on this node, for its own connections
+	HopToFleet              // published for a user who is not here, and passed to their owner
 	HopToStore              // published, and on its way to the inbox
-	HopFromFleet            // passed on by another node
+	HopFromFleet            // published on another node
 	HopFromStore            // read from the inbox
 )
 

@@ -6,8 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
+	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
 func TestRatesCountDropsAndContinueAcrossUpgrade(t *testing.T) {
@@ -19,9 +20,8 @@ func TestRatesCountDropsAndContinueAcrossUpgrade(t *testing.T) {
 	for range 100 {
 		now += int64(time.Second)
 		old.count(&Counts{Published: 50})
-		for _, reason := range []push.DropReason{push.DropUnreachable, push.DropStore, push.DropDuplicate} {
-			old.EndPassed(0, reason)
-		}
+		old.NewRelay().Finished(0, []routing.Result{routing.Unreachable, routing.Duplicate}, &routing.Counts{})
+		old.Stored(0, store.Outcome{Err: errors.New("no store")})
 		old.Rates()
 	}
 	check := func(r *rig) {

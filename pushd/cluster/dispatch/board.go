@@ -1,6 +1,6 @@
 // Package dispatch tells clients where to connect. Every node gives the same answer for a
-// user without asking anybody: nodes are ranked by a hash of both names (weighted rendezvous
-// hashing), so that when one goes, only its own users move.
+// user without asking anybody: the user's owner comes first, and the other nodes are ranked by a hash
+// of both names (weighted rendezvous hashing), so that few users move when a node goes.
 package dispatch
 
 import (
@@ -22,6 +22,9 @@ type Card struct {
 	Load   float64  `json:"load"`   // share of its connections or processors in use, whichever is more
 	Conns  int64    `json:"conns"`
 }
+
+// Differs reports whether the cards send a different share of the clients to their node.
+func (c *Card) Differs(other *Card) bool { return c.share() != other.share() }
 
 // share is the weight, halved with each tenth of load from 70 % on. Below that, and within
 // a tenth, load moves nobody.
@@ -58,16 +61,34 @@ func newBoard(cards []Card) (b board) {
 }
 
 // pick returns the nodes for a user, the best first: those of the region, and last at least
-// one of another.
-func (b board) pick(user, region string) []*Card {
+// one of another. owner is the node that owns the user, or empty.
+func (b board) pick(user, region, owner string) []*Card {
 	from := sort.Search(len(b), func(i int) bool { return b[i].Region >= region })
 	to := sort.Search(len(b), func(i int) bool { return b[i].Region > region })
 	h := hash(user)
 	near, far := best(h, b[from:to]), best(h, b[:from], b[to:])
+	if c := b[from:to].prefer(owner, h); c != nil {
+		near = slices.Insert(slices.DeleteFunc(near, func(other *Card) bool { return other == c }), 0, c)
+		near = near[:min(len(near), choices)]
+	}
 	if len(far) > 0 {
 		near = near[:min(len(near), choices-1)]
 	}
 	return append(near, far[:min(len(far), choices-len(near))]...)
+}
+
+// prefer returns the user's owner, because a message then takes one hop less. An owner with a smaller
+// share than others gets only a part of its users, so that the shares still hold.
+func (b board) prefer(owner string, user uint64) *Card {
+	i := slices.IndexFunc(b, func(e entry) bool { return e.Node == owner })
+	if i < 0 {
+		return nil
+	}
+	largest := slices.MaxFunc(b, func(x, y entry) int { return cmp.Compare(x.share, y.share) }).share
+	if float64(user>>40)/(1<<24)*largest >= b[i].share {
+		return nil
+	}
+	return b[i].Card
 }
 
 // best draws for each node a waiting time with its share as the rate; the shortest win.
@@ -92,8 +113,8 @@ func best(user uint64, parts ...board) []*Card {
 
 // urls are the first address of each of a user's nodes, then their second ones: a node that
 // is down is likelier than a port that is blocked.
-func (b board) urls(user, region string) (urls []string) {
-	cards := b.pick(user, region)
+func (b board) urls(user, region, owner string) (urls []string) {
+	cards := b.pick(user, region, owner)
 	for i := range URLsMax {
 		for _, c := range cards {
 			if i < len(c.URLs) && !slices.Contains(urls, c.URLs[i]) {

@@ -39,6 +39,9 @@ type Dispatcher struct {
 	Knobs   Knobs
 	RetryMS func() int64 // advice for one client
 
+	// Owner returns the node that owns a user, or an empty string. It must not wait, and may be nil.
+	Owner func(user string) string
+
 	now atomic.Pointer[view]
 }
 
@@ -66,7 +69,11 @@ func (d *Dispatcher) Where(user, region string) (*pushdapi.Dispatch, *pushdapi.E
 		return nil, &pushdapi.Error{Status: http.StatusNotFound, Code: "no_dispatch", Message: "this node does not know how clients reach it: start all with --advertise URL, or use /connect"}
 	}
 	v := d.now.Load()
-	urls := v.all.urls(user, cmp.Or(region, v.region))
+	owner := ""
+	if d.Owner != nil {
+		owner = d.Owner(user)
+	}
+	urls := v.all.urls(user, cmp.Or(region, v.region), owner)
 	if len(urls) == 0 {
 		return nil, &pushdapi.Error{Status: http.StatusServiceUnavailable, Code: "no_node", Message: "no node takes clients now: ask again later"}
 	}
@@ -79,7 +86,7 @@ func (d *Dispatcher) Away(user string) []string {
 		return nil
 	}
 	v := d.now.Load()
-	return v.away.urls(user, v.region)
+	return v.away.urls(user, v.region, "")
 }
 
 // URL reads an address that a node advertises, and returns it as clients are told it.

@@ -41,7 +41,7 @@ func TestSimulation(t *testing.T) {
 		if i%97 != 0 {
 			continue
 		}
-		told, now := b.pick(user, first.Region), after.pick(user, first.Region)[0]
+		told, now := b.pick(user, first.Region, ""), after.pick(user, first.Region, "")[0]
 		at := slices.IndexFunc(told[:2], func(c *Card) bool { return !lost(*c) })
 		if told[0] != first || at >= 0 && told[at].Node != now.Node {
 			t.Fatalf("%s was told %v and %v, after the loss %v", user, told[0], told[1], now)
@@ -94,4 +94,31 @@ func TestURL(t *testing.T) {
 			t.Errorf("%s: %q, %v", text, got, err)
 		}
 	}
+}
+
+func TestOwnerIsPreferredWithinItsShare(t *testing.T) {
+	const users = 30_000
+	f := func(weights [3]float64, atOwner float64) {
+		t.Helper()
+		names := []string{"a", "b", "c"}
+		b := newBoard([]Card{card("a", "", weights[0]), card("b", "", weights[1]), card("c", "", weights[2])})
+		got, owned := map[string]float64{}, 0.0
+		for i := range users {
+			first := b.pick("u-"+strconv.Itoa(i), "", names[i%3])[0].Node
+			if got[first]++; first == names[i%3] {
+				owned++
+			}
+		}
+		for i, name := range names {
+			if want := weights[i] / (weights[0] + weights[1] + weights[2]); math.Abs(got[name]/users-want) > 0.02 {
+				t.Errorf("weights %v: %s gets %v users", weights, name, got[name])
+			}
+		}
+		if owned/users < atOwner {
+			t.Errorf("weights %v: %v users are at their owner", weights, owned)
+		}
+	}
+	f([3]float64{1, 1, 1}, 1)
+	f([3]float64{2, 1, 1}, 0.7)
+	f([3]float64{1, 1, 0}, 0.66)
 }

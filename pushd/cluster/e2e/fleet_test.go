@@ -31,14 +31,15 @@ type fleet struct {
 
 // node is one of them.
 type node struct {
-	t      testing.TB
-	id     string
-	addr   string // of clients
-	state  string // folder on a disk of its own
-	args   []string
-	socket string
-	proc   *testlan.Process
-	api    *pushdapi.Client // by its socket, which no cut cable cuts
+	t       testing.TB
+	id      string
+	addr    string // of clients
+	state   string // folder on a disk of its own
+	program string
+	args    []string
+	socket  string
+	proc    *testlan.Process
+	api     *pushdapi.Client // by its socket, which no cut cable cuts
 }
 
 // startFleet runs n nodes until the test ends, on disks that can be filled quickly.
@@ -60,7 +61,7 @@ func startFleetOn(t testing.TB, n int, prepare func(*node), flags ...string) *fl
 	}
 	keeper, ca := startKeeper(t, home)
 	for i := range n {
-		x := &node{t: t, id: fmt.Sprint("n", i+1)}
+		x := &node{t: t, id: fmt.Sprint("n", i+1), program: testlan.Program("pushd")}
 		x.addr = net.JoinHostPort(f.lan.Host(x.id), "7400")
 		socket := filepath.Join(home, x.id+".sock")
 		if x.state = filepath.Join(home, x.id); os.Mkdir(x.state, 0o755) != nil {
@@ -110,7 +111,7 @@ func startKeeper(t testing.TB, home string) (addr, ca string) {
 // run starts a node that is not running.
 func (n *node) run() {
 	n.t.Helper()
-	n.proc = testlan.Spawn(n.t, n.id, "pushd", n.args...)
+	n.proc = testlan.Launch(n.t, n.id, append([]string{n.program}, n.args...)...)
 }
 
 func (n *node) end() {

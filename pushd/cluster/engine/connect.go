@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
+	"golang.org/x/sys/unix"
 
 	"github.com/pushfleet/pushfleet/internal/redact"
 )
@@ -22,6 +23,10 @@ const (
 	writeMax  = 3 * time.Second
 	dialMax   = 2 * time.Second
 	retryMax  = 2 * time.Second
+
+	// A node has a connection to every other node, so these must cost nothing while they are idle.
+	// The kernel ends such a connection when data stays unacknowledged for writeMax.
+	idlePingEvery = 2 * time.Minute
 )
 
 func (e *Engine) connect(url string, more ...nats.Option) (*nats.Conn, error) {
@@ -35,7 +40,7 @@ func (e *Engine) connect(url string, more ...nats.Option) (*nats.Conn, error) {
 		nats.MaxReconnects(-1), nats.CustomReconnectDelay(retryDelay), nats.RetryOnFailedConnect(true), nats.ReconnectBufSize(-1),
 		nats.IgnoreAuthErrorAbort(), // without it, a password that is refused twice closes the connection for good
 		nats.NoCallbacksAfterClientClose(), nats.ErrorHandler(e.complain), nats.ReconnectErrHandler(e.unreached(url)),
-		nats.SetCustomDialer(&dialer{net: net.Dialer{Timeout: dialMax}}),
+		nats.SetCustomDialer(&dialer{net: net.Dialer{Timeout: dialMax, KeepAlive: -1, Control: limitRetransmits}}),
 	}
 	c, err := nats.Connect(url, append(o, more...)...)
 	if err != nil { // it may quote the URL
@@ -107,6 +112,13 @@ func (d *dialer) Dial(network, address string) (net.Conn, error) {
 		return nil, errLater
 	}
 	return d.net.Dial(network, address)
+}
+
+func limitRetransmits(_, _ string, c syscall.RawConn) (err error) {
+	lost := c.Control(func(fd uintptr) {
+		err = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(writeMax/time.Millisecond))
+	})
+	return errors.Join(lost, err)
 }
 
 // errLater looks to nats.Connect like a server that is not there yet.

@@ -151,7 +151,7 @@ func (e *Engine) Local() (*nats.Conn, error) {
 	if e.server == nil {
 		return e.connect(e.cfg.URL)
 	}
-	return e.connect("", nats.InProcessServer(e.server))
+	return e.connect("", nats.InProcessServer(e.server), nats.PingInterval(idlePingEvery))
 }
 
 // Dial returns a new connection on which to publish to a peer. It does not wait for
@@ -159,13 +159,17 @@ func (e *Engine) Local() (*nats.Conn, error) {
 // when it is there. It tries again for ever; what is published while there is nobody
 // fails and is not kept.
 func (e *Engine) Dial(p keeperapi.Peer) (*nats.Conn, error) {
+	return e.dial(p.Address, nats.PingInterval(idlePingEvery))
+}
+
+func (e *Engine) dial(address string, more ...nats.Option) (*nats.Conn, error) {
 	if e.server == nil {
-		return e.connect(e.cfg.URL)
+		return e.connect(e.cfg.URL, more...)
 	}
 	if e.keys == nil {
 		return nil, errors.New("the engine has no secret to reach other nodes with")
 	}
-	return e.connect("nats://"+p.Address, e.keys.client()...)
+	return e.connect("nats://"+address, append(more, e.keys.client()...)...)
 }
 
 // Store returns a new connection to where JetStream is, or why there is none.
@@ -186,7 +190,7 @@ func (e *Engine) Store() (*nats.Conn, error) {
 	if len(at) == 0 {
 		return nil, ErrNoStore
 	}
-	return e.Dial(keeperapi.Peer{Address: strings.Join(at, ",nats://")})
+	return e.dial(strings.Join(at, ",nats://"))
 }
 
 // Copies is how many nodes keep each stored message: 1, 3, or 0 where none does.

@@ -63,7 +63,7 @@ func (e *Engine) serve() error {
 func (e *Engine) options() (*server.Options, error) {
 	o := &server.Options{
 		ServerName: e.cfg.Node, DontListen: e.cfg.Listen == "", NoSigs: true, MaxPayload: payloadMax,
-		PingInterval: pingEvery * pingsOut, MaxPingsOut: pingsOut, DisableJetStreamBanner: true,
+		PingInterval: idlePingEvery, MaxPingsOut: pingsOut, DisableJetStreamBanner: true,
 	}
 	if !o.DontListen {
 		if e.keys == nil {

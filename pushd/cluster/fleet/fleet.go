@@ -1,231 +1,224 @@
-// Package fleet passes messages on to the other nodes: it knows where users and groups
-// are, and tells the publisher what became of what it passed on.
-//
-// Where somebody is, the others are asked once; from then on they tell when he comes.
-// Nobody tells when he goes: who gets a message for him says so, and is not sent the
-// next one. A client is greeted when all have heard that it came: from then on it
-// misses nothing. That somebody is nowhere is not remembered but asked each time.
+// Package fleet runs the state machine of package routing in a node. It gives the machine a lock, a
+// clock and links to the other nodes, and connects it to the node's routing table and publishers.
 package fleet
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"math/bits"
-	"slices"
+	"math/rand/v2"
 	"sync"
 	"sync/atomic"
+	"time"
 
-	"github.com/pushfleet/pushfleet/internal/keyed"
-	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/pushd/broker/publish"
-	"github.com/pushfleet/pushfleet/pushd/broker/receipt"
-	"github.com/pushfleet/pushfleet/pushd/cluster/link"
+	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
+	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 )
 
-// PeersMax is how many other nodes there can be.
-const PeersMax = 64
-
-// Local is this node, as the others use it.
-type Local interface {
-	// Knows tells whether a user has a connection here or is held for one that comes
-	// back, or a group has members, or had some who may come back.
-	Knows(publish.Address) bool
-	// Relay makes what publishes the messages of one other node here.
-	Relay() Relay
-	// Count counts connections that a message of this node reached elsewhere, or not.
-	Count(receipt uint32, what push.DropReason, n uint32)
-	// End ends a message of this node.
-	End(receipt uint32, what push.DropReason)
-}
-
-// Relay is described at publish.Relay.
-type Relay interface {
+// Gateway does the fleet's work on this node's connections; see publish.Relay.
+type Gateway interface {
 	Begin() bool
 	End()
-	Deliver(bodies [][]byte, then func(*receipt.Counts)) []router.Outcome
+	Add(task func())
+	Run()
+	Start()
+	Full() bool
+	Close()
+
+	Deliver(bodies [][]byte, own bool, done func([]routing.Result, *routing.Counts))
+	Gap(missed func(partition.Name) bool, emptyGroups []string)
+	Presence(router.Arrival)
+	Finished(receipt uint32, results []routing.Result, counts *routing.Counts)
 }
 
-// Peer is another node.
-type Peer struct {
-	Node string
-	Name string // as Receive is told it
-	At   string // where it is reached; with another one it is dialled anew
-	// Dial returns what sends it a frame, see link.Config, and what ends that.
-	Dial func() (send func(frame []byte) error, end func(), err error)
+// Config is what New needs.
+type Config struct {
+	Node, Epoch string
+	Knobs       Knobs
 }
 
 // Fleet is the other nodes. Its methods may be called from any goroutine.
 type Fleet struct {
-	local   Local
-	knobs   Knobs
-	names   names
-	fates   fates
-	came    arrivals
-	recalls recalls
+	Config
+	router  *router.Router
+	gateway Gateway
+	began   time.Time
 
-	all   atomic.Uint64 // bits of the peers there are
-	going atomic.Uint64 // of those that are said goodbye to: they are sent nothing new, and still heard
-	apart atomic.Bool   // see SetApart
-	peers [PeersMax]atomic.Pointer[peer]
-	mu    sync.Mutex // held by whoever changes them
-	heir  bool       // see Leave
+	active atomic.Bool // core exists. A node that has never had a peer keeps no routing state
+	busy   atomic.Bool // published messages have no outcome yet
+	apart  atomic.Bool // see SetApart
+	peers  atomic.Pointer[map[string]*peer]
+	homes  atomic.Pointer[func(partition.Name) string]
+	linked atomic.Bool // there are peers
+	soon   atomic.Bool // timer is set for an early tick
+
+	changing sync.Mutex // held for a change of peers
+	changes  changes
+	offers   chan *peer // peers that have taken an offer
+
+	mu        sync.Mutex
+	core      *routing.Node
+	timer     *time.Timer
+	closed    bool
+	lingering lingering
+	inherited [][]byte // records of the previous process
 }
 
-// New makes a fleet of nobody else.
-func New(local Local, knobs Knobs) *Fleet {
-	f := &Fleet{local: local, knobs: knobs}
-	f.names.init(int(knobs.Names.Get()))
-	f.fates.end = local.End
-	f.came.wake = make(chan struct{}, 1)
-	f.recalls.init()
-	f.recalls.crew = crew[*recall]{size: 4, batch: recallsMost, do: f.recall}
-	f.came.crew = crew[func(bool)]{size: 1, batch: waitingMax, do: f.confirm}
+// New returns a fleet without other nodes. Call Attach before anything else.
+func New(c Config) *Fleet {
+	f := &Fleet{Config: c, began: time.Now(), offers: make(chan *peer, 1)}
+	f.peers.Store(&map[string]*peer{})
 	return f
 }
 
-// SetApart tells whether there are other nodes though SetPeers may not have told of them
-// yet. Until it has, nobody can say that a receiver is nowhere.
-func (f *Fleet) SetApart(apart bool) { f.apart.Store(apart) }
+// Attach gives the fleet the parts of the node that are built after it.
+func (f *Fleet) Attach(r *router.Router, g Gateway) { f.router, f.gateway = r, g }
+
+// Close returns when the fleet no longer uses the routing table.
+func (f *Fleet) Close() {
+	f.mu.Lock()
+	if f.closed = true; f.timer != nil {
+		f.timer.Stop()
+	}
+	f.mu.Unlock()
+	f.gateway.Close()
+}
+
+// locked runs fn with the state machine. The caller must have the gateway do the resulting work.
+func (f *Fleet) locked(fn func()) {
+	f.mu.Lock()
+	f.step(fn)
+}
+
+// step releases the lock.
+func (f *Fleet) step(fn func()) {
+	defer f.mu.Unlock()
+	if f.closed || f.core == nil {
+		return
+	}
+	f.applyChanges()
+	fn()
+	f.core.Flush()
+	f.busy.Store(!f.core.Idle())
+}
+
+// do is locked for a caller that holds no publisher slot.
+func (f *Fleet) do(fn func()) {
+	f.locked(fn)
+	f.gateway.Start()
+}
+
+// doSoon is do for an event loop, which must not wait for the lock.
+func (f *Fleet) doSoon(fn func()) {
+	if !f.mu.TryLock() {
+		go f.do(fn) // ends with fn
+		return
+	}
+	f.step(fn)
+	f.gateway.Start()
+}
+
+// wakeDelay collects the changes that arrive together, such as the greetings of many nodes.
+const wakeDelay = 5 * time.Millisecond
+
+func (f *Fleet) wake() {
+	if !f.soon.Swap(true) {
+		f.timer.Reset(wakeDelay)
+	}
+}
+
+func (f *Fleet) tick() {
+	f.do(func() {
+		f.timer.Reset(routing.TickEvery)
+		f.soon.Store(false)
+		f.applyChanges()
+		f.expireGroups()
+		f.core.Tick()
+	})
+}
+
+// activate creates the state machine, with all that the node has already.
+func (f *Fleet) activate() {
+	f.mu.Lock()
+	if f.core == nil && !f.closed {
+		f.timer = time.AfterFunc(routing.TickEvery, f.tick)
+		f.core = routing.New(f.Node, f.Epoch, rand.Uint64(), host{f})
+		f.active.Store(true)
+		f.subscribeAll()
+	}
+	f.step(func() {})
+}
+
+// SetApart says whether there are other nodes, although SetPeers may not have named them yet. Until
+// it has, no receiver counts as absent.
+func (f *Fleet) SetApart(apart bool) {
+	if apart {
+		f.activate()
+	}
+	f.apart.Store(apart)
+}
 
 // Any is described at publish.Fleet.
-func (f *Fleet) Any() bool { return f.all.Load() != 0 || f.apart.Load() }
+func (f *Fleet) Any() bool { return f.linked.Load() || f.apart.Load() || f.busy.Load() }
 
-// SetPeers says who the other nodes are. It says goodbye to those that are none any more,
-// until ctx is done. The error names who cannot be reached from here.
-func (f *Fleet) SetPeers(ctx context.Context, now []Peer) error {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	stays := uint64(0)
-	var fresh []Peer
-	for _, p := range now {
-		if old := f.named(p.Name); old != nil && old.At == p.At {
-			stays |= old.bit
-		} else {
-			fresh = append(fresh, p)
-		}
+// Idle is described at publish.Fleet.
+func (f *Fleet) Idle() bool { return !f.busy.Load() }
+
+// Publish is described at publish.Fleet.
+func (f *Fleet) Publish(from routing.Publisher, messages []routing.Message) (taken int) {
+	if !f.gateway.Full() {
+		f.locked(func() { taken = f.core.Publish(from, messages) })
+		f.gateway.Run()
 	}
-	var ended sync.WaitGroup
-	f.going.Store(f.all.Load() &^ stays)
-	f.all.Store(stays)
-	f.each(f.going.Load(), func(p *peer) { ended.Go(func() { p.close(ctx, f.heir) }) })
-	ended.Wait()
-	f.going.Store(0)
-	if len(now) == 0 {
-		f.recalls.crew.wait()
-		f.came.crew.wait()
-	}
-	var errs []error
-	all := stays
-	for _, p := range fresh {
-		bit, err := f.add(p, ^all)
-		if all |= bit; err != nil {
-			errs = append(errs, fmt.Errorf("%s: %w", p.Name, err))
-		}
-	}
-	f.all.Store(all) // at once: with some of them, users of the rest would be called absent
-	f.each(all&^stays, func(p *peer) { p.link.Start() })
-	return errors.Join(errs...)
+	return taken
 }
 
-// Leave is SetPeers of nobody for a node that goes on as another process: the others keep
-// for that what this one does not take any more.
-func (f *Fleet) Leave(ctx context.Context) {
-	f.mu.Lock()
-	f.heir = true
-	f.mu.Unlock()
-	_ = f.SetPeers(ctx, nil) // there is none who could not be reached
-}
-
-func (f *Fleet) add(c Peer, free uint64) (bit uint64, err error) {
-	if free == 0 {
-		return 0, fmt.Errorf("there are more than %d other nodes", PeersMax)
-	}
-	send, end, err := c.Dial()
-	if err != nil {
-		return 0, err
-	}
-	p := newPeer(f, c, free&-free, send, end)
-	f.peers[bits.TrailingZeros64(p.bit)].Store(p)
-	return p.bit, nil
-}
-
-// Receive takes a frame of another node; false if there is none of that name.
-func (f *Fleet) Receive(from string, frame []byte) bool {
-	p := f.named(from)
-	if p == nil {
-		return false
-	}
-	_ = p.link.Receive(frame) // one that is not understood is as good as lost
-	return true
-}
-
-func (f *Fleet) named(name string) (found *peer) {
-	f.each(f.all.Load()|f.going.Load(), func(p *peer) {
-		if p.Name == name {
-			found = p
-		}
-	})
-	return found
-}
-
-// each calls do with the peers of some bits.
-func (f *Fleet) each(which uint64, do func(*peer)) {
-	for ; which != 0; which &= which - 1 {
-		if p := f.peers[bits.TrailingZeros64(which)].Load(); p != nil {
-			do(p)
-		}
-	}
-}
-
-// where is the peers whose link is in one of some states.
-func (f *Fleet) where(states ...link.State) (bits uint64) {
-	f.each(f.all.Load(), func(p *peer) {
-		if slices.Contains(states, p.link.State()) {
-			bits |= p.bit
-		}
-	})
-	return bits
-}
-
-// Names are compared by a hash that is the same on all nodes. Who finds two with the
-// same hash gains nothing: a node looks at the whole name before it delivers.
-func hashOf(a publish.Address) uint64 {
-	k := keyed.Key{0: 1}
-	if a.Group {
-		k[0] = 2
-	}
-	return max(1, k.Sum(a.Name))
-}
-
-// Run tells the others who comes, until stop is closed.
-func (f *Fleet) Run(stop <-chan struct{}) {
-	var on sync.WaitGroup
-	defer on.Wait()
-	on.Go(func() { f.answer(stop) })
+// Release gives this node's partitions to the other nodes, and waits until they have taken over,
+// for at most link.silence_max. Reclaim undoes it.
+func (f *Fleet) Release(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, f.Knobs.Silence.Get())
+	defer cancel()
+	f.do(func() { f.core.SetOwning(false) })
 	for {
-		select {
-		case <-stop:
+		released := true
+		if f.do(func() { released = f.core.Released() }); released {
 			return
-		case <-f.came.wake:
-			f.tellCame()
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(2 * time.Millisecond):
 		}
 	}
 }
 
-// Links tells of the links to all other nodes.
-func (f *Fleet) Links() (all []pushdapi.Link) {
-	f.each(f.all.Load(), func(p *peer) {
-		s := p.link.Stats()
-		all = append(all, pushdapi.Link{Node: p.Node, Silent: !s.Up, Queued: int64(s.Records), Bytes: s.Bytes, WaitSeconds: s.Wait.Seconds(),
-			In: windows(s.Windows.In), Out: windows(s.Windows.Out), Level: windows(s.Windows.Level), Peak: windows(s.Windows.Peak),
-			Sent: s.Out, Received: s.In, Again: s.Again, Lost: s.Lost})
-	})
-	return all
+// Reclaim is described at Release.
+func (f *Fleet) Reclaim() { f.do(func() { f.core.SetOwning(true) }) }
+
+// Agreed reports whether the reachable nodes know the same members as this one.
+func (f *Fleet) Agreed() bool {
+	agreed := true
+	f.do(func() { agreed = f.core.Agreed() })
+	return agreed
 }
 
-func windows(v [3]float32) pushdapi.Windows {
-	return pushdapi.Windows{S1: float64(v[0]), S10: float64(v[1]), S100: float64(v[2])}
+// Owner returns the node that owns a user when all nodes work; empty on a node that has never had a peer.
+func (f *Fleet) Owner(user string) string {
+	if homes := f.homes.Load(); homes != nil {
+		return (*homes)(userName(user))
+	}
+	return ""
+}
+
+// Partitions returns nil on a node that has no peers.
+func (f *Fleet) Partitions() (p *pushdapi.Partitions) {
+	if !f.linked.Load() {
+		return nil
+	}
+	f.do(func() {
+		s := f.core.Stats()
+		p = &pushdapi.Partitions{Total: partition.Count, Owned: s.Owned, Standby: s.Standby, Moving: s.Moving, Flooded: s.Flooded,
+			Names: s.Names, Routed: s.Messages, Losses: s.Losses}
+	})
+	return p
 }

@@ -2,7 +2,8 @@ package fleet
 
 import (
 	"context"
-	"math/bits"
+	"iter"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -10,49 +11,39 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 )
 
-// A node that stops offers the users whom it holds to the others, some at a time. Who is
-// offered one holds him from then on, and asks for his messages as if he had come.
+// A node that stops offers its absent users to the other nodes. A node that takes a user
+// subscribes to the user, and recalls the replay buffer as if the user had connected.
 const (
-	kindOffer byte = 'f' // fields: as of a question
-	kindTaken byte = 't' // all of the last offer
+	kindOffer byte = 'O' // queries, each in field 1
+	kindTaken byte = 'T' // the last offer is complete
+
+	offerUsers = 256
 )
 
-// Takes tells whether there is a node that would take users.
-func (f *Fleet) Takes() bool {
-	r := &f.recalls
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.able&f.all.Load() != 0
+func (f *Fleet) takers() []*peer {
+	return slices.DeleteFunc(f.sortedPeers(), func(p *peer) bool { return !p.current.Load() || !p.Stats().Up })
 }
 
-// HandOn gives users to the other nodes in turn, until ctx is done or none answers. lost
-// is how many it could not give away.
-func (f *Fleet) HandOn(ctx context.Context, users func(func(router.Recall) bool)) (given, lost int) {
-	r := &f.recalls
-	r.mu.Lock()
-	able := r.able & f.all.Load()
-	r.mu.Unlock()
-	turn := able
-	e, n := handover.Enc{kindOffer}, 0
+// Takes reports whether another node can take over replay buffers.
+func (f *Fleet) Takes() bool { return len(f.takers()) > 0 }
+
+// HandOn gives users to the other nodes in turn, until ctx is done or none responds.
+func (f *Fleet) HandOn(ctx context.Context, users iter.Seq[router.Recall]) (given, lost int) {
+	takers := f.takers()
+	offer, n := handover.Enc{kindOffer}, 0
 	give := func() {
-		for n > 0 && able != 0 && ctx.Err() == nil {
-			if turn &= able; turn == 0 {
-				turn = able
-			}
-			to := turn & -turn
-			turn &^= to
-			if f.offer(ctx, f.peers[bits.TrailingZeros64(to)].Load(), e) {
-				given, n = given+n, 0
-			} else {
-				able &^= to
+		for n > 0 && len(takers) > 0 && ctx.Err() == nil {
+			p := takers[0]
+			if takers = takers[1:]; f.offer(ctx, p, offer) {
+				given, n, takers = given+n, 0, append(takers, p)
 			}
 		}
 		lost += n
-		e, n = e[:1], 0
+		offer, n = offer[:1], 0
 	}
 	for q := range users {
-		appendRecall(&e, &q)
-		if n++; n == recallsMost {
+		offer.Bytes(1, encodeQuery(&q))
+		if n++; n == offerUsers {
 			give()
 		}
 	}
@@ -60,17 +51,16 @@ func (f *Fleet) HandOn(ctx context.Context, users func(func(router.Recall) bool)
 	return given, lost
 }
 
-// offer returns when a peer has taken users; false if it does not.
-func (f *Fleet) offer(ctx context.Context, p *peer, record []byte) bool {
-	if p.link.Put(record) != nil {
+func (f *Fleet) offer(ctx context.Context, p *peer, record []byte) (taken bool) {
+	if p.Put(record) != nil {
 		return false
 	}
-	limit := time.NewTimer(2 * f.knobs.Silence.Get())
+	limit := time.NewTimer(2 * f.Knobs.Silence.Get())
 	defer limit.Stop()
 	for {
 		select {
-		case from := <-f.recalls.taken:
-			if from == p.bit {
+		case from := <-f.offers:
+			if from == p {
 				return true
 			}
 		case <-limit.C:
@@ -81,28 +71,36 @@ func (f *Fleet) offer(ctx context.Context, p *peer, record []byte) bool {
 	}
 }
 
-// offered takes users whom a peer holds.
-func (p *peer) offered(body []byte) {
-	_, _, all := readRecalls(body)
+// onOffer handles both kinds of records, under the fleet's lock.
+func (p *peer) onOffer(record []byte) {
+	f := p.f
+	if record[0] == kindTaken {
+		select {
+		case f.offers <- p:
+		default:
+		}
+		return
+	}
 	var left atomic.Int32
-	left.Store(int32(len(all)) + 1)
+	left.Store(1)
 	done := func() {
 		if left.Add(-1) == 0 {
-			_ = p.link.Reply([]byte{kindTaken})
+			p.put([]byte{kindTaken}, true)
 		}
 	}
-	r := p.f.recalls.rings
-	adopt := func(q *router.Recall, m *router.Moved) {
-		if m != nil {
-			r.Adopt(q, m)
+	defer done()
+	for r := handover.Read(record[1:]); r.Next(); {
+		q := decodeQuery(r.Raw)
+		if q.Given = true; q.User == "" || f.router.Hold(&q) != nil {
+			continue
 		}
-		done()
-	}
-	for _, q := range all {
-		q.Given = true
-		if r == nil || r.Hold(&q) != nil || !p.f.Recall(q, adopt) {
+		f.applyChanges()
+		left.Add(1)
+		f.recall(&q, func(q *router.Recall, m *router.Moved) {
+			if m != nil {
+				f.router.Adopt(q, m)
+			}
 			done()
-		}
+		})
 	}
-	done()
 }

@@ -10,11 +10,16 @@ import (
 type Knobs struct {
 	Bytes   *knob.Int
 	Silence *knob.Duration
-	Names   *knob.Int
+
+	// Declared by other packages; set these before New.
+	DedupWindow, ReplayTTL *knob.Duration
+	DedupIDs, RoomUsers    *knob.Int
 }
 
 // NewKnobs declares them.
 func NewKnobs(r *knob.Registry) Knobs {
+	r.Int(knob.Spec{Name: "fleet.names_max", Unit: "names", Risk: knob.Low, Acts: knob.Restart,
+		Help: "Has no effect since release 0.3.0, in which owners replaced the cache of locations. It is still accepted."}, 1<<20, 1<<10, 1<<28)
 	return Knobs{
 		Bytes: r.Bytes(knob.Spec{Name: "link.bytes_max", Risk: knob.Medium,
 			Help: "Size of the queue to each other node. When the queue is full, publishers wait for publish.inbox_wait, and then messages are dropped with reason link_full."},
@@ -22,8 +27,5 @@ func NewKnobs(r *knob.Registry) Knobs {
 		Silence: r.Duration(knob.Spec{Name: "link.silence_max", Risk: knob.Medium,
 			Help: "How long another node may be silent before the messages queued for it are dropped with reason unreachable."},
 			3*time.Second, time.Second, time.Minute),
-		Names: r.Int(knob.Spec{Name: "fleet.names_max", Unit: "names", Risk: knob.Low, Acts: knob.Restart,
-			Help: "Users and groups whose location in the fleet this node caches, at 24 bytes each. For other names, the node asks its peers when a message arrives."},
-			1<<20, 1<<10, 1<<28),
 	}
 }

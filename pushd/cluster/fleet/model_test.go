@@ -1,8 +1,6 @@
 package fleet
 
 import (
-	"bytes"
-	"context"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -13,10 +11,9 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/pushd/broker/publish"
-	"github.com/pushfleet/pushfleet/pushd/broker/receipt"
+	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
+	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
-	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
 
@@ -81,6 +78,8 @@ func (w *world) run() {
 		n.leave()
 	}
 	for _, n := range w.all {
+		n.fleet.Close()
+		synctest.Wait()
 		if n.Router.Close(); n.msgs.Bytes() != 0 {
 			w.t.Errorf("%d bytes of messages are left", n.msgs.Bytes())
 		}
@@ -99,7 +98,10 @@ func (w *world) replace(clients []*modelClient) {
 		}
 	}
 	var work sync.WaitGroup
-	work.Go(func() { old.fleet.HandOn(w.t.Context(), old.Gone) })
+	work.Go(func() {
+		old.fleet.Release(w.t.Context())
+		old.fleet.HandOn(w.t.Context(), old.Gone)
+	})
 	for range 10 {
 		w.nodes[w.draw(len(w.nodes))].publish()
 		time.Sleep(time.Duration(w.draw(100)) * time.Millisecond)
@@ -116,22 +118,29 @@ type modelNode struct {
 	id    int
 	fleet *Fleet
 	msgs  *slab.Messages
-	stop  chan struct{}
 	sent  int
 }
 
 func (w *world) start() {
-	n, knobs, began := &modelNode{w: w, id: len(w.all), stop: make(chan struct{})}, knob.NewRegistry(), time.Now()
-	n.fleet = New(modelLocal{n}, NewKnobs(knobs))
+	n, knobs, began := &modelNode{w: w, id: len(w.all)}, knob.NewRegistry(), time.Now()
+	k, routerKnobs := NewKnobs(knobs), router.NewKnobs(knobs)
+	k.ReplayTTL, k.RoomUsers = routerKnobs.ReplayTTL, routerKnobs.PresenceMax
+	k.DedupWindow, k.DedupIDs = k.ReplayTTL, k.RoomUsers // no message has an ID
+	n.fleet = New(Config{Node: fmt.Sprint(n.id), Epoch: fmt.Sprint(n.id), Knobs: k})
 	n.msgs, _ = slab.NewMessages(64<<20, func() int64 { return 64 << 20 })
-	n.Router, _ = router.New(router.Config{UsersMax: 1, Messages: n.msgs, Knobs: router.NewKnobs(knobs), Epoch: fmt.Sprint(n.id),
+	n.Router, _ = router.New(router.Config{UsersMax: 1, Messages: n.msgs, Knobs: routerKnobs, Epoch: fmt.Sprint(n.id),
 		Clock: func() uint32 { return uint32(time.Since(began).Milliseconds()) },
-		Came:  func(_ bool, name []byte) { n.fleet.Came(publish.Address{Name: name}) }})
+		Known: n.fleet.Known})
 	if _, err := knobs.Set("replay.messages_max", fmt.Sprint(w.ring), "test", ""); err != nil {
 		w.t.Fatal(err)
 	}
-	n.fleet.SetRings(n)
-	go n.fleet.Run(n.stop)
+	g := modelGateway{n: n, tasks: make(chan func(), 1000)}
+	n.fleet.Attach(n.Router, g)
+	go func() {
+		for task := range g.tasks {
+			task()
+		}
+	}()
 	w.nodes, w.all = append(w.nodes, n), append(w.all, n)
 	for _, from := range w.nodes {
 		var peers []Peer
@@ -154,50 +163,45 @@ func (w *world) way(from, to *modelNode) Peer {
 		time.AfterFunc(wait, func() { to.fleet.Receive(fmt.Sprint(from.id), frame) })
 		return nil
 	}
-	return Peer{Name: fmt.Sprint(to.id), Dial: func() (func([]byte) error, func(), error) { return send, func() {}, nil }}
+	return Peer{Node: fmt.Sprint(to.id), Epoch: fmt.Sprint(to.id), Name: fmt.Sprint(to.id), Dial: func() (func([]byte) error, func(), error) { return send, func() {}, nil }}
 }
 
-func (n *modelNode) leave() {
-	close(n.stop)
-	_ = n.fleet.SetPeers(n.w.t.Context(), nil)
-}
-
-func (n *modelNode) Settle(context.Context) {}
+func (n *modelNode) leave() { n.fleet.Leave(n.w.t.Context(), false) }
 
 func (n *modelNode) publish() {
 	n.sent++
-	var body handover.Enc
-	body.Text(16, "u")
-	body.Text(22, fmt.Sprint("<", n.id, n.sent))
-	n.fleet.Pass([]publish.Passed{{To: publish.Address{Name: []byte("u")}, Body: body, Here: n.route(body)}})
-}
-
-func (n *modelNode) route(body []byte) router.Outcome {
-	text := body[bytes.LastIndexByte(body, '<')+1:]
-	msg, tail, _ := n.msgs.New(len(text), slab.Meta{})
-	defer n.msgs.Release(msg)
-	copy(tail, text)
-	_, _, o := n.Route([]byte("u"), msg, hashOf(publish.Address{Name: text}), nil)
-	return o
-}
-
-type modelLocal struct{ n *modelNode }
-
-func (l modelLocal) Knows(a publish.Address) bool        { return l.n.Knows(a.Name) }
-func (l modelLocal) Relay() Relay                        { return modelRelay(l) }
-func (modelLocal) Count(uint32, push.DropReason, uint32) {}
-func (modelLocal) End(uint32, push.DropReason)           {}
-
-type modelRelay modelLocal
-
-func (modelRelay) Begin() bool { return true }
-func (modelRelay) End()        {}
-func (r modelRelay) Deliver(bodies [][]byte, then func(*receipt.Counts)) (found []router.Outcome) {
-	for _, body := range bodies {
-		found = append(found, r.n.route(body))
+	if n.fleet.Publish(routing.Publisher{}, []routing.Message{{To: userName("u"), Body: fmt.Append(nil, n.id, n.sent)}}) != 1 {
+		n.w.t.Error("no room for a message")
 	}
-	then(&receipt.Counts{})
-	return found
+}
+
+// modelGateway runs the fleet's tasks on a goroutine, and delivers to the routing table only.
+type modelGateway struct {
+	Gateway
+	n     *modelNode
+	tasks chan func()
+}
+
+func (modelGateway) Begin() bool       { return true }
+func (modelGateway) End()              {}
+func (modelGateway) Run()              {}
+func (modelGateway) Start()            {}
+func (modelGateway) Full() bool        { return false }
+func (g modelGateway) Add(task func()) { g.tasks <- task }
+func (g modelGateway) Close()          { close(g.tasks) }
+
+func (modelGateway) Finished(uint32, []routing.Result, *routing.Counts) {}
+
+func (g modelGateway) Gap(func(partition.Name) bool, []string) { g.n.w.t.Error("a loss is reported") }
+
+func (g modelGateway) Deliver(bodies [][]byte, _ bool, done func([]routing.Result, *routing.Counts)) {
+	for _, body := range bodies {
+		msg, tail, _ := g.n.msgs.New(len(body), slab.Meta{})
+		copy(tail, body)
+		g.n.Route([]byte("u"), msg, uint64(partition.NameOf(true, body)), nil)
+		g.n.msgs.Release(msg)
+	}
+	done(make([]routing.Result, len(bodies)), &routing.Counts{})
 }
 
 // modelClient is a client and its connection.

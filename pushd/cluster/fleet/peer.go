@@ -2,289 +2,233 @@ package fleet
 
 import (
 	"context"
-	"encoding/binary"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
 	"sync/atomic"
+	"time"
 
-	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/pushd/broker/publish"
-	"github.com/pushfleet/pushfleet/pushd/broker/receipt"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushd/cluster/legacy"
 	"github.com/pushfleet/pushfleet/pushd/cluster/link"
-	"github.com/pushfleet/pushfleet/pushd/gateway/router"
-	"github.com/pushfleet/pushfleet/pushd/memory/handover"
+	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
 )
 
-// A record between two nodes begins with one of these; others are skipped.
-const (
-	kindMessage byte = 'm' // fields: below, and those of publish
-	kindOutcome byte = 'o' // fields: below
-	kindUser    byte = 'u' // a name: is it there?
-	kindGroup   byte = 'g'
-	kindHere    byte = 'h' // hashes of names: yes, from now on
-	kindGone    byte = 'n' // no
-	kindCame    byte = 'c' // new there: for whom it concerns
-)
-
-const (
-	fieldFate = iota + 1
-	fieldReceipt
-	fieldFates   // the first, then how much each is more than the last
-	fieldSaid    // for each, unless all were found
-	fieldCounts  // a drop reason's number and how many connections, and so on
-	fieldPatient // of a message: its outcome may wait for others
-)
-
-// pending stands among the reasons for what nobody will know.
-const pending push.DropReason = 255
-
-// hashesMax is how many go in one record.
-const hashesMax = 4096
-
-func hashes(kind byte, all ...uint64) []byte {
-	b := append(make([]byte, 0, 1+8*len(all)), kind)
-	for _, h := range all {
-		b = binary.LittleEndian.AppendUint64(b, h)
-	}
-	return b
+// Peer is another node.
+type Peer struct {
+	Node  string
+	Epoch string
+	Name  string // as Receive is told it
+	At    string // where it is reached; with another address it is dialled anew
+	// Dial returns a function that sends the node a frame (see link.Config), and one that disconnects.
+	Dial func() (send func(frame []byte) error, end func(), err error)
 }
 
-// peer is another node. All but the link is for the goroutine that takes its records.
+// peer is the link to another node. It implements routing.Link.
 type peer struct {
-	Peer
-	f     *Fleet
-	bit   uint64
-	link  *link.Link
-	end   func() // of what link sends through
-	relay Relay
-
-	arriving *router.Arriving // see resume.go
-
-	from atomic.Uint32 // stream that its records come in; 0: the next one is nothing new
-
-	asked []publish.Address // see say
-
-	// Messages of one receipt that are delivered together.
-	receipt uint64
-	urgent  bool // the outcome of one is
-	fates   []uint64
-	bodies  [][]byte
+	*link.Link
+	f        *Fleet
+	node, at string
+	end      func()
+	current  atomic.Bool // the node is known to run a release with owners
+	member   bool        // under the fleet's lock: the state machine knows this link
+	old      legacy.Peer // likewise
 }
 
-func newPeer(f *Fleet, c Peer, bit uint64, send func([]byte) error, end func()) *peer {
-	p := &peer{Peer: c, f: f, bit: bit, end: end, relay: f.local.Relay()}
-	p.link = link.New(link.Config{Send: send, Take: p.take, Lost: p.lost, Moved: p.moved, Silence: f.knobs.Silence.Get, Bytes: f.knobs.Bytes.Get})
-	return p
+// SetPeers says which other nodes there are. It closes the links to former peers gracefully, until
+// ctx is done. The error names the nodes that cannot be dialled.
+func (f *Fleet) SetPeers(ctx context.Context, now []Peer) error { return f.setPeers(ctx, now, false) }
+
+// Leave closes all links. With a successor process, the other nodes keep for it the records that this
+// process has not taken. Without one, they are told that this node has no receivers any more.
+func (f *Fleet) Leave(ctx context.Context, successor bool) {
+	if !successor {
+		f.do(func() { f.core.Leave() })
+	}
+	_ = f.setPeers(ctx, nil, successor) // there is nothing to dial
 }
 
-// close says goodbye, until ctx is done; then the link's end is that of its connection.
-func (p *peer) close(ctx context.Context, heir bool) {
+func (f *Fleet) setPeers(ctx context.Context, now []Peer, successor bool) error {
+	f.changing.Lock()
+	defer f.changing.Unlock()
+	if len(now) > 0 {
+		f.activate()
+	}
+	before, after := *f.peers.Load(), make(map[string]*peer, len(now))
+	var members []routing.Member
+	var errs []error
+	for _, c := range now {
+		p := before[c.Name]
+		if p == nil || p.at != c.At {
+			var err error
+			if p, err = f.dial(c); err != nil {
+				errs = append(errs, fmt.Errorf("%s: %w", c.Node, err))
+				continue
+			}
+		}
+		after[c.Name], members = p, append(members, routing.Member{Name: c.Node, Epoch: c.Epoch, Link: p})
+	}
+	var closing sync.WaitGroup
+	for name, p := range before {
+		if after[name] != p {
+			closing.Go(func() { p.close(ctx, successor) })
+		}
+	}
+	closing.Wait() // they are still heard, or they could not acknowledge
+	f.do(func() {
+		for name, p := range before {
+			p.member = after[name] == p
+		}
+		for _, p := range after {
+			if !p.member {
+				p.member = true
+				p.Start()
+			}
+		}
+		f.peers.Store(&after)
+		f.core.SetMembers(members)
+		f.homes.Store(new(f.core.Homes()))
+		f.linked.Store(len(after) > 0)
+	})
+	return errors.Join(errs...)
+}
+
+func (f *Fleet) dial(c Peer) (*peer, error) {
+	send, end, err := c.Dial()
+	if err != nil {
+		return nil, err
+	}
+	p := &peer{f: f, node: c.Node, at: c.At, end: end}
+	p.Link = link.New(link.Config{Send: send, Take: p.take, Lost: p.lost, Up: p.up, Silence: f.Knobs.Silence.Get, Bytes: f.Knobs.Bytes.Get})
+	p.old = legacy.Peer{Name: c.Name, Send: p.put,
+		Deliver: func(bodies [][]byte, done func([]routing.Result, *routing.Counts)) {
+			f.gateway.Add(func() { f.gateway.Deliver(bodies, false, done) })
+		},
+		Answered: func(a *routing.Answer) { _ = f.core.Receive(p.node, a.Record()) }, // written just now
+		SendOthers: func(record []byte) {
+			for _, other := range *f.peers.Load() {
+				if other != p && !other.current.Load() {
+					other.put(record, true)
+				}
+			}
+		}}
+	return p, nil
+}
+
+func (p *peer) close(ctx context.Context, successor bool) {
 	cut := context.AfterFunc(ctx, p.end)
-	p.link.Close(ctx, heir)
-	if cut() {
+	if p.Close(ctx, successor); cut() {
 		p.end()
 	}
-	p.f.broken(p)
 }
 
-func (p *peer) lost() {
-	p.from.Store(0)
-	p.f.broken(p)
+// Receive takes a frame of another node; false if there is no peer of that name.
+func (f *Fleet) Receive(from string, frame []byte) bool {
+	p := (*f.peers.Load())[from]
+	if p != nil {
+		_ = p.Link.Receive(frame) // a malformed frame is as good as lost
+	}
+	return p != nil
 }
 
-// moved forgets where names are: who has come while the node changed processes was not
-// told.
-func (p *peer) moved() { p.f.forget(p) }
+// Send implements routing.Link.
+func (p *peer) Send(record []byte, urgent bool) {
+	if !p.current.Load() {
+		if b, ok := routing.ReadDelivery(record); ok {
+			p.old.Forward(&b)
+			return
+		}
+	}
+	p.put(record, urgent)
+}
 
-// give sends a message.
-func (p *peer) give(record []byte, fate uint64) {
-	if p.link.Reply(record) != nil {
-		p.f.fates.decide(fate, p.bit, saidLost)
+// put ignores errors, because the link reports any loss through lost.
+func (p *peer) put(record []byte, urgent bool) {
+	if urgent {
+		_ = p.Reply(record)
+	} else {
+		_ = p.Later(record)
 	}
 }
 
-// take is what has come from the node; false if its messages are for another process. Then
-// all of it comes there, and what was read of it here does no harm twice.
-func (p *peer) take(stream uint32, records link.Records) bool {
-	begun := false
-	defer func() {
-		if begun {
-			p.relay.End()
+// Full implements routing.Link.
+func (p *peer) Full() bool { return errors.Is(p.Ready(), link.ErrFull) }
+
+func (p *peer) up(legacy bool) {
+	p.f.do(func() {
+		if p.current.Store(!legacy); p.member {
+			p.f.core.Up(p.node, legacy)
 		}
-	}()
-	if old := p.from.Swap(stream); old != stream {
-		if old != 0 {
-			p.f.broken(p) // it may have said something that did not come
+	})
+}
+
+func (p *peer) lost(age time.Duration) {
+	p.f.do(func() {
+		if p.old.Lost(); p.member {
+			p.f.core.Down(p.node, age)
 		}
-		p.greet()
+	})
+}
+
+// take handles the records of a frame; false if they are for the successor process.
+func (p *peer) take(_ uint32, records link.Records) bool {
+	f := p.f
+	if !needsGateway(records) {
+		f.do(func() { p.handle(records) })
+		return true
 	}
-	for {
-		r, ok := records.Next()
-		if !ok {
-			break
-		}
-		if len(r) == 0 {
-			continue
-		}
-		if needsRings(r) {
-			if begun = begun || p.relay.Begin(); !begun {
-				p.asked = nil
-				return false
-			}
-		}
-		switch r[0] {
-		case kindMessage:
-			p.gather(r[1:])
-		case kindOutcome:
-			p.outcome(r[1:])
-		case kindUser, kindGroup:
-			p.asked = append(p.asked, publish.Address{Group: r[0] == kindGroup, Name: r[1:]})
-		case kindHere, kindGone, kindCame:
-			for b := r[1:]; len(b) >= 8; b = b[8:] {
-				p.hear(r[0], binary.LittleEndian.Uint64(b))
-			}
-		case kindRecall, kindMark, kindWritten, kindSaid, kindOffer, kindTaken:
-			p.deliver() // what has come before is here
-			p.resume(r)
-		}
+	if !f.gateway.Begin() {
+		return false
 	}
-	p.deliver()
+	defer f.gateway.End()
+	f.locked(func() { p.handle(records) })
+	f.gateway.Run()
 	return true
 }
 
-// needsRings reports whether a record reads or changes replay rings. After an upgrade
-// only the successor may take it: the rings of the old process are out of date.
-func needsRings(record []byte) bool {
-	switch record[0] {
-	case kindMessage, kindMark, kindOffer:
-		return true
-	case kindRecall:
-		_, bare, _ := readRecalls(record[1:])
-		return !bare
+func needsGateway(records link.Records) bool {
+	for r, ok := records.Next(); ok; r, ok = records.Next() {
+		if len(r) > 0 && (r[0] == kindOffer || routing.NeedsGateway(r) || legacy.NeedsGateway(r)) {
+			return true
+		}
 	}
 	return false
 }
 
-func (p *peer) hear(kind byte, hash uint64) {
-	if kind != kindCame {
-		p.f.heard(p, hash, kind == kindHere)
-		return
+func (p *peer) handle(records link.Records) {
+	for r, ok := records.Next(); ok && p.member; r, ok = records.Next() {
+		switch {
+		case len(r) == 0:
+		case legacy.Handles(r):
+			p.old.Receive(r)
+		case r[0] == kindOffer || r[0] == kindTaken:
+			p.onOffer(r)
+		default:
+			p.old.Flush()
+			_ = p.f.core.Receive(p.node, r) // the sender's request fails in the end
+		}
 	}
-	s := p.f.names.shard(hash)
-	s.mu.Lock()
-	s.note(hash, p.bit, true)
-	s.mu.Unlock()
+	p.old.Flush()
 }
 
-// gather takes a message to those before it, if it is of the same receipt.
-func (p *peer) gather(body []byte) {
-	var said [fieldPatient + 1]uint64
-	for f := handover.Read(body); f.Next() && f.Num <= fieldPatient; {
-		said[f.Num] = f.Uint
-	}
-	if said[fieldReceipt] != p.receipt {
-		p.deliver()
-	}
-	p.receipt, p.urgent = said[fieldReceipt], p.urgent || said[fieldPatient] == 0
-	p.fates, p.bodies = append(p.fates, said[fieldFate]), append(p.bodies, body)
+func (f *Fleet) sortedPeers() []*peer {
+	return slices.SortedFunc(maps.Values(*f.peers.Load()), func(a, b *peer) int { return strings.Compare(a.node, b.node) })
 }
 
-// deliver answers the questions and publishes the messages that were gathered. It has those answered
-// when all is known.
-func (p *peer) deliver() {
-	if p.say(); len(p.bodies) == 0 {
-		return
+// Links describes the links to all other nodes.
+func (f *Fleet) Links() (all []pushdapi.Link) {
+	for _, p := range f.sortedPeers() {
+		s := p.Stats()
+		all = append(all, pushdapi.Link{Node: p.node, Silent: !s.Up, Queued: int64(s.Records), Bytes: s.Bytes, WaitSeconds: s.Wait.Seconds(),
+			In: windows(s.Windows.In), Out: windows(s.Windows.Out), Level: windows(s.Windows.Level), Peak: windows(s.Windows.Peak),
+			Sent: s.Out, Received: s.In, Again: s.Again, Lost: s.Lost})
 	}
-	e := handover.Enc{kindOutcome}
-	last := uint64(0)
-	for i, n := range p.fates {
-		p.fates[i], last = n-last, n
-	}
-	e.List(fieldFates, p.fates...)
-	var counts *receipt.Counts
-	var known atomic.Int32 // both what was found and what became of it
-	urgent := p.urgent
-	tell := func() {
-		if known.Add(1) < 2 {
-			return
-		}
-		if e.List(fieldCounts, listed(counts)...); urgent {
-			_ = p.link.Reply(e)
-		} else {
-			_ = p.link.Later(e)
-		}
-	}
-	found := p.relay.Deliver(p.bodies, func(c *receipt.Counts) {
-		counts = c
-		tell()
-	})
-	all := true
-	for i, o := range found {
-		p.fates[i] = uint64(saidRouted)
-		switch o {
-		case router.Absent:
-			p.fates[i], all = uint64(saidAbsent), false
-			p.asked = append(p.asked, publish.AddressOf(p.bodies[i]))
-		case router.Kept:
-			p.fates[i], all = uint64(saidKept), false
-		}
-	}
-	if !all {
-		e.List(fieldSaid, p.fates...)
-	}
-	p.fates, p.bodies, p.urgent = p.fates[:0], p.bodies[:0], false
-	p.say()
-	tell()
+	return all
 }
 
-func listed(c *receipt.Counts) (list []uint64) {
-	add := func(reason push.DropReason, n uint64) {
-		if n > 0 {
-			list = append(list, uint64(reason), n)
-		}
-	}
-	add(push.DropNone, c.Delivered)
-	for reason, n := range c.Dropped {
-		add(push.DropReason(reason), n)
-	}
-	add(pending, c.Pending)
-	return list
-}
-
-// outcome is what became of messages that the node was given.
-func (p *peer) outcome(body []byte) {
-	var numbers, what, counts []uint64
-	f := handover.Read(body)
-	for f.Next() {
-		switch f.Num {
-		case fieldFates:
-			numbers = f.List(nil)
-		case fieldSaid:
-			what = f.List(nil)
-		case fieldCounts:
-			counts = f.List(nil)
-		}
-	}
-	if len(numbers) == 0 {
-		return
-	}
-	id, unknown := p.f.fates.receipt(numbers[0], p.bit), false
-	for ; len(counts) >= 2; counts = counts[2:] {
-		switch reason := push.DropReason(min(counts[0], uint64(pending))); {
-		case reason == pending:
-			unknown = true
-		case id != 0:
-			p.f.local.Count(id, min(reason, push.DropReasonCount-1), uint32(counts[1]))
-		}
-	}
-	fate := uint64(0)
-	for i, n := range numbers {
-		fate += n
-		is := saidRouted
-		if i < len(what) {
-			is = said(min(what[i], uint64(saidKept)))
-		}
-		if unknown {
-			is = saidUnknown
-		}
-		p.f.fates.decide(fate, p.bit, is)
-	}
+func windows(v [3]float32) pushdapi.Windows {
+	return pushdapi.Windows{S1: float64(v[0]), S10: float64(v[1]), S100: float64(v[2])}
 }

@@ -14,6 +14,8 @@ const (
 	flagAgain = 1 << 0 // send again what follows got: something is missing
 	flagBye   = 1 << 1 // the sender ends; what it has not acknowledged it did not take
 	flagHeir  = 1 << 2 // with it: another process goes on in its place
+	flagQuiet = 1 << 3 // the sender needs no heartbeats; release 0.2.0 does
+	flagProbe = 1 << 4 // respond at once
 )
 
 // head goes with every frame, and is written anew each time the frame is sent.

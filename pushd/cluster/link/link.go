@@ -7,6 +7,9 @@
 // the receiver, and the receiver takes none that is older than the sender's patience:
 // so what a sender has given up is never taken later, however long a process stood
 // still or a network kept it.
+//
+// A link sends nothing while it has nothing to send or to wait for, so idle links cost nothing.
+// It notices a dead node only when it is used, or on Probe.
 package link
 
 import (
@@ -26,7 +29,7 @@ const (
 	ackBytes  = inMax / 4
 	burst     = 1 // frames in a millisecond that go though one is under way; beyond, records gather
 
-	beat       = 250 * time.Millisecond // something is said so often
+	beat       = 250 * time.Millisecond // between probes while the link waits for the other side
 	ackWithin  = 20 * time.Millisecond  // unless something is sent anyway, or ackBytes were taken
 	againAfter = 200 * time.Millisecond // without an acknowledgement
 	askEvery   = 20 * time.Millisecond  // for what is missing
@@ -42,12 +45,13 @@ type Config struct {
 	// missing in between. It is false if the frame is for a process that goes on in place
 	// of this one; then nothing more is taken.
 	Take func(stream uint32, r Records) bool
-	// Lost says that of what was Put so far, nobody knows how much was taken, as far as it
-	// was not answered. Until it returns, nothing can be Put.
-	Lost func()
-	// Moved says that another process goes on in the place of the other side, with all
-	// that it had and was sent, but for what it tells without being asked.
-	Moved func()
+	// Lost reports that records may be lost, starting with those that were Put age ago. Until it
+	// returns, nothing can be Put.
+	Lost func(age time.Duration)
+	// Up reports that the other side responds: for the first time, after Lost, or as a successor
+	// process that gets the waiting records. legacy is set for release 0.2.0. Calls of Lost and Up
+	// come one at a time, in the order of the events.
+	Up func(legacy bool)
 	// Silence is how long the other side may say nothing before its stream is given up.
 	Silence func() time.Duration
 	// Bytes is how much may wait.
@@ -82,18 +86,26 @@ type Link struct {
 	stats   Stats
 
 	// The other side.
-	peer     uint64    // its life; 0 unknown
-	past     [4]uint64 // those before
-	met      time.Time // when peer last changed
-	up       bool      // it answers
-	lost     bool      // Lost is to be called
-	losing   bool      // and has not returned
-	over     bool      // too much waits
-	heir     bool      // one is to begin, or to go on in its place: what waits is for that
-	changing bool      // it has said so
-	followed bool      // Moved is to be called
-	heard    time.Time // when it last did
-	stamp    uint32    // the newest that it told
+	peer    uint64    // its life; 0 unknown
+	past    [4]uint64 // those before
+	met     time.Time // when peer last changed
+	up      bool      // it answers
+	lost    bool      // Lost is to be called
+	losing  bool      // and has not returned
+	over    bool      // too much waits
+	heir    bool      // one is to begin, or to go on in its place: what waits is for that
+	rose    bool      // Up is to be called
+	calling bool      // a goroutine is calling Lost and Up
+	quiet   bool      // it needs no heartbeats
+	heard   time.Time // when it last answered
+	stamp   uint32    // the newest that it told
+	stampAt time.Time // when that arrived
+
+	probing  bool // a response is wanted although no record waits
+	probedAt time.Time
+	awaited  time.Time // when the link last began to wait for the other side
+	watching bool      // watch is set
+	lostAt   time.Time // of the first record that may be lost
 
 	// What goes out.
 	stream  uint32
@@ -155,7 +167,7 @@ func New(c Config) *Link {
 // Start begins to talk. Close ends it.
 func (l *Link) Start() {
 	l.mu.Lock()
-	l.heir, l.heard = true, time.Now()
+	l.heir, l.heard, l.watching = true, time.Now(), true
 	l.watch = time.AfterFunc(beat, l.look)
 	l.mu.Unlock()
 	l.ended.Go(l.write)
@@ -167,35 +179,6 @@ var (
 	ErrSilent = errors.New("the other node does not answer")
 	ErrFull   = errors.New("too much waits for the other node")
 )
-
-// State is what is known of the other side.
-type State uint8
-
-// The states.
-const (
-	Up       State = iota
-	Late           // it was not heard for so long that it may be the first to give up
-	Silent         // it is given up
-	Expected       // it was never heard
-	Changing       // another process is to go on in its place
-)
-
-// State tells the state.
-func (l *Link) State() State {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	switch {
-	case l.closed || !l.up && !l.heir:
-		return Silent
-	case time.Since(l.heard) > l.c.Silence()*2/3:
-		return Late
-	case l.up:
-		return Up
-	case l.changing:
-		return Changing
-	}
-	return Expected
-}
 
 // Ready tells whether Put would take a record: nil, ErrSilent or ErrFull.
 func (l *Link) Ready() error {
@@ -235,6 +218,7 @@ func (l *Link) reply(urgent bool, records ...[]byte) error {
 	err := l.put(2*l.c.Bytes(), urgent, records...)
 	if err == ErrFull {
 		l.over, err = true, ErrSilent
+		l.watching = true
 		l.watch.Reset(0)
 	}
 	return err
@@ -246,6 +230,7 @@ func (l *Link) put(most int64, urgent bool, records ...[]byte) error {
 		return err
 	}
 	now, news := time.Now(), false
+	l.await(now)
 	for _, record := range records {
 		if len(l.open.b) > headSize && len(l.open.b)+len(record) > frameSize {
 			l.shut()
@@ -318,46 +303,6 @@ func (l *Link) Stats() Stats {
 		s.Wait = now.Sub(l.open.at)
 	}
 	return s
-}
-
-// look sees to it that silence is noticed, even while Send blocks.
-func (l *Link) look() {
-	l.mu.Lock()
-	if l.closed {
-		l.mu.Unlock()
-		return
-	}
-	l.watch.Reset(beat)
-	if (l.up || l.heir) && (l.over || time.Since(l.heard) > l.c.Silence()) {
-		l.giveUp()
-	}
-	l.unlock()
-}
-
-// unlock says what was lost.
-func (l *Link) unlock() {
-	lost, moved := l.lost, l.followed
-	l.lost, l.followed = false, false
-	l.mu.Unlock()
-	if moved {
-		l.c.Moved()
-	}
-	if lost {
-		l.c.Lost()
-		l.mu.Lock()
-		l.losing = false
-		l.mu.Unlock()
-	}
-}
-
-// giveUp ends the stream that goes out; the next is to follow when the other side is
-// heard. Let unlock follow.
-func (l *Link) giveUp() {
-	l.lost, l.losing, l.over = true, true, false
-	l.stats.Lost += uint64(l.stats.Records)
-	l.count(time.Now(), 0, l.stats.Records, 0)
-	l.up, l.heir, l.stream = false, false, l.stream+1
-	l.open, l.frames, l.sent, l.flying, l.bytes, l.seq = frame{}, nil, 0, 0, 0, 0
 }
 
 // Close takes what has come in already and nothing more, waits until all that was Put is

@@ -119,8 +119,8 @@ func newSide(out *wire, bytes int64) *side {
 			}
 			return true
 		},
-		Moved: func() {},
-		Lost: func() {
+		Up: func(bool) {},
+		Lost: func(time.Duration) {
 			s.mu.Lock()
 			s.lost++
 			s.mu.Unlock()
@@ -505,7 +505,7 @@ func FuzzReceive(f *testing.F) {
 	h.put(b)
 	f.Add(append(b, 3, 1, 2, 3))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		l := New(Config{Silence: func() time.Duration { return time.Second }, Lost: func() {}, Moved: func() {}, Bytes: func() int64 { return 1 << 20 }})
+		l := New(Config{Silence: func() time.Duration { return time.Second }, Lost: func(time.Duration) {}, Up: func(bool) {}, Bytes: func() int64 { return 1 << 20 }})
 		if _, records, err := parse(b); err == nil {
 			n := 0
 			for r := Records(records); ; n++ {
@@ -528,4 +528,40 @@ func seeds(all uint64) uint64 {
 		return 1
 	}
 	return all
+}
+
+func TestIdleLinkIsQuiet(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ab, ba := &wire{}, &wire{}
+		a, b := pair(ab, ba)
+		defer a.close(t, b)
+		time.Sleep(time.Second)
+		ab.set(false, true)
+		ba.set(false, true)
+		time.Sleep(10 * time.Minute)
+		ab.mu.Lock()
+		ba.mu.Lock()
+		if frames := len(ab.held) + len(ba.held); frames > 0 || !a.Stats().Up {
+			t.Errorf("%d frames, up: %t", frames, a.Stats().Up)
+		}
+		ab.mu.Unlock()
+		ba.mu.Unlock()
+		ab.set(false, false)
+		ba.set(false, false)
+		for i, idle := range []time.Duration{0, 24 * time.Hour} { // the second time, the sender must ask for the other clock
+			time.Sleep(idle)
+			a.Put(number(uint64(i), 8))
+			synctest.Wait()
+			if got, _, lost := b.told(); len(got) != i+1 || lost > 0 || i == 0 && a.Stats().Again > 0 {
+				t.Errorf("got %v at once, with %+v", got, a.Stats())
+			}
+		}
+		time.Sleep(time.Second)
+		ab.set(true, false)
+		a.Probe()
+		time.Sleep(4 * time.Second)
+		if _, _, lost := a.told(); lost != 1 {
+			t.Error("a probe did not notice the cut")
+		}
+	})
 }

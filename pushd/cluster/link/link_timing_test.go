@@ -17,7 +17,8 @@ func BenchmarkRecords(b *testing.B) {
 				return New(Config{
 					Send:    func(f []byte) error { return to[other].Receive(append([]byte(nil), f...)) },
 					Take:    func(uint32, Records) bool { return true },
-					Lost:    func() {},
+					Lost:    func(time.Duration) {},
+					Up:      func(bool) {},
 					Silence: func() time.Duration { return time.Minute },
 					Bytes:   func() int64 { return 4 << 20 },
 				})

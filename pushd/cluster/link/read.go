@@ -27,29 +27,36 @@ func (l *Link) receive(h *head, records []byte, now time.Time) {
 		l.meet(h.life)
 	}
 	if fresh := int32(h.stamp - l.stamp); fresh > 0 || l.stamp == 0 {
-		l.stamp = h.stamp
+		l.stamp, l.stampAt = h.stamp, now
 	}
 	if h.to != l.life || l.clock(now)-h.echo > h.good {
 		// It has not heard of this side lately: it is to, and to say again what counts.
 		if h.flags&flagBye == 0 {
+			l.again = l.again || h.seq > 0
 			l.pay(now)
 		}
 		return
 	}
-	l.heard = now
+	l.heard, l.probing = now, false
+	if h.flags&flagProbe != 0 {
+		l.pay(now)
+	}
 	if h.flags&flagBye != 0 {
 		if h.of == l.stream {
 			l.acknowledge(h, now)
 		}
 		if h.flags&flagHeir != 0 && l.up {
-			l.up, l.heir, l.changing = false, true, true
+			l.await(now)
+			l.up, l.heir = false, true
+			rouse(l.wake)
 		} else if l.up {
 			l.giveUp()
 		}
 		return
 	}
 	if !l.up {
-		l.up, l.heir, l.room = true, false, inMax
+		l.up, l.heir, l.room, l.rose = true, false, inMax, true
+		l.quiet = h.flags&flagQuiet != 0
 		l.pay(now) // so that it knows as well
 	}
 	if h.of == l.stream {
@@ -89,7 +96,6 @@ func (l *Link) meet(life uint64) {
 // renumber makes all that waits the beginning of a stream to who goes on in the place of
 // the other side.
 func (l *Link) renumber() {
-	l.followed = true
 	l.stream++
 	l.sent, l.flying, l.seq = 0, 0, 0
 	for i := range l.frames {
@@ -162,6 +168,7 @@ func (l *Link) arrive(h *head, records []byte, now time.Time) {
 		l.in = append(l.in, arrived{h.seq, h.stream, l.name, records})
 		l.inSize += int64(headSize + len(records))
 		rouse(l.came)
+		l.owe(now) // the sender must hear of this side even if Take blocks
 	case h.seq <= l.got:
 		l.owe(now)
 	case now.Sub(l.asked) >= askEvery:

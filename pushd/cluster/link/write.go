@@ -36,7 +36,9 @@ func (l *Link) write() {
 
 // next is the frame to send now, or how long there is none.
 func (l *Link) next(now time.Time) (b []byte, wait time.Duration) {
-	wait = beat - now.Sub(l.spoke)
+	if wait = time.Hour; l.waits() {
+		wait = beat - now.Sub(l.spoke)
+	}
 	if l.up {
 		if l.sent > 0 {
 			quiet := againAfter - now.Sub(l.moved)
@@ -63,9 +65,18 @@ func (l *Link) next(now time.Time) (b []byte, wait time.Duration) {
 		wait = min(wait, l.owed.Sub(now))
 	}
 	if wait <= 0 {
-		return l.bare(now, 0), 0
+		return l.bare(now, l.probeFlag(now)), 0
 	}
 	return nil, wait
+}
+
+// probeFlag asks for a response if the link waits for one, at most once per beat.
+func (l *Link) probeFlag(now time.Time) uint8 {
+	if !l.waits() || l.up && !l.quiet || now.Sub(l.heard) < beat/2 || now.Sub(l.probedAt) < beat/2 {
+		return 0
+	}
+	l.probedAt = now
+	return flagProbe
 }
 
 // fits tells whether n more bytes may be under way; one frame always may.
@@ -116,10 +127,10 @@ func (l *Link) bare(now time.Time, flags uint8) []byte {
 // head is what goes with any frame that is sent now; it pays what is owed.
 func (l *Link) head(now time.Time) head {
 	l.spoke, l.owed, l.unpaid = now, time.Time{}, 0
-	h := head{life: l.life, to: l.peer, stream: l.stream, of: l.from, got: l.done, room: uint32(max(0, inMax-l.inSize)),
-		good: uint32(l.c.Silence() / time.Millisecond * 2 / 3), stamp: l.clock(now), echo: l.stamp}
+	h := head{flags: flagQuiet, life: l.life, to: l.peer, stream: l.stream, of: l.from, got: l.done, room: uint32(max(0, inMax-l.inSize)),
+		good: uint32(l.c.Silence() / time.Millisecond * 2 / 3), stamp: l.clock(now), echo: l.echo(now)}
 	if l.again {
-		h.flags, l.again = flagAgain, false
+		h.flags, l.again = h.flags|flagAgain, false
 	}
 	return h
 }

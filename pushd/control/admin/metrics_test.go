@@ -37,7 +37,7 @@ func scrapeText(t *testing.T, b *bench) (string, *promtest.Page) {
 func TestMetricNames(t *testing.T) {
 	b := newBench(t)
 	member := someStats(10) // of a fleet, which has more metrics than a lone node
-	member.Engine = &pushdapi.Engine{Peers: 2}
+	member.Engine, member.Partitions = &pushdapi.Engine{Peers: 2}, &pushdapi.Partitions{}
 	b.node.stats = func(context.Context) (pushdapi.Stats, error) { return member, nil }
 	_, x := scrapeText(t, b)
 	got := strings.Join(x.Names(), "\n") + "\n"

@@ -28,8 +28,8 @@ const (
 )
 
 // Write writes down what a user has not had, as for an upgrade: messages, then the ring
-// that names them. put is called with one record after the other, until it is false.
-func (r *Router) Write(q *Recall, put func(handover.Kind, handover.Enc) bool) {
+// that names them. put is called with one record after the other.
+func (r *Router) Write(q *Recall, put func(handover.Kind, handover.Enc)) {
 	for _, g := range q.Groups {
 		switch place := r.Place([]byte(g)) % places; {
 		case r.KnowsGroup([]byte(g)):
@@ -55,9 +55,7 @@ func (r *Router) Write(q *Recall, put func(handover.Kind, handover.Enc) bool) {
 		var e handover.Enc
 		r.msgs.Describe(&e, name, n.msg)
 		e.Uint(fieldClock, uint64(now))
-		if !put(handover.KindMessage, e) {
-			return
-		}
+		put(handover.KindMessage, e)
 	}
 	var e handover.Enc
 	e.Text(fieldUser, q.User)

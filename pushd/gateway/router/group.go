@@ -41,7 +41,7 @@ func (s *LoopSet) set(loop int, in bool) {
 type Groups struct {
 	loops int
 	max   *knob.Int
-	came  func(group bool, name []byte) // see Config
+	known func(group bool, name []byte, known bool) // see Config
 	turn  func(group bool, name []byte, there bool)
 
 	mu     sync.RWMutex
@@ -82,8 +82,8 @@ func (g *Groups) GroupJoin(name string, loop int) (idx uint32, err error) {
 		e = &group{name: name, id: g.nextID(), counts: make([]int32, g.loops)}
 		g.byName[name], g.byID[e.id] = e, e
 		g.lapse(g.Place([]byte(name)))
-		if g.came != nil {
-			g.came(true, []byte(name))
+		if g.known != nil {
+			g.known(true, []byte(name), true)
 		}
 		if g.turn != nil {
 			g.turn(true, []byte(name), true)
@@ -121,8 +121,13 @@ func (g *Groups) GroupLeave(idx uint32, loop int) {
 		if g.turn != nil {
 			g.turn(true, []byte(e.name), false)
 		}
+		if g.known != nil {
+			g.known(true, []byte(e.name), false)
+		}
 		if g.clock != nil {
-			g.left[g.Place([]byte(e.name))].Store(max(1, g.clock()))
+			place := g.Place([]byte(e.name))
+			g.lapse(place) // of another group with this place
+			g.left[place].Store(max(1, g.clock()))
 		}
 	}
 }

@@ -55,9 +55,6 @@ func (s *shard) login(tag, u uint32, name []byte, h push.Handle, head Link, resu
 	if back {
 		s.comeBack(u, resume)
 	}
-	if fresh && s.r.came != nil {
-		s.r.came(false, name)
-	}
 	if (fresh || back) && s.r.turn != nil {
 		s.r.turn(false, name, true)
 	}

@@ -2,6 +2,7 @@ package router
 
 import (
 	"slices"
+	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
 )
@@ -11,11 +12,8 @@ import (
 // the ring here what follows. A message has the same mark in both. Together they become a detour
 // of the ring here: no position that another client of his has changes its meaning.
 //
-// That is exact if the steps keep their order, as package fleet sees to:
-//
-//  1. He logs in, and all that was on its way to this node arrives: Cut.
-//  2. All that was on its way to the other node arrives: Write there, Arriving here.
-//  3. What is written down and was on its way here too arrives: Back, or Adopt.
+// The result is exact because the user's owner puts these steps in order with the user's messages:
+// Cut here, then Write on the other node, then Arriving and Back (or Adopt) here.
 
 // Recall asks what a node holds for a user who comes with a position of another one.
 type Recall struct {
@@ -47,6 +45,16 @@ func (m *Moved) Better(o *Moved, q *Recall) bool {
 		return whole
 	}
 	return int32(m.pos-o.pos) > 0
+}
+
+// Tear marks a ring as possibly incomplete, so that its clients get a gap.
+func (m *Moved) Tear() { m.nodes, m.pos = append(m.nodes, node{}), m.pos+1 }
+
+// NoteSent records a message to the client's groups that the ring's node may not have seen.
+func (r *Router) NoteSent(m *Moved, age time.Duration) {
+	if age < 20*24*time.Hour { // the clock wraps
+		m.sent = later(m.sent, max(1, r.clock()-uint32(age.Milliseconds())))
+	}
 }
 
 // alias says where the positions of a node that has stopped are in a ring.
@@ -273,9 +281,6 @@ func (r *Router) Hold(q *Recall) error {
 			s.comeBack(u, nil)
 		}
 		s.hold(ring, r.clock())
-	}
-	if fresh && r.came != nil {
-		r.came(false, name)
 	}
 	q.Came = s.rings[ring].pos
 	return nil

@@ -33,6 +33,7 @@ type guest struct {
 type Arrival struct {
 	Group, User string
 	Left        bool
+	Crowded     bool // the group has more than presence.users_max users on this node
 	At          time.Time
 }
 
@@ -94,10 +95,10 @@ func (p *Presence) one(group, user string, by int32) (news bool) {
 	now := time.Now()
 	switch {
 	case before == 0 && !g.told:
-		p.came = append(p.came, Arrival{group, user, false, now})
+		p.came = append(p.came, Arrival{Group: group, User: user, At: now})
 	case g.conns == 0:
 		g.left = now
-		p.went = append(p.went, Arrival{group, user, true, now.Add(leaveAfter)})
+		p.went = append(p.went, Arrival{Group: group, User: user, Left: true, At: now.Add(leaveAfter)})
 	default:
 		return false
 	}
@@ -108,8 +109,7 @@ func (p *Presence) one(group, user string, by int32) (news bool) {
 func (p *Presence) Changed() <-chan struct{} { return p.changed }
 
 // Next returns who has come and gone since it was asked last, and when to ask again
-// if nobody comes or goes; zero is never. Groups with more users than
-// presence.users_max are left out: each would be told of each.
+// if nobody comes or goes; zero is never.
 func (p *Presence) Next() (news []Arrival, again time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -142,8 +142,19 @@ func (p *Presence) Next() (news []Arrival, again time.Time) {
 }
 
 func (p *Presence) tell(news []Arrival, a Arrival) []Arrival {
-	if int64(len(p.groups[a.Group])) > p.max.Get() {
-		return news
-	}
+	a.Crowded = int64(len(p.groups[a.Group])) > p.max.Get()
 	return append(news, a)
+}
+
+// Reported calls f with each user whose arrival Next has returned, and whose departure it has not.
+func (p *Presence) Reported(f func(group, user string)) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for group, users := range p.groups {
+		for user, g := range users {
+			if g.told {
+				f(group, user)
+			}
+		}
+	}
 }

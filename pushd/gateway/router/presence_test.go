@@ -21,7 +21,9 @@ func TestPresence(t *testing.T) {
 			news, _ := p.Next()
 			var got []string
 			for _, a := range news {
-				got = append(got, fmt.Sprint(a.Group, map[bool]string{false: "+", true: "-"}[a.Left], a.User))
+				if !a.Crowded {
+					got = append(got, fmt.Sprint(a.Group, map[bool]string{false: "+", true: "-"}[a.Left], a.User))
+				}
 			}
 			if s := strings.Join(got, " "); s != want {
 				t.Errorf("told %q, want %q", s, want)

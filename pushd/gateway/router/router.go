@@ -40,9 +40,9 @@ type Config struct {
 	Knobs    Knobs
 	Presence []string      // patterns of groups whose members are told who comes and goes
 	Clock    func() uint32 // the node's wrapping millisecond clock
-	// Came is told of each user and group that was not known here; nil if nobody asks. It
-	// must not wait, nor call the router.
-	Came func(group bool, name []byte)
+	// Known is told when a user or group enters the table and when it leaves; it may be nil. A user
+	// stays for as long as they have a connection or a replay ring. It must not wait, nor call the router.
+	Known func(group bool, name []byte, known bool)
 	// Turn is told when a user gets its first connection or a group its first member,
 	// and when the last one is gone; the same holds for it.
 	Turn func(group bool, name []byte, there bool)
@@ -62,7 +62,7 @@ type Router struct {
 	msgs  *slab.Messages
 	knobs Knobs
 	clock func() uint32
-	came  func(group bool, name []byte)
+	known func(group bool, name []byte, known bool)
 	turn  func(group bool, name []byte, there bool)
 	epoch string
 	seed  maphash.Seed // per router, so that nobody can aim names at one slot
@@ -90,12 +90,12 @@ func New(c Config) (*Router, error) {
 	if c.UsersMax <= 0 {
 		c.UsersMax = 4 << 20
 	}
-	r := &Router{msgs: c.Messages, knobs: c.Knobs, clock: c.Clock, came: c.Came, turn: c.Turn, seed: maphash.MakeSeed()}
+	r := &Router{msgs: c.Messages, knobs: c.Knobs, clock: c.Clock, known: c.Known, turn: c.Turn, seed: maphash.MakeSeed()}
 	if r.epoch = c.Epoch; c.Epoch != "" {
 		r.lasts = c.Knobs.ReplayTTL
 	}
 	r.Groups.init(max(1, c.Loops), c.Knobs.GroupsMax)
-	r.Groups.came, r.Groups.turn, r.Groups.clock = c.Came, c.Turn, c.Clock
+	r.Groups.known, r.Groups.turn, r.Groups.clock = c.Known, c.Turn, c.Clock
 	r.Presence.init(c.Presence, c.Knobs.PresenceMax)
 	r.Orders = Orders{knobs: &r.knobs, users: map[string][]order{}}
 	n := shardUsers(min(c.UsersMax, 64<<20))

@@ -81,10 +81,11 @@ func TestANodeThatStopsCannotVouchForAGroup(t *testing.T) {
 		}
 		q, asked := &Resume{}, &Recall{User: "u", Epoch: "old", Groups: []string{"room"}}
 		next.login(t, "u", 1, q)
-		old.Write(asked, func(k handover.Kind, record handover.Enc) bool {
+		old.Write(asked, func(k handover.Kind, record handover.Enc) {
 			m, err := next.Arriving().Take(k, record)
-			next.Back(asked, m, q)
-			return err == nil
+			if next.Back(asked, m, q); err != nil {
+				t.Error(err)
+			}
 		})
 		if gap := q.Gap || next.Unheard(q, 1000); gap != stops {
 			t.Errorf("the node stops: %v, gap: %v", stops, gap)

@@ -39,6 +39,9 @@ func (s *shard) insert(tag uint32, name []byte) uint32 {
 		return 0
 	}
 	s.place(tag, u)
+	if s.r.known != nil {
+		s.r.known(false, name, true)
+	}
 	return u
 }
 
@@ -86,6 +89,9 @@ func (s *shard) remove(u uint32) {
 	s.table[gap] = slot{}
 	s.freeName(&s.users[u])
 	s.userFree.give(u, &s.users[u].more)
+	if s.r.known != nil {
+		s.r.known(false, name, false)
+	}
 }
 
 // A name lies in 16 bytes of the record: its length, then up to 15 bytes. Of a

@@ -15,7 +15,7 @@ import (
 // that becomes a message for each receiver, a slice at a time, so that other
 // work is not held up.
 type walk struct {
-	msg     slab.Ref // 0: there is only word of a stored one
+	msg     slab.Ref // 0: there is only word of a stored one, or the receivers get a gap
 	stored  uint64   // its position in the inbox; 0 none
 	receipt uint32
 	group   uint32
@@ -35,6 +35,7 @@ type delivery struct {
 	paid    int64 // ns clock until which the budget of broadcasts is spent
 	pace    int64 // broadcast.rate_max that paid was reckoned with
 	settle  settling
+	gapped  map[push.Handle]bool // by the walks under way
 }
 
 // settling sums up what became of consecutive items of one receipt.
@@ -92,7 +93,9 @@ func (d *delivery) stepWalks() {
 			left = append(left, *w)
 		}
 	}
-	d.walks = left
+	if d.walks = left; len(left) == 0 {
+		d.gapped = nil
+	}
 	if rate > 0 {
 		share := float64(rate) / float64(max(1, d.Loop.Loops))
 		// An idle loop looks again at the next tick: what is due until then adds up.
@@ -121,6 +124,10 @@ func (d *delivery) step(w *walk, slice int) (served int, done bool) {
 		pos := uint32(0)
 		if c.proto == push.ProtoPoll {
 			pos = d.toPoll(w, d.handle(slot), c)
+		}
+		if w.msg == 0 {
+			d.groupGap(slot, c)
+			return
 		}
 		d.Messages.Retain(w.msg, 1)
 		became[d.out.offer(slot, c, w.msg, pos)]++
@@ -199,6 +206,10 @@ func (d *delivery) item(it *reactor.Item) {
 		return
 	}
 	c := d.at(it.H)
+	if it.Msg == 0 {
+		d.gap(it.H.Slot(), c)
+		return
+	}
 	if c == nil || c.state != StateOpen || c.is(flagDead) {
 		d.queues.Bin().Release(it.Msg)
 		if it.Pos != 0 && d.Router.Keeps() {
@@ -220,6 +231,24 @@ func (d *delivery) item(it *reactor.Item) {
 		return
 	}
 	d.settled(it.Receipt, d.out.offer(it.H.Slot(), c, it.Msg, it.Pos))
+}
+
+// gap tells a client that a message may have been lost between nodes. c may be nil.
+func (d *delivery) gap(slot uint32, c *Conn) {
+	if c != nil && !c.is(flagDead) {
+		d.out.controlFrame(slot, c, wire.TypeGap, wire.GapReplay(nil, "", ""))
+	}
+}
+
+// groupGap sends one gap to a member of several affected groups.
+func (d *delivery) groupGap(slot uint32, c *Conn) {
+	if d.gapped == nil {
+		d.gapped = map[push.Handle]bool{}
+	}
+	if h := d.handle(slot); !d.gapped[h] {
+		d.gapped[h] = true
+		d.gap(slot, c)
+	}
 }
 
 // inOrder offers what was routed before a message but has not come, because

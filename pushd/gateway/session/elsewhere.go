@@ -12,9 +12,10 @@ type Others interface {
 	// Recall asks what they hold for a user, and calls then with what router.Back needs when
 	// they have answered or are silent. It does not wait; false if there is nobody to ask.
 	Recall(q router.Recall, then func(*router.Recall, *router.Moved)) bool
-	// Announce calls then when they send here what is for these, who are here; sure is false if
-	// one was too slow to say so. It does not wait; false if they do already.
-	Announce(users, groups []string, then func(sure bool)) (waits bool)
+	// Announce calls done once the owners of these users and groups route their messages to this
+	// node. confirmed is false if an owner did not reply in time. Announce does not wait, and
+	// returns false, without calling done, if the owners have confirmed already.
+	Announce(users, groups []string, done func(confirmed bool)) (waits bool)
 }
 
 // absence is what a client may have missed since it was on another node. While that is

@@ -33,4 +33,5 @@ const (
 	KindRouter  Kind = 42 // what the register has beside its users
 	KindInbox   Kind = 44 // up to where stored messages were brought to connections
 	KindEvents  Kind = 45 // what the back end is yet to be told
+	KindFleet   Kind = 46 // routing state: rooms, empty groups, nodes that have missed messages
 )

@@ -45,7 +45,7 @@ func (c *Conns) published(user []byte, m *publish.Send, hop publish.Hop, o route
 		e.Event, e.Note = "arrive", "from the store"
 	case hop == publish.HopFromFleet:
 		e.Event, e.Note = "arrive", "from another node"
-	case hop == publish.HopToFleet && o != router.Routed:
+	case hop == publish.HopToFleet:
 		e.Note = "not here, passed on"
 	case o == router.Absent:
 		e.Note = "absent"

@@ -1,0 +1,210 @@
+package e2e
+
+import (
+	"bufio"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/golang-jwt/jwt/v5"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/testlan"
+	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
+)
+
+const scaleKey = "the key of the tokens in these benchmarks"
+
+// startOnOneHost runs nodes on one host, whose loopback device then carries only the traffic between
+// them. The first node has the store.
+func startOnOneHost(b *testing.B, size int) *fleet {
+	f, home := &fleet{t: b, lan: testlan.New(b)}, testlan.ShortDir(b)
+	keeper, ca := startKeeper(b, home)
+	host, bearer, key := f.lan.Host("all"), filepath.Join(home, "bearer"), filepath.Join(home, "key")
+	if err := errors.Join(os.WriteFile(bearer, []byte(secret), 0o600), os.WriteFile(key, []byte(scaleKey), 0o600)); err != nil {
+		b.Fatal(err)
+	}
+	for i := range size {
+		n := &node{t: b, id: fmt.Sprintf("n%03d", i), addr: net.JoinHostPort(host, strconv.Itoa(10000+i))}
+		n.socket = filepath.Join(home, n.id+".sock")
+		n.args = []string{"--node-name", n.id, "--listen", n.addr, "--private", "127.0.0.1:0", "--fleet", net.JoinHostPort(host, strconv.Itoa(11000+i)),
+			"--admin-socket", n.socket, "--state-dir", filepath.Join(home, n.id), "--keeper", keeper, "--keeper-ca", ca, "--keeper-token-file", bearer, "--loops", "1",
+			"--auth", "jwt", "--auth-jwt-hs256-secret-file", key}
+		if i == 0 {
+			n.args = append(n.args, "--inbox", "1")
+		}
+		n.api, n.proc = pushdapi.New(n.socket, pushdapi.Options{Timeout: testlan.Patience}), testlan.Spawn(b, "all", "pushd", n.args...)
+		b.Cleanup(n.end)
+		f.nodes = append(f.nodes, n)
+		testlan.Eventually(b, n.id+" serves", func() bool { s := n.stats(); return s != nil && s.State == "serving" })
+	}
+	for _, n := range f.nodes {
+		testlan.Eventually(b, n.id+" has settled", func() bool {
+			s := n.stats()
+			return s != nil && len(s.Links) == size-1 && !slices.ContainsFunc(s.Links, func(l pushdapi.Link) bool { return l.Silent }) &&
+				(s.Partitions == nil || s.Partitions.Flooded+s.Partitions.Standby == 0)
+		})
+	}
+	<-time.After(3 * time.Second)
+	return f
+}
+
+// traffic returns the bytes and packets between the nodes so far.
+func (f *fleet) traffic() (bytes, packets float64) {
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/net/dev", f.nodes[0].proc.PID()))
+	_, line, _ := strings.Cut(string(text), " lo:")
+	if _, bad := fmt.Sscan(line, &bytes, &packets); err != nil || bad != nil {
+		f.t.Fatal(err, bad)
+	}
+	return bytes, packets
+}
+
+// stream is a client that has read its hello.
+type stream struct {
+	io.Closer
+	lines *bufio.Scanner
+	pos   string
+}
+
+func (n *node) connect(user int, last string) *stream {
+	token, _ := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"sub": userName(user), "exp": 4e9}).SignedString([]byte(scaleKey))
+	resp, err := (&http.Client{Transport: &http.Transport{}}).Get("http://" + n.addr + "/connect?resume=1&token=" + token + "&last=" + last)
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	n.t.Cleanup(func() { resp.Body.Close() })
+	s := &stream{Closer: resp.Body, lines: bufio.NewScanner(resp.Body)}
+	s.next(n.t, "hello")
+	return s
+}
+
+func (s *stream) next(t testing.TB, want string) {
+	var frame struct{ Type, Pos string }
+	if !s.lines.Scan() || json.Unmarshal(s.lines.Bytes(), &frame) != nil || frame.Type != want {
+		t.Fatalf("frame %s, want the type %q", s.lines.Text(), want)
+	}
+	s.pos = frame.Pos
+}
+
+// BenchmarkScale reports the traffic between nodes per operation, without the idle traffic, and the
+// cost of an idle node. Operations are 25 ms apart, so that they do not share frames or acknowledgements.
+func BenchmarkScale(b *testing.B) {
+	for _, size := range []int{6, 24, 100} {
+		b.Run(fmt.Sprint(size), func(b *testing.B) {
+			const times, idleFor = 200, 15 * time.Second
+			f := startOnOneHost(b, size)
+			used := f.cpu()
+			bytes, packets := f.traffic()
+			<-time.After(idleFor)
+			idleBytes, idlePackets := f.traffic()
+			idleBytes, idlePackets = (idleBytes-bytes)/idleFor.Seconds(), (idlePackets-packets)/idleFor.Seconds()
+			b.ReportMetric((f.cpu()-used)/1e4/idleFor.Seconds()/float64(size), "idle-cpu-%/node")
+			b.ReportMetric(float64(f.nodes[size-1].stats().Memory.RSSBytes)/1e6, "idle-rss-MB")
+			b.ReportMetric(idleBytes/float64(size), "idle-B/s/node")
+			measure := func(name string, do func(i int, at *node)) {
+				begin := time.Now()
+				bytes, packets := f.traffic()
+				for i := range times {
+					do(i, f.nodes[rand.IntN(size)])
+					<-time.After(25 * time.Millisecond)
+				}
+				bytesNow, packetsNow := f.traffic()
+				took := time.Since(begin).Seconds()
+				b.ReportMetric((bytesNow-bytes-idleBytes*took)/times, name+"-B")
+				b.ReportMetric((packetsNow-packets-idlePackets*took)/times, name+"-packets")
+			}
+			send := func(at *node, m pushdapi.Send, want func(pushdapi.Result) bool) {
+				m.Data = fmt.Appendf(nil, `"%198d"`, 0)
+				if r, err := at.api.Send(b.Context(), m); err != nil || !want(*r) {
+					b.Fatalf("%+v, %v", r, err)
+				}
+			}
+			clients := make([]*stream, times)
+			measure("login", func(i int, _ *node) { clients[i] = f.nodes[i%size].connect(i, "") })
+			measure("first", func(i int, at *node) {
+				send(at, pushdapi.Send{User: userName(i)}, func(r pushdapi.Result) bool { return r.Delivered == 1 })
+				clients[i].next(b, "")
+			})
+			measure("absent", func(i int, at *node) {
+				send(at, pushdapi.Send{User: userName(times + i)}, func(r pushdapi.Result) bool { return r.Absent == 1 })
+			})
+			measure("stored", func(i int, at *node) {
+				send(at, pushdapi.Send{User: userName(i), Class: "stored"}, func(r pushdapi.Result) bool { return r.Stored == 1 })
+				clients[i].next(b, "")
+			})
+			measure("follow", func(i int, at *node) {
+				if _, err := at.api.Follow(b.Context(), userName(times+i), groupName(i)); err != nil {
+					b.Fatal(err)
+				}
+			})
+			measure("resume", func(i int, _ *node) {
+				clients[i].Close()
+				f.nodes[(i+1)%size].connect(i, clients[i].pos).next(b, "ping")
+			})
+			b.ReportMetric(0, "ns/op")
+		})
+	}
+}
+
+// BenchmarkFailedNode reports the p99 of logins and sends for the names that a failed node does not
+// own, with ten nodes. A limping node runs for 50 ms in every half second.
+func BenchmarkFailedNode(b *testing.B) {
+	f := startOnOneHost(b, 10)
+	failed, others := f.nodes[9], f.nodes[:9]
+	var names []string
+	for _, n := range f.nodes {
+		names = append(names, n.id)
+	}
+	table, user := partition.Assign(names), 0
+	measure := func(name string) {
+		var logins, sends []time.Duration
+		for end := time.Now().Add(6 * time.Second); time.Now().Before(end); <-time.After(5 * time.Millisecond) {
+			if user++; table[partition.NameOf(false, []byte(userName(user))).Partition()] == 9 {
+				continue
+			}
+			begin := time.Now()
+			c := others[rand.IntN(9)].connect(user, "")
+			logins, begin = append(logins, time.Since(begin)), time.Now()
+			r, err := others[rand.IntN(9)].api.Send(b.Context(), pushdapi.Send{User: userName(user), Data: []byte("1")})
+			if sends = append(sends, time.Since(begin)); err != nil || r.Delivered != 1 || len(r.Dropped) > 0 {
+				b.Fatalf("%s: %+v, %v", name, r, err)
+			}
+			c.Close()
+		}
+		for what, took := range map[string][]time.Duration{"login": logins, "send": sends} {
+			slices.Sort(took)
+			b.ReportMetric(took[len(took)*99/100].Seconds()*1e3, name+"-"+what+"-p99-ms")
+		}
+	}
+	measure("normal")
+	limping, recovered := time.After(6*time.Second), make(chan struct{})
+	go func() { // ends with limping
+		defer close(recovered)
+		for b.Context().Err() == nil {
+			failed.proc.Pause()
+			<-time.After(450 * time.Millisecond)
+			failed.proc.Resume()
+			select {
+			case <-limping:
+				return
+			case <-time.After(50 * time.Millisecond):
+			}
+		}
+	}()
+	measure("limping")
+	<-recovered
+	failed.proc.Pause()
+	measure("stopped")
+	b.ReportMetric(0, "ns/op")
+}

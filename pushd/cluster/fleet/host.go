@@ -1,0 +1,78 @@
+package fleet
+
+import (
+	"time"
+
+	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
+	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
+	"github.com/pushfleet/pushfleet/pushd/gateway/router"
+)
+
+// host implements routing.Host. Its methods run under the fleet's lock, so they leave all work on
+// connections to the gateway's queue.
+type host struct{ *Fleet }
+
+// now starts well above 0, so that times before the start of the process are positive too.
+func (f *Fleet) now() time.Duration { return time.Since(f.began) + 365*24*time.Hour }
+
+func (h host) Now() time.Duration { return h.now() }
+func (h host) Wake()              { h.wake() }
+
+func (h host) Limits() routing.Limits {
+	k := &h.Knobs
+	return routing.Limits{Silence: k.Silence.Get(), Window: int(k.Bytes.Get() / 4), DedupWindow: k.DedupWindow.Get(),
+		DedupIDs: int(k.DedupIDs.Get()), RoomUsers: int(k.RoomUsers.Get())}
+}
+
+func (h host) Deliver(t routing.Ticket, messages []routing.Message) {
+	bodies := make([][]byte, len(messages))
+	for i := range messages {
+		bodies[i] = messages[i].Body
+	}
+	h.gateway.Add(func() {
+		h.gateway.Deliver(bodies, t.Own, func(results []routing.Result, counts *routing.Counts) {
+			h.doSoon(func() { h.core.Delivered(t, results, counts) })
+		})
+	})
+}
+
+func (h host) Finished(receipt uint32, results []routing.Result, counts *routing.Counts) {
+	if h.apart.Load() && !h.linked.Load() {
+		for i := range results {
+			results[i] |= routing.Unreachable
+		}
+	}
+	h.gateway.Finished(receipt, results, counts)
+}
+
+func (h host) Missed(partitions []partition.ID) {
+	hit := make(map[partition.ID]bool, len(partitions))
+	for _, id := range partitions {
+		hit[id] = true
+	}
+	missed := func(name partition.Name) bool { return hit[name.Partition()] }
+	var empty []string
+	for group := range h.lingering.since {
+		if missed(groupName(group)) {
+			empty = append(empty, group)
+		}
+	}
+	h.gateway.Add(func() { h.gateway.Gap(missed, empty) })
+}
+
+func (h host) Presence(group, user string, present bool) {
+	h.gateway.Add(func() { h.gateway.Presence(router.Arrival{Group: group, User: user, Left: !present}) })
+}
+
+// Attend is described at publish.Fleet.
+func (f *Fleet) Attend(news []router.Arrival) bool {
+	if !f.active.Load() {
+		return false
+	}
+	f.do(func() {
+		for _, a := range news {
+			f.core.Attend(a.Group, a.User, !a.Left)
+		}
+	})
+	return true
+}

@@ -1,0 +1,155 @@
+package fleet
+
+import (
+	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
+	"github.com/pushfleet/pushfleet/pushd/gateway/router"
+	"github.com/pushfleet/pushfleet/pushd/memory/handover"
+)
+
+// Fields of a query for a replay buffer.
+const (
+	fieldUser = iota + 1
+	fieldEpoch
+	fieldAfter
+	fieldGroup
+	fieldPoll
+	fieldGiven
+)
+
+// Fields of the response: the last group messages that the gateway has seen, and the records of router.Write.
+const (
+	fieldSeen = iota + 1
+	fieldMessage
+	fieldRing
+)
+
+// Recall is described at session.Others.
+func (f *Fleet) Recall(q router.Recall, done func(*router.Recall, *router.Moved)) bool {
+	if !f.linked.Load() {
+		return false
+	}
+	f.doSoon(func() { f.recall(&q, done) })
+	return true
+}
+
+func (f *Fleet) recall(q *router.Recall, done func(*router.Recall, *router.Moved)) {
+	groups := namesOf(nil, q.Groups)
+	f.core.Recall(&routing.Recall{User: userName(q.User), Epoch: q.Epoch, Query: encodeQuery(q),
+		Cut: func() { f.gateway.Add(func() { f.router.Cut(q) }) },
+		Done: func(buffers [][]byte, exact bool) {
+			finish := func(confirmed bool) {
+				last := f.core.LastGroupMessages(groups)
+				f.gateway.Add(func() { done(q, f.bestBuffer(q, buffers, last, exact && confirmed)) })
+			}
+			if !f.core.Await(groups, finish) {
+				finish(true)
+			}
+		}})
+}
+
+// bestBuffer decodes the replay buffers that other gateways have sent, and returns the most complete one or nil.
+func (f *Fleet) bestBuffer(q *router.Recall, buffers [][]byte, last []routing.GroupMessage, exact bool) (best *router.Moved) {
+	for _, buffer := range buffers {
+		m, seen := f.readBuffer(buffer)
+		if m == nil || m.User != q.User || best != nil && !m.Better(best, q) {
+			f.router.Forget(m)
+			continue
+		}
+		f.router.Forget(best)
+		best = m
+		for i, g := range last { // such a message may have been on its way to the other gateway
+			if g.At != 0 && (i >= len(seen) || g.Tag == 0 || g.Tag != seen[i]) {
+				f.router.NoteSent(m, f.now()-g.At)
+			}
+		}
+	}
+	if best != nil && !exact {
+		best.Tear()
+	}
+	return best
+}
+
+func (f *Fleet) readBuffer(buffer []byte) (m *router.Moved, seen []uint64) {
+	in := f.router.Arriving()
+	defer in.Close()
+	for r := handover.Read(buffer); r.Next() && m == nil; {
+		switch r.Num {
+		case fieldSeen:
+			seen = r.List(nil)
+		case fieldMessage:
+			_, _ = in.Take(handover.KindMessage, r.Raw) // without memory it becomes a gap
+		case fieldRing:
+			m, _ = in.Take(handover.KindRing, r.Raw) // likewise
+		}
+	}
+	return m, seen
+}
+
+func (h host) ReadReplay(t routing.Ticket, query []byte) {
+	q := decodeQuery(query)
+	var seen []uint64
+	for _, g := range h.core.LastGroupMessages(namesOf(nil, q.Groups)) {
+		seen = append(seen, g.Tag)
+	}
+	h.gateway.Add(func() {
+		buffer := h.writeBuffer(&q, seen)
+		h.locked(func() { h.core.ReplayRead(t, buffer) })
+	})
+}
+
+// writeBuffer returns nil if the position is not known here. Messages beyond half of link.bytes_max
+// are left out, and become a gap.
+func (f *Fleet) writeBuffer(q *router.Recall, seen []uint64) (buffer []byte) {
+	var e handover.Enc
+	e.List(fieldSeen, seen...)
+	f.router.Write(q, func(kind handover.Kind, record handover.Enc) {
+		switch {
+		case kind == handover.KindRing:
+			e.Bytes(fieldRing, record)
+			buffer = e
+		case int64(len(e)+len(record)) <= min(f.Knobs.Bytes.Get()/2, bufferMax):
+			e.Bytes(fieldMessage, record)
+		}
+	})
+	return buffer
+}
+
+// bufferMax keeps an answer well within the largest frame.
+const bufferMax = 16 << 20
+
+func encodeQuery(q *router.Recall) []byte {
+	var e handover.Enc
+	e.Text(fieldUser, q.User)
+	e.Text(fieldEpoch, q.Epoch)
+	e.Uint(fieldAfter, uint64(q.After))
+	for _, g := range q.Groups {
+		e.Text(fieldGroup, g)
+	}
+	if q.Poll {
+		e.Uint(fieldPoll, 1)
+	}
+	if q.Given {
+		e.Uint(fieldGiven, 1)
+	}
+	return e
+}
+
+func decodeQuery(query []byte) (q router.Recall) {
+	for r := handover.Read(query); r.Next(); {
+		switch r.Num {
+		case fieldUser:
+			q.User = r.Text()
+		case fieldEpoch:
+			q.Epoch = r.Text()
+		case fieldAfter:
+			q.After = uint32(r.Uint)
+		case fieldGroup:
+			q.Groups = append(q.Groups, r.Text())
+		case fieldPoll:
+			q.Poll = true
+		case fieldGiven:
+			q.Given = true
+		}
+	}
+	return q
+}

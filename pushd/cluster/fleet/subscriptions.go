@@ -1,0 +1,191 @@
+package fleet
+
+import (
+	"sync"
+	"time"
+
+	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
+	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
+	"github.com/pushfleet/pushfleet/pushd/memory/handover"
+)
+
+// changes collects the users and groups that enter and leave the routing table. The table reports
+// them under its own locks, where the fleet's lock cannot be taken.
+type changes struct {
+	mu   sync.Mutex
+	list []change
+}
+
+type change struct {
+	name  partition.Name
+	group string // empty for a user
+	known bool
+}
+
+// lingering holds the groups whose last member has left. The node stays subscribed to them for
+// replay.ttl, so that it can tell a returning member whether there was a message.
+type lingering struct {
+	since map[string]time.Duration
+	queue []emptyGroup
+}
+
+type emptyGroup struct {
+	name  string
+	since time.Duration
+}
+
+func userName(user string) partition.Name   { return partition.NameOf(false, []byte(user)) }
+func groupName(group string) partition.Name { return partition.NameOf(true, []byte(group)) }
+
+func namesOf(users, groups []string) []partition.Name {
+	names := make([]partition.Name, 0, len(users)+len(groups))
+	for _, user := range users {
+		names = append(names, userName(user))
+	}
+	for _, group := range groups {
+		names = append(names, groupName(group))
+	}
+	return names
+}
+
+// Known is for router.Config.
+func (f *Fleet) Known(group bool, name []byte, known bool) {
+	if !f.active.Load() {
+		return
+	}
+	c := change{name: partition.NameOf(group, name), known: known}
+	if group {
+		c.group = string(name)
+	}
+	f.changes.mu.Lock()
+	f.changes.list = append(f.changes.list, c)
+	f.changes.mu.Unlock()
+	if group && known { // a login calls Announce, but a follow does not
+		f.wake()
+	}
+}
+
+func (f *Fleet) applyChanges() {
+	f.changes.mu.Lock()
+	list := f.changes.list
+	f.changes.list = nil
+	f.changes.mu.Unlock()
+	for _, c := range list {
+		switch {
+		case c.known:
+			delete(f.lingering.since, c.group)
+			f.core.Subscribe(c.name)
+		case c.group != "":
+			f.linger(c.group)
+		default:
+			f.core.Unsubscribe(c.name)
+		}
+	}
+}
+
+func (f *Fleet) linger(group string) {
+	l, now := &f.lingering, f.now()
+	if l.since == nil {
+		l.since = map[string]time.Duration{}
+	}
+	l.since[group], l.queue = now, append(l.queue, emptyGroup{group, now})
+}
+
+func (f *Fleet) expireGroups() {
+	l, before := &f.lingering, f.now()-f.Knobs.ReplayTTL.Get()-routing.TickEvery
+	for ; len(l.queue) > 0 && l.queue[0].since < before; l.queue = l.queue[1:] {
+		if g := l.queue[0]; l.since[g.name] == g.since {
+			delete(l.since, g.name)
+			f.core.Unsubscribe(groupName(g.name))
+			f.router.Unwatch(g.name)
+		}
+	}
+}
+
+// subscribeAll gives a new state machine the names and rooms that the node has.
+func (f *Fleet) subscribeAll() {
+	if f.inherited == nil {
+		f.router.UnwatchAll()
+	}
+	for _, record := range f.inherited {
+		for r := handover.Read(record); r.Next(); {
+			switch r.Num {
+			case fieldRouting:
+				_ = f.core.Import(r.Raw) // at worst a room reports its members again
+			case fieldEmptyGroup:
+				f.core.Subscribe(groupName(r.Text()))
+				f.linger(r.Text())
+			}
+		}
+	}
+	f.inherited = nil
+	f.router.Names(func(group bool, name []byte) {
+		if f.core.Subscribe(partition.NameOf(group, name)); group {
+			delete(f.lingering.since, string(name))
+		}
+	})
+	f.router.Presence.Reported(func(group, user string) {
+		f.core.Known(group, user)
+		f.core.Attend(group, user, true)
+	})
+}
+
+// Announce is described at session.Others.
+func (f *Fleet) Announce(users, groups []string, done func(confirmed bool)) (waits bool) {
+	if !f.linked.Load() {
+		return false
+	}
+	names := namesOf(users, groups)
+	await := func() bool {
+		f.core.Flush() // this node confirms its own subscriptions at once
+		return f.core.Await(names, done)
+	}
+	if f.mu.TryLock() {
+		f.step(func() { waits = await() })
+		f.gateway.Start()
+		return waits
+	}
+	go f.do(func() { // ends with the call
+		if !await() {
+			done(true)
+		}
+	})
+	return true
+}
+
+// Fields of the records for a successor process.
+const (
+	fieldRouting = iota + 1
+	fieldEmptyGroup
+)
+
+// HandOver sends a successor process the state that it cannot rebuild.
+func (f *Fleet) HandOver(l *handover.Link) error {
+	var records []handover.Enc
+	f.do(func() {
+		records = append(records, nil) // says that the empty groups are complete
+		for _, state := range f.core.Export() {
+			var e handover.Enc
+			e.Bytes(fieldRouting, state)
+			records = append(records, e)
+		}
+		for group := range f.lingering.since {
+			var e handover.Enc
+			e.Text(fieldEmptyGroup, group)
+			records = append(records, e)
+		}
+	})
+	for _, record := range records {
+		if err := l.Put(handover.KindFleet, record); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// TakeOver keeps a copy of a record of HandOver, for the first call of SetPeers or SetApart.
+func (f *Fleet) TakeOver(record []byte) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.inherited = append(f.inherited, append([]byte(nil), record...))
+}

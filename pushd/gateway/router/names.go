@@ -1,0 +1,69 @@
+package router
+
+import "github.com/pushfleet/pushfleet/internal/push"
+
+// eachUser calls f with every user of the table, under the lock of their shard.
+func (r *Router) eachUser(f func(s *shard, u uint32, name []byte)) {
+	var name []byte
+	for i := range r.shards {
+		s := &r.shards[i]
+		s.mu.Lock()
+		for _, e := range s.table[:s.mask+1] {
+			if e.user != 0 {
+				name = s.appendName(name[:0], &s.users[e.user])
+				f(s, e.user, name)
+			}
+		}
+		s.mu.Unlock()
+	}
+}
+
+// GroupNames returns the groups that have members.
+func (g *Groups) GroupNames() []string {
+	g.mu.RLock()
+	defer g.mu.RUnlock()
+	names := make([]string, 0, len(g.byName))
+	for name := range g.byName {
+		names = append(names, name)
+	}
+	return names
+}
+
+// Names calls f with every user and group. f must not call the router, nor keep the name.
+func (r *Router) Names(f func(group bool, name []byte)) {
+	r.eachUser(func(_ *shard, _ uint32, name []byte) { f(false, name) })
+	for _, name := range r.GroupNames() {
+		f(true, []byte(name))
+	}
+}
+
+// Interrupt records that some users may lack a message: a client that resumes from before this
+// point gets a gap. It returns the users' connections, which need a gap now.
+func (r *Router) Interrupt(missed func(user []byte) bool) (handles []push.Handle) {
+	r.eachUser(func(s *shard, u uint32, name []byte) {
+		if !missed(name) {
+			return
+		}
+		if handles = s.handles(u, handles); s.users[u].ring != 0 {
+			s.aside(s.users[u].ring, node{})
+		}
+	})
+	return handles
+}
+
+// Unwatch says that the node no longer gets the messages of a group whose members have left.
+func (r *Router) Unwatch(group string) {
+	if name := []byte(group); r.KnowsGroup(name) { // another group with its place hides that from lapse
+		r.sent[r.Place(name)].Store(max(1, r.clock()))
+	}
+}
+
+// UnwatchAll is Unwatch for all groups without members.
+func (r *Router) UnwatchAll() {
+	now, ttl := r.clock(), r.knobs.ReplayTTL.Get().Milliseconds()
+	for place := range places {
+		if left := r.left[place].Load(); left != 0 && int64(now-left) < ttl {
+			r.sent[place].Store(max(1, now))
+		}
+	}
+}
