@@ -110,3 +110,46 @@ tests:
       - alertname: PushfleetMixedVersions
         eval_time: 35m
         exp_alerts: []
+  - name: PushfleetStoreNoSpareReplica fires
+    interval: 10s
+    input_series:
+      - {series: 'pushd_problem{job="pushd", instance="gw-1:7401", reason="store_degraded"}', values: '1x60'}
+      - {series: 'pushd_problem{job="pushd", instance="gw-2:7401", reason="store_degraded"}', values: '1x60'}
+    alert_rule_test:
+      - alertname: PushfleetStoreNoSpareReplica
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: page, job: pushd}
+            exp_annotations:
+              summary: "a replica of the message store is not in sync, so one more failure stops the store"
+              runbook: "pushctl store names the replica; check its node, its disk and port 7406"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-cannot-be-stored"
+  - name: PushfleetStoreNoSpareReplica is silent
+    interval: 10s
+    input_series:
+      - {series: 'pushd_problem{job="pushd", instance="gw-1:7401", reason="store_degraded"}', values: '_x24 1x60'}
+    alert_rule_test:
+      - alertname: PushfleetStoreNoSpareReplica
+        eval_time: 5m
+        exp_alerts: []
+  - name: PushfleetStoreDiskFull fires
+    interval: 10s
+    input_series:
+      - {series: 'pushd_problem{job="pushd", instance="gw-1:7401", reason="store_disk_failed"}', values: '1x60'}
+    alert_rule_test:
+      - alertname: PushfleetStoreDiskFull
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: page, job: pushd, instance: "gw-1:7401", reason: store_disk_failed}
+            exp_annotations:
+              summary: "the store replica on gw-1:7401 cannot write to its disk"
+              runbook: "pushctl store shows the free space; the replica resumes by itself once 32 MiB are free"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-cannot-be-stored"
+  - name: PushfleetStoreDiskFull is silent
+    interval: 10s
+    input_series:
+      - {series: 'pushd_problem{job="pushd", instance="gw-1:7401", reason="store_disk_low"}', values: '1x60'}
+    alert_rule_test:
+      - alertname: PushfleetStoreDiskFull
+        eval_time: 5m
+        exp_alerts: []

@@ -106,12 +106,28 @@ groups:
           runbook: "pushctl stats names the cause; check the nodes with --inbox, or the NATS servers, and their disks"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-cannot-be-stored"
       - alert: PushfleetStoreNeedsAttention
-        expr: pushd_problem{reason=~"store_damaged|nats_payload|retention_pending"} > 0
+        expr: pushd_problem{reason=~"store_damaged|store_slow|store_disk_low|nats_payload|retention_pending"} > 0
         for: 2m
         labels: {severity: ticket}
         annotations:
           summary: "the store of {{ $labels.instance }} has the problem {{ $labels.reason }}"
           runbook: "pushctl stats describes the problem and what to do"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-cannot-be-stored"
+      - alert: PushfleetStoreNoSpareReplica
+        expr: max by (job) (pushd_problem{reason="store_degraded"}) > 0
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: "a replica of the message store is not in sync, so one more failure stops the store"
+          runbook: "pushctl store names the replica; check its node, its disk and port 7406"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-cannot-be-stored"
+      - alert: PushfleetStoreDiskFull
+        expr: pushd_problem{reason="store_disk_failed"} > 0
+        for: 30s
+        labels: {severity: page}
+        annotations:
+          summary: "the store replica on {{ $labels.instance }} cannot write to its disk"
+          runbook: "pushctl store shows the free space; the replica resumes by itself once 32 MiB are free"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-cannot-be-stored"
       - alert: PushfleetInboxFull
         expr: increase(pushd_inbox_missed_total{reason="disk"}[10m]) > 0

@@ -36,6 +36,8 @@ func notProvoked() map[string]string {
 		"PushfleetKeeperDiskSlow":      "takes a disk that needs a tenth of a second for an fsync",
 		"PushfleetSnapshotsFail":       "takes 50,000 commits while snapshots fail",
 		"PushfleetStoreNeedsAttention": "takes a damaged disk or a reconfigured NATS server",
+		"PushfleetStoreNoSpareReplica": "takes three replicas; TestStatusDrill causes the problem",
+		"PushfleetStoreDiskFull":       "takes a replica with a full disk; TestStatusDrill causes the problem",
 		"PushfleetNodeWarning":         "takes a slow link, a slow back end or a drain of 15 minutes",
 		"PushfleetClockSkew":           "takes a process with another clock",
 		"PushfleetSettingsDiffer":      "takes two linked nodes that were started differently",

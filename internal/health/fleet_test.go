@@ -110,3 +110,34 @@ func TestNodesWithTheSameProblemShareOneFinding(t *testing.T) {
 		}
 	}
 }
+
+func TestStoreReport(t *testing.T) {
+	f := func(want string, fault func(*View)) {
+		t.Helper()
+		v := soundFleet(3)
+		fault(v)
+		r := JudgeStore(v)
+		got := r.State + ": " + r.Summary
+		for _, p := range r.Replicas {
+			got += fmt.Sprintf("; %s %s %t", p.Node, p.Role, p.InSync)
+		}
+		if got != want {
+			t.Errorf("got  %s\nwant %s", got, want)
+		}
+	}
+	each := func(change func(*stats)) func(*View) {
+		return func(v *View) {
+			for _, s := range v.answered() {
+				change(s)
+			}
+		}
+	}
+	f("ok: 3 of 3 replicas in sync, 1.0 MB of 4.0 GB; gw-1 leader true; gw-2 follower true; gw-3 follower true", func(*View) {})
+	f("critical: 2 of 3 replicas in sync, 1.0 MB of 4.0 GB; gw-1 leader true; gw-2 follower true; gw-3 follower false", func(v *View) {
+		v.Nodes[2].Stats.StoreDisk.Failed, v.Nodes[2].Stats.Checked = true, false
+	})
+	f("critical: no leader answers; gw-1 unknown false", each(func(s *stats) { s.Checked, s.Inbox = false, &pushdapi.Inbox{Stores: []pushdapi.Store{{Node: "gw-1"}}} }))
+	f("unknown: available to 3 of 3 nodes; they do not report replicas", each(func(s *stats) { s.Inbox.State = nil }))
+	f("ok: ", each(func(s *stats) { s.Inbox = nil }))
+	f("unknown: no node answers", func(v *View) { v.Nodes = nil })
+}

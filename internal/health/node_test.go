@@ -26,9 +26,11 @@ func sound(name string, at time.Time) *stats {
 		DroppedBy:    map[string]uint64{"overflow": 5000},
 		TLS:          &pushdapi.TLS{Waiting: 99, Expires: noon().AddDate(0, 0, 15)},
 		Certificates: []tlsfile.Certificate{{Flag: "--api-tls-cert", Expires: noon().AddDate(0, 0, 60)}},
-		Inbox:        &pushdapi.Inbox{Ready: true, Refused: 40, DroppedBy: map[string]uint64{pushdapi.InboxDisk: 3}},
-		Links:        []pushdapi.Link{{Node: "gw-1", WaitSeconds: 0.9}},
-		Events:       &pushdapi.Events{To: "https://shop/events", WaitSeconds: 9},
+		Inbox: &pushdapi.Inbox{Ready: true, Refused: 40, DroppedBy: map[string]uint64{pushdapi.InboxDisk: 3}, Write: pushdapi.Quantiles{P50: 0.9, P99: 8},
+			State: &pushdapi.StoreState{Leader: "gw-1", Bytes: 1e6, BytesMax: 4e9, Replicas: []pushdapi.ReplicaState{{Node: "gw-1", InSync: true}, {Node: "gw-2", InSync: true}, {Node: "gw-3", InSync: true}}}},
+		StoreDisk: &pushdapi.StoreDisk{FreeBytes: 1 << 30, TotalBytes: 1 << 40, SyncSeconds: 0.9},
+		Links:     []pushdapi.Link{{Node: "gw-1", WaitSeconds: 0.9}},
+		Events:    &pushdapi.Events{To: "https://shop/events", WaitSeconds: 9},
 	}
 }
 
@@ -99,6 +101,14 @@ func TestNodeRules(t *testing.T) {
 	f("", "", func(s *stats) { s.State, s.DrainedSeconds = "draining", 600 })
 	f("tee_forgotten", "2h", func(s *stats) { s.Tap = &pushdapi.Tap{Active: true, Since: noon().Add(-2 * time.Hour)} })
 	f("store_full", "deletes", func(s *stats) { s.Inbox.DroppedBy[pushdapi.InboxDisk]++ })
+	f("store_degraded", "2 of 3 replicas are in sync (not gw-3)", func(s *stats) { s.Inbox.State.Replicas[2].InSync = false })
+	f("", "", func(s *stats) { s.Inbox.State.Replicas = s.Inbox.State.Replicas[:1] })
+	f("store_disk_failed", "0 B free", func(s *stats) { s.StoreDisk.Failed, s.StoreDisk.FreeBytes = true, 0 })
+	f("store_disk_low", "only", func(s *stats) { s.StoreDisk.FreeBytes-- })
+	f("", "", func(s *stats) { s.StoreDisk.FreeBytes, s.StoreDisk.TotalBytes = 100<<20, 1000<<20 })
+	f("store_slow", "fsync", func(s *stats) { s.StoreDisk.SyncSeconds = 2 })
+	f("store_slow", "median", func(s *stats) { s.Inbox.Write.P50 = 2 })
+	f("store_slow", "4 s", func(s *stats) { s.StaleSeconds = 4 })
 	f("store_refusing", "refused", func(s *stats) { s.Inbox.Refused++ })
 	f("store_unavailable", "no majority", func(s *stats) {
 		s.Inbox.Ready, s.Inbox.Refused, s.Problems = false, 90, []pushdapi.Problem{{Code: pushdapi.ProblemStoreUnavailable, Message: "no majority"}}

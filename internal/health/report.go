@@ -152,18 +152,7 @@ func sumLinks(v *View) string {
 	return when(links > 0, "%s of %s up", units.Count(up), units.Count(links)) + when(oldest > 0, ", oldest message %s", units.Seconds(oldest))
 }
 
-func sumStore(v *View) string {
-	nodes, ready := 0, 0
-	for _, s := range v.answered() {
-		if s.Inbox == nil {
-			continue
-		}
-		if nodes++; s.Inbox.Ready {
-			ready++
-		}
-	}
-	return when(nodes > 0, "available to %d of %s", ready, units.Plural(nodes, "node"))
-}
+func sumStore(v *View) string { return when(v.answered() != nil, "%s", storeOf(v).Summary) }
 
 func sumDelivery(v *View) string {
 	var p50, p99, dropped float64

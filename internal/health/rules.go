@@ -45,6 +45,9 @@ const (
 	floodingMax       = 30 * time.Second
 	linkWaitMax       = time.Second
 	eventWaitMax      = 10 * time.Second
+	storeWaitMax      = time.Second
+	staleMax          = 3 * time.Second
+	diskLow           = 1 << 30 // or a tenth of a smaller disk
 	drainMax          = 15 * time.Minute
 )
 
@@ -91,10 +94,14 @@ func Rules() []Rule {
 		rule("cpu_short", Nodes, warning, "short of cpu", "pushctl pprof profile", "SchedulerLatency").onNode(0, cpuShort),
 
 		rule(pushdapi.ProblemNATSUnreachable, Links, critical, "no NATS", "pushctl stats", "NodeProblem"),
-		rule(pushdapi.ProblemStoreUnavailable, Store, critical, "no store", "pushctl nodes", "StoreUnavailable").onNode(0, storeNotReady),
+		rule(pushdapi.ProblemStoreUnavailable, Store, critical, "no store", "pushctl store", "StoreUnavailable").onNode(0, storeNotReady),
 		rule("store_full", Store, critical, "store full", "pushctl inbox", "InboxFull").onNode(0, storeFull),
-		rule("store_refusing", Store, warning, "store refuses", "pushctl nodes", "InboxRefuses").onNode(0, storeRefusing),
-		rule(pushdapi.ProblemStoreDamaged, Store, warning, "store damaged", "pushctl nodes", "StoreNeedsAttention"),
+		rule("store_disk_failed", Store, critical, "store disk full", "pushctl store", "StoreDiskFull").onNode(short, storeDiskFailed),
+		rule("store_degraded", Store, warning, "no spare replica", "pushctl store", "StoreNoSpareReplica").onNode(long, storeDegraded),
+		rule("store_slow", Store, warning, "store slow", "pushctl store", "StoreNeedsAttention").onNode(short, storeSlow),
+		rule("store_disk_low", Store, warning, "store disk low", "pushctl store", "StoreNeedsAttention").onNode(0, storeDiskLow),
+		rule("store_refusing", Store, warning, "store refuses", "pushctl store", "InboxRefuses").onNode(0, storeRefusing),
+		rule(pushdapi.ProblemStoreDamaged, Store, warning, "store damaged", "pushctl store", "StoreNeedsAttention"),
 		rule(pushdapi.ProblemNATSPayload, Store, warning, "small max_payload", "pushctl knob explain message.bytes_max", "StoreNeedsAttention"),
 		rule(pushdapi.ProblemRetention, Store, warning, "old retention", "pushctl knob list inbox", "StoreNeedsAttention"),
 

@@ -25,3 +25,43 @@ func storeRefusing(s, before *pushdapi.Stats) string {
 	r := rate(s.Inbox.Refused, before.Inbox.Refused, s, before)
 	return when(r > 0, "the store refused some messages, or did not confirm them in time (%s)", units.Rate(r))
 }
+
+func storeDiskFailed(s, _ *pushdapi.Stats) string {
+	if s.StoreDisk == nil {
+		return ""
+	}
+	return when(s.StoreDisk.Failed, "the replica cannot write to its disk, which has %s free; it resumes by itself once there is space", units.Bytes(s.StoreDisk.FreeBytes))
+}
+
+func storeDiskLow(s, _ *pushdapi.Stats) string {
+	d := s.StoreDisk
+	if d == nil || d.Failed {
+		return ""
+	}
+	return when(d.FreeBytes < min(diskLow, d.TotalBytes/10), "the replica's disk has only %s of %s free", units.Bytes(d.FreeBytes), units.Bytes(d.TotalBytes))
+}
+
+func storeDegraded(s, _ *pushdapi.Stats) string {
+	if s.Inbox == nil || s.Inbox.State == nil {
+		return ""
+	}
+	state := s.Inbox.State
+	var behind []string
+	for _, r := range state.Replicas {
+		if !r.InSync {
+			behind = append(behind, r.Node)
+		}
+	}
+	return when(behind != nil, "only %d of %d replicas are in sync (not %s), so one more failure stops the store", state.InSync(), len(state.Replicas), Names(behind))
+}
+
+// storeSlow uses the median write, because the writes that wait for an election are no sign of a slow store.
+func storeSlow(s, _ *pushdapi.Stats) string {
+	switch {
+	case s.StoreDisk != nil && s.StoreDisk.SyncSeconds > storeWaitMax.Seconds():
+		return "an fsync on the replica's disk takes " + units.Seconds(s.StoreDisk.SyncSeconds) + ", which delays stored messages"
+	case s.Inbox != nil && s.Inbox.Ready && s.Inbox.Write.P50 > storeWaitMax.Seconds():
+		return "storing a message takes " + units.Seconds(s.Inbox.Write.P50) + " (median)"
+	}
+	return when(s.StaleSeconds > staleMax.Seconds(), "the NATS server has not answered for %s, probably because of a slow disk; its metrics are that old", units.Seconds(s.StaleSeconds))
+}

@@ -59,6 +59,9 @@ type Stats struct {
 	Certificates   []tlsfile.Certificate `json:"certificates,omitempty"`    // other than those in TLS
 	ProcessSeconds float64               `json:"process_seconds,omitempty"` // since the last start or upgrade
 	DrainedSeconds float64               `json:"drained_seconds,omitempty"` // since pushctl drain; 0 without a drain
+	StoreDisk      *StoreDisk            `json:"store_disk,omitempty"`      // nil on a node without a replica
+	// StaleSeconds is the age of Engine and Inbox while the NATS server is too busy with its disk to answer; otherwise 0.
+	StaleSeconds float64 `json:"stale_seconds,omitempty"`
 	// Figures are the node's levels, and its rates over 1, 10 and 100 s, by the
 	// names that guards use; nil from a node of the first release.
 	Figures map[string]float64 `json:"figures,omitempty"`
@@ -78,6 +81,8 @@ type Inbox struct {
 	DroppedBy map[string]uint64 `json:"dropped_by,omitempty"` // by the bound that they were over
 	Stores    []Store           `json:"stores,omitempty"`     // the nodes with --inbox that this one knows of
 	Retention *Retention        `json:"retention,omitempty"`  // nil until the store has answered
+	State     *StoreState       `json:"state,omitempty"`      // nil while no leader answers
+	Write     Quantiles         `json:"write,omitzero"`       // of this node's writes in the last 10 to 20 s
 }
 
 // Retention holds the limits that the store enforces, whatever a node's knobs say.

@@ -4,6 +4,7 @@ package status
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -27,27 +28,34 @@ The exit code is 0 for a healthy fleet, 1 if there is a problem, and 3 if none w
   pushctl status -o json | jq .problems`,
 		Flags: []cli.Flag{app.WatchFlag(every)},
 		Action: e.On(0, 0, func(o *app.Options, c *cli.Context) error {
-			survey, err := o.Survey()
-			if err != nil {
-				return err
-			}
-			defer survey.Close()
-			var last *health.Report
-			err = o.Show(c.Context, every.D, func(ctx context.Context) (*app.View, error) {
-				v, err := survey.Look(ctx)
-				if err != nil {
-					return nil, err
-				}
+			return show(c.Context, o, every.D, func(v *health.View) (*app.View, string) {
 				r := health.Judge(v)
-				last = r
-				return app.One(r, func() []string { return table.Status(r, o.Wide(), o.Style) }), nil
+				return app.One(r, func() []string { return table.Status(r, o.Wide(), o.Style) }), r.State
 			})
-			if err != nil || every.D > 0 {
-				return err
-			}
-			return outcome(last.State)
 		}),
 	}
+}
+
+// show surveys the fleet once or repeatedly, and prints the result of judge. After a single survey
+// the state that judge returns decides the exit code.
+func show(ctx context.Context, o *app.Options, every time.Duration, judge func(*health.View) (view *app.View, state string)) error {
+	survey, err := o.Survey()
+	if err != nil {
+		return err
+	}
+	defer survey.Close()
+	var state string
+	err = o.Show(ctx, every, func(ctx context.Context) (view *app.View, err error) {
+		v, err := survey.Look(ctx)
+		if err == nil {
+			view, state = judge(v)
+		}
+		return view, err
+	})
+	if err != nil || every > 0 {
+		return err
+	}
+	return outcome(state)
 }
 
 // outcome turns a state that the screen has shown into an exit code.

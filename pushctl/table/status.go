@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/pushfleet/pushfleet/internal/health"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
@@ -33,7 +34,7 @@ func Status(r *health.Report, wide bool, st Style) []string {
 			lines = append(lines, fmt.Sprintf("and %d more: pushctl status -o wide", len(r.Problems)-i))
 			break
 		}
-		lines = append(lines, statusProblem(r, &r.Problems[i], wide, st)...)
+		lines = append(lines, statusProblem(&r.Problems[i], r.At, wide, st)...)
 	}
 	for _, text := range r.Unseen {
 		block := hang("NOT SEEN", Safe(text), statusSeverity)
@@ -63,7 +64,7 @@ func stateMark(state string) Mark {
 	return Warn
 }
 
-func statusProblem(r *health.Report, f *health.Finding, wide bool, st Style) []string {
+func statusProblem(f *health.Finding, now time.Time, wide bool, st Style) []string {
 	title := []string{Safe(f.Component)}
 	if wide && len(f.Where) > 0 {
 		title = append(title, Safe(strings.Join(f.Where, ", ")))
@@ -71,7 +72,7 @@ func statusProblem(r *health.Report, f *health.Finding, wide bool, st Style) []s
 		title = append(title, Safe(health.Names(f.Where)))
 	}
 	if !f.Since.IsZero() {
-		title = append(title, fmt.Sprintf("since %s (%s)", clock(f.Since, r.At), units.Seconds(max(1, round(r.At.Sub(f.Since).Seconds())))))
+		title = append(title, fmt.Sprintf("since %s (%s)", clock(f.Since, now), units.Seconds(max(1, round(now.Sub(f.Since).Seconds())))))
 	}
 	indent := strings.Repeat(" ", statusSeverity)
 	lines := []string{st.Apply(stateMark(f.Severity), Pad(strings.ToUpper(Safe(f.Severity)), statusSeverity, false)) + strings.Join(title, "  ")}

@@ -34,6 +34,8 @@ type engineRoom struct {
 	problem atomic.Pointer[pushdapi.Problem] // why the node is no working member of its fleet; or nil
 	refusal atomic.Pointer[error]            // why the external NATS cannot be the store; or nil
 
+	figures slowRead[storeFigures] // belongs to the goroutine that takes a sample
+
 	// of the goroutine that runEngine is
 	held     net.Listener // of store.Copies, until the store opens
 	with     wanted       // what open was opened with

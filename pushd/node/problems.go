@@ -24,11 +24,16 @@ func (n *Node) problems() (all []pushdapi.Problem) {
 	if p := n.engine.problem.Load(); p != nil {
 		all = append(all, *p)
 	}
+	if why := n.recorder.Summary().Paused; why != "" {
+		all = append(all, pushdapi.Problem{Code: pushdapi.ProblemRecorderPaused, Message: "the recorder cannot write: " + why})
+	}
+	return all
+}
+
+// storeProblems lists the faults of the NATS server and the store. It may wait for the disk.
+func (n *Node) storeProblems() (all []pushdapi.Problem) {
 	add := func(code, format string, args ...any) {
 		all = append(all, pushdapi.Problem{Code: code, Message: fmt.Sprintf(format, args...)})
-	}
-	if why := n.recorder.Summary().Paused; why != "" {
-		add(pushdapi.ProblemRecorderPaused, "the recorder cannot write: %s", why)
 	}
 	e, maxPayload := n.Engine(), int64(0)
 	if e != nil {

@@ -16,6 +16,7 @@ import (
 
 // tell fills in what the node knows of itself.
 func (n *Node) tell(ctx context.Context, s *figures.Sample) {
+	stored := n.engine.figures.start(n.readStoreFigures)
 	n.workers.Gather(ctx, s)
 	s.Node, s.Version, s.State = n.cfg.NodeName, build.Version, n.word()
 	s.Started, s.UptimeSeconds, s.Clients = n.started, time.Since(n.started).Seconds(), n.ClientAddrs()
@@ -37,13 +38,10 @@ func (n *Node) tell(ctx context.Context, s *figures.Sample) {
 	if n.fleet != nil {
 		s.Partitions = n.fleet.Partitions()
 	}
-	if e := n.Engine(); e != nil {
-		f := e.Figures()
-		s.Engine = &pushdapi.Engine{Address: f.Address, Peers: f.Peers, Connections: f.Conns, PendingBytes: f.Pending, SlowConsumers: f.Slow,
-			StoreBytes: f.StoreBytes, StoreMax: f.StoreMax, StoreDamaged: f.Damaged}
-	}
+	store, age := stored(ctx)
+	s.Engine, s.Inbox, s.Problems = store.engine, store.inbox, append(s.Problems, store.problems...)
+	s.StoreDisk, s.StaleSeconds = n.storeDisk(), age.Seconds()
 	tee := n.tap.Status()
-	s.Inbox = n.inbox.figures()
 	s.Events = n.events.figures("")
 	for _, a := range n.shared.Apps {
 		f := a.Figures(reactor.MS(n.shared.Clock.Now()))

@@ -71,6 +71,8 @@ type Engine struct {
 	bringing    atomic.Bool    // this node does
 	tasks       sync.WaitGroup // end with it
 	damage      damage
+	disk        diskWatch
+	storeBytes  atomic.Int64          // at the last call of Figures
 	unreachable atomic.Pointer[error] // why a connection last failed
 	tag         atomic.Uint32         // see Tag
 

@@ -15,6 +15,7 @@ type Figures struct {
 }
 
 // Figures returns them. Of a NATS that runs elsewhere only the peers are known.
+// It waits for as long as the server waits for the disk.
 func (e *Engine) Figures() Figures {
 	peers, _ := e.Peers()
 	f := Figures{Peers: len(peers), Address: e.Addr()}
@@ -33,6 +34,7 @@ func (e *Engine) Figures() Figures {
 		e.damage.mu.Unlock()
 		if z, err := e.server.Jsz(nil); err == nil {
 			f.StoreBytes, f.StoreMax = int64(z.Store), z.Config.MaxStore
+			e.storeBytes.Store(f.StoreBytes)
 		}
 	}
 	return f

@@ -25,7 +25,9 @@ func (e *Engine) watchRoom(dir string) {
 			return
 		case <-tick.C:
 		}
-		if e.writes() {
+		writes := e.writes()
+		e.disk.update(func(w *diskWatch) { w.last.Failed = !writes })
+		if writes {
 			full, off = false, false
 			e.repair(dir)
 			continue

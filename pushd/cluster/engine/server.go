@@ -43,6 +43,7 @@ func (e *Engine) serve() error {
 			if o.JetStream {
 				e.tasks.Go(func() { e.settle(o.StoreDir) })
 				e.tasks.Go(func() { e.watchRoom(o.StoreDir) })
+				e.tasks.Go(func() { e.watchDisk(o.StoreDir) })
 				e.tasks.Go(func() { e.scrub(o.StoreDir) })
 				if err := e.answerDamage(); err != nil {
 					e.cfg.Log.Warn("the other replicas cannot ask whether this one is damaged", "err", err)

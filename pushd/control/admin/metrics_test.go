@@ -38,6 +38,7 @@ func TestMetricNames(t *testing.T) {
 	b := newBench(t)
 	member := someStats(10) // of a fleet, which has more metrics than a lone node
 	member.Engine, member.Partitions = &pushdapi.Engine{Peers: 2}, &pushdapi.Partitions{}
+	member.Inbox, member.StoreDisk = &pushdapi.Inbox{State: &pushdapi.StoreState{}}, &pushdapi.StoreDisk{}
 	b.node.stats = func(context.Context) (pushdapi.Stats, error) { return member, nil }
 	_, x := scrapeText(t, b)
 	got := strings.Join(x.Names(), "\n") + "\n"

@@ -25,7 +25,7 @@ func node() []Figure {
 		loops[i].ofLoops = true
 	}
 	silent := peak(level("loops.silent", "pushd_loops_silent", "", "Loops that did not answer in time; what they know is missing.", func(s *Sample) int { return len(s.SilentLoop) }))
-	return slices.Concat(loops, []Figure{silent}, state(), process(), goRuntime(), recorder(), tee(), engine(), inbox(), links(), partitions(), backEnd(), problems(), fleetWide())
+	return slices.Concat(loops, []Figure{silent}, state(), process(), goRuntime(), recorder(), tee(), engine(), inbox(), store(), links(), partitions(), backEnd(), problems(), fleetWide())
 }
 
 func conns() []Figure {

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
 )
 
 // The store counts as unavailable when it has not named a leader for silenceMax, or when the last
@@ -28,11 +30,14 @@ var (
 // health collects the evidence for Fault and PendingRetention.
 type health struct {
 	failures atomic.Int64 // consecutive writes
+	writes   writeTimes
 
 	mu       sync.Mutex
 	failed   time.Time // the last of those writes
 	answered time.Time // when the store last named a leader
 	limits   retention // in that answer
+	state    *pushdapi.StoreState
+	lastSeq  uint64
 	openErr  error
 	pending  error
 }
@@ -52,6 +57,17 @@ func (h *health) sawLeader(limits retention) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.answered, h.limits = time.Now(), limits
+}
+
+// sawReplicas takes note of a description of the message stream that came from its leader.
+func (h *health) sawReplicas(info *jetstream.StreamInfo) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	written := uint64(0)
+	if h.state != nil {
+		written = info.State.LastSeq - min(h.lastSeq, info.State.LastSeq)
+	}
+	h.state, h.lastSeq = stateOf(info, written), info.State.LastSeq
 }
 
 func (h *health) opened(err error) {

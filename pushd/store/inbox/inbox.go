@@ -282,6 +282,7 @@ func (b *Inbox) watch(ctx context.Context, t *tail) {
 func (b *Inbox) note(info *jetstream.StreamInfo) {
 	if hasLeader(info) {
 		b.health.sawLeader(retentionOf(info))
+		b.health.sawReplicas(info)
 	}
 	b.first.Store(info.State.FirstSeq)
 	b.drops.Store(drops(info))

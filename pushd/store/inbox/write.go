@@ -157,6 +157,7 @@ func (w *writer) settle(f *flight, o store.Outcome) {
 	w.bytes.Add(-int64(len(f.msg.Data)))
 	if o.Err != errTooLarge {
 		w.b.health.wrote(o.Err == nil)
+		w.b.health.writes.record(f.since, time.Now())
 	}
 	switch {
 	case o.Err != nil:

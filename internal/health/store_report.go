@@ -1,0 +1,92 @@
+package health
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/units"
+)
+
+// StoreReport is the JSON document of pushctl store.
+type StoreReport struct {
+	State    string    `json:"state"`   // as in Report
+	Summary  string    `json:"summary"` // empty if the fleet has no store
+	Leader   string    `json:"leader,omitempty"`
+	InSync   int       `json:"in_sync"`
+	Messages uint64    `json:"messages"`
+	Bytes    int64     `json:"bytes"`
+	BytesMax int64     `json:"bytes_max"` // 0 while no leader answers
+	Replicas []Replica `json:"replicas"`
+	Problems []Finding `json:"problems"`
+}
+
+// Replica joins the leader's view of a replica with what its node reports.
+type Replica struct {
+	pushdapi.ReplicaState
+	Role  string              `json:"role"`            // leader, follower, or unknown
+	Write *pushdapi.Quantiles `json:"write,omitempty"` // of the node's own writes to the store
+	Disk  *pushdapi.StoreDisk `json:"disk,omitempty"`  // nil if the node did not report it
+}
+
+// JudgeStore describes the fleet's store.
+func JudgeStore(v *View) *StoreReport {
+	r := storeOf(v)
+	r.Problems = slices.DeleteFunc(append([]Finding{}, findings(v)...), func(f Finding) bool { return f.Component != Store })
+	if len(r.Problems) > 0 {
+		r.State = r.Problems[0].Severity
+	}
+	return r
+}
+
+func storeOf(v *View) *StoreReport {
+	r, replicas := &StoreReport{State: StateOK, Replicas: []Replica{}}, map[string]Replica{}
+	var state *pushdapi.StoreState
+	users, ready := 0, 0
+	for _, s := range v.answered() {
+		if s.Inbox == nil {
+			continue
+		}
+		if users++; s.Inbox.Ready {
+			ready++
+		}
+		if now := s.Inbox.State; now != nil && (state == nil || now.Leader == s.Node) {
+			state = now
+		}
+		for _, store := range s.Inbox.Stores {
+			replicas[store.Node] = Replica{ReplicaState: pushdapi.ReplicaState{Node: store.Node}, Role: StateUnknown}
+		}
+	}
+	if state != nil {
+		clear(replicas)
+		r.Leader, r.Messages, r.Bytes, r.BytesMax = state.Leader, state.Messages, state.Bytes, state.BytesMax
+		for _, p := range state.Replicas {
+			replicas[p.Node] = Replica{ReplicaState: p, Role: map[bool]string{true: "leader", false: "follower"}[p.Node == state.Leader]}
+		}
+	}
+	for _, s := range v.answered() {
+		if p, ok := replicas[s.Node]; ok && s.Inbox != nil && s.StoreDisk != nil {
+			p.Write, p.Disk, p.InSync = &s.Inbox.Write, s.StoreDisk, p.InSync && !s.StoreDisk.Failed
+			replicas[s.Node] = p
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(replicas)) {
+		if r.Replicas = append(r.Replicas, replicas[name]); replicas[name].InSync {
+			r.InSync++
+		}
+	}
+	switch {
+	case users == 0:
+	case state != nil:
+		r.Summary = fmt.Sprintf("%d of %s in sync, %s of %s", r.InSync, units.Plural(len(r.Replicas), "replica"), units.Bytes(r.Bytes), units.Bytes(r.BytesMax))
+	case ready > 0:
+		r.State, r.Summary = StateUnknown, fmt.Sprintf("available to %d of %s; they do not report replicas", ready, units.Plural(users, "node"))
+	default:
+		r.State, r.Summary = StateUnknown, "no leader answers"
+	}
+	if len(v.answered()) == 0 {
+		r.State, r.Summary = StateUnknown, "no node answers"
+	}
+	return r
+}

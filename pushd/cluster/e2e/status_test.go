@@ -1,0 +1,139 @@
+package e2e
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/health"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/testlan"
+	"github.com/pushfleet/pushfleet/internal/tlsfile/tlstest"
+)
+
+// operator runs pushctl as from an operator's machine: it knows the keeper, and no node.
+type operator struct {
+	t    *testing.T
+	home string
+	args []string
+}
+
+func (o *operator) run(doc any, args ...string) (exit int) {
+	o.t.Helper()
+	cmd := exec.CommandContext(o.t.Context(), testlan.Program("pushctl"), slices.Concat(o.args, args, []string{"-o", "json"})...)
+	cmd.Env = []string{"HOME=" + o.home}
+	out, err := cmd.Output()
+	if json.Unmarshal(out, doc) != nil {
+		o.t.Fatalf("pushctl %v: %v\n%s", args, err, out)
+	}
+	return cmd.ProcessState.ExitCode()
+}
+
+// await repeats pushctl status until ok accepts its report. meanwhile is called before each try.
+func (o *operator) await(what string, meanwhile func(), ok func(*health.Report) bool) {
+	o.t.Helper()
+	var r health.Report
+	for begin := time.Now(); ; <-time.After(300 * time.Millisecond) {
+		meanwhile()
+		r = health.Report{}
+		exit := o.run(&r, "status")
+		if (exit == 1) != (len(r.Problems) > 0) {
+			o.t.Fatalf("exit code %d for %+v", exit, r)
+		}
+		if ok(&r) {
+			o.t.Logf("%s after %.0f s", what, time.Since(begin).Seconds())
+			return
+		}
+		if time.Since(begin) > testlan.Patience {
+			o.t.Fatalf("status never showed %s: %+v", what, r)
+		}
+	}
+}
+
+// names waits for a problem of the component that names the node.
+func (o *operator) names(component, code, node string, meanwhile func()) {
+	o.t.Helper()
+	o.await(fmt.Sprint(code, " on ", node), meanwhile, func(r *health.Report) bool {
+		return slices.ContainsFunc(r.Problems, func(f health.Finding) bool {
+			return f.Component == component && f.Code == code && slices.Contains(f.Where, node)
+		})
+	})
+}
+
+func flagOf(n *node, flag string) string { return n.args[slices.Index(n.args, flag)+1] }
+
+// TestStatusDrill causes one incident after another in a fleet of three nodes.
+func TestStatusDrill(t *testing.T) {
+	ca, home := tlstest.New(t), t.TempDir()
+	ca.Longer = 90 * 24 * time.Hour
+	dirs := map[string]string{}
+	f := startFleetOn(t, 3, func(n *node) {
+		testlan.NewDisk(t, n.state, "512m")
+		host := n.addr[:len(n.addr)-len(":7400")]
+		api := ca.Issue(t.TempDir(), host)
+		dirs[n.id] = t.TempDir()
+		clients := ca.Issue(dirs[n.id], host)
+		n.args = append(n.args, "--api", host+":7403", "--api-tls-cert", api.Cert, "--api-tls-key", api.Key,
+			"--listen-tls", host+":7443", "--tls-cert", clients.Cert, "--tls-key", clients.Key)
+	}, "--inbox", "3", "--knob", "inbox.bytes_max=64MB")
+	n1, n2, n3 := f.nodes[0], f.nodes[1], f.nodes[2]
+	roots := filepath.Join(home, "roots.pem")
+	keepersCA, err1 := os.ReadFile(flagOf(n1, "--keeper-ca"))
+	nodesCA, err2 := os.ReadFile(filepath.Join(dirs["n1"], "ca.pem"))
+	if err := os.WriteFile(roots, append(keepersCA, nodesCA...), 0o600); err != nil || err1 != nil || err2 != nil {
+		t.Fatal(err, err1, err2)
+	}
+	o := &operator{t, home, []string{"--keeper", flagOf(n1, "--keeper"), "--keeper-ca", roots, "--token-file", flagOf(n1, "--keeper-token-file")}}
+	idle := func() {}
+
+	o.await("a healthy fleet", idle, func(r *health.Report) bool { // whose machine may be busy
+		return r.Nodes == 3 && len(r.Unseen) == 0 &&
+			!slices.ContainsFunc(r.Problems, func(f health.Finding) bool { return f.Code != "stalled" && f.Code != "cpu_short" })
+	})
+
+	ca.Ago, ca.Longer = 2*time.Hour, 0
+	ca.Issue(dirs["n2"], "expired.example")
+	o.names(health.Certificates, "certificate_expired", "n2", idle)
+
+	if err := os.WriteFile(flagOf(n1, "--auth-jwt-hs256-secret-file"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	testlan.Fill(t, n3.state)
+	store := func() { // an election may refuse some
+		_, _ = n1.api.Send(t.Context(), pushdapi.Send{User: "u", Class: "stored", Data: fmt.Appendf(nil, `"%08000d"`, 0)})
+	}
+	o.names(health.Store, "store_disk_failed", "n3", store)
+	o.names(health.Store, "store_degraded", "n1", store)
+	o.names(health.TokenKeys, "token_keys_failing", "n1", idle)
+	testlan.Eventually(t, "pushctl store shows the failed replica", func() bool {
+		var r health.StoreReport
+		return o.run(&r, "store") == 1 && r.InSync == 2 && len(r.Replicas) == 3 && r.Replicas[2].Disk != nil && r.Replicas[2].Disk.Failed && r.Messages > 0
+	})
+	if err := os.WriteFile(flagOf(n1, "--auth-jwt-hs256-secret-file"), f.key, 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	n2.proc.Kill()
+	o.names(health.Nodes, "node_down", "n2", idle)
+	n2.args = append(n2.args, "--knob", "queue.messages_max=8")
+	ca.Ago = 0
+	ca.Issue(dirs["n2"], "soon.example")
+	n2.run()
+	o.names(health.Config, "settings_differ", "n2", idle)
+	o.names(health.Certificates, "certificate_expiring", "n2", idle)
+
+	var differ []struct{ Knob, B string }
+	if o.run(&differ, "knob", "diff", "n1", "n2"); len(differ) != 1 || differ[0].Knob != "queue.messages_max" || differ[0].B != "8" {
+		t.Errorf("knob diff: %+v", differ)
+	}
+
+	f.lan.Cut("n1", "n2")
+	o.names(health.Links, "link_down", "n1", func() {
+		_, _ = n1.api.Broadcast(t.Context(), pushdapi.Send{Data: []byte("0")}) // an idle link shows no fault
+	})
+}

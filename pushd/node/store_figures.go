@@ -1,0 +1,87 @@
+package node
+
+import (
+	"context"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushd/observe/figures"
+)
+
+// storeFigures is the part of a sample that needs locks of the NATS server or its clients, which
+// may be held for as long as a write to the disk takes.
+type storeFigures struct {
+	engine   *pushdapi.Engine
+	inbox    *pushdapi.Inbox
+	problems []pushdapi.Problem
+}
+
+func (n *Node) readStoreFigures() storeFigures {
+	all := storeFigures{inbox: n.inbox.figures(), problems: n.storeProblems()}
+	if e := n.Engine(); e != nil {
+		f := e.Figures()
+		all.engine = &pushdapi.Engine{Address: f.Address, Peers: f.Peers, Connections: f.Conns, PendingBytes: f.Pending, SlowConsumers: f.Slow,
+			StoreBytes: f.StoreBytes, StoreMax: f.StoreMax, StoreDamaged: f.Damaged}
+	}
+	if all.inbox == nil {
+		return all
+	}
+	if b := n.inbox.now.Load(); b != nil {
+		all.inbox.State, all.inbox.Write = b.State(), figures.Quantiles(b.WriteTimes())
+	}
+	return all
+}
+
+// storeDisk is nil on a node without a replica.
+func (n *Node) storeDisk() *pushdapi.StoreDisk {
+	if e := n.Engine(); e != nil {
+		if d, ok := e.Disk(); ok {
+			return &pushdapi.StoreDisk{FreeBytes: d.Free, TotalBytes: d.Total, Failed: d.Failed, SyncSeconds: d.Sync.Seconds()}
+		}
+	}
+	return nil
+}
+
+// slowRead reads a value that may block for long, with at most one read under way, and falls back
+// to the previous value. One goroutine at a time may use it.
+type slowRead[T any] struct {
+	pending   chan T // nil while no read is under way
+	begun     time.Time
+	last      T
+	lastBegun time.Time
+}
+
+// start begins a read unless one is under way. The returned function waits for that read until ctx
+// is done, and not at all for an earlier one. age is 0 if the value is from this call.
+func (r *slowRead[T]) start(read func() T) (result func(ctx context.Context) (value T, age time.Duration)) {
+	select {
+	case v := <-r.pending:
+		r.finish(v)
+	default:
+	}
+	mine := r.pending == nil
+	if mine {
+		pending := make(chan T, 1)
+		r.pending, r.begun = pending, time.Now()
+		go func() { pending <- read() }() // ends with read
+	}
+	if r.lastBegun.IsZero() {
+		r.lastBegun = r.begun
+	}
+	return func(ctx context.Context) (T, time.Duration) {
+		if mine && len(r.pending) == 0 {
+			select {
+			case v := <-r.pending:
+				r.pending <- v
+			case <-ctx.Done():
+			}
+		}
+		if mine && len(r.pending) > 0 {
+			r.finish(<-r.pending)
+			return r.last, 0
+		}
+		return r.last, time.Since(r.lastBegun)
+	}
+}
+
+func (r *slowRead[T]) finish(v T) { r.pending, r.last, r.lastBegun = nil, v, r.begun }
