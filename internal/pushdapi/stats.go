@@ -81,6 +81,7 @@ type Inbox struct {
 	DroppedBy map[string]uint64 `json:"dropped_by,omitempty"` // by the bound that they were over
 	Stores    []Store           `json:"stores,omitempty"`     // the nodes with --inbox that this one knows of
 	Retention *Retention        `json:"retention,omitempty"`  // nil until the store has answered
+	Forwarder string            `json:"forwarder,omitempty"`  // the store node that sends this node its messages; empty while this node reads all
 	State     *StoreState       `json:"state,omitempty"`      // nil while no leader answers
 	Write     Quantiles         `json:"write,omitzero"`       // of this node's writes in the last 10 to 20 s
 }

@@ -32,7 +32,7 @@ func TestGatewayIsFedByAStoreNode(t *testing.T) {
 			}
 			writer, gateway := start("writer", 0), start("gateway", 0)
 			for _, n := range []*testnode.Node{writer, gateway} {
-				waitFor(t, "a forwarder", func() bool { return n.Forwarder() != "" })
+				waitFor(t, "a forwarder", func() bool { s := n.Stats().Inbox; return s != nil && s.Forwarder != "" })
 			}
 			waitFor(t, "the store has a leader", func() bool {
 				got, err := writer.API.Send(t.Context(), pushdapi.Send{User: "nobody", Class: "stored", Data: []byte("1")})
@@ -71,4 +71,25 @@ func (r *reader) nextMessage(want string) {
 	if !strings.Contains(r.body.Text(), want) {
 		r.t.Fatalf("line %q, want %s", r.body.Text(), want)
 	}
+}
+
+func TestGatewayFailsOverToALaterStoreNode(t *testing.T) {
+	t.Parallel()
+	keepers := testkeeper.Start(t, 1, nil)
+	start := func(name string, inbox int) *testnode.Node {
+		return testnode.Start(t, func(c *testnode.Config) {
+			c.NodeName, c.Keeper.Addresses, c.Fleet.Listen, c.Fleet.Inbox = name, keepers.Addresses(), "127.0.0.1:0", inbox
+		})
+	}
+	gateway, first := start("gateway", 0), start("store0", 3)
+	gateway.Eventually("it knows of a store", func(s *pushdapi.Stats) bool { return s.Inbox != nil })
+	start("store1", 3)
+	start("store2", 3)
+	stores := func() bool {
+		got, err := gateway.API.Send(t.Context(), pushdapi.Send{User: "nobody", Class: "stored", Data: []byte("1")})
+		return err == nil && got.Stored == 1
+	}
+	waitFor(t, "the gateway stores", stores)
+	first.Stop()
+	waitFor(t, "the gateway stores through another node", stores)
 }

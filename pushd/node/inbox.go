@@ -69,7 +69,7 @@ func (r *inboxRoom) use(e *engine.Engine) (end func(context.Context)) {
 				}
 				continue
 			}
-			go func() { defer moved(); awaitMigration(same, e, b.Replicas) }()
+			go func() { defer moved(); watchStore(same, e, b) }()
 			r.n.publish.Jobs.Run(same)
 			r.last.Store(b.Last())
 			r.now.Store(nil)
@@ -81,13 +81,15 @@ func (r *inboxRoom) use(e *engine.Engine) (end func(context.Context)) {
 	return func(context.Context) { cancel(); <-done }
 }
 
-// awaitMigration returns when the store is no more the one with so many copies, or ctx is done.
-func awaitMigration(ctx context.Context, e *engine.Engine, copies int) {
+// watchStore keeps the list of store nodes current. It returns when the store is being migrated to
+// more replicas, or ctx is done.
+func watchStore(ctx context.Context, e *engine.Engine, b *inbox.Inbox) {
 	for {
 		_, changed := e.Peers()
-		if e.Held() || e.Copies() > copies {
+		if e.Held() || e.Copies() > b.Replicas {
 			return
 		}
+		e.UpdateStore(b.Conn)
 		select {
 		case <-ctx.Done():
 			return

@@ -161,17 +161,17 @@ func (e *Engine) Local() (*nats.Conn, error) {
 // when it is there. It tries again for ever; what is published while there is nobody
 // fails and is not kept.
 func (e *Engine) Dial(p keeperapi.Peer) (*nats.Conn, error) {
-	return e.dial(p.Address, nats.PingInterval(idlePingEvery))
+	return e.dial("nats://"+p.Address, nats.PingInterval(idlePingEvery))
 }
 
-func (e *Engine) dial(address string, more ...nats.Option) (*nats.Conn, error) {
+func (e *Engine) dial(url string, more ...nats.Option) (*nats.Conn, error) {
 	if e.server == nil {
 		return e.connect(e.cfg.URL, more...)
 	}
 	if e.keys == nil {
 		return nil, errors.New("the engine has no secret to reach other nodes with")
 	}
-	return e.connect("nats://"+address, append(more, e.keys.client()...)...)
+	return e.connect(url, append(more, e.keys.client()...)...)
 }
 
 // Store returns a new connection to where JetStream is, or why there is none.
@@ -182,17 +182,28 @@ func (e *Engine) Store() (*nats.Conn, error) {
 	if e.server == nil || e.cfg.Store != nil {
 		return e.Local()
 	}
-	var at []string
-	peers, _ := e.Peers()
-	for _, p := range FleetStore(peers) {
-		if p.Address != "" {
-			at = append(at, p.Address)
-		}
-	}
+	at := e.storeURLs()
 	if len(at) == 0 {
 		return nil, ErrNoStore
 	}
-	return e.dial(strings.Join(at, ",nats://"))
+	return e.dial(strings.Join(at, ","))
+}
+
+func (e *Engine) storeURLs() (urls []string) {
+	peers, _ := e.Peers()
+	for _, p := range FleetStore(peers) {
+		if p.Address != "" {
+			urls = append(urls, "nats://"+p.Address)
+		}
+	}
+	return urls
+}
+
+// UpdateStore lets a connection of Store fail over to the store nodes that are known now.
+func (e *Engine) UpdateStore(c *nats.Conn) {
+	if urls := e.storeURLs(); e.server != nil && e.cfg.Store == nil && len(urls) > 0 {
+		_ = c.SetServerPool(urls) // fails only for a closed connection
+	}
 }
 
 // Copies is how many nodes keep each stored message: 1, 3, or 0 where none does.
