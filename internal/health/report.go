@@ -137,6 +137,7 @@ func sumPartitions(v *View) string {
 		}
 	}
 	return when(owners > 0, "%s of %s owned by %s", units.Count(sum.Owned), units.Count(sum.Total), units.Plural(owners, "node")) +
+		when(sum.Owned < sum.Total, ", the rest by nodes that did not answer") +
 		when(sum.Standby > 0, ", %s on a standby", units.Count(sum.Standby)) + when(sum.Flooded > 0, ", %s flooded", units.Count(sum.Flooded))
 }
 

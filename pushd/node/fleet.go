@@ -252,3 +252,17 @@ func (n *Node) handOn(ctx context.Context) {
 	}
 	n.shared.Router.End()
 }
+
+// endPublishing refuses further messages, and waits for the outcomes of the accepted ones. Once the
+// links are closed, a message could reach neither its receivers nor tell them of a gap.
+func (n *Node) endPublishing(ctx context.Context) {
+	if n.fleet == nil || !n.fleet.Any() {
+		return
+	}
+	n.publish.Drain()
+	ctx, cancel := context.WithTimeout(ctx, n.knobs.fleet.Silence.Get())
+	defer cancel()
+	if n.publish.Hold(ctx) == nil {
+		n.publish.Release()
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -162,4 +163,33 @@ func TestRetryIsDroppedAfterTheUserHasMoved(t *testing.T) {
 	first.leave(nodes[0])
 	read(t, nodes[1], "user=u", 0)
 	expectSend(t, nodes[1], pushdapi.Send{User: "u", ID: "order-9"}, pushdapi.Result{Dropped: map[string]uint64{"duplicate": 1}})
+}
+
+// A message that a stopping node accepts must arrive; later ones must be refused.
+func TestStoppingNodeLosesNoAcceptedMessage(t *testing.T) {
+	nodes := fleetOf(t, "a", "b", "c")
+	a, b := nodes[0], nodes[1]
+	r := read(t, b, "user=u", 0)
+	var stopping sync.WaitGroup
+	defer stopping.Wait()
+	for i := 0; ; i++ {
+		if i == 10 {
+			stopping.Go(a.Stop)
+		}
+		got, err := a.API.Send(t.Context(), pushdapi.Send{User: "u", Data: fmt.Append(nil, i)})
+		if err != nil {
+			break
+		}
+		if got.Delivered != 1 || len(got.Dropped) > 0 {
+			t.Fatalf("message %d: %+v", i, got)
+		}
+		r.next(fmt.Sprintf(`"data":%d}`, i))
+	}
+	stopping.Wait()
+	b.Eventually("the stopped node is not reported as silent", func(s *pushdapi.Stats) bool {
+		if slices.ContainsFunc(s.Links, func(l pushdapi.Link) bool { return l.Silent }) {
+			t.Errorf("links: %+v", s.Links)
+		}
+		return len(s.Links) == 1
+	})
 }

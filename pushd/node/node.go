@@ -437,6 +437,7 @@ func (n *Node) Stop(ctx context.Context) error {
 	n.gatherCards(ctx)
 	n.drainLoops(ctx, window)
 	n.handOn(ctx)
+	n.endPublishing(ctx)
 	n.tuner.Close()
 	n.recorder.Close()
 	left := n.shared.Open.Load()

@@ -159,8 +159,9 @@ func (r *Relay) Deliver(bodies [][]byte, own bool, done func([]routing.Result, *
 	rcpt.Then(func() {
 		c := rcpt.Counts()
 		rcpt.Close()
-		counts := routing.Counts(c.Dropped)
-		counts[push.DropNone] = c.Delivered
+		var counts routing.Counts
+		copy(counts[:], c.Dropped[:])
+		counts[push.DropNone], counts[routing.CountKept] = c.Delivered, c.Kept
 		done(results, &counts)
 	})
 }
@@ -208,7 +209,9 @@ func (r *Relay) Gap(missed func(partition.Name) bool, emptyGroups []string) {
 func (r *Relay) Finished(id uint32, results []routing.Result, counts *routing.Counts) {
 	p := r.b.p
 	for reason, n := range counts {
-		if n > 0 {
+		if n > 0 && reason == routing.CountKept {
+			p.Receipts.Count(id, receipt.Kept, uint32(n))
+		} else if n > 0 {
 			p.Receipts.Count(id, push.DropReason(reason), uint32(n))
 		}
 	}

@@ -11,7 +11,8 @@ import (
 	"github.com/pushfleet/pushfleet/internal/testrelease"
 )
 
-// TestUpgradeFromLastRelease upgrades one node after the other under traffic, and judges every message.
+// TestUpgradeFromLastRelease upgrades one node after the other under traffic, with one rollback, and
+// judges every message.
 func TestUpgradeFromLastRelease(t *testing.T) {
 	install := func(n *node, program string) {
 		if out, err := exec.Command("cp", program, n.program+".new").CombinedOutput(); err != nil {
@@ -26,9 +27,13 @@ func TestUpgradeFromLastRelease(t *testing.T) {
 		n.program = filepath.Join(t.TempDir(), "pushd")
 		install(n, old)
 	}, func(c *crowd, check *publisher) {
-		for _, n := range c.fleet.nodes {
-			install(n, testlan.Program("pushd"))
-			n.upgrade()
+		for step, i := range []int{0, 1, 0, 0, 2} {
+			program := testlan.Program("pushd")
+			if step == 2 {
+				program = old
+			}
+			install(c.fleet.nodes[i], program)
+			c.fleet.nodes[i].upgrade()
 			c.fleet.healthy()
 			c.whole(t)
 			c.census(t, check)

@@ -34,6 +34,8 @@ type peer struct {
 	node, at string
 	end      func()
 	current  atomic.Bool // the node is known to run a release with owners
+	left     atomic.Bool // the node has stopped gracefully
+	owning   bool        // under the fleet's lock
 	member   bool        // under the fleet's lock: the state machine knows this link
 	old      legacy.Peer // likewise
 }
@@ -134,9 +136,10 @@ func (f *Fleet) Receive(from string, frame []byte) bool {
 	return p != nil
 }
 
-// Send implements routing.Link.
+// Send implements routing.Link. A node that owns nothing may be about to be replaced by release
+// 0.2.0, so it gets messages in the form that every release reads.
 func (p *peer) Send(record []byte, urgent bool) {
-	if !p.current.Load() {
+	if !p.current.Load() || !p.owning {
 		if b, ok := routing.ReadDelivery(record); ok {
 			p.old.Forward(&b)
 			return
@@ -211,6 +214,9 @@ func (p *peer) handle(records link.Records) {
 			_ = p.f.core.Receive(p.node, r) // the sender's request fails in the end
 		}
 	}
+	owning, left := p.f.core.Standing(p.node)
+	p.owning = owning
+	p.left.Store(left)
 	p.old.Flush()
 }
 
@@ -218,9 +224,12 @@ func (f *Fleet) sortedPeers() []*peer {
 	return slices.SortedFunc(maps.Values(*f.peers.Load()), func(a, b *peer) int { return strings.Compare(a.node, b.node) })
 }
 
-// Links describes the links to all other nodes.
+// Links describes the links to all other nodes, except those that have stopped gracefully.
 func (f *Fleet) Links() (all []pushdapi.Link) {
 	for _, p := range f.sortedPeers() {
+		if p.left.Load() {
+			continue
+		}
 		s := p.Stats()
 		all = append(all, pushdapi.Link{Node: p.node, Silent: !s.Up, Queued: int64(s.Records), Bytes: s.Bytes, WaitSeconds: s.Wait.Seconds(),
 			In: windows(s.Windows.In), Out: windows(s.Windows.Out), Level: windows(s.Windows.Level), Peak: windows(s.Windows.Peak),

@@ -2,7 +2,7 @@
 // is upgraded. An old node gets every message, and is told that this node has every user and group.
 // Replay buffers are not exchanged, so a client that moves between an old and a new node gets a gap.
 //
-// A new node also uses these records until it knows the other node's release. The package can be
+// A new node also uses these records for a node whose release is not known or about to change. The package can be
 // deleted when upgrades from 0.2.0 are no longer supported.
 package legacy
 
@@ -180,7 +180,7 @@ func outcomeRecord(numbers []uint64, results []routing.Result, counts *routing.C
 		}
 	}
 	for reason, n := range counts {
-		if n > 0 {
+		if n > 0 && reason != routing.CountKept {
 			pairs = append(pairs, uint64(reason), n)
 		}
 	}
@@ -209,7 +209,7 @@ func (p *Peer) outcome(body []byte) {
 	b := p.open[numbers[0]>>indexBits]
 	var unknown routing.Result
 	for pairs := lists[fieldCounts]; len(pairs) >= 2; pairs = pairs[2:] {
-		if pairs[0] < uint64(len(b.answer.Counts)) {
+		if pairs[0] < uint64(routing.CountKept) {
 			b.answer.Counts[pairs[0]] += pairs[1]
 		} else {
 			unknown = routing.Unknown

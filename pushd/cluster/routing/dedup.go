@@ -41,7 +41,7 @@ func (r *recentIDs) expire(now time.Duration, limits Limits) {
 
 func (n *Node) rememberIDs(f *fanOut) {
 	for reason, count := range f.answer.Counts {
-		if r := push.DropReason(reason); count > 0 && r != push.DropNone && r != push.DropDuplicate {
+		if r := push.DropReason(reason); count > 0 && reason != CountKept && r != push.DropNone && r != push.DropDuplicate {
 			return // the counts do not say which message was dropped
 		}
 	}

@@ -333,6 +333,12 @@ func (n *Node) eligible(p *peer) bool {
 	})
 }
 
+// Standing reports whether a member accepts partitions, and whether it has stopped.
+func (n *Node) Standing(name string) (owning, left bool) {
+	p := n.byName[name]
+	return p != nil && p.owning, p != nil && p.left
+}
+
 // Agreed reports whether all reachable members have the same member list as this node.
 func (n *Node) Agreed() bool {
 	return !slices.ContainsFunc(n.sorted, func(p *peer) bool { return p != n.self && n.live.has(p.slot) && p.digest != n.digest })

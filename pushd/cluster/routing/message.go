@@ -28,9 +28,15 @@ const (
 	Duplicate                      // the owner has seen the ID before
 )
 
-// Counts is the number of connections by outcome, for a batch of messages. push.DropNone counts
-// deliveries.
-type Counts [push.DropReasonCount]uint64
+// Counts is the number of connections by drop reason, for a batch of messages. push.DropNone counts
+// deliveries, and CountKept the connections that will get a message from the replay buffer.
+type Counts [CountKept + 1]uint64
+
+// CountKept is described at Counts.
+const CountKept = int(push.DropReasonCount)
+
+// keptOnWire stays the same when a release adds drop reasons.
+const keptOnWire = 255
 
 // Batch is the content of a publish or deliver record.
 type Batch struct {
@@ -114,7 +120,9 @@ func (a *Answer) Record() []byte {
 	}
 	for reason, n := range a.Counts {
 		if n > 0 {
-			w.uint(n)
+			if w.uint(n); reason == CountKept {
+				reason = keptOnWire
+			}
 			w.uint(uint64(reason))
 		}
 	}
@@ -132,7 +140,11 @@ func readAnswer(r *reader) *Answer {
 		a.Results[i] = Result(r.uint())
 	}
 	for n := r.uint(); n > 0; n = r.uint() {
-		a.Counts[min(r.uint(), uint64(len(a.Counts)-1))] += n
+		if reason := r.uint(); reason == keptOnWire {
+			a.Counts[CountKept] += n
+		} else {
+			a.Counts[min(reason, uint64(CountKept-1))] += n
+		}
 	}
 	for r.more() {
 		a.payloads = append(a.payloads, r.bytes())

@@ -338,6 +338,13 @@ func TestRoomsAgreeAfterFaults(t *testing.T) {
 	}
 }
 
+func TestAnswerKeepsItsCounts(t *testing.T) {
+	want := Answer{Serial: 9, Results: []Result{Routed, 0}, Counts: Counts{0: 3, 2: 1, CountKept: 2}}
+	if got := readAnswer(&reader{b: want.Record()[1:]}); got.Counts != want.Counts || !slices.Equal(got.Results, want.Results) {
+		t.Errorf("got %+v", got)
+	}
+}
+
 // A successor process knows the rooms, and tells a node that its predecessor could not reach.
 func TestExport(t *testing.T) {
 	w := newWorld(t, 1, 2)
