@@ -47,12 +47,11 @@ func startOnOneHost(b *testing.B, size int) *fleet {
 		n.api, n.proc = pushdapi.New(n.socket, pushdapi.Options{Timeout: testlan.Patience}), testlan.Spawn(b, "all", "pushd", n.args...)
 		b.Cleanup(n.end)
 		f.nodes = append(f.nodes, n)
-		testlan.Eventually(b, n.id+" serves", func() bool { s := n.stats(); return s != nil && s.State == "serving" })
 	}
 	for _, n := range f.nodes {
-		testlan.Eventually(b, n.id+" has settled", func() bool {
+		testlan.Within(b, 5*time.Minute, n.id+" has settled", func() bool {
 			s := n.stats()
-			return s != nil && len(s.Links) == size-1 && !slices.ContainsFunc(s.Links, func(l pushdapi.Link) bool { return l.Silent }) &&
+			return s != nil && s.State == "serving" && len(s.Links) == size-1 && !slices.ContainsFunc(s.Links, func(l pushdapi.Link) bool { return l.Silent }) &&
 				(s.Partitions == nil || s.Partitions.Flooded+s.Partitions.Standby == 0)
 		})
 	}
@@ -99,8 +98,13 @@ func (s *stream) next(t testing.TB, want string) {
 
 // BenchmarkScale reports the traffic between nodes per operation, without the idle traffic, and the
 // cost of an idle node. Operations are 25 ms apart, so that they do not share frames or acknowledgements.
+// E2E_NODES adds a fleet size.
 func BenchmarkScale(b *testing.B) {
-	for _, size := range []int{6, 24, 100} {
+	sizes := []int{6, 24}
+	if more, err := strconv.Atoi(os.Getenv("E2E_NODES")); err == nil {
+		sizes = append(sizes, more)
+	}
+	for _, size := range sizes {
 		b.Run(fmt.Sprint(size), func(b *testing.B) {
 			const times, idleFor = 200, 15 * time.Second
 			f := startOnOneHost(b, size)
