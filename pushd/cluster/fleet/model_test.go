@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"bytes"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
+	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
 
@@ -170,7 +172,9 @@ func (n *modelNode) leave() { n.fleet.Leave(n.w.t.Context(), false) }
 
 func (n *modelNode) publish() {
 	n.sent++
-	if n.fleet.Publish(routing.Publisher{}, []routing.Message{{To: userName("u"), Body: fmt.Append(nil, n.id, n.sent)}}) != 1 {
+	var body handover.Enc
+	body.Text(22, fmt.Sprint("<", n.id, n.sent))
+	if n.fleet.Publish(routing.Publisher{}, []routing.Message{{To: userName("u"), Body: body}}) != 1 {
 		n.w.t.Error("no room for a message")
 	}
 }
@@ -196,6 +200,7 @@ func (g modelGateway) Gap(func(partition.Name) bool, []string) { g.n.w.t.Error("
 
 func (g modelGateway) Deliver(bodies [][]byte, _ bool, done func([]routing.Result, *routing.Counts)) {
 	for _, body := range bodies {
+		body = body[bytes.LastIndexByte(body, '<')+1:] // package legacy puts fields in front
 		msg, tail, _ := g.n.msgs.New(len(body), slab.Meta{})
 		copy(tail, body)
 		g.n.Route([]byte("u"), msg, uint64(partition.NameOf(true, body)), nil)
