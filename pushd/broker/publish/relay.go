@@ -277,8 +277,8 @@ func (r *Relay) add(body []byte) bool {
 	return true
 }
 
-// received is a string that another node has scanned; who cannot be sure of that must
-// look again before it is decoded.
+// received decodes a string from another node. It validates escapes first, because the decoder
+// assumes valid input.
 func (s *Send) received(f *handover.Fields) Text {
 	if bytes.IndexByte(f.Raw, '\\') >= 0 {
 		sc := scanner{b: append(append([]byte{'"'}, f.Raw...), '"')}

@@ -353,7 +353,7 @@ func (p *Presence) takeOver(record []byte) error {
 	if g == nil {
 		g = &guest{left: left}
 		p.groups[group][user] = g
-		p.went = append(p.went, Arrival{Group: group, User: user, Left: true, At: left.Add(leaveAfter)}) // void if a connection of his follows
+		p.went = append(p.went, Arrival{Group: group, User: user, Left: true, At: left.Add(leaveAfter)}) // void if the user still has a connection
 	}
 	g.told = true
 	return nil
