@@ -69,6 +69,7 @@ type Engine struct {
 
 	held        atomic.Bool    // see HoldStore
 	bringing    atomic.Bool    // this node does
+	writeError  atomic.Bool    // the server has logged a write error since its streams were opened
 	tasks       sync.WaitGroup // end with it
 	damage      damage
 	disk        diskWatch

@@ -56,10 +56,18 @@ func (e *Engine) watchRoom(dir string) {
 	}
 }
 
-// writes tells whether all streams can be written to.
+// writeErrorText is how the server names a failed write, in its log and in its health report.
+const writeErrorText = "write error"
+
+// writes tells whether all streams can be written to. The server logs every write error
+// that it keeps, so its health report is needed only after such a line. The report copies
+// every consumer, and races with the end of a stream restore (nats-server 2.15).
 func (e *Engine) writes() bool {
-	return e.server.JetStreamEnabled() && !slices.ContainsFunc(e.server.Healthz(&server.HealthzOptions{Details: true}).Errors, func(h server.HealthzError) bool {
-		return strings.Contains(h.Error, "write error")
+	if on := e.server.JetStreamEnabled(); !on || !e.writeError.Load() {
+		return on
+	}
+	return !slices.ContainsFunc(e.server.Healthz(&server.HealthzOptions{Details: true}).Errors, func(h server.HealthzError) bool {
+		return strings.Contains(h.Error, writeErrorText)
 	})
 }
 
@@ -73,5 +81,6 @@ func (e *Engine) restartStreams() error {
 	if err := e.server.ShutdownJetStream(); err != nil {
 		return err
 	}
+	e.writeError.Store(false)
 	return e.reload(nil)
 }

@@ -7,6 +7,7 @@ import (
 	"net"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -29,7 +30,7 @@ func (e *Engine) serve() error {
 		return fmt.Errorf("engine: %w", err)
 	}
 	failed := make(chan error, 1)
-	s.SetLoggerV2(&logger{e.cfg.Log, failed}, false, false, false)
+	s.SetLoggerV2(&logger{e.cfg.Log, failed, &e.writeError}, false, false, false)
 	ready := make(chan bool, 1)
 	go func() { // ends with the start
 		s.Start()
@@ -99,14 +100,21 @@ func Free(addr string) bool {
 // logger writes what the server says into the log of the node, a step lower: it calls
 // an error what happens whenever another node restarts.
 type logger struct {
-	log    *slog.Logger
-	failed chan<- error
+	log        *slog.Logger
+	failed     chan<- error
+	writeError *atomic.Bool
 }
 
 func (l *logger) Noticef(format string, v ...any) { l.log.Debug("engine: " + say(format, v)) }
 func (l *logger) Debugf(string, ...any)           {}
 func (l *logger) Tracef(string, ...any)           {}
-func (l *logger) Errorf(format string, v ...any)  { l.log.Warn("engine: " + say(format, v)) }
+
+func (l *logger) Errorf(format string, v ...any) {
+	if strings.Contains(format, writeErrorText) {
+		l.writeError.Store(true)
+	}
+	l.log.Warn("engine: " + say(format, v))
+}
 
 func (l *logger) Warnf(format string, v ...any) {
 	for _, known := range []string{"TLS Handshake First", "chain and hostname"} { // as it should be: see identity
