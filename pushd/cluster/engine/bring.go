@@ -182,7 +182,9 @@ func carry(ctx context.Context, from, to *nats.Conn, name string) error {
 		return give.Error
 	}
 	for {
-		m, err := chunks.NextMsgWithContext(ctx)
+		wait, cancel := context.WithTimeout(ctx, askMax)
+		m, err := chunks.NextMsgWithContext(wait)
+		cancel()
 		if err != nil {
 			return err
 		}
@@ -210,6 +212,12 @@ func carry(ctx context.Context, from, to *nats.Conn, name string) error {
 
 // request gives a chunk to the server that restores. That it listens may be heard of after it has said so.
 func request(ctx context.Context, c *nats.Conn, subject string, chunk []byte) (*nats.Msg, error) {
+	limit := askMax
+	if len(chunk) == 0 {
+		limit = restoreMax
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
 	for end := time.Now().Add(askMax); ; time.Sleep(10 * time.Millisecond) {
 		if m, err := c.RequestWithContext(ctx, subject, chunk); !errors.Is(err, nats.ErrNoResponders) || time.Now().After(end) {
 			return m, err
@@ -219,6 +227,9 @@ func request(ctx context.Context, c *nats.Conn, subject string, chunk []byte) (*
 
 // askMax bounds the wait for an answer of JetStream.
 const askMax = 10 * time.Second
+
+// restoreMax bounds the wait after the last chunk, while the server opens the whole stream.
+const restoreMax = 10 * time.Minute
 
 func ask(ctx context.Context, c *nats.Conn, subject string, question, answer any) error {
 	ctx, cancel := context.WithTimeout(ctx, askMax)
