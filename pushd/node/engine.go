@@ -210,6 +210,9 @@ func (n *Node) openEngine(want wanted, host string, peers []keeperapi.Peer) erro
 	}
 	e, err := engine.Open(cfg)
 	if err != nil {
+		if want.store && f.Inbox > 1 && !engine.Free(r.store.Copies) { // another process took the port after it was released
+			r.store.Copies = copiesLater
+		}
 		return err
 	}
 	if r.peers != nil {

@@ -2,6 +2,10 @@ package node_test
 
 import (
 	"context"
+	"errors"
+	"net"
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -148,4 +152,50 @@ func TestThreeNodesKeepMessages(t *testing.T) {
 	}
 	store(nodes[3])
 	waitFor(t, "it is behind the others", func() bool { return last(nodes[0]) > had })
+}
+
+// TestReplicaPortTakenBeforeTheStoreOpens keeps the store of one node from opening, so that the
+// port which the node has announced is free for another process.
+func TestReplicaPortTakenBeforeTheStoreOpens(t *testing.T) {
+	t.Parallel()
+	keepers, dir := testkeeper.Start(t, 1, nil), t.TempDir()
+	a := fleetMember(t, keepers, "a", 3, func(c *testnode.Config) { c.StateDir = dir })
+	obstacle := filepath.Join(dir, "inbox", "together")
+	if err := errors.Join(os.MkdirAll(filepath.Dir(obstacle), 0o700), os.WriteFile(obstacle, nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	b := fleetMember(t, keepers, "b", 3)
+	fleetMember(t, keepers, "c", 3)
+	announced := func() string {
+		if e := b.Engine(); e != nil {
+			peers, _ := e.Peers()
+			if i := slices.IndexFunc(peers, func(p keeperapi.Peer) bool { return p.ID == "a" }); i >= 0 {
+				return peers[i].Copies
+			}
+		}
+		return ""
+	}
+	wantProblem(t, a, pushdapi.ProblemCannotJoin, "not a directory", false)
+	var taken string
+	waitFor(t, "the announced port is free", func() bool {
+		if taken = announced(); taken == "" {
+			return false
+		}
+		l, err := net.Listen("tcp", taken)
+		if err == nil {
+			t.Cleanup(func() { l.Close() })
+		}
+		return err == nil
+	})
+	if err := os.Remove(obstacle); err != nil {
+		t.Fatal(err)
+	}
+	waitFor(t, "the node opens its store on another port", func() bool {
+		e := a.Engine()
+		return e != nil && e.Copies() == 3 && announced() != taken
+	})
+	waitFor(t, "a message is stored", func() bool {
+		r, err := a.API.Send(t.Context(), pushdapi.Send{User: "ann", Class: "stored", Data: []byte("1")})
+		return err == nil && r.Stored == 1
+	})
 }
