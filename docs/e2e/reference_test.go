@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/pushfleet/pushfleet/internal/knob"
 )
 
 // TestReference compares the pages in docs/reference with what the built programs
@@ -68,12 +69,13 @@ func (x *terminal) knobsPage() string {
 		Name, Unit, Default, Min, Max, Acts, Risk, Help string
 		Values                                          []string
 	}
-	if err := json.Unmarshal([]byte(x.output("pushctl knob list --local -o json")), &knobs); err != nil || len(knobs) == 0 {
+	if err := json.Unmarshal([]byte(x.output("pushctl knob list --local --node 127.0.0.1:7401 --keeper 127.0.0.1:7410 -o json")), &knobs); err != nil || len(knobs) == 0 {
 		x.t.Fatalf("%d knobs: %v", len(knobs), err)
 	}
 	page := "# Knobs\n\nChange these settings with [`pushctl knob set`](../guides/knobs.md), or give a start value with `pushd --knob`.\n" +
 		"Each [application](../guides/applications.md) has its own `app.NAME.*` knobs.\n\n" +
 		"| Knob | Default | Allowed | Takes effect | Risk | Description |\n|---|---|---|---|---|---|\n"
+	var rows []string
 	for _, k := range knobs {
 		allowed := k.Min + " to " + k.Max
 		if k.Values != nil {
@@ -82,10 +84,11 @@ func (x *terminal) knobsPage() string {
 		if k.Name == "conns.max" { // derived from the machine's descriptor limit
 			k.Default, k.Unit, allowed = "depends on the descriptor limit", "", "1 or more"
 		}
-		name := strings.Replace(k.Name, "app.shop.", "app.NAME.", 1)
-		page += row("`"+name+"`", strings.TrimSpace(k.Default+" "+k.Unit), allowed, k.Acts, k.Risk, k.Help)
+		name := strings.Replace(knob.CurrentName(k.Name), "app.shop.", "app.NAME.", 1)
+		rows = append(rows, row("`"+name+"`", strings.TrimSpace(k.Default+" "+k.Unit), allowed, k.Acts, k.Risk, k.Help))
 	}
-	return page
+	slices.Sort(rows)
+	return page + strings.Join(rows, "")
 }
 
 func (x *terminal) metricsPage() string {

@@ -145,7 +145,15 @@ func (l *loader[C]) assignment(s, source string) {
 	l.pair(clean(name), clean(text), source)
 }
 
+func (p *Pairs[C]) key(name string) string {
+	if p.Key == nil {
+		return name
+	}
+	return p.Key(name)
+}
+
 func (l *loader[C]) pair(name, text, source string) {
+	name = l.Pairs.key(name)
 	l.Pairs.Map(&l.cfg)[name] = text
 	l.sources[l.Pairs.Table+"."+name] = source
 }
@@ -284,6 +292,9 @@ func (l *loader[C]) leaf(name string, v any, source string) {
 	}
 	if l.Pairs != nil {
 		if pair, ok := strings.CutPrefix(name, l.Pairs.Table+"."); ok {
+			if first, twice := l.sources[l.Pairs.Table+"."+l.Pairs.key(pair)]; twice {
+				l.problem(name, "is already set under its other name at "+first+": remove one of the two", source)
+			}
 			l.pair(pair, strings.Join(texts, ","), source)
 			return
 		}

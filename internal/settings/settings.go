@@ -63,6 +63,7 @@ type Pairs[C any] struct {
 	Flag  string                     // "knob"
 	Table string                     // "knobs"
 	Map   func(*C) map[string]string // made by Default
+	Key   func(name string) string   // maps the aliases of a name to one key; nil if there are none
 }
 
 // World is what the command line needs of the outside.

@@ -47,7 +47,7 @@ func program() *Program[oven] {
 			k("doors", "doors", Addrs(func(c *oven) *[]string { return &c.Doors })),
 			now,
 		},
-		Pairs: &Pairs[oven]{"timer", "timers", func(c *oven) map[string]string { return c.Timers }},
+		Pairs: &Pairs[oven]{Flag: "timer", Table: "timers", Map: func(c *oven) map[string]string { return c.Timers }},
 		Check: func(c *oven, _ func(string) ([]byte, error)) Problems {
 			return c.Collect(func(add Adder) {
 				if c.Trays > 9 {

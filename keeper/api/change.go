@@ -63,7 +63,7 @@ func (s *Server) rollback(ctx context.Context, r *http.Request, who identity, b 
 	if b.To == nil {
 		return nil, refuse(keeperapi.CodeMalformed, "back to which revision? give to; 0 takes back every change there ever was")
 	}
-	b.Rollback.To = *b.To
+	b.Rollback.To, b.Knobs = *b.To, knob.ReleasedNames(b.Knobs)
 	if b.NowAll && !who.Role.Allows(keeperapi.RoleAdmin) {
 		return nil, refuse(keeperapi.CodeRole, "%s may %s, breaking the glass (--now --all) takes admin", who.Who, who.Role)
 	}
@@ -73,6 +73,7 @@ func (s *Server) rollback(ctx context.Context, r *http.Request, who identity, b 
 }
 
 func (s *Server) freeze(ctx context.Context, r *http.Request, who identity, b *keeperapi.FreezeRequest) (any, error) {
+	b.Knob = knob.ReleasedName(b.Knob)
 	if !b.Off && b.Knob != keeperapi.AllKnobs {
 		if _, err := s.declaration(b.Knob); err != nil {
 			return nil, err
@@ -342,7 +343,7 @@ func (s *Server) declarations(name string) ([]keeperapi.Decl, error) {
 			Message: "no node has connected yet, so no knob is known; start one, or see pushctl nodes"}
 	}
 	e := refuse(keeperapi.CodeUnknownKnob, "no node declares a knob %q; see pushctl knob list", clip(name, 100))
-	if near := knob.Closest(name, names); near != "" {
+	if near := knob.Closest(name, knob.WithCurrentNames(names)); near != "" {
 		e = refuse(keeperapi.CodeUnknownKnob, "no node declares a knob %q; did you mean %s?", clip(name, 100), near)
 	}
 	e.Knob = name
@@ -365,7 +366,9 @@ func (s *Server) declaration(name string) (*keeperapi.Decl, error) {
 // passes when one of them takes it, and the state judges for each node.
 func (s *Server) canonical(changes []keeperapi.Assign) ([]keeperapi.Assign, error) {
 	out := slices.Clone(changes)
-	for i, a := range out {
+	for i := range out {
+		out[i].Knob = knob.ReleasedName(out[i].Knob)
+		a := out[i]
 		decls, err := s.declarations(a.Knob)
 		if a.Unset {
 			continue // what nobody declares any more must be removable

@@ -24,7 +24,7 @@ func (s *Server) knobs(r *http.Request) (any, error) {
 }
 
 func (s *Server) knob(r *http.Request) (any, error) {
-	name := r.PathValue("name")
+	name := knob.ReleasedName(r.PathValue("name"))
 	if _, err := s.declarations(name); err != nil {
 		return nil, err
 	}
@@ -124,7 +124,7 @@ func (c *catalogue) info(name string) keeperapi.KnobInfo {
 }
 
 func (s *Server) history(r *http.Request) (any, error) {
-	h := keeperapi.History{Knob: r.PathValue("name")}
+	h := keeperapi.History{Knob: knob.ReleasedName(r.PathValue("name"))}
 	h.Changes, h.Last, h.Floor = s.cfg.State.History(h.Knob)
 	if h.Last == 0 { // never set: then it should at least exist
 		if _, err := s.declarations(h.Knob); err != nil {
@@ -136,7 +136,7 @@ func (s *Server) history(r *http.Request) (any, error) {
 }
 
 func (s *Server) explain(r *http.Request) (any, error) {
-	name, node := r.PathValue("name"), r.URL.Query().Get("node")
+	name, node := knob.ReleasedName(r.PathValue("name")), r.URL.Query().Get("node")
 	x, ok := s.cfg.State.Explain(node, name)
 	if !ok {
 		return nil, s.noNode(node)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 )
 
@@ -26,7 +27,7 @@ func ParseSetting(text string) (Setting, error) {
 	if !ok || name == "" || value == "" {
 		return Setting{}, fmt.Errorf("%q is no setting: write KNOB=VALUE, for example gc.percent=400", text)
 	}
-	return Setting{name, value}, nil
+	return Setting{knob.ReleasedName(name), value}, nil
 }
 
 // ParseSweep reads NAME=V1,V2,…, at least two values and at most SweepMax.

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/table"
@@ -37,6 +38,9 @@ func Knob(e *app.Env) *cli.Command {
 		},
 	}
 }
+
+// knobArg returns the first argument as the name that keepers and nodes of every version know.
+func knobArg(c *cli.Context) string { return knob.ReleasedName(c.Args().First()) }
 
 func localFlag() cli.Flag {
 	return &cli.BoolFlag{Name: "local", Usage: "at this machine's node, or those of --node, past the keepers"}
@@ -88,7 +92,7 @@ func localKnobs(ctx context.Context, o *app.Options, nodes []*pushdapi.Client, w
 }
 
 func localKnobGet(o *app.Options, nodes []*pushdapi.Client, c *cli.Context) error {
-	name := c.Args().First()
+	name := knobArg(c)
 	a := app.Ask(c.Context, nodes, func(ctx context.Context, c *pushdapi.Client) (*table.KnobRow, error) {
 		k, err := c.Knob(ctx, name)
 		if err != nil {

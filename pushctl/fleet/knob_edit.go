@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/table"
 	"github.com/urfave/cli/v2"
@@ -43,7 +44,7 @@ func knobEdit(f *app.Fleet, c *cli.Context) error {
 		return err
 	}
 	last := lastChange(ks)
-	ks = slices.DeleteFunc(ks, func(k keeperapi.KnobInfo) bool { return !strings.Contains(k.Name, c.Args().First()) })
+	ks = slices.DeleteFunc(ks, func(k keeperapi.KnobInfo) bool { return !knob.NameContains(k.Name, c.Args().First()) })
 	if len(ks) == 0 {
 		return app.Usagef("knob edit: no knob's name holds %q: see pushctl knob list", c.Args().First())
 	}

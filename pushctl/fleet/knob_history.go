@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/table"
 	"github.com/urfave/cli/v2"
@@ -37,7 +38,7 @@ func knobHistory(f *app.Fleet, c *cli.Context) error {
 	}
 	var rows []table.HistoryRow
 	var floor uint64
-	if name := c.Args().First(); name != "" {
+	if name := knobArg(c); name != "" {
 		h, err := f.History(c.Context, name, f.Read)
 		if err != nil {
 			return err
@@ -117,7 +118,7 @@ func knobRollback(f *app.Fleet, c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	r := keeperapi.Rollback{To: to, Knobs: c.Args().Tail(), IfRev: ifRev(c), NowAll: c.Bool("now")}
+	r := keeperapi.Rollback{To: to, Knobs: knob.ReleasedNames(c.Args().Tail()), IfRev: ifRev(c), NowAll: c.Bool("now")}
 	a, err := f.Client.Rollback(c.Context, keeperapi.RollbackRequest{Rollback: r, Ask: ask})
 	return answer(f, a, err, "")
 }

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/table"
@@ -43,7 +43,7 @@ func fleetKnobList(f *app.Fleet, c *cli.Context) error {
 	}
 	word, changed := c.Args().First(), c.Bool("changed")
 	ks = slices.DeleteFunc(ks, func(k keeperapi.KnobInfo) bool {
-		return !strings.Contains(k.Name, word) || changed && len(k.Values) == 0
+		return !knob.NameContains(k.Name, word) || changed && len(k.Values) == 0
 	})
 	v := app.Rows(ks, func() []string { return table.FleetKnobs(ks, f.Now(), f.Wide(), f.Style) })
 	return f.Print(v)
@@ -52,7 +52,7 @@ func fleetKnobList(f *app.Fleet, c *cli.Context) error {
 func localKnobList(o *app.Options, nodes []*pushdapi.Client, c *cli.Context) error {
 	word, changed := c.Args().First(), c.Bool("changed")
 	return localKnobs(c.Context, o, nodes, func(k *pushdapi.Knob) bool {
-		return strings.Contains(k.Name, word) && (!changed || k.Value != k.Default)
+		return knob.NameContains(k.Name, word) && (!changed || k.Value != k.Default)
 	})
 }
 
@@ -70,7 +70,7 @@ func knobGetCommand(e *app.Env) *cli.Command {
 }
 
 func fleetKnobGet(f *app.Fleet, c *cli.Context) error {
-	k, err := f.Knob(c.Context, c.Args().First(), f.Read)
+	k, err := f.Knob(c.Context, knobArg(c), f.Read)
 	if err != nil {
 		return err
 	}
@@ -98,7 +98,7 @@ func knobExplainCommand(e *app.Env) *cli.Command {
 }
 
 func knobExplain(f *app.Fleet, c *cli.Context) error {
-	name, node := c.Args().First(), c.String("node")
+	name, node := knobArg(c), c.String("node")
 	if node == "" {
 		nodes, err := f.Nodes(c.Context, f.Read)
 		if err != nil {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/table"
@@ -94,6 +95,9 @@ func assigned(c *cli.Context) ([]string, error) {
 	}
 	if len(args)%2 != 0 {
 		return nil, app.Usagef("%s: %s has no value: %s", app.Short(c.Command), args[len(args)-1], "give NAME VALUE pairs")
+	}
+	for i := 0; i < len(args); i += 2 {
+		args[i] = knob.ReleasedName(args[i])
 	}
 	return args, nil
 }
@@ -252,14 +256,15 @@ func knobUnset(f *app.Fleet, c *cli.Context) error {
 		}
 	}
 	t := keeperapi.Txn{IfRev: ifRev(c)}
-	for _, name := range c.Args().Slice() {
+	names := knob.ReleasedNames(c.Args().Slice())
+	for _, name := range names {
 		for _, s := range where {
 			t.Changes = append(t.Changes, keeperapi.Assign{Knob: name, Scope: s, Unset: true})
 		}
 	}
 	a, err := f.Txn(c.Context, keeperapi.TxnRequest{Txn: t, Ask: ask})
 	if err == nil && a.Error == nil && len(a.Changes) == 0 {
-		err = misnamed(f, c.Context, c.Args().Slice())
+		err = misnamed(f, c.Context, names)
 	}
 	return answer(f, a, err, "")
 }
@@ -306,7 +311,7 @@ func knobThawCommand(e *app.Env) *cli.Command {
 }
 
 func hold(f *app.Fleet, c *cli.Context, off bool) error {
-	name, why := c.Args().First(), c.String("why")
+	name, why := knobArg(c), c.String("why")
 	if !off && why == "" {
 		return app.Usagef("knob freeze: say why with --why TEXT, for whoever meets it")
 	}
@@ -322,7 +327,7 @@ func hold(f *app.Fleet, c *cli.Context, off bool) error {
 		name = "all knobs"
 	}
 	return f.Print(app.One(a, func() []string {
-		return []string{fmt.Sprintf("%s  %s  %s", table.Rev(a.Revision), table.Safe(name), verb)}
+		return []string{fmt.Sprintf("%s  %s  %s", table.Rev(a.Revision), table.KnobName(name), verb)}
 	}))
 }
 

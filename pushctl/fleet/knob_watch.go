@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/table"
 	"github.com/urfave/cli/v2"
@@ -41,7 +42,7 @@ func knobWatch(f *app.Fleet, c *cli.Context) error {
 		ctx, cancel = context.WithTimeout(ctx, d)
 		defer cancel()
 	}
-	w := &eventWatch{Fleet: f, names: c.Args().Slice(), nodes: c.Bool("nodes"), show: f.Printer()}
+	w := &eventWatch{Fleet: f, names: knob.ReleasedNames(c.Args().Slice()), nodes: c.Bool("nodes"), show: f.Printer()}
 	err := f.Watch(ctx, c.Uint64("from"), w.frame)
 	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() != nil {
 		return nil // --for is over

@@ -13,6 +13,7 @@ import (
 
 	"github.com/BurntSushi/toml"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/internal/settings"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/urfave/cli/v2"
@@ -184,8 +185,9 @@ func (k knobFile) fill(s keeperapi.Scope, prefix string, in map[string]any) erro
 		if err != nil {
 			return fmt.Errorf("%s in [%s]: %w", name, s, err)
 		}
+		name = knob.ReleasedName(name)
 		if _, twice := k[s][name]; twice {
-			return fmt.Errorf("%s occurs twice in [%s]: leave one", name, s)
+			return fmt.Errorf("%s occurs twice in [%s]: leave one", knob.BothNames(name), s)
 		}
 		k.put(s, name, text)
 	}

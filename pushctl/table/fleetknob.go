@@ -47,7 +47,7 @@ func fleetKnobCells(k *keeperapi.KnobInfo, now time.Time, wide bool) []Text {
 	if !wide { // who differs is worth more room
 		span = Cut(span, 10)
 	}
-	return []Text{{S: Safe(k.Name)}, {listed(val, wide), mark}, {S: def}, {S: elsewhere(k, now)}, {S: span},
+	return []Text{{S: KnobName(k.Name)}, {listed(val, wide), mark}, {S: def}, {S: elsewhere(k, now)}, {S: span},
 		{S: acts(k.Acts)}, {S: or(k.Risk)}, {S: units.Count(k.Nodes)}, {S: rev}, {S: last}, {S: Safe(k.Help)}}
 }
 
@@ -190,7 +190,7 @@ func Freezes(fs []keeperapi.Freeze, now time.Time, wide bool, st Style) []string
 	g := &Grid{Columns: []Column{{Head: "KNOB"}, {Head: "BY", Flex: true}, {Head: "SINCE", Right: true}, {Head: "WHY", Flex: true}, {Head: "FROM", Wide: true}}}
 	for i := range fs {
 		f := &fs[i]
-		what := Safe(f.Knob)
+		what := KnobName(f.Knob)
 		if f.Knob == keeperapi.AllKnobs {
 			what = "* (all)"
 		}

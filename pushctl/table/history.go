@@ -43,7 +43,7 @@ func History(rows []HistoryRow, floor uint64, several bool, now time.Time, wide 
 		{Head: "CHANGE", Flex: true}, {Head: "WHO", Flex: true}, {Head: "WHY", Flex: true}, {Head: "FROM", Wide: true}}}
 	for i := range rows {
 		c := &rows[i].Change
-		g.Rows = append(g.Rows, []Text{{S: Rev(c.Revision)}, {S: when(c.At.Go(), now)}, {S: Safe(rows[i].Knob)}, {S: ScopeName(c.Scope)},
+		g.Rows = append(g.Rows, []Text{{S: Rev(c.Revision)}, {S: when(c.At.Go(), now)}, {S: KnobName(rows[i].Knob)}, {S: ScopeName(c.Scope)},
 			{S: what(c)}, {S: Safe(or(c.Who))}, {S: Safe(c.Why)}, {S: Safe(or(c.From))}})
 	}
 	lines := g.Lines(st.Columns(wide), st)
@@ -123,18 +123,18 @@ func eventText(e *keeperapi.Event) string {
 	case keeperapi.KindNodeHealth:
 		return who + "is " + Safe(e.Value)
 	case keeperapi.KindFreeze, keeperapi.KindThaw:
-		return KindText(e.Kind) + " " + Safe(e.Knob)
+		return KindText(e.Kind) + " " + KnobName(e.Knob)
 	}
 	if !e.ChangesValues() {
 		return KindText(e.Kind) + orNone(e.Node != "", " "+Safe(e.Node))
 	}
 	switch e.Kind {
 	case keeperapi.KindRolloutStep:
-		return Safe(e.Knob) + " " + value(e.Value) + " on " + eventScope(e) + " (step of " + Safe(e.Rollout) + ")"
+		return KnobName(e.Knob) + " " + value(e.Value) + " on " + eventScope(e) + " (step of " + Safe(e.Rollout) + ")"
 	case keeperapi.KindRolloutAbort, keeperapi.KindRolloutBroke, keeperapi.KindRolloutExpire:
-		return Safe(e.Knob) + " " + value(e.Old) + " taken back on " + eventScope(e) + " (" + KindText(e.Kind) + ")"
+		return KnobName(e.Knob) + " " + value(e.Old) + " taken back on " + eventScope(e) + " (" + KindText(e.Kind) + ")"
 	}
-	s := Safe(e.Knob) + " " + saidAt(e.Scope, e.Old) + " → " + saidAt(e.Scope, e.Value) + " on " + eventScope(e)
+	s := KnobName(e.Knob) + " " + saidAt(e.Scope, e.Old) + " → " + saidAt(e.Scope, e.Value) + " on " + eventScope(e)
 	if e.Kind != keeperapi.KindSet && e.Kind != keeperapi.KindUnset {
 		s += " (" + KindText(e.Kind) + ")"
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/units"
 )
@@ -15,6 +16,9 @@ type KnobRow struct {
 	Node string `json:"node"`
 	pushdapi.Knob
 }
+
+// KnobName returns the name under which a knob is shown.
+func KnobName(name string) string { return Safe(knob.CurrentName(name)) }
 
 // Knobs renders the list; only knobs that were changed show their default.
 func Knobs(rows []KnobRow, wide bool, st Style) []string {
@@ -34,7 +38,7 @@ func Knobs(rows []KnobRow, wide bool, st Style) []string {
 			mark, def = Warn, listed(k.Default, wide)
 			changed++
 		}
-		g.Rows = append(g.Rows, []Text{{S: Safe(name(k.Node))}, {S: k.Name}, {listed(k.Value, wide), mark}, {S: def},
+		g.Rows = append(g.Rows, []Text{{S: Safe(name(k.Node))}, {S: KnobName(k.Name)}, {listed(k.Value, wide), mark}, {S: def},
 			{S: knobRange(&k.Knob)}, {S: acts(k.Acts)}, {S: k.Risk}, {S: k.Source}, {S: Safe(k.Why)}, {S: k.Help}})
 	}
 	g.Columns[0].Wide = !several
@@ -81,7 +85,7 @@ func Knob(k *KnobRow, now time.Time, st Style) []string {
 		from += `, "` + Safe(k.Why) + `"`
 	}
 	unit := orNone(k.Unit != "" && !strings.HasSuffix(k.Value, k.Unit) && k.Type == "int", " "+k.Unit)
-	head := st.Apply(Strong, k.Name+" = "+value(k.Value)+unit)
+	head := st.Apply(Strong, KnobName(k.Name)+" = "+value(k.Value)+unit)
 	lines := []string{head + "   " + from}
 	lines = append(lines, Block(k.Help, "  ")...)
 	return append(lines, Block(fmt.Sprintf("default %s, range %s, %s, risk %s, on %s",
@@ -119,7 +123,7 @@ func KnobChange(node string, c *pushdapi.KnobChange, unit string) string {
 	if c.Old == c.New {
 		what = value(c.New) + ", as it was"
 	}
-	return strings.Join([]string{rev, c.Name, what + orNone(unit != "", "  "+unit), Safe(node), Acts(c.Acts)}, "  ")
+	return strings.Join([]string{rev, KnobName(c.Name), what + orNone(unit != "", "  "+unit), Safe(node), Acts(c.Acts)}, "  ")
 }
 
 // FleetKnob explains one knob over the fleet.
@@ -128,7 +132,7 @@ func FleetKnob(k *keeperapi.KnobInfo, now time.Time, wide bool, st Style) []stri
 	if v := At(k, keeperapi.Fleet); v != nil {
 		val, from = v.Value.Value, ValueFrom(v, now)
 	}
-	head := k.Name + " = " + Quantity(&k.Decl, val)
+	head := KnobName(k.Name) + " = " + Quantity(&k.Decl, val)
 	lines := side(head, from, st)
 	lines = append(lines, Block(Safe(k.Help), "  ")...)
 	lines = append(lines, Block(Declared(&k.Decl)+", on "+units.Plural(int64(k.Nodes), "node")+

@@ -39,7 +39,7 @@ func NewKnobs(r *knob.Registry) Knobs {
 			Help: "How long a publish request waits for the outcome on every connection; ?wait= overrides it."},
 			2*time.Second, 0, waitMax),
 		InboxWait: r.Duration(knob.Spec{Name: "publish.inbox_wait", Risk: knob.Low,
-			Help: "How long a publisher waits when an event loop's queue is full before its messages are dropped with reason inbox_full. This knob is unrelated to the message store."},
+			Help: "How long a publisher waits when an event loop's queue is full before its messages are dropped with reason inbox_full. Set it as publish.queue_wait or by its older name, publish.inbox_wait."},
 			time.Second, 0, waitMax),
 		DedupWindow: r.Duration(knob.Spec{Name: "dedup.window", Risk: knob.Low,
 			Help: "How long a message ID is remembered per user; a repeated ID is dropped with reason duplicate. 0 turns deduplication off."},

@@ -22,7 +22,7 @@ func NewKnobs(r *knob.Registry) Knobs {
 		Help: "Has no effect since release 0.3.0, in which owners replaced the cache of locations. It is still accepted."}, 1<<20, 1<<10, 1<<28)
 	return Knobs{
 		Bytes: r.Bytes(knob.Spec{Name: "link.bytes_max", Risk: knob.Medium,
-			Help: "Size of the queue to each other node. When the queue is full, publishers wait for publish.inbox_wait, and then messages are dropped with reason link_full."},
+			Help: "Size of the queue to each other node. When the queue is full, publishers wait for publish.queue_wait, and then messages are dropped with reason link_full."},
 			16<<20, 1<<20, 4<<30),
 		Silence: r.Duration(knob.Spec{Name: "link.silence_max", Risk: knob.Medium,
 			Help: "How long another node may be silent before the messages queued for it are dropped with reason unreachable."},

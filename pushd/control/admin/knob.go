@@ -23,7 +23,7 @@ func (a *API) knobs(_ *http.Request, _ url.Values) (any, error) {
 }
 
 func (a *API) knob(r *http.Request, _ url.Values) (any, error) {
-	s, err := a.c.Knobs.Get(r.PathValue("name"))
+	s, err := a.c.Knobs.Get(knob.ReleasedName(r.PathValue("name")))
 	if err != nil {
 		return nil, knobError(err)
 	}
@@ -41,7 +41,7 @@ func (a *API) setKnob(r *http.Request, _ url.Values) (any, error) {
 	if len(s.Why) > WhyMax {
 		return nil, badBody(`field "why" is longer than %d bytes; shorten it`, WhyMax)
 	}
-	name := r.PathValue("name")
+	name := knob.ReleasedName(r.PathValue("name"))
 	if a.c.VetKnob != nil {
 		if err := a.c.VetKnob(name, s.Value); err != nil {
 			return nil, refuse(http.StatusConflict, "retention", "%s", err)

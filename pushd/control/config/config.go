@@ -150,7 +150,7 @@ func program() *settings.Program[Config] {
 		Default: Default,
 		Sources: func(c *Config) settings.Sources { return c.Sources },
 		Keys:    keys(),
-		Pairs:   &settings.Pairs[Config]{Flag: "knob", Table: "knobs", Map: func(c *Config) map[string]string { return c.Knobs }},
+		Pairs:   &settings.Pairs[Config]{Flag: "knob", Table: "knobs", Key: knob.ReleasedName, Map: func(c *Config) map[string]string { return c.Knobs }},
 		Check:   (*Config).Check,
 	}
 }

@@ -16,7 +16,7 @@ func NewKnobs(r *knob.Registry) Knobs {
 			Help: "Maximum new connections per second; the rest wait in the kernel's accept queue. 0 means no limit."},
 			0, 0, 1_000_000),
 		InboxMax: r.Int(knob.Spec{Name: "inbox.items_max", Unit: "items", Risk: knob.Medium,
-			Help: "Maximum deliveries queued for one event loop; more are dropped with reason inbox_full. This knob is unrelated to the message store."},
+			Help: "Maximum deliveries queued for one event loop; more are dropped with reason inbox_full. Set it as loop.queue_items_max or by its older name, inbox.items_max."},
 			1<<18, 1<<10, 1<<24),
 		UnsentMax: r.Bytes(knob.Spec{Name: "socket.unsent_bytes_max", Risk: knob.Medium, Acts: knob.NewConns,
 			Help: "Maximum unsent bytes in a socket's kernel buffer (TCP_NOTSENT_LOWAT). The node can neither measure nor drop messages in that buffer. This knob does not limit throughput."},
