@@ -79,11 +79,11 @@ func wrap(s string, width int) []string {
 func (p *Program[C]) Sample(w io.Writer, getenv func(string) string, env bool) {
 	fmt.Fprintf(w, "# %s\n#\n", p.about())
 	if env {
-		fmt.Fprintf(w, "# Environment of its units. Variables win over %s; lists have\n# commas. Every variable is shown with its default.\n", p.File)
+		fmt.Fprintf(w, "# Environment for the systemd units. Variables override %s; lists use\n# commas. Every variable is shown with its default.\n", p.File)
 	} else {
-		fmt.Fprintf(w, "# Every key is shown with its default. Take the # away before one that should\n"+
-			"# differ, and look at the whole with: %s check-config\n"+
-			"# Flags and variables (%s_…) win over this file.\n", p.Name, strings.ToUpper(p.Name))
+		fmt.Fprintf(w, "# Every key is shown with its default. Remove the # before a key to change\n"+
+			"# it, and check the result with: %s check-config\n"+
+			"# Flags and variables (%s_…) override this file.\n", p.Name, strings.ToUpper(p.Name))
 	}
 	def, group := p.Default(getenv), ""
 	for i := range p.Keys {
@@ -152,9 +152,9 @@ func (p *Program[C]) Man(w io.Writer, getenv func(string) string, version string
 	page.Section("Notes")
 	page.Text(p.Tail)
 	page.Section("Exit status")
-	page.Item("0", "", "an orderly end")
-	page.Item("1", "", "it failed; the log says why")
-	page.Item("2", "", "the configuration or the command line is wrong, and nothing was started")
+	page.Item("0", "", "a clean shutdown")
+	page.Item("1", "", "a failure; see the log")
+	page.Item("2", "", "the configuration or the command line is invalid, and nothing was started")
 	page.Section("Files")
 	page.Item(p.File, "", "configuration")
 	page.Section("See also")

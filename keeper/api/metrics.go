@@ -40,10 +40,10 @@ func (s *Server) Metrics(p *prom.Page) {
 
 func memberMetrics(p *prom.Page, st *keeperapi.Status, f *store.Stats) {
 	uptime := float64(st.UptimeMS) / 1e3
-	p.Info("keeper_build_info", "Always 1; the labels say what runs.", "version", st.Version, "go", runtime.Version())
-	p.Flag("keeper_embedded", "1 for a keeper inside a gateway.", st.Embedded)
+	p.Info("keeper_build_info", "Always 1; the labels identify the build.", "version", st.Version, "go", runtime.Version())
+	p.Flag("keeper_embedded", "1 if the keeper is embedded in pushd.", st.Embedded)
 	p.Gauge("keeper_uptime_seconds", "Time since the keeper started.", uptime)
-	p.Flag("keeper_leader", "1 on the keeper that leads.", st.Role == "leader")
+	p.Flag("keeper_leader", "1 if this keeper is the leader.", st.Role == "leader")
 	p.Flag("keeper_has_leader", "1 while this keeper knows a leader.", st.LeaderID != "")
 	p.Gauge("keeper_term", "Raft term, which increases with each election.", float64(st.Term))
 	p.Counter("keeper_elections_total", "Times that this keeper became the leader.", float64(f.Elections))
@@ -51,7 +51,7 @@ func memberMetrics(p *prom.Page, st *keeperapi.Status, f *store.Stats) {
 	if f.LastContact < 0 { // never since the start
 		contact = uptime
 	}
-	p.Gauge("keeper_leader_contact_seconds", "Time since this keeper heard the leader, 0 on the leader itself.", contact)
+	p.Gauge("keeper_leader_contact_seconds", "Time since the last contact with the leader; 0 on the leader itself.", contact)
 	members := map[string]float64{}
 	for _, m := range st.Members {
 		members[memberState(&m)]++
@@ -75,17 +75,17 @@ func memberState(m *keeperapi.Member) string {
 func logMetrics(p *prom.Page, st *keeperapi.Status, f *store.Stats) {
 	p.Gauge("keeper_revision", "Revision of the replicated state.", float64(st.Revision))
 	p.Gauge("keeper_values_revision", "Revision of the last knob change; a node at this revision is up to date.", float64(st.ValuesRevision))
-	p.Counter("keeper_commits_total", "Entries of the log known as committed, since the cluster was founded.", float64(st.Committed))
-	p.Gauge("keeper_log_index", "Last entry of the log.", float64(st.LogIndex))
+	p.Counter("keeper_commits_total", "Log entries known to be committed since the cluster was created.", float64(st.Committed))
+	p.Gauge("keeper_log_index", "Index of the last log entry.", float64(st.LogIndex))
 	p.Gauge("keeper_applied_index", "Index of the last applied log entry.", float64(f.Applied))
-	p.Gauge("keeper_snapshot_index", "Last entry in the newest snapshot.", float64(st.SnapshotIndex))
+	p.Gauge("keeper_snapshot_index", "Index of the last entry in the newest snapshot.", float64(st.SnapshotIndex))
 	p.Counter("keeper_log_appends_total", "Writes to the log, each with its fsync.", float64(f.Appends))
-	p.Counter("keeper_log_append_failures_total", "Writes to the log that the disk refused.", float64(f.AppendsFailed))
+	p.Counter("keeper_log_append_failures_total", "Writes to the log that failed.", float64(f.AppendsFailed))
 	p.Counter("keeper_log_entries_total", "Entries written to the log.", float64(f.Entries))
-	p.Counter("keeper_log_append_seconds_total", "Time of all writes to the log, nearly all of it fsync.", f.AppendTime.Seconds())
+	p.Counter("keeper_log_append_seconds_total", "Total time spent writing the log, mostly in fsync.", f.AppendTime.Seconds())
 	p.Flag("keeper_disk_waiting", "1 while the keeper cannot write to its disk and takes no part in the cluster.", f.DiskWaits)
 	p.Gauge("keeper_disk_free_bytes", "Free disk space in the state directory.", float64(f.DiskFree))
-	p.Gauge("keeper_proposals_in_flight", "Commands on their way to being committed.", float64(f.InFlight))
+	p.Gauge("keeper_proposals_in_flight", "Commands that are proposed but not yet committed.", float64(f.InFlight))
 }
 
 // fleetMetrics are of the nodes. Only the leader has sessions, hence only it
@@ -104,9 +104,9 @@ func (s *Server) fleetMetrics(p *prom.Page) {
 	for _, n := range s.cfg.Sessions.Seen() {
 		drift += len(n.Drift)
 	}
-	p.Gauge("keeper_drift_knobs", "Knobs of connected nodes that differ from what they should be, one per node.", float64(drift))
+	p.Gauge("keeper_drift_knobs", "Knobs that differ from their intended value, summed over the connected nodes.", float64(drift))
 	p.Gauge("keeper_sessions", "Nodes with a session on this keeper.", float64(s.cfg.Sessions.Len()))
-	p.Gauge("keeper_watchers", "Watchers on this keeper, beside the sessions.", float64(s.Watchers()))
+	p.Gauge("keeper_watchers", "Open watch streams on this keeper, not counting node sessions.", float64(s.Watchers()))
 }
 
 func stateMetrics(p *prom.Page, sums state.Sums, now keeperapi.Time) {
@@ -116,7 +116,7 @@ func stateMetrics(p *prom.Page, sums state.Sums, now keeperapi.Time) {
 		}
 		return max(0, float64(now-t)/1e3)
 	}
-	p.Family("keeper_values", "gauge", "Values that are set, by layer; those of canaries belong to rollouts.")
+	p.Family("keeper_values", "gauge", "Knob values that are set, by layer; the canary layer belongs to rollouts.")
 	for _, layer := range []keeperapi.Layer{keeperapi.LayerFleet, keeperapi.LayerGroup, keeperapi.LayerNode} {
 		p.Sample(prom.Series("keeper_values", "layer", string(layer)), float64(sums.Values[layer]))
 	}
@@ -126,7 +126,7 @@ func stateMetrics(p *prom.Page, sums state.Sums, now keeperapi.Time) {
 	p.Gauge("keeper_rollout_oldest_seconds", "Age of the oldest running rollout, 0 if there is none.", since(sums.Rollout))
 	p.Gauge("keeper_rollout_overdue_seconds", "Longest time that a rollout has stayed at a step after its soak time.", since(sums.Soaked))
 	p.Gauge("keeper_freezes", "Active knob freezes.", float64(sums.Freezes))
-	p.Gauge("keeper_tokens", "Tokens that are known.", float64(sums.Tokens))
+	p.Gauge("keeper_tokens", "Number of API tokens.", float64(sums.Tokens))
 }
 
 const (

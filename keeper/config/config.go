@@ -122,7 +122,7 @@ func apiKeys() []key {
 			Value: settings.Text(func(c *Config) *string { return &c.APIAdvertise })},
 		{Name: "api.tls_cert", Flag: "api-tls-cert", Group: groupAPI, Arg: "FILE", Help: "PEM certificate of the API, read again when it changes",
 			Value: settings.Text(func(c *Config) *string { return &c.APITLS.Cert })},
-		{Name: "api.tls_key", Flag: "api-tls-key", Group: groupAPI, Arg: "FILE", Help: "its PEM key",
+		{Name: "api.tls_key", Flag: "api-tls-key", Group: groupAPI, Arg: "FILE", Help: "PEM private key of that certificate",
 			Value: settings.Text(func(c *Config) *string { return &c.APITLS.Key })},
 	}
 }
@@ -137,11 +137,11 @@ func memberKeys() []key {
 			Value: settings.Text(func(c *Config) *string { return &c.RaftTLS.CA })},
 		{Name: "raft.tls_cert", Flag: "raft-tls-cert", Group: groupMembers, Arg: "FILE", Help: "PEM certificate for server and client use, read again when it changes",
 			Value: settings.Text(func(c *Config) *string { return &c.RaftTLS.Cert })},
-		{Name: "raft.tls_key", Flag: "raft-tls-key", Group: groupMembers, Arg: "FILE", Help: "its PEM key",
+		{Name: "raft.tls_key", Flag: "raft-tls-key", Group: groupMembers, Arg: "FILE", Help: "PEM private key of that certificate",
 			Value: settings.Text(func(c *Config) *string { return &c.RaftTLS.Key })},
-		{Name: "raft.tls_name", Flag: "raft-tls-name", Group: groupMembers, Arg: "NAME", Help: "DNS name that every keeper's certificate must hold",
+		{Name: "raft.tls_name", Flag: "raft-tls-name", Group: groupMembers, Arg: "NAME", Help: "DNS name that every keeper's certificate must contain",
 			Value: settings.Text(func(c *Config) *string { return &c.RaftTLS.Name })},
-		{Name: "raft.log", Flag: "raft-log", Group: groupMembers, Arg: "wal|bolt", Help: `no effect: a log of the former kind "bolt" is taken over`,
+		{Name: "raft.log", Flag: "raft-log", Group: groupMembers, Arg: "wal|bolt", Help: `has no effect; a log in the former "bolt" format is converted automatically`,
 			Value: settings.Choice(func(c *Config) *string { return &c.RaftLog }, "wal", "bolt")},
 		{Name: "raft.heartbeat", Flag: "raft-heartbeat", Group: groupMembers, Arg: "DURATION", Help: "how long a follower waits for the leader before an election; use more than 10 round trips",
 			Value: settings.Duration(func(c *Config) *time.Duration { return &c.Heartbeat })},
@@ -195,11 +195,11 @@ func RecoverCommand(args []string, w settings.World) (r Recovery, ok bool, exit 
 // where the keeper does; it shows those that matter.
 func recoverProgram() *settings.Program[Recovery] {
 	own := []settings.Key[Recovery]{
-		{Name: "peer", Flag: "peer", Group: "What to do", Arg: "ID=HOST:PORT", FlagOnly: true, Help: "a keeper that is left, this one among them; repeatable",
+		{Name: "peer", Flag: "peer", Group: "Recovery", Arg: "ID=HOST:PORT", FlagOnly: true, Help: "a surviving keeper, including this keeper; repeatable",
 			Value: settings.List(func(r *Recovery) *[]string { return &r.Peers })},
-		{Name: "dry_run", Flag: "dry-run", Group: "What to do", FlagOnly: true, Help: "tell what would be done and change nothing",
+		{Name: "dry_run", Flag: "dry-run", Group: "Recovery", FlagOnly: true, Help: "show what would be done, and change nothing",
 			Value: settings.Toggle(func(r *Recovery) *bool { return &r.DryRun })},
-		{Name: "output", Flag: "o", Group: "What to do", Arg: "table|json", FlagOnly: true, Help: "form of the report",
+		{Name: "output", Flag: "o", Group: "Recovery", Arg: "table|json", FlagOnly: true, Help: "output format",
 			Value: settings.Choice(func(r *Recovery) *string { return &r.Output }, "table", "json")},
 	}
 	return &settings.Program[Recovery]{
@@ -253,12 +253,12 @@ func peer(text string) (store.Member, error) {
 	return store.Member{ID: id, Address: address, Voter: true}, nil
 }
 
-const helpHead = `keeper: keeps the knobs of a fleet of pushd, alone or three or five together
+const helpHead = `keeper: the control plane of a pushd fleet; run one, three or five keepers
 
 usage: keeper [flags]               serve until SIGTERM or ctrl-C
-       keeper check-config [flags]  print the configuration, or what is wrong
-       keeper recover [flags]       go on when most keepers are lost for good
-       keeper sample-config [env]  a file or an environment to begin with
+       keeper check-config [flags]  validate and print the configuration
+       keeper recover [flags]       recover after losing most keepers
+       keeper sample-config [env]   print a sample file or environment
        keeper version
 `
 
@@ -268,11 +268,11 @@ Configuration file
 
 Each flag is also a key of the file (--state-dir is state_dir, --api is listen
 in [api], --raft-tls-ca is tls_ca in [raft]) and an environment variable
-(KEEPER_STATE_DIR; lists with commas). Flags win over the environment, the
-environment over the file.
+(KEEPER_STATE_DIR; lists with commas). Flags override the environment, and the
+environment overrides the file.
 
-With neither --join nor --bootstrap-expect a keeper founds a cluster of its own
-on its first start. One machine needs no keeper at all: pushd has one inside.
+Without --join or --bootstrap-expect, a keeper creates its own cluster on its
+first start. A single machine needs no separate keeper: pushd embeds one.
 
 example: three keepers, the same command on each with its own name and address
   keeper --id k1 --raft 10.0.0.1:7411 --bootstrap-expect 3 \
@@ -281,18 +281,18 @@ example: three keepers, the same command on each with its own name and address
          --api 10.0.0.1:7410 --api-tls-cert k1.pem --api-tls-key k1.key
 `
 
-const recoverHead = `keeper recover: go on when most keepers are lost for good
+const recoverHead = `keeper recover: rebuild the cluster after most keepers are permanently lost
 
 usage: keeper recover --peer ID=HOST:PORT [--peer …] --dry-run
        keeper recover --peer ID=HOST:PORT [--peer …]
 
-As long as most keepers can come back, start them instead: nothing is lost then.
-Otherwise stop those that are left, look with --dry-run on each which of them
-knows most, and run the same command on each of them before they start again.
-Keepers that are given up cannot come back with their old state.
+If most keepers can be restarted, do that instead, because it loses no data.
+Otherwise, stop the surviving keepers and run --dry-run on each to see which has
+the newest data. Then run the same command on each survivor before you start it.
+The removed keepers cannot rejoin with their old state.
 `
 
 const recoverTail = `
-The file and the variables of the keeper are read, so that its name and its
-state are found where it has them (keeper --help). The keeper must not run.
+The keeper's name and state directory come from its configuration file and
+environment (keeper --help). The keeper must be stopped.
 `

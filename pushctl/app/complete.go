@@ -243,7 +243,7 @@ func completionCommand(e *Env) *cli.Command {
 	return &cli.Command{
 		Name: "completion", Category: "more", Usage: "print the completion script for bash, zsh or fish",
 		UsageText: "pushctl completion bash|zsh|fish",
-		Description: `Completes commands, flags, their values, and what the keepers in reach know: knobs, nodes, scopes, rollouts.
+		Description: `Completes commands, flags, their values, and the knobs, nodes, scopes and rollouts that the keepers know.
 
   bash   source <(pushctl completion bash)
   zsh    pushctl completion zsh > "${fpath[1]}/_pushctl"

@@ -15,15 +15,15 @@ import (
 // globalFlags work before and after the command.
 func globalFlags() []cli.Flag {
 	return []cli.Flag{
-		&cli.StringSliceFlag{Name: "node", Usage: "ask the node at `ADDR`: socket path, host:port, https://… for its --api, or its name in the fleet; repeat for several (PUSHCTL_NODE; default: this machine's)"},
-		&cli.StringSliceFlag{Name: "keeper", Usage: "ask the keepers at `ADDR`,…: socket path, host:port or URL (PUSHCTL_KEEPER; default: this machine's)"},
-		&cli.StringFlag{Name: "keeper-ca", Usage: "trust the keepers and nodes whose certificate is signed by `FILE`, in PEM (PUSHCTL_KEEPER_CA)"},
-		&cli.StringFlag{Name: "token-file", Usage: "send the keepers and nodes the token in `FILE` (PUSHCTL_TOKEN: the token itself)"},
-		&cli.BoolFlag{Name: "stale", Usage: "take what the keeper that answers knows, also without a leader; it may be old"},
-		&cli.StringFlag{Name: "context", Usage: "ask the keepers of context `NAME` in ~/.config/pushctl/config.toml, and the nodes that it lists or they know"},
+		&cli.StringSliceFlag{Name: "node", Usage: "use the node at `ADDR`: a socket path, host:port, https://… for its --api, or its name in the fleet; repeatable (PUSHCTL_NODE; default: this machine's node)"},
+		&cli.StringSliceFlag{Name: "keeper", Usage: "use the keepers at `ADDR`,…: a socket path, host:port or URL (PUSHCTL_KEEPER; default: this machine's keeper)"},
+		&cli.StringFlag{Name: "keeper-ca", Usage: "verify keepers and nodes with the PEM CA certificates in `FILE` (PUSHCTL_KEEPER_CA)"},
+		&cli.StringFlag{Name: "token-file", Usage: "authenticate with the token in `FILE` (or put the token itself in PUSHCTL_TOKEN)"},
+		&cli.BoolFlag{Name: "stale", Usage: "read from any keeper, even without a leader; the data may be out of date"},
+		&cli.StringFlag{Name: "context", Usage: "use the keepers and nodes of context `NAME` in ~/.config/pushctl/config.toml"},
 		ChoiceFlag("output", "write `FORMAT`: table (the default), wide, json, ndjson or csv", "table", []string{"table", "wide", "json", "ndjson", "csv"}, "o"),
 		&cli.BoolFlag{Name: "json", Usage: "same as -o json"},
-		&cli.DurationFlag{Name: "timeout", Usage: "wait `TIME` for an answer (5s)", Value: 5 * time.Second},
+		&cli.DurationFlag{Name: "timeout", Usage: "wait up to `TIME` for a response (5s)", Value: 5 * time.Second},
 		ChoiceFlag("color", "`WHEN` to colour: auto, always or never (NO_COLOR is honoured)", "auto", []string{"auto", "always", "never"}),
 	}
 }

@@ -21,7 +21,7 @@ func withPeers(e *app.Env, p peers) *cli.Command {
 	return &cli.Command{
 		Name: "bench", Category: "experiment", Usage: "put load on this machine's node and measure it",
 		UsageText: "pushctl bench COMMAND [FLAG]…",
-		Description: `Latency counts from the time a message was meant to be sent, so that a node or generator that stalls cannot hide it. A run that proves nothing says so and exits 1. Only loopback addresses are accepted. Ctrl-C ends a run and still reports.
+		Description: `Latency is measured from the time at which a message was scheduled, so a stall of the node or the generator cannot hide it. An invalid run is reported and exits with status 1. Only loopback addresses are accepted. Ctrl-C ends a run early and still prints the report.
 
   pushctl bench soak --conns 10000 --rate 1000/s --for 60s`,
 		Subcommands: []*cli.Command{
@@ -34,7 +34,7 @@ func benchFlood(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "flood", Usage: "hold many connections",
 		UsageText: "pushctl bench flood [--conns N] [--for TIME]",
-		Description: `Prints the plan first and refuses what cannot be held; then, each second, {connected, closed, received}.
+		Description: `Prints the plan first, and refuses to start if the machine's limits are too low. Then prints {connected, closed, received} every second.
 
   pushctl bench flood --conns 15000 --ramp 2000/s --profile fast,slow=1%,stalled=0.5% --for 60s`,
 		Flags: app.Flags(clientFlags(10_000), reportFlag(""),
@@ -58,11 +58,11 @@ func benchMsggen(e *app.Env) *cli.Command {
   pushctl bench msggen --rate 1000/s --arrivals poisson --users 10000 --choice zipf --for 60s
   pushctl bench msggen --num 100 --interval 10ms --count 100000`,
 		Flags: app.Flags(publishFlags("1000/s"), reportFlag(""),
-			&cli.IntFlag{Name: "users", Usage: "users u-0 to u-`N`, less one", Value: 10_000},
+			&cli.IntFlag{Name: "users", Usage: "publish to `N` users, numbered from u-0", Value: 10_000},
 			&cli.IntFlag{Name: "num", Usage: "send `N` messages at a time", Value: 1},
-			&cli.DurationFlag{Name: "interval", Usage: "every `TIME`, in place of --rate"},
-			&cli.Int64Flag{Name: "count", Usage: "end after `N` messages"},
-			&cli.DurationFlag{Name: "for", Usage: "end after `TIME`; 0 with --count or until interrupted"}),
+			&cli.DurationFlag{Name: "interval", Usage: "send every `TIME`, instead of at --rate"},
+			&cli.Int64Flag{Name: "count", Usage: "stop after `N` messages"},
+			&cli.DurationFlag{Name: "for", Usage: "stop after `TIME`; 0 runs until --count is reached or until interrupted"}),
 		Action: benchAction(e, func(b *benchRun) (*Report, error) {
 			p, err := b.publish()
 			if err != nil {
@@ -81,7 +81,7 @@ func benchSoak(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "soak", Usage: "load the node with connections and messages",
 		UsageText: "pushctl bench soak [--conns N] [--rate R] [--for TIME]",
-		Description: `With --report NAME it writes NAME.json, NAME.html and NAME.png. --rate max publishes as fast as receipts come back and answers how many deliveries a CPU-second of the node makes.
+		Description: `With --report NAME it writes NAME.json, NAME.html and NAME.png. --rate max publishes as fast as receipts return, and reports the node's deliveries per CPU-second.
 
   pushctl bench soak --conns 10000 --rate 1000/s --for 60s
   pushctl bench soak --rate max --for 10s`,
@@ -109,13 +109,13 @@ func benchBroadcast(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "broadcast", Usage: "measure broadcasts, alone and during other traffic",
 		UsageText: "pushctl bench broadcast [--conns N]",
-		Description: `How much CPU a million deliveries cost, when the last client has it, and what unicast traffic feels meanwhile.
+		Description: `Measures the CPU time per million deliveries, the time until the last client has a broadcast, and the effect on concurrent unicast traffic.
 
   pushctl bench broadcast --conns 10000 --bytes 256`,
 		Flags: app.Flags(clientFlags(10_000), reportFlag(""), allowFlags(),
 			&cli.IntFlag{Name: "bytes", Usage: "`N` bytes of data in a broadcast", Value: 256},
-			&cli.IntFlag{Name: "rounds", Usage: "`N` broadcasts of each sort", Value: 10},
-			&cli.StringFlag{Name: "rate", Usage: "unicast messages meanwhile, `R` per second", Value: "2000/s"}),
+			&cli.IntFlag{Name: "rounds", Usage: "send `N` broadcasts of each kind", Value: 10},
+			&cli.StringFlag{Name: "rate", Usage: "also send `R` unicast messages per second", Value: "2000/s"}),
 		Action: benchAction(e, func(b *benchRun) (*Report, error) {
 			cl, err := b.clients()
 			if err != nil {
@@ -135,14 +135,14 @@ func benchFloor(e *app.Env, p peers) *cli.Command {
 	return &cli.Command{
 		Name: "floor", Usage: "compare the node with a bare server",
 		UsageText: "pushctl bench floor [--conns N] [--rates R,R]",
-		Description: `The bare server is one thread, one epoll and one write per message: what this machine cannot go below. Both take turns in the same minutes, so that the machine's moods meet both alike; look at the ratios.
+		Description: `The bare server uses one thread, one epoll instance and one write per message, so it is the baseline for this machine. The two servers alternate, so that noise on the machine affects both equally. Compare the ratios, not the absolute numbers.
 
   pushctl bench floor --conns 9000 --rates 100/s,1000/s,10000/s --rounds 6`,
 		Flags: app.Flags(clientFlags(9_000), reportFlag(""), allowFlags(),
 			&cli.StringFlag{Name: "rates", Usage: "messages per second, `R,R,…`", Value: "1000/s"},
 			&cli.IntFlag{Name: "size", Usage: "`N` bytes of data in a message", Value: 200},
 			&cli.IntFlag{Name: "bytes", Usage: "`N` bytes of data in a broadcast, 0 for none", Value: 256},
-			&cli.IntFlag{Name: "rounds", Usage: "`N` turns of each side", Value: 6},
+			&cli.IntFlag{Name: "rounds", Usage: "run `N` rounds with each server", Value: 6},
 			&cli.DurationFlag{Name: "phase", Usage: "each phase takes `TIME`", Value: 4 * time.Second}),
 		Action: benchAction(e, func(b *benchRun) (*Report, error) {
 			cl, err := b.clients()
@@ -170,7 +170,7 @@ func benchCompare(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "compare", Usage: "compare two reports",
 		UsageText: "pushctl bench compare A.json B.json",
-		Description: `Where both reports have samples by second, a 95 % interval of the ratio says whether the difference is more than the machine's moods.
+		Description: `If both reports have per-second samples, a 95 % confidence interval of the ratio shows whether the difference exceeds the noise.
 
   pushctl bench compare before.json after.json`,
 		Action: e.On(2, 2, func(o *app.Options, c *cli.Context) (err error) {
@@ -191,9 +191,9 @@ func benchCompare(e *app.Env) *cli.Command {
 
 func benchDemo(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "demo", Usage: "make a little traffic to look at, until interrupted",
+		Name: "demo", Usage: "generate light demo traffic until interrupted",
 		UsageText: "pushctl bench demo",
-		Description: `Clients on all transports, of them one slow, one stalled and one that comes and goes.
+		Description: `Connects clients on all transports. One client is slow, one is stalled, and one reconnects repeatedly.
 
   pushctl bench demo &
   pushctl top --by wait -w`,
@@ -211,22 +211,22 @@ func benchDemo(e *app.Env) *cli.Command {
 }
 
 func addrFlag() cli.Flag {
-	return &cli.StringFlag{Name: "addr", Usage: "the node's client listener at `ADDR`, loopback only (what the node says)"}
+	return &cli.StringFlag{Name: "addr", Usage: "connect to the client listener at `ADDR`, loopback only (default: the node's listener)"}
 }
 
 func clientFlags(conns int) []cli.Flag {
 	return []cli.Flag{
 		addrFlag(),
 		&cli.IntFlag{Name: "conns", Aliases: []string{"n"}, Usage: "hold `N` connections", Value: conns},
-		&cli.StringFlag{Name: "ramp", Usage: "open `R` per second, or max: thousands at once", Value: "5000/s"},
-		&cli.BoolFlag{Name: "tls", Usage: "connect by wss:// or https://, as to a node that has nothing else; any certificate will do"},
+		&cli.StringFlag{Name: "ramp", Usage: "open `R` connections per second, or max for thousands at once", Value: "5000/s"},
+		&cli.BoolFlag{Name: "tls", Usage: "connect with wss:// or https://, without verifying the certificate; automatic if the node has only TLS listeners"},
 		&cli.StringFlag{Name: "proto", Usage: "`MIX` of ws, sse, stream, poll, as in ws,sse=10%", Value: "ws"},
 		&cli.StringFlag{Name: "profile", Usage: "`MIX` of fast, slow, stalled, half-open, silent, churn, as in fast,slow=1%", Value: "fast"},
 		&cli.IntFlag{Name: "slow-bytes", Usage: "a slow reader reads `N` bytes per second", Value: 200},
 		&cli.DurationFlag{Name: "churn", Usage: "a churning client stays for `TIME` on average", Value: 10 * time.Second},
-		&cli.BoolFlag{Name: "reconnect", Usage: "come back after the node closes a connection"},
-		&cli.StringFlag{Name: "unshare", Usage: "a descriptor table for each worker: auto, on or off", Value: "auto"},
-		&cli.IntFlag{Name: "workers", Usage: "`N` event loops on the client side; 0 chooses"},
+		&cli.BoolFlag{Name: "reconnect", Usage: "reconnect after the node closes a connection"},
+		&cli.StringFlag{Name: "unshare", Usage: "give each worker its own descriptor table: auto, on or off", Value: "auto"},
+		&cli.IntFlag{Name: "workers", Usage: "run `N` event loops for the clients; 0 is automatic"},
 	}
 }
 
@@ -234,9 +234,9 @@ func publishFlags(rate string) []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Name: "rate", Usage: "publish `R` messages per second, or max", Value: rate},
 		&cli.StringFlag{Name: "arrivals", Usage: "constant or poisson `GAPS` between messages", Value: "constant"},
-		&cli.StringFlag{Name: "choice", Usage: "users by `LAW`: uniform or zipf (zipf=1.2)", Value: "uniform"},
+		&cli.StringFlag{Name: "choice", Usage: "pick users with the distribution `LAW`: uniform or zipf (zipf=1.2)", Value: "uniform"},
 		&cli.IntFlag{Name: "size", Usage: "`N` bytes of data in a message", Value: 200},
-		&cli.IntFlag{Name: "window", Usage: "with --rate max, `N` messages under way; 0 chooses"},
+		&cli.IntFlag{Name: "window", Usage: "with --rate max, keep `N` messages in flight; 0 is automatic"},
 	}
 }
 
@@ -246,8 +246,8 @@ func reportFlag(base string) cli.Flag {
 
 func allowFlags() []cli.Flag {
 	return []cli.Flag{
-		&cli.BoolFlag{Name: "allow-invalid", Usage: "exit 0 though the generator was late or missed its rate"},
-		&cli.BoolFlag{Name: "allow-loss", Usage: "exit 0 though messages went wrong"},
+		&cli.BoolFlag{Name: "allow-invalid", Usage: "exit 0 even if the generator was late or missed its rate"},
+		&cli.BoolFlag{Name: "allow-loss", Usage: "exit 0 even if there were delivery errors"},
 	}
 }
 

@@ -13,16 +13,16 @@ func benchKeeper(e *app.Env, p peers) *cli.Command {
 	return &cli.Command{
 		Name: "keeper", Usage: "measure how fast a change reaches many nodes",
 		UsageText: "pushctl bench keeper [--watchers N,N] [--sets N] [--writers N --for TIME]",
-		Description: `Opens sessions as nodes of a group of their own, which declare one knob of their own: nothing real changes, only the history of bench.value stays. A set is over when the last node has confirmed it. --etcd has an etcd cluster take turns with the same crowd of watchers.
+		Description: `Simulates nodes that have their own group and their own knob. Real nodes are not affected, and only the history of bench.value remains. A change is complete when the last node has confirmed it. --etcd alternates with an etcd cluster that has the same number of watchers.
 
   pushctl bench keeper --watchers 1,100,1000 --sets 200
   pushctl bench keeper --watchers 1 --writers 64 --for 10s    # kill the leader meanwhile`,
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "watchers", Usage: "crowds of `N,N` nodes, in rising order", Value: "1,100,1000"},
-			&cli.IntFlag{Name: "sets", Usage: "`N` changes for each crowd", Value: 100},
-			&cli.IntFlag{Name: "writers", Usage: "`N` writers at a time, that do not wait for nodes", Value: 64},
-			&cli.DurationFlag{Name: "for", Usage: "they write for `TIME`; 0 for not at all", Value: 5 * time.Second},
-			&cli.StringSliceFlag{Name: "etcd", Usage: "compare with the etcd cluster whose client is at `URL`, http://127.0.0.1:2379; repeat for each member"},
+			&cli.StringFlag{Name: "watchers", Usage: "simulate `N,N` nodes, in ascending order", Value: "1,100,1000"},
+			&cli.IntFlag{Name: "sets", Usage: "make `N` changes for each number of nodes", Value: 100},
+			&cli.IntFlag{Name: "writers", Usage: "run `N` concurrent writers that do not wait for the nodes", Value: 64},
+			&cli.DurationFlag{Name: "for", Usage: "run the writers for `TIME`; 0 skips them", Value: 5 * time.Second},
+			&cli.StringSliceFlag{Name: "etcd", Usage: "compare with the etcd cluster whose client endpoint is `URL`, such as http://127.0.0.1:2379; repeat for each member"},
 		},
 		Action: func(c *cli.Context) error {
 			if c.IsSet("etcd") && p.etcd == nil {

@@ -18,13 +18,13 @@ func Closed(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "closed", Category: "look", Usage: "list closed connections and the reasons",
 		UsageText: "pushctl closed [--reason REASON] [-n N]",
-		Description: `The node keeps the latest of each reason, so that slow clients are not washed out by those that leave by themselves. LEFT is what the queue still held.
+		Description: `The node keeps the most recent connections for each close reason, so that normal closes do not push slow clients out of the list. LEFT is the number of messages that were still queued.
 
   pushctl closed --reason slow
   pushctl closed -n 200 -o csv > closed.csv`,
 		Flags: []cli.Flag{
-			app.ChoiceFlag("reason", "only those closed for `REASON`: "+strings.Join(push.CloseReasonNames(), ", "), "", push.CloseReasonNames()),
-			&cli.IntFlag{Name: "n", Usage: "at most `N` rows", Value: 50},
+			app.ChoiceFlag("reason", "only connections closed for `REASON`: "+strings.Join(push.CloseReasonNames(), ", "), "", push.CloseReasonNames()),
+			&cli.IntFlag{Name: "n", Usage: "show at most `N` rows", Value: 50},
 		},
 		Action: e.On(0, 0, func(o *app.Options, c *cli.Context) error {
 			reason := c.String("reason")

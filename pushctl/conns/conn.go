@@ -13,9 +13,9 @@ import (
 func Conn(e *app.Env) *cli.Command {
 	every := &app.Seconds{}
 	return &cli.Command{
-		Name: "conn", Category: "look", Usage: "explain one connection: why it is slow, what to try",
+		Name: "conn", Category: "look", Usage: "show one connection, why it is slow and what to try",
 		UsageText: "pushctl conn ID [-w [SECONDS]]",
-		Description: `ID is what top prints, with several nodes NODE/ID. The node is asked for this one socket's TCP figures. The sentence at the end says who makes the connection slow: the client that does not read, the network, the publisher or the node.
+		Description: `ID is the connection ID that top prints; with several nodes, use NODE/ID. The node reads the TCP statistics of this socket. The last sentence names the cause of a slow connection: a client that does not read, the network, the publisher or the node.
 
   pushctl conn 3.1f20.2
   pushctl conn 3.1f20.2 -o json`,

@@ -16,12 +16,12 @@ func Inbox(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "inbox", Category: "look", Usage: "list backlogs of stored messages, or one user's",
 		UsageText: "pushctl inbox [-n N]\npushctl inbox [--user] USER\npushctl inbox migrate",
-		Description: `Messages wait until a client acknowledges them. TRIES is how often they were sent since; after inbox.tries_max they are PARKED: not sent again. Any node answers for all of them.
+		Description: `Stored messages wait until a client acknowledges them. TRIES counts the deliveries without an acknowledgement. After inbox.tries_max deliveries, the messages are PARKED and are not sent again. Any node can answer for the whole fleet.
 
   pushctl inbox
   pushctl inbox u-88121 -o json`,
-		Flags: []cli.Flag{&cli.IntFlag{Name: "n", Usage: "at most `N` users", Value: 20},
-			&cli.StringFlag{Name: "user", Usage: "the messages of `USER`, also of one who is called migrate"}},
+		Flags: []cli.Flag{&cli.IntFlag{Name: "n", Usage: "show at most `N` users", Value: 20},
+			&cli.StringFlag{Name: "user", Usage: "show the messages of `USER`; needed for a user named migrate"}},
 		Subcommands: []*cli.Command{migrate(e)}, HideHelpCommand: true,
 		Action: e.On(0, 1, func(o *app.Options, c *cli.Context) error {
 			if c.Int("n") < 1 {

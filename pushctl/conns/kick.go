@@ -17,16 +17,16 @@ import (
 // Kick closes connections.
 func Kick(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "kick", Category: "change", Usage: "close one connection, or all of a user",
+		Name: "kick", Category: "change", Usage: "close one connection, or all connections of a user",
 		UsageText: "pushctl kick ID\npushctl kick --user USER [--bar TIME]",
-		Description: `ID is what top prints, with several nodes NODE/ID. The client gets close code 4001, which tells it not to come back by itself.
+		Description: `ID is the connection ID that top prints; with several nodes, use NODE/ID. The client gets close code 4001, which tells it not to reconnect automatically.
 
   pushctl kick 3.1f20.2
   pushctl kick --user u-88121
   pushctl kick --user u-88121 --bar 10m`,
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "user", Usage: "close every connection of `USER`"},
-			&cli.DurationFlag{Name: "bar", Usage: "let USER not come back for `TIME`; 0 lets it in again"},
+			&cli.DurationFlag{Name: "bar", Usage: "ban USER for `TIME`; 0 lifts the ban"},
 		},
 		Action: e.On(0, 1, func(o *app.Options, c *cli.Context) (err error) {
 			user, id := c.String("user"), c.Args().First()

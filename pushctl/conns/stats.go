@@ -19,7 +19,7 @@ func Stats(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "stats", Category: "look", Usage: "show a node at a glance, over 1, 10 and 100 s",
 		UsageText: "pushctl stats [-w [SECONDS]]",
-		Description: `Rates fade over 1, 10 and 100 s. "+" on the first line counts connections accepted; those that end are under closed. Several nodes get a block each and a line for the fleet. When something is wrong, the last line says what to look at next.
+		Description: `Rates are moving averages over 1, 10 and 100 s. "+" on the first line counts accepted connections; ended connections are under closed. With several nodes, each node has its own block, and one line sums up the fleet. If something is wrong, the last line suggests what to check next.
 
   pushctl stats
   pushctl stats -w 2

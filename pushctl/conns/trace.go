@@ -23,7 +23,7 @@ func Trace(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "trace", Category: "look", Usage: "follow what happens to one user's messages",
 		UsageText: "pushctl trace USER [--for TIME]",
-		Description: `Shows each message offered, written or dropped, and connections that open, stall and close; of a fleet also where it was published and where it arrived, each by the clock of that node. "lost" says that the trace itself could not keep up: the node never waits for it.
+		Description: `Shows each message that is queued, written or dropped, and each connection that opens, stalls or closes. In a fleet, it also shows where a message was published and where it arrived, with the time on each node's own clock. "lost" means that the trace could not keep up; the node never slows down for a trace.
 
   pushctl trace u-88121 --for 30s
   pushctl trace u-88121 -o ndjson | jq 'select(.event == "drop")'`,

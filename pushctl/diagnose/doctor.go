@@ -28,13 +28,13 @@ func Doctor(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "doctor", Category: "more", Usage: "check this machine's limits for many connections",
 		UsageText: "pushctl doctor [--conns N] [--tls]",
-		Description: `Holds the limits of this machine, of a running pushd and of pushd.service against N connections, prints the lines to write, and changes nothing. Some things only root can see. Exit status 1 when something would stop N connections.
+		Description: `Checks whether the limits of this machine, of a running pushd and of pushd.service allow N connections. It prints the settings to change, and changes nothing itself. Some checks need root. The exit status is 1 if a limit would prevent N connections.
 
   pushctl doctor
   sudo pushctl doctor --conns 1m --tls
   pushctl doctor --conns 200k -o json | jq .findings[].fixes`,
-		Flags: []cli.Flag{&cli.StringFlag{Name: "conns", Aliases: []string{"n"}, Value: plannedConns, Usage: "plan `N` connections to one node, as in 200k or 1m (100k)"},
-			&cli.BoolFlag{Name: "tls", Usage: "plan clients that speak TLS with the node (--listen-tls)"}},
+		Flags: []cli.Flag{&cli.StringFlag{Name: "conns", Aliases: []string{"n"}, Value: plannedConns, Usage: "check for `N` connections to one node, such as 200k or 1m (100k)"},
+			&cli.BoolFlag{Name: "tls", Usage: "assume that clients connect with TLS (--listen-tls)"}},
 		Action: e.Here(0, 0, func(o *app.Options, c *cli.Context) error {
 			conns, err := parsePlan(c.String("conns"))
 			if err != nil {

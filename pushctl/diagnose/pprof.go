@@ -28,9 +28,9 @@ func Pprof(e *app.Env) *cli.Command {
 
   pushctl pprof
   pushctl pprof heap -f heap.pb.gz
-  pushctl pprof allocs --seconds 30      only what is allocated meanwhile`,
+  pushctl pprof allocs --seconds 30      only the allocations of the next 30 s`,
 		Flags: []cli.Flag{
-			&cli.IntFlag{Name: "seconds", Usage: "watch for `N` seconds (profile, mutex, block: 10; trace: 1; the others show the state)"},
+			&cli.IntFlag{Name: "seconds", Usage: "profile for `N` seconds (profile, mutex, block: 10; trace: 1; the other kinds default to a snapshot)"},
 			&cli.StringFlag{Name: "file", Aliases: []string{"f"}, Usage: "write to `FILE` instead of NODE-KIND-TIME.pb.gz"},
 		},
 		BashComplete: app.FirstWord(func(*app.Typing) []app.Candidate { return app.PlainWords(profiles()) }),

@@ -19,9 +19,9 @@ import (
 // Probe looks into a running process.
 func Probe(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "probe", Category: "inside", Usage: "look into a running Go process with eBPF",
+		Name: "probe", Category: "inside", Usage: "inspect a running Go process with eBPF",
 		UsageText:   "pushctl probe COMMAND",
-		Description: "Needs root, or what probe check names. Works on any " + probe.Releases() + " program on this host, stripped or not, without restarting it. Breakpoints are gone when the probe ends, however it ends. With --node the process is that of the node; a node on another host is probed there, by pushctl on that host, and what to run is printed.\n\n  pushctl probe check\n  pushctl probe lock --pid 4711\n  pushctl probe gc --node /run/pushd/admin.sock",
+		Description: "Needs root, or the capabilities that probe check lists. Works on any " + probe.Releases() + " program on this host, stripped or not, without restarting it. All breakpoints are removed when the probe ends, even if it is killed. With --node, it probes that node's process. If the node is on another host, pushctl prints the command to run there.\n\n  pushctl probe check\n  pushctl probe lock --pid 4711\n  pushctl probe gc --node /run/pushd/admin.sock",
 		Subcommands: []*cli.Command{probeLockCommand(e), probeGCCommand(e), probeCPUCommand(e), probeSchedCommand(e), probeNetCommand(e), probeCheckCommand(e)},
 	}
 }
@@ -37,9 +37,9 @@ const (
 // go for probes that have them.
 func probeFlags(hist bool, more ...cli.Flag) []cli.Flag {
 	flags := []cli.Flag{
-		&cli.IntFlag{Name: "pid", Usage: "probe process `N`; --node ADDR instead: the node's"},
+		&cli.IntFlag{Name: "pid", Usage: "probe process `N`; or use --node ADDR to probe a node"},
 		&cli.DurationFlag{Name: "duration", Aliases: []string{"d"}, Value: probeDuration, Usage: "watch for `TIME` (10s)"},
-		&cli.StringFlag{Name: "max-cpu", Value: "2%", Usage: "take at most `SHARE` of a processor: lock and --assist pause for it, others detach; 0 for no bound (2%)"},
+		&cli.StringFlag{Name: "max-cpu", Value: "2%", Usage: "use at most `SHARE` of a core; to stay within it, lock and --assist pause, and other probes detach; 0 for no limit (2%)"},
 		&cli.BoolFlag{Name: "follow", Usage: "after a live upgrade of the node, probe its new process and print another report (default for tables only)"},
 	}
 	if hist {

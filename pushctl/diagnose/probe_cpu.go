@@ -19,14 +19,14 @@ const cpuTop = 20
 
 func probeCPUCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "cpu", Usage: "show where a process uses the processor",
+		Name: "cpu", Usage: "show where a process spends CPU time",
 		UsageText: "pushctl probe cpu --pid N [--hertz N] [--top N] [--flame F] [--pprof F]",
-		Description: `Looks at the process many times a second by the kernel's clock, whether it is in its own code or in the kernel. Own is time in a function itself, all is with what it called.
+		Description: `Samples the process many times per second, in both user and kernel mode. The column own is the time in a function itself, and the column all includes the functions that it calls.
 
   pushctl probe cpu --pid 4711 --flame cpu.svg
   pushctl probe cpu --pid 4711 --pprof cpu.pb.gz --duration 30s`,
 		Flags: probeFlags(false, append(stackFlags(),
-			&cli.IntFlag{Name: "hertz", Value: probeHertz, Usage: "look `N` times a second (99)"},
+			&cli.IntFlag{Name: "hertz", Value: probeHertz, Usage: "take `N` samples per second (99)"},
 			&cli.IntFlag{Name: "top", Value: cpuTop, Usage: "show `N` functions (20)"})...),
 		Action: func(c *cli.Context) error {
 			if n := c.Int("hertz"); n < 1 || n > probe.HertzMax {

@@ -17,12 +17,12 @@ func probeGCCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "gc", Usage: "show each garbage collection: pauses, marking, heap",
 		UsageText: "pushctl probe gc --pid N [--duration TIME] [--assist] [--hist]",
-		Description: `Pauses are by the runtime's own timestamps, so they agree with what the process itself would say; a node is asked, and the last line tells. Beside each cycle of a node stands what its recorder says of the same second: waits of messages and of goroutines. --assist adds where goroutines had to help marking before they got memory; only these have stacks for --pprof and --flame.
+		Description: `Pauses are measured with the runtime's own timestamps, so they match the process's own statistics. For a node, the last line compares the two, and each cycle is shown with the message and scheduler latency that the node recorded in the same second. --assist shows where goroutines had to help with marking before they could allocate. Only assists have stacks for --pprof and --flame.
 
   pushctl probe gc --pid 4711 --duration 30s
   pushctl probe gc --pid 4711 --assist --flame assist.svg
   pushctl probe gc --pid 4711 -o ndjson | jq .stop_mark_seconds`,
-		Flags: probeFlags(true, append(stackFlags(), &cli.BoolFlag{Name: "assist", Usage: "also show where goroutines had to help"})...),
+		Flags: probeFlags(true, append(stackFlags(), &cli.BoolFlag{Name: "assist", Usage: "also show where goroutines had to assist the collector"})...),
 		Action: func(c *cli.Context) error {
 			if !c.Bool("assist") && (c.IsSet("pprof") || c.IsSet("flame")) {
 				return app.Usagef("probe gc: --pprof and --flame need --assist: only assists have stacks")

@@ -25,22 +25,22 @@ func probeLockCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "lock", Usage: "show which locks a process waits for",
 		UsageText: "pushctl probe lock --pid N [--go|--kernel] [--min TIME] [--by WHAT]",
-		Description: `Shows each line that waits for a sync.Mutex or sync.RWMutex and how long, which locks of Go's runtime put its threads to sleep (channels, timers, the scheduler, the heap), and which locks of the kernel the process waits for. A wait lasts until the goroutine runs again, so it includes the run queue; short ones that end by spinning count too, see --min. Contended locks cost the process a few µs per wait while it is probed.
+		Description: `Shows each source line that waits for a sync.Mutex or sync.RWMutex, and for how long. It also shows waits for locks in the Go runtime (channels, timers, the scheduler, the heap) and in the kernel. A wait lasts until the goroutine runs again, so it includes time in the run queue. Short waits that end while spinning are counted too; see --min. Probing adds a few µs to each wait for a contended lock.
 
   pushctl probe lock --pid 4711 --holders
   pushctl probe lock --pid 4711 --go --by lock --min 100us
   pushctl probe lock --pid 4711 --flame lock.svg --pprof lock.pb.gz
   pushctl probe lock --pid 4711 --interval 1s --duration 1m`,
 		Flags: probeFlags(true, append(stackFlags(),
-			&cli.BoolFlag{Name: "go", Usage: "only locks of Go and its runtime"},
-			&cli.BoolFlag{Name: "kernel", Usage: "only locks of the kernel"},
-			&cli.BoolFlag{Name: "both", Usage: "both (what is done without any of the three)"},
-			&cli.DurationFlag{Name: "interval", Aliases: []string{"i"}, Usage: "show what was seen so far every `TIME`"},
-			&cli.DurationFlag{Name: "min", Usage: "leave out waits shorter than `TIME`"},
-			app.ChoiceFlag("by", "tell waits apart by `WHAT`: site, stack, lock or goroutine (site)", string(probe.BySite), lockWays()),
-			app.ChoiceFlag("sort", "largest `COLUMN` first: total, count, max or p99 (total)", "total", []string{"total", "count", "max", "p99"}),
+			&cli.BoolFlag{Name: "go", Usage: "show only the locks of Go code and the Go runtime"},
+			&cli.BoolFlag{Name: "kernel", Usage: "show only kernel locks"},
+			&cli.BoolFlag{Name: "both", Usage: "show both kinds of lock (the default)"},
+			&cli.DurationFlag{Name: "interval", Aliases: []string{"i"}, Usage: "print the results so far every `TIME`"},
+			&cli.DurationFlag{Name: "min", Usage: "ignore waits shorter than `TIME`"},
+			app.ChoiceFlag("by", "group waits by `WHAT`: site, stack, lock or goroutine (site)", string(probe.BySite), lockWays()),
+			app.ChoiceFlag("sort", "sort by `COLUMN`: total, count, max or p99 (total)", "total", []string{"total", "count", "max", "p99"}),
 			&cli.IntFlag{Name: "top", Value: lockTop, Usage: "show `N` sites of each kind (20)"},
-			&cli.BoolFlag{Name: "holders", Usage: "also show who kept the locks"},
+			&cli.BoolFlag{Name: "holders", Usage: "also show the code that held the locks"},
 		)...),
 		Action: func(c *cli.Context) error {
 			o, err := lockFlags(c)

@@ -25,15 +25,15 @@ func probeNetCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "net", Usage: "show connections that are refused, lost or not read",
 		UsageText: "pushctl probe net --pid N [--interval TIME] [--top N] [--peer ADDR:PORT]",
-		Description: `Shows the connections that listeners turned away because their queue was full, segments that had to be sent again, and the connections that wait for their peer's receive window, worst first. Counts begin with the probe, also those of old connections. Works on a process of any kind, in any network namespace. WINDOW is the share of the time in which the peer's window kept data back, NOW how the connection stands: full (data waits for the window), shut (and the window is zero), no answer (to what was sent again), closed.
+		Description: `Shows connections that were rejected because a listen queue was full, retransmitted segments, and connections that wait for their peer's receive window, worst first. Counting starts with the probe, even for older connections. Works on any process, in any network namespace. WINDOW is the share of time in which the peer's window blocked data. NOW is the current state: full (data waits for the window), shut (the window is zero), no answer (retransmissions are not acknowledged) or closed.
 
   pushctl probe net --pid 4711
   pushctl probe net --pid 4711 --interval 1s --duration 1m
   pushctl probe net --pid 4711 --peer 203.0.113.7:51234 -o json`,
 		Flags: probeFlags(false,
-			&cli.DurationFlag{Name: "interval", Aliases: []string{"i"}, Usage: "show what was seen so far every `TIME`"},
+			&cli.DurationFlag{Name: "interval", Aliases: []string{"i"}, Usage: "print the results so far every `TIME`"},
 			&cli.IntFlag{Name: "top", Value: netTop, Usage: "show `N` connections and peers (20)"},
-			&cli.StringSliceFlag{Name: "peer", Usage: "only the connection with `ADDR:PORT`, also when it is well; repeat for several"},
+			&cli.StringSliceFlag{Name: "peer", Usage: "show only the connection with `ADDR:PORT`, even if it is healthy; repeatable"},
 		),
 		Action: func(c *cli.Context) error {
 			o, err := netFlags(c)

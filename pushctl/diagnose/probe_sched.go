@@ -15,9 +15,9 @@ const schedTop = 20
 
 func probeSchedCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "sched", Usage: "show how long threads wait for a processor",
+		Name: "sched", Usage: "show how long threads wait for a CPU",
 		UsageText: "pushctl probe sched --pid N [--duration TIME] [--top N] [--hist]",
-		Description: `From the moment a thread is ready, or is put aside for another one, until it runs. Long waits mean that the machine has too few processors for all who want them. Works on a process of any kind.
+		Description: `Measures the time from when a thread becomes runnable, or is preempted, until it runs. Long waits mean that the machine has too few cores for its load. Works on any process.
 
   pushctl probe sched --pid 4711 --hist`,
 		Flags: probeFlags(true, &cli.IntFlag{Name: "top", Value: schedTop, Usage: "show `N` threads (20)"}),

@@ -18,7 +18,7 @@ func Drain(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "drain", Category: "change", Usage: "move a node's clients to other nodes gradually",
 		UsageText: "pushctl drain [NODE] [--rate N/s]",
-		Description: `The node is not ready any more, so that balancers send nobody new, and asks its clients to connect elsewhere, so many a second. Each has drain.window for it, and then is closed with code 1012. Messages go on, and the node stays as it is until undrain, a stop or a restart. A second drain shows how far the first is, and so does this one when it is called again after Ctrl-C, which leaves it under way.
+		Description: `The node reports that it is not ready, so that load balancers send it no new clients, and asks its clients to reconnect elsewhere at --rate. Each client has drain.window to leave, and is then closed with code 1012. Messages are still delivered. The node stays drained until undrain, a stop or a restart. Ctrl-C does not cancel the drain; run the command again to see its progress.
 
   pushctl drain gw-1
   pushctl drain gw-1 --rate 2000/s
@@ -46,7 +46,7 @@ func Drain(e *app.Env) *cli.Command {
 }
 
 func rateFlag() cli.Flag {
-	return &cli.StringFlag{Name: "rate", Usage: "send `N/s` clients away a second", Value: fmt.Sprintf("%d/s", pushdapi.DrainRate)}
+	return &cli.StringFlag{Name: "rate", Usage: "ask `N/s` clients per second to reconnect elsewhere", Value: fmt.Sprintf("%d/s", pushdapi.DrainRate)}
 }
 
 func readRate(c *cli.Context) (float64, error) {
@@ -138,8 +138,8 @@ func (d *drain) left(ctx context.Context, now *pushdapi.Drain) error {
 // Undrain has a node take clients again.
 func Undrain(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "undrain", Category: "change", Usage: "end a drain: the node takes clients again",
-		UsageText: "pushctl undrain [NODE]", Description: "Who was asked to leave does so, the others stay.\n\n  pushctl undrain gw-1",
+		Name: "undrain", Category: "change", Usage: "end a drain, so that the node accepts clients again",
+		UsageText: "pushctl undrain [NODE]", Description: "Clients that were already asked to leave still leave. The other clients stay.\n\n  pushctl undrain gw-1",
 		Action: e.On(0, 1, func(o *app.Options, c *cli.Context) error {
 			node, err := oneNode(o, c)
 			if err != nil {

@@ -16,7 +16,7 @@ func Keeper(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "keeper", Category: "fleet", Usage: "manage the keepers: members, tokens, audit",
 		UsageText: "pushctl keeper status|audit|tokens|…",
-		Description: `Keepers agree on the knobs of a fleet: 1, 3 or 5 of them, of which more than half must live to turn any.
+		Description: `Keepers replicate the knobs of a fleet. A cluster has 1, 3 or 5 keepers, and a majority must be running to change a knob.
 
   pushctl keeper status
   pushctl keeper audit -n 20
@@ -48,8 +48,8 @@ func keeperStatus(f *app.Fleet, c *cli.Context) error {
 
 func keeperRemoveCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "remove", Usage: "take a member out of the cluster", UsageText: "pushctl keeper remove ID",
-		Description:  "It may not come back under this name with its old disk. Remove one at a time.\n\n  pushctl keeper remove k3",
+		Name: "remove", Usage: "remove a member from the cluster", UsageText: "pushctl keeper remove ID",
+		Description:  "The member cannot rejoin with the same name and its old state. Remove one member at a time.\n\n  pushctl keeper remove k3",
 		BashComplete: app.FirstWord(membersInReach),
 		Action: e.OnFleet(1, 1, keeperapi.RoleAdmin, func(f *app.Fleet, c *cli.Context) error {
 			id := c.Args().First()
@@ -63,8 +63,8 @@ func keeperRemoveCommand(e *app.Env) *cli.Command {
 
 func keeperTransferCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "transfer", Usage: "hand the leadership over, before a restart", UsageText: "pushctl keeper transfer [ID]",
-		Description:  "Takes a few milliseconds. Without ID: to the member that is furthest.\n\n  pushctl keeper transfer\n  pushctl keeper transfer k2",
+		Name: "transfer", Usage: "transfer the leadership, for example before a restart", UsageText: "pushctl keeper transfer [ID]",
+		Description:  "The transfer takes a few milliseconds. Without ID, the most up-to-date member becomes the leader.\n\n  pushctl keeper transfer\n  pushctl keeper transfer k2",
 		BashComplete: app.FirstWord(membersInReach),
 		Action: e.OnFleet(0, 1, keeperapi.RoleAdmin, func(f *app.Fleet, c *cli.Context) error {
 			if err := f.Transfer(c.Context, c.Args().First()); err != nil {
@@ -86,7 +86,7 @@ func keeperTransferCommand(e *app.Env) *cli.Command {
 func keeperSnapshotCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "snapshot", Usage: "write a snapshot now", UsageText: "pushctl keeper snapshot",
-		Description: "They do so by themselves; by hand it is for a copy of the disk.\n\n  pushctl keeper snapshot --keeper 10.0.0.2:7410",
+		Description: "Keepers write snapshots automatically. Use this command before you copy a keeper's disk.\n\n  pushctl keeper snapshot --keeper 10.0.0.2:7410",
 		Action: e.OnFleet(0, 0, keeperapi.RoleAdmin, func(f *app.Fleet, c *cli.Context) error {
 			if err := f.Snapshot(c.Context); err != nil {
 				return err
@@ -99,16 +99,16 @@ func keeperSnapshotCommand(e *app.Env) *cli.Command {
 func keeperRecoverCommand() *cli.Command {
 	return &cli.Command{
 		Name: "recover", Usage: "recover when more than half of the keepers are lost", UsageText: "keeper recover --peer ID=HOST:PORT … [--dry-run]",
-		Description: `It works on the disk of a keeper that is stopped, so it belongs to the keeper program, not to pushctl. On every machine that is left:
+		Description: `Recovery works on the disk of a stopped keeper, so it is a command of the keeper program, not of pushctl. On every surviving machine, run:
 
   systemctl stop keeper
   keeper recover --peer k1=10.0.0.1:7411 --dry-run
   keeper recover --peer k1=10.0.0.1:7411
   systemctl start keeper
 
---peer names each keeper that shall be left; give all of them the same list. Here:
+Name each surviving keeper with --peer, and use the same list on every machine.
 
-  pushctl keeper recover              says the same`,
+  pushctl keeper recover              prints these steps`,
 		SkipFlagParsing: true,
 		Action: func(c *cli.Context) error {
 			return app.Advise(app.Usagef("keeper recover works on the disk of a stopped keeper: it belongs to the keeper program"),
@@ -121,8 +121,8 @@ func keeperRecoverCommand() *cli.Command {
 func keeperAuditCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "audit", Usage: "list who did what, when and why", UsageText: "pushctl keeper audit [-n N]",
-		Description: "The latest last.\n\n  pushctl keeper audit -n 20\n  pushctl keeper audit -n 1000 -o csv > audit.csv",
-		Flags:       []cli.Flag{&cli.IntFlag{Name: "n", Usage: "the last `N` lines", Value: 50}},
+		Description: "The newest entry is last.\n\n  pushctl keeper audit -n 20\n  pushctl keeper audit -n 1000 -o csv > audit.csv",
+		Flags:       []cli.Flag{&cli.IntFlag{Name: "n", Usage: "show the last `N` entries", Value: 50}},
 		Action: e.OnFleet(0, 0, keeperapi.RoleRead, func(f *app.Fleet, c *cli.Context) error {
 			if c.Int("n") < 1 {
 				return app.Usagef("-n %d: want at least 1", c.Int("n"))
@@ -139,7 +139,7 @@ func keeperAuditCommand(e *app.Env) *cli.Command {
 func keeperJoinCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "join", Usage: "show how to add a keeper to this cluster", UsageText: "pushctl keeper join [ID]",
-		Description: `Prints the line to start it with; it changes nothing. The new one has no vote until it has caught up.
+		Description: `Prints the command that starts the new keeper, and changes nothing. The new keeper cannot vote until it has caught up.
 
   pushctl keeper join k4`,
 		Action: e.OnFleet(0, 1, keeperapi.RoleRead, func(f *app.Fleet, c *cli.Context) error {

@@ -18,7 +18,7 @@ import (
 func keeperBackupCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "backup", Usage: "back up the keepers' state to a file", UsageText: "pushctl keeper backup FILE|-",
-		Description: `Values with their history, freezes, rollouts, tokens, limits and the audit; nodes come back by themselves. Of tokens it has the hashes, with which nobody gets in; names and reasons are readable, so the file is yours alone (mode 0600).
+		Description: `The backup contains knob values with their history, freezes, rollouts, tokens, limits and the audit log. Nodes are not included, because they register again automatically. Tokens are stored as hashes, which cannot be used to log in. Names and reasons are readable, so the file gets mode 0600.
 
   pushctl keeper backup keepers.json
   pushctl keeper backup - | ssh store 'cat > keepers.json'`,
@@ -65,7 +65,7 @@ func writePrivate(name string, text []byte) error {
 func keeperRestoreCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "restore", Usage: "restore the keepers' state from a backup", UsageText: "pushctl keeper restore FILE|- [--dry-run] [--why TEXT]",
-		Description: `Into the same cluster or a new one. Values, freezes, rollouts, tokens and limits become those of the backup, tokens that were made since are gone; pushctl knob rollback takes the values back. Rollouts that were running soak anew.
+		Description: `You can restore into the same cluster or a new cluster. The backup replaces all values, freezes, rollouts, tokens and limits, so tokens that were created later are deleted. pushctl knob rollback can undo the change of values. Rollouts that were running restart their soak time.
 
   pushctl keeper restore keepers.json --dry-run
   pushctl keeper restore keepers.json --why 'new machines'`,

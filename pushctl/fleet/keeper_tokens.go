@@ -22,7 +22,7 @@ func keeperTokensCommand(e *app.Env) *cli.Command {
 	show := e.OnFleet(0, 0, keeperapi.RoleAdmin, tokensList)
 	return &cli.Command{
 		Name: "tokens", Usage: "manage API tokens", UsageText: "pushctl keeper tokens [list|add|remove]",
-		Description: `A token opens the keepers' API and that of the nodes (pushd --api). Roles: publish (send through nodes, nothing else), read, operate (turn knobs, kick, mirror, publish), admin (tokens, limits, members, break-glass). Keepers and nodes know only a hash of each.
+		Description: `A token grants access to the keepers' API and to the nodes' API (pushd --api). The roles are publish (only send messages through nodes), read, operate (change knobs, kick, mirror, publish) and admin (tokens, limits, members, emergency changes). Keepers and nodes store only a hash of each token.
 
   pushctl keeper tokens
   pushctl keeper tokens add maria --role operate --for 90d
@@ -30,22 +30,22 @@ func keeperTokensCommand(e *app.Env) *cli.Command {
   pushctl keeper tokens remove maria`,
 		Subcommands: []*cli.Command{
 			{Name: "list", Usage: "list all tokens", UsageText: "pushctl keeper tokens list", Description: "  pushctl keeper tokens list", Action: show},
-			{Name: "add", Usage: "make a token and print it, once", UsageText: "pushctl keeper tokens add NAME --role ROLE [--for TIME]\npushctl keeper tokens add NAME --role publish [--only CALL] [--users NAME]",
-				Description: `A token of role publish can be narrowed to kinds of call, and to users and groups by name or by the beginning of names: who is not named is not reached. For a node without keepers (--keeper off), --to adds it to the file that pushd --api-tokens-file reads.
+			{Name: "add", Usage: "create a token and print its secret once", UsageText: "pushctl keeper tokens add NAME --role ROLE [--for TIME]\npushctl keeper tokens add NAME --role publish [--only CALL] [--users NAME]",
+				Description: `A token with the role publish can be restricted to certain calls, and to users and groups by name or prefix. It then cannot reach any other user or group. For a node without keepers (--keeper off), --to adds the token to the file that pushd --api-tokens-file reads.
 
   pushctl keeper tokens add maria --role operate --for 90d > token
   pushctl keeper tokens add shop --role publish --users 'shop:*' --groups news
   pushctl keeper tokens add shop --role publish --only send,kick --for 90d
   pushctl keeper tokens add shop --role publish --to tokens.json > token`,
 				Flags: []cli.Flag{
-					app.ChoiceFlag("role", "what its bearer may do: `ROLE` is publish, read, operate or admin", "", []string{string(keeperapi.RolePublish), string(keeperapi.RoleRead), string(keeperapi.RoleOperate), string(keeperapi.RoleAdmin)}),
-					&cli.GenericFlag{Name: "for", Aliases: []string{"expires"}, Usage: "good for `TIME`, as 90d or 12h (default: for ever)", Value: &app.Span{}},
+					app.ChoiceFlag("role", "the token's `ROLE`: publish, read, operate or admin", "", []string{string(keeperapi.RolePublish), string(keeperapi.RoleRead), string(keeperapi.RoleOperate), string(keeperapi.RoleAdmin)}),
+					&cli.GenericFlag{Name: "for", Aliases: []string{"expires"}, Usage: "expire after `TIME`, such as 90d or 12h (default: never)", Value: &app.Span{}},
 					&cli.StringSliceFlag{Name: "only", Usage: "allow only these kinds of `CALL`: " + strings.Join(keeperapi.Calls(), ", ")},
 					&cli.StringSliceFlag{Name: "app", Usage: "allow only the users and groups of application `NAME`; repeatable"},
-					&cli.StringSliceFlag{Name: "users", Usage: "allow only users called `NAME`, or beginning as in 'shop:*'; repeatable"},
-					&cli.StringSliceFlag{Name: "groups", Usage: "allow only groups called `NAME`, or beginning as in 'shop:*'; repeatable"},
-					&cli.StringFlag{Name: "to", Usage: "add it to `FILE`, for a node without keepers, and ask no keeper"},
-					&cli.StringFlag{Name: "why", Usage: "reason kept in the audit: `TEXT`"},
+					&cli.StringSliceFlag{Name: "users", Usage: "allow only the user `NAME`, or a prefix such as 'shop:*'; repeatable"},
+					&cli.StringSliceFlag{Name: "groups", Usage: "allow only the group `NAME`, or a prefix such as 'shop:*'; repeatable"},
+					&cli.StringFlag{Name: "to", Usage: "add the token to `FILE` instead of the keepers, for a node without keepers"},
+					&cli.StringFlag{Name: "why", Usage: "record `TEXT` as the reason in the audit log"},
 				},
 				Action: func(c *cli.Context) error {
 					if c.String("to") != "" {
@@ -55,7 +55,7 @@ func keeperTokensCommand(e *app.Env) *cli.Command {
 				}},
 			{Name: "remove", Usage: "remove a token", UsageText: "pushctl keeper tokens remove NAME [--why TEXT]",
 				Description:  "  pushctl keeper tokens remove maria",
-				Flags:        []cli.Flag{&cli.StringFlag{Name: "why", Usage: "reason kept in the audit: `TEXT`"}},
+				Flags:        []cli.Flag{&cli.StringFlag{Name: "why", Usage: "record `TEXT` as the reason in the audit log"}},
 				BashComplete: app.FirstWord(tokensInReach),
 				Action:       e.OnFleet(1, 1, keeperapi.RoleAdmin, tokensRemove)},
 		},
@@ -198,7 +198,7 @@ func tokensRemove(f *app.Fleet, c *cli.Context) error {
 func keeperLimitsCommand(e *app.Env) *cli.Command {
 	show := e.OnFleet(0, 0, keeperapi.RoleRead, limitsShow)
 	return &cli.Command{
-		Name: "limits", Usage: "show or change how much the keepers remember", UsageText: "pushctl keeper limits [set NAME VALUE]",
+		Name: "limits", Usage: "show or change the keepers' storage limits", UsageText: "pushctl keeper limits [set NAME VALUE]",
 		Description: "  pushctl keeper limits\n  pushctl keeper limits set history_max 200\n  pushctl keeper limits set forget 30d",
 		Subcommands: []*cli.Command{{
 			Name: "set", Usage: "change one limit", UsageText: "pushctl keeper limits set NAME VALUE",

@@ -22,7 +22,7 @@ func Knob(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "knob", Category: "change", Usage: "read and change the settings of a running fleet",
 		UsageText: "pushctl knob list|get|set|…",
-		Description: `A knob acts while nodes run; its range and risk are the nodes' own. The keepers hold the values: for the fleet, for nodes with a label, for one node.
+		Description: `A knob is a setting that can change while nodes run. The nodes declare each knob's range and risk. The keepers store values for the whole fleet, for the nodes with a label, or for a single node.
 
   pushctl knob list queue
   pushctl knob set queue.messages_max 256 --on app=shop --for 1h --why INC-311
@@ -43,7 +43,7 @@ func Knob(e *app.Env) *cli.Command {
 func knobArg(c *cli.Context) string { return knob.ReleasedName(c.Args().First()) }
 
 func localFlag() cli.Flag {
-	return &cli.BoolFlag{Name: "local", Usage: "at this machine's node, or those of --node, past the keepers"}
+	return &cli.BoolFlag{Name: "local", Usage: "bypass the keepers and use this machine's node, or the nodes of --node"}
 }
 
 // fleetOrLocal is the action of a knob command that asks keepers, or with

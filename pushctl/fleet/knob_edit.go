@@ -24,10 +24,10 @@ func knobEditCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "edit", Usage: "change many values in your editor",
 		UsageText: "pushctl knob edit [WORD] [--why TEXT]",
-		Description: `Opens $VISUAL or $EDITOR on the values, as TOML with range and unit in comments. What you changed is committed as one transaction, if nobody changed those knobs meanwhile. A line that is gone unsets its value. When it is refused, your text is kept.
+		Description: `Opens the values in $VISUAL or $EDITOR as TOML, with ranges and units in comments. Your changes are committed as one transaction, unless someone else has changed the same knobs in the meantime. Deleting a line unsets its value. If the change is rejected, your text is saved in a file.
 
   pushctl knob edit
-  pushctl knob edit queue             only knobs whose name holds queue
+  pushctl knob edit queue             only knobs whose name contains queue
   EDITOR='code --wait' pushctl knob edit --why 'tuning, INC-311'`,
 		Flags:  changeFlags(),
 		Action: e.OnFleet(0, 1, keeperapi.RoleOperate, knobEdit),

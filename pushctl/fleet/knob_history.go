@@ -22,11 +22,11 @@ func knobHistoryCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "history", Usage: "list changes: who, when and why",
 		UsageText: "pushctl knob history [NAME] [-n N]",
-		Description: `The latest first. Without a name: of the 20 knobs changed last.
+		Description: `The newest change is first. Without a name, the list covers the 20 most recently changed knobs.
 
   pushctl knob history queue.messages_max
   pushctl knob history -n 10`,
-		Flags:        []cli.Flag{&cli.IntFlag{Name: "n", Usage: "at most `N` changes", Value: 50}},
+		Flags:        []cli.Flag{&cli.IntFlag{Name: "n", Usage: "show at most `N` changes", Value: 50}},
 		BashComplete: app.Completes(typedKnobs(0, 0)),
 		Action:       e.OnFleet(0, 1, keeperapi.RoleRead, knobHistory),
 	}
@@ -90,15 +90,15 @@ func histories(f *app.Fleet, ctx context.Context) ([]table.HistoryRow, error) {
 
 func knobRollbackCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "rollback", Usage: "set knobs back to what they were at a revision",
+		Name: "rollback", Usage: "restore the values that knobs had at a revision",
 		UsageText: "pushctl knob rollback REV [NAME]… [--why TEXT]",
-		Description: `By a new revision, all at once; without names every knob that changed since. Temporary values whose time is over stay away.
+		Description: `The rollback is one atomic change with a new revision. Without names, it covers every knob that has changed since that revision. Temporary values that have expired are not restored.
 
   pushctl knob rollback 418
   pushctl knob rollback r418 queue.messages_max --dry-run`,
 		Flags: append([]cli.Flag{
-			&cli.BoolFlag{Name: "now", Usage: "with --all: past freezes and rollouts, needs --why"},
-			&cli.BoolFlag{Name: "all", Usage: "with --now: everybody at once"},
+			&cli.BoolFlag{Name: "now", Usage: "with --all: override freezes and rollouts; needs --why"},
+			&cli.BoolFlag{Name: "all", Usage: "with --now: change all nodes at once"},
 		}, changeFlags()...),
 		BashComplete: app.Completes(typedKnobs(1, 1000)),
 		Action:       e.OnFleet(1, -1, keeperapi.RoleOperate, knobRollback),

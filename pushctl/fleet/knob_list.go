@@ -19,14 +19,14 @@ func knobListCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "list", Usage: "list knobs, all or those whose name contains a word",
 		UsageText: "pushctl knob list [WORD] [--changed] [--local]",
-		Description: `VALUE is the fleet's, ELSEWHERE who has another: a label, a node, a rollout's nodes.
+		Description: `VALUE is the value for the whole fleet. ELSEWHERE lists the labels, nodes and rollouts that have a different value.
 
   pushctl knob list
   pushctl knob list queue
   pushctl knob list --changed -o wide
-  pushctl knob list --local           what this machine's node has`,
+  pushctl knob list --local           the values on this machine's node`,
 		Flags: []cli.Flag{
-			&cli.BoolFlag{Name: "changed", Usage: "only knobs that somebody has set"},
+			&cli.BoolFlag{Name: "changed", Usage: "list only the knobs that have been set"},
 			localFlag(),
 		},
 		Action: fleetOrLocal(e, 0, 1, keeperapi.RoleRead, fleetKnobList, localKnobList),
@@ -81,12 +81,12 @@ func knobExplainCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "explain", Usage: "explain where a node's value comes from",
 		UsageText: "pushctl knob explain NAME [--node NODE]",
-		Description: `Of canary, node, group and fleet the first that says something counts; of groups the latest. Without --node: what each scope says, or the one node there is.
+		Description: `The scopes take precedence in this order: canary, node, group, fleet. If several groups have a value, the newest value applies. Without --node, the command shows the value of each scope, or explains the only node of the fleet.
 
   pushctl knob explain queue.messages_max --node gw-3
   pushctl knob explain queue.messages_max`,
 		// Not the global --node: a node is called by its name here.
-		Flags: []cli.Flag{&cli.StringFlag{Name: "node", Usage: "the node called `NODE`"}},
+		Flags: []cli.Flag{&cli.StringFlag{Name: "node", Usage: "explain the value on `NODE`"}},
 		BashComplete: app.Completes(func(t *app.Typing) []app.Candidate {
 			if t.Flag == "node" {
 				return nodesInReach(t)
@@ -120,7 +120,7 @@ func knobDiffCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "diff", Usage: "show values that are not the default, or compare nodes",
 		UsageText: "pushctl knob diff [NODE [NODE]]",
-		Description: `Without a node: every value that somebody has set. With one: what it must hold otherwise than by default. With two: what they must hold differently. Values from a node's flags or file are marked start. What nodes really hold: knob drift.
+		Description: `Without a node, lists every value that has been set. With one node, lists the values that differ from the defaults. With two nodes, lists the values that differ between them. Values from a node's flags or configuration file are marked start. These are the intended values; knob drift shows where a node deviates from them.
 
   pushctl knob diff
   pushctl knob diff gw-3
@@ -240,7 +240,7 @@ func knobDriftCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "drift", Usage: "list nodes whose values differ from what was set",
 		UsageText: "pushctl knob drift",
-		Description: `And why: a guard that broke, somebody who set it on the node, a refusal, a restart that is due.
+		Description: `Also shows the cause: a failed guard, a local change on the node, a rejected value or a pending restart.
 
   pushctl knob drift`,
 		Action: e.OnFleet(0, 0, keeperapi.RoleRead, knobDrift),

@@ -15,27 +15,27 @@ func knobRolloutCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "rollout", Usage: "watch and control staged rollouts",
 		UsageText: "pushctl knob rollout [list|status|watch|advance|abort] [ID]",
-		Description: `Started by knob set --plan. ID may be left out when one is running.
+		Description: `knob set --plan starts a rollout. You can omit ID if only one rollout is running.
 
   pushctl knob rollout
   pushctl knob rollout watch ro419
   pushctl knob rollout abort ro419 --why 'wrong value'`,
 		Subcommands: []*cli.Command{
-			{Name: "list", Usage: "list rollouts, the latest first", UsageText: "pushctl knob rollout list",
+			{Name: "list", Usage: "list rollouts, newest first", UsageText: "pushctl knob rollout list",
 				Description: "  pushctl knob rollout list -o wide", Action: list},
 			{Name: "status", Usage: "show one rollout and its nodes", UsageText: "pushctl knob rollout status [ID]",
 				Description: "  pushctl knob rollout status ro419", BashComplete: app.FirstWord(rolloutsInReach), Action: onRollout(e, keeperapi.RoleRead, rolloutStatus)},
 			{Name: "watch", Usage: "follow a rollout until it ends", UsageText: "pushctl knob rollout watch [ID]",
-				Description:  "Exit status 1 when it ends otherwise than done.\n\n  pushctl knob rollout watch ro419",
+				Description:  "The exit status is 1 if the rollout does not complete.\n\n  pushctl knob rollout watch ro419",
 				BashComplete: app.FirstWord(rolloutsInReach), Action: onRollout(e, keeperapi.RoleRead, func(f *app.Fleet, c *cli.Context, id string) error { return follow(f, c.Context, id, true) })},
-			{Name: "advance", Usage: "take the next step now", UsageText: "pushctl knob rollout advance [ID] [--force] [--why TEXT]",
+			{Name: "advance", Usage: "start the next step now", UsageText: "pushctl knob rollout advance [ID] [--force] [--why TEXT]",
 				Description: "  pushctl knob rollout advance ro419 --force --why 'seen enough'",
-				Flags: []cli.Flag{&cli.BoolFlag{Name: "force", Usage: "before the soak time is over"},
-					&cli.StringFlag{Name: "why", Usage: "reason kept in the audit: `TEXT`"}},
+				Flags: []cli.Flag{&cli.BoolFlag{Name: "force", Usage: "do not wait for the soak time to end"},
+					&cli.StringFlag{Name: "why", Usage: "record `TEXT` as the reason in the audit log"}},
 				BashComplete: app.FirstWord(rolloutsInReach), Action: onRollout(e, keeperapi.RoleOperate, moveBy((*keeperapi.Client).AdvanceRollout, "took its next step"))},
 			{Name: "abort", Usage: "abort a rollout and revert its values", UsageText: "pushctl knob rollout abort [ID] [--why TEXT]",
 				Description:  "  pushctl knob rollout abort ro419 --why 'wrong value'",
-				Flags:        []cli.Flag{&cli.StringFlag{Name: "why", Usage: "reason kept in the history: `TEXT`"}},
+				Flags:        []cli.Flag{&cli.StringFlag{Name: "why", Usage: "record `TEXT` as the reason in the history"}},
 				BashComplete: app.FirstWord(rolloutsInReach), Action: onRollout(e, keeperapi.RoleOperate, moveBy((*keeperapi.Client).AbortRollout, "aborted"))},
 		},
 		Action: app.OrUnknown("knob", list),

@@ -23,7 +23,7 @@ func knobSetCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "set", Usage: "change knobs",
 		UsageText: "pushctl knob set NAME VALUE [NAME VALUE]… [--on SCOPE] [--for TIME]\n[--plan STEPS --soak TIME] [--guard EXPR] [--why TEXT] …",
-		Description: `VALUE has the knob's unit: 256, 64KiB, 30s, 5%, drop-oldest. Several knobs are one transaction. The nodes are asked first: if one refuses, nothing changes. Exit status 3: committed, but some nodes have not applied it.
+		Description: `Write VALUE in the knob's unit, such as 256, 64KiB, 30s, 5% or drop-oldest. Several knobs are changed in one transaction. The nodes check the change first; if any node rejects it, nothing changes. Exit status 3 means that the change is committed, but some nodes have not applied it.
 
   pushctl knob set queue.messages_max 256 --why 'memory at peak, INC-311'
   pushctl knob set queue.bytes_max 64KiB --on node=gw-3 --for 10m
@@ -32,17 +32,17 @@ func knobSetCommand(e *app.Env) *cli.Command {
   pushctl knob set heartbeat.ws.timeout 90s --dry-run
   pushctl knob set conns.max 1 --now --all --why 'evacuate, INC-312'
 
---plan gives the value to one node, then 5 % and so on, soaks after each step, and takes all back when the guard breaks. --now --all breaks the glass: past freezes and rollouts.
+With the --plan above, one node gets the value first, then 5 % of the nodes, and so on. The rollout waits for the soak time after each step, and is rolled back everywhere if the guard fails. --now --all is for emergencies: it overrides freezes and rollouts.
 
-A guard compares a node's own figures: conns, queued, queued.bytes, oldest, wait.p50, wait.p99, wait.p999, loops.silent, memory.bytes, memory.heap_bytes, gc, sched.p99, cpu.10s; and over 1s, 10s or 100s, as in drops.10s: accepts, published, delivered, received, drops, closed, queued.`,
+A guard is a condition on each node's own metrics: conns, queued, queued.bytes, oldest, wait.p50, wait.p99, wait.p999, loops.silent, memory.bytes, memory.heap_bytes, gc, sched.p99, cpu.10s. These metrics take a window of 1s, 10s or 100s, as in drops.10s: accepts, published, delivered, received, drops, closed, queued.`,
 		Flags: append([]cli.Flag{
 			onFlag(),
-			&cli.GenericFlag{Name: "for", Usage: "go back after `TIME`, with every keeper dead too", Value: &app.Span{}},
-			&cli.StringFlag{Name: "guard", Usage: "a node goes back by itself when `EXPR` does not hold"},
-			&cli.GenericFlag{Name: "plan", Usage: "step by step: `STEPS` as 1,5%,25%,all", Value: &app.Choice{Of: []string{"1,5%,25%,all", "1,all"}, Free: true}},
+			&cli.GenericFlag{Name: "for", Usage: "revert after `TIME`, even if all keepers are down", Value: &app.Span{}},
+			&cli.StringFlag{Name: "guard", Usage: "each node reverts the change if `EXPR` becomes false"},
+			&cli.GenericFlag{Name: "plan", Usage: "roll out in `STEPS`, such as 1,5%,25%,all", Value: &app.Choice{Of: []string{"1,5%,25%,all", "1,all"}, Free: true}},
 			&cli.DurationFlag{Name: "soak", Usage: "wait `TIME` after each step of the plan (1m)", Value: time.Minute},
-			&cli.BoolFlag{Name: "now", Usage: "with --all: past freezes and rollouts, needs --why"},
-			&cli.BoolFlag{Name: "all", Usage: "with --now: everybody at once"},
+			&cli.BoolFlag{Name: "now", Usage: "with --all: override freezes and rollouts; needs --why"},
+			&cli.BoolFlag{Name: "all", Usage: "with --now: change all nodes at once"},
 			localFlag(),
 		}, changeFlags()...),
 		BashComplete: app.Completes(typedSettings),
@@ -53,11 +53,11 @@ A guard compares a node's own figures: conns, queued, queued.bytes, oldest, wait
 // changeFlags are those of every change to values.
 func changeFlags() []cli.Flag {
 	return []cli.Flag{
-		&cli.StringFlag{Name: "why", Usage: "reason kept in the history: `TEXT`"},
-		&cli.BoolFlag{Name: "dry-run", Usage: "ask the nodes and show the difference, change nothing"},
+		&cli.StringFlag{Name: "why", Usage: "record `TEXT` as the reason in the history"},
+		&cli.BoolFlag{Name: "dry-run", Usage: "check with the nodes and show the difference, but change nothing"},
 		&cli.Uint64Flag{Name: "if-rev", Usage: "refuse if a knob changed after revision `N`"},
 		&cli.DurationFlag{Name: "wait", Usage: "wait `TIME` for the nodes to apply it (5s)", Value: waitDefault},
-		&cli.BoolFlag{Name: "no-wait", Usage: "return once it is committed"},
+		&cli.BoolFlag{Name: "no-wait", Usage: "return as soon as the change is committed"},
 	}
 }
 
@@ -289,11 +289,11 @@ func knobFreezeCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "freeze", Usage: "stop changes to a knob, or '*' for all",
 		UsageText: "pushctl knob freeze NAME|'*' --why TEXT",
-		Description: `Nobody can turn it until it is thawed, except by --now --all.
+		Description: `The knob cannot be changed until it is thawed, except with --now --all.
 
   pushctl knob freeze queue.messages_max --why 'measuring, until Friday'
   pushctl knob freeze '*' --why 'sale weekend'`,
-		Flags:        []cli.Flag{&cli.StringFlag{Name: "why", Usage: "reason, for whoever meets it: `TEXT`"}},
+		Flags:        []cli.Flag{&cli.StringFlag{Name: "why", Usage: "show `TEXT` as the reason to anyone who tries a change"}},
 		BashComplete: app.Completes(typedKnobs(0, 0)),
 		Action:       e.OnFleet(1, 1, keeperapi.RoleOperate, func(f *app.Fleet, c *cli.Context) error { return hold(f, c, false) }),
 	}
@@ -304,7 +304,7 @@ func knobThawCommand(e *app.Env) *cli.Command {
 		Name: "thaw", Usage: "allow changes to a frozen knob again",
 		UsageText:    "pushctl knob thaw NAME|'*' [--why TEXT]",
 		Description:  "  pushctl knob thaw queue.messages_max\n  pushctl knob thaw '*' --why 'the sale is over'",
-		Flags:        []cli.Flag{&cli.StringFlag{Name: "why", Usage: "reason kept in the audit: `TEXT`"}},
+		Flags:        []cli.Flag{&cli.StringFlag{Name: "why", Usage: "record `TEXT` as the reason in the audit log"}},
 		BashComplete: app.Completes(typedKnobs(0, 0)),
 		Action:       e.OnFleet(1, 1, keeperapi.RoleOperate, func(f *app.Fleet, c *cli.Context) error { return hold(f, c, true) }),
 	}
@@ -333,7 +333,7 @@ func hold(f *app.Fleet, c *cli.Context, off bool) error {
 
 func knobFreezesCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "freezes", Usage: "list frozen knobs, by whom and why",
+		Name: "freezes", Usage: "list frozen knobs, with who froze them and why",
 		UsageText: "pushctl knob freezes", Description: "  pushctl knob freezes",
 		Action: e.OnFleet(0, 0, keeperapi.RoleRead, func(f *app.Fleet, c *cli.Context) error {
 			fs, err := f.Freezes(c.Context, f.Read)

@@ -16,15 +16,15 @@ import (
 
 func knobWatchCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "watch", Usage: "see changes as they happen",
+		Name: "watch", Usage: "show changes as they happen",
 		UsageText: "pushctl knob watch [NAME]… [--nodes] [--from REV] [--for TIME]",
-		Description: `One line for each event: values, freezes, rollouts, nodes that refuse; with --nodes also those that come and go.
+		Description: `Prints one line for each event: changed values, freezes, rollouts, and nodes that reject a change. With --nodes, it also shows nodes that join or leave.
 
   pushctl knob watch
   pushctl knob watch queue.messages_max -o ndjson
-  pushctl knob watch --from 400       what happened since, if it is remembered`,
+  pushctl knob watch --from 400       start with the stored events after r400`,
 		Flags: []cli.Flag{
-			&cli.BoolFlag{Name: "nodes", Usage: "also nodes that come, go and change health"},
+			&cli.BoolFlag{Name: "nodes", Usage: "also show nodes that join, leave or change health"},
 			&cli.Uint64Flag{Name: "from", Usage: "begin after revision `REV`"},
 			&cli.DurationFlag{Name: "for", Usage: "stop after `TIME`"},
 		},

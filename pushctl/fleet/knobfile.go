@@ -246,9 +246,9 @@ const changesMax = 1000
 
 func knobExportCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "export", Usage: "write all values as TOML, to keep in git",
+		Name: "export", Usage: "write all values as TOML, for version control",
 		UsageText: "pushctl knob export > knobs.toml",
-		Description: `In a stable order, without times: the same values give the same file. Of temporary values what they return to; nothing of rollouts that run.
+		Description: `The output has a stable order and no timestamps, so the same values give the same file. For a temporary value, the file has the value that it will revert to. Running rollouts are omitted.
 
   pushctl knob export > knobs.toml
   pushctl knob import knobs.toml --dry-run`,
@@ -274,13 +274,13 @@ func knobImportCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "import", Usage: "apply the values of a TOML file",
 		UsageText: "pushctl knob import FILE|- [--prune] [--dry-run] [--why TEXT]",
-		Description: `Only what differs is changed, as one transaction of at most 1,000 changes. Values that the file does not name stay, unless --prune unsets them. Empty input is refused with --prune; to unset every value, import the single line [fleet].
+		Description: `Only the values that differ are changed, in one transaction of at most 1,000 changes. Values that the file does not name stay, unless --prune unsets them. Empty input is refused with --prune; to unset every value, import the single line [fleet].
 
   pushctl knob import knobs.toml --dry-run
   pushctl knob import knobs.toml --prune --why 'as in git, 4f2c1'
   git show HEAD:knobs.toml | pushctl knob import -`,
 		Flags: append([]cli.Flag{
-			&cli.BoolFlag{Name: "prune", Usage: "unset what the file does not name"},
+			&cli.BoolFlag{Name: "prune", Usage: "unset the values that are not in the file"},
 		}, changeFlags()...),
 		Action: e.OnFleet(1, 1, keeperapi.RoleOperate, knobImport),
 	}

@@ -16,14 +16,14 @@ func Nodes(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "nodes", Category: "fleet", Usage: "list the nodes of the fleet and their state",
 		UsageText: "pushctl nodes [NAME]\npushctl nodes forget NAME",
-		Description: `As the keepers know them: those that should be looked at first. A dead node is shown with the time since its last sign of life, one that was stopped for a day.
+		Description: `Lists the nodes that the keepers know, starting with the nodes that need attention. A dead node is shown with the time since its last heartbeat. A node that was stopped stays in the list for a day.
 
   pushctl nodes
   pushctl nodes -o wide
   pushctl nodes gw-3
-  pushctl nodes forget gw-9           it will not come back`,
+  pushctl nodes forget gw-9           remove a node that will not return`,
 		Subcommands: []*cli.Command{{
-			Name: "forget", Usage: "forget a node that is gone; its values stay",
+			Name: "forget", Usage: "remove a dead or stopped node; its knob values are kept",
 			UsageText: "pushctl nodes forget NAME", Description: "After a stopped node has been forgotten, keepers cannot go back to release 0.2.0.\n\n  pushctl nodes forget gw-9",
 			BashComplete: app.FirstWord(nodesInReach),
 			Action:       e.OnFleet(1, 1, keeperapi.RoleOperate, nodesForget),

@@ -20,11 +20,11 @@ func Restart(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "restart", Category: "change", Usage: "drain a node and restart it",
 		UsageText: "pushctl restart [NODE] [--rate N/s]\npushctl restart --all [--plan STEPS --soak TIME] [--guard EXPR]",
-		Description: `For what upgrade cannot change, such as the number of loops. A node whose configuration would be refused is left alone. The next one has its turn when this one is back with its keepers, the other nodes and the store. Plan and guard are as in upgrade; rebalance evens out the clients afterwards.
+		Description: `Use restart for settings that upgrade cannot change, such as the number of loops. A node with an invalid configuration is not restarted. The next node restarts once the previous node has reconnected to its keepers, the other nodes and the store. --plan and --guard work as in upgrade. Afterwards, run rebalance to spread the clients evenly.
 
   pushctl restart gw-1
   pushctl restart --all --plan 1,10%,all --rate 2000/s`,
-		Flags: append(planFlags(), rateFlag(), &cli.DurationFlag{Name: "wait", Usage: "stop when a node is not back after `TIME` (2m)", Value: 2 * time.Minute}),
+		Flags: append(planFlags(), rateFlag(), &cli.DurationFlag{Name: "wait", Usage: "stop if a node is not back after `TIME` (2m)", Value: 2 * time.Minute}),
 		Action: e.On(0, 1, func(o *app.Options, c *cli.Context) error {
 			rate, err := readRate(c)
 			if err != nil {

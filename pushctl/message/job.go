@@ -35,7 +35,7 @@ func Job(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "job", Category: "by hand", Usage: "show and control rate-limited broadcasts",
 		UsageText: "pushctl job [list|watch|pause|resume|cancel]",
-		Description: `pushctl broadcast --rate begins a job. Any node answers for all, and goes on with it within 15 s when the one that runs it dies.
+		Description: `pushctl broadcast --rate starts a job. Any node can answer for the whole fleet. If the node that runs a job dies, another node continues the job within 15 s.
 
   pushctl job
   pushctl job pause sale
@@ -51,7 +51,9 @@ func Job(e *app.Env) *cli.Command {
 	}
 }
 
-func rateFlag() cli.Flag { return &cli.StringFlag{Name: "rate", Usage: "send to `N/s` users a second"} }
+func rateFlag() cli.Flag {
+	return &cli.StringFlag{Name: "rate", Usage: "send to `N/s` users per second"}
+}
 
 // readRate is 0 if none is given.
 func readRate(c *cli.Context) (float64, error) {

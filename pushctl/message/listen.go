@@ -24,18 +24,18 @@ func Listen(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "listen", Category: "by hand", Usage: "connect as a client and print what arrives",
 		UsageText: "pushctl listen USER [--proto ws|sse|stream|poll] [--count N]",
-		Description: `Speaks to the client listener, as an application would: it answers pings, resumes where it was after a break, and obeys close codes: 4000-4099 end it, 4100-4199 make it wait, 4200-4299 bring it back at once. -o ndjson prints frames as they came.
+		Description: `Connects to the client listener as an application would. It answers pings, resumes after a disconnect, and follows the close codes: it exits on 4000-4099, backs off on 4100-4199, and reconnects immediately on 4200-4299. -o ndjson prints the frames unchanged.
 
   pushctl listen u-88121
   pushctl listen u-88121 --proto sse --count 1 -o ndjson
   pushctl listen --token "$JWT" --addr wss://push.example.com`,
 		Flags: []cli.Flag{
 			app.ChoiceFlag("proto", "`PROTO`: ws, sse, stream or poll", "ws", []string{"ws", "sse", "stream", "poll"}),
-			&cli.StringFlag{Name: "addr", Usage: "client listener at `ADDR`: host:port or an http(s) or ws(s) URL (the node's own)"},
-			&cli.StringFlag{Name: "token", Usage: "identity: the JWT `TOKEN`", EnvVars: []string{"PUSHCTL_TOKEN"}},
+			&cli.StringFlag{Name: "addr", Usage: "connect to the client listener at `ADDR`: host:port, or an http(s) or ws(s) URL (default: the node's listener)"},
+			&cli.StringFlag{Name: "token", Usage: "authenticate with the JWT `TOKEN`", EnvVars: []string{"PUSHCTL_TOKEN"}},
 			&cli.StringSliceFlag{Name: "group", Usage: "join `GROUP`; repeat for several"},
-			&cli.IntFlag{Name: "count", Usage: "leave after `N` messages"},
-			&cli.StringFlag{Name: "last", Usage: "resume behind position `POS`"},
+			&cli.IntFlag{Name: "count", Usage: "exit after `N` messages"},
+			&cli.StringFlag{Name: "last", Usage: "resume after position `POS`"},
 		},
 		Action: func(c *cli.Context) error {
 			o, err := e.Options(c)

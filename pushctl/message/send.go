@@ -29,10 +29,10 @@ const dataMax = 16 << 20
 func sendFlags() []cli.Flag {
 	return []cli.Flag{
 		app.ChoiceFlag("class", "`CLASS` of the message: normal, volatile or stored", "", []string{"normal", "volatile", "stored"}),
-		&cli.DurationFlag{Name: "ttl", Usage: "drop it when it has waited `TIME`"},
-		&cli.StringFlag{Name: "id", Usage: "`ID`: the same id to the same user is delivered once"},
+		&cli.DurationFlag{Name: "ttl", Usage: "drop the message if it has waited for `TIME`"},
+		&cli.StringFlag{Name: "id", Usage: "message `ID`; a user receives each ID only once"},
 		&cli.StringFlag{Name: "key", Usage: "replace a queued message with the same `KEY` (policy coalesce)"},
-		&cli.StringFlag{Name: "group", Usage: "to everyone in `GROUP`"},
+		&cli.StringFlag{Name: "group", Usage: "send to every member of `GROUP`"},
 	}
 }
 
@@ -41,7 +41,7 @@ func Send(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "send", Category: "by hand", Usage: "send a message to users or a group",
 		UsageText: "pushctl send USER… DATA\npushctl send --group GROUP DATA",
-		Description: `DATA is JSON, @FILE or - for standard input. What is not JSON is sent as a string. Nodes of one fleet pass it on themselves.
+		Description: `DATA is JSON, @FILE, or - for standard input. Data that is not JSON is sent as a string. In a fleet, the node forwards the message to the other nodes.
 
   pushctl send u-88121 '{"text":"hello"}'
   pushctl send u-1 u-2 @offer.json --class volatile --ttl 10s
@@ -76,12 +76,12 @@ func Broadcast(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "broadcast", Category: "by hand", Usage: "send a message to everyone",
 		UsageText: "pushctl broadcast DATA [--group GROUP]\npushctl broadcast DATA --rate N/s [--group GROUP | --app NAME]",
-		Description: `DATA is JSON, @FILE or - for standard input. With --rate it is a job for the users who are there now, which any node goes on with: see pushctl job. That needs a node with --inbox, and for millions of users a longer --timeout.
+		Description: `DATA is JSON, @FILE, or - for standard input. With --rate, the broadcast becomes a job for the users who are connected now, and any node can continue it; see pushctl job. Jobs need a node with --inbox. For millions of users, also raise --timeout.
 
   pushctl broadcast '"maintenance at 22:00"'
   pushctl broadcast --group ops @notice.json
   pushctl broadcast --rate 5000/s --class stored --id sale '"half price"'`,
-		Flags: append(sendFlags(), rateFlag(), &cli.StringFlag{Name: "app", Usage: "with --rate: to the users of application `NAME`"}),
+		Flags: append(sendFlags(), rateFlag(), &cli.StringFlag{Name: "app", Usage: "with --rate: send to the users of application `NAME`"}),
 		Action: func(c *cli.Context) error {
 			if err := app.WantArgs(c, 1, 1); err != nil {
 				return err

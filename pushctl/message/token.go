@@ -25,19 +25,19 @@ import (
 // Token makes an identity to try out.
 func Token(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "token", Category: "by hand", Usage: "make a token for a client, to try something out",
+		Name: "token", Category: "by hand", Usage: "create a client token for testing",
 		UsageText: "pushctl token --sub USER [--for TIME] [--claim NAME=VALUE] [--key FILE]",
-		Description: `Signs with the shared secret of the node, whose file must be readable here, and with the aud and iss that it demands. A node that has public keys only needs --key: the private key in PEM (Ed25519, EC P-256 or RSA), or another secret; no node is asked then. VALUE is JSON or a string. pushctl listen --token takes what is printed.
+		Description: `Signs a token with the node's shared secret, whose file must be readable here, and sets the aud and iss claims that the node requires. If the node has only public keys, use --key with the PEM private key (Ed25519, EC P-256 or RSA). --key also accepts another shared secret, and does not contact a node. VALUE is JSON or a string. Pass the printed token to pushctl listen --token.
 
   pushctl token --sub alice --for 1h
   pushctl token --sub alice --claim groups='["news"]' --claim aud=push
   pushctl token --sub alice --key private.pem --kid 2026-12`,
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "sub", Usage: "the token is of `USER`"},
-			&cli.DurationFlag{Name: "for", Usage: "it ends after `TIME` (1h)", Value: time.Hour},
-			&cli.StringSliceFlag{Name: "claim", Usage: "claim `NAME=VALUE`; repeat for several"},
+			&cli.StringFlag{Name: "sub", Usage: "issue the token for `USER`"},
+			&cli.DurationFlag{Name: "for", Usage: "expire after `TIME` (1h)", Value: time.Hour},
+			&cli.StringSliceFlag{Name: "claim", Usage: "add the claim `NAME=VALUE`; repeatable"},
 			&cli.StringFlag{Name: "key", Usage: "sign with the private key or shared secret in `FILE`"},
-			&cli.StringFlag{Name: "kid", Usage: "`ID` of the key, as the node's key set names it"},
+			&cli.StringFlag{Name: "kid", Usage: "the key's `ID` in the node's key set"},
 		},
 		Action: e.On(0, 0, func(o *app.Options, c *cli.Context) error {
 			claims, err := claimsOf(c)

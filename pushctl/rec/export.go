@@ -20,7 +20,7 @@ func recExportCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "export", Usage: "write records for other tools",
 		UsageText: "pushctl rec export --openmetrics|--csv|--json [-f FILE] [--from TIME] …",
-		Description: `OpenMetrics has counters as they are counted, with their times, for promtool tsdb create-blocks-from openmetrics; CSV and JSON have rates per second.
+		Description: `OpenMetrics output has the raw counters with timestamps, for promtool tsdb create-blocks-from openmetrics. CSV and JSON have rates per second.
 
   pushctl rec export --openmetrics --from 14:00 --to 14:10 -f incident.txt
   pushctl rec export --csv --from -1h --fields queued,drops | sqlite3 …`,

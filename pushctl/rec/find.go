@@ -19,12 +19,12 @@ func recFindCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "find", Usage: "find the times when a condition was true",
 		UsageText: "pushctl rec find EXPR [--from TIME] [--to TIME] [-n N] [--file DIR]",
-		Description: `EXPR is written like a guard of knobs: comparisons of fields with quantities (5/s, 250ms, 5%, 64KiB, 1e5), joined by and, or and not, or && || and !, as --where of top. Counters are rates per second. What is missing is never true.
+		Description: `EXPR has the syntax of a knob guard or of top --where. It compares fields with quantities (5/s, 250ms, 5%, 64KiB, 1e5), and combines comparisons with and, or and not, or with &&, || and !. Counters are compared as rates per second. A comparison with a missing value is false.
 
   pushctl rec find 'queued > 1e5'
   pushctl rec find 'go.sched_p99 > 20ms && cpu.steal > 10%' --from -7d
   pushctl rec find 'tcp.listen_drops > 0' --file /var/lib/pushd/recorder`,
-		Flags: append([]cli.Flag{&cli.IntFlag{Name: "n", Usage: "at most `N` stretches of each node", Value: 50}},
+		Flags: append([]cli.Flag{&cli.IntFlag{Name: "n", Usage: "show at most `N` periods per node", Value: 50}},
 			slices.DeleteFunc(spanFlags("-24h"), func(f cli.Flag) bool { return f.Names()[0] == "fields" })...),
 		BashComplete: app.FirstWord(recFieldsInReach),
 		Action:       onMemories(e, 1, -1, recFind),

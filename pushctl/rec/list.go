@@ -24,7 +24,7 @@ func recFieldsCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "fields", Usage: "list the recorded fields",
 		UsageText: "pushctl rec fields [WORD] [--file DIR]",
-		Description: `WORD leaves those whose name or text contains it.
+		Description: `With WORD, lists only the fields whose name or description contains it.
 
   pushctl rec fields retransmit
   pushctl rec fields -o wide`,
@@ -74,7 +74,7 @@ func recBundlesCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "bundles", Usage: "list the profiles captured during slow periods",
 		UsageText: "pushctl rec bundles",
-		Description: `A trigger (recorder.trigger_wait, recorder.trigger_sched) saves the records around it each 100 ms, profiles, the worst connections and the figures of the node. The latest first.
+		Description: `When a trigger fires (recorder.trigger_wait, recorder.trigger_sched), the node saves a bundle: the surrounding records at 100 ms resolution, profiles, the slowest connections and its metrics. The newest bundle is first.
 
   pushctl rec bundles
   pushctl rec bundle 20261128T140307`,
@@ -102,7 +102,7 @@ func recBundleCommand(e *app.Env) *cli.Command {
 		Description: `  pushctl rec bundle 20261128T140307
   pushctl rec bundle 20261128T140307 -o /tmp
   pushctl rec show --every 100ms --file 20261128T140307/rec --from 14:03`,
-		Flags:        []cli.Flag{&cli.StringFlag{Name: "dir", Aliases: []string{"o"}, Usage: "make the folder ID in `DIR`", Value: "."}},
+		Flags:        []cli.Flag{&cli.StringFlag{Name: "dir", Aliases: []string{"o"}, Usage: "unpack into the directory ID under `DIR`", Value: "."}},
 		BashComplete: app.FirstWord(bundlesInReach),
 		Action:       e.On(1, 1, fetchBundle),
 	}

@@ -18,9 +18,9 @@ import (
 
 func recPlotCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "plot", Usage: "draw a span of time as a picture or a page",
+		Name: "plot", Usage: "plot a time range as an image or an HTML page",
 		UsageText: "pushctl rec plot [-f FILE.png|FILE.html] [--from TIME] [--fields NAME,…]",
-		Description: `A chart for each field with a line for each node, knob changes and triggers marked.
+		Description: `Draws one chart per field with one line per node, and marks knob changes and triggers.
 
   pushctl rec plot --from -1h -f hour.png
   pushctl rec plot --from 14:00 --to 14:10 --fields queued,oldest -f page.html`,

@@ -13,7 +13,7 @@ func Rec(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "rec", Category: "look", Usage: "read a node's recorded metrics history",
 		UsageText: "pushctl rec at|show|find|export|plot|…",
-		Description: `Each node records a second of everything: kernel, Go runtime, connections, queues, knobs. A day of seconds is kept and two weeks of each 10 s, and around a moment when something was slow each 100 ms. With --file the records are read from the disk of a node that is dead.
+		Description: `Every second, each node records its metrics on the kernel, the Go runtime, connections, queues and knobs. It keeps one day at 1 s resolution and two weeks at 10 s resolution. Around a slow period, it also records every 100 ms. Use --file to read the records from the disk of a node that is down.
 
   pushctl rec at 14:03:07 --diff 14:02:00
   pushctl rec show --from -10m --fields queued,cpu.softirq

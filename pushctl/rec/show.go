@@ -15,13 +15,13 @@ import (
 
 func recShowCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "show", Usage: "show a span of time, field by field",
+		Name: "show", Usage: "show a time range, one line per field",
 		UsageText: "pushctl rec show [--from TIME] [--to TIME] [--fields NAME,…] [--every SPAN]",
-		Description: `Each field is a line of bars with its least, mean, greatest and last value; empty is a gap, ▲ a mark: a knob that changed, a trigger, a start. -o csv and ndjson write every record.
+		Description: `Each field is shown as a sparkline with its minimum, mean, maximum and last value. A blank means missing data, and ▲ marks a knob change, a trigger or a start. -o csv and ndjson write every record.
 
   pushctl rec show                                       the last 10 minutes
   pushctl rec show --from 14:00 --to 14:10 --fields queued,drops,cpu.softirq
-  pushctl rec show --from -3d --fields process.rss       by records of each 10 s
+  pushctl rec show --from -3d --fields process.rss       at 10 s resolution
   pushctl rec show --every 100ms --from 14:03 --to 14:04 a burst`,
 		Flags:  spanFlags("-10m"),
 		Action: onMemories(e, 0, 0, recShow),

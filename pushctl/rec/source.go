@@ -29,7 +29,7 @@ type memory interface {
 
 // fileFlag reads files instead of nodes.
 func fileFlag() cli.Flag {
-	return &cli.StringSliceFlag{Name: "file", Usage: "read the records in folder `DIR` (STATE_DIR/recorder) instead of asking a node; repeat for several"}
+	return &cli.StringSliceFlag{Name: "file", Usage: "read the records in `DIR` (STATE_DIR/recorder) instead of asking a node; repeatable"}
 }
 
 // memories are those that a command line names.

@@ -13,11 +13,11 @@ import (
 
 func teeInspectCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "inspect", Usage: "check a recording and show what it holds",
+		Name: "inspect", Usage: "check a recording and summarize its contents",
 		UsageText: "pushctl tee inspect PATH",
-		Description: `All of it is read once: checksums are looked at, and what is damaged or cut off is told.
+		Description: `Reads the whole recording, verifies its checksums, and reports damaged or truncated parts.
 
-Exit status: 0 it is whole, 1 something is damaged or missing, 3 it breaks off: whoever recorded it was killed, or goes on. What can be read is shown, and can be replayed.
+The exit status is 0 if the recording is complete, 1 if a part is damaged or missing, and 3 if it is truncated because the recorder was killed or is still running. The readable part is shown and can be replayed.
 
   pushctl tee inspect evening
   pushctl tee inspect busy.tee -o json`,

@@ -19,18 +19,18 @@ import (
 
 func teeReplayCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "replay", Usage: "drive a shadow with a recording",
+		Name: "replay", Usage: "replay a recording against a shadow",
 		UsageText: "pushctl tee replay PATH --to ADDR [--speed 2x]",
-		Description: `As it was recorded, or faster or slower: with --speed 2x everything happens in half the time, and whoever read slowly reads twice as fast. Message IDs get a suffix, so that a second replay is not dropped as duplicates.
+		Description: `Replays at the recorded speed, or faster or slower. With --speed 2x, everything happens in half the time, and slow clients read twice as fast. Message IDs get a suffix, so that the messages of a second replay are not dropped as duplicates.
 
-What is damaged is left out, its time does not count, and the rest is replayed. Exit status: 0 all of a whole recording was replayed, 1 it is damaged or the replay had to be stopped, 3 it breaks off: whoever recorded it was killed, or goes on.
+Damaged parts and their time are skipped. The exit status is 0 if a complete recording was replayed, 1 if it is damaged or the replay had to stop, and 3 if it is truncated because the recorder was killed or is still running.
 
   pushctl tee replay evening --to gw-shadow
   pushctl tee replay busy.tee --to gw-shadow --speed 2x --amplify 3`,
 		Flags: app.Flags(shadowFlags(),
-			&cli.StringFlag{Name: "speed", Usage: "`N` times as fast, 0.1x to 100x", Value: "1x"},
-			&cli.GenericFlag{Name: "skip", Usage: "begin `TIME` behind the beginning of the recording", Value: new(app.Span)},
-			&cli.StringSliceFlag{Name: "allow", Usage: "do not end because of `WHAT`: driver, when this machine is too slow"}),
+			&cli.StringFlag{Name: "speed", Usage: "replay `N` times as fast, from 0.1x to 100x", Value: "1x"},
+			&cli.GenericFlag{Name: "skip", Usage: "skip the first `TIME` of the recording", Value: new(app.Span)},
+			&cli.StringSliceFlag{Name: "allow", Usage: "ignore the stop condition `WHAT`: driver (this machine is too slow)"}),
 		Action: onTee(e, 1, teeReplay),
 	}
 }

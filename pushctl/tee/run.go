@@ -28,30 +28,30 @@ func teeRunCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "run", Usage: "run an A/B experiment on a shadow",
 		UsageText: "pushctl tee run --from ADDR --to ADDR --set KNOB=VALUE [--for TIME]\npushctl tee run --from ADDR --to ADDR --sweep KNOB=VALUE,VALUE\npushctl tee run --from ADDR --to NEW --control OLD",
-		Description: `First the shadow runs as it is (A/A), which shows what these machines call a difference. Then what is tried (B) and what was (A) take turns in an order that is drawn. Knobs are set on the shadow only, and put back: at the end, after Ctrl-C, and by pushctl tee stop or the next experiment when pushctl itself was killed.
+		Description: `The shadow first runs unchanged (A/A), which measures the noise on these machines. Then the new settings (B) and the original settings (A) alternate in random order. Knobs are set only on the shadow, and are restored at the end or after Ctrl-C. If pushctl is killed, pushctl tee stop or the next experiment restores them.
 
-With --control a second shadow gets the same traffic at the same time and stays as it is: so builds are compared, on machines that are taken to be alike.
+With --control, a second, unchanged shadow gets the same traffic at the same time. Use this to compare two builds on machines of the same kind.
 
-It ends early when production spends more CPU on a message (3 %, and 3 % of a core in all), delivers later (p99, 5 %) or drops more (0.1 %) than before, surely and for some time, when a node dies, when this machine cannot keep up, or when --stop-if holds. Its figures are those of guards, of the shadow with shadow. in front, and cpu.rise, p99.rise, drops.share, tap.cpu, tap.torn.
+The experiment stops early if production is clearly and persistently worse than before: more CPU per message (by 3 %, and by 3 % of a core in total), higher p99 latency (by 5 %) or more drops (by 0.1 %). It also stops if a node dies, if this machine cannot keep up, or if --stop-if is true. --stop-if accepts the metrics of guards, the same metrics of the shadow with the prefix shadow., and cpu.rise, p99.rise, drops.share, tap.cpu and tap.torn.
 
-Exit status: 0 nothing got worse, 1 something got worse or had to be stopped, 3 inconclusive.
+The exit status is 0 if nothing got worse, 1 if something got worse or the experiment had to stop, and 3 if the result is inconclusive.
 
   pushctl tee run --from gw-1 --to gw-9 --sample 5% --set gc.percent=400
   pushctl tee run --from gw-1 --to gw-9 --sweep queue.messages_max=64,256,1024
   pushctl tee run --from gw-1 --to gw-new --control gw-old --amplify 3
   pushctl tee run --from gw-1 --to gw-9 --stop-if 'cpu.10s > 90%'`,
 		Flags: app.Flags(mirrorFlags(), shadowFlags(),
-			&cli.StringSliceFlag{Name: "set", Usage: "try `KNOB=VALUE` on the shadow; repeat for several together"},
-			&cli.StringFlag{Name: "sweep", Usage: "try each of `KNOB=VALUE,VALUE,…` by itself"},
-			&cli.StringFlag{Name: "control", Usage: "compare with a second shadow at `ADDR`, fed with the same"},
-			&cli.StringFlag{Name: "control-clients", Usage: "its client listener at `ADDR`"},
-			&cli.GenericFlag{Name: "for", Usage: "take `TIME` in all (10m, of a sweep 10m for each value)", Value: new(app.Span)},
-			&cli.GenericFlag{Name: "aa", Usage: "take `TIME` of it for A/A (a fifth)", Value: new(app.Span)},
-			&cli.GenericFlag{Name: "window", Usage: "an arm lasts `TIME` before the other has its turn (10s)", Value: new(app.Span)},
-			&cli.StringSliceFlag{Name: "stop-if", Usage: "end when `EXPR` holds, such as 'drops.10s > 5/s'; repeatable"},
+			&cli.StringSliceFlag{Name: "set", Usage: "try `KNOB=VALUE` on the shadow; repeat to try several knobs together"},
+			&cli.StringFlag{Name: "sweep", Usage: "try each value of `KNOB=VALUE,VALUE,…` separately"},
+			&cli.StringFlag{Name: "control", Usage: "compare with a second shadow at `ADDR` that gets the same traffic"},
+			&cli.StringFlag{Name: "control-clients", Usage: "`ADDR` of the second shadow's client listener"},
+			&cli.GenericFlag{Name: "for", Usage: "run for `TIME` in total (10m; for a sweep, 10m per value)", Value: new(app.Span)},
+			&cli.GenericFlag{Name: "aa", Usage: "spend `TIME` on the A/A phase (a fifth of the total)", Value: new(app.Span)},
+			&cli.GenericFlag{Name: "window", Usage: "switch between A and B every `TIME` (10s)", Value: new(app.Span)},
+			&cli.StringSliceFlag{Name: "stop-if", Usage: "stop when `EXPR` is true, such as 'drops.10s > 5/s'; repeatable"},
 			allowFlag("cpu, p99, drops or driver"),
-			&cli.Uint64Flag{Name: "seed", Usage: "draw the order of turns from `N`", Value: 1},
-			&cli.StringFlag{Name: "report", Usage: "write the page to `FILE`.html and the data to FILE.json; none for neither", Value: "tee-TIME.html"}),
+			&cli.Uint64Flag{Name: "seed", Usage: "use `N` as the seed for the order of A and B", Value: 1},
+			&cli.StringFlag{Name: "report", Usage: "write the report to `FILE`.html and its data to FILE.json; none writes neither", Value: "tee-TIME.html"}),
 		Action: onTee(e, 0, teeRun),
 	}
 }
@@ -204,11 +204,11 @@ func teeReportCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "report", Usage: "show the report of a finished experiment",
 		UsageText: "pushctl tee report FILE.json [--report FILE.html]",
-		Description: `The data beside the page holds all that the page shows. Exit status 1 if it is damaged: what of it can be read is shown.
+		Description: `The JSON file next to the HTML report contains all of its data. If the file is damaged, the readable part is shown and the exit status is 1.
 
   pushctl tee report tee-2026-11-21T14-03-07.json
   pushctl tee report old.json --report again.html`,
-		Flags: []cli.Flag{&cli.StringFlag{Name: "report", Usage: "also write the page to `FILE`.html"}},
+		Flags: []cli.Flag{&cli.StringFlag{Name: "report", Usage: "also write the report to `FILE`.html"}},
 		Action: e.Here(1, 1, func(o *app.Options, c *cli.Context) error {
 			r, damage, err := readReport(c.Args().First())
 			if err != nil {

@@ -21,9 +21,9 @@ import (
 func teeStatusCommand(e *app.Env) *cli.Command {
 	every := &app.Seconds{}
 	return &cli.Command{
-		Name: "status", Usage: "show who is mirrored, to whom, and what it costs",
+		Name: "status", Usage: "show which nodes are mirrored, where to, and at what cost",
 		UsageText: "pushctl tee status [--from ADDR] [-w]",
-		Description: `Asks the taps of the nodes, and lists experiments of this machine, also those that were killed.
+		Description: `Shows the tee of each node, and lists the experiments on this machine, including experiments that were killed.
 
   pushctl tee status --from gw-1 -w`,
 		Flags:  []cli.Flag{&cli.StringSliceFlag{Name: "from", Usage: "ask the node at `ADDR`; repeat for several"}, app.WatchFlag(every)},

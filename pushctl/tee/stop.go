@@ -20,15 +20,15 @@ func teeStopCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "stop", Usage: "stop a node's tee and restore the shadows' knobs",
 		UsageText: "pushctl tee stop [--from ADDR] [--id ID]",
-		Description: `Whoever began it: an experiment whose tee is ended puts its shadow back and reports. Shadows that an experiment of this machine has left changed because it was killed are put back too. Without --from it is the node of --node, this machine's, or those of the experiments that run here, whose own tees are ended and no others.
+		Description: `Stops a tee, no matter who started it. An experiment whose tee is stopped restores its shadow and writes its report. The command also restores shadows that a killed experiment on this machine left changed. Without --from, it uses the node of --node or this machine's node; if experiments run on this machine, it stops only their tees.
 
-Exit status: 0 none of them reads any more, also if none did; 1 failed; 3 failed for some.
+The exit status is 0 if none of these tees is running any more, 1 on failure, and 3 if it failed for some nodes.
 
   pushctl tee stop --from gw-1
   pushctl tee stop --from gw-1 --id 3f9a1c02`,
 		Flags: []cli.Flag{
-			&cli.StringSliceFlag{Name: "from", Usage: "the node at `ADDR`, which is mirrored; repeat for several"},
-			&cli.StringFlag{Name: "id", Usage: "end it only if it is the tee `ID` of tee status"}},
+			&cli.StringSliceFlag{Name: "from", Usage: "stop mirroring the node at `ADDR`; repeatable"},
+			&cli.StringFlag{Name: "id", Usage: "stop the tee only if it has this `ID` in tee status"}},
 		Action: e.On(0, 0, teeStop),
 	}
 }

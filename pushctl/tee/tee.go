@@ -20,7 +20,7 @@ func Tee(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "tee", Category: "experiment", Usage: "test changes on a shadow node with live traffic",
 		UsageText: "pushctl tee run|start|stop|status|record|replay|inspect|report",
-		Description: `A share of the users of a node is mirrored, whole connections with all they do and all they are sent, to a shadow: a node that nobody else uses, best started with pushd --shadow. Production never waits for it.
+		Description: `A tee mirrors a share of a node's users to a shadow, with everything that their connections send and receive. A shadow is a node without real clients, preferably started with pushd --shadow. The production node never waits for the shadow.
 
   pushctl tee run --from gw-1 --to gw-shadow --sample 5% --set gc.percent=400
   pushctl tee status
@@ -38,27 +38,27 @@ func mirrorFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Name: "from", Usage: "mirror the node at `ADDR`: socket path or host:port"},
 		&cli.StringFlag{Name: "sample", Usage: "mirror `SHARE` of its users, 0.01% to 100%", Value: "5%"},
-		&cli.StringFlag{Name: "redact", Usage: "replace `WHAT` before it leaves the node: payload, names (and payload) or off", Value: "payload"},
+		&cli.StringFlag{Name: "redact", Usage: "redact `WHAT` before data leaves the node: payload, names (includes payload) or off", Value: "payload"},
 	}
 }
 
 // forFlag is that of commands that mirror until somebody ends it.
 func forFlag() cli.Flag {
-	return &cli.GenericFlag{Name: "for", Usage: "end after `TIME`", Value: new(app.Span)}
+	return &cli.GenericFlag{Name: "for", Usage: "stop after `TIME`", Value: new(app.Span)}
 }
 
 // allowFlag is that of commands that end by themselves when words hold.
 func allowFlag(words string) cli.Flag {
-	return &cli.StringSliceFlag{Name: "allow", Usage: "do not end because of `WHAT`: " + words + "; repeatable"}
+	return &cli.StringSliceFlag{Name: "allow", Usage: "ignore the stop condition `WHAT`: " + words + "; repeatable"}
 }
 
 // shadowFlags are those of commands that drive a shadow.
 func shadowFlags() []cli.Flag {
 	return []cli.Flag{
-		&cli.StringFlag{Name: "to", Usage: "the shadow at `ADDR`: socket path or host:port"},
-		&cli.StringFlag{Name: "clients", Usage: "its client listener at `ADDR`, when it does not tell the right one"},
-		&cli.IntFlag{Name: "amplify", Usage: "open `N` connections for each that is mirrored, of users u, u~2, u~3, …", Value: 1},
-		&cli.StringFlag{Name: "secret-file", Usage: "sign tokens for the shadow with the secret in `FILE` (HS256), if it asks for any"},
+		&cli.StringFlag{Name: "to", Usage: "send to the shadow at `ADDR`: socket path or host:port"},
+		&cli.StringFlag{Name: "clients", Usage: "`ADDR` of the shadow's client listener, if the shadow reports the wrong address"},
+		&cli.IntFlag{Name: "amplify", Usage: "open `N` connections for each mirrored connection, as users u, u~2, u~3, …", Value: 1},
+		&cli.StringFlag{Name: "secret-file", Usage: "sign tokens with the HS256 secret in `FILE`, if the shadow requires tokens"},
 		&cli.StringFlag{Name: "audience", Usage: "put audience `NAME` in these tokens"},
 		&cli.StringFlag{Name: "issuer", Usage: "put issuer `NAME` in these tokens"},
 	}
@@ -95,7 +95,7 @@ func teeStartCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "start", Usage: "mirror until Ctrl-C, without a verdict",
 		UsageText: "pushctl tee start --from ADDR --to ADDR [--sample SHARE] [--for TIME]",
-		Description: `For looking at a shadow with pushctl top, conn, probe and the dashboards, and for turning its knobs by hand.
+		Description: `Use this to inspect a shadow with pushctl top, conn, probe and the dashboards, and to change its knobs by hand.
 
   pushctl tee start --from gw-1 --to gw-shadow --sample 1%
   pushctl tee start --from gw-1 --to gw-shadow --sample 20% --amplify 3 --for 1h`,

@@ -59,13 +59,13 @@ func Check(names []string) error {
 func New(r *knob.Registry, names []string) (s Set) {
 	for i, name := range names {
 		spec := func(last, unit, help string) knob.Spec {
-			return knob.Spec{Name: "app." + name + "." + last, Unit: unit, Risk: knob.Medium, Help: help + " 0 is no limit of its own."}
+			return knob.Spec{Name: "app." + name + "." + last, Unit: unit, Risk: knob.Medium, Help: help + " 0 means no separate limit."}
 		}
 		s = append(s, &App{Name: name, ID: uint8(i + 1),
-			ConnsMax:   r.Int(spec("conns_max", "connections", "Connections of the application on a node; more are refused with 429 and reason app_full."), 0, 0, 1<<24),
-			QueueBytes: r.Bytes(spec("queue_bytes_max", "", "Message bytes that may wait for one of its connections, if less than queue.bytes_max."), 0, 0, 1<<30),
-			Publish:    Pace{Max: r.Int(spec("publish_rate_max", "messages/s", "Messages to its users and groups that a node takes from back ends, with bursts of as many; more are refused with 429 app_rate."), 0, 0, 100_000_000)},
-			Up:         Pace{Max: r.Int(spec("up_rate_max", "messages/s", "What all its clients on a node may send up; more is answered busy."), 0, 0, 100_000_000)},
+			ConnsMax:   r.Int(spec("conns_max", "connections", "Maximum connections of the application on one node; more are refused with 429 and reason app_full."), 0, 0, 1<<24),
+			QueueBytes: r.Bytes(spec("queue_bytes_max", "", "Maximum bytes queued for one of the application's connections, if lower than queue.bytes_max."), 0, 0, 1<<30),
+			Publish:    Pace{Max: r.Int(spec("publish_rate_max", "messages/s", "Maximum messages per second that a node accepts for the application's users and groups, with a burst of the same size; more are refused with 429 app_rate."), 0, 0, 100_000_000)},
+			Up:         Pace{Max: r.Int(spec("up_rate_max", "messages/s", "Maximum up messages per second from all of the application's clients on one node; more get the error busy."), 0, 0, 100_000_000)},
 		})
 	}
 	return s

@@ -27,7 +27,7 @@ func NewKnobs(r *knob.Registry) Knobs {
 			Help: "Maximum size of a message's data; larger messages are refused with reason oversize. An open publish stream keeps its original line limit."},
 			64<<10, 1<<10, int64(slab.TailMax/2)),
 		BodyBytes: r.Bytes(knob.Spec{Name: "send.body_bytes_max", Risk: knob.Low,
-			Help: "Largest body of POST /v1/send and /v1/broadcast, users included."}, 1<<20, 4<<10, 64<<20),
+			Help: "Maximum body size of POST /v1/send and /v1/broadcast, including the list of users."}, 1<<20, 4<<10, 64<<20),
 		UsersMax: r.Int(knob.Spec{Name: "send.users_max", Unit: "users", Risk: knob.Medium,
 			Help: "Maximum users that one message may list."}, 10_000, 1, 1_000_000),
 		Streams: r.Int(knob.Spec{Name: "publish.streams_max", Unit: "connections", Risk: knob.Medium,

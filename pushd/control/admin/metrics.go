@@ -33,8 +33,8 @@ func (a *API) scrape(ctx context.Context) ([]byte, error) {
 		return nil, err
 	}
 	p := prom.New(&a.floor)
-	p.Info("pushd_build_info", "Always 1; the labels say what runs.", "version", a.c.Version.Version, "go", a.c.Version.Go)
-	p.Info("go_info", "Always 1; the label says what built the program.", "version", runtime.Version())
+	p.Info("pushd_build_info", "Always 1; the labels identify the build.", "version", a.c.Version.Version, "go", a.c.Version.Go)
+	p.Info("go_info", "Always 1; the label is the Go version of the build.", "version", runtime.Version())
 	a.c.Figures.Write(p, s)
 	a.trafficMetrics(p)
 	p.Family("pushd_admin_requests_total", "counter", "Admin requests answered, by result.")

@@ -53,7 +53,7 @@ func apiKeys() []key {
 			Value: settings.Text(func(c *Config) *string { return &c.API.Advertise })},
 		{Name: "api.tls_cert", Flag: "api-tls-cert", Group: groupAPI, Arg: "FILE", Help: "PEM certificate of the API, read again when it changes",
 			Value: settings.Text(func(c *Config) *string { return &c.API.Cert })},
-		{Name: "api.tls_key", Flag: "api-tls-key", Group: groupAPI, Arg: "FILE", Help: "its PEM key",
+		{Name: "api.tls_key", Flag: "api-tls-key", Group: groupAPI, Arg: "FILE", Help: "PEM private key of that certificate",
 			Value: settings.Text(func(c *Config) *string { return &c.API.Key })},
 		{Name: "api.tokens_file", Flag: "api-tokens-file", Group: groupAPI, Arg: "FILE", Help: "API tokens for a node with --keeper off, reloaded when the file changes; other nodes get tokens from their keepers",
 			Value: settings.Text(func(c *Config) *string { return &c.API.TokensFile })},

@@ -13,7 +13,7 @@ type key = settings.Key[Config]
 // The groups, in the order of the help.
 const (
 	groupClients = "Clients"
-	groupAuth    = "Who may connect"
+	groupAuth    = "Client authentication"
 	groupNode    = "Node"
 	groupAPI     = "For other machines"
 	groupKeeper  = "Keeper (knobs of a fleet)"
@@ -35,7 +35,7 @@ func clientKeys() []key {
 			Value: settings.Addrs(func(c *Config) *[]string { return &c.ListenProxy })},
 		{Name: "advertise", Flag: "advertise", Group: groupClients, Arg: "URL", Help: "public URL of this node, such as https://gw-1.example, for GET /v1/dispatch and drain frames; repeatable",
 			Value: settings.List(func(c *Config) *[]string { return &c.Advertise })},
-		{Name: "share_port", Flag: "share-port", Group: groupClients, Arg: "", Help: "let other pushd of the same user listen on the client addresses too; each then holds a part of the users. Instances with the same keepers form a fleet: publish to any one of them",
+		{Name: "share_port", Flag: "share-port", Group: groupClients, Arg: "", Help: "let other pushd processes of the same user share the client addresses, each with a part of the connections. Processes with the same keepers form a fleet, so you can publish to any of them",
 			Value: settings.Toggle(func(c *Config) *bool { return &c.SharePort })},
 		{Name: "proxy_trusted", Flag: "proxy-trusted", Group: groupClients, Arg: "CIDR", Help: "proxies that may name the client's address, by a PROXY header, X-Forwarded-For or Forwarded; repeatable",
 			Value: settings.Prefixes(func(c *Config) *[]netip.Prefix { return &c.ProxyTrusted })},
@@ -97,7 +97,7 @@ func keeperKeys() []key {
 			Value: settings.Text(func(c *Config) *string { return &c.Keeper.CA })},
 		{Name: "labels", Flag: "label", Group: groupKeeper, Arg: "NAME=VALUE", Help: "label by which knobs can target this node, such as app=shop; repeatable",
 			Value: settings.List(func(c *Config) *[]string { return &c.Keeper.Labels })},
-		{Name: "keeper_api", Flag: "keeper-api", Group: groupKeeper, Arg: "IP:PORT", Help: "API of the keeper inside pushd; loopback only",
+		{Name: "keeper_api", Flag: "keeper-api", Group: groupKeeper, Arg: "IP:PORT", Help: "API address of the embedded keeper; loopback only",
 			Value: settings.Addr(func(c *Config) *string { return &c.Keeper.API })},
 		{Name: "keeper_raft", Flag: "keeper-raft", Group: groupKeeper, Arg: "IP:PORT", Help: "Raft address of the embedded keeper; loopback only",
 			Value: settings.Addr(func(c *Config) *string { return &c.Keeper.Raft })},
@@ -109,8 +109,8 @@ func keeperKeys() []key {
 const helpHead = `pushd: push gateway for WebSocket, server-sent events, streams and long poll
 
 usage: pushd [flags]               serve until SIGTERM or ctrl-C
-       pushd check-config [flags]  print the configuration, or all that is wrong
-       pushd sample-config [env]   a file or an environment to begin with
+       pushd check-config [flags]  validate and print the configuration
+       pushd sample-config [env]   print a sample file or environment
        pushd version
 `
 
@@ -122,9 +122,9 @@ Configuration file
   --config FILE         default /etc/pushd/pushd.toml, which may be absent
 
 Each flag is also a key of the file (--state-dir is state_dir, --log-level is
-level in [log], --auth is mode in [auth], knobs stand in [knobs]) and an
+level in [log], --auth is mode in [auth], knobs are in [knobs]) and an
 environment variable (PUSHD_STATE_DIR; lists with commas, PUSHD_KNOB with
-semicolons). Flags win over the environment, the environment over the file.
+semicolons). Flags override the environment, which overrides the file.
 
 example
   openssl rand -hex 32 > secret

@@ -21,13 +21,13 @@ type Knobs struct {
 func NewKnobs(r *knob.Registry) Knobs {
 	policy := func(c push.Class, def push.Policy) *knob.Enum {
 		return r.Enum(knob.Spec{Name: "queue." + c.String() + ".policy", Risk: knob.Medium,
-			Help: "What a full queue does with one more message of class " + c.String() + "."}, int(def), push.PolicyNames)
+			Help: "What a full queue does with a new message of class " + c.String() + "."}, int(def), push.PolicyNames)
 	}
 	k := Knobs{
 		MessagesMax: r.Int(knob.Spec{Name: "queue.messages_max", Unit: "messages", Risk: knob.Medium,
-			Help: "Messages that may wait for one connection; full queues apply the policy of the class."}, 1024, 1, 65_536),
+			Help: "Maximum messages queued for one connection; a full queue applies the policy of the message's class."}, 1024, 1, 65_536),
 		BytesMax: r.Bytes(knob.Spec{Name: "queue.bytes_max", Risk: knob.Medium,
-			Help: "Message bytes that may wait for one connection."}, 1<<20, 1<<10, 1<<30),
+			Help: "Maximum bytes of messages queued for one connection."}, 1<<20, 1<<10, 1<<30),
 		Soft: r.Float(knob.Spec{Name: "queue.soft_percent", Unit: "percent", Risk: knob.Low,
 			Help: "Percentage of a queue limit above which a connection is reported as over its soft limit."}, 50, 1, 100),
 	}

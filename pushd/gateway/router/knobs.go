@@ -24,13 +24,13 @@ type Knobs struct {
 func NewKnobs(r *knob.Registry) Knobs {
 	return Knobs{
 		SessionsMax: r.Int(knob.Spec{Name: "user.sessions_max", Unit: "connections", Risk: knob.Medium, Acts: knob.NewConns,
-			Help: "Connections that one user may have open on this node; further logins are refused."}, 64, 1, 65535),
+			Help: "Maximum connections of one user on this node; further logins are refused."}, 64, 1, 65535),
 		UsersMax: r.Int(knob.Spec{Name: "conn.users_max", Unit: "users", Risk: knob.Medium, Acts: knob.NewConns,
-			Help: "Users that may be logged in on one connection; further logins are refused."}, 32, 1, 4096),
+			Help: "Maximum users logged in on one connection; further logins are refused."}, 32, 1, 4096),
 		GroupsMax: r.Int(knob.Spec{Name: "groups.max", Unit: "groups", Risk: knob.Medium, Acts: knob.NewConns,
-			Help: "Groups with at least one member on this node; joining a further one is refused."}, 65536, 0, 4<<20),
+			Help: "Maximum groups with members on this node; joining a new group is refused beyond this limit."}, 65536, 0, 4<<20),
 		ConnGroupsMax: r.Int(knob.Spec{Name: "conn.groups_max", Unit: "groups", Risk: knob.Medium, Acts: knob.NewConns,
-			Help: "Groups that one connection may be a member of; joining further ones is refused."}, 64, 0, 65535),
+			Help: "Maximum groups that one connection can join."}, 64, 0, 65535),
 		PresenceMax: r.Int(knob.Spec{Name: "presence.users_max", Unit: "users", Risk: knob.Medium,
 			Help: "Groups with more users than this get no join and leave frames, because every member would be notified about every other member."}, 1000, 0, 1_000_000),
 		OrdersMax: r.Int(knob.Spec{Name: "orders.max", Unit: "orders", Risk: knob.Low,

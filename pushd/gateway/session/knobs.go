@@ -55,7 +55,7 @@ func NewKnobs(r *knob.Registry, fdMax int64) Knobs {
 		ReconnectSpread: r.Duration(knob.Spec{Name: "reconnect.spread", Risk: knob.Medium, Acts: knob.NewConns,
 			Help: "Each client is told a different delay, up to this value, to wait after its connection drops. Set it to about connections divided by accept.rate_max. With 0, clients reconnect within a second."}, 0, 0, 10*time.Minute),
 		ReadBytesMax: r.Bytes(knob.Spec{Name: "read.message_bytes_max", Risk: knob.Low,
-			Help: "Largest message a client may send; larger ones close with reason oversize."}, 64<<10, 128, 1<<20),
+			Help: "Maximum size of a client's message; a larger message closes the connection with reason oversize."}, 64<<10, 128, 1<<20),
 		ReadRate: r.Int(knob.Spec{Name: "read.rate_max", Unit: "messages/s", Risk: knob.Medium,
 			Help: "Maximum messages per second from one client, and the allowed burst; a faster client is closed with reason read_rate. 0 means no limit."}, 200, 0, 60_000),
 		ControlMax: r.Bytes(knob.Spec{Name: "queue.control_bytes_max", Risk: knob.Low,
@@ -112,9 +112,9 @@ func (k *Knobs) heartbeats(r *knob.Registry) {
 
 func intervalHelp(p push.Proto) string {
 	if p == push.ProtoPoll {
-		return "How often a poll that waits is sent a sign of life, so that no proxy takes it for dead; the ping_ms of its hello frame."
+		return "Heartbeat interval of a waiting poll, which keeps proxies from closing it; sent as ping_ms in the hello frame."
 	}
-	return "How often a quiet " + p.String() + " client is asked for a sign of life. Clients rely on the value of their hello frame, so those that are connected may leave when it grows."
+	return "How often an idle " + p.String() + " client gets a heartbeat. Clients rely on the value in their hello frame, so raising it may make connected clients reconnect."
 }
 
 // timeoutHelp says what a silence is: only WebSocket clients answer, of the
@@ -122,9 +122,9 @@ func intervalHelp(p push.Proto) string {
 func timeoutHelp(p push.Proto) string {
 	switch p {
 	case push.ProtoWS:
-		return "A ws client that neither sends nor takes anything for so long, pings included, is closed with reason heartbeat."
+		return "A WebSocket client that neither sends nor reads anything for this long, including pings, is closed with reason heartbeat."
 	case push.ProtoPoll:
-		return "A poll whose socket stays full for so long while its answer is written is closed with reason heartbeat."
+		return "A poll is closed with reason heartbeat if its socket stays full for this long while the response is written."
 	}
-	return "A " + p.String() + " client that takes nothing of what was written to it for so long, because its host does not acknowledge or its socket is full, is closed with reason heartbeat."
+	return "A " + p.String() + " client is closed with reason heartbeat if it reads nothing for this long, because its host does not acknowledge data or its socket is full."
 }

@@ -24,7 +24,7 @@ func node() []Figure {
 	for i := range loops {
 		loops[i].ofLoops = true
 	}
-	silent := peak(level("loops.silent", "pushd_loops_silent", "", "Loops that did not answer in time; what they know is missing.", func(s *Sample) int { return len(s.SilentLoop) }))
+	silent := peak(level("loops.silent", "pushd_loops_silent", "", "Event loops that did not respond in time; their metrics are missing.", func(s *Sample) int { return len(s.SilentLoop) }))
 	return slices.Concat(loops, []Figure{silent}, state(), process(), goRuntime(), recorder(), tee(), engine(), inbox(), store(), links(), partitions(), backEnd(), problems(), fleetWide())
 }
 
@@ -41,7 +41,7 @@ func conns() []Figure {
 	return slices.Concat([]Figure{
 		level("conns", "", "", "Connections open, unfinished handshakes included.", func(s *Sample) int64 { return s.Connections.Total }),
 		level("conns.handshaking", "pushd_connections_handshaking", "", "Connections whose handshake is not finished.", func(s *Sample) int64 { return s.Connections.Handshaking }),
-		level("conns.sampled", "", "", "Connections in the sample of the tap.", func(s *Sample) int64 { return s.Connections.Sampled }),
+		level("conns.sampled", "", "", "Connections that a tee is mirroring.", func(s *Sample) int64 { return s.Connections.Sampled }),
 		level("users", "pushd_users", "", "Users with a connection.", func(s *Sample) int64 { return s.Users }),
 		level("groups", "pushd_groups", "", "Groups with a member.", func(s *Sample) int64 { return s.Groups }),
 		total("accepts", "pushd_accepted_total", "", "Connections accepted.", func(s *Sample) uint64 { return s.Totals.Accepted }),
@@ -49,7 +49,7 @@ func conns() []Figure {
 		total("closed", "", "", "Connections that ended.", func(s *Sample) uint64 { return sum(s.ClosedBy) }),
 		total("upgrades", "pushd_upgrades_total", "", "In-place upgrades of this node.", func(s *Sample) uint64 { return s.Totals.Upgrades }),
 		level("knobs.revision", "pushd_knob_revision", "", "Changes of knobs on this node since its start.", func(s *Sample) uint64 { return s.KnobRevision }),
-		level("knobs.fleet_revision", "pushd_knob_fleet_revision", "", "Revision of the keepers that is in force, 0 without keepers.", func(s *Sample) uint64 { return s.Follow.Revision }),
+		level("knobs.fleet_revision", "pushd_knob_fleet_revision", "", "Keeper revision that the node has applied; 0 without keepers.", func(s *Sample) uint64 { return s.Follow.Revision }),
 	}, byProto,
 		rates("accepts", "pushd_accepted_rate", "Connections accepted per second, decayed over the window.", func(s *Sample) pushdapi.Windows { return s.Connections.Accepted }),
 		rates("closed", "pushd_closed_rate", "Connections ended per second, decayed over the window.", func(s *Sample) pushdapi.Windows { return s.Closed }),
@@ -65,17 +65,17 @@ func messages() []Figure {
 		total("published", "pushd_published_total", "", "Messages accepted by the server API.", func(s *Sample) uint64 { return s.Totals.Published }),
 		total("absent", "pushd_absent_total", "", "Sends to a user without a connection.", func(s *Sample) uint64 { return s.Totals.Absent }),
 		total("kept", "pushd_kept_total", "", "Messages to absent users that were buffered for replay.", func(s *Sample) uint64 { return s.Totals.Kept }),
-		total("offered", "", "", "Messages put to a connection's queue.", func(s *Sample) uint64 { return s.Totals.Offered }),
-		total("delivered", "pushd_delivered_total", "", "Messages written whole to a socket.", func(s *Sample) uint64 { return s.Totals.Delivered }),
+		total("offered", "", "", "Messages added to a connection's queue.", func(s *Sample) uint64 { return s.Totals.Offered }),
+		total("delivered", "pushd_delivered_total", "", "Messages written completely to a socket.", func(s *Sample) uint64 { return s.Totals.Delivered }),
 		total("received", "pushd_received_total", "", "Messages from clients.", func(s *Sample) uint64 { return s.Totals.Received }),
 		total("bytes_out", "pushd_out_bytes_total", "B", "Bytes written to client sockets.", func(s *Sample) uint64 { return s.Totals.BytesOut }),
 		total("bytes_in", "", "B", "Bytes read from client sockets.", func(s *Sample) uint64 { return s.Totals.BytesIn }),
 		total("writes", "pushd_writes_total", "", "Write system calls on client sockets.", func(s *Sample) uint64 { return s.Totals.Writes }),
 		total("write_stalls", "pushd_would_wait_total", "", "Writes that a client socket did not accept completely (EAGAIN or a short write).", func(s *Sample) uint64 { return s.Totals.WouldWait }),
 		total("pings", "pushd_pings_total", "", "Heartbeats sent.", func(s *Sample) uint64 { return s.Totals.Pings }),
-		total("pings.saved", "pushd_pings_saved_total", "", "Heartbeats not sent, since their interval has grown.", func(s *Sample) uint64 { return s.Totals.PingsSaved }),
+		total("pings.saved", "pushd_pings_saved_total", "", "Heartbeats saved by the adaptive heartbeat interval.", func(s *Sample) uint64 { return s.Totals.PingsSaved }),
 		total("pings.dead_seconds", "pushd_dead_seconds_total", "", "Total time for which connections were silent before the heartbeat timeout closed them.", func(s *Sample) float64 { return s.Totals.DeadSeconds }),
-		total("uplink_none", "pushd_uplink_none_total", "", "Client messages with no back end to go to.", func(s *Sample) uint64 { return s.Totals.UplinkNo }),
+		total("uplink_none", "pushd_uplink_none_total", "", "Client messages refused because there is no back end.", func(s *Sample) uint64 { return s.Totals.UplinkNo }),
 		total("drops", "", "", "Messages dropped for any reason.", func(s *Sample) uint64 { return sum(s.DroppedBy) }),
 	},
 		rates("published", "pushd_published_rate", "Messages accepted per second, decayed over the window.", func(s *Sample) pushdapi.Windows { return s.Published }),
@@ -87,7 +87,7 @@ func messages() []Figure {
 }
 
 func queues() []Figure {
-	mean := windows("queued", "pushd_queued_level_messages", "Mean of messages waiting, decayed over the window.", func(s *Sample) pushdapi.Windows { return s.Queued.Level })
+	mean := windows("queued", "pushd_queued_level_messages", "Average number of queued messages, decayed over the window.", func(s *Sample) pushdapi.Windows { return s.Queued.Level })
 	for i := range mean {
 		mean[i].Scale = 0.1
 	}
@@ -97,17 +97,17 @@ func queues() []Figure {
 		level("queued.conns", "pushd_queued_connections", "", "Connections with messages waiting.", func(s *Sample) int64 { return s.Queued.Conns }),
 		level("queued.over_soft", "pushd_queued_over_soft_connections", "", "Connections above queue.soft_percent of a limit.", func(s *Sample) int64 { return s.Queued.OverSoft }),
 		level("queued.over_hard", "pushd_queued_over_hard_connections", "", "Connections at a limit of their queue.", func(s *Sample) int64 { return s.Queued.OverHard }),
-		level("queued.late", "pushd_queued_late_connections", "", "Connections whose client reads over 1 s late, with a queue or without.", func(s *Sample) int64 { return s.Queued.Late }),
+		level("queued.late", "pushd_queued_late_connections", "", "Connections whose client is more than 1 s behind, with or without a queue.", func(s *Sample) int64 { return s.Queued.Late }),
 		scaled(1e-3, peak(level("oldest", "pushd_queued_oldest_seconds", "s", "Age of the oldest message waiting.", func(s *Sample) float64 { return s.Queued.OldestSeconds }))),
-		level("inbox", "", "", "Deliveries that wait for their loop.", func(s *Sample) (n int64) {
+		level("inbox", "", "", "Deliveries in the event loops' queues.", func(s *Sample) (n int64) {
 			for i := range s.Loops {
 				n += s.Loops[i].Inbox
 			}
 			return n
 		}),
-		level("slab_bytes", "pushd_memory_slab_bytes", "B", "Records, columns and buffers outside the heap, in use.", func(s *Sample) int64 { return s.Memory.SlabBytes }),
-		level("message_bytes", "pushd_memory_message_bytes", "B", "Messages held by queues and replay rings.", func(s *Sample) int64 { return s.Memory.MessageBytes }),
-		level("go.gc_held", "pushd_gc_held", "", "1 while garbage collection is held back for a backlog, see knob gc.hold_while_backlog.", func(s *Sample) int { return one(s.Process.GCHeld) }),
+		level("slab_bytes", "pushd_memory_slab_bytes", "B", "Memory in use outside the Go heap, for connection records and buffers.", func(s *Sample) int64 { return s.Memory.SlabBytes }),
+		level("message_bytes", "pushd_memory_message_bytes", "B", "Bytes of messages in queues and replay buffers.", func(s *Sample) int64 { return s.Memory.MessageBytes }),
+		level("go.gc_held", "pushd_gc_held", "", "1 while garbage collection is paused because of a backlog; see the knob gc.hold_while_backlog.", func(s *Sample) int { return one(s.Process.GCHeld) }),
 	}, mean)
 }
 
@@ -120,7 +120,7 @@ func times() []Figure {
 		level("wait.p999 wait.p999.10s", "", "s", "", func(s *Sample) float64 { return s.Latency.P999 }))
 	return slices.Concat(all,
 		since("wait", "from the API to the socket", func(s *Sample) *hist.Log { return &s.Delays }),
-		since("turn", "of a turn of a loop", func(s *Sample) *hist.Log { return &s.Turns }))
+		since("turn", "of an event loop iteration", func(s *Sample) *hist.Log { return &s.Turns }))
 }
 
 // since are the times that were counted since the record before.
@@ -148,9 +148,9 @@ func handshakes() []Figure {
 		each("tls.failed", "pushd_tls_failed_total", "reason", "Failed TLS connections, by reason.", tlsconn.FailureNames(), func(s *Sample) map[string]uint64 { return of(s).FailedBy }),
 		[]Figure{
 			total("tls.resumed", "pushd_tls_resumed_total", "", "TLS handshakes that resumed a session.", func(s *Sample) uint64 { return of(s).Resumed }),
-			peak(level("tls.waiting", "pushd_tls_waiting", "", "Clients in line for their TLS handshake.", func(s *Sample) int64 { return of(s).Waiting })),
+			peak(level("tls.waiting", "pushd_tls_waiting", "", "Clients waiting for their TLS handshake.", func(s *Sample) int64 { return of(s).Waiting })),
 		},
-		since("tls.wait", "of clients in line and for a processor, before their TLS handshake", func(s *Sample) *hist.Log { return &s.Handshakes.Waits }))
+		since("tls.wait", "that clients wait for a slot and a CPU before their TLS handshake", func(s *Sample) *hist.Log { return &s.Handshakes.Waits }))
 }
 
 // state is what the node has been told and does.
@@ -162,26 +162,26 @@ func state() []Figure {
 			}
 			return s.TLS.Expires.Sub(s.At).Hours() / 24
 		}),
-		level("", "pushd_tls_certificate_expires_timestamp_seconds", "", "Unix time at which the first of the certificates for clients ends.", func(s *Sample) float64 {
+		level("", "pushd_tls_certificate_expires_timestamp_seconds", "", "Unix time at which the first client-facing certificate expires.", func(s *Sample) float64 {
 			if s.TLS == nil {
 				return math.NaN()
 			}
 			return float64(s.TLS.Expires.Unix())
 		}),
-		level("", "pushd_tls_files_failing", "", "1 while new files of certificates for clients are refused; the old ones stay in use.", func(s *Sample) int {
+		level("", "pushd_tls_files_failing", "", "1 while new client-facing certificate files cannot be loaded; the old certificates stay in use.", func(s *Sample) int {
 			return one(s.TLS != nil && s.TLS.Failing != "")
 		}),
 		level("", "pushd_uptime_seconds", "s", "Time since the node started.", func(s *Sample) float64 { return s.UptimeSeconds }),
-		level("", "pushd_ready", "", "1 while the node should get new connections, as /readyz says.", func(s *Sample) int { return one(s.Ready()) }),
+		level("", "pushd_ready", "", "1 while /readyz reports that the node accepts new connections.", func(s *Sample) int { return one(s.Ready()) }),
 		level("", "pushd_draining", "", "1 while the node is draining or stopping.", func(s *Sample) int { return one(s.State == "draining") }),
 		level("", "pushd_knob_changed", "", "Knobs that differ from their values at startup.", func(s *Sample) int { return s.KnobsChanged }),
-		level("", "pushd_knob_drift", "", "Knobs that differ from what the keepers want.", func(s *Sample) int { return len(s.Follow.Drift) }),
+		level("", "pushd_knob_drift", "", "Knobs that differ from the keepers' values.", func(s *Sample) int { return len(s.Follow.Drift) }),
 		level("", "pushd_keeper_connected", "", "1 while the node has a session with the leading keeper.", func(s *Sample) int { return one(s.Follow.Connected) }),
-		level("", "pushd_token_keys", "", "Keys that tokens of clients are verified with.", func(s *Sample) int { return s.Auth.Keys }),
-		level("", "pushd_token_keys_failing", "", "Files and URLs of such keys that could not be read when last tried; their old keys stay in use.", func(s *Sample) int { return len(s.Auth.Failing) }),
-		level("tls.own_records", "pushd_tls_own_records", "", "Connections that the node encrypts by itself, see knob tls.own_records.", func(s *Sample) int64 { return s.TLSOwn }),
-		total("", "pushd_tls_own_records_failed_total", "", "Connections left to Go's TLS library though tls.own_records is on; the log says why.", func(s *Sample) uint64 { return s.TLSOwnFailed }),
-		level("", "pushd_connections_max", "", "Knob conns.max: more are refused.", func(s *Sample) int64 { return s.Connections.Max }),
+		level("", "pushd_token_keys", "", "Keys for verifying client tokens.", func(s *Sample) int { return s.Auth.Keys }),
+		level("", "pushd_token_keys_failing", "", "Files and URLs of token keys whose last read failed; their old keys stay in use.", func(s *Sample) int { return len(s.Auth.Failing) }),
+		level("tls.own_records", "pushd_tls_own_records", "", "Connections that use the node's own TLS record encryption; see the knob tls.own_records.", func(s *Sample) int64 { return s.TLSOwn }),
+		total("", "pushd_tls_own_records_failed_total", "", "Connections that fell back to Go's TLS library although tls.own_records is on; see the log.", func(s *Sample) uint64 { return s.TLSOwnFailed }),
+		level("", "pushd_connections_max", "", "The connection limit, conns.max.", func(s *Sample) int64 { return s.Connections.Max }),
 		level("", "pushd_memory_message_max_bytes", "B", "Knob memory.message_bytes_max.", func(s *Sample) int64 { return s.Memory.MessageBytesMax }),
 	)
 }
@@ -189,26 +189,26 @@ func state() []Figure {
 // process is what the node takes of its machine.
 func process() []Figure {
 	return append([]Figure{
-		scaled(1e-4, total("process.user", "pushd_cpu_user_seconds_total", "%", "CPU of the node in user mode, in % of one core.", func(s *Sample) float64 { return s.Process.CPUUserSeconds })),
-		scaled(1e-4, total("process.system", "pushd_cpu_system_seconds_total", "%", "CPU of the node in the kernel.", func(s *Sample) float64 { return s.Process.CPUSystemSeconds })),
+		scaled(1e-4, total("process.user", "pushd_cpu_user_seconds_total", "%", "CPU time of the node in user mode; pushctl rec shows it in % of one core.", func(s *Sample) float64 { return s.Process.CPUUserSeconds })),
+		scaled(1e-4, total("process.system", "pushd_cpu_system_seconds_total", "%", "CPU time of the node in the kernel.", func(s *Sample) float64 { return s.Process.CPUSystemSeconds })),
 		total("process.faults", "", "", "Page faults of the node.", func(s *Sample) int64 { return s.Usage.Minflt }),
 		total("process.major_faults", "", "", "Page faults of the node that waited for a disk.", func(s *Sample) int64 { return s.Usage.Majflt }),
-		total("process.switches", "pushd_voluntary_switches_total", "", "Times that a thread of the node had nothing to do.", func(s *Sample) uint64 { return s.Process.VoluntarySwitch }),
-		total("process.preempted", "", "", "Times that a thread of the node had to give up its core.", func(s *Sample) int64 { return s.Usage.Nivcsw }),
-		scaled(1e-4, total("process.standstill", "pushd_standstill_seconds_total", "%", "Time in which the node did not run though it had to: stopped, or without a processor.", func(s *Sample) float64 { return s.Process.StandstillSeconds })),
+		total("process.switches", "pushd_voluntary_switches_total", "", "Voluntary context switches of the node's threads.", func(s *Sample) uint64 { return s.Process.VoluntarySwitch }),
+		total("process.preempted", "", "", "Involuntary context switches of the node's threads.", func(s *Sample) int64 { return s.Usage.Nivcsw }),
+		scaled(1e-4, total("process.standstill", "pushd_standstill_seconds_total", "%", "Time in which the process was stalled: stopped, or waiting for a CPU.", func(s *Sample) float64 { return s.Process.StandstillSeconds })),
 		level("process.fds", "pushd_fds process_open_fds", "", "Open file descriptors.", func(s *Sample) int64 { return s.Process.FDs }),
-		level("process.rss memory.bytes", "pushd_memory_rss_bytes process_resident_memory_bytes", "B", "Memory of the process, shared pages whole.", func(s *Sample) int64 { return s.Memory.RSSBytes }),
+		level("process.rss memory.bytes", "pushd_memory_rss_bytes process_resident_memory_bytes", "B", "Resident memory of the process (RSS), with shared pages counted in full.", func(s *Sample) int64 { return s.Memory.RSSBytes }),
 	}, live(
-		total("", "process_cpu_seconds_total", "", "CPU in program and kernel.", func(s *Sample) float64 { return s.Process.CPUUserSeconds + s.Process.CPUSystemSeconds }),
-		level("standstill.max", "pushd_standstill_max_seconds", "s", "Longest standstill of the last 10 to 20 s.", func(s *Sample) float64 { return s.Process.StandstillMax }),
+		total("", "process_cpu_seconds_total", "", "CPU time in user and kernel mode.", func(s *Sample) float64 { return s.Process.CPUUserSeconds + s.Process.CPUSystemSeconds }),
+		level("standstill.max", "pushd_standstill_max_seconds", "s", "Longest stall of the process in the last 10 to 20 s.", func(s *Sample) float64 { return s.Process.StandstillMax }),
 		level("standstill.10s", "", "", "", func(s *Sample) float64 { return s.Process.StandstillPercent }),
 		level("cpu.10s", "", "", "", func(s *Sample) float64 { return s.Process.CPUPercent }),
 		level("", "pushd_fds_max process_max_fds", "", "Limit of open file descriptors.", func(s *Sample) int64 { return s.Process.FDMax }),
-		total("", "pushd_listen_overflows_total", "", "Connections that a full listen queue of the node lost.", func(s *Sample) uint64 { return s.Process.ListenOverflows }),
+		total("", "pushd_listen_overflows_total", "", "Connections dropped because a listen queue of the node was full.", func(s *Sample) uint64 { return s.Process.ListenOverflows }),
 		level("", "process_start_time_seconds", "s", "Unix time at which the node started.", func(s *Sample) float64 { return float64(s.Started.UnixMilli()) / 1e3 }),
-		level("", "pushd_memory_pss_bytes", "B", "Memory of the process, shared pages in part.", func(s *Sample) int64 { return s.Memory.PSSBytes }),
-		level("memory.heap_bytes", "pushd_memory_heap_bytes", "B", "Objects on the Go heap.", func(s *Sample) int64 { return s.Memory.HeapBytes }),
-		level("", "pushd_memory_per_connection_bytes", "B", "PSS divided by connections, 0 without any.", func(s *Sample) int64 { return s.Memory.PerConnBytes }),
+		level("", "pushd_memory_pss_bytes", "B", "Proportional memory of the process (PSS), with shared pages divided among their users.", func(s *Sample) int64 { return s.Memory.PSSBytes }),
+		level("memory.heap_bytes", "pushd_memory_heap_bytes", "B", "Bytes of objects on the Go heap.", func(s *Sample) int64 { return s.Memory.HeapBytes }),
+		level("", "pushd_memory_per_connection_bytes", "B", "PSS divided by the number of connections; 0 without connections.", func(s *Sample) int64 { return s.Memory.PerConnBytes }),
 		level("", "go_goroutines", "", "Goroutines.", func(s *Sample) int { return s.Process.Goroutines }),
 		level("", "pushd_gc_cpu_ratio", "", "Share (0 to 1) of the process's CPU that garbage collection took since the start.", func(s *Sample) float64 { return s.Process.GCPercent / 100 }),
 		level("gc gc.10s", "", "", "", func(s *Sample) float64 { return s.Process.GCPercent10 }),
@@ -240,7 +240,7 @@ func goRuntime() (all []Figure) {
 			return l.Quantile(q), l.Count()
 		})...)
 	}
-	of("gc_pause", "stops of the program by garbage collection", func(g *prom.Go) *hist.Spans { return g.Pauses })
+	of("gc_pause", "garbage collection pauses", func(g *prom.Go) *hist.Spans { return g.Pauses })
 	of("sched", "waits of goroutines for a processor", func(g *prom.Go) *hist.Spans { return g.Sched })
 	return all
 }
@@ -250,13 +250,13 @@ func goRuntime() (all []Figure) {
 func recorder() []Figure {
 	figures := live(
 		level("", "pushd_recorder_on", "", "Whether recorder.on is on.", func(s *Sample) int { return one(s.Recorder.On) }),
-		level("", "pushd_recorder_paused", "", "1 while nothing can be written; pushctl rec status says why.", func(s *Sample) int { return one(s.Recorder.Paused != "") }),
-		total("", "pushd_recorder_records_total", "", "Records of one second taken.", func(s *Sample) uint64 { return s.Recorder.Records }),
+		level("", "pushd_recorder_paused", "", "1 while the recorder cannot write; pushctl rec status shows why.", func(s *Sample) int { return one(s.Recorder.Paused != "") }),
+		total("", "pushd_recorder_records_total", "", "One-second records written.", func(s *Sample) uint64 { return s.Recorder.Records }),
 		total("", "pushd_recorder_bytes_total", "", "Bytes written by the recorder.", func(s *Sample) uint64 { return s.Recorder.Bytes }),
 		total("", "pushd_recorder_seconds_total", "", "Time spent on recording.", func(s *Sample) float64 { return s.Recorder.TookSeconds }),
-		total("", "pushd_recorder_bursts_total", "", "Times that a trigger had everything recorded each 100 ms.", func(s *Sample) uint64 { return s.Recorder.Bursts }))
+		total("", "pushd_recorder_bursts_total", "", "Bursts of 100 ms records that a trigger started.", func(s *Sample) uint64 { return s.Recorder.Bursts }))
 	for _, ring := range []string{"1s", "10s", "burst"} {
-		figures = append(figures, live(level("", `pushd_recorder_disk_bytes{ring="`+ring+`"}`, "", "Disk that the records take, by resolution.", func(s *Sample) int64 {
+		figures = append(figures, live(level("", `pushd_recorder_disk_bytes{ring="`+ring+`"}`, "", "Disk space used by records, by resolution.", func(s *Sample) int64 {
 			if i := slices.IndexFunc(s.Recorder.Rings, func(r pushdapi.RecRing) bool { return r.Ring == ring }); i >= 0 {
 				return s.Recorder.Rings[i].Bytes
 			}
@@ -277,7 +277,7 @@ func tee() []Figure {
 	}
 	return live(slices.Concat([]Figure{
 		level("", "pushd_tap_active", "", "1 while a tee reads the node's traffic.", func(s *Sample) int { return one(now(s).Active) }),
-		level("", "pushd_tap_started_timestamp_seconds", "", "Unix time at which the tee that reads began, 0 without one.", func(s *Sample) float64 {
+		level("", "pushd_tap_started_timestamp_seconds", "", "Unix time at which the current tee started; 0 without a tee.", func(s *Sample) float64 {
 			if since := now(s).Since; !since.IsZero() {
 				return float64(since.UnixMilli()) / 1e3
 			}
@@ -285,14 +285,14 @@ func tee() []Figure {
 		}),
 		level("", "pushd_tap_sample_percent", "", "Share of users that is mirrored.", func(s *Sample) float64 { return now(s).Sample }),
 		level("", "pushd_tap_connections", "", "Connections that are mirrored.", func(s *Sample) int64 { return now(s).Connections }),
-		level("", "pushd_tap_buffer_bytes", "", "Bytes that wait for the reader of the tee.", func(s *Sample) int64 { return now(s).BufferBytes }),
+		level("", "pushd_tap_buffer_bytes", "", "Bytes buffered for the tee's reader.", func(s *Sample) int64 { return now(s).BufferBytes }),
 		total("", "pushd_tap_joined_total", "", "Connections that were open when a tee began to mirror them.", func(s *Sample) uint64 { return s.Tees.Joined }),
-		total("", "pushd_tap_torn_total", "", "Connections that left a tee's sample because something of them was left out.", func(s *Sample) uint64 { return s.Tees.Torn }),
-		total("", "pushd_tap_bytes_total", "", "Bytes handed to tees.", func(s *Sample) uint64 { return s.Tees.Bytes }),
-		total("", "pushd_tap_cpu_seconds_total", "", "CPU that mirroring took, estimated.", func(s *Sample) float64 { return s.Tees.CPUSeconds }),
-		level("", "pushd_shadow", "", "1 if the node is a shadow, which takes the clients of a tee only.", func(s *Sample) int { return one(s.Shadow) }),
+		total("", "pushd_tap_torn_total", "", "Connections removed from a tee's sample because their capture was incomplete.", func(s *Sample) uint64 { return s.Tees.Torn }),
+		total("", "pushd_tap_bytes_total", "", "Bytes sent to tees.", func(s *Sample) uint64 { return s.Tees.Bytes }),
+		total("", "pushd_tap_cpu_seconds_total", "", "Estimated CPU time spent on mirroring.", func(s *Sample) float64 { return s.Tees.CPUSeconds }),
+		level("", "pushd_shadow", "", "1 if the node is a shadow, which accepts only mirrored clients.", func(s *Sample) int { return one(s.Shadow) }),
 	},
-		each("", "pushd_tap_records_total", "kind", "Records handed to tees, by kind.", pushdapi.TapKinds(), func(s *Sample) map[string]uint64 { return s.Tees.Sent }),
+		each("", "pushd_tap_records_total", "kind", "Records sent to tees, by kind.", pushdapi.TapKinds(), func(s *Sample) map[string]uint64 { return s.Tees.Sent }),
 		each("", "pushd_tap_dropped_total", "reason", "Records that tees did not get, by reason.", pushdapi.TapDrops(), func(s *Sample) map[string]uint64 { return s.Tees.DroppedBy }),
 		each("", "pushd_shadow_cut_total", "what", "Outgoing messages that a shadow discarded, by destination.", pushdapi.ShadowCuts(), func(s *Sample) map[string]uint64 { return s.ShadowCut }))...)
 }
@@ -306,12 +306,12 @@ func engine() []Figure {
 		return *s.Engine
 	}
 	return live(
-		level("fleet.peers", "pushd_engine_peers", "", "Other nodes of the fleet that are known.", func(s *Sample) int { return of(s).Peers }),
+		level("fleet.peers", "pushd_engine_peers", "", "Other known nodes of the fleet.", func(s *Sample) int { return of(s).Peers }),
 		level("", "pushd_engine_connections", "", "Connections to the embedded NATS server, from other nodes and from this node.", func(s *Sample) int { return of(s).Connections }),
 		level("fleet.pending_bytes", "pushd_engine_pending_bytes", "", "Bytes queued for the connections of the embedded NATS server.", func(s *Sample) int64 { return of(s).PendingBytes }),
 		total("", "pushd_engine_slow_consumers_total", "", "Connections that the embedded NATS server closed for reading too slowly.", func(s *Sample) int64 { return of(s).SlowConsumers }),
-		level("inbox.store_bytes", "pushd_engine_store_bytes", "", "Stored messages on disk.", func(s *Sample) int64 { return of(s).StoreBytes }),
-		total("", "pushd_engine_store_damaged_total", "", "Copies of streams on this node that failed their checksums.", func(s *Sample) uint64 { return of(s).StoreDamaged }),
+		level("inbox.store_bytes", "pushd_engine_store_bytes", "", "Bytes of stored messages on disk.", func(s *Sample) int64 { return of(s).StoreBytes }),
+		total("", "pushd_engine_store_damaged_total", "", "Stream replicas on this node that failed their checksums.", func(s *Sample) uint64 { return of(s).StoreDamaged }),
 		level("", "pushd_engine_store_max_bytes", "", "Disk limit for stored messages; 0 on a node without a replica.", func(s *Sample) int64 { return of(s).StoreMax }),
 	)
 }
@@ -326,14 +326,14 @@ func inbox() []Figure {
 	}
 	return live(append(each("", "pushd_inbox_missed_total", "reason", "Stored messages that a user missed, by the retention limit that removed them.",
 		[]string{pushdapi.InboxMessages, pushdapi.InboxBytes, pushdapi.InboxAge, pushdapi.InboxDisk}, func(s *Sample) map[string]uint64 { return of(s).DroppedBy }),
-		level("", "pushd_inbox_ready", "", "1 while the store of messages answers.", func(s *Sample) int { return one(of(s).Ready) }),
-		level("inbox.writing", "pushd_inbox_writing_messages", "", "Messages on their way to the store.", func(s *Sample) int64 { return of(s).Waiting }),
+		level("", "pushd_inbox_ready", "", "1 while the message store is available.", func(s *Sample) int { return one(of(s).Ready) }),
+		level("inbox.writing", "pushd_inbox_writing_messages", "", "Messages being written to the store.", func(s *Sample) int64 { return of(s).Waiting }),
 		total("inbox.stored", "pushd_inbox_stored_total", "", "Messages that this node has stored.", func(s *Sample) uint64 { return of(s).Stored }),
-		total("", "pushd_inbox_duplicates_total", "", "Messages that were stored already.", func(s *Sample) uint64 { return of(s).Duplicates }),
+		total("", "pushd_inbox_duplicates_total", "", "Messages that the store recognized as duplicates.", func(s *Sample) uint64 { return of(s).Duplicates }),
 		total("inbox.refused", "pushd_inbox_refused_total", "", "Messages that the store refused or did not confirm.", func(s *Sample) uint64 { return of(s).Refused }),
-		total("", "pushd_inbox_read_total", "", "Stored messages read for users who had been away or were behind.", func(s *Sample) uint64 { return of(s).Read }),
+		total("", "pushd_inbox_read_total", "", "Stored messages read for users who were offline or behind.", func(s *Sample) uint64 { return of(s).Read }),
 		total("inbox.dropped", "pushd_inbox_dropped_total", "", "Stored messages that a user missed because of a retention limit.", func(s *Sample) uint64 { return of(s).Dropped }),
-		total("inbox.parked", "pushd_inbox_parked_total", "", "Stored messages given up: sent inbox.tries_max times, and never acknowledged.", func(s *Sample) uint64 { return of(s).Parked }),
+		total("inbox.parked", "pushd_inbox_parked_total", "", "Stored messages that are no longer delivered, after inbox.tries_max deliveries without an acknowledgement.", func(s *Sample) uint64 { return of(s).Parked }),
 	)...)
 }
 
@@ -348,7 +348,7 @@ func links() []Figure {
 		}
 	}
 	return []Figure{
-		peak(level("links.queued", "pushd_links_queued_records", "", "Messages, questions and answers that other nodes have not acknowledged.", all(func(l *pushdapi.Link) float64 { return float64(l.Queued) }))),
+		peak(level("links.queued", "pushd_links_queued_records", "", "Messages, requests and responses that other nodes have not acknowledged.", all(func(l *pushdapi.Link) float64 { return float64(l.Queued) }))),
 		level("links.bytes", "pushd_links_queued_bytes", "B", "Bytes of records queued for other nodes.", all(func(l *pushdapi.Link) float64 { return float64(l.Bytes) })),
 		scaled(1e-3, peak(level("links.oldest", "pushd_links_oldest_seconds", "s", "Age of the oldest record queued for another node.", func(s *Sample) (most float64) {
 			for i := range s.Links {
@@ -359,7 +359,7 @@ func links() []Figure {
 		peak(level("links.silent", "pushd_links_silent", "", "Other nodes that do not answer.", all(func(l *pushdapi.Link) float64 { return float64(one(l.Silent)) }))),
 		total("links.sent", "pushd_links_sent_total", "", "Records that other nodes have acknowledged.", all(func(l *pushdapi.Link) float64 { return float64(l.Sent) })),
 		total("links.again", "pushd_links_again_total", "", "Frames to other nodes that were sent more than once.", all(func(l *pushdapi.Link) float64 { return float64(l.Again) })),
-		total("links.lost", "pushd_links_lost_total", "", "Records given up since a node was silent.", all(func(l *pushdapi.Link) float64 { return float64(l.Lost) })),
+		total("links.lost", "pushd_links_lost_total", "", "Records dropped because another node did not respond.", all(func(l *pushdapi.Link) float64 { return float64(l.Lost) })),
 	}
 }
 
@@ -372,13 +372,13 @@ func backEnd() []Figure {
 		return *s.Events
 	}
 	return slices.Concat([]Figure{
-		peak(level("events.queued", "pushd_events_queued", "", "Events that the back end has not taken.", func(s *Sample) int64 { return of(s).Queued })),
+		peak(level("events.queued", "pushd_events_queued", "", "Events queued for the back end.", func(s *Sample) int64 { return of(s).Queued })),
 		level("events.bytes", "pushd_events_queued_bytes", "B", "Bytes of events queued for the back end.", func(s *Sample) int64 { return of(s).Bytes }),
 		scaled(1e-3, peak(level("events.oldest", "pushd_events_oldest_seconds", "s", "Age of the oldest event queued for the back end.", func(s *Sample) float64 { return of(s).WaitSeconds }))),
-		total("events.sent", "pushd_events_sent_total", "", "Events that the back end has taken.", func(s *Sample) uint64 { return of(s).Sent }),
+		total("events.sent", "pushd_events_sent_total", "", "Events that the back end has accepted.", func(s *Sample) uint64 { return of(s).Sent }),
 		total("events.retries", "pushd_events_retries_total", "", "Requests to the back end that were sent again.", func(s *Sample) uint64 { return of(s).Retries }),
-		total("events.busy", "pushd_events_busy_total", "", "Messages of clients refused, as too many events waited.", func(s *Sample) uint64 { return of(s).Busy }),
-	}, live(level("", "pushd_events_failing", "", "1 while the back end does not take events.", func(s *Sample) int { return one(of(s).Failing != "") })),
+		total("events.busy", "pushd_events_busy_total", "", "Client messages refused because the event queue was full.", func(s *Sample) uint64 { return of(s).Busy }),
+	}, live(level("", "pushd_events_failing", "", "1 while the back end is not accepting events.", func(s *Sample) int { return one(of(s).Failing != "") })),
 		each("events.dropped", "pushd_events_dropped_total", "reason", "Events for the back end that were dropped, by reason.", events.Reasons(), func(s *Sample) map[string]uint64 { return of(s).DroppedBy }))
 }
 
@@ -389,7 +389,7 @@ func spans(prefix, help string, get func(now, before *Sample, q float64) (float6
 		name string
 		q    float64
 	}{{"p50", 0.5}, {"p99", 0.99}, {"max", 1}} {
-		all = append(all, Figure{Field: record.Field{Name: prefix + q.name, Unit: "s", Kind: record.Peak, Scale: 1e-9, Help: help + ", " + q.name + " of those since the record before."},
+		all = append(all, Figure{Field: record.Field{Name: prefix + q.name, Unit: "s", Kind: record.Peak, Scale: 1e-9, Help: help + ", " + q.name + " of the samples since the previous record."},
 			Span: func(now, before *Sample) float64 {
 				v, n := get(now, before, q.q)
 				if n == 0 {

@@ -37,8 +37,8 @@ func cpuSource(cores int) *source {
 		table = append(table, column{key, kernel(name, metric, "", kind, 0, help)})
 	}
 	one("intr", "kernel.interrupts", "", record.Counter, "Hardware interrupts.")
-	one("ctxt", "kernel.switches", "pushd_host_context_switches_total", record.Counter, "Context switches of the machine.")
-	one("processes", "kernel.forks", "", record.Counter, "Processes and threads begun.")
+	one("ctxt", "kernel.switches", "pushd_host_context_switches_total", record.Counter, "Context switches on the machine.")
+	one("processes", "kernel.forks", "", record.Counter, "Processes and threads created.")
 	one("softirq", "kernel.softirqs", "", record.Counter, "Soft interrupts.")
 	one("procs_running", "cpu.runnable", "pushd_host_runnable_threads", record.Peak, "Threads that run or wait for a core: the run queue.")
 	one("procs_blocked", "cpu.blocked", "", record.Peak, "Threads that wait for a disk.")
@@ -80,11 +80,11 @@ func memorySource() *source {
 	}
 	return named("meminfo", []column{
 		g("MemTotal", "total", "pushd_host_memory_bytes", "Memory of the machine."),
-		g("MemAvailable", "available", "pushd_host_memory_available_bytes", "Memory that could be had without swapping."),
-		g("MemFree", "free", "", "Memory that nothing uses."),
-		g("Cached", "cached", "", "Files held in memory."),
-		g("Dirty", "dirty", "", "Files in memory that are to be written."),
-		g("Slab", "slab", "", "The kernel's own objects; sockets are there."),
+		g("MemAvailable", "available", "pushd_host_memory_available_bytes", "Memory available without swapping."),
+		g("MemFree", "free", "", "Unused memory."),
+		g("Cached", "cached", "", "Page cache."),
+		g("Dirty", "dirty", "", "Dirty pages that wait to be written to disk."),
+		g("Slab", "slab", "", "Kernel slab memory, which includes sockets."),
 		g("SwapFree", "swap_free", "", "Swap that is free."),
 	}, firstWord)
 }
@@ -100,10 +100,10 @@ func pagesSource() *source {
 		c("pgmajfault", "major_faults", "Page faults that waited for a disk."),
 		c("pswpin", "swap_in", "Pages read from swap."),
 		c("pswpout", "swap_out", "Pages written to swap."),
-		c("pgscan_direct", "scans", "Pages looked at by who needed memory at once."),
+		c("pgscan_direct", "scans", "Pages scanned by direct reclaim."),
 		c("allocstall_dma", "stalls", stalls), c("allocstall_dma32", "stalls", stalls),
 		c("allocstall_normal", "stalls", stalls), c("allocstall_movable", "stalls", stalls),
-		c("oom_kill", "oom_kills", "Processes killed for want of memory."),
+		c("oom_kill", "oom_kills", "Processes killed by the OOM killer."),
 	}, firstWord)
 }
 
@@ -117,7 +117,7 @@ func diskSource(whole func(name []byte) bool) *source {
 	return named("diskstats", []column{
 		c("disk 1", "reads", "", 0, "Reads of all disks."), c("disk 3", "read_bytes", "B", 512, "Bytes read from all disks."),
 		c("disk 5", "writes", "", 0, "Writes of all disks."), c("disk 7", "write_bytes", "B", 512, "Bytes written to all disks."),
-		c("disk 10", "busy", "%", 0.1, "Time with a request under way, of all disks together."),
+		c("disk 10", "busy", "%", 0.1, "Time with I/O in progress, summed over all disks."),
 	}, func(line []byte) (name, rest []byte) {
 		_, line = cutWord(line)
 		_, line = cutWord(line)
@@ -139,7 +139,7 @@ func deviceSource() *source {
 		from        int // first column
 		short, long string
 	}{{1, "rx", "received"}, {9, "tx", "sent"}} {
-		c("device", d.from, "net."+d.short+"_bytes", "pushd_host_"+d.long+"_bytes_total", "B", "Bytes "+d.long+", loopback left out.")
+		c("device", d.from, "net."+d.short+"_bytes", "pushd_host_"+d.long+"_bytes_total", "B", "Bytes "+d.long+", excluding loopback.")
 		c("device", d.from+1, "net."+d.short+"_packets", "", "", "Packets "+d.long+".")
 		c("device", d.from+2, "net."+d.short+"_errors", "", "", "Packets that were damaged when "+d.long+".")
 		c("device", d.from+3, "net."+d.short+"_drops", "", "", "Packets that were to be "+d.long+" and dropped.")
@@ -159,13 +159,13 @@ func deviceSource() *source {
 func protocolSource() *source {
 	return headed("self/net/snmp", []column{
 		tcp("Tcp.CurrEstab", "established", "", record.Gauge, "TCP connections of the machine that are open."),
-		tcp("Tcp.ActiveOpens", "dials", "", record.Counter, "Connections begun here."),
-		tcp("Tcp.PassiveOpens", "accepts", "", record.Counter, "Connections begun elsewhere."),
-		tcp("Tcp.AttemptFails", "failed", "", record.Counter, "Connections that did not come about."),
+		tcp("Tcp.ActiveOpens", "dials", "", record.Counter, "Outgoing TCP connections opened."),
+		tcp("Tcp.PassiveOpens", "accepts", "", record.Counter, "Incoming TCP connections opened."),
+		tcp("Tcp.AttemptFails", "failed", "", record.Counter, "Failed TCP connection attempts."),
 		tcp("Tcp.EstabResets", "resets", "", record.Counter, "Open connections that were reset."),
 		tcp("Tcp.InSegs", "segments_in", "", record.Counter, "Segments received."),
 		tcp("Tcp.OutSegs", "segments_out", "segments_out_total", record.Counter, "Segments sent."),
-		tcp("Tcp.RetransSegs", "retransmits", "retransmits_total", record.Counter, "Segments sent again."),
+		tcp("Tcp.RetransSegs", "retransmits", "retransmits_total", record.Counter, "Segments retransmitted."),
 		tcp("Tcp.InErrs", "errors", "", record.Counter, "Segments received that were damaged."),
 		tcp("Tcp.OutRsts", "resets_out", "", record.Counter, "Resets sent."),
 	})
@@ -184,20 +184,20 @@ func tcp(key, name, metric string, kind record.Kind, help string) column {
 func extendedSource() *source {
 	return headed("self/net/netstat", []column{
 		tcp("TcpExt.ListenOverflows", "listen_overflows", "", record.Counter, "Connections that found an accept queue full."),
-		tcp("TcpExt.ListenDrops", "listen_drops", "listen_drops_total", record.Counter, "Connections that a listener did not take for any reason."),
-		tcp("TcpExt.SyncookiesSent", "syn_cookies", "", record.Counter, "Connections begun by cookie, for want of room."),
-		tcp("TcpExt.TCPTimeouts", "timeouts", "", record.Counter, "Segments that nobody acknowledged in time."),
-		tcp("TcpExt.TCPSynRetrans", "syn_retransmits", "", record.Counter, "Begins of connections sent again."),
-		tcp("TcpExt.TCPLostRetransmit", "lost_retransmits", "", record.Counter, "Segments sent again that were lost again."),
+		tcp("TcpExt.ListenDrops", "listen_drops", "listen_drops_total", record.Counter, "Connections that a listener dropped for any reason."),
+		tcp("TcpExt.SyncookiesSent", "syn_cookies", "", record.Counter, "SYN cookies sent because a SYN queue was full."),
+		tcp("TcpExt.TCPTimeouts", "timeouts", "", record.Counter, "Retransmission timeouts."),
+		tcp("TcpExt.TCPSynRetrans", "syn_retransmits", "", record.Counter, "SYN segments retransmitted."),
+		tcp("TcpExt.TCPLostRetransmit", "lost_retransmits", "", record.Counter, "Retransmitted segments that were lost again."),
 		tcp("TcpExt.TCPBacklogDrop", "backlog_drops", "", record.Counter, "Segments dropped because their socket was busy and its backlog full."),
 		tcp("TcpExt.TCPRcvQDrop", "receive_drops", "", record.Counter, "Segments dropped because the receive buffer was full."),
-		tcp("TcpExt.TCPFromZeroWindowAdv", "windows_opened", "", record.Counter, "Times that a receive window of ours opened again."),
-		tcp("TcpExt.TCPToZeroWindowAdv", "windows_closed", "", record.Counter, "Times that a receive window of ours closed."),
-		tcp("TcpExt.TCPWantZeroWindowAdv", "windows_tight", "", record.Counter, "Times that a receive window of ours should have closed."),
+		tcp("TcpExt.TCPFromZeroWindowAdv", "windows_opened", "", record.Counter, "Times that a local receive window reopened."),
+		tcp("TcpExt.TCPToZeroWindowAdv", "windows_closed", "", record.Counter, "Times that a local receive window closed."),
+		tcp("TcpExt.TCPWantZeroWindowAdv", "windows_tight", "", record.Counter, "Times that a local receive window should have closed."),
 		tcp("TcpExt.TCPMemoryPressures", "memory_pressures", "memory_pressures_total", record.Counter, "Times that TCP came near its memory limit (tcp_mem)."),
-		tcp("TcpExt.TCPAbortOnMemory", "memory_aborts", "", record.Counter, "Connections given up for want of memory."),
-		tcp("TcpExt.TCPOFOQueue", "out_of_order", "", record.Counter, "Segments that came before their turn."),
-		tcp("TcpExt.TCPDSACKRecv", "needless_retransmits", "", record.Counter, "Segments sent again that had arrived."),
+		tcp("TcpExt.TCPAbortOnMemory", "memory_aborts", "", record.Counter, "Connections aborted for lack of memory."),
+		tcp("TcpExt.TCPOFOQueue", "out_of_order", "", record.Counter, "Segments received out of order."),
+		tcp("TcpExt.TCPDSACKRecv", "needless_retransmits", "", record.Counter, "Spurious retransmissions."),
 	})
 }
 
@@ -213,9 +213,9 @@ func socketSource() *source {
 	return named("self/net/sockstat", []column{
 		g("sockets 2", "sockets", "pushd_host_sockets", "", 0, "Sockets of all kinds, of this network namespace."),
 		g("TCP 2", "tcp.in_use", "", "", 0, "TCP sockets that are open."),
-		g("TCP 4", "tcp.orphans", "", "", 0, "TCP sockets that no process holds any more."),
-		g("TCP 6", "tcp.time_wait", "", "", 0, "TCP connections that are over and remembered."),
-		g("TCP 8", "tcp.allocated", "", "", 0, "TCP sockets that exist."),
+		g("TCP 4", "tcp.orphans", "", "", 0, "Orphaned TCP sockets."),
+		g("TCP 6", "tcp.time_wait", "", "", 0, "TCP sockets in TIME_WAIT."),
+		g("TCP 8", "tcp.allocated", "", "", 0, "Allocated TCP sockets."),
 		g("TCP 10", "tcp.memory", "pushd_host_tcp_memory_bytes", "B", pageBytes, "Memory of TCP buffers."),
 	}, firstWord)
 }
@@ -227,7 +227,7 @@ func softnetSource() *source {
 	}
 	core := []byte("core")
 	s := named("self/net/softnet_stat", []column{
-		c("core 1", "processed", "", "Packets taken from devices."),
+		c("core 1", "processed", "", "Packets processed from network devices."),
 		c("core 2", "backlog_drops", "pushd_host_backlog_drops_total", "Packets dropped because a core's backlog was full."),
 		c("core 3", "squeezed", "", "Times that a core had more packets than its budget."),
 	}, func(line []byte) (name, rest []byte) { return core, line })

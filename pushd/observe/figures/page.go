@@ -97,13 +97,13 @@ func applications(p *prom.Page, all []pushdapi.App) {
 		}
 	}
 	each("pushd_app_connections", "gauge", "Connections of the application's users.", func(a *pushdapi.App) uint64 { return uint64(a.Connections) })
-	each("pushd_app_published_total", "counter", "Messages to its users and groups accepted by the server API.", func(a *pushdapi.App) uint64 { return a.Published })
-	each("pushd_app_delivered_total", "counter", "Messages written to its connections.", func(a *pushdapi.App) uint64 { return a.Delivered })
+	each("pushd_app_published_total", "counter", "Messages that the server API accepted for the application's users and groups.", func(a *pushdapi.App) uint64 { return a.Published })
+	each("pushd_app_delivered_total", "counter", "Messages written to the application's connections.", func(a *pushdapi.App) uint64 { return a.Delivered })
 	each("pushd_app_dropped_total", "counter", "Messages dropped from the queues of the application's connections.", func(a *pushdapi.App) uint64 { return a.Dropped })
-	each("pushd_app_up_total", "counter", "Messages of its clients for a back end.", func(a *pushdapi.App) uint64 { return a.Up })
+	each("pushd_app_up_total", "counter", "Messages from the application's clients to its back end.", func(a *pushdapi.App) uint64 { return a.Up })
 	each("pushd_app_events_queued", "gauge", "Events queued for the application's back end.", func(a *pushdapi.App) uint64 { return uint64(a.Events.Queued) })
 	each("pushd_app_events_dropped_total", "counter", "Events for the application's back end that were dropped.", func(a *pushdapi.App) uint64 { return sum(a.Events.DroppedBy) })
-	p.Family("pushd_app_refused_total", "counter", "Connections and messages refused, by the knob of the application.")
+	p.Family("pushd_app_refused_total", "counter", "Connections and messages refused, by the application's knob that was exceeded.")
 	for _, a := range all {
 		for _, knob := range slices.Sorted(maps.Keys(a.RefusedBy)) {
 			p.Sample(prom.Series("pushd_app_refused_total", "application", a.Name, "knob", knob), float64(a.RefusedBy[knob]))

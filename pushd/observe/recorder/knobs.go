@@ -59,6 +59,6 @@ func NewKnobs(r *knob.Registry) Knobs {
 		Bundle: r.Bytes(knob.Spec{Name: "recorder.bundle_bytes_max", Risk: knob.Low,
 			Help: "Maximum size of a bundle; the bundle lists the parts that did not fit."}, 8<<20, 64<<10, 256<<20),
 		Trace: r.Duration(knob.Spec{Name: "recorder.trace", Risk: knob.Medium,
-			Help: "Length of the execution trace in a bundle, which costs a node about a tenth more CPU while it is taken; 0 takes none."}, 2*time.Second, 0, 10*time.Second),
+			Help: "Length of the execution trace in a bundle; tracing costs about 10% more CPU while it runs. 0 turns tracing off."}, 2*time.Second, 0, 10*time.Second),
 	}
 }

@@ -30,8 +30,8 @@ type sampler struct {
 
 func newSampler(t *figures.Taker) *sampler {
 	s := &sampler{taker: t, fields: append(t.Fields(),
-		record.Field{Name: "recorder.time", Unit: "%", Kind: record.Counter, Scale: 1e-7, Help: "Time spent on recording, in % of one core; more than its CPU when it had to wait."},
-		record.Field{Name: "recorder.took", Unit: "s", Kind: record.Peak, Scale: 1e-9, Help: "Time spent on the record before."},
+		record.Field{Name: "recorder.time", Unit: "%", Kind: record.Counter, Scale: 1e-7, Help: "Time spent on recording, in % of one core, including waits."},
+		record.Field{Name: "recorder.took", Unit: "s", Kind: record.Peak, Scale: 1e-9, Help: "Time spent on the previous record."},
 		record.Field{Name: "recorder.bytes", Unit: "B", Kind: record.Counter, Help: "Bytes written by the recorder."})}
 	at := record.Schema{Fields: s.fields}
 	s.queued, s.conns, s.user, s.system = at.Index("queued"), at.Index("conns"), at.Index("process.user"), at.Index("process.system")

@@ -25,9 +25,9 @@ func NewKnobs(r *knob.Registry) Knobs {
 		Buffer: r.Bytes(knob.Spec{Name: "tap.buffer_bytes_max", Risk: knob.Low,
 			Help: "Size of the buffer for mirrored traffic. When the buffer is full, connections leave the sample with reason buffer; clients are never delayed."}, 16<<20, 1<<20, 1<<30),
 		CPU: r.Float(knob.Spec{Name: "tap.cpu_percent_max", Unit: "percent", Risk: knob.Low,
-			Help: "Share of one core that a tee may cost, as estimated. Above it for two seconds the sample is halved, with reason cpu."}, 5, 0.1, 1000),
+			Help: "Maximum estimated CPU use of a tee, as a share of one core. After two seconds above this limit, the sample is halved with reason cpu."}, 5, 0.1, 1000),
 		Rate: r.Bytes(knob.Spec{Name: "tap.bytes_rate_max", Risk: knob.Low,
-			Help: "Bytes per second that a tee may mirror. Above it for two seconds the sample is halved, with reason rate."}, 64<<20, 64<<10, 1<<40),
+			Help: "Maximum bytes per second that a tee mirrors. After two seconds above this limit, the sample is halved with reason rate."}, 64<<20, 64<<10, 1<<40),
 		Stall: r.Duration(knob.Spec{Name: "tap.stall_timeout", Risk: knob.Low,
 			Help: "A tee ends with reason stalled if its reader reads nothing for this long."}, 10*time.Second, 100*time.Millisecond, 10*time.Minute),
 	}

@@ -23,15 +23,15 @@ type Knobs struct {
 func NewKnobs(r *knob.Registry) Knobs {
 	return Knobs{
 		Messages: r.Int(knob.Spec{Name: "inbox.messages_max", Unit: "messages", Risk: knob.Medium,
-			Help: "Stored messages kept per user or group, for the whole fleet; beyond it the oldest is dropped, and a client that missed it gets a gap."}, 100, 1, 100_000),
+			Help: "Maximum stored messages per user or group, for the whole fleet. Beyond this limit the oldest message is deleted, and a client that missed it gets a gap."}, 100, 1, 100_000),
 		Each: r.Bytes(knob.Spec{Name: "inbox.user_bytes_max", Risk: knob.Medium,
 			Help: "Maximum bytes of stored messages per user or group; beyond this limit the oldest are dropped, and a client that missed them gets a gap."}, 8<<20, 1<<10, 1<<32),
 		Age: r.Duration(knob.Spec{Name: "inbox.age_max", Risk: knob.Medium,
 			Help: "How long a stored message is kept, for the whole fleet."}, 72*time.Hour, time.Minute, 365*24*time.Hour),
 		Bytes: r.Bytes(knob.Spec{Name: "inbox.bytes_max", Risk: knob.High,
-			Help: "Disk that all stored messages may take, on each node that keeps them, for the whole fleet; beyond it the oldest are dropped."}, 4<<30, 1<<20, 1<<44),
+			Help: "Disk limit for all stored messages on each replica, for the whole fleet; beyond this limit the oldest messages are deleted."}, 4<<30, 1<<20, 1<<44),
 		Trim: r.Int(knob.Spec{Name: "inbox.trim_max", Unit: "messages", Risk: knob.High,
-			Help: "Stored messages that lowering inbox.messages_max, inbox.age_max or inbox.bytes_max may delete; if more would go, the store keeps its limits."}, 0, 0, 1<<40),
+			Help: "Maximum stored messages that may be deleted by lowering inbox.messages_max, inbox.age_max or inbox.bytes_max. If more would be deleted, the store keeps its old limits."}, 0, 0, 1<<40),
 		Tries: r.Int(knob.Spec{Name: "inbox.tries_max", Unit: "deliveries", Risk: knob.Low,
 			Help: "How often stored messages are sent to a user who reconnects without acknowledging them; after that they are not delivered again."}, 10, 1, 1_000_000),
 		Timeout: r.Duration(knob.Spec{Name: "inbox.timeout", Risk: knob.Low,
