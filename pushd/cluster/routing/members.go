@@ -45,18 +45,19 @@ type peer struct {
 
 // membership is the members and their state.
 type membership struct {
-	byName   map[string]*peer
-	bySlot   []*peer // nil: free
-	sorted   []*peer // by name, with this node; the table refers to this order
-	gateways set     // members that may have receivers
-	live     set     // of these, the members that are expected to follow
-	digest   uint32
-	old      set // reachable members of release 0.2.0
-	unmet    int
-	table    partition.Table
-	watched  []*peer
-	probedAt time.Duration
-	probes   int
+	byName    map[string]*peer
+	bySlot    []*peer // nil: free
+	sorted    []*peer // by name, with this node; the table refers to this order
+	gateways  set     // members that may have receivers
+	live      set     // of these, the members that are expected to follow
+	digest    uint32
+	old       set // reachable members of release 0.2.0
+	unmet     int
+	table     partition.Table
+	watched   []*peer
+	watchedAt time.Duration
+	probedAt  time.Duration
+	probes    int
 }
 
 // Each node probes the next few members by name, so the idle cost does not depend on the size of
@@ -116,7 +117,8 @@ func (n *Node) SetMembers(members []Member) {
 		n.bySlot[p.slot] = nil
 		n.fail(p)
 	}
-	n.sendStatus()
+	n.statusDue = true
+	n.sendDueStatus()
 }
 
 func (n *Node) addPeer(m Member) *peer {
@@ -151,7 +153,8 @@ func (n *Node) membersChanged() {
 	for i := 1; i <= watchedMembers && i < len(names); i++ {
 		n.watched = append(n.watched, n.sorted[(at+i)%len(names)])
 	}
-	n.table, n.stale = partition.Assign(names), true
+	n.table, n.listAt = partition.Assign(names), n.host.Now()
+	n.markStale()
 }
 
 // classify brings the sets up to date after a change of a member's state.
@@ -159,7 +162,7 @@ func (n *Node) classify(p *peer) {
 	n.gateways.put(p.slot, !p.left)
 	n.live.put(p.slot, !p.left && !p.down && !p.legacy)
 	n.old.put(p.slot, p.legacy && !p.down)
-	n.stale = true
+	n.markStale()
 	n.host.Wake()
 }
 
@@ -262,7 +265,8 @@ func (n *Node) onHello(from *peer, r *reader) {
 
 // SetOwning says whether this node accepts partitions. A node gives them away before it stops or is upgraded.
 func (n *Node) SetOwning(owning bool) {
-	n.self.owning, n.stale = owning, true
+	n.self.owning = owning
+	n.markStale()
 	n.sendStatus()
 	n.reroute()
 }
@@ -291,7 +295,10 @@ func (n *Node) status(withMembers bool) []byte {
 	return w
 }
 
-func (n *Node) sendStatus() { n.sendToOthers(n.status(false)) }
+func (n *Node) sendStatus() {
+	n.statusDue, n.statusAt = false, n.host.Now()
+	n.sendToOthers(n.status(false))
+}
 
 func (n *Node) sendToOthers(record []byte) {
 	for _, p := range n.sorted {
@@ -352,8 +359,12 @@ func (n *Node) watchPeers(now time.Duration) {
 			p.Link.Probe()
 		}
 	}
+	// A node whose own tick is late cannot tell whether a member is. A member that has never sent
+	// its status is awaited by all nodes anyway.
+	punctual := now-n.watchedAt < suspectAfter
+	n.watchedAt = now
 	for _, p := range n.watched {
-		late := !p.down && !p.left && p.Link.Waiting() >= suspectAfter
+		late := (punctual || p.suspected) && p.digest != 0 && !p.down && !p.left && p.Link.Waiting() >= suspectAfter
 		if late && !p.suspected {
 			w := writer{kindSuspect}
 			w.text(p.Name)
@@ -369,7 +380,7 @@ func (n *Node) watchPeers(now time.Duration) {
 			p.differs = 0
 		case p.differs == 0:
 			p.differs = now
-		case now-p.differs >= compareAfter && !p.listSent:
+		case now-p.differs >= compareAfter && !p.listSent && n.statusesAreIn(now):
 			n.send(p, n.status(true), true)
 			p.listSent = true
 		}

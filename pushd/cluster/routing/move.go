@@ -23,7 +23,7 @@ type move struct {
 
 // reroute moves the partitions whose owner has changed.
 func (n *Node) reroute() {
-	if !n.stale {
+	if !n.stale || !n.rerouteDue() {
 		return
 	}
 	n.stale = false
@@ -143,17 +143,13 @@ func (n *Node) advanceMoves() {
 }
 
 func (n *Node) endMove(m *move) {
-	var arriving grouping[partition.ID]
 	for _, id := range m.partitions {
 		n.moving[id] = nil
-		arriving.add(n.ownerOf(id), id)
 	}
 	if len(n.moves) == 0 {
 		n.moving = nil
 	}
-	for _, g := range arriving.groups {
-		n.follow(g.peer, g.items)
-	}
+	n.followSoon(m.partitions)
 	for _, h := range m.held {
 		n.forward(h.publisher, h.messages)
 	}

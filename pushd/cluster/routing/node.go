@@ -73,6 +73,7 @@ type Node struct {
 	inbox       [][]byte // records from this node to itself
 
 	membership
+	pacing
 	requests
 	entry
 	owner
@@ -180,9 +181,11 @@ func (n *Node) handle(from *peer, record []byte) error {
 // Tick does the work that depends on time or that is worth collecting.
 func (n *Node) Tick() {
 	now, limits := n.host.Now(), n.host.Limits()
+	n.sendDueStatus()
 	n.watchPeers(now)
 	n.reroute()
 	n.followSelf()
+	n.followArrived()
 	n.expireRequests(now, limits.Silence)
 	n.expireMoves(now, limits.Silence)
 	n.expireWaiters(now, limits.Silence)

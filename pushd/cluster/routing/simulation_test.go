@@ -69,7 +69,7 @@ func TestFaults(t *testing.T) {
 	}
 	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			w := newWorld(t, seed, 3+int(seed%8))
+			w := newWorld(t, seed, []int{3, 14, 4, 5, 6, 8, 10, 30}[seed%8]) // above 10, changes are paced
 			for range 8 {
 				w.traffic(time.Second, 200, 10)
 				end := w.fault(w.rand.IntN(faultKinds))
@@ -125,7 +125,7 @@ func TestThousandNodes(t *testing.T) {
 
 func TestPlannedMovesCostNoGap(t *testing.T) {
 	for seed := range uint64(5) {
-		w := newWorld(t, seed, 4)
+		w := newWorld(t, seed, 4+12*int(seed%2))
 		for _, n := range w.nodes {
 			n.latency = time.Duration(1+w.rand.IntN(60)) * time.Millisecond
 		}
@@ -186,6 +186,25 @@ func TestRecordsDoNotGrowWithTheFleet(t *testing.T) {
 		if want := "[" + gateway.name + "] true"; buffers != want {
 			t.Errorf("recalled %s, want %s", buffers, want)
 		}
+	}
+}
+
+// Without pacing, every join makes every pair of nodes exchange several records.
+func TestManyJoinsAreCollected(t *testing.T) {
+	size := 100
+	if testing.Short() {
+		size = 40
+	}
+	w := newWorld(t, 1, 2)
+	for len(w.nodes) < size {
+		w.add()
+		w.announce(20 * time.Millisecond)
+		w.run(100 * time.Millisecond)
+	}
+	w.run(5 * time.Second)
+	w.checkAtRest()
+	if perPair := w.records / (size * (size - 1)); perPair > 15 {
+		t.Errorf("%d records for each pair of nodes", perPair)
 	}
 }
 
@@ -308,7 +327,7 @@ func TestPresence(t *testing.T) {
 
 func TestRoomsAgreeAfterFaults(t *testing.T) {
 	for seed := range uint64(10) {
-		w := newWorld(t, seed, 5)
+		w := newWorld(t, seed, 5+15*int(seed%2))
 		for range 6 {
 			end := w.fault(w.rand.IntN(faultKinds))
 			for range 100 {
