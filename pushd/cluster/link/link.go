@@ -31,8 +31,9 @@ const (
 
 	beat       = 250 * time.Millisecond // between probes while the link waits for the other side
 	ackWithin  = 20 * time.Millisecond  // unless something is sent anyway, or ackBytes were taken
-	againAfter = 200 * time.Millisecond // without an acknowledgement
-	askEvery   = 20 * time.Millisecond  // for what is missing
+	againAfter = 200 * time.Millisecond // without an acknowledgement; doubled for each of the first backoffs
+	backoffs   = 2
+	askEvery   = 20 * time.Millisecond // for what is missing
 )
 
 // Config is what New needs.
@@ -116,6 +117,7 @@ type Link struct {
 	bytes   int64 // of all that waits or is under way
 	seq     uint64
 	room    int64     // that the other side has left of inMax
+	retries int       // times that frames were sent again unasked since the last acknowledgement
 	moved   time.Time // the last acknowledgement, or the first frame under way
 	spoke   time.Time // the last frame of any kind
 	milli   time.Time // the current burst's beginning

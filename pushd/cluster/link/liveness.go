@@ -111,7 +111,7 @@ func (l *Link) giveUp() {
 	l.stats.Lost += uint64(l.stats.Records)
 	l.count(now, 0, l.stats.Records, 0)
 	l.up, l.heir, l.stream = false, false, l.stream+1
-	l.open, l.frames, l.sent, l.flying, l.bytes, l.seq = frame{}, nil, 0, 0, 0, 0
+	l.open, l.frames, l.sent, l.flying, l.bytes, l.seq, l.retries = frame{}, nil, 0, 0, 0, 0, 0
 	rouse(l.wake)
 }
 

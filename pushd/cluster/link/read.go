@@ -137,7 +137,7 @@ func (l *Link) acknowledge(h *head, now time.Time) {
 	if n > 0 {
 		l.frames = slices.Delete(l.frames, 0, n)
 		l.sent = max(0, l.sent-n)
-		l.moved = now
+		l.moved, l.retries = now, 0
 	}
 	if first := l.seq + 1 - uint64(len(l.frames)); h.got+1 >= first {
 		l.room = int64(h.room)

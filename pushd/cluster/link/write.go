@@ -41,8 +41,9 @@ func (l *Link) next(now time.Time) (b []byte, wait time.Duration) {
 	}
 	if l.up {
 		if l.sent > 0 {
-			quiet := againAfter - now.Sub(l.moved)
+			quiet := againAfter<<min(l.retries, backoffs) - now.Sub(l.moved)
 			if quiet <= 0 && l.room >= inMax { // it has nothing, so what is under way was lost
+				l.retries++
 				l.rewind(now)
 			} else if quiet > 0 {
 				wait = min(wait, quiet)
