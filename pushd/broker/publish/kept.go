@@ -13,6 +13,8 @@ import (
 	"strconv"
 	"sync/atomic"
 	"time"
+
+	"github.com/pushfleet/pushfleet/internal/rawsys"
 )
 
 // Serve is s.Serve(l), but that POST /v1/send costs half on connections that are
@@ -36,7 +38,7 @@ func (l *keptListener) Accept() (net.Conn, error) {
 	if a, ok := c.(arrived); ok {
 		c, early = a.Conn, a.early
 	}
-	in, out := sides(c)
+	in, out := rawsys.Sides(c)
 	if len(early) > 0 {
 		in = io.MultiReader(bytes.NewReader(early), in)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/rawsys"
 	"github.com/pushfleet/pushfleet/pushd/broker/receipt"
 )
 
@@ -52,7 +53,7 @@ type results struct {
 
 func newResults(c net.Conn, r *receipt.Receipt) *results {
 	w := &results{conn: c, receipt: r}
-	_, w.out = sides(c)
+	_, w.out = rawsys.Sides(c)
 	w.timer = time.AfterFunc(time.Hour, w.fire)
 	w.timer.Stop()
 	return w

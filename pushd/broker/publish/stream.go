@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/rawsys"
 	"github.com/pushfleet/pushfleet/pushd/control/access"
 	"github.com/pushfleet/pushfleet/pushd/observe/traffic"
 )
@@ -87,7 +88,7 @@ func (p *Publisher) servePublish(w http.ResponseWriter, r *http.Request) {
 	defer conn.Close()
 	_ = conn.SetDeadline(time.Time{}) // net/http's
 	p.track(conn)
-	in, _ := sides(conn)
+	in, _ := rawsys.Sides(conn)
 	if len(early) > 0 {
 		in = io.MultiReader(bytes.NewReader(early), in)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"golang.org/x/sys/unix"
 
+	"github.com/pushfleet/pushfleet/internal/rawsys"
 	"github.com/pushfleet/pushfleet/internal/redact"
 )
 
@@ -111,7 +112,11 @@ func (d *dialer) Dial(network, address string) (net.Conn, error) {
 	if !d.asked.Swap(true) {
 		return nil, errLater
 	}
-	return d.net.Dial(network, address)
+	c, err := d.net.Dial(network, address)
+	if err != nil {
+		return nil, err
+	}
+	return rawsys.WithRawWrites(c), nil
 }
 
 func limitRetransmits(_, _ string, c syscall.RawConn) (err error) {

@@ -1,14 +1,13 @@
-package publish
+package rawsys
 
 import (
 	"cmp"
 	"io"
 	"net"
+	"sync"
 	"syscall"
 
 	"golang.org/x/sys/unix"
-
-	"github.com/pushfleet/pushfleet/internal/rawsys"
 )
 
 // rawSide reads or writes a socket parked in the netpoller, with budgeted raw
@@ -16,8 +15,8 @@ import (
 // of a quiet stream. For one goroutine.
 type rawSide struct {
 	wait   func(func(uintptr) bool) error // of a syscall.RawConn
-	call   func(b *rawsys.Budget, fd int, p []byte) (int, error)
-	budget rawsys.Budget
+	call   func(b *Budget, fd int, p []byte) (int, error)
+	budget Budget
 	parked bool
 	buf    []byte
 	n      int
@@ -66,8 +65,8 @@ func (w *rawWriter) Write(p []byte) (int, error) {
 	}
 }
 
-// sides returns the cheapest way to read and to write c.
-func sides(c net.Conn) (io.Reader, io.Writer) {
+// Sides returns the cheapest way to read and to write c. Each side is for one goroutine at a time.
+func Sides(c net.Conn) (io.Reader, io.Writer) {
 	sc, ok := c.(syscall.Conn)
 	if !ok {
 		return c, c
@@ -76,8 +75,26 @@ func sides(c net.Conn) (io.Reader, io.Writer) {
 	if err != nil {
 		return c, c
 	}
-	r := &rawReader{rawSide{wait: rc.Read, call: (*rawsys.Budget).Read}}
-	w := &rawWriter{rawSide{wait: rc.Write, call: (*rawsys.Budget).Write}}
+	r := &rawReader{rawSide{wait: rc.Read, call: (*Budget).Read}}
+	w := &rawWriter{rawSide{wait: rc.Write, call: (*Budget).Write}}
 	r.try, w.try = r.ready, w.ready
 	return r, w
+}
+
+// WithRawWrites returns c with the writing side of Sides. Its Write is safe for concurrent use.
+func WithRawWrites(c net.Conn) net.Conn {
+	_, w := Sides(c)
+	return &rawWriteConn{Conn: c, w: w}
+}
+
+type rawWriteConn struct {
+	net.Conn
+	mu sync.Mutex
+	w  io.Writer
+}
+
+func (c *rawWriteConn) Write(p []byte) (int, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.w.Write(p)
 }
