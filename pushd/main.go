@@ -138,7 +138,7 @@ func obey(ctx context.Context, end func(error), n *node.Node, forGood chan<- os.
 			end(restart(program))
 			return
 		case <-asked:
-			_, _ = n.Upgrade(func(string) {}) // the log tells
+			_, _ = n.Upgrade("signal SIGUSR2", func(string) {}) // the log tells
 		}
 	}
 }

@@ -63,8 +63,8 @@ func (v *View) answered() (all []*pushdapi.Stats) {
 	return all
 }
 
-// keepers returns the best-informed keeper's status, or nil.
-func (v *View) keepers() (best *keeperapi.Status) {
+// BestKeeper returns the best-informed keeper's status, or nil.
+func (v *View) BestKeeper() (best *keeperapi.Status) {
 	for _, k := range v.Keepers {
 		if s := k.Status; best == nil || best.LeaderID == "" && s.LeaderID != "" || s.LeaderID == s.ID && s.Term >= best.Term {
 			best = s
@@ -150,14 +150,14 @@ func keepersUnreachable(v *View) []Finding {
 }
 
 func noLeader(v *View) []Finding {
-	if k := v.keepers(); k == nil || k.LeaderID != "" {
+	if k := v.BestKeeper(); k == nil || k.LeaderID != "" {
 		return nil
 	}
 	return []Finding{finding("no keeper leads; messages flow, but knobs and tokens cannot be changed and nodes cannot join")}
 }
 
 func keepersDown(v *View) []Finding {
-	k := v.keepers()
+	k := v.BestKeeper()
 	if k == nil {
 		return nil
 	}
@@ -186,7 +186,7 @@ func keepersDown(v *View) []Finding {
 
 func keeperDiskLow(v *View) (all []Finding) {
 	free := map[string]uint64{}
-	if k := v.keepers(); k != nil {
+	if k := v.BestKeeper(); k != nil {
 		for _, m := range k.Members {
 			free[m.ID] = m.DiskFree
 		}

@@ -158,8 +158,8 @@ func tokenKeysFailing(s, _ *pushdapi.Stats) string {
 	return when(len(s.Auth.Failing) > 0, "cannot load the keys for client tokens, so the old keys stay in use: %s", strings.Join(s.Auth.Failing, "; "))
 }
 
-// certificates returns all certificates that a node serves.
-func certificates(s *pushdapi.Stats) []tlsfile.Certificate {
+// CertificatesOf returns all certificates that a node serves.
+func CertificatesOf(s *pushdapi.Stats) []tlsfile.Certificate {
 	if s.TLS == nil {
 		return s.Certificates
 	}
@@ -195,7 +195,7 @@ func checkCertificates(all []tlsfile.Certificate, now time.Time, checks ...certi
 }
 
 func onCertificates(check certificateCheck) func(s, _ *pushdapi.Stats) string {
-	return func(s, _ *pushdapi.Stats) string { return checkCertificates(certificates(s), s.At, check) }
+	return func(s, _ *pushdapi.Stats) string { return checkCertificates(CertificatesOf(s), s.At, check) }
 }
 
 // keeperLostAfter is longer than an election takes.

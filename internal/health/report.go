@@ -41,7 +41,7 @@ type Component struct {
 // Judge evaluates all rules on a view.
 func Judge(v *View) *Report {
 	r := &Report{At: v.Now, State: StateOK, Nodes: len(v.Nodes), Problems: append([]Finding{}, findings(v)...), Unseen: unseen(v), Differences: differences(v)}
-	if k := v.keepers(); k != nil {
+	if k := v.BestKeeper(); k != nil {
 		r.Fleet = k.Cluster
 	}
 	for _, s := range v.answered() {
@@ -111,7 +111,7 @@ func sumNodes(v *View) string {
 }
 
 func sumKeepers(v *View) string {
-	k := v.keepers()
+	k := v.BestKeeper()
 	if k == nil {
 		return ""
 	}
@@ -210,7 +210,7 @@ func sumCertificates(v *View) (text string) {
 		}
 	}
 	for _, s := range v.answered() {
-		note(s.Node, certificates(s))
+		note(s.Node, CertificatesOf(s))
 	}
 	for _, k := range v.Keepers {
 		note(k.Status.ID, k.Status.Certificates)

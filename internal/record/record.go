@@ -102,6 +102,7 @@ const (
 	MarkPause   = "pause"   // nothing could be written, and why
 	MarkClock   = "clock"   // the clock on the wall was set
 	MarkTrigger = "trigger" // a burst begins, and why
+	MarkEvent   = "event"   // a drain, an upgrade, an election or another event of the timeline
 )
 
 // Time is At as a time.

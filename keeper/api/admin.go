@@ -1,12 +1,14 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"net/http"
 	"slices"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/timeline"
 	"github.com/pushfleet/pushfleet/keeper/state"
 )
 
@@ -108,7 +110,11 @@ func (s *Server) removeMember(ctx context.Context, r *http.Request, who identity
 		return nil, err
 	}
 	s.cfg.Log.Info("member is removed", "id", id, "who", who.Who, "from", who.From)
-	return nil, s.cfg.Member.Remove(ctx, id)
+	if err := s.cfg.Member.Remove(ctx, id); err != nil {
+		return nil, err
+	}
+	s.cfg.Timeline.Add(timeline.Event{Kind: timeline.KindKeeper, Text: "removed keeper " + id, By: who.Who})
+	return nil, nil
 }
 
 // knows refuses the name of no member, which is a slip and no failure.
@@ -126,6 +132,7 @@ func (s *Server) transfer(ctx context.Context, r *http.Request, who identity, b 
 		}
 	}
 	s.cfg.Log.Info("leadership is handed over", "to", b.ID, "who", who.Who, "from", who.From)
+	s.cfg.Timeline.Add(timeline.Event{Kind: timeline.KindKeeper, Text: "leadership transfer to " + cmp.Or(b.ID, "another keeper") + " requested", By: who.Who})
 	return nil, s.cfg.Member.Transfer(ctx, b.ID)
 }
 

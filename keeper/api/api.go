@@ -21,6 +21,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/hist"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/prom"
+	"github.com/pushfleet/pushfleet/internal/timeline"
 	"github.com/pushfleet/pushfleet/keeper/nodes"
 	"github.com/pushfleet/pushfleet/keeper/state"
 	"github.com/pushfleet/pushfleet/keeper/store"
@@ -56,6 +57,7 @@ type Config struct {
 	// the member, for metrics.
 	Stats     func() store.Stats
 	Proposals func() *hist.Log
+	Timeline  *timeline.Log
 	Log       *slog.Logger
 }
 
@@ -85,6 +87,9 @@ const (
 
 // New returns a server; Close ends its streams.
 func New(cfg Config) *Server {
+	if cfg.Timeline == nil {
+		cfg.Timeline = timeline.NewLog(cfg.Log)
+	}
 	s := &Server{cfg: cfg, changes: make(chan struct{}, changesMax), requests: newRequests(), began: time.Now()}
 	s.ctx, s.end = context.WithCancel(context.Background())
 	s.link = newLink(cfg.Member)
@@ -131,6 +136,7 @@ func (s *Server) routes() []route {
 		{"GET", "/v1/stopped", read, s.linear(s.stopped)},
 		{"GET", "/v1/nodes/{id}/knobs", read, s.linear(s.held)},
 		{"GET", "/v1/audit", read, s.linear(s.audit)},
+		{"GET", "/v1/timeline", read, s.timeline},
 		{"GET", "/v1/limits", read, s.linear(s.limits)},
 		{"GET", "/v1/tokens", admin, s.linear(s.tokens)},
 		{"GET", "/v1/watch", read, s.watch},

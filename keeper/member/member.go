@@ -10,10 +10,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"net"
 	"net/http"
-	"slices"
 	"sync"
 	"time"
 
@@ -21,6 +19,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/hist"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/prom"
+	"github.com/pushfleet/pushfleet/internal/timeline"
 	"github.com/pushfleet/pushfleet/internal/tlsfile"
 	"github.com/pushfleet/pushfleet/keeper/api"
 	"github.com/pushfleet/pushfleet/keeper/nodes"
@@ -62,6 +61,8 @@ type Member struct {
 	cancel  context.CancelFunc
 	work    sync.WaitGroup // what a leader does
 	serving sync.WaitGroup
+
+	timeline *timeline.Log
 }
 
 // commandMax bounds a replicated command; a leader's report of many nodes is
@@ -90,12 +91,15 @@ func Open(cfg Config) (*Member, error) {
 		}
 		return nil, err
 	}
+	m.timeline = timeline.NewLog(cfg.Log)
+	m.timeline.Open(cfg.Store.Dir)
 	m.build()
 	ctx, cancel := context.WithCancel(context.Background())
 	m.cancel = cancel
 	m.serve(append(listeners, listener{m.store.Streams(), api.ViaMember}))
 	m.work.Go(func() { m.lead(ctx) }) // ended by Stop
 	m.work.Go(func() { m.remember(ctx) })
+	m.work.Go(func() { m.watchChanges(ctx) })
 	return m, nil
 }
 
@@ -104,7 +108,7 @@ func (m *Member) build() {
 	m.nodes = nodes.New(nodes.Config{State: m.state, Hub: m.hub, Propose: m.Propose, Now: m.clock.Now, Member: id,
 		Cluster: func() string { return m.store.Stats().Cluster }, Log: m.log, Timing: m.cfg.Timing, Inside: m.cfg.Inside})
 	m.api = api.New(api.Config{Member: m, Advertise: m.APIAddr(), State: m.state, Hub: m.hub, Sessions: m.nodes,
-		Now: m.clock.Now, Stats: m.store.Stats, Proposals: m.propose.Copy, Log: m.log})
+		Now: m.clock.Now, Stats: m.store.Stats, Proposals: m.propose.Copy, Timeline: m.timeline, Log: m.log})
 }
 
 // APIAddr is where nodes reach this member's API.
@@ -131,6 +135,7 @@ func (m *Member) Stop(ctx context.Context) error {
 	m.cancel()
 	m.work.Wait()
 	m.api.Close()
+	m.timeline.Close()
 	err = errors.Join(err, m.store.Stop(ctx))
 	for _, s := range m.servers {
 		short, cancel := context.WithTimeout(ctx, time.Second)
@@ -333,10 +338,7 @@ func (m *Member) Status() keeperapi.Status {
 	out := keeperapi.Status{ID: s.ID, Cluster: s.Cluster, Version: build.String(), Role: string(s.Role), Embedded: m.cfg.Inside != "",
 		LeaderID: s.LeaderID, Term: s.Term, Revision: revision, ValuesRevision: values, LogIndex: s.LastIndex,
 		Committed: s.Committed, SnapshotIndex: s.SnapshotIndex, LogKind: "wal",
-		UptimeMS: time.Since(m.began).Milliseconds(), Members: []keeperapi.Member{}, DiskFree: s.DiskFree}
-	for _, flag := range slices.Sorted(maps.Keys(m.cfg.Certificates)) {
-		out.Certificates = append(out.Certificates, m.cfg.Certificates[flag].Describe(flag))
-	}
+		UptimeMS: time.Since(m.began).Milliseconds(), Members: []keeperapi.Member{}, DiskFree: s.DiskFree, Certificates: m.certificates()}
 	for _, o := range m.store.Members() {
 		one := keeperapi.Member{ID: o.ID, Address: o.Address, Voter: o.Voter, Leader: o.Leader, Known: o.Health.Known,
 			OK: o.Health.OK, Lag: o.Health.Lag, Reason: o.Health.Reason, DiskFree: o.Health.DiskFree}

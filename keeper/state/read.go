@@ -176,6 +176,13 @@ func (s *State) Since(revision uint64) (events []keeperapi.Event, ok bool) {
 	return append([]keeperapi.Event(nil), all[from:]...), true
 }
 
+// Events returns all events that are remembered, oldest first.
+func (s *State) Events() []keeperapi.Event {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return slices.Clone(s.ring.events)
+}
+
 // Sums are the state in numbers, for metrics. A time is 0 where there is
 // nothing that it could be of.
 type Sums struct {

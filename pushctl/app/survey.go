@@ -24,6 +24,30 @@ type Survey struct {
 	named   []string // the keepers that flags, environment or context name
 	keepers []*Fleet // one client for each address
 	clients map[[2]string]*pushdapi.Client
+
+	mu        sync.Mutex
+	nodesUp   []Responder // as of the last Look
+	keepersUp map[string]*Fleet
+}
+
+// Responder is a node that has responded.
+type Responder struct {
+	Name   string
+	Client *pushdapi.Client
+}
+
+// Responders returns the nodes, and the keepers by ID, that responded to the last Look.
+func (s *Survey) Responders() ([]Responder, map[string]*Fleet) { return s.nodesUp, s.keepersUp }
+
+// askNode is AskNode, and remembers a node that responds.
+func (s *Survey) askNode(ctx context.Context, c *pushdapi.Client) health.Node {
+	n := s.o.AskNode(ctx, c)
+	if n.Stats != nil {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.nodesUp = append(s.nodesUp, Responder{n.Name, c})
+	}
+	return n
 }
 
 // keeperTimeout limits the wait for the other keepers once the first has answered.
@@ -73,6 +97,7 @@ func (s *Survey) Close() {
 // Look asks everybody once. It fails only if there is nobody to ask, or the token is refused.
 func (s *Survey) Look(ctx context.Context) (*health.View, error) {
 	v := &health.View{}
+	s.nodesUp, s.keepersUp = nil, map[string]*Fleet{}
 	known, err := s.askKeepers(ctx, v)
 	if err != nil {
 		return nil, err
@@ -94,7 +119,7 @@ func (s *Survey) Look(ctx context.Context) (*health.View, error) {
 	if s.o.Named == nil && s.named == nil { // the node of this machine may have no address that the keepers know
 		addr, err := findNode(ctx, defaultNodes(s.o.Getenv, os.Geteuid()))
 		if err == nil {
-			here = new(s.o.AskNode(ctx, s.client("", addr, func() *pushdapi.Client { return s.o.Client(addr) })))
+			here = new(s.askNode(ctx, s.client("", addr, func() *pushdapi.Client { return s.o.Client(addr) })))
 		} else if len(s.keepers) == 0 {
 			return nil, err
 		}
@@ -138,7 +163,7 @@ func (s *Survey) askKeepers(ctx context.Context, v *health.View) ([]keeperapi.No
 			continue
 		}
 		if !slices.ContainsFunc(v.Keepers, func(k health.Keeper) bool { return k.Status.ID == a.Status.ID }) {
-			v.Keepers = append(v.Keepers, a)
+			v.Keepers, s.keepersUp[a.Status.ID] = append(v.Keepers, a), s.keepers[i]
 		}
 		if best < 0 || a.Status.LeaderID == a.Status.ID || answers[best].Status.LeaderID == "" && a.Status.LeaderID != "" {
 			best = i
@@ -174,7 +199,7 @@ func (s *Survey) askNodes(ctx context.Context, known []keeperapi.NodeInfo, here 
 	var all sync.WaitGroup
 	for i, addr := range s.o.Named {
 		c := s.client("", addr, func() *pushdapi.Client { return s.o.Client(addr) })
-		all.Go(func() { nodes[i] = s.o.AskNode(ctx, c) })
+		all.Go(func() { nodes[i] = s.askNode(ctx, c) })
 	}
 	for i := range known {
 		k, n := &known[i], &nodes[len(s.o.Named)+i]
@@ -184,7 +209,7 @@ func (s *Survey) askNodes(ctx context.Context, known []keeperapi.NodeInfo, here 
 		}
 		c := s.client(k.ID, fmt.Sprint(k.Address, k.DeadForMS > 0), func() *pushdapi.Client { return s.o.found(k) })
 		all.Go(func() {
-			*n = s.o.AskNode(ctx, c)
+			*n = s.askNode(ctx, c)
 			n.Alive, n.LastSeen = k.DeadForMS == 0 && (n.Alive || k.Connected), k.Seen.Go()
 			if k.DeadForMS > 0 && !strings.Contains(k.Address, "://") {
 				n.Err = "the keepers have lost it"

@@ -18,7 +18,7 @@ func recAtCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "at", Usage: "show one second, or compare two",
 		UsageText: "pushctl rec at TIME [--diff TIME] [--fields NAME,…] [--file DIR]",
-		Description: `TIME is ` + whenForms + `; a time of day alone is the last one. -o wide shows all fields. Several nodes stand side by side.
+		Description: `TIME is ` + app.WhenForms + `; a time of day alone is the last one. -o wide shows all fields. Several nodes stand side by side.
 
   pushctl rec at 14:03:07
   pushctl rec at 14:03:07 --diff 14:02:00    what changed, and when it began
@@ -34,7 +34,7 @@ func recAtCommand(e *app.Env) *cli.Command {
 }
 
 func recAt(o *app.Options, c *cli.Context, ms []memory) error {
-	at, err := parseWhen(strings.Join(c.Args().Slice(), " "), o.Now())
+	at, err := app.ParseWhen(strings.Join(c.Args().Slice(), " "), o.Now())
 	if err != nil {
 		return err
 	}
@@ -51,7 +51,7 @@ func recAt(o *app.Options, c *cli.Context, ms []memory) error {
 	if c.String("diff") == "" {
 		return showMoments(o, c.Context, ms, at, fields)
 	}
-	before, err := parseWhen(c.String("diff"), o.Now())
+	before, err := app.ParseWhen(c.String("diff"), o.Now())
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package table
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -124,7 +125,7 @@ func RecDiff(node string, from, to int64, changes []RecChange, marks []record.Ma
 		g.Rows = append(g.Rows, []Text{{S: c.Field.Name}, {S: RecValue(&c.Field, c.Before)}, {S: RecValue(&c.Field, c.After), Mark: mark}, {S: word, Mark: mark}})
 	}
 	lines := g.Lines(st.Columns(everything), st)
-	return append(lines, recMarks(marks, st)...)
+	return append(lines, recMarks(marks, marksShown, st)...)
 }
 
 // Ratios from which a change is worth a word, and from which it stands out.
@@ -194,28 +195,29 @@ func recMark(f *record.Field, v float64) Mark {
 	return Plain
 }
 
-// recNotes are marks and damage of several nodes.
+// recNotes are the marks of several nodes in time order, and their damage.
 func recNotes(all []*RecSeries, st Style) (lines []string) {
+	var marks []record.Mark
 	for _, s := range all {
-		marks := slices.Clone(s.Marks)
-		if len(all) > 1 {
-			for i := range marks {
-				marks[i].Text = Safe(s.Node) + ": " + marks[i].Text
+		for _, m := range s.Marks {
+			if len(all) > 1 {
+				m.Text = Safe(s.Node) + ": " + m.Text
 			}
+			marks = append(marks, m)
 		}
-		lines = append(lines, recMarks(marks, st)...)
 		for _, d := range s.Damage {
 			lines = append(lines, st.Apply(Warn, Safe(d)))
 		}
 	}
-	return lines
+	slices.SortStableFunc(marks, func(a, b record.Mark) int { return cmp.Compare(a.At, b.At) })
+	return append(recMarks(marks, marksShown*len(all), st), lines...)
 }
 
-// marksShown bounds the marks below a screen.
+// marksShown bounds the marks below a screen, per node.
 const marksShown = 12
 
-func recMarks(marks []record.Mark, st Style) (lines []string) {
-	hidden := max(0, len(marks)-marksShown)
+func recMarks(marks []record.Mark, most int, st Style) (lines []string) {
+	hidden := max(0, len(marks)-most)
 	for _, m := range marks[hidden:] {
 		mark := Plain
 		switch m.Kind {

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -204,7 +205,7 @@ func TestUpgradeUnderTraffic(t *testing.T) {
 				edit = append(edit, kind.edit(p))
 			}
 			f := startTraffic(t, p, 1000, 1000, edit...)
-			for range 4 {
+			for round := range 4 {
 				version := b.install()
 				before := f.delivered.Load()
 				eventually(t, "traffic goes on", func() bool { return f.delivered.Load() > before+50 || f.failed.Load() != nil })
@@ -216,10 +217,25 @@ func TestUpgradeUnderTraffic(t *testing.T) {
 				if v, err := p.API.Version(t.Context()); err != nil || v.Version != version {
 					t.Fatalf("version %+v, %v, want %s", v, err, version)
 				}
+				if round == 0 {
+					wantUpgradeInTimeline(t, p)
+				}
 			}
 			f.wantWhole(t)
 		})
 	}
+}
+
+// wantUpgradeInTimeline checks that the new process continues the history of the old one.
+func wantUpgradeInTimeline(t *testing.T, p *process) {
+	t.Helper()
+	want := regexp.MustCompile(`started 9.0.0.* upgrade from 9.0.0 started \(by user \S+\).* upgraded to 9.1.0, [\d,]+ connections kept`)
+	var got string
+	eventually(t, "the timeline shows the upgrade", func() bool {
+		h, err := p.API.Timeline(t.Context(), time.Hour)
+		got = fmt.Sprint(h.Events, err)
+		return want.MatchString(got)
+	}, func() string { return got })
 }
 
 // TestUpgradeKilled kills the old program, the new one or both at each step. Clients

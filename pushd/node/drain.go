@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/timeline"
+	"github.com/pushfleet/pushfleet/internal/units"
 )
 
 // drainer sends clients to other nodes while this one goes on.
@@ -34,7 +36,8 @@ const drainEvery = 50 * time.Millisecond
 
 // Drain has clients connect elsewhere, at a pace: all of them, and then the node is not
 // ready until Undrain, or as many as the order says. If one is under way nothing changes.
-func (n *Node) Drain(o pushdapi.DrainOrder) (pushdapi.Drain, error) {
+// by names the caller in the timeline.
+func (n *Node) Drain(by string, o pushdapi.DrainOrder) (pushdapi.Drain, error) {
 	if !n.upgrading.TryLock() { // a successor would know nothing of it
 		return pushdapi.Drain{}, &pushdapi.Error{Status: http.StatusConflict, Code: "upgrade", Message: "an upgrade is under way: try again when it is over"}
 	}
@@ -54,6 +57,11 @@ func (n *Node) Drain(o pushdapi.DrainOrder) (pushdapi.Drain, error) {
 		}
 		go n.sendAway(ctx, d.order) // ended by Undrain, Stop, or with the last of some
 		n.log.Info("clients are sent to other nodes", "connections", d.order.of, "rate", o.Rate)
+		text := "drain started"
+		if o.Connections > 0 {
+			text = "rebalance started"
+		}
+		n.note(timeline.Event{Kind: timeline.KindDrain, Text: text, Detail: units.Plural(d.order.of, "client") + " to move", By: by})
 	}
 	d.mu.Unlock()
 	now := n.Draining()
@@ -62,10 +70,11 @@ func (n *Node) Drain(o pushdapi.DrainOrder) (pushdapi.Drain, error) {
 }
 
 // Undrain ends a drain and returns how far it had come. Who was asked to leave does so.
-func (n *Node) Undrain() pushdapi.Drain {
+func (n *Node) Undrain(by string) pushdapi.Drain {
 	was := n.Draining()
 	if n.endDrain() {
 		n.log.Info("clients stay again", "asked", was.Asked, "connections", was.Connections)
+		n.note(timeline.Event{Kind: timeline.KindDrain, Text: "drain ended", Detail: units.Plural(was.Connections, "client") + " still connected", By: by})
 	}
 	return was
 }

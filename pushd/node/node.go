@@ -23,6 +23,8 @@ import (
 	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/timeline"
+	"github.com/pushfleet/pushfleet/internal/units"
 	"github.com/pushfleet/pushfleet/pushd/broker/apps"
 	"github.com/pushfleet/pushfleet/pushd/broker/publish"
 	"github.com/pushfleet/pushfleet/pushd/broker/receipt"
@@ -68,6 +70,7 @@ type Node struct {
 	publish  *publish.Publisher
 	tuner    *tune.Tuner
 	recorder *recorder.Recorder
+	timeline *timeline.Log
 	epoch    string // of this start
 	keeper   following
 	engine   engineRoom
@@ -116,7 +119,7 @@ func New(cfg config.Config, log *slog.Logger) (*Node, error) { return newNode(cf
 
 func newNode(cfg config.Config, log *slog.Logger, h *heir) (*Node, error) {
 	n := &Node{cfg: cfg, log: log, stop: make(chan struct{}), left: make(chan struct{}), restart: make(chan string, 1), loops: cfg.Loops, heir: h,
-		asked: map[*reactor.Listener]string{}, epoch: push.NewEpoch()}
+		asked: map[*reactor.Listener]string{}, epoch: push.NewEpoch(), timeline: timeline.NewLog(log)}
 	if h != nil {
 		n.epoch, n.started = h.Epoch, h.Started
 	}
@@ -254,7 +257,7 @@ func (n *Node) build() error {
 	n.recorder = recorder.New(recorder.Config{
 		Dir: filepath.Join(n.cfg.StateDir, "recorder"), Node: n.cfg.NodeName, Version: build.Version,
 		Knobs: n.knobs.recorder, Registry: n.knobs.registry, Log: n.log,
-		Figures: n.figures, Backlog: n.backlog, Conns: n.shared.Open.Load,
+		Figures: n.figures, Backlog: n.backlog, Conns: n.shared.Open.Load, Upgraded: n.heir != nil,
 		Show: map[string]func(context.Context) (any, error){
 			"stats.json": func(ctx context.Context) (any, error) { return &n.figures.Now(ctx, true).Stats, nil },
 			"top.json": func(ctx context.Context) (any, error) {
@@ -322,6 +325,7 @@ func (n *Node) open() error {
 
 // startAlone begins what only one process can do with the state on disk.
 func (n *Node) startAlone() {
+	n.openTimeline()
 	n.recorder.Start()
 	if n.heir != nil && n.engine.peers != nil {
 		n.engine.peers.Read()
@@ -394,8 +398,9 @@ func (n *Node) housekeep() {
 	defer n.running.Done()
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
+	observe := n.watchChanges()
 	for {
-		n.figures.Second(context.Background())
+		observe(&n.figures.Second(context.Background()).Stats)
 		select {
 		case <-n.stop:
 			return
@@ -430,6 +435,7 @@ func (n *Node) Stop(ctx context.Context) error {
 		window = min(window, time.Until(deadline)*6/10)
 	}
 	n.log.Info("draining", "connections", conns, "window", window.Round(time.Millisecond).String())
+	n.note(timeline.Event{Kind: timeline.KindNode, Text: "stopping", Detail: units.Plural(conns, "connection")})
 	if n.fleet == nil || !n.fleet.Takes() {
 		n.shared.Router.End()
 	}
@@ -439,7 +445,7 @@ func (n *Node) Stop(ctx context.Context) error {
 	n.handOn(ctx)
 	n.endPublishing(ctx)
 	n.tuner.Close()
-	n.recorder.Close()
+	n.recorder.Close("the node stopped")
 	left := n.shared.Open.Load()
 	n.endLoops()
 	n.tap.Stop(tap.EndDrain) // after the goodbyes, which it mirrors
@@ -450,6 +456,8 @@ func (n *Node) Stop(ctx context.Context) error {
 	close(n.stop)
 	n.running.Wait()
 	n.state.Store(stateStopped)
+	n.note(timeline.Event{Kind: timeline.KindNode, Text: textStopped})
+	n.timeline.Close()
 	n.log.Info("stopped", "connections", conns, "cut_off", left, "took", time.Since(begin).Round(time.Millisecond).String())
 	return n.close()
 }

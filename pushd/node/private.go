@@ -71,7 +71,7 @@ func (n *Node) startPrivate() error {
 	mux, health := http.NewServeMux(), http.NewServeMux()
 	n.private.traffic = traffic.New()
 	a := admin.New(admin.Config{Traffic: n.private.traffic, Source: source{&n.conns, n}, Figures: n.figures, Knobs: n.knobs.registry, Closed: n.shared.Closed, Version: n.version(),
-		Ready: n.readiness, VetKnob: n.vetLocalKnob, Recorder: n.recorder, Tap: mirror{n.tap}, Watcher: &n.conns, Keeper: n.keeperMetrics(), Upgrade: n.Upgrade, Drainer: n, Restart: n.Restart, Log: n.log, Limits: n.knobs.admin})
+		Ready: n.readiness, VetKnob: n.vetLocalKnob, Recorder: n.recorder, Tap: mirror{n.tap}, Watcher: &n.conns, Keeper: n.keeperMetrics(), Upgrade: n.Upgrade, Drainer: n, Timeline: n.timeline, Restart: n.Restart, Log: n.log, Limits: n.knobs.admin})
 	a.Register(mux)
 	a.RegisterHealth(health)
 	n.publish.Handle(mux)
@@ -95,7 +95,7 @@ func (n *Node) startPrivate() error {
 			return fmt.Errorf("%w with --admin-socket", err)
 		}
 	}
-	n.serve(socketAdmin, n.cfg.AdminSocket, local, nil, &http.Server{Handler: keepPages(mux, anyName)})
+	n.serve(socketAdmin, n.cfg.AdminSocket, local, nil, &http.Server{Handler: keepPages(mux, anyName), ConnContext: access.Socket})
 	return nil
 }
 

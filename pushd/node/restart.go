@@ -9,12 +9,13 @@ import (
 	"os/exec"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/timeline"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 )
 
 // Restart has the process stop and start anew, if the program that is installed accepts the
 // configuration as it is now; with dry it only finds that out. Restarts says when to do it.
-func (n *Node) Restart(ctx context.Context, dry bool) error {
+func (n *Node) Restart(ctx context.Context, by string, dry bool) error {
 	no := func(text string) error {
 		return &pushdapi.Error{Status: http.StatusConflict, Code: "restart", Message: text}
 	}
@@ -33,6 +34,7 @@ func (n *Node) Restart(ctx context.Context, dry bool) error {
 		return no(fmt.Sprintf("it would not start again (%v), and goes on as it is: %s", err, bytes.TrimSpace(said)))
 	}
 	if !dry && len(n.restart) == 0 {
+		n.note(timeline.Event{Kind: timeline.KindNode, Text: "restart requested", By: by})
 		n.restart <- program
 	}
 	return nil

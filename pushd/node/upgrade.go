@@ -14,7 +14,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/pushfleet/pushfleet/internal/build"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/timeline"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
@@ -32,13 +34,13 @@ const (
 // Upgrade puts the program that lies where this one was started from in its place,
 // with every connection and all that belongs to it. tell hears of each step. After
 // an error the node goes on as if nothing had been; without one this process has
-// left, and Left says so.
+// left, and Left says so. by names the caller in the timeline.
 //
 // At any moment one process has the connections: the old one until the new one has
 // written KindTook, which it does before it touches the first socket. So the old one
 // goes on only when the new one is dead and has not written it, and the new one
 // takes over, even from a dead process, as soon as it has all.
-func (n *Node) Upgrade(tell func(step string)) (u pushdapi.UpgradeStep, err error) {
+func (n *Node) Upgrade(by string, tell func(step string)) (u pushdapi.UpgradeStep, err error) {
 	if !n.upgrading.TryLock() {
 		return u, errors.New("an upgrade is under way: wait for it")
 	}
@@ -50,6 +52,7 @@ func (n *Node) Upgrade(tell func(step string)) (u pushdapi.UpgradeStep, err erro
 		return u, errors.New("a container ends with its first process, which this is: start pushd under an init (docker run --init), or replace the container")
 	}
 	n.endDrain() // of some: the new program is to know its connections
+	n.note(timeline.Event{Kind: timeline.KindUpgrade, Text: "upgrade from " + build.Version + " started", By: by})
 	begin := time.Now()
 	s, err := n.startSuccessor(tell)
 	if err == nil {
@@ -57,6 +60,7 @@ func (n *Node) Upgrade(tell func(step string)) (u pushdapi.UpgradeStep, err erro
 	}
 	if err != nil {
 		n.log.Error("upgrade failed, nothing has changed", "err", err)
+		n.note(timeline.Event{Kind: timeline.KindUpgrade, Text: "upgrade failed", Detail: err.Error()})
 		return u, fmt.Errorf("%w; the node goes on as it was", err)
 	}
 	u.Seconds = time.Since(begin).Seconds()
@@ -400,7 +404,8 @@ func (n *Node) leave(s *successor, loops func()) {
 		all.Go(loops)
 		n.tap.Stop(tap.EndDrain)
 		n.tuner.Close()
-		n.recorder.Close()
+		n.recorder.Close("handed over to a new process in an upgrade")
+		n.timeline.Close()
 		n.endEngine()
 		n.endKeeper(ctx)
 		talking.Lock()

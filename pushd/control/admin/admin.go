@@ -14,6 +14,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/prom"
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/timeline"
 	"github.com/pushfleet/pushfleet/pushd/observe/figures"
 	"github.com/pushfleet/pushfleet/pushd/observe/stats"
 	"github.com/pushfleet/pushfleet/pushd/observe/traffic"
@@ -64,11 +65,13 @@ type Config struct {
 	Watcher Watcher
 	// Upgrade hands the node over to a new program; nil if it cannot. tell hears of
 	// each step.
-	Upgrade func(tell func(step string)) (pushdapi.UpgradeStep, error)
+	Upgrade func(by string, tell func(step string)) (pushdapi.UpgradeStep, error)
 	// Restart has the node stop and start anew, or with dry says whether it could.
-	Restart func(ctx context.Context, dry bool) error
+	Restart func(ctx context.Context, by string, dry bool) error
 	// Drainer sends clients to other nodes.
 	Drainer Drainer
+	// Timeline is the node's history of changes.
+	Timeline *timeline.Log
 	// Limits bound the work; the zero value is the defaults.
 	Limits Knobs
 }
@@ -93,6 +96,9 @@ func New(c Config) *API {
 	}
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)
+	}
+	if c.Timeline == nil {
+		c.Timeline = timeline.NewLog(c.Log)
 	}
 	if c.Ready == nil {
 		c.Ready = func() error { return nil }

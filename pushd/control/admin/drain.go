@@ -5,12 +5,13 @@ import (
 	"net/url"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushd/control/access"
 )
 
 // Drainer sends the node's clients to others.
 type Drainer interface {
-	Drain(pushdapi.DrainOrder) (pushdapi.Drain, error)
-	Undrain() pushdapi.Drain
+	Drain(by string, o pushdapi.DrainOrder) (pushdapi.Drain, error)
+	Undrain(by string) pushdapi.Drain
 	Draining() pushdapi.Drain
 }
 
@@ -22,10 +23,12 @@ func (a *API) drain(r *http.Request, _ url.Values) (any, error) {
 	if !(o.Rate >= 0 && o.Rate <= 1e6) || o.Connections < 0 {
 		return nil, badBody("rate is 0 to 1000000 clients a second, connections 0 (all) or more")
 	}
-	return a.c.Drainer.Drain(o)
+	return a.c.Drainer.Drain(access.Actor(r.Context()), o)
 }
 
-func (a *API) undrain(*http.Request, url.Values) (any, error) { return a.c.Drainer.Undrain(), nil }
+func (a *API) undrain(r *http.Request, _ url.Values) (any, error) {
+	return a.c.Drainer.Undrain(access.Actor(r.Context())), nil
+}
 
 func (a *API) draining(*http.Request, url.Values) (any, error) { return a.c.Drainer.Draining(), nil }
 
@@ -34,5 +37,5 @@ func (a *API) restart(r *http.Request, _ url.Values) (any, error) {
 	if err := body(r, &o); err != nil {
 		return nil, err
 	}
-	return o, a.c.Restart(r.Context(), o.DryRun)
+	return o, a.c.Restart(r.Context(), access.Actor(r.Context()), o.DryRun)
 }

@@ -36,6 +36,7 @@ func (a *API) routes() []route {
 		{"GET", "/v1/stats", read, a.answer(a.stats)},
 		{"GET", "/v1/top", read, a.answer(a.top, "by", "window", "n", "where")},
 		{"GET", "/v1/traffic", read, a.answer(a.traffic, "of")},
+		{"GET", "/v1/timeline", read, a.answer(a.timeline, "max_age")},
 		{"GET", "/v1/conns/{id}", read, a.answer(a.conn)},
 		{"DELETE", "/v1/conns/{id}", operate, a.answer(a.kick)},
 		{"GET", "/v1/conns/{id}/watch", read, a.handle(a.watch)},

@@ -8,6 +8,8 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/timeline"
+	"github.com/pushfleet/pushfleet/pushd/control/access"
 )
 
 // WhyMax bounds the reason given for a change, in bytes.
@@ -56,6 +58,11 @@ func (a *API) setKnob(r *http.Request, _ url.Values) (any, error) {
 	if !s.DryRun {
 		a.c.Log.Info("knob set", "knob", c.Name, "old", c.Old, "new", c.New,
 			"revision", c.Revision, "why", s.Why, "from", from(r))
+		e := timeline.Event{Kind: timeline.KindKnob, Text: "set " + c.Name + "=" + c.New + " on this node", Detail: "previously " + c.Old, By: access.Actor(r.Context())}
+		if s.Why != "" {
+			e.Detail += "; reason: " + s.Why
+		}
+		a.c.Timeline.Add(e)
 	}
 	return pushdapi.KnobChange{Name: c.Name, Old: c.Old, New: c.New, Acts: c.Acts.String(),
 		Revision: c.Revision, DryRun: s.DryRun}, nil

@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushd/control/access"
 )
 
 // upgrade has the node go on with a new program, and tells how far it is.
@@ -21,7 +22,7 @@ func (a *API) upgrade(w http.ResponseWriter, r *http.Request) error {
 		line, _ := json.Marshal(step)      // plain fields
 		_, _ = s.Write(append(line, '\n')) // who has left can read the log
 	}
-	end, err := a.c.Upgrade(func(step string) { tell(pushdapi.UpgradeStep{Step: step}) })
+	end, err := a.c.Upgrade(access.Actor(r.Context()), func(step string) { tell(pushdapi.UpgradeStep{Step: step}) })
 	if end.Done = true; err != nil {
 		end.Error = err.Error()
 	}

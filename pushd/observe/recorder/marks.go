@@ -8,6 +8,26 @@ import (
 	"github.com/pushfleet/pushfleet/internal/record"
 )
 
+// marksQueued limits the marks that wait for the next record.
+const marksQueued = 32
+
+// Mark queues a mark for the next record. It never waits, and drops the mark if the queue is full.
+func (r *Recorder) Mark(kind, text string) {
+	if !r.c.Knobs.On.Get() {
+		return
+	}
+	select {
+	case r.marks <- &record.Mark{At: time.Now().UnixMilli(), Kind: kind, Text: text}:
+	default:
+	}
+}
+
+func (r *Recorder) writeMarks() {
+	for range len(r.marks) {
+		r.mark(<-r.marks, &r.second, &r.long)
+	}
+}
+
 // changes finds knobs that changed between two records.
 type changes struct {
 	registry *knob.Registry

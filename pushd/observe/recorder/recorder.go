@@ -51,6 +51,8 @@ type Config struct {
 	Backlog, Conns func() int64
 	// Show are documents for a bundle, by the name of their file.
 	Show map[string]func(context.Context) (any, error)
+	// Upgraded is set in a process that took over from another.
+	Upgraded bool
 
 	busy int64 // in tests what counts as busy, µs of CPU a second
 }
@@ -66,6 +68,9 @@ type Recorder struct {
 	stop chan struct{}
 	once sync.Once
 	done sync.WaitGroup
+
+	stopReason string            // set before stop is closed
+	marks      chan *record.Mark // from Mark
 
 	fields []record.Field // static after New
 	dir    string
@@ -107,7 +112,7 @@ func New(c Config) *Recorder {
 	if c.busy == 0 {
 		c.busy = busyFrom
 	}
-	r := &Recorder{c: c, stop: make(chan struct{}), dir: c.Dir, before: newBefore(), said: map[string]string{}}
+	r := &Recorder{c: c, stop: make(chan struct{}), marks: make(chan *record.Mark, marksQueued), dir: c.Dir, before: newBefore(), said: map[string]string{}}
 	r.sampler = newSampler(c.Figures)
 	r.fields = r.sampler.fields
 	run := strconv.FormatInt(time.Now().UnixNano(), 36)
@@ -126,9 +131,12 @@ func (r *Recorder) Start() {
 	r.done.Go(r.run) // ended by Close
 }
 
-// Close ends recording.
-func (r *Recorder) Close() {
-	r.once.Do(func() { close(r.stop) })
+// Close ends recording, with the reason as the last mark.
+func (r *Recorder) Close(reason string) {
+	r.once.Do(func() {
+		r.stopReason = reason
+		close(r.stop)
+	})
 	r.done.Wait()
 }
 
@@ -236,6 +244,13 @@ func (r *Recorder) openFiles() error {
 // takeSecond takes the record of a second.
 func (r *Recorder) takeSecond(now time.Time) {
 	r.sampler.second(context.Background(), &r.now)
+	if r.c.Upgraded { // a run's first record is only the base of its rates, and would hide the upgrade
+		r.c.Upgraded = false
+		if i := r.second.schema.Index("upgrades"); i >= 0 && r.now.V[i] > 0 {
+			r.now.V[i]--
+		}
+	}
+	r.writeMarks()
 	if r.earlier.At != 0 {
 		if m := clockMark(&r.earlier, &r.now); m != nil {
 			r.mark(m, &r.second, &r.long)
@@ -329,7 +344,8 @@ func (r *Recorder) end() {
 	if r.thinned > 0 && r.long.files != nil {
 		r.append(now, &r.long, r.thin.Take(r.long.schema))
 	}
-	r.shut(now, "the node stopped")
+	r.writeMarks()
+	r.shut(now, r.stopReason)
 }
 
 // shut closes the files.

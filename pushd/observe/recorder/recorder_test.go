@@ -32,7 +32,7 @@ func play(t *testing.T, edit func(*Config), f func(*rig)) *rig {
 		g = newRig(t, edit)
 		g.Start()
 		f(g)
-		g.Close()
+		g.Close("the node stopped")
 	})
 	return g
 }
@@ -339,6 +339,20 @@ func TestAFolderThatCannotBeMade(t *testing.T) {
 	all, marks := read(t, os.DirFS(g.dir), RingSecond)
 	if len(all) < 20 || !slices.Contains(kinds(marks), record.MarkPause) {
 		t.Errorf("%d records, marks %v in %s", len(all), marks, dir)
+	}
+}
+
+func TestUpgradeIsMarkedAndCounted(t *testing.T) {
+	g := play(t, func(c *Config) { c.Upgraded = true }, func(g *rig) {
+		g.tell(func(s *figures.Sample) { s.Totals.Upgrades = 3 })
+		g.Mark(record.MarkEvent, "upgraded")
+		pass(2*time.Second + time.Millisecond)
+		g.Mark(record.MarkEvent, "queued at the end")
+	})
+	all, marks := read(t, os.DirFS(g.dir), RingSecond)
+	marks = slices.DeleteFunc(marks, func(m record.Mark) bool { return m.Kind != record.MarkEvent })
+	if len(all) != 2 || all[0].values["upgrades"] != 2 || all[1].values["upgrades"] != 3 || len(marks) != 2 {
+		t.Errorf("%d records, marks %v", len(all), marks)
 	}
 }
 

@@ -1,0 +1,15 @@
+package keeperapi
+
+import (
+	"context"
+	"net/url"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/timeline"
+)
+
+// Timeline returns the events of the keeper that responds, at most maxAge old. A keeper of release
+// 0.2.0 responds with CodeNotFound.
+func (c *Client) Timeline(ctx context.Context, maxAge time.Duration) (timeline.History, error) {
+	return read[timeline.History](ctx, c, "/v1/timeline", url.Values{"max_age": {timeline.FormatMaxAge(maxAge)}})
+}

@@ -1,0 +1,143 @@
+package status
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/timeline"
+	"github.com/pushfleet/pushfleet/pushctl/app"
+	"github.com/pushfleet/pushfleet/pushctl/table"
+)
+
+// aroundSpan is how much --around shows on each side.
+const aroundSpan = 5 * time.Minute
+
+// Timeline lists the changes in a fleet in time order.
+func Timeline(e *app.Env) *cli.Command {
+	return &cli.Command{
+		Name: "timeline", Category: "look", Usage: "list what changed in the fleet, when, and who caused it",
+		UsageText: "pushctl timeline [--since TIME] [--until TIME | --around TIME] [--kind KIND,…]",
+		Description: `Merges the histories of all nodes and keepers with the audit log: starts, stops, upgrades, drains, knob and token changes, elections, link outages, partition moves and new certificates. Times are converted to this machine's clock.
+
+TIME is a duration such as 2h, or ` + app.WhenForms + `. KIND is ` + app.List(timeline.Kinds(), "or") + `.
+
+The exit code is 3 if some histories could not be read, and 1 if none could.
+
+  pushctl timeline
+  pushctl timeline --around 14:03
+  pushctl timeline --since 7d --kind upgrade,drain
+  pushctl timeline --about gw-3 -o json`,
+		Flags: []cli.Flag{
+			&cli.StringFlag{Name: "since", Usage: "begin at `TIME`", Value: "24h"},
+			&cli.StringFlag{Name: "until", Usage: "end at `TIME`", Value: "now"},
+			&cli.StringFlag{Name: "around", Usage: "show the 5 minutes before and after `TIME`"},
+			&cli.StringFlag{Name: "kind", Usage: "only events of `KIND,…`"},
+			&cli.StringFlag{Name: "about", Usage: "only events that the node or keeper `NAME` reports, or that mention it"},
+			&cli.StringFlag{Name: "by", Usage: "only events that the token or user `NAME` caused"},
+			&cli.IntFlag{Name: "n", Usage: "show the latest `N` events; 0 for all", Value: 100},
+		},
+		Action: e.On(0, 0, showTimeline),
+	}
+}
+
+func showTimeline(o *app.Options, c *cli.Context) error {
+	f, err := parseFilter(c, o.Now())
+	if err != nil {
+		return err
+	}
+	survey, err := o.Survey()
+	if err != nil {
+		return err
+	}
+	defer survey.Close()
+	view, err := survey.Look(c.Context)
+	if err != nil {
+		return err
+	}
+	h := readHistories(c.Context, o, survey, view, f.since)
+	r := &timeline.Report{At: o.Now(), Since: f.since, Until: f.until, Sources: []timeline.Reach{}, Unseen: h.unseen()}
+	r.Events = slices.DeleteFunc(timeline.Merge(h.sources), func(e timeline.Entry) bool { return !f.matches(&e) })
+	if r.Until.IsZero() {
+		r.Until = r.At
+	}
+	if f.limit > 0 {
+		r.Omitted = max(0, len(r.Events)-f.limit)
+		r.Events = r.Events[r.Omitted:]
+	}
+	for i := range h.sources {
+		r.Sources = append(r.Sources, h.sources[i].Reach())
+	}
+	out := app.One(r, func() []string { return table.Timeline(r, o.Wide(), o.Style) })
+	out.Rows = app.Anys(r.Events)
+	switch err := o.Print(out); {
+	case err != nil || len(r.Unseen) == 0:
+		return err
+	case !o.ForPeople() && o.Format != "json": // rows have no place for it
+		err = errors.New("not seen: " + table.Safe(strings.Join(r.Unseen, "; ")))
+		if len(r.Sources) > 0 {
+			return app.Partial(err)
+		}
+		return err
+	case len(r.Sources) > 0:
+		return app.Told(app.Partial(errors.New("some histories could not be read")))
+	}
+	return app.Told(errors.New("no history could be read"))
+}
+
+// filter selects events.
+type filter struct {
+	since, until time.Time // until is zero for no end
+	kinds        []string
+	about, by    string
+	limit        int
+}
+
+func parseFilter(c *cli.Context, now time.Time) (f filter, err error) {
+	f = filter{kinds: app.SplitList(c.String("kind")), about: c.String("about"), by: c.String("by"), limit: c.Int("n")}
+	for _, kind := range f.kinds {
+		if !slices.Contains(timeline.Kinds(), kind) {
+			return f, app.Usagef("--kind: there is no kind %q; give %s", kind, app.List(timeline.Kinds(), "or"))
+		}
+	}
+	if f.limit < 0 {
+		return f, app.Usagef("-n %d: give 0 for all events, or more", f.limit)
+	}
+	moment := func(flag string) (time.Time, error) {
+		if d, err := knob.ParseDuration(c.String(flag)); err == nil && d >= 0 {
+			return now.Add(-d), nil
+		}
+		return app.ParseWhen(c.String(flag), now)
+	}
+	if c.IsSet("around") {
+		if c.IsSet("since") || c.IsSet("until") {
+			return f, app.Usagef("--around replaces --since and --until: leave them out")
+		}
+		at, err := moment("around")
+		f.since, f.until = at.Add(-aroundSpan), at.Add(aroundSpan)
+		return f, err
+	}
+	if f.since, err = moment("since"); err != nil || c.String("until") == "now" {
+		return f, err
+	}
+	if f.until, err = moment("until"); err == nil && !f.since.Before(f.until) {
+		err = app.Usagef("--since %s is not before --until %s", c.String("since"), c.String("until"))
+	}
+	return f, err
+}
+
+func (f *filter) matches(e *timeline.Entry) bool {
+	return !e.At.Before(f.since) && (f.until.IsZero() || !e.At.After(f.until)) &&
+		(len(f.kinds) == 0 || slices.Contains(f.kinds, e.Kind)) &&
+		(f.about == "" || slices.Contains(e.Sources, f.about) || mentions(e.Text+" "+e.Detail, f.about)) &&
+		(f.by == "" || e.By == f.by || mentions(e.By, f.by))
+}
+
+// mentions reports whether name is a whole word of text, so that gw-1 does not match gw-10.
+func mentions(text, name string) bool {
+	return slices.Contains(strings.FieldsFunc(text, func(r rune) bool { return strings.ContainsRune(" ,;:=()@", r) }), name)
+}
