@@ -266,6 +266,9 @@ func (s *Server) answered(f func(http.ResponseWriter, *http.Request) error) http
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Cache-Control", "no-store")
 		w.Header().Set("X-Content-Type-Options", "nosniff")
+		if e, _ := r.Context().Value(entryKey{}).(entry); e.via == ViaMember && !s.cfg.Member.Leads() {
+			w.Header().Set("Connection", "close") // or a busy member would keep asking its former leader
+		}
 		err := f(w, r)
 		if err == nil {
 			s.requests.count(resultOK)
