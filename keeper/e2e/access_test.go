@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -171,6 +172,9 @@ func hidesTokens(t *testing.T, k *keepers, nodes []*node) {
 			}
 			text, err := os.ReadFile(path)
 			said[path] = string(text)
+			if errors.Is(err, os.ErrNotExist) { // a temporary file that was renamed meanwhile
+				return nil
+			}
 			return err
 		})
 		if err != nil {

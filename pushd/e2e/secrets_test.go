@@ -7,6 +7,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/json"
+	"errors"
 	"io"
 	"net/http"
 	"os"
@@ -103,6 +104,9 @@ func TestSecretsStaySecret(t *testing.T) {
 	err = filepath.WalkDir(dir, func(path string, d os.DirEntry, err error) error {
 		if err == nil && d.Type().IsRegular() {
 			said[path], err = os.ReadFile(path)
+		}
+		if errors.Is(err, os.ErrNotExist) { // a temporary file that was renamed meanwhile
+			return nil
 		}
 		return err
 	})
