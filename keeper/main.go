@@ -40,7 +40,7 @@ func run(args []string) int {
 	log := daemon.Log(os.Stderr, level, cfg.LogFormat, os.Getenv)
 	notify, err := daemon.NewNotifier(os.Getenv)
 	if err != nil {
-		log.Warn("systemd is not told", "err", err)
+		log.Warn("cannot notify systemd", "err", err)
 	}
 	m, err := open(&cfg, log)
 	if err != nil {
@@ -101,7 +101,7 @@ func (h *reporter) start(ctx context.Context) error {
 	case err == nil:
 		h.log.Info("keeper serves", "id", h.cfg.ID, "api", h.member.APIAddr(), "members", h.member.RaftAddr())
 	case errors.Is(waiting.Err(), context.DeadlineExceeded):
-		h.log.Warn("keeper is up and waits", "for", h.status())
+		h.log.Warn("keeper is running and waiting for its cluster", "for", h.status())
 	default:
 		return err
 	}

@@ -302,7 +302,7 @@ func TestLocalChangeIsLeftAlone(t *testing.T) {
 		}
 		n.pass(guardEvery)
 		n.drifts("heartbeat.ping 10s 3s local")
-		n.logs("set on the node itself")
+		n.logs("a fleet knob was set locally")
 		n.full(4, knobs{ping: value})
 		n.delta(5, knobs{size: fleet(5, "1KiB")})
 		n.pass(2 * time.Hour) // past the deadline
@@ -321,7 +321,7 @@ func TestLocalChangeIsLeftAlone(t *testing.T) {
 		n.pass(time.Minute)
 		n.drifts("heartbeat.ping 20s 3s local")
 		n.holds(ping, "3s admin")
-		if got := strings.Count(n.log.String(), "set on the node itself"); got != 2 {
+		if got := strings.Count(n.log.String(), "a fleet knob was set locally"); got != 2 {
 			t.Errorf("logged %d times", got)
 		}
 	})
@@ -344,7 +344,7 @@ func TestOlderRevisions(t *testing.T) {
 		if ack := n.full(5, knobs{ping: fleet(5, "7s")}); ack != (keeperapi.Ack{Offered: 5, Applied: 5}) {
 			t.Errorf("ack %+v", ack)
 		}
-		n.logs("were recovered from an older state")
+		n.logs("replaced or recovered from an older state")
 		n.holds(ping, "7s fleet r5")
 		n.holds(size, "64KiB default")
 		if h := (handler{n.Agent}).Hello(false); h.From != 5 || h.Knobs.Applied != 5 {
@@ -484,7 +484,7 @@ func TestConfigIsChecked(t *testing.T) {
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	f(Config{ID: "x", Registry: someKnobs(), Dir: filepath.Join(file, "sub")}, "create the folder")
+	f(Config{ID: "x", Registry: someKnobs(), Dir: filepath.Join(file, "sub")}, "create the directory")
 	c := keeperapi.NewClient(nil, keeperapi.ClientOptions{})
 	a, err := New(Config{ID: "x", Registry: someKnobs(), Client: c})
 	if err != nil {
@@ -512,7 +512,7 @@ func TestWhatCannotGoBackGoesToTheDefault(t *testing.T) {
 		n.holds(ping, "20s config")
 		n.drifts("heartbeat.ping 2h 20s nacked", "queue.messages_max 1024 512 guard", "queue.messages_soft 1024 16 guard")
 		n.pass(time.Minute)
-		if got := strings.Count(n.log.String(), "cannot go back as agreed"); got != 2 {
+		if got := strings.Count(n.log.String(), "cannot revert to the previous knob values"); got != 2 {
 			t.Errorf("logged %d times", got)
 		}
 		n.delta(3, knobs{messages: fleet(3, "700"), soft: fleet(3, "600"), ping: nil})

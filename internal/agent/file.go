@@ -222,7 +222,7 @@ func (a *Agent) save(now time.Time) error {
 		a.saveAt = time.Time{}
 		return nil
 	}
-	err = fmt.Errorf("the last known good cannot be written: %w: make room and look whose the folder is", err)
+	err = fmt.Errorf("the last known good cannot be written: %w: check the free disk space and the directory's owner", err)
 	if a.saveAt.IsZero() { // once per trouble
 		a.cfg.Log.Error("a change would not survive a restart", "err", err)
 	}

@@ -57,11 +57,11 @@ func (h handler) Update(u keeperapi.Update) keeperapi.Ack {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if !u.Full && (u.Revision < a.book.revision || u.Position < a.book.position) {
-		a.cfg.Log.Warn("an update is older than what the node holds: not taken", "revision", u.Revision, "have", a.book.revision)
+		a.cfg.Log.Warn("ignoring an update that is older than the node's values", "revision", u.Revision, "have", a.book.revision)
 		return a.book.ack
 	}
 	if a.book.foreign(u) {
-		a.cfg.Log.Warn("the keepers are others, or were recovered from an older state: theirs is taken",
+		a.cfg.Log.Warn("the keepers were replaced or recovered from an older state; using their values",
 			"revision", u.Revision, "have", a.book.revision, "cluster", u.Cluster)
 		a.proven = book{}.clone() // the same number may be another value
 	}
@@ -71,7 +71,7 @@ func (h handler) Update(u keeperapi.Update) keeperapi.Ack {
 	}
 	a.take(a.book.merge(u, now), now)
 	if n := a.book.ack; n.Nacked > n.Applied {
-		a.cfg.Log.Error("a revision was refused, the values before it stay", "revision", n.Nacked, "reason", n.Reason)
+		a.cfg.Log.Error("rejected a revision; keeping the previous values", "revision", n.Nacked, "reason", n.Reason)
 	}
 	a.finish(now)
 	select {

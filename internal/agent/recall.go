@@ -47,13 +47,13 @@ func (a *Agent) takeStored(next book, now time.Time) {
 	a.book = next
 	for name, it := range next.items {
 		if it.reason == keeperapi.DriftNacked {
-			a.cfg.Log.Warn("a value of the last known good is not in force", "knob", name, "reason", it.why)
+			a.cfg.Log.Warn("cannot apply one of the last known good values", "knob", name, "reason", it.why)
 		}
 	}
 	if err := a.apply(taken); err != nil {
-		a.cfg.Log.Error("the last known good cannot be put in force", "err", err)
+		a.cfg.Log.Error("cannot apply the last known good values", "err", err)
 	}
-	a.cfg.Log.Info("last known good in force", "file", a.lastGood, "revision", next.ack.Applied, "knobs", len(taken))
+	a.cfg.Log.Info("applied the last known good values", "file", a.lastGood, "revision", next.ack.Applied, "knobs", len(taken))
 	a.unsaved = true
 	_ = a.save(now) // logged, and tried again
 }
@@ -69,7 +69,7 @@ func (a *Agent) load(name string, now time.Time) (*book, time.Time) {
 		b, err = decode(text, a.cfg.ID, now)
 	}
 	if err != nil {
-		a.cfg.Log.Error("a last known good cannot be used", "file", name, "err", err)
+		a.cfg.Log.Error("cannot use a file of last known good values", "file", name, "err", err)
 		return nil, touched
 	}
 	return &b, touched
@@ -188,7 +188,7 @@ func (a *Agent) afterCrash(newest, before *book, touched time.Time) book {
 		}
 	}
 	next.ack = keeperapi.Ack{Offered: newest.revision, Applied: below, Nacked: last, Reason: why}
-	a.cfg.Log.Error("the process died soon after a change and starts without it", "reason", why)
+	a.cfg.Log.Error("the process died soon after a change; starting without that change", "reason", why)
 	return next
 }
 

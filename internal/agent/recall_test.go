@@ -71,7 +71,7 @@ func TestDamagedNewestFallsBack(t *testing.T) {
 		n.damage(fileNewest)
 		n.start(false)
 		n.holds(ping, "10s fleet r3")
-		n.logs("cannot be used")
+		n.logs("cannot use a file of last known good values")
 		if s := n.State(); s.LastGood != fileBefore {
 			t.Errorf("%+v", s)
 		}
@@ -178,7 +178,7 @@ func TestAnotherBuildMayRefuseItsLastKnownGood(t *testing.T) {
 		if d := a.State().Drift; len(d) != 1 || d[0].Reason != keeperapi.DriftNacked || d[0].Knob != ping {
 			t.Errorf("drift %+v", d)
 		}
-		n.logs("is not in force")
+		n.logs("cannot apply one of the last known good values")
 	})
 }
 

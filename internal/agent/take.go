@@ -184,7 +184,7 @@ func (a *Agent) look() {
 		it.local = local
 		a.book.items[name] = it
 		if local && !it.itsOwn() {
-			a.cfg.Log.Warn("a knob of the fleet was set on the node itself: left alone until the keepers change it",
+			a.cfg.Log.Warn("a fleet knob was set locally; keeping the local value until the keepers change it",
 				"knob", name, "fleet", put.text, "have", a.seen[name])
 		}
 	}
@@ -282,6 +282,6 @@ func (a *Agent) standIn(names []string, group map[string]target, err error) {
 	for _, name := range names {
 		a.stuck[name] = group[name].text
 	}
-	a.cfg.Log.Error("knobs cannot go back as agreed: the node's own defaults stand in", "knobs", shortList(names),
+	a.cfg.Log.Error("cannot revert to the previous knob values; using the node's defaults", "knobs", shortList(names),
 		"err", reasonOf(err), "default_err", err2)
 }

@@ -27,12 +27,12 @@ const Any = "*"
 func Keep(next http.Handler, hosts []string, refuse func(w http.ResponseWriter, code, message string)) http.Handler {
 	pages := http.NewCrossOriginProtection()
 	pages.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		refuse(w, CodeOrigin, "a web page asks: use a program on a server")
+		refuse(w, CodeOrigin, "requests from web pages are not allowed: call this API from a server")
 	}))
 	inner := pages.Handler(next)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !Known(r.Host, hosts) {
-			refuse(w, CodeHost, "this is not asked by the name in the Host header, which any web page could make up: use the IP address, or allow the name with --host")
+			refuse(w, CodeHost, "the name in the Host header is not allowed, to prevent DNS rebinding: use the IP address, or allow the name with --host")
 			return
 		}
 		inner.ServeHTTP(w, r)

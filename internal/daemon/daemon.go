@@ -92,7 +92,7 @@ func (p *process) again() bool {
 // ask notes the first signal.
 func (p *process) ask(s os.Signal) {
 	if !p.asked {
-		p.Log.Info("stopping; a second signal ends at once", "signal", s.String())
+		p.Log.Info("stopping; a second signal exits immediately", "signal", s.String())
 		p.asked, p.askedAt = true, time.Now()
 	}
 }
@@ -168,7 +168,7 @@ func (p *process) watch(ctx context.Context, interval time.Duration) {
 			return
 		}
 		if err != nil {
-			p.Log.Error("self-probe did not succeed, the watchdog is not fed", "err", err)
+			p.Log.Error("self-probe failed; not notifying the watchdog", "err", err)
 		} else {
 			p.Notify.Watchdog()
 		}

@@ -43,7 +43,7 @@ func (e *Error) Error() string { return fmt.Sprintf("guard, column %d: %s", e.Co
 // in percent points, sizes in bytes. Errors are *Error.
 func Parse(text string) (*Expr, error) {
 	if len(text) > BytesMax {
-		return nil, &Error{BytesMax + 1, fmt.Sprintf("is %d bytes long, more than %d: make it shorter", len(text), BytesMax)}
+		return nil, &Error{BytesMax + 1, fmt.Sprintf("is %d bytes long, but the limit is %d: shorten it", len(text), BytesMax)}
 	}
 	p := &parser{scanner: scanner{text: text}, uses: map[string]int{}}
 	p.next()
@@ -80,7 +80,7 @@ func (e *Expr) Check(known []string) error {
 }
 
 func unknownFigure(name string, known []string) string {
-	said := fmt.Sprintf("there is no figure %q", name)
+	said := fmt.Sprintf("there is no metric %q", name)
 	if near := knob.Closest(name, known); near != "" {
 		return said + "; did you mean " + near + "?"
 	}

@@ -104,17 +104,17 @@ func TestRefused(t *testing.T) {
 	f("drops.10s < 5/s)", 16, `found ")"`)
 	f("5/s > drops.10s", 1, "expected a comparison", `"5/s"`)
 	f("a < 5/min", 5, `"5/min"`, "5/s")
-	f("a < 5%/s", 5, "is no quantity")
-	f("a < 5ms/s", 5, "is no quantity")
-	f("a < 5parsec", 5, "is no quantity: write it as in")
-	f("a < 1,000", 5, `"1,000"`, "is no quantity")
-	f("a < 1.2.3", 5, "is no quantity")
+	f("a < 5%/s", 5, "is not a quantity")
+	f("a < 5ms/s", 5, "is not a quantity")
+	f("a < 5parsec", 5, "is not a quantity: write it like")
+	f("a < 1,000", 5, `"1,000"`, "is not a quantity")
+	f("a < 1.2.3", 5, "is not a quantity")
 	f("a < 10.000/s", 5, "could be two numbers: write 10000 or 10")
-	f("a < -", 5, "is no quantity")
-	f("a < "+strings.Repeat("9", 400), 5, "is no quantity")
+	f("a < -", 5, "is not a quantity")
+	f("a < "+strings.Repeat("9", 400), 5, "is not a quantity")
 	f("a. < 5", 1, "ends in a dot")
 	f("a < 5 && ä < 5", 10, `"ä"`)
-	f("a < 1 &&"+strings.Repeat(" ", BytesMax), BytesMax+1, "make it shorter")
+	f("a < 1 &&"+strings.Repeat(" ", BytesMax), BytesMax+1, "shorten it")
 	f(strings.Repeat("(", DepthMax+1)+"a<1"+strings.Repeat(")", DepthMax+1), DepthMax+2, "nested deeper")
 	f(strings.Repeat("!", 500)+"a<1", DepthMax+2, "nested deeper")
 	if _, err := Parse(strings.Repeat("(", DepthMax) + "a<1" + strings.Repeat(")", DepthMax)); err != nil {
@@ -139,9 +139,9 @@ func TestCheck(t *testing.T) {
 			t.Errorf("Check(%q) = %v, want %s", known, err, want)
 		}
 	}
-	f(`guard, column 17: there is no figure "drop.10s"; did you mean drops.10s?`, "conns", "drops.10s", "nothing")
-	f(`guard, column 35: there is no figure "nothing"; there are b, conns, drop.10s`, "drop.10s", "conns", "b")
-	f(`guard, column 2: there is no figure "conns": this node reports none`)
+	f(`guard, column 17: there is no metric "drop.10s"; did you mean drops.10s?`, "conns", "drops.10s", "nothing")
+	f(`guard, column 35: there is no metric "nothing"; there are b, conns, drop.10s`, "drop.10s", "conns", "b")
+	f(`guard, column 2: there is no metric "conns": this node reports none`)
 	if err := e.Check([]string{"nothing", "conns", "drop.10s"}); err != nil {
 		t.Errorf("all known: %v", err)
 	}

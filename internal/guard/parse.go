@@ -43,7 +43,7 @@ func (p *parser) joined(sign tokenKind, negated bool, operand func() (node, erro
 
 func (p *parser) operand(depth int, negated bool) (node, error) {
 	if depth > DepthMax {
-		return nil, &Error{p.tok.column, fmt.Sprintf("is nested deeper than %d: write it flatter", DepthMax)}
+		return nil, &Error{p.tok.column, fmt.Sprintf("is nested deeper than %d: simplify it", DepthMax)}
 	}
 	switch p.tok.kind {
 	case tokNot:

@@ -39,7 +39,7 @@ var scales = map[string]scale{
 // timeUnits cannot be had per second.
 const timeUnits = " ns us µs μs ms s m h d % percent "
 
-var errNoQuantity = errors.New("is no quantity: write it as in 5/s, 2s, 1m30s, 5%, 64KiB or 10k")
+var errNoQuantity = errors.New("is not a quantity: write it like 5/s, 2s, 1m30s, 5%, 64KiB or 10k")
 
 // Quantity reads the quantity that a text begins with, written without blanks:
 // 5/s, 1m30s, 64KiB. It returns its value, in seconds, bytes or as it stands, and

@@ -363,7 +363,7 @@ func (x *exchange) giveUp(ctx context.Context) error {
 		return x.best
 	}
 	return &Error{Code: CodeUnknownState, Message: fmt.Sprintf(
-		"no keeper has confirmed the change within %s: it may have been made or may still be (%v); look with pushctl knob history before trying again",
+		"no keeper has confirmed the change within %s: it may have been made or may still be (%v); check pushctl knob history before trying again",
 		x.c.o.Timeout+x.r.wait, x.best)}
 }
 

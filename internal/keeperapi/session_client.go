@@ -84,7 +84,7 @@ func (s *Session) Err() error {
 // called by the handler.
 func (s *Session) Say(f NodeFrame) {
 	if s.said.put(f) {
-		s.log.Warn("a broken guard was not told to any keeper: too many wait", "waiting_max", SayMax)
+		s.log.Warn("cannot report a failed guard to the keepers: too many reports are queued", "waiting_max", SayMax)
 	}
 }
 

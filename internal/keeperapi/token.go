@@ -79,20 +79,20 @@ func (r *Rights) Empty() bool { return len(r.Only)+len(r.Users)+len(r.Groups) ==
 // Check says what is wrong with the rights of a role.
 func (r *Rights) Check(role Role) error {
 	if role != RolePublish && !r.Empty() {
-		return fmt.Errorf("only role publish can be narrowed, not %s: leave out the calls, users and groups", role)
+		return fmt.Errorf("only the role publish can be restricted, not %s: omit the calls, users and groups", role)
 	}
 	for i, c := range r.Only {
 		if !slices.Contains(calls, c) || slices.Contains(r.Only[:i], c) {
-			return fmt.Errorf("%.40q is no kind of call, or named twice: give each of %s at most once", c, strings.Join(calls, ", "))
+			return fmt.Errorf("%.40q is not a kind of call, or is named twice: give each of %s at most once", c, strings.Join(calls, ", "))
 		}
 	}
 	bytes := 0
 	for _, p := range slices.Concat(r.Users, r.Groups) {
 		if bytes += len(p); bytes > RightsMax {
-			return fmt.Errorf("the names have more than %d bytes together: give beginnings, such as shop:*, or make several tokens", RightsMax)
+			return fmt.Errorf("the names have more than %d bytes in total: use prefixes such as shop:*, or create several tokens", RightsMax)
 		}
 		if p == "" || len(p) > 256 || strings.Contains(strings.TrimSuffix(p, "*"), "*") {
-			return fmt.Errorf("%.40q names nobody: give a name, or its beginning and one * at the end, such as shop:*", p)
+			return fmt.Errorf("%.40q is not a valid pattern: give a name, or a prefix followed by one *, such as shop:*", p)
 		}
 	}
 	return nil
@@ -167,18 +167,18 @@ func ParseTokens(text []byte) (tokens []Token, err error) {
 		err := d.Decode(&t)
 		switch {
 		case err != nil || d.More():
-			err = errors.New("this is no token")
+			err = errors.New("this is not a token")
 		case t.Name == "" || names[t.Name]:
 			err = fmt.Errorf("the name %.80q is empty or taken", t.Name)
 		case !t.Role.Known():
-			err = fmt.Errorf("%.40q is no role", t.Role)
+			err = fmt.Errorf("%.40q is not a role", t.Role)
 		case len(t.Hash) != 64 || strings.Trim(t.Hash, "0123456789abcdef") != "" || hashes[t.Hash]:
-			err = errors.New("the hash is no SHA-256 in hexadecimal digits, or that of another token")
+			err = errors.New("the hash is not a hexadecimal SHA-256, or belongs to another token")
 		default:
 			err = t.Check(t.Role)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("line %d: %w: write lines by pushctl keeper tokens add NAME --role ROLE --to FILE", number, err)
+			return nil, fmt.Errorf("line %d: %w: add lines with pushctl keeper tokens add NAME --role ROLE --to FILE", number, err)
 		}
 		names[t.Name], hashes[t.Hash] = true, true
 		tokens = append(tokens, t)

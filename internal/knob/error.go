@@ -38,7 +38,7 @@ func unknownName(name string, names []string) *Error {
 
 func staleRevision(want, have uint64) *Error {
 	return &Error{CodeRevision, "", fmt.Sprintf(
-		"the knobs are at revision %d, not %d: look at what changed and set again with the new revision", have, want)}
+		"the knobs are at revision %d, not %d: review the changes and retry with the new revision", have, want)}
 }
 
 func brokenRule(sentence string, edits []edit) *Error {

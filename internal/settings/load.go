@@ -139,7 +139,7 @@ func (l *loader[C]) set(k *Key[C], texts []string, source string) {
 func (l *loader[C]) assignment(s, source string) {
 	name, text, ok := strings.Cut(s, "=")
 	if !ok {
-		l.problem(l.Pairs.Table, "\""+s+"\" is no assignment: write NAME=VALUE", source)
+		l.problem(l.Pairs.Table, "\""+s+"\" is not an assignment: write NAME=VALUE", source)
 		return
 	}
 	l.pair(clean(name), clean(text), source)
@@ -205,7 +205,7 @@ func (p *Program[C]) parseFlags(args []string) (map[string][]string, error) {
 		return nil, err
 	}
 	if set.NArg() > 0 {
-		return nil, fmt.Errorf("%q is no flag: %s; %s lists them", set.Arg(0), p.Usage, p.hint())
+		return nil, fmt.Errorf("%q is not a flag: %s; %s lists them", set.Arg(0), p.Usage, p.hint())
 	}
 	out := map[string][]string{}
 	for name, texts := range given {
@@ -271,7 +271,7 @@ const Format = 1
 // CheckFormat judges the "format = 1" that such a file may begin with; nil is none.
 func CheckFormat(v any) error {
 	if n, ok := v.(int64); v != nil && (!ok || n < 1 || n > Format) {
-		return fmt.Errorf("the file has format %v, this version reads up to %d: upgrade to the version that it was written for", v, Format)
+		return fmt.Errorf("the file has format %v, but this version reads only up to %d: upgrade to the version that it was written for", v, Format)
 	}
 	return nil
 }
@@ -347,13 +347,13 @@ func textsOf(v any) ([]string, error) {
 		for _, item := range v {
 			s, ok := item.(string)
 			if !ok {
-				return nil, fmt.Errorf("a list of strings is expected, %v is none", item)
+				return nil, fmt.Errorf("expected a list of strings, not %v", item)
 			}
 			texts = append(texts, clean(s))
 		}
 		return texts, nil
 	}
-	return nil, fmt.Errorf("a %T has no place here", v)
+	return nil, fmt.Errorf("a value of type %T is not allowed here", v)
 }
 
 // written returns a number as the file has it where that matters: what reads the

@@ -142,9 +142,9 @@ func TestProblemsAreSaidAllAtOnce(t *testing.T) {
 	}
 	f("", "", "--nmae x", "there is no flag --nmae; did you mean --name?")
 	f("", "", "--qqq x", "there is no flag --qqq; oven --help lists them")
-	f("", "", "toast", `"toast" is no flag: oven [check-config] [flags]; oven --help lists them`)
+	f("", "", "toast", `"toast" is not a flag: oven [check-config] [flags]; oven --help lists them`)
 	f("", "nmae = 1", "", `there is no key "nmae"; did you mean name? (from /etc/oven.toml:1)`)
-	f("", "format = 2\nnmae = 1", "", `the file has format 2, this version reads up to 1: upgrade`)
+	f("", "format = 2\nnmae = 1", "", `the file has format 2, but this version reads only up to 1: upgrade`)
 	f("", "format = \"a\"", "", `the file has format a`)
 	f("", "mode = \"grill\"", "", `there is no key "mode"; did you mean mode.main?`)
 	f("", "now = true", "", `there is no key "now"`)
@@ -153,7 +153,7 @@ func TestProblemsAreSaidAllAtOnce(t *testing.T) {
 	f("OVEN_CONFIG=/absent", "", "", "(from env OVEN_CONFIG)")
 	f("OVEN_TRAYS=many", "every = 5", "--mode gril --fan=maybe --door x --doors y --timer egg",
 		"every: \"5\" has no unit: write 5s or 5ms", "trays: \"many\" is not a whole number (from env OVEN_TRAYS)",
-		"did you mean grill?", "neither true nor false", "door: \"x\" is not an address", "doors: \"y\" is not an address", "timers: \"egg\" is no assignment")
+		"did you mean grill?", "neither true nor false", "door: \"x\" is not an address", "doors: \"y\" is not an address", "timers: \"egg\" is not an assignment")
 	f("", "trays = 2.000", "--every 10.000s", "trays: \"2.000\" is not a whole number", "every: \"10.000s\" could be two numbers: write 10000 or 10")
 	f("", "name = [\"a\", \"b\"]", "", "one value, not 2")
 	f("", "", "--trays 10", "trays: 10 is too many", "it is hot")

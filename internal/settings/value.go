@@ -34,7 +34,7 @@ func (v Value[C]) Shown(get func(*C) string) Value[C] {
 func single[C any](set func(c *C, s string) error, get func(*C) string) Value[C] {
 	return Value[C]{get: get, set: func(c *C, texts []string) error {
 		if len(texts) != 1 {
-			return fmt.Errorf("one value, not %d", len(texts))
+			return fmt.Errorf("expected one value, not %d", len(texts))
 		}
 		return set(c, texts[0])
 	}}
@@ -147,7 +147,7 @@ func parseOrigin(s string) (string, error) {
 	}
 	u, err := url.Parse(s)
 	if err != nil || u.Host == "" || u.User != nil || strings.Trim(u.Path, "/")+u.RawQuery+u.Fragment != "" || strings.Contains(u.Host, "*") {
-		return "", fmt.Errorf("%q is no origin: write https://shop.example without a path, or * for any", s)
+		return "", fmt.Errorf("%q is not an origin: write https://shop.example without a path, or * for any origin", s)
 	}
 	host := strings.ToLower(u.Host)
 	if port := map[string]string{"https": ":443", "http": ":80"}[u.Scheme]; port != "" {

@@ -52,7 +52,7 @@ func OpenTickets(path string, log *slog.Logger) (*Tickets, error) {
 // CheckSecret tells what is wrong with the text of a secret.
 func CheckSecret(text []byte) error {
 	if n := len(bytes.TrimSpace(text)); n < secretLeast {
-		return fmt.Errorf("the secret of session tickets has %d bytes: make one of %d or more by openssl rand -hex 32", n, secretLeast)
+		return fmt.Errorf("the session ticket secret has %d bytes: create a secret of at least %d with openssl rand -hex 32", n, secretLeast)
 	}
 	return nil
 }
@@ -78,7 +78,7 @@ func (t *Tickets) Current(now time.Time) TicketKeys {
 		t.stamp, t.retry = at, time.Time{}
 		if err := t.read(); err != nil {
 			if t.retry = now.Add(retryEvery); changed {
-				t.log.Error("new secret of session tickets refused, the old one stays in use", "err", err)
+				t.log.Error("cannot load the new session ticket secret; keeping the old secret", "err", err)
 			}
 		}
 	}

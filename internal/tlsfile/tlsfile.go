@@ -147,9 +147,9 @@ func (s *Source) Current() ([]tls.Certificate, *x509.CertPool) {
 	if changed := now != s.stamp; changed || s.bad != nil && time.Since(s.tried) >= retryEvery {
 		s.stamp, s.tried = now, time.Now()
 		if s.bad = s.read(); s.bad == nil {
-			s.log.Info("TLS files read again", "cert", s.files.Cert)
+			s.log.Info("TLS files reloaded", "cert", s.files.Cert)
 		} else if changed {
-			s.log.Error("new TLS files refused, the old ones stay in use", "err", s.bad)
+			s.log.Error("cannot load the new TLS files; keeping the old files", "err", s.bad)
 		}
 	}
 	return s.certs, s.roots

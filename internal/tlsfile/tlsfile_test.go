@@ -135,13 +135,13 @@ func TestBrokenFiles(t *testing.T) {
 				t.Fatal("the old certificate is gone")
 			}
 		}
-		if n := strings.Count(log.String(), "refused"); n != 1 {
+		if n := strings.Count(log.String(), "cannot load the new TLS files"); n != 1 {
 			t.Errorf("said %d times, want once:\n%s", n, log.String())
 		}
 		if err := os.WriteFile(path, good, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if s.Current(); !strings.Contains(log.String(), "read again") {
+		if s.Current(); !strings.Contains(log.String(), "TLS files reloaded") {
 			t.Errorf("the good file was not read:\n%s", log.String())
 		}
 		before, _ = s.Current()

@@ -47,7 +47,7 @@ func (s *Server) txn(ctx context.Context, r *http.Request, who identity, b *keep
 		return nil, err
 	}
 	if b.NowAll && !who.Role.Allows(keeperapi.RoleAdmin) {
-		return nil, refuse(keeperapi.CodeRole, "%s may %s, breaking the glass (--now --all) takes admin", who.Who, who.Role)
+		return nil, refuse(keeperapi.CodeRole, "%s has role %s, but an emergency override (--now --all) needs admin", who.Who, who.Role)
 	}
 	c := newChange(r, who, state.OpTxn, b.Ask, b.Txn)
 	c.want, c.all = b.Changes, b.NowAll
@@ -61,11 +61,11 @@ type rollbackBody struct {
 
 func (s *Server) rollback(ctx context.Context, r *http.Request, who identity, b *rollbackBody) (any, error) {
 	if b.To == nil {
-		return nil, refuse(keeperapi.CodeMalformed, "back to which revision? give to; 0 takes back every change there ever was")
+		return nil, refuse(keeperapi.CodeMalformed, "the field to is missing: give the revision to roll back to; 0 undoes all changes")
 	}
 	b.Rollback.To, b.Knobs = *b.To, knob.ReleasedNames(b.Knobs)
 	if b.NowAll && !who.Role.Allows(keeperapi.RoleAdmin) {
-		return nil, refuse(keeperapi.CodeRole, "%s may %s, breaking the glass (--now --all) takes admin", who.Who, who.Role)
+		return nil, refuse(keeperapi.CodeRole, "%s has role %s, but an emergency override (--now --all) needs admin", who.Who, who.Role)
 	}
 	c := newChange(r, who, state.OpRollback, b.Ask, b.Rollback)
 	c.all = b.NowAll
@@ -111,7 +111,7 @@ func (s *Server) moveRollout(op state.Op) func(context.Context, *http.Request, i
 func (s *Server) commit(ctx context.Context, c *change, guarded string) (*keeperapi.Answer, error) {
 	began := time.Now()
 	if c.ask.WaitMS < 0 || c.ask.WaitMS > keeperapi.WaitMaxMS {
-		return nil, refuse(keeperapi.CodeMalformed, "an answer cannot wait %d ms for nodes: give 0 to %d", c.ask.WaitMS, keeperapi.WaitMaxMS)
+		return nil, refuse(keeperapi.CodeMalformed, "cannot wait %d ms for nodes: give 0 to %d", c.ask.WaitMS, keeperapi.WaitMaxMS)
 	}
 	if guarded != "" {
 		if _, err := guard.Parse(guarded); err != nil {

@@ -46,13 +46,13 @@ func newForward(link *http.Transport, log *slog.Logger) http.Handler {
 		},
 		Transport: link,
 		ErrorHandler: func(w http.ResponseWriter, r *http.Request, err error) {
-			log.Debug("leader not reached", "path", r.URL.Path, "err", err)
+			log.Debug("cannot reach the leader", "path", r.URL.Path, "err", err)
 			e := refuse(keeperapi.CodeNoLeader, "the leader cannot be reached from this keeper (%s); try again, or ask another", err)
 			// What has a body is never sent twice, so it was not sent before.
 			_, unsent := errors.AsType[*undialled](err)
 			if r.Method != http.MethodGet && (!unsent || r.ContentLength == 0) {
 				e.Code = keeperapi.CodeUnknownState
-				e.Message = "the leader was lost while it worked on the change, which may have been made: look before trying again (" + err.Error() + ")"
+				e.Message = "the leader was lost while it processed the change, which may have been made: check before trying again (" + err.Error() + ")"
 			}
 			writeError(w, e)
 		},
@@ -67,7 +67,7 @@ func (s *Server) pass(w http.ResponseWriter, r *http.Request, who identity) erro
 		return refuse(keeperapi.CodeNotLeader, "this keeper does not lead any more; try again")
 	}
 	if s.cfg.Member.Status().LeaderID == "" {
-		return refuse(keeperapi.CodeNoLeader, "no keeper leads: more than half of them must run; start the missing ones")
+		return refuse(keeperapi.CodeNoLeader, "no keeper leads: a majority of the keepers must be running; start the missing keepers")
 	}
 	b, err := json.Marshal(who)
 	if err != nil {
@@ -134,7 +134,7 @@ func (s *Server) LeaderAPI(ctx context.Context) string {
 	if s.place.leader != st.LeaderID || s.place.term != st.Term {
 		var at whereabouts
 		if err := s.ask(ctx, "/v1/where", &at); err != nil {
-			s.cfg.Log.Debug("leader's API not known", "leader", st.LeaderID, "err", err)
+			s.cfg.Log.Debug("the leader's API address is unknown", "leader", st.LeaderID, "err", err)
 			return ""
 		}
 		s.place.leader, s.place.term, s.place.api = st.LeaderID, st.Term, at.API

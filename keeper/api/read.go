@@ -220,7 +220,7 @@ func (s *Server) held(r *http.Request) (any, error) {
 
 func (s *Server) noNode(id string) error {
 	if id == "" {
-		return refuse(keeperapi.CodeUnknownNode, "which node? name one; see pushctl nodes")
+		return refuse(keeperapi.CodeUnknownNode, "the node is missing: name a node from pushctl nodes")
 	}
 	var names []string
 	for _, n := range s.cfg.State.Nodes() {

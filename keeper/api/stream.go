@@ -34,7 +34,7 @@ func (s *Server) watch(w http.ResponseWriter, r *http.Request, who identity) err
 	}
 	if s.watchers.Add(1) > watchersMax {
 		s.watchers.Add(-1)
-		return refuse(keeperapi.CodeBusy, "%d watchers are here already; ask another keeper", watchersMax)
+		return refuse(keeperapi.CodeBusy, "this keeper already has %d watchers; use another keeper", watchersMax)
 	}
 	defer s.watchers.Add(-1)
 	valid, cancel := s.whileValid(who)
@@ -84,7 +84,7 @@ func (s *Server) catchUp(ctx context.Context, from uint64) error {
 	}
 	var leader whereabouts
 	if err := s.ask(ctx, "/v1/where", &leader); err != nil {
-		return refuse(keeperapi.CodeNoLeader, "no leader can say how far this keeper is behind (%s); try again, or ask another", err)
+		return refuse(keeperapi.CodeNoLeader, "cannot ask the leader how far this keeper is behind (%s); try again, or use another keeper", err)
 	}
 	for revision < leader.Revision {
 		select {

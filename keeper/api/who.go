@@ -177,7 +177,7 @@ func (s *Server) admit(ctx context.Context, t ticket, linked bool) (identity, er
 		return who, nil
 	}
 	if t.secret != "" {
-		return identity{}, refuse(keeperapi.CodeToken, "the token is not known, or has expired: ask for a new one (pushctl keeper tokens add)")
+		return identity{}, refuse(keeperapi.CodeToken, "the token is not known, or has expired: create a new token (pushctl keeper tokens add)")
 	}
 	if t.local && len(s.cfg.State.Tokens()) == 0 {
 		return somebody(t, keeperapi.RoleAdmin), nil
@@ -258,7 +258,7 @@ func (s *Server) askWho(ctx context.Context, t ticket) (identity, error) {
 	}
 	if e, ok := errors.AsType[*keeperapi.Error](err); ok {
 		if e.Code != keeperapi.CodeToken {
-			e = refuse(keeperapi.CodeNoLeader, "the leader did not say who you are (%s); try again", e)
+			e = refuse(keeperapi.CodeNoLeader, "the leader could not verify your token (%s); try again", e)
 		}
 		return who, e
 	}

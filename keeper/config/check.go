@@ -39,7 +39,7 @@ func (c *Config) checkSelf(add settings.Adder) {
 
 func (c *Config) checkAPI(add settings.Adder, ports *settings.Ports) {
 	if len(c.API) == 0 && c.Socket == "" {
-		add("api.listen", "no address is left and no socket either, so nobody could ask this keeper: give --api 127.0.0.1:7410")
+		add("api.listen", "the keeper has no API address and no socket, so it would be unreachable: add --api 127.0.0.1:7410")
 	}
 	for i, text := range c.API {
 		a, ok := ports.Take("api.listen", text)
@@ -47,7 +47,7 @@ func (c *Config) checkAPI(add settings.Adder, ports *settings.Ports) {
 			continue
 		}
 		if !a.Addr().IsLoopback() && c.APITLS == (APITLS{}) {
-			add("api.listen", "%s can be reached from other machines, where tokens would travel for all to read: give --api-tls-cert and --api-tls-key, or listen on 127.0.0.1", text)
+			add("api.listen", "%s can be reached from other machines, so tokens would be sent unencrypted: give --api-tls-cert and --api-tls-key, or listen on 127.0.0.1", text)
 		}
 		if i == 0 && c.APIAdvertise == "" {
 			settings.CheckReachable(add, "api.listen", a, "nodes", "--api-advertise")
@@ -59,7 +59,7 @@ func (c *Config) checkAPI(add settings.Adder, ports *settings.Ports) {
 func (c *Config) checkRaft(add settings.Adder, ports *settings.Ports) {
 	a, ok := ports.Take("raft.listen", c.Raft)
 	if ok && !a.Addr().IsLoopback() && !c.raftTLS() {
-		add("raft.listen", "%s can be reached from other machines, of which each could take part in the cluster: give --raft-tls-ca, --raft-tls-cert and --raft-tls-key, or listen on 127.0.0.1 when all keepers are on this machine", c.Raft)
+		add("raft.listen", "%s can be reached from other machines, so any of them could join the cluster: give --raft-tls-ca, --raft-tls-cert and --raft-tls-key, or listen on 127.0.0.1 when all keepers are on this machine", c.Raft)
 	}
 	if ok && c.RaftAdvertise == "" {
 		settings.CheckReachable(add, "raft.listen", a, "the other keepers", "--raft-advertise")
@@ -86,11 +86,11 @@ func (c *Config) checkTLS(add settings.Adder, readFile func(string) ([]byte, err
 	switch {
 	case !c.raftTLS():
 		if c.RaftTLS.Name != "" {
-			add("raft.tls_name", "there are no certificates to hold %q: give --raft-tls-ca, --raft-tls-cert and --raft-tls-key too", c.RaftTLS.Name)
+			add("raft.tls_name", "there are no certificates to check for the name %q: also give --raft-tls-ca, --raft-tls-cert and --raft-tls-key", c.RaftTLS.Name)
 		}
 		return
 	case c.RaftTLS.CA == "":
-		add("raft.tls_ca", "whom to trust is not said: give --raft-tls-ca too")
+		add("raft.tls_ca", "no CA is configured: also give --raft-tls-ca")
 	default:
 		if err := checkCA(c.RaftTLS.CA, readFile); err != nil {
 			add("raft.tls_ca", "%s", err)
@@ -117,7 +117,7 @@ func (c *Config) checkCluster(add settings.Adder) {
 		add("bootstrap_expect", "%d is outside 0 to %d; three or five are usual", c.BootstrapExpect, membersMax)
 	}
 	if len(c.Join) > membersMax {
-		add("join", "%d addresses are more than %d: a few of the cluster's keepers are enough", len(c.Join), membersMax)
+		add("join", "%d addresses exceed the limit of %d: a few of the cluster's keepers are enough", len(c.Join), membersMax)
 	}
 	for _, a := range c.Join {
 		settings.CheckHostPort(add, "join", a)
@@ -129,7 +129,7 @@ func (c *Config) checkCluster(add settings.Adder) {
 	founders := append(slices.Clone(c.Join), self)
 	slices.Sort(founders)
 	if n := len(slices.Compact(founders)); c.BootstrapExpect > 1 && n != c.BootstrapExpect {
-		add("bootstrap_expect", "%d keepers are to found the cluster, but --join with this one's own address (%s) names %d: give all of them the same list of exactly %d, or leave --bootstrap-expect out to join a cluster that exists",
+		add("bootstrap_expect", "%d keepers are expected to form the cluster, but --join and this keeper's own address (%s) name %d: give all keepers the same list of exactly %d, or omit --bootstrap-expect to join an existing cluster",
 			c.BootstrapExpect, self, n, c.BootstrapExpect)
 	}
 }

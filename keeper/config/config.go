@@ -219,7 +219,7 @@ func recoverProgram() *settings.Program[Recovery] {
 func (r *Recovery) check(add settings.Adder) {
 	r.checkSelf(add)
 	if len(r.Peers) == 0 {
-		add("peer", "nobody to go on with: give --peer ID=HOST:PORT for each keeper that is left, with its --raft address")
+		add("peer", "no surviving keeper is named: give --peer ID=HOST:PORT for each survivor, with its --raft address")
 	}
 	for _, text := range r.Peers {
 		if _, err := peer(text); err != nil {
@@ -248,7 +248,7 @@ func peer(text string) (store.Member, error) {
 		})
 	}
 	if !ok || address == "" || len(problems) > 0 {
-		return store.Member{}, errors.New("\"" + text + "\" names no keeper: write ID=HOST:PORT, such as k1=10.0.0.1:7411")
+		return store.Member{}, errors.New("\"" + text + "\" is not a valid peer: write ID=HOST:PORT, such as k1=10.0.0.1:7411")
 	}
 	return store.Member{ID: id, Address: address, Voter: true}, nil
 }

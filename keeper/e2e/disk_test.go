@@ -95,7 +95,7 @@ func fullNode(t *testing.T, k *keepers, c *keeperapi.Client) {
 	free := testlan.Fill(t, n.dir)
 	r := set("node=n9", knobQueue, "514")
 	a := must(t, c, r)
-	if a.Applied == nil || len(a.Applied.Nacked) != 1 || !strings.Contains(a.Applied.Nacked[0].Reason, "make room") {
+	if a.Applied == nil || len(a.Applied.Nacked) != 1 || !strings.Contains(a.Applied.Nacked[0].Reason, "check the free disk space") {
 		t.Errorf("applied %+v", a.Applied)
 	}
 	if !n.holds(knobQueue, "513") || !n.drifts(knobQueue, keeperapi.DriftNacked) {

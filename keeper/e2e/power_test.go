@@ -283,7 +283,7 @@ func TestPowerOfANodeFails(t *testing.T) {
 		k.lan.Unplug(n.id)
 		n.run()
 		testlan.Eventually(t, "the node serves", func() bool { return n.state() != nil })
-		if v := n.knob(knobQueue); v == nil || v.Value != "512" || n.proc.Logged("cannot be used") {
+		if v := n.knob(knobQueue); v == nil || v.Value != "512" || n.proc.Logged("cannot use a file of last known good values") {
 			t.Errorf("power failed at the sync of %s: the node holds %+v:\n%s", path, v, n.proc.Tail(20))
 		}
 		n.proc.Kill()

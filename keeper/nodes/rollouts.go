@@ -27,7 +27,7 @@ func (d *Sessions) guardBroke(node string, b *keeperapi.Broke) {
 	select {
 	case d.broke <- broken{node, *b}:
 	default:
-		d.cfg.Log.Warn("guard broke, but too many wait to be looked at", "node", node, "knobs", b.Knobs)
+		d.cfg.Log.Warn("a guard failed, but too many reports are queued", "node", node, "knobs", b.Knobs)
 	}
 }
 
@@ -91,7 +91,7 @@ func (d *Sessions) propose(ctx context.Context, c state.Command) (done bool) {
 		err = r.Error
 	}
 	if err != nil && !errors.Is(err, context.Canceled) {
-		d.cfg.Log.Debug("keeper's own command", "op", c.Op, "err", err)
+		d.cfg.Log.Debug("an automatic keeper command failed", "op", c.Op, "err", err)
 	}
 	return err == nil
 }
@@ -181,7 +181,7 @@ func (d *Sessions) takeBack(ctx context.Context, b broken) {
 	done := d.propose(ctx, state.Command{Op: state.OpRollback, Who: "guard on " + b.node, Why: clip("guard broke: " + b.Figures),
 		Body: keeperapi.Rollback{To: revision - 1, Knobs: b.Knobs, IfRev: &revision}})
 	if done {
-		d.cfg.Log.Warn("values taken back", "revision", revision, "node", b.node, "knobs", strings.Join(b.Knobs, ", "), "why", b.Figures)
+		d.cfg.Log.Warn("values rolled back", "revision", revision, "node", b.node, "knobs", strings.Join(b.Knobs, ", "), "why", b.Figures)
 	}
 }
 

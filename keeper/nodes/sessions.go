@@ -159,7 +159,7 @@ func (d *Sessions) enter(s *session) *keeperapi.Error {
 		return &keeperapi.Error{Code: keeperapi.CodeNotLeader, Message: "this keeper does not lead; ask another"}
 	}
 	if len(d.sessions) >= SessionsMax {
-		return &keeperapi.Error{Code: keeperapi.CodeTooMany, Message: "this keeper has all the sessions it can hold; split the fleet"}
+		return &keeperapi.Error{Code: keeperapi.CodeTooMany, Message: "this keeper has reached its session limit; split the fleet"}
 	}
 	old := d.sessions[s.join.ID]
 	if no := s.displaces(old); no != nil {
@@ -236,7 +236,7 @@ func (d *Sessions) commit(ctx context.Context, batch []keeperapi.NodeReport) {
 	r, err := d.cfg.Propose(ctx, state.Command{Op: state.OpReport, Body: keeperapi.Report{Nodes: batch}})
 	if err != nil {
 		if !errors.Is(err, context.Canceled) {
-			d.cfg.Log.Debug("signs of life not written", "nodes", len(batch), "err", err)
+			d.cfg.Log.Debug("cannot record node heartbeats", "nodes", len(batch), "err", err)
 		}
 		for i := range batch {
 			if s := d.session(batch[i].ID); s != nil {

@@ -170,7 +170,7 @@ func (c *command) digest() uint64 {
 func (s *State) repeat(a *answer, digest uint64) []byte {
 	if a.Digest != digest {
 		return s.refusal(refuse(keeperapi.CodeReused,
-			"the idempotency key %s was used for another command: take a new key", shortened(a.ID)))
+			"the idempotency key %s was used for another command: use a new key", shortened(a.ID)))
 	}
 	return a.Result
 }

@@ -133,7 +133,7 @@ func Encode(c Command) ([]byte, error) {
 		return nil, fmt.Errorf("encode %s command: %w", c.Op, err)
 	}
 	if len(b) > CommandBytesMax {
-		return nil, fmt.Errorf("encode %s command: %d bytes, allowed are %d: split it", c.Op, len(b), CommandBytesMax)
+		return nil, fmt.Errorf("encode %s command: %d bytes exceed the limit of %d: split it", c.Op, len(b), CommandBytesMax)
 	}
 	return b, nil
 }
@@ -149,7 +149,7 @@ type command struct {
 // the version.
 func decode(b []byte) (*command, *keeperapi.Error) {
 	if len(b) > CommandBytesMax {
-		return nil, refuse(keeperapi.CodeTooLong, "the command has %d bytes, allowed are %d: split it", len(b), CommandBytesMax)
+		return nil, refuse(keeperapi.CodeTooLong, "the command has %d bytes, but the limit is %d: split it", len(b), CommandBytesMax)
 	}
 	c := &command{}
 	err := strict(b, c) // reads on after what it does not know
@@ -160,7 +160,7 @@ func decode(b []byte) (*command, *keeperapi.Error) {
 		return nil, refuse(keeperapi.CodeMalformed, "the command cannot be read: look for an older keeper or a damaged log")
 	}
 	if c.At <= 0 || c.At > keeperapi.TimeMax {
-		return nil, refuse(keeperapi.CodeMalformed, "the command carries no sensible time: check the leader's clock")
+		return nil, refuse(keeperapi.CodeMalformed, "the command has an invalid time: check the leader's clock")
 	}
 	for _, f := range []struct {
 		name, text string

@@ -16,7 +16,7 @@ func (s *State) judgeJoin(c *command, b *keeperapi.Join) (commit, *keeperapi.Err
 		return nil, no
 	}
 	if s.nodes[b.ID] == nil && len(s.nodes) >= s.limits.Nodes {
-		return nil, refuse(keeperapi.CodeTooMany, "%d nodes are known already: forget dead ones with pushctl nodes forget, or raise nodes_max", len(s.nodes))
+		return nil, refuse(keeperapi.CodeTooMany, "the limit of %d nodes is reached: remove dead nodes with pushctl nodes forget, or raise nodes_max", len(s.nodes))
 	}
 	sc := s.schemas[b.Schema]
 	if sc == nil && b.Schema != "" {
@@ -24,7 +24,7 @@ func (s *State) judgeJoin(c *command, b *keeperapi.Join) (commit, *keeperapi.Err
 			return nil, refuse(keeperapi.CodeSchema, "the schema %s of %s is not known: send the definition with it", shortened(b.Schema), b.ID)
 		}
 		if b.Definition.Hash() != b.Schema {
-			return nil, refuse(keeperapi.CodeMalformed, "the definition of %s is not what its hash says: fix the node's build", b.ID)
+			return nil, refuse(keeperapi.CodeMalformed, "the definition of %s does not match its hash: fix the node's build", b.ID)
 		}
 		var no *keeperapi.Error
 		if sc, no = readSchema(b.Definition); no != nil {
@@ -37,7 +37,7 @@ func (s *State) judgeJoin(c *command, b *keeperapi.Join) (commit, *keeperapi.Err
 
 func judgeNode(b *keeperapi.Join) *keeperapi.Error {
 	if !named(b.ID, 128) {
-		return refuse(keeperapi.CodeMalformed, "%q is no name of a node: use 1 to 128 letters, digits and _.:/@-", shortened(b.ID))
+		return refuse(keeperapi.CodeMalformed, "%q is not a valid node name: use 1 to 128 letters, digits and _.:/@-", shortened(b.ID))
 	}
 	for _, text := range []string{b.Epoch, b.Address, b.Version, b.Schema} {
 		if no := short("a field of "+b.ID, text, 128); no != nil {
@@ -45,7 +45,7 @@ func judgeNode(b *keeperapi.Join) *keeperapi.Error {
 		}
 	}
 	if len(b.Labels) > 32 {
-		return refuse(keeperapi.CodeTooMany, "%s has %d labels, allowed are 32: remove some", b.ID, len(b.Labels))
+		return refuse(keeperapi.CodeTooMany, "%s has %d labels, but the limit is 32: remove some", b.ID, len(b.Labels))
 	}
 	for _, name := range slices.Sorted(maps.Keys(b.Labels)) {
 		sc := keeperapi.Scope(name + "=" + b.Labels[name])

@@ -23,7 +23,7 @@ func short(field, text string, limit int) *keeperapi.Error {
 	if len(text) <= limit {
 		return nil
 	}
-	return refuse(keeperapi.CodeTooLong, "%s has %d bytes, allowed are %d: shorten it", field, len(text), limit)
+	return refuse(keeperapi.CodeTooLong, "%s has %d bytes, but the limit is %d: shorten it", field, len(text), limit)
 }
 
 // shortened cuts a text that is quoted in a message.
@@ -57,7 +57,7 @@ func checkScope(sc keeperapi.Scope) *keeperapi.Error {
 	}
 	name, value := sc.Label()
 	if name == "canary" || !named(name, 64) || !named(value, 128) {
-		return refuse(keeperapi.CodeScope, "%q is no scope: write fleet, label=value or node=name", shortened(string(sc)))
+		return refuse(keeperapi.CodeScope, "%q is not a scope: write fleet, label=value or node=name", shortened(string(sc)))
 	}
 	return nil
 }

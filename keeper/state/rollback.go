@@ -58,7 +58,7 @@ func restored(t *turn, old *keeperapi.Value) *keeperapi.Value {
 // may go back.
 func (s *State) restores(c *command, b *keeperapi.Rollback) ([]restore, *keeperapi.Error) {
 	if b.To > s.revision {
-		return nil, refuse(keeperapi.CodeHistory, "r%d is yet to come, the keepers are at r%d: see pushctl knob history", b.To, s.revision)
+		return nil, refuse(keeperapi.CodeHistory, "r%d does not exist yet; the keepers are at r%d: see pushctl knob history", b.To, s.revision)
 	}
 	knobs := b.Knobs
 	if len(knobs) == 0 {

@@ -132,7 +132,7 @@ func (s *State) judgeStart(c *command, b *keeperapi.RolloutStart) (commit, *keep
 		return nil, refuse(keeperapi.CodeTooMany, "%d rollouts are running: wait for one, or abort one", len(s.running))
 	}
 	if s.count+len(b.Changes) > s.limits.Values {
-		return nil, refuse(keeperapi.CodeTooMany, "%d values are kept already: unset some, or raise values_max", s.count)
+		return nil, refuse(keeperapi.CodeTooMany, "the limit of %d values is reached: unset some, or raise values_max", s.count)
 	}
 	for _, a := range b.Changes {
 		if no := s.judgeDepth(a); no != nil {
@@ -151,7 +151,7 @@ func (s *State) judgeStart(c *command, b *keeperapi.RolloutStart) (commit, *keep
 	next := s.choose(r, 0, c.At)
 	if next.of == 0 {
 		return nil, refuse(keeperapi.CodeUnknownNode,
-			"no live node of %s would take these values: see pushctl nodes, and pushctl knob explain for values that are set more closely", r.Scope)
+			"no live node of %s would use these values: see pushctl nodes, and pushctl knob explain for values in narrower scopes", r.Scope)
 	}
 	return func(t *turn) keeperapi.Result {
 		t.what = fmt.Sprintf("start rollout %s of %s on %s: %s", r.ID, r.describe(), r.Scope, strings.Join(r.Steps, ", "))
@@ -165,18 +165,18 @@ func (s *State) judgeStart(c *command, b *keeperapi.RolloutStart) (commit, *keep
 func judgePlan(b *keeperapi.RolloutStart) *keeperapi.Error {
 	for _, a := range b.Changes {
 		if a.Unset || a.Scope != b.Changes[0].Scope {
-			return refuseKnob(keeperapi.CodeScope, a.Knob, "a rollout sets knobs of one scope: unset %s by a transaction", a.Knob)
+			return refuseKnob(keeperapi.CodeScope, a.Knob, "a rollout can only set knobs in one scope: unset %s in a separate transaction", a.Knob)
 		}
 	}
 	if b.SoakMS < 0 || b.SoakMS > forMax {
 		return refuse(keeperapi.CodeMalformed, "a step cannot soak for %d ms: give 0 or more", b.SoakMS)
 	}
 	if len(b.Steps) == 0 || len(b.Steps) > 20 || b.Steps[len(b.Steps)-1] != keeperapi.StepAll {
-		return refuse(keeperapi.CodeMalformed, "a plan has 1 to 20 steps and ends with all: write for example 1,5%%,25%%,all")
+		return refuse(keeperapi.CodeMalformed, "a plan must have 1 to 20 steps and end with all, for example 1,5%%,25%%,all")
 	}
 	for _, step := range b.Steps {
 		if _, ok := keeperapi.StepSize(step, 1); !ok {
-			return refuse(keeperapi.CodeMalformed, "%q is no step: write a count, a share such as 5%% or 0.5%%, or all", shortened(step))
+			return refuse(keeperapi.CodeMalformed, "%q is not a valid step: write a count, a percentage such as 5%% or 0.5%%, or all", shortened(step))
 		}
 	}
 	return nil
@@ -190,7 +190,7 @@ func (s *State) judgeAdvance(c *command, b *keeperapi.RolloutMove) (commit, *kee
 		return nil, no
 	}
 	if b.Step != r.Step+1 {
-		return nil, refuse(keeperapi.CodeRollout, "rollout %s is at step %d, so the next is %d, not %d: look again", r.ID, r.Step, r.Step+1, b.Step)
+		return nil, refuse(keeperapi.CodeRollout, "rollout %s is at step %d, so the next is %d, not %d: check its state and retry", r.ID, r.Step, r.Step+1, b.Step)
 	}
 	if c.At < r.SoakedAt() && !b.Force {
 		return nil, refuse(keeperapi.CodeSoaking, "rollout %s soaks for %d ms more: wait, or force it", r.ID, r.SoakedAt()-c.At)

@@ -17,7 +17,7 @@ type schema struct {
 // readSchema checks a definition and reads its bounds.
 func readSchema(defs keeperapi.Schema) (*schema, *keeperapi.Error) {
 	if len(defs) > 2000 {
-		return nil, refuse(keeperapi.CodeTooMany, "the schema has %d knobs, allowed are 2000: declare fewer", len(defs))
+		return nil, refuse(keeperapi.CodeTooMany, "the schema has %d knobs, but the limit is 2000: declare fewer", len(defs))
 	}
 	sc := &schema{decls: slices.Clone(defs), knobs: make(map[string]*decl, len(defs))}
 	sc.decls.Sort()

@@ -35,22 +35,22 @@ func (s *State) judgeToken(c *command, b *keeperapi.TokenSet) (commit, *keeperap
 
 func (s *State) judgeNewToken(c *command, b *keeperapi.TokenSet) *keeperapi.Error {
 	if !named(b.Name, 128) {
-		return refuse(keeperapi.CodeMalformed, "%q is no name of a token: use 1 to 128 letters, digits and _.:/@-", shortened(b.Name))
+		return refuse(keeperapi.CodeMalformed, "%q is not a valid token name: use 1 to 128 letters, digits and _.:/@-", shortened(b.Name))
 	}
 	if !b.Role.Known() {
-		return refuse(keeperapi.CodeMalformed, "%q is no role: give publish, read, operate or admin", shortened(string(b.Role)))
+		return refuse(keeperapi.CodeMalformed, "%q is not a role: give publish, read, operate or admin", shortened(string(b.Role)))
 	}
 	if err := b.Rights.Check(b.Role); err != nil {
 		return refuse(keeperapi.CodeMalformed, "%s", err)
 	}
 	if len(b.Hash) != 64 || strings.Trim(b.Hash, "0123456789abcdef") != "" {
-		return refuse(keeperapi.CodeMalformed, "the token carries no SHA-256 of a secret: send 64 hexadecimal digits, never the secret")
+		return refuse(keeperapi.CodeMalformed, "the token has no valid SHA-256 hash: send 64 hexadecimal digits, never the secret")
 	}
 	if b.Expires < 0 || b.Expires > keeperapi.TimeMax || b.Expires != 0 && b.Expires <= c.At {
-		return refuse(keeperapi.CodeMalformed, "the token would have expired already: give a later time")
+		return refuse(keeperapi.CodeMalformed, "the expiry time is in the past: give a later time")
 	}
 	if s.tokens[b.Name] != nil || s.hashes[b.Hash] != nil {
-		return refuse(keeperapi.CodeExists, "a token of that name or secret exists: remove it first, or make another")
+		return refuse(keeperapi.CodeExists, "a token with that name or secret already exists: remove it first, or create another")
 	}
 	if len(s.tokens) >= s.limits.Tokens {
 		return refuse(keeperapi.CodeTooMany, "%d tokens exist already: remove some, or raise tokens_max", len(s.tokens))
@@ -122,11 +122,11 @@ func (s *State) TokenByHash(hash string) (tok keeperapi.Token, ok bool) {
 func checkLimits(b *keeperapi.Limits) *keeperapi.Error {
 	for _, n := range []int{b.History, b.Audit, b.IDs, b.Events, b.Rollouts, b.Nodes, b.Values, b.Tokens} {
 		if n < 1 || n > 10_000_000 {
-			return refuse(keeperapi.CodeRange, "a limit of %d makes no sense: give each 1 to 10000000", n)
+			return refuse(keeperapi.CodeRange, "a limit of %d is out of range: give each 1 to 10000000", n)
 		}
 	}
 	if b.ForgetMS < 1000 || b.ForgetMS > forMax {
-		return refuse(keeperapi.CodeRange, "forgetting nodes after %d ms makes no sense: give 1 s to 10 years", b.ForgetMS)
+		return refuse(keeperapi.CodeRange, "forgetting nodes after %d ms is out of range: give 1 s to 10 years", b.ForgetMS)
 	}
 	return nil
 }
@@ -180,7 +180,7 @@ func (s *State) judgeFreeze(c *command, b *keeperapi.FreezeSet) (commit, *keeper
 		return nil, refuseKnob(keeperapi.CodeUnknownKnob, shortened(b.Knob), "no node declares a knob %q: see pushctl knob list", shortened(b.Knob))
 	}
 	if strings.TrimSpace(c.Why) == "" {
-		return nil, refuseKnob(keeperapi.CodeReason, b.Knob, "a freeze needs a reason, for whoever meets it: add --why TEXT")
+		return nil, refuseKnob(keeperapi.CodeReason, b.Knob, "a freeze needs a reason: add --why TEXT")
 	}
 	if f := s.freezes[b.Knob]; f != nil {
 		return nil, refuseKnob(keeperapi.CodeExists, b.Knob, "%s is frozen by %s already: %s; ask them, or thaw it first", b.Knob, cmp.Or(f.Who, "somebody"), f.Why)

@@ -33,7 +33,7 @@ func (s *State) judgeTxn(c *command, b *keeperapi.Txn) (commit, *keeperapi.Error
 		}
 	}
 	if s.count+added > s.limits.Values {
-		return nil, refuse(keeperapi.CodeTooMany, "%d values are kept already: unset some, or raise values_max", s.count)
+		return nil, refuse(keeperapi.CodeTooMany, "the limit of %d values is reached: unset some, or raise values_max", s.count)
 	}
 	return func(t *turn) keeperapi.Result { return s.commitTxn(t, b) }, nil
 }
@@ -79,7 +79,7 @@ func (s *State) commitTxn(t *turn, b *keeperapi.Txn) (r keeperapi.Result) {
 // judgeFrame checks what transactions and rollouts have in common.
 func (s *State) judgeFrame(c *command, forMS int64, guard string, nowAll bool) *keeperapi.Error {
 	if forMS < 0 || forMS > forMax {
-		return refuse(keeperapi.CodeMalformed, "a value cannot last for %d ms: give 1 ms to 10 years, or nothing for good", forMS)
+		return refuse(keeperapi.CodeMalformed, "a value cannot last for %d ms: give 1 ms to 10 years, or omit it for a permanent value", forMS)
 	}
 	if nowAll && strings.TrimSpace(c.Why) == "" {
 		return refuse(keeperapi.CodeReason, "--now --all needs a reason: add --why TEXT")
@@ -91,7 +91,7 @@ func (s *State) judgeFrame(c *command, forMS int64, guard string, nowAll bool) *
 // running rollouts do not stand in the way.
 func (s *State) judgeChanges(c *command, changes []keeperapi.Assign, ifRev *uint64, nowAll bool) *keeperapi.Error {
 	if len(changes) == 0 || len(changes) > changesMax {
-		return refuse(keeperapi.CodeTooMany, "a transaction has 1 to %d changes, not %d: split it", changesMax, len(changes))
+		return refuse(keeperapi.CodeTooMany, "a transaction must have 1 to %d changes, not %d: split it", changesMax, len(changes))
 	}
 	if no := s.judgeIfRev(ifRev); no != nil {
 		return no
@@ -100,7 +100,7 @@ func (s *State) judgeChanges(c *command, changes []keeperapi.Assign, ifRev *uint
 	for _, a := range changes {
 		p := place{a.Scope, a.Knob}
 		if seen[p] {
-			return refuseKnob(keeperapi.CodeMalformed, a.Knob, "%s on %s occurs twice in the transaction: leave one", a.Knob, a.Scope)
+			return refuseKnob(keeperapi.CodeMalformed, a.Knob, "%s on %s occurs twice in the transaction: remove one", a.Knob, a.Scope)
 		}
 		seen[p] = true
 		if no := s.judgeOne(c, a, ifRev, nowAll); no != nil {
@@ -112,7 +112,7 @@ func (s *State) judgeChanges(c *command, changes []keeperapi.Assign, ifRev *uint
 
 func (s *State) judgeOne(c *command, a keeperapi.Assign, ifRev *uint64, nowAll bool) *keeperapi.Error {
 	if !named(a.Knob, 128) {
-		return refuse(keeperapi.CodeUnknownKnob, "%q is no name of a knob: see pushctl knob list", shortened(a.Knob))
+		return refuse(keeperapi.CodeUnknownKnob, "%q is not a valid knob name: see pushctl knob list", shortened(a.Knob))
 	}
 	if no := checkScope(a.Scope); no != nil {
 		return no
@@ -136,7 +136,7 @@ func (s *State) judgeOne(c *command, a keeperapi.Assign, ifRev *uint64, nowAll b
 
 func (s *State) judgeIfRev(ifRev *uint64) *keeperapi.Error {
 	if ifRev != nil && *ifRev > s.revision {
-		return refuse(keeperapi.CodeRevision, "r%d is yet to come, the keepers are at r%d: look again and use that", *ifRev, s.revision)
+		return refuse(keeperapi.CodeRevision, "r%d does not exist yet; the keepers are at r%d: use the current revision", *ifRev, s.revision)
 	}
 	return nil
 }
@@ -148,14 +148,14 @@ func (s *State) judgeMoved(knob string, ifRev *uint64) *keeperapi.Error {
 		return nil
 	}
 	return refuseKnob(keeperapi.CodeRevision, knob,
-		"%s changed at r%d, after r%d: look at what changed and set again with --if-rev %d", knob, h.Last, *ifRev, h.Last)
+		"%s changed at r%d, after r%d: review the change and retry with --if-rev %d", knob, h.Last, *ifRev, h.Last)
 }
 
 // judgeHeldStill refuses what a freeze or a running rollout holds.
 func (s *State) judgeHeldStill(knob string) *keeperapi.Error {
 	if f := s.frozen(knob); f != nil {
 		return refuseKnob(keeperapi.CodeFrozen, knob,
-			"%s is frozen by %s: %s; ask them, or break the glass with --now --all --why TEXT", knob, cmp.Or(f.Who, "somebody"), f.Why)
+			"%s is frozen by %s: %s; ask them, or override the freeze with --now --all --why TEXT", knob, cmp.Or(f.Who, "somebody"), f.Why)
 	}
 	if r := s.rolloutOf(knob); r != nil {
 		return refuseKnob(keeperapi.CodeRollout, knob,

@@ -211,7 +211,7 @@ func unknownFlag(l *line, app *cli.App, arg string) error {
 	for _, c := range app.Commands {
 		for _, f := range flagNames(c.Flags) {
 			if len(l.path) == 0 && f == name {
-				return Usagef("%s belongs behind its command: pushctl %s %s", arg, c.Name, arg)
+				return Usagef("%s must come after its command: pushctl %s %s", arg, c.Name, arg)
 			}
 		}
 	}

@@ -61,7 +61,7 @@ func readConfig(path string) (*config, error) {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	if odd := meta.Undecoded(); len(odd) > 0 {
-		return nil, fmt.Errorf("%s: unknown key %s; known are current and, under contexts.NAME, nodes, keepers, keeper_ca and token_file", path, odd[0])
+		return nil, fmt.Errorf("%s: unknown key %s; the valid keys are current and, under contexts.NAME, nodes, keepers, keeper_ca and token_file", path, odd[0])
 	}
 	return c, nil
 }
@@ -88,7 +88,7 @@ func (c *config) nodes(name string) ([]string, error) {
 		return nil, errFleet
 	}
 	if len(ctx.Nodes) == 0 {
-		return nil, Usagef("context %q in %s has neither keepers, who know the nodes, nor nodes: add keepers = [\"host:7410\"]", name, c.path)
+		return nil, Usagef("context %q in %s lists neither keepers nor nodes: add keepers = [\"host:7410\"]", name, c.path)
 	}
 	return ctx.Nodes, nil
 }

@@ -105,14 +105,14 @@ func TestFleetIsFoundThroughKeepers(t *testing.T) {
 	know("10.0.0.1:7401")
 	f("version", ExitFailed, "gw-1: closed to other machines: start with pushd --api")
 	know(named)
-	f("version", ExitFailed, "its certificate is for gw-1.example and 127.0.0.1, not for localhost: ask by a name")
+	f("version", ExitFailed, "its certificate is for gw-1.example and 127.0.0.1, not for localhost: use a name in the certificate")
 	know(strange)
-	f("version", ExitFailed, "unknown authority: name the CA of the fleet, pushctl --keeper-ca FILE")
+	f("version", ExitFailed, "unknown authority: give the fleet's CA with pushctl --keeper-ca FILE")
 	know(old)
-	f("version", ExitFailed, "set the clock right, or renew the certificate")
+	f("version", ExitFailed, "correct the clock, or renew the certificate")
 	know()
 	f("version", ExitFailed, "the keepers know no node", "pushd --keeper")
-	f("--node http://"+strings.TrimPrefix(one, "https://")+" version", ExitFailed, "it speaks TLS: write https://")
+	f("--node http://"+strings.TrimPrefix(one, "https://")+" version", ExitFailed, "it uses TLS: put https://")
 }
 
 // TestNodeInTheClearNeedsNoToken: files of a context that are not there are missed

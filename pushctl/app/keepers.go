@@ -105,7 +105,7 @@ func (k keepers) secret() (string, error) {
 	}
 	token := strings.TrimSpace(string(b))
 	if token == "" {
-		return "", fmt.Errorf("token: %s is empty: an admin makes one with pushctl keeper tokens add", k.tokenFile)
+		return "", fmt.Errorf("token: %s is empty: an admin can create a token with pushctl keeper tokens add", k.tokenFile)
 	}
 	return token, nil
 }
@@ -223,7 +223,7 @@ func (e *Env) OnFleet(least, most int, need keeperapi.Role, f func(*Fleet, *cli.
 // that may be nothing.
 func (f *Fleet) sayHowOld(ctx context.Context) {
 	if s, err := f.Status(ctx); err == nil && s.LeaderID == "" {
-		fmt.Fprintf(f.Err, "no keeper leads: this is what %s remembers, up to %s; there may be more\n", table.Safe(s.ID), table.Rev(s.Revision))
+		fmt.Fprintf(f.Err, "no keeper leads: this data comes from %s, up to %s, and may be out of date\n", table.Safe(s.ID), table.Rev(s.Revision))
 	}
 }
 

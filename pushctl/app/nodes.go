@@ -130,9 +130,9 @@ func GateOf(ctx context.Context, node *pushdapi.Client, needTLS bool) (addr stri
 	case len(secure) > 0:
 		return reach(node, secure[0]), true, nil
 	case len(plain) > 0:
-		return "", false, errors.New("the node speaks no TLS with clients: leave out --tls, or start it with --listen-tls")
+		return "", false, errors.New("the node has no TLS listener for clients: remove --tls, or start the node with --listen-tls")
 	}
-	return "", false, fmt.Errorf("the node takes clients only behind a PROXY header, at %s: name the proxy that sends it, --addr HOST:PORT", table.Safe(List(s.Clients, "and")))
+	return "", false, fmt.Errorf("the node accepts clients only with a PROXY header, at %s: give the address of that proxy with --addr HOST:PORT", table.Safe(List(s.Clients, "and")))
 }
 
 // reach is how to reach an address of a node: all its interfaces by the one that we

@@ -95,9 +95,9 @@ func WantArgs(c *cli.Context, least, most int) error {
 	n := c.NArg()
 	switch {
 	case n < least:
-		return Usagef("%s: something is missing: %s", Short(c.Command), useOf(c.Command))
+		return Usagef("%s: missing argument: %s", Short(c.Command), useOf(c.Command))
 	case most >= 0 && n > most:
-		return Usagef("%s: %q is too much: %s", Short(c.Command), c.Args().Get(most), useOf(c.Command))
+		return Usagef("%s: unexpected argument %q: %s", Short(c.Command), c.Args().Get(most), useOf(c.Command))
 	}
 	return nil
 }

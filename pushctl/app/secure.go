@@ -13,23 +13,23 @@ import (
 // error.
 func secureCause(err error) string {
 	if h, ok := errors.AsType[x509.HostnameError](err); ok {
-		return fmt.Sprintf("its certificate is for %.200s, not for %s: ask by a name that it holds (a node says its own by pushd --api-advertise), or have one made with this name",
+		return fmt.Sprintf("its certificate is for %.200s, not for %s: use a name in the certificate (a node announces its name with pushd --api-advertise), or issue a certificate for this name",
 			List(CertificateNames(h.Certificate), "and"), h.Host)
 	}
 	if c, ok := errors.AsType[x509.CertificateInvalidError](err); ok && c.Reason == x509.Expired {
 		begins, ends := c.Cert.NotBefore.Local().Format(time.DateTime), c.Cert.NotAfter.Local().Format(time.DateTime)
-		return fmt.Sprintf("its certificate holds from %s to %s, and this machine's clock says %s: set the clock right, or renew the certificate",
+		return fmt.Sprintf("its certificate is valid from %s to %s, but this machine's clock says %s: correct the clock, or renew the certificate",
 			begins, ends, time.Now().Format(time.DateTime))
 	}
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
-		return "certificate signed by unknown authority: name the CA of the fleet, pushctl --keeper-ca FILE, or keeper_ca in the context"
+		return "certificate signed by unknown authority: give the fleet's CA with pushctl --keeper-ca FILE, or keeper_ca in the context"
 	}
 	_, record := errors.AsType[tls.RecordHeaderError](err)
 	switch {
 	case record || strings.Contains(err.Error(), "HTTP response to HTTPS client"):
-		return "it has no TLS: give it a certificate, or write http:// if nobody on the way can read the token"
+		return "it does not use TLS: give it a certificate, or use http:// if the network is trusted with the token"
 	case strings.Contains(err.Error(), "HTTP request to an HTTPS server"):
-		return "it speaks TLS: write https:// before its address"
+		return "it uses TLS: put https:// before its address"
 	}
 	return ""
 }

@@ -165,7 +165,7 @@ func wanted(f cli.Flag) string {
 	case *cli.Float64Flag:
 		return "want a number"
 	}
-	return "not a value that it takes: see --help"
+	return "invalid value: see --help"
 }
 
 // ParseRate reads 1000/s, 1000, 2.5k/s or max (which is 0), in events per second.

@@ -33,11 +33,11 @@ func Kick(e *app.Env) *cli.Command {
 			var ref app.ConnRef
 			switch {
 			case user == "" && id == "":
-				return app.Usagef("kick: whom? pushctl kick ID, or pushctl kick --user USER")
+				return app.Usagef("kick: no target: use pushctl kick ID, or pushctl kick --user USER")
 			case user != "" && id != "":
 				return app.Usagef("kick: either ID or --user, not both")
 			case user == "" && c.IsSet("bar"):
-				return app.Usagef("kick: --bar keeps a user away: pushctl kick --user USER --bar TIME")
+				return app.Usagef("kick: --bar needs a user: pushctl kick --user USER --bar TIME")
 			case user == "":
 				if ref, err = app.ParseConn(id); err != nil {
 					return app.Misuse(fmt.Errorf("%w; for a user: pushctl kick --user %s", err, pushdapi.Quote(id)))

@@ -110,9 +110,9 @@ func (p *probing) which(c *cli.Context) (int, error) {
 	nodes, pid := app.Several(c, "node"), c.Int("pid")
 	switch {
 	case c.IsSet("pid") && len(nodes) > 0:
-		return 0, app.Usagef("%s: --pid and --node both name a process: leave one out", app.Short(c.Command))
+		return 0, app.Usagef("%s: --pid cannot be combined with --node: remove one of them", app.Short(c.Command))
 	case len(nodes) > 1:
-		return 0, app.Usagef("%s: one --node at a time: a probe is of one process", app.Short(c.Command))
+		return 0, app.Usagef("%s: a probe reads one process, so use one --node at a time", app.Short(c.Command))
 	case len(nodes) == 1:
 		p.node = p.Client(nodes[0])
 		return processOf(c, p.node)

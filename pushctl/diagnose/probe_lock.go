@@ -76,7 +76,7 @@ func lockFlags(c *cli.Context) (probe.LockOptions, error) {
 	case o.Min < 0:
 		return o, app.Usagef("--min %s: want a time above zero, for example 10us", o.Min)
 	case o.Holders && !o.Go:
-		return o, app.Usagef("--holders: the kernel does not tell who keeps its locks; leave --kernel out")
+		return o, app.Usagef("--holders: the kernel does not report who holds its locks; remove --kernel")
 	}
 	return o, nil
 }

@@ -39,7 +39,7 @@ func Drain(e *app.Env) *cli.Command {
 				return err
 			}
 			return o.Print(app.One(&end, func() []string {
-				return []string{fmt.Sprintf("%s has no clients any more, after %s; it takes some again after pushctl undrain %s, or a restart", d.name, units.Seconds(end.Seconds), d.name)}
+				return []string{fmt.Sprintf("%s has no clients left after %s; it accepts clients again after pushctl undrain %s or a restart", d.name, units.Seconds(end.Seconds), d.name)}
 			}))
 		}),
 	}
@@ -91,7 +91,7 @@ func (d *drain) run(ctx context.Context, order pushdapi.DrainOrder) (now pushdap
 	now, err = d.node.Drain(ctx, order)
 	switch {
 	case app.IsNotFound(err):
-		return now, fmt.Errorf("%s: this pushd cannot send its clients away at a pace: stop it, which does so within drain.window", d.name)
+		return now, fmt.Errorf("%s: this version of pushd cannot drain gradually: stop it, which closes its clients within drain.window", d.name)
 	case err != nil:
 		return now, fmt.Errorf("%s: %w", d.name, err)
 	case now.Again:
@@ -111,7 +111,7 @@ func (d *drain) run(ctx context.Context, order pushdapi.DrainOrder) (now pushdap
 		case err != nil:
 			return now, fmt.Errorf("%s: %w", d.name, err)
 		case next.State == pushdapi.DrainNone && now.State == pushdapi.DrainAll:
-			return now, fmt.Errorf("%s: somebody has ended the drain, %s are left", d.name, units.Plural(next.Connections, "connection"))
+			return now, fmt.Errorf("%s: the drain was cancelled by someone else, %s are left", d.name, units.Plural(next.Connections, "connection"))
 		case next.State != pushdapi.DrainNone:
 			now = next
 		default:

@@ -41,7 +41,7 @@ func keeperStatus(f *app.Fleet, c *cli.Context) error {
 		return err
 	}
 	if s.LeaderID == "" { // the screen has said it
-		return app.Told(fmt.Errorf("nobody leads: start the missing keepers"))
+		return app.Told(fmt.Errorf("there is no leader: start the missing keepers"))
 	}
 	return nil
 }
@@ -72,7 +72,7 @@ func keeperTransferCommand(e *app.Env) *cli.Command {
 			}
 			s, err := f.Status(c.Context)
 			if err != nil {
-				return fmt.Errorf("the leadership was handed over, but who has it now is not known: %w", err)
+				return fmt.Errorf("the leadership was transferred, but the new leader is unknown: %w", err)
 			}
 			leader := s.LeaderID
 			if leader == "" {
@@ -186,7 +186,7 @@ func joinLines(s *keeperapi.Status, j *joining) []string {
 		"  " + strings.Join(j.lines(), " \\\n         "), "",
 		"Its certificate is signed as those of the others. Then: pushctl keeper status"}
 	if n := len(s.Members) + 1; n%2 == 0 {
-		lines = append(lines, fmt.Sprintf("%d keepers bear no more losses than %d: add another.", n, n-1))
+		lines = append(lines, fmt.Sprintf("%d keepers tolerate no more failures than %d: add another.", n, n-1))
 	}
 	if loopback(j.Join) {
 		lines = append(lines, "The keepers here listen on this machine only, where no other can join: start them",

@@ -41,7 +41,7 @@ func keeperBackup(f *app.Fleet, c *cli.Context) error {
 		return err
 	}
 	if err := writePrivate(name, append(text, '\n')); err != nil {
-		return fmt.Errorf("keeper backup: %w: name a file in a folder that you may write to", err)
+		return fmt.Errorf("keeper backup: %w: choose a file in a writable directory", err)
 	}
 	return did(f, table.Rev(b.Revision)+"  "+table.Safe(name)+" written, "+units.Bytes(len(text)), map[string]any{"file": name, "revision": b.Revision})
 }
@@ -80,7 +80,7 @@ func keeperRestore(f *app.Fleet, c *cli.Context) error {
 		return err
 	}
 	if c.IsSet("if-rev") {
-		return app.Usagef("keeper restore: a backup is restored whatever has changed; look with --dry-run instead of --if-rev")
+		return app.Usagef("keeper restore: --if-rev is not supported; preview the restore with --dry-run")
 	}
 	var text []byte
 	if name := c.Args().First(); name == "-" {
@@ -93,10 +93,10 @@ func keeperRestore(f *app.Fleet, c *cli.Context) error {
 		err = json.Unmarshal(text, &r.Backup)
 	}
 	if err == nil && r.Version == 0 {
-		err = errors.New("it is no backup")
+		err = errors.New("it is not a backup")
 	}
 	if err != nil {
-		return fmt.Errorf("keeper restore: %w: give a file of pushctl keeper backup", err)
+		return fmt.Errorf("keeper restore: %w: use a file written by pushctl keeper backup", err)
 	}
 	a, err := f.Restore(c.Context, r)
 	return answer(f, a, err, "")

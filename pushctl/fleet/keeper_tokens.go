@@ -137,7 +137,7 @@ func addToFile(path string, tok *keeperapi.Token) error {
 // askedToken is what the flags ask for, with a secret that is drawn.
 func askedToken(o *app.Options, c *cli.Context) (*newToken, error) {
 	if c.String("role") == "" {
-		return nil, app.Usagef("keeper tokens add: say what its bearer may do: --role publish, read, operate or admin")
+		return nil, app.Usagef("keeper tokens add: --role is required: use publish, read, operate or admin")
 	}
 	for _, flag := range []string{"only", "app", "users", "groups"} { // no limit at all must not be the result of an unset variable
 		if names := app.Several(c, flag); c.IsSet(flag) && len(names) == 0 || slices.Contains(names, "") {

@@ -46,7 +46,7 @@ func knobEdit(f *app.Fleet, c *cli.Context) error {
 	last := lastChange(ks)
 	ks = slices.DeleteFunc(ks, func(k keeperapi.KnobInfo) bool { return !knob.NameContains(k.Name, c.Args().First()) })
 	if len(ks) == 0 {
-		return app.Usagef("knob edit: no knob's name holds %q: see pushctl knob list", c.Args().First())
+		return app.Usagef("knob edit: no knob name contains %q: see pushctl knob list", c.Args().First())
 	}
 	d := &draft{Fleet: f, ks: ks, have: lasting(ks)}
 	if err := d.open(c.Context); err != nil {
@@ -174,7 +174,7 @@ func (d *draft) reason() (string, error) {
 		return "", err
 	}
 	if line = strings.TrimSpace(line); line == "" {
-		return "", errors.New("nothing was changed: no reason was given, neither here nor by --why")
+		return "", errors.New("nothing was changed: no reason was given at the prompt or with --why")
 	}
 	return line, nil
 }
@@ -183,8 +183,8 @@ func (d *draft) reason() (string, error) {
 // nobody has set behind a #, then the other scopes.
 func editText(ks []keeperapi.KnobInfo, have knobFile, now func() time.Time) string {
 	var b strings.Builder
-	b.WriteString(`# Values of knobs by scope. Change, add or delete lines: what is saved is one
-# transaction, a line that is gone unsets its value. Unchanged, nothing happens.
+	b.WriteString(`# Knob values by scope. Change, add or delete lines; the saved file is applied as
+# one transaction. Deleting a line unsets its value. An unchanged file does nothing.
 # Other scopes: ["app=shop"] for a label, ["node=gw-3"] for one node.
 `)
 	scopes := have.scopes()

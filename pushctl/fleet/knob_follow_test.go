@@ -148,8 +148,8 @@ func TestScopesThatNobodyHas(t *testing.T) {
 	f("app=shop", "r1", app.ExitFine)
 	f("app=shp", "did you mean app=shop?", app.ExitUsage)
 	f("node=gw-1", "r1", app.ExitFine)
-	f("zone=eu-2", "for those that will come", app.ExitFine)
-	f("tier=gold", "for those that will come", app.ExitFine)
+	f("zone=eu-2", "will apply to nodes that join with it", app.ExitFine)
+	f("tier=gold", "will apply to nodes that join with it", app.ExitFine)
 }
 
 func TestPlansGrow(t *testing.T) {

@@ -108,10 +108,10 @@ func knobRollbackCommand(e *app.Env) *cli.Command {
 func knobRollback(f *app.Fleet, c *cli.Context) error {
 	to, err := parseRev(c.Args().First())
 	if err != nil {
-		return app.Usagef("knob rollback: %q is no revision: see pushctl knob history", c.Args().First())
+		return app.Usagef("knob rollback: %q is not a revision: see pushctl knob history", c.Args().First())
 	}
 	if c.Bool("now") != c.Bool("all") {
-		return app.Usagef("knob rollback: --now and --all go together, so that nobody breaks the glass by accident")
+		return app.Usagef("knob rollback: --now and --all must be used together, to prevent accidental overrides")
 	}
 	breakGlass(f, c)
 	ask, err := askOf(c)

@@ -39,7 +39,7 @@ func fleetKnobList(f *app.Fleet, c *cli.Context) error {
 		return err
 	}
 	if len(ks) == 0 {
-		fmt.Fprintln(f.Err, "no node has joined yet: it is nodes that declare knobs; see pushctl nodes")
+		fmt.Fprintln(f.Err, "no node has joined yet, so no knobs are known; see pushctl nodes")
 	}
 	word, changed := c.Args().First(), c.Bool("changed")
 	ks = slices.DeleteFunc(ks, func(k keeperapi.KnobInfo) bool {

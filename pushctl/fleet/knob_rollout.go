@@ -72,7 +72,7 @@ func onlyRollout(f *app.Fleet, ctx context.Context) (string, error) {
 	case 1:
 		return ids[0], nil
 	case 0:
-		return "", app.Usagef("no rollout is running: give the ID of one that ended, see pushctl knob rollout list")
+		return "", app.Usagef("no rollout is running: give the ID of a finished rollout from pushctl knob rollout list")
 	}
 	return "", app.Usagef("%d rollouts are running: give one of %s", len(ids), app.List(ids, "or"))
 }

@@ -121,11 +121,11 @@ func checkSet(c *cli.Context) error {
 	now, all, plan := c.Bool("now"), c.Bool("all"), c.String("plan") != ""
 	switch {
 	case now != all:
-		return app.Usagef("knob set: --now and --all go together, so that nobody breaks the glass by accident; add --why TEXT too")
+		return app.Usagef("knob set: --now and --all must be used together, to prevent accidental overrides; also add --why TEXT")
 	case now && strings.TrimSpace(c.String("why")) == "":
-		return app.Usagef("knob set: --now --all passes freezes and rollouts: say why with --why TEXT")
+		return app.Usagef("knob set: --now --all overrides freezes and rollouts: give a reason with --why TEXT")
 	case now && plan:
-		return app.Usagef("knob set: --plan goes step by step and --now --all does not: leave one")
+		return app.Usagef("knob set: --plan cannot be combined with --now --all: remove one of them")
 	case c.IsSet("soak") && !plan:
 		return app.Usagef("knob set: --soak is the time between the steps of a plan: add --plan 1,5%%,25%%,all")
 	case plan && checkPlan(app.SplitList(c.String("plan"))) != nil:
@@ -216,7 +216,7 @@ func have(n int) string {
 func localKnobSet(o *app.Options, nodes []*pushdapi.Client, c *cli.Context) error {
 	for _, flag := range []string{"on", "for", "guard", "plan", "soak", "now", "all", "wait", "no-wait"} {
 		if c.IsSet(flag) {
-			return app.Usagef("knob set: --%s takes keepers: leave it away with --local", flag)
+			return app.Usagef("knob set: --%s needs keepers and cannot be combined with --local", flag)
 		}
 	}
 	args, err := assigned(c)
@@ -313,7 +313,7 @@ func knobThawCommand(e *app.Env) *cli.Command {
 func hold(f *app.Fleet, c *cli.Context, off bool) error {
 	name, why := knobArg(c), c.String("why")
 	if !off && why == "" {
-		return app.Usagef("knob freeze: say why with --why TEXT, for whoever meets it")
+		return app.Usagef("knob freeze: a reason is required: add --why TEXT")
 	}
 	a, err := f.Freeze(c.Context, keeperapi.FreezeRequest{FreezeSet: keeperapi.FreezeSet{Knob: name, Off: off}, Ask: keeperapi.Ask{Why: why}})
 	if err != nil {

@@ -161,7 +161,7 @@ func decodeKnobs(text string) (knobFile, error) {
 	for _, scope := range slices.Sorted(maps.Keys(raw)) {
 		knobs, ok := raw[scope].(map[string]any)
 		if !ok || scope != string(keeperapi.Fleet) && !strings.Contains(scope, "=") {
-			return nil, fmt.Errorf("%s is no scope: put values below [fleet], [\"app=shop\"] or [\"node=gw-3\"]", scope)
+			return nil, fmt.Errorf("%s is not a scope: put values under [fleet], [\"app=shop\"] or [\"node=gw-3\"]", scope)
 		}
 		file[keeperapi.Scope(scope)] = map[string]string{}
 		if err := file.fill(keeperapi.Scope(scope), "", knobs); err != nil {
@@ -187,7 +187,7 @@ func (k knobFile) fill(s keeperapi.Scope, prefix string, in map[string]any) erro
 		}
 		name = knob.ReleasedName(name)
 		if _, twice := k[s][name]; twice {
-			return fmt.Errorf("%s occurs twice in [%s]: leave one", knob.BothNames(name), s)
+			return fmt.Errorf("%s occurs twice in [%s]: remove one", knob.BothNames(name), s)
 		}
 		k.put(s, name, text)
 	}
@@ -208,7 +208,7 @@ func valueText(v any) (string, error) {
 		}
 		return "off", nil
 	}
-	return "", fmt.Errorf("is no value: write a number or a text such as \"64KiB\"")
+	return "", fmt.Errorf("is not a valid value: write a number, or a string such as \"64KiB\"")
 }
 
 // lastChange is a revision that no knob changed after, when they were read:
@@ -328,7 +328,7 @@ func readKnobs(f *app.Fleet, name string) (knobFile, error) {
 		b, err = os.ReadFile(name)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("knob import: %w: give a file of pushctl knob export", err)
+		return nil, fmt.Errorf("knob import: %w: use a file written by pushctl knob export", err)
 	}
 	file, err := decodeKnobs(string(b))
 	if err != nil {
@@ -348,7 +348,7 @@ func notByAccident(want knobFile, changes []keeperapi.Assign) error {
 
 func fewEnough(as []keeperapi.Assign) error {
 	if len(as) > changesMax {
-		return fmt.Errorf("%d changes are too many for one transaction, it takes %d: import the file in parts", len(as), changesMax)
+		return fmt.Errorf("%d changes exceed the limit of %d per transaction: import the file in parts", len(as), changesMax)
 	}
 	return nil
 }
@@ -357,6 +357,6 @@ func fewEnough(as []keeperapi.Assign) error {
 func unchanged(f *app.Fleet, rev uint64) error {
 	a := &keeperapi.Answer{Result: keeperapi.Result{Revision: rev}}
 	return f.Print(app.One(a, func() []string {
-		return []string{"nothing to change: the values are those already"}
+		return []string{"nothing to change: the knobs already have these values"}
 	}))
 }

@@ -43,7 +43,7 @@ func readPlan(o *app.Options, c *cli.Context) (u *plan, err error) {
 	all := c.Bool("all")
 	switch {
 	case all && c.NArg() > 0:
-		return nil, app.Usagef(c.Command.Name+": %s is one node and --all every one: leave one of them out", c.Args().First())
+		return nil, app.Usagef(c.Command.Name+": the node %s cannot be combined with --all: remove one of them", c.Args().First())
 	case !all && (len(u.steps) > 0 || c.IsSet("soak") || c.IsSet("guard")):
 		return nil, app.Usagef("%s: --plan, --soak and --guard are for several nodes: add --all", c.Command.Name)
 	case len(u.steps) == 0:
@@ -51,7 +51,7 @@ func readPlan(o *app.Options, c *cli.Context) (u *plan, err error) {
 	}
 	for _, s := range u.steps {
 		if _, ok := keeperapi.StepSize(s, 1); !ok {
-			return nil, app.Usagef(c.Command.Name+": --plan: step %q is neither a number of nodes, nor a share such as 10%%, nor all", s)
+			return nil, app.Usagef(c.Command.Name+": --plan: step %q is not a number of nodes, a percentage such as 10%%, or all", s)
 		}
 	}
 	if err := checkPlan(u.steps); err != nil {

@@ -50,7 +50,7 @@ func rebalance(ctx context.Context, o *app.Options, nodes []*pushdapi.Client, ra
 	}
 	plan := surplus(now.Vals)
 	if len(plan) < 2 {
-		return errors.New("rebalance: fewer than two nodes serve: there is nobody to give clients to")
+		return errors.New("rebalance: fewer than two nodes are serving, so no clients can be moved")
 	}
 	var failed error
 	for i, s := range now.Vals {
@@ -61,9 +61,9 @@ func rebalance(ctx context.Context, o *app.Options, nodes []*pushdapi.Client, ra
 		got, err := nodes[now.From[i]].Drain(ctx, pushdapi.DrainOrder{Rate: rate, Connections: give})
 		switch {
 		case app.IsNotFound(err):
-			err = fmt.Errorf("%s: this pushd cannot send clients away at a pace", table.Safe(s.Node))
+			err = fmt.Errorf("%s: this version of pushd cannot move clients gradually", table.Safe(s.Node))
 		case err == nil && got.Again:
-			err = fmt.Errorf("%s sends clients away already, and goes on so", table.Safe(s.Node))
+			err = fmt.Errorf("%s is already moving clients, and continues to do so", table.Safe(s.Node))
 		}
 		failed = errors.Join(failed, err)
 	}

@@ -60,7 +60,7 @@ type restarted struct {
 
 func (r *restart) one(ctx context.Context, node *pushdapi.Client, was *pushdapi.Stats) error {
 	if err := app.Ask(ctx, r.nodes, func(ctx context.Context, n *pushdapi.Client) (*pushdapi.Stats, error) { return n.Stats(ctx) }).Err(); err != nil {
-		return fmt.Errorf("not while another node is away: %w", err)
+		return fmt.Errorf("cannot restart while another node is unavailable: %w", err)
 	}
 	switch err := node.Restart(ctx, pushdapi.RestartOrder{DryRun: true}); {
 	case app.IsNotFound(err):

@@ -43,14 +43,14 @@ func scopes(f *app.Fleet, c *cli.Context) ([]keeperapi.Scope, error) {
 		return []keeperapi.Scope{s}, somebodyIn(f, s, nodes)
 	}
 	if c.IsSet("on") {
-		return nil, app.Usagef("%s: --on and --node both say where: leave one out", app.Short(c.Command))
+		return nil, app.Usagef("%s: --on cannot be combined with --node: remove one of them", app.Short(c.Command))
 	}
 	var out []keeperapi.Scope
 	for _, name := range named {
 		if !slices.Contains(nodeNames(nodes), name) {
 			v, err := f.Options.Client(name).Version(c.Context)
 			if err != nil {
-				return nil, fmt.Errorf("--node %s: no node is called so, and none answers there: %w", name, app.Silence(name, err))
+				return nil, fmt.Errorf("--node %s: no node has this name, and no node answers at this address: %w", name, app.Silence(name, err))
 			}
 			name = v.Node
 		}
@@ -74,9 +74,9 @@ func somebodyIn(f *app.Fleet, s keeperapi.Scope, nodes []keeperapi.NodeInfo) err
 	}
 	letters := func(s string) string { return strings.Trim(s, "0123456789") }
 	if near := knob.Closest(string(s), known); near != "" && letters(near) != letters(string(s)) {
-		return app.Usagef("--on %s: no node has that; did you mean %s? For nodes that will come: pushctl knob import", s, near)
+		return app.Usagef("--on %s: no node has this label; did you mean %s? To set values for future nodes, use pushctl knob import", s, near)
 	}
-	fmt.Fprintf(f.Err, "no node has %s yet: it counts for those that will come\n", table.Safe(string(s)))
+	fmt.Fprintf(f.Err, "no node has %s yet: the value will apply to nodes that join with it\n", table.Safe(string(s)))
 	return nil
 }
 
@@ -89,10 +89,10 @@ func checkPlan(steps []string) error {
 		before, _ := strconv.ParseFloat(last[share], 64)
 		switch {
 		case step == "all" && i < len(steps)-1:
-			return app.Usagef("--plan %s: all comes last", strings.Join(steps, ","))
+			return app.Usagef("--plan %s: all must be the last step", strings.Join(steps, ","))
 		case err != nil: // keepers say what a step is
 		case v <= before:
-			return app.Usagef("--plan %s: step %s reaches nobody new: each must be larger than the one before", strings.Join(steps, ","), step)
+			return app.Usagef("--plan %s: step %s adds no nodes: each step must be larger than the previous step", strings.Join(steps, ","), step)
 		default:
 			last[share] = size
 		}

@@ -59,7 +59,7 @@ type upgrade struct {
 func (u *upgrade) one(ctx context.Context, node *pushdapi.Client, was *pushdapi.Stats) error {
 	end, err := node.Upgrade(ctx, func(step string) { fmt.Fprintf(u.Err, "%s: %s\n", table.Safe(was.Node), table.Safe(step)) })
 	if app.IsNotFound(err) {
-		return fmt.Errorf("pushd %s cannot hand its connections over: restart it, which tells its clients to come back", table.Safe(was.Version))
+		return fmt.Errorf("pushd %s cannot hand over its connections: restart it, and its clients will reconnect", table.Safe(was.Version))
 	}
 	if err != nil {
 		return err

@@ -104,7 +104,7 @@ func startJob(o *app.Options, c *cli.Context, nodes []*pushdapi.Client, s pushda
 		return err
 	}
 	if j.Sent > 0 {
-		fmt.Fprintf(o.Err, "there is a job %s already, and no second one begins\n", table.Safe(j.ID))
+		fmt.Fprintf(o.Err, "job %s already exists, so no new job was started\n", table.Safe(j.ID))
 	}
 	return watchJob(c.Context, o, nodes, j)
 }
@@ -132,5 +132,5 @@ func watchJob(ctx context.Context, o *app.Options, nodes []*pushdapi.Client, j p
 	if err := o.Print(app.One(&j, func() []string { return table.Job(&j) })); err != nil || j.State == pushdapi.JobDone {
 		return err
 	}
-	return fmt.Errorf("job %s has not reached all: %s", id, table.Safe(cmp.Or(j.Error, j.State)))
+	return fmt.Errorf("job %s did not reach all users: %s", id, table.Safe(cmp.Or(j.Error, j.State)))
 }

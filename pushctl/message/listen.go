@@ -184,7 +184,7 @@ func (l *listener) distrust(err error) string {
 			table.Safe(app.List(app.CertificateNames(h.Certificate), "and")), h.Host, cmp.Or(port, "443"))
 	}
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
-		return "its certificate is signed by nobody whom this machine trusts: name a file with the CA's certificate, SSL_CERT_FILE=FILE pushctl listen …"
+		return "its certificate is signed by an unknown authority: give the CA certificate with SSL_CERT_FILE=FILE pushctl listen …"
 	}
 	return app.Cause(err)
 }

@@ -49,7 +49,7 @@ func (f *frame) closed() (ending, bool) {
 func (l *listener) frame(b []byte) (*frame, error) {
 	f := &frame{}
 	if err := json.Unmarshal(b, f); err != nil {
-		return nil, fmt.Errorf("the node sent a frame that is no JSON: %w", err)
+		return nil, fmt.Errorf("the node sent a frame that is not JSON: %w", err)
 	}
 	switch f.Type {
 	case "hello":

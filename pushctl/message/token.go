@@ -73,7 +73,7 @@ func Token(e *app.Env) *cli.Command {
 
 func claimsOf(c *cli.Context) (jwt.MapClaims, error) {
 	if c.String("sub") == "" {
-		return nil, app.Usagef("token: whose? --sub USER")
+		return nil, app.Usagef("token: a user is required: add --sub USER")
 	}
 	if c.Duration("for") <= 0 {
 		return nil, app.Usagef("--for %s: want a time above zero, for example 1h", c.Duration("for"))
@@ -99,7 +99,7 @@ func claimsOf(c *cli.Context) (jwt.MapClaims, error) {
 func secretOfNode(ctx context.Context, o *app.Options, claims jwt.MapClaims) (file string, _ error) {
 	nodes, err := o.Clients(ctx)
 	if err != nil {
-		return "", fmt.Errorf("%w; without a node name a key by --key", err)
+		return "", fmt.Errorf("%w; to sign without a node, use --key", err)
 	}
 	s, err := nodes[0].Stats(ctx)
 	if err != nil {
@@ -107,9 +107,9 @@ func secretOfNode(ctx context.Context, o *app.Options, claims jwt.MapClaims) (fi
 	}
 	switch a := s.Auth; {
 	case a.Mode == "":
-		return "", fmt.Errorf("node %s is of an older release and does not say where its secret is: name a key by --key", s.Node)
+		return "", fmt.Errorf("node %s runs an older release that does not report the path of its secret: use --key", s.Node)
 	case a.Mode != "jwt":
-		return "", fmt.Errorf("node %s asks for no token (auth none): pushctl listen %s", s.Node, pushdapi.Quote(claims["sub"].(string)))
+		return "", fmt.Errorf("node %s does not require tokens (auth none): pushctl listen %s", s.Node, pushdapi.Quote(claims["sub"].(string)))
 	case a.SecretFile == "":
 		return "", fmt.Errorf("node %s has public keys only: sign with the private one, --key FILE", s.Node)
 	default:
@@ -153,7 +153,7 @@ func readKey(file string) (jwt.SigningMethod, any, error) {
 			return jwt.SigningMethodES256, k, nil
 		}
 	}
-	return nil, nil, fmt.Errorf("key: %s is no Ed25519, EC P-256 or RSA key: openssl genpkey -algorithm ed25519", file)
+	return nil, nil, fmt.Errorf("key: %s is not an Ed25519, EC P-256 or RSA key: create one with openssl genpkey -algorithm ed25519", file)
 }
 
 func privateKey(block *pem.Block) (crypto.PrivateKey, error) {
@@ -165,5 +165,5 @@ func privateKey(block *pem.Block) (crypto.PrivateKey, error) {
 	case "EC PRIVATE KEY":
 		return x509.ParseECPrivateKey(block.Bytes)
 	}
-	return nil, fmt.Errorf("it holds a %s: the private key is needed, not encrypted", block.Type)
+	return nil, fmt.Errorf("it contains a %s: an unencrypted private key is needed", block.Type)
 }

@@ -104,9 +104,9 @@ func TestTokenOpensTheNode(t *testing.T) {
 	g("--sub USER", app.ExitUsage)
 	g("above zero", app.ExitUsage, "--sub", "a", "--for", "-1h")
 	g("NAME=VALUE", app.ExitUsage, "--sub", "a", "--claim", "aud")
-	g("the private key is needed", app.ExitFailed, "--sub", "a", "--key", keys)
+	g("an unencrypted private key is needed", app.ExitFailed, "--sub", "a", "--key", keys)
 	open := testnode.Start(t, nil)
-	g("asks for no token", app.ExitFailed, "--sub", "a", "--node", open.PrivateAddr())
+	g("does not require tokens", app.ExitFailed, "--sub", "a", "--node", open.PrivateAddr())
 	one := testnode.Start(t, func(c *testnode.Config) { c.Auth, c.JWT.Keys = "jwt", keys })
 	g("public keys only", app.ExitFailed, "--sub", "a", "--node", one.PrivateAddr())
 }

@@ -41,7 +41,7 @@ func memories(o *app.Options, c *cli.Context) ([]memory, error) {
 		case err != nil:
 			return nil, fmt.Errorf("--file: %w", err)
 		case !info.IsDir():
-			return nil, app.Usagef("--file %s: name the folder that the file lies in", dir)
+			return nil, app.Usagef("--file %s: give the directory that contains the file", dir)
 		}
 		if sub, err := os.Stat(filepath.Join(dir, "recorder")); err == nil && sub.IsDir() {
 			dir = filepath.Join(dir, "recorder") // the state dir itself was named
@@ -219,7 +219,7 @@ func (c *collector) item(it record.Item) error {
 		return nil // only what rates are against
 	}
 	if c.n += len(c.at); c.n > valuesMax {
-		return app.Usagef("that is more than %s values: name --fields, take --every 10s, or a shorter span", units.Count(valuesMax))
+		return app.Usagef("the result has more than %s values: use --fields, --every 10s or a shorter range", units.Count(valuesMax))
 	}
 	c.s.At = append(c.s.At, it.Record.At)
 	for i, at := range c.at {

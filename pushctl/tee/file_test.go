@@ -219,8 +219,8 @@ func TestReportsThatAreDamaged(t *testing.T) {
 	f("x.json", "", app.ExitFailed, false, "it was cut off")
 	damaged := strings.Replace(whole.String(), `"begin": `, `"begin": \`, 1)
 	f("x.json", damaged, app.ExitFailed, false, fmt.Sprintf("at byte %d\n", strings.Index(damaged, `\`)+1))
-	f("x.json", whole.String()+"{", app.ExitFailed, true, "there is more")
-	f("x.json", `{"form":1}`, app.ExitFailed, false, "does not say what was mirrored when")
+	f("x.json", whole.String()+"{", app.ExitFailed, true, "the data after it is ignored")
+	f("x.json", `{"form":1}`, app.ExitFailed, false, "does not record what was mirrored and when")
 	f("x.json", `{"form":"1"}`, app.ExitFailed, false, "form")
 	f("x.tee", "pushtees", app.ExitFailed, false, "pushctl tee inspect")
 }

@@ -97,7 +97,7 @@ func (t *teeing) experiment() (experiment.Options, error) {
 			return o, app.Usagef("--set %w", err)
 		}
 		if slices.ContainsFunc(o.Set, func(other experiment.Setting) bool { return other.Name == s.Name }) {
-			return o, app.Usagef("--set %s: the knob is there twice; --sweep tries several values", s)
+			return o, app.Usagef("--set %s: the knob is given twice; use --sweep to try several values", s)
 		}
 		o.Set = append(o.Set, s)
 	}
@@ -109,7 +109,7 @@ func (t *teeing) experiment() (experiment.Options, error) {
 			return o, app.Usagef("--sweep %s: --set sets the same knob", o.Sweep[0].Name)
 		}
 		if c.String("control") != "" {
-			return o, app.Usagef("--sweep and --control: with a second shadow one thing is compared; give one of them")
+			return o, app.Usagef("--sweep cannot be combined with --control: remove one of them")
 		}
 	}
 	for _, text := range app.Several(c, "stop-if") {
@@ -123,7 +123,7 @@ func (t *teeing) experiment() (experiment.Options, error) {
 	aa := t.span("aa", 0)
 	if beside && len(o.Set) == 0 {
 		if aa > 0 {
-			return o, app.Usagef("--aa: two shadows that differ from the beginning are never alike; leave it out, or try a knob by --set")
+			return o, app.Usagef("--aa: there is no A/A phase when two different shadows are compared; remove it, or try a knob with --set")
 		}
 		aa = -1
 	}
@@ -148,7 +148,7 @@ func (t *teeing) reportFile() (string, error) {
 	f, err := os.OpenFile(name, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o644)
 	switch {
 	case errors.Is(err, os.ErrExist):
-		return "", app.Usagef("--report %s is there already: name another file", name)
+		return "", app.Usagef("--report %s already exists: choose another file", name)
 	case err != nil:
 		return "", app.Usagef("--report: %w", err)
 	}
@@ -236,7 +236,7 @@ func readReport(path string) (r *tee.Report, damage, err error) {
 		return nil, nil, app.Advise(err, reportHint(path, err))
 	}
 	if r.Begin.IsZero() || r.End.IsZero() || r.From.Address == "" {
-		return nil, nil, app.Advise(fmt.Errorf("%s: no report of an experiment: it does not say what was mirrored when", table.Safe(path)), reportHint(path, nil))
+		return nil, nil, app.Advise(fmt.Errorf("%s: not an experiment report: it does not record what was mirrored and when", table.Safe(path)), reportHint(path, nil))
 	}
 	b, err := os.ReadFile(path)
 	if err != nil {
@@ -246,7 +246,7 @@ func readReport(path string) (r *tee.Report, damage, err error) {
 	err = d.Decode(new(json.RawMessage))
 	end := d.InputOffset()
 	if _, more := d.Token(); err == nil && more != io.EOF {
-		damage = fmt.Errorf("%s is damaged: behind byte %d of %d, where the report ends, there is more; what is shown is what is before", table.Safe(path), end, len(b))
+		damage = fmt.Errorf("%s is damaged: the report ends at byte %d of %d, and the data after it is ignored", table.Safe(path), end, len(b))
 	}
 	return r, damage, nil
 }

@@ -242,7 +242,7 @@ func (t *teeing) tokens() (func(users, groups []string) string, error) {
 		return nil, app.Usagef("--secret-file: %w", err)
 	}
 	if secret = bytes.TrimRight(secret, "\r\n"); len(secret) < secretMin {
-		return nil, app.Usagef("--secret-file %s: holds %d bytes; a node takes no secret of less than %d", name, len(secret), secretMin)
+		return nil, app.Usagef("--secret-file %s: has %d bytes, but a node needs a secret of at least %d", name, len(secret), secretMin)
 	}
 	audience, issuer, expires := t.c.String("audience"), t.c.String("issuer"), t.Now().Add(teeTokenLasts)
 	return func(users, groups []string) string {

@@ -274,7 +274,7 @@ func TestPushctlExitCodes(t *testing.T) {
 	f(2, "missing", "--node", n.admin, "conn")
 	f(2, "", "--node", n.admin, "conn", "not-an-id")
 	f(1, "", "--node", n.admin, "conn", "0.1.1")
-	f(2, "whom", "--node", n.admin, "kick")
+	f(2, "kick: no target", "--node", n.admin, "kick")
 	f(2, "did you mean", "--node", n.admin, "closed", "--reason", "solw")
 	f(2, "not JSON", "--node", n.admin, "send", "a", `{"a":`)
 	f(1, "", "--node", n.admin, "send", "a", "@/nonexistent")

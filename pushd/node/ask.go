@@ -21,7 +21,7 @@ func (n *Node) askOthers() {
 	n.engine.users = append(n.engine.users, func(e *engine.Engine) func(context.Context) {
 		end, err := a.Join(e)
 		if err != nil {
-			n.log.Error("the node does not answer what others ask", "err", err)
+			n.log.Error("cannot serve requests from other nodes", "err", err)
 			return func(context.Context) {}
 		}
 		return func(context.Context) { end() }

@@ -306,7 +306,7 @@ func (n *Node) closeEngine() {
 		end(ctx)
 	}
 	if err := e.Close(ctx); err != nil {
-		n.log.Error("the engine did not close well", "err", err)
+		n.log.Error("the embedded NATS server did not shut down cleanly", "err", err)
 	}
 	r.ends = nil
 }

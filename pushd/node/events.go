@@ -108,7 +108,7 @@ func (n *Node) endEvents(ctx context.Context) {
 	for _, f := range n.events {
 		all.Go(func() {
 			if lost := f.Close(ctx); lost > 0 {
-				n.log.Error("events are lost that the back end did not take", "to", f.To(), "events", lost)
+				n.log.Error("events that the back end did not accept are lost", "to", f.To(), "events", lost)
 			}
 		})
 	}

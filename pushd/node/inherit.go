@@ -62,7 +62,7 @@ func (n *Node) resolve() (release func(), err error) {
 	for _, l := range n.listen {
 		if l.TLS && n.shared.TLS == nil {
 			release()
-			return nil, errors.New("a socket of systemd is for TLS, and there is no certificate: give listen_tls, tls.cert and tls.key")
+			return nil, errors.New("a systemd socket is for TLS, but no certificate is configured: set listen_tls, tls.cert and tls.key")
 		}
 		l.Share = n.cfg.SharePort
 		f, err := l.Resolve()
@@ -89,9 +89,9 @@ func (n *Node) explain(l *reactor.Listener, err error) error {
 	case err == nil || l.Inherited > 0:
 		return err
 	case errors.Is(err, unix.EACCES):
-		return fmt.Errorf("%w; ports below 1024 are for root: let systemd hold this one (pushd.socket), or lower net.ipv4.ip_unprivileged_port_start by sysctl", err)
+		return fmt.Errorf("%w; ports below 1024 need root: let systemd open the port (pushd.socket), or lower net.ipv4.ip_unprivileged_port_start with sysctl", err)
 	case n.cfg.SharePort:
-		return fmt.Errorf("%w; --share-port shares with pushd of the same user that has it too: is another program there? choose another address with --listen", err)
+		return fmt.Errorf("%w; --share-port works only among pushd processes of the same user that all set it: is another program there? choose another address with --listen", err)
 	}
 	return fmt.Errorf("%w; is another pushd running? choose another address with --listen, or give all of them --share-port", err)
 }

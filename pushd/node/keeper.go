@@ -65,7 +65,7 @@ func (n *Node) buildKeeper() error {
 		Health: n.word, Vet: n.vetKnobs, Successor: n.heir != nil,
 	})
 	if err != nil {
-		return fmt.Errorf("%w; choose a place that pushd may write to with --state-dir, or follow nobody with --keeper off", err)
+		return fmt.Errorf("%w; choose a writable directory with --state-dir, or run with --keeper off", err)
 	}
 	return nil
 }
@@ -129,7 +129,7 @@ func (n *Node) endKeeper(ctx context.Context) {
 		return
 	}
 	if err := n.keeper.inside.End(ctx); err != nil {
-		n.log.Warn("the keeper inside did not close well", "err", err)
+		n.log.Warn("the embedded keeper did not shut down cleanly", "err", err)
 	}
 }
 

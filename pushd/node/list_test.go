@@ -29,7 +29,7 @@ func TestListsByKeepers(t *testing.T) {
 		}
 		waitFor(t, http.StatusText(status), func() bool { return read(t, n, "user=u", 0).resp.StatusCode == status })
 	}
-	if _, err := deny("127.0.0.1, example.com"); err == nil || !strings.Contains(err.Error(), `"example.com", which is no address`) {
+	if _, err := deny("127.0.0.1, example.com"); err == nil || !strings.Contains(err.Error(), `"example.com", which is not an address`) {
 		t.Errorf("a name: %v", err)
 	}
 	denied, err := deny("192.0.2.1, 127.0.0.0/8")

@@ -72,7 +72,7 @@ func (n *Node) backlog() (messages int64) {
 func (n *Node) drainLoops(ctx context.Context, window time.Duration) {
 	for _, w := range n.workers.All {
 		if err := w.Loop.Do(ctx, func() { w.Table.Drain(window) }); err != nil {
-			n.log.Warn("loop does not drain", "loop", w.Loop.Index, "err", err)
+			n.log.Warn("cannot drain an event loop", "loop", w.Loop.Index, "err", err)
 		}
 	}
 	tick := time.NewTicker(20 * time.Millisecond)

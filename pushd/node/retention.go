@@ -47,7 +47,7 @@ func (n *Node) retentionAuthority(name string) inbox.Authority {
 func (n *Node) vetKnobs(values map[string]string, limited []string) error {
 	for _, name := range limited {
 		if n.knobs.inbox.IsRetention(name) {
-			return fmt.Errorf("%s applies to the store of the whole fleet, and deleted messages do not come back: set it without --on, --for, --guard, --plan or --local", name)
+			return fmt.Errorf("%s applies to the store of the whole fleet, and deleted messages cannot be restored: set it without --on, --for, --guard, --plan or --local", name)
 		}
 	}
 	if n.inbox == nil {

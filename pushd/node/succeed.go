@@ -135,11 +135,11 @@ func (n *Node) succeed() (err error) {
 	close(took)
 	for range n.loops {
 		if err := <-served; err != nil {
-			n.log.Error("a loop does not listen", "err", err)
+			n.log.Error("an event loop is not listening", "err", err)
 		}
 	}
 	if err := n.startPrivate(); err != nil { // clients stay all the same
-		n.log.Error("the private side is not open in full", "err", err)
+		n.log.Error("cannot open all private API listeners", "err", err)
 	}
 	_ = h.talk.Say(handover.KindStep, nil)
 	return nil
@@ -207,7 +207,7 @@ func (n *Node) takeKnob(record []byte) error {
 		}
 	}
 	if _, err := n.knobs.registry.Set(v[1], v[2], sourceAdmin, v[3]); err != nil {
-		n.log.Warn("a knob is not as it was", "knob", v[1], "was", v[2], "err", err)
+		n.log.Warn("cannot restore a knob after the upgrade", "knob", v[1], "was", v[2], "err", err)
 	}
 	return f.Err
 }
@@ -228,13 +228,13 @@ func (n *Node) goOn() {
 				}
 			}
 			if err := n.startKeeper(); err != nil {
-				n.log.Error("the node goes on without its keeper", "err", err)
+				n.log.Error("continuing without the keeper", "err", err)
 			}
 			n.startAlone()
 		}
 		if err != nil {
 			if !errors.Is(err, io.EOF) {
-				n.log.Warn("the old program was not heard to its end", "err", err)
+				n.log.Warn("the handover from the old process was incomplete", "err", err)
 			}
 			return
 		}

@@ -59,7 +59,7 @@ func TestWrongConfigurationIsSaidOnceAndNotTriedAgain(t *testing.T) {
 	if n := m.show("pushd", "NRestarts"); n != "0" {
 		t.Errorf("%s restarts", n)
 	}
-	m.logs("-u pushd", "anybody could be any user", "set --auth jwt")
+	m.logs("-u pushd", "anyone could connect as any user", "set --auth jwt")
 }
 
 func TestConfigurationOutlivesAnUpgradeAndNothingAPurge(t *testing.T) {

@@ -68,5 +68,5 @@ systemctl daemon-reload; systemctl start pushd.socket`)
 	if out, err := m.try("systemctl start pushd"); err == nil {
 		t.Errorf("started: %s", out)
 	}
-	m.logs("-u pushd", "anybody could be any user", "set --auth jwt")
+	m.logs("-u pushd", "anyone could connect as any user", "set --auth jwt")
 }

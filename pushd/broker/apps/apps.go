@@ -45,9 +45,9 @@ func Check(names []string) error {
 	for i, name := range names {
 		switch {
 		case !nameForm.MatchString(name):
-			return fmt.Errorf("%.40q is no name of an application: take up to 32 of a-z, 0-9 and _, a letter first", name)
+			return fmt.Errorf("%.40q is not a valid application name: use up to 32 of a-z, 0-9 and _, starting with a letter", name)
 		case slices.Contains(names[:i], name):
-			return fmt.Errorf("%s is given twice: leave one out", name)
+			return fmt.Errorf("%s is given twice: remove one", name)
 		case i == Max:
 			return fmt.Errorf("%d applications: a node has at most %d", len(names), Max)
 		}

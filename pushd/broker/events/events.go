@@ -22,8 +22,8 @@ import (
 
 // Why a client's message is refused.
 var (
-	ErrBusy = errors.New("the back end takes less than clients send: try again later")
-	ErrGone = errors.New("the back end wants no more events")
+	ErrBusy = errors.New("the back end cannot keep up with client messages: try again later")
+	ErrGone = errors.New("the back end no longer accepts events")
 )
 
 // Reasons for which events are dropped.

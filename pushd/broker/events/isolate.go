@@ -97,7 +97,7 @@ func (f *Feed) setAside(r *request, why *failure) bool {
 		}
 		a.suspects = append(a.suspects, suspect)
 	}
-	f.Log.Warn("the back end refuses an event, which is set aside and retried", "to", f.to, "seq", event.Seq, "type", event.Type, "user", event.User, "answer", why.text)
+	f.Log.Warn("the back end rejected an event; retrying it separately", "to", f.to, "seq", event.Seq, "type", event.Type, "user", event.User, "answer", why.text)
 	f.waiting[0], f.waiting = nil, f.waiting[1:]
 	r.refused = time.Now()
 	a.push(r)
@@ -165,7 +165,7 @@ func (f *Feed) retryAside(r *request) {
 		a.accepted()
 		f.account(r, "")
 	case why.lasts && time.Since(r.refused) >= f.Knobs.Retry.Get():
-		f.Log.Error("an event was dropped that the back end refuses", "to", f.to, "webhook_id", r.id, "answer", why.text)
+		f.Log.Error("dropped an event that the back end keeps rejecting", "to", f.to, "webhook_id", r.id, "answer", why.text)
 		f.account(r, DropRefused)
 	default:
 		if !why.lasts { // the back end is down or overloaded

@@ -102,7 +102,7 @@ func (f *Feed) deliver(r *request) {
 		case why.lasts && since.IsZero():
 			since = time.Now()
 		case why.lasts && time.Since(since) >= f.Knobs.Retry.Get():
-			f.Log.Error("events were dropped that the back end refuses", "to", f.to, "events", r.events, "webhook_id", r.id, "answer", why.text)
+			f.Log.Error("dropped events that the back end keeps rejecting", "to", f.to, "events", r.events, "webhook_id", r.id, "answer", why.text)
 			f.settle(r, DropRefused)
 			return
 		case !why.lasts:
@@ -164,9 +164,9 @@ func (f *Feed) tell(why *failure) {
 	f.mu.Unlock()
 	switch {
 	case why != nil && before == "":
-		f.Log.Warn("the back end does not take events, which wait for it", "to", f.to, "err", text)
+		f.Log.Warn("the back end is not accepting events; queueing them", "to", f.to, "err", text)
 	case why == nil && before != "":
-		f.Log.Info("the back end takes events again", "to", f.to)
+		f.Log.Info("the back end accepts events again", "to", f.to)
 	}
 }
 
@@ -180,7 +180,7 @@ func (f *Feed) stop() {
 	f.aside = aside{}
 	f.count(0, lost)
 	f.mu.Unlock()
-	f.Log.Error("the back end wants no more events (410): none is sent until the node starts again", "to", f.to, "dropped", lost)
+	f.Log.Error("the back end responded with 410; no more events are sent until the node restarts", "to", f.to, "dropped", lost)
 }
 
 // attempt sends a request once; nil tells that it was taken.

@@ -14,7 +14,7 @@ import (
 const secretPrefix = "whsec_"
 
 // SecretAdvice says how to get one.
-const SecretAdvice = `make one by: (printf whsec_; openssl rand -base64 32) > FILE`
+const SecretAdvice = `create one with: (printf whsec_; openssl rand -base64 32) > FILE`
 
 // Bounds of a secret, in bytes.
 const (

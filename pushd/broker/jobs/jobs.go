@@ -177,7 +177,7 @@ func (s *Jobs) Start(ctx context.Context, m pushdapi.Send, rate float64, by Owne
 	case rate < 1 || rate > rateMax:
 		return j.Job, errRate
 	case !idForm.MatchString(m.ID):
-		return j.Job, refuse(http.StatusBadRequest, "bad_field", "the id of a job has up to 64 letters, digits and _.:-")
+		return j.Job, refuse(http.StatusBadRequest, "bad_field", "a job ID must have at most 64 letters, digits and _.:-")
 	}
 	var listed job
 	defer func() {
@@ -203,9 +203,9 @@ func (b *book) add(j job, most int) (job, error) {
 	case same != nil && same.By == j.By:
 		return *same, nil
 	case same != nil:
-		return job{}, refuse(http.StatusConflict, "job", "somebody else has a job %s: take another id", j.ID)
+		return job{}, refuse(http.StatusConflict, "job", "job %s belongs to another publisher: choose another id", j.ID)
 	case open >= most:
-		return job{}, refuse(http.StatusTooManyRequests, "busy", "%d jobs are under way: wait, cancel one, or raise the knob jobs.max", open)
+		return job{}, refuse(http.StatusTooManyRequests, "busy", "%d jobs are unfinished: wait, cancel a job, or raise the knob jobs.max", open)
 	}
 	if err := b.fair(&j, most-open); err != nil {
 		return job{}, err
@@ -266,7 +266,7 @@ func (s *Jobs) Change(ctx context.Context, id string, c pushdapi.JobChange) (pus
 		case j == nil:
 			return ErrNone
 		case j.Over() && j.State != c.State:
-			return refuse(http.StatusConflict, "job", "job %s is %s, and stays so: begin another one", id, j.State)
+			return refuse(http.StatusConflict, "job", "job %s is %s and can no longer be changed: start a new job", id, j.State)
 		}
 		j.State, j.Rate = cmp.Or(c.State, j.State), cmp.Or(c.Rate, j.Rate)
 		now = *j

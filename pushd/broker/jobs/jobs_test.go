@@ -134,7 +134,7 @@ func TestPaceAndStates(t *testing.T) {
 		after(t, b, time.Second, "running", 20_900, 21_050)
 		says(change("cancelled", 0), "nil")
 		after(t, b, time.Hour, "cancelled", 20_900, 21_050)
-		says(change("running", 0), "stays so")
+		says(change("running", 0), "can no longer be changed")
 		for range 40 {
 			says(start(t, b, "", 0, 1), "nil")
 			after(t, b, 2*time.Second, "done", 0, 0)

@@ -130,7 +130,7 @@ func (r *runner) send(ctx context.Context, j *job, n int) (_ int, result pushdap
 	case err != nil:
 		return 0, result, err
 	case m.ID == "" || len(m.Users) <= from:
-		return 0, result, refuse(http.StatusGone, "job", "its users are not kept any more, after a week: begin another job")
+		return 0, result, refuse(http.StatusGone, "job", "the job's list of users expired after a week: start a new job")
 	}
 	m.Users = m.Users[from:min(from+n, len(m.Users))]
 	if result, err = r.Send(ctx, &m); err != nil {
@@ -138,7 +138,7 @@ func (r *runner) send(ctx context.Context, j *job, n int) (_ int, result pushdap
 	}
 	if m.Class == push.ClassStored.String() {
 		if result.Stored+result.Dropped[push.DropDuplicate.String()] < uint64(len(m.Users)) {
-			return 0, result, errors.New("the store has not taken all of a slice, which is sent again")
+			return 0, result, errors.New("the store did not accept a whole batch, which will be sent again")
 		}
 		result = pushdapi.Result{Stored: uint64(len(m.Users))}
 	}

@@ -34,7 +34,7 @@ func (p *Publisher) rollPage(where string) []byte {
 
 func silence(nodes ...string) error {
 	return &pushdapi.Error{Status: http.StatusServiceUnavailable, Code: push.DropUnreachable.String(),
-		Message: "nobody knows who is connected to " + strings.Join(nodes, ", ") + ": try again when it answers, or the keepers have given it up"}
+		Message: "cannot list the users connected to " + strings.Join(nodes, ", ") + ": try again when the node responds, or after the keepers have declared it dead"}
 }
 
 func addAll(users []string, add func(string) error) error {

@@ -194,7 +194,7 @@ func PutBack(w http.ResponseWriter, r *http.Request, body []byte) {
 func refuseMoved(w http.ResponseWriter) {
 	w.Header().Set("Connection", "close")
 	w.Header().Set("Retry-After", "0")
-	refuse(w, http.StatusServiceUnavailable, "upgraded", "the node goes on with a new program: ask again")
+	refuse(w, http.StatusServiceUnavailable, "upgraded", "the node is being upgraded: retry the request")
 }
 
 // headOf writes the head of a request as it came.

@@ -21,7 +21,7 @@ func TestGroupsAPI(t *testing.T) {
 	if got := r.Router.Orders.Groups("é/"); !slices.Equal(got, []string{"a/b"}) {
 		t.Errorf("é/ is to be in %q, want a/b", got)
 	}
-	f("PUT", "/v1/groups/h/members/ann", 503, `{"code":"memory","error":"the node remembers as many orders`)
+	f("PUT", "/v1/groups/h/members/ann", 503, `{"code":"memory","error":"the node has reached its limit of membership overrides`)
 	f("PUT", "/v1/groups/g/members/ann", 200, `{"connections":1}`) // said before
 	f("DELETE", "/v1/users/bob/sessions?bar=1m", 503, `{"code":"memory"`)
 

@@ -22,7 +22,7 @@ func (p *Publisher) Send(ctx context.Context, m *pushdapi.Send) (r pushdapi.Resu
 	if p.takeSend(ctx, a, encode(m), false, false, p.Knobs.Wait.Get()); a.status == http.StatusOK {
 		return r, json.Unmarshal(a.body.Bytes(), &r)
 	}
-	e := &pushdapi.Error{Status: a.status, Message: "the node goes on with a new program"}
+	e := &pushdapi.Error{Status: a.status, Message: "the node is being upgraded"}
 	_ = json.Unmarshal(a.body.Bytes(), e) // then there is none
 	return r, e
 }
@@ -68,7 +68,7 @@ func readJSON(r *http.Request, into any) error {
 	_ = json.Unmarshal(body, &fields) // what is no object is refused below
 	for to, value := range fields {   // a variable that was not set must not mean everybody
 		if v := string(value); isTarget(to) && (v == `""` || v == "null") && !(strings.EqualFold(to, "user") && namesTarget(fields)) {
-			return badField("%s is %s: name somebody, or leave it out", to, v)
+			return badField("%s is %s: give a target, or omit the field", to, v)
 		}
 	}
 	d := json.NewDecoder(bytes.NewReader(body))

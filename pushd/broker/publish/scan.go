@@ -230,7 +230,7 @@ func (s *scanner) escape() error {
 		s.i += 4
 		return nil
 	}
-	return s.errorf(`\%c is no escape that JSON knows`, s.b[s.i])
+	return s.errorf(`\%c is not a valid JSON escape`, s.b[s.i])
 }
 
 func hex4(b []byte) (r rune, ok bool) {

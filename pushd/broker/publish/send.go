@@ -69,7 +69,7 @@ func ParseSend(line []byte, s *Send) error {
 	line = bytes.TrimPrefix(line, []byte("\ufeff")) // Windows writes it before the first one
 	switch {
 	case bytes.HasPrefix(line, []byte("\x1f\x8b")):
-		return badJSON("the body is compressed by gzip; send it as it is")
+		return badJSON("the body is compressed with gzip; send it uncompressed")
 	case !utf8.Valid(line):
 		return badJSON("the message is not UTF-8; encode it as UTF-8")
 	}
@@ -249,7 +249,7 @@ func (s *Send) ttl(sc *scanner) error {
 
 func (s *Send) check() error {
 	if s.Data == nil {
-		return &SendError{"no_data", "data is missing; give any JSON value, null if there is nothing to say"}
+		return &SendError{"no_data", "data is missing; give any JSON value, or null"}
 	}
 	return nil
 }
@@ -267,7 +267,7 @@ func (s *Send) target(all bool) error {
 	case n > 1:
 		return &SendError{"bad_target", "more than one of user, users and group are given; send one message for each"}
 	case n == 0 && !all:
-		return &SendError{"no_target", "nobody to send to; give user, users or group (everybody: POST /v1/broadcast)"}
+		return &SendError{"no_target", "the message has no target; give user, users or group (for all users: POST /v1/broadcast)"}
 	case n == 0 && s.blank != "": // a variable that was not set must not mean everybody
 		return badField("%s is null or empty: name a group, or leave the field out to send to everybody", s.blank)
 	case all && !s.Group.given() && n > 0:

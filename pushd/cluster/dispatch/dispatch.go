@@ -66,7 +66,7 @@ func (d *Dispatcher) Set(own Card, others []Card) {
 // Where is the answer for a user in a region, by default that of this node.
 func (d *Dispatcher) Where(user, region string) (*pushdapi.Dispatch, *pushdapi.Error) {
 	if d == nil {
-		return nil, &pushdapi.Error{Status: http.StatusNotFound, Code: "no_dispatch", Message: "this node does not know how clients reach it: start all with --advertise URL, or use /connect"}
+		return nil, &pushdapi.Error{Status: http.StatusNotFound, Code: "no_dispatch", Message: "this node has no public URL: start all nodes with --advertise URL, or use /connect"}
 	}
 	v := d.now.Load()
 	owner := ""
@@ -75,7 +75,7 @@ func (d *Dispatcher) Where(user, region string) (*pushdapi.Dispatch, *pushdapi.E
 	}
 	urls := v.all.urls(user, cmp.Or(region, v.region), owner)
 	if len(urls) == 0 {
-		return nil, &pushdapi.Error{Status: http.StatusServiceUnavailable, Code: "no_node", Message: "no node takes clients now: ask again later"}
+		return nil, &pushdapi.Error{Status: http.StatusServiceUnavailable, Code: "no_node", Message: "no node accepts clients at the moment: try again later"}
 	}
 	return &pushdapi.Dispatch{URLs: urls, TTLMS: d.Knobs.TTL.Get().Milliseconds(), RetryMS: d.RetryMS()}, nil
 }
@@ -96,7 +96,7 @@ func URL(text string) (string, error) {
 		u.Scheme = strings.Replace(u.Scheme, "ws", "http", 1)
 	}
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.User != nil || u.RawQuery+u.Fragment != "" || len(text) > 200 {
-		return "", fmt.Errorf("%.200q is no address for clients: write https://HOST[:PORT][/PATH]", text)
+		return "", fmt.Errorf("%.200q is not a valid client URL: write https://HOST[:PORT][/PATH]", text)
 	}
 	if u.Path == "" || u.Path == "/" {
 		u.Path = "/connect"

@@ -67,7 +67,7 @@ func New(c Config) (*Follower, error) {
 // Run obeys keepers until ctx is done, and then takes leave of them.
 func (f *Follower) Run(ctx context.Context) {
 	if err := f.agent.Run(ctx); err != nil {
-		f.c.Log.Error("keepers are not followed", "err", err)
+		f.c.Log.Error("cannot follow the keepers", "err", err)
 	}
 }
 

@@ -51,7 +51,7 @@ func (i *Inside) Start() error {
 		return nil
 	}
 	if sentence := insideTrouble(err); sentence != "" {
-		return fmt.Errorf("the keeper inside: %w; %s", err, sentence)
+		return fmt.Errorf("embedded keeper: %w; %s", err, sentence)
 	}
 	i.note(err)
 	i.tries.Go(i.retry) // ended by End
@@ -74,7 +74,7 @@ func (i *Inside) try() error {
 func (i *Inside) note(err error) {
 	if text := err.Error(); text != i.why {
 		i.why = text
-		i.log.Error("the keeper inside does not open: knobs stay as they last were, and cannot be set for the fleet", "err", err, "again_every", insideRetry.String())
+		i.log.Error("cannot start the embedded keeper; knobs keep their last values and cannot be set for the fleet", "err", err, "again_every", insideRetry.String())
 	}
 }
 
@@ -88,7 +88,7 @@ func (i *Inside) retry() {
 		case <-tick.C:
 			err := i.try()
 			if err == nil {
-				i.log.Info("the keeper inside is open")
+				i.log.Info("embedded keeper started")
 				return
 			}
 			i.note(err)
@@ -135,13 +135,13 @@ func (i *Inside) End(ctx context.Context) error {
 func insideTrouble(err error) string {
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
-		return "is another pushd or keeper on this machine? Join it with --keeper 127.0.0.1:7410, choose other addresses with --keeper-api and --keeper-raft, or do without with --keeper off"
+		return "is another pushd or keeper on this machine? Join it with --keeper 127.0.0.1:7410, choose other addresses with --keeper-api and --keeper-raft, or run with --keeper off"
 	case errors.Is(err, syscall.EADDRNOTAVAIL):
 		return "choose an address of this machine with --keeper-api and --keeper-raft"
 	case errors.Is(err, syscall.EWOULDBLOCK):
-		return "is another pushd on this machine? Join it with --keeper 127.0.0.1:7410, or choose another place with --state-dir"
+		return "is another pushd on this machine? Join it with --keeper 127.0.0.1:7410, or choose another directory with --state-dir"
 	case errors.Is(err, fs.ErrPermission), errors.Is(err, syscall.EROFS):
-		return "let pushd write there, choose other places with --state-dir and --keeper-socket, or do without with --keeper off"
+		return "give pushd write access, choose other paths with --state-dir and --keeper-socket, or run with --keeper off"
 	}
 	return ""
 }

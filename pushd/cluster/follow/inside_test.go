@@ -53,7 +53,7 @@ func TestInsideServesWithoutStateThatCanBeRead(t *testing.T) {
 		if opens != 4 || openedAt != 3*insideRetry {
 			t.Errorf("opened %d times, at last after %s", opens, openedAt)
 		}
-		if n := strings.Count(text.String(), "segment 3 is damaged"); n != 1 || !strings.Contains(text.String(), "keeper inside is open") {
+		if n := strings.Count(text.String(), "segment 3 is damaged"); n != 1 || !strings.Contains(text.String(), "embedded keeper started") {
 			t.Errorf("said %d times why:\n%s", n, text.String())
 		}
 		if i.Metrics(page); !strings.Contains(string(page.Bytes()), "keeper_term 7") {

@@ -71,7 +71,7 @@ func (g *Grant) NeedRole(need keeperapi.Role) error {
 		return g.peer.need(need)
 	}
 	if !g.Role.Allows(need) {
-		return refuse(CodeRole, "token %s has role %s, this takes %s: ask for another token (pushctl keeper tokens add NAME --role %s)", g.Name, g.Role, need, need)
+		return refuse(CodeRole, "token %s has role %s, but this call needs %s: use another token (pushctl keeper tokens add NAME --role %s)", g.Name, g.Role, need, need)
 	}
 	return nil
 }
@@ -86,7 +86,7 @@ func (g *Grant) NeedCall(call string) error {
 		return err
 	}
 	if len(g.Only) > 0 && !slices.Contains(g.Only, call) {
-		return refuse(CodeScope, "token %s may %s only, not %s: ask for one with --only %s", g.Name, strings.Join(g.Only, ", "), call, call)
+		return refuse(CodeScope, "token %s allows only %s, not %s: use a token created with --only %s", g.Name, strings.Join(g.Only, ", "), call, call)
 	}
 	return nil
 }
@@ -113,7 +113,7 @@ func (g *Grant) uncovered(kind, name string, patterns []string) error {
 	if len(patterns) > 0 {
 		covers = "the " + kind + "s " + strings.Join(patterns, ", ")
 	}
-	return refuse(CodeScope, "token %s covers %.200s, not %.80q: ask for one with --%ss that covers it", g.Name, covers, name, kind)
+	return refuse(CodeScope, "token %s covers %.200s, not %.80q: use a token whose --%ss covers it", g.Name, covers, name, kind)
 }
 
 // NeedAll refuses what reaches everybody, when the token is narrowed to names.
@@ -121,7 +121,7 @@ func (g *Grant) NeedAll() error {
 	if err := g.Err(); err != nil || g == nil || g.All() {
 		return err
 	}
-	return refuse(CodeScope, "token %s covers some users and groups, this call is about all: ask for one without --users and --groups", g.Name)
+	return refuse(CodeScope, "token %s covers only some users and groups, but this call affects all: use a token without --users and --groups", g.Name)
 }
 
 type grantKey struct{}

@@ -45,8 +45,8 @@ func NewBook(file string, log *slog.Logger) *Book {
 }
 
 var (
-	errRemoved = refuse(CodeToken, "the token was removed: ask for a new one (pushctl keeper tokens add)")
-	errExpired = refuse(CodeToken, "the token has expired by this node's clock: ask for a new one (pushctl keeper tokens add), or set the clock right")
+	errRemoved = refuse(CodeToken, "the token was removed: create a new token (pushctl keeper tokens add)")
+	errExpired = refuse(CodeToken, "the token has expired by this node's clock: create a new token (pushctl keeper tokens add), or correct the clock")
 )
 
 // Replace makes these the tokens that hold. What came with others ends: their
@@ -98,11 +98,11 @@ func same(a, b *keeperapi.Token) bool {
 // from is the peer's address. An error is a Refusal.
 func (b *Book) Bearer(secret, from string) (*Grant, error) {
 	if secret == "" {
-		return nil, refuse(CodeToken, "a token is needed: send \"Authorization: Bearer SECRET\" with one made by pushctl keeper tokens add")
+		return nil, refuse(CodeToken, "a token is needed: send \"Authorization: Bearer SECRET\" with a token from pushctl keeper tokens add")
 	}
 	g := (*b.grants.Load())[keeperapi.HashToken(secret)]
 	if g == nil {
-		return nil, refuse(CodeToken, "the token is not known here: it was removed, or never made, or is of another fleet; ask for a new one (pushctl keeper tokens add)")
+		return nil, refuse(CodeToken, "the token is not known here: it was removed, never existed, or belongs to another fleet; create a new token (pushctl keeper tokens add)")
 	}
 	if g.holds.Err() != nil {
 		return nil, context.Cause(g.holds)

@@ -30,7 +30,7 @@ func (b *Book) Take(tokens []keeperapi.Token) {
 	defer b.replacing.Unlock()
 	b.replace(tokens)
 	if err := write(b.file, keeperapi.FormatTokens(tokens)); err != nil {
-		b.log.Error("tokens are not written, after a restart the former ones hold until a keeper answers: make room and look whose the folder is", "err", err)
+		b.log.Error("cannot save the tokens; after a restart, the previous tokens apply until a keeper responds: check the free disk space and the directory's owner", "err", err)
 	}
 }
 
@@ -92,7 +92,7 @@ func (b *Book) read(stamp string) {
 		tokens, err = keeperapi.ParseTokens(text)
 	}
 	if err != nil {
-		b.log.Error("tokens cannot be read, those before stay in force", "file", b.file, "err", err)
+		b.log.Error("cannot read the tokens; keeping the previous tokens", "file", b.file, "err", err)
 		return
 	}
 	b.replace(tokens)

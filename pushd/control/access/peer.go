@@ -34,9 +34,9 @@ func (p *peer) need(role keeperapi.Role) error {
 	uid, err := p.uid()
 	switch {
 	case err != nil:
-		return refuse(CodeRole, "the kernel does not say whose connection this is (%s): use the node's admin socket, as pushctl does without --node", err)
+		return refuse(CodeRole, "cannot identify the local user of this connection (%s): use the node's admin socket, as pushctl does without --node", err)
 	case uid != 0 && uid != os.Geteuid():
-		return refuse(CodeRole, "by TCP only root and the node's own user may do this: use the node's admin socket, as pushctl does without --node")
+		return refuse(CodeRole, "over TCP, only root and the node's own user may do this: use the node's admin socket, as pushctl does without --node")
 	}
 	return nil
 }

@@ -125,7 +125,7 @@ func (a *API) watch(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	if a.c.Watcher == nil {
-		return refuse(http.StatusNotFound, "not_found", "%s does not watch connections; ask pushctl conn", a.nodeName())
+		return refuse(http.StatusNotFound, "not_found", "%s cannot watch connections; use pushctl conn", a.nodeName())
 	}
 	if err := a.watches.enter(0); err != nil {
 		return err

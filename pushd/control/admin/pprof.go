@@ -42,7 +42,7 @@ func (a *API) profile(w http.ResponseWriter, r *http.Request) error {
 	if q.Has("seconds") {
 		// Profiles that are taken at the same time would show each other.
 		if !a.profiling.TryLock() {
-			return busy("a timed profile is being taken; ask again when it is done")
+			return busy("another timed profile is running; retry when it is done")
 		}
 		defer a.profiling.Unlock()
 		defer a.waits.sample(kind)()
@@ -78,12 +78,12 @@ func profileQuery(r *http.Request, kind string) (url.Values, error) {
 	case "", "0":
 	case "1":
 		if seconds > 0 {
-			return nil, badQuery("debug=1 shows a state and seconds a span of time; leave one out")
+			return nil, badQuery("debug=1 cannot be combined with seconds; remove one of them")
 		}
 		clean.Set("debug", "1")
 	default:
 		return nil, refuse(http.StatusBadRequest, "stalls",
-			"debug=%s is not served: the text of all goroutines stops the process while it is made; leave debug out and read the profile with go tool pprof -traces", debug)
+			"debug=%s is not supported, because dumping all goroutines as text pauses the process; omit debug and read the profile with go tool pprof -traces", debug)
 	}
 	switch gc := q.Get("gc"); gc {
 	case "", "0":

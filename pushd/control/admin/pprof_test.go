@@ -31,7 +31,7 @@ func TestProfileRefusals(t *testing.T) {
 		t.Helper()
 		b.refused(t, "GET", "/debug/pprof/"+query, "", status, code, words...)
 	}
-	f("goroutine?debug=2", 400, "stalls", "stops the process", "leave debug out")
+	f("goroutine?debug=2", 400, "stalls", "pauses the process", "omit debug")
 	f("goroutine?debug=3", 400, "stalls")
 	f("goroutine?debug=02", 400, "stalls")
 	f("goroutine?debug=1&debug=2", 400, "bad_query", "once")

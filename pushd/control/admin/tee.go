@@ -62,7 +62,7 @@ func (a *API) stopTee(r *http.Request, v url.Values) (any, error) {
 	}
 	id := v.Get("id")
 	if id == "" && v.Has("id") { // of a script whose variable is not set
-		return nil, badQuery("id is empty: give that of the tee, which GET /v1/tap tells, or leave it out to end whichever reads")
+		return nil, badQuery("id is empty: give the tee's ID from GET /v1/tap, or omit id to stop any running tee")
 	}
 	if err := tap.Stop(id, asker(r)); err != nil {
 		return nil, err
@@ -89,7 +89,7 @@ func (a *API) tee(w http.ResponseWriter, r *http.Request) error {
 	// Unlike other GETs it begins something that costs the node, so that no
 	// web page may have a browser on this machine do it.
 	if site := r.Header.Get("Sec-Fetch-Site"); site != "" && site != "same-origin" && site != "none" {
-		return refuse(http.StatusForbidden, "cross_origin", "a page of another origin may not begin a tee; use pushctl tee")
+		return refuse(http.StatusForbidden, "cross_origin", "a web page of another origin may not start a tee; use pushctl tee")
 	}
 	t := Tee{q, teeID(), asker(r)}
 	out := newStream(w, r, "application/octet-stream", tap.Patience)

@@ -71,13 +71,13 @@ func (c *Config) checkAPI(add settings.Adder, ports *settings.Ports, readFile fu
 	a := &c.API
 	if !a.On() {
 		if *a != (API{}) {
-			add("api.listen", "no address is given, so nobody could use the rest of it: add --api IP:PORT")
+			add("api.listen", "the other API settings have no effect without an address: add --api IP:PORT")
 		}
 		return
 	}
 	if at, ok := ports.Take("api.listen", a.Listen); ok {
 		if !at.Addr().IsLoopback() && a.Cert == "" && a.Key == "" {
-			add("api.listen", "%s can be reached from other machines, where tokens would travel for all to read: give --api-tls-cert and --api-tls-key, or listen on 127.0.0.1", a.Listen)
+			add("api.listen", "%s can be reached from other machines, so tokens would be sent unencrypted: give --api-tls-cert and --api-tls-key, or listen on 127.0.0.1", a.Listen)
 		}
 		if a.Advertise == "" {
 			settings.CheckReachable(add, "api.listen", at, "pushctl", "--api-advertise")
@@ -96,10 +96,10 @@ func (c *Config) checkTokens(add settings.Adder, readFile func(string) ([]byte, 
 	file := c.API.TokensFile
 	switch {
 	case !c.Keeper.Off() && file != "":
-		add("api.tokens_file", "the keepers tell this node its tokens (pushctl keeper tokens): leave the file out, or follow nobody with --keeper off")
+		add("api.tokens_file", "this node gets its tokens from the keepers (pushctl keeper tokens): remove the file setting, or run with --keeper off")
 	case !c.Keeper.Off():
 	case file == "":
-		add("api.tokens_file", "without keepers nobody would have a token: make a file by pushctl keeper tokens add NAME --role ROLE --to FILE, and name it with --api-tokens-file")
+		add("api.tokens_file", "a node without keepers needs a token file: create it with pushctl keeper tokens add NAME --role ROLE --to FILE, and pass it with --api-tokens-file")
 	default:
 		text, err := readFile(file)
 		if err == nil {

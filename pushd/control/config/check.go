@@ -17,7 +17,7 @@ import (
 const (
 	loopsMax     = 256             // push.LoopMax + 1, the loop part of a handle
 	leewayMax    = 5 * time.Minute // more would make exp meaningless
-	publicAdvice = "set --auth jwt with a key (pushd --help), or listen on 127.0.0.1 behind a proxy that lets only the right people in"
+	publicAdvice = "set --auth jwt with a key (pushd --help), or listen on 127.0.0.1 behind a proxy that authenticates clients"
 )
 
 // Check returns everything that is wrong with the configuration. It reads the
@@ -43,7 +43,7 @@ func (c *Config) Check(readFile func(string) ([]byte, error)) settings.Problems 
 
 func (c *Config) checkAddresses(add settings.Adder, ports *settings.Ports) {
 	if len(c.Listen)+len(c.ListenProxy)+len(c.ListenTLS)+len(c.ListenBoth) == 0 {
-		add("listen", "no client address is left: give --listen 127.0.0.1:7400")
+		add("listen", "there is no client address: add --listen 127.0.0.1:7400")
 	}
 	for _, l := range []struct {
 		key  string
@@ -66,10 +66,10 @@ func (c *Config) checkAddresses(add settings.Adder, ports *settings.Ports) {
 		add("advertise", "%d addresses: give at most %d", len(c.Advertise), dispatch.URLsMax)
 	}
 	if a, ok := ports.Take("private", c.Private); ok && !a.Addr().IsLoopback() {
-		add("private", "%s can be reached from other machines, and the server API asks nobody who he is: keep it on 127.0.0.1 and reach it by ssh -L or through a proxy that authenticates", c.Private)
+		add("private", "%s can be reached from other machines, and this API has no authentication: keep it on 127.0.0.1 and reach it with ssh -L or through a proxy that authenticates", c.Private)
 	}
 	if len(c.ListenProxy)+len(c.ListenBoth) > 0 && len(c.ProxyTrusted) == 0 {
-		add("proxy_trusted", "no peer may send a PROXY header, so nobody could connect to listen_proxy and listen_proxy_tls: name the proxy's address")
+		add("proxy_trusted", "no proxy is trusted, so listen_proxy and listen_proxy_tls would refuse every connection: add the proxy's address")
 	}
 }
 
@@ -78,7 +78,7 @@ func (c *Config) CheckClients(a netip.AddrPort) error {
 	if c.Auth != AuthNone || a.Addr().IsLoopback() {
 		return nil
 	}
-	return fmt.Errorf("%s can be reached from other machines while auth is none, so anybody could be any user: %s", a, publicAdvice)
+	return fmt.Errorf("%s can be reached from other machines while auth is none, so anyone could connect as any user: %s", a, publicAdvice)
 }
 
 func (c *Config) checkNode(add settings.Adder) {
@@ -98,7 +98,7 @@ func (c *Config) checkNode(add settings.Adder) {
 func (c *Config) Verifier(readFile func(string) ([]byte, error), log *slog.Logger) (*auth.JWT, error) {
 	if c.Auth != AuthJWT {
 		if j := c.JWT; log != nil && j.Keys+j.HS256SecretFile+j.Ed25519PublicKeyFile+j.RS256PublicKeyFile != "" {
-			log.Warn("there are keys of tokens, but nobody is asked for a token: set --auth jwt")
+			log.Warn("token keys are configured, but clients are not authenticated: set --auth jwt")
 		}
 		return nil, nil
 	}

@@ -56,7 +56,7 @@ func (c *Config) checkEvents(add settings.Adder, readFile func(string) ([]byte, 
 	}
 	all := c.BackEnds()
 	if len(all) == 0 && c.Events.SecretFile != "" {
-		add("events.url", "there is a secret and nobody to send events to: add --events-url https://HOST/PATH, or leave --events-secret-file out")
+		add("events.url", "a webhook secret is set without a URL: add --events-url https://HOST/PATH, or remove --events-secret-file")
 	}
 	for _, app := range slices.Sorted(maps.Keys(all)) {
 		e, key := all[app], "apps"
@@ -64,10 +64,10 @@ func (c *Config) checkEvents(add settings.Adder, readFile func(string) ([]byte, 
 			key = "events.url"
 		}
 		if !events.GoodURL(e.URL) {
-			add(key, "%q is no address for events: write https://HOST/PATH, within your own network http:// or nats://HOST/SUBJECT", redact.URL(e.URL))
+			add(key, "%q is not a valid events URL: write https://HOST/PATH, or in a private network http:// or nats://HOST/SUBJECT", redact.URL(e.URL))
 		}
 		if c.Events.SecretFile == "" {
-			add("events.secret_file", "a back end could not tell events from forgeries: %s, and name it with --events-secret-file", events.SecretAdvice)
+			add("events.secret_file", "webhooks need a signing secret: %s, and pass it with --events-secret-file", events.SecretAdvice)
 			return
 		}
 		data, err := settings.ReadText(readFile, e.SecretFile)

@@ -60,12 +60,12 @@ func (c *Config) checkFleet(add settings.Adder, ports *settings.Ports) {
 	if f.Listen != "" && f.Listen != FleetOff {
 		ports.Take("fleet", f.Listen)
 		if c.Keeper.Off() {
-			add("fleet", "a node hears of others from its keepers: name them with --keeper, or leave --fleet out")
+			add("fleet", "a node needs keepers to discover other nodes: add --keeper, or remove --fleet")
 		}
 	}
 	for text := range strings.SplitSeq(f.NATS, ",") {
 		if u, err := url.Parse(strings.TrimSpace(text)); f.NATS != "" && (err != nil || u.Host == "" || u.Scheme != "nats" && u.Scheme != "tls") {
-			add("nats", "%q is no address of a NATS server: write nats://HOST:4222, or tls://HOST:4222", redact.URL(f.NATS))
+			add("nats", "%q is not a NATS address: write nats://HOST:4222 or tls://HOST:4222", redact.URL(f.NATS))
 			break
 		}
 	}
@@ -79,6 +79,6 @@ func (c *Config) checkFleet(add settings.Adder, ports *settings.Ports) {
 	case f.Inbox != 0 && f.Inbox != 1 && f.Inbox != 3:
 		add("inbox", "%d nodes: stored messages are kept by 1 node or by 3", f.Inbox)
 	case f.Inbox == 3 && c.StandsAlone() && f.NATS == "":
-		add("inbox", "three nodes keep stored messages together, and this one stands alone: name its keepers with --keeper, or write --inbox 1")
+		add("inbox", "a store with three replicas needs a fleet, but this node runs alone: add --keeper, or use --inbox 1")
 	}
 }

@@ -89,7 +89,7 @@ func (c *Config) readKeeperFiles(readFile func(string) ([]byte, error)) (keepera
 			return o, fmt.Errorf("keeper_token_file: %w", err)
 		}
 		if o.Token = string(bytes.TrimSpace(b)); o.Token == "" || strings.ContainsAny(o.Token, "\r\n") {
-			return o, fmt.Errorf("keeper_token_file: %s does not hold one token: write the line that pushctl keeper tokens add prints", c.Keeper.TokenFile)
+			return o, fmt.Errorf("keeper_token_file: %s must contain exactly one token: write the line that pushctl keeper tokens add prints", c.Keeper.TokenFile)
 		}
 	}
 	if c.Keeper.CA != "" {
@@ -121,13 +121,13 @@ func checkKeeperAddress(addr string) error {
 	ip, _ := netip.ParseAddr(host)
 	switch {
 	case err != nil || bad != nil || host == "" || strings.ContainsAny(host, " /?#@"):
-		return fmt.Errorf("%q is no address of a keeper: write HOST:PORT such as 10.0.0.1:%s", addr, keeperapi.Port)
+		return fmt.Errorf("%q is not a keeper address: write HOST:PORT such as 10.0.0.1:%s", addr, keeperapi.Port)
 	case number == 0:
-		return fmt.Errorf("%q: port 0 is nobody's; a keeper's API usually has %s", addr, keeperapi.Port)
+		return fmt.Errorf("%q: port 0 is not valid; a keeper's API usually has port %s", addr, keeperapi.Port)
 	case scheme != "http" && scheme != "https":
-		return fmt.Errorf("%q: keepers speak http and https, not %s", addr, scheme)
+		return fmt.Errorf("%q: keepers support http and https, not %s", addr, scheme)
 	case scheme == "http" && host != "localhost" && !ip.IsLoopback():
-		return errors.New(addr + " would be asked without TLS, so anybody on the way could change knobs: write https:// and give the keeper a certificate")
+		return errors.New(addr + " would be contacted without TLS, so anyone on the network could change knobs: use https:// and give the keeper a certificate")
 	}
 	return nil
 }
@@ -139,20 +139,20 @@ func (c *Config) checkKeeper(add settings.Adder, ports *settings.Ports, readFile
 	k := &c.Keeper
 	checkLabels(add, k.Labels)
 	if c.Shadow && c.Fleet.NATS != "" {
-		add("shadow", "a shadow would write mirrored messages into the store on that NATS, where real users get them: leave --nats out; --inbox 1 gives the shadow a store of its own")
+		add("shadow", "a shadow would write mirrored messages into the store on that NATS, where real users get them: remove --nats; --inbox 1 gives the shadow its own store")
 	}
 	if k.Embedded() {
 		c.checkEmbedded(add, ports)
 	} else if !k.Off() {
 		checkFollowed(add, k.Addresses)
 		if c.Shadow {
-			add("shadow", "a shadow obeys no fleet, or its knobs would change in the middle of an experiment: leave --keeper out, then one runs inside pushd, or write --keeper off")
+			add("shadow", "a shadow cannot use a fleet's keepers, because its knobs could change during an experiment: remove --keeper to use the embedded keeper, or use --keeper off")
 		}
 	}
 	if k.Embedded() || k.Off() {
 		for _, f := range []struct{ key, path string }{{"keeper_token_file", k.TokenFile}, {"keeper_ca", k.CA}} {
 			if f.path != "" {
-				add(f.key, "it is only used with keepers that are named: add --keeper HOST:PORT, or leave it out")
+				add(f.key, "this setting applies only to external keepers: add --keeper HOST:PORT, or remove the setting")
 			}
 		}
 		return
@@ -167,7 +167,7 @@ func checkFollowed(add settings.Adder, addresses []string) {
 	for i, a := range addresses {
 		switch {
 		case a == KeeperOff:
-			add("keeper", "off stands alone: name keepers, or write off and nothing else")
+			add("keeper", "off cannot be combined with keeper addresses: give either addresses or off")
 		case slices.Contains(addresses[:i], a):
 			add("keeper", "%s is named twice: name each keeper once", a)
 		default:
@@ -183,7 +183,7 @@ func checkFollowed(add settings.Adder, addresses []string) {
 func (c *Config) checkEmbedded(add settings.Adder, ports *settings.Ports) {
 	for _, l := range []struct{ key, text string }{{"keeper_api", c.Keeper.API}, {"keeper_raft", c.Keeper.Raft}} {
 		if a, ok := ports.Take(l.key, l.text); ok && !a.Addr().IsLoopback() {
-			add(l.key, "%s can be reached from other machines, and the keeper inside pushd has no TLS: keep it on 127.0.0.1, and for several machines run the program keeper and name it with --keeper", l.text)
+			add(l.key, "%s can be reached from other machines, and the embedded keeper has no TLS: keep it on 127.0.0.1, or run a separate keeper and pass its address with --keeper", l.text)
 		}
 	}
 	path := c.KeeperSocket()
@@ -201,16 +201,16 @@ var (
 
 func checkLabels(add settings.Adder, labels []string) {
 	if len(labels) > labelsMax {
-		add("labels", "%d labels, allowed are %d: remove some", len(labels), labelsMax)
+		add("labels", "%d labels exceed the limit of %d: remove some", len(labels), labelsMax)
 	}
 	seen := map[string]bool{}
 	for _, l := range labels {
 		name, value, ok := strings.Cut(l, "=")
 		switch {
 		case !ok:
-			add("labels", "%q is no label: write NAME=VALUE such as app=shop", l)
+			add("labels", "%q is not a label: write NAME=VALUE such as app=shop", l)
 		case name == "node" || name == "canary":
-			add("labels", "%q: node and canary are not labels but scopes of their own: take another name", l)
+			add("labels", "%q: node and canary are reserved for scopes: choose another label name", l)
 		case !labelName.MatchString(name) || !labelValue.MatchString(value):
 			add("labels", "%q: use letters, digits and _.:/@- only, at most 64 for the name and 128 for the value", l)
 		case seen[name]:

@@ -86,27 +86,27 @@ func TestKeeperProblems(t *testing.T) {
 			}
 		}
 	}
-	f("--keeper off,10.0.0.1", "off stands alone")
+	f("--keeper off,10.0.0.1", "off cannot be combined with keeper addresses")
 	f("--keeper 10.0.0.1,10.0.0.1", "named twice")
 	f("--keeper unix:keeper.sock", "absolute path")
 	f("--keeper ftp://10.0.0.1", "http and https")
-	f("--keeper http://10.0.0.1:7410", "without TLS", "write https://")
+	f("--keeper http://10.0.0.1:7410", "without TLS", "use https://")
 	f("--keeper 10.0.0.1:x", "HOST:PORT")
 	f("--keeper 10.0.0.1:0", "port 0")
 	f("--keeper 10.0.0.1 --keeper-token-file /none", "keeper_token_file: open /none")
-	f("--keeper 10.0.0.1 --keeper-token-file /empty", "does not hold one token", "pushctl keeper tokens add")
-	f("--keeper 10.0.0.1 --keeper-token-file /two", "does not hold one token")
+	f("--keeper 10.0.0.1 --keeper-token-file /empty", "must contain exactly one token", "pushctl keeper tokens add")
+	f("--keeper 10.0.0.1 --keeper-token-file /two", "must contain exactly one token")
 	f("--keeper 10.0.0.1 --keeper-ca /pem", "no PEM certificate in /pem", "flag --keeper-ca")
 	f("--keeper-token-file /two", "add --keeper HOST:PORT")
-	f("--keeper off --keeper-ca /pem", "or leave it out")
-	f("--keeper-api 0.0.0.0:7410", "has no TLS", "run the program keeper")
+	f("--keeper off --keeper-ca /pem", "or remove the setting")
+	f("--keeper-api 0.0.0.0:7410", "has no TLS", "run a separate keeper")
 	f("--keeper-raft 10.0.0.1:7411", "keeper_raft", "other machines")
 	f("--keeper-api 127.0.0.1:7401", "already used by private")
 	f("--keeper-api 127.0.0.1:7411", "already used by keeper_api")
 	f("--keeper-socket k.sock", "absolute")
 	f("--keeper-socket /a.sock --admin-socket /a.sock", "already used by admin_socket")
 	f("--label shop", "write NAME=VALUE")
-	f("--label node=gw-1", "scopes of their own")
+	f("--label node=gw-1", "reserved for scopes")
 	f("--label app=", "letters, digits")
 	f("--label app=a --label app=b", "given twice")
 	many := strings.Join(slices.Collect(func(yield func(string) bool) {
@@ -117,7 +117,7 @@ func TestKeeperProblems(t *testing.T) {
 		}
 	}), ",")
 	f("--label "+many, "33 labels")
-	f("--shadow --keeper 10.0.0.1", "shadow: a shadow obeys no fleet", "--keeper off")
+	f("--shadow --keeper 10.0.0.1", "shadow: a shadow cannot use a fleet's keepers", "--keeper off")
 }
 
 func TestKeeperAddresses(t *testing.T) {

@@ -132,17 +132,17 @@ func TestProblemsAreFoundAndSaidWell(t *testing.T) {
 	}
 	f("--lisetn 127.0.0.1:1", "there is no flag --lisetn; did you mean --listen?")
 	f("--qqq", "pushd --help")
-	f("chekc-config", `"chekc-config" is no flag`)
+	f("chekc-config", `"chekc-config" is not a flag`)
 	f("--config /typo.toml", `there is no key "auth.jwt.audiense"; did you mean auth.jwt.audience?`, "/typo.toml:4")
 	f("--config /auth.toml", "did you mean auth.mode?", "/auth.toml:1")
 	f("--config /broken.toml", "line 1")
 	f("--config /utf16.toml", "/utf16.toml is written in UTF-16: save it as UTF-8")
-	f("--config /types.toml", "listen: a list of strings", "/types.toml:1", "node_name", "/types.toml:2")
+	f("--config /types.toml", "listen: expected a list of strings", "/types.toml:1", "node_name", "/types.toml:2")
 	f("--config /absent.toml", "config: open /absent.toml", "flag --config")
 	f("--listen :7400", "can be reached from other machines while auth is none", "--auth jwt", "flag --listen")
-	f("--listen 10.0.0.1:7400", "anybody could be any user")
+	f("--listen 10.0.0.1:7400", "anyone could connect as any user")
 	f("--listen-proxy 0.0.0.0:7402", "listen_proxy", "can be reached")
-	f("--private 0.0.0.0:7401", "server API asks nobody", "ssh -L")
+	f("--private 0.0.0.0:7401", "this API has no authentication", "ssh -L")
 	f("--private 127.0.0.1:7400", "already used by listen")
 	f("--listen gw.example:7400", "is not an address", "IP:PORT")
 	f("--listen=", "no client address")
@@ -162,7 +162,7 @@ func TestProblemsAreFoundAndSaidWell(t *testing.T) {
 	f("--state-dir x", "absolute")
 	f("--log-level dbug", "did you mean debug")
 	f("--proxy-trusted 10.0.0.0/99", "is not a network")
-	f("--proxy-trusted= --listen-proxy 127.0.0.1:1", "name the proxy's address")
+	f("--proxy-trusted= --listen-proxy 127.0.0.1:1", "add the proxy's address")
 	f("--cors-allow-origins shop.example", "https://shop.example")
 	f("--cors-allow-origins https://shop.example/app", "without a path")
 	f("--cors-allow-origins https://*.example", "* for any")
@@ -173,9 +173,9 @@ func TestProblemsAreFoundAndSaidWell(t *testing.T) {
 	f("--listen-tls 127.0.0.1:1 --tls-cert /short --tls-key /short", "give a PEM certificate and its own key")
 	f("--listen-tls 127.0.0.1:1 --tls-cert /short --tls-key /short --tls-client-ca /short", "holds no certificate", "set --auth cert")
 	f("--listen-tls 127.0.0.1:1 --tls-cert /short --tls-key /short --tls-ticket-secret-file /short", "openssl rand -hex 32")
-	f("--listen-tls :1 --tls-cert /short --tls-key /short", "anybody could be any user")
+	f("--listen-tls :1 --tls-cert /short --tls-key /short", "anyone could connect as any user")
 	f("--auth cert", "--tls-client-ca")
-	f("--loops x --log-level dbug --listen :1", "loops", "log.level", "anybody") // all at once
+	f("--loops x --log-level dbug --listen :1", "loops", "log.level", "anyone could connect") // all at once
 }
 
 func TestAddrPorts(t *testing.T) {

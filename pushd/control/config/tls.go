@@ -46,12 +46,12 @@ func tlsKeys() []key {
 func (c *Config) checkTLS(add settings.Adder, readFile func(string) ([]byte, error)) {
 	t := &c.TLS
 	if c.Auth == AuthCert && t.ClientCA == "" {
-		add("auth.mode", "no certificate is trusted, so nobody could connect: name the roots of client certificates with --tls-client-ca")
+		add("auth.mode", "no client CA is configured, so no client could connect: add --tls-client-ca")
 	}
 	switch {
 	case !c.TLSOn():
 		if len(t.Certs)+len(t.Keys) > 0 || t.ClientCA+t.TicketSecret != "" {
-			add("listen_tls", "no address is given, so nobody could use the rest of it: add --listen-tls IP:PORT")
+			add("listen_tls", "the other TLS settings have no effect without an address: add --listen-tls IP:PORT")
 		}
 		return
 	case len(t.Certs) == 0 || len(t.Certs) != len(t.Keys):
@@ -64,7 +64,7 @@ func (c *Config) checkTLS(add settings.Adder, readFile func(string) ([]byte, err
 		}
 	}
 	if t.ClientCA != "" && c.Auth == AuthNone {
-		add("tls.client_ca", "nobody is asked who he is, so a certificate would prove nothing: set --auth cert, or jwt for tokens and certificates")
+		add("tls.client_ca", "client certificates are not checked while auth is none: set --auth cert, or jwt for both tokens and certificates")
 	}
 	if t.ClientCA != "" {
 		text, err := readFile(t.ClientCA)

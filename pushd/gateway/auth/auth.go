@@ -62,7 +62,7 @@ func MayBind(patterns iter.Seq[string], group string) bool {
 // it is who it says and may log in anybody. Errors are *Error.
 func Open(users, groups []string) (Identity, error) {
 	if len(users) == 0 {
-		return Identity{}, refuse(CodeClaims, "no user: say who you are with ?user=NAME")
+		return Identity{}, refuse(CodeClaims, "no user: add ?user=NAME")
 	}
 	for _, l := range []struct {
 		what            string
@@ -70,7 +70,7 @@ func Open(users, groups []string) (Identity, error) {
 		bytesMax, count int
 	}{{"user", users, push.UserIDMax, LoginsMax}, {"group", groups, push.GroupIDMax, GroupsMax}} {
 		if len(l.names) > l.count || slices.ContainsFunc(l.names, func(n string) bool { return !push.GoodName(n, l.bytesMax) }) {
-			return Identity{}, refuse(CodeClaims, fmt.Sprintf("each %s must have 1 to %d bytes without control characters, and there may be %d", l.what, l.bytesMax, l.count))
+			return Identity{}, refuse(CodeClaims, fmt.Sprintf("each %s must have 1 to %d bytes without control characters, and at most %d are allowed", l.what, l.bytesMax, l.count))
 		}
 	}
 	return Identity{Users: users, Groups: groups, AnyLogin: true}, nil
@@ -123,7 +123,7 @@ func (v *JWT) Verify(token string, waited time.Duration) (Identity, error) {
 		return Identity{}, err
 	}
 	if t.critical { // RFC 7515 section 4.1.11
-		return Identity{}, refuse(CodeClaims, "the token's crit demands what this server does not know")
+		return Identity{}, refuse(CodeClaims, "the token's crit header requires an extension that this server does not support")
 	}
 	return v.identity(t.claims)
 }
@@ -183,17 +183,17 @@ func (v *JWT) identity(m map[string]any) (Identity, error) {
 	}
 	switch {
 	case m["exp"] == nil:
-		c.refuse("exp", "is missing: it must say when the token ends")
+		c.refuse("exp", "is missing: the token must have an expiry time")
 	case c.err == nil && !now.Before(id.Expires):
 		c.err = refuse(CodeExpired, "the token has expired (exp): connect with a new one")
 	case now.Before(begins.Add(-v.Leeway)):
-		c.refuse("nbf", "is ahead: wait, or compare the clocks")
+		c.refuse("nbf", "is in the future: wait, or check the clocks")
 	case len(v.audiences) > 0 && !slices.ContainsFunc(v.audiences, func(name string) bool { return slices.Contains(audience, any(name)) }):
 		c.refuse("aud", "does not name this server")
 	case len(v.audiences) == 0 && v.Keys != "" && m["aud"] != nil: // RFC 7519 section 4.1.3
-		c.refuse("aud", "names another service: this server has no name of its own (auth.jwt.audience)")
+		c.refuse("aud", "names another service: this server has no audience configured (auth.jwt.audience)")
 	case v.Issuer != "" && m["iss"] != v.Issuer:
-		c.refuse("iss", "is not the issuer that this server takes tokens from")
+		c.refuse("iss", "is not the issuer that this server accepts")
 	case !push.GoodName(sub, push.UserIDMax):
 		c.refuse("sub", fmt.Sprintf("must name the user: a string of 1 to %d bytes without control characters", push.UserIDMax))
 	}
@@ -257,7 +257,7 @@ func (c *claims) time(name string) time.Time {
 	}
 	switch {
 	case n >= year5138*1000 && n < neverFrom:
-		c.refuse(name, "counts less than milliseconds: give seconds since 1970")
+		c.refuse(name, "is too large to be in seconds or milliseconds: give seconds since 1970")
 	case n >= year5138 && n < neverFrom:
 		n /= 1000
 	}

@@ -342,7 +342,7 @@ func TestNewJWTRefusesBadKeys(t *testing.T) {
 	f("keys", string(b.secret), "no PEM block")
 	f("keys", string(b.edPEM)+privatePEM, "key 2: the PEM block is a PRIVATE KEY")
 	f("keys", "{", "not a JSON Web Key Set")
-	f("keys", "{}", "no key in it")
+	f("keys", "{}", "no key that can verify tokens")
 	f("keys", `{"keys":[{"kty":"oct","k":"c2hvcnQ"}]}`, "openssl rand")
 	f("keys", `{"keys":[{"kty":"EC","crv":"P-256","kid":"a","x":"AA","y":"AA"}]}`, `key 1 (kid "a")`)
 	f("keys", `{"keys":[{"kty":"EC","crv":"secp256k1"}]}`, "is none of RSA")

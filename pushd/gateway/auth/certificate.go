@@ -14,7 +14,7 @@ type Certificates struct{}
 
 // Verify implements Verifier: no token is good.
 func (Certificates) Verify(string, time.Duration) (Identity, error) {
-	return Identity{}, refuse(CodeCertificate, "no certificate: connect by TLS with one of a CA that this node trusts")
+	return Identity{}, refuse(CodeCertificate, "no certificate: connect over TLS with a client certificate from a CA that this node trusts")
 }
 
 // Certified is the identity of a client with a certificate, whose signature has
@@ -27,7 +27,7 @@ func Certified(c *x509.Certificate) (Identity, error) {
 		}
 	}
 	if !push.GoodName(name, push.UserIDMax) {
-		return Identity{}, refuse(CodeCertificate, "the certificate names nobody whom a message could be sent to: give it a common name")
+		return Identity{}, refuse(CodeCertificate, "the certificate does not name a valid user: give it a common name")
 	}
 	return Identity{Users: []string{name}, Expires: c.NotAfter}, nil
 }

@@ -61,7 +61,7 @@ func newKey(id string, of any) (key, error) {
 	case ed25519.PublicKey:
 		return key{id, []string{"EdDSA"}, k}, nil
 	}
-	return key{}, fmt.Errorf("a %T verifies no tokens", of)
+	return key{}, fmt.Errorf("a %T cannot verify tokens", of)
 }
 
 // signed reports whether this key has signed a text with an algorithm, which must be one of its own.
@@ -73,7 +73,7 @@ func (k *key) signed(alg, text string, signature []byte) bool {
 // and the newline at its end are a part.
 func parseSecret(b []byte) (keys []key, err error) {
 	if bytes.Contains(b, []byte("-----BEGIN")) {
-		return nil, errors.New("the file holds PEM, not a shared secret: name a public key by its own setting")
+		return nil, errors.New("the file holds PEM, not a shared secret: use the setting for public keys")
 	}
 	line, err := newKey("", bytes.TrimRight(b, "\r\n"))
 	if err != nil {
@@ -110,7 +110,7 @@ func parseKeys(b []byte) (keys []key, err error) {
 			return nil, fmt.Errorf("key %d: %w", len(keys)+1, err)
 		}
 		if keys = append(keys, k); len(keys) > triedMax {
-			return nil, fmt.Errorf("there are more than %d keys, and each token would be held against all: remove those that sign no more, or write a JSON Web Key Set", triedMax)
+			return nil, fmt.Errorf("there are more than %d keys, and each token would be checked against all of them: remove unused keys, or use a JSON Web Key Set", triedMax)
 		}
 	}
 	return keys, nil
@@ -186,9 +186,9 @@ func parseJWKS(b []byte) (keys []key, err error) {
 		return nil, fmt.Errorf("not a JSON Web Key Set: %w", err)
 	}
 	if len(set.Keys) > keysMax {
-		return nil, fmt.Errorf("there are more than %d keys: remove those that sign no more", keysMax)
+		return nil, fmt.Errorf("there are more than %d keys: remove unused keys", keysMax)
 	}
-	problems := []error{errors.New("no key in it verifies tokens")}
+	problems := []error{errors.New("it has no key that can verify tokens")}
 	for i, text := range set.Keys {
 		var j jwk
 		err := json.Unmarshal(text, &j)
@@ -212,7 +212,7 @@ func (j *jwk) key() (k key, err error) {
 		return k, errors.New("it is not for signatures")
 	}
 	if j.D != "" {
-		return k, errors.New("it is private: keep it where tokens are made, and give the public one")
+		return k, errors.New("it is private: keep it with the token issuer, and give the public key")
 	}
 	number := func(s string) []byte {
 		b, bad := anyBase64(s)
@@ -230,7 +230,7 @@ func (j *jwk) key() (k key, err error) {
 	case kind == "RSA":
 		e := new(big.Int).SetBytes(number(j.E))
 		if of = (&rsa.PublicKey{N: new(big.Int).SetBytes(number(j.N)), E: int(e.Int64())}); e.BitLen() > 31 || e.Bit(0) == 0 {
-			err = errors.New("its exponent is no odd number of at most 31 bits")
+			err = errors.New("its exponent is not an odd number of at most 31 bits")
 		}
 	case j.Kty == "EC" && curves[j.Crv] != nil:
 		x, y := number(j.X), number(j.Y)
@@ -240,7 +240,7 @@ func (j *jwk) key() (k key, err error) {
 	case kind == "OKPEd25519":
 		x := number(j.X)
 		if of = ed25519.PublicKey(x); len(x) != ed25519.PublicKeySize {
-			err = errors.New("x has not the length of an Ed25519 key")
+			err = errors.New("x does not have the length of an Ed25519 key")
 		}
 	case kind == "oct":
 		of = number(j.K)
@@ -252,7 +252,7 @@ func (j *jwk) key() (k key, err error) {
 	}
 	if err == nil && j.Alg != "" {
 		if !slices.Contains(k.algs, algorithm(j.Alg)) {
-			return k, fmt.Errorf("alg %q is not what this server verifies with such a key, %s", j.Alg, strings.Join(k.algs, ", "))
+			return k, fmt.Errorf("alg %q does not match the algorithm for this kind of key, %s", j.Alg, strings.Join(k.algs, ", "))
 		}
 		k.algs = []string{algorithm(j.Alg)}
 	}

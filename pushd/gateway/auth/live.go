@@ -146,9 +146,9 @@ func (v *JWT) update(s *source, data []byte, err error) (changed bool) {
 	}
 	switch {
 	case err != nil && before != s.problem:
-		v.Log.Error("new keys of tokens refused, the old ones stay in use", "from", s.name, "err", err)
+		v.Log.Error("cannot load the new token keys; keeping the old keys", "from", s.name, "err", err)
 	case changed || before != "" && err == nil:
-		v.Log.Info("keys of tokens read", "from", s.name, "keys", len(s.keys))
+		v.Log.Info("token keys loaded", "from", s.name, "keys", len(s.keys))
 	}
 	return changed
 }
@@ -218,7 +218,7 @@ func (v *JWT) signed(t token, waited time.Duration) error {
 	}
 }
 
-var errLater = refuse(CodeKeys, "the keys of this server are being fetched: try again in some seconds")
+var errLater = refuse(CodeKeys, "the server is fetching its signing keys: try again in a few seconds")
 
 // find tells whether a key signed the token, and whether its kid is known.
 func find(keys []key, t token) (known bool, _ error) {
@@ -330,7 +330,7 @@ func parsePublicJWKS(b []byte) ([]key, error) {
 	keys, err := parseJWKS(b)
 	for _, k := range keys {
 		if k.algs[0] == "HS256" {
-			return nil, errors.New("it tells a shared secret (kty oct), which everybody can read: have it removed, and make a new one")
+			return nil, errors.New("it publishes a shared secret (kty oct) that anyone can read: remove it, and create a new secret")
 		}
 	}
 	return keys, err
@@ -353,7 +353,7 @@ func (v *JWT) fetch(ctx context.Context) {
 	}
 	if changed && v.Saved != "" {
 		if err := v.save(data); err != nil {
-			v.Log.Warn("keys of tokens are not saved: without their URL a restart would know none", "err", err)
+			v.Log.Warn("cannot save the token keys; a restart will need their URL to be reachable", "err", err)
 		}
 	}
 }
@@ -371,14 +371,14 @@ func (v *JWT) get(ctx context.Context, address string) ([]byte, error) {
 	}
 	defer answer.Body.Close()
 	if to := answer.Header.Get("Location"); answer.StatusCode/100 == 3 && to != "" {
-		return nil, fmt.Errorf("%s sends us to %q: if that is right, name it in auth.jwt.keys", address, to)
+		return nil, fmt.Errorf("%s redirects to %q: if that is correct, use that URL in auth.jwt.keys", address, to)
 	}
 	if answer.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("%s answers %s", address, answer.Status)
 	}
 	data, err := io.ReadAll(io.LimitReader(answer.Body, setMax+1))
 	if len(data) > setMax {
-		return nil, fmt.Errorf("%s answers more than 1 MiB", address)
+		return nil, fmt.Errorf("%s returned more than 1 MiB", address)
 	}
 	return data, err
 }

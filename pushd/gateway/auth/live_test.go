@@ -202,9 +202,9 @@ func TestBadFileKeepsTheKeys(t *testing.T) {
 		}
 	}
 	f(string(b.edPEM), 0, "")
-	f("half a", 1, "refused, the old ones stay in use")
+	f("half a", 1, "cannot load the new token keys; keeping the old keys")
 	f("", 1, "is empty")
-	f(string(b.edPEM), 0, "read")
+	f(string(b.edPEM), 0, "token keys loaded")
 	b.files.Store("ed.pem", newBench(t).edPEM)
 	v.reread()
 	if _, err := v.Verify(good, 0); codeOf(Identity{}, err) != CodeSignature {

@@ -21,7 +21,7 @@ func checkURL(address string) error {
 		return errors.New("the URL of keys must be https://HOST/PATH, without a password")
 	}
 	if ip, _ := netip.ParseAddr(u.Hostname()); u.Scheme == "http" && !ip.IsLoopback() {
-		return fmt.Errorf("keys of %s could be changed on their way: use https; http is for 127.0.0.1 only", address)
+		return fmt.Errorf("keys from %s could be tampered with in transit: use https; http is for 127.0.0.1 only", address)
 	}
 	return nil
 }

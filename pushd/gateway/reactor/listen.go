@@ -134,7 +134,7 @@ func (l *Listener) adopt() error {
 		return os.NewSyscallError("getsockname", err)
 	}
 	if l.Addr = addrPort(sa); !l.Addr.IsValid() {
-		return fmt.Errorf("inherited descriptor %d is no TCP socket: write ListenStream=IP:PORT in the unit", l.Inherited)
+		return fmt.Errorf("inherited descriptor %d is not a TCP socket: write ListenStream=IP:PORT in the unit", l.Inherited)
 	}
 	if err := unix.SetsockoptInt(l.Inherited, unix.IPPROTO_TCP, unix.TCP_NODELAY, 1); err != nil {
 		return os.NewSyscallError("setsockopt", err)

@@ -95,7 +95,7 @@ func TestWhatCannotBeInheritedIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	f("is no TCP socket", l.File)
+	f("is not a TCP socket", l.File)
 }
 
 func TestAddressIsSharedOnlyWhenAskedFor(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 
 // What joining a group can be refused for.
 var (
-	ErrGroupName  = errors.New("a group name has 1 to 255 bytes; use a shorter name")
+	ErrGroupName  = errors.New("a group name must have 1 to 255 bytes; use a shorter name")
 	ErrGroups     = errors.New("too many groups on this node; raise the knob groups.max")
 	ErrConnGroups = errors.New("too many groups on this connection; leave one first or raise the knob conn.groups_max")
 )

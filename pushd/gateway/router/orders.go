@@ -9,7 +9,7 @@ import (
 )
 
 // ErrOrders is the answer to an order too many.
-var ErrOrders = errors.New("the node remembers as many orders as it may; try again later or raise the knob orders.max")
+var ErrOrders = errors.New("the node has reached its limit of membership overrides and bans; try again later or raise the knob orders.max")
 
 // Orders are what back ends have said of users: who is in a group, who is not,
 // and who is to stay away. They are for connections to come; who gives one sees to

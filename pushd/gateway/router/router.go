@@ -23,11 +23,11 @@ const (
 
 // What a login can be refused for.
 var (
-	ErrName     = errors.New("a user name has 1 to 255 bytes; use a shorter name")
+	ErrName     = errors.New("a user name must have 1 to 255 bytes; use a shorter name")
 	ErrUsers    = errors.New("too many users on this connection; log one out first or raise the knob conn.users_max")
 	ErrSessions = errors.New("too many connections of this user; close one first or raise the knob user.sessions_max")
-	ErrBarred   = errors.New("this user was told to stay away for a time; come back later")
-	ErrFull     = errors.New("the table of users is full; start the node with room for more users")
+	ErrBarred   = errors.New("this user is temporarily banned; try again later")
+	ErrFull     = errors.New("the user table is full; start the node with a larger capacity")
 )
 
 // Config is what New needs.

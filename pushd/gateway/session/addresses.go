@@ -133,7 +133,7 @@ func (h *handshakes) crowded(slot uint32, r *wire.Request) bool {
 }
 
 var deniedAddress = &wire.HTTPError{Status: http.StatusForbidden, Code: "denied",
-	Message: "this address is not served: ask the operator about the knobs conns.allow and conns.deny"}
+	Message: "this address is blocked: ask the operator about the knobs conns.allow and conns.deny"}
 
 // denied tells whether the operator wants no clients of an address.
 func (r *records) denied(a netip.Addr) bool {
@@ -154,7 +154,7 @@ func readNetwork(text string) (netip.Prefix, error) {
 		p, err = a.Prefix(a.BitLen())
 	}
 	if err != nil {
-		return p, errors.New("is no address or network such as 192.0.2.7, 192.0.2.0/24 or 2001:db8::/32")
+		return p, errors.New("is not an address or network such as 192.0.2.7, 192.0.2.0/24 or 2001:db8::/32")
 	}
 	if p.Addr().Is4In6() && p.Bits() >= 96 { // as logs of other servers print them
 		p = netip.PrefixFrom(p.Addr().Unmap(), p.Bits()-96)

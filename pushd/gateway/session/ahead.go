@@ -232,7 +232,7 @@ func (r *records) hangUp(slot uint32, fd int) {
 // takeOverAgain takes a connection over, or what is new of it.
 func (t *Table) takeOverAgain(d *handover.Conn, link *handover.Link, in *slab.Incoming) (err error) {
 	if int(d.Slot) >= len(t.conns) {
-		return fmt.Errorf("there is no room for connection %d on a loop: the limit of descriptors was higher", d.Slot)
+		return fmt.Errorf("cannot restore connection %d: the old process had a higher open-file limit; raise the limit and upgrade again", d.Slot)
 	}
 	c := &t.conns[d.Slot]
 	fd, known := int(c.fd), c.state != StateFree

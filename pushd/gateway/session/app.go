@@ -35,7 +35,7 @@ func (h *handshakes) appFull(slot uint32, r *wire.Request, user string) bool {
 	}
 	a.Full.Add(1)
 	h.reject(slot, push.CloseAppFull, &wire.HTTPError{Status: http.StatusTooManyRequests, Code: push.CloseAppFull.String(), RetryAfter: h.retryAfter(),
-		Message: "this application has too many connections here: come back later, or ask the operator to raise the knob " + a.ConnsMax.Name()}, r)
+		Message: "this application has too many connections on this node: try again later, or ask the operator to raise the knob " + a.ConnsMax.Name()}, r)
 	return true
 }
 

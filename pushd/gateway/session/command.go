@@ -26,7 +26,7 @@ func (s *commands) obey(slot uint32, c *Conn, b []byte) {
 		if c.is(flagsTee) {
 			s.tee.received(slot, c, b, false)
 		}
-		s.out.error(slot, c, nil, "binary", "binary messages mean nothing here; send JSON text")
+		s.out.error(slot, c, nil, "binary", "binary messages are not supported; send JSON text")
 		return
 	}
 	cmd, err := wire.ParseCommand(b)
@@ -64,7 +64,7 @@ func (s *commands) execute(slot uint32, c *Conn, cmd *wire.Command, lost *wire.L
 	switch cmd.Type {
 	case "bind":
 		if !s.members.mayBind(slot, c, cmd.Group) {
-			return "forbidden", fmt.Errorf("the token of this connection does not allow group %q: its claim binds must name it", cmd.Group)
+			return "forbidden", fmt.Errorf("the token of this connection does not allow group %q: its binds claim must include the group", cmd.Group)
 		}
 		defer s.out.announce(slot, nil, []string{cmd.Group})
 		return "group", s.members.bind(slot, c, cmd.Group, router.ByClient)

@@ -77,7 +77,7 @@ func NewKnobs(r *knob.Registry, fdMax int64) Knobs {
 		GroupsOpen: r.Bool(knob.Spec{Name: "groups.open", Risk: knob.Medium,
 			Help: "If on, a client whose token has no binds claim may join any group. If off, such a client is only in the groups that its token or the back end assigns."}, true),
 	}
-	r.Constrain("slow.wait_max must be 0 (no limit) or at least 1s, which is how often queues are looked at", func(v knob.Values) bool {
+	r.Constrain("slow.wait_max must be 0 (no limit) or at least 1s, which is how often queues are checked", func(v knob.Values) bool {
 		wait := v.Duration(k.SlowWait)
 		return wait == 0 || wait >= slowRound
 	})

@@ -16,7 +16,7 @@ import (
 func (s *commands) login(slot uint32, c *Conn, cmd *wire.Command) (lost wire.Lost, err error) {
 	switch {
 	case s.Verifier == nil && cmd.Token != "":
-		return lost, errors.New("this node does not know tokens; log in with a user")
+		return lost, errors.New("this node does not use tokens; log in with a user")
 	case s.Verifier == nil:
 		if _, err = auth.Open([]string{cmd.User}, nil); err == nil {
 			err = s.addUser(slot, c, cmd.User)

@@ -76,7 +76,7 @@ func (m *membership) bindAll(slot uint32, c *Conn, groups []string, origin func(
 // bind joins a group, or adds a reason to a membership that exists.
 func (m *membership) bind(slot uint32, c *Conn, group string, origin router.Origin) error {
 	if m.Router.Orders.Any() && m.Router.Orders.KeptOut(m.Router.Users(m.handle(slot), c.users), group) {
-		return fmt.Errorf("a back end has taken a user of this connection out of group %q", group)
+		return fmt.Errorf("a back end has removed a user of this connection from group %q", group)
 	}
 	idx, err := m.Router.GroupJoin(group, m.Loop.Index)
 	if err != nil {

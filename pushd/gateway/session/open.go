@@ -316,7 +316,7 @@ func (h *handshakes) reject(slot uint32, why push.CloseReason, e *wire.HTTPError
 // foreignPage answers any page that a visitor of this machine has opened: without
 // tokens it could read what every user is sent.
 var foreignPage = &wire.HTTPError{Status: http.StatusForbidden, Code: "cross_origin",
-	Message: "a web page of another host asks without a token: list its origin (pushd --cors-allow-origins), or ask for tokens (--auth jwt)"}
+	Message: "a web page of another origin is connecting without a token: allow its origin (pushd --cors-allow-origins), or require tokens (--auth jwt)"}
 
 // barred answers a user whom a back end has sent away for a time.
 var barred = &wire.HTTPError{Status: http.StatusForbidden, Code: "barred", Message: router.ErrBarred.Error()}
@@ -324,4 +324,4 @@ var barred = &wire.HTTPError{Status: http.StatusForbidden, Code: "barred", Messa
 // shadowOnly answers a client of its own on a node that is a shadow. What a
 // shadow is sent was sent by another node already, so it must reach nobody.
 var shadowOnly = &wire.HTTPError{Status: http.StatusServiceUnavailable, Code: "shadow",
-	Message: "this node is a shadow, which takes the clients of a tee only; connect to another one"}
+	Message: "this node is a shadow and accepts only mirrored clients; connect to another node"}

@@ -115,7 +115,7 @@ func (t *Table) takeOverLoop(h *Inherited, record []byte) error {
 		case 2:
 			list = f.List(list[:0])
 			if len(list) >= len(t.conns) { // slot 0 is none
-				return fmt.Errorf("there is no room for %d connections on a loop: the limit of descriptors was higher", len(list))
+				return fmt.Errorf("cannot restore %d connections on a loop: the old process had a higher open-file limit; raise the limit and upgrade again", len(list))
 			}
 			for i, gen := range list {
 				t.conns[i+1].gen = uint16(gen)

@@ -74,7 +74,7 @@ func (s *Server) OwnRecords() (now int64, failed uint64) {
 
 func (s *Server) fellBack(err error) {
 	if s.fallen.Add(1) == 1 {
-		s.log.Warn("TLS stays with Go's library, which takes more memory: tls.own_records cannot be had", "err", err)
+		s.log.Warn("cannot enable tls.own_records; using Go's TLS library, which needs more memory", "err", err)
 	}
 }
 

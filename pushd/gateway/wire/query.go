@@ -26,7 +26,7 @@ const (
 func readQuery(r *Request, raw string) *HTTPError {
 	q, err := url.ParseQuery(raw)
 	if err != nil {
-		return bad("bad_query", "the query does not parse: percent-encode its values, ; and % too")
+		return bad("bad_query", "cannot parse the query: percent-encode its values, including ; and %")
 	}
 	var e *HTTPError
 	if r.Users, e = names(q, "user", push.UserIDMax); e != nil {
@@ -73,7 +73,7 @@ func names(q url.Values, key string, limit int) ([]string, *HTTPError) {
 			continue
 		}
 		if len(list) == NamesMax {
-			return nil, bad("bad_"+key, fmt.Sprintf("?%s= stands more than %d times: open further connections", key, NamesMax))
+			return nil, bad("bad_"+key, fmt.Sprintf("?%s= occurs more than %d times: open more connections", key, NamesMax))
 		}
 		list = append(list, name)
 	}
@@ -112,7 +112,7 @@ func readHeaders(r *Request, h http.Header) *HTTPError {
 	r.Tee = r.Tee || h.Get("Push-Tee") == "1"
 	r.Last = newest(h.Get("Last-Event-Id"), r.Last)
 	if len(r.Last) > LastMax {
-		return bad("bad_last", fmt.Sprintf("the position asked for is longer than %d bytes: send the last pos received, or none", LastMax))
+		return bad("bad_last", fmt.Sprintf("the resume position is longer than %d bytes: send the last pos received, or none", LastMax))
 	}
 	if t := bearer(h.Get("Authorization")); t != "" {
 		r.Token = t

@@ -180,8 +180,8 @@ const Subprotocol = "push.v1"
 // Subprotocol, and only the latter is answered.
 const tokenProtocol = "push.token."
 
-const lostUpgrade = "the WebSocket upgrade did not arrive whole (Upgrade: websocket and Connection: Upgrade are both needed): " +
-	"tell the proxy in front to pass them on"
+const lostUpgrade = "the WebSocket upgrade is incomplete (Upgrade: websocket and Connection: Upgrade are both needed): " +
+	"configure the proxy to forward them"
 
 // readUpgrade checks a WebSocket handshake (RFC 6455 section 4.2.1).
 func readUpgrade(r *Request, h http.Header) *HTTPError {
@@ -189,7 +189,7 @@ func readUpgrade(r *Request, h http.Header) *HTTPError {
 		return bad("upgrade", lostUpgrade)
 	}
 	if v := h.Values("Sec-Websocket-Version"); len(v) != 1 || strings.TrimSpace(v[0]) != "13" {
-		return &HTTPError{Status: http.StatusUpgradeRequired, Code: "ws_version", Message: "only WebSocket version 13 (RFC 6455) is spoken: send Sec-WebSocket-Version: 13"}
+		return &HTTPError{Status: http.StatusUpgradeRequired, Code: "ws_version", Message: "only WebSocket version 13 (RFC 6455) is supported: send Sec-WebSocket-Version: 13"}
 	}
 	keys := h.Values("Sec-Websocket-Key")
 	if len(keys) != 1 || !validKey(keys[0]) {
@@ -249,7 +249,7 @@ func checkStart(head []byte) *HTTPError {
 	case string(head) == "\r": // half of the empty line before a request
 		return nil
 	case head[0] == 0x16:
-		return bad("tls", "this listener speaks plaintext HTTP: use http:// or ws://, or connect through the proxy that ends TLS")
+		return bad("tls", "this listener uses plaintext HTTP: use http:// or ws://, or connect through the proxy that terminates TLS")
 	}
 	return bad("not_http", "this is not an HTTP/1.1 request: open GET "+Path)
 }
@@ -282,7 +282,7 @@ func parseHead(head []byte) (*http.Request, *HTTPError) {
 		return nil, bad("bad_head", "the request head has a folded line, a bare CR or LF, or a NUL: end each header with CRLF")
 	}
 	if line, _, _ := bytes.Cut(head, []byte("\r\n")); bytes.Count(line, []byte(" ")) > 2 {
-		return nil, bad("bad_head", "the request line has a blank in its URL: percent-encode it")
+		return nil, bad("bad_head", "the request line has a space in its URL: percent-encode it")
 	}
 	h, err := http.ReadRequest(bufio.NewReaderSize(bytes.NewReader(head), len(head)))
 	if err != nil {
@@ -312,13 +312,13 @@ func checkHead(h *http.Request) *HTTPError {
 	switch {
 	case h.ProtoMajor != 1 || h.ProtoMinor < 1:
 		return &HTTPError{Status: http.StatusHTTPVersionNotSupported, Code: "http_version",
-			Message: fmt.Sprintf("%s is not supported: use HTTP/1.1; a proxy in front must be told so (nginx: proxy_http_version 1.1)", h.Proto)}
+			Message: fmt.Sprintf("%s is not supported: use HTTP/1.1; configure any proxy to use it (nginx: proxy_http_version 1.1)", h.Proto)}
 	case h.URL.Path != Path && h.URL.Path != PathDispatch:
 		return &HTTPError{Status: http.StatusNotFound, Code: "not_found", Message: "there is only GET " + Path + " here; the server API is on the private listener"}
 	case h.Method != http.MethodGet && !preflight:
 		return &HTTPError{Status: http.StatusMethodNotAllowed, Code: "method", Message: "use GET " + Path}
 	case h.Host == "":
-		return bad("no_host", "the Host header is missing: HTTP/1.1 demands it")
+		return bad("no_host", "the Host header is missing: HTTP/1.1 requires it")
 	case h.ContentLength > 0:
 		return hasBody()
 	}

@@ -37,7 +37,7 @@ func (r *Recorder) pause(now time.Time, err error) {
 		why = "the disk is full"
 	}
 	if r.paused.why != why {
-		r.c.Log.Warn("recording pauses", "dir", r.dir, "err", err, "then", "goes on by itself when it can write again")
+		r.c.Log.Warn("recording pauses", "dir", r.dir, "err", err, "then", "recording resumes automatically when writing is possible again")
 	}
 	if r.paused.since.IsZero() {
 		r.paused.since = now
@@ -54,7 +54,7 @@ func (r *Recorder) resume(now time.Time) {
 	r.paused = pause{}
 	r.mark(&record.Mark{At: now.UnixMilli(), Kind: record.MarkPause,
 		Text: fmt.Sprintf("nothing was recorded for %s: %s", now.Sub(p.since).Round(time.Second), p.why)}, &r.second, &r.long)
-	r.c.Log.Info("recording goes on", "paused", now.Sub(p.since).Round(time.Second).String())
+	r.c.Log.Info("recording resumed", "paused", now.Sub(p.since).Round(time.Second).String())
 }
 
 // publish tells others where things stand.

@@ -119,11 +119,11 @@ func (t *Tap) start(o Options) (*run, error) {
 	defer t.mu.Unlock()
 	if t.busy {
 		return nil, &pushdapi.Error{Status: http.StatusConflict, Code: "busy", Message: fmt.Sprintf(
-			"%s; there can be one at a time: wait for its end, or end it by pushctl tee stop", t.last)}
+			"%s; only one tee can run at a time: wait for it to end, or stop it with pushctl tee stop", t.last)}
 	}
 	if !(o.Sample > 0 && o.Sample <= 100) {
 		return nil, &pushdapi.Error{Status: http.StatusBadRequest, Code: "bad_sample",
-			Message: fmt.Sprintf("a sample of %v %% is not possible; ask for more than 0 and at most 100", o.Sample)}
+			Message: fmt.Sprintf("a sample of %v %% is not valid; use more than 0 and at most 100", o.Sample)}
 	}
 	knob := t.Knobs.Sample.Get()
 	if stepsOf(min(knob, o.Sample)) == 0 {
