@@ -50,13 +50,24 @@ func (n *fakeNode) handler() http.Handler {
 		if r.PathValue("u") == "u-88121" {
 			h = pushdapi.History{Count: 1, Messages: []json.RawMessage{[]byte(`{"seq":1797864196844,"id":"order-9","user":"u-88121","data":{"total":12}}`)}}
 		}
+		if r.PathValue("u") == "u-parked" {
+			h.Parked = 12
+		}
+		if r.PathValue("u") == "u-away" {
+			h.Count, h.Parked = 3, 1
+		}
 		apptest.Answer(w, h)
 	})
+	n.historyRoutes(mux)
 	mux.HandleFunc("GET /v1/traffic", func(w http.ResponseWriter, r *http.Request) {
 		apptest.Answer(w, map[string][]pushdapi.TrafficRow{
 			pushdapi.TrafficTokens: {{Name: "shop", Rate: pushdapi.Windows{S1: 2, S10: 2, S100: 30}, Total: 5000},
 				{Name: "billing", Rate: pushdapi.Windows{S1: 40, S10: 35, S100: 9}, Total: 900}},
-			pushdapi.TrafficRefusals: {{Name: "old-shop", Code: "token", Rate: pushdapi.Windows{S10: 5}, Total: 70}},
+			pushdapi.TrafficUsers:         {{Name: "u-88121", Rate: pushdapi.Windows{S10: 7}, Total: 90}},
+			pushdapi.TrafficUserCloses:    {{Name: "u-restless", Rate: pushdapi.Windows{S10: 1}, Total: 31}},
+			pushdapi.TrafficAddressCloses: {{Name: "203.0.113.9", Rate: pushdapi.Windows{S10: 4}, Total: 44}},
+			pushdapi.TrafficGroups:        {{Name: "hot", Members: 2, Rate: pushdapi.Windows{S10: 9}, Total: 50}, {Name: "large", Members: 4000}},
+			pushdapi.TrafficRefusals:      {{Name: "old-shop", Code: "token", Rate: pushdapi.Windows{S10: 5}, Total: 70}},
 		}[r.URL.Query().Get("of")])
 	})
 	mux.HandleFunc("GET /v1/closed", n.closed)

@@ -22,7 +22,7 @@ func main() { os.Exit(app.Run(os.Args[1:], app.Host(), commands()...)) }
 // commands lists all commands in the order of the help text.
 func commands() []app.Command {
 	return []app.Command{
-		status.Status, conns.Stats, conns.Top, conns.User, conns.Inbox, status.Store, status.Timeline, conns.Conn, diagnose.Why, conns.Closed, conns.Trace, conns.Kick, outside.Export,
+		status.Status, conns.Stats, conns.Top, conns.User, conns.Message, conns.Inbox, status.Store, status.Timeline, conns.Conn, diagnose.Why, conns.Closed, conns.Trace, conns.Kick, outside.Export,
 		rec.Rec,
 		fleet.Knob, fleet.Nodes, fleet.Keeper, fleet.Upgrade, fleet.Restart, fleet.Drain, fleet.Undrain, fleet.Rebalance,
 		message.Send, message.Broadcast, message.Job, message.Listen, message.Token,

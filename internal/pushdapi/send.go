@@ -82,6 +82,7 @@ type History struct {
 	Messages []json.RawMessage `json:"messages"`         // the oldest of them first, each with seq, id and data
 	More     bool              `json:"more,omitempty"`   // ask again with the last seq
 	Missed   bool              `json:"missed,omitempty"` // something before them is not kept any more
+	Parked   int64             `json:"parked,omitempty"` // messages that were given up since the user's last acknowledgement
 }
 
 // Inboxes is the answer to GET /v1/inbox: what is stored for users who have not

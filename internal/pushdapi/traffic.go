@@ -10,14 +10,26 @@ const (
 	TrafficTokens   = "tokens"   // messages by the token that published them
 	TrafficGroups   = "groups"   // messages by the group that they were published to
 	TrafficRefusals = "refusals" // refused calls and stream lines by token and error code
+	TrafficUsers    = "users"    // messages by the user that they were published to
+	TrafficApps     = "apps"     // messages by the application of their user or group
+
+	TrafficUserCloses    = "user_closes"    // closed connections by user
+	TrafficAppCloses     = "app_closes"     // closed connections by application
+	TrafficAddressCloses = "address_closes" // closed connections by the client's IP address
 )
 
-// TrafficRow counts a node's server API traffic for one token or group since the process started.
+// TrafficKinds lists them.
+func TrafficKinds() []string {
+	return []string{TrafficTokens, TrafficGroups, TrafficRefusals, TrafficUsers, TrafficApps, TrafficUserCloses, TrafficAppCloses, TrafficAddressCloses}
+}
+
+// TrafficRow counts a node's traffic for one name since the process started.
 type TrafficRow struct {
-	Name  string  `json:"name"`
-	Code  string  `json:"code,omitempty"` // of a refusal
-	Rate  Windows `json:"rate"`           // per second
-	Total uint64  `json:"total"`          // for a group, since the node began to track it
+	Name    string  `json:"name"`
+	Code    string  `json:"code,omitempty"`    // of a refusal
+	Rate    Windows `json:"rate"`              // per second
+	Total   uint64  `json:"total"`             // for a group, user or address, since the node began to track it
+	Members int64   `json:"members,omitempty"` // connections of a group
 }
 
 // Traffic returns all rows of one kind, in no particular order.

@@ -18,7 +18,7 @@ func Top(e *app.Env) *cli.Command {
 		Name: "top", Category: "look", Usage: "list the slowest connections",
 		UsageText: "pushctl top [--by COLUMN] [--window S] [--where EXPR] [-n N] [-w [SECONDS]]\n" +
 			"pushctl top --pid P|--unit NAME [--port N,…] [--by COLUMN] [-n N] [-w]\n" +
-			"pushctl top tokens|groups|refusals",
+			"pushctl top tokens|groups|users|apps|addresses|refusals",
 		Description: `WAIT is how long a message sent now will wait, DRAIN how long until the queue is empty: "never" when more comes in than goes out, "unsure" when the evidence does not decide. EXPR is evaluated on the node over conn, user, proto, age, queued, bytes, in, out, wait, drain, drops, rtt and peak; numbers may have a unit.
 
 With --pid or --unit, top reads the kernel's sockets of any server on this host. It then counts bytes instead of messages, and cannot see queues inside the server.

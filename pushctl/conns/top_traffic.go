@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/urfave/cli/v2"
 
@@ -14,61 +16,109 @@ import (
 	"github.com/pushfleet/pushfleet/pushctl/table"
 )
 
-// trafficCommands are the subcommands of top that rank the server API's traffic.
-func trafficCommands(e *app.Env) []*cli.Command {
-	return []*cli.Command{
-		trafficCommand(e, pushdapi.TrafficTokens, "list the tokens that publish most", "A message to several users counts once for each. Callers on the node's own machine appear as (none)."),
-		trafficCommand(e, pushdapi.TrafficGroups, "list the groups that get the most messages", "Each node tracks its 1,024 busiest groups. With more groups than that, the counts of quiet ones are too low."),
-		trafficCommand(e, pushdapi.TrafficRefusals, "list refused API calls by token and error code", "The code token is HTTP status 401. A revoked token keeps its name; a secret that the node does not know appears as (unknown)."),
-	}
+// The values of --by.
+const (
+	byMessages   = "messages"
+	byReconnects = "reconnects"
+	byMembers    = "members"
+)
+
+// ranking is a subcommand of top that ranks names.
+type ranking struct {
+	name, usage, description string
+	of                       string // kind of traffic
+	by, byOf                 string // the other value of --by, if there is one, and its kind of traffic
 }
 
-func trafficCommand(e *app.Env, of, usage, description string) *cli.Command {
+// trafficCommands are the subcommands of top that rank tokens, groups, users, applications and addresses.
+func trafficCommands(e *app.Env) (all []*cli.Command) {
+	const reconnects = "Reconnects are counted as connections that ended, apart from finished long polls."
+	for _, r := range []ranking{
+		{name: "tokens", of: pushdapi.TrafficTokens, usage: "list the tokens that publish most",
+			description: "A message to several users counts once for each. Callers on the node's own machine appear as (none)."},
+		{name: "groups", of: pushdapi.TrafficGroups, by: byMembers, byOf: pushdapi.TrafficGroups, usage: "list the busiest or the largest groups",
+			description: "MEMBERS counts connections. Each node reports its 1,024 busiest and 1,024 largest groups. With more groups than that, the counts of quiet or small ones are too low."},
+		{name: "users", of: pushdapi.TrafficUsers, by: byReconnects, byOf: pushdapi.TrafficUserCloses, usage: "list the users with the most messages or reconnects",
+			description: "Each node tracks its 1,024 busiest users, and samples the messages of fast publishers. " + reconnects},
+		{name: "apps", of: pushdapi.TrafficApps, by: byReconnects, byOf: pushdapi.TrafficAppCloses, usage: "list the applications with the most messages or reconnects",
+			description: "A message counts for the application of its user or group. The messages of fast publishers are sampled. " + reconnects},
+		{name: "addresses", of: pushdapi.TrafficAddressCloses, usage: "list the client addresses that reconnect most",
+			description: "Each node tracks its 1,024 busiest IP addresses. " + reconnects + " Refused connections count too."},
+		{name: "refusals", of: pushdapi.TrafficRefusals, usage: "list refused API calls by token and error code",
+			description: "The code token is HTTP status 401. A revoked token keeps its name; a secret that the node does not know appears as (unknown)."},
+	} {
+		all = append(all, trafficCommand(e, r))
+	}
+	return all
+}
+
+func trafficCommand(e *app.Env, r ranking) *cli.Command {
 	every := &app.Seconds{}
+	call, by, example := "pushctl top "+r.name, "", " --window 100 -n 5"
+	flags := []cli.Flag{
+		app.ChoiceFlag("window", "sort by the rate over the last `S` seconds: 1, 10 or 100", "10", []string{"1", "10", "100"}),
+		&cli.IntFlag{Name: "n", Usage: "at most `N` rows", Value: 20},
+		app.WatchFlag(every),
+	}
+	if r.by != "" {
+		choices := []string{byMessages, r.by}
+		by, example = " [--by KEY]", " --by "+r.by+" -n 5"
+		flags = slices.Insert(flags, 0, app.ChoiceFlag("by", "rank by `KEY`: "+strings.Join(choices, " or "), byMessages, choices))
+	}
 	return &cli.Command{
-		Name: of, Usage: usage, UsageText: "pushctl top " + of + " [--window S] [-n N] [-w [SECONDS]]",
-		Description: description + " The rows of all nodes are added up.\n\n  pushctl top " + of + "\n  pushctl top " + of + " --window 100 -n 5",
-		Flags: []cli.Flag{
-			app.ChoiceFlag("window", "sort by the rate over the last `S` seconds: 1, 10 or 100", "10", []string{"1", "10", "100"}),
-			&cli.IntFlag{Name: "n", Usage: "at most `N` rows", Value: 20},
-			app.WatchFlag(every),
-		},
+		Name: r.name, Usage: r.usage, UsageText: call + by + " [--window S] [-n N] [-w [SECONDS]]", Flags: flags,
+		Description: r.description + " The rows of all nodes are added up.\n\n  " + call + "\n  " + call + example,
 		Action: e.On(0, 0, func(o *app.Options, c *cli.Context) error {
 			if c.Int("n") < 1 {
 				return app.Usagef("-n %d: want at least 1", c.Int("n"))
+			}
+			of, bySize := r.of, false
+			if r.by != "" && c.String("by") == r.by {
+				of, bySize = r.byOf, r.by == byMembers
 			}
 			nodes, err := o.Clients(c.Context)
 			if err != nil {
 				return err
 			}
 			return o.Show(c.Context, every.D, func(ctx context.Context) (*app.View, error) {
-				a := app.Ask(ctx, nodes, func(ctx context.Context, node *pushdapi.Client) ([]pushdapi.TrafficRow, error) {
-					rows, err := node.Traffic(ctx, of)
-					if app.IsNotFound(err) {
-						err = errors.New("this release of pushd does not count its traffic; upgrade it")
-					}
-					return rows, err
-				})
+				a := gatherTraffic(ctx, nodes, of)
 				if len(a.Vals) == 0 {
 					return nil, a.Err()
 				}
-				rows := rankTraffic(slices.Concat(a.Vals...), c.Int("window"), c.Int("n"))
-				return app.Rows(rows, func() []string { return table.Traffic(of, rows, o.Wide(), o.Style) }), a.Err()
+				rows := rankTraffic(slices.Concat(a.Vals...), bySize, c.Int("window"), c.Int("n"))
+				return app.Rows(rows, func() []string { return table.Traffic(of, bySize, rows, o.Wide(), o.Style) }), a.Err()
 			})
 		}),
 	}
 }
 
-// rankTraffic adds up the rows of all nodes, and returns the n with the highest rate over a window.
-func rankTraffic(rows []pushdapi.TrafficRow, window, n int) []pushdapi.TrafficRow {
+func gatherTraffic(ctx context.Context, nodes []*pushdapi.Client, of string) *app.Answers[[]pushdapi.TrafficRow] {
+	return app.Ask(ctx, nodes, func(ctx context.Context, node *pushdapi.Client) ([]pushdapi.TrafficRow, error) {
+		rows, err := node.Traffic(ctx, of)
+		if e, ok := errors.AsType[*pushdapi.Error](err); ok && (e.Status == http.StatusNotFound || e.Code == "bad_query") {
+			err = errors.New("this release of pushd does not count this traffic; upgrade it")
+		}
+		return rows, err
+	})
+}
+
+// rankTraffic adds up the rows of all nodes, and returns the n with the most members or with the highest rate over a window.
+func rankTraffic(rows []pushdapi.TrafficRow, bySize bool, window, n int) []pushdapi.TrafficRow {
 	sums := map[[2]string]pushdapi.TrafficRow{}
 	for _, r := range rows {
 		key := [2]string{r.Name, r.Code}
 		s := sums[key]
-		r.Total, r.Rate = r.Total+s.Total, pushdapi.Windows{S1: r.Rate.S1 + s.Rate.S1, S10: r.Rate.S10 + s.Rate.S10, S100: r.Rate.S100 + s.Rate.S100}
+		r.Total, r.Members = r.Total+s.Total, r.Members+s.Members
+		r.Rate = pushdapi.Windows{S1: r.Rate.S1 + s.Rate.S1, S10: r.Rate.S10 + s.Rate.S10, S100: r.Rate.S100 + s.Rate.S100}
 		sums[key] = r
 	}
+	maps.DeleteFunc(sums, func(_ [2]string, r pushdapi.TrafficRow) bool {
+		return bySize && r.Members == 0 || !bySize && r.Total == 0
+	})
 	ranked := slices.SortedFunc(maps.Values(sums), func(a, b pushdapi.TrafficRow) int {
+		if bySize && a.Members != b.Members {
+			return cmp.Compare(b.Members, a.Members)
+		}
 		return cmp.Or(cmp.Compare(b.Rate.Of(window), a.Rate.Of(window)), cmp.Compare(b.Total, a.Total), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Code, b.Code))
 	})
 	return ranked[:min(n, len(ranked))]

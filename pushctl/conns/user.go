@@ -12,27 +12,36 @@ import (
 
 // User tells where somebody is.
 func User(e *app.Env) *cli.Command {
-	every := &app.Seconds{}
+	every, since := &app.Seconds{}, &app.Span{}
 	return &cli.Command{
-		Name: "user", Category: "look", Usage: "show a user's connections, groups and backlog",
-		UsageText: "pushctl user USER [-w [SECONDS]]",
-		Description: `Any node of a fleet answers for all of them. SINCE is how long a connection has been open, WAIT how long a message sent now would take.
+		Name: "user", Category: "look", Usage: "show a user's connections, backlog and history",
+		UsageText: "pushctl user USER [--since TIME [-n N]] [-w [SECONDS]]",
+		Description: `Any node of a fleet answers for all of them. SINCE is how long a connection has been open, WAIT how long a message sent now would take. For a user without a connection, it counts the stored messages and lists the groups that they follow.
+
+--since adds the history: the messages to the user with their outcome, dropped messages to groups, and closed connections.
 
   pushctl user u-88121
+  pushctl user u-88121 --since 1h
   pushctl user u-88121 -o json`,
-		Flags: []cli.Flag{app.WatchFlag(every)},
+		Flags: append(historyFlags(since, "show the history of the last `TIME`, such as 1h"), app.WatchFlag(every)),
 		Action: e.On(1, 1, func(o *app.Options, c *cli.Context) error {
+			q, err := historyQuery(c, since)
+			if err != nil {
+				return err
+			}
+			q.User = c.Args().First()
 			nodes, err := o.Clients(c.Context)
 			if err != nil {
 				return err
 			}
-			look := func(ctx context.Context) (*app.View, error) { return userLook(ctx, o, nodes, c.Args().First()) }
+			look := func(ctx context.Context) (*app.View, error) { return userLook(ctx, o, nodes, q) }
 			return o.Show(c.Context, every.D, look)
 		}),
 	}
 }
 
-func userLook(ctx context.Context, o *app.Options, nodes []*pushdapi.Client, user string) (*app.View, error) {
+func userLook(ctx context.Context, o *app.Options, nodes []*pushdapi.Client, q pushdapi.HistoryQuery) (*app.View, error) {
+	user := q.User
 	a := app.Ask(ctx, nodes, func(ctx context.Context, c *pushdapi.Client) (*pushdapi.UserInfo, error) {
 		u, err := c.User(ctx, user)
 		if err == nil && u.Node == "" { // of an older release
@@ -44,5 +53,32 @@ func userLook(ctx context.Context, o *app.Options, nodes []*pushdapi.Client, use
 		return nil, a.Err()
 	}
 	w := table.Gather(user, a.Vals)
-	return app.One(w, func() []string { return table.User(w, o.Wide(), o.Style) }), a.Err()
+	if !w.Online || q.Since > 0 {
+		w.Stored = storedFor(ctx, nodes[a.From[0]], user)
+	}
+	var incomplete error
+	if q.Since > 0 {
+		w.History, incomplete = gatherEvents(ctx, nodes, q)
+	}
+	return app.One(w, func() []string { return table.User(w, o.Now(), o.Wide(), o.Style) }), cmp.Or(a.Err(), incomplete)
+}
+
+// storedFor returns nil if the fleet has no store.
+func storedFor(ctx context.Context, node *pushdapi.Client, user string) *table.Stored {
+	s := &table.Stored{Follows: []string{}}
+	follows, err := node.Follows(ctx, user)
+	if app.IsNotFound(err) {
+		return nil
+	}
+	if err == nil {
+		s.Follows = append(s.Follows, follows.Groups...)
+		var h *pushdapi.History
+		if h, err = node.Messages(ctx, user); err == nil {
+			s.Waiting, s.Parked = h.Count, h.Parked
+		}
+	}
+	if err != nil {
+		s.Error = app.Cause(err)
+	}
+	return s
 }

@@ -207,17 +207,19 @@ func (w *whying) user(ctx context.Context) error {
 	if unanswered > 0 {
 		notes = append(notes, fmt.Sprintf("and %s of a loop that is too busy to tell more: pushctl stats", units.Plural(int64(unanswered), "connection")))
 	}
-	explained := false
+	explained, inFleet := false, sync.OnceValue(func() int { return w.endedInFleet(ctx, online[0]) })
 	a := app.Ask(ctx, online, func(ctx context.Context, c *pushdapi.Client) ([]*whyAnswer, error) {
 		all, gone, err := w.explain(ctx, c, ids[c])
 		_, ended, _ := w.closed(ctx, c) // without it nothing is said of it
+		ended = max(ended, inFleet())
 		mu.Lock()
 		defer mu.Unlock()
 		for _, id := range slices.Sorted(maps.Keys(gone)) {
 			notes = append(notes, fmt.Sprintf("%s ended meanwhile: pushctl closed", id))
 		}
-		if ended >= restless {
-			notes = append(notes, fmt.Sprintf("It comes and goes: %s ended within the last minute, see pushctl closed", units.Plural(int64(ended), "connection")))
+		note := fmt.Sprintf("It comes and goes: %s ended within the last minute, see pushctl closed", units.Plural(int64(ended), "connection"))
+		if ended >= restless && !slices.Contains(notes, note) {
+			notes = append(notes, note)
 		}
 		for _, x := range all {
 			explained, x.Ended = true, ended

@@ -43,6 +43,23 @@ func (w *whying) closed(ctx context.Context, c *pushdapi.Client) (rows []pushdap
 	return rows[:min(whyLast, len(rows))], ended, err
 }
 
+// endedInFleet counts the user's connections that ended within the last minute on any node, because
+// a client that reconnects may reach another node each time. It is 0 without a history.
+func (w *whying) endedInFleet(ctx context.Context, c *pushdapi.Client) (ended int) {
+	all, err := c.SearchHistory(ctx, pushdapi.HistoryQuery{User: w.arg, Since: time.Minute, N: pushdapi.EventsMax})
+	if err != nil {
+		return 0
+	}
+	for _, n := range all.Nodes {
+		for _, e := range n.Events {
+			if e.Event == pushdapi.EventClosed {
+				ended++
+			}
+		}
+	}
+	return ended
+}
+
 // errAbsent is what the exit status tells.
 type absentError struct{ user string }
 
@@ -53,28 +70,30 @@ func (w *whying) absent(ctx context.Context, found *app.Answers[whyFound]) error
 	a := app.Ask(ctx, found.Vals, func(ctx context.Context, c whyFound) (*whyAbsent, error) {
 		rows, ended, err := w.closed(ctx, c.Client)
 		x := &whyAbsent{Node: c.Addr(), User: w.arg, Kind: "absent", Replay: c.info.Replay, Last: rows, Ended: ended}
-		if ended >= restless {
-			x.Kind = "reconnecting"
-		}
 		return x, err
 	})
 	if len(a.Vals) == 0 {
 		return a.Err()
 	}
-	err := w.Print(app.Each(a.Vals, func() []string { return absentLines(a.Vals) }))
+	ended := 0
+	for _, x := range a.Vals {
+		ended += x.Ended
+	}
+	if ended = max(ended, w.endedInFleet(ctx, found.Vals[0].Client)); ended >= restless {
+		for _, x := range a.Vals {
+			x.Kind = "reconnecting"
+		}
+	}
+	err := w.Print(app.Each(a.Vals, func() []string { return absentLines(a.Vals, ended) }))
 	// One of the silent ones may have it.
 	return cmp.Or(err, a.Err(), found.Err(), app.Told(&absentError{w.arg}))
 }
 
-func absentLines(all []*whyAbsent) []string {
+func absentLines(all []*whyAbsent, ended int) []string {
 	user := table.Safe(all[0].User)
 	lines := []string{user + " has no connection."}
 	if len(all) > 1 {
 		lines = []string{fmt.Sprintf("%s has no connection on any of %d nodes.", user, len(all))}
-	}
-	ended := 0
-	for _, a := range all {
-		ended += a.Ended
 	}
 	if ended >= restless {
 		lines = []string{fmt.Sprintf("%s comes and goes: %s ended within the last minute.", user, units.Plural(int64(ended), "connection"))}

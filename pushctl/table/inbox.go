@@ -37,6 +37,9 @@ func Inbox(all *pushdapi.Inboxes, now time.Time, wide bool, st Style) []string {
 
 // Messages renders what is stored for a user.
 func Messages(user string, h *pushdapi.History, wide bool, st Style) []string {
+	if len(h.Messages) == 0 && h.Parked > 0 {
+		return Wrap(parkedNote(user, h.Parked), "  ", Columns)
+	}
 	if len(h.Messages) == 0 {
 		return []string{Cut("nothing waits for "+Safe(user), Columns)}
 	}
@@ -54,5 +57,12 @@ func Messages(user string, h *pushdapi.History, wide bool, st Style) []string {
 	if h.More {
 		lines = append(lines, "", "these are the oldest; all others: GET /v1/users/USER/messages?after=SEQ")
 	}
+	if h.Parked > 0 {
+		lines = append(append(lines, ""), Wrap(parkedNote(user, h.Parked), "  ", Columns)...)
+	}
 	return lines
+}
+
+func parkedNote(user string, n int64) string {
+	return units.Plural(n, "message") + " for " + Safe(user) + " parked: sent inbox.tries_max times without an acknowledgement, and not sent again"
 }

@@ -168,7 +168,7 @@ func wildUser(r *rand.Rand) []string {
 	for range r.IntN(3) {
 		u.Sessions = append(u.Sessions, pushdapi.UserConn{ConnRow: wildConn(r).ConnRow, Groups: []string{wildText(r), wildText(r)}})
 	}
-	return User(Gather(wildText(r), []*pushdapi.UserInfo{u}), false, Style{})
+	return User(Gather(wildText(r), []*pushdapi.UserInfo{u}), time.Time{}, false, Style{})
 }
 
 func wildText(r *rand.Rand) string {

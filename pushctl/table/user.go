@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/units"
@@ -18,6 +19,32 @@ type Whereabouts struct {
 	Nodes         []pushdapi.UserInfo `json:"nodes"` // that know the user
 	// UnansweredNodes are those of which nothing is known.
 	UnansweredNodes []string `json:"unanswered_nodes,omitempty"`
+	Stored          *Stored  `json:"stored,omitempty"` // of a user without a connection, or with History
+	History         *Trail   `json:"history,omitempty"`
+}
+
+// Stored is what the store has for a user.
+type Stored struct {
+	Waiting int64    `json:"waiting"` // messages to the user that are not acknowledged
+	Parked  int64    `json:"parked"`
+	Follows []string `json:"follows"`
+	Error   string   `json:"error,omitempty"` // why some of this is not known
+}
+
+func (s *Stored) notes(user string) (notes []string) {
+	if s.Waiting > 0 {
+		notes = append(notes, units.Plural(s.Waiting, "stored message")+" not acknowledged: pushctl inbox --user "+Safe(pushdapi.Quote(user)))
+	}
+	if s.Parked > 0 {
+		notes = append(notes, parkedNote(user, s.Parked))
+	}
+	if len(s.Follows) > 0 {
+		notes = append(notes, "follows "+Safe(strings.Join(s.Follows, " ")))
+	}
+	if s.Error != "" {
+		notes = append(notes, "stored messages not shown: "+Safe(s.Error))
+	}
+	return notes
 }
 
 // Gather makes one picture of answers, each of which may be for all nodes. What a node
@@ -53,7 +80,7 @@ func Gather(user string, answers []*pushdapi.UserInfo) *Whereabouts {
 }
 
 // User renders where somebody is.
-func User(w *Whereabouts, wide bool, st Style) []string {
+func User(w *Whereabouts, now time.Time, wide bool, st Style) []string {
 	g := &Grid{Columns: []Column{{Head: "NODE", Flex: true}, {Head: "CONN"}, {Head: "PROTO"}, {Head: "SINCE", Right: true}, {Head: "QUEUED", Right: true},
 		{Head: "BYTES", Right: true}, {Head: "WAIT", Right: true}, {Head: "DROPS", Right: true}, {Head: "GROUPS", Flex: true}}}
 	var notes []string
@@ -91,8 +118,16 @@ func User(w *Whereabouts, wide bool, st Style) []string {
 	for i, n := range notes {
 		notes[i] = Cut(n, Columns)
 	}
+	if w.Stored != nil {
+		for _, n := range w.Stored.notes(w.User) {
+			notes = append(notes, Wrap(n, "  ", Columns)...)
+		}
+	}
 	if len(notes) > 0 {
 		lines = append(append(lines, ""), notes...)
+	}
+	if w.History != nil {
+		lines = append(append(lines, ""), userHistory(w.History, now, wide, st)...)
 	}
 	return lines
 }

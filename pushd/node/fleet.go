@@ -14,6 +14,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushd/broker/publish"
 	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
 	"github.com/pushfleet/pushfleet/pushd/cluster/fleet"
 	"github.com/pushfleet/pushfleet/pushd/cluster/link"
@@ -40,7 +41,7 @@ func (n *Node) attachFleet() {
 	if n.fleet == nil {
 		return
 	}
-	n.fleet.Attach(n.shared.Router, n.publish.NewRelay())
+	n.fleet.Attach(n.shared.Router, publish.RecordingRelay{Relay: n.publish.NewRelay()})
 	if others, _ := n.engine.peers.Others(); n.heir == nil {
 		n.fleet.SetApart(len(others.List) > 0)
 	}

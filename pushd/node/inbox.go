@@ -114,7 +114,8 @@ func (r *inboxRoom) open(ctx context.Context, e *engine.Engine, evicted func()) 
 		Outgrown: func() bool { return copies == 1 && e.Together(conn) },
 		Counts:   func() bool { return r.firstStore(e) },
 		Events:   store.Events{Settled: r.n.publish.Stored, Arrived: r.n.publish.Arrived, Followed: r.followed},
-		From:     r.last.Load(), Since: r.since, Rewound: r.rewound,
+		Wrote:    r.n.recordStored, Parked: r.n.recordParked,
+		From: r.last.Load(), Since: r.since, Rewound: r.rewound,
 		Node: r.n.cfg.NodeName, Peers: r.peers(e), Receivers: r.n.shared.Receivers, Joined: r.n.publish.Joined})
 	if err == nil {
 		err = b.Start()
@@ -154,6 +155,7 @@ func (r *inboxRoom) Write(w *store.Write) bool {
 	b := r.now.Load()
 	if b == nil && r.n.engine.refusal.Load() != nil {
 		r.refused.Add(1)
+		r.n.recordStored(w.Data, store.Outcome{Err: store.ErrUnavailable})
 		r.n.publish.Stored(w.Ticket, store.Outcome{Err: store.ErrUnavailable})
 		return true
 	}

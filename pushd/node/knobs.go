@@ -16,6 +16,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session"
 	"github.com/pushfleet/pushfleet/pushd/gateway/tlsconn"
+	"github.com/pushfleet/pushfleet/pushd/observe/history"
 	"github.com/pushfleet/pushfleet/pushd/observe/recorder"
 	"github.com/pushfleet/pushfleet/pushd/observe/tap"
 	"github.com/pushfleet/pushfleet/pushd/store/inbox"
@@ -40,6 +41,7 @@ type knobs struct {
 	dispatch dispatch.Knobs
 	jobs     jobs.Knobs
 	messages *knob.Int
+	history  *knob.Int
 	closed   *knob.Int
 	drain    *knob.Duration
 }
@@ -70,6 +72,9 @@ func newKnobs(connsMax int64) knobs {
 		messages: r.Bytes(knob.Spec{Name: "memory.message_bytes_max", Risk: knob.High,
 			Help: "Memory limit for the messages in all queues and replay buffers of this node; beyond this limit new messages are dropped with reason memory."},
 			512<<20, 1<<20, messageSpace),
+		history: r.Bytes(knob.Spec{Name: "history.bytes_max", Risk: knob.Low,
+			Help: "Memory for the history of messages that pushctl message and pushctl user --since search. It is used only as it fills; 0 turns the history off."},
+			16<<20, 0, history.BytesMax),
 		closed: r.Int(knob.Spec{Name: "stats.closed_max", Unit: "connections", Risk: knob.Low, Acts: knob.Restart,
 			Help: "Closed connections remembered per reason, for pushctl closed."}, 1024, 16, 65536),
 		drain: r.Duration(knob.Spec{Name: "drain.window", Risk: knob.Medium,

@@ -44,6 +44,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/observe/recorder"
 	"github.com/pushfleet/pushfleet/pushd/observe/stats"
 	"github.com/pushfleet/pushfleet/pushd/observe/tap"
+	"github.com/pushfleet/pushfleet/pushd/observe/traffic"
 )
 
 // Node is one gateway. Make it with New, then Start and Stop it once.
@@ -195,6 +196,10 @@ func (n *Node) build() error {
 	if n.tokens, err = n.cfg.Verifier(os.ReadFile, n.log); err != nil {
 		return err
 	}
+	past, err := n.newHistory(clock)
+	if err != nil {
+		return err
+	}
 	n.shared = &session.Shared{
 		Epoch:        n.epoch,
 		Clock:        clock,
@@ -203,6 +208,8 @@ func (n *Node) build() error {
 		Receipts:     receipt.NewTable(receipt.OpenMax),
 		Closed:       stats.NewClosed(int(n.knobs.closed.Get())),
 		Tracer:       session.NewTracer(),
+		History:      past,
+		Traffic:      traffic.New(),
 		ProxyTrusted: n.cfg.ProxyTrusted,
 		AllowOrigins: n.cfg.CORSOrigins,
 		Shadow:       n.cfg.Shadow,
@@ -241,7 +248,7 @@ func (n *Node) build() error {
 		n.addresses(n.heir)
 	}
 	api := publish.Config{Loops: n, Router: rt, Messages: msgs, Receipts: n.shared.Receipts,
-		Sessions: conns.Brief{Conns: &n.conns}, Knobs: n.knobs.publish, Clock: clock.Now, Tap: n.tap, Apps: n.shared.Apps}
+		Sessions: conns.Brief{Conns: &n.conns}, Knobs: n.knobs.publish, Clock: clock.Now, Tap: n.tap, History: past, Apps: n.shared.Apps}
 	if n.fleet != nil {
 		api.Fleet = n.fleet
 	}
@@ -476,7 +483,7 @@ func (n *Node) close() error {
 	for _, l := range n.listen {
 		l.Unclaim()
 	}
-	return errors.Join(append(errs, n.shared.Router.Close(), n.shared.Messages.Close())...)
+	return errors.Join(append(errs, n.shared.History.Close(), n.shared.Router.Close(), n.shared.Messages.Close())...)
 }
 
 func (n *Node) version() pushdapi.Version {

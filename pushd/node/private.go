@@ -30,7 +30,6 @@ type private struct {
 	servers           []*http.Server
 	open              map[string]*socket             // by name
 	apiFiles          atomic.Pointer[tlsfile.Source] // nil unless the API speaks TLS
-	traffic           *traffic.Meter
 }
 
 // socketAdmin is the name of the unix socket; the others have that of their flag.
@@ -69,8 +68,7 @@ func (s *socket) release() {
 
 func (n *Node) startPrivate() error {
 	mux, health := http.NewServeMux(), http.NewServeMux()
-	n.private.traffic = traffic.New()
-	a := admin.New(admin.Config{Traffic: n.private.traffic, Source: source{&n.conns, n}, Figures: n.figures, Knobs: n.knobs.registry, Closed: n.shared.Closed, Version: n.version(),
+	a := admin.New(admin.Config{Traffic: n.shared.Traffic, GroupSizes: n.shared.Router.GroupSizes, Source: source{&n.conns, n}, Figures: n.figures, Knobs: n.knobs.registry, Closed: n.shared.Closed, Version: n.version(),
 		Ready: n.readiness, VetKnob: n.vetLocalKnob, Recorder: n.recorder, Tap: mirror{n.tap}, Watcher: &n.conns, Keeper: n.keeperMetrics(), Upgrade: n.Upgrade, Drainer: n, Timeline: n.timeline, Restart: n.Restart, Log: n.log, Limits: n.knobs.admin})
 	a.Register(mux)
 	a.RegisterHealth(health)
@@ -132,7 +130,7 @@ func (n *Node) listenTCP(addr, flag string, secure *tls.Config, s *http.Server) 
 
 func (n *Node) serve(name, asked string, l net.Listener, secure *tls.Config, s *http.Server) {
 	s.ReadHeaderTimeout, s.IdleTimeout = 10*time.Second, 2*time.Minute
-	s.BaseContext = func(net.Listener) context.Context { return traffic.With(context.Background(), n.private.traffic) }
+	s.BaseContext = func(net.Listener) context.Context { return traffic.With(context.Background(), n.shared.Traffic) }
 	s.ErrorLog = slog.NewLogLogger(n.log.Handler(), slog.LevelDebug)
 	n.private.servers = append(n.private.servers, s)
 	callers := publish.NewCallers(s)

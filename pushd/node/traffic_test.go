@@ -48,10 +48,11 @@ func TestTrafficIsCountedByTokenGroupAndErrorCode(t *testing.T) {
 		})
 	}
 	f(pushdapi.TrafficTokens, "all 3, shop 2")
+	f(pushdapi.TrafficUsers, "shop:1 1, shop:2 1, u 1")
 	f(pushdapi.TrafficGroups, "news 2")
 	f(pushdapi.TrafficRefusals, "(none) no_target 3, (none) token 1, (unknown) token 1, all bad_json 1, shop scope 2, shop token 1")
 	wantMetrics(t, n, `pushd_api_messages_total{token="shop"} 2`, `pushd_api_refused_total{token="shop",code="token"} 1`)
-	if _, err := local.Traffic(t.Context(), "users"); err == nil {
+	if _, err := local.Traffic(t.Context(), "colours"); err == nil {
 		t.Error("an unknown kind is accepted")
 	}
 }

@@ -11,6 +11,8 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
+	"github.com/pushfleet/pushfleet/pushd/observe/history"
+	"github.com/pushfleet/pushfleet/pushd/observe/traffic"
 )
 
 // batch collects the items of some messages by loop, so that each loop is
@@ -32,12 +34,18 @@ type batch struct {
 	here    bool              // it is for this node alone
 	patient bool              // see routing.Batch
 
+	token   string // of the publisher
+	sole    bool   // the call has one message
+	history history.Writer
+	meter   *traffic.Meter // nil: the messages are not counted
+	sampler traffic.Sampler
+
 	mirrored teewire.Message // a local one would escape to the heap
 	scratch  []byte
 }
 
 func (p *Publisher) newBatch() *batch {
-	return &batch{p: p, mark: rand.Uint64(), items: make([][]reactor.Item, p.Loops.Count())}
+	return &batch{p: p, mark: rand.Uint64(), items: make([][]reactor.Item, p.Loops.Count()), history: history.Writer{Log: p.History}}
 }
 
 // begin starts a batch whose messages count as published now.
@@ -60,6 +68,7 @@ func (b *batch) add(s *Send) {
 }
 
 func (b *batch) toUser(s *Send, user *Text) {
+	b.measure(user.Val, nil)
 	if b.p.stores(s) {
 		b.store(s, user)
 		return
@@ -80,6 +89,7 @@ func (b *batch) toUser(s *Send, user *Text) {
 	b.handles = handles
 	b.tally.Published++
 	b.found(user, o)
+	b.recordRouted(s, user, o)
 	b.retain(msg, len(handles))
 	for _, h := range handles {
 		b.put(h.Loop(), reactor.Item{H: h, Msg: msg, Pos: pos})
@@ -90,6 +100,7 @@ func (b *batch) toUser(s *Send, user *Text) {
 }
 
 func (b *batch) toMany(s *Send) {
+	b.measure(nil, s.Group.Val)
 	if b.p.stores(s) {
 		b.store(s, nil)
 		return
@@ -108,6 +119,7 @@ func (b *batch) toMany(s *Send) {
 		o = router.Absent
 	}
 	b.found(nil, o)
+	b.recordRouted(s, nil, o)
 }
 
 func (b *batch) hop() Hop {
@@ -180,6 +192,7 @@ func (b *batch) put(loop int, it reactor.Item) {
 func (b *batch) drop(s *Send, user *Text, why push.DropReason) {
 	b.tally.Dropped[why]++
 	b.receipt.Count(why, 1)
+	b.record(s, user, history.Dropped, why)
 	if user == nil {
 		return
 	}
@@ -238,6 +251,7 @@ func (b *batch) sum(x, y []byte) uint64 {
 // offered again until wait is over, then dropped. It must be called holding a place of
 // publish.concurrency, which it gives away while it waits.
 func (b *batch) post(wait time.Duration) {
+	b.history.Flush() // before any later step is recorded
 	o := offer{b: b, wait: wait}
 	b.receipt.Expect(uint32(len(b.passed)))
 	away := b.passOn(b.passed)
@@ -257,6 +271,7 @@ func (b *batch) post(wait time.Duration) {
 		away = b.passOn(away)
 	}
 	b.refusePassed(away)
+	b.history.Flush()
 	b.receipt.Count(receipt.Absent, uint32(b.tally.Absent-b.tally.Kept))
 	b.receipt.Count(receipt.Kept, uint32(b.tally.Kept))
 	if b.relay != nil {
@@ -299,6 +314,7 @@ func (b *batch) refuse(loop int, items []reactor.Item) {
 		return
 	}
 	for i := range items {
+		b.recordRefused(items[i].Msg)
 		b.p.Messages.Release(items[i].Msg)
 		if items[i].Kind != reactor.KindSend {
 			b.p.Router.Taken(loop, items[i].Pos)

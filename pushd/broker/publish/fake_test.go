@@ -15,6 +15,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
+	"github.com/pushfleet/pushfleet/pushd/observe/history"
 )
 
 // fakeLoops takes items and, unless it holds them, settles them at once.
@@ -164,7 +165,13 @@ func newRig(t testing.TB, set ...string) *rig {
 	}
 	tab := receipt.NewTable(64)
 	r.loops = &fakeLoops{n: 2, msgs: msgs, receipts: tab, room: -1}
-	r.Publisher = New(Config{Loops: r.loops, Router: rt, Messages: msgs, Receipts: tab, Sessions: r.sessions, Knobs: k, Clock: clock.Now})
+	past, err := history.New(history.Config{Clock: clock.Now})
+	if err != nil {
+		t.Fatal(err)
+	}
+	past.Resize(16 << 20)
+	t.Cleanup(func() { past.Close() })
+	r.Publisher = New(Config{History: past, Loops: r.loops, Router: rt, Messages: msgs, Receipts: tab, Sessions: r.sessions, Knobs: k, Clock: clock.Now})
 	served := http.NewServeMux()
 	r.Handle(served)
 	r.mux = describe(t).held(t, r.routes(), served)

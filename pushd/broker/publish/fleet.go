@@ -9,6 +9,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
+	"github.com/pushfleet/pushfleet/pushd/observe/history"
 )
 
 // Fleet is the other nodes.
@@ -65,6 +66,7 @@ func (b *batch) passes() bool {
 // pass collects a message to a user, or to its group if user is nil.
 func (b *batch) pass(s *Send, user *Text) {
 	b.tally.Published++
+	b.record(s, user, history.Forwarded, push.DropNone)
 	if b.mirrors() && !b.hasReceiver(s, user) { // else it is mirrored when it comes back
 		b.mirror(s, user)
 	}
@@ -115,6 +117,7 @@ func (b *batch) passOn(m []routing.Message) []routing.Message {
 // refusePassed drops the messages for which the fleet had no room, and empties the batch.
 func (b *batch) refusePassed(m []routing.Message) {
 	if n := uint32(len(m)); n > 0 {
+		b.recordLinkFull(m)
 		b.receipt.Settle(push.DropLinkFull, n)
 		b.tally.Dropped[push.DropLinkFull] += uint64(n)
 	}

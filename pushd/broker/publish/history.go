@@ -32,7 +32,7 @@ func (p *Publisher) serveHistory(w http.ResponseWriter, r *http.Request, to stri
 		refuseStore(w)
 		return
 	}
-	h := pushdapi.History{Count: got.Waiting, Missed: got.Missed, More: got.More, Messages: []json.RawMessage{}}
+	h := pushdapi.History{Count: got.Waiting, Missed: got.Missed, Parked: got.Parked, More: got.More, Messages: []json.RawMessage{}}
 	for i := range got.Messages {
 		m := &got.Messages[i]
 		// What is stored is the tail of a frame: see tailLen.

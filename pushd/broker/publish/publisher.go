@@ -22,6 +22,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
+	"github.com/pushfleet/pushfleet/pushd/observe/history"
 	"github.com/pushfleet/pushfleet/pushd/observe/tap"
 )
 
@@ -84,6 +85,7 @@ type Config struct {
 	Inbox    Inbox        // nil: messages of the class stored are not; may be set until the first request
 	Fleet    Fleet        // nil: there are no other nodes
 
+	History  *history.Log // nil: none is kept
 	Apps     apps.Set
 	Jobs     *jobs.Jobs           // set with Inbox
 	Dispatch *dispatch.Dispatcher // nil: no node is named to clients; may be set until the first request

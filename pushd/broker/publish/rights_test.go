@@ -112,6 +112,9 @@ func TestRightsOfEveryRoute(t *testing.T) {
 		{"GET /v1/dispatch", "?user=shop:ann", "", "read only-users shop shop-users"},
 		{"GET /v1/inbox", "", "", "read only-users"},
 		{"GET /v1/users/{user}", "", "", "read only-users shop shop-users"},
+		{"GET /v1/users/{user}/history", "", "", "read only-users shop shop-users"},
+		{"GET /v1/messages/{id}", "", "", "read only-users" + limited},
+		{"GET /v1/messages/{id}", "?user=shop:ann", "", "read only-users shop shop-users"},
 		{"GET /v1/users/{user}/messages", "", "", "only-users shop shop-users"},
 		{"DELETE /v1/users/{user}/sessions", "", "", "only-kick shop shop-users"},
 		{"GET /v1/users/{user}/groups", "", "", "read only-users shop shop-users"},
@@ -132,7 +135,7 @@ func TestRightsOfEveryRoute(t *testing.T) {
 	listed := map[string]bool{}
 	for _, row := range table {
 		listed[row.route] = true
-		call := strings.NewReplacer("{user}", "shop:ann", "{group}", "shop:news", "{job}", "sale").Replace(row.route) + row.query
+		call := strings.NewReplacer("{user}", "shop:ann", "{group}", "shop:news", "{job}", "sale", "{id}", "order-9").Replace(row.route) + row.query
 		if status, _ := ask("unknown", call, row.body); status != 401 {
 			t.Errorf("%s with an unknown token: %d", call, status)
 		}
@@ -164,6 +167,11 @@ func TestTokenSeesNoNamesOfOtherApplications(t *testing.T) {
 		f(token, "GET /v1/users/shop:ann", "", `"groups":["shop:news"]`)
 		f(token, "GET /v1/users/shop:ann/groups", "", `["shop:news"]`)
 	}
+	ask("admin", "POST /v1/send", `{"users":["chat:bob","shop:cy"],"id":"m","data":1}`)
+	ask("admin", "POST /v1/send", `{"group":"chat:lobby","id":"m","data":1}`)
+	ask("shop", "POST /v1/send", `{"group":"shop:news","id":"m","data":1}`)
+	f("shop", "GET /v1/messages/m", "", `"event":"published","id":"m","user":"shop:cy","class":"normal"`)
+	f("shop", "GET /v1/messages/m", "", `"group":"shop:news","token":"shop"`)
 	f("shop", "PUT /v1/users/shop:ann/groups/shop:news", "", `["shop:news"]`)
 	f("shop", "GET /v1/groups/shop:news/members?n=1", "", `[{"user":"shop:ann","connections":1}],"more":true`)
 	f("shop-groups", "GET /v1/groups/shop:news/members?after=shop:ann", "", `[{"user":"shop:cy","connections":1}]}`)

@@ -26,7 +26,7 @@ type route struct {
 }
 
 // names are those in a path, "" if it has none.
-type names struct{ user, group, job string }
+type names struct{ user, group, job, id string }
 
 func (p *Publisher) routes() []route {
 	send := func(all bool) func(http.ResponseWriter, *http.Request, names) {
@@ -47,6 +47,8 @@ func (p *Publisher) routes() []route {
 		{"GET", "/v1/dispatch", keeperapi.CallUsers, p.serveDispatch},
 		{"GET", "/v1/inbox", keeperapi.CallUsers, func(w http.ResponseWriter, r *http.Request, _ names) { p.serveInbox(w, r) }},
 		{"GET", "/v1/users/{user}", keeperapi.CallUsers, func(w http.ResponseWriter, r *http.Request, n names) { p.serveUser(w, r, n.user) }},
+		{"GET", "/v1/messages/{id}", keeperapi.CallUsers, p.serveEvents},
+		{"GET", "/v1/users/{user}/history", keeperapi.CallUsers, p.serveEvents},
 		{"GET", "/v1/users/{user}/messages", keeperapi.CallUsers, func(w http.ResponseWriter, r *http.Request, n names) { p.serveHistory(w, r, n.user, false) }},
 		{"DELETE", "/v1/users/{user}/sessions", keeperapi.CallKick, func(w http.ResponseWriter, r *http.Request, n names) {
 			if p.bar(w, r, n.user) {
@@ -118,6 +120,8 @@ func (t *route) match(u *url.URL) (n names, ok bool) {
 			return n, false
 		case want[i] == "{job}":
 			n.job = name
+		case want[i] == "{id}" && name != "":
+			n.id = name
 		case want[i] == "{group}":
 			n.group = name
 		case want[i] == "{user}" && (name != "" || n.group != ""):

@@ -77,9 +77,12 @@ func (p *Publisher) takeSend(ctx context.Context, w http.ResponseWriter, body []
 		p.refuseMessage(w, err)
 		return false
 	}
-	meter := traffic.From(ctx)
-	meter.Published(tokenName(access.From(ctx)), m.weight())
-	meter.Group(m.Group.Val)
+	b.meter, b.token, b.sole = traffic.From(ctx), tokenName(access.From(ctx)), m.weight() == 1
+	if _, internal := w.(*said); internal {
+		b.token = jobToken
+	}
+	b.meter.Published(b.token, m.weight())
+	b.meter.Group(m.Group.Val)
 	return p.send(ctx, w, b, wait)
 }
 
@@ -99,6 +102,7 @@ func (p *Publisher) send(ctx context.Context, w http.ResponseWriter, b *batch, w
 		return true
 	}
 	b.add(&b.send)
+	forwarded := len(b.passed) > 0
 	b.post(p.Knobs.InboxWait.Get())
 	p.release()
 	if wait > 0 && p.stores(&b.send) {
@@ -110,6 +114,9 @@ func (p *Publisher) send(ctx context.Context, w http.ResponseWriter, b *batch, w
 		cancel()
 	}
 	c := rcpt.Counts()
+	if forwarded {
+		b.recordAnswer(&c, wait > 0)
+	}
 	if b.tally.Dropped[push.DropMemory] > 0 && b.tally.Published == 0 {
 		w.Header().Set("Retry-After", "1")
 		refuse(w, http.StatusServiceUnavailable, push.DropMemory.String(), "the node's memory for messages is used up; retry later")

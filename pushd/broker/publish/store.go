@@ -11,6 +11,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
+	"github.com/pushfleet/pushfleet/pushd/observe/history"
 	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
@@ -65,6 +66,7 @@ func (b *batch) store(s *Send, user *Text) {
 			until = time.Now().Add(b.p.Inbox.Patience())
 		}
 		if !time.Now().Before(until) || b.p.draining.Load() || b.p.holdOverdue() {
+			b.record(s, user, history.Dropped, push.DropStore)
 			b.tally.Dropped[push.DropStore]++
 			b.receipt.Settle(push.DropStore, 1)
 			return
@@ -72,6 +74,7 @@ func (b *batch) store(s *Send, user *Text) {
 		pause = min(2*pause+pauseMin, pauseMax)
 		b.p.rest(pause)
 	}
+	b.record(s, user, history.Accepted, push.DropNone)
 }
 
 // awaitStored waits until the stored messages to a group reach this node.

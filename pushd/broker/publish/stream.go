@@ -96,7 +96,7 @@ func (p *Publisher) servePublish(w http.ResponseWriter, r *http.Request) {
 	s := &stream{p: p, grant: access.From(r.Context()), meter: traffic.From(r.Context()), wait: wait, in: body(in, r), lineMax: int(p.Knobs.MessageBytes.Get()) + lineExtra,
 		batch: p.newBatch(), results: newResults(conn, rcpt)}
 	s.results.allBad, s.results.each = asked == "refused", asked == "each"
-	s.batch.patient = !s.results.each
+	s.batch.patient, s.batch.token, s.batch.meter = !s.results.each, tokenName(s.grant), s.meter
 	s.serve(r)
 	rcpt.Close() // lingering needs none
 	linger(conn)

@@ -61,6 +61,8 @@ type Config struct {
 	Tap Tap
 	// Traffic counts the calls of the server API; nil for none.
 	Traffic *traffic.Meter
+	// GroupSizes calls a function with each group and its number of connections; nil for none.
+	GroupSizes func(func(name string, members int64))
 	// Watcher watches connections; nil for none.
 	Watcher Watcher
 	// Upgrade hands the node over to a new program; nil if it cannot. tell hears of

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"cmp"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -13,13 +14,50 @@ import (
 
 func (a *API) traffic(r *http.Request, q url.Values) (any, error) {
 	of := q.Get("of")
-	if !slices.Contains([]string{pushdapi.TrafficTokens, pushdapi.TrafficGroups, pushdapi.TrafficRefusals}, of) {
-		return nil, badQuery("of=%.40q: give tokens, groups or refusals", of)
+	if !slices.Contains(pushdapi.TrafficKinds(), of) {
+		return nil, badQuery("of=%.40q: give one of %s", of, list(pushdapi.TrafficKinds()))
+	}
+	rows := a.c.Traffic.Rows(of)
+	if of == pushdapi.TrafficGroups && a.c.GroupSizes != nil {
+		rows = a.withMembers(rows)
 	}
 	grant := access.From(r.Context())
-	return slices.DeleteFunc(a.c.Traffic.Rows(of), func(row pushdapi.TrafficRow) bool {
+	return slices.DeleteFunc(rows, func(row pushdapi.TrafficRow) bool {
 		return of == pushdapi.TrafficGroups && grant.NeedGroup(row.Name) != nil
 	}), nil
+}
+
+// largestMax is the number of groups that a node lists for their size alone.
+const largestMax = 1024
+
+// withMembers fills in the sizes of the busiest groups, and adds the largest of the others.
+func (a *API) withMembers(rows []pushdapi.TrafficRow) []pushdapi.TrafficRow {
+	busy := make(map[string]*pushdapi.TrafficRow, len(rows))
+	for i := range rows {
+		busy[rows[i].Name] = &rows[i]
+	}
+	largest, least := map[string]int64{}, int64(0)
+	trim := func() []string {
+		names := slices.SortedFunc(maps.Keys(largest), func(a, b string) int { return cmp.Compare(largest[b], largest[a]) })
+		for _, name := range names[min(largestMax, len(names)):] {
+			least = max(least, largest[name])
+			delete(largest, name)
+		}
+		return names[:len(largest)]
+	}
+	a.c.GroupSizes(func(name string, members int64) {
+		if row := busy[name]; row != nil {
+			row.Members = members
+		} else if members > least {
+			if largest[name] = members; len(largest) == 2*largestMax {
+				trim()
+			}
+		}
+	})
+	for _, name := range trim() {
+		rows = append(rows, pushdapi.TrafficRow{Name: name, Members: largest[name]})
+	}
+	return rows
 }
 
 // trafficMetrics writes a series for each token that has published or was refused.

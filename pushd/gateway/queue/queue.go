@@ -59,6 +59,8 @@ type Set struct {
 	Messages, MessageBytes int64
 	// Dropped counts messages dropped from queues, by reason.
 	Dropped [push.DropReasonCount]uint64
+	// OnDrop is called with each of those messages before it is released. It may be nil.
+	OnDrop func(slot uint32, msg slab.Ref, r push.DropReason)
 
 	bin     *slab.Bin
 	msgs    *slab.Messages
@@ -238,6 +240,9 @@ func (s *Set) unlink(q *Q, slot, prev, i uint32, r push.DropReason) {
 
 func (s *Set) drop(q *Q, slot uint32, msg slab.Ref, r push.DropReason) {
 	q.why = r
+	if s.OnDrop != nil {
+		s.OnDrop(slot, msg, r)
+	}
 	s.bin.Release(msg)
 	s.Dropped[r]++
 	if a := s.Knobs.Apps.At(q.App); a != nil {

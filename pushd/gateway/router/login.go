@@ -170,10 +170,13 @@ func (r *Router) Users(h push.Handle, head Link) (users []string) {
 }
 
 // First returns the user that logged in last on a connection; "" if none.
-func (r *Router) First(h push.Handle, head Link) (user string) {
+func (r *Router) First(h push.Handle, head Link) string { return string(r.AppendFirst(nil, h, head)) }
+
+// AppendFirst appends the result of First to dst.
+func (r *Router) AppendFirst(dst []byte, h push.Handle, head Link) []byte {
 	r.walk(h, head, func(s *shard, _ Link, e session) bool {
-		user = string(s.appendName(nil, &s.users[e.user]))
+		dst = s.appendName(dst, &s.users[e.user])
 		return false
 	})
-	return user
+	return dst
 }

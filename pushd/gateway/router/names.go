@@ -29,6 +29,19 @@ func (g *Groups) GroupNames() []string {
 	return names
 }
 
+// GroupSizes calls f with each group and its number of connections. It holds no lock during
+// these calls, so groups that come or go meanwhile may be missed.
+func (g *Groups) GroupSizes(f func(name string, members int64)) {
+	g.mu.RLock()
+	defer g.mu.RUnlock()
+	for name, e := range g.byName {
+		members := e.members
+		g.mu.RUnlock()
+		f(name, members)
+		g.mu.RLock()
+	}
+}
+
 // Names calls f with every user and group. f must not call the router, nor keep the name.
 func (r *Router) Names(f func(group bool, name []byte)) {
 	r.eachUser(func(_ *shard, _ uint32, name []byte) { f(false, name) })

@@ -141,7 +141,8 @@ func (t *Table) endPoll(slot uint32, c *Conn) {
 func (t *Table) release(slot uint32, c *Conn) {
 	why := c.why
 	t.heartbeat.ended(slot, c)
-	t.Shared.Closed.Add(t.epitaph(slot, c, t.out.ends[slot]))
+	closed := t.epitaph(slot, c, t.out.ends[slot])
+	t.Shared.Closed.Add(closed)
 	if c.is(flagTraced) {
 		t.trace.event(slot, c, pushdapi.TraceEvent{Event: "close", Note: why.String()})
 	}
@@ -150,7 +151,10 @@ func (t *Table) release(slot uint32, c *Conn) {
 	if c.is(flagsTee) {
 		t.tee.closed(slot, c, why)
 	}
+	t.history.closing = closed.User
 	t.queues.Discard(&c.queue, slot, push.DropClosed)
+	t.history.closing = ""
+	t.recordClose(&closed)
 	for _, r := range []*slab.Ref{&c.in, &c.msg, &c.ctl} {
 		t.free(r)
 	}

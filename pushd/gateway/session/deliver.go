@@ -9,6 +9,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
+	"github.com/pushfleet/pushfleet/pushd/observe/history"
 )
 
 // walk is a broadcast or group send under way on this loop: one inbox item
@@ -20,6 +21,7 @@ type walk struct {
 	receipt uint32
 	group   uint32
 	cursor  uint32
+	queued  uint32 // connections that have it so far
 	all     bool
 	polls   map[push.Handle]bool // that have it
 	until   uint32               // slots that existed when an all-walk began
@@ -104,6 +106,7 @@ func (d *delivery) stepWalks() {
 }
 
 func (d *delivery) endWalk(w *walk) {
+	d.recordWalk(w)
 	d.mail.release(w.msg)
 	if w.receipt != 0 {
 		d.Receipts.Finish(w.receipt, 1)
@@ -118,6 +121,7 @@ func (d *delivery) step(w *walk, slice int) (served int, done bool) {
 			return
 		}
 		if served++; w.stored != 0 {
+			w.queued++
 			d.mail.toMember(slot, c, w.msg, w.stored)
 			return
 		}
@@ -137,6 +141,7 @@ func (d *delivery) step(w *walk, slice int) (served int, done bool) {
 	} else {
 		w.cursor, done = d.members.groups.Walk(w.group, w.cursor, slice, give)
 	}
+	w.queued += became[push.DropNone]
 	if w.receipt != 0 {
 		for r, n := range became {
 			if n > 0 {
@@ -211,11 +216,13 @@ func (d *delivery) item(it *reactor.Item) {
 		return
 	}
 	if c == nil || c.state != StateOpen || c.is(flagDead) {
-		d.queues.Bin().Release(it.Msg)
+		defer d.queues.Bin().Release(it.Msg)
 		if it.Pos != 0 && d.Router.Keeps() {
+			d.recordMessage(history.Kept, it.H, it.Msg, d.timeOf(it.Msg))
 			d.settled(it.Receipt, receipt.Kept) // in the user's replay ring
 			return
 		}
+		d.recordDrop(it.H, it.Msg, push.DropGone)
 		d.totals.Dropped[push.DropGone]++
 		d.settled(it.Receipt, push.DropGone)
 		return

@@ -31,7 +31,9 @@ func deliverOn(b *testing.B, r *rig) {
 	_ = c.SetDeadline(time.Time{})
 	var read atomic.Int64
 	go func() { _, _ = io.Copy(counting{&read}, c.Conn) }() // ends with the rig
-	ref := r.message(`"`+pad(100)+`"`, slab.Meta{})
+	text := `"id":"order-123456","user":"user-12345","data":"` + pad(60) + `"}`
+	ref, tail, _ := r.s.Messages.New(len(text), slab.Meta{})
+	copy(tail, text)
 	defer r.s.Messages.Release(ref)
 	t := r.table
 	writes, n := uint64(0), 0

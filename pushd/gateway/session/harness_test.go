@@ -23,6 +23,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
+	"github.com/pushfleet/pushfleet/pushd/observe/history"
 	"github.com/pushfleet/pushfleet/pushd/observe/stats"
 	"github.com/pushfleet/pushfleet/pushd/observe/tap"
 )
@@ -55,6 +56,13 @@ func startRigWith(t testing.TB, proxied bool, tweak func(*Shared), set ...string
 		Tracer: NewTracer(), Knobs: NewKnobs(reg, 1000), QueueKnobs: queue.NewKnobs(reg), RouterKnobs: router.NewKnobs(reg),
 		ProxyTrusted: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}}
 	s.Tap = tap.New(tap.Config{Knobs: tap.NewKnobs(reg), Clock: s.Clock.Now, Wall: s.Clock.Wall, Loops: 1, Node: "test", Build: "test"})
+	past, err := history.New(history.Config{Clock: s.Clock.Now})
+	if err != nil {
+		t.Fatal(err)
+	}
+	past.Resize(16 << 20)
+	t.Cleanup(func() { past.Close() })
+	s.History = past
 	rk := reactor.NewKnobs(reg)
 	settings := map[string]string{}
 	for i := 0; i+1 < len(set); i += 2 {
@@ -69,7 +77,6 @@ func startRigWith(t testing.TB, proxied bool, tweak func(*Shared), set ...string
 			t.Fatal(err)
 		}
 	}
-	var err error
 	s.Messages, err = slab.NewMessages(1<<30, func() int64 { return 256 << 20 })
 	must(err)
 	s.Router, err = router.New(router.Config{Loops: 1, Messages: s.Messages, Knobs: s.RouterKnobs, UsersMax: 1 << 16,

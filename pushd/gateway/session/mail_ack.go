@@ -103,7 +103,7 @@ func (m *mail) ack(slot uint32, c *Conn, seq uint32) {
 		if b.user == toGroups {
 			m.ackGroups(slot, c, b.marks[n-1])
 		} else {
-			m.Shared.Inbox.Ack(m.nameOf(slot, c, b.user), b.marks[n-1])
+			m.ackUser(slot, c, b, b.marks[n-1])
 		}
 		copy(b.marks[:], b.marks[n:])
 		copy(b.seqs[:], b.seqs[n:])
@@ -123,7 +123,7 @@ func (m *mail) ackPos(slot uint32, c *Conn, pos string) error {
 		return fmt.Errorf("position %.40q belongs to another user; send the pos of a frame of this connection", pos)
 	}
 	if b != nil && p.Stored > 0 {
-		m.Shared.Inbox.Ack(m.nameOf(slot, c, b.user), min(p.Stored, b.At))
+		m.ackUser(slot, c, b, min(p.Stored, b.At))
 	}
 	if g := m.box(slot, toGroups); b != nil && g != nil && g.Known && p.Groups > 0 {
 		m.ackGroups(slot, c, min(p.Groups, g.At))

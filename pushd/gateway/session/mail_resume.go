@@ -90,7 +90,7 @@ func (m *mail) acknowledge(slot uint32, c *Conn, b *mailbox) {
 	if b.unacked = false; b.user == toGroups {
 		m.ackGroups(slot, c, b.At)
 	} else {
-		m.Shared.Inbox.Ack(m.nameOf(slot, c, b.user), b.At)
+		m.ackUser(slot, c, b, b.At)
 	}
 }
 

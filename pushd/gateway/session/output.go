@@ -13,6 +13,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/tlsconn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
+	"github.com/pushfleet/pushfleet/pushd/observe/history"
 )
 
 const (
@@ -349,6 +350,7 @@ func (o *output) wrote(slot uint32, c *Conn, n int) (out, bytes uint32) {
 func (o *output) written(slot uint32, c *Conn, now int64) {
 	n := o.queues.Head(&c.queue)
 	o.latency.Record(now - o.queues.PublishedAt(n))
+	o.recordMessage(history.Written, o.handle(slot), n.Msg, now)
 	if c.is(flagTraced) {
 		o.trace.written(slot, c, n)
 	}

@@ -152,6 +152,7 @@ type records struct {
 	ahead    *ahead                   // while a successor is told of connections that are still served
 	nowMS    uint32
 	totals   stats.Totals
+	history  recording
 	scratch  []byte
 	tcp      unix.TCPInfo
 	sited    bits // slots that are in addresses

@@ -24,8 +24,10 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire/stream"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire/ws"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
+	"github.com/pushfleet/pushfleet/pushd/observe/history"
 	"github.com/pushfleet/pushfleet/pushd/observe/stats"
 	"github.com/pushfleet/pushfleet/pushd/observe/tap"
+	"github.com/pushfleet/pushfleet/pushd/observe/traffic"
 	"github.com/pushfleet/pushfleet/pushd/store/inbox"
 )
 
@@ -40,7 +42,9 @@ type Shared struct {
 	Receipts     *receipt.Table
 	Closed       *stats.Closed
 	Tracer       *Tracer
-	Verifier     auth.Verifier // nil: clients name themselves
+	History      *history.Log   // nil: none is kept
+	Traffic      *traffic.Meter // nil: closed connections are not ranked
+	Verifier     auth.Verifier  // nil: clients name themselves
 	ProxyTrusted []netip.Prefix
 	AllowOrigins []string
 	Shadow       bool // only clients of a tee come in
@@ -98,6 +102,8 @@ func NewTable(s *Shared, loop *reactor.Loop, slots int) (*Table, error) {
 		return nil, err
 	}
 	r := &t.records
+	r.history.Log = s.History
+	r.queues.OnDrop = func(slot uint32, msg slab.Ref, why push.DropReason) { r.recordDrop(r.handle(slot), msg, why) }
 	var err error
 	r.tls, err = tlsconn.New(tlsconn.Config{Server: s.TLS, Loop: loop, Buffers: r.buffers,
 		Plain: t.decrypted, Waits: r.markDirty, End: t.tlsEnded}, int64(slots)+1)
@@ -239,6 +245,7 @@ func (t *Table) Tick() {
 	t.queues.Trim()
 	t.mail.tick()
 	t.followLate()
+	t.FlushHistory()
 	t.tick()
 }
 

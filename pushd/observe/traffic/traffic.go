@@ -1,9 +1,10 @@
-// Package traffic counts calls of the server API by token, group and error code, in bounded memory.
+// Package traffic counts messages, refused calls and closed connections by name, in bounded memory.
 package traffic
 
 import (
 	"context"
 	"hash/maphash"
+	"net/netip"
 	"sync"
 	"time"
 
@@ -21,13 +22,6 @@ const (
 // rowsMax limits the rows of tokens, and those of refusals. A fleet has up to 1,000 tokens.
 const rowsMax = 2048
 
-// Groups are tracked in a table of buckets. A new group replaces the quietest group of its bucket,
-// so busy groups stay however many others pass through.
-const (
-	groupBuckets = 256
-	groupWays    = 4
-)
-
 // Meter holds the counts. It is safe for concurrent use, and a nil Meter counts nothing.
 type Meter struct {
 	began time.Time
@@ -36,7 +30,7 @@ type Meter struct {
 	mu       sync.Mutex
 	tokens   map[key]*counter
 	refusals map[key]*counter
-	groups   *[groupBuckets][groupWays]group // nil before the first message to a group
+	rankings map[string]*ranking // by kind; made on first use
 }
 
 type key struct{ token, code string }
@@ -46,14 +40,9 @@ type counter struct {
 	total uint64
 }
 
-type group struct {
-	name []byte
-	counter
-}
-
 // New returns an empty meter.
 func New() *Meter {
-	return &Meter{began: time.Now(), seed: maphash.MakeSeed(), tokens: map[key]*counter{}, refusals: map[key]*counter{}}
+	return &Meter{began: time.Now(), seed: maphash.MakeSeed(), tokens: map[key]*counter{}, refusals: map[key]*counter{}, rankings: map[string]*ranking{}}
 }
 
 type contextKey struct{}
@@ -112,27 +101,49 @@ func (m *Meter) Group(name []byte) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.groups == nil {
-		m.groups = new([groupBuckets][groupWays]group)
-	}
-	now, bucket := m.now(), &m.groups[maphash.Bytes(m.seed, name)%groupBuckets]
-	for i := range bucket {
-		if string(bucket[i].name) == string(name) {
-			bucket[i].add(now, 1)
-			return
-		}
-	}
-	quietest, least := &bucket[0], bucket[0].rate.Read(now)[2]
-	for i := 1; i < groupWays; i++ {
-		if rate := bucket[i].rate.Read(now)[2]; rate < least {
-			quietest, least = &bucket[i], rate
-		}
-	}
-	*quietest = group{name: append(quietest.name[:0], name...), counter: counter{rate: decay.Rate{At: now}}}
-	quietest.add(now, 1)
+	m.rank(pushdapi.TrafficGroups, name, m.now(), 1)
 }
 
-// Rows returns the rows of pushdapi.TrafficTokens, TrafficGroups or TrafficRefusals, in no particular order.
+// Sent counts n messages to a user and to an application. Either name may be empty.
+func (m *Meter) Sent(user []byte, app string, n int) {
+	if m == nil || len(user)+len(app) == 0 {
+		return
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	now := m.now()
+	m.rank(pushdapi.TrafficUsers, user, now, n)
+	m.rank(pushdapi.TrafficApps, []byte(app), now, n)
+}
+
+// Closed counts a connection that has ended. user and app may be empty.
+func (m *Meter) Closed(user, app string, from netip.Addr) {
+	if m == nil {
+		return
+	}
+	var room [64]byte
+	address := from.AppendTo(room[:0])
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	now := m.now()
+	m.rank(pushdapi.TrafficUserCloses, []byte(user), now, 1)
+	m.rank(pushdapi.TrafficAppCloses, []byte(app), now, 1)
+	m.rank(pushdapi.TrafficAddressCloses, address, now, 1)
+}
+
+func (m *Meter) rank(of string, name []byte, now uint32, n int) {
+	if len(name) == 0 {
+		return
+	}
+	r := m.rankings[of]
+	if r == nil {
+		r = new(ranking)
+		m.rankings[of] = r
+	}
+	r.add(maphash.Bytes(m.seed, name), name, now, n)
+}
+
+// Rows returns the rows of one of pushdapi.TrafficKinds, in no particular order.
 func (m *Meter) Rows(of string) []pushdapi.TrafficRow {
 	rows := []pushdapi.TrafficRow{}
 	if m == nil {
@@ -148,13 +159,14 @@ func (m *Meter) Rows(of string) []pushdapi.TrafficRow {
 	for k, c := range map[string]map[key]*counter{pushdapi.TrafficTokens: m.tokens, pushdapi.TrafficRefusals: m.refusals}[of] {
 		add(k.token, k.code, c)
 	}
-	if of != pushdapi.TrafficGroups || m.groups == nil {
+	r := m.rankings[of]
+	if r == nil {
 		return rows
 	}
-	for i := range m.groups {
-		for k := range m.groups[i] {
-			if g := &m.groups[i][k]; g.total > 0 {
-				add(string(g.name), "", &g.counter)
+	for i := range r {
+		for k := range r[i] {
+			if t := &r[i][k]; t.total > 0 {
+				add(string(t.name), "", &t.counter)
 			}
 		}
 	}

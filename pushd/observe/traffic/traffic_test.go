@@ -3,6 +3,7 @@ package traffic
 import (
 	"fmt"
 	"math"
+	"net/netip"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -31,10 +32,30 @@ func TestBusyGroupIsFoundAmongManyQuietOnes(t *testing.T) {
 			}
 		}
 		rows := m.Rows(pushdapi.TrafficGroups)
-		if busy := row(rows, "busy"); math.Abs(busy.Rate.S10-20) > 1 || len(rows) > groupBuckets*groupWays {
+		if busy := row(rows, "busy"); math.Abs(busy.Rate.S10-20) > 1 || len(rows) > buckets*ways {
 			t.Errorf("%+v, among %d rows", busy, len(rows))
 		}
 	})
+}
+
+func TestSamplerIsExactAtLowRatesAndCloseAtHighRates(t *testing.T) {
+	f := func(every time.Duration, tolerance float64, locksMax int) {
+		t.Helper()
+		const messages = 2_000_000
+		var s Sampler
+		var sums [2]int // of two users who take turns
+		locks := 0
+		for i := range messages {
+			n := s.Weight(int64(i) * int64(every))
+			sums[i%2] += n
+			locks += min(n, 1)
+		}
+		if math.Abs(float64(sums[0])/(messages/2)-1) > tolerance || math.Abs(float64(sums[1])/(messages/2)-1) > tolerance || locks > locksMax {
+			t.Errorf("a message every %v: counted %v with %d locks", every, sums, locks)
+		}
+	}
+	f(10*time.Millisecond, 0, 2_000_000)
+	f(time.Microsecond, 0.1, 40_000) // more than ten standard deviations
 }
 
 func TestTokensBeyondTheLimitShareOneRow(t *testing.T) {
@@ -51,7 +72,13 @@ func TestTokensBeyondTheLimitShareOneRow(t *testing.T) {
 
 func TestCountingDoesNotAllocate(t *testing.T) {
 	m, name := New(), []byte("news")
-	if n := testing.AllocsPerRun(100, func() { m.Published("shop", 1); m.Group(name); m.Refused("shop", "scope") }); n != 0 {
+	if n := testing.AllocsPerRun(100, func() {
+		m.Published("shop", 1)
+		m.Group(name)
+		m.Refused("shop", "scope")
+		m.Sent(name, "shop", 1)
+		m.Closed("shop:ann", "shop", netip.IPv6Loopback())
+	}); n != 0 {
 		t.Errorf("%v allocations", n)
 	}
 }

@@ -52,6 +52,10 @@ type Config struct {
 	Fleet   func() []string
 	Evicted func()
 	store.Events
+	// Wrote is given the data and the outcome of each Write, and Parked each message that a user is
+	// not sent again. They must not wait, and may be nil.
+	Wrote  func(data []byte, o store.Outcome)
+	Parked func(user string, m *store.Message)
 	// Arrived begins after the position From. Without From it begins with the messages that are
 	// stored after Since, or else after Start.
 	From  uint64

@@ -237,6 +237,7 @@ func (r *reading) end(q *question) {
 		}
 	}
 	if q.Look {
+		got.Parked = q.low.Parked
 		return
 	}
 	if q.Floor {
@@ -379,6 +380,9 @@ func (r *reading) count(user string, low floor, got *store.Batch) {
 	}
 	old := 0
 	for old < n && got.Messages[old].Seq <= low.Top {
+		if r.b.Parked != nil {
+			r.b.Parked(user, &got.Messages[old])
+		}
 		old++
 	}
 	got.Messages, got.From = got.Messages[old:], low.Top

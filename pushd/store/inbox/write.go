@@ -167,6 +167,9 @@ func (w *writer) settle(f *flight, o store.Outcome) {
 	default:
 		w.b.count.stored.Add(1)
 	}
+	if w.b.Wrote != nil {
+		w.b.Wrote(f.msg.Data, o)
+	}
 	w.b.Settled(f.ticket, o)
 }
 

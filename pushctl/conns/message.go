@@ -1,0 +1,121 @@
+package conns
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushctl/app"
+	"github.com/pushfleet/pushfleet/pushctl/table"
+)
+
+// Message shows what happened to a message.
+func Message(e *app.Env) *cli.Command {
+	since := &app.Span{}
+	return &cli.Command{
+		Name: "message", Category: "look", Usage: "show what happened to a message",
+		UsageText: "pushctl message ID [--user USER] [--since TIME] [-n N]",
+		Description: `ID is the id that the publisher gave the message. Each node keeps a history without payloads, up to history.bytes_max, and any node of a fleet answers for all of them. The exit status is 1 if no node has a record, and 3 if a node could not be asked or keeps no history.
+
+  pushctl message order-9
+  pushctl message order-9 --user u-88121 -o json`,
+		Flags: append([]cli.Flag{&cli.StringFlag{Name: "user", Usage: "leave out the events of other users than `USER`"}},
+			historyFlags(since, "look back only this `TIME`, such as 10m")...),
+		Action: e.On(1, 1, func(o *app.Options, c *cli.Context) error {
+			q, err := historyQuery(c, since)
+			if err != nil {
+				return err
+			}
+			if q.ID, q.User = c.Args().First(), c.String("user"); q.ID == "" {
+				return app.Usagef("the ID is empty; for messages without an id, use pushctl user USER --since 1h")
+			}
+			nodes, err := o.Clients(c.Context)
+			if err != nil {
+				return err
+			}
+			trail, err := gatherEvents(c.Context, nodes, q)
+			if trail == nil {
+				return err
+			}
+			addAcks(c.Context, nodes, trail)
+			report := table.Conclude(q.ID, trail)
+			if len(trail.Events) == 0 && err == nil {
+				err = app.Told(errors.New("no node has a record of the message"))
+			}
+			return cmp.Or(o.Print(&app.View{Docs: []any{report}, Rows: app.Anys(trail.Events),
+				Lines: func() []string { return table.Message(report, o.Now(), o.Wide(), o.Style) }}), err)
+		}),
+	}
+}
+
+func historyFlags(since *app.Span, usage string) []cli.Flag {
+	return []cli.Flag{&cli.GenericFlag{Name: "since", Usage: usage, Value: since},
+		&cli.IntFlag{Name: "n", Usage: "at most `N` failures and N other events from each node's history", Value: pushdapi.EventsDefault}}
+}
+
+func historyQuery(c *cli.Context, since *app.Span) (q pushdapi.HistoryQuery, err error) {
+	if q.N, q.Since = c.Int("n"), since.D; q.N < 1 || q.N > pushdapi.EventsMax {
+		return q, app.Usagef("-n %d: want 1 to %d", q.N, pushdapi.EventsMax)
+	}
+	return q, nil
+}
+
+// gatherEvents has the first node search its whole fleet, and the other nodes only themselves.
+// The trail is nil if no node has answered. With a trail, an error says that it is incomplete.
+func gatherEvents(ctx context.Context, nodes []*pushdapi.Client, q pushdapi.HistoryQuery) (*table.Trail, error) {
+	a := app.Ask(ctx, nodes, func(ctx context.Context, node *pushdapi.Client) (*pushdapi.FleetHistory, error) {
+		q := q
+		q.Here = node != nodes[0]
+		events, err := node.SearchHistory(ctx, q)
+		if app.IsNotFound(err) {
+			err = errors.New("this release of pushd keeps no history; upgrade it")
+		}
+		return events, err
+	})
+	if len(a.Vals) == 0 {
+		return nil, a.Err()
+	}
+	var silent []string
+	for i, node := range nodes {
+		if !slices.Contains(a.From, i) {
+			silent = append(silent, cmp.Or(node.Name(), node.Addr()))
+		}
+	}
+	trail := table.MergeEvents(a.Vals, silent)
+	if blind := slices.Concat(trail.UnansweredNodes, trail.Off()); len(blind) > 0 {
+		return trail, cmp.Or(a.Err(), app.Told(app.Partial(fmt.Errorf("no history of %s", strings.Join(blind, ", ")))))
+	}
+	return trail, nil
+}
+
+// addAcks looks up when the receivers of a stored message acknowledged it. An acknowledgement
+// names no message, and may have reached another node, so each takes a query of its own.
+func addAcks(ctx context.Context, nodes []*pushdapi.Client, trail *table.Trail) {
+	written := trail.AwaitingAck()
+	acks := make([]*pushdapi.HistoryEvent, min(len(written), table.AckLookupsMax))
+	var lookups sync.WaitGroup
+	for i := range acks {
+		lookups.Go(func() {
+			found, _ := gatherEvents(ctx, nodes, pushdapi.HistoryQuery{User: written[i].User, Acked: written[i].Seq, N: 1})
+			if found != nil && len(found.Events) > 0 { // the first query has reported the silent nodes
+				acks[i] = &found.Events[0]
+				acks[i].ID = written[i].ID
+			}
+		})
+	}
+	lookups.Wait()
+	for _, ack := range acks {
+		if ack != nil {
+			trail.Events = append(trail.Events, *ack)
+		}
+	}
+	trail.AcksSkipped = len(written) - len(acks)
+	pushdapi.SortEvents(trail.Events)
+}

@@ -1,0 +1,252 @@
+package table
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/units"
+)
+
+// Message renders what happened to a message.
+func Message(r *MessageReport, now time.Time, wide bool, st Style) []string {
+	if len(r.Events) == 0 {
+		return append(Wrap("No node has a record of message "+Safe(r.ID)+". It was not published, was refused (pushctl top refusals), or is older than the history.", "", Columns), r.notes(now)...)
+	}
+	lines := eventLines(r.Events, now, wide, st, func(e *pushdapi.HistoryEvent) string {
+		if len(r.Outcomes) == 1 && (e.User == "" || e.User == r.Outcomes[0].User) {
+			return ""
+		}
+		return cmp.Or(e.User, e.Group)
+	})
+	lines = append(lines, "")
+	for i := range r.Outcomes {
+		lines = append(lines, Wrap(r.Outcomes[i].sentence(r.Trail), "  ", Columns)...)
+	}
+	return append(lines, r.notes(now)...)
+}
+
+// userHistory renders the events of a user.
+func userHistory(t *Trail, now time.Time, wide bool, st Style) []string {
+	lines := []string{"No events in that time."}
+	if len(t.Events) > 0 {
+		lines = eventLines(t.Events, now, wide, st, func(e *pushdapi.HistoryEvent) string { return e.ID })
+	}
+	return append(lines, t.notes(now)...)
+}
+
+// eventLines gives each event a line, with a column for the subject if any event has one.
+func eventLines(events []pushdapi.HistoryEvent, now time.Time, wide bool, st Style, subject func(*pushdapi.HistoryEvent) string) (lines []string) {
+	const nameMax = 20
+	fit := func(s string) string {
+		if wide {
+			return Safe(s)
+		}
+		return Cut(Safe(s), nameMax)
+	}
+	nodeWidth, subjectWidth := 0, 0
+	for i := range events {
+		nodeWidth, subjectWidth = max(nodeWidth, Width(fit(events[i].Node))), max(subjectWidth, Width(fit(subject(&events[i]))))
+	}
+	day := now.Local().Format(time.DateOnly)
+	for i := range events {
+		e := &events[i]
+		if d := e.At.Local().Format(time.DateOnly); d != day {
+			day, lines = d, append(lines, d)
+		}
+		head := e.At.Local().Format("15:04:05.000") + "  " + Pad(fit(e.Node), nodeWidth, false) + "  "
+		if subjectWidth > 0 {
+			head += Pad(or(fit(subject(e))), subjectWidth, false) + "  "
+		}
+		text, mark := describe(e)
+		parts := []string{text}
+		if !wide {
+			parts = Wrap(text, "", max(nameMax, st.Columns(false)-Width(head)))
+		}
+		for _, part := range parts {
+			lines, head = append(lines, head+st.Apply(mark, part)), strings.Repeat(" ", Width(head))
+		}
+	}
+	return lines
+}
+
+func receiver(user, group string) string {
+	switch {
+	case group != "":
+		return "group " + Safe(group)
+	case user != "":
+		return Safe(user)
+	}
+	return "everybody"
+}
+
+func describe(e *pushdapi.HistoryEvent) (string, Mark) {
+	conn, reason := Safe(e.Conn), Safe(e.Reason)
+	switch e.Event {
+	case pushdapi.EventPublished:
+		by := " with token " + Safe(e.Token)
+		switch e.Token {
+		case "":
+			by = ""
+		case "(none)":
+			by = " by a local caller"
+		case "(job)":
+			by = " by a job"
+		}
+		if e.User == "" {
+			by = " to " + receiver("", e.Group) + by
+		}
+		return "published" + by + ", class " + Safe(e.Class), Plain
+	case pushdapi.EventForwarded:
+		return "passed on for routing in the fleet", Plain
+	case pushdapi.EventStored:
+		return fmt.Sprintf("stored as seq %d", e.Seq), Plain
+	case pushdapi.EventQueued:
+		if e.Count > 0 {
+			return "queued for " + units.Plural(e.Count, "connection"), Plain
+		}
+		return "queued", Plain
+	case pushdapi.EventKept:
+		return "no connection; kept in the replay buffer", Warn
+	case pushdapi.EventAbsent:
+		return "NOT DELIVERED: no receiver was connected", Warn
+	case pushdapi.EventWritten:
+		return "written to connection " + conn, Good
+	case pushdapi.EventAcked:
+		return fmt.Sprintf("acknowledged up to seq %d", e.Seq), Good
+	case pushdapi.EventPending:
+		return "no outcome within the publisher's wait", Warn
+	case pushdapi.EventMaybeDropped:
+		return "MAYBE DROPPED " + reason + ": some messages of the same call or stream were lost between nodes", Warn
+	case pushdapi.EventParked:
+		return "PARKED: sent inbox.tries_max times without an acknowledgement", Bad
+	case pushdapi.EventClosed:
+		return fmt.Sprintf("connection %s closed (%s) after %s", conn, reason, units.Seconds(e.AgeSeconds)), Plain
+	case pushdapi.EventDropped:
+		text := "DROPPED " + reason
+		if e.Conn != "" {
+			text += " on connection " + conn
+		} else if e.Count > 0 {
+			text += " on " + units.Plural(e.Count, "more connection")
+		}
+		if e.Group != "" && e.User != "" {
+			text += " (" + receiver("", e.Group) + ")"
+		}
+		return text + dropCause(e.Reason), Bad
+	}
+	return Safe(e.Event), Plain // of a later release
+}
+
+func dropCause(reason string) string {
+	r, _ := push.ParseDropReason(reason) // an unknown reason stands alone
+	return [push.DropReasonCount]string{
+		push.DropOverflow:    ": the queue was full",
+		push.DropCoalesced:   ": replaced by a newer message with the same key",
+		push.DropTTL:         ": its time to live ended",
+		push.DropMemory:      ": the node's memory for messages was used up",
+		push.DropInboxFull:   ": the event loop's queue was full",
+		push.DropDuplicate:   ": the ID was published before",
+		push.DropClosed:      ": the connection ended first",
+		push.DropDisconnect:  ": the queue was full, so the connection was closed",
+		push.DropGone:        ": the connection ended first",
+		push.DropStore:       ": the store did not confirm the write",
+		push.DropLinkFull:    ": the link to another node was full",
+		push.DropUnreachable: ": a node that may have the receiver did not respond",
+	}[r]
+}
+
+func (o *Outcome) sentence(t *Trail) string {
+	text := Safe(o.Outcome)
+	switch o.Outcome {
+	case pushdapi.EventAcked:
+		text = "delivered and acknowledged"
+	case pushdapi.EventWritten:
+		text = "written to the socket; no acknowledgement is on record"
+		if !slices.ContainsFunc(t.Events, func(e pushdapi.HistoryEvent) bool { return e.Seq != 0 }) {
+			text = "written to the socket; only stored messages are acknowledged"
+		}
+	case pushdapi.EventParked:
+		text = "parked; it is not sent again"
+	case pushdapi.EventDropped:
+		text = "dropped (" + Safe(o.Reason) + ")"
+	case pushdapi.EventMaybeDropped:
+		text = "probably dropped (" + Safe(o.Reason) + "), unless no receiver was connected"
+	case pushdapi.EventStored:
+		text = "stored; no write to a socket is on record"
+		if o.Group != "" {
+			text = "stored; members that were not connected read it from the store"
+		}
+	case pushdapi.EventKept:
+		text = "kept for a client that resumes; no write to a socket is on record"
+	case pushdapi.EventAbsent:
+		text = "not delivered, because no receiver was connected"
+	case pushdapi.EventQueued:
+		text = "queued, and not yet written"
+		if o.Count > 0 {
+			text = "queued for " + units.Plural(o.Count, "connection")
+		}
+	case pushdapi.EventPublished, pushdapi.EventForwarded, pushdapi.EventPending:
+		text = "no delivery is on record"
+		if t.complete() {
+			text += "; probably no receiver was connected"
+		}
+	}
+	if o.Dropped > 0 {
+		text += "; " + units.Plural(o.Dropped, "connection") + " dropped it"
+	}
+	return "To " + receiver(o.User, o.Group) + ": " + text + "."
+}
+
+// complete reports whether every node would have all of its events.
+func (t *Trail) complete() bool {
+	return len(t.UnansweredNodes) == 0 && !slices.ContainsFunc(t.Nodes, func(n pushdapi.NodeHistory) bool {
+		return n.Off || n.More || n.Since.After(t.Events[0].At)
+	})
+}
+
+// notes say what a trail may lack.
+func (t *Trail) notes(now time.Time) (lines []string) {
+	say := func(format string, args ...any) {
+		lines = append(lines, Wrap(fmt.Sprintf(format, args...), "  ", Columns)...)
+	}
+	var shortest, shortestDrops pushdapi.NodeHistory
+	more := false
+	for _, n := range t.Nodes {
+		if more = more || n.More; n.Since.After(shortest.Since) {
+			shortest = n
+		}
+		if n.DropsSince.After(shortestDrops.DropsSince) {
+			shortestDrops = n
+		}
+	}
+	reach := func(node string, since time.Time) string {
+		text := since.Local().Format(time.TimeOnly) + " (" + units.Seconds(max(0, now.Sub(since).Seconds()))
+		if len(t.Nodes) > 1 {
+			text += ", on " + Safe(node)
+		}
+		return text + ")"
+	}
+	if all, drops := reach(shortest.Node, shortest.Since), reach(shortestDrops.Node, shortestDrops.DropsSince); all != drops {
+		say("History reaches back to %s.", all)
+		say("Drops reach back to %s.", drops)
+	} else if !shortest.Since.IsZero() {
+		say("History reaches back to %s.", all)
+	}
+	if more {
+		say("Older events are not shown; raise -n.")
+	}
+	if t.AcksSkipped > 0 {
+		say("Acknowledgements of %s were not looked up; choose one with --user.", units.Plural(t.AcksSkipped, "more user"))
+	}
+	if off := t.Off(); len(off) > 0 {
+		say("NOT SEEN: %s: history.bytes_max is 0.", Safe(strings.Join(off, ", ")))
+	}
+	if len(t.UnansweredNodes) > 0 {
+		say("NOT SEEN: %s: no response, or a release without a history.", Safe(strings.Join(t.UnansweredNodes, ", ")))
+	}
+	return lines
+}
