@@ -25,7 +25,7 @@ func TestGoesOnBehindTheLastMessage(t *testing.T) {
 			t.Errorf("pos %s", w.Pos())
 		}
 		l.close(0, "")
-		w.saw("lost: the line broke: EOF")
+		w.saw("lost: connection lost: EOF")
 		if l, took := w.next(); took > time.Second || l.query.Get("last") != "e-1" {
 			t.Errorf("came back after %v for %v", took, l.query)
 		}
@@ -369,6 +369,6 @@ func TestUp(t *testing.T) {
 		f(func() { l.hello("") }, "there is no connection")
 		f(func() { l.answer() }, "<nil>")
 		f(func() { l.answer("") }, "forbidden: no")
-		f(func() { l.close(0, "") }, "the line broke: EOF")
+		f(func() { l.close(0, "") }, "connection lost: EOF")
 	})
 }

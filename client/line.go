@@ -112,7 +112,7 @@ func dial(ctx context.Context, transport http.RoundTripper, url, token string) (
 	conn, ok := response.Body.(io.ReadWriteCloser)
 	if !ok || response.Header.Get("Sec-WebSocket-Accept") != accept(key) {
 		response.Body.Close()
-		return nil, errors.New("what answers there speaks no WebSocket: is the address that of /connect?")
+		return nil, errors.New("the server did not respond with WebSocket: check that the URL ends in /connect")
 	}
 	l := &line{in: bufio.NewReader(conn), out: conn, answers: map[int]chan frame{}}
 	l.ctx, l.end = context.WithCancelCause(context.WithoutCancel(ctx))
@@ -161,14 +161,14 @@ func (l *line) read() (f frame, err error) {
 	for {
 		h, err := ws.ReadHeader(l.in)
 		if err != nil {
-			return f, fmt.Errorf("the line broke: %w", err)
+			return f, fmt.Errorf("connection lost: %w", err)
 		}
 		if h.Length > messageMax-int64(len(text)) {
 			return f, fmt.Errorf("a message of more than %d bytes", messageMax)
 		}
 		part := make([]byte, h.Length)
 		if _, err := io.ReadFull(l.in, part); err != nil {
-			return f, fmt.Errorf("the line broke: %w", err)
+			return f, fmt.Errorf("connection lost: %w", err)
 		}
 		l.heard.Store(true)
 		switch h.OpCode {
@@ -182,7 +182,7 @@ func (l *line) read() (f frame, err error) {
 				continue
 			}
 			if err := json.Unmarshal(text, &f); err != nil {
-				return f, fmt.Errorf("what came is no frame: %w", err)
+				return f, fmt.Errorf("received an invalid frame: %w", err)
 			}
 			return f, nil
 		}
@@ -202,14 +202,14 @@ func (l *line) send(c command) {
 func (l *line) tell(f ws.Frame) {
 	l.write.Lock()
 	defer l.write.Unlock()
-	late := time.AfterFunc(writeWait, func() { l.end(errors.New("the network takes nothing")) })
+	late := time.AfterFunc(writeWait, func() { l.end(errors.New("the write timed out")) })
 	defer late.Stop()
 	text, err := ws.CompileFrame(ws.MaskFrameInPlace(f))
 	if err == nil {
 		_, err = l.out.Write(text)
 	}
 	if err != nil {
-		l.end(fmt.Errorf("the line broke: %w", err))
+		l.end(fmt.Errorf("connection lost: %w", err))
 	}
 }
 

@@ -65,7 +65,7 @@ func (r *route) dispatch(ctx context.Context, transport http.RoundTripper, token
 	var answer frame
 	err = json.NewDecoder(io.LimitReader(response.Body, 64<<10)).Decode(&answer)
 	if r.steer(answer); len(r.urls) == 0 {
-		return errors.Join(errors.New("the fleet names no address that is as safe as the one that was asked"), err)
+		return errors.Join(errors.New("the fleet offers no address that is as secure as the configured URL"), err)
 	}
 	return nil
 }

@@ -30,7 +30,7 @@ func (c *Client) stay(ctx context.Context, handled <-chan struct{}) error {
 		return err
 	}
 	if u.Scheme = strings.Replace(u.Scheme, "ws", "http", 1); u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
-		return fmt.Errorf("%q is no address of a node: say https://HOST/connect", c.url)
+		return fmt.Errorf("%q is not a valid node URL: use https://HOST/connect", c.url)
 	}
 	c.route = route{home: *u}
 	for {
@@ -128,7 +128,7 @@ func (c *Client) attempt(ctx context.Context, handled <-chan struct{}) (time.Dur
 	stop := context.AfterFunc(soon, func() { l.end(context.Cause(soon)) })
 	hello, err := l.read()
 	if err == nil && hello.Type != "hello" {
-		err = errors.New("what answers there is no node: is the address that of /connect?")
+		err = errors.New("the server is not a pushd node: check that the URL ends in /connect")
 	}
 	if !stop() || err != nil {
 		l.end(err)

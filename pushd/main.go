@@ -107,7 +107,7 @@ func serve(ctx context.Context, n *node.Node, log *slog.Logger) error {
 	n.Inherit(sockets)
 	notify, err := daemon.NewNotifier(os.Getenv)
 	if err != nil {
-		log.Warn("systemd is not told", "err", err)
+		log.Warn("cannot notify systemd", "err", err)
 	}
 	o := daemon.Options{Log: log, Notify: notify, Status: n.StatusLine}
 	parts := []daemon.Part{{Name: "node", Start: n.Start, Stop: n.Stop}, {Name: "knobs", Start: n.AwaitKeepers}}

@@ -142,7 +142,7 @@ func (p *Publisher) answers(r io.Reader, batch []*message) error {
 			Code, Error string
 		}
 		if err := json.Unmarshal(text, &a); err != nil {
-			return fmt.Errorf("what came is no answer: %w", err)
+			return fmt.Errorf("received an invalid response: %w", err)
 		}
 		switch {
 		case a.Line < 1 || a.Line > len(batch):

@@ -66,7 +66,7 @@ func (s *Server) forgetNode(ctx context.Context, r *http.Request, who identity) 
 		return nil, s.noNode(id)
 	}
 	if _, connected := s.cfg.Sessions.Seen()[id]; connected {
-		return nil, refuse(keeperapi.CodeExists, "%s is connected and would be back at once: stop it first", id)
+		return nil, refuse(keeperapi.CodeExists, "%s is connected and would rejoin immediately: stop it first", id)
 	}
 	return nil, s.simple(ctx, r, who, state.OpLeave, keeperapi.Leave{ID: id, Stopped: stopped})
 }

@@ -170,7 +170,7 @@ func (s *Server) Handler() http.Handler {
 		slices.Sort(allowed)
 		mux.Handle(path, s.answered(func(w http.ResponseWriter, r *http.Request) error {
 			w.Header().Set("Allow", strings.Join(allowed, ", "))
-			return refuse(keeperapi.CodeMethod, "%s is not possible here; use %s", r.Method, strings.Join(allowed, ", "))
+			return refuse(keeperapi.CodeMethod, "%s is not allowed here; use %s", r.Method, strings.Join(allowed, ", "))
 		}))
 	}
 	mux.Handle("/", s.answered(func(_ http.ResponseWriter, r *http.Request) error {
@@ -179,7 +179,7 @@ func (s *Server) Handler() http.Handler {
 	// Without it any web page could have a browser on this machine turn knobs.
 	pages := http.NewCrossOriginProtection()
 	pages.SetDenyHandler(s.answered(func(http.ResponseWriter, *http.Request) error {
-		return refuse(keeperapi.CodeCrossOrigin, "a web page asks; use pushctl or a program")
+		return refuse(keeperapi.CodeCrossOrigin, "requests from web pages are not allowed; use pushctl or a program")
 	}))
 	return pages.Handler(mux)
 }
@@ -195,7 +195,7 @@ func (s *Server) guarded(r route) http.Handler {
 			return err
 		}
 		if !who.Role.Allows(r.role) {
-			return refuse(keeperapi.CodeRole, "%s may %s, this takes %s: ask for a token of that role (pushctl keeper tokens add)", who.Who, who.Role, r.role)
+			return refuse(keeperapi.CodeRole, "%s has role %s, but this call needs %s: use a token with that role (pushctl keeper tokens add)", who.Who, who.Role, r.role)
 		}
 		return r.serve(w, req, who)
 	})
@@ -235,7 +235,7 @@ func (s *Server) leader(f func(context.Context, *http.Request, identity) (any, e
 		case s.changes <- struct{}{}:
 			defer func() { <-s.changes }()
 		default:
-			return refuse(keeperapi.CodeBusy, "%d changes are under way already; try again", changesMax)
+			return refuse(keeperapi.CodeBusy, "%d changes are already in progress; try again", changesMax)
 		}
 		ctx, cancel := context.WithTimeout(r.Context(), changeWait+keeperapi.WaitMaxMS*time.Millisecond)
 		defer cancel()
@@ -289,12 +289,12 @@ func errorOf(err error) *keeperapi.Error {
 		return e
 	}
 	if errors.Is(err, context.Canceled) { // nobody reads this
-		return refuse(keeperapi.CodeTimeout, "the asker hung up, or the keeper is stopping; what was asked may have been done")
+		return refuse(keeperapi.CodeTimeout, "the client disconnected, or the keeper is stopping; the request may have been carried out")
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
 		return refuse(keeperapi.CodeTimeout, "no majority of the keepers answered in time; see pushctl keeper status")
 	}
-	return refuse(keeperapi.CodeFailed, "%s; the keeper's log says more", err)
+	return refuse(keeperapi.CodeFailed, "%s; see the keeper's log", err)
 }
 
 func refuse(code keeperapi.Code, format string, args ...any) *keeperapi.Error {
@@ -358,10 +358,10 @@ func body[T any](r *http.Request) (*T, error) {
 	d := json.NewDecoder(bytes.NewReader(b))
 	d.DisallowUnknownFields()
 	if err := d.Decode(v); err != nil {
-		return nil, refuse(keeperapi.CodeMalformed, "the body is not what %s takes: %s", r.URL.Path, err)
+		return nil, refuse(keeperapi.CodeMalformed, "the body is not valid for %s: %s", r.URL.Path, err)
 	}
 	if _, err := d.Token(); err != io.EOF {
-		return nil, refuse(keeperapi.CodeMalformed, "something follows the JSON object; send one object only")
+		return nil, refuse(keeperapi.CodeMalformed, "there is data after the JSON object; send one object only")
 	}
 	return v, nil
 }

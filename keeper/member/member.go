@@ -155,7 +155,7 @@ func (m *Member) handOver(ctx context.Context) error {
 		return nil
 	}
 	if err := m.store.Transfer(ctx, ""); err != nil {
-		m.log.Warn("leadership not handed over before the stop", "err", err)
+		m.log.Warn("cannot transfer the leadership before stopping", "err", err)
 	}
 	return nil
 }
@@ -183,7 +183,7 @@ func (m *Member) remember(ctx context.Context) {
 	}
 	disk := state.New()
 	if err := m.store.Replay(disk); err != nil {
-		m.log.Warn("what the disk holds cannot be shown", "err", err)
+		m.log.Warn("cannot read the state on disk", "err", err)
 		return
 	}
 	m.machine.Show(disk)
@@ -263,7 +263,7 @@ func (m *Member) Leads() bool {
 // Propose commits a command, stamps its time, and returns the state's answer.
 func (m *Member) Propose(ctx context.Context, c state.Command) (keeperapi.Result, error) {
 	if err := m.store.Readable(ctx, c.Needs()); errors.Is(err, store.ErrOldMember) {
-		return keeperapi.Result{}, &keeperapi.Error{Code: keeperapi.CodeVersion, Message: "this is new in this release: " + err.Error()}
+		return keeperapi.Result{}, &keeperapi.Error{Code: keeperapi.CodeVersion, Message: "this operation needs a newer release on all keepers: " + err.Error()}
 	} else if err != nil {
 		return keeperapi.Result{}, m.apiError(err)
 	}

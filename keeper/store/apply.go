@@ -117,7 +117,7 @@ var (
 	// their way is unknown; their error says so too.
 	ErrShutdown = errors.New("the member is stopping")
 	// ErrBusy: Config.InflightMax commands are on their way. Nothing changed.
-	ErrBusy = errors.New("too many commands on their way; try again")
+	ErrBusy = errors.New("too many commands are in progress; try again")
 )
 
 // applyError turns what raft says of a command into our errors. An error that

@@ -93,7 +93,7 @@ func takeOverBolt(c Config, snaps raft.SnapshotStore) error {
 	if err := errors.Join(os.Rename(copied, walDir(c.Dir)), durable.SyncDir(c.Dir)); err != nil {
 		return err
 	}
-	c.Log.Info("log taken over from its former format", "file", file)
+	c.Log.Info("converted the log from its former format", "file", file)
 	return errors.Join(os.Remove(file), durable.SyncDir(c.Dir))
 }
 

@@ -125,7 +125,7 @@ func (s *Store) lookAfter(ctx context.Context) {
 		if promote == "" {
 			continue
 		}
-		s.log.Info("member keeps up, it may vote from now on", "id", promote)
+		s.log.Info("member has caught up and can now vote", "id", promote)
 		bounded, cancel := context.WithTimeout(ctx, s.cfg.Timing.RPC)
 		if err := s.promote(bounded, promote, s.configIndex()); err != nil {
 			s.log.Warn("member not promoted", "id", promote, "err", err)

@@ -53,7 +53,7 @@ func (s *Store) formStep(ctx context.Context) error {
 	}
 	if s.cfg.Expect == 0 {
 		if len(s.cfg.Join) == 0 {
-			return errors.New("nobody to join: give addresses to join, or how many members found the cluster")
+			return errors.New("no cluster to join: give addresses to join, or the number of founding members")
 		}
 		return s.join(ctx)
 	}
@@ -68,7 +68,7 @@ func (s *Store) formStep(ctx context.Context) error {
 		return err
 	}
 	if s.founders()[0] != s.link.advertise {
-		return fmt.Errorf("waiting for %s to found the cluster", s.founders()[0])
+		return fmt.Errorf("waiting for %s to form the cluster", s.founders()[0])
 	}
 	return s.found(ctx, answers)
 }
@@ -84,7 +84,7 @@ func (s *Store) rejoin(ctx context.Context) error {
 	case len(s.cfg.Join) == 0 && in:
 		return fmt.Errorf("the others know this member at %s, not %s: give addresses to join, so that it can tell them", me.Address, s.link.advertise)
 	case len(s.cfg.Join) == 0:
-		return errors.New("the leader has not let this member in yet")
+		return errors.New("the leader has not admitted this member yet")
 	}
 	// To note a new address the leader takes this member out for a moment,
 	// which must not look like a removal if the leader dies then.
@@ -131,7 +131,7 @@ func (s *Store) ask(ctx context.Context, addresses []string) ([]reply, error) {
 // cluster.
 func mayFound(founders []string, expect int, answers []reply) error {
 	if len(founders) != expect {
-		return fmt.Errorf("expecting %d founding members, but the list to join holds %d with this one: %s; list exactly the founding ones, others join later without expecting any",
+		return fmt.Errorf("expecting %d founding members, but the join list has %d including this member: %s; list exactly the founding members, and let others join later without --bootstrap-expect",
 			expect, len(founders), strings.Join(founders, ", "))
 	}
 	ids := map[string]string{}

@@ -84,7 +84,7 @@ func newLink(c Config, ident *identity, answer func(call) reply) (*link, error) 
 func (l *link) checkAddress() error {
 	a := l.listener.Addr()
 	if l.creds == nil && !loopback(a) {
-		return fmt.Errorf("members must not speak without TLS on %s: give CA, certificate and key, or listen on 127.0.0.1", a)
+		return fmt.Errorf("traffic between members needs TLS on %s: give CA, certificate and key, or listen on 127.0.0.1", a)
 	}
 	if l.advertise != "" {
 		return nil

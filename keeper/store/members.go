@@ -66,11 +66,11 @@ func (s *Store) letIn(ctx context.Context, c call) error {
 	}
 	old, in := s.member(c.ID)
 	if !in && len(known) >= membersMax {
-		return fmt.Errorf("the cluster has %d members, which is the most", membersMax)
+		return fmt.Errorf("the cluster already has the maximum of %d members", membersMax)
 	}
 	forgot := in && old.Voter && c.Fresh && c.Cluster != s.ident.cluster()
 	if forgot { // and for whom it voted, too: out, then in again without vote
-		s.log.Warn("voter came back without its state, it starts again without vote", "id", c.ID)
+		s.log.Warn("a voter returned without its state; it rejoins as a non-voter", "id", c.ID)
 		if err := s.Remove(ctx, c.ID); err != nil {
 			return err
 		}
@@ -202,7 +202,7 @@ func (s *Store) Transfer(ctx context.Context, id string) error {
 func (s *Store) configured(c raft.Configuration) {
 	if slices.ContainsFunc(c.Servers, func(m raft.Server) bool { return string(m.ID) == s.cfg.ID }) {
 		if err := s.ident.change(func(d *identityData) { d.Joined = true }); err != nil {
-			s.log.Error("note that this member has joined", "err", err)
+			s.log.Error("cannot record that this member has joined", "err", err)
 		}
 	}
 }

@@ -119,7 +119,7 @@ func newPeers(self string, peers []Member) (raft.Configuration, error) {
 		c.Servers = append(c.Servers, raft.Server{ID: raft.ServerID(p.ID), Address: raft.ServerAddress(p.Address)})
 	}
 	if !ids[self] {
-		return c, fmt.Errorf("this member, %s, is not among the members to go on with", self)
+		return c, fmt.Errorf("this member, %s, is not in the list of surviving members", self)
 	}
 	return c, nil
 }

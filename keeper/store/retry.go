@@ -117,10 +117,10 @@ func (r *retryingDisk) note(change int, err error) {
 	}
 	switch {
 	case change == 1 && r.waiting == 1:
-		r.log.Error("the disk refuses what this member must save or read; it stays out of the cluster for now and tries again: make room on the disk or replace it", "err", err)
+		r.log.Error("disk error; this member leaves the cluster and keeps retrying: make room on the disk or replace it", "err", err)
 		r.deafen(true)
 	case change == -1 && r.waiting == 0:
-		r.log.Info("the member is back after trouble with its disk")
+		r.log.Info("the member has recovered from a disk error")
 		r.deafen(false)
 	}
 }

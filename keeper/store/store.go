@@ -140,7 +140,7 @@ func (s *Store) spawn(f func(context.Context)) {
 func (s *Store) Stop(ctx context.Context) error {
 	if s.raft.State() == raft.Leader && s.otherVoters() > 0 {
 		if err := s.Transfer(ctx, ""); err != nil {
-			s.log.Warn("leadership not handed over before the stop", "err", err)
+			s.log.Warn("cannot transfer the leadership before stopping", "err", err)
 		}
 	}
 	return s.Close()

@@ -57,7 +57,7 @@ func trafficCommand(e *app.Env, r ranking) *cli.Command {
 	call, by, example := "pushctl top "+r.name, "", " --window 100 -n 5"
 	flags := []cli.Flag{
 		app.ChoiceFlag("window", "sort by the rate over the last `S` seconds: 1, 10 or 100", "10", []string{"1", "10", "100"}),
-		&cli.IntFlag{Name: "n", Usage: "at most `N` rows", Value: 20},
+		&cli.IntFlag{Name: "n", Usage: "show at most `N` rows", Value: 20},
 		app.WatchFlag(every),
 	}
 	if r.by != "" {

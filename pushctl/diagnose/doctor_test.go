@@ -36,11 +36,11 @@ fine     memory              12 GB free                994 MB
 fine     fs.nr_open          1,048,576                 200,512
 fine     processors          –
 
-descriptors: each connection is a descriptor; --unshare-files gives every loop a
-  table of its own, where the limit cannot be raised
+descriptors: each connection needs a descriptor; if the limit cannot be raised,
+  --unshare-files gives each loop its own table
 
-net.core.somaxconn: when many clients reconnect at once, those above it wait
-  seconds for the next try
+net.core.somaxconn: when many clients reconnect at once, the clients beyond this
+  limit wait seconds before they retry
 
 fs.file-max: /proc/sys/fs/file-nr cannot be read
 

@@ -37,7 +37,7 @@ func Why(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "why", Category: "look", Usage: "find the cause of a slow connection",
 		UsageText: "pushctl why ID|USER [--for TIME] [--no-probe]\npushctl why --pid P|--unit NAME [PEER] [--port N,…] [--for TIME]",
-		Description: `Has the node watch the connection for some seconds, and, where pushctl may and the node runs on this host, probes the node's locks, collector and run queue meanwhile. Ranks who may be to blame with what speaks for each, or says that the evidence does not decide. Of a user all connections are explained, the worst first.
+		Description: `The node watches the connection for a few seconds. If the node runs on this host and pushctl has permission, pushctl also probes the node's locks, garbage collector and run queue. The result ranks the possible causes with their evidence, or says that the evidence is inconclusive. For a user, it explains all connections, worst first.
 
 With --pid or --unit, why reads the kernel's sockets of any server on this host and names the client, the network or the server. It explains the worst connection for each cause, or the connections of PEER, an IP address with or without a port.
 
@@ -48,8 +48,8 @@ With --pid or --unit, why reads the kernel's sockets of any server on this host 
   pushctl why --unit mosquitto 203.0.113.9`,
 		Flags: app.Flags([]cli.Flag{
 			&cli.DurationFlag{Name: "for", Value: whyFor, Usage: "watch for `TIME` (5s)"},
-			&cli.BoolFlag{Name: "no-probe", Usage: "only ask the node"},
-			&cli.BoolFlag{Name: "user", Usage: "the argument is a user, whatever it looks like"},
+			&cli.BoolFlag{Name: "no-probe", Usage: "use only the node's data, without probes"},
+			&cli.BoolFlag{Name: "user", Usage: "treat the argument as a user, even if it looks like a connection ID"},
 		}, outside.Flags()),
 		BashComplete: app.FirstWord(connsInReach),
 		Action: outside.Or(e.Here(0, 1, func(o *app.Options, c *cli.Context) error {
@@ -148,7 +148,7 @@ func (w *whying) links(ctx context.Context) (notes []string) {
 // is not there.
 func tooOld(err error, id string) error {
 	if e, ok := errors.AsType[*pushdapi.Error](err); ok && e.Status == http.StatusNotFound && e.Code == "http" {
-		return app.Advise(errors.New("the node is older than this pushctl and does not watch connections"), "  ask it what it knows   pushctl conn "+id)
+		return app.Advise(errors.New("the node is older than this pushctl and cannot watch connections"), "  ask it what it knows   pushctl conn "+id)
 	}
 	return err
 }

@@ -159,7 +159,7 @@ func clock(l *look, _ plan) []Finding {
 	case err != nil:
 		return one(Finding{Check: "clock", State: Unknown, Have: "–", Why: err.Error()})
 	case !synced:
-		return one(Finding{Check: "clock", State: Warn, Have: "kept by nobody", Why: "tokens expire and knobs go back by the clock, and times of several nodes are compared: install chrony, or systemctl enable --now systemd-timesyncd"})
+		return one(Finding{Check: "clock", State: Warn, Have: "kept by nobody", Why: "token expiry, knob deadlines and comparisons between nodes depend on the clock: install chrony, or systemctl enable --now systemd-timesyncd"})
 	}
 	return one(Finding{Check: "clock", State: Fine, Have: fmt.Sprintf("synchronised, at most %s off", off.Round(time.Millisecond))})
 }
@@ -179,7 +179,7 @@ func probes(l *look, _ plan) []Finding {
 	case !l.exists("sys/kernel/btf/vmlinux"):
 		f.Have, f.Why = "no BTF", "pushctl probe needs a kernel that describes its types (CONFIG_DEBUG_INFO_BTF)"
 	case l.lockedDown():
-		f.Have, f.Why = "locked down", "the kernel is in lockdown for confidentiality, and lets nobody look inside"
+		f.Have, f.Why = "locked down", "the kernel is in confidentiality lockdown, which blocks probes"
 	case !l.exists("sys/kernel/tracing/events") && !l.exists("sys/kernel/debug/tracing/events"):
 		f.Have, f.Why = "no tracefs", "pushctl probe needs tracepoints: mount -t tracefs tracefs /sys/kernel/tracing"
 	case l.UID != 0 && !l.may(capSysAdmin) && !(l.may(capBPF) && l.may(capPerfmon)):

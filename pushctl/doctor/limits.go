@@ -22,16 +22,16 @@ func descriptors(l *look, p plan) []Finding {
 	f := Finding{Check: "descriptors", State: Fine, Have: count(have) + ", " + from, Need: count(p.fds)}
 	switch {
 	case from == "":
-		f.Have, f.State, f.Why = "–", Unknown, "pushd does not run here and has no unit: its limit is that of who starts it (ulimit -n)"
+		f.Have, f.State, f.Why = "–", Unknown, "pushd is not running here and has no unit, so it inherits the limit of the process that starts it (ulimit -n)"
 	case have < p.fds && from == fromShell:
 		f.State, f.Why = Stop, "pushd does not run here and has no unit, so it would get this limit: install the package, or raise it with ulimit -n"
 	case have < p.fds:
-		f.State, f.Why = Stop, "each connection is a descriptor; --unshare-files gives every loop a table of its own, where the limit cannot be raised"
+		f.State, f.Why = Stop, "each connection needs a descriptor; if the limit cannot be raised, --unshare-files gives each loop its own table"
 		f.Fixes = setUnit("LimitNOFILE", roundUp(p.fds))
 	}
 	top := Finding{Check: "fs.nr_open", State: Fine, Have: count(ceiling), Need: count(p.fds)}
 	if ceiling < p.fds || ceiling < have && from == fromUnit {
-		top.State, top.Why = Stop, "a limit above it is silently lowered, by systemd to what it has itself"
+		top.State, top.Why = Stop, "a higher limit is silently lowered; systemd lowers it to its own limit"
 		top.Fixes = setSysctl("fs.nr_open", roundUp(max(p.fds, 1<<20)))
 		if ceiling >= p.fds {
 			top.State = Warn
@@ -79,7 +79,7 @@ func openFiles(l *look, p plan) []Finding {
 	used, most := v[0], v[2]
 	f := Finding{Check: "fs.file-max", State: Fine, Have: count(most) + ", used " + count(used), Need: count(used + p.fds)}
 	if used+p.fds > most {
-		f.State, f.Why = Stop, "the machine opens no more files than this, whoever asks"
+		f.State, f.Why = Stop, "this is the limit of open files for the whole machine"
 		f.Fixes = setSysctl("fs.file-max", roundUp(used+p.fds))
 	}
 	return one(f)
@@ -128,7 +128,7 @@ func processors(l *look, _ plan) []Finding {
 	}
 	if quota > 0 && period > 0 {
 		f.Have += fmt.Sprintf(", quota %d %%", quota*100/period)
-		f.State, f.Why = Warn, "a process that has used up its quota stands still for the rest of the period, up to 100 ms, and so do all its clients"
+		f.State, f.Why = Warn, "a process that has used up its quota is paused for the rest of the period, up to 100 ms, which delays all its clients"
 		f.Fixes = setUnit("CPUQuota", "")
 	}
 	return one(f)
@@ -144,7 +144,7 @@ func backlogs(l *look, _ plan) (found []Finding) {
 		}
 		f := Finding{Check: name, State: Fine, Have: count(n), Need: count(backlog)}
 		if n < backlog {
-			f.State, f.Why = Warn, "when many clients reconnect at once, those above it wait seconds for the next try"
+			f.State, f.Why = Warn, "when many clients reconnect at once, the clients beyond this limit wait seconds before they retry"
 			f.Fixes = setSysctl(name, 65535)
 		}
 		found = append(found, f)
@@ -163,7 +163,7 @@ func socketMemory(l *look, p plan) []Finding {
 	need := p.conns / 10
 	f := Finding{Check: name, State: Fine, Have: units.Bytes(v[1]*pageBytes) + " to pressure", Need: units.Bytes(need * pageBytes)}
 	if v[1] < need {
-		f.State, f.Why = Warn, "with one page waiting in every tenth connection the kernel begins to drop packets of all"
+		f.State, f.Why = Warn, "if every tenth connection has one page queued, the kernel starts to drop packets on all connections"
 		f.Fixes = setSysctl(name, fmt.Sprintf("%d %d %d", max(v[0], need*3/4), need, max(v[2], need*3/2)))
 	}
 	return one(f)
@@ -179,7 +179,7 @@ func conntrack(l *look, p plan) []Finding {
 	used, _ := l.sysctl("net.netfilter.nf_conntrack_count")
 	f := Finding{Check: "nf_conntrack", State: Fine, Have: count(most) + ", used " + count(used), Need: count(used + p.conns)}
 	if used+p.conns > most {
-		f.State, f.Why = Stop, "the firewall follows every connection, and drops new ones when its table is full; better still is a notrack rule for the client port"
+		f.State, f.Why = Stop, "the firewall tracks every connection, and drops new connections when its table is full; a notrack rule for the client port is better still"
 		f.Fixes = setSysctl(name, roundUp(used+p.conns))
 	}
 	return one(f)
@@ -196,7 +196,7 @@ func localPorts(l *look, p plan) []Finding {
 	f := Finding{Check: "local ports", State: Fine, Have: count(have)}
 	if have < p.conns {
 		f.Need = count(p.conns) + " by a proxy"
-		f.State, f.Why = Warn, "clients that connect directly do not care. A proxy on this machine has so many connections per pair of addresses: let pushd listen on several of 127.0.0.0/8, or widen the range"
+		f.State, f.Why = Warn, "direct clients are not affected. This range limits the connections of a local proxy per pair of addresses: let pushd listen on several addresses in 127.0.0.0/8, or widen the range"
 		if have < 60_000 {
 			f.Fixes = setSysctl(name, "1024 65535")
 		}

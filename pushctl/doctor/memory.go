@@ -24,7 +24,7 @@ func memory(l *look, p plan) []Finding {
 		f.Why = fmt.Sprintf("a connection takes %d B in pushd and %s in the kernel, queues not counted: use a larger machine, or plan at most %s connections",
 			p.each, units.Bytes(kernelBytes), count(free/(p.each+kernelBytes)))
 	case p.bytes > free/10*8:
-		f.State, f.Why = Warn, "less than a fifth is left for messages that wait, and for everything else"
+		f.State, f.Why = Warn, "less than a fifth is left for queued messages and everything else"
 	}
 	return one(f)
 }
@@ -46,7 +46,7 @@ func cgroupMemory(l *look, p plan) (found []Finding) {
 	for _, limit := range l.memoryLimits() {
 		f := Finding{Check: limit.key, State: Fine, Have: units.Bytes(limit.bytes), Need: units.Bytes(p.bytes)}
 		if p.bytes > limit.bytes {
-			f.State, f.Why = Stop, "the unit may not use so much: the kernel kills pushd, or slows it down until nothing moves"
+			f.State, f.Why = Stop, "the unit's memory limit is too low: the kernel would kill pushd, or throttle it to a halt"
 			f.Fixes = setUnit(limit.key, fmt.Sprintf("%dM", p.bytes/4*5>>20))
 		}
 		found = append(found, f)
@@ -147,7 +147,7 @@ func hugePages(l *look, _ plan) []Finding {
 	mode, _, _ = strings.Cut(mode, "]")
 	f := Finding{Check: "huge pages", State: Fine, Have: mode}
 	if mode == "always" {
-		f.State, f.Why = Warn, "tables that are used thinly then take whole 2 MB pages, and the kernel stops the process to make them"
+		f.State, f.Why = Warn, "sparsely used tables then occupy whole 2 MB pages, and the kernel pauses the process to create them"
 		f.Fixes = []Fix{{File: tmpfile, Line: "w /" + file + " - - - - madvise", Then: "systemd-tmpfiles --create " + tmpfile}}
 	}
 	return one(f)

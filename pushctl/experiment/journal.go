@@ -76,7 +76,7 @@ func fileName(addr string) string {
 func (j *Journal) Write(kept []Kept) error {
 	j.entry.Knobs = kept
 	if err := j.write(); err != nil {
-		return fmt.Errorf("note what the shadow was, so that it can be put back: %w; nothing was changed. XDG_STATE_HOME names another folder", err)
+		return fmt.Errorf("cannot save the shadow's original settings: %w; nothing was changed. Set XDG_STATE_HOME to use another directory", err)
 	}
 	return nil
 }
@@ -147,7 +147,7 @@ func Journals(dir string) (out []*Journal, err error) {
 	for _, name := range names {
 		j, e := readJournal(name)
 		if e != nil {
-			err = errors.Join(err, fmt.Errorf("%s: %w; look at it, and remove it", name, e))
+			err = errors.Join(err, fmt.Errorf("%s: %w; inspect the file, and remove it", name, e))
 			continue
 		}
 		out = append(out, j)

@@ -25,7 +25,7 @@ func ParseSetting(text string) (Setting, error) {
 	name, value, ok := strings.Cut(text, "=")
 	name, value = strings.TrimSpace(name), strings.TrimSpace(value)
 	if !ok || name == "" || value == "" {
-		return Setting{}, fmt.Errorf("%q is no setting: write KNOB=VALUE, for example gc.percent=400", text)
+		return Setting{}, fmt.Errorf("%q is not a setting: write KNOB=VALUE, for example gc.percent=400", text)
 	}
 	return Setting{knob.ReleasedName(name), value}, nil
 }
@@ -34,7 +34,7 @@ func ParseSetting(text string) (Setting, error) {
 func ParseSweep(text string) ([]Setting, error) {
 	s, err := ParseSetting(text)
 	if err != nil {
-		return nil, fmt.Errorf("%q is no sweep: write KNOB=VALUE,VALUE,…, for example queue.messages_max=64,256,1024", text)
+		return nil, fmt.Errorf("%q is not a sweep: write KNOB=VALUE,VALUE,…, for example queue.messages_max=64,256,1024", text)
 	}
 	var out []Setting
 	for v := range strings.SplitSeq(s.Value, ",") {
@@ -43,12 +43,12 @@ func ParseSweep(text string) ([]Setting, error) {
 		case one.Value == "":
 			return nil, fmt.Errorf("--sweep %s: there is an empty value between the commas", text)
 		case slices.Contains(out, one):
-			return nil, fmt.Errorf("--sweep %s: the value %s is there twice", text, one.Value)
+			return nil, fmt.Errorf("--sweep %s: the value %s is given twice", text, one.Value)
 		}
 		out = append(out, one)
 	}
 	if len(out) < 2 || len(out) > SweepMax {
-		return nil, fmt.Errorf("--sweep %s: want 2 to %d values; for one value there is --set", text, SweepMax)
+		return nil, fmt.Errorf("--sweep %s: want 2 to %d values; use --set for a single value", text, SweepMax)
 	}
 	return out, nil
 }
@@ -84,7 +84,7 @@ func (k *knobs) look(ctx context.Context, all []Setting) (same bool, err error) 
 		case knob.Acts == "restart":
 			return false, fmt.Errorf("%s acts after a restart: start a second shadow with it, and give that as --to and this one as --control", s.Name)
 		case knob.Acts != "live":
-			return false, fmt.Errorf("%s acts on %s only, and those that are mirrored stay open: set it on a second shadow, and give that as --to and this one as --control", s.Name, knob.Acts)
+			return false, fmt.Errorf("%s acts on %s only, and mirrored connections stay open: set it on a second shadow, and give that as --to and this one as --control", s.Name, knob.Acts)
 		}
 		change, err := k.node.SetKnob(ctx, s.Name, pushdapi.KnobSet{Value: s.Value, DryRun: true})
 		if err != nil {

@@ -141,7 +141,7 @@ func (e *experiment) keepsUp() error {
 	if float64(missed) <= slowShare*float64(read) {
 		return nil
 	}
-	return &stop{reason: StopDriver, detail: fmt.Sprintf("this machine cannot keep up: of the last %d records %d were too late or too many to be replayed; take a smaller --sample or --amplify, or run pushctl on a machine that has less to do", read, missed)}
+	return &stop{reason: StopDriver, detail: fmt.Sprintf("this machine cannot keep up: of the last %d records %d were too late or too many to be replayed; take a smaller --sample or --amplify, or run pushctl on a less busy machine", read, missed)}
 }
 
 func dropsFor(c *drive.Counts, why ...string) (n uint64) {

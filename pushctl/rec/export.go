@@ -36,7 +36,7 @@ func recExportCommand(e *app.Env) *cli.Command {
 func recExport(o *app.Options, c *cli.Context, ms []memory) error {
 	metrics, rows := c.Bool("openmetrics"), c.Bool("csv") || o.Format == "csv"
 	if n := count(metrics, rows, o.Format == "json"); n != 1 {
-		return app.Usagef("rec export: say one of --openmetrics, --csv and --json")
+		return app.Usagef("rec export: use one of --openmetrics, --csv and --json")
 	}
 	s, err := span(o, c, nil)
 	if err != nil {

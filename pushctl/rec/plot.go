@@ -35,7 +35,7 @@ func recPlot(o *app.Options, c *cli.Context, ms []memory) error {
 	path := c.String("out")
 	html := strings.HasSuffix(path, ".html")
 	if !html && !strings.HasSuffix(path, ".png") {
-		return app.Usagef("-f %s: the name ends in .png or .html", path)
+		return app.Usagef("-f %s: the file name must end in .png or .html", path)
 	}
 	s, err := span(o, c, recShort())
 	if err != nil {

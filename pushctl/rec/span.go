@@ -37,8 +37,8 @@ func spanFlags(from string) []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Name: "from", Usage: "begin at `TIME`: " + app.WhenForms, Value: from},
 		&cli.StringFlag{Name: "to", Usage: "end at `TIME`", Value: "now"},
-		&cli.StringFlag{Name: "fields", Usage: "only `NAME,…`; all for every one (see pushctl rec fields)"},
-		app.ChoiceFlag("every", "records of each `SPAN`: 100ms (bursts only), 1s or 10s; left out, the finest that reaches back so far", "", []string{"100ms", "1s", "10s", "burst"}),
+		&cli.StringFlag{Name: "fields", Usage: "show only the fields `NAME,…`, or all (see pushctl rec fields)"},
+		app.ChoiceFlag("every", "resolution `SPAN`: 100ms (bursts only), 1s or 10s (default: the finest that covers the range)", "", []string{"100ms", "1s", "10s", "burst"}),
 		fileFlag(),
 	}
 }

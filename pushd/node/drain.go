@@ -39,11 +39,11 @@ const drainEvery = 50 * time.Millisecond
 // by names the caller in the timeline.
 func (n *Node) Drain(by string, o pushdapi.DrainOrder) (pushdapi.Drain, error) {
 	if !n.upgrading.TryLock() { // a successor would know nothing of it
-		return pushdapi.Drain{}, &pushdapi.Error{Status: http.StatusConflict, Code: "upgrade", Message: "an upgrade is under way: try again when it is over"}
+		return pushdapi.Drain{}, &pushdapi.Error{Status: http.StatusConflict, Code: "upgrade", Message: "an upgrade is in progress: try again when it has finished"}
 	}
 	defer n.upgrading.Unlock()
 	if s := n.state.Load(); s != stateServing {
-		return pushdapi.Drain{}, &pushdapi.Error{Status: http.StatusConflict, Code: "state", Message: "the node is " + stateNames[s] + " and sends nobody away at a pace"}
+		return pushdapi.Drain{}, &pushdapi.Error{Status: http.StatusConflict, Code: "state", Message: "the node is " + stateNames[s] + " and cannot start a gradual drain"}
 	}
 	d := &n.drainer
 	d.mu.Lock()
@@ -56,7 +56,7 @@ func (n *Node) Drain(by string, o pushdapi.DrainOrder) (pushdapi.Drain, error) {
 			d.order.of = min(o.Connections, d.order.of)
 		}
 		go n.sendAway(ctx, d.order) // ended by Undrain, Stop, or with the last of some
-		n.log.Info("clients are sent to other nodes", "connections", d.order.of, "rate", o.Rate)
+		n.log.Info("asking clients to reconnect to other nodes", "connections", d.order.of, "rate", o.Rate)
 		text := "drain started"
 		if o.Connections > 0 {
 			text = "rebalance started"
@@ -73,7 +73,7 @@ func (n *Node) Drain(by string, o pushdapi.DrainOrder) (pushdapi.Drain, error) {
 func (n *Node) Undrain(by string) pushdapi.Drain {
 	was := n.Draining()
 	if n.endDrain() {
-		n.log.Info("clients stay again", "asked", was.Asked, "connections", was.Connections)
+		n.log.Info("stopped moving clients to other nodes", "asked", was.Asked, "connections", was.Connections)
 		n.note(timeline.Event{Kind: timeline.KindDrain, Text: "drain ended", Detail: units.Plural(was.Connections, "client") + " still connected", By: by})
 	}
 	return was

@@ -59,7 +59,7 @@ func (r *inboxRoom) use(e *engine.Engine) (end func(context.Context)) {
 			same, moved := context.WithCancel(ctx)
 			b, err := r.open(same, e, moved)
 			if err != nil && !errors.Is(err, engine.ErrNoStore) {
-				r.n.log.Error("stored messages are not to be had, and are asked for again", "err", err)
+				r.n.log.Error("the message store is unavailable; retrying", "err", err)
 			}
 			if b == nil {
 				moved()

@@ -148,7 +148,7 @@ func (n *Node) serve(name, asked string, l net.Listener, secure *tls.Config, s *
 	for _, l := range listeners {
 		n.running.Go(func() { // ended by closePrivate
 			if err := callers.Serve(l); !errors.Is(err, http.ErrServerClosed) && n.state.Load() != stateLeft {
-				n.log.Error("private side ended", "addr", l.Addr().String(), "err", err)
+				n.log.Error("the private API server stopped", "addr", l.Addr().String(), "err", err)
 			}
 		})
 	}

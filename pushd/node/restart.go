@@ -20,7 +20,7 @@ func (n *Node) Restart(ctx context.Context, by string, dry bool) error {
 		return &pushdapi.Error{Status: http.StatusConflict, Code: "restart", Message: text}
 	}
 	if !n.upgrading.TryLock() {
-		return no("an upgrade is under way: try again when it is over")
+		return no("an upgrade is in progress: try again when it has finished")
 	}
 	defer n.upgrading.Unlock()
 	if s := n.state.Load(); s != stateServing {
@@ -31,7 +31,7 @@ func (n *Node) Restart(ctx context.Context, by string, dry bool) error {
 		return no(err.Error())
 	}
 	if said, err := exec.CommandContext(ctx, program, append([]string{"check-config"}, os.Args[1:]...)...).CombinedOutput(); err != nil {
-		return no(fmt.Sprintf("it would not start again (%v), and goes on as it is: %s", err, bytes.TrimSpace(said)))
+		return no(fmt.Sprintf("it would not start again (%v), so it keeps running: %s", err, bytes.TrimSpace(said)))
 	}
 	if !dry && len(n.restart) == 0 {
 		n.note(timeline.Event{Kind: timeline.KindNode, Text: "restart requested", By: by})

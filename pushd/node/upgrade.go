@@ -42,14 +42,14 @@ const (
 // takes over, even from a dead process, as soon as it has all.
 func (n *Node) Upgrade(by string, tell func(step string)) (u pushdapi.UpgradeStep, err error) {
 	if !n.upgrading.TryLock() {
-		return u, errors.New("an upgrade is under way: wait for it")
+		return u, errors.New("an upgrade is in progress: wait for it to finish")
 	}
 	defer n.upgrading.Unlock()
 	if err := n.Ready(); err != nil {
 		return u, err
 	}
 	if os.Getpid() == 1 {
-		return u, errors.New("a container ends with its first process, which this is: start pushd under an init (docker run --init), or replace the container")
+		return u, errors.New("pushd is the container's first process, so an upgrade would stop the container: start pushd under an init (docker run --init), or replace the container")
 	}
 	n.endDrain() // of some: the new program is to know its connections
 	n.note(timeline.Event{Kind: timeline.KindUpgrade, Text: "upgrade from " + build.Version + " started", By: by})
@@ -61,7 +61,7 @@ func (n *Node) Upgrade(by string, tell func(step string)) (u pushdapi.UpgradeSte
 	if err != nil {
 		n.log.Error("upgrade failed, nothing has changed", "err", err)
 		n.note(timeline.Event{Kind: timeline.KindUpgrade, Text: "upgrade failed", Detail: err.Error()})
-		return u, fmt.Errorf("%w; the node goes on as it was", err)
+		return u, fmt.Errorf("%w; the node keeps running unchanged", err)
 	}
 	u.Seconds = time.Since(begin).Seconds()
 	n.log.Info("handed over to a new program", "pid", u.PID, "connections", u.Connections, "silence_s", u.SilenceSeconds, "took_s", u.Seconds)
@@ -151,7 +151,7 @@ func (s *successor) await(want handover.Kind) error {
 	case errors.Is(err, syscall.EAGAIN):
 		return errors.New("the new program was not ready in time: see its log")
 	}
-	return fmt.Errorf("the new program said nothing useful: %w", err)
+	return fmt.Errorf("the new program sent an invalid response: %w", err)
 }
 
 // kill ends the successor, and tells whether it had taken over.
@@ -315,7 +315,7 @@ func (n *Node) handOverAhead(s *successor) error {
 			_, _, err = s.loops[i].Next()
 		}
 		if err != nil {
-			return fmt.Errorf("the new program does not take connections in: %w", err)
+			return fmt.Errorf("the new program did not accept the connections: %w", err)
 		}
 	}
 	return s.rings.Rings()

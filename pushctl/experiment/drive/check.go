@@ -72,7 +72,7 @@ func (d *Driver) empty(ctx context.Context) (*pushdapi.Stats, error) {
 			return s, nil
 		}
 		if time.Now().After(deadline) {
-			return nil, fmt.Errorf("%s has %d clients that are not of a tee; a shadow must have none: they would be given mirrored messages. Start another node with --shadow", s.Node, n)
+			return nil, fmt.Errorf("%s has %d real clients, which would receive mirrored messages; a shadow must have none. Start another node with --shadow", s.Node, n)
 		}
 		select {
 		case <-tick.C:

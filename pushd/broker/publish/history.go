@@ -67,11 +67,11 @@ func (p *Publisher) keeps(w http.ResponseWriter) bool {
 	if p.Inbox != nil && p.Inbox.Keeps() {
 		return true
 	}
-	refuse(w, http.StatusNotFound, "no_inbox", "no node keeps stored messages; start one with --inbox 1")
+	refuse(w, http.StatusNotFound, "no_inbox", "the fleet has no message store; start a node with --inbox 1")
 	return false
 }
 
 func refuseStore(w http.ResponseWriter) {
 	w.Header().Set("Retry-After", "1")
-	refuse(w, http.StatusServiceUnavailable, "store", "the store of messages does not answer; try again")
+	refuse(w, http.StatusServiceUnavailable, "store", "the message store does not answer; try again")
 }

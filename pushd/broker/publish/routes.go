@@ -101,7 +101,7 @@ func serveOne(w http.ResponseWriter, r *http.Request, routes []route) {
 		return
 	}
 	w.Header().Set("Allow", strings.Join(others, ", "))
-	refuse(w, http.StatusMethodNotAllowed, "method", r.Method+" is not possible here; use "+strings.Join(others, " or "))
+	refuse(w, http.StatusMethodNotAllowed, "method", r.Method+" is not allowed here; use "+strings.Join(others, " or "))
 }
 
 // match reads the names in a path.
@@ -137,7 +137,7 @@ func (t *route) match(u *url.URL) (n names, ok bool) {
 func (t *route) allowed(w http.ResponseWriter, r *http.Request, n names) {
 	ofGroup, ofUser := strings.Contains(t.path, "{group}"), strings.Contains(t.path, "{user}")
 	if ofGroup && (!push.GoodName(n.group, push.GroupIDMax) || ofUser && !push.GoodName(n.user, push.UserIDMax)) {
-		refuse(w, http.StatusBadRequest, "bad_field", fmt.Sprintf("names of groups and users have 1 to %d bytes of UTF-8 without control characters", push.GroupIDMax))
+		refuse(w, http.StatusBadRequest, "bad_field", fmt.Sprintf("group and user names must have 1 to %d bytes of UTF-8 without control characters", push.GroupIDMax))
 		return
 	}
 	if name := targetIn(r.URL); name != "" && t.call == keeperapi.CallBroadcast && t.method == http.MethodPost {

@@ -119,12 +119,12 @@ func (p *Publisher) send(ctx context.Context, w http.ResponseWriter, b *batch, w
 	}
 	if b.tally.Dropped[push.DropMemory] > 0 && b.tally.Published == 0 {
 		w.Header().Set("Retry-After", "1")
-		refuse(w, http.StatusServiceUnavailable, push.DropMemory.String(), "the node's memory for messages is used up; retry later")
+		refuse(w, http.StatusServiceUnavailable, push.DropMemory.String(), "the node's message memory is exhausted; retry later")
 		return false
 	}
 	if c.Dropped[push.DropStore] > 0 && c.Stored == 0 {
 		w.Header().Set("Retry-After", "1")
-		refuse(w, http.StatusServiceUnavailable, push.DropStore.String(), "the message could not be stored, or nobody knows whether it is: send it again, with the same id so that nobody gets it twice")
+		refuse(w, http.StatusServiceUnavailable, push.DropStore.String(), "the message may not have been stored: send it again with the same id, which prevents duplicates")
 		return false
 	}
 	answer(w, http.StatusOK, result(c))
@@ -187,7 +187,7 @@ func (p *Publisher) serveUser(w http.ResponseWriter, r *http.Request, u string) 
 func (p *Publisher) serveDispatch(w http.ResponseWriter, r *http.Request, _ names) {
 	q := r.URL.Query()
 	if q.Get("user") == "" {
-		refuse(w, http.StatusBadRequest, "bad_field", "say for whom: ?user=NAME")
+		refuse(w, http.StatusBadRequest, "bad_field", "the user is missing: add ?user=NAME")
 	} else if err := access.From(r.Context()).NeedUser(q.Get("user")); err != nil {
 		access.Refuse(w, err)
 	} else if where, no := p.Dispatch.Where(q.Get("user"), q.Get("region")); no != nil {
@@ -240,7 +240,7 @@ func refuseDraining(w http.ResponseWriter) {
 
 func refuseBusy(w http.ResponseWriter) {
 	w.Header().Set("Retry-After", "1")
-	refuse(w, http.StatusTooManyRequests, "busy", "too many answers are pending; retry later or use one POST /v1/publish stream")
+	refuse(w, http.StatusTooManyRequests, "busy", "too many responses are pending; retry later or use one POST /v1/publish stream")
 }
 
 func refuseBody(w http.ResponseWriter, err error, limit int64) {

@@ -80,7 +80,7 @@ func (e *Engine) bring(brought func()) {
 			break
 		}
 		if !told && ctx.Err() == nil {
-			e.cfg.Log.Warn("engine: stored messages of this node wait to be kept by three", "err", err)
+			e.cfg.Log.Warn("engine: this node's stored messages are waiting to be migrated to three replicas", "err", err)
 		}
 		select {
 		case <-ctx.Done():
@@ -88,7 +88,7 @@ func (e *Engine) bring(brought func()) {
 		case <-time.After(time.Second):
 		}
 	}
-	e.cfg.Log.Info("stored messages of this node are kept by three from now on; the old folder may be deleted", "folder", dir+".*")
+	e.cfg.Log.Info("this node's stored messages were migrated to three replicas; the old directory can be deleted", "folder", dir+".*")
 	e.bringing.Store(false)
 	if brought != nil {
 		brought()

@@ -83,7 +83,7 @@ func (e *Engine) complain(_ *nats.Conn, s *nats.Subscription, err error) {
 	if s != nil {
 		subject = s.Subject
 	}
-	e.cfg.Log.Warn("engine: a connection is in trouble", "subject", subject, "err", err)
+	e.cfg.Log.Warn("engine: NATS connection error", "subject", subject, "err", err)
 }
 
 // unreached tells once of each reason why a server is not reached.

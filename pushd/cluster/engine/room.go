@@ -34,7 +34,7 @@ func (e *Engine) watchRoom(dir string) {
 		}
 		if !full {
 			full = true
-			e.cfg.Log.Error("this node keeps no stored messages while its disk is full: free 32 MiB, and it goes on by itself", "folder", dir)
+			e.cfg.Log.Error("this node's replica is offline because its disk is full: free 32 MiB, and it resumes automatically", "folder", dir)
 		}
 		switch { // a server that shuts its streams by itself says so seconds before it has
 		case e.server.JetStreamEnabled():
@@ -49,9 +49,9 @@ func (e *Engine) watchRoom(dir string) {
 			continue
 		}
 		if err := e.restartStreams(); err != nil {
-			e.cfg.Log.Error("this node keeps no stored messages, and tries again", "err", err)
+			e.cfg.Log.Error("cannot open this node's replica of the store; retrying", "err", err)
 		} else if e.writes() {
-			e.cfg.Log.Info("this node keeps stored messages again", "folder", dir)
+			e.cfg.Log.Info("this node's replica of the store is online again", "folder", dir)
 		}
 	}
 }

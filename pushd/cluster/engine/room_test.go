@@ -74,12 +74,12 @@ func TestDiskThatWasFull(t *testing.T) {
 			if err := os.WriteFile(ballast, make([]byte, 1<<30), 0o600); err == nil {
 				t.Fatal("the disk is not full")
 			}
-			full := says("keeps no stored messages while its disk is full")
+			full := says("replica is offline because its disk is full")
 			until(t, "this node says that its disk is full", func() bool { write(); return full() })
 			if err := os.Remove(ballast); err != nil {
 				t.Fatal(err)
 			}
-			until(t, "this node says that it goes on", says("keeps stored messages again"))
+			until(t, "this node says that it goes on", says("replica of the store is online again"))
 			until(t, "a message is stored", write)
 			until(t, "this node has all of them", func() bool {
 				s, err := js.Stream(t.Context(), "S")

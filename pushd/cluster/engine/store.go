@@ -52,7 +52,7 @@ func (s *Store) dirOf() (string, error) {
 		return together, nil
 	}
 	if exists(together) {
-		return "", fmt.Errorf("%s has stored messages that three nodes keep together: go back to --inbox 3, or move the folder away to begin without them", together)
+		return "", fmt.Errorf("%s has stored messages of a store with three replicas: go back to --inbox 3, or move the directory away to start without them", together)
 	}
 	return alone, nil
 }
@@ -134,7 +134,7 @@ func (e *Engine) keep(o *server.Options) (err error) {
 		NoAdvertise: true, PingInterval: pingEvery * pingsOut, MaxPingsOut: pingsOut}
 	peers, _ := e.Peers()
 	if o.Routes = e.routes(peers); o.Routes == nil {
-		return fmt.Errorf("stored messages are kept by exactly %d nodes with --inbox %d, of which this is none", copies, copies)
+		return fmt.Errorf("stored messages are kept by exactly %d nodes with --inbox %d, and this node is not one of them", copies, copies)
 	}
 	return nil
 }

@@ -21,7 +21,7 @@ func (a *API) drain(r *http.Request, _ url.Values) (any, error) {
 		return nil, err
 	}
 	if !(o.Rate >= 0 && o.Rate <= 1e6) || o.Connections < 0 {
-		return nil, badBody("rate is 0 to 1000000 clients a second, connections 0 (all) or more")
+		return nil, badBody("rate must be 0 to 1000000 clients per second, and connections must be 0 (all) or more")
 	}
 	return a.c.Drainer.Drain(access.Actor(r.Context()), o)
 }

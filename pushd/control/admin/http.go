@@ -90,7 +90,7 @@ func (a *API) RegisterHealth(mux *http.ServeMux) {
 		}
 	}
 	mux.Handle("/", a.handle(func(_ http.ResponseWriter, r *http.Request) error {
-		return refuse(http.StatusNotFound, "not_found", "here are GET /healthz, /readyz and /metrics only")
+		return refuse(http.StatusNotFound, "not_found", "this listener serves only GET /healthz, /readyz and /metrics")
 	}))
 }
 
@@ -106,7 +106,7 @@ func (a *API) allowed(r route) http.Handler {
 }
 
 func nowhere(_ http.ResponseWriter, r *http.Request) error {
-	return refuse(http.StatusNotFound, "not_found", "there is no %.80s here; docs/protocol.md has the paths of the server API, clients connect elsewhere", r.URL.Path)
+	return refuse(http.StatusNotFound, "not_found", "there is no %.80s here; docs/protocol.md lists the paths of the server API, and clients use the client listener", r.URL.Path)
 }
 
 func onlyMethods(allowed []string) handler {
@@ -117,7 +117,7 @@ func onlyMethods(allowed []string) handler {
 	list := strings.Join(allowed, ", ")
 	return func(w http.ResponseWriter, r *http.Request) error {
 		w.Header().Set("Allow", list)
-		return refuse(http.StatusMethodNotAllowed, "method", "%s is not possible here; use %s", r.Method, list)
+		return refuse(http.StatusMethodNotAllowed, "method", "%s is not allowed here; use %s", r.Method, list)
 	}
 }
 
@@ -210,13 +210,13 @@ func (a *API) errorOf(err error) *pushdapi.Error {
 	switch {
 	case errors.Is(err, conns.ErrNotFound):
 		return refuse(http.StatusNotFound, "not_found",
-			"there is no such connection on %s; see who is connected with pushctl top, or who was with pushctl closed", a.nodeName())
+			"there is no such connection on %s; list open connections with pushctl top, or closed connections with pushctl closed", a.nodeName())
 	case errors.Is(err, context.DeadlineExceeded):
 		return refuse(http.StatusGatewayTimeout, "timeout",
 			"no answer within %s; a loop may be silent (pushctl stats names it); raise %s to wait longer",
 			a.c.Limits.Timeout.Get(), a.c.Limits.Timeout.Name())
 	}
-	return refuse(http.StatusInternalServerError, "failed", "%s; the node's log says more", err)
+	return refuse(http.StatusInternalServerError, "failed", "%s; see the node's log", err)
 }
 
 func (a *API) nodeName() string {
@@ -257,7 +257,7 @@ func (l *limiter) enter(spare int64) error {
 	bound := l.max.Get()
 	if l.n.Add(1) > bound+spare {
 		l.n.Add(-1)
-		return busy("%d requests of this kind are being answered; ask again in a second, or raise %s", bound, l.max.Name())
+		return busy("%d requests of this kind are in progress; retry in a second, or raise %s", bound, l.max.Name())
 	}
 	return nil
 }
@@ -314,9 +314,9 @@ func query(r *http.Request, known ...string) (url.Values, error) {
 	for name, values := range q {
 		if !slices.Contains(known, name) {
 			if len(known) == 0 {
-				return nil, badQuery("unknown parameter %q; there are none here", name)
+				return nil, badQuery("unknown parameter %q; this call has no parameters", name)
 			}
-			return nil, badQuery("unknown parameter %q; known are %s", name, strings.Join(known, ", "))
+			return nil, badQuery("unknown parameter %q; valid parameters are %s", name, strings.Join(known, ", "))
 		}
 		if len(values) > 1 {
 			return nil, badQuery("parameter %s is given %d times; give it once", name, len(values))
@@ -356,7 +356,7 @@ func body(r *http.Request, v any) error {
 		return badJSON(err, v)
 	}
 	if _, err := d.Token(); err != io.EOF {
-		return badBody("something follows the JSON object; send one object only")
+		return badBody("there is data after the JSON object; send one object only")
 	}
 	return nil
 }
@@ -366,7 +366,7 @@ func badJSON(err error, v any) error {
 		return badBody("field %q cannot be a %s; give a %s", t.Field, t.Value, t.Type)
 	}
 	if name, ok := strings.CutPrefix(err.Error(), "json: unknown field "); ok {
-		return badBody("unknown field %s; known are %s", name, strings.Join(fields(v), ", "))
+		return badBody("unknown field %s; valid fields are %s", name, strings.Join(fields(v), ", "))
 	}
 	if errors.Is(err, io.EOF) {
 		return badBody("the body is empty; send a JSON object with %s", strings.Join(fields(v), ", "))

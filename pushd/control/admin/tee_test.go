@@ -186,11 +186,11 @@ func TestTeeRefusals(t *testing.T) {
 	b.refused(t, "GET", "/v1/tee", "", http.StatusBadRequest, "bad_query", "sample", "percent")
 	b.refused(t, "GET", "/v1/tee?sample=0", "", http.StatusBadRequest, "bad_query", "0.01 to 100")
 	b.refused(t, "GET", "/v1/tee?sample=1&redact=x", "", http.StatusBadRequest, "bad_query", "payload, names, off")
-	b.refused(t, "GET", "/v1/tee?sample=1&speed=2", "", http.StatusBadRequest, "bad_query", "known are sample, redact")
+	b.refused(t, "GET", "/v1/tee?sample=1&speed=2", "", http.StatusBadRequest, "bad_query", "valid parameters are sample, redact")
 	b.refused(t, "GET", "/v1/tee?sample=1", "", http.StatusConflict, "busy", "somebody reads")
 	b.refused(t, "DELETE", "/v1/tee", "", http.StatusNotFound, "not_found", "nobody reads")
 	b.refused(t, "DELETE", "/v1/tee?id=", "", http.StatusBadRequest, "bad_query", "id is empty")
-	b.refused(t, "DELETE", "/v1/tee?node=1", "", http.StatusBadRequest, "bad_query", "known are id")
+	b.refused(t, "DELETE", "/v1/tee?node=1", "", http.StatusBadRequest, "bad_query", "valid parameters are id")
 	b.refused(t, "GET", "/v1/tap?x=1", "", http.StatusBadRequest, "bad_query", "x")
 	b.refused(t, "PUT", "/v1/tee", "", http.StatusMethodNotAllowed, "method", "DELETE, GET, HEAD")
 }

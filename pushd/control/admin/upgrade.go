@@ -11,7 +11,7 @@ import (
 // upgrade has the node go on with a new program, and tells how far it is.
 func (a *API) upgrade(w http.ResponseWriter, r *http.Request) error {
 	if a.c.Upgrade == nil {
-		return refuse(http.StatusNotFound, "not_found", "%s cannot hand over: restart it", a.nodeName())
+		return refuse(http.StatusNotFound, "not_found", "%s cannot be upgraded in place: restart it", a.nodeName())
 	}
 	if _, err := query(r); err != nil {
 		return err

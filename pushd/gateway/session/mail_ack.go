@@ -117,7 +117,7 @@ func (m *mail) ackPos(slot uint32, c *Conn, pos string) error {
 	p, ok := wire.ParsePos(pos)
 	b := m.sole(slot, c)
 	if !ok {
-		return fmt.Errorf("%.40q is no position; send the pos of a frame", pos)
+		return fmt.Errorf("%.40q is not a position; send the pos of a frame", pos)
 	}
 	if b != nil && p.Foreign(wire.OwnerOf(b.user)) {
 		return fmt.Errorf("position %.40q belongs to another user; send the pos of a frame of this connection", pos)
