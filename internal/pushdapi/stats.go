@@ -31,27 +31,29 @@ type Stats struct {
 	BytesOut      Windows     `json:"bytes_out"`
 	Received      Windows     `json:"received"` // client messages, per second
 	Totals        Totals      `json:"totals"`
-	// Latency is from the API having read a message to the socket having it,
-	// over the last 10 to 20 s.
-	Latency    Quantiles         `json:"latency"`
-	Queued     Queued            `json:"queued"`
-	Dropped    Windows           `json:"dropped"`
-	DroppedBy  map[string]uint64 `json:"dropped_by"`
-	Closed     Windows           `json:"closed"`
-	ClosedBy   map[string]uint64 `json:"closed_by"`
-	Process    Process           `json:"process"`
-	Memory     Memory            `json:"memory"`
-	Loops      []Loop            `json:"loops"`
-	SilentLoop []int             `json:"silent_loops,omitempty"` // did not answer in time; not in the sums
-	Engine     *Engine           `json:"engine,omitempty"`       // nil while the node has nothing to do with others
-	Inbox      *Inbox            `json:"inbox,omitempty"`        // nil while nobody keeps stored messages
-	Links      []Link            `json:"links,omitempty"`        // to the other nodes of the fleet
-	Partitions *Partitions       `json:"partitions,omitempty"`   // nil on a node without peers
-	Events     *Events           `json:"events,omitempty"`       // nil without --events-url
-	Apps       []App             `json:"apps,omitempty"`
-	Tap        *Tap              `json:"tap,omitempty"`        // nil from a program without
-	Shadow     bool              `json:"shadow,omitempty"`     // takes the clients of a tee only
-	ShadowCut  map[string]uint64 `json:"shadow_cut,omitempty"` // what a shadow did not let out, by where to
+	// Latency is from the API of any node having read a message to the socket having it, over the
+	// last 10 to 20 s. LocalLatency is the part that was spent on this node; see OwnLatency.
+	Latency      Quantiles         `json:"latency"`
+	LocalLatency *Quantiles        `json:"local_latency,omitempty"`
+	Delay        *Delay            `json:"delay,omitempty"` // nil if no message has arrived late in the last 10 s
+	Queued       Queued            `json:"queued"`
+	Dropped      Windows           `json:"dropped"`
+	DroppedBy    map[string]uint64 `json:"dropped_by"`
+	Closed       Windows           `json:"closed"`
+	ClosedBy     map[string]uint64 `json:"closed_by"`
+	Process      Process           `json:"process"`
+	Memory       Memory            `json:"memory"`
+	Loops        []Loop            `json:"loops"`
+	SilentLoop   []int             `json:"silent_loops,omitempty"` // did not answer in time; not in the sums
+	Engine       *Engine           `json:"engine,omitempty"`       // nil while the node has nothing to do with others
+	Inbox        *Inbox            `json:"inbox,omitempty"`        // nil while nobody keeps stored messages
+	Links        []Link            `json:"links,omitempty"`        // to the other nodes of the fleet
+	Partitions   *Partitions       `json:"partitions,omitempty"`   // nil on a node without peers
+	Events       *Events           `json:"events,omitempty"`       // nil without --events-url
+	Apps         []App             `json:"apps,omitempty"`
+	Tap          *Tap              `json:"tap,omitempty"`        // nil from a program without
+	Shadow       bool              `json:"shadow,omitempty"`     // takes the clients of a tee only
+	ShadowCut    map[string]uint64 `json:"shadow_cut,omitempty"` // what a shadow did not let out, by where to
 	// Checked is set if the node has evaluated the health rules, so that Problems is complete.
 	Checked bool `json:"checked,omitempty"`
 	// Settings are the start settings that the nodes of a fleet should have in common, by flag.
@@ -84,6 +86,12 @@ type Inbox struct {
 	Forwarder string            `json:"forwarder,omitempty"`  // the store node that sends this node its messages; empty while this node reads all
 	State     *StoreState       `json:"state,omitempty"`      // nil while no leader answers
 	Write     Quantiles         `json:"write,omitzero"`       // of this node's writes in the last 10 to 20 s
+
+	// Of this node's writes: begun and ended per second, and the mean and most that were Waiting.
+	In    Windows `json:"in,omitzero"`
+	Out   Windows `json:"out,omitzero"`
+	Level Windows `json:"level,omitzero"`
+	Peak  Windows `json:"peak,omitzero"`
 }
 
 // Retention holds the limits that the store enforces, whatever a node's knobs say.

@@ -30,9 +30,10 @@ type Watched struct {
 	// Refused are messages to its user dropped before they were routed to it.
 	Refused map[string]uint64 `json:"refused,omitempty"`
 	Queue   WatchedQueue      `json:"queue"`
-	Socket  *WatchedSocket    `json:"socket,omitempty"` // nil when it could not be asked
-	Loop    WatchedLoop       `json:"loop"`             // that owns the connection
-	Process WatchedProcess    `json:"process"`          // of the node
+	Transit *WatchedTransit   `json:"transit,omitempty"` // nil if no message came from another node or the store
+	Socket  *WatchedSocket    `json:"socket,omitempty"`  // nil when it could not be asked
+	Loop    WatchedLoop       `json:"loop"`              // that owns the connection
+	Process WatchedProcess    `json:"process"`           // of the node
 }
 
 // WatchedQueue is the outbound queue at the looks.

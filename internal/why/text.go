@@ -20,6 +20,8 @@ func (f *facts) sentence(c *Candidate) string {
 		return f.networkSentence(c.Cause)
 	case Publisher:
 		return f.publisherSentence(c.Cause)
+	case Fleet:
+		return f.fleetSentence()
 	}
 	return f.nodeSentence(c.Cause)
 }
@@ -194,6 +196,8 @@ func (f *facts) hints(kind Kind, cause string) (try []pushdapi.Hint) {
 	case Publisher:
 		sent()
 		hint("see whether others suffer", "pushctl top --by drops")
+	case Fleet:
+		return f.fleetHints()
 	case Unsure:
 		hint("look longer", "pushctl why %s --for 20s", c.Conn)
 	case Node:

@@ -1,5 +1,5 @@
 // Package why judges who holds a connection back: the client, the network, the
-// publisher or the node. It takes evidence and gives a ranked verdict, and asks
+// publisher, the node, or the way through the fleet. It takes evidence and gives a ranked verdict, and asks
 // nobody. Nodes explain a connection with it, and so does pushctl, which may
 // have probed the node as well.
 package why
@@ -74,6 +74,7 @@ const (
 	Network   Kind = "network"
 	Publisher Kind = "publisher"
 	Node      Kind = "node"
+	Fleet     Kind = "fleet"  // the way to the node; its cause is a stage of pushdapi.Delay
 	Unsure    Kind = "unsure" // the evidence does not decide
 )
 
@@ -116,7 +117,8 @@ type Verdict struct {
 	Cause    string  `json:"cause,omitempty"`
 	Sentence string  `json:"sentence"`
 	Held     float64 `json:"held"` // 0: nothing is held back, 1: much is
-	// Candidates are all four, the strongest first.
+	// Candidates are the client, the network, the publisher and the node, the strongest first.
+	// The fleet is a fifth if messages reached the node late.
 	Candidates []Candidate     `json:"candidates"`
 	Missing    []Missing       `json:"missing,omitempty"`
 	Try        []pushdapi.Hint `json:"try,omitempty"`
@@ -159,11 +161,14 @@ func Cause(w *pushdapi.Watched) pushdapi.Cause {
 	return c
 }
 
-// candidates are all four, the strongest first.
+// candidates are described at Verdict.
 func (f *facts) candidates() []Candidate {
 	client, network := f.client(), f.network()
 	publisher := f.publisher(max(client.Score, network.Score))
 	all := []Candidate{client, network, publisher, f.node(max(client.Score, network.Score, publisher.Score))}
+	if f.arrivesLate() > 0 {
+		all = append(all, f.fleet())
+	}
 	for i := range all {
 		all[i].Strength = strength(all[i].Score)
 	}

@@ -254,3 +254,26 @@ func ExampleJudge() {
 	fmt.Println(v.Kind, v.Cause)
 	// Output: client stalled
 }
+
+func TestMessagesThatArriveLate(t *testing.T) {
+	f := func(mean, most float64, delay *pushdapi.Delay, ownDelay float64, kind Kind, sentence string) {
+		t.Helper()
+		v := Judge(seen(func(w *pushdapi.Watched) {
+			w.Transit = &pushdapi.WatchedTransit{Messages: 50, MeanSeconds: mean, MaxSeconds: most, Delay: delay}
+			if ownDelay > 0 {
+				nodeLate(w, ownDelay/10, ownDelay)
+				w.Loop.Late.Max, w.Process.StandstillSeconds = ownDelay, ownDelay
+			}
+		}))
+		if v.Kind != kind || !strings.Contains(v.Sentence, sentence) {
+			t.Errorf("%s: %s; want %s: %s", v.Kind, v.Sentence, kind, sentence)
+		}
+	}
+	link := &pushdapi.Delay{Stage: pushdapi.StageLink, From: "gw-1", To: "gw-2"}
+	f(0.002, 0.03, nil, 0, Healthy, "Nothing holds it back")
+	f(0.3, 0.3, link, 0, Fleet, "on the link from gw-1 to gw-2")
+	f(0.04, 1.2, link, 0, Fleet, "up to 1.2 s")
+	f(0.5, 0.9, &pushdapi.Delay{Stage: pushdapi.StageStore}, 0, Fleet, "in the message store")
+	f(0.5, 0.9, &pushdapi.Delay{Stage: pushdapi.StageOwner, From: "gw-1", To: "gw-3"}, 0, Fleet, "at their owner gw-3")
+	f(0.3, 1.2, link, 1.2, Node, "This node is late")
+}

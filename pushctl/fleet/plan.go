@@ -154,8 +154,8 @@ func worse(was, is *pushdapi.Stats) string {
 		return fmt.Sprintf("%s of %s are left", units.Count(is.Connections.Total), units.Plural(was.Connections.Total, "connection"))
 	case is.Dropped.S10 > 2*was.Dropped.S10+1:
 		return fmt.Sprintf("it drops %s, before %s", units.Rate(is.Dropped.S10), units.Rate(was.Dropped.S10))
-	case is.Latency.P99 > 2*was.Latency.P99+0.05:
-		return fmt.Sprintf("deliveries have a p99 of %s, before %s", units.Seconds(is.Latency.P99), units.Seconds(was.Latency.P99))
+	case is.OwnLatency().P99 > 2*was.OwnLatency().P99+0.05:
+		return fmt.Sprintf("deliveries have a p99 of %s, before %s", units.Seconds(is.OwnLatency().P99), units.Seconds(was.OwnLatency().P99))
 	}
 	return ""
 }

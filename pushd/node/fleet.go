@@ -41,7 +41,7 @@ func (n *Node) attachFleet() {
 	if n.fleet == nil {
 		return
 	}
-	n.fleet.Attach(n.shared.Router, publish.RecordingRelay{Relay: n.publish.NewRelay()})
+	n.fleet.Attach(n.shared.Router, publish.RecordingRelay{Relay: n.publish.NewRelay()}, n.publish.Transit)
 	if others, _ := n.engine.peers.Others(); n.heir == nil {
 		n.fleet.SetApart(len(others.List) > 0)
 	}

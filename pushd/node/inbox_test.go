@@ -271,3 +271,14 @@ func TestClientsAcknowledge(t *testing.T) {
 	next(c, "hello")
 	next(c, "v2")
 }
+
+func TestLatencyIncludesTheStore(t *testing.T) {
+	n := testnode.Start(t, withInbox)
+	store(t, n, "u", "first")
+	c := read(t, n, "user=u", 0)
+	c.next("first")
+	n.Eventually("a live stored message has spent time in the store", func(s *pushdapi.Stats) bool {
+		store(t, n, "u", "live")
+		return s.Latency.P50 > s.OwnLatency().P50 && s.Inbox.In.S100 > 0 && s.Inbox.Out.S100 > 0 && s.Inbox.Peak.S100 > 0
+	})
+}

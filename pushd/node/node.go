@@ -30,6 +30,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/broker/receipt"
 	"github.com/pushfleet/pushfleet/pushd/cluster/ask"
 	"github.com/pushfleet/pushfleet/pushd/cluster/fleet"
+	"github.com/pushfleet/pushfleet/pushd/cluster/transit"
 	"github.com/pushfleet/pushfleet/pushd/control/access"
 	"github.com/pushfleet/pushfleet/pushd/control/config"
 	"github.com/pushfleet/pushfleet/pushd/control/tune"
@@ -252,6 +253,8 @@ func (n *Node) build() error {
 	if n.fleet != nil {
 		api.Fleet = n.fleet
 	}
+	api.Transit = transit.New(n.cfg.NodeName, n.epoch, clock.Now)
+	n.conns.Delay = api.Transit.Delay
 	n.publish = publish.New(api)
 	n.attachFleet()
 	n.askOthers()

@@ -35,6 +35,7 @@ func (n *Node) tell(ctx context.Context, s *figures.Sample) {
 	s.Process.GCHeld = n.tuner.Held()
 	s.Recorder = n.recorder.Summary()
 	s.Links = n.links()
+	s.Delay = n.publish.Transit.Delay()
 	if n.fleet != nil {
 		s.Partitions = n.fleet.Partitions()
 	}

@@ -68,6 +68,7 @@ type Message struct {
 	To    []byte
 	Seq   uint64 // position among all stored messages
 	Until int64  // ms since 1970 after which it is not sent; 0 means never
+	Stamp uint64 // see Write
 	Data  []byte
 }
 
@@ -77,6 +78,7 @@ type Write struct {
 	To     []byte
 	ID     []byte // if not empty, the store keeps only the first message with this ID and receiver
 	Until  int64  // see Message
+	Stamp  uint64 // when it was published, for package transit; Events.Arrived gets it back
 	Data   []byte
 	Ticket uint32 // comes back in Events.Settled
 }

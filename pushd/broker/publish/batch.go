@@ -33,6 +33,7 @@ type batch struct {
 	relay   *Relay            // not nil: it comes from an owner
 	here    bool              // it is for this node alone
 	patient bool              // see routing.Batch
+	transit slab.Age          // of the message that the relay is adding
 
 	token   string // of the publisher
 	sole    bool   // the call has one message
@@ -123,7 +124,7 @@ func (b *batch) toMany(s *Send) {
 }
 
 func (b *batch) hop() Hop {
-	if b.relay != nil && !b.relay.own {
+	if b.relay != nil && !b.relay.from.Own {
 		return HopFromFleet
 	}
 	return HopHere
@@ -212,7 +213,7 @@ func (b *batch) message(s *Send, user *Text) (slab.Ref, bool) {
 	if to == nil {
 		to = &s.Group
 	}
-	meta := slab.Meta{At: b.at, Class: s.Class}
+	meta := slab.Meta{At: b.at, Transit: b.transit, Class: s.Class}
 	now := reactor.MS(b.at)
 	if window := b.p.Knobs.DedupWindow.Get(); window > 0 && s.ID.given() {
 		place, seen := b.p.dedup.remember(max(1, b.sum(to.Val, s.ID.Val)), now, uint32(window/time.Millisecond))

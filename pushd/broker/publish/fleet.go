@@ -55,6 +55,7 @@ const (
 	fieldTTL // ms
 	fieldData
 	fieldMark
+	fieldPublished // a stamp of package transit
 )
 
 // passes reports whether the batch's messages go to their owners. An owner sends a message back to
@@ -82,6 +83,7 @@ func (b *batch) pass(s *Send, user *Text) {
 	} else {
 		e.Bytes(fieldGroup, s.Group.Raw)
 	}
+	e.Uint(fieldPublished, b.p.Transit.Stamp(b.at))
 	e.Bytes(fieldID, s.ID.Raw)
 	e.Bytes(fieldKey, s.Key.Raw)
 	e.Uint(fieldClass, uint64(s.Class))

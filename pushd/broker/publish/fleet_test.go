@@ -58,7 +58,7 @@ func TestRelay(t *testing.T) {
 		relay := to.NewRelay()
 		relay.Begin()
 		defer relay.End()
-		relay.Deliver([][]byte{other.got[0].Body}, false, func(r []routing.Result, c *routing.Counts) { found, got = r, c })
+		relay.Deliver([][]byte{other.got[0].Body}, routing.Source{}, func(r []routing.Result, c *routing.Counts) { found, got = r, c })
 		if got == nil || *got != want || len(found) != 1 || found[0] != o {
 			t.Errorf("%s: found %v, %+v; want %v, %+v", body, found, got, o, want)
 		}
@@ -117,7 +117,7 @@ func FuzzRelay(f *testing.F) {
 	f.Fuzz(func(t *testing.T, body []byte) {
 		relay.Begin()
 		defer relay.End()
-		if relay.Deliver([][]byte{body, body}, false, func([]routing.Result, *routing.Counts) {}); len(relay.results) != 2 {
+		if relay.Deliver([][]byte{body, body}, routing.Source{}, func([]routing.Result, *routing.Counts) {}); len(relay.results) != 2 {
 			t.Errorf("%d outcomes for two messages", len(relay.results))
 		}
 	})

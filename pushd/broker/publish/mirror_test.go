@@ -14,7 +14,9 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/internal/teewire"
+	"github.com/pushfleet/pushfleet/pushd/cluster/transit"
 	"github.com/pushfleet/pushfleet/pushd/observe/tap"
+	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
 // withTee gives a rig a tap that a tee reads; end returns the messages.
@@ -102,4 +104,23 @@ func TestMirroringAllocatesNothing(t *testing.T) {
 		t.Errorf("%v allocations per 100 lines", n)
 	}
 	end()
+}
+
+// The entry node mirrors a stored message when it accepts it, and any other node when it arrives there.
+func TestStoredMessagesOfOtherNodesAreMirrored(t *testing.T) {
+	r := newRig(t)
+	r.Transit = transit.New("here", "1", r.Clock)
+	other := transit.New("there", "1", r.Clock).Now()
+	end := withTee(t, r)
+	for _, m := range []store.Message{
+		{To: []byte("ann"), Stamp: other, Data: []byte(`"id":"1","user":"ann","data":1}`)},
+		{To: []byte("ann"), Data: []byte(`"user":"ann","data":2}`)},
+		{To: []byte("ann"), Stamp: r.Transit.Now(), Data: []byte(`"user":"ann","data":3}`)},
+		{To: []byte("nobody"), Stamp: other, Data: []byte(`"user":"nobody","data":4}`)},
+	} {
+		r.Arrived(&m)
+	}
+	if got, want := end(), []string{"ann/ 1  stored 0s 1", "ann/   stored 0s 2"}; !slices.Equal(got, want) {
+		t.Errorf("got  %q\nwant %q", got, want)
+	}
 }

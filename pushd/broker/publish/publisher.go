@@ -19,6 +19,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/broker/jobs"
 	"github.com/pushfleet/pushfleet/pushd/broker/receipt"
 	"github.com/pushfleet/pushfleet/pushd/cluster/dispatch"
+	"github.com/pushfleet/pushfleet/pushd/cluster/transit"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
@@ -78,12 +79,13 @@ type Config struct {
 	Receipts *receipt.Table
 	Sessions Sessions // nil: GET /v1/users shows connection names only, nothing is kicked or moved
 	Knobs    Knobs
-	Clock    func() int64 // ns of the node's clock, as reactor.Clock.Now
-	Tap      *tap.Tap     // nil: no messages are mirrored
-	Node     string       // its name, for who asks where a user is
-	Others   Others       // nil: the node stands alone; may be set until the first request
-	Inbox    Inbox        // nil: messages of the class stored are not; may be set until the first request
-	Fleet    Fleet        // nil: there are no other nodes
+	Clock    func() int64   // ns of the node's clock, as reactor.Clock.Now
+	Transit  *transit.Meter // may be nil
+	Tap      *tap.Tap       // nil: no messages are mirrored
+	Node     string         // its name, for who asks where a user is
+	Others   Others         // nil: the node stands alone; may be set until the first request
+	Inbox    Inbox          // nil: messages of the class stored are not; may be set until the first request
+	Fleet    Fleet          // nil: there are no other nodes
 
 	History  *history.Log // nil: none is kept
 	Apps     apps.Set

@@ -12,9 +12,11 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/broker/receipt"
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
+	"github.com/pushfleet/pushfleet/pushd/cluster/transit"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
+	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
 
 // Relay does the fleet's work on this node's connections. It runs tasks one at a time, in the order
@@ -23,7 +25,7 @@ import (
 type Relay struct {
 	b       *batch // belongs to the running task
 	results []routing.Result
-	own     bool // the messages were published on this node
+	from    routing.Source
 
 	mu      sync.Mutex
 	tasks   []func()
@@ -138,13 +140,13 @@ func (r *Relay) isClosed() bool {
 	return r.closed
 }
 
-// Deliver gives messages to this node's connections. Only a task may call it. own says that they were
-// published here. done is called when all outcomes are known, possibly by a loop, so it must not wait.
-func (r *Relay) Deliver(bodies [][]byte, own bool, done func([]routing.Result, *routing.Counts)) {
+// Deliver gives messages to this node's connections. Only a task may call it. done is called
+// when all outcomes are known, possibly by a loop, so it must not wait.
+func (r *Relay) Deliver(bodies [][]byte, from routing.Source, done func([]routing.Result, *routing.Counts)) {
 	b := r.b
 	rcpt := b.p.Receipts.Open()
 	b.begin(rcpt)
-	r.results, r.own = make([]routing.Result, 0, len(bodies)), own
+	r.results, r.from = make([]routing.Result, 0, len(bodies)), from
 	for _, body := range bodies {
 		if n := len(r.results); !r.add(body) || len(r.results) == n {
 			r.results = append(r.results[:n], routing.Routed) // the counts say why it reached nobody
@@ -247,6 +249,7 @@ func (r *Relay) Finished(id uint32, results []routing.Result, counts *routing.Co
 func (r *Relay) add(body []byte) bool {
 	s := &r.b.send
 	s.reset()
+	way := transit.Way{Sent: r.from.Sent, Routed: r.from.Routed}
 	f := handover.Read(body)
 	for f.Next() {
 		switch f.Num {
@@ -266,6 +269,8 @@ func (r *Relay) add(body []byte) bool {
 			s.Data = f.Raw
 		case fieldMark:
 			s.mark = f.Uint
+		case fieldPublished:
+			way.Published = f.Uint
 		default:
 			f.Skip()
 		}
@@ -273,6 +278,7 @@ func (r *Relay) add(body []byte) bool {
 	if f.Err != nil || len(s.Data) == 0 {
 		return false
 	}
+	r.b.transit = slab.AgeOf(r.b.p.Transit.Arrived(way, r.b.at))
 	r.b.add(s)
 	return true
 }

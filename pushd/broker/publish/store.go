@@ -7,7 +7,9 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/teewire"
 	"github.com/pushfleet/pushfleet/pushd/broker/receipt"
+	"github.com/pushfleet/pushfleet/pushd/cluster/transit"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
@@ -49,7 +51,7 @@ func (b *batch) store(s *Send, user *Text) {
 		b.scratch = make([]byte, 0, 2*n)
 	}
 	b.scratch = s.appendTail(b.scratch[:0], user)
-	w := store.Write{Group: user == nil, To: s.Group.Val, ID: s.ID.Val, Data: b.scratch, Ticket: b.receipt.ID()}
+	w := store.Write{Group: user == nil, To: s.Group.Val, ID: s.ID.Val, Data: b.scratch, Stamp: b.p.Transit.Stamp(b.at), Ticket: b.receipt.ID()}
 	if user != nil {
 		w.To = user.Val
 		if t := b.p.trace.Load(); t != nil {
@@ -162,12 +164,33 @@ func (p *Publisher) arrivedMessage(m *store.Message, o slab.Origin, n int) slab.
 	if n == 0 {
 		return 0
 	}
-	msg, ok := p.Messages.NewStored(m.Data, p.Clock(), o)
+	now := p.Clock()
+	age := p.Transit.Arrived(transit.Way{Published: m.Stamp, Stored: true}, now)
+	if p.Tap != nil && p.Tap.Active() && !p.Transit.Own(m.Stamp) {
+		p.mirrorArrived(m, now)
+	}
+	msg, ok := p.Messages.NewStored(m.Data, now, slab.AgeOf(age), o)
 	if !ok {
 		return 0
 	}
 	p.Messages.Retain(msg, int32(n-1))
 	return msg
+}
+
+// mirrorArrived gives the tap a stored message that another node has accepted.
+func (p *Publisher) mirrorArrived(m *store.Message, now int64) {
+	var s Send
+	if ParseSend(append([]byte{'{'}, m.Data...), &s) != nil {
+		return
+	}
+	out := teewire.Message{At: now, User: m.To, ID: s.ID.Val, Class: byte(push.ClassStored), Data: s.Data}
+	if m.Group {
+		out.User, out.Group = nil, m.To
+	}
+	if m.Until != 0 {
+		out.TTL = max(time.Millisecond, time.Until(time.UnixMilli(m.Until)))
+	}
+	p.Tap.Publish(&out)
 }
 
 // hand gives a loop an item, however long that takes, unless the node drains.

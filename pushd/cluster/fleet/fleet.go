@@ -12,6 +12,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
+	"github.com/pushfleet/pushfleet/pushd/cluster/transit"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 )
 
@@ -25,7 +26,7 @@ type Gateway interface {
 	Full() bool
 	Close()
 
-	Deliver(bodies [][]byte, own bool, done func([]routing.Result, *routing.Counts))
+	Deliver(bodies [][]byte, from routing.Source, done func([]routing.Result, *routing.Counts))
 	Gap(missed func(partition.Name) bool, emptyGroups []string)
 	Presence(router.Arrival)
 	Finished(receipt uint32, results []routing.Result, counts *routing.Counts)
@@ -42,6 +43,7 @@ type Fleet struct {
 	Config
 	router  *router.Router
 	gateway Gateway
+	transit *transit.Meter
 	began   time.Time
 
 	active atomic.Bool // core exists. A node that has never had a peer keeps no routing state
@@ -72,7 +74,9 @@ func New(c Config) *Fleet {
 }
 
 // Attach gives the fleet the parts of the node that are built after it.
-func (f *Fleet) Attach(r *router.Router, g Gateway) { f.router, f.gateway = r, g }
+func (f *Fleet) Attach(r *router.Router, g Gateway, t *transit.Meter) {
+	f.router, f.gateway, f.transit = r, g, t
+}
 
 // Close returns when the fleet no longer uses the routing table.
 func (f *Fleet) Close() {

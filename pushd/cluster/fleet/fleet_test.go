@@ -20,7 +20,7 @@ func TestOldProcessLeavesResumeRequestsToSuccessor(t *testing.T) {
 	f := func(record []byte, want bool) {
 		t.Helper()
 		p := &peer{f: New(Config{})}
-		p.f.Attach(nil, handedOver{})
+		p.f.Attach(nil, handedOver{}, nil)
 		frame := append(binary.AppendUvarint(nil, uint64(len(record))), record...)
 		if got := p.take(1, link.Records(frame)); got != want {
 			t.Errorf("record %q: taken %t, want %t", record, got, want)

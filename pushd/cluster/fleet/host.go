@@ -16,6 +16,7 @@ type host struct{ *Fleet }
 func (f *Fleet) now() time.Duration { return time.Since(f.began) + 365*24*time.Hour }
 
 func (h host) Now() time.Duration { return h.now() }
+func (h host) Stamp() uint64      { return h.transit.Now() }
 func (h host) Wake()              { h.wake() }
 
 func (h host) Limits() routing.Limits {
@@ -30,7 +31,7 @@ func (h host) Deliver(t routing.Ticket, messages []routing.Message) {
 		bodies[i] = messages[i].Body
 	}
 	h.gateway.Add(func() {
-		h.gateway.Deliver(bodies, t.Own, func(results []routing.Result, counts *routing.Counts) {
+		h.gateway.Deliver(bodies, t.Source, func(results []routing.Result, counts *routing.Counts) {
 			h.doSoon(func() { h.core.Delivered(t, results, counts) })
 		})
 	})

@@ -14,6 +14,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
+	"github.com/pushfleet/pushfleet/pushd/cluster/transit"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
@@ -137,7 +138,7 @@ func (w *world) start() {
 		w.t.Fatal(err)
 	}
 	g := modelGateway{n: n, tasks: make(chan func(), 1000)}
-	n.fleet.Attach(n.Router, g)
+	n.fleet.Attach(n.Router, g, transit.New(n.fleet.Node, n.fleet.Epoch, func() int64 { return int64(n.fleet.now()) }))
 	go func() {
 		for task := range g.tasks {
 			task()
@@ -198,7 +199,7 @@ func (modelGateway) Finished(uint32, []routing.Result, *routing.Counts) {}
 
 func (g modelGateway) Gap(func(partition.Name) bool, []string) { g.n.w.t.Error("a loss is reported") }
 
-func (g modelGateway) Deliver(bodies [][]byte, _ bool, done func([]routing.Result, *routing.Counts)) {
+func (g modelGateway) Deliver(bodies [][]byte, _ routing.Source, done func([]routing.Result, *routing.Counts)) {
 	for _, body := range bodies {
 		body = body[bytes.LastIndexByte(body, '<')+1:] // package legacy puts fields in front
 		msg, tail, _ := g.n.msgs.New(len(body), slab.Meta{})

@@ -15,6 +15,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/cluster/legacy"
 	"github.com/pushfleet/pushfleet/pushd/cluster/link"
 	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
+	"github.com/pushfleet/pushfleet/pushd/cluster/transit"
 )
 
 // Peer is another node.
@@ -62,6 +63,7 @@ func (f *Fleet) setPeers(ctx context.Context, now []Peer, successor bool) error 
 	before, after := *f.peers.Load(), make(map[string]*peer, len(now))
 	var members []routing.Member
 	var errs []error
+	epochs := make(map[string]string, len(now))
 	for _, c := range now {
 		p := before[c.Name]
 		if p == nil || p.at != c.At {
@@ -71,6 +73,7 @@ func (f *Fleet) setPeers(ctx context.Context, now []Peer, successor bool) error 
 				continue
 			}
 		}
+		epochs[c.Node] = c.Epoch
 		after[c.Name], members = p, append(members, routing.Member{Name: c.Node, Epoch: c.Epoch, Link: p})
 	}
 	var closing sync.WaitGroup
@@ -79,6 +82,7 @@ func (f *Fleet) setPeers(ctx context.Context, now []Peer, successor bool) error 
 			closing.Go(func() { p.close(ctx, successor) })
 		}
 	}
+	f.transit.SetPeers(epochs)
 	closing.Wait() // they are still heard, or they could not acknowledge
 	f.do(func() {
 		for name, p := range before {
@@ -107,7 +111,7 @@ func (f *Fleet) dial(c Peer) (*peer, error) {
 	p.Link = link.New(link.Config{Send: send, Take: p.take, Lost: p.lost, Up: p.up, Silence: f.Knobs.Silence.Get, Bytes: f.Knobs.Bytes.Get})
 	p.old = legacy.Peer{Name: c.Name, Send: p.put,
 		Deliver: func(bodies [][]byte, done func([]routing.Result, *routing.Counts)) {
-			f.gateway.Add(func() { f.gateway.Deliver(bodies, false, done) })
+			f.gateway.Add(func() { f.gateway.Deliver(bodies, routing.Source{}, done) })
 		},
 		Answered: func(a *routing.Answer) { _ = f.core.Receive(p.node, a.Record()) }, // written just now
 		SendOthers: func(record []byte) {
@@ -157,6 +161,21 @@ func (p *peer) put(record []byte, urgent bool) {
 	}
 }
 
+// Probe implements routing.Link. Every few seconds, a question for the node's time serves as the probe.
+func (p *peer) Probe() {
+	if !p.askTime(false) {
+		p.Link.Probe()
+	}
+}
+
+func (p *peer) askTime(newLink bool) bool {
+	if !p.current.Load() {
+		return false
+	}
+	question := p.f.transit.Question(p.node, newLink)
+	return question != nil && p.Reply(question) == nil
+}
+
 // Full implements routing.Link.
 func (p *peer) Full() bool { return errors.Is(p.Ready(), link.ErrFull) }
 
@@ -164,6 +183,7 @@ func (p *peer) up(legacy bool) {
 	p.f.do(func() {
 		if p.current.Store(!legacy); p.member {
 			p.f.core.Up(p.node, legacy)
+			p.askTime(true)
 		}
 	})
 }
@@ -207,6 +227,10 @@ func (p *peer) handle(records link.Records) {
 		case len(r) == 0:
 		case legacy.Handles(r):
 			p.old.Receive(r)
+		case r[0] == transit.Kind:
+			if answer := p.f.transit.Receive(p.node, r); answer != nil {
+				p.put(answer, true)
+			}
 		case r[0] == kindOffer || r[0] == kindTaken:
 			p.onOffer(r)
 		default:

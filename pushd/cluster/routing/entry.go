@@ -110,7 +110,7 @@ func (n *Node) publishAt(owner *peer, from Publisher, messages []Message) {
 		ids[i], names[i] = messages[i].To.Partition(), messages[i].To
 		size += messages[i].size()
 	}
-	b := Batch{Patient: from.Patient, Messages: messages, origin: n.origin}
+	b := Batch{Patient: from.Patient, Messages: messages, origin: n.origin, sent: n.host.Stamp()}
 	b.Serial = n.ask(owner, ids, func(a *Answer) {
 		if n.unanswered[from.Receipt] -= size; n.unanswered[from.Receipt] == 0 {
 			delete(n.unanswered, from.Receipt)

@@ -219,11 +219,11 @@ func (n *Node) onConfirm(from *peer, r *reader) {
 }
 
 func (n *Node) onDeliver(from *peer, r *reader) {
-	b := readBatch(r)
+	b := readBatch(kindDeliver, r)
 	if r.bad {
 		return
 	}
-	t, now := Ticket{Own: b.origin == n.origin, from: from, serial: b.Serial, patient: b.Patient}, n.host.Now()
+	t, now := Ticket{Source: Source{b.origin == n.origin, b.sent, b.routed}, from: from, serial: b.Serial, patient: b.Patient}, n.host.Now()
 	messages := b.Messages[:0]
 	for i, m := range b.Messages {
 		if n.overtaken(from, b.origin, &m, now) {

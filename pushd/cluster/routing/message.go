@@ -44,7 +44,8 @@ type Batch struct {
 	Patient  bool   // no publisher waits for the answer, so it may travel with a later frame
 	Messages []Message
 
-	origin uint64 // the process that accepted the messages
+	origin       uint64 // the process that accepted the messages
+	sent, routed uint64 // see Source; only a deliver record has routed
 }
 
 const (
@@ -53,7 +54,7 @@ const (
 )
 
 func (b *Batch) record(kind byte) []byte {
-	size := 32
+	size := 48
 	for i := range b.Messages {
 		size += 32 + len(b.Messages[i].Body)
 	}
@@ -61,6 +62,9 @@ func (b *Batch) record(kind byte) []byte {
 	w.uint(b.Serial)
 	w.bool(b.Patient)
 	w.uint(b.origin)
+	if w.hash(b.sent); kind == kindDeliver {
+		w.hash(b.routed)
+	}
 	for i := range b.Messages {
 		m, flags := &b.Messages[i], uint64(0)
 		if m.ID != 0 && kind == kindPublish {
@@ -79,8 +83,11 @@ func (b *Batch) record(kind byte) []byte {
 	return w
 }
 
-func readBatch(r *reader) Batch {
-	b := Batch{Serial: r.uint(), Patient: r.bool(), origin: r.uint()}
+func readBatch(kind byte, r *reader) Batch {
+	b := Batch{Serial: r.uint(), Patient: r.bool(), origin: r.uint(), sent: r.hash()}
+	if kind == kindDeliver {
+		b.routed = r.hash()
+	}
 	for r.more() {
 		flags := r.uint()
 		m := Message{number: r.uint(), To: r.name(), rerouted: flags&flagRerouted != 0}
@@ -98,7 +105,7 @@ func ReadDelivery(record []byte) (Batch, bool) {
 	if record[0] != kindDeliver {
 		return Batch{}, false
 	}
-	return readBatch(&reader{b: record[1:]}), true
+	return readBatch(kindDeliver, &reader{b: record[1:]}), true
 }
 
 // Answer is the response to a request.

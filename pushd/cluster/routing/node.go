@@ -36,6 +36,8 @@ type Link interface {
 // callbacks of a Recall in the order of the calls.
 type Host interface {
 	Now() time.Duration // monotonic and positive
+	// Stamp returns the current time in a form that other nodes can read; see package transit.
+	Stamp() uint64
 	Limits() Limits
 	// Wake asks for a Tick within a few milliseconds.
 	Wake()

@@ -208,11 +208,12 @@ type fanOut struct {
 }
 
 func (n *Node) onPublish(from *peer, r *reader) {
-	f := &fanOut{from: from, batch: readBatch(r), waiting: 1}
+	f := &fanOut{from: from, batch: readBatch(kindPublish, r), waiting: 1}
 	if r.bad {
 		return
 	}
 	f.answer = Answer{Serial: f.batch.Serial, Results: make([]Result, len(f.batch.Messages))}
+	f.batch.routed = n.host.Stamp()
 	n.serving++
 	now := n.host.Now()
 	var out grouping[int]
@@ -237,7 +238,7 @@ func (n *Node) onPublish(from *peer, r *reader) {
 
 // deliverAt sends some of the messages, given by their indexes, to one gateway.
 func (n *Node) deliverAt(gateway *peer, f *fanOut, which []int) {
-	b := Batch{Patient: f.batch.Patient, origin: f.batch.origin, Messages: f.batch.Messages}
+	b := f.batch
 	if len(which) < len(b.Messages) {
 		b.Messages = make([]Message, len(which))
 		for k, i := range which {

@@ -20,8 +20,8 @@ const (
 	kindSubscribe   byte = 'B' // serial, names
 	kindUnsubscribe byte = 'N' // names
 	kindConfirm     byte = 'K' // serial, then per partition: ID, age and tag of its last group message
-	kindPublish     byte = 'P' // serial, flags, origin, messages
-	kindDeliver     byte = 'D' // the same
+	kindPublish     byte = 'P' // serial, flags, origin, the entry node's stamp, messages
+	kindDeliver     byte = 'D' // the same, with the owner's stamp before the messages
 	kindAnswer      byte = 'A' // serial, results, counts, payloads
 	kindIDs         byte = 'I' // triples of a partition, the hash of a message ID, and its age
 	kindAttend      byte = 'J' // group, user, whether the user is present

@@ -30,9 +30,16 @@ const (
 
 func (r *requests) init() { r.open = map[uint64]*request{} }
 
+// Source says how the messages of a Deliver call have come to this node.
+type Source struct {
+	Own bool // they were published here
+	// The values of Host.Stamp when the entry node and the owner sent them.
+	Sent, Routed uint64
+}
+
 // Ticket identifies work that the Host does for another node or for this one.
 type Ticket struct {
-	Own bool // the messages were published on this node
+	Source
 
 	from    *peer
 	serial  uint64

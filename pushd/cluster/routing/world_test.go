@@ -209,6 +209,7 @@ func (n *simNode) learn(nodes []*simNode) {
 }
 
 func (n *simNode) Now() time.Duration { return n.w.now }
+func (n *simNode) Stamp() uint64      { return uint64(n.w.now) }
 func (n *simNode) Limits() Limits     { return n.w.limits }
 
 func (n *simNode) Wake() {

@@ -171,6 +171,7 @@ type Glance struct {
 	Drops   uint32          // messages dropped since it opened
 	Why     push.DropReason // of the latest
 	Late    float64         // seconds by which the client reads late
+	Transit Transit         // since some earlier glance
 }
 
 // Glance looks at a connection; false if it is gone. Call it on the loop.
@@ -181,6 +182,7 @@ func (v *view) Glance(h push.Handle) (g Glance, ok bool) {
 	}
 	g = Glance{Queued: int64(c.queue.Count), TCP: v.describeTCP(c), Walking: len(v.delivery.walks) > 0, Thread: unix.Gettid(),
 		Drops: v.Cols.Drops[h.Slot()], Why: c.queue.Why(), Late: float64(c.lateBy(v.nowMS)) / 1000}
+	g.Transit = v.meter.transits.glance(h.Slot(), v.nowMS)
 	if at, waits := v.queues.Oldest(&c.queue); waits {
 		// At least 0: a message that came in this very turn may be newer than
 		// the turn's clock.

@@ -374,7 +374,7 @@ func (m *mail) offer(slot uint32, c *Conn, b *mailbox, one *store.Message) bool 
 	if !m.queues.Room(&c.queue, len(one.Data)) {
 		return false
 	}
-	msg, ok := m.Messages.NewStored(one.Data, m.Loop.Now(), slab.Origin{Seq: one.Seq, User: b.user})
+	msg, ok := m.Messages.NewStored(one.Data, m.Loop.Now(), 0, slab.Origin{Seq: one.Seq, User: b.user})
 	if !ok {
 		m.later(slot, mailRetry)
 		return false

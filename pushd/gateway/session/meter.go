@@ -6,21 +6,25 @@ import (
 	"github.com/pushfleet/pushfleet/internal/decay"
 	"github.com/pushfleet/pushfleet/internal/hist"
 	"github.com/pushfleet/pushfleet/pushd/gateway/tlsconn"
+	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 	"github.com/pushfleet/pushfleet/pushd/observe/stats"
 )
 
 // meter is the loop's own figures.
 type meter struct {
 	*records
-	counted stats.Totals // what rates have been told
-	rates   Rates
-	windows decay.Windows // of all queues of the loop together: level and peak
-	latency hist.Log      // publish to socket
-	marks   [2]hist.Log   // latency as it was 10 to 20 s and 0 to 10 s ago
-	marked  uint32        // ms clock of the newer one
-	turns   hist.Log      // length of turns
-	queued  uint32        // messages in all queues at the end of the last turn
-	backlog atomic.Int64  // the same for any goroutine
+	counted    stats.Totals // what rates have been told
+	rates      Rates
+	windows    decay.Windows // of all queues of the loop together: level and peak
+	latency    hist.Log      // publish to socket
+	marks      [2]hist.Log   // latency as it was 10 to 20 s and 0 to 10 s ago
+	marked     uint32        // ms clock of the newer one
+	local      hist.Log      // the part of latency that is spent on this node
+	localMarks [2]hist.Log
+	transits   transits
+	turns      hist.Log     // length of turns
+	queued     uint32       // messages in all queues at the end of the last turn
+	backlog    atomic.Int64 // the same for any goroutine
 }
 
 // markEvery is the least time in ms that recent latency is of; the most is
@@ -32,6 +36,17 @@ func (m *meter) tick() {
 	m.countRates()
 	if m.nowMS-m.marked >= markEvery {
 		m.marks[0], m.marks[1], m.marked = m.marks[1], m.latency, m.nowMS
+		m.localMarks[0], m.localMarks[1] = m.localMarks[1], m.local
+		m.transits.expire(m.nowMS)
+	}
+}
+
+// delivered counts the latency of a message that is now in a connection's socket.
+func (m *meter) delivered(slot uint32, meta *slab.Meta, now int64) {
+	m.local.Record(now - meta.At)
+	m.latency.Record(now - meta.At + int64(meta.Transit.Duration()))
+	if meta.Transit != 0 && len(m.transits) > 0 {
+		m.transits.count(slot, meta.Transit)
 	}
 }
 
@@ -42,6 +57,7 @@ type Snapshot struct {
 	Windows      decay.Windows // of all queues of the loop together
 	Latency      hist.Log      // publish to socket, since the start
 	Recent       hist.Log      // the same over the last 10 to 20 s
+	RecentLocal  hist.Log      // the part of Recent that was spent on this node
 	Turns        hist.Log
 	TLS          tlsconn.Totals
 	NowMS        uint32
@@ -64,6 +80,8 @@ func (m *meter) Snapshot(s *Snapshot) {
 	s.Rates, s.Windows, s.Latency, s.Turns = m.rates, m.windows, m.latency, m.turns
 	s.Recent = m.latency
 	s.Recent.Since(&m.marks[0])
+	s.RecentLocal = m.local
+	s.RecentLocal.Since(&m.localMarks[0])
 	m.tls.Snapshot(&s.TLS)
 	s.NowMS = m.nowMS
 	s.Live = int64(m.slots.Live())

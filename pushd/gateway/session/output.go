@@ -6,7 +6,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/pushfleet/pushfleet/internal/hist"
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/gateway/queue"
@@ -111,7 +110,7 @@ type output struct {
 	*records
 	trace     *tracing
 	tee       *tee
-	latency   *hist.Log // publish to socket
+	meter     *meter
 	mail      *mail
 	ends      map[uint32]ending // of connections about to close
 	replaying map[uint32]bool   // slots whose replay continues as their queue drains
@@ -349,7 +348,7 @@ func (o *output) wrote(slot uint32, c *Conn, n int) (out, bytes uint32) {
 // written removes the first message, which is now wholly in the socket.
 func (o *output) written(slot uint32, c *Conn, now int64) {
 	n := o.queues.Head(&c.queue)
-	o.latency.Record(now - o.queues.PublishedAt(n))
+	o.meter.delivered(slot, o.Messages.Meta(n.Msg), now)
 	o.recordMessage(history.Written, o.handle(slot), n.Msg, now)
 	if c.is(flagTraced) {
 		o.trace.written(slot, c, n)

@@ -121,8 +121,8 @@ func NewTable(s *Shared, loop *reactor.Loop, slots int) (*Table, error) {
 		return nil, err
 	}
 	t.members.mail, t.mail.members = &t.mail, &t.members
-	t.meter.records = r
-	t.out = output{records: r, trace: &t.trace, tee: &t.tee, latency: &t.meter.latency, ends: map[uint32]ending{}, replaying: map[uint32]bool{}, next: newWriter(), mail: &t.mail}
+	t.meter.records, t.meter.transits = r, transits{}
+	t.out = output{records: r, trace: &t.trace, tee: &t.tee, meter: &t.meter, ends: map[uint32]ending{}, replaying: map[uint32]bool{}, next: newWriter(), mail: &t.mail}
 	t.held.records = r
 	t.delivery = delivery{records: r, out: &t.out, members: &t.members, mail: &t.mail}
 	t.answers.records, t.answers.out = r, &t.out

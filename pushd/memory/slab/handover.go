@@ -90,6 +90,7 @@ func (m *Messages) Describe(e *handover.Enc, name uint64, r Ref) {
 	e.Uint(3, uint64(meta.Deadline))
 	e.Uint(4, uint64(meta.Key))
 	e.Uint(5, uint64(meta.Class))
+	e.Uint(9, uint64(meta.Transit))
 	e.Bytes(7, m.Tail(r))
 	if at := m.Origin(r); at != (Origin{}) {
 		e.List(8, at.Seq, at.User)
@@ -237,6 +238,8 @@ func (m *Messages) Read(record []byte) (name uint64, r Ref, err error) {
 		case 8:
 			origin = f.List(nil)
 			meta.Stored = len(origin) == 2
+		case 9:
+			meta.Transit = Age(f.Uint)
 		default:
 			f.Skip()
 		}

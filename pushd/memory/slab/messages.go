@@ -12,7 +12,7 @@ import (
 // Meta is the head of a message, 32 bytes before its tail. All but the
 // reference count is constant once the message was posted.
 type Meta struct {
-	At       int64  // publish time, ns of the node's clock
+	At       int64  // when it reached this node, ns of the node's clock
 	Deadline uint32 // ms of the node's clock after which it is not sent; 0 none
 	Key      uint32 // hash of the coalesce key; 0 none
 	Len      uint32 // bytes of the tail
@@ -20,7 +20,7 @@ type Meta struct {
 	ID       uint32 // where its publisher remembers the message's id, while no connection has had it; 0 none
 	Class    push.Class
 	Stored   bool // in the inbox too: Origin tells where
-	_        [2]byte
+	Transit  Age  // how old it was at At, if it came from another node or through the store
 }
 
 const metaSize = int(unsafe.Sizeof(Meta{}))
@@ -101,8 +101,8 @@ func (m *Messages) Tail(r Ref) []byte {
 }
 
 // NewStored makes a message of one from the inbox, with a copy of its tail.
-func (m *Messages) NewStored(tail []byte, at int64, o Origin) (Ref, bool) {
-	r, room, ok := m.New(len(tail), Meta{At: at, Class: push.ClassStored, Stored: true})
+func (m *Messages) NewStored(tail []byte, at int64, transit Age, o Origin) (Ref, bool) {
+	r, room, ok := m.New(len(tail), Meta{At: at, Transit: transit, Class: push.ClassStored, Stored: true})
 	if ok {
 		copy(room, tail)
 		m.setOrigin(r, o)

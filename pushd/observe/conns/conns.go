@@ -28,6 +28,8 @@ type Conns struct {
 	// Standstill returns seconds in which the node did not run though it had to:
 	// all since the start, and the longest lately.
 	Standstill func() (total, longest float64)
+	// Delay says where late messages wait before they reach the node; nil if none are late.
+	Delay func() *pushdapi.Delay
 
 	topMu  sync.Mutex
 	top    stats.Scanner

@@ -33,10 +33,11 @@ type watcher struct {
 	late hist.Log
 	w    pushdapi.Watched
 
-	waiting, unsent, walking int       // looks that found so
-	drops                    uint32    // of the connection, as of the last look
-	behind                   float64   // seconds by which the client read late, at most
-	unacked                  time.Time // since when data was on its way at each look; zero: none is
+	waiting, unsent, walking int             // looks that found so
+	drops                    uint32          // of the connection, as of the last look
+	behind                   float64         // seconds by which the client read late, at most
+	transit                  session.Transit // as of the last look
+	unacked                  time.Time       // since when data was on its way at each look; zero: none is
 }
 
 // edge is a connection and its node at the beginning or the end.
@@ -138,6 +139,7 @@ func (w *watcher) glance(ctx context.Context) (time.Time, error) {
 }
 
 func (w *watcher) note(g *session.Glance, at time.Time) {
+	w.noteTransit(g.Transit)
 	w.w.Looks++
 	q := &w.w.Queue
 	q.Max, q.OldestSeconds = max(q.Max, g.Queued), max(q.OldestSeconds, g.Oldest)
@@ -169,6 +171,22 @@ func (w *watcher) note(g *session.Glance, at time.Time) {
 		w.unsent++
 	}
 	w.silence(at, g.TCP)
+}
+
+// noteTransit takes in the messages since the last look. Their mean age stands for each of them.
+func (w *watcher) noteTransit(now session.Transit) {
+	before := w.transit
+	if w.transit = now; w.w.Looks == 0 || now.Messages <= before.Messages {
+		return
+	}
+	if w.w.Transit == nil {
+		w.w.Transit = &pushdapi.WatchedTransit{}
+	}
+	t, n, sum := w.w.Transit, now.Messages-before.Messages, (now.Sum - before.Sum).Seconds()
+	t.MeanSeconds = (t.MeanSeconds*float64(t.Messages) + sum) / float64(t.Messages+n)
+	if t.Messages += n; sum/float64(n) > t.MaxSeconds {
+		t.MaxSeconds, t.Delay = sum/float64(n), w.c.Delay()
+	}
 }
 
 // silence finds how long nothing came back. An acknowledgement older than the

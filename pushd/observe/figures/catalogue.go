@@ -112,12 +112,13 @@ func queues() []Figure {
 }
 
 // times are how long deliveries and turns of loops took: in records those since
-// the record before, for guards those of the last 10 to 20 s.
+// the record before, for guards those of the last 10 to 20 s. A guard judges one node, so it
+// leaves out the time before a message reached that node.
 func times() []Figure {
 	all := live(
-		level("wait.p50 wait.p50.10s", "", "s", "", func(s *Sample) float64 { return s.Latency.P50 }),
-		level("wait.p99 wait.p99.10s", "", "s", "", func(s *Sample) float64 { return s.Latency.P99 }),
-		level("wait.p999 wait.p999.10s", "", "s", "", func(s *Sample) float64 { return s.Latency.P999 }))
+		level("wait.p50 wait.p50.10s", "", "s", "", func(s *Sample) float64 { return s.OwnLatency().P50 }),
+		level("wait.p99 wait.p99.10s", "", "s", "", func(s *Sample) float64 { return s.OwnLatency().P99 }),
+		level("wait.p999 wait.p999.10s", "", "s", "", func(s *Sample) float64 { return s.OwnLatency().P999 }))
 	return slices.Concat(all,
 		since("wait", "from the API to the socket", func(s *Sample) *hist.Log { return &s.Delays }),
 		since("turn", "of an event loop iteration", func(s *Sample) *hist.Log { return &s.Turns }))

@@ -58,9 +58,9 @@ func (l *Loops) ask(ctx context.Context) (all []*session.Snapshot, ended bool) {
 func (l *Loops) Gather(ctx context.Context, s *Sample) {
 	now := reactor.MS(l.Shared.Clock.Now())
 	var (
-		t      stats.Totals
-		recent hist.Log
-		level  decay.Sum
+		t             stats.Totals
+		recent, local hist.Log
+		level         decay.Sum
 	)
 	all, ended := l.ask(ctx)
 	s.ended = ended
@@ -71,6 +71,7 @@ func (l *Loops) Gather(ctx context.Context, s *Sample) {
 		}
 		t.Add(&a.Totals)
 		recent.Merge(&a.Recent)
+		local.Merge(&a.RecentLocal)
 		s.Delays.Merge(&a.Latency)
 		s.Turns.Merge(&a.Turns)
 		s.Handshakes.Add(&a.TLS)
@@ -84,7 +85,7 @@ func (l *Loops) Gather(ctx context.Context, s *Sample) {
 		l.spare.Put(a)
 	}
 	s.Queued.Level = stats.Windows(level.Level)
-	s.Latency = Quantiles(&recent)
+	s.Latency, s.LocalLatency = Quantiles(&recent), new(Quantiles(&local))
 	l.total(s, &t)
 	l.tls(s, now)
 	l.backlog(s)

@@ -45,7 +45,7 @@ func (t *Taker) Write(p *prom.Page, s *Sample) {
 		}
 		write(f.name, v)
 	}
-	p.Histogram("pushd_deliver_latency_seconds", "Time from reading a message at the server API to writing it to the socket.", &s.Delays, hist.LatencyBounds())
+	p.Histogram("pushd_deliver_latency_seconds", "Time from reading a message at the server API of any node to writing it to the socket, including links and the store.", &s.Delays, hist.LatencyBounds())
 	p.Histogram("pushd_loop_turn_seconds", "Duration of an event loop iteration.", &s.Turns, hist.LatencyBounds())
 	p.Histogram("pushd_tls_wait_seconds", "Time that clients waited before their TLS handshake started.", &s.Handshakes.Waits, hist.LatencyBounds())
 	loops(p, &s.Stats)

@@ -43,6 +43,7 @@ type Message struct {
 	Group bool
 	To    []byte
 	Until int64
+	Stamp uint64
 	Data  []byte
 }
 
@@ -120,7 +121,7 @@ func bit(on bool) uint64 {
 }
 
 func (m *Message) append(b []byte) []byte {
-	return appendText(appendText(appendUints(b, itemMessage, bit(m.Group), uint64(m.Until)), m.To), m.Data)
+	return appendText(appendText(appendUints(b, itemMessage, bit(m.Group), uint64(m.Until), m.Stamp), m.To), m.Data)
 }
 
 func (r *Record) append(b []byte) []byte {
@@ -190,7 +191,7 @@ func parseFrame(b []byte) (*Frame, error) {
 	for d.more() {
 		switch d.uint() {
 		case itemMessage:
-			f.Message = &Message{Group: d.uint() != 0, Until: int64(d.uint()), To: d.text(), Data: d.text()}
+			f.Message = &Message{Group: d.uint() != 0, Until: int64(d.uint()), Stamp: d.uint(), To: d.text(), Data: d.text()}
 		case itemRecord:
 			r := Record{Late: d.uint() != 0, StoredAt: int64(d.uint())}
 			groups := d.uint()

@@ -237,7 +237,7 @@ func (s *feedSession) deliverMessage(m *forward.Message, seq uint64) {
 		return
 	}
 	if m != nil && b.Arrived != nil {
-		b.Arrived(&store.Message{Group: m.Group, To: m.To, Seq: seq, Until: m.Until, Data: m.Data})
+		b.Arrived(&store.Message{Group: m.Group, To: m.To, Seq: seq, Until: m.Until, Stamp: m.Stamp, Data: m.Data})
 	}
 	b.last.Store(seq)
 }

@@ -59,7 +59,7 @@ func everySecond(ctx context.Context, do func()) {
 
 func (f *forwarding) message(m *store.Message) {
 	if f != nil {
-		f.Message(m.Seq, &forward.Message{Group: m.Group, To: m.To, Until: m.Until, Data: m.Data})
+		f.Message(m.Seq, &forward.Message{Group: m.Group, To: m.To, Until: m.Until, Stamp: m.Stamp, Data: m.Data})
 	}
 }
 

@@ -178,9 +178,11 @@ func (b *Inbox) Close() {
 func (b *Inbox) Figures() pushdapi.Inbox {
 	c := &b.count
 	many, heavy, old, crowded := c.dropped.Load(), c.heavy.Load(), c.old.Load(), c.crowded.Load()
-	return pushdapi.Inbox{Ready: b.Fault() == nil, Forwarder: b.Forwarder(), Retention: b.health.retention().figures(), Waiting: b.writer.waiting(), Stored: c.stored.Load(), Duplicates: c.duplicates.Load(), Refused: c.refused.Load(),
+	f := pushdapi.Inbox{Ready: b.Fault() == nil, Forwarder: b.Forwarder(), Retention: b.health.retention().figures(), Waiting: b.writer.waiting(), Stored: c.stored.Load(), Duplicates: c.duplicates.Load(), Refused: c.refused.Load(),
 		Read: c.read.Load(), Parked: c.parked.Load(), Dropped: many + heavy + old + crowded,
 		DroppedBy: map[string]uint64{pushdapi.InboxMessages: many, pushdapi.InboxBytes: heavy, pushdapi.InboxAge: old, pushdapi.InboxDisk: crowded}}
+	b.writer.rates.read(&f)
+	return f
 }
 
 // Ready tells whether the streams are open.

@@ -29,6 +29,8 @@ type writer struct {
 
 	mu     sync.Mutex
 	flying []*flight
+
+	rates writeRates
 }
 
 // flight is a write on its way.
@@ -45,6 +47,7 @@ const bytesMax = 64 << 20
 func (w *writer) init(b *Inbox) {
 	n := int(b.Knobs.Writes.Get())
 	*w = writer{b: b, queue: make(chan *flight, n), free: make(chan uint32, n), prefix: nats.NewInbox() + ".", flying: make([]*flight, n)}
+	w.rates.began = time.Now()
 	for i := range n {
 		w.free <- uint32(i)
 	}
@@ -73,7 +76,7 @@ func (b *Inbox) Write(m *store.Write) bool {
 	}
 	f := &flight{ticket: m.Ticket, since: time.Now()}
 	f.msg.Subject, f.msg.Data = subjectOf(m.Group, m.To), bytes.Clone(m.Data)
-	if len(m.ID) > 0 || m.Until != 0 {
+	if len(m.ID) > 0 || m.Until != 0 || m.Stamp != 0 {
 		f.msg.Header = nats.Header{}
 	}
 	if len(m.ID) > 0 {
@@ -82,9 +85,13 @@ func (b *Inbox) Write(m *store.Write) bool {
 	if m.Until != 0 {
 		f.msg.Header[headerUntil] = []string{strconv.FormatInt(m.Until, 10)}
 	}
+	if m.Stamp != 0 {
+		f.msg.Header[headerStamp] = []string{strconv.FormatUint(m.Stamp, 36)}
+	}
 	w.bytes.Add(size)
 	select {
 	case w.queue <- f:
+		w.rates.add(f.since, 1, 0)
 		return true
 	default:
 		w.bytes.Add(-size)
@@ -155,6 +162,7 @@ func (w *writer) land(place, number uint32, o store.Outcome) {
 
 func (w *writer) settle(f *flight, o store.Outcome) {
 	w.bytes.Add(-int64(len(f.msg.Data)))
+	w.rates.add(time.Now(), 0, 1)
 	if o.Err != errTooLarge {
 		w.b.health.wrote(o.Err == nil)
 		w.b.health.writes.record(f.since, time.Now())

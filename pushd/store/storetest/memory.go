@@ -59,7 +59,7 @@ func (m *Memory) Write(w *store.Write) bool {
 		m.events.Settled(w.Ticket, store.Outcome{Seq: seq, Duplicate: true})
 		return true
 	}
-	one := store.Message{Group: w.Group, To: bytes.Clone(w.To), Seq: m.end() + 1, Until: w.Until, Data: bytes.Clone(w.Data)}
+	one := store.Message{Group: w.Group, To: bytes.Clone(w.To), Seq: m.end() + 1, Until: w.Until, Stamp: w.Stamp, Data: bytes.Clone(w.Data)}
 	m.messages, m.byName[key.name], m.ids[key] = append(m.messages, one), append(m.byName[key.name], one.Seq), one.Seq
 	m.mu.Unlock()
 	if m.events.Arrived != nil {

@@ -37,7 +37,7 @@ func Run(t *testing.T, open Open) {
 			s := &subject{T: t, outcomes: make(chan store.Outcome, 1)}
 			s.store = open(t, store.Events{
 				Settled:  func(_ uint32, o store.Outcome) { s.outcomes <- o },
-				Arrived:  func(m *store.Message) { s.note(fmt.Sprintf("%v %s %s %d", m.Group, m.To, m.Data, m.Until)) },
+				Arrived:  func(m *store.Message) { s.note(fmt.Sprintf("%v %s %s %d %d", m.Group, m.To, m.Data, m.Until, m.Stamp)) },
 				Followed: func(c store.FollowChange) { s.note(fmt.Sprint(c.User, c.In, c.Out)) },
 			}, limit)
 			check(s)
@@ -132,9 +132,9 @@ func (s *subject) expect(a store.Ask, missed bool, want ...string) {
 
 func checkOrder(s *subject) {
 	first := s.send(false, "a.b *", "1")
-	s.write(store.Write{Group: true, To: []byte("a.b *"), Data: []byte("2"), Until: 7})
+	s.write(store.Write{Group: true, To: []byte("a.b *"), Data: []byte("2"), Until: 7, Stamp: 1 << 63})
 	s.send(false, "a.b *", "3")
-	s.expectEvents("false a.b * 1 0", "true a.b * 2 7", "false a.b * 3 0")
+	s.expectEvents("false a.b * 1 0 0", "true a.b * 2 7 9223372036854775808", "false a.b * 3 0 0")
 	if began := s.store.Began(); began >= first || began <= store.CameFirst {
 		s.Errorf("the store began at %d, and its first message is %d", began, first)
 	}
@@ -152,7 +152,7 @@ func checkDuplicates(s *subject) {
 	if first.Duplicate || !again.Duplicate || again.Seq != first.Seq || other.Duplicate {
 		s.Errorf("outcomes %+v, %+v, %+v", first, again, other)
 	}
-	s.expectEvents("false a 1 0", "false b 3 0")
+	s.expectEvents("false a 1 0 0", "false b 3 0 0")
 }
 
 func checkGroups(s *subject) {
@@ -229,7 +229,7 @@ func checkFollows(s *subject) {
 	follow("b", true, "a", "b")
 	follow("b", false, "a")
 	s.send(true, "a", "after")
-	s.expectEvents("true a before 0", "u[a] []", "u[b] []", "u[] [b]", "true a after 0")
+	s.expectEvents("true a before 0 0", "u[a] []", "u[b] []", "u[] [b]", "true a after 0 0")
 	s.expect(store.Ask{To: store.GroupsOf("u"), All: []string{"a"}, Floor: true}, false, "after")
 	for i := range store.FollowsMax {
 		if _, err := s.store.Follow(s.Context(), "u", fmt.Sprint(i), true); (i == store.FollowsMax-1) != errors.Is(err, store.ErrFollows) {
