@@ -65,7 +65,7 @@ func unmirrored(production *pushdapi.Stats) (kinds []string) {
 	if production.Inbox == nil {
 		return nil
 	}
-	if len(production.Links) > 0 {
+	if len(production.Links) > 0 && production.LocalLatency == nil { // release 0.2.0, whose stored messages do not name their entry node
 		kinds = append(kinds, "stored messages that other nodes accepted")
 	}
 	return append(kinds, "stored messages from before the tee", "which groups users follow")
