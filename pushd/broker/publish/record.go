@@ -1,7 +1,6 @@
 package publish
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/pushfleet/pushfleet/internal/push"
@@ -91,10 +90,11 @@ func (b *batch) recordAnswer(c *receipt.Counts, waited bool) {
 	case c.Absent-c.Kept >= all:
 		e.Kind = history.Absent
 	case waited && c.Pending >= all:
-		e.Kind, e.At = history.Pending, b.at // not later than a loss that is reported just now
+		e.Kind = history.Pending
 	default:
 		return
 	}
+	e.At = b.p.Clock()
 	recording, unreachable := b.history.On(), e.Reason == uint8(push.DropUnreachable)
 	if recording && (unreachable || e.Kind == history.Pending) {
 		b.ofCall(&e)
@@ -107,7 +107,6 @@ func (b *batch) recordAnswer(c *receipt.Counts, waited bool) {
 			b.p.refused.add(e.User, push.DropUnreachable)
 		}
 		if recording {
-			e.At = cmp.Or(e.At, b.p.Clock())
 			b.history.Add(&e)
 		}
 	}
