@@ -100,22 +100,27 @@ func gatherEvents(ctx context.Context, nodes []*pushdapi.Client, q pushdapi.Hist
 func addAcks(ctx context.Context, nodes []*pushdapi.Client, trail *table.Trail) {
 	written := trail.AwaitingAck()
 	acks := make([]*pushdapi.HistoryEvent, min(len(written), table.AckLookupsMax))
+	failed := make([]bool, len(acks))
 	var lookups sync.WaitGroup
 	for i := range acks {
 		lookups.Go(func() {
 			found, _ := gatherEvents(ctx, nodes, pushdapi.HistoryQuery{User: written[i].User, Acked: written[i].Seq, N: 1})
-			if found != nil && len(found.Events) > 0 { // the first query has reported the silent nodes
+			if found != nil && len(found.Events) > 0 {
 				acks[i] = &found.Events[0]
 				acks[i].ID = written[i].ID
+			} else { // the first query has reported its own silent nodes
+				failed[i] = found == nil || len(found.UnansweredNodes) > len(trail.UnansweredNodes)
 			}
 		})
 	}
 	lookups.Wait()
-	for _, ack := range acks {
+	trail.AcksSkipped = len(written) - len(acks)
+	for i, ack := range acks {
 		if ack != nil {
 			trail.Events = append(trail.Events, *ack)
+		} else if failed[i] {
+			trail.AcksSkipped++
 		}
 	}
-	trail.AcksSkipped = len(written) - len(acks)
 	pushdapi.SortEvents(trail.Events)
 }

@@ -240,7 +240,7 @@ func (t *Trail) notes(now time.Time) (lines []string) {
 		say("Older events are not shown; raise -n.")
 	}
 	if t.AcksSkipped > 0 {
-		say("Acknowledgements of %s were not looked up; choose one with --user.", units.Plural(t.AcksSkipped, "more user"))
+		say("Acknowledgements of %s could not be looked up; ask again with --user.", units.Plural(t.AcksSkipped, "user"))
 	}
 	if off := t.Off(); len(off) > 0 {
 		say("NOT SEEN: %s: history.bytes_max is 0.", Safe(strings.Join(off, ", ")))

@@ -83,6 +83,13 @@ func (s *search) read(entries []byte) {
 	var token []byte
 	for e := new(Entry); len(entries) > 0; {
 		token, entries = e.decode(entries)
+		key, want := e.ID, s.ID
+		if want == "" {
+			key, want = e.User, s.User
+		}
+		if string(key) != want && (len(key) <= len(want) || bytes.IndexByte(key, '\\') < 0) {
+			continue // most entries end here; an escape makes a name longer
+		}
 		if e.Flags&escaped != 0 {
 			e.User, e.Group, e.ID = unescape(e.User), unescape(e.Group), unescape(e.ID)
 		}
