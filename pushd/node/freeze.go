@@ -45,6 +45,7 @@ func (f *frozen) hold(w figures.Loop) {
 	f.done <- w.Table.HandOver()
 	switch <-f.fate {
 	case leave:
+		w.Table.FlushHistory()
 		w.Table.Leave()
 	case drop:
 		w.Table.CloseAll(push.CloseError)

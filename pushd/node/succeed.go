@@ -238,8 +238,11 @@ func (n *Node) goOn() {
 			}
 			return
 		}
-		if k == handover.KindCaller {
+		switch k {
+		case handover.KindCaller:
 			n.takeCaller(h.talk, record)
+		case handover.KindHistory:
+			n.shared.History.TakeOver(record)
 		}
 	}
 }

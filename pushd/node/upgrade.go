@@ -400,8 +400,8 @@ func (n *Node) leave(s *successor, loops func()) {
 		}()
 		ctx, cancel := context.WithTimeout(context.Background(), callerPatience)
 		defer cancel()
-		var all sync.WaitGroup
-		all.Go(loops)
+		var all, stopped sync.WaitGroup
+		stopped.Go(loops)
 		n.tap.Stop(tap.EndDrain)
 		n.tuner.Close()
 		n.recorder.Close("handed over to a new process in an upgrade")
@@ -414,6 +414,12 @@ func (n *Node) leave(s *successor, loops func()) {
 		for _, p := range n.private.open {
 			all.Go(func() { p.callers.Move(ctx) })
 		}
+		stopped.Wait()
+		_ = n.shared.History.HandOver(func(record handover.Enc) error { // the successor states how far its history reaches
+			talking.Lock()
+			defer talking.Unlock()
+			return s.talk.Say(handover.KindHistory, record)
+		})
 		all.Wait()
 	}()
 	close(n.left)

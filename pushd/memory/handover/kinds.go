@@ -34,4 +34,5 @@ const (
 	KindInbox   Kind = 44 // up to where stored messages were brought to connections
 	KindEvents  Kind = 45 // what the back end is yet to be told
 	KindFleet   Kind = 46 // routing state: rooms, empty groups, nodes that have missed messages
+	KindHistory Kind = 47 // a part of the message history; sent after the switch
 )

@@ -12,6 +12,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 )
 
 type query = pushdapi.HistoryQuery
@@ -160,6 +161,55 @@ func TestLossBetweenNodesIsAttributedToTheCall(t *testing.T) {
 	r.want(query{ID: "single"}, "forwarded single u, pending single u, dropped single u unreachable")
 	r.want(query{ID: "line"}, "forwarded line u, maybe_dropped line u unreachable")
 	r.want(query{ID: "other"}, "forwarded other u")
+}
+
+func TestHandOver(t *testing.T) {
+	const n = 10_000
+	old := newRig(t)
+	old.Resize(1 << 20)
+	old.add(overflow, "ann", "lost")
+	for i := range n {
+		old.add(Entry{Kind: Written}, "bob", fmt.Sprint(i))
+	}
+	old.w.Flush()
+	f := func(size int64, whole bool) {
+		t.Helper()
+		r := newRig(t)
+		r.Resize(0)
+		r.now.Store(old.now.Load())
+		r.Resize(size)
+		r.add(Entry{Kind: Written}, "ann", "new")
+		r.w.Flush()
+		if err := old.HandOver(func(e handover.Enc) error { r.TakeOver(e); return nil }); err != nil {
+			t.Fatal(err)
+		}
+		r.want(query{User: "ann"}, "dropped lost ann overflow, written new ann")
+		got := r.find(query{ID: "new"})
+		first := n - int(got.Events[0].At.Sub(got.Since)/time.Millisecond) + 1
+		if (first < 0) != whole || got.Events[0].At.Sub(got.DropsSince) != (n+2)*time.Millisecond {
+			t.Errorf("%d bytes: reaches back to message %d: %+v", size, first, got)
+		}
+		r.want(query{ID: fmt.Sprint(max(0, first))}, fmt.Sprint("written ", max(0, first), " bob"))
+		r.want(query{ID: fmt.Sprint(first - 1)}, "")
+	}
+	f(1<<20, true)
+	f(1, false)
+}
+
+func FuzzTakeOver(f *testing.F) {
+	f.Add((&Entry{Kind: Dropped, Flags: OfCall, User: []byte("u"), ID: []byte("m"), Token: "t"}).appendTo(nil))
+	f.Add([]byte("0123456789ab\x01def\x00\x00\x7f\x00\x00\x00u"))
+	f.Fuzz(func(t *testing.T, entries []byte) {
+		r := newRig(t)
+		var e handover.Enc
+		e.Uint(fieldFormat, format)
+		e.Bytes(fieldEntries, entries)
+		r.TakeOver(e)
+		r.TakeOver(entries)
+		if got := r.find(query{User: "u"}); !wellFormed(entries) && len(got.Events) > 0 {
+			t.Errorf("malformed entries gave %+v", got)
+		}
+	})
 }
 
 func TestWritersQueriesAndResizesRunTogether(t *testing.T) {

@@ -40,6 +40,7 @@ type Log struct {
 	limit   int     // chunks
 	free    []int   // offsets of chunks that were used before
 	high    int     // offset of the first chunk that was never used
+	sealed  bool    // no older entries can be taken over
 	lists   [2]list // successes and failures
 }
 
@@ -163,6 +164,7 @@ func (l *Log) evict() (offset int) {
 	c := s.chunks[0]
 	s.chunks = s.chunks[:copy(s.chunks, s.chunks[1:])]
 	s.first++
+	l.sealed = true
 	s.since = max(s.since, c.last)
 	return c.offset
 }
