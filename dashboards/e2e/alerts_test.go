@@ -75,8 +75,13 @@ func TestDashboardsAndAlerts(t *testing.T) {
 	f.ctl("knob", "set", "queue.messages_max", "2048", "--why", "a change to mark")
 
 	disturbed := calm(t, prom)
+	f.node("g", "--inbox", "1", "--app", "shop") // for the panels of the store and of applications
+	change("a", "b", "c", "s", "g")
 	for _, s := range servers {
-		t.Run("panels on "+s.name, func(t *testing.T) { checkPanels(t, s) })
+		t.Run("panels on "+s.name, func(t *testing.T) {
+			checkPanels(t, s)
+			checkNodeNames(t, s)
+		})
 	}
 	if t.Failed() {
 		return

@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -77,5 +78,20 @@ func checkPanels(t *testing.T, s server) {
 	})
 	for _, q := range missing {
 		t.Errorf("%s: %s: no data for %s", s.name, q.where, q.expr)
+	}
+}
+
+// checkNodeNames wants the name of a node, and the address of a keeper, which reports no name.
+func checkNodeNames(t *testing.T, s server) {
+	all := questions(t)
+	for where, name := range map[string]string{"fleet.json: Connections by node": "a", "keeper.json: Leader": keeperAPI(0)} {
+		i := slices.IndexFunc(all, func(q question) bool { return q.where == where })
+		if i < 0 {
+			t.Fatalf("there is no panel %s", where)
+		}
+		eventually(t, where+" names "+name, func() bool {
+			n, _ := s.samples(t, fmt.Sprintf(`(%s) and on (node_name) label_replace(vector(1), "node_name", %q, "", "")`, all[i].expr, name), time.Minute)
+			return n > 0
+		})
 	}
 }

@@ -43,6 +43,19 @@ func query(expr string) string {
 	).Replace(expr)
 }
 
+// nodeName is the legend of a series that belongs to one node.
+const nodeName = "{{node_name}}"
+
+// named gives each series of expr the label node_name, if the legend shows it. A target that
+// reports no name, such as a keeper or a node of release 0.2.0, keeps its address.
+func named(expr, legend string) string {
+	if !strings.Contains(legend, nodeName) {
+		return expr
+	}
+	const names = `last_over_time(pushd_node_info$G[5m]) or on (instance) label_join(up$G, "node_name", "", "instance")`
+	return `(` + expr + `) * on (instance) group_left (node_name) topk by (instance) (1, group by (instance, node_name) (` + names + `))`
+}
+
 // variables choose the data source, the job, the group (a label that the
 // scrape configuration gives) and the node. All jobs and nodes are those that
 // have the anchor, so that other programs stay out; all groups are everything,
@@ -74,7 +87,7 @@ func (b *board) knobChanges(expr, title, text string) {
 // mark marks the times at which expr has a sample.
 func (b *board) mark(name, color, expr, title, text string) {
 	b.marks = append(b.marks, object{"name": name, "datasource": prometheus(), "enable": true, "hide": false,
-		"iconColor": color, "expr": query(expr), "step": "30s", "titleFormat": title, "textFormat": text})
+		"iconColor": color, "expr": query(named(expr, title)), "step": "30s", "titleFormat": title, "textFormat": text})
 }
 
 // add places a panel behind the last one, on the next line if it is too wide.

@@ -138,5 +138,9 @@ func golden(t *testing.T) (names []string) {
 			names = append(names, name)
 		}
 	}
-	return names
+	reference, err := os.ReadFile("../../docs/reference/metrics.md") // the golden node has no applications
+	if err != nil {
+		t.Fatal(err)
+	}
+	return append(names, regexp.MustCompile(`\bpushd_app_\w+`).FindAllString(string(reference), -1)...)
 }

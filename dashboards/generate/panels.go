@@ -101,15 +101,15 @@ type column struct{ expr, title, unit string }
 
 // table joins the last values of several expressions by instance.
 func table(title string, l look, columns ...column) object {
-	names, order := object{"instance": "node"}, object{"instance": 0}
+	names, order := object{"node_name": "node", "instance": "address"}, object{"node_name": 0, "instance": 1}
 	var asked []object
 	units := []object{}
 	for i, c := range columns {
-		t := target("table", i, line{c.expr, ""})
+		t := target("table", i, line{named(c.expr, nodeName), ""})
 		t["instant"], t["range"] = true, false
 		asked = append(asked, t)
 		field := "Value #" + refID(i)
-		names[field], order[field] = c.title, i+1
+		names[field], order[field] = c.title, i+2
 		if c.unit != "" {
 			units = append(units, object{"matcher": object{"id": "byName", "options": c.title}, "properties": []object{{"id": "unit", "value": c.unit}}})
 		}
@@ -131,7 +131,7 @@ func targets(format string, lines []line) (out []object) {
 }
 
 func target(format string, i int, l line) object {
-	return object{"refId": refID(i), "datasource": prometheus(), "editorMode": "code", "expr": query(l.expr),
+	return object{"refId": refID(i), "datasource": prometheus(), "editorMode": "code", "expr": query(named(l.expr, l.legend)),
 		"legendFormat": l.legend, "format": format, "range": true, "instant": false}
 }
 

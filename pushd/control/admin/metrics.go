@@ -34,6 +34,9 @@ func (a *API) scrape(ctx context.Context) ([]byte, error) {
 	}
 	p := prom.New(&a.floor)
 	p.Info("pushd_build_info", "Always 1; the labels identify the build.", "version", a.c.Version.Version, "go", a.c.Version.Go)
+	if s.Partitions != nil {
+		p.Info("pushd_node_info", "Always 1; the label is the node's name. Absent without peers.", "node_name", a.c.Version.Node)
+	}
 	p.Info("go_info", "Always 1; the label is the Go version of the build.", "version", runtime.Version())
 	a.c.Figures.Write(p, s)
 	a.trafficMetrics(p)

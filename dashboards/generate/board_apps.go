@@ -1,0 +1,26 @@
+package main
+
+// appsBoard compares the applications that share a fleet.
+func appsBoard() *board {
+	b := newBoard("apps", "Applications", "Connections, traffic, limits and back ends of the applications that nodes declare with --app.", "pushd_build_info")
+	nodeChanges(b)
+	level := func(name string) line { return line{`sum by (application) (` + name + `$S)`, "{{application}}"} }
+	rate := func(name string) line {
+		return line{`sum by (application) (rate(` + name + `$S[$__rate_interval]))`, "{{application}}"}
+	}
+	b.head("Traffic")
+	b.add(8, height, graph("Connections", look{unit: "short", stack: true}, level("pushd_app_connections")))
+	b.add(8, height, graph("Published per second", look{unit: "short", stack: true, about: "pushctl top tokens names the publishers."}, rate("pushd_app_published_total")))
+	b.add(8, height, graph("Delivered per second", look{unit: "short", stack: true}, rate("pushd_app_delivered_total")))
+
+	b.head("Drops and limits")
+	b.add(12, height, graph("Dropped per second", look{unit: "short", soft: 1}, rate("pushd_app_dropped_total")))
+	b.add(12, height, graph("Refused per second by limit", look{unit: "short", soft: 1, about: "Connections and messages, by the application's knob that was exceeded."},
+		line{`sum by (application, knob) (rate(pushd_app_refused_total$S[$__rate_interval]))`, "{{application}} {{knob}}"}))
+
+	b.head("Back ends")
+	b.add(8, height, graph("Client messages per second", look{unit: "short", soft: 1}, rate("pushd_app_up_total")))
+	b.add(8, height, graph("Queued events", look{unit: "short", soft: 1}, level("pushd_app_events_queued")))
+	b.add(8, height, graph("Events dropped per second", look{unit: "short", soft: 1}, rate("pushd_app_events_dropped_total")))
+	return b
+}
