@@ -109,6 +109,7 @@ func TestNodeRules(t *testing.T) {
 	f("store_slow", "fsync", func(s *stats) { s.StoreDisk.SyncSeconds = 2 })
 	f("store_slow", "median", func(s *stats) { s.Inbox.Write.P50 = 2 })
 	f("store_slow", "4 s", func(s *stats) { s.StaleSeconds = 4 })
+	f("store_not_forwarded", "reads every stored message", func(s *stats) { s.Inbox.Stores = []pushdapi.Store{{Node: "gw-1"}} })
 	f("store_refusing", "refused", func(s *stats) { s.Inbox.Refused++ })
 	f("store_unavailable", "no majority", func(s *stats) {
 		s.Inbox.Ready, s.Inbox.Refused, s.Problems = false, 90, []pushdapi.Problem{{Code: pushdapi.ProblemStoreUnavailable, Message: "no majority"}}
@@ -122,6 +123,22 @@ func TestNodeRules(t *testing.T) {
 		s.Process.SchedP99, s.Process.FDs, s.TLS.Expires = 1, 1000, noon()
 		s.Problems = []pushdapi.Problem{{Code: "of_a_later_release", Message: "new"}, {Code: pushdapi.ProblemIsolated, Message: "cut off", NotReady: true}}
 	})
+}
+
+func TestOnlyAGatewayWithAWorkingStoreNeedsAForwarder(t *testing.T) {
+	stores := []pushdapi.Store{{Node: "gw-1"}}
+	for name, s := range map[string]*stats{
+		"forwarded":  {Node: "gw-2", Inbox: &pushdapi.Inbox{Ready: true, Stores: stores, Forwarder: "gw-1"}},
+		"store node": {Node: "gw-1", Inbox: &pushdapi.Inbox{Ready: true, Stores: stores}},
+		"no store":   {Node: "gw-2", Inbox: &pushdapi.Inbox{Stores: stores}},
+	} {
+		if message := notForwarded(s, s); message != "" {
+			t.Errorf("%s: %s", name, message)
+		}
+	}
+	if old := (&stats{Node: "gw-2", Inbox: &pushdapi.Inbox{Ready: true, Stores: stores}}); Problems(old) != nil {
+		t.Errorf("a node of release 0.2.0: %+v", Problems(old))
+	}
 }
 
 func TestProblemIsHeldBackAndKeepsItsStartTime(t *testing.T) {

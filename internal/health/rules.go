@@ -43,6 +43,7 @@ const (
 	stallMax          = time.Second
 	handshakeQueueMax = 100
 	floodingMax       = 30 * time.Second
+	unforwardedMax    = 12 * time.Second
 	linkWaitMax       = time.Second
 	eventWaitMax      = 10 * time.Second
 	storeWaitMax      = time.Second
@@ -101,6 +102,7 @@ func Rules() []Rule {
 		rule("store_slow", Store, warning, "store slow", "pushctl store", "StoreNeedsAttention").onNode(short, storeSlow),
 		rule("store_disk_low", Store, warning, "store disk low", "pushctl store", "StoreNeedsAttention").onNode(0, storeDiskLow),
 		rule("store_refusing", Store, warning, "store refuses", "pushctl store", "InboxRefuses").onNode(0, storeRefusing),
+		rule("store_not_forwarded", Store, warning, "no forwarder", "pushctl store", "StoreNeedsAttention").onNode(unforwardedMax, notForwarded),
 		rule(pushdapi.ProblemStoreDamaged, Store, warning, "store damaged", "pushctl store", "StoreNeedsAttention"),
 		rule(pushdapi.ProblemNATSPayload, Store, warning, "small max_payload", "pushctl knob explain message.bytes_max", "StoreNeedsAttention"),
 		rule(pushdapi.ProblemRetention, Store, warning, "old retention", "pushctl knob list inbox", "StoreNeedsAttention"),

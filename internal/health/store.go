@@ -3,6 +3,7 @@ package health
 import (
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/units"
+	"slices"
 )
 
 // storeNotReady covers nodes of release 0.2.0, which do not report store_unavailable themselves.
@@ -24,6 +25,16 @@ func storeRefusing(s, before *pushdapi.Stats) string {
 	}
 	r := rate(s.Inbox.Refused, before.Inbox.Refused, s, before)
 	return when(r > 0, "the store refused some messages, or did not confirm them in time (%s)", units.Rate(r))
+}
+
+// notForwarded skips nodes of release 0.2.0, which have no before: they always read the whole store.
+func notForwarded(s, before *pushdapi.Stats) string {
+	b := s.Inbox
+	if b == nil || !b.Ready || before == nil || b.Forwarder != "" {
+		return ""
+	}
+	gateway := len(b.Stores) > 0 && !slices.ContainsFunc(b.Stores, func(store pushdapi.Store) bool { return store.Node == s.Node })
+	return when(gateway, "no store node forwards to this node, so it reads every stored message of the fleet; nothing is lost, but the store's traffic grows with each such node")
 }
 
 func storeDiskFailed(s, _ *pushdapi.Stats) string {
