@@ -20,7 +20,10 @@ type View struct {
 	Keepers []Keeper // those that answered
 	// KeepersErr is why no keeper answered, if the observer was told where they are.
 	KeepersErr string
-	Unseen     []string // what the observer already knows that it cannot see
+	// KeepersRefusal is why keepers that run refused the observer, usually because of its token.
+	KeepersRefusal string
+	Leaderless     bool     // a keeper refused because it has no leader
+	Unseen         []string // what the observer already knows that it cannot see
 }
 
 // Exchange is when a request was sent and when its response arrived, by the observer's clock.
@@ -150,7 +153,7 @@ func keepersUnreachable(v *View) []Finding {
 }
 
 func noLeader(v *View) []Finding {
-	if k := v.BestKeeper(); k == nil || k.LeaderID != "" {
+	if k := v.BestKeeper(); k == nil && !v.Leaderless || k != nil && k.LeaderID != "" {
 		return nil
 	}
 	return []Finding{finding("no keeper leads; messages flow, but knobs and tokens cannot be changed and nodes cannot join")}

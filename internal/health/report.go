@@ -76,6 +76,9 @@ func unseen(v *View) []string {
 	if v.KeepersErr != "" && keepersUnreachable(v) == nil {
 		all = append(all, fmt.Sprintf("the keepers: the nodes reach them, but this machine does not (%s)", v.KeepersErr))
 	}
+	if v.KeepersRefusal != "" {
+		all = append(all, "the keepers: "+v.KeepersRefusal)
+	}
 	hidden, others := map[string][]string{}, map[string]bool{}
 	for _, s := range v.answered() {
 		for i := range s.Links {
@@ -107,7 +110,13 @@ func sumNodes(v *View) string {
 			ready++
 		}
 	}
-	return fmt.Sprintf("%d of %d ready", ready, len(v.Nodes)) + when(draining != nil, "; draining: %s", Names(draining))
+	hidden := 0
+	for i := range v.Nodes {
+		if n := &v.Nodes[i]; n.Stats == nil && n.Alive {
+			hidden++
+		}
+	}
+	return fmt.Sprintf("%d of %d ready", ready, len(v.Nodes)) + when(hidden > 0, "; %d not seen", hidden) + when(draining != nil, "; draining: %s", Names(draining))
 }
 
 func sumKeepers(v *View) string {

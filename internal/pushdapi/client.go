@@ -116,6 +116,9 @@ func (c *Client) Addr() string { return c.addr }
 // Name is what the node is called, "" if the client was not told.
 func (c *Client) Name() string { return c.name }
 
+// SendsToken reports whether the client's requests carry a token.
+func (c *Client) SendsToken() bool { return c.token != "" }
+
 // Close drops idle connections.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 

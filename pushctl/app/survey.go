@@ -125,11 +125,22 @@ func (s *Survey) Look(ctx context.Context) (*health.View, error) {
 		}
 	}
 	v.Nodes = s.askNodes(ctx, known, here)
-	if len(v.Keepers) == 0 && v.KeepersErr == "" && slices.ContainsFunc(v.Nodes, followsKeepers) {
+	if len(v.Keepers) == 0 && v.KeepersErr == "" && v.KeepersRefusal == "" && slices.ContainsFunc(v.Nodes, followsKeepers) {
 		v.Unseen = append(v.Unseen, "the keepers: name them with --keeper or --context")
 	}
 	v.Now = s.o.Now()
 	return v, nil
+}
+
+// isRefusal reports whether a keeper runs, but rejects the caller.
+func isRefusal(err error) bool {
+	e, ok := errors.AsType[*keeperapi.Error](err)
+	return ok && e.Status < http.StatusInternalServerError
+}
+
+func isLeaderless(err error) bool {
+	e, ok := errors.AsType[*keeperapi.Error](err)
+	return ok && e.Code == keeperapi.CodeNoLeader
 }
 
 func followsKeepers(n health.Node) bool {
@@ -170,11 +181,17 @@ func (s *Survey) askKeepers(ctx context.Context, v *health.View) ([]keeperapi.No
 		}
 	}
 	if best < 0 && len(errs) > 0 {
-		if e, refused := errors.AsType[*keeperapi.Error](errs[0]); refused && e.Status < http.StatusInternalServerError && s.o.Named == nil {
-			s.keepers[0].Need = keeperapi.RoleRead
-			return nil, s.keepers[0].Advised(ctx, errs[0])
+		switch i := slices.IndexFunc(errs, isRefusal); {
+		case i < 0 && slices.ContainsFunc(errs, isLeaderless):
+			v.KeepersRefusal, v.Leaderless = "without a leader they cannot check the caller's rights", true
+		case i < 0:
+			v.KeepersErr = KeeperCause(errs[0])
+		case s.o.Named == nil:
+			s.keepers[i].Need = keeperapi.RoleRead
+			return nil, s.keepers[i].Advised(ctx, errs[i])
+		default:
+			v.KeepersRefusal = KeeperCause(errs[i])
 		}
-		v.KeepersErr = KeeperCause(errs[0])
 	}
 	if best < 0 {
 		return nil, nil
@@ -243,6 +260,9 @@ func (o *Options) AskNode(ctx context.Context, c *pushdapi.Client) health.Node {
 	}
 	refusal, refused := errors.AsType[*pushdapi.Error](err)
 	n.Err, n.Alive = Cause(err), refused && refusal.Status < http.StatusInternalServerError || errors.Is(err, os.ErrPermission) || isTLS(err)
+	if refused && refusal.Status == http.StatusUnauthorized && !c.SendsToken() {
+		n.Err = "no token was given; pass one with --token-file or PUSHCTL_TOKEN (the role read is enough)"
+	}
 	if errors.Is(err, errNoAPI) {
 		n.Err, n.Alive = errNoAPI.Error(), true
 	}

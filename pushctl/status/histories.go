@@ -157,8 +157,8 @@ func (h *histories) addAbsent(v *health.View) {
 				h.miss(m.ID, "this keeper did not answer, or --keeper does not name it")
 			}
 		}
-	case v.KeepersErr != "":
-		h.miss(both, v.KeepersErr)
+	case v.KeepersErr != "" || v.KeepersRefusal != "":
+		h.miss(both, cmp.Or(v.KeepersErr, v.KeepersRefusal))
 	case followsKeepers:
 		h.miss(both, "name the keepers with --keeper or --context")
 	}

@@ -7,12 +7,14 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/health"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/testlan"
+	"github.com/pushfleet/pushfleet/internal/timeline"
 	"github.com/pushfleet/pushfleet/internal/tlsfile/tlstest"
 )
 
@@ -68,6 +70,7 @@ func (o *operator) names(component, code, node string, meanwhile func()) {
 func flagOf(n *node, flag string) string { return n.args[slices.Index(n.args, flag)+1] }
 
 // TestStatusDrill causes one incident after another in a fleet of three nodes.
+// TestStatusDrillInProcess in pushctl/status causes those that need no hosts of their own.
 func TestStatusDrill(t *testing.T) {
 	ca, home := tlstest.New(t), t.TempDir()
 	ca.Longer = 90 * 24 * time.Hour
@@ -135,5 +138,16 @@ func TestStatusDrill(t *testing.T) {
 	f.lan.Cut("n1", "n2")
 	o.names(health.Links, "link_down", "n1", func() {
 		_, _ = n1.api.Broadcast(t.Context(), pushdapi.Send{Data: []byte("0")}) // an idle link shows no fault
+	})
+
+	testlan.Eventually(t, "the timeline shows the crash and the outage", func() bool {
+		var r timeline.Report
+		o.run(&r, "timeline", "-n", "0")
+		has := func(source, text string) bool {
+			return slices.ContainsFunc(r.Events, func(e timeline.Entry) bool {
+				return slices.Contains(e.Sources, source) && strings.Contains(e.String(), text)
+			})
+		}
+		return has("n2", "no clean stop") && has("n1", "the link to n2 is down")
 	})
 }
