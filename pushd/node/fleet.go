@@ -14,7 +14,6 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/pushd/broker/publish"
 	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
 	"github.com/pushfleet/pushfleet/pushd/cluster/fleet"
 	"github.com/pushfleet/pushfleet/pushd/cluster/link"
@@ -41,7 +40,7 @@ func (n *Node) attachFleet() {
 	if n.fleet == nil {
 		return
 	}
-	n.fleet.Attach(n.shared.Router, publish.RecordingRelay{Relay: n.publish.NewRelay()}, n.publish.Transit)
+	n.fleet.Attach(n.shared.Router, n.publish.NewRelay(), n.publish.Transit)
 	if others, _ := n.engine.peers.Others(); n.heir == nil {
 		n.fleet.SetApart(len(others.List) > 0)
 	}

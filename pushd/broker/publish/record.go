@@ -1,8 +1,6 @@
 package publish
 
 import (
-	"slices"
-
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/broker/receipt"
 	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
@@ -113,14 +111,9 @@ func (b *batch) recordAnswer(c *receipt.Counts, waited bool) {
 	b.history.Flush()
 }
 
-// RecordingRelay is a Relay that also records the losses between nodes in the history.
-type RecordingRelay struct{ *Relay }
-
-// Finished is Relay.Finished.
-func (r RecordingRelay) Finished(id uint32, results []routing.Result, counts *routing.Counts) {
-	lost := func(result routing.Result) bool { return result&routing.Unreachable != 0 }
-	if h := r.b.p.History; h.On() && slices.ContainsFunc(results, lost) {
-		h.Add(&history.Entry{Kind: history.Unreached, Ref: h.Call(id)})
+// recordUnreached records that some messages of a call were lost between nodes.
+func (p *Publisher) recordUnreached(call uint32) {
+	if h := p.History; h.On() {
+		h.Add(&history.Entry{Kind: history.Unreached, Ref: h.Call(call)})
 	}
-	r.Relay.Finished(id, results, counts)
 }

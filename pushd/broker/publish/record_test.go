@@ -15,7 +15,7 @@ import (
 // answeringFleet reports one result for all messages, at once unless it is late.
 type answeringFleet struct {
 	fakeFleet
-	relay  RecordingRelay
+	relay  *Relay
 	result routing.Result
 	late   bool
 	answer func()
@@ -54,7 +54,7 @@ func TestHistoryHasTheOutcomesFromOtherNodes(t *testing.T) {
 	r := newRig(t)
 	f := func(id, target string, fleet answeringFleet, want string) {
 		t.Helper()
-		fleet.relay, r.Publisher.Fleet = RecordingRelay{r.NewRelay()}, &fleet
+		fleet.relay, r.Publisher.Fleet = r.NewRelay(), &fleet
 		r.takeSend(t.Context(), httptest.NewRecorder(), fmt.Appendf(nil, `{%s,"id":%q,"data":"secret"}`, target, id), false, false, time.Millisecond)
 		if fleet.late {
 			fleet.answer()

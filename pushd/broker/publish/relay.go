@@ -235,6 +235,9 @@ func (r *Relay) Finished(id uint32, results []routing.Result, counts *routing.Co
 			c.Absent++
 		}
 	}
+	if c.Dropped[push.DropUnreachable] > 0 {
+		p.recordUnreached(id)
+	}
 	if int(routed) < len(results) {
 		p.count(&c)
 		p.Receipts.Settle(id, push.DropUnreachable, uint32(c.Dropped[push.DropUnreachable]))
