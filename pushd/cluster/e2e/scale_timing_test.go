@@ -40,7 +40,8 @@ func startOnOneHost(b *testing.B, size int) *fleet {
 		n.socket = filepath.Join(home, n.id+".sock")
 		n.args = []string{"--node-name", n.id, "--listen", n.addr, "--private", "127.0.0.1:0", "--fleet", net.JoinHostPort(host, strconv.Itoa(11000+i)),
 			"--admin-socket", n.socket, "--state-dir", filepath.Join(home, n.id), "--keeper", keeper, "--keeper-ca", ca, "--keeper-token-file", bearer, "--loops", "1",
-			"--auth", "jwt", "--auth-jwt-hs256-secret-file", key}
+			"--auth", "jwt", "--auth-jwt-hs256-secret-file", key,
+			"--knob", "recorder.trigger_sched=0"} // so many starts on one machine would make every node record in detail
 		if i == 0 {
 			n.args = append(n.args, "--inbox", "1")
 		}
@@ -107,7 +108,9 @@ func BenchmarkScale(b *testing.B) {
 	for _, size := range sizes {
 		b.Run(fmt.Sprint(size), func(b *testing.B) {
 			const times, idleFor = 200, 15 * time.Second
+			began := time.Now()
 			f := startOnOneHost(b, size)
+			b.ReportMetric(time.Since(began).Seconds(), "start-s")
 			used := f.cpu()
 			bytes, packets := f.traffic()
 			<-time.After(idleFor)
@@ -116,6 +119,11 @@ func BenchmarkScale(b *testing.B) {
 			b.ReportMetric((f.cpu()-used)/1e4/idleFor.Seconds()/float64(size), "idle-cpu-%/node")
 			b.ReportMetric(float64(f.nodes[size-1].stats().Memory.RSSBytes)/1e6, "idle-rss-MB")
 			b.ReportMetric(idleBytes/float64(size), "idle-B/s/node")
+			began = time.Now()
+			if r := f.status(); r.Nodes != size || len(r.Unseen) > 0 {
+				b.Fatalf("%+v", r)
+			}
+			b.ReportMetric(time.Since(began).Seconds(), "status-s")
 			measure := func(name string, do func(i int, at *node)) {
 				begin := time.Now()
 				bytes, packets := f.traffic()

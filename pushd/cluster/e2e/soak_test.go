@@ -51,12 +51,12 @@ func roomFor(clients int) []string {
 
 // underTraffic does something to three nodes while back ends publish, and judges every message.
 // With together all clients begin on the first node.
-func underTraffic(t *testing.T, together bool, do func(*crowd, *publisher)) {
+func underTraffic(t testing.TB, together bool, do func(*crowd, *publisher)) {
 	underTrafficOn(t, together, func(*node) {}, do)
 }
 
 // underTrafficOn has each node prepared before it runs.
-func underTrafficOn(t *testing.T, together bool, prepare func(*node), do func(*crowd, *publisher)) {
+func underTrafficOn(t testing.TB, together bool, prepare func(*node), do func(*crowd, *publisher)) {
 	seed, clients := testlan.Seed(t), crowdSize(t, 200)
 	beat := time.Duration(2+clients/2000) * time.Second
 	f := startFleetOn(t, 3, func(n *node) { testlan.NewDisk(t, n.state, "512m"); prepare(n) }, slices.Concat(beats(beat), roomFor(clients), []string{"--inbox", "3", "--knob", "inbox.bytes_max=64MB",

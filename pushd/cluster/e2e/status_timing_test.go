@@ -1,0 +1,51 @@
+package e2e
+
+import (
+	"context"
+	"encoding/json"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/health"
+	"github.com/pushfleet/pushfleet/internal/testlan"
+)
+
+// status runs pushctl status on the keeper and the admin sockets of all nodes.
+func (f *fleet) status() (r health.Report) {
+	n := f.nodes[0]
+	out, err := f.command("--keeper", flagOf(n, "--keeper"), "--keeper-ca", flagOf(n, "--keeper-ca"), "--token-file", flagOf(n, "--keeper-token-file"), "status", "-o", "json").Output()
+	if json.Unmarshal(out, &r) != nil {
+		f.t.Errorf("pushctl status: %v\n%s", err, out)
+	}
+	return r
+}
+
+// BenchmarkFalseAlarms counts the problems that pushctl status reports of a healthy fleet under
+// traffic, through an upgrade and a restart of all nodes. It needs a quiet machine. E2E_NEMESIS sets the time.
+func BenchmarkFalseAlarms(b *testing.B) {
+	underTraffic(b, false, func(c *crowd, _ *publisher) {
+		f, lasts := c.fleet, testlan.RageFor(b, 10*time.Minute)
+		ctx, cancel := context.WithTimeout(b.Context(), lasts)
+		defer cancel()
+		var watching sync.WaitGroup
+		looks, alarms, began := 0, 0, time.Now()
+		watching.Go(func() {
+			for ; ctx.Err() == nil; <-time.After(time.Second) {
+				problems := f.status().Problems
+				if looks++; len(problems) > 0 {
+					alarms++
+					b.Logf("after %s: %+v", time.Since(began).Round(time.Second), problems)
+				}
+			}
+		})
+		<-time.After(lasts / 4)
+		f.pushctl("", "upgrade", "--all")
+		<-time.After(time.Until(began.Add(lasts / 2)))
+		f.pushctl("was back after", "restart", "--all", "--rate", "1000/s")
+		watching.Wait()
+		b.ReportMetric(float64(looks), "looks")
+		b.ReportMetric(float64(alarms), "alarms")
+		b.ReportMetric(0, "ns/op")
+	})
+}
