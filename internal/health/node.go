@@ -120,7 +120,20 @@ func dropping(s, before *pushdapi.Stats) string {
 }
 
 func deliverySlow(s, _ *pushdapi.Stats) string {
-	return when(s.Latency.P99 > LatencyMax.Seconds(), "messages take up to %s (p99) to reach their socket", units.Seconds(s.Latency.P99))
+	p99 := s.OwnLatency().P99
+	return when(p99 > LatencyMax.Seconds(), "messages take up to %s (p99) to reach their socket", units.Seconds(p99))
+}
+
+// arrivesLate finds messages that keep reaching the node late, through the store or over links. The
+// single burst after an upgrade or an election does not count.
+func arrivesLate(stored bool) func(s, _ *pushdapi.Stats) string {
+	return func(s, _ *pushdapi.Stats) string {
+		d := s.Delay
+		if d == nil || (d.Stage == pushdapi.StageStore) != stored || d.ForSeconds < lateFor.Seconds() || d.AgoSeconds > lateFor.Seconds() {
+			return ""
+		}
+		return when(min(s.Latency.P99, 2*d.Seconds) > LatencyMax.Seconds(), "messages take up to %s (p99) to reach their socket, and wait %s", units.Seconds(s.Latency.P99), d.Where())
+	}
 }
 
 // backEnds returns the event queues of the node and of its applications.

@@ -87,6 +87,15 @@ func TestNodeRules(t *testing.T) {
 	f("backend_failing", "https://chat", func(s *stats) {
 		s.Apps = []pushdapi.App{{}, {Events: &pushdapi.Events{To: "https://chat", Failing: "500"}}}
 	})
+	late := func(stage string, lasts float64) func(*stats) {
+		return func(s *stats) {
+			s.Latency.P99, s.LocalLatency = 3, &pushdapi.Quantiles{}
+			s.Delay = &pushdapi.Delay{Stage: stage, From: "gw-1", To: "gw-2", Seconds: 2, ForSeconds: lasts}
+		}
+	}
+	f("link_delays", "on the link from gw-1 to gw-2", late(pushdapi.StageLink, 5))
+	f("store_delays", "3 s (p99) to reach their socket, and wait in the message store", late(pushdapi.StageStore, 5))
+	f("", "", late(pushdapi.StageStore, 1))
 	f("backend_slow", "11 s behind", func(s *stats) { s.Events.WaitSeconds = 11 })
 	f("certificate_expiring", "--tls-cert expires on 2026-03-14", func(s *stats) { s.TLS.Expires = noon().AddDate(0, 0, 13) })
 	f("certificate_expired", "--tls-cert expired", func(s *stats) { s.TLS.Expires = noon() })

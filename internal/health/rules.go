@@ -44,6 +44,7 @@ const (
 	handshakeQueueMax = 100
 	floodingMax       = 30 * time.Second
 	unforwardedMax    = 12 * time.Second
+	lateFor           = 5 * time.Second
 	linkWaitMax       = time.Second
 	eventWaitMax      = 10 * time.Second
 	storeWaitMax      = time.Second
@@ -100,6 +101,7 @@ func Rules() []Rule {
 		rule("store_disk_failed", Store, critical, "store disk full", "pushctl store", "StoreDiskFull").onNode(short, storeDiskFailed),
 		rule("store_degraded", Store, warning, "no spare replica", "pushctl store", "StoreNoSpareReplica").onNode(long, storeDegraded),
 		rule("store_slow", Store, warning, "store slow", "pushctl store", "StoreNeedsAttention").onNode(short, storeSlow),
+		rule("store_delays", Store, warning, "stored messages late", "pushctl store", "SlowDelivery").onNode(0, arrivesLate(true)),
 		rule("store_disk_low", Store, warning, "store disk low", "pushctl store", "StoreNeedsAttention").onNode(0, storeDiskLow),
 		rule("store_refusing", Store, warning, "store refuses", "pushctl store", "InboxRefuses").onNode(0, storeRefusing),
 		rule("store_not_forwarded", Store, warning, "no forwarder", "pushctl store", "StoreNeedsAttention").onNode(unforwardedMax, notForwarded),
@@ -109,6 +111,7 @@ func Rules() []Rule {
 
 		rule("link_down", Links, critical, "link silent", "pushctl stats", "LinkSilent").onNode(short, linkDown),
 		rule("link_slow", Links, warning, "link slow", "pushctl stats", "NodeWarning").onNode(short, linkSlow),
+		rule("link_delays", Links, warning, "messages arrive late", "pushctl stats", "SlowDelivery").onNode(0, arrivesLate(false)),
 		rule("flooding", Partitions, warning, "floods messages", "pushctl nodes", "NodeWarning").onNode(floodingMax, flooding),
 		rule("dropping", Delivery, warning, "drops messages", "pushctl top --by drops", "Drops").onNode(short, dropping),
 		rule("delivery_slow", Delivery, warning, "delivers late", "pushctl top --by wait", "SlowDelivery").onNode(short, deliverySlow),
