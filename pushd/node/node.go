@@ -9,9 +9,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"runtime"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,7 +17,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/pushfleet/pushfleet/internal/build"
-	"github.com/pushfleet/pushfleet/internal/health"
 	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
@@ -27,25 +24,18 @@ import (
 	"github.com/pushfleet/pushfleet/internal/units"
 	"github.com/pushfleet/pushfleet/pushd/broker/apps"
 	"github.com/pushfleet/pushfleet/pushd/broker/publish"
-	"github.com/pushfleet/pushfleet/pushd/broker/receipt"
 	"github.com/pushfleet/pushfleet/pushd/cluster/ask"
 	"github.com/pushfleet/pushfleet/pushd/cluster/fleet"
-	"github.com/pushfleet/pushfleet/pushd/cluster/transit"
 	"github.com/pushfleet/pushfleet/pushd/control/access"
 	"github.com/pushfleet/pushfleet/pushd/control/config"
 	"github.com/pushfleet/pushfleet/pushd/control/tune"
 	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
-	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session"
-	"github.com/pushfleet/pushfleet/pushd/gateway/tlsconn"
-	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 	"github.com/pushfleet/pushfleet/pushd/observe/conns"
 	"github.com/pushfleet/pushfleet/pushd/observe/figures"
 	"github.com/pushfleet/pushfleet/pushd/observe/recorder"
-	"github.com/pushfleet/pushfleet/pushd/observe/stats"
 	"github.com/pushfleet/pushfleet/pushd/observe/tap"
-	"github.com/pushfleet/pushfleet/pushd/observe/traffic"
 )
 
 // Node is one gateway. Make it with New, then Start and Stop it once.
@@ -170,112 +160,6 @@ func fdLimit() (int64, error) {
 		return 0, fmt.Errorf("descriptor limit: %w", err)
 	}
 	return int64(min(r.Cur, 1<<24)), nil
-}
-
-func (n *Node) build() error {
-	clock := reactor.NewClock()
-	if n.heir != nil {
-		clock = reactor.ResumeClock(reactor.Reading{Now: n.heir.Clock[0], Mono: n.heir.Clock[1]})
-	}
-	msgs, err := slab.NewMessages(messageSpace, n.knobs.messages.Get)
-	if err != nil {
-		return err
-	}
-	if err := n.buildEvents(); err != nil {
-		return err
-	}
-	users := router.Config{Turn: n.events.turn(), Loops: n.loops, Messages: msgs, Knobs: n.knobs.router, Presence: n.cfg.Presence,
-		UsersMax: 8 << 20, Clock: func() uint32 { return reactor.MS(clock.Now()) }}
-	if n.fleet != nil {
-		users.Epoch = n.epoch
-		users.Known = n.fleet.Known
-	}
-	rt, err := router.New(users)
-	if err != nil {
-		return err
-	}
-	if n.tokens, err = n.cfg.Verifier(os.ReadFile, n.log); err != nil {
-		return err
-	}
-	past, err := n.newHistory(clock)
-	if err != nil {
-		return err
-	}
-	n.shared = &session.Shared{
-		Epoch:        n.epoch,
-		Clock:        clock,
-		Router:       rt,
-		Messages:     msgs,
-		Receipts:     receipt.NewTable(receipt.OpenMax),
-		Closed:       stats.NewClosed(int(n.knobs.closed.Get())),
-		Tracer:       session.NewTracer(),
-		History:      past,
-		Traffic:      traffic.New(),
-		ProxyTrusted: n.cfg.ProxyTrusted,
-		AllowOrigins: n.cfg.CORSOrigins,
-		Shadow:       n.cfg.Shadow,
-		Knobs:        n.knobs.session,
-		QueueKnobs:   n.knobs.queue,
-		RouterKnobs:  n.knobs.router,
-		Doubt: func(h push.Handle) {
-			w := n.workers.All[h.Loop()]
-			w.Call(func() { w.Table.Doubt(h) })
-		},
-		Apps:   n.knobs.queue.Apps,
-		Uplink: n.events.uplink(),
-	}
-	if n.fleet != nil {
-		n.shared.Others = n.fleet
-	}
-	switch {
-	case n.tokens != nil:
-		n.shared.Verifier = n.tokens
-	case n.cfg.Auth == config.AuthCert:
-		n.shared.Verifier = auth.Certificates{}
-	}
-	n.tap = n.newTap()
-	n.shared.Tap = n.tap
-	n.listen = n.listeners()
-	if slices.ContainsFunc(n.listen, func(l *reactor.Listener) bool { return l.TLS }) {
-		f := &n.cfg.TLS
-		if n.shared.TLS, err = tlsconn.NewServer(tlsconn.Files{Pairs: f.Pairs(), ClientCA: f.ClientCA, TicketSecret: f.TicketSecret}, n.knobs.tls, n.log); err != nil {
-			return err
-		}
-	}
-	for _, l := range n.listen {
-		n.asked[l] = l.Addr.String()
-	}
-	if n.heir != nil {
-		n.addresses(n.heir)
-	}
-	api := publish.Config{Loops: n, Router: rt, Messages: msgs, Receipts: n.shared.Receipts,
-		Sessions: conns.Brief{Conns: &n.conns}, Knobs: n.knobs.publish, Clock: clock.Now, Tap: n.tap, History: past, Apps: n.shared.Apps}
-	if n.fleet != nil {
-		api.Fleet = n.fleet
-	}
-	api.Transit = transit.New(n.cfg.NodeName, n.epoch, clock.Now)
-	n.conns.Delay = api.Transit.Delay
-	n.publish = publish.New(api)
-	n.attachFleet()
-	n.askOthers()
-	n.joinInbox()
-	n.buildDispatch()
-	n.tuner = tune.New(tune.Config{Knobs: n.knobs.tune, Registry: n.knobs.registry, Backlog: n.backlog})
-	n.workers.Shared, n.workers.Publisher = n.shared, n.publish
-	n.figures = figures.New(figures.Config{Node: n.tell, Check: new(health.Monitor).Check})
-	n.conns.Node, n.conns.Loops, n.conns.Standstill = n.cfg.NodeName, &n.workers, n.figures.Standstill
-	n.recorder = recorder.New(recorder.Config{
-		Dir: filepath.Join(n.cfg.StateDir, "recorder"), Node: n.cfg.NodeName, Version: build.Version,
-		Knobs: n.knobs.recorder, Registry: n.knobs.registry, Log: n.log,
-		Figures: n.figures, Backlog: n.backlog, Conns: n.shared.Open.Load, Upgraded: n.heir != nil,
-		Show: map[string]func(context.Context) (any, error){
-			"stats.json": func(ctx context.Context) (any, error) { return &n.figures.Now(ctx, true).Stats, nil },
-			"top.json": func(ctx context.Context) (any, error) {
-				return n.conns.Top(ctx, stats.Query{By: stats.ByWait, Window: 10, N: bundleTop})
-			},
-		},
-	})
-	return nil
 }
 
 // Start opens all listeners and returns when the node serves.
