@@ -71,6 +71,8 @@ func TestHistoryOfALoneNode(t *testing.T) {
 	if _, err := n.API.KickUser(t.Context(), "ann"); err != nil {
 		t.Fatal(err)
 	}
+	for ann.body.Scan() { // until the kick has taken effect
+	}
 	ann.conn.Close()
 	wantEvents(t, n, pushdapi.HistoryQuery{User: "ann"}, "a closed ann kicked")
 
