@@ -34,6 +34,9 @@ type Watched struct {
 	Socket  *WatchedSocket    `json:"socket,omitempty"`  // nil when it could not be asked
 	Loop    WatchedLoop       `json:"loop"`              // that owns the connection
 	Process WatchedProcess    `json:"process"`           // of the node
+
+	Unreachable []string `json:"unreachable,omitempty"` // nodes that this node could not reach at the end
+	Owner       string   `json:"owner,omitempty"`       // of the user, when all nodes work
 }
 
 // WatchedQueue is the outbound queue at the looks.

@@ -2,6 +2,8 @@ package why
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/units"
@@ -16,9 +18,17 @@ func (f *facts) arrivesLate() float64 {
 	return max(ramp(t.MeanSeconds, 0.05, 0.25), ramp(t.MaxSeconds, 0.2, 0.8))
 }
 
+// cutOff: nothing arrives, and the node cannot reach the user's owner.
+func (f *facts) cutOff() float64 {
+	if f.w.Offered == 0 && slices.Contains(f.w.Unreachable, f.w.Owner) {
+		return 0.7
+	}
+	return 0
+}
+
 func (f *facts) delay() *pushdapi.Delay {
-	if d := f.w.Transit.Delay; d != nil {
-		return d
+	if t := f.w.Transit; t != nil && t.Delay != nil {
+		return t.Delay
 	}
 	return &pushdapi.Delay{Stage: pushdapi.StageLink}
 }
@@ -26,6 +36,9 @@ func (f *facts) delay() *pushdapi.Delay {
 // fleet judges the way to this node. A node that is late itself also takes messages from its
 // links late, so that counts against the fleet.
 func (f *facts) fleet() Candidate {
+	if f.cutOff() > 0 {
+		return Candidate{Kind: Fleet, Cause: Unreachable, Score: f.cutOff(), Evidence: []string{"no answer from " + f.w.Owner + ", the owner of the user"}}
+	}
 	t := f.w.Transit
 	ownDelay := max(f.w.Loop.Late.Max, f.w.Process.StandstillSeconds)
 	c := Candidate{Kind: Fleet, Cause: f.delay().Stage, Score: f.arrivesLate() * (1 - ramp(ownDelay/max(t.MaxSeconds, 0.001), 0.3, 0.7))}
@@ -35,12 +48,23 @@ func (f *facts) fleet() Candidate {
 }
 
 func (f *facts) fleetSentence() string {
+	if f.cutOff() > 0 {
+		return fmt.Sprintf("No message arrived in %s, and this node cannot reach %s, the owner of the user. Messages are lost for as long as other nodes still reach that owner.", f.time(), f.w.Owner)
+	}
 	t, where := f.w.Transit, "on their way here"
 	if t.Delay != nil {
 		where = t.Delay.Where()
 	}
 	return fmt.Sprintf("Messages are late before they reach this node, by %s on average and up to %s. They wait %s.",
 		units.Seconds(t.MeanSeconds), units.Seconds(t.MaxSeconds), where)
+}
+
+// unreachableNote is for a connection that nothing holds back.
+func (f *facts) unreachableNote() string {
+	if len(f.w.Unreachable) == 0 {
+		return ""
+	}
+	return " But this node cannot reach " + strings.Join(f.w.Unreachable, ", ") + ", so messages that pass through there may be lost."
 }
 
 func (f *facts) fleetHints() []pushdapi.Hint {

@@ -74,7 +74,7 @@ const (
 	Network   Kind = "network"
 	Publisher Kind = "publisher"
 	Node      Kind = "node"
-	Fleet     Kind = "fleet"  // the way to the node; its cause is a stage of pushdapi.Delay
+	Fleet     Kind = "fleet"  // the way to the node
 	Unsure    Kind = "unsure" // the evidence does not decide
 )
 
@@ -100,6 +100,8 @@ const (
 	Buffer     = "buffer"     // node: send buffer too small
 	Late       = "late"       // node: its loop is late, and nothing says why
 	Held       = "held"       // node: it does not write what waits
+
+	Unreachable = "unreachable" // fleet: the user's owner does not answer. The other causes are the stages of pushdapi.Delay
 )
 
 // Candidate is one who may hold a connection back.
@@ -118,7 +120,7 @@ type Verdict struct {
 	Sentence string  `json:"sentence"`
 	Held     float64 `json:"held"` // 0: nothing is held back, 1: much is
 	// Candidates are the client, the network, the publisher and the node, the strongest first.
-	// The fleet is a fifth if messages reached the node late.
+	// The fleet is a fifth if messages reached the node late, or cannot reach it.
 	Candidates []Candidate     `json:"candidates"`
 	Missing    []Missing       `json:"missing,omitempty"`
 	Try        []pushdapi.Hint `json:"try,omitempty"`
@@ -141,7 +143,7 @@ func Judge(e Evidence) Verdict {
 	case e.Seen == nil:
 		v.Kind, v.Sentence = Unsure, "Nothing is known of the connection."
 	case v.Held < heldLeast:
-		v.Kind, v.Sentence = Healthy, f.healthySentence()
+		v.Kind, v.Sentence = Healthy, f.healthySentence()+f.unreachableNote()
 	case !decides(top, next):
 		v.Kind, v.Sentence = Unsure, f.unsureSentence(top, next)
 	default:
@@ -166,7 +168,7 @@ func (f *facts) candidates() []Candidate {
 	client, network := f.client(), f.network()
 	publisher := f.publisher(max(client.Score, network.Score))
 	all := []Candidate{client, network, publisher, f.node(max(client.Score, network.Score, publisher.Score))}
-	if f.arrivesLate() > 0 {
+	if f.arrivesLate()+f.cutOff() > 0 {
 		all = append(all, f.fleet())
 	}
 	for i := range all {

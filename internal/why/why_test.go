@@ -277,3 +277,18 @@ func TestMessagesThatArriveLate(t *testing.T) {
 	f(0.5, 0.9, &pushdapi.Delay{Stage: pushdapi.StageOwner, From: "gw-1", To: "gw-3"}, 0, Fleet, "at their owner gw-3")
 	f(0.3, 1.2, link, 1.2, Node, "This node is late")
 }
+
+func TestUnreachableOwner(t *testing.T) {
+	f := func(owner string, offered uint64, kind Kind, sentence string) {
+		t.Helper()
+		v := Judge(seen(func(w *pushdapi.Watched) {
+			w.Unreachable, w.Owner, w.Offered, w.Delivered = []string{"gw-3"}, owner, offered, offered
+		}))
+		if v.Kind != kind || !strings.Contains(v.Sentence, sentence) {
+			t.Errorf("%s: %s; want %s: %s", v.Kind, v.Sentence, kind, sentence)
+		}
+	}
+	f("gw-3", 0, Fleet, "cannot reach gw-3, the owner")
+	f("gw-3", 50, Healthy, "But this node cannot reach gw-3")
+	f("gw-1", 0, Healthy, "But this node cannot reach gw-3")
+}

@@ -109,7 +109,7 @@ func (n *Node) build() error {
 		api.Fleet = n.fleet
 	}
 	api.Transit = transit.New(n.cfg.NodeName, n.epoch, clock.Now)
-	n.conns.Delay = api.Transit.Delay
+	n.conns.Delay, n.conns.Unreachable = api.Transit.Delay, n.unreachable
 	n.publish = publish.New(api)
 	n.attachFleet()
 	n.askOthers()

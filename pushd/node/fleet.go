@@ -234,6 +234,19 @@ func (n *Node) links() []pushdapi.Link {
 	return n.fleet.Links()
 }
 
+// unreachable is described at conns.Conns.
+func (n *Node) unreachable(user string) (nodes []string, owner string) {
+	for _, l := range n.links() {
+		if l.Silent {
+			nodes = append(nodes, l.Node)
+		}
+	}
+	if n.fleet != nil && user != "" {
+		owner = n.fleet.Owner(user)
+	}
+	return nodes, owner
+}
+
 // releasePartitions gives the node's partitions to the other nodes, so that they are not affected
 // by its stop or upgrade. It returns a function that takes them back.
 func (n *Node) releasePartitions(ctx context.Context) (reclaim func()) {

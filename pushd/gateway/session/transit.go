@@ -10,6 +10,7 @@ import (
 type Transit struct {
 	Messages uint64
 	Sum      time.Duration
+	Max      time.Duration // since the last glance
 }
 
 // transits holds a Transit for each connection that is being watched, by slot.
@@ -30,14 +31,15 @@ func (t transits) glance(slot, nowMS uint32) Transit {
 		w = &watchedTransit{}
 		t[slot] = w
 	}
-	w.seenMS = nowMS
-	return w.Transit
+	seen := w.Transit
+	w.Max, w.seenMS = 0, nowMS
+	return seen
 }
 
 func (t transits) count(slot uint32, age slab.Age) {
 	if w := t[slot]; w != nil {
 		w.Messages++
-		w.Sum += age.Duration()
+		w.Sum, w.Max = w.Sum+age.Duration(), max(w.Max, age.Duration())
 	}
 }
 

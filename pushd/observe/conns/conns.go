@@ -30,6 +30,8 @@ type Conns struct {
 	Standstill func() (total, longest float64)
 	// Delay says where late messages wait before they reach the node; nil if none are late.
 	Delay func() *pushdapi.Delay
+	// Unreachable returns the nodes that this node cannot reach, and the node that owns a user when all work.
+	Unreachable func(user string) (nodes []string, owner string)
 
 	topMu  sync.Mutex
 	top    stats.Scanner

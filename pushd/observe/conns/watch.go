@@ -173,7 +173,7 @@ func (w *watcher) note(g *session.Glance, at time.Time) {
 	w.silence(at, g.TCP)
 }
 
-// noteTransit takes in the messages since the last look. Their mean age stands for each of them.
+// noteTransit takes in the messages since the last look.
 func (w *watcher) noteTransit(now session.Transit) {
 	before := w.transit
 	if w.transit = now; w.w.Looks == 0 || now.Messages <= before.Messages {
@@ -184,8 +184,9 @@ func (w *watcher) noteTransit(now session.Transit) {
 	}
 	t, n, sum := w.w.Transit, now.Messages-before.Messages, (now.Sum - before.Sum).Seconds()
 	t.MeanSeconds = (t.MeanSeconds*float64(t.Messages) + sum) / float64(t.Messages+n)
-	if t.Messages += n; sum/float64(n) > t.MaxSeconds {
-		t.MaxSeconds, t.Delay = sum/float64(n), w.c.Delay()
+	t.Messages += n
+	if oldest := max(now.Max.Seconds(), sum/float64(n)); oldest > t.MaxSeconds { // another watcher may have reset Max
+		t.MaxSeconds, t.Delay = oldest, w.c.Delay()
 	}
 }
 
@@ -232,6 +233,7 @@ func (w *watcher) sum(first, last *edge) {
 	o.Process = last.process.since(&first.process)
 	o.Process.StandstillSeconds = last.still - first.still
 	o.Process.HandshakeSeconds = (last.shaken - first.shaken).Seconds()
+	o.Unreachable, o.Owner = w.c.Unreachable(c.User)
 	o.Conn.Cause = why.Cause(o)
 }
 
