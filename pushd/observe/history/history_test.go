@@ -275,3 +275,13 @@ func FuzzReadTail(f *testing.F) {
 		}
 	})
 }
+
+func TestCountsOfAReusedIDStayApart(t *testing.T) {
+	r := newRig(t)
+	for range 2 {
+		r.add(Entry{Kind: Queued, Group: []byte("news"), Count: 2}, "", "a")
+		r.add(Entry{Kind: Queued, Group: []byte("news"), Count: 3}, "", "a")
+		r.now.Add(int64(65 * time.Second))
+	}
+	r.want(query{ID: "a"}, "queued a 5, queued a 5")
+}

@@ -15,6 +15,10 @@ import (
 // It exceeds the largest value of link.silence_max.
 const unreachedAfter = int64(90 * time.Second)
 
+// mergeWithin is how far apart the counts of two loops may be and still be added up. Counts that
+// are further apart may be of two messages with the same ID.
+const mergeWithin = time.Second
+
 // search is one query under way.
 type search struct {
 	pushdapi.HistoryQuery
@@ -159,7 +163,7 @@ func (s *search) merge(e *pushdapi.HistoryEvent) bool {
 		return false
 	}
 	i := slices.IndexFunc(s.found, func(o pushdapi.HistoryEvent) bool { // each loop counts its own receivers
-		return o.Count > 0 && o.User == "" && o.Group == e.Group && o.Event == e.Event && o.Reason == e.Reason
+		return o.Count > 0 && o.User == "" && o.Group == e.Group && o.Event == e.Event && o.Reason == e.Reason && o.At.Sub(e.At).Abs() < mergeWithin
 	})
 	if i >= 0 {
 		s.found[i].Count += e.Count
