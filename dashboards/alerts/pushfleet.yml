@@ -230,7 +230,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} drops {{ $value | humanize }} messages a second: {{ $labels.reason }}"
-          runbook: "pushctl top --by drops lists open connections with drops; pushctl closed --reason slow lists closed ones"
+          runbook: "pushctl status names the command for the reason; pushctl top --by drops lists open connections with drops; pushctl closed --reason slow lists closed ones"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-are-late-or-dropped"
       - alert: PushfleetSlowCloses
         expr: sum by (job, instance) (rate(pushd_closed_total{reason=~"slow|memory"}[1m])) > 1

@@ -127,7 +127,7 @@ tests:
           - exp_labels: {severity: ticket, job: pushd, instance: "gw-1:7401", reason: overflow}
             exp_annotations:
               summary: "gw-1:7401 drops 2 messages a second: overflow"
-              runbook: "pushctl top --by drops lists open connections with drops; pushctl closed --reason slow lists closed ones"
+              runbook: "pushctl status names the command for the reason; pushctl top --by drops lists open connections with drops; pushctl closed --reason slow lists closed ones"
               runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-are-late-or-dropped"
   - name: PushfleetDrops is silent
     interval: 10s

@@ -141,3 +141,28 @@ func TestStoreReport(t *testing.T) {
 	f("ok: ", each(func(s *stats) { s.Inbox = nil }))
 	f("unknown: no node answers", func(v *View) { v.Nodes = nil })
 }
+
+func TestPartitionsWithTwoOwnersAreNotOK(t *testing.T) {
+	f := func(want string, cut bool, owned ...int) {
+		t.Helper()
+		v := soundFleet(3)
+		for i, s := range v.answered() {
+			if s.Partitions = (&pushdapi.Partitions{Total: 90, Owned: owned[i]}); cut {
+				s.Problems = []pushdapi.Problem{{Code: "link_down", Component: Links, Severity: pushdapi.SeverityCritical}}
+			}
+		}
+		got := ""
+		for _, c := range Judge(v).Components {
+			if c.Name == Partitions {
+				got = c.State + ": " + c.Summary
+			}
+		}
+		if got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+	f("ok: 90 of 90 owned by 3 nodes", false, 30, 30, 30)
+	f("warning: 30 of 90 have two owners: the nodes disagree", true, 30, 45, 45)
+	f("warning: 90 of 90 have two owners or more: the nodes disagree", true, 90, 90, 90)
+	f("unknown: 5 of 90 have two owners: the nodes disagree", false, 35, 30, 30)
+}

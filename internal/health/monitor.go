@@ -63,7 +63,10 @@ func evaluate(rules []Rule, s, before *pushdapi.Stats, report func(*Rule, *pushd
 		if p.Message == "" {
 			continue
 		}
-		if r.describe(&p); report(r, &p) {
+		if r.describe(&p); r.next != nil && before != nil {
+			p.Next = r.next(s, before)
+		}
+		if report(r, &p) {
 			all = append(all, p)
 		}
 	}

@@ -119,6 +119,38 @@ func dropping(s, before *pushdapi.Stats) string {
 	return when(len(rates) > 0, "messages are dropped (%s)", strings.Join(rates, ", "))
 }
 
+func droppingNext(s, before *pushdapi.Stats) string {
+	recent := map[string]uint64{}
+	for reason, n := range s.DroppedBy {
+		recent[reason] = n - min(n, before.DroppedBy[reason])
+	}
+	return DropsCommand(recent)
+}
+
+// DropsCommand returns the command that shows the cause of the most frequent unintended drops.
+// pushctl top --by drops lists only the drops that an open connection has counted.
+func DropsCommand(byReason map[string]uint64) string {
+	most := ""
+	for _, reason := range slices.Sorted(maps.Keys(byReason)) {
+		if byReason[reason] > byReason[most] && !slices.Contains(IntendedDrops(), reason) {
+			most = reason
+		}
+	}
+	switch most {
+	case "unreachable", "link_full", "inbox_full":
+		return "pushctl stats"
+	case "store":
+		return "pushctl store"
+	case "memory":
+		return "pushctl top --by bytes"
+	case "closed", "disconnect":
+		return "pushctl closed"
+	case "oversize":
+		return "pushctl knob explain message.bytes_max"
+	}
+	return "pushctl top --by drops"
+}
+
 func deliverySlow(s, _ *pushdapi.Stats) string {
 	p99 := s.OwnLatency().P99
 	return when(p99 > LatencyMax.Seconds(), "messages take up to %s (p99) to reach their socket", units.Seconds(p99))

@@ -191,3 +191,20 @@ func TestNodeOfAnEarlierReleaseIsJudgedByTheObserver(t *testing.T) {
 		t.Error("the observer overrules a node that evaluates the rules")
 	}
 }
+
+func TestDropsLeadToACommandThatShowsThem(t *testing.T) {
+	for reason, want := range map[string]string{"overflow": "pushctl top --by drops", "unreachable": "pushctl stats", "link_full": "pushctl stats",
+		"store": "pushctl store", "disconnect": "pushctl closed"} {
+		var m Monitor
+		var s *stats
+		for second := range 10 {
+			s = sound("gw-2", noon().Add(time.Duration(second)*time.Second)) // it has many old overflows
+			s.DroppedBy[reason] += uint64(50 * second)
+			s.DroppedBy["coalesced"] += uint64(900 * second)
+			m.Check(s)
+		}
+		if len(s.Problems) != 1 || s.Problems[0].Next != want {
+			t.Errorf("%s: got %+v, want %s", reason, s.Problems, want)
+		}
+	}
+}

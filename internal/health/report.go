@@ -63,6 +63,8 @@ func Judge(v *View) *Report {
 			state = r.Problems[i].Severity
 		} else if c.name == Nodes && len(v.answered()) < max(1, len(v.Nodes)) {
 			state = StateUnknown
+		} else if c.name == Partitions {
+			state = partitionsState(v, r.Problems)
 		}
 		if summary != "" {
 			r.Components = append(r.Components, Component{c.name, state, summary})
@@ -136,14 +138,33 @@ func sumKeepers(v *View) string {
 	return fmt.Sprintf("%d of %d, leader %s", up, len(k.Members), k.LeaderID)
 }
 
-func sumPartitions(v *View) string {
-	var sum pushdapi.Partitions
-	owners := 0
+// partitionsOf adds up the partitions that the nodes take themselves to own.
+func partitionsOf(v *View) (sum pushdapi.Partitions, owners int) {
 	for _, s := range v.answered() {
 		if p := s.Partitions; p != nil && p.Owned > 0 {
 			owners++
 			sum.Total, sum.Owned, sum.Standby, sum.Flooded = p.Total, sum.Owned+p.Owned, sum.Standby+p.Standby, sum.Flooded+p.Flooded
 		}
+	}
+	return sum, owners
+}
+
+// partitionsState judges whether the nodes agree on the owners. They also disagree for a moment
+// during a planned move, so that is a warning only beside a problem of the links.
+func partitionsState(v *View, problems []Finding) string {
+	if sum, _ := partitionsOf(v); sum.Owned <= sum.Total {
+		return StateOK
+	}
+	if slices.ContainsFunc(problems, func(f Finding) bool { return f.Component == Links }) {
+		return pushdapi.SeverityWarning
+	}
+	return StateUnknown
+}
+
+func sumPartitions(v *View) string {
+	sum, owners := partitionsOf(v)
+	if extra := sum.Owned - sum.Total; extra > 0 {
+		return fmt.Sprintf("%s of %s have two owners%s: the nodes disagree", units.Count(min(extra, sum.Total)), units.Count(sum.Total), when(extra > sum.Total, " or more"))
 	}
 	return when(owners > 0, "%s of %s owned by %s", units.Count(sum.Owned), units.Count(sum.Total), units.Plural(owners, "node")) +
 		when(sum.Owned < sum.Total, ", the rest by nodes that did not answer") +

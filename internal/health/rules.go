@@ -68,6 +68,8 @@ type Rule struct {
 	// node returns the message if the node has the problem. before is a sample that is 10 to 20 s
 	// older, or younger on a node that has just started; it may be nil.
 	node func(s, before *pushdapi.Stats) string
+	// next replaces Next if the command depends on the samples.
+	next func(s, before *pushdapi.Stats) string
 	// fleet returns the findings that only a view of several nodes or keepers shows.
 	fleet func(*View) []Finding
 }
@@ -113,7 +115,7 @@ func Rules() []Rule {
 		rule("link_slow", Links, warning, "link slow", "pushctl stats", "NodeWarning").onNode(short, linkSlow),
 		rule("link_delays", Links, warning, "messages arrive late", "pushctl stats", "SlowDelivery").onNode(0, arrivesLate(false)),
 		rule("flooding", Partitions, warning, "floods messages", "pushctl nodes", "NodeWarning").onNode(floodingMax, flooding),
-		rule("dropping", Delivery, warning, "drops messages", "pushctl top --by drops", "Drops").onNode(short, dropping),
+		rule("dropping", Delivery, warning, "drops messages", "pushctl top --by drops", "Drops").onNode(short, dropping).withNext(droppingNext),
 		rule("delivery_slow", Delivery, warning, "delivers late", "pushctl top --by wait", "SlowDelivery").onNode(short, deliverySlow),
 		rule("backend_failing", BackEnds, warning, "back end fails", "pushctl stats", "BackEndFails").onNode(short, backEndFailing),
 		rule("backend_slow", BackEnds, warning, "back end slow", "pushctl stats", "NodeWarning").onNode(0, backEndSlow),
@@ -143,6 +145,11 @@ func Rules() []Rule {
 
 func (r Rule) onNode(hold time.Duration, check func(s, before *pushdapi.Stats) string) Rule {
 	r.Hold, r.node = hold, check
+	return r
+}
+
+func (r Rule) withNext(next func(s, before *pushdapi.Stats) string) Rule {
+	r.next = next
 	return r
 }
 

@@ -41,6 +41,7 @@ func TestAdvice(t *testing.T) {
 	f(pushdapi.Stats{Queued: pushdapi.Queued{OverHard: 2}, Dropped: pushdapi.Windows{S10: 3}}, nil,
 		"2 connections are at their limit: pushctl top --by queued")
 	f(pushdapi.Stats{Dropped: pushdapi.Windows{S10: 3}}, nil, "messages are dropped, 3/s: pushctl top --by drops")
+	f(pushdapi.Stats{Dropped: pushdapi.Windows{S10: 3}, DroppedBy: map[string]uint64{"store": 30}}, nil, "messages are dropped, 3/s: pushctl store")
 	f(pushdapi.Stats{SilentLoop: []int{2}}, nil,
 		"1 event loop did not answer, so its clients get nothing and its metrics are missing: pushctl pprof goroutine")
 	f(pushdapi.Stats{Process: pushdapi.Process{FDs: 950, FDMax: 1000}}, nil,
