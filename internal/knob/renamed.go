@@ -1,6 +1,7 @@
 package knob
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -46,6 +47,14 @@ func CurrentName(name string) string {
 		}
 	}
 	return name
+}
+
+// CurrentNamesIn replaces the released names of renamed knobs in a text. It leaves longer names alone.
+func CurrentNamesIn(text string) string {
+	if !slices.ContainsFunc(renamed(), func(r rename) bool { return strings.Contains(text, r.released) }) {
+		return text
+	}
+	return regexp.MustCompile(`\w+(\.\w+)+`).ReplaceAllStringFunc(text, CurrentName)
 }
 
 // WithCurrentNames returns the released names and, for renamed knobs, their current names.

@@ -37,7 +37,7 @@ func Advice(s *pushdapi.Stats, drain []TopRow) []string {
 		add("%s late, by up to %s: pushctl top", map[bool]string{true: "1 client reads", false: units.Count(n) + " clients read"}[n == 1], units.Seconds(round(s.Queued.OldestSeconds)))
 	}
 	if len(lines) == 0 && s.Dropped.S10 >= 0.05 {
-		add("messages are dropped, %s: pushctl top --by drops", units.Rate(s.Dropped.S10))
+		lines = append(lines, ProblemAdvice(&pushdapi.Problem{Message: "messages are dropped, " + units.Rate(s.Dropped.S10), Next: health.DropsCommand(s.DroppedBy)}))
 	}
 	if c := &s.Connections; c.Total < c.Max && c.Total*10 > c.Max*9 {
 		add("%s of %s connections are open: pushctl knob list conns", units.Count(c.Total), units.Count(c.Max))
@@ -47,7 +47,7 @@ func Advice(s *pushdapi.Stats, drain []TopRow) []string {
 
 // ProblemAdvice is a problem's message, followed by its next command.
 func ProblemAdvice(p *pushdapi.Problem) string {
-	return Safe(p.Message) + orNone(p.Next != "" && p.Next != "pushctl stats", ": "+Safe(p.Next))
+	return knobText(p.Message) + orNone(p.Next != "" && p.Next != "pushctl stats", ": "+Safe(p.Next))
 }
 
 // willCap counts the growing queues that hit their limit soon, and the time to

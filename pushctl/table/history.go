@@ -159,7 +159,7 @@ func Audits(as []keeperapi.Audit, now time.Time, wide bool, st Style) []string {
 	}
 	g := &Grid{Columns: []Column{{Head: "REV", Right: true}, {Head: "WHEN", Right: true}, {Head: "WHO", Flex: true}, {Head: "WHAT", Flex: true}, {Head: "WHY", Flex: true}, {Head: "FROM", Wide: true}}}
 	for _, a := range as {
-		g.Rows = append(g.Rows, []Text{{S: Rev(a.Revision)}, {S: when(a.At.Go(), now)}, {S: Safe(or(a.Who))}, {S: Safe(a.What)}, {S: Safe(a.Why)}, {S: Safe(or(a.From))}})
+		g.Rows = append(g.Rows, []Text{{S: Rev(a.Revision)}, {S: when(a.At.Go(), now)}, {S: Safe(or(a.Who))}, {S: knobText(a.What)}, {S: Safe(a.Why)}, {S: Safe(or(a.From))}})
 	}
 	return g.Lines(st.Columns(wide), st)
 }

@@ -20,6 +20,9 @@ type KnobRow struct {
 // KnobName returns the name under which a knob is shown.
 func KnobName(name string) string { return Safe(knob.CurrentName(name)) }
 
+// knobText is Safe for a text that may mention renamed knobs.
+func knobText(text string) string { return Safe(knob.CurrentNamesIn(text)) }
+
 // Knobs renders the list; only knobs that were changed show their default.
 func Knobs(rows []KnobRow, wide bool, st Style) []string {
 	if len(rows) == 0 {
