@@ -1,9 +1,12 @@
 package app
 
 import (
+	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -11,10 +14,38 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
 )
 
+// FleetClients is Clients for a command that reads a whole fleet. Like a Survey, it asks the nodes of
+// any keepers that are named, and the nodes that they listed last if they cannot list them now.
+func (o *Options) FleetClients(ctx context.Context) ([]*pushdapi.Client, error) {
+	if o.Named != nil {
+		return o.Clients(ctx)
+	}
+	k, _, err := credentials(o.find.keepers, false, o.find.context, o.Getenv, o.config)
+	if err != nil {
+		return nil, err
+	}
+	if k.addrs == nil {
+		return o.Clients(ctx)
+	}
+	known, err := o.fleetNodes()
+	_, silent := errors.AsType[*unreachable](err)
+	switch {
+	case len(known) > 0:
+		o.rememberNodes(k.addrs, known)
+	case err == nil || silent || isLeaderless(err): // a keeper that has restarted without a leader may know no node
+		if cached, listed := o.recallNodes(k.addrs); cached != nil {
+			fmt.Fprintf(o.Err, "the keepers cannot list the nodes; asking those that they listed at %s\n", listed.Local().Format(time.DateTime))
+			o.find.all, o.find.err = cached, nil
+		}
+	}
+	return o.everybody()
+}
+
 // nodeCache returns the file with the addresses of the nodes that these keepers listed last, or ""
-// if the user has no cache folder. The file lets pushctl status work while the keepers are down.
+// if the user has no cache folder. The file lets pushctl status, message and others work while the keepers are down.
 func (e *Env) nodeCache(keepers []string) string {
 	dir := e.Getenv("XDG_CACHE_HOME")
 	if home := e.Getenv("HOME"); dir == "" && home != "" {
@@ -54,5 +85,6 @@ func (e *Env) recallNodes(keepers []string) (nodes []keeperapi.NodeInfo, listed 
 	for id, address := range addresses {
 		nodes = append(nodes, keeperapi.NodeInfo{Node: keeperapi.Node{ID: id, Address: address}})
 	}
+	slices.SortFunc(nodes, func(a, b keeperapi.NodeInfo) int { return strings.Compare(a.ID, b.ID) })
 	return nodes, info.ModTime()
 }

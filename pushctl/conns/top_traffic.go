@@ -76,7 +76,7 @@ func trafficCommand(e *app.Env, r ranking) *cli.Command {
 			if r.by != "" && c.String("by") == r.by {
 				of, bySize = r.byOf, r.by == byMembers
 			}
-			nodes, err := o.Clients(c.Context)
+			nodes, err := o.FleetClients(c.Context)
 			if err != nil {
 				return err
 			}
