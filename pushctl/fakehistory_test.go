@@ -1,6 +1,8 @@
 package main
 
 import (
+	"encoding/json"
+	"fmt"
 	"net/http"
 	"slices"
 	"time"
@@ -27,6 +29,14 @@ func (n *fakeNode) historyRoutes(mux *http.ServeMux) {
 	for i := range events {
 		events[i].At = fakeTime().Add(time.Duration(i-len(events)) * time.Second)
 	}
+	events = append(events, pushdapi.HistoryEvent{At: fakeTime().Add(-630 * time.Second), Node: "gw-2", Event: "dropped", ID: "early", User: "u-early", Reason: "unreachable"})
+	for _, seq := range []uint64{5, 6} {
+		events = append(events, pushdapi.HistoryEvent{At: fakeTime(), Node: "gw-1", Event: "stored", ID: fmt.Sprint("note-", seq), User: "u-full", Seq: seq})
+	}
+	events = append(events, pushdapi.HistoryEvent{At: fakeTime(), Node: "gw-1", Event: "stored", ID: "note-7", User: "u-other", Seq: 7})
+	mux.HandleFunc("GET /v1/users/u-full/messages", func(w http.ResponseWriter, _ *http.Request) {
+		apptest.Answer(w, pushdapi.History{Count: 1, Messages: []json.RawMessage{[]byte(`{"seq":6,"data":1}`)}})
+	})
 	serve := func(w http.ResponseWriter, r *http.Request) {
 		var all pushdapi.FleetHistory
 		for i, node := range []string{"gw-1", "gw-2"} {

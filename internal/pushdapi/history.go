@@ -110,3 +110,8 @@ func (c *Client) SearchHistory(ctx context.Context, q HistoryQuery) (*FleetHisto
 func (c *Client) Follows(ctx context.Context, user string) (*Follows, error) {
 	return fetch[Follows](ctx, c, userPath(user)+"/groups", nil)
 }
+
+// MessagesAfter returns the oldest stored messages of a user after a position, acknowledged or not.
+func (c *Client) MessagesAfter(ctx context.Context, user string, seq uint64) (*History, error) {
+	return fetch[History](ctx, c, userPath(user)+"/messages", url.Values{"after": {strconv.FormatUint(seq, 10)}})
+}

@@ -3,6 +3,7 @@ package conns
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -22,7 +23,7 @@ func Message(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "message", Category: "look", Usage: "show what happened to a message",
 		UsageText: "pushctl message ID [--user USER] [--since TIME] [-n N]",
-		Description: `ID is the id that the publisher gave the message. Each node keeps a history without payloads, up to history.bytes_max, and any node of a fleet answers for all of them. The exit status is 1 if no node has a record, and 3 if a node could not be asked or keeps no history.
+		Description: `ID is the id that the publisher gave the message. Each node keeps a history without payloads, up to history.bytes_max, and any node of a fleet answers for all of them. The exit status is 1 if no node has a record, and 3 if a node could not be asked, keeps no history, or has a history that begins after a message whose delivery is in doubt.
 
   pushctl message order-9
   pushctl message order-9 --user u-88121 -o json`,
@@ -36,7 +37,7 @@ func Message(e *app.Env) *cli.Command {
 			if q.ID, q.User = c.Args().First(), c.String("user"); q.ID == "" {
 				return app.Usagef("the ID is empty; for messages without an id, use pushctl user USER --since 1h")
 			}
-			nodes, err := o.Clients(c.Context)
+			nodes, err := o.FleetClients(c.Context)
 			if err != nil {
 				return err
 			}
@@ -45,9 +46,14 @@ func Message(e *app.Env) *cli.Command {
 				return err
 			}
 			addAcks(c.Context, nodes, trail)
-			report := table.Conclude(q.ID, trail)
-			if len(trail.Events) == 0 && err == nil {
+			report := table.Conclude(q.ID, q.User, trail)
+			checkStore(c.Context, nodes, report)
+			switch {
+			case err != nil:
+			case len(trail.Events) == 0:
 				err = app.Told(errors.New("no node has a record of the message"))
+			case len(report.LateNodes) > 0:
+				err = app.Told(app.Partial(fmt.Errorf("the history of %s begins after the message", strings.Join(report.LateNodes, ", "))))
 			}
 			return cmp.Or(o.Print(&app.View{Docs: []any{report}, Rows: app.Anys(trail.Events),
 				Lines: func() []string { return table.Message(report, o.Now(), o.Wide(), o.Style) }}), err)
@@ -99,7 +105,7 @@ func gatherEvents(ctx context.Context, nodes []*pushdapi.Client, q pushdapi.Hist
 // names no message, and may have reached another node, so each takes a query of its own.
 func addAcks(ctx context.Context, nodes []*pushdapi.Client, trail *table.Trail) {
 	written := trail.AwaitingAck()
-	acks := make([]*pushdapi.HistoryEvent, min(len(written), table.AckLookupsMax))
+	acks := make([]*pushdapi.HistoryEvent, min(len(written), table.LookupsMax))
 	failed := make([]bool, len(acks))
 	var lookups sync.WaitGroup
 	for i := range acks {
@@ -116,11 +122,37 @@ func addAcks(ctx context.Context, nodes []*pushdapi.Client, trail *table.Trail) 
 	lookups.Wait()
 	trail.AcksSkipped = len(written) - len(acks)
 	for i, ack := range acks {
-		if ack != nil {
-			trail.Events = append(trail.Events, *ack)
-		} else if failed[i] {
+		if failed[i] {
 			trail.AcksSkipped++
+		} else if ack != nil && !slices.ContainsFunc(trail.Events, func(e pushdapi.HistoryEvent) bool {
+			return e.Event == ack.Event && e.User == ack.User && e.Seq == ack.Seq // it covers several publishes
+		}) {
+			trail.Events = append(trail.Events, *ack)
 		}
 	}
 	pushdapi.SortEvents(trail.Events)
+}
+
+// checkStore looks up whether the stored messages that were never written are still in the store.
+// If a lookup fails, the verdict says that the message may have been deleted.
+func checkStore(ctx context.Context, nodes []*pushdapi.Client, report *table.MessageReport) {
+	var lookups sync.WaitGroup
+	left := table.LookupsMax
+	for i := range report.Outcomes {
+		o := &report.Outcomes[i]
+		if o.Outcome != pushdapi.EventStored || o.User == "" || o.Seq == 0 || left == 0 {
+			continue
+		}
+		left--
+		lookups.Go(func() {
+			h, err := app.First(ctx, nodes, func(ctx context.Context, node *pushdapi.Client) (*pushdapi.History, error) {
+				return node.MessagesAfter(ctx, o.User, o.Seq-1)
+			})
+			var oldest struct{ Seq uint64 }
+			if err == nil && (len(h.Messages) == 0 && h.Missed || len(h.Messages) > 0 && json.Unmarshal(h.Messages[0], &oldest) == nil) {
+				o.InStore = new(oldest.Seq == o.Seq)
+			}
+		})
+	}
+	lookups.Wait()
 }

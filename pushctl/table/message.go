@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/health"
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/units"
@@ -15,10 +16,15 @@ import (
 // Message renders what happened to a message.
 func Message(r *MessageReport, now time.Time, wide bool, st Style) []string {
 	if len(r.Events) == 0 {
-		return append(Wrap("No node has a record of message "+Safe(r.ID)+". It was not published, was refused (pushctl top refusals), or is older than the history.", "", Columns), r.notes(now)...)
+		text := ". It was not published, was refused (pushctl top refusals), or is older than a node's history."
+		if r.User != "" {
+			text = " to user " + Safe(r.User) + ". Run the command without --user to search all receivers. The message may also be older than a node's history."
+		}
+		return append(Wrap("No node has a record of message "+Safe(r.ID)+text, "", Columns), r.notes(now)...)
 	}
+	oneReceiver := !slices.ContainsFunc(r.Outcomes, func(o Outcome) bool { return o.User != r.Outcomes[0].User || o.Group != r.Outcomes[0].Group })
 	lines := eventLines(r.Events, now, wide, st, func(e *pushdapi.HistoryEvent) string {
-		if len(r.Outcomes) == 1 && (e.User == "" || e.User == r.Outcomes[0].User) {
+		if oneReceiver && (e.User == "" || e.User == r.Outcomes[0].User) {
 			return ""
 		}
 		return cmp.Or(e.User, e.Group)
@@ -27,7 +33,11 @@ func Message(r *MessageReport, now time.Time, wide bool, st Style) []string {
 	for i := range r.Outcomes {
 		lines = append(lines, Wrap(r.Outcomes[i].sentence(r.Trail), "  ", Columns)...)
 	}
-	return append(lines, r.notes(now)...)
+	lines = append(lines, r.notes(now)...)
+	if len(r.LateNodes) > 0 {
+		lines = append(lines, Wrap("NOT SEEN: "+Safe(strings.Join(r.LateNodes, ", "))+": the history begins after the message, because of a restart or eviction.", "  ", Columns)...)
+	}
+	return lines
 }
 
 // userHistory renders the events of a user.
@@ -160,52 +170,86 @@ func dropCause(reason string) string {
 }
 
 func (o *Outcome) sentence(t *Trail) string {
-	text := Safe(o.Outcome)
-	switch o.Outcome {
-	case pushdapi.EventAcked:
-		text = "delivered and acknowledged"
-	case pushdapi.EventWritten:
-		text = "written to the socket; no acknowledgement is on record"
-		if !slices.ContainsFunc(t.Events, func(e pushdapi.HistoryEvent) bool { return e.Seq != 0 }) {
-			text = "written to the socket; only stored messages are acknowledged"
-		}
-	case pushdapi.EventParked:
-		text = "parked; it is not sent again"
-	case pushdapi.EventDropped:
-		text = "dropped (" + Safe(o.Reason) + ")"
-	case pushdapi.EventMaybeDropped:
-		text = "probably dropped (" + Safe(o.Reason) + "), unless no receiver was connected"
-	case pushdapi.EventStored:
-		text = "stored; no write to a socket is on record"
-		if o.Group != "" {
-			text = "stored; members that were not connected read it from the store"
-		}
-	case pushdapi.EventKept:
-		text = "kept for a client that resumes; no write to a socket is on record"
-	case pushdapi.EventAbsent:
-		text = "not delivered, because no receiver was connected"
-	case pushdapi.EventQueued:
-		text = "queued, and not yet written"
-		if o.Count > 0 {
-			text = "queued for " + units.Plural(o.Count, "connection")
-		}
-	case pushdapi.EventPublished, pushdapi.EventForwarded, pushdapi.EventPending:
-		text = "no delivery is on record"
-		if t.complete() {
-			text += "; probably no receiver was connected"
-		}
+	head, text := "To "+receiver(o.User, o.Group), o.verdict(t)
+	if o.repeated {
+		head += " at " + o.At.Local().Format("15:04:05.000")
 	}
 	if o.Dropped > 0 {
 		text += "; " + units.Plural(o.Dropped, "connection") + " dropped it"
 	}
-	return "To " + receiver(o.User, o.Group) + ": " + text + "."
+	return head + ": " + text + "."
 }
 
-// complete reports whether every node would have all of its events.
-func (t *Trail) complete() bool {
-	return len(t.UnansweredNodes) == 0 && !slices.ContainsFunc(t.Nodes, func(n pushdapi.NodeHistory) bool {
-		return n.Off || n.More || n.Since.After(t.Events[0].At)
-	})
+// verdict states an outcome no more firmly than the histories allow.
+func (o *Outcome) verdict(t *Trail) string {
+	if len(o.UnseenNodes) == 0 {
+		return o.recorded(t)
+	}
+	nodes := Safe(health.Names(o.UnseenNodes))
+	switch {
+	case o.Outcome == pushdapi.EventWritten:
+		return o.recorded(t) + ", but " + nodes + " may have received one"
+	case o.Count > 0:
+		return o.recorded(t) + ", not counting any on " + nodes
+	}
+	last := Safe(o.Outcome)
+	if o.Reason != "" {
+		last += ", " + Safe(o.Reason)
+	}
+	if o.InStore != nil && !*o.InStore {
+		last += ", and since deleted from the store"
+	}
+	return "not known; " + nodes + " may have delivered it (on record: " + last + ")"
+}
+
+// recorded describes the outcome by the events on record.
+func (o *Outcome) recorded(t *Trail) string {
+	switch o.Outcome {
+	case pushdapi.EventAcked:
+		return "delivered and acknowledged"
+	case pushdapi.EventWritten:
+		if o.Seq == 0 {
+			return "written to the socket; only stored messages are acknowledged"
+		}
+		return "written to the socket; no acknowledgement is on record"
+	case pushdapi.EventParked:
+		return "parked; it is not sent again"
+	case pushdapi.EventDropped:
+		if o.Reason == push.DropUnreachable.String() {
+			return "probably dropped (unreachable); a node did not respond, and no node has recorded a delivery so far"
+		}
+		return "dropped (" + Safe(o.Reason) + ")"
+	case pushdapi.EventMaybeDropped:
+		return "probably dropped (" + Safe(o.Reason) + "), unless no receiver was connected"
+	case pushdapi.EventStored:
+		switch {
+		case o.Group != "":
+			return "stored; members that were not connected read it from the store, unless retention has deleted it"
+		case o.InStore == nil:
+			return "stored; no write to a socket is on record, and retention may have deleted it since"
+		case *o.InStore:
+			return "stored, and still in the store; no write to a socket is on record"
+		}
+		return "stored, but since deleted by retention (pushctl knob list inbox); no write to a socket is on record"
+	case pushdapi.EventKept:
+		return "kept for a client that resumes; no write to a socket is on record"
+	case pushdapi.EventAbsent:
+		return "not delivered, because no receiver was connected"
+	case pushdapi.EventQueued:
+		if o.Count > 0 {
+			return "queued for " + units.Plural(o.Count, "connection")
+		}
+		return "queued, and not yet written"
+	case pushdapi.EventPublished, pushdapi.EventForwarded, pushdapi.EventPending:
+		switch {
+		case slices.ContainsFunc(t.Nodes, func(n pushdapi.NodeHistory) bool { return n.More }):
+			return "no delivery is on record"
+		case o.repeated:
+			return "no delivery is on record; probably a duplicate, or no receiver was connected"
+		}
+		return "no delivery is on record; probably no receiver was connected"
+	}
+	return Safe(o.Outcome) // of a later release
 }
 
 // notes say what a trail may lack.
