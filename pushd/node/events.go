@@ -24,15 +24,41 @@ func (n *Node) buildEvents() (err error) {
 	if n.cfg.Shadow { // which lets nothing out
 		return nil
 	}
+	var inFleet func(user string, online bool) bool
+	if n.cfg.Events.Fleet {
+		inFleet = func(user string, online bool) bool { return n.fleet != nil && n.fleet.SetOnline(user, online) }
+	}
 	n.events = telling{}
 	for app, c := range n.cfg.BackEnds() {
 		n.events[app], err = events.New(events.Config{URL: c.URL, SecretFile: c.SecretFile, App: app, Node: n.cfg.NodeName, Epoch: n.epoch,
-			Knobs: n.knobs.events, Log: n.log})
+			Knobs: n.knobs.events, Log: n.log, Fleet: inFleet})
 		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// onlineUsers implements fleet.OnlineUsers.
+type onlineUsers struct{ *Node }
+
+func (n onlineUsers) Each(f func(user string)) {
+	n.shared.Router.Connected(func(user string) {
+		if n.events.of(user) != nil {
+			f(user)
+		}
+	})
+	for _, feed := range n.events {
+		for _, user := range feed.Leaving() {
+			f(user)
+		}
+	}
+}
+
+func (n onlineUsers) Report(user string, online bool, order uint64) {
+	if f := n.events.of(user); f != nil {
+		f.InFleet(user, online, order)
+	}
 }
 
 // of is the feed that is told of a user or a group, or nil.

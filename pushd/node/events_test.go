@@ -101,3 +101,28 @@ func TestEventsSecretIsChecked(t *testing.T) {
 		t.Errorf("%v does not say what to do", err)
 	}
 }
+
+func TestLoneNodeIsTheWholeFleet(t *testing.T) {
+	bodies := make(chan string, 100)
+	back := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		b, _ := io.ReadAll(r.Body)
+		bodies <- string(b)
+	}))
+	t.Cleanup(back.Close)
+	secret := filepath.Join(t.TempDir(), "secret")
+	if err := os.WriteFile(secret, []byte("whsec_"+strings.Repeat("abcd", 8)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	n := testnode.Start(t, func(c *testnode.Config) { c.Events.URL, c.Events.SecretFile, c.Events.Fleet = back.URL, secret, true })
+	read(t, n, "user=ann&group=news", 0)
+	all := ""
+	waitFor(t, "the event arrives", func() bool {
+		for len(bodies) > 0 {
+			all += <-bodies
+		}
+		return strings.Contains(all, "group.occupied") && strings.Contains(all, `"user":"ann","order":`)
+	})
+	if strings.Count(all, `"fleet.`) != 1 || !strings.Contains(all, `"type":"fleet.user.online"`) {
+		t.Error(all)
+	}
+}

@@ -27,7 +27,11 @@ func (n *Node) buildFleet() {
 	k := n.knobs.fleet
 	k.DedupWindow, k.DedupIDs = n.knobs.publish.DedupWindow, n.knobs.publish.DedupEntries
 	k.ReplayTTL, k.RoomUsers = n.knobs.router.ReplayTTL, n.knobs.router.PresenceMax
-	n.fleet = fleet.New(fleet.Config{Node: n.cfg.NodeName, Epoch: n.epoch, Knobs: k})
+	c := fleet.Config{Node: n.cfg.NodeName, Epoch: n.epoch, Knobs: k}
+	if n.cfg.Events.Fleet {
+		c.Online = onlineUsers{n}
+	}
+	n.fleet = fleet.New(c)
 	n.engine.users = append(n.engine.users, n.join)
 	n.engine.peers.Answers = func(node string) bool {
 		return slices.ContainsFunc(n.links(), func(l pushdapi.Link) bool { return l.Node == node && !l.Silent })

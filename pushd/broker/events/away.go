@@ -1,6 +1,9 @@
 package events
 
-import "time"
+import (
+	"strconv"
+	"time"
+)
 
 // leaveAfter is how long a user or group is away before that is told: clients come back
 // from a lost connection, and a long poll leaves with each answer.
@@ -62,8 +65,7 @@ func (f *Feed) Turn(group bool, who []byte, there bool) {
 		delete(f.away.since, n)
 		return
 	}
-	kind, key := n.words(true)
-	f.note(kind, now, field(nil, key, n.text))
+	f.notePresence(n, true, now)
 }
 
 // leave tells that the first of those who left has not come back, if so.
@@ -76,8 +78,40 @@ func (f *Feed) leave() {
 		return
 	}
 	delete(f.away.since, l.name)
-	kind, key := l.words(false)
-	f.note(kind, l.at, field(nil, key, l.text))
+	f.notePresence(l.name, false, l.at)
+}
+
+func (f *Feed) notePresence(n name, there bool, at time.Time) {
+	kind, key := n.words(there)
+	f.note(kind, at, field(nil, key, n.text))
+	if f.Fleet != nil && !n.group && !f.Fleet(n.text, there) {
+		f.order = max(f.order+1, uint64(time.Now().UnixMicro()))
+		f.noteInFleet(n.text, there, f.order)
+	}
+}
+
+// InFleet reports that a user has come online in the whole fleet, or gone offline.
+func (f *Feed) InFleet(user string, online bool, order uint64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.noteInFleet(user, online, order)
+}
+
+func (f *Feed) noteInFleet(user string, online bool, order uint64) {
+	kind, key := name{text: user}.words(online)
+	f.note("fleet."+kind, time.Now(), strconv.AppendUint(append(field(nil, key, user), `,"order":`...), order, 10))
+}
+
+// Leaving returns the users without a connection who are not reported as offline yet.
+func (f *Feed) Leaving() (users []string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for n := range f.away.since {
+		if !n.group {
+			users = append(users, n.text)
+		}
+	}
+	return users
 }
 
 // watch tells of those who stay away, until the feed ends.

@@ -52,6 +52,9 @@ type Config struct {
 	Knobs      Knobs
 	Log        *slog.Logger
 	Transport  http.RoundTripper // nil: one of its own
+	// Fleet turns on the events for the whole fleet, and leads to calls of Feed.InFleet. It is told of each
+	// user.online and user.offline, under a lock. It returns false if this node is the whole fleet.
+	Fleet func(user string, online bool) bool
 }
 
 // Feed is what a node has to tell its back end. Its methods may be called from any
@@ -74,6 +77,7 @@ type Feed struct {
 	closing bool // no more events come
 	gone    bool // the back end wants none
 	seq     uint64
+	order   uint64 // of the last event for the whole fleet that was decided here
 	waiting []*request
 	aside   aside
 	away    away

@@ -36,6 +36,7 @@ type Gateway interface {
 type Config struct {
 	Node, Epoch string
 	Knobs       Knobs
+	Online      OnlineUsers // nil if no back end wants to know who is online in the fleet
 }
 
 // Fleet is the other nodes. Its methods may be called from any goroutine.

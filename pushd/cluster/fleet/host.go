@@ -17,6 +17,7 @@ func (f *Fleet) now() time.Duration { return time.Since(f.began) + 365*24*time.H
 
 func (h host) Now() time.Duration { return h.now() }
 func (h host) Stamp() uint64      { return h.transit.Now() }
+func (h host) Wall() time.Time    { return time.Now() }
 func (h host) Wake()              { h.wake() }
 
 func (h host) Limits() routing.Limits {

@@ -12,8 +12,9 @@ import (
 // changes collects the users and groups that enter and leave the routing table. The table reports
 // them under its own locks, where the fleet's lock cannot be taken.
 type changes struct {
-	mu   sync.Mutex
-	list []change
+	mu    sync.Mutex
+	list  []change
+	turns []userTurn
 }
 
 type change struct {
@@ -67,9 +68,12 @@ func (f *Fleet) Known(group bool, name []byte, known bool) {
 
 func (f *Fleet) applyChanges() {
 	f.changes.mu.Lock()
-	list := f.changes.list
-	f.changes.list = nil
+	list, turns := f.changes.list, f.changes.turns
+	f.changes.list, f.changes.turns = nil, nil
 	f.changes.mu.Unlock()
+	for _, t := range turns {
+		f.core.SetOnline(t.user, t.online)
+	}
 	for _, c := range list {
 		switch {
 		case c.known:
@@ -124,6 +128,9 @@ func (f *Fleet) subscribeAll() {
 			delete(f.lingering.since, string(name))
 		}
 	})
+	if f.Online != nil {
+		f.Online.Each(f.core.KnownOnline)
+	}
 	f.router.Presence.Reported(func(group, user string) {
 		f.core.Known(group, user)
 		f.core.Attend(group, user, true)

@@ -8,7 +8,7 @@ import (
 )
 
 // Export returns records with the state that a successor process cannot rebuild: the members that
-// have yet to be told of a loss, and the gateway's copies of the rooms.
+// have yet to be told of a loss, the gateway's copies of the rooms, and undecided changes of online users.
 func (n *Node) Export() (records [][]byte) {
 	absences := maps.Clone(n.absences)
 	for _, p := range n.sorted {
@@ -27,6 +27,12 @@ func (n *Node) Export() (records [][]byte) {
 			records = append(records, rosterRecord(group, rosterSilent, v.all))
 		}
 	}
+	for user, t := range n.turns {
+		w := writer{kindTurn}
+		w.text(user)
+		w.bool(t.online)
+		records = append(records, w)
+	}
 	return records
 }
 
@@ -41,6 +47,10 @@ func (n *Node) Import(record []byte) error {
 		name := r.text()
 		n.absences[name] = absence{r.text(), n.host.Now()}
 		n.servedAt[partition.Everyone] = n.host.Now()
+	case kindTurn:
+		user := r.text()
+		n.SetOnline(user, r.bool())
+		n.turns[user].doubt = true
 	case kindRoster:
 		group, _ := r.text(), r.uint()
 		for range r.count() {

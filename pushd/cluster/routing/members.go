@@ -244,13 +244,16 @@ func (n *Node) greet(p *peer, failedAt time.Duration) {
 	w.text(p.Epoch)
 	n.send(p, w, true)
 	n.send(p, n.status(false), true)
-	p.listSent = false
+	if p.listSent = false; p == n.backup {
+		n.backup, n.unbacked = nil, nil
+	}
 	n.follow(p, n.ownedBy(p))
 }
 
 func (n *Node) onHello(from *peer, r *reader) {
 	serial, failed, age, epoch := r.uint(), r.bool(), r.age(), r.text()
 	n.forgetGateway(from)
+	n.orphan(from.Name)
 	from.left = false
 	n.classify(from)
 	n.confirm(from, serial, nil)

@@ -36,6 +36,7 @@ type Link interface {
 // callbacks of a Recall in the order of the calls.
 type Host interface {
 	Now() time.Duration // monotonic and positive
+	Wall() time.Time
 	// Stamp returns the current time in a form that other nodes can read; see package transit.
 	Stamp() uint64
 	Limits() Limits
@@ -49,6 +50,9 @@ type Host interface {
 	Missed(partitions []partition.ID)
 	// Presence reports that a user has joined or left a group that has members on this node.
 	Presence(group, user string, present bool)
+	// Online reports that a user has come online in the fleet, or gone offline. It may be repeated.
+	// Of two reports about a user, the later one has the higher order, as far as wall clocks agree.
+	Online(user string, online bool, order uint64)
 	// ReadReplay copies a user's replay buffer for another gateway, and leads to a call of Node.ReplayRead.
 	ReadReplay(t Ticket, query []byte)
 }
@@ -82,6 +86,8 @@ type Node struct {
 	gateway
 	losses
 	recalls
+	onlineUsers
+	backups
 }
 
 // New returns a node without peers. seed must be random: it keeps this process's serial numbers
@@ -95,6 +101,8 @@ func New(name, epoch string, seed uint64, host Host) *Node {
 	n.gateway.init()
 	n.losses.init()
 	n.recalls.init()
+	n.onlineUsers.init()
+	n.backups.init()
 	n.initMembership(name, epoch)
 	return n
 }
@@ -171,6 +179,10 @@ func (n *Node) handle(from *peer, record []byte) error {
 		n.onRecall(from, r)
 	case kindCut:
 		n.onCut(r)
+	case kindTurn:
+		n.onTurn(from, r)
+	case kindBackup:
+		n.onBackup(from, r)
 	case kindRead:
 		n.host.ReadReplay(Ticket{from: from, serial: r.uint()}, r.bytes())
 	}
@@ -195,6 +207,9 @@ func (n *Node) Tick() {
 	n.ids.expire(now, limits)
 	n.reconcileRooms()
 	n.startRecalls()
+	n.sendBackup()
+	n.askTurns(now)
+	n.checkCopies(now)
 }
 
 // Stats describes a node's part in routing.

@@ -29,6 +29,8 @@ const (
 	kindRecall      byte = 'R' // serial, name, flags, the previous gateway, query
 	kindCut         byte = 'C' // serial of a recall
 	kindRead        byte = 'W' // serial, query
+	kindTurn        byte = 'E' // serial, a failed gateway and its epoch, pairs of an online name and a change
+	kindBackup      byte = 'Y' // mode, and the values of that mode
 )
 
 // ErrRecord is returned for a malformed record.

@@ -390,7 +390,7 @@ func TestExport(t *testing.T) {
 }
 
 func FuzzReceive(f *testing.F) {
-	for _, kind := range "HSXMFUBNKPDAIJLRCW" {
+	for _, kind := range "HSXMFUBNKPDAIJLRCWEY" {
 		f.Add([]byte{byte(kind), 1, 1, 1, 0, 1, 2, 3, 4, 5, 6, 7, 8, 0, 0})
 	}
 	f.Add((&Batch{Messages: []Message{{To: 1, ID: 2, Body: []byte("body")}}}).record(kindPublish))

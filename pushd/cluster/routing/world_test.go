@@ -28,6 +28,7 @@ type world struct {
 	cuts    map[[2]*simNode]bool
 	sent    []*sentMessage
 	records int // between nodes
+	turns   []onlineEvent
 	limits  Limits
 }
 
@@ -210,6 +211,7 @@ func (n *simNode) learn(nodes []*simNode) {
 
 func (n *simNode) Now() time.Duration { return n.w.now }
 func (n *simNode) Stamp() uint64      { return uint64(n.w.now) }
+func (n *simNode) Wall() time.Time    { return time.Unix(0, int64(n.w.now)) }
 func (n *simNode) Limits() Limits     { return n.w.limits }
 
 func (n *simNode) Wake() {

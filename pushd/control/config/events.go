@@ -16,6 +16,7 @@ import (
 type Events struct {
 	URL        string // "" = none
 	SecretFile string // see events.ReadSecrets
+	Fleet      bool   // also report who is online in the whole fleet
 }
 
 func eventsKeys() []key {
@@ -24,6 +25,8 @@ func eventsKeys() []key {
 			Value: settings.Text(func(c *Config) *string { return &c.Events.URL })},
 		{Name: "events.secret_file", Flag: "events-secret-file", Group: groupEvents, Arg: "FILE", Help: "webhook signing secret (whsec_…), one per line during a rotation; reloaded when the file changes",
 			Value: settings.Text(func(c *Config) *string { return &c.Events.SecretFile })},
+		{Name: "events.fleet", Flag: "events-fleet", Group: groupEvents, Help: "also send fleet.user.online and fleet.user.offline, which cover all nodes; set it on every node",
+			Value: settings.Toggle(func(c *Config) *bool { return &c.Events.Fleet })},
 	}
 }
 
@@ -57,6 +60,9 @@ func (c *Config) checkEvents(add settings.Adder, readFile func(string) ([]byte, 
 	all := c.BackEnds()
 	if len(all) == 0 && c.Events.SecretFile != "" {
 		add("events.url", "a webhook secret is set without a URL: add --events-url https://HOST/PATH, or remove --events-secret-file")
+	}
+	if len(all) == 0 && c.Events.Fleet {
+		add("events.fleet", "there is no back end for these events: add --events-url https://HOST/PATH, or remove --events-fleet")
 	}
 	for _, app := range slices.Sorted(maps.Keys(all)) {
 		e, key := all[app], "apps"

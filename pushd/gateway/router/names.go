@@ -80,3 +80,13 @@ func (r *Router) UnwatchAll() {
 		}
 	}
 }
+
+// Connected calls f with every user who has a connection. f must not call the router.
+func (r *Router) Connected(f func(user string)) {
+	var handles []push.Handle
+	r.eachUser(func(s *shard, u uint32, name []byte) {
+		if handles = s.handles(u, handles[:0]); len(handles) > 0 {
+			f(string(name))
+		}
+	})
+}
