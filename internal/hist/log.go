@@ -1,6 +1,6 @@
 // Package hist holds latency histograms: Log, owned by one loop and cheap
 // enough for every message, and the le histograms of Prometheus. Room of
-// docs/architecture.md: imports nothing of the project.
+// docs/internals/packages.md: imports nothing of the project.
 package hist
 
 import (

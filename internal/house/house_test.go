@@ -12,10 +12,10 @@ import (
 	"testing"
 )
 
-// TestImports holds the tree to the table in docs/architecture.md.
+// TestImports holds the tree to the table in docs/internals/packages.md.
 func TestImports(t *testing.T) {
 	root := findRoot(t)
-	page, err := os.ReadFile(filepath.Join(root, "docs/architecture.md"))
+	page, err := os.ReadFile(filepath.Join(root, "docs/internals/packages.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -30,12 +30,12 @@ func judgeImports(rooms []room, pkgs []pkg) []string {
 		p := &pkgs[i]
 		r := roomOf(rooms, p.name())
 		if r == nil {
-			out = append(out, fmt.Sprintf("%s has no row in docs/architecture.md: add one that says what lives there and what it may import", p.name()))
+			out = append(out, fmt.Sprintf("%s has no row in docs/internals/packages.md: add one that says what lives there and what it may import", p.name()))
 			continue
 		}
 		lived[r.pattern] = true
 		if r.later {
-			out = append(out, fmt.Sprintf("docs/architecture.md:%d: %s exists now: take the mark %s off", r.line, p.name(), laterMark))
+			out = append(out, fmt.Sprintf("docs/internals/packages.md:%d: %s exists now: take the mark %s off", r.line, p.name(), laterMark))
 		}
 		for _, path := range p.Imports {
 			out = append(out, judgeImport(r, p, path, false)...)
@@ -46,7 +46,7 @@ func judgeImports(rooms []room, pkgs []pkg) []string {
 	}
 	for _, r := range rooms {
 		if !lived[r.pattern] && !r.later {
-			out = append(out, fmt.Sprintf("docs/architecture.md:%d: there is no package %s: remove the row or mark it %s", r.line, r.pattern, laterMark))
+			out = append(out, fmt.Sprintf("docs/internals/packages.md:%d: there is no package %s: remove the row or mark it %s", r.line, r.pattern, laterMark))
 		}
 	}
 	return out
@@ -71,7 +71,7 @@ func judgeImport(r *room, p *pkg, path string, test bool) []string {
 	if test {
 		what = "imports in a test"
 	}
-	return []string{fmt.Sprintf("%s %s %s, which its row does not allow (docs/architecture.md:%d): turn the dependency round, or change the row and say why",
+	return []string{fmt.Sprintf("%s %s %s, which its row does not allow (docs/internals/packages.md:%d): turn the dependency round, or change the row and say why",
 		from, what, to, r.line)}
 }
 

@@ -12,7 +12,7 @@ text | with a bar
 |---|---|
 | ` + "`x`" + ` | y |
 
-| room | lives here | may import |
+| package | job | may import |
 |---|---|---|
 | ` + "`internal/a`, `internal/b`" + ` | names | – |
 | ` + "`pushd/gateway/wire`" + ` | codecs | ` + "`internal/a`" + ` |
@@ -31,7 +31,7 @@ func TestReadRooms(t *testing.T) {
 	if err != nil || !reflect.DeepEqual(rooms, want) {
 		t.Errorf("rooms\n%+v, %v; want\n%+v", rooms, err, want)
 	}
-	for _, bad := range []string{"", "| room | x |\n|---|---|\n| `a` | `b` |", "| room | lives here | may import |\n|---|---|---|\n| `a` |"} {
+	for _, bad := range []string{"", "| package | x |\n|---|---|\n| `a` | `b` |", "| package | job | may import |\n|---|---|---|\n| `a` |"} {
 		if rooms, err := readRooms(bad); err == nil {
 			t.Errorf("readRooms(%q) = %+v, want an error", bad, rooms)
 		}
@@ -73,7 +73,7 @@ func TestJudgeImports(t *testing.T) {
 		}
 	}
 	f("internal/a", "fmt golang.org/x/sys/unix", "")
-	f("internal/a", "internal/b", "", "internal/a imports internal/b, which its row does not allow (docs/architecture.md:9)")
+	f("internal/a", "internal/b", "", "internal/a imports internal/b, which its row does not allow (docs/internals/packages.md:9)")
 	f("internal/a", "", "internal/b internal/testnode pushd/gateway/wire/wiretest")
 	f("internal/a", "", "pushd/gateway/wire", "imports in a test pushd/gateway/wire")
 	f("pushd/gateway/wire", "internal/a", "")

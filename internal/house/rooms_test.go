@@ -1,5 +1,5 @@
 // Package house holds the tree to the house rules: the table of rooms in
-// docs/architecture.md says who may import whom, and a few habits are kept by
+// docs/internals/packages.md says who may import whom, and a few habits are kept by
 // looking at the source. It is a test with its machinery; nothing imports it.
 package house
 
@@ -17,12 +17,12 @@ type room struct {
 	pattern string   // a package, or with /* at the end all packages below
 	imports []string // patterns
 	later   bool     // marked "later": has no package yet
-	line    int      // in docs/architecture.md
+	line    int      // in docs/internals/packages.md
 }
 
 const laterMark = "(later)"
 
-// readRooms reads the table whose head names the columns "room" and "may
+// readRooms reads the table whose head names the columns "package" and "may
 // import". A cell may name several packages, in backquotes.
 func readRooms(markdown string) ([]room, error) {
 	var rooms []room
@@ -35,21 +35,21 @@ func readRooms(markdown string) ([]room, error) {
 			continue
 		}
 		if roomCol < 0 {
-			roomCol, importCol = column(cells, "room"), column(cells, "may import")
+			roomCol, importCol = column(cells, "package"), column(cells, "may import")
 			if roomCol < 0 || importCol < 0 {
 				roomCol = -1
 			}
 			continue
 		}
 		if importCol >= len(cells) || roomCol >= len(cells) {
-			return nil, fmt.Errorf("docs/architecture.md:%d: the row has too few cells", n)
+			return nil, fmt.Errorf("docs/internals/packages.md:%d: the row has too few cells", n)
 		}
 		for _, name := range quoted(cells[roomCol]) {
 			rooms = append(rooms, room{name, quoted(cells[importCol]), strings.Contains(cells[roomCol], laterMark), n})
 		}
 	}
 	if len(rooms) == 0 {
-		return nil, fmt.Errorf("docs/architecture.md holds no table with the columns room and may import")
+		return nil, fmt.Errorf("docs/internals/packages.md holds no table with the columns package and may import")
 	}
 	return rooms, nil
 }

@@ -1,6 +1,6 @@
 // Package teewire is the form of mirrored traffic: what a tap in a node sends
 // and what is kept in files. FORMAT.md describes every byte. Room of
-// docs/architecture.md: imports internal/push.
+// docs/internals/packages.md: imports internal/push.
 package teewire
 
 import (

@@ -1,6 +1,6 @@
 // Package bench puts load on a node and measures what it does: many clients
 // (internal/swarm), an open-loop publisher, a bare server to compare with, and
-// reports as text, JSON, HTML and PNG. Room of docs/architecture.md: may import
+// reports as text, JSON, HTML and PNG. Room of docs/internals/packages.md: may import
 // internal/*.
 //
 // Latency is counted from the time a message was meant to be sent, which is

@@ -111,7 +111,7 @@ func TestOwnInPieces(t *testing.T) {
 
 func TestSizes(t *testing.T) {
 	if c, o := unsafe.Sizeof(conn{}), unsafe.Sizeof(owned{}); c != 24 || o != 224 {
-		t.Errorf("%d and %d bytes for each connection: tell docs/architecture.md", c, o)
+		t.Errorf("%d and %d bytes for each connection: tell docs/internals/node.md", c, o)
 	}
 }
 

@@ -15,7 +15,7 @@ import (
 
 func TestStateIsSmallAndFlat(t *testing.T) {
 	if n := unsafe.Sizeof(State{}); n != 216 {
-		t.Errorf("a State has %d bytes: tell the package comment and docs/architecture.md", n)
+		t.Errorf("a State has %d bytes: tell the package comment and docs/internals/node.md", n)
 	}
 	var pointers func(reflect.Type) bool
 	pointers = func(x reflect.Type) bool {

@@ -1,6 +1,6 @@
 // Package stats holds what is known of all connections at once: dense columns
 // that a query scans without stopping a loop, totals, connections that are
-// gone, and why one is slow. Room of docs/architecture.md: imports internal/push,
+// gone, and why one is slow. Room of docs/internals/packages.md: imports internal/push,
 // internal/decay, internal/hist, internal/pushdapi.
 package stats
 
