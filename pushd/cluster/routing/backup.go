@@ -100,14 +100,8 @@ func (n *Node) onBackup(from *peer, r *reader) {
 			c.users = map[string]struct{}{}
 		}
 	case backupFailed:
-		if r.text() != n.self.Epoch {
-			return
-		}
-		for _, user := range slices.Sorted(maps.Keys(n.online)) {
-			if n.turns[user] == nil {
-				n.SetOnline(user, true)
-			}
-			n.turns[user].doubt = true
+		if r.text() == n.self.Epoch {
+			n.announceAgain()
 		}
 	}
 }

@@ -195,6 +195,7 @@ func (n *Node) handle(from *peer, record []byte) error {
 // Tick does the work that depends on time or that is worth collecting.
 func (n *Node) Tick() {
 	now, limits := n.host.Now(), n.host.Limits()
+	n.informed() // notices a stall only before watchPeers
 	n.sendDueStatus()
 	n.watchPeers(now)
 	n.reroute()

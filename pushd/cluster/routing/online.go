@@ -1,6 +1,7 @@
 package routing
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -19,8 +20,11 @@ type onlineUsers struct {
 	due     []*turn
 	retries []*turn
 	retryAt time.Duration
+	cutOff  bool
+	gone    [2][]string // the backup keeps these users for one or two more retries, until their webhook is sent
 
-	order uint64 // of this node's last decision as an owner
+	informedAt time.Duration
+	order      uint64 // of this node's last decision as an owner
 }
 
 type turn struct {
@@ -74,9 +78,26 @@ func (n *Node) KnownOnline(user string) {
 	n.backUp(user)
 }
 
+// announceAgain reports all users of this node after an absence, in which they may have been reported as offline.
+func (n *Node) announceAgain() {
+	for _, user := range slices.Sorted(maps.Keys(n.online)) {
+		online := n.turns[user] == nil || n.turns[user].online
+		n.SetOnline(user, online)
+		n.turns[user].doubt = true
+	}
+}
+
 func (n *Node) askTurns(now time.Duration) {
+	was := n.cutOff
+	if n.cutOff = !n.reachesMajority(); was && !n.cutOff {
+		n.announceAgain()
+	}
 	if now >= n.retryAt {
 		n.due, n.retries, n.retryAt = append(n.due, n.retries...), nil, now+turnRetry
+		for _, user := range n.gone[0] {
+			n.backUp(user)
+		}
+		n.gone = [2][]string{n.gone[1]}
 	}
 	var out grouping[*turn]
 	count := min(len(n.due), turnsPerTick)
@@ -119,10 +140,10 @@ func (n *Node) askAbout(owner *peer, turns []*turn) {
 			t.doubt, n.retries = t.doubt || online && result == Unreachable, append(n.retries, t)
 			return
 		}
-		if result == turnSole || online && t.doubt {
-			n.host.Online(t.user, online, order)
+		if result == turnSole || t.doubt {
+			n.host.Online(t.user, online || result == turnShared, order)
 		}
-		if t.doubt = false; t.again {
+		if t.again {
 			n.due = append(n.due, t)
 		} else {
 			delete(n.turns, t.user)
@@ -133,7 +154,7 @@ func (n *Node) askAbout(owner *peer, turns []*turn) {
 		} else {
 			delete(n.online, t.user)
 			n.Unsubscribe(onlineName(t.user))
-			n.backUp(t.user)
+			n.gone[1] = append(n.gone[1], t.user)
 		}
 	})
 }
@@ -168,9 +189,9 @@ func (n *Node) onTurn(from *peer, r *reader) {
 	if failed != nil && failed.Epoch != epoch {
 		failed = nil
 	}
-	for majority := n.reachesMajority(); r.more(); {
+	for informed := n.informed(); r.more(); {
 		name, change, result := r.name(), r.uint(), turnUndecided
-		if majority {
+		if informed {
 			result = n.decide(name, change, from, failed)
 		}
 		a.Results = append(a.Results, result)
@@ -182,17 +203,19 @@ func (n *Node) onTurn(from *peer, r *reader) {
 	n.send(from, a.Record(), true)
 }
 
+// informed is false while this node is cut off or stalled, and for a while afterwards. Its peers
+// have used other owners meanwhile, and do not all return at once.
+func (n *Node) informed() bool {
+	now := n.host.Now()
+	if !n.reachesMajority() || n.watchedAt != 0 && now-n.watchedAt > n.host.Limits().Silence/2 {
+		n.informedAt = now + reconnectGrace
+	}
+	return now >= n.informedAt
+}
+
 // reachesMajority is false for a node that is cut off, to which everybody else's users look offline.
 func (n *Node) reachesMajority() bool {
-	balance := 0
-	for _, p := range n.sorted {
-		if p.down && !p.left {
-			balance--
-		} else if !p.left {
-			balance++
-		}
-	}
-	return balance > 0
+	return 2*(n.live.count()+n.old.count()) > n.gateways.count()
 }
 
 // decide makes one change. An unreachable gateway keeps its users until its backup has lost it too.

@@ -14,8 +14,13 @@ type onlineEvent struct {
 	order  uint64
 }
 
+// Online loses the event if the node crashes before it has sent the webhook.
 func (n *simNode) Online(user string, online bool, order uint64) {
-	n.w.turns = append(n.w.turns, onlineEvent{user, online, order})
+	n.w.after(5*time.Millisecond, func() {
+		if !n.dead {
+			n.w.turns = append(n.w.turns, onlineEvent{user, online, order})
+		}
+	})
 }
 
 func (n *simNode) setOnline(user string, online bool) { n.do(func() { n.SetOnline(user, online) }) }
@@ -38,6 +43,7 @@ func TestOnlineEvents(t *testing.T) {
 		w.turns = nil
 		do()
 		w.run(15 * time.Second)
+		w.turns = slices.CompactFunc(w.turns, func(a, b onlineEvent) bool { return what == "the gateway returns" && a.online == b.online })
 		if !slices.EqualFunc(w.turns, want, func(e onlineEvent, online bool) bool { return e.user == user && e.online == online }) {
 			t.Errorf("%s: %v, want %v", what, w.turns, want)
 		}

@@ -53,3 +53,10 @@ func (s set) intersects(other set) bool {
 	}
 	return false
 }
+
+func (s set) count() (n int) {
+	for _, w := range s {
+		n += bits.OnesCount64(w)
+	}
+	return n
+}
