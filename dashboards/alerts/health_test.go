@@ -25,6 +25,8 @@ func TestAlertsAgreeWithTheHealthRules(t *testing.T) {
 		"link_down":            "pushd_links_silent > 0",
 		"dropping":             fmt.Sprintf(`{reason!~"%s"}[1m])) > %d`+"\n", strings.Join(health.IntendedDrops(), "|"), health.DropRateMax),
 		"delivery_slow":        fmt.Sprintf(`le=~"%g|`, health.LatencyMax.Seconds()),
+		"link_delays":          fmt.Sprintf(`le=~"%g|`, health.LatencyMax.Seconds()),
+		"store_delays":         fmt.Sprintf(`le=~"%g|`, health.LatencyMax.Seconds()),
 		"backend_failing":      "pushd_events_failing > 0",
 		"certificate_refused":  "pushd_tls_files_failing > 0",
 		"certificate_expiring": fmt.Sprintf("time() < %d * 86400", health.CertificateDays),
