@@ -311,7 +311,29 @@ func (d *durableLog) GetLog(index uint64, l *raft.Log) error {
 			err = d.read(index, l)
 		}
 	}
+	if errors.Is(err, raft.ErrLogNotFound) && d.endOfSnapshot(index, l) {
+		return nil
+	}
 	return err
+}
+
+// endOfSnapshot fills in the index and term of a snapshot's last entry, if the log begins right after it.
+//
+// A follower in raft 1.7.3 looks that entry up when the leader repeats the first entries after a
+// snapshot, and refuses them if it is missing. The leader then installs the snapshot again, and the
+// two never agree. A leader cannot replicate this stand-in, because the entry before it is missing.
+func (d *durableLog) endOfSnapshot(index uint64, l *raft.Log) bool {
+	if first, err := d.FirstIndex(); err != nil || first != index+1 || index <= 1 {
+		return false
+	}
+	snaps, _ := d.snaps.List() // without the list, the entry stays missing
+	for _, s := range snaps {
+		if s.Index == index {
+			*l = raft.Log{Index: index, Term: s.Term, Type: raft.LogNoop}
+			return true
+		}
+	}
+	return false
 }
 
 func (d *durableLog) read(index uint64, l *raft.Log) error {
