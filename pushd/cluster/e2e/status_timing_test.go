@@ -3,6 +3,7 @@ package e2e
 import (
 	"context"
 	"encoding/json"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -40,9 +41,15 @@ func BenchmarkFalseAlarms(b *testing.B) {
 			}
 		})
 		<-time.After(lasts / 4)
-		f.pushctl("", "upgrade", "--all")
+		// The commands may end with an error, because the long polls change nodes and so alter the nodes' counts.
+		run := func(says string, args ...string) {
+			if out, _ := f.command(args...).CombinedOutput(); strings.Count(string(out), says) != len(f.nodes) {
+				b.Errorf("pushctl %v: %s", args, out)
+			}
+		}
+		run("goes on as process", "upgrade", "--all", "--soak", "0s")
 		<-time.After(time.Until(began.Add(lasts / 2)))
-		f.pushctl("was back after", "restart", "--all", "--rate", "1000/s")
+		run("was back after", "restart", "--all", "--soak", "0s", "--rate", "1000/s")
 		watching.Wait()
 		b.ReportMetric(float64(looks), "looks")
 		b.ReportMetric(float64(alarms), "alarms")
