@@ -120,7 +120,7 @@ func (s *codeScanner) visit(node ast.Node) bool {
 			s.add(n.Value)
 		}
 	case *ast.CompositeLit:
-		if name := lastName(n.Type); (name == "SendError" || name == "CommandError") && len(n.Elts) > 0 {
+		if name := lastName(n.Type); name == "CommandError" && len(n.Elts) > 0 {
 			s.add(n.Elts[0])
 		}
 	case *ast.ValueSpec:

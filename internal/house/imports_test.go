@@ -93,7 +93,7 @@ func mayImport(r *room, to string, test bool) bool {
 // forTests tells whether a package exists for tests only.
 func forTests(name string) bool {
 	switch name {
-	case "internal/testnode", "internal/testkeeper", "internal/testlan", "internal/house", "internal/tlsfile/tlstest", "internal/prom/promtest", "pushctl/app/apptest", "pushd/store/storetest":
+	case "internal/testnode", "internal/testkeeper", "internal/testlan", "internal/house", "internal/tlsfile/tlstest", "internal/prom/promtest", "pushctl/app/apptest", "pushd/store/storetest", "pushd/broker/brokertest":
 		return true
 	}
 	return strings.HasSuffix(name, "test") && strings.HasPrefix(name, "pushd/gateway/wire/")

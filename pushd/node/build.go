@@ -9,6 +9,8 @@ import (
 	"github.com/pushfleet/pushfleet/internal/build"
 	"github.com/pushfleet/pushfleet/internal/health"
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/broker"
+	"github.com/pushfleet/pushfleet/pushd/broker/api"
 	"github.com/pushfleet/pushfleet/pushd/broker/publish"
 	"github.com/pushfleet/pushfleet/pushd/broker/receipt"
 	"github.com/pushfleet/pushfleet/pushd/cluster/transit"
@@ -103,20 +105,21 @@ func (n *Node) build() error {
 	if n.heir != nil {
 		n.addresses(n.heir)
 	}
-	api := publish.Config{Loops: n, Router: rt, Messages: msgs, Receipts: n.shared.Receipts,
+	parts := broker.Config{Loops: n, Router: rt, Messages: msgs, Receipts: n.shared.Receipts,
 		Sessions: conns.Brief{Conns: &n.conns}, Knobs: n.knobs.publish, Clock: clock.Now, Tap: n.tap, History: past, Apps: n.shared.Apps}
 	if n.fleet != nil {
-		api.Fleet = n.fleet
+		parts.Fleet = n.fleet
 	}
-	api.Transit = transit.New(n.cfg.NodeName, n.epoch, clock.Now)
-	n.conns.Delay, n.conns.Unreachable = api.Transit.Delay, n.unreachable
-	n.publish = publish.New(api)
+	parts.Transit = transit.New(n.cfg.NodeName, n.epoch, clock.Now)
+	n.conns.Delay, n.conns.Unreachable = parts.Transit.Delay, n.unreachable
+	b := broker.New(parts)
+	n.publish = &publish.Publisher{Broker: b, Server: api.New(b)}
 	n.attachFleet()
 	n.askOthers()
 	n.joinInbox()
 	n.buildDispatch()
 	n.tuner = tune.New(tune.Config{Knobs: n.knobs.tune, Registry: n.knobs.registry, Backlog: n.backlog})
-	n.workers.Shared, n.workers.Publisher = n.shared, n.publish
+	n.workers.Shared, n.workers.Publisher = n.shared, b
 	n.figures = figures.New(figures.Config{Node: n.tell, Check: new(health.Monitor).Check})
 	n.conns.Node, n.conns.Loops, n.conns.Standstill = n.cfg.NodeName, &n.workers, n.figures.Standstill
 	n.recorder = recorder.New(recorder.Config{

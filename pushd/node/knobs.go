@@ -4,9 +4,9 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/pushd/broker"
 	"github.com/pushfleet/pushfleet/pushd/broker/events"
 	"github.com/pushfleet/pushfleet/pushd/broker/jobs"
-	"github.com/pushfleet/pushfleet/pushd/broker/publish"
 	"github.com/pushfleet/pushfleet/pushd/cluster/dispatch"
 	"github.com/pushfleet/pushfleet/pushd/cluster/fleet"
 	"github.com/pushfleet/pushfleet/pushd/control/admin"
@@ -29,7 +29,7 @@ type knobs struct {
 	router   router.Knobs
 	session  session.Knobs
 	queue    queue.Knobs
-	publish  publish.Knobs
+	publish  broker.Knobs
 	fleet    fleet.Knobs
 	admin    admin.Knobs
 	tap      tap.Knobs
@@ -58,7 +58,7 @@ func newKnobs(connsMax int64) knobs {
 		router:   router.NewKnobs(r),
 		session:  session.NewKnobs(r, connsMax),
 		queue:    queue.NewKnobs(r),
-		publish:  publish.NewKnobs(r),
+		publish:  broker.NewKnobs(r),
 		fleet:    fleet.NewKnobs(r),
 		admin:    admin.NewKnobs(r),
 		tap:      tap.NewKnobs(r),

@@ -18,7 +18,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/daemon"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/tlsfile"
-	"github.com/pushfleet/pushfleet/pushd/broker/publish"
+	"github.com/pushfleet/pushfleet/pushd/broker/api"
 	"github.com/pushfleet/pushfleet/pushd/control/access"
 	"github.com/pushfleet/pushfleet/pushd/control/admin"
 	"github.com/pushfleet/pushfleet/pushd/observe/traffic"
@@ -39,7 +39,7 @@ const socketAdmin = "admin"
 type socket struct {
 	net.Listener
 	asked   string // the address as configured
-	callers *publish.Callers
+	callers *api.Callers
 }
 
 // copy is a copy of the descriptor, for another process. An os.File of it would have
@@ -133,7 +133,7 @@ func (n *Node) serve(name, asked string, l net.Listener, secure *tls.Config, s *
 	s.BaseContext = func(net.Listener) context.Context { return traffic.With(context.Background(), n.shared.Traffic) }
 	s.ErrorLog = slog.NewLogLogger(n.log.Handler(), slog.LevelDebug)
 	n.private.servers = append(n.private.servers, s)
-	callers := publish.NewCallers(s)
+	callers := api.NewCallers(s)
 	if n.private.open == nil {
 		n.private.open = map[string]*socket{}
 	}

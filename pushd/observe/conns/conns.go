@@ -10,7 +10,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/pushd/broker/publish"
+	"github.com/pushfleet/pushfleet/pushd/broker"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session"
 	"github.com/pushfleet/pushfleet/pushd/observe/figures"
@@ -18,7 +18,7 @@ import (
 )
 
 // ErrNotFound is the answer for a connection that does not exist any more.
-var ErrNotFound = publish.ErrGone
+var ErrNotFound = broker.ErrGone
 
 // Conns are the connections of a node. All fields must be set.
 type Conns struct {
@@ -106,7 +106,7 @@ func (c *Conns) Kick(ctx context.Context, h push.Handle, why push.CloseReason) e
 }
 
 // Brief answers the publishers' questions about connections, who wait no longer
-// than briefly for a loop. It is a publish.Sessions.
+// than briefly for a loop. It is a broker.Sessions.
 type Brief struct{ *Conns }
 
 const briefly = 500 * time.Millisecond

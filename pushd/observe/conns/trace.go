@@ -8,9 +8,10 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/pushd/broker/publish"
+	"github.com/pushfleet/pushfleet/pushd/broker"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session"
+	"github.com/pushfleet/pushfleet/pushd/message"
 )
 
 // traces has publishers tell of their messages while somebody watches.
@@ -30,7 +31,7 @@ func (c *Conns) watchPublishers(more int) {
 }
 
 // published shows a message to whoever watches its user.
-func (c *Conns) published(user []byte, m *publish.Send, hop publish.Hop, o router.Outcome, dropped push.DropReason) {
+func (c *Conns) published(user []byte, m *message.Message, hop broker.Hop, o router.Outcome, dropped push.DropReason) {
 	name, tracer := string(user), c.Loops.Shared.Tracer
 	if !tracer.Watched(name) {
 		return
@@ -39,13 +40,13 @@ func (c *Conns) published(user []byte, m *publish.Send, hop publish.Hop, o route
 	switch {
 	case dropped != push.DropNone:
 		e.Event, e.Note = "drop", dropped.String()
-	case hop == publish.HopToStore:
+	case hop == broker.HopToStore:
 		e.Note = "to the store"
-	case hop == publish.HopFromStore:
+	case hop == broker.HopFromStore:
 		e.Event, e.Note = "arrive", "from the store"
-	case hop == publish.HopFromFleet:
+	case hop == broker.HopFromFleet:
 		e.Event, e.Note = "arrive", "from another node"
-	case hop == publish.HopToFleet:
+	case hop == broker.HopToFleet:
 		e.Note = "not here, passed on"
 	case o == router.Absent:
 		e.Note = "absent"

@@ -9,7 +9,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/decay"
 	"github.com/pushfleet/pushfleet/internal/hist"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/pushd/broker/publish"
+	"github.com/pushfleet/pushfleet/pushd/broker"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session"
 	"github.com/pushfleet/pushfleet/pushd/observe/stats"
@@ -25,7 +25,7 @@ type Loop struct {
 type Loops struct {
 	All       []Loop
 	Shared    *session.Shared
-	Publisher *publish.Publisher
+	Publisher *broker.Broker
 
 	// Owned by who gathers.
 	shaken decay.Rate // TLS handshakes

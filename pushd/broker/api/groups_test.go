@@ -1,0 +1,64 @@
+package api
+
+import (
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestGroupsAPI(t *testing.T) {
+	r := newRig(t, "orders.max", "3")
+	f := func(method, path string, status int, want string) {
+		t.Helper()
+		if code, got := r.call(method, path, ""); code != status || !strings.HasPrefix(got, want) {
+			t.Errorf("%s %s: %d %s, want %d %s", method, path, code, got, status, want)
+		}
+	}
+	f("PUT", "/v1/groups/g/members/ann", 200, `{"connections":1}`) // of the other loop's it is said that it is gone
+	f("PUT", "/v1/groups/full/members/ann", 200, `{"connections":0,"refused":"too many groups"}`)
+	f("DELETE", "/v1/groups/full/members/ann", 200, `{"connections":0}`)
+	f("PUT", "/v1/groups/a%2Fb/members/%C3%A9%2F", 200, `{"connections":0}`)
+	if got := r.Router.Orders.Groups("é/"); !slices.Equal(got, []string{"a/b"}) {
+		t.Errorf("é/ is to be in %q, want a/b", got)
+	}
+	f("PUT", "/v1/groups/h/members/ann", 503, `{"code":"memory","error":"the node has reached its limit of membership overrides`)
+	f("PUT", "/v1/groups/g/members/ann", 200, `{"connections":1}`) // said before
+	f("DELETE", "/v1/users/bob/sessions?bar=1m", 503, `{"code":"memory"`)
+
+	const some = `{"group":"g","count":3,"connections":4,"members":[`
+	f("GET", "/v1/groups/g/members", 200, some+`{"user":"ann","connections":2},{"user":"bob","connections":1},{"user":"carl","connections":1}]}`)
+	f("GET", "/v1/groups/g/members?n=1&after=ann", 200, some+`{"user":"bob","connections":1}],"more":true}`)
+	f("GET", "/v1/groups/g/members?n=0", 200, some+`],"more":true}`)
+	f("GET", "/v1/groups/nobody/members", 200, `{"group":"nobody","count":0,"connections":0,"members":[]}`)
+
+	f("GET", "/v1/groups/g/members?n=-1", 400, `{"code":"bad_field"`)
+	f("PUT", "/v1/groups/%00/members/ann", 400, `{"code":"bad_field"`)
+	f("PUT", "/v1/groups/g/members/", 400, `{"code":"bad_field"`)
+	f("POST", "/v1/groups/g/members/ann", 405, `{"code":"method"`)
+	f("PUT", "/v1/groups/g/members", 405, `{"code":"method"`)
+	for _, path := range []string{"/v1/groups/", "/v1/groups/g", "/v1/groups/g/members/a/b", "/v1/groups/g/users"} {
+		f("GET", path, 404, `{"code":"not_found"`)
+	}
+}
+
+func TestBar(t *testing.T) {
+	r := newRig(t)
+	f := func(query string, status int, want string, barred bool) {
+		t.Helper()
+		if code, got := r.call("DELETE", "/v1/users/bob/sessions"+query, ""); code != status || !strings.HasPrefix(got, want) {
+			t.Errorf("%s: %d %s, want %d %s", query, code, got, status, want)
+		}
+		if got := r.Router.Orders.Barred("bob"); got != barred {
+			t.Errorf("%s: barred %v, want %v", query, got, barred)
+		}
+		if _, got := r.call("GET", "/v1/users/bob", ""); strings.Contains(got, `"barred_seconds":`) != barred {
+			t.Errorf("%s: the user is shown as %s", query, got)
+		}
+	}
+	f("", 200, `{"kicked":1}`, false)
+	f("?bar=8d", 400, `{"code":"bad_field"`, false)
+	f("?bar=200h", 400, `{"code":"bad_field"`, false)
+	f("?bar=10m", 200, `{"kicked":1}`, true)
+	f("?bar=60", 200, `{"kicked":1}`, true)
+	f("?bar=0", 200, `{"kicked":1}`, false)
+}

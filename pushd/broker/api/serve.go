@@ -1,0 +1,223 @@
+package api
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushd/broker"
+	"github.com/pushfleet/pushfleet/pushd/control/access"
+	"github.com/pushfleet/pushfleet/pushd/message"
+	"github.com/pushfleet/pushfleet/pushd/observe/traffic"
+)
+
+// serveSend publishes one message. A user without a connection is not an error: the response counts them as
+// absent.
+func (p *Server) serveSend(w http.ResponseWriter, r *http.Request, all bool) {
+	wait, err := p.waitFor(r)
+	if err != nil {
+		refuse(w, http.StatusBadRequest, "bad_wait", err.Error())
+		return
+	}
+	if k, ok := w.(*fastResponse); ok && r.Context() == k.ctx { // a request with a token is checked each time
+		k.repeat = func(body []byte) {
+			k.back = p.takeSend(k.ctx, k, body, all, false, p.broker.Knobs.Wait.Get())
+			countRefusal(k.ctx, k)
+		}
+	}
+	limit := p.broker.Knobs.BodyBytes.Get()
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, limit))
+	if err != nil {
+		refuseBody(w, err, limit)
+		return
+	}
+	if p.takeSend(r.Context(), w, body, all, r.URL.Query().Get("here") == "1", wait) {
+		PutBack(w, r, body)
+	}
+}
+
+// takeSend publishes the body of a request and writes the response. It returns true, and writes nothing, if the
+// request must go to the successor process: see PutBack.
+func (p *Server) takeSend(ctx context.Context, w http.ResponseWriter, body []byte, all, here bool, wait time.Duration) (back bool) {
+	if p.broker.Draining() {
+		refusePublish(w, broker.ErrDraining)
+		return false
+	}
+	m := p.messages.Get().(*message.Message)
+	defer p.messages.Put(m)
+	grant := access.From(ctx)
+	if err := p.accept(grant, body, m, all); err != nil {
+		p.refuseMessage(w, err)
+		return false
+	}
+	o := broker.Options{Caller: broker.Caller{Token: tokenName(grant), Meter: traffic.From(ctx)}, Wait: wait, Here: here}
+	if _, internal := w.(*memoryResponse); internal {
+		o.Token = jobToken
+	}
+	switch counts, err := p.broker.Publish(ctx, o, m); err {
+	case nil:
+		answer(w, http.StatusOK, broker.Result(counts))
+	case broker.ErrMoved:
+		return true
+	default:
+		refusePublish(w, err)
+	}
+	return false
+}
+
+// accept parses a message, and checks its size, the token's rights and the rate limits. all allows a broadcast.
+func (p *Server) accept(g *access.Grant, text []byte, m *message.Message, all bool) error {
+	if err := message.Parse(text, m); err != nil {
+		return err
+	}
+	if err := p.broker.Check(m, all); err != nil {
+		return err
+	}
+	if err := mayReach(g, m); err != nil {
+		return err
+	}
+	if err := p.broker.Admit(m); err != nil {
+		return &pushdapi.Error{Status: http.StatusTooManyRequests, Code: "app_rate", Message: err.Error()}
+	}
+	return nil
+}
+
+// waitFor reads ?wait=, a duration or seconds.
+func (p *Server) waitFor(r *http.Request) (time.Duration, error) {
+	text := r.URL.Query().Get("wait")
+	if text == "" {
+		return p.broker.Knobs.Wait.Get(), nil
+	}
+	d, err := duration(text, broker.WaitMax)
+	if err != nil {
+		return 0, fmt.Errorf("wait=%w", err)
+	}
+	return d, nil
+}
+
+// duration parses a duration or a number of seconds.
+func duration(text string, most time.Duration) (time.Duration, error) {
+	d, err := time.ParseDuration(text)
+	if seconds, ferr := strconv.ParseFloat(text, 64); ferr == nil && seconds <= most.Seconds() {
+		d, err = time.Duration(seconds*float64(time.Second)), nil
+	}
+	if err != nil || d < 0 || d > most {
+		return 0, fmt.Errorf("%.40s: give a duration such as 500ms, or seconds, of at most %v", text, most)
+	}
+	return d, nil
+}
+
+// serveUser shows a user's connections.
+func (p *Server) serveUser(w http.ResponseWriter, r *http.Request, u string) {
+	info := p.broker.User(u)
+	info.Node = p.Node
+	info.UnansweredNodes = everywhere(p, r, func(there *pushdapi.UserInfo) {
+		info.Online = info.Online || there.Online
+		if there.Online || there.Replay > 0 || len(there.DroppedBy) > 0 {
+			info.Elsewhere = append(info.Elsewhere, *there)
+		}
+	})
+	p.hideForeign(access.From(r.Context()), &info)
+	answer(w, http.StatusOK, info)
+}
+
+// serveDispatch returns the node to which a user should connect.
+func (p *Server) serveDispatch(w http.ResponseWriter, r *http.Request, _ names) {
+	q := r.URL.Query()
+	if q.Get("user") == "" {
+		refuse(w, http.StatusBadRequest, "bad_field", "the user is missing: add ?user=NAME")
+	} else if err := access.From(r.Context()).NeedUser(q.Get("user")); err != nil {
+		access.Refuse(w, err)
+	} else if where, no := p.Dispatch.Where(q.Get("user"), q.Get("region")); no != nil {
+		access.Refuse(w, no)
+	} else {
+		answer(w, http.StatusOK, where)
+	}
+}
+
+// serveKick closes a user's connections.
+func (p *Server) serveKick(w http.ResponseWriter, r *http.Request, user string) {
+	k := p.broker.Kick(user)
+	k.UnansweredNodes = everywhere(p, r, func(there *pushdapi.Kicked) {
+		k.Kicked += there.Kicked
+		k.Unanswered += there.Unanswered
+	})
+	answer(w, http.StatusOK, k)
+}
+
+// Header values that all responses share. They are never changed.
+var asJSON, notStored = []string{"application/json"}, []string{"no-store"}
+
+func answer(w http.ResponseWriter, status int, v any) {
+	h := w.Header()
+	h["Content-Type"], h["Cache-Control"] = asJSON, notStored
+	w.WriteHeader(status)
+	_ = json.NewEncoder(w).Encode(v) // a failure means that the client is gone
+}
+
+func refuse(w http.ResponseWriter, status int, code, text string) {
+	w.Header().Set(access.CodeHeader, code)
+	answer(w, status, &pushdapi.Error{Code: code, Message: text})
+}
+
+// refusePublish responds to an error of the broker. It writes nothing if the request was cancelled.
+func refusePublish(w http.ResponseWriter, err error) {
+	switch err {
+	case broker.ErrDraining:
+		refuse(w, http.StatusServiceUnavailable, push.DropDraining.String(), err.Error())
+	case broker.ErrStreams:
+		refuse(w, http.StatusTooManyRequests, "streams", err.Error())
+	case broker.ErrBusy:
+		w.Header().Set("Retry-After", "1")
+		refuse(w, http.StatusTooManyRequests, "busy", err.Error()+"; retry later or use one POST /v1/publish stream")
+	case broker.ErrNoMemory:
+		w.Header().Set("Retry-After", "1")
+		refuse(w, http.StatusServiceUnavailable, push.DropMemory.String(), err.Error())
+	case broker.ErrNotStored:
+		w.Header().Set("Retry-After", "1")
+		refuse(w, http.StatusServiceUnavailable, push.DropStore.String(), err.Error())
+	}
+}
+
+func refuseBody(w http.ResponseWriter, err error, limit int64) {
+	var big *http.MaxBytesError
+	if errors.As(err, &big) {
+		refuse(w, http.StatusRequestEntityTooLarge, push.DropOversize.String(),
+			fmt.Sprintf("the body is larger than %d bytes; send less or raise the knob send.body_bytes_max", limit))
+		return
+	}
+	refuse(w, http.StatusBadRequest, "bad_body", "the body could not be read: "+err.Error())
+}
+
+// refuseMessage responds to an error of accept.
+func (p *Server) refuseMessage(w http.ResponseWriter, err error) {
+	if _, ok := errors.AsType[*pushdapi.Error](err); ok { // the message is valid, but not allowed
+		access.Refuse(w, err)
+		return
+	}
+	status := http.StatusBadRequest
+	if p.broker.CountInvalid(isOversize(err)); isOversize(err) {
+		status = http.StatusRequestEntityTooLarge
+	}
+	refuse(w, status, codeOf(err), err.Error())
+}
+
+// codeOf returns the code of an error of accept.
+func codeOf(err error) string {
+	if e, ok := errors.AsType[*message.Error](err); ok {
+		return e.Code
+	}
+	if e, ok := errors.AsType[*pushdapi.Error](err); ok {
+		return e.Code
+	}
+	return "bad_message"
+}
+
+func isOversize(err error) bool { return codeOf(err) == push.DropOversize.String() }

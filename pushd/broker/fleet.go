@@ -1,0 +1,126 @@
+package broker
+
+import (
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/keyed"
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
+	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
+	"github.com/pushfleet/pushfleet/pushd/gateway/router"
+	"github.com/pushfleet/pushfleet/pushd/memory/handover"
+	"github.com/pushfleet/pushfleet/pushd/message"
+	"github.com/pushfleet/pushfleet/pushd/observe/history"
+)
+
+// Fleet is the other nodes.
+type Fleet interface {
+	// Any reports whether messages must go through Publish.
+	Any() bool
+	// Publish sends messages to their owners, and returns how many of them, from the first, it has
+	// taken. It keeps nothing of them, and reports their outcomes to Relay.Finished. The caller must
+	// hold a slot of publish.concurrency.
+	Publish(from routing.Publisher, messages []routing.Message) int
+	// Idle reports whether all these messages have an outcome.
+	Idle() bool
+	// Announce is described at session.Others.
+	Announce(users, groups []string, done func(confirmed bool)) (waits bool)
+	// Attend reports joins and leaves to the groups' owners; false if this node has never had a peer.
+	Attend([]router.Arrival) bool
+}
+
+// announceMax is shorter than the time that other nodes wait for a response of this node.
+const announceMax = 500 * time.Millisecond
+
+// announce waits until the other nodes know that the groups have members here. It returns false if some did not
+// confirm.
+func (p *Broker) announce(groups ...string) bool {
+	known := make(chan bool, 1)
+	if p.Fleet == nil || !p.Fleet.Announce(nil, groups, func(sure bool) { known <- sure }) {
+		return true
+	}
+	select {
+	case sure := <-known:
+		return sure
+	case <-time.After(announceMax):
+		return false
+	}
+}
+
+// Fields of a message between nodes. Lower numbers are those of pushd/cluster/legacy.
+const (
+	fieldUser = iota + 16
+	fieldGroup
+	fieldID
+	fieldKey
+	fieldClass
+	fieldTTL // ms
+	fieldData
+	fieldMark
+	fieldPublished // a stamp of package transit
+)
+
+// passes reports whether the batch's messages go to their owners. An owner sends a message back to
+// this node if it has a receiver.
+func (b *batch) passes() bool {
+	return b.relay == nil && !b.here && b.p.Fleet != nil && b.p.Fleet.Any()
+}
+
+// pass collects a message to a user, or to its group if user is nil.
+func (b *batch) pass(s *message.Message, user *message.Text) {
+	b.tally.Published++
+	b.record(s, user, history.Forwarded, push.DropNone)
+	if b.mirrors() && !b.hasReceiver(s, user) { // else it is mirrored when it comes back
+		b.mirror(s, user)
+	}
+	start, e, to := len(b.bodies), handover.Enc(b.bodies), &s.Group
+	if user != nil {
+		to = user
+		b.mark++
+		e.Bytes(fieldUser, user.Raw)
+		e.Uint(fieldMark, b.mark)
+		if t := b.p.trace.Load(); t != nil && !b.hasReceiver(s, user) {
+			(*t)(user.Val, s, HopToFleet, router.Absent, push.DropNone)
+		}
+	} else {
+		e.Bytes(fieldGroup, s.Group.Raw)
+	}
+	e.Uint(fieldPublished, b.p.Transit.Stamp(b.at))
+	e.Bytes(fieldID, s.ID.Raw)
+	e.Bytes(fieldKey, s.Key.Raw)
+	e.Uint(fieldClass, uint64(s.Class))
+	e.Uint(fieldTTL, uint64((s.TTL+time.Millisecond-1)/time.Millisecond))
+	e.Bytes(fieldData, b.oneLine(s))
+	m := routing.Message{To: partition.NameOf(user == nil, to.Val), Body: e[start:len(e):len(e)]}
+	if s.ID.Given() && b.p.Knobs.DedupWindow.Get() > 0 {
+		key := keyed.Key{0: uint64(m.To)}
+		m.ID = max(1, key.Sum(s.ID.Val))
+	}
+	b.bodies, b.passed = e, append(b.passed, m)
+}
+
+func (b *batch) hasReceiver(s *message.Message, user *message.Text) bool {
+	if user != nil {
+		return b.p.Router.Knows(user.Val)
+	}
+	idx, _ := b.p.Router.GroupLookup(s.Group.Val)
+	return idx != 0 || !s.Group.Given()
+}
+
+// passOn offers messages to the fleet, and returns the messages that did not fit.
+func (b *batch) passOn(m []routing.Message) []routing.Message {
+	if len(m) == 0 {
+		return nil
+	}
+	return m[b.p.Fleet.Publish(routing.Publisher{Receipt: b.receipt.ID(), Patient: b.patient}, m):]
+}
+
+// refusePassed drops the messages for which the fleet had no room, and empties the batch.
+func (b *batch) refusePassed(m []routing.Message) {
+	if n := uint32(len(m)); n > 0 {
+		b.recordLinkFull(m)
+		b.receipt.Settle(push.DropLinkFull, n)
+		b.tally.Dropped[push.DropLinkFull] += uint64(n)
+	}
+	b.passed, b.bodies = b.passed[:0], b.bodies[:0]
+}

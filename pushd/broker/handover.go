@@ -1,0 +1,184 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
+	"github.com/pushfleet/pushfleet/pushd/memory/handover"
+	"github.com/pushfleet/pushfleet/pushd/observe/stats"
+)
+
+// pause is a Hold in progress. New batches wait for its end, so that the batches under
+// way can finish however steady the traffic is.
+type pause struct {
+	begun time.Time
+	ended chan struct{}
+}
+
+// storeGrace is how long a Hold lets messages wait for room in the store. Their
+// publishers are then answered as on a timeout of the store, and retry.
+const storeGrace = 2 * time.Second
+
+// Hold pauses all publishers, none of them between routing a message and leaving it
+// with a loop. Release resumes them in this process, Leave in the successor. Hold fails,
+// and resumes them, if ctx ends first.
+func (p *Broker) Hold(ctx context.Context) error {
+	p.paused.Store(&pause{begun: time.Now(), ended: make(chan struct{})})
+	for !p.takeAllIfIdle(ctx) {
+		if ctx.Err() != nil {
+			waiting := p.posting.Load()
+			p.resume()
+			return fmt.Errorf("publishers do not pause (%d wait for room in the queue of a loop or of a link to another node; see pushctl stats): %w", waiting, ctx.Err())
+		}
+		time.Sleep(time.Millisecond)
+	}
+	p.arrival.Lock()
+	return nil
+}
+
+// takeAllIfIdle takes all slots and keeps them, unless a batch is half posted and needs
+// a slot to finish.
+func (p *Broker) takeAllIfIdle(ctx context.Context) bool {
+	p.holding.Lock()
+	defer p.holding.Unlock()
+	for n := range cap(p.slots) {
+		select {
+		case p.slots <- struct{}{}:
+		case <-ctx.Done():
+			p.giveBack(n)
+			return false
+		}
+	}
+	if p.posting.Load() > 0 || p.awaitsFleet() {
+		p.giveBack(cap(p.slots))
+		return false
+	}
+	return true
+}
+
+func (p *Broker) resume() { close(p.paused.Swap(nil).ended) }
+
+// holdOverdue reports whether a Hold has waited for storeGrace.
+func (p *Broker) holdOverdue() bool {
+	h := p.paused.Load()
+	return h != nil && time.Since(h.begun) >= storeGrace
+}
+
+// awaitsFleet reports whether a Hold still waits for the outcomes of messages that went to their
+// owners. The successor's messages could overtake those.
+func (p *Broker) awaitsFleet() bool {
+	return p.Fleet != nil && !p.Fleet.Idle() && !p.holdOverdue()
+}
+
+func (p *Broker) giveBack(places int) {
+	for range places {
+		p.release()
+	}
+}
+
+// Release ends a Hold.
+func (p *Broker) Release() {
+	p.arrival.Unlock()
+	p.resume()
+	p.giveBack(cap(p.slots))
+}
+
+// Leave ends a Hold after the successor process has taken over. Waiting publishers get ErrMoved, and streams are
+// interrupted.
+func (p *Broker) Leave() {
+	p.moved.Store(true)
+	p.Release()
+	p.interruptStreams()
+}
+
+// Moved reports whether Leave was called.
+func (p *Broker) Moved() bool { return p.moved.Load() }
+
+// each calls f with every counter and its stable name.
+func (c *Counts) each(f func(name string, v *uint64)) {
+	f("published", &c.Published)
+	f("lines", &c.Lines)
+	f("bad_lines", &c.BadLines)
+	f("absent", &c.Absent)
+	f("kept", &c.Kept)
+	for i := range c.Dropped {
+		f("dropped."+push.DropReason(i).String(), &c.Dropped[i])
+	}
+}
+
+// seenPerRecord limits the size of a record of recent IDs.
+const seenPerRecord = 4096
+
+// HandOver sends the totals and the recent IDs to a successor. The caller has called Hold.
+func (p *Broker) HandOver(link *handover.Link) error {
+	p.mu.Lock()
+	p.rates.update(reactor.MS(p.Clock()), &p.total)
+	total, rates := p.total, p.rates
+	p.mu.Unlock()
+	var e handover.Enc
+	stats.Counts(&e, func(f func(string, *uint64)) { total.each(f); rates.each(f) })
+	if err := link.Put(handover.KindCounts, e); err != nil {
+		return err
+	}
+	window, now := uint32(p.Knobs.DedupWindow.Get()/time.Millisecond), reactor.MS(p.Clock())
+	list := []uint64{}
+	flush := func() error {
+		e = e[:0]
+		e.List(1, p.secret[:]...)
+		e.List(2, list...)
+		list = list[:0]
+		return link.Put(handover.KindSeen, e)
+	}
+	for i := range p.dedup.buckets {
+		for k, s := range p.dedup.buckets[i] {
+			if s.hash == 0 || now-s.at >= window {
+				continue
+			}
+			if list = append(list, uint64(i*bucketSize+k+1), s.hash, uint64(s.at)); len(list) >= seenPerRecord {
+				if err := flush(); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return flush()
+}
+
+// TakeOver reads a record of HandOver.
+func (p *Broker) TakeOver(k handover.Kind, record []byte) error {
+	if k == handover.KindCounts {
+		defer p.rates.startAt(&p.total) // also after a predecessor that sends no rates
+		return errors.Join(stats.ReadCounts(record, p.total.each), stats.ReadCounts(record, p.rates.each))
+	}
+	f := handover.Read(record)
+	for f.Next() {
+		switch f.Num {
+		case 1:
+			copy(p.secret[:], f.List(nil))
+		case 2:
+			for list := f.List(nil); len(list) >= 3; list = list[3:] {
+				p.dedup.restore(uint32(list[0]), list[1], uint32(list[2]))
+			}
+		default:
+			f.Skip()
+		}
+	}
+	return f.Err
+}
+
+// restore puts a hash into its old slot, because a queued message refers to that slot.
+func (d *dedup) restore(place uint32, hash uint64, at uint32) {
+	b, mu := d.bucket(hash)
+	if uint64(place-1)/bucketSize != hash&d.mask { // the table has another size
+		d.remember(hash, at, ^uint32(0))
+		return
+	}
+	mu.Lock()
+	defer mu.Unlock()
+	e := &b[(place-1)%bucketSize]
+	e.hash, e.at = hash, at
+}

@@ -1,0 +1,147 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/broker/receipt"
+	"github.com/pushfleet/pushfleet/pushd/message"
+	"github.com/pushfleet/pushfleet/pushd/observe/traffic"
+)
+
+// Errors of Publish and OpenStream.
+var (
+	ErrDraining  = errors.New("the node is draining; publish to another")
+	ErrMoved     = errors.New("the node is being upgraded") // nothing was published; the successor process can do it
+	ErrBusy      = errors.New("too many responses are pending")
+	ErrNoMemory  = errors.New("the node's message memory is exhausted; retry later")
+	ErrNotStored = errors.New("the message may not have been stored: send it again with the same id, which prevents duplicates")
+	ErrStreams   = errors.New("too many publish streams; end one or raise the knob publish.streams_max")
+)
+
+// Caller identifies a publisher in the history and the traffic rankings.
+type Caller struct {
+	Token string         // the name of its API token
+	Meter *traffic.Meter // nil if its messages are not counted
+}
+
+// Options are the settings of one Publish.
+type Options struct {
+	Caller
+	Wait time.Duration // how long to wait for outcomes; later outcomes are reported as pending
+	Here bool          // deliver only to this node's connections
+}
+
+// Check returns a *message.Error if a message has no valid target or exceeds a limit. all makes it a broadcast.
+func (p *Broker) Check(m *message.Message, all bool) error {
+	if err := m.CheckTarget(all); err != nil {
+		return err
+	}
+	if limit := p.Knobs.MessageBytes.Get(); int64(len(m.Data)) > limit {
+		return &message.Error{Code: push.DropOversize.String(), Message: fmt.Sprintf("data has %d bytes, the limit is %d; send less or raise the knob message.bytes_max", len(m.Data), limit)}
+	}
+	if limit := p.Knobs.UsersMax.Get(); int64(len(m.Users)) > limit {
+		return message.BadField("%d users, the limit is %d; send to fewer at a time or raise the knob send.users_max", len(m.Users), limit)
+	}
+	return nil
+}
+
+// Admit charges a message to the rate limits of its receivers' applications. If one of them is over its limit,
+// nothing is charged and the error is a *RateError.
+func (p *Broker) Admit(m *message.Message) error {
+	if len(p.Apps) == 0 {
+		return nil
+	}
+	to, now := m.Users, p.Clock()
+	if len(to) == 0 {
+		to = []message.Text{m.User, m.Group}
+	}
+	for i := range to {
+		if a := p.Apps.Of(to[i].View()); a != nil && !a.Publish.Open(now) {
+			return &RateError{App: a.Name, Knob: a.Publish.Max.Name()}
+		}
+	}
+	for i := range to {
+		if a := p.Apps.Of(to[i].View()); a != nil {
+			a.Publish.Take()
+		}
+	}
+	return nil
+}
+
+// RateError is the error of Admit.
+type RateError struct{ App, Knob string }
+
+func (e *RateError) Error() string {
+	return "application " + e.App + " publishes too fast: send it again later, or raise the knob " + e.Knob
+}
+
+// Publish sends messages in order as one batch, and returns the sum of their outcomes. The caller has passed each
+// to Check and Admit, and may reuse them afterwards. A user without a connection is not an error.
+// The error is ErrDraining, ErrMoved, ErrBusy, ErrNoMemory, ErrNotStored or that of ctx.
+func (p *Broker) Publish(ctx context.Context, o Options, messages ...*message.Message) (c receipt.Counts, err error) {
+	if p.draining.Load() {
+		return c, ErrDraining
+	}
+	weight := 0
+	for _, m := range messages {
+		weight += m.Weight()
+		o.Meter.Group(m.Group.Val)
+	}
+	o.Meter.Published(o.Token, weight)
+	rcpt := p.Receipts.Open()
+	if rcpt == nil {
+		return c, ErrBusy
+	}
+	defer rcpt.Close()
+	b := p.pool.Get().(*batch)
+	defer p.pool.Put(b)
+	b.here, b.meter, b.token, b.sole = o.Here, o.Meter, o.Token, weight == 1
+	b.begin(rcpt)
+	if !p.acquireUnless(ctx.Done()) {
+		return c, ctx.Err()
+	}
+	if p.moved.Load() {
+		p.release()
+		return c, ErrMoved
+	}
+	for _, m := range messages {
+		b.add(m)
+	}
+	forwarded := len(b.passed) > 0
+	b.post(p.Knobs.InboxWait.Get())
+	p.release()
+	if o.Wait > 0 && slices.ContainsFunc(messages, p.stores) {
+		o.Wait = max(o.Wait, p.Inbox.Patience()+storeSlack)
+	}
+	if o.Wait > 0 && rcpt.Pending() > 0 {
+		ctx, cancel := context.WithTimeout(ctx, o.Wait)
+		_ = rcpt.Wait(ctx) // the counts show what is still pending
+		cancel()
+	}
+	if c = rcpt.Counts(); forwarded {
+		for _, m := range messages {
+			b.recordAnswer(m, uint64(weight), &c, o.Wait > 0)
+		}
+	}
+	switch {
+	case b.tally.Dropped[push.DropMemory] > 0 && b.tally.Published == 0:
+		err = ErrNoMemory
+	case c.Dropped[push.DropStore] > 0 && c.Stored == 0:
+		err = ErrNotStored
+	}
+	return c, err
+}
+
+// Drain refuses all further messages, and interrupts the open streams.
+func (p *Broker) Drain() {
+	p.draining.Store(true)
+	p.interruptStreams()
+}
+
+// Draining reports whether Drain was called.
+func (p *Broker) Draining() bool { return p.draining.Load() }

@@ -1,0 +1,119 @@
+package broker
+
+import (
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/broker/receipt"
+	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
+	"github.com/pushfleet/pushfleet/pushd/gateway/router"
+	"github.com/pushfleet/pushfleet/pushd/memory/handover"
+	"github.com/pushfleet/pushfleet/pushd/memory/slab"
+	"github.com/pushfleet/pushfleet/pushd/message"
+	"github.com/pushfleet/pushfleet/pushd/observe/history"
+)
+
+// record adds a step of a message to the history. user is nil for a message to a group or to everybody.
+func (b *batch) record(s *message.Message, user *message.Text, kind history.Kind, why push.DropReason) {
+	if !b.history.On() {
+		return
+	}
+	e := history.Entry{At: b.at, Kind: kind, Reason: uint8(why), Class: s.Class, ID: s.ID.Val, Group: s.Group.Val}
+	if user != nil {
+		e.User = user.Val
+	}
+	if b.relay == nil {
+		e.Flags, e.Token = history.Published, b.token
+	}
+	if kind == history.Forwarded {
+		b.ofCall(&e)
+	}
+	b.history.Add(&e)
+}
+
+// ofCall ties an entry to the publisher's call, whose outcome may come later.
+func (b *batch) ofCall(e *history.Entry) {
+	e.Ref, e.Flags = b.p.History.Call(b.receipt.ID()), e.Flags|history.OfCall
+	if b.sole {
+		e.Flags |= history.Sole
+	}
+}
+
+// recordRouted records what the routing table had for a message.
+func (b *batch) recordRouted(s *message.Message, user *message.Text, o router.Outcome) {
+	kind := [...]history.Kind{router.Absent: history.Absent, router.Kept: history.Kept, router.Routed: history.Queued}[o]
+	switch {
+	case user == nil && o == router.Routed && b.relay == nil: // each loop counts its receivers
+		b.record(s, nil, history.Accepted, push.DropNone)
+	case b.relay == nil || user != nil && o != router.Absent: // an owner also sends to nodes without a receiver
+		b.record(s, user, kind, push.DropNone)
+	}
+}
+
+// recordRefused records a message that a loop had no room for.
+func (b *batch) recordRefused(msg slab.Ref) {
+	e := history.Entry{Kind: history.Dropped, Reason: uint8(push.DropInboxFull)}
+	if b.history.On() && e.ReadTail(b.p.Messages.Tail(msg)) {
+		e.At = b.p.Clock()
+		b.history.Add(&e)
+	}
+}
+
+// recordLinkFull records messages that the link to their owner had no room for.
+func (b *batch) recordLinkFull(messages []routing.Message) {
+	if !b.history.On() {
+		return
+	}
+	now := b.p.Clock()
+	for i := range messages {
+		var names [3][]byte
+		for f := handover.Read(messages[i].Body); f.Next(); {
+			if f.Num >= fieldUser && f.Num <= fieldID {
+				names[f.Num-fieldUser] = f.Raw
+			}
+		}
+		e := history.Entry{At: now, Kind: history.Dropped, Reason: uint8(push.DropLinkFull)}
+		e.SetRaw(names[0], names[1], names[2])
+		b.history.Add(&e)
+	}
+}
+
+// recordAnswer records what the other nodes have reported of a call whose messages were forwarded.
+// The counts say nothing about one message unless all had the same outcome.
+func (b *batch) recordAnswer(s *message.Message, all uint64, c *receipt.Counts, waited bool) {
+	e := history.Entry{Kind: history.Dropped, ID: s.ID.Val, Group: s.Group.Val}
+	switch {
+	case c.Dropped[push.DropUnreachable] >= all:
+		e.Reason = uint8(push.DropUnreachable)
+	case c.Dropped[push.DropDuplicate] >= all:
+		e.Reason = uint8(push.DropDuplicate)
+	case c.Absent-c.Kept >= all:
+		e.Kind = history.Absent
+	case waited && c.Pending >= all:
+		e.Kind = history.Pending
+	default:
+		return
+	}
+	e.At = b.p.Clock()
+	recording, unreachable := b.history.On(), e.Reason == uint8(push.DropUnreachable)
+	if recording && (unreachable || e.Kind == history.Pending) {
+		b.ofCall(&e)
+	}
+	for i := range s.Weight() {
+		if e.User = s.User.Val; len(s.Users) > 0 {
+			e.User = s.Users[i].Val
+		}
+		if unreachable && len(e.User) > 0 {
+			b.p.refused.add(e.User, push.DropUnreachable)
+		}
+		if recording {
+			b.history.Add(&e)
+		}
+	}
+	b.history.Flush()
+}
+
+// recordUnreached records that some messages of a call were lost between nodes.
+func (p *Broker) recordUnreached(call uint32) {
+	if h := p.History; h.On() {
+		h.Add(&history.Entry{Kind: history.Unreached, Ref: h.Call(call)})
+	}
+}

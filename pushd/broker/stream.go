@@ -1,0 +1,142 @@
+package broker
+
+import (
+	"context"
+	"net"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/broker/receipt"
+	"github.com/pushfleet/pushfleet/pushd/message"
+)
+
+// Stream publishes many messages in batches, and collects all outcomes in one receipt. Each batch is a Begin, any
+// number of Add, and an End. A Stream belongs to one goroutine and does not allocate per message.
+type Stream struct {
+	// Receipt has the outcomes of all messages so far.
+	Receipt *receipt.Receipt
+
+	b         *batch
+	conn      net.Conn // guarded by the broker's mutex; nil before Track
+	begun     bool     // the stream holds a slot of publish.concurrency
+	unmetered int      // messages of this batch; counting each would lock the meter for every message
+}
+
+// OpenStream returns a Stream, which must be closed. If the caller does not wait for each outcome, lazy lets other
+// nodes delay their reports to combine them. The error is ErrDraining, ErrStreams or ErrBusy.
+func (p *Broker) OpenStream(c Caller, lazy bool) (*Stream, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.draining.Load() {
+		return nil, ErrDraining
+	}
+	if int64(len(p.streams)) >= p.Knobs.Streams.Get() {
+		return nil, ErrStreams
+	}
+	s := &Stream{Receipt: p.Receipts.Open(), b: p.newBatch()}
+	if s.Receipt == nil {
+		return nil, ErrBusy
+	}
+	s.b.patient, s.b.token, s.b.meter = lazy, c.Token, c.Meter
+	p.streams[s] = struct{}{}
+	p.running.Add(1)
+	return s, nil
+}
+
+// Track names the connection from which the stream's messages are read. Drain and Leave interrupt its reads with
+// a deadline, and the broker's Close closes it after a timeout.
+func (s *Stream) Track(c net.Conn) {
+	p := s.b.p
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if s.conn = c; p.draining.Load() {
+		s.interrupt()
+	}
+}
+
+func (s *Stream) interrupt() {
+	if s.conn != nil {
+		_ = s.conn.SetReadDeadline(time.Unix(1, 0))
+	}
+}
+
+// Begin starts a batch, and waits for a slot of publish.concurrency. The caller must not block until End.
+// If the successor process has taken over, Begin returns false and nothing may be added.
+func (s *Stream) Begin() bool {
+	p := s.b.p
+	s.b.begin(s.Receipt) // before waiting, which is part of the latency
+	p.acquire()
+	if s.begun = !p.moved.Load(); !s.begun {
+		p.release()
+	}
+	return s.begun
+}
+
+// Add routes a message that has passed Check and Admit. The caller may reuse it afterwards.
+func (s *Stream) Add(m *message.Message) {
+	s.unmetered += m.Weight()
+	s.b.meter.Group(m.Group.Val)
+	s.b.tally.Lines++
+	s.b.add(m)
+}
+
+// Reject counts an entry of the stream that was refused. oversize says that the reason was its size.
+func (s *Stream) Reject(oversize bool) {
+	if s.b.p.countInvalid(oversize, 1); oversize {
+		s.Receipt.Count(push.DropOversize, 1)
+	}
+}
+
+// End posts the batch, frees its slot, and returns how many messages were added. It does nothing after a failed Begin.
+func (s *Stream) End() (added uint64) {
+	if !s.begun {
+		return 0
+	}
+	b := s.b
+	defer b.p.release()
+	b.meter.Published(b.token, s.unmetered)
+	s.begun, s.unmetered = false, 0
+	if added = b.tally.Lines; added > 0 {
+		b.post(b.p.Knobs.InboxWait.Get())
+	}
+	return added
+}
+
+// Close closes the stream and its receipt. It must be called once.
+func (s *Stream) Close() {
+	p := s.b.p
+	s.Receipt.Close()
+	p.mu.Lock()
+	delete(p.streams, s)
+	p.mu.Unlock()
+	p.running.Done()
+}
+
+func (p *Broker) interruptStreams() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for s := range p.streams {
+		s.interrupt()
+	}
+}
+
+// Close drains and waits until all streams are closed. When ctx is done it closes their connections.
+func (p *Broker) Close(ctx context.Context) error {
+	p.Drain()
+	done := make(chan struct{})
+	go func() { p.running.Wait(); close(done) }() // ends with the streams, which are cut off below
+	select {
+	case <-done:
+		return nil
+	case <-ctx.Done():
+	}
+	p.mu.Lock()
+	for s := range p.streams {
+		if s.conn != nil {
+			_ = s.conn.Close()
+		}
+	}
+	p.mu.Unlock()
+	<-done
+	return ctx.Err()
+}

@@ -1,0 +1,137 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+)
+
+// The methods in this file see and change only this node's connections, apart from Follow, which writes to the
+// store. Package api repeats a request on the other nodes.
+
+// User describes a user's connections.
+func (p *Broker) User(u string) pushdapi.UserInfo {
+	info := pushdapi.UserInfo{User: u, Replay: p.Router.Held(u), Sessions: []pushdapi.UserConn{}, DroppedBy: p.Refused(u),
+		BarredSeconds: p.Router.Orders.BarredFor(u).Seconds()}
+	for _, h := range p.Router.Sessions(u) {
+		row, err := pushdapi.UserConn{ConnRow: pushdapi.ConnRow{Conn: h.String(), User: u}}, error(nil)
+		if p.Sessions != nil {
+			row, err = p.Sessions.Describe(h)
+		}
+		switch {
+		case err == nil:
+			info.Sessions = append(info.Sessions, row)
+		case !errors.Is(err, ErrGone):
+			info.Unanswered++
+		}
+	}
+	info.Online = len(info.Sessions)+info.Unanswered > 0
+	return info
+}
+
+// Users returns a page of the users whose names have a prefix. The cursor is 0 for the first page, and next is 0
+// after the last.
+func (p *Broker) Users(prefix string, cursor uint64) (users []string, next uint64) {
+	users, next = p.Router.Roll(prefix, cursor)
+	return slices.DeleteFunc(users, func(user string) bool { return strings.HasPrefix(user, push.ProbeUser) }), next
+}
+
+// Kick closes a user's connections.
+func (p *Broker) Kick(user string) pushdapi.Kicked {
+	var k pushdapi.Kicked
+	for _, h := range p.Router.Sessions(user) {
+		err := ErrGone
+		if p.Sessions != nil {
+			err = p.Sessions.Kick(h, push.CloseKicked)
+		}
+		switch {
+		case err == nil:
+			k.Kicked++
+		case !errors.Is(err, ErrGone):
+			k.Unanswered++
+		}
+	}
+	return k
+}
+
+// Ban refuses a user's logins for a while. It fails if the table of overrides and bans is full.
+func (p *Broker) Ban(user string, length time.Duration) error {
+	return p.Router.Orders.Bar(user, length)
+}
+
+// SetMember adds a user's present and future connections to a group, or removes them. It fails if the table of
+// overrides and bans is full.
+func (p *Broker) SetMember(group, user string, in bool) (pushdapi.Moved, error) {
+	if err := p.Router.Orders.Member(user, group, in); err != nil {
+		return pushdapi.Moved{}, err
+	}
+	var m pushdapi.Moved
+	for _, h := range p.Router.Sessions(user) {
+		refused, err := error(nil), ErrGone
+		if p.Sessions != nil {
+			refused, err = p.Sessions.Move(h, group, in)
+		}
+		switch {
+		case errors.Is(err, ErrGone):
+		case err != nil:
+			m.Unanswered++
+		case refused == nil:
+			m.Connections++
+		case in:
+			m.Refused = refused.Error()
+		}
+	}
+	if in && m.Connections > 0 {
+		p.awaitStored(group)
+	}
+	if in && m.Connections > 0 && !p.announce(group) {
+		m.Connections, m.Unanswered = 0, m.Unanswered+m.Connections
+	}
+	return m, nil
+}
+
+// Members returns the number of connections of each user in a group. The error is that of ctx.
+func (p *Broker) Members(ctx context.Context, group string) (map[string]int, error) {
+	if p.Sessions == nil {
+		return nil, nil
+	}
+	return p.Sessions.Members(ctx, group)
+}
+
+// HasStore reports whether the fleet has a message store.
+func (p *Broker) HasStore() bool { return p.Inbox != nil && p.Inbox.Keeps() }
+
+// Follow adds a durable subscription or removes it, and returns all groups that the user follows. It needs a store.
+// The error is store.ErrFollows or store.ErrUnavailable.
+func (p *Broker) Follow(ctx context.Context, user, group string, in bool) ([]string, error) {
+	groups, err := p.Inbox.Follow(ctx, user, group, in)
+	if err == nil {
+		p.Joined(user)
+	}
+	return groups, err
+}
+
+// RefreshFollows waits until a user's connections reflect a Follow on another node.
+func (p *Broker) RefreshFollows(ctx context.Context, user string) {
+	if p.Inbox != nil && len(p.Router.Sessions(user)) > 0 {
+		_, _ = p.Inbox.Follow(ctx, user, "", false) // changes nothing, and waits until this node is up to date
+		p.Joined(user)
+	}
+}
+
+// Joined waits until a user's connections on this node get the messages to the groups that the user follows.
+func (p *Broker) Joined(user string) {
+	all := p.Router.Sessions(user)
+	if len(all) == 0 || p.Sessions == nil {
+		return
+	}
+	for _, h := range all {
+		_, _ = p.Sessions.Describe(h) // returns after the loop has run all earlier tasks
+	}
+	p.announce(p.Inbox.Follows(user)...)
+}

@@ -1,0 +1,201 @@
+package message
+
+import (
+	"bytes"
+	"fmt"
+	"strconv"
+	"time"
+	"unicode/utf8"
+	"unsafe"
+
+	"github.com/pushfleet/pushfleet/internal/push"
+)
+
+// Parse reads one message: a JSON object as pushdapi.Send describes it. All of it, data included, must be strict
+// JSON and UTF-8. Parse allocates only for errors, for escapes in names and on its first use of m. If a field is
+// given twice, the last value counts. The error is an *Error.
+func Parse(line []byte, m *Message) error {
+	m.Reset()
+	line = bytes.TrimPrefix(line, []byte("\ufeff")) // Windows writes it before the first one
+	switch {
+	case bytes.HasPrefix(line, []byte("\x1f\x8b")):
+		return BadJSON("the body is compressed with gzip; send it uncompressed")
+	case !utf8.Valid(line):
+		return BadJSON("the message is not UTF-8; encode it as UTF-8")
+	}
+	sc := scanner{b: line}
+	if sc.space() != '{' {
+		return sc.unexpected("an object")
+	}
+	sc.i++
+	if sc.space() == '}' {
+		sc.i++
+	} else if err := m.fields(&sc); err != nil {
+		return err
+	}
+	if sc.space(); sc.i < len(line) {
+		return sc.unexpected("the end of the message")
+	}
+	return m.CheckData()
+}
+
+func (m *Message) fields(sc *scanner) error {
+	for {
+		name, err := sc.name()
+		if err != nil {
+			return err
+		}
+		sc.space()
+		if err := m.field(sc, name); err != nil {
+			return err
+		}
+		switch sc.space() {
+		case ',':
+			sc.i++
+		case '}':
+			sc.i++
+			return nil
+		default:
+			return sc.unexpected(`"," or "}"`)
+		}
+	}
+}
+
+func (m *Message) field(sc *scanner, raw []byte) error {
+	name := m.text(raw).Val
+	switch string(name) {
+	case "data":
+		start := sc.i
+		sc.breaks = false
+		if err := sc.value(); err != nil {
+			return err
+		}
+		m.Data, m.breaks = sc.b[start:sc.i], sc.breaks
+		return nil
+	case "user":
+		return m.noteBlank("user", m.str(sc, "user", push.UserIDMax, &m.User))
+	case "users":
+		return m.noteBlank("users", m.users(sc))
+	case "group":
+		return m.noteBlank("group", m.str(sc, "group", push.GroupIDMax, &m.Group))
+	case "id":
+		return m.str(sc, "id", push.IDMax, &m.ID)
+	case "key":
+		return m.str(sc, "key", push.IDMax, &m.Key)
+	case "class":
+		return m.class(sc)
+	case "ttl":
+		return m.ttl(sc)
+	}
+	return &Error{Code: "unknown_field", Message: fmt.Sprintf("there is no field %q; use user, users, group, data, id, class, ttl, key", name)}
+}
+
+// noteBlank records a target field that left the message without a target, and returns err.
+func (m *Message) noteBlank(field string, err error) error {
+	if !m.User.Given() && len(m.Users) == 0 && !m.Group.Given() {
+		m.blank = field
+	}
+	return err
+}
+
+// str reads a string field. null is the same as omitting the field.
+func (m *Message) str(sc *scanner, field string, max int, to *Text) error {
+	switch sc.space() {
+	case 'n':
+		return sc.literal("null")
+	case '"':
+		raw, err := sc.string()
+		if err != nil {
+			return err
+		}
+		t := m.text(raw)
+		if len(t.Val) == 0 || len(t.Val) > max {
+			return BadField("%s has %d bytes; give 1 to %d", field, len(t.Val), max)
+		}
+		*to = t
+		return nil
+	}
+	return BadField("%s must be a string", field)
+}
+
+func (m *Message) users(sc *scanner) error {
+	m.Users = m.Users[:0]
+	switch sc.space() {
+	case 'n':
+		return sc.literal("null")
+	case '[':
+		sc.i++
+	default:
+		return BadField("users must be an array of strings")
+	}
+	if sc.space() == ']' {
+		sc.i++
+		return nil
+	}
+	for {
+		if sc.space() != '"' {
+			return BadField("users must be an array of strings")
+		}
+		var t Text
+		if err := m.str(sc, "a user", push.UserIDMax, &t); err != nil {
+			return err
+		}
+		m.Users = append(m.Users, t)
+		switch sc.space() {
+		case ',':
+			sc.i++
+		case ']':
+			sc.i++
+			return nil
+		default:
+			return sc.unexpected(`"," or "]"`)
+		}
+	}
+}
+
+func (m *Message) class(sc *scanner) error {
+	var t Text
+	if err := m.str(sc, "class", push.IDMax, &t); err != nil || t.Val == nil {
+		return err
+	}
+	c, err := push.ParseClass(view(t.Val))
+	if err != nil {
+		return BadField("%v", err)
+	}
+	m.Class = c
+	return nil
+}
+
+// ttl reads "250ms" or a number of seconds, as pushdapi.Duration does.
+func (m *Message) ttl(sc *scanner) error {
+	m.TTL = 0
+	start := sc.i
+	var err error
+	switch c := sc.space(); {
+	case c == 'n':
+		return sc.literal("null")
+	case c == '"':
+		var raw []byte
+		if raw, err = sc.string(); err != nil {
+			return err
+		}
+		m.TTL, err = time.ParseDuration(view(m.text(raw).Val))
+	default:
+		if sc.number() != nil {
+			return BadField("ttl must be a duration such as \"30s\", or seconds")
+		}
+		var seconds float64
+		seconds, err = strconv.ParseFloat(view(sc.b[start:sc.i]), 64)
+		if seconds > TTLMax.Seconds() {
+			err = strconv.ErrRange // before the conversion could overflow
+		}
+		m.TTL = time.Duration(seconds * float64(time.Second))
+	}
+	if err != nil || m.TTL < 0 || m.TTL > TTLMax {
+		return BadField("ttl %.40s must be a duration such as \"30s\", or seconds, of at most %v", sc.b[start:sc.i], TTLMax)
+	}
+	return nil
+}
+
+// view returns b as a string without copying it, for callees that do not keep it.
+func view(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
