@@ -103,7 +103,9 @@ func (w *world) replace(clients []*modelClient) {
 	var work sync.WaitGroup
 	work.Go(func() {
 		old.fleet.Release(w.t.Context())
-		old.fleet.HandOn(w.t.Context(), old.Gone)
+		if _, lost := old.fleet.HandOn(w.t.Context(), old.Gone); lost > 0 {
+			w.t.Errorf("no node took over the replay buffers of %d users", lost)
+		}
 	})
 	for range 10 {
 		w.nodes[w.draw(len(w.nodes))].publish()

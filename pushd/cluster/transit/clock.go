@@ -9,7 +9,7 @@ import (
 
 // Kind is the first byte of the records that compare two clocks. A question has the sender's time,
 // and the answer adds the time at which the question arrived. Release 0.2.0 is never asked.
-const Kind = 'T'
+const Kind = 'Z'
 
 const (
 	questionSize = 1 + 8
