@@ -264,6 +264,11 @@ func (b *Inbox) open(ctx context.Context) error {
 
 // watch gives Arrived what comes, until the stream has to be opened again.
 func (b *Inbox) watch(ctx context.Context, t *tail) {
+	if b.Replicas > 1 { // a server that has just started may have no route for writes yet
+		soon, cancel := context.WithTimeout(ctx, b.pauseMax())
+		b.awaitLeader(soon)
+		cancel()
+	}
 	b.ready.Store(true)
 	defer b.ready.Store(false)
 	t.run(ctx, func(info *jetstream.StreamInfo) bool {

@@ -14,9 +14,6 @@ import (
 // headerUntil holds the time, in ms since 1970, after which a message is not sent.
 const headerUntil = "Push-Until"
 
-// headerStamp holds store.Write.Stamp in base 36.
-const headerStamp = "Push-At"
-
 // appendName writes a name as one token of a subject: letters, digits, - and _ as they
 // are, all other bytes as =XX.
 func appendName(dst, name []byte) []byte {
@@ -80,10 +77,8 @@ func readMessage(m *store.Message, subject string, h nats.Header, data []byte) (
 	if !user {
 		name = strings.TrimPrefix(subject, subjectGroup)
 	}
-	m.Group, m.Data, m.Until, m.Stamp = !user, data, 0, 0
-	if v := h[headerStamp]; len(v) > 0 {
-		m.Stamp, _ = strconv.ParseUint(v[0], 36, 64)
-	}
+	m.Group, m.Until = !user, 0
+	m.Data, m.Stamp = cutStamp(data)
 	if v := h[headerUntil]; len(v) > 0 {
 		m.Until, _ = strconv.ParseInt(v[0], 10, 64)
 	}

@@ -21,11 +21,12 @@ import (
 type writer struct {
 	b      *Inbox
 	queue  chan *flight
-	free   chan uint32   // places in flying
-	bytes  atomic.Int64  // of what is in queue and flying
-	prefix string        // of the subjects of answers
-	next   atomic.Uint32 // numbers flights
-	stuck  atomic.Int64  // ms since 1970 at which the connection was given a write; 0 it has taken it
+	pauses chan *nats.Msg // see pause.go
+	free   chan uint32    // places in flying
+	bytes  atomic.Int64   // of what is in queue and flying
+	prefix string         // of the subjects of answers
+	next   atomic.Uint32  // numbers flights
+	stuck  atomic.Int64   // ms since 1970 at which the connection was given a write; 0 it has taken it
 
 	mu     sync.Mutex
 	flying []*flight
@@ -36,6 +37,7 @@ type writer struct {
 // flight is a write on its way.
 type flight struct {
 	msg    nats.Msg
+	size   int // of the data, without the stamp
 	ticket uint32
 	number uint32 // tells it from who had its place before
 	since  time.Time
@@ -47,6 +49,7 @@ const bytesMax = 64 << 20
 func (w *writer) init(b *Inbox) {
 	n := int(b.Knobs.Writes.Get())
 	*w = writer{b: b, queue: make(chan *flight, n), free: make(chan uint32, n), prefix: nats.NewInbox() + ".", flying: make([]*flight, n)}
+	w.pauses = make(chan *nats.Msg, 16)
 	w.rates.began = time.Now()
 	for i := range n {
 		w.free <- uint32(i)
@@ -59,7 +62,12 @@ func (w *writer) start(ctx context.Context) error {
 		return err
 	}
 	_ = answers.SetPendingLimits(-1, -1) // as many as are flying
-	w.b.tasks.Go(func() { w.send(ctx) })
+	pauses, err := w.b.Conn.ChanSubscribe(subjectPauses, w.pauses)
+	if err != nil {
+		_ = answers.Unsubscribe()
+		return err
+	}
+	w.b.tasks.Go(func() { w.send(ctx); _ = pauses.Unsubscribe() })
 	w.b.tasks.Go(func() { w.sweep(ctx); _ = answers.Unsubscribe() })
 	return nil
 }
@@ -74,9 +82,9 @@ func (b *Inbox) Write(m *store.Write) bool {
 	if w.bytes.Load()+size > bytesMax {
 		return false
 	}
-	f := &flight{ticket: m.Ticket, since: time.Now()}
-	f.msg.Subject, f.msg.Data = subjectOf(m.Group, m.To), bytes.Clone(m.Data)
-	if len(m.ID) > 0 || m.Until != 0 || m.Stamp != 0 {
+	f := &flight{size: len(m.Data), ticket: m.Ticket, since: time.Now()}
+	f.msg.Subject, f.msg.Data = subjectOf(m.Group, m.To), withStamp(m.Data, m.Stamp)
+	if len(m.ID) > 0 || m.Until != 0 {
 		f.msg.Header = nats.Header{}
 	}
 	if len(m.ID) > 0 {
@@ -84,9 +92,6 @@ func (b *Inbox) Write(m *store.Write) bool {
 	}
 	if m.Until != 0 {
 		f.msg.Header[headerUntil] = []string{strconv.FormatInt(m.Until, 10)}
-	}
-	if m.Stamp != 0 {
-		f.msg.Header[headerStamp] = []string{strconv.FormatUint(m.Stamp, 36)}
 	}
 	w.bytes.Add(size)
 	select {
@@ -106,6 +111,11 @@ func (w *writer) send(ctx context.Context) {
 		var place uint32
 		select {
 		case f = <-w.queue:
+		case m := <-w.pauses:
+			if m.Subject == subjectPause {
+				w.pause(ctx, m)
+			}
+			continue
 		case <-ctx.Done():
 			return
 		}
@@ -161,7 +171,7 @@ func (w *writer) land(place, number uint32, o store.Outcome) {
 }
 
 func (w *writer) settle(f *flight, o store.Outcome) {
-	w.bytes.Add(-int64(len(f.msg.Data)))
+	w.bytes.Add(-int64(f.size))
 	w.rates.add(time.Now(), 0, 1)
 	if o.Err != errTooLarge {
 		w.b.health.wrote(o.Err == nil)
@@ -176,7 +186,7 @@ func (w *writer) settle(f *flight, o store.Outcome) {
 		w.b.count.stored.Add(1)
 	}
 	if w.b.Wrote != nil {
-		w.b.Wrote(f.msg.Data, o)
+		w.b.Wrote(f.msg.Data[:f.size], o)
 	}
 	w.b.Settled(f.ticket, o)
 }

@@ -1,0 +1,52 @@
+package engine
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+)
+
+// CanStepDown reports whether this node holds a replica and is connected to both others, so that
+// the store can go on without it.
+func (e *Engine) CanStepDown() bool {
+	return e.server != nil && e.server.JetStreamIsClustered() && e.server.NumRemotes() >= copies-1
+}
+
+// StepDown passes the leadership of this node's streams to other replicas, and waits until they have
+// taken it. The server passes on the leadership of the cluster's metadata, which writes do not need,
+// as the first step of its shutdown.
+func (e *Engine) StepDown(ctx context.Context) error {
+	asked := map[string]bool{}
+	for {
+		account, err := e.server.JszAccount(&server.JSzOptions{Account: server.DEFAULT_GLOBAL_ACCOUNT, Streams: true})
+		if err != nil {
+			return fmt.Errorf("engine: %w", err)
+		}
+		waiting := ""
+		for _, s := range account.Streams {
+			switch c := s.Cluster; {
+			case c == nil || len(c.Replicas) == 0:
+			case c.Leader == e.cfg.Node:
+				if waiting = s.Name; asked[s.Name] {
+					continue
+				}
+				if err := e.server.JetStreamStepdownStream(server.DEFAULT_GLOBAL_ACCOUNT, s.Name); err != nil {
+					return fmt.Errorf("engine: stream %s: %w", s.Name, err)
+				}
+				asked[s.Name] = true
+			case c.Leader == "" && asked[s.Name]:
+				waiting = s.Name
+			}
+		}
+		if waiting == "" {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("engine: no other replica leads stream %s yet: %w", waiting, ctx.Err())
+		case <-time.After(5 * time.Millisecond):
+		}
+	}
+}
