@@ -21,6 +21,10 @@ type Monitor struct {
 // Check replaces s.Problems, which holds the problems that the node detected by itself, with all
 // its problems, the most serious first. It keeps s, which must not change afterwards.
 func (m *Monitor) Check(s *pushdapi.Stats) {
+	if s.ClosingSeconds > 0 && s.ClosingSeconds < closingMax.Seconds() { // its parts are missing on purpose
+		s.Problems, s.Checked = nil, true
+		return
+	}
 	if m.rules == nil {
 		m.rules = Rules()
 	}

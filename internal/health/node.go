@@ -39,6 +39,9 @@ func Names(all []string) string {
 }
 
 func loopSilent(s, _ *pushdapi.Stats) string {
+	if s.ClosingSeconds > 0 {
+		return fmt.Sprintf("the node closed its event loops %s ago, but has not finished stopping", units.Seconds(s.ClosingSeconds))
+	}
 	return when(len(s.SilentLoop) > 0, "%s did not answer, so its clients get nothing and its metrics are missing", units.Plural(len(s.SilentLoop), "event loop"))
 }
 

@@ -208,3 +208,20 @@ func TestDropsLeadToACommandThatShowsThem(t *testing.T) {
 		}
 	}
 }
+
+func TestStoppingIsAProblemOnlyIfItTakesTooLong(t *testing.T) {
+	f := func(closingSeconds float64, want, text string) {
+		t.Helper()
+		s := sound("gw-2", noon())
+		s.ClosingSeconds, s.SilentLoop = closingSeconds, []int{0}
+		s.Problems = []pushdapi.Problem{{Code: pushdapi.ProblemStoreUnavailable, Message: "the store is not open"}}
+		new(Monitor).Check(s)
+		if got := Problems(s); codes(got) != want || want != "" && !strings.Contains(got[0].Message, text) {
+			t.Errorf("after %v s: %+v", closingSeconds, got)
+		}
+	}
+	f(0, "loop_silent store_unavailable", "did not answer")
+	f(0.001, "", "")
+	f(14, "", "")
+	f(15, "loop_silent store_unavailable", "has not finished stopping")
+}

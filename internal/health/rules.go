@@ -40,6 +40,7 @@ const (
 	SkewMax         = 5 * time.Second
 	MixedMax        = 30 * time.Minute
 
+	closingMax        = 15 * time.Second
 	stallMax          = time.Second
 	handshakeQueueMax = 100
 	floodingMax       = 30 * time.Second

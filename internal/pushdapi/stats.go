@@ -61,6 +61,7 @@ type Stats struct {
 	Certificates   []tlsfile.Certificate `json:"certificates,omitempty"`    // other than those in TLS
 	ProcessSeconds float64               `json:"process_seconds,omitempty"` // since the last start or upgrade
 	DrainedSeconds float64               `json:"drained_seconds,omitempty"` // since pushctl drain; 0 without a drain
+	ClosingSeconds float64               `json:"closing_seconds,omitempty"` // since a stopping process began to close its loops and its store
 	StoreDisk      *StoreDisk            `json:"store_disk,omitempty"`      // nil on a node without a replica
 	// StaleSeconds is the age of Engine and Inbox while the NATS server is too busy with its disk to answer; otherwise 0.
 	StaleSeconds float64 `json:"stale_seconds,omitempty"`

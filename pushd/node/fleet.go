@@ -61,8 +61,19 @@ func (n *Node) expectFleet() {
 	n.meet(context.Background(), others.List)
 }
 
+// stopExpecting undoes expectFleet on a node that has no engine, so that publishers do not wait in vain.
+func (n *Node) stopExpecting(ctx context.Context) {
+	n.joining.Lock()
+	defer n.joining.Unlock()
+	if n.Engine() == nil {
+		_ = n.fleet.SetPeers(ctx, nil) // there is nothing to dial
+	}
+}
+
 // join talks to the other nodes through an engine.
 func (n *Node) join(e *engine.Engine) (end func(context.Context)) {
+	n.joining.Lock()
+	defer n.joining.Unlock()
 	c, err := e.Local()
 	if err == nil {
 		var frames link.Receiver

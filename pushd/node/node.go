@@ -47,6 +47,7 @@ type Node struct {
 	settings map[string]string // see config.Shared
 	started  time.Time
 	state    atomic.Int32
+	closing  atomic.Pointer[time.Time] // since when the process closes its loops and its store; or nil
 	loops    int
 	slots    int // connections a loop has room for
 	listen   []*reactor.Listener
@@ -68,6 +69,7 @@ type Node struct {
 	engine   engineRoom
 	inbox    *inboxRoom   // nil while there can be none
 	fleet    *fleet.Fleet // nil: the node stands alone
+	joining  sync.Mutex   // orders stopExpecting and join
 	events   telling
 	asker    *ask.Asker
 	bearers  *access.Book // that open the API; nil without one
@@ -193,6 +195,7 @@ func (n *Node) Start(ctx context.Context) error {
 		n.startAlone()
 		if n.release != nil {
 			n.awaitFleet(ctx)
+			n.stopExpecting(ctx)
 			n.letIn()
 		}
 	}
@@ -211,6 +214,7 @@ func (n *Node) open() error {
 	if err := n.startLoops(); err != nil {
 		return err
 	}
+	n.expectFleet()
 	if err := n.startPrivate(); err != nil {
 		return err
 	}
@@ -333,6 +337,7 @@ func (n *Node) Stop(ctx context.Context) error {
 	if n.fleet == nil || !n.fleet.Takes() {
 		n.shared.Router.End()
 	}
+	n.releaseStore(ctx)
 	n.releasePartitions(ctx)
 	n.gatherCards(ctx)
 	n.drainLoops(ctx, window)
@@ -341,6 +346,7 @@ func (n *Node) Stop(ctx context.Context) error {
 	n.tuner.Close()
 	n.recorder.Close("the node stopped")
 	left := n.shared.Open.Load()
+	n.closing.Store(new(time.Now()))
 	n.endLoops()
 	n.tap.Stop(tap.EndDrain) // after the goodbyes, which it mirrors
 	n.endEvents(ctx)

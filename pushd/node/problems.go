@@ -45,7 +45,7 @@ func (n *Node) storeProblems() (all []pushdapi.Problem) {
 	if n.inbox == nil || !n.inbox.Keeps() {
 		return all
 	}
-	if err := n.storeFault(); err != nil && !n.reopening() {
+	if err := n.storeFault(); err != nil && !n.openingStore() {
 		add(pushdapi.ProblemStoreUnavailable, "stored messages are refused: %s", err)
 	}
 	if e != nil && e.Damage() != nil {
@@ -71,10 +71,10 @@ func (n *Node) readiness() error {
 	return nil
 }
 
-// reopening reports whether the node was upgraded so recently that writes still wait for the store
-// instead of failing.
-func (n *Node) reopening() bool {
-	return n.heir != nil && n.figures.Mono(time.Now()) < n.inbox.Patience()
+// openingStore reports whether the node was started or upgraded so recently that writes still wait
+// for the store instead of failing.
+func (n *Node) openingStore() bool {
+	return n.engine.refusal.Load() == nil && n.figures.Mono(time.Now()) < n.inbox.Patience()
 }
 
 // storeFault returns why the node cannot use the store, or nil.

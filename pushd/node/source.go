@@ -49,6 +49,9 @@ func (n *Node) tell(ctx context.Context, s *figures.Sample) {
 		f.Events = n.events.figures(a.Name)
 		s.Apps = append(s.Apps, f)
 	}
+	if since := n.closing.Load(); since != nil { // read last, because the parts above may have closed meanwhile
+		s.ClosingSeconds = time.Since(*since).Seconds()
+	}
 	s.Tap, s.Tees = &tee, n.tap.Total()
 	if s.Shadow = n.cfg.Shadow; s.Shadow {
 		// What clients send to the back end ends at the node, answered as by one

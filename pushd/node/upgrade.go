@@ -210,6 +210,7 @@ func (n *Node) switchTo(s *successor, tell func(string)) (u pushdapi.UpgradeStep
 		n.keep(s)
 		return u, err
 	}
+	n.releaseStore(context.Background())
 	reclaim := n.releasePartitions(context.Background())
 	defer func() {
 		if err != nil {
@@ -361,6 +362,7 @@ func (n *Node) handOver(s *successor) error {
 // process may have open. It returns when the successor can go on without this one.
 func (n *Node) leave(s *successor, loops func()) {
 	n.state.Store(stateLeft)
+	n.closing.Store(new(time.Now()))
 	var talking sync.Mutex
 	for name, p := range n.private.open {
 		p.callers.Begin(func(c net.Conn, early []byte) error {

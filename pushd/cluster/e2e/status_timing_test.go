@@ -3,6 +3,8 @@ package e2e
 import (
 	"context"
 	"encoding/json"
+	"regexp"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -23,7 +25,8 @@ func (f *fleet) status() (r health.Report) {
 }
 
 // BenchmarkFalseAlarms counts the problems that pushctl status reports of a healthy fleet under
-// traffic, through an upgrade and a restart of all nodes. It needs a quiet machine. E2E_NEMESIS sets the time.
+// traffic, through an upgrade and a restart of all nodes. It needs a quiet machine. E2E_NEMESIS sets the time,
+// such as 40s for a short run.
 func BenchmarkFalseAlarms(b *testing.B) {
 	underTraffic(b, false, func(c *crowd, _ *publisher) {
 		f, lasts := c.fleet, testlan.RageFor(b, 10*time.Minute)
@@ -42,15 +45,28 @@ func BenchmarkFalseAlarms(b *testing.B) {
 		})
 		<-time.After(lasts / 4)
 		// The commands may end with an error, because the long polls change nodes and so alter the nodes' counts.
-		run := func(says string, args ...string) {
-			if out, _ := f.command(args...).CombinedOutput(); strings.Count(string(out), says) != len(f.nodes) {
+		run := func(says string, args ...string) []byte {
+			out, _ := f.command(args...).CombinedOutput()
+			if strings.Count(string(out), says) != len(f.nodes) {
 				b.Errorf("pushctl %v: %s", args, out)
 			}
+			return out
 		}
-		run("goes on as process", "upgrade", "--all", "--soak", "0s")
+		upgraded := run("goes on as process", "upgrade", "--all", "--soak", "0s")
+		for _, n := range f.nodes { // so that the cleanup ends the new processes
+			if found := regexp.MustCompile(n.id + `\b.*goes on as process (\d+)`).FindSubmatch(upgraded); found != nil {
+				pid, _ := strconv.Atoi(string(found[1]))
+				n.proc.Succeeded(pid)
+			}
+		}
 		<-time.After(time.Until(began.Add(lasts / 2)))
 		run("was back after", "restart", "--all", "--soak", "0s", "--rate", "1000/s")
 		watching.Wait()
+		for _, n := range f.nodes {
+			if alarms > 0 {
+				b.Log(n.proc.Tail(200))
+			}
+		}
 		b.ReportMetric(float64(looks), "looks")
 		b.ReportMetric(float64(alarms), "alarms")
 		b.ReportMetric(0, "ns/op")
