@@ -148,6 +148,12 @@ func ExitCode(err error) int {
 	return ExitFailed
 }
 
+// Results of Cause that a node also gives while it restarts.
+const (
+	causeNotRunning = "no node is running there"
+	causeHungUp     = "the node hung up"
+)
+
 // Cause says in plain words why a node did not answer.
 func Cause(err error) string {
 	dns, isDNS := errors.AsType[*net.DNSError](err)
@@ -156,7 +162,7 @@ func Cause(err error) string {
 	}
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOENT):
-		return "no node is running there"
+		return causeNotRunning
 	case errors.Is(err, fs.ErrPermission):
 		return "permission denied"
 	case isDNS:
@@ -164,7 +170,7 @@ func Cause(err error) string {
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded), IsTimeout(err):
 		return "no answer in time"
 	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET):
-		return "the node hung up"
+		return causeHungUp
 	}
 	return err.Error()
 }

@@ -39,9 +39,20 @@ type Responder struct {
 // Responders returns the nodes, and the keepers by ID, that responded to the last Look.
 func (s *Survey) Responders() ([]Responder, map[string]*Fleet) { return s.nodesUp, s.keepersUp }
 
-// askNode is AskNode, and remembers a node that responds.
-func (s *Survey) askNode(ctx context.Context, c *pushdapi.Client) health.Node {
+// restartGap is how long a node that restarts may be without a process that listens.
+const (
+	restartGap  = time.Second
+	restartPoll = 100 * time.Millisecond
+)
+
+// askNode is AskNode, and remembers a node that responds. While the node refuses or closes
+// connections, it asks again for as long as patience.
+func (s *Survey) askNode(ctx context.Context, c *pushdapi.Client, patience time.Duration) health.Node {
 	n := s.o.AskNode(ctx, c)
+	for waited := time.Duration(0); waited < patience && (n.Err == causeNotRunning || n.Err == causeHungUp) && ctx.Err() == nil; waited += restartPoll {
+		time.Sleep(restartPoll)
+		n = s.o.AskNode(ctx, c)
+	}
 	if n.Stats != nil {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -119,7 +130,7 @@ func (s *Survey) Look(ctx context.Context) (*health.View, error) {
 	if s.o.Named == nil && s.named == nil { // the node of this machine may have no address that the keepers know
 		addr, err := findNode(ctx, defaultNodes(s.o.Getenv, os.Geteuid()))
 		if err == nil {
-			here = new(s.askNode(ctx, s.client("", addr, func() *pushdapi.Client { return s.o.Client(addr) })))
+			here = new(s.askNode(ctx, s.client("", addr, func() *pushdapi.Client { return s.o.Client(addr) }), restartGap))
 		} else if len(s.keepers) == 0 {
 			return nil, err
 		}
@@ -216,7 +227,7 @@ func (s *Survey) askNodes(ctx context.Context, known []keeperapi.NodeInfo, here 
 	var all sync.WaitGroup
 	for i, addr := range s.o.Named {
 		c := s.client("", addr, func() *pushdapi.Client { return s.o.Client(addr) })
-		all.Go(func() { nodes[i] = s.askNode(ctx, c) })
+		all.Go(func() { nodes[i] = s.askNode(ctx, c, restartGap) })
 	}
 	for i := range known {
 		k, n := &known[i], &nodes[len(s.o.Named)+i]
@@ -226,7 +237,11 @@ func (s *Survey) askNodes(ctx context.Context, known []keeperapi.NodeInfo, here 
 		}
 		c := s.client(k.ID, fmt.Sprint(k.Address, k.DeadForMS > 0), func() *pushdapi.Client { return s.o.found(k) })
 		all.Go(func() {
-			*n = s.askNode(ctx, c)
+			patience := restartGap
+			if k.DeadForMS > 0 {
+				patience = 0
+			}
+			*n = s.askNode(ctx, c, patience)
 			n.Alive, n.LastSeen = k.DeadForMS == 0 && (n.Alive || k.Connected), k.Seen.Go()
 			if k.DeadForMS > 0 && !strings.Contains(k.Address, "://") {
 				n.Err = "the keepers have lost it"

@@ -20,7 +20,7 @@ func Restart(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "restart", Category: "change", Usage: "drain a node and restart it",
 		UsageText: "pushctl restart [NODE] [--rate N/s]\npushctl restart --all [--plan STEPS --soak TIME] [--guard EXPR]",
-		Description: `Use restart for settings that upgrade cannot change, such as the number of loops. A node with an invalid configuration is not restarted. The next node restarts once the previous node has reconnected to its keepers, the other nodes and the store. --plan and --guard work as in upgrade. Afterwards, run rebalance to spread the clients evenly.
+		Description: `Use restart for settings that upgrade cannot change, such as the number of loops. A node with an invalid configuration is not restarted. The next node restarts once the previous node has reconnected to its keepers, the other nodes and the store, and its replica has caught up. --plan and --guard work as in upgrade. Afterwards, run rebalance to spread the clients evenly.
 
   pushctl restart gw-1
   pushctl restart --all --plan 1,10%,all --rate 2000/s`,
@@ -108,6 +108,8 @@ func missing(ctx context.Context, node *pushdapi.Client, was *pushdapi.Stats) st
 		return "waits for other nodes"
 	case was.Inbox != nil && was.Inbox.Ready && is.Inbox != nil && !is.Inbox.Ready:
 		return "waits for the store"
+	case replicaBehind(was, is):
+		return "waits for its replica to catch up"
 	}
 	return ""
 }

@@ -69,7 +69,7 @@ func (u *upgrade) one(ctx context.Context, node *pushdapi.Client, was *pushdapi.
 		return nil
 	}
 	fmt.Fprintf(u.Err, "%s: waiting for its replica of the store\n", table.Safe(was.Node))
-	return awaitStore(ctx, node.Stats)
+	return awaitStore(ctx, was, node.Stats)
 }
 
 // storeWait limits the wait for a node to open its replica again.
@@ -81,18 +81,27 @@ func hasReplica(s *pushdapi.Stats) bool {
 		slices.ContainsFunc(s.Inbox.Stores, func(store pushdapi.Store) bool { return store.Node == s.Node && store.Copies > 1 })
 }
 
-// awaitStore returns when a node has its store open again. Upgrading the next replica before that
-// would leave the store without a majority.
-func awaitStore(ctx context.Context, stats func(context.Context) (*pushdapi.Stats, error)) error {
+// replicaBehind reports whether a node's replica was in sync before a change, and is not yet again.
+func replicaBehind(was, is *pushdapi.Stats) bool {
+	inSync := func(s *pushdapi.Stats) bool {
+		return s.Inbox != nil && s.Inbox.State != nil &&
+			slices.ContainsFunc(s.Inbox.State.Replicas, func(r pushdapi.ReplicaState) bool { return r.Node == s.Node && r.InSync })
+	}
+	return is.Checked && hasReplica(was) && inSync(was) && !inSync(is) // release 0.2.0 reports no replicas
+}
+
+// awaitStore returns when a node has its store open again, and its replica has caught up. Upgrading
+// the next replica before that would leave the store without a majority.
+func awaitStore(ctx context.Context, was *pushdapi.Stats, stats func(context.Context) (*pushdapi.Stats, error)) error {
 	for limit := time.After(storeWait); ; {
-		if s, err := stats(ctx); err == nil && s.Inbox != nil && s.Inbox.Ready {
+		if s, err := stats(ctx); err == nil && s.Inbox != nil && s.Inbox.Ready && !replicaBehind(was, s) {
 			return nil
 		}
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-limit:
-			return fmt.Errorf("it runs the new program, but has not opened the store within %s: see pushctl stats", storeWait)
+			return fmt.Errorf("it runs the new program, but its replica of the store has not caught up within %s: see pushctl store", storeWait)
 		case <-time.After(100 * time.Millisecond):
 		}
 	}

@@ -30,12 +30,13 @@ type histories struct {
 	mu      sync.Mutex
 	sources []timeline.Source
 	missing map[string][]string // names by reason
+	known   map[string]bool     // names that have a history, or a reason for the lack of one
 	other   []string            // further gaps, as sentences
 }
 
 // readHistories asks the nodes and keepers that responded to the survey for their events since a time.
 func readHistories(ctx context.Context, o *app.Options, survey *app.Survey, v *health.View, since time.Time) *histories {
-	h := &histories{now: o.Now, missing: map[string][]string{}}
+	h := &histories{now: o.Now, missing: map[string][]string{}, known: map[string]bool{}}
 	maxAge := o.Now().Sub(since) + o.Timeout // the requests take time too
 	nodes, keepers := survey.Responders()
 	var all sync.WaitGroup
@@ -67,7 +68,7 @@ func (h *histories) read(ctx context.Context, name string, maxAge time.Duration,
 	keeper, _ := errors.AsType[*keeperapi.Error](err)
 	switch {
 	case err == nil:
-		h.sources = append(h.sources, s)
+		h.sources, h.known[name] = append(h.sources, s), true
 	case node != nil && node.Status == http.StatusNotFound, keeper != nil && keeper.Code == keeperapi.CodeNotFound:
 		h.miss(name, olderRelease)
 	default:
@@ -75,7 +76,9 @@ func (h *histories) read(ctx context.Context, name string, maxAge time.Duration,
 	}
 }
 
-func (h *histories) miss(name, why string) { h.missing[why] = append(h.missing[why], name) }
+func (h *histories) miss(name, why string) {
+	h.missing[why], h.known[name] = append(h.missing[why], name), true
+}
 
 // readShared reads the replicated state from one keeper. Its times are taken to be by that keeper's clock.
 func (h *histories) readShared(ctx context.Context, k *app.Fleet, v *health.View, status *keeperapi.Status, since time.Time) {
@@ -100,7 +103,7 @@ func (h *histories) readShared(ctx context.Context, k *app.Fleet, v *health.View
 	}
 	h.sources = append(h.sources, s)
 	for _, n := range stopped {
-		if n.At.Go().Add(-s.Offset()).After(since) && !h.knows(n.ID) {
+		if n.At.Go().Add(-s.Offset()).After(since) && !h.known[n.ID] {
 			h.miss(n.ID, "stopped; the history is on the node's disk")
 		}
 	}
@@ -120,16 +123,6 @@ func auditEvent(a *keeperapi.Audit) timeline.Event {
 	return e
 }
 
-// knows reports whether a name has a history, or a reason for the lack of one.
-func (h *histories) knows(name string) bool {
-	for _, names := range h.missing {
-		if slices.Contains(names, name) {
-			return true
-		}
-	}
-	return slices.ContainsFunc(h.sources, func(s timeline.Source) bool { return s.Name == name })
-}
-
 // addAbsent accounts for the nodes and keepers that did not respond to the survey, or were not part of it.
 func (h *histories) addAbsent(v *health.View) {
 	followsKeepers := false
@@ -143,7 +136,7 @@ func (h *histories) addAbsent(v *health.View) {
 	for i := range v.Nodes {
 		if s := v.Nodes[i].Stats; s != nil {
 			for j := range s.Links {
-				if name := s.Links[j].Node; !h.knows(name) {
+				if name := s.Links[j].Node; !h.known[name] {
 					h.miss(name, "in the fleet, but not read")
 				}
 			}
@@ -153,7 +146,7 @@ func (h *histories) addAbsent(v *health.View) {
 	switch status := v.BestKeeper(); {
 	case status != nil:
 		for _, m := range status.Members {
-			if !h.knows(m.ID) {
+			if !h.known[m.ID] {
 				h.miss(m.ID, "this keeper did not answer, or --keeper does not name it")
 			}
 		}

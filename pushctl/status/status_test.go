@@ -42,16 +42,7 @@ func TestNodesAreStillAskedWhenTheKeepersAreDown(t *testing.T) {
 	defer keeper.Close()
 	home := t.TempDir()
 	status := func(timeout string) (r health.Report, exit int) {
-		t.Helper()
-		var out, errs strings.Builder
-		e := app.Blank()
-		e.Out, e.Err, e.Now = &out, &errs, time.Now
-		e.Getenv = func(name string) string { return map[string]string{"HOME": home}[name] }
-		exit = app.Run([]string{"status", "--keeper", keeper.Listener.Addr().String(), "--timeout", timeout, "-o", "json"}, e, Status)
-		if err := json.Unmarshal([]byte(out.String()), &r); err != nil {
-			t.Fatal(err, errs.String())
-		}
-		return r, exit
+		return runStatus(t, home, "--keeper", keeper.Listener.Addr().String(), "--timeout", timeout)
 	}
 	if r, exit := status("1m"); exit != app.ExitFine || r.Nodes != size || r.Connections != size {
 		t.Fatalf("exit %d: %+v", exit, r)
@@ -65,4 +56,37 @@ func TestNodesAreStillAskedWhenTheKeepersAreDown(t *testing.T) {
 	if exit != app.ExitFailed || r.Nodes != size || !unreachable || !strings.Contains(strings.Join(r.Unseen, "\n"), "nodes that joined after") {
 		t.Errorf("exit %d: %+v", exit, r)
 	}
+}
+
+// runStatus runs pushctl status with a home directory of its own.
+func runStatus(t testing.TB, home string, args ...string) (r health.Report, exit int) {
+	t.Helper()
+	var out, errs strings.Builder
+	e := app.Blank()
+	e.Out, e.Err, e.Now = &out, &errs, time.Now
+	e.Getenv = func(name string) string { return map[string]string{"HOME": home}[name] }
+	exit = app.Run(append([]string{"status", "-o", "json"}, args...), e, Status)
+	if err := json.Unmarshal([]byte(out.String()), &r); err != nil {
+		t.Fatal(err, errs.String())
+	}
+	return r, exit
+}
+
+func TestNodeBetweenTwoProcessesIsNotDown(t *testing.T) {
+	f := func(hangUps int64, wantExit int) {
+		t.Helper()
+		var requests atomic.Int64
+		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			if requests.Add(1) <= hangUps {
+				panic(http.ErrAbortHandler)
+			}
+			apptest.Answer(w, pushdapi.Stats{Node: "gw-1", At: time.Now(), State: "starting", Checked: true})
+		}))
+		defer node.Close()
+		if r, exit := runStatus(t, t.TempDir(), "--node", node.URL, "--timeout", "1m"); exit != wantExit {
+			t.Errorf("exit %d after %d hang-ups: %+v", exit, hangUps, r)
+		}
+	}
+	f(1, app.ExitFine)
+	f(1000, app.ExitFailed)
 }
