@@ -30,6 +30,8 @@ func (f *fleet) status() (r health.Report) {
 func BenchmarkFalseAlarms(b *testing.B) {
 	underTraffic(b, false, func(c *crowd, _ *publisher) {
 		f, lasts := c.fleet, testlan.RageFor(b, 10*time.Minute)
+		// The start has sent stored messages until the new store took one, and refusals count for 20 s.
+		testlan.Eventually(b, "the new fleet has no problem", func() bool { return len(f.status().Problems) == 0 })
 		ctx, cancel := context.WithTimeout(b.Context(), lasts)
 		defer cancel()
 		var watching sync.WaitGroup

@@ -5,6 +5,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/decay"
 	"github.com/pushfleet/pushfleet/internal/hist"
+	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/tlsconn"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 	"github.com/pushfleet/pushfleet/pushd/observe/stats"
@@ -43,11 +44,21 @@ func (m *meter) tick() {
 
 // delivered counts the latency of a message that is now in a connection's socket.
 func (m *meter) delivered(slot uint32, meta *slab.Meta, now int64) {
-	m.local.Record(now - meta.At)
+	m.local.Record(m.sinceConnected(slot, now-meta.At, now))
 	m.latency.Record(now - meta.At + int64(meta.Transit.Duration()))
 	if meta.Transit != 0 && len(m.transits) > 0 {
 		m.transits.count(slot, meta.Transit)
 	}
+}
+
+// sinceConnected limits a message's wait to the age of its connection, both in ns. The time that a
+// replayed message has waited for an absent client says nothing about the speed of this node.
+func (m *meter) sinceConnected(slot uint32, wait, now int64) int64 {
+	const ms = 1e6
+	if wait <= ms {
+		return wait
+	}
+	return min(wait, (int64(reactor.MS(now)-m.conns[slot].opened)+1)*ms)
 }
 
 // Snapshot is one loop's figures at one instant.
