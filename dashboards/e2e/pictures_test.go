@@ -4,16 +4,23 @@ package e2e
 
 import (
 	"bytes"
+	"fmt"
 	"image"
 	"image/color"
 	"image/png"
+	"io"
 	"maps"
+	"math/rand/v2"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"sync"
 	"testing"
 	"time"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
 )
 
 // picturesFor is the time that the pictures show.
@@ -28,7 +35,7 @@ func TestPictures(t *testing.T) {
 	}
 	f := newFleet(t)
 	for _, n := range []string{"a", "b", "c"} {
-		f.node(n, append(following(), f.encrypted(n)...)...)
+		f.node(n, slices.Concat(following(), f.encrypted(n), []string{"--inbox", "3", "--knob", "inbox.bytes_max=64MB", "--app", "shop", "--app", "chat"})...)
 		f.handshakes(n)
 	}
 	f.node("s", "--shadow", "--keeper", "off")
@@ -41,6 +48,7 @@ func TestPictures(t *testing.T) {
 			"--proto", "ws,sse=15%,stream=10%", "--profile", "fast,slow=2%,churn=3%", "--slow-bytes", "3000", "--churn", "20s", "--for", "10m",
 			"--allow-loss", "--allow-invalid")
 	}
+	f.applications()
 	f.experiment("a", "s")
 	f.life(end)
 	shoot := exec.Command(tool(t, "node"), "shoot.mjs", prom.url, "..", out, "180")
@@ -49,7 +57,7 @@ func TestPictures(t *testing.T) {
 		t.Fatalf("%v\n%s", err, b)
 	}
 	all, err := filepath.Glob(filepath.Join(out, "*.png"))
-	if err != nil || len(all) < 5 {
+	if err != nil || len(all) < 10 {
 		t.Fatal(all, err)
 	}
 	for _, file := range all {
@@ -128,6 +136,34 @@ func (f *fleet) life(end <-chan time.Time) {
 				events[0]()
 				events = events[1:]
 			}
+		}
+	}
+}
+
+// applications connects users of two applications to node c, and sends them messages through node a
+// until the test ends. Those of the shop are stored.
+func (f *fleet) applications() {
+	ctx, api := f.t.Context(), pushdapi.New(private("a"), pushdapi.Options{Timeout: patience})
+	var all sync.WaitGroup
+	f.t.Cleanup(func() { all.Wait(); api.Close() })
+	for _, app := range []struct {
+		name, class string
+		users       int
+	}{{"shop", "stored", 20}, {"chat", "", 35}} {
+		for i := range app.users {
+			user := fmt.Sprint(app.name, ":u", i)
+			all.Go(func() {
+				request, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+client("c")+"/connect?user="+user, nil)
+				if response, err := http.DefaultClient.Do(request); err == nil {
+					_, _ = io.Copy(io.Discard, response.Body) // until the test ends
+					response.Body.Close()
+				}
+			})
+			all.Go(func() {
+				for r := rand.New(rand.NewPCG(1, uint64(i))); ctx.Err() == nil; <-time.After(time.Duration(r.IntN(2000)) * time.Millisecond) {
+					_, _ = api.Send(ctx, pushdapi.Send{User: user, Class: app.class, Data: []byte(`"picture"`)}) // a failure shows in the pictures
+				}
+			})
 		}
 	}
 }

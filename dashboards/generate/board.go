@@ -53,7 +53,8 @@ func named(expr, legend string) string {
 		return expr
 	}
 	const names = `last_over_time(pushd_node_info$G[5m]) or on (instance) label_join(up$G, "node_name", "", "instance")`
-	return `(` + expr + `) * on (instance) group_left (node_name) topk by (instance) (1, group by (instance, node_name) (` + names + `))`
+	// Without the group, all panels list the nodes in the same order, and so in the same colours.
+	return `sum without (group) ((` + expr + `) * on (instance) group_left (node_name) topk by (instance) (1, group by (instance, node_name) (` + names + `)))`
 }
 
 // variables choose the data source, the job, the group (a label that the

@@ -79,7 +79,11 @@ func byReason(name, usual string) line {
 
 // nodeChanges marks when a chosen node was changed: its knobs, or its program.
 func nodeChanges(b *board) {
-	b.knobChanges(`changes(pushd_knob_revision$S[1m]) > 0`, "knobs changed on {{node_name}}", "pushctl knob history NAME says who and why")
+	changed := `changes(pushd_knob_revision$S[1m]) > 0`
+	if b.name != "tee" { // an experiment changes its shadow's knobs every few seconds
+		changed += ` unless on (job, instance) pushd_shadow$S == 1`
+	}
+	b.knobChanges(changed, "knobs changed on {{node_name}}", "pushctl knob history NAME says who and why")
 	b.mark("upgrades", "blue", `changes(pushd_upgrades_total$S[1m]) > 0`, "{{node_name}} was upgraded", "pushctl timeline shows the versions and who started it")
 }
 

@@ -17,7 +17,7 @@ func keeperBoard() *board {
 
 	b.head("Knobs")
 	b.add(8, height, graph("Revision", look{unit: "short", about: "Purple lines are changes of values."}, line{`max(keeper_revision$S)`, "of all"}, line{`max(keeper_values_revision$S)`, "of values"}))
-	b.add(8, height, graph("Values set by layer", look{unit: "short", stack: true}, line{`max by (layer) (keeper_values$S)`, "{{layer}}"}, line{`max(keeper_values_temporary$S)`, "of these with a deadline"}))
+	b.add(8, height, graph("Values set by layer", look{unit: "short"}, line{`max by (layer) (keeper_values$S)`, "{{layer}}"}, line{`max(keeper_values_temporary$S)`, "of these with a deadline"}))
 	b.add(8, height, graph("Knob drift by node", look{unit: "short", soft: 1}, line{`pushd_knob_drift$G`, nodeName}))
 	b.add(8, height, graph("Nodes by state", look{unit: "short", stack: true, about: "As the leader sees them."}, line{`sum by (state) (keeper_nodes$S and on (job, instance) keeper_leader$S == 1)`, "{{state}}"}))
 	b.add(8, height, graph("Revision applied by nodes", look{unit: "short", about: "Below the keepers' for more than a moment: the node is cut off, or refused it."}, line{`pushd_knob_fleet_revision$G`, nodeName}, line{`max(keeper_values_revision$S)`, "keepers"}))

@@ -24,7 +24,7 @@ func nodeBoard() *board {
 	b.add(6, height, graph("Wait for a handshake", look{unit: "s", log: true, about: "In line and for a processor. Who finds the line full is closed with reason tls_busy: see the knob tls.handshakes_waiting_max."},
 		quantiles("pushd_tls_wait_seconds", "$S")...))
 	b.add(6, height, graph("Failed handshakes per second by reason", look{unit: "short", soft: 1, stack: true, about: "refused: clients that do not trust the certificate. not_tls: they were given http:// or ws://."}, byReason("pushd_tls_failed_total", "refused")))
-	b.add(6, height, figure("Next certificate expires in", look{unit: "s", warn: []float64{7 * 86400, 14 * 86400}, less: true, about: "Of the chosen nodes. New files are read when they change; pushctl stats says if they are refused."},
+	b.add(6, height, figure("Next certificate expires in", look{bare: true, unit: "s", warn: []float64{7 * 86400, 14 * 86400}, less: true, about: "Of the chosen nodes. New files are read when they change; pushctl stats says if they are refused."},
 		`min(pushd_tls_certificate_expires_timestamp_seconds$S) - time()`))
 
 	b.head("Messages")

@@ -13,7 +13,7 @@ func queuesBoard() *board {
 	b.add(4, statHeight, figure("Queued bytes", look{unit: "bytes"}, `sum(pushd_queued_bytes$S)`))
 	b.add(4, statHeight, figure("Connections with a queue", look{unit: "short", about: "pushctl top --by queued names them."}, `sum(pushd_queued_connections$S)`))
 	b.add(4, statHeight, figure("Oldest queued message", look{unit: "s", warn: []float64{1, 5}, decimals: 3}, `max(pushd_queued_oldest_seconds$S)`))
-	b.add(4, statHeight, figure("Time until queues are empty", look{unit: "s", decimals: 2, about: "At the pace of the last minute; an hour stands for never."}, `max(`+drain+`)`))
+	b.add(4, statHeight, figure("Time to empty queues", look{unit: "s", decimals: 2, about: "At the pace of the last minute; an hour stands for never."}, `max(`+drain+`)`))
 	b.add(4, statHeight, figure("Time until memory is full", look{unit: "s", decimals: 2, warn: []float64{300, 900}, less: true, about: "Until messages take all of memory.message_bytes_max; an hour stands for never."}, `min(`+full+`)`))
 
 	b.head("Queue length over 1, 10 and 100 s")

@@ -12,6 +12,7 @@ type look struct {
 	log      bool      // logarithmic axis
 	warn     []float64 // thresholds of a figure: orange, red
 	less     bool      // of warn: below is worse
+	bare     bool      // a figure without its course, which would mislead
 	soft     float64   // top of the axis while all values are below
 	decimals int       // digits behind the point + 1; 0: as needed
 }
@@ -61,9 +62,13 @@ func figure(title string, l look, expr string) object {
 	if l.decimals > 0 {
 		defaults["decimals"] = l.decimals - 1
 	}
+	course := "area"
+	if l.bare {
+		course = "none"
+	}
 	return panel("stat", title, l, targets("time_series", []line{{expr, ""}}), defaults, object{
 		"reduceOptions": object{"calcs": []string{"lastNotNull"}, "fields": "", "values": false},
-		"colorMode":     "value", "graphMode": "area", "justifyMode": "auto", "textMode": "value", "orientation": "auto",
+		"colorMode":     "value", "graphMode": course, "justifyMode": "auto", "textMode": "value", "orientation": "auto",
 	})
 }
 

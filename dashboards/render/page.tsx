@@ -27,6 +27,7 @@ async function join(panel: any): Promise<DataFrame> {
   const nodes = [...new Set(columns.flat().map((s: any) => s.metric.instance))].sort();
   return toDataFrame({
     fields: [
+      { name: names.node_name, type: FieldType.string, values: nodes.map((n) => (columns.flat() as any[]).find((s) => s.metric.instance === n).metric.node_name), config: {} },
       { name: names.instance, type: FieldType.string, values: nodes, config: {} },
       ...columns.map((c: any[], i: number) => ({
         name: names['Value #' + panel.targets[i].refId], type: FieldType.number, config: {},
@@ -42,7 +43,7 @@ function Body({ asked, w, h, marks }: { asked: Asked; w: number; h: number; mark
   if (panel.type === 'heatmap') return <Heat series={series} from={from} to={to} unit={panel.options.yAxis.unit} width={w} height={h} />;
   if (series.length === 0) return <div style={{ padding: 20 }}>No data</div>;
   const data = configured(frames(series, from, to, step), panel.fieldConfig);
-  if (panel.type === 'stat') return <Figure frame={data[0]} w={w} h={h} />;
+  if (panel.type === 'stat') return <Figure course={panel.options.graphMode} frame={data[0]} w={w} h={h} />;
   return (
     <TimeSeries frames={data} timeRange={timeRange(from, to)} timeZone="utc" width={w} height={h} legend={panel.options.legend} options={{}}>
       {(builder) => {
@@ -62,13 +63,13 @@ function Body({ asked, w, h, marks }: { asked: Asked; w: number; h: number; mark
   );
 }
 
-function Figure({ frame, w, h }: { frame: DataFrame; w: number; h: number }) {
+function Figure({ frame, course, w, h }: { frame: DataFrame; course: BigValueGraphMode; w: number; h: number }) {
   const field = frame.fields[1];
   const values = field.values.filter((v) => v != null);
   const display = field.display ?? getDisplayProcessor({ field, theme });
   return (
     <BigValue theme={theme} width={w} height={h} value={{ ...display(values.at(-1)), title: '' }} textMode={BigValueTextMode.Value}
-      colorMode={BigValueColorMode.Value} graphMode={BigValueGraphMode.Area} sparkline={{ x: frame.fields[0], y: field }} />
+      colorMode={BigValueColorMode.Value} graphMode={course} sparkline={{ x: frame.fields[0], y: field }} />
   );
 }
 
