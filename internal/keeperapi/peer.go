@@ -13,6 +13,9 @@ type Peer struct {
 	StoreCreated int64 `json:"store_created_ms,omitempty"`
 	// Linked is set while the node can exchange messages with at least one other node.
 	Linked bool `json:"linked,omitempty"`
+	// SecretStep is one more than the Peers.SecretStep that the node has applied; 0 from a release that cannot
+	// rotate the secret. Keepers do not pass it on.
+	SecretStep uint64 `json:"secret_step,omitempty"`
 }
 
 // PeerElsewhere is the address of a node whose messages go through a NATS that runs
@@ -26,6 +29,17 @@ type Peers struct {
 	// Partial is set while a new leader has not heard of all yet: nodes that are not
 	// in the list are as they were.
 	Partial bool `json:"partial,omitempty"`
+
+	// Accepted are the other secrets that nodes may present during a rotation.
+	Accepted []string `json:"accepted,omitempty"`
+	// SecretStep counts the changes of Secret and Accepted.
+	SecretStep uint64 `json:"secret_step,omitempty"`
+	// Origin is the fleet's first secret, once it has been replaced. It opens nothing, but still identifies the fleet.
+	Origin string `json:"origin,omitempty"`
+	// Removed names the nodes that must be dropped even if they respond.
+	Removed []string `json:"removed,omitempty"`
+	// TrustRevision is the Bundle.Revision that a host should have.
+	TrustRevision uint64 `json:"trust_revision,omitempty"`
 }
 
 // PeersMax bounds the nodes that reach each other.

@@ -3,22 +3,22 @@ package node
 import (
 	"cmp"
 	"context"
-	"net"
+	"errors"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"sync/atomic"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushd/cluster/address"
 	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
 	"github.com/pushfleet/pushfleet/pushd/cluster/follow"
 	"github.com/pushfleet/pushfleet/pushd/store/inbox"
 )
 
 // engineUser begins to use an engine, and returns what ends that. It is called again
-// with another engine when the secret of the fleet has changed.
+// with another engine when the node has had to reopen it.
 type engineUser func(*engine.Engine) (end func(context.Context))
 
 // engineRoom is the engine while there is a use for it: another node, or stored
@@ -37,15 +37,16 @@ type engineRoom struct {
 	figures slowRead[storeFigures] // belongs to the goroutine that takes a sample
 
 	// of the goroutine that runEngine is
-	held     net.Listener // of store.Copies, until the store opens
-	with     wanted       // what open was opened with
-	linkedAt time.Time    // see isolation
+	held     *address.Reservation // of store.Copies, until the store opens
+	host     string               // that is advertised
+	with     wanted               // what open was opened with
+	linkedAt time.Time            // see isolation
 	ends     []func(context.Context)
 }
 
 // wanted is what an engine has to have; with something else it is opened anew.
 type wanted struct {
-	secret string
+	linked bool // it has the fleet's secret
 	store  bool
 }
 
@@ -60,12 +61,15 @@ const (
 	engineGoodbye = 5 * time.Second // of connections, and of streams to disk
 )
 
+// portRaces is how often a node chooses its ports again because another node of the machine was faster.
+const portRaces = 20
+
 // Engine is what leads to other nodes and to stored messages; nil while the node has
 // no use for one.
 func (n *Node) Engine() *engine.Engine { return n.engine.open.Load() }
 
 func (n *Node) buildEngine() error {
-	f, me := &n.cfg.Fleet, keeperapi.Peer{ID: n.cfg.NodeName, Epoch: n.epoch, Inbox: n.cfg.Fleet.Inbox}
+	f, me := &n.cfg.Fleet, keeperapi.Peer{ID: n.cfg.NodeName, Epoch: n.epoch, Inbox: n.cfg.Fleet.Inbox, SecretStep: 1}
 	if f.Inbox > 0 && f.NATS == "" {
 		s := &engine.Store{Dir: filepath.Join(n.cfg.StateDir, "inbox"), Sync: n.cfg.InboxSync(), Blanks: inbox.Blanks(), Resumed: n.heir != nil}
 		if f.Inbox > 1 {
@@ -130,15 +134,21 @@ func (n *Node) runEngine(ctx context.Context) {
 		if problem != nil {
 			n.closeEngine()
 		} else if failed == nil || time.Now().After(retryAt) {
-			failed, retryAt = n.adjustEngine(others, time.Since(begin) >= secretMax), time.Now().Add(engineRetry)
+			for range portRaces {
+				if failed = n.adjustEngine(others, time.Since(begin) >= secretMax); !errors.Is(failed, engine.ErrPortTaken) {
+					break
+				}
+			}
+			retryAt = time.Now().Add(engineRetry)
 		}
 		if problem == nil && failed != nil {
 			problem = notReady(pushdapi.ProblemCannotJoin, "cannot start NATS for fleet links and stored messages: %s; check --fleet and the state directory", failed)
 			problem.NotReady = len(others.List) > 0
 		}
+		n.applySecrets(others)
 		second := n.secondStore(others.List)
 		if e := r.open.Load(); e != nil {
-			e.SetFleet(others.Secret)
+			e.SetFleet(cmp.Or(others.Origin, others.Secret))
 			e.HoldStore(second != nil || slices.ContainsFunc(others.List, func(p keeperapi.Peer) bool { return p.Brings }))
 			e.SetPeers(n.reachable(others.List))
 		}
@@ -159,26 +169,18 @@ func (n *Node) runEngine(ctx context.Context) {
 // are silent; then an inbox does without other nodes.
 func (n *Node) adjustEngine(others *keeperapi.Peers, waited bool) error {
 	r, f := &n.engine, &n.cfg.Fleet
-	if r.open.Load() != nil && r.with == (wanted{others.Secret, r.store != nil}) {
+	linked := others.Secret != "" && f.NATS == ""
+	if r.open.Load() != nil && r.with == (wanted{linked, r.store != nil}) && !address.IsLoopback(r.host) {
 		return nil
 	}
-	host := ""
-	if r.peers != nil && others.Secret != "" && f.NATS == "" {
-		var err error
-		n.dropSurplusReplica(others.List)
-		if host, err = n.hostForOthers(); err == nil && f.Inbox > 1 {
-			err = n.placeCopies(host)
-		}
-		if err != nil {
+	if linked {
+		if err := n.placeEngine(others.List); err != nil {
 			return err
 		}
 	}
-	want := wanted{others.Secret, r.store != nil && (f.Inbox == 1 || n.keepWith(others.List) >= f.Inbox)}
-	if f.NATS != "" {
-		want.secret = ""
-	}
+	want := wanted{linked, r.store != nil && (f.Inbox == 1 || n.keepWith(others.List) >= f.Inbox)}
 	if r.open.Load() != nil {
-		if r.with == want || !want.store && r.with.secret == want.secret { // one that keeps messages is away
+		if r.with == want || !want.store && r.with.linked == want.linked { // one that keeps messages is away
 			return nil
 		}
 		n.closeEngine()
@@ -187,14 +189,59 @@ func (n *Node) adjustEngine(others *keeperapi.Peers, waited bool) error {
 	if known := others.Secret != "" || r.peers == nil || waited; !use || !known {
 		return nil
 	}
-	return n.openEngine(want, host, others.List)
+	return n.openEngine(want, others)
 }
 
-func (n *Node) openEngine(want wanted, host string, peers []keeperapi.Peer) error {
+// applySecrets passes a rotation of the fleet's secret to the engine, and confirms it to the keepers.
+func (n *Node) applySecrets(others *keeperapi.Peers) {
+	if others.Secret == "" {
+		return
+	}
+	if e := n.Engine(); e != nil {
+		if err := e.SetSecrets(others.Secret, others.Accepted); err != nil {
+			n.log.Error("cannot apply the fleet's new secret: restart this node", "err", err)
+			return
+		}
+	}
+	n.keeper.follower.Announce(func(me *keeperapi.Peer) { me.SecretStep = others.SecretStep + 1 })
+}
+
+func (n *Node) linkEndpoint() address.Endpoint {
+	return address.Links(n.cfg.Fleet.Listen, n.cfg.Fleet.Advertise, n.cfg.SharePort)
+}
+
+// placeEngine chooses the host to advertise, and the address of the replica. An engine on loopback is
+// closed when a node on another machine appears.
+func (n *Node) placeEngine(others []keeperapi.Peer) error {
+	r := &n.engine
+	host, err := n.linkEndpoint().Host(n.cfg.Keeper.Addresses, others)
+	if err != nil {
+		return err
+	}
+	if address.IsLoopback(r.host) && !address.IsLoopback(host) {
+		n.closeEngine()
+		n.releaseCopies()
+	}
+	r.host = host
+	n.dropSurplusReplica(others)
+	return n.placeCopies(others)
+}
+
+func (n *Node) openEngine(want wanted, others *keeperapi.Peers) error {
 	r, f := &n.engine, &n.cfg.Fleet
-	cfg := engine.Config{Node: n.cfg.NodeName, URL: f.NATS, Secret: []byte(want.secret), Peers: peers, Log: n.log}
-	if host != "" {
-		cfg.Listen = n.listenForOthers(host)
+	cfg := engine.Config{Node: n.cfg.NodeName, URL: f.NATS, Peers: others.List, Log: n.log,
+		Login: engine.Login{Credentials: f.NATSCredentials, CA: f.NATSCA, Cert: f.NATSCert, Key: f.NATSKey}}
+	advertised := ""
+	if f.NATS != "" {
+		advertised = keeperapi.PeerElsewhere
+	} else if want.linked {
+		last, _ := r.peers.Last()
+		port, err := n.linkEndpoint().Reserve(r.host, last, n.heir != nil, n.log)
+		if err != nil {
+			return err
+		}
+		port.Close()
+		cfg.Secret, cfg.Accepted, cfg.Listen, advertised = []byte(others.Secret), others.Accepted, port.Listen, port.Advertised
 	}
 	if f.NATS != "" && f.Inbox > 0 {
 		cfg.Store = &engine.Store{}
@@ -210,14 +257,13 @@ func (n *Node) openEngine(want wanted, host string, peers []keeperapi.Peer) erro
 	}
 	e, err := engine.Open(cfg)
 	if err != nil {
-		if want.store && f.Inbox > 1 && !engine.Free(r.store.Copies) { // another process took the port after it was released
-			r.store.Copies = copiesLater
+		if want.store && errors.Is(err, engine.ErrPortTaken) { // possibly the replica's port, after it was released
+			n.releaseCopies()
 		}
 		return err
 	}
 	if r.peers != nil {
-		_, secret := r.peers.Known()
-		e.SetFleet(secret)
+		e.SetFleet(cmp.Or(others.Origin, others.Secret))
 	}
 	r.with = want
 	r.open.Store(e)
@@ -227,45 +273,46 @@ func (n *Node) openEngine(want wanted, host string, peers []keeperapi.Peer) erro
 	if r.peers == nil {
 		return nil
 	}
-	address := e.Addr()
-	if f.NATS != "" {
-		address = keeperapi.PeerElsewhere
-	} else if at, port, err := net.SplitHostPort(address); err == nil && net.ParseIP(at).IsUnspecified() {
-		address = net.JoinHostPort(host, port)
-	}
-	n.log.Info("other nodes reach this one", "at", address)
-	n.moveTo(address)
+	n.log.Info("other nodes reach this one", "at", advertised)
+	n.moveTo(advertised)
 	return nil
 }
 
-func (n *Node) moveTo(address string) {
+func (n *Node) moveTo(at string) {
 	copies := ""
 	if n.cfg.Fleet.Inbox > 1 && n.engine.store != nil {
 		copies = n.engine.store.Copies
 	}
-	n.keeper.follower.MoveTo(address, copies)
+	n.keeper.follower.MoveTo(at, copies)
 }
 
 // placeCopies chooses where those reach this node that keep the same messages, and
 // tells them: the three can only begin when each knows the others.
-func (n *Node) placeCopies(host string) error {
-	s := n.engine.store
-	if s == nil || s.Copies != copiesLater {
+func (n *Node) placeCopies(others []keeperapi.Peer) error {
+	r, f := &n.engine, &n.cfg.Fleet
+	if r.store == nil || r.store.Copies != copiesLater {
 		return nil
 	}
-	_, last := n.engine.peers.Last()
-	var err error
-	for _, at := range []string{last, net.JoinHostPort(host, strconv.Itoa(engine.CopiesPort)), net.JoinHostPort(host, "0")} {
-		if at == "" {
-			continue
-		}
-		if n.engine.held, err = net.Listen("tcp", at); err == nil {
-			s.Copies = n.engine.held.Addr().String()
-			n.moveTo("")
-			return nil
-		}
+	replica := address.Replica(f.Replica, f.ReplicaAdvertise, n.linkEndpoint())
+	host, err := replica.Host(n.cfg.Keeper.Addresses, others)
+	if err != nil {
+		return err
 	}
-	return err
+	_, last := r.peers.Last()
+	if r.held, err = replica.Reserve(host, last, n.heir != nil, n.log); err != nil {
+		return err
+	}
+	r.store.Copies, r.store.CopiesListen = r.held.Advertised, r.held.Listen
+	n.moveTo("")
+	return nil
+}
+
+// releaseCopies makes placeCopies choose again.
+func (n *Node) releaseCopies() {
+	if r := &n.engine; r.store != nil && r.held != nil {
+		r.held.Close()
+		r.store.Copies = copiesLater
+	}
 }
 
 // keepWith is how many nodes are known that keep stored messages, with this one.
@@ -277,21 +324,6 @@ func (n *Node) keepWith(others []keeperapi.Peer) int {
 		}
 	}
 	return with
-}
-
-// listenForOthers prefers the port of the last time, so that others find the node again
-// while no keeper answers.
-func (n *Node) listenForOthers(host string) string {
-	at, port, err := net.SplitHostPort(n.cfg.Fleet.Listen)
-	if err != nil {
-		at = host
-	}
-	if port == "" || port == "0" {
-		last, _ := n.engine.peers.Last()
-		_, last, _ = net.SplitHostPort(last)
-		port = cmp.Or(last, port, strconv.Itoa(engine.Port))
-	}
-	return net.JoinHostPort(at, port)
 }
 
 func (n *Node) closeEngine() {
@@ -321,28 +353,4 @@ func (n *Node) reachable(list []keeperapi.Peer) []keeperapi.Peer {
 		list[i].Linked = false // a change of it is no reason to reconnect
 	}
 	return list
-}
-
-// hostForOthers is the address of this machine that leads to the keepers: other nodes
-// find it there. Keepers on this machine alone have no nodes on others.
-func (n *Node) hostForOthers() (string, error) {
-	if host, _, err := net.SplitHostPort(n.cfg.Fleet.Listen); err == nil && host != "" && !net.ParseIP(host).IsUnspecified() {
-		return host, nil
-	}
-	host := "127.0.0.1"
-	for _, address := range n.cfg.Keeper.Addresses {
-		network, target, _ := keeperapi.Target(address)
-		if network != "tcp" {
-			continue
-		}
-		c, err := net.Dial("udp", target) // asks for the way, and sends nothing
-		if err != nil {
-			return "", err
-		}
-		c.Close()
-		if at := c.LocalAddr().(*net.UDPAddr).IP; !at.IsLoopback() {
-			return at.String(), nil
-		}
-	}
-	return host, nil
 }

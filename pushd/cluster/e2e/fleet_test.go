@@ -32,6 +32,7 @@ type fleet struct {
 // node is one of them.
 type node struct {
 	t       testing.TB
+	lan     *testlan.LAN
 	id      string
 	addr    string // of clients
 	state   string // folder on a disk of its own
@@ -61,7 +62,7 @@ func startFleetOn(t testing.TB, n int, prepare func(*node), flags ...string) *fl
 	}
 	keeper, ca := startKeeper(t, home)
 	for i := range n {
-		x := &node{t: t, id: fmt.Sprint("n", i+1), program: testlan.Program("pushd")}
+		x := &node{t: t, lan: f.lan, id: fmt.Sprint("n", i+1), program: testlan.Program("pushd")}
 		x.addr = net.JoinHostPort(f.lan.Host(x.id), "7400")
 		socket := filepath.Join(home, x.id+".sock")
 		if x.state = filepath.Join(home, x.id); os.Mkdir(x.state, 0o755) != nil {
@@ -97,6 +98,7 @@ func startKeeper(t testing.TB, home string) (addr, ca string) {
 		t.Fatal(err)
 	}
 	c := testkeeper.Start(t, 1, func(_ int, c *testkeeper.Config) {
+		c.Socket = filepath.Join(home, "keeper.sock")
 		c.API, c.APITLS = []string{net.JoinHostPort(ip, keeperapi.Port)}, tls
 	})
 	root := keeperapi.NewClient([]string{c.Configs[0].Socket}, keeperapi.ClientOptions{Timeout: testlan.Patience})

@@ -43,12 +43,25 @@ func (e *Engine) connect(url string, more ...nats.Option) (*nats.Conn, error) {
 		nats.NoCallbacksAfterClientClose(), nats.ErrorHandler(e.complain), nats.ReconnectErrHandler(e.unreached(url)),
 		nats.SetCustomDialer(&dialer{net: net.Dialer{Timeout: dialMax, KeepAlive: -1, Control: limitRetransmits}}),
 	}
-	c, err := nats.Connect(url, append(o, more...)...)
+	c, err := nats.Connect(url, slices.Concat(o, e.cfg.Login.options(), more)...)
 	if err != nil { // it may quote the URL
 		return nil, errors.New(redact.Text(err.Error()))
 	}
 	e.conns = append(slices.DeleteFunc(e.conns, (*nats.Conn).IsClosed), c)
 	return c, nil
+}
+
+func (l Login) options() (o []nats.Option) {
+	if l.Credentials != "" {
+		o = append(o, nats.UserCredentials(l.Credentials))
+	}
+	if l.CA != "" {
+		o = append(o, nats.RootCAs(l.CA))
+	}
+	if l.Cert != "" {
+		o = append(o, nats.ClientCert(l.Cert, l.Key))
+	}
+	return o
 }
 
 // External returns the largest message that the external NATS takes, or why the node has no

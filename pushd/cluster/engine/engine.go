@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -25,9 +26,6 @@ import (
 	"github.com/pushfleet/pushfleet/internal/signal"
 )
 
-// Port is where the server of a node listens, if it is free.
-const Port = 7405
-
 // Config is what an engine is opened with.
 type Config struct {
 	Node   string // its name, which no other of the fleet has
@@ -37,6 +35,15 @@ type Config struct {
 	Store  *Store // JetStream in the server inside; nil without. With a URL only whether it has Copies counts
 	Peers  []keeperapi.Peer
 	Log    *slog.Logger
+
+	Accepted []string // further secrets of other nodes, during a rotation
+	Login    Login    // at the NATS of URL
+}
+
+// Login names the files with which a node logs in to an external NATS. Each may be empty. They are read for each connection.
+type Login struct {
+	Credentials   string // a user's JWT and seed
+	CA, Cert, Key string // PEM
 }
 
 // Store is where JetStream keeps its streams.
@@ -47,6 +54,8 @@ type Store struct {
 	// Copies is HOST:PORT for the two peers that keep the same streams; "" if this node
 	// keeps them alone.
 	Copies string
+	// CopiesListen is the IP:PORT to listen on, if it differs from Copies.
+	CopiesListen string
 	// Brought is called when those have what this node Brings; may be nil.
 	Brought func()
 	// Blanks are subjects whose messages mean nothing, each with more than its stream takes in a second.
@@ -85,6 +94,9 @@ type Engine struct {
 // ErrNoStore is why Store has no connection.
 var ErrNoStore = errors.New("no node keeps stored messages: start one with --inbox 1")
 
+// ErrPortTaken is returned by Open if another process listens on one of the engine's ports.
+var ErrPortTaken = errors.New("a port is taken")
+
 var errClosed = errors.New("the engine is closed")
 
 // Open starts the server, unless there is a URL, and returns when it takes
@@ -94,11 +106,10 @@ func Open(cfg Config) (*Engine, error) {
 	e.SetPeers(cfg.Peers)
 	e.held.Store(brings(cfg.Peers))
 	if len(cfg.Secret) > 0 {
-		keys, err := identify(cfg.Secret)
-		if err != nil {
+		e.keys = &identity{inbound: map[net.Conn]string{}}
+		if _, err := e.keys.set(append([]string{string(cfg.Secret)}, cfg.Accepted...)); err != nil {
 			return nil, err
 		}
-		e.keys = keys
 	}
 	if cfg.URL != "" {
 		var err error
@@ -107,7 +118,7 @@ func Open(cfg Config) (*Engine, error) {
 	}
 	err := e.serve()
 	if err != nil && strings.Contains(err.Error(), syscall.EADDRINUSE.Error()) { // the server tells it in words only
-		err = e.serve() // another node of this machine has found the port free too
+		err = fmt.Errorf("%w: %w", ErrPortTaken, err)
 	}
 	return e, err
 }
@@ -122,8 +133,7 @@ func (e *Engine) SetFleet(secret string) {
 // may have the same names. It prevents accidents, not attacks. It is 0 until SetFleet is called.
 func (e *Engine) Tag() uint16 { return uint16(e.tag.Load()) }
 
-// Addr is where other nodes reach the server, with its real port; "" if it does not
-// listen.
+// Addr is where the server listens, with its real port; "" if it does not listen.
 func (e *Engine) Addr() string {
 	if e.server == nil || e.cfg.Listen == "" {
 		return ""

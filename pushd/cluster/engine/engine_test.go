@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -384,16 +385,24 @@ func TestThreeKeepCopies(t *testing.T) {
 }
 
 func TestNodesThatWantOnePortAtOnce(t *testing.T) {
-	gone, at := node(t, "gone", "127.0.0.1:0")
+	gone, at := node(t, "gone", "127.0.74.6:0")
 	end(t, gone)
 	var all sync.WaitGroup
+	var opened atomic.Int64
+	defer func() {
+		if opened.Load() != 1 {
+			t.Errorf("%d engines have the port", opened.Load())
+		}
+	}()
 	for i := range 8 {
 		all.Go(func() {
 			e, err := engine.Open(engine.Config{Node: fmt.Sprint("n", i), Listen: at.Address, Secret: []byte("secret"), Log: slog.New(slog.DiscardHandler)})
-			if err != nil {
+			if err == nil {
+				opened.Add(1)
+				t.Cleanup(func() { end(t, e) })
+			} else if !errors.Is(err, engine.ErrPortTaken) {
 				t.Error(err)
 			}
-			t.Cleanup(func() { end(t, e) })
 		})
 	}
 	all.Wait()

@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
@@ -76,7 +75,7 @@ func (e *Engine) options() (*server.Options, error) {
 			return nil, err
 		}
 		o.Host, o.Port = host, server.RANDOM_PORT
-		if n, err := strconv.Atoi(port); err == nil && n > 0 && Free(e.cfg.Listen) {
+		if n, err := strconv.Atoi(port); err == nil && n > 0 {
 			o.Port = n
 		}
 		o.TLSConfig, o.TLSHandshakeFirst, o.TLSTimeout = e.keys.tls(), true, dialMax.Seconds()
@@ -85,16 +84,6 @@ func (e *Engine) options() (*server.Options, error) {
 		return o, e.keep(o)
 	}
 	return o, nil
-}
-
-// Free tells whether nobody listens on an address yet.
-func Free(addr string) bool {
-	l, err := net.Listen("tcp", addr)
-	if err != nil {
-		return !errors.Is(err, syscall.EADDRINUSE) // the server says what else is wrong
-	}
-	l.Close()
-	return true
 }
 
 // logger writes what the server says into the log of the node, a step lower: it calls

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io/fs"
@@ -28,9 +29,6 @@ const (
 
 // copies is how many nodes keep the same streams, if one does not keep them alone.
 const copies = 3
-
-// CopiesPort is where those nodes reach each other, if it is free.
-const CopiesPort = 7406
 
 // Check tells why the streams in Dir could not be opened, before anything is.
 func (s *Store) Check() error {
@@ -122,7 +120,7 @@ func (e *Engine) keep(o *server.Options) (err error) {
 	if s.Copies == "" {
 		return nil
 	}
-	host, port, err := net.SplitHostPort(s.Copies)
+	host, port, err := net.SplitHostPort(cmp.Or(s.CopiesListen, s.Copies))
 	if err != nil {
 		return err
 	}
@@ -130,7 +128,7 @@ func (e *Engine) keep(o *server.Options) (err error) {
 	if err != nil {
 		return err
 	}
-	o.Cluster = server.ClusterOpts{Name: "pushfleet", Host: host, Port: n, TLSConfig: e.keys.tls(), TLSTimeout: dialMax.Seconds(),
+	o.Cluster = server.ClusterOpts{Name: "pushfleet", Host: cmp.Or(host, "0.0.0.0"), Port: n, Advertise: s.Copies, TLSConfig: e.keys.tls(), TLSTimeout: dialMax.Seconds(),
 		NoAdvertise: true, PingInterval: pingEvery * pingsOut, MaxPingsOut: pingsOut}
 	peers, _ := e.Peers()
 	if o.Routes = e.routes(peers); o.Routes == nil {

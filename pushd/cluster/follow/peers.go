@@ -144,6 +144,7 @@ func (p *Peers) take(now keeperapi.Peers) {
 	for _, n := range old.List {
 		switch {
 		case slices.ContainsFunc(list, func(m keeperapi.Peer) bool { return m.ID == n.ID }):
+		case slices.Contains(now.Removed, n.ID):
 		case now.Partial: // a new leader has not heard of the rest yet
 			list = append(list, n)
 		case p.Answers != nil && p.Answers(n.ID):
@@ -151,10 +152,10 @@ func (p *Peers) take(now keeperapi.Peers) {
 		}
 	}
 	slices.SortFunc(list, func(a, b keeperapi.Peer) int { return strings.Compare(a.ID, b.ID) })
-	if now.Secret == old.Secret && slices.Equal(list, old.List) {
+	if now.Secret == old.Secret && now.SecretStep == old.SecretStep && now.TrustRevision == old.TrustRevision && slices.Equal(list, old.List) {
 		return
 	}
-	now = keeperapi.Peers{Secret: now.Secret, List: list}
+	now.List, now.Partial, now.Removed = list, false, nil
 	p.save(&now)
 	p.told.Set(&now)
 }

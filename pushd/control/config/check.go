@@ -30,7 +30,7 @@ func (c *Config) Check(readFile func(string) ([]byte, error)) settings.Problems 
 		c.checkTLS(add, readFile)
 		c.checkAPI(add, ports, readFile)
 		c.checkKeeper(add, ports, readFile)
-		c.checkFleet(add, ports)
+		c.checkFleet(add, ports, readFile)
 		c.checkEvents(add, readFile)
 		c.checkNode(add)
 		if _, err := c.Verifier(readFile, nil); err != nil {

@@ -1,13 +1,17 @@
 package config
 
 import (
+	"bytes"
+	"net"
 	"net/url"
+	"regexp"
 	"strings"
 	"time"
 	"unicode"
 
 	"github.com/pushfleet/pushfleet/internal/redact"
 	"github.com/pushfleet/pushfleet/internal/settings"
+	"github.com/pushfleet/pushfleet/internal/tlsfile"
 )
 
 // FleetOff as the address means that the node has nothing to do with others.
@@ -23,6 +27,13 @@ type Fleet struct {
 	Name   string        // by which the fleet owns its streams on that NATS; may be empty
 	Inbox  int           // how many nodes keep stored messages, with this one; 0 = it keeps none
 	Sync   time.Duration // how often those are forced to disk; 0 = each before it is acknowledged
+
+	Advertise        string // HOST or HOST:PORT that other nodes dial; "" = Listen
+	Replica          string // IP:PORT for the other replicas of the store; "" = port 7406 beside Listen
+	ReplicaAdvertise string // HOST or HOST:PORT that they dial; "" = the host of Advertise
+
+	// Files for the login at NATS.
+	NATSCredentials, NATSCA, NATSCert, NATSKey string
 }
 
 // InboxSync is Fleet.Sync, or 0 for three unless it is given: copies that lose different ends
@@ -42,10 +53,24 @@ func (c *Config) StandsAlone() bool {
 
 func fleetKeys() []key {
 	return []key{
-		{Name: "fleet", Flag: "fleet", Group: groupFleet, Arg: "IP:PORT", Help: "address for other nodes; defaults to port 7405, or a free port, on the address that routes to the keepers; off: do not join a fleet",
+		{Name: "fleet", Flag: "fleet", Group: groupFleet, Arg: "IP:PORT", Help: "address for other nodes; defaults to port 7405 on the address that routes to the keepers, or with a warning to a port from 7500 if 7405 is taken; off: do not join a fleet",
 			Value: settings.Text(func(c *Config) *string { return &c.Fleet.Listen })},
+		{Name: "fleet_advertise", Flag: "fleet-advertise", Group: groupFleet, Arg: "HOST[:PORT]", Help: "address that other nodes use, if different from --fleet, as behind NAT; without --fleet the node then listens on all interfaces",
+			Value: settings.Text(func(c *Config) *string { return &c.Fleet.Advertise })},
+		{Name: "fleet_replica", Flag: "fleet-replica", Group: groupFleet, Arg: "IP:PORT", Help: "address for the other replicas of the store; defaults to port 7406 on the IP address of --fleet",
+			Value: settings.Text(func(c *Config) *string { return &c.Fleet.Replica })},
+		{Name: "fleet_replica_advertise", Flag: "fleet-replica-advertise", Group: groupFleet, Arg: "HOST[:PORT]", Help: "address that the other replicas use; defaults to the host of --fleet-advertise",
+			Value: settings.Text(func(c *Config) *string { return &c.Fleet.ReplicaAdvertise })},
 		{Name: "nats", Flag: "nats", Group: groupFleet, Arg: "URL", Help: "external NATS for traffic between nodes and for stored messages, as nats://USER:PASSWORD@HOST:4222, comma-separated; by default pushd embeds one",
 			Value: settings.Text(func(c *Config) *string { return &c.Fleet.NATS })},
+		{Name: "nats_creds", Flag: "nats-creds", Group: groupFleet, Arg: "FILE", Help: "credentials file (JWT and seed) for the external NATS, read for each connection",
+			Value: settings.Text(func(c *Config) *string { return &c.Fleet.NATSCredentials })},
+		{Name: "nats_tls_ca", Flag: "nats-tls-ca", Group: groupFleet, Arg: "FILE", Help: "PEM CA certificates of the external NATS; defaults to the system's",
+			Value: settings.Text(func(c *Config) *string { return &c.Fleet.NATSCA })},
+		{Name: "nats_tls_cert", Flag: "nats-tls-cert", Group: groupFleet, Arg: "FILE", Help: "PEM client certificate for the external NATS, read for each connection",
+			Value: settings.Text(func(c *Config) *string { return &c.Fleet.NATSCert })},
+		{Name: "nats_tls_key", Flag: "nats-tls-key", Group: groupFleet, Arg: "FILE", Help: "PEM private key of that certificate",
+			Value: settings.Text(func(c *Config) *string { return &c.Fleet.NATSKey })},
 		{Name: "fleet_name", Flag: "fleet-name", Group: groupFleet, Arg: "NAME", Help: "name by which this fleet owns its stored messages on an external NATS; needed if the state of all keepers and nodes can be lost at once",
 			Value: settings.Text(func(c *Config) *string { return &c.Fleet.Name })},
 		{Name: "inbox", Flag: "inbox", Group: groupFleet, Arg: "N", Help: "store messages of the class stored on this node: 1 as the only replica, 3 as one of three replicas; 0: no replica here",
@@ -55,8 +80,14 @@ func fleetKeys() []key {
 	}
 }
 
-func (c *Config) checkFleet(add settings.Adder, ports *settings.Ports) {
+func (c *Config) checkFleet(add settings.Adder, ports *settings.Ports, readFile func(string) ([]byte, error)) {
 	f := &c.Fleet
+	if f.Replica != "" {
+		ports.Take("fleet_replica", f.Replica)
+	}
+	checkAdvertised(add, "fleet_advertise", f.Advertise)
+	checkAdvertised(add, "fleet_replica_advertise", f.ReplicaAdvertise)
+	f.checkNATSLogin(add, readFile)
 	if f.Listen != "" && f.Listen != FleetOff {
 		ports.Take("fleet", f.Listen)
 		if c.Keeper.Off() {
@@ -80,5 +111,45 @@ func (c *Config) checkFleet(add settings.Adder, ports *settings.Ports) {
 		add("inbox", "%d nodes: stored messages are kept by 1 node or by 3", f.Inbox)
 	case f.Inbox == 3 && c.StandsAlone() && f.NATS == "":
 		add("inbox", "a store with three replicas needs a fleet, but this node runs alone: add --keeper, or use --inbox 1")
+	}
+}
+
+var dnsName = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9._-]{0,252}$`)
+
+func checkAdvertised(add settings.Adder, key, text string) {
+	host := text
+	if h, _, err := net.SplitHostPort(text); err == nil {
+		host = h
+		settings.CheckHostPort(add, key, text)
+	}
+	if ip := net.ParseIP(host); host != "" && (ip.IsUnspecified() || ip == nil && !dnsName.MatchString(host)) {
+		add(key, "other nodes cannot connect to %q: write HOST or HOST:PORT, such as gw-1.example:7405", text)
+	}
+}
+
+func (f *Fleet) checkNATSLogin(add settings.Adder, readFile func(string) ([]byte, error)) {
+	if f.NATS == "" && f.NATSCredentials+f.NATSCA+f.NATSCert+f.NATSKey != "" {
+		add("nats", "the credentials and certificates for NATS apply only to an external NATS: add --nats URL")
+	}
+	if f.NATSCredentials != "" {
+		if text, err := readFile(f.NATSCredentials); err != nil {
+			add("nats_creds", "%s", err)
+		} else if !bytes.Contains(text, []byte("NATS USER JWT")) || !bytes.Contains(text, []byte("USER NKEY SEED")) {
+			add("nats_creds", "%s does not hold a user's JWT and seed: give the file that nsc generate creds writes", f.NATSCredentials)
+		}
+	}
+	if f.NATSCA != "" {
+		text, err := readFile(f.NATSCA)
+		if err == nil {
+			_, err = tlsfile.Roots(f.NATSCA, text)
+		}
+		if err != nil {
+			add("nats_tls_ca", "%s", err)
+		}
+	}
+	if f.NATSCert != "" || f.NATSKey != "" {
+		if err := settings.CheckPair(f.NATSCert, f.NATSKey, readFile); err != nil {
+			add("nats_tls_cert", "%s", err)
+		}
 	}
 }

@@ -1,0 +1,75 @@
+package e2e
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/testlan"
+)
+
+// mapPort forwards a port of the test's host to target, as NAT does, and returns its address.
+func mapPort(t testing.TB, target string) string {
+	l, err := net.Listen("tcp", "10.77.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { l.Close() })
+	pipe := func(to, from net.Conn) { _, _ = io.Copy(to, from); to.Close() }
+	go func() { // ends with the listener, and each pipe with its node
+		for in, err := l.Accept(); err == nil; in, err = l.Accept() {
+			if out, err := net.Dial("tcp", target); err != nil {
+				in.Close()
+			} else {
+				go pipe(in, out)
+				go pipe(out, in)
+			}
+		}
+	}()
+	return l.Addr().String()
+}
+
+func (f *fleet) linked() {
+	f.t.Helper()
+	for _, n := range f.nodes {
+		testlan.Eventually(f.t, n.id+" has links to all other nodes", func() bool {
+			s := n.stats()
+			return s != nil && len(s.Links) == len(f.nodes)-1 && !slices.ContainsFunc(s.Links, func(l pushdapi.Link) bool { return l.Silent })
+		})
+	}
+}
+
+// TestMappedPorts runs links and replicas between hosts that have no route to each other.
+func TestMappedPorts(t *testing.T) {
+	f := startFleetOn(t, 3, func(n *node) {
+		ip, _, _ := net.SplitHostPort(n.addr)
+		n.args = append(n.args, "--inbox", "3", "--knob", "inbox.bytes_max=64MB",
+			"--fleet-advertise", mapPort(t, ip+":7405"), "--fleet-replica-advertise", mapPort(t, ip+":7406"))
+		for i := range 3 {
+			if other := fmt.Sprint("10.77.0.", 10+i); other != ip {
+				n.lan.IP("-n", n.id, "route", "add", "unreachable", other)
+			}
+		}
+	})
+	f.linked()
+}
+
+// TestKeeperOnTheSameMachine has a node that cannot derive its address from the keepers'.
+func TestKeeperOnTheSameMachine(t *testing.T) {
+	f := startFleetOn(t, 2, func(n *node) {
+		if n.id == "n1" {
+			n.args[slices.Index(n.args, "--keeper")+1] = filepath.Join(filepath.Dir(n.socket), "keeper.sock")
+		}
+	})
+	f.linked()
+
+	n := f.nodes[0]
+	n.proc.Term(t)
+	n.args = append(n.args, "--fleet", "127.0.0.1:7405")
+	n.run()
+	testlan.Eventually(t, "the node refuses to advertise loopback", func() bool { return n.proc.Logged("cannot reach the loopback address", "n2") })
+}
