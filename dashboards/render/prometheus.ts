@@ -2,7 +2,8 @@ import type { Series } from './fields';
 
 // fill puts values in for the variables: the job whose dashboard it is, all else,
 // and the rates that suit a scrape a second.
-const job = new URLSearchParams(location.search).get('board') === 'keeper' ? 'keeper' : 'pushd';
+const jobs: Record<string, string> = { keeper: 'keeper', server: 'pushctl' };
+const job = jobs[new URLSearchParams(location.search).get('board') ?? ''] ?? 'pushd';
 const fill = (expr: string) =>
   expr.replaceAll('$__rate_interval', '10s').replaceAll('$__interval', '2s').replaceAll('$job', job).replace(/\$\w+/g, '.*');
 

@@ -1,6 +1,6 @@
 // Draws all dashboards from a running Prometheus:
 //   node shoot.mjs PROMETHEUS_URL DASHBOARDS_DIR OUT_DIR SECONDS
-// "make dashboards-png" calls it.
+// "make dashboards-png" calls it. BOARDS=store,tee draws only those.
 import { build } from 'esbuild';
 import { readdirSync, readFileSync, mkdirSync } from 'node:fs';
 import { createServer } from 'node:http';
@@ -59,11 +59,13 @@ const to = Math.floor(Date.now() / 2000) * 2 - 2, from = to - Number(seconds);
 let failed = 0;
 for (const file of readdirSync(boards).filter((f) => f.endsWith('.json'))) {
   const name = file.slice(0, -5);
+  if (process.env.BOARDS && !process.env.BOARDS.split(',').includes(name)) continue;
   const page = await browser.newPage();
+  page.setDefaultTimeout(120_000); // for a busy machine
   page.on('pageerror', (e) => { failed++; console.error(name, e.message); });
   await page.setViewport({ width: 1432, height: 1200, deviceScaleFactor: 1 });
   await page.goto(`${base}?board=${name}&from=${from}&to=${to}`);
-  const board = await page.waitForSelector('#board', { timeout: 30_000 });
+  const board = await page.waitForSelector('#board');
   await page.waitForNetworkIdle({ idleTime: 1500 });
   await new Promise((done) => setTimeout(done, 2500)); // graphs are drawn a frame or two later
   await board.screenshot({ path: join(out, name + '.png') });
