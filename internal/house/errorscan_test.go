@@ -28,7 +28,7 @@ func apiOf(file string) string {
 	switch {
 	case !strings.HasSuffix(file, ".go") || strings.HasSuffix(file, "_test.go") || under("pushd/node/problems.go"):
 		return ""
-	case under("pushd/gateway/", "pushd/node/events.go"):
+	case under("pushd/gateway/", "pushd/broker/events/feeds.go"):
 		return clientErrors
 	case under("pushd/", "internal/browser/", "internal/knob/"):
 		return nodeErrors

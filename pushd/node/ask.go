@@ -2,8 +2,6 @@ package node
 
 import (
 	"context"
-	"encoding/json"
-	"strings"
 
 	"github.com/pushfleet/pushfleet/pushd/cluster/ask"
 	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
@@ -11,13 +9,13 @@ import (
 
 // askOthers has the server API answer for all nodes.
 func (n *Node) askOthers() {
-	n.publish.Node = n.cfg.NodeName
+	n.api.Node = n.cfg.NodeName
 	a := ask.New(n.cfg.NodeName, n.answer)
 	n.asker = a
 	if n.cfg.StandsAlone() {
 		return
 	}
-	n.publish.Others = a
+	n.api.Others = a
 	n.engine.users = append(n.engine.users, func(e *engine.Engine) func(context.Context) {
 		end, err := a.Join(e)
 		if err != nil {
@@ -28,22 +26,10 @@ func (n *Node) askOthers() {
 	})
 }
 
-// Other questions are calls of the server API.
-const (
-	questionCard = "card"  // asks for a dispatch.Card
-	noticeCard   = "card=" // is followed by the sender's card
-)
-
+// answer responds to a request from another node.
 func (n *Node) answer(ctx context.Context, question string) []byte {
-	if card, ok := strings.CutPrefix(question, noticeCard); ok {
-		if n.shared.Dispatch != nil {
-			n.updateCards(map[string][]byte{"": []byte(card)}, func(string) bool { return false })
-		}
-		return []byte("{}")
+	if text, ok := n.nodeInfo.Answer(question); ok {
+		return text
 	}
-	if question != questionCard {
-		return n.publish.Answer(ctx, question)
-	}
-	text, _ := json.Marshal(n.card()) // without it the node is one that is silent
-	return text
+	return n.api.Answer(ctx, question)
 }

@@ -11,10 +11,10 @@ import (
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/broker"
 	"github.com/pushfleet/pushfleet/pushd/broker/api"
-	"github.com/pushfleet/pushfleet/pushd/broker/publish"
 	"github.com/pushfleet/pushfleet/pushd/broker/receipt"
 	"github.com/pushfleet/pushfleet/pushd/cluster/transit"
 	"github.com/pushfleet/pushfleet/pushd/control/config"
+	"github.com/pushfleet/pushfleet/pushd/control/private"
 	"github.com/pushfleet/pushfleet/pushd/control/tune"
 	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
@@ -41,7 +41,7 @@ func (n *Node) build() error {
 	if err := n.buildEvents(); err != nil {
 		return err
 	}
-	users := router.Config{Turn: n.events.turn(), Loops: n.loops, Messages: msgs, Knobs: n.knobs.router, Presence: n.cfg.Presence,
+	users := router.Config{Turn: n.events.Turn(), Loops: n.loops, Messages: msgs, Knobs: n.knobs.router, Presence: n.cfg.Presence,
 		UsersMax: 8 << 20, Clock: func() uint32 { return reactor.MS(clock.Now()) }}
 	if n.fleet != nil {
 		users.Epoch = n.epoch
@@ -79,7 +79,7 @@ func (n *Node) build() error {
 			w.Call(func() { w.Table.Doubt(h) })
 		},
 		Apps:   n.knobs.queue.Apps,
-		Uplink: n.events.uplink(),
+		Uplink: n.events.Uplink(),
 	}
 	if n.fleet != nil {
 		n.shared.Others = n.fleet
@@ -90,6 +90,7 @@ func (n *Node) build() error {
 	case n.cfg.Auth == config.AuthCert:
 		n.shared.Verifier = auth.Certificates{}
 	}
+	n.private.Servers = private.New(n.shared.Traffic, n.log)
 	n.tap = n.newTap()
 	n.shared.Tap = n.tap
 	n.listen = n.listeners()
@@ -112,14 +113,15 @@ func (n *Node) build() error {
 	}
 	parts.Transit = transit.New(n.cfg.NodeName, n.epoch, clock.Now)
 	n.conns.Delay, n.conns.Unreachable = parts.Transit.Delay, n.unreachable
-	b := broker.New(parts)
-	n.publish = &publish.Publisher{Broker: b, Server: api.New(b)}
+	n.publish = broker.New(parts)
+	n.api = api.New(n.publish)
 	n.attachFleet()
 	n.askOthers()
 	n.joinInbox()
 	n.buildDispatch()
+	n.buildDrainer()
 	n.tuner = tune.New(tune.Config{Knobs: n.knobs.tune, Registry: n.knobs.registry, Backlog: n.backlog})
-	n.workers.Shared, n.workers.Publisher = n.shared, b
+	n.workers.Shared, n.workers.Publisher = n.shared, n.publish
 	n.figures = figures.New(figures.Config{Node: n.tell, Check: new(health.Monitor).Check})
 	n.conns.Node, n.conns.Loops, n.conns.Standstill = n.cfg.NodeName, &n.workers, n.figures.Standstill
 	n.recorder = recorder.New(recorder.Config{

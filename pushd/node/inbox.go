@@ -41,9 +41,9 @@ func (n *Node) joinInbox() {
 	}
 	n.engine.users = append(n.engine.users, n.inbox.use)
 	n.shared.Inbox, n.publish.Inbox = n.inbox, n.inbox
-	n.publish.Jobs = jobs.New(jobs.Config{Node: n.cfg.NodeName, Store: n.inbox, Knobs: n.knobs.jobs, Send: n.publish.Send, SliceMax: n.knobs.publish.UsersMax.Get})
+	n.api.Jobs = jobs.New(jobs.Config{Node: n.cfg.NodeName, Store: n.inbox, Knobs: n.knobs.jobs, Send: n.api.Send, SliceMax: n.knobs.publish.UsersMax.Get})
 	if n.bearers != nil {
-		n.publish.Jobs.TokenValid = n.bearers.Valid
+		n.api.Jobs.TokenValid = n.bearers.Valid
 	}
 }
 
@@ -70,7 +70,7 @@ func (r *inboxRoom) use(e *engine.Engine) (end func(context.Context)) {
 				continue
 			}
 			go func() { defer moved(); watchStore(same, e, b) }()
-			r.n.publish.Jobs.Run(same)
+			r.n.api.Jobs.Run(same)
 			r.last.Store(b.Last())
 			r.now.Store(nil)
 			b.Close()
@@ -192,7 +192,7 @@ func (r *inboxRoom) Ack(user string, seq uint64) {
 	if b := r.now.Load(); b != nil {
 		b.Ack(user, seq)
 		if !store.IsGroupsOf(user) {
-			r.n.events.acked(user, seq)
+			r.n.events.Acked(user, seq)
 		}
 	}
 }
@@ -284,20 +284,17 @@ func (r *inboxRoom) figures() *pushdapi.Inbox {
 	return &f
 }
 
-// handOver tells a successor up to where messages were brought to their users.
-func (r *inboxRoom) handOver(l *handover.Link) error {
-	if r == nil {
-		return nil
-	}
+// HandOver tells a successor up to where messages were brought to their users.
+func (r *inboxRoom) HandOver(l *handover.Link) error {
 	var e handover.Enc
 	e.Uint(1, r.Last())
 	return l.Put(handover.KindInbox, e)
 }
 
-func (r *inboxRoom) takeOver(record []byte) error {
+func (r *inboxRoom) TakeOver(record []byte) error {
 	f := handover.Read(record)
 	for f.Next() {
-		if f.Num == 1 && r != nil {
+		if f.Num == 1 {
 			r.last.Store(f.Uint)
 		} else {
 			f.Skip()

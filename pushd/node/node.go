@@ -22,12 +22,16 @@ import (
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/timeline"
 	"github.com/pushfleet/pushfleet/internal/units"
+	"github.com/pushfleet/pushfleet/pushd/broker"
+	"github.com/pushfleet/pushfleet/pushd/broker/api"
 	"github.com/pushfleet/pushfleet/pushd/broker/apps"
-	"github.com/pushfleet/pushfleet/pushd/broker/publish"
+	"github.com/pushfleet/pushfleet/pushd/broker/events"
 	"github.com/pushfleet/pushfleet/pushd/cluster/ask"
 	"github.com/pushfleet/pushfleet/pushd/cluster/fleet"
+	"github.com/pushfleet/pushfleet/pushd/cluster/nodeinfo"
 	"github.com/pushfleet/pushfleet/pushd/control/access"
 	"github.com/pushfleet/pushfleet/pushd/control/config"
+	"github.com/pushfleet/pushfleet/pushd/control/drain"
 	"github.com/pushfleet/pushfleet/pushd/control/tune"
 	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
@@ -36,6 +40,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/observe/figures"
 	"github.com/pushfleet/pushfleet/pushd/observe/recorder"
 	"github.com/pushfleet/pushfleet/pushd/observe/tap"
+	"github.com/pushfleet/pushfleet/pushd/upgrade"
 )
 
 // Node is one gateway. Make it with New, then Start and Stop it once.
@@ -58,9 +63,10 @@ type Node struct {
 	figures  *figures.Taker
 	conns    conns.Conns
 	running  sync.WaitGroup
-	private  private
+	private  privateSide
 	tap      *tap.Tap
-	publish  *publish.Publisher
+	publish  *broker.Broker
+	api      *api.Server
 	tuner    *tune.Tuner
 	recorder *recorder.Recorder
 	timeline *timeline.Log
@@ -70,7 +76,7 @@ type Node struct {
 	inbox    *inboxRoom   // nil while there can be none
 	fleet    *fleet.Fleet // nil: the node stands alone
 	joining  sync.Mutex   // orders stopExpecting and join
-	events   telling
+	events   events.Feeds
 	asker    *ask.Asker
 	bearers  *access.Book // that open the API; nil without one
 
@@ -79,13 +85,13 @@ type Node struct {
 	stop chan struct{} // closed when housekeeping is to end
 
 	asked     map[*reactor.Listener]string // its address as configured
-	heir      *heir                        // nil but for a successor
+	heir      *upgrade.Predecessor         // nil but for a successor
 	upgrading sync.Mutex
 	onLeave   func(pid int)
 	left      chan struct{} // closed when a successor has taken over
 	farewell  chan struct{} // closed when this process is of no more use
-	drainer   drainer
-	cards     cards
+	drainer   *drain.Drainer
+	nodeInfo  *nodeinfo.Exchange
 	restart   chan string
 	probeUser string // as whom the node connects to itself; "" if it does not
 }
@@ -111,8 +117,8 @@ const fdReserve = 512
 // checked.
 func New(cfg config.Config, log *slog.Logger) (*Node, error) { return newNode(cfg, log, nil) }
 
-func newNode(cfg config.Config, log *slog.Logger, h *heir) (*Node, error) {
-	n := &Node{cfg: cfg, log: log, stop: make(chan struct{}), left: make(chan struct{}), restart: make(chan string, 1), loops: cfg.Loops, heir: h,
+func newNode(cfg config.Config, log *slog.Logger, h *upgrade.Predecessor) (*Node, error) {
+	n := &Node{cfg: cfg, log: log, stop: make(chan struct{}), left: make(chan struct{}), farewell: make(chan struct{}), restart: make(chan string, 1), loops: cfg.Loops, heir: h,
 		asked: map[*reactor.Listener]string{}, epoch: push.NewEpoch(), timeline: timeline.NewLog(log)}
 	if h != nil {
 		n.epoch, n.started = h.Epoch, h.Started
@@ -190,7 +196,7 @@ func (n *Node) Start(ctx context.Context) error {
 		n.running.Go(func() { n.bearers.Follow(n.stop) })
 	}
 	if n.heir != nil {
-		n.running.Go(n.goOn) // ended by the predecessor
+		n.running.Go(func() { n.heir.Finish(n.openState) }) // ended by the predecessor
 	} else {
 		n.startAlone()
 		if n.release != nil {
@@ -200,7 +206,7 @@ func (n *Node) Start(ctx context.Context) error {
 		}
 	}
 	n.state.Store(stateServing)
-	n.startDispatch()
+	n.running.Go(n.nodeInfo.Start(n.stop))
 	n.log.Info("serving", "node", n.cfg.NodeName, "clients", n.ClientAddrs(), "private", n.PrivateAddr(), "api", n.private.api, "health", n.private.health,
 		"admin", n.cfg.AdminSocket, "loops", n.loops, "conns_max", n.knobs.session.ConnsMax.Get(), "auth", n.cfg.Auth,
 		"keeper", n.keepers(), "shadow", n.cfg.Shadow)
@@ -210,7 +216,7 @@ func (n *Node) Start(ctx context.Context) error {
 // open takes all addresses, and the state of the keeper inside.
 func (n *Node) open() error {
 	n.started = time.Now()
-	n.events.start()
+	n.events.Start()
 	if err := n.startLoops(); err != nil {
 		return err
 	}
@@ -243,7 +249,7 @@ func (n *Node) abort() {
 	if n.release != nil {
 		n.release()
 	}
-	n.events.leave()
+	n.events.Leave()
 	n.close()
 }
 
@@ -285,7 +291,7 @@ func (n *Node) Ready() error {
 	if s := n.state.Load(); s != stateServing {
 		return errors.New("node is " + stateNames[s])
 	}
-	if n.drained() {
+	if n.drainer.All() {
 		return errDrained
 	}
 	return nil
@@ -325,7 +331,7 @@ func (n *Node) Stop(ctx context.Context) error {
 	if !n.state.CompareAndSwap(stateServing, stateDraining) {
 		return nil
 	}
-	n.endDrain()
+	n.drainer.Stop()
 	begin := time.Now()
 	conns := n.shared.Open.Load()
 	window := n.knobs.drain.Get()
@@ -339,7 +345,7 @@ func (n *Node) Stop(ctx context.Context) error {
 	}
 	n.releaseStore(ctx)
 	n.releasePartitions(ctx)
-	n.gatherCards(ctx)
+	n.nodeInfo.Gather(ctx)
 	n.drainLoops(ctx, window)
 	n.handOn(ctx)
 	n.endPublishing(ctx)
@@ -349,7 +355,7 @@ func (n *Node) Stop(ctx context.Context) error {
 	n.closing.Store(new(time.Now()))
 	n.endLoops()
 	n.tap.Stop(tap.EndDrain) // after the goodbyes, which it mirrors
-	n.endEvents(ctx)
+	n.events.Close(ctx, n.log)
 	n.endEngine()
 	n.endKeeper(ctx)
 	n.closePrivate(ctx)

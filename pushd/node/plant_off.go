@@ -13,6 +13,3 @@ func (n *Node) plant(_ int, h reactor.Handler) reactor.Handler {
 
 // planted is what a node keeps of its troubles: nothing.
 type planted struct{}
-
-// passes is a step of an upgrade, at which builds for tests can die.
-func passes(string) {}

@@ -25,8 +25,8 @@ func (n *Node) tell(ctx context.Context, s *figures.Sample) {
 	s.KnobRevision, s.KnobsChanged, s.Follow = n.knobs.registry.Revision(), n.changed.Count(), n.followed()
 	s.Auth, s.Problems = n.auth(), n.problems()
 	s.Settings, s.ProcessSeconds = n.settings, s.Mono.Seconds()
-	if n.drained() {
-		s.DrainedSeconds = n.Draining().Seconds
+	if n.drainer.All() {
+		s.DrainedSeconds = n.drainer.Draining().Seconds
 	}
 	if files := n.private.apiFiles.Load(); files != nil {
 		s.Certificates = append(s.Certificates, files.Describe("--api-tls-cert"))
@@ -43,10 +43,10 @@ func (n *Node) tell(ctx context.Context, s *figures.Sample) {
 	s.Engine, s.Inbox, s.Problems = store.engine, store.inbox, append(s.Problems, store.problems...)
 	s.StoreDisk, s.StaleSeconds = n.storeDisk(), age.Seconds()
 	tee := n.tap.Status()
-	s.Events = n.events.figures("")
+	s.Events = n.events.Figures("")
 	for _, a := range n.shared.Apps {
 		f := a.Figures(reactor.MS(n.shared.Clock.Now()))
-		f.Events = n.events.figures(a.Name)
+		f.Events = n.events.Figures(a.Name)
 		s.Apps = append(s.Apps, f)
 	}
 	if since := n.closing.Load(); since != nil { // read last, because the parts above may have closed meanwhile

@@ -1,6 +1,6 @@
 //go:build plant
 
-package node
+package upgrade
 
 import (
 	"os"

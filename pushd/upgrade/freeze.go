@@ -1,4 +1,4 @@
-package node
+package upgrade
 
 import (
 	"context"
@@ -9,29 +9,29 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/observe/figures"
 )
 
-// fate is what becomes of loops that have told all.
-type fate int
+// verdict says what the frozen loops do next.
+type verdict int
 
 const (
-	resume fate = iota // they go on
-	leave              // their connections are with another process
-	drop               // that has died: nobody knows what it said to them
+	resume verdict = iota // they continue
+	leave                 // their connections are with another process
+	drop                  // the successor has died after taking over, so the state of the connections is unknown
 )
 
-// frozen are the loops while it is open who has their connections.
+// frozen are the loops while it is undecided which process has their connections.
 type frozen struct {
 	done    chan error
-	fate    chan fate
+	verdict chan verdict
 	loops   int
 	stopped sync.WaitGroup // loops that may still change shared state
 	decided sync.WaitGroup
 }
 
-// freeze has each loop tell all that it has, and then do nothing until decide.
-func (n *Node) freeze() *frozen {
-	f := &frozen{done: make(chan error, n.loops), fate: make(chan fate), loops: n.loops}
-	f.stopped.Add(n.loops)
-	for _, w := range n.workers.All {
+// freeze makes each loop send its state and then wait for decide.
+func (s *successor) freeze() *frozen {
+	f := &frozen{done: make(chan error, len(s.Loops.All)), verdict: make(chan verdict), loops: len(s.Loops.All)}
+	f.stopped.Add(len(s.Loops.All))
+	for _, w := range s.Loops.All {
 		f.decided.Go(func() { // ended by decide
 			_ = w.Do(context.Background(), func() { f.hold(w) })
 		})
@@ -43,7 +43,7 @@ func (f *frozen) hold(w figures.Loop) {
 	w.Table.Quiesce()
 	f.stopped.Done()
 	f.done <- w.Table.HandOver()
-	switch <-f.fate {
+	switch <-f.verdict {
 	case leave:
 		w.Table.FlushHistory()
 		w.Table.Leave()
@@ -62,10 +62,10 @@ func (f *frozen) wait() (err error) {
 	return err
 }
 
-// decide lets the loops go on, or end.
-func (f *frozen) decide(how fate) {
+// decide ends the freeze.
+func (f *frozen) decide(how verdict) {
 	for range f.loops {
-		f.fate <- how
+		f.verdict <- how
 	}
 	f.decided.Wait()
 }

@@ -1,17 +1,15 @@
-package node
+package upgrade_test
 
 import (
 	"context"
-	"log/slog"
-	"os"
-	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/pushd/control/config"
+	"github.com/pushfleet/pushfleet/internal/testnode"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
+	"github.com/pushfleet/pushfleet/pushd/upgrade"
 )
 
 // A loop that is late for the switch may still log a client in. The successor must get
@@ -23,18 +21,7 @@ func TestSwitchSendsRingsAfterLoopsHaveStopped(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	dir, err := os.MkdirTemp("", "switch") // short enough for a socket
-	must(err)
-	defer os.RemoveAll(dir)
-	cfg := config.Default(func(string) string { return "" })
-	cfg.Listen, cfg.Private, cfg.Loops, cfg.Auth = []string{"127.0.0.1:0"}, "127.0.0.1:0", 1, config.AuthNone
-	cfg.AdminSocket, cfg.StateDir = filepath.Join(dir, "s"), dir
-	cfg.Keeper.Addresses = []string{config.KeeperOff}
-	cfg.Knobs = map[string]string{"drain.window": "0s"}
-	n, err := New(cfg, slog.New(slog.DiscardHandler))
-	must(err)
-	must(n.Start(t.Context()))
-	defer n.Stop(t.Context())
+	c := testnode.Start(t, func(c *testnode.Config) { c.Loops = 1 }).UpgradeConfig()
 
 	// The successor only counts rings, and answers the loop.
 	rings := make(chan int, 3)
@@ -56,26 +43,22 @@ func TestSwitchSendsRingsAfterLoopsHaveStopped(t *testing.T) {
 		}()
 		return ours
 	}
-	s := &successor{talk: link(false), messages: link(false), loops: []*handover.Link{link(true)}, reads: handover.Format}
-	must(n.handOverAhead(s))
+	s, err := upgrade.Precopy(c, link(false), link(false), link(true))
+	must(err)
 
 	busy := make(chan struct{})
-	go n.workers.All[0].Do(context.Background(), func() {
+	go c.Loops.All[0].Do(context.Background(), func() {
 		close(busy)
 		time.Sleep(100 * time.Millisecond) // the lateness under test; the result does not depend on its length
 		h := push.MakeHandle(0, 0, 1, 1)
-		head, err := n.shared.Router.Login("late", h, 0, &router.Resume{})
+		head, err := c.Shared.Router.Login("late", h, 0, &router.Resume{})
 		if err != nil {
 			t.Error(err)
 		}
-		n.shared.Router.Logout("late", h, head)
+		c.Shared.Router.Logout("late", h, head)
 	})
 	<-busy
-	f, err := n.handOverRest(s)
-	f.decide(resume)
-	must(err)
-	must(s.talk.Flush())
-	s.forget()
+	must(s.SwitchAndResume())
 	if got := <-rings + <-rings + <-rings; got != 1 {
 		t.Errorf("the successor got %d rings, want 1", got)
 	}

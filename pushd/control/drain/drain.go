@@ -1,0 +1,183 @@
+// Package drain moves clients to other nodes at a limited rate, while their node keeps serving.
+package drain
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"math"
+	"sync"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/timeline"
+	"github.com/pushfleet/pushfleet/internal/units"
+	"github.com/pushfleet/pushfleet/pushd/observe/figures"
+)
+
+// Config has the dependencies of a Drainer.
+type Config struct {
+	Node    string
+	Loops   *figures.Loops
+	Clients func() int64          // the number of connected clients
+	Notice  *knob.Duration        // how long a client has to leave
+	Prepare func(context.Context) // runs before the first client is asked
+	Note    func(timeline.Event)
+	Log     *slog.Logger
+}
+
+// Drainer runs at most one drain at a time. Its methods may be called from any goroutine.
+type Drainer struct {
+	c     Config
+	mu    sync.Mutex
+	order *order // nil if no drain is running
+}
+
+// New returns a Drainer with no drain running.
+func New(c Config) *Drainer { return &Drainer{c: c} }
+
+// order is one drain. Only asked changes, under the mutex.
+type order struct {
+	pushdapi.DrainOrder
+	begin time.Time
+	of    int64
+	asked int64
+	stop  context.CancelFunc
+	ended chan struct{}
+}
+
+// interval is how often some clients are asked to leave. If a loop was late, at most a second's worth is made up
+// for.
+const interval = 50 * time.Millisecond
+
+// Start begins to move all clients, or as many as the order says. If a drain is running, nothing changes. by names
+// the caller in the timeline.
+func (d *Drainer) Start(by string, o pushdapi.DrainOrder) pushdapi.Drain {
+	d.mu.Lock()
+	again := d.order != nil
+	if !again {
+		o.Rate = cmp.Or(o.Rate, pushdapi.DrainRate)
+		ctx, stop := context.WithCancel(context.Background())
+		d.order = &order{DrainOrder: o, begin: time.Now(), of: d.c.Clients(), stop: stop, ended: make(chan struct{})}
+		if o.Connections > 0 {
+			d.order.of = min(o.Connections, d.order.of)
+		}
+		go d.run(ctx, d.order) // ended by Stop, or by the last client of a rebalance
+		d.c.Log.Info("asking clients to reconnect to other nodes", "connections", d.order.of, "rate", o.Rate)
+		text := "drain started"
+		if o.Connections > 0 {
+			text = "rebalance started"
+		}
+		d.c.Note(timeline.Event{Kind: timeline.KindDrain, Text: text, Detail: units.Plural(d.order.of, "client") + " to move", By: by})
+	}
+	d.mu.Unlock()
+	now := d.Draining()
+	now.Again = again
+	return now
+}
+
+// Undrain ends a drain and returns its last state. Clients that were already asked still leave.
+func (d *Drainer) Undrain(by string) pushdapi.Drain {
+	was := d.Draining()
+	if d.Stop() {
+		d.c.Log.Info("stopped moving clients to other nodes", "asked", was.Asked, "connections", was.Connections)
+		d.c.Note(timeline.Event{Kind: timeline.KindDrain, Text: "drain ended", Detail: units.Plural(was.Connections, "client") + " still connected", By: by})
+	}
+	return was
+}
+
+// Stop ends a drain without logging it, and returns when no more clients are asked to leave. It reports whether a
+// drain was running.
+func (d *Drainer) Stop() (had bool) {
+	d.mu.Lock()
+	o := d.order
+	d.order = nil
+	d.mu.Unlock()
+	if o == nil {
+		return false
+	}
+	o.stop()
+	<-o.ended
+	return true
+}
+
+// Draining returns the progress of the drain.
+func (d *Drainer) Draining() pushdapi.Drain {
+	now := pushdapi.Drain{Node: d.c.Node, State: pushdapi.DrainNone, Connections: d.c.Clients()}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if o := d.order; o != nil {
+		now.State, now.Rate, now.Of, now.Asked, now.Seconds = pushdapi.DrainAll, o.Rate, o.of, o.asked, time.Since(o.begin).Seconds()
+		if o.Connections > 0 {
+			now.State = pushdapi.DrainSome
+		}
+	}
+	return now
+}
+
+// All reports whether all clients are being moved. The node is then not ready.
+func (d *Drainer) All() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.order != nil && d.order.Connections == 0
+}
+
+// run asks clients to leave at the rate of an order, until the order is done or ctx ends.
+func (d *Drainer) run(ctx context.Context, o *order) {
+	defer close(o.ended)
+	defer o.stop()
+	if d.c.Prepare(ctx); ctx.Err() != nil {
+		return
+	}
+	tick := time.NewTicker(interval)
+	defer tick.Stop()
+	for last, due, first := time.Now(), 1.0, 0; ; first++ {
+		asked := d.askToLeave(ctx, first, d.share(o, int(due)))
+		due -= float64(asked)
+		d.mu.Lock()
+		o.asked += int64(asked)
+		if done := o.Connections > 0 && (o.asked >= o.of || d.c.Clients() == 0); done && d.order == o {
+			d.order = nil
+		}
+		on := d.order == o
+		d.mu.Unlock()
+		if !on {
+			return
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case now := <-tick.C:
+			due = math.Min(due+o.Rate*now.Sub(last).Seconds(), math.Max(1, o.Rate))
+			last = now
+		}
+	}
+}
+
+// share limits the number of clients that are due to the remainder of the order.
+func (d *Drainer) share(o *order, due int) int {
+	if o.Connections == 0 {
+		return due
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return int(min(int64(due), o.of-o.asked))
+}
+
+// askToLeave asks up to due clients, spread over the loops from the index first.
+func (d *Drainer) askToLeave(ctx context.Context, first, due int) (asked int) {
+	notice, loops := d.c.Notice.Get(), d.c.Loops.All
+	for i := range len(loops) {
+		left := len(loops) - i
+		share := (due - asked + left - 1) / left
+		if share <= 0 {
+			continue
+		}
+		w, got := loops[(first+i)%len(loops)], 0
+		if w.Loop.Do(ctx, func() { got = w.Table.SendAway(share, notice) }) == nil {
+			asked += got
+		}
+	}
+	return asked
+}

@@ -1,0 +1,233 @@
+package upgrade
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"slices"
+
+	"github.com/pushfleet/pushfleet/pushd/gateway/session"
+	"github.com/pushfleet/pushfleet/pushd/memory/handover"
+	"github.com/pushfleet/pushfleet/pushd/memory/slab"
+	"github.com/pushfleet/pushfleet/pushd/observe/figures"
+)
+
+// Predecessor is the old process, as the new process sees it.
+type Predecessor struct {
+	handover.Intro
+	c              Config // set by TakeOver
+	talk, messages *handover.Link
+	loops          []*handover.Link
+}
+
+// Meet reads the introduction of the process at the other end of links.
+func Meet(links []*handover.Link) (*Predecessor, error) {
+	p := &Predecessor{talk: links[0], messages: links[1], loops: links[2:]}
+	return p, p.Hear(p.talk)
+}
+
+// Steps are the calls from TakeOver to its node, in this order. All must be set.
+type Steps struct {
+	Prepare func() error // starts the loops, which do not listen yet
+	Took    func()       // runs when the connections belong to this process, before the loops serve them
+	Serve   func() error // opens the private listeners
+}
+
+// Fail reports to the old process why this process cannot take over.
+func (p *Predecessor) Fail(err error) { _ = p.talk.Say(handover.KindFail, handover.Text(err.Error())) }
+
+// TakeOver receives the state of the node, and returns when this process serves its connections. After an error
+// the old process continues unchanged.
+func (p *Predecessor) TakeOver(c Config, steps Steps) (err error) {
+	p.c = c
+	defer func() {
+		if err != nil {
+			p.Fail(err)
+		}
+	}()
+	passes("new-starts")
+	if err := steps.Prepare(); err != nil {
+		return err
+	}
+	// Before KindReady: afterwards the predecessor's descriptors can use up the user's
+	// limit of descriptors in flight, and only loops that have their link receive them.
+	for i, w := range p.c.Loops.All {
+		if err := w.Lend(p.loops[i].FD); err != nil {
+			return err
+		}
+	}
+	var reads handover.Enc
+	reads.Uint(1, handover.Format)
+	if err := p.talk.Say(handover.KindReady, reads); err != nil {
+		return err
+	}
+	passes("new-ready")
+	in := slab.NewIncoming(p.c.Shared.Messages)
+	took, ours := make(chan struct{}), false
+	defer func() {
+		if !ours {
+			close(took)
+		}
+	}()
+	done := make(chan error, len(p.c.Loops.All))
+	served := make(chan error, len(p.c.Loops.All))
+	go func() { _ = in.Run(p.messages) }() // ends with the last message
+	for _, w := range p.c.Loops.All {
+		go func() { // ended by took
+			if err := w.Do(context.Background(), func() { p.takeLoop(w, in, done, served, took, &ours) }); err != nil {
+				served <- err
+			}
+		}()
+	}
+	if err := p.readState(p.talk, in); err != nil {
+		return err
+	}
+	for range p.c.Loops.All {
+		if err := <-done; err != nil {
+			return err
+		}
+	}
+	if err := in.End(); err != nil {
+		return fmt.Errorf("the old program ended before it had told all messages: %w", err)
+	}
+	in.Close()
+	passes("new-heard")
+	_ = p.talk.Say(handover.KindTook, nil) // fails if the predecessor is dead
+	passes("new-took")
+	ours = true
+	steps.Took()
+	p.c.Events.Start()
+	close(took)
+	for range p.c.Loops.All {
+		if err := <-served; err != nil {
+			p.c.Log.Error("an event loop is not listening", "err", err)
+		}
+	}
+	if err := steps.Serve(); err != nil { // the clients stay connected
+		p.c.Log.Error("cannot open all private API listeners", "err", err)
+	}
+	_ = p.talk.Say(handover.KindStep, nil)
+	return nil
+}
+
+// takeLoop receives one loop's connections, and blocks the loop until it may serve them.
+func (p *Predecessor) takeLoop(w figures.Loop, in *slab.Incoming, done, served chan<- error, took <-chan struct{}, ours *bool) {
+	var got *session.Inherited
+	fd, err := w.Fetch()
+	if err == nil {
+		link := &handover.Link{FD: fd}
+		got, err = w.Table.TakeOver(link, in)
+		defer link.Close()
+	}
+	done <- err
+	if <-took; err == nil && *ours {
+		err = w.Table.Serve(got)
+	}
+	served <- err
+}
+
+// readState receives the state that does not belong to a loop.
+func (p *Predecessor) readState(l *handover.Link, in *slab.Incoming) error {
+	for {
+		k, record, err := l.Next()
+		if err != nil {
+			return fmt.Errorf("the old program ended before it had told all: %w", err)
+		}
+		switch k {
+		case handover.KindEnd:
+			return nil
+		case handover.KindKnob:
+			err = p.takeKnob(record)
+		case handover.KindCounts, handover.KindSeen:
+			err = p.c.Broker.TakeOver(k, record)
+		case handover.KindInbox:
+			if p.c.Store != nil {
+				err = p.c.Store.TakeOver(record)
+			}
+		case handover.KindFleet:
+			if p.c.Fleet != nil {
+				p.c.Fleet.TakeOver(record)
+			}
+		case handover.KindEvents:
+			err = p.c.Events.TakeOver(record)
+		case handover.KindClosed:
+			err = p.c.Shared.Closed.TakeOver(record)
+		case handover.KindRing, handover.KindRouter, handover.KindOrders, handover.KindGuest:
+			err = p.c.Shared.Router.TakeOver(k, record, in)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// takeKnob restores a knob that was set on this node only. It skips a knob that this build lacks or whose value it
+// refuses.
+func (p *Predecessor) takeKnob(record []byte) error {
+	var v [4]string
+	f := handover.Read(record)
+	for f.Next() {
+		if f.Num < len(v) {
+			v[f.Num] = f.Text()
+		} else {
+			f.Skip()
+		}
+	}
+	if _, err := p.c.Knobs.Set(v[1], v[2], sourceAdmin, v[3]); err != nil {
+		p.c.Log.Warn("cannot restore a knob after the upgrade", "knob", v[1], "was", v[2], "err", err)
+	}
+	return f.Err
+}
+
+// Finish receives the private connections and the history until the old process exits. It calls onFree once that
+// process has closed the state on disk.
+func (p *Predecessor) Finish(onFree func()) {
+	defer p.talk.Close()
+	free := false
+	for {
+		k, record, err := p.talk.Next()
+		if !free && (err != nil || k == handover.KindStep) {
+			free = true
+			onFree()
+		}
+		if err != nil {
+			if !errors.Is(err, io.EOF) {
+				p.c.Log.Warn("the handover from the old process was incomplete", "err", err)
+			}
+			return
+		}
+		switch k {
+		case handover.KindCaller:
+			p.takeCaller(p.talk, record)
+		case handover.KindHistory:
+			p.c.Shared.History.TakeOver(record)
+		}
+	}
+}
+
+func (p *Predecessor) takeCaller(l *handover.Link, record []byte) {
+	var name string
+	var early []byte
+	for f := handover.Read(record); f.Next(); {
+		switch f.Num {
+		case 1:
+			name = f.Text()
+		case 2:
+			early = slices.Clone(f.Raw)
+		}
+	}
+	fd, err := l.Take()
+	if err != nil {
+		return
+	}
+	f := os.NewFile(uintptr(fd), name)
+	defer f.Close()
+	c, err := net.FileConn(f)
+	if err != nil {
+		return
+	}
+	p.c.Private.Take(name, c, early)
+}
