@@ -28,7 +28,7 @@ type batch struct {
 	text    []byte // see sum
 	tally   Counts
 
-	mark    uint64            // fleet-wide ID of the last message to a user
+	mark    uint64            // fleet-wide ID of the last message
 	passed  []routing.Message // for the owners
 	bodies  []byte            // of the messages in passed
 	relay   *Relay            // set if the messages come from an owner
@@ -121,7 +121,8 @@ func (b *batch) toMany(s *message.Message) {
 	}
 	b.tally.Published++
 	o := router.Routed
-	if b.toGroup(s.Group.Val, msg) == 0 {
+	msg, route := b.p.Router.SendLogged(s.Group.Val, msg, b.groupMark())
+	if b.toGroup(route, msg) == 0 {
 		o = router.Absent
 	}
 	b.found(nil, o)
@@ -156,23 +157,39 @@ func (b *batch) absent(o router.Outcome) {
 	}
 }
 
-// toGroup adds a message for a group's members, or for everybody if the name is empty: one item for each loop with
-// receivers.
-func (b *batch) toGroup(group []byte, msg slab.Ref) int {
-	n := b.toLoops(group, msg)
+// groupMark names the next group message in the logs of all nodes. It is 0 if other nodes do not get the message.
+func (b *batch) groupMark() uint64 {
+	switch {
+	case b.relay != nil:
+		return b.relay.mark
+	case b.here && b.p.Fleet != nil && b.p.Fleet.Any():
+		return 0
+	}
+	b.mark++
+	return b.mark
+}
+
+// toGroup adds a message for a group's members, or for everybody: one item for each loop with a
+// receiver. It returns the number of items.
+func (b *batch) toGroup(route router.Route, msg slab.Ref) int {
+	n := b.toLoops(route, msg)
 	b.retain(msg, n)
 	return n
 }
 
-// toLoops is toGroup without counting references. Without a message, the members get a gap.
-func (b *batch) toLoops(group []byte, msg slab.Ref) (n int) {
-	idx, place, on := b.p.Router.Send(group)
-	it := reactor.Item{Kind: reactor.KindAll, Msg: msg, Pos: place}
-	if len(group) > 0 {
-		it.Kind, it.H = reactor.KindGroup, push.Handle(idx)
+// gapToGroup adds a gap for a group's members, or for everybody if the name is empty.
+func (b *batch) gapToGroup(group []byte) {
+	b.p.Router.Logs.Interrupt(group)
+	b.toLoops(b.p.Router.Send(group), 0)
+}
+
+func (b *batch) toLoops(route router.Route, msg slab.Ref) (n int) {
+	it := reactor.Item{Kind: reactor.KindAll, Msg: msg, Pos: route.Place}
+	if !route.Everyone {
+		it.Kind, it.H = reactor.KindGroup, reactor.ToGroup(route.Group, uint32(route.Tag))
 	}
 	for loop := range b.items {
-		if on.Has(loop) {
+		if route.On.Has(loop) {
 			b.put(loop, it)
 			n++
 		}
@@ -200,6 +217,9 @@ func (b *batch) drop(s *message.Message, user *message.Text, why push.DropReason
 	b.receipt.Count(why, 1)
 	b.record(s, user, history.Dropped, why)
 	if user == nil {
+		if why == push.DropMemory && b.relay != nil && len(s.Group.Val) > 0 { // the other gateways have logged it
+			b.p.Router.Logs.Interrupt(s.Group.Val)
+		}
 		return
 	}
 	b.p.refused.add(user.Val, why)

@@ -76,15 +76,15 @@ func (b *batch) pass(s *message.Message, user *message.Text) {
 	start, e, to := len(b.bodies), handover.Enc(b.bodies), &s.Group
 	if user != nil {
 		to = user
-		b.mark++
 		e.Bytes(fieldUser, user.Raw)
-		e.Uint(fieldMark, b.mark)
 		if t := b.p.trace.Load(); t != nil && !b.hasReceiver(s, user) {
 			(*t)(user.Val, s, HopToFleet, router.Absent, push.DropNone)
 		}
 	} else {
 		e.Bytes(fieldGroup, s.Group.Raw)
 	}
+	b.mark++
+	e.Uint(fieldMark, b.mark)
 	e.Uint(fieldPublished, b.p.Transit.Stamp(b.at))
 	e.Bytes(fieldID, s.ID.Raw)
 	e.Bytes(fieldKey, s.Key.Raw)

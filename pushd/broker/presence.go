@@ -72,5 +72,5 @@ func (b *batch) arrival(a *router.Arrival) {
 		return
 	}
 	copy(room, tail)
-	b.toGroup([]byte(a.Group), msg)
+	b.toGroup(b.p.Router.Send([]byte(a.Group)), msg)
 }

@@ -188,14 +188,14 @@ func (r *Relay) Gap(missed func(partition.Name) bool, emptyGroups []string) {
 	b, p := r.b, r.b.p
 	b.begin(nil)
 	if missed(0) {
-		b.toLoops(nil, 0)
+		b.gapToGroup(nil)
 	} else {
 		for _, h := range p.Router.Interrupt(func(user []byte) bool { return missed(partition.NameOf(false, user)) }) {
 			b.put(h.Loop(), reactor.Item{H: h})
 		}
 		for _, group := range append(p.Router.GroupNames(), emptyGroups...) {
 			if missed(partition.NameOf(true, []byte(group))) {
-				b.toLoops([]byte(group), 0)
+				b.gapToGroup([]byte(group))
 			}
 		}
 	}

@@ -122,6 +122,7 @@ const handsOver = "862e398"
 func TestUpgradeKeeps(t *testing.T) {
 	b := newBuilds(t)
 	t.Run("build", func(t *testing.T) { upgradeKeeps(t, b, b.versions[0], b.versions[1]) })
+	t.Run("group log", func(t *testing.T) { upgradeKeepsGroupLog(t, b) })
 	t.Run("events", func(t *testing.T) { upgradeKeepsEvents(t, b) })
 	for _, commit := range []string{handsOver, testrelease.Last} {
 		// A copy, because the cache may be on another file system than the hard links to it.

@@ -42,7 +42,7 @@ func (n *Node) build() error {
 		return err
 	}
 	users := router.Config{Turn: n.events.Turn(), Loops: n.loops, Messages: msgs, Knobs: n.knobs.router, Presence: n.cfg.Presence,
-		UsersMax: 8 << 20, Clock: func() uint32 { return reactor.MS(clock.Now()) }}
+		UsersMax: 8 << 20, Nanos: clock.Now, Clock: func() uint32 { return reactor.MS(clock.Now()) }}
 	if n.fleet != nil {
 		users.Epoch = n.epoch
 		users.Known = n.fleet.Known

@@ -12,9 +12,9 @@ import (
 )
 
 // A node that stops offers its absent users to the other nodes. A node that takes a user
-// subscribes to the user, and recalls the replay buffer as if the user had connected.
+// subscribes to the user, and recalls the replay buffer as if the user had connected. Group logs follow in the same way.
 const (
-	kindOffer byte = 'O' // queries, each in field 1
+	kindOffer byte = 'O' // queries for users in field 1, and group logs in field 2
 	kindTaken byte = 'T' // the last offer is complete
 
 	offerUsers = 256
@@ -27,7 +27,7 @@ func (f *Fleet) takers() []*peer {
 // Takes reports whether another node can take over replay buffers.
 func (f *Fleet) Takes() bool { return len(f.takers()) > 0 }
 
-// HandOn gives users to the other nodes in turn, until ctx is done or none responds.
+// HandOn gives users, and then the group logs, to the other nodes in turn, until ctx is done or none responds.
 func (f *Fleet) HandOn(ctx context.Context, users iter.Seq[router.Recall]) (given, lost int) {
 	takers := f.takers()
 	offer, n := handover.Enc{kindOffer}, 0
@@ -48,7 +48,15 @@ func (f *Fleet) HandOn(ctx context.Context, users iter.Seq[router.Recall]) (give
 		}
 	}
 	give()
-	return given, lost
+	usersGiven, usersLost := given, lost
+	for _, group := range f.router.Logs.Names() {
+		offer.Bytes(2, f.offerLog(group))
+		if n++; n == offerUsers {
+			give()
+		}
+	}
+	give()
+	return usersGiven, usersLost
 }
 
 func (f *Fleet) offer(ctx context.Context, p *peer, record []byte) (taken bool) {
@@ -90,6 +98,12 @@ func (p *peer) onOffer(record []byte) {
 	}
 	defer done()
 	for r := handover.Read(record[1:]); r.Next(); {
+		if r.Num == 2 {
+			if left.Add(1); !f.takeLog(r.Raw, done) {
+				done()
+			}
+			continue
+		}
 		q := decodeQuery(r.Raw)
 		if q.Given = true; q.User == "" || f.router.Hold(&q) != nil {
 			continue

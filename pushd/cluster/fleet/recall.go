@@ -14,6 +14,8 @@ const (
 	fieldGroup
 	fieldPoll
 	fieldGiven
+	fieldGroupLog // a query of package grouplog instead
+	fieldOldest   // in an offer: the first position of a group's log
 )
 
 // Fields of the response: the last group messages that the gateway has seen, and the records of router.Write.
@@ -34,7 +36,7 @@ func (f *Fleet) Recall(q router.Recall, done func(*router.Recall, *router.Moved)
 
 func (f *Fleet) recall(q *router.Recall, done func(*router.Recall, *router.Moved)) {
 	groups := namesOf(nil, q.Groups)
-	f.core.Recall(&routing.Recall{User: userName(q.User), Epoch: q.Epoch, Query: encodeQuery(q),
+	f.core.Recall(&routing.Recall{Name: userName(q.User), Epoch: q.Epoch, Query: encodeQuery(q),
 		Cut: func() { f.gateway.Add(func() { f.router.Cut(q) }) },
 		Done: func(buffers [][]byte, exact bool) {
 			finish := func(confirmed bool) {
@@ -86,6 +88,13 @@ func (f *Fleet) readBuffer(buffer []byte) (m *router.Moved, seen []uint64) {
 }
 
 func (h host) ReadReplay(t routing.Ticket, query []byte) {
+	if log := groupLogQuery(query); log != nil {
+		h.gateway.Add(func() {
+			answer := h.router.Logs.Answer(log, h.Epoch, min(h.Knobs.Bytes.Get()/2, bufferMax))
+			h.locked(func() { h.core.ReplayRead(t, answer) })
+		})
+		return
+	}
 	q := decodeQuery(query)
 	var seen []uint64
 	for _, g := range h.core.LastGroupMessages(namesOf(nil, q.Groups)) {

@@ -108,7 +108,7 @@ func (f *Fleet) expireGroups() {
 
 // subscribeAll gives a new state machine the names and rooms that the node has.
 func (f *Fleet) subscribeAll() {
-	if f.inherited == nil {
+	if f.router.Logs.SetPeers(f); f.inherited == nil {
 		f.router.UnwatchAll()
 	}
 	for _, record := range f.inherited {

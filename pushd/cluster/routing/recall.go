@@ -11,8 +11,9 @@ import (
 // Recall fetches a user's replay buffer from the gateway that a client comes from. The request
 // passes through the user's owner, which puts it at one point in the order of the user's messages:
 // the old gateway has all messages before that point, and the new gateway gets all after it.
+// For a group, it asks the gateways about their logs in the same way.
 type Recall struct {
-	User  partition.Name // subscribed by this node
+	Name  partition.Name // subscribed by this node
 	Epoch string         // of the client's position
 	Query []byte         // for Host.ReadReplay on the other gateways
 
@@ -51,7 +52,7 @@ func (n *Node) Recall(c *Recall) {
 func (n *Node) startRecalls() {
 	for left := len(n.queued); left > 0 && len(n.active) < recallsMax; left-- {
 		c := n.queued[0]
-		if n.queued = n.queued[1:]; n.moveOf(c.User.Partition()) != nil {
+		if n.queued = n.queued[1:]; n.moveOf(c.Name.Partition()) != nil {
 			n.retryRecall(c)
 		} else {
 			n.sendRecall(c)
@@ -69,7 +70,7 @@ func (n *Node) retryRecall(c *Recall) {
 }
 
 func (n *Node) sendRecall(c *Recall) {
-	id, silence := c.User.Partition(), n.host.Limits().Silence
+	id, silence := c.Name.Partition(), n.host.Limits().Silence
 	owner := n.ownerOf(id)
 	var serial uint64
 	serial = n.ask(owner, nil, func(a *Answer) {
@@ -85,7 +86,7 @@ func (n *Node) sendRecall(c *Recall) {
 	n.active[serial] = c
 	w := writer{kindRecall}
 	w.uint(serial)
-	w.hash(uint64(c.User))
+	w.hash(uint64(c.Name))
 	w.bool(n.host.Now()-c.began > silence) // the owner is to go ahead even if the result is not exact
 	w.text(c.Epoch)
 	w.bytes(c.Query)

@@ -180,7 +180,7 @@ func TestRecordsDoNotGrowWithTheFleet(t *testing.T) {
 		f("a resume on another node", 7, func() {
 			other.connect(name)
 			other.do(func() {
-				other.Recall(&Recall{User: name, Epoch: gateway.self.Epoch, Cut: func() {}, Done: func(b [][]byte, exact bool) { buffers = fmt.Sprintf("%s %t", b, exact) }})
+				other.Recall(&Recall{Name: name, Epoch: gateway.self.Epoch, Cut: func() {}, Done: func(b [][]byte, exact bool) { buffers = fmt.Sprintf("%s %t", b, exact) }})
 			})
 		})
 		if want := "[" + gateway.name + "] true"; buffers != want {

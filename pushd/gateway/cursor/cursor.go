@@ -1,5 +1,6 @@
-// Package cursor decides, for one subscription to stored messages, whether to deliver a message,
-// fetch from the store, or report a gap. It is a pure state machine: the caller performs each action.
+// Package cursor decides, for one subscription, whether to deliver a message, fetch older messages, or
+// report a gap. It is pure: the caller performs each action. Buffers in memory answer at once, and need
+// only the rule in rule.go. Cursor adds the state for the store, whose answers take time and can fail.
 //
 // A cursor is either up to date and delivers live messages, or behind. While it is behind, it only
 // notes live messages, and fetches from the store until nothing is missing. Its position never
@@ -74,14 +75,15 @@ func (c *Cursor) NeedsFetch() bool { return c.Behind() && !c.fetching }
 // Live decides on a message that was stored just now: None, Deliver or Fetch. blocked tells that the
 // connection cannot take the message at present.
 func (c *Cursor) Live(seq uint64, blocked bool) Action {
-	switch {
-	case c.Has(seq):
-		return None
-	case c.Behind() || c.fetching || blocked:
-		c.Defer(seq)
-		return Fetch
+	distance := int64(1) // the node gets the stored messages of a name without holes
+	if c.Has(seq) {
+		distance = 0
 	}
-	return Deliver
+	action := Live(distance, c.Behind() || c.fetching || blocked)
+	if action == Fetch {
+		c.Defer(seq)
+	}
+	return action
 }
 
 // Defer notes a live message that is to be fetched, even if another client acknowledges it first.

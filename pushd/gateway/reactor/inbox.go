@@ -12,7 +12,7 @@ import (
 const (
 	KindSend        uint8 = iota // to the connection H
 	KindAll                      // to every connection of the loop
-	KindGroup                    // to the members of the group whose index is in H
+	KindGroup                    // to the members of a group; see ToGroup
 	KindStored                   // to the connection H, of what is stored in the inbox, too
 	KindStoredGroup              // the same to all members of the group with index H
 )
@@ -26,6 +26,12 @@ type Item struct {
 	Receipt uint32 // who asks what became of it; 0 nobody
 	Kind    uint8
 }
+
+// ToGroup is the H of a KindGroup item: the group's index, and the message's tag in the group's log.
+func ToGroup(idx, tag uint32) push.Handle { return push.Handle(tag)<<32 | push.Handle(idx) }
+
+// Group returns the arguments of ToGroup.
+func (it *Item) Group() (idx, tag uint32) { return uint32(it.H), uint32(it.H >> 32) }
 
 // Stored is an item of a message at seq of the inbox. Msg may be 0: then there is only
 // word of it.

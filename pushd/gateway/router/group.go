@@ -9,6 +9,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/keyed"
 	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/grouplog"
 )
 
 // What joining a group can be refused for.
@@ -39,6 +40,8 @@ func (s *LoopSet) set(loop int, in bool) {
 // A group's index is not used again before all others were, so that a delivery
 // under way when the last member leaves cannot reach another group.
 type Groups struct {
+	Logs *grouplog.Set
+
 	loops int
 	max   *knob.Int
 	known func(group bool, name []byte, known bool) // see Config
@@ -90,7 +93,9 @@ func (g *Groups) GroupJoin(name string, loop int) (idx uint32, err error) {
 		}
 	}
 	e.members++
-	e.counts[loop]++
+	if e.counts[loop]++; e.counts[loop] == 1 {
+		g.Logs.Joined(name, loop)
+	}
 	e.on.set(loop, true)
 	return e.id, nil
 }
@@ -118,6 +123,7 @@ func (g *Groups) GroupLeave(idx uint32, loop int) {
 	if e.members == 0 {
 		delete(g.byName, e.name)
 		delete(g.byID, idx)
+		g.Logs.Left(e.name)
 		if g.turn != nil {
 			g.turn(true, []byte(e.name), false)
 		}
@@ -253,6 +259,9 @@ func NewMembers(k Knobs) *Members {
 
 // Len returns the number of members of all groups.
 func (m *Members) Len() int64 { return m.live }
+
+// Size returns the number of members of one group.
+func (m *Members) Size(group uint32) uint32 { return m.rolls[group].live }
 
 // Bytes returns the memory of the records.
 func (m *Members) Bytes() int64 { return int64(len(m.chunks)) << chunkBits * 16 }

@@ -48,6 +48,7 @@ const ringsPerLock = 64
 // Rings tells of replay rings, and of users who are away, what is new since the last
 // call. Messages may be published meanwhile.
 func (t *Telling) Rings() error {
+	t.r.Logs.Precopy(t.out)
 	for i := range t.r.shards {
 		for from := uint32(1); from != 0; {
 			from = t.r.shards[i].handOver(t, from)
@@ -149,6 +150,13 @@ func (t *Telling) HandOver() error {
 	if err := link.Put(handover.KindRouter, e); err != nil {
 		return err
 	}
+	if err := r.Logs.HandOver(t.out, func(log handover.Enc) error {
+		var e handover.Enc
+		e.Bytes(fieldGroupLog, log)
+		return link.Put(handover.KindRouter, e)
+	}); err != nil {
+		return err
+	}
 	if err := r.Orders.handOver(link); err != nil {
 		return err
 	}
@@ -159,7 +167,7 @@ func (t *Telling) HandOver() error {
 func (r *Router) TakeOver(k handover.Kind, record []byte, in *slab.Incoming) error {
 	switch k {
 	case handover.KindRouter:
-		return r.takeSelf(record)
+		return r.takeSelf(record, in)
 	case handover.KindOrders:
 		return r.Orders.takeOver(record)
 	case handover.KindGuest:
@@ -220,7 +228,10 @@ func (r *Router) TakeOver(k handover.Kind, record []byte, in *slab.Incoming) err
 	return r.takeRing(name, &g, nodes, aliases)
 }
 
-func (r *Router) takeSelf(record []byte) error {
+// fieldGroupLog is a field of a KindRouter record. Release 0.2.0 skips it.
+const fieldGroupLog = 6
+
+func (r *Router) takeSelf(record []byte, in *slab.Incoming) error {
 	f := handover.Read(record)
 	for f.Next() {
 		switch f.Num {
@@ -246,6 +257,8 @@ func (r *Router) takeSelf(record []byte) error {
 				r.sentTurn[i%places].Store(turn)
 				r.turns.Store(max(r.turns.Load(), turn))
 			}
+		case fieldGroupLog:
+			f.Err = r.Logs.TakeOver(f.Raw, in)
 		default:
 			f.Skip()
 		}

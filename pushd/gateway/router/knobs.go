@@ -18,6 +18,8 @@ type Knobs struct {
 	ReplayTTL      *knob.Duration
 	ReplayMessages *knob.Int // per user
 	ReplayBytes    *knob.Int // per node
+	LogMessages    *knob.Int // per group
+	LogBytes       *knob.Int // per node
 }
 
 // NewKnobs declares them.
@@ -40,12 +42,16 @@ func NewKnobs(r *knob.Registry) Knobs {
 			Help: "How long a back end's change of group membership overrides the tokens of new connections. Set it to at least the token lifetime. 0 applies changes to open connections only."},
 			time.Hour, 0, 7*24*time.Hour),
 		ReplayTTL: r.Duration(knob.Spec{Name: "replay.ttl", Risk: knob.Low,
-			Help: "How long a user's replay buffer is kept after their last connection closes. 0 discards it immediately."},
+			Help: "How long a user's replay buffer is kept after their last connection closes, and how long a group's messages are kept for replay. 0 turns replay off."},
 			time.Minute, 0, time.Hour),
 		ReplayMessages: r.Int(knob.Spec{Name: "replay.messages_max", Unit: "messages", Risk: knob.Low,
 			Help: "Messages kept in the replay buffer of each resumable user; a client that missed more gets a gap."}, 32, 0, 4096),
 		ReplayBytes: r.Bytes(knob.Spec{Name: "replay.bytes_max", Risk: knob.Low,
 			Help: "Memory limit for all replay buffers; beyond this limit the least recently used buffers are discarded."},
 			64<<20, 0, 64<<30),
+		LogMessages: r.Int(knob.Spec{Name: "replay.group_messages_max", Unit: "messages", Risk: knob.Low,
+			Help: "Messages kept for each group that has resumable subscriptions; a client that missed more gets a gap."}, 1024, 0, 65536),
+		LogBytes: r.Bytes(knob.Spec{Name: "replay.group_bytes_max", Risk: knob.Low,
+			Help: "Memory limit for the replay of all groups. One group can use an eighth of it."}, 64<<20, 0, 64<<30),
 	}
 }

@@ -66,6 +66,9 @@ func (r *Router) Interrupt(missed func(user []byte) bool) (handles []push.Handle
 
 // Unwatch says that the node no longer gets the messages of a group whose members have left.
 func (r *Router) Unwatch(group string) {
+	if !r.dropLog(group) { // a member has just joined, and the node subscribes anew
+		r.Logs.Interrupt([]byte(group))
+	}
 	if name := []byte(group); r.KnowsGroup(name) { // another group with its place hides that from lapse
 		r.sent[r.Place(name)].Store(max(1, r.clock()))
 	}
@@ -73,6 +76,9 @@ func (r *Router) Unwatch(group string) {
 
 // UnwatchAll is Unwatch for all groups without members.
 func (r *Router) UnwatchAll() {
+	for _, group := range r.Logs.Names() {
+		r.dropLog(group)
+	}
 	now, ttl := r.clock(), r.knobs.ReplayTTL.Get().Milliseconds()
 	for place := range places {
 		if left := r.left[place].Load(); left != 0 && int64(now-left) < ttl {

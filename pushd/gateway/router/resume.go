@@ -2,6 +2,7 @@ package router
 
 import (
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/cursor"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
 
@@ -67,11 +68,16 @@ func (s *shard) resume(u uint32, q *Resume, again bool) {
 // replay fills q with what is behind a position.
 func (s *shard) replay(g *ring, after uint32, q *Resume) {
 	missed, late, holes := s.collect(g, after, g.pos)
-	q.Messages, q.Gap = missed, late || holes || int32(g.first()-after) > 0
+	q.Messages, q.Gap = missed, late || holes || g.lacks(after)
 	if len(missed) > 0 {
 		q.from = missed[0].Pos - 1
 	}
 	q.endAt(g.pos)
+}
+
+// lacks reports whether the ring has dropped the message after a position.
+func (g *ring) lacks(after uint32) bool {
+	return cursor.Replay(int64(int32(after-g.first()))) == cursor.Gap
 }
 
 // endAt leaves the client behind all that he is told of.
@@ -99,7 +105,7 @@ func (r *Router) Missed(h push.Handle, head Link, after, before uint32) (missed 
 			after = g.base // nothing was before
 		}
 		missed, gap, _ = s.collect(g, after, before-1)
-		gap = gap || int32(g.first()-after) > 0 && int32(before-after) > 1
+		gap = gap || g.lacks(after) && int32(before-after) > 1
 		return false
 	})
 	return missed, gap

@@ -298,6 +298,7 @@ func (r *Router) Expire(now uint32) {
 	if r.telling.Load() {
 		return
 	}
+	r.expireLogs()
 	ttl := uint32(r.knobs.ReplayTTL.Get() / time.Millisecond)
 	for i := range r.shards {
 		for r.shards[i].expire(now, ttl) {

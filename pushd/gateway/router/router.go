@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/grouplog"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
 
@@ -40,6 +41,7 @@ type Config struct {
 	Knobs    Knobs
 	Presence []string      // patterns of groups whose members are told who comes and goes
 	Clock    func() uint32 // the node's wrapping millisecond clock
+	Nanos    func() int64  // the same clock in ns; needed only in a fleet
 	// Known is told when a user or group enters the table and when it leaves; it may be nil. A user
 	// stays for as long as they have a connection or a replay ring. It must not wait, nor call the router.
 	Known func(group bool, name []byte, known bool)
@@ -80,7 +82,7 @@ type Counts struct {
 	Users     int64 // with at least one session
 	Links     int64 // user-session pairs
 	Rings     int64 // replay rings that exist, also of users just gone
-	RingBytes int64 // messages held by rings; a message in two rings counts twice
+	RingBytes int64 // messages held by rings and group logs; a message in two rings counts twice
 	Names     int64 // user records: online or kept for their ring
 	Groups    int64
 }
@@ -96,6 +98,8 @@ func New(c Config) (*Router, error) {
 	}
 	r.Groups.init(max(1, c.Loops), c.Knobs.GroupsMax)
 	r.Groups.known, r.Groups.turn, r.Groups.clock = c.Known, c.Turn, c.Clock
+	r.Logs = grouplog.New(grouplog.Config{Loops: r.loops, Messages: c.Messages, Clock: c.Clock, Nanos: c.Nanos,
+		MessagesMax: c.Knobs.LogMessages, BytesMax: c.Knobs.LogBytes, GroupsMax: c.Knobs.GroupsMax, TTL: c.Knobs.ReplayTTL})
 	r.Presence.init(c.Presence, c.Knobs.PresenceMax)
 	r.Orders = Orders{knobs: &r.knobs, users: map[string][]order{}}
 	n := shardUsers(min(c.UsersMax, 64<<20))
@@ -111,6 +115,7 @@ func New(c Config) (*Router, error) {
 
 // Close gives the memory back. Nothing may be called afterwards.
 func (r *Router) Close() error {
+	r.Logs.Close()
 	for i := range r.shards {
 		s := &r.shards[i]
 		s.mu.Lock()
@@ -124,7 +129,7 @@ func (r *Router) Close() error {
 
 // Counts locks each shard in turn; the sums are of slightly different moments.
 func (r *Router) Counts() Counts {
-	c := Counts{RingBytes: r.ringBytes.Load(), Groups: r.Groups.Len()}
+	c := Counts{RingBytes: r.ringBytes.Load() + r.Logs.Bytes(), Groups: r.Groups.Len()}
 	for i := range r.shards {
 		s := &r.shards[i]
 		s.mu.Lock()

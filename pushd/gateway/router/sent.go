@@ -6,11 +6,13 @@ import (
 	"github.com/pushfleet/pushfleet/internal/keyed"
 	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/grouplog"
+	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
 
-// What is sent to many is not held. Who comes back is told of a gap if there was some since he
-// may have stopped hearing: by the clock for a connection that broke, by count for a poll, which
-// is away for less than a tick of it.
+// Broadcasts are not replayed, and neither are messages to a group for which a client has sent no
+// position. A returning client gets a gap if there was such a message while it may have been away. That
+// is decided by the clock for a broken connection, and by count for a poll, which is away for less than a tick.
 
 // places is how many groups are told apart. As they share them, a gap may be for another one.
 const places = 1024
@@ -35,12 +37,34 @@ func (g *sends) Place(group []byte) uint32 {
 	return 1 + uint32(g.secret.Sum(group)%(places-1))
 }
 
-// Send notes a message to a group, or to everybody, and tells the group's index and the loops
-// that are to get it. For each of them Taken must follow.
-func (g *Groups) Send(name []byte) (idx, place uint32, on LoopSet) {
-	place = g.Place(name)
+// Route says where on this node a frame for many goes.
+type Route struct {
+	Everyone bool
+	Group    uint32 // index; 0 if the group has no members
+	Place    uint32
+	Tag      grouplog.Tag
+	On       LoopSet // for each of these loops, Taken must follow
+}
+
+// SendLogged is Send for a published message, which it adds to the group's log if there is one; see
+// grouplog.Set.Append.
+func (g *Groups) SendLogged(name []byte, msg slab.Ref, mark uint64) (slab.Ref, Route) {
+	g.mu.RLock()
+	defer g.mu.RUnlock()
+	route := g.send(name)
+	msg, route.Tag = g.Logs.Append(name, msg, mark)
+	return msg, route
+}
+
+// Send notes a frame for a group, or for everybody if the name is empty.
+func (g *Groups) Send(name []byte) Route {
 	g.mu.RLock() // who joins is either found, or finds the note
 	defer g.mu.RUnlock()
+	return g.send(name)
+}
+
+func (g *Groups) send(name []byte) Route {
+	place, idx, on := g.Place(name), uint32(0), LoopSet{}
 	if e := g.byName[string(name)]; e != nil {
 		idx, on = e.id, e.on
 	}
@@ -55,7 +79,7 @@ func (g *Groups) Send(name []byte) (idx, place uint32, on LoopSet) {
 	for was := last.Load(); was < turn && !last.CompareAndSwap(was, turn); {
 		was = last.Load()
 	}
-	return idx, place, on
+	return Route{Everyone: len(name) == 0, Group: idx, Place: place, On: on}
 }
 
 // Taken says that a message of Send has come to a loop, or never will.

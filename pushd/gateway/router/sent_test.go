@@ -35,7 +35,7 @@ func TestAPollThatEndsBeforeAMessageComesToItsLoop(t *testing.T) {
 		b := newBench(t, 100)
 		q := &Resume{Epoch: true, Poll: true}
 		l := b.login(t, "u", 1, q)
-		if _, place, _ := b.Send(nil); taken {
+		if place := b.Send(nil).Place; taken {
 			b.Taken(h(1).Loop(), place)
 		}
 		b.Answered(h(1), l, nil)

@@ -82,6 +82,7 @@ func (t *Table) Quiesce() {
 	t.Loop.Settle()
 	t.handshakes.askNoMore()
 	t.delivery.finish()
+	t.replays.stop()
 	t.delivery.flushSettled()
 	for _, slot := range t.dirty { // the lost ones, which Settle would have found in one more turn
 		if c := &t.conns[slot]; c.is(flagDead) && c.state != StateFree {

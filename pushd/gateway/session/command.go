@@ -67,7 +67,10 @@ func (s *commands) execute(slot uint32, c *Conn, cmd *wire.Command, lost *wire.L
 			return "forbidden", fmt.Errorf("the token of this connection does not allow group %q: its binds claim must include the group", cmd.Group)
 		}
 		defer s.out.announce(slot, nil, []string{cmd.Group})
-		return "group", s.members.bind(slot, c, cmd.Group, router.ByClient)
+		if err = s.members.bind(slot, c, cmd.Group, router.ByClient); err == nil && cmd.Resume {
+			s.members.replays.subscribe(slot, c, wire.Subscription{Group: cmd.Group}, "")
+		}
+		return "group", err
 	case "unbind":
 		return "group", s.members.unbind(slot, c, cmd.Group)
 	case "login":

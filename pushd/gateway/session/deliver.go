@@ -6,6 +6,8 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/broker/receipt"
+	"github.com/pushfleet/pushfleet/pushd/gateway/cursor"
+	"github.com/pushfleet/pushfleet/pushd/gateway/grouplog"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
@@ -16,8 +18,9 @@ import (
 // that becomes a message for each receiver, a slice at a time, so that other
 // work is not held up.
 type walk struct {
-	msg     slab.Ref // 0: there is only word of a stored one, or the receivers get a gap
-	stored  uint64   // its position in the inbox; 0 none
+	msg     slab.Ref       // 0: there is only word of a stored one, or the receivers get a gap
+	stored  uint64         // its position in the inbox; 0 none
+	index   grouplog.Index // in the group's log; 0 none
 	receipt uint32
 	group   uint32
 	cursor  uint32
@@ -33,6 +36,7 @@ type delivery struct {
 	out     *output
 	members *membership
 	mail    *mail
+	replays *groupReplays
 	walks   []walk
 	paid    int64 // ns clock until which the budget of broadcasts is spent
 	pace    int64 // broadcast.rate_max that paid was reckoned with
@@ -52,8 +56,10 @@ const emptyPerStep = 8192
 
 func (d *delivery) startWalk(it *reactor.Item) {
 	w := walk{msg: it.Msg, receipt: it.Receipt, all: it.Kind == reactor.KindAll, until: d.slots.High(), cursor: 1}
+	tag := uint32(0)
 	if !w.all {
-		w.group, w.cursor = uint32(it.H), 0
+		w.group, tag = it.Group()
+		w.cursor = 0
 	}
 	if it.Kind == reactor.KindStoredGroup {
 		w.stored, w.receipt = it.StoredSeq(), 0
@@ -64,7 +70,36 @@ func (d *delivery) startWalk(it *reactor.Item) {
 		d.endWalk(&w) // nobody to wait for; the loop may be about to end
 		return
 	}
+	if tag != 0 && !d.orderWalk(&w, grouplog.Tag(tag)) {
+		d.endWalk(&w)
+		return
+	}
 	d.walks = append(d.walks, w)
+}
+
+// orderWalk first starts the walks for earlier messages of a group's log that have not reached this
+// loop. It returns false for a message that was delivered in that way.
+func (d *delivery) orderWalk(w *walk, tag grouplog.Tag) bool {
+	log := d.Router.LogOf(w.group)
+	if log == nil {
+		return true
+	}
+	step := log.Walk(d.Loop.Index, tag)
+	if step.Late && w.receipt != 0 {
+		d.Receipts.Count(w.receipt, push.DropNone, d.members.groups.Size(w.group))
+	}
+	if w.index = step.Index; step.Gap {
+		d.walks = append(d.walks, walk{group: w.group})
+	}
+	for i, msg := range step.Earlier {
+		d.walks = append(d.walks, walk{msg: msg, group: w.group, index: w.index - grouplog.Index(len(step.Earlier)-i)})
+	}
+	return !step.Late
+}
+
+// walking reports whether an ordinary message to a group has yet to reach some members.
+func (d *delivery) walking(group uint32) bool {
+	return slices.ContainsFunc(d.walks, func(w walk) bool { return w.group == group && w.stored == 0 })
 }
 
 // stepWalks gives each walk under way one slice.
@@ -115,6 +150,7 @@ func (d *delivery) endWalk(w *walk) {
 
 func (d *delivery) step(w *walk, slice int) (served int, done bool) {
 	var became [push.DropReasonCount]uint32
+	var kept uint32 // members that get the message from the group's log
 	give := func(slot uint32) {
 		c := &d.conns[slot]
 		if c.state != StateOpen {
@@ -124,6 +160,16 @@ func (d *delivery) step(w *walk, slice int) (served int, done bool) {
 			w.queued++
 			d.mail.toMember(slot, c, w.msg, w.stored)
 			return
+		}
+		if len(d.replays.starting) > 0 && !w.all && w.msg != 0 {
+			switch d.replays.holds(slot, w) {
+			case cursor.None:
+				became[push.DropNone]++
+				return
+			case cursor.Fetch:
+				kept++
+				return
+			}
 		}
 		pos := uint32(0)
 		if c.proto == push.ProtoPoll {
@@ -142,6 +188,9 @@ func (d *delivery) step(w *walk, slice int) (served int, done bool) {
 		w.cursor, done = d.members.groups.Walk(w.group, w.cursor, slice, give)
 	}
 	w.queued += became[push.DropNone]
+	if w.receipt != 0 && kept > 0 {
+		d.Receipts.Count(w.receipt, receipt.Kept, kept)
+	}
 	if w.receipt != 0 {
 		for r, n := range became {
 			if n > 0 {
@@ -263,11 +312,10 @@ func (d *delivery) groupGap(slot uint32, c *Conn) {
 // backwards nor leave anything out, or a client that resumes would lose it. It
 // is false for a message that was offered in this way.
 func (d *delivery) inOrder(h push.Handle, c *Conn, pos uint32) bool {
-	ahead := int32(pos - c.pos)
-	if ahead <= 0 {
+	switch cursor.Live(int64(int32(pos-c.pos)), false) {
+	case cursor.None:
 		return false
-	}
-	if ahead > 1 {
+	case cursor.Fetch:
 		missed, gap := d.Router.Missed(h, c.users, c.pos, pos)
 		if gap {
 			d.out.controlFrame(h.Slot(), c, wire.TypeGap, wire.GapReplay(nil, d.position(c.pos), ""))

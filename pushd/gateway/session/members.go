@@ -6,15 +6,17 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
+	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 )
 
 // membership makes connections reachable: by their users and by their groups.
 type membership struct {
 	*records
-	mail   *mail
-	groups *router.Members
-	grants map[uint32][]grant  // of connections with several tokens or users; see grant
-	binds  map[uint32]patterns // of the others, if their token has the claim
+	mail    *mail
+	replays *groupReplays
+	groups  *router.Members
+	grants  map[uint32][]grant  // of connections with several tokens or users; see grant
+	binds   map[uint32]patterns // of the others, if their token has the claim
 }
 
 func (m *membership) loginAll(slot uint32, c *Conn, users []string, resume *router.Resume) error {
@@ -73,6 +75,28 @@ func (m *membership) bindAll(slot uint32, c *Conn, groups []string, origin func(
 	return nil
 }
 
+// subscribeAll joins the groups of a request's ?subscribe=, as far as the token allows, and resumes them.
+func (m *membership) subscribeAll(slot uint32, c *Conn, subscriptions []wire.Subscription) error {
+	failed, first := 0, error(nil)
+	for _, s := range subscriptions {
+		refusal, err := "group", error(nil)
+		if idx, _ := m.Router.GroupLookup([]byte(s.Group)); m.mayBind(slot, c, s.Group) {
+			err = m.bind(slot, c, s.Group, router.ByClient)
+		} else if m.groups.Origin(idx, c.groups) == 0 {
+			refusal, err = "forbidden", errors.New("the token's groups or binds claim must include it")
+		}
+		if m.replays.subscribe(slot, c, s, refusal); err != nil {
+			if failed++; first == nil {
+				first = fmt.Errorf("group %q: %w", s.Group, err)
+			}
+		}
+	}
+	if failed > 0 {
+		return fmt.Errorf("%d of %d groups not joined; %w", failed, len(subscriptions), first)
+	}
+	return nil
+}
+
 // bind joins a group, or adds a reason to a membership that exists.
 func (m *membership) bind(slot uint32, c *Conn, group string, origin router.Origin) error {
 	if m.Router.Orders.Any() && m.Router.Orders.KeptOut(m.Router.Users(m.handle(slot), c.users), group) {
@@ -107,6 +131,7 @@ func (m *membership) unbind(slot uint32, c *Conn, group string) error {
 		if head, was := m.groups.Remove(idx, slot, c.groups); was {
 			c.groups = head
 			m.changed(slot)
+			m.replays.leave(slot, group)
 			m.Router.GroupLeave(idx, m.Loop.Index)
 			m.mail.receivers.Remove(true, group)
 			m.attend(m.Router.Presence.Exit, c, []string{group}, m.users(slot, c))
@@ -162,6 +187,7 @@ func (m *membership) leave(slot uint32, c *Conn) {
 	m.Router.Drop(m.handle(slot), c.users)
 	c.users = 0
 	m.mail.leave(slot)
+	m.replays.leave(slot, "")
 	delete(m.grants, slot)
 	delete(m.binds, slot)
 	m.groups.DropAll(slot, c.groups, func(g uint32) { m.Router.GroupLeave(g, m.Loop.Index) })

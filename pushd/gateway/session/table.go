@@ -85,7 +85,8 @@ type Table struct {
 	held       coalescing // before it leaves
 	delivery   delivery   // from the inbox to queues
 	mail       mail       // the same, for stored messages
-	answers               // Ask, Late
+	replays    groupReplays
+	answers    // Ask, Late
 	heartbeat  heartbeat
 	handshakes handshakes
 	commands   commands
@@ -124,7 +125,9 @@ func NewTable(s *Shared, loop *reactor.Loop, slots int) (*Table, error) {
 	t.meter.records, t.meter.transits = r, transits{}
 	t.out = output{records: r, trace: &t.trace, tee: &t.tee, meter: &t.meter, ends: map[uint32]ending{}, replaying: map[uint32]bool{}, next: newWriter(), mail: &t.mail}
 	t.held.records = r
-	t.delivery = delivery{records: r, out: &t.out, members: &t.members, mail: &t.mail}
+	t.delivery = delivery{records: r, out: &t.out, members: &t.members, mail: &t.mail, replays: &t.replays}
+	t.replays = groupReplays{r, &t.out, &t.mail, &t.members, &t.delivery, map[push.Handle][]*groupReplay{}}
+	t.members.replays = &t.replays
 	t.answers.records, t.answers.out = r, &t.out
 	t.heartbeat = heartbeat{records: r, out: &t.out, answers: &t.answers, doubted: map[uint32]uint32{}}
 	t.heartbeat.timeouts = t.heartbeat.timeoutsNow()
@@ -216,6 +219,7 @@ func (t *Table) write(slot uint32, c *Conn) {
 	}
 	if empty {
 		t.mail.drained(slot)
+		empty = !t.replays.advance(slot, c)
 	}
 	switch {
 	case c.is(flagDead):

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"time"
@@ -24,13 +25,16 @@ func (h *handshakes) welcome(slot uint32, r *wire.Request, id auth.Identity) {
 	for _, u := range id.Users {
 		groups = append(groups, h.mail.follows(u)...)
 	}
+	for _, s := range r.Subscriptions {
+		groups = append(groups, s.Group)
+	}
 	var resume *router.Resume
 	last := ownPosition(r.Last, id.Users[0])
 	if r.Resume && len(id.Users) == 1 {
 		c.set(flagResume) // a position is of one user; with several it would not say whose
 		resume = h.resumption(last)
 		resume.Ask = r.Last != "" // another user's position gets a gap
-		resume.Groups, resume.Poll = groups, r.Proto == push.ProtoPoll
+		resume.Groups, resume.Poll = h.unlogged(groups, r.Subscriptions), r.Proto == push.ProtoPoll
 	} else if r.Last != "" {
 		defer func() { h.out.controlFrame(slot, c, wire.TypeGap, wire.GapReplay(nil, r.Last, "")) }()
 	}
@@ -56,16 +60,20 @@ func (h *handshakes) welcome(slot uint32, r *wire.Request, id auth.Identity) {
 		h.out.end(slot, graceful, whyRefused(err), err.Error())
 		return
 	}
-	whole := resume == nil || h.mail.resume(slot, c, id.Users[0], last, len(id.Groups) > 0, !r.NoAck)
+	whole := resume == nil || h.mail.resume(slot, c, id.Users[0], last, len(id.Groups)+len(r.Subscriptions) > 0, !r.NoAck)
 	unbound := h.members.bindAll(slot, c, id.Groups, func(i int) router.Origin {
 		if i < claimed {
 			return router.ByToken
 		}
 		return router.ByBackEnd
 	})
+	unbound = cmp.Or(unbound, h.members.subscribeAll(slot, c, r.Subscriptions))
 	if away := h.cameFrom(last, id.Users[0], resume); away != nil {
 		c.pos, away.torn = resume.Pos, !whole
 		h.greet(slot, c, r, r.Last) // it stays good until one of this node follows
+		if len(r.Subscriptions) > 0 {
+			h.out.announce(slot, nil, groups)
+		}
 		h.ask(slot, away)
 	} else {
 		if resume != nil && resume.Ask && (!whole || h.Router.Unheard(resume, h.timeoutMS(slot, c))) {
@@ -84,6 +92,18 @@ func (h *handshakes) welcome(slot uint32, r *wire.Request, id auth.Identity) {
 	h.heartbeat.watchSilence(c)
 	h.tee.sample(slot, c, id.Users, id.Groups, r.Poll)
 	h.markDirty(slot)
+}
+
+// unlogged returns the groups for which a client gets a gap if they had a message while it was away.
+// Join and leave frames are not replayed, so a presence group is always among them.
+func (h *handshakes) unlogged(groups []string, subscriptions []wire.Subscription) []string {
+	if len(subscriptions) == 0 {
+		return groups
+	}
+	return slices.DeleteFunc(slices.Clone(groups), func(group string) bool {
+		return !h.Router.Presence.Watches(group) &&
+			slices.ContainsFunc(subscriptions, func(s wire.Subscription) bool { return s.Group == group && s.Position != "" })
+	})
 }
 
 // greet queues the response head and the hello frame, after the users were

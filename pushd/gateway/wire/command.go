@@ -32,14 +32,15 @@ const DepthMax = 256
 // Command is one client message. Ref and Data are parts of the message's
 // bytes: copy them to keep them.
 type Command struct {
-	Type  string
-	Ref   json.RawMessage // number or string, echoed in the answer; nil: none
-	Group string          // bind, unbind
-	User  string          // login, logout, up
-	Token string          // login
-	Seq   uint32          // ack
-	Pos   string          // ack, in place of Seq
-	Data  json.RawMessage // up; any JSON
+	Type   string
+	Ref    json.RawMessage // number or string, echoed in the answer; nil: none
+	Group  string          // bind, unbind
+	Resume bool            // bind: the client wants the group's positions
+	User   string          // login, logout, up
+	Token  string          // login
+	Seq    uint32          // ack
+	Pos    string          // ack, in place of Seq
+	Data   json.RawMessage // up; any JSON
 }
 
 // CommandError refuses a command; Code and Message are for Err.
@@ -91,6 +92,9 @@ func (c *Command) readType(raw []byte) *CommandError {
 func (c *Command) readFields(f *fields) *CommandError {
 	switch c.Type {
 	case CmdBind, CmdUnbind:
+		if c.Resume = string(f.resume) == "true"; !c.Resume && !isAbsent(f.resume) && string(f.resume) != "false" {
+			return &CommandError{"bad_field", `field "resume" must be true or false`}
+		}
 		return readString(&c.Group, "group", f.group, push.GroupIDMax, true)
 	case CmdLogin:
 		return c.readLogin(f)
@@ -173,7 +177,7 @@ func isAbsent(raw []byte) bool { return raw == nil || raw[0] == 'n' }
 
 // fields are the raw values of a command's keys; nil when absent.
 type fields struct {
-	typ, ref, group, user, token, seq, pos, data []byte
+	typ, ref, group, user, token, seq, pos, data, resume []byte
 }
 
 // slot returns where a key's value belongs, nil for an unknown key.
@@ -195,6 +199,8 @@ func (f *fields) slot(key []byte) *[]byte {
 		return &f.pos
 	case "data":
 		return &f.data
+	case "resume":
+		return &f.resume
 	}
 	return nil
 }

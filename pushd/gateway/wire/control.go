@@ -19,6 +19,8 @@ const (
 	TypeClose = "close"
 	TypeOK    = "ok"
 	TypeError = "error"
+
+	TypePosition = "position"
 )
 
 // Hello appends a TypeHello object: the connection's name, the heartbeat and the
@@ -52,6 +54,26 @@ func GapSeq(dst []byte, from, to, count uint32, reason string) []byte {
 func GapReplay(dst []byte, after, pos string) []byte {
 	dst = appendString(append(dst, `{"type":"gap","reason":"replay","after":`...), after)
 	return append(appendPosField(dst, pos), '}')
+}
+
+// GapGroup appends a TypeGap object for one group. gpos is the group's position after the missing
+// messages, left out when empty.
+func GapGroup(dst []byte, reason, group, gpos string) []byte {
+	dst = appendString(append(dst, `{"type":"gap","reason":`...), reason)
+	return append(appendGroup(dst, group, gpos), '}')
+}
+
+// GroupPosition appends a TypePosition object: the position from which to resume a group. pos is the
+// connection's position, left out when empty.
+func GroupPosition(dst []byte, group, gpos, pos string) []byte {
+	return append(appendPosField(appendGroup(append(dst, `{"type":"position"`...), group, gpos), pos), '}')
+}
+
+func appendGroup(dst []byte, group, gpos string) []byte {
+	if dst = appendString(append(dst, `,"group":`...), group); gpos == "" {
+		return dst
+	}
+	return appendString(append(dst, `,"gpos":`...), gpos)
 }
 
 func appendTTL(dst []byte, ms int64) []byte {

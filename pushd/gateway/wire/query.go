@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -33,6 +34,9 @@ func readQuery(r *Request, raw string) *HTTPError {
 		return e
 	}
 	if r.Groups, e = names(q, "group", push.GroupIDMax); e != nil {
+		return e
+	}
+	if r.Subscriptions, e = subscriptions(q); e != nil {
 		return e
 	}
 	if e := readResume(r, q); e != nil {
@@ -76,6 +80,33 @@ func names(q url.Values, key string, limit int) ([]string, *HTTPError) {
 			return nil, bad("bad_"+key, fmt.Sprintf("?%s= occurs more than %d times: open more connections", key, NamesMax))
 		}
 		list = append(list, name)
+	}
+	return list, nil
+}
+
+// Subscription is a group whose ordinary messages a client wants to resume.
+type Subscription struct {
+	Group    string
+	Position string // the last gpos that the client has; empty for a new subscription
+}
+
+// positionSuffix matches the end of GROUP@GPOS. A bare @ protects a name that ends like a position.
+var positionSuffix = regexp.MustCompile(`@([0-9a-f]{16})?$`)
+
+// subscriptions reads ?subscribe=GROUP[@GPOS]. Of a repeated group the last one counts, because a client
+// that reconnects may append to its first URL.
+func subscriptions(q url.Values) (list []Subscription, _ *HTTPError) {
+	for _, text := range q["subscribe"] {
+		s := Subscription{Group: text}
+		if m := positionSuffix.FindStringSubmatch(text); m != nil {
+			s = Subscription{strings.TrimSuffix(text, m[0]), m[1]}
+		}
+		if !push.GoodName(s.Group, push.GroupIDMax) {
+			return nil, bad("bad_group", fmt.Sprintf("?subscribe= must name a group of 1 to %d bytes of UTF-8 without control characters", push.GroupIDMax))
+		}
+		if list = append(slices.DeleteFunc(list, func(o Subscription) bool { return o.Group == s.Group }), s); len(list) > NamesMax {
+			return nil, bad("bad_group", fmt.Sprintf("?subscribe= occurs more than %d times: open more connections", NamesMax))
+		}
 	}
 	return list, nil
 }

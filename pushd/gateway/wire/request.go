@@ -29,6 +29,8 @@ type Request struct {
 	Resume bool       // frames carry positions; always on SSE and poll
 	Poll   time.Duration
 
+	Subscriptions []Subscription // ?subscribe=, each group once; at most NamesMax
+
 	Dispatch bool         // it only asks where to connect
 	Region   string       // ?region=, for that
 	Network  push.Network // ?network=; none for a poll

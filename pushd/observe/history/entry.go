@@ -118,6 +118,9 @@ const nameMax = 6 * push.IDMax
 // It is false for any other frame, such as a presence frame.
 func (e *Entry) ReadTail(tail []byte) bool {
 	e.Flags |= escaped
+	if len(tail) > 8 && string(tail[:8]) == `"gpos":"` {
+		_, tail = cutString(tail[8:])
+	}
 	if len(tail) > 6 && string(tail[:6]) == `"id":"` {
 		e.ID, tail = cutString(tail[6:])
 	}

@@ -1,0 +1,63 @@
+package fleet
+
+import (
+	"time"
+
+	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
+	"github.com/pushfleet/pushfleet/pushd/gateway/grouplog"
+	"github.com/pushfleet/pushfleet/pushd/memory/handover"
+)
+
+// AskLogs is described at grouplog.Peers.
+func (f *Fleet) AskLogs(group, from string, query []byte, cut func(), done func(answers [][]byte, exact bool)) bool {
+	if !f.linked.Load() {
+		return false
+	}
+	var e handover.Enc
+	e.Bytes(fieldGroupLog, query)
+	go f.do(func() { // ends with the call. The caller may be a loop, or a task of the gateway
+		f.core.Recall(&routing.Recall{Name: groupName(group), Epoch: from, Query: e,
+			Cut:  func() { f.gateway.Add(cut) },
+			Done: func(answers [][]byte, exact bool) { f.gateway.Add(func() { done(answers, exact) }) }})
+	})
+	return true
+}
+
+// LossDelay is described at grouplog.Peers.
+func (f *Fleet) LossDelay() time.Duration { return f.Knobs.Silence.Get() + routing.TickEvery }
+
+// groupLogQuery returns the query of AskLogs, or nil if this is a query for a user's replay buffer.
+func groupLogQuery(query []byte) []byte {
+	if r := handover.Read(query); r.Next() && r.Num == fieldGroupLog {
+		return r.Raw
+	}
+	return nil
+}
+
+// offerLog describes the log of a group for a node that is to take it over.
+func (f *Fleet) offerLog(group string) (e handover.Enc) {
+	if oldest, ok := f.router.Logs.Oldest(group); ok {
+		e.Text(fieldGroup, group)
+		e.Uint(fieldOldest, uint64(oldest))
+	}
+	return e
+}
+
+// takeLog copies a log of offerLog, and reports whether it will call done. The fleet's lock is held.
+func (f *Fleet) takeLog(offer []byte, done func()) bool {
+	var group string
+	var oldest grouplog.Position
+	for r := handover.Read(offer); r.Next(); {
+		switch r.Num {
+		case fieldGroup:
+			group = r.Text()
+		case fieldOldest:
+			oldest = grouplog.Position(r.Uint)
+		}
+	}
+	log := f.router.HoldLog(group)
+	if log != nil {
+		log.Search(&oldest, done)
+	}
+	return log != nil
+}

@@ -1,0 +1,217 @@
+package grouplog
+
+import (
+	"math/rand/v2"
+	"sync"
+
+	"github.com/pushfleet/pushfleet/pushd/gateway/cursor"
+	"github.com/pushfleet/pushfleet/pushd/memory/slab"
+)
+
+// Index numbers the messages of one log on one node, without holes. 0 is none.
+type Index uint64
+
+// firstIndex leaves room for the older messages that are copied from another gateway.
+const firstIndex = 1 << 32
+
+// Tag is an Index in the 32 bits that an item for a loop has left. 0 is a message that is in no log.
+type Tag uint32
+
+const tagBit = 1 << 31
+
+type entry struct {
+	pos Position // after the message
+	msg slab.Ref
+	at  uint32 // ms clock
+}
+
+// entryCost is added to a message's bytes for its head and its entry.
+const entryCost = 64
+
+// Log is the recent messages of one group. It is safe for concurrent use.
+type Log struct {
+	set  *Set
+	name string
+
+	mu      sync.Mutex
+	entries []entry  // oldest first; the last one has the index head
+	base    Position // before the first entry
+	head    Index
+	bytes   int64
+	agreed  bool    // the positions are those of the other gateways. Until then, messages carry none
+	version uint32  // changes when an index comes to mean another message
+	walked  []Index // by loop: the last message that the loop has begun to give to its members
+	used    uint32  // ms clock when the group last had members
+	search
+}
+
+func (l *Log) first() Index { return l.head - Index(len(l.entries)) }
+
+// positionAt returns the position after a message, which must be from first to head.
+func (l *Log) positionAt(i Index) Position {
+	if i == l.first() {
+		return l.base
+	}
+	return l.entries[i-l.first()-1].pos
+}
+
+// find returns the first index with a position. A message for this node alone shares its position
+// with the message before it, so it is repeated rather than lost.
+func (l *Log) find(p Position) (Index, bool) {
+	for i := l.first(); i <= l.head && l.agreed; i++ {
+		if l.positionAt(i) == p {
+			return i, true
+		}
+	}
+	return 0, false
+}
+
+func (l *Log) cost(msg slab.Ref) int64 { return int64(l.set.Messages.Meta(msg).Len) + entryCost }
+
+func (l *Log) account(n int64) {
+	l.bytes += n
+	l.set.bytes.Add(n)
+}
+
+func (l *Log) dropOldest() {
+	e := l.entries[0]
+	if l.base, l.entries = e.pos, l.entries[1:]; len(l.entries) == 0 {
+		l.entries = nil
+	}
+	l.account(-l.cost(e.msg))
+	l.set.Messages.Release(e.msg)
+}
+
+func (l *Log) dropAll() {
+	for len(l.entries) > 0 {
+		l.dropOldest()
+	}
+}
+
+// shareOfLog keeps one busy group from using the memory of all.
+const shareOfLog = 8
+
+func (l *Log) trim() {
+	count, limit := int(l.set.MessagesMax.Get()), l.set.BytesMax.Get()
+	for len(l.entries) > 0 && (len(l.entries) > count || l.bytes > limit/shareOfLog || l.set.bytes.Load() > limit) {
+		l.dropOldest()
+	}
+}
+
+// append is described at Set.Append.
+func (l *Log) append(msg slab.Ref, mark uint64) (slab.Ref, Tag) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	messages, pos := l.set.Messages, l.positionAt(l.head).after(mark)
+	if l.agreed {
+		meta := metaOf(messages.Meta(msg))
+		meta.ID = messages.Meta(msg).ID // no other goroutine has the message yet
+		stamped, ok := stamp(messages, meta, messages.Tail(msg), pos)
+		if !ok {
+			l.interrupt()
+			return msg, 0
+		}
+		messages.Heard(msg)
+		messages.Release(msg)
+		msg = stamped
+	}
+	messages.Retain(msg, 1)
+	l.entries = append(l.entries, entry{pos, msg, l.set.Clock()})
+	l.head++
+	l.account(l.cost(msg))
+	l.trim()
+	return msg, Tag(l.head) | tagBit
+}
+
+// interrupt forgets all positions, because a message is missing.
+func (l *Log) interrupt() {
+	l.dropAll()
+	l.base, l.agreed, l.cut = Position(rand.Uint64()), false, 0
+	l.version++
+}
+
+// Place is a subscription's place in a log.
+type Place struct {
+	At      Index // the subscriber has the messages up to here
+	version uint32
+}
+
+// Now returns the place from which a loop gives messages to a member that joins now.
+func (l *Log) Now(loop int) Place {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return Place{l.walked[loop], l.version}
+}
+
+// Valid reports whether the messages after a place are still those that followed it.
+func (l *Log) Valid(p Place) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return p.version == l.version
+}
+
+// Find returns the place of a position.
+func (l *Log) Find(p Position) (Place, bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	at, ok := l.find(p)
+	return Place{at, l.version}, ok
+}
+
+// Start returns the place and the position of an index, or of the oldest one after it that the log
+// still has. ok is false while the log has no positions.
+func (l *Log) Start(at Index) (_ Place, _ Position, ok bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	at = max(at, l.first())
+	return Place{at, l.version}, l.positionAt(at), l.agreed
+}
+
+// Read offers the messages after a place, as long as take accepts them, and moves the place. take gets
+// a reference with each message that it accepts, and must not use the log. Read returns cursor.Gap
+// and offers nothing if the log does not have the next message, and cursor.Fetch if messages are left.
+func (l *Log) Read(p *Place, take func(slab.Ref) bool) cursor.Action {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if p.version != l.version || cursor.Replay(int64(p.At-l.first())) == cursor.Gap {
+		return cursor.Gap
+	}
+	for ; p.At < l.head; p.At++ {
+		msg := l.entries[p.At-l.first()].msg
+		if l.set.Messages.Retain(msg, 1); !take(msg) {
+			l.set.Messages.Release(msg)
+			return cursor.Fetch
+		}
+	}
+	return cursor.None
+}
+
+// Walk is a loop's next step for a message that it has taken from its queue. Publishers can overtake
+// each other, and a full queue refuses messages, but members must get the log's order.
+type Walk struct {
+	Index   Index      // of the message
+	Late    bool       // the members have had it from the log
+	Gap     bool       // earlier messages are missing, and the log has dropped them
+	Earlier []slab.Ref // the messages just before it that the loop has not had; one reference each
+}
+
+// Walk notes that a loop begins to give a message to its members.
+func (l *Log) Walk(loop int, tag Tag) Walk {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	w, at := Walk{Index: l.head - Index((Tag(l.head)-tag)&^tagBit)}, l.walked[loop]
+	switch cursor.Live(int64(w.Index-at), false) {
+	case cursor.None:
+		w.Late = true
+		return w
+	case cursor.Fetch:
+		w.Gap = cursor.Replay(int64(at-l.first())) == cursor.Gap
+		for at = max(at, l.first()); at < w.Index-1; at++ {
+			msg := l.entries[at-l.first()].msg
+			l.set.Messages.Retain(msg, 1)
+			w.Earlier = append(w.Earlier, msg)
+		}
+	}
+	l.walked[loop] = w.Index
+	return w
+}

@@ -1,0 +1,283 @@
+package grouplog
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/pushd/gateway/cursor"
+	"github.com/pushfleet/pushfleet/pushd/memory/slab"
+)
+
+var room = []byte("room")
+
+// world is the gateways of one group. Queries and their answers wait in steps, like messages.
+type world struct {
+	t        testing.TB
+	gateways []*gateway
+	steps    chan func()
+	inexact  int // answers that are still to be inexact
+	now      uint32
+}
+
+type gateway struct {
+	*Set
+	world *world
+	epoch string
+	knobs *knob.Registry
+}
+
+func newWorld(t testing.TB, gateways int) *world {
+	w := &world{t: t, steps: make(chan func(), 1024)}
+	for i := range gateways {
+		messages, err := slab.NewMessages(1<<26, func() int64 { return 1 << 25 })
+		if err != nil {
+			t.Fatal(err)
+		}
+		r := knob.NewRegistry()
+		limit := func(name string, value int64) *knob.Int {
+			return r.Int(knob.Spec{Name: name, Unit: "messages", Risk: knob.Low, Help: "A limit."}, value, 0, 1<<30)
+		}
+		g := &gateway{world: w, epoch: fmt.Sprint("e", i), knobs: r, Set: New(Config{Loops: 1, Messages: messages,
+			Clock: func() uint32 { return w.now }, Nanos: func() int64 { return int64(w.now) * 1e6 },
+			MessagesMax: limit("log.messages_max", 50), BytesMax: limit("log.size_max", 1<<20), GroupsMax: limit("groups.max", 2),
+			TTL: r.Duration(knob.Spec{Name: "log.ttl", Risk: knob.Low, Help: "A limit."}, time.Minute, 0, time.Hour)})}
+		g.SetPeers(g)
+		w.gateways = append(w.gateways, g)
+		t.Cleanup(func() {
+			if g.Close(); messages.Bytes() != 0 || g.Bytes() != 0 {
+				t.Errorf("%d bytes of messages are left, and %d are counted", messages.Bytes(), g.Bytes())
+			}
+			messages.Close()
+		})
+	}
+	return w
+}
+
+func (g *gateway) LossDelay() time.Duration { return time.Second }
+
+func (g *gateway) AskLogs(_, from string, query []byte, cut func(), done func([][]byte, bool)) bool {
+	w := g.world
+	w.steps <- func() {
+		cut()
+		var answers [][]byte
+		for _, other := range w.gateways {
+			if other != g && (from == "" || from == other.epoch) {
+				answers = append(answers, other.Answer(query, other.epoch, 1<<20))
+			}
+		}
+		w.inexact--
+		exact := w.inexact < 0
+		w.steps <- func() { done(answers, exact) }
+	}
+	return true
+}
+
+func (w *world) step() bool {
+	select {
+	case step := <-w.steps:
+		step()
+		return true
+	default:
+		return false
+	}
+}
+
+// settle runs until no search is left. It needs a synctest bubble.
+func (w *world) settle() {
+	for quiet := 0; quiet < 2; quiet++ {
+		for w.step() {
+			quiet = 0
+		}
+		<-time.After(2 * time.Second)
+	}
+}
+
+// add logs message n, and returns its tag and its position, if it has one.
+func (g *gateway) add(n int) (Tag, *Position) {
+	tail := fmt.Sprintf(`"data":%d}`, n)
+	msg, b, _ := g.Messages.New(len(tail), slab.Meta{})
+	copy(b, tail)
+	msg, tag := g.Append(room, msg, uint64(n))
+	defer g.Messages.Release(msg)
+	if tail := g.Messages.Tail(msg); Stamped(tail) {
+		p, _ := ParsePosition(string(tail[len(stampKey):][:positionLen]))
+		return tag, &p
+	}
+	return tag, nil
+}
+
+func (g *gateway) number(msg slab.Ref) (n int) {
+	_, _ = fmt.Sscanf(string(unstamped(g.Messages.Tail(msg))), `"data":%d}`, &n)
+	g.Messages.Release(msg)
+	return n
+}
+
+// resume returns the messages after a position, or false for a gap.
+func (g *gateway) resume(p Position) (got []int, ok bool) {
+	l, searched := g.Open("room"), false
+	l.Search(&p, func() { searched = true })
+	if g.world.settle(); !searched {
+		g.world.t.Fatal("the search has not ended")
+	}
+	place, ok := l.Find(p)
+	return got, ok && l.Read(&place, func(msg slab.Ref) bool { got = append(got, g.number(msg)); return true }) == cursor.None
+}
+
+func (g *gateway) start() Position {
+	l := g.Open("room")
+	l.Search(nil, func() {})
+	g.world.settle()
+	_, p, _ := l.Start(l.head)
+	return p
+}
+
+// Gateways join at any time, also together, while messages flow, two owners swap messages, and
+// gateways lose some. A position that is found yields exactly the messages that its client lacks.
+// Without faults, every recent position is found.
+func TestPositionsAreExactOrUnknown(t *testing.T) {
+	for seed := range uint64(200) {
+		synctest.Test(t, func(t *testing.T) {
+			w, rnd, faults := newWorld(t, 4), rand.New(rand.NewPCG(seed, 0)), seed%2 == 1
+			type client struct {
+				pos Position
+				has []int // all messages that are before the position on its gateway
+			}
+			var clients []client
+			sent, order := 0, map[*gateway][]int{}
+			for range 20 {
+				w.gateways[rnd.IntN(4)].Open("room").Search(nil, func() {})
+				for range rnd.IntN(3) {
+					w.step()
+				}
+				sent += 2
+				for _, g := range w.gateways {
+					pair := []int{sent - 1, sent}
+					if faults && rnd.IntN(10) == 0 {
+						slices.Reverse(pair)
+					}
+					for _, n := range pair {
+						if order[g] = append(order[g], n); faults && rnd.IntN(40) == 0 {
+							g.Interrupt(room)
+						} else if _, p := g.add(n); p != nil {
+							clients = append(clients, client{*p, slices.Clone(order[g])})
+						}
+					}
+				}
+			}
+			w.settle()
+			for range min(10, len(clients)) {
+				c := clients[rnd.IntN(len(clients))]
+				got, ok := w.gateways[rnd.IntN(4)].resume(c.pos)
+				all := slices.Sorted(slices.Values(slices.Concat(c.has, got)))
+				if ok && (len(all) != sent || len(slices.Compact(all)) != sent) || !ok && !faults {
+					t.Fatalf("seed %d: a client with %v gets %v, %t", seed, c.has, got, ok)
+				}
+			}
+		})
+	}
+}
+
+func TestInexactAnswerIsNotAdopted(t *testing.T) {
+	for inexact, want := range []bool{true, true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, 2)
+			p := w.gateways[0].start()
+			w.inexact = inexact
+			if _, ok := w.gateways[1].resume(p); ok != want {
+				t.Errorf("after %d inexact answers the position is found: %t", inexact, ok)
+			}
+		})
+	}
+}
+
+func TestLimits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1)
+		g := w.gateways[0]
+		start := g.start()
+		var positions []Position
+		for n := range 51 {
+			_, p := g.add(1 + n)
+			positions = append(positions, *p)
+		}
+		f := func(p Position, want int) {
+			t.Helper()
+			if got, ok := g.resume(p); len(got) != max(0, want) || ok != (want >= 0) {
+				t.Errorf("got %d messages, %t; want %d", len(got), ok, want)
+			}
+		}
+		f(start, -1)
+		f(positions[0], 50)
+		if _, err := g.knobs.Set("log.size_max", "8000", "test", ""); err != nil {
+			t.Fatal(err)
+		}
+		if unused := g.Expire(); g.Bytes() > 1000 || g.Bytes() < 800 || len(unused) > 0 {
+			t.Errorf("one group holds %d of 8000 bytes; unused: %v", g.Bytes(), unused)
+		}
+		w.now += 60_000
+		if unused := g.Expire(); g.Bytes() != 0 || len(unused) != 1 {
+			t.Errorf("after the ttl there are %d bytes; unused: %v", g.Bytes(), unused)
+		}
+		f(positions[49], -1)
+		f(positions[50], 0) // the position of a quiet group does not expire
+		if g.Open("a") == nil || g.Open("b") == nil || g.Open("c") == nil || g.Open("d") != nil {
+			t.Error("there must be room for twice groups.max logs")
+		}
+	})
+}
+
+func TestWalksFollowTheLog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newWorld(t, 1).gateways[0]
+		g.start()
+		tags := []Tag{0}
+		for n := range 60 {
+			tag, _ := g.add(1 + n)
+			tags = append(tags, tag)
+		}
+		f := func(n int, want string) {
+			t.Helper()
+			w := g.Of(room).Walk(0, tags[n])
+			var earlier []int
+			for _, msg := range w.Earlier {
+				earlier = append(earlier, g.number(msg))
+			}
+			if got := fmt.Sprint("late ", w.Late, ", gap ", w.Gap, ", ", earlier); got != want {
+				t.Errorf("message %d: %s, want %s", n, got, want)
+			}
+		}
+		f(1, "late false, gap false, []") // although the log has dropped it
+		f(13, "late false, gap true, [11 12]")
+		f(12, "late true, gap false, []")
+		f(15, "late false, gap false, [14]")
+		f(16, "late false, gap false, []")
+	})
+}
+
+func FuzzAnswer(f *testing.F) {
+	w := newWorld(f, 1)
+	g := w.gateways[0]
+	g.Open("room").agreed = true
+	g.add(1)
+	q := query{group: "room", from: g.epoch, wants: []uint64{1}}
+	f.Add(q.encode())
+	f.Add(g.Answer(q.encode(), g.epoch, 1<<20))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		g.Answer(b, g.epoch, 1<<20)
+		if a := decodeAnswer(b); a != nil {
+			entries, _ := a.messages(g.Set)
+			for _, e := range entries {
+				if !strings.HasPrefix(string(g.Messages.Tail(e.msg)), stampKey+e.pos.String()) {
+					t.Errorf("a copied message lacks its position: %s", g.Messages.Tail(e.msg))
+				}
+				g.Messages.Release(e.msg)
+			}
+		}
+	})
+}

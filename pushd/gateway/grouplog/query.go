@@ -1,0 +1,195 @@
+package grouplog
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/memory/handover"
+	"github.com/pushfleet/pushfleet/pushd/memory/slab"
+)
+
+// query asks another gateway about its log.
+type query struct {
+	group string
+	from  string   // the gateway with this epoch is to send its messages
+	wants []uint64 // positions
+}
+
+// answer describes another gateway's log at the cut.
+type answer struct {
+	epoch   string
+	busy    bool // the log is about to get its positions
+	head    Position
+	found   int // of the wanted positions
+	count   int
+	base    Position // before records
+	records [][]byte
+}
+
+// Fields of queries, answers and their messages, and of the records for a successor process.
+const (
+	fieldGroup = iota + 1
+	fieldEpoch
+	fieldWants
+	fieldBusy
+	fieldHead
+	fieldFound
+	fieldCount
+	fieldBase
+	fieldMessage
+	fieldPosition
+	fieldAge  // ms
+	fieldLeft // ms until the ttl ends, plus 1
+	fieldClass
+	fieldTail
+	fieldEntries // triples of a message's name, its position and its time
+)
+
+func (q *query) encode() []byte {
+	var e handover.Enc
+	e.Text(fieldGroup, q.group)
+	e.Text(fieldEpoch, q.from)
+	e.List(fieldWants, q.wants...)
+	return e
+}
+
+func decodeQuery(b []byte) (q query) {
+	for r := handover.Read(b); r.Next(); {
+		switch r.Num {
+		case fieldGroup:
+			q.group = r.Text()
+		case fieldEpoch:
+			q.from = r.Text()
+		case fieldWants:
+			q.wants = r.List(nil)
+		}
+	}
+	return q
+}
+
+// Answer responds to a query of another gateway, with at most bytesMax of messages. It returns nil if
+// this node has no positions for the group. epoch is this node's.
+func (s *Set) Answer(encoded []byte, epoch string, bytesMax int64) []byte {
+	q := decodeQuery(encoded)
+	l := s.Of([]byte(q.group))
+	if l == nil {
+		return nil
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	var e handover.Enc
+	if !l.agreed {
+		if l.cut != 0 { // its own query came first, so the asking gateway must not start positions of its own
+			e.Uint(fieldBusy, 1)
+		}
+		return e
+	}
+	found := 0
+	for _, want := range q.wants {
+		if _, ok := l.find(Position(want)); ok {
+			found++
+		}
+	}
+	e.Text(fieldEpoch, epoch)
+	e.Uint(fieldHead, uint64(l.positionAt(l.head)))
+	e.Uint(fieldFound, uint64(found))
+	e.Uint(fieldCount, uint64(len(l.entries)))
+	from := l.head
+	for ; q.from == epoch && from > l.first(); from-- {
+		if bytesMax -= l.cost(l.entries[from-l.first()-1].msg); bytesMax < 0 {
+			break
+		}
+	}
+	e.Uint(fieldBase, uint64(l.positionAt(from)))
+	for _, entry := range l.entries[from-l.first():] {
+		e.Bytes(fieldMessage, s.encodeMessage(entry))
+	}
+	return e
+}
+
+func (s *Set) encodeMessage(entry entry) (e handover.Enc) {
+	now, meta := s.Clock(), s.Messages.Meta(entry.msg)
+	e.Uint(fieldPosition, uint64(entry.pos))
+	e.Uint(fieldAge, uint64(now-entry.at))
+	if meta.Deadline != 0 {
+		e.Uint(fieldLeft, 1+uint64(max(0, int32(meta.Deadline-now))))
+	}
+	e.Uint(fieldClass, uint64(meta.Class))
+	e.Bytes(fieldTail, s.Messages.Tail(entry.msg))
+	return e
+}
+
+// bestAnswer prefers the answer with messages, then the most wanted positions, then the longest log.
+func bestAnswer(encoded [][]byte) (best *answer, busy bool) {
+	for _, b := range encoded {
+		switch a := decodeAnswer(b); {
+		case a == nil:
+		case a.busy:
+			busy = true
+		case best == nil || cmp.Or(len(a.records)-len(best.records), a.found-best.found, a.count-best.count) > 0:
+			best = a
+		}
+	}
+	return best, busy
+}
+
+func decodeAnswer(b []byte) *answer {
+	a, r := &answer{}, handover.Read(b)
+	for r.Next() {
+		switch r.Num {
+		case fieldEpoch:
+			a.epoch = r.Text()
+		case fieldBusy:
+			a.busy = true
+		case fieldHead:
+			a.head = Position(r.Uint)
+		case fieldFound:
+			a.found = int(min(r.Uint, wantsMax))
+		case fieldCount:
+			a.count = int(uint32(r.Uint))
+		case fieldBase:
+			a.base = Position(r.Uint)
+		case fieldMessage:
+			a.records = append(a.records, r.Raw)
+		}
+	}
+	if r.Err != nil || a.epoch == "" && !a.busy {
+		return nil
+	}
+	return a
+}
+
+// messages returns the newest messages of an answer that fit into memory, and the position before them.
+func (a *answer) messages(s *Set) (entries []entry, base Position) {
+	base, now := a.base, s.Clock()
+	for _, record := range slices.Backward(a.records) {
+		var e entry
+		var meta slab.Meta
+		var tail []byte
+		e.at = now
+		for r := handover.Read(record); r.Next(); {
+			switch r.Num {
+			case fieldPosition:
+				e.pos = Position(r.Uint)
+			case fieldAge:
+				e.at = now - uint32(r.Uint)
+			case fieldLeft:
+				meta.Deadline = max(1, now+uint32(r.Uint-1))
+			case fieldClass:
+				meta.Class = push.Class(min(r.Uint, uint64(push.ClassCount)-1))
+			case fieldTail:
+				tail = r.Raw
+			}
+		}
+		meta.At = s.Nanos() - int64(now-e.at)*1e6
+		var ok bool
+		if e.msg, ok = stamp(s.Messages, meta, tail, e.pos); !ok {
+			base = e.pos
+			break
+		}
+		entries = append(entries, e)
+	}
+	slices.Reverse(entries)
+	return entries, base
+}

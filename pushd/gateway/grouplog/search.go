@@ -1,0 +1,212 @@
+package grouplog
+
+import (
+	"slices"
+	"time"
+)
+
+// Peers is the other gateways of the groups.
+type Peers interface {
+	// AskLogs has the group's owner put a query at one point in the order of the group's messages. There
+	// it calls cut on this node, and Set.Answer on the group's other gateways, or only on the gateway
+	// with the epoch from. cut may be called again. If exact is false, some gateway may lack a message
+	// without knowing. AskLogs does not wait, and returns false if there are no other nodes.
+	AskLogs(group, from string, query []byte, cut func(), done func(answers [][]byte, exact bool)) bool
+	// LossDelay is the time after which all gateways know of a loss.
+	LossDelay() time.Duration
+}
+
+// SetPeers connects the set to a fleet.
+func (s *Set) SetPeers(p Peers) { s.peers.Store(&p) }
+
+// search is the state of a log's queries to the other gateways. Only one runs at a time, so a
+// reconnect storm costs a few queries.
+type search struct {
+	searching bool
+	dropped   bool
+	waiting   []request // for the next round
+	cut       Index     // the log had the messages up to here when the others answered; 0 none
+	cutPos    Position
+}
+
+type request struct {
+	want *Position
+	done func()
+}
+
+// round is a search for the requests that were waiting when it began.
+type round struct {
+	requests []request
+	from     string // epoch of the gateway whose messages are to be copied
+	busy     int    // times that the only other logs had no positions yet
+	waited   bool   // for a loss to become known
+}
+
+const (
+	wantsMax  = 16 // positions in a query; clients that return together have similar ones
+	busyMax   = 100
+	busyPause = 20 * time.Millisecond
+)
+
+// Search calls done when the log has positions, and has the position want if another gateway knows
+// it. want may be nil. done must not wait, and may be called before Search returns.
+func (l *Log) Search(want *Position, done func()) {
+	l.mu.Lock()
+	l.waiting = append(l.waiting, request{want, done})
+	idle := !l.searching
+	l.searching = true
+	if l.mu.Unlock(); idle {
+		l.nextRound(nil)
+	}
+}
+
+func (l *Log) nextRound(finished []request) {
+	l.mu.Lock()
+	r := &round{requests: l.waiting}
+	l.waiting, l.searching, l.cut = nil, len(r.requests) > 0, 0
+	l.mu.Unlock()
+	for _, q := range finished {
+		q.done()
+	}
+	if len(r.requests) > 0 {
+		l.ask(r)
+	}
+}
+
+// missing returns the wanted positions that the log does not have.
+func (l *Log) missing(r *round) (wants []uint64) {
+	seen := map[Position]bool{}
+	for _, q := range r.requests {
+		if q.want == nil || seen[*q.want] || len(wants) == wantsMax {
+			continue
+		}
+		seen[*q.want] = true
+		if _, ok := l.find(*q.want); !ok {
+			wants = append(wants, uint64(*q.want))
+		}
+	}
+	return wants
+}
+
+func (l *Log) ask(r *round) {
+	l.mu.Lock()
+	q := query{group: l.name, from: r.from, wants: l.missing(r)}
+	needed := !l.dropped && (!l.agreed || len(q.wants) > 0)
+	l.mu.Unlock()
+	peers := l.set.peers.Load()
+	if needed && peers != nil && (*peers).AskLogs(l.name, r.from, q.encode(), l.noteCut, func(answers [][]byte, exact bool) { l.answered(r, answers, exact) }) {
+		return
+	}
+	l.mu.Lock()
+	l.startOwn()
+	l.mu.Unlock()
+	l.nextRound(r.requests)
+}
+
+func (l *Log) noteCut() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.cut, l.cutPos = l.head, l.positionAt(l.head)
+}
+
+func (l *Log) answered(r *round, answers [][]byte, exact bool) {
+	l.mu.Lock()
+	pause, again := l.decide(r, answers, exact)
+	l.cut = 0
+	l.mu.Unlock()
+	switch {
+	case !again:
+		l.nextRound(r.requests)
+	case pause == 0:
+		l.ask(r)
+	default:
+		time.AfterFunc(pause, func() { l.ask(r) })
+	}
+}
+
+// decide applies the answers, or says when to ask again.
+func (l *Log) decide(r *round, answers [][]byte, exact bool) (pause time.Duration, again bool) {
+	best, busy := bestAnswer(answers)
+	copying := r.from != ""
+	switch {
+	case l.dropped:
+		return 0, false
+	case (!exact || l.cut == 0) && !r.waited:
+		r.waited = true
+		return (*l.set.peers.Load()).LossDelay(), true
+	case !exact || l.cut == 0:
+	case best == nil && busy && !l.agreed && r.busy < busyMax:
+		r.busy++
+		return busyPause, true
+	case best == nil:
+	case best.found > 0 && !copying && len(l.missing(r)) > 0:
+		r.from = best.epoch
+		return 0, true
+	case best.found > 0 && copying || !l.agreed:
+		l.adopt(best)
+	}
+	l.startOwn()
+	return 0, false
+}
+
+// startOwn makes the log's own positions valid, unless it has adopted others.
+func (l *Log) startOwn() {
+	if !l.agreed && !l.dropped {
+		l.restamp(0)
+	}
+}
+
+// restamp shifts the positions of the messages, and writes them into the messages. Without memory for
+// that, it starts an empty log and returns false.
+func (l *Log) restamp(shift Position) bool {
+	messages := l.set.Messages
+	defer func() { l.agreed = true }()
+	for i := range l.entries {
+		e := &l.entries[i]
+		msg, ok := stamp(messages, metaOf(messages.Meta(e.msg)), messages.Tail(e.msg), e.pos+shift)
+		if !ok {
+			l.interrupt()
+			return false
+		}
+		l.account(l.cost(msg) - l.cost(e.msg))
+		messages.Release(e.msg)
+		e.msg, e.pos = msg, e.pos+shift
+	}
+	return true
+}
+
+// adopt takes another gateway's position at the cut, and its messages before the cut.
+func (l *Log) adopt(a *answer) {
+	older, base := a.messages(l.set)
+	shift := a.head - l.cutPos
+	if shared := slices.IndexFunc(older, func(e entry) bool { return e.pos == l.base }); l.agreed && shift == 0 && shared >= 0 {
+		l.release(older[shared+1:])
+		l.prepend(older[:shared+1], base)
+		return
+	}
+	for l.first() < l.cut {
+		l.dropOldest()
+	}
+	whole := l.first() == l.cut // else the log has overflowed since the cut
+	l.version++
+	l.base += shift
+	if l.restamp(shift) && whole {
+		l.prepend(older, base)
+	} else {
+		l.release(older)
+	}
+}
+
+func (l *Log) prepend(older []entry, base Position) {
+	for _, e := range older {
+		l.account(l.cost(e.msg))
+	}
+	l.entries, l.base = append(older, l.entries...), base
+	l.trim()
+}
+
+func (l *Log) release(entries []entry) {
+	for _, e := range entries {
+		l.set.Messages.Release(e.msg)
+	}
+}
