@@ -52,6 +52,8 @@ type device struct {
 	live  bool // has a connection, or an attempt under way
 	heard time.Time
 	pos   string
+	group string // that it resumes, with the @ for its position; empty if it takes gaps instead
+	gpos  string
 	code  int // of a close frame
 	tries int
 	told  string // where to go next
@@ -62,6 +64,8 @@ type frame struct {
 	Type   string
 	Seq    uint32
 	Pos    string
+	Group  string
+	Gpos   string
 	Code   int
 	Reason string
 	URLs   []string
@@ -82,6 +86,9 @@ func newCrowd(t testing.TB, f *fleet, h *history, n int, silence time.Duration, 
 		h.clients = append(h.clients, client{user: user, group: group})
 		d := &c.devices[i]
 		d.proto, d.fresh = push.ProtoWS, i%7 == 3
+		if i%3 > 0 {
+			d.group = groupName(group) + "@"
+		}
 		switch i % 10 {
 		case 7:
 			d.proto = push.ProtoSSE
@@ -170,7 +177,7 @@ func (c *crowd) connect(i, node int) {
 	d := &c.devices[i]
 	d.mu.Lock()
 	if d.fresh && d.tries == 0 && rand.IntN(4) == 0 {
-		d.pos = ""
+		d.pos, d.gpos = "", ""
 	}
 	for at, n := range c.fleet.nodes {
 		if strings.Contains(d.told, n.addr) {
@@ -178,6 +185,9 @@ func (c *crowd) connect(i, node int) {
 		}
 	}
 	r := swarm.Request{Token: d.token, Proto: d.proto, Query: "ping=text&resume=1&last=" + d.pos}
+	if d.group != "" {
+		r.Query += "&subscribe=" + d.group + d.gpos
+	}
 	d.node, d.live, d.heard, d.code = node, true, time.Now(), 0
 	d.mu.Unlock()
 	if err := c.swarms[node].Dial(i, r); err != nil {
@@ -234,6 +244,9 @@ func (c *crowd) message(node, i int, text []byte) {
 	defer d.mu.Unlock()
 	d.heard = time.Now()
 	s := note{at: c.h.now()}
+	if f.Gpos != "" || f.Type == "gap" && f.Group != "" {
+		d.gpos = f.Gpos
+	}
 	switch f.Type {
 	case "hello":
 		if s.what = cameBack; d.pos == "" {
@@ -243,7 +256,9 @@ func (c *crowd) message(node, i int, text []byte) {
 		d.open, d.met, d.tries = true, true, 0
 		c.open.Add(1)
 	case "gap":
-		s.what = gap
+		if s.what = gap; f.Group != "" {
+			s.what = groupGap
+		}
 	case "":
 		if f.Data.N == nil {
 			c.complain("client %d got %s", i, text)
@@ -261,7 +276,7 @@ func (c *crowd) message(node, i int, text []byte) {
 			c.adrift.Add(1)
 		}
 		return
-	default: // ping
+	default: // ping or position
 		d.pos = cmp.Or(f.Pos, d.pos)
 		return
 	}

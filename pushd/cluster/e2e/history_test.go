@@ -49,14 +49,8 @@ type address struct {
 
 func (a address) toAll() bool { return len(a.users) == 0 && a.group == 0 }
 
-// counted is how many did not get it as the publisher was told.
-func (m *message) counted() int {
-	lost := m.answer.Absent - m.answer.Kept + m.answer.Pending
-	for _, n := range m.answer.Dropped {
-		lost += n
-	}
-	return int(lost)
-}
+// failed reports whether the publisher knows that the message may not have reached every node.
+func (m *message) failed() bool { return !m.sure() || m.answer.Dropped["unreachable"] > 0 }
 
 // sure tells whether the publisher knows what became of it: the answer to an attempt
 // before the last one may have been lost.
@@ -84,7 +78,8 @@ const (
 	cameBack sight = iota // connected, and named its last position
 	cameNew               // connected without one
 	got
-	gap // told that something is missing
+	gap      // told that something is missing
+	groupGap // told that ordinary messages to its group are missing
 )
 
 func (h *history) now() uint32 { return uint32(time.Since(h.began).Milliseconds()) }

@@ -39,10 +39,16 @@ func TestJudge(t *testing.T) {
 	f("lost", func(_ *history, s *[]note) { (*s)[1] = note{at: 11, what: gap} }) // a gap is no excuse
 	f("silent", func(_ *history, s *[]note) { *s = slices.Delete(*s, 3, 4) })
 	f("", func(_ *history, s *[]note) { (*s)[3] = note{at: 31, what: gap} })
-	f("", func(h *history, s *[]note) {
+	f("silent", func(h *history, s *[]note) { // the client must be told too
 		*s = slices.Delete(*s, 3, 4)
-		h.sent[2].answer = pushdapi.Result{Dropped: map[string]uint64{"overflow": 1}}
+		h.sent[2].answer = pushdapi.Result{Dropped: map[string]uint64{"unreachable": 1}}
 	})
+	f("", func(h *history, s *[]note) {
+		*s = append(slices.Delete(*s, 3, 4), note{at: 99, what: gap})
+		h.sent[2].answer = pushdapi.Result{Dropped: map[string]uint64{"unreachable": 1}}
+	})
+	f("silent", func(_ *history, s *[]note) { (*s)[3] = note{at: 31, what: groupGap} })
+	f("", func(_ *history, s *[]note) { (*s)[5] = note{at: 61, what: groupGap} })
 	f("silent", func(_ *history, s *[]note) { (*s)[3] = note{at: 42, what: gap}; (*s)[3], (*s)[4] = (*s)[4], (*s)[3] }) // told too late
 	f("silent", func(_ *history, s *[]note) { *s = slices.Delete(*s, 5, 6) })
 	f("silent", func(h *history, s *[]note) { // kept for who comes back, and did not come

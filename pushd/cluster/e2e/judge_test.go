@@ -22,8 +22,8 @@ func (v *verdict) fault(kind, format string, a ...any) {
 }
 
 // judge holds what clients saw against what was published: a stored message that was
-// answered has reached its user; any other that a client lacks is counted in the
-// answer or said to the client by a gap before what follows it; each publisher's
+// answered has reached its user; any other that a client lacks is
+// reported to the client by a gap, even if the answer has counted the loss; each publisher's
 // messages to a user came in order; none came twice but for the reasons that the
 // protocol gives.
 func judge(h *history) *verdict {
@@ -131,16 +131,17 @@ func (j *bench) client(i int) {
 }
 
 // said tells whether a client that lacks a message was told of a gap, or came without
-// a position: after the message was sent, and before the next of its publisher came.
+// a position: after the message was sent, and before the next of its publisher came. If the publisher
+// was told of a failure, the gap may come later: a node that is cut off reports its losses when it is back.
 func (j *bench) said(c *client, n int) bool {
 	m := &j.h.sent[n]
 	from, _ := slices.BinarySearchFunc(c.notes, m.at, func(s note, at uint32) int { return cmp.Compare(s.at, at) })
 	for _, s := range c.notes[from:] {
-		switch s.what {
-		case gap, cameNew:
+		switch {
+		case s.what == gap || s.what == cameNew || s.what == groupGap && m.to.group != 0 && !m.stored:
 			j.v.counts["said by a gap"]++
 			return true
-		case got:
+		case s.what == got && !m.failed():
 			if next := &j.h.sent[s.msg]; len(m.to.users) > 0 && len(next.to.users) > 0 && next.from == m.from && next.stored == m.stored && int(s.msg) > n {
 				return false
 			}
@@ -171,10 +172,6 @@ func (j *bench) message(n int) {
 	if j.silent[n] == 0 {
 		return
 	}
-	if !m.sure() || j.silent[n] <= m.counted() || m.answer.Dropped["unreachable"] > 0 {
-		j.v.counts["counted in an answer"] += j.silent[n]
-		return
-	}
 	j.v.fault("silent", "%d clients lack message %d (%s) and were told nothing; client %d at %s saw %s", j.silent[n], n, m,
 		j.example[n], j.h.clients[j.example[n]].node(m.at), j.h.clients[j.example[n]].around(m.at))
 }
@@ -194,7 +191,7 @@ func (c *client) around(ms uint32) string {
 	at, _ := slices.BinarySearchFunc(c.notes, ms, func(s note, at uint32) int { return cmp.Compare(s.at, at) })
 	var out []string
 	for _, s := range c.notes[max(0, at-3):min(len(c.notes), at+5)] {
-		what := [...]string{"came back", "came new", "got " + strconv.Itoa(int(s.msg)), "gap"}[s.what]
+		what := [...]string{"came back", "came new", "got " + strconv.Itoa(int(s.msg)), "gap", "group gap"}[s.what]
 		out = append(out, fmt.Sprintf("%s at %d", what, s.at))
 	}
 	return strings.Join(out, ", ")

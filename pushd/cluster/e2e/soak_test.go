@@ -249,7 +249,7 @@ func (c *crowd) lacks(n int) (count int) {
 		for k := len(notes) - 1; k >= 0 && notes[k].at >= m.at; k-- {
 			if s := notes[k]; s.what == got && int(s.msg) == n {
 				found, has[c.h.clients[i].user] = true, true
-			} else if s.what == cameNew || s.what == gap {
+			} else if s.what == cameNew || s.what == gap || s.what == groupGap && m.to.group != 0 && !m.stored {
 				found = true
 			}
 		}

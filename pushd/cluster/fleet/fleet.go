@@ -159,6 +159,7 @@ func (f *Fleet) activate() {
 func (f *Fleet) SetApart(apart bool) {
 	if apart {
 		f.activate()
+		f.do(func() { f.core.ExpectMembers() })
 	}
 	f.apart.Store(apart)
 }

@@ -423,3 +423,23 @@ func TestOnlyPeerGetsAGapWhenItReturns(t *testing.T) {
 		t.Error("no gap")
 	}
 }
+
+// A restarted node knows that there are other nodes before it reaches them.
+func TestNodeThatServesBeforeItJoinsReportsLosses(t *testing.T) {
+	for _, serves := range []bool{false, true} {
+		w := newWorld(t, 1, 2)
+		old := w.nodes[0]
+		old.connect(user(1))
+		w.run(time.Second)
+		late := w.add()
+		late.do(late.ExpectMembers)
+		if w.run(time.Second); serves {
+			late.send(user(1), 0)
+		}
+		w.run(time.Second)
+		w.announce(0)
+		if w.run(time.Second); old.gaps > 0 != serves {
+			t.Errorf("the new node has accepted a message: %t; gaps on the other node: %d", serves, old.gaps)
+		}
+	}
+}
