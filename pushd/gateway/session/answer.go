@@ -7,7 +7,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/decay"
 	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
+	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/observe/stats"
 )
 
@@ -23,8 +23,6 @@ const (
 	steadyOut  = 0.5  // messages per second from which on there is something to be late with
 	answerUnit = 100  // ms, of Conn.answer
 )
-
-var pingJSON = []byte(wire.PingJSON)
 
 // answers measures by them how late clients read.
 type answers struct {
@@ -42,14 +40,13 @@ func (a *answers) ask(slot uint32, c *Conn) bool {
 		return false
 	}
 	a.totals.Pings++
-	if c.proto == push.ProtoWS && c.asked == 0 {
+	if c.protocol().Duplex && c.asked == 0 {
 		c.asked = max(1, a.nowMS)
 		a.due(slot, dueAnswer, lateLeast*time.Millisecond+a.Loop.TickEvery())
 	}
-	codec := codecs[c.proto]
-	ping := codec.Ping(a.scratch[:0])
+	ping := c.protocol().Ping(a.scratch[:0])
 	if c.is(flagTextPing) {
-		ping = codec.Control(ping, wire.TypePing, "", pingJSON)
+		ping = c.protocol().Encode(ping, protocol.Ping{})
 	}
 	a.out.control(slot, c, ping)
 	return true
@@ -58,7 +55,7 @@ func (a *answers) ask(slot uint32, c *Conn) bool {
 // Ask asks a WebSocket client for an answer now, if it owes none. Call it on
 // the loop.
 func (a *answers) Ask(h push.Handle) {
-	if c := a.at(h); c != nil && c.state == StateOpen && c.proto == push.ProtoWS && c.asked == 0 {
+	if c := a.at(h); c != nil && c.state == StateOpen && c.protocol().Duplex && c.asked == 0 {
 		a.ask(h.Slot(), c)
 	}
 }
@@ -149,7 +146,7 @@ func (a *answers) askBusy() {
 			continue
 		}
 		switch c := &a.conns[owner-1]; {
-		case c.state != StateOpen || c.proto != push.ProtoWS:
+		case c.state != StateOpen || !c.protocol().Duplex:
 		case c.asked != 0:
 			a.unanswered(owner-1, c)
 		default:

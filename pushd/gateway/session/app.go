@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 )
 
@@ -40,7 +41,7 @@ func (h *handshakes) appFull(slot uint32, r *wire.Request, user string) bool {
 }
 
 // up passes data on for the user that the command names, or the first login.
-func (s *commands) up(slot uint32, c *Conn, cmd *wire.Command) (code string, err error) {
+func (s *commands) up(slot uint32, c *Conn, cmd *protocol.Command) (code string, err error) {
 	h := s.handle(slot)
 	users := s.Router.Users(h, c.users)
 	slices.Reverse(users)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 )
@@ -52,7 +53,7 @@ func (t *Table) SendAway(n int, notice time.Duration) (asked int) {
 // sayDrain asks a client to connect elsewhere, and says goodbye after a time.
 func (t *Table) sayDrain(slot uint32, c *Conn, after time.Duration) {
 	urls := t.Dispatch.Away(t.Router.First(t.handle(slot), c.users))
-	t.out.controlFrame(slot, c, wire.TypeDrain, wire.DrainMsg(nil, int(after/time.Millisecond), urls...))
+	t.out.event(slot, c, protocol.Drain{After: after, URLs: urls})
 	t.due(slot, dueGoodbye, after)
 }
 

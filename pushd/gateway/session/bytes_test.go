@@ -86,7 +86,7 @@ func tight(t *testing.T, p push.Proto, seed uint64) {
 		if p == push.ProtoSSE {
 			f.Pos, f.Epoch = uint32(i+1), r.s.Epoch
 		}
-		head, foot := codecs[p].Head(nil, &f)
+		head, foot := protocols[p].Codec.Head(nil, &f)
 		want.Write(head)
 		want.Write(f.Tail)
 		want.WriteString(foot)

@@ -84,9 +84,9 @@ func (o *output) part(slot uint32, c *Conn) {
 	switch {
 	case !c.is(flagClosed):
 		c.set(flagClosed)
-		o.control(slot, c, codecs[c.proto].Close(o.scratch[:0], c.why))
+		o.control(slot, c, c.protocol().Close(o.scratch[:0], c.why))
 		o.markDirty(slot)
-	case c.why == push.CloseClient && c.proto == push.ProtoWS:
+	case c.why == push.CloseClient && c.protocol().Duplex:
 		o.end(slot, abort, c.why, "")
 	case !c.is(flagShut):
 		c.set(flagShut)

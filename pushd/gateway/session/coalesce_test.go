@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
@@ -89,7 +90,7 @@ func TestWhatDoesNotWait(t *testing.T) {
 			}
 		}
 	}
-	f("a control frame", func(r *rig, c *Conn) { r.table.out.controlFrame(1, c, "pong", []byte(`{"type":"pong"}`)) }, "pong", `"data"`)
+	f("a control frame", func(r *rig, c *Conn) { r.table.out.event(1, c, protocol.Pong{}) }, "pong", `"data"`)
 	f("a goodbye", func(r *rig, c *Conn) { r.table.out.end(1, graceful, push.CloseKicked, "") }, `"data"`, "kicked")
 	f("the knob at 0", func(r *rig, c *Conn) { r.turn("write.coalesce_delay", "0s") }, `"data"`)
 }

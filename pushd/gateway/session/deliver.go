@@ -8,8 +8,8 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/broker/receipt"
 	"github.com/pushfleet/pushfleet/pushd/gateway/cursor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/grouplog"
+	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
-	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 	"github.com/pushfleet/pushfleet/pushd/observe/history"
 )
@@ -172,7 +172,7 @@ func (d *delivery) step(w *walk, slice int) (served int, done bool) {
 			}
 		}
 		pos := uint32(0)
-		if c.proto == push.ProtoPoll {
+		if c.protocol().Polled {
 			pos = d.toPoll(w, d.handle(slot), c)
 		}
 		if w.msg == 0 {
@@ -292,7 +292,7 @@ func (d *delivery) item(it *reactor.Item) {
 // gap tells a client that a message may have been lost between nodes. c may be nil.
 func (d *delivery) gap(slot uint32, c *Conn) {
 	if c != nil && !c.is(flagDead) {
-		d.out.controlFrame(slot, c, wire.TypeGap, wire.GapReplay(nil, "", ""))
+		d.out.event(slot, c, protocol.Gap{})
 	}
 }
 
@@ -318,7 +318,7 @@ func (d *delivery) inOrder(h push.Handle, c *Conn, pos uint32) bool {
 	case cursor.Fetch:
 		missed, gap := d.Router.Missed(h, c.users, c.pos, pos)
 		if gap {
-			d.out.controlFrame(h.Slot(), c, wire.TypeGap, wire.GapReplay(nil, d.position(c.pos), ""))
+			d.out.event(h.Slot(), c, protocol.Gap{After: d.position(c.pos)})
 		}
 		for _, m := range missed {
 			d.out.offer(h.Slot(), c, m.Msg, m.Pos)

@@ -2,6 +2,7 @@ package session
 
 import (
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
@@ -68,7 +69,7 @@ func (o *output) announced(to push.Handle, sure bool) {
 	}
 	if c := o.at(to); c != nil {
 		if !sure {
-			o.controlFrame(to.Slot(), c, wire.TypeGap, wire.GapReplay(nil, "", ""))
+			o.event(to.Slot(), c, protocol.Gap{})
 		}
 		o.markDirty(to.Slot())
 	}
@@ -101,7 +102,7 @@ func (h *handshakes) answered(to push.Handle, asked *router.Recall, m *router.Mo
 	}
 	if !q.Gap && len(q.Messages) == 0 {
 		pos := h.placed(slot, c, q.Pos)
-		h.out.control(slot, c, codecs[c.proto].Control(nil, wire.TypePing, pos, wire.PingAt(nil, pos)))
+		h.out.event(slot, c, protocol.Ping{Pos: pos})
 	}
 	if b := h.mail.sole(slot, c); b != nil {
 		b.pos = q.From() // stored messages may be sent before a long replay ends

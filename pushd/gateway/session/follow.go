@@ -2,8 +2,8 @@ package session
 
 import (
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
-	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
@@ -67,6 +67,6 @@ func (t *Table) Follow(h push.Handle, change store.FollowChange) {
 	}
 	was := c.groups
 	if whole := t.members.follow(slot, c, change.In); change.Late && !whole || change.AfterLogin && c.groups != was {
-		t.out.controlFrame(slot, c, wire.TypeGap, wire.GapReplay(nil, t.mail.placeOf(slot, c), ""))
+		t.out.event(slot, c, protocol.Gap{After: t.mail.placeOf(slot, c)})
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/cursor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/grouplog"
+	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
@@ -149,7 +150,7 @@ func (g *groupReplays) restart(slot uint32, c *Conn, r *groupReplay) {
 }
 
 func (g *groupReplays) gap(slot uint32, c *Conn, r *groupReplay, reason, position string) {
-	g.out.controlFrame(slot, c, wire.TypeGap, wire.GapGroup(nil, reason, r.name, position))
+	g.out.event(slot, c, protocol.GroupGap{Reason: reason, Group: r.name, GroupPos: position})
 }
 
 // sendPosition tells a new subscriber where the group stands, unless a message is about to do so.
@@ -163,7 +164,7 @@ func (g *groupReplays) sendPosition(slot uint32, c *Conn, r *groupReplay) (done 
 		if !g.awaits(g.handle(slot)) {
 			pos = g.mail.placeOf(slot, c) // it has a part for stored group messages only since the first group
 		}
-		g.out.control(slot, c, codecs[c.proto].Control(nil, wire.TypePosition, pos, wire.GroupPosition(nil, r.name, position.String(), pos)))
+		g.out.event(slot, c, protocol.GroupPosition{Group: r.name, GroupPos: position.String(), Pos: pos})
 		return true
 	}
 	return false

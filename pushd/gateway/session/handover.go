@@ -182,7 +182,7 @@ func (t *Table) handOverMember(slot uint32, c *Conn, d *handover.Conn) {
 // frameLen is the length of a partly written frame as this build writes it.
 func (t *Table) frameLen(slot uint32, c *Conn, of *queue.Node) uint32 {
 	f := t.frameOf(slot, c, of)
-	head, foot := codecs[c.proto].Head(nil, &f)
+	head, foot := c.protocol().Head(nil, &f)
 	return uint32(len(head) + len(f.Tail) + len(foot))
 }
 

@@ -71,7 +71,7 @@ func (h *heartbeat) beat(slot uint32, c *Conn) {
 	case h.denied(h.peerOf(c).Addr()):
 		h.out.end(slot, graceful, push.CloseDenied, "")
 		return
-	case idle >= h.Knobs.Timeout[c.proto].Get() && (c.proto == push.ProtoWS || c.is(flagBlocked)):
+	case idle >= h.Knobs.Timeout[c.proto].Get() && (c.protocol().Duplex || c.is(flagBlocked)):
 		if c.is(flagBlocked) {
 			h.out.end(slot, abort, push.CloseHeartbeat, "")
 		} else {
@@ -99,7 +99,7 @@ func (h *heartbeat) ping(slot uint32, c *Conn) {
 		h.adapt(slot, c)
 	}
 	switch {
-	case c.proto != push.ProtoWS:
+	case !c.protocol().Duplex:
 		h.lastSeen[slot] = h.nowMS // nothing ever comes back; the kernel watches
 	case c.beats < 255:
 		c.beats++
@@ -162,7 +162,7 @@ func (h *heartbeat) reviewing() bool { return int32(h.reviewTo-h.sweeps) > 0 }
 // nothing: clients of SSE and stream never send, so no heartbeat can be heard.
 // A poll ends by itself.
 func (h *heartbeat) watchSilence(c *Conn) {
-	if c.proto != push.ProtoSSE && c.proto != push.ProtoStream {
+	if !c.protocol().Silent() {
 		return
 	}
 	ms := int(h.Knobs.Timeout[c.proto].Get() / time.Millisecond)

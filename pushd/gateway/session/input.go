@@ -194,11 +194,11 @@ func (in *input) consume(slot uint32, c *Conn, b []byte) []byte {
 			if n == 0 && len(b) >= headMax && c.state == StateHandshake {
 				in.handshakes.reject(slot, push.CloseBadRequest, headTooLarge, nil)
 			}
-		case c.state == StateOpen && c.proto == push.ProtoWS:
+		case c.state == StateOpen && c.protocol().Duplex:
 			n = in.frame(slot, c, b)
-		case c.state == StateOpen && c.proto == push.ProtoPoll:
+		case c.state == StateOpen && c.protocol().Polled:
 			return b // the next request waits until this poll is answered
-		case c.state == StateClosing && c.proto == push.ProtoWS && !c.is(flagDead):
+		case c.state == StateClosing && c.protocol().Duplex && !c.is(flagDead):
 			return in.awaitClose(slot, c, b)
 		default:
 			return nil // nothing that such a client sends means anything

@@ -8,12 +8,12 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
+	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
-	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 )
 
 // login executes the command of that name: it adds a user to an open connection, or renews a token.
-func (s *commands) login(slot uint32, c *Conn, cmd *wire.Command) (lost wire.Lost, err error) {
+func (s *commands) login(slot uint32, c *Conn, cmd *protocol.Command) (lost protocol.Lost, err error) {
 	switch {
 	case s.Verifier == nil && cmd.Token != "":
 		return lost, errors.New("this node does not use tokens; log in with a user")
@@ -46,7 +46,7 @@ func (s *commands) addUser(slot uint32, c *Conn, user string) error {
 }
 
 // loginByName logs a user in with a token that the connection has shown before.
-func (s *commands) loginByName(slot uint32, c *Conn, user string) (lost wire.Lost, err error) {
+func (s *commands) loginByName(slot uint32, c *Conn, user string) (lost protocol.Lost, err error) {
 	grants := s.members.grantsOf(slot, c)
 	at := slices.IndexFunc(grants, func(g grant) bool { return g.mayLogin(user) })
 	if at < 0 {
@@ -64,7 +64,7 @@ func (s *commands) loginByName(slot uint32, c *Conn, user string) (lost wire.Los
 // loginWithToken logs a user in with a further token. If the connection has a token with the same
 // subject, the new token replaces it: users and groups that it does not allow are dropped, and the
 // groups that it adds are joined.
-func (s *commands) loginWithToken(slot uint32, c *Conn, cmd *wire.Command) (lost wire.Lost, err error) {
+func (s *commands) loginWithToken(slot uint32, c *Conn, cmd *protocol.Command) (lost protocol.Lost, err error) {
 	id, err := s.verify(cmd.Token)
 	if err != nil {
 		return lost, err
@@ -106,7 +106,7 @@ func (s *commands) loginWithToken(slot uint32, c *Conn, cmd *wire.Command) (lost
 }
 
 // logout executes the command of that name. A token ends with the last of its users.
-func (s *commands) logout(slot uint32, c *Conn, user string) (lost wire.Lost, err error) {
+func (s *commands) logout(slot uint32, c *Conn, user string) (lost protocol.Lost, err error) {
 	if s.Verifier == nil {
 		return lost, s.members.logout(slot, c, user)
 	}
@@ -119,7 +119,7 @@ func (s *commands) logout(slot uint32, c *Conn, user string) (lost wire.Lost, er
 
 // apply puts changed grants in force: the connection leaves the groups that they do not allow,
 // joins others, and takes their expiry.
-func (s *commands) apply(slot uint32, c *Conn, grants []grant, join []string, loggedOut bool) wire.Lost {
+func (s *commands) apply(slot uint32, c *Conn, grants []grant, join []string, loggedOut bool) protocol.Lost {
 	grants = inUse(grants)
 	left := s.members.review(slot, c, grants, loggedOut)
 	failed := s.members.bindAll(slot, c, join, func(int) router.Origin { return router.ByToken })
@@ -138,7 +138,7 @@ func (s *commands) apply(slot uint32, c *Conn, grants []grant, join []string, lo
 			s.tee.moved(slot, c, "bind", name)
 		}
 	}
-	return wire.Lost{Groups: left}
+	return protocol.Lost{Groups: left}
 }
 
 // loggedOut mirrors that a renewed token has logged a user out.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/cursor"
+	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
@@ -357,7 +358,7 @@ func (m *mail) missed(slot uint32, c *Conn, b *mailbox, got *store.Batch) {
 	after := m.placeOf(slot, c)
 	b.Skip(got)
 	pos := m.placeOf(slot, c)
-	m.out.control(slot, c, codecs[c.proto].Control(nil, wire.TypeGap, pos, wire.GapReplay(nil, after, pos)))
+	m.out.event(slot, c, protocol.Gap{After: after, Pos: pos})
 }
 
 // placeOf is the position of a connection; "" if it has none.

@@ -3,6 +3,7 @@ package session
 import (
 	"slices"
 
+	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 	"github.com/pushfleet/pushfleet/pushd/store"
 )
@@ -171,5 +172,5 @@ func (m *mail) rewind(slot uint32, c *Conn, to, lost uint64) {
 	m.touched(slot)
 	m.look(slot)
 	pos := m.placeOf(slot, c)
-	m.out.control(slot, c, codecs[c.proto].Control(nil, wire.TypeGap, pos, wire.GapReplay(nil, after, pos)))
+	m.out.event(slot, c, protocol.Gap{After: after, Pos: pos})
 }

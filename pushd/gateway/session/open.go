@@ -10,6 +10,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
+	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
@@ -308,8 +309,7 @@ func (h *handshakes) reject(slot uint32, why push.CloseReason, e *wire.HTTPError
 	c.proto = r.Proto
 	h.totals.Open[push.ProtoNone]--
 	h.totals.Open[r.Proto]++
-	codec := codecs[r.Proto]
-	h.out.control(slot, c, codec.Control(codec.Hello(h.scratch[:0], r), wire.TypeError, "", wire.Err(nil, nil, e.Code, e.Message)))
+	h.out.control(slot, c, c.protocol().Encode(c.protocol().Hello(h.scratch[:0], r), protocol.Refused{Code: e.Code, Message: e.Message}))
 	h.out.end(slot, graceful, why, detail)
 }
 

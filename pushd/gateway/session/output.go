@@ -8,6 +8,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/queue"
 	"github.com/pushfleet/pushfleet/pushd/gateway/tlsconn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
@@ -184,7 +185,7 @@ func (o *output) flush(slot uint32, c *Conn) (out uint32, empty bool) {
 	if c.is(flagsTee) && (o.taken != taken || c.is(flagBlocked) && !blocked) {
 		o.tee.wrote(slot, c, out, o.taken-taken)
 	}
-	if out > 0 && c.proto == push.ProtoPoll {
+	if out > 0 && c.protocol().Polled {
 		c.set(flagAnswer) // though a gap behind the message may still wait for the socket
 	}
 	return out, c.queue.Count == 0 && c.ctlLen == 0 && !c.is(flagBlocked)
@@ -245,7 +246,7 @@ func (o *output) gatherFrame(slot uint32, c *Conn, n *queue.Node, skip int) {
 		}
 		o.next.places = append(o.next.places, f.Position())
 	}
-	o.next.frame(codecs[c.proto], &o.next.one, skip)
+	o.next.frame(c.protocol().Codec, &o.next.one, skip)
 }
 
 // gap tells the client which numbers it will not see, before the message n
@@ -260,7 +261,7 @@ func (o *output) gap(slot uint32, c *Conn, n *queue.Node) bool {
 		return false
 	}
 	c.queue.Sent = to
-	frame := codecs[c.proto].Control(o.scratch[:0], wire.TypeGap, "", wire.GapSeq(nil, from, to, to-from+1, c.queue.Why().String()))
+	frame := c.protocol().Encode(o.scratch[:0], protocol.Dropped{From: from, To: to, Count: to - from + 1, Reason: c.queue.Why().String()})
 	o.queueControl(slot, c, frame)
 	return true
 }
@@ -383,11 +384,12 @@ func (o *output) control(slot uint32, c *Conn, b []byte) {
 	o.queueControl(slot, c, b)
 }
 
-func (o *output) controlFrame(slot uint32, c *Conn, typ string, json []byte) {
+// event tells an open connection something, ahead of its queued messages.
+func (o *output) event(slot uint32, c *Conn, e protocol.Event) {
 	if c.is(flagClosed) || c.state != StateOpen {
 		return
 	}
-	o.control(slot, c, codecs[c.proto].Control(make([]byte, 0, len(json)+64), typ, "", json))
+	o.control(slot, c, c.protocol().Encode(make([]byte, 0, 192), e))
 }
 
 // queueControl lets a control frame wait for the next flush.
@@ -446,5 +448,5 @@ func (o *output) offer(slot uint32, c *Conn, msg slab.Ref, pos uint32) push.Drop
 }
 
 func (o *output) error(slot uint32, c *Conn, ref json.RawMessage, code, message string) {
-	o.controlFrame(slot, c, wire.TypeError, wire.Err(nil, ref, code, message))
+	o.event(slot, c, protocol.Refused{Ref: ref, Code: code, Message: message})
 }

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
-	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 )
 
 // Routers on the way forget a connection that is quiet for too long, and say nothing; how
@@ -98,7 +98,7 @@ func (h *heartbeat) offer(slot uint32, c *Conn, n push.Network) {
 func (h *heartbeat) adapt(slot uint32, c *Conn) {
 	p := h.paces[slot]
 	l, step, least := &h.lessons[c.proto][p.network()], p.step(), h.Knobs.Interval[c.proto].Get()
-	if c.proto != push.ProtoWS && h.unacknowledged(c, least) { // the one before has not arrived
+	if !c.protocol().Duplex && h.unacknowledged(c, least) { // the one before has not arrived
 		return
 	}
 	h.saved += float64(h.longer(c.proto, step)) / float64(least)
@@ -115,7 +115,7 @@ func (h *heartbeat) adapt(slot uint32, c *Conn) {
 		return
 	}
 	h.paces[slot] = paceOf(p.network(), step)
-	h.out.controlFrame(slot, c, wire.TypePing, wire.PingEvery(nil, h.interval(slot, c).Milliseconds()))
+	h.out.event(slot, c, protocol.Ping{Heartbeat: h.interval(slot, c)})
 }
 
 // unacknowledged tells that something is under way to a host that was not heard for so long.
@@ -129,7 +129,7 @@ func (r *records) unacknowledged(c *Conn, since time.Duration) bool {
 func (h *heartbeat) ended(slot uint32, c *Conn) {
 	p, silent := h.paces[slot], h.nowMS-h.lastSeen[slot]
 	if c.why == push.CloseHeartbeat {
-		if info, ok := h.tcpInfo(int(c.fd)); ok && c.proto != push.ProtoWS {
+		if info, ok := h.tcpInfo(int(c.fd)); ok && !c.protocol().Duplex {
 			silent = max(silent, info.Last_ack_recv)
 		}
 		h.totals.DeadMS += uint64(silent)
@@ -147,7 +147,7 @@ func (h *heartbeat) ended(slot uint32, c *Conn) {
 func (t *Table) Doubt(of push.Handle) {
 	h, slot := &t.heartbeat, of.Slot()
 	c := h.at(of)
-	if _, already := h.doubted[slot]; already || c == nil || c.state != StateOpen || c.proto == push.ProtoPoll {
+	if _, already := h.doubted[slot]; already || c == nil || c.state != StateOpen || c.protocol().Polled {
 		return
 	}
 	h.doubted[slot] = reactor.MS(h.Loop.Now())
@@ -159,7 +159,7 @@ func (t *Table) Doubt(of push.Handle) {
 func (h *heartbeat) judge(slot uint32, c *Conn) {
 	since, ok := h.doubted[slot]
 	delete(h.doubted, slot)
-	mute := c.proto == push.ProtoWS && c.asked != 0 && int32(h.lastSeen[slot]-since) <= 0
+	mute := c.protocol().Duplex && c.asked != 0 && int32(h.lastSeen[slot]-since) <= 0
 	if ok && c.state == StateOpen && (mute || h.unacknowledged(c, h.Knobs.ProbeTimeout.Get()/2)) {
 		h.out.end(slot, abort, push.CloseHeartbeat, "no sign of life when its user wanted another connection")
 	}

@@ -1,8 +1,8 @@
 package session
 
 import (
+	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
-	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 )
 
 // A replay can be longer than the queue. The part that does not fit stays in the user's replay
@@ -38,7 +38,7 @@ func (o *output) continueReplay(slot uint32, c *Conn) bool {
 		q = o.Router.Continue(o.handle(slot), c.users, c.pos)
 	}
 	if q.Gap {
-		o.controlFrame(slot, c, wire.TypeGap, wire.GapReplay(nil, o.position(c.pos), ""))
+		o.event(slot, c, protocol.Gap{After: o.position(c.pos)})
 	}
 	o.feed(slot, c, q)
 	o.markDirty(slot)

@@ -15,14 +15,12 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/broker/receipt"
 	"github.com/pushfleet/pushfleet/pushd/cluster/dispatch"
 	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
+	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
+	"github.com/pushfleet/pushfleet/pushd/gateway/protocol/native"
 	"github.com/pushfleet/pushfleet/pushd/gateway/queue"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/gateway/tlsconn"
-	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
-	"github.com/pushfleet/pushfleet/pushd/gateway/wire/sse"
-	"github.com/pushfleet/pushfleet/pushd/gateway/wire/stream"
-	"github.com/pushfleet/pushfleet/pushd/gateway/wire/ws"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 	"github.com/pushfleet/pushfleet/pushd/observe/history"
 	"github.com/pushfleet/pushfleet/pushd/observe/stats"
@@ -67,10 +65,11 @@ type Shared struct {
 	addresses addresses
 }
 
-// codecs by transport; stateless.
-var codecs = [push.ProtoCount]wire.Codec{
-	push.ProtoWS: ws.Codec{}, push.ProtoSSE: sse.Codec{}, push.ProtoStream: stream.Codec{}, push.ProtoPoll: stream.Codec{},
-}
+// protocols is constant.
+var protocols = native.Protocols()
+
+// protocol returns what a connection speaks. It has no traits and no codec during the handshake.
+func (c *Conn) protocol() *protocol.Protocol { return &protocols[c.proto] }
 
 // Table is the connections of one loop: a Handler that leads what happens to
 // the part whose job it is. Each part stands on records and on the parts that
@@ -212,7 +211,7 @@ func (t *Table) Item(it *reactor.Item) { t.delivery.item(it) }
 func (t *Table) write(slot uint32, c *Conn) {
 	out, empty := t.out.flush(slot, c)
 	if t.out.replays(slot) && t.out.continueReplay(slot, c) {
-		if c.proto == push.ProtoPoll && out > 0 {
+		if c.protocol().Polled && out > 0 {
 			c.set(flagAnswer)
 		}
 		empty = false
@@ -227,7 +226,7 @@ func (t *Table) write(slot uint32, c *Conn) {
 	case !empty:
 	case c.state == StateClosing:
 		t.out.part(slot, c)
-	case c.proto == push.ProtoPoll && (out > 0 || c.is(flagAnswer)) && c.state == StateOpen:
+	case c.protocol().Polled && (out > 0 || c.is(flagAnswer)) && c.state == StateOpen:
 		t.endPoll(slot, c)
 	}
 }
@@ -269,7 +268,7 @@ func (t *Table) comeDue(e entry) {
 		t.out.end(e.slot, abort, push.ClosePollDone, "")
 	case e.kind == dueHandshake && c.unfinished():
 		t.out.end(e.slot, abort, push.CloseHandshakeTimeout, "")
-	case e.kind == duePoll && c.state == StateOpen && c.proto == push.ProtoPoll:
+	case e.kind == duePoll && c.state == StateOpen && c.protocol().Polled:
 		c.set(flagAnswer)
 		t.markDirty(e.slot)
 	case e.kind == dueGoodbye && c.state == StateOpen:

@@ -149,7 +149,7 @@ func (e *tee) chosen(slot uint32, c *Conn) bool {
 	slices.Reverse(users) // the first login decides
 	in := len(users) > 0 && tap.In(users[0], e.now.Sample)
 	switch {
-	case in == c.is(flagSampled) || in && c.proto == push.ProtoPoll:
+	case in == c.is(flagSampled) || in && c.protocol().Polled:
 		return false
 	case !in:
 		e.setSampled(c, false)
@@ -268,7 +268,7 @@ func (e *tee) login(slot uint32, c *Conn, ref json.RawMessage, users []string) {
 // moved mirrors that a back end has changed a connection's groups. Only a WebSocket
 // could do that by itself; others leave the sample.
 func (e *tee) moved(slot uint32, c *Conn, command, group string) {
-	if c.proto != push.ProtoWS {
+	if !c.protocol().Duplex {
 		if c.is(flagSampled) {
 			e.tear(c)
 			e.shard.Leave(uint64(e.handle(slot)), teewire.DropTorn)

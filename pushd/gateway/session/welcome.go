@@ -8,6 +8,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
+	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 )
@@ -34,12 +35,12 @@ func (h *handshakes) welcome(slot uint32, r *wire.Request, id auth.Identity) {
 		c.set(flagResume) // a position is of one user; with several it would not say whose
 		resume = h.resumption(last)
 		resume.Ask = r.Last != "" // another user's position gets a gap
-		resume.Groups, resume.Poll = h.unlogged(groups, r.Subscriptions), r.Proto == push.ProtoPoll
+		resume.Groups, resume.Poll = h.unlogged(groups, r.Subscriptions), c.protocol().Polled
 	} else if r.Last != "" {
-		defer func() { h.out.controlFrame(slot, c, wire.TypeGap, wire.GapReplay(nil, r.Last, "")) }()
+		defer func() { h.out.event(slot, c, protocol.Gap{After: r.Last}) }()
 	}
 	c.clear(flagKeep)
-	if r.KeepAlive && r.Proto == push.ProtoPoll {
+	if r.KeepAlive && c.protocol().Polled {
 		c.set(flagKeep)
 	}
 	if r.TextPing {
@@ -86,7 +87,7 @@ func (h *handshakes) welcome(slot uint32, r *wire.Request, id auth.Identity) {
 	if unbound != nil {
 		h.out.error(slot, c, nil, "group", unbound.Error())
 	}
-	if r.Proto == push.ProtoPoll {
+	if c.protocol().Polled {
 		h.due(slot, duePoll, r.Poll)
 	}
 	h.heartbeat.watchSilence(c)
@@ -109,10 +110,8 @@ func (h *handshakes) unlogged(groups []string, subscriptions []wire.Subscription
 // greet queues the response head and the hello frame, after the users were
 // logged in: whoever has seen the hello can be reached.
 func (h *handshakes) greet(slot uint32, c *Conn, r *wire.Request, pos string) {
-	codec := codecs[c.proto]
-	b := codec.Hello(h.scratch[:0], r)
-	hello := wire.Hello(make([]byte, 0, 128), h.handle(slot).String(), int(h.interval(slot, c).Milliseconds()), h.ttlMS(c), r.RetryMS, h.Epoch, pos)
-	h.out.queueControl(slot, c, codec.Control(b, wire.TypeHello, pos, hello))
+	hello := protocol.Hello{Conn: h.handle(slot).String(), Epoch: h.Epoch, Heartbeat: h.interval(slot, c), TTLMS: h.ttlMS(c), RetryMS: r.RetryMS, Pos: pos}
+	h.out.queueControl(slot, c, c.protocol().Encode(c.protocol().Hello(h.scratch[:0], r), hello))
 }
 
 // startOf is the position of a hello. Where there is a gap, that tells it: a hello with one could
@@ -158,9 +157,7 @@ func (h *handshakes) replay(slot uint32, c *Conn, last string, resume *router.Re
 		return
 	}
 	if resume.Gap {
-		pos := h.placed(slot, c, resume.From())
-		gap := wire.GapReplay(nil, last, pos)
-		h.out.control(slot, c, codecs[c.proto].Control(make([]byte, 0, len(gap)+128), wire.TypeGap, pos, gap))
+		h.out.event(slot, c, protocol.Gap{After: last, Pos: h.placed(slot, c, resume.From())})
 	}
 	h.out.feed(slot, c, resume)
 }

@@ -26,15 +26,15 @@ func TestWriterTakesUpAFrameAnywhere(t *testing.T) {
 		one := wire.Frame{Seq: 1000000, Pos: 77, Epoch: "epoch", Tail: bytes.Repeat([]byte("abcdefg"), size/7+1)[:size]}
 		two := wire.Frame{Seq: 1000001, Tail: []byte("second")}
 		encode := func(f *wire.Frame) []byte {
-			head, foot := codecs[p].Head(nil, f)
+			head, foot := protocols[p].Codec.Head(nil, f)
 			return append(append(head, f.Tail...), foot...)
 		}
 		first, second := encode(&one), encode(&two)
 		for skip := 0; skip < len(first); skip += step {
 			w.reset()
-			w.frame(codecs[p], &one, skip)
+			w.frame(protocols[p].Codec, &one, skip)
 			w.add([]byte("control"))
-			w.frame(codecs[p], &two, 0)
+			w.frame(protocols[p].Codec, &two, 0)
 			want := string(first[skip:]) + "control" + string(second)
 			if got := w.gathered(); string(got) != want || w.total != len(want) {
 				t.Fatalf("%s of %d bytes from %d: %.80q (total %d), want %.80q", p, size, skip, got, w.total, want)
@@ -62,7 +62,7 @@ func TestWriterBufferNeverGrows(t *testing.T) {
 			f := wire.Frame{Seq: 1<<32 - 1, Pos: 1<<32 - 1, Epoch: "0123456789abcdef", Tail: make([]byte, size)}
 			w.add(make([]byte, copyMax))
 			for !w.full() {
-				w.frame(codecs[p], &f, 0)
+				w.frame(protocols[p].Codec, &f, 0)
 			}
 			w.cut()
 			if unsafe.SliceData(w.buf) != at {

@@ -67,8 +67,8 @@ func AppendHTTPError(dst []byte, e *HTTPError, r *Request) []byte {
 	if r == nil {
 		r = &Request{}
 	}
-	body := appendString([]byte(`{"code":`), e.Code)
-	body = appendString(append(body, `,"error":`...), e.Message)
+	body := AppendString([]byte(`{"code":`), e.Code)
+	body = AppendString(append(body, `,"error":`...), e.Message)
 	body = append(body, "}\n"...)
 
 	return appendAnswer(dst, e, r, body)

@@ -1,7 +1,7 @@
-// Package wire turns client bytes into requests and commands, and messages
+// Package wire turns client bytes into requests, and messages
 // into frames. It is pure: no I/O, no goroutines, no clock. The transports are
-// its subpackages (ws, sse, stream), which share one frame model, as the tests
-// here prove; proxy reads the header that a load balancer puts before the first
+// its subpackages (ws, sse, stream), which share one frame model;
+// proxy reads the header that a load balancer puts before the first
 // request.
 package wire
 
@@ -67,7 +67,7 @@ type Codec interface {
 	// after it, at most 4 bytes.
 	Head(dst []byte, f *Frame) (head []byte, foot string)
 	// Control is one whole control frame of type typ. json is one object
-	// without raw CR or LF, as the builders of this package make them; pos is
+	// without raw CR or LF; pos is
 	// the position in it, empty for none.
 	Control(dst []byte, typ, pos string, json []byte) []byte
 	// Ping asks the client, or the path to it, for a sign of life.

@@ -1,4 +1,4 @@
-package wire
+package native
 
 import (
 	"encoding/json"
@@ -6,10 +6,13 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+
+	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
+	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 )
 
 func TestParseCommand(t *testing.T) {
-	f := func(in string, want Command) {
+	f := func(in string, want protocol.Command) {
 		t.Helper()
 		got, err := ParseCommand([]byte(in))
 		if err != nil || !reflect.DeepEqual(got, want) {
@@ -17,28 +20,28 @@ func TestParseCommand(t *testing.T) {
 		}
 	}
 	raw := func(s string) json.RawMessage { return json.RawMessage(s) }
-	f(`{"type":"bind","group":"g","ref":1}`, Command{Type: CmdBind, Group: "g", Ref: raw("1")})
-	f(`{"type":"unbind","group":"g","ref":"x"}`, Command{Type: CmdUnbind, Group: "g", Ref: raw(`"x"`)})
-	f(" {\n\t\"user\" : \"u\" ,\r\n \"type\" : \"login\" } ", Command{Type: CmdLogin, User: "u"})
-	f(`{"type":"login","token":"a.b.c","user":null}`, Command{Type: CmdLogin, Token: "a.b.c"})
-	f(`{"type":"logout","user":"\u00e9\"\\"}`, Command{Type: CmdLogout, User: `é"\`})
-	f(`{"type":"ack","seq":4294967295}`, Command{Type: CmdAck, Seq: 1<<32 - 1})
+	f(`{"type":"bind","group":"g","ref":1}`, protocol.Command{Type: protocol.CmdBind, Group: "g", Ref: raw("1")})
+	f(`{"type":"unbind","group":"g","ref":"x"}`, protocol.Command{Type: protocol.CmdUnbind, Group: "g", Ref: raw(`"x"`)})
+	f(" {\n\t\"user\" : \"u\" ,\r\n \"type\" : \"login\" } ", protocol.Command{Type: protocol.CmdLogin, User: "u"})
+	f(`{"type":"login","token":"a.b.c","user":null}`, protocol.Command{Type: protocol.CmdLogin, Token: "a.b.c"})
+	f(`{"type":"logout","user":"\u00e9\"\\"}`, protocol.Command{Type: protocol.CmdLogout, User: `é"\`})
+	f(`{"type":"ack","seq":4294967295}`, protocol.Command{Type: protocol.CmdAck, Seq: 1<<32 - 1})
 	f(`{"type":"up","data":{"a":[1,"]}\"",{}],"type":"x"},"ref":-1.5e3}`,
-		Command{Type: CmdUp, Data: raw(`{"a":[1,"]}\"",{}],"type":"x"}`), Ref: raw("-1.5e3")})
-	f(`{"type":"up","data":null}`, Command{Type: CmdUp, Data: raw("null")})
-	f(`{"type":"up","data":false }`, Command{Type: CmdUp, Data: raw("false")})
-	f(`{"type":"ping","ref":null}`, Command{Type: CmdPing})
-	f(`{"type":"ping","group":5,"other":[[[]]],"":{}}`, Command{Type: CmdPing})
-	f(`{"\u0074ype":"p\u0069ng","Type":"bind","TYPE":1}`, Command{Type: CmdPing})
-	f(`{"type":"bind","group":1,"type":"ping"}`, Command{Type: CmdPing})
-	f(`{"type":"bind","group":"`+strings.Repeat("g", 255)+`"}`, Command{Type: CmdBind, Group: strings.Repeat("g", 255)})
+		protocol.Command{Type: protocol.CmdUp, Data: raw(`{"a":[1,"]}\"",{}],"type":"x"}`), Ref: raw("-1.5e3")})
+	f(`{"type":"up","data":null}`, protocol.Command{Type: protocol.CmdUp, Data: raw("null")})
+	f(`{"type":"up","data":false }`, protocol.Command{Type: protocol.CmdUp, Data: raw("false")})
+	f(`{"type":"ping","ref":null}`, protocol.Command{Type: protocol.CmdPing})
+	f(`{"type":"ping","group":5,"other":[[[]]],"":{}}`, protocol.Command{Type: protocol.CmdPing})
+	f(`{"\u0074ype":"p\u0069ng","Type":"bind","TYPE":1}`, protocol.Command{Type: protocol.CmdPing})
+	f(`{"type":"bind","group":1,"type":"ping"}`, protocol.Command{Type: protocol.CmdPing})
+	f(`{"type":"bind","group":"`+strings.Repeat("g", 255)+`"}`, protocol.Command{Type: protocol.CmdBind, Group: strings.Repeat("g", 255)})
 }
 
 func TestParseCommandRefuses(t *testing.T) {
 	f := func(in, code, says string) {
 		t.Helper()
 		c, err := ParseCommand([]byte(in))
-		var e *CommandError
+		var e *protocol.CommandError
 		if !errors.As(err, &e) || e.Code != code || !strings.Contains(e.Message, says) {
 			t.Errorf("%s = %+v, %v; want %s with %q", in, c, err, code, says)
 		}
@@ -64,7 +67,7 @@ func TestParseCommandRefuses(t *testing.T) {
 	f(`{"type":"bind","group":"a\nb"}`, "bad_field", "group")
 	f(`{"type":"login"}`, "missing_field", "token")
 	f(`{"type":"login","user":1}`, "bad_field", "user")
-	f(`{"type":"login","token":"`+strings.Repeat("t", TokenMax+1)+`"}`, "bad_field", "token")
+	f(`{"type":"login","token":"`+strings.Repeat("t", wire.TokenMax+1)+`"}`, "bad_field", "token")
 	f(`{"type":"logout","token":"t"}`, "missing_field", "user")
 	f(`{"type":"ack"}`, "missing_field", "seq")
 	for _, seq := range []string{"0", "-1", "1.0", "1e3", "4294967296", `"1"`, "true", "[1]"} {

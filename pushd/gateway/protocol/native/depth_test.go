@@ -1,9 +1,11 @@
-package wire
+package native
 
 import (
 	"errors"
 	"strings"
 	"testing"
+
+	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 )
 
 func TestDepthOfUpIsLimited(t *testing.T) {
@@ -11,7 +13,7 @@ func TestDepthOfUpIsLimited(t *testing.T) {
 		t.Helper()
 		c, err := ParseCommand([]byte(`{"type":"up","ref":1,"data":` + data + `}`))
 		got := ""
-		if e, ok := errors.AsType[*CommandError](err); ok {
+		if e, ok := errors.AsType[*protocol.CommandError](err); ok {
 			got = e.Code
 		}
 		if got != want || string(c.Ref) != "1" {

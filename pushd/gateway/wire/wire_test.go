@@ -1,33 +1,6 @@
 package wire
 
-import (
-	"encoding/json"
-	"testing"
-
-	"github.com/pushfleet/pushfleet/internal/push"
-)
-
-func TestControlFrames(t *testing.T) {
-	f := func(got []byte, want string) {
-		t.Helper()
-		if string(got) != want || !json.Valid(got) {
-			t.Errorf("got %s, want %s", got, want)
-		}
-	}
-	ref := json.RawMessage(`"r"`)
-	f(Hello(nil, "3.1f20.2", 25000, 0, 0, "k3x9", ""), `{"type":"hello","conn":"3.1f20.2","ping_ms":25000,"epoch":"k3x9"}`)
-	f(Hello(nil, "3.1f20.2", 25000, 60000, 0, "k3x9", "k3x9-0"), `{"type":"hello","conn":"3.1f20.2","ping_ms":25000,"ttl_ms":60000,"epoch":"k3x9","pos":"k3x9-0"}`)
-	f(GapSeq(nil, 5, 9, 5, "overflow"), `{"type":"gap","from":5,"to":9,"count":5,"reason":"overflow"}`)
-	f(GapReplay(nil, "k3-\"7", ""), `{"type":"gap","reason":"replay","after":"k3-\"7"}`)
-	f(GapReplay(nil, "k3-7", "k4-2"), `{"type":"gap","reason":"replay","after":"k3-7","pos":"k4-2"}`)
-	f(DrainMsg(nil, 1200), `{"type":"drain","after_ms":1200}`)
-	f(OK(nil, ref, 0), `{"type":"ok","ref":"r"}`)
-	f(OK(nil, nil, 7), `{"type":"ok","ttl_ms":7}`)
-	f(Err(nil, json.RawMessage("1"), "bad_json", "a\tb\\"), `{"type":"error","ref":1,"code":"bad_json","message":"a\u0009b\\"}`)
-	f(Err(nil, nil, "x", "\xff"), `{"type":"error","code":"x","message":"`+"\ufffd"+`"}`)
-	f(Pong(nil, ref), `{"type":"pong","ref":"r"}`)
-	f(CloseJSON(nil, push.CloseDrain), `{"type":"close","code":1012,"reason":"drain"}`)
-}
+import "testing"
 
 func TestDataHead(t *testing.T) {
 	f := func(frame Frame, want string) {

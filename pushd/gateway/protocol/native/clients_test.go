@@ -1,4 +1,4 @@
-package wire_test
+package native_test
 
 import (
 	"bufio"

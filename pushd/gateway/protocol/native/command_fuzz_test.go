@@ -1,10 +1,13 @@
-package wire
+package native
 
 import (
 	"bytes"
 	"encoding/json"
 	"testing"
 	"unicode/utf8"
+
+	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
+	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 )
 
 // FuzzParseCommand compares every field with what encoding/json reads.
@@ -19,14 +22,14 @@ func FuzzParseCommand(f *testing.F) {
 		c, err := ParseCommand(b)
 		var want map[string]json.RawMessage
 		if json.Unmarshal(b, &want) != nil || want == nil {
-			if err == nil || err.(*CommandError).Code != "bad_json" {
+			if err == nil || err.(*protocol.CommandError).Code != "bad_json" {
 				t.Fatalf("%q: %+v, %v; encoding/json refuses it", b, c, err)
 			}
 			return
 		}
 		same(t, "ref", c.Ref, want["ref"])
 		if err != nil {
-			if code := err.(*CommandError).Code; code == "bad_json" {
+			if code := err.(*protocol.CommandError).Code; code == "bad_json" {
 				t.Fatalf("%q: %v, but encoding/json takes it", b, err)
 			}
 			return
@@ -62,12 +65,12 @@ func FuzzString(f *testing.F) {
 	f.Add("k3x9-17")
 	f.Add("\x00\"\\\xff\u2028")
 	f.Fuzz(func(t *testing.T, s string) {
-		b := GapReplay(nil, s, s)
+		_, _, b := Control(protocol.Gap{After: s, Pos: s})
 		var got struct{ After, Pos string }
 		if err := json.Unmarshal(b, &got); err != nil || got.After != string([]rune(s)) || got.Pos != got.After || !utf8.Valid(b) || bytes.ContainsAny(b, "\r\n") {
 			t.Fatalf("%q becomes %q, reads %q: %v", s, b, got.After, err)
 		}
-		if p, ok := ParsePos(s); ok && string(p.Append(nil)) != s {
+		if p, ok := wire.ParsePos(s); ok && string(p.Append(nil)) != s {
 			t.Fatalf("position %q is not canonical", s)
 		}
 	})

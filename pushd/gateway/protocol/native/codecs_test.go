@@ -1,4 +1,4 @@
-package wire_test
+package native_test
 
 import (
 	"encoding/json"
@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
+	"github.com/pushfleet/pushfleet/pushd/gateway/protocol/native"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire/sse"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire/stream"
@@ -63,7 +65,7 @@ func random(t *testing.T, c wire.Codec, decode decoder) {
 			case 0:
 				s.ping()
 			case 1:
-				s.control(wire.TypeGap, "", wire.GapSeq(nil, r.Uint32(), r.Uint32(), r.Uint32(), "overflow"))
+				s.control(native.Control(protocol.Dropped{From: r.Uint32(), To: r.Uint32(), Count: r.Uint32(), Reason: "overflow"}))
 			default:
 				s.data(randomFrame(r))
 			}
@@ -87,15 +89,15 @@ func controls(t *testing.T, c wire.Codec, decode decoder) {
 	s := newScript(c)
 	ref := json.RawMessage(`"r\n1"`)
 	for _, text := range []string{"", "plain", "two\nlines\r\n", `"quoted\"`, "\x00\x1f\x7f", "é世\u2028", "\xff\xfe"} {
-		s.control(wire.TypeHello, "k3x9-7", wire.Hello(nil, text, 25000, 1000, 0, "k3x9", "k3x9-7"))
-		s.control(wire.TypeGap, "", wire.GapReplay(nil, text, ""))
-		s.control(wire.TypeGap, "k3x9-0", wire.GapReplay(nil, text, "k3x9-0"))
-		s.control(wire.TypeError, "", wire.Err(nil, ref, "bad_json", text))
+		s.control(native.Control(protocol.Hello{Conn: text, TTLMS: 1000, Epoch: "k3x9", Pos: "k3x9-7"}))
+		s.control(native.Control(protocol.Gap{After: text}))
+		s.control(native.Control(protocol.Gap{After: text, Pos: "k3x9-0"}))
+		s.control(native.Control(protocol.Refused{Ref: ref, Code: "bad_json", Message: text}))
 	}
-	s.control(wire.TypeGap, "", wire.GapSeq(nil, 5, 9, 5, "overflow"))
-	s.control(wire.TypeDrain, "", wire.DrainMsg(nil, 1200))
-	s.control(wire.TypeOK, "", wire.OK(nil, ref, 0))
-	s.control(wire.TypePong, "", wire.Pong(nil, nil))
+	s.control(native.Control(protocol.Dropped{From: 5, To: 9, Count: 5, Reason: "overflow"}))
+	s.control(native.Control(protocol.Drain{}))
+	s.control(native.Control(protocol.OK{Ref: ref}))
+	s.control(native.Control(protocol.Pong{}))
 	s.check(t, decode)
 }
 
@@ -116,7 +118,7 @@ func appends(t *testing.T, c wire.Codec) {
 	methods := map[string]func([]byte) []byte{
 		"Hello":   func(b []byte) []byte { return c.Hello(b, request()) },
 		"Head":    func(b []byte) []byte { b, _ = c.Head(b, f); return b },
-		"Control": func(b []byte) []byte { return c.Control(b, wire.TypeOK, "a-2", wire.OK(nil, nil, 0)) },
+		"Control": func(b []byte) []byte { return c.Control(b, "ok", "a-2", []byte(`{"type":"ok"}`)) },
 		"Ping":    c.Ping,
 		"Close":   func(b []byte) []byte { return c.Close(b, push.CloseDrain) },
 	}
@@ -139,11 +141,11 @@ func appends(t *testing.T, c wire.Codec) {
 func allocations(t *testing.T, c wire.Codec) {
 	dst := make([]byte, 0, 1024)
 	f := &wire.Frame{Seq: 123456, Pos: 42, Epoch: "k3x9", Tail: tail(200)}
-	json := wire.Hello(nil, "3.1f20.2", 25000, 0, 0, "k3x9", "k3x9-41")
+	_, _, json := native.Control(protocol.Hello{Conn: "3.1f20.2", Epoch: "k3x9", Pos: "k3x9-41"})
 	run := map[string]func(){
 		"Head":    func() { c.Head(dst, f) },
 		"Ping":    func() { c.Ping(dst) },
-		"Control": func() { c.Control(dst, wire.TypeHello, "k3x9-41", json) },
+		"Control": func() { c.Control(dst, "hello", "k3x9-41", json) },
 		"Close":   func() { c.Close(dst, push.CloseSlow) },
 	}
 	for name, f := range run {

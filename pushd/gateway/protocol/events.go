@@ -1,0 +1,78 @@
+package protocol
+
+import (
+	"encoding/json"
+	"time"
+)
+
+// Event is something that a session tells its client, other than a message. Empty and zero fields are left out.
+type Event interface{ event() }
+
+// Hello is the first event.
+type Hello struct {
+	Conn, Epoch string
+	Heartbeat   time.Duration // the longest silence
+	TTLMS       int64         // until the token ends
+	RetryMS     int64         // to wait before reconnecting
+	Pos         string
+}
+
+// Dropped says that Count of the frames From to To were dropped from the queue.
+type Dropped struct {
+	From, To, Count uint32
+	Reason          string
+}
+
+// Gap says that messages after a position may be missing. Pos is the position after them.
+type Gap struct{ After, Pos string }
+
+// GroupGap says that messages to one group may be missing.
+type GroupGap struct{ Reason, Group, GroupPos string }
+
+// GroupPosition gives the position from which to resume a group, and the connection's position.
+type GroupPosition struct{ Group, GroupPos, Pos string }
+
+// Ping is a heartbeat that scripts can see. It may bring a new interval or a position.
+type Ping struct {
+	Heartbeat time.Duration
+	Pos       string
+}
+
+// Drain asks the client to connect elsewhere.
+type Drain struct {
+	After time.Duration
+	URLs  []string
+}
+
+// OK says that a command has succeeded. The other fields follow a login or logout.
+type OK struct {
+	Ref   json.RawMessage
+	TTLMS int64
+	Lost
+}
+
+// Lost is what a login or logout has taken from a connection, beside the user that a logout names.
+type Lost struct {
+	Groups []string // left
+	Users  []string // logged out
+}
+
+// Refused says that a command or a part of the request has failed.
+type Refused struct {
+	Ref           json.RawMessage
+	Code, Message string
+}
+
+// Pong answers a ping command.
+type Pong struct{ Ref json.RawMessage }
+
+func (Hello) event()         {}
+func (Dropped) event()       {}
+func (Gap) event()           {}
+func (GroupGap) event()      {}
+func (GroupPosition) event() {}
+func (Ping) event()          {}
+func (Drain) event()         {}
+func (OK) event()            {}
+func (Refused) event()       {}
+func (Pong) event()          {}

@@ -1,0 +1,201 @@
+package native
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"strconv"
+
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
+	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
+)
+
+// RefMax bounds a command's ref, in bytes of JSON.
+const RefMax = 64
+
+// DepthMax limits the nesting of arrays and objects in the data of an up: the JSON parsers
+// of back ends recurse.
+const DepthMax = 256
+
+// command has the methods that fill a protocol.Command.
+type command protocol.Command
+
+// ParseCommand reads one client message. Its size is bounded by the caller.
+// Unknown fields are ignored, of a field that stands twice the last one
+// counts, names are case-sensitive and null counts as absent. The error is a
+// *protocol.CommandError; the Command returned with it still holds the Ref if that was
+// readable, so that the answer can carry it.
+func ParseCommand(b []byte) (protocol.Command, error) {
+	c, err := parse(b)
+	return protocol.Command(c), err
+}
+
+func parse(b []byte) (command, error) {
+	var c command
+	if !json.Valid(b) {
+		return c, &protocol.CommandError{Code: "bad_json", Message: "the message is not JSON: send one object per message"}
+	}
+	f, ok := scanFields(b)
+	if !ok {
+		return c, &protocol.CommandError{Code: "bad_json", Message: "the message is not a JSON object: send one like {\"type\":\"ping\"}"}
+	}
+	if e := c.readRef(f.ref); e != nil {
+		return c, e
+	}
+	if e := c.readType(f.typ); e != nil {
+		return c, e
+	}
+	if e := c.readFields(&f); e != nil {
+		return c, e
+	}
+	return c, nil
+}
+
+// readType takes a known type without a copy.
+func (c *command) readType(raw []byte) *protocol.CommandError {
+	for _, t := range [...]string{protocol.CmdAck, protocol.CmdUp, protocol.CmdPing, protocol.CmdBind, protocol.CmdUnbind, protocol.CmdLogin, protocol.CmdLogout} {
+		if len(raw) == len(t)+2 && string(raw[1:len(raw)-1]) == t {
+			c.Type = t
+			return nil
+		}
+	}
+	return readString(&c.Type, "type", raw, 32, true)
+}
+
+// readFields reads what the type needs; fields of other types are ignored.
+func (c *command) readFields(f *fields) *protocol.CommandError {
+	switch c.Type {
+	case protocol.CmdBind, protocol.CmdUnbind:
+		if c.Resume = string(f.resume) == "true"; !c.Resume && !isAbsent(f.resume) && string(f.resume) != "false" {
+			return &protocol.CommandError{Code: "bad_field", Message: `field "resume" must be true or false`}
+		}
+		return readString(&c.Group, "group", f.group, push.GroupIDMax, true)
+	case protocol.CmdLogin:
+		return c.readLogin(f)
+	case protocol.CmdLogout:
+		return readString(&c.User, "user", f.user, push.UserIDMax, true)
+	case protocol.CmdAck:
+		if !isAbsent(f.pos) && isAbsent(f.seq) {
+			return readString(&c.Pos, "pos", f.pos, wire.LastMax, true)
+		}
+		return c.readSeq(f.seq)
+	case protocol.CmdUp:
+		if f.data == nil {
+			return missing("data")
+		}
+		if wire.Deeper(f.data, DepthMax) {
+			return &protocol.CommandError{Code: "too_deep", Message: fmt.Sprintf("field \"data\" is nested deeper than %d: flatten it", DepthMax)}
+		}
+		c.Data = f.data
+		return readString(&c.User, "user", f.user, push.UserIDMax, false)
+	case protocol.CmdPing:
+		return nil
+	}
+	return &protocol.CommandError{Code: "unknown_type", Message: fmt.Sprintf("type %q is not known: send one of bind, unbind, login, logout, ack, up, ping", c.Type)}
+}
+
+func (c *command) readLogin(f *fields) *protocol.CommandError {
+	if isAbsent(f.user) && isAbsent(f.token) {
+		return missing("user or token")
+	}
+	if e := readString(&c.User, "user", f.user, push.UserIDMax, false); e != nil {
+		return e
+	}
+	return readString(&c.Token, "token", f.token, wire.TokenMax, false)
+}
+
+func (c *command) readSeq(raw []byte) *protocol.CommandError {
+	if isAbsent(raw) {
+		return missing("seq or pos")
+	}
+	n, err := strconv.ParseUint(string(raw), 10, 32)
+	if err != nil || n == 0 {
+		return &protocol.CommandError{Code: "bad_field", Message: "field \"seq\" must be a whole number from 1 to 4294967295"}
+	}
+	c.Seq = uint32(n)
+	return nil
+}
+
+func (c *command) readRef(raw []byte) *protocol.CommandError {
+	if isAbsent(raw) {
+		return nil
+	}
+	if number := raw[0] == '-' || raw[0] >= '0' && raw[0] <= '9'; !number && raw[0] != '"' || len(raw) > RefMax {
+		return &protocol.CommandError{Code: "bad_field", Message: fmt.Sprintf("field \"ref\" must be a number or a string of at most %d bytes", RefMax)}
+	}
+	c.Ref = raw
+	return nil
+}
+
+// readString reads a name of 1 to limit bytes into dst.
+func readString(dst *string, field string, raw []byte, limit int, need bool) *protocol.CommandError {
+	if isAbsent(raw) {
+		if need {
+			return missing(field)
+		}
+		return nil
+	}
+	s, ok := wire.Unquote(raw)
+	if !ok || !push.GoodName(s, limit) {
+		return &protocol.CommandError{Code: "bad_field", Message: fmt.Sprintf("field %q must be a string of 1 to %d bytes without control characters", field, limit)}
+	}
+	*dst = s
+	return nil
+}
+
+func missing(field string) *protocol.CommandError {
+	return &protocol.CommandError{Code: "missing_field", Message: fmt.Sprintf("field %s is missing: add it", field)}
+}
+
+func isAbsent(raw []byte) bool { return raw == nil || raw[0] == 'n' }
+
+// fields are the raw values of a command's keys; nil when absent.
+type fields struct {
+	typ, ref, group, user, token, seq, pos, data, resume []byte
+}
+
+// slot returns where a key's value belongs, nil for an unknown key.
+func (f *fields) slot(key []byte) *[]byte {
+	switch string(key) {
+	case "type":
+		return &f.typ
+	case "ref":
+		return &f.ref
+	case "group":
+		return &f.group
+	case "user":
+		return &f.user
+	case "token":
+		return &f.token
+	case "seq":
+		return &f.seq
+	case "pos":
+		return &f.pos
+	case "data":
+		return &f.data
+	case "resume":
+		return &f.resume
+	}
+	return nil
+}
+
+// scanFields walks the top level of b, which must be valid JSON; ok is false
+// if it is not an object. Acks arrive at the rate of messages, so this walk
+// makes no garbage where encoding/json would build a map.
+func scanFields(b []byte) (f fields, ok bool) {
+	b = bytes.TrimLeft(b, " \t\r\n")
+	if b[0] != '{' {
+		return f, false
+	}
+	for {
+		key, value, rest := wire.Member(b)
+		if key == nil {
+			return f, true
+		}
+		if slot := f.slot(wire.KeyText(key)); slot != nil {
+			*slot = value
+		}
+		b = rest
+	}
+}

@@ -1,0 +1,65 @@
+// Package protocol is the boundary between a session and the language that its client speaks. A session
+// handles typed commands and events, and asks for traits instead of the protocol's name. Each protocol
+// is one package below this one.
+package protocol
+
+import (
+	"encoding/json"
+
+	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
+)
+
+// Protocol is one protocol on one transport. It has no state.
+type Protocol struct {
+	Traits
+	// Codec writes the response head, data frames, heartbeats and the goodbye.
+	wire.Codec
+	// Encode appends an event as a whole frame.
+	Encode func(dst []byte, e Event) []byte
+	// Decode reads a message of a Duplex client. The error is a *CommandError; the command then still
+	// has its Ref if that was readable.
+	Decode func(message []byte) (Command, error)
+}
+
+// Traits are the differences between protocols that matter to a session.
+type Traits struct {
+	// Duplex: the client sends WebSocket frames, so it can give commands and must answer heartbeats.
+	Duplex bool
+	// Polled: the response ends with the first delivery, and the client asks again.
+	Polled bool
+}
+
+// Silent reports whether the client neither answers nor asks again, so that only the kernel can find it dead.
+func (t Traits) Silent() bool { return !t.Duplex && !t.Polled }
+
+// The types of commands.
+const (
+	CmdBind   = "bind"
+	CmdUnbind = "unbind"
+	CmdLogin  = "login"
+	CmdLogout = "logout"
+	CmdAck    = "ack"
+	CmdUp     = "up"
+	CmdPing   = "ping"
+)
+
+// Command is one client message. Ref and Data are parts of the message's bytes: copy them to keep them.
+type Command struct {
+	Type   string
+	Ref    json.RawMessage // echoed in the response; nil: none
+	Group  string          // bind, unbind
+	Resume bool            // bind: the client wants the group's positions
+	User   string          // login, logout, up
+	Token  string          // login
+	Seq    uint32          // ack
+	Pos    string          // ack, in place of Seq
+	Data   json.RawMessage // up; any JSON
+}
+
+// CommandError refuses a command.
+type CommandError struct {
+	Code    string // one stable word
+	Message string // says what to send
+}
+
+func (e *CommandError) Error() string { return e.Message }
