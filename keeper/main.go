@@ -13,6 +13,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/build"
 	"github.com/pushfleet/pushfleet/internal/daemon"
+	"github.com/pushfleet/pushfleet/internal/identity"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/settings"
 	"github.com/pushfleet/pushfleet/internal/tlsfile"
@@ -59,7 +60,7 @@ func run(args []string) int {
 
 // open starts the member that the configuration describes.
 func open(cfg *config.Config, log *slog.Logger) (*member.Member, error) {
-	c := member.Config{Store: cfg.Store(), API: cfg.API, APIAdvertise: cfg.APIAdvertise, Socket: cfg.Socket, Log: log}
+	c := member.Config{Store: cfg.Store(), API: cfg.API, APIAdvertise: cfg.APIAdvertise, Socket: cfg.Socket, Log: log, Identity: identity.Dir(cfg.IdentityDir)}
 	c.Certificates = map[string]*tlsfile.Source{}
 	if cfg.APITLS != (config.APITLS{}) {
 		files, err := tlsfile.Open(tlsfile.Files{Cert: cfg.APITLS.Cert, Key: cfg.APITLS.Key}, log)

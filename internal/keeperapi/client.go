@@ -12,6 +12,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -53,7 +54,7 @@ func (o *ClientOptions) credentials() (string, *tls.Config) {
 // safe for concurrent use.
 type Client struct {
 	o     ClientOptions
-	sites []*site
+	known atomic.Pointer[[]*site]
 	first atomic.Int64 // index of the site that answered last
 
 	silence time.Duration // watchSilence, less in tests
@@ -78,15 +79,29 @@ func NewClient(addresses []string, o ClientOptions) *Client {
 		o.UserAgent = "keeperapi"
 	}
 	c := &Client{o: o, silence: watchSilence}
-	for _, a := range addresses {
-		c.sites = append(c.sites, newSite(a, o))
-	}
+	c.known.Store(new([]*site))
+	c.SetAddresses(addresses)
 	return c
 }
 
-// Addresses returns what the client was made with.
+// SetAddresses replaces the addresses, unless there are none. A running session stays with its keeper.
+func (c *Client) SetAddresses(addresses []string) {
+	if len(addresses) == 0 || slices.Equal(addresses, c.Addresses()) {
+		return
+	}
+	var sites []*site
+	for _, a := range addresses {
+		sites = append(sites, newSite(a, c.o))
+	}
+	c.Close()
+	c.known.Store(&sites)
+}
+
+func (c *Client) sites() []*site { return *c.known.Load() }
+
+// Addresses returns the addresses that the client asks.
 func (c *Client) Addresses() (out []string) {
-	for _, s := range c.sites {
+	for _, s := range c.sites() {
 		out = append(out, s.addr)
 	}
 	return out
@@ -94,7 +109,7 @@ func (c *Client) Addresses() (out []string) {
 
 // Close drops idle connections.
 func (c *Client) Close() {
-	for _, s := range c.sites {
+	for _, s := range c.sites() {
 		s.http.CloseIdleConnections()
 	}
 }
@@ -252,10 +267,10 @@ const slowAfter = time.Second
 func (c *Client) call(ctx context.Context, r request) error {
 	ctx, cancel := context.WithTimeout(ctx, c.o.Timeout+r.wait)
 	defer cancel()
-	if len(c.sites) == 0 {
+	x := &exchange{c: c, sites: c.sites(), r: r}
+	if len(x.sites) == 0 {
 		return errors.New("no address of a keeper is known")
 	}
-	x := &exchange{c: c, r: r}
 	if r.in != nil {
 		var err error
 		if x.body, err = json.Marshal(r.in); err != nil {
@@ -274,11 +289,12 @@ func (c *Client) call(ctx context.Context, r request) error {
 
 // exchange is a call on its way. One goroutine uses it.
 type exchange struct {
-	c    *Client
-	r    request
-	body []byte
-	best error // that says most
-	sent bool  // some keeper may have taken the change
+	c     *Client
+	sites []*site
+	r     request
+	body  []byte
+	best  error // that says most
+	sent  bool  // some keeper may have taken the change
 }
 
 // attempt is what came of asking one address.
@@ -294,7 +310,7 @@ type attempt struct {
 func (x *exchange) round(ctx context.Context) (done bool, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // ends attempts that nobody waits for any more
-	sites, first := x.c.sites, int(x.c.first.Load())
+	sites, first := x.sites, int(x.c.first.Load())
 	answers := make(chan attempt, len(sites))
 	asked, under, undialled := 0, 0, 0
 	ask := func() {
@@ -350,7 +366,7 @@ func (x *exchange) take(a attempt) (done bool, err error) {
 		return true, a.err
 	}
 	x.sent = x.sent || x.r.key != "" && !untouched(a.err)
-	x.best = worst(x.best, fmt.Errorf("%s: %w", x.c.sites[a.at].addr, a.err))
+	x.best = worst(x.best, fmt.Errorf("%s: %w", x.sites[a.at].addr, a.err))
 	return false, nil
 }
 

@@ -207,12 +207,13 @@ func read[T any](ctx context.Context, c *Client, path string, q url.Values) (out
 // until f or ctx ends it. It comes back by itself, to another keeper if need
 // be, and resumes where it was; only an *Error that will stay ends it.
 func (c *Client) Watch(ctx context.Context, from uint64, f func(*WatchFrame) error) error {
-	if len(c.sites) == 0 {
+	if len(c.sites()) == 0 {
 		return errors.New("no address of a keeper is known")
 	}
 	for turn, pause := 0, 50*time.Millisecond; ; turn++ {
 		began := from
-		err := c.watchOnce(ctx, c.sites[turn%len(c.sites)], &from, f)
+		sites := c.sites()
+		err := c.watchOnce(ctx, sites[turn%len(sites)], &from, f)
 		if stop, ok := errors.AsType[*stopped](err); ok {
 			return stop.error
 		}

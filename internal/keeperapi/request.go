@@ -327,6 +327,9 @@ const (
 	CodeHistory     Code = "history"        // the revision is older than what is kept, or to come
 	CodeReused      Code = "id_reused"      // the idempotency key belongs to another command
 	CodeExists      Code = "exists"         //
+	CodeInvitation  Code = "join_token"     // unknown, expired or used
+	CodeRemoved     Code = "removed"        // the node was removed from the fleet
+	CodeNoCA        Code = "no_ca"          // the fleet was not made with pushctl init
 	CodeUnknownName Code = "unknown_token"  //
 )
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 )
@@ -91,12 +92,15 @@ func (s *Session) Say(f NodeFrame) {
 // Run keeps the session until ctx is done, then says goodbye and returns nil.
 // The error is that of a client without addresses.
 func (s *Session) Run(ctx context.Context) error {
-	if len(s.c.sites) == 0 {
+	if len(s.c.sites()) == 0 {
 		return errors.New("no address of a keeper is known; name one with --keeper")
 	}
-	k := newSeeker(s.c.sites, s.c.o)
+	k := newSeeker(s.c.sites(), s.c.o)
 	o := newOutage(time.Now())
 	for ctx.Err() == nil {
+		if sites := s.c.sites(); !slices.Equal(sites, k.sites) {
+			k.sites, k.next = sites, k.next%len(sites)
+		}
 		to := k.pick()
 		began := time.Now()
 		heard, err := s.once(ctx, to, k.patience())
@@ -170,12 +174,14 @@ func (s *Session) lost(heard time.Time, err error) {
 		s.connected, s.since = false, heard
 	}
 	s.err = err
-	if bye, ok := errors.AsType[*farewell](err); ok && bye.Code == CodeExists {
+	if bye, ok := errors.AsType[*farewell](err); ok && (bye.Code == CodeExists || bye.Code == CodeRemoved) {
 		s.nameTaken = bye.Reason
+	} else if no, ok := errors.AsType[*Error](err); ok && no.Code == CodeRemoved {
+		s.nameTaken = no.Message
 	}
 }
 
-// NameTaken returns the keepers' refusal if another process has the node's name, until they accept the node.
+// NameTaken returns the keepers' refusal if another process has the node's name or the node was removed, until they accept the node.
 func (s *Session) NameTaken() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -343,7 +343,7 @@ func TestOutbox(t *testing.T) {
 func TestSeekerPauses(t *testing.T) {
 	refused := &net.OpError{Op: "dial", Err: errors.New("refused")}
 	nobody := &Error{Code: CodeNoLeader, Message: "nobody leads"}
-	k := newSeeker(NewClient([]string{"a", "b", "c"}, ClientOptions{}).sites, ClientOptions{})
+	k := newSeeker(NewClient([]string{"a", "b", "c"}, ClientOptions{}).sites(), ClientOptions{})
 	k.next = 0
 	var asked []string
 	fail := func(err error, lived time.Duration) time.Duration {
@@ -382,7 +382,7 @@ func TestSeekerPauses(t *testing.T) {
 }
 
 func TestSeekerAvoidsWhoFellSilent(t *testing.T) {
-	k := newSeeker(NewClient([]string{"a", "b", "c"}, ClientOptions{}).sites, ClientOptions{})
+	k := newSeeker(NewClient([]string{"a", "b", "c"}, ClientOptions{}).sites(), ClientOptions{})
 	k.next = 0
 	k.failed(k.pick(), fmt.Errorf("silent: %w", context.DeadlineExceeded), time.Minute)
 	var asked strings.Builder
@@ -407,7 +407,7 @@ func TestSeekerHasLittlePatienceAtFirst(t *testing.T) {
 	f := func(addresses string, spent, timeout, want time.Duration) {
 		t.Helper()
 		o := ClientOptions{Timeout: timeout}
-		k := newSeeker(NewClient(strings.Fields(addresses), o).sites, o)
+		k := newSeeker(NewClient(strings.Fields(addresses), o).sites(), o)
 		k.spend(time.Now().Add(-spent), time.Time{})
 		k.spend(time.Now().Add(-time.Hour), time.Now()) // a session is no waste
 		if got := k.patience(); got != want {
@@ -441,7 +441,7 @@ func TestSessionPassesPausedKeepers(t *testing.T) {
 func TestSeekerFollows(t *testing.T) {
 	f := func(from, leader, want string) {
 		t.Helper()
-		k := newSeeker(NewClient([]string{from, "listed:1"}, ClientOptions{}).sites, ClientOptions{})
+		k := newSeeker(NewClient([]string{from, "listed:1"}, ClientOptions{}).sites(), ClientOptions{})
 		to := k.follow(k.sites[0], leader)
 		got := ""
 		if to != nil {

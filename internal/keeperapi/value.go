@@ -252,6 +252,7 @@ const (
 	KindTokenAdded   Kind = "token_added"
 	KindTokenRemoved Kind = "token_removed"
 	KindLimits       Kind = "limits"
+	KindTrust        Kind = "trust"    // a host, a join token, or a phase of a rotation; Value describes it
 	KindRestored     Kind = "restored" // a backup; what it changed has events of its own
 )
 

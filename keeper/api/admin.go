@@ -61,7 +61,13 @@ func (s *Server) where(w http.ResponseWriter, r *http.Request, _ identity) error
 
 func (s *Server) forgetNode(ctx context.Context, r *http.Request, who identity) (any, error) {
 	id := r.PathValue("id")
-	stopped := slices.ContainsFunc(s.cfg.State.Stopped(s.cfg.Now()-stoppedFor), func(n keeperapi.StoppedNode) bool { return n.ID == id })
+	if s.cfg.State.Trust().Refuses(id) != nil {
+		if !who.Role.Allows(keeperapi.RoleAdmin) {
+			return nil, refuse(keeperapi.CodeRole, "%s was removed, and forgetting that would accept its name again, which needs the role admin", id)
+		}
+		return nil, s.simple(ctx, r, who, state.OpRemove, state.Removal{Node: id, Undo: true})
+	}
+	stopped := s.isStopped(id)
 	if _, ok := s.cfg.State.Node(id); !ok && !stopped {
 		return nil, s.noNode(id)
 	}
@@ -74,7 +80,11 @@ func (s *Server) forgetNode(ctx context.Context, r *http.Request, who identity) 
 func (s *Server) setToken(ctx context.Context, r *http.Request, who identity, b *keeperapi.TokenRequest) (any, error) {
 	c := newChange(r, who, state.OpToken, b.Ask, b.TokenSet)
 	c.all = true // no value changes
-	return s.commit(ctx, c, "")
+	answer, err := s.commit(ctx, c, "")
+	if err == nil && b.Remove && !b.DryRun {
+		s.tokenRemoved(ctx, who, b.Name)
+	}
+	return answer, err
 }
 
 func (s *Server) backup(*http.Request) (any, error) {

@@ -25,6 +25,7 @@ import (
 	"github.com/pushfleet/pushfleet/keeper/nodes"
 	"github.com/pushfleet/pushfleet/keeper/state"
 	"github.com/pushfleet/pushfleet/keeper/store"
+	"github.com/pushfleet/pushfleet/keeper/trust"
 	"github.com/pushfleet/pushfleet/keeper/watch"
 )
 
@@ -52,6 +53,7 @@ type Config struct {
 	State     *state.State
 	Hub       *watch.Hub
 	Sessions  *nodes.Sessions
+	Trust     *trust.Service
 	Now       func() keeperapi.Time
 	// Stats and Proposals, the time from proposing a command to its answer, are of
 	// the member, for metrics.
@@ -148,6 +150,12 @@ func (s *Server) routes() []route {
 		{"POST", "/v1/rollouts/{id}/advance", operate, taking(s, s.moveRollout(state.OpRolloutAdvance))},
 		{"POST", "/v1/rollouts/{id}/abort", operate, taking(s, s.moveRollout(state.OpRolloutAbort))},
 		{"DELETE", "/v1/nodes/{id}", operate, s.leader(s.forgetNode)},
+		{"POST", "/v1/nodes/{id}/remove", admin, taking(s, s.removeNode)},
+		{"GET", "/v1/trust", read, s.linear(s.trust)},
+		{"POST", "/v1/invitations", admin, taking(s, s.invite)},
+		{"POST", "/v1/rotate", admin, taking(s, s.rotate)},
+		{"POST", "/v1/enroll", "", s.enroll}, // a join token is in the body
+		{"POST", "/v1/renew", "", s.renew},   // a host's token is in the body
 		{"POST", "/v1/tokens", admin, taking(s, s.setToken)},
 		{"PUT", "/v1/limits", admin, taking(s, s.setLimits)},
 		{"GET", "/v1/backup", admin, s.linear(s.backup)},
@@ -194,7 +202,11 @@ func (s *Server) guarded(r route) http.Handler {
 		if err != nil {
 			return err
 		}
-		if !who.Role.Allows(r.role) {
+		if who.Host != "" {
+			if r.path != "/v1/session" && r.path != "/v1/whoami" {
+				return refuse(keeperapi.CodeRole, "the token of the host %s opens only its node's session: use an API token (pushctl keeper tokens add)", who.Host)
+			}
+		} else if !who.Role.Allows(r.role) {
 			return refuse(keeperapi.CodeRole, "%s has role %s, but this call needs %s: use a token with that role (pushctl keeper tokens add)", who.Who, who.Role, r.role)
 		}
 		return r.serve(w, req, who)
@@ -304,9 +316,9 @@ func refuse(code keeperapi.Code, format string, args ...any) *keeperapi.Error {
 // statusOf is the HTTP status of a code.
 func statusOf(c keeperapi.Code) int {
 	switch c {
-	case keeperapi.CodeToken:
+	case keeperapi.CodeToken, keeperapi.CodeInvitation:
 		return http.StatusUnauthorized
-	case keeperapi.CodeRole, keeperapi.CodeCrossOrigin:
+	case keeperapi.CodeRole, keeperapi.CodeCrossOrigin, keeperapi.CodeRemoved:
 		return http.StatusForbidden
 	case keeperapi.CodeUnknownKnob, keeperapi.CodeUnknownNode, keeperapi.CodeUnknownName, keeperapi.CodeNotFound:
 		return http.StatusNotFound

@@ -147,6 +147,7 @@ func requestResults() []string {
 		keeperapi.CodeGuard, keeperapi.CodeNotLeader, keeperapi.CodeNoLeader, keeperapi.CodeUnknownState,
 		keeperapi.CodeBusy, keeperapi.CodeToken, keeperapi.CodeRole, keeperapi.CodeCrossOrigin, keeperapi.CodeNotFound,
 		keeperapi.CodeMethod, keeperapi.CodeTimeout, keeperapi.CodeFailed,
+		keeperapi.CodeInvitation, keeperapi.CodeRemoved, keeperapi.CodeNoCA,
 	} {
 		out = append(out, string(c))
 	}

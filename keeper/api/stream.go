@@ -123,7 +123,11 @@ func (s *Server) session(w http.ResponseWriter, r *http.Request, who identity) e
 	}
 	valid, cancel := s.whileValid(who)
 	defer cancel()
-	if err := s.cfg.Sessions.Serve(valid, conn, rw.Reader, peer(r), who.Token, s.cfg.Member.Linearize); err != nil && !errors.Is(err, context.Canceled) {
+	serve, by := s.cfg.Sessions.Serve, who.Token
+	if who.Host != "" {
+		serve, by = s.cfg.Sessions.ServeHost, who.Host
+	}
+	if err := serve(valid, conn, rw.Reader, peer(r), by, s.cfg.Member.Linearize); err != nil && !errors.Is(err, context.Canceled) {
 		s.cfg.Log.Debug("session ended", "from", peer(r), "who", who.Who, "err", err)
 	}
 	return nil

@@ -25,7 +25,9 @@ type identity struct {
 	Role keeperapi.Role `json:"role"`
 	// Token is the name of the one that let him in, "" for none.
 	Token string `json:"token,omitempty"`
-	hash  string // of the token's secret; not passed between members
+	// Host is the name of the joined host whose token it is. Such a caller has no role.
+	Host string `json:"host,omitempty"`
+	hash string // of the token's secret; not passed between members
 }
 
 // Via is how a request came in.
@@ -177,6 +179,9 @@ func (s *Server) admit(ctx context.Context, t ticket, linked bool) (identity, er
 		return who, nil
 	}
 	if t.secret != "" {
+		if no := s.cfg.State.Trust().RemovedByHash(keeperapi.HashToken(t.secret)); no != nil {
+			return identity{}, no
+		}
 		return identity{}, refuse(keeperapi.CodeToken, "the token is not known, or has expired: create a new token (pushctl keeper tokens add)")
 	}
 	if t.local && len(s.cfg.State.Tokens()) == 0 {
@@ -194,8 +199,13 @@ func (s *Server) bearer(t ticket) (identity, bool) {
 	if t.secret == "" {
 		return identity{}, false
 	}
-	tok, ok := s.cfg.State.TokenByHash(keeperapi.HashToken(t.secret))
-	if !ok || tok.Expires != 0 && tok.Expires <= s.cfg.Now() {
+	hash := keeperapi.HashToken(t.secret)
+	tok, ok := s.cfg.State.TokenByHash(hash)
+	if !ok {
+		host, ok := s.cfg.State.Trust().HostByHash(hash)
+		return identity{Who: host.Name, From: t.from, Host: host.Name}, ok
+	}
+	if tok.Expires != 0 && tok.Expires <= s.cfg.Now() {
 		return identity{}, false
 	}
 	s.cfg.Sessions.Used(tok.Name, t.from)
@@ -257,7 +267,7 @@ func (s *Server) askWho(ctx context.Context, t ticket) (identity, error) {
 		return who, nil
 	}
 	if e, ok := errors.AsType[*keeperapi.Error](err); ok {
-		if e.Code != keeperapi.CodeToken {
+		if e.Code != keeperapi.CodeToken && e.Code != keeperapi.CodeRemoved {
 			e = refuse(keeperapi.CodeNoLeader, "the leader could not verify your token (%s); try again", e)
 		}
 		return who, e

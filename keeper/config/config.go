@@ -20,9 +20,10 @@ const FileDefault = "/etc/keeper/keeper.toml"
 // Config is the static configuration of one keeper. Load fills and checks it;
 // one made by hand should start from Default.
 type Config struct {
-	ID       string
-	StateDir string
-	Socket   string // path of the unix socket; "" = none
+	ID          string
+	StateDir    string
+	Socket      string // path of the unix socket; "" = none
+	IdentityDir string // from pushctl init or join; "" = none
 
 	API          []string // addresses of the API, IP:PORT
 	APIAdvertise string   // HOST:PORT that nodes are told; "" = the first of API
@@ -111,6 +112,8 @@ func selfKeys() []key {
 			Value: settings.Text(func(c *Config) *string { return &c.StateDir })},
 		{Name: "socket", Flag: "socket", Group: groupSelf, Arg: "PATH", Help: "unix socket for pushctl, protected by file permissions; empty = none",
 			Value: settings.Text(func(c *Config) *string { return &c.Socket })},
+		{Name: "identity_dir", Flag: "identity-dir", Group: groupSelf, Arg: "DIR", Help: "directory from pushctl init or join, in which the keeper renews its certificate and CA file",
+			Value: settings.Text(func(c *Config) *string { return &c.IdentityDir })},
 	}
 }
 

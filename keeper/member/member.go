@@ -17,6 +17,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/build"
 	"github.com/pushfleet/pushfleet/internal/hist"
+	"github.com/pushfleet/pushfleet/internal/identity"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/prom"
 	"github.com/pushfleet/pushfleet/internal/timeline"
@@ -25,6 +26,7 @@ import (
 	"github.com/pushfleet/pushfleet/keeper/nodes"
 	"github.com/pushfleet/pushfleet/keeper/state"
 	"github.com/pushfleet/pushfleet/keeper/store"
+	"github.com/pushfleet/pushfleet/keeper/trust"
 	"github.com/pushfleet/pushfleet/keeper/watch"
 )
 
@@ -41,6 +43,7 @@ type Config struct {
 	Wall         func() time.Time // the wall clock; nil = the system's
 
 	Certificates map[string]*tlsfile.Source // that Status reports, by flag
+	Identity     identity.Dir               // of a keeper from pushctl init or join; "" = its certificates are not renewed
 }
 
 // Member is one running keeper.
@@ -53,6 +56,8 @@ type Member struct {
 	machine *watch.Machine
 	store   *store.Store
 	nodes   *nodes.Sessions
+	trust   *trust.Service
+	renewer *identity.Renewer // nil without an identity
 	clock   *Clock
 	propose hist.Shared // from proposing a command to its answer
 	api     *api.Server
@@ -79,6 +84,11 @@ func Open(cfg Config) (*Member, error) {
 		cfg.Timing = nodes.DefaultTiming()
 	}
 	m := &Member{cfg: cfg, log: cfg.Log, began: time.Now(), state: state.New(), hub: &watch.Hub{}, clock: NewClock(cfg.Wall)}
+	if err := m.openIdentity(); err != nil {
+		return nil, err
+	}
+	cfg.Store = m.cfg.Store
+	cfg.Store.Revoked = m.revoked
 	listeners, err := m.listen()
 	if err != nil {
 		return nil, err
@@ -100,6 +110,9 @@ func Open(cfg Config) (*Member, error) {
 	m.work.Go(func() { m.lead(ctx) }) // ended by Stop
 	m.work.Go(func() { m.remember(ctx) })
 	m.work.Go(func() { m.watchChanges(ctx) })
+	if m.renewer != nil {
+		m.work.Go(func() { m.renewer.Run(ctx) })
+	}
 	return m, nil
 }
 
@@ -107,7 +120,9 @@ func (m *Member) build() {
 	id := m.cfg.Store.ID
 	m.nodes = nodes.New(nodes.Config{State: m.state, Hub: m.hub, Propose: m.Propose, Now: m.clock.Now, Member: id,
 		Cluster: func() string { return m.store.Stats().Cluster }, Log: m.log, Timing: m.cfg.Timing, Inside: m.cfg.Inside})
-	m.api = api.New(api.Config{Member: m, Advertise: m.APIAddr(), State: m.state, Hub: m.hub, Sessions: m.nodes,
+	m.trust = trust.New(trust.Config{Member: m, State: m.state, Hub: m.hub, Sessions: m.nodes, Now: m.clock.Now, Log: m.log,
+		Seed: m.seedFile(), DropRevoked: m.store.DropRevoked})
+	m.api = api.New(api.Config{Member: m, Trust: m.trust, Advertise: m.APIAddr(), State: m.state, Hub: m.hub, Sessions: m.nodes,
 		Now: m.clock.Now, Stats: m.store.Stats, Proposals: m.propose.Copy, Timeline: m.timeline, Log: m.log})
 }
 
@@ -233,6 +248,7 @@ func (m *Member) leadTerm(ctx context.Context, term uint64) {
 		_ = m.store.Transfer(reign, "") // to whoever can; without others it is asked again
 		pause(reign, time.Second)
 	} else {
+		work.Go(func() { m.trust.Run(reign) })
 		m.nodes.Open(reign, func() string { return m.successor(ctx) })
 	}
 	end()

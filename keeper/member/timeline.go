@@ -23,6 +23,7 @@ func (m *Member) watchChanges(ctx context.Context) {
 	defer tick.Stop()
 	for {
 		m.timeline.CheckClock()
+		m.store.DropRevoked()
 		l, changed := m.store.Leadership()
 		events := certificates.Observe(time.Now(), m.certificates())
 		if elected := elections.Observe(time.Now(), l.ID); elected != nil && !m.alone() {
@@ -42,7 +43,7 @@ func (m *Member) watchChanges(ctx context.Context) {
 
 func (m *Member) certificates() (all []tlsfile.Certificate) {
 	for _, flag := range slices.Sorted(maps.Keys(m.cfg.Certificates)) {
-		all = append(all, m.cfg.Certificates[flag].Describe(flag))
+		all = append(all, m.renewer.Describe(m.cfg.Certificates[flag].Describe(flag)))
 	}
 	return all
 }

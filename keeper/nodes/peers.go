@@ -1,6 +1,7 @@
 package nodes
 
 import (
+	"cmp"
 	"crypto/rand"
 	"maps"
 	"slices"
@@ -9,10 +10,12 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/signal"
+	"github.com/pushfleet/pushfleet/keeper/state"
 )
 
 // peers are the nodes that reach each other, and the secret by which they know that
-// they may. The leader has both in memory only: nodes bring them to the next one.
+// they may. The leader has the nodes in memory only, and the secret too until the replicated
+// state has one: nodes bring them to the next leader.
 type peers struct {
 	told signal.Signal[*[]byte] // the frame for all who want it; nil before there is one
 
@@ -21,6 +24,8 @@ type peers struct {
 	brought bool // by a node, so that no other one brings another
 	all     map[string]keeperapi.Peer
 	gone    map[string]time.Time // since when a node of all has no lease
+	steps   map[string]uint64    // the SecretStep of each node of all
+	keys    keeperapi.Peers      // from the replicated state; without a list
 	partial bool                 // in what was told
 	changed bool                 // since then
 	next    time.Time
@@ -36,6 +41,7 @@ func (p *peers) lead() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.all, p.gone, p.brought = map[string]keeperapi.Peer{}, map[string]time.Time{}, false
+	p.steps = map[string]uint64{}
 	p.told.Set(nil)
 }
 
@@ -51,13 +57,40 @@ func (p *peers) met(peer *keeperapi.Peer, id, epoch, secret string) {
 		p.secret, p.brought = secret, true
 	}
 	now := *peer
-	now.ID, now.Epoch = id, epoch
+	now.ID, now.Epoch, now.SecretStep = id, epoch, 0
 	if old := p.all[id]; now.Address == "" && old.Epoch == epoch { // its next program opens in the same place
 		now.Address = old.Address
 	}
-	if old, known := p.all[id]; (known || len(p.all) < keeperapi.PeersMax) && old != now {
-		p.all[id], p.changed = now, true
+	if old, known := p.all[id]; known || len(p.all) < keeperapi.PeersMax {
+		p.all[id], p.steps[id], p.changed = now, peer.SecretStep, p.changed || old != now
 	}
+}
+
+// removedFor is how long the peers are told to drop a removed node, in ms. Later it has no secret to respond with.
+const removedFor = 10 * 60 * 1000
+
+// follow takes the secrets and the removed nodes from the replicated state.
+func (p *peers) follow(t *state.Trust, now keeperapi.Time) {
+	keys := keeperapi.Peers{Secret: t.Secret.Current, Accepted: t.Secret.Others(), SecretStep: t.Secret.Step, Origin: t.Origin, TrustRevision: t.Revision}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for name, r := range t.Removed {
+		if now-r.At < removedFor {
+			keys.Removed = append(keys.Removed, name)
+		}
+		if _, listed := p.all[name]; listed {
+			p.drop(name)
+		}
+	}
+	p.changed = p.changed || keys.Secret != p.keys.Secret || keys.SecretStep != p.keys.SecretStep || keys.TrustRevision != p.keys.TrustRevision
+	p.keys = keys
+}
+
+func (p *peers) drop(id string) {
+	delete(p.all, id)
+	delete(p.gone, id)
+	delete(p.steps, id)
+	p.changed = true
 }
 
 // look drops nodes that are gone, and tells all when something has changed. alive are
@@ -79,18 +112,18 @@ func (p *peers) look(alive map[string]bool, now time.Time) {
 		case !missed:
 			p.gone[id] = now
 		case now.Sub(since) > upgradeMax:
-			delete(p.all, id)
-			delete(p.gone, id)
-			p.changed = true
+			p.drop(id)
 		}
 	}
+	p.secret = cmp.Or(p.keys.Secret, p.secret)
 	if p.secret == "" && len(p.all) > 0 && !partial { // nobody is left who could bring one
 		p.secret, p.changed = rand.Text(), true
 	}
 	if p.secret == "" || !p.changed && partial == p.partial || now.Before(p.next) {
 		return
 	}
-	f := &keeperapi.Peers{Secret: p.secret, List: make([]keeperapi.Peer, 0, len(p.all)), Partial: partial}
+	f := new(p.keys)
+	f.Secret, f.List, f.Partial = p.secret, make([]keeperapi.Peer, 0, len(p.all)), partial
 	for _, id := range slices.Sorted(maps.Keys(p.all)) {
 		f.List = append(f.List, p.all[id])
 	}
@@ -116,5 +149,6 @@ func (d *Sessions) lookAtPeers(now time.Time) {
 	if _, here := alive[d.cfg.Inside]; !here && d.cfg.Inside != "" {
 		alive[d.cfg.Inside] = false // others that begin at the same time are to wait for it
 	}
+	d.peers.follow(d.cfg.State.Trust(), at)
 	d.peers.look(alive, now)
 }

@@ -23,6 +23,7 @@ type session struct {
 	all  *Sessions
 	from string
 	by   string // name of the token that let it in, "" for none
+	host string // name of the host whose token let it in, "" for none
 	join keeperapi.Join
 
 	labels string // of join, in one form
@@ -57,9 +58,14 @@ type session struct {
 // peer, by the token that let it in. ready confirms that the state holds all that
 // was acknowledged.
 func (d *Sessions) Serve(ctx context.Context, conn net.Conn, in *bufio.Reader, from, by string, ready func(context.Context) error) error {
+	return d.serve(ctx, &session{conn: conn, from: from, by: by}, in, ready)
+}
+
+func (d *Sessions) serve(ctx context.Context, s *session, in *bufio.Reader, ready func(context.Context) error) error {
+	conn, from := s.conn, s.from
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	s := &session{all: d, conn: conn, from: from, by: by, answered: make(chan struct{}, 1), checks: map[uint64]chan keeperapi.Checked{}}
+	s.all, s.answered, s.checks = d, make(chan struct{}, 1), map[uint64]chan keeperapi.Checked{}
 	hello, err := s.read(in)
 	if err != nil || hello.Hello == nil {
 		return fmt.Errorf("hello of %s: %w", from, cmp.Or(err, errNoHello))
@@ -88,6 +94,9 @@ func (s *session) admit(ctx context.Context, in *bufio.Reader, h *keeperapi.Hell
 	s.join.LeaseMS, s.join.Definition = t.Lease.Milliseconds(), nil
 	s.labels = labelled(h.Labels)
 	s.heard = time.Now()
+	if no := s.barred(); no != nil {
+		return no
+	}
 	if no := s.displaces(s.all.session(h.ID)); no != nil { // before the join overwrites the running node's record
 		return no
 	}
@@ -113,7 +122,9 @@ func (s *session) admit(ctx context.Context, in *bufio.Reader, h *keeperapi.Hell
 	if no := s.all.enter(s); no != nil {
 		return no
 	}
-	s.social = h.Peer != nil
+	if s.social = h.Peer != nil; s.social && s.by != "" {
+		s.all.informed.Store(s.by, true)
+	}
 	s.all.peers.met(h.Peer, h.ID, h.Epoch, h.Secret)
 	s.all.wake()
 	return s.send(&keeperapi.KeeperFrame{NowMS: s.all.cfg.Now(), Welcome: &keeperapi.Welcome{

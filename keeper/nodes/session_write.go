@@ -21,8 +21,9 @@ func (s *session) write(done <-chan struct{}) {
 		frame, peers := s.all.peers.told.Get()
 		err := s.updateTokens()
 		if err == nil && s.social && frame != nil && frame != s.peers {
-			s.peers = frame
-			err = s.put(*frame)
+			if s.peers, s.social = frame, s.mayKnowSecret(); s.social {
+				err = s.put(*frame)
+			}
 		}
 		if err == nil && s.mayTake() {
 			err = s.update()

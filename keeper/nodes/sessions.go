@@ -65,6 +65,8 @@ type Sessions struct {
 	tokens tokenFrame
 	peers  peers
 	uses   uses
+	// informed has the names of the tokens with which nodes got the fleet's secret.
+	informed sync.Map
 
 	mu       sync.Mutex
 	open     bool

@@ -17,13 +17,14 @@ import (
 const backupMax = 256 << 20
 
 // Backup returns everything but what comes back by itself: nodes with their
-// schemas, and answers to requests. The caller fills in when and whose it is.
+// schemas, and answers to requests. It also leaves out the Trust, so a backup holds no
+// private key, and a restore readmits no removed host. The caller fills in when and whose it is.
 func (s *State) Backup() (b keeperapi.Backup, err error) {
 	i, err := s.image()
 	if err != nil {
 		return b, err
 	}
-	i.Nodes, i.Schemas, i.Answers = nil, nil, nil
+	i.Nodes, i.Schemas, i.Answers, i.Trust = nil, nil, nil, nil
 	var packed bytes.Buffer
 	z := gzip.NewWriter(&packed)
 	if err = json.NewEncoder(z).Encode(i); err == nil {

@@ -42,6 +42,14 @@ const (
 	OpLimits         Op = "limits"
 	OpRestore        Op = "restore" // since version 2
 	OpUsed           Op = "used"    // since version 3
+
+	// Since version 5: the fleet's Trust.
+	OpFound     Op = "found"
+	OpInvite    Op = "invite"
+	OpEnroll    Op = "enroll"
+	OpInstalled Op = "installed"
+	OpRemove    Op = "remove"
+	OpRotate    Op = "rotate"
 )
 
 // judge checks a command and returns how to carry it out.
@@ -64,6 +72,12 @@ var judges = map[Op]judge{
 	OpLimits:         with((*State).judgeLimits),
 	OpRestore:        with((*State).judgeBackup),
 	OpUsed:           with((*State).judgeUsed),
+	OpFound:          with((*State).judgeFounding),
+	OpInvite:         with((*State).judgeInvitation),
+	OpEnroll:         with((*State).judgeEnrollment),
+	OpInstalled:      with((*State).judgeInstalled),
+	OpRemove:         with((*State).judgeRemoval),
+	OpRotate:         with((*State).judgeRotation),
 }
 
 // with reads the body first.
@@ -105,6 +119,8 @@ func (c *Command) Needs() int {
 		if b.Stopped {
 			return 5
 		}
+	case keeperapi.Founding, keeperapi.Invitation, Enrollment, Installed, Removal, Rotation:
+		return 5
 	case keeperapi.TokenUses:
 		return 3
 	case keeperapi.TokenSet:

@@ -27,6 +27,7 @@ type image struct {
 	Tokens   map[string]*keeperapi.Token                     `json:"tokens,omitempty"`
 	Audit    []keeperapi.Audit                               `json:"audit,omitempty"`
 	Answers  []*answer                                       `json:"answers,omitempty"`
+	Trust    *Trust                                          `json:"trust,omitempty"`
 }
 
 // Snapshot returns the whole state of now, yet to be encoded: that takes 45 ms
@@ -55,7 +56,7 @@ func (s *State) image() (*image, error) {
 	i := &image{Format: s.version, Revision: s.revision, Values: s.values, Limits: s.limits,
 		Schemas: make(map[string]keeperapi.Schema, len(s.schemas)), Nodes: maps.Clone(s.nodes), Scopes: s.copyScopes(),
 		History: make(map[string]*history, len(s.history)), Freezes: maps.Clone(s.freezes), Tokens: maps.Clone(s.tokens),
-		Audit: slices.Clone(s.audit), Answers: slices.Clone(s.answers)}
+		Audit: slices.Clone(s.audit), Answers: slices.Clone(s.answers), Trust: s.trust}
 	for hash, sc := range s.schemas {
 		i.Schemas[hash] = sc.decls
 	}
@@ -141,7 +142,7 @@ func (s *State) take(i *image) error {
 	for _, t := range s.tokens {
 		s.hashes[t.Hash] = t
 	}
-	s.audit = i.Audit
+	s.audit, s.trust = i.Audit, i.Trust
 	return s.takeRest(i)
 }
 

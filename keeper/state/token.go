@@ -26,11 +26,22 @@ func (s *State) judgeToken(c *command, b *keeperapi.TokenSet) (commit, *keeperap
 	}
 	return func(t *turn) keeperapi.Result {
 		t.what = "add token " + b.Name + " for " + string(b.Role)
-		tok := &keeperapi.Token{Name: b.Name, Role: b.Role, Rights: b.Rights, Hash: b.Hash, Expires: b.Expires, Who: t.Who, At: t.At}
-		s.tokens[b.Name], s.hashes[b.Hash] = tok, tok
-		t.tell(keeperapi.Event{Kind: keeperapi.KindTokenAdded, Value: b.Name})
+		s.addToken(t, b)
 		return keeperapi.Result{}
 	}, nil
+}
+
+func (s *State) addToken(t *turn, b *keeperapi.TokenSet) {
+	tok := &keeperapi.Token{Name: b.Name, Role: b.Role, Rights: b.Rights, Hash: b.Hash, Expires: b.Expires, Who: t.Who, At: t.At}
+	s.tokens[b.Name], s.hashes[b.Hash] = tok, tok
+	t.tell(keeperapi.Event{Kind: keeperapi.KindTokenAdded, Value: b.Name})
+}
+
+// HasToken reports whether a token has this name.
+func (s *State) HasToken(name string) bool {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.tokens[name] != nil
 }
 
 func (s *State) judgeNewToken(c *command, b *keeperapi.TokenSet) *keeperapi.Error {
@@ -43,7 +54,7 @@ func (s *State) judgeNewToken(c *command, b *keeperapi.TokenSet) *keeperapi.Erro
 	if err := b.Rights.Check(b.Role); err != nil {
 		return refuse(keeperapi.CodeMalformed, "%s", err)
 	}
-	if len(b.Hash) != 64 || strings.Trim(b.Hash, "0123456789abcdef") != "" {
+	if !isHash(b.Hash) {
 		return refuse(keeperapi.CodeMalformed, "the token has no valid SHA-256 hash: send 64 hexadecimal digits, never the secret")
 	}
 	if b.Expires < 0 || b.Expires > keeperapi.TimeMax || b.Expires != 0 && b.Expires <= c.At {

@@ -51,6 +51,7 @@ var bodies = map[Op]any{
 	OpTxn: keeperapi.Txn{}, OpRollback: keeperapi.Rollback{}, OpFreeze: keeperapi.FreezeSet{}, OpRolloutStart: keeperapi.RolloutStart{},
 	OpRolloutAdvance: keeperapi.RolloutMove{}, OpJoin: keeperapi.Join{}, OpReport: keeperapi.Report{}, OpLeave: keeperapi.Leave{},
 	OpToken: keeperapi.TokenSet{}, OpLimits: keeperapi.Limits{}, OpRestore: keeperapi.Backup{}, OpUsed: keeperapi.TokenUses{},
+	OpFound: keeperapi.Founding{}, OpInvite: keeperapi.Invitation{}, OpEnroll: Enrollment{}, OpInstalled: Installed{}, OpRemove: Removal{}, OpRotate: Rotation{},
 }
 
 // TestFieldsHaveAVersion: releases from that version on understand a field. One

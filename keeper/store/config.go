@@ -19,7 +19,9 @@ type Config struct {
 	Listen    string   // host:port for the other members; port 0 = any
 	Advertise string   // host:port that the others dial; "" = the address listened on
 	TLS       TLSFiles // all empty = plain, on loopback only
-	Network   Network  // nil = TCP
+	// Revoked reports whether a public key (PKIX) is refused although the CA has signed it; it may be nil.
+	Revoked func(publicKey []byte) bool
+	Network Network // nil = TCP
 
 	// Join lists addresses of members. Expect 0: ask these to be let in.
 	// Expect n: found a new cluster together with exactly these n addresses,

@@ -42,7 +42,8 @@ var errDeaf = errors.New("this member waits for its disk")
 type link struct {
 	listener  net.Listener
 	network   Network
-	creds     *credentials // nil = plain
+	creds     *credentials      // nil = plain
+	revoked   func([]byte) bool // may be nil
 	advertise string
 	ident     *identity
 	answer    func(call) reply
@@ -62,7 +63,7 @@ type link struct {
 
 func newLink(c Config, ident *identity, answer func(call) reply) (*link, error) {
 	l := &link{
-		network: c.Network, advertise: c.Advertise, ident: ident, answer: answer, log: c.Log, timeout: c.Timing.RPC,
+		network: c.Network, revoked: c.Revoked, advertise: c.Advertise, ident: ident, answer: answer, log: c.Log, timeout: c.Timing.RPC,
 		conns: map[*linkConn]struct{}{}, open: map[byte]int{},
 	}
 	var err error
@@ -125,6 +126,9 @@ func (l *link) greet(t *linkConn) {
 		t.Conn = tls.Server(t.Conn, l.creds.server())
 	}
 	kind, cluster, err := readHello(t)
+	if err == nil {
+		err = l.checkPeer(t)
+	}
 	switch {
 	case err != nil:
 	case kind == kindCall:
@@ -236,6 +240,10 @@ func (l *link) dial(ctx context.Context, address string, kind byte) (net.Conn, e
 			return nil, fmt.Errorf("TLS with %s: %w", address, err)
 		}
 		t.Conn = secure
+		if err := l.checkPeer(t); err != nil {
+			t.Close()
+			return nil, fmt.Errorf("TLS with %s: %w", address, err)
+		}
 	}
 	if _, err := t.Write(hello(kind, l.ident.cluster())); err != nil {
 		t.Close()
@@ -341,8 +349,9 @@ type linkConn struct {
 	net.Conn
 	raw  net.Conn
 	link *link
-	read bool // counted in link.reading; set before raft has it
-	kind byte // of link.mu
+	read bool   // counted in link.reading; set before raft has it
+	kind byte   // of link.mu
+	key  []byte // the other side's public key, once it is known; of link.mu
 	done sync.Once
 }
 

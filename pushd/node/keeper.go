@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"os"
 	"strings"
+	"sync"
 
 	"github.com/pushfleet/pushfleet/internal/agent"
 	"github.com/pushfleet/pushfleet/internal/build"
+	"github.com/pushfleet/pushfleet/internal/identity"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/prom"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
@@ -23,7 +25,8 @@ const memberID = "pushd"
 // following is what changes knobs from outside; empty with --keeper off.
 type following struct {
 	follower *follow.Follower
-	inside   *follow.Inside // nil with keepers of their own
+	inside   *follow.Inside    // nil with keepers of their own
+	renewer  *identity.Renewer // nil without --identity-dir
 	leave    context.CancelFunc
 	left     chan struct{}
 }
@@ -45,6 +48,15 @@ func (n *Node) buildKeeper() error {
 		return err
 	}
 	o.UserAgent = "pushd/" + build.Version
+	client := keeperapi.NewClient(addresses, o)
+	if k.IdentityDir != "" {
+		n.keeper.renewer, err = identity.NewRenewer(identity.Config{Dir: identity.Dir(k.IdentityDir), Part: keeperapi.PartNode,
+			Announced: n.trustRevision, Installed: client.SetAddresses, Log: n.log})
+		if err != nil {
+			return err
+		}
+		client.SetAddresses(n.keeper.renewer.Keepers())
+	}
 	address := n.cfg.API.URL()
 	if !n.cfg.API.On() {
 		address = knownAddress(n.cfg.Private)
@@ -54,7 +66,7 @@ func (n *Node) buildKeeper() error {
 		tokens = n.bearers
 	}
 	n.keeper.follower, err = follow.New(follow.Config{
-		Client: keeperapi.NewClient(addresses, o), Mode: mode, Registry: n.knobs.registry, Dir: n.cfg.StateDir, Log: n.log,
+		Client: client, Mode: mode, Registry: n.knobs.registry, Dir: n.cfg.StateDir, Log: n.log,
 		ID: n.cfg.NodeName, Epoch: n.epoch, Address: address, Version: build.Version, Labels: k.LabelMap(), Tokens: tokens, Peers: n.engine.peers,
 		Figures: func() map[string]float64 {
 			if s := n.figures.Last(); s != nil {
@@ -68,6 +80,15 @@ func (n *Node) buildKeeper() error {
 		return fmt.Errorf("%w; choose a writable directory with --state-dir, or run with --keeper off", err)
 	}
 	return nil
+}
+
+// trustRevision is identity.Config.Announced.
+func (n *Node) trustRevision() uint64 {
+	if n.engine.peers == nil || !n.keeper.follower.Session().Connected {
+		return 0
+	}
+	others, _ := n.engine.peers.Others()
+	return others.TrustRevision
 }
 
 // knownAddress is nothing where the kernel is yet to choose the port.
@@ -115,6 +136,11 @@ func (n *Node) follow() {
 	n.keeper.leave, n.keeper.left = cancel, make(chan struct{})
 	go func() { // ended by endKeeper
 		defer close(n.keeper.left)
+		var renewing sync.WaitGroup
+		defer renewing.Wait()
+		if n.keeper.renewer != nil {
+			renewing.Go(func() { n.keeper.renewer.Run(ctx) })
+		}
 		n.keeper.follower.Run(ctx)
 	}()
 }

@@ -2,9 +2,11 @@ package engine_test
 
 import (
 	"crypto/tls"
+	"errors"
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -13,6 +15,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nkeys"
 
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/tlsfile"
 	"github.com/pushfleet/pushfleet/internal/tlsfile/tlstest"
 	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
@@ -83,4 +86,29 @@ func TestRetiredSecret(t *testing.T) {
 	if works(inbound) || works(outbound) {
 		t.Error("the old secret has reconnected")
 	}
+}
+
+// TestRetiredSecretEndsRoutes has a replica that keeps running with the old secret, and closes nothing itself.
+func TestRetiredSecretEndsRoutes(t *testing.T) {
+	var peers []keeperapi.Peer
+	for _, id := range []string{"a", "b", "gone"} {
+		peers = append(peers, keeperapi.Peer{ID: id, Inbox: 3, Copies: freeAddress(t)})
+	}
+	var engines []*engine.Engine
+	for i, p := range peers {
+		engines = append(engines, open(t, engine.Config{Node: p.ID, Listen: "127.0.0.1:0", Secret: []byte("secret"), Peers: slices.Concat(peers[:i:i], peers[i+1:]),
+			Store: &engine.Store{Dir: t.TempDir(), Max: 1 << 30, Sync: time.Second, Copies: p.Copies}}))
+	}
+	from := must(engines[0].Local())
+	for i, e := range engines[1:] {
+		must(must(e.Local()).Subscribe(peers[i+1].ID, func(m *nats.Msg) { _ = m.Respond(nil) }))
+	}
+	ask := func(id string) error { _, err := from.Request(id, nil, time.Second); return err }
+	until(t, "the replicas have routes", func() bool { return ask("b") == nil && ask("gone") == nil })
+	for _, step := range [][]string{{"secret", "next"}, {"next", "secret"}, {"next"}} {
+		if err := errors.Join(engines[0].SetSecrets(step[0], step[1:]), engines[1].SetSecrets(step[0], step[1:])); err != nil {
+			t.Fatal(err)
+		}
+	}
+	until(t, "only the replica with the new secret has a route", func() bool { return ask("b") == nil && errors.Is(ask("gone"), nats.ErrNoResponders) })
 }

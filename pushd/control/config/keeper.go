@@ -25,10 +25,11 @@ const KeeperOff = "off"
 
 // Keeper says who changes the node's knobs while it runs.
 type Keeper struct {
-	Addresses []string // of keepers' APIs; none = a member inside this process; KeeperOff alone = nobody
-	TokenFile string   // holds the bearer token; "" = none
-	CA        string   // PEM file of roots for the keepers' certificates; "" = the system's
-	Labels    []string // NAME=VALUE, by which knobs are set for groups of nodes
+	Addresses   []string // of keepers' APIs; none = a member inside this process; KeeperOff alone = nobody
+	TokenFile   string   // holds the bearer token; "" = none
+	CA          string   // PEM file of roots for the keepers' certificates; "" = the system's
+	Labels      []string // NAME=VALUE, by which knobs are set for groups of nodes
+	IdentityDir string   // from pushctl init or join; "" = none
 
 	// Of the member inside.
 	API    string // IP:PORT
@@ -150,7 +151,7 @@ func (c *Config) checkKeeper(add settings.Adder, ports *settings.Ports, readFile
 		}
 	}
 	if k.Embedded() || k.Off() {
-		for _, f := range []struct{ key, path string }{{"keeper_token_file", k.TokenFile}, {"keeper_ca", k.CA}} {
+		for _, f := range []struct{ key, path string }{{"keeper_token_file", k.TokenFile}, {"keeper_ca", k.CA}, {"identity_dir", k.IdentityDir}} {
 			if f.path != "" {
 				add(f.key, "this setting applies only to external keepers: add --keeper HOST:PORT, or remove the setting")
 			}

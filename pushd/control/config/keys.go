@@ -95,6 +95,8 @@ func keeperKeys() []key {
 			Value: settings.Text(func(c *Config) *string { return &c.Keeper.TokenFile })},
 		{Name: "keeper_ca", Flag: "keeper-ca", Group: groupKeeper, Arg: "FILE", Help: "PEM CA certificates for verifying keepers; defaults to the system's",
 			Value: settings.Text(func(c *Config) *string { return &c.Keeper.CA })},
+		{Name: "identity_dir", Flag: "identity-dir", Group: groupKeeper, Arg: "DIR", Help: "directory from pushctl init or join, in which the node renews its certificate, its CA file and the list of keepers, which replaces --keeper",
+			Value: settings.Text(func(c *Config) *string { return &c.Keeper.IdentityDir })},
 		{Name: "labels", Flag: "label", Group: groupKeeper, Arg: "NAME=VALUE", Help: "label by which knobs can target this node, such as app=shop; repeatable",
 			Value: settings.List(func(c *Config) *[]string { return &c.Keeper.Labels })},
 		{Name: "keeper_api", Flag: "keeper-api", Group: groupKeeper, Arg: "IP:PORT", Help: "API address of the embedded keeper; loopback only",

@@ -1,0 +1,81 @@
+// Package identity keeps the files with which a node or keeper belongs to a fleet that was made with
+// pushctl init, and renews them.
+package identity
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/pushfleet/pushfleet/internal/durable"
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/pki"
+	"github.com/pushfleet/pushfleet/internal/tlsfile"
+)
+
+// The files in a Dir.
+const (
+	KeyFile   = "key.pem"
+	CertFile  = "cert.pem"
+	CAFile    = "ca.pem"
+	TokenFile = "token"
+	SeedFile  = "seed.json" // of the first keeper, until it has created the fleet
+	stateFile = "identity.json"
+)
+
+const format = 1
+
+// Dir is the directory of one program's identity.
+type Dir string
+
+// Path returns the path of one of its files.
+func (d Dir) Path(file string) string { return filepath.Join(string(d), file) }
+
+// State is what a Dir records of the installed keeperapi.Bundle.
+type State struct {
+	Format   int      `json:"format"`
+	Revision uint64   `json:"revision"`
+	Keepers  []string `json:"keepers"`
+}
+
+// State reads the state.
+func (d Dir) State() (s State, err error) {
+	text, err := os.ReadFile(d.Path(stateFile))
+	if err == nil {
+		err = json.Unmarshal(text, &s)
+	}
+	if err == nil && s.Format > format {
+		err = fmt.Errorf("it has format %d, and this release reads up to %d", s.Format, format)
+	}
+	if err == nil && len(s.Keepers) == 0 {
+		err = errors.New("it names no keeper")
+	}
+	if err != nil {
+		return s, fmt.Errorf("the identity in %s cannot be read: %w; restore it, or join this host again", d, err)
+	}
+	return s, nil
+}
+
+// Install writes a bundle whose certificate matches the directory's key. The state is written last,
+// so an interrupted installation is repeated.
+func (d Dir) Install(b *keeperapi.Bundle) error {
+	key, err := os.ReadFile(d.Path(KeyFile))
+	if err != nil {
+		return err
+	}
+	if _, err := tlsfile.ParsePair(tlsfile.Pair{Cert: "the new certificate", Key: d.Path(KeyFile)}, []byte(b.Cert), key); err != nil {
+		return err
+	}
+	if _, err := pki.Parse(b.Roots); err != nil || len(b.Keepers) == 0 {
+		return errors.Join(errors.New("the keepers have sent no CA or no addresses"), err)
+	}
+	state, _ := json.Marshal(State{format, b.Revision, b.Keepers}) // texts and numbers always encode
+	for _, f := range [][2]string{{CAFile, b.Roots}, {CertFile, b.Cert}, {stateFile, string(state) + "\n"}} {
+		if err := durable.WriteFile(d.Path(f[0]), []byte(f[1]), 0o600); err != nil {
+			return err
+		}
+	}
+	return nil
+}

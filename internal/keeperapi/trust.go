@@ -1,0 +1,203 @@
+package keeperapi
+
+import (
+	"context"
+	"crypto/rand"
+	"net/http"
+	"net/url"
+	"time"
+)
+
+// RaftPort is the port between the keepers of a fleet that was made with pushctl init.
+const RaftPort = "7411"
+
+// FleetKeepers is how many hosts of such a fleet run a keeper and a store replica.
+const FleetKeepers = 3
+
+// InvitationMax is the longest life of a join token.
+const InvitationMax = 7 * 24 * time.Hour
+
+// CA is a certificate authority, in PEM.
+type CA struct {
+	Cert  string `json:"cert"`
+	Key   string `json:"key,omitempty"`
+	Chain string `json:"chain"` // follows every certificate that it issues, and has a certificate for its key
+	// Imported is set for an operator's own CA, which the keepers never replace by themselves.
+	Imported bool `json:"imported,omitempty"`
+	// Bridged is set if its certificates also verify against the previous CA.
+	Bridged bool `json:"bridged,omitempty"`
+}
+
+// FleetSettings is the configuration that all hosts of a fleet get when they join.
+type FleetSettings struct {
+	Name        string `json:"name"`
+	Founder     string `json:"founder"`                // the host that ran pushctl init
+	JWTKeys     string `json:"jwt_keys,omitempty"`     // public keys of client tokens, as PEM or a key set
+	JWTKeysURL  string `json:"jwt_keys_url,omitempty"` // instead of JWTKeys
+	JWTAudience string `json:"jwt_audience,omitempty"`
+	JWTIssuer   string `json:"jwt_issuer,omitempty"`
+}
+
+// Applicant is a machine that joins. It makes its token and its private keys itself, and sends neither.
+type Applicant struct {
+	Name      string `json:"name"`
+	Hash      string `json:"hash"`                 // of its token; see HashToken
+	Address   string `json:"address,omitempty"`    // IP address or DNS name; empty for an operator
+	NodeKey   []byte `json:"node_key,omitempty"`   // public key, PKIX
+	KeeperKey []byte `json:"keeper_key,omitempty"` // likewise
+}
+
+// Invitation is the keepers' record of a join token.
+type Invitation struct {
+	Hash    string `json:"hash"`           // of its secret
+	Role    Role   `json:"role,omitempty"` // of the API token that an operator gets for it; empty for a host
+	Expires Time   `json:"expires_ms"`
+}
+
+// Founding creates a fleet with its first host.
+type Founding struct {
+	Settings    FleetSettings `json:"settings"`
+	CA          CA            `json:"ca"`
+	Secret      string        `json:"secret"`
+	Host        Applicant     `json:"host"`
+	AdminHash   string        `json:"admin_hash"` // of the token that HostAdmin names
+	Invitations []Invitation  `json:"invitations"`
+}
+
+// HostAdmin is the name of the API token that pushctl init leaves on the first host. It is removed with that host.
+func HostAdmin(host string) string { return "init@" + host }
+
+// EnrollRequest redeems a join token.
+type EnrollRequest struct {
+	Applicant
+	Secret string `json:"secret"`
+}
+
+// Enrolled is the response to an EnrollRequest. An operator gets only the CA and the keepers, in Node.
+type Enrolled struct {
+	Settings FleetSettings `json:"settings"`
+	Node     Bundle        `json:"node"`
+	Keeper   *Bundle       `json:"keeper,omitempty"` // nil if the host runs no keeper
+}
+
+// The programs of a host that have a certificate.
+const (
+	PartNode   = "node"
+	PartKeeper = "keeper"
+)
+
+// Bundle is what a program needs to take part in its fleet.
+type Bundle struct {
+	Revision uint64   `json:"revision"`       // counts the changes of Roots, of Keepers and of the signing CA
+	Cert     string   `json:"cert,omitempty"` // PEM, with its chain; empty if the program's is up to date
+	Roots    string   `json:"roots"`
+	Keepers  []string `json:"keepers"`         // HOST:PORT of their APIs
+	Stale    bool     `json:"stale,omitempty"` // from a keeper without a leader, which may be behind
+}
+
+// RenewRequest asks for a Bundle, and confirms the installed one.
+type RenewRequest struct {
+	Token string `json:"token"`
+	Part  string `json:"part"`
+	Have  uint64 `json:"have"`          // the installed Bundle.Revision
+	Due   bool   `json:"due,omitempty"` // the certificate is old
+}
+
+// What can be rotated.
+const (
+	RotateCA     = "ca"
+	RotateSecret = "secret"
+)
+
+// RotateRequest starts a rotation, which the keepers then finish by themselves.
+type RotateRequest struct {
+	What string `json:"what"`
+	Cert string `json:"cert,omitempty"` // PEM of an operator's own CA; the default is a new CA
+	Key  string `json:"key,omitempty"`
+	Why  string `json:"why,omitempty"`
+}
+
+// RemoveRequest locks a machine out.
+type RemoveRequest struct {
+	Token string `json:"token,omitempty"` // the name of an API token to revoke with it
+	Why   string `json:"why,omitempty"`
+}
+
+// Removal is the response to a RemoveRequest.
+type Removal struct {
+	Node     string   `json:"node"`
+	Keeper   bool     `json:"keeper"`             // it ran a keeper, which was removed too
+	Warnings []string `json:"warnings,omitempty"` // access that the keepers cannot revoke
+}
+
+// The phases of a rotation, in order.
+const (
+	RotationDistributing = "distributing" // all learn to accept the new key
+	RotationSwitching    = "switching"    // all begin to use it
+	RotationRetiring     = "retiring"     // all stop accepting the old key
+	RotationDone         = "done"
+)
+
+// Rotation is the progress of the last rotation.
+type Rotation struct {
+	Phase   string   `json:"phase"`
+	Started Time     `json:"started_ms,omitempty"` // 0 if there has been none
+	Waiting []string `json:"waiting,omitempty"`    // the nodes or hosts that have not confirmed the phase
+}
+
+// HostInfo describes a host that has joined.
+type HostInfo struct {
+	Name     string `json:"name"`
+	Address  string `json:"address"`
+	Keeper   bool   `json:"keeper"`
+	Joined   Time   `json:"joined_ms"`
+	UpToDate bool   `json:"up_to_date"` // it has confirmed the current Bundle.Revision
+}
+
+// Trust describes a fleet's CA, hosts and rotations. It holds no secret. A fleet that was not made
+// with pushctl init has only Secret and Removed.
+type Trust struct {
+	Name      string     `json:"name,omitempty"`
+	Roots     string     `json:"roots,omitempty"`
+	Pin       string     `json:"pin,omitempty"` // SHA-256 of the signing CA's public key, hexadecimal
+	CAExpires Time       `json:"ca_expires_ms,omitempty"`
+	Keepers   []string   `json:"keepers,omitempty"`
+	Hosts     []HostInfo `json:"hosts,omitempty"`
+	Removed   []string   `json:"removed,omitempty"`
+	CA        Rotation   `json:"ca"`
+	Secret    Rotation   `json:"secret"`
+}
+
+// Trust returns the fleet's CA, hosts and rotations.
+func (c *Client) Trust(ctx context.Context) (*Trust, error) {
+	return read[*Trust](ctx, c, "/v1/trust", nil)
+}
+
+// Invite registers a join token.
+func (c *Client) Invite(ctx context.Context, i Invitation) error {
+	return c.change(ctx, http.MethodPost, "/v1/invitations", i, nil, 0)
+}
+
+// Enroll redeems a join token. The same request may be repeated.
+func (c *Client) Enroll(ctx context.Context, r EnrollRequest) (out *Enrolled, err error) {
+	err = c.call(ctx, request{method: http.MethodPost, path: "/v1/enroll", in: r, out: &out})
+	return out, err
+}
+
+// Renew returns a host's Bundle.
+func (c *Client) Renew(ctx context.Context, r RenewRequest) (out *Bundle, err error) {
+	err = c.call(ctx, request{method: http.MethodPost, path: "/v1/renew", in: r, out: &out})
+	return out, err
+}
+
+// Rotate starts a rotation.
+func (c *Client) Rotate(ctx context.Context, r RotateRequest) error {
+	return c.move(ctx, http.MethodPost, "/v1/rotate", r)
+}
+
+// RemoveNode revokes a machine's identity, and starts the rotation of the secrets that it had.
+func (c *Client) RemoveNode(ctx context.Context, id string, r RemoveRequest) (out *Removal, err error) {
+	err = c.call(ctx, request{method: http.MethodPost, path: "/v1/nodes/" + url.PathEscape(id) + "/remove", in: r, out: &out,
+		key: rand.Text(), alone: true, wait: 10 * time.Second})
+	return out, err
+}

@@ -1,0 +1,113 @@
+package api
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/keeper/state"
+	"github.com/pushfleet/pushfleet/keeper/trust"
+)
+
+// anonymousBodyMax limits a request whose credential is in its body, in bytes.
+const anonymousBodyMax = 16 << 10
+
+// anonymous reads the body of such a request within strict limits, and leaves it readable for the leader.
+// These routes do not count as changes in progress, so a caller without a token cannot block operators.
+func anonymous[T any](w http.ResponseWriter, r *http.Request) (*T, error) {
+	control := http.NewResponseController(w)
+	_ = control.SetReadDeadline(time.Now().Add(readWait))
+	text, err := io.ReadAll(http.MaxBytesReader(w, r.Body, anonymousBodyMax))
+	if err != nil {
+		return nil, refuse(keeperapi.CodeMalformed, "the body cannot be read: %s", err)
+	}
+	_ = control.SetReadDeadline(time.Time{})
+	r.Body = io.NopCloser(bytes.NewReader(text))
+	b, err := body[T](r)
+	r.Body = io.NopCloser(bytes.NewReader(text))
+	return b, err
+}
+
+func (s *Server) enroll(w http.ResponseWriter, r *http.Request, who identity) error {
+	b, err := anonymous[keeperapi.EnrollRequest](w, r)
+	if err != nil {
+		return err
+	}
+	if !s.cfg.Member.Leads() {
+		return s.pass(w, r, who)
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), changeWait)
+	defer cancel()
+	if err := s.cfg.Member.Linearize(ctx); err != nil {
+		return err
+	}
+	out, err := s.cfg.Trust.Enroll(ctx, peer(r), b)
+	if err != nil {
+		return err
+	}
+	return writeJSON(w, out)
+}
+
+func (s *Server) renew(w http.ResponseWriter, r *http.Request, who identity) error {
+	b, err := anonymous[keeperapi.RenewRequest](w, r)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), changeWait)
+	defer cancel()
+	leads := s.cfg.Member.Leads()
+	if !leads && s.cfg.Member.Status().LeaderID != "" {
+		return s.pass(w, r, who)
+	}
+	if leads {
+		if err := s.cfg.Member.Linearize(ctx); err != nil {
+			return err
+		}
+	}
+	out, err := s.cfg.Trust.Renew(ctx, b, leads)
+	if err != nil {
+		return err
+	}
+	return writeJSON(w, out)
+}
+
+func (s *Server) trust(*http.Request) (any, error) { return s.cfg.Trust.Status() }
+
+func (s *Server) invite(ctx context.Context, r *http.Request, who identity, b *keeperapi.Invitation) (any, error) {
+	return nil, s.simple(ctx, r, who, state.OpInvite, *b)
+}
+
+func (s *Server) rotate(ctx context.Context, _ *http.Request, who identity, b *keeperapi.RotateRequest) (any, error) {
+	return nil, s.cfg.Trust.Rotate(ctx, trust.Caller{Who: who.Who, From: who.From, Why: b.Why}, b)
+}
+
+func (s *Server) removeNode(ctx context.Context, r *http.Request, who identity, b *keeperapi.RemoveRequest) (any, error) {
+	id, t := r.PathValue("id"), s.cfg.State.Trust()
+	_, joined := t.Hosts[id]
+	if _, known := s.cfg.State.Node(id); !known && !joined && !s.isStopped(id) && t.Refuses(id) == nil {
+		return nil, s.noNode(id)
+	}
+	if who.Token != "" && (who.Token == b.Token || who.Token == keeperapi.HostAdmin(id)) {
+		return nil, refuse(keeperapi.CodeRole, "removing %s revokes the token %s, which you are using: get your own with pushctl invite --operator admin and pushctl join, and use that", id, who.Token)
+	}
+	return s.cfg.Trust.Remove(ctx, trust.Caller{Who: who.Who, From: who.From, Why: b.Why}, id, b.Token)
+}
+
+func (s *Server) isStopped(id string) bool {
+	return slices.ContainsFunc(s.cfg.State.Stopped(s.cfg.Now()-stoppedFor), func(n keeperapi.StoppedNode) bool { return n.ID == id })
+}
+
+// tokenRemoved replaces the fleet's secret if a node got it with this token.
+func (s *Server) tokenRemoved(ctx context.Context, who identity, token string) {
+	if !s.cfg.Sessions.ForgetToken(token) {
+		return
+	}
+	by := trust.Caller{Who: who.Who, From: who.From, Why: "the token " + token + " was removed"}
+	if err := s.cfg.Trust.Rotate(ctx, by, &keeperapi.RotateRequest{What: keeperapi.RotateSecret}); err != nil {
+		s.cfg.Log.Warn("nodes that had the removed token still have the fleet's secret: run pushctl rotate secret", "token", token, "err", err)
+	}
+}

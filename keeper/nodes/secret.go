@@ -1,0 +1,91 @@
+package nodes
+
+import (
+	"bufio"
+	"context"
+	"maps"
+	"net"
+	"slices"
+
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+)
+
+// ServeHost is Serve for the token of a host that has joined, which opens only the session of that host's node.
+func (d *Sessions) ServeHost(ctx context.Context, conn net.Conn, in *bufio.Reader, from, host string, ready func(context.Context) error) error {
+	return d.serve(ctx, &session{conn: conn, from: from, host: host}, in, ready)
+}
+
+// barred returns why a node must not have a session, or nil.
+func (s *session) barred() *keeperapi.Error {
+	if no := s.all.cfg.State.Trust().Refuses(s.join.ID); no != nil {
+		return no
+	}
+	if s.host != "" && s.host != s.join.ID {
+		return &keeperapi.Error{Code: keeperapi.CodeRole, Message: "this token belongs to the host " + s.host + ": use --node-name " + s.host}
+	}
+	return nil
+}
+
+// mayKnowSecret is asked after a frame with the fleet's secret was made and before it is sent, so
+// a secret that is newer than the removal of the node or of its token never reaches the node.
+func (s *session) mayKnowSecret() bool {
+	return s.barred() == nil && (s.by == "" || s.all.cfg.State.HasToken(s.by))
+}
+
+// TrustChanged ends the sessions of removed nodes, and sends the others the current secrets.
+func (d *Sessions) TrustChanged() {
+	t := d.cfg.State.Trust()
+	for _, s := range d.covered(func(id string, _ map[string]string) bool { return t.Refuses(id) != nil }) {
+		no := t.Refuses(s.join.ID)
+		go s.end(&keeperapi.Bye{Reason: no.Message, Code: no.Code}) // ends when the node is notified, or cannot be
+	}
+	d.wake()
+}
+
+// Secret returns the fleet's secret; "" if no node has needed one.
+func (d *Sessions) Secret() string {
+	d.peers.mu.Lock()
+	defer d.peers.mu.Unlock()
+	return d.peers.secret
+}
+
+// BehindSecret names the live nodes that have not confirmed a step of the secret's rotation.
+// Nodes of releases that cannot confirm, and programs that have no links, do not count.
+func (d *Sessions) BehindSecret(step uint64) (names []string) {
+	d.peers.mu.Lock()
+	steps := maps.Clone(d.peers.steps)
+	d.peers.mu.Unlock()
+	for _, n := range d.cfg.State.Nodes() {
+		if n.DeadFor(d.cfg.Now()) > 0 {
+			continue
+		}
+		if has, met := steps[n.ID]; met && has != 0 && has != step+1 || !met && d.session(n.ID) == nil {
+			names = append(names, n.ID)
+		}
+	}
+	return names
+}
+
+// Using names the connected nodes that have authenticated with a token.
+func (d *Sessions) Using(token string) (names []string) {
+	for _, s := range d.covered(func(string, map[string]string) bool { return token != "" }) {
+		if s.by == token {
+			names = append(names, s.join.ID)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// ForgetToken reports whether this keeper has sent the fleet's secret to a node with the token.
+func (d *Sessions) ForgetToken(token string) bool {
+	_, had := d.informed.LoadAndDelete(token)
+	return had
+}
+
+// ExternalNATS reports whether a node uses an external NATS.
+func (d *Sessions) ExternalNATS() bool {
+	d.peers.mu.Lock()
+	defer d.peers.mu.Unlock()
+	return slices.ContainsFunc(slices.Collect(maps.Values(d.peers.all)), func(p keeperapi.Peer) bool { return p.Address == keeperapi.PeerElsewhere })
+}

@@ -1,0 +1,74 @@
+package trust
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/keeper/state"
+)
+
+// Remove locks a machine out. It may be repeated. The keeper of the machine leaves the cluster before
+// the removal is committed, and Run makes the new secrets only afterwards, so they never reach that keeper.
+func (s *Service) Remove(ctx context.Context, by Caller, name, token string) (*keeperapi.Removal, error) {
+	t, members := s.cfg.State.Trust(), s.cfg.Member.Status().Members
+	host, joined := t.Hosts[name]
+	body := state.Removal{Node: name, Token: token}
+	if err := s.check(state.Command{Op: state.OpRemove, Who: by.Who, Why: by.Why, Body: body}); err != nil {
+		return nil, err
+	}
+	if others := slices.DeleteFunc(s.cfg.Sessions.Using(token), func(id string) bool { return id == name }); len(others) > 0 {
+		return nil, refuse(keeperapi.CodeExists, "the node %s also uses the token %s: give the other nodes a new token first", others[0], token)
+	}
+	member := slices.ContainsFunc(members, func(m keeperapi.Member) bool { return m.ID == name })
+	if host.Keeper && member {
+		if err := keepsMajority(members, name); err != nil {
+			return nil, err
+		}
+		if err := s.cfg.Member.Remove(ctx, name); err != nil {
+			return nil, err
+		}
+	}
+	if err := s.commit(ctx, by, state.OpRemove, body); err != nil {
+		return nil, err
+	}
+	out := &keeperapi.Removal{Node: name, Keeper: host.Keeper}
+	warn := func(format string, args ...any) { out.Warnings = append(out.Warnings, fmt.Sprintf(format, args...)) }
+	if !joined && t.Removed[name].Hash == "" && token == "" {
+		warn("if %s had an API token, that token still opens the keepers and gets the new secret: revoke it with pushctl nodes remove %s --token NAME", name, name)
+	}
+	if !joined && member {
+		warn("the keeper %s is still a member: run pushctl keeper remove %s, and replace the CA of --raft-tls-ca", name, name)
+	}
+	if host.Keeper && !s.cfg.State.Trust().CA.Due && (t.CA.Current.Imported || t.CA.Next != nil && t.CA.Next.Imported) {
+		warn("the disk of %s has the key of your CA: run pushctl rotate ca --ca-cert FILE --ca-key FILE with a new one", name)
+	}
+	if joined && t.Settings.Founder == name && t.Settings.JWTKeys != "" {
+		warn("if the private key for client tokens is still on %s, replace it", name)
+	}
+	if s.cfg.Sessions.ExternalNATS() {
+		warn("the login of %s at the external NATS still works: revoke it there", name)
+	}
+	return out, nil
+}
+
+// keepsMajority refuses a removal after which the keepers could not commit.
+func keepsMajority(members []keeperapi.Member, gone string) error {
+	voters, running := 0, 0
+	for _, m := range members {
+		if !m.Voter || m.ID == gone {
+			continue
+		}
+		if !m.Known && !m.Leader {
+			return refuse(keeperapi.CodeBusy, "the leader has not checked the keeper %s yet; try again", m.ID)
+		}
+		if voters++; m.OK || m.Leader {
+			running++
+		}
+	}
+	if 2*running <= voters {
+		return refuse(keeperapi.CodeRange, "without %s, %d of %d keepers would be running, which is not a majority: start or remove the others first, or join another host", gone, running, voters)
+	}
+	return nil
+}

@@ -1,0 +1,187 @@
+// Package trust is the keepers' work as the authority of a fleet: it enrolls hosts, issues their
+// certificates, removes machines, and takes rotations of the CA and of the fleet secret from phase to phase.
+package trust
+
+import (
+	"context"
+	"crypto/ecdsa"
+	"crypto/x509"
+	"fmt"
+	"log/slog"
+	"maps"
+	"regexp"
+	"slices"
+
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/pki"
+	"github.com/pushfleet/pushfleet/keeper/nodes"
+	"github.com/pushfleet/pushfleet/keeper/state"
+	"github.com/pushfleet/pushfleet/keeper/watch"
+)
+
+// Member is the keeper that the service runs in.
+type Member interface {
+	Status() keeperapi.Status
+	Propose(context.Context, state.Command) (keeperapi.Result, error)
+	Remove(ctx context.Context, id string) error
+}
+
+// Config is what a Service needs; it does not change.
+type Config struct {
+	Member   Member
+	State    *state.State
+	Hub      *watch.Hub
+	Sessions *nodes.Sessions
+	Now      func() keeperapi.Time
+	Log      *slog.Logger
+	// Seed is the file in which pushctl init has left a keeperapi.Founding; it may be empty or missing.
+	Seed string
+	// DropRevoked closes this keeper's connections to removed keepers.
+	DropRevoked func()
+}
+
+// Service is safe for concurrent use. Except for Renew, its methods are for the leader.
+type Service struct{ cfg Config }
+
+// New returns a service; the leader calls Run.
+func New(cfg Config) *Service { return &Service{cfg} }
+
+// Caller is for the audit log.
+type Caller struct{ Who, From, Why string }
+
+func refuse(code keeperapi.Code, format string, args ...any) *keeperapi.Error {
+	return &keeperapi.Error{Code: code, Message: fmt.Sprintf(format, args...)}
+}
+
+// check returns the refusal that a command would get.
+func (s *Service) check(c state.Command) error {
+	c.At = s.cfg.Now()
+	text, err := state.Encode(c)
+	if err != nil {
+		return refuse(keeperapi.CodeTooLong, "%s", err)
+	}
+	if no := s.cfg.State.Check(text).Error; no != nil {
+		return no
+	}
+	return nil
+}
+
+// commit checks a command first, so that a caller without a token cannot write to the log.
+func (s *Service) commit(ctx context.Context, by Caller, op state.Op, body any) error {
+	c := state.Command{Op: op, Who: by.Who, From: by.From, Why: by.Why, Body: body}
+	if err := s.check(c); err != nil {
+		return err
+	}
+	r, err := s.cfg.Member.Propose(ctx, c)
+	if err == nil && r.Error != nil {
+		return r.Error
+	}
+	return err
+}
+
+var hostName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
+
+// Enroll redeems a join token.
+func (s *Service) Enroll(ctx context.Context, from string, r *keeperapi.EnrollRequest) (*keeperapi.Enrolled, error) {
+	hash := keeperapi.HashToken(r.Secret)
+	invitation, known := s.cfg.State.Trust().Invitations[hash]
+	if known && invitation.Role == "" {
+		if err := checkApplicant(&r.Applicant); err != nil {
+			return nil, refuse(keeperapi.CodeMalformed, "%s", err)
+		}
+	}
+	if err := s.commit(ctx, Caller{Who: r.Name, From: from}, state.OpEnroll, state.Enrollment{Applicant: r.Applicant, Invitation: hash}); err != nil {
+		return nil, err
+	}
+	t := s.cfg.State.Trust()
+	out := &keeperapi.Enrolled{Settings: *t.Settings, Node: bundle(t)}
+	host, isHost := t.HostByHash(r.Hash)
+	if !isHost || invitation.Role != "" {
+		return out, nil
+	}
+	var err error
+	if out.Node.Cert, err = pki.Issue(t.CA.Current, host.Applicant, keeperapi.PartNode, s.cfg.Now().Go()); err == nil && host.Keeper {
+		out.Keeper = new(bundle(t))
+		out.Keeper.Cert, err = pki.Issue(t.CA.Current, host.Applicant, keeperapi.PartKeeper, s.cfg.Now().Go())
+	}
+	return out, err
+}
+
+func checkApplicant(a *keeperapi.Applicant) error {
+	if !hostName.MatchString(a.Name) {
+		return fmt.Errorf("%.80q is not a valid host name: use up to 63 letters, digits and ._-", a.Name)
+	}
+	for _, der := range [][]byte{a.NodeKey, a.KeeperKey} {
+		key, _ := x509.ParsePKIXPublicKey(der)
+		if _, ok := key.(*ecdsa.PublicKey); !ok {
+			return fmt.Errorf("a key of %s is not an ECDSA public key in PKIX form", a.Name)
+		}
+	}
+	return pki.CheckAddress(a.Address)
+}
+
+func bundle(t *state.Trust) keeperapi.Bundle {
+	return keeperapi.Bundle{Revision: t.Revision, Roots: t.Roots(), Keepers: t.Keepers()}
+}
+
+// Renew returns a host's bundle, with a certificate for the public key that the host enrolled with.
+// A keeper that does not lead responds from its own state: otherwise keepers whose certificates have
+// expired could never elect a leader.
+func (s *Service) Renew(ctx context.Context, r *keeperapi.RenewRequest, leads bool) (*keeperapi.Bundle, error) {
+	t, hash := s.cfg.State.Trust(), keeperapi.HashToken(r.Token)
+	host, known := t.HostByHash(hash)
+	if no := t.RemovedByHash(hash); no != nil {
+		return nil, no
+	}
+	has := host.NodeHas
+	switch {
+	case !known && (!leads || t.Settings == nil):
+		return nil, refuse(keeperapi.CodeNoLeader, "this keeper does not know the host yet; try again")
+	case !known:
+		return nil, refuse(keeperapi.CodeToken, "the token is not that of a host of this fleet: join the host with pushctl join")
+	case r.Part == keeperapi.PartKeeper && host.Keeper:
+		has = host.KeeperHas
+	case r.Part != keeperapi.PartNode:
+		return nil, refuse(keeperapi.CodeRole, "%s has no certificate for the part %.20q", host.Name, r.Part)
+	}
+	out := bundle(t)
+	out.Stale = !leads
+	var err error
+	switch {
+	case r.Due || r.Have != t.Revision:
+		out.Cert, err = pki.Issue(t.CA.Current, host.Applicant, r.Part, s.cfg.Now().Go())
+	case leads && has != r.Have:
+		err = s.commit(ctx, Caller{}, state.OpInstalled, state.Installed{Host: host.Name, Part: r.Part, Revision: r.Have})
+	}
+	return &out, err
+}
+
+// Status describes the CA, the hosts and the rotations.
+func (s *Service) Status() (*keeperapi.Trust, error) {
+	t := s.cfg.State.Trust()
+	out := &keeperapi.Trust{Removed: slices.Sorted(maps.Keys(t.Removed)), Secret: progress(&t.Secret, s.cfg.Sessions.BehindSecret(t.Secret.Step))}
+	keepers, nodes := s.behindCA(t)
+	out.CA = progress(&t.CA, slices.Compact(slices.Sorted(slices.Values(append(keepers, nodes...)))))
+	if t.Settings == nil {
+		return out, nil
+	}
+	ca, err := pki.Parse(t.CA.Current.Cert)
+	if err != nil {
+		return nil, err
+	}
+	out.Name, out.Roots, out.Keepers = t.Settings.Name, t.Roots(), t.Keepers()
+	out.Pin, out.CAExpires = pki.Pin(ca[0]), keeperapi.TimeOf(ca[0].NotAfter)
+	for _, name := range slices.Sorted(maps.Keys(t.Hosts)) {
+		h := t.Hosts[name]
+		out.Hosts = append(out.Hosts, keeperapi.HostInfo{Name: name, Address: h.Address, Keeper: h.Keeper, Joined: h.Joined,
+			UpToDate: h.NodeHas == t.Revision && (!h.Keeper || h.KeeperHas == t.Revision)})
+	}
+	return out, nil
+}
+
+func progress[T any](r *state.Ring[T], waiting []string) keeperapi.Rotation {
+	if phase := r.Phase(); phase != keeperapi.RotationRetiring || r.Started != 0 && len(waiting) > 0 {
+		return keeperapi.Rotation{Phase: phase, Started: r.Started, Waiting: waiting}
+	}
+	return keeperapi.Rotation{Phase: keeperapi.RotationDone, Started: r.Started}
+}
