@@ -13,6 +13,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushctl/message"
 	"github.com/pushfleet/pushfleet/pushctl/outside"
 	"github.com/pushfleet/pushfleet/pushctl/rec"
+	"github.com/pushfleet/pushfleet/pushctl/setup"
 	"github.com/pushfleet/pushfleet/pushctl/status"
 	"github.com/pushfleet/pushfleet/pushctl/tee"
 )
@@ -24,6 +25,7 @@ func commands() []app.Command {
 	return []app.Command{
 		status.Status, conns.Stats, conns.Top, conns.User, conns.Message, conns.Inbox, status.Store, status.Timeline, conns.Conn, diagnose.Why, conns.Closed, conns.Trace, conns.Kick, outside.Export,
 		rec.Rec,
+		setup.Init, setup.Join, setup.Invite, fleet.Trust, fleet.Rotate,
 		fleet.Knob, fleet.Nodes, fleet.Keeper, fleet.Upgrade, fleet.Restart, fleet.Drain, fleet.Undrain, fleet.Rebalance,
 		message.Send, message.Broadcast, message.Job, message.Listen, message.Token,
 		diagnose.Pprof, diagnose.Probe,

@@ -78,6 +78,9 @@ type terminal struct {
 	t   *testing.T
 	dir string
 	lan *testlan.LAN // nil unless the page names hosts
+
+	packaged bool                // the hosts have the package; see installPackage
+	tokens   map[string][]string // unused join tokens; see copyTokens
 }
 
 func newTerminal(t *testing.T) *terminal {
@@ -86,15 +89,16 @@ func newTerminal(t *testing.T) *terminal {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = syscall.Unmount("/run", syscall.MNT_DETACH) })
-	return &terminal{t: t, dir: t.TempDir()}
+	return &terminal{t: t, dir: t.TempDir(), tokens: map[string][]string{}}
 }
 
 // stays tells a command that serves or listens, until the reader ends it.
 var stays = regexp.MustCompile(`^(pushd --|haproxy |keeper --|pushctl listen |curl .*/connect)`)
 
 func (x *terminal) follow(steps []step) {
+	x.packaged = strings.HasPrefix(steps[0].command, "pushctl init")
 	x.addHosts(steps)
-	own := false
+	own := x.packaged
 	for _, s := range steps {
 		own = own || strings.HasPrefix(s.command, "pushd --")
 	}
@@ -120,13 +124,14 @@ func (x *terminal) follow(steps []step) {
 // run runs a command that ends, and compares its output with the page.
 func (x *terminal) run(s step) {
 	for _, host := range s.hosts {
-		cmd := x.command(host, s.command)
+		cmd := x.command(host, x.pasteToken(s.command))
 		var log strings.Builder
 		cmd.Stderr = &log
 		out, err := cmd.Output()
 		if err != nil {
 			x.t.Fatalf("%s%v\n%s%s", s.command, err, out, log.String())
 		}
+		x.copyTokens(out)
 		var got, want map[string]any
 		if s.answer == "" {
 			continue
@@ -147,7 +152,7 @@ func (x *terminal) command(host, text string) *exec.Cmd {
 		cmd = x.onHost(host, text)
 	}
 	cmd.Dir = x.dir
-	cmd.Env = append(os.Environ(), "HOME="+x.dir, "STATE_DIRECTORY="+x.dir+"/state", "PUSHD_CONFIG=/dev/null",
+	cmd.Env = append(os.Environ(), "HOME="+x.dir, "XDG_CONFIG_HOME=", "STATE_DIRECTORY="+x.dir+"/state", "PUSHD_CONFIG=/dev/null",
 		"PATH="+filepath.Dir(testlan.Program("pushd"))+":"+os.Getenv("PATH")+":/usr/sbin")
 	return cmd
 }

@@ -32,6 +32,9 @@ func (x *terminal) addHosts(steps []step) {
 					x.t.Fatal(err)
 				}
 			}
+			if x.packaged {
+				x.installPackage(host)
+			}
 		}
 	}
 	for i := range steps {
@@ -44,5 +47,8 @@ func (x *terminal) addHosts(steps []step) {
 func (x *terminal) onHost(host, text string) *exec.Cmd {
 	setup := fmt.Sprintf("mount -n --bind %[1]s/run /run && mount -n --bind %[1]s/lib /var/lib || exit\n"+
 		"unset STATE_DIRECTORY; NAME=%[1]s ADDR=%[2]s\n", host, x.lan.Addr(host))
-	return exec.Command("ip", "netns", "exec", host, "sh", "-c", setup+text)
+	if x.packaged {
+		setup += x.packageSetup(host)
+	}
+	return exec.Command("ip", "netns", "exec", host, "unshare", "--uts", "sh", "-c", setup+text)
 }

@@ -15,19 +15,20 @@ import (
 func Nodes(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "nodes", Category: "fleet", Usage: "list the nodes of the fleet and their state",
-		UsageText: "pushctl nodes [NAME]\npushctl nodes forget NAME",
+		UsageText: "pushctl nodes [NAME]\npushctl nodes forget|remove NAME",
 		Description: `Lists the nodes that the keepers know, starting with the nodes that need attention. A dead node is shown with the time since its last heartbeat. A node that was stopped stays in the list for a day.
 
   pushctl nodes
   pushctl nodes -o wide
   pushctl nodes gw-3
-  pushctl nodes forget gw-9           remove a node that will not return`,
+  pushctl nodes forget gw-9           take a stopped node off the list
+  pushctl nodes remove gw-9           lock its machine out for good`,
 		Subcommands: []*cli.Command{{
-			Name: "forget", Usage: "remove a dead or stopped node; its knob values are kept",
-			UsageText: "pushctl nodes forget NAME", Description: "After a stopped node has been forgotten, keepers cannot go back to release 0.2.0.\n\n  pushctl nodes forget gw-9",
+			Name: "forget", Usage: "take a dead or stopped node off the list; it may return",
+			UsageText: "pushctl nodes forget NAME", Description: "Its knob values are kept. For a removed node, this accepts the name again. After a stopped node has been forgotten, keepers cannot go back to release 0.2.0.\n\n  pushctl nodes forget gw-9",
 			BashComplete: app.FirstWord(nodesInReach),
 			Action:       e.OnFleet(1, 1, keeperapi.RoleOperate, nodesForget),
-		}},
+		}, nodesRemoveCommand(e)},
 		BashComplete: app.FirstWord(nodesInReach),
 		Action:       e.OnFleet(0, 1, keeperapi.RoleRead, nodesLook),
 	}

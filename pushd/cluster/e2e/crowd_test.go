@@ -25,6 +25,8 @@ import (
 // client: it keeps its last position, acknowledges, and comes back to any node after
 // a time that depends on why its connection ended.
 type crowd struct {
+	dropped atomic.Int64 // connections that ended or failed, except finished polls
+
 	h       *history
 	fleet   *fleet
 	swarms  []*swarm.Swarm // one per node; a client has the same number in each
@@ -216,6 +218,7 @@ func (c *crowd) closed(i int, reason string) {
 		time.AfterFunc(0, func() { c.connect(i, node) })
 		return
 	}
+	c.dropped.Add(1)
 	wait := time.Second << min(d.tries, 3)
 	if d.code >= 4200 && d.code < 4300 && d.tries == 0 {
 		wait = 1

@@ -57,10 +57,17 @@ func underTraffic(t testing.TB, together bool, do func(*crowd, *publisher)) {
 
 // underTrafficOn has each node prepared before it runs.
 func underTrafficOn(t testing.TB, together bool, prepare func(*node), do func(*crowd, *publisher)) {
+	underTrafficOf(t, together, func(flags []string) *fleet {
+		return startFleetOn(t, 3, func(n *node) { testlan.NewDisk(t, n.state, "512m"); prepare(n) }, append([]string{"--inbox", "3"}, flags...)...)
+	}, do)
+}
+
+// underTrafficOf has start make the fleet, whose nodes get the flags.
+func underTrafficOf(t testing.TB, together bool, start func(flags []string) *fleet, do func(*crowd, *publisher)) {
 	seed, clients := testlan.Seed(t), crowdSize(t, 200)
 	beat := time.Duration(2+clients/2000) * time.Second
-	f := startFleetOn(t, 3, func(n *node) { testlan.NewDisk(t, n.state, "512m"); prepare(n) }, slices.Concat(beats(beat), roomFor(clients), []string{"--inbox", "3", "--knob", "inbox.bytes_max=64MB",
-		"--knob", "send.users_max=1M", "--knob", "drain.window=" + (beat / 2).String()})...)
+	f := start(slices.Concat(beats(beat), roomFor(clients), []string{"--knob", "inbox.bytes_max=64MB",
+		"--knob", "send.users_max=1M", "--knob", "drain.window=" + (beat / 2).String()}))
 	h := &history{began: time.Now()}
 	c := newCrowd(t, f, h, clients, 3*beat, together)
 

@@ -1,0 +1,33 @@
+package app
+
+import (
+	"os"
+
+	"github.com/urfave/cli/v2"
+)
+
+// CAFlags are the flags that name an operator's own CA.
+func CAFlags() []cli.Flag {
+	return []cli.Flag{
+		&cli.StringFlag{Name: "ca-cert", Usage: "use your own CA, whose PEM certificate and chain are in `FILE`"},
+		&cli.StringFlag{Name: "ca-key", Usage: "the `FILE` of that CA's private key, which the keepers keep"},
+	}
+}
+
+// ReadCA returns the contents of the files of CAFlags; both are empty without the flags.
+func ReadCA(c *cli.Context) (cert, key string, err error) {
+	if !c.IsSet("ca-cert") && !c.IsSet("ca-key") {
+		return "", "", nil
+	}
+	var texts [2]string
+	for i, flag := range []string{"ca-cert", "ca-key"} {
+		text, err := os.ReadFile(c.String(flag))
+		if c.String(flag) == "" || err == nil && len(text) == 0 {
+			return "", "", Usagef("--%s is missing or empty: give both --ca-cert and --ca-key", flag)
+		} else if err != nil {
+			return "", "", err
+		}
+		texts[i] = string(text)
+	}
+	return texts[0], texts[1], nil
+}

@@ -1,0 +1,131 @@
+package fleet
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/pushctl/app"
+	"github.com/pushfleet/pushfleet/pushctl/table"
+)
+
+// rotationWait is how long a command follows a rotation by default.
+const rotationWait = 2 * time.Minute
+
+func rotationFlags() []cli.Flag {
+	return []cli.Flag{
+		&cli.GenericFlag{Name: "wait", Usage: "follow the rotation for up to `TIME` (2m); the keepers finish it either way", Value: &app.Span{}},
+		&cli.StringFlag{Name: "why", Usage: "record `TEXT` as the reason in the audit log"},
+	}
+}
+
+// Rotate replaces the CA or the fleet secret.
+func Rotate(e *app.Env) *cli.Command {
+	action := func(what string) cli.ActionFunc {
+		return e.OnFleet(0, 0, keeperapi.RoleAdmin, func(f *app.Fleet, c *cli.Context) error {
+			cert, key, err := app.ReadCA(c)
+			if err != nil {
+				return err
+			}
+			if err := f.Rotate(c.Context, keeperapi.RotateRequest{What: what, Cert: cert, Key: key, Why: c.String("why")}); err != nil {
+				return err
+			}
+			t, err := followRotations(f, c)
+			if err != nil {
+				return err
+			}
+			return f.Print(app.One(t, func() []string { return trustLines(f, t) }))
+		})
+	}
+	return &cli.Command{
+		Name: "rotate", Category: "fleet", Usage: "replace the fleet's CA or secret while it runs",
+		UsageText: "pushctl rotate ca|secret",
+		Description: `All hosts first learn the new key, then use it, and then stop accepting the old key. Clients stay connected. A host that is down catches up when it returns.
+
+  pushctl rotate secret
+  pushctl rotate ca --why 'yearly rotation'`,
+		Subcommands: []*cli.Command{
+			{Name: "ca", Usage: "replace the CA and all certificates of hosts", UsageText: "pushctl rotate ca [--ca-cert FILE --ca-key FILE]",
+				Description: "The context in use is updated too.\n\n  pushctl rotate ca\n  pushctl rotate ca --ca-cert ca.pem --ca-key ca.key",
+				Flags:       append(app.CAFlags(), rotationFlags()...), Action: action(keeperapi.RotateCA)},
+			{Name: "secret", Usage: "replace the secret of links and store replicas", UsageText: "pushctl rotate secret",
+				Description: "  pushctl rotate secret", Flags: rotationFlags(), Action: action(keeperapi.RotateSecret)},
+		},
+	}
+}
+
+func nodesRemoveCommand(e *app.Env) *cli.Command {
+	return &cli.Command{
+		Name: "remove", Usage: "lock a machine out of links, store and keepers",
+		UsageText: "pushctl nodes remove NAME [--token NAME] [--why TEXT]",
+		Description: `Revokes the host's identity and rotates the fleet secret. If the host ran a keeper, that keeper leaves the cluster and the CA is rotated too. Drain and stop a running node first, or its clients miss messages until they reconnect elsewhere.
+
+A node that did not join with pushctl join has an ordinary API token. Name it with --token, or it keeps working.
+
+  pushctl nodes remove gw-9 --why 'disk sent for repair'
+  pushctl nodes remove gw-9 --token gw-9`,
+		Flags:        append(rotationFlags(), &cli.StringFlag{Name: "token", Usage: "also revoke the API token `NAME`"}),
+		BashComplete: app.FirstWord(nodesInReach),
+		Action: e.OnFleet(1, 1, keeperapi.RoleAdmin, func(f *app.Fleet, c *cli.Context) error {
+			r, err := f.RemoveNode(c.Context, c.Args().First(), keeperapi.RemoveRequest{Token: c.String("token"), Why: c.String("why")})
+			if err != nil {
+				return err
+			}
+			for _, w := range r.Warnings {
+				fmt.Fprintln(f.Err, "warning:", table.Safe(w))
+			}
+			if _, err := followRotations(f, c); err != nil {
+				return fmt.Errorf("%s was removed: %w", table.Safe(r.Node), err)
+			}
+			return f.Print(app.One(r, func() []string {
+				if r.Keeper {
+					return []string{"removed " + table.Safe(r.Node) + " and its keeper; the next host that joins replaces them"}
+				}
+				return []string{"removed " + table.Safe(r.Node)}
+			}))
+		}),
+	}
+}
+
+// followRotations shows the phases until no rotation is running, and then updates the context.
+func followRotations(f *app.Fleet, c *cli.Context) (*keeperapi.Trust, error) {
+	ctx, cancel := context.WithTimeout(c.Context, cmp.Or(c.Generic("wait").(*app.Span).D, rotationWait))
+	defer cancel()
+	progress, phases, last := app.Progress{Options: f.Options}, "", "no keeper responds"
+	for {
+		t, err := f.Trust(ctx)
+		if err != nil && !app.IsTransient(err) && !app.IsSilence(err) {
+			return nil, err
+		}
+		if err == nil {
+			if t.CA.Phase == keeperapi.RotationDone && t.Secret.Phase == keeperapi.RotationDone {
+				_, err = f.UpdateContext(t)
+				return t, err
+			}
+			if last = runningRotations(t); phases != t.CA.Phase+t.Secret.Phase { // a new phase gets its own line
+				progress, phases = app.Progress{Options: f.Options}, t.CA.Phase+t.Secret.Phase
+			}
+			progress.Tell(last)
+		}
+		select {
+		case <-time.After(100 * time.Millisecond):
+		case <-ctx.Done():
+			return nil, cmp.Or(c.Context.Err(), app.Partial(fmt.Errorf("the rotation is not finished (%s); the keepers continue it, see pushctl trust", last)))
+		}
+	}
+}
+
+func runningRotations(t *keeperapi.Trust) string {
+	secret, ca := "secret: "+rotationText(t.Secret), "CA: "+rotationText(t.CA)
+	switch keeperapi.RotationDone {
+	case t.CA.Phase:
+		return secret
+	case t.Secret.Phase:
+		return ca
+	}
+	return secret + "; " + ca
+}

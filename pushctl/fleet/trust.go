@@ -1,0 +1,102 @@
+package fleet
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/pushctl/app"
+	"github.com/pushfleet/pushfleet/pushctl/table"
+)
+
+// Trust shows the fleet's CA and hosts.
+func Trust(e *app.Env) *cli.Command {
+	withTrust := func(do func(*app.Fleet, *keeperapi.Trust) error) cli.ActionFunc {
+		return e.OnFleet(0, 0, keeperapi.RoleRead, func(f *app.Fleet, c *cli.Context) error {
+			t, err := f.Trust(c.Context)
+			if err != nil {
+				return err
+			}
+			return do(f, t)
+		})
+	}
+	return &cli.Command{
+		Name: "trust", Category: "fleet", Usage: "show the fleet's CA, joined hosts and rotations",
+		UsageText:   "pushctl trust [ca|update]",
+		Description: "  pushctl trust\n  pushctl trust ca > ca.pem",
+		Subcommands: []*cli.Command{
+			{Name: "ca", Usage: "print the CA certificate, for back ends", UsageText: "pushctl trust ca", Description: "  pushctl trust ca > ca.pem",
+				Action: withTrust(func(f *app.Fleet, t *keeperapi.Trust) error {
+					if t.Roots == "" {
+						return errors.New("the keepers have no CA, because the fleet was not made with pushctl init")
+					}
+					return f.Print(app.One(map[string]string{"roots": t.Roots}, func() []string { return strings.Split(strings.TrimSpace(t.Roots), "\n") }))
+				})},
+			{Name: "update", Usage: "save the current CA and keepers in the context", UsageText: "pushctl trust update",
+				Description: "Run it after another operator has rotated the CA or replaced a keeper.\n\n  pushctl trust update",
+				Action: withTrust(func(f *app.Fleet, t *keeperapi.Trust) error {
+					name, err := f.UpdateContext(t)
+					if err != nil {
+						return err
+					}
+					if name == "" {
+						return errors.New("no context from pushctl init or pushctl join is in use, or it was edited: update it by hand, with the output of pushctl trust ca")
+					}
+					return did(f, "updated the context "+name, map[string]any{"context": name, "keepers": t.Keepers})
+				})},
+		},
+		Action: app.OrUnknown("trust", withTrust(func(f *app.Fleet, t *keeperapi.Trust) error {
+			return f.Print(app.One(t, func() []string { return trustLines(f, t) }))
+		})),
+	}
+}
+
+func trustLines(f *app.Fleet, t *keeperapi.Trust) []string {
+	lines := []string{"secret   " + rotationText(t.Secret)}
+	if t.Pin != "" {
+		lines = append([]string{"fleet    " + table.Safe(t.Name),
+			fmt.Sprintf("CA       %.16s, expires %s; %s", t.Pin, t.CAExpires.Go().Format(time.DateOnly), rotationText(t.CA))}, lines...)
+	}
+	if len(t.Removed) > 0 {
+		lines = append(lines, "removed  "+someNames(t.Removed))
+	}
+	if len(t.Hosts) == 0 {
+		return lines
+	}
+	g := &table.Grid{Columns: []table.Column{{Head: "HOST", Flex: true}, {Head: "ADDRESS", Flex: true}, {Head: "RUNS"}, {Head: "JOINED"}, {Head: "CERTIFICATES"}}}
+	for _, h := range t.Hosts {
+		runs, certificates := "node", table.Text{S: "current"}
+		if h.Keeper {
+			runs = "node, keeper"
+		}
+		if !h.UpToDate {
+			certificates = table.Text{S: "behind", Mark: table.Bad}
+		}
+		g.Rows = append(g.Rows, []table.Text{{S: table.Safe(h.Name)}, {S: table.Safe(h.Address)}, {S: runs}, {S: h.Joined.Go().Local().Format(time.DateOnly)}, certificates})
+	}
+	return append(append(lines, ""), g.Lines(f.Style.Columns(f.Wide()), f.Style)...)
+}
+
+func rotationText(r keeperapi.Rotation) string {
+	switch {
+	case r.Phase == keeperapi.RotationDone && r.Started == 0:
+		return "never rotated"
+	case r.Phase == keeperapi.RotationDone:
+		return "rotated " + r.Started.Go().Local().Format(time.DateTime)
+	case len(r.Waiting) == 0:
+		return table.Safe(r.Phase)
+	}
+	return table.Safe(r.Phase) + ", waiting for " + someNames(r.Waiting)
+}
+
+func someNames(names []string) string {
+	const most = 5
+	if len(names) > most {
+		return table.Safe(fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most))
+	}
+	return table.Safe(app.List(names, "and"))
+}

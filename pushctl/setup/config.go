@@ -1,0 +1,69 @@
+package setup
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"strings"
+
+	"github.com/pushfleet/pushfleet/internal/identity"
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/pki"
+	"github.com/pushfleet/pushfleet/pushctl/app"
+)
+
+const configHead = "# Written by pushctl init or pushctl join. You can edit this file.\n"
+
+// toml builds a configuration file.
+type toml struct{ strings.Builder }
+
+// set writes pairs of keys and values, and leaves out empty values.
+func (t *toml) set(pairs ...string) {
+	for i := 0; i < len(pairs); i += 2 {
+		if pairs[i+1] != "" {
+			fmt.Fprintf(t, "%s = %q\n", pairs[i], pairs[i+1])
+		}
+	}
+}
+
+func (t *toml) table(name string) { fmt.Fprintf(t, "\n[%s]\n", name) }
+
+func (h *host) at(port string) string { return net.JoinHostPort(h.Address, port) }
+
+func (h *host) jwtKeysFile() string { return h.path("etc/pushd/client-token-keys") }
+
+func (h *host) keeperConfig() string {
+	id, t := h.identity(keeper), &toml{}
+	t.WriteString(configHead)
+	t.set("id", h.Name, "identity_dir", string(id), "state_dir", h.stateDir(keeper), "socket", h.keeperSocket())
+	t.table("api")
+	fmt.Fprintf(t, "listen = [\":%s\"]\n", keeperapi.Port)
+	t.set("advertise", h.at(keeperapi.Port), "tls_cert", id.Path(identity.CertFile), "tls_key", id.Path(identity.KeyFile))
+	t.table("raft")
+	t.set("listen", ":"+keeperapi.RaftPort, "advertise", h.at(keeperapi.RaftPort), "tls_name", pki.KeeperName,
+		"tls_ca", id.Path(identity.CAFile), "tls_cert", id.Path(identity.CertFile), "tls_key", id.Path(identity.KeyFile))
+	return t.String()
+}
+
+func (h *host) nodeConfig(e *keeperapi.Enrolled) string {
+	id, t := h.identity(pushd), &toml{}
+	t.WriteString(configHead)
+	t.set("node_name", h.Name, "identity_dir", string(id))
+	if h.root != "" {
+		t.set("state_dir", h.stateDir(pushd), "admin_socket", h.adminSocket())
+	}
+	fmt.Fprintf(t, "listen = [\":7400\"]\nhealth = \":7404\"\nkeeper = %s # replaced by the list in identity_dir\n", app.TOMLList(e.Node.Keepers))
+	t.set("keeper_ca", id.Path(identity.CAFile), "keeper_token_file", id.Path(identity.TokenFile), "fleet", ":7405", "fleet_advertise", h.Address)
+	if e.Keeper != nil {
+		fmt.Fprintf(t, "fleet_replica = \":7406\"\ninbox = %d\n", keeperapi.FleetKeepers)
+	}
+	t.table("api")
+	t.set("listen", ":7403", "advertise", h.at("7403"), "tls_cert", id.Path(identity.CertFile), "tls_key", id.Path(identity.KeyFile))
+	t.table("auth")
+	t.set("mode", "jwt")
+	t.table("auth.jwt")
+	t.set("keys", cmp.Or(e.Settings.JWTKeysURL, h.jwtKeysFile()), "audience", e.Settings.JWTAudience, "issuer", e.Settings.JWTIssuer)
+	t.table("knobs")
+	t.set(`"groups.open"`, "off")
+	return t.String()
+}

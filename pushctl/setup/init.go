@@ -1,0 +1,231 @@
+package setup
+
+import (
+	"crypto/rand"
+	"encoding/json"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/pushfleet/pushfleet/internal/durable"
+	"github.com/pushfleet/pushfleet/internal/identity"
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/pki"
+	"github.com/pushfleet/pushfleet/pushctl/app"
+)
+
+// jwtKeysMax limits a file of public keys, in bytes.
+const jwtKeysMax = 1 << 20
+
+// Init creates a fleet.
+func Init(e *app.Env) *cli.Command {
+	return &cli.Command{
+		Name: "init", Category: "fleet", Usage: "create a fleet, with this machine as its first host",
+		UsageText: "pushctl init [--fleet NAME] [--name NAME] [--address HOST] [--root DIR]",
+		Description: `Creates the fleet's CA, configures and starts a keeper and a node, and saves an admin context for the current user. It then prints join tokens for two more hosts and for an operator's machine. Each works once, within an hour.
+
+Without --auth-jwt-keys, it also creates a key for signing the tokens of clients. The hosts get only the public key.
+
+  pushctl init
+  pushctl init --fleet prod --address gw-1.example
+  pushctl init --auth-jwt-keys keys.json --auth-jwt-audience push
+  pushctl init --ca-cert ca.pem --ca-key ca.key`,
+		Flags: slices.Concat(hostFlags(), app.CAFlags(), []cli.Flag{
+			&cli.StringFlag{Name: "fleet", Value: "fleet", Usage: "call the fleet and its contexts `NAME` (fleet)"},
+			&cli.StringFlag{Name: "auth-jwt-keys", Usage: "verify client tokens with the public keys in `FILE`, or at an https:// URL"},
+			&cli.StringFlag{Name: "auth-jwt-audience", Usage: "require the aud claim `NAME` in client tokens"},
+			&cli.StringFlag{Name: "auth-jwt-issuer", Usage: "require the iss claim `NAME` in client tokens"},
+		}),
+		Action: e.Here(0, 0, initFleet),
+	}
+}
+
+// initResult is the only place where the first join tokens are shown.
+type initResult struct {
+	hostResult
+	Context       *app.SavedContext `json:"context"`
+	SigningKey    string            `json:"signing_key,omitempty"` // the file of the private key for client tokens
+	HostTokens    []string          `json:"host_tokens"`
+	OperatorToken string            `json:"operator_token"`
+	Expires       time.Time         `json:"expires"`
+}
+
+func (r *initResult) lines() []string {
+	lines := append(r.hostResult.lines(), "", contextLine(r.Context))
+	if r.SigningKey != "" {
+		lines = append(lines, "Move "+r.SigningKey+" to your back end, which signs client tokens with it.")
+	}
+	return append(lines, "", "On the second host:", "  pushctl join "+r.HostTokens[0], "On the third host:", "  pushctl join "+r.HostTokens[1],
+		"On your own machine:", "  pushctl join "+r.OperatorToken, "", expiryLine("Each token", r.Expires)+" For more, run pushctl invite.")
+}
+
+func contextLine(c *app.SavedContext) string {
+	if c.Current {
+		return fmt.Sprintf("Saved the context %s in %s, as the current context.", c.Name, c.Dir)
+	}
+	return fmt.Sprintf("Saved the context %s in %s. Use it with pushctl --context %[1]s.", c.Name, c.Dir)
+}
+
+func expiryLine(subject string, t time.Time) string {
+	return subject + " works once, until " + t.Local().Format("2006-01-02 15:04:05 MST") + "."
+}
+
+func initFleet(o *app.Options, c *cli.Context) error {
+	h, err := newHost(o, c, onlyAddress)
+	if err != nil {
+		return err
+	}
+	f := &keeperapi.Founding{Secret: rand.Text()}
+	signingKey, err := readSettings(c, &f.Settings)
+	if err != nil {
+		return err
+	}
+	if f.CA, err = chooseCA(c, f.Settings.Name, o.Now()); err != nil {
+		return err
+	}
+	if err := o.PrepareContext(); err != nil {
+		return err
+	}
+	if err := h.makeKeys(rand.Text()); err != nil {
+		return err
+	}
+	admin, r := rand.Text(), &initResult{Expires: o.Now().Add(tokenLife)}
+	f.Host, f.Settings.Founder, f.AdminHash = h.Applicant, h.Name, keeperapi.HashToken(admin)
+	enrolled, err := h.seed(f, r, o.Now())
+	if err != nil {
+		return err
+	}
+	if r.Context, err = o.SaveContext(f.Settings.Name, enrolled.Node.Keepers, f.CA.Cert, admin); err != nil {
+		return err
+	}
+	if signingKey != "" {
+		r.SigningKey = filepath.Join(r.Context.Dir, "client-tokens.key")
+		if err := durable.WriteFile(r.SigningKey, []byte(signingKey), 0o600); err != nil {
+			return err
+		}
+	}
+	programs, err := h.install(enrolled)
+	if err != nil {
+		return err
+	}
+	started, err := h.start(c.Context, o, enrolled, programs)
+	if err != nil {
+		return app.Advise(err, "  then, for tokens  pushctl invite")
+	}
+	r.hostResult = *started
+	return o.Print(app.One(r, r.lines))
+}
+
+// seed makes the join tokens, leaves the fleet for the keeper to commit, and issues the host's certificates.
+func (h *host) seed(f *keeperapi.Founding, r *initResult, now time.Time) (*keeperapi.Enrolled, error) {
+	ca, err := pki.Parse(f.CA.Cert)
+	if err != nil {
+		return nil, err
+	}
+	b := keeperapi.Bundle{Revision: 1, Roots: f.CA.Cert, Keepers: []string{h.at(keeperapi.Port)}}
+	invite := func(role keeperapi.Role) string {
+		token, record := newToken(role, pki.Pin(ca[0]), b.Keepers, r.Expires)
+		f.Invitations = append(f.Invitations, record)
+		return token.String()
+	}
+	r.HostTokens, r.OperatorToken = []string{invite(""), invite("")}, invite(keeperapi.RoleAdmin)
+	e := &keeperapi.Enrolled{Settings: f.Settings, Node: b, Keeper: &b}
+	if e.Node.Cert, err = pki.Issue(f.CA, h.Applicant, keeperapi.PartNode, now); err != nil {
+		return nil, err
+	}
+	if e.Keeper.Cert, err = pki.Issue(f.CA, h.Applicant, keeperapi.PartKeeper, now); err != nil {
+		return nil, err
+	}
+	text, err := json.Marshal(f)
+	if err != nil {
+		return nil, err
+	}
+	return e, durable.WriteFile(h.identity(keeper).Path(identity.SeedFile), text, 0o600)
+}
+
+func chooseCA(c *cli.Context, fleet string, now time.Time) (keeperapi.CA, error) {
+	cert, key, err := app.ReadCA(c)
+	switch {
+	case err != nil:
+		return keeperapi.CA{}, err
+	case cert == "":
+		return pki.NewCA(fleet, now)
+	}
+	return pki.ImportCA(cert, key, now)
+}
+
+var (
+	fleetName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_-]{0,62}$`)
+	printable = regexp.MustCompile(`^[ -~]*$`)
+	// Private keys would be copied to every host. d and k are the secret members of a JSON Web Key.
+	privateKey = regexp.MustCompile(`PRIVATE KEY|"[dk]"\s*:`)
+)
+
+// readSettings fills s from the flags. If they name no keys for client tokens, it makes a pair and returns the private key.
+func readSettings(c *cli.Context, s *keeperapi.FleetSettings) (private string, err error) {
+	s.Name, s.JWTAudience, s.JWTIssuer = c.String("fleet"), c.String("auth-jwt-audience"), c.String("auth-jwt-issuer")
+	if !fleetName.MatchString(s.Name) {
+		return "", app.Usagef("--fleet %q: use up to 63 letters, digits, _ and -", s.Name)
+	}
+	for _, flag := range []string{"auth-jwt-audience", "auth-jwt-issuer"} {
+		if !printable.MatchString(c.String(flag)) {
+			return "", app.Usagef("--%s: use printable ASCII characters", flag)
+		}
+	}
+	switch keys := c.String("auth-jwt-keys"); {
+	case strings.HasPrefix(keys, "https://") && printable.MatchString(keys):
+		s.JWTKeysURL = keys
+	case keys != "":
+		text, err := os.ReadFile(keys)
+		if err != nil {
+			return "", fmt.Errorf("--auth-jwt-keys: %w: give a file or an https:// URL", err)
+		}
+		if block, _ := pem.Decode(text); len(text) > jwtKeysMax || privateKey.Match(text) || block == nil && !json.Valid(text) {
+			return "", app.Usagef("--auth-jwt-keys: %s must hold only public keys, as PEM or a JSON Web Key Set of at most 1 MiB", keys)
+		}
+		s.JWTKeys = string(text)
+	default:
+		if private, err = pki.NewKey(); err != nil {
+			return "", err
+		}
+		public, err := pki.PublicKey(private)
+		s.JWTKeys = string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: public}))
+		return private, err
+	}
+	return "", nil
+}
+
+// onlyAddress returns the machine's IPv4 address, or else its IPv6 address, if there is exactly one.
+func onlyAddress() (string, error) {
+	all, err := net.InterfaceAddrs()
+	if err != nil {
+		return "", err
+	}
+	var v4, v6 []string
+	for _, a := range all {
+		if n, ok := a.(*net.IPNet); ok && n.IP.IsGlobalUnicast() && n.IP.To4() != nil {
+			v4 = append(v4, n.IP.String())
+		} else if ok && n.IP.IsGlobalUnicast() {
+			v6 = append(v6, n.IP.String())
+		}
+	}
+	if len(v4) == 0 {
+		v4 = v6
+	}
+	switch len(v4) {
+	case 0:
+		return "", errors.New("this machine has no address that other hosts could reach: give --address HOST")
+	case 1:
+		return v4[0], nil
+	}
+	return "", app.Usagef("this machine has several addresses: choose the one for the other hosts with --address %s", app.List(v4, "or"))
+}

@@ -1,0 +1,50 @@
+package setup
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/pushctl/app"
+)
+
+// Invite prints a new join token.
+func Invite(e *app.Env) *cli.Command {
+	life := &app.Span{}
+	roles := []string{string(keeperapi.RoleRead), string(keeperapi.RoleOperate), string(keeperapi.RoleAdmin)}
+	return &cli.Command{
+		Name: "invite", Category: "fleet", Usage: "print a join token for a host or an operator",
+		UsageText: "pushctl invite [--operator ROLE] [--for TIME]",
+		Description: `Prints a token for pushctl join. It works once. Anyone who has a host token can add a machine that sees all traffic, so treat it like a password.
+
+  pushctl invite
+  pushctl invite --operator read --for 10m`,
+		Flags: []cli.Flag{
+			app.ChoiceFlag("operator", "invite an operator with `ROLE` read, operate or admin, instead of a host", "", roles),
+			&cli.GenericFlag{Name: "for", Usage: "expire after `TIME`, at most 7d (1h)", Value: life},
+		},
+		Action: e.OnFleet(0, 0, keeperapi.RoleAdmin, func(f *app.Fleet, c *cli.Context) error {
+			if life.D > keeperapi.InvitationMax {
+				return app.Usagef("--for %s: a join token lasts at most 7d", life.D)
+			}
+			t, err := f.Trust(c.Context)
+			if err != nil {
+				return err
+			}
+			if t.Pin == "" {
+				return errors.New("this fleet was not made with pushctl init, so it has no join tokens: add hosts by hand, and operators with pushctl keeper tokens add")
+			}
+			token, record := newToken(keeperapi.Role(c.String("operator")), t.Pin, t.Keepers, f.Now().Add(cmp.Or(life.D, tokenLife)))
+			if err := f.Invite(c.Context, record); err != nil {
+				return err
+			}
+			if f.ForPeople() {
+				fmt.Fprintln(f.Err, expiryLine("Pass this token to pushctl join. It", record.Expires.Go()))
+			}
+			return f.Print(app.One(map[string]any{"token": token.String(), "expires": record.Expires.Go()}, func() []string { return []string{token.String()} }))
+		}),
+	}
+}

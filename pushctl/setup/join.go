@@ -1,0 +1,128 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/pki"
+	"github.com/pushfleet/pushfleet/pushctl/app"
+)
+
+// enrollMax is the least time that a join waits for the keepers, which may be electing a leader.
+const enrollMax = 20 * time.Second
+
+// Join adds this machine to a fleet.
+func Join(e *app.Env) *cli.Command {
+	return &cli.Command{
+		Name: "join", Category: "fleet", Usage: "add this machine to a fleet, as a host or for an operator",
+		UsageText: "pushctl join TOKEN [--name NAME] [--address HOST] [--root DIR]",
+		Description: `With a host token, it makes this host's private keys, gets its certificates, and configures and starts a node. While the fleet has fewer than three keepers, the host also runs a keeper and a store replica. With an operator token, it only saves a context for the current user.
+
+The token names the keepers and pins their CA. With - it is read from standard input, which keeps it out of ps. An interrupted join of a host can be repeated with the same token.
+
+  pushctl join pf1.host.…
+  pushctl join - --name gw-4 --address gw-4.example`,
+		Flags: hostFlags(),
+		Action: e.Here(1, 1, func(o *app.Options, c *cli.Context) error {
+			text := c.Args().First()
+			if text == "-" {
+				b, err := io.ReadAll(io.LimitReader(o.In, 4096))
+				if err != nil {
+					return err
+				}
+				text = string(b)
+			}
+			t, err := parseToken(text)
+			if err != nil {
+				return app.Misuse(err)
+			}
+			if t.operator {
+				return joinOperator(o, c, t)
+			}
+			return joinHost(o, c, t)
+		}),
+	}
+}
+
+// enroll sends the token's secret only to a keeper with the pinned CA.
+func enroll(ctx context.Context, o *app.Options, t joinToken, a keeperapi.Applicant) (*keeperapi.Enrolled, error) {
+	client := keeperapi.NewClient(t.keepers, keeperapi.ClientOptions{TLS: pki.Pinned(t.pin), Timeout: max(o.Timeout, enrollMax), UserAgent: "pushctl"})
+	defer client.Close()
+	e, err := client.Enroll(ctx, keeperapi.EnrollRequest{Applicant: a, Secret: t.secret})
+	switch at := app.List(t.keepers, "or"); {
+	case errors.Is(err, pki.ErrForeign):
+		return nil, fmt.Errorf("the join token is for another fleet than the one at %s, or that fleet's CA has been replaced: create a new token with pushctl invite", at)
+	case app.IsSilence(err):
+		return nil, fmt.Errorf("cannot join at %s: %s; check that the keepers run and that the firewall allows port %s", at, app.KeeperCause(err), keeperapi.Port)
+	}
+	return e, err
+}
+
+func joinHost(o *app.Options, c *cli.Context, t joinToken) error {
+	h, err := newHost(o, c, func() (string, error) { return addressTowards(t.keepers) })
+	if err != nil {
+		return err
+	}
+	if err := h.makeKeys(keeperapi.HashToken(t.secret)); err != nil {
+		return err
+	}
+	enrolled, err := enroll(c.Context, o, t, h.Applicant)
+	if err != nil {
+		return err
+	}
+	programs, err := h.install(enrolled)
+	if err != nil {
+		return fmt.Errorf("%w; fix that, and repeat the command with the same token", err)
+	}
+	r, err := h.start(c.Context, o, enrolled, programs)
+	if err != nil {
+		return err
+	}
+	return o.Print(app.One(r, r.lines))
+}
+
+// addressTowards returns this machine's IP address that leads to the keepers.
+func addressTowards(keepers []string) (_ string, err error) {
+	for _, k := range keepers {
+		var c net.Conn
+		if c, err = net.Dial("udp", k); err == nil { // sends nothing
+			defer c.Close()
+			return c.LocalAddr().(*net.UDPAddr).IP.String(), nil
+		}
+	}
+	return "", fmt.Errorf("no route to the keepers: %w", err)
+}
+
+func joinOperator(o *app.Options, c *cli.Context, t joinToken) error {
+	if c.IsSet("address") || c.IsSet("root") {
+		return app.Usagef("this token is for an operator's machine, which takes neither --address nor --root: create a token for a host with pushctl invite")
+	}
+	if err := o.PrepareContext(); err != nil {
+		return err
+	}
+	short, _, _ := strings.Cut(o.Hostname, ".")
+	name, token := cmp.Or(c.String("name"), cmp.Or(o.Getenv("USER"), "operator")+"@"+short), rand.Text()
+	e, err := enroll(c.Context, o, t, keeperapi.Applicant{Name: name, Hash: keeperapi.HashToken(token)})
+	if no, ok := errors.AsType[*keeperapi.Error](err); ok && no.Code == keeperapi.CodeExists {
+		return fmt.Errorf("the fleet already has an API token called %s: repeat the command with another --name", name)
+	} else if err != nil {
+		return err
+	}
+	saved, err := o.SaveContext(cmp.Or(c.String("context"), e.Settings.Name), e.Node.Keepers, e.Node.Roots, token)
+	if err != nil {
+		return err
+	}
+	return o.Print(app.One(map[string]any{"token_name": name, "context": saved}, func() []string {
+		return []string{contextLine(saved), "Its API token is called " + name + "."}
+	}))
+}
