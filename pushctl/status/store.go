@@ -5,6 +5,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/health"
 	"github.com/pushfleet/pushfleet/pushctl/app"
+	"github.com/pushfleet/pushfleet/pushctl/storage"
 	"github.com/pushfleet/pushfleet/pushctl/table"
 )
 
@@ -12,13 +13,13 @@ import (
 func Store(e *app.Env) *cli.Command {
 	every := &app.Seconds{}
 	return &cli.Command{
-		Name: "store", Category: "look", Usage: "show the message store's leader, replicas and disks",
-		UsageText: "pushctl store [-w [SECONDS]]",
+		Name: "store", Category: "look", Usage: "show, back up or restore the message store",
+		UsageText: "pushctl store [-w [SECONDS]]\npushctl store COMMAND",
 		Description: `BEHIND counts entries of the replicated log. WRITE P99 is the time that the node's own writes took in the last 10 to 20 s. FSYNC is the time of its latest test write. The exit code is 1 if the store has a problem, and 3 if its replicas cannot be seen.
 
   pushctl store
   pushctl store -o json | jq .in_sync`,
-		Flags: []cli.Flag{app.WatchFlag(every)},
+		Flags: []cli.Flag{app.WatchFlag(every)}, Subcommands: storage.Commands(e),
 		Action: e.On(0, 0, func(o *app.Options, c *cli.Context) error {
 			return show(c.Context, o, every.D, func(v *health.View) (*app.View, string) {
 				r := health.JudgeStore(v)

@@ -115,7 +115,7 @@ func (r *inboxRoom) open(ctx context.Context, e *engine.Engine, evicted func()) 
 		Counts:   func() bool { return r.firstStore(e) },
 		Events:   store.Events{Settled: r.n.publish.Stored, Arrived: r.n.publish.Arrived, Followed: r.followed},
 		Wrote:    r.n.recordStored, Parked: r.n.recordParked,
-		From: r.last.Load(), Since: r.since, Rewound: r.rewound,
+		From: r.last.Load(), Since: r.since, Rewound: r.rewound, Restored: r.restored,
 		Node: r.n.cfg.NodeName, Peers: r.peers(e), Receivers: r.n.shared.Receivers, Joined: r.n.publish.Joined})
 	if err == nil {
 		err = b.Start()

@@ -123,6 +123,7 @@ type Batch struct {
 	More     bool      // there may be messages after the last one
 	Missed   bool      // a message after From may have been deleted
 	Rewound  bool      // the store ends before Ask.After: it was lost or restored. Only From is set, to where to continue
+	Restored bool      // with Rewound: the position is from before the restore of a backup, and From applies only to this request
 	Err      error
 }
 

@@ -236,6 +236,7 @@ type storedDevice struct {
 	mu      sync.Mutex
 	pos     string
 	greeted bool
+	gaps    int
 	got     map[string]bool // by id
 }
 
@@ -273,6 +274,9 @@ func (d *storedDevice) read(ctx context.Context, n *node) {
 		}
 		d.mu.Lock()
 		d.got[f.ID], d.greeted = true, d.greeted || f.Type == "hello"
+		if f.Type == "gap" {
+			d.gaps++
+		}
 		if f.Pos != "" {
 			d.pos = f.Pos
 		}

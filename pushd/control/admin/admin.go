@@ -74,6 +74,8 @@ type Config struct {
 	Drainer Drainer
 	// Timeline is the node's history of changes.
 	Timeline *timeline.Log
+	// Store maintains the message store; nil for none.
+	Store Store
 	// Limits bound the work; the zero value is the defaults.
 	Limits Knobs
 }

@@ -31,7 +31,7 @@ type route struct {
 }
 
 func (a *API) routes() []route {
-	const read, operate = keeperapi.RoleRead, keeperapi.RoleOperate
+	const read, operate, admin = keeperapi.RoleRead, keeperapi.RoleOperate, keeperapi.RoleAdmin
 	return []route{
 		{"GET", "/v1/stats", read, a.answer(a.stats)},
 		{"GET", "/v1/top", read, a.answer(a.top, "by", "window", "n", "where")},
@@ -64,6 +64,9 @@ func (a *API) routes() []route {
 		{"GET", "/v1/tee", operate, a.handle(a.tee)},
 		{"DELETE", "/v1/tee", operate, a.answer(a.stopTee, "id")},
 		{"GET", "/v1/tap", read, a.answer(a.tapStatus)},
+		{"GET", "/v1/store/backup", admin, a.onStore(a.backupStore)},
+		{"POST", "/v1/store/restore", admin, a.onStore(a.restoreStore)},
+		{"POST", "/v1/store/resume", admin, a.onStore(a.resumeStore)},
 	}
 }
 

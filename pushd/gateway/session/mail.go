@@ -325,7 +325,11 @@ func (m *mail) got(h push.Handle, user uint64, got *store.Batch) {
 	case cursor.Fetch:
 		m.look(slot)
 	case cursor.Rewind:
-		m.rewind(slot, c, got.From, b.At)
+		if got.Restored {
+			m.restart(slot, c, b, got.From)
+		} else {
+			m.rewind(slot, c, got.From, b.At)
+		}
 	default:
 		if b.unacked {
 			m.acknowledge(slot, c, b)

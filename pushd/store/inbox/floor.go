@@ -44,7 +44,7 @@ func (f *floors) init(b *Inbox) {
 
 // Ack notes that a user has had all messages up to seq.
 func (b *Inbox) Ack(user string, seq uint64) {
-	if seq > 0 {
+	if seq > 0 && !b.restores.precedes(seq) {
 		b.floors.set(user, floor{Seq: seq})
 	}
 }
@@ -86,7 +86,7 @@ func (f *floors) run(ctx context.Context) {
 }
 
 func (f *floors) write() {
-	if !f.b.Conn.IsConnected() {
+	if !f.b.Conn.IsConnected() || f.b.restores.paused.Load() {
 		return
 	}
 	f.mu.Lock()

@@ -92,7 +92,9 @@ func (h *health) retention() retention {
 func (h *health) fault(now time.Time) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	switch {
+	switch _, paused := errors.AsType[*PausedError](h.openErr); {
+	case paused:
+		return h.openErr
 	case h.openErr != nil:
 		return fmt.Errorf("the store cannot be opened: %w", h.openErr)
 	case h.answered.IsZero():

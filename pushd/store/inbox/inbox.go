@@ -63,6 +63,9 @@ type Config struct {
 	// Rewound reports that the store no longer has the messages after a position that Arrived was
 	// given, and will use their numbers again. It must not wait; it may be nil.
 	Rewound func(to uint64)
+	// Restored reports that a backup was restored: all connections must read from the store again.
+	// It must not wait; it may be nil.
+	Restored func()
 
 	// Peers returns the names of the other nodes: those with Receivers are gateways, the rest forward.
 	// It is nil on a node that stands alone, which also needs none of the following.
@@ -89,6 +92,7 @@ type Inbox struct {
 	feed       *feed               // nil except on a gateway
 	fed        signal.Signal[bool] // a forwarder's frames replace both tails
 
+	restores restores
 	health   health
 	adjusted adjustment // belongs to the goroutine that runs follow
 
@@ -120,6 +124,7 @@ func New(c Config) (*Inbox, error) {
 	b.last.Store(c.From)
 	b.bound.Store(&bound{now: c.Knobs.Messages.Get()})
 	b.heard.from.Store(c.From)
+	b.restores.latest.Store(&restoredSpan{})
 	b.writer.init(b)
 	b.reader.init(b)
 	b.floors.init(b)
@@ -199,6 +204,9 @@ const again = time.Second
 func (b *Inbox) initMessages() {
 	var m store.Message
 	b.messages = tail{b: b, stream: streamMessages, last: &b.last, check: b.checkHistory, each: func(msg jetstream.Msg, at *jetstream.MsgMetadata) {
+		if b.restores.stopsAt(msg.Headers()) {
+			return
+		}
 		raise(&b.storedAt, at.Timestamp.UnixNano())
 		b.arrived(&m, msg, at.Sequence.Stream)
 	}}
@@ -259,6 +267,7 @@ func (b *Inbox) open(ctx context.Context) error {
 		b.heard.from.Store(last)
 		b.last.Store(last)
 	}
+	b.passRestore(info)
 	return nil
 }
 
@@ -275,6 +284,9 @@ func (b *Inbox) watch(ctx context.Context, t *tail) {
 		b.note(info)
 		if !hasLeader(info) {
 			return true
+		}
+		if b.restores.interrupts(info) {
+			return false
 		}
 		b.feed.compare(info)
 		soon, cancel := context.WithTimeout(ctx, adjustMax)

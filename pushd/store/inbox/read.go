@@ -161,7 +161,7 @@ func (r *reading) begin(a store.Ask, floorOf func(string) (floor, error)) *quest
 	q := &question{Ask: a, got: &store.Batch{From: a.After}}
 	if !r.b.ready.Load() {
 		q.got.Err = store.ErrUnavailable
-	} else if !a.Floor && !a.Look && r.pastEnd(a) {
+	} else if r.beforeRestore(a) || !a.Floor && !a.Look && r.pastEnd(a) {
 		return nil
 	} else if a.Floor {
 		q.low, q.got.Err = floorOf(a.To)

@@ -31,6 +31,9 @@ func (b *Inbox) openStreams(ctx context.Context) (*jetstream.StreamInfo, error) 
 	if err == nil {
 		info, err = b.claim(ctx, info)
 	}
+	if err == nil {
+		err = b.checkPause(info)
+	}
 	if err != nil {
 		return nil, err
 	}

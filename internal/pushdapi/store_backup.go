@@ -1,0 +1,98 @@
+package pushdapi
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/storebackup"
+)
+
+// The steps of a restore, in their order.
+const (
+	StepVerify   = "verify"   // the backup is read once, and nothing has changed yet
+	StepPause    = "pause"    // the store takes no messages from here on
+	StepKeep     = "keep"     // the messages that are not in the backup are saved
+	StepMessages = "messages" // all messages are written
+	StepAcks     = "acknowledgements"
+	StepFollows  = "follows" // and jobs
+	StepResume   = "resume"
+)
+
+// StoreRestored is the result of a restore. The counts are those of the backup.
+type StoreRestored struct {
+	Created time.Time `json:"created"` // of the backup
+	storebackup.Counts
+	Expired uint64 `json:"expired"` // messages of the backup that were left out as older than inbox.age_max
+	Kept    uint64 `json:"kept"`    // messages of the store that were not in the backup
+}
+
+// RestoreStep is a line of the answer to POST /v1/store/restore. The last line has Result or Error.
+type RestoreStep struct {
+	Step   string         `json:"step,omitempty"`
+	Done   uint64         `json:"done,omitempty"` // records
+	Of     uint64         `json:"of,omitempty"`
+	Result *StoreRestored `json:"result,omitempty"`
+	Error  string         `json:"error,omitempty"`
+}
+
+// BackupStore returns a backup of the message store, in the format of package storebackup.
+func (c *Client) BackupStore(ctx context.Context) (io.ReadCloser, error) {
+	resp, err := c.open(ctx, http.MethodGet, "/v1/store/backup", nil, nil)
+	if err != nil {
+		return nil, err
+	}
+	return resp.Body, nil
+}
+
+// RestoreStore uploads a backup and restores it. It calls progress from time to time.
+func (c *Client) RestoreStore(ctx context.Context, backup io.Reader, progress func(RestoreStep)) (*StoreRestored, error) {
+	resp, err := c.open(ctx, http.MethodPost, "/v1/store/restore", nil, backup)
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+	var last RestoreStep
+	err = lines(resp.Body, func(line []byte) error {
+		last = RestoreStep{}
+		err := json.Unmarshal(line, &last)
+		if err == nil && last.Step != "" {
+			progress(last)
+		}
+		return err
+	})
+	switch {
+	case last.Result != nil:
+		return last.Result, nil
+	case last.Error != "":
+		return nil, errors.New(last.Error)
+	case err == nil:
+		err = io.ErrUnexpectedEOF
+	}
+	return nil, fmt.Errorf("%w: the restore continues if the node is running; pushctl store shows whether the store is still paused", err)
+}
+
+// StoreResumed is the answer to POST /v1/store/resume.
+type StoreResumed struct {
+	PausedFor string `json:"paused_for"` // "restore" or "shrink"; "" if the store was not paused
+}
+
+// ResumeStore ends a pause of the message store.
+func (c *Client) ResumeStore(ctx context.Context) (r StoreResumed, err error) {
+	err = c.await(ctx, http.MethodPost, "/v1/store/resume", &r)
+	return r, err
+}
+
+// await is do without a body, for a request that may take longer than the client's timeout.
+func (c *Client) await(ctx context.Context, method, path string, out any) error {
+	resp, err := c.open(ctx, method, path, nil, nil)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	return json.NewDecoder(io.LimitReader(resp.Body, BodyMax)).Decode(out)
+}

@@ -1,0 +1,129 @@
+// Package storage has the commands that maintain the message store.
+package storage
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/storebackup"
+	"github.com/pushfleet/pushfleet/internal/units"
+	"github.com/pushfleet/pushfleet/pushctl/app"
+	"github.com/pushfleet/pushfleet/pushctl/table"
+)
+
+// Commands returns the subcommands of pushctl store.
+func Commands(e *app.Env) []*cli.Command {
+	return []*cli.Command{backupCommand(e), restoreCommand(e), resumeCommand(e)}
+}
+
+// oneNode returns the first node that answers. An operation is not repeated on another node.
+func oneNode(ctx context.Context, o *app.Options) (*pushdapi.Client, error) {
+	nodes, err := o.Clients(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return app.First(ctx, nodes, func(ctx context.Context, node *pushdapi.Client) (*pushdapi.Client, error) {
+		_, err := node.Version(ctx)
+		return node, err
+	})
+}
+
+// backupFile is the document of store backup, and of store restore --dry-run.
+type backupFile struct {
+	File    string    `json:"file"`
+	Created time.Time `json:"created"`
+	Bytes   int64     `json:"bytes"`
+	storebackup.Counts
+}
+
+func contents(c storebackup.Counts) string {
+	return fmt.Sprintf("%s, %s, the follows of %s, %s", units.Plural(c.Messages, "message"), units.Plural(c.Acks, "acknowledgement"),
+		units.Plural(c.Follows, "user"), units.Plural(c.JobRecords, "job record"))
+}
+
+func (f *backupFile) Write(b []byte) (int, error) {
+	f.Bytes += int64(len(b))
+	return len(b), nil
+}
+
+// verify reads a backup to its end, and fills in what it holds.
+func (f *backupFile) verify(o *app.Options, from io.Reader, doing string) error {
+	progress, done := app.Progress{Options: o}, uint64(0)
+	h, counts, err := storebackup.Read(io.TeeReader(from, f), func(h *storebackup.Header, _ *storebackup.Record) error {
+		if done++; done%progressRecords == 0 {
+			progress.Tell(fmt.Sprintf("%s: %s of about %s records, %s", doing, units.Count(done), units.Count(h.Records), units.Bytes(f.Bytes)))
+		}
+		return nil
+	})
+	f.Created, f.Counts = h.Created, counts
+	return err
+}
+
+// progressRecords is the number of records between two reports.
+const progressRecords = 5000
+
+func backupCommand(e *app.Env) *cli.Command {
+	return &cli.Command{
+		Name: "backup", Usage: "back up stored messages, acknowledgements, follows and jobs", UsageText: "pushctl store backup FILE|-",
+		Description: `The store stays in use. The backup has all that was stored before the command began, and FILE is replaced only after its checksum has been verified. The file holds the messages unencrypted, and gets mode 0600. Needs the role admin.
+
+  pushctl store backup store.backup
+  pushctl store backup - | zstd > store.backup.zst`,
+		Action: e.On(1, 1, func(o *app.Options, c *cli.Context) error {
+			node, err := oneNode(c.Context, o)
+			if err != nil {
+				return err
+			}
+			f := backupFile{File: c.Args().First()}
+			download := func(to io.Writer) error {
+				from, err := node.BackupStore(c.Context)
+				if err != nil {
+					return err
+				}
+				defer from.Close()
+				err = f.verify(o, io.TeeReader(from, to), "backing up")
+				if errors.Is(err, storebackup.ErrTruncated) {
+					err = fmt.Errorf("%w: the node stopped sending it; see the node's log, and try again", err)
+				}
+				return err
+			}
+			if f.File == "-" {
+				return download(o.Out)
+			}
+			if err := replaceFile(f.File, download); err != nil {
+				return err
+			}
+			return o.Print(app.One(f, func() []string {
+				return []string{table.Safe(f.File) + " written, " + units.Bytes(f.Bytes), contents(f.Counts)}
+			}))
+		}),
+	}
+}
+
+// replaceFile replaces a file by one that only its owner can read, if write succeeds.
+func replaceFile(name string, write func(io.Writer) error) error {
+	if st, err := os.Stat(name); err == nil && !st.Mode().IsRegular() {
+		return app.Usagef("%s is not a regular file: give a file name, or - for standard output", table.Safe(name))
+	}
+	f, err := os.CreateTemp(filepath.Dir(name), ".backup-*")
+	if err != nil {
+		return fmt.Errorf("%w: choose a file in a writable directory", err)
+	}
+	defer os.Remove(f.Name())
+	defer f.Close()
+	if err := write(f); err != nil {
+		return err
+	}
+	if err := f.Sync(); err != nil {
+		return err
+	}
+	return os.Rename(f.Name(), name)
+}

@@ -1,0 +1,127 @@
+package storage
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/units"
+	"github.com/pushfleet/pushfleet/pushctl/app"
+	"github.com/pushfleet/pushfleet/pushctl/table"
+)
+
+var restoreSteps = map[string]string{
+	pushdapi.StepVerify:   "verifying the backup",
+	pushdapi.StepPause:    "pausing the store",
+	pushdapi.StepKeep:     "saving the messages that are not in the backup",
+	pushdapi.StepMessages: "writing messages",
+	pushdapi.StepAcks:     "writing acknowledgements",
+	pushdapi.StepFollows:  "writing follows and jobs",
+	pushdapi.StepResume:   "resuming the store",
+}
+
+func restoreCommand(e *app.Env) *cli.Command {
+	return &cli.Command{
+		Name: "restore", Usage: "restore the message store from a backup", UsageText: "pushctl store restore FILE|- [--dry-run]",
+		Description: `The whole file is verified before anything changes. The store then takes no messages until the restore has finished; clients stay connected. Unacknowledged messages, follows and jobs that are not in the backup are kept. Each client gets a gap, the messages that its user had not acknowledged, and then every new message. Needs the role admin.
+
+  pushctl store restore store.backup --dry-run
+  pushctl store restore store.backup`,
+		Flags: []cli.Flag{&cli.BoolFlag{Name: "dry-run", Usage: "only verify the file and show its contents; needs no node"}},
+		Action: e.On(1, 1, func(o *app.Options, c *cli.Context) error {
+			f, from := backupFile{File: c.Args().First()}, o.In
+			if f.File != "-" {
+				file, err := os.Open(f.File)
+				if err != nil {
+					return err
+				}
+				defer file.Close()
+				from = file
+			}
+			if !c.Bool("dry-run") {
+				return restore(o, c, &f, from)
+			}
+			if err := f.verify(o, from, "verifying"); err != nil {
+				return f.refusal(err)
+			}
+			return o.Print(app.One(f, func() []string {
+				return []string{table.Safe(f.File) + " is intact, made " + f.Created.Format(time.RFC3339), contents(f.Counts)}
+			}))
+		}),
+	}
+}
+
+func (f *backupFile) refusal(err error) error {
+	return fmt.Errorf("%s: %w; nothing was changed. Use a complete file from pushctl store backup", table.Safe(f.File), err)
+}
+
+func restore(o *app.Options, c *cli.Context, f *backupFile, from io.Reader) error {
+	node, err := oneNode(c.Context, o)
+	if err != nil {
+		return err
+	}
+	// The node verifies the file too, but may close the connection before its reason can be read.
+	in, out := io.Pipe()
+	defer in.Close()
+	verdict := make(chan error, 1)
+	go func() { // ends with the file, or when in is closed
+		err := f.verify(o, io.TeeReader(from, out), "uploading")
+		verdict <- err
+		out.CloseWithError(err)
+	}()
+	progress := app.Progress{Options: o}
+	r, err := node.RestoreStore(c.Context, io.NopCloser(in), func(s pushdapi.RestoreStep) {
+		line := restoreSteps[s.Step]
+		if s.Of > 0 {
+			line += fmt.Sprintf(": %s of %s", units.Count(s.Done), units.Count(max(s.Done, s.Of)))
+		}
+		progress.Tell(line)
+	})
+	if err != nil {
+		if len(verdict) > 0 {
+			if bad := <-verdict; bad != nil {
+				return f.refusal(bad)
+			}
+		}
+		return err
+	}
+	return o.Print(app.One(r, func() []string {
+		lines := []string{"restored the backup of " + r.Created.Format(time.RFC3339), contents(r.Counts)}
+		if r.Expired > 0 {
+			lines = append(lines, "left out "+units.Plural(r.Expired, "message")+" older than inbox.age_max")
+		}
+		if r.Kept > 0 {
+			lines = append(lines, "kept "+units.Plural(r.Kept, "newer message"))
+		}
+		return lines
+	}))
+}
+
+func resumeCommand(e *app.Env) *cli.Command {
+	return &cli.Command{
+		Name: "resume", Usage: "end a pause of the store", UsageText: "pushctl store resume",
+		Description: `Gives up a restore that did not finish. The store continues with the unacknowledged messages that it has, and clients get a gap. Needs the role admin.
+
+  pushctl store resume`,
+		Action: e.On(0, 0, func(o *app.Options, c *cli.Context) error {
+			node, err := oneNode(c.Context, o)
+			if err != nil {
+				return err
+			}
+			r, err := node.ResumeStore(c.Context)
+			if err != nil {
+				return err
+			}
+			return o.Print(app.One(r, func() []string {
+				if r.PausedFor == "" {
+					return []string{"the store was not paused"}
+				}
+				return []string{"the store takes messages again"}
+			}))
+		}),
+	}
+}

@@ -1,0 +1,86 @@
+package admin
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushd/control/access"
+)
+
+// Store maintains the message store; see package maintain.
+type Store interface {
+	Backup(ctx context.Context, w io.Writer) error
+	Restore(ctx context.Context, backup io.Reader, progress func(pushdapi.RestoreStep)) (*pushdapi.StoreRestored, error)
+	Resume(ctx context.Context) (pushdapi.StoreResumed, error)
+}
+
+// transferStallMax is how long the transfer of a backup may stand still.
+const transferStallMax = time.Minute
+
+func transferPatience() time.Duration { return transferStallMax }
+
+// onStore serves a request without parameters that may take longer than admin.timeout.
+func (a *API) onStore(f handler) http.Handler {
+	return a.handle(func(w http.ResponseWriter, r *http.Request) error {
+		if a.c.Store == nil {
+			return refuse(http.StatusNotFound, "not_found", "%s has no message store: start it with --inbox 1", a.nodeName())
+		}
+		if _, err := query(r); err != nil {
+			return err
+		}
+		a.c.Log.Info("store maintenance", "call", r.Pattern, "by", access.Actor(r.Context()))
+		return f(w, r)
+	})
+}
+
+// reply writes a result as JSON, unless there is an error.
+func reply(w http.ResponseWriter, result any, err error) error {
+	if err == nil {
+		w.Header().Set("Content-Type", "application/json")
+		_ = json.NewEncoder(w).Encode(result) // fails when the reader is gone
+	}
+	return err
+}
+
+func (a *API) backupStore(w http.ResponseWriter, r *http.Request) error {
+	out := newStream(w, r, "application/octet-stream", transferPatience)
+	return a.endStream(out, r, a.c.Store.Backup(r.Context(), out))
+}
+
+func (a *API) restoreStore(w http.ResponseWriter, r *http.Request) error {
+	out := newStream(w, r, "application/x-ndjson", a.c.Limits.Timeout.Get)
+	out.live = true
+	lines := json.NewEncoder(out)
+	result, err := a.c.Store.Restore(r.Context(), upload{r.Body, out.rc}, func(step pushdapi.RestoreStep) {
+		_ = lines.Encode(step) // the restore continues without a reader
+	})
+	end := pushdapi.RestoreStep{Result: result}
+	if err != nil && !out.started {
+		return err
+	} else if err != nil {
+		end.Error = a.errorOf(err).Message
+	}
+	_ = lines.Encode(end)
+	return nil
+}
+
+// upload is a request body that fails when it stands still.
+type upload struct {
+	body io.Reader
+	rc   *http.ResponseController
+}
+
+func (u upload) Read(b []byte) (int, error) {
+	_ = u.rc.SetReadDeadline(time.Now().Add(transferStallMax)) // not every connection has deadlines
+	defer func() { _ = u.rc.SetReadDeadline(time.Time{}) }()
+	return u.body.Read(b)
+}
+
+func (a *API) resumeStore(w http.ResponseWriter, r *http.Request) error {
+	result, err := a.c.Store.Resume(r.Context())
+	return reply(w, result, err)
+}

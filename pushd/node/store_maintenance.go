@@ -1,0 +1,21 @@
+package node
+
+import (
+	"github.com/pushfleet/pushfleet/pushd/control/admin"
+	"github.com/pushfleet/pushfleet/pushd/store/maintain"
+)
+
+// storeMaintenance is nil on a node that can have no store.
+func (n *Node) storeMaintenance() admin.Store {
+	if n.inbox == nil {
+		return nil
+	}
+	return maintain.New(maintain.Config{Inbox: n.inbox.await, Dir: n.cfg.StateDir, Log: n.log})
+}
+
+// restored makes all connections ask a restored store where to continue.
+func (r *inboxRoom) restored() {
+	for _, w := range r.n.workers.All {
+		w.Call(w.Table.RefetchMail)
+	}
+}

@@ -1,0 +1,355 @@
+package inbox
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/storebackup"
+	"github.com/pushfleet/pushfleet/pushd/store"
+)
+
+// Restoring is the input of Restore.
+type Restoring struct {
+	Backup  io.ReadSeeker // a file of package storebackup
+	Scratch *os.File      // for the messages that were stored after the backup
+	// MergeJob returns the job record to store for a key, given the one in the store, which may be
+	// nil, and the one in the backup. nil leaves the store as it is.
+	MergeJob func(key string, current, backup []byte) []byte
+	Progress func(step string, done, of uint64)
+}
+
+// BackupError is a fault of the backup, found before the store was changed.
+type BackupError struct{ error }
+
+func (e BackupError) Unwrap() error { return e.error }
+
+// restoreAttempts is how often a restore begins again after a fault of the store, such as an election.
+const restoreAttempts = 3
+
+// Restore verifies a backup and then puts it into the store, which is paused meanwhile. Messages
+// that are not in the backup and not acknowledged are kept, after those of the backup. If it fails
+// with another error than a BackupError, the store may stay paused until a later call succeeds.
+func (b *Inbox) Restore(ctx context.Context, in Restoring) (result pushdapi.StoreRestored, err error) {
+	info, err := b.leaderInfo(ctx, streamMessages)
+	if err != nil {
+		return result, err
+	}
+	if info.Config.Metadata[metaPaused] == PausedForShrink {
+		return result, pauseOf(info)
+	}
+	r := &restore{b: b, Restoring: in, oldest: time.Now().Add(-info.Config.MaxAge).UnixNano()}
+	if err := r.verify(info); err != nil {
+		return result, BackupError{err}
+	}
+	for attempt := 1; ; attempt++ {
+		if err = r.apply(ctx); err == nil || attempt == restoreAttempts || errors.Is(err, errTakenOver) || ctx.Err() != nil || b.Conn.IsClosed() {
+			return r.result, err
+		}
+		b.Log.Warn("inbox: the restore was interrupted and begins again", "err", err)
+	}
+}
+
+var errTakenOver = errors.New("another restore has taken over")
+
+// restore is one call of Restore. It needs 16 bytes per message, and holds the acknowledgements and
+// follows of the current store.
+type restore struct {
+	b *Inbox
+	Restoring
+	result pushdapi.StoreRestored
+	oldest int64    // messages stored before this time have expired
+	ids    []uint64 // of the backup's messages, sorted
+
+	// Of the current attempt.
+	key      string           // of its pause
+	out      *pipeline        // of writes
+	start    uint64           // position of a blank before the restored messages
+	fromFile []uint64         // old position of each message that was appended from the backup
+	kept     []uint64         // likewise from the current store
+	acks     map[string]floor // of the current store
+}
+
+// recordOverhead is about what JetStream stores beside the name and data of a restored message.
+const recordOverhead = 120
+
+// verify reads the whole backup, and checks that it fits the store.
+func (r *restore) verify(info *jetstream.StreamInfo) (err error) {
+	size, done := int64(0), uint64(0)
+	h, counts, err := r.read(r.Backup, func(h *storebackup.Header, rec *storebackup.Record) error {
+		done++
+		r.Progress(pushdapi.StepVerify, done, h.Records)
+		switch {
+		case int64(len(rec.Data)+recordOverhead) > r.b.Conn.MaxPayload():
+			return fmt.Errorf("the backup has a record of %d bytes: raise max_payload of the NATS server", len(rec.Data))
+		case rec.Name == "" || rec.Kind == storebackup.Job && !validKey(rec.Name) || !rec.Kind.IsMessage() && !json.Valid(rec.Data):
+			return fmt.Errorf("%w: a record is not valid", storebackup.ErrDamaged)
+		case !rec.Kind.IsMessage():
+		case rec.Time < r.oldest:
+			r.result.Expired++
+		default:
+			r.ids, size = append(r.ids, rec.ID), size+int64(len(rec.Name)+len(rec.Data)+recordOverhead)
+		}
+		return nil
+	})
+	r.result.Created, r.result.Counts = h.Created, counts
+	slices.Sort(r.ids)
+	// The headers of restored messages may exceed the limit of a store that was full.
+	if data := size - int64(len(r.ids))*recordOverhead; err == nil && data > info.Config.MaxBytes {
+		err = fmt.Errorf("the backup's messages need %d MiB, and the store is limited to %d MiB: raise inbox.bytes_max", size>>20+1, info.Config.MaxBytes>>20)
+	}
+	return err
+}
+
+func validKey(key string) bool {
+	return !slices.ContainsFunc(strings.Split(key, "."), func(word string) bool { return word == "" || string(appendName(nil, []byte(word))) != word })
+}
+
+func (r *restore) read(file io.ReadSeeker, each func(*storebackup.Header, *storebackup.Record) error) (storebackup.Header, storebackup.Counts, error) {
+	if _, err := file.Seek(0, io.SeekStart); err != nil {
+		return storebackup.Header{}, storebackup.Counts{}, err
+	}
+	return storebackup.Read(file, each)
+}
+
+// apply is one attempt. The old messages go only after their copies are stored, and a copy has the ID
+// of its original, so an attempt can follow one that was cut short anywhere.
+func (r *restore) apply(ctx context.Context) (err error) {
+	if r.key == "" {
+		r.key = rand.Text()
+		r.Progress(pushdapi.StepPause, 0, 0)
+		if err := r.b.pause(ctx, PausedForRestore, r.key); err != nil {
+			r.key = ""
+			return err
+		}
+	}
+	if err := r.checkPause(ctx); err != nil {
+		return err
+	}
+	sleep(ctx, pauseSpread)
+	if r.out, err = newPipeline(r.b.Conn); err != nil {
+		return err
+	}
+	defer r.out.close()
+	r.fromFile, r.kept, r.acks = nil, nil, map[string]floor{}
+	for _, step := range []func(context.Context) error{r.saveCurrent, r.writeMessages, r.writeAcks, r.writeFollowsAndJobs, r.checkPause} {
+		if err := step(ctx); err != nil {
+			return err
+		}
+	}
+	r.Progress(pushdapi.StepResume, 0, 0)
+	if err := r.b.purge(ctx, streamMessages, "", r.start); err != nil {
+		return err
+	}
+	return r.b.unpause(ctx, map[string]string{metaRestored: fmt.Sprintf(formRestored, r.start-1, r.end())})
+}
+
+func (r *restore) checkPause(ctx context.Context) error {
+	info, err := r.b.leaderInfo(ctx, streamMessages)
+	if err == nil && !slices.Equal(info.Config.Subjects, []string{subjectPaused + r.key + ".>"}) {
+		return errTakenOver
+	}
+	return err
+}
+
+// end is the position of the blank after the restored messages.
+func (r *restore) end() uint64 { return r.start + uint64(len(r.fromFile)+len(r.kept)) + 1 }
+
+// saveCurrent writes the messages that are to be kept to the scratch file.
+func (r *restore) saveCurrent(ctx context.Context) error {
+	err := r.b.scanSide(ctx, streamFloors, subjectFloor, func(user string, data []byte) error {
+		var f floor
+		if json.Unmarshal(data, &f) == nil {
+			r.acks[user] = f
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	info, err := r.b.leaderInfo(ctx, streamMessages)
+	if err != nil {
+		return err
+	}
+	if err := r.Scratch.Truncate(0); err != nil {
+		return err
+	}
+	out, err := storebackup.NewWriter(io.NewOffsetWriter(r.Scratch, 0), storebackup.Header{})
+	if err != nil {
+		return err
+	}
+	r.result.Kept = 0
+	seen, done := map[uint64]bool{}, uint64(0)
+	err = r.b.scanMessages(ctx, 0, info.State.LastSeq, func(m *storebackup.Record) error {
+		done++
+		r.Progress(pushdapi.StepKeep, done, info.State.Msgs)
+		if _, inBackup := slices.BinarySearch(r.ids, m.ID); inBackup || seen[m.ID] || m.Kind == storebackup.UserMessage && m.Seq <= r.acks[m.Name].Seq {
+			return nil
+		}
+		seen[m.ID] = true
+		r.result.Kept++
+		return out.Write(m)
+	})
+	return errors.Join(err, out.Close())
+}
+
+// pausedSubject is how this restore writes to a subject of the paused stream.
+func (r *restore) pausedSubject(subject string) string {
+	return subjectPaused + r.key + strings.TrimPrefix(subject, "push")
+}
+
+func (r *restore) writeMessages(ctx context.Context) error {
+	blank := func() *nats.Msg {
+		return &nats.Msg{Subject: r.pausedSubject(subjectGroup + "="), Header: origin{}.header()}
+	}
+	first, err := r.b.js.PublishMsg(ctx, blank())
+	if err != nil {
+		return err
+	}
+	r.start = first.Sequence
+	appendFrom := func(file io.ReadSeeker, positions *[]uint64) error {
+		_, _, err := r.read(file, func(_ *storebackup.Header, rec *storebackup.Record) error {
+			if !rec.Kind.IsMessage() || rec.Time < r.oldest {
+				return nil
+			}
+			m := &nats.Msg{Subject: r.pausedSubject(subjectOf(rec.Kind == storebackup.GroupMessage, []byte(rec.Name))),
+				Header: origin{rec.Seq, rec.ID, rec.Time}.header(), Data: rec.Data}
+			if rec.Until != 0 {
+				m.Header.Set(headerUntil, strconv.FormatInt(rec.Until, 10))
+			}
+			seq := r.end()
+			*positions = append(*positions, rec.Seq)
+			r.Progress(pushdapi.StepMessages, seq-r.start, uint64(len(r.ids))+r.result.Kept)
+			return r.out.publish(ctx, m, seq)
+		})
+		return err
+	}
+	if err := appendFrom(r.Backup, &r.fromFile); err != nil {
+		return err
+	}
+	if err := appendFrom(r.Scratch, &r.kept); err != nil {
+		return err
+	}
+	if err := r.out.publish(ctx, blank(), r.end()); err != nil {
+		return err
+	}
+	return r.out.flush(ctx)
+}
+
+// countUpTo returns how many of the sorted positions are at most seq.
+func countUpTo(positions []uint64, seq uint64) uint64 {
+	n, _ := slices.BinarySearchFunc(positions, seq, func(p, seq uint64) int { return cmp.Or(cmp.Compare(p, seq), -1) })
+	return uint64(n)
+}
+
+// writeAcks replaces all acknowledgements by those of the backup, at the new positions. A user who
+// began to follow groups after the backup keeps that starting point.
+func (r *restore) writeAcks(ctx context.Context) error {
+	info, err := r.b.leaderInfo(ctx, streamFloors)
+	if err != nil {
+		return err
+	}
+	write := func(user string, f floor) error {
+		data, _ := json.Marshal(f)
+		return r.out.publish(ctx, &nats.Msg{Subject: floorSubject(user), Data: data}, 0)
+	}
+	done := uint64(0)
+	_, _, err = r.read(r.Backup, func(_ *storebackup.Header, rec *storebackup.Record) error {
+		var f floor
+		if rec.Kind != storebackup.Ack || json.Unmarshal(rec.Data, &f) != nil {
+			return nil
+		}
+		done++
+		r.Progress(pushdapi.StepAcks, done, r.result.Acks)
+		delete(r.acks, rec.Name)
+		return write(rec.Name, floor{Seq: r.start + countUpTo(r.fromFile, f.Seq), Parked: f.Parked})
+	})
+	for user, f := range r.acks {
+		if err == nil && store.IsGroupsOf(user) {
+			err = write(user, floor{Seq: r.start + uint64(len(r.fromFile)) + countUpTo(r.kept, f.Seq)})
+		}
+	}
+	if err = cmp.Or(err, r.out.flush(ctx)); err != nil {
+		return err
+	}
+	return r.b.purge(ctx, streamFloors, "", info.State.LastSeq)
+}
+
+// writeFollowsAndJobs adds the follows and jobs of the backup to those in the store.
+func (r *restore) writeFollowsAndJobs(ctx context.Context) error {
+	current := map[string][]string{}
+	err := r.b.scanSide(ctx, streamFollows, subjectFollows, func(user string, data []byte) error {
+		var now record
+		if json.Unmarshal(data, &now) == nil {
+			current[user] = now.Groups
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	done, jobs := uint64(0), map[string][]byte{}
+	_, _, err = r.read(r.Backup, func(_ *storebackup.Header, rec *storebackup.Record) error {
+		if rec.Kind != storebackup.Job && rec.Kind != storebackup.Follows {
+			return nil
+		}
+		done++
+		r.Progress(pushdapi.StepFollows, done, r.result.Follows+r.result.JobRecords)
+		switch {
+		case rec.Kind == storebackup.Follows:
+			return r.writeFollows(ctx, rec, current[rec.Name])
+		case strings.Contains(rec.Name, "."):
+			return r.writeJob(ctx, rec.Name, rec.Data)
+		}
+		jobs[rec.Name] = slices.Clone(rec.Data) // the list of jobs comes last: a job runs as soon as it is listed
+		return nil
+	})
+	for key, data := range jobs {
+		if err == nil {
+			err = r.writeJob(ctx, key, data)
+		}
+	}
+	return cmp.Or(err, r.out.flush(ctx))
+}
+
+func (r *restore) writeFollows(ctx context.Context, rec *storebackup.Record, current []string) error {
+	var saved record
+	_ = json.Unmarshal(rec.Data, &saved) // a record of another form has no groups
+	groups := append([]string{}, current...)
+	for _, g := range saved.Groups {
+		if len(groups) < store.FollowsMax && !slices.Contains(current, g) {
+			groups = append(groups, g)
+		}
+	}
+	data, _ := json.Marshal(record{groups})
+	return r.out.publish(ctx, &nats.Msg{Subject: followsSubject(rec.Name), Data: data}, 0)
+}
+
+func (r *restore) writeJob(ctx context.Context, key string, saved []byte) error {
+	for {
+		current, revision, err := r.b.Get(ctx, key)
+		if err != nil {
+			return err
+		}
+		merged := r.MergeJob(key, current, saved)
+		if merged == nil {
+			return nil
+		}
+		if done, err := r.b.Put(ctx, key, merged, revision); done || err != nil {
+			return err
+		}
+	}
+}

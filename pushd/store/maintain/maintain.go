@@ -1,0 +1,159 @@
+// Package maintain runs an operator's long operations on the message store, and puts their errors in
+// the form of the admin API.
+package maintain
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/storebackup"
+	"github.com/pushfleet/pushfleet/pushd/broker/jobs"
+	"github.com/pushfleet/pushfleet/pushd/store/inbox"
+)
+
+// Config is what New needs.
+type Config struct {
+	// Inbox returns the node's access to the store, or nil. It may wait for a store that is opening.
+	Inbox func(context.Context) *inbox.Inbox
+	Dir   string // for temporary files
+	Log   *slog.Logger
+}
+
+// Service serves one node. Its methods may be called from any goroutine.
+type Service struct {
+	Config
+	busy sync.Mutex // held for a backup or restore
+}
+
+// New returns a Service.
+func New(c Config) *Service { return &Service{Config: c} }
+
+// progressEvery limits how often a restore reports on one step.
+const progressEvery = 250 * time.Millisecond
+
+func refuse(status int, code, format string, args ...any) error {
+	return &pushdapi.Error{Status: status, Code: code, Message: fmt.Sprintf(format, args...)}
+}
+
+// storeError describes a failure of the store.
+func storeError(err error) error {
+	if paused, ok := errors.AsType[*inbox.PausedError](err); ok {
+		return refuse(http.StatusConflict, "store_paused", "%s", paused)
+	}
+	if err == nil {
+		return nil
+	}
+	return refuse(http.StatusServiceUnavailable, "store_failed", "the store failed: %s; check it with pushctl store, and try again", err)
+}
+
+// begin reserves the node for an operation. Unless it fails, the caller unlocks busy.
+func (s *Service) begin(ctx context.Context) (*inbox.Inbox, error) {
+	b := s.Inbox(ctx)
+	if b == nil {
+		return nil, refuse(http.StatusServiceUnavailable, "store_failed", "this node has no message store: check that the nodes with --inbox are running")
+	}
+	if !s.busy.TryLock() {
+		return nil, refuse(http.StatusServiceUnavailable, "busy", "a backup or restore is running on this node: wait for it to finish")
+	}
+	return b, nil
+}
+
+// Backup writes a backup of the store to w.
+func (s *Service) Backup(ctx context.Context, w io.Writer) error {
+	b, err := s.begin(ctx)
+	if err != nil {
+		return err
+	}
+	defer s.busy.Unlock()
+	return storeError(b.Backup(ctx, w))
+}
+
+// Restore reads a backup to its end and restores it. From then on, the end of ctx does not stop it.
+// progress is first called after the backup has been verified.
+func (s *Service) Restore(ctx context.Context, backup io.Reader, progress func(pushdapi.RestoreStep)) (*pushdapi.StoreRestored, error) {
+	b, err := s.begin(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer s.busy.Unlock()
+	file, err := s.tempFile()
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	if _, _, err := storebackup.Read(io.TeeReader(backup, file), nil); err != nil {
+		if disk, ok := errors.AsType[*os.PathError](err); ok {
+			return nil, fmt.Errorf("cannot keep a temporary copy of the backup in %s: %w", s.Dir, disk.Err)
+		}
+		return nil, badBackup(err)
+	}
+	return s.restore(ctx, b, file, progress)
+}
+
+func badBackup(err error) error {
+	return refuse(http.StatusBadRequest, "bad_backup", "%s; nothing was changed", err)
+}
+
+func (s *Service) restore(ctx context.Context, b *inbox.Inbox, backup io.ReadSeeker, progress func(pushdapi.RestoreStep)) (*pushdapi.StoreRestored, error) {
+	scratch, err := s.tempFile()
+	if err != nil {
+		return nil, err
+	}
+	defer scratch.Close()
+	var step string
+	var reported time.Time
+	result, err := b.Restore(context.WithoutCancel(ctx), inbox.Restoring{Backup: backup, Scratch: scratch, MergeJob: jobs.Merge,
+		Progress: func(now string, done, of uint64) {
+			if now != step || time.Since(reported) >= progressEvery {
+				step, reported = now, time.Now()
+				progress(pushdapi.RestoreStep{Step: step, Done: done, Of: of})
+			}
+		}})
+	if _, ok := errors.AsType[inbox.BackupError](err); ok {
+		return nil, badBackup(err)
+	}
+	if err != nil {
+		s.Log.Error("the restore of the message store failed; the store may stay paused until a restore succeeds", "err", err)
+		return nil, storeError(err)
+	}
+	s.Log.Info("restored the message store", "backup_created", result.Created, "messages", result.Messages, "kept", result.Kept)
+	return &result, nil
+}
+
+// tempFile returns a file without a name, so that a crash leaves no copy of messages behind.
+func (s *Service) tempFile() (*os.File, error) {
+	f, err := os.CreateTemp(s.Dir, "restore-*")
+	if err != nil {
+		return nil, err
+	}
+	if err := os.Remove(f.Name()); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
+}
+
+// Resume ends a pause of the store. After an unfinished restore, the store keeps the messages that it has.
+func (s *Service) Resume(ctx context.Context) (r pushdapi.StoreResumed, err error) {
+	b, err := s.begin(ctx)
+	if err != nil {
+		return r, err
+	}
+	defer s.busy.Unlock()
+	if r.PausedFor, err = b.Paused(ctx); err != nil || r.PausedFor == "" {
+		return r, storeError(err)
+	}
+	var empty bytes.Buffer
+	w, _ := storebackup.NewWriter(&empty, storebackup.Header{}) // a buffer does not fail
+	_ = w.Close()
+	_, err = s.restore(ctx, b, bytes.NewReader(empty.Bytes()), func(pushdapi.RestoreStep) {})
+	return r, err
+}
