@@ -27,16 +27,22 @@ import (
 const scaleKey = "the key of the tokens in these benchmarks"
 
 // startOnOneHost runs nodes on one host, whose loopback device then carries only the traffic between
-// them. The first node has the store.
-func startOnOneHost(b *testing.B, size int) *fleet {
+// them. The first node has the store. With apart, the last node has a host of its own, named like the node.
+// Nodes start a few at a time: each pair shakes hands twice, and one machine does that for all of them.
+func startOnOneHost(b *testing.B, size int, apart bool) *fleet {
+	const together = 6
 	f, home := &fleet{t: b, lan: testlan.New(b)}, testlan.ShortDir(b)
 	keeper, ca := startKeeper(b, home)
-	host, bearer, key := f.lan.Host("all"), filepath.Join(home, "bearer"), filepath.Join(home, "key")
+	on, host, bearer, key := "all", f.lan.Host("all"), filepath.Join(home, "bearer"), filepath.Join(home, "key")
 	if err := errors.Join(os.WriteFile(bearer, []byte(secret), 0o600), os.WriteFile(key, []byte(scaleKey), 0o600)); err != nil {
 		b.Fatal(err)
 	}
 	for i := range size {
-		n := &node{t: b, id: fmt.Sprintf("n%03d", i), addr: net.JoinHostPort(host, strconv.Itoa(10000+i))}
+		id := fmt.Sprintf("n%03d", i)
+		if apart && i == size-1 {
+			on, host = id, f.lan.Host(id)
+		}
+		n := &node{t: b, id: id, addr: net.JoinHostPort(host, strconv.Itoa(10000+i))}
 		n.socket = filepath.Join(home, n.id+".sock")
 		n.args = []string{"--node-name", n.id, "--listen", n.addr, "--private", "127.0.0.1:0", "--fleet", net.JoinHostPort(host, strconv.Itoa(11000+i)),
 			"--admin-socket", n.socket, "--state-dir", filepath.Join(home, n.id), "--keeper", keeper, "--keeper-ca", ca, "--keeper-token-file", bearer, "--loops", "1",
@@ -45,19 +51,27 @@ func startOnOneHost(b *testing.B, size int) *fleet {
 		if i == 0 {
 			n.args = append(n.args, "--inbox", "1")
 		}
-		n.api, n.proc = pushdapi.New(n.socket, pushdapi.Options{Timeout: testlan.Patience}), testlan.Spawn(b, "all", "pushd", n.args...)
+		n.api, n.proc = pushdapi.New(n.socket, pushdapi.Options{Timeout: testlan.Patience}), testlan.Spawn(b, on, "pushd", n.args...)
 		b.Cleanup(n.end)
-		f.nodes = append(f.nodes, n)
+		if f.nodes = append(f.nodes, n); len(f.nodes)%together == 0 || len(f.nodes) == size {
+			f.settled(f.nodes[i/together*together:])
+		}
 	}
-	for _, n := range f.nodes {
-		testlan.Within(b, 5*time.Minute, n.id+" has settled", func() bool {
+	f.settled(f.nodes)
+	<-time.After(3 * time.Second)
+	return f
+}
+
+// settled waits until some nodes have links to all others, and own their share of the partitions.
+func (f *fleet) settled(nodes []*node) {
+	for _, n := range nodes {
+		testlan.Within(f.t, 5*time.Minute, n.id+" has settled", func() bool {
+			<-time.After(50 * time.Millisecond) // a large fleet needs the processors
 			s := n.stats()
-			return s != nil && s.State == "serving" && len(s.Links) == size-1 && !slices.ContainsFunc(s.Links, func(l pushdapi.Link) bool { return l.Silent }) &&
+			return s != nil && s.State == "serving" && len(s.Links) == len(f.nodes)-1 && !slices.ContainsFunc(s.Links, func(l pushdapi.Link) bool { return l.Silent }) &&
 				(s.Partitions == nil || s.Partitions.Flooded+s.Partitions.Standby == 0)
 		})
 	}
-	<-time.After(3 * time.Second)
-	return f
 }
 
 // traffic returns the bytes and packets between the nodes so far.
@@ -109,7 +123,7 @@ func BenchmarkScale(b *testing.B) {
 		b.Run(fmt.Sprint(size), func(b *testing.B) {
 			const times, idleFor = 200, 15 * time.Second
 			began := time.Now()
-			f := startOnOneHost(b, size)
+			f := startOnOneHost(b, size, false)
 			b.ReportMetric(time.Since(began).Seconds(), "start-s")
 			used := f.cpu()
 			bytes, packets := f.traffic()
@@ -170,9 +184,10 @@ func BenchmarkScale(b *testing.B) {
 }
 
 // BenchmarkFailedNode reports the p99 of logins and sends for the names that a failed node does not
-// own, with ten nodes. A limping node runs for 50 ms in every half second.
+// own, with ten nodes. A limping node runs for 50 ms in every half second. It also reports the time
+// until the failed node's own names work again.
 func BenchmarkFailedNode(b *testing.B) {
-	f := startOnOneHost(b, 10)
+	f := startOnOneHost(b, 10, true)
 	failed, others := f.nodes[9], f.nodes[:9]
 	var names []string
 	for _, n := range f.nodes {
@@ -216,7 +231,28 @@ func BenchmarkFailedNode(b *testing.B) {
 	}()
 	measure("limping")
 	<-recovered
-	failed.proc.Pause()
-	measure("stopped")
+	fail := func(name string, begin, end func()) {
+		for table[partition.NameOf(false, []byte(userName(user))).Partition()] != 9 {
+			user++
+		}
+		f.settled(f.nodes)
+		owned, took := pushdapi.Send{User: userName(user), Data: []byte("1")}, make(chan time.Duration, 1)
+		defer others[0].connect(user, "").Close()
+		begin()
+		go func() { // ends when the name has a new owner
+			began := time.Now()
+			for b.Context().Err() == nil {
+				if r, err := others[1].api.Send(b.Context(), owned); err == nil && r.Delivered == 1 {
+					break
+				}
+			}
+			took <- time.Since(began)
+		}()
+		measure(name)
+		b.ReportMetric((<-took).Seconds(), name+"-takeover-s")
+		end()
+	}
+	fail("stopped", failed.proc.Pause, failed.proc.Resume)
+	fail("cut-off", func() { f.lan.Unplug(failed.id) }, func() { f.lan.Plug(failed.id) })
 	b.ReportMetric(0, "ns/op")
 }
