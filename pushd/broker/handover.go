@@ -25,8 +25,11 @@ const storeGrace = 2 * time.Second
 
 // Hold pauses all publishers, none of them between routing a message and leaving it
 // with a loop. Release resumes them in this process, Leave in the successor. Hold fails,
-// and resumes them, if ctx ends first.
+// and resumes them, if ctx ends first. After Drain, it first lets the streams publish what they have read.
 func (p *Broker) Hold(ctx context.Context) error {
+	for p.draining.Load() && p.hasStreams() && ctx.Err() == nil {
+		time.Sleep(time.Millisecond)
+	}
 	p.paused.Store(&pause{begun: time.Now(), ended: make(chan struct{})})
 	for !p.takeAllIfIdle(ctx) {
 		if ctx.Err() != nil {
@@ -38,6 +41,12 @@ func (p *Broker) Hold(ctx context.Context) error {
 	}
 	p.arrival.Lock()
 	return nil
+}
+
+func (p *Broker) hasStreams() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.streams) > 0
 }
 
 // takeAllIfIdle takes all slots and keeps them, unless a batch is half posted and needs

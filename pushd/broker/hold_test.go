@@ -66,3 +66,31 @@ func TestFailedHoldResumesPublishers(t *testing.T) {
 		}
 	})
 }
+
+// The last Hold of a node that stops is followed by the end of its links, so nothing may be published after it.
+func TestNothingIsPublishedAfterTheLastHold(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := brokertest.New(t)
+		stream, err := r.OpenStream(broker.Caller{}, false)
+		if err != nil || r.Hold(t.Context()) != nil {
+			t.Fatal("no stream or no hold", err)
+		}
+		var waiting sync.WaitGroup
+		waiting.Go(func() {
+			if _, err := r.Publish(t.Context(), broker.Options{}, parse(t, `{"user":"bob","data":1}`)); err != broker.ErrDraining {
+				t.Errorf("a message that waited for the hold: %v", err)
+			}
+		})
+		synctest.Wait()
+		r.Drain()
+		r.Release()
+		waiting.Wait()
+
+		began := time.Now()
+		time.AfterFunc(time.Second, stream.Close)
+		if err := r.Hold(t.Context()); err != nil || time.Since(began) < time.Second {
+			t.Fatalf("the hold has not waited for the stream: %v", err)
+		}
+		r.Release()
+	})
+}

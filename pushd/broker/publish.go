@@ -109,6 +109,10 @@ func (p *Broker) Publish(ctx context.Context, o Options, messages ...*message.Me
 		p.release()
 		return c, ErrMoved
 	}
+	if p.draining.Load() { // the node's last Hold may be over, and its links about to close
+		p.release()
+		return c, ErrDraining
+	}
 	for _, m := range messages {
 		b.add(m)
 	}

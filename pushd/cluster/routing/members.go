@@ -289,8 +289,10 @@ func (n *Node) SetOwning(owning bool) {
 	n.reroute()
 }
 
-// Leave tells the members that this node has no receivers any more.
+// Leave tells the members that this node has no receivers any more. It reports the messages without
+// an outcome as lost, because it could not do that later.
 func (n *Node) Leave() {
+	n.failRequests(func(q *request) bool { return len(q.partitions) > 0 })
 	n.self.left = true
 	n.sendStatus()
 }

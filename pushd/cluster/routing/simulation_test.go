@@ -443,3 +443,17 @@ func TestNodeThatServesBeforeItJoinsReportsLosses(t *testing.T) {
 		}
 	}
 }
+
+func TestLeavingNodeReportsMessagesWithoutOutcome(t *testing.T) {
+	w := newWorld(t, 1, 3)
+	entry, owner, gateway := w.nodes[0], w.nodes[1], w.nodes[2]
+	name := ownedBy(owner)
+	gateway.connect(name)
+	w.run(time.Second)
+	w.cut(entry, owner, true)
+	entry.send(name, 0)
+	entry.do(entry.Leave)
+	if w.run(100 * time.Millisecond); gateway.gaps == 0 {
+		t.Error("no gap")
+	}
+}
