@@ -16,7 +16,7 @@ func (n *Node) askOthers() {
 		return
 	}
 	n.api.Others = a
-	n.engine.users = append(n.engine.users, func(e *engine.Engine) func(context.Context) {
+	n.member.Use(func(e *engine.Engine) func(context.Context) {
 		end, err := a.Join(e)
 		if err != nil {
 			n.log.Error("cannot serve requests from other nodes", "err", err)

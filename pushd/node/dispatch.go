@@ -7,7 +7,7 @@ import (
 
 // buildDispatch lets the node direct clients to nodes, if it knows its own address.
 func (n *Node) buildDispatch() {
-	c := nodeinfo.Config{Others: n.asker, Self: n.card, Links: n.links}
+	c := nodeinfo.Config{Others: n.asker, Self: n.card, Links: n.member.Links}
 	if len(n.cfg.Advertise) > 0 {
 		d := &dispatch.Dispatcher{Knobs: n.knobs.dispatch, RetryMS: n.knobs.session.RetryMS}
 		if n.fleet != nil {

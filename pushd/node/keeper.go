@@ -67,7 +67,7 @@ func (n *Node) buildKeeper() error {
 	}
 	n.keeper.follower, err = follow.New(follow.Config{
 		Client: client, Mode: mode, Registry: n.knobs.registry, Dir: n.cfg.StateDir, Log: n.log,
-		ID: n.cfg.NodeName, Epoch: n.epoch, Address: address, Version: build.Version, Labels: k.LabelMap(), Tokens: tokens, Peers: n.engine.peers,
+		ID: n.cfg.NodeName, Epoch: n.epoch, Address: address, Version: build.Version, Labels: k.LabelMap(), Tokens: tokens, Peers: n.member.Peers(),
 		Figures: func() map[string]float64 {
 			if s := n.figures.Last(); s != nil {
 				return s.Figures
@@ -79,15 +79,16 @@ func (n *Node) buildKeeper() error {
 	if err != nil {
 		return fmt.Errorf("%w; choose a writable directory with --state-dir, or run with --keeper off", err)
 	}
+	n.member.SetFollower(n.keeper.follower)
 	return nil
 }
 
 // trustRevision is identity.Config.Announced.
 func (n *Node) trustRevision() uint64 {
-	if n.engine.peers == nil || !n.keeper.follower.Session().Connected {
+	if n.member.Peers() == nil || !n.keeper.follower.Session().Connected {
 		return 0
 	}
-	others, _ := n.engine.peers.Others()
+	others, _ := n.member.Peers().Others()
 	return others.TrustRevision
 }
 
@@ -165,14 +166,6 @@ func (n *Node) keeperMetrics() func(*prom.Page) {
 		return nil
 	}
 	return n.keeper.inside.Metrics
-}
-
-// followed is what Stats says of the keepers.
-func (n *Node) followed() pushdapi.Follow {
-	if n.keeper.follower == nil {
-		return pushdapi.Follow{Mode: pushdapi.FollowOff}
-	}
-	return n.keeper.follower.State()
 }
 
 // AwaitKeepers returns when the keepers have answered, so that whoever waited

@@ -17,7 +17,7 @@ func (n *Node) startLoops() error {
 	if err != nil {
 		return err
 	}
-	if n.hasOthers() {
+	if n.member.MustAwait() {
 		n.release = release
 	} else {
 		defer release()

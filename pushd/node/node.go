@@ -28,6 +28,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/broker/events"
 	"github.com/pushfleet/pushfleet/pushd/cluster/ask"
 	"github.com/pushfleet/pushfleet/pushd/cluster/fleet"
+	"github.com/pushfleet/pushfleet/pushd/cluster/membership"
 	"github.com/pushfleet/pushfleet/pushd/cluster/nodeinfo"
 	"github.com/pushfleet/pushfleet/pushd/control/access"
 	"github.com/pushfleet/pushfleet/pushd/control/config"
@@ -40,6 +41,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/observe/figures"
 	"github.com/pushfleet/pushfleet/pushd/observe/recorder"
 	"github.com/pushfleet/pushfleet/pushd/observe/tap"
+	"github.com/pushfleet/pushfleet/pushd/store/manager"
 	"github.com/pushfleet/pushfleet/pushd/upgrade"
 )
 
@@ -72,10 +74,9 @@ type Node struct {
 	timeline *timeline.Log
 	epoch    string // of this start
 	keeper   following
-	engine   engineRoom
-	inbox    *inboxRoom   // nil while there can be none
-	fleet    *fleet.Fleet // nil: the node stands alone
-	joining  sync.Mutex   // orders stopExpecting and join
+	member   *membership.Member
+	inbox    *manager.Manager // nil while there can be none
+	fleet    *fleet.Fleet     // nil: the node stands alone
 	events   events.Feeds
 	asker    *ask.Asker
 	bearers  *access.Book // that open the API; nil without one
@@ -151,10 +152,10 @@ func newNode(cfg config.Config, log *slog.Logger, h *upgrade.Predecessor) (*Node
 	if cfg.API.On() {
 		n.bearers = access.NewBook(cfg.TokensPath(), log)
 	}
-	if err := n.buildEngine(); err != nil {
+	n.buildFleet()
+	if err := n.buildMember(); err != nil {
 		return nil, err
 	}
-	n.buildFleet()
 	if err := n.buildKeeper(); err != nil {
 		return nil, err
 	}
@@ -200,8 +201,8 @@ func (n *Node) Start(ctx context.Context) error {
 	} else {
 		n.startAlone()
 		if n.release != nil {
-			n.awaitFleet(ctx)
-			n.stopExpecting(ctx)
+			n.member.Await(ctx, n.inbox.Keeps)
+			n.member.StopExpecting(ctx)
 			n.letIn()
 		}
 	}
@@ -220,7 +221,7 @@ func (n *Node) open() error {
 	if err := n.startLoops(); err != nil {
 		return err
 	}
-	n.expectFleet()
+	n.member.Expect()
 	if err := n.startPrivate(); err != nil {
 		return err
 	}
@@ -231,18 +232,18 @@ func (n *Node) open() error {
 func (n *Node) startAlone() {
 	n.openTimeline()
 	n.recorder.Start()
-	if n.heir != nil && n.engine.peers != nil {
-		n.engine.peers.Read()
+	if n.heir != nil && n.member.Peers() != nil {
+		n.member.Peers().Read()
 	}
 	n.follow()
-	n.startEngine()
+	n.member.Start()
 }
 
 // abort undoes a start that failed half way.
 func (n *Node) abort() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	n.endEngine()
+	n.member.Close()
 	n.endKeeper(ctx)
 	n.closePrivate(ctx)
 	n.endLoops()
@@ -312,7 +313,7 @@ func (n *Node) housekeep() {
 			n.shared.Router.Expire(reactor.MS(n.shared.Clock.Now()))
 			n.tuner.Trim()
 			if n.fleet != nil && n.state.Load() == stateServing {
-				n.engine.peers.Sweep()
+				n.member.Peers().Sweep()
 			}
 		}
 	}
@@ -356,7 +357,7 @@ func (n *Node) Stop(ctx context.Context) error {
 	n.endLoops()
 	n.tap.Stop(tap.EndDrain) // after the goodbyes, which it mirrors
 	n.events.Close(ctx, n.log)
-	n.endEngine()
+	n.member.Close()
 	n.endKeeper(ctx)
 	n.closePrivate(ctx)
 	close(n.stop)

@@ -16,13 +16,13 @@ import (
 
 // tell fills in what the node knows of itself.
 func (n *Node) tell(ctx context.Context, s *figures.Sample) {
-	stored := n.engine.figures.start(n.readStoreFigures)
+	addStore := n.sampleStore()
 	n.workers.Gather(ctx, s)
 	s.Node, s.Version, s.State = n.cfg.NodeName, build.Version, n.word()
 	s.Started, s.UptimeSeconds, s.Clients = n.started, time.Since(n.started).Seconds(), n.ClientAddrs()
 	s.ClientsTLS = n.clientAddrs(func(l *reactor.Listener) bool { return l.TLS })
 	s.ClientsProxy = n.clientAddrs(func(l *reactor.Listener) bool { return l.Proxy })
-	s.KnobRevision, s.KnobsChanged, s.Follow = n.knobs.registry.Revision(), n.changed.Count(), n.followed()
+	s.KnobRevision, s.KnobsChanged, s.Follow = n.knobs.registry.Revision(), n.changed.Count(), n.member.Keepers()
 	s.Auth, s.Problems = n.auth(), n.problems()
 	s.Settings, s.ProcessSeconds = n.settings, s.Mono.Seconds()
 	if n.drainer.All() {
@@ -34,14 +34,12 @@ func (n *Node) tell(ctx context.Context, s *figures.Sample) {
 	s.TLSOwn, s.TLSOwnFailed = n.shared.TLS.OwnRecords()
 	s.Process.GCHeld = n.tuner.Held()
 	s.Recorder = n.recorder.Summary()
-	s.Links = n.links()
+	s.Links = n.member.Links()
 	s.Delay = n.publish.Transit.Delay()
 	if n.fleet != nil {
 		s.Partitions = n.fleet.Partitions()
 	}
-	store, age := stored(ctx)
-	s.Engine, s.Inbox, s.Problems = store.engine, store.inbox, append(s.Problems, store.problems...)
-	s.StoreDisk, s.StaleSeconds = n.storeDisk(), age.Seconds()
+	addStore(ctx, s)
 	tee := n.tap.Status()
 	s.Events = n.events.Figures("")
 	for _, a := range n.shared.Apps {
@@ -90,7 +88,7 @@ type source struct {
 // Top implements admin.Source.
 func (s source) Top(ctx context.Context, q stats.Query) (pushdapi.Top, error) {
 	top, err := s.Conns.Top(ctx, q)
-	top.Links = s.links()
+	top.Links = s.member.Links()
 	return top, err
 }
 
@@ -102,4 +100,17 @@ func (n *Node) Sample(ctx context.Context) (*figures.Sample, error) {
 // StatusLine is what systemctl status shows of the node.
 func (n *Node) StatusLine() string {
 	return n.figures.Second(context.Background()).Line()
+}
+
+// sampleStore begins to read the metrics of the store, and returns the function that adds them to a sample.
+func (n *Node) sampleStore() func(context.Context, *figures.Sample) {
+	if n.inbox == nil {
+		return func(context.Context, *figures.Sample) {}
+	}
+	result := n.inbox.StartFigures()
+	return func(ctx context.Context, s *figures.Sample) {
+		f, age := result(ctx)
+		s.Engine, s.Inbox, s.Problems = f.Engine, f.Inbox, append(s.Problems, f.Problems...)
+		s.StoreDisk, s.StaleSeconds = n.inbox.Disk(), age.Seconds()
+	}
 }

@@ -10,12 +10,5 @@ func (n *Node) storeMaintenance() admin.Store {
 	if n.inbox == nil {
 		return nil
 	}
-	return maintain.New(maintain.Config{Inbox: n.inbox.await, Dir: n.cfg.StateDir, Log: n.log})
-}
-
-// restored makes all connections ask a restored store where to continue.
-func (r *inboxRoom) restored() {
-	for _, w := range r.n.workers.All {
-		w.Call(w.Table.RefetchMail)
-	}
+	return maintain.New(maintain.Config{Inbox: n.inbox.Await, Dir: n.cfg.StateDir, Log: n.log})
 }

@@ -55,7 +55,7 @@ func (n *Node) succeed() error {
 		}
 		return n.private.ListenAdded(wanted)
 	}
-	return n.heir.TakeOver(n.UpgradeConfig(), upgrade.Steps{Prepare: prepare, Took: n.expectFleet, Serve: n.startPrivate})
+	return n.heir.TakeOver(n.UpgradeConfig(), upgrade.Steps{Prepare: prepare, Took: n.member.Expect, Serve: n.startPrivate})
 }
 
 // openState opens the parts that only one process may have open, once the predecessor has closed them.

@@ -111,6 +111,6 @@ func (n *Node) closeState(ctx context.Context) {
 	n.tuner.Close()
 	n.recorder.Close("handed over to a new process in an upgrade")
 	n.timeline.Close()
-	n.endEngine()
+	n.member.Close()
 	n.endKeeper(ctx)
 }

@@ -1,4 +1,4 @@
-package node
+package manager
 
 import (
 	"context"
@@ -8,33 +8,39 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/observe/figures"
 )
 
-// storeFigures is the part of a sample that needs locks of the NATS server or its clients, which
+// Figures is the part of a sample that needs locks of the NATS server or its clients, which
 // may be held for as long as a write to the disk takes.
-type storeFigures struct {
-	engine   *pushdapi.Engine
-	inbox    *pushdapi.Inbox
-	problems []pushdapi.Problem
+type Figures struct {
+	Engine   *pushdapi.Engine
+	Inbox    *pushdapi.Inbox
+	Problems []pushdapi.Problem
 }
 
-func (n *Node) readStoreFigures() storeFigures {
-	all := storeFigures{inbox: n.inbox.figures(), problems: n.storeProblems()}
-	if e := n.Engine(); e != nil {
+// StartFigures begins to read the Figures. The returned function waits for them until ctx is done; it then returns
+// older ones with their age. One goroutine at a time may call it.
+func (r *Manager) StartFigures() func(ctx context.Context) (f Figures, age time.Duration) {
+	return r.slowFigures.start(r.readFigures)
+}
+
+func (r *Manager) readFigures() Figures {
+	all := Figures{Inbox: r.figures(), Problems: r.storeProblems()}
+	if e := r.c.Member.Engine(); e != nil {
 		f := e.Figures()
-		all.engine = &pushdapi.Engine{Address: f.Address, Peers: f.Peers, Connections: f.Conns, PendingBytes: f.Pending, SlowConsumers: f.Slow,
+		all.Engine = &pushdapi.Engine{Address: f.Address, Peers: f.Peers, Connections: f.Conns, PendingBytes: f.Pending, SlowConsumers: f.Slow,
 			StoreBytes: f.StoreBytes, StoreMax: f.StoreMax, StoreDamaged: f.Damaged}
 	}
-	if all.inbox == nil {
+	if all.Inbox == nil {
 		return all
 	}
-	if b := n.inbox.now.Load(); b != nil {
-		all.inbox.State, all.inbox.Write = b.State(), figures.Quantiles(b.WriteTimes())
+	if b := r.now.Load(); b != nil {
+		all.Inbox.State, all.Inbox.Write = b.State(), figures.Quantiles(b.WriteTimes())
 	}
 	return all
 }
 
-// storeDisk is nil on a node without a replica.
-func (n *Node) storeDisk() *pushdapi.StoreDisk {
-	if e := n.Engine(); e != nil {
+// Disk describes the replica's disk. It is nil on a node without a replica.
+func (r *Manager) Disk() *pushdapi.StoreDisk {
+	if e := r.c.Member.Engine(); e != nil {
 		if d, ok := e.Disk(); ok {
 			return &pushdapi.StoreDisk{FreeBytes: d.Free, TotalBytes: d.Total, Failed: d.Failed, SyncSeconds: d.Sync.Seconds()}
 		}

@@ -1,0 +1,142 @@
+package membership
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
+)
+
+// How long a starting node waits for the keepers to accept its name: at most, and if they fail.
+const (
+	verdictMax     = 2 * time.Second
+	verdictFailing = 300 * time.Millisecond
+)
+
+// awaitVerdict keeps the copy of a running node from disturbing that node's links.
+func (m *Member) awaitVerdict(ctx context.Context) {
+	if m.peers == nil || m.c.Successor || m.c.Node.Keeper.Embedded() {
+		return
+	}
+	for begin := time.Now(); ctx.Err() == nil && time.Since(begin) < verdictMax; time.Sleep(5 * time.Millisecond) {
+		s := m.follower.Session()
+		if s.Connected || s.NameTaken != "" || s.Err != nil && time.Since(begin) > verdictFailing {
+			return
+		}
+	}
+}
+
+// exclusion returns why the node must stay out of the fleet, or nil.
+func (m *Member) exclusion(others []keeperapi.Peer) *pushdapi.Problem {
+	if m.peers == nil {
+		return nil
+	}
+	if why := m.follower.Session().NameTaken; why != "" {
+		return notReady(pushdapi.ProblemNameTaken, "the keepers refuse this node: %s", why)
+	}
+	if len(others) >= keeperapi.PeersMax { // the keepers' list is full, and this node is not in it
+		return notReady(pushdapi.ProblemFleetFull, "the keepers already list %d nodes, which is their limit: stop a node, or start this one with --fleet off", keeperapi.PeersMax)
+	}
+	return nil
+}
+
+// secondStore returns a problem if the node has --inbox 1 and another store is the fleet's.
+func (m *Member) secondStore(others []keeperapi.Peer) *pushdapi.Problem {
+	if m.peers == nil || m.store == nil || m.c.Node.Fleet.Inbox != 1 {
+		return nil
+	}
+	me, _ := m.peers.Known()
+	embedded := slices.DeleteFunc(slices.Clone(others), func(p keeperapi.Peer) bool { return p.Address == keeperapi.PeerElsewhere })
+	if owner := engine.FleetStore(append(embedded, me))[0]; owner.ID != me.ID {
+		return notReady(pushdapi.ProblemSecondStore, "node %s already holds the fleet's stored messages, and this node's clients would not get them: restart this node without --inbox, or run three nodes with --inbox 3", owner.ID)
+	}
+	return nil
+}
+
+// dropSurplusReplica lets a new node with --inbox 3 run without a replica if three others have one.
+func (m *Member) dropSurplusReplica(others []keeperapi.Peer) {
+	if m.store == nil || m.store.Copies == "" || !m.store.New() {
+		return
+	}
+	ahead := slices.DeleteFunc(slices.Clone(others), func(p keeperapi.Peer) bool { return m.store.Copies != copiesLater && p.ID > m.c.Node.NodeName })
+	if m.keepWith(ahead) <= m.c.Node.Fleet.Inbox {
+		return
+	}
+	m.c.Log.Info("three other nodes hold the stored messages, so this node runs without a replica; to replace one of them, use its --node-name")
+	if m.store = nil; m.held != nil {
+		m.held.Close()
+	}
+	m.follower.Announce(func(me *keeperapi.Peer) { me.Inbox, me.Copies, me.Brings = 0, "", false })
+}
+
+// HasStore reports whether the node holds the store or a replica, or provides it on an external NATS.
+func (m *Member) HasStore() bool {
+	if m.peers == nil {
+		return m.c.Node.Fleet.Inbox > 0
+	}
+	me, _ := m.peers.Known()
+	return me.Inbox > 0
+}
+
+// Identities returns the names by which the fleet owns its streams on an external NATS.
+func (m *Member) Identities() (ids []string) {
+	if name := m.c.Node.Fleet.Name; name != "" {
+		ids = append(ids, name)
+	} else if m.follower == nil {
+		return []string{"standalone"}
+	}
+	if f := m.follower; f != nil && f.Session().Cluster != "" {
+		ids = append(ids, f.Session().Cluster)
+	}
+	if m.peers != nil {
+		if _, secret := m.peers.Known(); secret != "" { // outlives a recovery of the keepers
+			sum := sha256.Sum256([]byte("pushfleet identity " + secret))
+			ids = append(ids, hex.EncodeToString(sum[:8]))
+		}
+	}
+	return ids
+}
+
+// isolatedAfter is longer than a dead node stays in the keepers' list.
+const isolatedAfter = 30 * time.Second
+
+// notReady describes a problem that keeps the fleet's messages from this node's clients.
+func notReady(code, format string, args ...any) *pushdapi.Problem {
+	return &pushdapi.Problem{Code: code, Message: fmt.Sprintf(format, args...), NotReady: true}
+}
+
+// isolation announces whether the node is linked to another, and returns a problem if it has had no
+// link for a while although other nodes have. So at least one node of a fleet stays ready.
+func (m *Member) isolation(others []keeperapi.Peer) *pushdapi.Problem {
+	if m.peers == nil {
+		return nil
+	}
+	linked := slices.ContainsFunc(m.Links(), func(l pushdapi.Link) bool { return !l.Silent })
+	if e := m.Engine(); e != nil && m.c.Node.Fleet.NATS != "" && len(m.reachable(others)) > 0 {
+		_, err := e.External()
+		linked = err == nil
+	}
+	m.follower.Announce(func(me *keeperapi.Peer) { me.Linked = linked })
+	if linked || !m.Keepers().Connected || !slices.ContainsFunc(others, func(p keeperapi.Peer) bool { return p.Linked }) {
+		m.linkedAt = time.Now()
+	}
+	if time.Since(m.linkedAt) < isolatedAfter {
+		return nil
+	}
+	return notReady(pushdapi.ProblemIsolated, "the other nodes reach each other, but not this node: check --fleet, --nats and the firewall")
+}
+
+// Alone reports whether the node knows no other node.
+func (m *Member) Alone() bool {
+	if m.peers == nil {
+		return true
+	}
+	others, _ := m.peers.Others()
+	return len(others.List) == 0
+}

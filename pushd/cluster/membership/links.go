@@ -1,0 +1,208 @@
+package membership
+
+import (
+	"context"
+	"errors"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
+	"github.com/pushfleet/pushfleet/pushd/cluster/fleet"
+	"github.com/pushfleet/pushfleet/pushd/cluster/link"
+)
+
+// Expect makes messages that are published from now on wait until the peers know this process.
+func (m *Member) Expect() {
+	if m.c.Fleet == nil {
+		return
+	}
+	m.peers.Read()
+	others, _ := m.peers.Others()
+	m.c.Fleet.SetApart(len(others.List) > 0)
+	m.meet(context.Background(), others.List)
+}
+
+// StopExpecting undoes Expect on a node that has no engine, so that publishers do not wait in vain.
+func (m *Member) StopExpecting(ctx context.Context) {
+	m.joining.Lock()
+	defer m.joining.Unlock()
+	if m.Engine() == nil {
+		_ = m.c.Fleet.SetPeers(ctx, nil) // there is nothing to dial
+	}
+}
+
+// join links the node to its peers through an engine.
+func (m *Member) join(e *engine.Engine) (end func(context.Context)) {
+	m.joining.Lock()
+	defer m.joining.Unlock()
+	c, err := e.Local()
+	if err == nil {
+		var frames link.Receiver
+		_, err = c.Subscribe(subjectOf(m.c.Node.NodeName), func(msg *nats.Msg) {
+			if frame := frames.Take(msg.Reply, msg.Data, e.Tag()); frame != nil {
+				m.c.Fleet.Receive(msg.Reply, frame)
+			}
+		})
+	}
+	if err != nil {
+		m.c.Log.Error("other nodes do not reach this one", "err", err)
+		return func(context.Context) {}
+	}
+	ctx, leave := context.WithCancel(context.Background())
+	var on sync.WaitGroup
+	on.Go(func() { // ended by leave
+		for {
+			peers, changed := e.Peers()
+			m.meet(ctx, peers)
+			select {
+			case <-changed:
+			case <-ctx.Done():
+				return
+			}
+		}
+	})
+	return func(ctx context.Context) {
+		leave()
+		on.Wait()
+		if leaving, upgraded := m.c.Leaving(); leaving {
+			m.c.Fleet.Leave(ctx, upgraded)
+		} else {
+			_ = m.c.Fleet.SetPeers(ctx, nil) // there is nothing to dial
+		}
+		c.Close()
+	}
+}
+
+// A starting node waits for its peers before it accepts clients: for meetKeepers if no keeper responds, and for
+// meetMax at most. Nodes that start together are announced one by one, within meetAll.
+const (
+	meetKeepers = 700 * time.Millisecond
+	meetMax     = 5 * time.Second
+	meetAll     = 200 * time.Millisecond
+)
+
+// MustAwait reports whether clients have to wait until the other nodes know this one, because earlier messages to
+// groups would not arrive. A node that starts with an embedded keeper and no known peers is the first of its
+// fleet.
+func (m *Member) MustAwait() bool {
+	if m.c.Fleet == nil || m.c.Successor {
+		return false
+	}
+	others, _ := m.peers.Others()
+	return !m.c.Node.Keeper.Embedded() || len(others.List) > 0
+}
+
+// Await returns when all peers reach this node, or after a timeout. storeKnown reports whether the node has found
+// the store.
+func (m *Member) Await(ctx context.Context, storeKnown func() bool) {
+	look := time.NewTicker(10 * time.Millisecond)
+	defer look.Stop()
+	begin := time.Now()
+	for since := begin; time.Since(since) < meetAll; {
+		connected := m.follower.State().Connected
+		if waited := time.Since(begin); waited > meetMax || waited > meetKeepers && !connected {
+			m.c.Log.Warn("clients are taken before all other nodes are met", "keepers", connected)
+			return
+		}
+		if !connected || !m.met(storeKnown()) {
+			since = time.Now()
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-look.C:
+		}
+	}
+}
+
+func (m *Member) met(storeKnown bool) bool {
+	others, _ := m.peers.Others()
+	links := slices.DeleteFunc(m.c.Fleet.Links(), func(l pushdapi.Link) bool { return l.Silent })
+	inbox := storeKnown || !slices.ContainsFunc(others.List, func(p keeperapi.Peer) bool { return p.Inbox > 0 })
+	return others.Secret != "" && len(links) >= len(others.List) && inbox && m.c.Fleet.Agreed()
+}
+
+// meet sets the peers of the fleet. Messages for them wait until the engine is open.
+func (m *Member) meet(ctx context.Context, peers []keeperapi.Peer) {
+	var all []fleet.Peer
+	for _, p := range m.reachable(peers) {
+		to, from := subjectOf(p.ID), subjectOf(m.c.Node.NodeName)
+		all = append(all, fleet.Peer{Node: p.ID, Epoch: p.Epoch, Name: to, At: p.Address, Dial: func() (func([]byte) error, func(), error) {
+			w := &peerConn{engine: &m.open, to: p}
+			if _, err := w.conn(); err != nil && err != errNoEngine {
+				return nil, nil, err
+			}
+			var c *nats.Conn
+			frames := link.Sender{Send: func(message []byte) error { return c.PublishRequest(to, from, message) }}
+			return func(frame []byte) (err error) {
+				if c, err = w.conn(); err != nil {
+					return err
+				}
+				return frames.Put(frame, w.from.Tag(), int(c.MaxPayload()))
+			}, w.end, nil
+		}})
+	}
+	if err := m.c.Fleet.SetPeers(ctx, all); err != nil {
+		m.c.Log.Error("some nodes get no messages of this one", "err", err)
+	}
+}
+
+// peerConn is the connection to another node. It is dialed on first use.
+type peerConn struct {
+	engine *atomic.Pointer[engine.Engine]
+	to     keeperapi.Peer
+
+	mu    sync.Mutex
+	c     *nats.Conn
+	from  *engine.Engine // of c; set once, with c
+	ended bool
+}
+
+func (w *peerConn) conn() (*nats.Conn, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.c != nil {
+		return w.c, nil
+	}
+	e := w.engine.Load()
+	if e == nil || w.ended {
+		return nil, errNoEngine
+	}
+	var err error
+	w.from = e
+	w.c, err = e.Dial(w.to)
+	return w.c, err
+}
+
+var errNoEngine = errors.New("the engine is not open")
+
+func (w *peerConn) end() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.ended = true
+	if w.c != nil {
+		w.c.Close()
+	}
+}
+
+// subjectOf is the subject on which a node receives frames. The name is escaped, because it may contain subject
+// syntax.
+func subjectOf(node string) string {
+	return "push.n." + strings.ReplaceAll(url.QueryEscape(node), ".", "%2E")
+}
+
+// Links describes the links to the other nodes.
+func (m *Member) Links() []pushdapi.Link {
+	if m.c.Fleet == nil {
+		return nil
+	}
+	return m.c.Fleet.Links()
+}

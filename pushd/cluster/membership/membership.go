@@ -1,0 +1,95 @@
+// Package membership keeps a node in its fleet. It opens the NATS engine when the node has a peer or a store,
+// reopens it when its settings change, links the node to its peers, and reports why the node cannot be a member.
+package membership
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushd/cluster/address"
+	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
+	"github.com/pushfleet/pushfleet/pushd/cluster/fleet"
+	"github.com/pushfleet/pushfleet/pushd/cluster/follow"
+	"github.com/pushfleet/pushfleet/pushd/control/config"
+)
+
+// Config has the dependencies of a Member.
+type Config struct {
+	Node      *config.Config
+	Epoch     string       // of this start of the node
+	Successor bool         // this process takes over from another
+	Fleet     *fleet.Fleet // nil on a node that stands alone
+	// Leaving reports whether the node is stopping or has been handed over, and which of the two.
+	Leaving func() (leaving, upgraded bool)
+	Log     *slog.Logger
+}
+
+// Member is a node's membership. Call SetFollower and Use before Start; after that all methods may be called from
+// any goroutine.
+type Member struct {
+	c        Config
+	follower *follow.Follower // nil without keepers
+	joining  sync.Mutex       // orders StopExpecting and join
+	peers    *follow.Peers    // nil without keepers
+	store    *engine.Store    // the embedded store or replica; nil without
+	users    []User
+	leave    context.CancelFunc
+	left     chan struct{}
+
+	open    atomic.Pointer[engine.Engine]    // nil while there is none
+	problem atomic.Pointer[pushdapi.Problem] // see Problem
+
+	// These belong to the goroutine of runEngine.
+	held     *address.Reservation // of store.Copies, until the store opens
+	host     string               // that is advertised
+	with     wanted               // the settings of the open engine
+	linkedAt time.Time            // see isolation
+	ends     []func(context.Context)
+}
+
+// A User starts to use an engine, and returns the function that ends the use. It is called for each engine that
+// the Member opens.
+type User func(*engine.Engine) (end func(context.Context))
+
+// New checks the store's directory and reads the last known peers. It opens nothing.
+func New(c Config) (*Member, error) {
+	m := &Member{c: c}
+	if err := m.buildEngine(); err != nil {
+		return nil, err
+	}
+	if c.Fleet != nil {
+		m.users = append(m.users, m.join)
+		m.peers.Answers = func(node string) bool {
+			return slices.ContainsFunc(m.Links(), func(l pushdapi.Link) bool { return l.Node == node && !l.Silent })
+		}
+	}
+	return m, nil
+}
+
+// SetFollower sets the session with the keepers, which needs Peers and so cannot be part of Config.
+func (m *Member) SetFollower(f *follow.Follower) { m.follower = f }
+
+// Use adds a user of the engine. Users start in the order in which they were added, and end in reverse.
+func (m *Member) Use(u User) { m.users = append(m.users, u) }
+
+// Peers returns the list of the other nodes, or nil on a node that stands alone.
+func (m *Member) Peers() *follow.Peers { return m.peers }
+
+// Engine returns the open engine, or nil.
+func (m *Member) Engine() *engine.Engine { return m.open.Load() }
+
+// Problem returns why the node is not a working member of its fleet, or nil.
+func (m *Member) Problem() *pushdapi.Problem { return m.problem.Load() }
+
+// Keepers describes the session with the keepers.
+func (m *Member) Keepers() pushdapi.Follow {
+	if m.follower == nil {
+		return pushdapi.Follow{Mode: pushdapi.FollowOff}
+	}
+	return m.follower.State()
+}

@@ -1,0 +1,316 @@
+// Package manager runs the life cycle of a node's message store: it opens the store when the NATS engine is open,
+// reopens it when the store nodes change, decides who may change its retention, and reports its metrics and problems.
+package manager
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
+	"github.com/pushfleet/pushfleet/pushd/cluster/membership"
+	"github.com/pushfleet/pushfleet/pushd/control/config"
+	"github.com/pushfleet/pushfleet/pushd/memory/handover"
+	"github.com/pushfleet/pushfleet/pushd/store"
+	"github.com/pushfleet/pushfleet/pushd/store/inbox"
+)
+
+// Config has the dependencies of a Manager.
+type Config struct {
+	Node         *config.Config
+	Member       *membership.Member
+	Receivers    *inbox.Receivers // set only on a gateway, which holds no store
+	Knobs        inbox.Knobs
+	Registry     *knob.Registry
+	MessageBytes *knob.Int            // message.bytes_max
+	Uptime       func() time.Duration // of this process
+	Hooks        Hooks
+	Log          *slog.Logger
+}
+
+// Hooks are the calls from a Manager to its node. All must be set; those without a comment are described at
+// inbox.Config.
+type Hooks struct {
+	Events    store.Events
+	Wrote     func(data []byte, r store.Outcome)
+	Parked    func(user string, m *store.Message)
+	Joined    func(user string)
+	Rewound   func(to uint64)
+	Restored  func()
+	Acked     func(user string, seq uint64) // a user has acknowledged their messages
+	Found     func()                        // the node has learned that the fleet has a store
+	WhileOpen func(context.Context)         // runs while a store is open, and returns when the context is done
+}
+
+// Manager implements store.Store with whichever inbox is open. Its methods may be called from any goroutine.
+type Manager struct {
+	c           Config
+	since       time.Time // no client connected earlier
+	now         atomic.Pointer[inbox.Inbox]
+	last        atomic.Uint64         // the newest message that an earlier inbox has delivered
+	hadPeers    atomic.Bool           // another node may have read the store since this process began
+	known       atomic.Bool           // the fleet has a store
+	refused     atomic.Uint64         // writes while the external NATS could not be the store
+	refusal     atomic.Pointer[error] // why the external NATS cannot be the store; or nil
+	slowFigures slowRead[Figures]     // belongs to the goroutine that takes a sample
+}
+
+// New returns a Manager that opens the store on each engine of c.Member.
+func New(c Config) *Manager {
+	r := &Manager{c: c, since: time.Now()}
+	r.known.Store(c.Node.Fleet.Inbox > 0)
+	c.Member.Use(r.use)
+	return r
+}
+
+// use keeps the store open on an engine until the returned function is called.
+func (r *Manager) use(e *engine.Engine) (end func(context.Context)) {
+	ctx, cancel := context.WithCancel(context.Background())
+	done := make(chan struct{})
+	go r.awaitPeer(ctx) // ends with ctx
+	go func() {         // ended by end
+		defer close(done)
+		for ctx.Err() == nil {
+			_, changed := e.Peers()
+			same, moved := context.WithCancel(ctx)
+			b, err := r.open(same, e, moved)
+			if err != nil && !errors.Is(err, engine.ErrNoStore) {
+				r.c.Log.Error("the message store is unavailable; retrying", "err", err)
+			}
+			if b == nil {
+				moved()
+				select {
+				case <-ctx.Done():
+				case <-changed:
+				}
+				continue
+			}
+			go func() { defer moved(); watchStore(same, e, b) }()
+			r.c.Hooks.WhileOpen(same)
+			r.last.Store(b.Last())
+			r.now.Store(nil)
+			b.Close()
+			b.Conn.Close()
+			r.last.Store(b.Last())
+		}
+	}()
+	return func(context.Context) { cancel(); <-done }
+}
+
+// watchStore keeps the list of store nodes current. It returns when the store is being migrated to
+// more replicas, or ctx is done.
+func watchStore(ctx context.Context, e *engine.Engine, b *inbox.Inbox) {
+	for {
+		_, changed := e.Peers()
+		if e.Held() || e.Copies() > b.Replicas {
+			return
+		}
+		e.UpdateStore(b.Conn)
+		select {
+		case <-ctx.Done():
+			return
+		case <-changed:
+		}
+	}
+}
+
+func (r *Manager) open(ctx context.Context, e *engine.Engine, evicted func()) (*inbox.Inbox, error) {
+	conn, err := e.Store()
+	if err != nil {
+		return nil, err
+	}
+	fleet, err := r.admitStore(ctx, conn, r.announce)
+	if err != nil {
+		conn.Close()
+		return nil, err
+	}
+	copies := e.Copies()
+	b, err := inbox.New(inbox.Config{Conn: conn, Replicas: copies, Knobs: r.c.Knobs, Log: r.c.Log,
+		Authority: r.retentionAuthority, Fleet: fleet, Evicted: evicted,
+		Outgrown: func() bool { return copies == 1 && e.Together(conn) },
+		Counts:   func() bool { return r.firstStore(e) },
+		Events:   r.c.Hooks.Events,
+		Wrote:    r.c.Hooks.Wrote, Parked: r.c.Hooks.Parked,
+		From: r.last.Load(), Since: r.since, Rewound: r.c.Hooks.Rewound, Restored: r.c.Hooks.Restored,
+		Node: r.c.Node.NodeName, Peers: r.peers(e), Receivers: r.c.Receivers, Joined: r.c.Hooks.Joined})
+	if err == nil {
+		err = b.Start()
+	}
+	if err != nil {
+		conn.Close()
+		return nil, err
+	}
+	r.now.Store(b)
+	r.announce()
+	return b, nil
+}
+
+// announce reports once that the fleet has a store.
+func (r *Manager) announce() {
+	if !r.known.Swap(true) {
+		r.c.Hooks.Found()
+	}
+}
+
+// firstStore reports whether this node is the first by name of the nodes with --inbox.
+func (r *Manager) firstStore(e *engine.Engine) bool {
+	others, _ := e.Peers()
+	return r.c.Member.HasStore() && !slices.ContainsFunc(others, func(p keeperapi.Peer) bool { return p.Inbox > 0 && p.ID < r.c.Node.NodeName })
+}
+
+// Keeps reports whether the fleet has a store, even if it is unavailable.
+func (r *Manager) Keeps() bool { return r.known.Load() }
+
+// Patience is the timeout of a write.
+func (r *Manager) Patience() time.Duration { return r.c.Knobs.Timeout.Get() }
+
+// Write is inbox.Inbox.Write; false while there is none. It fails at once if the external NATS cannot be the store.
+func (r *Manager) Write(w *store.Write) bool {
+	b := r.now.Load()
+	if b == nil && r.refusal.Load() != nil {
+		r.refused.Add(1)
+		r.c.Hooks.Wrote(w.Data, store.Outcome{Err: store.ErrUnavailable})
+		r.c.Hooks.Events.Settled(w.Ticket, store.Outcome{Err: store.ErrUnavailable})
+		return true
+	}
+	return b != nil && b.Write(w)
+}
+
+// Read is inbox.Inbox.Read; false while there is none.
+func (r *Manager) Read(a store.Ask) bool {
+	b := r.now.Load()
+	return b != nil && b.Read(a)
+}
+
+// Await waits for a store that is opening, for as long as a write would. It returns nil if none is open then.
+func (r *Manager) Await(ctx context.Context) *inbox.Inbox {
+	for end := time.Now().Add(r.Patience()); ; time.Sleep(10 * time.Millisecond) {
+		if b := r.now.Load(); b != nil && b.Ready() || ctx.Err() != nil || time.Now().After(end) {
+			return b
+		}
+	}
+}
+
+// Look is inbox.Inbox.Look.
+func (r *Manager) Look(ctx context.Context, a store.Ask) (*store.Batch, error) {
+	b := r.Await(ctx)
+	if b == nil {
+		return nil, store.ErrUnavailable
+	}
+	return b.Look(ctx, a)
+}
+
+// Ack is inbox.Inbox.Ack. Without an open store it does nothing, and the messages are sent again.
+func (r *Manager) Ack(user string, seq uint64) {
+	if b := r.now.Load(); b != nil {
+		b.Ack(user, seq)
+		if !store.IsGroupsOf(user) {
+			r.c.Hooks.Acked(user, seq)
+		}
+	}
+}
+
+// Last is inbox.Inbox.Last, or what it was when there was one.
+func (r *Manager) Last() uint64 {
+	if b := r.now.Load(); b != nil {
+		return b.Last()
+	}
+	return r.last.Load()
+}
+
+// Follows is inbox.Inbox.Follows; nobody while there is none.
+func (r *Manager) Follows(user string) []string {
+	if b := r.now.Load(); b != nil {
+		return b.Follows(user)
+	}
+	return nil
+}
+
+// Follow is inbox.Inbox.Follow.
+func (r *Manager) Follow(ctx context.Context, user, group string, in bool) ([]string, error) {
+	if b := r.Await(ctx); b != nil {
+		return b.Follow(ctx, user, group, in)
+	}
+	return nil, store.ErrUnavailable
+}
+
+// Survey is inbox.Inbox.Survey.
+func (r *Manager) Survey(ctx context.Context, n int) (*pushdapi.Inboxes, error) {
+	if b := r.Await(ctx); b != nil {
+		return b.Survey(ctx, n)
+	}
+	return nil, store.ErrUnavailable
+}
+
+// Get is inbox.Inbox.Get.
+func (r *Manager) Get(ctx context.Context, key string) ([]byte, uint64, error) {
+	if b := r.Await(ctx); b != nil {
+		return b.Get(ctx, key)
+	}
+	return nil, 0, store.ErrUnavailable
+}
+
+// Put is inbox.Inbox.Put.
+func (r *Manager) Put(ctx context.Context, key string, value []byte, revision uint64) (bool, error) {
+	if b := r.Await(ctx); b != nil {
+		return b.Put(ctx, key, value, revision)
+	}
+	return false, store.ErrUnavailable
+}
+
+// Drop is inbox.Inbox.Drop.
+func (r *Manager) Drop(ctx context.Context, word string) {
+	if b := r.now.Load(); b != nil {
+		b.Drop(ctx, word)
+	}
+}
+
+// figures returns nil while the fleet has no store.
+func (r *Manager) figures() *pushdapi.Inbox {
+	if !r.Keeps() {
+		return nil
+	}
+	var f pushdapi.Inbox
+	if b := r.now.Load(); b != nil {
+		f = b.Figures()
+	}
+	f.Refused += r.refused.Load()
+	all := []keeperapi.Peer{{ID: r.c.Node.NodeName, Inbox: r.c.Node.Fleet.Inbox}}
+	if peers := r.c.Member.Peers(); peers != nil {
+		others, _ := peers.Others()
+		all[0], _ = peers.Known()
+		all = append(all, others.List...)
+	}
+	for _, p := range all {
+		if p.Inbox > 0 {
+			f.Stores = append(f.Stores, pushdapi.Store{Node: p.ID, Copies: p.Inbox, Brings: p.Brings})
+		}
+	}
+	return &f
+}
+
+// HandOver sends a successor the position up to which messages were delivered.
+func (r *Manager) HandOver(l *handover.Link) error {
+	var e handover.Enc
+	e.Uint(1, r.Last())
+	return l.Put(handover.KindInbox, e)
+}
+
+// TakeOver reads a record of HandOver.
+func (r *Manager) TakeOver(record []byte) error {
+	f := handover.Read(record)
+	for f.Next() {
+		if f.Num == 1 {
+			r.last.Store(f.Uint)
+		} else {
+			f.Skip()
+		}
+	}
+	return f.Err
+}
