@@ -120,10 +120,10 @@ func (b *batch) toMany(s *message.Message) {
 		return
 	}
 	b.tally.Published++
-	o := router.Routed
+	o := message.Routed
 	msg, route := b.p.Router.SendLogged(s.Group.Val, msg, b.groupMark())
 	if b.toGroup(route, msg) == 0 {
-		o = router.Absent
+		o = message.Absent
 	}
 	b.found(nil, o)
 	b.recordRouted(s, nil, o)
@@ -137,22 +137,22 @@ func (b *batch) hop() Hop {
 }
 
 // found records the outcome of routing a message on this node.
-func (b *batch) found(user *message.Text, o router.Outcome) {
+func (b *batch) found(user *message.Text, o message.Outcome) {
 	switch {
 	case b.relay != nil:
-		b.relay.found(o)
+		b.relay.results = append(b.relay.results, o)
 	case user != nil:
 		b.absent(o)
 	}
 }
 
 // absent counts a user who has no connection.
-func (b *batch) absent(o router.Outcome) {
+func (b *batch) absent(o message.Outcome) {
 	switch o {
-	case router.Kept:
+	case message.Kept:
 		b.tally.Kept++
 		fallthrough
-	case router.Absent:
+	case message.Absent:
 		b.tally.Absent++
 	}
 }
@@ -224,7 +224,7 @@ func (b *batch) drop(s *message.Message, user *message.Text, why push.DropReason
 	}
 	b.p.refused.add(user.Val, why)
 	if t := b.p.trace.Load(); t != nil {
-		(*t)(user.Val, s, b.hop(), router.Absent, why)
+		(*t)(user.Val, s, b.hop(), message.Absent, why)
 	}
 }
 

@@ -48,7 +48,7 @@ var ErrGone = errors.New("the connection is gone")
 
 // Trace is called for each message to a user, with its outcome or the reason why it was dropped. Its arguments are
 // valid only during the call.
-type Trace func(user []byte, m *message.Message, hop Hop, o router.Outcome, dropped push.DropReason)
+type Trace func(user []byte, m *message.Message, hop Hop, o message.Outcome, dropped push.DropReason)
 
 // Hop is the stage of a message that a Trace reports.
 type Hop uint8

@@ -78,7 +78,7 @@ func (b *batch) pass(s *message.Message, user *message.Text) {
 		to = user
 		e.Bytes(fieldUser, user.Raw)
 		if t := b.p.trace.Load(); t != nil && !b.hasReceiver(s, user) {
-			(*t)(user.Val, s, HopToFleet, router.Absent, push.DropNone)
+			(*t)(user.Val, s, HopToFleet, message.Absent, push.DropNone)
 		}
 	} else {
 		e.Bytes(fieldGroup, s.Group.Raw)

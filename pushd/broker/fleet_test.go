@@ -7,12 +7,13 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/broker"
 	"github.com/pushfleet/pushfleet/pushd/broker/brokertest"
 	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
+	"github.com/pushfleet/pushfleet/pushd/message"
 )
 
 // What one node passes on is published by another as if it had come there.
 func TestRelay(t *testing.T) {
 	to := brokertest.New(t)
-	f := func(body, tail string, o routing.Result, want routing.Counts) {
+	f := func(body, tail string, o message.Outcome, want routing.Counts) {
 		t.Helper()
 		from, other := brokertest.New(t), &brokertest.Fleet{Room: 1}
 		from.Fleet = other
@@ -26,11 +27,11 @@ func TestRelay(t *testing.T) {
 		}
 		before := len(to.FakeLoops.Seen())
 		var got *routing.Counts
-		var found []routing.Result
+		var found []message.Outcome
 		relay := to.NewRelay()
 		relay.Begin()
 		defer relay.End()
-		relay.Deliver([][]byte{other.Got[0].Body}, routing.Source{}, func(r []routing.Result, c *routing.Counts) { found, got = r, c })
+		relay.Deliver([][]byte{other.Got[0].Body}, routing.Source{}, func(r []message.Outcome, c *routing.Counts) { found, got = r, c })
 		if got == nil || *got != want || len(found) != 1 || found[0] != o {
 			t.Errorf("%s: found %v, %+v; want %v, %+v", body, found, got, o, want)
 		}
@@ -44,11 +45,11 @@ func TestRelay(t *testing.T) {
 			t.Errorf("answered, and pending: %+v", c)
 		}
 	}
-	f(`{"user":"bob","id":"\u0031","data":{"a":`+"\n"+`1},"ttl":"3s","class":"volatile","key":"k"}`, `"id":"\u0031","user":"bob","data":{"a": 1}}`, routing.Routed, routing.Counts{push.DropNone: 1})
-	f(`{"user":"bob","id":"1","data":2}`, "", routing.Routed, routing.Counts{push.DropDuplicate: 1})
+	f(`{"user":"bob","id":"\u0031","data":{"a":`+"\n"+`1},"ttl":"3s","class":"volatile","key":"k"}`, `"id":"\u0031","user":"bob","data":{"a": 1}}`, message.Routed, routing.Counts{push.DropNone: 1})
+	f(`{"user":"bob","id":"1","data":2}`, "", message.Routed, routing.Counts{push.DropDuplicate: 1})
 	f(`{"user":"eve","data":2}`, "", 0, routing.Counts{})
 	f(`{"group":"nobody's","data":2}`, "", 0, routing.Counts{})
-	f(`{"data":2}`, `"data":2}`, routing.Routed, routing.Counts{push.DropNone: 10})
+	f(`{"data":2}`, `"data":2}`, message.Routed, routing.Counts{push.DropNone: 10})
 	if c := to.Snapshot(); c.Published != 0 || c.Absent != 0 {
 		t.Errorf("counted twice in the fleet: %+v", c)
 	}
@@ -76,8 +77,8 @@ func FuzzRelay(f *testing.F) {
 	f.Fuzz(func(t *testing.T, body []byte) {
 		relay.Begin()
 		defer relay.End()
-		var results []routing.Result
-		if relay.Deliver([][]byte{body, body}, routing.Source{}, func(r []routing.Result, _ *routing.Counts) { results = r }); len(results) != 2 {
+		var results []message.Outcome
+		if relay.Deliver([][]byte{body, body}, routing.Source{}, func(r []message.Outcome, _ *routing.Counts) { results = r }); len(results) != 2 {
 			t.Errorf("%d outcomes for two messages", len(results))
 		}
 	})

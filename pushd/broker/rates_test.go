@@ -26,8 +26,8 @@ func TestRatesCountDropsAndContinueAcrossUpgrade(t *testing.T) {
 		if _, err := old.Publish(t.Context(), broker.Options{}, slices.Repeat([]*message.Message{parse(t, `{"user":"bob","data":1}`)}, 50)...); err != nil {
 			t.Fatal(err)
 		}
-		old.NewRelay().Finished(0, []routing.Result{routing.Unreachable, routing.Duplicate}, &routing.Counts{})
-		old.Stored(0, store.Outcome{Err: errors.New("no store")})
+		old.NewRelay().Finished(0, []message.Outcome{message.Unreachable, message.Duplicate}, &routing.Counts{})
+		old.Stored(0, store.WriteResult{Err: errors.New("no store")})
 		old.Rates()
 	}
 	check := func(r *brokertest.Rig) {

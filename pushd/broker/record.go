@@ -4,7 +4,6 @@ import (
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/broker/receipt"
 	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
-	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 	"github.com/pushfleet/pushfleet/pushd/message"
@@ -38,12 +37,12 @@ func (b *batch) ofCall(e *history.Entry) {
 }
 
 // recordRouted records what the routing table had for a message.
-func (b *batch) recordRouted(s *message.Message, user *message.Text, o router.Outcome) {
-	kind := [...]history.Kind{router.Absent: history.Absent, router.Kept: history.Kept, router.Routed: history.Queued}[o]
+func (b *batch) recordRouted(s *message.Message, user *message.Text, o message.Outcome) {
+	kind := [...]history.Kind{message.Absent: history.Absent, message.Kept: history.Kept, message.Routed: history.Queued}[o]
 	switch {
-	case user == nil && o == router.Routed && b.relay == nil: // each loop counts its receivers
+	case user == nil && o == message.Routed && b.relay == nil: // each loop counts its receivers
 		b.record(s, nil, history.Accepted, push.DropNone)
-	case b.relay == nil || user != nil && o != router.Absent: // an owner also sends to nodes without a receiver
+	case b.relay == nil || user != nil && o != message.Absent: // an owner also sends to nodes without a receiver
 		b.record(s, user, kind, push.DropNone)
 	}
 }

@@ -23,7 +23,7 @@ import (
 // runs them itself if no other one is at it, which saves waking a thread.
 type Relay struct {
 	b       *batch // belongs to the running task
-	results []routing.Result
+	results []message.Outcome
 	from    routing.Source
 	message message.Message // being added
 	mark    uint64          // its ID in the replay buffers of all nodes; 0 if it has none
@@ -143,20 +143,20 @@ func (r *Relay) isClosed() bool {
 
 // Deliver gives messages to this node's connections. Only a task may call it. done is called
 // when all outcomes are known, possibly by a loop, so it must not wait.
-func (r *Relay) Deliver(bodies [][]byte, from routing.Source, done func([]routing.Result, *routing.Counts)) {
+func (r *Relay) Deliver(bodies [][]byte, from routing.Source, done func([]message.Outcome, *routing.Counts)) {
 	b := r.b
 	rcpt := b.p.Receipts.Open()
 	b.begin(rcpt)
-	r.results, r.from = make([]routing.Result, 0, len(bodies)), from
+	r.results, r.from = make([]message.Outcome, 0, len(bodies)), from
 	for _, body := range bodies {
 		if n := len(r.results); !r.add(body) || len(r.results) == n {
-			r.results = append(r.results[:n], routing.Routed) // the counts say why it reached nobody
+			r.results = append(r.results[:n], message.Routed) // the counts say why it reached nobody
 		}
 	}
 	results := r.results
 	b.post(b.p.Knobs.InboxWait.Get())
 	if rcpt == nil { // too many are open
-		done(slices.Repeat([]routing.Result{routing.Unknown}, len(bodies)), &routing.Counts{})
+		done(slices.Repeat([]message.Outcome{message.Unknown}, len(bodies)), &routing.Counts{})
 		return
 	}
 	rcpt.Then(func() {
@@ -167,12 +167,6 @@ func (r *Relay) Deliver(bodies [][]byte, from routing.Source, done func([]routin
 		counts[push.DropNone], counts[routing.CountKept] = c.Delivered, c.Kept
 		done(results, &counts)
 	})
-}
-
-// found records the outcome of routing a message.
-func (r *Relay) found(o router.Outcome) {
-	result := [...]routing.Result{router.Kept: routing.Kept, router.Routed: routing.Routed}[o]
-	r.results = append(r.results, result)
 }
 
 // Presence sends a join or leave frame to a group's members on this node. Only a task may call it.
@@ -209,7 +203,7 @@ func (r *Relay) Gap(missed func(partition.Name) bool, emptyGroups []string) {
 }
 
 // Finished reports the outcomes of messages that were given to Fleet.Publish.
-func (r *Relay) Finished(id uint32, results []routing.Result, counts *routing.Counts) {
+func (r *Relay) Finished(id uint32, results []message.Outcome, counts *routing.Counts) {
 	p := r.b.p
 	for reason, n := range counts {
 		if n > 0 && reason == routing.CountKept {
@@ -221,15 +215,15 @@ func (r *Relay) Finished(id uint32, results []routing.Result, counts *routing.Co
 	var c Counts
 	routed := uint32(0)
 	for _, result := range results {
-		switch {
-		case result&routing.Unknown != 0: // it stays pending
-		case result&routing.Unreachable != 0: // even if it was routed: the user may have more connections
-			c.Dropped[push.DropUnreachable]++
-		case result&routing.Duplicate != 0:
-			c.Dropped[push.DropDuplicate]++
-		case result&routing.Routed != 0:
+		if result&message.Unknown != 0 {
+			continue // it stays pending
+		}
+		switch counter := receipt.CounterOf(result); counter {
+		case push.DropNone:
 			routed++
-		case result&routing.Kept != 0:
+		case push.DropUnreachable, push.DropDuplicate:
+			c.Dropped[counter]++
+		case receipt.Kept:
 			c.Kept++
 			fallthrough
 		default:

@@ -11,7 +11,6 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/broker/receipt"
 	"github.com/pushfleet/pushfleet/pushd/cluster/transit"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
-	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 	"github.com/pushfleet/pushfleet/pushd/message"
 	"github.com/pushfleet/pushfleet/pushd/observe/history"
@@ -55,7 +54,7 @@ func (b *batch) store(s *message.Message, user *message.Text) {
 	if user != nil {
 		w.To = user.Val
 		if t := b.p.trace.Load(); t != nil {
-			(*t)(user.Val, s, HopToStore, router.Routed, push.DropNone)
+			(*t)(user.Val, s, HopToStore, message.Routed, push.DropNone)
 		}
 	}
 	if s.TTL > 0 {
@@ -97,14 +96,8 @@ func (p *Broker) rest(pause time.Duration) {
 }
 
 // Stored reports the outcome of a write to its publisher.
-func (p *Broker) Stored(ticket uint32, o store.Outcome) {
-	became := push.DropReason(receipt.Stored)
-	switch {
-	case o.Err != nil:
-		became = push.DropStore
-	case o.Duplicate:
-		became = push.DropDuplicate
-	}
+func (p *Broker) Stored(ticket uint32, o store.WriteResult) {
+	became := receipt.CounterOf(o.Outcome())
 	if became < push.DropReasonCount {
 		c := Counts{}
 		c.Dropped[became] = 1
@@ -149,7 +142,7 @@ func (p *Broker) Arrived(m *store.Message) {
 	if t := p.trace.Load(); t != nil && len(a.to) > 0 {
 		var s message.Message
 		_ = message.ParseTail(m.Data, &s) // else it is shown without its id
-		(*t)(m.To, &s, HopFromStore, router.Routed, push.DropNone)
+		(*t)(m.To, &s, HopFromStore, message.Routed, push.DropNone)
 	}
 	msg := p.arrivedMessage(m, slab.Origin{Seq: m.Seq, User: store.Hash(m.To)}, len(a.to))
 	for _, h := range a.to {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/knob"
-	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/broker/receipt"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/observe/history"
 	"github.com/pushfleet/pushfleet/pushd/store"
@@ -39,13 +39,10 @@ func (n *Node) flushHistory(ctx context.Context) {
 }
 
 // recordStored records the store's response to a write.
-func (n *Node) recordStored(data []byte, o store.Outcome) {
+func (n *Node) recordStored(data []byte, o store.WriteResult) {
 	e := history.Entry{Kind: history.Stored, Seq: o.Seq}
-	switch {
-	case o.Err != nil:
-		e.Kind, e.Reason = history.Dropped, uint8(push.DropStore)
-	case o.Duplicate:
-		e.Kind, e.Reason = history.Dropped, uint8(push.DropDuplicate)
+	if counter := receipt.CounterOf(o.Outcome()); counter != receipt.Stored {
+		e.Kind, e.Reason = history.Dropped, uint8(counter)
 	}
 	if e.ReadTail(data) {
 		n.shared.History.Add(&e)

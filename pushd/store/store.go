@@ -10,6 +10,8 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+
+	"github.com/pushfleet/pushfleet/pushd/message"
 )
 
 // Store is a node's access to the message store. Its methods may be called from any goroutine.
@@ -50,7 +52,7 @@ type Writer interface {
 // Events are the calls from a Store to its node.
 type Events struct {
 	// Settled reports the outcome of a Write. It must not wait.
-	Settled func(ticket uint32, o Outcome)
+	Settled func(ticket uint32, r WriteResult)
 	// Arrived is given each stored message that may have a receiver on this node, once and in
 	// order. It may wait, and may be nil.
 	Arrived func(*Message)
@@ -83,11 +85,22 @@ type Write struct {
 	Ticket uint32 // comes back in Events.Settled
 }
 
-// Outcome is the result of a Write. With an error, the message may or may not be stored.
-type Outcome struct {
+// WriteResult is the response to a Write. With an error, the message may or may not be stored.
+type WriteResult struct {
 	Seq       uint64
 	Duplicate bool // the message was stored already, at Seq
 	Err       error
+}
+
+// Outcome classifies the result.
+func (r WriteResult) Outcome() message.Outcome {
+	switch {
+	case r.Err != nil:
+		return message.StoreFailed
+	case r.Duplicate:
+		return message.Duplicate
+	}
+	return message.Stored
 }
 
 // Ask requests the stored messages of a user or of groups.

@@ -12,19 +12,20 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/broker"
 	"github.com/pushfleet/pushfleet/pushd/broker/brokertest"
 	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
+	"github.com/pushfleet/pushfleet/pushd/message"
 )
 
 // answeringFleet reports one result for all messages, at once unless it is late.
 type answeringFleet struct {
 	brokertest.Fleet
 	relay  *broker.Relay
-	result routing.Result
+	result message.Outcome
 	late   bool
 	answer func()
 }
 
 func (f *answeringFleet) Publish(from routing.Publisher, m []routing.Message) int {
-	results := make([]routing.Result, f.Fleet.Publish(from, m))
+	results := make([]message.Outcome, f.Fleet.Publish(from, m))
 	for i := range results {
 		results[i] = f.result
 	}
@@ -65,16 +66,16 @@ func TestHistoryHasTheOutcomesFromOtherNodes(t *testing.T) {
 	}
 	const one, two = `"user":"u"`, `"users":["u","v"]`
 	open := brokertest.Fleet{Room: 2}
-	f("cut", one, answeringFleet{Fleet: open, result: routing.Unreachable}, "u dropped unreachable")
+	f("cut", one, answeringFleet{Fleet: open, result: message.Unreachable}, "u dropped unreachable")
 	if by := r.Refused("u"); by["unreachable"] != 1 {
 		t.Errorf("dropped_by %v", by)
 	}
-	f("both", two, answeringFleet{Fleet: open, result: routing.Unreachable}, "u dropped unreachable, v dropped unreachable")
-	f("late", one, answeringFleet{Fleet: open, result: routing.Unreachable, late: true}, "u pending, u dropped unreachable")
-	f("several", two, answeringFleet{Fleet: open, result: routing.Unreachable, late: true}, "u pending, v pending, u maybe_dropped unreachable, v maybe_dropped unreachable")
+	f("both", two, answeringFleet{Fleet: open, result: message.Unreachable}, "u dropped unreachable, v dropped unreachable")
+	f("late", one, answeringFleet{Fleet: open, result: message.Unreachable, late: true}, "u pending, u dropped unreachable")
+	f("several", two, answeringFleet{Fleet: open, result: message.Unreachable, late: true}, "u pending, v pending, u maybe_dropped unreachable, v maybe_dropped unreachable")
 	f("absent", one, answeringFleet{Fleet: open}, "u absent")
-	f("again", one, answeringFleet{Fleet: open, result: routing.Duplicate}, "u dropped duplicate")
-	f("fine", one, answeringFleet{Fleet: open, result: routing.Routed}, "")
+	f("again", one, answeringFleet{Fleet: open, result: message.Duplicate}, "u dropped duplicate")
+	f("fine", one, answeringFleet{Fleet: open, result: message.Routed}, "")
 	if _, err := r.Registry.Set("publish.inbox_wait", "0s", "test", ""); err != nil {
 		t.Fatal(err)
 	}

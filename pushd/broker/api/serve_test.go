@@ -15,7 +15,6 @@ import (
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/broker"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
-	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/message"
 )
 
@@ -203,7 +202,7 @@ func TestRefusedMessagesAreToldOfTheirUser(t *testing.T) {
 func TestTrace(t *testing.T) {
 	r := newRig(t)
 	var got []string
-	r.SetTrace(func(user []byte, m *message.Message, _ broker.Hop, o router.Outcome, why push.DropReason) {
+	r.SetTrace(func(user []byte, m *message.Message, _ broker.Hop, o message.Outcome, why push.DropReason) {
 		got = append(got, strings.Join([]string{string(user), string(m.Data), why.String()}, " "))
 	})
 	r.call("POST", "/v1/send", `{"users":["ann","nobody"],"id":"x","data":1}`)

@@ -9,18 +9,39 @@ import (
 	"sync"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/message"
 )
 
 // OpenMax is how many receipts a node lets be open at once.
 const OpenMax = 4096
 
-// Outcomes beside being delivered or dropped for a reason.
+// The counters of a receipt beside the drop reasons.
 const (
 	Absent   = push.DropReasonCount + iota // the user has no connection
-	Kept                                   // nor has this one, but the message is held until it comes back
-	Stored                                 // in the inbox
+	Kept                                   // likewise, but a replay buffer holds the message
+	Stored                                 // the store has the message
 	outcomes = push.DropReasonCount + iota
 )
+
+// CounterOf returns the counter for a message's outcome, which is push.DropNone if the message was routed. Of
+// several bits the worst counts: a user who was reached may have more connections on an unreachable node.
+func CounterOf(o message.Outcome) push.DropReason {
+	switch {
+	case o&message.Unreachable != 0:
+		return push.DropUnreachable
+	case o&message.StoreFailed != 0:
+		return push.DropStore
+	case o&message.Duplicate != 0:
+		return push.DropDuplicate
+	case o&message.Routed != 0:
+		return push.DropNone
+	case o&message.Stored != 0:
+		return Stored
+	case o&message.Kept != 0:
+		return Kept
+	}
+	return Absent
+}
 
 // Table holds the open receipts of a node. All methods may be called from any
 // goroutine.

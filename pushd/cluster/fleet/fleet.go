@@ -14,6 +14,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
 	"github.com/pushfleet/pushfleet/pushd/cluster/transit"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
+	"github.com/pushfleet/pushfleet/pushd/message"
 )
 
 // Gateway does the fleet's work on this node's connections; see publish.Relay.
@@ -26,10 +27,10 @@ type Gateway interface {
 	Full() bool
 	Close()
 
-	Deliver(bodies [][]byte, from routing.Source, done func([]routing.Result, *routing.Counts))
+	Deliver(bodies [][]byte, from routing.Source, done func([]message.Outcome, *routing.Counts))
 	Gap(missed func(partition.Name) bool, emptyGroups []string)
 	Presence(router.Arrival)
-	Finished(receipt uint32, results []routing.Result, counts *routing.Counts)
+	Finished(receipt uint32, results []message.Outcome, counts *routing.Counts)
 }
 
 // Config is what New needs.

@@ -6,6 +6,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
+	"github.com/pushfleet/pushfleet/pushd/message"
 )
 
 // host implements routing.Host. Its methods run under the fleet's lock, so they leave all work on
@@ -32,16 +33,16 @@ func (h host) Deliver(t routing.Ticket, messages []routing.Message) {
 		bodies[i] = messages[i].Body
 	}
 	h.gateway.Add(func() {
-		h.gateway.Deliver(bodies, t.Source, func(results []routing.Result, counts *routing.Counts) {
+		h.gateway.Deliver(bodies, t.Source, func(results []message.Outcome, counts *routing.Counts) {
 			h.doSoon(func() { h.core.Delivered(t, results, counts) })
 		})
 	})
 }
 
-func (h host) Finished(receipt uint32, results []routing.Result, counts *routing.Counts) {
+func (h host) Finished(receipt uint32, results []message.Outcome, counts *routing.Counts) {
 	if h.apart.Load() && !h.linked.Load() {
 		for i := range results {
-			results[i] |= routing.Unreachable
+			results[i] |= message.Unreachable
 		}
 	}
 	h.gateway.Finished(receipt, results, counts)

@@ -18,6 +18,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
+	"github.com/pushfleet/pushfleet/pushd/message"
 )
 
 // TestClientsThatMove has real registers and links, whose delays differ a thousandfold. Three clients of
@@ -197,11 +198,11 @@ func (modelGateway) Full() bool        { return false }
 func (g modelGateway) Add(task func()) { g.tasks <- task }
 func (g modelGateway) Close()          { close(g.tasks) }
 
-func (modelGateway) Finished(uint32, []routing.Result, *routing.Counts) {}
+func (modelGateway) Finished(uint32, []message.Outcome, *routing.Counts) {}
 
 func (g modelGateway) Gap(func(partition.Name) bool, []string) { g.n.w.t.Error("a loss is reported") }
 
-func (g modelGateway) Deliver(bodies [][]byte, _ routing.Source, done func([]routing.Result, *routing.Counts)) {
+func (g modelGateway) Deliver(bodies [][]byte, _ routing.Source, done func([]message.Outcome, *routing.Counts)) {
 	for _, body := range bodies {
 		body = body[bytes.LastIndexByte(body, '<')+1:] // package legacy puts fields in front
 		msg, tail, _ := g.n.msgs.New(len(body), slab.Meta{})
@@ -209,7 +210,7 @@ func (g modelGateway) Deliver(bodies [][]byte, _ routing.Source, done func([]rou
 		g.n.Route([]byte("u"), msg, uint64(partition.NameOf(true, body)), nil)
 		g.n.msgs.Release(msg)
 	}
-	done(make([]routing.Result, len(bodies)), &routing.Counts{})
+	done(make([]message.Outcome, len(bodies)), &routing.Counts{})
 }
 
 // modelClient is a client and its connection.

@@ -16,6 +16,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/cluster/link"
 	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
 	"github.com/pushfleet/pushfleet/pushd/cluster/transit"
+	"github.com/pushfleet/pushfleet/pushd/message"
 )
 
 // Peer is another node.
@@ -110,7 +111,7 @@ func (f *Fleet) dial(c Peer) (*peer, error) {
 	p := &peer{f: f, node: c.Node, at: c.At, end: end}
 	p.Link = link.New(link.Config{Send: send, Take: p.take, Lost: p.lost, Up: p.up, Silence: f.Knobs.Silence.Get, Bytes: f.Knobs.Bytes.Get})
 	p.old = legacy.Peer{Name: c.Name, Send: p.put,
-		Deliver: func(bodies [][]byte, done func([]routing.Result, *routing.Counts)) {
+		Deliver: func(bodies [][]byte, done func([]message.Outcome, *routing.Counts)) {
 			f.gateway.Add(func() { f.gateway.Deliver(bodies, routing.Source{}, done) })
 		},
 		Answered: func(a *routing.Answer) { _ = f.core.Receive(p.node, a.Record()) }, // written just now

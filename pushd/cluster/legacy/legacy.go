@@ -12,6 +12,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/keyed"
 	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
+	"github.com/pushfleet/pushfleet/pushd/message"
 )
 
 // Kinds of records.
@@ -59,7 +60,7 @@ type Peer struct {
 	Send       func(record []byte, urgent bool)
 	SendOthers func(record []byte) // to the other old nodes
 	// Deliver gives messages to this node's connections.
-	Deliver func(bodies [][]byte, done func([]routing.Result, *routing.Counts))
+	Deliver func(bodies [][]byte, done func([]message.Outcome, *routing.Counts))
 	// Answered receives the answer to a batch of Forward.
 	Answered func(*routing.Answer)
 
@@ -88,7 +89,7 @@ func (p *Peer) Forward(b *routing.Batch) {
 	if p.open == nil {
 		p.open = map[uint64]*forwarded{}
 	}
-	p.open[b.Serial] = &forwarded{routing.Answer{Serial: b.Serial, Results: make([]routing.Result, len(b.Messages))}, len(b.Messages)}
+	p.open[b.Serial] = &forwarded{routing.Answer{Serial: b.Serial, Results: make([]message.Outcome, len(b.Messages))}, len(b.Messages)}
 	for i := range b.Messages {
 		e := handover.Enc{kindMessage}
 		e.Uint(fieldNumber, b.Serial<<indexBits|uint64(i))
@@ -159,21 +160,21 @@ func (p *Peer) Flush() {
 	}
 	numbers, bodies, urgent := p.numbers, p.bodies, p.urgent
 	p.numbers, p.bodies, p.urgent = nil, nil, false
-	p.Deliver(bodies, func(results []routing.Result, counts *routing.Counts) {
+	p.Deliver(bodies, func(results []message.Outcome, counts *routing.Counts) {
 		p.Send(outcomeRecord(numbers, results, counts), urgent)
 	})
 }
 
-func outcomeRecord(numbers []uint64, results []routing.Result, counts *routing.Counts) []byte {
+func outcomeRecord(numbers []uint64, results []message.Outcome, counts *routing.Counts) []byte {
 	for i := len(numbers) - 1; i > 0; i-- {
 		numbers[i] -= numbers[i-1]
 	}
 	var said, pairs []uint64
 	for _, r := range results {
 		switch {
-		case r&routing.Routed != 0:
+		case r&message.Routed != 0:
 			said = append(said, resultRouted)
-		case r&routing.Kept != 0:
+		case r&message.Kept != 0:
 			said = append(said, resultKept)
 		default:
 			said = append(said, resultAbsent)
@@ -184,7 +185,7 @@ func outcomeRecord(numbers []uint64, results []routing.Result, counts *routing.C
 			pairs = append(pairs, uint64(reason), n)
 		}
 	}
-	if results[0]&routing.Unknown != 0 {
+	if results[0]&message.Unknown != 0 {
 		pairs = append(pairs, reasonPending, 1)
 	}
 	e := handover.Enc{kindOutcome}
@@ -207,21 +208,21 @@ func (p *Peer) outcome(body []byte) {
 		return
 	}
 	b := p.open[numbers[0]>>indexBits]
-	var unknown routing.Result
+	var unknown message.Outcome
 	for pairs := lists[fieldCounts]; len(pairs) >= 2; pairs = pairs[2:] {
 		if pairs[0] < uint64(routing.CountKept) {
 			b.answer.Counts[pairs[0]] += pairs[1]
 		} else {
-			unknown = routing.Unknown
+			unknown = message.Unknown
 		}
 	}
 	number := uint64(0)
 	for i, step := range numbers {
-		result := routing.Routed
+		result := message.Routed
 		if i < len(said) && said[i] == resultAbsent {
 			result = 0
 		} else if i < len(said) && said[i] == resultKept {
-			result = routing.Kept
+			result = message.Kept
 		}
 		if number += step; int(number&(1<<indexBits-1)) < len(b.answer.Results) {
 			b.answer.Results[number&(1<<indexBits-1)] = result | unknown

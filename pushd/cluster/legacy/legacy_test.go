@@ -7,6 +7,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
+	"github.com/pushfleet/pushfleet/pushd/message"
 )
 
 // The test of a real upgrade from 0.2.0 is in pushd/cluster/e2e.
@@ -15,9 +16,9 @@ func TestBatchInTwoFramesHasOneAnswer(t *testing.T) {
 	var answers []routing.Answer
 	var records [][]byte
 	from := &Peer{Send: func(r []byte, _ bool) { records = append(records, r) }, Answered: func(a *routing.Answer) { answers = append(answers, *a) }}
-	results := []routing.Result{routing.Routed, 0, routing.Kept}
+	results := []message.Outcome{message.Routed, 0, message.Kept}
 	left := results
-	to := &Peer{Send: func(r []byte, _ bool) { from.Receive(r) }, Deliver: func(bodies [][]byte, done func([]routing.Result, *routing.Counts)) {
+	to := &Peer{Send: func(r []byte, _ bool) { from.Receive(r) }, Deliver: func(bodies [][]byte, done func([]message.Outcome, *routing.Counts)) {
 		done(left[:len(bodies)], &routing.Counts{push.DropNone: 2, push.DropTTL: 1})
 		left = left[len(bodies):]
 	}}
@@ -51,8 +52,8 @@ func FuzzReceive(f *testing.F) {
 	f.Add([]byte("uann"))
 	f.Fuzz(func(t *testing.T, record []byte) {
 		p := &Peer{Send: func([]byte, bool) {}, SendOthers: func([]byte) {}, Answered: func(*routing.Answer) {},
-			Deliver: func(bodies [][]byte, done func([]routing.Result, *routing.Counts)) {
-				done(make([]routing.Result, len(bodies)), &routing.Counts{})
+			Deliver: func(bodies [][]byte, done func([]message.Outcome, *routing.Counts)) {
+				done(make([]message.Outcome, len(bodies)), &routing.Counts{})
 			}}
 		if p.Forward(&routing.Batch{Serial: 1, Messages: make([]routing.Message, 1)}); len(record) > 0 {
 			p.Receive(record)

@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/pushfleet/pushfleet/pushd/message"
 )
 
 // Owners know only the hashes of online users, and a gateway is often its users' owner. So each
@@ -157,7 +159,7 @@ func (n *Node) checkOrphans(c *userCopy, failed Member) {
 	for _, g := range out.groups {
 		for users := range slices.Chunk(g.items, turnsPerRecord) {
 			c.asking += len(users)
-			n.sendTurns(g.peer, failed, users, slices.Repeat([]uint64{turnCheck}, len(users)), func(i int, result Result, order uint64) {
+			n.sendTurns(g.peer, failed, users, slices.Repeat([]uint64{turnCheck}, len(users)), func(i int, result message.Outcome, order uint64) {
 				switch c.asking--; result {
 				case turnSole:
 					n.host.Online(users[i], false, order)

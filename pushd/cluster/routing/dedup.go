@@ -5,6 +5,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
+	"github.com/pushfleet/pushfleet/pushd/message"
 )
 
 // recentIDs holds the IDs of messages that have reached all their gateways. A retry of any other
@@ -48,7 +49,7 @@ func (n *Node) rememberIDs(f *fanOut) {
 	var moved grouping[recentID]
 	for i := range f.batch.Messages {
 		m, result := &f.batch.Messages[i], f.answer.Results[i]
-		if m.ID == 0 || m.To == 0 || result == 0 || result&^(Routed|Kept) != 0 {
+		if m.ID == 0 || m.To == 0 || result == 0 || result&^(message.Routed|message.Kept) != 0 {
 			continue
 		}
 		id := recentID{m.ID, n.host.Now(), m.To.Partition()}

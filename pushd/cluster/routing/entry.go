@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
+	"github.com/pushfleet/pushfleet/pushd/message"
 )
 
 // entry is the role of the node that has accepted a message from a publisher.
@@ -95,13 +96,13 @@ func (n *Node) forward(from Publisher, messages []Message) {
 	}
 }
 
-func (m *move) hold(from Publisher, message Message) {
+func (m *move) hold(from Publisher, msg Message) {
 	const batchMessages = 32
 	last := len(m.held) - 1
 	if last < 0 || m.held[last].publisher != from || len(m.held[last].messages) >= batchMessages {
 		last, m.held = last+1, append(m.held, heldBatch{publisher: from})
 	}
-	m.held[last].messages = append(m.held[last].messages, message)
+	m.held[last].messages = append(m.held[last].messages, msg)
 }
 
 func (n *Node) publishAt(owner *peer, from Publisher, messages []Message) {
@@ -116,12 +117,12 @@ func (n *Node) publishAt(owner *peer, from Publisher, messages []Message) {
 			delete(n.unanswered, from.Receipt)
 		}
 		if a == nil || len(a.Results) != len(names) {
-			a = &Answer{Results: slices.Repeat([]Result{Unreachable}, len(names))}
+			a = &Answer{Results: slices.Repeat([]message.Outcome{message.Unreachable}, len(names))}
 			n.noteLost(ids)
 		}
 		for i, name := range names {
 			if !name.IsUser() { // only a user can be absent
-				a.Results[i] |= Routed
+				a.Results[i] |= message.Routed
 			}
 		}
 		n.host.Finished(from.Receipt, a.Results, &a.Counts)

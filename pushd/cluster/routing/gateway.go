@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
+	"github.com/pushfleet/pushfleet/pushd/message"
 )
 
 // gateway is the role of the node that has a user's connections or a group's members.
@@ -237,9 +238,9 @@ func (n *Node) onDeliver(from *peer, r *reader) {
 }
 
 // Delivered answers a call of Host.Deliver, and takes over results.
-func (n *Node) Delivered(t Ticket, results []Result, counts *Counts) {
+func (n *Node) Delivered(t Ticket, results []message.Outcome, counts *Counts) {
 	for _, i := range t.late {
-		results = slices.Insert(results, i, Unreachable)
+		results = slices.Insert(results, i, message.Unreachable)
 	}
 	a := Answer{Serial: t.serial, Results: results, Counts: *counts}
 	n.send(t.from, a.Record(), !t.patient)

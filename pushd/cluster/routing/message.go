@@ -3,6 +3,7 @@ package routing
 import (
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
+	"github.com/pushfleet/pushfleet/pushd/message"
 )
 
 // Message is a message to one user, one group or everyone.
@@ -14,19 +15,6 @@ type Message struct {
 	number   uint64 // counts the messages of the entry node
 	rerouted bool   // an earlier message of the partition may still be under way through another owner
 }
-
-// Result says what became of a message. The results of several gateways are combined with OR, and 0
-// means that no gateway has a receiver.
-type Result uint8
-
-// The bits of a Result.
-const (
-	Routed      Result = 1 << iota // a gateway has a connection; Counts has the details
-	Kept                           // a gateway holds the message in a replay buffer
-	Unreachable                    // a gateway that has or may have a receiver did not respond
-	Unknown                        // a gateway could not track the message
-	Duplicate                      // the owner has seen the ID before
-)
 
 // Counts is the number of connections by drop reason, for a batch of messages. push.DropNone counts
 // deliveries, and CountKept the connections that will get a message from the replay buffer.
@@ -111,7 +99,7 @@ func ReadDelivery(record []byte) (Batch, bool) {
 // Answer is the response to a request.
 type Answer struct {
 	Serial  uint64
-	Results []Result // by message
+	Results []message.Outcome // by message
 	Counts  Counts
 
 	payloads [][]byte // replay buffers
@@ -142,9 +130,9 @@ func (a *Answer) Record() []byte {
 
 func readAnswer(r *reader) *Answer {
 	a := &Answer{Serial: r.uint()}
-	a.Results = make([]Result, r.count())
+	a.Results = make([]message.Outcome, r.count())
 	for i := range a.Results {
-		a.Results[i] = Result(r.uint())
+		a.Results[i] = message.Outcome(r.uint())
 	}
 	for n := r.uint(); n > 0; n = r.uint() {
 		if reason := r.uint(); reason == keptOnWire {
@@ -160,9 +148,9 @@ func readAnswer(r *reader) *Answer {
 }
 
 // result returns the result of the i-th message. A nil answer is that of a failed request.
-func (a *Answer) result(i int) Result {
+func (a *Answer) result(i int) message.Outcome {
 	if a == nil || i >= len(a.Results) {
-		return Unreachable
+		return message.Unreachable
 	}
 	return a.Results[i]
 }

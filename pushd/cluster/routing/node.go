@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
+	"github.com/pushfleet/pushfleet/pushd/message"
 )
 
 // Link carries records to another node in order. A link that loses records reports Node.Down.
@@ -45,7 +46,7 @@ type Host interface {
 	// Deliver gives messages to this node's connections, and leads to a call of Node.Delivered.
 	Deliver(t Ticket, messages []Message)
 	// Finished reports the outcome of messages that were given to Node.Publish.
-	Finished(receipt uint32, results []Result, counts *Counts)
+	Finished(receipt uint32, results []message.Outcome, counts *Counts)
 	// Missed reports that this node's receivers in some partitions may lack a message.
 	Missed(partitions []partition.ID)
 	// Presence reports that a user has joined or left a group that has members on this node.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
+	"github.com/pushfleet/pushfleet/pushd/message"
 )
 
 // A user is online while any gateway says so. A gateway says so by subscribing to the user's online
@@ -43,7 +44,7 @@ const (
 
 // The results of a turn record.
 const (
-	turnUndecided Result = iota // the owner does not know all gateways' subscriptions
+	turnUndecided message.Outcome = iota // the owner does not know all gateways' subscriptions
 	turnShared
 	turnSole
 )
@@ -134,10 +135,10 @@ func (n *Node) askAbout(owner *peer, turns []*turn) {
 			changes[i] = turnJoin
 		}
 	}
-	n.sendTurns(owner, Member{}, users, changes, func(i int, result Result, order uint64) {
+	n.sendTurns(owner, Member{}, users, changes, func(i int, result message.Outcome, order uint64) {
 		t, online := turns[i], changes[i] == turnJoin
 		if result != turnShared && result != turnSole {
-			t.doubt, n.retries = t.doubt || online && result == Unreachable, append(n.retries, t)
+			t.doubt, n.retries = t.doubt || online && result == message.Unreachable, append(n.retries, t)
 			return
 		}
 		if result == turnSole || t.doubt {
@@ -160,7 +161,7 @@ func (n *Node) askAbout(owner *peer, turns []*turn) {
 }
 
 // sendTurns asks for changes of this node's subscriptions, or checks the users of a failed gateway.
-func (n *Node) sendTurns(owner *peer, failed Member, users []string, changes []uint64, done func(i int, result Result, order uint64)) {
+func (n *Node) sendTurns(owner *peer, failed Member, users []string, changes []uint64, done func(i int, result message.Outcome, order uint64)) {
 	ids, body := make([]partition.ID, len(users)), writer{}
 	body.text(failed.Name)
 	body.text(failed.Epoch)
@@ -219,7 +220,7 @@ func (n *Node) reachesMajority() bool {
 }
 
 // decide makes one change. An unreachable gateway keeps its users until its backup has lost it too.
-func (n *Node) decide(name partition.Name, change uint64, from, failed *peer) Result {
+func (n *Node) decide(name partition.Name, change uint64, from, failed *peer) message.Outcome {
 	p := n.parts[name.Partition()]
 	if !n.settled(p) || !p.followers.has(from.slot) {
 		return turnUndecided

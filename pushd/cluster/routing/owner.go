@@ -5,6 +5,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
+	"github.com/pushfleet/pushfleet/pushd/message"
 )
 
 // owner is the role of the node that sends a name's messages to the gateways.
@@ -212,7 +213,7 @@ func (n *Node) onPublish(from *peer, r *reader) {
 	if r.bad {
 		return
 	}
-	f.answer = Answer{Serial: f.batch.Serial, Results: make([]Result, len(f.batch.Messages))}
+	f.answer = Answer{Serial: f.batch.Serial, Results: make([]message.Outcome, len(f.batch.Messages))}
 	f.batch.routed = n.host.Stamp()
 	n.serving++
 	now := n.host.Now()
@@ -220,7 +221,7 @@ func (n *Node) onPublish(from *peer, r *reader) {
 	for i := range f.batch.Messages {
 		m := &f.batch.Messages[i]
 		if n.ids.has(m.ID) {
-			f.answer.Results[i] = Duplicate
+			f.answer.Results[i] = message.Duplicate
 			continue
 		}
 		n.routed++
@@ -261,7 +262,7 @@ func (n *Node) deliverAt(gateway *peer, f *fanOut, which []int) {
 		done(nil)
 	case gateway != n.self && gateway.Link.Full():
 		n.reportDropped(gateway, b.Messages)
-		a := &Answer{Results: slices.Repeat([]Result{Routed}, len(which))}
+		a := &Answer{Results: slices.Repeat([]message.Outcome{message.Routed}, len(which))}
 		a.Counts[push.DropLinkFull] = uint64(len(which))
 		done(a)
 	default:

@@ -6,6 +6,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
+	"github.com/pushfleet/pushfleet/pushd/message"
 )
 
 // Recall fetches a user's replay buffer from the gateway that a client comes from. The request
@@ -35,7 +36,7 @@ const recallsMax = 256
 
 // The results of a recall or read request.
 const (
-	recallExact Result = iota
+	recallExact message.Outcome = iota
 	recallInexact
 	recallRetry
 )
@@ -102,9 +103,9 @@ func (n *Node) onCut(r *reader) {
 
 // onRecall is the owner's part. The result is exact if the partition was settled here throughout.
 func (n *Node) onRecall(from *peer, r *reader) {
-	answer := Answer{Serial: r.uint(), Results: []Result{recallExact}}
+	answer := Answer{Serial: r.uint(), Results: []message.Outcome{recallExact}}
 	name, forced, epoch, query := r.name(), r.bool(), r.text(), r.bytes()
-	worsen := func(to Result) {
+	worsen := func(to message.Outcome) {
 		if to == recallRetry && forced {
 			to = recallInexact
 		}
@@ -167,7 +168,7 @@ func (n *Node) holders(name partition.Name, epoch string, except *peer) (all []*
 
 // ReplayRead answers a call of Host.ReadReplay. buffer is nil if this node does not know the position.
 func (n *Node) ReplayRead(t Ticket, buffer []byte) {
-	a := Answer{Serial: t.serial, Results: []Result{recallExact}}
+	a := Answer{Serial: t.serial, Results: []message.Outcome{recallExact}}
 	switch {
 	case buffer == nil:
 	case t.from != n.self && t.from.Link.Full():

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
+	"github.com/pushfleet/pushfleet/pushd/message"
 )
 
 // traffic has clients connect and publishers send for some time.
@@ -153,7 +154,7 @@ func TestPlannedMovesCostNoGap(t *testing.T) {
 				t.Errorf("seed %d: %d gaps on %s", seed, n.gaps, n.name)
 			}
 		}
-		if i := slices.IndexFunc(w.sent, func(m *sentMessage) bool { return m.result&Unreachable != 0 }); i >= 0 {
+		if i := slices.IndexFunc(w.sent, func(m *sentMessage) bool { return m.result&message.Unreachable != 0 }); i >= 0 {
 			t.Errorf("seed %d: message %d is unreachable", seed, i)
 		}
 	}
@@ -217,7 +218,7 @@ func TestFailedNodeAffectsOnlyItsNames(t *testing.T) {
 	failed.dead = true
 	for range 20 {
 		m := entry.send(other.name, 0)
-		if w.run(TickEvery); m.result != Routed || m.answerAt-m.at > 5*time.Millisecond {
+		if w.run(TickEvery); m.result != message.Routed || m.answerAt-m.at > 5*time.Millisecond {
 			t.Fatalf("a message for another owner: %+v", m)
 		}
 	}
@@ -230,7 +231,7 @@ func TestFailedNodeAffectsOnlyItsNames(t *testing.T) {
 func TestDuplicatesAreDroppedFleetWide(t *testing.T) {
 	w := newWorld(t, 1, 4)
 	owner, name := w.nodes[3], ownedBy(w.nodes[3])
-	f := func(what string, from int, want Result) {
+	f := func(what string, from int, want message.Outcome) {
 		t.Helper()
 		m := w.nodes[from].send(name, 7)
 		if w.run(time.Second); m.result != want {
@@ -240,13 +241,13 @@ func TestDuplicatesAreDroppedFleetWide(t *testing.T) {
 	f("to an absent user", 0, 0)
 	w.nodes[2].connect(name)
 	w.run(time.Second)
-	f("the retry", 1, Routed)
-	f("through another node", 0, Duplicate)
+	f("the retry", 1, message.Routed)
+	f("through another node", 0, message.Duplicate)
 	owner.do(func() { owner.SetOwning(false) })
 	w.run(time.Second)
-	f("after a move", 1, Duplicate)
+	f("after a move", 1, message.Duplicate)
 	w.run(time.Minute)
-	f("after the window", 1, Routed)
+	f("after the window", 1, message.Routed)
 }
 
 func TestFullLinkDropsWithAGap(t *testing.T) {
@@ -358,7 +359,7 @@ func TestRoomsAgreeAfterFaults(t *testing.T) {
 }
 
 func TestAnswerKeepsItsCounts(t *testing.T) {
-	want := Answer{Serial: 9, Results: []Result{Routed, 0}, Counts: Counts{0: 3, 2: 1, CountKept: 2}}
+	want := Answer{Serial: 9, Results: []message.Outcome{message.Routed, 0}, Counts: Counts{0: 3, 2: 1, CountKept: 2}}
 	if got := readAnswer(&reader{b: want.Record()[1:]}); got.Counts != want.Counts || !slices.Equal(got.Results, want.Results) {
 		t.Errorf("got %+v", got)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
+	"github.com/pushfleet/pushfleet/pushd/message"
 )
 
 const silence = 3 * time.Second
@@ -160,7 +161,7 @@ type sentMessage struct {
 	from      *simNode
 	to        partition.Name
 	at        time.Duration
-	result    Result
+	result    message.Outcome
 	delivered uint64
 	answerAt  time.Duration
 }
@@ -222,18 +223,18 @@ func (n *simNode) Wake() {
 }
 
 func (n *simNode) Deliver(t Ticket, messages []Message) {
-	results, counts := make([]Result, len(messages)), &Counts{}
+	results, counts := make([]message.Outcome, len(messages)), &Counts{}
 	for i, m := range messages {
 		if c := n.clients[m.To]; c != nil {
 			c.got = append(c.got, int(binary.LittleEndian.Uint32(m.Body)))
-			results[i] = Routed
+			results[i] = message.Routed
 			counts[push.DropNone]++
 		}
 	}
 	n.later(func() { n.Delivered(t, results, counts) })
 }
 
-func (n *simNode) Finished(receipt uint32, results []Result, counts *Counts) {
+func (n *simNode) Finished(receipt uint32, results []message.Outcome, counts *Counts) {
 	m := n.w.sent[receipt]
 	if m.answerAt != 0 {
 		n.w.t.Errorf("message %d has a second outcome", receipt)
@@ -422,7 +423,7 @@ func (w *world) check() (deliveries int) {
 			for _, i := range byName[c.name] {
 				// If the entry node has crashed, only its publisher knows of a loss.
 				m := w.sent[i]
-				told := m.from.dead && (m.answerAt == 0 || m.result&Unreachable != 0)
+				told := m.from.dead && (m.answerAt == 0 || m.result&message.Unreachable != 0)
 				if !got[i] && m.at > c.since && c.gapAt < m.at && !told {
 					w.t.Errorf("%s lacks message %d of %s, sent at %v with result %b, and got no gap", n.name, i, m.from.name, m.at-time.Hour, m.result)
 				}

@@ -150,7 +150,7 @@ func TestModel(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			m := &model{t: t, rand: rand.New(rand.NewPCG(seed, 0)), faults: true}
 			limit := []int{3, 10, 1000}[seed%3]
-			m.store = storetest.NewMemory(store.Events{Settled: func(uint32, store.Outcome) {}, Arrived: func(one *store.Message) {
+			m.store = storetest.NewMemory(store.Events{Settled: func(uint32, store.WriteResult) {}, Arrived: func(one *store.Message) {
 				if string(one.To) == "u" {
 					m.stored, m.live = append(m.stored, one.Seq), append(m.live, one.Seq)
 				}

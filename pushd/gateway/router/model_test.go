@@ -13,6 +13,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
+	"github.com/pushfleet/pushfleet/pushd/message"
 )
 
 // bench is a router with its messages and a clock turned by hand.
@@ -58,7 +59,7 @@ func (b *bench) message(text string, deadline uint32) slab.Ref {
 }
 
 // publish routes a message and gives up its own reference.
-func (b *bench) publish(user, text string, deadline uint32) ([]push.Handle, uint32, Outcome) {
+func (b *bench) publish(user, text string, deadline uint32) ([]push.Handle, uint32, message.Outcome) {
 	r := b.message(text, deadline)
 	h, pos, o := b.Route([]byte(user), r, 0, nil)
 	b.msgs.Release(r)
@@ -253,13 +254,13 @@ func (m *model) route(t *rapid.T) {
 	}
 	u := m.users[name]
 	handles, pos, o := m.publish(name, e.text, e.deadline)
-	want := Absent
+	want := message.Absent
 	switch {
 	case u == nil:
 	case len(u.sessions) > 0:
-		want = Routed
+		want = message.Routed
 	default:
-		want = Kept
+		want = message.Kept
 	}
 	if o != want {
 		t.Fatalf("Route(%.20s) = %v, want %v", name, o, want)

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/message"
 )
 
 func h(slot uint32) push.Handle { return push.MakeHandle(0, 1, slot, 1) }
@@ -24,7 +25,7 @@ func TestPositionsOutliveTheSession(t *testing.T) {
 	l := b.login(t, "u", 1, &Resume{})
 	b.publish("u", "one", 0)
 	b.Drop(h(1), l)
-	if hs, pos, o := b.publish("u", "two", 0); len(hs) != 0 || pos != 2 || o != Kept {
+	if hs, pos, o := b.publish("u", "two", 0); len(hs) != 0 || pos != 2 || o != message.Kept {
 		t.Fatalf("to a user just gone: %v, position %d, outcome %v", hs, pos, o)
 	}
 	b.now += 999
@@ -37,7 +38,7 @@ func TestPositionsOutliveTheSession(t *testing.T) {
 	b.msgs.Release(q.Messages[0].Msg)
 	b.now += 5000
 	b.Expire(b.now) // must not touch a user who is back
-	if _, pos, o := b.publish("u", "three", 0); pos != 3 || o != Routed {
+	if _, pos, o := b.publish("u", "three", 0); pos != 3 || o != message.Routed {
 		t.Fatalf("position %d, outcome %v after coming back", pos, o)
 	}
 	b.Drop(h(2), l)
@@ -95,7 +96,7 @@ func TestPositionsOfALaterRingAreUnknown(t *testing.T) {
 	b.Drop(h(1), l)
 	b.now += 1000
 	b.Expire(b.now)
-	if _, pos, o := b.publish("u", "lost", 0); pos != 0 || o != Absent {
+	if _, pos, o := b.publish("u", "lost", 0); pos != 0 || o != message.Absent {
 		t.Fatalf("position %d, outcome %v after replay.ttl", pos, o)
 	}
 	for after := uint32(1); after <= 3; after++ {

@@ -15,6 +15,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/grouplog"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
+	"github.com/pushfleet/pushfleet/pushd/message"
 )
 
 const (
@@ -158,28 +159,18 @@ func (r *Router) lookup(user []byte) (s *shard, tag uint32) {
 	return &r.shards[h>>(64-shardBits)], uint32(h)
 }
 
-// Outcome is what Route found.
-type Outcome uint8
-
-// The outcomes.
-const (
-	Absent Outcome = iota // the user has no connection here
-	Kept                  // absent, but held for a user just gone
-	Routed                // at least one connection
-)
-
 // Route looks the user up and appends its connections to dst. If the user has
 // a replay ring, the message is added to it, with a reference of the ring's
 // own, and pos is its position; otherwise pos is 0.
 //
 // mark is what the message is called on all nodes, 0 nothing.
-func (r *Router) Route(user []byte, msg slab.Ref, mark uint64, dst []push.Handle) (handles []push.Handle, pos uint32, o Outcome) {
+func (r *Router) Route(user []byte, msg slab.Ref, mark uint64, dst []push.Handle) (handles []push.Handle, pos uint32, o message.Outcome) {
 	s, tag := r.lookup(user)
 	s.mu.Lock()
 	_, u := s.find(tag, user)
 	if u == 0 {
 		s.mu.Unlock()
-		return dst, 0, Absent
+		return dst, 0, message.Absent
 	}
 	n, held := len(dst), false
 	dst = s.handles(u, dst)
@@ -192,11 +183,11 @@ func (r *Router) Route(user []byte, msg slab.Ref, mark uint64, dst []push.Handle
 	}
 	switch {
 	case len(dst) > n:
-		return dst, pos, Routed
+		return dst, pos, message.Routed
 	case held && !r.ending.Load():
-		return dst, pos, Kept
+		return dst, pos, message.Kept
 	}
-	return dst, pos, Absent
+	return dst, pos, message.Absent
 }
 
 // Keeps tells whether what a resumable user misses from now on is held until it

@@ -9,7 +9,6 @@ import (
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/broker"
-	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session"
 	"github.com/pushfleet/pushfleet/pushd/message"
 )
@@ -31,7 +30,7 @@ func (c *Conns) watchPublishers(more int) {
 }
 
 // published shows a message to whoever watches its user.
-func (c *Conns) published(user []byte, m *message.Message, hop broker.Hop, o router.Outcome, dropped push.DropReason) {
+func (c *Conns) published(user []byte, m *message.Message, hop broker.Hop, o message.Outcome, dropped push.DropReason) {
 	name, tracer := string(user), c.Loops.Shared.Tracer
 	if !tracer.Watched(name) {
 		return
@@ -48,9 +47,9 @@ func (c *Conns) published(user []byte, m *message.Message, hop broker.Hop, o rou
 		e.Event, e.Note = "arrive", "from another node"
 	case hop == broker.HopToFleet:
 		e.Note = "not here, passed on"
-	case o == router.Absent:
+	case o == message.Absent:
 		e.Note = "absent"
-	case o == router.Kept:
+	case o == message.Kept:
 		e.Note = "absent, kept for replay"
 	}
 	tracer.Emit(e)

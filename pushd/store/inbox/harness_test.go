@@ -82,7 +82,7 @@ type box struct {
 
 	mu      sync.Mutex
 	changed *sync.Cond
-	became  map[uint32]store.Outcome
+	became  map[uint32]store.WriteResult
 	arrived []string
 	newest  uint64
 }
@@ -102,10 +102,10 @@ func openWith(t testing.TB, s *server, configure func(*Config), knobs ...string)
 			t.Fatal(err)
 		}
 	}
-	x := &box{t: t, became: map[uint32]store.Outcome{}}
+	x := &box{t: t, became: map[uint32]store.WriteResult{}}
 	x.changed = sync.NewCond(&x.mu)
 	c := Config{Conn: s.connect(), Since: s.since, Replicas: 1, Knobs: k, Log: slog.New(slog.DiscardHandler),
-		Events: store.Events{Settled: func(ticket uint32, o store.Outcome) {
+		Events: store.Events{Settled: func(ticket uint32, o store.WriteResult) {
 			x.mu.Lock()
 			defer x.mu.Unlock()
 			x.became[ticket] = o
@@ -150,7 +150,7 @@ func (x *box) wait(what string, ok func() bool) {
 	}
 }
 
-func (x *box) outcome(ticket uint32) (o store.Outcome) {
+func (x *box) outcome(ticket uint32) (o store.WriteResult) {
 	x.t.Helper()
 	x.wait("an outcome", func() (ok bool) {
 		x.mu.Lock()
@@ -164,7 +164,7 @@ func (x *box) outcome(ticket uint32) (o store.Outcome) {
 var tickets uint32
 
 // write stores a message and returns what became of it.
-func (x *box) write(user, id, data string) store.Outcome {
+func (x *box) write(user, id, data string) store.WriteResult {
 	x.t.Helper()
 	tickets++
 	x.wait("room", func() bool {

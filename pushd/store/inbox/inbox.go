@@ -54,7 +54,7 @@ type Config struct {
 	store.Events
 	// Wrote is given the data and the outcome of each Write, and Parked each message that a user is
 	// not sent again. They must not wait, and may be nil.
-	Wrote  func(data []byte, o store.Outcome)
+	Wrote  func(data []byte, o store.WriteResult)
 	Parked func(user string, m *store.Message)
 	// Arrived begins after the position From. Without From it begins with the messages that are
 	// stored after Since, or else after Start.

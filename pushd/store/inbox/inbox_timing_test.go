@@ -38,7 +38,7 @@ func newBench(b *testing.B) *bench {
 	}
 	x := &bench{e: e}
 	x.Inbox, err = New(Config{Conn: conn, Replicas: 1, Knobs: NewKnobs(knob.NewRegistry()), Log: slog.New(slog.DiscardHandler),
-		Events: store.Events{Settled: func(_ uint32, o store.Outcome) {
+		Events: store.Events{Settled: func(_ uint32, o store.WriteResult) {
 			if o.Err != nil {
 				x.bad.Add(1)
 			}

@@ -122,7 +122,7 @@ func (w *writer) send(ctx context.Context) {
 		select {
 		case place = <-w.free:
 		case <-ctx.Done():
-			w.settle(f, store.Outcome{Err: store.ErrUnavailable})
+			w.settle(f, store.WriteResult{Err: store.ErrUnavailable})
 			return
 		}
 		f.number = w.next.Add(1)
@@ -136,11 +136,11 @@ func (w *writer) send(ctx context.Context) {
 		now := time.Now()
 		w.stuck.Store(now.UnixMilli())
 		if !w.b.ready.Load() || w.late(f, now) {
-			w.land(place, f.number, store.Outcome{Err: store.ErrUnavailable})
+			w.land(place, f.number, store.WriteResult{Err: store.ErrUnavailable})
 		} else if err := w.b.Conn.PublishMsg(&f.msg); errors.Is(err, nats.ErrMaxPayload) {
-			w.land(place, f.number, store.Outcome{Err: errTooLarge})
+			w.land(place, f.number, store.WriteResult{Err: errTooLarge})
 		} else if err != nil {
-			w.land(place, f.number, store.Outcome{Err: store.ErrUnavailable})
+			w.land(place, f.number, store.WriteResult{Err: store.ErrUnavailable})
 		}
 		w.stuck.Store(0)
 	}
@@ -157,7 +157,7 @@ func (w *writer) late(f *flight, now time.Time) bool {
 }
 
 // land ends the flight in a place, if it is the one with that number.
-func (w *writer) land(place, number uint32, o store.Outcome) {
+func (w *writer) land(place, number uint32, o store.WriteResult) {
 	w.mu.Lock()
 	if int(place) >= len(w.flying) || w.flying[place] == nil || w.flying[place].number != number {
 		w.mu.Unlock()
@@ -170,7 +170,7 @@ func (w *writer) land(place, number uint32, o store.Outcome) {
 	w.settle(f, o)
 }
 
-func (w *writer) settle(f *flight, o store.Outcome) {
+func (w *writer) settle(f *flight, o store.WriteResult) {
 	w.bytes.Add(-int64(f.size))
 	w.rates.add(time.Now(), 0, 1)
 	if o.Err != errTooLarge {
@@ -200,14 +200,14 @@ func (w *writer) answered(m *nats.Msg) {
 }
 
 // readAnswer reads {"stream":"PUSH","seq":12,"duplicate":true}; all else is no yes.
-func readAnswer(b []byte) (o store.Outcome) {
+func readAnswer(b []byte) (o store.WriteResult) {
 	_, rest, ok := bytes.Cut(b, []byte(`"seq":`))
 	end := bytes.IndexAny(rest, ",} ")
 	if ok && end > 0 && !bytes.Contains(b, []byte(`"error":`)) {
 		o.Seq, _ = strconv.ParseUint(string(rest[:end]), 10, 64)
 	}
 	if o.Seq == 0 {
-		return store.Outcome{Err: store.ErrUnavailable}
+		return store.WriteResult{Err: store.ErrUnavailable}
 	}
 	o.Duplicate = bytes.Contains(b, []byte(`"duplicate":`)) // left out if it is none
 	return o
@@ -228,7 +228,7 @@ func (w *writer) sweep(ctx context.Context) {
 			f := w.flying[place]
 			w.mu.Unlock()
 			if f != nil && (ctx.Err() != nil || w.late(f, now)) {
-				w.land(uint32(place), f.number, store.Outcome{Err: store.ErrUnavailable})
+				w.land(uint32(place), f.number, store.WriteResult{Err: store.ErrUnavailable})
 			}
 		}
 		if stuck := w.stuck.Load(); ctx.Err() != nil || stuck != 0 && now.Sub(time.UnixMilli(stuck)) > w.b.Knobs.Timeout.Get() {
@@ -242,7 +242,7 @@ func (w *writer) giveUp() {
 	for {
 		select {
 		case f := <-w.queue:
-			w.settle(f, store.Outcome{Err: store.ErrUnavailable})
+			w.settle(f, store.WriteResult{Err: store.ErrUnavailable})
 		default:
 			return
 		}

@@ -38,7 +38,7 @@ type Config struct {
 // inbox.Config.
 type Hooks struct {
 	Events    store.Events
-	Wrote     func(data []byte, r store.Outcome)
+	Wrote     func(data []byte, r store.WriteResult)
 	Parked    func(user string, m *store.Message)
 	Joined    func(user string)
 	Rewound   func(to uint64)
@@ -175,8 +175,8 @@ func (r *Manager) Write(w *store.Write) bool {
 	b := r.now.Load()
 	if b == nil && r.refusal.Load() != nil {
 		r.refused.Add(1)
-		r.c.Hooks.Wrote(w.Data, store.Outcome{Err: store.ErrUnavailable})
-		r.c.Hooks.Events.Settled(w.Ticket, store.Outcome{Err: store.ErrUnavailable})
+		r.c.Hooks.Wrote(w.Data, store.WriteResult{Err: store.ErrUnavailable})
+		r.c.Hooks.Events.Settled(w.Ticket, store.WriteResult{Err: store.ErrUnavailable})
 		return true
 	}
 	return b != nil && b.Write(w)

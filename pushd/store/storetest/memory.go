@@ -56,7 +56,7 @@ func (m *Memory) Write(w *store.Write) bool {
 	key := id{name{w.Group, string(w.To)}, string(w.ID)}
 	if seq, ok := m.ids[key]; ok && key.id != "" {
 		m.mu.Unlock()
-		m.events.Settled(w.Ticket, store.Outcome{Seq: seq, Duplicate: true})
+		m.events.Settled(w.Ticket, store.WriteResult{Seq: seq, Duplicate: true})
 		return true
 	}
 	one := store.Message{Group: w.Group, To: bytes.Clone(w.To), Seq: m.end() + 1, Until: w.Until, Stamp: w.Stamp, Data: bytes.Clone(w.Data)}
@@ -65,7 +65,7 @@ func (m *Memory) Write(w *store.Write) bool {
 	if m.events.Arrived != nil {
 		m.events.Arrived(&one)
 	}
-	m.events.Settled(w.Ticket, store.Outcome{Seq: one.Seq})
+	m.events.Settled(w.Ticket, store.WriteResult{Seq: one.Seq})
 	return true
 }
 

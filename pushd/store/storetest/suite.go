@@ -34,9 +34,9 @@ func Run(t *testing.T, open Open) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := &subject{T: t, outcomes: make(chan store.Outcome, 1)}
+			s := &subject{T: t, outcomes: make(chan store.WriteResult, 1)}
 			s.store = open(t, store.Events{
-				Settled:  func(_ uint32, o store.Outcome) { s.outcomes <- o },
+				Settled:  func(_ uint32, o store.WriteResult) { s.outcomes <- o },
 				Arrived:  func(m *store.Message) { s.note(fmt.Sprintf("%v %s %s %d %d", m.Group, m.To, m.Data, m.Until, m.Stamp)) },
 				Followed: func(c store.FollowChange) { s.note(fmt.Sprint(c.User, c.In, c.Out)) },
 			}, limit)
@@ -49,7 +49,7 @@ func Run(t *testing.T, open Open) {
 type subject struct {
 	*testing.T
 	store    store.Store
-	outcomes chan store.Outcome
+	outcomes chan store.WriteResult
 
 	mu     sync.Mutex
 	events []string
@@ -80,7 +80,7 @@ func (s *subject) expectEvents(want ...string) {
 }
 
 // write stores a message and waits until the node has passed it.
-func (s *subject) write(w store.Write) store.Outcome {
+func (s *subject) write(w store.Write) store.WriteResult {
 	s.Helper()
 	s.await("the store to take a write", func() bool { return s.store.Write(&w) })
 	o := <-s.outcomes
@@ -145,7 +145,7 @@ func checkOrder(s *subject) {
 }
 
 func checkDuplicates(s *subject) {
-	write := func(to, data string) store.Outcome {
+	write := func(to, data string) store.WriteResult {
 		return s.write(store.Write{To: []byte(to), ID: []byte("id"), Data: []byte(data)})
 	}
 	first, again, other := write("a", "1"), write("a", "2"), write("b", "3")
