@@ -157,13 +157,11 @@ func (b *batch) absent(o message.Outcome) {
 	}
 }
 
-// groupMark names the next group message in the logs of all nodes. It is 0 if other nodes do not get the message.
+// groupMark names the next group message in the logs. A message that has not come through an owner gets a
+// mark of this node, so the positions here then differ from those of other gateways.
 func (b *batch) groupMark() uint64 {
-	switch {
-	case b.relay != nil:
+	if b.relay != nil && b.relay.mark != 0 {
 		return b.relay.mark
-	case b.here && b.p.Fleet != nil && b.p.Fleet.Any():
-		return 0
 	}
 	b.mark++
 	return b.mark

@@ -93,3 +93,20 @@ func TestGroupPositionSparesTheGap(t *testing.T) {
 		read(t, nodes[0], fmt.Sprintf("user=u%d&resume=1&last=%s&group=room", i, last), 0).next(`"type":"gap"`)
 	}
 }
+
+// A message for one node makes the logs differ. It must still come once, and the positions must stay usable.
+func TestGroupResumesAfterAMessageForOneNode(t *testing.T) {
+	nodes := fleetOf(t, "a", "b")
+	a, b := nodes[0], nodes[1]
+	r := read(t, a, "user=u&subscribe=room", 0)
+	r.next(`"position"`)
+	read(t, b, "user=v&subscribe=room", 0).next(`"position"`)
+	if _, err := a.API.SendHere(t.Context(), pushdapi.Send{Group: "room", Data: []byte(`"here"`)}); err != nil {
+		t.Fatal(err)
+	}
+	r.next(`"here"`)
+	toRoom(t, b, "everywhere")
+	for _, n := range nodes {
+		read(t, n, "user=u&subscribe=room@"+r.gpos(), 0).next(`"everywhere"`)
+	}
+}

@@ -232,10 +232,12 @@ func (c *crowd) settle(t testing.TB, p *publisher) {
 			await(n)
 		}
 	}
-	var last []int // what is stored for groups has an order of its own
+	var last []int // the messages of groups have orders of their own
 	for group := range c.h.clients[len(c.h.clients)-1].group {
-		n, _ := p.send(address{group: 1 + group}, push.ClassStored)
-		last = append(last, n)
+		for _, class := range []push.Class{push.ClassNormal, push.ClassStored} {
+			n, _ := p.send(address{group: 1 + group}, class)
+			last = append(last, n)
+		}
 	}
 	for _, n := range last {
 		await(n)

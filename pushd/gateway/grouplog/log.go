@@ -55,10 +55,9 @@ func (l *Log) positionAt(i Index) Position {
 	return l.entries[i-l.first()-1].pos
 }
 
-// find returns the first index with a position. A message for this node alone shares its position
-// with the message before it, so it is repeated rather than lost.
+// find returns the index of a position. Most clients have a recent position.
 func (l *Log) find(p Position) (Index, bool) {
-	for i := l.first(); i <= l.head && l.agreed; i++ {
+	for i := l.head; i >= l.first() && l.agreed; i-- {
 		if l.positionAt(i) == p {
 			return i, true
 		}

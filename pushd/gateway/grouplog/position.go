@@ -33,7 +33,7 @@ func (p Position) append(dst []byte) []byte {
 }
 
 // after returns the position that follows a message. Marks are consecutive numbers, so they are
-// mixed first (MurmurHash3's finalizer). The mark 0 leaves the position as it is.
+// mixed first (MurmurHash3's finalizer).
 func (p Position) after(mark uint64) Position {
 	mark = (mark ^ mark>>33) * 0xff51afd7ed558ccd
 	mark = (mark ^ mark>>33) * 0xc4ceb9fe1a85ec53

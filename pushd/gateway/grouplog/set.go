@@ -79,8 +79,7 @@ func (s *Set) Open(group string) *Log {
 }
 
 // Append adds a message to the log of a group, if there is one. It takes over the caller's reference,
-// and returns the message to send in its place. mark names the message on all nodes; it is 0 for a
-// message that the other nodes do not get.
+// and returns the message to send in its place. mark names the message on all nodes that get it.
 func (s *Set) Append(group []byte, msg slab.Ref, mark uint64) (slab.Ref, Tag) {
 	if l := s.Of(group); l != nil {
 		return l.append(msg, mark)
