@@ -89,12 +89,13 @@ func (j *bench) client(i int) {
 		m := &j.h.sent[n]
 		if before, ok := first[n]; ok {
 			// What goes to many is handed out bit by bit: who comes back meanwhile may be met twice.
-			// Of who comes without a position no node knows what he has had.
-			anew := slices.ContainsFunc(c.notes[before:at], func(s note) bool { return s.what == cameNew })
+			// Of who comes without a position no node knows what he has had. The same holds if the node
+			// of the position is gone, which costs a gap.
+			anew := slices.ContainsFunc(c.notes[before:at], func(s note) bool { return s.what == cameNew || s.what == gap })
 			if again := anew || m.kept() || len(m.to.users) == 0; again && opened > before || m.asked > 1 {
 				j.v.counts["doubled for a reason"]++
 			} else {
-				j.v.fault("doubled", "client %d of %s got message %d twice, at %d and %d ms", i, userName(c.user), n, c.notes[before].at, s.at)
+				j.v.fault("doubled", "client %d of %s got message %d twice, at %d and %d ms: %s", i, userName(c.user), n, c.notes[before].at, s.at, c.around(s.at))
 			}
 			continue
 		}

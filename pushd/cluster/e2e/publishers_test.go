@@ -112,11 +112,11 @@ func (p *publisher) insist(n, asked int, s pushdapi.Send) pushdapi.Result {
 		}
 		asked++
 		r, err := call(context.Background(), s)
-		if err == nil && r.Dropped["store"] == 0 && (r.Pending == 0 || s.Class != push.ClassStored.String()) {
+		if err == nil && r.Dropped["store"] == 0 && r.Pending == 0 {
 			p.h.answered(n, asked, node.id, true, *r)
 			return *r
 		}
-		why := "store"
+		why := "store or pending"
 		e, ok := errors.AsType[*pushdapi.Error](err)
 		if ok {
 			why = e.Code
@@ -168,10 +168,6 @@ func (p *publisher) stream(lines int) {
 		late = late || ok && r.Pending > 0
 		if ok && r.Code == "" && !late && r.Dropped["store"] == 0 {
 			p.h.answered(l.n, 1, node.id, true, r.Result)
-			continue
-		}
-		if ok && late && l.s.Class != push.ClassStored.String() {
-			p.h.answered(l.n, 1, node.id, true, pushdapi.Result{Pending: 1})
 			continue
 		}
 		p.insist(l.n, 1, l.s)

@@ -18,6 +18,7 @@ type losses struct {
 	servedAt map[partition.ID]time.Duration // the last message that this node has sent out or lost
 	lost     map[partition.ID]bool          // not reported yet
 	absences map[string]absence             // by the name of a former member
+	debts    map[*peer]*debt
 	reported uint64
 
 	failed    map[partition.ID]time.Duration // when a publish request last failed
@@ -49,6 +50,7 @@ const (
 )
 
 func (l *losses) init() {
+	l.debts = map[*peer]*debt{}
 	l.servedAt, l.lost, l.absences = map[partition.ID]time.Duration{}, map[partition.ID]bool{}, map[string]absence{}
 	l.failed, l.newest, l.troubleAt = map[partition.ID]time.Duration{}, map[stream]newest{}, map[partition.ID]time.Duration{}
 }
@@ -63,6 +65,13 @@ func (n *Node) noteLost(ids []partition.ID) {
 func (n *Node) reportLost() {
 	if len(n.lost) > 0 {
 		record := missedRecord("", slices.Sorted(maps.Keys(n.lost)))
+		for _, p := range n.sorted {
+			if p != n.self && (p.down || p.Link.Waiting() >= suspectAfter) {
+				for id := range n.lost {
+					n.owe(p, id)
+				}
+			}
+		}
 		clear(n.lost)
 		n.sendToOthers(record)
 		n.send(n.self, record, true)

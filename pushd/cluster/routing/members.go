@@ -292,7 +292,8 @@ func (n *Node) SetOwning(owning bool) {
 // Leave tells the members that this node has no receivers any more. It reports the messages without
 // an outcome as lost, because it could not do that later.
 func (n *Node) Leave() {
-	n.failRequests(func(q *request) bool { return len(q.partitions) > 0 })
+	n.failRequests(func(*request) bool { return true })
+	n.tellWitnesses(true)
 	n.self.left = true
 	n.sendStatus()
 }

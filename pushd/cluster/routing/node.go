@@ -134,6 +134,7 @@ func (n *Node) Receive(from string, record []byte) error {
 
 // Flush does the work that earlier calls have collected. Call it after each series of calls.
 func (n *Node) Flush() {
+	defer n.tellWitnesses(false)
 	for n.sendSubscriptions(); len(n.inbox) > 0; n.sendSubscriptions() {
 		records := n.inbox
 		n.inbox = nil
@@ -154,6 +155,8 @@ func (n *Node) handle(from *peer, record []byte) error {
 		n.onSuspect(r)
 	case kindMissed:
 		n.onMissed(r)
+	case kindOwed:
+		n.onOwed(r)
 	case kindFollow:
 		n.onFollow(from, r)
 	case kindUnfollow:

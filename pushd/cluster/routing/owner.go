@@ -248,6 +248,9 @@ func (n *Node) deliverAt(gateway *peer, f *fanOut, which []int) {
 	}
 	done := func(a *Answer) {
 		for k, i := range which {
+			if a == nil {
+				n.owe(gateway, f.batch.Messages[i].To.Partition())
+			}
 			f.answer.Results[i] |= a.result(k)
 		}
 		if a != nil {

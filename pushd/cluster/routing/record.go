@@ -15,6 +15,7 @@ const (
 	kindStatus      byte = 'S' // flags, digest of the member list, optionally the members' hashes
 	kindSuspect     byte = 'X' // a member that does not respond
 	kindMissed      byte = 'M' // the receiver's epoch, partitions
+	kindOwed        byte = 'G' // a gateway, and the values of a missed record for it
 	kindFollow      byte = 'F' // serial, then per partition: ID, names, rooms with their users
 	kindUnfollow    byte = 'U' // serial, partitions
 	kindSubscribe   byte = 'B' // serial, names

@@ -458,3 +458,24 @@ func TestLeavingNodeReportsMessagesWithoutOutcome(t *testing.T) {
 		t.Error("no gap")
 	}
 }
+
+// The node that has lost a message is gone before the gateway is back.
+func TestWitnessReportsALoss(t *testing.T) {
+	for _, ownedByGateway := range []bool{false, true} {
+		w := newWorld(t, 1, 3)
+		entry, gateway := w.nodes[0], w.nodes[2]
+		name := ownedBy(map[bool]*simNode{false: entry, true: gateway}[ownedByGateway])
+		gateway.connect(name)
+		w.run(time.Second)
+		gateway.stalled = true
+		entry.send(name, 0)
+		w.run(2 * silence)
+		entry.stalled = true
+		w.remove(entry)
+		w.run(time.Second)
+		gateway.resume()
+		if w.run(2 * silence); gateway.gaps == 0 {
+			t.Errorf("no gap for a name that the gateway owns: %t", ownedByGateway)
+		}
+	}
+}
