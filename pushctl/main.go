@@ -15,6 +15,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushctl/rec"
 	"github.com/pushfleet/pushfleet/pushctl/setup"
 	"github.com/pushfleet/pushfleet/pushctl/status"
+	"github.com/pushfleet/pushfleet/pushctl/storage"
 	"github.com/pushfleet/pushfleet/pushctl/tee"
 )
 
@@ -23,7 +24,7 @@ func main() { os.Exit(app.Run(os.Args[1:], app.Host(), commands()...)) }
 // commands lists all commands in the order of the help text.
 func commands() []app.Command {
 	return []app.Command{
-		status.Status, conns.Stats, conns.Top, conns.User, conns.Message, conns.Inbox, status.Store, status.Timeline, conns.Conn, diagnose.Why, conns.Closed, conns.Trace, conns.Kick, outside.Export,
+		status.Status, conns.Stats, conns.Top, conns.User, conns.Message, conns.Inbox, status.Store, status.Timeline, conns.Conn, diagnose.Why, conns.Closed, conns.Trace, conns.Kick, storage.Erase, outside.Export,
 		rec.Rec,
 		setup.Init, setup.Join, setup.Invite, fleet.Trust, fleet.Rotate,
 		fleet.Knob, fleet.Nodes, fleet.Keeper, fleet.Upgrade, fleet.Restart, fleet.Drain, fleet.Undrain, fleet.Rebalance,

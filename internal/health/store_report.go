@@ -19,6 +19,7 @@ type StoreReport struct {
 	Bytes    int64     `json:"bytes"`
 	BytesMax int64     `json:"bytes_max"` // 0 while no leader answers
 	Replicas []Replica `json:"replicas"`
+	Spares   []string  `json:"spares,omitempty"` // store nodes that hold no replica, and replace the next lost one
 	Problems []Finding `json:"problems"`
 }
 
@@ -28,6 +29,8 @@ type Replica struct {
 	Role  string              `json:"role"`            // leader, follower, or unknown
 	Write *pushdapi.Quantiles `json:"write,omitempty"` // of the node's own writes to the store
 	Disk  *pushdapi.StoreDisk `json:"disk,omitempty"`  // nil if the node did not report it
+	// Copied is the share of the leader's bytes that the replica has, while it gets a copy.
+	Copied *float64 `json:"copied,omitempty"`
 }
 
 // JudgeStore describes the fleet's store.
@@ -38,6 +41,22 @@ func JudgeStore(v *View) *StoreReport {
 		r.State = r.Problems[0].Severity
 	}
 	return r
+}
+
+// copiedEnough is the share from which a replica counts as lagging rather than as getting a copy.
+const copiedEnough = 0.99
+
+// copied returns the value of Replica.Copied for the node s.
+func copied(v *View, s *pushdapi.Stats, p *Replica, leader string) *float64 {
+	for _, l := range v.answered() {
+		if l.Node != leader || p.InSync || p.Disk.Failed || s.Engine == nil || l.Engine == nil || l.Engine.StoreBytes == 0 {
+			continue
+		}
+		if share := float64(s.Engine.StoreBytes) / float64(l.Engine.StoreBytes); share < copiedEnough {
+			return &share
+		}
+	}
+	return nil
 }
 
 func storeOf(v *View) *StoreReport {
@@ -68,7 +87,10 @@ func storeOf(v *View) *StoreReport {
 	for _, s := range v.answered() {
 		if p, ok := replicas[s.Node]; ok && s.Inbox != nil && s.StoreDisk != nil {
 			p.Write, p.Disk, p.InSync = &s.Inbox.Write, s.StoreDisk, p.InSync && !s.StoreDisk.Failed
+			p.Copied = copied(v, s, &p, r.Leader)
 			replicas[s.Node] = p
+		} else if !ok && state != nil && s.StoreDisk != nil {
+			r.Spares = append(r.Spares, s.Node)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(replicas)) {

@@ -1,6 +1,7 @@
 package pushdapi
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -83,13 +84,22 @@ type StoreResumed struct {
 
 // ResumeStore ends a pause of the message store.
 func (c *Client) ResumeStore(ctx context.Context) (r StoreResumed, err error) {
-	err = c.await(ctx, http.MethodPost, "/v1/store/resume", &r)
+	err = c.await(ctx, http.MethodPost, "/v1/store/resume", struct{}{}, &r)
 	return r, err
 }
 
-// await is do without a body, for a request that may take longer than the client's timeout.
-func (c *Client) await(ctx context.Context, method, path string, out any) error {
-	resp, err := c.open(ctx, method, path, nil, nil)
+// ShrinkStore pauses the store, and prepares this node's replica to become the only copy.
+func (c *Client) ShrinkStore(ctx context.Context) error {
+	return c.await(ctx, http.MethodPost, "/v1/store/shrink", struct{}{}, &struct{}{})
+}
+
+// await is do for a request that may take longer than the client's timeout.
+func (c *Client) await(ctx context.Context, method, path string, in, out any) error {
+	body, err := json.Marshal(in)
+	if err != nil {
+		return err
+	}
+	resp, err := c.open(ctx, method, path, nil, bytes.NewReader(body))
 	if err != nil {
 		return err
 	}

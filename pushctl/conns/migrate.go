@@ -90,11 +90,31 @@ func (m *migrated) look(ctx context.Context, node *pushdapi.Client, alone *strin
 	case brings:
 		return table.Safe(*alone) + " copies; if that lasts, see its log, and that port 7406 is open", nil
 	}
+	if next := m.awaitedCopy(in.State); next != "" {
+		return next, nil
+	}
 	if all, err := node.Inbox(ctx, 1); err == nil {
 		m.Waiting = all.Waiting
 		return "", nil
 	}
 	return "the three do not answer yet", nil
+}
+
+// awaitedCopy describes a replica that is not in sync, or else narrows Nodes to the replicas.
+func (m *migrated) awaitedCopy(state *pushdapi.StoreState) string {
+	if state == nil || !slices.Contains(m.Nodes, state.Leader) { // release 0.2.0, or an external NATS
+		return ""
+	}
+	m.Nodes = nil
+	for _, r := range state.Replicas {
+		if m.Nodes = append(m.Nodes, r.Node); !r.InSync {
+			return table.Safe(r.Node) + " has no current copy; pushctl store shows the replicas"
+		}
+	}
+	if len(m.Nodes) < 3 {
+		return "the store has fewer than three replicas; pushctl store shows them"
+	}
+	return ""
 }
 
 func (m *migrated) lines() []string {

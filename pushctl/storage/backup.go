@@ -21,7 +21,7 @@ import (
 
 // Commands returns the subcommands of pushctl store.
 func Commands(e *app.Env) []*cli.Command {
-	return []*cli.Command{backupCommand(e), restoreCommand(e), resumeCommand(e)}
+	return []*cli.Command{backupCommand(e), restoreCommand(e), shrinkCommand(e), resumeCommand(e)}
 }
 
 // oneNode returns the first node that answers. An operation is not repeated on another node.
@@ -72,7 +72,7 @@ const progressRecords = 5000
 
 func backupCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "backup", Usage: "back up stored messages, acknowledgements, follows and jobs", UsageText: "pushctl store backup FILE|-",
+		Name: "backup", Usage: "back up messages, acknowledgements, follows and jobs", UsageText: "pushctl store backup FILE|-",
 		Description: `The store stays in use. The backup has all that was stored before the command began, and FILE is replaced only after its checksum has been verified. The file holds the messages unencrypted, and gets mode 0600. Needs the role admin.
 
   pushctl store backup store.backup

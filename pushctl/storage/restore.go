@@ -104,7 +104,7 @@ func restore(o *app.Options, c *cli.Context, f *backupFile, from io.Reader) erro
 func resumeCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "resume", Usage: "end a pause of the store", UsageText: "pushctl store resume",
-		Description: `Gives up a restore that did not finish. The store continues with the unacknowledged messages that it has, and clients get a gap. Needs the role admin.
+		Description: `Cancels pushctl store shrink, or gives up a restore that did not finish. After such a restore, the store continues with the unacknowledged messages that it has, and clients get a gap. Needs the role admin.
 
   pushctl store resume`,
 		Action: e.On(0, 0, func(o *app.Options, c *cli.Context) error {

@@ -31,6 +31,9 @@ func Store(r *health.StoreReport, now time.Time, wide bool, st Style) []string {
 	if len(g.Rows) > 0 {
 		lines = append(lines, g.Lines(st.Columns(wide), st)...)
 	}
+	for _, node := range r.Spares {
+		lines = append(lines, Cut(Safe(node)+" has no copy; it can replace a lost replica", Columns))
+	}
 	if len(r.Problems) > 0 {
 		lines = append(lines, "")
 	}
@@ -49,6 +52,8 @@ func replicaState(p *health.Replica) Text {
 		return Text{"cannot write", Bad}
 	case p.InSync:
 		return Text{"in sync", Good}
+	case p.Copied != nil && p.SilentSeconds < 2:
+		return Text{"copying, " + units.Percent(100**p.Copied), Warn}
 	case p.Role == health.StateUnknown:
 		return Text{units.Dash, Plain}
 	case p.SilentSeconds >= 2:

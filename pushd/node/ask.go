@@ -2,9 +2,11 @@ package node
 
 import (
 	"context"
+	"strings"
 
 	"github.com/pushfleet/pushfleet/pushd/cluster/ask"
 	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
+	"github.com/pushfleet/pushfleet/pushd/store/erase"
 )
 
 // askOthers has the server API answer for all nodes.
@@ -30,6 +32,9 @@ func (n *Node) askOthers() {
 func (n *Node) answer(ctx context.Context, question string) []byte {
 	if text, ok := n.nodeInfo.Answer(question); ok {
 		return text
+	}
+	if strings.HasPrefix(question, erase.Question) {
+		return n.eraser.Answer(question)
 	}
 	return n.api.Answer(ctx, question)
 }

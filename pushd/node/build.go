@@ -118,6 +118,7 @@ func (n *Node) build() error {
 	n.attachFleet()
 	n.askOthers()
 	n.joinInbox()
+	n.eraser = n.newEraser()
 	n.buildDispatch()
 	n.buildDrainer()
 	n.tuner = tune.New(tune.Config{Knobs: n.knobs.tune, Registry: n.knobs.registry, Backlog: n.backlog})

@@ -41,6 +41,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/observe/figures"
 	"github.com/pushfleet/pushfleet/pushd/observe/recorder"
 	"github.com/pushfleet/pushfleet/pushd/observe/tap"
+	"github.com/pushfleet/pushfleet/pushd/store/erase"
 	"github.com/pushfleet/pushfleet/pushd/store/manager"
 	"github.com/pushfleet/pushfleet/pushd/upgrade"
 )
@@ -78,6 +79,7 @@ type Node struct {
 	inbox    *manager.Manager // nil while there can be none
 	fleet    *fleet.Fleet     // nil: the node stands alone
 	events   events.Feeds
+	eraser   *erase.Eraser
 	asker    *ask.Asker
 	bearers  *access.Book // that open the API; nil without one
 

@@ -25,7 +25,7 @@ type privateSide struct {
 func (n *Node) startPrivate() error {
 	mux, health := http.NewServeMux(), http.NewServeMux()
 	a := admin.New(admin.Config{Traffic: n.shared.Traffic, GroupSizes: n.shared.Router.GroupSizes, Source: source{&n.conns, n}, Figures: n.figures, Knobs: n.knobs.registry, Closed: n.shared.Closed, Version: n.version(),
-		Ready: n.readiness, VetKnob: n.vetLocalKnob, Recorder: n.recorder, Tap: mirror{n.tap}, Watcher: &n.conns, Keeper: n.keeperMetrics(), Upgrade: n.Upgrade, Drainer: guardedDrainer{n.drainer, n}, Timeline: n.timeline, Restart: n.Restart, Store: n.storeMaintenance(), Log: n.log, Limits: n.knobs.admin})
+		Ready: n.readiness, VetKnob: n.vetLocalKnob, Recorder: n.recorder, Tap: mirror{n.tap}, Watcher: &n.conns, Keeper: n.keeperMetrics(), Upgrade: n.Upgrade, Drainer: guardedDrainer{n.drainer, n}, Timeline: n.timeline, Restart: n.Restart, Store: n.storeMaintenance(), Erase: n.eraser.Erase, Log: n.log, Limits: n.knobs.admin})
 	a.Register(mux)
 	a.RegisterHealth(health)
 	n.api.Handle(mux)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
@@ -132,7 +133,10 @@ func (r *runner) send(ctx context.Context, j *job, n int) (_ int, result pushdap
 	case m.ID == "" || len(m.Users) <= from:
 		return 0, result, refuse(http.StatusGone, "job", "the job's list of users expired after a week: start a new job")
 	}
-	m.Users = m.Users[from:min(from+n, len(m.Users))]
+	n = min(n, len(m.Users)-from)
+	if m.Users = slices.DeleteFunc(m.Users[from:from+n], func(user string) bool { return user == "" }); len(m.Users) == 0 { // see Without
+		return n, result, nil
+	}
 	if result, err = r.Send(ctx, &m); err != nil {
 		return 0, result, err
 	}
@@ -142,5 +146,5 @@ func (r *runner) send(ctx context.Context, j *job, n int) (_ int, result pushdap
 		}
 		result = pushdapi.Result{Stored: uint64(len(m.Users))}
 	}
-	return len(m.Users), result, nil
+	return n, result, nil
 }

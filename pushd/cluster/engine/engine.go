@@ -48,6 +48,7 @@ type Login struct {
 
 // Store is where JetStream keeps its streams.
 type Store struct {
+	Node string // see MetaSoleReplica
 	Dir  string
 	Max  int64         // bytes; publishing beyond fails at once, where a full disk would hold it up; 0: nearly all that is free
 	Sync time.Duration // how often what is written is forced to disk; 0: before it is acknowledged

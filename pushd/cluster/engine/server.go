@@ -45,6 +45,9 @@ func (e *Engine) serve() error {
 				e.tasks.Go(func() { e.watchRoom(o.StoreDir) })
 				e.tasks.Go(func() { e.watchDisk(o.StoreDir) })
 				e.tasks.Go(func() { e.scrub(o.StoreDir) })
+				if login, ok := o.CustomClientAuthentication.(*systemLogin); ok {
+					e.tasks.Go(func() { e.replaceLost(login) })
+				}
 				if err := e.answerDamage(); err != nil {
 					e.cfg.Log.Warn("the other replicas cannot ask whether this one is damaged", "err", err)
 				}

@@ -3,6 +3,7 @@ package engine
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io/fs"
 	"net"
@@ -49,8 +50,8 @@ func (s *Store) dirOf() (string, error) {
 	if s.Copies != "" {
 		return together, nil
 	}
-	if exists(together) {
-		return "", fmt.Errorf("%s has stored messages of a store with three replicas: go back to --inbox 3, or move the directory away to start without them", together)
+	if exists(together) && !s.isSoleReplica() {
+		return "", fmt.Errorf("%s has stored messages of a store with three replicas: go back to --inbox 3 and run pushctl store shrink, or move the directory away to start without them", together)
 	}
 	return alone, nil
 }
@@ -96,6 +97,9 @@ func reserved(dir string) (sum int64) {
 // keep has a server keep streams.
 func (e *Engine) keep(o *server.Options) (err error) {
 	s := e.cfg.Store
+	if err := errors.Join(redoWipe(filepath.Join(s.Dir, dirAlone)), redoWipe(filepath.Join(s.Dir, dirTogether)), s.shrink()); err != nil {
+		return err
+	}
 	if o.StoreDir, err = s.dirOf(); err != nil {
 		return err
 	}
@@ -130,6 +134,7 @@ func (e *Engine) keep(o *server.Options) (err error) {
 	}
 	o.Cluster = server.ClusterOpts{Name: "pushfleet", Host: cmp.Or(host, "0.0.0.0"), Port: n, Advertise: s.Copies, TLSConfig: e.keys.tls(), TLSTimeout: dialMax.Seconds(),
 		NoAdvertise: true, PingInterval: pingEvery * pingsOut, MaxPingsOut: pingsOut}
+	o.CustomClientAuthentication, o.AuthTimeout = newSystemLogin(e), startMax.Seconds()
 	peers, _ := e.Peers()
 	if o.Routes = e.routes(peers); o.Routes == nil {
 		return fmt.Errorf("stored messages are kept by exactly %d nodes with --inbox %d, and this node is not one of them", copies, copies)
@@ -138,12 +143,15 @@ func (e *Engine) keep(o *server.Options) (err error) {
 }
 
 // routes lead to all who keep the same streams, this node included; nil while they are
-// not known. Of more than there should be all nodes take the same ones.
+// not known. Of more than there should be, all new nodes take the same ones. A node that has
+// streams takes all: one of them may be a replaced node that has returned.
 func (e *Engine) routes(peers []keeperapi.Peer) (all []*url.URL) {
 	with := slices.DeleteFunc(slices.Clone(peers), func(p keeperapi.Peer) bool { return p.Copies == "" })
 	with = append(with, keeperapi.Peer{ID: e.cfg.Node, Copies: e.cfg.Store.Copies})
 	slices.SortFunc(with, func(a, b keeperapi.Peer) int { return strings.Compare(a.ID, b.ID) })
-	with = with[:min(len(with), copies)]
+	if !exists(streamsDir(filepath.Join(e.cfg.Store.Dir, dirTogether))) {
+		with = with[:min(len(with), copies)]
+	}
 	if len(with) < copies || !slices.ContainsFunc(with, func(p keeperapi.Peer) bool { return p.ID == e.cfg.Node }) {
 		return nil
 	}

@@ -68,7 +68,8 @@ func (m *Member) dropSurplusReplica(others []keeperapi.Peer) {
 	if m.keepWith(ahead) <= m.c.Node.Fleet.Inbox {
 		return
 	}
-	m.c.Log.Info("three other nodes hold the stored messages, so this node runs without a replica; to replace one of them, use its --node-name")
+	m.c.Log.Info("three other nodes hold the stored messages, so this node runs without a replica; if one of them is lost, restart this node to replace it")
+	m.standby = standby{store: m.store, since: time.Now()}
 	if m.store = nil; m.held != nil {
 		m.held.Close()
 	}

@@ -39,7 +39,7 @@ const portRaces = 20
 func (m *Member) buildEngine() error {
 	f, me := &m.c.Node.Fleet, keeperapi.Peer{ID: m.c.Node.NodeName, Epoch: m.c.Epoch, Inbox: m.c.Node.Fleet.Inbox, SecretStep: 1}
 	if f.Inbox > 0 && f.NATS == "" {
-		s := &engine.Store{Dir: filepath.Join(m.c.Node.StateDir, "inbox"), Sync: m.c.Node.InboxSync(), Blanks: inbox.Blanks(), Resumed: m.c.Successor}
+		s := &engine.Store{Node: m.c.Node.NodeName, Dir: filepath.Join(m.c.Node.StateDir, "inbox"), Sync: m.c.Node.InboxSync(), Blanks: inbox.Blanks(), Resumed: m.c.Successor}
 		if f.Inbox > 1 {
 			s.Copies, s.Brought = copiesLater, func() { m.follower.Brought() }
 		}
@@ -97,6 +97,7 @@ func (m *Member) runEngine(ctx context.Context) {
 			others, changed = m.peers.Others()
 			m.c.Fleet.SetApart(len(others.List) > 0)
 		}
+		m.fillVacancy(others.List)
 		problem := m.exclusion(others.List)
 		if problem != nil {
 			m.closeEngine()

@@ -48,7 +48,8 @@ type Member struct {
 	held     *address.Reservation // of store.Copies, until the store opens
 	host     string               // that is advertised
 	with     wanted               // the settings of the open engine
-	linkedAt time.Time            // see isolation
+	standby  standby
+	linkedAt time.Time // see isolation
 	ends     []func(context.Context)
 }
 

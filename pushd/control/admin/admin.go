@@ -76,6 +76,8 @@ type Config struct {
 	Timeline *timeline.Log
 	// Store maintains the message store; nil for none.
 	Store Store
+	// Erase removes a user from the fleet. An error is the store's.
+	Erase func(ctx context.Context, user string) (pushdapi.Erased, error)
 	// Limits bound the work; the zero value is the defaults.
 	Limits Knobs
 }

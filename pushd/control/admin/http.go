@@ -67,6 +67,8 @@ func (a *API) routes() []route {
 		{"GET", "/v1/store/backup", admin, a.onStore(a.backupStore)},
 		{"POST", "/v1/store/restore", admin, a.onStore(a.restoreStore)},
 		{"POST", "/v1/store/resume", admin, a.onStore(a.resumeStore)},
+		{"POST", "/v1/store/shrink", admin, a.onStore(a.shrinkStore)},
+		{"POST", "/v1/erase", admin, a.handle(a.erase)},
 	}
 }
 

@@ -16,6 +16,7 @@ type Store interface {
 	Backup(ctx context.Context, w io.Writer) error
 	Restore(ctx context.Context, backup io.Reader, progress func(pushdapi.RestoreStep)) (*pushdapi.StoreRestored, error)
 	Resume(ctx context.Context) (pushdapi.StoreResumed, error)
+	Shrink(ctx context.Context) error
 }
 
 // transferStallMax is how long the transfer of a backup may stand still.
@@ -78,6 +79,10 @@ func (u upload) Read(b []byte) (int, error) {
 	_ = u.rc.SetReadDeadline(time.Now().Add(transferStallMax)) // not every connection has deadlines
 	defer func() { _ = u.rc.SetReadDeadline(time.Time{}) }()
 	return u.body.Read(b)
+}
+
+func (a *API) shrinkStore(w http.ResponseWriter, r *http.Request) error {
+	return reply(w, struct{}{}, a.c.Store.Shrink(r.Context()))
 }
 
 func (a *API) resumeStore(w http.ResponseWriter, r *http.Request) error {

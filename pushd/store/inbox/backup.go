@@ -75,7 +75,7 @@ func (b *Inbox) Backup(ctx context.Context, w io.Writer) error {
 func (b *Inbox) scanSide(ctx context.Context, stream, prefix string, each func(name string, data []byte) error) error {
 	return b.scanAll(ctx, stream, func(s *scanned) error {
 		token := strings.TrimPrefix(s.subject, prefix)
-		if stream == streamJobs {
+		if stream == streamJobs && token != blank {
 			return each(token, s.data)
 		}
 		if name, ok := readName(nil, token); ok {

@@ -1,10 +1,13 @@
 package inbox
 
 import (
+	"cmp"
 	"context"
 	"maps"
 
 	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
 )
 
 // A paused stream of messages listens to other subjects than nodes write to, so JetStream itself
@@ -41,11 +44,15 @@ func pauseOf(info *jetstream.StreamInfo) error {
 	return nil
 }
 
-// checkPause keeps a node from opening a paused store.
-func (b *Inbox) checkPause(info *jetstream.StreamInfo) error {
+// checkPause keeps a node from opening a paused store. It ends the pause of a finished shrink, and
+// the store then opens at the next attempt.
+func (b *Inbox) checkPause(ctx context.Context, info *jetstream.StreamInfo) error {
 	err := pauseOf(info)
 	if err != nil {
 		b.restores.paused.Store(true)
+	}
+	if info.Config.Metadata[metaPaused] == PausedForShrink && info.Config.Replicas == 1 {
+		return cmp.Or(b.unpause(ctx, nil), errOpening)
 	}
 	return err
 }
@@ -65,6 +72,7 @@ func (b *Inbox) unpause(ctx context.Context, metadata map[string]string) error {
 	return b.reconfigure(ctx, func(c *jetstream.StreamConfig) {
 		c.Subjects, c.SubjectTransform = b.messagesConfig(retention{}).Subjects, nil
 		delete(c.Metadata, metaPaused)
+		delete(c.Metadata, engine.MetaSoleReplica)
 		maps.Copy(c.Metadata, metadata)
 	})
 }

@@ -38,7 +38,7 @@ func (b *Inbox) retry(ctx context.Context, request func(context.Context) error) 
 	}
 }
 
-// leaderInfo returns the state of a stream as its leader has it. A stream of jobs that does not
+// leaderInfo returns the state of a stream as its leader has it. A stream of jobs or erasures that does not
 // exist yet is reported as empty.
 func (b *Inbox) leaderInfo(ctx context.Context, stream string) (info *jetstream.StreamInfo, err error) {
 	err = b.retry(ctx, func(ctx context.Context) error {
@@ -51,7 +51,7 @@ func (b *Inbox) leaderInfo(ctx context.Context, stream string) (info *jetstream.
 		}
 		return nil
 	})
-	if stream == streamJobs && errors.Is(err, jetstream.ErrStreamNotFound) {
+	if (stream == streamJobs || stream == streamErasures) && errors.Is(err, jetstream.ErrStreamNotFound) {
 		return &jetstream.StreamInfo{}, nil
 	}
 	return info, err

@@ -32,7 +32,7 @@ func (b *Inbox) openStreams(ctx context.Context) (*jetstream.StreamInfo, error) 
 		info, err = b.claim(ctx, info)
 	}
 	if err == nil {
-		err = b.checkPause(info)
+		err = b.checkPause(ctx, info)
 	}
 	if err != nil {
 		return nil, err

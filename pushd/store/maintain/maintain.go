@@ -17,15 +17,17 @@ import (
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/storebackup"
 	"github.com/pushfleet/pushfleet/pushd/broker/jobs"
+	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
 	"github.com/pushfleet/pushfleet/pushd/store/inbox"
 )
 
 // Config is what New needs.
 type Config struct {
 	// Inbox returns the node's access to the store, or nil. It may wait for a store that is opening.
-	Inbox func(context.Context) *inbox.Inbox
-	Dir   string // for temporary files
-	Log   *slog.Logger
+	Inbox  func(context.Context) *inbox.Inbox
+	Engine func() *engine.Engine // may return nil
+	Dir    string                // for temporary files
+	Log    *slog.Logger
 }
 
 // Service serves one node. Its methods may be called from any goroutine.
@@ -150,6 +152,9 @@ func (s *Service) Resume(ctx context.Context) (r pushdapi.StoreResumed, err erro
 	defer s.busy.Unlock()
 	if r.PausedFor, err = b.Paused(ctx); err != nil || r.PausedFor == "" {
 		return r, storeError(err)
+	}
+	if r.PausedFor == inbox.PausedForShrink {
+		return r, storeError(b.CancelShrink(ctx))
 	}
 	var empty bytes.Buffer
 	w, _ := storebackup.NewWriter(&empty, storebackup.Header{}) // a buffer does not fail

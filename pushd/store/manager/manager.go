@@ -103,12 +103,12 @@ func (r *Manager) use(e *engine.Engine) (end func(context.Context)) {
 	return func(context.Context) { cancel(); <-done }
 }
 
-// watchStore keeps the list of store nodes current. It returns when the store is being migrated to
-// more replicas, or ctx is done.
+// watchStore keeps the list of store nodes current. It returns when the store changes its number
+// of replicas, or ctx is done.
 func watchStore(ctx context.Context, e *engine.Engine, b *inbox.Inbox) {
 	for {
 		_, changed := e.Peers()
-		if e.Held() || e.Copies() > b.Replicas {
+		if e.Held() || e.Copies() > 0 && e.Copies() != b.Replicas {
 			return
 		}
 		e.UpdateStore(b.Conn)

@@ -1,0 +1,59 @@
+package storage
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/pushfleet/pushfleet/pushctl/app"
+	"github.com/pushfleet/pushfleet/pushctl/table"
+)
+
+// shrinking is the document of store shrink.
+type shrinking struct {
+	Keep   string   `json:"keep"`
+	Others []string `json:"others"` // the other store nodes
+}
+
+func shrinkCommand(e *app.Env) *cli.Command {
+	return &cli.Command{
+		Name: "shrink", Usage: "go from three replicas to one", UsageText: "pushctl store shrink NODE",
+		Description: `Pauses the store, waits until the replica of NODE is complete, and prints which nodes to restart. The store continues with all messages at their positions once NODE runs with --inbox 1. pushctl store resume cancels before that, and pushctl inbox migrate goes back to three. Needs the role admin.
+
+  pushctl store shrink gw-1`,
+		Action: e.On(1, 1, func(o *app.Options, c *cli.Context) error {
+			s := shrinking{Keep: c.Args().First(), Others: []string{}}
+			if s.Keep == "" {
+				return app.Misuse(errors.New("store shrink: name the node that keeps its replica"))
+			}
+			nodes, err := o.Clients(c.Context)
+			if err == nil {
+				nodes, err = app.Called(c.Context, nodes, s.Keep)
+			}
+			if err != nil {
+				return err
+			}
+			stats, err := nodes[0].Stats(c.Context)
+			if err != nil {
+				return err
+			}
+			showWaiting(o, "waiting for the replica", func() { err = nodes[0].ShrinkStore(c.Context) })
+			if err != nil {
+				return err
+			}
+			if stats.Inbox != nil {
+				for _, store := range stats.Inbox.Stores {
+					if store.Node != s.Keep {
+						s.Others = append(s.Others, store.Node)
+					}
+				}
+			}
+			return o.Print(app.One(s, func() []string {
+				keep, others := table.Safe(s.Keep), table.Safe(strings.Join(s.Others, " and "))
+				return []string{"the store is paused, and " + keep + " has all messages", "1. restart " + keep + " with --inbox 1, which ends the pause",
+					"2. restart " + others + " without --inbox, and delete their STATE/inbox"}
+			}))
+		}),
+	}
+}

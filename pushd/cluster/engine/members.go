@@ -1,0 +1,112 @@
+package engine
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/subtle"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nats.go"
+
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+)
+
+// A new store node joins the JetStream cluster by itself, but gets no stream while the lost node is
+// still a member. lostAfter is how long a member must have been silent before it is removed.
+const lostAfter = 15 * time.Second
+
+// systemLogin lets this process into the system account, which alone may remove a member. All other
+// clients have passed TLS, and stay in the global account.
+type systemLogin struct {
+	e     *Engine
+	token string
+}
+
+func newSystemLogin(e *Engine) *systemLogin { return &systemLogin{e, rand.Text()} }
+
+// Check implements server.Authentication.
+func (l *systemLogin) Check(c server.ClientAuthentication) bool {
+	if subtle.ConstantTimeCompare([]byte(c.GetOpts().Token), []byte(l.token)) == 1 {
+		c.RegisterUser(&server.User{Account: l.e.server.SystemAccount()})
+	}
+	return true
+}
+
+// replaceLost removes lost members for which the cluster has a substitute, until the engine ends.
+// JetStream then copies their streams to the substitute. Only the cluster's leader acts.
+func (e *Engine) replaceLost(login *systemLogin) {
+	tick := time.NewTicker(time.Second)
+	defer tick.Stop()
+	for leading := (time.Time{}); ; {
+		select {
+		case <-e.ended:
+			return
+		case <-tick.C:
+		}
+		if !e.server.JetStreamIsLeader() {
+			leading = time.Time{}
+			continue
+		}
+		if leading.IsZero() {
+			leading = time.Now()
+		}
+		info, err := e.server.Jsz(nil)
+		if err != nil || info.Meta == nil {
+			continue
+		}
+		peers, _ := e.Peers()
+		lost := lostMember(info.Meta.Replicas, peers, time.Since(leading))
+		if lost == nil {
+			continue
+		}
+		if err := e.removeMember(login, lost.Peer); err != nil {
+			e.cfg.Log.Warn("cannot remove a lost replica of the store; retrying", "node", lost.Name, "err", err)
+		} else {
+			e.cfg.Log.Warn("removed a lost replica of the store; another store node gets a copy", "node", lost.Name)
+		}
+	}
+}
+
+// lostMember returns a follower that is silent and that the keepers no longer list as a store node,
+// provided that enough other members answer. leading is how long this server has been the leader.
+func lostMember(followers []*server.PeerInfo, peers []keeperapi.Peer, leading time.Duration) (lost *server.PeerInfo) {
+	answering := 1
+	for _, f := range followers {
+		silent := f.Active
+		if silent == 0 { // this leader has never heard from it
+			silent = leading
+		}
+		listed := slices.ContainsFunc(peers, func(p keeperapi.Peer) bool { return p.ID == f.Name && p.Copies != "" })
+		switch {
+		case listed && f.Current && !f.Offline:
+			answering++
+		case !listed && silent >= lostAfter:
+			lost = f
+		}
+	}
+	if answering < copies {
+		return nil
+	}
+	return lost
+}
+
+func (e *Engine) removeMember(login *systemLogin, peer string) error {
+	c, err := nats.Connect("", nats.InProcessServer(e.server), nats.Token(login.token))
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	ctx, cancel := context.WithTimeout(context.Background(), consultMax)
+	defer cancel()
+	var response server.JSApiMetaServerRemoveResponse
+	if err := ask(ctx, c, server.JSApiRemoveServer, server.JSApiMetaServerRemoveRequest{Peer: peer}, &response); err != nil {
+		return err
+	}
+	if response.Error != nil {
+		return fmt.Errorf("JetStream refuses: %w", response.Error)
+	}
+	return nil
+}

@@ -1,0 +1,16 @@
+package stats
+
+import "net/netip"
+
+// Erase removes the name and the address from the closed connections of a user.
+func (c *Closed) Erase(user string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for reason := range c.rings {
+		for i := range c.rings[reason].conns {
+			if conn := &c.rings[reason].conns[i]; conn.User == user {
+				conn.User, conn.Peer, conn.Detail = "", netip.AddrPort{}, ""
+			}
+		}
+	}
+}
