@@ -66,6 +66,19 @@ func (d *Sessions) BehindSecret(step uint64) (names []string) {
 	return names
 }
 
+// CannotRotate names the nodes whose release restarts its links when the secret changes.
+func (d *Sessions) CannotRotate() (names []string) {
+	d.peers.mu.Lock()
+	defer d.peers.mu.Unlock()
+	for id, step := range d.peers.steps {
+		if step == 0 && d.peers.all[id].Address != keeperapi.PeerElsewhere {
+			names = append(names, id)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
 // Using names the connected nodes that have authenticated with a token.
 func (d *Sessions) Using(token string) (names []string) {
 	for _, s := range d.covered(func(string, map[string]string) bool { return token != "" }) {
