@@ -29,7 +29,7 @@ func (n *Node) tell(ctx context.Context, s *figures.Sample) {
 		s.DrainedSeconds = n.drainer.Draining().Seconds
 	}
 	if files := n.private.apiFiles.Load(); files != nil {
-		s.Certificates = append(s.Certificates, files.Describe("--api-tls-cert"))
+		s.Certificates = append(s.Certificates, n.keeper.renewer.Describe(files.Describe("--api-tls-cert")))
 	}
 	s.TLSOwn, s.TLSOwnFailed = n.shared.TLS.OwnRecords()
 	s.Process.GCHeld = n.tuner.Held()

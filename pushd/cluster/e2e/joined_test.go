@@ -231,11 +231,16 @@ func TestRotateAndRemove(t *testing.T) {
 		j.do("", "join", operator)
 		j.powerOff(first)
 		timed("nodes", "remove", "n1")
-		j.boot(first, "n4")
-		j.opensNothing(first)
-		j.refusesKeeper(first)
-		j.powerOff(first)
+		old := *first // with a socket that the publishers do not know
+		old.socket = first.state + "/old.sock"
+		old.args, old.api = append(slices.Clone(first.args), "--admin-socket", old.socket), pushdapi.New(old.socket, pushdapi.Options{Timeout: askMax})
+		t.Cleanup(old.end)
+		j.boot(&old, "n4")
+		j.opensNothing(&old)
+		j.refusesKeeper(&old)
+		j.powerOff(&old)
 		fresh := j.setUp("n1", "join", j.invite())
+		(&fleet{t: t, nodes: []*node{fresh, j.nodes[1], j.nodes[2]}}).linked()
 		if err := errors.Join(os.Rename(first.state, first.state+".old"), os.Symlink(fresh.state, first.state)); err != nil { // the publishers use its socket
 			t.Fatal(err)
 		}
@@ -353,7 +358,20 @@ func TestJoinTokens(t *testing.T) {
 	f("already in the fleet", token, "--name", "n3", "--address", j.lan.Addr("n1"))
 	f("loopback", token, "--name", "n3", "--address", "127.0.0.1")
 	j.refused("already set up", "n1", "join", token, "--name", "n9", "--root", first.state)
+	renewalFails := func() bool {
+		s := first.stats()
+		return s != nil && slices.ContainsFunc(s.Problems, func(p pushdapi.Problem) bool { return strings.Contains(p.Message, "renewal fails") })
+	}
+	obstacle := first.identity("pushd").Path(identity.CertFile + ".new") // a new keeper makes n1 renew
+	if err := os.MkdirAll(obstacle+"/x", 0o700); err != nil {
+		t.Fatal(err)
+	}
 	second := j.setUp("n2", "join", token) // none of that has spent it
+	testlan.Eventually(t, "n1 reports that it cannot renew", renewalFails)
+	if err := os.RemoveAll(obstacle); err != nil {
+		t.Fatal(err)
+	}
+	testlan.Eventually(t, "n1 renews", func() bool { return !renewalFails() })
 	f("already used by n2", token, "--name", "n3")
 	testlan.Eventually(t, "the token's time is over", func() bool { return time.Since(brief.Expires) > time.Second })
 	f("expired at", brief.Token, "--name", "n3")
@@ -393,4 +411,24 @@ func TestRemoveInAFleetSetUpByHand(t *testing.T) {
 	(&fleet{t: t, nodes: f.nodes[:2]}).linked()
 	j.do("", append(keeper, "nodes", "forget", "n3")...)
 	f.linked()
+}
+
+// TestRevokedTokenEndsLinks removes the token of a node that keeps running, and is still listed and linked.
+func TestRevokedTokenEndsLinks(t *testing.T) {
+	f := startFleetOn(t, 2, func(*node) {}, "--knob", "drain.window=0s")
+	j, stays, gone := &joined{fleet: f, home: filepath.Dir(f.nodes[0].socket)}, f.nodes[0], f.nodes[1]
+	keeper := []string{"--keeper", filepath.Join(j.home, "keeper.sock")}
+	own := filepath.Join(j.home, "own")
+	if err := os.WriteFile(own, []byte(j.do("", append(keeper, "keeper", "tokens", "add", "n2", "--role", "operate")...)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	gone.proc.Term(t)
+	gone.args = append(gone.args, "--keeper-token-file", own)
+	gone.run()
+	f.healthy()
+	j.do("", append(keeper, "rotate", "secret")...) // from now on, the list has the nodes' keys
+	f.linked()
+	j.do("", append(keeper, "keeper", "tokens", "remove", "n2")...)
+	testlan.Eventually(t, "n2 is refused", func() bool { return gone.proc.Logged("another secret") })
+	testlan.Eventually(t, "n1 drops n2", func() bool { s := stays.stats(); return s != nil && len(s.Links) == 0 })
 }
