@@ -15,6 +15,9 @@ type Hello struct {
 	TTLMS       int64         // until the token ends
 	RetryMS     int64         // to wait before reconnecting
 	Pos         string
+	// Subscribed says for each subscription of the request whether its group was joined. It is nil if
+	// the request has none, and empty if the connection was refused.
+	Subscribed []bool
 }
 
 // Dropped says that Count of the frames From to To were dropped from the queue.

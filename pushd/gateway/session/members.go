@@ -76,7 +76,7 @@ func (m *membership) bindAll(slot uint32, c *Conn, groups []string, origin func(
 }
 
 // subscribeAll joins the groups of a request's ?subscribe=, as far as the token allows, and resumes them.
-func (m *membership) subscribeAll(slot uint32, c *Conn, subscriptions []wire.Subscription) error {
+func (m *membership) subscribeAll(slot uint32, c *Conn, subscriptions []wire.Subscription) (joined []bool, _ error) {
 	failed, first := 0, error(nil)
 	for _, s := range subscriptions {
 		refusal, err := "group", error(nil)
@@ -85,6 +85,7 @@ func (m *membership) subscribeAll(slot uint32, c *Conn, subscriptions []wire.Sub
 		} else if m.groups.Origin(idx, c.groups) == 0 {
 			refusal, err = "forbidden", errors.New("the token's groups or binds claim must include it")
 		}
+		joined = append(joined, err == nil)
 		if m.replays.subscribe(slot, c, s, refusal); err != nil {
 			if failed++; first == nil {
 				first = fmt.Errorf("group %q: %w", s.Group, err)
@@ -92,9 +93,9 @@ func (m *membership) subscribeAll(slot uint32, c *Conn, subscriptions []wire.Sub
 		}
 	}
 	if failed > 0 {
-		return fmt.Errorf("%d of %d groups not joined; %w", failed, len(subscriptions), first)
+		return joined, fmt.Errorf("%d of %d groups not joined; %w", failed, len(subscriptions), first)
 	}
-	return nil
+	return joined, nil
 }
 
 // bind joins a group, or adds a reason to a membership that exists.

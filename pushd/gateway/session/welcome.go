@@ -57,7 +57,7 @@ func (h *handshakes) welcome(slot uint32, r *wire.Request, id auth.Identity) {
 		h.trace.opened(slot, c, id.Users)
 	}
 	if err := h.members.loginAll(slot, c, id.Users, resume); err != nil {
-		h.greet(slot, c, r, "") // the client keeps the position that it has
+		h.greet(slot, c, r, "", []bool{}) // the client keeps the position that it has
 		h.out.end(slot, graceful, whyRefused(err), err.Error())
 		return
 	}
@@ -68,10 +68,11 @@ func (h *handshakes) welcome(slot uint32, r *wire.Request, id auth.Identity) {
 		}
 		return router.ByBackEnd
 	})
-	unbound = cmp.Or(unbound, h.members.subscribeAll(slot, c, r.Subscriptions))
+	subscribed, refused := h.members.subscribeAll(slot, c, r.Subscriptions)
+	unbound = cmp.Or(unbound, refused)
 	if away := h.cameFrom(last, id.Users[0], resume); away != nil {
 		c.pos, away.torn = resume.Pos, !whole
-		h.greet(slot, c, r, r.Last) // it stays good until one of this node follows
+		h.greet(slot, c, r, r.Last, subscribed) // it stays good until one of this node follows
 		if len(r.Subscriptions) > 0 {
 			h.out.announce(slot, nil, groups)
 		}
@@ -80,7 +81,7 @@ func (h *handshakes) welcome(slot uint32, r *wire.Request, id auth.Identity) {
 		if resume != nil && resume.Ask && (!whole || h.Router.Unheard(resume, h.timeoutMS(slot, c))) {
 			h.Router.Tear(h.handle(slot), c.users, resume) // what goes to many is held only if it is stored
 		}
-		h.greet(slot, c, r, h.startOf(slot, c, resume))
+		h.greet(slot, c, r, h.startOf(slot, c, resume), subscribed)
 		h.replay(slot, c, r.Last, resume)
 		h.out.announce(slot, id.Users, groups)
 	}
@@ -109,8 +110,11 @@ func (h *handshakes) unlogged(groups []string, subscriptions []wire.Subscription
 
 // greet queues the response head and the hello frame, after the users were
 // logged in: whoever has seen the hello can be reached.
-func (h *handshakes) greet(slot uint32, c *Conn, r *wire.Request, pos string) {
+func (h *handshakes) greet(slot uint32, c *Conn, r *wire.Request, pos string, subscribed []bool) {
 	hello := protocol.Hello{Conn: h.handle(slot).String(), Epoch: h.Epoch, Heartbeat: h.interval(slot, c), TTLMS: h.ttlMS(c), RetryMS: r.RetryMS, Pos: pos}
+	if len(r.Subscriptions) > 0 {
+		hello.Subscribed = subscribed
+	}
 	h.out.queueControl(slot, c, c.protocol().Encode(c.protocol().Hello(h.scratch[:0], r), hello))
 }
 

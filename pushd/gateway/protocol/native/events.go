@@ -20,7 +20,7 @@ func Control(event protocol.Event) (typ, pos string, json []byte) {
 	switch e := event.(type) {
 	case protocol.Hello:
 		typ, pos = "hello", e.Pos
-		o = begin(typ).text("conn", e.Conn).number("ping_ms", e.Heartbeat.Milliseconds()).nonZero("ttl_ms", e.TTLMS).nonZero("retry_ms", e.RetryMS).text("epoch", e.Epoch)
+		o = begin(typ).text("conn", e.Conn).number("ping_ms", e.Heartbeat.Milliseconds()).nonZero("ttl_ms", e.TTLMS).nonZero("retry_ms", e.RetryMS).text("epoch", e.Epoch).bits("subscribed", e.Subscribed)
 	case protocol.Dropped:
 		typ = "gap"
 		o = begin(typ).number("from", int64(e.From)).number("to", int64(e.To)).number("count", int64(e.Count)).text("reason", e.Reason)
@@ -95,6 +95,25 @@ func (o object) list(name string, values []string) object {
 	o = o.key(name)
 	for i, value := range values {
 		o = wire.AppendString(append(o, "[,"[min(i, 1)]), value)
+	}
+	return append(o, ']')
+}
+
+// bits writes 1 and 0 rather than true and false, to keep the frame short. It omits only a nil list.
+func (o object) bits(name string, values []bool) object {
+	if values == nil {
+		return o
+	}
+	o = append(o.key(name), '[')
+	for i, value := range values {
+		if i > 0 {
+			o = append(o, ',')
+		}
+		if value {
+			o = append(o, '1')
+		} else {
+			o = append(o, '0')
+		}
 	}
 	return append(o, ']')
 }

@@ -20,6 +20,8 @@ func TestControlFrames(t *testing.T) {
 	}
 	ref, beat := json.RawMessage(`"r"`), 25*time.Second
 	f(protocol.Hello{Conn: "3.1f20.2", Heartbeat: beat, Epoch: "k3x9"}, `{"type":"hello","conn":"3.1f20.2","ping_ms":25000,"epoch":"k3x9"}`)
+	f(protocol.Hello{Subscribed: []bool{true, false}}, `{"type":"hello","conn":"","ping_ms":0,"epoch":"","subscribed":[1,0]}`)
+	f(protocol.Hello{Subscribed: []bool{}}, `{"type":"hello","conn":"","ping_ms":0,"epoch":"","subscribed":[]}`)
 	f(protocol.Hello{Conn: "3.1f20.2", Heartbeat: beat, TTLMS: 60000, RetryMS: 5, Epoch: "k3x9", Pos: "k3x9-0"},
 		`{"type":"hello","conn":"3.1f20.2","ping_ms":25000,"ttl_ms":60000,"retry_ms":5,"epoch":"k3x9","pos":"k3x9-0"}`)
 	f(protocol.Dropped{From: 5, To: 9, Count: 5, Reason: "overflow"}, `{"type":"gap","from":5,"to":9,"count":5,"reason":"overflow"}`)
