@@ -33,8 +33,8 @@ type Message struct {
 
 // Gap tells that messages are missing: fetch anew what they would have told.
 type Gap struct {
-	// Reason is one word, as in docs/protocol.md, or "groups": there was no connection, and nobody has
-	// kept what Groups were sent meanwhile.
+	// Reason is one word, as in docs/protocol.md, or "groups": there was no connection, and Groups
+	// could not be resumed.
 	Reason string   `json:"reason"`
 	Count  int      `json:"count"`  // how many, 0 if that is not known
 	Groups []string `json:"groups"` // only messages to these groups; nil: any
@@ -65,7 +65,8 @@ type Error struct {
 
 func (e *Error) Error() string { return e.Code + ": " + e.Message }
 
-// Options say what to do with what arrives. OnMessage, OnGap and OnPresence are called one after the
+// Options say what to do with what arrives. OnMessage, OnGap and OnPresence get everything, including
+// the frames that subscriptions get. They are called one after the
 // other. While one runs up to 1,000 others wait; then the node has to wait, and tells with a Gap what
 // it could not keep. Their context ends with Run's. If one returns an error, Run ends with it, and the
 // message counts as not handled.
@@ -139,7 +140,12 @@ func (c *Client) Pos() string {
 // come back, which is a *CloseError with a code of 4000 to 4099. No handler runs any more when it returns. It may
 // then be called again, and goes on behind the last message that was handled.
 func (c *Client) Run(ctx context.Context) error {
-	c.update(func() { c.inbox, c.last, c.newest = nil, false, c.handled })
+	c.update(func() {
+		c.inbox, c.last, c.newest = nil, false, c.handled
+		for _, g := range c.groups {
+			g.received, g.handed = g.handled, g.handled
+		}
+	})
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	handled := make(chan struct{})

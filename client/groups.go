@@ -3,12 +3,37 @@ package client
 import (
 	"context"
 	"fmt"
+	"maps"
+	"net/url"
+	"regexp"
 	"slices"
+	"strings"
 	"sync"
+	"unicode/utf8"
 )
 
-// group is one that the application wants to be in, whatever happens to the connection.
+// Limits of the groups that one request resumes.
+const (
+	resumeGroupsMax = 64
+	resumeBytesMax  = 6000 // a node reads 16 KiB of head, and proxies often 8 KiB of URL
+	nameBytesMax    = 255
+)
+
+// wellFormed matches a GROUP@GPOS that a node accepts. A bad name would make it refuse the whole request.
+var wellFormed = regexp.MustCompile(`^[^\p{Cc}\x{2028}\x{2029}]+@[0-9a-f]{16}$`)
+
+// group is one that the application wants to be in, whatever happens to the connection. Client.mu guards it.
 type group struct {
+	name          string
+	bound         bool // by Bind
+	subscriptions []*Subscription
+
+	received string // position of the newest frame; the next request resumes from here
+	handed   string // of the last frame that was given to handlers; a new subscription starts here
+	handled  string // of the last frame that all handlers have finished; the next Run resumes from here
+	offered  bool   // a request has had the chance to resume the group
+	missed   bool   // messages are missing, and the gap is still to be queued
+
 	known   bool          // messages to it have arrived before
 	settled chan struct{} // closed once it is known, or refused with err
 	err     error
@@ -21,20 +46,7 @@ func (g *group) settle(err error) {
 	}
 }
 
-// Bind joins a group, again after each reconnection. It returns when messages to the group arrive, so
-// fetch what was before then; or with an error when even a new token does not allow it, or ctx ends. In the
-// latter case the group is joined as soon as may be.
-func (c *Client) Bind(ctx context.Context, name string) error {
-	c.mu.Lock()
-	g := c.groups[name]
-	if g == nil {
-		g = &group{settled: make(chan struct{})}
-		c.groups[name] = g
-		if l := c.line; l != nil {
-			l.tasks.Go(func() { c.join(l, name, g) }) // ends with the line
-		}
-	}
-	c.mu.Unlock()
+func (g *group) wait(ctx context.Context) error {
 	select {
 	case <-g.settled:
 		return g.err
@@ -43,79 +55,191 @@ func (c *Client) Bind(ctx context.Context, name string) error {
 	}
 }
 
-// Unbind leaves a group.
+// Bind joins a group, and resumes it after each reconnect. It returns when messages to the group arrive, so
+// fetch what was before then; or with an error when even a new token does not allow it, or ctx ends. In the
+// latter case the group is joined as soon as may be.
+func (c *Client) Bind(ctx context.Context, name string) error {
+	c.mu.Lock()
+	g := c.hold(name)
+	g.bound = true
+	c.mu.Unlock()
+	return g.wait(ctx)
+}
+
+// Unbind undoes Bind. Subscriptions to the group continue.
 func (c *Client) Unbind(name string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	g := c.groups[name]
-	if g == nil {
-		return
-	}
-	delete(c.groups, name)
-	g.settle(fmt.Errorf("%s: left before it was joined", name))
-	if l := c.line; l != nil {
-		l.tasks.Go(func() { l.send(command{Type: "unbind", Group: name}) })
+	if g := c.groups[name]; g != nil {
+		g.bound = false
+		c.release(g)
 	}
 }
 
-// rejoin joins all groups on a new line. Nobody has kept what they were sent meanwhile.
-func (c *Client) rejoin(l *line) {
-	var missed []string
-	var joins sync.WaitGroup
-	c.mu.Lock()
-	c.line = l
-	for name, g := range c.groups {
-		if g.known {
-			missed = append(missed, name)
+// hold returns a group, and starts to join it if it is new. The caller holds c.mu.
+func (c *Client) hold(name string) *group {
+	g := c.groups[name]
+	if g == nil {
+		g = &group{name: name, settled: make(chan struct{})}
+		c.groups[name] = g
+		if l := c.line; l != nil {
+			l.tasks.Go(func() { c.join(l, g) }) // ends with the line
 		}
-		joins.Go(func() { c.join(l, name, g) })
 	}
-	c.mu.Unlock()
-	l.tasks.Go(func() {
-		joins.Wait()
-		c.mu.Lock()
-		missed = slices.DeleteFunc(missed, func(name string) bool { return c.groups[name] == nil })
-		c.mu.Unlock()
-		slices.Sort(missed)
-		if len(missed) > 0 {
-			c.add(l, frame{Type: "gap", Gap: Gap{Reason: "groups", Groups: missed}})
+	return g
+}
+
+// release leaves a group that nothing holds any more. The caller holds c.mu.
+func (c *Client) release(g *group) {
+	if g.bound || len(g.subscriptions) > 0 || c.groups[g.name] != g {
+		return
+	}
+	delete(c.groups, g.name)
+	g.settle(fmt.Errorf("%s: left before it was joined", g.name))
+	if l := c.line; l != nil {
+		l.tasks.Go(func() { c.leave(l, g.name) })
+	}
+}
+
+// leave sends unbind, unless the application wants the group again.
+func (c *Client) leave(l *line, name string) {
+	l.membership.Lock()
+	defer l.membership.Unlock()
+	if c.group(name) == nil {
+		l.send(command{Type: "unbind", Group: name})
+	}
+}
+
+func (c *Client) group(name string) *group {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.groups[name]
+}
+
+// sortedGroups returns the groups by name. The caller holds c.mu.
+func (c *Client) sortedGroups() []*group {
+	return slices.SortedFunc(maps.Values(c.groups), func(a, b *group) int { return strings.Compare(a.name, b.name) })
+}
+
+// resumable returns the values of a new request's subscribe parameters, and their groups.
+func (c *Client) resumable() (values []string, groups []*group) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	left := resumeBytesMax
+	for _, g := range c.sortedGroups() {
+		g.offered = true
+		value := g.name + "@" + g.received
+		size := len("&subscribe=") + len(url.QueryEscape(value))
+		if len(groups) < resumeGroupsMax && size <= left && len(g.name) <= nameBytesMax && utf8.ValidString(value) && wellFormed.MatchString(value) {
+			values, groups, left = append(values, value), append(groups, g), left-size
 		}
-	})
+	}
+	return values, groups
+}
+
+// rejoin acts on a hello: it joins the groups that the request has not resumed, and reports their gap.
+func (c *Client) rejoin(l *line, subscribed []int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.line = l
+	if subscribed != nil && len(subscribed) == 0 {
+		return // the node is about to refuse the login
+	}
+	groups := c.sortedGroups()
+	if slices.ContainsFunc(groups, func(g *group) bool { return !g.offered && g.received != "" }) {
+		l.end(errResume) // Subscribe was called while the request was under way
+		return
+	}
+	resumed := map[*group]bool{}
+	for i, g := range l.requested {
+		resumed[g] = i < len(subscribed) && subscribed[i] == 1
+		if resumed[g] && c.groups[g.name] != g {
+			l.tasks.Go(func() { c.leave(l, g.name) })
+		}
+	}
+	var joins []*group
+	for _, g := range groups {
+		if resumed[g] {
+			c.confirm(g)
+			continue
+		}
+		g.missed, g.received = g.missed || g.known || g.received != "", ""
+		joins = append(joins, g)
+	}
+	l.tasks.Go(func() { c.joinAndReport(l, joins, groups) })
+}
+
+// joinAndReport joins groups, and then queues one gap for the candidates that have missed messages. A
+// state that the gap's handler fetches is therefore not older than the joins.
+func (c *Client) joinAndReport(l *line, joins, candidates []*group) {
+	var joining sync.WaitGroup
+	for _, g := range joins {
+		joining.Go(func() { c.join(l, g) })
+	}
+	joining.Wait()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	missed := slices.DeleteFunc(slices.Clone(candidates), func(g *group) bool { return !g.missed || c.groups[g.name] != g })
+	if len(missed) == 0 || l.ctx.Err() != nil {
+		return // the next connection reports the gap
+	}
+	c.enqueue(groupGap("groups", missed...))
+	for _, g := range missed {
+		g.missed = false
+		c.enqueue(frame{Type: "position", GPos: g.received, to: []*group{g}, moves: true})
+	}
+}
+
+func groupGap(reason string, groups ...*group) frame {
+	f := frame{Type: "gap", Gap: Gap{Reason: reason}, to: groups}
+	for _, g := range groups {
+		f.Groups = append(f.Groups, g.name)
+	}
+	return f
 }
 
 // join joins a group on a line. If the line ends before the answer, the next one does it.
-func (c *Client) join(l *line, name string, g *group) {
+func (c *Client) join(l *line, g *group) {
 	logins := l.logins.Load()
-	answer, err := c.ask(l, command{Type: "bind", Group: name})
-	if err == nil && answer.Code == "forbidden" && c.refresh(l, logins) && c.wants(name, g) {
-		answer, err = c.ask(l, command{Type: "bind", Group: name})
+	answer, ok := c.bind(l, g)
+	if ok && answer.Code == "forbidden" {
+		c.update(func() { g.missed = g.missed || g.known })
+		if c.refresh(l, logins) {
+			answer, ok = c.bind(l, g)
+		}
 	}
-	if err == nil && c.joined(name, g, answer) {
-		c.add(l, frame{Type: "gap", Gap: Gap{Reason: fmt.Sprint(answer.Code), Groups: []string{name}}})
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case !ok || c.groups[g.name] != g || !g.offered && l.ctx.Err() != nil:
+	case answer.Type == "ok":
+		c.confirm(g)
+	default:
+		delete(c.groups, g.name)
+		if g.settle(fmt.Errorf("%s: %w", g.name, answer.err())); g.known {
+			c.enqueue(groupGap(fmt.Sprint(answer.Code), g))
+		}
 	}
 }
 
-func (c *Client) wants(name string, g *group) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.groups[name] == g
+// bind sends the command if the group is still wanted, and reports whether the node has answered.
+func (c *Client) bind(l *line, g *group) (_ frame, ok bool) {
+	l.membership.Lock()
+	if c.group(g.name) != g {
+		l.membership.Unlock()
+		return frame{}, false
+	}
+	pending := c.post(l, command{Type: "bind", Group: g.name, Resume: true})
+	l.membership.Unlock()
+	answer, err := l.await(pending)
+	return answer, err == nil
 }
 
-// joined notes an answer, and tells whether the client was in the group and may not be any more.
-func (c *Client) joined(name string, g *group, answer frame) (out bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.groups[name] != g {
-		return false
-	}
-	if answer.Type == "ok" {
-		g.settle(nil)
-		g.known = true
-		return false
-	}
-	delete(c.groups, name)
-	g.settle(fmt.Errorf("%s: %w", name, answer.err()))
-	return g.known
+// confirm notes that the connection is in a group. The caller holds c.mu.
+func (c *Client) confirm(g *group) {
+	g.settle(nil)
+	g.known = true
+	c.wakeBehind(g)
 }
 
 // recheck binds the groups again that a renewed token has made the connection leave. The node's
@@ -123,9 +247,29 @@ func (c *Client) joined(name string, g *group, answer frame) (out bool) {
 func (c *Client) recheck(l *line, renewal frame) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for name, g := range c.groups {
-		if g.known && (renewal.More || slices.Contains(renewal.Left, name)) {
-			l.tasks.Go(func() { c.join(l, name, g) }) // ends with the line
+	lost := slices.DeleteFunc(c.sortedGroups(), func(g *group) bool {
+		return !g.known || !renewal.More && !slices.Contains(renewal.Left, g.name)
+	})
+	l.tasks.Go(func() { c.joinAndReport(l, lost, lost) }) // ends with the line
+}
+
+// address notes the group position of a received frame and sets the frame's groups. It reports whether
+// the frame is for handlers. The caller holds c.mu.
+func (c *Client) address(f *frame) bool {
+	gap := f.Type == "gap"
+	switch {
+	case gap && f.Group == "":
+		f.to = c.sortedGroups()
+	case gap && f.Reason != "replay":
+		return false // a refusal, which the hello has reported
+	case gap:
+		f.Groups = []string{f.Group}
+	}
+	if g := c.groups[f.Group]; g != nil && f.Group != "" {
+		f.to = []*group{g}
+		if gap || f.GPos != "" {
+			g.received, f.moves = f.GPos, !g.missed // a stored position must not pass a gap that is still to come
 		}
 	}
+	return true
 }

@@ -19,6 +19,13 @@ func (c *Client) add(l *line, f frame) {
 		return // it comes again on the next line
 	}
 	c.newest = cmp.Or(f.Pos, c.newest)
+	if c.address(&f) {
+		c.enqueue(f)
+	}
+}
+
+// enqueue adds a frame, however many wait. The caller holds c.mu.
+func (c *Client) enqueue(f frame) {
 	c.inbox = append(c.inbox, f)
 	c.changed.Broadcast()
 }
@@ -34,33 +41,50 @@ func (c *Client) full() bool {
 func (c *Client) handle(ctx context.Context) error {
 	defer context.AfterFunc(ctx, func() { c.update(func() {}) })()
 	for {
-		f, ok := c.next(ctx)
+		f, subscriptions, ok := c.next(ctx)
 		if !ok {
 			return nil
 		}
-		if err := c.call(ctx, f); err != nil {
+		own := SubscriptionOptions{OnMessage: c.options.OnMessage, OnGap: c.options.OnGap, OnPresence: c.options.OnPresence}
+		if err := own.call(ctx, f); err != nil {
 			return err
 		}
-		c.update(func() { c.handled = cmp.Or(f.Pos, c.handled) })
+		for _, s := range subscriptions {
+			if err := s.handle(ctx, f); err != nil {
+				return err
+			}
+		}
+		c.update(func() {
+			c.handled = cmp.Or(f.Pos, c.handled)
+			for _, g := range f.to {
+				g.handled = g.handed
+			}
+		})
 	}
 }
 
-func (c *Client) next(ctx context.Context) (f frame, ok bool) {
+// next waits for a frame, and returns it with the subscriptions that get it.
+func (c *Client) next(ctx context.Context) (f frame, subscriptions []*Subscription, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for len(c.inbox) == 0 && !c.last && ctx.Err() == nil {
 		c.changed.Wait()
 	}
 	if len(c.inbox) == 0 || ctx.Err() != nil {
-		return f, false
+		return f, nil, false
 	}
 	f, c.inbox = c.inbox[0], c.inbox[1:]
+	for _, g := range f.to {
+		if f.moves {
+			g.handed = f.GPos
+		}
+		subscriptions = append(subscriptions, g.subscriptions...)
+	}
 	c.changed.Broadcast()
-	return f, true
+	return f, subscriptions, true
 }
 
-func (c *Client) call(ctx context.Context, f frame) error {
-	o := &c.options
+func (o *SubscriptionOptions) call(ctx context.Context, f frame) error {
 	switch {
 	case f.Type == "" && o.OnMessage != nil:
 		return o.OnMessage(ctx, f.Message)

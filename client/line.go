@@ -30,6 +30,8 @@ type frame struct {
 	Gap
 	Type    string   `json:"type"`
 	Pos     string   `json:"pos"`
+	GPos    string   `json:"gpos"`
+	After   string   `json:"after"`
 	Ref     int      `json:"ref"`
 	Code    any      `json:"code"`
 	Text    string   `json:"message"`
@@ -39,6 +41,11 @@ type frame struct {
 	URLs    []string `json:"urls"`
 	Left    []string `json:"left"`
 	More    bool     `json:"more"` // Left is incomplete
+
+	Subscribed []int `json:"subscribed"` // 1 for each group of the request that was joined; nil from release 0.2.0
+
+	to    []*group // whose subscriptions get the frame
+	moves bool     // GPos is the position of these groups after the frame, even if it is empty
 }
 
 // err is the error that an error frame reports.
@@ -48,12 +55,13 @@ func (f frame) err() *Error {
 
 // command is what a client sends.
 type command struct {
-	Type  string          `json:"type"`
-	Ref   int             `json:"ref,omitempty"`
-	Group string          `json:"group,omitempty"`
-	Token string          `json:"token,omitempty"`
-	Pos   string          `json:"pos,omitempty"`
-	Data  json.RawMessage `json:"data,omitempty"`
+	Type   string          `json:"type"`
+	Ref    int             `json:"ref,omitempty"`
+	Group  string          `json:"group,omitempty"`
+	Resume bool            `json:"resume,omitempty"`
+	Token  string          `json:"token,omitempty"`
+	Pos    string          `json:"pos,omitempty"`
+	Data   json.RawMessage `json:"data,omitempty"`
 }
 
 // line is a WebSocket to a node. It lives as long as its context, whose cause says why it ended.
@@ -62,7 +70,10 @@ type line struct {
 	end   context.CancelCauseFunc
 	tasks sync.WaitGroup // goroutines that end with the line
 
-	unacked bool // the request's position did not count as an acknowledgement
+	unacked   bool     // the request's position did not count as an acknowledgement
+	requested []*group // the groups that the request resumes, in its order
+
+	membership sync.Mutex // held from deciding on a bind or unbind until it is sent, to keep their order
 
 	in    *bufio.Reader
 	write sync.Mutex
@@ -233,6 +244,11 @@ func (l *line) wait(d time.Duration) bool {
 
 // ask sends a command and returns its answer, or why the line ended before.
 func (c *Client) ask(l *line, question command) (frame, error) {
+	return l.await(c.post(l, question))
+}
+
+// post sends a command and returns the channel for its answer.
+func (c *Client) post(l *line, question command) <-chan frame {
 	answer := make(chan frame, 1)
 	c.update(func() {
 		l.asked++
@@ -240,6 +256,10 @@ func (c *Client) ask(l *line, question command) (frame, error) {
 		l.answers[question.Ref] = answer
 	})
 	l.send(question)
+	return answer
+}
+
+func (l *line) await(answer <-chan frame) (frame, error) {
 	select {
 	case f := <-answer:
 		return f, nil

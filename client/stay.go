@@ -23,6 +23,9 @@ var errNoToken = errors.New("there is no token")
 
 var errSilence = errors.New("silence")
 
+// errResume ends a connection on purpose, because only a new request can resume a group.
+var errResume = errors.New("reconnecting to resume a group")
+
 // stay connects again and again. It returns why it does not any more.
 func (c *Client) stay(ctx context.Context, handled <-chan struct{}) error {
 	u, err := url.Parse(c.url)
@@ -54,6 +57,9 @@ func (c *Client) stay(ctx context.Context, handled <-chan struct{}) error {
 
 // judge says when to come back after a connection that was open for so long, or never.
 func (c *Client) judge(opened time.Duration, why error) (retry time.Duration, final bool) {
+	if errors.Is(why, errResume) {
+		return 0, false
+	}
 	if opened > steady {
 		c.tries, c.fresh = 0, false
 	} else {
@@ -114,6 +120,8 @@ func (c *Client) attempt(ctx context.Context, handled <-chan struct{}) (time.Dur
 	if unacked {
 		query.Set("ack", "0") // a position acknowledges the messages before it, but handlers have not finished them
 	}
+	var requested []*group
+	query["subscribe"], requested = c.resumable()
 	u.RawQuery = query.Encode()
 	l, err := dial(soon, transport, u.String(), c.token)
 	if err != nil {
@@ -122,7 +130,7 @@ func (c *Client) attempt(ctx context.Context, handled <-chan struct{}) (time.Dur
 		}
 		return 0, err
 	}
-	l.unacked = unacked
+	l.unacked, l.requested = unacked, requested
 	defer l.tasks.Wait()
 	defer l.end(nil)
 	stop := context.AfterFunc(soon, func() { l.end(context.Cause(soon)) })
@@ -157,12 +165,12 @@ func (c *Client) serve(l *line, hello frame) {
 	})
 	c.advice = time.Duration(hello.RetryMS) * time.Millisecond
 	l.pingMS.Store(cmp.Or(hello.PingMS, 25_000))
+	c.rejoin(l, hello.Subscribed)
 	l.tasks.Go(func() { c.read(l, hello) })
 	l.tasks.Go(func() { c.watch(l) })
 	if c.options.Token != nil && hello.TTLMS > 0 {
 		l.tasks.Go(func() { c.keepToken(l, time.Duration(hello.TTLMS)*time.Millisecond) })
 	}
-	c.rejoin(l)
 	if c.options.OnOpen != nil {
 		c.options.OnOpen()
 	}

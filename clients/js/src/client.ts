@@ -1,7 +1,7 @@
 import { failure, rethrow } from "./errors.js";
 import { Groups } from "./groups.js";
 import { Inbox } from "./inbox.js";
-import type { Connection, Gap, Message, Options, Presence, State, Why } from "./index.js";
+import type { Connection, Options, State, Subscription, SubscriptionOptions, Why } from "./index.js";
 import { openSocket, request, type Events, type Frame } from "./lines.js";
 
 const steadyMs = 5000; // open for so long, a connection counts as good
@@ -37,7 +37,7 @@ export class Client implements Connection {
   state: State = "connecting";
   readonly #home: string; // the URL without its query, with the scheme http or https
   readonly #query: string[]; // the application's parameters
-  readonly #options: Options;
+  readonly #options: Partial<Options>;
   readonly #socket: Options["WebSocket"];
   readonly #inbox: Inbox;
   readonly #groups: Groups;
@@ -72,17 +72,17 @@ export class Client implements Connection {
   #blocked = false; // a request got through since one did
   #buffered = false; // streams do not arrive before their end
 
-  constructor(url: string, options: Options) {
+  constructor(url: string, options: Partial<Options>) {
     // Only a relative URL needs the URL class, which is incomplete in React Native.
     const absolute = /^(http|ws)s?:\/\//.test(url) ? url : new URL(url, page.location?.href).href;
     const [, home = "", query = ""] = /^([^?#]*)\??([^#]*)/.exec(absolute) ?? [];
     this.#home = home.replace(/^ws/, "http");
-    this.#query = query.split("&").filter(Boolean);
+    this.#query = query.split("&").filter(parameter => parameter && !parameter.startsWith("subscribe="));
     this.#options = options;
     this.#socket = options.WebSocket ?? page.WebSocket;
     this.#acked = this.#pos = options.pos ?? "";
-    this.#inbox = new Inbox(frame => this.#handle(frame), this.#pos);
-    this.#groups = new Groups(command => this.#ask(command), () => this.#refresh(), (reason, groups) => { this.#inbox.add({ type: "gap", reason, groups }); });
+    this.#inbox = new Inbox(this.#pos);
+    this.#groups = new Groups(this.#inbox, options, command => this.#ask(command), () => this.#refresh(), newToken => { this.#reconnect(newToken); });
     for (const sign of signs) page.addEventListener?.(sign, this.#sign, { signal: this.#life.signal });
     this.#after("attempt", 0, () => this.#attempt()); // the caller has no connection yet
   }
@@ -93,6 +93,7 @@ export class Client implements Connection {
 
   readonly bind = (group: string): Promise<void> => this.#groups.bind(group);
   readonly unbind = (group: string): void => { this.#groups.unbind(group); };
+  readonly subscribe = (group: string, options: SubscriptionOptions): Subscription => this.#groups.subscribe(group, options);
 
   readonly up = async (data: unknown): Promise<void> => {
     const { code, message } = await this.#ask({ type: "up", data });
@@ -162,6 +163,15 @@ export class Client implements Connection {
     for (const answer of this.#answers.values()) answer(unsent("no_connection"));
     this.#early = false;
     this.#opened = 0;
+  }
+
+  /** Replaces the request, because its groups have changed. Calls in the same turn share the new request. */
+  #reconnect(newToken?: boolean): void {
+    if (this.state !== "open" && this.state !== "connecting") return;
+    if (newToken) this.#token = "";
+    this.#hangUp();
+    this.#after("attempt", 0, () => this.#attempt());
+    this.#set("connecting");
   }
 
   async #attempt(): Promise<void> {
@@ -244,6 +254,7 @@ export class Client implements Connection {
     return `${this.#at}?${[
       ...this.#query.filter(parameter => !(parameter.replace(/=.*/, "") in own)),
       ...Object.entries(own).map(([name, value]) => `${name}=${encodeURIComponent(value)}`),
+      ...this.#groups.parameters(this.#byRequest),
     ].join("&")}`;
   }
 
@@ -261,12 +272,12 @@ export class Client implements Connection {
     else if (frame.type === "close") this.#lost(Number(frame.code), String(frame.reason));
     else if (frame.type === "error" && !this.#opened) this.#said = `${frame.code}: ${frame.message}`;
     else if (frame.type === "error") this.#report(frame);
-    else this.#inbox.add(frame);
+    else this.#groups.receive(frame);
     if (frame.type === "hello") this.#hello(frame);
     else if (frame.ping_ms) this.#listen();
   }
 
-  #hello({ ping_ms, ttl_ms, retry_ms, pos }: Frame): void {
+  #hello({ ping_ms, ttl_ms, retry_ms, pos, subscribed }: Frame): void {
     if (this.#byRequest && this.#socket && !this.#blocked) {
       this.#blocked = true; // unless the next WebSocket opens
       this.#shut = 0;
@@ -275,15 +286,18 @@ export class Client implements Connection {
     }
     this.#pingMs = ping_ms ?? 25_000;
     if (!this.#opened && this.pos === pos) this.#acked = pos; // the node knows its own position
-    if (this.#opened) return; // the next poll
+    if (this.#opened) { // the next poll
+      this.#groups.connected(subscribed, true);
+      return;
+    }
     this.#opened = Date.now();
     this.#advice = retry_ms;
     this.#stop("attempt");
     this.#blocked &&= this.#byRequest;
     this.#listen();
     this.#renewIn(ttl_ms);
-    void this.#groups.again();
-    this.#set("open");
+    this.#groups.connected(subscribed);
+    if (this.#opened) this.#set("open"); // unless a handler has ended the connection
   }
 
   /** Sees to it that something is heard; a timer that is late has slept. */
@@ -423,14 +437,5 @@ export class Client implements Connection {
     this.#groups.close();
     this.#life.abort();
     this.#set("closed", why);
-  }
-
-  #handle(frame: Frame): unknown {
-    switch (frame.type) {
-      case undefined: return this.#options.onMessage(frame as Message);
-      case "gap": return this.#options.onGap?.(frame as Gap);
-      case "join": case "leave": return this.#options.onPresence?.(frame as Presence);
-    }
-    return undefined;
   }
 }

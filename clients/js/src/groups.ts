@@ -1,90 +1,250 @@
 import { failure } from "./errors.js";
+import type { Audience, Inbox, Listener } from "./inbox.js";
+import type { Subscription, SubscriptionOptions } from "./index.js";
 import type { Frame } from "./lines.js";
 
-interface Bound {
-  /** Calls of `bind` that wait for the node's answer. */
+const groupsMax = 64; // in one request
+const bytesMax = 6000; // of their parameters: a node reads 16 KiB of head, and proxies often 8 KiB of URL
+
+/** A GROUP@GPOS that a node accepts. A bad name would make it refuse the whole request. */
+const wellFormed = /^[^\0-\x1f\x7f-\x9f\u2028\u2029\ud800-\udfff]+@([\da-f]{16})?$/u;
+
+interface Group {
+  name: string;
+  /** The subscriptions, and the connection's own listener if `bind` was called. */
+  holders: Set<Listener>;
+  /** Calls that wait for the node's answer. */
   waiting: ((error?: Error) => void)[];
+  /** The position of the newest frame. The next request resumes from here. */
+  received: string;
+  /** The position of the last frame that was handed to listeners. A new subscription starts here. */
+  handed: string;
   /** The node has confirmed the group on some connection. */
-  joined: boolean;
+  joined?: boolean;
+  /** Messages are missing, and the gap is still to be reported. */
+  missed: boolean;
+  /** A request without WebSocket has had the chance to join the group. */
+  offered?: boolean;
 }
 
-/** The groups that the application wants to be in, whatever happens to the connection. */
+/** The groups that the application wants to be in, whatever happens to the connection, and their listeners. */
 export class Groups {
-  readonly #bound = new Map<string, Bound>();
+  readonly #groups = new Map<string, Group>();
+  readonly #inbox: Inbox;
+  readonly #own: Listener; // of the connection
+  readonly #ask: (command: object) => Promise<Frame>;
+  readonly #refresh: () => Promise<boolean>;
+  readonly #reconnect: (newToken?: boolean) => void;
+  #requested: Group[] = []; // by the current request, in its order
   #closed = false;
 
   /**
    * @param ask sends a command and resolves with its answer
    * @param refresh tries to give the connection a new token, and resolves with whether to ask again
-   * @param gap reports that messages to groups are missing
+   * @param reconnect replaces the connection's request
    */
-  constructor(
-    readonly ask: (command: object) => Promise<Frame>,
-    readonly refresh: () => Promise<boolean>,
-    readonly gap: (reason: string, groups: string[]) => void,
-  ) {}
-
-  bind(group: string): Promise<void> {
-    const bound = this.#bound.get(group) ?? { waiting: [], joined: false };
-    if (bound.joined) return Promise.resolve();
-    this.#bound.set(group, bound);
-    const promise = new Promise<void>((resolve, reject) => bound.waiting.push(error => {
-      // Only a refusal may count as an unhandled rejection: many callers do not wait for bind.
-      if (error && this.#bound.has(group)) promise.catch(() => undefined);
-      if (error) reject(error);
-      else resolve();
-    }));
-    if (this.#closed) this.close();
-    else if (bound.waiting.length === 1) void this.#join(group, bound);
-    return promise;
+  constructor(inbox: Inbox, handlers: SubscriptionOptions, ask: (command: object) => Promise<Frame>, refresh: () => Promise<boolean>, reconnect: (newToken?: boolean) => void) {
+    this.#inbox = inbox;
+    this.#own = { handlers };
+    this.#ask = ask;
+    this.#refresh = refresh;
+    this.#reconnect = reconnect;
   }
 
-  unbind(group: string): void {
-    const bound = this.#bound.get(group);
-    if (!bound) return;
-    settle(bound);
-    this.#bound.delete(group);
-    void this.ask({ type: "unbind", group });
+  bind(name: string): Promise<void> {
+    return this.#hold(this.#group(name), this.#own);
   }
 
-  /** Joins all groups on a new connection, and reports that their messages since the last one are missing. */
-  async again(): Promise<void> {
-    const all = [...this.#bound];
-    const joined = all.filter(([, bound]) => bound.joined).map(([group]) => group);
-    const codes = await Promise.all(all.map(([group, bound]) => this.#join(group, bound)));
-    const missed = joined.filter(group => this.#bound.has(group));
-    // After "no_connection" the next connection reports the gap.
-    if (missed.length && !codes.includes("no_connection")) this.gap(codes.includes("no_websocket") ? "no_websocket" : "groups", missed);
+  unbind(name: string): void {
+    this.#release(this.#group(name), this.#own);
+  }
+
+  subscribe(name: string, handlers: SubscriptionOptions): Subscription {
+    const group = this.#group(name), { pos } = handlers;
+    if (pos && !group.joined && !group.received) {
+      group.received = group.handed = pos;
+      this.#reconnect(); // only a request resumes
+    }
+    // Positions have no order, so a group cannot be resumed from two of them.
+    const listener: Listener = { handlers, gpos: pos || group.handed, behind: !!pos && pos !== group.handed }; // eslint-disable-line @typescript-eslint/prefer-nullish-coalescing -- "" is no position
+    const ready = this.#hold(group, listener);
+    if (listener.behind) ready.then(() => {
+      this.#add({ type: "gap", reason: "groups", groups: [name], gpos: group.received }, () => {
+        listener.behind = false;
+        return [listener];
+      });
+    }, () => undefined);
+    return {
+      ready,
+      get pos() { return listener.gpos ?? ""; },
+      close: () => {
+        listener.handlers = undefined;
+        this.#release(group, listener);
+      },
+    };
+  }
+
+  /** Returns the `subscribe` parameters of a new request. A WebSocket joins groups without a position by `bind`. */
+  parameters(byRequest: boolean): string[] {
+    const list: string[] = [];
+    this.#requested = [];
+    for (const group of this.#groups.values()) {
+      group.offered = byRequest;
+      const value = `${group.name}@${group.received}`;
+      if (!byRequest && !group.received || list.length === groupsMax || !wellFormed.test(value)) continue;
+      const parameter = "subscribe=" + encodeURIComponent(value);
+      const nameBytes = encodeURIComponent(group.name).replace(/%../g, "_").length;
+      if (nameBytes > 255 || (list.join() + parameter).length > bytesMax) continue;
+      list.push(parameter);
+      this.#requested.push(group);
+    }
+    return list;
+  }
+
+  /** Acts on a `hello`: joins the groups that the request has not joined, and reports those that it has not resumed. */
+  connected(subscribed?: number[], nextPoll?: boolean): void {
+    if (subscribed?.length === 0) return; // the node is about to refuse the login
+    const joins = [];
+    for (const group of this.#groups.values()) {
+      const joined = subscribed?.[this.#requested.indexOf(group)];
+      if (nextPoll && joined === undefined && !group.received) continue; // reported at an earlier poll
+      if (!joined || !group.received) {
+        group.missed ||= group.joined ?? !!group.received;
+        group.received = "";
+      }
+      if (joined) this.#settle(group, {});
+      else if (joined === 0 && group.offered) this.#settle(group, { code: "group", message: "the node has refused the group" });
+      else joins.push(this.#join(group));
+    }
+    void this.#reportMissed(joins);
+  }
+
+  /** Notes the group position of a frame, and queues the frame for its listeners. */
+  receive(frame: Frame): void {
+    const name = frame.group, group = this.#groups.get(name ?? "");
+    if (frame.type === "gap" && name) {
+      if (frame.reason !== "replay") return; // a refusal, which the hello has reported
+      frame = { ...frame, groups: [name], gpos: frame.gpos ?? "" };
+    }
+    if (group) {
+      group.received = frame.gpos ?? group.received;
+      if (group.missed) delete frame.gpos; // a stored position must not pass the gap
+      this.#addTo([group], frame);
+    } else if (frame.type === "gap" && !name) {
+      // A gap after the connection's position concerns no ordinary group messages, but may concern presence.
+      this.#add(frame, () => this.#everybody().filter(listener => !frame.after || listener === this.#own || listener.handlers?.onPresence));
+    } else {
+      this.#addTo([], frame);
+    }
   }
 
   /** Binds the groups again that a renewed token has made the connection leave, so that the refusal becomes a gap. */
   recheck({ left, more }: Frame): void {
-    for (const [group, bound] of this.#bound) if (bound.joined && (more || left?.includes(group))) void this.#join(group, bound);
+    const lost = [...this.#groups.values()].filter(group => group.joined && (more ?? left?.includes(group.name)));
+    if (lost.length) void this.#reportMissed(lost.map(group => this.#join(group)), lost);
   }
 
-  /** Rejects the calls of `bind` that wait, and all later ones. */
+  /** Rejects the calls that wait, and all later ones. */
   close(): void {
     this.#closed = true;
-    for (const [group, bound] of this.#bound) settle(bound, failure("closed", `${group}: the connection is closed`));
-    this.#bound.clear();
+    for (const group of this.#groups.values()) finish(group, failure("closed", `${group.name}: the connection is closed`));
+  }
+
+  #group(name: string): Group {
+    return this.#groups.get(name) ?? { name, holders: new Set(), waiting: [], received: "", handed: "", missed: false };
+  }
+
+  #wanted(group: Group): boolean {
+    return !this.#closed && this.#groups.get(group.name) === group;
+  }
+
+  #hold(group: Group, holder: Listener): Promise<void> {
+    group.holders.add(holder);
+    if (group.joined && !this.#closed) return Promise.resolve();
+    this.#groups.set(group.name, group);
+    const promise = new Promise<void>((resolve, reject) => group.waiting.push(error => {
+      // Only a refusal may count as an unhandled rejection: many callers do not wait for bind.
+      if (error && this.#groups.has(group.name)) promise.catch(() => undefined);
+      if (error) reject(error);
+      else resolve();
+    }));
+    if (this.#closed) this.close();
+    else if (group.waiting.length === 1) void this.#join(group);
+    return promise;
+  }
+
+  #release(group: Group, holder: Listener): void {
+    group.holders.delete(holder);
+    if (group.holders.size || !this.#wanted(group)) return;
+    finish(group);
+    this.#groups.delete(group.name);
+    void this.#ask({ type: "unbind", group: group.name }).then(({ code }) => {
+      if (String(code).startsWith("no_") && this.#requested.includes(group)) this.#reconnect(); // the request holds the group
+    });
   }
 
   /** Resolves with the code of the error, if there is one. */
-  async #join(group: string, bound: Bound): Promise<Frame["code"]> {
-    const wanted = (): boolean => this.#bound.get(group) === bound;
-    let { code, message } = await this.ask({ type: "bind", group });
-    if (code === "forbidden" && wanted() && await this.refresh() && wanted()) ({ code, message } = await this.ask({ type: "bind", group }));
-    if (code === "no_connection" || !wanted()) return code;
-    if (code && code !== "no_websocket") { // without a WebSocket, a later connection may still join it
-      this.#bound.delete(group);
-      if (bound.joined) this.gap(String(code), [group]);
+  async #join(group: Group): Promise<Frame["code"]> {
+    const bind = (): Promise<Frame> => this.#ask({ type: "bind", group: group.name, resume: true });
+    let answer = await bind();
+    if (answer.code === "forbidden" && this.#wanted(group)) {
+      group.missed ||= !!group.joined;
+      if (await this.#refresh() && this.#wanted(group)) answer = await bind();
     }
-    bound.joined ||= !code;
-    settle(bound, code ? failure(String(code), `${group}: ${message}`) : undefined);
-    return code;
+    if (answer.code === "no_connection" || !this.#wanted(group)) return answer.code;
+    if (answer.code === "no_websocket" && !group.offered) {
+      this.#reconnect(true); // a request cannot ask twice, so it takes a new token at once
+      return "no_connection";
+    }
+    this.#settle(group, answer);
+    return answer.code;
   }
+
+  #settle(group: Group, { code, message }: Frame): void {
+    if (!code) {
+      group.joined = true;
+    } else if (code !== "no_websocket") { // without a WebSocket, a later connection may still join it
+      this.#groups.delete(group.name);
+      if (group.joined) this.#gap(String(code), [group]);
+    }
+    finish(group, code ? failure(String(code), `${group.name}: ${message}`) : undefined);
+  }
+
+  /** Reports one gap after the joins, so that a state that its handler fetches is not older than they are. */
+  async #reportMissed(joins: Promise<Frame["code"]>[], groups = [...this.#groups.values()]): Promise<void> {
+    const codes = await Promise.all(joins);
+    const missed = groups.filter(group => group.missed && this.#wanted(group));
+    // After "no_connection" the next connection reports the gap.
+    if (!missed.length || codes.includes("no_connection")) return;
+    this.#gap(codes.includes("no_websocket") ? "no_websocket" : "groups", missed);
+    for (const group of missed) {
+      group.missed = false;
+      this.#addTo([group], { type: "position", gpos: group.received });
+    }
+  }
+
+  #gap(reason: string, groups: Group[]): void {
+    this.#addTo(groups, { type: "gap", reason, groups: groups.map(group => group.name) });
+  }
+
+  #addTo(groups: Group[], frame: Frame): void {
+    this.#add(frame, () => {
+      for (const group of groups) group.handed = frame.gpos ?? group.handed;
+      return this.#listeners(groups);
+    });
+  }
+
+  #add(frame: Frame, audience: Audience): void {
+    this.#inbox.add(frame, audience, this.#everybody);
+  }
+
+  #listeners(groups: Group[]): Listener[] {
+    return [...new Set([this.#own, ...groups.flatMap(group => [...group.holders])])];
+  }
+
+  readonly #everybody: Audience = () => this.#listeners([...this.#groups.values()]);
 }
 
-function settle(bound: Bound, error?: Error): void {
-  for (const done of bound.waiting.splice(0)) done(error);
+function finish(group: Group, error?: Error): void {
+  for (const done of group.waiting.splice(0)) done(error);
 }

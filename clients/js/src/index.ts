@@ -30,8 +30,8 @@ export interface Message {
 /** Messages are missing: fetch anew what they would have told. */
 export interface Gap {
   /**
-   * One word, as in docs/protocol.md, or, of what `groups` were sent: `groups` while there was no connection,
-   * `no_websocket` and from now on, for nothing else gets through.
+   * One word, as in docs/protocol.md, or, of what `groups` were sent: `groups` if they could not be resumed,
+   * `no_websocket` if they cannot be joined either until a connection has a WebSocket.
    */
   reason: string;
   /** How many, if that is known. */
@@ -63,6 +63,7 @@ export interface Options {
    * What it throws is tried again later; `null` means that there will be none: the user has left.
    */
   token?(signal: AbortSignal): string | null | Promise<string | null>;
+  /** Receives all messages of the connection, including those that subscriptions receive. */
   onMessage(message: Message): unknown;
   onGap?(gap: Gap): unknown;
   onPresence?(presence: Presence): unknown;
@@ -78,6 +79,22 @@ export interface Options {
   /** Where there is no global one, as in Node 20: that of the module `ws`. Without any, requests do. */
   WebSocket?: SocketClass;
   fetch?: typeof fetch;
+}
+
+/** The handlers of a subscription. They run one at a time with the connection's handlers. */
+export interface SubscriptionOptions extends Partial<Pick<Options, "onMessage" | "onGap" | "onPresence">> {
+  /** Where to resume: the `pos` of an earlier subscription to the same group. An open connection reconnects for it. */
+  pos?: string;
+}
+
+/** One subscriber's share of a group. */
+export interface Subscription {
+  /** Settles like the promise of `bind`. */
+  readonly ready: Promise<void>;
+  /** The group's position after the last message that this subscription has handled; empty until it is known. */
+  readonly pos: string;
+  /** Stops the handlers. The client leaves the group when no subscription and no `bind` holds it any more. */
+  readonly close: () => void;
 }
 
 /** The part of a WebSocket that is used. */
@@ -97,12 +114,15 @@ export interface Connection {
   /** Position behind the last message that was handled. Keep it to go on after a reload. */
   readonly pos: string;
   /**
-   * Joins a group, and again after each reconnection. Resolves when messages to the group arrive, so
+   * Joins a group, and resumes it after each reconnect. Resolves when messages to the group arrive, so
    * fetch the earlier state then. Rejects with a `PushError` if even a new token does not allow the
-   * group, if there is no WebSocket, or if the connection is closed.
+   * group, if joining it needs a WebSocket and there is none, or if the connection is closed.
    */
   readonly bind: (group: string) => Promise<void>;
+  /** Undoes `bind`. Subscriptions to the group continue. */
   readonly unbind: (group: string) => void;
+  /** Joins a group like `bind`, with handlers of its own. Any number of subscriptions can share a group. */
+  readonly subscribe: (group: string, options: SubscriptionOptions) => Subscription;
   /**
    * Sends something to the back end (`pushd --events-url`). Resolves when the node has it. Rejects when
    * there is no open WebSocket, the node refuses it, or the line ends before its answer: then nobody knows.
@@ -120,6 +140,6 @@ export interface Connection {
  * @param url of `/connect` on the client listener, `https:` or `wss:`; relative to the page in browsers.
  * With that of `/v1/dispatch` the fleet is asked where to connect.
  */
-export function connect(url: string, options: Options): Connection {
+export function connect(url: string, options: Partial<Options> = {}): Connection {
   return new Client(url, options);
 }

@@ -6,6 +6,9 @@ import type { SocketClass } from "./index.js";
 export interface Frame {
   type?: string;
   pos?: string;
+  gpos?: string;
+  after?: string;
+  subscribed?: number[];
   id?: string;
   user?: string;
   group?: string;

@@ -22,6 +22,14 @@ export function sign(sub: string, seconds: number, claims: object = {}): string 
   return `${text}.${createHmac("sha256", secret).update(text).digest("base64url")}`;
 }
 
+async function freeAddress(): Promise<string> {
+  const server = createServer();
+  await new Promise<void>(resolve => server.listen(0, "127.0.0.1", resolve));
+  const { port } = server.address() as AddressInfo;
+  await new Promise(resolve => server.close(resolve));
+  return `127.0.0.1:${port}`;
+}
+
 export class Pushd {
   clients = ""; // host:port of the client listener
   private = ""; // of the server API
@@ -38,7 +46,7 @@ export class Pushd {
     const dir = mkdtempSync(join(tmpdir(), "pushd-"));
     writeFileSync(join(dir, "secret"), secret);
     const node = new Pushd(spawn(program, ["--listen", "127.0.0.1:0", "--private", "127.0.0.1:0", "--admin-socket", join(dir, "admin.sock"), "--state-dir", dir,
-      "--log-format", "json", "--keeper", "off", "--knob", "drain.window=0s", ...flags.map(flag => flag.replace("SECRET", join(dir, "secret")))],
+      "--log-format", "json", ...flags.some(flag => flag.startsWith("--keeper")) ? [] : ["--keeper", "off"], "--knob", "drain.window=0s", ...flags.map(flag => flag.replace("SECRET", join(dir, "secret")))],
     { stdio: ["ignore", "ignore", "pipe"], env: { ...process.env, PUSHD_CONFIG: "/dev/null" } }));
     const kill = (): void => { void node.stop("SIGKILL"); };
     process.once("exit", kill);
@@ -49,6 +57,18 @@ export class Pushd {
     });
     await node.#serves();
     return node;
+  }
+
+  /** Runs two linked nodes. The first one runs the keeper. */
+  static async pair(t: TestContext): Promise<[Pushd, Pushd]> {
+    const [keeper, raft] = await Promise.all([freeAddress(), freeAddress()]);
+    const flags = ["--fleet", "127.0.0.1:0", "--knob", "link.silence_max=30s"];
+    const a = await Pushd.start(t, ...flags, "--node-name", "a", "--keeper-api", keeper, "--keeper-raft", raft);
+    const b = await Pushd.start(t, ...flags, "--node-name", "b", "--keeper", keeper);
+    const listener = await fetch(`http://${a.clients}/connect?user=probe`);
+    await until("the nodes are linked", async () => (await b.api("POST", "send", { user: "probe", data: 0 }))["delivered"]);
+    await listener.body?.cancel();
+    return [a, b];
   }
 
   #serves(): Promise<void> {

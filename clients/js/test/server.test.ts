@@ -102,9 +102,11 @@ test("groups and who is in them", needsNode, async t => {
   await bob.bind("room:7");
   await until("bob is there", () => people.includes("bob join"));
   wire.cut();
-  await until("what was missed", () => c.seen.includes("groups"));
   await node.api("POST", "broadcast", { group: "room:7", data: 2 });
-  await until("another message", () => c.seen.includes(2));
+  await until("what was missed", () => c.seen.includes(2));
+  await node.api("POST", "broadcast", { group: "room:7", data: 3 });
+  await until("another message", () => c.seen.includes(3));
+  assert.deepEqual(c.seen.filter(what => what !== "replay"), [1, 2, 3]); // join frames are not replayed
 });
 
 test("stored messages wait for their user, and do not come again", needsNode, async t => {

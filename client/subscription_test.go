@@ -1,0 +1,200 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/testkeeper"
+	"github.com/pushfleet/pushfleet/internal/testnode"
+)
+
+func gpos(n int) string { return fmt.Sprintf("%016x", n) }
+
+func groupMessage(group string, n int) string {
+	return fmt.Sprintf(`{"group":%q,"gpos":%q,"data":%d}`, group, gpos(n), n)
+}
+
+// recorder notes the messages and gaps of a subscription.
+type recorder struct {
+	mu   sync.Mutex
+	seen []string
+}
+
+func (r *recorder) options(pos string) SubscriptionOptions {
+	note := func(s string) error {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.seen = append(r.seen, s)
+		return nil
+	}
+	return SubscriptionOptions{
+		Pos:       pos,
+		OnMessage: func(_ context.Context, m Message) error { return note(string(m.Data)) },
+		OnGap:     func(_ context.Context, g Gap) error { return note(g.Reason) },
+	}
+}
+
+func (r *recorder) all() []string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.Clone(r.seen)
+}
+
+func same(t *testing.T, got []string, want ...string) {
+	t.Helper()
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// reconnect drops the connection and returns the next one.
+func (w *world) reconnect() *end {
+	w.line().close(1012, "")
+	l, _ := w.next()
+	return l
+}
+
+func TestGroupResumesOrReportsAGap(t *testing.T) {
+	inWorld(t, Options{}, func(w *world) {
+		var r recorder
+		s := w.Subscribe("a", r.options(""))
+		l := w.line()
+		l.hello("")
+		same(t, l.commands(), `{"type":"bind","ref":1,"group":"a","resume":true}`)
+		l.say(`{"type":"ok","ref":1}`, groupMessage("a", 1))
+
+		w.reconnect().hello(`,"subscribed":[]`) // a refused login keeps the position
+		l = w.reconnect()
+		same(t, l.query["subscribe"], "a@"+gpos(1))
+		l.hello(`,"subscribed":[1]`)
+		same(t, l.answer())
+		l.say(`{"type":"gap","reason":"replay","after":"e-1"}`, groupMessage("a", 2), `{"type":"gap","reason":"overflow"}`, `{"type":"gap","reason":"replay","group":"a","gpos":"`+gpos(3)+`"}`)
+		same(t, r.all(), "1", "2", "overflow", "replay")
+
+		l = w.reconnect()
+		same(t, l.query["subscribe"], "a@"+gpos(3))
+		l.hello("") // release 0.2.0
+		same(t, l.answer(), "bind a")
+		same(t, r.all()[4:], "groups")
+		same(t, append(w.reconnect().query["subscribe"], s.Pos()), "")
+	})
+}
+
+func TestSubscriptionsShareAGroup(t *testing.T) {
+	inWorld(t, Options{}, func(w *world) {
+		var first, second, late recorder
+		w.line().hello("")
+		a, b := w.Subscribe("g", first.options(gpos(1))), w.Subscribe("g", second.options(gpos(1)))
+		l := w.line() // it has reconnected at once
+		same(t, l.query["subscribe"], "g@"+gpos(1))
+		l.hello(`,"subscribed":[1]`)
+		l.say(groupMessage("g", 2))
+		c := w.Subscribe("g", late.options(gpos(1)))
+		a.Close()
+		w.Unbind("g")
+		same(t, l.answer())
+		l.say(groupMessage("g", 3))
+		same(t, slices.Concat(first.all(), second.all(), late.all()), "2", "2", "3", "groups", "3")
+		same(t, []string{a.Pos(), b.Pos(), c.Pos()}, gpos(2), gpos(3), gpos(3))
+		b.Close()
+		c.Close()
+		same(t, l.answer(), "unbind g")
+	})
+}
+
+func TestGroupPositionWaitsForHandlers(t *testing.T) {
+	inWorld(t, Options{}, func(w *world) {
+		finish := make(chan error)
+		s := w.Subscribe("g", SubscriptionOptions{Pos: gpos(1), OnMessage: func(context.Context, Message) error { return <-finish }})
+		w.line().hello("") // this request was under way without the group
+		l := w.line()
+		l.hello(`,"subscribed":[1]`)
+		l.say(groupMessage("g", 2), groupMessage("g", 3))
+		same(t, append(w.reconnect().query["subscribe"], s.Pos()), "g@"+gpos(3), gpos(1))
+		finish <- nil
+		finish <- errors.New("failed")
+		synctest.Wait()
+		<-w.ended
+		w.run()
+		same(t, append(w.line().query["subscribe"], s.Pos()), "g@"+gpos(2), gpos(2))
+	})
+}
+
+func TestRequestStaysWithinItsLimits(t *testing.T) {
+	for _, tc := range []struct {
+		prefix, pos string
+		want        int
+	}{{"g", gpos(1), 64}, {strings.Repeat("é", 100), gpos(1), 9}, {strings.Repeat("g", 255), gpos(1), 0}, {"\n", gpos(1), 0}, {"\xff", gpos(1), 0}, {"g", "junk", 0}} {
+		c := New("", Options{})
+		for i := range 70 {
+			c.Subscribe(tc.prefix+strconv.Itoa(i), SubscriptionOptions{Pos: tc.pos})
+		}
+		if values, _ := c.resumable(); len(values) != tc.want {
+			t.Errorf("%q at %s: the request resumes %d groups, want %d", tc.prefix, tc.pos, len(values), tc.want)
+		}
+	}
+}
+
+// A subscription survives cut connections, and a later client resumes it on another node.
+func TestSubscriptionAcrossCutsAndNodes(t *testing.T) {
+	keepers := testkeeper.Start(t, 1, nil)
+	start := func(name string) *testnode.Node {
+		return testnode.Start(t, func(c *testnode.Config) {
+			c.NodeName, c.Keeper.Addresses, c.Fleet.Listen = name, keepers.Addresses(), "127.0.0.1:0"
+			c.Knobs["link.silence_max"] = "30s"
+		})
+	}
+	a, b := start("a"), start("b")
+	var linked atomic.Bool
+	run(t, New("http://"+a.Client()+"/connect?user=probe", Options{OnMessage: func(context.Context, Message) error { linked.Store(true); return nil }}))
+	until(t, "the nodes are linked", func() bool {
+		_, err := b.API.Send(t.Context(), pushdapi.Send{User: "probe", Data: []byte("0")})
+		return err == nil && linked.Load()
+	})
+	var sent []string
+	send := func(count int) {
+		p := a.API.Publish(t.Context(), false, nil)
+		for range count {
+			sent = append(sent, strconv.Itoa(len(sent)))
+			p.Send(&pushdapi.Send{Group: "g", Data: []byte(sent[len(sent)-1])})
+		}
+		if _, err := p.Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var r recorder
+	caughtUp := func() { until(t, "all messages", func() bool { return len(r.all()) >= len(sent) }) }
+	dice := rand.New(rand.NewPCG(7, 7))
+	wire := testnode.NewWire(t, a.Client(), func() int64 { return 1000 + dice.Int64N(3000) })
+	c := hurried(New("http://"+wire.Addr().String()+"/connect?user=ann", Options{}))
+	s := c.Subscribe("g", r.options(""))
+	stop, _ := run(t, c)
+	until(t, "a position", func() bool { return s.Pos() != "" })
+	for range 10 {
+		send(30)
+		caughtUp()
+	}
+	stop()
+	send(100)
+	c = New("http://"+b.Client()+"/connect?user=ann", Options{})
+	run(t, c)
+	if err := c.Subscribe("g", r.options(s.Pos())).Ready(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	send(10)
+	caughtUp()
+	same(t, r.all(), sent...)
+	if wire.Cuts.Load() < 3 {
+		t.Errorf("only %d cuts", wire.Cuts.Load())
+	}
+}

@@ -1,0 +1,118 @@
+// The hooks and the streaming guide's example, from the built package in a real browser.
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { test, type TestContext } from "node:test";
+import { buildSync } from "esbuild";
+import type { Browser, Page } from "puppeteer-core";
+import { WebSocket } from "ws";
+import { connect } from "../src/index.js";
+import { needsBrowser, openBrowser } from "./chromium.js";
+import { needsNode, Pushd, until, Wire } from "./pushd.js";
+
+/** Opens a page that runs a script. `answer` serves all other paths. */
+async function open(t: TestContext, browser: Browser, script: string, answer: (path: string) => Promise<string> | string): Promise<Page> {
+  const bundle = buildSync({ stdin: { contents: script, loader: "jsx", resolveDir: process.cwd() }, bundle: true, write: false, format: "esm", jsx: "automatic" }).outputFiles[0]!.text;
+  const site = createServer(({ url = "" }, response) => {
+    response.setHeader("content-type", url === "/page.js" ? "text/javascript" : "text/html");
+    if (url === "/") response.end('<!doctype html><link rel="icon" href="data:,"><main></main><script type="module" src="/page.js"></script>');
+    else void Promise.resolve(url === "/page.js" ? bundle : answer(url)).then(text => response.end(text));
+  });
+  await new Promise<void>(resolve => site.listen(0, "127.0.0.1", resolve));
+  const tab = await browser.newPage(), errors: unknown[] = [];
+  tab.setDefaultTimeout(120_000);
+  tab.on("pageerror", error => errors.push(error));
+  t.after(async () => { await tab.close(); site.close(); site.closeAllConnections(); assert.deepEqual(errors, []); });
+  await tab.goto(`http://127.0.0.1:${(site.address() as AddressInfo).port}/`);
+  return tab;
+}
+
+const shows = (tab: Page, text: string): Promise<void> =>
+  until(`the page shows ${text.slice(0, 60)}`, async () => await tab.$eval("main", main => main.textContent) === text);
+
+test("subscriptions in a browser", { ...needsNode, ...needsBrowser }, async t => {
+  const node = await Pushd.start(t, "--presence-groups", "room:*");
+  const browser = await openBrowser();
+  t.after(() => browser.close());
+
+  await t.test("a streamed answer survives reloads with default settings", async t => {
+    const [, example] = /```js\n([^]*?)```/.exec(readFileSync("../../docs/guides/streaming.md", "utf8"))!;
+    let text = "", fetches = 0, pieces = 0;
+    const tab = await open(t, browser, `import { connect } from "pushfleet";
+      ${example}
+      showAnswer(connect("http://${node.clients}/connect?user=ann", {}), "a1", text => { document.querySelector("main").textContent = text; });`,
+    path => { if (path === "/answers/a1") fetches++; return text; });
+    const stream = async (count: number): Promise<void> => {
+      for (let n = 0; n < count; n += 50) {
+        await node.api("POST", "publish", Array.from({ length: 50 }, () => {
+          const data = { at: text.length, text: `${pieces++} ` };
+          text += data.text;
+          return JSON.stringify({ group: "answer:a1", data }) + "\n";
+        }).join(""));
+      }
+    };
+    await until("the page has subscribed", () => fetches);
+    await stream(50);
+    await shows(tab, text);
+    while (pieces < 2000) {
+      await Promise.all([tab.reload(), stream(200)]);
+      await shows(tab, text);
+      const url = tab.url();
+      await tab.goto(url + "elsewhere"); // away for 800 pieces
+      await stream(800);
+      await tab.goto(url);
+      await shows(tab, text);
+    }
+    assert.equal(fetches, 1, "only the first load may fetch the text");
+  });
+
+  await t.test("hooks under StrictMode", async t => {
+    const wire = await Wire.start(t, node.clients);
+    const join = async (user: string): Promise<() => void> => {
+      const push = connect(`http://${node.clients}/connect?user=${user}`, { WebSocket });
+      t.after(push.close);
+      await push.bind("room:7");
+      return push.close;
+    };
+    const bobLeaves = await join("bob");
+    const tab = await open(t, browser, `
+      import { StrictMode, useState } from "react";
+      import { createRoot } from "react-dom/client";
+      import { useConnection, usePresence, useSubscription } from "pushfleet/react";
+      function Feed({ connection }) {
+        const [seen, setSeen] = useState("");
+        const { ready } = useSubscription(connection, "feed", { onMessage: m => setSeen(s => s + m.data), onGap: () => setSeen(s => s + "!") });
+        return ready ? "[" + seen + "]" : "";
+      }
+      function App() {
+        const { connection, state } = useConnection("http://${wire.address}/connect?user=cat");
+        const { users } = usePresence(connection, "room:7", async () => (await fetch("/members")).json());
+        const [feeds, setFeeds] = useState(2);
+        window.setFeeds = setFeeds;
+        return <>{state} {users?.join()} {Array.from({ length: feeds }, (_, n) => <Feed key={n} connection={connection} />)}</>;
+      }
+      createRoot(document.querySelector("main")).render(<StrictMode><App /></StrictMode>);`,
+    async () => JSON.stringify(((await node.api("GET", "groups/room:7/members"))["members"] as { user: string }[]).map(member => member.user)));
+    const send = (data: number): Promise<unknown> => node.api("POST", "broadcast", { group: "feed", data });
+    await shows(tab, "open bob,cat [][]");
+    assert.equal((await node.api("GET", "groups/room:7/members"))["connections"], 2);
+    await send(1);
+    await join("dan");
+    await shows(tab, "open bob,cat,dan [1][1]");
+    await tab.evaluate("setFeeds(1)");
+    await shows(tab, "open bob,cat,dan [1]");
+    wire.mute();
+    await send(2);
+    await join("eve");
+    wire.cut();
+    await shows(tab, "open bob,cat,dan,eve [12]");
+    bobLeaves();
+    await tab.evaluate("setFeeds(2)");
+    await shows(tab, "open cat,dan,eve [12][]");
+    await send(3);
+    await shows(tab, "open cat,dan,eve [123][3]");
+    await tab.evaluate("setFeeds(0)");
+    await until("the group is left", async () => !(await node.api("GET", "groups/feed/members"))["count"]);
+  });
+});
