@@ -20,16 +20,16 @@ node() {
 	program=$1 n=$2
 	shift 2
 	mkdir "$dir/$n"
-	"$program" --auth none --listen "127.0.0.1:175$n" --private "127.0.0.1:176$n" --fleet "127.0.0.1:177$n" --admin-socket "$dir/$n/admin.sock" \
+	"$program" --auth none --listen "127.0.0.1:175$n" --private "127.0.0.1:176$n" --admin-socket "$dir/$n/admin.sock" \
 		--state-dir "$dir/$n" --node-name "n$n" --advertise "http://127.0.0.1:175$n" --log-level error "$@" &
 	pids="$pids $!"
 }
 build=1
 for pushd in "$old" "$dir/pushd"; do
 	node "$pushd" ${build}0 --keeper off --inbox 1 --inbox-sync 1s
-	node "$pushd" ${build}1 --keeper-api 127.0.0.1:178${build}0 --keeper-raft 127.0.0.1:178${build}1
-	node "$pushd" ${build}2 --keeper 127.0.0.1:178${build}0
-	node "$pushd" ${build}3 --keeper 127.0.0.1:178${build}0
+	node "$pushd" ${build}1 --fleet 127.0.0.1:177${build}1 --keeper-api 127.0.0.1:178${build}0 --keeper-raft 127.0.0.1:178${build}1
+	node "$pushd" ${build}2 --fleet 127.0.0.1:177${build}2 --keeper 127.0.0.1:178${build}0
+	node "$pushd" ${build}3 --fleet 127.0.0.1:177${build}3 --keeper 127.0.0.1:178${build}0
 	build=2
 done
 
