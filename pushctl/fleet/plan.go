@@ -100,6 +100,9 @@ func (u *plan) stopped(err error) error {
 	if len(u.nodes) == 1 {
 		return err
 	}
+	if len(u.were) == len(u.nodes) {
+		return fmt.Errorf("%w\nall %d nodes have %s", err, len(u.nodes), u.gets)
+	}
 	return fmt.Errorf("%w\n%d of %d nodes have %s, the others stay as they are", err, len(u.were), len(u.nodes), u.gets)
 }
 
@@ -143,6 +146,9 @@ func (u *plan) compare(ctx context.Context) error {
 	return nil
 }
 
+// comeAndGo is how many clients of a small node may leave by themselves while it is watched.
+const comeAndGo = 10
+
 // worse tells what a node did better before; "" if nothing.
 func worse(was, is *pushdapi.Stats) string {
 	_, before := table.Health(was)
@@ -150,7 +156,7 @@ func worse(was, is *pushdapi.Stats) string {
 	switch {
 	case now != table.Good && now > before:
 		return word
-	case is.Connections.Total*10 < was.Connections.Total*9:
+	case is.Connections.Total*10 < was.Connections.Total*9 && was.Connections.Total-is.Connections.Total > comeAndGo:
 		return fmt.Sprintf("%s of %s are left", units.Count(is.Connections.Total), units.Plural(was.Connections.Total, "connection"))
 	case is.Dropped.S10 > 2*was.Dropped.S10+1:
 		return fmt.Sprintf("it drops %s, before %s", units.Rate(is.Dropped.S10), units.Rate(was.Dropped.S10))

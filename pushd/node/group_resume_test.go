@@ -49,6 +49,7 @@ func TestGroupResumesOnALoneNode(t *testing.T) {
 
 	r = read(t, n, "user=u&subscribe=room@"+start, 0)
 	r.next(`{"type":"gap","reason":"replay","group":"room","gpos":"` + last + `"}`)
+	read(t, n, "user=u&subscribe=room@undefined", 0).next(`{"type":"gap","reason":"replay","group":"room"`)
 	toRoom(t, n, "after the gap")
 	r.next(`"after the gap"`)
 }

@@ -92,7 +92,11 @@ type stream struct {
 }
 
 func (n *node) connect(user int, last string) *stream {
-	token, _ := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"sub": userName(user), "exp": 4e9}).SignedString([]byte(scaleKey))
+	return n.connectWith([]byte(scaleKey), user, last)
+}
+
+func (n *node) connectWith(key []byte, user int, last string) *stream {
+	token, _ := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"sub": userName(user), "exp": 4e9}).SignedString(key)
 	resp, err := (&http.Client{Transport: &http.Transport{}}).Get("http://" + n.addr + "/connect?resume=1&token=" + token + "&last=" + last)
 	if err != nil {
 		n.t.Fatal(err)

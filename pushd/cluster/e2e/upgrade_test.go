@@ -1,12 +1,17 @@
 package e2e
 
 import (
+	"context"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
+	"sync"
 	"testing"
 
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/testlan"
 	"github.com/pushfleet/pushfleet/internal/testrelease"
 )
@@ -53,4 +58,43 @@ func (h *history) count() int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return len(h.sent)
+}
+
+// TestUpgradeCostsNoGap publishes through each node to a client on each node while all are upgraded.
+func TestUpgradeCostsNoGap(t *testing.T) {
+	f := startFleet(t, 3, "--knob", "link.silence_max=30s", "--knob", "publish.wait=30s")
+	ctx, stop := context.WithCancel(t.Context())
+	var work sync.WaitGroup
+	defer work.Wait()
+	defer stop()
+	for _, n := range f.nodes {
+		testlan.Eventually(t, n.id+" has its share of the partitions", func() bool {
+			s := n.stats()
+			return s != nil && s.Partitions != nil && s.Partitions.Flooded == 0 && s.Partitions.Owned <= s.Partitions.Total/3+1
+		})
+	}
+	for i, n := range f.nodes {
+		client := n.connectWith(f.key, i, "")
+		work.Go(func() {
+			for k := 0; ctx.Err() == nil; k++ {
+				r, err := f.nodes[k%3].api.Send(t.Context(), pushdapi.Send{User: userName(i), ID: fmt.Sprint(k), Data: []byte("1")})
+				if err != nil { // the process has changed before it took the message
+					continue
+				}
+				if r.Delivered != 1 {
+					t.Errorf("message %d to %s: %+v", k, n.id, r)
+					return
+				}
+				for client.lines.Scan() && !strings.Contains(client.lines.Text(), fmt.Sprintf(`"id":"%d"`, k)) {
+					if strings.Contains(client.lines.Text(), `"gap"`) {
+						t.Errorf("the client of %s gets %s", n.id, client.lines.Text())
+					}
+				}
+			}
+		})
+	}
+	for _, n := range f.nodes {
+		n.upgrade()
+		f.healthy()
+	}
 }

@@ -160,8 +160,8 @@ func (f *Fleet) activate() {
 func (f *Fleet) SetApart(apart bool) {
 	if apart {
 		f.activate()
-		f.do(func() { f.core.ExpectMembers() })
 	}
+	f.do(func() { f.core.ExpectMembers(apart) })
 	f.apart.Store(apart)
 }
 

@@ -139,7 +139,7 @@ func (f *Fleet) subscribeAll() {
 
 // Announce is described at session.Others.
 func (f *Fleet) Announce(users, groups []string, done func(confirmed bool)) (waits bool) {
-	if !f.linked.Load() {
+	if !f.linked.Load() && !f.apart.Load() {
 		return false
 	}
 	names := namesOf(users, groups)

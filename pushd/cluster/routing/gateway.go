@@ -148,6 +148,12 @@ type waiter struct {
 // Await calls done when all further messages to the subscribed names will come to this node, or with
 // false when an owner takes too long. If that is so already, it returns false and does not call done.
 func (n *Node) Await(names []partition.Name, done func(confirmed bool)) (waits bool) {
+	if n.expecting {
+		for _, name := range names {
+			n.unheard[name.Partition()] = true
+		}
+		return false
+	}
 	queue := n.blocking(names)
 	if queue != nil {
 		*queue = append(*queue, &waiter{names, n.host.Now(), done})

@@ -53,7 +53,6 @@ type membership struct {
 	digest    uint32
 	old       set // reachable members of release 0.2.0
 	unmet     int
-	expected  time.Duration // since when members exist that SetMembers has not named; 0 if none do
 	table     partition.Table
 	watched   []*peer
 	watchedAt time.Duration
@@ -85,14 +84,6 @@ func (n *Node) initMembership(name, epoch string) {
 	n.membersChanged()
 }
 
-// ExpectMembers says that there are other nodes, although this node cannot reach them yet. If it
-// serves clients or publishers meanwhile, it exchanges reports of losses with the first members.
-func (n *Node) ExpectMembers() {
-	if len(n.byName) == 1 && n.expected == 0 {
-		n.expected = n.host.Now()
-	}
-}
-
 // SetMembers replaces the list of the other nodes. A member with a new Link starts afresh.
 func (n *Node) SetMembers(members []Member) {
 	first, changed := len(n.byName) == 1, false
@@ -115,13 +106,7 @@ func (n *Node) SetMembers(members []Member) {
 			if n.setUnmet(p, first); first && p.failedAt != 0 { // a node without peers delivers without this package
 				n.servedAt[partition.Everyone] = n.host.Now()
 			}
-			if p.failedAt == 0 && len(n.servedAt)+len(n.local) > 0 {
-				p.failedAt = n.expected
-			}
 		}
-	}
-	if changed {
-		n.expected = 0
 	}
 	if !changed && len(gone) == 0 {
 		return
@@ -134,6 +119,7 @@ func (n *Node) SetMembers(members []Member) {
 	}
 	n.statusDue = true
 	n.sendDueStatus()
+	n.reportUnsent()
 }
 
 func (n *Node) addPeer(m Member) *peer {

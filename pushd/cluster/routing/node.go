@@ -86,6 +86,7 @@ type Node struct {
 	owner
 	gateway
 	losses
+	early
 	recalls
 	onlineUsers
 	backups
@@ -209,6 +210,7 @@ func (n *Node) Tick() {
 	n.expireMoves(now, limits.Silence)
 	n.expireWaiters(now, limits.Silence)
 	n.expireLosses(now)
+	n.reportUnheard()
 	n.ids.expire(now, limits)
 	n.reconcileRooms()
 	n.startRecalls()

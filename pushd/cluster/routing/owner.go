@@ -225,7 +225,9 @@ func (n *Node) onPublish(from *peer, r *reader) {
 			continue
 		}
 		n.routed++
-		n.servedAt[m.To.Partition()] = now
+		if n.servedAt[m.To.Partition()] = now; n.expecting {
+			n.alone[m.To.Partition()] = true
+		}
 		n.noteGroupMessage(f.batch.origin, m, now)
 		for _, s := range n.receivers(m.To) {
 			out.add(n.bySlot[s], i)

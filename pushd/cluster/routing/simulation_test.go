@@ -426,23 +426,26 @@ func TestOnlyPeerGetsAGapWhenItReturns(t *testing.T) {
 }
 
 // A restarted node knows that there are other nodes before it reaches them.
+// A successor process has receivers from the start, and those have missed nothing.
 func TestNodeThatServesBeforeItJoinsReportsLosses(t *testing.T) {
-	for _, serves := range []bool{false, true} {
+	f := func(what string, do func(late *simNode), oldGaps, lateGaps bool) {
+		t.Helper()
 		w := newWorld(t, 1, 2)
 		old := w.nodes[0]
 		old.connect(user(1))
 		w.run(time.Second)
 		late := w.add()
-		late.do(late.ExpectMembers)
-		if w.run(time.Second); serves {
-			late.send(user(1), 0)
-		}
+		late.do(func() { late.ExpectMembers(true) })
+		do(late)
 		w.run(time.Second)
 		w.announce(0)
-		if w.run(time.Second); old.gaps > 0 != serves {
-			t.Errorf("the new node has accepted a message: %t; gaps on the other node: %d", serves, old.gaps)
+		if w.run(time.Second); old.gaps > 0 != oldGaps || late.gaps > 0 != lateGaps {
+			t.Errorf("%s: %d gaps on another node, and %d on this one", what, old.gaps, late.gaps)
 		}
 	}
+	f("inherited receiver", func(late *simNode) { late.do(func() { late.Subscribe(user(2)) }) }, false, false)
+	f("message", func(late *simNode) { late.send(user(1), 0) }, true, false)
+	f("login", func(late *simNode) { late.connect(user(2)) }, false, true)
 }
 
 func TestLeavingNodeReportsMessagesWithoutOutcome(t *testing.T) {

@@ -45,7 +45,8 @@ func (g *groupReplays) subscribe(slot uint32, c *Conn, s wire.Subscription, refu
 	if r.group, _ = g.Router.GroupLookup([]byte(s.Group)); g.members.groups.Origin(r.group, c.groups) != 0 {
 		r.log, r.refusal = g.Router.Logs.Open(s.Group), "replay"
 	}
-	r.want, r.resumes = grouplog.ParsePosition(s.Position)
+	r.want, _ = grouplog.ParsePosition(s.Position) // a damaged one is not found
+	r.resumes = s.Position != ""
 	if r.log == nil && !r.resumes || slices.ContainsFunc(g.starting[h], func(o *groupReplay) bool { return o.name == s.Group }) {
 		return
 	}

@@ -21,6 +21,8 @@ func TestBindStartsPositions(t *testing.T) {
 	c := r.ws("user=u")
 	c.say(`{"type":"bind","group":"room","resume":1}`)
 	c.expectType("error")
+	c.say(`{"type":"bind","group":"room","gpos":"0123456789abcdef"}`)
+	c.expectType("error")
 	c.say(`{"type":"bind","group":"room","resume":true}`)
 	c.expectType("ok")
 	start := c.expectType("position").str("gpos")

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -90,16 +89,13 @@ type Subscription struct {
 	Position string // the last gpos that the client has; empty for a new subscription
 }
 
-// positionSuffix matches the end of GROUP@GPOS. A bare @ protects a name that ends like a position.
-var positionSuffix = regexp.MustCompile(`@([0-9a-f]{16})?$`)
-
 // subscriptions reads ?subscribe=GROUP[@GPOS]. Of a repeated group the last one counts, because a client
 // that reconnects may append to its first URL.
 func subscriptions(q url.Values) (list []Subscription, _ *HTTPError) {
 	for _, text := range q["subscribe"] {
 		s := Subscription{Group: text}
-		if m := positionSuffix.FindStringSubmatch(text); m != nil {
-			s = Subscription{strings.TrimSuffix(text, m[0]), m[1]}
+		if at := strings.LastIndexByte(text, '@'); at >= 0 { // a damaged position earns a gap
+			s = Subscription{text[:at], text[at+1:]}
 		}
 		if !push.GoodName(s.Group, push.GroupIDMax) {
 			return nil, bad("bad_group", fmt.Sprintf("?subscribe= must name a group of 1 to %d bytes of UTF-8 without control characters", push.GroupIDMax))

@@ -67,6 +67,9 @@ func (c *command) readType(raw []byte) *protocol.CommandError {
 func (c *command) readFields(f *fields) *protocol.CommandError {
 	switch c.Type {
 	case protocol.CmdBind, protocol.CmdUnbind:
+		if !isAbsent(f.gpos) {
+			return &protocol.CommandError{Code: "bad_field", Message: "a command cannot resume a group: connect with ?subscribe=GROUP@GPOS"}
+		}
 		if c.Resume = string(f.resume) == "true"; !c.Resume && !isAbsent(f.resume) && string(f.resume) != "false" {
 			return &protocol.CommandError{Code: "bad_field", Message: `field "resume" must be true or false`}
 		}
@@ -152,7 +155,7 @@ func isAbsent(raw []byte) bool { return raw == nil || raw[0] == 'n' }
 
 // fields are the raw values of a command's keys; nil when absent.
 type fields struct {
-	typ, ref, group, user, token, seq, pos, data, resume []byte
+	typ, ref, group, user, token, seq, pos, data, resume, gpos []byte
 }
 
 // slot returns where a key's value belongs, nil for an unknown key.
@@ -176,6 +179,8 @@ func (f *fields) slot(key []byte) *[]byte {
 		return &f.data
 	case "resume":
 		return &f.resume
+	case "gpos":
+		return &f.gpos
 	}
 	return nil
 }
