@@ -22,7 +22,7 @@ func TestPublicNames(t *testing.T) {
 	}
 	promised := strings.Split(strings.TrimSpace(string(data)), "\n")
 	var names []string
-	for _, pkg := range []string{"client", "client/publish", "client/knobs"} {
+	for _, pkg := range []string{"client", "client/publish", "client/knobs", "client/backend"} {
 		names = append(names, publicNames(t, pkg)...)
 	}
 	released, err := filepath.Glob(filepath.Join(findRoot(t), "internal/compat/testdata/*/go.txt"))

@@ -1,0 +1,205 @@
+package backend
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/pushfleet/pushfleet/client/publish"
+)
+
+// API calls the server API of a node. Each call is one request, without retries. A refusal by the node
+// is a *publish.Error.
+type API struct {
+	node    string
+	options publish.Options
+}
+
+// NewAPI returns the API at an address such as http://127.0.0.1:7401.
+func NewAPI(node string, o publish.Options) *API {
+	return &API{node: strings.TrimRight(node, "/"), options: o}
+}
+
+// Broadcast sends a message to everybody, or to its Group.
+func (a *API) Broadcast(ctx context.Context, m publish.Message) (publish.Result, error) {
+	return call[publish.Result](ctx, a, request{method: http.MethodPost, path: []string{"broadcast"}, body: fields(m)})
+}
+
+// User reports whether a user is connected, and how.
+func (a *API) User(ctx context.Context, user string) (User, error) {
+	return call[User](ctx, a, request{path: []string{"users", user}})
+}
+
+// Kick closes a user's connections.
+func (a *API) Kick(ctx context.Context, user string) (Kicked, error) {
+	return call[Kicked](ctx, a, request{method: http.MethodDelete, path: []string{"users", user, "sessions"}})
+}
+
+// Ban closes a user's connections and refuses new connections for a time. A duration of 0 lifts the ban.
+func (a *API) Ban(ctx context.Context, user string, d time.Duration) (Kicked, error) {
+	return call[Kicked](ctx, a, request{method: http.MethodDelete, path: []string{"users", user, "sessions"}, query: url.Values{"bar": {d.String()}}})
+}
+
+// Members lists up to 1,000 users of a group whose names sort after a name, which may be empty.
+func (a *API) Members(ctx context.Context, group, after string) (Members, error) {
+	return call[Members](ctx, a, request{path: []string{"groups", group, "members"}, query: url.Values{"after": {after}}})
+}
+
+// AddMember adds a user's current and future connections to a group.
+func (a *API) AddMember(ctx context.Context, group, user string) (Moved, error) {
+	return call[Moved](ctx, a, request{method: http.MethodPut, path: []string{"groups", group, "members", user}})
+}
+
+// RemoveMember removes a user from a group, whatever their token allows.
+func (a *API) RemoveMember(ctx context.Context, group, user string) (Moved, error) {
+	return call[Moved](ctx, a, request{method: http.MethodDelete, path: []string{"groups", group, "members", user}})
+}
+
+// Follows returns the groups to which a user has a durable subscription.
+func (a *API) Follows(ctx context.Context, user string) ([]string, error) {
+	return a.follows(ctx, http.MethodGet, "users", user, "groups")
+}
+
+// Follow gives a user a durable subscription to a group, and returns all such groups of the user.
+func (a *API) Follow(ctx context.Context, user, group string) ([]string, error) {
+	return a.follows(ctx, http.MethodPut, "users", user, "groups", group)
+}
+
+// Unfollow undoes Follow.
+func (a *API) Unfollow(ctx context.Context, user, group string) ([]string, error) {
+	return a.follows(ctx, http.MethodDelete, "users", user, "groups", group)
+}
+
+func (a *API) follows(ctx context.Context, method string, path ...string) ([]string, error) {
+	response, err := call[struct{ Groups []string }](ctx, a, request{method: method, path: path})
+	return response.Groups, err
+}
+
+// UserMessages returns the stored messages after a Seq that a user has not acknowledged.
+func (a *API) UserMessages(ctx context.Context, user string, after uint64) (Messages, error) {
+	return call[Messages](ctx, a, request{path: []string{"users", user, "messages"}, query: afterSeq(after)})
+}
+
+// GroupMessages returns a group's stored messages after a Seq, the oldest first.
+func (a *API) GroupMessages(ctx context.Context, group string, after uint64) (Messages, error) {
+	return call[Messages](ctx, a, request{path: []string{"groups", group, "messages"}, query: afterSeq(after)})
+}
+
+func afterSeq(seq uint64) url.Values {
+	if seq == 0 {
+		return nil
+	}
+	return url.Values{"after": {strconv.FormatUint(seq, 10)}}
+}
+
+// StartJob sends a message to rate users a second: to its Users, to its Group, or else to everybody who
+// is connected. The message's ID is also the job's.
+func (a *API) StartJob(ctx context.Context, m publish.Message, rate float64) (Job, error) {
+	body := fields(m)
+	body["rate"] = rate
+	return call[Job](ctx, a, request{method: http.MethodPost, path: []string{"jobs"}, body: body})
+}
+
+// Jobs returns the running jobs and the most recent finished jobs.
+func (a *API) Jobs(ctx context.Context) ([]Job, error) {
+	response, err := call[struct{ Jobs []Job }](ctx, a, request{path: []string{"jobs"}})
+	return response.Jobs, err
+}
+
+// Job returns the progress of a job.
+func (a *API) Job(ctx context.Context, id string) (Job, error) {
+	return call[Job](ctx, a, request{path: []string{"jobs", id}})
+}
+
+// ChangeJob pauses, resumes or cancels a job, or changes its rate.
+func (a *API) ChangeJob(ctx context.Context, id string, change JobChange) (Job, error) {
+	return call[Job](ctx, a, request{method: http.MethodPatch, path: []string{"jobs", id}, body: change})
+}
+
+// Dispatch returns the addresses to which a user should connect, in the order in which to try them.
+func (a *API) Dispatch(ctx context.Context, user string) ([]string, error) {
+	response, err := call[struct{ URLs []string }](ctx, a, request{path: []string{"dispatch"}, query: url.Values{"user": {user}}})
+	return response.URLs, err
+}
+
+// fields returns the JSON fields of a message. An empty list of users stays, because a message
+// without a target goes to everybody.
+func fields(m publish.Message) map[string]any {
+	body := map[string]any{"data": m.Data}
+	for name, value := range map[string]string{"user": m.User, "group": m.Group, "id": m.ID, "class": m.Class, "key": m.Key} {
+		if value != "" {
+			body[name] = value
+		}
+	}
+	if m.Users != nil {
+		body["users"] = m.Users
+	}
+	if m.TTL != 0 {
+		body["ttl"] = m.TTL.Seconds()
+	}
+	return body
+}
+
+type request struct {
+	method string   // GET if empty
+	path   []string // segments after /v1, not yet escaped
+	query  url.Values
+	body   any
+}
+
+func call[T any](ctx context.Context, a *API, r request) (result T, _ error) {
+	address := a.node + "/v1"
+	for _, segment := range r.path {
+		if segment == "" {
+			return result, errors.New("the name of a user, group or job must not be empty")
+		}
+		address += "/" + strings.ReplaceAll(url.PathEscape(segment), ".", "%2E") // or ".." would name another route
+	}
+	var body io.Reader
+	if r.body != nil {
+		text, err := json.Marshal(r.body)
+		if err != nil {
+			return result, err
+		}
+		body = bytes.NewReader(text)
+	}
+	req, err := http.NewRequestWithContext(ctx, r.method, address, body)
+	if err != nil {
+		return result, err
+	}
+	req.URL.RawQuery = r.query.Encode()
+	req.Header.Set("Content-Type", "application/json")
+	if a.options.Token != nil {
+		token, err := a.options.Token(ctx)
+		if err != nil {
+			return result, fmt.Errorf("get the API token: %w", err)
+		}
+		req.Header.Set("Authorization", "Bearer "+token)
+	}
+	transport := a.options.Transport
+	if transport == nil {
+		transport = http.DefaultTransport
+	}
+	response, err := transport.RoundTrip(req)
+	if err != nil {
+		return result, fmt.Errorf("%s %s: %w", req.Method, req.URL.Redacted(), err)
+	}
+	defer response.Body.Close()
+	if response.StatusCode == http.StatusOK {
+		err = json.NewDecoder(response.Body).Decode(&result)
+		return result, err
+	}
+	var refusal struct{ Code, Error string }
+	if json.NewDecoder(io.LimitReader(response.Body, 64<<10)).Decode(&refusal) != nil || refusal.Code == "" || refusal.Error == "" {
+		return result, fmt.Errorf("unexpected response %s: not from pushd; check the URL and any proxy", response.Status)
+	}
+	return result, &publish.Error{Code: refusal.Code, Message: refusal.Error}
+}

@@ -1,0 +1,94 @@
+package backend
+
+import (
+	"encoding/json"
+	"time"
+
+	"github.com/pushfleet/pushfleet/client/publish"
+)
+
+// Coverage says where a response may be incomplete. Repeat a change if UnansweredNodes is not empty.
+type Coverage struct {
+	Unanswered      int      `json:"unanswered"`       // connections that were too busy to respond
+	UnansweredNodes []string `json:"unanswered_nodes"` // nodes that did not respond within a second
+}
+
+// User is the state of a user.
+type User struct {
+	Coverage
+	Node          string    `json:"node"`
+	Online        bool      `json:"online"`   // on any node
+	Sessions      []Session `json:"sessions"` // on Node
+	BarredSeconds float64   `json:"barred_seconds"`
+	Elsewhere     []User    `json:"elsewhere"` // the same for the other nodes
+}
+
+// Session is a connection of a user.
+type Session struct {
+	Conn       string   `json:"conn"`
+	Proto      string   `json:"proto"`
+	AgeSeconds float64  `json:"age_seconds"`
+	Groups     []string `json:"groups"`
+}
+
+// Kicked counts closed connections.
+type Kicked struct {
+	Coverage
+	Kicked int `json:"kicked"`
+}
+
+// Moved counts the connections that have joined or left a group.
+type Moved struct {
+	Coverage
+	Connections int    `json:"connections"`
+	Refused     string `json:"refused"` // why other connections have not
+}
+
+// Members is a page of a group's users.
+type Members struct {
+	Coverage
+	Count   int      `json:"count"` // of all users in the group
+	Members []Member `json:"members"`
+	More    bool     `json:"more"` // ask again after the last name
+}
+
+// Member is a user in a group.
+type Member struct {
+	User        string `json:"user"`
+	Connections int    `json:"connections"`
+}
+
+// Messages is a page of stored messages.
+type Messages struct {
+	Count    int             `json:"count"` // of all messages after the requested Seq
+	Messages []StoredMessage `json:"messages"`
+	More     bool            `json:"more"`   // ask again after the last Seq
+	Missed   bool            `json:"missed"` // some messages are no longer retained
+}
+
+// StoredMessage is a message in the store.
+type StoredMessage struct {
+	Seq   uint64          `json:"seq"`
+	ID    string          `json:"id"`
+	User  string          `json:"user"`
+	Group string          `json:"group"`
+	Data  json.RawMessage `json:"data"`
+}
+
+// Job is a message that is sent at a limited rate.
+type Job struct {
+	ID      string         `json:"id"`
+	State   string         `json:"state"` // running, paused, done, cancelled or failed
+	Rate    float64        `json:"rate"`
+	Users   int            `json:"users"`
+	Sent    int            `json:"sent"`
+	Result  publish.Result `json:"result"`
+	Created time.Time      `json:"created"`
+	Error   string         `json:"error"`
+}
+
+// JobChange changes the fields that are set.
+type JobChange struct {
+	State string  `json:"state,omitempty"` // running, paused or cancelled
+	Rate  float64 `json:"rate,omitempty"`
+}

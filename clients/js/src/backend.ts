@@ -1,0 +1,179 @@
+// For back ends: client tokens, webhooks and the server API. It needs only Web Crypto and fetch.
+import { failure, refusal } from "./errors.js";
+import type { Message, Options, Result } from "./publish.js";
+
+const toleranceSeconds = 300; // for replayed webhooks and for clocks that differ
+const utf8 = (text: string): Uint8Array<ArrayBuffer> => new TextEncoder().encode(text);
+const base64url = (bytes: Uint8Array): string => btoa(String.fromCharCode(...bytes)).replace(/=/g, "").replace(/\+/g, "-").replace(/\//g, "_");
+
+/** Returns no bytes for invalid base64. */
+function fromBase64(text: string): Uint8Array<ArrayBuffer> {
+  try {
+    return Uint8Array.from(atob(text), c => c.charCodeAt(0));
+  } catch {
+    return new Uint8Array();
+  }
+}
+
+const hmacKey = (secret: Uint8Array<ArrayBuffer>): Promise<CryptoKey> => crypto.subtle.importKey("raw", secret, { name: "HMAC", hash: "SHA-256" }, false, ["sign", "verify"]);
+
+export interface Claims {
+  user: string;
+  /** Seconds until the token expires. */
+  ttl: number;
+  /** Joined on connecting. */
+  groups?: string[];
+  /** Names or prefixes such as `"shop:*"` that the client may subscribe to. None by default. */
+  binds?: string[];
+  /** Further users that the client may log in as. */
+  logins?: string[];
+  audience?: string;
+  issuer?: string;
+}
+
+/** Returns an HS256 token for a client. `secret` is the content of `--auth-jwt-hs256-secret-file`; a trailing newline is ignored. */
+export async function signToken(secret: string, { user, ttl, groups, binds, logins, audience, issuer }: Claims): Promise<string> {
+  const key = utf8(secret.replace(/[\r\n]+$/, ""));
+  if (key.length < 32) throw failure("bad_secret", "the token secret needs at least 32 bytes: create it with openssl rand -hex 32");
+  if (!user || typeof user !== "string" || !Number.isFinite(ttl) || ttl <= 0) throw failure("bad_claims", "a token needs a user name and a positive ttl in seconds");
+  const payload = { sub: user, exp: Math.ceil(Date.now() / 1000 + ttl), groups, binds: binds ?? [], logins, aud: audience, iss: issuer };
+  const text = [{ alg: "HS256", typ: "JWT" }, payload].map(part => base64url(utf8(JSON.stringify(part)))).join(".");
+  return `${text}.${base64url(new Uint8Array(await crypto.subtle.sign("HMAC", await hmacKey(key), utf8(text))))}`;
+}
+
+/** An event of docs/protocol/events.md. Its `type` decides which fields it has. */
+export interface WebhookEvent {
+  seq: number;
+  type: string;
+  at: string;
+  user?: string;
+  users?: string[];
+  group?: string;
+  conn?: string;
+  data?: unknown;
+  ref?: number | string;
+  acked?: number;
+  order?: number;
+}
+
+/** One request of a node. A node may repeat a request, with the same `id`. */
+export interface Webhook { id: string; node: string; epoch: string; events: WebhookEvent[] }
+
+/** The headers of a `Request`, or of Node's `IncomingMessage`. */
+export type WebhookHeaders = { get(name: string): string | null } | Record<string, string | string[] | undefined>;
+
+/**
+ * Checks the signature and the age of a request, and returns its events. Rejects with `bad_signature`, `bad_timestamp` or `bad_secret`.
+ *
+ * @param secrets the content of `--events-secret-file`, one secret on each line
+ * @param body as received, not parsed
+ */
+export async function verifyWebhook(secrets: string, headers: WebhookHeaders, body: string | Uint8Array): Promise<Webhook> {
+  const header = (name: string): string => (typeof headers.get === "function" ? headers.get(name) : (headers as Record<string, string | undefined>)[name]) ?? "";
+  const id = header("webhook-id"), timestamp = header("webhook-timestamp");
+  const head = utf8(`${id}.${timestamp}.`), bytes = typeof body === "string" ? utf8(body) : body;
+  const content = new Uint8Array(head.length + bytes.length);
+  content.set(head);
+  content.set(bytes, head.length);
+  const signatures = header("webhook-signature").split(" ").filter(text => text.startsWith("v1,")).slice(0, 16); // each costs a hash of the body
+  let signed = false;
+  for (const secret of secrets.trim().split(/\s+/)) {
+    const raw = fromBase64(secret.slice("whsec_".length));
+    if (!secret.startsWith("whsec_") || raw.length < 24) throw failure("bad_secret", "a webhook secret is whsec_ and the base64 of at least 24 bytes");
+    const key = await hmacKey(raw);
+    for (const signature of signatures) signed ||= await crypto.subtle.verify("HMAC", key, fromBase64(signature.slice(3)), content);
+  }
+  if (!signed) throw failure("bad_signature", "the webhook's signature matches no secret: check the secret, and pass the body unchanged");
+  if (!(Math.abs(Date.now() / 1000 - Number(timestamp)) <= toleranceSeconds)) throw failure("bad_timestamp", "the webhook's timestamp is more than 5 minutes from now: check the clocks");
+  return { ...(JSON.parse(new TextDecoder().decode(bytes)) as { data: Omit<Webhook, "id"> }).data, id };
+}
+
+/** Where a response may be incomplete: busy connections, and nodes that did not respond. Repeat a change after the latter. */
+export interface Coverage { unanswered?: number; unanswered_nodes?: string[] }
+
+export interface User extends Coverage {
+  node?: string;
+  /** On any node. */
+  online: boolean;
+  /** On this node; `elsewhere` has the other nodes. */
+  sessions: { conn: string; proto: string; age_seconds?: number; groups?: string[] }[];
+  barred_seconds?: number;
+  elsewhere?: User[];
+}
+
+export interface Members extends Coverage { count: number; members: { user: string; connections: number }[]; more?: boolean }
+export interface Moved extends Coverage { connections: number; refused?: string }
+export interface Kicked extends Coverage { kicked: number }
+export interface Messages { count: number; messages: { seq: number; id?: string; user?: string; group?: string; data: unknown }[]; more?: boolean; missed?: boolean }
+export interface Job { id: string; state: "running" | "paused" | "done" | "cancelled" | "failed"; rate: number; users: number; sent: number; result: Result; created: string; error?: string }
+
+/** Each call is one request, without retries. A refusal rejects with the node's `code`. */
+export interface ServerApi {
+  /** Sends a message to everybody, or to its `group`. */
+  readonly broadcast: (message: Omit<Message, "user" | "users">) => Promise<Result>;
+  readonly user: (user: string) => Promise<User>;
+  /** Closes a user's connections. */
+  readonly kick: (user: string) => Promise<Kicked>;
+  /** Closes a user's connections and refuses new connections for a time such as `"10m"`. `"0s"` lifts the ban. */
+  readonly ban: (user: string, duration: string) => Promise<Kicked>;
+  /** Lists up to 1,000 users whose names sort after a name. */
+  readonly members: (group: string, after?: string) => Promise<Members>;
+  readonly addMember: (group: string, user: string) => Promise<Moved>;
+  readonly removeMember: (group: string, user: string) => Promise<Moved>;
+  /** These three return the groups to which the user has a durable subscription. */
+  readonly follows: (user: string) => Promise<string[]>;
+  readonly follow: (user: string, group: string) => Promise<string[]>;
+  readonly unfollow: (user: string, group: string) => Promise<string[]>;
+  /** Returns the stored messages after a `seq` that the user has not acknowledged. */
+  readonly userMessages: (user: string, after?: number) => Promise<Messages>;
+  readonly groupMessages: (group: string, after?: number) => Promise<Messages>;
+  /** Sends a message to `rate` users a second: to `users`, `group` or `app`, or else to everybody who is connected. */
+  readonly startJob: (job: Omit<Message, "user"> & { app?: string; rate: number }) => Promise<Job>;
+  readonly jobs: () => Promise<Job[]>;
+  readonly job: (id: string) => Promise<Job>;
+  readonly changeJob: (id: string, change: { state?: "running" | "paused" | "cancelled"; rate?: number }) => Promise<Job>;
+  /** Returns the addresses to which a user should connect, in the order in which to try them. */
+  readonly dispatch: (user: string) => Promise<string[]>;
+}
+
+const timeoutMs = 30_000; // of one call
+
+/** Returns the server API at an address such as `http://127.0.0.1:7401`. */
+export function serverApi(node: string, options: Options = {}): ServerApi {
+  async function call<T>(method: string, path: string[], query: Record<string, string | number | undefined> = {}, body?: object): Promise<T> {
+    // fetch resolves dot segments, even percent-encoded ones, so these names would reach another route.
+    if (path.some(name => !name || /^\.\.?$/.test(name))) throw failure("bad_name", 'a name in a path must not be empty, "." or ".."');
+    const search = Object.entries(query).flatMap(([name, value]) => value === undefined ? [] : `${name}=${encodeURIComponent(value)}`).join("&");
+    const token = typeof options.token === "function" ? await options.token() : options.token;
+    const response = await (options.fetch ?? fetch)(`${node.replace(/\/+$/, "")}/v1/${path.map(encodeURIComponent).join("/")}${search && "?"}${search}`, {
+      method,
+      headers: { "content-type": "application/json", ...token && { authorization: "Bearer " + token } },
+      // An undefined target is sent as null, which the node refuses. Without the field it would send to everybody.
+      body: body && JSON.stringify({ ...body, ...Object.fromEntries(Object.entries(body).filter(([name, value]) => value === undefined && /^(users?|group|app)$/.test(name)).map(([name]) => [name, null])) }),
+      signal: AbortSignal.timeout(timeoutMs),
+    });
+    if (response.ok) return await response.json() as T;
+    const refused = await refusal(response);
+    throw refused ? failure(refused.code, refused.error) : failure("unreachable", `HTTP ${response.status} from a proxy`);
+  }
+  const follows = async (method: string, ...path: string[]): Promise<string[]> => (await call<{ groups: string[] }>(method, path)).groups;
+  return {
+    broadcast: message => call("POST", ["broadcast"], {}, message),
+    user: user => call("GET", ["users", user]),
+    kick: user => call("DELETE", ["users", user, "sessions"]),
+    ban: (user, bar) => call("DELETE", ["users", user, "sessions"], { bar }),
+    members: (group, after) => call("GET", ["groups", group, "members"], { after }),
+    addMember: (group, user) => call("PUT", ["groups", group, "members", user]),
+    removeMember: (group, user) => call("DELETE", ["groups", group, "members", user]),
+    follows: user => follows("GET", "users", user, "groups"),
+    follow: (user, group) => follows("PUT", "users", user, "groups", group),
+    unfollow: (user, group) => follows("DELETE", "users", user, "groups", group),
+    userMessages: (user, after) => call("GET", ["users", user, "messages"], { after }),
+    groupMessages: (group, after) => call("GET", ["groups", group, "messages"], { after }),
+    startJob: job => call("POST", ["jobs"], {}, job),
+    jobs: async () => (await call<{ jobs: Job[] }>("GET", ["jobs"])).jobs,
+    job: id => call("GET", ["jobs", id]),
+    changeJob: (id, change) => call("PATCH", ["jobs", id], {}, change),
+    dispatch: async user => (await call<{ urls: string[] }>("GET", ["dispatch"], { user })).urls,
+  };
+}
