@@ -13,6 +13,8 @@ type Peer struct {
 	StoreCreated int64 `json:"store_created_ms,omitempty"`
 	// Linked is set while the node can exchange messages with at least one other node.
 	Linked bool `json:"linked,omitempty"`
+	// Key is the public key of the node's connections, once the fleet has begun to rotate its secret.
+	Key string `json:"key,omitempty"`
 	// SecretStep is one more than the Peers.SecretStep that the node has applied; 0 from a release that cannot
 	// rotate the secret. Keepers do not pass it on.
 	SecretStep uint64 `json:"secret_step,omitempty"`

@@ -94,8 +94,9 @@ func (p *peers) drop(id string) {
 }
 
 // look drops nodes that are gone, and tells all when something has changed. alive are
-// the nodes whose lease lasts; true for those that this leader has heard.
-func (p *peers) look(alive map[string]bool, now time.Time) {
+// the nodes whose lease lasts; true for those that this leader has heard. trusted reports
+// whether a node has a session in which it gets the secret.
+func (p *peers) look(alive map[string]bool, trusted func(id string) bool, now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	partial := false
@@ -125,7 +126,11 @@ func (p *peers) look(alive map[string]bool, now time.Time) {
 	f := new(p.keys)
 	f.Secret, f.List, f.Partial = p.secret, make([]keeperapi.Peer, 0, len(p.all)), partial
 	for _, id := range slices.Sorted(maps.Keys(p.all)) {
-		f.List = append(f.List, p.all[id])
+		peer := p.all[id]
+		if peer.Key != "" && !trusted(id) { // its connections must not outlive a rotation
+			peer.Key = ""
+		}
+		f.List = append(f.List, peer)
 	}
 	p.partial, p.changed = partial, false
 	p.next = now.Add(time.Duration(len(p.all)) * time.Millisecond) // each is told of each
@@ -150,5 +155,5 @@ func (d *Sessions) lookAtPeers(now time.Time) {
 		alive[d.cfg.Inside] = false // others that begin at the same time are to wait for it
 	}
 	d.peers.follow(d.cfg.State.Trust(), at)
-	d.peers.look(alive, now)
+	d.peers.look(alive, func(id string) bool { s := d.session(id); return s != nil && s.mayKnowSecret() }, now)
 }

@@ -8,6 +8,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
+	"encoding/base64"
 	"errors"
 	"maps"
 	"math/big"
@@ -19,18 +20,29 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
+
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
 )
 
-// identity holds the TLS keys that all nodes derive from the fleet's secrets. A node presents one key.
-// It accepts that key, and during a rotation the previous or the next key as well.
+// identity authenticates the nodes of a fleet to each other. All nodes derive the same fleet key from
+// the fleet's secret. Each engine also makes its own node key, and presents it in a certificate that the
+// fleet key signs. The node key tells, when a secret is retired, which connections belong to current members
+// and can stay. Nodes of release 0.2.0 present the fleet key itself, and expect the same.
 type identity struct {
 	mu       sync.Mutex
 	secrets  []string // the first is presented
-	cert     *tls.Certificate
-	accepted map[string]bool     // public keys
-	inbound  map[net.Conn]string // the public key of each accepted connection; some are closed
+	own      ed25519.PrivateKey
+	signed   *tls.Certificate    // own, signed by the fleet key
+	shared   *tls.Certificate    // the fleet key
+	accepted map[string]bool     // public fleet keys
+	signers  map[string]string   // for each public key that was presented, the last fleet key that has signed it
+	inbound  map[net.Conn]string // the key that each accepted connection has presented; some are closed
 	pruneAt  int                 // size of inbound at which closed connections are dropped
 }
+
+// nodeKeys is the ALPN protocol with which a client says that it understands node keys. A server that
+// does too names a CA in its request for the client's certificate.
+const nodeKeys = "pushfleet-node-keys"
 
 func deriveKey(secret string) (ed25519.PrivateKey, error) {
 	seed, err := hkdf.Key(sha256.New, []byte(secret), nil, "pushfleet nodes: TLS key 1", ed25519.SeedSize)
@@ -40,70 +52,104 @@ func deriveKey(secret string) (ed25519.PrivateKey, error) {
 	return ed25519.NewKeyFromSeed(seed), nil
 }
 
-func certificate(key ed25519.PrivateKey) (*tls.Certificate, error) {
-	forever := x509.Certificate{ // only its key is checked
+func certificate(key, signer ed25519.PrivateKey) (*tls.Certificate, error) {
+	forever := x509.Certificate{ // only its key and signature are checked
 		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "pushfleet node"},
 		NotBefore: time.Unix(0, 0), NotAfter: time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC),
 	}
-	der, err := x509.CreateCertificate(rand.Reader, &forever, &forever, key.Public(), key)
-	return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, err
+	der, err := x509.CreateCertificate(rand.Reader, &forever, &forever, key.Public(), signer)
+	if err != nil {
+		return nil, err
+	}
+	leaf, err := x509.ParseCertificate(der)
+	return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key, Leaf: leaf}, err
 }
 
-// set replaces the secrets, closes the inbound connections of keys that are no longer accepted, and
-// reports whether there is such a key.
+// set replaces the secrets, and reports whether one is no longer accepted.
 func (i *identity) set(secrets []string) (retired bool, err error) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	if slices.Equal(secrets, i.secrets) {
 		return false, nil
 	}
-	var cert *tls.Certificate
-	accepted := map[string]bool{}
-	for _, secret := range secrets {
-		key, err := deriveKey(secret)
-		if err == nil && cert == nil {
-			cert, err = certificate(key)
+	if i.own == nil {
+		if _, i.own, err = ed25519.GenerateKey(nil); err != nil {
+			return false, err
 		}
-		if err != nil {
+		i.signers = map[string]string{}
+	}
+	var key ed25519.PrivateKey
+	accepted := map[string]bool{}
+	for _, secret := range slices.Backward(secrets) {
+		if key, err = deriveKey(secret); err != nil {
 			return false, err
 		}
 		accepted[string(key.Public().(ed25519.PublicKey))] = true
 	}
+	signed, err := certificate(i.own, key)
+	if err != nil {
+		return false, err
+	}
+	shared, err := certificate(key, key)
+	if err != nil {
+		return false, err
+	}
 	for key := range i.accepted {
 		retired = retired || !accepted[key]
 	}
-	i.secrets, i.cert, i.accepted = secrets, cert, accepted
-	for c, key := range i.inbound {
-		if !accepted[key] {
-			c.Close()
-			delete(i.inbound, c)
-		}
-	}
+	i.secrets, i.signed, i.shared, i.accepted = secrets, signed, shared, accepted
 	return retired, nil
+}
+
+func presentedKey(s tls.ConnectionState) string {
+	if len(s.PeerCertificates) != 1 {
+		return ""
+	}
+	key, _ := s.PeerCertificates[0].PublicKey.(ed25519.PublicKey)
+	return string(key)
 }
 
 var errStranger = errors.New("not a node of this fleet: it has another secret")
 
-// verify checks the key of the other side. inbound is the connection if the other side has dialled.
+// verify checks the certificate of the other side. inbound is the connection if the other side has dialled.
 func (i *identity) verify(s tls.ConnectionState, inbound net.Conn) error {
-	var key ed25519.PublicKey
-	if len(s.PeerCertificates) == 1 {
-		key, _ = s.PeerCertificates[0].PublicKey.(ed25519.PublicKey)
+	key := presentedKey(s)
+	if key == "" {
+		return errStranger
 	}
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	if !i.accepted[string(key)] {
-		return errStranger
-	}
-	if inbound != nil {
-		if len(i.inbound) >= i.pruneAt {
-			maps.DeleteFunc(i.inbound, func(c net.Conn, _ string) bool { return isClosed(c) })
-			i.pruneAt = 2*len(i.inbound) + 16
+	for signer := range i.accepted {
+		if c := s.PeerCertificates[0]; key != signer && !ed25519.Verify([]byte(signer), c.RawTBSCertificate, c.Signature) {
+			continue
 		}
-		i.inbound[inbound] = string(key)
+		if len(i.inbound) >= i.pruneAt {
+			i.prune()
+		}
+		if i.signers[key] = signer; inbound != nil {
+			i.inbound[inbound] = key
+		}
+		return nil
 	}
-	return nil
+	return errStranger
 }
+
+// prune forgets closed connections, and the keys of nodes without a connection. It needs the lock.
+func (i *identity) prune() {
+	maps.DeleteFunc(i.inbound, func(c net.Conn, _ string) bool { return isClosed(c) })
+	inUse := map[string]string{}
+	for _, key := range i.inbound {
+		inUse[key] = i.signers[key]
+	}
+	i.signers, i.pruneAt = inUse, 2*len(i.inbound)+16
+}
+
+// stale reports whether a connection with this key must be authenticated again. It needs the lock.
+func (i *identity) stale(key string, members map[string]bool) bool {
+	return !i.accepted[i.signers[key]] && !members[encodeKey([]byte(key))]
+}
+
+func encodeKey(key []byte) string { return base64.RawStdEncoding.EncodeToString(key) }
 
 func isClosed(c net.Conn) bool {
 	socket, ok := c.(syscall.Conn)
@@ -114,25 +160,37 @@ func isClosed(c net.Conn) bool {
 	return err != nil || raw.Control(func(uintptr) {}) != nil
 }
 
-func (i *identity) presented() *tls.Certificate {
+func (i *identity) presented(withNodeKey bool) *tls.Certificate {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	return i.cert
+	if withNodeKey {
+		return i.signed
+	}
+	return i.shared
 }
 
 // tls is for both sides.
 func (i *identity) tls() *tls.Config {
 	return &tls.Config{
-		MinVersion:           tls.VersionTLS13,
-		InsecureSkipVerify:   true, // the key is checked, not a name or an authority
-		VerifyConnection:     func(s tls.ConnectionState) error { return i.verify(s, nil) },
-		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return i.presented(), nil },
+		MinVersion: tls.VersionTLS13, NextProtos: []string{nodeKeys},
+		InsecureSkipVerify: true, // the key is checked, not a name or an authority
+		VerifyConnection:   func(s tls.ConnectionState) error { return i.verify(s, nil) },
+		GetClientCertificate: func(r *tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			return i.presented(len(r.AcceptableCAs) > 0), nil
+		},
 		GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-			return &tls.Config{
-				MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{*i.presented()},
+			withNodeKey := slices.Contains(hello.SupportedProtos, nodeKeys)
+			cert := i.presented(withNodeKey)
+			c := &tls.Config{
+				MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{*cert},
 				ClientAuth: tls.RequireAnyClientCert, SessionTicketsDisabled: true,
 				VerifyConnection: func(s tls.ConnectionState) error { return i.verify(s, hello.Conn) },
-			}, nil
+			}
+			if withNodeKey {
+				c.ClientCAs = x509.NewCertPool()
+				c.ClientCAs.AddCert(cert.Leaf)
+			}
+			return c, nil
 		},
 	}
 }
@@ -141,10 +199,18 @@ func (i *identity) client() []nats.Option {
 	return []nats.Option{nats.Secure(i.tls()), nats.TLSHandshakeFirst(), nats.IgnoreDiscoveredServers()}
 }
 
+// Key returns the engine's public node key, for keeperapi.Peer; "" if it was opened without a secret.
+func (e *Engine) Key() string {
+	if e.keys == nil {
+		return ""
+	}
+	return encodeKey(e.keys.own.Public().(ed25519.PublicKey))
+}
+
 // SetSecrets changes the secret that the engine presents, and the further secrets that it accepts.
-// Connections that were authenticated with any other secret are closed; nodes of the fleet reconnect
-// at once. It does nothing on an engine that was opened without a secret.
-func (e *Engine) SetSecrets(secret string, accepted []string) error {
+// Connections that were authenticated with any other secret are closed, unless they have the Key of
+// one of the members. It does nothing on an engine that was opened without a secret.
+func (e *Engine) SetSecrets(secret string, accepted []string, members []keeperapi.Peer) error {
 	if e.keys == nil || e.server == nil {
 		return nil
 	}
@@ -152,25 +218,49 @@ func (e *Engine) SetSecrets(secret string, accepted []string) error {
 	if !retired {
 		return err
 	}
+	keys, replicas := map[string]bool{e.Key(): true}, map[string]bool{}
+	for _, p := range members {
+		if p.Key != "" {
+			keys[p.Key], replicas[p.Copies] = true, true
+		}
+	}
+	e.closeStale(keys)
+	return e.redialRoutes(replicas)
+}
+
+func (e *Engine) closeStale(members map[string]bool) {
+	i := e.keys
+	i.mu.Lock()
+	for c, key := range i.inbound {
+		if i.stale(key, members) {
+			c.Close()
+			delete(i.inbound, c)
+		}
+	}
+	i.mu.Unlock()
 	e.mu.Lock()
 	conns := slices.Clone(e.conns)
 	e.mu.Unlock()
 	for _, c := range conns {
-		if s, err := c.TLSConnectionState(); err == nil && e.keys.verify(s, nil) != nil {
+		s, err := c.TLSConnectionState() // waits for a handshake, which takes the identity's lock
+		i.mu.Lock()
+		stale := err == nil && i.stale(presentedKey(s), members)
+		i.mu.Unlock()
+		if stale {
 			_ = c.ForceReconnect() // fails only for a closed connection
 		}
 	}
-	return e.redialRoutes()
 }
 
-// redialRoutes replaces the connections that the server has dialled to other replicas. The server
-// does not reveal their keys, and closes a route only when its URL leaves the configuration.
-func (e *Engine) redialRoutes() error {
+// redialRoutes replaces the connections that the server has dialled to other addresses than those of
+// members. The server does not reveal their keys, and closes a route only when its URL leaves the configuration.
+func (e *Engine) redialRoutes(members map[string]bool) error {
 	e.reloads.Lock()
 	routes := e.running.Routes
 	e.reloads.Unlock()
-	if len(routes) == 0 {
+	kept := slices.DeleteFunc(slices.Clone(routes), func(u *url.URL) bool { return !members[u.Host] && u.Host != e.cfg.Store.Copies })
+	if len(kept) == len(routes) {
 		return nil
 	}
-	return errors.Join(e.reload([]*url.URL{}), e.reload(routes))
+	return errors.Join(e.reload(kept), e.reload(routes))
 }

@@ -73,9 +73,10 @@ func TestRetiredSecret(t *testing.T) {
 	stays, inbound, outbound := must(b.Dial(atA)), must(gone.Dial(atA)), must(a.Dial(atGone))
 	works := func(c *nats.Conn) bool { return c.IsConnected() && c.Flush() == nil }
 	until(t, "all are connected", func() bool { return works(stays) && works(inbound) && works(outbound) })
+	members, before := []keeperapi.Peer{{Key: a.Key()}, {Key: b.Key()}}, must(stays.GetClientID())
 	for _, step := range [][]string{{"secret", "next"}, {"next", "secret"}, {"next"}} {
 		for _, e := range []*engine.Engine{a, b} {
-			if err := e.SetSecrets(step[0], step[1:]); err != nil {
+			if err := e.SetSecrets(step[0], step[1:], members); err != nil {
 				t.Fatal(err)
 			}
 			fresh := must(b.Dial(atA))
@@ -85,6 +86,9 @@ func TestRetiredSecret(t *testing.T) {
 	until(t, "the old secret opens nothing", func() bool { return !inbound.IsConnected() && !outbound.IsConnected() })
 	if works(inbound) || works(outbound) {
 		t.Error("the old secret has reconnected")
+	}
+	if id, err := stays.GetClientID(); id != before || !works(stays) {
+		t.Errorf("the connection of a member was replaced: %v", err)
 	}
 }
 
@@ -105,8 +109,10 @@ func TestRetiredSecretEndsRoutes(t *testing.T) {
 	}
 	ask := func(id string) error { _, err := from.Request(id, nil, time.Second); return err }
 	until(t, "the replicas have routes", func() bool { return ask("b") == nil && ask("gone") == nil })
+	members := slices.Clone(peers[:2])
+	members[0].Key, members[1].Key = engines[0].Key(), engines[1].Key()
 	for _, step := range [][]string{{"secret", "next"}, {"next", "secret"}, {"next"}} {
-		if err := errors.Join(engines[0].SetSecrets(step[0], step[1:]), engines[1].SetSecrets(step[0], step[1:])); err != nil {
+		if err := errors.Join(engines[0].SetSecrets(step[0], step[1:], members[1:]), engines[1].SetSecrets(step[0], step[1:], members[:1])); err != nil {
 			t.Fatal(err)
 		}
 	}

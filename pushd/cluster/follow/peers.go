@@ -142,6 +142,7 @@ func (p *Peers) take(now keeperapi.Peers) {
 	list := slices.DeleteFunc(slices.Clone(now.List), func(n keeperapi.Peer) bool { return n.ID == p.me.ID })
 	p.spared = nil
 	for _, n := range old.List {
+		n.Key = "" // the keepers do not vouch for a node that they do not list
 		switch {
 		case slices.ContainsFunc(list, func(m keeperapi.Peer) bool { return m.ID == n.ID }):
 		case slices.Contains(now.Removed, n.ID):

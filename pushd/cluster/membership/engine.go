@@ -165,13 +165,17 @@ func (m *Member) applySecrets(others *keeperapi.Peers) {
 	if others.Secret == "" {
 		return
 	}
+	key := ""
 	if e := m.Engine(); e != nil {
-		if err := e.SetSecrets(others.Secret, others.Accepted); err != nil {
+		if err := e.SetSecrets(others.Secret, others.Accepted, others.List); err != nil {
 			m.c.Log.Error("cannot apply the fleet's new secret: restart this node", "err", err)
 			return
 		}
+		if others.SecretStep > 0 { // until then it would only lengthen the list that every node gets
+			key = e.Key()
+		}
 	}
-	m.follower.Announce(func(me *keeperapi.Peer) { me.SecretStep = others.SecretStep + 1 })
+	m.follower.Announce(func(me *keeperapi.Peer) { me.SecretStep, me.Key = others.SecretStep+1, key })
 }
 
 func (m *Member) linkEndpoint() address.Endpoint {
@@ -316,7 +320,7 @@ func (m *Member) reachable(list []keeperapi.Peer) []keeperapi.Peer {
 		return p.Address == "" || (p.Address == keeperapi.PeerElsewhere) != elsewhere
 	})
 	for i := range list {
-		list[i].Linked = false // a change of it is no reason to reconnect
+		list[i].Linked, list[i].Key = false, "" // a change of these is no reason to reconnect
 	}
 	return list
 }
