@@ -32,7 +32,7 @@ func (n *Node) attachFleet() {
 	}
 	n.fleet.Attach(n.shared.Router, n.publish.NewRelay(), n.publish.Transit)
 	if others, _ := n.member.Peers().Others(); n.heir == nil {
-		n.fleet.SetApart(len(others.List) > 0)
+		n.fleet.SetApart(n.member.Apart(others))
 	}
 }
 

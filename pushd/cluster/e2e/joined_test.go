@@ -75,7 +75,10 @@ func (j *joined) setUp(host string, args ...string) *node {
 	if err != nil {
 		j.t.Fatal(err)
 	}
-	j.do(host, append(args, "--name", host, "--root", root)...)
+	if !slices.Contains(args, "--name") {
+		args = append(args, "--name", host)
+	}
+	j.do(host, append(args, "--root", root)...)
 	n := &node{t: j.t, lan: j.lan, id: host, addr: net.JoinHostPort(j.lan.Addr(host), "7400"), state: root, program: testlan.Program("pushd"),
 		socket: root + "/run/pushd/admin.sock", args: append([]string{"--config", root + "/etc/pushd/pushd.toml"}, j.flags...)}
 	n.api = pushdapi.New(n.socket, pushdapi.Options{Timeout: askMax})
@@ -185,7 +188,7 @@ func (n *node) secrets() (ca, secret string) {
 }
 
 // TestRotateAndRemove rotates the secret and the CA, removes a running node, and replaces the host that
-// founded the fleet, all under the checker.
+// founded the fleet under a new name, all under the checker.
 func TestRotateAndRemove(t *testing.T) {
 	var j *joined
 	underTrafficOf(t, false, func(flags []string) *fleet { j = startJoined(t, flags); return j.fleet }, func(c *crowd, _ *publisher) {
@@ -239,7 +242,7 @@ func TestRotateAndRemove(t *testing.T) {
 		j.opensNothing(&old)
 		j.refusesKeeper(&old)
 		j.powerOff(&old)
-		fresh := j.setUp("n1", "join", j.invite())
+		fresh := j.setUp("n1", "join", j.invite(), "--name", "n5")
 		(&fleet{t: t, nodes: []*node{fresh, j.nodes[1], j.nodes[2]}}).linked()
 		if err := errors.Join(os.Rename(first.state, first.state+".old"), os.Symlink(fresh.state, first.state)); err != nil { // the publishers use its socket
 			t.Fatal(err)
@@ -344,9 +347,18 @@ func TestJoinTokens(t *testing.T) {
 	var foreign struct {
 		Tokens []string `json:"host_tokens"`
 	}
-	if err := json.Unmarshal([]byte(j.do("n4", "init", "--fleet", "other", "--name", "n4", "--address", j.lan.Addr("n1"), "--root", t.TempDir(), "-o", "json")), &foreign); err != nil {
+	otherRoot := testlan.ShortDir(t)
+	if err := json.Unmarshal([]byte(j.do("n4", "init", "--fleet", "other", "--name", "n4", "--address", j.lan.Addr("n1"), "--root", otherRoot, "-o", "json")), &foreign); err != nil {
 		t.Fatal(err)
 	}
+	lost := &node{t: t, id: "n4", program: testlan.Program("pushd"), args: []string{"--config", otherRoot + "/etc/pushd/pushd.toml", "--loops", "1"},
+		api: pushdapi.New(otherRoot+"/run/pushd/admin.sock", pushdapi.Options{Timeout: askMax})}
+	t.Cleanup(lost.end)
+	lost.run()
+	testlan.Eventually(t, "a host that has never reached its keepers does not call a user absent", func() bool {
+		r, err := lost.api.Send(t.Context(), pushdapi.Send{User: "erin", Data: []byte("0")})
+		return err == nil && r.Absent == 0 && r.Dropped["unreachable"] == 1
+	})
 	f := func(says, token string, flags ...string) {
 		t.Helper()
 		j.refused(says, "n3", append([]string{"join", token, "--root", t.TempDir()}, flags...)...)

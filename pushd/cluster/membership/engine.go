@@ -95,7 +95,7 @@ func (m *Member) runEngine(ctx context.Context) {
 		others, changed := &keeperapi.Peers{}, (<-chan struct{})(nil)
 		if m.peers != nil {
 			others, changed = m.peers.Others()
-			m.c.Fleet.SetApart(len(others.List) > 0)
+			m.c.Fleet.SetApart(m.Apart(others))
 		}
 		m.fillVacancy(others.List)
 		problem := m.exclusion(others.List)
@@ -158,6 +158,12 @@ func (m *Member) adjustEngine(others *keeperapi.Peers, waited bool) error {
 		return nil
 	}
 	return m.openEngine(want, others)
+}
+
+// Apart reports whether receivers may be on other nodes. A host that has joined a fleet assumes so
+// until the keepers have sent their first list.
+func (m *Member) Apart(others *keeperapi.Peers) bool {
+	return len(others.List) > 0 || others.Secret == "" && m.c.Node.Keeper.IdentityDir != ""
 }
 
 // applySecrets passes a rotation of the fleet's secret to the engine, and confirms it to the keepers.
