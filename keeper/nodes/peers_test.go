@@ -119,6 +119,7 @@ func TestNextLeaderIsToldTheSecret(t *testing.T) {
 		done := make(chan struct{})
 		go func() { defer close(done); next.Open(ctx, func() string { return "" }) }()
 		defer func() { cancel(); <-done }()
+		synctest.Wait() // until it is open
 		b.sessions = next
 		fresh := b.social("gw-3", "c:1", "")
 		fresh.knows("") // the others may have a secret
