@@ -19,6 +19,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/testlan"
 	"github.com/pushfleet/pushfleet/internal/tlsfile"
 	"github.com/pushfleet/pushfleet/internal/tlsfile/tlstest"
+	"github.com/pushfleet/pushfleet/keeper/nodes"
 )
 
 // fleet is some nodes on hosts of their own, and a keeper on that of the test.
@@ -90,6 +91,10 @@ const secret = "secret of the tests"
 
 // startKeeper runs a keeper in the test's own process.
 func startKeeper(t testing.TB, home string) (addr, ca string) {
+	return startKeeperWith(t, home, testkeeper.Timing())
+}
+
+func startKeeperWith(t testing.TB, home string, timing nodes.Timing) (addr, ca string) {
 	t.Helper()
 	const ip = "10.77.0.1"
 	files := tlstest.New(t).Issue(home, ip)
@@ -99,7 +104,7 @@ func startKeeper(t testing.TB, home string) (addr, ca string) {
 	}
 	c := testkeeper.Start(t, 1, func(_ int, c *testkeeper.Config) {
 		c.Socket = filepath.Join(home, "keeper.sock")
-		c.API, c.APITLS = []string{net.JoinHostPort(ip, keeperapi.Port)}, tls
+		c.API, c.APITLS, c.Timing = []string{net.JoinHostPort(ip, keeperapi.Port)}, tls, timing
 	})
 	root := keeperapi.NewClient([]string{c.Configs[0].Socket}, keeperapi.ClientOptions{Timeout: testlan.Patience})
 	defer root.Close()

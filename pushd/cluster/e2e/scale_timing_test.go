@@ -21,6 +21,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/testlan"
+	"github.com/pushfleet/pushfleet/keeper/nodes"
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 )
 
@@ -30,9 +31,13 @@ const scaleKey = "the key of the tokens in these benchmarks"
 // them. The first node has the store. With apart, the last node has a host of its own, named like the node.
 // Nodes start a few at a time: each pair shakes hands twice, and one machine does that for all of them.
 func startOnOneHost(b *testing.B, size int, apart bool) *fleet {
-	const together = 6
+	const together = 10
 	f, home := &fleet{t: b, lan: testlan.New(b)}, testlan.ShortDir(b)
-	keeper, ca := startKeeper(b, home)
+	timing := nodes.DefaultTiming()
+	if size > 50 { // see below
+		timing.Lease = 2 * time.Minute
+	}
+	keeper, ca := startKeeperWith(b, home, timing)
 	on, host, bearer, key := "all", f.lan.Host("all"), filepath.Join(home, "bearer"), filepath.Join(home, "key")
 	if err := errors.Join(os.WriteFile(bearer, []byte(secret), 0o600), os.WriteFile(key, []byte(scaleKey), 0o600)); err != nil {
 		b.Fatal(err)
@@ -48,6 +53,9 @@ func startOnOneHost(b *testing.B, size int, apart bool) *fleet {
 			"--admin-socket", n.socket, "--state-dir", filepath.Join(home, n.id), "--keeper", keeper, "--keeper-ca", ca, "--keeper-token-file", bearer, "--loops", "1",
 			"--auth", "jwt", "--auth-jwt-hs256-secret-file", key,
 			"--knob", "recorder.trigger_sched=0"} // so many starts on one machine would make every node record in detail
+		if size > 50 { // these nodes must take turns at two processors
+			n.args = append(n.args, "--knob", "link.silence_max=1m", "--knob", "recorder.before=0s")
+		}
 		if i == 0 {
 			n.args = append(n.args, "--inbox", "1")
 		}
@@ -63,10 +71,10 @@ func startOnOneHost(b *testing.B, size int, apart bool) *fleet {
 }
 
 // settled waits until some nodes have links to all others, and own their share of the partitions.
-func (f *fleet) settled(nodes []*node) {
-	for _, n := range nodes {
+func (f *fleet) settled(some []*node) {
+	for _, n := range some {
 		testlan.Within(f.t, 5*time.Minute, n.id+" has settled", func() bool {
-			<-time.After(50 * time.Millisecond) // a large fleet needs the processors
+			<-time.After(time.Duration(len(f.nodes)) * time.Millisecond) // a large fleet needs the processors
 			s := n.stats()
 			return s != nil && s.State == "serving" && len(s.Links) == len(f.nodes)-1 && !slices.ContainsFunc(s.Links, func(l pushdapi.Link) bool { return l.Silent }) &&
 				(s.Partitions == nil || s.Partitions.Flooded+s.Partitions.Standby == 0)

@@ -25,6 +25,11 @@ const (
 	dialMax   = 2 * time.Second
 	retryMax  = 2 * time.Second
 
+	// When many nodes start together, each has hundreds of handshakes to do, and giving up on one wastes the
+	// work of both sides. So a handshake gets more time for each connection that the node has, up to a limit.
+	handshakeEach = 200 * time.Millisecond
+	handshakeMax  = 20 * time.Second
+
 	// A node has a connection to every other node, so these must cost nothing while they are idle.
 	// The kernel ends such a connection when data stays unacknowledged for writeMax.
 	idlePingEvery = 2 * time.Minute
@@ -38,6 +43,7 @@ func (e *Engine) connect(url string, more ...nats.Option) (*nats.Conn, error) {
 	}
 	o := []nats.Option{
 		nats.Name(e.cfg.Node), nats.PingInterval(pingEvery), nats.MaxPingsOutstanding(pingsOut), nats.FlusherTimeout(writeMax),
+		nats.Timeout(min(dialMax+time.Duration(len(e.conns))*handshakeEach, handshakeMax)),
 		nats.MaxReconnects(-1), nats.CustomReconnectDelay(retryDelay), nats.RetryOnFailedConnect(true), nats.ReconnectBufSize(-1),
 		nats.IgnoreAuthErrorAbort(), // without it, a password that is refused twice closes the connection for good
 		nats.NoCallbacksAfterClientClose(), nats.ErrorHandler(e.complain), nats.ReconnectErrHandler(e.unreached(url)),

@@ -171,10 +171,11 @@ func TestStrangersAreNotTaken(t *testing.T) {
 	}
 }
 
-func TestTakenPortIsAvoided(t *testing.T) {
+func TestTakenPortIsRefused(t *testing.T) {
 	_, a := node(t, "a", "127.0.0.1:0")
-	if _, b := node(t, "b", a.Address); b.Address == a.Address || b.Address == "" {
-		t.Errorf("both listen on %s", b.Address)
+	if b, err := engine.Open(engine.Config{Node: "b", Listen: a.Address, Secret: []byte("secret"), Log: slog.New(slog.DiscardHandler)}); err == nil {
+		t.Errorf("the second node listens on %s", b.Addr())
+		end(t, b)
 	}
 }
 

@@ -81,7 +81,7 @@ func (e *Engine) options() (*server.Options, error) {
 		if n, err := strconv.Atoi(port); err == nil && n > 0 {
 			o.Port = n
 		}
-		o.TLSConfig, o.TLSHandshakeFirst, o.TLSTimeout = e.keys.tls(), true, dialMax.Seconds()
+		o.TLSConfig, o.TLSHandshakeFirst, o.TLSTimeout = e.keys.tls(), true, handshakeMax.Seconds()
 	}
 	if e.cfg.Store != nil {
 		return o, e.keep(o)

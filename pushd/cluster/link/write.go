@@ -37,11 +37,11 @@ func (l *Link) write() {
 // next is the frame to send now, or how long there is none.
 func (l *Link) next(now time.Time) (b []byte, wait time.Duration) {
 	if wait = time.Hour; l.waits() {
-		wait = beat - now.Sub(l.spoke)
+		wait = l.stretch(beat) - now.Sub(l.spoke)
 	}
 	if l.up {
 		if l.sent > 0 {
-			quiet := againAfter<<min(l.retries, backoffs) - now.Sub(l.moved)
+			quiet := l.stretch(againAfter<<min(l.retries, backoffs)) - now.Sub(l.moved)
 			if quiet <= 0 && l.room >= inMax { // it has nothing, so what is under way was lost
 				l.retries++
 				l.rewind(now)
@@ -69,6 +69,18 @@ func (l *Link) next(now time.Time) (b []byte, wait time.Duration) {
 		return l.bare(now, l.probeFlag(now)), 0
 	}
 	return nil, wait
+}
+
+// usualSilence is the limit of silence for which the intervals of this package are made.
+const usualSilence = 3 * time.Second
+
+// stretch lengthens an interval while the other side is late, as far as a raised limit of silence allows.
+// Repeats from all nodes would otherwise keep an overloaded fleet from catching up.
+func (l *Link) stretch(interval time.Duration) time.Duration {
+	if most := float64(l.c.Silence()) / float64(usualSilence); most > 1 {
+		return min(max(interval, 2*l.spoke.Sub(l.silentSince())), time.Duration(float64(interval)*most))
+	}
+	return interval
 }
 
 // probeFlag asks for a response if the link waits for one, at most once per beat.

@@ -371,7 +371,7 @@ func (n *Node) watchPeers(now time.Duration) {
 	punctual := now-n.watchedAt < suspectAfter
 	n.watchedAt = now
 	for _, p := range n.watched {
-		late := (punctual || p.suspected) && p.digest != 0 && !p.down && !p.left && p.Link.Waiting() >= suspectAfter
+		late := (punctual || p.suspected) && p.digest != 0 && !p.down && !p.left && p.Link.Waiting() >= max(suspectAfter, n.host.Limits().Silence/5)
 		if late && !p.suspected {
 			w := writer{kindSuspect}
 			w.text(p.Name)
