@@ -101,6 +101,9 @@ func (l *Log) trim() {
 func (l *Log) append(msg slab.Ref, mark uint64) (slab.Ref, Tag) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if l.dropped { // since Set.Append found it; nothing would release the message
+		return msg, 0
+	}
 	messages, pos := l.set.Messages, l.positionAt(l.head).after(mark)
 	if l.agreed {
 		meta := metaOf(messages.Meta(msg))

@@ -281,3 +281,15 @@ func FuzzAnswer(f *testing.F) {
 		}
 	})
 }
+
+// A publisher has found a log just before it is dropped.
+func TestDroppedLogKeepsNoMessage(t *testing.T) {
+	g := newWorld(t, 1).gateways[0]
+	l := g.Open("room")
+	g.Drop("room")
+	msg, _, _ := g.Messages.New(1, slab.Meta{})
+	msg, tag := l.append(msg, 1)
+	if g.Messages.Release(msg); tag != 0 || g.Bytes() != 0 {
+		t.Errorf("the tag is %d, and %d bytes are logged", tag, g.Bytes())
+	}
+}
