@@ -75,6 +75,12 @@ func (s *State) judgeBackup(c *command, b *keeperapi.Backup) (commit, *keeperapi
 			s.endRollout(t, r, keeperapi.PhaseAborted, t.Who, "a backup was restored")
 		}
 		r := keeperapi.Result{Changed: s.takeValues(t, old)}
+		for name := range s.currentTrust().Removed { // a removed host still has the token that pushctl init saved on it
+			if token := old.tokens[keeperapi.HostAdmin(name)]; token != nil {
+				delete(old.tokens, token.Name)
+				delete(old.hashes, token.Hash)
+			}
+		}
 		s.freezes, s.tokens, s.hashes, s.limits = old.freezes, old.tokens, old.hashes, old.limits
 		s.rollouts, s.started, s.running = old.rollouts, old.started, old.running
 		for _, ro := range s.running { // its nodes begin anew

@@ -88,3 +88,22 @@ func TestTrustIsInSnapshotsOnly(t *testing.T) {
 		t.Errorf("after a restore and a snapshot: %+v", trust)
 	}
 }
+
+func TestRestoreLeavesOutTheAdminTokenOfARemovedHost(t *testing.T) {
+	s := founded(t)
+	backup, err := s.Backup()
+	if err != nil {
+		t.Fatal(err)
+	}
+	restored := func() bool {
+		must(t, s, Command{Op: OpRestore, At: start, Body: backup})
+		_, valid := s.TokenByHash(keeperapi.HashToken("admin"))
+		return valid || s.HasToken(keeperapi.HostAdmin("a"))
+	}
+	if !restored() {
+		t.Error("the first host has lost its token")
+	}
+	if must(t, s, Command{Op: OpRemove, At: start, Body: Removal{Node: "a"}}); restored() {
+		t.Error("the token of the removed host is valid again")
+	}
+}
