@@ -81,6 +81,14 @@ type restore struct {
 	fromFile []uint64         // old position of each message that was appended from the backup
 	kept     []uint64         // likewise from the current store
 	acks     map[string]floor // of the current store
+	copies   []copied         // by position
+}
+
+// copied is the copy of a kept group message that an interrupted attempt has left in the store.
+type copied struct {
+	seq   uint64
+	start uint64 // position of the blank before that attempt's messages
+	index uint64 // of the original in kept
 }
 
 // recordOverhead is about what JetStream stores beside the name and data of a restored message.
@@ -144,7 +152,7 @@ func (r *restore) apply(ctx context.Context) (err error) {
 		return err
 	}
 	defer r.out.close()
-	r.fromFile, r.kept, r.acks = nil, nil, map[string]floor{}
+	r.fromFile, r.kept, r.copies, r.acks = nil, nil, nil, map[string]floor{}
 	for _, step := range []func(context.Context) error{r.saveCurrent, r.writeMessages, r.writeAcks, r.writeFollowsAndJobs, r.checkPause} {
 		if err := step(ctx); err != nil {
 			return err
@@ -192,14 +200,23 @@ func (r *restore) saveCurrent(ctx context.Context) error {
 		return err
 	}
 	r.result.Kept = 0
-	seen, done := map[uint64]bool{}, uint64(0)
+	indexOf := map[uint64]uint64{} // in kept, by ID
+	var done, start, last uint64
 	err = r.b.scanMessages(ctx, 0, info.State.LastSeq, func(m *storebackup.Record) error {
 		done++
 		r.Progress(pushdapi.StepKeep, done, info.State.Msgs)
-		if _, inBackup := slices.BinarySearch(r.ids, m.ID); inBackup || seen[m.ID] || m.Kind == storebackup.UserMessage && m.Seq <= r.acks[m.Name].Seq {
+		if m.Seq != last+1 { // the scan leaves out blanks
+			start = m.Seq - 1
+		}
+		last = m.Seq
+		index, seen := indexOf[m.ID]
+		if seen && m.Kind == storebackup.GroupMessage {
+			r.copies = append(r.copies, copied{m.Seq, start, index})
+		}
+		if _, inBackup := slices.BinarySearch(r.ids, m.ID); inBackup || seen || m.Kind == storebackup.UserMessage && m.Seq <= r.acks[m.Name].Seq {
 			return nil
 		}
-		seen[m.ID] = true
+		indexOf[m.ID] = r.result.Kept
 		r.result.Kept++
 		return out.Write(m)
 	})
@@ -255,6 +272,16 @@ func countUpTo(positions []uint64, seq uint64) uint64 {
 	return uint64(n)
 }
 
+// keptUpTo returns how many kept messages precede a position in groups. If an interrupted attempt
+// has written the position, it lies among that attempt's copies, and so behind all originals.
+func (r *restore) keptUpTo(seq uint64) uint64 {
+	next, _ := slices.BinarySearchFunc(r.copies, seq+1, func(c copied, seq uint64) int { return cmp.Compare(c.seq, seq) })
+	if next < len(r.copies) && r.copies[next].start <= seq {
+		return r.copies[next].index
+	}
+	return countUpTo(r.kept, seq)
+}
+
 // writeAcks replaces all acknowledgements by those of the backup, at the new positions. A user who
 // began to follow groups after the backup keeps that starting point.
 func (r *restore) writeAcks(ctx context.Context) error {
@@ -279,7 +306,7 @@ func (r *restore) writeAcks(ctx context.Context) error {
 	})
 	for user, f := range r.acks {
 		if err == nil && store.IsGroupsOf(user) {
-			err = write(user, floor{Seq: r.start + uint64(len(r.fromFile)) + countUpTo(r.kept, f.Seq)})
+			err = write(user, floor{Seq: r.start + uint64(len(r.fromFile)) + r.keptUpTo(f.Seq)})
 		}
 	}
 	if err = cmp.Or(err, r.out.flush(ctx)); err != nil {

@@ -3,11 +3,15 @@ package inbox
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"os"
+	"slices"
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/storebackup"
+	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
 // restore restores a backup, and calls at for each step.
@@ -65,5 +69,53 @@ func TestInterruptedRestore(t *testing.T) {
 			x.expect(x.read("ann", -1), "waiting", "meanwhile")
 			x.expect(x.read("ann", 0), "acknowledged", "waiting", "meanwhile")
 		})
+	}
+}
+
+// The first restore is cut short when it has already moved a follower's position to its copies.
+func TestInterruptedRestoreKeepsAFollowersPosition(t *testing.T) {
+	t.Parallel()
+	x := open(t, newStore(t), "inbox.timeout", "30s")
+	var backup bytes.Buffer
+	if err := x.Backup(t.Context(), &backup); err != nil {
+		t.Fatal(err)
+	}
+	publish := func(subject string, data []byte) uint64 {
+		seq, err := x.append(t.Context(), subject, data)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return seq
+	}
+	news, ann := subjectOf(true, []byte("news")), floorSubject(store.GroupsOf("ann"))
+	position, _ := json.Marshal(floor{Seq: publish(news, []byte("read"))})
+	publish(ann, position)
+	publish(news, []byte("unread"))
+
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	if x.restore(ctx, backup.Bytes(), func(step string) {
+		if step == pushdapi.StepResume {
+			cancel()
+		}
+	}) == nil {
+		t.Fatal("the restore was not cut short")
+	}
+	if err := x.restore(t.Context(), backup.Bytes(), func(string) {}); err != nil {
+		t.Fatal(err)
+	}
+
+	var f floor
+	position, _, err := x.fromLeader(t.Context(), streamFloors, newestOf(ann))
+	if err = errors.Join(err, json.Unmarshal(position, &f)); err != nil {
+		t.Fatal(err)
+	}
+	var after []string
+	err = x.scanMessages(t.Context(), f.Seq, unlimited, func(m *storebackup.Record) error {
+		after = append(after, string(m.Data))
+		return nil
+	})
+	if after = slices.Compact(after); err != nil || !slices.Equal(after, []string{"unread"}) {
+		t.Errorf("after the position come %q, %v", after, err)
 	}
 }
