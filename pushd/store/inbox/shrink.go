@@ -52,5 +52,10 @@ func (b *Inbox) makeSole(ctx context.Context, replica *engine.Engine) error {
 	return replica.AwaitSoleReplica(ctx)
 }
 
-// CancelShrink ends the pause that Shrink began.
-func (b *Inbox) CancelShrink(ctx context.Context) error { return b.unpause(ctx, nil) }
+// CancelShrink ends the pause that Shrink began. It leaves the pause of a restore as it is.
+func (b *Inbox) CancelShrink(ctx context.Context) error {
+	if info, err := b.leaderInfo(ctx, streamMessages); err != nil || info.Config.Metadata[metaPaused] == PausedForRestore {
+		return err
+	}
+	return b.unpause(ctx, nil)
+}
