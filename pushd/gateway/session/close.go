@@ -99,12 +99,15 @@ func (o *output) part(slot uint32, c *Conn) {
 // its replay ring until it asks again.
 func (t *Table) endPoll(slot uint32, c *Conn) {
 	t.delivery.answered(slot, c)
+	keep := c.is(flagKeep) && t.drain == nil
+	if keep { // first, because the next poll may come to another loop at once, and would count as a second client
+		t.members.leave(slot, c)
+	}
 	t.out.control(slot, c, append(t.scratch[:0], wire.LastChunk...))
-	if !c.is(flagKeep) || c.is(flagDead) || t.drain != nil {
+	if !keep || c.is(flagDead) {
 		t.out.end(slot, answered, push.ClosePollDone, "")
 		return
 	}
-	t.members.leave(slot, c)
 	delete(t.out.replaying, slot)
 	if c.is(flagsTee) {
 		t.tee.closed(slot, c, push.ClosePollDone)
