@@ -33,11 +33,7 @@ const scaleKey = "the key of the tokens in these benchmarks"
 func startOnOneHost(b *testing.B, size int, apart bool) *fleet {
 	const together = 10
 	f, home := &fleet{t: b, lan: testlan.New(b)}, testlan.ShortDir(b)
-	timing := nodes.DefaultTiming()
-	if size > 50 { // see below
-		timing.Lease = 2 * time.Minute
-	}
-	keeper, ca := startKeeperWith(b, home, timing)
+	keeper, ca := startKeeperWith(b, home, nodes.DefaultTiming())
 	on, host, bearer, key := "all", f.lan.Host("all"), filepath.Join(home, "bearer"), filepath.Join(home, "key")
 	if err := errors.Join(os.WriteFile(bearer, []byte(secret), 0o600), os.WriteFile(key, []byte(scaleKey), 0o600)); err != nil {
 		b.Fatal(err)
