@@ -333,9 +333,10 @@ func TestHandOver(t *testing.T) {
 		old.Leave()
 		b.answer = nil
 		heir.Start()
+		synctest.Wait() // bob's absence is overdue, and is reported at once
 		up(t, heir, "3")
 		b.sleep(10 * time.Second)
-		want(t, b.told(), "1 node.started, 2 up ann1, 3 user.online bob, 4 up ann2, 5 up ann3, 6 user.offline bob")
+		want(t, b.told(), "1 node.started, 2 up ann1, 3 user.online bob, 4 up ann2, 5 user.offline bob, 6 up ann3")
 		want(t, b.ids[tries], b.ids[0])
 		heir.Leave()
 	})
