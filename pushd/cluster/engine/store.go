@@ -158,6 +158,8 @@ func (e *Engine) routes(peers []keeperapi.Peer) (all []*url.URL) {
 	for _, p := range with {
 		all = append(all, &url.URL{Scheme: "nats-route", Host: p.Copies})
 	}
+	// A reload sorts the server's current routes in place while it reads them, unless they are in this order.
+	slices.SortFunc(all, func(a, b *url.URL) int { return strings.Compare(a.String(), b.String()) })
 	return all
 }
 
