@@ -88,9 +88,9 @@ func (j *bench) client(i int) {
 		}
 		m := &j.h.sent[n]
 		if before, ok := first[n]; ok {
-			// What goes to many is handed out bit by bit: who comes back meanwhile may be met twice.
-			// Of who comes without a position no node knows what he has had. The same holds if the node
-			// of the position is gone, which costs a gap.
+			// A group message is sent in batches, so a client that reconnects meanwhile may get it twice.
+			// No node knows which messages a client already has if the client has no position, or if the
+			// node that issued the position is gone. In the second case the client gets a gap.
 			anew := slices.ContainsFunc(c.notes[before:at], func(s note) bool { return s.what == cameNew || s.what == gap })
 			if again := anew || m.kept() || len(m.to.users) == 0; again && opened > before || m.asked > 1 {
 				j.v.counts["doubled for a reason"]++
