@@ -54,12 +54,16 @@ func (h Handle) Gen() uint16 { return uint16(h) }
 
 // String prints "loop.slot.generation" with the slot in hex, as in 3.1f20.2;
 // a node other than 0 is put before it, as in 7:3.1f20.2.
-func (h Handle) String() string {
-	s := fmt.Sprintf("%d.%x.%d", h.Loop(), h.Slot(), h.Gen())
+func (h Handle) String() string { return string(h.Append(make([]byte, 0, 24))) }
+
+// Append appends what String returns.
+func (h Handle) Append(dst []byte) []byte {
 	if h.Node() != 0 {
-		s = strconv.Itoa(int(h.Node())) + ":" + s
+		dst = append(strconv.AppendUint(dst, uint64(h.Node()), 10), ':')
 	}
-	return s
+	dst = append(strconv.AppendUint(dst, uint64(h.Loop()), 10), '.')
+	dst = append(strconv.AppendUint(dst, uint64(h.Slot()), 16), '.')
+	return strconv.AppendUint(dst, uint64(h.Gen()), 10)
 }
 
 // ParseHandle reads what String prints.

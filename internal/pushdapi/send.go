@@ -16,6 +16,11 @@ type Send struct {
 	Class string          `json:"class,omitempty"`
 	TTL   Duration        `json:"ttl,omitempty"`
 	Key   string          `json:"key,omitempty"`
+
+	Groups []string `json:"groups,omitzero"` // an empty list is sent, and refused, so that it cannot mean everybody
+	Event  string   `json:"event,omitempty"`
+	From   string   `json:"from,omitempty"`
+	Except string   `json:"except,omitempty"` // the connection to leave out, as EPOCH/CONN
 }
 
 // Result counts what became of a send, per connection.

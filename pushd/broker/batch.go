@@ -55,7 +55,7 @@ func (b *batch) begin(r *receipt.Receipt) {
 	b.at, b.receipt, b.tally = b.p.Clock(), r, Counts{}
 }
 
-// add routes one parsed message to its users, its group or everybody.
+// add routes one parsed message to its users, its groups or everybody.
 func (b *batch) add(s *message.Message) {
 	switch {
 	case s.User.Given():
@@ -64,6 +64,11 @@ func (b *batch) add(s *message.Message) {
 		for i := range s.Users {
 			b.toUser(s, &s.Users[i])
 		}
+	case len(s.Groups) > 0:
+		for _, s.Group = range s.Groups {
+			b.toMany(s)
+		}
+		s.Group = message.Text{}
 	default:
 		b.toMany(s)
 	}

@@ -58,6 +58,7 @@ const (
 	fieldData
 	fieldMark
 	fieldPublished // a stamp of package transit
+	fieldLabels    // how many bytes at the end of the data are the labels
 )
 
 // passes reports whether the batch's messages go to their owners. An owner sends a message back to
@@ -90,7 +91,14 @@ func (b *batch) pass(s *message.Message, user *message.Text) {
 	e.Bytes(fieldKey, s.Key.Raw)
 	e.Uint(fieldClass, uint64(s.Class))
 	e.Uint(fieldTTL, uint64((s.TTL+time.Millisecond-1)/time.Millisecond))
-	e.Bytes(fieldData, b.oneLine(s))
+	if s.Labelled() {
+		// Release 0.2.0 copies the data into its frames unread, so its clients get the labels too.
+		b.scratch = s.AppendLabels(s.AppendData(b.scratch[:0]))
+		e.Bytes(fieldData, b.scratch)
+		e.Uint(fieldLabels, uint64(len(b.scratch)-len(s.Data)))
+	} else {
+		e.Bytes(fieldData, b.oneLine(s))
+	}
 	m := routing.Message{To: partition.NameOf(user == nil, to.Val), Body: e[start:len(e):len(e)]}
 	if s.ID.Given() && b.p.Knobs.DedupWindow.Get() > 0 {
 		key := keyed.Key{0: uint64(m.To)}

@@ -47,8 +47,14 @@ func (p *Broker) Check(m *message.Message, all bool) error {
 	if limit := p.Knobs.UsersMax.Get(); int64(len(m.Users)) > limit {
 		return message.BadField("%d users, the limit is %d; send to fewer at a time or raise the knob send.users_max", len(m.Users), limit)
 	}
+	if len(m.Groups) > GroupsMax {
+		return message.BadField("%d groups, the limit is %d; send to fewer at a time", len(m.Groups), GroupsMax)
+	}
 	return nil
 }
+
+// GroupsMax limits the groups of one message.
+const GroupsMax = 1000
 
 // Admit charges a message to the rate limits of its receivers' applications. If one of them is over its limit,
 // nothing is charged and the error is a *RateError.
@@ -57,7 +63,9 @@ func (p *Broker) Admit(m *message.Message) error {
 		return nil
 	}
 	to, now := m.Users, p.Clock()
-	if len(to) == 0 {
+	if len(m.Groups) > 0 {
+		to = m.Groups
+	} else if len(to) == 0 {
 		to = []message.Text{m.User, m.Group}
 	}
 	for i := range to {
@@ -90,7 +98,7 @@ func (p *Broker) Publish(ctx context.Context, o Options, messages ...*message.Me
 	weight := 0
 	for _, m := range messages {
 		weight += m.Weight()
-		o.Meter.Group(m.Group.Val)
+		meterGroups(o.Meter, m)
 	}
 	o.Meter.Published(o.Token, weight)
 	rcpt := p.Receipts.Open()
@@ -139,6 +147,13 @@ func (p *Broker) Publish(ctx context.Context, o Options, messages ...*message.Me
 		err = ErrNotStored
 	}
 	return c, err
+}
+
+func meterGroups(meter *traffic.Meter, m *message.Message) {
+	meter.Group(m.Group.Val)
+	for i := range m.Groups {
+		meter.Group(m.Groups[i].Val)
+	}
 }
 
 // Drain refuses all further messages, and interrupts the open streams.

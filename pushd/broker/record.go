@@ -99,6 +99,8 @@ func (b *batch) recordAnswer(s *message.Message, all uint64, c *receipt.Counts, 
 	for i := range s.Weight() {
 		if e.User = s.User.Val; len(s.Users) > 0 {
 			e.User = s.Users[i].Val
+		} else if len(s.Groups) > 0 {
+			e.Group = s.Groups[i].Val
 		}
 		if unreachable && len(e.User) > 0 {
 			b.p.refused.add(e.User, push.DropUnreachable)

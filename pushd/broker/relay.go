@@ -266,6 +266,9 @@ func (r *Relay) add(body []byte) bool {
 			s.TTL = time.Duration(min(f.Uint, uint64(message.TTLMax/time.Millisecond))) * time.Millisecond
 		case fieldData:
 			s.Data = f.Raw
+		case fieldLabels:
+			cut := len(s.Data) - int(min(f.Uint, uint64(len(s.Data))))
+			s.Data, f.Err = s.Data[:cut], s.ParseLabels(s.Data[cut:])
 		case fieldMark:
 			r.mark = f.Uint
 		case fieldPublished:

@@ -75,7 +75,7 @@ func (s *Stream) Begin() bool {
 // Add routes a message that has passed Check and Admit. The caller may reuse it afterwards.
 func (s *Stream) Add(m *message.Message) {
 	s.unmetered += m.Weight()
-	s.b.meter.Group(m.Group.Val)
+	meterGroups(s.b.meter, m)
 	s.b.tally.Lines++
 	s.b.add(m)
 }

@@ -19,7 +19,9 @@ const TTLMax = 7 * 24 * time.Hour
 // avoids allocations.
 type Message struct {
 	User, Group, ID, Key Text
-	Users                []Text
+	Users, Groups        []Text
+	Event, From          Text   // passed on to the receivers
+	Except               Text   // a push.ConnID that does not get the message
 	Data                 []byte // one valid JSON value; set it with SetData unless it is known to be on one line
 	Class                push.Class
 	TTL                  time.Duration // 0 means no limit
@@ -46,7 +48,9 @@ func (t *Text) Given() bool { return len(t.Raw) > 0 }
 func (t *Text) View() string { return view(t.Val) }
 
 // Reset empties the message and keeps its buffers.
-func (m *Message) Reset() { *m = Message{Users: m.Users[:0], scratch: m.scratch[:0]} }
+func (m *Message) Reset() {
+	*m = Message{Users: m.Users[:0], Groups: m.Groups[:0], scratch: m.scratch[:0]}
+}
 
 // SetData sets Data without copying it. The error is an *Error if data is not one JSON value in UTF-8.
 func (m *Message) SetData(data []byte) error {
@@ -76,8 +80,8 @@ func (m *Message) Unescape(raw []byte) (Text, bool) {
 	return m.text(raw), true
 }
 
-// Weight is the number of messages that m counts as: one for each user, or one for a group or a broadcast.
-func (m *Message) Weight() int { return max(1, len(m.Users)) }
+// Weight is the number of messages that m counts as: one for each user or group, or one for a broadcast.
+func (m *Message) Weight() int { return max(1, len(m.Users), len(m.Groups)) }
 
 // CheckData returns an *Error if the message has no data.
 func (m *Message) CheckData() error {
@@ -87,23 +91,23 @@ func (m *Message) CheckData() error {
 	return nil
 }
 
-// CheckTarget returns an *Error unless the message goes to one user, several users or one group. With all, it must
-// go to a group or to everybody.
+// CheckTarget returns an *Error unless the message has exactly one of the targets. With all, it must
+// go to groups or to everybody.
 func (m *Message) CheckTarget(all bool) error {
 	n := 0
-	for _, given := range [...]bool{m.User.Given(), len(m.Users) > 0, m.Group.Given()} {
+	for _, given := range [...]bool{m.User.Given(), len(m.Users) > 0, m.Group.Given(), len(m.Groups) > 0} {
 		if given {
 			n++
 		}
 	}
 	switch {
 	case n > 1:
-		return &Error{Code: "bad_target", Message: "more than one of user, users and group are given; send one message for each"}
+		return &Error{Code: "bad_target", Message: "more than one of user, users, group and groups are given; send one message for each"}
 	case n == 0 && !all:
-		return &Error{Code: "no_target", Message: "the message has no target; give user, users or group (for all users: POST /v1/broadcast)"}
+		return &Error{Code: "no_target", Message: "the message has no target; give user, users, group or groups (for all users: POST /v1/broadcast)"}
 	case n == 0 && m.blank != "": // a variable that was not set must not mean everybody
 		return BadField("%s is null or empty: name a group, or leave the field out to send to everybody", m.blank)
-	case all && !m.Group.Given() && n > 0:
+	case all && !m.Group.Given() && len(m.Groups) == 0 && n > 0:
 		return &Error{Code: "bad_target", Message: "a broadcast goes to a group or everybody; use POST /v1/send for users"}
 	}
 	return nil

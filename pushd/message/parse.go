@@ -75,7 +75,9 @@ func (m *Message) field(sc *scanner, raw []byte) error {
 	case "user":
 		return m.noteBlank("user", m.str(sc, "user", push.UserIDMax, &m.User))
 	case "users":
-		return m.noteBlank("users", m.users(sc))
+		return m.noteBlank("users", m.names(sc, "users", "a user", push.UserIDMax, &m.Users))
+	case "groups":
+		return m.noteBlank("groups", m.names(sc, "groups", "a group", push.GroupIDMax, &m.Groups))
 	case "group":
 		return m.noteBlank("group", m.str(sc, "group", push.GroupIDMax, &m.Group))
 	case "id":
@@ -87,12 +89,15 @@ func (m *Message) field(sc *scanner, raw []byte) error {
 	case "ttl":
 		return m.ttl(sc)
 	}
-	return &Error{Code: "unknown_field", Message: fmt.Sprintf("there is no field %q; use user, users, group, data, id, class, ttl, key", name)}
+	if known, err := m.label(sc, name); known {
+		return err
+	}
+	return &Error{Code: "unknown_field", Message: fmt.Sprintf("there is no field %q; use user, users, group, groups, data, id, class, ttl, key, event, from, except", name)}
 }
 
 // noteBlank records a target field that left the message without a target, and returns err.
 func (m *Message) noteBlank(field string, err error) error {
-	if !m.User.Given() && len(m.Users) == 0 && !m.Group.Given() {
+	if !m.User.Given() && len(m.Users) == 0 && !m.Group.Given() && len(m.Groups) == 0 {
 		m.blank = field
 	}
 	return err
@@ -118,15 +123,16 @@ func (m *Message) str(sc *scanner, field string, max int, to *Text) error {
 	return BadField("%s must be a string", field)
 }
 
-func (m *Message) users(sc *scanner) error {
-	m.Users = m.Users[:0]
+// names reads an array of names. one is what an error calls an element.
+func (m *Message) names(sc *scanner, field, one string, max int, to *[]Text) error {
+	*to = (*to)[:0]
 	switch sc.space() {
 	case 'n':
 		return sc.literal("null")
 	case '[':
 		sc.i++
 	default:
-		return BadField("users must be an array of strings")
+		return BadField("%s must be an array of strings", field)
 	}
 	if sc.space() == ']' {
 		sc.i++
@@ -134,13 +140,13 @@ func (m *Message) users(sc *scanner) error {
 	}
 	for {
 		if sc.space() != '"' {
-			return BadField("users must be an array of strings")
+			return BadField("%s must be an array of strings", field)
 		}
 		var t Text
-		if err := m.str(sc, "a user", push.UserIDMax, &t); err != nil {
+		if err := m.str(sc, one, max, &t); err != nil {
 			return err
 		}
-		m.Users = append(m.Users, t)
+		*to = append(*to, t)
 		switch sc.space() {
 		case ',':
 			sc.i++

@@ -2,16 +2,19 @@ package message
 
 // The tail of a data frame is the part that all its receivers share:
 //
-//	["id":"…",]["user":"…",|"group":"…",]"data":…}
+//	["except":"…",]["id":"…",]["user":"…",|"group":"…",]["event":"…",]["from":"…",]"data":…}
 //
 // It never holds a line break, so that every transport can frame by lines.
 const (
-	tailID    = `"id":"`
-	tailUser  = `"user":"`
-	tailGroup = `"group":"`
-	tailNext  = `",`
-	tailData  = `"data":`
-	tailEnd   = `}`
+	tailID     = `"id":"`
+	tailUser   = `"user":"`
+	tailGroup  = `"group":"`
+	tailEvent  = `"event":"`
+	tailFrom   = `"from":"`
+	tailExcept = `"except":"`
+	tailNext   = `",`
+	tailData   = `"data":`
+	tailEnd    = `}`
 )
 
 func fieldLen(name string, t *Text) int {
@@ -24,6 +27,7 @@ func fieldLen(name string, t *Text) int {
 // TailLen is the length of the tail for one user, or for the group or everybody if user is nil.
 func (m *Message) TailLen(user *Text) int {
 	n := fieldLen(tailID, &m.ID) + len(tailData) + len(m.Data) + len(tailEnd)
+	n += fieldLen(tailExcept, &m.Except) + fieldLen(tailEvent, &m.Event) + fieldLen(tailFrom, &m.From)
 	if user != nil {
 		return n + fieldLen(tailUser, user)
 	}
@@ -41,12 +45,15 @@ func appendField(dst []byte, name string, t *Text) []byte {
 
 // AppendTail appends the TailLen bytes of the tail to dst.
 func (m *Message) AppendTail(dst []byte, user *Text) []byte {
+	dst = appendField(dst, tailExcept, &m.Except)
 	dst = appendField(dst, tailID, &m.ID)
 	if user != nil {
 		dst = appendField(dst, tailUser, user)
 	} else {
 		dst = appendField(dst, tailGroup, &m.Group)
 	}
+	dst = appendField(dst, tailEvent, &m.Event)
+	dst = appendField(dst, tailFrom, &m.From)
 	dst = append(dst, tailData...)
 	return append(m.AppendData(dst), tailEnd...)
 }

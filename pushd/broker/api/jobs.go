@@ -140,7 +140,7 @@ func (p *Server) checkJob(g *access.Grant, o *pushdapi.JobOrder) error {
 		return err
 	}
 	switch {
-	case o.User != "" || o.App != "" && o.Group != "" || o.Users != nil && o.App+o.Group != "":
+	case o.User != "" || o.Groups != nil || o.App != "" && o.Group != "" || o.Users != nil && o.App+o.Group != "":
 		return &message.Error{Code: "bad_target", Message: "a job goes to one of users, group and app, or to everybody"}
 	case o.Group != "" && g != nil && !g.All() && len(g.Users) == 0:
 		return &pushdapi.Error{Status: http.StatusForbidden, Code: access.CodeScope,

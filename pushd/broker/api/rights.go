@@ -14,8 +14,13 @@ func mayReach(g *access.Grant, m *message.Message) error {
 		return g.NeedUser(m.User.View())
 	case m.Group.Given():
 		return g.NeedGroup(m.Group.View())
-	case len(m.Users) == 0:
+	case len(m.Users)+len(m.Groups) == 0:
 		return g.NeedAll()
+	}
+	for i := range m.Groups {
+		if err := g.NeedGroup(m.Groups[i].View()); err != nil {
+			return err
+		}
 	}
 	for i := range m.Users {
 		if err := g.NeedUser(m.Users[i].View()); err != nil {

@@ -180,5 +180,5 @@ func targetIn(u *url.URL) string {
 
 // isTarget ignores case, as encoding/json does.
 func isTarget(name string) bool {
-	return slices.ContainsFunc([]string{"user", "users", "group", "app"}, func(field string) bool { return strings.EqualFold(name, field) })
+	return slices.ContainsFunc([]string{"user", "users", "group", "groups", "app"}, func(field string) bool { return strings.EqualFold(name, field) })
 }

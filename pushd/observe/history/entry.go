@@ -121,6 +121,9 @@ func (e *Entry) ReadTail(tail []byte) bool {
 	if len(tail) > 8 && string(tail[:8]) == `"gpos":"` {
 		_, tail = cutString(tail[8:])
 	}
+	if len(tail) > 10 && string(tail[:10]) == `"except":"` {
+		_, tail = cutString(tail[10:])
+	}
 	if len(tail) > 6 && string(tail[:6]) == `"id":"` {
 		e.ID, tail = cutString(tail[6:])
 	}
@@ -130,7 +133,7 @@ func (e *Entry) ReadTail(tail []byte) bool {
 	case len(tail) > 9 && string(tail[:9]) == `"group":"`:
 		e.Group, tail = cutString(tail[9:])
 	}
-	return len(tail) > 7 && string(tail[:7]) == `"data":`
+	return len(tail) > 7 && (string(tail[:7]) == `"data":` || string(tail[:7]) == `"event"` || string(tail[:7]) == `"from":`)
 }
 
 // cutString splits b at the `",` that ends a JSON string. It returns nothing if there is no such end.
