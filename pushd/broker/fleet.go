@@ -23,7 +23,7 @@ type Fleet interface {
 	Publish(from routing.Publisher, messages []routing.Message) int
 	// Idle reports whether all these messages have an outcome.
 	Idle() bool
-	// Announce is described at session.Others.
+	// Announce is described at conn.Others.
 	Announce(users, groups []string, done func(confirmed bool)) (waits bool)
 	// Attend reports joins and leaves to the groups' owners; false if this node has never had a peer.
 	Attend([]router.Arrival) bool

@@ -19,13 +19,14 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
-	"github.com/pushfleet/pushfleet/pushd/gateway/session"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/tlsconn"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 	"github.com/pushfleet/pushfleet/pushd/observe/conns"
 	"github.com/pushfleet/pushfleet/pushd/observe/figures"
 	"github.com/pushfleet/pushfleet/pushd/observe/recorder"
 	"github.com/pushfleet/pushfleet/pushd/observe/stats"
+	"github.com/pushfleet/pushfleet/pushd/observe/trace"
 	"github.com/pushfleet/pushfleet/pushd/observe/traffic"
 )
 
@@ -58,14 +59,14 @@ func (n *Node) build() error {
 	if err != nil {
 		return err
 	}
-	n.shared = &session.Shared{
+	n.shared = &conn.Shared{
 		Epoch:        n.epoch,
 		Clock:        clock,
 		Router:       rt,
 		Messages:     msgs,
 		Receipts:     receipt.NewTable(receipt.OpenMax),
 		Closed:       stats.NewClosed(int(n.knobs.closed.Get())),
-		Tracer:       session.NewTracer(),
+		Tracer:       trace.New(),
 		History:      past,
 		Traffic:      traffic.New(),
 		ProxyTrusted: n.cfg.ProxyTrusted,

@@ -14,7 +14,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/queue"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
-	"github.com/pushfleet/pushfleet/pushd/gateway/session"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/tlsconn"
 	"github.com/pushfleet/pushfleet/pushd/observe/history"
 	"github.com/pushfleet/pushfleet/pushd/observe/recorder"
@@ -27,7 +27,7 @@ type knobs struct {
 	registry *knob.Registry
 	reactor  reactor.Knobs
 	router   router.Knobs
-	session  session.Knobs
+	session  conn.Knobs
 	queue    queue.Knobs
 	publish  broker.Knobs
 	fleet    fleet.Knobs
@@ -56,7 +56,7 @@ func newKnobs(connsMax int64) knobs {
 		registry: r,
 		reactor:  reactor.NewKnobs(r),
 		router:   router.NewKnobs(r),
-		session:  session.NewKnobs(r, connsMax),
+		session:  conn.NewKnobs(r, connsMax),
 		queue:    queue.NewKnobs(r),
 		publish:  broker.NewKnobs(r),
 		fleet:    fleet.NewKnobs(r),

@@ -36,7 +36,8 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/control/tune"
 	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
-	"github.com/pushfleet/pushfleet/pushd/gateway/session"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/handshake"
 	"github.com/pushfleet/pushfleet/pushd/observe/conns"
 	"github.com/pushfleet/pushfleet/pushd/observe/figures"
 	"github.com/pushfleet/pushfleet/pushd/observe/recorder"
@@ -60,7 +61,7 @@ type Node struct {
 	slots    int // connections a loop has room for
 	listen   []*reactor.Listener
 	release  func() // gives up the addresses that are held until the loops listen; or nil
-	shared   *session.Shared
+	shared   *conn.Shared
 	tokens   *auth.JWT // nil: clients name themselves
 	workers  figures.Loops
 	figures  *figures.Taker
@@ -141,7 +142,7 @@ func newNode(cfg config.Config, log *slog.Logger, h *upgrade.Predecessor) (*Node
 	if cfg.UnshareFiles {
 		connsMax = room * int64(n.loops)
 	}
-	n.slots = int(min(room+min(session.RefusedMax, fds/16), push.SlotMax-1))
+	n.slots = int(min(room+min(handshake.RefusedMax, fds/16), push.SlotMax-1))
 	n.knobs = newKnobs(min(connsMax, 1<<24))
 	n.knobs.queue.Apps = apps.New(n.knobs.registry, cfg.AppNames())
 	if err := tune.SetStart(n.knobs.registry, os.Getenv, cfg.LogLevel); err != nil {

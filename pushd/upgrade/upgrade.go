@@ -14,7 +14,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/broker/events"
 	"github.com/pushfleet/pushfleet/pushd/cluster/fleet"
 	"github.com/pushfleet/pushfleet/pushd/control/private"
-	"github.com/pushfleet/pushfleet/pushd/gateway/session"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/observe/figures"
 )
@@ -22,7 +22,7 @@ import (
 // Config lists the parts of a node whose state is transferred.
 type Config struct {
 	Loops   *figures.Loops
-	Shared  *session.Shared
+	Shared  *conn.Shared
 	Broker  *broker.Broker
 	Knobs   *knob.Registry
 	Fleet   *fleet.Fleet // nil on a node that stands alone

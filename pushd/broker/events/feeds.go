@@ -54,7 +54,7 @@ func (s Feeds) Turn() func(group bool, name []byte, there bool) {
 	}
 }
 
-// Uplink returns the function for session.Shared.Uplink, or nil if there are no feeds.
+// Uplink returns the function for conn.Shared.Uplink, or nil if there are no feeds.
 func (s Feeds) Uplink() func(users []string, conn string, data, ref []byte) (string, error) {
 	if len(s) == 0 {
 		return nil

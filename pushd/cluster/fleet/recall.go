@@ -25,7 +25,7 @@ const (
 	fieldRing
 )
 
-// Recall is described at session.Others.
+// Recall is described at conn.Others.
 func (f *Fleet) Recall(q router.Recall, done func(*router.Recall, *router.Moved)) bool {
 	if !f.linked.Load() {
 		return false

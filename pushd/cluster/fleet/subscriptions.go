@@ -137,7 +137,7 @@ func (f *Fleet) subscribeAll() {
 	})
 }
 
-// Announce is described at session.Others.
+// Announce is described at conn.Others.
 func (f *Fleet) Announce(users, groups []string, done func(confirmed bool)) (waits bool) {
 	if !f.linked.Load() && !f.apart.Load() {
 		return false

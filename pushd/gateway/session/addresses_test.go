@@ -27,7 +27,7 @@ func TestConnectionsOfAnAddressAreBounded(t *testing.T) {
 		c.reset()
 	}
 	r.eventually("all gone", func() bool { return r.table.Live() == 0 })
-	if n := len(r.s.addresses.of); n != 0 {
+	if n := len(r.s.Addresses.Of); n != 0 {
 		t.Errorf("%d addresses left", n)
 	}
 }

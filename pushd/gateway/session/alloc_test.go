@@ -28,7 +28,7 @@ func deliverWithout(t *testing.T, p push.Proto, delay string) {
 	r := newRig(t, "write.coalesce_delay", delay)
 	c := r.raw()
 	c.write(request(p, "user=u&group=g"))
-	r.eventually("open", func() bool { return r.table.totals.Open[p] == 1 })
+	r.eventually("open", func() bool { return r.table.Totals.Open[p] == 1 })
 	go func() { _, _ = io.Copy(io.Discard, c.Conn) }()
 	ref := r.message(`"`+strings.Repeat("x", 200)+`"`, slab.Meta{})
 	defer r.s.Messages.Release(ref)
@@ -61,7 +61,7 @@ func deliverWithout(t *testing.T, p push.Proto, delay string) {
 		}
 	}
 	h := push.Handle(0)
-	r.do(func() { h = r.table.handle(1) })
+	r.do(func() { h = r.table.Handle(1) })
 	one := reactor.Item{H: h, Msg: ref}
 	f("one by one", []reactor.Item{one}, 0.05)
 	f("bursts", []reactor.Item{one, one, one, one, one, one, one, one, one, one}, 0.05)

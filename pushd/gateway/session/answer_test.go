@@ -14,7 +14,7 @@ func TestClientThatReadsLateIsFound(t *testing.T) {
 	r := newRig(t)
 	c := r.rawWS("user=u")
 	idle := r.rawWS("user=idle") // owes an answer too, and no message waits for it
-	r.do(func() { r.table.ask(2, &r.table.conns[2]) })
+	r.do(func() { r.table.SendPing(2, &r.table.Conns[2]) })
 	for range 100 {
 		r.send("u", `"x"`, slab.Meta{})
 	}
@@ -23,7 +23,7 @@ func TestClientThatReadsLateIsFound(t *testing.T) {
 		if b := r.table.Backlog(1); b.Conns != 0 || b.Late != 1 || b.OldestSeconds < 1 {
 			t.Errorf("%+v", b)
 		}
-		if d, _ := r.table.Describe(r.table.handle(1)); d.LateSeconds < 1 || d.Wait.State != "known" || d.Wait.Seconds < 1 {
+		if d, _ := r.table.Describe(r.table.Handle(1)); d.LateSeconds < 1 || d.Wait.State != "known" || d.Wait.Seconds < 1 {
 			t.Errorf("late by %v s, wait %+v", d.LateSeconds, d.Wait)
 		}
 	})

@@ -1,13 +1,11 @@
 package session
 
 import (
-	"encoding/json"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
-	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 )
 
 // away is how far the connections of a loop have been sent to other nodes, while this
@@ -35,13 +33,13 @@ func (t *Table) SendAway(n int, notice time.Duration) (asked int) {
 		a.cursor = 1
 	}
 	for looked := 0; asked < n && looked < awaySlots; looked++ {
-		if a.cursor >= t.slots.High() {
+		if a.cursor >= t.Slots.High() {
 			a.cursor = 0
 			return asked
 		}
 		slot := a.cursor
 		a.cursor++
-		if c := &t.conns[slot]; c.state == StateOpen {
+		if c := &t.Conns[slot]; c.State == conn.StateOpen {
 			t.sayDrain(slot, c, notice)
 			a.since, a.notice = max(1, now), notice
 			asked++
@@ -51,20 +49,8 @@ func (t *Table) SendAway(n int, notice time.Duration) (asked int) {
 }
 
 // sayDrain asks a client to connect elsewhere, and says goodbye after a time.
-func (t *Table) sayDrain(slot uint32, c *Conn, after time.Duration) {
-	urls := t.Dispatch.Away(t.Router.First(t.handle(slot), c.users))
-	t.out.event(slot, c, protocol.Drain{After: after, URLs: urls})
-	t.due(slot, dueGoodbye, after)
-}
-
-// dispatch tells a user where to connect, and ends the connection.
-func (h *handshakes) dispatch(slot uint32, r *wire.Request, user string) {
-	where, no := h.Dispatch.Where(user, r.Region)
-	if no != nil {
-		h.reject(slot, push.CloseBadRequest, &wire.HTTPError{Status: no.Status, Code: no.Code, Message: no.Message, RetryAfter: h.retryAfter()}, r)
-		return
-	}
-	body, _ := json.Marshal(where) // strings and numbers
-	h.out.control(slot, &h.conns[slot], wire.AppendJSON(h.scratch[:0], r, append(body, '\n')))
-	h.out.end(slot, answered, push.CloseClient, "dispatch")
+func (t *Table) sayDrain(slot uint32, c *conn.Conn, after time.Duration) {
+	urls := t.Dispatch.Away(t.Router.First(t.Handle(slot), c.Users))
+	t.out.Event(slot, c, protocol.Drain{After: after, URLs: urls})
+	t.Due(slot, conn.DueGoodbye, after)
 }

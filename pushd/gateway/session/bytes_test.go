@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/protocol/native"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire/ws/wstest"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
@@ -59,7 +60,7 @@ func (r *rig) reluctant(p push.Proto, rcvbuf int) *raw {
 		_, _ = c.br.ReadString('\n') // end of the chunk
 	}
 	r.do(func() {
-		fd := int(r.table.conns[1].fd)
+		fd := int(r.table.Conns[1].FD)
 		_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_SNDBUF, 1)
 		_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, 1)
 	})
@@ -86,7 +87,7 @@ func tight(t *testing.T, p push.Proto, seed uint64) {
 		if p == push.ProtoSSE {
 			f.Pos, f.Epoch = uint32(i+1), r.s.Epoch
 		}
-		head, foot := protocols[p].Codec.Head(nil, &f)
+		head, foot := native.Protocols()[p].Codec.Head(nil, &f)
 		want.Write(head)
 		want.Write(f.Tail)
 		want.WriteString(foot)
@@ -119,11 +120,11 @@ func tight(t *testing.T, p push.Proto, seed uint64) {
 	if err := <-published; err != nil {
 		t.Error(err)
 	}
-	r.eventually("nothing waits", func() bool { return r.table.conns[1].queue.Count == 0 && r.table.conns[1].ctlLen == 0 })
+	r.eventually("nothing waits", func() bool { return r.table.Conns[1].Queue.Count == 0 && r.table.Conns[1].CtlLen == 0 })
 	r.do(func() {
-		conn := &r.table.conns[1]
-		if int(conn.delivered) != len(list) || r.table.totals.WouldWait == 0 {
-			t.Errorf("%d delivered of %d, the socket was full %d times", conn.delivered, len(list), r.table.totals.WouldWait)
+		conn := &r.table.Conns[1]
+		if int(conn.Delivered) != len(list) || r.table.Totals.WouldWait == 0 {
+			t.Errorf("%d delivered of %d, the socket was full %d times", conn.Delivered, len(list), r.table.Totals.WouldWait)
 		}
 	})
 }

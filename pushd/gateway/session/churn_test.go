@@ -42,7 +42,7 @@ func TestNothingIsLeftOfManyConnections(t *testing.T) {
 	wg.Wait()
 	close(stop)
 	publishing.Wait()
-	r.eventually("all connections gone", func() bool { return r.table.Live() == 0 && r.loop.Inbox() == 0 && len(r.table.delivery.walks) == 0 })
+	r.eventually("all connections gone", func() bool { return r.table.Live() == 0 && r.loop.Inbox() == 0 && !r.table.delivery.Active() })
 	r.do(func() { r.nothingLeft(clients) })
 	r.eventually("goroutines gone", func() bool { return runtime.NumGoroutine() <= goroutines+1 }) // Do's own
 	if n := countFDs(t); n != fds {
@@ -59,25 +59,25 @@ func (r *rig) nothingLeft(accepted uint64) {
 		}
 	}
 	t := r.table
-	t.queues.Bin().Flush()
-	zero("slots", int64(t.slots.Live()))
+	t.Queues.Bin().Flush()
+	zero("slots", int64(t.Slots.Live()))
 	zero("node's connections", r.s.Open.Load())
-	zero("buffers", t.buffers.Used())
-	zero("queue nodes", int64(t.queues.Nodes()))
-	zero("queued messages", t.queues.Messages)
-	zero("queued bytes", t.queues.MessageBytes)
-	zero("members", t.members.groups.Len())
-	zero("details", int64(len(t.out.ends)+len(t.members.grants)))
+	zero("buffers", t.Buffers.Used())
+	zero("queue nodes", int64(t.Queues.Nodes()))
+	zero("queued messages", t.Queues.Messages)
+	zero("queued bytes", t.Queues.MessageBytes)
+	zero("members", t.members.Groups.Len())
+	zero("details", int64(len(t.out.Ends)+len(t.members.Grants)))
 	zero("message bytes", r.s.Messages.Bytes())
-	for p, n := range t.totals.Open {
+	for p, n := range t.Totals.Open {
 		zero("open as "+push.Proto(p).String(), n)
 	}
 	c := r.s.Router.Counts()
 	zero("users, links, groups, rings", c.Users+c.Links+c.Groups+c.Rings+c.Names)
-	for s := range t.slots.High() {
+	for s := range t.Slots.High() {
 		zero("columns", int64(t.Cols.Ident[s]|t.Cols.Queued[s]|t.Cols.QBytes[s]|t.Cols.Drops[s]|t.Cols.RTT[s]|t.Cols.WinOf[s]|t.Cols.Owner[s]))
 	}
-	all := t.allTotals()
+	all := t.AllTotals()
 	if all.Accepted != accepted || all.ClosedTotal() != accepted {
 		r.t.Errorf("%d accepted and %d closed of %d", all.Accepted, all.ClosedTotal(), accepted)
 	}
@@ -123,9 +123,9 @@ func (r *rig) disturb(stop chan struct{}) {
 			}
 		case 3:
 			r.do(func() {
-				if high := r.table.slots.High(); high > 1 {
+				if high := r.table.Slots.High(); high > 1 {
 					slot := 1 + rnd.Uint32N(high-1)
-					r.table.Kick(r.table.handle(slot), push.CloseKicked)
+					r.table.Kick(r.table.Handle(slot), push.CloseKicked)
 				}
 			})
 		default:

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire/ws/wstest"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
@@ -49,7 +50,7 @@ func TestClientSaysGoodbye(t *testing.T) {
 		c := r.rawWS("user=u")
 		for i, p := range pieces {
 			if i > 0 { // the first piece must have been read alone
-				r.eventually("piece read", func() bool { return r.table.conns[1].inLen > 0 })
+				r.eventually("piece read", func() bool { return r.table.Conns[1].InLen > 0 })
 			}
 			c.write(p)
 		}
@@ -90,7 +91,7 @@ func TestClientLeavesWithoutAWord(t *testing.T) {
 	}
 	c := r.rawWS("user=u")
 	r.send("u", "1", slab.Meta{})
-	r.eventually("sent", func() bool { return r.table.totals.Delivered == 1 })
+	r.eventually("sent", func() bool { return r.table.Totals.Delivered == 1 })
 	_ = c.Conn.(*net.TCPConn).CloseWrite()
 	c.frame()
 	if rest := c.rest(); rest != "" { // it reads to the end what was sent before
@@ -101,8 +102,8 @@ func TestClientLeavesWithoutAWord(t *testing.T) {
 func (r *rig) kick(why push.CloseReason) (n int) {
 	r.t.Helper()
 	r.do(func() {
-		for s := uint32(1); s < r.table.slots.High(); s++ {
-			if r.table.conns[s].state != StateFree && r.table.Kick(r.table.handle(s), why) {
+		for s := uint32(1); s < r.table.Slots.High(); s++ {
+			if r.table.Conns[s].State != conn.StateFree && r.table.Kick(r.table.Handle(s), why) {
 				n++
 			}
 		}
@@ -129,7 +130,7 @@ func TestKick(t *testing.T) {
 	c.expectClose(push.CloseKicked)
 	c.Close()
 	h := r.raw() // not yet asked for anything
-	r.eventually("accepted", func() bool { return r.table.totals.Open[push.ProtoNone] == 1 })
+	r.eventually("accepted", func() bool { return r.table.Totals.Open[push.ProtoNone] == 1 })
 	r.kick(push.CloseKicked)
 	if rest := h.rest(); rest != "" {
 		t.Errorf("told %q", rest)
@@ -151,9 +152,9 @@ func TestAnswerToOurClose(t *testing.T) {
 		c.expectClose(push.CloseKicked)
 		for _, p := range pieces {
 			in := uint64(0)
-			r.do(func() { in = r.table.totals.BytesIn })
+			r.do(func() { in = r.table.Totals.BytesIn })
 			c.write(p)
-			r.eventually("read", func() bool { return r.table.totals.BytesIn == in+uint64(len(p)) })
+			r.eventually("read", func() bool { return r.table.Totals.BytesIn == in+uint64(len(p)) })
 		}
 		r.eventually("closed", func() bool { return r.table.Live() == 0 })
 	}

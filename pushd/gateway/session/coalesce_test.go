@@ -8,6 +8,8 @@ import (
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/output"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
 
@@ -15,12 +17,12 @@ import (
 // at one and the same time, and returns the number of writes.
 func (r *rig) turns(messages ...slab.Ref) (writes uint64) {
 	t := r.table
-	before := t.totals.Writes
+	before := t.Totals.Writes
 	for _, m := range messages {
-		t.Item(&reactor.Item{H: t.handle(1), Msg: m})
+		t.Item(&reactor.Item{H: t.Handle(1), Msg: m})
 		t.Turn()
 	}
-	return t.totals.Writes - before
+	return t.Totals.Writes - before
 }
 
 func (r *rig) messages(n, size int) (list []slab.Ref) {
@@ -34,7 +36,7 @@ func (r *rig) messages(n, size int) (list []slab.Ref) {
 // The same messages in fewer writes, on a connection that was open before.
 func TestCoalescingSavesWrites(t *testing.T) {
 	r := newRig(t)
-	writes := func() uint64 { return r.table.totals.Writes - r.table.totals.Pings }
+	writes := func() uint64 { return r.table.Totals.Writes - r.table.Totals.Pings }
 	c := r.ws("user=u")
 	f := func(delay string, n, size int, atOnce, later uint64) {
 		t.Helper()
@@ -58,17 +60,17 @@ func TestCoalescingSavesWrites(t *testing.T) {
 	}
 	f("0s", 10, 100, 10, 0)
 	f("50ms", 10, 100, 0, 1)
-	f("50ms", framesPerWrite, 10, 1, 0) // a whole write does not wait
-	f("50ms", framesPerWrite+1, 10, 1, 1)
-	f("50ms", 1, holdBytes, 1, 0)
-	f("50ms", 5, holdBytes/4, 1, 1)
+	f("50ms", output.FramesPerWrite, 10, 1, 0) // a whole write does not wait
+	f("50ms", output.FramesPerWrite+1, 10, 1, 1)
+	f("50ms", 1, output.HoldBytes, 1, 0)
+	f("50ms", 5, output.HoldBytes/4, 1, 1)
 	f("1ms", 3, 100, 0, 1)
 	f("0s", 3, 100, 3, 0)
 }
 
 // Control frames and goodbyes do not wait, and take along what does.
 func TestWhatDoesNotWait(t *testing.T) {
-	f := func(what string, do func(r *rig, c *Conn), want ...string) {
+	f := func(what string, do func(r *rig, c *conn.Conn), want ...string) {
 		t.Helper()
 		r := newRig(t, "write.coalesce_delay", "50ms")
 		c := r.rawWS("user=u")
@@ -77,10 +79,10 @@ func TestWhatDoesNotWait(t *testing.T) {
 			if n := r.turns(m...); n != 0 {
 				t.Errorf("%s: written before it", what)
 			}
-			before := r.table.totals.Writes
-			do(r, &r.table.conns[1])
+			before := r.table.Totals.Writes
+			do(r, &r.table.Conns[1])
 			r.table.Turn()
-			if r.table.totals.Writes == before {
+			if r.table.Totals.Writes == before {
 				t.Errorf("%s waits", what)
 			}
 		})
@@ -90,9 +92,9 @@ func TestWhatDoesNotWait(t *testing.T) {
 			}
 		}
 	}
-	f("a control frame", func(r *rig, c *Conn) { r.table.out.event(1, c, protocol.Pong{}) }, "pong", `"data"`)
-	f("a goodbye", func(r *rig, c *Conn) { r.table.out.end(1, graceful, push.CloseKicked, "") }, `"data"`, "kicked")
-	f("the knob at 0", func(r *rig, c *Conn) { r.turn("write.coalesce_delay", "0s") }, `"data"`)
+	f("a control frame", func(r *rig, c *conn.Conn) { r.table.out.Event(1, c, protocol.Pong{}) }, "pong", `"data"`)
+	f("a goodbye", func(r *rig, c *conn.Conn) { r.table.out.End(1, output.Graceful, push.CloseKicked, "") }, `"data"`, "kicked")
+	f("the knob at 0", func(r *rig, c *conn.Conn) { r.turn("write.coalesce_delay", "0s") }, `"data"`)
 }
 
 // A poll that waits is answered with all that came meanwhile.
@@ -105,7 +107,7 @@ func TestCoalescingAnswersAPollWithMore(t *testing.T) {
 		r.eventually("poll waits", r.waiting(1))
 		list := r.messages(3, 0)
 		h := push.Handle(0)
-		r.do(func() { h = r.table.handle(1) })
+		r.do(func() { h = r.table.Handle(1) })
 		r.do(func() {
 			for _, m := range list {
 				r.table.Item(&reactor.Item{H: h, Msg: m})
@@ -124,7 +126,7 @@ func TestCoalescingAnswersAPollWithMore(t *testing.T) {
 // loop: each turn writes some of it, and asks for another turn.
 func TestManyThatComeDueAreParted(t *testing.T) {
 	r := newRig(t, "write.coalesce_delay", "50ms", "broadcast.slice", "4096")
-	const n = releasesPerTurn + 50
+	const n = output.ReleasesPerTurn + 50
 	var clients []*raw
 	for i := range n {
 		clients = append(clients, r.rawWS(fmt.Sprint("user=", i)))
@@ -133,19 +135,19 @@ func TestManyThatComeDueAreParted(t *testing.T) {
 	r.do(func() {
 		r.table.Item(&reactor.Item{Kind: reactor.KindAll, Msg: m[0]})
 		r.table.Turn()
-		if waits := len(r.table.held.list.list); waits != n {
+		if waits := len(r.table.held.List.List); waits != n {
 			t.Errorf("%d of %d wait", waits, n)
 		}
-		for i := range r.table.held.list.list {
-			r.table.held.list.list[i].since -= 1e9
+		for i := range r.table.held.List.List {
+			r.table.held.List.List[i].Since -= 1e9
 		}
-		before := r.table.totals.Writes
+		before := r.table.Totals.Writes
 		busy := r.table.Turn()
-		if wrote := r.table.totals.Writes - before; wrote != releasesPerTurn || !busy {
+		if wrote := r.table.Totals.Writes - before; wrote != output.ReleasesPerTurn || !busy {
 			t.Errorf("%d written in the first turn, busy %v", wrote, busy)
 		}
 		busy = r.table.Turn()
-		if wrote := r.table.totals.Writes - before; wrote != n || busy {
+		if wrote := r.table.Totals.Writes - before; wrote != n || busy {
 			t.Errorf("%d written in two turns, busy %v", wrote, busy)
 		}
 	})
@@ -153,29 +155,5 @@ func TestManyThatComeDueAreParted(t *testing.T) {
 		if f := c.frame(); !strings.Contains(string(f.Payload), `"data"`) {
 			t.Fatalf("frame %q", f.Payload)
 		}
-	}
-}
-
-func TestFifo(t *testing.T) {
-	var f fifo[int]
-	next := 0
-	for i := range 10_000 {
-		for f.push(i); f.len() > 100; next++ {
-			if got := f.pop(); got != next {
-				t.Fatalf("%d came, want %d", got, next)
-			}
-		}
-	}
-	if cap(f.list) > 8192 {
-		t.Errorf("room for %d to hold 100", cap(f.list))
-	}
-	for range 10 * fifoKept {
-		f.push(0)
-	}
-	for f.len() > 0 {
-		f.pop()
-	}
-	if cap(f.list) > fifoKept {
-		t.Errorf("room for %d when nothing waits", cap(f.list))
 	}
 }

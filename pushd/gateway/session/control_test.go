@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire/ws"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire/ws/wstest"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
@@ -34,10 +35,10 @@ func TestAnswersToCommands(t *testing.T) {
 	f(`{"type":`, "error", "bad_json", "<nil>")
 	f(``, "error", "bad_json", "<nil>")
 	r.do(func() {
-		if n := r.table.totals.UplinkNone; n != 1 {
+		if n := r.table.Totals.UplinkNone; n != 1 {
 			t.Errorf("%d uplink frames counted, want 1", n)
 		}
-		if n := r.table.totals.Received; n != 13 {
+		if n := r.table.Totals.Received; n != 13 {
 			t.Errorf("%d messages counted, want 13", n)
 		}
 	})
@@ -61,9 +62,9 @@ func (r *rig) full() {
 	r.t.Helper()
 	r.eventually("the socket is full", func() bool {
 		blocked := false
-		for s := uint32(1); s < r.table.slots.High(); s++ {
-			conn := &r.table.conns[s]
-			blocked = blocked || conn.is(flagBlocked) && conn.queue.Count > 0
+		for s := uint32(1); s < r.table.Slots.High(); s++ {
+			record := &r.table.Conns[s]
+			blocked = blocked || record.Is(conn.FlagBlocked) && record.Queue.Count > 0
 		}
 		return blocked && r.loop.Inbox() == 0
 	})
@@ -77,8 +78,8 @@ func TestPongOvertakesTheBacklog(t *testing.T) {
 	c.write(string(wstest.Frame(true, 0, wstest.PingOp, "hurry")))
 	sent := uint64(0)
 	r.do(func() { // as if one came right now
-		sent = r.table.totals.Delivered
-		r.table.out.control(1, &r.table.conns[1], ws.AppendPong(nil, []byte("now")))
+		sent = r.table.Totals.Delivered
+		r.table.out.Control(1, &r.table.Conns[1], ws.AppendPong(nil, []byte("now")))
 	})
 	pongs := map[string]uint64{}
 	for got := uint64(0); got < n; {
@@ -137,11 +138,11 @@ func TestReadRateIsWhatMayBeSent(t *testing.T) {
 		r := newRig(t, "read.rate_max", fmt.Sprint(rate), "close.wait", "100ms")
 		r.ws("user=u")
 		r.do(func() {
-			c, all := &r.table.conns[1], true
+			c, all := &r.table.Conns[1], true
 			for range count {
-				r.table.nowMS += gapMS
-				all = all && r.table.in.allowed(1, c)
-				c.received++
+				r.table.NowMS += gapMS
+				all = all && r.table.in.Allowed(1, c)
+				c.Received++
 			}
 			if all != want {
 				t.Errorf("%d messages %d ms apart at %d/s: allowed %v, want %v", count, gapMS, rate, all, want)
@@ -181,11 +182,11 @@ func TestBuffersOfTheNodeAreBounded(t *testing.T) {
 	}
 	r.eventually("some closed", r.closed(push.CloseMemory))
 	r.eventually("the others wait", func() bool {
-		n, used := r.table.Live(), r.table.buffers.Used()
+		n, used := r.table.Live(), r.table.Buffers.Used()
 		return n == 8 && used >= 8*100<<10 && used < 1<<20+128<<10
 	})
 	for _, c := range cs {
 		c.reset()
 	}
-	r.eventually("buffers come back", func() bool { return r.table.buffers.Used() == 0 })
+	r.eventually("buffers come back", func() bool { return r.table.Buffers.Used() == 0 })
 }

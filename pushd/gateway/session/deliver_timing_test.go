@@ -10,6 +10,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/teewire"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/output"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
 
@@ -22,7 +23,7 @@ func BenchmarkDeliver(b *testing.B) {
 }
 
 // batch fills two writes and half a socket.
-const batch = 2 * framesPerWrite
+const batch = 2 * output.FramesPerWrite
 
 func deliver(b *testing.B, set ...string) { deliverOn(b, newRig(b, set...)) }
 
@@ -41,16 +42,16 @@ func deliverOn(b *testing.B, r *rig) {
 	b.ResetTimer()
 	for ; n < b.N; n += batch {
 		if err := r.loop.Do(context.Background(), func() {
-			before := t.totals.Writes
+			before := t.Totals.Writes
 			for range batch {
 				r.s.Messages.Retain(ref, 1)
 				if r.s.Tap.Active() {
 					r.s.Tap.Publish(&mirrored)
 				}
-				t.Item(&reactor.Item{H: t.handle(1), Msg: ref})
+				t.Item(&reactor.Item{H: t.Handle(1), Msg: ref})
 				t.Turn()
 			}
-			writes += t.totals.Writes - before
+			writes += t.Totals.Writes - before
 		}); err != nil {
 			b.Fatal(err)
 		}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
 
@@ -20,14 +21,14 @@ func (o slowOthers) Announce(_, _ []string, then func(bool)) bool {
 
 func TestAnswersWaitUntilOthersKnow(t *testing.T) {
 	others := make(slowOthers, 1)
-	r := startRigWith(t, false, func(s *Shared) { s.Others = others })
+	r := startRigWith(t, false, func(s *conn.Shared) { s.Others = others })
 	c := r.raw()
 	c.ask("user=ann")
 	known := <-others
 	r.send("ann", "1", slab.Meta{})
-	r.eventually("it is offered", func() bool { return r.table.totals.Offered == 1 })
+	r.eventually("it is offered", func() bool { return r.table.Totals.Offered == 1 })
 	r.do(func() {
-		if r.table.totals.Writes != 0 {
+		if r.table.Totals.Writes != 0 {
 			t.Error("something is written")
 		}
 	})
@@ -39,7 +40,7 @@ func TestAnswersWaitUntilOthersKnow(t *testing.T) {
 
 // To be in a group makes positions longer.
 func TestABindLeavesAFrameAloneThatIsPartlyWritten(t *testing.T) {
-	r := startRigWith(t, false, func(s *Shared) { s.Inbox = following{} })
+	r := startRigWith(t, false, func(s *conn.Shared) { s.Inbox = following{} })
 	r.smallSendBuffers()
 	c := r.rawBuffer(2048)
 	c.ask("user=ann")
@@ -47,7 +48,7 @@ func TestABindLeavesAFrameAloneThatIsPartlyWritten(t *testing.T) {
 	text := strings.Repeat("x", 60_000)
 	r.send("ann", `"`+text+`"`, slab.Meta{})
 	h := r.s.Router.Sessions("ann")[0]
-	r.eventually("a part is written", func() bool { return r.table.at(h).queue.HeadOff > 0 })
+	r.eventually("a part is written", func() bool { return r.table.At(h).Queue.HeadOff > 0 })
 	r.do(func() { _, _ = r.table.Move(h, "room", true) })
 	if frames, _ := c.answer(); len(frames) != 1 || frames[0].str("data") != text {
 		t.Error("the message has changed")

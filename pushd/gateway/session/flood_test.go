@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 )
 
 // TestWhoTalksOnAfterTheGoodbyeIsCutOff has a client that was refused send on:
@@ -15,7 +16,9 @@ func TestWhoTalksOnAfterTheGoodbyeIsCutOff(t *testing.T) {
 	if _, err := io.WriteString(c, "NONSENSE\r\n\r\n"); err != nil {
 		t.Fatal(err)
 	}
-	r.eventually("the refusal", func() bool { return r.table.totals.Open[push.ProtoNone] == 1 && r.table.conns[1].state == StateClosing })
+	r.eventually("the refusal", func() bool {
+		return r.table.Totals.Open[push.ProtoNone] == 1 && r.table.Conns[1].State == conn.StateClosing
+	})
 	junk := make([]byte, 64<<10)
 	for sent := 0; sent < 64<<20; sent += len(junk) {
 		if _, err := c.Write(junk); err != nil {
@@ -50,7 +53,7 @@ func TestATalkativeClientIsReadOnOncePerTurn(t *testing.T) {
 		default:
 		}
 		r.do(func() {
-			if n := len(r.table.in.again); n > 1 {
+			if n := len(r.table.in.Again); n > 1 {
 				t.Errorf("%d entries for one talkative client", n)
 			}
 		})

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
@@ -13,10 +14,14 @@ type following struct {
 	groups []string
 }
 
-func (f following) Keeps() bool             { return true }
-func (f following) Ack(string, uint64)      {}
-func (f following) Last() uint64            { return 7 }
+func (f following) Keeps() bool { return true }
+
+func (f following) Ack(string, uint64) {}
+
+func (f following) Last() uint64 { return 7 }
+
 func (f following) Follows(string) []string { return f.groups }
+
 func (f following) Read(q store.Ask) bool {
 	go q.Got(&store.Batch{Upto: 7})
 	return true
@@ -30,7 +35,7 @@ func BenchmarkLogin(b *testing.B) {
 			for i := range n {
 				f.groups = append(f.groups, fmt.Sprint("group-", i))
 			}
-			r := startRigWith(b, false, func(s *Shared) { s.Inbox = f })
+			r := startRigWith(b, false, func(s *conn.Shared) { s.Inbox = f })
 			for i := 0; b.Loop(); i++ {
 				r.ws(fmt.Sprint("user=u", i)).conn.Close()
 			}
@@ -39,5 +44,7 @@ func BenchmarkLogin(b *testing.B) {
 }
 
 func (following) FollowsKnown(string) bool { return true }
-func (following) Alone() bool              { return false }
-func (following) Began() uint64            { return 1 }
+
+func (following) Alone() bool { return false }
+
+func (following) Began() uint64 { return 1 }

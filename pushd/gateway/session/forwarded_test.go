@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
 
@@ -23,7 +24,7 @@ func TestForwardedAddressCountsFromTrustedProxyOnly(t *testing.T) {
 	f("X-Forwarded-For: 192.0.2.3, 203.0.113.9, 127.0.0.1", http.StatusForbidden)
 	f("X-Forwarded-For: 203.0.113.9, 192.0.2.4", http.StatusOK)
 
-	r = startRigWith(t, false, func(s *Shared) { s.ProxyTrusted = nil }, knobs...)
+	r = startRigWith(t, false, func(s *conn.Shared) { s.ProxyTrusted = nil }, knobs...)
 	f("X-Forwarded-For: 203.0.113.9", http.StatusOK)
 	f("X-Forwarded-For: 192.0.2.1", http.StatusTooManyRequests)
 }

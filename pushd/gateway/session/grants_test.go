@@ -13,6 +13,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/broker/apps"
 	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 )
 
@@ -50,7 +51,7 @@ type holder struct {
 }
 
 func tokenRig(t *testing.T) *rig {
-	return startRigWith(t, false, func(s *Shared) {
+	return startRigWith(t, false, func(s *conn.Shared) {
 		s.Verifier, s.Apps = claimTokens{}, apps.New(knob.NewRegistry(), []string{"shop", "chat"})
 	})
 }
@@ -81,14 +82,14 @@ func (c *holder) restore() {
 		t, slot := c.r.table, c.h.Slot()
 		var sent, got handover.Conn
 		var record handover.Enc
-		t.handOverMember(slot, t.at(c.h), &sent)
+		t.members.HandOver(slot, t.At(c.h), &sent)
 		c.upgrade(&sent)
 		sent.Append(&record)
-		t.members.leave(slot, t.at(c.h))
+		t.members.Leave(slot, t.At(c.h))
 		if err := got.Read(record); err != nil {
 			c.t.Error(err)
 		}
-		if err := t.takeOverMember(slot, t.at(c.h), &got); err != nil {
+		if err := t.members.TakeOver(slot, t.At(c.h), &got); err != nil {
 			c.t.Error(err)
 		}
 	})
@@ -103,8 +104,8 @@ func (c *holder) has(users, groups string) {
 	c.t.Helper()
 	var u, g []string
 	c.r.do(func() {
-		conn := c.r.table.at(c.h)
-		u, g = c.r.s.Router.Users(c.h, conn.users), c.r.table.members.groupNames(conn)
+		conn := c.r.table.At(c.h)
+		u, g = c.r.s.Router.Users(c.h, conn.Users), c.r.table.mail.GroupsOf(conn)
 	})
 	slices.Sort(u)
 	slices.Sort(g)
@@ -217,7 +218,7 @@ func TestOrdinaryConnectionStoresNoGrant(t *testing.T) {
 		c.command("logout", "user", "bob", "")
 		c.has("ann", "b c d")
 		r.do(func() {
-			if n := len(r.table.members.grants); n != 0 {
+			if n := len(r.table.members.Grants); n != 0 {
 				t.Errorf("%d connections have stored grants", n)
 			}
 		})

@@ -42,7 +42,7 @@ func TestBindStartsPositions(t *testing.T) {
 	if a, b := c.expectData("4"), back.expectData("4"); a.str("gpos") == "" || a.str("gpos") != b.str("gpos") {
 		t.Errorf("the positions are %v and %v", a, b)
 	}
-	r.eventually("no subscription has state", func() bool { return len(r.table.replays.starting) == 0 })
+	r.eventually("no subscription has state", func() bool { return len(r.table.delivery.Replays.Starting) == 0 })
 }
 
 func TestSubscribeNeedsTheRight(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/broker/receipt"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/output"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
 
@@ -36,7 +37,7 @@ func TestBindAndUnbind(t *testing.T) {
 	b.expectData("3")
 	a.conn.Close()
 	b.conn.Close()
-	r.eventually("groups end with their members", func() bool { return r.s.Router.Counts().Groups == 0 && r.table.members.groups.Len() == 0 })
+	r.eventually("groups end with their members", func() bool { return r.s.Router.Counts().Groups == 0 && r.table.members.Groups.Len() == 0 })
 }
 
 // counted opens a receipt for one broadcast item and waits for its end.
@@ -97,7 +98,7 @@ func TestGroupWalkWithMembersComingAndGoing(t *testing.T) {
 	}
 	var slots []uint32
 	r.do(func() {
-		for s := uint32(1); s < r.table.slots.High(); s++ {
+		for s := uint32(1); s < r.table.Slots.High(); s++ {
 			slots = append(slots, s)
 		}
 	})
@@ -107,11 +108,11 @@ func TestGroupWalkWithMembersComingAndGoing(t *testing.T) {
 		for i := 0; i < n; i += 4 {
 			r.do(func() {
 				slot := slots[i]
-				switch conn := &r.table.conns[slot]; i % 8 {
+				switch conn := &r.table.Conns[slot]; i % 8 {
 				case 0:
-					r.table.out.end(slot, abort, push.CloseKicked, "")
+					r.table.out.End(slot, output.Abort, push.CloseKicked, "")
 				default:
-					_ = r.table.members.unbind(slot, conn, "g")
+					_ = r.table.members.Unbind(slot, conn, "g")
 				}
 			})
 		}
@@ -142,8 +143,8 @@ func TestGroupWalkWithMembersComingAndGoing(t *testing.T) {
 		t.Errorf("receipt says %d, %d clients saw it", c.Delivered, got)
 	}
 	r.do(func() {
-		if len(r.table.delivery.walks) != 0 {
-			t.Errorf("%d walks left", len(r.table.delivery.walks))
+		if r.table.delivery.Active() {
+			t.Error("a walk is left")
 		}
 	})
 }
@@ -153,7 +154,7 @@ func TestGroupWalkWithMembersComingAndGoing(t *testing.T) {
 func TestBroadcastToNobodyIsReleased(t *testing.T) {
 	r := newRig(t, "broadcast.rate_max", "1")
 	c := r.counted(func(id uint32) {
-		r.do(func() { r.table.delivery.paid = 1 << 62 })
+		r.do(func() { r.table.delivery.Paid = 1 << 62 })
 		r.sendGroup(all, "1", id)
 	})
 	if c.Delivered != 0 {
@@ -180,11 +181,11 @@ func TestBroadcastPace(t *testing.T) {
 			}
 		}
 		r.do(func() {
-			served := float64(r.table.totals.Offered) - float64(i)
+			served := float64(r.table.Totals.Offered) - float64(i)
 			if most := rate/10 + rate*float64(r.loop.Now()-from)/1e9 + slice; served > most {
 				t.Fatalf("%.0f served, at most %.1f may be by now", served, most)
 			}
-			done = len(r.table.delivery.walks) == 0
+			done = !r.table.delivery.Active()
 		})
 	}
 }

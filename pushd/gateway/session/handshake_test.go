@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/handshake"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire/ws/wstest"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
@@ -103,8 +105,8 @@ func TestRefusedRequests(t *testing.T) {
 	f("\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03", 400, "tls")
 	f("\x00\x01\x02garbage", 400, "not_http")
 	f("get /connect HTTP/1.1\r\n\r\n", 400, "not_http")
-	f(get("/connect?user=u", "X: "+strings.Repeat("x", headMax)+"\r\n"), 431, "head_too_large")
-	f(get("/connect?user=u", strings.Repeat("X: y\r\n", headMax/6+1)), 431, "head_too_large")
+	f(get("/connect?user=u", "X: "+strings.Repeat("x", handshake.HeadMax)+"\r\n"), 431, "head_too_large")
+	f(get("/connect?user=u", strings.Repeat("X: y\r\n", handshake.HeadMax/6+1)), 431, "head_too_large")
 	f("GET /connect?user="+strings.Repeat("u", 20_000), 431, "head_too_large")
 	r.eventually("all closed", func() bool { return r.table.Live() == 0 })
 	if n := r.s.Closed.Totals()[push.CloseBadRequest]; n != 12 {
@@ -121,7 +123,7 @@ func TestRefusedPageIsToldByCloseFrame(t *testing.T) {
 	shadow := false
 	f := func(query, header string, code uint16, reason string) {
 		t.Helper()
-		r := startRigWith(t, false, func(s *Shared) { s.Verifier, s.Shadow = tokens{}, shadow })
+		r := startRigWith(t, false, func(s *conn.Shared) { s.Verifier, s.Shadow = tokens{}, shadow })
 		c := r.raw()
 		c.write(request(push.ProtoWS, query, "Sec-WebSocket-Protocol: push.v1", header))
 		if resp := c.response(101); resp.Header.Get("Sec-Websocket-Protocol") != "push.v1" {
@@ -137,7 +139,7 @@ func TestRefusedPageIsToldByCloseFrame(t *testing.T) {
 		if rest := c.rest(); rest != "" {
 			t.Errorf("%s: %q after the goodbye", query, rest)
 		}
-		r.eventually("gone", func() bool { return r.table.Live() == 0 && r.table.totals.Open == [push.ProtoCount]int64{} })
+		r.eventually("gone", func() bool { return r.table.Live() == 0 && r.table.Totals.Open == [push.ProtoCount]int64{} })
 	}
 	f("token=late", "X: y", 4201, "expired")
 	f("", "X: y", 4000, "auth")
@@ -147,7 +149,7 @@ func TestRefusedPageIsToldByCloseFrame(t *testing.T) {
 	shadow = true
 	f("token=u", "X: y", 4004, "shadow")
 
-	r := startRigWith(t, false, func(s *Shared) { s.Verifier = tokens{} })
+	r := startRigWith(t, false, func(s *conn.Shared) { s.Verifier = tokens{} })
 	for _, header := range []string{"Sec-WebSocket-Protocol: chat", "Sec-WebSocket-Protocol: push.v1\r\nAuthorization: Bearer late"} {
 		c := r.raw() // these are no pages, or know of no push.v1
 		c.write(request(push.ProtoWS, "token=late", header))
@@ -159,13 +161,13 @@ func TestHeadOfAnySizeUpToTheBoundIsTaken(t *testing.T) {
 	r := newRig(t)
 	c := r.raw()
 	req := request(push.ProtoStream, "user=u")
-	padding := "X: " + strings.Repeat("x", headMax-len(req)-len("X: \r\n")) + "\r\n"
+	padding := "X: " + strings.Repeat("x", handshake.HeadMax-len(req)-len("X: \r\n")) + "\r\n"
 	req = req[:len(req)-2] + padding + "\r\n"
 	c.write(req[:len(req)/2])
 	c.write(req[len(req)/2:])
 	c.response(200)
-	if len(req) != headMax {
-		t.Errorf("a head of %d bytes was tried, want %d", len(req), headMax)
+	if len(req) != handshake.HeadMax {
+		t.Errorf("a head of %d bytes was tried, want %d", len(req), handshake.HeadMax)
 	}
 }
 
@@ -196,7 +198,7 @@ func TestHandshakePressureTakesTheOldest(t *testing.T) {
 	var silent []*raw
 	for i := range limit + extra {
 		silent = append(silent, r.raw())
-		r.eventually("accepted", func() bool { return int(r.table.totals.Accepted) == i+2 })
+		r.eventually("accepted", func() bool { return int(r.table.Totals.Accepted) == i+2 })
 	}
 	for i, c := range silent[:extra] {
 		if rest := c.rest(); rest != "" {
@@ -235,7 +237,7 @@ func TestFullNodeAnswers503(t *testing.T) {
 		if err != nil || json.Unmarshal(b, &body) != nil || body.str("code") != "max_conns" {
 			t.Fatalf("body %q, %v", b, err)
 		}
-		if after, _ := strconv.Atoi(resp.Header.Get("Retry-After")); after < retryLeast || after > retryMost {
+		if after, _ := strconv.Atoi(resp.Header.Get("Retry-After")); after < handshake.RetryLeast || after > handshake.RetryMost {
 			t.Errorf("come back after %q", resp.Header.Get("Retry-After"))
 		}
 		c.Close()
@@ -244,7 +246,7 @@ func TestFullNodeAnswers503(t *testing.T) {
 	r.eventually("one gone", func() bool { return r.table.Live() == 1 })
 	r.rawWS("user=c")
 	n := uint64(0)
-	r.do(func() { n = r.table.totals.Closed[push.CloseMaxConns] })
+	r.do(func() { n = r.table.Totals.Closed[push.CloseMaxConns] })
 	if n != 20 {
 		t.Errorf("%d counted as max_conns, want 20", n)
 	}
@@ -253,7 +255,7 @@ func TestFullNodeAnswers503(t *testing.T) {
 // A full node answers what it was asked: pages that it lists can read why, and those
 // with a WebSocket are told a close code.
 func TestFullNodeReadsTheRequest(t *testing.T) {
-	r := startRigWith(t, false, func(s *Shared) { s.AllowOrigins = []string{"https://a.example"} }, "conns.max", "1")
+	r := startRigWith(t, false, func(s *conn.Shared) { s.AllowOrigins = []string{"https://a.example"} }, "conns.max", "1")
 	r.rawWS("user=a")
 	c := r.raw()
 	c.write(request(push.ProtoSSE, "user=b", "Origin: https://a.example"))
@@ -270,7 +272,7 @@ func TestFullNodeReadsTheRequest(t *testing.T) {
 }
 
 func TestPreflightIsAnsweredForListedOrigins(t *testing.T) {
-	r := startRigWith(t, false, func(s *Shared) { s.Verifier, s.AllowOrigins = tokens{}, []string{"https://a.example"} })
+	r := startRigWith(t, false, func(s *conn.Shared) { s.Verifier, s.AllowOrigins = tokens{}, []string{"https://a.example"} })
 	f := func(origin, want string) {
 		t.Helper()
 		c := r.raw()

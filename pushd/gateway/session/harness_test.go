@@ -22,17 +22,19 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/queue"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 	"github.com/pushfleet/pushfleet/pushd/observe/history"
 	"github.com/pushfleet/pushfleet/pushd/observe/stats"
 	"github.com/pushfleet/pushfleet/pushd/observe/tap"
+	"github.com/pushfleet/pushfleet/pushd/observe/trace"
 )
 
 // rig is one loop with its table, listening on loopback.
 type rig struct {
 	t     testing.TB
 	knobs *knob.Registry
-	s     *Shared
+	s     *conn.Shared
 	loop  *reactor.Loop
 	table *Table
 	addr  string
@@ -45,15 +47,15 @@ func newRig(t testing.TB, set ...string) *rig { return startRig(t, false, set...
 
 func startRig(t testing.TB, proxied bool, set ...string) *rig {
 	t.Helper()
-	return startRigWith(t, proxied, func(*Shared) {}, set...)
+	return startRigWith(t, proxied, func(*conn.Shared) {}, set...)
 }
 
 // startRigWith lets tweak change what is static before the loop runs.
-func startRigWith(t testing.TB, proxied bool, tweak func(*Shared), set ...string) *rig {
+func startRigWith(t testing.TB, proxied bool, tweak func(*conn.Shared), set ...string) *rig {
 	t.Helper()
 	reg := knob.NewRegistry()
-	s := &Shared{Epoch: "test1", Clock: reactor.NewClock(), Receipts: receipt.NewTable(64), Closed: stats.NewClosed(256),
-		Tracer: NewTracer(), Knobs: NewKnobs(reg, 1000), QueueKnobs: queue.NewKnobs(reg), RouterKnobs: router.NewKnobs(reg),
+	s := &conn.Shared{Epoch: "test1", Clock: reactor.NewClock(), Receipts: receipt.NewTable(64), Closed: stats.NewClosed(256),
+		Tracer: trace.New(), Knobs: conn.NewKnobs(reg, 1000), QueueKnobs: queue.NewKnobs(reg), RouterKnobs: router.NewKnobs(reg),
 		ProxyTrusted: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}}
 	s.Tap = tap.New(tap.Config{Knobs: tap.NewKnobs(reg), Clock: s.Clock.Now, Wall: s.Clock.Wall, Loops: 1, Node: "test", Build: "test"})
 	past, err := history.New(history.Config{Clock: s.Clock.Now})
@@ -102,10 +104,10 @@ func startRigWith(t testing.TB, proxied bool, tweak func(*Shared), set ...string
 		if b := s.Messages.Bytes(); b != 0 && s.Router.Counts().RingBytes == 0 {
 			t.Errorf("%d bytes of messages left when all connections are closed", b)
 		}
-		if n := table.buffers.Used(); n != 0 {
+		if n := table.Buffers.Used(); n != 0 {
 			t.Errorf("%d bytes of buffers left when all connections are closed", n)
 		}
-		if n := table.queues.Nodes(); n != 0 {
+		if n := table.Queues.Nodes(); n != 0 {
 			t.Errorf("%d queue nodes left when all connections are closed", n)
 		}
 		if c := s.Router.Counts(); c.Users != 0 || c.Links != 0 || c.Groups != 0 {
@@ -223,7 +225,8 @@ func (r *rig) closed(why push.CloseReason) func() bool {
 type frame map[string]any
 
 func (f frame) str(k string) string { s, _ := f[k].(string); return s }
-func (f frame) num(k string) int    { n, _ := f[k].(float64); return int(n) }
+
+func (f frame) num(k string) int { n, _ := f[k].(float64); return int(n) }
 
 // client is a connected client of any transport.
 type client struct {

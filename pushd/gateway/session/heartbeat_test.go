@@ -40,19 +40,19 @@ func TestPingsKeepTheirPromise(t *testing.T) {
 		r.do(func() { // a clock of our own
 			last, total := make([]uint32, clients+1), uint64(0)
 			for s := 1; s <= clients; s++ {
-				r.table.lastSeen[s], last[s] = r.table.nowMS, r.table.nowMS
+				r.table.LastSeen[s], last[s] = r.table.NowMS, r.table.NowMS
 			}
 			for range rounds * interval / tick {
-				r.table.nowMS += tick
-				before := r.table.totals.Pings
-				r.table.heartbeat.sweep()
-				total += r.table.totals.Pings - before
+				r.table.NowMS += tick
+				before := r.table.Totals.Pings
+				r.table.heartbeat.Sweep()
+				total += r.table.Totals.Pings - before
 				for s := 1; s <= clients; s++ {
-					if c := &r.table.conns[s]; c.beats > 0 {
-						if gap := r.table.nowMS - last[s]; gap > interval {
+					if c := &r.table.Conns[s]; c.Beats > 0 {
+						if gap := r.table.NowMS - last[s]; gap > interval {
 							t.Fatalf("%d clients: one heard nothing for %d ms", clients, gap)
 						}
-						last[s], r.table.lastSeen[s], c.beats = r.table.nowMS, r.table.nowMS, 0
+						last[s], r.table.LastSeen[s], c.Beats = r.table.NowMS, r.table.NowMS, 0
 					}
 				}
 			}

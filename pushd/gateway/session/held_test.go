@@ -5,13 +5,15 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
 // storeNode is the part of Inbox for a node that reads the whole store.
 type storeNode struct{}
 
-func (storeNode) Prepares() bool                       { return false }
+func (storeNode) Prepares() bool { return false }
+
 func (storeNode) Prepare(_, _ []string, _ func()) bool { return false }
 
 // awayInbox is one whose store does not answer until it is back.
@@ -22,13 +24,20 @@ type awayInbox struct {
 	asked map[string]int
 }
 
-func (a *awayInbox) Keeps() bool              { return true }
-func (a *awayInbox) Ack(string, uint64)       {}
-func (a *awayInbox) Last() uint64             { return 7 }
-func (a *awayInbox) Follows(string) []string  { return nil }
+func (a *awayInbox) Keeps() bool { return true }
+
+func (a *awayInbox) Ack(string, uint64) {}
+
+func (a *awayInbox) Last() uint64 { return 7 }
+
+func (a *awayInbox) Follows(string) []string { return nil }
+
 func (a *awayInbox) FollowsKnown(string) bool { return true }
-func (a *awayInbox) Alone() bool              { return false }
-func (a *awayInbox) Began() uint64            { return 7 }
+
+func (a *awayInbox) Alone() bool { return false }
+
+func (a *awayInbox) Began() uint64 { return 7 }
+
 func (a *awayInbox) Read(q store.Ask) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -54,7 +63,7 @@ func (a *awayInbox) questions() (all int) {
 // served once it is back.
 func TestOneTriesForAll(t *testing.T) {
 	in := &awayInbox{asked: map[string]int{}}
-	r := startRigWith(t, false, func(s *Shared) { s.Inbox = in })
+	r := startRigWith(t, false, func(s *conn.Shared) { s.Inbox = in })
 	const conns = 300
 	for i := range conns {
 		r.ws(fmt.Sprint("user=u", i))
@@ -62,7 +71,7 @@ func TestOneTriesForAll(t *testing.T) {
 	var ticks, before int
 	r.do(func() { before = in.questions() })
 	for ticks = range 30 {
-		r.do(func() { r.table.mail.held.next = 0; r.table.mail.tick() }) // the time has come
+		r.do(func() { r.table.mail.Held.Next = 0; r.table.mail.Tick() }) // the time has come
 	}
 	if n := in.questions() - before; n > 2*(ticks+1) {
 		t.Errorf("%d questions in %d tries", n, ticks+1)
@@ -71,9 +80,9 @@ func TestOneTriesForAll(t *testing.T) {
 	in.back = true
 	in.mu.Unlock()
 	r.eventually("all have what is stored", func() bool {
-		r.table.mail.held.next = 0
-		for slot := uint32(1); slot < r.table.slots.High(); slot++ {
-			if b := &r.table.mail.boxes[r.table.mail.first[slot]]; b.Behind() {
+		r.table.mail.Held.Next = 0
+		for slot := uint32(1); slot < r.table.Slots.High(); slot++ {
+			if b := &r.table.mail.Boxes[r.table.mail.First[slot]]; b.Behind() {
 				return false
 			}
 		}

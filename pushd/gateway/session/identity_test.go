@@ -11,6 +11,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
 
@@ -100,7 +101,7 @@ func TestLoginAndLogoutOfFurtherUsers(t *testing.T) {
 }
 
 func TestTokenSaysWhoMayBeLoggedIn(t *testing.T) {
-	r := startRigWith(t, false, func(s *Shared) { s.Verifier = tokens{} })
+	r := startRigWith(t, false, func(s *conn.Shared) { s.Verifier = tokens{} })
 	f := func(token, command, typ, code string) {
 		t.Helper()
 		r.ws("token="+token).ask(command, typ, code)
@@ -116,7 +117,7 @@ func TestTokenSaysWhoMayBeLoggedIn(t *testing.T) {
 }
 
 func TestTokenSaysWhichGroupsMayBeJoined(t *testing.T) {
-	r := startRigWith(t, false, func(s *Shared) { s.Verifier = tokens{} })
+	r := startRigWith(t, false, func(s *conn.Shared) { s.Verifier = tokens{} })
 	f := func(c *client, group, typ, code string) {
 		t.Helper()
 		c.ask(`{"type":"bind","group":"`+group+`"}`, typ, code)
@@ -140,7 +141,7 @@ func TestTokenSaysWhichGroupsMayBeJoined(t *testing.T) {
 // TestTokenWaitsForKeys: a request stays open until its keys have come, and is not
 // answered as if the token were bad when they do not.
 func TestTokenWaitsForKeys(t *testing.T) {
-	r := startRigWith(t, false, func(s *Shared) { s.Verifier = tokens{} }, "handshake.timeout", "3s", "close.wait", "100ms")
+	r := startRigWith(t, false, func(s *conn.Shared) { s.Verifier = tokens{} }, "handshake.timeout", "3s", "close.wait", "100ms")
 	for _, query := range []string{"token=new-1", "token=new-500"} {
 		r.ws(query).ask(`{"type":"ping"}`, "pong", "")
 		r.stream(query, "*/*")
@@ -163,7 +164,7 @@ func TestTokenWaitsForKeys(t *testing.T) {
 }
 
 func TestRefusedTokens(t *testing.T) {
-	r := startRigWith(t, false, func(s *Shared) { s.Verifier = tokens{} })
+	r := startRigWith(t, false, func(s *conn.Shared) { s.Verifier = tokens{} })
 	f := func(query, code string, why push.CloseReason) {
 		t.Helper()
 		c := r.raw()
@@ -182,7 +183,7 @@ func TestRefusedTokens(t *testing.T) {
 }
 
 func TestGroupsOfATokenThatAreTooMany(t *testing.T) {
-	r := startRigWith(t, false, func(s *Shared) { s.Verifier = tokens{} }, "conn.groups_max", "3")
+	r := startRigWith(t, false, func(s *conn.Shared) { s.Verifier = tokens{} }, "conn.groups_max", "3")
 	c := r.ws("token=crowd")
 	if e := c.expectType("error"); e.str("code") != "group" || !strings.Contains(e.str("message"), "253 of 256") {
 		t.Errorf("told %v", e)
@@ -208,7 +209,7 @@ func TestTooManySessionsOfAUser(t *testing.T) {
 
 func TestExpiryClosesAndFlushesFirst(t *testing.T) {
 	t.Parallel()
-	r := startRigWith(t, false, func(s *Shared) { s.Verifier = tokens{} })
+	r := startRigWith(t, false, func(s *conn.Shared) { s.Verifier = tokens{} })
 	brief := func(d time.Duration) string {
 		return "token=brief-" + time.Now().UTC().Add(d).Format("2006-01-02T15:04:05.999Z")
 	}

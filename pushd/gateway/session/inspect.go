@@ -11,24 +11,30 @@ import (
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/delivery"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/heartbeat"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/instrument"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/members"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/output"
 	"github.com/pushfleet/pushfleet/pushd/observe/stats"
 )
 
 // view is what others may see of single connections.
 type view struct {
-	*records
-	members  *membership
-	meter    *meter
-	answers  *answers
-	delivery *delivery
+	*conn.Records
+	members  *members.Set
+	meter    *instrument.Meter
+	answers  *heartbeat.Answers
+	delivery *delivery.Delivery
 }
 
 // Fill completes a row of top with what is not in the columns. From any
 // goroutine: a record that changes meanwhile gives an old or a new value.
 func (v *view) Fill(h push.Handle, row *pushdapi.ConnRow) {
-	c := &v.conns[h.Slot()]
-	opened := atomic.LoadUint32(&c.opened)
-	users := atomic.LoadUint32((*uint32)(&c.users))
+	c := &v.Conns[h.Slot()]
+	opened := atomic.LoadUint32(&c.Opened)
+	users := atomic.LoadUint32((*uint32)(&c.Users))
 	ident := atomic.LoadUint32(&v.Cols.Ident[h.Slot()])
 	row.Conn = h.String()
 	row.Proto = push.Proto(ident >> 8).String()
@@ -38,64 +44,64 @@ func (v *view) Fill(h push.Handle, row *pushdapi.ConnRow) {
 
 // Age is how long ago the connection in a slot opened, in ms. From any goroutine.
 func (v *view) Age(slot uint32) uint32 {
-	return reactor.MS(v.Clock.Now()) - atomic.LoadUint32(&v.conns[slot].opened)
+	return reactor.MS(v.Clock.Now()) - atomic.LoadUint32(&v.Conns[slot].Opened)
 }
 
 // Describe explains one connection, its socket included. Call it on the loop.
 func (v *view) Describe(h push.Handle) (d pushdapi.Conn, ok bool) {
-	c := v.at(h)
+	c := v.At(h)
 	if c == nil {
 		return d, false
 	}
 	slot := h.Slot()
 	v.Fill(h, &d.ConnRow)
-	d.Users = v.Router.Users(h, c.users)
-	for _, g := range v.members.groups.Groups(c.groups) {
+	d.Users = v.Router.Users(h, c.Users)
+	for _, g := range v.members.Groups.Groups(c.Groups) {
 		d.Groups = append(d.Groups, v.Router.GroupName(g))
 	}
-	d.Peer = v.peerOf(c).String()
-	d.State = c.state.String()
-	d.LastSeenAgo = float64(v.nowMS-v.lastSeen[slot]) / 1000
-	d.Queued, d.Bytes = int64(c.queue.Count), int64(c.queue.Bytes)
-	d.QueueLimit, d.QueueBytesMax = v.QueueKnobs.MessagesMax.Get(), v.QueueKnobs.Bytes(c.queue.App)
-	if at, waits := v.queues.Oldest(&c.queue); waits {
-		d.OldestSeconds = float64(v.nowMS-at) / 1000
+	d.Peer = v.PeerOf(c).String()
+	d.State = c.State.String()
+	d.LastSeenAgo = float64(v.NowMS-v.LastSeen[slot]) / 1000
+	d.Queued, d.Bytes = int64(c.Queue.Count), int64(c.Queue.Bytes)
+	d.QueueLimit, d.QueueBytesMax = v.QueueKnobs.MessagesMax.Get(), v.QueueKnobs.Bytes(c.Queue.App)
+	if at, waits := v.Queues.Oldest(&c.Queue); waits {
+		d.OldestSeconds = float64(v.NowMS-at) / 1000
 	}
 	d.Drops = uint64(v.Cols.Drops[slot])
 	d.RTTSeconds = float64(v.Cols.RTT[slot]) / 1e6
-	d.LateSeconds = float64(c.lateBy(v.nowMS)) / 1000
-	d.Totals.Offered, d.Totals.Delivered = uint64(c.queue.Seq), uint64(c.delivered)
-	d.Totals.BytesOut, d.Totals.Received = c.bytesOut, uint64(c.received)
+	d.LateSeconds = float64(c.LateBy(v.NowMS)) / 1000
+	d.Totals.Offered, d.Totals.Delivered = uint64(c.Queue.Seq), uint64(c.Delivered)
+	d.Totals.BytesOut, d.Totals.Received = c.BytesOut, uint64(c.Received)
 	v.describeRates(c, &d)
 	d.Wait = stats.AtLeast(d.Wait, d.LateSeconds)
 	d.TCP = v.describeTCP(c)
-	if a, ok := v.tls.About(slot); ok {
+	if a, ok := v.TLSConns.About(slot); ok {
 		d.TLS = &pushdapi.ConnTLS{Version: a.Version, Suite: a.Suite, Resumed: a.Resumed}
 	}
-	d.LoopTurn = float64(v.meter.turns.Quantile(0.99)) / 1e9
+	d.LoopTurn = v.meter.TurnP99()
 	return d, true
 }
 
-func (v *view) describeRates(c *Conn, d *pushdapi.Conn) {
+func (v *view) describeRates(c *conn.Conn, d *pushdapi.Conn) {
 	var w decay.Windows
-	if p := v.queues.Window(&c.queue); p != nil {
+	if p := v.Queues.Window(&c.Queue); p != nil {
 		w = *p
 	} else {
-		w.At = v.nowMS
+		w.At = v.NowMS
 	}
-	s := w.Snapshot(v.nowMS, v.nowMS-c.opened, c.queue.Count)
+	s := w.Snapshot(v.NowMS, v.NowMS-c.Opened, c.Queue.Count)
 	d.Rates = stats.Rates(&s)
-	d.WaitBy, d.DrainBy = stats.EstimatesBy(&s, float64(c.queue.Count), v.queueLimit(c.queue.Count, c.queue.Bytes))
+	d.WaitBy, d.DrainBy = stats.EstimatesBy(&s, float64(c.Queue.Count), v.queueLimit(c.Queue.Count, c.Queue.Bytes))
 	d.In, d.Out, d.BytesOut, d.Peak = s.In[1], s.Out[1], s.Bytes[1], s.Peak[1]
 	d.Wait, d.Drain = d.WaitBy["10s"], d.DrainBy["10s"]
 }
 
-func (v *view) describeTCP(c *Conn) *pushdapi.TCP {
-	info, ok := v.tcpInfo(int(c.fd))
+func (v *view) describeTCP(c *conn.Conn) *pushdapi.TCP {
+	info, ok := v.TCPInfo(int(c.FD))
 	if !ok {
 		return nil
 	}
-	outq, err := unix.IoctlGetInt(int(c.fd), unix.TIOCOUTQ)
+	outq, err := unix.IoctlGetInt(int(c.FD), unix.TIOCOUTQ)
 	if err != nil {
 		outq = 0
 	}
@@ -103,19 +109,19 @@ func (v *view) describeTCP(c *Conn) *pushdapi.TCP {
 }
 
 // epitaph is what the ring of closed connections keeps.
-func (v *view) epitaph(slot uint32, c *Conn, l ending) stats.ClosedConn {
-	h := v.handle(slot)
+func (v *view) epitaph(slot uint32, c *conn.Conn, l output.Ending) stats.ClosedConn {
+	h := v.Handle(slot)
 	e := stats.ClosedConn{
-		Handle: h, User: v.Router.First(h, c.users), Proto: c.proto, Reason: c.why, Detail: l.detail,
-		At: v.Clock.Wall(v.Loop.Now()), Age: time.Duration(v.nowMS-c.opened) * time.Millisecond,
-		Delivered: uint64(c.delivered), Received: uint64(c.received), Drops: v.Cols.Drops[slot],
-		Queued: c.queue.Count, QueuedB: c.queue.Bytes, RTT: v.Cols.RTT[slot], Peer: v.peerOf(c),
+		Handle: h, User: v.Router.First(h, c.Users), Proto: c.Proto, Reason: c.Why, Detail: l.Detail,
+		At: v.Clock.Wall(v.Loop.Now()), Age: time.Duration(v.NowMS-c.Opened) * time.Millisecond,
+		Delivered: uint64(c.Delivered), Received: uint64(c.Received), Drops: v.Cols.Drops[slot],
+		Queued: c.Queue.Count, QueuedB: c.Queue.Bytes, RTT: v.Cols.RTT[slot], Peer: v.PeerOf(c),
 	}
-	if l.messages > 0 {
-		e.Queued, e.QueuedB = l.messages, l.bytes
+	if l.Messages > 0 {
+		e.Queued, e.QueuedB = l.Messages, l.Bytes
 	}
-	if w := v.queues.Window(&c.queue); w != nil {
-		s := w.Snapshot(v.nowMS, v.nowMS-c.opened, c.queue.Count)
+	if w := v.Queues.Window(&c.Queue); w != nil {
+		s := w.Snapshot(v.NowMS, v.NowMS-c.Opened, c.Queue.Count)
 		e.In10, e.Out10, e.Peak100 = float32(s.In[1]), float32(s.Out[1]), float32(s.Peak[2])
 	}
 	return e
@@ -139,7 +145,7 @@ func (v *view) Backlog(soft float64) (b Backlog) {
 		if float64(n) >= limit {
 			b.OverHard++
 		}
-		if at, ok := v.queues.OldestRacy(&v.conns[slot].queue); ok {
+		if at, ok := v.Queues.OldestRacy(&v.Conns[slot].Queue); ok {
 			b.OldestSeconds = max(b.OldestSeconds, float64(int32(now-at))/1000)
 		}
 	}
@@ -164,26 +170,26 @@ type Backlog struct {
 // Glance is what a watcher sees of a connection and its loop at one moment.
 type Glance struct {
 	Queued  int64
-	Oldest  float64         // age of the first message queued, in seconds
-	TCP     *pushdapi.TCP   // nil when the socket could not be asked
-	Walking bool            // a broadcast or group send is under way on the loop
-	Thread  int             // of the kernel, that runs the loop
-	Drops   uint32          // messages dropped since it opened
-	Why     push.DropReason // of the latest
-	Late    float64         // seconds by which the client reads late
-	Transit Transit         // since some earlier glance
+	Oldest  float64            // age of the first message queued, in seconds
+	TCP     *pushdapi.TCP      // nil when the socket could not be asked
+	Walking bool               // a broadcast or group send is under way on the loop
+	Thread  int                // of the kernel, that runs the loop
+	Drops   uint32             // messages dropped since it opened
+	Why     push.DropReason    // of the latest
+	Late    float64            // seconds by which the client reads late
+	Transit instrument.Transit // since some earlier glance
 }
 
 // Glance looks at a connection; false if it is gone. Call it on the loop.
 func (v *view) Glance(h push.Handle) (g Glance, ok bool) {
-	c := v.at(h)
+	c := v.At(h)
 	if c == nil {
 		return g, false
 	}
-	g = Glance{Queued: int64(c.queue.Count), TCP: v.describeTCP(c), Walking: len(v.delivery.walks) > 0, Thread: unix.Gettid(),
-		Drops: v.Cols.Drops[h.Slot()], Why: c.queue.Why(), Late: float64(c.lateBy(v.nowMS)) / 1000}
-	g.Transit = v.meter.transits.glance(h.Slot(), v.nowMS)
-	if at, waits := v.queues.Oldest(&c.queue); waits {
+	g = Glance{Queued: int64(c.Queue.Count), TCP: v.describeTCP(c), Walking: v.delivery.Active(), Thread: unix.Gettid(),
+		Drops: v.Cols.Drops[h.Slot()], Why: c.Queue.Why(), Late: float64(c.LateBy(v.NowMS)) / 1000}
+	g.Transit = v.meter.TransitOf(h.Slot())
+	if at, waits := v.Queues.Oldest(&c.Queue); waits {
 		// At least 0: a message that came in this very turn may be newer than
 		// the turn's clock.
 		g.Oldest = float64(max(0, int32(reactor.MS(v.Loop.Now())-at))) / 1000

@@ -9,10 +9,12 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/instrument"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
+	"github.com/pushfleet/pushfleet/pushd/observe/trace"
 )
 
-func events(s *Subscription, n int) (list []string) {
+func events(s *trace.Subscription, n int) (list []string) {
 	deadline := time.After(patience)
 	for range n {
 		select {
@@ -60,21 +62,21 @@ func TestTraceMayBeginLaterAndLosesRatherThanWaits(t *testing.T) {
 	c := r.ws("user=u")
 	sub := r.s.Tracer.Watch("u")
 	defer sub.Close()
-	r.do(func() { r.table.SetTraced(r.table.handle(1), true) })
-	const n = traceBuffer
+	r.do(func() { r.table.SetTraced(r.table.Handle(1), true) })
+	n := cap(sub.C)
 	for i := range n { // two events each
 		r.send("u", fmt.Sprint(i), slab.Meta{})
 	}
 	for i := range n {
 		c.expectData(fmt.Sprint(i))
 	}
-	if len(sub.C) != traceBuffer || sub.Lost() != 2*n-traceBuffer {
-		t.Errorf("%d events wait, %d lost; want %d and %d", len(sub.C), sub.Lost(), traceBuffer, 2*n-traceBuffer)
+	if len(sub.C) != n || sub.Lost() != uint64(n) {
+		t.Errorf("%d events wait, %d lost; want %d and %d", len(sub.C), sub.Lost(), n, uint64(n))
 	}
-	r.do(func() { r.table.SetTraced(r.table.handle(1), false) })
+	r.do(func() { r.table.SetTraced(r.table.Handle(1), false) })
 	r.send("u", "1", slab.Meta{})
 	c.expectData("1")
-	if sub.Lost() != 2*n-traceBuffer {
+	if sub.Lost() != uint64(n) {
 		t.Error("traced on")
 	}
 }
@@ -89,7 +91,7 @@ func TestDescribe(t *testing.T) {
 	}
 	var d pushdapi.Conn
 	ok := false
-	r.do(func() { d, ok = r.table.Describe(r.table.handle(1)) })
+	r.do(func() { d, ok = r.table.Describe(r.table.Handle(1)) })
 	if !ok || d.Conn != "0.1.1" || d.User != "v" || d.Proto != "ws" || d.State != "open" || d.Peer != c.conn.LocalAddr().String() {
 		t.Errorf("%v %+v", ok, d)
 	}
@@ -118,7 +120,7 @@ func TestBacklogAndSnapshotCountWhatWaits(t *testing.T) {
 	r.ws("user=idle")
 	c := r.blocked("u", 60, 64<<10)
 	var b, hard Backlog
-	var s Snapshot
+	var s instrument.Snapshot
 	var d pushdapi.Conn
 	for b.OverHard == 0 { // the kernel may have taken one more meanwhile
 		r.send("u", `"`+pad(64<<10)+`"`, slab.Meta{})
@@ -126,7 +128,7 @@ func TestBacklogAndSnapshotCountWhatWaits(t *testing.T) {
 		r.do(func() {
 			b, hard = r.table.Backlog(0.5), r.table.Backlog(2)
 			r.table.Snapshot(&s)
-			d, _ = r.table.Describe(r.table.handle(2))
+			d, _ = r.table.Describe(r.table.Handle(2))
 		})
 	}
 	if b.Conns != 1 || b.OverSoft != 1 || hard.OverSoft != 0 || b.OldestSeconds < 0 || b.OldestSeconds > 60 {

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
 
@@ -93,7 +94,7 @@ func TestTheKernelIsToldOfATimeout(t *testing.T) {
 			told := func() (ms int) {
 				var err error
 				r.do(func() {
-					ms, err = unix.GetsockoptInt(int(r.table.conns[1].fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT)
+					ms, err = unix.GetsockoptInt(int(r.table.Conns[1].FD), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT)
 				})
 				if err != nil {
 					t.Fatal(err)
@@ -105,8 +106,8 @@ func TestTheKernelIsToldOfATimeout(t *testing.T) {
 			}
 			r.turn("heartbeat."+p.String()+".timeout", "50s")
 			rounds := uint32(0)
-			r.do(func() { rounds = r.table.heartbeat.sweeps + 3 })
-			r.eventually("looked at", func() bool { return r.table.heartbeat.sweeps >= rounds })
+			r.do(func() { rounds = r.table.heartbeat.Sweeps + 3 })
+			r.eventually("looked at", func() bool { return r.table.heartbeat.Sweeps >= rounds })
 			if got := told(); got != after {
 				t.Errorf("%d ms after the knob was turned, want %d", got, after)
 			}
@@ -178,15 +179,15 @@ func TestQueueBoundsAndPoliciesAreTurned(t *testing.T) {
 			for range 6 {
 				r.send("u", `"`+pad(20_000)+`"`, slab.Meta{Class: class, Key: 1})
 			}
-			c := &r.table.conns[1]
-			r.eventually("offered", func() bool { return int(c.queue.Seq) >= n+6 || c.state != StateOpen })
+			c := &r.table.Conns[1]
+			r.eventually("offered", func() bool { return int(c.Queue.Seq) >= n+6 || c.State != conn.StateOpen })
 			r.do(func() {
 				last := uint32(0)
-				for m := r.table.queues.Head(&c.queue); m != nil; m = r.table.queues.After(m) {
+				for m := r.table.Queues.Head(&c.Queue); m != nil; m = r.table.Queues.After(m) {
 					last = m.Seq
 				}
-				if got := r.table.queues.Dropped[want]; got < least || newest != (last == c.queue.Seq) {
-					t.Errorf("%d dropped as %s, want %d or more; the last in the queue is %d of %d", got, want, least, last, c.queue.Seq)
+				if got := r.table.Queues.Dropped[want]; got < least || newest != (last == c.Queue.Seq) {
+					t.Errorf("%d dropped as %s, want %d or more; the last in the queue is %d of %d", got, want, least, last, c.Queue.Seq)
 				}
 			})
 		})
@@ -219,10 +220,10 @@ func TestReadRateIsTurnedDown(t *testing.T) {
 	c.frame()
 	r.turn("read.rate_max", "2")
 	r.do(func() { // no time passes for what comes in one turn
-		conn := &r.table.conns[1]
-		conn.readAt = r.table.nowMS
+		conn := &r.table.Conns[1]
+		conn.ReadAt = r.table.NowMS
 		for i, want := range []bool{true, true, false} {
-			if got := r.table.in.allowed(1, conn); got != want {
+			if got := r.table.in.Allowed(1, conn); got != want {
 				t.Errorf("message %d at 2/s: %v", i+1, got)
 			}
 		}
@@ -240,7 +241,9 @@ func TestBroadcastPaceIsTurnedUp(t *testing.T) {
 		clients = append(clients, r.ws("user=many"))
 	}
 	r.sendGroup(all, "1", 0)
-	r.eventually("held back", func() bool { return r.table.totals.Offered == 12 && r.table.delivery.paced() })
+	r.eventually("held back", func() bool {
+		return r.table.Totals.Offered == 12 && r.table.delivery.Active() && !r.table.delivery.Busy()
+	})
 	r.turn("broadcast.rate_max", "0")
 	for _, c := range clients {
 		c.expectData("1") // with the debt of 12 s it would be too late

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/store"
 	"github.com/pushfleet/pushfleet/pushd/store/inbox"
 )
@@ -57,7 +58,7 @@ func gatewayRig(t *testing.T, known ...string) (*rig, *gatewayInbox) {
 	for _, name := range known {
 		in.known[name] = true
 	}
-	return startRigWith(t, false, func(s *Shared) { s.Inbox = in }), in
+	return startRigWith(t, false, func(s *conn.Shared) { s.Inbox = in }), in
 }
 
 func TestHelloWaitsForTheFollows(t *testing.T) {
@@ -66,7 +67,7 @@ func TestHelloWaitsForTheFollows(t *testing.T) {
 	c := r.ws("user=u&group=g")
 	r.sendGroup("followed", "1", 0)
 	c.expectData("1")
-	r.eventually("no preparation is left", func() bool { return len(r.table.mail.preparing) == 0 })
+	r.eventually("no preparation is left", func() bool { return len(r.table.handshakes.Preparing) == 0 })
 }
 
 func TestOKWaitsForTheStore(t *testing.T) {
@@ -79,7 +80,7 @@ func TestOKWaitsForTheStore(t *testing.T) {
 			r.do(func() {})
 		}
 		r.do(func() {
-			if r.table.conns[1].ctlLen == 0 {
+			if r.table.Conns[1].CtlLen == 0 {
 				t.Errorf("%s is answered before the store knows the name", command)
 			}
 		})
@@ -90,7 +91,7 @@ func TestOKWaitsForTheStore(t *testing.T) {
 
 func TestReceiversAreTrackedOnlyWithAStore(t *testing.T) {
 	in, receivers := &lateInbox{acks: map[string]uint64{}}, inbox.NewReceivers()
-	r := startRigWith(t, false, func(s *Shared) { s.Inbox, s.Receivers = in, receivers })
+	r := startRigWith(t, false, func(s *conn.Shared) { s.Inbox, s.Receivers = in, receivers })
 	expect := func(want int) {
 		t.Helper()
 		r.eventually(fmt.Sprint(want, " names"), func() bool { return receivers.Len() == want })
@@ -116,7 +117,7 @@ func TestFollowsThatComeAfterTheHelloAreAGap(t *testing.T) {
 	r, _ := gatewayRig(t, "u", "late")
 	c := r.ws("user=u")
 	r.do(func() {
-		r.table.Follow(r.table.handle(1), store.FollowChange{User: "u", In: []string{"late"}, AfterLogin: true})
+		r.table.Follow(r.table.Handle(1), store.FollowChange{User: "u", In: []string{"late"}, AfterLogin: true})
 	})
 	c.expectType("gap")
 }

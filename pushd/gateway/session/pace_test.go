@@ -21,38 +21,38 @@ func TestHeartbeatsFindWhatANetworkBears(t *testing.T) {
 	told := r.ws("user=u&network=wifi")
 	r.rawWS("user=u")
 	r.do(func() {
-		table, h := r.table, &r.table.heartbeat
-		begin, deaths := table.nowMS, 0
+		table, h := r.table, r.table.heartbeat
+		begin, deaths := table.NowMS, 0
 		for range 30 * 600 { // minutes of ticks
-			table.nowMS += 100
-			h.sweep()
+			table.NowMS += 100
+			h.Sweep()
 			for s := uint32(1); s <= fixed; s++ {
-				c := &table.conns[s]
-				if c.beats == 0 {
+				c := &table.Conns[s]
+				if c.Beats == 0 {
 					continue
 				}
 				table.write(s, c)
-				if s <= cellular && table.nowMS-table.lastSeen[s] > 70_000 { // and comes again
+				if s <= cellular && table.NowMS-table.LastSeen[s] > 70_000 { // and comes again
 					deaths++
-					c.why = push.CloseHeartbeat
-					h.ended(s, c)
-					h.offer(s, c, push.NetworkCellular)
+					c.Why = push.CloseHeartbeat
+					h.Ended(s, c)
+					h.Offer(s, c, push.NetworkCellular)
 				}
-				table.lastSeen[s], c.beats, c.asked, c.why = table.nowMS, 0, 0, 0
+				table.LastSeen[s], c.Beats, c.Asked, c.Why = table.NowMS, 0, 0, 0
 			}
 		}
 		for s, want := range map[uint32]time.Duration{1: 62500 * time.Millisecond, wifi: 100 * time.Second, fixed: 25 * time.Second} {
-			if got := h.interval(s, &table.conns[s]); got != want {
+			if got := h.Interval(s, &table.Conns[s]); got != want {
 				t.Errorf("connection %d beats every %s, want %s", s, got, want)
 			}
 		}
-		all, without := table.totals, uint64(fixed*30*60/25)
+		all, without := table.Totals, uint64(fixed*30*60/25)
 		t.Logf("%d pings, %d saved, %d deaths", all.Pings, all.PingsSaved, deaths)
 		if deaths > cellular || all.Pings > without*6/10 || all.Pings+all.PingsSaved < without*9/10 || all.Pings+all.PingsSaved > without*11/10 {
 			t.Errorf("without adapting there are %d pings", without)
 		}
 		for s := range uint32(fixed) {
-			table.lastSeen[s+1] = begin
+			table.LastSeen[s+1] = begin
 		}
 	})
 	if f := told.expectType("ping"); f.num("ping_ms") != 37500 {
@@ -65,19 +65,6 @@ func TestHeartbeatsFindWhatANetworkBears(t *testing.T) {
 		if hello := string(c.frame().Payload); !strings.Contains(hello, want) {
 			t.Errorf("%q is offered %s", query, hello)
 		}
-	}
-}
-
-func TestADeadlyStepIsTriedAgain(t *testing.T) {
-	var l lesson
-	for i := range 1000 { // one in ten dies anyway
-		l.note(2, i%10 != 9, 0)
-	}
-	for range lessonDeaths {
-		l.note(3, false, 5)
-	}
-	if l.offer != 2 || l.most(6) != 2 || l.most(5+lessonMS) < 3 {
-		t.Errorf("%+v", l)
 	}
 }
 

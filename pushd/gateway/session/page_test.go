@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire/ws/wstest"
 )
 
@@ -35,7 +36,7 @@ func TestForeignPagesNeedTokensOrAListing(t *testing.T) {
 			c.reset()
 		}
 	}
-	open := startRigWith(t, false, func(s *Shared) { s.AllowOrigins = []string{"http://shop.example"} })
+	open := startRigWith(t, false, func(s *conn.Shared) { s.AllowOrigins = []string{"http://shop.example"} })
 	f(open, "https://evil.example", "user=u", false)
 	f(open, "null", "user=u", false)
 	f(open, "http://shop.example", "user=u", true)
@@ -57,8 +58,8 @@ func TestForeignPagesNeedTokensOrAListing(t *testing.T) {
 		t.Errorf("a page is told %q, want close auth", f.Payload)
 	}
 
-	f(startRigWith(t, false, func(s *Shared) { s.AllowOrigins = []string{"*"} }), "https://any.example", "user=u", true)
-	f(startRigWith(t, false, func(s *Shared) { s.Verifier = tokens{} }), "https://any.example", "token=u", true)
+	f(startRigWith(t, false, func(s *conn.Shared) { s.AllowOrigins = []string{"*"} }), "https://any.example", "user=u", true)
+	f(startRigWith(t, false, func(s *conn.Shared) { s.Verifier = tokens{} }), "https://any.example", "token=u", true)
 }
 
 // Pages see neither Ping frames nor comments.
@@ -77,7 +78,7 @@ func TestPingsThatPagesSee(t *testing.T) {
 
 // A client learns how long its token lasts without reading it.
 func TestClientIsToldWhenItsTokenEnds(t *testing.T) {
-	r := startRigWith(t, false, func(s *Shared) { s.Verifier = tokens{} })
+	r := startRigWith(t, false, func(s *conn.Shared) { s.Verifier = tokens{} })
 	brief := func(d time.Duration) string { return "brief-" + time.Now().UTC().Add(d).Format(time.RFC3339Nano) }
 	f := func(told frame, least, most time.Duration) {
 		t.Helper()

@@ -5,6 +5,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
 
@@ -17,9 +18,9 @@ func TestPollThroughATightSocketIsAnswered(t *testing.T) {
 		c.ask("user=u")
 		r.eventually("poll waits", r.waiting(1))
 		r.do(func() {
-			for s := uint32(1); s < r.table.slots.High(); s++ {
-				if conn := &r.table.conns[s]; conn.state == StateOpen {
-					_ = unix.SetsockoptInt(int(conn.fd), unix.SOL_SOCKET, unix.SO_SNDBUF, 1)
+			for s := uint32(1); s < r.table.Slots.High(); s++ {
+				if record := &r.table.Conns[s]; record.State == conn.StateOpen {
+					_ = unix.SetsockoptInt(int(record.FD), unix.SOL_SOCKET, unix.SO_SNDBUF, 1)
 				}
 			}
 		})

@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/handshake"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
 
@@ -55,7 +57,7 @@ func (c *raw) expectAnswer(data ...int) (last string) {
 }
 
 func (r *rig) waiting(n int64) func() bool {
-	return func() bool { return r.table.totals.Open[push.ProtoPoll] == n }
+	return func() bool { return r.table.Totals.Open[push.ProtoPoll] == n }
 }
 
 func TestPollWaitsAnswersAndGoesOn(t *testing.T) {
@@ -159,7 +161,7 @@ func TestTooMuchPipelinedIsRefused(t *testing.T) {
 	c := r.raw()
 	c.ask("user=u")
 	r.eventually("poll waits", r.waiting(1))
-	c.write(strings.Repeat("x", headMax+1))
+	c.write(strings.Repeat("x", handshake.HeadMax+1))
 	r.eventually("refused", r.closed(push.CloseOversize))
 }
 
@@ -167,7 +169,7 @@ func TestTooMuchPipelinedIsRefused(t *testing.T) {
 // those of the next session.
 func TestKeptConnectionForgetsTheLastSession(t *testing.T) {
 	t.Parallel()
-	r := startRigWith(t, false, func(s *Shared) { s.Verifier = tokens{} })
+	r := startRigWith(t, false, func(s *conn.Shared) { s.Verifier = tokens{} })
 	c := r.raw()
 	c.ask("token=boss&poll=1") // may log in anybody
 	c.answer()

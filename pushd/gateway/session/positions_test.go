@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"sync"
 	"testing"
-	"unsafe"
 
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 	"github.com/pushfleet/pushfleet/pushd/store"
@@ -26,10 +26,15 @@ func (l *lateInbox) isOpen() bool {
 	defer l.mu.Unlock()
 	return l.open
 }
-func (l *lateInbox) Keeps() bool              { return l.isOpen() }
+
+func (l *lateInbox) Keeps() bool { return l.isOpen() }
+
 func (l *lateInbox) FollowsKnown(string) bool { return l.isOpen() }
-func (l *lateInbox) Alone() bool              { return false }
-func (l *lateInbox) Began() uint64            { return l.Last() }
+
+func (l *lateInbox) Alone() bool { return false }
+
+func (l *lateInbox) Began() uint64 { return l.Last() }
+
 func (l *lateInbox) Last() uint64 {
 	if l.isOpen() {
 		return 200
@@ -69,17 +74,11 @@ func (l *lateInbox) Read(q store.Ask) bool {
 
 func lateRig(t *testing.T, open bool) (*rig, *lateInbox) {
 	in := &lateInbox{open: open, acks: map[string]uint64{}}
-	return startRigWith(t, false, func(s *Shared) { s.Inbox = in }), in
+	return startRigWith(t, false, func(s *conn.Shared) { s.Inbox = in }), in
 }
 
 func positionOf(user string, seq uint64) string {
 	return string(wire.Pos{Epoch: "test1", Stored: seq, Groups: seq, Owner: wire.OwnerOf(store.Hash([]byte(user)))}.Append(nil))
-}
-
-func TestMailboxSize(t *testing.T) {
-	if size := unsafe.Sizeof(mailbox{}); size != 112 {
-		t.Errorf("a mailbox has %d bytes, want 112", size)
-	}
 }
 
 func TestPositionSurvivesUntilTheStoreIsOpen(t *testing.T) {

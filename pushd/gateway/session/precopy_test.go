@@ -8,6 +8,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire/ws/wstest"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
@@ -62,7 +63,7 @@ func TestPrecopyFailsWhenSuccessorStopsReading(t *testing.T) {
 	r.do(func() {
 		a := r.table.ahead
 		a.marked = false
-		a.link.Add(handover.KindConn, make([]byte, 16<<20))
+		a.Link.Add(handover.KindConn, make([]byte, 16<<20))
 		a.moved -= int64(aheadStall)
 	})
 	r.eventually("the pre-copy ends", func() bool { return len(done) == 1 })
@@ -75,12 +76,13 @@ func TestPrecopyFailsWhenSuccessorStopsReading(t *testing.T) {
 type silentOthers struct{}
 
 func (silentOthers) Recall(router.Recall, func(*router.Recall, *router.Moved)) bool { return true }
-func (silentOthers) Announce(_, _ []string, _ func(bool)) bool                      { return false }
+
+func (silentOthers) Announce(_, _ []string, _ func(bool)) bool { return false }
 
 // The client may have had the message on the node that it comes from. It must get neither
 // a gap nor that message, and keep its position.
 func TestUpgradeDoesNotRepeatMessagesToMovingClient(t *testing.T) {
-	r := startRigWith(t, false, func(s *Shared) { s.Others = silentOthers{} })
+	r := startRigWith(t, false, func(s *conn.Shared) { s.Others = silentOthers{} })
 	c := r.raw().upgrade("user=ann&resume=1&last=other-7")
 	r.send("ann", `"late copy"`, slab.Meta{})
 	r.do(r.table.Quiesce)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
 
@@ -29,16 +30,16 @@ func TestProxyHeaderNamesThePeer(t *testing.T) {
 		in := header + request(push.ProtoWS, "user=u")
 		for _, n := range cut {
 			read := uint64(0)
-			r.do(func() { read = r.table.totals.BytesIn })
+			r.do(func() { read = r.table.Totals.BytesIn })
 			c.write(in[:n])
-			r.eventually("read", func() bool { return r.table.totals.BytesIn == read+uint64(n) })
+			r.eventually("read", func() bool { return r.table.Totals.BytesIn == read+uint64(n) })
 			in = in[n:]
 		}
 		c.write(in)
 		c.response(101)
 		c.frame()
 		got := ""
-		r.do(func() { d, _ := r.table.Describe(r.table.handle(1)); got = d.Peer })
+		r.do(func() { d, _ := r.table.Describe(r.table.Handle(1)); got = d.Peer })
 		if got != want {
 			t.Errorf("%.40q: peer %s, want %s", header, got, want)
 		}
@@ -89,7 +90,7 @@ func TestBadProxyHeadersClose(t *testing.T) {
 func TestProxyHeaderFromAnUntrustedAddress(t *testing.T) {
 	f := func(trusted string, want bool) {
 		t.Helper()
-		r := startRigWith(t, true, func(s *Shared) { s.ProxyTrusted = []netip.Prefix{netip.MustParsePrefix(trusted)} })
+		r := startRigWith(t, true, func(s *conn.Shared) { s.ProxyTrusted = []netip.Prefix{netip.MustParsePrefix(trusted)} })
 		c := r.raw()
 		c.write("PROXY TCP4 192.0.2.7 198.51.100.1 5555 443\r\n" + request(push.ProtoStream, "user=u"))
 		if want {

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire/ws/wstest"
 )
 
@@ -155,9 +156,9 @@ func (c *raw) expectClose(why push.CloseReason) {
 func (r *rig) smallSendBuffers() {
 	r.t.Helper()
 	r.do(func() {
-		for s := uint32(1); s < r.table.slots.High(); s++ {
-			if c := &r.table.conns[s]; c.state == StateOpen {
-				if err := unix.SetsockoptInt(int(c.fd), unix.SOL_SOCKET, unix.SO_SNDBUF, 1); err != nil {
+		for s := uint32(1); s < r.table.Slots.High(); s++ {
+			if c := &r.table.Conns[s]; c.State == conn.StateOpen {
+				if err := unix.SetsockoptInt(int(c.FD), unix.SOL_SOCKET, unix.SO_SNDBUF, 1); err != nil {
 					r.t.Error(err)
 				}
 			}

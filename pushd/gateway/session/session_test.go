@@ -6,11 +6,12 @@ import (
 	"unsafe"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
 
 func TestConnStaysSmall(t *testing.T) {
-	if n := unsafe.Sizeof(Conn{}); n != 144 {
+	if n := unsafe.Sizeof(conn.Conn{}); n != 144 {
 		t.Errorf("Conn is %d bytes; its comment and the budget say 144", n)
 	}
 }
@@ -49,7 +50,7 @@ func TestSlowReaderGetsNewestAndIsToldOfTheGap(t *testing.T) {
 	for range n {
 		r.send("slow", big, slab.Meta{})
 	}
-	r.eventually("all offered", func() bool { return r.table.totals.Offered == n })
+	r.eventually("all offered", func() bool { return r.table.Totals.Offered == n })
 	next, gaps := 1, 0
 	for next <= n {
 		f := c.read()
@@ -67,7 +68,7 @@ func TestSlowReaderGetsNewestAndIsToldOfTheGap(t *testing.T) {
 		next++
 	}
 	dropped := 0
-	r.do(func() { dropped = int(r.table.queues.Dropped[push.DropOverflow]) })
+	r.do(func() { dropped = int(r.table.Queues.Dropped[push.DropOverflow]) })
 	if gaps == 0 || gaps != dropped {
 		t.Errorf("client was told of %d lost messages, node dropped %d", gaps, dropped)
 	}

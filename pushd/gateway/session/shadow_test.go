@@ -6,11 +6,12 @@ import (
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 )
 
 // A shadow takes the clients of a tee, by whatever transport, and no others.
 func TestShadowTakesClientsOfATeeOnly(t *testing.T) {
-	r := startRigWith(t, false, func(s *Shared) { s.Shadow = true })
+	r := startRigWith(t, false, func(s *conn.Shared) { s.Shadow = true })
 	for _, p := range protos {
 		for _, query := range []string{"user=u", "user=u&tee=0"} {
 			c := r.raw()

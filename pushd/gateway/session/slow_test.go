@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire/ws/wstest"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
@@ -57,15 +58,15 @@ func (r *rig) stuck(user string) (c *raw, n int) {
 	r.t.Helper()
 	c = r.rawBuffer(16 << 10).upgrade("user=" + user)
 	r.smallSendBuffers()
-	conn := &r.table.conns[1]
+	conn := &r.table.Conns[1]
 	for still := 0; still < 300; { // the kernel moves bytes for up to a retransmission
 		add := false
-		r.do(func() { add = conn.queue.Count == 0 && r.loop.Inbox() == 0 })
+		r.do(func() { add = conn.Queue.Count == 0 && r.loop.Inbox() == 0 })
 		if still++; add {
 			r.send(user, `"`+pad(32<<10)+`"`, slab.Meta{})
 			n, still = n+1, 0
 		}
-		r.eventually("taken", func() bool { return int(conn.queue.Seq) == n })
+		r.eventually("taken", func() bool { return int(conn.Queue.Seq) == n })
 		if !add {
 			r.idle()
 		}
@@ -83,7 +84,7 @@ func TestFullQueueByPolicy(t *testing.T) {
 			r.send("u", fmt.Sprint(i), m)
 		}
 		last := n + len(metas)
-		r.eventually("offered", func() bool { return int(r.table.totals.Offered) == last })
+		r.eventually("offered", func() bool { return int(r.table.Totals.Offered) == last })
 		s := c.hear(last)
 		for i := range want { // numbers count from the first after those that fill the socket
 			var a, b int
@@ -99,7 +100,7 @@ func TestFullQueueByPolicy(t *testing.T) {
 		}
 		r.do(func() {
 			var dropped uint64
-			for _, d := range r.table.queues.Dropped {
+			for _, d := range r.table.Queues.Dropped {
 				dropped += d
 			}
 			if dropped != s.gone || uint64(r.table.Cols.Drops[1]) != s.gone {
@@ -127,11 +128,11 @@ func TestPolicyDisconnectClosesAsSlow(t *testing.T) {
 	for i := range 10 {
 		r.send("u", fmt.Sprint(i), slab.Meta{})
 	}
-	r.eventually("going", func() bool { return r.table.conns[1].state == StateClosing })
+	r.eventually("going", func() bool { return r.table.Conns[1].State == conn.StateClosing })
 	if n := r.send("u", "99", slab.Meta{}); n != 1 {
 		t.Errorf("still registered with %d connections", n)
 	}
-	r.eventually("gone for who sends", func() bool { return r.table.totals.Dropped[push.DropGone] == 1 })
+	r.eventually("gone for who sends", func() bool { return r.table.Totals.Dropped[push.DropGone] == 1 })
 	s := c.hear(n + 10)
 	if want := fmt.Sprintf("closed %d-%d", n+1, n+10); s.got[len(s.got)-1] != want {
 		t.Errorf("heard %v at last, want %s", s.got[len(s.got)-1], want)

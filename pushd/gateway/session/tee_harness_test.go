@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/pushfleet/pushfleet/internal/teewire"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/instrument"
 	"github.com/pushfleet/pushfleet/pushd/observe/tap"
 )
 
@@ -62,7 +63,7 @@ func (r *rig) tee(o tap.Options, stuck bool) (end func() *mirrored) {
 	<-s.head
 	run := r.s.Tap.State().Run
 	if !stuck {
-		r.eventually("all have joined", func() bool { return r.table.tee.now.Run == run && r.table.tee.walk == walkNone })
+		r.eventually("all have joined", func() bool { return r.table.tee.Now.Run == run && r.table.tee.Walk == instrument.WalkNone })
 	}
 	r.t.Cleanup(func() {
 		if !stuck {
@@ -83,9 +84,11 @@ func (r *rig) tee(o tap.Options, stuck bool) (end func() *mirrored) {
 		if err := <-ended; err != nil {
 			r.t.Fatal(err)
 		}
-		r.eventually("no marks are left", func() bool { return r.table.tee.now.Run == 0 && !r.table.tee.marks && r.table.tee.walk == walkNone })
+		r.eventually("no marks are left", func() bool {
+			return r.table.tee.Now.Run == 0 && !r.table.tee.Marks && r.table.tee.Walk == instrument.WalkNone
+		})
 		r.do(func() {
-			if n := r.table.totals.Sampled; n != 0 {
+			if n := r.table.Totals.Sampled; n != 0 {
 				r.t.Errorf("%d are in the sample of no tee", n)
 			}
 		})
@@ -146,7 +149,7 @@ func (r *rig) crowd(n int) (leave func()) {
 	var slots []uint32
 	r.do(func() {
 		for range n {
-			slot, ok := r.table.slots.Take()
+			slot, ok := r.table.Slots.Take()
 			if !ok {
 				break
 			}
@@ -159,7 +162,7 @@ func (r *rig) crowd(n int) (leave func()) {
 	return func() {
 		r.do(func() {
 			for _, slot := range slots {
-				r.table.slots.Give(slot)
+				r.table.Slots.Give(slot)
 			}
 		})
 	}
@@ -168,10 +171,10 @@ func (r *rig) crowd(n int) (leave func()) {
 // mark marks all slots as a tee before the one that runs has. Call it on the
 // loop.
 func (r *rig) mark() {
-	for slot := uint32(1); slot < r.table.slots.High(); slot++ {
-		r.table.tee.setSampled(&r.table.conns[slot], true)
+	for slot := uint32(1); slot < r.table.Slots.High(); slot++ {
+		r.table.tee.SetSampled(&r.table.Conns[slot], true)
 	}
-	e := &r.table.tee
-	e.marks, e.gen = true, 0
-	e.now.Run += 1000
+	e := r.table.tee
+	e.Marks, e.Gen = true, 0
+	e.Now.Run += 1000
 }

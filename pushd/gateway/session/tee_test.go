@@ -10,6 +10,8 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/teewire"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/instrument"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 	"github.com/pushfleet/pushfleet/pushd/observe/tap"
 )
@@ -22,12 +24,12 @@ func TestATeeMirrorsAConnection(t *testing.T) {
 		end := r.tee(everybody(), false)
 		c := r.raw()
 		c.write(request(p, "user=u&user=v&group=g"))
-		r.eventually("open", func() bool { return r.table.totals.Open[p] == 1 })
+		r.eventually("open", func() bool { return r.table.Totals.Open[p] == 1 })
 		for i := range 20 {
 			r.send("u", fmt.Sprintf(`"%d%s"`, i, pad(1000)), slab.Meta{})
 		}
-		r.eventually("delivered", func() bool { return r.table.totals.Delivered == 20 })
-		r.do(func() { r.table.Kick(r.table.handle(1), push.CloseKicked) })
+		r.eventually("delivered", func() bool { return r.table.Totals.Delivered == 20 })
+		r.do(func() { r.table.Kick(r.table.Handle(1), push.CloseKicked) })
 		read, err := io.ReadAll(c)
 		if err != nil {
 			t.Fatal(err)
@@ -60,7 +62,7 @@ func TestOpenConnectionsJoin(t *testing.T) {
 	c.ask(`{"type":"login","user":"v"}`, "ok", "")
 	poll := r.raw()
 	poll.write(request(push.ProtoPoll, "user=p"))
-	r.eventually("polling", func() bool { return r.table.totals.Open[push.ProtoPoll] == 1 })
+	r.eventually("polling", func() bool { return r.table.Totals.Open[push.ProtoPoll] == 1 })
 	end := r.tee(everybody(), false)
 	m := end()
 	slow.reset()
@@ -82,12 +84,12 @@ func TestThePaceOfReadingIsMirrored(t *testing.T) {
 	r := newRig(t)
 	end := r.tee(everybody(), false)
 	c, n := r.stuck("slow")
-	r.eventually("blocked", func() bool { return r.table.conns[1].is(flagBlocked) })
+	r.eventually("blocked", func() bool { return r.table.Conns[1].Is(conn.FlagBlocked) })
 	go func() { _, _ = io.Copy(io.Discard, c.Conn) }()
 	r.eventually("drained", func() bool {
-		return r.table.totals.Queued == 0 && r.table.queues.Messages == 0 && !r.table.conns[1].is(flagBlocked)
+		return r.table.Totals.Queued == 0 && r.table.Queues.Messages == 0 && !r.table.Conns[1].Is(conn.FlagBlocked)
 	})
-	r.do(func() { n = int(r.table.conns[1].delivered) })
+	r.do(func() { n = int(r.table.Conns[1].Delivered) })
 	m := end()
 	blocked := slices.IndexFunc(m.outs, func(o teewire.Out) bool { return o.Blocked && o.Queued > 0 })
 	last := m.outs[len(m.outs)-1]
@@ -97,7 +99,7 @@ func TestThePaceOfReadingIsMirrored(t *testing.T) {
 }
 
 func TestCommandsAreMirrored(t *testing.T) {
-	r := startRigWith(t, false, func(s *Shared) { s.Verifier = tokens{} })
+	r := startRigWith(t, false, func(s *conn.Shared) { s.Verifier = tokens{} })
 	end := r.tee(everybody(), false)
 	c := r.ws("token=ann")
 	c.ask(`{"type":"bind","group":"g","ref":1}`, "ok", "")
@@ -119,10 +121,10 @@ func TestPollsAreMirrored(t *testing.T) {
 	c := r.raw()
 	for range 2 {
 		c.ask("user=u")
-		r.eventually("in the sample", func() bool { return r.table.totals.Sampled == 1 })
+		r.eventually("in the sample", func() bool { return r.table.Totals.Sampled == 1 })
 		r.send("u", "1", slab.Meta{})
 		c.answer()
-		r.eventually("not between polls", func() bool { return r.table.totals.Sampled == 0 })
+		r.eventually("not between polls", func() bool { return r.table.Totals.Sampled == 0 })
 	}
 	m := end()
 	if len(m.opens) != 2 || len(m.close) != 2 || m.opens[0].Conn == m.opens[1].Conn || m.opens[0].Poll != 30*time.Second {
@@ -155,7 +157,7 @@ func TestTheSampleIsChosenAnew(t *testing.T) {
 		r.turn("tap.sample_percent", fmt.Sprint(percent))
 		want := share(min(percent, 60))
 		r.eventually(fmt.Sprintf("%v %% chosen", percent), func() bool {
-			return r.table.totals.Sampled == int64(want) && r.table.tee.walk == walkNone
+			return r.table.Totals.Sampled == int64(want) && r.table.tee.Walk == instrument.WalkNone
 		})
 	}
 	m := end()
@@ -194,14 +196,14 @@ func TestTheFirstUserDecides(t *testing.T) {
 		check := func(when string) {
 			t.Helper()
 			r.do(func() {
-				if got := r.table.totals.Sampled; got != want {
+				if got := r.table.Totals.Sampled; got != want {
 					t.Errorf("%s before %s: %d in the sample %s, want %d", first, second, got, when, want)
 				}
 			})
 		}
 		check("at the start")
 		r.turn("tap.sample_percent", "49.99")
-		r.eventually("looked at", func() bool { return r.table.tee.now.Sample == 49.99 && r.table.tee.walk == walkNone })
+		r.eventually("looked at", func() bool { return r.table.tee.Now.Sample == 49.99 && r.table.tee.Walk == instrument.WalkNone })
 		check("later")
 		end()
 	}
@@ -240,10 +242,10 @@ func TestTornConnectionsGoOn(t *testing.T) {
 	r := newRig(t, "tap.buffer_bytes_max", "1MiB")
 	c := r.raw()
 	c.write(request(push.ProtoWS, "user=u"))
-	r.eventually("open", func() bool { return r.table.totals.Open[push.ProtoWS] == 1 })
+	r.eventually("open", func() bool { return r.table.Totals.Open[push.ProtoWS] == 1 })
 	go func() { _, _ = io.Copy(io.Discard, c.Conn) }()
 	end := r.tee(everybody(), true)
-	r.eventually("in the sample", func() bool { return r.table.conns[1].is(flagSampled) })
+	r.eventually("in the sample", func() bool { return r.table.Conns[1].Is(conn.FlagSampled) })
 	for range 30 {
 		r.s.Tap.Publish(&teewire.Message{User: []byte("other"), Data: make([]byte, 50<<10)})
 	}
@@ -252,11 +254,11 @@ func TestTornConnectionsGoOn(t *testing.T) {
 		for range 1000 {
 			r.send("u", "1", slab.Meta{})
 		}
-		r.eventually("delivered", func() bool { return r.table.totals.Delivered == sent+1000 })
-		r.do(func() { torn = r.table.conns[1].is(flagTorn) })
+		r.eventually("delivered", func() bool { return r.table.Totals.Delivered == sent+1000 })
+		r.do(func() { torn = r.table.Conns[1].Is(conn.FlagTorn) })
 	}
 	r.send("u", "1", slab.Meta{})
-	r.eventually("delivered", func() bool { return r.table.totals.Delivered == sent+1 })
+	r.eventually("delivered", func() bool { return r.table.Totals.Delivered == sent+1 })
 	m := end()
 	of := slices.IndexFunc(m.torn, func(x teewire.Torn) bool { return x.Conn == m.opens[0].Conn })
 	if of < 0 || m.torn[of].Why != teewire.DropBuffer || m.count.Torn != 1 {
@@ -280,7 +282,7 @@ func TestAUserThatIsTornLeaves(t *testing.T) {
 	r.ws("user=v")
 	end := r.tee(everybody(), false)
 	r.s.Tap.Publish(&teewire.Message{User: []byte("u"), Data: make([]byte, teewire.RecordMax)})
-	r.eventually("gone", func() bool { return r.table.totals.Sampled == 1 && r.table.conns[1].is(flagTorn) })
+	r.eventually("gone", func() bool { return r.table.Totals.Sampled == 1 && r.table.Conns[1].Is(conn.FlagTorn) })
 	c.ask(`{"type":"ping"}`, "pong", "")
 	r.ws("user=u")
 	m := end()
@@ -298,13 +300,13 @@ func TestWhoLogsATornUserInLeaves(t *testing.T) {
 	r.s.Tap.Publish(&teewire.Message{User: []byte("u"), Data: make([]byte, teewire.RecordMax)})
 	c.ask(`{"type":"login","user":"w"}`, "ok", "")
 	r.do(func() {
-		if n := r.table.totals.Sampled; n != 1 {
+		if n := r.table.Totals.Sampled; n != 1 {
 			t.Errorf("%d in the sample, with users who are whole", n)
 		}
 	})
 	c.ask(`{"type":"login","user":"u"}`, "ok", "")
 	r.do(func() {
-		if n := r.table.totals.Sampled; n != 0 {
+		if n := r.table.Totals.Sampled; n != 0 {
 			t.Errorf("%d in the sample, with a user who is torn", n)
 		}
 	})
@@ -319,20 +321,20 @@ func TestWhoLogsATornUserInLeaves(t *testing.T) {
 func TestMarksAreClearedInOneWalk(t *testing.T) {
 	r := newRig(t)
 	const turns = 5
-	defer r.crowd(turns * clearSlice)()
+	defer r.crowd(turns * instrument.ClearSlice)()
 	end := r.tee(everybody(), false)
 	r.do(func() {
 		r.mark()
 		steps := 0
-		for ; steps == 0 || r.table.tee.walk == walkClear && steps < 100*turns; steps++ {
+		for ; steps == 0 || r.table.tee.Walk == instrument.WalkClear && steps < 100*turns; steps++ {
 			r.s.Tap.Publish(&teewire.Message{User: fmt.Append(nil, "u", steps), Data: make([]byte, teewire.RecordMax)})
-			r.table.tee.note()
-			r.table.tee.step()
+			r.table.tee.Note()
+			r.table.tee.Step()
 		}
 		if steps > turns+1 {
 			t.Errorf("%d steps", steps)
 		}
-		if n := r.table.totals.Sampled; n != 0 {
+		if n := r.table.Totals.Sampled; n != 0 {
 			t.Errorf("%d keep their mark", n)
 		}
 	})

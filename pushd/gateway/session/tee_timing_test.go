@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/pushfleet/pushfleet/internal/teewire"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/instrument"
 	"github.com/pushfleet/pushfleet/pushd/observe/tap"
 )
 
@@ -46,10 +47,10 @@ func BenchmarkClearMarks(b *testing.B) {
 		r.do(r.mark)
 		b.StartTimer()
 		r.do(func() {
-			for first := true; first || r.table.tee.walk == walkClear; first = false {
+			for first := true; first || r.table.tee.Walk == instrument.WalkClear; first = false {
 				r.turn("tap.sample_percent", fmt.Sprint(50+steps%2))
-				r.table.tee.note()
-				r.table.tee.step()
+				r.table.tee.Note()
+				r.table.tee.Step()
 				steps++
 			}
 		})
@@ -75,7 +76,7 @@ func (r *rig) teeToNobody(sample float64, stuck bool) (end func()) {
 		close(n.free)
 	}
 	go func() { ended <- r.s.Tap.Run(context.Background(), o, n) }()
-	r.eventually("begun", func() bool { return r.table.tee.now.Run != 0 && r.table.tee.walk == walkNone })
+	r.eventually("begun", func() bool { return r.table.tee.Now.Run != 0 && r.table.tee.Walk == instrument.WalkNone })
 	return func() {
 		r.s.Tap.Stop(tap.EndStopped)
 		if stuck {

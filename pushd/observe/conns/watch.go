@@ -11,6 +11,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/why"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/instrument"
 	"github.com/pushfleet/pushfleet/pushd/observe/figures"
 )
 
@@ -33,11 +34,11 @@ type watcher struct {
 	late hist.Log
 	w    pushdapi.Watched
 
-	waiting, unsent, walking int             // looks that found so
-	drops                    uint32          // of the connection, as of the last look
-	behind                   float64         // seconds by which the client read late, at most
-	transit                  session.Transit // as of the last look
-	unacked                  time.Time       // since when data was on its way at each look; zero: none is
+	waiting, unsent, walking int                // looks that found so
+	drops                    uint32             // of the connection, as of the last look
+	behind                   float64            // seconds by which the client read late, at most
+	transit                  instrument.Transit // as of the last look
+	unacked                  time.Time          // since when data was on its way at each look; zero: none is
 }
 
 // edge is a connection and its node at the beginning or the end.
@@ -174,7 +175,7 @@ func (w *watcher) note(g *session.Glance, at time.Time) {
 }
 
 // noteTransit takes in the messages since the last look.
-func (w *watcher) noteTransit(now session.Transit) {
+func (w *watcher) noteTransit(now instrument.Transit) {
 	before := w.transit
 	if w.transit = now; w.w.Looks == 0 || now.Messages <= before.Messages {
 		return

@@ -12,6 +12,8 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/broker"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/instrument"
 	"github.com/pushfleet/pushfleet/pushd/observe/stats"
 )
 
@@ -24,26 +26,26 @@ type Loop struct {
 // Loops add up what loops and the rooms that they share have counted.
 type Loops struct {
 	All       []Loop
-	Shared    *session.Shared
+	Shared    *conn.Shared
 	Publisher *broker.Broker
 
 	// Owned by who gathers.
 	shaken decay.Rate // TLS handshakes
 	shook  uint64
-	spare  sync.Pool // *session.Snapshot, 40 KB each
+	spare  sync.Pool // *instrument.Snapshot, 40 KB each
 }
 
 // ask asks all loops at once; nil stands for one that is silent, which may still
 // write to what it was given.
-func (l *Loops) ask(ctx context.Context) (all []*session.Snapshot, ended bool) {
-	all = make([]*session.Snapshot, len(l.All))
+func (l *Loops) ask(ctx context.Context) (all []*instrument.Snapshot, ended bool) {
+	all = make([]*instrument.Snapshot, len(l.All))
 	errs := make([]error, len(l.All))
 	var asked sync.WaitGroup
 	for i := range l.All {
 		asked.Go(func() {
-			a, _ := l.spare.Get().(*session.Snapshot)
+			a, _ := l.spare.Get().(*instrument.Snapshot)
 			if a == nil {
-				a = new(session.Snapshot)
+				a = new(instrument.Snapshot)
 			}
 			if errs[i] = l.All[i].Do(ctx, func() { l.All[i].Table.Snapshot(a) }); errs[i] == nil {
 				all[i] = a
@@ -101,7 +103,7 @@ func Quantiles(l *hist.Log) pushdapi.Quantiles {
 	return pushdapi.Quantiles{P50: f(0.5), P99: f(0.99), P999: f(0.999), Max: f(1)}
 }
 
-func addRates(s *pushdapi.Stats, r *session.Rates, now uint32) {
+func addRates(s *pushdapi.Stats, r *instrument.Rates, now uint32) {
 	add := func(to *pushdapi.Windows, rate *decay.Rate) {
 		v := rate.Read(now)
 		to.S1, to.S10, to.S100 = to.S1+v[0], to.S10+v[1], to.S100+v[2]

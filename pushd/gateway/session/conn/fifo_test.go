@@ -1,0 +1,27 @@
+package conn
+
+import "testing"
+
+func TestFifo(t *testing.T) {
+	var f FIFO[int]
+	next := 0
+	for i := range 10_000 {
+		for f.Push(i); f.Len() > 100; next++ {
+			if got := f.Pop(); got != next {
+				t.Fatalf("%d came, want %d", got, next)
+			}
+		}
+	}
+	if cap(f.List) > 8192 {
+		t.Errorf("room for %d to hold 100", cap(f.List))
+	}
+	for range 10 * fifoKept {
+		f.Push(0)
+	}
+	for f.Len() > 0 {
+		f.Pop()
+	}
+	if cap(f.List) > fifoKept {
+		t.Errorf("room for %d when nothing waits", cap(f.List))
+	}
+}

@@ -1,0 +1,69 @@
+package conn
+
+// wheel holds the rare deadlines of connections: handshakes, polls, goodbyes.
+// It is a hashed timing wheel (Varghese and Lauck, 1987) with one slot per
+// tick; heartbeats do not use it, they are a sweep over a column. An entry is
+// never taken back: when it comes due it is compared with what the connection
+// is then.
+type wheel struct {
+	slots [wheelSize][]Entry
+	at    uint64
+}
+
+const wheelSize = 1024 // ticks; deadlines beyond go round again
+
+// Entry names a connection, and in the wheel also the kind of its deadline.
+type Entry struct {
+	Slot  uint32
+	Gen   uint16
+	Kind  uint8
+	round uint8
+}
+
+// Kinds of deadlines.
+const (
+	DueHandshake uint8 = iota
+	DuePoll
+	DueClose   // close the socket, goodbye or not
+	DueGoodbye // say goodbye (drain)
+	DueAnswer  // to a ping
+	DueKeys    // look at the request again: the keys of its token may be there
+	DueMail    // ask the inbox again
+	DueDoubt   // has it shown that it is alive?
+	DueReplay  // continue a replay after an upgrade
+)
+
+// add makes the entry come due after so many ticks, at least one.
+func (w *wheel) add(e Entry, ticks uint64) {
+	ticks = max(1, ticks)
+	e.round = uint8(min(255, (ticks-1)/wheelSize))
+	i := (w.at + ticks) % wheelSize
+	w.slots[i] = append(w.slots[i], e)
+}
+
+// Tick advances by one and gives what is due to f. f may add entries.
+func (w *wheel) Tick(f func(Entry)) {
+	w.at++
+	i := w.at % wheelSize
+	due := w.slots[i]
+	w.slots[i] = nil
+	for _, e := range due {
+		if e.round > 0 {
+			e.round--
+			w.slots[i] = append(w.slots[i], e)
+			continue
+		}
+		f(e)
+	}
+}
+
+// All yields every deadline with the ticks that are left until it is due.
+func (w *wheel) All(yield func(e Entry, ticks uint64) bool) {
+	for i := range uint64(wheelSize) {
+		for _, e := range w.slots[(w.at+1+i)%wheelSize] {
+			if !yield(e, i+1+uint64(e.round)*wheelSize) {
+				return
+			}
+		}
+	}
+}

@@ -1,0 +1,78 @@
+package handshake
+
+import (
+	"cmp"
+	"math"
+	"net/http"
+	"net/netip"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
+)
+
+// forwarded takes the client's address from the headers of a trusted proxy: the nearest
+// hop that is not trusted itself. Such an address has port 0, which no socket has. That
+// marks the connection as a proxy's, whose next request may be another client's.
+func (h *Handshakes) forwarded(slot uint32, head []byte) {
+	c := &h.Conns[slot]
+	if c.Port != 0 && !h.Trusted(h.PeerOf(c).Addr()) {
+		return
+	}
+	hops := wire.Forwarded(head)
+	if c.Port != 0 && len(hops) == 0 {
+		return
+	}
+	client := netip.IPv4Unspecified() // of a request without the header, after one with it
+	if len(hops) == 0 {
+		switch a, _ := unix.Getpeername(int(c.FD)); a := a.(type) {
+		case *unix.SockaddrInet4:
+			client = netip.AddrFrom4(a.Addr)
+		case *unix.SockaddrInet6:
+			client = netip.AddrFrom16(a.Addr)
+		}
+	}
+	for _, client = range hops {
+		if !h.Trusted(client) {
+			break
+		}
+	}
+	h.FreePeer(slot, c)
+	h.SetPeer(slot, c, netip.AddrPortFrom(client, 0))
+}
+
+var crowdedAddress = wire.HTTPError{Status: http.StatusTooManyRequests, Code: "address",
+	Message: "this address has too many connections: close some, or ask the operator to raise the knob conns.address_max"}
+
+// crowded refuses a request from an address with too many connections. A proxy has those
+// of many clients, so who may name a client's address is not held to it.
+func (h *Handshakes) crowded(slot uint32, r *wire.Request) bool {
+	limit := h.Knobs.AddressMax.Get()
+	if limit == 0 {
+		return false
+	}
+	a := h.PeerOf(&h.Conns[slot]).Addr()
+	if h.Shared.Addresses.Count(a) <= limit || h.Trusted(a) {
+		return false
+	}
+	e := crowdedAddress
+	e.RetryAfter = h.retryAfter()
+	h.Reject(slot, push.CloseAddress, &e, r)
+	return true
+}
+
+var deniedAddress = &wire.HTTPError{Status: http.StatusForbidden, Code: "denied",
+	Message: "this address is blocked: ask the operator about the knobs conns.allow and conns.deny"}
+
+// appFull refuses a user whose application has all the connections that it may.
+func (h *Handshakes) appFull(slot uint32, r *wire.Request, user string) bool {
+	a := h.Apps.Of(user)
+	if a == nil || a.Conns.Load() < cmp.Or(a.ConnsMax.Get(), math.MaxInt64) {
+		return false
+	}
+	a.Full.Add(1)
+	h.Reject(slot, push.CloseAppFull, &wire.HTTPError{Status: http.StatusTooManyRequests, Code: push.CloseAppFull.String(), RetryAfter: h.retryAfter(),
+		Message: "this application has too many connections on this node: try again later, or ask the operator to raise the knob " + a.ConnsMax.Name()}, r)
+	return true
+}

@@ -1,0 +1,164 @@
+// Package instrument measures the connections of a loop: rates and latency, traces of single users, and
+// the mirror for a tee.
+package instrument
+
+import (
+	"sync/atomic"
+
+	"github.com/pushfleet/pushfleet/internal/decay"
+	"github.com/pushfleet/pushfleet/internal/hist"
+	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+	"github.com/pushfleet/pushfleet/pushd/gateway/tlsconn"
+	"github.com/pushfleet/pushfleet/pushd/memory/slab"
+	"github.com/pushfleet/pushfleet/pushd/observe/stats"
+)
+
+// Meter is the loop's own figures.
+type Meter struct {
+	*conn.Records
+	counted    stats.Totals // what rates have been told
+	rates      Rates
+	windows    decay.Windows // of all queues of the loop together: level and peak
+	latency    hist.Log      // publish to socket
+	marks      [2]hist.Log   // latency as it was 10 to 20 s and 0 to 10 s ago
+	marked     uint32        // ms clock of the newer one
+	local      hist.Log      // the part of latency that is spent on this node
+	localMarks [2]hist.Log
+	transits   transits
+	turns      hist.Log     // length of turns
+	queued     uint32       // messages in all queues at the end of the last turn
+	backlog    atomic.Int64 // the same for any goroutine
+}
+
+// NewMeter returns the meter of a loop.
+func NewMeter(r *conn.Records) *Meter { return &Meter{Records: r, transits: transits{}} }
+
+// markEvery is the least time in ms that recent latency is of; the most is
+// twice that.
+const markEvery = 10_000
+
+// Advance brings rates and marks up to date.
+func (m *Meter) Advance() {
+	m.countRates()
+	if m.NowMS-m.marked >= markEvery {
+		m.marks[0], m.marks[1], m.marked = m.marks[1], m.latency, m.NowMS
+		m.localMarks[0], m.localMarks[1] = m.localMarks[1], m.local
+		m.transits.expire(m.NowMS)
+	}
+}
+
+// Delivered counts the latency of a message that is now in a connection's socket.
+func (m *Meter) Delivered(slot uint32, meta *slab.Meta, now int64) {
+	m.local.Record(m.sinceConnected(slot, now-meta.At, now))
+	m.latency.Record(now - meta.At + int64(meta.Transit.Duration()))
+	if meta.Transit != 0 && len(m.transits) > 0 {
+		m.transits.count(slot, meta.Transit)
+	}
+}
+
+// sinceConnected limits a message's wait to the age of its connection, both in ns. The time that a
+// replayed message has waited for an absent client says nothing about the speed of this node.
+func (m *Meter) sinceConnected(slot uint32, wait, now int64) int64 {
+	const ms = 1e6
+	if wait <= ms {
+		return wait
+	}
+	return min(wait, (int64(reactor.MS(now)-m.Conns[slot].Opened)+1)*ms)
+}
+
+// Snapshot is one loop's figures at one instant.
+type Snapshot struct {
+	Totals       stats.Totals
+	Rates        Rates
+	Windows      decay.Windows // of all queues of the loop together
+	Latency      hist.Log      // publish to socket, since the start
+	Recent       hist.Log      // the same over the last 10 to 20 s
+	RecentLocal  hist.Log      // the part of Recent that was spent on this node
+	Turns        hist.Log
+	TLS          tlsconn.Totals
+	NowMS        uint32
+	Live         int64
+	BufferBytes  int64
+	SlabBytes    int64
+	AcceptErrors uint64
+	ListenDrops  uint64
+}
+
+// Rates are a loop's decayed rates.
+type Rates struct {
+	Accepted, Offered, Delivered, Bytes, Received, Dropped, Closed decay.Rate
+}
+
+// Snapshot copies the loop's figures. Call it on the loop.
+func (m *Meter) Snapshot(s *Snapshot) {
+	m.countRates()
+	s.Totals = m.AllTotals()
+	s.Rates, s.Windows, s.Latency, s.Turns = m.rates, m.windows, m.latency, m.turns
+	s.Recent = m.latency
+	s.Recent.Since(&m.marks[0])
+	s.RecentLocal = m.local
+	s.RecentLocal.Since(&m.localMarks[0])
+	m.TLSConns.Snapshot(&s.TLS)
+	s.NowMS = m.NowMS
+	s.Live = int64(m.Slots.Live())
+	s.BufferBytes = m.Buffers.Used()
+	s.SlabBytes, _ = m.Mapping.Used()
+	s.SlabBytes += m.TLSConns.Used()
+	s.AcceptErrors, s.ListenDrops = m.Loop.AcceptErrors, m.Loop.ListenDrops()
+}
+
+// ContinueRates keeps the totals that an upgrade has brought out of the rates.
+func (m *Meter) ContinueRates() { m.counted = m.AllTotals() }
+
+// TurnP99 returns the 99th percentile of the loop's turns, in seconds.
+func (m *Meter) TurnP99() float64 { return float64(m.turns.Quantile(0.99)) / 1e9 }
+
+// TransitOf returns the Transit of a connection since the first call for it.
+func (m *Meter) TransitOf(slot uint32) Transit { return m.transits.glance(slot, m.NowMS) }
+
+// Upgraded counts that the node has gone on with this program. Call it on the loop.
+func (m *Meter) Upgraded() { m.Totals.Upgrades++ }
+
+// AllTotals adds what the queues count themselves.
+func (m *Meter) AllTotals() stats.Totals {
+	all := m.Totals
+	all.Queued, all.QueuedBytes = m.Queues.Messages, m.Queues.MessageBytes
+	for r, n := range m.Queues.Dropped {
+		all.Dropped[r] += n
+	}
+	return all
+}
+
+// Queued is the number of messages in all queues of the loop at the end of its
+// last turn; from any goroutine.
+func (m *Meter) Queued() int64 { return m.backlog.Load() }
+
+// countRates brings the decayed rates up to the totals, at each tick and before
+// they are read.
+func (m *Meter) countRates() {
+	all := m.AllTotals()
+	was := &m.counted
+	add := func(r *decay.Rate, now, before uint64) { r.Spread(m.NowMS, now-before) }
+	add(&m.rates.Accepted, all.Accepted, was.Accepted)
+	add(&m.rates.Offered, all.Offered, was.Offered)
+	add(&m.rates.Delivered, all.Delivered, was.Delivered)
+	add(&m.rates.Bytes, all.BytesOut, was.BytesOut)
+	add(&m.rates.Received, all.Received, was.Received)
+	add(&m.rates.Dropped, all.DroppedTotal(), was.DroppedTotal())
+	add(&m.rates.Closed, all.ClosedTotal(), was.ClosedTotal())
+	*was = all
+}
+
+// Turns copies the histogram of the lengths of turns. Call it on the loop.
+func (m *Meter) Turns(to *hist.Log) { *to = m.turns }
+
+// EndTurn records the length of a turn and the backlog after it.
+func (m *Meter) EndTurn() {
+	if queued := uint32(m.Queues.Messages); queued != m.queued {
+		m.windows.Add(m.NowMS, 0, 0, 0, m.queued, queued)
+		m.queued = queued
+		m.backlog.Store(m.Queues.Messages)
+	}
+	m.turns.Record(m.Clock.Now() - m.Loop.Now())
+}

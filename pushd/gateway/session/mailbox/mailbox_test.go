@@ -1,0 +1,12 @@
+package mailbox
+
+import (
+	"testing"
+	"unsafe"
+)
+
+func TestMailboxSize(t *testing.T) {
+	if size := unsafe.Sizeof(mailbox{}); size != 112 {
+		t.Errorf("a mailbox has %d bytes, want 112", size)
+	}
+}

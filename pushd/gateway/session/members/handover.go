@@ -1,0 +1,122 @@
+package members
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"unique"
+
+	"github.com/pushfleet/pushfleet/pushd/gateway/router"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+	"github.com/pushfleet/pushfleet/pushd/memory/handover"
+)
+
+// HandOver describes the users, groups and rights of a connection. Binds, Logins and AnyUser hold the
+// oldest grant, for builds that know only one.
+func (m *Set) HandOver(slot uint32, c *conn.Conn, d *handover.Conn) {
+	d.Users = m.Router.Users(m.Handle(slot), c.Users)
+	slices.Reverse(d.Users)
+	for idx, origin := range m.Groups.Origins(c.Groups) {
+		d.Groups, d.Origins = append(d.Groups, m.Router.GroupName(idx)), append(d.Origins, byte(origin))
+	}
+	slices.Reverse(d.Groups)
+	slices.Reverse(d.Origins)
+	d.Binds = textOf(m.binds[slot])
+	for i, g := range m.Grants[slot] {
+		d.Grants = append(d.Grants, handover.Grant{Subject: g.subject, Users: g.users, Groups: g.groups, Binds: textOf(g.binds),
+			Logins: g.logins, AnyUser: g.anyLogin, Expires: g.expires})
+		if i == 0 {
+			d.Binds, d.Logins, d.AnyUser = textOf(g.binds), append([]string{g.subject}, g.logins...), g.anyLogin
+		}
+	}
+}
+
+func textOf(p patterns) *string {
+	if p == (patterns{}) {
+		return nil
+	}
+	return new(p.Value())
+}
+
+func patternsIn(text *string) (p patterns) {
+	if text != nil {
+		p = unique.Make(strings.Clone(*text))
+	}
+	return p
+}
+
+// takeOverRights restores the rights of a connection whose users and groups are in place.
+func (m *Set) takeOverRights(slot uint32, c *conn.Conn, d *handover.Conn) {
+	switch {
+	case m.Verifier == nil:
+		return
+	case len(d.Grants) > 0:
+		for _, g := range d.Grants {
+			m.Grants[slot] = append(m.Grants[slot], grant{subject: g.Subject, users: g.Users, groups: g.Groups, binds: patternsIn(g.Binds),
+				logins: g.Logins, anyLogin: g.AnyUser, expires: g.Expires})
+		}
+	case len(d.Users) > 1 || len(d.Logins) > 0 || d.AnyUser:
+		m.Grants[slot] = splitRights(d, c.Expiry())
+	case d.Binds != nil:
+		m.binds[slot] = patternsIn(d.Binds)
+	}
+	if len(d.Origins) == len(d.Groups) {
+		return
+	}
+	// The predecessor recorded no origins. A group that the client could not have joined by
+	// itself counts as named by the first token, and lasts until that token is renewed.
+	for idx := range m.Groups.Origins(c.Groups) {
+		name, origin := m.Router.GroupName(idx), router.ByClient
+		if !m.MayBind(slot, c, name) {
+			origin = router.ByToken
+			if grants := m.Grants[slot]; grants != nil {
+				grants[0].groups = append(grants[0].groups, name)
+			}
+		}
+		m.Groups.SetOrigin(idx, c.Groups, origin)
+	}
+}
+
+// splitRights makes grants of the single set of rights that older builds keep for all users of
+// a connection. A user whom the first token does not cover came with another token, whose claims
+// are lost: that user may join no groups, and must renew before the connection's present end.
+func splitRights(d *handover.Conn, expires uint32) []grant {
+	grants := []grant{{binds: patternsIn(d.Binds), anyLogin: d.AnyUser, expires: expires}}
+	if len(d.Logins) > 0 {
+		grants[0].subject, grants[0].logins = d.Logins[0], slices.Clone(d.Logins[1:])
+	} else if len(d.Users) > 0 {
+		grants[0].subject = d.Users[0]
+	}
+	for _, user := range d.Users {
+		if grants[0].mayLogin(user) {
+			grants[0].users = append(grants[0].users, user)
+		} else {
+			grants = append(grants, grant{subject: user, users: []string{user}, binds: patternsOf([]string{}), expires: expires})
+		}
+	}
+	return grants
+}
+
+// TakeOver restores the users, groups and rights of a connection.
+func (m *Set) TakeOver(slot uint32, c *conn.Conn, d *handover.Conn) (err error) {
+	for _, u := range d.Users {
+		if c.Users, err = m.Router.Resume(u, m.Handle(slot), c.Users); err != nil {
+			return err
+		}
+	}
+	for i, g := range d.Groups {
+		idx, err := m.Router.GroupJoin(g, m.Loop.Index)
+		if err != nil {
+			return fmt.Errorf("group %q: %w", g, err)
+		}
+		if c.Groups, _, err = m.Groups.Add(idx, slot, c.Groups); err != nil {
+			return fmt.Errorf("group %q: %w", g, err)
+		}
+		if i < len(d.Origins) {
+			m.Groups.SetOrigin(idx, c.Groups, router.Origin(d.Origins[i]))
+		}
+	}
+	m.attend(m.Router.Presence.Enter, c, nil, d.Users)
+	m.takeOverRights(slot, c, d)
+	return nil
+}

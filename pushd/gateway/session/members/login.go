@@ -1,0 +1,172 @@
+package members
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
+	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
+	"github.com/pushfleet/pushfleet/pushd/gateway/router"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/instrument"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/mailbox"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/output"
+)
+
+// Logins executes the commands that change the users and tokens of an open connection.
+type Logins struct {
+	*conn.Records
+	out     *output.Writer
+	members *Set
+	trace   *instrument.Tracing
+	tee     *instrument.Tee
+	mail    *mailbox.Set
+}
+
+// NewLogins returns the handler of logins for a loop.
+func NewLogins(set *Set, out *output.Writer, trace *instrument.Tracing, mirror *instrument.Tee) *Logins {
+	return &Logins{set.Records, out, set, trace, mirror, set.mail}
+}
+
+// Login executes the command of that name: it adds a user to an open connection, or renews a token.
+func (s *Logins) Login(slot uint32, c *conn.Conn, cmd *protocol.Command) (lost protocol.Lost, err error) {
+	switch {
+	case s.Verifier == nil && cmd.Token != "":
+		return lost, errors.New("this node does not use tokens; log in with a user")
+	case s.Verifier == nil:
+		if _, err = auth.Open([]string{cmd.User}, nil); err == nil {
+			err = s.addUser(slot, c, cmd.User)
+		}
+	case cmd.Token == "":
+		lost, err = s.loginByName(slot, c, cmd.User)
+	default:
+		lost, err = s.loginWithToken(slot, c, cmd)
+	}
+	return lost, err
+}
+
+func (s *Logins) addUser(slot uint32, c *conn.Conn, user string) error {
+	if err := s.members.login(slot, c, user, nil); err != nil {
+		return err
+	}
+	users := []string{user}
+	s.tee.Also(slot, c, users)
+	s.out.Announce(slot, users, s.mail.GroupsOf(c))
+	if len(s.Router.Users(s.Handle(slot), c.Users)) > 1 {
+		c.Clear(conn.FlagResume) // a position would not say whose it is
+	}
+	if s.Tracer.Active() {
+		s.trace.Opened(slot, c, users)
+	}
+	return nil
+}
+
+// loginByName logs a user in with a token that the connection has shown before.
+func (s *Logins) loginByName(slot uint32, c *conn.Conn, user string) (lost protocol.Lost, err error) {
+	grants := s.members.grantsOf(slot, c)
+	at := slices.IndexFunc(grants, func(g grant) bool { return g.mayLogin(user) })
+	if at < 0 {
+		return lost, fmt.Errorf("the token of this connection does not allow user %q; log in with a token of that user", user)
+	}
+	if err := s.addUser(slot, c, user); err != nil {
+		return lost, err
+	}
+	if !slices.ContainsFunc(grants, func(g grant) bool { return slices.Contains(g.users, user) }) {
+		grants[at].users = append(grants[at].users, user)
+	}
+	return s.apply(slot, c, grants, nil, false), nil
+}
+
+// loginWithToken logs a user in with a further token. If the connection has a token with the same
+// subject, the new token replaces it: users and groups that it does not allow are dropped, and the
+// groups that it adds are joined.
+func (s *Logins) loginWithToken(slot uint32, c *conn.Conn, cmd *protocol.Command) (lost protocol.Lost, err error) {
+	id, err := s.verify(cmd.Token)
+	if err != nil {
+		return lost, err
+	}
+	user := id.Users[0]
+	if cmd.User != "" {
+		if user = cmd.User; !id.MayLogin(user) {
+			return lost, fmt.Errorf("the token does not allow user %q", user)
+		}
+	}
+	if c.Is(conn.FlagsTee) {
+		s.tee.Login(slot, c, cmd.Ref, []string{user})
+	}
+	grants := s.members.grantsOf(slot, c)
+	if err := s.addUser(slot, c, user); err != nil {
+		return lost, err
+	}
+	grants = withoutUsers(grants, user)
+	fresh := s.members.newGrant(id, []string{user})
+	at := slices.IndexFunc(grants, func(g grant) bool { return g.subject == fresh.subject })
+	if at < 0 {
+		idle := slices.ContainsFunc(grants, func(g grant) bool { return len(g.users) == 0 && g.subject != user })
+		return s.apply(slot, c, append(grants, fresh), nil, idle), nil
+	}
+	var dropped []string
+	for _, u := range grants[at].users {
+		if fresh.mayLogin(u) {
+			fresh.users = append(fresh.users, u)
+		} else if s.members.logout(slot, c, u) == nil {
+			dropped = append(dropped, u)
+			s.tee.LoggedOut(slot, c, u)
+		}
+	}
+	added := slices.DeleteFunc(slices.Clone(fresh.groups), func(name string) bool { return slices.Contains(grants[at].groups, name) })
+	grants[at] = fresh
+	lost = s.apply(slot, c, grants, added, len(dropped) > 0)
+	lost.Users = dropped
+	return lost, nil
+}
+
+// Logout executes the command of that name. A token ends with the last of its users.
+func (s *Logins) Logout(slot uint32, c *conn.Conn, user string) (lost protocol.Lost, err error) {
+	if s.Verifier == nil {
+		return lost, s.members.logout(slot, c, user)
+	}
+	grants := s.members.grantsOf(slot, c)
+	if err := s.members.logout(slot, c, user); err != nil {
+		return lost, err
+	}
+	return s.apply(slot, c, withoutUsers(grants, user), nil, true), nil
+}
+
+// apply puts changed grants in force: the connection leaves the groups that they do not allow,
+// joins others, and takes their expiry.
+func (s *Logins) apply(slot uint32, c *conn.Conn, grants []grant, join []string, loggedOut bool) protocol.Lost {
+	grants = inUse(grants)
+	left := s.members.review(slot, c, grants, loggedOut)
+	failed := s.members.BindAll(slot, c, join, func(int) router.Origin { return router.ByToken })
+	s.members.setGrants(slot, c, grants)
+	if len(join) > 0 {
+		s.out.Announce(slot, nil, join)
+	}
+	if failed != nil {
+		s.out.Event(slot, c, protocol.Refused{Code: "group", Message: failed.Error()})
+	}
+	if c.Is(conn.FlagsTee) {
+		for _, name := range left {
+			s.tee.Moved(slot, c, "unbind", name)
+		}
+		for _, name := range join {
+			s.tee.Moved(slot, c, "bind", name)
+		}
+	}
+	return protocol.Lost{Groups: left}
+}
+
+// loginKeysAge is how old the keys may be that a login is refused by: the client
+// asks again, while new ones are fetched, and must get an answer some time.
+const loginKeysAge = 10 * time.Second
+
+func (s *Logins) verify(token string) (auth.Identity, error) {
+	id, err := s.Verifier.Verify(token, 0)
+	if refused, ok := errors.AsType[*auth.Error](err); ok && refused.Code == auth.CodeKeys {
+		return s.Verifier.Verify(token, loginKeysAge)
+	}
+	return id, err
+}

@@ -1,0 +1,94 @@
+package output
+
+import (
+	"golang.org/x/sys/unix"
+
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+)
+
+// flushFirst tells whether what waits is still delivered before the goodbye.
+func flushFirst(why push.CloseReason) bool {
+	return why == push.CloseDrain || why == push.CloseKicked || why == push.CloseExpired
+}
+
+// Manner is how a connection ends.
+type Manner uint8
+
+const (
+	Graceful Manner = iota // it is told why, after what may still be delivered
+	Answered               // the last it is to read is written already
+	Abort                  // nothing can be said any more
+)
+
+// End ends a connection at the end of the turn at the earliest. The client has
+// close.wait to read and to leave: closing a socket at once would reset it if
+// client bytes are unread, and lose what was sent. The first reason counts.
+func (o *Writer) End(slot uint32, how Manner, why push.CloseReason, detail string) {
+	c := &o.Conns[slot]
+	if c.State == conn.StateFree || c.Is(conn.FlagDead) {
+		return
+	}
+	if e := o.Ends[slot]; detail != "" && e.Detail == "" {
+		e.Detail = detail
+		o.Ends[slot] = e
+	}
+	if c.State != conn.StateClosing {
+		c.Why = why
+	}
+	switch {
+	case how == Abort || how == Graceful && c.Proto == push.ProtoNone:
+		c.Set(conn.FlagDead)
+	case c.State != conn.StateClosing:
+		if how == Answered {
+			c.Set(conn.FlagClosed)
+		}
+		if how == Answered || !flushFirst(why) {
+			o.dropWaiting(slot, c)
+		}
+		o.Free(&c.Msg)
+		c.MsgLen = 0
+		o.SetState(slot, conn.StateClosing)
+		o.Due(slot, conn.DueClose, o.Knobs.CloseWait.Get())
+	}
+	o.MarkDirty(slot)
+}
+
+// Ending is what the ring of closed connections is told of an end: why in words,
+// and what waited when it was decided.
+type Ending struct {
+	Detail          string
+	Messages, Bytes uint32
+}
+
+// TakeEnding returns and forgets the ending of a connection that is being released.
+func (o *Writer) TakeEnding(slot uint32) Ending {
+	e := o.Ends[slot]
+	delete(o.Ends, slot)
+	return e
+}
+
+// dropWaiting gives up what the goodbye does not wait for.
+func (o *Writer) dropWaiting(slot uint32, c *conn.Conn) {
+	if c.Queue.Count > 0 {
+		o.Ends[slot] = Ending{o.Ends[slot].Detail, c.Queue.Count, c.Queue.Bytes}
+	}
+	o.Queues.DropWaiting(&c.Queue, slot, push.DropClosed)
+}
+
+// Part goes on with the end of a connection when all is written: first the
+// close frame, then our half of the socket.
+func (o *Writer) Part(slot uint32, c *conn.Conn) {
+	switch {
+	case !c.Is(conn.FlagClosed):
+		c.Set(conn.FlagClosed)
+		o.Control(slot, c, c.Protocol().Close(o.Scratch[:0], c.Why))
+		o.MarkDirty(slot)
+	case c.Why == push.CloseClient && c.Protocol().Duplex:
+		o.End(slot, Abort, c.Why, "")
+	case !c.Is(conn.FlagShut):
+		c.Set(conn.FlagShut)
+		o.TLSConns.Bye(slot)
+		_ = unix.Shutdown(int(c.FD), unix.SHUT_WR)
+	}
+}
