@@ -122,13 +122,13 @@ func (c *Config) checkCluster(add settings.Adder) {
 	for _, a := range c.Join {
 		settings.CheckHostPort(add, "join", a)
 	}
-	self := c.RaftAdvertise
-	if self == "" {
-		self = c.Raft
+	if c.Elastic && len(c.Join) == 0 {
+		add("elastic", "a keeper can ask to be admitted only at known addresses: add --join")
 	}
+	self := c.raftAddress()
 	founders := append(slices.Clone(c.Join), self)
 	slices.Sort(founders)
-	if n := len(slices.Compact(founders)); c.BootstrapExpect > 1 && n != c.BootstrapExpect {
+	if n := len(slices.Compact(founders)); c.Expect() > 1 && n != c.BootstrapExpect {
 		add("bootstrap_expect", "%d keepers are expected to form the cluster, but --join and this keeper's own address (%s) name %d: give all keepers the same list of exactly %d, or omit --bootstrap-expect to join an existing cluster",
 			c.BootstrapExpect, self, n, c.BootstrapExpect)
 	}

@@ -3,6 +3,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"os"
 	"path/filepath"
@@ -40,6 +41,7 @@ type Config struct {
 	// asks those of Join to be let in, or founds alone when there are none.
 	BootstrapExpect int
 	Join            []string // HOST:PORT
+	Elastic         bool     // an orchestrator adds and removes keepers
 
 	LogLevel  string // debug, info, warn, error
 	LogFormat string // text, json
@@ -76,14 +78,20 @@ func (c *Config) Expect() int {
 	if c.BootstrapExpect == 0 && len(c.Join) == 0 {
 		return 1
 	}
+	if c.Elastic && len(c.Join) == c.BootstrapExpect && !slices.Contains(c.Join, c.raftAddress()) {
+		return 0
+	}
 	return c.BootstrapExpect
 }
+
+// raftAddress is the address at which the other keepers reach this keeper.
+func (c *Config) raftAddress() string { return cmp.Or(c.RaftAdvertise, c.Raft) }
 
 // Store returns the part of the configuration that is the replicated log's.
 func (c *Config) Store() store.Config {
 	return store.Config{
 		ID: c.ID, Dir: c.StateDir, Listen: c.Raft, Advertise: c.RaftAdvertise, TLS: c.RaftTLS,
-		Join: c.Join, Expect: c.Expect(),
+		Join: c.Join, Expect: c.Expect(), Rejoin: c.Elastic,
 		// The lease is in the same proportion to the heartbeat as the default's.
 		Timing: store.Timing{Heartbeat: c.Heartbeat, Election: c.Election, Lease: c.Heartbeat * 4 / 5},
 	}
@@ -159,6 +167,8 @@ func clusterKeys() []key {
 			Value: settings.Int(func(c *Config) *int { return &c.BootstrapExpect })},
 		{Name: "join", Flag: "join", Group: groupCluster, Arg: "HOST:PORT", Help: "the --raft address of a keeper; repeatable; retried until this keeper is admitted",
 			Value: settings.List(func(c *Config) *[]string { return &c.Join })},
+		{Name: "elastic", Flag: "elastic", Group: groupCluster, Help: "for an orchestrator that gives all keepers the same flags: a keeper that is not among the founders in --join joins them, and a removed keeper that runs asks to be admitted again",
+			Value: settings.Toggle(func(c *Config) *bool { return &c.Elastic })},
 	}
 }
 

@@ -87,6 +87,8 @@ func TestExpect(t *testing.T) {
 	f("--join 127.0.0.1:2", 0)
 	f("--join 127.0.0.1:2 --bootstrap-expect 2", 2)
 	f("--join 127.0.0.1:1,127.0.0.1:2 --bootstrap-expect 2", 2) // its own address may be in the list
+	f("--elastic --join 127.0.0.1:1,127.0.0.1:7411 --bootstrap-expect 2", 2)
+	f("--elastic --join 127.0.0.1:1,127.0.0.1:2 --raft 127.0.0.1:3 --bootstrap-expect 2", 0)
 }
 
 func TestEverySource(t *testing.T) {
@@ -175,6 +177,7 @@ func TestProblemsAreFoundAndSaidWell(t *testing.T) {
 	f("--bootstrap-expect 40", "40 is outside 0 to 32", "40 keepers are expected to form the cluster")
 	f("--bootstrap-expect 3 --join 127.0.0.1:1", "--join and this keeper's own address (127.0.0.1:7411) name 2: give all keepers the same list of exactly 3")
 	f("--bootstrap-expect 3", "name 1")
+	f("--elastic", "add --join")
 	f("--join k1", "join: \"k1\" is not HOST:PORT")
 	f("--bootstrap-expct 3", "did you mean --bootstrap-expect?")
 	f("serve", "keeper [check-config|sample-config|version|recover] [flags]")

@@ -28,6 +28,8 @@ type Config struct {
 	// one's own among them or added. Both do nothing on a member that has state.
 	Join   []string
 	Expect int
+	// Rejoin makes a member that was removed ask those of Join to let it in again, with its state.
+	Rejoin bool
 
 	Machine Machine
 	Log     *slog.Logger // nil = discard

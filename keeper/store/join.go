@@ -79,7 +79,7 @@ func (s *Store) rejoin(ctx context.Context) error {
 	switch {
 	case in && me.Address == s.link.advertise:
 		return s.ident.change(func(d *identityData) { d.Joined = true })
-	case !in && s.ident.get().Joined:
+	case !in && s.ident.get().Joined && !s.cfg.Rejoin:
 		return errRemoved
 	case len(s.cfg.Join) == 0 && in:
 		return fmt.Errorf("the others know this member at %s, not %s: give addresses to join, so that it can tell them", me.Address, s.link.advertise)

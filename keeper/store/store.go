@@ -125,7 +125,7 @@ func start(cfg Config, d *disk) (*Store, error) {
 	s.spawn(s.calls.forward)
 	s.link.serve()
 	s.watchLeader()
-	s.spawn(s.form)
+	s.spawn(s.stayMember)
 	s.spawn(s.lookAfter)
 	return s, nil
 }
