@@ -51,6 +51,8 @@ type Config struct {
 	Events Events
 	Apps   []string // NAME, or NAME=URL with a back end of its own
 
+	InboxNodes []string // the nodes to which --inbox applies; empty = all
+
 	// Shadow makes the node take the clients of a tee only. It must not follow
 	// the keepers of a fleet.
 	Shadow bool
@@ -115,6 +117,7 @@ func Default(getenv func(string) string) Config {
 		StateDir:     settings.StateDir(getenv, os.Geteuid(), "pushd"),
 		Apps:         []string{},
 		Hosts:        []string{},
+		InboxNodes:   []string{},
 		NodeName:     settings.HostName("pushd"),
 		Keeper:       Keeper{Addresses: []string{}, Labels: []string{}, API: "127.0.0.1:7410", Raft: "127.0.0.1:7411"},
 		Fleet:        Fleet{Sync: time.Second},
@@ -141,7 +144,9 @@ func Command(args []string, w settings.World, knobs *knob.Registry) (cfg Config,
 			return c.CheckKnobs(knobs)
 		}
 	}
-	return p.Command(args, w)
+	cfg, serve, exit = p.Command(args, w)
+	cfg.applyInboxNodes()
+	return cfg, serve, exit
 }
 
 func program() *settings.Program[Config] {
