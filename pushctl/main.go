@@ -10,6 +10,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushctl/conns"
 	"github.com/pushfleet/pushfleet/pushctl/diagnose"
 	"github.com/pushfleet/pushfleet/pushctl/fleet"
+	"github.com/pushfleet/pushfleet/pushctl/kubernetes"
 	"github.com/pushfleet/pushfleet/pushctl/message"
 	"github.com/pushfleet/pushfleet/pushctl/outside"
 	"github.com/pushfleet/pushfleet/pushctl/rec"
@@ -31,6 +32,6 @@ func commands() []app.Command {
 		message.Send, message.Broadcast, message.Job, message.Listen, message.Token,
 		diagnose.Pprof, diagnose.Probe,
 		bench.Bench, tee.Tee,
-		diagnose.Doctor,
+		diagnose.Doctor, kubernetes.Kubernetes,
 	}
 }

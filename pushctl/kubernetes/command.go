@@ -1,0 +1,150 @@
+// Package kubernetes has the commands that the Helm chart runs in its pods, so that
+// kubectl scale and rolling restarts need no operator.
+package kubernetes
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushctl/app"
+)
+
+// Kubernetes is the command with the chart's sidecar, startup probe and preStop hooks.
+func Kubernetes(e *app.Env) *cli.Command {
+	return &cli.Command{
+		Name: "kubernetes", Category: "more", Usage: "the sidecar, probe and hooks of the Helm chart",
+		UsageText: "pushctl kubernetes reconcile|started|stop-keeper|stop-node",
+		Description: `The chart runs these commands in its pods. You do not need to call them.
+
+  pushctl kubernetes stop-node --wait 90s`,
+		Subcommands: []*cli.Command{reconcileCommand(e), startedCommand(e), stopKeeperCommand(e), stopNodeCommand(e)},
+	}
+}
+
+func clusterFlags() []cli.Flag {
+	return []cli.Flag{
+		&cli.StringFlag{Name: "keepers", Usage: "the `NAME` of the keepers' StatefulSet"},
+		&cli.StringFlag{Name: "service-account", Value: accountDefault, Usage: "read the pod's service account from `DIR`"},
+	}
+}
+
+// clusterOf checks that the required flags are given.
+func clusterOf(e *app.Env, c *cli.Context, required ...string) (cluster, error) {
+	for _, flag := range required {
+		if c.String(flag) == "" {
+			return cluster{}, app.Usagef("--%s is missing", flag)
+		}
+	}
+	return inCluster(e.Getenv, c.String("service-account"))
+}
+
+func reconcileCommand(e *app.Env) *cli.Command {
+	return &cli.Command{
+		Name: "reconcile", Usage: "keep members and tokens in line with Kubernetes",
+		UsageText: "pushctl kubernetes reconcile --keepers NAME --nodes NAME --tokens DIR",
+		Description: `Runs beside a keeper until it is interrupted. While that keeper leads, it removes the keepers and forgets the nodes that a scale-down took away, and adds the API tokens in the files admin, nodes, backend and metrics.
+
+  pushctl kubernetes reconcile --keepers keeper --nodes pushd --tokens /tokens`,
+		Flags: append(clusterFlags(),
+			&cli.StringFlag{Name: "nodes", Usage: "the `NAME` of the nodes' StatefulSet"},
+			&cli.StringFlag{Name: "tokens", Usage: "the `DIR` with the API tokens"}),
+		Action: e.OnFleet(0, 0, keeperapi.RoleAdmin, func(f *app.Fleet, c *cli.Context) error {
+			cluster, err := clusterOf(e, c, "keepers", "nodes", "tokens")
+			if err != nil {
+				return err
+			}
+			r := reconciler{keeper: f.Client, cluster: cluster, keepers: c.String("keepers"), nodes: c.String("nodes"), tokens: c.String("tokens"),
+				log: slog.New(slog.NewTextHandler(e.Err, nil))}
+			r.run(c.Context)
+			return nil
+		}),
+	}
+}
+
+func stopKeeperCommand(e *app.Env) *cli.Command {
+	wait := &app.Span{D: 30 * time.Second}
+	return &cli.Command{
+		Name: "stop-keeper", Usage: "leave the keepers if a scale-down stops this pod",
+		UsageText: "pushctl kubernetes stop-keeper --keepers NAME [--wait TIME]",
+		Description: `Removes the keeper that has this host's name from the cluster, if its StatefulSet no longer includes the pod. A restart or a scale to zero removes nothing.
+
+  pushctl kubernetes stop-keeper --keepers keeper`,
+		Flags: append(clusterFlags(), &cli.GenericFlag{Name: "wait", Usage: "give up after `TIME` (30s)", Value: wait}),
+		Action: e.OnFleet(0, 0, keeperapi.RoleAdmin, func(f *app.Fleet, c *cli.Context) error {
+			cluster, err := clusterOf(e, c, "keepers")
+			if err != nil {
+				return err
+			}
+			return retry(c.Context, wait.D, func(ctx context.Context) error {
+				return leave(ctx, f.Client, cluster, c.String("keepers"), e.Hostname)
+			})
+		}),
+	}
+}
+
+func stopNodeCommand(e *app.Env) *cli.Command {
+	wait, delay := &app.Span{D: 90 * time.Second}, &app.Span{D: 5 * time.Second}
+	return &cli.Command{
+		Name: "stop-node", Usage: "wait until this node can stop without harm",
+		UsageText: "pushctl kubernetes stop-node [--wait TIME] [--delay TIME]",
+		Description: `Waits until the store's other replicas are in sync, and long enough for Services to stop sending new connections. It does not stop the node.
+
+  pushctl kubernetes stop-node --wait 90s`,
+		Flags: []cli.Flag{
+			&cli.GenericFlag{Name: "wait", Usage: "wait at most `TIME` for the store (90s)", Value: wait},
+			&cli.GenericFlag{Name: "delay", Usage: "take at least `TIME` (5s)", Value: delay},
+		},
+		Action: e.On(0, 0, func(o *app.Options, c *cli.Context) error {
+			earliest := time.Now().Add(delay.D)
+			defer func() { pause(c.Context, time.Until(earliest)) }()
+			node, err := ownNode(c.Context, o)
+			if err != nil {
+				return err
+			}
+			return retry(c.Context, wait.D, func(ctx context.Context) error {
+				stats, err := node.Stats(ctx)
+				if err != nil {
+					return err
+				}
+				return storeCanSpare(stats)
+			})
+		}),
+	}
+}
+
+func startedCommand(e *app.Env) *cli.Command {
+	return &cli.Command{
+		Name: "started", Usage: "fail until this node has found its fleet",
+		UsageText: "pushctl kubernetes started",
+		Description: `Exits with 0 once the node has a session with the keepers, or a link to another node. Before that, its clients would miss the messages that other nodes accept.
+
+  pushctl kubernetes started`,
+		Action: e.On(0, 0, func(o *app.Options, c *cli.Context) error {
+			node, err := ownNode(c.Context, o)
+			if err != nil {
+				return err
+			}
+			stats, err := node.Stats(c.Context)
+			if err != nil {
+				return err
+			}
+			return foundFleet(stats)
+		}),
+	}
+}
+
+func ownNode(ctx context.Context, o *app.Options) (*pushdapi.Client, error) {
+	nodes, err := o.Clients(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if len(nodes) != 1 {
+		return nil, app.Usagef("%d nodes were found: name this pod's node with --node", len(nodes))
+	}
+	return nodes[0], nil
+}
