@@ -27,6 +27,8 @@ type Traits struct {
 	Duplex bool
 	// Polled: the response ends with the first delivery, and the client asks again.
 	Polled bool
+	// LiveOnly: the client cannot acknowledge, so it gets a stored message only if it is connected at that time.
+	LiveOnly bool
 }
 
 // Silent reports whether the client neither answers nor asks again, so that only the kernel can find it dead.

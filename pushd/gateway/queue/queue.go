@@ -27,6 +27,7 @@ type Q struct {
 	why        push.DropReason
 	Sealed     uint8 // messages at the front whose frames are encrypted and wait for the socket
 	App        uint8 // ID of the connection's application; 0 none
+	Dialect    bool  // the connection speaks a protocol.Dialect, so its messages are translated
 }
 
 // firm is the number of messages at the front that can no longer be dropped:

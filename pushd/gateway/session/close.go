@@ -68,6 +68,7 @@ func (t *Table) release(slot uint32, c *conn.Conn) {
 	}
 	t.members.Leave(slot, c)
 	t.out.Reset(slot)
+	t.SetProfile(slot, nil)
 	if c.Is(conn.FlagsTee) {
 		t.tee.Ended(slot, c, why)
 	}
@@ -144,5 +145,6 @@ func (t *Table) CloseAll(why push.CloseReason) {
 		}
 	}
 	t.delivery.Stop()
+	t.out.TrimTranslations(false)
 	t.Queues.Bin().Flush()
 }

@@ -137,6 +137,9 @@ func (t *Table) handOver(slot uint32, c *conn.Conn, d *handover.Conn, out *slab.
 	if !d.Known {
 		t.members.HandOver(slot, c, d)
 	}
+	if c.Queue.Dialect {
+		d.Dialect, d.App, d.Profile = true, t.AppName(c), t.Profile(slot)
+	}
 	d.HeadLen = t.out.PartialLen(slot, c)
 	d.Mail = t.mail.HandOver(slot, d.Mail)
 	d.TLS = t.TLSConns.HandOver(slot)

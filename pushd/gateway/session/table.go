@@ -126,6 +126,7 @@ func (t *Table) Turn() (busy bool) {
 	}
 	t.mail.Step()
 	t.delivery.FlushSettled()
+	t.out.TrimTranslations(t.delivery.Busy())
 	t.Queues.Bin().Flush()
 	t.EndTurn()
 	return more || t.delivery.Busy() || len(t.Dirty) > 0 || t.in.Busy() || t.drain.stepping() || joining || telling

@@ -53,7 +53,7 @@ func (t *Table) TakeOver(link *handover.Link, in *slab.Incoming) (*Inherited, er
 				return nil, err
 			}
 			unknown := err != nil
-			if err = t.takeOverAgain(&c, link, in); unknown || err == nil && !(t.out.SameFrame(&c) && t.secure(&c)) {
+			if err = t.takeOverAgain(&c, link, in); unknown || err == nil && !(t.out.SameFrame(&c) && t.secure(&c) && t.hasApp(&c)) {
 				h.lost[c.Slot] = true
 			} else {
 				delete(h.lost, c.Slot)
@@ -170,7 +170,10 @@ func (t *Table) takeOver(d *handover.Conn, fd int, in *slab.Incoming) error {
 			return err
 		}
 	}
-	if len(t.Apps) > 0 && c.Users != 0 {
+	t.SetProfile(slot, d.Profile)
+	if c.Queue.Dialect = d.Dialect; d.Dialect {
+		t.EnterApp(c, d.App+":")
+	} else if len(t.Apps) > 0 && c.Users != 0 {
 		users := t.Router.Users(t.Handle(slot), c.Users)
 		t.EnterApp(c, users[len(users)-1])
 	}
@@ -181,6 +184,9 @@ func (t *Table) takeOver(d *handover.Conn, fd int, in *slab.Incoming) error {
 	t.mail.TakeOver(slot, c, d.Mail)
 	return nil
 }
+
+// hasApp is false for a dialect's connection whose application this node lacks.
+func (t *Table) hasApp(d *handover.Conn) bool { return !d.Dialect || t.Conns[d.Slot].Queue.App != 0 }
 
 // secure goes on with the TLS of a connection; false if this node cannot.
 func (t *Table) secure(d *handover.Conn) bool {

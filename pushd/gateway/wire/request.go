@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"net/http"
+	"net/url"
 	"strings"
 	"time"
 
@@ -30,6 +31,10 @@ type Request struct {
 	Poll   time.Duration
 
 	Subscriptions []Subscription // ?subscribe=, each group once; at most NamesMax
+
+	// Claimed is the URL of a request that a Route has claimed, and otherwise nil. Such a request is a WebSocket
+	// handshake whose query and credentials are left to the route.
+	Claimed *url.URL
 
 	Dispatch bool         // it only asks where to connect
 	Region   string       // ?region=, for that
@@ -69,7 +74,7 @@ func (r *Request) SeesCloseOnly() bool { return r.WSProtocol != "" && !r.authori
 // err, if not nil, is a *HTTPError. One empty line before the request is
 // skipped (RFC 9112 section 2.2). b is neither kept nor changed. Beside an
 // error r holds what was read of the request, or is nil.
-func ParseRequest(b []byte) (r *Request, n int, err error) {
+func ParseRequest(b []byte, routes ...Route) (r *Request, n int, err error) {
 	lead := 0
 	if bytes.HasPrefix(b, []byte("\r\n")) {
 		lead = 2
@@ -88,7 +93,7 @@ func ParseRequest(b []byte) (r *Request, n int, err error) {
 	if e != nil {
 		return nil, n, e
 	}
-	r, e = readRequest(h)
+	r, e = readRequest(h, routes)
 	if e == nil && h.TransferEncoding != nil { // an HTTP/2 client in front ended the request by an empty frame
 		switch {
 		case bytes.HasPrefix(body, []byte(LastChunk)):
@@ -105,7 +110,12 @@ func ParseRequest(b []byte) (r *Request, n int, err error) {
 	return r, n, nil
 }
 
-func readRequest(h *http.Request) (*Request, *HTTPError) {
+func readRequest(h *http.Request, routes []Route) (*Request, *HTTPError) {
+	for _, route := range routes {
+		if route != nil && route.Claims(h.URL.Path) {
+			return readClaimed(h, route)
+		}
+	}
 	r := &Request{
 		Host:       h.Host,
 		Origin:     h.Header.Get("Origin"),

@@ -50,6 +50,11 @@ type Conn struct {
 
 	Mail []Mail // how far it is with stored messages, by user
 
+	// Dialect must be understood: the connection speaks a foreign protocol, and belongs to App.
+	Dialect bool
+	App     string
+	Profile []byte // of the user who is logged in through the dialect
+
 	// TLS is the state of the record layer. It must be understood: without it the
 	// socket is of no use.
 	TLS []byte
@@ -203,6 +208,11 @@ func (c *Conn) Append(e *Enc) {
 	for i := range c.Mail {
 		c.Mail[i].append(e)
 	}
+	if c.Dialect {
+		e.Text(70, c.App)
+		e.Bytes(71, c.Profile)
+		e.Uint(Must+10, 1)
+	}
 	e.Bytes(Must, c.TLS)
 }
 
@@ -333,6 +343,12 @@ func (c *Conn) queueField(f *Fields) {
 		c.Known = f.Uint != 0
 	case 44, 45:
 		c.Mail = append(c.Mail, readMail(f.List(nil)))
+	case 70:
+		c.App = f.Text()
+	case 71:
+		c.Profile = f.Raw
+	case Must + 10:
+		c.Dialect = f.Uint != 0
 	case Must:
 		c.TLS = f.Raw
 	default:

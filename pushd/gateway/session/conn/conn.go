@@ -8,7 +8,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
-	"github.com/pushfleet/pushfleet/pushd/gateway/protocol/native"
+	"github.com/pushfleet/pushfleet/pushd/gateway/protocol/builtin"
 	"github.com/pushfleet/pushfleet/pushd/gateway/queue"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire/ws"
@@ -121,11 +121,16 @@ func (c *Conn) Expiry() uint32 {
 	return c.Expires
 }
 
-// protocols is constant.
-var protocols = native.Protocols()
+// protocols and dialect are constant.
+var protocols, dialect = builtin.Protocols()
 
 // Protocol returns what a connection speaks. It has no traits and no codec during the handshake.
-func (c *Conn) Protocol() *protocol.Protocol { return &protocols[c.Proto] }
+func (c *Conn) Protocol() *protocol.Protocol {
+	if c.Queue.Dialect {
+		return &dialect
+	}
+	return &protocols[c.Proto]
+}
 
 // Unfinished tells that a connection has not sent its request yet.
 func (c *Conn) Unfinished() bool { return c.State == StateHandshake || c.State == StateProxy }

@@ -52,8 +52,9 @@ func (r *Records) PeerOf(c *Conn) netip.AddrPort {
 // the room stand on it. Owned by the loop's goroutine.
 type Records struct {
 	*Shared
-	Loop *reactor.Loop
-	Cols *stats.Columns
+	profiles map[uint32][]byte // by slot; see SetProfile
+	Loop     *reactor.Loop
+	Cols     *stats.Columns
 
 	Mapping   *slab.Mapping
 	Conns     []Conn

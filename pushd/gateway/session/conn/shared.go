@@ -9,6 +9,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/broker/receipt"
 	"github.com/pushfleet/pushfleet/pushd/cluster/dispatch"
 	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
+	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/queue"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
@@ -51,6 +52,7 @@ type Shared struct {
 	Receivers    *inbox.Receivers     // nil except on a gateway
 	Dispatch     *dispatch.Dispatcher // nil: no node is named to clients
 	Apps         apps.Set
+	Dialect      protocol.Dialect // nil: clients speak only the native protocol
 	// Doubt has Table.Doubt called for a connection of any loop, and does not wait; or nil.
 	Doubt func(push.Handle)
 	// Uplink takes what a client sends to the back end, or refuses it with a code for the

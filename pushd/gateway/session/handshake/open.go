@@ -187,7 +187,7 @@ func (h *Handshakes) Proxied(slot uint32, b []byte) (n int) {
 // Request reads a request; n is 0 while it is incomplete or refused.
 func (h *Handshakes) Request(slot uint32, b []byte) (n int) {
 	// A head over the bound is refused however it was cut into segments.
-	req, n, err := wire.ParseRequest(b[:min(len(b), HeadMax)])
+	req, n, err := wire.ParseRequest(b[:min(len(b), HeadMax)], h.Dialect)
 	if req != nil {
 		req.AllowOrigin = h.readableBy(req.Origin)
 	}
@@ -224,6 +224,9 @@ func (h *Handshakes) Request(slot uint32, b []byte) (n int) {
 		return n
 	case h.Shadow && !req.Tee:
 		h.Reject(slot, push.CloseShadow, shadowOnly, req)
+		return n
+	case req.Claimed != nil:
+		h.admitDialect(slot, req)
 		return n
 	case h.anyPage(slot, req) && req.AllowOrigin == "" && req.Foreign():
 		h.Reject(slot, push.CloseAuth, foreignPage, req)
@@ -315,6 +318,10 @@ func (h *Handshakes) identify(slot uint32, r *wire.Request, waited time.Duration
 // WebSocket for a dead network.
 func (h *Handshakes) Reject(slot uint32, why push.CloseReason, e *wire.HTTPError, r *wire.Request) {
 	c, detail := &h.Conns[slot], e.Code+": "+e.Message
+	if r != nil && r.Claimed != nil {
+		h.rejectDialect(slot, r, protocol.Rejected{Reason: why, Code: e.Code, Message: e.Message})
+		return
+	}
 	if r == nil || !r.SeesCloseOnly() {
 		h.out.Control(slot, c, wire.AppendHTTPError(h.Scratch[:0], e, r))
 		h.out.End(slot, output.Answered, why, detail)

@@ -274,7 +274,11 @@ func (in *Reader) message(slot uint32, c *conn.Conn, last []byte) bool {
 	}
 	c.Received++
 	in.Totals.Received++
-	in.commands.obey(slot, c, last)
+	if c.Queue.Dialect && !c.WS.Binary() {
+		in.commands.obeyDialect(slot, c, last)
+	} else {
+		in.commands.obey(slot, c, last)
+	}
 	in.Free(&c.Msg)
 	c.MsgLen = 0
 	return c.State == conn.StateOpen

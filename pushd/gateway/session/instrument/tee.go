@@ -154,6 +154,9 @@ func (e *Tee) stepChoose() (busy bool) {
 func (e *Tee) chosen(slot uint32, c *conn.Conn) bool {
 	users := e.Router.Users(e.Handle(slot), c.Users)
 	slices.Reverse(users) // the first login decides
+	if c.Queue.Dialect {
+		users = slices.Insert(users, 0, e.GuestName(slot, c))
+	}
 	in := len(users) > 0 && tap.In(users[0], e.Now.Sample)
 	switch {
 	case in == c.Is(conn.FlagSampled) || in && c.Protocol().Polled:

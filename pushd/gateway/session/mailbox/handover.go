@@ -72,6 +72,12 @@ func (m *Set) GoOn(slot uint32, c *conn.Conn) {
 	if m.First == nil || c.State != conn.StateOpen {
 		return
 	}
+	if c.Protocol().LiveOnly {
+		if m.Shared.Inbox.Keeps() {
+			m.track()
+		}
+		return
+	}
 	if m.First[slot] != 0 {
 		m.track()
 	}

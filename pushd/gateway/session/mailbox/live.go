@@ -2,6 +2,7 @@ package mailbox
 
 import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/cursor"
+	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
@@ -14,6 +15,10 @@ func (m *Set) Arrived(it *reactor.Item) {
 	c, slot := m.At(it.H), it.H.Slot()
 	if c == nil || c.State != conn.StateOpen || c.Is(conn.FlagDead) || m.First == nil {
 		m.Release(it.Msg)
+		return
+	}
+	if c.Protocol().LiveOnly {
+		m.offerLive(slot, c, it.Msg)
 		return
 	}
 	if it.Msg == 0 {
@@ -38,6 +43,13 @@ func (m *Set) Arrived(it *reactor.Item) {
 
 // ToMember takes a message to a group, of which a reference is left alone.
 func (m *Set) ToMember(slot uint32, c *conn.Conn, msg slab.Ref, seq uint64) {
+	if c.Protocol().LiveOnly {
+		if msg != 0 {
+			m.Messages.Retain(msg, 1)
+		}
+		m.offerLive(slot, c, msg)
+		return
+	}
 	b := m.box(slot, toGroups)
 	if b == nil {
 		m.GoOn(slot, c)
@@ -57,6 +69,15 @@ func (m *Set) ToMember(slot uint32, c *conn.Conn, msg slab.Ref, seq uint64) {
 		return
 	}
 	m.take(slot, c, b, msg, seq)
+}
+
+// offerLive takes over a reference for a connection without mailboxes, which cannot read a message later.
+func (m *Set) offerLive(slot uint32, c *conn.Conn, msg slab.Ref) {
+	if msg == 0 {
+		m.out.Event(slot, c, protocol.Gap{})
+	} else {
+		m.out.Offer(slot, c, msg, 0)
+	}
 }
 
 // take offers a message that has just arrived, or has it be read later: after others, or

@@ -157,6 +157,9 @@ func (m *Set) add(slot uint32, user uint64) *mailbox {
 }
 
 func (m *Set) allocate(slot uint32, user uint64) *mailbox {
+	if m.Conns[slot].Protocol().LiveOnly {
+		return nil
+	}
 	i, ok := m.free.Take()
 	if !ok {
 		return nil

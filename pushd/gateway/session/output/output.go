@@ -30,6 +30,7 @@ type Writer struct {
 	replaying map[uint32]bool     // slots whose replay continues as their queue drains
 	begun     map[uint32]wire.Pos // by slot, of a frame that is partly written: a bind or login must not change the rest
 	unknown   map[push.Handle]int // see Announce
+	twins     twins
 	next      batch
 	taken     uint64 // bytes that sockets took
 }
@@ -316,7 +317,9 @@ func (o *Writer) Event(slot uint32, c *conn.Conn, e protocol.Event) {
 	if c.Is(conn.FlagClosed) || c.State != conn.StateOpen {
 		return
 	}
-	o.Control(slot, c, c.Protocol().Encode(make([]byte, 0, 192), e))
+	if frame := c.Protocol().Encode(make([]byte, 0, 192), e); len(frame) > 0 {
+		o.Control(slot, c, frame)
+	}
 }
 
 // QueueControl lets a control frame wait for the next flush.
@@ -357,6 +360,12 @@ func (o *Writer) controlSent(c *conn.Conn, n int) {
 func (o *Writer) Offer(slot uint32, c *conn.Conn, msg slab.Ref, pos uint32) push.DropReason {
 	if !c.Is(conn.FlagResume) {
 		pos = 0
+	}
+	if c.Queue.Dialect {
+		var why push.DropReason
+		if msg, why = o.translate(slot, c, msg); msg == 0 {
+			return why
+		}
 	}
 	drops := o.Cols.Drops[slot]
 	if c.Is(conn.FlagTraced) {

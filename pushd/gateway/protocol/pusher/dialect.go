@@ -1,0 +1,106 @@
+package pusher
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
+	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
+)
+
+// authDeadline is the time that a connection has for its first signature, with App.RequireAuth.
+const authDeadline = 30 * time.Second
+
+// HookEvent is one event of a webhook.
+type HookEvent struct {
+	Name     string  `json:"name"`
+	Channel  Channel `json:"channel"`
+	Event    string  `json:"event,omitempty"`
+	Data     *string `json:"data,omitempty"`
+	SocketID string  `json:"socket_id,omitempty"`
+	UserID   string  `json:"user_id,omitempty"`
+}
+
+// Dialect implements protocol.Dialect.
+type Dialect struct {
+	Apps *Apps
+	// Hook queues a webhook event, if the application wants it. It must not wait.
+	Hook func(*App, HookEvent)
+}
+
+// keyIn returns the key in a path of the form [PREFIX]/app/KEY.
+func keyIn(path string) (key string, ok bool) {
+	slash := strings.LastIndexByte(path, '/')
+	return path[slash+1:], slash >= 0 && strings.HasSuffix(path[:slash], "/app")
+}
+
+// Claims implements wire.Route.
+func (d *Dialect) Claims(path string) bool {
+	_, ok := keyIn(path)
+	return ok && len(d.Apps.All()) > 0
+}
+
+// Subprotocol implements wire.Route. The SDK for Swift offers it.
+func (*Dialect) Subprotocol() string { return "pusher-channels-protocol-7" }
+
+// Admit implements protocol.Dialect.
+func (d *Dialect) Admit(r *wire.Request) (terms protocol.Admission, refusal *wire.HTTPError) {
+	key, _ := keyIn(r.Claimed.Path)
+	app := d.Apps.find(func(a *App) bool { return a.Key == key })
+	refuse := func(code, message string) (protocol.Admission, *wire.HTTPError) {
+		return terms, &wire.HTTPError{Status: http.StatusForbidden, Code: code, Message: message}
+	}
+	switch version := r.Claimed.Query().Get("protocol"); {
+	case app == nil:
+		return refuse(refusedApp, "no application has this key: use the key in the node's configuration")
+	case version == "":
+		return refuse(refusedNoVersion, "the protocol version is missing: add ?protocol=7")
+	case version != "5" && version != "6" && version != "7": // the SDKs for Java and .NET say 5
+		return refuse(refusedBadVersion, "this protocol version is not supported: use ?protocol=7")
+	case r.Origin != "" && len(app.Origins) > 0 && !slices.Contains(app.Origins, r.Origin):
+		return refuse("cross_origin", "pages of this origin may not connect: add it to the application's origins")
+	}
+	if terms.App = app.Name; app.RequireAuth {
+		terms.Deadline = authDeadline
+	}
+	return terms, nil
+}
+
+// Greeting implements protocol.Dialect.
+func (*Dialect) Greeting(id protocol.ConnID) []byte {
+	return frame("pusher:connection_established", "", fmt.Sprintf(`{"socket_id":%q,"activity_timeout":%d}`, SocketID(id), activityTimeout))
+}
+
+// Receive implements protocol.Dialect.
+func (d *Dialect) Receive(c protocol.Client, message []byte) {
+	app := d.Apps.ByName(c.App())
+	if app == nil {
+		c.Close(push.CloseAuth, "its application is no longer configured")
+		return
+	}
+	cmd, err := parseCommand(message)
+	if err == nil {
+		err = client{c, app, d}.execute(&cmd)
+	}
+	if err != nil {
+		c.Send(errorFrame(codeOf(err), err.Error()))
+	}
+}
+
+// codedError is an error with a code for pusher:error.
+type codedError struct {
+	error
+	code uint16
+}
+
+func unauthorized(message string) error { return codedError{errors.New(message), codeUnauthorized} }
+
+func codeOf(err error) uint16 {
+	coded, _ := errors.AsType[codedError](err)
+	return coded.code
+}

@@ -1,0 +1,74 @@
+package input
+
+import (
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
+	"github.com/pushfleet/pushfleet/pushd/gateway/router"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/output"
+)
+
+// obeyDialect passes one client message to the dialect.
+func (s *Commands) obeyDialect(slot uint32, c *conn.Conn, b []byte) {
+	if c.Is(conn.FlagTraced) {
+		s.trace.Event(slot, c, pushdapi.TraceEvent{Event: "up", Bytes: len(b)})
+	}
+	s.Dialect.Receive(&dialectClient{s, slot, c}, b)
+}
+
+// dialectClient implements protocol.Client.
+type dialectClient struct {
+	s    *Commands
+	slot uint32
+	c    *conn.Conn
+}
+
+func (d *dialectClient) ID() protocol.ConnID { return d.s.DialectID(d.slot, d.c) }
+func (d *dialectClient) App() string         { return d.s.AppName(d.c) }
+func (d *dialectClient) Authorized()         { d.c.Clear(conn.FlagExpires) }
+
+func (d *dialectClient) Send(text []byte) {
+	if d.c.State == conn.StateOpen {
+		d.s.out.Control(d.slot, d.c, d.c.Protocol().Control(d.s.Scratch[:0], "", "", text))
+	}
+}
+
+func (d *dialectClient) Close(why push.CloseReason, detail string) {
+	d.s.out.End(d.slot, output.Graceful, why, detail)
+}
+
+func (d *dialectClient) Login(user string, profile []byte) error {
+	err := d.s.logins.LoginAuthorized(d.slot, d.c, user)
+	if err == nil {
+		d.s.SetProfile(d.slot, profile)
+	}
+	return err
+}
+
+func (d *dialectClient) User() (string, []byte) {
+	return d.s.Router.First(d.s.Handle(d.slot), d.c.Users), d.s.Profile(d.slot)
+}
+
+func (d *dialectClient) Execute(cmd protocol.Command) *protocol.CommandError {
+	var code string
+	var err error
+	if cmd.Type == protocol.CmdBind { // INTERIM
+		code, err = "group", d.s.members.Bind(d.slot, d.c, cmd.Group, router.ByClient)
+		d.s.out.Announce(d.slot, nil, []string{cmd.Group})
+	} else {
+		code, err = d.s.execute(d.slot, d.c, &cmd, new(protocol.Lost))
+	}
+	if err != nil {
+		return &protocol.CommandError{Code: code, Message: err.Error()}
+	}
+	if d.c.Is(conn.FlagsTee) && (cmd.Type == protocol.CmdBind || cmd.Type == protocol.CmdUnbind) {
+		d.s.tee.Moved(d.slot, d.c, cmd.Type, cmd.Group)
+	}
+	return nil
+}
+
+func (d *dialectClient) Member(group string) (string, bool) {
+	idx, _ := d.s.Router.GroupLookup([]byte(group))
+	return "", idx != 0 && d.s.members.Groups.Origin(idx, d.c.Groups) != 0
+}

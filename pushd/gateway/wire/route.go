@@ -1,0 +1,33 @@
+package wire
+
+import (
+	"net/http"
+
+	"github.com/pushfleet/pushfleet/internal/push"
+)
+
+// Route is a further set of paths on the client listener, for WebSocket only.
+type Route interface {
+	// Claims reports whether a path belongs to the route.
+	Claims(path string) bool
+	// Subprotocol is selected if a client offers it.
+	Subprotocol() string
+}
+
+// readClaimed sets Request.Claimed only for a valid handshake; other requests get an HTTP error.
+func readClaimed(h *http.Request, route Route) (*Request, *HTTPError) {
+	r := &Request{Proto: push.ProtoWS, Host: h.Host, Origin: h.Header.Get("Origin"), head: h.Method == http.MethodHead}
+	switch {
+	case h.Method != http.MethodGet || !h.ProtoAtLeast(1, 1) || h.Host == "":
+		return r, bad("upgrade", "this path takes only WebSocket handshakes: send GET with HTTP/1.1 and a Host header")
+	case h.ContentLength != 0:
+		return r, bad("body", "the request has a body: send the WebSocket handshake without one")
+	}
+	if e := readUpgrade(r, h.Header); e != nil {
+		return r, e
+	}
+	if r.Claimed, r.WSProtocol = h.URL, ""; hasExact(h.Header, route.Subprotocol()) {
+		r.WSProtocol = route.Subprotocol()
+	}
+	return r, nil
+}
