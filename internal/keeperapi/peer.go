@@ -18,6 +18,13 @@ type Peer struct {
 	// SecretStep is one more than the Peers.SecretStep that the node has applied; 0 from a release that cannot
 	// rotate the secret. Keepers do not pass it on.
 	SecretStep uint64 `json:"secret_step,omitempty"`
+
+	Region string    `json:"region,omitempty"` // its label of that name
+	Shard  string    `json:"shard,omitempty"`  // of its replica; "" is the main shard
+	Aside  StoreRole `json:"aside,omitzero"`   // see SeenFrom
+	// Placed is one more than the Placement.Revision that the node has applied; 0 from a release without shards.
+	// Keepers do not pass it on.
+	Placed uint64 `json:"placed,omitempty"`
 }
 
 // PeerElsewhere is the address of a node whose messages go through a NATS that runs
@@ -42,6 +49,8 @@ type Peers struct {
 	Removed []string `json:"removed,omitempty"`
 	// TrustRevision is the Bundle.Revision that a host should have.
 	TrustRevision uint64 `json:"trust_revision,omitempty"`
+	// Placement is nil in a fleet that has neither added a shard nor pinned a prefix.
+	Placement *Placement `json:"placement,omitempty"`
 }
 
 // PeersMax bounds the nodes that reach each other.

@@ -252,8 +252,9 @@ const (
 	KindTokenAdded   Kind = "token_added"
 	KindTokenRemoved Kind = "token_removed"
 	KindLimits       Kind = "limits"
-	KindTrust        Kind = "trust"    // a host, a join token, or a phase of a rotation; Value describes it
-	KindRestored     Kind = "restored" // a backup; what it changed has events of its own
+	KindTrust        Kind = "trust"     // a host, a join token, or a phase of a rotation; Value describes it
+	KindPlacement    Kind = "placement" // a shard, or a step of the move of a prefix; Value describes it
+	KindRestored     Kind = "restored"  // a backup; what it changed has events of its own
 )
 
 // Event is one thing that changed. All events of one command share a revision.

@@ -154,6 +154,8 @@ func (s *Server) routes() []route {
 		{"GET", "/v1/trust", read, s.linear(s.trust)},
 		{"POST", "/v1/invitations", admin, taking(s, s.invite)},
 		{"POST", "/v1/rotate", admin, taking(s, s.rotate)},
+		{"GET", "/v1/placement", read, s.linear(s.placement)},
+		{"POST", "/v1/placement", admin, taking(s, s.changePlacement)},
 		{"POST", "/v1/enroll", "", s.enroll}, // a join token is in the body
 		{"POST", "/v1/renew", "", s.renew},   // a host's token is in the body
 		{"POST", "/v1/tokens", admin, taking(s, s.setToken)},

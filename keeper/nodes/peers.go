@@ -29,6 +29,8 @@ type peers struct {
 	partial bool                 // in what was told
 	changed bool                 // since then
 	next    time.Time
+
+	placement *keeperapi.Placement // from the replicated state
 }
 
 // upgradeMax is how long a node may be away that goes on with another program: the
@@ -124,12 +126,14 @@ func (p *peers) look(alive map[string]bool, trusted func(id string) bool, now ti
 		return
 	}
 	f := new(p.keys)
+	f.Placement = p.placement
 	f.Secret, f.List, f.Partial = p.secret, make([]keeperapi.Peer, 0, len(p.all)), partial
 	for _, id := range slices.Sorted(maps.Keys(p.all)) {
 		peer := p.all[id]
 		if peer.Key != "" && !trusted(id) { // its connections must not outlive a rotation
 			peer.Key = ""
 		}
+		peer.Placed = 0
 		f.List = append(f.List, peer)
 	}
 	p.partial, p.changed = partial, false
@@ -155,5 +159,6 @@ func (d *Sessions) lookAtPeers(now time.Time) {
 		alive[d.cfg.Inside] = false // others that begin at the same time are to wait for it
 	}
 	d.peers.follow(d.cfg.State.Trust(), at)
+	d.peers.place(d.cfg.State.Placement())
 	d.peers.look(alive, func(id string) bool { s := d.session(id); return s != nil && s.mayKnowSecret() }, now)
 }

@@ -71,6 +71,7 @@ func (s *State) judgeBackup(c *command, b *keeperapi.Backup) (commit, *keeperapi
 		t.revision = max(s.revision, old.revision) + 1
 		t.tell(keeperapi.Event{Kind: keeperapi.KindRestored, Value: fmt.Sprintf("r%d", old.revision)})
 		s.takePast(old)
+		s.takePlacement(old)
 		for _, r := range slices.Clone(s.running) {
 			s.endRollout(t, r, keeperapi.PhaseAborted, t.Who, "a backup was restored")
 		}

@@ -50,6 +50,8 @@ const (
 	OpInstalled Op = "installed"
 	OpRemove    Op = "remove"
 	OpRotate    Op = "rotate"
+
+	OpPlace Op = "place" // since version 5
 )
 
 // judge checks a command and returns how to carry it out.
@@ -78,6 +80,7 @@ var judges = map[Op]judge{
 	OpInstalled:      with((*State).judgeInstalled),
 	OpRemove:         with((*State).judgeRemoval),
 	OpRotate:         with((*State).judgeRotation),
+	OpPlace:          with((*State).judgePlacement),
 }
 
 // with reads the body first.
@@ -120,6 +123,8 @@ func (c *Command) Needs() int {
 			return 5
 		}
 	case keeperapi.Founding, keeperapi.Invitation, Enrollment, Installed, Removal, Rotation:
+		return 5
+	case keeperapi.PlacementChange:
 		return 5
 	case keeperapi.TokenUses:
 		return 3

@@ -27,6 +27,7 @@ type image struct {
 	Tokens   map[string]*keeperapi.Token                     `json:"tokens,omitempty"`
 	Audit    []keeperapi.Audit                               `json:"audit,omitempty"`
 	Answers  []*answer                                       `json:"answers,omitempty"`
+	Placed   *keeperapi.Placement                            `json:"placement,omitempty"`
 	Trust    *Trust                                          `json:"trust,omitempty"`
 }
 
@@ -53,7 +54,7 @@ func (s *State) image() (*image, error) {
 	if s.unread != 0 { // it would pass for the state at a later entry
 		return nil, tooNew(s.unread)
 	}
-	i := &image{Format: s.version, Revision: s.revision, Values: s.values, Limits: s.limits,
+	i := &image{Format: s.version, Revision: s.revision, Values: s.values, Limits: s.limits, Placed: s.placement,
 		Schemas: make(map[string]keeperapi.Schema, len(s.schemas)), Nodes: maps.Clone(s.nodes), Scopes: s.copyScopes(),
 		History: make(map[string]*history, len(s.history)), Freezes: maps.Clone(s.freezes), Tokens: maps.Clone(s.tokens),
 		Audit: slices.Clone(s.audit), Answers: slices.Clone(s.answers), Trust: s.trust}
@@ -142,6 +143,7 @@ func (s *State) take(i *image) error {
 	for _, t := range s.tokens {
 		s.hashes[t.Hash] = t
 	}
+	s.placement = i.Placed
 	s.audit, s.trust = i.Audit, i.Trust
 	return s.takeRest(i)
 }

@@ -46,6 +46,8 @@ type content struct {
 
 	trust *Trust // nil until a command has needed it
 
+	placement *keeperapi.Placement // nil until a command has needed it
+
 	answers  []*answer // oldest first
 	answered map[string]*answer
 

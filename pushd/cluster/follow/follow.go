@@ -50,7 +50,7 @@ func New(c Config) (*Follower, error) {
 	var err error
 	var peers agent.Peers
 	if c.Peers != nil { // not it, which would be a nil inside an interface
-		peers = c.Peers
+		peers = forKeepers{c.Peers}
 	}
 	f.agent, err = agent.New(agent.Config{
 		Client: c.Client, Registry: c.Registry, Dir: c.Dir, Log: c.Log,

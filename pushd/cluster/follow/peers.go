@@ -7,9 +7,11 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/pushfleet/pushfleet/internal/durable"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
@@ -24,6 +26,9 @@ type Peers struct {
 	// given it up: it may be cut off from them alone, and its users are not absent. Set it
 	// before Take; nil: none does.
 	Answers func(node string) bool
+
+	placed func(*keeperapi.Placement) // see OnPlacement
+	behind atomic.Bool                // see KeepersBehind
 
 	file string
 	log  *slog.Logger
@@ -67,15 +72,45 @@ func (p *Peers) Read() {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.at = last.addresses
-	p.told.Set(&last.Peers)
+	p.at, last.List = last.addresses, keeperapi.AllSeenFrom(last.List, p.me.Shard)
+	p.tell(&last.Peers)
+}
+
+// tell needs the lock.
+func (p *Peers) tell(now *keeperapi.Peers) {
+	if p.placed != nil {
+		p.placed(now.Placement)
+	}
+	p.told.Set(now)
+}
+
+// OnPlacement calls apply with the current placement, and with that of each later list before Others
+// returns the list. So a node never finds a store without knowing which names belong there. apply
+// must not call the methods of p, except Others.
+func (p *Peers) OnPlacement(apply func(*keeperapi.Placement)) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	told, _ := p.told.Get()
+	p.placed = apply
+	apply(told.Placement)
+}
+
+// KeepersBehind reports whether the keepers lack a part of the placement that this node has, and keeps.
+func (p *Peers) KeepersBehind() bool { return p.behind.Load() }
+
+// forKeepers implements agent.Peers.
+type forKeepers struct{ *Peers }
+
+func (k forKeepers) Known() (me keeperapi.Peer, secret string) {
+	me, secret = k.Peers.Known()
+	return me.SeenFrom(""), secret
 }
 
 // Others returns the secret and the other nodes, and a channel that is closed when
 // either changes. They must not be changed.
 func (p *Peers) Others() (*keeperapi.Peers, <-chan struct{}) { return p.told.Get() }
 
-// Known implements agent.Peers.
+// Known returns this node and the secret. Like Others, it is seen from the node's own shard.
 func (p *Peers) Known() (me keeperapi.Peer, secret string) {
 	told, _ := p.told.Get()
 	p.mu.Lock()
@@ -139,7 +174,7 @@ func (p *Peers) Sweep() {
 
 func (p *Peers) take(now keeperapi.Peers) {
 	old, _ := p.told.Get()
-	list := slices.DeleteFunc(slices.Clone(now.List), func(n keeperapi.Peer) bool { return n.ID == p.me.ID })
+	list := slices.DeleteFunc(keeperapi.AllSeenFrom(now.List, p.me.Shard), func(n keeperapi.Peer) bool { return n.ID == p.me.ID })
 	p.spared = nil
 	for _, n := range old.List {
 		n.Key = "" // the keepers do not vouch for a node that they do not list
@@ -153,10 +188,13 @@ func (p *Peers) take(now keeperapi.Peers) {
 		}
 	}
 	slices.SortFunc(list, func(a, b keeperapi.Peer) int { return strings.Compare(a.ID, b.ID) })
-	if now.Secret == old.Secret && now.SecretStep == old.SecretStep && now.TrustRevision == old.TrustRevision && slices.Equal(list, old.List) {
+	if p.behind.Store(!now.Placement.Extends(old.Placement)); p.behind.Load() || reflect.DeepEqual(now.Placement, old.Placement) {
+		now.Placement = old.Placement
+	}
+	if now.Placement == old.Placement && now.Secret == old.Secret && now.SecretStep == old.SecretStep && now.TrustRevision == old.TrustRevision && slices.Equal(list, old.List) {
 		return
 	}
 	now.List, now.Partial, now.Removed = list, false, nil
 	p.save(&now)
-	p.told.Set(&now)
+	p.tell(&now)
 }
