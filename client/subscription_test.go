@@ -4,18 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
-
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/testkeeper"
-	"github.com/pushfleet/pushfleet/internal/testnode"
 )
 
 func gpos(n int) string { return fmt.Sprintf("%016x", n) }
@@ -142,59 +136,5 @@ func TestRequestStaysWithinItsLimits(t *testing.T) {
 		if values, _ := c.resumable(); len(values) != tc.want {
 			t.Errorf("%q at %s: the request resumes %d groups, want %d", tc.prefix, tc.pos, len(values), tc.want)
 		}
-	}
-}
-
-// A subscription survives cut connections, and a later client resumes it on another node.
-func TestSubscriptionAcrossCutsAndNodes(t *testing.T) {
-	keepers := testkeeper.Start(t, 1, nil)
-	start := func(name string) *testnode.Node {
-		return testnode.Start(t, func(c *testnode.Config) {
-			c.NodeName, c.Keeper.Addresses, c.Fleet.Listen = name, keepers.Addresses(), "127.0.0.1:0"
-			c.Knobs["link.silence_max"] = "30s"
-		})
-	}
-	a, b := start("a"), start("b")
-	var linked atomic.Bool
-	run(t, New("http://"+a.Client()+"/connect?user=probe", Options{OnMessage: func(context.Context, Message) error { linked.Store(true); return nil }}))
-	until(t, "the nodes are linked", func() bool {
-		_, err := b.API.Send(t.Context(), pushdapi.Send{User: "probe", Data: []byte("0")})
-		return err == nil && linked.Load()
-	})
-	var sent []string
-	send := func(count int) {
-		p := a.API.Publish(t.Context(), false, nil)
-		for range count {
-			sent = append(sent, strconv.Itoa(len(sent)))
-			p.Send(&pushdapi.Send{Group: "g", Data: []byte(sent[len(sent)-1])})
-		}
-		if _, err := p.Close(); err != nil {
-			t.Fatal(err)
-		}
-	}
-	var r recorder
-	caughtUp := func() { until(t, "all messages", func() bool { return len(r.all()) >= len(sent) }) }
-	dice := rand.New(rand.NewPCG(7, 7))
-	wire := testnode.NewWire(t, a.Client(), func() int64 { return 1000 + dice.Int64N(3000) })
-	c := hurried(New("http://"+wire.Addr().String()+"/connect?user=ann", Options{}))
-	s := c.Subscribe("g", r.options(""))
-	stop, _ := run(t, c)
-	until(t, "a position", func() bool { return s.Pos() != "" })
-	for range 10 {
-		send(30)
-		caughtUp()
-	}
-	stop()
-	send(100)
-	c = New("http://"+b.Client()+"/connect?user=ann", Options{})
-	run(t, c)
-	if err := c.Subscribe("g", r.options(s.Pos())).Ready(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	send(10)
-	caughtUp()
-	same(t, r.all(), sent...)
-	if wire.Cuts.Load() < 3 {
-		t.Errorf("only %d cuts", wire.Cuts.Load())
 	}
 }

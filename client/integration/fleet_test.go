@@ -1,4 +1,4 @@
-package client
+package integration
 
 import (
 	"context"
@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"testing"
+
+	"github.com/pushfleet/pushfleet/client"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/testkeeper"
@@ -26,10 +28,10 @@ func TestDispatch(t *testing.T) {
 	}
 	a, b := start("a", "0"), start("b", "1")
 	got := make(chan string, 10)
-	c := New("http://"+a.Client()+"/v1/dispatch?user=u", Options{
+	c := client.New("http://"+a.Client()+"/v1/dispatch?user=u", client.Options{
 		OnOpen:    func() { got <- "open" },
-		OnMessage: func(_ context.Context, m Message) error { got <- string(m.Data); return nil },
-		OnGap:     func(_ context.Context, g Gap) error { got <- g.Reason; return nil },
+		OnMessage: func(_ context.Context, m client.Message) error { got <- string(m.Data); return nil },
+		OnGap:     func(_ context.Context, g client.Gap) error { got <- g.Reason; return nil },
 	})
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait)

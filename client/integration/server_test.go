@@ -1,4 +1,4 @@
-package client
+package integration
 
 import (
 	"context"
@@ -7,11 +7,14 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strconv"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/pushfleet/pushfleet/client"
 
 	"github.com/golang-jwt/jwt/v5"
 
@@ -30,13 +33,14 @@ func until(t *testing.T, what string, done func() bool) {
 }
 
 // hurried has a client come back sooner than is good, for the time between attempts is tested elsewhere.
-func hurried(c *Client) *Client {
-	c.random = func(most time.Duration) time.Duration { return rand.N(most) / 100 }
+func hurried(c *client.Client) *client.Client {
+	field := reflect.ValueOf(c).Elem().FieldByName("random")
+	reflect.NewAt(field.Type(), field.Addr().UnsafePointer()).Elem().Set(reflect.ValueOf(func(most time.Duration) time.Duration { return rand.N(most) / 100 }))
 	return c
 }
 
 // run runs a client until the test ends, or until stop is called.
-func run(t *testing.T, c *Client) (stop func(), ended chan error) {
+func run(t *testing.T, c *client.Client) (stop func(), ended chan error) {
 	ctx, cancel := context.WithCancel(t.Context())
 	ended = make(chan error, 1)
 	go func() { ended <- c.Run(ctx); close(ended) }() // ends with the test
@@ -55,14 +59,14 @@ func TestWireThatCutsAtRandomPlaces(t *testing.T) {
 			dice := rand.New(rand.NewPCG(7, 7))
 			wire := testnode.NewWire(t, n.Client(), func() int64 { return 400 + dice.Int64N(8000) })
 			var next atomic.Int64
-			c := hurried(New("http://"+wire.Addr().String()+"/connect?user=ann", Options{
-				OnMessage: func(_ context.Context, m Message) error {
+			c := hurried(client.New("http://"+wire.Addr().String()+"/connect?user=ann", client.Options{
+				OnMessage: func(_ context.Context, m client.Message) error {
 					if want := strconv.FormatInt(next.Add(1)-1, 10); string(m.Data) != want {
 						return fmt.Errorf("message %s came in place of %s", m.Data, want)
 					}
 					return nil
 				},
-				OnGap: func(_ context.Context, g Gap) error { return fmt.Errorf("a gap: %+v", g) },
+				OnGap: func(_ context.Context, g client.Gap) error { return fmt.Errorf("a gap: %+v", g) },
 			}))
 			_, ended := run(t, c)
 			until(t, "a position", func() bool { return c.Pos() != "" })
@@ -95,10 +99,10 @@ func TestNextNode(t *testing.T) {
 	var seen atomic.Value
 	var opened atomic.Int64
 	address := "ws://" + wire.Addr().String() + "/connect?user=ann"
-	_, ended := run(t, hurried(New(address, Options{
+	_, ended := run(t, hurried(client.New(address, client.Options{
 		OnOpen:    func() { opened.Add(1) },
-		OnMessage: func(_ context.Context, m Message) error { seen.Store(string(m.Data)); return nil },
-		OnGap:     func(_ context.Context, g Gap) error { seen.Store(g.Reason); return nil },
+		OnMessage: func(_ context.Context, m client.Message) error { seen.Store(string(m.Data)); return nil },
+		OnGap:     func(_ context.Context, g client.Gap) error { seen.Store(g.Reason); return nil },
 	})))
 	until(t, "open", func() bool { return opened.Load() == 1 })
 	send := func(n *testnode.Node, data string) {
@@ -115,7 +119,7 @@ func TestNextNode(t *testing.T) {
 	if _, err := second.API.KickUser(t.Context(), "ann"); err != nil {
 		t.Fatal(err)
 	}
-	if e, ok := errors.AsType[*CloseError](<-ended); !ok || e.Code != 4001 {
+	if e, ok := errors.AsType[*client.CloseError](<-ended); !ok || e.Code != 4001 {
 		t.Errorf("Run returned %v", e)
 	}
 }
@@ -131,7 +135,7 @@ func TestTokensOfANode(t *testing.T) {
 		c.Knobs["heartbeat.ws.interval"] = "1s"
 	})
 	var asked, opened atomic.Int64
-	_, ended := run(t, New("http://"+n.Client()+"/connect", Options{
+	_, ended := run(t, client.New("http://"+n.Client()+"/connect", client.Options{
 		OnOpen: func() { opened.Add(1) },
 		Token: func(context.Context) (string, error) {
 			life := 2 * time.Second
@@ -147,8 +151,8 @@ func TestTokensOfANode(t *testing.T) {
 	if err := <-ended; err != nil || opened.Load() == 0 {
 		t.Errorf("Run returned %v after %d connections", err, opened.Load())
 	}
-	_, ended = run(t, New("http://"+n.Client()+"/connect", Options{Token: func(context.Context) (string, error) { return "no.token", nil }}))
-	if e, ok := errors.AsType[*CloseError](<-ended); !ok || e.Code != 4000 {
+	_, ended = run(t, client.New("http://"+n.Client()+"/connect", client.Options{Token: func(context.Context) (string, error) { return "no.token", nil }}))
+	if e, ok := errors.AsType[*client.CloseError](<-ended); !ok || e.Code != 4000 {
 		t.Errorf("Run returned %v", e)
 	}
 }
@@ -164,7 +168,7 @@ func TestStoredMessagesDoNotComeAgain(t *testing.T) {
 		t.Helper()
 		var seen []string
 		done := make(chan bool)
-		stop, _ := run(t, New("http://"+n.Client()+"/connect?user=ann", Options{OnMessage: func(_ context.Context, m Message) error {
+		stop, _ := run(t, client.New("http://"+n.Client()+"/connect?user=ann", client.Options{OnMessage: func(_ context.Context, m client.Message) error {
 			if seen = append(seen, string(m.Data)); len(seen) == len(want) {
 				close(done)
 			}
