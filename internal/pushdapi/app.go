@@ -9,6 +9,7 @@ type App struct {
 	Out         Windows           `json:"out"`     // delivered per second
 	Dropped     uint64            `json:"dropped"` // from the queues of its connections
 	Up          uint64            `json:"up"`
-	RefusedBy   map[string]uint64 `json:"refused_by"`       // by the last part of the knob's name
-	Events      *Events           `json:"events,omitempty"` // nil without a back end of its own
+	RefusedBy   map[string]uint64 `json:"refused_by"`         // by the last part of the knob's name
+	Events      *Events           `json:"events,omitempty"`   // nil without a back end of its own
+	Webhooks    *Events           `json:"webhooks,omitempty"` // in the format of a foreign protocol; nil without them
 }

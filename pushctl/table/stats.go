@@ -134,6 +134,7 @@ func statsApps(s *pushdapi.Stats) (lines []string) {
 			lines = append(lines, join("  refused by", refused))
 		}
 		lines = append(lines, statsEvents("  events", a.Events)...)
+		lines = append(lines, statsEvents("  webhooks", a.Webhooks)...)
 	}
 	return lines
 }

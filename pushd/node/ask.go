@@ -33,6 +33,9 @@ func (n *Node) answer(ctx context.Context, question string) []byte {
 	if text, ok := n.nodeInfo.Answer(question); ok {
 		return text
 	}
+	if text, ok := n.pusher.api.Answer(question); ok {
+		return text
+	}
 	if strings.HasPrefix(question, erase.Question) {
 		return n.eraser.Answer(question)
 	}

@@ -48,6 +48,9 @@ func (n *Node) build() error {
 		users.Epoch = n.epoch
 		users.Known = n.fleet.Known
 	}
+	if err := n.buildPusher(&users); err != nil {
+		return err
+	}
 	rt, err := router.New(users)
 	if err != nil {
 		return err
@@ -118,6 +121,7 @@ func (n *Node) build() error {
 	n.api = api.New(n.publish)
 	n.attachFleet()
 	n.askOthers()
+	n.attachPusher()
 	n.joinInbox()
 	n.eraser = n.newEraser()
 	n.buildDispatch()

@@ -21,7 +21,7 @@ func (n *Node) buildEvents() (err error) {
 	return nil
 }
 
-// onlineUsers implements fleet.OnlineUsers.
+// onlineUsers is the part of fleetPresence for users.
 type onlineUsers struct{ *Node }
 
 func (n onlineUsers) Each(f func(user string)) {

@@ -17,11 +17,7 @@ func (n *Node) buildFleet() {
 	k := n.knobs.fleet
 	k.DedupWindow, k.DedupIDs = n.knobs.publish.DedupWindow, n.knobs.publish.DedupEntries
 	k.ReplayTTL, k.RoomUsers = n.knobs.router.ReplayTTL, n.knobs.router.PresenceMax
-	c := fleet.Config{Node: n.cfg.NodeName, Epoch: n.epoch, Knobs: k}
-	if n.cfg.Events.Fleet {
-		c.Online = onlineUsers{n}
-	}
-	n.fleet = fleet.New(c)
+	n.fleet = fleet.New(fleet.Config{Node: n.cfg.NodeName, Epoch: n.epoch, Knobs: k, Online: fleetPresence{n}})
 }
 
 // attachFleet connects the fleet to the routing table and the publishers. A successor process learns

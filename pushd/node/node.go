@@ -80,6 +80,7 @@ type Node struct {
 	inbox    *manager.Manager // nil while there can be none
 	fleet    *fleet.Fleet     // nil: the node stands alone
 	events   events.Feeds
+	pusher   pusherSide
 	eraser   *erase.Eraser
 	asker    *ask.Asker
 	bearers  *access.Book // that open the API; nil without one
@@ -196,6 +197,9 @@ func (n *Node) Start(ctx context.Context) error {
 	if n.tokens != nil {
 		n.running.Go(func() { n.tokens.Watch(n.stop) }) // likewise
 	}
+	if n.pusher.file != nil {
+		n.running.Go(func() { n.pusher.file.Watch(n.stop, n.log) }) // likewise
+	}
 	if n.bearers != nil && n.cfg.Keeper.Off() {
 		n.running.Go(func() { n.bearers.Follow(n.stop) })
 	}
@@ -221,6 +225,7 @@ func (n *Node) Start(ctx context.Context) error {
 func (n *Node) open() error {
 	n.started = time.Now()
 	n.events.Start()
+	n.pusher.hooks.Start()
 	if err := n.startLoops(); err != nil {
 		return err
 	}
@@ -254,6 +259,7 @@ func (n *Node) abort() {
 		n.release()
 	}
 	n.events.Leave()
+	n.pusher.hooks.Leave()
 	n.close()
 }
 
@@ -315,6 +321,7 @@ func (n *Node) housekeep() {
 		case <-tick.C:
 			n.shared.Router.Expire(reactor.MS(n.shared.Clock.Now()))
 			n.tuner.Trim()
+			n.pusher.hooks.Expire()
 			if n.fleet != nil && n.state.Load() == stateServing {
 				n.member.Peers().Sweep()
 			}
@@ -360,6 +367,7 @@ func (n *Node) Stop(ctx context.Context) error {
 	n.endLoops()
 	n.tap.Stop(tap.EndDrain) // after the goodbyes, which it mirrors
 	n.events.Close(ctx, n.log)
+	n.pusher.hooks.Close(ctx)
 	n.member.Close()
 	n.endKeeper(ctx)
 	n.closePrivate(ctx)

@@ -31,7 +31,7 @@ func (n *Node) startPrivate() error {
 	n.api.Handle(mux)
 
 	var err error
-	here := http.Server{Handler: keepPages(mux, n.cfg.Hosts), ConnContext: access.Loopback}
+	here := http.Server{Handler: n.withPusher(keepPages(mux, n.cfg.Hosts)), ConnContext: access.Loopback}
 	if n.private.addr, err = n.private.ListenTCP(n.cfg.Private, "private", nil, &here); err != nil {
 		return err
 	}
@@ -60,7 +60,7 @@ func (n *Node) startAPI(mux http.Handler) (err error) {
 		secure = files.Server(nil)
 		n.private.apiFiles.Store(files)
 	}
-	n.private.api, err = n.private.ListenTCP(n.cfg.API.Listen, "api", secure, &http.Server{Handler: keepPages(n.bearers.Bearers(mux), anyName)})
+	n.private.api, err = n.private.ListenTCP(n.cfg.API.Listen, "api", secure, &http.Server{Handler: n.withPusher(keepPages(n.bearers.Bearers(mux), anyName))})
 	return err
 }
 

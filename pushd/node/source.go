@@ -44,7 +44,7 @@ func (n *Node) tell(ctx context.Context, s *figures.Sample) {
 	s.Events = n.events.Figures("")
 	for _, a := range n.shared.Apps {
 		f := a.Figures(reactor.MS(n.shared.Clock.Now()))
-		f.Events = n.events.Figures(a.Name)
+		f.Events, f.Webhooks = n.events.Figures(a.Name), n.pusher.hooks.Figures(a.Name)
 		s.Apps = append(s.Apps, f)
 	}
 	if since := n.closing.Load(); since != nil { // read last, because the parts above may have closed meanwhile

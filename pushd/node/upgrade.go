@@ -67,7 +67,7 @@ func (n *Node) stopLeft(ctx context.Context) error {
 // UpgradeConfig lists the parts of the node that an upgrade transfers.
 func (n *Node) UpgradeConfig() upgrade.Config {
 	c := upgrade.Config{Loops: &n.workers, Shared: n.shared, Broker: n.publish, Knobs: n.knobs.registry, Fleet: n.fleet,
-		Events: n.events, Private: n.private.Servers, Log: n.log}
+		Events: n.events, Webhooks: n.pusher.hooks, Private: n.private.Servers, Log: n.log}
 	if n.inbox != nil {
 		c.Store = n.inbox
 	}

@@ -204,7 +204,7 @@ func (s *successor) switchOver() (u pushdapi.UpgradeStep, err error) {
 	f, err := s.handOverRest()
 	passes("old-holds")
 	if err == nil { // after the loops have sent everything
-		err = s.Events.HandOver(s.talk)
+		err = errors.Join(s.Events.HandOver(s.talk), s.Webhooks.HandOver(s.talk))
 	}
 	if err == nil {
 		stuck := time.AfterFunc(switchTimeout, func() { _ = s.cmd.Process.Kill() }) // End has no timeout
@@ -230,6 +230,7 @@ func (s *successor) switchOver() (u pushdapi.UpgradeStep, err error) {
 		s.forget()
 		s.Broker.Release()
 		s.Events.Release()
+		s.Webhooks.Release()
 		return u, err
 	}
 	u = pushdapi.UpgradeStep{PID: s.cmd.Process.Pid, Connections: s.Shared.Open.Load(), SilenceSeconds: silence.Seconds()}
@@ -355,6 +356,7 @@ func (s *successor) leave(loops func()) {
 	})
 	s.Broker.Leave()
 	s.Events.Leave()
+	s.Webhooks.Leave()
 	s.hooks.Left(s.cmd.Process.Pid)
 	go func() { // ended by callerTimeout
 		defer s.hooks.Done()

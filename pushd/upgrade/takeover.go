@@ -100,6 +100,7 @@ func (p *Predecessor) TakeOver(c Config, steps Steps) (err error) {
 	ours = true
 	steps.Took()
 	p.c.Events.Start()
+	p.c.Webhooks.Start()
 	close(took)
 	for range p.c.Loops.All {
 		if err := <-served; err != nil {
@@ -153,6 +154,8 @@ func (p *Predecessor) readState(l *handover.Link, in *slab.Incoming) error {
 			}
 		case handover.KindEvents:
 			err = p.c.Events.TakeOver(record)
+		case handover.KindWebhook:
+			err = p.c.Webhooks.TakeOver(record)
 		case handover.KindClosed:
 			err = p.c.Shared.Closed.TakeOver(record)
 		case handover.KindRing, handover.KindRouter, handover.KindOrders, handover.KindGuest:

@@ -21,21 +21,31 @@ import (
 
 // Config lists the parts of a node whose state is transferred.
 type Config struct {
-	Loops   *figures.Loops
-	Shared  *conn.Shared
-	Broker  *broker.Broker
-	Knobs   *knob.Registry
-	Fleet   *fleet.Fleet // nil on a node that stands alone
-	Store   Store        // nil on a node that can have none
-	Events  events.Feeds
-	Private *private.Servers
-	Log     *slog.Logger
+	Loops    *figures.Loops
+	Shared   *conn.Shared
+	Broker   *broker.Broker
+	Knobs    *knob.Registry
+	Fleet    *fleet.Fleet // nil on a node that stands alone
+	Store    Store        // nil on a node that can have none
+	Events   events.Feeds
+	Webhooks Webhooks
+	Private  *private.Servers
+	Log      *slog.Logger
 }
 
 // Store is the node's position in the message store.
 type Store interface {
 	HandOver(*handover.Link) error
 	TakeOver(record []byte) error
+}
+
+// Webhooks is the webhooks of a dialect. Its methods are like those of events.Feeds.
+type Webhooks interface {
+	HandOver(*handover.Link) error
+	TakeOver(record []byte) error
+	Start()
+	Release()
+	Leave()
 }
 
 // sourceAdmin is the source of knobs that were set on this node alone.

@@ -32,6 +32,7 @@ func (c *Config) Check(readFile func(string) ([]byte, error)) settings.Problems 
 		c.checkKeeper(add, ports, readFile)
 		c.checkFleet(add, ports, readFile)
 		c.checkEvents(add, readFile)
+		c.checkPusher(add, readFile)
 		c.checkNode(add)
 		if _, err := c.Verifier(readFile, nil); err != nil {
 			for line := range strings.SplitSeq(err.Error(), "\n") {

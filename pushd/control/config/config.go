@@ -51,6 +51,8 @@ type Config struct {
 	Events Events
 	Apps   []string // NAME, or NAME=URL with a back end of its own
 
+	PusherApps string // file with the applications' Pusher credentials; "" = none
+
 	InboxNodes []string // the nodes to which --inbox applies; empty = all
 
 	// Shadow makes the node take the clients of a tee only. It must not follow

@@ -23,7 +23,7 @@ const (
 
 // keys lists every setting but the knobs, whose names the node knows.
 func keys() []key {
-	return slices.Concat(clientKeys(), tlsKeys(), nodeKeys(), apiKeys(), keeperKeys(), fleetKeys(), inboxNodesKeys(), eventsKeys(),
+	return slices.Concat(clientKeys(), pusherKeys(), tlsKeys(), nodeKeys(), apiKeys(), keeperKeys(), fleetKeys(), inboxNodesKeys(), eventsKeys(),
 		settings.LogKeys(func(c *Config) *string { return &c.LogLevel }, func(c *Config) *string { return &c.LogFormat }))
 }
 

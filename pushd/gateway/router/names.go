@@ -29,6 +29,16 @@ func (g *Groups) GroupNames() []string {
 	return names
 }
 
+// GroupSize returns the number of connections in a group.
+func (g *Groups) GroupSize(name string) int64 {
+	g.mu.RLock()
+	defer g.mu.RUnlock()
+	if e := g.byName[name]; e != nil {
+		return e.members
+	}
+	return 0
+}
+
 // GroupSizes calls f with each group and its number of connections. It holds no lock during
 // these calls, so groups that come or go meanwhile may be missed.
 func (g *Groups) GroupSizes(f func(name string, members int64)) {

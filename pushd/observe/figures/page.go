@@ -92,7 +92,7 @@ func applications(p *prom.Page, all []pushdapi.App) {
 	each := func(name, kind, help string, v func(*pushdapi.App) uint64) {
 		p.Family(name, kind, help)
 		for _, a := range all {
-			a.Events = cmp.Or(a.Events, &pushdapi.Events{})
+			a.Events, a.Webhooks = cmp.Or(a.Events, &pushdapi.Events{}), cmp.Or(a.Webhooks, &pushdapi.Events{})
 			p.Sample(prom.Series(name, "application", a.Name), float64(v(&a)))
 		}
 	}
@@ -101,8 +101,8 @@ func applications(p *prom.Page, all []pushdapi.App) {
 	each("pushd_app_delivered_total", "counter", "Messages written to the application's connections.", func(a *pushdapi.App) uint64 { return a.Delivered })
 	each("pushd_app_dropped_total", "counter", "Messages dropped from the queues of the application's connections.", func(a *pushdapi.App) uint64 { return a.Dropped })
 	each("pushd_app_up_total", "counter", "Messages from the application's clients to its back end.", func(a *pushdapi.App) uint64 { return a.Up })
-	each("pushd_app_events_queued", "gauge", "Events queued for the application's back end.", func(a *pushdapi.App) uint64 { return uint64(a.Events.Queued) })
-	each("pushd_app_events_dropped_total", "counter", "Events for the application's back end that were dropped.", func(a *pushdapi.App) uint64 { return sum(a.Events.DroppedBy) })
+	each("pushd_app_events_queued", "gauge", "Events queued for the application's back end.", func(a *pushdapi.App) uint64 { return uint64(a.Events.Queued + a.Webhooks.Queued) })
+	each("pushd_app_events_dropped_total", "counter", "Events for the application's back end that were dropped.", func(a *pushdapi.App) uint64 { return sum(a.Events.DroppedBy) + sum(a.Webhooks.DroppedBy) })
 	p.Family("pushd_app_refused_total", "counter", "Connections and messages refused, by the application's knob that was exceeded.")
 	for _, a := range all {
 		for _, knob := range slices.Sorted(maps.Keys(a.RefusedBy)) {

@@ -1,0 +1,61 @@
+package pusher
+
+import (
+	"bytes"
+	"fmt"
+	"log/slog"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/pushfleet/pushfleet/pushd/gateway/protocol/pusher"
+)
+
+// File keeps Apps equal to a file, so that secrets can be rotated without a restart.
+type File struct {
+	Path     string
+	Declared []string // the node's applications
+	Apps     *pusher.Apps
+
+	text []byte // as last read
+}
+
+// Load reads the file. After an error, Apps is unchanged.
+func (f *File) Load() (changed bool, err error) {
+	text, err := os.ReadFile(f.Path)
+	if err != nil || f.text != nil && bytes.Equal(text, f.text) {
+		return false, err
+	}
+	list, err := pusher.ParseApps(text, f.Declared)
+	if err != nil {
+		return false, fmt.Errorf("%s: %w", f.Path, err)
+	}
+	if f.text != nil && !slices.EqualFunc(list, f.Apps.All(), func(a, b *pusher.App) bool { return a.Name == b.Name }) {
+		return false, fmt.Errorf("%s: applications were added or removed: run pushctl upgrade", f.Path)
+	}
+	f.text = text
+	f.Apps.Set(list)
+	return true, nil
+}
+
+// Watch loads the file every second until stop is closed, and logs each outcome once.
+func (f *File) Watch(stop <-chan struct{}, log *slog.Logger) {
+	tick := time.NewTicker(time.Second)
+	defer tick.Stop()
+	for logged := ""; ; {
+		select {
+		case <-stop:
+			return
+		case <-tick.C:
+		}
+		switch changed, err := f.Load(); {
+		case err == nil:
+			if logged = ""; changed {
+				log.Info("reloaded the Pusher applications", "file", f.Path)
+			}
+		case err.Error() != logged:
+			logged = err.Error()
+			log.Error("cannot reload the Pusher applications; keeping the previous settings", "err", err)
+		}
+	}
+}

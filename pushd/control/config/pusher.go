@@ -1,0 +1,26 @@
+package config
+
+import (
+	"github.com/pushfleet/pushfleet/internal/settings"
+	"github.com/pushfleet/pushfleet/pushd/gateway/protocol/pusher"
+)
+
+func pusherKeys() []key {
+	return []key{
+		{Name: "pusher_apps", Flag: "pusher-apps", Group: groupClients, Arg: "FILE", Help: "serve the Pusher protocol: a TOML file with a table for each such --app, which has its id, key and secrets; reloaded when it changes",
+			Value: settings.Text(func(c *Config) *string { return &c.PusherApps })},
+	}
+}
+
+func (c *Config) checkPusher(add settings.Adder, readFile func(string) ([]byte, error)) {
+	if c.PusherApps == "" {
+		return
+	}
+	text, err := settings.ReadText(readFile, c.PusherApps)
+	if err == nil {
+		_, err = pusher.ParseApps(text, c.AppNames())
+	}
+	if err != nil {
+		add("pusher_apps", "%s: %s", c.PusherApps, err)
+	}
+}

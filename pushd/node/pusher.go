@@ -1,0 +1,75 @@
+package node
+
+import (
+	"net/http"
+	"slices"
+
+	backend "github.com/pushfleet/pushfleet/pushd/broker/pusher"
+	"github.com/pushfleet/pushfleet/pushd/gateway/protocol/pusher"
+	"github.com/pushfleet/pushfleet/pushd/gateway/router"
+)
+
+// pusherSide is the parts that speak the Pusher protocol. They do nothing while apps is empty.
+type pusherSide struct {
+	apps  pusher.Apps
+	file  *backend.File // nil without --pusher-apps
+	hooks *backend.Webhooks
+	api   backend.API
+}
+
+// buildPusher reads the applications, and adds their presence channels and webhooks to the router's configuration.
+func (n *Node) buildPusher(routes *router.Config) error {
+	p := &n.pusher
+	p.hooks = backend.NewWebhooks(backend.WebhookConfig{Apps: &p.apps, BytesMax: n.knobs.events.Bytes.Get, Log: n.log,
+		Fleet: func(subject string, present bool) bool { return n.fleet != nil && n.fleet.SetOnline(subject, present) }})
+	if n.cfg.PusherApps == "" || n.cfg.Shadow { // a shadow lets nothing out
+		return nil
+	}
+	p.file = &backend.File{Path: n.cfg.PusherApps, Declared: n.cfg.AppNames(), Apps: &p.apps}
+	if _, err := p.file.Load(); err != nil {
+		return err
+	}
+	for _, a := range p.apps.All() {
+		routes.Presence = append(slices.Clip(routes.Presence), a.PresencePattern())
+	}
+	others := routes.Turn
+	routes.Turn = func(group bool, name []byte, present bool) {
+		if others != nil {
+			others(group, name, present)
+		}
+		if group {
+			p.hooks.GroupTurn(string(name), present)
+		}
+	}
+	return nil
+}
+
+// attachPusher needs the broker and the asker.
+func (n *Node) attachPusher() {
+	p := &n.pusher
+	n.shared.Dialect = &pusher.Dialect{Apps: &p.apps, Hook: p.hooks.Add}
+	p.api = backend.API{Apps: &p.apps, Broker: n.publish, Others: n.api.Others}
+}
+
+// withPusher adds the HTTP API to a listener's handler.
+func (n *Node) withPusher(next http.Handler) http.Handler { return n.pusher.api.Wrap(next) }
+
+// fleetPresence implements fleet.OnlineUsers for the subjects of webhooks and, with --events-fleet, for users.
+type fleetPresence struct{ *Node }
+
+func (n fleetPresence) Each(f func(name string)) {
+	for _, subject := range n.pusher.hooks.Subjects() {
+		f(subject)
+	}
+	if n.cfg.Events.Fleet {
+		onlineUsers(n).Each(f)
+	}
+}
+
+func (n fleetPresence) Report(name string, present bool, order uint64) {
+	if backend.IsSubject(name) {
+		n.pusher.hooks.Report(name, present)
+	} else if n.cfg.Events.Fleet {
+		onlineUsers(n).Report(name, present, order)
+	}
+}
