@@ -96,12 +96,18 @@ func TestAPI(t *testing.T) {
 	}
 	const user, group = "..", "a/b c"
 	for _, m := range []publish.Message{{User: "bob"}, {Group: group}} {
-		m.Class, m.Data = "stored", 1
+		m.Class, m.Data, m.ID = "stored", 1, "first"
 		result, err := publish.New([]string{node}, publish.Options{}).Send(ctx, m)
 		check(result, err, result.Stored == 1)
 	}
 	messages, err := api.UserMessages(ctx, "bob", 0)
 	check(messages, err, len(messages.Messages) == 1 && string(messages.Messages[0].Data) == "1")
+	backlog, err := api.Backlog(ctx, 5)
+	check(backlog, err, backlog.Waiting == 1 && len(backlog.Top) == 1 && backlog.Top[0].User == "bob")
+	history, err := api.MessageHistory(ctx, "first")
+	check(history, err, len(history.Nodes) == 1 && slices.ContainsFunc(history.Nodes[0].Events, func(s backend.Step) bool { return s.Group == group }))
+	history, err = api.UserHistory(ctx, "bob")
+	check(history, err, len(history.Nodes) == 1 && len(history.Nodes[0].Events) > 0 && history.Nodes[0].Events[0].ID == "first")
 	messages, err = api.GroupMessages(ctx, group, 0)
 	check(messages, err, len(messages.Messages) == 1)
 	messages, err = api.GroupMessages(ctx, group, messages.Messages[0].Seq)

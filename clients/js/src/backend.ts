@@ -105,6 +105,10 @@ export interface Members extends Coverage { count: number; members: { user: stri
 export interface Moved extends Coverage { connections: number; refused?: string }
 export interface Kicked extends Coverage { kicked: number }
 export interface Messages { count: number; messages: { seq: number; id?: string; user?: string; group?: string; data: unknown }[]; more?: boolean; missed?: boolean }
+export interface Backlog { users: number; waiting: number; bytes: number; parked: number; top: { user: string; waiting: number; bytes: number; oldest?: string; tries: number; parked: number }[] }
+/** One thing that happened to a message or a connection; see docs/guides/history.md. */
+export interface Step { at: string; event: string; id?: string; user?: string; group?: string; token?: string; class?: string; conn?: string; reason?: string; seq?: number; count?: number; age_seconds?: number }
+export interface History extends Coverage { nodes: { node: string; off?: boolean; since?: string; drops_since?: string; more?: boolean; events: Step[] }[] }
 export interface Job { id: string; state: "running" | "paused" | "done" | "cancelled" | "failed"; rate: number; users: number; sent: number; result: Result; created: string; error?: string }
 
 /** Each call is one request, without retries. A refusal rejects with the node's `code`. */
@@ -127,6 +131,12 @@ export interface ServerApi {
   /** Returns the stored messages after a `seq` that the user has not acknowledged. */
   readonly userMessages: (user: string, after?: number) => Promise<Messages>;
   readonly groupMessages: (group: string, after?: number) => Promise<Messages>;
+  /** Returns the unacknowledged stored messages, with the `n` users who have the most. */
+  readonly backlog: (n?: number) => Promise<Backlog>;
+  /** Returns what happened to the messages with an ID. */
+  readonly messageHistory: (id: string) => Promise<History>;
+  /** Returns what happened to a user's messages and connections. */
+  readonly userHistory: (user: string) => Promise<History>;
   /** Sends a message to `rate` users a second: to `users`, `group` or `app`, or else to everybody who is connected. */
   readonly startJob: (job: Omit<Message, "user"> & { app?: string; rate: number }) => Promise<Job>;
   readonly jobs: () => Promise<Job[]>;
@@ -170,6 +180,9 @@ export function serverApi(node: string, options: Options = {}): ServerApi {
     unfollow: (user, group) => follows("DELETE", "users", user, "groups", group),
     userMessages: (user, after) => call("GET", ["users", user, "messages"], { after }),
     groupMessages: (group, after) => call("GET", ["groups", group, "messages"], { after }),
+    backlog: n => call("GET", ["inbox"], { n }),
+    messageHistory: id => call("GET", ["messages", id]),
+    userHistory: user => call("GET", ["users", user, "history"]),
     startJob: job => call("POST", ["jobs"], {}, job),
     jobs: async () => (await call<{ jobs: Job[] }>("GET", ["jobs"])).jobs,
     job: id => call("GET", ["jobs", id]),

@@ -58,8 +58,11 @@ test("bad secrets, claims and webhooks are refused", async () => {
 test("the server API", needsNode, async t => {
   const node = await Pushd.start(t, "--inbox", "1", "--advertise", "ws://127.0.0.1:1");
   const api = serverApi(`http://${node.private}`), group = "a/b c", seen: unknown[] = [];
-  for (const to of [{ user: "bob" }, { group }]) await node.api("POST", "send", { ...to, class: "stored", data: 1 });
+  for (const to of [{ user: "bob" }, { group }]) await node.api("POST", "send", { ...to, class: "stored", id: "first", data: 1 });
   assert.equal((await api.userMessages("bob")).messages[0]!.data, 1);
+  assert.equal((await api.backlog(5)).top[0]!.user, "bob");
+  assert.ok((await api.messageHistory("first")).nodes[0]!.events.some(step => step.group === group));
+  assert.equal((await api.userHistory("bob")).nodes[0]!.events[0]!.id, "first");
   assert.equal((await api.groupMessages(group, (await api.groupMessages(group)).messages[0]!.seq)).count, 0);
   assert.deepEqual([await api.follow("bob", group), await api.follows("bob"), await api.unfollow("bob", group)], [[group], [group], []]);
 
