@@ -56,6 +56,9 @@ type Config struct {
 	// Peers hold what keepers tell of the other nodes; nil: they tell nothing.
 	Peers Peers
 
+	// Documents holds the content of the registry's knob.Document values; nil if it has none.
+	Documents Documents
+
 	GuardEvery     time.Duration // between looks at guards and at what was set locally; 0 = 250 ms
 	Probation      time.Duration // a process that dies sooner after a change comes back without it; 0 = 10 s
 	CanaryPatience time.Duration // a canary's value lasts so long without keepers; 0 = 30 s
@@ -139,6 +142,8 @@ type Agent struct {
 	stuck   map[string]string // what the registry did not take of what follows by itself
 	drifted []keeperapi.Drift // as last said
 	changes []knob.Change     // of this operation
+
+	connectedOnce bool // a hello was sent, so no predecessor uses the state directory any more
 }
 
 // New reads the last known good from disk and puts it in force, before any
@@ -158,7 +163,7 @@ func build(cfg Config, open func(keeperapi.Handler) session) (*Agent, error) {
 		return nil, err
 	}
 	now := time.Now()
-	a := &Agent{cfg: cfg, own: ownOf(cfg.Registry), started: now, wake: make(chan struct{}, 1),
+	a := &Agent{cfg: cfg, own: ownOf(cfg.Registry.List()), started: now, wake: make(chan struct{}, 1),
 		put: map[string]target{}, stuck: map[string]string{}}
 	a.book, a.proven = book{}.clone(), book{}.clone()
 	if open != nil {
@@ -247,6 +252,9 @@ func (a *Agent) tick(now time.Time) time.Duration {
 
 // finish ends an operation: it tells keepers, pages and the program.
 func (a *Agent) finish(now time.Time) {
+	if a.adoptKnobs() {
+		a.settle(now)
+	}
 	a.forget()
 	a.tell(now)
 	a.publish()

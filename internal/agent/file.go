@@ -208,7 +208,10 @@ func (a *Agent) save(now time.Time) error {
 	if a.cfg.Dir == "" {
 		return nil
 	}
-	err := a.write(fileNewest, &a.book, now)
+	err := a.saveDocuments()
+	if err == nil {
+		err = a.write(fileNewest, &a.book, now)
+	}
 	if err == nil && (a.proved || !a.book.onProbation()) {
 		proven := a.book.survived(a.proven)
 		if !a.book.onProbation() {
@@ -220,6 +223,7 @@ func (a *Agent) save(now time.Time) error {
 	}
 	if err == nil {
 		a.saveAt = time.Time{}
+		a.pruneDocuments()
 		return nil
 	}
 	err = fmt.Errorf("the last known good cannot be written: %w: check the free disk space and the directory's owner", err)

@@ -116,13 +116,21 @@ func (a *Agent) unconfirmed(now time.Time) bool {
 // guard on the figures of now. Knobs of other builds are none of its business.
 func (h handler) Check(c keeperapi.Check) keeperapi.Checked {
 	out := keeperapi.Checked{ID: c.ID}
+	h.mu.Lock()
+	own := h.own // adoptKnobs replaces it
+	h.mu.Unlock()
+	defer func() {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		h.withdrawDocuments()
+	}()
 	set := map[string]string{}
 	for name, text := range c.Values {
-		if !h.own.declares(name) {
+		if !own.declares(name) {
 			continue
 		}
 		if text == "" {
-			text = h.own.base[name].Value
+			text = own.base[name].Value
 		}
 		set[name] = text
 	}

@@ -23,7 +23,8 @@ func (h handler) Hello(definition bool) keeperapi.Hello {
 	if definition {
 		hello.Definition = a.own.schema
 	}
-	if a.unconfirmed(time.Now()) {
+	a.connectedOnce = true
+	if a.unconfirmed(time.Now()) || a.lacksDocuments() {
 		hello.From = 0
 	}
 	if c.Tokens != nil {
@@ -56,6 +57,7 @@ func (h handler) Update(u keeperapi.Update) keeperapi.Ack {
 	a := h.Agent
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	defer a.withdrawDocuments()
 	if !u.Full && (u.Revision < a.book.revision || u.Position < a.book.position) {
 		a.cfg.Log.Warn("ignoring an update that is older than the node's values", "revision", u.Revision, "have", a.book.revision)
 		return a.book.ack
@@ -129,9 +131,9 @@ type own struct {
 	atStart map[string]string // of knobs that act after a restart, what this process began with
 }
 
-func ownOf(r *knob.Registry) own {
+func ownOf(states []knob.State) own {
 	o := own{base: map[string]knob.State{}, atStart: map[string]string{}}
-	for _, s := range r.List() {
+	for _, s := range states {
 		o.base[s.Name] = s
 		o.schema = append(o.schema, keeperapi.Decl{Name: s.Name, Type: s.Type, Unit: s.Unit, Help: s.Help,
 			Default: s.Value, Min: s.Min, Max: s.Max, Values: s.Values, Risk: s.Risk.String(), Acts: s.Acts.String()})

@@ -14,7 +14,7 @@ const FrameMax = 8 << 20
 
 // NodeFrame is what a node says; one field is set.
 type NodeFrame struct {
-	Hello   *Hello   `json:"hello,omitempty"` // first, and again after Need
+	Hello   *Hello   `json:"hello,omitempty"` // first, again after Need, and with the Definition when the node has declared more knobs
 	Ack     *Ack     `json:"ack,omitempty"`   // after each Knobs or Delta
 	Beat    *Beat    `json:"beat,omitempty"`
 	Checked *Checked `json:"checked,omitempty"`
@@ -86,6 +86,8 @@ type KeeperFrame struct {
 	Peers   *Peers     `json:"peers,omitempty"`
 	Check   *Check     `json:"check,omitempty"`
 	Bye     *Bye       `json:"bye,omitempty"`
+
+	Document *Document `json:"document,omitempty"` // directly before the Knobs, Delta or Check that refers to it
 }
 
 // Welcome accepts a node.

@@ -280,6 +280,9 @@ func (t *talk) hear(f KeeperFrame) error {
 			return err
 		}
 	}
+	if h, ok := t.h.(DocumentHandler); ok && f.Document != nil {
+		h.Document(*f.Document)
+	}
 	if u, ok := f.update(); ok {
 		if t.beat == 0 || f.NowMS <= 0 {
 			return errors.New("the keeper sent values without a welcome or its clock")

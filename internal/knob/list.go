@@ -70,6 +70,9 @@ func (k *declared) parseList(text string) (edit, error) {
 	case k.read != nil:
 		l.items, err = k.read(words)
 	}
+	if whole, ok := err.(*Error); ok { // of a Document
+		return edit{}, whole
+	}
 	if err != nil {
 		return edit{}, k.refuse(CodeSyntax, text, err.Error())
 	}

@@ -37,7 +37,7 @@ func blocks(text []byte) (all []*pem.Block, err error) {
 // ParsePair reads a certificate chain, in any order, and its key. The result has the
 // certificate of the key first, and each issuer after the certificate that it signed.
 func ParsePair(p Pair, certText, keyText []byte) (tls.Certificate, error) {
-	chain, err := parseChain(certText)
+	chain, err := ParseCertificates(certText)
 	if err != nil {
 		return tls.Certificate{}, fmt.Errorf("certificate file %s %w", p.Cert, err)
 	}
@@ -58,7 +58,8 @@ func ParsePair(p Pair, certText, keyText []byte) (tls.Certificate, error) {
 	return tls.Certificate{}, fmt.Errorf("%s and %s: %w; give a PEM certificate and its own key", p.Cert, p.Key, first)
 }
 
-func parseChain(text []byte) (chain []*x509.Certificate, err error) {
+// ParseCertificates reads all certificates of a PEM text. Its error follows the name of the text in a sentence.
+func ParseCertificates(text []byte) (chain []*x509.Certificate, err error) {
 	all, err := blocks(text)
 	if err != nil {
 		return nil, err

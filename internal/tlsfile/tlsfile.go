@@ -21,12 +21,18 @@ import (
 type Files struct {
 	CA, Cert, Key string
 	More          []Pair
+	NoPair        bool // the certificates come from elsewhere, so only CA is read
 }
 
 // Pair is a certificate and its key.
 type Pair struct{ Cert, Key string }
 
-func (f *Files) pairs() []Pair { return append([]Pair{{f.Cert, f.Key}}, f.More...) }
+func (f *Files) pairs() []Pair {
+	if f.NoPair {
+		return nil
+	}
+	return append([]Pair{{f.Cert, f.Key}}, f.More...)
+}
 
 // Source holds what was last read.
 type Source struct {
@@ -138,7 +144,7 @@ func Roots(file string, pem []byte) (*x509.CertPool, error) {
 	return roots, nil
 }
 
-// Current returns the certificates, at least one and not to be changed, and the
+// Current returns the certificates, at least one unless NoPair is set and not to be changed, and the
 // CA, nil without a file of it. They are new ones when the files have changed.
 func (s *Source) Current() ([]tls.Certificate, *x509.CertPool) {
 	s.mu.Lock()

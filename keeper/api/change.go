@@ -49,6 +49,9 @@ func (s *Server) txn(ctx context.Context, r *http.Request, who identity, b *keep
 	if b.NowAll && !who.Role.Allows(keeperapi.RoleAdmin) {
 		return nil, refuse(keeperapi.CodeRole, "%s has role %s, but an emergency override (--now --all) needs admin", who.Who, who.Role)
 	}
+	if err := mayChange(who, knobsOf(b.Changes)...); err != nil {
+		return nil, err
+	}
 	c := newChange(r, who, state.OpTxn, b.Ask, b.Txn)
 	c.want, c.all = b.Changes, b.NowAll
 	return s.commit(ctx, c, b.Guard)
@@ -66,6 +69,13 @@ func (s *Server) rollback(ctx context.Context, r *http.Request, who identity, b 
 	b.Rollback.To, b.Knobs = *b.To, knob.ReleasedNames(b.Knobs)
 	if b.NowAll && !who.Role.Allows(keeperapi.RoleAdmin) {
 		return nil, refuse(keeperapi.CodeRole, "%s has role %s, but an emergency override (--now --all) needs admin", who.Who, who.Role)
+	}
+	err := mayChange(who, b.Knobs...)
+	if len(b.Knobs) == 0 {
+		b.Knobs, err = s.withoutConfig(*b.To)
+	}
+	if err != nil {
+		return nil, err
 	}
 	c := newChange(r, who, state.OpRollback, b.Ask, b.Rollback)
 	c.all = b.NowAll
@@ -87,6 +97,9 @@ func (s *Server) freeze(ctx context.Context, r *http.Request, who identity, b *k
 func (s *Server) startRollout(ctx context.Context, r *http.Request, who identity, b *keeperapi.RolloutRequest) (any, error) {
 	var err error
 	if b.Changes, err = s.canonical(b.Changes); err != nil {
+		return nil, err
+	}
+	if err := mayChange(who, knobsOf(b.Changes)...); err != nil {
 		return nil, err
 	}
 	c := newChange(r, who, state.OpRolloutStart, b.Ask, b.RolloutStart)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/pushfleet/pushfleet/internal/configitem"
 	"github.com/pushfleet/pushfleet/internal/guard"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/knob"
@@ -14,7 +15,7 @@ import (
 )
 
 func (s *Server) knobs(r *http.Request) (any, error) {
-	names := s.cfg.State.Knobs()
+	names := slices.DeleteFunc(s.cfg.State.Knobs(), configitem.IsKnob) // so that an import with --prune leaves them alone
 	out := make([]keeperapi.KnobInfo, 0, len(names))
 	c := s.catalogue()
 	for _, name := range names {

@@ -29,7 +29,7 @@ func (d *Sessions) Check(ctx context.Context, ask func(id string, labels map[str
 	ctx, cancel := context.WithTimeout(ctx, d.cfg.Timing.Check)
 	defer cancel()
 	id := d.checks.Add(1)
-	asked := map[*session][]byte{}
+	asked := map[*session]*Question{}
 	encoded := map[*Question][]byte{} // most nodes get the same
 	alike := map[likeness]int{}
 	spared := 0
@@ -48,13 +48,13 @@ func (d *Sessions) Check(ctx context.Context, ask func(id string, labels map[str
 		if encoded[q] == nil {
 			encoded[q] = encode(&keeperapi.KeeperFrame{Check: &keeperapi.Check{ID: id, Values: q.Values, Guard: q.Guard, Limited: q.Limited}})
 		}
-		asked[s] = encoded[q]
+		asked[s] = q
 		return false
 	})
 	answers := make(chan reply, len(asked))
 	places := make(chan struct{}, writesMax)
-	for s, frame := range asked {
-		go s.ask(ctx, id, frame, places, answers) // ends with an answer or ctx, or when a write gives up
+	for s, q := range asked {
+		go s.ask(ctx, id, encoded[q], q.documents(), places, answers) // ends with an answer or ctx, or when a write gives up
 	}
 	p := gather(ctx, asked, answers)
 	p.Spared = spared
@@ -72,12 +72,13 @@ type likeness struct {
 // that must be asked itself.
 func (s *session) likeness(q *Question) (l likeness, ok bool) {
 	s.mu.Lock()
-	own := len(s.drift) > 0 || s.ack.Nacked > s.ack.Applied
+	own, schema := len(s.drift) > 0 || s.ack.Nacked > s.ack.Applied, s.join.Schema
 	s.mu.Unlock()
-	if own || q.Guard != "" || s.all.cfg.State.HasOwn(s.join.ID) {
+	// Whether a document fits depends on settings that the schema does not show.
+	if own || q.Guard != "" || len(q.documents()) > 0 || s.all.cfg.State.HasOwn(s.join.ID) {
 		return l, false
 	}
-	return likeness{q, s.join.Schema, s.labels}, true
+	return likeness{q, schema, s.labels}, true
 }
 
 // labelled writes labels in one form.
@@ -99,7 +100,7 @@ type reply struct {
 	refused []keeperapi.Refusal
 }
 
-func gather(ctx context.Context, asked map[*session][]byte, answers <-chan reply) keeperapi.Preflight {
+func gather(ctx context.Context, asked map[*session]*Question, answers <-chan reply) keeperapi.Preflight {
 	p := keeperapi.Preflight{Asked: len(asked)}
 	for len(asked) > 0 && ctx.Err() == nil {
 		select {
@@ -128,7 +129,7 @@ func gather(ctx context.Context, asked map[*session][]byte, answers <-chan reply
 }
 
 // ask puts the question to one node and passes the answer on.
-func (s *session) ask(ctx context.Context, id uint64, frame []byte, places chan struct{}, answers chan<- reply) {
+func (s *session) ask(ctx context.Context, id uint64, frame []byte, documents []string, places chan struct{}, answers chan<- reply) {
 	c := make(chan keeperapi.Checked, 1)
 	s.mu.Lock()
 	s.checks[id] = c
@@ -143,7 +144,7 @@ func (s *session) ask(ctx context.Context, id uint64, frame []byte, places chan 
 	case <-ctx.Done():
 		return
 	}
-	err := s.put(frame)
+	err := s.putWithDocuments(frame, documents)
 	<-places
 	if err != nil {
 		return

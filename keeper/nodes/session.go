@@ -228,6 +228,10 @@ func (s *session) listen(ctx context.Context, in *bufio.Reader) error {
 		case f.Peer != nil:
 			s.all.peers.met(f.Peer, s.join.ID, s.join.Epoch, "")
 			s.all.wake()
+		case f.Hello != nil:
+			if err := s.redeclare(ctx, f.Hello); err != nil {
+				return err
+			}
 		case f.Leave:
 			_, err := s.all.cfg.Propose(ctx, state.Command{Op: state.OpLeave, From: s.from, Body: keeperapi.Leave{ID: s.join.ID}})
 			s.all.wake()

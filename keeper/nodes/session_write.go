@@ -62,12 +62,12 @@ func (s *session) mayTake() bool {
 // from here to the socket is one goroutine per turn that was given back.
 func (s *session) update() error {
 	s.all.turns <- struct{}{}
-	frame := s.difference()
+	frame, documents := s.difference()
 	<-s.all.turns
 	if frame == nil {
 		return nil
 	}
-	return s.put(frame)
+	return s.putWithDocuments(frame, documents)
 }
 
 // updateTokens sends the tokens that hold to a node that wants them and has
@@ -109,8 +109,8 @@ func (f *tokenFrame) get(s *state.State) (hash string, frame []byte) {
 	return f.hash, f.frame
 }
 
-// difference returns the frame to send, nil for none.
-func (s *session) difference() []byte {
+// difference returns the frame to send, nil for none, and the documents to which it refers.
+func (s *session) difference() (frame []byte, documents []string) {
 	all, delta, moved, values := s.all.cfg.State.Delta(s.join.ID, s.position)
 	s.position = moved // only the writer's, once the session is admitted
 	s.mu.Lock()
@@ -124,11 +124,11 @@ func (s *session) difference() []byte {
 		if current {
 			s.all.progress(s, values, nil)
 		}
-		return nil
+		return nil, nil
 	}
 	s.sent, s.sentAt, s.pending = values, time.Now(), true
 	s.mu.Unlock()
-	return encode(&keeperapi.KeeperFrame{NowMS: s.all.cfg.Now(), Knobs: all, Delta: delta})
+	return encode(&keeperapi.KeeperFrame{NowMS: s.all.cfg.Now(), Knobs: all, Delta: delta}), documentsOf(all, delta)
 }
 
 func (s *session) send(f *keeperapi.KeeperFrame) error { return s.put(encode(f)) }
@@ -141,10 +141,14 @@ func encode(f *keeperapi.KeeperFrame) []byte {
 	return append(b, '\n')
 }
 
-func (s *session) put(b []byte) error {
+func (s *session) put(frames ...[]byte) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
-	s.conn.SetWriteDeadline(time.Now().Add(s.all.cfg.Timing.Write))
-	_, err := s.conn.Write(b)
-	return err
+	for _, b := range frames {
+		s.conn.SetWriteDeadline(time.Now().Add(s.all.cfg.Timing.Write))
+		if _, err := s.conn.Write(b); err != nil {
+			return err
+		}
+	}
+	return nil
 }

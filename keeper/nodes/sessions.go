@@ -66,7 +66,8 @@ type Sessions struct {
 	peers  peers
 	uses   uses
 	// informed has the names of the tokens with which nodes got the fleet's secret.
-	informed sync.Map
+	informed  sync.Map
+	documents documentFrames
 
 	mu       sync.Mutex
 	open     bool

@@ -17,14 +17,14 @@ import (
 const backupMax = 256 << 20
 
 // Backup returns everything but what comes back by itself: nodes with their
-// schemas, and answers to requests. It also leaves out the Trust, so a backup holds no
-// private key, and a restore readmits no removed host. The caller fills in when and whose it is.
+// schemas, and answers to requests. It also leaves out the Trust and the documents, so a backup holds no
+// secret, and a restore readmits no removed host. The caller fills in when and whose it is.
 func (s *State) Backup() (b keeperapi.Backup, err error) {
 	i, err := s.image()
 	if err != nil {
 		return b, err
 	}
-	i.Nodes, i.Schemas, i.Answers, i.Trust = nil, nil, nil, nil
+	i.Nodes, i.Schemas, i.Answers, i.Trust, i.Documents = nil, nil, nil, nil, nil
 	var packed bytes.Buffer
 	z := gzip.NewWriter(&packed)
 	if err = json.NewEncoder(z).Encode(i); err == nil {
@@ -108,7 +108,7 @@ func (s *State) takePast(old *State) {
 	s.audit = append(lines, s.audit...)
 }
 
-// takeValues returns how many places changed.
+// takeValues returns how many places changed. An item of configuration stays as it is if its document was not uploaded before.
 func (s *State) takeValues(t *turn, old *State) (changed int) {
 	places := map[place]bool{}
 	for _, from := range []*State{s, old} {
@@ -120,7 +120,7 @@ func (s *State) takeValues(t *turn, old *State) (changed int) {
 	}
 	byName := func(a, b place) int { return cmp.Or(cmp.Compare(a.knob, b.knob), cmp.Compare(a.scope, b.scope)) }
 	for _, p := range slices.SortedFunc(maps.Keys(places), byName) {
-		if v := stillAt(old.at(p), t.At); !same(s.at(p), v) {
+		if v := stillAt(old.at(p), t.At); !same(s.at(p), v) && !s.lacksDocument(t.command, p.knob, text(v)) {
 			s.change(t, keeperapi.KindRollback, p, v)
 			changed++
 		}

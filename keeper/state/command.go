@@ -51,6 +51,8 @@ const (
 	OpRemove    Op = "remove"
 	OpRotate    Op = "rotate"
 
+	OpDocument Op = "document" // since version 5
+
 	OpPlace Op = "place" // since version 5
 )
 
@@ -80,6 +82,7 @@ var judges = map[Op]judge{
 	OpInstalled:      with((*State).judgeInstalled),
 	OpRemove:         with((*State).judgeRemoval),
 	OpRotate:         with((*State).judgeRotation),
+	OpDocument:       with((*State).judgeDocument),
 	OpPlace:          with((*State).judgePlacement),
 }
 
@@ -122,7 +125,7 @@ func (c *Command) Needs() int {
 		if b.Stopped {
 			return 5
 		}
-	case keeperapi.Founding, keeperapi.Invitation, Enrollment, Installed, Removal, Rotation:
+	case keeperapi.Founding, keeperapi.Invitation, Enrollment, Installed, Removal, Rotation, keeperapi.Document:
 		return 5
 	case keeperapi.PlacementChange:
 		return 5

@@ -263,7 +263,11 @@ func (s *State) finish(t *turn, r *rollout) keeperapi.Result {
 	s.stop(t, r, keeperapi.PhaseDone, t.Who, "")
 	for _, knob := range slices.Sorted(maps.Keys(r.Values)) {
 		p := place{r.Scope, knob}
-		s.change(t, keeperapi.KindRolloutDone, p, above(s.at(p), *r.value(r.Values[knob], t.revision, t.At)))
+		v := r.value(r.Values[knob], t.revision, t.At)
+		if s.documents[v.Value] != nil { // months later, the guard would bring back an expired certificate or a revoked key
+			v.Guard = ""
+		}
+		s.change(t, keeperapi.KindRolloutDone, p, above(s.at(p), *v))
 	}
 	return keeperapi.Result{Rollout: r.ID, Changed: len(r.Values)}
 }

@@ -47,6 +47,9 @@ func (s *State) declares(n *keeperapi.Node, knob string) bool {
 // mistake. A node that does not declare the knob has no say: it is an older or
 // newer build and will ignore it.
 func (s *State) accepts(a keeperapi.Assign, c *command) *keeperapi.Error {
+	if s.lacksDocument(c, a.Knob, a.Value) {
+		return refuseKnob(keeperapi.CodeHistory, a.Knob, "the keepers hold no document %s for %s: set the item from its file with pushctl config set", shortened(a.Value), a.Knob)
+	}
 	lists := max(s.version, c.V) >= versionLists // before, a member may refuse them
 	known := false
 	refusing := map[string]bool{}

@@ -14,21 +14,22 @@ import (
 // one form. Derived fields and the ring of events are left out. Its format is
 // the version of the commands that made the state.
 type image struct {
-	Format   int                                             `json:"format"`
-	Revision uint64                                          `json:"revision"`
-	Values   uint64                                          `json:"values_revision"`
-	Limits   keeperapi.Limits                                `json:"limits"`
-	Schemas  map[string]keeperapi.Schema                     `json:"schemas,omitempty"`
-	Nodes    map[string]*keeperapi.Node                      `json:"nodes,omitempty"`
-	Scopes   map[keeperapi.Scope]map[string]*keeperapi.Value `json:"scopes,omitempty"`
-	History  map[string]*history                             `json:"history,omitempty"`
-	Freezes  map[string]*keeperapi.Freeze                    `json:"freezes,omitempty"`
-	Rollouts []keeperapi.Rollout                             `json:"rollouts,omitempty"`
-	Tokens   map[string]*keeperapi.Token                     `json:"tokens,omitempty"`
-	Audit    []keeperapi.Audit                               `json:"audit,omitempty"`
-	Answers  []*answer                                       `json:"answers,omitempty"`
-	Placed   *keeperapi.Placement                            `json:"placement,omitempty"`
-	Trust    *Trust                                          `json:"trust,omitempty"`
+	Format    int                                             `json:"format"`
+	Revision  uint64                                          `json:"revision"`
+	Values    uint64                                          `json:"values_revision"`
+	Limits    keeperapi.Limits                                `json:"limits"`
+	Schemas   map[string]keeperapi.Schema                     `json:"schemas,omitempty"`
+	Nodes     map[string]*keeperapi.Node                      `json:"nodes,omitempty"`
+	Scopes    map[keeperapi.Scope]map[string]*keeperapi.Value `json:"scopes,omitempty"`
+	History   map[string]*history                             `json:"history,omitempty"`
+	Freezes   map[string]*keeperapi.Freeze                    `json:"freezes,omitempty"`
+	Rollouts  []keeperapi.Rollout                             `json:"rollouts,omitempty"`
+	Tokens    map[string]*keeperapi.Token                     `json:"tokens,omitempty"`
+	Audit     []keeperapi.Audit                               `json:"audit,omitempty"`
+	Answers   []*answer                                       `json:"answers,omitempty"`
+	Placed    *keeperapi.Placement                            `json:"placement,omitempty"`
+	Trust     *Trust                                          `json:"trust,omitempty"`
+	Documents map[string]*document                            `json:"documents,omitempty"`
 }
 
 // Snapshot returns the whole state of now, yet to be encoded: that takes 45 ms
@@ -57,7 +58,7 @@ func (s *State) image() (*image, error) {
 	i := &image{Format: s.version, Revision: s.revision, Values: s.values, Limits: s.limits, Placed: s.placement,
 		Schemas: make(map[string]keeperapi.Schema, len(s.schemas)), Nodes: maps.Clone(s.nodes), Scopes: s.copyScopes(),
 		History: make(map[string]*history, len(s.history)), Freezes: maps.Clone(s.freezes), Tokens: maps.Clone(s.tokens),
-		Audit: slices.Clone(s.audit), Answers: slices.Clone(s.answers), Trust: s.trust}
+		Audit: slices.Clone(s.audit), Answers: slices.Clone(s.answers), Trust: s.trust, Documents: s.documents}
 	for hash, sc := range s.schemas {
 		i.Schemas[hash] = sc.decls
 	}
@@ -145,6 +146,12 @@ func (s *State) take(i *image) error {
 	}
 	s.placement = i.Placed
 	s.audit, s.trust = i.Audit, i.Trust
+	for id, d := range i.Documents {
+		if d == nil || d.ID != id {
+			return errDamaged
+		}
+	}
+	s.documents = i.Documents
 	return s.takeRest(i)
 }
 

@@ -46,6 +46,8 @@ type content struct {
 
 	trust *Trust // nil until a command has needed it
 
+	documents map[string]*document // by ID; replaced as a whole
+
 	placement *keeperapi.Placement // nil until a command has needed it
 
 	answers  []*answer // oldest first

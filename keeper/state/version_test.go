@@ -52,7 +52,8 @@ var bodies = map[Op]any{
 	OpRolloutAdvance: keeperapi.RolloutMove{}, OpJoin: keeperapi.Join{}, OpReport: keeperapi.Report{}, OpLeave: keeperapi.Leave{},
 	OpToken: keeperapi.TokenSet{}, OpLimits: keeperapi.Limits{}, OpRestore: keeperapi.Backup{}, OpUsed: keeperapi.TokenUses{},
 	OpFound: keeperapi.Founding{}, OpInvite: keeperapi.Invitation{}, OpEnroll: Enrollment{}, OpInstalled: Installed{}, OpRemove: Removal{}, OpRotate: Rotation{},
-	OpPlace: keeperapi.PlacementChange{},
+	OpPlace:    keeperapi.PlacementChange{},
+	OpDocument: keeperapi.Document{},
 }
 
 // TestFieldsHaveAVersion: releases from that version on understand a field. One

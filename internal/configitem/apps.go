@@ -1,0 +1,73 @@
+package configitem
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/BurntSushi/toml"
+
+	"github.com/pushfleet/pushfleet/internal/redact"
+)
+
+// BackEnd is the document of the item Webhook, and an application's table in the item Apps.
+type BackEnd struct {
+	URL     string   `toml:"url"`
+	Secrets []string `toml:"secrets"` // each signs, so that a back end can change to another
+}
+
+// ParseWebhook reads the document of the item Webhook.
+func ParseWebhook(content []byte) (b BackEnd, err error) {
+	err = decodeTOML(content, &b)
+	return b, err
+}
+
+// ParseApps reads the document of the item Apps.
+func ParseApps(content []byte) (byName map[string]BackEnd, err error) {
+	err = decodeTOML(content, &byName)
+	return byName, err
+}
+
+// decodeTOML replaces the library's errors, which may quote a secret.
+func decodeTOML(content []byte, into any) error {
+	meta, err := toml.Decode(string(content), into)
+	if syntax, ok := errors.AsType[toml.ParseError](err); ok {
+		return fmt.Errorf("line %d is not valid TOML: write NAME = \"TEXT\", NAME = [\"TEXT\"] or [APPLICATION]", syntax.Position.Line)
+	}
+	if err != nil {
+		return errors.New("a field has the wrong type: secrets is a list of strings, the other fields are strings, and each application is a table")
+	}
+	if _, generic := into.(*map[string]any); !generic && len(meta.Undecoded()) > 0 {
+		return fmt.Errorf("this node knows no field %.80q: check its spelling, or upgrade the node", meta.Undecoded()[0].String())
+	}
+	return nil
+}
+
+// describeTOML knows no fields, and treats all but url as secrets.
+func describeTOML(content []byte) ([]Line, error) {
+	var table map[string]any
+	if err := decodeTOML(content, &table); err != nil {
+		return nil, err
+	}
+	return describeTable("", table), nil
+}
+
+func describeTable(prefix string, table map[string]any) (lines []Line) {
+	for _, name := range slices.Sorted(maps.Keys(table)) {
+		shown := redact.Mask
+		switch v := table[name].(type) {
+		case map[string]any:
+			lines = append(append(lines, Line{Text: "[" + prefix + name + "]"}), describeTable(prefix+name+".", v)...)
+			continue
+		case []any:
+			shown = fmt.Sprint(slices.Repeat([]string{redact.Mask}, len(v)))
+		case string:
+			if name == "url" {
+				shown = redact.URL(v)
+			}
+		}
+		lines = append(lines, Line{prefix + name + " = " + shown, fmt.Sprintf("%#v", table[name])})
+	}
+	return lines
+}

@@ -1,0 +1,79 @@
+// Package netlist reads lists of IP networks, and finds an address in a long list in logarithmic time.
+package netlist
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"unicode"
+)
+
+// ParseNetwork reads a network, or an address for itself. Its error follows the text in a sentence.
+func ParseNetwork(text string) (netip.Prefix, error) {
+	p, err := netip.ParsePrefix(text)
+	if a, notOne := netip.ParseAddr(text); notOne == nil {
+		p, err = a.Prefix(a.BitLen())
+	}
+	if err != nil {
+		return p, errors.New("is not an address or network such as 192.0.2.7, 192.0.2.0/24 or 2001:db8::/32")
+	}
+	if p.Addr().Is4In6() && p.Bits() >= 96 { // as logs of other servers print them
+		p = netip.PrefixFrom(p.Addr().Unmap(), p.Bits()-96)
+	}
+	return p, nil
+}
+
+// List is a sorted list of networks that do not overlap.
+type List []netip.Prefix
+
+// Parse reads networks that are separated by blanks, commas or line ends. # and ; begin a comment. An
+// error names the line and does not quote it, because the file may be another than intended.
+func Parse(text []byte) (List, error) {
+	var all []netip.Prefix
+	number := 0
+	for line := range strings.Lines(string(text)) {
+		number++
+		if comment := strings.IndexAny(line, "#;"); comment >= 0 {
+			line = line[:comment]
+		}
+		for word := range strings.FieldsFuncSeq(line, func(c rune) bool { return c == ',' || unicode.IsSpace(c) }) {
+			p, err := ParseNetwork(word)
+			if err != nil {
+				return nil, fmt.Errorf("an entry in line %d %w", number, err)
+			}
+			all = append(all, p.Masked())
+		}
+	}
+	slices.SortFunc(all, netip.Prefix.Compare)
+	var l List
+	for _, p := range all { // a network sorts before the networks inside it
+		if len(l) == 0 || !l[len(l)-1].Contains(p.Addr()) {
+			l = append(l, p)
+		}
+	}
+	return l, nil
+}
+
+// Contains reports whether an address is in one of the networks.
+func (l List) Contains(a netip.Addr) bool {
+	a = a.Unmap().WithZone("")
+	i, found := slices.BinarySearchFunc(l, a, func(p netip.Prefix, a netip.Addr) int { return p.Addr().Compare(a) })
+	return found || i > 0 && l[i-1].Contains(a)
+}
+
+// Current holds a List that may be replaced while other goroutines read it. The zero value is empty.
+type Current struct{ list atomic.Pointer[List] }
+
+// Set replaces the list.
+func (c *Current) Set(l List) { c.list.Store(&l) }
+
+// Get returns the list.
+func (c *Current) Get() List {
+	if l := c.list.Load(); l != nil {
+		return *l
+	}
+	return nil
+}

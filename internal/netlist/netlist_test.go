@@ -1,0 +1,38 @@
+package netlist
+
+import (
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestContainsAgreesWithASearchOfAllNetworks(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 2))
+	address := func() netip.Addr {
+		if r.IntN(2) == 0 {
+			return netip.AddrFrom16([16]byte{0x20, 14: byte(r.IntN(4)), 15: byte(r.Uint32())})
+		}
+		return netip.AddrFrom4([4]byte{10, 0, byte(r.IntN(4)), byte(r.Uint32())})
+	}
+	for range 100 {
+		var all []netip.Prefix
+		var text strings.Builder
+		for range r.IntN(40) {
+			a := address()
+			all = append(all, netip.PrefixFrom(a, a.BitLen()-r.IntN(9)))
+			text.WriteString(all[len(all)-1].String() + []string{"\r\n", ", ", " ; why\n", " # why\n"}[r.IntN(4)])
+		}
+		list, err := Parse([]byte(text.String()))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for range 200 {
+			a := address()
+			if want := slices.ContainsFunc(all, func(p netip.Prefix) bool { return p.Contains(a) }); list.Contains(a) != want || list.Contains(netip.AddrFrom16(a.As16())) != want {
+				t.Fatalf("%s in %v: want %t", a, all, want)
+			}
+		}
+	}
+}
