@@ -208,7 +208,7 @@ func tokenKeysFailing(s, _ *pushdapi.Stats) string {
 
 // CertificatesOf returns all certificates that a node serves.
 func CertificatesOf(s *pushdapi.Stats) []tlsfile.Certificate {
-	if s.TLS == nil {
+	if s.TLS == nil || s.TLS.Expires.IsZero() { // without a certificate, the node reports config_missing
 		return s.Certificates
 	}
 	return append([]tlsfile.Certificate{{Flag: "--tls-cert", Expires: s.TLS.Expires, Failing: s.TLS.Failing}}, s.Certificates...)

@@ -87,6 +87,7 @@ func Rules() []Rule {
 		rule("node_down", Nodes, critical, "down", "pushctl nodes", "NodeDown").onFleet(nodesDown),
 		rule(pushdapi.ProblemNameTaken, Nodes, critical, "name taken", "pushctl nodes", "NodeNotReady"),
 		rule(pushdapi.ProblemFleetFull, Nodes, critical, "fleet full", "pushctl nodes", "NodeNotReady"),
+		rule(pushdapi.ProblemConfigMissing, Nodes, critical, "config missing", "pushctl config get", "NodeNotReady"),
 		rule(pushdapi.ProblemCannotJoin, Nodes, critical, "cannot join", "pushctl doctor", "NodeNotReady"),
 		rule(pushdapi.ProblemIsolated, Links, critical, "isolated", "pushctl nodes", "NodeNotReady"),
 		rule(pushdapi.ProblemSecondStore, Store, critical, "second store", "pushctl nodes", "NodeNotReady"),

@@ -34,6 +34,7 @@ const (
 	ProblemStoreDamaged     = "store_damaged"     // the node's copy of the store fails its checksums
 	ProblemNATSPayload      = "nats_payload"      // the external NATS cannot store the largest allowed message
 	ProblemRetention        = "retention_pending" // the store does not have the configured retention
+	ProblemConfigMissing    = "config_missing"    // the keepers have not given an item of --require-config
 	ProblemRecorderPaused   = "recorder_paused"   // the recorder cannot write
 )
 

@@ -27,6 +27,8 @@ type Config struct {
 	Tokens                      agent.Tokens // nil: the node lets nobody in by token
 	Peers                       *Peers       // nil: the node has nothing to do with others
 
+	Documents agent.Documents // see agent.Config
+
 	Successor bool // see agent.Config
 
 	// Figures are what guards may ask for, as of the last second. It must not
@@ -55,7 +57,7 @@ func New(c Config) (*Follower, error) {
 	f.agent, err = agent.New(agent.Config{
 		Client: c.Client, Registry: c.Registry, Dir: c.Dir, Log: c.Log,
 		ID: c.ID, Epoch: c.Epoch, Address: c.Address, Version: c.Version, Labels: c.Labels, Tokens: c.Tokens, Peers: peers,
-		Figures: c.Figures, Vet: c.Vet, Successor: c.Successor,
+		Figures: c.Figures, Vet: c.Vet, Documents: c.Documents, Successor: c.Successor,
 		Status: func() (string, map[string]float64) { return c.Health(), load(c.Figures()) },
 	})
 	if err != nil {

@@ -4,8 +4,10 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
+	"github.com/pushfleet/pushfleet/internal/configitem"
 	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/timeline"
@@ -16,7 +18,7 @@ import (
 const WhyMax = 1 << 10
 
 func (a *API) knobs(_ *http.Request, _ url.Values) (any, error) {
-	states := a.c.Knobs.List()
+	states := slices.DeleteFunc(a.c.Knobs.List(), func(s knob.State) bool { return configitem.IsKnob(s.Name) })
 	out := make([]pushdapi.Knob, len(states))
 	for i := range states {
 		out[i] = knobOf(&states[i])
@@ -44,6 +46,9 @@ func (a *API) setKnob(r *http.Request, _ url.Values) (any, error) {
 		return nil, badBody(`field "why" is longer than %d bytes; shorten it`, WhyMax)
 	}
 	name := knob.ReleasedName(r.PathValue("name"))
+	if configitem.IsKnob(name) {
+		return nil, badBody("%s is set through the keepers: use pushctl config set", name)
+	}
 	if a.c.VetKnob != nil {
 		if err := a.c.VetKnob(name, s.Value); err != nil {
 			return nil, refuse(http.StatusConflict, "retention", "%s", err)

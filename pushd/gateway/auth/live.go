@@ -31,6 +31,7 @@ type JWTOptions struct {
 	Claims               []string // NAME=CLAIM reads sub, groups, binds or logins from another claim; NAME= ignores it
 	Issuer               string   // iss must be it; empty = any
 	Leeway               time.Duration
+	KeysLater            bool // no key is needed at the start; see Replace
 
 	ReadFile func(string) ([]byte, error) // nil = os.ReadFile
 	Client   *http.Client                 // nil = one that trusts the system's roots
@@ -59,6 +60,9 @@ type JWT struct {
 	mu     sync.Mutex // held while files are read, never while the URL is asked
 	files  []*source
 	remote *source // nil: no URL
+
+	givenSet, givenSecret []key       // see Replace
+	setReplaced           atomic.Bool // givenSet is in use
 
 	told   atomic.Int64  // ns: when the URL was asked for the keys that it has told last
 	wanted chan struct{} // a token came whose key is not known
@@ -110,7 +114,7 @@ func NewJWT(o JWTOptions) (*JWT, error) {
 			problems = append(problems, err)
 		}
 	}
-	if len(problems) == 0 && len(v.files) == 0 && v.remote == nil {
+	if len(problems) == 0 && len(v.files) == 0 && v.remote == nil && !o.KeysLater {
 		problems = append(problems, errors.New("no key: give auth.jwt.keys, "+
 			"or one of auth.jwt.hs256_secret_file, auth.jwt.ed25519_public_key_file, auth.jwt.rs256_public_key_file"))
 	}
@@ -155,18 +159,16 @@ func (v *JWT) update(s *source, data []byte, err error) (changed bool) {
 
 // use puts the keys of all sources in force.
 func (v *JWT) use() {
-	var all []key
+	all := slices.Concat(v.givenSet, v.givenSecret)
 	for _, s := range v.sources() {
 		all = append(all, s.keys...)
 	}
 	v.keys.Store(&all)
 }
 
+// sources returns the files and the URL that are in use.
 func (v *JWT) sources() []*source {
-	if v.remote == nil {
-		return v.files
-	}
-	return append(v.files[:len(v.files):len(v.files)], v.remote)
+	return slices.DeleteFunc(append(slices.Clone(v.files), v.remote), func(s *source) bool { return s == nil || v.replaced(s) })
 }
 
 // State tells how many keys are in force, and what was wrong with files and URLs
@@ -256,7 +258,7 @@ func public(alg string) bool {
 // asks tells whether the URL is still to be asked for a token that came so long
 // ago, and has it asked.
 func (v *JWT) asks(waited time.Duration) bool {
-	if v.remote == nil || v.Now().Add(-waited).UnixNano() <= v.told.Load() {
+	if v.remote == nil || v.setReplaced.Load() || v.Now().Add(-waited).UnixNano() <= v.told.Load() {
 		return false
 	}
 	select {
@@ -275,7 +277,7 @@ func (v *JWT) Watch(stop <-chan struct{}) {
 	var asked time.Time
 	for wanted := false; ctx.Err() == nil; {
 		v.reread()
-		if v.remote != nil && v.Now().Sub(asked) >= v.pause(wanted) {
+		if v.remote != nil && !v.setReplaced.Load() && v.Now().Sub(asked) >= v.pause(wanted) {
 			asked, wanted = v.Now(), false
 			v.fetch(ctx)
 		}

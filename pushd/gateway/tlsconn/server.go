@@ -19,7 +19,7 @@ import (
 
 // Files name what a Server reads, again when it changes.
 type Files struct {
-	Pairs        []tlsfile.Pair // certificates and keys, at least one; the first is for clients who name none
+	Pairs        []tlsfile.Pair // certificates and keys, which may be missing until Replace; the first is for clients who name none
 	ClientCA     string         // "" = clients are not asked for a certificate
 	TicketSecret string         // shared by the nodes of a fleet; "" = one of this node's own
 }
@@ -43,6 +43,38 @@ type Server struct {
 	epoch  tlsfile.TicketKeys
 	config *tls.Config
 	looked time.Time // when files were, to see whether config is to be another
+
+	given atomic.Pointer[given]
+}
+
+// given takes the place of the files; see Replace.
+type given struct {
+	certs []tls.Certificate
+	roots *x509.CertPool
+}
+
+// Replace uses certificates and client CAs instead of the files, from the next handshake on. nil brings the files back.
+func (s *Server) Replace(certs []tls.Certificate, roots *x509.CertPool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.given.Store(&given{certs, roots})
+	s.looked = time.Time{}
+}
+
+// inUse returns the certificates and the client CAs, and why newer files of them are refused.
+func (s *Server) inUse() (certs []tls.Certificate, roots *x509.CertPool, failing error) {
+	certs, roots = s.files.Current()
+	failing = s.files.Failing()
+	g := s.given.Load()
+	if g != nil && g.roots != nil {
+		roots = g.roots
+	}
+	if g != nil && g.certs != nil {
+		if certs = g.certs; roots == g.roots { // no file is in use
+			failing = nil
+		}
+	}
+	return certs, roots, failing
 }
 
 // lookEvery is how often files are looked at while clients come.
@@ -50,7 +82,11 @@ const lookEvery = time.Second
 
 // NewServer reads the files for the first time; then they must be good.
 func NewServer(f Files, k Knobs, log *slog.Logger) (*Server, error) {
-	files, err := tlsfile.Open(tlsfile.Files{CA: f.ClientCA, Cert: f.Pairs[0].Cert, Key: f.Pairs[0].Key, More: f.Pairs[1:]}, log)
+	names := tlsfile.Files{CA: f.ClientCA, NoPair: true}
+	if len(f.Pairs) > 0 {
+		names = tlsfile.Files{CA: f.ClientCA, Cert: f.Pairs[0].Cert, Key: f.Pairs[0].Key, More: f.Pairs[1:]}
+	}
+	files, err := tlsfile.Open(names, log)
 	if err != nil {
 		return nil, err
 	}
@@ -104,7 +140,7 @@ func (s *Server) current() *tls.Config {
 		return s.config
 	}
 	s.looked = now
-	certs, roots := s.files.Current()
+	certs, roots, _ := s.inUse()
 	epoch := s.tickets.Current(now)
 	ordered := preferred(certs, now)
 	if s.config != nil && slices.EqualFunc(ordered, s.config.Certificates, func(a, b tls.Certificate) bool { return a.Leaf == b.Leaf }) && roots == s.roots && epoch == s.epoch {

@@ -113,6 +113,11 @@ func (t *Totals) FailedBy() map[string]uint64 {
 	return m
 }
 
+// Rejected counts the handshakes that failed because of a certificate or the algorithms.
+func (t *Totals) Rejected() uint64 {
+	return t.Failed[failedRefused] + t.Failed[failedCertificate] + t.Failed[failedMatch]
+}
+
 // Snapshot copies the figures. Call it on the loop.
 func (t *Conns) Snapshot(to *Totals) {
 	if t != nil {
@@ -168,11 +173,11 @@ func (t *Conns) About(slot uint32) (a About, ok bool) {
 // State is when the first of the certificates ends, and why new files of them are
 // not in use, if so.
 func (s *Server) State() (expires time.Time, failing error) {
-	certs, _ := s.files.Current()
+	certs, _, failing := s.inUse()
 	for _, c := range certs {
 		if c.Leaf != nil && (expires.IsZero() || c.Leaf.NotAfter.Before(expires)) {
 			expires = c.Leaf.NotAfter
 		}
 	}
-	return expires, s.files.Failing()
+	return expires, failing
 }

@@ -151,6 +151,7 @@ func handshakes() []Figure {
 			total("tls.resumed", "pushd_tls_resumed_total", "", "TLS handshakes that resumed a session.", func(s *Sample) uint64 { return of(s).Resumed }),
 			peak(level("tls.waiting", "pushd_tls_waiting", "", "Clients waiting for their TLS handshake.", func(s *Sample) int64 { return of(s).Waiting })),
 		},
+		rejections(),
 		since("tls.wait", "that clients wait for a slot and a CPU before their TLS handshake", func(s *Sample) *hist.Log { return &s.Handshakes.Waits }))
 }
 
@@ -158,13 +159,13 @@ func handshakes() []Figure {
 func state() []Figure {
 	return live(
 		level("tls.days", "", "", "", func(s *Sample) float64 {
-			if s.TLS == nil {
+			if s.TLS == nil || s.TLS.Expires.IsZero() {
 				return math.NaN()
 			}
 			return s.TLS.Expires.Sub(s.At).Hours() / 24
 		}),
 		level("", "pushd_tls_certificate_expires_timestamp_seconds", "", "Unix time at which the first client-facing certificate expires.", func(s *Sample) float64 {
-			if s.TLS == nil {
+			if s.TLS == nil || s.TLS.Expires.IsZero() {
 				return math.NaN()
 			}
 			return float64(s.TLS.Expires.Unix())

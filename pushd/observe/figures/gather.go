@@ -8,6 +8,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/decay"
 	"github.com/pushfleet/pushfleet/internal/hist"
+	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/broker"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
@@ -30,9 +31,8 @@ type Loops struct {
 	Publisher *broker.Broker
 
 	// Owned by who gathers.
-	shaken decay.Rate // TLS handshakes
-	shook  uint64
-	spare  sync.Pool // *instrument.Snapshot, 40 KB each
+	shaken, tlsRejected, authRejected counterRate // shaken is of TLS handshakes
+	spare                             sync.Pool   // *instrument.Snapshot, 40 KB each
 }
 
 // ask asks all loops at once; nil stands for one that is silent, which may still
@@ -90,6 +90,7 @@ func (l *Loops) Gather(ctx context.Context, s *Sample) {
 	s.Latency, s.LocalLatency = Quantiles(&recent), new(Quantiles(&local))
 	l.total(s, &t)
 	l.tls(s, now)
+	s.authRejected = l.authRejected.update(now, s.ClosedBy[push.CloseAuth.String()])
 	l.backlog(s)
 	counts := l.Shared.Router.Counts()
 	s.Users, s.Groups = counts.Users, counts.Groups
@@ -141,11 +142,7 @@ func (l *Loops) tls(s *Sample, now uint32) {
 	}
 	t := &s.Handshakes
 	s.TLS = &pushdapi.TLS{ByVersion: t.Handshakes(), Resumed: t.Resumed, FailedBy: t.FailedBy(), Waiting: t.Waiting, Wait: Quantiles(&t.Waits)}
-	if n := sum(s.TLS.ByVersion); n > l.shook { // less while a loop is silent
-		l.shaken.Spread(now, n-l.shook)
-		l.shook = n
-	}
-	s.TLS.Handshakes = stats.Windows(l.shaken.Read(now))
+	s.TLS.Handshakes, s.tlsRejected = l.shaken.update(now, sum(s.TLS.ByVersion)), l.tlsRejected.update(now, t.Rejected())
 	expires, failing := l.Shared.TLS.State()
 	if s.TLS.Expires = expires; failing != nil {
 		s.TLS.Failing = failing.Error()

@@ -33,6 +33,8 @@ type Sample struct {
 	TLSOwn        int64        // connections with tls.own_records
 	TLSOwnFailed  uint64       // and those since the start that should have had them
 
+	tlsRejected, authRejected pushdapi.Windows // see rejections
+
 	kernel []int64 // as the sources read them
 	ended  bool    // loops have, with the node: what they knew before is the last to be known
 }

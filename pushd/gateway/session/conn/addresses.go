@@ -1,7 +1,6 @@
 package conn
 
 import (
-	"errors"
 	"net/netip"
 	"slices"
 	"sync"
@@ -79,8 +78,9 @@ func (r *Records) uncountPeer(slot uint32, c *Conn) {
 
 // Denied tells whether the operator wants no clients of an address.
 func (r *Records) Denied(a netip.Addr) bool {
-	allow := r.Knobs.Allow.Get()
-	return (within(r.Knobs.Deny.Get(), a) || len(allow) > 0 && !within(allow, a)) && !r.Trusted(a)
+	allow, longAllow := r.Knobs.Allow.Get(), r.Shared.Allow.Get()
+	allowed := len(allow)+len(longAllow) == 0 || within(allow, a) || longAllow.Contains(a)
+	return (!allowed || within(r.Knobs.Deny.Get(), a) || r.Shared.Deny.Get().Contains(a)) && !r.Trusted(a)
 }
 
 // Trusted reports whether an address is in proxy_trusted.
@@ -88,19 +88,4 @@ func (r *Records) Trusted(a netip.Addr) bool { return within(r.ProxyTrusted, a) 
 
 func within(networks []netip.Prefix, a netip.Addr) bool {
 	return slices.ContainsFunc(networks, func(p netip.Prefix) bool { return p.Contains(a.Unmap().WithZone("")) })
-}
-
-// readNetwork reads a network, or an address for itself.
-func readNetwork(text string) (netip.Prefix, error) {
-	p, err := netip.ParsePrefix(text)
-	if a, notOne := netip.ParseAddr(text); notOne == nil {
-		p, err = a.Prefix(a.BitLen())
-	}
-	if err != nil {
-		return p, errors.New("is not an address or network such as 192.0.2.7, 192.0.2.0/24 or 2001:db8::/32")
-	}
-	if p.Addr().Is4In6() && p.Bits() >= 96 { // as logs of other servers print them
-		p = netip.PrefixFrom(p.Addr().Unmap(), p.Bits()-96)
-	}
-	return p, nil
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/netlist"
 	"github.com/pushfleet/pushfleet/internal/push"
 )
 
@@ -41,9 +42,9 @@ func NewKnobs(r *knob.Registry, fdMax int64) Knobs {
 		AddressMax: r.Int(knob.Spec{Name: "conns.address_max", Unit: "connections", Risk: knob.High, Acts: knob.NewConns,
 			Help: "Maximum connections per client address or IPv6 /64 network, counted from when this knob is set; more are refused with 429 and reason address. Addresses in proxy_trusted are exempt. 0 means no limit."}, 0, 0, 1<<24),
 		Allow: knob.NewList(r, knob.Spec{Name: "conns.allow", Risk: knob.High,
-			Help: "If this list is not empty, only clients from these addresses and networks are accepted; other clients are treated as if they were in conns.deny."}, "NETWORK", readNetwork),
+			Help: "If this list is not empty, only clients from these addresses and networks are accepted; other clients are treated as if they were in conns.deny."}, "NETWORK", netlist.ParseNetwork),
 		Deny: knob.NewList(r, knob.Spec{Name: "conns.deny", Risk: knob.High,
-			Help: "Clients from these addresses and networks are refused with 403 and reason denied, and their open connections are closed within one heartbeat. Addresses in proxy_trusted are exempt."}, "NETWORK", readNetwork),
+			Help: "Clients from these addresses and networks are refused with 403 and reason denied, and their open connections are closed within one heartbeat. Addresses in proxy_trusted are exempt."}, "NETWORK", netlist.ParseNetwork),
 		HandshakeTimeout: r.Duration(knob.Spec{Name: "handshake.timeout", Risk: knob.Medium, Acts: knob.NewConns,
 			Help: "Time for a client to send its whole request."}, 10*time.Second, 500*time.Millisecond, 2*time.Minute),
 		HandshakesMax: r.Int(knob.Spec{Name: "handshake.pending_max", Unit: "connections", Risk: knob.Medium,

@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"sync/atomic"
 
+	"github.com/pushfleet/pushfleet/internal/netlist"
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/broker/apps"
 	"github.com/pushfleet/pushfleet/pushd/broker/receipt"
@@ -55,6 +56,10 @@ type Shared struct {
 	Dialect      protocol.Dialect // nil: clients speak only the native protocol
 	// Doubt has Table.Doubt called for a connection of any loop, and does not wait; or nil.
 	Doubt func(push.Handle)
+	// Allow and Deny add to the knobs conns.allow and conns.deny.
+	Allow, Deny netlist.Current
+	// HasUplink reports whether Uplink has any back end now; nil means that it always has.
+	HasUplink func() bool
 	// Uplink takes what a client sends to the back end, or refuses it with a code for the
 	// client; it must not wait. nil: there is none.
 	Uplink    func(users []string, conn string, data, ref []byte) (code string, err error)
