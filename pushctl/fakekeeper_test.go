@@ -144,6 +144,7 @@ func (k *fakeKeeper) handler() http.Handler {
 	on("GET /v1/audit", func(*http.Request) (any, *keeperapi.Error) { return k.audit, nil })
 	on("GET /v1/tokens", func(*http.Request) (any, *keeperapi.Error) { return k.tokens, nil })
 	on("POST /v1/tokens", k.token)
+	on("GET /v1/config", func(*http.Request) (any, *keeperapi.Error) { return []keeperapi.KnobInfo{}, nil })
 	on("GET /v1/backup", func(*http.Request) (any, *keeperapi.Error) {
 		return &keeperapi.Backup{Version: 1, Revision: 418, State: []byte("packed")}, nil
 	})

@@ -28,7 +28,7 @@ func commands() []app.Command {
 		status.Status, conns.Stats, conns.Top, conns.User, conns.Message, conns.Inbox, status.Store, status.Timeline, conns.Conn, diagnose.Why, conns.Closed, conns.Trace, conns.Kick, storage.Erase, outside.Export,
 		rec.Rec,
 		setup.Init, setup.Join, setup.Invite, fleet.Trust, fleet.Rotate,
-		fleet.Knob, fleet.Nodes, fleet.Keeper, fleet.Upgrade, fleet.Restart, fleet.Drain, fleet.Undrain, fleet.Rebalance,
+		fleet.Knob, fleet.Config, fleet.Nodes, fleet.Keeper, fleet.Upgrade, fleet.Restart, fleet.Drain, fleet.Undrain, fleet.Rebalance,
 		message.Send, message.Broadcast, message.Job, message.Listen, message.Token,
 		diagnose.Pprof, diagnose.Probe,
 		bench.Bench, tee.Tee,

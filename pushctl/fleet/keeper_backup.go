@@ -17,11 +17,13 @@ import (
 
 func keeperBackupCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "backup", Usage: "back up the keepers' state to a file", UsageText: "pushctl keeper backup FILE|-",
-		Description: `The backup contains knob values with their history, freezes, rollouts, tokens, limits and the audit log. Nodes are not included, because they register again automatically. Tokens are stored as hashes, which cannot be used to log in. Names and reasons are readable, so the file gets mode 0600.
+		Name: "backup", Usage: "back up the keepers' state to a file", UsageText: "pushctl keeper backup FILE|- [--passphrase-file FILE]",
+		Description: `The backup contains knob values with their history, freezes, rollouts, tokens, limits and the audit log. Nodes are not included, because they register again automatically. Tokens are stored as hashes, which cannot be used to log in. Names and reasons are readable, so the file gets mode 0600. The items of pushctl config are included only with --passphrase-file, and are then encrypted.
 
   pushctl keeper backup keepers.json
+  pushctl keeper backup keepers.json --passphrase-file passphrase
   pushctl keeper backup - | ssh store 'cat > keepers.json'`,
+		Flags:  []cli.Flag{&cli.StringFlag{Name: "passphrase-file", Usage: "include the configuration, encrypted with the passphrase in `FILE` (16 bytes or more)"}},
 		Action: e.OnFleet(1, 1, keeperapi.RoleAdmin, keeperBackup),
 	}
 }
@@ -31,7 +33,11 @@ func keeperBackup(f *app.Fleet, c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	text, err := json.Marshal(b)
+	file := backupFile{Backup: *b}
+	if err := file.addConfig(f, c); err != nil {
+		return err
+	}
+	text, err := json.Marshal(file)
 	if err != nil {
 		return err
 	}
@@ -69,7 +75,9 @@ func keeperRestoreCommand(e *app.Env) *cli.Command {
 
   pushctl keeper restore keepers.json --dry-run
   pushctl keeper restore keepers.json --why 'new machines'`,
-		Flags:  changeFlags(),
+		Flags: append(changeFlags(),
+			&cli.StringFlag{Name: "passphrase-file", Usage: "decrypt the configuration with the passphrase in `FILE`"},
+			&cli.BoolFlag{Name: "without-config", Usage: "skip the backup's encrypted configuration"}),
 		Action: e.OnFleet(1, 1, keeperapi.RoleAdmin, keeperRestore),
 	}
 }
@@ -88,16 +96,19 @@ func keeperRestore(f *app.Fleet, c *cli.Context) error {
 	} else {
 		text, err = os.ReadFile(name)
 	}
-	r := keeperapi.RestoreRequest{Ask: ask}
+	var file backupFile
 	if err == nil {
-		err = json.Unmarshal(text, &r.Backup)
+		err = json.Unmarshal(text, &file)
 	}
-	if err == nil && r.Version == 0 {
+	if err == nil && file.Version == 0 {
 		err = errors.New("it is not a backup")
 	}
 	if err != nil {
 		return fmt.Errorf("keeper restore: %w: use a file written by pushctl keeper backup", err)
 	}
-	a, err := f.Restore(c.Context, r)
+	if err := file.uploadConfig(f, c); err != nil {
+		return err
+	}
+	a, err := f.Restore(c.Context, keeperapi.RestoreRequest{Backup: file.Backup, Ask: ask})
 	return answer(f, a, err, "")
 }

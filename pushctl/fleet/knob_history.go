@@ -45,11 +45,18 @@ func knobHistory(f *app.Fleet, c *cli.Context) error {
 		}
 		floor, rows = h.Floor, historyRows(h)
 	} else {
-		var err error
-		if rows, err = histories(f, c.Context); err != nil {
+		ks, err := f.Knobs(c.Context, f.Read)
+		if err != nil {
+			return err
+		}
+		if rows, err = histories(f, c.Context, ks); err != nil {
 			return err
 		}
 	}
+	return printHistory(f, c, rows, floor)
+}
+
+func printHistory(f *app.Fleet, c *cli.Context, rows []table.HistoryRow, floor uint64) error {
 	slices.SortStableFunc(rows, func(a, b table.HistoryRow) int { return cmp.Compare(b.Revision, a.Revision) })
 	if len(rows) > c.Int("n") {
 		rows, floor = rows[:c.Int("n")], 0
@@ -70,11 +77,7 @@ func historyRows(h *keeperapi.History) []table.HistoryRow {
 }
 
 // histories joins those of the knobs that changed last.
-func histories(f *app.Fleet, ctx context.Context) ([]table.HistoryRow, error) {
-	ks, err := f.Knobs(ctx, f.Read)
-	if err != nil {
-		return nil, err
-	}
+func histories(f *app.Fleet, ctx context.Context, ks []keeperapi.KnobInfo) ([]table.HistoryRow, error) {
 	ks = slices.DeleteFunc(ks, func(k keeperapi.KnobInfo) bool { return k.Last == 0 })
 	slices.SortStableFunc(ks, func(a, b keeperapi.KnobInfo) int { return cmp.Compare(b.Last, a.Last) })
 	var rows []table.HistoryRow
@@ -92,7 +95,7 @@ func knobRollbackCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "rollback", Usage: "restore the values that knobs had at a revision",
 		UsageText: "pushctl knob rollback REV [NAME]… [--why TEXT]",
-		Description: `The rollback is one atomic change with a new revision. Without names, it covers every knob that has changed since that revision. Temporary values that have expired are not restored.
+		Description: `The rollback is one atomic change with a new revision. Without names, it covers every knob that has changed since that revision, but no item of pushctl config. Temporary values that have expired are not restored.
 
   pushctl knob rollback 418
   pushctl knob rollback r418 queue.messages_max --dry-run`,

@@ -117,27 +117,27 @@ func pairs(c *cli.Context, scopes []keeperapi.Scope) ([]keeperapi.Assign, error)
 }
 
 // checkSet refuses flags that do not go together.
-func checkSet(c *cli.Context) error {
-	now, all, plan := c.Bool("now"), c.Bool("all"), c.String("plan") != ""
+func checkSet(c *cli.Context, steps string) error {
+	now, all, plan, command := c.Bool("now"), c.Bool("all"), steps != "", app.Short(c.Command)
 	switch {
 	case now != all:
-		return app.Usagef("knob set: --now and --all must be used together, to prevent accidental overrides; also add --why TEXT")
+		return app.Usagef("%s: --now and --all must be used together, to prevent accidental overrides; also add --why TEXT", command)
 	case now && strings.TrimSpace(c.String("why")) == "":
-		return app.Usagef("knob set: --now --all overrides freezes and rollouts: give a reason with --why TEXT")
+		return app.Usagef("%s: --now --all overrides freezes and rollouts: give a reason with --why TEXT", command)
 	case now && plan:
-		return app.Usagef("knob set: --plan cannot be combined with --now --all: remove one of them")
+		return app.Usagef("%s: --plan cannot be combined with --now --all: remove one of them", command)
 	case c.IsSet("soak") && !plan:
-		return app.Usagef("knob set: --soak is the time between the steps of a plan: add --plan 1,5%%,25%%,all")
-	case plan && checkPlan(app.SplitList(c.String("plan"))) != nil:
-		return checkPlan(app.SplitList(c.String("plan")))
+		return app.Usagef("%s: --soak is the time between the steps of a plan: add --plan 1,5%%,25%%,all", command)
+	case plan && checkPlan(app.SplitList(steps)) != nil:
+		return checkPlan(app.SplitList(steps))
 	case c.Duration("soak") < 0:
-		return app.Usagef("knob set: --soak %s: want a time, for example 1m", c.Duration("soak"))
+		return app.Usagef("%s: --soak %s: want a time, for example 1m", command, c.Duration("soak"))
 	}
 	return nil
 }
 
 func fleetKnobSet(f *app.Fleet, c *cli.Context) error {
-	if err := checkSet(c); err != nil {
+	if err := checkSet(c, c.String("plan")); err != nil {
 		return err
 	}
 	breakGlass(f, c)
@@ -245,28 +245,32 @@ func knobUnsetCommand(e *app.Env) *cli.Command {
 }
 
 func knobUnset(f *app.Fleet, c *cli.Context) error {
+	names := knob.ReleasedNames(c.Args().Slice())
+	a, err := unset(f, c, names)
+	if err == nil && a.Error == nil && len(a.Changes) == 0 {
+		err = misnamed(f, c.Context, names)
+	}
+	return answer(f, a, err, "")
+}
+
+func unset(f *app.Fleet, c *cli.Context, names []string) (*keeperapi.Answer, error) {
 	ask, err := askOf(c)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	where := []keeperapi.Scope{keeperapi.Scope(c.String("on"))} // also of nodes that are gone
 	if c.IsSet("node") {
 		if where, err = scopes(f, c); err != nil {
-			return err
+			return nil, err
 		}
 	}
 	t := keeperapi.Txn{IfRev: ifRev(c)}
-	names := knob.ReleasedNames(c.Args().Slice())
 	for _, name := range names {
 		for _, s := range where {
 			t.Changes = append(t.Changes, keeperapi.Assign{Knob: name, Scope: s, Unset: true})
 		}
 	}
-	a, err := f.Txn(c.Context, keeperapi.TxnRequest{Txn: t, Ask: ask})
-	if err == nil && a.Error == nil && len(a.Changes) == 0 {
-		err = misnamed(f, c.Context, names)
-	}
-	return answer(f, a, err, "")
+	return f.Txn(c.Context, keeperapi.TxnRequest{Txn: t, Ask: ask})
 }
 
 // misnamed is about an unset that found nothing: keepers take any name, since

@@ -111,7 +111,7 @@ func secretOfNode(ctx context.Context, o *app.Options, claims jwt.MapClaims) (fi
 	case a.Mode != "jwt":
 		return "", fmt.Errorf("node %s does not require tokens (auth none): pushctl listen %s", s.Node, pushdapi.Quote(claims["sub"].(string)))
 	case a.SecretFile == "":
-		return "", fmt.Errorf("node %s has public keys only: sign with the private one, --key FILE", s.Node)
+		return "", fmt.Errorf("node %s has public keys only, or has its secret from the keepers: sign with --key FILE", s.Node)
 	default:
 		for name, value := range map[string]string{"aud": a.Audience, "iss": a.Issuer} {
 			if _, given := claims[name]; !given && value != "" {

@@ -1,0 +1,224 @@
+package fleet
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/configitem"
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/pushctl/app"
+	"github.com/pushfleet/pushfleet/pushctl/table"
+	"github.com/urfave/cli/v2"
+)
+
+// Config reads and changes the configuration that the keepers distribute.
+func Config(e *app.Env) *cli.Command {
+	var items strings.Builder
+	for _, item := range configitem.All() {
+		fmt.Fprintf(&items, "  %-13s %s\n", item.Name, item.Help)
+	}
+	return &cli.Command{
+		Name: "config", Category: "change", Usage: "distribute certificates, keys, webhooks and lists to the nodes",
+		UsageText: "pushctl config set|get|diff|history|rollback|unset",
+		Description: "The keepers hold these items, and the nodes apply them without a restart. No command shows a secret.\n\n" + items.String() + `
+  pushctl config set certificates fullchain.pem privkey.pem
+  pushctl config get`,
+		Subcommands: []*cli.Command{configSetCommand(e), configGetCommand(e), configDiffCommand(e), configHistoryCommand(e),
+			configRollbackCommand(e), configUnsetCommand(e)},
+	}
+}
+
+// itemArg returns the item that the first argument names.
+func itemArg(c *cli.Context) (configitem.Item, error) {
+	item, err := configitem.Find(c.Args().First())
+	if err != nil {
+		return item, app.Usagef("%s: %s", app.Short(c.Command), err)
+	}
+	return item, nil
+}
+
+// readDocument joins the files, of which - is the standard input.
+func readDocument(f *app.Fleet, item configitem.Item, files []string) (keeperapi.Document, error) {
+	d := keeperapi.Document{Item: item.Name}
+	if len(files) > 1 && !item.PEM {
+		return d, app.Usagef("%s takes one file, not %d", item.Name, len(files))
+	}
+	for i, name := range files {
+		content, err := readLimited(f.In, name, keeperapi.DocumentBytesMax+1)
+		if err != nil {
+			return d, fmt.Errorf("cannot read file %d of %s: %w", i+1, item.Name, err)
+		}
+		if i > 0 {
+			d.Content = append(d.Content, '\n')
+		}
+		d.Content = append(d.Content, content...)
+	}
+	_, err := configitem.Describe(item.Name, d.Content) // so that a wrong file does not leave this machine
+	return d, err
+}
+
+// readLimited leaves the name out of its errors, because a user may have given a secret in its place.
+func readLimited(stdin io.Reader, name string, limit int64) ([]byte, error) {
+	if name == "-" {
+		return io.ReadAll(io.LimitReader(stdin, limit))
+	}
+	file, err := os.Open(name)
+	if path, ok := err.(*os.PathError); ok {
+		return nil, path.Err
+	}
+	defer file.Close()
+	return io.ReadAll(io.LimitReader(file, limit))
+}
+
+func configSetCommand(e *app.Env) *cli.Command {
+	return &cli.Command{
+		Name: "set", Usage: "give the nodes a new version of an item",
+		UsageText: "pushctl config set ITEM FILE… [--on SCOPE] [--plan STEPS] [--soak TIME]\n[--guard EXPR] [--why TEXT] …",
+		Description: `FILE may be - for the standard input; PEM items take several files. All nodes check the item first, and if any node rejects it, nothing changes. Exit status 3 means that the change is committed, but some nodes have not applied it.
+
+  pushctl config set deny blocked.txt --why 'connection flood'
+  pushctl config set certificates fullchain.pem privkey.pem \
+      --plan 1,25%,all --guard 'tls.rejected.10s < 1/s'
+
+A guard is watched until the last step has soaked, and a failed guard rolls the change back everywhere. --guard without --plan is a plan of one step. Besides the metrics of pushctl knob set, guards can use tls.rejected.10s, auth.rejected.10s and webhooks.failing.`,
+		Flags: append([]cli.Flag{
+			onFlag(),
+			&cli.StringFlag{Name: "guard", Usage: "roll back if `EXPR` becomes false on a node"},
+			&cli.GenericFlag{Name: "plan", Usage: "roll out in `STEPS`, such as 1,5%,25%,all", Value: &app.Choice{Of: []string{"1,5%,25%,all", "1,all"}, Free: true}},
+			&cli.DurationFlag{Name: "soak", Usage: "wait `TIME` after each step of the plan (1m)", Value: time.Minute},
+			&cli.BoolFlag{Name: "now", Usage: "with --all: override freezes and rollouts, and skip the pre-flight; needs --why"},
+			&cli.BoolFlag{Name: "all", Usage: "with --now: change all nodes at once"},
+		}, changeFlags()...),
+		Action: e.OnFleet(2, -1, keeperapi.RoleAdmin, configSet),
+	}
+}
+
+func configSet(f *app.Fleet, c *cli.Context) error {
+	item, err := itemArg(c)
+	if err != nil {
+		return err
+	}
+	guard, plan := strings.TrimSpace(c.String("guard")), c.String("plan")
+	if guard != "" {
+		plan = cmp.Or(plan, keeperapi.StepAll)
+	}
+	ask, err := askOf(c)
+	if err = cmp.Or(err, checkSet(c, plan)); err != nil {
+		return err
+	}
+	d, err := readDocument(f, item, c.Args().Tail())
+	if err != nil {
+		return err
+	}
+	where, err := scopes(f, c)
+	if err != nil {
+		return err
+	}
+	info, err := f.PutDocument(c.Context, keeperapi.DocumentRequest{Document: d})
+	if err != nil {
+		return oldKeepers(err)
+	}
+	if f.ForPeople() {
+		fmt.Fprintln(f.Out, strings.Join(table.Document(info, f.Wide()), "\n"))
+	}
+	var changes []keeperapi.Assign
+	for _, scope := range where {
+		changes = append(changes, keeperapi.Assign{Knob: item.Knob(), Scope: scope, Value: info.ID})
+	}
+	if plan != "" {
+		return startRollout(f, c.Context, keeperapi.RolloutStart{Changes: changes, Steps: app.SplitList(plan), SoakMS: c.Duration("soak").Milliseconds(),
+			Guard: guard, IfRev: ifRev(c)}, ask, c.Bool("no-wait"))
+	}
+	a, err := f.Txn(c.Context, keeperapi.TxnRequest{Txn: keeperapi.Txn{Changes: changes, IfRev: ifRev(c), NowAll: c.Bool("now")}, Ask: ask})
+	return answer(f, a, err, "")
+}
+
+// lacksConfig reports whether the error comes from keepers of a release without the routes for configuration.
+func lacksConfig(err error) bool {
+	e, ok := errors.AsType[*keeperapi.Error](err)
+	return ok && e.Code == keeperapi.CodeNotFound && strings.Contains(e.Message, "/v1/config")
+}
+
+func oldKeepers(err error) error {
+	if lacksConfig(err) {
+		return errors.New("the keepers' release cannot distribute configuration: upgrade all keepers")
+	}
+	return err
+}
+
+func configUnsetCommand(e *app.Env) *cli.Command {
+	return &cli.Command{
+		Name: "unset", Usage: "remove an item, so that the nodes' own setting applies",
+		UsageText: "pushctl config unset ITEM [--on SCOPE] [--why TEXT]", Description: "  pushctl config unset deny --why 'the flood is over'",
+		Flags: append([]cli.Flag{onFlag()}, changeFlags()...),
+		Action: e.OnFleet(1, 1, keeperapi.RoleAdmin, func(f *app.Fleet, c *cli.Context) error {
+			item, err := itemArg(c)
+			if err != nil {
+				return err
+			}
+			a, err := unset(f, c, []string{item.Knob()})
+			return answer(f, a, err, "")
+		}),
+	}
+}
+
+func configRollbackCommand(e *app.Env) *cli.Command {
+	return &cli.Command{
+		Name: "rollback", Usage: "restore an earlier version of an item",
+		UsageText: "pushctl config rollback ITEM [REV] [--why TEXT]",
+		Description: `Without a revision, it undoes the item's last change. The nodes check the earlier version first. The keepers keep the last 10 versions of an item.
+
+  pushctl config rollback certificates
+  pushctl config rollback apps r418`,
+		Flags: append([]cli.Flag{
+			&cli.BoolFlag{Name: "now", Usage: "with --all: override freezes and rollouts, and skip the pre-flight; needs --why"},
+			&cli.BoolFlag{Name: "all", Usage: "with --now: change all nodes at once"},
+		}, changeFlags()...),
+		Action: e.OnFleet(1, 2, keeperapi.RoleAdmin, configRollback),
+	}
+}
+
+func configRollback(f *app.Fleet, c *cli.Context) error {
+	item, err := itemArg(c)
+	if err != nil {
+		return err
+	}
+	ask, err := askOf(c)
+	if err = cmp.Or(err, checkSet(c, "")); err != nil {
+		return err
+	}
+	r := keeperapi.Rollback{Knobs: []string{item.Knob()}, IfRev: ifRev(c), NowAll: c.Bool("now")}
+	if c.NArg() == 2 {
+		if r.To, err = parseRev(c.Args().Get(1)); err != nil {
+			return app.Usagef("config rollback: %q is not a revision: see pushctl config history", c.Args().Get(1))
+		}
+	} else {
+		h, err := f.History(c.Context, item.Knob(), f.Read)
+		if err != nil {
+			return err
+		}
+		last := latestReplacement(h)
+		if last == nil {
+			return fmt.Errorf("%s has never changed, so there is nothing to roll back", item.Name)
+		}
+		r.To, r.IfRev = last.Revision-1, cmp.Or(r.IfRev, &h.Last)
+	}
+	a, err := f.Client.Rollback(c.Context, keeperapi.RollbackRequest{Rollback: r, Ask: ask})
+	return answer(f, a, err, "")
+}
+
+// latestReplacement skips the steps of rollouts, and versions that were set again. It returns nil if no change is left.
+func latestReplacement(h *keeperapi.History) *keeperapi.Change {
+	for _, c := range slices.Backward(h.Changes) {
+		if c.Scope.Layer() != keeperapi.LayerCanary && (c.Old == nil || c.New == nil || c.Old.Value != c.New.Value) {
+			return &c
+		}
+	}
+	return nil
+}

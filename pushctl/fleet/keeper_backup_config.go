@@ -1,0 +1,72 @@
+package fleet
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/pushfleet/pushfleet/internal/configitem"
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/pushctl/app"
+	"github.com/urfave/cli/v2"
+)
+
+// backupFile is the file of pushctl keeper backup.
+type backupFile struct {
+	keeperapi.Backup
+	Config        *keeperapi.SealedDocuments `json:"config,omitempty"`
+	ConfigOmitted bool                       `json:"config_omitted,omitempty"` // items were set, and there was no passphrase
+}
+
+func readPassphrase(c *cli.Context) (string, error) {
+	text, err := os.ReadFile(c.String("passphrase-file"))
+	if err != nil {
+		return "", fmt.Errorf("--passphrase-file: %w", err)
+	}
+	return strings.TrimSpace(string(text)), nil
+}
+
+// addConfig adds the encrypted documents to a backup, or warns that they are missing.
+func (b *backupFile) addConfig(f *app.Fleet, c *cli.Context) error {
+	if c.IsSet("passphrase-file") {
+		passphrase, err := readPassphrase(c)
+		if err == nil {
+			b.Config, err = f.ExportDocuments(c.Context, passphrase)
+		}
+		return oldKeepers(err)
+	}
+	items, err := f.Config(c.Context, f.Read)
+	if err != nil && !lacksConfig(err) {
+		return err
+	}
+	if b.ConfigOmitted = slices.ContainsFunc(items, func(k keeperapi.KnobInfo) bool { return len(k.Values) > 0 }); b.ConfigOmitted {
+		fmt.Fprintln(f.Err, "pushctl: the backup leaves out the items of pushctl config: add --passphrase-file FILE to include them, encrypted")
+	}
+	return nil
+}
+
+// uploadConfig gives the keepers the documents to which the backup's values refer.
+func (b *backupFile) uploadConfig(f *app.Fleet, c *cli.Context) error {
+	switch {
+	case b.Config != nil && !c.IsSet("passphrase-file") && !c.Bool("without-config"):
+		return errors.New("the backup has encrypted configuration: add --passphrase-file FILE, or --without-config if the passphrase is lost")
+	case b.ConfigOmitted, b.Config != nil && c.Bool("without-config"):
+		fmt.Fprintln(f.Err, "pushctl: an item of pushctl config is restored only if the keepers still hold its version: check pushctl config get, and set the missing items again")
+		return nil
+	case b.Config == nil:
+		return nil
+	}
+	passphrase, err := readPassphrase(c)
+	if err != nil {
+		return err
+	}
+	documents, err := configitem.Open(b.Config, passphrase)
+	for _, d := range documents {
+		if err == nil {
+			_, err = f.PutDocument(c.Context, keeperapi.DocumentRequest{Document: d})
+		}
+	}
+	return oldKeepers(err)
+}
