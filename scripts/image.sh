@@ -1,13 +1,13 @@
 #!/bin/sh
 # Builds DIST/pushfleet_VERSION_ARCH.oci.tar, a container image of the three
 # programs and nothing to start from, and prints its path. It is an OCI layout,
-# which podman, skopeo and containerd load. DIST and VERSION are as for
+# which podman, skopeo and containerd load. DIST, VERSION and ARCH are as for
 # package.sh. The CA certificates are this machine's, or those in the file CA.
 set -eu
 cd "$(dirname "$0")/.."
 . scripts/release-lib.sh
 : "${CA:=/etc/ssl/certs/ca-certificates.crt}"
-tag=$(printf %s "$VERSION" | tr -c 'A-Za-z0-9_.-' -)
+build_programs
 created=$(date -ud "@$SOURCE_DATE_EPOCH" +%Y-%m-%dT%H:%M:%SZ)
 user=65532
 state=/var/lib/pushfleet
@@ -22,7 +22,7 @@ mkdir -p "$root/etc/ssl/certs" "$root/usr/share/doc/pushfleet" "$root/usr/share/
 mv "$STAGE/bin" "$root/usr/bin"
 cp "$CA" "$root/etc/ssl/certs/ca-certificates.crt"
 cp LICENSE "$root/usr/share/common-licenses/Apache-2.0"
-GO=$GO scripts/copyright.sh >"$root/usr/share/doc/pushfleet/copyright"
+GOARCH=$ARCH GO=$GO scripts/copyright.sh >"$root/usr/share/doc/pushfleet/copyright"
 printf 'root:x:0:0::/:/sbin/nologin\npushfleet:x:%s:%s::%s:/sbin/nologin\n' $user $user $state >"$root/etc/passwd"
 printf 'root:x:0:\npushfleet:x:%s:\n' $user >"$root/etc/group"
 
@@ -60,7 +60,7 @@ printf '{"schemaVersion":2,"mediaType":"application/vnd.oci.image.manifest.v1+js
 manifest=$(blob manifest.v1+json "$STAGE/manifest")
 printf '{"imageLayoutVersion":"1.0.0"}' >"$image/oci-layout"
 printf '{"schemaVersion":2,"manifests":[{%s,"platform":{"architecture":"%s","os":"linux"},"annotations":{%s}}]}' "$manifest" "$ARCH" \
-	"\"org.opencontainers.image.ref.name\":\"$tag\",\"io.containerd.image.name\":\"localhost/pushfleet:$tag\"" >"$image/index.json"
+	"\"org.opencontainers.image.ref.name\":\"$TAG\",\"io.containerd.image.name\":\"localhost/pushfleet:$TAG\"" >"$image/index.json"
 
 file=$DIST/pushfleet_${VERSION}_$ARCH.oci.tar
 pack "$image" 0 u=rwX,go=rX >"$file"

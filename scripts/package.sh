@@ -1,7 +1,7 @@
 #!/bin/sh
 # Builds DIST/pushfleet_VERSION_ARCH.deb and prints its path. DIST is dist;
 # VERSION is what git describes, or 0.3.0~dev with the commit; set them to choose
-# others.
+# others. ARCH is amd64 or arm64; the default is this machine's.
 set -eu
 cd "$(dirname "$0")/.."
 . scripts/release-lib.sh
@@ -10,9 +10,17 @@ nfpm=github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.45.2 # later ones do not build
 : "${HOMEPAGE:=https://pushfleet.invalid/}"
 export VERSION ARCH MAINTAINER HOMEPAGE STAGE SOURCE_DATE_EPOCH
 
+build_programs
+# The manual pages and samples come from programs that can run here.
+native=$STAGE/bin
+if [ "$ARCH" != "$($GO env GOHOSTARCH)" ]; then
+	native=$STAGE/native
+	build_for "$($GO env GOHOSTARCH)" "$native"
+fi
+
 # As the programs see their places under the units.
 as() {
-	env -i RUNTIME_DIRECTORY="/run/$1" STATE_DIRECTORY="/var/lib/$1" "$STAGE/bin/$@"
+	env -i RUNTIME_DIRECTORY="/run/$1" STATE_DIRECTORY="/var/lib/$1" "$native/$@"
 }
 zip() { gzip -9n >"$STAGE/$1.gz"; }
 for p in pushd keeper; do
@@ -30,8 +38,18 @@ cat docs/protocol.md docs/protocol/*.md | zip protocol.md
 	printf 'pushfleet (%s) stable; urgency=medium\n\n  * What is new: NEWS.md.gz beside this file.\n\n -- %s  %s\n' \
 		"$VERSION" "$MAINTAINER" "$(LC_ALL=C date -Rud "@$SOURCE_DATE_EPOCH")"
 } | zip changelog
-GO=$GO scripts/copyright.sh >"$STAGE/copyright"
+GOARCH=$ARCH GO=$GO scripts/copyright.sh >"$STAGE/copyright"
+
+# The manual keeps the layout of the source tree, so that its links to other pages work.
+# The alerts and dashboards are not below /usr/share/doc, which small systems leave out.
+mkdir "$STAGE/manual" "$STAGE/share"
+find README.md SECURITY.md docs dashboards/README.md -name e2e -prune -o -type f -print | xargs cp --parents -t "$STAGE/manual"
+install -D -t "$STAGE/share/dashboards" dashboards/*.json
+install -D -t "$STAGE/share/provisioning" dashboards/provisioning/*.yml
+install -D -t "$STAGE/share/alerts" dashboards/alerts/pushfleet.yml
+chmod -R a-x,u=rwX,go=rX "$STAGE/manual" "$STAGE/share"
+find "$STAGE/manual" "$STAGE/share" -exec touch -d "@$SOURCE_DATE_EPOCH" {} +
 
 deb=$DIST/pushfleet_${VERSION}_$ARCH.deb
-CGO_ENABLED=0 $GO run "$nfpm" package --config systemd/nfpm.yaml --packager deb --target "$deb" >&2
+CGO_ENABLED=0 GOARCH= $GO run "$nfpm" package --config systemd/nfpm.yaml --packager deb --target "$deb" >&2
 echo "$deb"

@@ -1,12 +1,17 @@
-# Read by package.sh and image.sh: builds the programs of a release into
-# STAGE/bin. VERSION is what git describes, or 0.3.0~dev with the commit; set it
+# Read by package.sh, image.sh and chart.sh: names a release, and builds its
+# programs. VERSION is what git describes, or 0.3.0~dev with the commit; set it
 # to choose another.
 : "${GO:=go}"
 if [ -z "${VERSION:-}" ]; then
 	VERSION=$(git describe --tags 2>/dev/null | sed 's/^v//; s/-/+/; s/-/./g') || true
 	[ -n "$VERSION" ] || VERSION=0.3.0~dev+$(git rev-list --count HEAD).$(git rev-parse --short HEAD)
 fi
-ARCH=$($GO env GOARCH)
+TAG=$(printf %s "$VERSION" | tr -c 'A-Za-z0-9_.-' -) # of the image
+: "${ARCH:=$($GO env GOARCH)}"
+case $ARCH in
+amd64 | arm64) ;;
+*) echo "$0: ARCH is $ARCH; use amd64 or arm64" >&2 && exit 2 ;;
+esac
 # The time of what is packed, so that the same commit gives the same file.
 : "${SOURCE_DATE_EPOCH:=$(git log -1 --format=%ct)}"
 : "${DIST:=dist}"
@@ -14,5 +19,9 @@ mkdir -p "$DIST"
 STAGE=$(mktemp -d)
 trap 'rm -rf "$STAGE"' EXIT
 
-CGO_ENABLED=0 $GO build -trimpath -ldflags "-s -w -X github.com/pushfleet/pushfleet/internal/build.Version=$VERSION" \
-	-o "$STAGE/bin/" ./pushd ./keeper ./pushctl
+# build_for ARCH DIR
+build_for() {
+	CGO_ENABLED=0 GOARCH=$1 $GO build -trimpath -ldflags "-s -w -X github.com/pushfleet/pushfleet/internal/build.Version=$VERSION" \
+		-o "$2/" ./pushd ./keeper ./pushctl
+}
+build_programs() { build_for "$ARCH" "$STAGE/bin"; }

@@ -62,6 +62,8 @@ contents:
   - {src: "${STAGE}/changelog.gz", dst: /usr/share/doc/pushfleet/changelog.gz, expand: true, file_info: {mode: 0644}}
   - {src: "${STAGE}/NEWS.md.gz", dst: /usr/share/doc/pushfleet/NEWS.md.gz, expand: true, file_info: {mode: 0644}}
   - {src: "${STAGE}/protocol.md.gz", dst: /usr/share/doc/pushfleet/protocol.md.gz, expand: true, file_info: {mode: 0644}}
+  - {src: "${STAGE}/manual", dst: /usr/share/doc/pushfleet/manual, type: tree, expand: true}
+  - {src: "${STAGE}/share", dst: /usr/share/pushfleet, type: tree, expand: true}
   - {src: systemd/lintian-overrides, dst: /usr/share/lintian/overrides/pushfleet, file_info: {mode: 0644}}
 deb:
   compression: gzip

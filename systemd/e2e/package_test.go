@@ -92,3 +92,17 @@ func TestLintianHasNothingToSay(t *testing.T) {
 		t.Errorf("lintian: %v\n%s", err, out)
 	}
 }
+
+func TestPackageHasManualAlertsAndDashboards(t *testing.T) {
+	needs(t)
+	const script = `
+dpkg-deb -x "$1/old.deb" "$2"
+cd ../..
+diff -r -x e2e docs "$2/usr/share/doc/pushfleet/manual/docs"
+cmp dashboards/alerts/pushfleet.yml "$2/usr/share/pushfleet/alerts/pushfleet.yml"
+for file in dashboards/*.json; do cmp "$file" "$2/usr/share/pushfleet/$file"; done
+`
+	if _, err := sh(script, packageFolder(t), t.TempDir()); err != nil {
+		t.Error(err)
+	}
+}
