@@ -24,7 +24,7 @@ packages = $(shell $(GO) list ./... | grep -v '/e2e')
 
 gofmt = files=$$(gofmt -l $$(git ls-files -co --exclude-standard '*.go')); if [ -n "$$files" ]; then echo "gofmt -w $$files"; exit 1; fi
 
-.PHONY: modules warm quick all help build check lint test test-kernels unit race js bench bench-million bench-keeper fuzz e2e soak soak-keeper soak-fleet run chat orders package image install clean deps gen gen-docs dashboards-png
+.PHONY: modules warm quick all help build check lint test test-kernels unit race js bench bench-million bench-keeper fuzz e2e soak soak-keeper soak-fleet run chat orders package image chart install clean deps gen gen-docs dashboards-png
 
 all: check build unit ## format check, vet, build and tests without a browser
 
@@ -53,7 +53,7 @@ orders: build $(JS)/dist/index.js ## another one, with its back end in Node: see
 check: ## gofmt, go vet, sh -n, no built programs
 	@$(gofmt)
 	$(GO) vet -trimpath ./...
-	@for f in scripts/*.sh examples/*.sh systemd/scripts/* examples/kubernetes/*.sh .ci/run; do sh -n $$f || exit 1; done
+	@for f in scripts/*.sh examples/*.sh systemd/scripts/* .ci/run; do sh -n $$f || exit 1; done
 	@! LC_ALL=C git grep -al -e '^.ELF' -- ':!*.o' || { echo "built programs are no source: git rm --cached them"; exit 1; }
 
 # Code that plants trouble does what staticcheck warns of, and a test of full disks
@@ -123,11 +123,14 @@ bench-keeper: build ## three keepers with up to 4,000 nodes, beside etcd if it i
 soak: build ## steady load for SOAK (30m); fails when a message is lost
 	scripts/soak.sh $(SOAK)
 
-package: ## dist/pushfleet_VERSION_ARCH.deb
+package: ## dist/pushfleet_VERSION_ARCH.deb; ARCH=arm64 for another processor
 	@scripts/package.sh
 
 image: ## dist/pushfleet_VERSION_ARCH.oci.tar, a container image
 	@scripts/image.sh
+
+chart: ## dist/pushfleet-VERSION.chart.tgz, the Helm chart
+	@scripts/chart.sh
 
 install: build ## into PREFIX (/usr/local), with completions
 	install -D -m 755 bin/pushd $(DESTDIR)$(PREFIX)/bin/pushd

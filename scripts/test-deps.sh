@@ -2,6 +2,7 @@
 # Installs what the tests need of the machine and says what it does. Quick when
 # everything is there. If something cannot be installed, the tests that need it
 # skip with a reason; with CI set, this script fails instead.
+# With the argument "cluster" it adds what scripts/bench-kubernetes.sh needs.
 set -u
 cd "$(dirname "$0")/.."
 
@@ -43,6 +44,9 @@ need lintian lintian
 need podman podman
 need runc runc
 need runsc runsc
+if [ "${1:-}" = cluster ] && [ ! -x /usr/lib/cni/bridge ]; then
+	packages="$packages containernetworking-plugins"
+fi
 if ! ls /usr/share/fonts/truetype/dejavu/DejaVuSans.ttf >/dev/null 2>&1; then
 	packages="$packages fonts-dejavu-core"
 fi
@@ -96,6 +100,34 @@ if [ ! -x $tools/servers/usr/sbin/mosquitto ]; then
 	else
 		lack "no nginx and mosquitto from apt-get; tests that need them skip"
 	fi
+	rm -rf "$dir"
+fi
+
+# conda PREFIX PACKAGE...: installs from conda-forge what Debian does not have.
+conda() {
+	prefix=$PWD/$1
+	shift
+	if ! command -v micromamba >/dev/null 2>&1; then
+		lack "missing: $*; install them, or micromamba. Tests that need them skip."
+	elif log=$(micromamba create -q -y -p "$prefix" --override-channels -c conda-forge "$@" 2>&1); then
+		say "installed $* into $prefix"
+		return
+	else
+		echo "$log" | tail -n 5
+		lack "could not install $*; tests that need them skip"
+	fi
+	return 1
+}
+if ! command -v helm >/dev/null 2>&1 && [ ! -x $tools/usr/bin/helm ]; then
+	conda $tools/helm kubernetes-helm && mkdir -p $tools/usr/bin && ln -sf ../../helm/bin/helm $tools/usr/bin/helm
+fi
+# containerd is unpacked, because its package would start a service.
+if [ "${1:-}" = cluster ] && [ ! -x $tools/cluster/bin/containerd ]; then
+	dir=$(mktemp -d)
+	chmod 755 "$dir"
+	conda $tools/cluster kubernetes-server=1.34 kubernetes-node=1.34 kubernetes-client=1.34 etcd coredns &&
+		(cd "$dir" && apt-get download -q containerd && dpkg-deb -x ./*.deb .) >/dev/null &&
+		cp "$dir"/usr/bin/* $tools/cluster/bin/ || lack "the programs of a cluster are incomplete"
 	rm -rf "$dir"
 fi
 

@@ -1,0 +1,76 @@
+image:
+  repository: "" # required: the registry path to which you pushed "make image"
+  tag: "" # the default is the chart's appVersion
+  pullPolicy: IfNotPresent
+  pullSecrets: [] # names of Secrets
+
+pushd:
+  replicas: null # null: 3 at the installation; upgrades then keep the number from kubectl scale
+  cpu: "1" # the request; there is no CPU limit
+  # Request and limit. A quarter is for queued messages, a sixteenth for the
+  # store's read cache, and half is the soft limit of the Go heap.
+  memoryMiB: 2048
+  storage: 10Gi # the store (knob inbox.bytes_max, 4 GiB), its log and the recorder
+  storageClass: ""
+  # Must cover store.waitSeconds, the knob drain.window (5 s), and 15 s to spare.
+  terminationGracePeriodSeconds: 120
+  knobs: {} # start values, such as queue.messages_max: "1024"
+  extraArgs: []
+  extraSecrets: [] # names of Secrets, each mounted at /etc/pushfleet/extra/NAME
+  podAnnotations: {}
+  nodeSelector: {}
+  tolerations: []
+  priorityClassName: ""
+
+store:
+  replicas: 3 # 0, 1 or 3; the pods with the lowest numbers hold them
+  waitSeconds: 90 # how long a stopping replica waits for the others to be in sync
+
+keeper:
+  replicas: null # 3 or 5; null works as for pushd
+  cpu: 100m
+  memoryMiB: 512
+  storage: 1Gi
+  storageClass: ""
+  extraArgs: []
+  podAnnotations: {}
+  nodeSelector: {}
+  tolerations: []
+  priorityClassName: ""
+
+clients:
+  jwtKeys: "" # https:// URL of your key set; the default is the HS256 secret in RELEASE-clients
+  jwtAudience: ""
+  jwtIssuer: ""
+  allowOrigins: [] # web pages that may use SSE, streams and polls
+  trustedProxies: [] # CIDRs of the proxies that may name a client's address
+  tlsSecret: "" # a kubernetes.io/tls Secret; opens port 7443
+  service:
+    type: ClusterIP
+    annotations: {}
+
+secrets:
+  create: true # false: you provide the four Secrets, which Argo CD and "helm template" need
+  certificateDays: 3650
+
+spread:
+  zones: ScheduleAnyway # DoNotSchedule leaves a pod pending rather than in a crowded zone
+  hosts: ScheduleAnyway
+
+# Each list holds NetworkPolicy peers. The release's own pods are always allowed.
+networkPolicy:
+  enabled: true
+  clientsFrom: [] # empty: from anywhere
+  apiFrom: # back ends and operators
+    - podSelector: {}
+  metricsFrom:
+    - namespaceSelector: {}
+      podSelector:
+        matchExpressions: [{key: app.kubernetes.io/name, operator: In, values: [prometheus, prometheus-agent, vmagent]}]
+
+monitoring:
+  serviceMonitor: null # null: if the Prometheus operator is installed
+  alerts: null # a PrometheusRule; null works as above
+  labels: {} # by which your Prometheus selects both
+  dashboards: true # ConfigMaps for Grafana's sidecar
+  dashboardLabels: {grafana_dashboard: "1"}

@@ -1,0 +1,176 @@
+//go:build e2e
+
+package e2e
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+const everything = "--values=testdata/everything.yaml"
+
+func TestLint(t *testing.T) {
+	if out, err := helm(t, "lint", "--strict", "--set=image.repository=r", everything); err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
+
+func TestBadValues(t *testing.T) {
+	f := func(values, want string) {
+		t.Helper()
+		if out, err := helm(t, "template", "p", "--set="+values); err == nil || !strings.Contains(out, want) {
+			t.Errorf("%s: %v, want %q in\n%.500s", values, err, want, out)
+		}
+	}
+	f("image.tag=a", "set image.repository")
+	f("image.repository=r,keeper.replicas=2", "replicas")
+	f("image.repository=r,pushd.memory=1Gi", "memory")
+	f("image.repository=r,pushd.replicas=2", "below store.replicas")
+	f("image.repository=r,store.waitSeconds=200", "terminationGracePeriodSeconds")
+}
+
+func TestPods(t *testing.T) {
+	objects := render(t)
+	for _, name := range []string{"p-keeper", "p-pushd"} {
+		spec := objects["StatefulSet/"+name].Spec.Template.Spec
+		for _, c := range spec.Containers {
+			if c.Resources.Limits["memory"] == "" || c.Image != "registry.example/pushfleet:1.2.3-dev-4" {
+				t.Errorf("%s has the image %s and the limits %v", c.Name, c.Image, c.Resources.Limits)
+			}
+		}
+		if path := spec.Containers[0].ReadinessProbe.HTTPGet.Path; path != "/readyz" {
+			t.Errorf("%s is probed at %q", name, path)
+		}
+		if spread := fmt.Sprint(spec.TopologySpreadConstraints); !strings.Contains(spread, "topology.kubernetes.io/zone") {
+			t.Errorf("%s is spread over %s", name, spread)
+		}
+	}
+	all := render(t, everything)
+	args := all["StatefulSet/p-pushd"].Spec.Template.Spec.Containers[0].Args
+	for _, want := range []string{"--knob=groups.open=on", "--knob=memory.message_bytes_max=1024MiB", "--inbox=1", "--auth-jwt-keys=https://login.example/keys.json"} {
+		if !slices.Contains(args, want) {
+			t.Errorf("%s is not in %v", want, args)
+		}
+	}
+	if _, made := all["Secret/p-tokens"]; made || all["StatefulSet/p-keeper"].Spec.Replicas != 5 {
+		t.Error("secrets.create or keeper.replicas has no effect")
+	}
+}
+
+func selects(selector, of labels) bool {
+	for key, value := range selector {
+		if of[key] != value {
+			return false
+		}
+	}
+	return true
+}
+
+// TestNetworkPolicy lists who may reach each port of each pod. A peer with a namespace
+// selector stands for Prometheus.
+func TestNetworkPolicy(t *testing.T) {
+	f := func(objects map[string]object, want string) {
+		t.Helper()
+		callers := []string{"p-pushd", "p-keeper", "ingress", "shop"}
+		var got strings.Builder
+		for _, name := range callers[:2] {
+			for _, port := range objects["StatefulSet/"+name].Spec.Template.Spec.Containers[0].Ports {
+				var allowed []string
+				for _, rule := range objects["NetworkPolicy/"+name].Spec.Ingress {
+					if !slices.Contains(rule.Ports, struct{ Port int }{port.ContainerPort}) {
+						continue
+					}
+					if len(rule.From) == 0 {
+						allowed = append(allowed, "anywhere")
+					}
+					for _, peer := range rule.From {
+						if peer.NamespaceSelector != nil {
+							allowed = append(allowed, "prometheus")
+							continue
+						}
+						for _, caller := range callers {
+							has := labels{"app": caller}
+							if set, own := objects["StatefulSet/"+caller]; own {
+								has = set.Spec.Template.Metadata.Labels
+							}
+							if selects(peer.PodSelector.MatchLabels, has) && !slices.Contains(allowed, caller) {
+								allowed = append(allowed, caller)
+							}
+						}
+					}
+				}
+				fmt.Fprintln(&got, port.ContainerPort, allowed)
+			}
+		}
+		if got.String() != want[1:] {
+			t.Errorf("the policies allow\n%swant%s", got.String(), want)
+		}
+	}
+	f(render(t), `
+7400 [anywhere]
+7403 [p-pushd p-keeper ingress shop]
+7404 [p-pushd p-keeper prometheus]
+7405 [p-pushd]
+7406 [p-pushd]
+7410 [p-pushd p-keeper ingress shop prometheus]
+7411 [p-keeper]
+`)
+	f(render(t, everything), `
+7400 [p-pushd p-keeper]
+7443 [p-pushd p-keeper ingress]
+7403 [p-pushd p-keeper shop]
+7404 [p-pushd p-keeper prometheus]
+7405 [p-pushd]
+7406 [p-pushd]
+7410 [p-pushd p-keeper shop prometheus]
+7411 [p-keeper]
+`)
+}
+
+func TestMonitoring(t *testing.T) {
+	if _, ok := render(t)["ServiceMonitor/p-pushd"]; ok {
+		t.Error("there is a ServiceMonitor without the Prometheus operator")
+	}
+	objects := render(t, "--api-versions=monitoring.coreos.com/v1")
+	for _, job := range []string{"pushd", "keeper"} {
+		monitor, service := objects["ServiceMonitor/p-"+job].Spec, objects["Service/p-"+job]
+		var selector struct{ MatchLabels labels }
+		if err := json.Unmarshal(monitor.Selector, &selector); err != nil {
+			t.Fatal(err)
+		}
+		if !selects(selector.MatchLabels, service.Metadata.Labels) || service.Metadata.Labels[monitor.JobLabel] != job ||
+			!slices.Contains(service.Spec.Ports, struct{ Name string }{monitor.Endpoints[0].Port}) {
+			t.Errorf("the ServiceMonitor of %s does not fit its Service: %+v", job, monitor)
+		}
+	}
+
+	files, _ := filepath.Glob("../../../dashboards/*.json")
+	if len(files) == 0 {
+		t.Fatal("no dashboards")
+	}
+	for _, file := range files {
+		want, err := os.ReadFile(file)
+		name := filepath.Base(file)
+		if err != nil || objects["ConfigMap/p-dashboard-"+strings.TrimSuffix(name, ".json")].Data["pushfleet-"+name] != string(want) {
+			t.Errorf("the chart does not have the dashboard %s: %v", name, err)
+		}
+	}
+
+	if _, err := exec.LookPath("promtool"); err != nil {
+		t.Skip("promtool is not installed; scripts/test-deps.sh unpacks it")
+	}
+	rules, _ := json.Marshal(map[string]any{"groups": objects["PrometheusRule/p-alerts"].Spec.Groups})
+	file := filepath.Join(t.TempDir(), "rules.yml")
+	if err := os.WriteFile(file, rules, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if out, err := exec.Command("promtool", "check", "rules", file).CombinedOutput(); err != nil || strings.Contains(string(out), " 0 rules") {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
