@@ -21,6 +21,7 @@ type Send struct {
 	Event  string   `json:"event,omitempty"`
 	From   string   `json:"from,omitempty"`
 	Except string   `json:"except,omitempty"` // the connection to leave out, as EPOCH/CONN
+	Retain bool     `json:"retain,omitempty"` // keep it as the group's last value
 }
 
 // Result counts what became of a send, per connection.

@@ -124,7 +124,9 @@ func (b *batch) toMany(s *message.Message) {
 	if !ok {
 		return
 	}
-	b.tally.Published++
+	if b.tally.Published++; s.Retain {
+		b.keepLast(s) // first, so that a subscriber who misses the message finds the value
+	}
 	o := message.Routed
 	msg, route := b.p.Router.SendLogged(s.Group.Val, msg, b.groupMark())
 	if b.toGroup(route, msg) == 0 {
@@ -342,6 +344,10 @@ func (b *batch) refuse(loop int, items []reactor.Item) {
 	}
 	for i := range items {
 		b.recordRefused(items[i].Msg)
+		if items[i].Kind == reactor.KindGroup && message.Typed(b.p.Messages.Tail(items[i].Msg)) {
+			group, _ := items[i].Group()
+			b.p.Router.Rosters.Invalidate(b.p.Router.GroupName(group))
+		}
 		b.p.Messages.Release(items[i].Msg)
 		if items[i].Kind != reactor.KindSend {
 			b.p.Router.Taken(loop, items[i].Pos)

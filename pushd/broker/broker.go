@@ -94,6 +94,7 @@ type Broker struct {
 	moved   atomic.Bool           // the successor process has taken over
 	paused  atomic.Pointer[pause] // nil unless a Hold is in progress
 	arrival arrival
+	clients clientQueue
 
 	draining atomic.Bool
 	mu       sync.Mutex
@@ -113,6 +114,7 @@ func New(c Config) *Broker {
 	p := &Broker{Config: c, secret: keyed.New(), streams: map[*Stream]struct{}{}, slots: make(chan struct{}, n),
 		dedup: newDedup(int(c.Knobs.DedupEntries.Get()))}
 	c.Messages.Unheard = func(m *slab.Meta) { p.dedup.forget(m.ID, reactor.MS(m.At)) }
+	p.clients.added = make(chan struct{}, 1)
 	p.pool.New = func() any { return p.newBatch() }
 	return p
 }

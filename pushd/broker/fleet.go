@@ -59,6 +59,7 @@ const (
 	fieldMark
 	fieldPublished // a stamp of package transit
 	fieldLabels    // how many bytes at the end of the data are the labels
+	fieldRetained  // when a retained message was published, in µs since 1970
 )
 
 // passes reports whether the batch's messages go to their owners. An owner sends a message back to
@@ -99,7 +100,10 @@ func (b *batch) pass(s *message.Message, user *message.Text) {
 	} else {
 		e.Bytes(fieldData, b.oneLine(s))
 	}
-	m := routing.Message{To: partition.NameOf(user == nil, to.Val), Body: e[start:len(e):len(e)]}
+	if s.Retain {
+		e.Int(fieldRetained, time.Now().UnixMicro())
+	}
+	m := routing.Message{To: partition.NameOf(user == nil, to.Val), Everywhere: s.Retain, Body: e[start:len(e):len(e)]}
 	if s.ID.Given() && b.p.Knobs.DedupWindow.Get() > 0 {
 		key := keyed.Key{0: uint64(m.To)}
 		m.ID = max(1, key.Sum(s.ID.Val))

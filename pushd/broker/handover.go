@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -122,7 +123,8 @@ func (c *Counts) each(f func(name string, v *uint64)) {
 // seenPerRecord limits the size of a record of recent IDs.
 const seenPerRecord = 4096
 
-// HandOver sends the totals and the recent IDs to a successor. The caller has called Hold.
+// HandOver sends the totals, the recent IDs and the clients' waiting messages to a successor. The caller has called
+// Hold, and stopped the loops.
 func (p *Broker) HandOver(link *handover.Link) error {
 	p.mu.Lock()
 	p.rates.update(reactor.MS(p.Clock()), &p.total)
@@ -131,6 +133,9 @@ func (p *Broker) HandOver(link *handover.Link) error {
 	var e handover.Enc
 	stats.Counts(&e, func(f func(string, *uint64)) { total.each(f); rates.each(f) })
 	if err := link.Put(handover.KindCounts, e); err != nil {
+		return err
+	}
+	if err := p.clients.handOver(link); err != nil {
 		return err
 	}
 	window, now := uint32(p.Knobs.DedupWindow.Get()/time.Millisecond), reactor.MS(p.Clock())
@@ -172,6 +177,8 @@ func (p *Broker) TakeOver(k handover.Kind, record []byte) error {
 			for list := f.List(nil); len(list) >= 3; list = list[3:] {
 				p.dedup.restore(uint32(list[0]), list[1], uint32(list[2]))
 			}
+		case fieldFromClient:
+			p.clients.add(bytes.Clone(f.Raw)) // they fitted before
 		default:
 			f.Skip()
 		}

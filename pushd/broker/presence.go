@@ -1,16 +1,19 @@
 package broker
 
 import (
-	"encoding/json"
+	"sync"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
+	"github.com/pushfleet/pushfleet/pushd/message"
 )
 
-// TellPresence sends join and leave frames to groups until stop is closed.
+// TellPresence sends join and leave frames, and the messages of clients, until stop is closed.
 func (p *Broker) TellPresence(stop <-chan struct{}) {
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	clients.Go(func() { p.publishForClients(stop) })
 	presence := &p.Router.Presence
 	if !presence.Any() {
 		return
@@ -41,36 +44,27 @@ func (p *Broker) TellPresence(stop <-chan struct{}) {
 			return
 		}
 		b.begin(nil)
-		for i := range changes {
-			if !changes[i].Crowded { // the frames would grow with the square of the members
-				b.arrival(&changes[i])
-			}
+		for _, a := range changes { // in a crowded group, the frames would grow with the square of the members
+			b.updateRoster(&message.RosterUpdate{Group: a.Group, Silent: a.Crowded, Crowded: a.Crowded,
+				Changes: []message.MemberChange{{User: a.User, Info: a.Info, Left: a.Left}}})
 		}
 		b.post(p.Knobs.InboxWait.Get())
 		p.release()
 	}
 }
 
-// arrival adds a join or leave frame for a group. The frame is numbered and queued like a message.
-func (b *batch) arrival(a *router.Arrival) {
-	frame := struct {
-		Type  string `json:"type"`
-		Group string `json:"group"`
-		User  string `json:"user"`
-	}{"join", a.Group, a.User}
-	if a.Left {
-		frame.Type = "leave"
+// updateRoster updates a member list, and adds its join and leave frames. They are numbered and queued like messages.
+func (b *batch) updateRoster(u *message.RosterUpdate) {
+	frames, stamp := b.p.Router.Rosters.Apply(u, b.at)
+	for i := range frames {
+		tail := frames[i].Tail()
+		msg, room, ok := b.p.Messages.New(len(tail), slab.Meta{At: stamp})
+		if !ok {
+			b.tally.Dropped[push.DropMemory]++
+			b.p.Router.Rosters.Invalidate(u.Group)
+			return
+		}
+		copy(room, tail)
+		b.toGroup(b.p.Router.Send([]byte(u.Group)), msg)
 	}
-	text, err := json.Marshal(frame)
-	if err != nil {
-		return // strings always encode
-	}
-	tail := text[1:] // the tail follows the sequence number
-	msg, room, ok := b.p.Messages.New(len(tail), slab.Meta{At: b.at})
-	if !ok {
-		b.tally.Dropped[push.DropMemory]++
-		return
-	}
-	copy(room, tail)
-	b.toGroup(b.p.Router.Send([]byte(a.Group)), msg)
 }

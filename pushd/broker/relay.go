@@ -12,7 +12,6 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
 	"github.com/pushfleet/pushfleet/pushd/cluster/transit"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
-	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 	"github.com/pushfleet/pushfleet/pushd/message"
@@ -22,11 +21,12 @@ import (
 // in which they were added, and under a slot of publish.concurrency. A goroutine that adds tasks
 // runs them itself if no other one is at it, which saves waking a thread.
 type Relay struct {
-	b       *batch // belongs to the running task
-	results []message.Outcome
-	from    routing.Source
-	message message.Message // being added
-	mark    uint64          // its ID in the replay buffers of all nodes; 0 if it has none
+	b          *batch // belongs to the running task
+	results    []message.Outcome
+	from       routing.Source
+	message    message.Message // being added
+	mark       uint64          // its ID in the replay buffers of all nodes; 0 if it has none
+	retainedAt int64           // see retained.Value.Stamp
 
 	mu      sync.Mutex
 	tasks   []func()
@@ -169,10 +169,11 @@ func (r *Relay) Deliver(bodies [][]byte, from routing.Source, done func([]messag
 	})
 }
 
-// Presence sends a join or leave frame to a group's members on this node. Only a task may call it.
-func (r *Relay) Presence(a router.Arrival) {
+// Presence updates a group's member list, and sends the frames for that to the members on this node.
+// Only a task may call it.
+func (r *Relay) Presence(u *message.RosterUpdate) {
 	r.b.begin(nil)
-	r.b.arrival(&a)
+	r.b.updateRoster(u)
 	r.b.post(r.b.p.Knobs.InboxWait.Get())
 }
 
@@ -269,6 +270,8 @@ func (r *Relay) add(body []byte) bool {
 		case fieldLabels:
 			cut := len(s.Data) - int(min(f.Uint, uint64(len(s.Data))))
 			s.Data, f.Err = s.Data[:cut], s.ParseLabels(s.Data[cut:])
+		case fieldRetained:
+			s.Retain, r.retainedAt = true, f.Int()
 		case fieldMark:
 			r.mark = f.Uint
 		case fieldPublished:

@@ -23,6 +23,7 @@ type Message struct {
 	Event, From          Text   // passed on to the receivers
 	Except               Text   // a push.ConnID that does not get the message
 	Data                 []byte // one valid JSON value; set it with SetData unless it is known to be on one line
+	Retain               bool   // it becomes the last value of its groups
 	Class                push.Class
 	TTL                  time.Duration // 0 means no limit
 
@@ -107,6 +108,10 @@ func (m *Message) CheckTarget(all bool) error {
 		return &Error{Code: "no_target", Message: "the message has no target; give user, users, group or groups (for all users: POST /v1/broadcast)"}
 	case n == 0 && m.blank != "": // a variable that was not set must not mean everybody
 		return BadField("%s is null or empty: name a group, or leave the field out to send to everybody", m.blank)
+	case m.Retain && !m.Group.Given() && len(m.Groups) == 0:
+		return BadField("retain needs a group; give group or groups")
+	case m.Retain && m.Class == push.ClassStored:
+		return BadField("a stored message cannot be retained; use another class, or read the group's stored messages")
 	case all && !m.Group.Given() && len(m.Groups) == 0 && n > 0:
 		return &Error{Code: "bad_target", Message: "a broadcast goes to a group or everybody; use POST /v1/send for users"}
 	}

@@ -86,13 +86,15 @@ func (m *Message) field(sc *scanner, raw []byte) error {
 		return m.str(sc, "key", push.IDMax, &m.Key)
 	case "class":
 		return m.class(sc)
+	case "retain":
+		return m.retain(sc)
 	case "ttl":
 		return m.ttl(sc)
 	}
 	if known, err := m.label(sc, name); known {
 		return err
 	}
-	return &Error{Code: "unknown_field", Message: fmt.Sprintf("there is no field %q; use user, users, group, groups, data, id, class, ttl, key, event, from, except", name)}
+	return &Error{Code: "unknown_field", Message: fmt.Sprintf("there is no field %q; use user, users, group, groups, data, id, class, ttl, key, event, from, except, retain", name)}
 }
 
 // noteBlank records a target field that left the message without a target, and returns err.
@@ -170,6 +172,19 @@ func (m *Message) class(sc *scanner) error {
 	}
 	m.Class = c
 	return nil
+}
+
+func (m *Message) retain(sc *scanner) error {
+	c := sc.space()
+	switch m.Retain = c == 't'; c {
+	case 't':
+		return sc.literal("true")
+	case 'f':
+		return sc.literal("false")
+	case 'n':
+		return sc.literal("null")
+	}
+	return BadField("retain must be true or false")
 }
 
 // ttl reads "250ms" or a number of seconds, as pushdapi.Duration does.

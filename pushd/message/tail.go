@@ -58,6 +58,15 @@ func (m *Message) AppendTail(dst []byte, user *Text) []byte {
 	return append(m.AppendData(dst), tailEnd...)
 }
 
+// RetainedTail returns the tail with which later subscribers get a message to a group.
+func (m *Message) RetainedTail() []byte {
+	const retained = `"retained":true,`
+	tail := appendField(make([]byte, 0, m.TailLen(nil)+len(retained)), tailID, &m.ID)
+	tail = appendField(appendField(tail, tailGroup, &m.Group), tailEvent, &m.Event)
+	tail = append(appendField(tail, tailFrom, &m.From), retained+tailData...)
+	return append(m.AppendData(tail), tailEnd...)
+}
+
 // AppendData appends Data with its line breaks replaced by spaces.
 func (m *Message) AppendData(dst []byte) []byte {
 	dst = append(dst, m.Data...)

@@ -7,6 +7,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/rooms"
 	"github.com/pushfleet/pushfleet/pushd/observe/figures"
 )
 
@@ -26,6 +27,10 @@ func (n *Node) startLoops() error {
 	if n.cfg.UnshareFiles {
 		connsMax = n.slots
 	}
+	forRooms := rooms.Node{FromClient: n.publish.FromClient}
+	if n.tokens != nil {
+		forRooms.VerifySubscription = n.tokens.VerifySubscription
+	}
 	for i := range n.loops {
 		loop, err := reactor.New(reactor.Config{Index: i, Loops: n.loops, Listeners: n.listen, Clock: n.shared.Clock,
 			Knobs: n.knobs.reactor, Unshare: n.cfg.UnshareFiles, ConnsMax: connsMax, Later: n.heir != nil || n.release != nil})
@@ -36,6 +41,7 @@ func (n *Node) startLoops() error {
 		if err != nil {
 			return err
 		}
+		table.Attach(forRooms)
 		n.workers.All = append(n.workers.All, figures.Loop{Loop: loop, Table: table})
 	}
 	for _, w := range n.workers.All {

@@ -142,6 +142,8 @@ func (p *Server) checkJob(g *access.Grant, o *pushdapi.JobOrder) error {
 	switch {
 	case o.User != "" || o.Groups != nil || o.App != "" && o.Group != "" || o.Users != nil && o.App+o.Group != "":
 		return &message.Error{Code: "bad_target", Message: "a job goes to one of users, group and app, or to everybody"}
+	case o.Retain:
+		return message.BadField("a job sends to users, so it cannot retain; use POST /v1/broadcast")
 	case o.Group != "" && g != nil && !g.All() && len(g.Users) == 0:
 		return &pushdapi.Error{Status: http.StatusForbidden, Code: access.CodeScope,
 			Message: "token " + g.Name + " covers no users, and a job sends to each member as a user: use POST /v1/broadcast, or a token with --users"}

@@ -16,28 +16,30 @@ import (
 	"github.com/pushfleet/pushfleet/internal/testrelease"
 )
 
+// install replaces the node's program file.
+func (n *node) install(program string) {
+	if out, err := exec.Command("cp", program, n.program+".new").CombinedOutput(); err != nil {
+		n.t.Fatalf("%v: %s", err, out)
+	}
+	if err := os.Rename(n.program+".new", n.program); err != nil {
+		n.t.Fatal(err)
+	}
+}
+
 // TestUpgradeFromLastRelease upgrades one node after the other under traffic, with one rollback, and
 // judges every message.
 func TestUpgradeFromLastRelease(t *testing.T) {
-	install := func(n *node, program string) {
-		if out, err := exec.Command("cp", program, n.program+".new").CombinedOutput(); err != nil {
-			t.Fatalf("%v: %s", err, out)
-		}
-		if err := os.Rename(n.program+".new", n.program); err != nil {
-			t.Fatal(err)
-		}
-	}
 	old := filepath.Join(testrelease.Programs(t, testrelease.Last), "pushd")
 	underTrafficOn(t, false, func(n *node) {
 		n.program = filepath.Join(t.TempDir(), "pushd")
-		install(n, old)
+		n.install(old)
 	}, func(c *crowd, check *publisher) {
 		for step, i := range []int{0, 1, 0, 0, 2} {
 			program := testlan.Program("pushd")
 			if step == 2 {
 				program = old
 			}
-			install(c.fleet.nodes[i], program)
+			c.fleet.nodes[i].install(program)
 			c.fleet.nodes[i].upgrade()
 			c.fleet.healthy()
 			c.whole(t)

@@ -29,7 +29,7 @@ type Gateway interface {
 
 	Deliver(bodies [][]byte, from routing.Source, done func([]message.Outcome, *routing.Counts))
 	Gap(missed func(partition.Name) bool, emptyGroups []string)
-	Presence(router.Arrival)
+	Presence(*message.RosterUpdate)
 	Finished(receipt uint32, results []message.Outcome, counts *routing.Counts)
 }
 

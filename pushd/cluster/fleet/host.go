@@ -63,8 +63,8 @@ func (h host) Missed(partitions []partition.ID) {
 	h.gateway.Add(func() { h.gateway.Gap(missed, empty) })
 }
 
-func (h host) Presence(group, user string, present bool) {
-	h.gateway.Add(func() { h.gateway.Presence(router.Arrival{Group: group, User: user, Left: !present}) })
+func (h host) Presence(u *message.RosterUpdate) {
+	h.gateway.Add(func() { h.gateway.Presence(u) })
 }
 
 // Attend is described at publish.Fleet.
@@ -74,7 +74,7 @@ func (f *Fleet) Attend(news []router.Arrival) bool {
 	}
 	f.do(func() {
 		for _, a := range news {
-			f.core.Attend(a.Group, a.User, !a.Left)
+			f.core.Attend(a.Group, a.User, a.Info, !a.Left)
 		}
 	})
 	return true

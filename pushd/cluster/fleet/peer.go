@@ -35,11 +35,12 @@ type peer struct {
 	f        *Fleet
 	node, at string
 	end      func()
-	current  atomic.Bool // the node is known to run a release with owners
-	left     atomic.Bool // the node has stopped gracefully
-	owning   bool        // under the fleet's lock
-	member   bool        // under the fleet's lock: the state machine knows this link
-	old      legacy.Peer // likewise
+	current  atomic.Bool   // the node is known to run a release with owners
+	left     atomic.Bool   // the node has stopped gracefully
+	sharing  atomic.Uint64 // counts the calls of shareRetained
+	owning   bool          // under the fleet's lock
+	member   bool          // under the fleet's lock: the state machine knows this link
+	old      legacy.Peer   // likewise
 }
 
 // SetPeers says which other nodes there are. It closes the links to former peers gracefully, until
@@ -184,7 +185,9 @@ func (p *peer) up(legacy bool) {
 	p.f.do(func() {
 		if p.current.Store(!legacy); p.member {
 			p.f.core.Up(p.node, legacy)
-			p.askTime(true)
+			if p.askTime(true); !legacy {
+				p.shareRetained()
+			}
 		}
 	})
 }
@@ -215,7 +218,7 @@ func (p *peer) take(_ uint32, records link.Records) bool {
 
 func needsGateway(records link.Records) bool {
 	for r, ok := records.Next(); ok; r, ok = records.Next() {
-		if len(r) > 0 && (r[0] == kindOffer || routing.NeedsGateway(r) || legacy.NeedsGateway(r)) {
+		if len(r) > 0 && (r[0] == kindOffer || r[0] == kindRetained || routing.NeedsGateway(r) || legacy.NeedsGateway(r)) {
 			return true
 		}
 	}
@@ -232,6 +235,8 @@ func (p *peer) handle(records link.Records) {
 			if answer := p.f.transit.Receive(p.node, r); answer != nil {
 				p.put(answer, true)
 			}
+		case r[0] == kindRetained:
+			_ = p.f.router.Retained.Merge(r[1:]) // other nodes send the value too
 		case r[0] == kindOffer || r[0] == kindTaken:
 			p.onOffer(r)
 		default:

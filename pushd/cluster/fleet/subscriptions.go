@@ -131,9 +131,9 @@ func (f *Fleet) subscribeAll() {
 	if f.Online != nil {
 		f.Online.Each(f.core.KnownOnline)
 	}
-	f.router.Presence.Reported(func(group, user string) {
-		f.core.Known(group, user)
-		f.core.Attend(group, user, true)
+	f.router.Presence.Reported(func(group, user, info string) {
+		f.core.Known(group, user, info)
+		f.core.Attend(group, user, info, true)
 	})
 }
 

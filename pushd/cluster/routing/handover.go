@@ -24,7 +24,11 @@ func (n *Node) Export() (records [][]byte) {
 	}
 	for _, s := range n.local {
 		for group, v := range s.rooms {
-			records = append(records, rosterRecord(group, rosterSilent, v.all))
+			mode := uint64(rosterSilent)
+			if v.crowded {
+				mode = rosterCrowded
+			}
+			records = append(records, rosterRecord(group, mode, v.all))
 		}
 	}
 	for user, t := range n.turns {
@@ -52,9 +56,12 @@ func (n *Node) Import(record []byte) error {
 		n.SetOnline(user, r.bool())
 		n.turns[user].doubt = true
 	case kindRoster:
-		group, _ := r.text(), r.uint()
+		group, mode := r.text(), r.uint()
+		if mode == rosterCrowded {
+			n.view(group).crowded = true
+		}
 		for range r.count() {
-			n.Known(group, r.text())
+			n.Known(group, r.text(), r.text())
 		}
 	}
 	if r.bad {

@@ -12,6 +12,8 @@ type Message struct {
 	ID   uint64 // hash of the target and the publisher's ID; 0 if there is none
 	Body []byte // opaque here
 
+	Everywhere bool // the owner also sends it to the reachable gateways without a receiver
+
 	number   uint64 // counts the messages of the entry node
 	rerouted bool   // an earlier message of the partition may still be under way through another owner
 }
@@ -39,6 +41,7 @@ type Batch struct {
 const (
 	flagID = 1 << iota
 	flagRerouted
+	flagEverywhere
 )
 
 func (b *Batch) record(kind byte) []byte {
@@ -61,6 +64,9 @@ func (b *Batch) record(kind byte) []byte {
 		if m.rerouted {
 			flags |= flagRerouted
 		}
+		if m.Everywhere {
+			flags |= flagEverywhere
+		}
 		w.uint(flags)
 		w.uint(m.number)
 		if w.hash(uint64(m.To)); flags&flagID != 0 {
@@ -78,7 +84,7 @@ func readBatch(kind byte, r *reader) Batch {
 	}
 	for r.more() {
 		flags := r.uint()
-		m := Message{number: r.uint(), To: r.name(), rerouted: flags&flagRerouted != 0}
+		m := Message{number: r.uint(), To: r.name(), rerouted: flags&flagRerouted != 0, Everywhere: flags&flagEverywhere != 0}
 		if flags&flagID != 0 {
 			m.ID = r.hash()
 		}

@@ -49,8 +49,8 @@ type Host interface {
 	Finished(receipt uint32, results []message.Outcome, counts *Counts)
 	// Missed reports that this node's receivers in some partitions may lack a message.
 	Missed(partitions []partition.ID)
-	// Presence reports that a user has joined or left a group that has members on this node.
-	Presence(group, user string, present bool)
+	// Presence reports changes in the member list of a group that has members on this node.
+	Presence(*message.RosterUpdate)
 	// Online reports that a user has come online in the fleet, or gone offline. It may be repeated.
 	// Of two reports about a user, the later one has the higher order, as far as wall clocks agree.
 	Online(user string, online bool, order uint64)

@@ -99,6 +99,15 @@ func (n *Node) receivers(name partition.Name) []slot {
 	return n.targets
 }
 
+// withLive adds the reachable gateways that some targets lack.
+func (n *Node) withLive(targets []slot) []slot {
+	var has set
+	for _, s := range targets {
+		has.put(s, true)
+	}
+	return n.live.appendExcept(targets, has)
+}
+
 func (n *Node) onFollow(from *peer, r *reader) {
 	serial := r.uint()
 	from.follows = true
@@ -120,7 +129,7 @@ func (n *Node) onFollow(from *peer, r *reader) {
 		for range r.count() {
 			group := r.text()
 			for range r.count() {
-				n.enterRoom(p, group, r.text(), from)
+				n.enterRoom(p, group, r.text(), r.text(), from)
 			}
 		}
 		p.followers.put(from.slot, true)
@@ -229,7 +238,11 @@ func (n *Node) onPublish(from *peer, r *reader) {
 			n.alone[m.To.Partition()] = true
 		}
 		n.noteGroupMessage(f.batch.origin, m, now)
-		for _, s := range n.receivers(m.To) {
+		targets := n.receivers(m.To)
+		if m.Everywhere {
+			targets = n.withLive(targets)
+		}
+		for _, s := range targets {
 			out.add(n.bySlot[s], i)
 		}
 	}

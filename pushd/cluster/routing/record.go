@@ -16,7 +16,7 @@ const (
 	kindSuspect     byte = 'X' // a member that does not respond
 	kindMissed      byte = 'M' // the receiver's epoch, partitions
 	kindOwed        byte = 'G' // a gateway, and the values of a missed record for it
-	kindFollow      byte = 'F' // serial, then per partition: ID, names, rooms with their users
+	kindFollow      byte = 'F' // serial, then per partition: ID, names, rooms with their users and info
 	kindUnfollow    byte = 'U' // serial, partitions
 	kindSubscribe   byte = 'B' // serial, names
 	kindUnsubscribe byte = 'N' // names
@@ -25,8 +25,8 @@ const (
 	kindDeliver     byte = 'D' // the same, with the owner's stamp before the messages
 	kindAnswer      byte = 'A' // serial, results, counts, payloads
 	kindIDs         byte = 'I' // triples of a partition, the hash of a message ID, and its age
-	kindAttend      byte = 'J' // group, user, whether the user is present
-	kindRoster      byte = 'L' // group, mode, users
+	kindAttend      byte = 'J' // group, user, whether the user is present, info
+	kindRoster      byte = 'L' // group, mode, pairs of a user and info
 	kindRecall      byte = 'R' // serial, name, flags, the previous gateway, query
 	kindCut         byte = 'C' // serial of a recall
 	kindRead        byte = 'W' // serial, query

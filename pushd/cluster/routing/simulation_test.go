@@ -300,7 +300,7 @@ func TestPresence(t *testing.T) {
 	})
 	watcher := others[0]
 	attend := func(n *simNode, user string, present bool) func() {
-		return func() { n.do(func() { n.Attend(room, user, present) }) }
+		return func() { n.do(func() { n.Attend(room, user, "", present) }) }
 	}
 	f := func(what string, do func(), want ...string) {
 		t.Helper()
@@ -319,7 +319,8 @@ func TestPresence(t *testing.T) {
 	f("a move back", func() { owner.do(func() { owner.SetOwning(true) }) })
 	f("a crash of the owner", func() { owner.dead = true }, "-bob")
 	f("a further member", attend(others[3], "cy", true), "+cy")
-	f("a crash of a gateway", func() { others[3].dead = true }, "-cy")
+	f("new info", func() { others[3].do(func() { others[3].Attend(room, "cy", "7", true) }) }, "+cy7")
+	f("a crash of a gateway", func() { others[3].dead = true }, "-cy7")
 	w.limits.RoomUsers = 2
 	f("too many", attend(others[1], "dan", true))
 	f("few enough again", attend(others[1], "dan", false))
@@ -333,18 +334,20 @@ func TestRoomsAgreeAfterFaults(t *testing.T) {
 			end := w.fault(w.rand.IntN(faultKinds))
 			for range 100 {
 				n := w.anyNode()
-				n.do(func() { n.Attend(fmt.Sprint("room", w.rand.IntN(8)), fmt.Sprint(w.rand.IntN(6)), w.rand.IntN(2) == 0) })
+				n.do(func() {
+					n.Attend(fmt.Sprint("room", w.rand.IntN(8)), fmt.Sprint(w.rand.IntN(6)), "", w.rand.IntN(2) == 0)
+				})
 				w.run(50 * time.Millisecond)
 			}
 			end()
 		}
 		w.run(10 * time.Second)
-		truth, views := map[string]map[string]struct{}{}, map[*roomView]string{}
+		truth, views := map[string]map[string]string{}, map[*roomView]string{}
 		for _, n := range w.nodes {
 			for _, s := range n.local {
 				for group, v := range s.rooms {
 					if views[v] = group; truth[group] == nil {
-						truth[group] = map[string]struct{}{}
+						truth[group] = map[string]string{}
 					}
 					maps.Copy(truth[group], v.here)
 				}
@@ -370,7 +373,7 @@ func TestExport(t *testing.T) {
 	w := newWorld(t, 1, 2)
 	old, away := w.nodes[0], w.nodes[1]
 	away.connect(user(1))
-	old.do(func() { old.Attend("room", "ann", true) })
+	old.do(func() { old.Attend("room", "ann", "", true) })
 	w.run(time.Second)
 	away.stalled = true
 	w.run(5 * time.Second)
@@ -382,7 +385,7 @@ func TestExport(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	successor.do(func() { successor.Attend("room", "ann", true) })
+	successor.do(func() { successor.Attend("room", "ann", "", true) })
 	away.resume()
 	w.announce(0)
 	if w.run(time.Second); away.gaps == 0 || len(successor.frames) > 0 {
@@ -395,7 +398,7 @@ func FuzzReceive(f *testing.F) {
 		f.Add([]byte{byte(kind), 1, 1, 1, 0, 1, 2, 3, 4, 5, 6, 7, 8, 0, 0})
 	}
 	f.Add((&Batch{Messages: []Message{{To: 1, ID: 2, Body: []byte("body")}}}).record(kindPublish))
-	f.Add(rosterRecord("room", rosterComplete, map[string]bool{"ann": true}))
+	f.Add(rosterRecord("room", rosterComplete, map[string]string{"ann": "{}"}))
 	f.Fuzz(func(t *testing.T, record []byte) {
 		w := &world{t: t, now: time.Hour, limits: Limits{Silence: silence}}
 		n := &simNode{w: w}

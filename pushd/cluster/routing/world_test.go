@@ -251,12 +251,15 @@ func (n *simNode) Missed(partitions []partition.ID) {
 	}
 }
 
-func (n *simNode) Presence(group, user string, present bool) {
-	if n.rooms[group] == nil {
-		n.rooms[group] = map[string]bool{}
+func (n *simNode) Presence(u *message.RosterUpdate) {
+	if n.rooms[u.Group] == nil || u.Closed {
+		n.rooms[u.Group] = map[string]bool{}
 	}
-	n.rooms[group][user] = present
-	n.frames = append(n.frames, map[bool]string{true: "+", false: "-"}[present]+user)
+	for _, c := range u.Changes {
+		if n.rooms[u.Group][c.User] = !c.Left; !u.Silent {
+			n.frames = append(n.frames, map[bool]string{false: "+", true: "-"}[c.Left]+c.User+c.Info)
+		}
+	}
 }
 
 func (n *simNode) ReadReplay(t Ticket, _ []byte) {

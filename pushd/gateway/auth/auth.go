@@ -35,12 +35,14 @@ type Verifier interface {
 
 // Identity is what a client may act as.
 type Identity struct {
-	Users    []string  // at least one; the first is the subject
-	Groups   []string  // to bind at once
-	Logins   []string  // further users that the client may log in
-	AnyLogin bool      // it may log in any user
-	Binds    []string  // groups that the client may join, also as PREFIX*; nil: the token does not say
-	Expires  time.Time // when the connection must end; zero = never
+	Users     []string  // at least one; the first is the subject
+	Groups    []string  // to bind at once
+	Logins    []string  // further users that the client may log in
+	AnyLogin  bool      // it may log in any user
+	Binds     []string  // groups that the client may join, also as PREFIX*; nil: the token does not say
+	Publishes []string  // groups to which the client may publish, like Binds
+	Info      string    // JSON that the members of presence groups see; may be empty
+	Expires   time.Time // when the connection must end; zero = never
 }
 
 // MayLogin tells whether the client may add the user to its session.
@@ -106,26 +108,35 @@ func refuse(c Code, message string) *Error { return &Error{c, message} }
 // Verify implements Verifier. What is wrong with the signature is said before
 // what is wrong with the claims.
 func (v *JWT) Verify(token string, waited time.Duration) (Identity, error) {
+	all, err := v.verified(token, waited)
+	if err != nil {
+		return Identity{}, err
+	}
+	return v.identity(all)
+}
+
+// verified returns the claims of a token that has a valid signature.
+func (v *JWT) verified(token string, waited time.Duration) (map[string]any, error) {
 	if token == "" {
-		return Identity{}, refuse(CodeMalformed, "no token: send it as Authorization: Bearer, ?token= or a push.token. subprotocol")
+		return nil, refuse(CodeMalformed, "no token: send it as Authorization: Bearer, ?token= or a push.token. subprotocol")
 	}
 	if len(token) > TokenMax {
-		return Identity{}, refuse(CodeMalformed, "the token is larger than 8 KiB")
+		return nil, refuse(CodeMalformed, "the token is larger than 8 KiB")
 	}
 	if waited > 0 && v.asks(waited) {
-		return Identity{}, errLater
+		return nil, errLater
 	}
 	t, ok := parseToken(token)
 	if !ok {
-		return Identity{}, refuse(CodeMalformed, "this is not a JSON Web Token")
+		return nil, refuse(CodeMalformed, "this is not a JSON Web Token")
 	}
 	if err := v.signed(t, waited); err != nil {
-		return Identity{}, err
+		return nil, err
 	}
 	if t.critical { // RFC 7515 section 4.1.11
-		return Identity{}, refuse(CodeClaims, "the token's crit header requires an extension that this server does not support")
+		return nil, refuse(CodeClaims, "the token's crit header requires an extension that this server does not support")
 	}
-	return v.identity(t.claims)
+	return t.claims, nil
 }
 
 // token is a JSON Web Token in its compact form, taken apart.
@@ -148,6 +159,7 @@ func parseToken(s string) (t token, ok bool) {
 		if err != nil || json.Unmarshal(data, into) != nil {
 			return t, false
 		}
+		keepInfo(t.claims, data)
 	}
 	t.alg, ok = header["alg"].(string)
 	t.kid, _ = header["kid"].(string)
@@ -167,16 +179,28 @@ var (
 func (v *JWT) identity(m map[string]any) (Identity, error) {
 	m = v.rename(m)
 	c := claims{m, nil}
-	expires, begins, now := c.time("exp"), c.time("nbf"), v.Now()
 	sub, _ := m["sub"].(string)
 	id := Identity{Users: []string{sub}, Groups: c.names("groups", push.GroupIDMax, GroupsMax),
-		Logins: c.names("logins", push.UserIDMax, LoginsMax), Expires: expires.Add(v.Leeway)}
+		Logins: c.names("logins", push.UserIDMax, LoginsMax), Publishes: c.names("publishes", push.GroupIDMax, GroupsMax), Info: c.info()}
 	if slices.Equal(id.Logins, []string{"*"}) {
 		id.Logins, id.AnyLogin = nil, true
 	}
 	if _, said := m["binds"]; said { // null is how some write an empty list
 		id.Binds = append([]string{}, c.names("binds", push.GroupIDMax, GroupsMax)...)
 	}
+	if id.Expires = v.validate(&c); !push.GoodName(sub, push.UserIDMax) {
+		c.refuse("sub", fmt.Sprintf("must name the user: a string of 1 to %d bytes without control characters", push.UserIDMax))
+	}
+	if c.err != nil {
+		return Identity{}, c.err
+	}
+	return id, nil
+}
+
+// validate checks the claims that every token needs, and returns when the token ends.
+func (v *JWT) validate(c *claims) time.Time {
+	m := c.all
+	expires, begins, now := c.time("exp").Add(v.Leeway), c.time("nbf"), v.Now()
 	audience, several := m["aud"].([]any)
 	if !several {
 		audience = []any{m["aud"]}
@@ -184,7 +208,7 @@ func (v *JWT) identity(m map[string]any) (Identity, error) {
 	switch {
 	case m["exp"] == nil:
 		c.refuse("exp", "is missing: the token must have an expiry time")
-	case c.err == nil && !now.Before(id.Expires):
+	case c.err == nil && !now.Before(expires):
 		c.err = refuse(CodeExpired, "the token has expired (exp): connect with a new one")
 	case now.Before(begins.Add(-v.Leeway)):
 		c.refuse("nbf", "is in the future: wait, or check the clocks")
@@ -194,13 +218,8 @@ func (v *JWT) identity(m map[string]any) (Identity, error) {
 		c.refuse("aud", "names another service: this server has no audience configured (auth.jwt.audience)")
 	case v.Issuer != "" && m["iss"] != v.Issuer:
 		c.refuse("iss", "is not the issuer that this server accepts")
-	case !push.GoodName(sub, push.UserIDMax):
-		c.refuse("sub", fmt.Sprintf("must name the user: a string of 1 to %d bytes without control characters", push.UserIDMax))
 	}
-	if c.err != nil {
-		return Identity{}, c.err
-	}
-	return id, nil
+	return expires
 }
 
 // claims keeps the first error.

@@ -36,26 +36,41 @@ func (t Traits) Silent() bool { return !t.Duplex && !t.Polled }
 
 // The types of commands.
 const (
-	CmdBind   = "bind"
-	CmdUnbind = "unbind"
-	CmdLogin  = "login"
-	CmdLogout = "logout"
-	CmdAck    = "ack"
-	CmdUp     = "up"
-	CmdPing   = "ping"
+	CmdBind    = "bind"
+	CmdUnbind  = "unbind"
+	CmdLogin   = "login"
+	CmdLogout  = "logout"
+	CmdAck     = "ack"
+	CmdUp      = "up"
+	CmdPing    = "ping"
+	CmdPublish = "publish"
 )
 
 // Command is one client message. Ref and Data are parts of the message's bytes: copy them to keep them.
 type Command struct {
 	Type   string
 	Ref    json.RawMessage // echoed in the response; nil: none
-	Group  string          // bind, unbind
+	Group  string          // bind, unbind, publish
 	Resume bool            // bind: the client wants the group's positions
 	User   string          // login, logout, up
-	Token  string          // login
+	Token  string          // login; for bind, a subscription token
 	Seq    uint32          // ack
 	Pos    string          // ack, in place of Seq
-	Data   json.RawMessage // up; any JSON
+	Data   json.RawMessage // up, publish; any JSON
+
+	Members bool   // bind: the client wants the member list
+	Last    bool   // bind: the client wants the last value, or word that there is none
+	Pass    *Pass  // bind: the protocol has authorized the join
+	Event   string // publish
+	Echo    bool   // publish: the sender gets the message too
+}
+
+// Pass allows a connection to join one group, whatever its tokens say.
+type Pass struct {
+	Member  string // counts in a presence group instead of the connection's users, unless it is empty
+	Info    string // JSON of at most message.InfoMax bytes, or empty
+	Publish bool
+	User    string // the membership ends when this user logs out; may be empty
 }
 
 // CommandError refuses a command.

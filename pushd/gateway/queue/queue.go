@@ -315,6 +315,13 @@ func (s *Set) Skip(q *Q, slot uint32, msg slab.Ref, r push.DropReason) {
 	s.drop(q, slot, msg, r)
 }
 
+// Miss uses up a number for a message that could not be made, so that the client gets a gap.
+func (s *Set) Miss(q *Q, r push.DropReason) {
+	q.Seq++
+	q.why = r
+	s.Dropped[r]++
+}
+
 // Head returns the first message waiting, whatever its time to live; nil if none.
 func (s *Set) Head(q *Q) *Node {
 	if q.head == 0 {

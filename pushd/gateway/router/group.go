@@ -191,6 +191,7 @@ const (
 	ByToken   Origin = 1 << iota // the groups claim of a token names the group
 	ByClient                     // the client has joined it
 	ByBackEnd                    // a back end has added a user, or the user follows the group
+	ByPass                       // a subscription token, or the protocol, has allowed this join
 )
 
 // originShift puts an Origin into the bits that a slot leaves free.
@@ -223,7 +224,7 @@ func (m *Members) Origin(group uint32, head GLink) Origin {
 func (m *Members) SetOrigin(group uint32, head GLink, o Origin) {
 	for ; head != 0; head = m.rec(uint32(head)).conn {
 		if rec := m.rec(uint32(head)); rec.group == group {
-			rec.slot = rec.connSlot() | uint32(o&(ByToken|ByClient|ByBackEnd))<<originShift
+			rec.slot = rec.connSlot() | uint32(o&(ByToken|ByClient|ByBackEnd|ByPass))<<originShift
 			return
 		}
 	}

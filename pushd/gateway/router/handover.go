@@ -1,11 +1,15 @@
 package router
 
 import (
+	"cmp"
+	"errors"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/roster"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
+	"github.com/pushfleet/pushfleet/pushd/message"
 )
 
 // Resume is Login for a connection of a predecessor, who has let it in: the only
@@ -150,12 +154,20 @@ func (t *Telling) HandOver() error {
 	if err := link.Put(handover.KindRouter, e); err != nil {
 		return err
 	}
-	if err := r.Logs.HandOver(t.out, func(log handover.Enc) error {
-		var e handover.Enc
-		e.Bytes(fieldGroupLog, log)
-		return link.Put(handover.KindRouter, e)
-	}); err != nil {
+	in := func(field int) func(handover.Enc) error {
+		return func(record handover.Enc) error {
+			var e handover.Enc
+			e.Bytes(field, record)
+			return link.Put(handover.KindRouter, e)
+		}
+	}
+	if err := errors.Join(r.Logs.HandOver(t.out, in(fieldGroupLog)), r.Rosters.HandOver(in(fieldRoster))); err != nil {
 		return err
+	}
+	for _, v := range r.Retained.All() {
+		if err := in(fieldRetained)(v.Append(nil)); err != nil {
+			return err
+		}
 	}
 	if err := r.Orders.handOver(link); err != nil {
 		return err
@@ -171,7 +183,7 @@ func (r *Router) TakeOver(k handover.Kind, record []byte, in *slab.Incoming) err
 	case handover.KindOrders:
 		return r.Orders.takeOver(record)
 	case handover.KindGuest:
-		return r.Presence.takeOver(record)
+		return r.Presence.takeOver(record, r.Rosters)
 	}
 	var g ring
 	var name []byte
@@ -228,8 +240,12 @@ func (r *Router) TakeOver(k handover.Kind, record []byte, in *slab.Incoming) err
 	return r.takeRing(name, &g, nodes, aliases)
 }
 
-// fieldGroupLog is a field of a KindRouter record. Release 0.2.0 skips it.
-const fieldGroupLog = 6
+// Fields of a KindRouter record that release 0.2.0 skips.
+const (
+	fieldGroupLog = iota + 6
+	fieldRoster
+	fieldRetained
+)
 
 func (r *Router) takeSelf(record []byte, in *slab.Incoming) error {
 	f := handover.Read(record)
@@ -259,6 +275,10 @@ func (r *Router) takeSelf(record []byte, in *slab.Incoming) error {
 			}
 		case fieldGroupLog:
 			f.Err = r.Logs.TakeOver(f.Raw, in)
+		case fieldRoster:
+			f.Err = r.Rosters.TakeOver(f.Raw)
+		case fieldRetained:
+			f.Err = r.Retained.Merge(f.Raw)
 		default:
 			f.Skip()
 		}
@@ -327,6 +347,7 @@ func (p *Presence) handOver(link *handover.Link) error {
 			var e handover.Enc
 			e.Text(1, group)
 			e.Text(2, user)
+			e.Text(4, g.toldInfo)
 			if g.conns == 0 {
 				e.Int(3, g.left.UnixMilli())
 			}
@@ -338,8 +359,9 @@ func (p *Presence) handOver(link *handover.Link) error {
 	return nil
 }
 
-func (p *Presence) takeOver(record []byte) error {
-	var group, user string
+func (p *Presence) takeOver(record []byte, lists *roster.Table) error {
+	var group, user, info string
+	listed := false    // release 0.2.0 has neither info nor lists
 	left := time.Now() // of one whose connection is not handed over
 	f := handover.Read(record)
 	for f.Next() {
@@ -350,6 +372,8 @@ func (p *Presence) takeOver(record []byte) error {
 			user = f.Text()
 		case 3:
 			left = time.UnixMilli(f.Int())
+		case 4:
+			info, listed = f.Text(), true
 		default:
 			f.Skip()
 		}
@@ -368,7 +392,9 @@ func (p *Presence) takeOver(record []byte) error {
 		p.groups[group][user] = g
 		p.went = append(p.went, Arrival{Group: group, User: user, Left: true, At: left.Add(leaveAfter)}) // void if the user still has a connection
 	}
-	g.told = true
+	if g.told, g.info, g.toldInfo = true, cmp.Or(info, g.info), info; !listed {
+		lists.Apply(&message.RosterUpdate{Group: group, Silent: true, Changes: []message.MemberChange{{User: user}}}, 0)
+	}
 	return nil
 }
 

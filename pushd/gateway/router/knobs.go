@@ -20,6 +20,9 @@ type Knobs struct {
 	ReplayBytes    *knob.Int // per node
 	LogMessages    *knob.Int // per group
 	LogBytes       *knob.Int // per node
+	RetainTTL      *knob.Duration
+	RetainBytes    *knob.Int // per node
+	ClientRate     *knob.Int // per connection
 }
 
 // NewKnobs declares them.
@@ -35,6 +38,12 @@ func NewKnobs(r *knob.Registry) Knobs {
 			Help: "Maximum groups that one connection can join."}, 64, 0, 65535),
 		PresenceMax: r.Int(knob.Spec{Name: "presence.users_max", Unit: "users", Risk: knob.Medium,
 			Help: "Groups with more users than this get no join and leave frames, because every member would be notified about every other member."}, 1000, 0, 1_000_000),
+		ClientRate: r.Int(knob.Spec{Name: "client_publish.rate_max", Unit: "messages/s", Risk: knob.Medium,
+			Help: "Maximum messages that one connection can publish to groups in a second; further messages are refused with the code rate. 0 refuses all."}, 10, 0, 10_000),
+		RetainTTL: r.Duration(knob.Spec{Name: "retain.ttl", Risk: knob.Low,
+			Help: "How long the last value of a group is kept, unless its message has a shorter ttl."}, 24*time.Hour, time.Second, 30*24*time.Hour),
+		RetainBytes: r.Bytes(knob.Spec{Name: "retain.bytes_max", Risk: knob.Low,
+			Help: "Memory limit for the last values of all groups, which every node holds; beyond this limit the oldest values are discarded."}, 32<<20, 0, 1<<30),
 		OrdersMax: r.Int(knob.Spec{Name: "orders.max", Unit: "orders", Risk: knob.Low,
 			Help: "Maximum remembered group membership overrides and bans, at about 150 B each; further ones are refused."},
 			100_000, 0, 10_000_000),

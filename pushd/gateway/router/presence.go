@@ -1,6 +1,7 @@
 package router
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 	"time"
@@ -12,7 +13,8 @@ import (
 // Presence knows which users are in those groups whose members are told who comes
 // and who goes. Safe for concurrent use.
 type Presence struct {
-	patterns []string // of the groups
+	patterns []string                               // of the groups
+	turn     func(group, member string, there bool) // see Config.MemberTurn
 	max      *knob.Int
 	changed  chan struct{} // holds one when somebody has come or gone
 
@@ -27,11 +29,14 @@ type guest struct {
 	conns int32
 	told  bool // that he is there
 	left  time.Time
+
+	info, toldInfo string
 }
 
 // Arrival is a user who has come into a group or left it.
 type Arrival struct {
 	Group, User string
+	Info        string // JSON, or empty; a further arrival of a member brings new info
 	Left        bool
 	Crowded     bool // the group has more than presence.users_max users on this node
 	At          time.Time
@@ -53,25 +58,16 @@ func (p *Presence) Watches(group string) bool {
 	return slices.ContainsFunc(p.patterns, func(pattern string) bool { return push.Matches(pattern, group) })
 }
 
-// Enter counts one more connection of each user in each group that is watched.
-func (p *Presence) Enter(groups, users []string) { p.count(groups, users, 1) }
+// Enter counts one more connection of a member of a watched group. Unless info is empty, it replaces the member's info.
+func (p *Presence) Enter(group, user, info string) { p.count(group, user, info, 1) }
 
 // Exit takes one off.
-func (p *Presence) Exit(groups, users []string) { p.count(groups, users, -1) }
+func (p *Presence) Exit(group, user string) { p.count(group, user, "", -1) }
 
-func (p *Presence) count(groups, users []string, by int32) {
+func (p *Presence) count(group, user, info string, by int32) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	news := false
-	for _, group := range groups {
-		if !p.Watches(group) {
-			continue
-		}
-		for _, user := range users {
-			news = p.one(group, user, by) || news
-		}
-	}
-	if news {
+	if p.one(group, user, info, by) {
 		select {
 		case p.changed <- struct{}{}:
 		default:
@@ -79,7 +75,7 @@ func (p *Presence) count(groups, users []string, by int32) {
 	}
 }
 
-func (p *Presence) one(group, user string, by int32) (news bool) {
+func (p *Presence) one(group, user, info string, by int32) (news bool) {
 	there := p.groups[group]
 	if there == nil {
 		there = map[string]*guest{}
@@ -91,10 +87,13 @@ func (p *Presence) one(group, user string, by int32) (news bool) {
 		there[user] = g
 	}
 	before := g.conns
-	g.conns += by
+	g.conns, g.info = g.conns+by, cmp.Or(info, g.info)
+	if p.turn != nil && (before == 0 || g.conns == 0) {
+		p.turn(group, user, before == 0)
+	}
 	now := time.Now()
 	switch {
-	case before == 0 && !g.told:
+	case before == 0 && !g.told, by > 0 && g.told && g.info != g.toldInfo:
 		p.came = append(p.came, Arrival{Group: group, User: user, At: now})
 	case g.conns == 0:
 		g.left = now
@@ -115,8 +114,8 @@ func (p *Presence) Next() (news []Arrival, again time.Time) {
 	defer p.mu.Unlock()
 	now := time.Now()
 	for _, a := range p.came {
-		if g := p.groups[a.Group][a.User]; g != nil && g.conns > 0 && !g.told {
-			g.told = true
+		if g := p.groups[a.Group][a.User]; g != nil && g.conns > 0 && (!g.told || g.info != g.toldInfo) {
+			g.told, g.toldInfo, a.Info = true, g.info, g.info
 			news = p.tell(news, a)
 		}
 	}
@@ -147,13 +146,13 @@ func (p *Presence) tell(news []Arrival, a Arrival) []Arrival {
 }
 
 // Reported calls f with each user whose arrival Next has returned, and whose departure it has not.
-func (p *Presence) Reported(f func(group, user string)) {
+func (p *Presence) Reported(f func(group, user, info string)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for group, users := range p.groups {
 		for user, g := range users {
 			if g.told {
-				f(group, user)
+				f(group, user, g.toldInfo)
 			}
 		}
 	}

@@ -29,34 +29,47 @@ func TestPresence(t *testing.T) {
 				t.Errorf("told %q, want %q", s, want)
 			}
 		}
+		each := func(groups, users []string, count func(group, user string)) {
+			for _, group := range groups {
+				for _, user := range users {
+					if p.Watches(group) {
+						count(group, user)
+					}
+				}
+			}
+		}
+		enter := func(groups, users []string) {
+			each(groups, users, func(group, user string) { p.Enter(group, user, "") })
+		}
+		exit := func(groups, users []string) { each(groups, users, p.Exit) }
 		both := []string{"room:1", "news", "hall"}
-		p.Enter(both, []string{"ann", "bob"})
+		enter(both, []string{"ann", "bob"})
 		f(0, "room:1+ann room:1+bob hall+ann hall+bob")
-		p.Enter(both[:1], []string{"ann"}) // a second connection
-		p.Exit(both, []string{"ann"})
+		enter(both[:1], []string{"ann"}) // a second connection
+		exit(both, []string{"ann"})
 		f(leaveAfter-1, "")
-		p.Exit(both[:1], []string{"ann"})
+		exit(both[:1], []string{"ann"})
 		f(1, "hall-ann")
-		p.Enter(both[:1], []string{"ann"}) // is back in time
+		enter(both[:1], []string{"ann"}) // is back in time
 		f(leaveAfter, "")
-		p.Exit(both[:1], []string{"ann"})
+		exit(both[:1], []string{"ann"})
 		f(leaveAfter, "room:1-ann")
 
-		p.Enter(both[:1], []string{"eve"}) // comes and goes before anybody looks
-		p.Exit(both[:1], []string{"eve"})
+		enter(both[:1], []string{"eve"}) // comes and goes before anybody looks
+		exit(both[:1], []string{"eve"})
 		f(0, "")
-		p.Enter(both[:1], []string{"eve"})
+		enter(both[:1], []string{"eve"})
 		f(0, "room:1+eve")
-		p.Exit(both[:1], []string{"eve"})
+		exit(both[:1], []string{"eve"})
 		f(leaveAfter, "room:1-eve")
 
 		if _, err := reg.Set("presence.users_max", "1", "test", ""); err != nil {
 			t.Fatal(err)
 		}
-		p.Enter(both[:1], []string{"ann"})
+		enter(both[:1], []string{"ann"})
 		f(0, "")
-		p.Exit(both, []string{"bob"})
-		p.Exit(both[:1], []string{"ann"})
+		exit(both, []string{"bob"})
+		exit(both[:1], []string{"ann"})
 		if _, again := p.Next(); !again.Equal(time.Now().Add(leaveAfter)) {
 			t.Errorf("asked again at %v", again)
 		}

@@ -11,9 +11,12 @@ import (
 	"hash/maphash"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/grouplog"
+	"github.com/pushfleet/pushfleet/pushd/gateway/retained"
+	"github.com/pushfleet/pushfleet/pushd/gateway/roster"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 	"github.com/pushfleet/pushfleet/pushd/message"
 )
@@ -49,6 +52,8 @@ type Config struct {
 	// Turn is told when a user gets its first connection or a group its first member,
 	// and when the last one is gone; the same holds for it.
 	Turn func(group bool, name []byte, there bool)
+	// MemberTurn is like Turn for the connections of a member of a presence group.
+	MemberTurn func(group, member string, there bool)
 	// Epoch is what positions of this node begin with, for who asks from another one;
 	// "" on a node that stands alone.
 	Epoch string
@@ -60,6 +65,8 @@ type Router struct {
 	Groups
 	Orders   Orders
 	Presence Presence
+	Rosters  *roster.Table
+	Retained *retained.Store
 
 	// Static after construction.
 	msgs  *slab.Messages
@@ -102,6 +109,8 @@ func New(c Config) (*Router, error) {
 	r.Logs = grouplog.New(grouplog.Config{Loops: r.loops, Messages: c.Messages, Clock: c.Clock, Nanos: c.Nanos,
 		MessagesMax: c.Knobs.LogMessages, BytesMax: c.Knobs.LogBytes, GroupsMax: c.Knobs.GroupsMax, TTL: c.Knobs.ReplayTTL})
 	r.Presence.init(c.Presence, c.Knobs.PresenceMax)
+	r.Presence.turn = c.MemberTurn
+	r.Rosters, r.Retained = roster.New(), retained.New(c.Knobs.RetainBytes)
 	r.Orders = Orders{knobs: &r.knobs, users: map[string][]order{}}
 	n := shardUsers(min(c.UsersMax, 64<<20))
 	var err error
@@ -195,6 +204,9 @@ func (r *Router) Route(user []byte, msg slab.Ref, mark uint64, dst []push.Handle
 func (r *Router) Keeps() bool {
 	return !r.ending.Load() && r.knobs.ReplayMessages.Get() > 0 && r.knobs.ReplayTTL.Get() > 0
 }
+
+// RetainTTL is how long a last value is kept at most.
+func (r *Router) RetainTTL() time.Duration { return r.knobs.RetainTTL.Get() }
 
 // End says that the node stops: nobody can come back to what is held.
 func (r *Router) End() { r.ending.Store(true) }

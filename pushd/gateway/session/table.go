@@ -21,6 +21,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/mailbox"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/members"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/output"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/rooms"
 	"github.com/pushfleet/pushfleet/pushd/gateway/tlsconn"
 )
 
@@ -66,8 +67,9 @@ func NewTable(s *conn.Shared, loop *reactor.Loop, slots int) (*Table, error) {
 	t.trace, t.tee, t.Meter = &instrument.Tracing{Records: r}, instrument.NewTee(r, groups), instrument.NewMeter(r)
 	t.out = output.New(r, t.trace, t.tee, t.Meter, t.mail)
 	t.held.Records = r
-	t.delivery = delivery.New(r, t.out, groups, t.mail)
-	t.members = members.New(r, groups, t.mail, t.delivery.Replays)
+	seats := rooms.New(r, t.out)
+	t.delivery = delivery.New(r, t.out, groups, t.mail, seats)
+	t.members = members.New(r, groups, t.mail, t.delivery.Replays, seats)
 	t.mail.Attach(t.out, t.members)
 	t.Answers = heartbeat.NewAnswers(r, t.out)
 	t.heartbeat = heartbeat.New(r, t.out, t.Answers)
@@ -77,6 +79,9 @@ func NewTable(s *conn.Shared, loop *reactor.Loop, slots int) (*Table, error) {
 	t.view = view{r, t.members, t.Meter, t.Answers, t.delivery}
 	return t, nil
 }
+
+// Attach connects the rooms to the rest of the node. Call it before the loop runs.
+func (t *Table) Attach(n rooms.Node) { t.members.Rooms.Node = n }
 
 // Close unmaps everything; the loop must have ended.
 func (t *Table) Close() error { return errors.Join(t.mail.Close(), t.Unmap()) }
@@ -106,6 +111,7 @@ func (t *Table) Ready(data uint64, events uint32) {
 func (t *Table) Turn() (busy bool) {
 	t.NowMS = reactor.MS(t.Loop.Now())
 	t.in.ReadOn()
+	t.members.Rooms.Step()
 	t.delivery.StepWalks()
 	t.stepDrain()
 	telling := t.stepAhead()
@@ -181,6 +187,7 @@ func (t *Table) Tick() {
 	t.AskBusy()
 	t.Queues.Trim()
 	t.mail.Tick()
+	t.members.Rooms.Tick()
 	t.FollowLate()
 	t.FlushHistory()
 	t.Meter.Advance()

@@ -87,18 +87,27 @@ func names(q url.Values, key string, limit int) ([]string, *HTTPError) {
 type Subscription struct {
 	Group    string
 	Position string // the last gpos that the client has; empty for a new subscription
+	Token    string // a subscription token, or empty
+	Members  bool   // the client wants the member list
 }
 
-// subscriptions reads ?subscribe=GROUP[@GPOS]. Of a repeated group the last one counts, because a client
+// subscriptions reads ?subscribe=GROUP[@GPOS], with ?members=GROUP and ?subscription_token=GROUP@TOKEN.
+// Of a repeated group the last one counts, because a client
 // that reconnects may append to its first URL.
 func subscriptions(q url.Values) (list []Subscription, _ *HTTPError) {
 	for _, text := range q["subscribe"] {
 		s := Subscription{Group: text}
 		if at := strings.LastIndexByte(text, '@'); at >= 0 { // a damaged position earns a gap
-			s = Subscription{text[:at], text[at+1:]}
+			s = Subscription{Group: text[:at], Position: text[at+1:]}
 		}
 		if !push.GoodName(s.Group, push.GroupIDMax) {
 			return nil, bad("bad_group", fmt.Sprintf("?subscribe= must name a group of 1 to %d bytes of UTF-8 without control characters", push.GroupIDMax))
+		}
+		s.Members = slices.Contains(q["members"], s.Group)
+		for _, text := range q["subscription_token"] {
+			if token, ok := strings.CutPrefix(text, s.Group+"@"); ok && !strings.Contains(token, "@") {
+				s.Token = token
+			}
 		}
 		if list = append(slices.DeleteFunc(list, func(o Subscription) bool { return o.Group == s.Group }), s); len(list) > NamesMax {
 			return nil, bad("bad_group", fmt.Sprintf("?subscribe= occurs more than %d times: open more connections", NamesMax))

@@ -36,7 +36,8 @@ type Conn struct {
 	Binds   *string  // groups that its token lets it join, one a line; nil: the token does not say
 	Logins  []string // further users that its token lets it log in
 	AnyUser bool     // or all
-	Origins []byte   // why it is in each of Groups: 1 token, 2 client, 4 back end; older builds send none
+	Origins []byte   // why it is in each of Groups: 1 token, 2 client, 4 back end, 8 pass; older builds send none
+	Seats   []byte   // its passes and member lists, in fields of package rooms
 	Grants  []Grant  // by token, unless it has one token and one user; they replace Binds, Logins and AnyUser
 
 	Seq, Sent, Accounted uint32 // numbers of messages: offered, heard of, in the windows
@@ -180,6 +181,7 @@ func (c *Conn) Append(e *Enc) {
 		e.Uint(31, 1)
 	}
 	e.Bytes(50, c.Origins)
+	e.Bytes(60, c.Seats)
 	for i := range c.Grants {
 		e.Bytes(51, c.Grants[i].record())
 	}
@@ -300,6 +302,8 @@ func (c *Conn) field(f *Fields) {
 		c.Logins = append(c.Logins, f.Text())
 	case 31:
 		c.AnyUser = f.Uint != 0
+	case 60:
+		c.Seats = f.Raw
 	case 50:
 		c.Origins = f.Raw
 	case 51:

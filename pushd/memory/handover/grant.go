@@ -9,6 +9,9 @@ type Grant struct {
 	Logins  []string
 	AnyUser bool
 	Expires uint32 // s of the clock; all bits set: never
+
+	Publishes *string // like Binds
+	Info      string  // JSON
 }
 
 func (g *Grant) record() (e Enc) {
@@ -25,6 +28,10 @@ func (g *Grant) record() (e Enc) {
 		e.Uint(6, 1)
 	}
 	e.Uint(7, uint64(g.Expires))
+	if g.Publishes != nil {
+		e.Text(8, *g.Publishes)
+	}
+	e.Bytes(9, []byte(g.Info))
 	return e
 }
 
@@ -46,6 +53,10 @@ func readGrant(record []byte) (g Grant, err error) {
 			g.AnyUser = f.Uint != 0
 		case 7:
 			g.Expires = uint32(f.Uint)
+		case 8:
+			g.Publishes = new(f.Text())
+		case 9:
+			g.Info = f.Text()
 		default:
 			f.Skip()
 		}

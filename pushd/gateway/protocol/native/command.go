@@ -2,6 +2,7 @@ package native
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"strconv"
@@ -54,7 +55,7 @@ func parse(b []byte) (command, error) {
 
 // readType takes a known type without a copy.
 func (c *command) readType(raw []byte) *protocol.CommandError {
-	for _, t := range [...]string{protocol.CmdAck, protocol.CmdUp, protocol.CmdPing, protocol.CmdBind, protocol.CmdUnbind, protocol.CmdLogin, protocol.CmdLogout} {
+	for _, t := range [...]string{protocol.CmdAck, protocol.CmdUp, protocol.CmdPing, protocol.CmdBind, protocol.CmdUnbind, protocol.CmdLogin, protocol.CmdLogout, protocol.CmdPublish} {
 		if len(raw) == len(t)+2 && string(raw[1:len(raw)-1]) == t {
 			c.Type = t
 			return nil
@@ -70,10 +71,11 @@ func (c *command) readFields(f *fields) *protocol.CommandError {
 		if !isAbsent(f.gpos) {
 			return &protocol.CommandError{Code: "bad_field", Message: "a command cannot resume a group: connect with ?subscribe=GROUP@GPOS"}
 		}
-		if c.Resume = string(f.resume) == "true"; !c.Resume && !isAbsent(f.resume) && string(f.resume) != "false" {
-			return &protocol.CommandError{Code: "bad_field", Message: `field "resume" must be true or false`}
-		}
-		return readString(&c.Group, "group", f.group, push.GroupIDMax, true)
+		return cmp.Or(readBool(&c.Resume, "resume", f.resume), readBool(&c.Members, "members", f.members), readBool(&c.Last, "last", f.last),
+			readString(&c.Group, "group", f.group, push.GroupIDMax, true), readString(&c.Token, "token", f.token, wire.TokenMax, false))
+	case protocol.CmdPublish:
+		return cmp.Or(readString(&c.Group, "group", f.group, push.GroupIDMax, true), readString(&c.Event, "event", f.event, push.IDMax, false),
+			readBool(&c.Echo, "echo", f.echo), c.readData(f))
 	case protocol.CmdLogin:
 		return c.readLogin(f)
 	case protocol.CmdLogout:
@@ -84,18 +86,29 @@ func (c *command) readFields(f *fields) *protocol.CommandError {
 		}
 		return c.readSeq(f.seq)
 	case protocol.CmdUp:
-		if f.data == nil {
-			return missing("data")
-		}
-		if wire.Deeper(f.data, DepthMax) {
-			return &protocol.CommandError{Code: "too_deep", Message: fmt.Sprintf("field \"data\" is nested deeper than %d: flatten it", DepthMax)}
-		}
-		c.Data = f.data
-		return readString(&c.User, "user", f.user, push.UserIDMax, false)
+		return cmp.Or(c.readData(f), readString(&c.User, "user", f.user, push.UserIDMax, false))
 	case protocol.CmdPing:
 		return nil
 	}
-	return &protocol.CommandError{Code: "unknown_type", Message: fmt.Sprintf("type %q is not known: send one of bind, unbind, login, logout, ack, up, ping", c.Type)}
+	return &protocol.CommandError{Code: "unknown_type", Message: fmt.Sprintf("type %q is not known: send one of bind, unbind, login, logout, ack, up, publish, ping", c.Type)}
+}
+
+func (c *command) readData(f *fields) *protocol.CommandError {
+	if f.data == nil {
+		return missing("data")
+	}
+	if wire.Deeper(f.data, DepthMax) {
+		return &protocol.CommandError{Code: "too_deep", Message: fmt.Sprintf("field \"data\" is nested deeper than %d: flatten it", DepthMax)}
+	}
+	c.Data = f.data
+	return nil
+}
+
+func readBool(dst *bool, field string, raw []byte) *protocol.CommandError {
+	if *dst = string(raw) == "true"; !*dst && !isAbsent(raw) && string(raw) != "false" {
+		return &protocol.CommandError{Code: "bad_field", Message: fmt.Sprintf("field %q must be true or false", field)}
+	}
+	return nil
 }
 
 func (c *command) readLogin(f *fields) *protocol.CommandError {
@@ -155,7 +168,7 @@ func isAbsent(raw []byte) bool { return raw == nil || raw[0] == 'n' }
 
 // fields are the raw values of a command's keys; nil when absent.
 type fields struct {
-	typ, ref, group, user, token, seq, pos, data, resume, gpos []byte
+	typ, ref, group, user, token, seq, pos, data, resume, gpos, members, last, event, echo []byte
 }
 
 // slot returns where a key's value belongs, nil for an unknown key.
@@ -181,6 +194,14 @@ func (f *fields) slot(key []byte) *[]byte {
 		return &f.resume
 	case "gpos":
 		return &f.gpos
+	case "members":
+		return &f.members
+	case "last":
+		return &f.last
+	case "event":
+		return &f.event
+	case "echo":
+		return &f.echo
 	}
 	return nil
 }

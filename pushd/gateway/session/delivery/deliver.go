@@ -16,7 +16,9 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/mailbox"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/output"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/rooms"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
+	"github.com/pushfleet/pushfleet/pushd/message"
 	"github.com/pushfleet/pushfleet/pushd/observe/history"
 )
 
@@ -42,6 +44,7 @@ type Delivery struct {
 	out     *output.Writer
 	groups  *router.Members
 	mail    *mailbox.Set
+	rooms   *rooms.Set
 	Replays *GroupReplays
 	walks   []walk
 	Paid    int64 // ns clock until which the budget of broadcasts is spent
@@ -51,8 +54,8 @@ type Delivery struct {
 }
 
 // New returns the delivery of a loop.
-func New(r *conn.Records, out *output.Writer, groups *router.Members, stored *mailbox.Set) *Delivery {
-	d := &Delivery{Records: r, out: out, groups: groups, mail: stored}
+func New(r *conn.Records, out *output.Writer, groups *router.Members, stored *mailbox.Set, seats *rooms.Set) *Delivery {
+	d := &Delivery{Records: r, out: out, groups: groups, mail: stored, rooms: seats}
 	d.Replays = &GroupReplays{Records: r, out: out, mail: stored, delivery: d, Starting: map[push.Handle][]*groupReplay{}}
 	return d
 }
@@ -168,8 +171,12 @@ func (d *Delivery) endWalk(w *walk) {
 }
 
 func (d *Delivery) step(w *walk, slice int) (served int, done bool) {
-	var became [push.DropReasonCount]uint32
+	var became [output.LeftOut + 1]uint32
 	var kept uint32 // members that get the message from the group's log
+	room := ""      // if this is a join or leave frame that a member list may include
+	if d.rooms.Listening() && w.msg != 0 && message.Typed(d.Messages.Tail(w.msg)) {
+		room = d.Router.GroupName(w.group)
+	}
 	give := func(slot uint32) {
 		c := &d.Conns[slot]
 		if c.State != conn.StateOpen {
@@ -178,6 +185,9 @@ func (d *Delivery) step(w *walk, slice int) (served int, done bool) {
 		if served++; w.stored != 0 {
 			w.queued++
 			d.mail.ToMember(slot, c, w.msg, w.stored)
+			return
+		}
+		if room != "" && d.rooms.Covered(slot, room, d.Messages.Meta(w.msg).At) {
 			return
 		}
 		if len(d.Replays.Starting) > 0 && !w.all && w.msg != 0 {
@@ -211,7 +221,7 @@ func (d *Delivery) step(w *walk, slice int) (served int, done bool) {
 		d.Receipts.Count(w.receipt, receipt.Kept, kept)
 	}
 	if w.receipt != 0 {
-		for r, n := range became {
+		for r, n := range became[:output.LeftOut] {
 			if n > 0 {
 				d.Receipts.Count(w.receipt, push.DropReason(r), n)
 			}
@@ -350,6 +360,10 @@ func (d *Delivery) inOrder(h push.Handle, c *conn.Conn, pos uint32) bool {
 // settled notes what became of an item.
 func (d *Delivery) settled(id uint32, r push.DropReason) {
 	if id == 0 {
+		return
+	}
+	if r == output.LeftOut {
+		d.Receipts.Finish(id, 1)
 		return
 	}
 	if s := &d.settle; s.id != id || s.reason != r {

@@ -1,7 +1,6 @@
 package delivery
 
 import (
-	"bytes"
 	"slices"
 
 	"github.com/pushfleet/pushfleet/internal/push"
@@ -14,6 +13,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/output"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
+	"github.com/pushfleet/pushfleet/pushd/message"
 )
 
 // GroupReplays starts the resumable subscriptions to groups. A subscription has state here only until
@@ -173,9 +173,6 @@ func (g *GroupReplays) sendPosition(slot uint32, c *conn.Conn, r *groupReplay) (
 	return false
 }
 
-// presenceTail starts a join or leave frame. These are not logged.
-var presenceTail = []byte(`"type":`)
-
 // holds decides on a message that a walk brings to a member: Deliver, None or Fetch.
 func (g *GroupReplays) holds(slot uint32, w *walk) cursor.Action {
 	h := g.Handle(slot)
@@ -185,7 +182,7 @@ func (g *GroupReplays) holds(slot uint32, w *walk) cursor.Action {
 	}
 	r, action := g.Starting[h][at], cursor.Deliver
 	switch {
-	case !r.resumes || w.index == 0 && bytes.HasPrefix(g.Messages.Tail(w.msg), presenceTail):
+	case !r.resumes || w.index == 0 && message.Typed(g.Messages.Tail(w.msg)): // join and leave frames are not logged
 		if grouplog.Stamped(g.Messages.Tail(w.msg)) {
 			g.Leave(slot, r.name)
 		}

@@ -8,7 +8,6 @@ import (
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
-	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/instrument"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/mailbox"
@@ -75,14 +74,9 @@ func (s *Commands) obey(slot uint32, c *conn.Conn, b []byte) {
 func (s *Commands) execute(slot uint32, c *conn.Conn, cmd *protocol.Command, lost *protocol.Lost) (code string, err error) {
 	switch cmd.Type {
 	case protocol.CmdBind:
-		if !s.members.MayBind(slot, c, cmd.Group) {
-			return "forbidden", fmt.Errorf("the token of this connection does not allow group %q: its binds claim must include the group", cmd.Group)
-		}
-		defer s.out.Announce(slot, nil, []string{cmd.Group})
-		if err = s.members.Bind(slot, c, cmd.Group, router.ByClient); err == nil && cmd.Resume {
-			s.members.Subscribe(slot, c, cmd.Group)
-		}
-		return "group", err
+		return s.bind(slot, c, cmd)
+	case protocol.CmdPublish:
+		return s.members.Publish(slot, c, cmd)
 	case protocol.CmdUnbind:
 		return "group", s.members.Unbind(slot, c, cmd.Group)
 	case protocol.CmdLogin:
@@ -106,6 +100,20 @@ func (s *Commands) execute(slot uint32, c *conn.Conn, cmd *protocol.Command, los
 		}
 		return s.up(slot, c, cmd)
 	}
+	return "", nil
+}
+
+func (s *Commands) bind(slot uint32, c *conn.Conn, cmd *protocol.Command) (code string, err error) {
+	if code, err = s.members.Join(slot, c, cmd); err != nil {
+		return code, err
+	}
+	if cmd.Resume {
+		s.members.Subscribe(slot, c, cmd.Group)
+	}
+	if cmd.Token != "" && c.Is(conn.FlagsTee) { // the command itself was not mirrored
+		s.tee.Moved(slot, c, "bind", cmd.Group)
+	}
+	s.out.Announce(slot, nil, []string{cmd.Group})
 	return "", nil
 }
 

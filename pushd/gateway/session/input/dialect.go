@@ -4,7 +4,6 @@ import (
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
-	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/output"
 )
@@ -51,14 +50,7 @@ func (d *dialectClient) User() (string, []byte) {
 }
 
 func (d *dialectClient) Execute(cmd protocol.Command) *protocol.CommandError {
-	var code string
-	var err error
-	if cmd.Type == protocol.CmdBind { // INTERIM
-		code, err = "group", d.s.members.Bind(d.slot, d.c, cmd.Group, router.ByClient)
-		d.s.out.Announce(d.slot, nil, []string{cmd.Group})
-	} else {
-		code, err = d.s.execute(d.slot, d.c, &cmd, new(protocol.Lost))
-	}
+	code, err := d.s.execute(d.slot, d.c, &cmd, new(protocol.Lost))
 	if err != nil {
 		return &protocol.CommandError{Code: code, Message: err.Error()}
 	}
@@ -69,6 +61,5 @@ func (d *dialectClient) Execute(cmd protocol.Command) *protocol.CommandError {
 }
 
 func (d *dialectClient) Member(group string) (string, bool) {
-	idx, _ := d.s.Router.GroupLookup([]byte(group))
-	return "", idx != 0 && d.s.members.Groups.Origin(idx, d.c.Groups) != 0
+	return d.s.members.Rooms.Member(d.slot, group), d.s.members.In(d.c, group)
 }

@@ -14,16 +14,18 @@ import (
 // exactly one grant. A right is always checked against a single grant, so two tokens never
 // add up to a right that neither has. The connection ends when its earliest grant expires.
 //
-// Most connections have one token and one user. No grant is stored for them: grantsOf
+// Most connections have one token and one user, and neither info nor the right to publish. No grant is stored for them: grantsOf
 // derives it from the record, the user, the binds claim and the origins of the memberships.
 type grant struct {
-	subject  string
-	users    []string // logged in with this token
-	groups   []string // the claim, whether the connection is in them or not
-	binds    patterns
-	logins   []string
-	anyLogin bool
-	expires  uint32 // s of the clock, or never
+	subject   string
+	users     []string // logged in with this token
+	groups    []string // the claim, whether the connection is in them or not
+	binds     patterns
+	publishes patterns
+	info      string // of the subject
+	logins    []string
+	anyLogin  bool
+	expires   uint32 // s of the clock, or never
 }
 
 // patterns is a binds claim, one pattern a line, interned because most tokens have the same.
@@ -43,6 +45,7 @@ func (g *grant) mayLogin(user string) bool {
 
 func (m *Set) newGrant(id auth.Identity, users []string) grant {
 	return grant{subject: id.Users[0], users: users, groups: slices.Clone(id.Groups), binds: patternsOf(id.Binds),
+		publishes: patternsOf(id.Publishes), info: id.Info,
 		logins: slices.Concat(id.Users[1:], id.Logins), anyLogin: id.AnyLogin, expires: m.Deadline(id.Expires)}
 }
 
@@ -54,7 +57,7 @@ func (m *Set) Permit(slot uint32, c *conn.Conn, id auth.Identity) {
 	m.Changed(slot)
 	c.SetExpiry(m.Deadline(id.Expires))
 	switch {
-	case len(id.Users) > 1 || len(id.Logins) > 0 || id.AnyLogin:
+	case len(id.Users) > 1 || len(id.Logins) > 0 || id.AnyLogin || id.Publishes != nil || id.Info != "":
 		m.Grants[slot] = []grant{m.newGrant(id, slices.Clone(id.Users))}
 	case id.Binds != nil:
 		m.binds[slot] = patternsOf(id.Binds)
@@ -94,7 +97,7 @@ func (m *Set) setGrants(slot uint32, c *conn.Conn, grants []grant) {
 	}
 	c.SetExpiry(end)
 	g := &grants[0]
-	if len(grants) > 1 || len(g.logins) > 0 || g.anyLogin || !slices.Equal(g.users, []string{g.subject}) {
+	if len(grants) > 1 || len(g.logins) > 0 || g.anyLogin || g.publishes != (patterns{}) || g.info != "" || !slices.Equal(g.users, []string{g.subject}) {
 		return
 	}
 	joined := m.groupNames(c)
@@ -151,6 +154,9 @@ func (m *Set) review(slot uint32, c *conn.Conn, grants []grant, loggedOut bool) 
 		}
 		if was&router.ByClient != 0 && m.anyAllows(grants, name) {
 			now |= router.ByClient
+		}
+		if was&router.ByPass != 0 && m.keepsPass(slot, c, name) {
+			now |= router.ByPass
 		}
 		if was&router.ByBackEnd != 0 && !loggedOut || slices.Contains(assigned, name) {
 			now |= router.ByBackEnd

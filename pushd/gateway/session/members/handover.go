@@ -21,10 +21,10 @@ func (m *Set) HandOver(slot uint32, c *conn.Conn, d *handover.Conn) {
 	}
 	slices.Reverse(d.Groups)
 	slices.Reverse(d.Origins)
-	d.Binds = textOf(m.binds[slot])
+	d.Binds, d.Seats = textOf(m.binds[slot]), m.Rooms.HandOver(slot)
 	for i, g := range m.Grants[slot] {
 		d.Grants = append(d.Grants, handover.Grant{Subject: g.subject, Users: g.users, Groups: g.groups, Binds: textOf(g.binds),
-			Logins: g.logins, AnyUser: g.anyLogin, Expires: g.expires})
+			Logins: g.logins, AnyUser: g.anyLogin, Expires: g.expires, Publishes: textOf(g.publishes), Info: g.info})
 		if i == 0 {
 			d.Binds, d.Logins, d.AnyUser = textOf(g.binds), append([]string{g.subject}, g.logins...), g.anyLogin
 		}
@@ -53,7 +53,7 @@ func (m *Set) takeOverRights(slot uint32, c *conn.Conn, d *handover.Conn) {
 	case len(d.Grants) > 0:
 		for _, g := range d.Grants {
 			m.Grants[slot] = append(m.Grants[slot], grant{subject: g.Subject, users: g.Users, groups: g.Groups, binds: patternsIn(g.Binds),
-				logins: g.Logins, anyLogin: g.AnyUser, expires: g.Expires})
+				logins: g.Logins, anyLogin: g.AnyUser, expires: g.Expires, publishes: patternsIn(g.Publishes), info: g.Info})
 		}
 	case len(d.Users) > 1 || len(d.Logins) > 0 || d.AnyUser:
 		m.Grants[slot] = splitRights(d, c.Expiry())
@@ -116,7 +116,8 @@ func (m *Set) TakeOver(slot uint32, c *conn.Conn, d *handover.Conn) (err error) 
 			m.Groups.SetOrigin(idx, c.Groups, router.Origin(d.Origins[i]))
 		}
 	}
-	m.attend(m.Router.Presence.Enter, c, nil, d.Users)
 	m.takeOverRights(slot, c, d)
-	return nil
+	err = m.Rooms.TakeOver(slot, d.Seats)
+	m.attendAll(slot, c, true)
+	return err
 }

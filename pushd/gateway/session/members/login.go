@@ -37,7 +37,7 @@ func (s *Logins) Login(slot uint32, c *conn.Conn, cmd *protocol.Command) (lost p
 		return lost, errors.New("this node does not use tokens; log in with a user")
 	case s.Verifier == nil:
 		if _, err = auth.Open([]string{cmd.User}, nil); err == nil {
-			err = s.addUser(slot, c, cmd.User)
+			err = s.addUser(slot, c, cmd.User, "")
 		}
 	case cmd.Token == "":
 		lost, err = s.loginByName(slot, c, cmd.User)
@@ -47,8 +47,8 @@ func (s *Logins) Login(slot uint32, c *conn.Conn, cmd *protocol.Command) (lost p
 	return lost, err
 }
 
-func (s *Logins) addUser(slot uint32, c *conn.Conn, user string) error {
-	if err := s.members.login(slot, c, user, nil); err != nil {
+func (s *Logins) addUser(slot uint32, c *conn.Conn, user, info string) error {
+	if err := s.members.login(slot, c, user, info, nil); err != nil {
 		return err
 	}
 	users := []string{user}
@@ -70,7 +70,7 @@ func (s *Logins) loginByName(slot uint32, c *conn.Conn, user string) (lost proto
 	if at < 0 {
 		return lost, fmt.Errorf("the token of this connection does not allow user %q; log in with a token of that user", user)
 	}
-	if err := s.addUser(slot, c, user); err != nil {
+	if err := s.addUser(slot, c, user, s.members.infoOf(slot, user)); err != nil {
 		return lost, err
 	}
 	if !slices.ContainsFunc(grants, func(g grant) bool { return slices.Contains(g.users, user) }) {
@@ -97,8 +97,16 @@ func (s *Logins) loginWithToken(slot uint32, c *conn.Conn, cmd *protocol.Command
 		s.tee.Login(slot, c, cmd.Ref, []string{user})
 	}
 	grants := s.members.grantsOf(slot, c)
-	if err := s.addUser(slot, c, user); err != nil {
+	info := ""
+	if user == id.Users[0] {
+		info = id.Info
+	}
+	if err := s.addUser(slot, c, user, info); err != nil {
 		return lost, err
+	}
+	if info != "" { // a renewed token may bring new info
+		s.members.attendUser(slot, c, user, info, true)
+		s.members.attendUser(slot, c, user, "", false)
 	}
 	grants = withoutUsers(grants, user)
 	fresh := s.members.newGrant(id, []string{user})
@@ -140,6 +148,7 @@ func (s *Logins) Logout(slot uint32, c *conn.Conn, user string) (lost protocol.L
 func (s *Logins) apply(slot uint32, c *conn.Conn, grants []grant, join []string, loggedOut bool) protocol.Lost {
 	grants = inUse(grants)
 	left := s.members.review(slot, c, grants, loggedOut)
+	s.members.storeGrants(slot, grants) // the joins take their info from these
 	failed := s.members.BindAll(slot, c, join, func(int) router.Origin { return router.ByToken })
 	s.members.setGrants(slot, c, grants)
 	if len(join) > 0 {
@@ -165,7 +174,7 @@ const loginKeysAge = 10 * time.Second
 
 func (s *Logins) verify(token string) (auth.Identity, error) {
 	id, err := s.Verifier.Verify(token, 0)
-	if refused, ok := errors.AsType[*auth.Error](err); ok && refused.Code == auth.CodeKeys {
+	if needsKeys(err) {
 		return s.Verifier.Verify(token, loginKeysAge)
 	}
 	return id, err

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/mailbox"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/rooms"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 )
 
@@ -17,6 +19,7 @@ type Set struct {
 	mail    *mailbox.Set
 	replays Replayer
 	Groups  *router.Members
+	Rooms   *rooms.Set
 	Grants  map[uint32][]grant  // of connections with several tokens or users; see grant
 	binds   map[uint32]patterns // of the others, if their token has the claim
 }
@@ -28,8 +31,8 @@ type Replayer interface {
 }
 
 // New returns the users, groups and rights of a loop's connections.
-func New(r *conn.Records, groups *router.Members, stored *mailbox.Set, replays Replayer) *Set {
-	return &Set{Records: r, Groups: groups, mail: stored, replays: replays, Grants: map[uint32][]grant{}, binds: map[uint32]patterns{}}
+func New(r *conn.Records, groups *router.Members, stored *mailbox.Set, replays Replayer, seats *rooms.Set) *Set {
+	return &Set{Records: r, Groups: groups, Rooms: seats, mail: stored, replays: replays, Grants: map[uint32][]grant{}, binds: map[uint32]patterns{}}
 }
 
 // Subscribe gives the positions of a group that a connection has just joined.
@@ -40,15 +43,15 @@ func (m *Set) Subscribe(slot uint32, c *conn.Conn, group string) {
 // LoginAll logs users in, and stops at the first that is refused.
 func (m *Set) LoginAll(slot uint32, c *conn.Conn, users []string, resume *router.Resume) error {
 	for _, user := range users {
-		if err := m.login(slot, c, user, resume); err != nil {
+		if err := m.login(slot, c, user, "", resume); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// login makes a user reachable over the connection.
-func (m *Set) login(slot uint32, c *conn.Conn, user string, resume *router.Resume) error {
+// login makes a user reachable over the connection. info is for the presence groups that it is in already.
+func (m *Set) login(slot uint32, c *conn.Conn, user, info string, resume *router.Resume) error {
 	head, err := m.Router.Login(user, m.Handle(slot), c.Users, resume)
 	if errors.Is(err, router.ErrSessions) && m.Doubt != nil {
 		for _, h := range m.Router.Sessions(user) {
@@ -68,7 +71,7 @@ func (m *Set) login(slot uint32, c *conn.Conn, user string, resume *router.Resum
 		if !waits || !further { // a further user gets only new messages
 			m.mail.AwaitFollows(slot, user)
 		}
-		m.attend(m.Router.Presence.Enter, c, nil, []string{user})
+		m.attendUser(slot, c, user, info, true)
 		m.Follow(slot, c, m.mail.Follows(user))
 	}
 	for _, g := range m.Router.Orders.Groups(user) {
@@ -98,11 +101,13 @@ func (m *Set) BindAll(slot uint32, c *conn.Conn, groups []string, origin func(in
 func (m *Set) SubscribeAll(slot uint32, c *conn.Conn, subscriptions []wire.Subscription) (joined []bool, _ error) {
 	failed, first := 0, error(nil)
 	for _, s := range subscriptions {
-		refusal, err := "group", error(nil)
-		if idx, _ := m.Router.GroupLookup([]byte(s.Group)); m.MayBind(slot, c, s.Group) {
-			err = m.Bind(slot, c, s.Group, router.ByClient)
-		} else if m.Groups.Origin(idx, c.Groups) == 0 {
-			refusal, err = "forbidden", errors.New("the token's groups or binds claim must include it")
+		last := rooms.LastIfAny
+		if s.Position != "" {
+			last = rooms.LastNever
+		}
+		refusal, err := m.join(slot, c, &protocol.Command{Group: s.Group, Token: s.Token, Members: s.Members}, last)
+		if refusal == "forbidden" && s.Token == "" {
+			err = errors.New("the token's groups or binds claim must include it")
 		}
 		joined = append(joined, err == nil)
 		if m.replays.Subscribe(slot, c, s, refusal); err != nil {
@@ -119,12 +124,24 @@ func (m *Set) SubscribeAll(slot uint32, c *conn.Conn, subscriptions []wire.Subsc
 
 // Bind joins a group, or adds a reason to a membership that exists.
 func (m *Set) Bind(slot uint32, c *conn.Conn, group string, origin router.Origin) error {
+	fresh, err := m.add(slot, c, group, origin)
+	if !fresh {
+		return err
+	}
+	if m.attend(slot, c, group, true); !c.Protocol().Polled { // a poll joins again with each request
+		m.Rooms.SendLast(slot, group, rooms.LastIfAny)
+	}
+	return nil
+}
+
+// add is Bind without presence and the last value. fresh says that the connection was no member before.
+func (m *Set) add(slot uint32, c *conn.Conn, group string, origin router.Origin) (fresh bool, _ error) {
 	if m.Router.Orders.Any() && m.Router.Orders.KeptOut(m.Router.Users(m.Handle(slot), c.Users), group) {
-		return fmt.Errorf("a back end has removed a user of this connection from group %q", group)
+		return false, fmt.Errorf("a back end has removed a user of this connection from group %q", group)
 	}
 	idx, err := m.Router.GroupJoin(group, m.Loop.Index)
 	if err != nil {
-		return err
+		return false, err
 	}
 	head, already, err := m.Groups.Add(idx, slot, c.Groups)
 	if err == nil {
@@ -133,14 +150,13 @@ func (m *Set) Bind(slot uint32, c *conn.Conn, group string, origin router.Origin
 	}
 	if already || err != nil {
 		m.Router.GroupLeave(idx, m.Loop.Index)
-		return err
+		return false, err
 	}
 	c.Groups = head
 	m.mail.AddName(true, group)
 	m.mail.Join(slot)
 	m.mail.Register(slot, group, true)
-	m.attend(m.Router.Presence.Enter, c, []string{group}, m.users(slot, c))
-	return nil
+	return true, nil
 }
 
 // Unbind leaves a group.
@@ -155,7 +171,8 @@ func (m *Set) Unbind(slot uint32, c *conn.Conn, group string) error {
 			m.replays.Leave(slot, group)
 			m.Router.GroupLeave(idx, m.Loop.Index)
 			m.mail.RemoveName(true, group)
-			m.attend(m.Router.Presence.Exit, c, []string{group}, m.users(slot, c))
+			m.attend(slot, c, group, false)
+			m.Rooms.Leave(slot, group)
 			return nil
 		}
 	}
@@ -171,27 +188,8 @@ func (m *Set) logout(slot uint32, c *conn.Conn, user string) error {
 	m.mail.RemoveName(false, user)
 	m.mail.Logout(slot, user)
 	m.Changed(slot)
-	m.attend(m.Router.Presence.Exit, c, nil, []string{user})
+	m.attendUser(slot, c, user, "", false)
 	return nil
-}
-
-// users are those of the connection, if anybody is to hear of them.
-func (m *Set) users(slot uint32, c *conn.Conn) []string {
-	if !m.Router.Presence.Any() {
-		return nil
-	}
-	return m.Router.Users(m.Handle(slot), c.Users)
-}
-
-// attend counts users of the connection in or out of groups; nil is all of its.
-func (m *Set) attend(count func(groups, users []string), c *conn.Conn, groups, users []string) {
-	if !m.Router.Presence.Any() || len(users) == 0 {
-		return
-	}
-	if groups == nil {
-		groups = m.groupNames(c)
-	}
-	count(groups, users)
 }
 
 func (m *Set) groupNames(c *conn.Conn) (names []string) {
@@ -203,7 +201,8 @@ func (m *Set) groupNames(c *conn.Conn) (names []string) {
 
 // Leave takes the connection out of the register and all groups.
 func (m *Set) Leave(slot uint32, c *conn.Conn) {
-	m.attend(m.Router.Presence.Exit, c, nil, m.users(slot, c))
+	m.attendAll(slot, c, false)
+	m.Rooms.Leave(slot, "")
 	m.mail.RemoveNames(slot, c)
 	m.Router.Drop(m.Handle(slot), c.Users)
 	c.Users = 0

@@ -15,6 +15,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/mailbox"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
+	"github.com/pushfleet/pushfleet/pushd/message"
 	"github.com/pushfleet/pushfleet/pushd/observe/history"
 )
 
@@ -358,6 +359,10 @@ func (o *Writer) controlSent(c *conn.Conn, n int) {
 
 // Offer puts a message into a connection's queue and takes over the reference.
 func (o *Writer) Offer(slot uint32, c *conn.Conn, msg slab.Ref, pos uint32) push.DropReason {
+	if id := message.ExceptOf(o.Messages.Tail(msg)); id != nil && o.is(slot, id) {
+		o.Queues.Bin().Release(msg)
+		return LeftOut
+	}
 	if !c.Is(conn.FlagResume) {
 		pos = 0
 	}

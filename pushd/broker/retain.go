@@ -1,0 +1,23 @@
+package broker
+
+import (
+	"bytes"
+	"cmp"
+	"time"
+
+	"github.com/pushfleet/pushfleet/pushd/gateway/retained"
+	"github.com/pushfleet/pushfleet/pushd/message"
+)
+
+// keepLast makes a message the last value of its group on this node. The data null clears the value.
+func (b *batch) keepLast(s *message.Message) {
+	now, limit := time.Now(), b.p.Router.RetainTTL()
+	v := retained.Value{Group: string(s.Group.Val), Stamp: now.UnixMicro(), Expires: now.Add(min(cmp.Or(s.TTL, limit), limit))}
+	if b.relay != nil {
+		v.Stamp = b.relay.retainedAt
+	}
+	if !bytes.Equal(bytes.TrimSpace(s.Data), []byte("null")) {
+		v.Tail = s.RetainedTail()
+	}
+	b.p.Router.Retained.Set(v)
+}

@@ -1,0 +1,225 @@
+package e2e
+
+import (
+	"bufio"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net"
+	"net/url"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gobwas/ws"
+	"github.com/gobwas/ws/wsutil"
+	"github.com/golang-jwt/jwt/v5"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/testlan"
+	"github.com/pushfleet/pushfleet/internal/testrelease"
+)
+
+type claims = jwt.MapClaims
+
+// sign returns a token that lasts ten minutes.
+func (f *fleet) sign(c claims) string {
+	c["exp"] = time.Now().Add(10 * time.Minute).Unix()
+	token, _ := jwt.NewWithClaims(jwt.SigningMethodHS256, c).SignedString(f.key)
+	return token
+}
+
+// socket is a WebSocket client that is read frame by frame.
+type socket struct {
+	net.Conn
+	t  testing.TB
+	in io.Reader
+	id string // for except
+}
+
+func dialSocket(addr, query string) (*socket, error) {
+	conn, err := net.DialTimeout("tcp", addr, testlan.Patience)
+	if err != nil {
+		return nil, err
+	}
+	_ = conn.SetDeadline(time.Now().Add(testlan.Patience))
+	early, _, err := ws.Dialer{}.Upgrade(conn, &url.URL{Scheme: "ws", Host: "push", Path: "/connect", RawQuery: query})
+	if err != nil {
+		conn.Close()
+		return nil, err
+	}
+	if early == nil {
+		early = bufio.NewReader(conn)
+	}
+	return &socket{Conn: conn, in: early}, conn.SetDeadline(time.Time{})
+}
+
+func (f *fleet) open(node int, c claims, query string) *socket {
+	f.t.Helper()
+	s, err := dialSocket(f.nodes[node].addr, "token="+f.sign(c)+query)
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	s.t = f.t
+	f.t.Cleanup(func() { s.Close() })
+	var hello struct{ Epoch, Conn string }
+	_ = json.Unmarshal([]byte(s.next(`"hello"`)), &hello) // an empty ID fails the test later
+	s.id = hello.Epoch + "/" + hello.Conn
+	return s
+}
+
+func (s *socket) read() ([]byte, error) {
+	return wsutil.ReadServerText(struct {
+		io.Reader
+		io.Writer
+	}{s.in, s.Conn})
+}
+
+// next fails unless the next frame, apart from group positions, has that part.
+func (s *socket) next(part string) string {
+	s.t.Helper()
+	_ = s.SetReadDeadline(time.Now().Add(testlan.Patience))
+	frame, err := s.read()
+	if strings.Contains(string(frame), `"type":"position"`) {
+		return s.next(part)
+	}
+	if err != nil || !strings.Contains(string(frame), part) {
+		s.t.Fatalf("got %s, %v; want %s", frame, err, part)
+	}
+	return string(frame)
+}
+
+func (s *socket) say(format string, args ...any) *socket {
+	s.t.Helper()
+	if err := wsutil.WriteClientText(s.Conn, fmt.Appendf(nil, format, args...)); err != nil {
+		s.t.Fatal(err)
+	}
+	return s
+}
+
+func (f *fleet) deliver(node int, m pushdapi.Send, want uint64) {
+	f.t.Helper()
+	if r, err := f.nodes[node].api.Send(f.t.Context(), m); err != nil || r.Delivered != want || len(r.Dropped) > 0 {
+		f.t.Fatalf("%s: %+v, %v; want %d deliveries", m.Data, r, err, want)
+	}
+}
+
+// balanced waits until every node has linked the others, and has its share of the partitions.
+func (f *fleet) balanced() {
+	f.t.Helper()
+	for _, n := range f.nodes {
+		testlan.Eventually(f.t, n.id+" has its share of the partitions", func() bool {
+			s := n.stats()
+			return s != nil && s.Partitions != nil && s.Partitions.Flooded == 0 && s.Partitions.Moving == 0 && s.Partitions.Standby == 0 &&
+				s.Partitions.Owned <= s.Partitions.Total/len(f.nodes)+1
+		})
+	}
+}
+
+// patient keeps a busy machine from being taken for a failure.
+var patient = []string{"--knob", "link.silence_max=30s", "--knob", "publish.wait=30s"}
+
+// TestRoomsAcrossUpgrades uses each feature of rooms on three nodes, before and after all of them are upgraded.
+func TestRoomsAcrossUpgrades(t *testing.T) {
+	f := startFleetOn(t, 3, func(*node) {}, append(patient, "--presence-groups", "room:*", "--knob", "groups.open=off")...)
+	f.balanced()
+	f.deliver(2, pushdapi.Send{Group: "room:1", Event: "topic", Retain: true, Data: []byte(`"old"`)}, 0)
+	f.deliver(1, pushdapi.Send{Group: "room:1", Event: "topic", Retain: true, Data: []byte(`"new"`)}, 0)
+	const topic = `"group":"room:1","event":"topic","retained":true,"data":"new"}`
+
+	ann := f.open(0, claims{"sub": "ann", "groups": []string{"news"}, "binds": []string{"room:*"}, "publishes": []string{"room:*"}, "member_info": claims{"name": "Ann"}}, "")
+	ann.say(`{"type":"bind","group":"room:1","members":true}`).next(`"ok"`)
+	ann.next(`"type":"members","group":"room:1","members":[{"user":"ann","info":{"name":"Ann"}}]}`)
+	ann.next(topic)
+
+	bob := f.open(1, claims{"sub": "bob"}, "")
+	bob.say(`{"type":"bind","group":"room:1"}`).next(`"forbidden"`)
+	pass := f.sign(claims{"join": "room:1", "for": "bob", "conn": bob.id, "member": "guest-7", "member_info": 7, "publish": true})
+	bob.say(`{"type":"bind","group":"room:1","members":true,"token":%q}`, pass).next(`"ok"`)
+	const both = `"members":[{"user":"ann","info":{"name":"Ann"}},{"user":"guest-7","info":7}]}`
+	bob.next(both)
+	bob.next(topic)
+	ann.next(`"type":"join","group":"room:1","user":"guest-7","info":7}`)
+
+	round := func() {
+		f.deliver(2, pushdapi.Send{Group: "room:1", Except: ann.id, Event: "said", Data: []byte("1")}, 1)
+		bob.next(`"group":"room:1","event":"said","data":1}`)
+		f.deliver(1, pushdapi.Send{User: "ann", Except: ann.id, Data: []byte("2")}, 0)
+		bob.say(`{"type":"publish","group":"room:1","event":"typing","data":3}`).next(`"ok"`)
+		ann.next(`"event":"typing","from":"guest-7","data":3}`)
+		ann.say(`{"type":"publish","group":"room:1","data":4}`).next(`"ok"`)
+		bob.next(`"from":"ann","data":4}`)
+		ann.say(`{"type":"publish","group":"news","data":0}`).next(`"forbidden"`)
+		f.deliver(2, pushdapi.Send{Groups: []string{"room:1", "empty"}, Data: []byte("5")}, 2)
+		ann.next(`"group":"room:1","data":5}`)
+		bob.next(`"group":"room:1","data":5}`)
+		tab := f.open(2, claims{"sub": "ann"}, "&subscribe=room:1&members=room:1&subscription_token=room:1@"+f.sign(claims{"join": "room:1", "for": "ann"}))
+		tab.next(both)
+		tab.next(topic)
+		tab.say(`{"type":"publish","group":"room:1","data":0}`).next(`"forbidden"`)
+		tab.say(`{"type":"unbind","group":"room:1"}`).next(`"ok"`)
+		tab.say(`{"type":"logout","user":"ann"}`).next(`"ok"`)
+	}
+	round()
+	for _, n := range f.nodes {
+		n.upgrade()
+		f.healthy()
+		f.balanced()
+	}
+	round()
+
+	ann.say(`{"type":"login","token":%q}`, f.sign(claims{"sub": "ann", "binds": []string{"room:*"}, "member_info": "Anne"})).next(`"ok"`)
+	bob.next(`"user":"ann","info":"Anne","update":true}`)
+	ann.next(`"update":true`)
+	ann.say(`{"type":"publish","group":"room:1","data":0}`).next(`"forbidden"`)
+
+	// A node that starts afresh gets the last value from the others.
+	f.nodes[2].proc.Term(t)
+	f.nodes[2].run()
+	f.healthy()
+	late := f.open(2, claims{"sub": "cy", "binds": []string{"*"}}, "")
+	f.deliver(0, pushdapi.Send{Group: "none", Retain: true, Data: []byte("null")}, 0)
+	late.say(`{"type":"bind","group":"none","last":true}`).next(`"ok"`)
+	late.next(`"type":"no_last","group":"none"}`)
+	testlan.Eventually(t, "the new node has the last value", func() bool {
+		late.say(`{"type":"bind","group":"room:1","members":true,"last":true}`).next(`"ok"`)
+		late.next(`"members"`)
+		return strings.Contains(late.next(`"room:1"`), topic)
+	})
+}
+
+// TestRoomsWithLastRelease has a node of release 0.2.0 in the fleet, and then upgrades it with its clients.
+func TestRoomsWithLastRelease(t *testing.T) {
+	f := startFleetOn(t, 2, func(n *node) {
+		if n.id == "n2" {
+			n.program = filepath.Join(t.TempDir(), "pushd")
+			n.install(filepath.Join(testrelease.Programs(t, testrelease.Last), "pushd"))
+		}
+	}, append(patient, "--presence-groups", "room:*")...)
+	old := f.open(1, claims{"sub": "old", "groups": []string{"chat", "room:1"}}, "")
+	old.next(`"join"`)
+	testlan.Eventually(t, "the nodes are linked", func() bool {
+		s := f.nodes[0].stats()
+		return s != nil && len(s.Links) == 1 && !s.Links[0].Silent
+	})
+	ann := f.open(0, claims{"sub": "ann", "groups": []string{"chat"}, "publishes": []string{"chat"}}, "")
+	f.deliver(0, pushdapi.Send{Groups: []string{"chat"}, Event: "said", Retain: true, Except: ann.id, Data: []byte("1")}, 1)
+	old.next(`"group":"chat","data":1,"event":"said","except":"` + ann.id + `"}`)
+	ann.say(`{"type":"publish","group":"chat","data":2}`).next(`"ok"`)
+	old.next(`"data":2,"from":"ann"`)
+
+	f.nodes[1].install(testlan.Program("pushd"))
+	f.nodes[1].upgrade()
+	f.healthy()
+	f.balanced()
+	ann.say(`{"type":"bind","group":"room:1","members":true}`).next(`"ok"`)
+	ann.next(`"members":[{"user":"ann"},{"user":"old"}]`)
+	old.next(`"type":"join","group":"room:1","user":"ann"}`)
+	old.say(`{"type":"bind","group":"room:1","members":true}`).next(`"ok"`)
+	old.next(`"members":[{"user":"ann"},{"user":"old"}]`)
+	testlan.Eventually(t, "the upgraded node has the last value", func() bool {
+		old.say(`{"type":"bind","group":"chat","last":true}`).next(`"ok"`)
+		return strings.Contains(old.next(`"chat"`), `"retained":true,"data":1}`)
+	})
+}

@@ -1,0 +1,197 @@
+package members
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
+	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
+	"github.com/pushfleet/pushfleet/pushd/gateway/router"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/rooms"
+)
+
+// Join executes a bind command, apart from its Resume. code is for the client if there is an error.
+func (m *Set) Join(slot uint32, c *conn.Conn, cmd *protocol.Command) (code string, err error) {
+	return m.join(slot, c, cmd, rooms.LastIfAny)
+}
+
+// join gives a new member the last value as usual says, unless the command asks for it.
+func (m *Set) join(slot uint32, c *conn.Conn, cmd *protocol.Command, usual rooms.Last) (code string, err error) {
+	group, pass, origin := cmd.Group, cmd.Pass, router.ByPass
+	if cmd.Token != "" {
+		if pass, err = m.passOf(slot, c, group, cmd.Token); needsKeys(err) {
+			return string(auth.CodeKeys), err
+		} else if err != nil {
+			return "forbidden", fmt.Errorf("the subscription token is refused: %w", err)
+		}
+	}
+	switch {
+	case pass != nil:
+	case m.MayBind(slot, c, group):
+		origin = router.ByClient
+	case m.In(c, group): // it only asks for more
+		origin = 0
+	default:
+		return "forbidden", fmt.Errorf("the token of this connection does not allow group %q: its binds claim must include the group", group)
+	}
+	if cmd.Members && !m.Router.Presence.Watches(group) {
+		return "no_presence", fmt.Errorf("group %q has no member list: the node's --presence-groups must include it", group)
+	}
+	fresh, err := m.add(slot, c, group, origin)
+	switch {
+	case err != nil:
+		return "group", err
+	case fresh && pass != nil:
+		m.Rooms.SetPass(slot, group, *pass)
+		fallthrough
+	case fresh:
+		m.attend(slot, c, group, true)
+	case pass != nil:
+		m.changePass(slot, c, group, *pass)
+	}
+	if cmd.Members {
+		m.Rooms.SendList(slot, group)
+	}
+	if cmd.Last {
+		m.Rooms.SendLast(slot, group, rooms.LastOrMiss)
+	} else if fresh {
+		m.Rooms.SendLast(slot, group, usual)
+	}
+	return "", nil
+}
+
+// In reports whether a connection is in a group.
+func (m *Set) In(c *conn.Conn, group string) bool {
+	idx, _ := m.Router.GroupLookup([]byte(group))
+	return m.Groups.Origin(idx, c.Groups) != 0
+}
+
+func needsKeys(err error) bool {
+	refused, ok := errors.AsType[*auth.Error](err)
+	return ok && refused.Code == auth.CodeKeys
+}
+
+// passOf checks a subscription token.
+func (m *Set) passOf(slot uint32, c *conn.Conn, group, token string) (*protocol.Pass, error) {
+	if m.Rooms.VerifySubscription == nil {
+		return nil, errors.New("this node has no keys for tokens; join without one")
+	}
+	s, err := m.Rooms.VerifySubscription(token, 0)
+	if needsKeys(err) {
+		s, err = m.Rooms.VerifySubscription(token, loginKeysAge)
+	}
+	h := m.Handle(slot)
+	switch {
+	case err != nil:
+		return nil, err
+	case s.Group != group:
+		return nil, errors.New("its join claim names another group")
+	case !slices.Contains(m.Router.Users(h, c.Users), s.User):
+		return nil, errors.New("its for claim names no user of this connection")
+	case s.Conn != "" && s.Conn != push.ConnID{Epoch: m.Epoch, Handle: h}.String():
+		return nil, errors.New("its conn claim names another connection")
+	}
+	return &protocol.Pass{Member: cmp.Or(s.Member, s.User), Info: cmp.Or(s.Info, m.infoOf(slot, cmp.Or(s.Member, s.User))), Publish: s.Publish, User: s.User}, nil
+}
+
+// changePass replaces the pass of a member. Its name stays listed, because a leave takes some seconds.
+func (m *Set) changePass(slot uint32, c *conn.Conn, group string, p protocol.Pass) {
+	m.attend(slot, c, group, false)
+	m.Rooms.SetPass(slot, group, p)
+	m.attend(slot, c, group, true)
+}
+
+// keepsPass reports whether a connection's pass for a group is still valid, and takes it away if not.
+func (m *Set) keepsPass(slot uint32, c *conn.Conn, group string) bool {
+	user := m.Rooms.Pass(slot, group).User
+	keeps := user == "" || slices.Contains(m.Router.Users(m.Handle(slot), c.Users), user)
+	if !keeps {
+		m.changePass(slot, c, group, protocol.Pass{})
+	}
+	return keeps
+}
+
+// attend counts a connection into a presence group or out of it: as the member of its pass, or else as its users.
+func (m *Set) attend(slot uint32, c *conn.Conn, group string, in bool) {
+	if !m.Router.Presence.Watches(group) {
+		return
+	}
+	if p := m.Rooms.Pass(slot, group); p.Member != "" {
+		m.count(group, p.Member, p.Info, in)
+		return
+	}
+	for _, user := range m.Router.Users(m.Handle(slot), c.Users) {
+		m.count(group, user, m.infoOf(slot, user), in)
+	}
+}
+
+// attendAll is attend for all groups of a connection.
+func (m *Set) attendAll(slot uint32, c *conn.Conn, in bool) {
+	if m.Router.Presence.Any() {
+		for _, group := range m.groupNames(c) {
+			m.attend(slot, c, group, in)
+		}
+	}
+}
+
+// attendUser counts one user of a connection into its presence groups or out of them.
+func (m *Set) attendUser(slot uint32, c *conn.Conn, user, info string, in bool) {
+	if !m.Router.Presence.Any() {
+		return
+	}
+	for _, group := range m.groupNames(c) {
+		if m.Router.Presence.Watches(group) && m.Rooms.Member(slot, group) == "" {
+			m.count(group, user, info, in)
+		}
+	}
+}
+
+func (m *Set) count(group, member, info string, in bool) {
+	if in {
+		m.Router.Presence.Enter(group, member, info)
+	} else {
+		m.Router.Presence.Exit(group, member)
+	}
+}
+
+// infoOf returns the info claim of the token whose subject is a user.
+func (m *Set) infoOf(slot uint32, user string) string {
+	for _, g := range m.Grants[slot] {
+		if g.subject == user {
+			return g.info
+		}
+	}
+	return ""
+}
+
+// Publish executes the command of that name.
+func (m *Set) Publish(slot uint32, c *conn.Conn, cmd *protocol.Command) (code string, err error) {
+	if !m.In(c, cmd.Group) {
+		return "forbidden", fmt.Errorf("this connection is not in group %q: join it before publishing", cmd.Group)
+	}
+	from, allowed := m.author(slot, c, cmd.Group)
+	if !allowed || from == "" && !m.Rooms.Pass(slot, cmd.Group).Publish { // without an author it could pass for the back end
+		return "forbidden", fmt.Errorf("no token of this connection allows publishing to group %q: the publishes claim must include the group", cmd.Group)
+	}
+	return m.Rooms.Publish(slot, from, cmd)
+}
+
+// author returns the name under which a connection may publish to a group.
+func (m *Set) author(slot uint32, c *conn.Conn, group string) (name string, allowed bool) {
+	p := m.Rooms.Pass(slot, group)
+	if p.Publish || m.Verifier == nil {
+		users := append([]string{""}, m.Router.Users(m.Handle(slot), c.Users)...)
+		return cmp.Or(p.Member, users[len(users)-1]), true // the first login is the last
+	}
+	for _, g := range m.Grants[slot] {
+		if g.publishes != (patterns{}) && len(g.users) > 0 && auth.MayBind(strings.SplitSeq(g.publishes.Value(), "\n"), group) {
+			return cmp.Or(p.Member, g.users[0]), true
+		}
+	}
+	return "", false
+}

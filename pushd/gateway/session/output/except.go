@@ -1,0 +1,16 @@
+package output
+
+import (
+	"bytes"
+
+	"github.com/pushfleet/pushfleet/internal/push"
+)
+
+// LeftOut is the result of Offer for the connection that a message's except names. It is neither a delivery nor a drop.
+const LeftOut = push.DropReasonCount
+
+// is reports whether a connection has that push.ConnID.
+func (o *Writer) is(slot uint32, id []byte) bool {
+	var own [push.ConnIDMax]byte
+	return bytes.Equal(id, push.ConnID{Epoch: o.Epoch, Handle: o.Handle(slot)}.Append(own[:0]))
+}

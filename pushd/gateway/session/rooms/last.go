@@ -1,0 +1,36 @@
+package rooms
+
+import (
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/message"
+)
+
+// Last says whether a subscriber gets a group's last value. The values are part of the handover format.
+type Last uint8
+
+// The choices.
+const (
+	LastNever  Last = iota
+	LastIfAny       // the value, if there is one
+	LastOrMiss      // the value, or a no_last frame
+)
+
+// SendLast queues a group's last value for a member, after the member list if the connection waits for that.
+func (s *Set) SendLast(slot uint32, group string, last Last) {
+	if last == LastNever {
+		return
+	}
+	if st := s.find(slot, group); st != nil && st.state != listDone {
+		st.last = max(st.last, last)
+		s.Changed(slot)
+		return
+	}
+	v, ok := s.Router.Retained.Get(group)
+	if !ok && last == LastOrMiss {
+		v.Tail = (&message.Frame{Type: message.TypeNoLast, Group: group}).Tail()
+	}
+	if v.Tail != nil && !s.offer(slot, v.Tail) {
+		s.Queues.Miss(&s.Conns[slot].Queue, push.DropMemory)
+		s.MarkDirty(slot)
+	}
+}
