@@ -15,6 +15,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushctl/outside"
 	"github.com/pushfleet/pushfleet/pushctl/rec"
 	"github.com/pushfleet/pushfleet/pushctl/setup"
+	"github.com/pushfleet/pushfleet/pushctl/shards"
 	"github.com/pushfleet/pushfleet/pushctl/status"
 	"github.com/pushfleet/pushfleet/pushctl/storage"
 	"github.com/pushfleet/pushfleet/pushctl/tee"
@@ -27,7 +28,7 @@ func commands() []app.Command {
 	return []app.Command{
 		status.Status, conns.Stats, conns.Top, conns.User, conns.Message, conns.Inbox, status.Store, status.Timeline, conns.Conn, diagnose.Why, conns.Closed, conns.Trace, conns.Kick, storage.Erase, outside.Export,
 		rec.Rec,
-		setup.Init, setup.Join, setup.Invite, fleet.Trust, fleet.Rotate,
+		setup.Init, setup.Join, setup.Invite, fleet.Trust, fleet.Rotate, shards.Shards,
 		fleet.Knob, fleet.Config, fleet.Nodes, fleet.Keeper, fleet.Upgrade, fleet.Restart, fleet.Drain, fleet.Undrain, fleet.Rebalance,
 		message.Send, message.Broadcast, message.Job, message.Listen, message.Token,
 		diagnose.Pprof, diagnose.Probe,

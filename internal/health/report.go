@@ -183,7 +183,7 @@ func sumLinks(v *View) string {
 	return when(links > 0, "%s of %s up", units.Count(up), units.Count(links)) + when(oldest > 0, ", oldest message %s", units.Seconds(oldest))
 }
 
-func sumStore(v *View) string { return when(v.answered() != nil, "%s", storeOf(v).Summary) }
+func sumStore(v *View) string { return when(v.answered() != nil, "%s", storeOf(v).summary()) }
 
 func sumDelivery(v *View) string {
 	var p50, p99, dropped float64

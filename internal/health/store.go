@@ -30,7 +30,15 @@ func storeRefusing(s, before *pushdapi.Stats) string {
 // notForwarded skips nodes of release 0.2.0, which have no before: they always read the whole store.
 func notForwarded(s, before *pushdapi.Stats) string {
 	b := s.Inbox
-	if b == nil || !b.Ready || before == nil || b.Forwarder != "" {
+	if b == nil || before == nil {
+		return ""
+	}
+	for i, other := range b.Shards {
+		if own := other.Name == b.Shard || i == 0 && b.Shard == ""; !own && other.Ready && other.Forwarder == "" {
+			return "no node of the shard " + other.Name + " forwards to this node, so it reads every stored message of that shard"
+		}
+	}
+	if !b.Ready || b.Forwarder != "" {
 		return ""
 	}
 	gateway := len(b.Stores) > 0 && !slices.ContainsFunc(b.Stores, func(store pushdapi.Store) bool { return store.Node == s.Node })

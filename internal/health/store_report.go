@@ -21,6 +21,10 @@ type StoreReport struct {
 	Replicas []Replica `json:"replicas"`
 	Spares   []string  `json:"spares,omitempty"` // store nodes that hold no replica, and replace the next lost one
 	Problems []Finding `json:"problems"`
+
+	// With several shards, the report describes the main shard, and has the state and problems of all.
+	Shard  string         `json:"shard,omitempty"`
+	Shards []*StoreReport `json:"shards,omitempty"` // the added ones
 }
 
 // Replica joins the leader's view of a replica with what its node reports.
@@ -60,11 +64,50 @@ func copied(v *View, s *pushdapi.Stats, p *Replica, leader string) *float64 {
 }
 
 func storeOf(v *View) *StoreReport {
-	r, replicas := &StoreReport{State: StateOK, Replicas: []Replica{}}, map[string]Replica{}
+	r, added := shardOf(v, ""), map[string]bool{}
+	for _, s := range v.answered() {
+		if s.Inbox != nil && len(s.Inbox.Shards) > 0 {
+			r.Shard = s.Inbox.Shards[0].Name
+			for _, access := range s.Inbox.Shards[1:] {
+				added[access.Name] = true
+			}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(added)) {
+		r.Shards = append(r.Shards, shardOf(v, name))
+	}
+	for _, shard := range append([]*StoreReport{r}, r.Shards...) {
+		if shard.Summary == "" && r.Shards != nil {
+			shard.State, shard.Summary = StateUnknown, "none of its nodes answers"
+		}
+		if shard.State != StateOK {
+			r.State = shard.State
+		}
+	}
+	return r
+}
+
+// summary describes all shards in one line.
+func (r *StoreReport) summary() string {
+	if r.Shards == nil {
+		return r.Summary
+	}
+	inSync, replicas, bytes, unseen := 0, 0, int64(0), []string(nil)
+	for _, shard := range append([]*StoreReport{r}, r.Shards...) {
+		if inSync, replicas, bytes = inSync+shard.InSync, replicas+len(shard.Replicas), bytes+shard.Bytes; shard.BytesMax == 0 {
+			unseen = append(unseen, shard.Shard)
+		}
+	}
+	return fmt.Sprintf("%d shards, %d of %d replicas in sync, %s", 1+len(r.Shards), inSync, replicas, units.Bytes(bytes)) + when(unseen != nil, "; no leader answers for %s", Names(unseen))
+}
+
+// shardOf describes a shard as its own nodes see it; "" is the main shard, which gateways report too.
+func shardOf(v *View, shard string) *StoreReport {
+	r, replicas := &StoreReport{Shard: shard, State: StateOK, Problems: []Finding{}, Replicas: []Replica{}}, map[string]Replica{}
 	var state *pushdapi.StoreState
 	users, ready := 0, 0
 	for _, s := range v.answered() {
-		if s.Inbox == nil {
+		if s.Inbox == nil || s.Inbox.Shard != shard {
 			continue
 		}
 		if users++; s.Inbox.Ready {
@@ -89,7 +132,7 @@ func storeOf(v *View) *StoreReport {
 			p.Write, p.Disk, p.InSync = &s.Inbox.Write, s.StoreDisk, p.InSync && !s.StoreDisk.Failed
 			p.Copied = copied(v, s, &p, r.Leader)
 			replicas[s.Node] = p
-		} else if !ok && state != nil && s.StoreDisk != nil {
+		} else if !ok && state != nil && s.StoreDisk != nil && s.Inbox != nil && s.Inbox.Shard == shard {
 			r.Spares = append(r.Spares, s.Node)
 		}
 	}

@@ -19,3 +19,19 @@ func TestStoreReportShowsACopyAndASpare(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 }
+
+func TestStoreReportShowsEachShard(t *testing.T) {
+	v, shards := soundFleet(3), []pushdapi.ShardAccess{{Name: "main"}, {Name: "eu"}, {Name: "lost"}}
+	for i, s := range v.answered() {
+		leader := []string{"gw-1", "gw-2", "gw-1"}[i] // the third node is a gateway
+		s.Inbox = &pushdapi.Inbox{Ready: true, Shard: []string{"", "eu", ""}[i], Shards: shards,
+			State: &pushdapi.StoreState{Leader: leader, BytesMax: 1, Replicas: []pushdapi.ReplicaState{{Node: leader, InSync: true}}}}
+	}
+	r := JudgeStore(v)
+	if r.Shard != "main" || r.Leader != "gw-1" || len(r.Shards) != 2 || r.Shards[0].Leader != "gw-2" || r.State == StateOK {
+		t.Errorf("%+v", r)
+	}
+	if got, want := sumStore(v), "3 shards, 2 of 2 replicas in sync, 0 B; no leader answers for lost"; got != want {
+		t.Errorf("%q, want %q", got, want)
+	}
+}

@@ -81,6 +81,11 @@ type Inbox struct {
 	Dropped    uint64 `json:"dropped"`    // that a user missed, since they were over a bound
 	Parked     uint64 `json:"parked"`     // given up: sent inbox.tries_max times, and never acknowledged
 
+	// With several shards, the totals are those of all shards. The other fields describe Shard, which is that of
+	// the node's replica; "" is the main shard.
+	Shard  string        `json:"shard,omitempty"`
+	Shards []ShardAccess `json:"shards,omitempty"`
+
 	DroppedBy map[string]uint64 `json:"dropped_by,omitempty"` // by the bound that they were over
 	Stores    []Store           `json:"stores,omitempty"`     // the nodes with --inbox that this one knows of
 	Retention *Retention        `json:"retention,omitempty"`  // nil until the store has answered
@@ -93,6 +98,13 @@ type Inbox struct {
 	Out   Windows `json:"out,omitzero"`
 	Level Windows `json:"level,omitzero"`
 	Peak  Windows `json:"peak,omitzero"`
+}
+
+// ShardAccess is a node's access to one shard of the store; see Inbox.
+type ShardAccess struct {
+	Name      string `json:"name"`
+	Ready     bool   `json:"ready"`
+	Forwarder string `json:"forwarder,omitempty"`
 }
 
 // Retention holds the limits that the store enforces, whatever a node's knobs say.

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/storebackup"
@@ -15,6 +16,7 @@ import (
 
 // The steps of a restore, in their order.
 const (
+	StepScan     = "scan"     // only in an import: the main shard is read
 	StepVerify   = "verify"   // the backup is read once, and nothing has changed yet
 	StepPause    = "pause"    // the store takes no messages from here on
 	StepKeep     = "keep"     // the messages that are not in the backup are saved
@@ -30,6 +32,9 @@ type StoreRestored struct {
 	storebackup.Counts
 	Expired uint64 `json:"expired"` // messages of the backup that were left out as older than inbox.age_max
 	Kept    uint64 `json:"kept"`    // messages of the store that were not in the backup
+
+	Shards []string `json:"shards,omitempty"` // that were restored, if the store has several
+	Copied uint64   `json:"copied,omitempty"` // of an import; see keeperapi.PrefixRule
 }
 
 // RestoreStep is a line of the answer to POST /v1/store/restore. The last line has Result or Error.
@@ -42,17 +47,34 @@ type RestoreStep struct {
 }
 
 // BackupStore returns a backup of the message store, in the format of package storebackup.
-func (c *Client) BackupStore(ctx context.Context) (io.ReadCloser, error) {
-	resp, err := c.open(ctx, http.MethodGet, "/v1/store/backup", nil, nil)
+// The shard "" stands for all.
+func (c *Client) BackupStore(ctx context.Context, shard string) (io.ReadCloser, error) {
+	resp, err := c.open(ctx, http.MethodGet, "/v1/store/backup", ofShard(shard), nil)
 	if err != nil {
 		return nil, err
 	}
 	return resp.Body, nil
 }
 
-// RestoreStore uploads a backup and restores it. It calls progress from time to time.
-func (c *Client) RestoreStore(ctx context.Context, backup io.Reader, progress func(RestoreStep)) (*StoreRestored, error) {
-	resp, err := c.open(ctx, http.MethodPost, "/v1/store/restore", nil, backup)
+func ofShard(shard string) url.Values {
+	if shard == "" {
+		return nil
+	}
+	return url.Values{"shard": {shard}}
+}
+
+// RestoreStore uploads a backup and restores one shard from it, or all for "". It calls progress from time to time.
+func (c *Client) RestoreStore(ctx context.Context, shard string, backup io.Reader, progress func(RestoreStep)) (*StoreRestored, error) {
+	return c.followRestore(ctx, "/v1/store/restore", ofShard(shard), backup, progress)
+}
+
+// ImportPrefix copies the data of the prefix that is being moved at a revision of the placement to its shard.
+func (c *Client) ImportPrefix(ctx context.Context, revision uint64, progress func(RestoreStep)) (*StoreRestored, error) {
+	return c.followRestore(ctx, "/v1/store/import", url.Values{"revision": {fmt.Sprint(revision)}}, nil, progress)
+}
+
+func (c *Client) followRestore(ctx context.Context, path string, q url.Values, body io.Reader, progress func(RestoreStep)) (*StoreRestored, error) {
+	resp, err := c.open(ctx, http.MethodPost, path, q, body)
 	if err != nil {
 		return nil, err
 	}

@@ -72,11 +72,12 @@ const progressRecords = 5000
 
 func backupCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "backup", Usage: "back up messages, acknowledgements, follows and jobs", UsageText: "pushctl store backup FILE|-",
+		Name: "backup", Usage: "back up messages, acknowledgements, follows and jobs", UsageText: "pushctl store backup FILE|- [--shard NAME]",
 		Description: `The store stays in use. The backup has all that was stored before the command began, and FILE is replaced only after its checksum has been verified. The file holds the messages unencrypted, and gets mode 0600. Needs the role admin.
 
   pushctl store backup store.backup
   pushctl store backup - | zstd > store.backup.zst`,
+		Flags: []cli.Flag{&cli.StringFlag{Name: "shard", Usage: "back up only the shard `NAME` (all)"}},
 		Action: e.On(1, 1, func(o *app.Options, c *cli.Context) error {
 			node, err := oneNode(c.Context, o)
 			if err != nil {
@@ -84,7 +85,7 @@ func backupCommand(e *app.Env) *cli.Command {
 			}
 			f := backupFile{File: c.Args().First()}
 			download := func(to io.Writer) error {
-				from, err := node.BackupStore(c.Context)
+				from, err := node.BackupStore(c.Context, c.String("shard"))
 				if err != nil {
 					return err
 				}

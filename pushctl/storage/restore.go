@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -14,24 +15,15 @@ import (
 	"github.com/pushfleet/pushfleet/pushctl/table"
 )
 
-var restoreSteps = map[string]string{
-	pushdapi.StepVerify:   "verifying the backup",
-	pushdapi.StepPause:    "pausing the store",
-	pushdapi.StepKeep:     "saving the messages that are not in the backup",
-	pushdapi.StepMessages: "writing messages",
-	pushdapi.StepAcks:     "writing acknowledgements",
-	pushdapi.StepFollows:  "writing follows and jobs",
-	pushdapi.StepResume:   "resuming the store",
-}
-
 func restoreCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "restore", Usage: "restore the message store from a backup", UsageText: "pushctl store restore FILE|- [--dry-run]",
+		Name: "restore", Usage: "restore the message store from a backup", UsageText: "pushctl store restore FILE|- [--shard NAME] [--dry-run]",
 		Description: `The whole file is verified before anything changes. The store then takes no messages until the restore has finished; clients stay connected. Unacknowledged messages, follows and jobs that are not in the backup are kept. Each client gets a gap, the messages that its user had not acknowledged, and then every new message. Needs the role admin.
 
   pushctl store restore store.backup --dry-run
   pushctl store restore store.backup`,
-		Flags: []cli.Flag{&cli.BoolFlag{Name: "dry-run", Usage: "only verify the file and show its contents; needs no node"}},
+		Flags: []cli.Flag{&cli.BoolFlag{Name: "dry-run", Usage: "only verify the file and show its contents; needs no node"},
+			&cli.StringFlag{Name: "shard", Usage: "restore only the shard `NAME` (all of which the backup has records)"}},
 		Action: e.On(1, 1, func(o *app.Options, c *cli.Context) error {
 			f, from := backupFile{File: c.Args().First()}, o.In
 			if f.File != "-" {
@@ -74,13 +66,7 @@ func restore(o *app.Options, c *cli.Context, f *backupFile, from io.Reader) erro
 		out.CloseWithError(err)
 	}()
 	progress := app.Progress{Options: o}
-	r, err := node.RestoreStore(c.Context, io.NopCloser(in), func(s pushdapi.RestoreStep) {
-		line := restoreSteps[s.Step]
-		if s.Of > 0 {
-			line += fmt.Sprintf(": %s of %s", units.Count(s.Done), units.Count(max(s.Done, s.Of)))
-		}
-		progress.Tell(line)
-	})
+	r, err := node.RestoreStore(c.Context, c.String("shard"), io.NopCloser(in), func(s pushdapi.RestoreStep) { progress.Tell(table.RestoreStep(s)) })
 	if err != nil {
 		if len(verdict) > 0 {
 			if bad := <-verdict; bad != nil {
@@ -91,6 +77,9 @@ func restore(o *app.Options, c *cli.Context, f *backupFile, from io.Reader) erro
 	}
 	return o.Print(app.One(r, func() []string {
 		lines := []string{"restored the backup of " + r.Created.Format(time.RFC3339), contents(r.Counts)}
+		if r.Shards != nil {
+			lines = append(lines, table.Safe("shards: "+strings.Join(r.Shards, ", ")))
+		}
 		if r.Expired > 0 {
 			lines = append(lines, "left out "+units.Plural(r.Expired, "message")+" older than inbox.age_max")
 		}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/health"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/units"
 )
 
@@ -13,7 +14,24 @@ func Store(r *health.StoreReport, now time.Time, wide bool, st Style) []string {
 	if r.Summary == "" {
 		return []string{"no node stores messages: start one with --inbox 1, or three with --inbox 3"}
 	}
-	title := Safe(r.Summary) + orNone(r.BytesMax > 0, ", "+units.Plural(r.Messages, "message"))
+	lines := shardLines(r, wide, st)
+	for _, shard := range r.Shards {
+		lines = append(append(lines, ""), shardLines(shard, wide, st)...)
+	}
+	if len(r.Problems) > 0 {
+		lines = append(lines, "")
+	}
+	for _, f := range r.Problems {
+		if f.Next == "pushctl store" {
+			f.Next = ""
+		}
+		lines = append(lines, statusProblem(&f, now, wide, st)...)
+	}
+	return lines
+}
+
+func shardLines(r *health.StoreReport, wide bool, st Style) []string {
+	title := orNone(r.Shard != "", "shard "+Safe(r.Shard)+": ") + Safe(r.Summary) + orNone(r.BytesMax > 0, ", "+units.Plural(r.Messages, "message"))
 	lines := []string{st.Apply(Strong, Cut(title, Columns))}
 	g := &Grid{Columns: []Column{{Head: "NODE", Flex: true}, {Head: "ROLE"}, {Head: "STATE"}, {Head: "BEHIND", Right: true},
 		{Head: "WRITE P99", Right: true}, {Head: "FSYNC", Right: true}, {Head: "FREE DISK", Right: true}}}
@@ -34,15 +52,6 @@ func Store(r *health.StoreReport, now time.Time, wide bool, st Style) []string {
 	for _, node := range r.Spares {
 		lines = append(lines, Cut(Safe(node)+" has no copy; it can replace a lost replica", Columns))
 	}
-	if len(r.Problems) > 0 {
-		lines = append(lines, "")
-	}
-	for _, f := range r.Problems {
-		if f.Next == "pushctl store" {
-			f.Next = ""
-		}
-		lines = append(lines, statusProblem(&f, now, wide, st)...)
-	}
 	return lines
 }
 
@@ -60,4 +69,20 @@ func replicaState(p *health.Replica) Text {
 		return Text{"silent " + units.Cell(round(p.SilentSeconds)), Bad}
 	}
 	return Text{"not in sync", Warn}
+}
+
+var restoreSteps = map[string]string{
+	pushdapi.StepScan:     "reading the main shard",
+	pushdapi.StepVerify:   "verifying the backup",
+	pushdapi.StepPause:    "pausing the store",
+	pushdapi.StepKeep:     "saving the messages that are not in the backup",
+	pushdapi.StepMessages: "writing messages",
+	pushdapi.StepAcks:     "writing acknowledgements",
+	pushdapi.StepFollows:  "writing follows and jobs",
+	pushdapi.StepResume:   "resuming the store",
+}
+
+// RestoreStep describes the progress of a restore or import.
+func RestoreStep(s pushdapi.RestoreStep) string {
+	return restoreSteps[s.Step] + orNone(s.Of > 0, ": "+units.Count(s.Done)+" of "+units.Count(max(s.Done, s.Of)))
 }

@@ -21,6 +21,8 @@ type Fleet interface {
 	// taken. It keeps nothing of them, and reports their outcomes to Relay.Finished. The caller must
 	// hold a slot of publish.concurrency.
 	Publish(from routing.Publisher, messages []routing.Message) int
+	// NameOf returns the value for routing.Message.To.
+	NameOf(group bool, name []byte) partition.Name
 	// Idle reports whether all these messages have an outcome.
 	Idle() bool
 	// Announce is described at conn.Others.
@@ -103,7 +105,7 @@ func (b *batch) pass(s *message.Message, user *message.Text) {
 	if s.Retain {
 		e.Int(fieldRetained, time.Now().UnixMicro())
 	}
-	m := routing.Message{To: partition.NameOf(user == nil, to.Val), Everywhere: s.Retain, Body: e[start:len(e):len(e)]}
+	m := routing.Message{To: b.p.Fleet.NameOf(user == nil, to.Val), Everywhere: s.Retain, Body: e[start:len(e):len(e)]}
 	if s.ID.Given() && b.p.Knobs.DedupWindow.Get() > 0 {
 		key := keyed.Key{0: uint64(m.To)}
 		m.ID = max(1, key.Sum(s.ID.Val))

@@ -185,11 +185,11 @@ func (r *Relay) Gap(missed func(partition.Name) bool, emptyGroups []string) {
 	if missed(0) {
 		b.gapToGroup(nil)
 	} else {
-		for _, h := range p.Router.Interrupt(func(user []byte) bool { return missed(partition.NameOf(false, user)) }) {
+		for _, h := range p.Router.Interrupt(func(user []byte) bool { return missed(p.Fleet.NameOf(false, user)) }) {
 			b.put(h.Loop(), reactor.Item{H: h})
 		}
 		for _, group := range append(p.Router.GroupNames(), emptyGroups...) {
-			if missed(partition.NameOf(true, []byte(group))) {
+			if missed(p.Fleet.NameOf(true, []byte(group))) {
 				b.gapToGroup([]byte(group))
 			}
 		}

@@ -17,7 +17,7 @@ import (
 
 func backUp(t *testing.T, n *testnode.Node) []byte {
 	t.Helper()
-	body, err := n.API.BackupStore(t.Context())
+	body, err := n.API.BackupStore(t.Context(), "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,7 +31,7 @@ func backUp(t *testing.T, n *testnode.Node) []byte {
 
 func restore(t *testing.T, n *testnode.Node, file []byte) *pushdapi.StoreRestored {
 	t.Helper()
-	r, err := n.API.RestoreStore(t.Context(), bytes.NewReader(file), func(pushdapi.RestoreStep) {})
+	r, err := n.API.RestoreStore(t.Context(), "", bytes.NewReader(file), func(pushdapi.RestoreStep) {})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -135,7 +135,7 @@ func testBackupAndRestore(t *testing.T, start func() *testnode.Node) {
 	follow(n, "ann", "sport")
 	startJob(n, "meanwhile")
 	for what, bad := range map[string][]byte{"incomplete": file[:len(file)-1], "not a backup": []byte("{}\n"), "damaged": bytes.Replace(file, []byte("waiting"), []byte("wailing"), 1)} {
-		_, err := n.API.RestoreStore(t.Context(), bytes.NewReader(bad), func(s pushdapi.RestoreStep) { t.Errorf("%s: the restore reached %+v", what, s) })
+		_, err := n.API.RestoreStore(t.Context(), "", bytes.NewReader(bad), func(s pushdapi.RestoreStep) { t.Errorf("%s: the restore reached %+v", what, s) })
 		if e, ok := errors.AsType[*pushdapi.Error](err); !ok || e.Code != "bad_backup" || !strings.Contains(e.Message, what) {
 			t.Errorf("%s: %v", what, err)
 		}

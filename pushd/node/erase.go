@@ -11,19 +11,12 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
 	"github.com/pushfleet/pushfleet/pushd/observe/conns"
 	"github.com/pushfleet/pushfleet/pushd/store/erase"
-	"github.com/pushfleet/pushfleet/pushd/store/inbox"
 )
 
 // newEraser is called after the node has its asker and its inbox.
 func (n *Node) newEraser() *erase.Eraser {
 	e := erase.New(erase.Config{Node: n.cfg.NodeName, Dir: filepath.Join(n.cfg.StateDir, "inbox"), External: n.cfg.Fleet.NATS != "", Log: n.log,
-		Engine: n.member.Engine, HasStore: func() bool { return n.inbox != nil && n.inbox.Keeps() },
-		Inbox: func(ctx context.Context) *inbox.Inbox {
-			if n.inbox == nil {
-				return nil
-			}
-			return n.inbox.Await(ctx)
-		},
+		Engine: n.member.Engine, Shard: n.cfg.Fleet.Shard, Shards: n.inbox.Names, Inbox: n.inbox.Await,
 		Peers: n.peerNames, Ask: n.asker.AskOne, Forget: n.forgetUser})
 	n.member.Use(func(replica *engine.Engine) func(context.Context) {
 		ctx, cancel := context.WithCancel(context.Background())

@@ -8,8 +8,8 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/broker/jobs"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session"
 	"github.com/pushfleet/pushfleet/pushd/store"
-	"github.com/pushfleet/pushfleet/pushd/store/inbox"
 	"github.com/pushfleet/pushfleet/pushd/store/manager"
+	"github.com/pushfleet/pushfleet/pushd/store/shards"
 )
 
 // joinInbox must be called before the loops are made. A node that stands alone and stores nothing has no store.
@@ -17,10 +17,7 @@ func (n *Node) joinInbox() {
 	if n.cfg.StandsAlone() && n.cfg.Fleet.Inbox == 0 {
 		return
 	}
-	if n.cfg.Fleet.Inbox == 0 { // a gateway: the store nodes send it only the messages for its own clients
-		n.shared.Receivers = inbox.NewReceivers()
-	}
-	n.inbox = manager.New(manager.Config{Node: &n.cfg, Member: n.member, Receivers: n.shared.Receivers, Log: n.log,
+	n.inbox = shards.New(manager.Config{Node: &n.cfg, Member: n.member, Log: n.log,
 		Knobs: n.knobs.inbox, Registry: n.knobs.registry, MessageBytes: n.knobs.publish.MessageBytes,
 		Uptime: func() time.Duration { return n.figures.Mono(time.Now()) },
 		Hooks: manager.Hooks{
@@ -32,7 +29,9 @@ func (n *Node) joinInbox() {
 			WhileOpen: func(ctx context.Context) { n.api.Jobs.Run(ctx) },
 		}})
 	n.shared.Inbox, n.publish.Inbox = n.inbox, n.inbox
-	n.api.Jobs = jobs.New(jobs.Config{Node: n.cfg.NodeName, Store: n.inbox, Knobs: n.knobs.jobs, Send: n.api.Send, SliceMax: n.knobs.publish.UsersMax.Get})
+	n.shared.Layout = func() store.Layout { return n.inbox.Layout() }
+	n.followPlacement()
+	n.api.Jobs = jobs.New(jobs.Config{Node: n.cfg.NodeName, Store: n.inbox.Main(), Knobs: n.knobs.jobs, Send: n.api.Send, SliceMax: n.knobs.publish.UsersMax.Get})
 	if n.bearers != nil {
 		n.api.Jobs.TokenValid = n.bearers.Valid
 	}

@@ -43,7 +43,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/observe/recorder"
 	"github.com/pushfleet/pushfleet/pushd/observe/tap"
 	"github.com/pushfleet/pushfleet/pushd/store/erase"
-	"github.com/pushfleet/pushfleet/pushd/store/manager"
+	"github.com/pushfleet/pushfleet/pushd/store/shards"
 	"github.com/pushfleet/pushfleet/pushd/upgrade"
 )
 
@@ -77,8 +77,8 @@ type Node struct {
 	epoch    string // of this start
 	keeper   following
 	member   *membership.Member
-	inbox    *manager.Manager // nil while there can be none
-	fleet    *fleet.Fleet     // nil: the node stands alone
+	inbox    *shards.Store // nil while there can be none
+	fleet    *fleet.Fleet  // nil: the node stands alone
 	events   events.Feeds
 	pusher   pusherSide
 	eraser   *erase.Eraser

@@ -10,5 +10,5 @@ func (n *Node) storeMaintenance() admin.Store {
 	if n.inbox == nil {
 		return nil
 	}
-	return maintain.New(maintain.Config{Inbox: n.inbox.Await, Engine: n.member.Engine, Dir: n.cfg.StateDir, Log: n.log})
+	return maintain.New(maintain.Config{Store: n.inbox, Shard: n.cfg.Fleet.Shard, Engine: n.member.Engine, Dir: n.cfg.StateDir, Log: n.log})
 }

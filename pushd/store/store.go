@@ -1,7 +1,7 @@
 // Package store defines the message store in plain types. Package inbox implements it on
 // JetStream, and package storetest has an in-memory store and the suite that both must pass.
 //
-// A store gives all messages, to users and groups alike, one order. A position in that order is a
+// A shard of the store gives all its messages, to users and groups alike, one order. A position in that order is a
 // sequence number, and is valid on every node.
 package store
 
@@ -43,7 +43,7 @@ type Writer interface {
 	// store cannot take it now: try again.
 	Write(*Write) bool
 	// Follow adds a group to a user's follows or removes it, and returns all of them.
-	// The error is ErrFollows or ErrUnavailable.
+	// The error is ErrFollows, ErrOtherShard or ErrUnavailable.
 	Follow(ctx context.Context, user, group string, in bool) ([]string, error)
 	// Following returns the groups that any user follows.
 	Following(ctx context.Context, user string) ([]string, error)
@@ -105,6 +105,7 @@ func (r WriteResult) Outcome() message.Outcome {
 
 // Ask requests the stored messages of a user or of groups.
 type Ask struct {
+	Shard Shard // of the subscription; groups of other shards are not read
 	To    string
 	Group bool     // To is a group
 	All   []string // if not nil, read the messages to all these groups instead, in one order
@@ -162,6 +163,9 @@ func GroupsOf(user string) string { return "\x00" + user }
 
 // IsGroupsOf reports whether GroupsOf has made a name.
 func IsGroupsOf(name string) bool { return strings.HasPrefix(name, "\x00") }
+
+// UserOf undoes GroupsOf, and returns any other name as it is.
+func UserOf(name string) string { return strings.TrimPrefix(name, "\x00") }
 
 // Hash is the FNV-1a hash of a name. It is part of the positions that clients hold.
 func Hash(name []byte) uint64 {

@@ -42,7 +42,7 @@ func (p *Server) follow(w http.ResponseWriter, r *http.Request, user, group stri
 	}
 	groups, err := p.broker.Follow(r.Context(), user, group, r.Method == http.MethodPut)
 	switch {
-	case errors.Is(err, store.ErrFollows):
+	case errors.Is(err, store.ErrFollows), errors.Is(err, store.ErrOtherShard):
 		refuse(w, http.StatusConflict, "follows", err.Error())
 	case err != nil:
 		refuseStore(w)

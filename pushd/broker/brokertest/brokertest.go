@@ -13,6 +13,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/broker"
 	"github.com/pushfleet/pushfleet/pushd/broker/receipt"
+	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
@@ -216,6 +217,9 @@ func (*Fleet) Any() bool { return true }
 func (*Fleet) Idle() bool { return true }
 
 func (*Fleet) Attend([]router.Arrival) bool { return true }
+
+// NameOf implements broker.Fleet.
+func (*Fleet) NameOf(group bool, name []byte) partition.Name { return partition.NameOf(group, name) }
 
 func (f *Fleet) Publish(_ routing.Publisher, m []routing.Message) int {
 	n := min(len(m), f.Room)

@@ -67,6 +67,7 @@ type storedCheck struct {
 	t               *testing.T
 	fleet           *fleet
 	rand            *rand.Rand
+	prefix          string // of users and groups
 	groups          []string
 	phones, laptops []*storedDevice
 	sent            []pushdapi.Send
@@ -75,13 +76,17 @@ type storedCheck struct {
 // newStoredCheck connects users who are in two groups each: by their token, as followers, or
 // one of each.
 func newStoredCheck(t *testing.T, f *fleet, r *rand.Rand) *storedCheck {
-	s := &storedCheck{t: t, fleet: f, rand: r}
+	return newStoredCheckOf(t, f, r, "")
+}
+
+func newStoredCheckOf(t *testing.T, f *fleet, r *rand.Rand, prefix string) *storedCheck {
+	s := &storedCheck{t: t, fleet: f, rand: r, prefix: prefix}
 	for i := range storedGroups {
-		s.groups = append(s.groups, groupName(i))
+		s.groups = append(s.groups, prefix+groupName(i))
 	}
 	for i := range storedUsers {
 		const half = storedGroups / 2
-		user, groups, followed := userName(i), []string{s.groups[r.IntN(half)], s.groups[half+r.IntN(half)]}, i%3
+		user, groups, followed := prefix+userName(i), []string{s.groups[r.IntN(half)], s.groups[half+r.IntN(half)]}, i%3
 		for _, g := range groups[:followed] {
 			testlan.Eventually(t, user+" follows "+g, func() bool { _, err := f.nodes[0].api.Follow(t.Context(), user, g); return err == nil })
 		}
@@ -180,7 +185,7 @@ func (s *storedCheck) backlog(messages int) {
 func (s *storedCheck) storeForAll(groups []string) {
 	for _, g := range groups {
 		s.store(pushdapi.Send{Group: g})
-		s.store(pushdapi.Send{User: userName(s.rand.IntN(storedUsers))})
+		s.store(pushdapi.Send{User: s.prefix + userName(s.rand.IntN(storedUsers))})
 	}
 }
 

@@ -33,6 +33,7 @@ type Config struct {
 	Secret []byte // that all nodes of the fleet have, and nobody else; needed with Listen
 	URL    string // of a NATS that runs elsewhere, or several with commas: none is started here
 	Store  *Store // JetStream in the server inside; nil without. With a URL only whether it has Copies counts
+	Shard  string // that Store belongs to, and from which Peers are seen; "" is the main shard
 	Peers  []keeperapi.Peer
 	Log    *slog.Logger
 
@@ -194,15 +195,15 @@ func (e *Engine) Store() (*nats.Conn, error) {
 	if e.server == nil || e.cfg.Store != nil {
 		return e.Local()
 	}
-	at := e.storeURLs()
+	peers, _ := e.Peers()
+	at := storeURLs(peers)
 	if len(at) == 0 {
 		return nil, ErrNoStore
 	}
 	return e.dial(strings.Join(at, ","))
 }
 
-func (e *Engine) storeURLs() (urls []string) {
-	peers, _ := e.Peers()
+func storeURLs(peers []keeperapi.Peer) (urls []string) {
 	for _, p := range FleetStore(peers) {
 		if p.Address != "" {
 			urls = append(urls, "nats://"+p.Address)
@@ -213,7 +214,8 @@ func (e *Engine) storeURLs() (urls []string) {
 
 // UpdateStore lets a connection of Store fail over to the store nodes that are known now.
 func (e *Engine) UpdateStore(c *nats.Conn) {
-	if urls := e.storeURLs(); e.server != nil && e.cfg.Store == nil && len(urls) > 0 {
+	peers, _ := e.Peers()
+	if urls := storeURLs(peers); e.server != nil && e.cfg.Store == nil && len(urls) > 0 {
 		_ = c.SetServerPool(urls) // fails only for a closed connection
 	}
 }

@@ -132,7 +132,7 @@ func (e *Engine) keep(o *server.Options) (err error) {
 	if err != nil {
 		return err
 	}
-	o.Cluster = server.ClusterOpts{Name: "pushfleet", Host: cmp.Or(host, "0.0.0.0"), Port: n, Advertise: s.Copies, TLSConfig: e.keys.tls(), TLSTimeout: dialMax.Seconds(),
+	o.Cluster = server.ClusterOpts{Name: e.clusterName(), Host: cmp.Or(host, "0.0.0.0"), Port: n, Advertise: s.Copies, TLSConfig: e.keys.tls(), TLSTimeout: dialMax.Seconds(),
 		NoAdvertise: true, PingInterval: pingEvery * pingsOut, MaxPingsOut: pingsOut}
 	o.CustomClientAuthentication, o.AuthTimeout = newSystemLogin(e), startMax.Seconds()
 	peers, _ := e.Peers()

@@ -29,7 +29,7 @@ func (s *Store) Created() (int64, error) {
 	return ms, durable.WriteFile(file, []byte(strconv.FormatInt(ms, 10)+"\n"), 0o600)
 }
 
-// FleetStore returns the nodes of all that hold the fleet's store. A fleet has one store: three
+// FleetStore returns the nodes of all that hold the store of the shard from which they are seen: three
 // replicas if there are three, otherwise the oldest of the nodes that keep messages alone, otherwise
 // the replicas that are running.
 func FleetStore(all []keeperapi.Peer) []keeperapi.Peer {

@@ -53,6 +53,7 @@ type Fleet struct {
 	apart  atomic.Bool // see SetApart
 	peers  atomic.Pointer[map[string]*peer]
 	homes  atomic.Pointer[func(partition.Name) string]
+	pins   atomic.Pointer[partition.Pins]
 	linked atomic.Bool // there are peers
 	soon   atomic.Bool // timer is set for an early tick
 
@@ -65,6 +66,7 @@ type Fleet struct {
 	timer     *time.Timer
 	closed    bool
 	lingering lingering
+	regions   regions
 	inherited [][]byte // records of the previous process
 }
 
@@ -149,6 +151,7 @@ func (f *Fleet) activate() {
 	if f.core == nil && !f.closed {
 		f.timer = time.AfterFunc(routing.TickEvery, f.tick)
 		f.core = routing.New(f.Node, f.Epoch, rand.Uint64(), host{f})
+		f.core.SetRegions(f.regions.own, f.regions.all)
 		f.active.Store(true)
 		f.subscribeAll()
 	}
@@ -212,7 +215,7 @@ func (f *Fleet) Agreed() bool {
 // Owner returns the node that owns a user when all nodes work; empty on a node that has never had a peer.
 func (f *Fleet) Owner(user string) string {
 	if homes := f.homes.Load(); homes != nil {
-		return (*homes)(userName(user))
+		return (*homes)(f.userName(user))
 	}
 	return ""
 }
@@ -224,7 +227,7 @@ func (f *Fleet) Partitions() (p *pushdapi.Partitions) {
 	}
 	f.do(func() {
 		s := f.core.Stats()
-		p = &pushdapi.Partitions{Total: partition.Count, Owned: s.Owned, Standby: s.Standby, Moving: s.Moving, Flooded: s.Flooded,
+		p = &pushdapi.Partitions{Total: partition.Count + len(f.regions.all)*partition.PerRegion, Owned: s.Owned, Standby: s.Standby, Moving: s.Moving, Flooded: s.Flooded,
 			Names: s.Names, Routed: s.Messages, Losses: s.Losses}
 	})
 	return p

@@ -16,7 +16,7 @@ func (f *Fleet) AskLogs(group, from string, query []byte, cut func(), done func(
 	var e handover.Enc
 	e.Bytes(fieldGroupLog, query)
 	go f.do(func() { // ends with the call. The caller may be a loop, or a task of the gateway
-		f.core.Recall(&routing.Recall{Name: groupName(group), Epoch: from, Query: e,
+		f.core.Recall(&routing.Recall{Name: f.groupName(group), Epoch: from, Query: e,
 			Cut:  func() { f.gateway.Add(cut) },
 			Done: func(answers [][]byte, exact bool) { f.gateway.Add(func() { done(answers, exact) }) }})
 	})

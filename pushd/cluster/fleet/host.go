@@ -56,7 +56,7 @@ func (h host) Missed(partitions []partition.ID) {
 	missed := func(name partition.Name) bool { return hit[name.Partition()] }
 	var empty []string
 	for group := range h.lingering.since {
-		if missed(groupName(group)) {
+		if missed(h.groupName(group)) {
 			empty = append(empty, group)
 		}
 	}

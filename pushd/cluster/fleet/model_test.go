@@ -178,7 +178,7 @@ func (n *modelNode) publish() {
 	n.sent++
 	var body handover.Enc
 	body.Text(22, fmt.Sprint("<", n.id, n.sent))
-	if n.fleet.Publish(routing.Publisher{}, []routing.Message{{To: userName("u"), Body: body}}) != 1 {
+	if n.fleet.Publish(routing.Publisher{}, []routing.Message{{To: n.fleet.userName("u"), Body: body}}) != 1 {
 		n.w.t.Error("no room for a message")
 	}
 }

@@ -21,10 +21,11 @@ import (
 
 // Peer is another node.
 type Peer struct {
-	Node  string
-	Epoch string
-	Name  string // as Receive is told it
-	At    string // where it is reached; with another address it is dialled anew
+	Node   string
+	Epoch  string
+	Region string
+	Name   string // as Receive is told it
+	At     string // where it is reached; with another address it is dialled anew
 	// Dial returns a function that sends the node a frame (see link.Config), and one that disconnects.
 	Dial func() (send func(frame []byte) error, end func(), err error)
 }
@@ -76,7 +77,7 @@ func (f *Fleet) setPeers(ctx context.Context, now []Peer, successor bool) error 
 			}
 		}
 		epochs[c.Node] = c.Epoch
-		after[c.Name], members = p, append(members, routing.Member{Name: c.Node, Epoch: c.Epoch, Link: p})
+		after[c.Name], members = p, append(members, routing.Member{Name: c.Node, Epoch: c.Epoch, Region: c.Region, Link: p})
 	}
 	var closing sync.WaitGroup
 	for name, p := range before {

@@ -35,8 +35,8 @@ func (f *Fleet) Recall(q router.Recall, done func(*router.Recall, *router.Moved)
 }
 
 func (f *Fleet) recall(q *router.Recall, done func(*router.Recall, *router.Moved)) {
-	groups := namesOf(nil, q.Groups)
-	f.core.Recall(&routing.Recall{Name: userName(q.User), Epoch: q.Epoch, Query: encodeQuery(q),
+	groups := f.namesOf(nil, q.Groups)
+	f.core.Recall(&routing.Recall{Name: f.userName(q.User), Epoch: q.Epoch, Query: encodeQuery(q),
 		Cut: func() { f.gateway.Add(func() { f.router.Cut(q) }) },
 		Done: func(buffers [][]byte, exact bool) {
 			finish := func(confirmed bool) {
@@ -97,7 +97,7 @@ func (h host) ReadReplay(t routing.Ticket, query []byte) {
 	}
 	q := decodeQuery(query)
 	var seen []uint64
-	for _, g := range h.core.LastGroupMessages(namesOf(nil, q.Groups)) {
+	for _, g := range h.core.LastGroupMessages(h.namesOf(nil, q.Groups)) {
 		seen = append(seen, g.Tag)
 	}
 	h.gateway.Add(func() {

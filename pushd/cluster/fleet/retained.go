@@ -40,7 +40,7 @@ func (p *peer) shareRetained() {
 // sends reports whether this node is among the first senders of a group's value by rendezvous hashing. A node that
 // reaches fewer senders only sends more.
 func (p *peer) sends(group string, senders []*peer) bool {
-	rank := func(node string) partition.Name { return groupName(node + "\n" + group) }
+	rank := func(node string) partition.Name { return partition.NameOf(true, []byte(node+"\n"+group)) }
 	own, before := rank(p.f.Node), 0
 	for _, other := range senders {
 		if other != p && rank(other.node) > own {

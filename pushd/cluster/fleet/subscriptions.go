@@ -18,7 +18,7 @@ type changes struct {
 }
 
 type change struct {
-	name  partition.Name
+	name  subscription
 	group string // empty for a user
 	known bool
 }
@@ -35,16 +35,13 @@ type emptyGroup struct {
 	since time.Duration
 }
 
-func userName(user string) partition.Name   { return partition.NameOf(false, []byte(user)) }
-func groupName(group string) partition.Name { return partition.NameOf(true, []byte(group)) }
-
-func namesOf(users, groups []string) []partition.Name {
+func (f *Fleet) namesOf(users, groups []string) []partition.Name {
 	names := make([]partition.Name, 0, len(users)+len(groups))
 	for _, user := range users {
-		names = append(names, userName(user))
+		names = append(names, f.userName(user))
 	}
 	for _, group := range groups {
-		names = append(names, groupName(group))
+		names = append(names, f.groupName(group))
 	}
 	return names
 }
@@ -54,7 +51,7 @@ func (f *Fleet) Known(group bool, name []byte, known bool) {
 	if !f.active.Load() {
 		return
 	}
-	c := change{name: partition.NameOf(group, name), known: known}
+	c := change{name: f.subscriptionOf(group, name), known: known}
 	if group {
 		c.group = string(name)
 	}
@@ -78,11 +75,11 @@ func (f *Fleet) applyChanges() {
 		switch {
 		case c.known:
 			delete(f.lingering.since, c.group)
-			f.core.Subscribe(c.name)
+			c.name.each(f.core.Subscribe)
 		case c.group != "":
 			f.linger(c.group)
 		default:
-			f.core.Unsubscribe(c.name)
+			c.name.each(f.core.Unsubscribe)
 		}
 	}
 }
@@ -100,7 +97,7 @@ func (f *Fleet) expireGroups() {
 	for ; len(l.queue) > 0 && l.queue[0].since < before; l.queue = l.queue[1:] {
 		if g := l.queue[0]; l.since[g.name] == g.since {
 			delete(l.since, g.name)
-			f.core.Unsubscribe(groupName(g.name))
+			f.subscriptionOf(true, []byte(g.name)).each(f.core.Unsubscribe)
 			f.router.Unwatch(g.name)
 		}
 	}
@@ -117,14 +114,14 @@ func (f *Fleet) subscribeAll() {
 			case fieldRouting:
 				_ = f.core.Import(r.Raw) // at worst a room reports its members again
 			case fieldEmptyGroup:
-				f.core.Subscribe(groupName(r.Text()))
+				f.subscriptionOf(true, r.Raw).each(f.core.Subscribe)
 				f.linger(r.Text())
 			}
 		}
 	}
 	f.inherited = nil
 	f.router.Names(func(group bool, name []byte) {
-		if f.core.Subscribe(partition.NameOf(group, name)); group {
+		if f.subscriptionOf(group, name).each(f.core.Subscribe); group {
 			delete(f.lingering.since, string(name))
 		}
 	})
@@ -142,7 +139,7 @@ func (f *Fleet) Announce(users, groups []string, done func(confirmed bool)) (wai
 	if !f.linked.Load() && !f.apart.Load() {
 		return false
 	}
-	names := namesOf(users, groups)
+	names := f.namesOf(users, groups)
 	await := func() bool {
 		f.core.Flush() // this node confirms its own subscriptions at once
 		return f.core.Await(names, done)

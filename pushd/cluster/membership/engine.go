@@ -37,13 +37,14 @@ const (
 const portRaces = 20
 
 func (m *Member) buildEngine() error {
-	f, me := &m.c.Node.Fleet, keeperapi.Peer{ID: m.c.Node.NodeName, Epoch: m.c.Epoch, Inbox: m.c.Node.Fleet.Inbox, SecretStep: 1}
+	f, me := &m.c.Node.Fleet, keeperapi.Peer{ID: m.c.Node.NodeName, Epoch: m.c.Epoch, Inbox: m.c.Node.Fleet.Inbox, SecretStep: 1, Placed: 1}
+	me.Shard, me.Region = f.Shard, m.c.Node.Keeper.LabelMap()["region"]
 	if f.Inbox > 0 && f.NATS == "" {
 		s := &engine.Store{Node: m.c.Node.NodeName, Dir: filepath.Join(m.c.Node.StateDir, "inbox"), Sync: m.c.Node.InboxSync(), Blanks: inbox.Blanks(), Resumed: m.c.Successor}
 		if f.Inbox > 1 {
 			s.Copies, s.Brought = copiesLater, func() { m.follower.Brought() }
 		}
-		if err := s.Check(); err != nil {
+		if err := cmp.Or(s.Check(), s.Claim(f.Shard)); err != nil {
 			return err
 		}
 		m.store, me.Brings = s, s.Brings()
@@ -206,7 +207,7 @@ func (m *Member) placeEngine(others []keeperapi.Peer) error {
 
 func (m *Member) openEngine(want wanted, others *keeperapi.Peers) error {
 	f := &m.c.Node.Fleet
-	cfg := engine.Config{Node: m.c.Node.NodeName, URL: f.NATS, Peers: others.List, Log: m.c.Log,
+	cfg := engine.Config{Node: m.c.Node.NodeName, URL: f.NATS, Shard: f.Shard, Peers: others.List, Log: m.c.Log,
 		Login: engine.Login{Credentials: f.NATSCredentials, CA: f.NATSCA, Cert: f.NATSCert, Key: f.NATSKey}}
 	advertised := ""
 	if f.NATS != "" {

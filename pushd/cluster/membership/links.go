@@ -135,7 +135,7 @@ func (m *Member) meet(ctx context.Context, peers []keeperapi.Peer) {
 	var all []fleet.Peer
 	for _, p := range m.reachable(peers) {
 		to, from := subjectOf(p.ID), subjectOf(m.c.Node.NodeName)
-		all = append(all, fleet.Peer{Node: p.ID, Epoch: p.Epoch, Name: to, At: p.Address, Dial: func() (func([]byte) error, func(), error) {
+		all = append(all, fleet.Peer{Node: p.ID, Epoch: p.Epoch, Region: p.Region, Name: to, At: p.Address, Dial: func() (func([]byte) error, func(), error) {
 			w := &peerConn{engine: &m.open, to: p}
 			if _, err := w.conn(); err != nil && err != errNoEngine {
 				return nil, nil, err

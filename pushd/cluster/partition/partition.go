@@ -8,7 +8,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/keyed"
 )
 
-// Count is the number of partitions. It is prime, so that any step size visits all of them, and
+// Count is the number of common partitions. It is prime, so that any step size visits all of them, and
 // gives each of 1,000 nodes 16 or 17. It is part of the protocol between nodes.
 const Count = 16381
 
@@ -30,6 +30,9 @@ func NameOf(group bool, name []byte) Name {
 		return 0
 	}
 	h := max(1, Name(hash(name))&^groupBit)
+	if h.isPinned() {
+		h &^= groupBit >> 1
+	}
 	if group {
 		h |= groupBit
 	}
@@ -43,6 +46,9 @@ func (n Name) IsUser() bool { return n != 0 && n&groupBit == 0 }
 func (n Name) Partition() ID {
 	if n == 0 {
 		return Everyone
+	}
+	if n.isPinned() {
+		return Region(n>>regionShift%RegionsMax).First() + ID(n&pinnedHash%PerRegion)
 	}
 	return ID(n % Count)
 }

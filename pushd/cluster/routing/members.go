@@ -10,9 +10,10 @@ import (
 
 // Member is another node of the fleet.
 type Member struct {
-	Name  string
-	Epoch string // differs after a restart, but not after a live upgrade
-	Link  Link
+	Name   string
+	Epoch  string // differs after a restart, but not after a live upgrade
+	Region string // see SetRegions
+	Link   Link
 }
 
 // peer is a member, or this node.
@@ -54,6 +55,8 @@ type membership struct {
 	old       set // reachable members of release 0.2.0
 	unmet     int
 	table     partition.Table
+	regions   []string
+	residents residents
 	watched   []*peer
 	watchedAt time.Duration
 	probedAt  time.Duration
@@ -90,6 +93,7 @@ func (n *Node) SetMembers(members []Member) {
 	stays := map[*peer]bool{n.self: true}
 	for _, m := range members {
 		if p := n.byName[m.Name]; p != nil && p != n.self && p.Link == m.Link {
+			p.Region, changed = m.Region, changed || p.Region != m.Region
 			if stays[p] = true; p.Epoch != m.Epoch { // its previous connections are gone
 				p.Epoch, p.failedAt = m.Epoch, 0
 			}
@@ -155,6 +159,7 @@ func (n *Node) membersChanged() {
 		n.watched = append(n.watched, n.sorted[(at+i)%len(names)])
 	}
 	n.table, n.listAt = partition.Assign(names), n.host.Now()
+	n.findResidents()
 	n.markStale()
 }
 

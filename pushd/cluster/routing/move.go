@@ -34,10 +34,11 @@ func (n *Node) reroute() {
 	}
 	var leaving grouping[partition.ID]
 	n.standby = 0
-	for id := range partition.ID(partition.Count) {
+	local := n.residentsAmong(eligible)
+	for id := range n.partitions {
 		from, to := n.ownerOf(id), n.self
 		if !alone {
-			to = n.sorted[n.table.Owner(id, eligible)]
+			to = n.sorted[local.owner(n.table, id, eligible)]
 		}
 		if to == n.self && n.homeOf(id) != to {
 			n.standby++
@@ -63,7 +64,7 @@ func (n *Node) reroute() {
 }
 
 func (n *Node) moveOf(id partition.ID) *move {
-	if n.moving == nil {
+	if int(id) >= len(n.moving) {
 		return nil
 	}
 	return n.moving[id]
@@ -78,14 +79,21 @@ func (n *Node) followSelf() {
 	}
 }
 
-func (n *Node) ownerOf(id partition.ID) *peer { return n.bySlot[n.owners[id]] }
-func (n *Node) homeOf(id partition.ID) *peer  { return n.sorted[n.table[id]] }
+// ownerOf takes this node for the owner in a region that only other nodes know yet.
+func (n *Node) ownerOf(id partition.ID) *peer {
+	if int(id) >= len(n.owners) {
+		return n.self
+	}
+	return n.bySlot[n.owners[id]]
+}
+
+func (n *Node) homeOf(id partition.ID) *peer { return n.sorted[n.residents.owner(n.table, id, nil)] }
 
 // Homes returns a function that names the node which owns a user or group when all members work.
 // The function keeps the current list of members, and is safe for concurrent use.
 func (n *Node) Homes() func(partition.Name) string {
-	table, sorted := n.table, n.sorted
-	return func(name partition.Name) string { return sorted[table[name.Partition()]].Name }
+	table, sorted, residents := n.table, n.sorted, n.residents
+	return func(name partition.Name) string { return sorted[residents.owner(table, name.Partition(), nil)].Name }
 }
 
 // ownedBy returns the partitions that this node follows at a member.
@@ -93,7 +101,7 @@ func (n *Node) ownedBy(p *peer) (ids []partition.ID) {
 	if p.owned == 0 {
 		return nil
 	}
-	for id := range partition.ID(partition.Count) {
+	for id := range n.partitions {
 		if n.owners[id] == p.slot && n.moveOf(id) == nil {
 			ids = append(ids, id)
 		}
@@ -104,8 +112,8 @@ func (n *Node) ownedBy(p *peer) (ids []partition.ID) {
 func (n *Node) beginMove(from *peer, ids []partition.ID) {
 	n.sendSubscriptions()
 	m := &move{from: from, partitions: ids, serial: n.nextSerial(), began: n.host.Now()}
-	if n.moving == nil {
-		n.moving = make([]*move, partition.Count+1)
+	if missing := len(n.owners) - len(n.moving); missing > 0 {
+		n.moving = append(n.moving, make([]*move, missing)...)
 	}
 	w := writer{kindUnfollow}
 	w.uint(m.serial)

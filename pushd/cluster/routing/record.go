@@ -112,7 +112,7 @@ func (r *reader) bytes() []byte {
 
 func (r *reader) partition() partition.ID {
 	p := r.uint()
-	if p > uint64(partition.Everyone) {
+	if p > uint64(partition.Last) {
 		r.fail()
 		return 0
 	}

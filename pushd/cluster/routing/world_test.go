@@ -203,7 +203,7 @@ func (n *simNode) learn(nodes []*simNode) {
 				l = &simLink{from: n, to: other, waiting: n.w.now}
 				n.w.after(n.latency, l.check)
 			}
-			links[other], members = l, append(members, Member{other.name, other.self.Epoch, l})
+			links[other], members = l, append(members, Member{other.name, other.self.Epoch, other.self.Region, l})
 		}
 		n.links = links
 		n.SetMembers(members)

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
+	"strconv"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
@@ -13,8 +14,9 @@ import (
 
 // Store maintains the message store; see package maintain.
 type Store interface {
-	Backup(ctx context.Context, w io.Writer) error
-	Restore(ctx context.Context, backup io.Reader, progress func(pushdapi.RestoreStep)) (*pushdapi.StoreRestored, error)
+	Backup(ctx context.Context, shard string, w io.Writer) error
+	Import(ctx context.Context, revision uint64, progress func(pushdapi.RestoreStep)) (*pushdapi.StoreRestored, error)
+	Restore(ctx context.Context, shard string, backup io.Reader, progress func(pushdapi.RestoreStep)) (*pushdapi.StoreRestored, error)
 	Resume(ctx context.Context) (pushdapi.StoreResumed, error)
 	Shrink(ctx context.Context) error
 }
@@ -24,13 +26,13 @@ const transferStallMax = time.Minute
 
 func transferPatience() time.Duration { return transferStallMax }
 
-// onStore serves a request without parameters that may take longer than admin.timeout.
-func (a *API) onStore(f handler) http.Handler {
+// onStore serves a request that may take longer than admin.timeout.
+func (a *API) onStore(f handler, parameters ...string) http.Handler {
 	return a.handle(func(w http.ResponseWriter, r *http.Request) error {
 		if a.c.Store == nil {
 			return refuse(http.StatusNotFound, "not_found", "%s has no message store: start it with --inbox 1", a.nodeName())
 		}
-		if _, err := query(r); err != nil {
+		if _, err := query(r, parameters...); err != nil {
 			return err
 		}
 		a.c.Log.Info("store maintenance", "call", r.Pattern, "by", access.Actor(r.Context()))
@@ -49,14 +51,31 @@ func reply(w http.ResponseWriter, result any, err error) error {
 
 func (a *API) backupStore(w http.ResponseWriter, r *http.Request) error {
 	out := newStream(w, r, "application/octet-stream", transferPatience)
-	return a.endStream(out, r, a.c.Store.Backup(r.Context(), out))
+	return a.endStream(out, r, a.c.Store.Backup(r.Context(), r.URL.Query().Get("shard"), out))
 }
 
 func (a *API) restoreStore(w http.ResponseWriter, r *http.Request) error {
+	return a.streamRestore(w, r, func(progress func(pushdapi.RestoreStep)) (*pushdapi.StoreRestored, error) {
+		return a.c.Store.Restore(r.Context(), r.URL.Query().Get("shard"), upload{r.Body, http.NewResponseController(w)}, progress)
+	})
+}
+
+func (a *API) importPrefix(w http.ResponseWriter, r *http.Request) error {
+	revision, err := strconv.ParseUint(r.URL.Query().Get("revision"), 10, 64)
+	if err != nil {
+		return badQuery("give the revision of the placement, as in ?revision=2")
+	}
+	return a.streamRestore(w, r, func(progress func(pushdapi.RestoreStep)) (*pushdapi.StoreRestored, error) {
+		return a.c.Store.Import(r.Context(), revision, progress)
+	})
+}
+
+// streamRestore responds with a line for each step of a restore, and one for its result.
+func (a *API) streamRestore(w http.ResponseWriter, r *http.Request, restore func(progress func(pushdapi.RestoreStep)) (*pushdapi.StoreRestored, error)) error {
 	out := newStream(w, r, "application/x-ndjson", a.c.Limits.Timeout.Get)
 	out.live = true
 	lines := json.NewEncoder(out)
-	result, err := a.c.Store.Restore(r.Context(), upload{r.Body, out.rc}, func(step pushdapi.RestoreStep) {
+	result, err := restore(func(step pushdapi.RestoreStep) {
 		_ = lines.Encode(step) // the restore continues without a reader
 	})
 	end := pushdapi.RestoreStep{Result: result}

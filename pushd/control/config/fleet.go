@@ -9,6 +9,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/redact"
 	"github.com/pushfleet/pushfleet/internal/settings"
 	"github.com/pushfleet/pushfleet/internal/tlsfile"
@@ -26,6 +27,7 @@ type Fleet struct {
 	NATS   string        // URLs of a NATS that runs elsewhere, with commas; "" = one inside
 	Name   string        // by which the fleet owns its streams on that NATS; may be empty
 	Inbox  int           // how many nodes keep stored messages, with this one; 0 = it keeps none
+	Shard  string        // that the node's replica belongs to; "" = the main shard
 	Sync   time.Duration // how often those are forced to disk; 0 = each before it is acknowledged
 
 	Advertise        string // HOST or HOST:PORT that other nodes dial; "" = Listen
@@ -75,6 +77,8 @@ func fleetKeys() []key {
 			Value: settings.Text(func(c *Config) *string { return &c.Fleet.Name })},
 		{Name: "inbox", Flag: "inbox", Group: groupFleet, Arg: "N", Help: "store messages of the class stored on this node: 1 as the only replica, 3 as one of three replicas; 0: no replica here",
 			Value: settings.Int(func(c *Config) *int { return &c.Fleet.Inbox })},
+		{Name: "shard", Flag: "shard", Group: groupFleet, Arg: "NAME", Help: "store shard of this node's replica, for pushctl shards add; needs --inbox; defaults to the main shard",
+			Value: settings.Text(func(c *Config) *string { return &c.Fleet.Shard })},
 		{Name: "inbox_sync", Flag: "inbox-sync", Group: groupFleet, Arg: "DURATION", Help: "how often stored messages are synced to disk, which is the most that a power failure loses; 0s syncs before each response, and is the default with --inbox 3",
 			Value: settings.Duration(func(c *Config) *time.Duration { return &c.Fleet.Sync }).Shown(func(c *Config) string { return c.InboxSync().String() })},
 	}
@@ -88,6 +92,7 @@ func (c *Config) checkFleet(add settings.Adder, ports *settings.Ports, readFile 
 	checkAdvertised(add, "fleet_advertise", f.Advertise)
 	checkAdvertised(add, "fleet_replica_advertise", f.ReplicaAdvertise)
 	f.checkNATSLogin(add, readFile)
+	c.checkShard(add)
 	if f.Listen != "" && f.Listen != FleetOff {
 		ports.Take("fleet", f.Listen)
 		if c.Keeper.Off() {
@@ -111,6 +116,20 @@ func (c *Config) checkFleet(add settings.Adder, ports *settings.Ports, readFile 
 		add("inbox", "%d nodes: stored messages are kept by 1 node or by 3", f.Inbox)
 	case f.Inbox == 3 && c.StandsAlone() && f.NATS == "":
 		add("inbox", "a store with three replicas needs a fleet, but this node runs alone: add --keeper, or use --inbox 1")
+	}
+}
+
+func (c *Config) checkShard(add settings.Adder) {
+	switch f := &c.Fleet; {
+	case f.Shard == "":
+	case keeperapi.CheckShardName(f.Shard) != nil:
+		add("shard", "%s", keeperapi.CheckShardName(f.Shard))
+	case f.Inbox == 0:
+		add("shard", "a shard's node holds a replica: add --inbox 3 or --inbox 1")
+	case f.NATS != "":
+		add("shard", "a fleet on an external NATS has one shard: remove --shard")
+	case c.StandsAlone():
+		add("shard", "a shard needs a fleet, but this node runs alone: add --keeper")
 	}
 }
 

@@ -71,7 +71,7 @@ func TestOneTriesForAll(t *testing.T) {
 	var ticks, before int
 	r.do(func() { before = in.questions() })
 	for ticks = range 30 {
-		r.do(func() { r.table.mail.Held.Next = 0; r.table.mail.Tick() }) // the time has come
+		r.do(func() { r.table.mail.Held[0].Next = 0; r.table.mail.Tick() }) // the time has come
 	}
 	if n := in.questions() - before; n > 2*(ticks+1) {
 		t.Errorf("%d questions in %d tries", n, ticks+1)
@@ -80,7 +80,7 @@ func TestOneTriesForAll(t *testing.T) {
 	in.back = true
 	in.mu.Unlock()
 	r.eventually("all have what is stored", func() bool {
-		r.table.mail.Held.Next = 0
+		r.table.mail.Held[0].Next = 0
 		for slot := uint32(1); slot < r.table.Slots.High(); slot++ {
 			if b := &r.table.mail.Boxes[r.table.mail.First[slot]]; b.Behind() {
 				return false

@@ -89,9 +89,22 @@ func TestOKWaitsForTheStore(t *testing.T) {
 	}
 }
 
+// oneShard is the layout of a gateway.
+type oneShard struct {
+	*inbox.Receivers
+	reader store.Reader
+}
+
+func (oneShard) ShardOf(string) store.Shard        { return 0 }
+func (s oneShard) Reader(store.Shard) store.Reader { return s.reader }
+func (oneShard) Moves() int                        { return 0 }
+func (oneShard) Counts() bool                      { return true }
+
 func TestReceiversAreTrackedOnlyWithAStore(t *testing.T) {
 	in, receivers := &lateInbox{acks: map[string]uint64{}}, inbox.NewReceivers()
-	r := startRigWith(t, false, func(s *conn.Shared) { s.Inbox, s.Receivers = in, receivers })
+	r := startRigWith(t, false, func(s *conn.Shared) {
+		s.Inbox, s.Layout = in, func() store.Layout { return oneShard{receivers, in} }
+	})
 	expect := func(want int) {
 		t.Helper()
 		r.eventually(fmt.Sprint(want, " names"), func() bool { return receivers.Len() == want })

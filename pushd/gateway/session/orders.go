@@ -61,10 +61,13 @@ func (t *Table) MailCame() { t.mail.EachOpen(1, t.mail.GoOn) }
 // Only its loop may call it.
 func (t *Table) RefetchMail() { t.mail.Refetch() }
 
+// RelayoutMail applies a change of Shared.Layout. Only its loop may call it.
+func (t *Table) RelayoutMail() { t.mail.Relayout() }
+
 // RewindMail moves the connections that have passed a position back to it, because the store
 // has lost the messages after it. Only its loop may call it.
 func (t *Table) RewindMail(to uint64) {
-	t.mail.EachOpen(1, func(slot uint32, c *conn.Conn) { t.mail.Rewind(slot, c, to, to+1) })
+	t.mail.EachOpen(1, func(slot uint32, c *conn.Conn) { t.mail.Rewind(slot, c, store.ShardOf(to), to, to+1) })
 }
 
 // Doubt gives a connection heartbeat.probe_timeout to show that it is alive: its user was

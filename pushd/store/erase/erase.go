@@ -40,9 +40,10 @@ type Config struct {
 	External bool   // the store is an external NATS
 	Log      *slog.Logger
 	Engine   func() *engine.Engine // may return nil
-	HasStore func() bool           // in the fleet
-	// Inbox returns the node's access to the store, or nil. It may wait for the store until ctx ends.
-	Inbox func(ctx context.Context) *inbox.Inbox
+	Shard    string                // of the node's replica; "" is the main shard
+	Shards   func() []string       // of the fleet; none without a store
+	// Inbox returns the node's access to a shard, or nil. It may wait for the shard until ctx ends.
+	Inbox func(ctx context.Context, shard string) *inbox.Inbox
 	// Peers returns the names of the other nodes, and Ask the answer of one of them, or nil.
 	Peers func() []string
 	Ask   func(ctx context.Context, node, question string) []byte
@@ -66,13 +67,13 @@ func New(c Config) *Eraser {
 	return &Eraser{Config: c, wake: make(chan struct{}, 1), forgets: map[string]bool{}, announced: map[uint64]bool{}}
 }
 
-// request asks a node to forget a user and, unless Entry is 0, to wipe its replica. It is repeated
+// request asks a node to forget a user and, if it has an entry for its shard, to wipe its replica. It is repeated
 // until the node has finished.
 type request struct {
-	ID      string `json:"id"`
-	User    []byte `json:"user"`
-	Deleted bool   `json:"deleted,omitempty"` // from the store
-	Entry   uint64 `json:"entry,omitempty"`
+	ID      string            `json:"id"`
+	User    []byte            `json:"user"`
+	Deleted bool              `json:"deleted,omitempty"` // from the store
+	Entries map[string]uint64 `json:"entries,omitempty"` // in the log of erasures, by shard
 }
 
 // response says how far a node is.
@@ -90,17 +91,25 @@ func (e *Eraser) Erase(ctx context.Context, user string) (result pushdapi.Erased
 	// The connections end first, or they would acknowledge messages after the deletion.
 	responses := e.askAll(ctx, nodes, request{User: []byte(user)}, nil)
 	var deleted inbox.Erased
-	if e.HasStore() {
-		b := e.Inbox(ctx)
+	entries := map[string]uint64{}
+	for _, shard := range e.Shards() { // a move leaves a copy behind, and jobs are in the main shard
+		b := e.Inbox(ctx, shard)
 		if b == nil {
 			return result, engine.ErrNoStore
 		}
-		if deleted, err = b.Erase(ctx, user, recipients); err != nil {
+		one, err := b.Erase(ctx, user, recipients)
+		if err != nil {
 			return result, err
 		}
-		responses = e.askAll(ctx, nodes, request{User: []byte(user), Deleted: true, Entry: deleted.Entry}, responses)
+		entries[shard], deleted.Replicas = one.Entry, append(deleted.Replicas, one.Replicas...)
+		if b.Belongs(user) {
+			deleted.Messages, deleted.Groups = one.Messages, one.Groups
+		}
 	}
-	result = pushdapi.Erased{Complete: true, Messages: deleted.Messages, Follows: deleted.Groups, ExternalStore: e.External && e.HasStore()}
+	if len(entries) > 0 {
+		responses = e.askAll(ctx, nodes, request{User: []byte(user), Deleted: true, Entries: entries}, responses)
+	}
+	result = pushdapi.Erased{Complete: true, Messages: deleted.Messages, Follows: deleted.Groups, ExternalStore: e.External && len(entries) > 0}
 	if e.External {
 		deleted.Replicas = nil
 	}

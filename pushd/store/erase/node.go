@@ -30,13 +30,13 @@ func (e *Eraser) Answer(question string) []byte {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	forgotten, begun := e.forgets[q.ID]
-	owed := r.Replica && wiped < q.Entry
+	owed := r.Replica && wiped < q.Entries[e.Shard]
 	if !begun {
 		e.forgets[q.ID] = false
 		go e.forget(q) // ends within waitMax
 	}
 	if !begun && owed {
-		e.announced[q.Entry] = true
+		e.announced[q.Entries[e.Shard]] = true
 		select {
 		case e.wake <- struct{}{}:
 		default:
@@ -54,8 +54,10 @@ func (e *Eraser) forget(q request) {
 	defer cancel()
 	err := e.Forget(ctx, string(q.User))
 	cancel() // a store that is not open holds nothing in memory
-	if b := e.Inbox(ctx); b != nil {
-		b.Forget(string(q.User), q.Deleted)
+	for _, shard := range e.Shards() {
+		if b := e.Inbox(ctx, shard); b != nil {
+			b.Forget(string(q.User), q.Deleted)
+		}
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -96,7 +98,7 @@ func (e *Eraser) Run(ctx context.Context, replica *engine.Engine) {
 func (e *Eraser) wipe(ctx context.Context, replica *engine.Engine) (checked bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, wipeMax)
 	defer cancel()
-	b := e.Inbox(ctx)
+	b := e.Inbox(ctx, e.Shard)
 	if b == nil || !b.Ready() {
 		return false, nil
 	}

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"strings"
+	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
 
@@ -172,7 +173,7 @@ func (b *Inbox) logErasure(ctx context.Context, e *erasure) (uint64, error) {
 		_, err := b.js.Stream(ctx, streamErasures)
 		if errors.Is(err, jetstream.ErrStreamNotFound) {
 			_, err = b.js.CreateStream(ctx, jetstream.StreamConfig{Name: streamErasures, Subjects: []string{subjectErasures},
-				Storage: jetstream.FileStorage, Replicas: b.Replicas, FirstSeq: firstSeq(), Duplicates: again})
+				Storage: jetstream.FileStorage, Replicas: b.Replicas, FirstSeq: b.Shard.FirstPosition(time.Now()), Duplicates: again})
 		}
 		return err
 	})

@@ -109,7 +109,7 @@ func (e *expiry) count(first uint64, old time.Time, full bool) bool {
 	}
 	floorOf := e.floorsOf(asks)
 	for _, d := range gone {
-		if d.user != "" {
+		if d.user != "" && e.b.belongs(d.user) {
 			switch low, err := floorOf(d.user); {
 			case err != nil:
 				return false

@@ -36,10 +36,13 @@ const (
 
 // Config is what New needs. Conn, Replicas, Knobs, Log and Settled must be given.
 type Config struct {
-	Conn     *nats.Conn // to where JetStream is; for this room alone
-	Replicas int        // of each message: 1 or 3
-	Knobs    Knobs
-	Log      *slog.Logger
+	Conn     *nats.Conn  // to where JetStream is; for this room alone
+	Replicas int         // of each message: 1 or 3
+	Shard    store.Shard // decides the positions of a new stream
+	// Belongs is false for a user whose records have moved to another shard. It may be nil.
+	Belongs func(user string) bool
+	Knobs   Knobs
+	Log     *slog.Logger
 	// Outgrown tells that the store has more copies than Replicas by now. No stream is opened then: an
 	// empty one would take the place of one that is being migrated.
 	Outgrown func() bool
@@ -189,6 +192,8 @@ func (b *Inbox) Figures() pushdapi.Inbox {
 	b.writer.rates.read(&f)
 	return f
 }
+
+func (b *Inbox) belongs(user string) bool { return b.Belongs == nil || b.Belongs(user) }
 
 // Ready tells whether the streams are open.
 func (b *Inbox) Ready() bool { return b.ready.Load() }

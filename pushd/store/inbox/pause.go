@@ -56,9 +56,7 @@ func (w *writer) pause(ctx context.Context, request *nats.Msg) {
 	b := w.b
 	ctx, cancel := context.WithTimeout(ctx, b.pauseMax())
 	defer cancel()
-	for len(w.free) < cap(w.free) && ctx.Err() == nil {
-		sleep(ctx, time.Millisecond)
-	}
+	w.awaitLanded(ctx)
 	stopping := map[string]bool{} // servers that have not sent their resume; several may stop at once
 	mustMove := false
 	for m := request; ; {

@@ -16,10 +16,6 @@ import (
 
 var errRewound = errors.New("the store was lost or restored from a copy")
 
-// firstSeq numbers a new stream from above all numbers of a lost one, provided that the lost
-// one took fewer than a million messages a second. It stays below 2^53, for JSON readers.
-func firstSeq() uint64 { return uint64(time.Now().UnixMicro()) }
-
 // Began is the position after which this node has seen every stored message that had a receiver here.
 func (b *Inbox) Began() uint64 { return b.heard.from.Load() }
 

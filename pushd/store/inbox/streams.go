@@ -77,7 +77,7 @@ func (b *Inbox) configureMessages(ctx context.Context, old *jetstream.StreamInfo
 		return b.update(ctx, old, want)
 	}
 	// A new stream starts above every sequence number of a lost one, so an old position yields a gap.
-	want.FirstSeq = firstSeq()
+	want.FirstSeq = b.Shard.FirstPosition(time.Now())
 	if b.Fleet != nil {
 		want.Metadata = map[string]string{metaFleet: strings.Join(b.Fleet(), " ")}
 	}

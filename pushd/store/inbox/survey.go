@@ -55,7 +55,7 @@ func (b *Inbox) Survey(ctx context.Context, n int) (*pushdapi.Inboxes, error) {
 	all := &pushdapi.Inboxes{Top: make([]pushdapi.InboxRow, 0, len(rows))}
 	for token, r := range rows {
 		name, ok := readName(nil, token)
-		if !ok || store.IsGroupsOf(string(name)) {
+		if !ok || store.IsGroupsOf(string(name)) || !b.belongs(string(name)) {
 			continue
 		}
 		r.User = string(name)

@@ -41,6 +41,8 @@ type flight struct {
 	ticket uint32
 	number uint32 // tells it from who had its place before
 	since  time.Time
+
+	flushed chan struct{} // set only for the marker of Flush, which is not sent
 }
 
 // bytesMax bounds what is on its way, beside inbox.writes_max.
@@ -104,6 +106,25 @@ func (b *Inbox) Write(m *store.Write) bool {
 	}
 }
 
+// Flush returns when all earlier writes are settled, or ctx is done. Later writes wait meanwhile.
+func (b *Inbox) Flush(ctx context.Context) {
+	marker := &flight{flushed: make(chan struct{})}
+	select {
+	case b.writer.queue <- marker:
+	case <-ctx.Done():
+	}
+	select {
+	case <-marker.flushed:
+	case <-ctx.Done():
+	}
+}
+
+func (w *writer) awaitLanded(ctx context.Context) {
+	for len(w.free) < cap(w.free) && ctx.Err() == nil {
+		sleep(ctx, time.Millisecond)
+	}
+}
+
 // send gives writes to the connection.
 func (w *writer) send(ctx context.Context) {
 	for {
@@ -118,6 +139,11 @@ func (w *writer) send(ctx context.Context) {
 			continue
 		case <-ctx.Done():
 			return
+		}
+		if f.flushed != nil {
+			w.awaitLanded(ctx)
+			close(f.flushed)
+			continue
 		}
 		select {
 		case place = <-w.free:
@@ -171,6 +197,10 @@ func (w *writer) land(place, number uint32, o store.WriteResult) {
 }
 
 func (w *writer) settle(f *flight, o store.WriteResult) {
+	if f.flushed != nil { // given up, like all writes before it
+		close(f.flushed)
+		return
+	}
 	w.bytes.Add(-int64(f.size))
 	w.rates.add(time.Now(), 0, 1)
 	if o.Err != errTooLarge {

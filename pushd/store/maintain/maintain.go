@@ -4,6 +4,7 @@ package maintain
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,12 +20,13 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/broker/jobs"
 	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
 	"github.com/pushfleet/pushfleet/pushd/store/inbox"
+	"github.com/pushfleet/pushfleet/pushd/store/shards"
 )
 
 // Config is what New needs.
 type Config struct {
-	// Inbox returns the node's access to the store, or nil. It may wait for a store that is opening.
-	Inbox  func(context.Context) *inbox.Inbox
+	Store  *shards.Store
+	Shard  string                // of the node's replica; "" is the main shard
 	Engine func() *engine.Engine // may return nil
 	Dir    string                // for temporary files
 	Log    *slog.Logger
@@ -57,32 +59,35 @@ func storeError(err error) error {
 	return refuse(http.StatusServiceUnavailable, "store_failed", "the store failed: %s; check it with pushctl store, and try again", err)
 }
 
-// begin reserves the node for an operation. Unless it fails, the caller unlocks busy.
-func (s *Service) begin(ctx context.Context) (*inbox.Inbox, error) {
-	b := s.Inbox(ctx)
-	if b == nil {
-		return nil, refuse(http.StatusServiceUnavailable, "store_failed", "this node has no message store: check that the nodes with --inbox are running")
+// begin reserves the node for an operation on one shard, or on all for "". Unless it fails, the caller unlocks busy.
+func (s *Service) begin(ctx context.Context, shard string) ([]target, error) {
+	targets, err := s.open(ctx, s.Store.Layout(), shard)
+	if err != nil {
+		return nil, err
 	}
 	if !s.busy.TryLock() {
 		return nil, refuse(http.StatusServiceUnavailable, "busy", "a backup or restore is running on this node: wait for it to finish")
 	}
-	return b, nil
+	return targets, nil
 }
 
-// Backup writes a backup of the store to w.
-func (s *Service) Backup(ctx context.Context, w io.Writer) error {
-	b, err := s.begin(ctx)
+// Backup writes a backup of one shard to w, or of all for "".
+func (s *Service) Backup(ctx context.Context, shard string, w io.Writer) error {
+	from, err := s.begin(ctx, shard)
 	if err != nil {
 		return err
 	}
 	defer s.busy.Unlock()
-	return storeError(b.Backup(ctx, w))
+	if from[0].layout.Len() > 1 {
+		return s.backupAll(ctx, from, w)
+	}
+	return storeError(from[0].Backup(ctx, w))
 }
 
-// Restore reads a backup to its end and restores it. From then on, the end of ctx does not stop it.
+// Restore reads a backup to its end and restores one shard from it, or all for "". From then on, the end of ctx does not stop it.
 // progress is first called after the backup has been verified.
-func (s *Service) Restore(ctx context.Context, backup io.Reader, progress func(pushdapi.RestoreStep)) (*pushdapi.StoreRestored, error) {
-	b, err := s.begin(ctx)
+func (s *Service) Restore(ctx context.Context, shard string, backup io.Reader, progress func(pushdapi.RestoreStep)) (*pushdapi.StoreRestored, error) {
+	into, err := s.begin(ctx, shard)
 	if err != nil {
 		return nil, err
 	}
@@ -92,13 +97,17 @@ func (s *Service) Restore(ctx context.Context, backup io.Reader, progress func(p
 		return nil, err
 	}
 	defer file.Close()
-	if _, _, err := storebackup.Read(io.TeeReader(backup, file), nil); err != nil {
+	h, _, err := storebackup.Read(io.TeeReader(backup, file), nil)
+	if err != nil {
 		if disk, ok := errors.AsType[*os.PathError](err); ok {
 			return nil, fmt.Errorf("cannot keep a temporary copy of the backup in %s: %w", s.Dir, disk.Err)
 		}
 		return nil, badBackup(err)
 	}
-	return s.restore(ctx, b, file, progress)
+	if into[0].layout.Len() > 1 {
+		return s.restoreAll(ctx, into, file, h, progress)
+	}
+	return s.restore(ctx, into[0].Inbox, file, progress)
 }
 
 func badBackup(err error) error {
@@ -111,15 +120,7 @@ func (s *Service) restore(ctx context.Context, b *inbox.Inbox, backup io.ReadSee
 		return nil, err
 	}
 	defer scratch.Close()
-	var step string
-	var reported time.Time
-	result, err := b.Restore(context.WithoutCancel(ctx), inbox.Restoring{Backup: backup, Scratch: scratch, MergeJob: jobs.Merge,
-		Progress: func(now string, done, of uint64) {
-			if now != step || time.Since(reported) >= progressEvery {
-				step, reported = now, time.Now()
-				progress(pushdapi.RestoreStep{Step: step, Done: done, Of: of})
-			}
-		}})
+	result, err := b.Restore(context.WithoutCancel(ctx), inbox.Restoring{Backup: backup, Scratch: scratch, MergeJob: jobs.Merge, Progress: throttled(progress)})
 	if _, ok := errors.AsType[inbox.BackupError](err); ok {
 		return nil, badBackup(err)
 	}
@@ -129,6 +130,18 @@ func (s *Service) restore(ctx context.Context, b *inbox.Inbox, backup io.ReadSee
 	}
 	s.Log.Info("restored the message store", "backup_created", result.Created, "messages", result.Messages, "kept", result.Kept)
 	return &result, nil
+}
+
+// throttled reports each new step, and the same step once in progressEvery.
+func throttled(progress func(pushdapi.RestoreStep)) func(step string, done, of uint64) {
+	var step string
+	var reported time.Time
+	return func(now string, done, of uint64) {
+		if now != step || time.Since(reported) >= progressEvery {
+			step, reported = now, time.Now()
+			progress(pushdapi.RestoreStep{Step: step, Done: done, Of: of})
+		}
+	}
 }
 
 // tempFile returns a file without a name, so that a crash leaves no copy of messages behind.
@@ -143,13 +156,23 @@ func (s *Service) tempFile() (*os.File, error) {
 	return f, nil
 }
 
-// Resume ends a pause of the store. After an unfinished restore, the store keeps the messages that it has.
+// Resume ends a pause of each shard. After an unfinished restore, a shard keeps the messages that it has.
 func (s *Service) Resume(ctx context.Context) (r pushdapi.StoreResumed, err error) {
-	b, err := s.begin(ctx)
+	all, err := s.begin(ctx, "")
 	if err != nil {
 		return r, err
 	}
 	defer s.busy.Unlock()
+	for _, t := range all {
+		one, err := s.resume(ctx, t.Inbox)
+		if r.PausedFor = cmp.Or(r.PausedFor, one.PausedFor); err != nil {
+			return r, t.named(err)
+		}
+	}
+	return r, nil
+}
+
+func (s *Service) resume(ctx context.Context, b *inbox.Inbox) (r pushdapi.StoreResumed, err error) {
 	if r.PausedFor, err = b.Paused(ctx); err != nil || r.PausedFor == "" {
 		return r, storeError(err)
 	}

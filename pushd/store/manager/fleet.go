@@ -12,7 +12,7 @@ import (
 )
 
 // peers returns the function for inbox.Config.Peers.
-func (r *Manager) peers(e *engine.Engine) func() (forwarders, gateways []string) {
+func (r *Manager) peers(e engine.Shard) func() (forwarders, gateways []string) {
 	if r.c.Member.Peers() == nil {
 		return nil
 	}

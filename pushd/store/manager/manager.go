@@ -1,4 +1,4 @@
-// Package manager runs the life cycle of a node's message store: it opens the store when the NATS engine is open,
+// Package manager runs the life cycle of one shard of a node's message store: it opens the store when the NATS engine is open,
 // reopens it when the store nodes change, decides who may change its retention, and reports its metrics and problems.
 package manager
 
@@ -16,7 +16,6 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
 	"github.com/pushfleet/pushfleet/pushd/cluster/membership"
 	"github.com/pushfleet/pushfleet/pushd/control/config"
-	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/store"
 	"github.com/pushfleet/pushfleet/pushd/store/inbox"
 )
@@ -25,7 +24,10 @@ import (
 type Config struct {
 	Node         *config.Config
 	Member       *membership.Member
-	Receivers    *inbox.Receivers // set only on a gateway, which holds no store
+	Shard        string // "" for the main shard
+	Number       store.Shard
+	Belongs      func(user string) bool // see inbox.Config
+	Receivers    *inbox.Receivers       // set only on a node without a replica of the shard
 	Knobs        inbox.Knobs
 	Registry     *knob.Registry
 	MessageBytes *knob.Int            // message.bytes_max
@@ -61,16 +63,16 @@ type Manager struct {
 	slowFigures slowRead[Figures]     // belongs to the goroutine that takes a sample
 }
 
-// New returns a Manager that opens the store on each engine of c.Member.
+// New returns a Manager. Call Use with each engine of c.Member.
 func New(c Config) *Manager {
 	r := &Manager{c: c, since: time.Now()}
-	r.known.Store(c.Node.Fleet.Inbox > 0)
-	c.Member.Use(r.use)
+	r.known.Store(c.Node.Fleet.Inbox > 0 || c.Number > 0)
 	return r
 }
 
-// use keeps the store open on an engine until the returned function is called.
-func (r *Manager) use(e *engine.Engine) (end func(context.Context)) {
+// Use keeps the store open on an engine until the returned function is called.
+func (r *Manager) Use(replica *engine.Engine) (end func(context.Context)) {
+	e := replica.Shard(r.c.Shard)
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	go r.awaitPeer(ctx) // ends with ctx
@@ -105,7 +107,7 @@ func (r *Manager) use(e *engine.Engine) (end func(context.Context)) {
 
 // watchStore keeps the list of store nodes current. It returns when the store changes its number
 // of replicas, or ctx is done.
-func watchStore(ctx context.Context, e *engine.Engine, b *inbox.Inbox) {
+func watchStore(ctx context.Context, e engine.Shard, b *inbox.Inbox) {
 	for {
 		_, changed := e.Peers()
 		if e.Held() || e.Copies() > 0 && e.Copies() != b.Replicas {
@@ -120,7 +122,7 @@ func watchStore(ctx context.Context, e *engine.Engine, b *inbox.Inbox) {
 	}
 }
 
-func (r *Manager) open(ctx context.Context, e *engine.Engine, evicted func()) (*inbox.Inbox, error) {
+func (r *Manager) open(ctx context.Context, e engine.Shard, evicted func()) (*inbox.Inbox, error) {
 	conn, err := e.Store()
 	if err != nil {
 		return nil, err
@@ -131,7 +133,7 @@ func (r *Manager) open(ctx context.Context, e *engine.Engine, evicted func()) (*
 		return nil, err
 	}
 	copies := e.Copies()
-	b, err := inbox.New(inbox.Config{Conn: conn, Replicas: copies, Knobs: r.c.Knobs, Log: r.c.Log,
+	b, err := inbox.New(inbox.Config{Conn: conn, Replicas: copies, Shard: r.c.Number, Belongs: r.c.Belongs, Knobs: r.c.Knobs, Log: r.c.Log,
 		Authority: r.retentionAuthority, Fleet: fleet, Evicted: evicted,
 		Outgrown: func() bool { return copies == 1 && e.Together(conn) },
 		Counts:   func() bool { return r.firstStore(e) },
@@ -159,9 +161,14 @@ func (r *Manager) announce() {
 }
 
 // firstStore reports whether this node is the first by name of the nodes with --inbox.
-func (r *Manager) firstStore(e *engine.Engine) bool {
+func (r *Manager) firstStore(e engine.Shard) bool {
 	others, _ := e.Peers()
-	return r.c.Member.HasStore() && !slices.ContainsFunc(others, func(p keeperapi.Peer) bool { return p.Inbox > 0 && p.ID < r.c.Node.NodeName })
+	return r.hasReplica() && !slices.ContainsFunc(others, func(p keeperapi.Peer) bool { return p.Inbox > 0 && p.ID < r.c.Node.NodeName })
+}
+
+// hasReplica reports whether this node holds the shard.
+func (r *Manager) hasReplica() bool {
+	return r.c.Member.HasStore() && r.c.Node.Fleet.Shard == r.c.Shard
 }
 
 // Keeps reports whether the fleet has a store, even if it is unavailable.
@@ -287,7 +294,7 @@ func (r *Manager) figures() *pushdapi.Inbox {
 		all[0], _ = peers.Known()
 		all = append(all, others.List...)
 	}
-	for _, p := range all {
+	for _, p := range keeperapi.AllSeenFrom(all, r.c.Shard) {
 		if p.Inbox > 0 {
 			f.Stores = append(f.Stores, pushdapi.Store{Node: p.ID, Copies: p.Inbox, Brings: p.Brings})
 		}
@@ -295,22 +302,14 @@ func (r *Manager) figures() *pushdapi.Inbox {
 	return &f
 }
 
-// HandOver sends a successor the position up to which messages were delivered.
-func (r *Manager) HandOver(l *handover.Link) error {
-	var e handover.Enc
-	e.Uint(1, r.Last())
-	return l.Put(handover.KindInbox, e)
-}
+// ContinueAfter sets the position up to which the previous process has delivered messages.
+func (r *Manager) ContinueAfter(position uint64) { r.last.Store(position) }
 
-// TakeOver reads a record of HandOver.
-func (r *Manager) TakeOver(record []byte) error {
-	f := handover.Read(record)
-	for f.Next() {
-		if f.Num == 1 {
-			r.last.Store(f.Uint)
-		} else {
-			f.Skip()
-		}
+// Flush is inbox.Inbox.Flush. No write outlasts its timeout, so it waits for at most twice that.
+func (r *Manager) Flush(ctx context.Context) {
+	if b := r.now.Load(); b != nil {
+		ctx, cancel := context.WithTimeout(ctx, 2*r.Patience())
+		defer cancel()
+		b.Flush(ctx)
 	}
-	return f.Err
 }

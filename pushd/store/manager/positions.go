@@ -18,7 +18,7 @@ func (r *Manager) Began() uint64 {
 
 // Alone reports whether this node keeps the store and has been its only reader since it began.
 func (r *Manager) Alone() bool {
-	return r.c.Node.Fleet.Inbox == 1 && r.c.Node.Fleet.NATS == "" && !r.hadPeers.Load() && !r.hasPeers()
+	return r.c.Node.Fleet.Inbox == 1 && r.c.Node.Fleet.Shard == "" && r.c.Node.Fleet.NATS == "" && !r.hadPeers.Load() && !r.hasPeers()
 }
 
 func (r *Manager) hasPeers() bool {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 )
@@ -41,10 +42,13 @@ func (r *Manager) storeProblems() (all []pushdapi.Problem) {
 	return all
 }
 
+// addedMax is how long a shard that was just added may take to create its streams.
+const addedMax = 10 * time.Second
+
 // openingStore reports whether the node was started or upgraded so recently that writes still wait
 // for the store instead of failing.
 func (r *Manager) openingStore() bool {
-	return r.refusal.Load() == nil && r.c.Uptime() < r.Patience()
+	return r.refusal.Load() == nil && (r.c.Uptime() < r.Patience() || r.c.Number > 0 && time.Since(r.since) < addedMax)
 }
 
 // storeFault returns why the node cannot use the store, or nil.

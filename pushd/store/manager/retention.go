@@ -27,7 +27,7 @@ func (r *Manager) retentionAuthority(name string) inbox.Authority {
 		return inbox.MayNotChange
 	case current && (layer == keeperapi.LayerFleet || r.c.Member.Alone()):
 		return inbox.MaySet
-	case r.c.Member.HasStore():
+	case r.hasReplica():
 		return inbox.MayRaise
 	}
 	return inbox.MayNotChange

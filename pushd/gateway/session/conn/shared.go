@@ -22,7 +22,6 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/observe/trace"
 	"github.com/pushfleet/pushfleet/pushd/observe/traffic"
 	"github.com/pushfleet/pushfleet/pushd/store"
-	"github.com/pushfleet/pushfleet/pushd/store/inbox"
 )
 
 // Shared is what the tables of a node have in common. All of it is static
@@ -50,7 +49,7 @@ type Shared struct {
 	Open         atomic.Int64         // connections of the node, handshakes included
 	Others       Others               // nil: there are no other nodes
 	Inbox        Inbox                // nil: class stored is a policy of queues only
-	Receivers    *inbox.Receivers     // nil except on a gateway
+	Layout       func() store.Layout  // of the store's shards, as of now; nil stands for one shard with all messages
 	Dispatch     *dispatch.Dispatcher // nil: no node is named to clients
 	Apps         apps.Set
 	Dialect      protocol.Dialect // nil: clients speak only the native protocol

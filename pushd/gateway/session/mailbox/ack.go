@@ -8,6 +8,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 	"github.com/pushfleet/pushfleet/pushd/observe/history"
+	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
 // Place is how far a client is: a frame tells of its ring and of its inbox, whichever of
@@ -15,6 +16,7 @@ import (
 type Place struct {
 	On       bool
 	inGroups bool
+	shard    store.Shard // of groups
 	pos      uint32
 	stored   uint64
 	groups   uint64
@@ -37,7 +39,7 @@ func (m *Set) Place(slot uint32, c *conn.Conn) (p Place) {
 		g := m.box(slot, toGroups)
 		if p.inGroups = g != nil; p.inGroups {
 			g.settle(c)
-			p.groups = g.sent
+			p.groups, p.shard = g.sent, g.shard
 		}
 		p.trim()
 	}
@@ -58,6 +60,8 @@ func (m *Set) SetReplayPos(slot uint32, c *conn.Conn, pos uint32) bool {
 func (m *Set) Advance(p *Place, n *queue.Node, f *wire.Frame) {
 	at := m.Messages.Origin(n.Msg)
 	switch {
+	case at.Seq != 0 && at.User == toGroups && store.ShardOf(at.Seq) != p.shard:
+		return
 	case at.Seq != 0 && at.User == toGroups:
 		p.groups = at.Seq
 	case at.Seq != 0 && at.User != p.user:
@@ -83,7 +87,7 @@ func (m *Set) Written(slot uint32, c *conn.Conn, msg slab.Ref, seq, pos uint32) 
 		}
 		return
 	}
-	b := m.box(slot, at.User)
+	b := m.boxOf(slot, at)
 	if b == nil {
 		return
 	}

@@ -15,7 +15,7 @@ func (m *Set) AwaitsFollows(slot uint32) bool {
 func (m *Set) RestartGroups(slot uint32) {
 	if b := m.box(slot, toGroups); b != nil {
 		b.Restart(b.Came)
-		*b = mailbox{Cursor: b.Cursor, user: toGroups, next: b.next}
+		*b = mailbox{Cursor: b.Cursor, user: toGroups, shard: b.shard, next: b.next}
 		m.Look(slot)
 	}
 }

@@ -37,6 +37,7 @@ func (m *Set) TakeOver(slot uint32, c *conn.Conn, from []handover.Mail) {
 		}
 		b.At, b.sent, b.pos, b.Known, b.Unread, b.Came = one.At, one.Sent, one.Pos, one.Known, one.Unread, one.Came
 		b.unbound = one.Unbound
+		b.Unread = b.Unread || store.ShardOf(b.At) != b.shard // the connection's first user has logged out
 		for _, k := range one.Marks[:min(len(one.Marks), len(b.marks))] {
 			b.marks[b.marked], b.seqs[b.marked] = k.At, k.Seq
 			b.marked++
@@ -44,7 +45,7 @@ func (m *Set) TakeOver(slot uint32, c *conn.Conn, from []handover.Mail) {
 	}
 	for n := m.Queues.Head(&c.Queue); n != nil; n = m.Queues.After(n) {
 		if at := m.Messages.Origin(n.Msg); at.Seq != 0 {
-			if b := m.box(slot, at.User); b != nil {
+			if b := m.boxOf(slot, at); b != nil {
 				b.waiting++
 			}
 		}

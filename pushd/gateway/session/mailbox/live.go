@@ -6,6 +6,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
+	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
 // Arrived takes a message that was stored just now, or only word of it if there was no
@@ -23,7 +24,9 @@ func (m *Set) Arrived(it *reactor.Item) {
 	}
 	if it.Msg == 0 {
 		for i := m.First[slot]; i != 0; i = m.Boxes[i].next {
-			m.Boxes[i].Defer(seq)
+			if b := &m.Boxes[i]; b.shard == store.ShardOf(seq) {
+				b.Defer(seq)
+			}
 		}
 		m.Look(slot)
 		return
@@ -34,7 +37,7 @@ func (m *Set) Arrived(it *reactor.Item) {
 		m.GoOn(slot, c)
 		b = m.box(slot, user)
 	}
-	if b == nil {
+	if b == nil || b.shard != store.ShardOf(seq) { // after a move, Relayout has the message read
 		m.Release(it.Msg)
 		return
 	}
@@ -43,17 +46,17 @@ func (m *Set) Arrived(it *reactor.Item) {
 
 // ToMember takes a message to a group, of which a reference is left alone.
 func (m *Set) ToMember(slot uint32, c *conn.Conn, msg slab.Ref, seq uint64) {
-	if c.Protocol().LiveOnly {
+	b, liveOnly := m.box(slot, toGroups), c.Protocol().LiveOnly
+	if b == nil && !liveOnly {
+		m.GoOn(slot, c)
+		b = m.box(slot, toGroups)
+	}
+	if liveOnly || b != nil && b.shard != store.ShardOf(seq) {
 		if msg != 0 {
 			m.Messages.Retain(msg, 1)
 		}
 		m.offerLive(slot, c, msg)
 		return
-	}
-	b := m.box(slot, toGroups)
-	if b == nil {
-		m.GoOn(slot, c)
-		b = m.box(slot, toGroups)
 	}
 	switch {
 	case b == nil && msg == 0:
@@ -71,7 +74,7 @@ func (m *Set) ToMember(slot uint32, c *conn.Conn, msg slab.Ref, seq uint64) {
 	m.take(slot, c, b, msg, seq)
 }
 
-// offerLive takes over a reference for a connection without mailboxes, which cannot read a message later.
+// offerLive takes over a reference to a message that no mailbox of the connection can read later.
 func (m *Set) offerLive(slot uint32, c *conn.Conn, msg slab.Ref) {
 	if msg == 0 {
 		m.out.Event(slot, c, protocol.Gap{})

@@ -15,7 +15,6 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 	"github.com/pushfleet/pushfleet/pushd/store"
-	"github.com/pushfleet/pushfleet/pushd/store/inbox"
 )
 
 // mailbox is a connection's subscription to the stored messages of one user, or of all its groups.
@@ -30,10 +29,11 @@ type mailbox struct {
 	next    uint32    // mailbox of the connection
 	waiting uint16    // messages in the queue
 	marked  uint8     // how many marks there are
-	unbound bool      // of groups: those that its users follow are to be joined once the node knows them
-	unacked bool      // the client's position counts as acknowledged once the store has confirmed it
-	earlier bool      // At is from an earlier run of a node that is alone; see checkEarlier
-	held    bool      // it is to be asked when it answers others
+	shard   store.Shard
+	unbound bool // of groups: those that its users follow are to be joined once the node knows them
+	unacked bool // the client's position counts as acknowledged once the store has confirmed it
+	earlier bool // At is from an earlier run of a node that is alone; see checkEarlier
+	held    bool // it is to be asked when it answers others
 }
 
 // toGroups stands for the groups of a connection where else the hash of a user does.
@@ -59,9 +59,10 @@ type Set struct {
 	free    slab.Slots
 	mem     *slab.Mapping
 	todo    []conn.Entry // connections to look at in this turn
-	Held    held
+	Held    [store.ShardCount]held
 
-	receivers   *inbox.Receivers    // Shared.Receivers once the loop reports to it; see track
+	layout      store.Layout        // nil without Shared.Layout; see Relayout
+	tracking    bool                // the loop reports its names to layout
 	registering map[push.Handle]int // see register
 }
 
@@ -90,6 +91,9 @@ func New(r *conn.Records, groups *router.Members, slots int64) (_ *Set, err erro
 	m := &Set{Records: r, groups: groups}
 	if m.Shared.Inbox == nil {
 		return m, nil
+	}
+	if m.Shared.Layout != nil {
+		m.layout = m.Shared.Layout()
 	}
 	n := slots * mailboxesEach
 	m.registering = map[push.Handle]int{}
@@ -164,7 +168,8 @@ func (m *Set) allocate(slot uint32, user uint64) *mailbox {
 	if !ok {
 		return nil
 	}
-	m.Boxes[i] = mailbox{Cursor: cursor.New(max(store.CameFirst, m.Shared.Inbox.Last())), user: user, next: m.First[slot]}
+	shard := m.shardFor(slot, user)
+	m.Boxes[i] = mailbox{Cursor: cursor.New(max(store.CameFirst, m.reader(shard).Last())), user: user, shard: shard, next: m.First[slot]}
 	m.First[slot] = i
 	return &m.Boxes[i]
 }
@@ -218,7 +223,7 @@ func (m *Set) Join(slot uint32) *mailbox {
 	b := m.box(slot, toGroups)
 	if b == nil {
 		if b = m.add(slot, toGroups); b != nil {
-			if last := m.Shared.Inbox.Last(); last != 0 {
+			if last := m.reader(b.shard).Last(); last != 0 {
 				b.startLive(last)
 			} else { // the store has not been reached yet
 				m.Look(slot)
@@ -275,7 +280,7 @@ func (m *Set) read(e conn.Entry) (asked bool) {
 }
 
 func (m *Set) ask(slot uint32, c *conn.Conn, b *mailbox) {
-	if m.Held.away {
+	if m.Held[b.shard].away {
 		m.hold(slot, b)
 		return
 	}
@@ -291,6 +296,7 @@ func (m *Set) ask(slot uint32, c *conn.Conn, b *mailbox) {
 	}
 	h, user := m.Handle(slot), b.user
 	q := b.Request()
+	q.Shard = b.shard
 	q.Got = func(got *store.Batch) { m.Loop.Call(func() { m.got(h, user, got) }) }
 	if user != toGroups {
 		q.To = m.nameOf(slot, c, user)
@@ -342,14 +348,17 @@ func (m *Set) got(h push.Handle, user uint64, got *store.Batch) {
 		m.refused(slot, b, mailRetry)
 		return
 	}
-	switch m.Held.away = false; action {
+	switch m.Held[b.shard].away = false; action {
 	case cursor.Fetch:
 		m.Look(slot)
 	case cursor.Rewind:
-		if got.Restored {
+		switch {
+		case !got.Restored:
+			m.Rewind(slot, c, b.shard, got.From, b.At)
+		case b.Known && b.shard != 0 && store.ShardOf(b.At) == 0:
+			m.translate(slot, c, b, got.From)
+		default:
 			m.restart(slot, c, b, got.From)
-		} else {
-			m.Rewind(slot, c, got.From, b.At)
 		}
 	default:
 		if b.unacked {

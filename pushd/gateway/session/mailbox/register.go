@@ -9,23 +9,23 @@ import (
 // store. This file holds a client back until that is done: a client that is told that it has
 // joined gets every message that is stored afterwards.
 
-// track begins to report the loop's users and groups to the Receivers of a gateway. That waits for
+// track begins to report the loop's users and groups to the shards of which the node has no replica. That waits for
 // the first mailbox, so that a node without a store keeps no second table of names.
 func (m *Set) track() {
-	if m.receivers == m.Receivers {
+	if m.tracking || m.layout == nil || !m.layout.Counts() {
 		return
 	}
-	m.receivers = m.Receivers
+	m.tracking = true
 	for slot := uint32(1); slot < m.Slots.High(); slot++ {
 		if c := &m.Conns[slot]; c.State != conn.StateFree {
-			m.eachName(slot, c, m.receivers.Add)
+			m.eachName(slot, c, m.layout.Add)
 		}
 	}
 }
 
 // eachName calls do with the users and groups of a connection, if the loop tracks them.
 func (m *Set) eachName(slot uint32, c *conn.Conn, do func(group bool, name string)) {
-	if m.receivers == nil {
+	if !m.tracking {
 		return
 	}
 	for _, user := range m.Router.Users(m.Handle(slot), c.Users) {
@@ -37,13 +37,21 @@ func (m *Set) eachName(slot uint32, c *conn.Conn, do func(group bool, name strin
 }
 
 // AddName reports a user or group that a connection has joined to the Receivers.
-func (m *Set) AddName(group bool, name string) { m.receivers.Add(group, name) }
+func (m *Set) AddName(group bool, name string) {
+	if m.tracking {
+		m.layout.Add(group, name)
+	}
+}
 
 // RemoveName undoes AddName.
-func (m *Set) RemoveName(group bool, name string) { m.receivers.Remove(group, name) }
+func (m *Set) RemoveName(group bool, name string) {
+	if m.tracking {
+		m.layout.Remove(group, name)
+	}
+}
 
 // RemoveNames calls RemoveName for all users and groups of a connection.
-func (m *Set) RemoveNames(slot uint32, c *conn.Conn) { m.eachName(slot, c, m.receivers.Remove) }
+func (m *Set) RemoveNames(slot uint32, c *conn.Conn) { m.eachName(slot, c, m.RemoveName) }
 
 // Register reports whether an open connection must wait for a user or group that it has just
 // joined, and holds its output back meanwhile.

@@ -25,7 +25,7 @@ func (m *Set) Refetch() {
 func (m *Set) restart(slot uint32, c *conn.Conn, b *mailbox, came uint64) {
 	after := m.PlaceOf(slot, c)
 	b.Restart(came)
-	*b = mailbox{Cursor: b.Cursor, user: b.user, next: b.next, pos: b.pos, waiting: b.waiting, held: b.held, unbound: b.unbound}
+	*b = mailbox{Cursor: b.Cursor, user: b.user, shard: b.shard, next: b.next, pos: b.pos, waiting: b.waiting, held: b.held, unbound: b.unbound}
 	m.Look(slot)
 	pos := m.PlaceOf(slot, c)
 	m.out.Event(slot, c, protocol.Gap{After: after, Pos: pos})

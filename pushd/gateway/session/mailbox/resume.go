@@ -52,7 +52,7 @@ func (m *Set) Resume(slot uint32, c *conn.Conn, user, last string, groups, ack b
 	case len(m.followers(slot, c)) > 0 || p.Came > store.CameFirst:
 		return true // read from the user's acknowledgement, or from where the client first connected
 	}
-	if last := m.Shared.Inbox.Last(); last != 0 && !g.unbound && !g.Known {
+	if last := m.reader(g.shard).Last(); last != 0 && !g.unbound && !g.Known {
 		g.startLive(last)
 	}
 	return !groups
@@ -66,7 +66,7 @@ func (m *Set) resumeAt(slot uint32, c *conn.Conn, b *mailbox, user string, seq u
 	}
 	b.resume(seq)
 	b.unacked, b.earlier = ack, earlier && seq > m.Shared.Inbox.Began()
-	if ack && !b.earlier && seq <= m.Shared.Inbox.Last() && m.Shared.Inbox.FollowsKnown(user) {
+	if ack && !b.earlier && seq <= m.reader(b.shard).Last() && m.Shared.Inbox.FollowsKnown(user) {
 		m.acknowledge(slot, c, b)
 	}
 }
@@ -79,7 +79,7 @@ func (m *Set) checkEarlier(slot uint32, c *conn.Conn, b *mailbox) bool {
 	case began == 0:
 		m.refused(slot, b, m.Loop.TickEvery())
 	case b.At > began:
-		m.Rewind(slot, c, began, began+1)
+		m.Rewind(slot, c, b.shard, began, began+1)
 	default:
 		b.earlier = false
 		return true
@@ -120,7 +120,9 @@ func (m *Set) prepareGroups(slot uint32, c *conn.Conn, b *mailbox) (follower str
 		return "", true
 	}
 	// The empty name stands in on a connection without users, which must also wait for the store.
-	if slices.ContainsFunc(append(m.Router.Users(m.Handle(slot), c.Users), ""), func(user string) bool { return !m.Shared.Inbox.FollowsKnown(user) }) {
+	elsewhere := func(user string) bool { return m.shardOf(user) != b.shard }
+	users := append(slices.DeleteFunc(m.Router.Users(m.Handle(slot), c.Users), elsewhere), "")
+	if slices.ContainsFunc(users, func(user string) bool { return !m.reader(b.shard).FollowsKnown(user) }) {
 		m.refused(slot, b, m.Loop.TickEvery())
 		return "", false
 	}
@@ -138,12 +140,12 @@ func (m *Set) prepareGroups(slot uint32, c *conn.Conn, b *mailbox) (follower str
 	if b.Known {
 		return "", true
 	}
-	if followers := m.followers(slot, c); len(followers) > 0 {
+	if followers := slices.DeleteFunc(m.followers(slot, c), elsewhere); len(followers) > 0 {
 		return followers[0], true
 	}
 	from := b.Came
 	if from <= store.CameFirst {
-		from = m.Shared.Inbox.Began()
+		from = m.reader(b.shard).Began()
 	}
 	if b.At != 0 {
 		from = min(from, b.At)
@@ -152,12 +154,12 @@ func (m *Set) prepareGroups(slot uint32, c *conn.Conn, b *mailbox) (follower str
 	return "", true
 }
 
-// Rewind moves the mailboxes that have reached lost back to a position, and sends a gap.
-func (m *Set) Rewind(slot uint32, c *conn.Conn, to, lost uint64) {
+// Rewind moves a shard's mailboxes that have reached lost back to a position, and sends a gap.
+func (m *Set) Rewind(slot uint32, c *conn.Conn, shard store.Shard, to, lost uint64) {
 	after, moved := m.PlaceOf(slot, c), false
 	for i := m.First[slot]; i != 0; i = m.Boxes[i].next {
-		if b := &m.Boxes[i]; b.Rewind(to, lost) {
-			*b = mailbox{Cursor: b.Cursor, user: b.user, next: b.next, pos: b.pos, waiting: b.waiting, held: b.held, unbound: b.unbound}
+		if b := &m.Boxes[i]; b.shard == shard && b.Rewind(to, lost) {
+			*b = mailbox{Cursor: b.Cursor, user: b.user, shard: shard, next: b.next, pos: b.pos, waiting: b.waiting, held: b.held, unbound: b.unbound}
 			moved = true
 		}
 	}

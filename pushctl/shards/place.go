@@ -1,0 +1,162 @@
+package shards
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/storebackup"
+	"github.com/pushfleet/pushfleet/internal/units"
+	"github.com/pushfleet/pushfleet/pushctl/app"
+	"github.com/pushfleet/pushfleet/pushctl/table"
+)
+
+// placed is the document of shards place.
+type placed struct {
+	Prefix  string             `json:"prefix"`
+	Shard   string             `json:"shard"`
+	Region  string             `json:"region,omitempty"`
+	Copied  storebackup.Counts `json:"copied"`
+	Seconds float64            `json:"seconds"` // of the move
+}
+
+func placeCommand(e *app.Env) *cli.Command {
+	return &cli.Command{
+		Name: "place", Usage: "move a name prefix to a shard, or pin it to a region",
+		UsageText: "pushctl shards place PREFIX [--shard NAME] [--region NAME]",
+		Description: `Copies the stored messages, acknowledgements and follows of the users and groups with the prefix. Stored messages to them wait meanwhile, and their clients get a gap and continue with their unacknowledged messages. With --region, nodes of that region also own the names. The prefix of an application is its name and a colon. A finished move cannot be undone; an interrupted one can be repeated. Needs the role admin.
+
+  pushctl shards place shop: --shard eu-1
+  pushctl shards place eu: --region eu`,
+		Flags: []cli.Flag{
+			&cli.StringFlag{Name: "shard", Usage: "store their messages in the shard `NAME` (the shard in the region)"},
+			&cli.StringFlag{Name: "region", Usage: "keep them on the nodes with the label region=`NAME`"},
+		},
+		Action: withNodes(e, func(f *app.Fleet, c *cli.Context) error {
+			if c.String("shard") == "" && c.String("region") == "" {
+				return app.Usagef("shards place: give --shard, --region or both")
+			}
+			p, err := place(c.Context, f, keeperapi.PlacementChange{Prefix: c.Args().First(), Shard: c.String("shard"), Region: c.String("region")})
+			if err != nil {
+				return err
+			}
+			return f.Print(app.One(p, func() []string {
+				where := "the shard " + p.Shard
+				if p.Region != "" {
+					where += " and the region " + p.Region
+				}
+				return []string{table.Safe(fmt.Sprintf("%q is in %s", p.Prefix, where)), fmt.Sprintf("copied %s, %s and the follows of %s in %s", units.Plural(p.Copied.Messages, "message"),
+					units.Plural(p.Copied.Acks, "acknowledgement"), units.Plural(p.Copied.Follows, "user"), units.Seconds(p.Seconds))}
+			}))
+		}),
+	}
+}
+
+// chooseShard returns the name by which the keepers know a shard. Without a name it is the only shard in the region.
+func chooseShard(s *keeperapi.PlacementStatus, name, region string) (string, error) {
+	if name == keeperapi.MainShard {
+		return "", nil
+	}
+	if name != "" || !slices.ContainsFunc(s.Nodes, func(n keeperapi.PlacedNode) bool { return n.Replicas > 0 }) {
+		return name, nil
+	}
+	there := slices.DeleteFunc(append([]string{""}, s.Shards...), func(shard string) bool {
+		_, regions := nodesOf(s, shard)
+		return !slices.Equal(regions, []string{region})
+	})
+	switch len(there) {
+	case 0:
+		return "", fmt.Errorf("no shard has all its nodes in the region %s: add one with pushctl shards add", table.Safe(region))
+	case 1:
+		return there[0], nil
+	}
+	return "", app.Usagef("the region %s has %d shards: choose one with --shard", table.Safe(region), len(there))
+}
+
+func place(ctx context.Context, f *app.Fleet, change keeperapi.PlacementChange) (*placed, error) {
+	s, err := confirmed(ctx, f)
+	if err == nil {
+		change.Shard, err = chooseShard(s, change.Shard, change.Region)
+	}
+	if err != nil {
+		return nil, err
+	}
+	p := &placed{Prefix: change.Prefix, Shard: cmp.Or(change.Shard, keeperapi.MainShard), Region: change.Region}
+	rule := s.Rule(change.Prefix)
+	repeated := rule != nil && rule.Prefix == change.Prefix && rule.Shard == change.Shard && rule.Region == change.Region
+	if repeated && !rule.Moving {
+		return p, nil
+	}
+	var node *pushdapi.Client
+	if slices.Contains(s.Shards, change.Shard) {
+		if node, err = awaitShard(ctx, f, change.Shard); err != nil {
+			return nil, err
+		}
+	}
+	begin := time.Now()
+	if change.Revision = s.Revision; !repeated {
+		change.Action = keeperapi.PlaceBegin
+		if err := f.ChangePlacement(ctx, change); err != nil {
+			return nil, err
+		}
+		change.Revision++
+	}
+	if err := finish(ctx, f, node, change, p); err != nil {
+		undo, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
+		defer cancel()
+		if change.Action = keeperapi.PlaceCancel; f.ChangePlacement(undo, change) != nil {
+			return nil, fmt.Errorf("%w; the move could not be cancelled: check it with pushctl shards", err)
+		}
+		return nil, fmt.Errorf("%w; the move was cancelled, and the names stay where they were", err)
+	}
+	if _, err := confirmed(ctx, f); err != nil {
+		return nil, app.Partial(fmt.Errorf("the prefix was placed, but %w", err))
+	}
+	p.Seconds = time.Since(begin).Seconds()
+	return p, nil
+}
+
+// finish completes a move that has begun. node is nil if the prefix stays in the main shard.
+func finish(ctx context.Context, f *app.Fleet, node *pushdapi.Client, change keeperapi.PlacementChange, p *placed) error {
+	s, err := confirmed(ctx, f)
+	if err != nil {
+		return err
+	}
+	if s.Revision != change.Revision {
+		return errors.New("another command has changed the placement")
+	}
+	if node != nil {
+		progress := app.Progress{Options: f.Options}
+		r, err := node.ImportPrefix(ctx, change.Revision, func(step pushdapi.RestoreStep) { progress.Tell(table.RestoreStep(step)) })
+		if err != nil {
+			return err
+		}
+		p.Copied, change.Copied = r.Counts, r.Copied
+	}
+	change.Action = keeperapi.PlaceFinish
+	return f.ChangePlacement(ctx, change)
+}
+
+func cancelCommand(e *app.Env) *cli.Command {
+	return &cli.Command{
+		Name: "cancel", Usage: "give up an unfinished move of a prefix", UsageText: "pushctl shards cancel",
+		Description: "The names stay in the main shard, which takes their messages again. Needs the role admin.\n\n  pushctl shards cancel",
+		Action: e.OnFleet(0, 0, keeperapi.RoleAdmin, func(f *app.Fleet, c *cli.Context) error {
+			s, err := f.Placement(c.Context)
+			if err == nil && s.Moving() != nil {
+				err = f.ChangePlacement(c.Context, keeperapi.PlacementChange{Action: keeperapi.PlaceCancel, Revision: s.Revision, Prefix: s.Moving().Prefix})
+			}
+			if err != nil {
+				return err
+			}
+			return show(f, c)
+		}),
+	}
+}

@@ -1,0 +1,98 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/pushfleet/pushfleet/internal/durable"
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+)
+
+// Shard is the way to one replica set of the store. Its methods are described at those of Engine, which
+// is the Shard of Config.Shard.
+type Shard interface {
+	Peers() ([]keeperapi.Peer, <-chan struct{})
+	Store() (*nats.Conn, error)
+	UpdateStore(*nats.Conn)
+	Copies() int
+	Held() bool
+	Together(*nats.Conn) bool
+}
+
+// Shard returns the way to a shard; "" is the main shard.
+func (e *Engine) Shard(name string) Shard {
+	if name == e.cfg.Shard {
+		return e
+	}
+	return otherShard{e, name}
+}
+
+// otherShard is a shard of which this node has no replica.
+type otherShard struct {
+	*Engine
+	name string
+}
+
+func (s otherShard) Peers() ([]keeperapi.Peer, <-chan struct{}) {
+	peers, changed := s.Engine.Peers()
+	return keeperapi.AllSeenFrom(peers, s.name), changed
+}
+
+func (s otherShard) Store() (*nats.Conn, error) {
+	peers, _ := s.Peers()
+	urls := storeURLs(peers)
+	if len(urls) == 0 || s.server == nil || s.Held() {
+		return nil, ErrNoStore
+	}
+	return s.dial(strings.Join(urls, ","))
+}
+
+func (s otherShard) UpdateStore(c *nats.Conn) {
+	if peers, _ := s.Peers(); len(storeURLs(peers)) > 0 {
+		_ = c.SetServerPool(storeURLs(peers)) // fails only for a closed connection
+	}
+}
+
+func (s otherShard) Copies() (most int) {
+	peers, _ := s.Peers()
+	for _, p := range FleetStore(peers) {
+		most = max(most, p.Inbox)
+	}
+	return most
+}
+
+func (s otherShard) Held() bool {
+	peers, _ := s.Peers()
+	return brings(peers)
+}
+
+// clusterName keeps the replicas of different shards from forming one cluster.
+func (e *Engine) clusterName() string { return strings.TrimSuffix("pushfleet-"+e.cfg.Shard, "-") }
+
+// Claim records which shard the streams in Dir belong to, and refuses those of another shard.
+func (s *Store) Claim(shard string) error {
+	file := filepath.Join(s.Dir, "shard")
+	text, err := os.ReadFile(file)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	switch was := strings.TrimSpace(string(text)); {
+	case was == shard:
+		return nil
+	case !exists(filepath.Join(s.Dir, dirAlone)) && !exists(filepath.Join(s.Dir, dirTogether)):
+	case was == "":
+		return fmt.Errorf("%s has messages of the main shard: remove --shard, or use a new state directory", s.Dir)
+	default:
+		return fmt.Errorf("%s has messages of the shard %s: start with --shard %[2]s, or use a new state directory", s.Dir, was)
+	}
+	if err := os.MkdirAll(s.Dir, 0o700); err != nil {
+		return err
+	}
+	return durable.WriteFile(file, []byte(shard+"\n"), 0o600)
+}
