@@ -134,6 +134,7 @@ func (t *Table) handOver(slot uint32, c *conn.Conn, d *handover.Conn, out *slab.
 	if s := c.WS.State(); s != [5]uint64{} {
 		d.Decoder = append(d.Decoder, s[:]...)
 	}
+	d.Deflate = c.WS.Deflate()
 	if !d.Known {
 		t.members.HandOver(slot, c, d)
 	}

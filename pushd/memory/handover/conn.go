@@ -30,6 +30,7 @@ type Conn struct {
 	Message []byte   // parts of a client message under way
 	Control []byte   // control frames that the socket has not taken yet
 	Decoder []uint64 // of WebSocket frames: left, total, key, flags, text
+	Deflate bool     // also in Decoder; a build without permessage-deflate refuses the connection
 
 	Users   []string // the first login first
 	Groups  []string // likewise
@@ -216,6 +217,9 @@ func (c *Conn) Append(e *Enc) {
 		e.Uint(Must+10, 1)
 	}
 	e.Bytes(Must, c.TLS)
+	if c.Deflate {
+		e.Uint(Must+1, 1)
+	}
 }
 
 // Read fills c from a record, of which it keeps parts. With ErrUnknown all that this
@@ -355,6 +359,8 @@ func (c *Conn) queueField(f *Fields) {
 		c.Dialect = f.Uint != 0
 	case Must:
 		c.TLS = f.Raw
+	case Must + 1:
+		c.Deflate = true
 	default:
 		f.Skip()
 	}

@@ -70,7 +70,7 @@ func TestFieldsOfALaterFormat(t *testing.T) {
 	if diff := cmp.Diff(full(), &c); diff != "" {
 		t.Error(diff)
 	}
-	e.Uint(Must+1, 1)
+	e.Uint(Must+500, 1)
 	if err := c.Read(e); !errors.Is(err, ErrUnknown) {
 		t.Errorf("a field that must be understood: %v, want ErrUnknown", err)
 	}

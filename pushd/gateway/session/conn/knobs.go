@@ -30,6 +30,7 @@ type Knobs struct {
 	CloseWait                                  *knob.Duration
 	CoalesceDelay                              *knob.Duration
 	SlowWait                                   *knob.Duration
+	Deflate                                    *knob.Bool
 	GroupsOpen                                 *knob.Bool
 }
 
@@ -75,6 +76,8 @@ func NewKnobs(r *knob.Registry, fdMax int64) Knobs {
 			Help: "How long a connection's messages wait to be combined into one write, unless they already fill one. This trades latency for fewer system calls. 0 writes immediately."}, 0, 0, 50*time.Millisecond),
 		SlowWait: r.Duration(knob.Spec{Name: "slow.wait_max", Risk: knob.High,
 			Help: "A connection whose oldest message has waited longer than this is closed with reason slow, within a second. With 0, only the queue limits apply."}, 0, 0, time.Hour),
+		Deflate: r.Bool(knob.Spec{Name: "websocket.deflate", Risk: knob.Medium, Acts: knob.NewConns,
+			Help: "If on, WebSocket clients that offer permessage-deflate get messages of 256 bytes or more compressed. This saves bandwidth and costs CPU."}, false),
 		GroupsOpen: r.Bool(knob.Spec{Name: "groups.open", Risk: knob.Medium,
 			Help: "If on, a client whose token has no binds claim may join any group. If off, such a client is only in the groups that its token or the back end assigns."}, true),
 	}

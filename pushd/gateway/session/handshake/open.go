@@ -213,6 +213,9 @@ func (h *Handshakes) Request(slot uint32, b []byte) (n int) {
 		return n
 	}
 	h.forwarded(slot, b[:n])
+	if req.WSKey != "" && h.Knobs.Deflate.Get() && wire.OffersDeflate(b[:n]) {
+		h.Conns[slot].WS.EnableDeflate()
+	}
 	switch {
 	case h.Conns[slot].Why == push.CloseMaxConns && !req.Dispatch:
 		h.full(slot, req)

@@ -14,6 +14,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/mailbox"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/output"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
+	"github.com/pushfleet/pushfleet/pushd/gateway/wire/ws"
 )
 
 // welcome turns a request into a session.
@@ -118,7 +119,11 @@ func (h *Handshakes) greet(slot uint32, c *conn.Conn, r *wire.Request, pos strin
 	if len(r.Subscriptions) > 0 {
 		hello.Subscribed = subscribed
 	}
-	h.out.QueueControl(slot, c, c.Protocol().Encode(c.Protocol().Hello(h.Scratch[:0], r), hello))
+	response := c.Protocol().Hello(h.Scratch[:0], r)
+	if c.WS.Deflate() {
+		response = ws.AcceptDeflate(response)
+	}
+	h.out.QueueControl(slot, c, c.Protocol().Encode(response, hello))
 }
 
 // startOf is the position of a hello. Where there is a gap, that tells it: a hello with one could

@@ -24,6 +24,7 @@ type Reader struct {
 	commands   *Commands
 	answers    *heartbeat.Answers
 	buf        []byte
+	inflater   ws.Inflater
 	Again      []uint32 // slots with input left
 }
 
@@ -271,6 +272,13 @@ func (in *Reader) message(slot uint32, c *conn.Conn, last []byte) bool {
 			return false
 		}
 		last = in.pending(c)
+	}
+	if c.WS.Compressed() {
+		var err *ws.Error
+		if last, err = in.inflater.Inflate(last, in.Knobs.ReadBytesMax.Get(), c.WS.Binary()); err != nil {
+			in.out.End(slot, output.Graceful, err.Reason, err.Text)
+			return false
+		}
 	}
 	c.Received++
 	in.Totals.Received++

@@ -1,6 +1,7 @@
 package output
 
 import (
+	"hash/crc32"
 	"time"
 
 	"github.com/pushfleet/pushfleet/pushd/gateway/queue"
@@ -27,11 +28,16 @@ func (o *Writer) ScheduleReplays() {
 // InheritReplay continues a replay that the predecessor has begun.
 func (o *Writer) InheritReplay(slot uint32) { o.replaying[slot] = true }
 
-// frameLen is the length of a partly written frame as this build writes it.
+// frameLen is the length of a partly written frame as this build writes it. With compression
+// it includes a checksum, because another build may produce other bytes of the same length.
 func (o *Writer) frameLen(slot uint32, c *conn.Conn, of *queue.Node) uint32 {
 	f := o.frameOf(slot, c, of)
-	head, foot := c.Protocol().Head(nil, &f)
-	return uint32(len(head) + len(f.Tail) + len(foot))
+	head, foot := o.codec(c).Head(nil, &f)
+	n := uint32(len(head) + len(f.Tail) + len(foot))
+	if c.WS.Deflate() {
+		n ^= crc32.ChecksumIEEE(f.Tail)
+	}
+	return n
 }
 
 func (o *Writer) frameOf(slot uint32, c *conn.Conn, of *queue.Node) wire.Frame {

@@ -14,6 +14,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/instrument"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/mailbox"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
+	"github.com/pushfleet/pushfleet/pushd/gateway/wire/ws"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 	"github.com/pushfleet/pushfleet/pushd/message"
 	"github.com/pushfleet/pushfleet/pushd/observe/history"
@@ -33,6 +34,7 @@ type Writer struct {
 	unknown   map[push.Handle]int // see Announce
 	twins     twins
 	next      batch
+	deflating deflating
 	taken     uint64 // bytes that sockets took
 }
 
@@ -175,7 +177,26 @@ func (o *Writer) gatherFrame(slot uint32, c *conn.Conn, n *queue.Node, skip int)
 		}
 		o.next.places = append(o.next.places, f.Position())
 	}
-	o.next.frame(c.Protocol().Codec, &o.next.one, skip)
+	o.next.frame(o.codec(c), &o.next.one, skip)
+}
+
+// deflating is the codec of a connection with permessage-deflate.
+type deflating struct {
+	wire.Codec
+	deflater ws.Deflater
+}
+
+func (d *deflating) Head(dst []byte, f *wire.Frame) ([]byte, string) {
+	return d.deflater.Head(d.Codec, dst, f)
+}
+
+// codec returns the encoder of a connection's data frames. It is valid until the next call.
+func (o *Writer) codec(c *conn.Conn) wire.Codec {
+	if !c.WS.Deflate() {
+		return c.Protocol().Codec
+	}
+	o.deflating.Codec = c.Protocol().Codec
+	return &o.deflating
 }
 
 // gap tells the client which numbers it will not see, before the message n

@@ -34,11 +34,13 @@ const (
 )
 
 const (
-	flagFrame  = 1 << iota // inside a data frame's payload
-	flagFin                // that frame is the last of its message
-	flagOpen               // a message has begun and not ended
-	flagBinary             // the message, or the last one if none is open
-	flagDone               // a Close or an error was seen
+	flagFrame      = 1 << iota // inside a data frame's payload
+	flagFin                    // that frame is the last of its message
+	flagOpen                   // a message has begun and not ended
+	flagBinary                 // the message, or the last one if none is open
+	flagDone                   // a Close or an error was seen
+	flagDeflate                // permessage-deflate was negotiated
+	flagCompressed             // like flagBinary
 )
 
 // Decoder reads one client's frames from whatever pieces the socket gives. It
@@ -56,6 +58,18 @@ type Decoder struct {
 // holds until the next message begins.
 func (d *Decoder) Binary() bool { return d.flags&flagBinary != 0 }
 
+// EnableDeflate records that permessage-deflate was negotiated.
+func (d *Decoder) EnableDeflate() { d.flags |= flagDeflate }
+
+// Deflate reports whether permessage-deflate was negotiated.
+func (d *Decoder) Deflate() bool { return d.flags&flagDeflate != 0 }
+
+// Compressed reports whether the message of the last Data or End event needs an Inflater.
+func (d *Decoder) Compressed() bool { return d.flags&flagCompressed != 0 }
+
+// checksText reports whether the payload of the open message must be UTF-8.
+func (d *Decoder) checksText() bool { return d.flags&(flagBinary|flagCompressed) == 0 }
+
 // Busy says whether a message has begun and not ended.
 func (d *Decoder) Busy() bool { return d.flags&flagOpen != 0 }
 
@@ -66,7 +80,7 @@ func (d *Decoder) State() [5]uint64 {
 }
 
 // Resume goes on from a State. The key is as turned to the next byte, the flags are
-// 1 in a frame, 2 its last, 4 in a message, 8 binary, 16 at an end.
+// 1 in a frame, 2 its last, 4 in a message, 8 binary, 16 at an end, 32 deflate, 64 compressed.
 func (d *Decoder) Resume(s [5]uint64) {
 	*d = Decoder{uint32(s[0]), uint32(s[1]), uint32(s[2]), uint8(s[3]), partial{byte(s[4]), byte(s[4] >> 8), byte(s[4] >> 16)}}
 }
@@ -83,7 +97,7 @@ func (d *Decoder) Next(in []byte, limit uint32) (ev Event, payload []byte, n int
 		return More, nil, len(in), nil
 	}
 	if d.flags&flagFrame == 0 {
-		h, err := parseHeader(in, d.flags&flagOpen != 0, d.room(limit))
+		h, err := parseHeader(in, d.flags&flagOpen != 0, d.Deflate(), d.room(limit))
 		if err != nil {
 			return d.fail(err)
 		}
@@ -110,7 +124,10 @@ func (d *Decoder) room(limit uint32) uint64 {
 // begin enters a data frame.
 func (d *Decoder) begin(h header) {
 	if d.flags&flagOpen == 0 {
-		d.total, d.text, d.flags = 0, partial{}, flagOpen
+		d.total, d.text, d.flags = 0, partial{}, flagOpen|d.flags&flagDeflate
+		if h.compressed {
+			d.flags |= flagCompressed
+		}
 		if h.op == opBinary {
 			d.flags |= flagBinary
 		}
@@ -133,7 +150,7 @@ func (d *Decoder) data(in []byte, at int) (Event, []byte, int, *Error) {
 	payload := in[at:n:n]
 	d.key = unmask(payload, d.key)
 	d.left -= uint32(take)
-	if !d.Binary() {
+	if d.checksText() {
 		var ok bool
 		if d.text, ok = d.text.take(payload); !ok {
 			return d.fail(errUTF8)
@@ -147,7 +164,7 @@ func (d *Decoder) data(in []byte, at int) (Event, []byte, int, *Error) {
 	if !last {
 		return Data, payload, n, nil
 	}
-	if !d.Binary() && d.text != (partial{}) {
+	if d.checksText() && d.text != (partial{}) {
 		return d.fail(errUTF8)
 	}
 	d.flags &^= flagOpen
@@ -216,11 +233,12 @@ func CloseCode(payload []byte) uint16 {
 
 // header is one frame header from a client.
 type header struct {
-	op   byte
-	fin  bool
-	size uint64 // of the payload
-	key  uint32
-	n    int // bytes of the header itself; 0 while it is not whole
+	op         byte
+	fin        bool
+	compressed bool
+	size       uint64 // of the payload
+	key        uint32
+	n          int // bytes of the header itself; 0 while it is not whole
 }
 
 func (h header) control() bool { return h.op >= opClose }
@@ -258,11 +276,12 @@ var (
 // first byte is, before the second arrives; the length before the key.
 // within says that a fragmented message is open, room how many bytes it may
 // still grow by.
-func parseHeader(in []byte, within bool, room uint64) (h header, err *Error) {
+func parseHeader(in []byte, within, deflate bool, room uint64) (h header, err *Error) {
 	if len(in) == 0 {
 		return h, nil
 	}
 	h.op, h.fin = in[0]&0x0f, in[0]&fin != 0
+	h.compressed = deflate && in[0]&rsv1 != 0 && (h.op == opText || h.op == opBinary)
 	if err := checkFirst(in[0], h, within); err != nil || len(in) == 1 {
 		return h, err
 	}
@@ -285,7 +304,7 @@ func parseHeader(in []byte, within bool, room uint64) (h header, err *Error) {
 
 func checkFirst(b byte, h header, within bool) *Error {
 	switch {
-	case b&0x70 != 0:
+	case b&0x30 != 0 || b&rsv1 != 0 && !h.compressed:
 		return errRSV
 	case h.op > opBinary && h.op < opClose || h.op > opPong:
 		return errOpcode

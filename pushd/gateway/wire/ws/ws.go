@@ -1,6 +1,6 @@
 // Package ws is the WebSocket transport (RFC 6455): the handshake, frames to
-// the client, and a decoder for frames from it. Extensions are never
-// negotiated, so no frame is compressed.
+// the client, and a decoder for frames from it. The only extension is
+// permessage-deflate (RFC 7692).
 package ws
 
 import (
@@ -39,7 +39,8 @@ const (
 	opPing         = 0x9
 	opPong         = 0xA
 
-	fin = 0x80
+	fin  = 0x80
+	rsv1 = 0x40 // marks a compressed message
 )
 
 // controlMax bounds the payload of a control frame (section 5.5).
