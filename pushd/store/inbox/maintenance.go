@@ -71,6 +71,8 @@ func (b *Inbox) pause(ctx context.Context, reason, key string) error {
 func (b *Inbox) unpause(ctx context.Context, metadata map[string]string) error {
 	return b.reconfigure(ctx, func(c *jetstream.StreamConfig) {
 		c.Subjects, c.SubjectTransform = b.messagesConfig(retention{}).Subjects, nil
+		resetLimits(c)
+		delete(c.Metadata, metaLimits)
 		delete(c.Metadata, metaPaused)
 		delete(c.Metadata, engine.MetaSoleReplica)
 		maps.Copy(c.Metadata, metadata)

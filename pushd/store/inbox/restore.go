@@ -32,7 +32,7 @@ type Restoring struct {
 	Progress func(step string, done, of uint64)
 }
 
-// BackupError is a fault of the backup, found before the store was changed.
+// BackupError is a fault of the backup, or a lack of room for it, found before the store was changed.
 type BackupError struct{ error }
 
 func (e BackupError) Unwrap() error { return e.error }
@@ -51,12 +51,16 @@ func (b *Inbox) Restore(ctx context.Context, in Restoring) (result pushdapi.Stor
 	if info.Config.Metadata[metaPaused] == PausedForShrink {
 		return result, pauseOf(info)
 	}
-	r := &restore{b: b, Restoring: in, oldest: time.Now().Add(-info.Config.MaxAge).UnixNano()}
+	r := &restore{b: b, Restoring: in, oldest: time.Now().Add(-info.Config.MaxAge).UnixNano(), wasPaused: pauseOf(info) != nil}
+	resetLimits(&info.Config)
 	if err := r.verify(info); err != nil {
 		return result, BackupError{err}
 	}
 	for attempt := 1; ; attempt++ {
-		if err = r.apply(ctx); err == nil || attempt == restoreAttempts || errors.Is(err, errTakenOver) || ctx.Err() != nil || b.Conn.IsClosed() {
+		if err = r.apply(ctx); errors.Is(err, errNoRoom) {
+			return r.result, r.refuse(ctx, err)
+		}
+		if err == nil || attempt == restoreAttempts || errors.Is(err, errTakenOver) || ctx.Err() != nil || b.Conn.IsClosed() {
 			return r.result, err
 		}
 		b.Log.Warn("inbox: the restore was interrupted and begins again", "err", err)
@@ -74,6 +78,9 @@ type restore struct {
 	oldest int64    // messages stored before this time have expired
 	ids    []uint64 // of the backup's messages, sorted
 
+	backupBytes int64 // see storedSizeMax
+	wasPaused   bool  // by an earlier restore
+
 	// Of the current attempt.
 	key      string           // of its pause
 	out      *pipeline        // of writes
@@ -82,6 +89,8 @@ type restore struct {
 	kept     []uint64         // likewise from the current store
 	acks     map[string]floor // of the current store
 	copies   []copied         // by position
+
+	keptBytes int64 // see storedSizeMax
 }
 
 // copied is the copy of a kept group message that an interrupted attempt has left in the store.
@@ -110,6 +119,7 @@ func (r *restore) verify(info *jetstream.StreamInfo) (err error) {
 			r.result.Expired++
 		default:
 			r.ids, size = append(r.ids, rec.ID), size+int64(len(rec.Name)+len(rec.Data)+recordOverhead)
+			r.backupBytes += storedSizeMax(rec)
 		}
 		return nil
 	})
@@ -153,7 +163,7 @@ func (r *restore) apply(ctx context.Context) (err error) {
 	}
 	defer r.out.close()
 	r.fromFile, r.kept, r.copies, r.acks = nil, nil, nil, map[string]floor{}
-	for _, step := range []func(context.Context) error{r.saveCurrent, r.writeMessages, r.writeAcks, r.writeFollowsAndJobs, r.checkPause} {
+	for _, step := range []func(context.Context) error{r.saveCurrent, r.makeRoom, r.writeMessages, r.writeAcks, r.writeFollowsAndJobs, r.checkPause} {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -199,7 +209,7 @@ func (r *restore) saveCurrent(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.result.Kept = 0
+	r.result.Kept, r.keptBytes = 0, 0
 	indexOf := map[uint64]uint64{} // in kept, by ID
 	var done, start, last uint64
 	err = r.b.scanMessages(ctx, 0, info.State.LastSeq, func(m *storebackup.Record) error {
@@ -218,6 +228,7 @@ func (r *restore) saveCurrent(ctx context.Context) error {
 		}
 		indexOf[m.ID] = r.result.Kept
 		r.result.Kept++
+		r.keptBytes += storedSizeMax(m)
 		return out.Write(m)
 	})
 	return errors.Join(err, out.Close())

@@ -32,7 +32,7 @@ func (b *Inbox) retry(ctx context.Context, request func(context.Context) error) 
 		err := request(soon)
 		cancel()
 		refusal, ok := errors.AsType[*jetstream.APIError](err)
-		if err == nil || ok && refusal.Code < 500 || ctx.Err() != nil || b.Conn.IsClosed() || time.Now().After(end) {
+		if err == nil || ok && refusal.Code < 500 || lacksSpace(err) || ctx.Err() != nil || b.Conn.IsClosed() || time.Now().After(end) {
 			return err
 		}
 	}
