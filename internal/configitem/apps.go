@@ -29,6 +29,13 @@ func ParseApps(content []byte) (byName map[string]BackEnd, err error) {
 	return byName, err
 }
 
+// TableNames returns the sorted names at the top of a TOML document.
+func TableNames(content []byte) ([]string, error) {
+	var table map[string]any
+	err := decodeTOML(content, &table)
+	return slices.Sorted(maps.Keys(table)), err
+}
+
 // decodeTOML replaces the library's errors, which may quote a secret.
 func decodeTOML(content []byte, into any) error {
 	meta, err := toml.Decode(string(content), into)
@@ -44,7 +51,7 @@ func decodeTOML(content []byte, into any) error {
 	return nil
 }
 
-// describeTOML knows no fields, and treats all but url as secrets.
+// describeTOML knows no fields, and treats all texts but url as secrets.
 func describeTOML(content []byte) ([]Line, error) {
 	var table map[string]any
 	if err := decodeTOML(content, &table); err != nil {
@@ -62,6 +69,8 @@ func describeTable(prefix string, table map[string]any) (lines []Line) {
 			continue
 		case []any:
 			shown = fmt.Sprint(slices.Repeat([]string{redact.Mask}, len(v)))
+		case bool:
+			shown = fmt.Sprint(v)
 		case string:
 			if name == "url" {
 				shown = redact.URL(v)

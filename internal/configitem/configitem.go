@@ -22,6 +22,7 @@ const (
 	TokenSecret  = "token_secret"
 	Webhook      = "webhook"
 	Apps         = "apps"
+	Pusher       = "pusher"
 	Allow        = "allow"
 	Deny         = "deny"
 )
@@ -44,6 +45,7 @@ func All() []Item {
 		{TokenSecret, "shared secret of HS256 client tokens", false, describeSecret},
 		{Webhook, "URL and secrets of the webhook (TOML)", false, describeTOML},
 		{Apps, "applications and their webhooks (TOML)", false, describeTOML},
+		{Pusher, "applications of the Pusher protocol, with their keys (TOML)", false, describeTOML},
 		{Allow, "the only networks from which clients may connect", false, describeNetworks},
 		{Deny, "networks from which clients are refused", false, describeNetworks},
 	}

@@ -15,9 +15,6 @@ func (p *Broker) TellPresence(stop <-chan struct{}) {
 	defer clients.Wait()
 	clients.Go(func() { p.publishForClients(stop) })
 	presence := &p.Router.Presence
-	if !presence.Any() {
-		return
-	}
 	b := p.newBatch()
 	timer := time.NewTimer(0)
 	defer timer.Stop()

@@ -59,7 +59,7 @@ const GroupsMax = 1000
 // Admit charges a message to the rate limits of its receivers' applications. If one of them is over its limit,
 // nothing is charged and the error is a *RateError.
 func (p *Broker) Admit(m *message.Message) error {
-	if len(p.Apps) == 0 {
+	if !p.Apps.Any() {
 		return nil
 	}
 	to, now := m.Users, p.Clock()

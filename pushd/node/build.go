@@ -42,7 +42,7 @@ func (n *Node) build() error {
 	if err := n.buildEvents(); err != nil {
 		return err
 	}
-	users := router.Config{Turn: n.events.Turn(), Loops: n.loops, Messages: msgs, Knobs: n.knobs.router, Presence: n.cfg.Presence,
+	users := router.Config{Turn: n.events.Turn, Loops: n.loops, Messages: msgs, Knobs: n.knobs.router, Presence: n.cfg.Presence,
 		UsersMax: 8 << 20, Nanos: clock.Now, Clock: func() uint32 { return reactor.MS(clock.Now()) }}
 	if n.fleet != nil {
 		users.Epoch = n.epoch
@@ -82,8 +82,9 @@ func (n *Node) build() error {
 			w := n.workers.All[h.Loop()]
 			w.Call(func() { w.Table.Doubt(h) })
 		},
-		Apps:   n.knobs.queue.Apps,
-		Uplink: n.events.Uplink(),
+		Apps:      n.knobs.queue.Apps,
+		Uplink:    n.events.Uplink(),
+		HasUplink: n.events.Any,
 	}
 	if n.fleet != nil {
 		n.shared.Others = n.fleet

@@ -3,21 +3,21 @@ package node
 import "github.com/pushfleet/pushfleet/pushd/broker/events"
 
 func (n *Node) buildEvents() (err error) {
-	if n.cfg.Shadow { // which lets nothing out
-		return nil
-	}
 	var inFleet func(user string, online bool) bool
 	if n.cfg.Events.Fleet {
 		inFleet = func(user string, online bool) bool { return n.fleet != nil && n.fleet.SetOnline(user, online) }
 	}
-	n.events = events.Feeds{}
+	n.events = events.NewFeeds(events.Config{Node: n.cfg.NodeName, Epoch: n.epoch, Knobs: n.knobs.events, Log: n.log, Fleet: inFleet})
+	if n.cfg.Shadow { // which lets nothing out
+		return nil
+	}
+	n.backEnds = map[string]events.Target{}
 	for app, c := range n.cfg.BackEnds() {
-		n.events[app], err = events.New(events.Config{URL: c.URL, SecretFile: c.SecretFile, App: app, Node: n.cfg.NodeName, Epoch: n.epoch,
-			Knobs: n.knobs.events, Log: n.log, Fleet: inFleet})
-		if err != nil {
+		if n.backEnds[app], err = (events.Target{URL: c.URL, SecretFile: c.SecretFile}).Load(); err != nil {
 			return err
 		}
 	}
+	n.events.Replace(n.backEnds)
 	return nil
 }
 
@@ -30,7 +30,7 @@ func (n onlineUsers) Each(f func(user string)) {
 			f(user)
 		}
 	})
-	for _, feed := range n.events {
+	for _, feed := range n.events.All() {
 		for _, user := range feed.Leaving() {
 			f(user)
 		}

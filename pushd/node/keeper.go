@@ -74,7 +74,7 @@ func (n *Node) buildKeeper() error {
 			}
 			return nil
 		},
-		Health: n.word, Vet: n.vetKnobs, Successor: n.heir != nil,
+		Health: n.word, Vet: n.preflight, Documents: n.declareConfig(), Successor: n.heir != nil,
 	})
 	if err != nil {
 		return fmt.Errorf("%w; choose a writable directory with --state-dir, or run with --keeper off", err)

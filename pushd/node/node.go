@@ -32,6 +32,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/cluster/nodeinfo"
 	"github.com/pushfleet/pushfleet/pushd/control/access"
 	"github.com/pushfleet/pushfleet/pushd/control/config"
+	"github.com/pushfleet/pushfleet/pushd/control/distributed"
 	"github.com/pushfleet/pushfleet/pushd/control/drain"
 	"github.com/pushfleet/pushfleet/pushd/control/tune"
 	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
@@ -79,7 +80,9 @@ type Node struct {
 	member   *membership.Member
 	inbox    *shards.Store // nil while there can be none
 	fleet    *fleet.Fleet  // nil: the node stands alone
-	events   events.Feeds
+	events   *events.Feeds
+	backEnds map[string]events.Target // of the node's own configuration, by application
+	config   *distributed.Items       // nil without keepers, and on a shadow
 	pusher   pusherSide
 	eraser   *erase.Eraser
 	asker    *ask.Asker
@@ -164,7 +167,11 @@ func newNode(cfg config.Config, log *slog.Logger, h *upgrade.Predecessor) (*Node
 		return nil, err
 	}
 	n.changed = knob.NewChanged(n.knobs.registry)
-	return n, n.build()
+	if err := n.build(); err != nil {
+		return n, err
+	}
+	n.applyConfig()
+	return n, nil
 }
 
 func fdLimit() (int64, error) {

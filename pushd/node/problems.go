@@ -13,6 +13,9 @@ func (n *Node) problems() (all []pushdapi.Problem) {
 	if p := n.member.Problem(); p != nil {
 		all = append(all, *p)
 	}
+	if p := n.configProblem(); p != nil {
+		all = append(all, *p)
+	}
 	if why := n.recorder.Summary().Paused; why != "" {
 		all = append(all, pushdapi.Problem{Code: pushdapi.ProblemRecorderPaused, Message: "the recorder cannot write: " + why})
 	}
@@ -25,6 +28,9 @@ func (n *Node) readiness() error {
 		return err
 	}
 	if p := n.member.Problem(); p != nil && p.NotReady {
+		return errors.New(p.Message)
+	}
+	if p := n.configProblem(); p != nil {
 		return errors.New(p.Message)
 	}
 	return nil

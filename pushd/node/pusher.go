@@ -22,12 +22,14 @@ func (n *Node) buildPusher(routes *router.Config) error {
 	p := &n.pusher
 	p.hooks = backend.NewWebhooks(backend.WebhookConfig{Apps: &p.apps, BytesMax: n.knobs.events.Bytes.Get, Log: n.log,
 		Fleet: func(subject string, present bool) bool { return n.fleet != nil && n.fleet.SetOnline(subject, present) }})
-	if n.cfg.PusherApps == "" || n.cfg.Shadow { // a shadow lets nothing out
+	if n.cfg.Shadow { // which lets nothing out
 		return nil
 	}
-	p.file = &backend.File{Path: n.cfg.PusherApps, Declared: n.cfg.AppNames(), Apps: &p.apps}
-	if _, err := p.file.Load(); err != nil {
-		return err
+	if n.cfg.PusherApps != "" {
+		p.file = &backend.File{Path: n.cfg.PusherApps, Declared: n.cfg.AppNames(), Apps: &p.apps}
+		if _, err := p.file.Load(); err != nil {
+			return err
+		}
 	}
 	for _, a := range p.apps.All() {
 		routes.Presence = append(slices.Clip(routes.Presence), a.PresencePattern())
@@ -37,11 +39,23 @@ func (n *Node) buildPusher(routes *router.Config) error {
 		if others != nil {
 			others(group, name, present)
 		}
-		if group {
+		if group && len(p.apps.All()) > 0 {
 			p.hooks.GroupTurn(string(name), present)
 		}
 	}
 	return nil
+}
+
+// replacePusherApps uses the keepers' applications instead of those of --pusher-apps; nil brings the file back.
+func (n *Node) replacePusherApps(given []*pusher.App) {
+	for _, a := range given {
+		n.shared.Router.Presence.Watch(a.PresencePattern())
+	}
+	if n.pusher.file != nil {
+		n.pusher.file.Replace(given)
+	} else {
+		n.pusher.apps.Set(given)
+	}
 }
 
 // attachPusher needs the broker and the asker.

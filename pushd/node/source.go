@@ -42,7 +42,7 @@ func (n *Node) tell(ctx context.Context, s *figures.Sample) {
 	addStore(ctx, s)
 	tee := n.tap.Status()
 	s.Events = n.events.Figures("")
-	for _, a := range n.shared.Apps {
+	for _, a := range n.shared.Apps.All() {
 		f := a.Figures(reactor.MS(n.shared.Clock.Now()))
 		f.Events, f.Webhooks = n.events.Figures(a.Name), n.pusher.hooks.Figures(a.Name)
 		s.Apps = append(s.Apps, f)
@@ -67,7 +67,7 @@ func (n *Node) auth() pushdapi.Auth {
 	if a.Audience == "" && len(n.cfg.JWT.Audiences) > 0 {
 		a.Audience = n.cfg.JWT.Audiences[0]
 	}
-	if f := n.cfg.JWT.HS256SecretFile; f != "" {
+	if f := n.cfg.JWT.HS256SecretFile; f != "" && !n.tokens.SecretReplaced() {
 		if a.SecretFile = f; !filepath.IsAbs(f) {
 			a.SecretFile, _ = filepath.Abs(f)
 		}

@@ -27,7 +27,7 @@ type Config struct {
 	Knobs    *knob.Registry
 	Fleet    *fleet.Fleet // nil on a node that stands alone
 	Store    Store        // nil on a node that can have none
-	Events   events.Feeds
+	Events   *events.Feeds
 	Webhooks Webhooks
 	Private  *private.Servers
 	Log      *slog.Logger

@@ -5,6 +5,7 @@ package apps
 
 import (
 	"fmt"
+	"math"
 	"regexp"
 	"slices"
 	"strings"
@@ -19,13 +20,21 @@ import (
 // Max bounds the applications of a node.
 const Max = 100
 
-// Set is the applications of a node. It does not change.
-type Set []*App
+// Set is the applications of a node. Its copies share them, and the zero value has none.
+type Set struct{ t *table }
+
+type table struct {
+	registry *knob.Registry
+	now      atomic.Pointer[version]
+}
+
+// version is never changed. A removed application keeps its ID and its knobs, because connections refer to it.
+type version struct{ active, byID []*App }
 
 // App is one of them. All of it may be used from any goroutine.
 type App struct {
 	Name        string
-	ID          uint8 // its place in the Set, from 1
+	ID          uint8 // from 1
 	ConnsMax    *knob.Int
 	QueueBytes  *knob.Int
 	Publish, Up Pace
@@ -56,29 +65,79 @@ func Check(names []string) error {
 }
 
 // New declares the knobs of applications whose names were checked.
-func New(r *knob.Registry, names []string) (s Set) {
-	for i, name := range names {
-		spec := func(last, unit, help string) knob.Spec {
-			return knob.Spec{Name: "app." + name + "." + last, Unit: unit, Risk: knob.Medium, Help: help + " 0 means no separate limit."}
-		}
-		s = append(s, &App{Name: name, ID: uint8(i + 1),
-			ConnsMax:   r.Int(spec("conns_max", "connections", "Maximum connections of the application on one node; more are refused with 429 and reason app_full."), 0, 0, 1<<24),
-			QueueBytes: r.Bytes(spec("queue_bytes_max", "", "Maximum bytes queued for one of the application's connections, if lower than queue.bytes_max."), 0, 0, 1<<30),
-			Publish:    Pace{Max: r.Int(spec("publish_rate_max", "messages/s", "Maximum messages per second that a node accepts for the application's users and groups, with a burst of the same size; more are refused with 429 app_rate."), 0, 0, 100_000_000)},
-			Up:         Pace{Max: r.Int(spec("up_rate_max", "messages/s", "Maximum up messages per second from all of the application's clients on one node; more get the error busy."), 0, 0, 100_000_000)},
-		})
-	}
+func New(r *knob.Registry, names []string) Set {
+	s := Set{&table{registry: r}}
+	s.t.now.Store(&version{})
+	s.Replace(names)
 	return s
+}
+
+// Fits returns why Replace cannot take the names.
+func (s Set) Fits(names []string) error {
+	byID := s.t.now.Load().byID
+	known := len(byID)
+	for _, name := range names {
+		if find(byID, name) == nil {
+			known++
+		}
+	}
+	if known > math.MaxUint8 {
+		return fmt.Errorf("a process can know at most %d applications, including removed ones: run pushctl upgrade first", math.MaxUint8)
+	}
+	return Check(names)
+}
+
+// Replace makes these the applications, and declares the knobs of new ones. One goroutine at a time may call it.
+func (s Set) Replace(names []string) {
+	next := &version{byID: slices.Clone(s.t.now.Load().byID)}
+	for _, name := range names {
+		if find(next.byID, name) == nil {
+			if len(next.byID) == math.MaxUint8 { // only if two lists that each fit change at once
+				continue
+			}
+			next.byID = append(next.byID, declare(s.t.registry, name, uint8(len(next.byID)+1)))
+		}
+		next.active = append(next.active, find(next.byID, name))
+	}
+	s.t.now.Store(next)
+}
+
+// All returns the applications. The slice must not be changed.
+func (s Set) All() []*App {
+	if s.t == nil {
+		return nil
+	}
+	return s.t.now.Load().active
+}
+
+// Any reports whether there is an application.
+func (s Set) Any() bool { return len(s.All()) > 0 }
+
+func find(all []*App, name string) *App {
+	for _, a := range all {
+		if a.Name == name {
+			return a
+		}
+	}
+	return nil
+}
+
+func declare(r *knob.Registry, name string, id uint8) *App {
+	spec := func(last, unit, help string) knob.Spec {
+		return knob.Spec{Name: "app." + name + "." + last, Unit: unit, Risk: knob.Medium, Help: help + " 0 means no separate limit."}
+	}
+	return &App{Name: name, ID: id,
+		ConnsMax:   r.Int(spec("conns_max", "connections", "Maximum connections of the application on one node; more are refused with 429 and reason app_full."), 0, 0, 1<<24),
+		QueueBytes: r.Bytes(spec("queue_bytes_max", "", "Maximum bytes queued for one of the application's connections, if lower than queue.bytes_max."), 0, 0, 1<<30),
+		Publish:    Pace{Max: r.Int(spec("publish_rate_max", "messages/s", "Maximum messages per second that a node accepts for the application's users and groups, with a burst of the same size; more are refused with 429 app_rate."), 0, 0, 100_000_000)},
+		Up:         Pace{Max: r.Int(spec("up_rate_max", "messages/s", "Maximum up messages per second from all of the application's clients on one node; more get the error busy."), 0, 0, 100_000_000)},
+	}
 }
 
 // Of is the application that owns a user or a group; nil for none.
 func (s Set) Of(name string) *App {
 	if owner, _, ok := strings.Cut(name, ":"); ok {
-		for _, a := range s {
-			if a.Name == owner {
-				return a
-			}
-		}
+		return find(s.All(), owner)
 	}
 	return nil
 }
@@ -88,7 +147,7 @@ func (s Set) At(id uint8) *App {
 	if id == 0 {
 		return nil
 	}
-	return s[id-1]
+	return s.t.now.Load().byID[id-1]
 }
 
 // Figures are those of now, by a clock of ms.

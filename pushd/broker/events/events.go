@@ -11,7 +11,6 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
-	"net/url"
 	"strconv"
 	"sync"
 	"time"
@@ -44,14 +43,13 @@ const (
 
 // Config is what New needs.
 type Config struct {
-	URL        string // see GoodURL
-	App        string // whose events it takes; "" for those of all others
-	SecretFile string // see ReadSecrets
-	Node       string
-	Epoch      string // of this start of the node
-	Knobs      Knobs
-	Log        *slog.Logger
-	Transport  http.RoundTripper // nil: one of its own
+	Target           // in a Feed, owned by the sender
+	App       string // whose events it takes; "" for those of all others
+	Node      string
+	Epoch     string // of this start of the node
+	Knobs     Knobs
+	Log       *slog.Logger
+	Transport http.RoundTripper // nil: one of its own
 	// Fleet turns on the events for the whole fleet, and leads to calls of Feed.InFleet. It is told of each
 	// user.online and user.offline, under a lock. It returns false if this node is the whole fleet.
 	Fleet func(user string, online bool) bool
@@ -63,7 +61,6 @@ type Feed struct {
 	Config
 	to      string // URL for people, without its password
 	client  *http.Client
-	secrets [][]byte  // as last read; of the sender
 	dialed  time.Time // when the sender last dropped its connection
 	wake    chan struct{}
 	left    chan struct{} // holds one when somebody has left
@@ -83,6 +80,9 @@ type Feed struct {
 	away    away
 	stats   Stats
 	begin   time.Time
+
+	wanted     Target // see retarget
+	retargeted bool   // the sender has yet to adopt wanted
 }
 
 // request is a number of events that are sent together, as often as it takes.
@@ -111,24 +111,14 @@ type Stats struct {
 	Gone          bool
 }
 
-// New makes a feed; Start starts it. The secret must be good.
-func New(c Config) (*Feed, error) {
-	u, err := url.Parse(c.URL)
-	if err != nil {
-		return nil, errors.New("the events URL does not parse: " + redact.URL(c.URL))
-	}
-	f := &Feed{Config: c, to: redact.URL(c.URL), wake: make(chan struct{}, 1), left: make(chan struct{}, 1), begin: time.Now()}
-	if f.secrets, err = ReadSecrets(c.SecretFile); err != nil {
-		return nil, err
-	}
-	if isSubject(u) {
-		c.Transport = &subject{}
-	}
-	f.client = newClient(c.Transport)
+// New makes a feed; Start starts it. The target must have been loaded.
+func New(c Config) *Feed {
+	f := &Feed{Config: c, wanted: c.Target, wake: make(chan struct{}, 1), left: make(chan struct{}, 1), begin: time.Now()}
+	f.useTarget(c.Target)
 	f.ctx, f.end = context.WithCancel(context.Background())
 	f.stats.Dropped = map[string]uint64{}
 	f.away.since = map[name]time.Time{}
-	return f, nil
+	return f
 }
 
 // Start begins to take events and to send them, until Close or Leave.
@@ -290,7 +280,11 @@ func (f *Feed) account(r *request, dropped string) {
 }
 
 // To is where events go, without a password.
-func (f *Feed) To() string { return f.to }
+func (f *Feed) To() string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return redact.URL(f.wanted.URL)
+}
 
 // Stats tells what became of events.
 func (f *Feed) Stats() Stats {
@@ -309,16 +303,22 @@ func (f *Feed) Stats() Stats {
 	return s
 }
 
-// Close ends a feed whose node has stopped: it says so, and tells what is left as far
-// as a back end that works takes it before ctx is done. It returns how many events
-// are lost.
-func (f *Feed) Close(ctx context.Context) (lost int) {
+// finish adds the last event, and returns its number.
+func (f *Feed) finish() uint64 {
 	f.mu.Lock()
+	defer f.mu.Unlock()
 	if f.on && !f.gone {
 		f.add("node.stopped", time.Now(), nil)
 	}
 	f.on, f.closing = false, true
-	f.mu.Unlock()
+	return f.seq
+}
+
+// Close ends a feed whose node has stopped: it says so, and tells what is left as far
+// as a back end that works takes it before ctx is done. It returns how many events
+// are lost.
+func (f *Feed) Close(ctx context.Context) (lost int) {
+	f.finish()
 	rouse(f.wake)
 	rouse(f.left)
 	stop := context.AfterFunc(ctx, f.end)

@@ -114,10 +114,11 @@ func newFeed(t *testing.T, b http.RoundTripper, room string) *Feed {
 			t.Fatal(err)
 		}
 	}
-	f, err := New(Config{URL: "http://back.test/in", SecretFile: secret, Node: "gw-1", Epoch: "e1", Knobs: k, Log: slog.New(slog.DiscardHandler), Transport: b})
+	target, err := Target{URL: "http://back.test/in", SecretFile: secret}.Load()
 	if err != nil {
 		t.Fatal(err)
 	}
+	f := New(Config{Target: target, Node: "gw-1", Epoch: "e1", Knobs: k, Log: slog.New(slog.DiscardHandler), Transport: b})
 	return f
 }
 

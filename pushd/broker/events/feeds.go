@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
@@ -16,49 +17,118 @@ import (
 // closeTimeout is how long a stopping node waits for its back ends.
 const closeTimeout = 5 * time.Second
 
-// Feeds are the feeds of a node by application. The key "" is for all other names.
-type Feeds map[string]*Feed
+// Feeds are the feeds of a node by application, where "" is for all other names. They can change while the node runs.
+type Feeds struct {
+	shared Config
+	byApp  atomic.Pointer[map[string]*Feed]
 
-// Of returns the feed for a user or a group, or nil.
-func (s Feeds) Of(name string) *Feed {
-	if app, _, ok := strings.Cut(name, ":"); ok && s[app] != nil {
-		return s[app]
-	}
-	return s[""]
+	mu             sync.Mutex
+	started, ended bool
+	lastSeq        map[string]uint64 // of removed feeds, so that a back end that returns sees no number twice
+	removed        sync.WaitGroup    // feeds that send their last events
 }
 
-func (s Feeds) each(do func(*Feed)) {
-	for _, f := range s {
+// NewFeeds returns no feeds yet. All feeds share c, apart from its Target and App.
+func NewFeeds(c Config) *Feeds { return &Feeds{shared: c, lastSeq: map[string]uint64{}} }
+
+// All returns the feeds by application. The map must not be changed.
+func (s *Feeds) All() map[string]*Feed {
+	if all := s.byApp.Load(); all != nil {
+		return *all
+	}
+	return nil
+}
+
+// Any reports whether there is a feed.
+func (s *Feeds) Any() bool { return len(s.All()) > 0 }
+
+// Replace adds, redirects and removes feeds. The targets must have been loaded. A removed feed has closeTimeout for its waiting events.
+func (s *Feeds) Replace(targets map[string]Target) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.ended {
+		return
+	}
+	old, next := s.All(), map[string]*Feed{}
+	for app, t := range targets {
+		if next[app] = old[app]; old[app] != nil {
+			old[app].retarget(t)
+		} else {
+			next[app] = s.add(app, t)
+		}
+	}
+	s.byApp.Store(&next)
+	for app, f := range old {
+		if next[app] == nil {
+			s.lastSeq[app] = f.finish()
+			s.removed.Go(func() { closeFeed(context.Background(), f, s.shared.Log) })
+		}
+	}
+}
+
+func (s *Feeds) add(app string, t Target) *Feed {
+	c := s.shared
+	c.App, c.Target = app, t
+	f := New(c)
+	if f.seq = s.lastSeq[app]; f.seq > 0 {
+		f.add("node.started", time.Now(), nil)
+	}
+	if s.started {
+		f.Start()
+	}
+	return f
+}
+
+func (s *Feeds) end() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.ended = true
+}
+
+// Of returns the feed for a user or a group, or nil.
+func (s *Feeds) Of(name string) *Feed {
+	all := s.All()
+	if app, _, ok := strings.Cut(name, ":"); ok && all[app] != nil {
+		return all[app]
+	}
+	return all[""]
+}
+
+func (s *Feeds) each(do func(*Feed)) {
+	for _, f := range s.All() {
 		do(f)
 	}
 }
 
 // Start starts all feeds.
-func (s Feeds) Start() { s.each((*Feed).Start) }
+func (s *Feeds) Start() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.started = true
+	s.each((*Feed).Start)
+}
 
 // Release resumes all feeds after a failed upgrade.
-func (s Feeds) Release() { s.each((*Feed).Release) }
+func (s *Feeds) Release() { s.each((*Feed).Release) }
 
 // Leave stops all feeds without sending their remaining events.
-func (s Feeds) Leave() { s.each((*Feed).Leave) }
+func (s *Feeds) Leave() {
+	s.end()
+	s.each((*Feed).Leave)
+}
 
-// Turn returns the function for router.Config.Turn, or nil if there are no feeds.
-func (s Feeds) Turn() func(group bool, name []byte, there bool) {
-	if len(s) == 0 {
-		return nil
+// Turn is router.Config.Turn.
+func (s *Feeds) Turn(group bool, name []byte, there bool) {
+	if !s.Any() {
+		return
 	}
-	return func(group bool, name []byte, there bool) {
-		if f := s.Of(string(name)); f != nil {
-			f.Turn(group, name, there)
-		}
+	if f := s.Of(string(name)); f != nil {
+		f.Turn(group, name, there)
 	}
 }
 
-// Uplink returns the function for conn.Shared.Uplink, or nil if there are no feeds.
-func (s Feeds) Uplink() func(users []string, conn string, data, ref []byte) (string, error) {
-	if len(s) == 0 {
-		return nil
-	}
+// Uplink returns the function for conn.Shared.Uplink.
+func (s *Feeds) Uplink() func(users []string, conn string, data, ref []byte) (string, error) {
 	return func(users []string, conn string, data, ref []byte) (code string, err error) {
 		f := s.Of(cmp.Or(users...))
 		if f == nil {
@@ -72,48 +142,51 @@ func (s Feeds) Uplink() func(users []string, conn string, data, ref []byte) (str
 }
 
 // Acked reports a user's acknowledgement to their feed.
-func (s Feeds) Acked(user string, seq uint64) {
+func (s *Feeds) Acked(user string, seq uint64) {
 	if f := s.Of(user); f != nil {
 		f.Acked(user, seq)
 	}
 }
 
 // HandOver sends the state of all feeds to a successor process.
-func (s Feeds) HandOver(l *handover.Link) (err error) {
+func (s *Feeds) HandOver(l *handover.Link) (err error) {
 	s.each(func(f *Feed) { err = errors.Join(err, f.HandOver(l)) })
 	return err
 }
 
 // TakeOver reads a record of HandOver.
-func (s Feeds) TakeOver(record []byte) error {
-	if f := s[AppOf(record)]; f != nil {
+func (s *Feeds) TakeOver(record []byte) error {
+	if f := s.All()[AppOf(record)]; f != nil {
 		return f.TakeOver(record)
 	}
 	return nil
 }
 
 // Close reports that the node has stopped, sends the remaining events, and logs how many are lost.
-func (s Feeds) Close(ctx context.Context, log *slog.Logger) {
+func (s *Feeds) Close(ctx context.Context, log *slog.Logger) {
+	s.end()
+	for _, f := range s.All() {
+		s.removed.Go(func() { closeFeed(ctx, f, log) })
+	}
+	s.removed.Wait()
+}
+
+func closeFeed(ctx context.Context, f *Feed, log *slog.Logger) {
 	ctx, cancel := context.WithTimeout(ctx, closeTimeout)
 	defer cancel()
-	var all sync.WaitGroup
-	for _, f := range s {
-		all.Go(func() {
-			if lost := f.Close(ctx); lost > 0 {
-				log.Error("events that the back end did not accept are lost", "to", f.To(), "events", lost)
-			}
-		})
+	if lost := f.Close(ctx); lost > 0 {
+		log.Error("events that the back end did not accept are lost", "to", f.To(), "events", lost)
 	}
-	all.Wait()
 }
 
 // Figures returns the metrics of an application's feed, or nil if it has none.
-func (s Feeds) Figures(app string) *pushdapi.Events {
-	if s[app] == nil {
+func (s *Feeds) Figures(app string) *pushdapi.Events {
+	f := s.All()[app]
+	if f == nil {
 		return nil
 	}
-	q := s[app].Stats()
-	return &pushdapi.Events{To: s[app].To(), Queued: int64(q.Events), Bytes: q.Bytes, WaitSeconds: q.Oldest.Seconds(),
+	q := f.Stats()
+	return &pushdapi.Events{To: f.To(), Queued: int64(q.Events), Bytes: q.Bytes, WaitSeconds: q.Oldest.Seconds(),
 		In: windowsOf(q.Windows.In), Out: windowsOf(q.Windows.Out), Level: windowsOf(q.Windows.Level), Peak: windowsOf(q.Windows.Peak),
 		Sent: q.Sent, Retries: q.Retries, Busy: q.Busy, DroppedBy: q.Dropped, Failing: q.Failing, Gone: q.Gone}
 }

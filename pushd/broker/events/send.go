@@ -45,7 +45,7 @@ type failure struct {
 
 // send sends one request after the other, until the feed ends.
 func (f *Feed) send() {
-	defer f.client.CloseIdleConnections()
+	defer func() { f.client.CloseIdleConnections() }()
 	for f.ctx.Err() == nil {
 		r, wait := f.next()
 		if r != nil && !r.refused.IsZero() {
@@ -134,13 +134,16 @@ func (f *Feed) pause(try int, after time.Duration) bool {
 	defer timer.Stop()
 	for {
 		f.mu.Lock()
-		closing, held := f.closing, f.held
+		closing, held, retargeted := f.closing, f.held, f.retargeted
 		f.mu.Unlock()
 		if closing {
 			f.end() // a node that stops does not wait for a back end that fails
 		}
 		if closing || held {
 			return false
+		}
+		if retargeted {
+			return true
 		}
 		select {
 		case <-f.ctx.Done():
@@ -180,13 +183,14 @@ func (f *Feed) stop() {
 	f.aside = aside{}
 	f.count(0, lost)
 	f.mu.Unlock()
-	f.Log.Error("the back end responded with 410; no more events are sent until the node restarts", "to", f.to, "dropped", lost)
+	f.Log.Error("the back end responded with 410; no more events are sent until the node restarts or the URL changes", "to", f.to, "dropped", lost)
 }
 
 // attempt sends a request once; nil tells that it was taken.
 func (f *Feed) attempt(r *request) *failure {
-	if s, err := ReadSecrets(f.SecretFile); err == nil {
-		f.secrets = s
+	f.adoptTarget()
+	if t, err := f.Load(); err == nil {
+		f.Secrets = t.Secrets
 	}
 	if time.Since(f.dialed) > connAgeMax {
 		f.redial()
@@ -253,7 +257,7 @@ func (f *Feed) request(ctx context.Context, r *request) (*http.Request, error) {
 	at := strconv.FormatInt(time.Now().Unix(), 10)
 	q.Header = http.Header{
 		"Content-Type": {"application/json"}, "User-Agent": {"pushd/" + build.Version},
-		"Webhook-Id": {r.id}, "Webhook-Timestamp": {at}, "Webhook-Signature": {sign(f.secrets, r.id, at, body)},
+		"Webhook-Id": {r.id}, "Webhook-Timestamp": {at}, "Webhook-Signature": {sign(f.Secrets, r.id, at, body)},
 	}
 	return q, nil
 }

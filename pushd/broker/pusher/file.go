@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"os"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol/pusher"
@@ -18,6 +19,19 @@ type File struct {
 	Apps     *pusher.Apps
 
 	text []byte // as last read
+
+	mu         sync.Mutex
+	own, given []*pusher.App // of the file, and of Replace
+}
+
+// Replace sets Apps to a list instead of the file's applications; nil brings those back.
+func (f *File) Replace(given []*pusher.App) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.given = given; given == nil {
+		given = f.own
+	}
+	f.Apps.Set(given)
 }
 
 // Load reads the file. After an error, Apps is unchanged.
@@ -30,11 +44,14 @@ func (f *File) Load() (changed bool, err error) {
 	if err != nil {
 		return false, fmt.Errorf("%s: %w", f.Path, err)
 	}
-	if f.text != nil && !slices.EqualFunc(list, f.Apps.All(), func(a, b *pusher.App) bool { return a.Name == b.Name }) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.text != nil && !slices.EqualFunc(list, f.own, func(a, b *pusher.App) bool { return a.Name == b.Name }) {
 		return false, fmt.Errorf("%s: applications were added or removed: run pushctl upgrade", f.Path)
 	}
-	f.text = text
-	f.Apps.Set(list)
+	if f.text, f.own = text, list; f.given == nil {
+		f.Apps.Set(list)
+	}
 	return true, nil
 }
 

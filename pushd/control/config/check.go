@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/configitem"
 	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/internal/settings"
 	"github.com/pushfleet/pushfleet/pushd/cluster/dispatch"
@@ -34,6 +35,7 @@ func (c *Config) Check(readFile func(string) ([]byte, error)) settings.Problems 
 		c.checkEvents(add, readFile)
 		c.checkPusher(add, readFile)
 		c.checkNode(add)
+		c.checkRequired(add)
 		if _, err := c.Verifier(readFile, nil); err != nil {
 			for line := range strings.SplitSeq(err.Error(), "\n") {
 				add("auth.jwt", "%s", line)
@@ -107,6 +109,7 @@ func (c *Config) Verifier(readFile func(string) ([]byte, error), log *slog.Logge
 		HS256SecretFile: c.JWT.HS256SecretFile, Ed25519PublicKeyFile: c.JWT.Ed25519PublicKeyFile, RS256PublicKeyFile: c.JWT.RS256PublicKeyFile,
 		Keys: c.JWT.Keys, Saved: filepath.Join(c.StateDir, "token-keys.json"),
 		Audience: c.JWT.Audience, Audiences: c.JWT.Audiences, Claims: c.JWT.Claims, Issuer: c.JWT.Issuer, Leeway: c.JWT.Leeway, Log: log,
+		KeysLater: c.requires(configitem.TokenKeys, configitem.TokenSecret),
 		ReadFile: func(path string) ([]byte, error) {
 			data, err := settings.ReadText(readFile, path)
 			if err != nil {

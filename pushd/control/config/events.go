@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/pushfleet/pushfleet/internal/configitem"
 	"github.com/pushfleet/pushfleet/internal/redact"
 	"github.com/pushfleet/pushfleet/internal/settings"
 	"github.com/pushfleet/pushfleet/pushd/broker/apps"
@@ -61,7 +62,7 @@ func (c *Config) checkEvents(add settings.Adder, readFile func(string) ([]byte, 
 	if len(all) == 0 && c.Events.SecretFile != "" {
 		add("events.url", "a webhook secret is set without a URL: add --events-url https://HOST/PATH, or remove --events-secret-file")
 	}
-	if len(all) == 0 && c.Events.Fleet {
+	if len(all) == 0 && c.Events.Fleet && !c.requires(configitem.Webhook, configitem.Apps) {
 		add("events.fleet", "there is no back end for these events: add --events-url https://HOST/PATH, or remove --events-fleet")
 	}
 	for _, app := range slices.Sorted(maps.Keys(all)) {

@@ -29,6 +29,7 @@ type Keeper struct {
 	TokenFile   string   // holds the bearer token; "" = none
 	CA          string   // PEM file of roots for the keepers' certificates; "" = the system's
 	Labels      []string // NAME=VALUE, by which knobs are set for groups of nodes
+	Require     []string // items of configuration without which the node is not ready
 	IdentityDir string   // from pushctl init or join; "" = none
 
 	// Of the member inside.

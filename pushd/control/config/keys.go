@@ -99,6 +99,8 @@ func keeperKeys() []key {
 			Value: settings.Text(func(c *Config) *string { return &c.Keeper.IdentityDir })},
 		{Name: "labels", Flag: "label", Group: groupKeeper, Arg: "NAME=VALUE", Help: "label by which knobs can target this node, such as app=shop; repeatable",
 			Value: settings.List(func(c *Config) *[]string { return &c.Keeper.Labels })},
+		{Name: "require_config", Flag: "require-config", Group: groupKeeper, Arg: "ITEM", Help: "item of pushctl config, such as certificates, for which the node needs no files; it is not ready until the keepers have given it the item; repeatable",
+			Value: settings.List(func(c *Config) *[]string { return &c.Keeper.Require })},
 		{Name: "keeper_api", Flag: "keeper-api", Group: groupKeeper, Arg: "IP:PORT", Help: "API address of the embedded keeper; loopback only",
 			Value: settings.Addr(func(c *Config) *string { return &c.Keeper.API })},
 		{Name: "keeper_raft", Flag: "keeper-raft", Group: groupKeeper, Arg: "IP:PORT", Help: "Raft address of the embedded keeper; loopback only",

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"github.com/pushfleet/pushfleet/internal/configitem"
 	"github.com/pushfleet/pushfleet/internal/settings"
 	"github.com/pushfleet/pushfleet/internal/tlsfile"
 )
@@ -45,7 +46,7 @@ func tlsKeys() []key {
 
 func (c *Config) checkTLS(add settings.Adder, readFile func(string) ([]byte, error)) {
 	t := &c.TLS
-	if c.Auth == AuthCert && t.ClientCA == "" {
+	if c.Auth == AuthCert && t.ClientCA == "" && !c.requires(configitem.ClientCA) {
 		add("auth.mode", "no client CA is configured, so no client could connect: add --tls-client-ca")
 	}
 	switch {
@@ -54,7 +55,7 @@ func (c *Config) checkTLS(add settings.Adder, readFile func(string) ([]byte, err
 			add("listen_tls", "the other TLS settings have no effect without an address: add --listen-tls IP:PORT")
 		}
 		return
-	case len(t.Certs) == 0 || len(t.Certs) != len(t.Keys):
+	case len(t.Certs) == 0 && !c.requires(configitem.Certificates) || len(t.Certs) != len(t.Keys):
 		add("tls.cert", "there are %d certificates and %d keys: give --tls-cert and --tls-key, one key for each certificate in the same order", len(t.Certs), len(t.Keys))
 		return
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/knob"
@@ -13,7 +14,7 @@ import (
 // Presence knows which users are in those groups whose members are told who comes
 // and who goes. Safe for concurrent use.
 type Presence struct {
-	patterns []string                               // of the groups
+	patterns atomic.Pointer[[]string]               // of the groups
 	turn     func(group, member string, there bool) // see Config.MemberTurn
 	max      *knob.Int
 	changed  chan struct{} // holds one when somebody has come or gone
@@ -47,15 +48,25 @@ type Arrival struct {
 const leaveAfter = 5 * time.Second
 
 func (p *Presence) init(patterns []string, max *knob.Int) {
-	*p = Presence{patterns: patterns, max: max, changed: make(chan struct{}, 1), groups: map[string]map[string]*guest{}}
+	*p = Presence{max: max, changed: make(chan struct{}, 1), groups: map[string]map[string]*guest{}}
+	p.patterns.Store(&patterns)
+}
+
+// Watch adds a pattern. Connections that are already in its groups are not counted.
+func (p *Presence) Watch(pattern string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if old := *p.patterns.Load(); !slices.Contains(old, pattern) {
+		p.patterns.Store(new(append(slices.Clone(old), pattern)))
+	}
 }
 
 // Any tells whether there can be such groups.
-func (p *Presence) Any() bool { return len(p.patterns) > 0 }
+func (p *Presence) Any() bool { return len(*p.patterns.Load()) > 0 }
 
 // Watches tells whether a group is one of them.
 func (p *Presence) Watches(group string) bool {
-	return slices.ContainsFunc(p.patterns, func(pattern string) bool { return push.Matches(pattern, group) })
+	return slices.ContainsFunc(*p.patterns.Load(), func(pattern string) bool { return push.Matches(pattern, group) })
 }
 
 // Enter counts one more connection of a member of a watched group. Unless info is empty, it replaces the member's info.
@@ -77,6 +88,9 @@ func (p *Presence) count(group, user, info string, by int32) {
 
 func (p *Presence) one(group, user, info string, by int32) (news bool) {
 	there := p.groups[group]
+	if by < 0 && (there[user] == nil || there[user].conns == 0) { // it entered before Watch
+		return false
+	}
 	if there == nil {
 		there = map[string]*guest{}
 		p.groups[group] = there

@@ -173,7 +173,7 @@ func (t *Table) takeOver(d *handover.Conn, fd int, in *slab.Incoming) error {
 	t.SetProfile(slot, d.Profile)
 	if c.Queue.Dialect = d.Dialect; d.Dialect {
 		t.EnterApp(c, d.App+":")
-	} else if len(t.Apps) > 0 && c.Users != 0 {
+	} else if t.Apps.Any() && c.Users != 0 {
 		users := t.Router.Users(t.Handle(slot), c.Users)
 		t.EnterApp(c, users[len(users)-1])
 	}

@@ -94,7 +94,7 @@ func (s *Commands) execute(slot uint32, c *conn.Conn, cmd *protocol.Command, los
 		}
 		s.mail.Ack(slot, c, cmd.Seq)
 	case protocol.CmdUp:
-		if s.Uplink == nil {
+		if s.Uplink == nil || s.HasUplink != nil && !s.HasUplink() {
 			s.Totals.UplinkNone++
 			return "no_uplink", errors.New("this node has no back end for uplink data")
 		}

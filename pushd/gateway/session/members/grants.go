@@ -119,7 +119,7 @@ func (m *Set) MayBind(slot uint32, c *conn.Conn, group string) bool {
 		return m.anyAllows(grants, group)
 	}
 	g := grant{binds: m.binds[slot]}
-	if len(m.Apps) > 0 {
+	if m.Apps.Any() {
 		g.users = m.Router.Users(m.Handle(slot), c.Users)
 	}
 	return m.allows(&g, group)
@@ -135,7 +135,7 @@ func (m *Set) allows(g *grant, group string) bool {
 	if g.binds != (patterns{}) {
 		return auth.MayBind(strings.SplitSeq(g.binds.Value(), "\n"), group)
 	}
-	return m.Knobs.GroupsOpen.Get() && (len(m.Apps) == 0 ||
+	return m.Knobs.GroupsOpen.Get() && (!m.Apps.Any() ||
 		slices.ContainsFunc(g.users, func(user string) bool { return m.Apps.Of(user) == m.Apps.Of(group) }))
 }
 

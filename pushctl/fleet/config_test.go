@@ -1,0 +1,83 @@
+package fleet
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/testnode"
+	"github.com/pushfleet/pushfleet/pushctl/app"
+)
+
+// TestConfigCommands runs the commands against real nodes, and moves the items to another keeper in a backup.
+func TestConfigCommands(t *testing.T) {
+	const secret = "whsec_MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY="
+	dir := t.TempDir()
+	file := func(name, content string) string {
+		path := filepath.Join(dir, name)
+		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return path
+	}
+	var n *testnode.Node
+	startNode := func() {
+		n = testnode.Start(t, testnode.Embedded)
+		n.Eventually("the node follows its keeper", func(s *pushdapi.Stats) bool { return s.Follow.Connected })
+	}
+	f := func(command string, exit int, want string) string {
+		t.Helper()
+		var out strings.Builder
+		e := app.Host()
+		e.Out, e.Err, e.Terminal = &out, &out, false
+		e.Getenv = func(name string) string {
+			return map[string]string{"HOME": dir, "XDG_CONFIG_HOME": dir, "LANG": "C.UTF-8"}[name]
+		}
+		args := append([]string{"--keeper", n.KeeperSocket(), "--timeout", "1m"}, strings.Fields(command)...)
+		if got := app.Run(args, e, Config, Knob, Keeper); got != exit || !strings.Contains(out.String(), want) || strings.Contains(out.String(), secret[6:20]) {
+			t.Errorf("%s: exit status %d, want %d, %q and no secret", command, got, exit, want)
+		}
+		t.Logf("%s\n%s", command, &out)
+		return out.String()
+	}
+	startNode()
+	webhook := "url = 'http://" + n.PrivateAddr() + "/hook'\nsecrets = ['" + secret + "']\n"
+	first, second := file("first", "[shop]\n"+webhook), file("second", "[chat]\n[shop]\n"+strings.Replace(webhook, "ZWY=", "ZWU=", 1))
+	f("config rollback apps", app.ExitFailed, "nothing to roll back")
+	f("config set app "+first, app.ExitUsage, "use one of certificates")
+	f("config set token_secret "+secret, app.ExitFailed, "no such file")
+	f("config set deny "+first, app.ExitFailed, "line 1 is not an address")
+	f("config set apps "+file("bad", "[Shop]"), app.ExitFailed, "not a valid application name")
+	f("config diff apps "+first, 0, "+ [shop]")
+	f("config set apps --dry-run "+first, 0, "shop.secrets = [xxxxx]")
+	f("config get apps", 0, "not set")
+	f("config set apps --wait 1m --why launch "+first, 0, "config.apps")
+	f("config diff apps "+first, 0, "no difference")
+	f("config diff apps "+second, 0, "- shop.secrets = [xxxxx]\n+ [chat]\n+ shop.secrets = [xxxxx]")
+	f("config set apps --guard conns<9 --soak 0s "+second, 0, "done")
+	f("config diff apps", 0, "+ [chat]")
+	f("config history", 0, "launch")
+	f("config get -o json", 0, `"[chat]"`)
+	f("config rollback apps --wait 1m", 0, "config.apps")
+	f("config diff apps "+first, 0, "no difference")
+	f("keeper audit", 0, "config.apps=doc-")
+	if out := f("knob export", 0, ""); strings.Contains(out, "config.") {
+		t.Error("knob export has the items")
+	}
+
+	plain, sealed := filepath.Join(dir, "plain"), filepath.Join(dir, "sealed")
+	passphrase := " --passphrase-file " + file("passphrase", "a passphrase for the test\n")
+	f("keeper backup "+plain, 0, "leaves out the items")
+	f("keeper backup "+sealed+passphrase, 0, "written")
+	f("config unset apps", 0, "config.apps")
+	f("config diff apps", 0, "- [shop]")
+	startNode()
+	f("keeper restore "+plain, 0, "set the missing items again")
+	f("config get apps", 0, "not set")
+	f("keeper restore "+sealed, app.ExitFailed, "add --passphrase-file")
+	f("keeper restore "+sealed+" --passphrase-file "+first, app.ExitFailed, "passphrase is wrong")
+	f("keeper restore --wait 1m "+sealed+passphrase, 0, "config.apps")
+	n.Eventually("the new node has the application", func(s *pushdapi.Stats) bool { return len(s.Apps) == 1 && s.Apps[0].Events != nil })
+}

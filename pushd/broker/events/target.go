@@ -1,0 +1,61 @@
+package events
+
+import (
+	"errors"
+	"net/url"
+	"reflect"
+
+	"github.com/pushfleet/pushfleet/internal/redact"
+)
+
+// Target is a back end, and the secrets with which its requests are signed.
+type Target struct {
+	URL        string   // see GoodURL
+	SecretFile string   // see ReadSecrets; it is read again for each request
+	Secrets    [][]byte // used if there is no SecretFile
+}
+
+// Load checks the URL and reads the secrets of SecretFile.
+func (t Target) Load() (_ Target, err error) {
+	if _, err := url.Parse(t.URL); err != nil {
+		return t, errors.New("the events URL does not parse: " + redact.URL(t.URL))
+	}
+	if t.SecretFile != "" || t.Secrets == nil {
+		t.Secrets, err = ReadSecrets(t.SecretFile)
+	}
+	return t, err
+}
+
+// retarget sends the waiting and all later events to a loaded target, without waiting for the pause after a failure.
+func (f *Feed) retarget(t Target) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if t.URL != f.wanted.URL {
+		f.gone, f.stats.Failing = false, ""
+	}
+	if !reflect.DeepEqual(t, f.wanted) {
+		f.wanted, f.retargeted = t, true
+		rouse(f.wake)
+	}
+}
+
+// adoptTarget is called by the sender before each request.
+func (f *Feed) adoptTarget() {
+	f.mu.Lock()
+	t, changed := f.wanted, f.retargeted
+	f.retargeted = false
+	f.mu.Unlock()
+	if changed {
+		f.client.CloseIdleConnections()
+		f.useTarget(t)
+	}
+}
+
+func (f *Feed) useTarget(t Target) {
+	f.Target, f.to = t, redact.URL(t.URL)
+	transport := f.Transport
+	if u, _ := url.Parse(t.URL); isSubject(u) { // Load has parsed it
+		transport = &subject{}
+	}
+	f.client = newClient(transport)
+}
