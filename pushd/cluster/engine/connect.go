@@ -3,16 +3,11 @@ package engine
 import (
 	"errors"
 	"fmt"
-	"net"
 	"slices"
-	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/nats-io/nats.go"
-	"golang.org/x/sys/unix"
 
-	"github.com/pushfleet/pushfleet/internal/rawsys"
 	"github.com/pushfleet/pushfleet/internal/redact"
 )
 
@@ -41,13 +36,14 @@ func (e *Engine) connect(url string, more ...nats.Option) (*nats.Conn, error) {
 	if e.closed {
 		return nil, errClosed
 	}
+	d := newDialer()
 	o := []nats.Option{
 		nats.Name(e.cfg.Node), nats.PingInterval(pingEvery), nats.MaxPingsOutstanding(pingsOut), nats.FlusherTimeout(writeMax),
 		nats.Timeout(min(dialMax+time.Duration(len(e.conns))*handshakeEach, handshakeMax)),
-		nats.MaxReconnects(-1), nats.CustomReconnectDelay(retryDelay), nats.RetryOnFailedConnect(true), nats.ReconnectBufSize(-1),
+		nats.MaxReconnects(-1), nats.CustomReconnectDelay(d.delay), nats.RetryOnFailedConnect(true), nats.ReconnectBufSize(-1),
 		nats.IgnoreAuthErrorAbort(), // without it, a password that is refused twice closes the connection for good
 		nats.NoCallbacksAfterClientClose(), nats.ErrorHandler(e.complain), nats.ReconnectErrHandler(e.unreached(url)),
-		nats.SetCustomDialer(&dialer{net: net.Dialer{Timeout: dialMax, KeepAlive: -1, Control: limitRetransmits}}),
+		nats.SetCustomDialer(d),
 	}
 	c, err := nats.Connect(url, slices.Concat(o, e.cfg.Login.options(), more)...)
 	if err != nil { // it may quote the URL
@@ -109,7 +105,7 @@ func (e *Engine) complain(_ *nats.Conn, s *nats.Subscription, err error) {
 func (e *Engine) unreached(url string) nats.ConnErrHandler {
 	var told string // callbacks of a connection come one by one
 	return func(c *nats.Conn, err error) {
-		if errors.Is(err, nats.ErrNoServers) {
+		if errors.Is(err, nats.ErrNoServers) || errors.Is(err, errLater) {
 			return
 		}
 		if e.unreachable.Store(&err); err.Error() == told {
@@ -119,31 +115,3 @@ func (e *Engine) unreached(url string) nats.ConnErrHandler {
 		e.cfg.Log.Warn("engine: cannot reach a NATS server; retrying", "url", redact.URL(url), "err", err)
 	}
 }
-
-// dialer puts off the first attempt, for which nats.Connect would wait, to the
-// goroutine that makes all others.
-type dialer struct {
-	net   net.Dialer
-	asked atomic.Bool
-}
-
-func (d *dialer) Dial(network, address string) (net.Conn, error) {
-	if !d.asked.Swap(true) {
-		return nil, errLater
-	}
-	c, err := d.net.Dial(network, address)
-	if err != nil {
-		return nil, err
-	}
-	return rawsys.WithRawWrites(c), nil
-}
-
-func limitRetransmits(_, _ string, c syscall.RawConn) (err error) {
-	lost := c.Control(func(fd uintptr) {
-		err = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(writeMax/time.Millisecond))
-	})
-	return errors.Join(lost, err)
-}
-
-// errLater looks to nats.Connect like a server that is not there yet.
-var errLater = errors.Join(errors.New("not yet"), syscall.ECONNREFUSED)
