@@ -103,7 +103,7 @@ control_plane() {
 		contexts: [{name: test, context: {cluster: test, user: admin}}]
 	YAML
 	await kubectl get --raw /readyz
-	start kube-controller-manager --kubeconfig "$KUBECONFIG" --leader-elect=false --root-ca-file "$dir/certs/apiserver.crt"
+	start kube-controller-manager --kubeconfig "$KUBECONFIG" --leader-elect=false --root-ca-file "$dir/certs/apiserver.crt" --flex-volume-plugin-dir "$dir/volume-plugins"
 	start kube-scheduler --kubeconfig "$KUBECONFIG" --leader-elect=false
 	start kube-proxy --kubeconfig "$KUBECONFIG" --proxy-mode nftables --cluster-cidr 10.88.0.0/24 --conntrack-max-per-core 0 --oom-score-adj 0
 	# Answers are cached for 30 s, as in a cluster from kubeadm.
