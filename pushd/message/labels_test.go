@@ -1,6 +1,7 @@
 package message
 
 import (
+	"cmp"
 	"strings"
 	"testing"
 )
@@ -41,7 +42,28 @@ func TestLabels(t *testing.T) {
 	f(`{"data":1,"except":"a\"b/0.1f.2"}`, "names no connection", "")
 	f(`{"data":1,"except":"abc/00.1f.2"}`, "names no connection", "")
 	f(`{"data":1,"event":""}`, "event has 0 bytes", "")
+	f(`{"data":1,"retain":1}`, "retain must be true or false", "")
 	f(`{"data":1,"groups":[1]}`, "groups must be an array of strings", "")
+}
+
+func TestTargetsOfRooms(t *testing.T) {
+	f := func(in string, all bool, want string) {
+		t.Helper()
+		var m Message
+		got := ""
+		if err := cmp.Or(Parse([]byte(in), &m), m.CheckTarget(all)); err != nil {
+			got = err.(*Error).Code
+		}
+		if got != want {
+			t.Errorf("%s: got %q, want %q", in, got, want)
+		}
+	}
+	f(`{"data":1,"groups":["a","b"],"retain":true}`, true, "")
+	f(`{"data":1,"groups":[]}`, true, "bad_field")
+	f(`{"data":1,"groups":["a"],"group":"b"}`, false, "bad_target")
+	f(`{"data":1,"user":"a","retain":true}`, false, "bad_field")
+	f(`{"data":1,"retain":true}`, true, "bad_field")
+	f(`{"data":1,"group":"a","retain":true,"class":"stored"}`, false, "bad_field")
 }
 
 func FuzzParseLabels(f *testing.F) {

@@ -100,6 +100,8 @@ func TestRightsOfEveryRoute(t *testing.T) {
 		{"POST /v1/send", "", `{"users":["shop:ann","chat:bob"],"data":1}`, "only-send"},
 		{"POST /v1/send", "", `{"group":"shop:news","data":1}`, "only-send shop shop-groups"},
 		{"POST /v1/broadcast", "", `{"data":1}`, "only-broadcast"},
+		{"POST /v1/send", "", `{"groups":["shop:news","shop:sale"],"data":1}`, "only-send shop shop-groups"},
+		{"POST /v1/send", "", `{"groups":["shop:news","chat:lobby"],"data":1}`, "only-send"},
 		{"POST /v1/broadcast", "", `{"group":"shop:news","data":1}`, "only-broadcast shop shop-groups"},
 		{"POST /v1/publish", "", `{"user":"shop:ann","data":1}` + "\n", "only-publish shop shop-users"},
 		{"GET /v1/openapi.json", "", "", "read only-send only-broadcast only-publish only-users only-kick only-groups" + limited},
