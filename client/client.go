@@ -29,6 +29,10 @@ type Message struct {
 	User  string          `json:"user"`  // to whom
 	Group string          `json:"group"` // or to which group; neither for a message to everybody
 	ID    string          `json:"id"`    // as published, if it was
+
+	Event    string `json:"event"`    // the event name, if the publisher gave one
+	From     string `json:"from"`     // the user whose client published it, or an author that the back end named
+	Retained bool   `json:"retained"` // it is the group's last value, sent because the client has joined
 }
 
 // Gap tells that messages are missing: fetch anew what they would have told.
@@ -118,7 +122,8 @@ type Client struct {
 	handled string    // and behind what was handled
 	acked   string    // position up to which the node knows that messages were handled
 	groups  map[string]*group
-	line    *line // nil while there is none
+	ids     []string // of the latest connections, the newest last
+	line    *line    // nil while there is none
 }
 
 // New returns a client of the node or balancer at url, such as https://push.example/connect.
@@ -170,7 +175,12 @@ func (c *Client) Run(ctx context.Context) error {
 // Up sends data, as JSON, to the back end (pushd --events-url), and returns when the node has it. It fails
 // at once while there is no connection. If ctx or the connection ends before the answer, nobody knows.
 func (c *Client) Up(ctx context.Context, data any) error {
-	text, err := json.Marshal(data)
+	return c.call(ctx, command{Type: "up"}, data)
+}
+
+// call sends a command with data, and waits for the answer.
+func (c *Client) call(ctx context.Context, question command, data any) (err error) {
+	question.Data, err = json.Marshal(data)
 	if err != nil {
 		return err
 	}
@@ -182,7 +192,7 @@ func (c *Client) Up(ctx context.Context, data any) error {
 			return
 		}
 		l.tasks.Go(func() { // ends with the line
-			answer, err := c.ask(l, command{Type: "up", Data: text})
+			answer, err := c.ask(l, question)
 			if err == nil && answer.Type != "ok" {
 				err = answer.err()
 			}

@@ -27,6 +27,7 @@ type group struct {
 	name          string
 	bound         bool // by Bind
 	subscriptions []*Subscription
+	roster        roster
 
 	received string // position of the newest frame; the next request resumes from here
 	handed   string // of the last frame that was given to handlers; a new subscription starts here
@@ -224,12 +225,13 @@ func (c *Client) join(l *line, g *group) {
 
 // bind sends the command if the group is still wanted, and reports whether the node has answered.
 func (c *Client) bind(l *line, g *group) (_ frame, ok bool) {
+	bind, ok := c.bindCommand(l, g)
 	l.membership.Lock()
-	if c.group(g.name) != g {
+	if !ok || c.group(g.name) != g {
 		l.membership.Unlock()
 		return frame{}, false
 	}
-	pending := c.post(l, command{Type: "bind", Group: g.name, Resume: true})
+	pending := c.post(l, bind)
 	l.membership.Unlock()
 	answer, err := l.await(pending)
 	return answer, err == nil

@@ -19,7 +19,7 @@ func (c *Client) add(l *line, f frame) {
 		return // it comes again on the next line
 	}
 	c.newest = cmp.Or(f.Pos, c.newest)
-	if c.address(&f) {
+	if c.hideOwn(&f); c.address(&f) {
 		c.enqueue(f)
 	}
 }
@@ -44,6 +44,9 @@ func (c *Client) handle(ctx context.Context) error {
 		f, subscriptions, ok := c.next(ctx)
 		if !ok {
 			return nil
+		}
+		if len(f.to) == 1 {
+			f.list = f.to[0].roster.apply(&f)
 		}
 		own := SubscriptionOptions{OnMessage: c.options.OnMessage, OnGap: c.options.OnGap, OnPresence: c.options.OnPresence}
 		if err := own.call(ctx, f); err != nil {
@@ -85,12 +88,17 @@ func (c *Client) next(ctx context.Context) (f frame, subscriptions []*Subscripti
 }
 
 func (o *SubscriptionOptions) call(ctx context.Context, f frame) error {
+	if f.list != nil && o.OnMembers != nil {
+		if err := o.OnMembers(ctx, *f.list); err != nil {
+			return err
+		}
+	}
 	switch {
 	case f.Type == "" && o.OnMessage != nil:
 		return o.OnMessage(ctx, f.Message)
 	case f.Type == "gap" && o.OnGap != nil:
 		return o.OnGap(ctx, f.Gap)
-	case (f.Type == "join" || f.Type == "leave") && o.OnPresence != nil:
+	case (f.Type == "join" && !f.Update || f.Type == "leave") && o.OnPresence != nil:
 		return o.OnPresence(ctx, Presence{Group: f.Group, User: f.User, Joined: f.Type == "join"})
 	}
 	return nil

@@ -40,10 +40,20 @@ type frame struct {
 	RetryMS int64    `json:"retry_ms"`
 	URLs    []string `json:"urls"`
 	Left    []string `json:"left"`
-	More    bool     `json:"more"` // Left is incomplete
+	More    bool     `json:"more"` // Left or Members is incomplete
+
+	Epoch   string          `json:"epoch"`
+	Conn    string          `json:"conn"`
+	Except  string          `json:"except"`
+	Info    json.RawMessage `json:"info"`
+	Update  bool            `json:"update"`
+	Members []Member        `json:"members"`
+	Append  bool            `json:"append"`
+	Crowded bool            `json:"crowded"`
 
 	Subscribed []int `json:"subscribed"` // 1 for each group of the request that was joined; nil from release 0.2.0
 
+	list  *Members // of its group after the frame, if the frame changes it
 	to    []*group // whose subscriptions get the frame
 	moves bool     // GPos is the position of these groups after the frame, even if it is empty
 }
@@ -55,13 +65,15 @@ func (f frame) err() *Error {
 
 // command is what a client sends.
 type command struct {
-	Type   string          `json:"type"`
-	Ref    int             `json:"ref,omitempty"`
-	Group  string          `json:"group,omitempty"`
-	Resume bool            `json:"resume,omitempty"`
-	Token  string          `json:"token,omitempty"`
-	Pos    string          `json:"pos,omitempty"`
-	Data   json.RawMessage `json:"data,omitempty"`
+	Type    string          `json:"type"`
+	Ref     int             `json:"ref,omitempty"`
+	Group   string          `json:"group,omitempty"`
+	Resume  bool            `json:"resume,omitempty"`
+	Members bool            `json:"members,omitempty"`
+	Event   string          `json:"event,omitempty"`
+	Token   string          `json:"token,omitempty"`
+	Pos     string          `json:"pos,omitempty"`
+	Data    json.RawMessage `json:"data,omitempty"`
 }
 
 // line is a WebSocket to a node. It lives as long as its context, whose cause says why it ended.

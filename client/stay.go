@@ -122,6 +122,7 @@ func (c *Client) attempt(ctx context.Context, handled <-chan struct{}) (time.Dur
 	}
 	var requested []*group
 	query["subscribe"], requested = c.resumable()
+	c.addRooms(soon, query, requested)
 	u.RawQuery = query.Encode()
 	l, err := dial(soon, transport, u.String(), c.token)
 	if err != nil {
@@ -143,6 +144,7 @@ func (c *Client) attempt(ctx context.Context, handled <-chan struct{}) (time.Dur
 		return 0, context.Cause(l.ctx)
 	}
 	opened := time.Now()
+	c.noteID(hello)
 	c.serve(l, hello)
 	select {
 	case <-l.ctx.Done():

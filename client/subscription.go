@@ -12,6 +12,12 @@ type SubscriptionOptions struct {
 	OnMessage  func(context.Context, Message) error
 	OnGap      func(context.Context, Gap) error
 	OnPresence func(context.Context, Presence) error
+	// OnMembers gets all members of a presence group, after the join and after each change.
+	OnMembers func(context.Context, Members) error
+
+	// Token gets a subscription token for the group, at the join and after each reconnect. An error is tried again
+	// later. With an empty token, the connection's own token must allow the group.
+	Token func(context.Context) (string, error)
 
 	// Pos is where to resume: the Pos of an earlier subscription to the same group. An open connection
 	// reconnects for it. If the client has the group already at another position, OnGap is called instead.
@@ -35,7 +41,11 @@ type Subscription struct {
 func (c *Client) Subscribe(name string, o SubscriptionOptions) *Subscription {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	l, held := c.line, c.groups[name] != nil
 	g := c.hold(name)
+	if held && l != nil && (o.Token != nil || o.OnMembers != nil) {
+		l.tasks.Go(func() { c.bindAgain(l, g) }) // ends with the line
+	}
 	if o.Pos != "" && !g.known && g.received == "" {
 		g.received, g.handed, g.handled, g.offered = o.Pos, o.Pos, o.Pos, false
 		if c.line != nil {

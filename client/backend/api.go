@@ -130,17 +130,24 @@ func (a *API) Dispatch(ctx context.Context, user string) ([]string, error) {
 	return response.URLs, err
 }
 
-// fields returns the JSON fields of a message. An empty list of users stays, because a message
+// fields returns the JSON fields of a message. An empty list of users or groups stays, because a message
 // without a target goes to everybody.
 func fields(m publish.Message) map[string]any {
 	body := map[string]any{"data": m.Data}
-	for name, value := range map[string]string{"user": m.User, "group": m.Group, "id": m.ID, "class": m.Class, "key": m.Key} {
+	for name, value := range map[string]string{"user": m.User, "group": m.Group, "id": m.ID, "class": m.Class, "key": m.Key,
+		"event": m.Event, "from": m.From, "except": m.Except} {
 		if value != "" {
 			body[name] = value
 		}
 	}
 	if m.Users != nil {
 		body["users"] = m.Users
+	}
+	if m.Groups != nil {
+		body["groups"] = m.Groups
+	}
+	if m.Retain {
+		body["retain"] = true
 	}
 	if m.TTL != 0 {
 		body["ttl"] = m.TTL.Seconds()

@@ -72,6 +72,8 @@ type StoredMessage struct {
 	ID    string          `json:"id"`
 	User  string          `json:"user"`
 	Group string          `json:"group"`
+	Event string          `json:"event"`
+	From  string          `json:"from"`
 	Data  json.RawMessage `json:"data"`
 }
 

@@ -4,6 +4,7 @@ package backend
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/base64"
@@ -21,26 +22,67 @@ type Claims struct {
 	Logins   []string      // further users that the client may log in as
 	Audience string
 	Issuer   string
+
+	Publishes []string // names or prefixes of the groups to which the client may publish; none by default
+	Info      any      // at most 1 KiB of JSON that the members of presence groups see
 }
 
 // SignToken returns an HS256 token for a client. The secret is the content of the node's
 // --auth-jwt-hs256-secret-file; as on the node, a trailing newline is not part of it.
 func SignToken(secret []byte, c Claims) (string, error) {
-	if secret = bytes.TrimRight(secret, "\r\n"); len(secret) < 32 {
-		return "", errors.New("the token secret needs at least 32 bytes: create it with openssl rand -hex 32")
-	}
 	if c.User == "" || c.TTL <= 0 {
 		return "", errors.New("a token needs a User and a positive TTL")
 	}
-	payload, err := json.Marshal(struct {
-		Sub    string   `json:"sub"`
-		Exp    int64    `json:"exp"`
-		Groups []string `json:"groups,omitempty"`
-		Binds  []string `json:"binds"` // never absent, which could allow every group
-		Logins []string `json:"logins,omitempty"`
-		Aud    string   `json:"aud,omitempty"`
-		Iss    string   `json:"iss,omitempty"`
-	}{c.User, time.Now().Add(c.TTL + time.Second - 1).Unix(), c.Groups, append([]string{}, c.Binds...), c.Logins, c.Audience, c.Issuer})
+	return sign(secret, struct {
+		Sub string `json:"sub"`
+		common
+		Groups    []string `json:"groups,omitempty"`
+		Binds     []string `json:"binds"` // never absent, which could allow every group
+		Logins    []string `json:"logins,omitempty"`
+		Publishes []string `json:"publishes,omitempty"`
+	}{c.User, common{expiry(c.TTL), c.Info, c.Audience, c.Issuer}, c.Groups, append([]string{}, c.Binds...), c.Logins, c.Publishes})
+}
+
+// SubscriptionClaims say which user may join which group.
+type SubscriptionClaims struct {
+	User, Group string
+	TTL         time.Duration // in which the token can be used: a minute by default, and at most 15
+	Publish     bool          // the client may publish to the group
+	Member      string        // the name under which the group's other members see the user, if it is not User
+	Info        any           // replaces the Info of the connection's token in this group
+	Audience    string
+	Issuer      string
+}
+
+// SignSubscriptionToken returns a token that lets a user join one group. It cannot open a connection.
+func SignSubscriptionToken(secret []byte, c SubscriptionClaims) (string, error) {
+	if c.User == "" || c.Group == "" || c.TTL < 0 || c.TTL > 15*time.Minute {
+		return "", errors.New("a subscription token needs a User, a Group and a TTL of at most 15 minutes")
+	}
+	return sign(secret, struct {
+		Join string `json:"join"`
+		For  string `json:"for"`
+		common
+		Publish bool   `json:"publish,omitempty"`
+		Member  string `json:"member,omitempty"`
+	}{c.Group, c.User, common{expiry(cmp.Or(c.TTL, time.Minute)), c.Info, c.Audience, c.Issuer}, c.Publish, c.Member})
+}
+
+// common is the claims that both kinds of tokens have.
+type common struct {
+	Exp  int64  `json:"exp"`
+	Info any    `json:"member_info,omitempty"`
+	Aud  string `json:"aud,omitempty"`
+	Iss  string `json:"iss,omitempty"`
+}
+
+func expiry(ttl time.Duration) int64 { return time.Now().Add(ttl + time.Second - 1).Unix() }
+
+func sign(secret []byte, claims any) (string, error) {
+	if secret = bytes.TrimRight(secret, "\r\n"); len(secret) < 32 {
+		return "", errors.New("the token secret needs at least 32 bytes: create it with openssl rand -hex 32")
+	}
+	payload, err := json.Marshal(claims)
 	if err != nil {
 		return "", err
 	}

@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// Message is what is sent, to one of User, Users and Group.
+// Message is what is sent, to one of User, Users, Group and Groups.
 type Message struct {
 	User  string
 	Users []string // a few hundred at most
@@ -27,6 +27,11 @@ type Message struct {
 	Class string
 	TTL   time.Duration // not sent when it has waited longer; 0: no limit
 	Key   string        // replaces a waiting message of the same key, with policy coalesce
+
+	Groups      []string // each gets a message of its own
+	Event, From string   // an event name and an author, passed on to clients
+	Except      string   // the connection to leave out: see client.Client.ID
+	Retain      bool     // keep it as its group's last value for new subscribers; nil Data clears that value
 }
 
 // Result is what became of a message, in connections but for Absent, Kept and Stored, which count users.
@@ -165,7 +170,13 @@ func encode(m Message, data json.RawMessage) []byte {
 		Class string          `json:"class,omitempty"`
 		TTL   string          `json:"ttl,omitempty"`
 		Key   string          `json:"key,omitempty"`
-	}{m.User, m.Users, m.Group, data, m.ID, m.Class, ttl, m.Key})
+
+		Groups []string `json:"groups,omitempty"`
+		Event  string   `json:"event,omitempty"`
+		From   string   `json:"from,omitempty"`
+		Except string   `json:"except,omitempty"`
+		Retain bool     `json:"retain,omitempty"`
+	}{m.User, m.Users, m.Group, data, m.ID, m.Class, ttl, m.Key, m.Groups, m.Event, m.From, m.Except, m.Retain})
 	if err != nil {
 		panic(err) // strings, and data that was encoded before
 	}

@@ -3,10 +3,10 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { buildSync } from "esbuild";
 import { minify } from "terser";
 
-const names = ["index", "publish", "react", "backend"];
+const names = ["index", "publish", "rooms", "react", "backend"];
 const common = { entryPoints: names.map(name => `src/${name}.ts`), bundle: true, minify: true, sourcemap: true, outdir: "dist" };
 
-buildSync({ ...common, format: "esm", target: "es2022", external: ["react", "./index.js"] });
+buildSync({ ...common, format: "esm", target: "es2022", external: ["react", "./index.js", "./rooms.js"] });
 // Jest and React Native load this build. Their parsers may not know private methods.
 buildSync({ ...common, format: "cjs", target: "es2019", external: ["react"], outExtension: { ".js": ".cjs" } });
 for (const name of names) writeFileSync(`dist/${name}.d.cts`, readFileSync(`dist/${name}.d.ts`, "utf8").replace(/(from "\.\/\w+)\.js"/g, '$1.cjs"'));

@@ -27,16 +27,40 @@ export interface Claims {
   binds?: string[];
   /** Further users that the client may log in as. */
   logins?: string[];
+  /** Names or prefixes of the groups to which the client may publish. None by default. */
+  publishes?: string[];
+  /** At most 1 KiB of JSON that the members of presence groups see. */
+  info?: unknown;
   audience?: string;
   issuer?: string;
 }
 
 /** Returns an HS256 token for a client. `secret` is the content of `--auth-jwt-hs256-secret-file`; a trailing newline is ignored. */
-export async function signToken(secret: string, { user, ttl, groups, binds, logins, audience, issuer }: Claims): Promise<string> {
+export function signToken(secret: string, { groups, binds, logins, publishes, ...common }: Claims): Promise<string> {
+  return sign(secret, common, { sub: common.user, groups, binds: binds ?? [], logins, publishes });
+}
+
+export interface SubscriptionClaims extends Pick<Claims, "user" | "info" | "audience" | "issuer"> {
+  group: string;
+  /** Seconds in which the token can be used: 60 by default, and at most 900. */
+  ttl?: number;
+  /** Lets the client publish to the group. */
+  publish?: boolean;
+  /** The name under which the group's other members see the user. */
+  member?: string;
+}
+
+/** Returns a token that lets a user join one group. It cannot open a connection. */
+export async function signSubscriptionToken(secret: string, { group, ttl = 60, publish, member, ...common }: SubscriptionClaims): Promise<string> {
+  if (!group || ttl > 900) throw failure("bad_claims", "a subscription token needs a group, and a ttl of at most 900 seconds");
+  return sign(secret, { ...common, ttl }, { join: group, for: common.user, publish, member });
+}
+
+async function sign(secret: string, { user, ttl, info, audience, issuer }: Claims, claims: object): Promise<string> {
   const key = utf8(secret.replace(/[\r\n]+$/, ""));
   if (key.length < 32) throw failure("bad_secret", "the token secret needs at least 32 bytes: create it with openssl rand -hex 32");
   if (!user || typeof user !== "string" || !Number.isFinite(ttl) || ttl <= 0) throw failure("bad_claims", "a token needs a user name and a positive ttl in seconds");
-  const payload = { sub: user, exp: Math.ceil(Date.now() / 1000 + ttl), groups, binds: binds ?? [], logins, aud: audience, iss: issuer };
+  const payload = { ...claims, exp: Math.ceil(Date.now() / 1000 + ttl), member_info: info, aud: audience, iss: issuer };
   const text = [{ alg: "HS256", typ: "JWT" }, payload].map(part => base64url(utf8(JSON.stringify(part)))).join(".");
   return `${text}.${base64url(new Uint8Array(await crypto.subtle.sign("HMAC", await hmacKey(key), utf8(text))))}`;
 }
@@ -104,7 +128,7 @@ export interface User extends Coverage {
 export interface Members extends Coverage { count: number; members: { user: string; connections: number }[]; more?: boolean }
 export interface Moved extends Coverage { connections: number; refused?: string }
 export interface Kicked extends Coverage { kicked: number }
-export interface Messages { count: number; messages: { seq: number; id?: string; user?: string; group?: string; data: unknown }[]; more?: boolean; missed?: boolean }
+export interface Messages { count: number; messages: { seq: number; id?: string; user?: string; group?: string; event?: string; from?: string; data: unknown }[]; more?: boolean; missed?: boolean }
 export interface Backlog { users: number; waiting: number; bytes: number; parked: number; top: { user: string; waiting: number; bytes: number; oldest?: string; tries: number; parked: number }[] }
 /** One thing that happened to a message or a connection; see docs/guides/history.md. */
 export interface Step { at: string; event: string; id?: string; user?: string; group?: string; token?: string; class?: string; conn?: string; reason?: string; seq?: number; count?: number; age_seconds?: number }
@@ -138,7 +162,7 @@ export interface ServerApi {
   /** Returns what happened to a user's messages and connections. */
   readonly userHistory: (user: string) => Promise<History>;
   /** Sends a message to `rate` users a second: to `users`, `group` or `app`, or else to everybody who is connected. */
-  readonly startJob: (job: Omit<Message, "user"> & { app?: string; rate: number }) => Promise<Job>;
+  readonly startJob: (job: Omit<Message, "user" | "groups" | "retain"> & { app?: string; rate: number }) => Promise<Job>;
   readonly jobs: () => Promise<Job[]>;
   readonly job: (id: string) => Promise<Job>;
   readonly changeJob: (id: string, change: { state?: "running" | "paused" | "cancelled"; rate?: number }) => Promise<Job>;
@@ -159,7 +183,7 @@ export function serverApi(node: string, options: Options = {}): ServerApi {
       method,
       headers: { "content-type": "application/json", ...token && { authorization: "Bearer " + token } },
       // An undefined target is sent as null, which the node refuses. Without the field it would send to everybody.
-      body: body && JSON.stringify({ ...body, ...Object.fromEntries(Object.entries(body).filter(([name, value]) => value === undefined && /^(users?|group|app)$/.test(name)).map(([name]) => [name, null])) }),
+      body: body && JSON.stringify({ ...body, ...Object.fromEntries(Object.entries(body).filter(([name, value]) => value === undefined && /^(users?|groups?|app)$/.test(name)).map(([name]) => [name, null])) }),
       signal: AbortSignal.timeout(timeoutMs),
     });
     if (response.ok) return await response.json() as T;

@@ -2,7 +2,7 @@ import { failure, rethrow } from "./errors.js";
 import { Groups } from "./groups.js";
 import { Inbox } from "./inbox.js";
 import type { Connection, Options, State, Subscription, SubscriptionOptions, Why } from "./index.js";
-import { openSocket, request, type Events, type Frame } from "./lines.js";
+import { openSocket, request, type Ask, type Events, type Extension, type Frame } from "./lines.js";
 
 const steadyMs = 5000; // open for so long, a connection counts as good
 const answerMs = 5000; // for a line to show that it is alive
@@ -37,7 +37,7 @@ export class Client implements Connection {
   state: State = "connecting";
   readonly #home: string; // the URL without its query, with the scheme http or https
   readonly #query: string[]; // the application's parameters
-  readonly #options: Partial<Options>;
+  readonly #options: Partial<Options> & Extension;
   readonly #socket: Options["WebSocket"];
   readonly #inbox: Inbox;
   readonly #groups: Groups;
@@ -72,7 +72,7 @@ export class Client implements Connection {
   #blocked = false; // a request got through since one did
   #buffered = false; // streams do not arrive before their end
 
-  constructor(url: string, options: Partial<Options>) {
+  constructor(url: string, options: Partial<Options> & Extension) {
     // Only a relative URL needs the URL class, which is incomplete in React Native.
     const absolute = /^(http|ws)s?:\/\//.test(url) ? url : new URL(url, page.location?.href).href;
     const [, home = "", query = ""] = /^([^?#]*)\??([^#]*)/.exec(absolute) ?? [];
@@ -82,7 +82,8 @@ export class Client implements Connection {
     this.#socket = options.WebSocket ?? page.WebSocket;
     this.#acked = this.#pos = options.pos ?? "";
     this.#inbox = new Inbox(this.#pos);
-    this.#groups = new Groups(this.#inbox, options, command => this.#ask(command), () => this.#refresh(), newToken => { this.#reconnect(newToken); });
+    const ask: Ask = command => this.#ask(command);
+    this.#groups = new Groups(this.#inbox, options, options.extend?.(ask) ?? ask, () => this.#refresh(), newToken => { this.#reconnect(newToken); });
     for (const sign of signs) page.addEventListener?.(sign, this.#sign, { signal: this.#life.signal });
     this.#after("attempt", 0, () => this.#attempt()); // the caller has no connection yet
   }
@@ -263,6 +264,7 @@ export class Client implements Connection {
       this.#lost(1006, "the response is not from a node");
       return;
     }
+    this.#options.onFrame?.(frame);
     this.#quiet = false;
     this.#stop("answer");
     this.#pos = frame.pos ?? this.#pos;

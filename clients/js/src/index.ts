@@ -25,6 +25,12 @@ export interface Message {
   group?: string;
   /** As published, if it was. */
   id?: string;
+  /** The event name, if the publisher gave one. */
+  event?: string;
+  /** The user whose client published the message, or an author that the back end named. */
+  from?: string;
+  /** This is the group's last value, sent because the client has joined. */
+  retained?: boolean;
 }
 
 /** Messages are missing: fetch anew what they would have told. */
@@ -45,6 +51,10 @@ export interface Presence {
   type: "join" | "leave";
   group: string;
   user: string;
+  /** The `member_info` claim of the user's token. */
+  info?: unknown;
+  /** The user has joined before, and only their info has changed. */
+  update?: boolean;
 }
 
 /** An error from the client or the node. README.md lists the codes. */

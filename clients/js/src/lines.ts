@@ -25,6 +25,24 @@ export interface Frame {
   urls?: string[];
   left?: string[];
   more?: boolean;
+  epoch?: string;
+  conn?: string;
+  except?: string;
+  info?: unknown;
+  members?: { user: string; info?: unknown }[];
+  append?: boolean;
+  crowded?: boolean;
+}
+
+/** Sends a command. Always resolves: with the node's answer, or with an error of the client. */
+export type Ask = (command: object) => Promise<Frame>;
+
+/** The options through which `pushfleet/rooms` extends the core. They are not public. */
+export interface Extension {
+  /** Sees each frame first, and may change it. */
+  onFrame?(frame: Frame): void;
+  /** Returns the function that sends binds and unbinds. */
+  extend?(ask: Ask): Ask;
 }
 
 export interface Events {

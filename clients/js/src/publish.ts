@@ -3,10 +3,11 @@ import { failure, refusal } from "./errors.js";
 import { eachLine } from "./lines.js";
 
 export interface Message {
-  /** To whom: one of the three. */
+  /** To whom: one of the four. */
   user?: string;
   users?: string[];
   group?: string;
+  groups?: string[];
   /** Any JSON. */
   data: unknown;
   /** The same id to the same user or group is sent once a minute; by default each message has its own. */
@@ -17,6 +18,13 @@ export interface Message {
   ttl?: string | number;
   /** Replaces a waiting message of the same key, with policy `coalesce`. */
   key?: string;
+  /** An event name and an author, passed on to clients. */
+  event?: string;
+  from?: string;
+  /** The connection to leave out: the `id` of a connection of `pushfleet/rooms`. */
+  except?: string;
+  /** Keeps the message as its group's last value for new subscribers. The data `null` clears that value. */
+  retain?: boolean;
 }
 
 /** What became of a message, in connections but for `absent`, `kept` and `stored`, which count users. */

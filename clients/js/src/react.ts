@@ -1,8 +1,7 @@
 // React hooks. Each effect releases exactly its own share, so StrictMode's second mount changes nothing.
 import { useEffect, useRef, useState } from "react";
-import { connect, type Connection, type Options, type PushError, type State, type Subscription, type SubscriptionOptions, type Why } from "./index.js";
-
-const retryMs = 5000; // after a member list could not be loaded
+import type { Options, PushError, State, Why } from "./index.js";
+import { connect, type Member, type Room, type RoomConnection, type RoomOptions } from "./rooms.js";
 
 /** Gives effects the value of the latest render without restarting them. */
 function useLatest<T>(value: T): { readonly current: T } {
@@ -13,7 +12,7 @@ function useLatest<T>(value: T): { readonly current: T } {
 
 export interface ConnectionStatus {
   /** Undefined before the first effect, on the server, and without a URL. */
-  connection?: Connection;
+  connection?: RoomConnection;
   state: State;
   why?: Why;
 }
@@ -49,8 +48,8 @@ export function useConnection(url: string | null, options: Partial<Options> = {}
 }
 
 export interface SubscriptionStatus {
-  /** Read its `pos` when you store the state that its messages have built. */
-  subscription?: Subscription;
+  /** Has `publish`. Read its `pos` when you store the state that its messages have built. */
+  subscription?: Room;
   /** The group's messages arrive. */
   ready: boolean;
   /** Why the group could not be joined. */
@@ -61,7 +60,7 @@ export interface SubscriptionStatus {
  * Subscribes to a group while the component is mounted, or to none for `null`. The handlers may change with
  * every render. `pos` is read when the group changes; after that the hook keeps the position itself.
  */
-export function useSubscription(connection: Connection | undefined, group: string | null, options: SubscriptionOptions): SubscriptionStatus {
+export function useSubscription(connection: RoomConnection | undefined, group: string | null, options: RoomOptions): SubscriptionStatus {
   const latest = useLatest(options);
   const previous = useRef<{ group: string; pos: string }>(undefined);
   const [status, setStatus] = useState<SubscriptionStatus & { group: string }>();
@@ -72,6 +71,8 @@ export function useSubscription(connection: Connection | undefined, group: strin
       pos: previous.current?.pos ?? latest.current.pos,
       onMessage: message => latest.current.onMessage?.(message),
       onGap: gap => latest.current.onGap?.(gap),
+      token: latest.current.token && (() => latest.current.token?.() ?? null),
+      onMembers: latest.current.onMembers && ((members, crowded) => latest.current.onMembers?.(members, crowded)),
       get onPresence() { return latest.current.onPresence; }, // its absence spares the subscription some gaps
     });
     let mounted = true;
@@ -88,70 +89,22 @@ export function useSubscription(connection: Connection | undefined, group: strin
   return status?.group === group ? status : { ready: false };
 }
 
-export interface PresenceStatus {
-  /** The group's users in sorted order. Undefined until the first list has been loaded. */
-  users?: string[];
-  /** Why the group could not be joined, or why the latest list could not be loaded. */
-  error?: unknown;
+export interface PresenceStatus extends SubscriptionStatus {
+  /** The group's members on all nodes, sorted by `user`. Undefined until the first list has come. */
+  members?: Member[];
+  /** The group has too many members for a list. */
+  crowded?: boolean;
 }
 
-/**
- * Keeps the list of a presence group's users. Nodes report only joins and leaves, so `members` must fetch
- * the current users from your back end. It is called after joining, after each gap, and 5 s after it has failed.
- */
-export function usePresence(connection: Connection | undefined, group: string | null, members: (group: string, signal: AbortSignal) => Promise<string[]>): PresenceStatus {
-  const latest = useLatest(members);
-  const [status, setStatus] = useState<PresenceStatus & { group: string }>();
-  useEffect(() => {
-    if (!connection || group === null) return undefined;
-    let listed: string[] | undefined, error: unknown, retry: ReturnType<typeof setTimeout> | undefined;
-    let loading = new AbortController(), loaded = false;
-    const changes = new Map<string, boolean>(); // since the latest load began, so at least as new as its list
-    const present = (): string[] | undefined => listed && [...new Set([...listed, ...changes.keys()])].filter(user => changes.get(user) ?? true).sort();
-    const show = (): void => { setStatus({ group, users: present(), error }); };
-    const cancel = (): void => {
-      loading.abort();
-      clearTimeout(retry);
-    };
-    const merge = (): void => {
-      listed = present();
-      changes.clear();
-    };
-    const load = async (): Promise<void> => {
-      cancel();
-      const { signal } = loading = new AbortController();
-      merge();
-      loaded = false;
-      try {
-        const users = await latest.current(group, signal);
-        if (signal.aborted) return;
-        [listed, error, loaded] = [users, undefined, true];
-      } catch (thrown) {
-        if (signal.aborted) return;
-        error = thrown;
-        retry = setTimeout(() => { void load(); }, retryMs);
-      }
-      show();
-    };
-    const subscription = connection.subscribe(group, {
-      onGap: () => { void load(); },
-      onPresence({ type, user }) {
-        changes.set(user, type === "join");
-        if (loaded) merge();
-        show();
-      },
-    });
-    let mounted = true;
-    subscription.ready.then(() => { if (mounted) void load(); }, (refusal: unknown) => {
-      error = refusal;
-      if (mounted) show();
-    });
-    return () => {
-      mounted = false;
-      cancel();
-      subscription.close();
-      setStatus(undefined);
-    };
-  }, [connection, group, latest]);
-  return status?.group === group ? status : {};
+/** Subscribes to a presence group like `useSubscription`, and keeps its list of members. */
+export function usePresence(connection: RoomConnection | undefined, group: string | null, options: RoomOptions = {}): PresenceStatus {
+  const [list, setList] = useState<{ connection: unknown; group: unknown; members: Member[]; crowded: boolean }>();
+  const status = useSubscription(connection, group, {
+    ...options,
+    onMembers(members, crowded) {
+      setList({ connection, group, members, crowded });
+      options.onMembers?.(members, crowded);
+    },
+  });
+  return list?.group === group && list.connection === connection ? { ...status, members: list.members, crowded: list.crowded } : status;
 }

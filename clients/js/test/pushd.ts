@@ -13,7 +13,7 @@ const program = join(process.cwd(), "../../bin/pushd");
 /** For tests that need the built node. */
 export const needsNode = existsSync(program) ? {} : { skip: "no bin/pushd: make build" };
 
-const secret = "a secret of the tests, long enough";
+export const secret = "a secret of the tests, long enough";
 
 /** A token of a user that ends after so many seconds. */
 export function sign(sub: string, seconds: number, claims: object = {}): string {

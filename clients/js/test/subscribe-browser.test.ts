@@ -87,13 +87,13 @@ test("subscriptions in a browser", { ...needsNode, ...needsBrowser }, async t =>
       }
       function App() {
         const { connection, state } = useConnection("http://${wire.address}/connect?user=cat");
-        const { users } = usePresence(connection, "room:7", async () => (await fetch("/members")).json());
+        const users = usePresence(connection, "room:7").members?.map(member => member.user);
         const [feeds, setFeeds] = useState(2);
         window.setFeeds = setFeeds;
         return <>{state} {users?.join()} {Array.from({ length: feeds }, (_, n) => <Feed key={n} connection={connection} />)}</>;
       }
       createRoot(document.querySelector("main")).render(<StrictMode><App /></StrictMode>);`,
-    async () => JSON.stringify(((await node.api("GET", "groups/room:7/members"))["members"] as { user: string }[]).map(member => member.user)));
+    () => "");
     const send = (data: number): Promise<unknown> => node.api("POST", "broadcast", { group: "feed", data });
     await shows(tab, "open bob,cat [][]");
     assert.equal((await node.api("GET", "groups/room:7/members"))["connections"], 2);

@@ -1,0 +1,145 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Member is a user in a presence group.
+type Member struct {
+	User string          `json:"user"`
+	Info json.RawMessage `json:"info"` // the member_info claim of their token; nil without one
+}
+
+// Members is all members of a presence group, on all nodes.
+type Members struct {
+	Group   string
+	List    []Member // sorted by User; shared by the group's subscriptions, so do not change it
+	Crowded bool     // the group has too many members for a list
+}
+
+const (
+	idsMax         = 32   // of earlier connections, whose own messages may still be replayed
+	tokensBytesMax = 7500 // of a request's query with subscription tokens
+)
+
+// ID names the current connection for the Except of a message. It is empty until the first connection is open.
+func (c *Client) ID() string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.ids) == 0 {
+		return ""
+	}
+	return c.ids[len(c.ids)-1]
+}
+
+// Publish sends data, as JSON, to the group's other connections, and returns when the node has it. A token must
+// allow that. The event name may be empty. It fails like Client.Up, or with an *Error such as "forbidden" or "rate".
+func (s *Subscription) Publish(ctx context.Context, event string, data any) error {
+	return s.client.call(ctx, command{Type: "publish", Group: s.group.name, Event: event}, data)
+}
+
+// wants returns what the subscriptions of a group need for a join.
+func (c *Client) wants(g *group) (token func(context.Context) (string, error), members bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, s := range g.subscriptions {
+		if members = members || s.options.OnMembers != nil; token == nil {
+			token = s.options.Token
+		}
+	}
+	return token, members
+}
+
+// bindCommand returns the command that joins a group, or false if the line ends before there is a token.
+func (c *Client) bindCommand(l *line, g *group) (command, bool) {
+	for pause := time.Second; ; pause = min(2*pause, 10*time.Second) {
+		token, members := c.wants(g)
+		bind := command{Type: "bind", Group: g.name, Resume: true, Members: members}
+		if token == nil {
+			return bind, true
+		}
+		var err error
+		if bind.Token, err = token(l.ctx); err == nil {
+			return bind, true
+		}
+		if l.ctx.Err() == nil {
+			c.report(fmt.Errorf("%s: cannot get a subscription token: %w", g.name, err))
+		}
+		if !l.wait(c.random(pause)) {
+			return bind, false
+		}
+	}
+}
+
+// bindAgain gives a group that is joined already the token and the list that a further subscription wants.
+func (c *Client) bindAgain(l *line, g *group) {
+	if answer, ok := c.bind(l, g); ok && answer.Type != "ok" {
+		c.report(fmt.Errorf("%s: %w", g.name, answer.err()))
+	}
+}
+
+// addRooms adds tokens and requests for lists to a request that resumes groups. A group that lacks its token
+// is refused, and then joined by a command.
+func (c *Client) addRooms(ctx context.Context, query url.Values, groups []*group) {
+	for _, g := range groups {
+		token, members := c.wants(g)
+		if members {
+			query.Add("members", g.name)
+		}
+		if token == nil {
+			continue
+		}
+		if text, err := token(ctx); err == nil && text != "" && len(query.Encode())+len(text) < tokensBytesMax {
+			query.Add("subscription_token", g.name+"@"+text)
+		}
+	}
+}
+
+// noteID remembers the ID in a hello.
+func (c *Client) noteID(hello frame) {
+	c.update(func() { c.ids = append(c.ids[max(0, len(c.ids)-idsMax+1):], hello.Epoch+"/"+hello.Conn) })
+}
+
+// hideOwn hides the replay of a message that left out an earlier connection. The caller holds c.mu.
+func (c *Client) hideOwn(f *frame) {
+	if f.Except != "" && slices.Contains(c.ids, f.Except) {
+		f.Type = "position" // no handler gets it, but its position counts
+	}
+}
+
+// roster is the member list of a group. Only the goroutine of the handlers uses it.
+type roster struct {
+	members  map[string]Member // nil until a list has come
+	complete bool
+}
+
+// apply returns the list after a frame, or nil if the frame changes none or the list is incomplete.
+func (r *roster) apply(f *frame) *Members {
+	switch {
+	case f.Type == "members":
+		if r.complete = !f.More; !f.Append || r.members == nil {
+			r.members = map[string]Member{}
+		}
+		for _, m := range f.Members {
+			r.members[m.User] = m
+		}
+	case f.Type == "join" && r.members != nil:
+		r.members[f.User] = Member{f.User, f.Info}
+	case f.Type == "leave":
+		delete(r.members, f.User)
+	default:
+		return nil
+	}
+	if !r.complete {
+		return nil
+	}
+	list := slices.SortedFunc(maps.Values(r.members), func(a, b Member) int { return strings.Compare(a.User, b.User) })
+	return &Members{Group: f.Group, List: list, Crowded: f.Crowded}
+}

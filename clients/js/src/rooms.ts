@@ -1,0 +1,248 @@
+// Rooms on top of the core: subscription tokens, member lists, publishing, and the connection's ID.
+import { failure, rethrow } from "./errors.js";
+import { connect as connectCore, type Connection, type Options, type SocketClass, type Subscription, type SubscriptionOptions } from "./index.js";
+import type { Ask, Extension, Frame } from "./lines.js";
+
+const reuseMs = 10_000; // of a subscription token; each long poll needs one
+const urlMax = 7500; // proxies often read 8 KiB
+const idsMax = 32; // of earlier connections, whose own messages may still be replayed
+
+/** A user in a presence group. `info` is the `member_info` claim of their token. */
+export interface Member {
+  user: string;
+  info?: unknown;
+}
+
+export interface RoomOptions extends SubscriptionOptions {
+  /**
+   * Gets a subscription token for the group, at the join and after each reconnect. The token must last 30 s or more.
+   * A failure is retried. `null` joins without a token, which ends the subscription if no other right allows the group.
+   */
+  token?(): string | null | Promise<string | null>;
+  /**
+   * Receives all members of a presence group, sorted by `user`, after the join and after each change. It is called
+   * at once, even while another handler runs. While the group is `crowded`, the list is empty.
+   */
+  onMembers?(members: Member[], crowded: boolean): void;
+}
+
+export interface Room extends Subscription {
+  /**
+   * Sends a message to the group's other connections, or with `echo` to all. Resolves when the node has it. Rejects
+   * like `up`, or with `forbidden` or `rate`.
+   */
+  readonly publish: (event: string, data: unknown, options?: { echo?: boolean }) => Promise<void>;
+}
+
+export interface RoomConnection extends Connection {
+  /** Names the current connection for a message's `except`. Undefined until the first connection is open. */
+  readonly id: string | undefined;
+  readonly subscribe: (group: string, options: RoomOptions) => Room;
+}
+
+/** What the subscriptions to one group share. */
+interface Group {
+  subscribers: Set<{ options: RoomOptions }>;
+  token?: { text: string | null; at: number };
+  /** Undefined until a list has come. */
+  members?: Map<string, Member>;
+  /** The list is whole, and no join or leave has been missed. */
+  complete?: boolean;
+  crowded?: boolean;
+}
+
+const wantsList = (group: Group): boolean => [...group.subscribers].some(({ options }) => !!options.onMembers);
+
+function tell(group: Group, subscribers = [...group.subscribers]): void {
+  if (!group.complete || !group.members) return;
+  const members = [...group.members.values()].sort((a, b) => a.user < b.user ? -1 : 1);
+  for (const subscriber of subscribers) {
+    try {
+      if (group.subscribers.has(subscriber)) subscriber.options.onMembers?.(members, !!group.crowded);
+    } catch (error) {
+      rethrow(error);
+    }
+  }
+}
+
+async function tokenOf(group: Group): Promise<string | null | undefined> {
+  const source = [...group.subscribers].find(({ options }) => !!options.token);
+  if (source && !(group.token && Math.abs(Date.now() - group.token.at) < reuseMs)) group.token = { text: await source.options.token?.() ?? null, at: Date.now() };
+  return group.token?.text;
+}
+
+/** A WebSocket whose URL takes time to complete. Nothing is sent before the node's first frame. */
+function delayed(Socket: SocketClass, complete: (url: string) => Promise<string>): SocketClass {
+  return class {
+    onmessage: ((event: unknown) => void) | null = null;
+    onclose: ((event: unknown) => void) | null = null;
+    onerror: ((event: unknown) => void) | null = null;
+    #socket?: InstanceType<SocketClass>;
+    #closed = false;
+
+    constructor(url: string, protocols: string[]) {
+      complete(url).then(whole => {
+        if (!this.#closed) this.#socket = Object.assign(new Socket(whole, protocols), { onmessage: this.onmessage, onclose: this.onclose, onerror: this.onerror });
+      }).catch((error: unknown) => this.onclose?.({ code: 1006, reason: String(error) }));
+    }
+
+    send(text: string): void {
+      this.#socket?.send(text);
+    }
+
+    close(): void {
+      this.#closed = true;
+      this.#socket?.close();
+    }
+  };
+}
+
+class Rooms {
+  readonly groups = new Map<string, Group>();
+  readonly ids: string[] = []; // the newest first
+  ask!: Ask;
+  /** Stands for the open WebSocket; undefined without one. */
+  socket?: object;
+  #byRequest = false;
+  #polls = false;
+  readonly #turns = new Map<string, Promise<unknown>>(); // by group: its last bind or unbind, until that is sent
+
+  constructor(readonly report: (error: Error & { code: string }) => void) {}
+
+  /** Adds tokens and requests for lists to the subscriptions in a URL. */
+  async complete(url: string, byRequest: boolean): Promise<string> {
+    this.#byRequest = byRequest;
+    const poll = this.#polls = /[?&]poll=/.test(url);
+    const names = [...url.matchAll(/[?&]subscribe=([^&]*)%40/g)].map(([, name = ""]) => name);
+    const additions = await Promise.all(names.map(async name => {
+      const group = this.groups.get(decodeURIComponent(name));
+      if (!group) return "";
+      // A WebSocket can still join by a command. A poll would end at once with each list.
+      const token = await tokenOf(group).catch((error: unknown) => { if (byRequest) throw error; });
+      return (token ? `&subscription_token=${name}%40${encodeURIComponent(token)}` : "") + (wantsList(group) && !(poll && group.complete) ? `&members=${name}` : "");
+    }));
+    return additions.reduce((whole, more) => whole.length + more.length > urlMax ? whole : whole + more, url);
+  }
+
+  /** Returns a value that changes when a bind or unbind of a group starts. */
+  binds(name: string): unknown {
+    return this.#turns.get(name);
+  }
+
+  /** Sends the binds and unbinds of a group in their order, although a bind may wait for its token. */
+  readonly membership: Ask = async command => {
+    const { type, group: name } = command as { type: string; group: string };
+    const { socket } = this;
+    if (!socket) return this.ask(command);
+    const turn = Promise.resolve(this.#turns.get(name)).then(async () => {
+      const more = type === "bind" ? await this.#extras(name, socket) : {};
+      return { answer: socket === this.socket ? this.ask({ ...command, ...more }) : { code: "no_connection" } };
+    });
+    this.#turns.set(name, turn);
+    const { answer } = await turn;
+    if (this.#turns.get(name) === turn) this.#turns.delete(name);
+    const frame = await answer, group = this.groups.get(name);
+    if (frame.code && group) group.token = undefined;
+    return frame;
+  };
+
+  async #extras(name: string, socket: object): Promise<object> {
+    for (let tries = 0, group; (group = this.groups.get(name)) && socket === this.socket; tries++) {
+      try {
+        return { token: await tokenOf(group), members: wantsList(group) };
+      } catch (error) {
+        this.report(failure("token", `${name}: cannot get a subscription token: ${error}`));
+        await new Promise(resolve => setTimeout(resolve, Math.random() * Math.min(10_000, 1000 * 2 ** tries)));
+      }
+    }
+    return {};
+  }
+
+  readonly frame = (frame: Frame): void => {
+    const { type, user = "", info } = frame, group = this.groups.get(frame.group ?? "");
+    if (type === "hello") {
+      this.ids.unshift(`${frame.epoch}/${frame.conn}`);
+      this.ids.splice(idsMax);
+      this.socket = this.#byRequest ? undefined : {};
+    } else if (frame.except && this.ids.includes(frame.except)) {
+      frame.type = "position"; // no handler gets it, but its position counts
+    } else if (type === "gap" && this.#polls) {
+      for (const each of this.groups.values()) each.complete = false;
+    } else if (type === "members" && group) {
+      const members = group.members = frame.append && group.members ? group.members : new Map<string, Member>();
+      for (const member of frame.members ?? []) members.set(member.user, member);
+      group.complete = !frame.more;
+      group.crowded = frame.crowded;
+      tell(group);
+    } else if ((type === "join" || type === "leave") && group?.members) {
+      if (type === "join") group.members.set(user, info === undefined ? { user } : { user, info });
+      else group.members.delete(user);
+      tell(group);
+    }
+  };
+}
+
+/** Connects like the core's `connect`. The connection's subscriptions have the features of rooms. */
+export function connect(url: string, options: Partial<Options> = {}): RoomConnection {
+  const rooms = new Rooms(error => {
+    try {
+      (options.onError ?? console.error)(error);
+    } catch (thrown) {
+      rethrow(thrown);
+    }
+  });
+  const Socket = options.WebSocket ?? (globalThis as { WebSocket?: SocketClass }).WebSocket;
+  const extended: Partial<Options> & Extension = {
+    ...options,
+    WebSocket: Socket && delayed(Socket, address => rooms.complete(address, false)),
+    fetch: async (address, init) => (options.fetch ?? fetch)(await rooms.complete(address as string, true), init),
+    onState(state, why) {
+      if (state !== "open") rooms.socket = undefined;
+      options.onState?.(state, why);
+    },
+    onFrame: rooms.frame,
+    extend(ask) {
+      rooms.ask = ask;
+      return rooms.membership;
+    },
+  };
+  const core = connectCore(url, extended);
+
+  function subscribe(name: string, handlers: RoomOptions): Room {
+    const group = rooms.groups.get(name) ?? { subscribers: new Set() }, subscriber = { options: handlers };
+    rooms.groups.set(name, group);
+    group.subscribers.add(subscriber);
+    const binds = rooms.binds(name), subscription = core.subscribe(name, handlers);
+    if (handlers.onMembers && group.complete) queueMicrotask(() => { tell(group, [subscriber]); });
+    // The connection may be in the group already, without this subscription's token or list.
+    const lacks = handlers.token && !group.token || handlers.onMembers && !group.members; // eslint-disable-line @typescript-eslint/prefer-nullish-coalescing -- these are conditions
+    if (lacks && rooms.socket && rooms.binds(name) === binds) void rooms.membership({ type: "bind", group: name }).then(({ code, message }) => {
+      if (code && code !== "no_connection") rooms.report(failure(String(code), `${name}: ${message}`));
+    });
+    const close = (): void => {
+      if (group.subscribers.delete(subscriber) && !group.subscribers.size) rooms.groups.delete(name);
+      subscription.close();
+    };
+    return {
+      ready: subscription.ready,
+      get pos() { return subscription.pos; },
+      close,
+      async publish(event, data, { echo } = {}) {
+        const { code, message } = await rooms.ask({ type: "publish", group: name, event, data: data ?? null, echo });
+        if (code) throw failure(String(code), String(message));
+      },
+    };
+  }
+
+  return {
+    bind: core.bind, unbind: core.unbind, up: core.up, check: core.check, subscribe,
+    get state() { return core.state; },
+    get pos() { return core.pos; },
+    get id() { return rooms.ids[0]; },
+    close() {
+      rooms.socket = undefined;
+      rooms.groups.clear();
+      core.close();
+    },
+  };
+}
