@@ -32,6 +32,8 @@ func sendFlags() []cli.Flag {
 		&cli.DurationFlag{Name: "ttl", Usage: "drop the message if it has waited for `TIME`"},
 		&cli.StringFlag{Name: "id", Usage: "message `ID`; a user receives each ID only once"},
 		&cli.StringFlag{Name: "key", Usage: "replace a queued message with the same `KEY` (policy coalesce)"},
+		&cli.StringFlag{Name: "event", Usage: "event `NAME` of the message"},
+		&cli.BoolFlag{Name: "retain", Usage: "with --group: keep the message as the group's last value for new subscribers"},
 		&cli.StringFlag{Name: "group", Usage: "send to every member of `GROUP`"},
 	}
 }
@@ -109,6 +111,7 @@ func publish(e *app.Env, c *cli.Context, s pushdapi.Send, data string,
 		return err
 	}
 	s.Class, s.TTL, s.ID, s.Key = c.String("class"), pushdapi.Duration(c.Duration("ttl")), c.String("id"), c.String("key")
+	s.Event, s.Retain = c.String("event"), c.Bool("retain")
 	nodes, err := o.Clients(c.Context)
 	if err != nil {
 		return err

@@ -2,6 +2,7 @@ package message
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto"
 	"crypto/ecdsa"
@@ -26,15 +27,17 @@ import (
 func Token(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "token", Category: "by hand", Usage: "create a client token for testing",
-		UsageText: "pushctl token --sub USER [--for TIME] [--claim NAME=VALUE] [--key FILE]",
+		UsageText: "pushctl token --sub USER [--join GROUP] [--for TIME] [--claim NAME=VALUE] [--key FILE]",
 		Description: `Signs a token with the node's shared secret, whose file must be readable here, and sets the aud and iss claims that the node requires. If the node has only public keys, use --key with the PEM private key (Ed25519, EC P-256 or RSA). --key also accepts another shared secret, and does not contact a node. VALUE is JSON or a string. Pass the printed token to pushctl listen --token.
 
   pushctl token --sub alice --for 1h
   pushctl token --sub alice --claim groups='["news"]' --claim aud=push
+  pushctl token --sub alice --join room:7 --claim publish=true
   pushctl token --sub alice --key private.pem --kid 2026-12`,
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "sub", Usage: "issue the token for `USER`"},
-			&cli.DurationFlag{Name: "for", Usage: "expire after `TIME` (1h)", Value: time.Hour},
+			&cli.StringFlag{Name: "join", Usage: "create a subscription token, which only lets the user join `GROUP`"},
+			&cli.DurationFlag{Name: "for", Usage: "expire after `TIME` (1h; with --join 5m)", Value: time.Hour},
 			&cli.StringSliceFlag{Name: "claim", Usage: "add the claim `NAME=VALUE`; repeatable"},
 			&cli.StringFlag{Name: "key", Usage: "sign with the private key or shared secret in `FILE`"},
 			&cli.StringFlag{Name: "kid", Usage: "the key's `ID` in the node's key set"},
@@ -80,6 +83,15 @@ func claimsOf(c *cli.Context) (jwt.MapClaims, error) {
 	}
 	now := time.Now()
 	claims := jwt.MapClaims{"sub": c.String("sub"), "iat": now.Unix(), "exp": now.Add(c.Duration("for")).Unix()}
+	if c.IsSet("join") {
+		if c.String("join") == "" || c.IsSet("for") && c.Duration("for") > 15*time.Minute {
+			return nil, app.Usagef("token: --join needs a group, and a time of at most 15m")
+		}
+		claims["join"], claims["for"] = c.String("join"), c.String("sub")
+		if delete(claims, "sub"); !c.IsSet("for") {
+			claims["exp"] = now.Add(5 * time.Minute).Unix()
+		}
+	}
 	for _, text := range c.StringSlice("claim") {
 		name, value, ok := strings.Cut(text, "=")
 		if !ok || name == "" {
@@ -109,7 +121,7 @@ func secretOfNode(ctx context.Context, o *app.Options, claims jwt.MapClaims) (fi
 	case a.Mode == "":
 		return "", fmt.Errorf("node %s runs an older release that does not report the path of its secret: use --key", s.Node)
 	case a.Mode != "jwt":
-		return "", fmt.Errorf("node %s does not require tokens (auth none): pushctl listen %s", s.Node, pushdapi.Quote(claims["sub"].(string)))
+		return "", fmt.Errorf("node %s does not require tokens (auth none): pushctl listen %s", s.Node, pushdapi.Quote(fmt.Sprint(cmp.Or(claims["sub"], claims["for"]))))
 	case a.SecretFile == "":
 		return "", fmt.Errorf("node %s has public keys only, or has its secret from the keepers: sign with --key FILE", s.Node)
 	default:
