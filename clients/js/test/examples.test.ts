@@ -21,7 +21,7 @@ class Shop {
   static async start(t: TestContext, command: (api: string, clients: string, secret: string, dir: string) => [string, string[], NodeJS.ProcessEnv?]): Promise<Shop> {
     const dir = mkdtempSync(join(tmpdir(), "example-")), secret = join(dir, "secret");
     writeFileSync(secret, "a secret of the examples, long enough");
-    const start = (): Promise<Pushd> => Pushd.start(t, "--inbox", "1", "--state-dir", dir, "--auth", "jwt", "--auth-jwt-hs256-secret-file", secret, "--auth-jwt-leeway", "0s", "--knob", "heartbeat.ws.interval=1s");
+    const start = (): Promise<Pushd> => Pushd.start(t, "--inbox", "1", "--presence-groups", "room:*", "--state-dir", dir, "--auth", "jwt", "--auth-jwt-hs256-secret-file", secret, "--auth-jwt-leeway", "0s", "--knob", "heartbeat.ws.interval=1s");
     let node = await start();
     const clients = await Wire.start(t, node.clients), api = await Wire.start(t, node.private);
     const [program, args, env] = command(`http://${api.address}`, `http://${clients.address}`, secret, dir);
@@ -85,16 +85,25 @@ test("chat", { ...needsNode, ...needsBrowser }, async t => {
   const all = async (...lines: string[]): Promise<void> => {
     for (const tab of tabs) await until(lines.join(), async () => await shown(tab) === lines.join());
   };
+  const has = (tab: Page, id: string, text: string): Promise<void> => until(text, async () => await tab.evaluate(`${id}.textContent`) === text);
+  for (const tab of tabs) await has(tab, "online", "Ann Archer, Bob Baker");
+  await until("bob sees ann type", async () => {
+    await tabs[0]!.evaluate("document.querySelector('form').oninput()");
+    return await tabs[1]!.evaluate("typing.textContent") === "Ann Archer is typing";
+  });
   await tabs[0]!.type("input", "one\n");
-  await all("ann: one");
-  const lines = ["ann: one"];
+  const lines = ["Ann Archer: one"];
+  await all(...lines);
   for (const [name, trouble] of Object.entries(shop.troubles)) {
     await trouble(() => say(name));
-    lines.push(`bob: ${name}`);
+    lines.push(`Bob Baker: ${name}`);
     await all(...lines);
   }
   tabs.push(await shop.open("late"));
   await all(...lines);
+  for (const tab of tabs) await has(tab, "online", "Ann Archer, Bob Baker, late");
+  await has(await shop.open("cy#staff"), "online", "this room is private");
+  await has(await shop.open("ann#staff"), "online", "Ann Archer");
 });
 
 test("orders", { ...needsNode, ...needsBrowser }, async t => {
