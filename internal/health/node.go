@@ -177,8 +177,10 @@ func backEnds(s *pushdapi.Stats) (all []*pushdapi.Events) {
 		all = append(all, s.Events)
 	}
 	for i := range s.Apps {
-		if e := s.Apps[i].Events; e != nil {
-			all = append(all, e)
+		for _, e := range []*pushdapi.Events{s.Apps[i].Events, s.Apps[i].Webhooks} {
+			if e != nil {
+				all = append(all, e)
+			}
 		}
 	}
 	return all

@@ -34,6 +34,7 @@ func (n *Node) buildPusher(routes *router.Config) error {
 	for _, a := range p.apps.All() {
 		routes.Presence = append(slices.Clip(routes.Presence), a.PresencePattern())
 	}
+	routes.MemberTurn = p.hooks.MemberTurn
 	others := routes.Turn
 	routes.Turn = func(group bool, name []byte, present bool) {
 		if others != nil {

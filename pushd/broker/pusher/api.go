@@ -101,6 +101,9 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, c *call) (result any
 	if c.ctx, c.app = r.Context(), a.Apps.ByID(id); c.app == nil {
 		return nil, &failure{http.StatusNotFound, "not_found", "no application has this id: use the id in the node's configuration"}
 	}
+	if c.query, err = verify(c.app, r.Method, r.URL, time.Now()); err != nil { // first: a stranger's body takes no memory
+		return nil, &failure{http.StatusUnauthorized, "signature", err.Error()}
+	}
 	limit := a.Broker.Knobs.BodyBytes.Get()
 	if c.body, err = io.ReadAll(http.MaxBytesReader(w, r.Body, limit)); err != nil {
 		if _, large := errors.AsType[*http.MaxBytesError](err); large {
@@ -108,7 +111,7 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, c *call) (result any
 		}
 		return nil, badRequest("the body could not be read: %v", err)
 	}
-	if c.query, err = verify(c.app, r.Method, r.URL, c.body, time.Now()); err != nil {
+	if err := verifyBody(c.query, c.body); err != nil {
 		return nil, &failure{http.StatusUnauthorized, "signature", err.Error()}
 	}
 	for _, t := range routes {

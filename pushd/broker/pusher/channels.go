@@ -3,9 +3,11 @@ package pusher
 import (
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol/pusher"
+	"github.com/pushfleet/pushfleet/pushd/message"
 )
 
 type object = map[string]any
@@ -65,8 +67,20 @@ func (a *API) showChannel(c *call) (any, error) {
 	found := a.survey(c, query{Channels: []pusher.Channel{channel}, Users: wanted.users})
 	result := found.counts(channel, wanted)
 	result["occupied"] = found.channels[channel].Subscriptions > 0
-	// CACHE
+	if wanted.cache {
+		result["cache"] = a.cached(c.app.Qualify(c.name))
+	}
 	return found.response(result), nil
+}
+
+// cached describes a group's last value, which every node has. It returns nil if there is none.
+func (a *API) cached(group string) object {
+	value, ok := a.Broker.Router.Retained.Get(group)
+	if !ok {
+		return nil
+	}
+	frame, _ := message.ReadFrame(value.Tail) // a node has written it
+	return object{"data": pusher.DataText(frame.Data), "ttl": int(time.Until(value.Expires).Seconds())}
 }
 
 func (a *API) listUsers(c *call) (any, error) {

@@ -17,6 +17,7 @@ import (
 const (
 	batchEvents = 100
 	batchBytes  = 64 << 10 // a batch takes no further event beyond this size
+	lookAhead   = 4096     // events that next examines, under a lock that the event loops take
 	retryFor    = 5 * time.Minute
 	retryFirst  = time.Second
 	retryMax    = 30 * time.Second
@@ -52,7 +53,7 @@ func (w *Webhooks) queueOf(app string) *queue {
 	return q
 }
 
-// add leaves half of the queue to the events that clients cannot cause at will.
+// add leaves half of the queue to the events about occupancy, from which a back end keeps state.
 func (w *Webhooks) add(app *pusher.App, e pusher.HookEvent) {
 	if !app.Wants(e.Name) {
 		return
@@ -89,28 +90,26 @@ func (q *queue) count(in, out int) {
 }
 
 // next returns up to most events to send now. A retry goes alone, so that an event that the back end cannot
-// handle does not fail others for long. Without events, wait is the time until the next retry, or 0.
-func (q *queue) next(most int) (batch []*queued, wait time.Duration) {
+// handle does not fail others for long.
+func (q *queue) next(most int) (batch []*queued) {
 	blocked, size, now := map[pusher.Channel]bool{}, 0, time.Now()
-	for _, e := range q.events {
-		switch rest := e.retryAt.Sub(now); {
+	for _, e := range q.events[:min(len(q.events), lookAhead)] {
+		switch {
 		case blocked[e.channel]:
 		case e.retryAt.IsZero():
 			if batch, size = append(batch, e), size+len(e.text); len(batch) == most || size >= batchBytes {
-				return batch, 0
+				return batch
 			}
-		case rest > 0:
-			if blocked[e.channel] = true; wait == 0 || rest < wait {
-				wait = rest
-			}
+		case e.retryAt.After(now):
+			blocked[e.channel] = true
 		case batch == nil:
 			q.totals.Retries++
-			return []*queued{e}, 0
+			return []*queued{e}
 		default:
-			return batch, 0
+			return batch
 		}
 	}
-	return batch, wait
+	return batch
 }
 
 // settle records the outcome of a request: failure is "" if the back end has accepted it.

@@ -29,19 +29,24 @@ func (w *Webhooks) startSender(q *queue) {
 func (w *Webhooks) sendNext(q *queue) bool {
 	app := w.Apps.ByName(q.app)
 	var batch []*queued
-	var wait time.Duration
 	w.mu.Lock()
-	state := w.state
+	state, waiting := w.state, len(q.events) > 0
 	switch {
 	case state == held:
 	case app != nil && app.WebhookBatch:
-		batch, wait = q.next(batchEvents)
+		batch = q.next(batchEvents)
 	default:
-		batch, wait = q.next(1)
+		batch = q.next(1)
 	}
 	w.mu.Unlock()
-	if len(batch) == 0 {
-		return state != closing && w.sleep(wait, q.signal)
+	switch {
+	case len(batch) > 0:
+	case state == closing:
+		return false
+	case waiting && state != held: // for their retries; a search for each new event would hog the lock
+		return w.sleep(failurePause, nil)
+	default:
+		return w.sleep(0, q.signal)
 	}
 	failure := w.post(app, batch)
 	w.mu.Lock()

@@ -50,7 +50,7 @@ func (a *API) answerHere(q query) occupancies {
 			return
 		}
 		if q.Users && channel.Presence() {
-			for _, member := range []string(nil) { // INTERIM
+			for _, member := range routes.Presence.Connected(group) {
 				o.Users = append(o.Users, pusher.Unqualify(member))
 			}
 		}

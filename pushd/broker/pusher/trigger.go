@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"regexp"
 	"slices"
+	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/broker"
@@ -16,6 +17,9 @@ import (
 
 // eventsMax limits the channels of an event, and the events of a batch.
 const eventsMax = 100
+
+// cacheFor is how long a cache channel keeps its last event.
+const cacheFor = 30 * time.Minute
 
 // event is the body of POST /events, and an item of a batch.
 type event struct {
@@ -66,6 +70,9 @@ func (e *event) messages(app *pusher.App) (all []*message.Message) {
 			m.User = message.NewText(app.Qualify(id))
 		} else {
 			m.Group = message.NewText(app.Qualify(string(channel)))
+		}
+		if channel.Cached() {
+			m.Retain, m.TTL = true, cacheFor
 		}
 		// A socket ID of another server, as a client may have during a migration, leaves out nobody.
 		if id, ok := pusher.ParseSocketID(e.SocketID); ok {

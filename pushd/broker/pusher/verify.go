@@ -18,14 +18,13 @@ import (
 // skewMax is how many seconds a request's timestamp may differ from the node's clock.
 const skewMax = 600
 
-// verify checks the signature of a request, and returns its parameters.
-func verify(app *pusher.App, method string, u *url.URL, body []byte, now time.Time) (url.Values, error) {
+// verify checks the signature of a request apart from its body, and returns its parameters.
+func verify(app *pusher.App, method string, u *url.URL, now time.Time) (url.Values, error) {
 	query, err := parseQuery(u.RawQuery)
 	if err != nil {
 		return nil, err
 	}
 	at, err := strconv.ParseInt(query.Get("auth_timestamp"), 10, 64)
-	sum := md5.Sum(body)
 	switch {
 	case query.Get("auth_key") != app.Key:
 		return nil, errors.New("auth_key is not the key of this application")
@@ -33,8 +32,6 @@ func verify(app *pusher.App, method string, u *url.URL, body []byte, now time.Ti
 		return nil, errors.New("auth_version must be 1.0")
 	case err != nil || at < now.Unix()-skewMax || at > now.Unix()+skewMax:
 		return nil, fmt.Errorf("auth_timestamp must be within %d seconds of %d: check the clocks", skewMax, now.Unix())
-	case (len(body) > 0 || query.Has("body_md5")) && query.Get("body_md5") != hex.EncodeToString(sum[:]):
-		return nil, errors.New("body_md5 must be the MD5 of the body, in lower-case hex")
 	}
 	var pairs []string
 	for _, key := range slices.Sorted(maps.Keys(query)) {
@@ -51,6 +48,14 @@ func verify(app *pusher.App, method string, u *url.URL, body []byte, now time.Ti
 		}
 	}
 	return nil, errors.New("auth_signature is not valid: check the application's secret")
+}
+
+// verifyBody checks that a body is the one that the signed parameters name.
+func verifyBody(query url.Values, body []byte) error {
+	if sum := md5.Sum(body); (len(body) > 0 || query.Has("body_md5")) && query.Get("body_md5") != hex.EncodeToString(sum[:]) {
+		return errors.New("body_md5 must be the MD5 of the body, in lower-case hex")
+	}
+	return nil
 }
 
 // parseQuery returns the parameters with keys in lower case. Unlike url.ParseQuery it accepts semicolons, which

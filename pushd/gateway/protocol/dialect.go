@@ -49,7 +49,8 @@ type Client interface {
 	Login(user string, profile []byte) error
 	// User returns the arguments of Login; "" before it.
 	User() (user string, profile []byte)
-	// Execute runs a command of the type CmdBind, CmdUnbind or CmdPublish, and sends no response.
+	// Execute runs a command of the type CmdBind, CmdUnbind or CmdPublish, and sends no response. A bind needs a
+	// Pass. The dialect decides who may publish.
 	Execute(cmd Command) *CommandError
 	// Member reports whether the connection is in a group, and as which member.
 	Member(group string) (member string, joined bool)

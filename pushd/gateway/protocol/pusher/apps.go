@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/BurntSushi/toml"
 )
@@ -25,9 +26,9 @@ type App struct {
 	// Secrets are all accepted in signatures. The first one signs webhooks.
 	Secrets []string `toml:"secrets"`
 
-	ClientEvents bool     `toml:"client_events"`
-	RequireAuth  bool     `toml:"require_auth"` // close connections that show no signature in time
-	Origins      []string `toml:"origins"`      // of the web pages that may connect; empty allows all
+	ClientEvents bool          `toml:"client_events"`
+	AuthTimeout  time.Duration `toml:"auth_timeout"` // for a connection's first signature; 0 means no limit
+	Origins      []string      `toml:"origins"`      // of the web pages that may connect; empty allows all
 
 	WebhookURL    string   `toml:"webhook_url"`
 	WebhookEvents []string `toml:"webhook_events"` // empty means all
@@ -98,6 +99,8 @@ func (a *App) check(others []*App) error {
 		return errors.New("another application has the same id or key")
 	case len(a.Secrets) == 0 || slices.ContainsFunc(a.Secrets, func(s string) bool { return len(s) < secretMin }):
 		return fmt.Errorf("secrets must list at least one secret, each of %d characters or more: create one with openssl rand -hex 20", secretMin)
+	case a.AuthTimeout != 0 && a.AuthTimeout < time.Second:
+		return errors.New(`auth_timeout must be a duration of at least a second, such as "30s"`)
 	case a.WebhookURL != "" && !webURL(a.WebhookURL):
 		return errors.New("webhook_url must start with https:// or http:// and name a host")
 	case a.WebhookURL == "" && (len(a.WebhookEvents) > 0 || a.WebhookBatch):

@@ -2,7 +2,9 @@ package pusher
 
 import (
 	"errors"
+	"fmt"
 	"net/http"
+	"strings"
 
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 )
@@ -29,7 +31,7 @@ func (c client) execute(cmd *command) error {
 	case "pusher:signin":
 		run = c.signIn
 	default:
-		return errors.New("unknown event")
+		return c.trigger(cmd)
 	}
 	args, err := cmd.arguments()
 	if err != nil {
@@ -69,20 +71,45 @@ func (c client) join(a arguments) error {
 	if !a.Channel.Valid() {
 		return errors.New(ChannelRule)
 	}
-	if a.Channel.Presence() {
-		return errors.New("presence channels are not supported")
+	pass, err := c.authorize(a)
+	if err != nil {
+		return err
 	}
-	if a.Channel.Signed() {
-		if !c.app.authorizes(SocketID(c.ID())+":"+string(a.Channel), a.Auth) {
-			return unauthorized(badSignature)
-		}
-		c.Authorized()
-	}
-	if refusal := c.Execute(protocol.Command{Type: protocol.CmdBind, Group: c.app.Qualify(string(a.Channel))}); refusal != nil {
+	bind := protocol.Command{Type: protocol.CmdBind, Group: c.app.Qualify(string(a.Channel)), Pass: &pass, Members: a.Channel.Presence(), Last: a.Channel.Cached()}
+	if refusal := c.Execute(bind); refusal != nil {
 		return refusal
 	}
-	c.Send(frame(subscribed, a.Channel, "{}"))
+	if !bind.Members { // else the member list is the confirmation
+		c.Send(frame(subscribed, a.Channel, "{}"))
+	}
 	return nil
+}
+
+// authorize checks the signature of a subscription, and finds the member for a presence channel.
+func (c client) authorize(a arguments) (pass protocol.Pass, err error) {
+	if !a.Channel.Signed() {
+		return pass, nil
+	}
+	signed := SocketID(c.ID()) + ":" + string(a.Channel)
+	if a.ChannelData != "" {
+		signed += ":" + a.ChannelData
+	}
+	if !c.app.authorizes(signed, a.Auth) {
+		return pass, unauthorized(badSignature)
+	}
+	c.Authorized()
+	switch {
+	case !a.Channel.Presence():
+	case a.ChannelData != "":
+		m, err := parseMember(a.ChannelData, "user_id")
+		return protocol.Pass{Member: c.app.Qualify(m.id), Info: string(m.info)}, err
+	default:
+		user, info := c.User()
+		if pass.Member, pass.Info = user, string(info); user == "" {
+			return pass, errors.New("a presence channel needs channel_data with a user_id, or a signed-in user")
+		}
+	}
+	return pass, nil
 }
 
 func (c client) unsubscribe(a arguments) error {
@@ -106,5 +133,36 @@ func (c client) signIn(a arguments) error {
 	}
 	c.Authorized()
 	c.Send(frame("pusher:signin_success", "", object(map[string]any{"user_data": a.UserData})))
+	return nil
+}
+
+// trigger sends a client event to the other subscribers of a channel.
+func (c client) trigger(cmd *command) error {
+	group := c.app.Qualify(string(cmd.Channel))
+	member, joined := c.Member(group)
+	switch {
+	case !strings.HasPrefix(cmd.Event, clientPrefix) || !ValidName(cmd.Event):
+		return fmt.Errorf("unknown event: the name of a client event starts with %s and has at most %d bytes", clientPrefix, NameMax)
+	case !c.app.ClientEvents:
+		return errors.New("client events are off: set client_events = true for the application")
+	case !cmd.Channel.Signed() || cmd.Channel.Encrypted():
+		return errors.New("client events need a private or presence channel that is not encrypted")
+	case !joined:
+		return errors.New("subscribe to the channel before you send client events to it")
+	}
+	data := []byte("{}")
+	if cmd.Data != nil {
+		data = compact(cmd.Data)
+	}
+	if refusal := c.Execute(protocol.Command{Type: protocol.CmdPublish, Group: group, Event: cmd.Event, Data: data}); refusal != nil {
+		if refusal.Code == "rate" {
+			return codedError{refusal, codeClientRate}
+		}
+		return refusal
+	}
+	if c.app.Wants(HookClientEvent) {
+		c.dialect.Hook(c.app, HookEvent{Name: HookClientEvent, Channel: cmd.Channel, Event: cmd.Event, Data: new(DataText(data)),
+			SocketID: SocketID(c.ID()), UserID: Unqualify(member)})
+	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
+	"github.com/pushfleet/pushfleet/pushd/message"
 )
 
 // An event's data is any text, and a message's data is a JSON value.
@@ -13,9 +14,10 @@ import (
 // DataValue returns the message data for the text of an event: a JSON object or array on one line as it is, and
 // any other text as a JSON string. DataText restores the text byte for byte.
 func DataValue(text string) []byte {
-	if n := len(text); n > 0 && strings.ContainsRune("{[", rune(text[0])) && strings.ContainsRune("}]", rune(text[n-1])) && !strings.ContainsAny(text, "\r\n") {
-		if value := []byte(text); json.Valid(value) {
-			return value
+	if n := len(text); n > 0 && strings.ContainsRune("{[", rune(text[0])) && strings.ContainsRune("}]", rune(text[n-1])) {
+		var m message.Message // its parser also limits the nesting
+		if m.SetData([]byte(text)) == nil && !m.Multiline() {
+			return m.Data
 		}
 	}
 	return wire.AppendString(nil, text)

@@ -6,15 +6,11 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 )
-
-// authDeadline is the time that a connection has for its first signature, with App.RequireAuth.
-const authDeadline = 30 * time.Second
 
 // HookEvent is one event of a webhook.
 type HookEvent struct {
@@ -65,10 +61,7 @@ func (d *Dialect) Admit(r *wire.Request) (terms protocol.Admission, refusal *wir
 	case r.Origin != "" && len(app.Origins) > 0 && !slices.Contains(app.Origins, r.Origin):
 		return refuse("cross_origin", "pages of this origin may not connect: add it to the application's origins")
 	}
-	if terms.App = app.Name; app.RequireAuth {
-		terms.Deadline = authDeadline
-	}
-	return terms, nil
+	return protocol.Admission{App: app.Name, Deadline: app.AuthTimeout}, nil
 }
 
 // Greeting implements protocol.Dialect.

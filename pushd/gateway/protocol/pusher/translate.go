@@ -45,7 +45,9 @@ func (d *Dialect) Translate(dst, tail []byte) (translated []byte, to string) {
 	if event == "" {
 		return dst, to
 	}
-	return append(dst, frame(event, channel, object(data))[1:]...), to
+	// The type and the group stay, so that a session finds a member list out of date when its queue drops the frame.
+	dst = wire.AppendString(append(wire.AppendString(append(dst, `"type":`...), t.Type), `,"group":`...), t.Group)
+	return append(append(dst, ','), frame(event, channel, object(data))[1:]...), to
 }
 
 // appendMessage keeps the ID and the receiver in front of the data, where the message history reads them. SDKs
@@ -80,10 +82,10 @@ func (t *nativeTail) presenceEvent() (event string, data map[string]any) {
 		return "pusher_internal:member_added", map[string]any{"user_id": Unqualify(t.User), "user_info": t.Info}
 	case t.Type == message.TypeLeave:
 		return "pusher_internal:member_removed", map[string]any{"user_id": Unqualify(t.User)}
-	case t.Type == message.TypeMembers && (t.Crowded || t.More):
+	case t.Type == message.TypeMembers && t.Crowded:
 		return subscriptionError, map[string]any{"type": "LimitReached", "status": http.StatusForbidden,
-			"error": "the channel has too many members for a member list; see the knob presence.users_max"}
-	case t.Type == message.TypeMembers && !t.Append:
+			"error": "the channel has too many members for a member list; see the knobs presence.users_max and queue.bytes_max"}
+	case t.Type == message.TypeMembers:
 		ids, hash := []string{}, map[string]json.RawMessage{} // pusher-js needs a key for every member, Java the ids
 		for _, m := range t.Members {
 			ids, hash[Unqualify(m.User)] = append(ids, Unqualify(m.User)), m.Info

@@ -1,6 +1,8 @@
 package input
 
 import (
+	"cmp"
+
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
@@ -50,7 +52,15 @@ func (d *dialectClient) User() (string, []byte) {
 }
 
 func (d *dialectClient) Execute(cmd protocol.Command) *protocol.CommandError {
-	code, err := d.s.execute(d.slot, d.c, &cmd, new(protocol.Lost))
+	var code string
+	var err error
+	if cmd.Type == protocol.CmdPublish { // a pass for that would cost memory in every private group
+		user, _ := d.User()
+		rooms := d.s.members.Rooms
+		code, err = rooms.Publish(d.slot, cmp.Or(rooms.Member(d.slot, cmd.Group), user), &cmd)
+	} else {
+		code, err = d.s.execute(d.slot, d.c, &cmd, new(protocol.Lost))
+	}
 	if err != nil {
 		return &protocol.CommandError{Code: code, Message: err.Error()}
 	}

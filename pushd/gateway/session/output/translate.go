@@ -38,7 +38,7 @@ func (o *Writer) translate(slot uint32, c *conn.Conn, msg slab.Ref) (slab.Ref, p
 	}
 	defer o.Queues.Bin().Release(msg)
 	if t.msg == 0 || t.everyone && c.Users == 0 || !t.everyone && (t.app == 0 || t.app != c.Queue.App) {
-		return 0, push.DropNone
+		return 0, LeftOut
 	}
 	o.Messages.Heard(msg)
 	o.Messages.Retain(t.msg, 1)
