@@ -61,9 +61,9 @@ func (p *Broker) FromClient(m *message.Message) (code string, err error) {
 	return "", nil
 }
 
-// publishForClients publishes the messages of FromClient in order, until stop is closed. During an upgrade they
+// PublishForClients publishes the messages of FromClient in order, until stop is closed. During an upgrade they
 // wait, and the successor process publishes them.
-func (p *Broker) publishForClients(stop <-chan struct{}) {
+func (p *Broker) PublishForClients(stop <-chan struct{}) {
 	b, m := p.newBatch(), new(message.Message)
 	b.token = clientToken
 	for {

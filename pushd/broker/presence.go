@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"sync"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
@@ -9,11 +8,8 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/message"
 )
 
-// TellPresence sends join and leave frames, and the messages of clients, until stop is closed.
+// TellPresence sends join and leave frames to groups until stop is closed.
 func (p *Broker) TellPresence(stop <-chan struct{}) {
-	var clients sync.WaitGroup
-	defer clients.Wait()
-	clients.Go(func() { p.publishForClients(stop) })
 	presence := &p.Router.Presence
 	b := p.newBatch()
 	timer := time.NewTimer(0)
@@ -42,7 +38,7 @@ func (p *Broker) TellPresence(stop <-chan struct{}) {
 		}
 		b.begin(nil)
 		for _, a := range changes { // in a crowded group, the frames would grow with the square of the members
-			b.updateRoster(&message.RosterUpdate{Group: a.Group, Silent: a.Crowded, Crowded: a.Crowded,
+			b.updateRoster(&message.RosterUpdate{Group: a.Group, Silent: a.Crowded, Crowded: a.StaysCrowded,
 				Changes: []message.MemberChange{{User: a.User, Info: a.Info, Left: a.Left}}})
 		}
 		b.post(p.Knobs.InboxWait.Get())

@@ -201,6 +201,7 @@ func (n *Node) Start(ctx context.Context) error {
 	go n.housekeep()                                 // ended by Stop
 	n.running.Go(func() { n.figures.Watch(n.stop) }) // likewise
 	n.running.Go(func() { n.publish.TellPresence(n.stop) })
+	n.running.Go(func() { n.publish.PublishForClients(n.stop) })
 	if n.tokens != nil {
 		n.running.Go(func() { n.tokens.Watch(n.stop) }) // likewise
 	}

@@ -152,8 +152,13 @@ func TestMemberListsRecover(t *testing.T) {
 	enter := func(user string) { visit(t, n, claims{"sub": user, "groups": []string{"room:1"}}).await("hello") }
 	enter("bob")
 	ann.await(`"type":"join","group":"room:1","user":"bob"`)
+	const crowded = `"again":true,"crowded":true,"members":[]`
+	brief := visit(t, n, claims{"sub": "brief", "groups": []string{"room:1"}})
+	ann.await(crowded)
+	brief.Close()
+	ann.await(`"again":true,"members":[{"user":"ann"},{"user":"bob"}]`)
 	enter("cy")
-	ann.await(`"again":true,"crowded":true,"members":[]`)
+	ann.await(crowded)
 	set := func(knob, value string) {
 		if _, err := n.API.SetKnob(t.Context(), knob, pushdapi.KnobSet{Value: value}); err != nil {
 			t.Fatal(err)
@@ -163,7 +168,7 @@ func TestMemberListsRecover(t *testing.T) {
 	enter("di")
 	ann.await(`"again":true,"members":[{"user":"ann"},{"user":"bob"},{"user":"cy"},{"user":"di"}]`)
 
-	// The queue holds one frame, and the client does not read, so a further message pushes the join out.
+	// The queue is short, and the client does not read, so further messages push the join out.
 	set("queue.messages_max", "2")
 	filler := pushdapi.Send{User: "ann", Data: fmt.Appendf(nil, "%q", strings.Repeat("x", 60_000))}
 	flood := func() {

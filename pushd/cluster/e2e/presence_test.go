@@ -1,13 +1,15 @@
 package e2e
 
 import (
-	"encoding/json"
+	"bytes"
 	"fmt"
-	"maps"
 	"math/rand/v2"
+	"strconv"
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/gobwas/ws"
 
 	"github.com/pushfleet/pushfleet/internal/testlan"
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
@@ -19,45 +21,42 @@ type tab struct {
 	user, node int
 
 	mu   sync.Mutex
-	list map[string]string // info by user
+	list roster
 }
 
+// roster says by number which users are listed with the right info.
+type roster [1000]bool
+
+// follow reads the frames without a JSON decoder, which for 1,000 clients would need more CPU than the nodes.
 func (c *tab) follow() {
-	type member struct {
-		User string
-		Info json.RawMessage
-	}
 	for {
-		text, err := c.read()
-		var f struct {
-			member
-			Type    string
-			Append  bool
-			Members []member
-		}
-		if err != nil || json.Unmarshal(text, &f) != nil {
+		frame, err := ws.ReadFrame(c.in)
+		if err != nil {
 			return
 		}
-		c.mu.Lock()
-		switch {
-		case f.Type == "members" && !f.Append:
-			c.list = make(map[string]string, len(f.Members))
-		case f.Type == "join":
-			c.list[f.User] = string(f.Info) // panics before the list
-		case f.Type == "leave":
-			delete(c.list, f.User)
+		text := frame.Payload
+		if frame.Header.OpCode == ws.OpPing {
+			_ = ws.WriteFrame(c.Conn, ws.MaskFrame(ws.NewPongFrame(text))) // the next read fails too
 		}
-		for _, m := range f.Members {
-			c.list[m.User] = string(m.Info)
+		head := text[:min(len(text), 80)]
+		c.mu.Lock()
+		if bytes.Contains(head, []byte(`"type":"members"`)) && !bytes.Contains(head, []byte(`"append"`)) {
+			c.list = roster{}
+		}
+		for _, member := range bytes.Split(text, []byte(`"user":"u`))[1:] {
+			number, rest, _ := bytes.Cut(member, []byte(`"`))
+			user, _ := strconv.Atoi(string(number))
+			name, named := bytes.CutPrefix(rest, []byte(`,"info":{"name":"User `)) // a leave frame has no info
+			c.list[user] = named && bytes.HasPrefix(name, number) && name[len(number)] == '"'
 		}
 		c.mu.Unlock()
 	}
 }
 
-func (c *tab) has(truth map[string]string) bool {
+func (c *tab) has(truth *roster) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return maps.Equal(c.list, truth)
+	return c.list == *truth
 }
 
 // presenceRoom takes a room on three nodes through reloads, second tabs and a crash. It returns how long the
@@ -92,9 +91,9 @@ func presenceRoom(t testing.TB, members int) map[string]time.Duration {
 	step := func(name string, do func()) {
 		began := time.Now()
 		do()
-		truth := map[string]string{}
+		truth := &roster{}
 		for c := range tabs {
-			truth[userName(c.user)] = fmt.Sprintf(`{"name":"User %d"}`, c.user)
+			truth[c.user] = true
 		}
 		testlan.Eventually(t, "all lists are right after "+name, func() bool {
 			for c := range tabs {
@@ -105,13 +104,14 @@ func presenceRoom(t testing.TB, members int) map[string]time.Duration {
 			return true
 		})
 		took[name] = time.Since(began)
-		t.Logf("%s: %d clients list %d members after %v", name, len(tabs), len(truth), took[name])
+		t.Logf("%s: the lists of %d clients are right after %v", name, len(tabs), took[name])
 	}
-	step("joins", func() {
-		for user := range members {
-			open(user, user%3)
-		}
-	})
+	began := time.Now()
+	for user := range members - 1 { // one after the other, each once the node has accepted the previous
+		open(user, user%3)
+	}
+	t.Logf("filling the room took %v", time.Since(began))
+	step("last_join", func() { open(members-1, 0) })
 	step("reloads", func() { // a fifth opens a second tab, a fifth reloads, and a tenth leaves
 		for user := 0; user < members; user += 5 {
 			open(user, random.IntN(3))

@@ -122,7 +122,8 @@ var patient = []string{"--knob", "link.silence_max=30s", "--knob", "publish.wait
 
 // TestRoomsAcrossUpgrades uses each feature of rooms on three nodes, before and after all of them are upgraded.
 func TestRoomsAcrossUpgrades(t *testing.T) {
-	f := startFleetOn(t, 3, func(*node) {}, append(patient, "--presence-groups", "room:*", "--knob", "groups.open=off")...)
+	f := startFleetOn(t, 3, func(*node) {}, append(patient, "--presence-groups", "room:*", "--knob", "groups.open=off",
+		"--knob", "client_publish.rate_max=10000", "--knob", "read.rate_max=0")...)
 	f.balanced()
 	f.deliver(2, pushdapi.Send{Group: "room:1", Event: "topic", Retain: true, Data: []byte(`"old"`)}, 0)
 	f.deliver(1, pushdapi.Send{Group: "room:1", Event: "topic", Retain: true, Data: []byte(`"new"`)}, 0)
@@ -163,7 +164,17 @@ func TestRoomsAcrossUpgrades(t *testing.T) {
 	}
 	round()
 	for _, n := range f.nodes {
-		n.upgrade()
+		upgraded := make(chan struct{})
+		go func() { defer close(upgraded); n.upgrade() }()
+		for i, busy := 0, true; busy; i++ { // no message of a client is lost meanwhile
+			select {
+			case <-upgraded:
+				busy = false
+			case <-time.After(time.Millisecond):
+			}
+			ann.say(`{"type":"publish","group":"room:1","data":%d}`, i).next(`"ok"`)
+			bob.next(fmt.Sprintf(`"from":"ann","data":%d}`, i))
+		}
 		f.healthy()
 		f.balanced()
 	}

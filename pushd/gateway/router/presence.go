@@ -36,11 +36,12 @@ type guest struct {
 
 // Arrival is a user who has come into a group or left it.
 type Arrival struct {
-	Group, User string
-	Info        string // JSON, or empty; a further arrival of a member brings new info
-	Left        bool
-	Crowded     bool // the group has more than presence.users_max users on this node
-	At          time.Time
+	Group, User  string
+	Info         string // JSON, or empty; a further arrival of a member brings new info
+	Left         bool
+	Crowded      bool // the group has more than presence.users_max users on this node
+	StaysCrowded bool // also after this change
+	At           time.Time
 }
 
 // leaveAfter is how long a user is away before it counts as gone: clients come back
@@ -155,7 +156,8 @@ func (p *Presence) Next() (news []Arrival, again time.Time) {
 }
 
 func (p *Presence) tell(news []Arrival, a Arrival) []Arrival {
-	a.Crowded = int64(len(p.groups[a.Group])) > p.max.Get()
+	over := int64(len(p.groups[a.Group])) - p.max.Get() // counts a user who is leaving
+	a.Crowded, a.StaysCrowded = over > 0, over > 1 || over == 1 && !a.Left
 	return append(news, a)
 }
 

@@ -41,7 +41,7 @@ func (s *Commands) obey(slot uint32, c *conn.Conn, b []byte) {
 		return
 	}
 	cmd, err := c.Protocol().Decode(b)
-	if c.Is(conn.FlagsTee) && (err != nil || cmd.Token == "") {
+	if c.Is(conn.FlagsTee) && (err != nil || cmd.Token == "" && cmd.Type != protocol.CmdPublish) { // the broker mirrors the message
 		s.tee.Received(slot, c, b, err == nil)
 	}
 	if err != nil {
