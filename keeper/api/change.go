@@ -195,7 +195,7 @@ func (s *Server) foresee(ctx context.Context, c *change, guarded string, out *ke
 	p := s.cfg.Sessions.Check(ctx, ask)
 	out.Checked = &p
 	if len(p.Refused) == 0 {
-		return nil
+		return s.requireAnswer(c, &p)
 	}
 	first := p.Refused[0]
 	return &keeperapi.Error{Code: keeperapi.CodePreflight, Knob: first.Knob, Node: first.Node, Refused: p.Refused, Message: sentence(&p)}

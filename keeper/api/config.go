@@ -109,6 +109,20 @@ func mayChange(who identity, knobs ...string) error {
 	return nil
 }
 
+// requireAnswer refuses a document that no node has checked although some are concerned, as happens just
+// after an election. Only nodes can judge a document. Clients repeat a request with this code.
+func (s *Server) requireAnswer(c *change, p *keeperapi.Preflight) error {
+	concerned := func(id string, labels map[string]string) bool {
+		return slices.ContainsFunc(c.want, func(a keeperapi.Assign) bool {
+			return keeperapi.IsDocument(a.Knob, a.Value) && a.Scope.Covers(id, labels) && !s.hidden(id, a)
+		})
+	}
+	if p.Accepted == 0 && slices.ContainsFunc(s.cfg.State.Nodes(), func(n keeperapi.Node) bool { return concerned(n.ID, n.Labels) }) {
+		return refuse(keeperapi.CodeBusy, "no node has answered the pre-flight, so nothing was changed: see pushctl nodes, or skip the check with --now --all --why TEXT")
+	}
+	return nil
+}
+
 func knobsOf(changes []keeperapi.Assign) (names []string) {
 	for _, a := range changes {
 		names = append(names, a.Knob)

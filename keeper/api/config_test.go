@@ -29,7 +29,8 @@ func TestOnlyAdminsChangeConfiguration(t *testing.T) {
 	f("admin", "/v1/config/documents", `{"id":"doc-1","item":"deny","content":"Ojox"}`, 200)
 	f("operate", "/v1/txn", "{"+set+"}", 403)
 	f("operate", "/v1/rollouts", `{"steps":["all"],`+set+"}", 403)
-	f("admin", "/v1/txn", "{"+set+"}", 200)
+	f("admin", "/v1/txn", "{"+set+"}", 503) // no node has checked it
+	f("admin", "/v1/txn", `{"now_all":true,"why":"test",`+set+"}", 200)
 	f("operate", "/v1/txn", `{"changes":[{"knob":"config.deny","scope":"fleet","unset":true}]}`, 403)
 	f("operate", "/v1/rollback", `{"to":0,"knobs":["config.deny"]}`, 403)
 	f("operate", "/v1/rollback", `{"to":0}`, 409)
