@@ -110,6 +110,7 @@ func Rules() []Rule {
 		rule("store_refusing", Store, warning, "store refuses", "pushctl store", "InboxRefuses").onNode(0, storeRefusing),
 		rule("store_not_forwarded", Store, warning, "no forwarder", "pushctl store", "StoreNeedsAttention").onNode(unforwardedMax, notForwarded),
 		rule(pushdapi.ProblemStoreDamaged, Store, warning, "store damaged", "pushctl store", "StoreNeedsAttention"),
+		rule(pushdapi.ProblemEraseFailed, Store, warning, "erase failed", "pushctl store", "StoreNeedsAttention"),
 		rule(pushdapi.ProblemNATSPayload, Store, warning, "small max_payload", "pushctl knob explain message.bytes_max", "StoreNeedsAttention"),
 		rule(pushdapi.ProblemRetention, Store, warning, "old retention", "pushctl knob list inbox", "StoreNeedsAttention"),
 

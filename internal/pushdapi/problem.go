@@ -32,6 +32,7 @@ const (
 	ProblemNATSUnreachable  = "nats_unreachable"  // no connection to the external NATS
 	ProblemStoreUnavailable = "store_unavailable" // stored messages cannot be written or read
 	ProblemStoreDamaged     = "store_damaged"     // the node's copy of the store fails its checksums
+	ProblemEraseFailed      = "erase_failed"      // the data of an erased user cannot be overwritten on the node's disk
 	ProblemNATSPayload      = "nats_payload"      // the external NATS cannot store the largest allowed message
 	ProblemRetention        = "retention_pending" // the store does not have the configured retention
 	ProblemConfigMissing    = "config_missing"    // the keepers have not given an item of --require-config

@@ -7,6 +7,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/cluster/ask"
 	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
 	"github.com/pushfleet/pushfleet/pushd/store/erase"
+	"github.com/pushfleet/pushfleet/pushd/store/maintain"
 )
 
 // askOthers has the server API answer for all nodes.
@@ -35,6 +36,9 @@ func (n *Node) answer(ctx context.Context, question string) []byte {
 	}
 	if text, ok := n.pusher.api.Answer(question); ok {
 		return text
+	}
+	if question == maintain.QuestionSoleReplica {
+		return maintain.AnswerSoleReplica(n.member.Engine())
 	}
 	if strings.HasPrefix(question, erase.Question) {
 		return n.eraser.Answer(question)

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/testlan"
@@ -39,7 +40,22 @@ func TestShrink(t *testing.T) {
 	}
 	during("a cancelled shrink", func() {
 		f.pushctl("n1 has all messages", "store", "shrink", "n1")
-		f.pushctl("takes messages again", "store", "resume")
+		chosen, others := f.nodes[0], &fleet{t: t, nodes: f.nodes[1:2]}
+		resumes := func(says string) {
+			testlan.Eventually(t, "resume says: "+says, func() bool {
+				out, _ := others.command("store", "resume").CombinedOutput()
+				return strings.Contains(string(out), says)
+			})
+		}
+		chosen.proc.Kill()
+		resumes("n1 has not confirmed")
+		chosen.run()
+		resumes("takes messages again")
+		restart(chosen, "1")
+		testlan.Eventually(t, "n1 does not start as the only copy", func() bool { return chosen.proc.Logged("go back to --inbox 3") })
+		chosen.proc.Kill()
+		chosen.set("--inbox", "3")
+		chosen.run()
 	})
 	during("the shrink", func() {
 		f.pushctl("restart n2 with --inbox 1", "store", "shrink", "n2")

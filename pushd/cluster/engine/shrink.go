@@ -51,6 +51,20 @@ func (e *Engine) AwaitSoleReplica(ctx context.Context) error {
 	return errors.Join(err, syncAll(e.streamsRoot()))
 }
 
+// CheckNotSoleReplica returns nil if this node runs as one of three replicas, and could not become the
+// only copy even after a power failure.
+func (e *Engine) CheckNotSoleReplica() error {
+	if !e.HasReplica() || e.cfg.Store.isSoleReplica() {
+		return errors.New("the replica may still become the only copy")
+	}
+	return syncAll(e.streamsRoot())
+}
+
+// AwaitNotSoleReplica waits until CheckNotSoleReplica succeeds.
+func (e *Engine) AwaitNotSoleReplica(ctx context.Context) error {
+	return poll(ctx, e.CheckNotSoleReplica)
+}
+
 func (s *Store) isSoleReplica() bool {
 	dir := streamsDir(filepath.Join(s.Dir, dirTogether))
 	streams, _ := os.ReadDir(dir)

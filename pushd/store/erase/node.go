@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
 )
 
@@ -89,9 +90,22 @@ func (e *Eraser) Run(ctx context.Context, replica *engine.Engine) {
 		if err != nil && e.wipeErr == nil && ctx.Err() == nil {
 			e.Log.Error("cannot overwrite the data of an erased user in this node's replica; retrying", "err", err)
 		}
-		e.wipeErr = err
+		if checked { // an outage of the store does not make the failure go away
+			e.wipeErr = err
+		}
 		e.mu.Unlock()
 	}
+}
+
+// Problem returns nil unless the last attempt to overwrite an erased user's data has failed.
+func (e *Eraser) Problem() *pushdapi.Problem {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.wipeErr == nil {
+		return nil
+	}
+	return &pushdapi.Problem{Code: pushdapi.ProblemEraseFailed,
+		Message: "the data of an erased user is still on this node's disk: " + e.wipeErr.Error() + "; the node keeps trying, so check its disk, or replace the replica"}
 }
 
 // wipe applies the entries that the replica has not applied. checked is false while the store is away.

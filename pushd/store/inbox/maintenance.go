@@ -73,6 +73,7 @@ func (b *Inbox) unpause(ctx context.Context, metadata map[string]string) error {
 		c.Subjects, c.SubjectTransform = b.messagesConfig(retention{}).Subjects, nil
 		resetLimits(c)
 		delete(c.Metadata, metaLimits)
+		delete(c.Metadata, metaCancelling)
 		delete(c.Metadata, metaPaused)
 		delete(c.Metadata, engine.MetaSoleReplica)
 		maps.Copy(c.Metadata, metadata)

@@ -1,6 +1,7 @@
 package inbox
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -9,6 +10,9 @@ import (
 
 	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
 )
+
+// metaCancelling names the chosen node of a cancelled shrink, until the pause ends.
+const metaCancelling = "pushfleet.cancelling"
 
 // Shrink pauses the store, and makes this node's replica the one that may become the only copy. The
 // pause ends when the node is restarted with one replica, or with CancelShrink.
@@ -26,7 +30,9 @@ func (b *Inbox) Shrink(ctx context.Context, replica *engine.Engine) error {
 		err = b.makeSole(ctx, replica)
 	}
 	if err != nil {
-		return errors.Join(err, b.CancelShrink(context.WithoutCancel(ctx)))
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stallMax)
+		defer cancel()
+		return errors.Join(err, b.CancelShrink(ctx, func(ctx context.Context, _ string) error { return replica.AwaitNotSoleReplica(ctx) }))
 	}
 	return nil
 }
@@ -52,10 +58,24 @@ func (b *Inbox) makeSole(ctx context.Context, replica *engine.Engine) error {
 	return replica.AwaitSoleReplica(ctx)
 }
 
-// CancelShrink ends the pause that Shrink began. It leaves the pause of a restore as it is.
-func (b *Inbox) CancelShrink(ctx context.Context) error {
-	if info, err := b.leaderInfo(ctx, streamMessages); err != nil || info.Config.Metadata[metaPaused] == PausedForRestore {
+// CancelShrink ends the pause that Shrink began. It leaves the pause of a restore as it is. The store takes no
+// message before confirm has established that the chosen node can no longer become the only copy.
+func (b *Inbox) CancelShrink(ctx context.Context, confirm func(ctx context.Context, node string) error) error {
+	info, err := b.leaderInfo(ctx, streamMessages)
+	if err != nil || info.Config.Metadata[metaPaused] == PausedForRestore {
 		return err
+	}
+	if chosen := cmp.Or(info.Config.Metadata[engine.MetaSoleReplica], info.Config.Metadata[metaCancelling]); chosen != "" {
+		err = b.reconfigure(ctx, func(c *jetstream.StreamConfig) {
+			delete(c.Metadata, engine.MetaSoleReplica)
+			c.Metadata[metaCancelling] = chosen
+		})
+		if err == nil {
+			err = confirm(ctx, chosen)
+		}
+		if err != nil {
+			return err
+		}
 	}
 	return b.unpause(ctx, nil)
 }

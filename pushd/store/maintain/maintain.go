@@ -30,6 +30,10 @@ type Config struct {
 	Engine func() *engine.Engine // may return nil
 	Dir    string                // for temporary files
 	Log    *slog.Logger
+	// Ask returns the answer of a node, which may be this one, or nil.
+	Ask func(ctx context.Context, node, question string) []byte
+	// Removed reports whether a node is locked out of the fleet.
+	Removed func(node string) bool
 }
 
 // Service serves one node. Its methods may be called from any goroutine.
@@ -53,8 +57,8 @@ func storeError(err error) error {
 	if paused, ok := errors.AsType[*inbox.PausedError](err); ok {
 		return refuse(http.StatusConflict, "store_paused", "%s", paused)
 	}
-	if err == nil {
-		return nil
+	if _, described := errors.AsType[*pushdapi.Error](err); described || err == nil {
+		return err
 	}
 	return refuse(http.StatusServiceUnavailable, "store_failed", "the store failed: %s; check it with pushctl store, and try again", err)
 }
@@ -97,7 +101,11 @@ func (s *Service) Restore(ctx context.Context, shard string, backup io.Reader, p
 		return nil, err
 	}
 	defer file.Close()
-	h, _, err := storebackup.Read(io.TeeReader(backup, file), nil)
+	copied := &upload{file: file, limit: uploadMax(into)}
+	h, _, err := storebackup.Read(io.TeeReader(backup, copied), nil)
+	if copied.refusal != nil {
+		return nil, badBackup(copied.refusal)
+	}
 	if err != nil {
 		if disk, ok := errors.AsType[*os.PathError](err); ok {
 			return nil, fmt.Errorf("cannot keep a temporary copy of the backup in %s: %w", s.Dir, disk.Err)
@@ -177,7 +185,7 @@ func (s *Service) resume(ctx context.Context, b *inbox.Inbox) (r pushdapi.StoreR
 		return r, storeError(err)
 	}
 	if r.PausedFor == inbox.PausedForShrink {
-		return r, storeError(b.CancelShrink(ctx))
+		return r, storeError(b.CancelShrink(ctx, s.confirmNotSole))
 	}
 	var empty bytes.Buffer
 	w, _ := storebackup.NewWriter(&empty, storebackup.Header{}) // a buffer does not fail
