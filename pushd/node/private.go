@@ -10,6 +10,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/browser"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/tlsfile"
+	"github.com/pushfleet/pushfleet/pushd/broker/pusher"
 	"github.com/pushfleet/pushfleet/pushd/control/access"
 	"github.com/pushfleet/pushfleet/pushd/control/admin"
 	"github.com/pushfleet/pushfleet/pushd/control/private"
@@ -29,6 +30,7 @@ func (n *Node) startPrivate() error {
 	a.Register(mux)
 	a.RegisterHealth(health)
 	n.api.Handle(mux)
+	n.private.Direct = func(path string) bool { return path == "/v1/send" || pusher.IsTrigger(path) }
 
 	var err error
 	here := http.Server{Handler: n.withPusher(keepPages(mux, n.cfg.Hosts)), ConnContext: access.Loopback}

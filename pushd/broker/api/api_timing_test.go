@@ -13,6 +13,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/browser"
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/broker"
+	"github.com/pushfleet/pushfleet/pushd/control/httpconn"
 	"github.com/pushfleet/pushfleet/pushd/message"
 )
 
@@ -134,31 +135,23 @@ func BenchmarkSend(b *testing.B) {
 	r := newRig(b)
 	r.FakeLoops.Quiet = true
 	body := lineFor("bob", 200)
-	l := fastListener{&oneConn{left: b.N, request: fmt.Appendf(nil, "POST /v1/send HTTP/1.1\r\nHost: gw-1:7401\r\nUser-Agent: shop\r\n"+
-		"Content-Type: application/json\r\nContent-Length: %d\r\n\r\n%s", len(body), body)}, NewCallers(&http.Server{Handler: browser.Keep(r.mux, nil, nil)})}
-	c, err := l.Accept()
-	if err != nil {
-		b.Fatal(err)
-	}
-	k := c.(*fastConn)
-	k.ctx, k.idle, k.fresh = b.Context(), true, false
+	c := &oneConn{left: b.N, closed: make(chan struct{}), request: fmt.Appendf(nil, "POST /v1/send HTTP/1.1\r\nHost: gw-1:7401\r\nUser-Agent: shop\r\n"+
+		"Content-Type: application/json\r\nContent-Length: %d\r\n\r\n%s", len(body), body)}
+	s := httpconn.New(&http.Server{Handler: browser.Keep(r.mux, nil, nil)}, func(string) bool { return true })
+	defer s.Shutdown(b.Context())
 	b.ReportAllocs()
 	b.ResetTimer()
-	if _, err := c.Read(make([]byte, 4096)); err != io.EOF {
-		b.Fatal(err)
-	}
+	s.Take(c, nil)
+	<-c.closed
 }
 
-// oneConn is a connection, and its listener, on which the same request comes left
-// times.
+// oneConn is a connection on which the same request comes left times.
 type oneConn struct {
 	net.Conn
-	net.Listener
+	closed  chan struct{}
 	request []byte
 	left    int
 }
-
-func (c *oneConn) Accept() (net.Conn, error) { return c, nil }
 
 func (c *oneConn) Read(b []byte) (int, error) {
 	if c.left == 0 {
@@ -171,5 +164,4 @@ func (c *oneConn) Read(b []byte) (int, error) {
 func (*oneConn) Write(b []byte) (int, error)     { return len(b), nil }
 func (*oneConn) SetReadDeadline(time.Time) error { return nil }
 func (*oneConn) RemoteAddr() net.Addr            { return &net.TCPAddr{} }
-func (*oneConn) Addr() net.Addr                  { return nil }
-func (*oneConn) Close() error                    { return nil }
+func (c *oneConn) Close() error                  { close(c.closed); return nil }

@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/pushfleet/pushfleet/pushd/control/httpconn"
 )
 
 // object is one of JSON.
@@ -106,8 +108,8 @@ func (d description) held(t testing.TB, routes []route, next http.Handler) http.
 			_, ok := one.match(r.URL)
 			return ok && one.method == r.Method && (strings.Contains(one.path, "{") || one.path == r.URL.Path)
 		})
-		_, repeated := w.(*fastResponse)
-		if i < 0 || repeated || routes[i].path == "/v1/publish" { // which has no end
+		_, direct := w.(*httpconn.Response)
+		if i < 0 || direct || routes[i].path == "/v1/publish" { // which has no end
 			next.ServeHTTP(w, r)
 			return
 		}

@@ -13,7 +13,9 @@ import (
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/broker"
+	"github.com/pushfleet/pushfleet/pushd/broker/receipt"
 	"github.com/pushfleet/pushfleet/pushd/control/access"
+	"github.com/pushfleet/pushfleet/pushd/control/httpconn"
 	"github.com/pushfleet/pushfleet/pushd/message"
 	"github.com/pushfleet/pushfleet/pushd/observe/traffic"
 )
@@ -26,11 +28,8 @@ func (p *Server) serveSend(w http.ResponseWriter, r *http.Request, all bool) {
 		refuse(w, http.StatusBadRequest, "bad_wait", err.Error())
 		return
 	}
-	if k, ok := w.(*fastResponse); ok && r.Context() == k.ctx { // a request with a token is checked each time
-		k.repeat = func(body []byte) {
-			k.back = p.takeSend(k.ctx, k, body, all, false, p.broker.Knobs.Wait.Get())
-			countRefusal(k.ctx, k)
-		}
+	if direct, ok := w.(*httpconn.Response); ok && r.URL.RawQuery == "" {
+		p.repeatSends(direct, r, all)
 	}
 	limit := p.broker.Knobs.BodyBytes.Get()
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, limit))
@@ -39,12 +38,31 @@ func (p *Server) serveSend(w http.ResponseWriter, r *http.Request, all bool) {
 		return
 	}
 	if p.takeSend(r.Context(), w, body, all, r.URL.Query().Get("here") == "1", wait) {
-		PutBack(w, r, body)
+		httpconn.PutBack(w, r, body)
 	}
 }
 
+// repeatSends answers the next requests with the same head without routing them or looking up their token again.
+func (p *Server) repeatSends(w *httpconn.Response, r *http.Request, all bool) {
+	ctx := context.WithoutCancel(r.Context())
+	grant := access.From(ctx)
+	w.Repeat(func(body []byte) bool {
+		if grant.Err() != nil || int64(len(body)) > p.broker.Knobs.BodyBytes.Get() {
+			return false
+		}
+		if p.takeSend(ctx, w, body, all, false, p.broker.Knobs.Wait.Get()) {
+			httpconn.PutBack(w, r, body)
+		}
+		countRefusal(ctx, w)
+		return true
+	})
+}
+
+// deliveredOnce is the most common response.
+const deliveredOnce = `{"delivered":1}` + "\n"
+
 // takeSend publishes the body of a request and writes the response. It returns true, and writes nothing, if the
-// request must go to the successor process: see PutBack.
+// request must go to the successor process: see httpconn.PutBack.
 func (p *Server) takeSend(ctx context.Context, w http.ResponseWriter, body []byte, all, here bool, wait time.Duration) (back bool) {
 	if p.broker.Draining() {
 		refusePublish(w, broker.ErrDraining)
@@ -63,7 +81,11 @@ func (p *Server) takeSend(ctx context.Context, w http.ResponseWriter, body []byt
 	}
 	switch counts, err := p.broker.Publish(ctx, o, m); err {
 	case nil:
-		answer(w, http.StatusOK, broker.Result(counts))
+		if direct, ok := w.(*httpconn.Response); ok && counts == (receipt.Counts{Delivered: 1}) {
+			direct.WriteJSON(deliveredOnce)
+		} else {
+			answer(w, http.StatusOK, broker.Result(counts))
+		}
 	case broker.ErrMoved:
 		return true
 	default:

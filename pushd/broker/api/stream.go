@@ -18,6 +18,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/rawsys"
 	"github.com/pushfleet/pushfleet/pushd/broker"
 	"github.com/pushfleet/pushfleet/pushd/control/access"
+	"github.com/pushfleet/pushfleet/pushd/control/httpconn"
 	"github.com/pushfleet/pushfleet/pushd/message"
 	"github.com/pushfleet/pushfleet/pushd/observe/traffic"
 )
@@ -73,12 +74,11 @@ func (p *Server) servePublish(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer out.Close()
-	conn, rw, err := http.NewResponseController(w).Hijack()
+	conn, early, err := httpconn.Hijack(w)
 	if err != nil {
 		refuse(w, http.StatusNotImplemented, "hijack", fmt.Sprintf("publish stream: %v; use POST /v1/send", err))
 		return
 	}
-	conn, early := release(conn, rw)
 	defer conn.Close()
 	_ = conn.SetDeadline(time.Time{}) // net/http's
 	out.Track(conn)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/pushd/broker"
 	"github.com/pushfleet/pushfleet/pushd/broker/api"
+	"github.com/pushfleet/pushfleet/pushd/control/httpconn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol/pusher"
 	"github.com/pushfleet/pushfleet/pushd/observe/traffic"
 )
@@ -77,6 +78,11 @@ func (t *route) match(path string) (name string, ok bool) {
 	return name, err == nil
 }
 
+// IsTrigger reports whether a path is that of a call that publishes.
+func IsTrigger(path string) bool {
+	return strings.Contains(path, "/apps/") && (strings.HasSuffix(path, "/events") || strings.HasSuffix(path, "/batch_events")) && !strings.HasPrefix(path, "/v1/")
+}
+
 // Wrap serves the paths [PREFIX]/apps/ID/…, whose requests carry their own signatures, and leaves all others,
 // and everything below /v1/, to next.
 func (a *API) Wrap(next http.Handler) http.Handler {
@@ -88,7 +94,7 @@ func (a *API) Wrap(next http.Handler) http.Handler {
 		var c call
 		result, err := a.serve(w, r, &c)
 		if errors.Is(err, broker.ErrMoved) {
-			api.PutBack(w, r, c.body)
+			httpconn.PutBack(w, r, c.body)
 			return
 		}
 		respond(w, &c, result, err)

@@ -42,7 +42,6 @@ func (s *socket) release() {
 // Inherit keeps the predecessor's sockets whose address is still configured, and closes the others. wanted has the
 // configured addresses by socket name.
 func (p *Servers) Inherit(sockets []handover.Socket, wanted map[string]string) {
-	p.successor = true
 	p.inherited = slices.DeleteFunc(sockets, func(s handover.Socket) bool {
 		if wanted[s.Name] == s.Asked {
 			return false
@@ -102,7 +101,7 @@ func (p *Servers) Export() (all []handover.Socket, err error) {
 	return all, nil
 }
 
-// Pause is api.Callers.Pause for all sockets.
+// Pause is httpconn.Server.Pause for all sockets.
 func (p *Servers) Pause() {
 	for _, s := range p.open {
 		s.callers.Pause()
@@ -119,7 +118,6 @@ func (p *Servers) Resume() {
 // Leave stops accepting. From now on each connection is passed to give before its next request, with the name of
 // its socket and the bytes that were already read.
 func (p *Servers) Leave(give func(name string, c net.Conn, early []byte) error) {
-	p.left.Store(true)
 	for name, s := range p.open {
 		s.callers.Begin(func(c net.Conn, early []byte) error { return give(name, c, early) })
 		s.release()

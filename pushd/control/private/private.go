@@ -5,17 +5,15 @@ package private
 import (
 	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/daemon"
-	"github.com/pushfleet/pushfleet/pushd/broker/api"
+	"github.com/pushfleet/pushfleet/pushd/control/httpconn"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/observe/traffic"
 )
@@ -26,14 +24,14 @@ const Admin = "admin"
 // Servers are the private listeners of a node. All of them must be open before another method than those for
 // inheriting is called.
 type Servers struct {
+	// Direct selects the paths that are served without net/http; see httpconn.New. Set it before listening.
+	Direct func(path string) bool
+
 	log     *slog.Logger
 	traffic *traffic.Meter
-	servers []*http.Server
 	open    map[string]*socket // by name
 	running sync.WaitGroup
-	left    atomic.Bool // the sockets belong to a successor
 
-	successor bool                    // this process takes over from another
 	inherited []handover.Socket       // of the predecessor
 	added     map[string]net.Listener // that the predecessor lacks, by name
 }
@@ -47,7 +45,7 @@ func New(meter *traffic.Meter, log *slog.Logger) *Servers {
 type socket struct {
 	net.Listener
 	asked   string // the address as configured
-	callers *api.Callers
+	callers *httpconn.Server
 }
 
 // ListenTCP serves s at the address of a flag, with TLS unless secure is nil. It returns the address with its
@@ -68,23 +66,9 @@ func (p *Servers) serve(name, asked string, l net.Listener, secure *tls.Config, 
 	s.ReadHeaderTimeout, s.IdleTimeout = 10*time.Second, 2*time.Minute
 	s.BaseContext = func(net.Listener) context.Context { return traffic.With(context.Background(), p.traffic) }
 	s.ErrorLog = slog.NewLogLogger(p.log.Handler(), slog.LevelDebug)
-	p.servers = append(p.servers, s)
-	callers := api.NewCallers(s)
+	callers := httpconn.New(s, p.Direct)
 	p.open[name] = &socket{l, asked, callers}
-	listeners := []net.Listener{l}
-	if secure != nil {
-		listeners[0] = tls.NewListener(l, secure)
-	}
-	if p.successor {
-		listeners = append(listeners, callers.Arrivals(l.Addr()))
-	}
-	for _, l := range listeners {
-		p.running.Go(func() { // ended by Close
-			if err := callers.Serve(l); !errors.Is(err, http.ErrServerClosed) && !p.left.Load() {
-				p.log.Error("the private API server stopped", "addr", l.Addr().String(), "err", err)
-			}
-		})
-	}
+	p.running.Go(func() { callers.Serve(l, secure) }) // ended by Close or Leave
 }
 
 // ListenUnix serves s at the admin socket.
@@ -101,11 +85,9 @@ func (p *Servers) ListenUnix(path string, s *http.Server) (err error) {
 
 // Close shuts all servers down. Each gives its running requests a second, unless ctx ends earlier.
 func (p *Servers) Close(ctx context.Context) {
-	for _, s := range p.servers {
+	for _, s := range p.open {
 		short, cancel := context.WithTimeout(ctx, time.Second)
-		if s.Shutdown(short) != nil {
-			s.Close()
-		}
+		s.callers.Shutdown(short)
 		cancel()
 	}
 	p.running.Wait()

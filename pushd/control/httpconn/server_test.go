@@ -1,4 +1,4 @@
-package api
+package httpconn
 
 import (
 	"bufio"
@@ -15,18 +15,29 @@ import (
 	"time"
 )
 
+func isSend(path string) bool { return path == "/v1/send" }
+
+func serveOurs(s *http.Server, l net.Listener) (stop func()) {
+	p := New(s, isSend)
+	go p.Serve(l, nil)
+	return func() { p.Shutdown(context.Background()) }
+}
+
+func serveNetHTTP(s *http.Server, l net.Listener) (stop func()) {
+	go s.Serve(l)
+	return func() { s.Close() }
+}
+
 // answersTo serves h, by serve, and returns what one connection gets for requests
 // that arrive in pieces.
-func answersTo(t *testing.T, h http.Handler, serve func(*http.Server, net.Listener) error, requests []string, r *rand.Rand) string {
+func answersTo(t *testing.T, h http.Handler, serve func(*http.Server, net.Listener) (stop func()), requests []string, r *rand.Rand) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	s := &http.Server{Handler: h, IdleTimeout: time.Minute}
-	done := make(chan error)
-	go func() { done <- serve(s, l) }()
-	defer func() { s.Close(); <-done }()
+	defer serve(s, l)()
 	c, err := net.Dial("tcp", l.Addr().String())
 	if err != nil {
 		t.Fatal(err)
@@ -66,7 +77,7 @@ func answersTo(t *testing.T, h http.Handler, serve func(*http.Server, net.Listen
 func TestServeAnswersAsNetHTTP(t *testing.T) {
 	var short atomic.Int32
 	h := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if _, ok := w.(*fastResponse); ok {
+		if _, ok := w.(*Response); ok {
 			short.Add(1)
 		}
 		b, err := io.ReadAll(r.Body)
@@ -95,6 +106,9 @@ func TestServeAnswersAsNetHTTP(t *testing.T) {
 				line = "POST /v1/sender"
 			case 5:
 				more = fmt.Sprintf("Content-Length: %d\r\n", len(body))
+			case 6:
+				requests[i] = fmt.Sprintf("POST /v1/send HTTP/1.1\r\nHost: gw-1\r\nTransfer-Encoding: chunked\r\n\r\n%x;a=b\r\nx%s\r\n0\r\nTrailer: 1\r\n\r\n", len(body)+1, body)
+				continue
 			case 3:
 				more = "Expect: nothing\r\n"
 			case 4:
@@ -108,8 +122,8 @@ func TestServeAnswersAsNetHTTP(t *testing.T) {
 					"POST /v1/send HTTP/1.1\r\nHost: gw-1\r\nContent-Length: 3\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nx\r\n0\r\n\r\n"}[r.IntN(5)]
 			}
 		}
-		want := answersTo(t, h, (*http.Server).Serve, requests, r)
-		if got := answersTo(t, h, Serve, requests, r); got != want {
+		want := answersTo(t, h, serveNetHTTP, requests, r)
+		if got := answersTo(t, h, serveOurs, requests, r); got != want {
 			t.Fatalf("answers\n%s\nwant\n%s", got, want)
 		}
 	}
@@ -124,13 +138,12 @@ func TestAnswerBeforeTheEnd(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	var p *Server
+	done := make(chan struct{})
 	s := &http.Server{IdleTimeout: time.Minute}
 	s.Handler = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		if _, ok := w.(*fastResponse); !ok {
-			return
-		}
-		go s.Shutdown(context.Background()) // ends with Serve
-		for {                               // until it does not listen, and closes what is idle
+		go func() { p.Shutdown(context.Background()); close(done) }()
+		for { // until it does not listen, and closes what is idle
 			c, err := net.Dial("tcp", l.Addr().String())
 			if err != nil {
 				break
@@ -139,8 +152,8 @@ func TestAnswerBeforeTheEnd(t *testing.T) {
 		}
 		io.WriteString(w, "last")
 	})
-	done := make(chan error)
-	go func() { done <- Serve(s, l) }()
+	p = New(s, isSend)
+	go p.Serve(l, nil)
 	c, err := net.Dial("tcp", l.Addr().String())
 	if err != nil {
 		t.Fatal(err)
@@ -160,39 +173,4 @@ func TestAnswerBeforeTheEnd(t *testing.T) {
 		answer = string(b)
 	}
 	<-done
-}
-
-// TestRepeatedSends: who asks with the same head again gets what net/http would answer.
-func TestRepeatedSends(t *testing.T) {
-	p := newRig(t)
-	var calls atomic.Int32
-	h := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		calls.Add(1)
-		p.mux.ServeHTTP(w, r)
-	})
-	var requests []string
-	for i, body := range []string{`{"user":"bob","data":1}`, `{"user":"ann","data":2}`, `{"user":"nobody","data":3}`, `{"user":"bob"}`, `{"data":4}`, "\xff",
-		`{"user":"bob","data":5}`, `{"users":["ann","bob","nobody"],"data":6}`, `{"group":"g","data":7}`, `{"user":"bob","data":"` + strings.Repeat("x", 3000) + `"}`} {
-		head := "POST /v1/send HTTP/1.1\r\nHost: gw-1\r\n"
-		if i == 6 {
-			head += "X-Other: head\r\n"
-		}
-		requests = append(requests, fmt.Sprintf("%sContent-Length: %d\r\n\r\n%s", head, len(body), body))
-	}
-	inTurn := rand.New(rand.NewPCG(0, 0))
-	want := answersTo(t, h, (*http.Server).Serve, requests, inTurn)
-	// A request that arrives in pieces may go the long way.
-	calls.Store(0)
-	for sent := 0; int(calls.Load()) == sent; {
-		if sent += len(requests); sent > 50*len(requests) {
-			t.Fatal("each call went the long way")
-		}
-		if got := answersTo(t, h, Serve, requests, inTurn); got != want {
-			t.Fatalf("answers\n%s\nwant\n%s", got, want)
-		}
-	}
-	p.Drain()
-	if got := answersTo(t, h, Serve, requests[:3], inTurn); strings.Count(got, "503") != 3 {
-		t.Errorf("a node that drains answers\n%s", got)
-	}
 }

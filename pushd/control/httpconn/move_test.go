@@ -1,4 +1,4 @@
-package api
+package httpconn
 
 import (
 	"io"
@@ -17,10 +17,9 @@ func TestChangesWaitForTheSwitch(t *testing.T) {
 	}
 	asked := make(chan string, 2)
 	s := &http.Server{Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { asked <- r.Method })}
-	c := NewCallers(s)
-	done := make(chan error)
-	go func() { done <- c.Serve(l) }()
-	defer func() { s.Close(); <-done }()
+	c := New(s, isSend)
+	go c.Serve(l, nil)
+	defer c.Shutdown(t.Context())
 
 	c.Pause()
 	change, err := net.Dial("tcp", l.Addr().String())
@@ -42,5 +41,24 @@ func TestChangesWaitForTheSwitch(t *testing.T) {
 	}
 	if len(asked) > 0 {
 		t.Errorf("the old process has answered %s", <-asked)
+	}
+}
+
+// A connection moves between two requests, with the requests that were pipelined behind the last one.
+func TestPipelinedRequestsMove(t *testing.T) {
+	const send, get = "POST /v1/send HTTP/1.1\r\nHost: a\r\nContent-Length: 1\r\n\r\nx", "GET /a HTTP/1.1\r\nHost: a\r\n\r\n"
+	for _, first := range []string{send, get} {
+		var p *Server
+		var given string
+		p = New(&http.Server{Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+			p.Begin(func(_ net.Conn, early []byte) error { given = string(early); return nil })
+		})}, isSend)
+		c := newScript([]byte(first+send+get+"POST /v1"), 1000)
+		p.Take(c, nil)
+		<-c.closed
+		p.Shutdown(t.Context())
+		if given != send+get+"POST /v1" || strings.Count(c.written.String(), "HTTP/1.1 200") != 1 {
+			t.Errorf("moved with %q after the responses %q", given, &c.written)
+		}
 	}
 }
