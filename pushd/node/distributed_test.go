@@ -283,8 +283,8 @@ func TestPusherApplicationsFromTheKeepers(t *testing.T) {
 	if err := c.try("pusher", document("hunter2")); err == nil || !strings.Contains(err.Error(), "16 characters") {
 		t.Errorf("a short secret: %v", err)
 	}
-	// join subscribes a new connection to a private channel, and returns the answer.
-	join := func(secret string) string {
+	// join subscribes a new connection to a presence channel, and returns the answer.
+	join := func(user, secret string) (answer string, next func() string) {
 		conn, early, _, err := ws.Dial(t.Context(), "ws://"+c.Client()+"/app/k?protocol=7")
 		if err != nil {
 			t.Fatal(err)
@@ -298,24 +298,29 @@ func TestPusherApplicationsFromTheKeepers(t *testing.T) {
 		if early != nil {
 			in.Reader = early
 		}
-		next := func() string {
+		next = func() string {
 			text, err := wsutil.ReadServerText(in)
 			if err != nil {
 				t.Fatal(err)
 			}
 			return string(text)
 		}
+		member := fmt.Sprintf(`{"user_id":%q}`, user)
 		mac := hmac.New(sha256.New, []byte(secret))
-		fmt.Fprintf(mac, "%s:private-room", regexp.MustCompile(`\d+\.\d+`).FindString(next()))
-		_ = wsutil.WriteClientText(conn, fmt.Appendf(nil, `{"event":"pusher:subscribe","data":{"channel":"private-room","auth":"k:%x"}}`, mac.Sum(nil)))
-		return next()
+		fmt.Fprintf(mac, "%s:presence-room:%s", regexp.MustCompile(`\d+\.\d+`).FindString(next()), member)
+		_ = wsutil.WriteClientText(conn, fmt.Appendf(nil, `{"event":"pusher:subscribe","data":{"channel":"presence-room","auth":"k:%x","channel_data":%q}}`, mac.Sum(nil), member))
+		return next(), next
 	}
 	old, current := strings.Repeat("a", 20), strings.Repeat("b", 20)
 	c.set("pusher", document(old))
-	first := join(old)
+	first, next := join("ann", old)
 	c.set("pusher", document(current))
-	refused, second := join(old), join(current)
+	refused, _ := join("eve", old)
+	second, _ := join("bob", current)
 	if !strings.Contains(first, "succeeded") || strings.Contains(refused, "succeeded") || !strings.Contains(second, "succeeded") {
 		t.Fatalf("before the rotation: %s\nwith the old secret: %s\nwith the new secret: %s", first, refused, second)
+	}
+	for text := ""; !strings.Contains(text, "member_added") || !strings.Contains(text, "bob"); {
+		text = next()
 	}
 }
