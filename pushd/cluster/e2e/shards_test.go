@@ -96,6 +96,8 @@ func TestRegionIsCutOff(t *testing.T) {
 	s.storeForAll(s.groups)
 	f.shards(`"eu:" is in the shard eu-1 and the region eu`, "place", "eu:", "--region", "eu")
 	f.shards(`"us:" is in the shard main and the region us`, "place", "us:", "--region", "us")
+	f.shards("copied 0 messages", "place", "eu:", "--region", "eu") // a repetition changes nothing
+	f.shards("placed", "cancel")
 	s.storeForAll(s.groups)
 	s.verify("the move", s.laptops)
 

@@ -1,6 +1,7 @@
 package inbox
 
 import (
+	"context"
 	"fmt"
 	"sync/atomic"
 
@@ -100,12 +101,28 @@ func (b *Inbox) passRestore(info *jetstream.StreamInfo) {
 	}
 }
 
+// missedImport reports whether a position of the main shard may need a restore that the node has not noticed yet.
+// Without it, the client would get the messages before its position again.
+func (b *Inbox) missedImport(position uint64) bool {
+	if b.Shard == 0 || position <= store.CameFirst || store.ShardOf(position) != 0 || b.restores.precedes(position) {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), readMax)
+	defer cancel()
+	s, err := b.leaderStream(ctx)
+	return err != nil || restoredOf(s.CachedInfo()) != restoredSpan{}
+}
+
 // beforeRestore takes over a request whose position is from before the latest restore. The answer
 // is the position before the first restored message that the client had not reached.
 func (r *reading) beforeRestore(a store.Ask) bool {
 	old := a.After
 	if a.Floor && old == 0 {
 		old = a.Came
+	}
+	if !a.Look && r.b.missedImport(old) {
+		a.Got(&store.Batch{Err: store.ErrUnavailable})
+		return true
 	}
 	if a.Look || !r.b.restores.precedes(old) {
 		return false
