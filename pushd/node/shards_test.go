@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
@@ -14,6 +15,7 @@ import (
 )
 
 // sharded is a fleet with a node for the main shard, one for the shard eu, and a gateway.
+// Its tests do not run in parallel: under the race detector, several such fleets starve each other.
 type sharded struct {
 	t                 *testing.T
 	keepers           *testkeeper.Cluster
@@ -32,6 +34,7 @@ func startSharded(t *testing.T) *sharded {
 func (f *sharded) start(name string, inbox int, shard, dir string) *testnode.Node {
 	return testnode.Start(f.t, func(c *testnode.Config) {
 		c.NodeName, c.Keeper.Addresses, c.Fleet.Listen, c.Fleet.Inbox, c.Fleet.Shard = name, f.keepers.Addresses(), "127.0.0.1:0", inbox, shard
+		c.Knobs["recorder.on"] = "off"
 		if c.Loops, c.Knobs["close.wait"], c.Knobs["inbox.bytes_max"] = 1, "100ms", "64MB"; dir != "" {
 			c.StateDir = dir
 		}
@@ -93,7 +96,6 @@ func storeSoon(t *testing.T, n *testnode.Node, m pushdapi.Send, text string) {
 }
 
 func TestMoveToAShard(t *testing.T) {
-	t.Parallel()
 	f := startSharded(t)
 	ann, room := pushdapi.Send{User: "eu:ann"}, pushdapi.Send{Group: "eu:room"}
 	for _, path := range []string{"eu:ann/groups/eu:room", "bob/groups/eu:room"} {
@@ -129,7 +131,8 @@ func TestMoveToAShard(t *testing.T) {
 		t.Errorf("copied %+v", r)
 	}
 	storeSoon(t, f.gateway, pushdapi.Send{User: "eu:cat"}, "cat-after")
-	there.nextMessage("cat-after") // and no message twice
+	_ = there.conn.SetDeadline(time.Now().Add(time.Minute)) // the move may have used up the first one
+	there.nextMessage("cat-after")                          // and no message twice
 	if status, _ := follows(t, f.gateway, "PUT", "bob/groups/eu:room"); status != http.StatusConflict {
 		t.Errorf("following a group of another shard: %d", status)
 	}
@@ -142,6 +145,7 @@ func TestMoveToAShard(t *testing.T) {
 	storeSoon(t, f.main, room, "room-after")
 	guest.nextMessage("room-after")
 	storeSoon(t, f.main, pushdapi.Send{User: "dan"}, "for-dan")
+	_ = guest.conn.SetDeadline(time.Now().Add(time.Minute))
 	guest.nextMessage("for-dan")
 	guestPos := guest.pos()
 	guest.leave(f.eu)
@@ -157,7 +161,6 @@ func TestMoveToAShard(t *testing.T) {
 }
 
 func TestBackupRestoreAndEraseCoverAllShards(t *testing.T) {
-	t.Parallel()
 	old := startSharded(t)
 	storeSoon(t, old.main, pushdapi.Send{User: "eu:PLANTED"}, "PLANTED-before")
 	storeSoon(t, old.main, pushdapi.Send{User: "eu:ann"}, "first")
@@ -178,6 +181,9 @@ func TestBackupRestoreAndEraseCoverAllShards(t *testing.T) {
 		t.Errorf("a backup of an unknown shard: %v", err)
 	}
 	file := backUp(t, old.gateway)
+	for _, n := range []*testnode.Node{old.gateway, old.eu, old.main} {
+		n.Stop()
+	}
 
 	f := startSharded(t)
 	f.move("eu:")
@@ -197,7 +203,6 @@ func TestBackupRestoreAndEraseCoverAllShards(t *testing.T) {
 
 // A node that was stopped during a move starts while no keeper answers, and writes to the main shard.
 func TestNodeWithAnOldPlacementLosesNothing(t *testing.T) {
-	t.Parallel()
 	f, dir := startSharded(t), t.TempDir()
 	late := f.start("late", 0, "", dir)
 	f.ready(late)
@@ -209,7 +214,6 @@ func TestNodeWithAnOldPlacementLosesNothing(t *testing.T) {
 }
 
 func TestAReplicaKeepsItsShard(t *testing.T) {
-	t.Parallel()
 	keepers, dir := testkeeper.Start(t, 1, nil), t.TempDir()
 	config := func(shard string) func(*testnode.Config) {
 		return func(c *testnode.Config) {
