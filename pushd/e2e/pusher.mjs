@@ -1,5 +1,6 @@
 // Pusher's own SDKs against three nodes; see pusher_test.go. Every setting keeps them on loopback.
 import assert from "node:assert/strict";
+import http from "node:http";
 import net from "node:net";
 import { after, describe, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
@@ -283,9 +284,12 @@ test("a live upgrade keeps connections, socket IDs, members and users", async ()
   await api[0].trigger("cache-upgrade", "kept", { n: 1 });
   for (const client of [ann, bob, early]) client.connection.bind("state_change", (s) => states.push(s));
 
+  const agent = new http.Agent({ keepAlive: true }); // its connection moves to the new process too
+  cleanups.push(() => agent.destroy());
+  const sender = backEnd(0, { agent });
   let sent = 0, done = false;
   const traffic = (async () => {
-    for (; !done; await pause(5)) await api[0].trigger(room, "tick", { n: sent++ });
+    for (; !done; await pause(5)) await sender.trigger(room, "tick", { n: sent++ });
   })();
   await order("upgrade", 0);
   done = true;

@@ -55,7 +55,7 @@ func BenchmarkPusher(b *testing.B) {
 }
 
 func (s *pusherTarget) measure(b *testing.B) {
-	const warm, more, toAll, toOne = 1000, 8000, 10, 5000
+	const warm, more, toAll, toOne = 1000, 8000, 10, 6000
 	s.open(b, warm, "private-all")
 	before := s.memory(b)
 	s.open(b, more, "private-all")
@@ -110,16 +110,16 @@ func (s *pusherTarget) open(b *testing.B, n int, channel string) {
 
 // deliver sends events of 200 B one after the other, and returns the µs of CPU time for each delivery.
 func (s *pusherTarget) deliver(b *testing.B, channel string, events, subscribers int) float64 {
-	text := strings.Repeat("x", 189)
-	body := fmt.Sprintf(`{"channel":%q,"name":"e","data":"{\"text\":\"%s\"}"}`, channel, text)
-	query := fmt.Sprintf("auth_key=shop-key&auth_timestamp=%d&auth_version=1.0&body_md5=%x", time.Now().Unix(), md5.Sum([]byte(body)))
-	path := "/apps/1001/events?" + query + "&auth_signature=" + pusherSignature("POST\n/apps/1001/events\n"+query)
-	if s.native {
-		path, body = "/v1/send", fmt.Sprintf(`{"group":"shop:%s","event":"e","data":{"text":%q}}`, channel, text)
-	}
 	s.received.Store(0)
 	before := s.cpu(b)
-	for range events {
+	for i := range events {
+		text := fmt.Sprintf("%0189d", i)
+		body := fmt.Sprintf(`{"channel":%q,"name":"e","data":"{\"text\":\"%s\"}"}`, channel, text)
+		query := fmt.Sprintf("auth_key=shop-key&auth_timestamp=%d&auth_version=1.0&body_md5=%x", time.Now().Unix(), md5.Sum([]byte(body)))
+		path := "/apps/1001/events?" + query + "&auth_signature=" + pusherSignature("POST\n/apps/1001/events\n"+query)
+		if s.native {
+			path, body = "/v1/send", fmt.Sprintf(`{"group":"shop:%s","event":"e","data":{"text":%q}}`, channel, text)
+		}
 		s.request(b, http.MethodPost, path, body)
 	}
 	eventually(b, "all events arrive", func() bool { return s.received.Load() == int64(events*subscribers) })

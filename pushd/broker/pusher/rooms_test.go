@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/testnode"
 )
 
@@ -80,5 +81,33 @@ func TestClientEvents(t *testing.T) {
 	sender.expect("end public ")
 	if got := r.call("GET", "/channels/private-cache-a", "&info=cache", ""); got != `200 {"cache":null,"occupied":true}` {
 		t.Error(got)
+	}
+}
+
+func TestAClientThatLostAJoinGetsTheListAgain(t *testing.T) {
+	r := start(t, shop, func(c *testnode.Config) { c.Knobs["queue.messages_max"] = "16" })
+	slow := r.connect().join("a").enter(`{"user_id":"slow"}`)
+	slow.expect(listed + "*")
+	large := strings.Repeat("x", 60_000)
+	overflow := func(drops uint64) (total uint64) {
+		r.Eventually("the queue overflows", func(s *pushdapi.Stats) bool {
+			for range 20 {
+				r.trigger("a", "large", large)
+			}
+			total = s.Apps[0].Dropped
+			return total > drops
+		})
+		return total
+	}
+	drops := overflow(0)
+	r.connect().enter(`{"user_id":"bob"}`).expect(listed + "*")
+	overflow(drops + 100)
+	got := slow.next()
+	for strings.HasPrefix(got, "large") || strings.HasPrefix(got, "pushfleet:gap") {
+		got = slow.next()
+	}
+	// A kernel that has enlarged its buffer may have taken the join after all.
+	if t.Log(got); !matches(listed+`*"ids":["bob","slow"]*`, got) && !matches("*member_added*bob*", got) {
+		t.Error("bob is missing")
 	}
 }
