@@ -189,6 +189,7 @@ func TestRoomsAcrossUpgrades(t *testing.T) {
 	f.nodes[2].proc.Term(t)
 	f.nodes[2].run()
 	f.healthy()
+	f.balanced()
 	late := f.open(2, claims{"sub": "cy", "binds": []string{"*"}}, "")
 	f.deliver(0, pushdapi.Send{Group: "none", Retain: true, Data: []byte("null")}, 0)
 	late.say(`{"type":"bind","group":"none","last":true}`).next(`"ok"`)
