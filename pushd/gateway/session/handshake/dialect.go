@@ -27,7 +27,7 @@ func (h *Handshakes) admitDialect(slot uint32, r *wire.Request) {
 	c.ReadLeft, c.ReadAt = uint16(h.Knobs.ReadRate.Get()), h.NowMS
 	h.EnterApp(c, terms.App+":")
 	h.SetState(slot, conn.StateOpen)
-	h.out.QueueControl(slot, c, c.Protocol().Control(c.Protocol().Hello(h.Scratch[:0], r), "", "", h.Dialect.Greeting(h.DialectID(slot, c))))
+	h.out.QueueControl(slot, c, c.Protocol().Control(h.response(c, r), "", "", h.Dialect.Greeting(h.DialectID(slot, c))))
 	if h.tee.Now.Run != 0 {
 		h.tee.Sample(slot, c, []string{h.GuestName(slot, c)}, nil, 0)
 	}

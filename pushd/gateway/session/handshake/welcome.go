@@ -119,11 +119,16 @@ func (h *Handshakes) greet(slot uint32, c *conn.Conn, r *wire.Request, pos strin
 	if len(r.Subscriptions) > 0 {
 		hello.Subscribed = subscribed
 	}
-	response := c.Protocol().Hello(h.Scratch[:0], r)
+	h.out.QueueControl(slot, c, c.Protocol().Encode(h.response(c, r), hello))
+}
+
+// response returns the head of the response that opens a connection, in the scratch buffer.
+func (h *Handshakes) response(c *conn.Conn, r *wire.Request) []byte {
+	head := c.Protocol().Hello(h.Scratch[:0], r)
 	if c.WS.Deflate() {
-		response = ws.AcceptDeflate(response)
+		return ws.AcceptDeflate(head)
 	}
-	h.out.QueueControl(slot, c, c.Protocol().Encode(response, hello))
+	return head
 }
 
 // startOf is the position of a hello. Where there is a gap, that tells it: a hello with one could
