@@ -58,6 +58,9 @@ func (c *Client) handle(ctx context.Context) error {
 			}
 		}
 		c.update(func() {
+			if l := c.line; l != nil && f.AckTimeout > 0 {
+				l.tasks.Go(func() { c.acknowledge(l) }) // it waits for the lock, so it sees the new position
+			}
 			c.handled = cmp.Or(f.Pos, c.handled)
 			for _, g := range f.to {
 				g.handled = g.handed

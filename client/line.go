@@ -42,6 +42,8 @@ type frame struct {
 	Left    []string `json:"left"`
 	More    bool     `json:"more"` // Left or Members is incomplete
 
+	AckTimeout float64 `json:"ack_timeout"`
+
 	Epoch   string          `json:"epoch"`
 	Conn    string          `json:"conn"`
 	Except  string          `json:"except"`

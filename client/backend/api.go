@@ -149,6 +149,9 @@ func fields(m publish.Message) map[string]any {
 	if m.Retain {
 		body["retain"] = true
 	}
+	if m.AckTimeout != 0 {
+		body["ack_timeout"] = m.AckTimeout.Seconds()
+	}
 	if m.TTL != 0 {
 		body["ttl"] = m.TTL.Seconds()
 	}

@@ -36,6 +36,10 @@ type Event struct {
 	Ref   json.RawMessage `json:"ref"`
 	Acked uint64          `json:"acked"`
 	Order int64           `json:"order"`
+
+	Unacked uint64 `json:"unacked"` // the seq of the message; ID, Event and Data are the message's
+	ID      string `json:"id"`
+	Event   string `json:"event"`
 }
 
 // VerifyWebhook checks the signature and the age of a request, and returns its events. The secrets are

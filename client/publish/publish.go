@@ -28,10 +28,11 @@ type Message struct {
 	TTL   time.Duration // not sent when it has waited longer; 0: no limit
 	Key   string        // replaces a waiting message of the same key, with policy coalesce
 
-	Groups      []string // each gets a message of its own
-	Event, From string   // an event name and an author, passed on to clients
-	Except      string   // the connection to leave out: see client.Client.ID
-	Retain      bool     // keep it as its group's last value for new subscribers; nil Data clears that value
+	Groups      []string      // each gets a message of its own
+	Event, From string        // an event name and an author, passed on to clients
+	Except      string        // the connection to leave out: see client.Client.ID
+	AckTimeout  time.Duration // for a stored message to users: the back end gets the event unacked after this time
+	Retain      bool          // keep it as its group's last value for new subscribers; nil Data clears that value
 }
 
 // Result is what became of a message, in connections but for Absent, Kept and Stored, which count users.
@@ -176,7 +177,9 @@ func encode(m Message, data json.RawMessage) []byte {
 		From   string   `json:"from,omitempty"`
 		Except string   `json:"except,omitempty"`
 		Retain bool     `json:"retain,omitempty"`
-	}{m.User, m.Users, m.Group, data, m.ID, m.Class, ttl, m.Key, m.Groups, m.Event, m.From, m.Except, m.Retain})
+
+		AckTimeout float64 `json:"ack_timeout,omitempty"`
+	}{m.User, m.Users, m.Group, data, m.ID, m.Class, ttl, m.Key, m.Groups, m.Event, m.From, m.Except, m.Retain, m.AckTimeout.Seconds()})
 	if err != nil {
 		panic(err) // strings, and data that was encoded before
 	}

@@ -17,6 +17,8 @@ type Send struct {
 	TTL   Duration        `json:"ttl,omitempty"`
 	Key   string          `json:"key,omitempty"`
 
+	AckTimeout Duration `json:"ack_timeout,omitempty"` // until the event unacked
+
 	Groups []string `json:"groups,omitzero"` // an empty list is sent, and refused, so that it cannot mean everybody
 	Event  string   `json:"event,omitempty"`
 	From   string   `json:"from,omitempty"`

@@ -30,6 +30,7 @@ func sendFlags() []cli.Flag {
 	return []cli.Flag{
 		app.ChoiceFlag("class", "`CLASS` of the message: normal, volatile or stored", "", []string{"normal", "volatile", "stored"}),
 		&cli.DurationFlag{Name: "ttl", Usage: "drop the message if it has waited for `TIME`"},
+		&cli.DurationFlag{Name: "ack-timeout", Usage: "with --class stored: send the event unacked if the user has not acknowledged the message after `TIME`"},
 		&cli.StringFlag{Name: "id", Usage: "message `ID`; a user receives each ID only once"},
 		&cli.StringFlag{Name: "key", Usage: "replace a queued message with the same `KEY` (policy coalesce)"},
 		&cli.StringFlag{Name: "event", Usage: "event `NAME` of the message"},
@@ -111,7 +112,7 @@ func publish(e *app.Env, c *cli.Context, s pushdapi.Send, data string,
 		return err
 	}
 	s.Class, s.TTL, s.ID, s.Key = c.String("class"), pushdapi.Duration(c.Duration("ttl")), c.String("id"), c.String("key")
-	s.Event, s.Retain = c.String("event"), c.Bool("retain")
+	s.Event, s.Retain, s.AckTimeout = c.String("event"), c.Bool("retain"), pushdapi.Duration(c.Duration("ack-timeout"))
 	nodes, err := o.Clients(c.Context)
 	if err != nil {
 		return err

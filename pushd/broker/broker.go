@@ -76,6 +76,9 @@ type Config struct {
 	Inbox    Inbox          // nil: there is no store; may be set until the first message
 	Fleet    Fleet          // nil: there are no other nodes
 
+	// HasWebhook reports whether a user's events reach a back end. It may be nil, and may be set until the first message.
+	HasWebhook func(user string) bool
+
 	History *history.Log // nil: no history is recorded
 	Apps    apps.Set
 }

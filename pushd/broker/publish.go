@@ -50,6 +50,9 @@ func (p *Broker) Check(m *message.Message, all bool) error {
 	if len(m.Groups) > GroupsMax {
 		return message.BadField("%d groups, the limit is %d; send to fewer at a time", len(m.Groups), GroupsMax)
 	}
+	if m.AckTimeout > 0 {
+		return p.checkAckTimeout(m)
+	}
 	return nil
 }
 

@@ -60,6 +60,9 @@ func (b *batch) store(s *message.Message, user *message.Text) {
 	if s.TTL > 0 {
 		w.Until = time.Now().Add(s.TTL).UnixMilli()
 	}
+	if s.AckTimeout > 0 {
+		w.RemindAt = time.Now().Add(s.AckTimeout).UnixMilli()
+	}
 	b.receipt.Expect(1)
 	var until time.Time
 	for pause := time.Duration(0); !b.p.Inbox.Write(&w); {

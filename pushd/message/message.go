@@ -15,6 +15,9 @@ import (
 // TTLMax limits a message's time to live, because deadlines use a wrapping 32-bit clock of milliseconds.
 const TTLMax = 7 * 24 * time.Hour
 
+// AckTimeoutMax limits the time after which an unacknowledged message is reported.
+const AckTimeoutMax = 24 * time.Hour
+
 // Message is a message from a publisher. After Parse its slices point into the parsed text. Reusing a Message
 // avoids allocations.
 type Message struct {
@@ -26,6 +29,7 @@ type Message struct {
 	Retain               bool   // it becomes the last value of its groups
 	Class                push.Class
 	TTL                  time.Duration // 0 means no limit
+	AckTimeout           time.Duration // until the event unacked; 0 means no event
 
 	breaks  bool   // Data has line breaks as white space
 	blank   string // a target field that was null or an empty array
@@ -112,6 +116,8 @@ func (m *Message) CheckTarget(all bool) error {
 		return BadField("retain needs a group; give group or groups")
 	case m.Retain && m.Class == push.ClassStored:
 		return BadField("a stored message cannot be retained; use another class, or read the group's stored messages")
+	case m.AckTimeout > 0 && (m.Class != push.ClassStored || !m.User.Given() && len(m.Users) == 0):
+		return BadField(`ack_timeout is only for stored messages to users: give "class":"stored", and user or users`)
 	case all && !m.Group.Given() && len(m.Groups) == 0 && n > 0:
 		return &Error{Code: "bad_target", Message: "a broadcast goes to a group or everybody; use POST /v1/send for users"}
 	}

@@ -89,12 +89,14 @@ func (m *Message) field(sc *scanner, raw []byte) error {
 	case "retain":
 		return m.retain(sc)
 	case "ttl":
-		return m.ttl(sc)
+		return m.duration(sc, "ttl", TTLMax, &m.TTL)
+	case "ack_timeout":
+		return m.duration(sc, "ack_timeout", AckTimeoutMax, &m.AckTimeout)
 	}
 	if known, err := m.label(sc, name); known {
 		return err
 	}
-	return &Error{Code: "unknown_field", Message: fmt.Sprintf("there is no field %q; use user, users, group, groups, data, id, class, ttl, key, event, from, except, retain", name)}
+	return &Error{Code: "unknown_field", Message: fmt.Sprintf("there is no field %q; use user, users, group, groups, data, id, class, ttl, ack_timeout, key, event, from, except, retain", name)}
 }
 
 // noteBlank records a target field that left the message without a target, and returns err.
@@ -187,9 +189,9 @@ func (m *Message) retain(sc *scanner) error {
 	return BadField("retain must be true or false")
 }
 
-// ttl reads "250ms" or a number of seconds, as pushdapi.Duration does.
-func (m *Message) ttl(sc *scanner) error {
-	m.TTL = 0
+// duration reads "250ms" or a number of seconds, as pushdapi.Duration does.
+func (m *Message) duration(sc *scanner, field string, most time.Duration, to *time.Duration) error {
+	*to = 0
 	start := sc.i
 	var err error
 	switch c := sc.space(); {
@@ -200,20 +202,20 @@ func (m *Message) ttl(sc *scanner) error {
 		if raw, err = sc.string(); err != nil {
 			return err
 		}
-		m.TTL, err = time.ParseDuration(view(m.text(raw).Val))
+		*to, err = time.ParseDuration(view(m.text(raw).Val))
 	default:
 		if sc.number() != nil {
-			return BadField("ttl must be a duration such as \"30s\", or seconds")
+			return BadField("%s must be a duration such as \"30s\", or seconds", field)
 		}
 		var seconds float64
 		seconds, err = strconv.ParseFloat(view(sc.b[start:sc.i]), 64)
-		if seconds > TTLMax.Seconds() {
+		if seconds > most.Seconds() {
 			err = strconv.ErrRange // before the conversion could overflow
 		}
-		m.TTL = time.Duration(seconds * float64(time.Second))
+		*to = time.Duration(seconds * float64(time.Second))
 	}
-	if err != nil || m.TTL < 0 || m.TTL > TTLMax {
-		return BadField("ttl %.40s must be a duration such as \"30s\", or seconds, of at most %v", sc.b[start:sc.i], TTLMax)
+	if err != nil || *to < 0 || *to > most {
+		return BadField("%s %.40s must be a duration such as \"30s\", or seconds, of at most %v", field, sc.b[start:sc.i], most)
 	}
 	return nil
 }

@@ -1,8 +1,10 @@
 package message
 
+import "strconv"
+
 // The tail of a data frame is the part that all its receivers share:
 //
-//	["except":"…",]["id":"…",]["user":"…",|"group":"…",]["event":"…",]["from":"…",]"data":…}
+//	["except":"…",]["id":"…",]["user":"…",|"group":"…",]["event":"…",]["from":"…",]["ack_timeout":SECONDS,]"data":…}
 //
 // It never holds a line break, so that every transport can frame by lines.
 const (
@@ -28,6 +30,9 @@ func fieldLen(name string, t *Text) int {
 func (m *Message) TailLen(user *Text) int {
 	n := fieldLen(tailID, &m.ID) + len(tailData) + len(m.Data) + len(tailEnd)
 	n += fieldLen(tailExcept, &m.Except) + fieldLen(tailEvent, &m.Event) + fieldLen(tailFrom, &m.From)
+	if m.AckTimeout > 0 {
+		n += len(m.appendAckTimeout(make([]byte, 0, 48)))
+	}
 	if user != nil {
 		return n + fieldLen(tailUser, user)
 	}
@@ -54,8 +59,15 @@ func (m *Message) AppendTail(dst []byte, user *Text) []byte {
 	}
 	dst = appendField(dst, tailEvent, &m.Event)
 	dst = appendField(dst, tailFrom, &m.From)
+	if m.AckTimeout > 0 {
+		dst = m.appendAckTimeout(dst)
+	}
 	dst = append(dst, tailData...)
 	return append(m.AppendData(dst), tailEnd...)
+}
+
+func (m *Message) appendAckTimeout(dst []byte) []byte {
+	return append(strconv.AppendFloat(append(dst, `"ack_timeout":`...), m.AckTimeout.Seconds(), 'f', -1, 64), ',')
 }
 
 // RetainedTail returns the tail with which later subscribers get a message to a group.

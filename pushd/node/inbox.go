@@ -26,9 +26,12 @@ func (n *Node) joinInbox() {
 			Found:     n.onAllLoops((*session.Table).MailCame),
 			Rewound:   func(to uint64) { n.onAllLoops(func(t *session.Table) { t.RewindMail(to) })() },
 			Restored:  n.onAllLoops((*session.Table).RefetchMail),
+			Unacked:   func(m *store.Message) (func() bool, error) { return n.events.Unacked(string(m.To), m.Seq, m.Data) },
+			Webhooks:  n.events.Any,
 			WhileOpen: func(ctx context.Context) { n.api.Jobs.Run(ctx) },
 		}})
 	n.shared.Inbox, n.publish.Inbox = n.inbox, n.inbox
+	n.publish.HasWebhook = func(user string) bool { return n.events.Of(user) != nil }
 	n.shared.Layout = func() store.Layout { return n.inbox.Layout() }
 	n.followPlacement()
 	n.api.Jobs = jobs.New(jobs.Config{Node: n.cfg.NodeName, Store: n.inbox.Main(), Knobs: n.knobs.jobs, Send: n.api.Send, SliceMax: n.knobs.publish.UsersMax.Get})

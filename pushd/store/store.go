@@ -83,6 +83,8 @@ type Write struct {
 	Stamp  uint64 // when it was published, for package transit; Events.Arrived gets it back
 	Data   []byte
 	Ticket uint32 // comes back in Events.Settled
+	// RemindAt is the Due of a Reminder that is stored with the message, or 0.
+	RemindAt int64
 }
 
 // WriteResult is the response to a Write. With an error, the message may or may not be stored.

@@ -78,6 +78,10 @@ export interface WebhookEvent {
   ref?: number | string;
   acked?: number;
   order?: number;
+  /** The `seq` of a message that was not acknowledged in time. `id`, `event` and `data` are the message's. */
+  unacked?: number;
+  id?: string;
+  event?: string;
 }
 
 /** One request of a node. A node may repeat a request, with the same `id`. */

@@ -81,7 +81,7 @@ export class Client implements Connection {
     this.#options = options;
     this.#socket = options.WebSocket ?? page.WebSocket;
     this.#acked = this.#pos = options.pos ?? "";
-    this.#inbox = new Inbox(this.#pos);
+    this.#inbox = new Inbox(this.#pos, () => { this.#ack(); });
     const ask: Ask = command => this.#ask(command);
     this.#groups = new Groups(this.#inbox, options, options.extend?.(ask) ?? ask, () => this.#refresh(), newToken => { this.#reconnect(newToken); });
     for (const sign of signs) page.addEventListener?.(sign, this.#sign, { signal: this.#life.signal });

@@ -25,8 +25,14 @@ export class Inbox {
   #failed = false; // a handler has failed, and pos stays before its frame
   #newest: string; // position of what was added
 
-  /** @param pos behind the last frame that was handled */
-  constructor(public pos: string) {
+  readonly #ack: () => void;
+
+  /**
+   * @param pos behind the last frame that was handled
+   * @param ack acknowledges pos now
+   */
+  constructor(public pos: string, ack: () => void) {
+    this.#ack = ack;
     this.#newest = pos;
   }
 
@@ -61,6 +67,7 @@ export class Inbox {
         if (!listener.behind) listener.gpos = frame.gpos ?? listener.gpos;
       }
       if (!this.#failed) this.pos = frame.pos ?? this.pos;
+      if (frame.ack_timeout) this.#ack();
     }
     this.#busy = false;
   }

@@ -22,6 +22,9 @@ export interface Frame {
   ping_ms?: number;
   ttl_ms?: number;
   retry_ms?: number;
+  ack_timeout?: number;
+  messages?: unknown[];
+  missed?: boolean;
   urls?: string[];
   left?: string[];
   more?: boolean;

@@ -16,6 +16,8 @@ export interface Message {
   class?: "normal" | "volatile" | "stored";
   /** Not sent when it has waited longer: `"250ms"`, `"30s"` or seconds. */
   ttl?: string | number;
+  /** For a stored message to users: the back end gets the event `unacked` after this time, as `"30s"` or seconds. */
+  ack_timeout?: string | number;
   /** Replaces a waiting message of the same key, with policy `coalesce`. */
   key?: string;
   /** An event name and an author, passed on to clients. */

@@ -133,7 +133,7 @@ func (e *Entry) ReadTail(tail []byte) bool {
 	case len(tail) > 9 && string(tail[:9]) == `"group":"`:
 		e.Group, tail = cutString(tail[9:])
 	}
-	return len(tail) > 7 && (string(tail[:7]) == `"data":` || string(tail[:7]) == `"event"` || string(tail[:7]) == `"from":`)
+	return len(tail) > 7 && (string(tail[:7]) == `"data":` || string(tail[:7]) == `"event"` || string(tail[:7]) == `"from":` || string(tail[:7]) == `"ack_ti`)
 }
 
 // cutString splits b at the `",` that ends a JSON string. It returns nothing if there is no such end.

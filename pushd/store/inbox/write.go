@@ -31,16 +31,18 @@ type writer struct {
 	mu     sync.Mutex
 	flying []*flight
 
-	rates writeRates
+	rates     writeRates
+	reminders atomic.Int32 // writes with a reminder that are not reported yet
 }
 
 // flight is a write on its way.
 type flight struct {
-	msg    nats.Msg
-	size   int // of the data, without the stamp
-	ticket uint32
-	number uint32 // tells it from who had its place before
-	since  time.Time
+	msg      nats.Msg
+	size     int // of the data, without the stamp
+	ticket   uint32
+	number   uint32 // tells it from who had its place before
+	since    time.Time
+	remindAt int64 // see store.Write
 
 	flushed chan struct{} // set only for the marker of Flush, which is not sent
 }
@@ -81,10 +83,10 @@ func (w *writer) waiting() int64 { return int64(len(w.queue) + cap(w.free) - len
 func (b *Inbox) Write(m *store.Write) bool {
 	w := &b.writer
 	size := int64(len(m.Data))
-	if w.bytes.Load()+size > bytesMax {
+	if w.bytes.Load()+size > bytesMax || m.RemindAt != 0 && w.reminders.Load() >= remindersMax {
 		return false
 	}
-	f := &flight{size: len(m.Data), ticket: m.Ticket, since: time.Now()}
+	f := &flight{size: len(m.Data), ticket: m.Ticket, since: time.Now(), remindAt: m.RemindAt}
 	f.msg.Subject, f.msg.Data = subjectOf(m.Group, m.To), withStamp(m.Data, m.Stamp)
 	if len(m.ID) > 0 || m.Until != 0 {
 		f.msg.Header = nats.Header{}
@@ -98,7 +100,9 @@ func (b *Inbox) Write(m *store.Write) bool {
 	w.bytes.Add(size)
 	select {
 	case w.queue <- f:
-		w.rates.add(f.since, 1, 0)
+		if w.rates.add(f.since, 1, 0); m.RemindAt != 0 {
+			w.reminders.Add(1)
+		}
 		return true
 	default:
 		w.bytes.Add(-size)
@@ -197,6 +201,14 @@ func (w *writer) land(place, number uint32, o store.WriteResult) {
 }
 
 func (w *writer) settle(f *flight, o store.WriteResult) {
+	if f.remindAt != 0 {
+		go w.remind(f, o) // ended by inbox.timeout
+		return
+	}
+	w.report(f, o)
+}
+
+func (w *writer) report(f *flight, o store.WriteResult) {
 	if f.flushed != nil { // given up, like all writes before it
 		close(f.flushed)
 		return

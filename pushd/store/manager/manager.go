@@ -7,6 +7,7 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -18,6 +19,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/control/config"
 	"github.com/pushfleet/pushfleet/pushd/store"
 	"github.com/pushfleet/pushfleet/pushd/store/inbox"
+	"github.com/pushfleet/pushfleet/pushd/store/reminder"
 )
 
 // Config has the dependencies of a Manager.
@@ -47,7 +49,9 @@ type Hooks struct {
 	Restored  func()
 	Acked     func(user string, seq uint64) // a user has acknowledged their messages
 	Found     func()                        // the node has learned that the fleet has a store
-	WhileOpen func(context.Context)         // runs while a store is open, and returns when the context is done
+	Unacked   reminder.Notify
+	Webhooks  func() bool           // the node has a back end for events
+	WhileOpen func(context.Context) // runs while a store is open, and returns when the context is done
 }
 
 // Manager implements store.Store with whichever inbox is open. Its methods may be called from any goroutine.
@@ -94,7 +98,10 @@ func (r *Manager) Use(replica *engine.Engine) (end func(context.Context)) {
 				continue
 			}
 			go func() { defer moved(); watchStore(same, e, b) }()
+			var reminders sync.WaitGroup
+			reminders.Go(func() { reminder.Run(same, b, r.c.Hooks.Webhooks, r.c.Hooks.Unacked, r.c.Log) })
 			r.c.Hooks.WhileOpen(same)
+			reminders.Wait()
 			r.last.Store(b.Last())
 			r.now.Store(nil)
 			b.Close()

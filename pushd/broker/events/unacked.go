@@ -1,0 +1,61 @@
+package events
+
+import (
+	"encoding/json"
+	"errors"
+	"slices"
+	"strconv"
+	"time"
+)
+
+var errFull = errors.New("the queue of events is half full")
+
+// Unacked is Feed.Unacked for the user's feed.
+func (s *Feeds) Unacked(user string, seq uint64, tail []byte) (done func() bool, err error) {
+	f := s.Of(user)
+	if f == nil {
+		return nil, errors.New("this node has no webhook for the application of a user: give all nodes the same webhooks")
+	}
+	return f.Unacked(user, seq, tail)
+}
+
+// Unacked queues the event for a stored message that its user has not acknowledged. tail is the message as the
+// store has it. done reports whether the event has left the queue. If the event cannot be queued now, the
+// caller should retry later.
+func (f *Feed) Unacked(user string, seq uint64, tail []byte) (done func() bool, err error) {
+	var m struct {
+		ID, Event string
+		Data      json.RawMessage
+	}
+	if err := json.Unmarshal(append([]byte{'{'}, tail...), &m); err != nil {
+		return nil, err
+	}
+	text := strconv.AppendUint(append(field(nil, "user", user), `,"unacked":`...), seq, 10)
+	if m.ID != "" {
+		text = field(text, "id", m.ID)
+	}
+	if m.Event != "" {
+		text = field(text, "event", m.Event)
+	}
+	text = append(append(text, `,"data":`...), m.Data...)
+
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	switch {
+	case f.gone || !f.on || f.held:
+		return nil, ErrGone
+	case f.stats.Bytes > 0 && f.stats.Bytes+int64(len(text)) > f.Knobs.Bytes.Get()/2:
+		return nil, errFull
+	}
+	f.add("unacked", time.Now(), text)
+	at := f.waiting[len(f.waiting)-1].at
+	return func() bool { return f.passed(at) }, nil
+}
+
+// passed reports whether the request that was begun at a time has left the queue with all its parts.
+func (f *Feed) passed(at time.Time) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	same := func(r *request) bool { return r.at.Equal(at) }
+	return !f.gone && !slices.ContainsFunc(f.waiting, same) && !slices.ContainsFunc(f.aside.requests, same)
+}

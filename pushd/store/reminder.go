@@ -1,0 +1,8 @@
+package store
+
+// Reminder says when to check whether a stored message was acknowledged. It holds no user data.
+type Reminder struct {
+	Seq      uint64 `json:"seq"` // of the message
+	Due      int64  `json:"due"` // ms since 1970
+	Revision uint64 `json:"-"`   // of the reminder's own record
+}
