@@ -184,6 +184,13 @@ func (c *Client) call(ctx context.Context, question command, data any) (err erro
 	if err != nil {
 		return err
 	}
+	_, err = c.request(ctx, question)
+	return err
+}
+
+// request sends a command on the current connection, and returns the response or the refusal.
+func (c *Client) request(ctx context.Context, question command) (frame, error) {
+	var answer frame
 	done := make(chan error, 1)
 	c.update(func() {
 		l := c.line
@@ -192,8 +199,8 @@ func (c *Client) call(ctx context.Context, question command, data any) (err erro
 			return
 		}
 		l.tasks.Go(func() { // ends with the line
-			answer, err := c.ask(l, question)
-			if err == nil && answer.Type != "ok" {
+			var err error
+			if answer, err = c.ask(l, question); err == nil && answer.Type == "error" {
 				err = answer.err()
 			}
 			done <- err
@@ -201,9 +208,9 @@ func (c *Client) call(ctx context.Context, question command, data any) (err erro
 	})
 	select {
 	case err := <-done:
-		return err
+		return answer, err
 	case <-ctx.Done():
-		return ctx.Err()
+		return frame{}, ctx.Err()
 	}
 }
 

@@ -42,7 +42,9 @@ type frame struct {
 	Left    []string `json:"left"`
 	More    bool     `json:"more"` // Left or Members is incomplete
 
-	AckTimeout float64 `json:"ack_timeout"`
+	AckTimeout float64         `json:"ack_timeout"`
+	Messages   []StoredMessage `json:"messages"`
+	Missed     bool            `json:"missed"`
 
 	Epoch   string          `json:"epoch"`
 	Conn    string          `json:"conn"`
@@ -75,6 +77,7 @@ type command struct {
 	Event   string          `json:"event,omitempty"`
 	Token   string          `json:"token,omitempty"`
 	Pos     string          `json:"pos,omitempty"`
+	After   uint64          `json:"after,omitempty"`
 	Data    json.RawMessage `json:"data,omitempty"`
 }
 

@@ -45,6 +45,29 @@ func (s *Subscription) Publish(ctx context.Context, event string, data any) erro
 	return s.client.call(ctx, command{Type: "publish", Group: s.group.name, Event: event}, data)
 }
 
+// StoredMessage is a message with its position in the store.
+type StoredMessage struct {
+	Message
+	Seq uint64 `json:"seq"`
+}
+
+// HistoryPage has stored messages of a group, oldest first.
+type HistoryPage struct {
+	Messages []StoredMessage
+	More     bool // ask again after the last Seq
+	Missed   bool // the store no longer has some of the messages after the position
+}
+
+// History fetches the group's stored messages after a Seq, or from the oldest if after is 0. The knob
+// groups.history must include the group.
+func (s *Subscription) History(ctx context.Context, after uint64) (HistoryPage, error) {
+	if err := s.Ready(ctx); err != nil {
+		return HistoryPage{}, err
+	}
+	f, err := s.client.request(ctx, command{Type: "history", Group: s.group.name, After: after})
+	return HistoryPage{f.Messages, f.More, f.Missed}, err
+}
+
 // wants returns what the subscriptions of a group need for a join.
 func (c *Client) wants(g *group) (token func(context.Context) (string, error), members bool) {
 	c.mu.Lock()

@@ -28,6 +28,9 @@ func (n *Node) startLoops() error {
 		connsMax = n.slots
 	}
 	forRooms := rooms.Node{FromClient: n.publish.FromClient}
+	if n.inbox != nil {
+		forRooms.Look = n.inbox.Look
+	}
 	if n.tokens != nil {
 		forRooms.VerifySubscription = n.tokens.VerifySubscription
 	}

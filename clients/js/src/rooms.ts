@@ -1,6 +1,6 @@
 // Rooms on top of the core: subscription tokens, member lists, publishing, and the connection's ID.
 import { failure, rethrow } from "./errors.js";
-import { connect as connectCore, type Connection, type Options, type SocketClass, type Subscription, type SubscriptionOptions } from "./index.js";
+import { connect as connectCore, type Connection, type Message, type Options, type SocketClass, type Subscription, type SubscriptionOptions } from "./index.js";
 import type { Ask, Extension, Frame } from "./lines.js";
 
 const reuseMs = 10_000; // of a subscription token; each long poll needs one
@@ -26,7 +26,19 @@ export interface RoomOptions extends SubscriptionOptions {
   onMembers?(members: Member[], crowded: boolean): void;
 }
 
+/** Stored messages of a group, oldest first. */
+export interface HistoryPage {
+  /** `seq` is a message's position in the store. */
+  messages: (Message & { seq: number })[];
+  /** Ask again after the last `seq`. */
+  more: boolean;
+  /** The store no longer has some of the messages after the position. */
+  missed: boolean;
+}
+
 export interface Room extends Subscription {
+  /** Fetches the group's stored messages after a `seq`, or from the oldest. Rejects like `up`, or with `forbidden` or `no_inbox`. */
+  readonly history: (after?: number) => Promise<HistoryPage>;
   /**
    * Sends a message to the group's other connections, or with `echo` to all. Resolves when the node has it. Rejects
    * like `up`, or with `forbidden` or `rate`.
@@ -227,6 +239,12 @@ export function connect(url: string, options: Partial<Options> = {}): RoomConnec
       ready: subscription.ready,
       get pos() { return subscription.pos; },
       close,
+      async history(after) {
+        await subscription.ready;
+        const { code, message, messages, more, missed } = await rooms.ask({ type: "history", group: name, after });
+        if (code) throw failure(String(code), String(message));
+        return { messages, more, missed } as HistoryPage;
+      },
       async publish(event, data, { echo } = {}) {
         const { code, message } = await rooms.ask({ type: "publish", group: name, event, data: data ?? null, echo });
         if (code) throw failure(String(code), String(message));

@@ -44,6 +44,7 @@ const (
 	CmdUp      = "up"
 	CmdPing    = "ping"
 	CmdPublish = "publish"
+	CmdHistory = "history"
 )
 
 // Command is one client message. Ref and Data are parts of the message's bytes: copy them to keep them.
@@ -56,6 +57,7 @@ type Command struct {
 	Token  string          // login; for bind, a subscription token
 	Seq    uint32          // ack
 	Pos    string          // ack, in place of Seq
+	After  uint64          // history: a position in the store, or 0
 	Data   json.RawMessage // up, publish; any JSON
 
 	Members bool   // bind: the client wants the member list

@@ -73,6 +73,7 @@ func (t *Table) HandOverAhead(link *handover.Link, out *slab.Outgoing, reads int
 func (t *Table) Quiesce() {
 	t.Loop.Settle()
 	t.handshakes.AskNoMore()
+	t.members.Rooms.StopHistory()
 	t.delivery.Finish()
 	t.delivery.Replays.Stop()
 	t.delivery.FlushSettled()

@@ -76,6 +76,8 @@ func (c *command) readFields(f *fields) *protocol.CommandError {
 	case protocol.CmdPublish:
 		return cmp.Or(readString(&c.Group, "group", f.group, push.GroupIDMax, true), readString(&c.Event, "event", f.event, push.IDMax, false),
 			readBool(&c.Echo, "echo", f.echo), c.readData(f))
+	case protocol.CmdHistory:
+		return cmp.Or(readString(&c.Group, "group", f.group, push.GroupIDMax, true), c.readAfter(f.after))
 	case protocol.CmdLogin:
 		return c.readLogin(f)
 	case protocol.CmdLogout:
@@ -90,7 +92,7 @@ func (c *command) readFields(f *fields) *protocol.CommandError {
 	case protocol.CmdPing:
 		return nil
 	}
-	return &protocol.CommandError{Code: "unknown_type", Message: fmt.Sprintf("type %q is not known: send one of bind, unbind, login, logout, ack, up, publish, ping", c.Type)}
+	return &protocol.CommandError{Code: "unknown_type", Message: fmt.Sprintf("type %q is not known: send one of bind, unbind, login, logout, ack, up, publish, history, ping", c.Type)}
 }
 
 func (c *command) readData(f *fields) *protocol.CommandError {
@@ -133,6 +135,17 @@ func (c *command) readSeq(raw []byte) *protocol.CommandError {
 	return nil
 }
 
+func (c *command) readAfter(raw []byte) *protocol.CommandError {
+	var err error
+	if !isAbsent(raw) {
+		c.After, err = strconv.ParseUint(string(raw), 10, 64)
+	}
+	if err != nil {
+		return &protocol.CommandError{Code: "bad_field", Message: `field "after" must be the seq of a message in an earlier page`}
+	}
+	return nil
+}
+
 func (c *command) readRef(raw []byte) *protocol.CommandError {
 	if isAbsent(raw) {
 		return nil
@@ -168,7 +181,7 @@ func isAbsent(raw []byte) bool { return raw == nil || raw[0] == 'n' }
 
 // fields are the raw values of a command's keys; nil when absent.
 type fields struct {
-	typ, ref, group, user, token, seq, pos, data, resume, gpos, members, last, event, echo []byte
+	typ, ref, group, user, token, seq, pos, data, resume, gpos, members, last, event, echo, after []byte
 }
 
 // slot returns where a key's value belongs, nil for an unknown key.
@@ -200,6 +213,8 @@ func (f *fields) slot(key []byte) *[]byte {
 		return &f.last
 	case "event":
 		return &f.event
+	case "after":
+		return &f.after
 	case "echo":
 		return &f.echo
 	}

@@ -1,8 +1,10 @@
 package conn
 
 import (
+	"errors"
 	"math/rand/v2"
 	"net/netip"
+	"strings"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/knob"
@@ -30,6 +32,7 @@ type Knobs struct {
 	CloseWait                                  *knob.Duration
 	CoalesceDelay                              *knob.Duration
 	SlowWait                                   *knob.Duration
+	HistoryGroups                              *knob.List[string]
 	Deflate                                    *knob.Bool
 	GroupsOpen                                 *knob.Bool
 }
@@ -78,6 +81,8 @@ func NewKnobs(r *knob.Registry, fdMax int64) Knobs {
 			Help: "A connection whose oldest message has waited longer than this is closed with reason slow, within a second. With 0, only the queue limits apply."}, 0, 0, time.Hour),
 		Deflate: r.Bool(knob.Spec{Name: "websocket.deflate", Risk: knob.Medium, Acts: knob.NewConns,
 			Help: "If on, WebSocket clients that offer permessage-deflate get messages of 256 bytes or more compressed. This saves bandwidth and costs CPU."}, false),
+		HistoryGroups: knob.NewList(r, knob.Spec{Name: "groups.history", Risk: knob.High,
+			Help: "Groups whose members may fetch the group's stored messages, including those from before they joined. Give names, or prefixes such as room:*."}, "PATTERN", readPattern),
 		GroupsOpen: r.Bool(knob.Spec{Name: "groups.open", Risk: knob.Medium,
 			Help: "If on, a client whose token has no binds claim may join any group. If off, such a client is only in the groups that its token or the back end assigns."}, true),
 	}
@@ -135,3 +140,10 @@ func timeoutHelp(p push.Proto) string {
 
 // SlowRound is how often each queue is looked at for slow.wait_max.
 const SlowRound = time.Second
+
+func readPattern(text string) (string, error) {
+	if !push.GoodName(text, push.GroupIDMax) || strings.Contains(strings.TrimSuffix(text, "*"), "*") {
+		return "", errors.New("is not a group name, or a prefix with one * at its end")
+	}
+	return text, nil
+}

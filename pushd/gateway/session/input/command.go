@@ -64,6 +64,8 @@ func (s *Commands) obey(slot uint32, c *conn.Conn, b []byte) {
 		s.out.Event(slot, c, protocol.Pong{Ref: cmd.Ref})
 	case cmd.Type == protocol.CmdLogin || cmd.Type == protocol.CmdLogout:
 		s.out.Event(slot, c, protocol.OK{Ref: cmd.Ref, TTLMS: s.TTLMS(c), Lost: lost})
+	case cmd.Type == protocol.CmdHistory:
+		// The page comes later.
 	case cmd.Type == protocol.CmdAck && len(cmd.Ref) == 0:
 		// An ack is itself an answer.
 	default:
@@ -77,6 +79,11 @@ func (s *Commands) execute(slot uint32, c *conn.Conn, cmd *protocol.Command, los
 		return s.bind(slot, c, cmd)
 	case protocol.CmdPublish:
 		return s.members.Publish(slot, c, cmd)
+	case protocol.CmdHistory:
+		if !s.members.In(c, cmd.Group) {
+			return "forbidden", fmt.Errorf("this connection is not in group %q: join it before asking for its history", cmd.Group)
+		}
+		return s.members.Rooms.History(slot, cmd)
 	case protocol.CmdUnbind:
 		return "group", s.members.Unbind(slot, c, cmd.Group)
 	case protocol.CmdLogin:

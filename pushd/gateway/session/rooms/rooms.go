@@ -4,6 +4,7 @@
 package rooms
 
 import (
+	"context"
 	"slices"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/output"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 	"github.com/pushfleet/pushfleet/pushd/message"
+	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
 // Node is what rooms need of the rest of the node.
@@ -22,6 +24,8 @@ type Node struct {
 	VerifySubscription func(token string, waited time.Duration) (auth.Subscription, error)
 	// FromClient publishes a copy of a client's message, or refuses it with a code. It must not wait.
 	FromClient func(*message.Message) (code string, err error)
+	// Look reads stored messages without delivering them.
+	Look func(context.Context, store.Ask) (*store.Batch, error)
 }
 
 // Set is the seats of a loop's connections.
@@ -30,6 +34,7 @@ type Set struct {
 	Node
 	out   *output.Writer
 	seats map[uint32][]*seat // by slot
+	reads []*read            // of history
 	lists
 	rates
 }

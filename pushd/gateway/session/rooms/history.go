@@ -1,0 +1,108 @@
+package rooms
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
+	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
+	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
+	"github.com/pushfleet/pushfleet/pushd/store"
+)
+
+// Limits of the reads that are under way, so that history leaves the store time for deliveries.
+const (
+	readsPerConn = 8
+	readsPerLoop = 64
+	readTimeout  = 10 * time.Second
+)
+
+// read is a history command that waits for the store.
+type read struct {
+	to    push.Handle
+	ref   json.RawMessage
+	group string
+}
+
+// History starts to read a page of a group's stored messages. The caller has checked that the client is a member.
+func (s *Set) History(slot uint32, cmd *protocol.Command) (code string, err error) {
+	r, own := &read{s.Handle(slot), bytes.Clone(cmd.Ref), cmd.Group}, 0
+	for _, other := range s.reads {
+		if other.to == r.to {
+			own++
+		}
+	}
+	switch {
+	case !auth.MayBind(slices.Values(s.Knobs.HistoryGroups.Get()), r.group):
+		return "forbidden", fmt.Errorf("clients may not fetch the history of group %q: add it to the knob groups.history", r.group)
+	case s.Look == nil || !s.Inbox.Keeps():
+		return "no_inbox", errors.New("the fleet has no message store; start a node with --inbox 1")
+	case own >= readsPerConn || len(s.reads) >= readsPerLoop:
+		return "busy", errors.New("too many history requests are under way: try again")
+	}
+	s.reads = append(s.reads, r)
+	ask := store.Ask{To: r.group, Group: true, After: cmd.After, First: cmd.After == 0}
+	go func() { // ended by readTimeout
+		ctx, cancel := context.WithTimeout(context.Background(), readTimeout)
+		defer cancel()
+		got, err := s.Look(ctx, ask)
+		if err != nil || got.More && len(got.Messages) == 0 { // the client could not continue from an empty page
+			got = nil
+		}
+		s.Loop.Call(func() { s.answer(r, got) })
+	}()
+	return "", nil
+}
+
+// StopHistory refuses the requests that are under way, because the successor of an upgrade would not answer them.
+func (s *Set) StopHistory() {
+	for len(s.reads) > 0 {
+		s.answer(s.reads[0], nil)
+	}
+}
+
+// answer queues a page like a message, because it can be larger than the limit of control frames.
+func (s *Set) answer(r *read, got *store.Batch) {
+	at := slices.Index(s.reads, r)
+	if at < 0 {
+		return
+	}
+	s.reads, s.NowMS = slices.Delete(s.reads, at, at+1), reactor.MS(s.Loop.Now())
+	c := s.At(r.to)
+	if c == nil || c.State != conn.StateOpen {
+		return
+	}
+	if got != nil {
+		tail := r.page(got, int(min(pageBytes, s.QueueKnobs.Bytes(c.Queue.App)/4)))
+		if s.Queues.Room(&c.Queue, len(tail)) && s.offer(r.to.Slot(), tail) {
+			return
+		}
+	}
+	s.out.Event(r.to.Slot(), c, protocol.Refused{Ref: r.ref, Code: "busy", Message: "the store did not answer, or the connection's queue is full: try again"})
+}
+
+// page returns the tail of a frame with as many messages as fit into a size, but at least one.
+func (r *read) page(got *store.Batch, size int) []byte {
+	tail := []byte(`"type":"history",`)
+	if len(r.ref) > 0 {
+		tail = fmt.Appendf(tail, `"ref":%s,`, r.ref)
+	}
+	tail = append(wire.AppendString(append(tail, `"group":`...), r.group), `,"messages":[`...)
+	more, comma := got.More, ""
+	for _, m := range got.Messages {
+		if comma != "" && len(tail)+len(m.Data) > size {
+			more = true
+			break
+		}
+		tail, comma = append(fmt.Appendf(tail, `%s{"seq":%d,`, comma, m.Seq), m.Data...), ","
+	}
+	return fmt.Appendf(tail, `],"more":%t,"missed":%t}`, more, got.Missed || got.Rewound)
+}
