@@ -8,6 +8,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/broker/receipt"
+	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/output"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
@@ -187,5 +188,35 @@ func TestBroadcastPace(t *testing.T) {
 			}
 			done = !r.table.delivery.Active()
 		})
+	}
+}
+
+// A message arrives in each turn, so the walks would all be at different members.
+func TestBusyGroupSharesWrites(t *testing.T) {
+	const members, messages = 40, 30
+	r := newRig(t, "broadcast.slice", "2")
+	var clients []*client
+	for i := range members {
+		clients = append(clients, r.ws(fmt.Sprintf("user=u%d&group=g", i)))
+	}
+	idx, _ := r.s.Router.GroupLookup([]byte("g"))
+	var writes uint64
+	r.do(func() {
+		before := r.table.Totals.Writes
+		for i := range messages {
+			r.table.Item(&reactor.Item{Kind: reactor.KindGroup, H: push.Handle(idx), Msg: r.message(fmt.Sprint(i), slab.Meta{})})
+			r.table.Turn()
+		}
+		for r.table.Turn() {
+		}
+		writes = r.table.Totals.Writes - before
+	})
+	if writes > 3*members {
+		t.Errorf("%d writes for %d messages to %d members", writes, messages, members)
+	}
+	for _, c := range clients {
+		for i := range messages {
+			c.expectData(fmt.Sprint(i))
+		}
 	}
 }

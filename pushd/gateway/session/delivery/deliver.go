@@ -34,6 +34,7 @@ type walk struct {
 	cursor  uint32
 	queued  uint32 // connections that have it so far
 	all     bool
+	begun   bool                 // it has had its first slice
 	polls   map[push.Handle]bool // that have it
 	until   uint32               // slots that existed when an all-walk began
 }
@@ -41,21 +42,22 @@ type walk struct {
 // Delivery brings what comes by the inbox to the queues of its receivers.
 type Delivery struct {
 	*conn.Records
-	out     *output.Writer
-	groups  *router.Members
-	mail    *mailbox.Set
-	rooms   *rooms.Set
-	Replays *GroupReplays
-	walks   []walk
-	Paid    int64 // ns clock until which the budget of broadcasts is spent
-	pace    int64 // broadcast.rate_max that paid was reckoned with
-	settle  settling
-	gapped  map[push.Handle]bool // by the walks under way
+	out      *output.Writer
+	groups   *router.Members
+	mail     *mailbox.Set
+	rooms    *rooms.Set
+	Replays  *GroupReplays
+	walks    []walk
+	underWay map[uint32]bool // see StepWalks; by group, where 0 is everybody
+	Paid     int64           // ns clock until which the budget of broadcasts is spent
+	pace     int64           // broadcast.rate_max that paid was reckoned with
+	settle   settling
+	gapped   map[push.Handle]bool // by the walks under way
 }
 
 // New returns the delivery of a loop.
 func New(r *conn.Records, out *output.Writer, groups *router.Members, stored *mailbox.Set, seats *rooms.Set) *Delivery {
-	d := &Delivery{Records: r, out: out, groups: groups, mail: stored, rooms: seats}
+	d := &Delivery{Records: r, out: out, groups: groups, mail: stored, rooms: seats, underWay: map[uint32]bool{}}
 	d.Replays = &GroupReplays{Records: r, out: out, mail: stored, delivery: d, Starting: map[push.Handle][]*groupReplay{}}
 	return d
 }
@@ -124,7 +126,8 @@ func (d *Delivery) walking(group uint32) bool {
 	return slices.ContainsFunc(d.walks, func(w walk) bool { return w.group == group && w.stored == 0 })
 }
 
-// StepWalks gives each walk under way one slice.
+// StepWalks gives each walk under way one slice. New messages to a group wait while an earlier walk of that group is
+// under way. They then start in the same turn and visit the members together, so each member gets them in one write.
 func (d *Delivery) StepWalks() {
 	rate := d.Knobs.BroadcastRate.Get()
 	if rate != d.pace {
@@ -136,6 +139,7 @@ func (d *Delivery) StepWalks() {
 	// With as many loops as processors nothing else would run meanwhile.
 	runtime.Gosched()
 	slice := int(d.Knobs.BroadcastSlice.Get())
+	clear(d.underWay)
 	served, left, stored := 0, d.walks[:0], false
 	for i := range d.walks {
 		w := &d.walks[i]
@@ -144,8 +148,15 @@ func (d *Delivery) StepWalks() {
 			continue
 		}
 		stored = stored || w.stored != 0
+		if !w.begun && w.stored == 0 && d.underWay[w.group] {
+			left = append(left, *w)
+			continue
+		}
 		n, done := d.step(w, slice)
-		served += n
+		if w.begun && !done && w.stored == 0 && rate == 0 { // a paced walk can take minutes
+			d.underWay[w.group] = true
+		}
+		served, w.begun = served+n, true
 		if done {
 			d.endWalk(w)
 		} else {
