@@ -33,7 +33,11 @@ const scaleKey = "the key of the tokens in these benchmarks"
 func startOnOneHost(b *testing.B, size int, apart bool) *fleet {
 	const together = 10
 	f, home := &fleet{t: b, lan: testlan.New(b)}, testlan.ShortDir(b)
-	keeper, ca := startKeeperWith(b, home, nodes.DefaultTiming())
+	timing := nodes.DefaultTiming()
+	if size > 50 { // a node may wait longer than a lease for its turn at a processor
+		timing.Beat, timing.Lease, timing.Renew, timing.Write = 20*time.Second, 5*time.Minute, time.Minute, time.Minute
+	}
+	keeper, ca := startKeeperWith(b, home, timing)
 	on, host, bearer, key := "all", f.lan.Host("all"), filepath.Join(home, "bearer"), filepath.Join(home, "key")
 	if err := errors.Join(os.WriteFile(bearer, []byte(secret), 0o600), os.WriteFile(key, []byte(scaleKey), 0o600)); err != nil {
 		b.Fatal(err)
