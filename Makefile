@@ -24,7 +24,7 @@ packages = $(shell $(GO) list ./... | grep -v '/e2e')
 
 gofmt = files=$$(gofmt -l $$(git ls-files -co --exclude-standard '*.go')); if [ -n "$$files" ]; then echo "gofmt -w $$files"; exit 1; fi
 
-.PHONY: modules warm quick all help build check lint test test-kernels unit race js bench bench-million bench-keeper fuzz e2e soak soak-keeper soak-fleet run chat orders package image chart install clean deps gen gen-docs dashboards-png
+.PHONY: modules warm quick all help build check lint test test-kernels unit race js bench bench-million bench-peers bench-keeper fuzz e2e soak soak-keeper soak-fleet run chat orders package image chart install clean deps gen gen-docs dashboards-png
 
 all: check build unit ## format check, vet, build and tests without a browser
 
@@ -110,6 +110,11 @@ bench: build ## Go benchmarks, then 200,000 connections to one node
 
 bench-million: build ## 900,000 connections to one node
 	scripts/bench-conns.sh 900000
+
+bench-peers: build ## pushd beside mosquitto, nginx, nats-server and Bun; PEERS=--help lists the options
+	$(GO) test -trimpath -c -o bin/bench.test ./pushctl/bench
+	$(GO) build -trimpath -o bin/peers/nats-server github.com/nats-io/nats-server/v2
+	PATH="$(CURDIR)/bin/peers:$$PATH" scripts/bench-peers.py $(PEERS)
 
 test-kernels: ## every probe in Debian's kernels, emulated; a minute for each
 	@scripts/test-kernels.sh $(KERNELS)

@@ -1,0 +1,109 @@
+#!/usr/bin/env python3
+"""Measures pushd beside mosquitto, nginx, nats-server, Bun and a bare server, in a network
+namespace of its own. Prints a table in Markdown, and exits with 1 if a message is lost.
+
+  make bench-peers
+  make bench-peers PEERS='--rows post,tls --rounds 7 --other /tmp/old/pushd'
+"""
+import argparse, json, os, re, resource, signal, subprocess, sys, tempfile
+from pathlib import Path
+
+sys.dont_write_bytecode = True
+root = Path(__file__).resolve().parent.parent
+sys.path.insert(0, str(root / "scripts/peers"))
+import report, rows, servers
+from bench_lib import turns
+
+
+def parse():
+    p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    names = lambda text: text.split(",")
+    p.add_argument("--rows", type=names, default=list(rows.ROWS), help="some of " + ",".join(rows.ROWS))
+    p.add_argument("--servers", type=names, help="some of pushd,other,floor,mosquitto,nginx,nats-server,bun")
+    p.add_argument("--rounds", type=int, default=3, help="turns of each server in each row (3)")
+    p.add_argument("--conns", type=int, default=10000, help="clients of each server, at most 18000 (10000)")
+    p.add_argument("--window", type=float, default=1, help="seconds of a turn at 1,000 messages/s; scales the other rows too (1)")
+    p.add_argument("--other", type=os.path.abspath, metavar="PUSHD", help="a further build of pushd")
+    p.add_argument("--bin", type=os.path.abspath, default=root / "bin", help="the folder with pushd, pushctl and bench.test (bin)")
+    p.add_argument("--results", type=Path, default=root / "dist/peers.json", help="where the figures go (dist/peers.json)")
+    p.add_argument("--chart", type=Path, default=root / "dist/peers.svg", help="where the chart goes (dist/peers.svg)")
+    p.add_argument("--redraw", action="store_true", help="measure nothing; make the table and the chart from --results")
+    options = p.parse_args()
+    if set(options.rows) - set(rows.ROWS): p.error("--rows takes " + ",".join(rows.ROWS))
+    if set(options.servers or ()) - {"pushd", "other", "floor", "mosquitto", "nginx", "nats-server", "bun"}: p.error("--servers has an unknown name")
+    if options.rounds < 1 or not 1 <= options.conns <= 18000 or options.window < 0.01: p.error("--rounds, --conns or --window is out of range")
+    if options.other and not os.access(options.other, os.X_OK): p.error("--other is not a program")
+    return options
+
+
+def isolate():
+    if not os.environ.get("BENCH_ALONE"):
+        os.execvpe("unshare", ["unshare", "-rn", sys.executable, *sys.argv], dict(os.environ, BENCH_ALONE="1"))
+    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
+
+
+def credentials(work, options):
+    """Writes a certificate and an API token's hash, and returns the token."""
+    subprocess.run("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 1 -subj /CN=push.test "
+                   "-addext subjectAltName=DNS:push.test,IP:127.0.0.1 -keyout key.pem -out cert.pem".split(), cwd=work, check=True, capture_output=True)
+    out = subprocess.run([f"{options.bin}/pushctl", *"keeper tokens add bench --role publish --to tokens".split()],
+                         cwd=work, env={"HOME": work, "XDG_CONFIG_HOME": work}, check=True, capture_output=True).stdout
+    return max(re.findall(rb"[\w.-]+", out), key=len)
+
+
+def play(scene, names, arms, options, figures):
+    """Measures the rows of one scene. A server that fails has no figures in the row."""
+    crowds = {}
+    failed = lambda what, e: print("bench-peers: %s: %s" % (what, e), file=sys.stderr)
+    try:
+        for server in arms:
+            if set(names) & set(server.rows):
+                try:
+                    server.start(scene)
+                    crowds[server.name] = rows.gather(server, options)
+                except OSError as e:
+                    failed(server.name, e)
+        for row in names:
+            print("bench-peers:", row, file=sys.stderr)
+            figures[row] = {s.name: [] for s in arms if row in s.rows}
+            running = {s.name: s for s in arms if row in s.rows and s.name in crowds}
+            for name in turns(list(running), options.rounds) if running else ():
+                try:
+                    if name in running: figures[row][name].append(rows.ROWS[row].measure(running[name], crowds[name], options))
+                except OSError as e:
+                    failed(row + ", " + name, e)
+                    figures[row][name] = []
+                    del running[name]
+    finally:
+        for crowd in filter(None, crowds.values()): crowd.stop()
+        for server in arms: server.stop()
+
+
+def measure(options):
+    isolate()
+    with tempfile.TemporaryDirectory() as work:
+        options.token = credentials(work, options)
+        arms = [servers.Pushd("pushd", f"{options.bin}/pushd", work)]
+        if options.other: arms.append(servers.Pushd("other", options.other, work))
+        arms += servers.peers(work) + [servers.Floor("floor", f"{options.bin}/bench.test", work)]
+        arms = [s for s in arms if not options.servers or s.name in options.servers]
+        present = [s for s in arms if s.program and os.path.exists(s.program)]
+        figures = {}
+        for scene in dict.fromkeys(rows.ROWS[row].scene for row in options.rows):
+            play(scene, [row for row in options.rows if rows.ROWS[row].scene == scene], present, options, figures)
+    return {"conns": options.conns, "rounds": options.rounds, "missing": [s.name for s in arms if s not in present], "rows": figures}
+
+
+def write(path, text):
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text(text)
+
+
+options = parse()
+if not options.redraw: write(options.results, json.dumps(measure(options)) + "\n")
+results = json.loads(options.results.read_text())
+report.table(results)
+write(options.chart, report.chart(results))
+sys.exit(any(not values for arms in results["rows"].values() for values in arms.values()))
