@@ -111,7 +111,11 @@ func (s *Server) startRollout(ctx context.Context, r *http.Request, who identity
 func (s *Server) moveRollout(op state.Op) func(context.Context, *http.Request, identity, *keeperapi.RolloutMoveRequest) (any, error) {
 	return func(ctx context.Context, r *http.Request, who identity, b *keeperapi.RolloutMoveRequest) (any, error) {
 		m := keeperapi.RolloutMove{Rollout: r.PathValue("id"), Force: b.Force}
-		if have, ok := s.cfg.State.Rollout(m.Rollout); ok && op == state.OpRolloutAdvance {
+		have, ok := s.cfg.State.Rollout(m.Rollout)
+		if err := mayChange(who, slices.Sorted(maps.Keys(have.Values))...); err != nil {
+			return nil, err
+		}
+		if ok && op == state.OpRolloutAdvance {
 			m.Step = have.Step + 1
 		}
 		c := newChange(r, who, op, b.Ask, m)

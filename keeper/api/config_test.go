@@ -35,6 +35,14 @@ func TestOnlyAdminsChangeConfiguration(t *testing.T) {
 	f("operate", "/v1/rollback", `{"to":0,"knobs":["config.deny"]}`, 403)
 	f("operate", "/v1/rollback", `{"to":0}`, 409)
 	f("operate", "/v1/txn", `{"changes":[{"knob":"a.max","scope":"fleet","value":"2"}]}`, 200)
+	start := keeperapi.RolloutStart{Steps: []string{"1", "all"}, Changes: []keeperapi.Assign{{Knob: "config.deny", Scope: "fleet", Value: "none"}}}
+	if r, err := m.Propose(t.Context(), state.Command{Op: state.OpRolloutStart, Body: start}); err != nil || r.Error != nil {
+		t.Fatal(err, r.Error)
+	}
+	rollout := "/v1/rollouts/" + s.cfg.State.Rollouts()[0].ID
+	f("operate", rollout+"/advance", `{"force":true}`, 403)
+	f("operate", rollout+"/abort", `{}`, 403)
+	f("admin", rollout+"/abort", `{}`, 200)
 	f("operate", "/v1/rollback", `{"to":0}`, 200)
 	if item, knob := m.state.Says(keeperapi.Fleet, "config.deny"), m.state.Says(keeperapi.Fleet, "a.max"); item != "doc-1" || knob != "" {
 		t.Errorf("after a rollback of all knobs, the item is %q and the knob %q", item, knob)
