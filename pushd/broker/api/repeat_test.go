@@ -81,3 +81,17 @@ func TestRepeatedSends(t *testing.T) {
 		t.Errorf("a node that drains answers\n%s", got)
 	}
 }
+
+func TestSendThatIsCancelledWhileItWaitsIsRefused(t *testing.T) {
+	r := newRig(t)
+	if err := r.Hold(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	w := httptest.NewRecorder()
+	r.api.takeSend(ctx, w, []byte(`{"user":"bob","data":1}`), false, false, 0)
+	if w.Code == http.StatusOK {
+		t.Errorf("status %d with the body %q", w.Code, w.Body)
+	}
+}

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -88,6 +89,8 @@ func (p *Server) takeSend(ctx context.Context, w http.ResponseWriter, body []byt
 		}
 	case broker.ErrMoved:
 		return true
+	case ctx.Err(): // the token has ended or the client has left, before anything was published
+		access.Refuse(w, cmp.Or(grant.Err(), err))
 	default:
 		refusePublish(w, err)
 	}
@@ -189,7 +192,7 @@ func refuse(w http.ResponseWriter, status int, code, text string) {
 	answer(w, status, &pushdapi.Error{Code: code, Message: text})
 }
 
-// refusePublish responds to an error of the broker. It writes nothing if the request was cancelled.
+// refusePublish responds to an error of the broker.
 func refusePublish(w http.ResponseWriter, err error) {
 	switch err {
 	case broker.ErrDraining:
