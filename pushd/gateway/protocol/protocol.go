@@ -63,6 +63,7 @@ type Command struct {
 	Members bool   // bind: the client wants the member list
 	Last    bool   // bind: the client wants the last value, or word that there is none
 	Pass    *Pass  // bind: the protocol has authorized the join
+	Public  bool   // bind: the protocol allows the join to anybody
 	Event   string // publish
 	Echo    bool   // publish: the sender gets the message too
 }

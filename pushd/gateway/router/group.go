@@ -100,6 +100,13 @@ func (g *Groups) GroupJoin(name string, loop int) (idx uint32, err error) {
 	return e.id, nil
 }
 
+// InReserve reports whether joining a group would create it in the last quarter of groups.max.
+func (g *Groups) InReserve(name string) bool {
+	g.mu.RLock()
+	defer g.mu.RUnlock()
+	return g.byName[name] == nil && int64(len(g.byName)) >= g.max.Get()-g.max.Get()/4
+}
+
 func (g *Groups) nextID() uint32 {
 	for {
 		g.last++

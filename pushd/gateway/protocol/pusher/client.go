@@ -75,7 +75,7 @@ func (c client) join(a arguments) error {
 	if err != nil {
 		return err
 	}
-	bind := protocol.Command{Type: protocol.CmdBind, Group: c.app.Qualify(string(a.Channel)), Pass: &pass, Members: a.Channel.Presence(), Last: a.Channel.Cached()}
+	bind := protocol.Command{Type: protocol.CmdBind, Group: c.app.Qualify(string(a.Channel)), Pass: &pass, Public: !a.Channel.Signed(), Members: a.Channel.Presence(), Last: a.Channel.Cached()}
 	if refusal := c.Execute(bind); refusal != nil {
 		return refusal
 	}

@@ -20,7 +20,7 @@ func (r *Records) AppName(c *Conn) string {
 	return ""
 }
 
-// GuestName stands in a tee for the first user of a dialect's connection, which opens without a user.
+// GuestName stands in a tee, and as the sender of a message, for the first user of a dialect's connection, which opens without a user.
 func (r *Records) GuestName(slot uint32, c *Conn) string {
 	return r.AppName(c) + ":#" + r.DialectID(slot, c).String()
 }

@@ -57,7 +57,7 @@ func (d *dialectClient) Execute(cmd protocol.Command) *protocol.CommandError {
 	if cmd.Type == protocol.CmdPublish { // a pass for that would cost memory in every private group
 		user, _ := d.User()
 		rooms := d.s.members.Rooms
-		code, err = rooms.Publish(d.slot, cmp.Or(rooms.Member(d.slot, cmd.Group), user), &cmd)
+		code, err = rooms.Publish(d.slot, cmp.Or(rooms.Member(d.slot, cmd.Group), user, d.s.GuestName(d.slot, d.c)), &cmd)
 	} else {
 		code, err = d.s.execute(d.slot, d.c, &cmd, new(protocol.Lost))
 	}

@@ -42,6 +42,9 @@ func (m *Set) join(slot uint32, c *conn.Conn, cmd *protocol.Command, usual rooms
 	if cmd.Members && !m.Router.Presence.Watches(group) {
 		return "no_presence", fmt.Errorf("group %q has no member list: the node's --presence-groups must include it", group)
 	}
+	if cmd.Public && m.Router.InReserve(group) { // or anybody could keep all applications from creating groups
+		return "group", errors.New("the node has too many groups for a further public one; raise the knob groups.max")
+	}
 	fresh, err := m.add(slot, c, group, origin)
 	switch {
 	case err != nil:
