@@ -29,7 +29,7 @@ func (n *Node) startLoops() error {
 	}
 	forRooms := rooms.Node{FromClient: n.publish.FromClient}
 	if n.inbox != nil {
-		forRooms.Look = n.inbox.Look
+		forRooms.Look = rooms.Limited(n.inbox.Look)
 	}
 	if n.tokens != nil {
 		forRooms.VerifySubscription = n.tokens.VerifySubscription

@@ -111,7 +111,7 @@ func (t *Table) Ready(data uint64, events uint32) {
 func (t *Table) Turn() (busy bool) {
 	t.NowMS = reactor.MS(t.Loop.Now())
 	t.in.ReadOn()
-	t.members.Rooms.Step()
+	listing := t.members.Rooms.Step()
 	t.delivery.StepWalks()
 	t.stepDrain()
 	telling := t.stepAhead()
@@ -135,7 +135,7 @@ func (t *Table) Turn() (busy bool) {
 	t.out.TrimTranslations(t.delivery.Busy())
 	t.Queues.Bin().Flush()
 	t.EndTurn()
-	return more || t.delivery.Busy() || len(t.Dirty) > 0 || t.in.Busy() || t.drain.stepping() || joining || telling
+	return more || t.delivery.Busy() || len(t.Dirty) > 0 || t.in.Busy() || t.drain.stepping() || joining || telling || listing
 }
 
 // Open implements reactor.Handler: a socket was accepted.

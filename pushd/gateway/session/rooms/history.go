@@ -25,6 +25,26 @@ const (
 	readTimeout  = 10 * time.Second
 )
 
+// readsPerNode is the number of reads that the store works on at once. It has eight readers.
+const readsPerNode = 2
+
+// Look reads stored messages without delivering them.
+type Look func(context.Context, store.Ask) (*store.Batch, error)
+
+// Limited returns a Look for all loops of a node, whose calls wait for their turn.
+func Limited(look Look) Look {
+	turns := make(chan struct{}, readsPerNode)
+	return func(ctx context.Context, a store.Ask) (*store.Batch, error) {
+		select {
+		case turns <- struct{}{}:
+			defer func() { <-turns }()
+			return look(ctx, a)
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}
+
 // read is a history command that waits for the store.
 type read struct {
 	to    push.Handle

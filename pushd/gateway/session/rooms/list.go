@@ -126,20 +126,30 @@ func (s *Set) Tick() {
 	}
 }
 
-// Step sends the lists that are ready.
-func (s *Set) Step() {
+// pagesPerTurn limits how long the lists of a large room hold the loop.
+const pagesPerTurn = 8
+
+// Step sends the lists that are ready. more asks for another turn.
+func (s *Set) Step() (more bool) {
 	if len(s.waiting) == 0 {
-		return
+		return false
 	}
 	changes := s.Router.Rosters.Changes()
 	if changes == s.stepped && !s.retry {
-		return
+		return false
 	}
 	s.stepped, s.retry = changes, false
+	pages := 0
 	for st := range s.waiting {
 		for c := &s.Conns[st.slot]; st.state != listDone && c.State == conn.StateOpen && s.sendPage(st, c); {
+			pages++
+		}
+		if pages >= pagesPerTurn {
+			s.retry = true
+			return true
 		}
 	}
+	return false
 }
 
 // sendPage reports whether it has queued a part of the list.

@@ -4,7 +4,6 @@
 package rooms
 
 import (
-	"context"
 	"slices"
 	"time"
 
@@ -15,7 +14,6 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/output"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 	"github.com/pushfleet/pushfleet/pushd/message"
-	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
 // Node is what rooms need of the rest of the node.
@@ -24,8 +22,7 @@ type Node struct {
 	VerifySubscription func(token string, waited time.Duration) (auth.Subscription, error)
 	// FromClient publishes a copy of a client's message, or refuses it with a code. It must not wait.
 	FromClient func(*message.Message) (code string, err error)
-	// Look reads stored messages without delivering them.
-	Look func(context.Context, store.Ask) (*store.Batch, error)
+	Look       Look // nil if the node has no store
 }
 
 // Set is the seats of a loop's connections.
