@@ -123,3 +123,24 @@ func TestAckTimeoutIsRefusedWhereItCannotWork(t *testing.T) {
 		}
 	}
 }
+
+// A restore gives new positions to the messages in the backup and to those that came after it.
+func TestUnackedEventsOutliveARestore(t *testing.T) {
+	t.Parallel()
+	webhook, events := unackedBackEnd(t, http.StatusOK)
+	n := testnode.Start(t, func(c *testnode.Config) { withInbox(c); webhook(c) })
+	sendWithAckTimeout(t, n, "ann", 5*time.Second)
+	file := backUp(t, n)
+	old := sendWithAckTimeout(t, n, "bob", 5*time.Second)
+	restore(t, n, file)
+	for reported := map[string]bool{}; len(reported) < 2; {
+		select {
+		case e := <-events:
+			if e.Unacked > old {
+				reported[e.User] = true
+			}
+		case <-time.After(2 * time.Minute):
+			t.Fatalf("events only for %v", reported)
+		}
+	}
+}

@@ -6,3 +6,6 @@ type Reminder struct {
 	Due      int64  `json:"due"` // ms since 1970
 	Revision uint64 `json:"-"`   // of the reminder's own record
 }
+
+// ReminderLease is the key of the record that names the node which handles the reminders.
+const ReminderLease = "reminders"

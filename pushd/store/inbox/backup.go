@@ -46,6 +46,9 @@ func (b *Inbox) Backup(ctx context.Context, w io.Writer) error {
 	for _, s := range sideStreams {
 		if err == nil {
 			err = b.scanSide(ctx, s.name, s.prefix, func(name string, data []byte) error {
+				if s.name == streamJobs && (strings.HasPrefix(name, keyReminder) || name == store.ReminderLease) {
+					return nil // see noteReminder
+				}
 				return out.Write(&storebackup.Record{Kind: s.kind, Name: name, Data: data})
 			})
 		}

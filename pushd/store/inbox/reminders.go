@@ -1,16 +1,19 @@
 package inbox
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"strconv"
+	"time"
 
+	"github.com/pushfleet/pushfleet/internal/storebackup"
 	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
-// Reminders are records beside those of jobs, so backups and changes of replicas cover them.
+// Reminders are records beside those of jobs, so changes of replicas cover them.
 const keyReminder = "reminder."
 
 func reminderKey(seq uint64) string { return keyReminder + strconv.FormatUint(seq, 10) }
@@ -23,12 +26,44 @@ const remindersMax = 1024
 func (w *writer) remind(f *flight, o store.WriteResult) {
 	defer w.reminders.Add(-1)
 	if o.Err == nil {
-		value, _ := json.Marshal(store.Reminder{Seq: o.Seq, Due: f.remindAt}) // two numbers
-		if _, err := w.b.Put(context.Background(), reminderKey(o.Seq), value, 0); err != nil {
+		if err := w.b.putReminder(context.Background(), store.Reminder{Seq: o.Seq, Due: f.remindAt}); err != nil {
 			o = store.WriteResult{Err: errors.Join(store.ErrUnavailable, err)}
 		}
 	}
 	w.report(f, o)
+}
+
+func (b *Inbox) putReminder(ctx context.Context, r store.Reminder) error {
+	value, _ := json.Marshal(r) // two numbers
+	_, err := b.Put(ctx, reminderKey(r.Seq), value, 0)
+	return err
+}
+
+// overdueKept is how long before a backup or restore a timeout may have passed, and its event still be waiting.
+const overdueKept = time.Minute
+
+// noteReminder makes a new reminder for a restored message, because a restore changes all positions. It leaves out
+// the timeouts that had passed well before a time, whose events were sent.
+func (r *restore) noteReminder(m *storebackup.Record, seq uint64, since time.Time) {
+	var tail struct {
+		Seconds float64 `json:"ack_timeout"`
+	}
+	if m.Kind != storebackup.UserMessage || !bytes.Contains(m.Data, []byte(`"ack_timeout":`)) || json.Unmarshal(append([]byte{'{'}, m.Data...), &tail) != nil {
+		return
+	}
+	if due := time.Unix(0, m.Time).Add(time.Duration(tail.Seconds * float64(time.Second))); tail.Seconds > 0 && due.After(since.Add(-overdueKept)) {
+		r.reminders = append(r.reminders, store.Reminder{Seq: seq, Due: due.UnixMilli()})
+	}
+}
+
+// writeReminders must follow writeAcks, or acknowledged messages would be reported.
+func (r *restore) writeReminders(ctx context.Context) error {
+	for _, one := range r.reminders {
+		if err := r.b.putReminder(ctx, one); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // NextReminder implements reminder.Store.
@@ -60,7 +95,7 @@ func (b *Inbox) Unacknowledged(ctx context.Context, seq uint64) (*store.Message,
 	}
 	data, _ = cutStamp(data)
 	var tail struct{ User string }
-	if json.Unmarshal(append([]byte{'{'}, data...), &tail) != nil || tail.User == "" {
+	if json.Unmarshal(append([]byte{'{'}, data...), &tail) != nil || tail.User == "" || b.Belongs != nil && !b.Belongs(tail.User) { // a move has made a new reminder
 		return nil, nil
 	}
 	at, err := b.floors.of(tail.User)

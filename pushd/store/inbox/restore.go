@@ -51,7 +51,7 @@ func (b *Inbox) Restore(ctx context.Context, in Restoring) (result pushdapi.Stor
 	if info.Config.Metadata[metaPaused] == PausedForShrink {
 		return result, pauseOf(info)
 	}
-	r := &restore{b: b, Restoring: in, oldest: time.Now().Add(-info.Config.MaxAge).UnixNano(), wasPaused: pauseOf(info) != nil}
+	r := &restore{b: b, Restoring: in, began: time.Now(), oldest: time.Now().Add(-info.Config.MaxAge).UnixNano(), wasPaused: pauseOf(info) != nil}
 	resetLimits(&info.Config)
 	if err := r.verify(info); err != nil {
 		return result, BackupError{err}
@@ -72,7 +72,9 @@ var errTakenOver = errors.New("another restore has taken over")
 // restore is one call of Restore. It needs 16 bytes per message, and holds the acknowledgements and
 // follows of the current store.
 type restore struct {
-	b *Inbox
+	began     time.Time
+	reminders []store.Reminder // for the new positions
+	b         *Inbox
 	Restoring
 	result pushdapi.StoreRestored
 	oldest int64    // messages stored before this time have expired
@@ -162,8 +164,9 @@ func (r *restore) apply(ctx context.Context) (err error) {
 		return err
 	}
 	defer r.out.close()
+	r.reminders = nil
 	r.fromFile, r.kept, r.copies, r.acks = nil, nil, nil, map[string]floor{}
-	for _, step := range []func(context.Context) error{r.saveCurrent, r.makeRoom, r.writeMessages, r.writeAcks, r.writeFollowsAndJobs, r.checkPause} {
+	for _, step := range []func(context.Context) error{r.saveCurrent, r.makeRoom, r.writeMessages, r.writeAcks, r.writeFollowsAndJobs, r.writeReminders, r.checkPause} {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -248,7 +251,7 @@ func (r *restore) writeMessages(ctx context.Context) error {
 		return err
 	}
 	r.start = first.Sequence
-	appendFrom := func(file io.ReadSeeker, positions *[]uint64) error {
+	appendFrom := func(file io.ReadSeeker, positions *[]uint64, since time.Time) error {
 		_, _, err := r.read(file, func(_ *storebackup.Header, rec *storebackup.Record) error {
 			if !rec.Kind.IsMessage() || rec.Time < r.oldest {
 				return nil
@@ -260,15 +263,16 @@ func (r *restore) writeMessages(ctx context.Context) error {
 			}
 			seq := r.end()
 			*positions = append(*positions, rec.Seq)
+			r.noteReminder(rec, seq, since)
 			r.Progress(pushdapi.StepMessages, seq-r.start, uint64(len(r.ids))+r.result.Kept)
 			return r.out.publish(ctx, m, seq)
 		})
 		return err
 	}
-	if err := appendFrom(r.Backup, &r.fromFile); err != nil {
+	if err := appendFrom(r.Backup, &r.fromFile, r.result.Created); err != nil {
 		return err
 	}
-	if err := appendFrom(r.Scratch, &r.kept); err != nil {
+	if err := appendFrom(r.Scratch, &r.kept, r.began); err != nil {
 		return err
 	}
 	if err := r.out.publish(ctx, blank(), r.end()); err != nil {

@@ -37,7 +37,6 @@ type Store interface {
 type Notify func(*store.Message) (done func() bool, err error)
 
 const (
-	leaseKey = "reminders"
 	// round is the time between two looks at the store, and limits the work between two renewals of the lease.
 	round = time.Second
 	// leaseTimeout is how long a lease must be unchanged before another node takes it.
@@ -106,7 +105,7 @@ func (r *runner) step(ctx context.Context) error {
 
 // hold takes or renews the lease. It uses no clock of another node.
 func (r *runner) hold(ctx context.Context) (bool, error) {
-	holder, revision, err := r.store.Get(ctx, leaseKey)
+	holder, revision, err := r.store.Get(ctx, store.ReminderLease)
 	if err != nil {
 		return false, err
 	}
@@ -123,7 +122,7 @@ func (r *runner) hold(ctx context.Context) (bool, error) {
 			return false, nil
 		}
 	}
-	return r.store.Put(ctx, leaseKey, r.name, revision)
+	return r.store.Put(ctx, store.ReminderLease, r.name, revision)
 }
 
 // load reads new reminders.
