@@ -7,6 +7,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
 	"github.com/pushfleet/pushfleet/pushd/cluster/fleet"
 	"github.com/pushfleet/pushfleet/pushd/cluster/membership"
+	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 )
 
 // buildFleet makes what passes messages on. A node that stands alone has none.
@@ -17,7 +18,15 @@ func (n *Node) buildFleet() {
 	k := n.knobs.fleet
 	k.DedupWindow, k.DedupIDs = n.knobs.publish.DedupWindow, n.knobs.publish.DedupEntries
 	k.ReplayTTL, k.RoomUsers = n.knobs.router.ReplayTTL, n.knobs.router.PresenceMax
-	n.fleet = fleet.New(fleet.Config{Node: n.cfg.NodeName, Epoch: n.epoch, Knobs: k, Online: fleetPresence{n}})
+	n.fleet = fleet.New(fleet.Config{Node: n.cfg.NodeName, Epoch: n.epoch, Knobs: k, Online: fleetPresence{n}, Adopted: n.applyOrder})
+}
+
+func (n *Node) applyOrder(o router.Order) {
+	if o.Group == "" {
+		n.publish.Kick(o.User)
+	} else {
+		_, _ = n.publish.SetMember(o.Group, o.User, o.In) // the order has its place already
+	}
 }
 
 // attachFleet connects the fleet to the routing table and the publishers. A successor process learns

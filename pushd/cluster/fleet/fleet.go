@@ -38,6 +38,8 @@ type Config struct {
 	Node, Epoch string
 	Knobs       Knobs
 	Online      OnlineUsers // nil if no back end wants to know who is online in the fleet
+	// Adopted applies an order from another node to the connections that its user has opened before it came. It may be nil.
+	Adopted func(router.Order)
 }
 
 // Fleet is the other nodes. Its methods may be called from any goroutine.

@@ -38,7 +38,7 @@ type peer struct {
 	end      func()
 	current  atomic.Bool   // the node is known to run a release with owners
 	left     atomic.Bool   // the node has stopped gracefully
-	sharing  atomic.Uint64 // counts the calls of shareRetained
+	sharing  atomic.Uint64 // counts the calls of share
 	owning   bool          // under the fleet's lock
 	member   bool          // under the fleet's lock: the state machine knows this link
 	old      legacy.Peer   // likewise
@@ -187,7 +187,7 @@ func (p *peer) up(legacy bool) {
 		if p.current.Store(!legacy); p.member {
 			p.f.core.Up(p.node, legacy)
 			if p.askTime(true); !legacy {
-				p.shareRetained()
+				p.share()
 			}
 		}
 	})
@@ -219,7 +219,7 @@ func (p *peer) take(_ uint32, records link.Records) bool {
 
 func needsGateway(records link.Records) bool {
 	for r, ok := records.Next(); ok; r, ok = records.Next() {
-		if len(r) > 0 && (r[0] == kindOffer || r[0] == kindRetained || routing.NeedsGateway(r) || legacy.NeedsGateway(r)) {
+		if len(r) > 0 && (r[0] == kindOffer || r[0] == kindRetained || r[0] == kindOrder || routing.NeedsGateway(r) || legacy.NeedsGateway(r)) {
 			return true
 		}
 	}
@@ -228,17 +228,23 @@ func needsGateway(records link.Records) bool {
 
 func (p *peer) handle(records link.Records) {
 	for r, ok := records.Next(); ok && p.member; r, ok = records.Next() {
-		switch {
-		case len(r) == 0:
-		case legacy.Handles(r):
+		if len(r) == 0 {
+			continue
+		}
+		if legacy.Handles(r) {
 			p.old.Receive(r)
-		case r[0] == transit.Kind:
+			continue
+		}
+		switch r[0] { // the compiler refuses two kinds with the same byte
+		case transit.Kind:
 			if answer := p.f.transit.Receive(p.node, r); answer != nil {
 				p.put(answer, true)
 			}
-		case r[0] == kindRetained:
+		case kindRetained:
 			_ = p.f.router.Retained.Merge(r[1:]) // other nodes send the value too
-		case r[0] == kindOffer || r[0] == kindTaken:
+		case kindOrder:
+			p.f.adopt(r[1:])
+		case kindOffer, kindTaken:
 			p.onOffer(r)
 		default:
 			p.old.Flush()

@@ -66,6 +66,40 @@ func (o *Orders) KeptOut(users []string, group string) bool {
 	})
 }
 
+// Order is a ban, or with a Group a membership override, as nodes pass it on.
+type Order struct {
+	User  string        `json:"user"`
+	Group string        `json:"group,omitempty"`
+	In    bool          `json:"in,omitempty"`
+	Left  time.Duration `json:"left_ns"`
+}
+
+// All returns the orders that are in force.
+func (o *Orders) All() (all []Order) {
+	o.mu.RLock()
+	defer o.mu.RUnlock()
+	for user, orders := range o.users {
+		for _, e := range orders {
+			if left := time.Until(e.until); left > 0 {
+				all = append(all, Order{user, e.group, e.in, left})
+			}
+		}
+	}
+	return all
+}
+
+// Adopt takes an order from another node, unless this node has one about the same thing, or no room.
+func (o *Orders) Adopt(from Order) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.count.Load() >= o.knobs.OrdersMax.Get() || slices.ContainsFunc(o.users[from.User], func(e order) bool { return e.group == from.Group }) {
+		return false
+	}
+	o.users[from.User] = append(o.users[from.User], order{from.Group, from.In, time.Now().Add(from.Left)})
+	o.count.Add(1)
+	return true
+}
+
 // Any tells whether there is any order.
 func (o *Orders) Any() bool { return o.count.Load() > 0 }
 

@@ -1,0 +1,38 @@
+package node_test
+
+import (
+	"net/http"
+	"testing"
+
+	"github.com/pushfleet/pushfleet/internal/testkeeper"
+	"github.com/pushfleet/pushfleet/internal/testnode"
+)
+
+func TestNewNodeGetsBansAndOverrides(t *testing.T) {
+	t.Parallel()
+	keepers := testkeeper.Start(t, 1, nil)
+	start := func(name string) *testnode.Node {
+		return testnode.Start(t, func(c *testnode.Config) {
+			c.NodeName, c.Keeper.Addresses, c.Fleet.Listen = name, keepers.Addresses(), "127.0.0.1:0"
+		})
+	}
+	status := func(method, url string) int {
+		r, _ := http.NewRequestWithContext(t.Context(), method, url, nil)
+		response, err := http.DefaultClient.Do(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		response.Body.Close()
+		return response.StatusCode
+	}
+	api := "http://" + start("a").PrivateAddr() + "/v1/"
+	status("DELETE", api+"users/carl/sessions?bar=1h")
+	status("PUT", api+"groups/staff/members/ann")
+	b := start("b")
+	read(t, b, "user=ann", 0)
+	waitFor(t, "the ban applies", func() bool { return status("GET", "http://"+b.Client()+"/connect?user=carl") == http.StatusForbidden })
+	waitFor(t, "ann is in her group", func() bool {
+		u, err := b.API.User(t.Context(), "ann")
+		return err == nil && len(u.Sessions) == 1 && len(u.Sessions[0].Groups) == 1
+	})
+}
