@@ -167,10 +167,14 @@ func (p *Publisher) answers(r io.Reader, batch []*message) error {
 	return nil
 }
 
-// arrived counts what a node calls a duplicate of an earlier try as delivered by that.
+// arrived counts what a node calls a duplicate of an earlier try as delivered or stored by that.
 func arrived(r Result, again bool) Result {
 	if again {
-		r.Delivered += r.Dropped["duplicate"]
+		if r.Seq != 0 {
+			r.Stored += r.Dropped["duplicate"]
+		} else {
+			r.Delivered += r.Dropped["duplicate"]
+		}
 		delete(r.Dropped, "duplicate")
 	}
 	if len(r.Dropped) == 0 {

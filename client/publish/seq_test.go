@@ -17,3 +17,9 @@ func TestResultHasTheSeqOfAStoredMessage(t *testing.T) {
 		t.Errorf("%+v, %v", r, err)
 	}
 }
+
+func TestRetryOfAStoredMessageCountsAsStored(t *testing.T) {
+	if r := arrived(Result{Seq: 7, Dropped: map[string]int{"duplicate": 1}}, true); r.Stored != 1 || r.Delivered != 0 || r.Dropped != nil {
+		t.Errorf("%+v", r)
+	}
+}

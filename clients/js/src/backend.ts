@@ -57,6 +57,7 @@ export async function signSubscriptionToken(secret: string, { group, ttl = 60, p
 }
 
 async function sign(secret: string, { user, ttl, info, audience, issuer }: Claims, claims: object): Promise<string> {
+  if (typeof secret !== "string") throw failure("bad_secret", "the token secret must be a string: read its file as utf8");
   const key = utf8(secret.replace(/[\r\n]+$/, ""));
   if (key.length < 32) throw failure("bad_secret", "the token secret needs at least 32 bytes: create it with openssl rand -hex 32");
   if (!user || typeof user !== "string" || !Number.isFinite(ttl) || ttl <= 0) throw failure("bad_claims", "a token needs a user name and a positive ttl in seconds");
@@ -199,7 +200,7 @@ export function serverApi(node: string, options: Options = {}): ServerApi {
     broadcast: message => call("POST", ["broadcast"], {}, message),
     user: user => call("GET", ["users", user]),
     kick: user => call("DELETE", ["users", user, "sessions"]),
-    ban: (user, bar) => call("DELETE", ["users", user, "sessions"], { bar }),
+    ban: (user, bar) => bar ? call("DELETE", ["users", user, "sessions"], { bar }) : Promise.reject(failure("bad_field", 'a ban needs a duration such as "10m"')),
     members: (group, after) => call("GET", ["groups", group, "members"], { after }),
     addMember: (group, user) => call("PUT", ["groups", group, "members", user]),
     removeMember: (group, user) => call("DELETE", ["groups", group, "members", user]),

@@ -207,9 +207,10 @@ async function withTimeout(ms: number, work: (signal: AbortSignal) => Promise<vo
   }
 }
 
-/** What a node calls a duplicate of an earlier try has arrived by that. */
+/** What a node calls a duplicate of an earlier try was delivered or stored by that. */
 function arrived({ delivered = 0, dropped = {}, ...result }: Partial<Result>, again: boolean): Result {
   const { duplicate = 0, ...others } = dropped;
   if (!again || !duplicate) return { delivered, ...result, ...Object.keys(dropped).length && { dropped } };
-  return { delivered: delivered + duplicate, ...result, ...Object.keys(others).length && { dropped: others } };
+  const counts = result.seq ? { delivered, stored: (result.stored ?? 0) + duplicate } : { delivered: delivered + duplicate };
+  return { ...result, ...counts, ...Object.keys(others).length && { dropped: others } };
 }

@@ -77,6 +77,7 @@ test("the server API", needsNode, async t => {
   await until("she has left", async () => !(await api.members(group)).count);
   await api.kick("ann");
   await until("she is kicked", () => push.state === "closed");
+  await assert.rejects(api.ban("ann", ""), { code: "bad_field" });
   await api.ban("ann", "1h");
   assert.ok((await api.user("ann")).barred_seconds);
   assert.equal((await api.dispatch("bob")).length, 1);
