@@ -167,6 +167,9 @@ func (a *API) publish(c *call, events ...*event) error {
 			err = &failure{http.StatusServiceUnavailable, why.String(), "the node is overloaded (" + why.String() + "), and some subscribers did not get the event"}
 		}
 	}
+	if err == nil && counts.Dropped[push.DropUnreachable] > 0 {
+		err = &failure{http.StatusServiceUnavailable, push.DropUnreachable.String(), "a node is unreachable, and some subscribers may not have got the event"}
+	}
 	return err
 }
 
