@@ -101,7 +101,14 @@ func (c *conn) serve() {
 			if began.IsZero() && len(c.unread) > 0 {
 				began = time.Now()
 			}
-			if c.flush() != nil || c.receive(began, size > 0) != nil {
+			err := c.flush()
+			if err == nil {
+				err = c.receive(began, size > 0)
+			}
+			if err == io.EOF && size > 0 { // the handler explains that the body is too short
+				_, hijacked = c.lend()
+			}
+			if err != nil {
 				return
 			}
 			continue

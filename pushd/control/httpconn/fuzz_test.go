@@ -110,3 +110,15 @@ func TestPipelinedResponsesShareAWrite(t *testing.T) {
 		t.Errorf("%d responses in %d writes", n, c.writes)
 	}
 }
+
+func TestShortBodyGetsAResponse(t *testing.T) {
+	c := newScript([]byte("POST /v1/send HTTP/1.1\r\nHost: a\r\nContent-Length: 9\r\n\r\nx"), 1000)
+	defer serveOurs(&http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, err := io.ReadAll(r.Body)
+		fmt.Fprint(w, err)
+	})}, c)()
+	<-c.closed
+	if !strings.Contains(c.written.String(), io.ErrUnexpectedEOF.Error()) {
+		t.Errorf("the response is %q", &c.written)
+	}
+}
