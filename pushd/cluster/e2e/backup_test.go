@@ -60,6 +60,13 @@ func TestBackupAndRestore(t *testing.T) {
 		t.Fatalf("a truncated file: %v, %s", err, out)
 	}
 	f.pushctl("restored the backup", "store", "restore", file)
+	for _, n := range stores { // the replicas apply the restore again from their raft logs
+		n.proc.Kill()
+	}
+	for _, n := range stores {
+		n.run()
+	}
+	f.healthy()
 
 	s.backlog(5000)
 	s.storeForAll(s.groups)

@@ -17,6 +17,12 @@ const (
 	subjectPaused = "push.p."
 )
 
+// pausedTransform gives the messages of a restore their ordinary subjects. The stream keeps it for good: each replica
+// transforms a subject when it applies the raft log, which it does again after a crash.
+func pausedTransform() *jetstream.SubjectTransformConfig {
+	return &jetstream.SubjectTransformConfig{Source: subjectPaused + "*.>", Destination: "push.>"}
+}
+
 // pauseSpread is how long nodes take to see a pause, after which they write no acknowledgements.
 const pauseSpread = lookEvery + floorEvery
 
@@ -62,7 +68,7 @@ func (b *Inbox) checkPause(ctx context.Context, info *jetstream.StreamInfo) erro
 func (b *Inbox) pause(ctx context.Context, reason, key string) error {
 	return b.reconfigure(ctx, func(c *jetstream.StreamConfig) {
 		c.Subjects = []string{subjectPaused + key + ".>"}
-		c.SubjectTransform = &jetstream.SubjectTransformConfig{Source: c.Subjects[0], Destination: "push.>"}
+		c.SubjectTransform = pausedTransform()
 		c.Metadata[metaPaused] = reason
 	})
 }
@@ -70,7 +76,7 @@ func (b *Inbox) pause(ctx context.Context, reason, key string) error {
 // unpause ends a pause, and adds entries to the metadata in the same step.
 func (b *Inbox) unpause(ctx context.Context, metadata map[string]string) error {
 	return b.reconfigure(ctx, func(c *jetstream.StreamConfig) {
-		c.Subjects, c.SubjectTransform = b.messagesConfig(retention{}).Subjects, nil
+		c.Subjects = b.messagesConfig(retention{}).Subjects
 		resetLimits(c)
 		delete(c.Metadata, metaLimits)
 		delete(c.Metadata, metaCancelling)

@@ -108,7 +108,7 @@ func (b *Inbox) messagesConfig(r retention) jetstream.StreamConfig {
 	return jetstream.StreamConfig{
 		Name: streamMessages, Subjects: []string{subjectUser + "*", subjectGroup + "*"}, Storage: jetstream.FileStorage, Replicas: b.Replicas,
 		MaxMsgsPerSubject: r.messages + 1, // the extra message shows that older ones are missing
-		MaxAge:            r.age, MaxBytes: r.bytes, AllowDirect: true, Duplicates: dedupWindow}
+		MaxAge:            r.age, MaxBytes: r.bytes, AllowDirect: true, Duplicates: dedupWindow, SubjectTransform: pausedTransform()}
 }
 
 // sideConfigs describes the streams of ack cursors and durable subscriptions.
