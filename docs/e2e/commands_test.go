@@ -13,6 +13,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -104,6 +105,9 @@ func (x *terminal) follow(steps []step) {
 	}
 	if !own {
 		x.leave("", "pushd --inbox 1\n")()
+		if slices.ContainsFunc(steps, func(s step) bool { return strings.HasPrefix(s.command, "pushctl config ") }) {
+			testlan.Eventually(x.t, "the node has a session with its keeper", func() bool { return x.command("", "pushctl knob list | grep -q conns.max").Run() == nil })
+		}
 	}
 	for _, s := range steps {
 		if !stays.MatchString(s.command) {
