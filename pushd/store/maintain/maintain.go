@@ -82,6 +82,11 @@ func (s *Service) Backup(ctx context.Context, shard string, w io.Writer) error {
 		return err
 	}
 	defer s.busy.Unlock()
+	for _, t := range from { // before the first byte, because an error cannot be reported after it
+		if err := t.probe(ctx); err != nil {
+			return t.named(err)
+		}
+	}
 	if from[0].layout.Len() > 1 {
 		return s.backupAll(ctx, from, w)
 	}

@@ -48,6 +48,20 @@ func (t target) named(err error) error {
 	return err
 }
 
+// probeMax is long enough for a shard to elect a leader.
+const probeMax = 8 * time.Second
+
+// probe fails if the shard does not answer within probeMax.
+func (t target) probe(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, probeMax)
+	defer cancel()
+	_, err := t.Paused(ctx)
+	if err != nil && ctx.Err() != nil {
+		return refuse(http.StatusServiceUnavailable, "store_failed", "the store does not answer: check its nodes with pushctl store, and try again")
+	}
+	return storeError(err)
+}
+
 // open returns the shard with a name, or all shards for "".
 func (s *Service) open(ctx context.Context, l *shards.Layout, name string) (all []target, err error) {
 	only, known := l.Find(name)
