@@ -86,6 +86,15 @@ type Answer struct {
 	Checked *Preflight `json:"checked,omitempty"`
 	// Applied says how far nodes had come when the wait was over.
 	Applied *Applied `json:"applied,omitempty"`
+	// Tokens is set for a restore.
+	Tokens *RestoredTokens `json:"tokens,omitempty"`
+}
+
+// RestoredTokens names the API tokens in which the keepers differ from a backup that is restored.
+type RestoredTokens struct {
+	Deleted []string `json:"deleted,omitempty"` // current tokens whose secrets stop working
+	Kept    []string `json:"kept,omitempty"`    // current tokens that stay, so that the operator keeps access
+	Skipped []string `json:"skipped,omitempty"` // tokens of the backup with the name or secret of a kept token
 }
 
 // Delta is one place that changes. Empty texts mean that the scope says

@@ -95,9 +95,17 @@ func (s *Server) backup(*http.Request) (any, error) {
 
 // restore asks no node: those that are here may not be all that it is for.
 func (s *Server) restore(ctx context.Context, r *http.Request, who identity, b *keeperapi.RestoreRequest) (any, error) {
-	c := newChange(r, who, state.OpRestore, b.Ask, b.Backup)
+	body, tokens, err := s.cfg.State.PlanRestore(b.Backup, who.Token)
+	if err != nil {
+		return nil, err
+	}
+	c := newChange(r, who, state.OpRestore, b.Ask, body)
 	c.all = true
-	return s.commit(ctx, c, "")
+	answer, err := s.commit(ctx, c, "")
+	if err == nil {
+		answer.Tokens = tokens
+	}
+	return answer, err
 }
 
 func (s *Server) setLimits(ctx context.Context, r *http.Request, who identity, b *keeperapi.Limits) (any, error) {

@@ -445,6 +445,32 @@ func TestBackup(t *testing.T) {
 	}
 }
 
+func TestRestoreKeepsTheCallersToken(t *testing.T) {
+	k, c, _ := fleet(t, 1, 1)
+	b, err := c.Backup(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	caller := keeperapi.NewClient(k.Addresses(), keeperapi.ClientOptions{Token: "maria", Timeout: time.Minute})
+	defer caller.Close()
+	add := func(by *keeperapi.Client, name string) {
+		if _, err := by.SetToken(t.Context(), keeperapi.TokenRequest{TokenSet: keeperapi.TokenSet{Name: name, Role: keeperapi.RoleAdmin, Hash: keeperapi.HashToken(name)}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	add(c, "maria")
+	add(caller, "ci")
+	for _, dryRun := range []bool{true, false} {
+		a, err := caller.Restore(t.Context(), keeperapi.RestoreRequest{Backup: *b, Ask: keeperapi.Ask{DryRun: dryRun}})
+		if err != nil || fmt.Sprint(a.Tokens) != "&{[ci] [maria] []}" {
+			t.Fatalf("dry run %t: %+v, %v", dryRun, a, err)
+		}
+	}
+	if left, err := caller.Tokens(t.Context(), keeperapi.Read{}); err != nil || len(left) != 1 || left[0].Name != "maria" {
+		t.Errorf("the tokens after the restore: %+v, %v", left, err)
+	}
+}
+
 // TestOneOfThreeIsLeft: a keeper that starts and reaches no majority shows what
 // its disk holds, from afar too, and goes on from what was committed.
 func TestOneOfThreeIsLeft(t *testing.T) {

@@ -59,10 +59,64 @@ func unpack(b *keeperapi.Backup) (*State, *keeperapi.Error) {
 	return old, nil
 }
 
+// Restoration is the body of OpRestore. Without Keep it is encoded like its Backup.
+type Restoration struct {
+	keeperapi.Backup
+	// Keep names current tokens that stay. Each displaces a token of the backup with its name or secret. Since version 5.
+	Keep []string `json:"keep,omitempty"`
+}
+
+// PlanRestore returns the command body that restores a backup without locking the operator out, and its effect
+// on tokens. It keeps the caller's token, if any, and the token that pushctl init saved on the first host.
+func (s *State) PlanRestore(b keeperapi.Backup, callerToken string) (Restoration, *keeperapi.RestoredTokens, error) {
+	r, effect := Restoration{Backup: b}, &keeperapi.RestoredTokens{}
+	old, no := unpack(&b)
+	if no != nil {
+		return r, nil, no
+	}
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	keep := map[string]bool{callerToken: true}
+	for host := range s.currentTrust().Hosts {
+		keep[keeperapi.HostAdmin(host)] = true
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.tokens)) {
+		now, then := s.tokens[name], old.tokens[name]
+		switch same := then != nil && then.Hash == now.Hash; {
+		case same && then.Role == now.Role && then.Expires == now.Expires:
+		case keep[name]:
+			r.Keep = append(r.Keep, name)
+		case !same:
+			effect.Deleted = append(effect.Deleted, name)
+		}
+	}
+	effect.Kept, effect.Skipped = r.Keep, s.keepTokens(old, r.Keep)
+	return r, effect, nil
+}
+
+// keepTokens copies the named tokens into a backup's state, and returns the names of the tokens that they displace.
+func (s *State) keepTokens(old *State, names []string) (displaced []string) {
+	for _, name := range names {
+		token := s.tokens[name]
+		if token == nil {
+			continue
+		}
+		for _, other := range []*keeperapi.Token{old.tokens[name], old.hashes[token.Hash]} {
+			if other != nil {
+				delete(old.tokens, other.Name)
+				delete(old.hashes, other.Hash)
+				displaced = append(displaced, other.Name)
+			}
+		}
+		old.tokens[name], old.hashes[token.Hash] = token, token
+	}
+	return slices.Compact(displaced)
+}
+
 // judgeBackup makes values, freezes, rollouts, tokens and limits those of a
 // backup, by a revision above all that it knows.
-func (s *State) judgeBackup(c *command, b *keeperapi.Backup) (commit, *keeperapi.Error) {
-	old, no := unpack(b)
+func (s *State) judgeBackup(c *command, b *Restoration) (commit, *keeperapi.Error) {
+	old, no := unpack(&b.Backup)
 	if no != nil {
 		return nil, no
 	}
@@ -82,6 +136,7 @@ func (s *State) judgeBackup(c *command, b *keeperapi.Backup) (commit, *keeperapi
 				delete(old.hashes, token.Hash)
 			}
 		}
+		s.keepTokens(old, b.Keep)
 		s.freezes, s.tokens, s.hashes, s.limits = old.freezes, old.tokens, old.hashes, old.limits
 		s.rollouts, s.started, s.running = old.rollouts, old.started, old.running
 		for _, ro := range s.running { // its nodes begin anew

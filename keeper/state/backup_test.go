@@ -35,11 +35,11 @@ func TestBackup(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			later := start + 3600_000
 			before := s.Revision()
-			text := encode(t, Command{Op: OpRestore, At: later, Who: "root", Body: b})
+			text := encode(t, Command{Op: OpRestore, At: later, Who: "root", Body: Restoration{Backup: b}})
 			if p, err := s.Preview(text); err != nil || p.Result.Error != nil || p.Result.Changed != changed {
 				t.Errorf("preview %+v, %v", p.Result, err)
 			}
-			r := must(t, s, Command{Op: OpRestore, At: later, Who: "root", Body: b})
+			r := must(t, s, Command{Op: OpRestore, At: later, Who: "root", Body: Restoration{Backup: b}})
 			if r.Changed != changed || r.Revision <= max(before, b.Revision) {
 				t.Errorf("%+v, from r%d", r, before)
 			}
@@ -79,7 +79,7 @@ func TestBackup(t *testing.T) {
 
 	no := func(b keeperapi.Backup, want keeperapi.Code) {
 		t.Helper()
-		if r := apply(t, New(), Command{Op: OpRestore, At: start, Body: b}); r.Error == nil || r.Error.Code != want {
+		if r := apply(t, New(), Command{Op: OpRestore, At: start, Body: Restoration{Backup: b}}); r.Error == nil || r.Error.Code != want {
 			t.Errorf("%+v, want %s", r, want)
 		}
 	}

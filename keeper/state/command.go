@@ -115,7 +115,10 @@ type Command struct {
 // testdata/fields.golden lists can be read by all.
 func (c *Command) Needs() int {
 	switch b := c.Body.(type) {
-	case keeperapi.Backup:
+	case Restoration:
+		if len(b.Keep) > 0 {
+			return max(5, b.Version)
+		}
 		return max(2, b.Version)
 	case keeperapi.Txn:
 		return needs(b.Changes)

@@ -92,7 +92,7 @@ func TestBackupHasNoDocuments(t *testing.T) {
 	must(t, other, upload(start, "doc-2", nil))
 	must(t, other, setItem(keeperapi.Fleet, "doc-2"))
 	for _, want := range []string{"doc-2", "doc-1"} {
-		must(t, other, Command{Op: OpRestore, At: start, Body: b})
+		must(t, other, Command{Op: OpRestore, At: start, Body: Restoration{Backup: b}})
 		if got := other.Says(keeperapi.Fleet, itemKnob); got != want {
 			t.Errorf("after a restore the item is %s, want %s", got, want)
 		}

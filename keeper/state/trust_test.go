@@ -2,6 +2,7 @@ package state
 
 import (
 	"encoding/json"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -79,7 +80,7 @@ func TestTrustIsInSnapshotsOnly(t *testing.T) {
 		t.Errorf("a backup, an event or the audit log has a secret: %s", text)
 	}
 	must(t, s, Command{Op: OpRemove, At: start, Body: Removal{Node: "d"}})
-	must(t, s, Command{Op: OpRestore, At: start, Body: backup})
+	must(t, s, Command{Op: OpRestore, At: start, Body: Restoration{Backup: backup}})
 	other := New()
 	if err := other.Restore([]byte(snapshot(t, s))); err != nil {
 		t.Fatal(err)
@@ -96,7 +97,7 @@ func TestRestoreLeavesOutTheAdminTokenOfARemovedHost(t *testing.T) {
 		t.Fatal(err)
 	}
 	restored := func() bool {
-		must(t, s, Command{Op: OpRestore, At: start, Body: backup})
+		must(t, s, Command{Op: OpRestore, At: start, Body: Restoration{Backup: backup}})
 		_, valid := s.TokenByHash(keeperapi.HashToken("admin"))
 		return valid || s.HasToken(keeperapi.HostAdmin("a"))
 	}
@@ -105,5 +106,40 @@ func TestRestoreLeavesOutTheAdminTokenOfARemovedHost(t *testing.T) {
 	}
 	if must(t, s, Command{Op: OpRemove, At: start, Body: Removal{Node: "a"}}); restored() {
 		t.Error("the token of the removed host is valid again")
+	}
+}
+
+func TestRestoreKeepsTheOperatorsTokens(t *testing.T) {
+	add := func(s *State, name, secret string) {
+		must(t, s, Command{Op: OpToken, At: start, Body: keeperapi.TokenSet{Name: name, Role: keeperapi.RoleAdmin, Hash: keeperapi.HashToken(secret)}})
+	}
+	old := New()
+	add(old, "init@a", "old admin")
+	add(old, "ci", "old ci")
+	backup, err := old.Backup()
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := founded(t)
+	add(s, "maria", "maria")
+	add(s, "ci", "new ci")
+	body, effect, err := s.PlanRestore(backup, "maria")
+	if got := fmt.Sprintf("%+v", effect); err != nil || got != "&{Deleted:[ci] Kept:[init@a maria] Skipped:[init@a]}" {
+		t.Fatalf("%s, %v", got, err)
+	}
+	c := Command{Op: OpRestore, At: start, Body: body}
+	if must(t, s, c); c.Needs() != 5 {
+		t.Errorf("the command has version %d", c.Needs())
+	}
+	for secret, want := range map[string]bool{"admin": true, "maria": true, "old ci": true, "new ci": false, "old admin": false} {
+		if _, valid := s.TokenByHash(keeperapi.HashToken(secret)); valid != want {
+			t.Errorf("the token %q is valid: %t", secret, valid)
+		}
+	}
+	if must(t, s, Command{Op: OpRestore, At: start, Body: Restoration{Backup: backup}}); s.HasToken("maria") {
+		t.Error("a command without keep has kept a token")
+	}
+	if body, _, err := s.PlanRestore(backup, "ci"); err != nil || body.Keep != nil {
+		t.Errorf("tokens that the backup has need no version 5: %v, %v", body.Keep, err)
 	}
 }

@@ -50,7 +50,7 @@ func TestNewerSnapshotIsRefused(t *testing.T) {
 var bodies = map[Op]any{
 	OpTxn: keeperapi.Txn{}, OpRollback: keeperapi.Rollback{}, OpFreeze: keeperapi.FreezeSet{}, OpRolloutStart: keeperapi.RolloutStart{},
 	OpRolloutAdvance: keeperapi.RolloutMove{}, OpJoin: keeperapi.Join{}, OpReport: keeperapi.Report{}, OpLeave: keeperapi.Leave{},
-	OpToken: keeperapi.TokenSet{}, OpLimits: keeperapi.Limits{}, OpRestore: keeperapi.Backup{}, OpUsed: keeperapi.TokenUses{},
+	OpToken: keeperapi.TokenSet{}, OpLimits: keeperapi.Limits{}, OpRestore: Restoration{}, OpUsed: keeperapi.TokenUses{},
 	OpFound: keeperapi.Founding{}, OpInvite: keeperapi.Invitation{}, OpEnroll: Enrollment{}, OpInstalled: Installed{}, OpRemove: Removal{}, OpRotate: Rotation{},
 	OpPlace:    keeperapi.PlacementChange{},
 	OpDocument: keeperapi.Document{},

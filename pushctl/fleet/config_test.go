@@ -74,6 +74,8 @@ func TestConfigCommands(t *testing.T) {
 	f("config unset apps", 0, "config.apps")
 	f("config diff apps", 0, "- [shop]")
 	startNode()
+	f("keeper tokens add ci --role read", 0, "")
+	f("keeper restore --dry-run "+plain, 0, "ci would be deleted")
 	f("keeper restore "+plain, 0, "set the missing items again")
 	f("config get apps", 0, "not set")
 	f("keeper restore "+sealed, app.ExitFailed, "add --passphrase-file")

@@ -71,7 +71,7 @@ func writePrivate(name string, text []byte) error {
 func keeperRestoreCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "restore", Usage: "restore the keepers' state from a backup", UsageText: "pushctl keeper restore FILE|- [--dry-run] [--why TEXT]",
-		Description: `You can restore into the same cluster or a new cluster. The backup replaces all values, freezes, rollouts, tokens and limits, so tokens that were created later are deleted. pushctl knob rollback can undo the change of values. Rollouts that were running restart their soak time.
+		Description: `You can restore into the same cluster or a new cluster. The backup replaces all values, freezes, rollouts, tokens and limits, so tokens that were created later are deleted; --dry-run lists them. The token that you are using and the token from pushctl init are kept. pushctl knob rollback REV can undo the change of values. Rollouts that were running restart their soak time.
 
   pushctl keeper restore keepers.json --dry-run
   pushctl keeper restore keepers.json --why 'new machines'`,

@@ -21,13 +21,18 @@ func Answer(a *keeperapi.Answer, extra string, wide bool, st Style) []string {
 		rev = "dry run"
 	}
 	var lines []string
-	if !a.DryRun && len(a.Changes) == 0 && a.Rollout == "" {
+	if !a.DryRun && len(a.Changes) == 0 && a.Tokens != nil {
+		lines = append(lines, st.Apply(Strong, rev)+"  restored; no knob value changed")
+	} else if !a.DryRun && len(a.Changes) == 0 && a.Rollout == "" {
 		lines = append(lines, st.Apply(Strong, rev)+"  nothing changed: all is as it was")
 	} else {
 		lines = append(lines, deltas(rev, a.Changes, st)...)
 	}
 	if extra != "" {
 		lines = append(lines, Block(extra, strings.Repeat(" ", labelWidth))...)
+	}
+	if a.Tokens != nil {
+		lines = append(lines, restoredTokens(a.Tokens, a.DryRun)...)
 	}
 	if a.Checked != nil {
 		lines = append(lines, preflight(a.Checked, st)...)
@@ -263,4 +268,21 @@ func clock(t, now time.Time) string {
 		return t.Local().Format("2006-01-02 15:04:05")
 	}
 	return t.Local().Format("15:04:05")
+}
+
+// restoredTokens has a line for each token that a restore deletes, keeps or skips.
+func restoredTokens(t *keeperapi.RestoredTokens, dryRun bool) (lines []string) {
+	verb := " was "
+	if dryRun {
+		verb = " would be "
+	}
+	add := func(names []string, effect string) {
+		for _, name := range names {
+			lines = append(lines, label("token", Safe(name)+effect))
+		}
+	}
+	add(t.Deleted, verb+"deleted")
+	add(t.Kept, verb+"kept, so that you keep access")
+	add(t.Skipped, " of the backup"+verb+"skipped in favour of the kept token")
+	return lines
 }
