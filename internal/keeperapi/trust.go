@@ -121,6 +121,7 @@ type RotateRequest struct {
 type RemoveRequest struct {
 	Token string `json:"token,omitempty"` // the name of an API token to revoke with it
 	Why   string `json:"why,omitempty"`
+	Force bool   `json:"force,omitempty"` // even if it has the only replica of a shard
 }
 
 // Removal is the response to a RemoveRequest.

@@ -94,6 +94,12 @@ func (s *Server) removeNode(ctx context.Context, r *http.Request, who identity, 
 	if who.Token != "" && (who.Token == b.Token || who.Token == keeperapi.HostAdmin(id)) {
 		return nil, refuse(keeperapi.CodeRole, "removing %s revokes the token %s, which you are using: get your own with pushctl invite --operator admin and pushctl join, and use that", id, who.Token)
 	}
+	if !b.Force && t.Refuses(id) == nil {
+		shard, known := s.cfg.Sessions.ReplicaOf(id)
+		if err := checkRemoval(s.cfg.Sessions.Placement(), id, shard, known); err != nil {
+			return nil, err
+		}
+	}
 	return s.cfg.Trust.Remove(ctx, trust.Caller{Who: who.Who, From: who.From, Why: b.Why}, id, b.Token)
 }
 

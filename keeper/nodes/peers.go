@@ -31,6 +31,7 @@ type peers struct {
 	next    time.Time
 
 	placement *keeperapi.Placement // from the replicated state
+	replicas  map[string]string    // the shard of each store node that this leader has met, even if it is gone
 }
 
 // upgradeMax is how long a node may be away that goes on with another program: the
@@ -43,7 +44,7 @@ func (p *peers) lead() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.all, p.gone, p.brought = map[string]keeperapi.Peer{}, map[string]time.Time{}, false
-	p.steps = map[string]uint64{}
+	p.steps, p.replicas = map[string]uint64{}, map[string]string{}
 	p.told.Set(nil)
 }
 
@@ -65,6 +66,9 @@ func (p *peers) met(peer *keeperapi.Peer, id, epoch, secret string) {
 	}
 	if old, known := p.all[id]; known || len(p.all) < keeperapi.PeersMax {
 		p.all[id], p.steps[id], p.changed = now, peer.SecretStep, p.changed || old != now
+	}
+	if delete(p.replicas, id); now.SeenFrom(now.Shard).Inbox > 0 && len(p.replicas) < keeperapi.PeersMax {
+		p.replicas[id] = now.Shard
 	}
 }
 

@@ -36,3 +36,11 @@ func (d *Sessions) Placement() *keeperapi.PlacementStatus {
 	slices.Sort(s.Behind)
 	return s
 }
+
+// ReplicaOf returns the shard of a store node. It also knows a node that has stopped since this keeper became the leader.
+func (d *Sessions) ReplicaOf(id string) (shard string, known bool) {
+	d.peers.mu.Lock()
+	defer d.peers.mu.Unlock()
+	shard, known = d.peers.replicas[id]
+	return shard, known
+}

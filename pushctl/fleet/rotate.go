@@ -61,17 +61,18 @@ func Rotate(e *app.Env) *cli.Command {
 func nodesRemoveCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "remove", Usage: "lock a machine out of links, store and keepers",
-		UsageText: "pushctl nodes remove NAME [--token NAME] [--why TEXT]",
+		UsageText: "pushctl nodes remove NAME [--token NAME] [--force] [--why TEXT]",
 		Description: `Revokes the host's identity and rotates the fleet secret. If the host ran a keeper, that keeper leaves the cluster and the CA is rotated too. Drain and stop a running node first, or its clients miss messages until they reconnect elsewhere.
 
 A node that did not join with pushctl join has an ordinary API token. Name it with --token, or it keeps working.
 
   pushctl nodes remove gw-9 --why 'disk sent for repair'
   pushctl nodes remove gw-9 --token gw-9`,
-		Flags:        append(rotationFlags(), &cli.StringFlag{Name: "token", Usage: "also revoke the API token `NAME`"}),
+		Flags: append(rotationFlags(), &cli.StringFlag{Name: "token", Usage: "also revoke the API token `NAME`"},
+			&cli.BoolFlag{Name: "force", Usage: "remove the node even if it has the only replica of a shard"}),
 		BashComplete: app.FirstWord(nodesInReach),
 		Action: e.OnFleet(1, 1, keeperapi.RoleAdmin, func(f *app.Fleet, c *cli.Context) error {
-			r, err := f.RemoveNode(c.Context, c.Args().First(), keeperapi.RemoveRequest{Token: c.String("token"), Why: c.String("why")})
+			r, err := f.RemoveNode(c.Context, c.Args().First(), keeperapi.RemoveRequest{Token: c.String("token"), Why: c.String("why"), Force: c.Bool("force")})
 			if err != nil {
 				return err
 			}

@@ -201,6 +201,33 @@ func TestBackupRestoreAndEraseCoverAllShards(t *testing.T) {
 	c.nextMessage("second")
 }
 
+func TestBackupNamesAShardThatIsDown(t *testing.T) {
+	f := startSharded(t)
+	storeSoon(t, f.main, pushdapi.Send{User: "bob"}, "of-main")
+	f.eu.Stop()
+	if _, err := f.main.API.BackupStore(t.Context(), ""); err == nil || !strings.Contains(err.Error(), "shard eu: the store does not answer") {
+		t.Errorf("a backup of all shards: %v", err)
+	}
+}
+
+func TestRemovingTheOnlyReplicaNeedsForce(t *testing.T) {
+	f := startSharded(t)
+	keeper := f.keepers.Client()
+	refused := func(node string) {
+		t.Helper()
+		if _, err := keeper.RemoveNode(t.Context(), node, keeperapi.RemoveRequest{}); err == nil || !strings.Contains(err.Error(), "has a replica of the shard "+node) {
+			t.Fatalf("%s: %v", node, err)
+		}
+	}
+	refused("main")
+	refused("eu")
+	f.eu.Stop()
+	refused("eu")
+	if _, err := keeper.RemoveNode(t.Context(), "eu", keeperapi.RemoveRequest{Force: true}); err != nil {
+		t.Error(err)
+	}
+}
+
 // A node that was stopped during a move starts while no keeper answers, and writes to the main shard.
 func TestNodeWithAnOldPlacementLosesNothing(t *testing.T) {
 	f, dir := startSharded(t), t.TempDir()
