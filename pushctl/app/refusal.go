@@ -168,6 +168,9 @@ func refusalHint(e *keeperapi.Error, need keeperapi.Role) string {
 	case keeperapi.CodeRevision:
 		return "  all changes       pushctl knob history " + name
 	case keeperapi.CodePreflight:
+		if len(e.Refused) == 0 { // the keepers refused, not nodes
+			return ""
+		}
 		return "  nothing was changed; choose another value, or leave those nodes out with --on SCOPE"
 	case keeperapi.CodeFrozen:
 		return "  who and why       pushctl knob freezes\n  let go            pushctl knob thaw NAME     as freezes lists it, '*' for all"

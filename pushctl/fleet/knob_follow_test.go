@@ -148,6 +148,8 @@ func TestScopesThatNobodyHas(t *testing.T) {
 	f("app=shop", "r1", app.ExitFine)
 	f("app=shp", "did you mean app=shop?", app.ExitUsage)
 	f("node=gw-1", "r1", app.ExitFine)
+	f("gw-1", "did you mean --on node=gw-1?", app.ExitUsage)
+	f("gw-7", "is not a scope", app.ExitUsage)
 	f("zone=eu-2", "will apply to nodes that join with it", app.ExitFine)
 	f("tier=gold", "will apply to nodes that join with it", app.ExitFine)
 }

@@ -72,6 +72,12 @@ func somebodyIn(f *app.Fleet, s keeperapi.Scope, nodes []keeperapi.NodeInfo) err
 	if len(nodes) == 0 || slices.Contains(known, string(s)) {
 		return nil
 	}
+	if name, value := s.Label(); name == "" || value == "" {
+		if node := keeperapi.NodeScope(string(s)); slices.Contains(known, string(node)) {
+			return app.Usagef("--on %s is not a scope: did you mean --on %s?", table.Safe(string(s)), table.Safe(string(node)))
+		}
+		return app.Usagef("--on %s is not a scope: write fleet, label=value or node=name", table.Safe(string(s)))
+	}
 	letters := func(s string) string { return strings.Trim(s, "0123456789") }
 	if near := knob.Closest(string(s), known); near != "" && letters(near) != letters(string(s)) {
 		return app.Usagef("--on %s: no node has this label; did you mean %s? To set values for future nodes, use pushctl knob import", s, near)
