@@ -50,6 +50,7 @@ func TestDescribe(t *testing.T) {
 	f(Webhook, "\nsecrets = hunter2", "line 2 is not valid TOML")
 	f(Apps, "[shop]\nlater_field = 'hunter2'\n[shop.more]\nkey = 'hunter2'", "[shop] shop.later_field = xxxxx [shop.more] shop.more.key = xxxxx")
 	f(Deny, "10.0.0.9/8, 10.1.1.1 ::ffff:192.0.2.1", "[10.0.0.0/8 192.0.2.1/32]")
+	f(Deny, "\ufeff10.0.0.1\r\n", "[10.0.0.1/32]")
 	f(Deny, "10.0.0.1\nhunter2", "line 2 is not an address")
 	f(Allow, "# nobody", "has no entry")
 	f(Allow, " \n", "is empty")

@@ -31,10 +31,11 @@ type List []netip.Prefix
 
 // Parse reads networks that are separated by blanks, commas or line ends. # and ; begin a comment. An
 // error names the line and does not quote it, because the file may be another than intended.
+// A UTF-8 byte-order mark at the start is ignored.
 func Parse(text []byte) (List, error) {
 	var all []netip.Prefix
 	number := 0
-	for line := range strings.Lines(string(text)) {
+	for line := range strings.Lines(strings.TrimPrefix(string(text), "\ufeff")) {
 		number++
 		if comment := strings.IndexAny(line, "#;"); comment >= 0 {
 			line = line[:comment]
