@@ -37,6 +37,7 @@ type conn struct {
 	buf       []byte
 	unread    []byte    // the part of buf that was received and not consumed
 	served    bool      // a request was answered
+	lineEnds  int       // that may still be skipped
 	deadline  time.Time // of reads; zero if it is not known
 	head      head
 	response  Response
@@ -120,9 +121,16 @@ func (c *conn) serve() {
 	}
 }
 
+// lineEndsMax is how many bytes of line ends net/http tolerates after a POST request.
+const lineEndsMax = 4
+
 // skipLineEnds drops the empty line that some clients send after a body.
 func (c *conn) skipLineEnds() {
-	for c.served && len(c.unread) > 0 && (c.unread[0] == '\r' || c.unread[0] == '\n') {
+	for ; c.lineEnds > 0 && len(c.unread) > 0; c.lineEnds-- {
+		if c.unread[0] != '\r' && c.unread[0] != '\n' {
+			c.lineEnds = 0
+			return
+		}
 		c.unread = c.unread[1:]
 	}
 }

@@ -65,7 +65,7 @@ func (c *conn) answer(size int) bool {
 		c.moved()
 		return false
 	}
-	c.unread = c.unread[size:]
+	c.unread, c.lineEnds = c.unread[size:], lineEndsMax
 	if c.server.closing() {
 		w.header.Set("Connection", "close")
 	}

@@ -77,6 +77,9 @@ func (c *conn) lend() (reusable, hijacked bool) {
 
 // expectBody takes the framing of the body from net/http, so the two cannot disagree about it.
 func (l *loan) expectBody(r *http.Request) {
+	if r.Method == http.MethodPost {
+		l.c.lineEnds = lineEndsMax
+	}
 	switch l.framed = true; {
 	case r.Body == http.NoBody:
 	case r.ContentLength < 0:
