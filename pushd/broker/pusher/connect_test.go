@@ -34,7 +34,7 @@ func TestHandshake(t *testing.T) {
 		t.Errorf("the subprotocol is %q", handshake.Protocol)
 	}
 	// Java and Swift do not answer pusher:ping.
-	if frame, err := ws.ReadFrame(c.in); err != nil || frame.Header.OpCode != ws.OpPing {
+	if frame, err := readFrame(c.in); err != nil || frame.Header.OpCode != ws.OpPing {
 		t.Errorf("the heartbeat is %+v, %v", frame, err)
 	}
 	c.send(fields{"event": "pusher:ping"})

@@ -23,7 +23,7 @@ func TestCompression(t *testing.T) {
 	c.greeted().join("news")
 	data := strings.Repeat("word ", 400)
 	r.trigger("news", "long", data)
-	frame, err := ws.ReadFrame(c.in)
+	frame, err := readFrame(c.in)
 	if err != nil || !frame.Header.Rsv1() {
 		t.Fatalf("%+v, %v", frame.Header, err)
 	}

@@ -23,7 +23,7 @@ func TestEventOfAGuestHasASender(t *testing.T) {
 	r := start(t, shop+"client_events = true\n", nil)
 	native, _ := dial(t, ws.Dialer{}, "ws://"+r.Client()+"/connect?user=shop:ann&group=shop:private-a")
 	read := func() string {
-		frame, err := ws.ReadFrame(native.in)
+		frame, err := readFrame(native.in)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -212,3 +212,12 @@ func eventually(t *testing.T, what string, f func() bool) {
 		}
 	}
 }
+
+// readFrame reads one frame as it is on the wire.
+func readFrame(in io.Reader) (f ws.Frame, err error) {
+	if f.Header, err = ws.ReadHeader(in); err == nil {
+		f.Payload = make([]byte, f.Header.Length)
+		_, err = io.ReadFull(in, f.Payload)
+	}
+	return f, err
+}

@@ -3,6 +3,7 @@ package e2e
 import (
 	"bytes"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"strconv"
 	"sync"
@@ -30,7 +31,7 @@ type roster [1000]bool
 // follow reads the frames without a JSON decoder, which for 1,000 clients would need more CPU than the nodes.
 func (c *tab) follow() {
 	for {
-		frame, err := ws.ReadFrame(c.in)
+		frame, err := readFrame(c.in)
 		if err != nil {
 			return
 		}
@@ -134,3 +135,12 @@ func presenceRoom(t testing.TB, members int) map[string]time.Duration {
 }
 
 func TestPresenceRoomAgrees(t *testing.T) { presenceRoom(t, 150) }
+
+// readFrame reads one frame as it is on the wire.
+func readFrame(in io.Reader) (f ws.Frame, err error) {
+	if f.Header, err = ws.ReadHeader(in); err == nil {
+		f.Payload = make([]byte, f.Header.Length)
+		_, err = io.ReadFull(in, f.Payload)
+	}
+	return f, err
+}
