@@ -167,8 +167,9 @@ func (a *API) publish(c *call, events ...*event) error {
 			err = &failure{http.StatusServiceUnavailable, why.String(), "the node is overloaded (" + why.String() + "), and some subscribers did not get the event"}
 		}
 	}
-	if err == nil && counts.Dropped[push.DropUnreachable] > 0 {
-		err = &failure{http.StatusServiceUnavailable, push.DropUnreachable.String(), "a node is unreachable, and some subscribers may not have got the event"}
+	// A failed node counts as unreachable for as long as it is listed, also when all other subscribers are served.
+	if err == nil && counts.Dropped[push.DropUnreachable] > 0 && counts.Delivered == 0 {
+		err = &failure{http.StatusServiceUnavailable, push.DropUnreachable.String(), "a node is unreachable, and no subscriber is known to have got the event"}
 	}
 	return err
 }
