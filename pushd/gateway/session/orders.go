@@ -70,6 +70,6 @@ func (t *Table) RewindMail(to uint64) {
 	t.mail.EachOpen(1, func(slot uint32, c *conn.Conn) { t.mail.Rewind(slot, c, store.ShardOf(to), to, to+1) })
 }
 
-// Doubt gives a connection heartbeat.probe_timeout to show that it is alive: its user was
-// refused another one, perhaps from the network that he has changed to. Call it on the loop.
+// Doubt gives a connection heartbeat.probe_timeout to show that it is alive. A further connection
+// of its user was refused, so the user may have changed networks. Call it on the loop.
 func (t *Table) Doubt(of push.Handle) { t.heartbeat.Probe(of) }

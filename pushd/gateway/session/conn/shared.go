@@ -90,7 +90,7 @@ type Others interface {
 type Absence struct {
 	router.Recall
 	Last string // position as the client has told it
-	Torn bool   // what was stored for his groups may be missing
+	Torn bool   // stored messages to the client's groups may be missing
 }
 
 // Awaits tells that a connection waits for what other nodes hold.

@@ -6,8 +6,8 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 )
 
-// Announce holds back all that a connection is to read until the other nodes know of its users
-// and groups: who is told that he is in can be reached from everywhere.
+// Announce holds back a connection's output until the other nodes know of its users and groups.
+// So a client that has its hello or ok can be reached from every node.
 func (o *Writer) Announce(slot uint32, users, groups []string) {
 	if o.Others == nil {
 		return
