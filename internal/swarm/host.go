@@ -77,7 +77,7 @@ func available() (int64, error) {
 		}
 	}
 	if free < 0 {
-		return 0, fmt.Errorf("read free memory: no MemAvailable in /proc/meminfo")
+		return 0, fmt.Errorf("read free memory: /proc/meminfo has no MemAvailable line")
 	}
 	if m, c := numbers("/sys/fs/cgroup/memory.max"), numbers("/sys/fs/cgroup/memory.current"); len(m) == 1 && len(c) == 1 {
 		free = min(free, m[0]-c[0])

@@ -29,7 +29,7 @@ type Request struct {
 // refuse heads over 16 KiB.
 const requestMax = 15 << 10
 
-var errNotManual = errors.New("this swarm dials by itself; make it with Options.Manual")
+var errNotManual = errors.New("this swarm opens its connections automatically; create it with Options.Manual")
 
 // Dial opens connection conn, which must be new or have ended. It may be called
 // from any goroutine, as the other commands to connections, and returns before
@@ -41,7 +41,7 @@ func (s *Swarm) Dial(conn int, r Request) error {
 		return fmt.Errorf("connection %d: a request needs a user or a token", conn)
 	}
 	if n := len(r.appendQuery(nil)); n > requestMax {
-		return fmt.Errorf("connection %d: a request of %d bytes, servers take %d; ask for fewer groups", conn, n, requestMax)
+		return fmt.Errorf("connection %d: the request has %d bytes, but servers accept at most %d; join fewer groups", conn, n, requestMax)
 	}
 	return s.tell(conn, false, func(w *worker, slot uint32, c *record) { w.queueDial(slot, c, &r) })
 }
@@ -108,7 +108,7 @@ func (w *worker) readOn(slot uint32, c *record) {
 // queueDial lets a connection wait for its turn among the handshakes.
 func (w *worker) queueDial(slot uint32, c *record, r *Request) {
 	if w.requests[slot] != nil || c.state != connIdle && c.state != connEnded {
-		w.gaveUp(slot, "it is open already")
+		w.gaveUp(slot, "the connection is already open")
 		return
 	}
 	c.state = connIdle

@@ -75,7 +75,7 @@ func ParseMix[T any](s string, parse func(string) (T, error)) (Mix[T], error) {
 		return nil, fmt.Errorf("%q: the shares sum to more than 100 %%", s)
 	}
 	if open == 0 && left > 1e-9 {
-		return nil, fmt.Errorf("%q: the shares sum to %.4g %%; leave the share off one entry to give it the rest", s, (1-left)*100)
+		return nil, fmt.Errorf("%q: the shares sum to %.4g %%; omit the share of one entry to give that entry the remainder", s, (1-left)*100)
 	}
 	for i := range m {
 		if m[i].Part < 0 {

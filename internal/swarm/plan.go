@@ -46,7 +46,7 @@ type Plan struct {
 }
 
 // ErrNeedsUnshare is wrapped by a refusal that Options.Unshare would lift.
-var ErrNeedsUnshare = errors.New("more connections than one descriptor table holds")
+var ErrNeedsUnshare = errors.New("the connections do not fit in one file descriptor table")
 
 // MakePlan works out addresses, descriptors and memory, and refuses what this
 // machine cannot hold, saying what to change.
@@ -85,11 +85,11 @@ func makePlan(o Options, h host) (Plan, error) {
 func check(o Options) error {
 	switch {
 	case !o.Target.IsValid() || !o.Target.Addr().Unmap().Is4():
-		return fmt.Errorf("target %v: want an IPv4 address and port, for example 127.0.0.1:7400", o.Target)
+		return fmt.Errorf("target %v: expected an IPv4 address and port, for example 127.0.0.1:7400", o.Target)
 	case o.Conns < 1 || o.Conns > ConnsMax:
-		return fmt.Errorf("%d connections: want 1 to %d", o.Conns, ConnsMax)
+		return fmt.Errorf("%d connections: expected 1 to %d", o.Conns, ConnsMax)
 	case o.Workers < 0 || o.Workers > o.Conns:
-		return fmt.Errorf("%d workers for %d connections: want one connection or more each", o.Workers, o.Conns)
+		return fmt.Errorf("%d workers for %d connections: each worker needs at least one connection", o.Workers, o.Conns)
 	}
 	return nil
 }
@@ -105,8 +105,8 @@ func planFDs(p *Plan, o Options, h host) error {
 		p.Workers = ceil(o.Conns, p.PerWorker)
 		p.FDs = o.Conns + max(fdsReserved, h.fdsOpen) + p.Workers*fdsPerWorker
 		if p.FDs > p.FDLimit {
-			return fmt.Errorf("%s connections need %s file descriptors and one table holds %s: %w; "+
-				"unshare the tables (--unshare), or raise the limit (ulimit -n %d)",
+			return fmt.Errorf("%s connections need %s file descriptors, but the limit is %s: %w; "+
+				"give each worker its own table (--unshare), or raise the limit (ulimit -n %d)",
 				units.Count(p.Conns), units.Count(p.FDs), units.Count(p.FDLimit), ErrNeedsUnshare, p.FDs)
 		}
 		return nil
@@ -118,8 +118,8 @@ func planFDs(p *Plan, o Options, h host) error {
 		for p.Workers = 1; ; p.Workers++ {
 			room := p.FDLimit - overhead(p.Workers)
 			if room < 1 {
-				return fmt.Errorf("%s connections do not fit tables of %s descriptors; "+
-					"raise the limit (ulimit -n) or ask for fewer", units.Count(p.Conns), units.Count(p.FDLimit))
+				return fmt.Errorf("%s connections do not fit within a limit of %s file descriptors per table; "+
+					"raise the limit (ulimit -n) or use fewer connections", units.Count(p.Conns), units.Count(p.FDLimit))
 			}
 			if p.Workers*room >= o.Conns {
 				break
@@ -130,7 +130,7 @@ func planFDs(p *Plan, o Options, h host) error {
 	p.Workers = ceil(o.Conns, p.PerWorker)
 	p.FDs = p.PerWorker + overhead(p.Workers)
 	if p.FDs > p.FDLimit {
-		return fmt.Errorf("%d workers would need %s descriptors each and a table holds %s; leave the number of workers to the plan",
+		return fmt.Errorf("%d workers would need %s file descriptors each, but the limit is %s; omit --workers to choose the number automatically",
 			p.Workers, units.Count(p.FDs), units.Count(p.FDLimit))
 	}
 	return nil
@@ -148,7 +148,7 @@ func planSources(p *Plan, o Options, h host) error {
 	case o.Target.Addr().IsLoopback():
 		p.FirstSource = netip.AddrFrom4([4]byte{127, 0, 0, 2})
 	case p.Sources > 1:
-		return fmt.Errorf("%s connections to %v need %d source addresses, and this host gives one with %s ports; ask for fewer, or widen the range (sysctl net.ipv4.ip_local_port_range)",
+		return fmt.Errorf("%s connections to %v need %d source addresses, but this host has one address with %s ports; use fewer connections, or widen the port range (sysctl net.ipv4.ip_local_port_range)",
 			units.Count(p.Conns), o.Target, p.Sources, units.Count(p.PortsPerSource))
 	}
 	return nil
@@ -162,11 +162,11 @@ func planMachine(p *Plan, o Options, h host) error {
 		ends = 2
 	}
 	if files := int64(h.fileNr) + ends*int64(o.Conns); h.fileMax > 0 && files > h.fileMax {
-		return fmt.Errorf("%s connections need %s open files on this machine and fs.file-max is %s; raise it (sysctl fs.file-max=%d) or ask for fewer",
+		return fmt.Errorf("%s connections need %s open files on this machine, but fs.file-max is %s; raise the limit (sysctl fs.file-max=%d) or use fewer connections",
 			units.Count(p.Conns), units.Count(files), units.Count(h.fileMax), files)
 	}
 	if need := p.UserBytes + ends*p.KernelBytes; need > h.freeBytes {
-		return fmt.Errorf("%s connections need %s of memory (%s in the kernel) and %s are free; ask for at most %s",
+		return fmt.Errorf("%s connections need %s of memory (%s in the kernel), but only %s is free; use at most %s connections",
 			units.Count(p.Conns), units.Bytes(need), units.Bytes(ends*p.KernelBytes), units.Bytes(h.freeBytes),
 			units.Count(max(0, (h.freeBytes-baseBytes)/(userBytes+ends*kernelBytes))))
 	}

@@ -56,15 +56,15 @@ func TestPlanRefuses(t *testing.T) {
 			t.Errorf("plan %v, error %v; want one with %q", p, err, want)
 		}
 	}
-	f(Options{Conns: 0}, nil, "want 1 to")
-	f(Options{Conns: ConnsMax + 1}, nil, "want 1 to")
+	f(Options{Conns: 0}, nil, "expected 1 to")
+	f(Options{Conns: ConnsMax + 1}, nil, "expected 1 to")
 	f(Options{Conns: 1, Target: netip.MustParseAddrPort("[::1]:7400")}, nil, "IPv4")
 	f(Options{Conns: 1, Workers: 2}, nil, "2 workers for 1")
 	f(Options{Conns: 20_000}, nil, "ulimit -n 20068")
-	f(Options{Conns: 950_000, Unshare: true, Workers: 10}, nil, "leave the number of workers to the plan")
-	f(Options{Conns: 100, FDsMax: 60, Unshare: true}, nil, "do not fit tables of 60")
+	f(Options{Conns: 950_000, Unshare: true, Workers: 10}, nil, "omit --workers to choose the number automatically")
+	f(Options{Conns: 100, FDsMax: 60, Unshare: true}, nil, "do not fit within a limit of 60")
 	f(Options{Conns: 1_300_000, Unshare: true}, nil, "fs.file-max=2601000")
-	f(Options{Conns: 950_000, Unshare: true}, func(h *host) { h.freeBytes = 1 << 30 }, "ask for at most 109,780")
+	f(Options{Conns: 950_000, Unshare: true}, func(h *host) { h.freeBytes = 1 << 30 }, "use at most 109,780")
 	f(Options{Conns: 30_000, Unshare: true, Target: netip.MustParseAddrPort("192.0.2.1:7400")}, nil, "need 3 source addresses")
 	if _, err := makePlan(Options{Conns: 20_000, Target: testTarget}, testHost); !errors.Is(err, ErrNeedsUnshare) {
 		t.Errorf("%v is not ErrNeedsUnshare", err)

@@ -108,7 +108,7 @@ type Swarm struct {
 // ErrClosed is returned by Send after Close.
 var ErrClosed = errors.New("swarm is closed")
 
-var errInboxFull = errors.New("too many messages wait to be sent; send slower")
+var errInboxFull = errors.New("the send queue is full; send at a lower rate")
 
 // New plans the connections and prepares the workers; nothing is dialled
 // before Start. Its error says what to change.
@@ -207,7 +207,7 @@ func (s *Swarm) Send(conn int, payload []byte) error {
 
 func (s *Swarm) post(conn int, must bool, do order) error {
 	if conn < 0 || conn >= s.opts.Conns {
-		return fmt.Errorf("connection %d: there are %d", conn, s.opts.Conns)
+		return fmt.Errorf("connection %d does not exist: the swarm has %d connections", conn, s.opts.Conns)
 	}
 	slot := uint32(conn % s.plan.PerWorker)
 	return s.workers[conn/s.plan.PerWorker].post(must, func(w *worker) { do(w, slot, &w.conns[slot]) })

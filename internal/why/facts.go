@@ -148,11 +148,11 @@ func (f *facts) client() Candidate {
 		c.Cause = Stalled
 	}
 	c.Evidence = []string{fmt.Sprintf("receive window full %s of %s%s", share(f.s.RwndLimited), f.time(), f.owes(ago)),
-		fmt.Sprintf("took %s, %s", nothing(units.ByteRate(float64(f.s.AckedBytes)/f.over)), f.waiting())}
+		fmt.Sprintf("received %s, %s", nothing(units.ByteRate(float64(f.s.AckedBytes)/f.over)), f.waiting())}
 	return c
 }
 
-const ago = ", reads what was written %s ago"
+const ago = ", reading data written %s ago"
 
 // owes says how late the client reads, "" if it is not late.
 func (f *facts) owes(format string) string {
@@ -188,14 +188,14 @@ func (f *facts) network() Candidate {
 	}
 	text := fmt.Sprintf("lost %s of %s, round trip up to %s", units.Count(f.lost), units.Plural(f.s.Segments, "segment"), units.Seconds(f.s.RTTMax))
 	if n := f.s.Resent - f.lost; n > 0 {
-		text += fmt.Sprintf("; %s sent twice though the first arrived", units.Count(n))
+		text += fmt.Sprintf("; %s retransmitted needlessly", units.Count(n))
 	}
 	c.Evidence = []string{text}
 	if f.s.SilentMax >= 0.5 {
-		c.Evidence = append(c.Evidence, fmt.Sprintf("nothing came back for %s while data was on its way", units.Seconds(f.s.SilentMax)))
+		c.Evidence = append(c.Evidence, fmt.Sprintf("no acknowledgement for %s while data was in flight", units.Seconds(f.s.SilentMax)))
 	}
 	if f.s.UnsentMax > 0 && f.s.Busy > 0 {
-		c.Evidence = append(c.Evidence, fmt.Sprintf("sending %s of the time, up to %s not yet on the wire", share(f.s.Busy), units.Bytes(f.s.UnsentMax)))
+		c.Evidence = append(c.Evidence, fmt.Sprintf("sending %s of the time, up to %s unsent", share(f.s.Busy), units.Bytes(f.s.UnsentMax)))
 	}
 	return c
 }
@@ -219,19 +219,19 @@ func (f *facts) publisher(others float64) Candidate {
 	}
 	before := nothing(units.Rate(f.usual)) + " before"
 	if !f.old {
-		before = "too young to know what is usual"
+		before = "too new to have a usual rate"
 	}
 	c.Evidence = []string{fmt.Sprintf("in %s, %s; out %s", nothing(units.Rate(f.in)), before, nothing(units.Rate(f.out)))}
 	return c
 }
 
 // unasked stands where the socket would say more.
-func (f *facts) unasked() []string { return []string{"its socket could not be asked"} }
+func (f *facts) unasked() []string { return []string{"the socket's statistics are unavailable"} }
 
 // waiting tells of the queue.
 func (f *facts) waiting() string {
 	q := &f.w.Queue
-	text := "nothing waited"
+	text := "nothing was queued"
 	if q.Max > 0 {
 		text = fmt.Sprintf("%s → %s queued, oldest %s", units.Count(q.First), units.Count(q.Last), units.Seconds(q.OldestSeconds))
 	}

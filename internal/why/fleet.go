@@ -37,7 +37,7 @@ func (f *facts) delay() *pushdapi.Delay {
 // links late, so that counts against the fleet.
 func (f *facts) fleet() Candidate {
 	if f.cutOff() > 0 {
-		return Candidate{Kind: Fleet, Cause: Unreachable, Score: f.cutOff(), Evidence: []string{"no answer from " + f.w.Owner + ", the owner of the user"}}
+		return Candidate{Kind: Fleet, Cause: Unreachable, Score: f.cutOff(), Evidence: []string{"no response from " + f.w.Owner + ", the node that routes this user's messages"}}
 	}
 	t := f.w.Transit
 	ownDelay := max(f.w.Loop.Late.Max, f.w.Process.StandstillSeconds)
@@ -49,13 +49,13 @@ func (f *facts) fleet() Candidate {
 
 func (f *facts) fleetSentence() string {
 	if f.cutOff() > 0 {
-		return fmt.Sprintf("No message arrived in %s, and this node cannot reach %s, the owner of the user. Messages are lost for as long as other nodes still reach that owner.", f.time(), f.w.Owner)
+		return fmt.Sprintf("No message arrived in %s, and this node cannot reach %s, which routes this user's messages. Messages are lost as long as other nodes can still reach that node.", f.time(), f.w.Owner)
 	}
-	t, where := f.w.Transit, "on their way here"
+	t, where := f.w.Transit, "in transit to this node"
 	if t.Delay != nil {
 		where = t.Delay.Where()
 	}
-	return fmt.Sprintf("Messages are late before they reach this node, by %s on average and up to %s. They wait %s.",
+	return fmt.Sprintf("Messages are delayed before they reach this node, by %s on average and up to %s. They wait %s.",
 		units.Seconds(t.MeanSeconds), units.Seconds(t.MaxSeconds), where)
 }
 
@@ -64,7 +64,7 @@ func (f *facts) unreachableNote() string {
 	if len(f.w.Unreachable) == 0 {
 		return ""
 	}
-	return " But this node cannot reach " + strings.Join(f.w.Unreachable, ", ") + ", so messages that pass through there may be lost."
+	return " However, this node cannot reach " + strings.Join(f.w.Unreachable, ", ") + ", so messages routed that way may be lost."
 }
 
 func (f *facts) fleetHints() []pushdapi.Hint {

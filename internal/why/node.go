@@ -130,23 +130,23 @@ func (f *facts) broadcast() float64 { return f.turns() * ramp(f.w.Loop.Walking, 
 // nodeEvidence lists what the node did, first how late it was.
 func (f *facts) nodeEvidence() []string {
 	l, p := &f.w.Loop, &f.w.Process
-	out := []string{fmt.Sprintf("took work up within %s on average, p99 %s; turns p99 %s", units.Seconds(l.LateMean),
+	out := []string{fmt.Sprintf("loop delay %s on average, p99 %s; iterations p99 %s", units.Seconds(l.LateMean),
 		units.Seconds(l.Late.P99), units.Seconds(l.Turn.P99))}
 	add := func(ok bool, format string, args ...any) {
 		if ok {
 			out = append(out, fmt.Sprintf(format, args...))
 		}
 	}
-	add(l.Walking >= 0.1, "broadcasts or group sends under way %s of the time", share(l.Walking))
+	add(l.Walking >= 0.1, "broadcasts or group sends in progress %s of the time", share(l.Walking))
 	add(f.s.SndbufLimited >= 0.1, "send buffer full %s of the time", share(f.s.SndbufLimited))
 	out = append(out, f.lockEvidence()...)
-	add(p.GCCycles > 0, "collector: %s, %s of its CPU, %s by helpers, longest stop %s", units.Plural(p.GCCycles, "cycle"),
+	add(p.GCCycles > 0, "GC: %s, %s of the node's CPU, %s in assists, longest pause %s", units.Plural(p.GCCycles, "cycle"),
 		share(p.GCShare), share(p.GCAssist), units.Seconds(f.pauseMax()))
-	add(p.CPUSeconds > 0, "its threads ran %s and waited %s for a processor%s", units.Seconds(p.CPUSeconds),
+	add(p.CPUSeconds > 0, "threads ran for %s and waited %s for a CPU%s", units.Seconds(p.CPUSeconds),
 		units.Seconds(max(p.RunQueueSeconds, f.schedTotal())), f.schedText())
-	add(p.HandshakeSeconds/f.over >= 0.05, "TLS handshakes with clients took %s of processors", units.Seconds(p.HandshakeSeconds))
-	add(p.StandstillSeconds >= stillLeast, "did not run at all for %s", units.Seconds(p.StandstillSeconds))
-	add(p.ThrottledSeconds > 0, "kept from running for %s by its CPU limit", units.Seconds(p.ThrottledSeconds))
+	add(p.HandshakeSeconds/f.over >= 0.05, "TLS handshakes with clients used %s of CPU time", units.Seconds(p.HandshakeSeconds))
+	add(p.StandstillSeconds >= stillLeast, "the process stalled for %s", units.Seconds(p.StandstillSeconds))
+	add(p.ThrottledSeconds > 0, "throttled for %s by its CPU limit", units.Seconds(p.ThrottledSeconds))
 	return out
 }
 
@@ -167,7 +167,7 @@ const (
 func (f *facts) lockEvidence() (out []string) {
 	if f.e.Locks == nil {
 		if s := f.w.Process.LockWaitSeconds; s/f.over >= lockLeast {
-			out = append(out, fmt.Sprintf("goroutines waited %s for locks, all together", units.Seconds(s)))
+			out = append(out, fmt.Sprintf("goroutines waited %s in total for locks", units.Seconds(s)))
 		}
 		return out
 	}

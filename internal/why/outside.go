@@ -98,7 +98,7 @@ func (o *Outside) evidence(kind Kind) (lines []string) {
 	switch kind {
 	case Client:
 		return []string{fmt.Sprintf("receive window full %s of %s", share(o.Socket.RwndLimited), f.time()),
-			fmt.Sprintf("took %s, %s queued in the socket", nothing(units.ByteRate(float64(o.Socket.AckedBytes)/f.over)), units.Bytes(o.QueuedBytes))}
+			fmt.Sprintf("received %s, %s queued in the socket", nothing(units.ByteRate(float64(o.Socket.AckedBytes)/f.over)), units.Bytes(o.QueuedBytes))}
 	case Network:
 		return f.network().Evidence
 	}
@@ -123,24 +123,24 @@ func (o *Outside) sentence(v *Verdict) string {
 	case v.Kind == Healthy && o.Socket.AckedBytes == 0 && o.QueuedBytes == 0:
 		return fmt.Sprintf("The server wrote nothing to this connection in %s. The socket cannot show whether the server had something to send.", f.time())
 	case v.Kind == Healthy:
-		return fmt.Sprintf("Nothing in the socket holds this connection back: the client's host acknowledged %s in %s.", units.Bytes(o.Socket.AckedBytes), f.time())
+		return fmt.Sprintf("The socket shows no delay: the client's host acknowledged %s in %s.", units.Bytes(o.Socket.AckedBytes), f.time())
 	case v.Kind == Unsure:
-		return fmt.Sprintf("The connection is held back, but the evidence does not decide between the %s and the %s.", v.Candidates[0].Kind, v.Candidates[1].Kind)
+		return fmt.Sprintf("The connection is delayed, but the evidence does not show whether the %s or the %s is the cause.", v.Candidates[0].Kind, v.Candidates[1].Kind)
 	case v.Kind == Network:
 		return f.networkSentence(v.Cause)
 	}
 	switch v.Cause {
 	case Stalled:
-		return fmt.Sprintf("The client has stopped reading: it has taken nothing for %s, its receive window is full, and %s wait in the socket.",
+		return fmt.Sprintf("The client has stopped reading: it has received nothing for %s, its receive window is full, and the socket has %s queued.",
 			tenths(o.StalledSeconds), units.Bytes(o.QueuedBytes))
 	case Slow:
 		return fmt.Sprintf("The client does not read fast enough: its receive window was full for %s of %s, and %s.", share(o.Socket.RwndLimited), f.time(), f.lossText())
 	case Stopped:
 		return "The server process that holds this connection is stopped by a signal, a debugger or a frozen cgroup."
 	case NotAccepting:
-		return fmt.Sprintf("The server does not accept this connection: it has waited in the accept queue for %s.", tenths(o.UnacceptedSeconds))
+		return fmt.Sprintf("The server has not accepted this connection, which has waited in the accept queue for %s.", tenths(o.UnacceptedSeconds))
 	case NotReading:
-		return fmt.Sprintf("The server does not read: data from the client has waited in the socket for %s. The server hangs, is overloaded or throttles this client.", tenths(o.UnreadSeconds))
+		return fmt.Sprintf("The server is not reading: data from the client has waited in the socket for %s. The server is hung, is overloaded or is throttling this client.", tenths(o.UnreadSeconds))
 	}
 	return fmt.Sprintf("The server's send buffer is too small: it was full for %s of %s, at a round trip of up to %s.",
 		share(o.Socket.SndbufLimited), f.time(), units.Seconds(o.Socket.RTTMax))
@@ -185,11 +185,11 @@ func (s *OutsideServer) Judge() (Reason, string) {
 	if len(s.Held) == 0 {
 		switch {
 		case s.Lost >= lostLeast && float64(s.Lost) >= lossShareLeast*float64(s.Segments):
-			return Reason{Network, Loss}, fmt.Sprintf("The network loses data: %s of %s segments, spread over many connections.", units.Count(s.Lost), units.Count(s.Segments))
+			return Reason{Network, Loss}, fmt.Sprintf("The network is losing packets: %s of %s segments, spread over many connections.", units.Count(s.Lost), units.Count(s.Segments))
 		case s.Connections == 0:
 			return Reason{Kind: Healthy}, "The server has no connections."
 		}
-		return Reason{Kind: Healthy}, fmt.Sprintf("Nothing in the sockets holds the server's %s back.", units.Plural(s.Connections, "connection"))
+		return Reason{Kind: Healthy}, fmt.Sprintf("The sockets show no delay on the server's %s.", units.Plural(s.Connections, "connection"))
 	}
 	weight := func(g Group) int {
 		if g.Reason == stopped {
@@ -203,14 +203,14 @@ func (s *OutsideServer) Judge() (Reason, string) {
 		total += g.Connections
 		parts[i] = units.Count(g.Connections) + " " + g.phrase()
 	}
-	return groups[0].Reason, fmt.Sprintf("Held back: %s of %s; %s.", units.Count(total), units.Plural(s.Connections, "connection"), strings.Join(parts, ", "))
+	return groups[0].Reason, fmt.Sprintf("Delayed: %s of %s; %s.", units.Count(total), units.Plural(s.Connections, "connection"), strings.Join(parts, ", "))
 }
 
 func (r Reason) phrase() string {
 	return cmp.Or(map[string]string{
 		Stalled: "by a client that has stopped reading", Slow: "by a client that reads too slowly",
 		Loss: "by packet loss", Full: "by a congested network", Silent: "by a host that does not respond",
-		Stopped: "by a stopped server process", NotAccepting: "because the server does not accept",
-		NotReading: "because the server does not read", Buffer: "by the server's small send buffer",
+		Stopped: "by a stopped server process", NotAccepting: "because the server is not accepting",
+		NotReading: "because the server is not reading", Buffer: "by the server's small send buffer",
 	}[r.Cause], "for an unclear reason")
 }

@@ -22,9 +22,9 @@ func TestOutsideVerdicts(t *testing.T) {
 
 	f(Outside{}, Healthy, "", "cannot show whether the server had something to send")
 	f(Outside{Socket: flowing}, Healthy, "", "acknowledged 500 KB")
-	f(Outside{Socket: socket{Segments: 10, Resent: 1, AckedBytes: 9}}, Healthy, "", "Nothing")
-	f(Outside{Socket: socket{Segments: 500, Resent: 50, Needless: 50, AckedBytes: 9}}, Healthy, "", "Nothing")
-	f(Outside{Socket: flowing, UnreadSeconds: 0.5, UnacceptedSeconds: 0.25}, Healthy, "", "Nothing")
+	f(Outside{Socket: socket{Segments: 10, Resent: 1, AckedBytes: 9}}, Healthy, "", "shows no delay")
+	f(Outside{Socket: socket{Segments: 500, Resent: 50, Needless: 50, AckedBytes: 9}}, Healthy, "", "shows no delay")
+	f(Outside{Socket: flowing, UnreadSeconds: 0.5, UnacceptedSeconds: 0.25}, Healthy, "", "shows no delay")
 
 	f(Outside{Socket: closed, StalledSeconds: 48, QueuedBytes: 3e6}, Client, Stalled, "nothing for 48 s")
 	f(Outside{Socket: socket{Busy: 1, RwndLimited: 0.9, AckedBytes: 9000}, StalledSeconds: 0.5}, Client, Slow, "full for 90 %")
@@ -33,8 +33,8 @@ func TestOutsideVerdicts(t *testing.T) {
 	f(Outside{Socket: closed, StalledSeconds: 5, UnreadSeconds: 5}, Client, Stalled, "stopped reading")
 
 	f(Outside{Socket: lossy}, Network, Loss, "50 of 500 segments")
-	f(Outside{Socket: socket{Busy: 1, SilentMax: 4}}, Network, Silent, "nothing came back for 4 s")
-	f(Outside{Socket: socket{Busy: 1, Unsent: 1, UnsentMax: 1e6, Segments: 500}}, Network, Full, "carries less")
+	f(Outside{Socket: socket{Busy: 1, SilentMax: 4}}, Network, Silent, "acknowledged nothing for 4 s")
+	f(Outside{Socket: socket{Busy: 1, Unsent: 1, UnsentMax: 1e6, Segments: 500}}, Network, Full, "is congested")
 
 	f(Outside{StoppedSeconds: 5}, Server, Stopped, "is stopped")
 	f(Outside{StoppedSeconds: 5, UnreadSeconds: 5, UnacceptedSeconds: 5}, Server, Stopped, "is stopped")
@@ -43,7 +43,7 @@ func TestOutsideVerdicts(t *testing.T) {
 	f(Outside{Socket: flowing, UnreadSeconds: 3}, Server, NotReading, "waited in the socket for 3 s")
 	f(Outside{Socket: socket{Busy: 1, SndbufLimited: 0.9}}, Server, Buffer, "send buffer is too small")
 
-	f(Outside{Socket: socket{Busy: 1, RwndLimited: 0.42, Segments: 500, Resent: 50}}, Unsure, "", "between the network and the client")
+	f(Outside{Socket: socket{Busy: 1, RwndLimited: 0.42, Segments: 500, Resent: 50}}, Unsure, "", "whether the network or the client")
 }
 
 func TestHeldByDoesNotAllocate(t *testing.T) {
@@ -68,6 +68,6 @@ func TestOutsideServerVerdicts(t *testing.T) {
 		"41 of 900 connections; 40 by packet loss, 1 by a client that has stopped reading")
 	f(OutsideServer{Processes: 3, Stopped: 1, Connections: 900, Held: []Group{{loss, 40}, {stopped, 2}}}, stopped, "2 by a stopped server process")
 	f(OutsideServer{Processes: 1, Connections: 900, Segments: 1000, Lost: 50}, loss, "spread over many")
-	f(OutsideServer{Processes: 1, Connections: 900, Segments: 100_000, Lost: 50}, healthy, "Nothing")
-	f(OutsideServer{Processes: 1, Connections: 900, Segments: 20, Lost: 5}, healthy, "Nothing")
+	f(OutsideServer{Processes: 1, Connections: 900, Segments: 100_000, Lost: 50}, healthy, "show no delay")
+	f(OutsideServer{Processes: 1, Connections: 900, Segments: 20, Lost: 5}, healthy, "show no delay")
 }

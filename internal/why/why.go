@@ -141,7 +141,7 @@ func Judge(e Evidence) Verdict {
 	top, next := &v.Candidates[0], &v.Candidates[1]
 	switch {
 	case e.Seen == nil:
-		v.Kind, v.Sentence = Unsure, "Nothing is known of the connection."
+		v.Kind, v.Sentence = Unsure, "No data is available for this connection."
 	case v.Held < heldLeast:
 		v.Kind, v.Sentence = Healthy, f.healthySentence()+f.unreachableNote()
 	case !decides(top, next):

@@ -207,15 +207,15 @@ func TestSentencesNameWhatHappened(t *testing.T) {
 			w.Conn.Rates.In.S1 = 1000
 		})
 	}
-	f(drop(map[string]uint64{"ttl": 30}), "the ttl of 30 ended", "queue was full")
-	f(drop(map[string]uint64{"overflow": 30}), "Dropped in 5 s: 30 because its queue was full.", "ttl")
-	f(drop(map[string]uint64{"overflow": 20, "memory": 10}), "10 because of memory, 20 because its queue was full.", "")
+	f(drop(map[string]uint64{"ttl": 30}), "30 messages expired", "queue was full")
+	f(drop(map[string]uint64{"overflow": 30}), "Dropped in 5 s: 30 because the queue was full.", "ttl")
+	f(drop(map[string]uint64{"overflow": 20, "memory": 10}), "10 because of memory, 20 because the queue was full.", "")
 	f(drop(nil), "Dropped in 5 s: 30 messages.", "full") // by a node of the first release
-	f(seen(func(w *pushdapi.Watched) { w.Conn.LateSeconds = 8.2 }), "reads what was written 8 s ago (buffers", "never late")
-	f(seen(func(w *pushdapi.Watched) { clientSlow(w, 1, 0); w.Conn.NodeStandstill = 0.48 }), "stood still for 480 ms not long ago", "")
+	f(seen(func(w *pushdapi.Watched) { w.Conn.LateSeconds = 8.2 }), "reading data written 8 s ago (the rest is in network buffers", "never late")
+	f(seen(func(w *pushdapi.Watched) { clientSlow(w, 1, 0); w.Conn.NodeStandstill = 0.48 }), "stalled for 480 ms", "")
 	f(seen(func(w *pushdapi.Watched) {
 		w.Offered, w.Delivered, w.Refused = 0, 0, map[string]uint64{"duplicate": 100}
-	}), "100 because their id had been sent before", "nothing was sent")
+	}), "100 because their ID was a duplicate", "nothing was sent")
 }
 
 func TestCauseIsTheVerdictInShort(t *testing.T) {
@@ -270,12 +270,12 @@ func TestMessagesThatArriveLate(t *testing.T) {
 		}
 	}
 	link := &pushdapi.Delay{Stage: pushdapi.StageLink, From: "gw-1", To: "gw-2"}
-	f(0.002, 0.03, nil, 0, Healthy, "Nothing holds it back")
+	f(0.002, 0.03, nil, 0, Healthy, "The connection is not delayed")
 	f(0.3, 0.3, link, 0, Fleet, "on the link from gw-1 to gw-2")
 	f(0.04, 1.2, link, 0, Fleet, "up to 1.2 s")
 	f(0.5, 0.9, &pushdapi.Delay{Stage: pushdapi.StageStore}, 0, Fleet, "in the message store")
 	f(0.5, 0.9, &pushdapi.Delay{Stage: pushdapi.StageOwner, From: "gw-1", To: "gw-3"}, 0, Fleet, "at their owner gw-3")
-	f(0.3, 1.2, link, 1.2, Node, "This node is late")
+	f(0.3, 1.2, link, 1.2, Node, "This node delays messages")
 }
 
 func TestUnreachableOwner(t *testing.T) {
@@ -288,7 +288,7 @@ func TestUnreachableOwner(t *testing.T) {
 			t.Errorf("%s: %s; want %s: %s", v.Kind, v.Sentence, kind, sentence)
 		}
 	}
-	f("gw-3", 0, Fleet, "cannot reach gw-3, the owner")
-	f("gw-3", 50, Healthy, "But this node cannot reach gw-3")
-	f("gw-1", 0, Healthy, "But this node cannot reach gw-3")
+	f("gw-3", 0, Fleet, "cannot reach gw-3, which routes")
+	f("gw-3", 50, Healthy, "However, this node cannot reach gw-3")
+	f("gw-1", 0, Healthy, "However, this node cannot reach gw-3")
 }

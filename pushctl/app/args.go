@@ -216,9 +216,9 @@ func unknownFlag(l *line, app *cli.App, arg string) error {
 		}
 	}
 	if best := knob.Closest(name, names); best != "" {
-		return Usagef("%sno flag %s: did you mean %s?", l.prefix(), arg, dashed(best))
+		return Usagef("%sunknown flag %s: did you mean %s?", l.prefix(), arg, dashed(best))
 	}
-	return Usagef("%sno flag %s: see %s --help", l.prefix(), arg, l.name())
+	return Usagef("%sunknown flag %s: see %s --help", l.prefix(), arg, l.name())
 }
 
 func unknownCommand(l *line, subs []*cli.Command, arg string) error {
@@ -229,9 +229,9 @@ func unknownCommand(l *line, subs []*cli.Command, arg string) error {
 		}
 	}
 	if best := knob.Closest(arg, names); best != "" {
-		return Usagef("%sno command %q: did you mean %s?", l.prefix(), arg, best)
+		return Usagef("%sunknown command %q: did you mean %s?", l.prefix(), arg, best)
 	}
-	return Usagef("%sno command %q: see %s --help", l.prefix(), arg, l.name())
+	return Usagef("%sunknown command %q: see %s --help", l.prefix(), arg, l.name())
 }
 
 func flagNames(flags []cli.Flag) []string {

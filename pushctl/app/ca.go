@@ -10,7 +10,7 @@ import (
 func CAFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Name: "ca-cert", Usage: "use your own CA, whose PEM certificate and chain are in `FILE`"},
-		&cli.StringFlag{Name: "ca-key", Usage: "the `FILE` of that CA's private key, which the keepers keep"},
+		&cli.StringFlag{Name: "ca-key", Usage: "read that CA's private key from `FILE`; the keepers store the key"},
 	}
 }
 

@@ -162,7 +162,7 @@ func flagCandidates(app *cli.App, l *line) []Candidate {
 		add(c.Flags)
 	}
 	add(app.Flags)
-	return append(out, Candidate{"--help", "explain this command"})
+	return append(out, Candidate{"--help", "show help for this command"})
 }
 
 // arguments are commands, and the arguments of the innermost one.
@@ -243,7 +243,7 @@ func completionCommand(e *Env) *cli.Command {
 	return &cli.Command{
 		Name: "completion", Category: "more", Usage: "print the completion script for bash, zsh or fish",
 		UsageText: "pushctl completion bash|zsh|fish",
-		Description: `Completes commands, flags, their values, and the knobs, nodes, scopes and rollouts that the keepers know.
+		Description: `Completes commands, flags and flag values. The names of knobs, nodes, scopes and rollouts are fetched from the keepers.
 
   bash   source <(pushctl completion bash)
   zsh    pushctl completion zsh > "${fpath[1]}/_pushctl"
@@ -255,7 +255,7 @@ func completionCommand(e *Env) *cli.Command {
 			}
 			script, ok := completionScripts()[c.Args().First()]
 			if !ok {
-				return Usagef("no completion for %q: bash, zsh or fish", c.Args().First())
+				return Usagef("unsupported shell %q: use bash, zsh or fish", c.Args().First())
 			}
 			_, err := fmt.Fprint(e.Out, strings.ReplaceAll(script, "COMPLETE", CompleteWord))
 			return err

@@ -70,13 +70,13 @@ func readConfig(path string) (*config, error) {
 func (c *config) context(name string) (nodeSet, error) {
 	ctx, ok := c.Contexts[name]
 	if !ok {
-		return nodeSet{}, Usagef("no context %q in %s: it has %s", name, c.path, c.names())
+		return nodeSet{}, Usagef("context %q not found in %s; available contexts: %s", name, c.path, c.names())
 	}
 	return ctx, nil
 }
 
 // errFleet says that a context's nodes are those that its keepers know.
-var errFleet = errors.New("the keepers know the nodes")
+var errFleet = errors.New("the node list must be fetched from the keepers")
 
 // nodes returns the nodes of a context, or errFleet.
 func (c *config) nodes(name string) ([]string, error) {

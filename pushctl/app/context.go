@@ -28,7 +28,7 @@ func (e *Env) PrepareContext() error {
 		return err
 	}
 	if !filepath.IsAbs(c.path) {
-		return errors.New("no directory for the context: set HOME or XDG_CONFIG_HOME")
+		return errors.New("cannot find a directory to save the context in: set HOME or XDG_CONFIG_HOME")
 	}
 	if err := os.MkdirAll(filepath.Dir(c.path), 0o700); err != nil {
 		return err

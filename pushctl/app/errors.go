@@ -59,13 +59,13 @@ func (e *SilentError) Error() string {
 		for _, s := range e.Silent {
 			places = append(places, s.Addr)
 		}
-		return "no node is running here: nobody listens at " + strings.Join(places, " or ")
+		return "no node is running on this machine: nothing is listening at " + strings.Join(places, " or ")
 	}
 	var b strings.Builder
 	if e.said != "" {
 		fmt.Fprintln(&b, e.said)
 	}
-	fmt.Fprintf(&b, "%d of %d nodes answered", e.Asked-len(e.Silent), e.Asked)
+	fmt.Fprintf(&b, "%d of %d nodes responded", e.Asked-len(e.Silent), e.Asked)
 	var closed []string // to other machines: they were not asked
 	for _, s := range e.Silent {
 		if errors.Is(s.Err, errNoAPI) {
@@ -87,7 +87,7 @@ func Silence(addr string, err error) *SilentError {
 
 func (s SilentNode) String() string {
 	if s.closed() {
-		return s.Addr + ": nobody listens there for other machines"
+		return s.Addr + ": the port is not open to other machines"
 	}
 	return s.Addr + ": " + Cause(s.Err)
 }
@@ -150,8 +150,8 @@ func ExitCode(err error) int {
 
 // Results of Cause that a node also gives while it restarts.
 const (
-	causeNotRunning = "no node is running there"
-	causeHungUp     = "the node hung up"
+	causeNotRunning = "no node is running at this address"
+	causeHungUp     = "the node closed the connection"
 )
 
 // Cause says in plain words why a node did not answer.
@@ -166,9 +166,9 @@ func Cause(err error) string {
 	case errors.Is(err, fs.ErrPermission):
 		return "permission denied"
 	case isDNS:
-		return "no address for the name " + dns.Name
+		return "cannot resolve the host name " + dns.Name
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded), IsTimeout(err):
-		return "no answer in time"
+		return "the request timed out"
 	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET):
 		return causeHungUp
 	}
@@ -191,19 +191,19 @@ func Next(err error) string {
 	if s, ok := errors.AsType[*SilentError](err); !ok || len(s.Silent) < s.Asked {
 		return ""
 	}
-	const elsewhere = "  point elsewhere   pushctl --node ADDR …     a socket path or host:port"
+	const elsewhere = "  use another node  pushctl --node ADDR …     a socket path or host:port"
 	dns, isDNS := errors.AsType[*net.DNSError](err)
 	switch s, _ := errors.AsType[*SilentError](err); {
 	case s.Silent[0].closed():
-		return fmt.Sprintf("  on its machine    ssh %s pushctl …     or start it with pushd --api\n", hostOf(s.Silent[0].place())) + elsewhere
+		return fmt.Sprintf("  run on its host   ssh %s pushctl …     or start the node with pushd --api\n", hostOf(s.Silent[0].place())) + elsewhere
 	case errors.Is(err, fs.ErrPermission):
-		return "  as its owner      sudo pushctl …\n" + elsewhere
+		return "  run as root       sudo pushctl …\n" + elsewhere
 	case errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, syscall.ENOENT):
-		return "  start one         make run   or   systemctl start pushd\n" + elsewhere
+		return "  start a node      make run   or   systemctl start pushd\n" + elsewhere
 	case isToken(err):
 		return "  give a token      pushctl --token-file FILE …     or token_file in the context, or PUSHCTL_TOKEN"
 	case isDNS:
-		return fmt.Sprintf("  is it a path?     pushctl --node ./%s …\n", dns.Name) + elsewhere
+		return fmt.Sprintf("  for a socket      pushctl --node ./%s …\n", dns.Name) + elsewhere
 	case errors.Is(err, context.DeadlineExceeded), IsTimeout(err):
 		return "  wait longer       pushctl --timeout 30s …\n" + elsewhere
 	}

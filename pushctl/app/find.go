@@ -52,7 +52,7 @@ func (o *Options) everybody() ([]*pushdapi.Client, error) {
 		return nil, err
 	}
 	if len(all) == 0 {
-		return nil, Advise(errors.New("the keepers know no node"), "  name them          pushd --keeper ADDR …     or ask one: pushctl --node ADDR …")
+		return nil, Advise(errors.New("no node is registered with the keepers"), "  register a node   pushd --keeper ADDR …     or query a node: pushctl --node ADDR …")
 	}
 	var cs []*pushdapi.Client
 	for i := range all {
@@ -98,7 +98,7 @@ func (o *Options) found(n *keeperapi.NodeInfo) *pushdapi.Client {
 	return pushdapi.New(n.Address, show)
 }
 
-var errNoAPI = errors.New("closed to other machines: start with pushd --api, or log in there")
+var errNoAPI = errors.New("not reachable remotely: start pushd with --api, or run pushctl on its host")
 
 // shown is what nodes are shown, and how they are checked.
 func (o *Options) shown(k keepers) (pushdapi.Options, error) {

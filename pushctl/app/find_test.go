@@ -99,11 +99,11 @@ func TestFleetIsFoundThroughKeepers(t *testing.T) {
 	f("--keeper "+keeper.URL+" --keeper-ca "+caFile+" --token-file "+home+"/secret --node gw-1 version", ExitFine, "on gw-1")
 	f("--context stale version", ExitFailed, "gw-1 "+one, "the token is not known", "--token-file")
 	know(one, "127.0.0.1:7401")
-	f("version", ExitPartial, "on gw-1", "1 of 2 nodes answered\n  no API  gw-2: closed to other machines: start with pushd --api")
+	f("version", ExitPartial, "on gw-1", "1 of 2 nodes responded\n  no API  gw-2: not reachable remotely: start pushd with --api")
 	know("10.0.0.1:7401", "10.0.0.2:7401")
-	f("version", ExitFailed, "0 of 2 nodes answered\n  no API  gw-1, gw-2: closed to other machines")
+	f("version", ExitFailed, "0 of 2 nodes responded\n  no API  gw-1, gw-2: not reachable remotely")
 	know("10.0.0.1:7401")
-	f("version", ExitFailed, "gw-1: closed to other machines: start with pushd --api")
+	f("version", ExitFailed, "gw-1: not reachable remotely: start pushd with --api")
 	know(named)
 	f("version", ExitFailed, "its certificate is for gw-1.example and 127.0.0.1, not for localhost: use a name in the certificate")
 	know(strange)
@@ -111,8 +111,8 @@ func TestFleetIsFoundThroughKeepers(t *testing.T) {
 	know(old)
 	f("version", ExitFailed, "correct the clock, or renew the certificate")
 	know()
-	f("version", ExitFailed, "the keepers know no node", "pushd --keeper")
-	f("--node http://"+strings.TrimPrefix(one, "https://")+" version", ExitFailed, "it uses TLS: put https://")
+	f("version", ExitFailed, "no node is registered with the keepers", "pushd --keeper")
+	f("--node http://"+strings.TrimPrefix(one, "https://")+" version", ExitFailed, "the server uses TLS: put https://")
 }
 
 // TestNodeInTheClearNeedsNoToken: files of a context that are not there are missed

@@ -101,11 +101,11 @@ func (k keepers) secret() (string, error) {
 	}
 	b, err := os.ReadFile(k.tokenFile)
 	if err != nil {
-		return "", fmt.Errorf("token: %w: give another file with --token-file", err)
+		return "", fmt.Errorf("cannot read the token: %w: give another file with --token-file", err)
 	}
 	token := strings.TrimSpace(string(b))
 	if token == "" {
-		return "", fmt.Errorf("token: %s is empty: an admin can create a token with pushctl keeper tokens add", k.tokenFile)
+		return "", fmt.Errorf("the token file %s is empty: an admin can create a token with pushctl keeper tokens add", k.tokenFile)
 	}
 	return token, nil
 }
@@ -223,7 +223,7 @@ func (e *Env) OnFleet(least, most int, need keeperapi.Role, f func(*Fleet, *cli.
 // that may be nothing.
 func (f *Fleet) sayHowOld(ctx context.Context) {
 	if s, err := f.Status(ctx); err == nil && s.LeaderID == "" {
-		fmt.Fprintf(f.Err, "no keeper leads: this data comes from %s, up to %s, and may be out of date\n", table.Safe(s.ID), table.Rev(s.Revision))
+		fmt.Fprintf(f.Err, "the keepers have no leader: this data is from %s at revision %s, and may be out of date\n", table.Safe(s.ID), table.Rev(s.Revision))
 	}
 }
 
@@ -235,7 +235,7 @@ func trust(caFile string, also bool) (*tls.Config, error) {
 	}
 	c, err := tlsfile.Client(caFile)
 	if err != nil {
-		return nil, fmt.Errorf("keeper CA: %w: give another file with --keeper-ca", err)
+		return nil, fmt.Errorf("cannot load the keeper CA: %w: give another file with --keeper-ca", err)
 	}
 	if also {
 		roots, err := x509.SystemCertPool()

@@ -64,7 +64,7 @@ func TestFindKeeperTakesTheFirstThatListens(t *testing.T) {
 		t.Errorf("findKeeper = %q, %v", got, err)
 	}
 	_, err = findKeeper(t.Context(), []string{none, "127.0.0.1:1"})
-	if err == nil || !strings.Contains(err.Error(), "nobody listens at "+none+" or 127.0.0.1:1") {
+	if err == nil || !strings.Contains(err.Error(), "nothing is listening at "+none+" or 127.0.0.1:1") {
 		t.Errorf("nobody listens: %v", err)
 	}
 }
@@ -113,10 +113,10 @@ func TestSilenceSaysWhatToDo(t *testing.T) {
 		}
 	}
 	dial := func(err error) error { return fmt.Errorf("b:2: %w", &net.OpError{Op: "dial", Err: err}) }
-	f(dial(syscall.ECONNREFUSED), "no keeper answers at a:1 or b:2: no keeper is running there", "--local")
+	f(dial(syscall.ECONNREFUSED), "cannot reach a keeper at a:1 or b:2: no keeper is running at this address", "--local")
 	f(dial(syscall.EACCES), "permission denied", "sudo pushctl")
-	f(fmt.Errorf("a:1: %w", context.DeadlineExceeded), "no answer in time", "--timeout 30s")
-	f(fmt.Errorf("a:1: %w", syscall.ECONNRESET), "the keeper hung up", "point elsewhere")
+	f(fmt.Errorf("a:1: %w", context.DeadlineExceeded), "the request timed out", "--timeout 30s")
+	f(fmt.Errorf("a:1: %w", syscall.ECONNRESET), "the keeper closed the connection", "other keepers")
 	f(&fs.PathError{Op: "open", Path: "x", Err: fs.ErrNotExist}, "open x", "")
 	f(&keeperapi.Error{Code: keeperapi.CodeSoaking, Message: "soaks"}, "soaks", "advance ID --force")
 	f(&keeperapi.Error{Code: keeperapi.CodeUnknownState, Message: "look with pushctl knob history"}, "look with", "")

@@ -37,7 +37,7 @@ func (o *Options) FleetClients(ctx context.Context) ([]*pushdapi.Client, error) 
 		o.rememberNodes(k.addrs, known)
 	case err == nil || silent || isLeaderless(err): // a keeper that has restarted without a leader may know no node
 		if cached, listed := o.recallNodes(k.addrs); cached != nil {
-			fmt.Fprintf(o.Err, "the keepers cannot list the nodes; asking those that they listed at %s\n", listed.Local().Format(time.DateTime))
+			fmt.Fprintf(o.Err, "the keepers cannot list the nodes; using the node list cached at %s\n", listed.Local().Format(time.DateTime))
 			o.find.all, o.find.err = cached, nil
 		}
 	}

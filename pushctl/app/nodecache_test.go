@@ -60,7 +60,7 @@ func TestFleetClientsOutliveTheKeepers(t *testing.T) {
 			}
 		}
 	}
-	f(down, ExitFailed, "no keeper answers")
+	f(down, ExitFailed, "cannot reach a keeper")
 	f(up, ExitFine, "gw-1 gw-2 ")
 	f(down, ExitFine, "gw-1 gw-2 ", "the keepers cannot list the nodes")
 	f(refusing, ExitFailed, "token")

@@ -56,7 +56,7 @@ func defaultNodes(getenv func(string) string, uid int) (places []string) {
 // PUSHCTL_NODE, then the current context; nil means the default places.
 func chooseNodes(flags []string, contextName, fromEnv string, conf func() (*config, error)) ([]string, error) {
 	if slices.Contains(flags, "") {
-		return nil, Usagef("--node is empty: want a socket path or host:port")
+		return nil, Usagef("--node is empty: expected a socket path or host:port")
 	}
 	if len(flags) > 0 {
 		return flags, nil
@@ -199,10 +199,10 @@ func (r ConnRef) Among(ctx context.Context, nodes []*pushdapi.Client) ([]*pushda
 	case len(a.Vals) == 0:
 		return nil, a.Err()
 	case len(a.Silent) > 0:
-		return nil, &SilentError{Asked: a.Asked, Silent: a.Silent, said: fmt.Sprintf("no node that answered is called %s", table.Safe(r.node))}
+		return nil, &SilentError{Asked: a.Asked, Silent: a.Silent, said: fmt.Sprintf("none of the nodes that responded is named %s", table.Safe(r.node))}
 	}
 	slices.Sort(a.Vals)
-	return nil, Usagef("no node asked is called %s, only %s: choose others with --node or --context", table.Safe(r.node), table.Safe(strings.Join(slices.Compact(a.Vals), ", ")))
+	return nil, Usagef("node %s is not among the selected nodes (%s): select others with --node or --context", table.Safe(r.node), table.Safe(strings.Join(slices.Compact(a.Vals), ", ")))
 }
 
 // Called returns the nodes of a name.
@@ -238,7 +238,7 @@ func Located(try []pushdapi.Hint, c *pushdapi.Conn, asked int) {
 // GoneHint points at the ring of closed connections when one is not found.
 func GoneHint(err error) error {
 	if IsNotFound(err) && !strings.Contains(err.Error(), "pushctl closed") {
-		return Advise(err, "  it may be gone    pushctl closed")
+		return Advise(err, "  if it has closed  pushctl closed")
 	}
 	return err
 }

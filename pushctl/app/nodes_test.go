@@ -51,7 +51,7 @@ func TestFindNodeTakesTheFirstThatListens(t *testing.T) {
 		t.Errorf("findNode = %q, %v", got, err)
 	}
 	_, err = findNode(t.Context(), []string{none, "127.0.0.1:1"})
-	if err == nil || ExitCode(err) != ExitFailed || !strings.Contains(err.Error(), "nobody listens at "+none+" or 127.0.0.1:1") {
+	if err == nil || ExitCode(err) != ExitFailed || !strings.Contains(err.Error(), "nothing is listening at "+none+" or 127.0.0.1:1") {
 		t.Errorf("nobody listens: %v, exit %d", err, ExitCode(err))
 	}
 }
@@ -67,15 +67,15 @@ func TestErrorsSayWhatToDo(t *testing.T) {
 			t.Errorf("%v: exit %d, %q; want exit %d, %q, then %q", err, ExitCode(err), b.String(), code, says, hint)
 		}
 	}
-	f(one(syscall.ECONNREFUSED), 1, "/a.sock: no node is running there", "systemctl start pushd")
-	f(one(fmt.Errorf("dial: %w", syscall.ENOENT)), 1, "no node is running there", "make run")
+	f(one(syscall.ECONNREFUSED), 1, "/a.sock: no node is running at this address", "systemctl start pushd")
+	f(one(fmt.Errorf("dial: %w", syscall.ENOENT)), 1, "no node is running at this address", "make run")
 	f(one(fs.ErrPermission), 1, "permission denied", "sudo pushctl")
 	f(one(syscall.EACCES), 1, "permission denied", "--node ADDR")
-	f(one(context.DeadlineExceeded), 1, "no answer in time", "--timeout 30s")
-	f(one(&net.DNSError{Name: "gw"}), 1, "no address for the name gw", "--node ./gw")
-	f(one(syscall.ECONNRESET), 1, "the node hung up", "")
+	f(one(context.DeadlineExceeded), 1, "the request timed out", "--timeout 30s")
+	f(one(&net.DNSError{Name: "gw"}), 1, "cannot resolve the host name gw", "--node ./gw")
+	f(one(syscall.ECONNRESET), 1, "the node closed the connection", "")
 	f(one(&pushdapi.Error{Status: 400, Message: "bad filter"}), 1, "bad filter", "")
-	f(&SilentError{Asked: 2, Silent: []SilentNode{{"b", syscall.ECONNREFUSED}}}, 3, "1 of 2 nodes answered", "silent  b: nobody listens")
+	f(&SilentError{Asked: 2, Silent: []SilentNode{{"b", syscall.ECONNREFUSED}}}, 3, "1 of 2 nodes responded", "silent  b: the port is not open")
 	f(Usagef("no flag"), 2, "pushctl: no flag", "")
 	f(fmt.Errorf("top: %w", Usagef("no flag")), 2, "no flag", "")
 	f(Advise(errors.New("gone"), "  look there"), 1, "gone", "look there")
@@ -108,9 +108,9 @@ func TestNodesElsewhereAreNotSaidToBeDead(t *testing.T) {
 			t.Errorf("%s: %v\n%s", addr, err, Next(err))
 		}
 	}
-	f("gw-1:7401", "nobody listens there for other machines", "ssh gw-1 pushctl")
-	f("127.0.0.1:7401", "no node is running there", "systemctl start pushd")
-	f("/run/x.sock", "no node is running there", "systemctl start pushd")
+	f("gw-1:7401", "the port is not open to other machines", "ssh gw-1 pushctl")
+	f("127.0.0.1:7401", "no node is running at this address", "systemctl start pushd")
+	f("/run/x.sock", "no node is running at this address", "systemctl start pushd")
 }
 
 func TestHintsAreForTheNodeOfTheConnection(t *testing.T) {

@@ -24,7 +24,7 @@ func globalFlags() []cli.Flag {
 		ChoiceFlag("output", "write `FORMAT`: table (the default), wide, json, ndjson or csv", "table", []string{"table", "wide", "json", "ndjson", "csv"}, "o"),
 		&cli.BoolFlag{Name: "json", Usage: "same as -o json"},
 		&cli.DurationFlag{Name: "timeout", Usage: "wait up to `TIME` for a response (5s)", Value: 5 * time.Second},
-		ChoiceFlag("color", "`WHEN` to colour: auto, always or never (NO_COLOR is honoured)", "auto", []string{"auto", "always", "never"}),
+		ChoiceFlag("color", "`WHEN` to use colour: auto, always or never (NO_COLOR is honoured)", "auto", []string{"auto", "always", "never"}),
 	}
 }
 
@@ -92,7 +92,7 @@ func (e *Env) Rendering(c *cli.Context) (*Options, error) {
 		o.Format = "json"
 	}
 	if o.Timeout <= 0 {
-		return nil, Usagef("--timeout %s: want a time above zero, for example 5s", o.Timeout)
+		return nil, Usagef("--timeout %s: expected a positive duration, for example 5s", o.Timeout)
 	}
 	switch c.String("color") {
 	case "auto":

@@ -68,7 +68,7 @@ func TestScreenRedrawsInPlace(t *testing.T) {
 	var b strings.Builder
 	s := &Screen{W: &b, Size: func() (int, int) { return 24, 4 }}
 	s.Draw([]string{"one", "two", "three", "four", "five"})
-	if got, want := b.String(), "\x1b[?25l\x1b[2J\x1b[H\x1b[Kone\r\n\x1b[Ktwo\r\n\x1b[K… 3 more lines than thi…\r\n\x1b[J"; got != want {
+	if got, want := b.String(), "\x1b[?25l\x1b[2J\x1b[H\x1b[Kone\r\n\x1b[Ktwo\r\n\x1b[K… 3 more lines do not f…\r\n\x1b[J"; got != want {
 		t.Errorf("first: %q, want %q", got, want)
 	}
 	b.Reset()

@@ -22,13 +22,13 @@ type unreachable struct {
 
 func (e *unreachable) Error() string {
 	if e.here {
-		return "no keeper is running here: nobody listens at " + List(e.addrs, "or")
+		return "no keeper is running on this machine: nothing is listening at " + List(e.addrs, "or")
 	}
 	why := KeeperCause(e.error)
 	for _, a := range e.addrs { // the client has put one in front already
 		why = strings.TrimPrefix(why, a+": ")
 	}
-	return "no keeper answers at " + List(e.addrs, "or") + ": " + why
+	return "cannot reach a keeper at " + List(e.addrs, "or") + ": " + why
 }
 
 // Unwrap gives the error of the last attempt.
@@ -101,18 +101,18 @@ func isUsage(err error) bool {
 // unreachableHint says what to try when no keeper answers.
 func unreachableHint(err error) string {
 	const (
-		elsewhere = "  point elsewhere   pushctl --keeper ADDR,… …     a socket path, host:port or URL\n"
-		local     = "  without keepers   pushctl knob get|set … --local   at one node, past the keepers"
+		elsewhere = "  other keepers     pushctl --keeper ADDR,… …     a socket path, host:port or URL\n"
+		local     = "  bypass keepers    pushctl knob get|set … --local   affects only one node"
 	)
 	switch {
 	case secureCause(err) != "":
 		return ""
 	case errors.Is(err, fs.ErrPermission):
-		return "  as its owner      sudo pushctl …\n" + elsewhere + local
+		return "  run as root       sudo pushctl …\n" + elsewhere + local
 	case errors.Is(err, context.DeadlineExceeded), IsTimeout(err):
 		return "  wait longer       pushctl --timeout 30s …\n" + elsewhere + local
 	}
-	return "  start one         systemctl start keeper     pushd without --keeper has one inside\n" + elsewhere + local
+	return "  start a keeper    systemctl start keeper     pushd without --keeper embeds one\n" + elsewhere + local
 }
 
 // refused adds the next step to a keeper's refusal.
@@ -153,38 +153,38 @@ func refusalHint(e *keeperapi.Error, need keeperapi.Role) string {
 	switch e.Code {
 	case keeperapi.CodeToken:
 		return "  give a token      pushctl --token-file FILE …   or   PUSHCTL_TOKEN=…\n" +
-			"  get one           an admin: pushctl keeper tokens add NAME --role " + string(need) + "\n" +
-			"  without one       on the keeper's machine: sudo pushctl …"
+			"  create a token    as an admin: pushctl keeper tokens add NAME --role " + string(need) + "\n" +
+			"  without a token   on the keeper's machine: sudo pushctl …"
 	case keeperapi.CodeRole:
-		return "  get one           an admin: pushctl keeper tokens add NAME --role " + string(need) + "\n" +
-			"  without one       on the keeper's machine: sudo pushctl …"
+		return "  create a token    as an admin: pushctl keeper tokens add NAME --role " + string(need) + "\n" +
+			"  without a token   on the keeper's machine: sudo pushctl …"
 	case keeperapi.CodeUnknownKnob:
-		return "  all names         pushctl knob list"
+		return "  list knobs        pushctl knob list"
 	case keeperapi.CodeSyntax, keeperapi.CodeRange:
 		if e.Knob == "" { // of a limit, not of a knob
 			return ""
 		}
-		return "  what it takes     pushctl knob get " + name
+		return "  allowed values    pushctl knob get " + name
 	case keeperapi.CodeRevision:
-		return "  all changes       pushctl knob history " + name
+		return "  list changes      pushctl knob history " + name
 	case keeperapi.CodePreflight:
 		if len(e.Refused) == 0 { // the keepers refused, not nodes
 			return ""
 		}
-		return "  nothing was changed; choose another value, or leave those nodes out with --on SCOPE"
+		return "  nothing was changed; choose another value, or exclude these nodes with --on SCOPE"
 	case keeperapi.CodeFrozen:
-		return "  who and why       pushctl knob freezes\n  let go            pushctl knob thaw NAME     as freezes lists it, '*' for all"
+		return "  list freezes      pushctl knob freezes\n  unfreeze          pushctl knob thaw NAME     NAME as listed, or '*' for all"
 	case keeperapi.CodeNoLeader, keeperapi.CodeNotLeader:
-		return "  who is missing    pushctl keeper status\n" +
-			"  ask one of them   on its machine: sudo pushctl --stale keeper status\n" +
-			"  read anyway       pushctl --stale knob list\n" +
-			"  turn it anyway    pushctl knob set … --local   at one node, past the keepers"
+		return "  check keepers     pushctl keeper status\n" +
+			"  query one keeper  on its machine: sudo pushctl --stale keeper status\n" +
+			"  read stale data   pushctl --stale knob list\n" +
+			"  bypass keepers    pushctl knob set … --local   affects only one node"
 	case keeperapi.CodeSoaking:
-		return "  do not wait       pushctl knob rollout advance ID --force"
+		return "  skip the wait     pushctl knob rollout advance ID --force"
 	case keeperapi.CodeReason:
 		return "  give a reason     --why TEXT"
 	case keeperapi.CodeUnknownNode:
-		return "  all nodes         pushctl nodes"
+		return "  list nodes        pushctl nodes"
 	}
 	return ""
 }
@@ -225,9 +225,9 @@ func (f *Fleet) didYouMean(ctx context.Context, err error, e *keeperapi.Error) e
 // NoSuch says that a name is not known, and which was probably meant.
 func NoSuch(kind, name string, known []string) error {
 	if best := knob.Closest(name, known); best != "" {
-		return fmt.Errorf("no %s is called %q: did you mean %s?", kind, name, best)
+		return fmt.Errorf("unknown %s %q: did you mean %s?", kind, name, best)
 	}
-	return fmt.Errorf("no %s is called %q", kind, name)
+	return fmt.Errorf("unknown %s %q", kind, name)
 }
 
 // KnobNames are the names of knobs.

@@ -27,9 +27,9 @@ func secureCause(err error) string {
 	_, record := errors.AsType[tls.RecordHeaderError](err)
 	switch {
 	case record || strings.Contains(err.Error(), "HTTP response to HTTPS client"):
-		return "it does not use TLS: give it a certificate, or use http:// if the network is trusted with the token"
+		return "the server does not use TLS: give it a certificate, or use http:// if it is safe to send the token unencrypted"
 	case strings.Contains(err.Error(), "HTTP request to an HTTPS server"):
-		return "it uses TLS: put https:// before its address"
+		return "the server uses TLS: put https:// before its address"
 	}
 	return ""
 }

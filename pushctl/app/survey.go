@@ -122,7 +122,7 @@ func (s *Survey) Look(ctx context.Context) (*health.View, error) {
 		if known, listed = s.o.recallNodes(s.named); known != nil {
 			v.Unseen = append(v.Unseen, "nodes that joined after "+listed.Local().Format(time.DateTime)+", when the keepers last listed them")
 		} else {
-			v.Unseen = append(v.Unseen, "the nodes, which only the keepers can list: name them with --node")
+			v.Unseen = append(v.Unseen, "the nodes, because the keepers did not list them: give their addresses with --node")
 		}
 	case s.named != nil:
 		s.o.rememberNodes(s.named, known)
@@ -137,7 +137,7 @@ func (s *Survey) Look(ctx context.Context) (*health.View, error) {
 	}
 	v.Nodes = s.askNodes(ctx, known, here)
 	if len(v.Keepers) == 0 && v.KeepersErr == "" && v.KeepersRefusal == "" && slices.ContainsFunc(v.Nodes, followsKeepers) {
-		v.Unseen = append(v.Unseen, "the keepers: name them with --keeper or --context")
+		v.Unseen = append(v.Unseen, "the keepers: give their addresses with --keeper or --context")
 	}
 	v.Now = s.o.Now()
 	return v, nil
@@ -194,7 +194,7 @@ func (s *Survey) askKeepers(ctx context.Context, v *health.View) ([]keeperapi.No
 	if best < 0 && len(errs) > 0 {
 		switch i := slices.IndexFunc(errs, isRefusal); {
 		case i < 0 && slices.ContainsFunc(errs, isLeaderless):
-			v.KeepersRefusal, v.Leaderless = "without a leader they cannot check the caller's rights", true
+			v.KeepersRefusal, v.Leaderless = "the keepers cannot check permissions without a leader", true
 		case i < 0:
 			v.KeepersErr = KeeperCause(errs[0])
 		case s.o.Named == nil:
@@ -214,7 +214,7 @@ func (s *Survey) askKeepers(ctx context.Context, v *health.View) ([]keeperapi.No
 	known, err := s.keepers[best].Nodes(ctx, keeperapi.Read{Stale: !led || answers[best].Status.LeaderID == answers[best].Status.ID})
 	if err != nil || !led && len(known) == 0 { // a keeper that has restarted without a leader may know nothing
 		if s.named == nil {
-			v.Unseen = append(v.Unseen, "the other nodes: the keeper of this machine cannot list them")
+			v.Unseen = append(v.Unseen, "the other nodes: this machine's keeper cannot list them")
 		}
 		return nil, nil
 	}
@@ -244,7 +244,7 @@ func (s *Survey) askNodes(ctx context.Context, known []keeperapi.NodeInfo, here 
 			*n = s.askNode(ctx, c, patience)
 			n.Alive, n.LastSeen = k.DeadForMS == 0 && (n.Alive || k.Connected), k.Seen.Go()
 			if k.DeadForMS > 0 && !strings.Contains(k.Address, "://") {
-				n.Err = "the keepers have lost it"
+				n.Err = "the keepers have lost contact with the node"
 			}
 		})
 	}

@@ -51,7 +51,7 @@ func OneOf(value string, of []string) error {
 	if best := knob.Closest(value, of); best != "" && len(value) > 2 {
 		return fmt.Errorf("did you mean %s?", best)
 	}
-	return fmt.Errorf("want one of %s", strings.Join(of, ", "))
+	return fmt.Errorf("expected one of %s", strings.Join(of, ", "))
 }
 
 // Seconds is the value of -w: seconds as a number or a duration, one second
@@ -63,9 +63,9 @@ func (s *Seconds) Set(text string) error {
 	d, err := parseSeconds(text)
 	switch {
 	case err != nil:
-		err = errors.New("want seconds, such as 2, 0.5 or 500ms")
+		err = errors.New("expected seconds, such as 2, 0.5 or 500ms")
 	case d < 100*time.Millisecond:
-		err = errors.New("want at least 0.1 seconds")
+		err = errors.New("expected at least 0.1 seconds")
 	default:
 		err = knob.OneMeaning(text, d.String())
 	}
@@ -109,7 +109,7 @@ func (s *Span) Set(text string) error {
 	return nil
 }
 
-var errSpan = errors.New("want a time above zero, for example 10m, 12h or 90d")
+var errSpan = errors.New("expected a positive duration, for example 10m, 12h or 90d")
 
 func (s *Span) String() string {
 	if s == nil || s.D == 0 {
@@ -159,11 +159,11 @@ func FlagOf(c *cli.Context, name string) cli.Flag {
 func wanted(f cli.Flag) string {
 	switch f.(type) {
 	case *cli.IntFlag, *cli.Int64Flag:
-		return "want a whole number"
+		return "expected a whole number"
 	case *cli.UintFlag, *cli.Uint64Flag:
-		return "want a whole number, not below 0"
+		return "expected a whole number, 0 or greater"
 	case *cli.Float64Flag:
-		return "want a number"
+		return "expected a number"
 	}
 	return "invalid value: see --help"
 }
@@ -180,7 +180,7 @@ func ParseRate(s string) (float64, error) {
 	}
 	v, err := strconv.ParseFloat(text, 64)
 	if err != nil || !(v > 0 && v < 1e9) {
-		return 0, fmt.Errorf("rate %q: want a number per second such as 1000/s", s)
+		return 0, fmt.Errorf("rate %q: expected a number per second such as 1000/s", s)
 	}
 	return v * scale, nil
 }
@@ -193,7 +193,7 @@ func ParseMaxCPU(text string) (float64, error) {
 		v /= 100
 	}
 	if err != nil || !(v >= 0 && v <= 1) {
-		return 0, Usagef("--max-cpu %s: want 0%% to 100%%, for example 2%%", text)
+		return 0, Usagef("--max-cpu %s: expected 0%% to 100%%, for example 2%%", text)
 	}
 	return v, nil
 }

@@ -70,7 +70,7 @@ func (o *Options) append() func(*View, error) error {
 	said := ""
 	return func(v *View, err error) error {
 		if err != nil && err.Error() != said {
-			fmt.Fprintf(o.Err, "pushctl: %v; asking again\n", err)
+			fmt.Fprintf(o.Err, "pushctl: %v; retrying\n", err)
 		}
 		if said = ""; err != nil {
 			said = err.Error()
@@ -93,7 +93,7 @@ func (o *Options) screenLines(v *View, old bool, err error) []string {
 	}
 	if err != nil {
 		lines = append(lines, "")
-		for l := range strings.SplitSeq(err.Error()+"; asking again", "\n") {
+		for l := range strings.SplitSeq(err.Error()+"; retrying", "\n") {
 			lines = append(lines, o.Style.Apply(table.Bad, l))
 		}
 	}
@@ -113,7 +113,7 @@ type Screen struct {
 func (s *Screen) Draw(lines []string) error {
 	w, h := s.Size()
 	if len(lines) >= h && h > 1 {
-		more := fmt.Sprintf("… %d more lines than this terminal has", len(lines)-(h-2))
+		more := fmt.Sprintf("… %d more lines do not fit in this terminal", len(lines)-(h-2))
 		lines = append(slices.Clone(lines[:h-2]), more)
 	}
 	var b strings.Builder

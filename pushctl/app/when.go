@@ -89,5 +89,5 @@ func parseDated(text string, now time.Time) (time.Time, bool) {
 }
 
 func badWhen(text string) error {
-	return Usagef("%q is not a valid time: write %s", text, WhenForms)
+	return Usagef("%q is not a valid time: use a form such as %s", text, WhenForms)
 }

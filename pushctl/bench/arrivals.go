@@ -20,7 +20,7 @@ func newSchedule(name string, rate float64, rng *rand.Rand) (schedule, error) {
 	case "poisson":
 		return func() float64 { return gap * rng.ExpFloat64() }, nil
 	}
-	return nil, fmt.Errorf("arrivals %q: want constant or poisson", name)
+	return nil, fmt.Errorf("arrivals %q: expected constant or poisson", name)
 }
 
 // chooser picks the number of the user that gets the next message.
@@ -32,7 +32,7 @@ func newChooser(name string, n int, rng *rand.Rand) (chooser, error) {
 	kind, exp, has := strings.Cut(name, "=")
 	switch {
 	case n < 1:
-		return nil, fmt.Errorf("%d users: want one or more", n)
+		return nil, fmt.Errorf("%d users: expected one or more", n)
 	case kind == "" || name == "uniform":
 		return func() int { return rng.IntN(n) }, nil
 	case kind == "zipf":
@@ -46,7 +46,7 @@ func newChooser(name string, n int, rng *rand.Rand) (chooser, error) {
 		z := rand.NewZipf(rng, s, 1, uint64(n-1))
 		return func() int { return int(z.Uint64()) }, nil
 	}
-	return nil, fmt.Errorf("users %q: want uniform or zipf", name)
+	return nil, fmt.Errorf("users %q: expected uniform or zipf", name)
 }
 
 // payload builds publish lines.

@@ -54,19 +54,19 @@ func NewTarget(clients string, node *pushdapi.Client) (*Target, error) {
 	}
 	addr, err := netip.ParseAddrPort(strings.Replace(clients, "localhost", "127.0.0.1", 1))
 	if err != nil {
-		return nil, fmt.Errorf("client listener %q: want an address and port such as 127.0.0.1:7400 (--addr)", clients)
+		return nil, fmt.Errorf("client listener %q: expected an address and port such as 127.0.0.1:7400 (--addr)", clients)
 	}
 	if !addr.Addr().IsLoopback() {
-		return nil, fmt.Errorf("%v is not this machine: bench sends load over loopback only; run it where the node runs", addr)
+		return nil, fmt.Errorf("%v is not a loopback address: bench only sends load over loopback; run it on the node's machine", addr)
 	}
 	if !addr.Addr().Is4() {
-		return nil, fmt.Errorf("%v: bench needs an IPv4 address for its many source addresses; use 127.0.0.1 (--addr)", addr)
+		return nil, fmt.Errorf("%v: bench needs an IPv4 address, because it connects from many source addresses; use --addr with 127.0.0.1", addr)
 	}
 	network, dial, _ := pushdapi.Target(node.Addr())
 	if network == "tcp" {
 		host, _, _ := net.SplitHostPort(dial)
 		if ip, err := netip.ParseAddr(host); host != "localhost" && (err != nil || !ip.IsLoopback()) {
-			return nil, fmt.Errorf("node %s is not this machine: bench sends load over loopback only; run it where the node runs", node.Addr())
+			return nil, fmt.Errorf("node %s is not on a loopback address: bench only sends load over loopback; run it on the node's machine", node.Addr())
 		}
 	}
 	return &Target{Clients: addr, Node: node, PID: findPID(network, dial)}, nil
@@ -97,10 +97,10 @@ func findPID(network, addr string) int {
 }
 
 // ErrInvalid is wrapped when a run proves nothing about the node.
-var ErrInvalid = errors.New("run is not valid")
+var ErrInvalid = errors.New("the run is not valid")
 
 // ErrLost is wrapped when messages were lost, doubled or reordered.
-var ErrLost = errors.New("messages went wrong")
+var ErrLost = errors.New("the run had delivery errors")
 
 // writeFile writes a report beside others, whole or not at all.
 func writeFile(path string, write func(io.Writer) error) (err error) {

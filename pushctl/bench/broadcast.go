@@ -58,7 +58,7 @@ func RunBroadcast(ctx context.Context, out *Out, t *Target, b Broadcast) (*Repor
 		out.linef("alone          server %s cpu per million, last receipt p50 %s  max %s", get(r.report, "broadcast_cpu_per_million"),
 			get(r.report, "broadcast_last_p50"), get(r.report, "broadcast_last_max"))
 		if busy != nil {
-			out.linef("over %s  last receipt p50 %s  max %s, unicast p99 meanwhile %s", rateText(b.Rate),
+			out.linef("with %s  last receipt p50 %s  max %s, unicast p99 meanwhile %s", rateText(b.Rate),
 				get(r.report, "busy_broadcast_last_p50"), get(r.report, "busy_broadcast_last_max"), get(r.report, "unicast_during_broadcast_p99"))
 		}
 	})
@@ -87,7 +87,7 @@ func (r *Report) castFigures(quiet, busy *cast) {
 	r.castLast("busy_broadcast_last", busy)
 	r.latency("unicast_during_broadcast", quantiles(&busy.unicast))
 	if busy.missing > 0 {
-		r.wrong("%s of broadcasts over unicasts did not arrive within %v", units.Plural(busy.missing, "delivery"), castTimeout)
+		r.wrong("%s of broadcasts sent during unicast traffic did not arrive within %v", units.Plural(busy.missing, "delivery"), castTimeout)
 	}
 }
 
@@ -123,7 +123,7 @@ func (r *run) busyCasts(ctx context.Context, b Broadcast) (*cast, error) {
 // casts sends n broadcasts of size bytes one after another.
 func (r *run) casts(ctx context.Context, n, size int) (*cast, error) {
 	if size < PayloadMin {
-		return nil, fmt.Errorf("broadcast of %d bytes: the time stamp needs %d or more", size, PayloadMin)
+		return nil, fmt.Errorf("a broadcast of %d bytes is too small: the timestamp needs at least %d bytes", size, PayloadMin)
 	}
 	sum := new(cast)
 	clock, body := swarm.NewClock(), newPayload(size, castKind)

@@ -24,10 +24,10 @@ func (r *Report) sheet() *chart.Sheet {
 		say(true, "Not valid: %s", w)
 	}
 	for _, w := range r.Wrong {
-		say(true, "Wrong: %s", w)
+		say(true, "Error: %s", w)
 	}
 	if len(r.Invalid) == 0 {
-		say(false, "Valid: the generator was in time and reached its rate.")
+		say(false, "Valid: the load generator kept to its schedule and reached its rate.")
 	}
 	for _, n := range r.Notes {
 		say(false, "Note: %s", n)

@@ -19,7 +19,7 @@ func Bench(e *app.Env) *cli.Command { return withPeers(e, peers{}) }
 
 func withPeers(e *app.Env, p peers) *cli.Command {
 	return &cli.Command{
-		Name: "bench", Category: "experiment", Usage: "put load on this machine's node and measure it",
+		Name: "bench", Category: "experiment", Usage: "load-test the node on this machine",
 		UsageText: "pushctl bench COMMAND [FLAG]…",
 		Description: `Latency is measured from the time at which a message was scheduled, so a stall of the node or the generator cannot hide it. An invalid run is reported and exits with status 1. Only loopback addresses are accepted. Ctrl-C ends a run early and still prints the report.
 
@@ -32,13 +32,13 @@ func withPeers(e *app.Env, p peers) *cli.Command {
 
 func benchFlood(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "flood", Usage: "hold many connections",
+		Name: "flood", Usage: "open many connections and keep them open",
 		UsageText: "pushctl bench flood [--conns N] [--for TIME]",
 		Description: `Prints the plan first, and refuses to start if the machine's limits are too low. Then prints {connected, closed, received} every second.
 
   pushctl bench flood --conns 15000 --ramp 2000/s --profile fast,slow=1%,stalled=0.5% --for 60s`,
 		Flags: app.Flags(clientFlags(10_000), reportFlag(""),
-			&cli.DurationFlag{Name: "for", Usage: "hold them for `TIME`; 0 until interrupted", Value: time.Minute}),
+			&cli.DurationFlag{Name: "for", Usage: "keep the connections open for `TIME`; 0 means until interrupted", Value: time.Minute}),
 		Action: benchAction(e, func(b *benchRun) (*Report, error) {
 			cl, err := b.clients()
 			if err != nil {
@@ -81,7 +81,7 @@ func benchSoak(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "soak", Usage: "load the node with connections and messages",
 		UsageText: "pushctl bench soak [--conns N] [--rate R] [--for TIME]",
-		Description: `With --report NAME it writes NAME.json, NAME.html and NAME.png. --rate max publishes as fast as receipts return, and reports the node's deliveries per CPU-second.
+		Description: `With --report NAME it writes NAME.json, NAME.html and NAME.png. --rate max publishes as fast as the clients receive the messages, and reports the node's deliveries per CPU-second.
 
   pushctl bench soak --conns 10000 --rate 1000/s --for 60s
   pushctl bench soak --rate max --for 10s`,
@@ -109,11 +109,11 @@ func benchBroadcast(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "broadcast", Usage: "measure broadcasts, alone and during other traffic",
 		UsageText: "pushctl bench broadcast [--conns N]",
-		Description: `Measures the CPU time per million deliveries, the time until the last client has a broadcast, and the effect on concurrent unicast traffic.
+		Description: `Measures the CPU time per million deliveries, the time until the last client has received a broadcast, and the effect on concurrent unicast traffic.
 
   pushctl bench broadcast --conns 10000 --bytes 256`,
 		Flags: app.Flags(clientFlags(10_000), reportFlag(""), allowFlags(),
-			&cli.IntFlag{Name: "bytes", Usage: "`N` bytes of data in a broadcast", Value: 256},
+			&cli.IntFlag{Name: "bytes", Usage: "send `N` bytes of data in each broadcast", Value: 256},
 			&cli.IntFlag{Name: "rounds", Usage: "send `N` broadcasts of each kind", Value: 10},
 			&cli.StringFlag{Name: "rate", Usage: "also send `R` unicast messages per second", Value: "2000/s"}),
 		Action: benchAction(e, func(b *benchRun) (*Report, error) {
@@ -133,17 +133,17 @@ func benchBroadcast(e *app.Env) *cli.Command {
 
 func benchFloor(e *app.Env, p peers) *cli.Command {
 	return &cli.Command{
-		Name: "floor", Usage: "compare the node with a bare server",
+		Name: "floor", Usage: "compare the node with a minimal baseline server",
 		UsageText: "pushctl bench floor [--conns N] [--rates R,R]",
-		Description: `The bare server uses one thread, one epoll instance and one write per message, so it is the baseline for this machine. The two servers alternate, so that noise on the machine affects both equally. Compare the ratios, not the absolute numbers.
+		Description: `The baseline server uses one thread, one epoll instance and one write per message. The two servers alternate, so that noise on the machine affects both equally. Compare the ratios, not the absolute numbers.
 
   pushctl bench floor --conns 9000 --rates 100/s,1000/s,10000/s --rounds 6`,
 		Flags: app.Flags(clientFlags(9_000), reportFlag(""), allowFlags(),
-			&cli.StringFlag{Name: "rates", Usage: "messages per second, `R,R,…`", Value: "1000/s"},
-			&cli.IntFlag{Name: "size", Usage: "`N` bytes of data in a message", Value: 200},
-			&cli.IntFlag{Name: "bytes", Usage: "`N` bytes of data in a broadcast, 0 for none", Value: 256},
+			&cli.StringFlag{Name: "rates", Usage: "measure at the rates `R,R,…`, in messages per second", Value: "1000/s"},
+			&cli.IntFlag{Name: "size", Usage: "send `N` bytes of data in each message", Value: 200},
+			&cli.IntFlag{Name: "bytes", Usage: "send `N` bytes of data in each broadcast; 0 skips broadcasts", Value: 256},
 			&cli.IntFlag{Name: "rounds", Usage: "run `N` rounds with each server", Value: 6},
-			&cli.DurationFlag{Name: "phase", Usage: "each phase takes `TIME`", Value: 4 * time.Second}),
+			&cli.DurationFlag{Name: "phase", Usage: "run each phase for `TIME`", Value: 4 * time.Second}),
 		Action: benchAction(e, func(b *benchRun) (*Report, error) {
 			cl, err := b.clients()
 			if err != nil {
@@ -154,7 +154,7 @@ func benchFloor(e *app.Env, p peers) *cli.Command {
 			for _, s := range strings.Split(b.String("rates"), ",") {
 				rate, err := app.ParseRate(s)
 				if err != nil || rate == 0 {
-					return nil, app.Usagef("--rates %s: want rates such as 100/s,1000/s (full speed is always measured)", b.String("rates"))
+					return nil, app.Usagef("--rates %s: expected rates such as 100/s,1000/s (full speed is always measured)", b.String("rates"))
 				}
 				f.Rates = append(f.Rates, rate)
 			}
@@ -198,12 +198,12 @@ func benchDemo(e *app.Env) *cli.Command {
   pushctl bench demo &
   pushctl top --by wait -w`,
 		Flags: app.Flags([]cli.Flag{addrFlag()},
-			&cli.IntFlag{Name: "conns", Usage: "`N` connections", Value: 50},
-			&cli.StringFlag{Name: "rate", Usage: "`R` messages per second", Value: "200/s"}),
+			&cli.IntFlag{Name: "conns", Usage: "open `N` connections", Value: 50},
+			&cli.StringFlag{Name: "rate", Usage: "publish `R` messages per second", Value: "200/s"}),
 		Action: benchAction(e, func(b *benchRun) (*Report, error) {
 			rate, err := app.ParseRate(b.String("rate"))
 			if err != nil || rate == 0 {
-				return nil, app.Usagef("--rate %s: want a number per second such as 200/s", b.String("rate"))
+				return nil, app.Usagef("--rate %s: expected a number per second such as 200/s", b.String("rate"))
 			}
 			return nil, RunDemo(b.Context.Context, b.out, b.target, Demo{Conns: b.Int("conns"), Rate: rate})
 		}),
@@ -217,13 +217,13 @@ func addrFlag() cli.Flag {
 func clientFlags(conns int) []cli.Flag {
 	return []cli.Flag{
 		addrFlag(),
-		&cli.IntFlag{Name: "conns", Aliases: []string{"n"}, Usage: "hold `N` connections", Value: conns},
+		&cli.IntFlag{Name: "conns", Aliases: []string{"n"}, Usage: "open `N` connections", Value: conns},
 		&cli.StringFlag{Name: "ramp", Usage: "open `R` connections per second, or max for thousands at once", Value: "5000/s"},
 		&cli.BoolFlag{Name: "tls", Usage: "connect with wss:// or https://, without verifying the certificate; automatic if the node has only TLS listeners"},
-		&cli.StringFlag{Name: "proto", Usage: "`MIX` of ws, sse, stream, poll, as in ws,sse=10%", Value: "ws"},
-		&cli.StringFlag{Name: "profile", Usage: "`MIX` of fast, slow, stalled, half-open, silent, churn, as in fast,slow=1%", Value: "fast"},
-		&cli.IntFlag{Name: "slow-bytes", Usage: "a slow reader reads `N` bytes per second", Value: 200},
-		&cli.DurationFlag{Name: "churn", Usage: "a churning client stays for `TIME` on average", Value: 10 * time.Second},
+		&cli.StringFlag{Name: "proto", Usage: "use this `MIX` of the transports ws, sse, stream and poll, such as ws,sse=10%", Value: "ws"},
+		&cli.StringFlag{Name: "profile", Usage: "use this `MIX` of the client behaviours fast, slow, stalled, half-open, silent and churn, such as fast,slow=1%", Value: "fast"},
+		&cli.IntFlag{Name: "slow-bytes", Usage: "slow clients read `N` bytes per second", Value: 200},
+		&cli.DurationFlag{Name: "churn", Usage: "clients with the churn profile reconnect after `TIME` on average", Value: 10 * time.Second},
 		&cli.BoolFlag{Name: "reconnect", Usage: "reconnect after the node closes a connection"},
 		&cli.StringFlag{Name: "unshare", Usage: "give each worker its own descriptor table: auto, on or off", Value: "auto"},
 		&cli.IntFlag{Name: "workers", Usage: "run `N` event loops for the clients; 0 is automatic"},
@@ -233,21 +233,21 @@ func clientFlags(conns int) []cli.Flag {
 func publishFlags(rate string) []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Name: "rate", Usage: "publish `R` messages per second, or max", Value: rate},
-		&cli.StringFlag{Name: "arrivals", Usage: "constant or poisson `GAPS` between messages", Value: "constant"},
-		&cli.StringFlag{Name: "choice", Usage: "pick users with the distribution `LAW`: uniform or zipf (zipf=1.2)", Value: "uniform"},
-		&cli.IntFlag{Name: "size", Usage: "`N` bytes of data in a message", Value: 200},
+		&cli.StringFlag{Name: "arrivals", Usage: "distribution of the `GAPS` between messages: constant or poisson", Value: "constant"},
+		&cli.StringFlag{Name: "choice", Usage: "pick users with this `DISTRIBUTION`: uniform or zipf (zipf=1.2)", Value: "uniform"},
+		&cli.IntFlag{Name: "size", Usage: "send `N` bytes of data in each message", Value: 200},
 		&cli.IntFlag{Name: "window", Usage: "with --rate max, keep `N` messages in flight; 0 is automatic"},
 	}
 }
 
 func reportFlag(base string) cli.Flag {
-	return &cli.StringFlag{Name: "report", Usage: "write `NAME`.json, .html and .png; empty for none", Value: base}
+	return &cli.StringFlag{Name: "report", Usage: "write the report to `NAME`.json, .html and .png; an empty name writes no files", Value: base}
 }
 
 func allowFlags() []cli.Flag {
 	return []cli.Flag{
-		&cli.BoolFlag{Name: "allow-invalid", Usage: "exit 0 even if the generator was late or missed its rate"},
-		&cli.BoolFlag{Name: "allow-loss", Usage: "exit 0 even if there were delivery errors"},
+		&cli.BoolFlag{Name: "allow-invalid", Usage: "exit with status 0 even if the load generator fell behind or missed its rate"},
+		&cli.BoolFlag{Name: "allow-loss", Usage: "exit with status 0 even if there were delivery errors"},
 	}
 }
 
@@ -267,10 +267,10 @@ func benchAction(e *app.Env, f func(*benchRun) (*Report, error)) cli.ActionFunc 
 			return err
 		}
 		if c.Duration("for") < 0 {
-			return app.Usagef("--for %s: want a time above zero, such as 60s", c.Duration("for"))
+			return app.Usagef("--for %s: expected a positive duration, such as 60s", c.Duration("for"))
 		}
 		if len(nodes) > 1 {
-			return app.Usagef("bench loads one node; name one with --node")
+			return app.Usagef("bench tests one node at a time; select the node with --node")
 		}
 		b := &benchRun{Context: c, out: &Out{Progress: o.Out, Now: o.Now}}
 		if !o.ForPeople() {
@@ -311,7 +311,7 @@ func (b *benchRun) clients() (Clients, error) {
 	c.Conns = b.Int("conns")
 	rate, err := app.ParseRate(b.String("ramp"))
 	if err != nil {
-		return c, app.Usagef("--ramp %s: want connections per second such as 500/s, or max", b.String("ramp"))
+		return c, app.Usagef("--ramp %s: expected connections per second such as 500/s, or max", b.String("ramp"))
 	}
 	if c.Rate = rate; rate == 0 {
 		// More at once than these would wait for their own processor. Who is sent
@@ -327,7 +327,7 @@ func (b *benchRun) clients() (Clients, error) {
 	switch c.Unshare {
 	case "auto", "on", "off":
 	default:
-		return c, app.Usagef("--unshare %s: want auto, on or off", c.Unshare)
+		return c, app.Usagef("--unshare %s: expected auto, on or off", c.Unshare)
 	}
 	c.SlowBytes, c.ChurnMean = b.Int("slow-bytes"), b.Duration("churn")
 	c.Reconnect, c.Workers = b.Bool("reconnect"), b.Int("workers")

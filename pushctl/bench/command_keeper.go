@@ -13,12 +13,12 @@ func benchKeeper(e *app.Env, p peers) *cli.Command {
 	return &cli.Command{
 		Name: "keeper", Usage: "measure how fast a change reaches many nodes",
 		UsageText: "pushctl bench keeper [--watchers N,N] [--sets N] [--writers N --for TIME]",
-		Description: `Simulates nodes that have their own group and their own knob. Real nodes are not affected, and only the history of bench.value remains. A change is complete when the last node has confirmed it. --etcd alternates with an etcd cluster that has the same number of watchers.
+		Description: `Simulates nodes that use a separate label and a separate knob. Real nodes are not affected, and only the history of bench.value remains. A change is complete when the last node has confirmed it. With --etcd, the same test also runs against an etcd cluster, in alternating rounds.
 
   pushctl bench keeper --watchers 1,100,1000 --sets 200
   pushctl bench keeper --watchers 1 --writers 64 --for 10s    # kill the leader meanwhile`,
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "watchers", Usage: "simulate `N,N` nodes, in ascending order", Value: "1,100,1000"},
+			&cli.StringFlag{Name: "watchers", Usage: "simulate each of these numbers of nodes, `N,N` in ascending order", Value: "1,100,1000"},
 			&cli.IntFlag{Name: "sets", Usage: "make `N` changes for each number of nodes", Value: 100},
 			&cli.IntFlag{Name: "writers", Usage: "run `N` concurrent writers that do not wait for the nodes", Value: 64},
 			&cli.DurationFlag{Name: "for", Usage: "run the writers for `TIME`; 0 skips them", Value: 5 * time.Second},
@@ -39,7 +39,7 @@ func benchKeeper(e *app.Env, p peers) *cli.Command {
 			for _, w := range app.SplitList(c.String("watchers")) {
 				n, err := strconv.Atoi(w)
 				if err != nil || n < 1 || n > 20_000 {
-					return app.Usagef("bench keeper: --watchers %q: want numbers from 1 to 20000", w)
+					return app.Usagef("bench keeper: --watchers %q: expected numbers from 1 to 20000", w)
 				}
 				k.Watchers = append(k.Watchers, n)
 			}

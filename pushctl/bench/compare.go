@@ -39,10 +39,10 @@ const blockSeconds = 5
 func Compare(nameA string, a *Report, nameB string, b *Report) *Comparison {
 	c := &Comparison{A: nameA, B: nameB}
 	if a.Kind != b.Kind {
-		c.note("these are different runs: %s and %s", a.Kind, b.Kind)
+		c.note("the reports are from different kinds of benchmark: %s and %s", a.Kind, b.Kind)
 	}
 	if a.Machine != b.Machine {
-		c.note("made on different machines or Go versions: %v and %v", a.Machine, b.Machine)
+		c.note("the reports are from different machines or Go versions: %v and %v", a.Machine, b.Machine)
 	}
 	if a.Rate != b.Rate {
 		c.note("different rates: %s and %s", rateText(a.Rate), rateText(b.Rate))

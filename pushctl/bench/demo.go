@@ -57,7 +57,7 @@ func RunDemo(ctx context.Context, out *Out, t *Target, d Demo) error {
 	out.linef("demo: %d connections, %s, until interrupted", n, rateText(d.Rate))
 	for ctx.Err() == nil {
 		if err := demoPublish(ctx, t, n, d.Rate); err != nil && ctx.Err() == nil {
-			out.linef("demo: %v; trying again", err)
+			out.linef("demo: %v; retrying", err)
 		}
 		_ = pause(ctx, time.Second+rand.N(time.Second))
 	}

@@ -148,7 +148,7 @@ func (k *Keeper) check() error {
 		}
 		host, _, _ := net.SplitHostPort(target)
 		if ip, err := netip.ParseAddr(host); host != "localhost" && (err != nil || !ip.IsLoopback()) {
-			return fmt.Errorf("%s is not this machine: bench sends load over loopback only; run it where the keepers run", a)
+			return fmt.Errorf("%s is not a loopback address: bench only sends load over loopback; run it on the keepers' machine", a)
 		}
 	}
 	return nil
@@ -178,7 +178,7 @@ func (k *Keeper) crowds(ctx context.Context, out *Out, systems []crowd, n int) (
 	}
 	for i := range rows {
 		rows[i].Last, rows[i].Answered = spreadOf(last[i]), spreadOf(answered[i])
-		out.linef("%-7s %s: last has it p50 %s p99 %s, answered p50 %s p99 %s", rows[i].System, units.Plural(int64(n), "watcher"),
+		out.linef("%-7s %s: reached all p50 %s p99 %s, response p50 %s p99 %s", rows[i].System, units.Plural(int64(n), "watcher"),
 			span(rows[i].Last.P50), span(rows[i].Last.P99), span(rows[i].Answered.P50), span(rows[i].Answered.P99))
 	}
 	return rows, nil
@@ -199,7 +199,7 @@ func once(ctx context.Context, s crowd, value, n int) (last, answered float64, e
 	case at := <-r.done:
 		return at.Sub(begin).Seconds(), answered, nil
 	case <-ctx.Done():
-		return 0, 0, fmt.Errorf("%d watchers never saw the value", r.left.Load())
+		return 0, 0, fmt.Errorf("%d watchers did not receive the value", r.left.Load())
 	}
 }
 
@@ -281,7 +281,7 @@ func (c *keeperCrowd) scope() keeperapi.Scope { return keeperapi.Scope("bench=" 
 
 func (c *keeperCrowd) grow(ctx context.Context, n int) error {
 	if n < c.size {
-		return fmt.Errorf("crowds only grow: give --watchers in rising order")
+		return fmt.Errorf("the numbers in --watchers must be in ascending order")
 	}
 	for ; c.size < n; c.size++ {
 		m := &mob{crowd: c, id: fmt.Sprintf("bench-%s-%d", c.group, c.size)}
@@ -304,7 +304,7 @@ func (c *keeperCrowd) await(ctx context.Context, most int) error {
 	for c.size-len(c.ready) > most {
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("only %d of %d nodes were let in", len(c.ready), c.size)
+			return fmt.Errorf("only %d of %d simulated nodes could connect", len(c.ready), c.size)
 		case <-time.After(5 * time.Millisecond):
 		}
 	}
@@ -318,7 +318,7 @@ func (c *keeperCrowd) set(ctx context.Context, value int, wait bool) error {
 	}
 	a, err := c.client.Txn(ctx, r)
 	if err == nil && wait && a.Applied != nil && a.Applied.Applied != a.Applied.Of {
-		return fmt.Errorf("%d of %d nodes applied it", a.Applied.Applied, a.Applied.Of)
+		return fmt.Errorf("only %d of %d nodes applied the change", a.Applied.Applied, a.Applied.Of)
 	}
 	return err
 }
@@ -342,7 +342,7 @@ type mob struct {
 }
 
 func (m *mob) Hello(definition bool) keeperapi.Hello {
-	schema := keeperapi.Schema{{Name: benchKnob, Type: "int", Default: "-1", Min: "-1", Max: "1000000000", Acts: "live", Help: "Of a benchmark."}}
+	schema := keeperapi.Schema{{Name: benchKnob, Type: "int", Default: "-1", Min: "-1", Max: "1000000000", Acts: "live", Help: "A value used only by pushctl bench keeper."}}
 	h := keeperapi.Hello{From: m.position, Join: keeperapi.Join{ID: m.id, Epoch: m.crowd.group, Version: "bench",
 		Labels: map[string]string{"bench": m.crowd.group}, Schema: schema.Hash(), Knobs: keeperapi.Ack{Applied: m.revision}}}
 	if definition {

@@ -129,17 +129,17 @@ func (r *Report) judge(p *Published, asked float64) {
 		return
 	}
 	if lag.P99 > lagMax.Seconds() {
-		r.invalid("the generator was late: p99 %s, limit %s; this machine is too busy, give it fewer connections or a lower rate",
+		r.invalid("the load generator fell behind schedule: p99 %s, limit %s; this machine is too busy, so use fewer connections or a lower rate",
 			span(lag.P99), span(lagMax.Seconds()))
 	}
 	achieved := float64(p.Sent) / seconds
 	r.figure("publish_rate", achieved, "1/s", Higher)
 	if achieved < 0.98*asked {
-		why := "the generator did not keep up"
+		why := "the load generator did not keep up"
 		if p.Blocked.Seconds() > 0.05*seconds {
-			why = "the node held the publisher back for " + span(p.Blocked.Seconds())
+			why = "the node blocked the publisher for " + span(p.Blocked.Seconds())
 		}
-		r.invalid("asked for %s messages/s and reached %s: %s", whole(asked), whole(achieved), why)
+		r.invalid("the target was %s messages/s, but the run reached %s: %s", whole(asked), whole(achieved), why)
 	}
 }
 
@@ -150,13 +150,13 @@ func (r *Report) check(c swarm.Counts, p *Published, received int64, exact bool)
 		r.wrong("%s lost without a gap frame", units.Plural(c.Lost, "message"))
 	}
 	if c.Duplicates > 0 {
-		r.wrong("%s came twice", units.Plural(c.Duplicates, "message"))
+		r.wrong("%s arrived twice", units.Plural(c.Duplicates, "message"))
 	}
 	if c.OutOfOrder > 0 {
 		r.wrong("%s out of order", units.Plural(c.OutOfOrder, "message"))
 	}
 	if c.Malformed > 0 {
-		r.wrong("%s not what the protocol allows", units.Plural(c.Malformed, "frame"))
+		r.wrong("%s violated the protocol", units.Plural(c.Malformed, "frame"))
 	}
 	if p == nil {
 		return

@@ -32,9 +32,9 @@ func TestTargetIsThisMachine(t *testing.T) {
 	f("127.0.0.1:7400", "127.0.0.1:7401", "")
 	f("localhost:7400", "localhost:7401", "")
 	f("127.0.0.1:7400", "/nowhere/admin.sock", "")
-	f("192.0.2.1:7400", "127.0.0.1:7401", "over loopback only")
-	f("127.0.0.1:7400", "192.0.2.1:7401", "over loopback only")
-	f("127.0.0.1:7400", "example.com", "over loopback only")
+	f("192.0.2.1:7400", "127.0.0.1:7401", "only sends load over loopback")
+	f("127.0.0.1:7400", "192.0.2.1:7401", "only sends load over loopback")
+	f("127.0.0.1:7400", "example.com", "only sends load over loopback")
 	f("[::1]:7400", "127.0.0.1:7401", "IPv4")
 	f("7400", "127.0.0.1:7401", "--addr")
 }

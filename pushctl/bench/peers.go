@@ -45,7 +45,7 @@ func (peers) fromSource(c *cli.Context) error {
 	defer os.RemoveAll(dir)
 	program := filepath.Join(dir, "bench")
 	if out, err := exec.CommandContext(c.Context, "go", "test", "-c", "-o", program, "github.com/pushfleet/pushfleet/pushctl/bench").CombinedOutput(); err != nil {
-		return app.Advise(errors.New(app.Short(c.Command)+": what it compares with comes with the source, and is built there by Go"),
+		return app.Advise(errors.New(app.Short(c.Command)+": this command must be run in a source checkout with Go installed, because it builds the other servers"),
 			"  in a checkout     cd pushfleet && pushctl "+app.Short(c.Command)+" …\n"+string(out))
 	}
 	cmd := exec.CommandContext(c.Context, program, os.Args[1:]...)

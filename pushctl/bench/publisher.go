@@ -97,7 +97,7 @@ type Publisher struct {
 // NewPublisher connects and sends the request head. ctx bounds the connecting.
 func NewPublisher(ctx context.Context, o Publish) (*Publisher, error) {
 	if o.Size < PayloadMin {
-		return nil, fmt.Errorf("size %d: the time stamp needs %d bytes or more", o.Size, PayloadMin)
+		return nil, fmt.Errorf("message size %d is too small: the timestamp needs at least %d bytes", o.Size, PayloadMin)
 	}
 	o.Burst = max(o.Burst, 1)
 	rng := rand.New(rand.NewPCG(o.Seed, 0xbe9c4))
@@ -301,7 +301,7 @@ func (p *Publisher) write() error {
 		return true
 	})
 	if err = cmp.Or(err, failed); err != nil {
-		return fmt.Errorf("publish: %w; the node's log says why it hung up", err)
+		return fmt.Errorf("publish: %w; see the node's log for why it closed the connection", err)
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -323,7 +323,7 @@ func (p *Publisher) answers() error {
 	in.Buffer(nil, pushdapi.LineMax)
 	if resp.StatusCode != http.StatusOK {
 		in.Scan()
-		return fmt.Errorf("publish: the node answers %q: %s", resp.Status, in.Bytes())
+		return fmt.Errorf("publish: the node responded with %q: %s", resp.Status, in.Bytes())
 	}
 	for in.Scan() {
 		p.mu.Lock()
@@ -340,9 +340,9 @@ func (p *Publisher) answers() error {
 func (p *Publisher) unanswered(err error) error {
 	sum := p.Snapshot()
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		return fmt.Errorf("publish: the node answered %d of %d messages within %v", sum.Lines, sum.Sent, drainMax)
+		return fmt.Errorf("publish: the node confirmed only %d of %d messages within %v", sum.Lines, sum.Sent, drainMax)
 	}
-	return fmt.Errorf("publish: %w: the node ended its answer after %d messages, before the last result; its log says why", err, sum.Lines)
+	return fmt.Errorf("publish: %w: the node ended its response after %d messages, before the last result; see the node's log", err, sum.Lines)
 }
 
 // add adds one result line. The last one repeats the whole stream's counts and

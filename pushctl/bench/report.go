@@ -161,7 +161,7 @@ func ReadReport(path string) (*Report, error) {
 		return nil, fmt.Errorf("%s is not a bench report: %w", path, err)
 	}
 	if r.Kind == "" {
-		return nil, fmt.Errorf("%s is not a bench report: it has no kind; write one with pushctl bench soak --report", path)
+		return nil, fmt.Errorf("%s is not a bench report: the field kind is missing; create a report with pushctl bench soak --report", path)
 	}
 	return r, nil
 }
@@ -178,7 +178,7 @@ func (r *Report) Write(base string) (names []string, err error) {
 			continue
 		}
 		if err := writeFile(base+f.ext, f.write); err != nil {
-			return names, fmt.Errorf("write report: %w; choose another place with --report", err)
+			return names, fmt.Errorf("write report: %w; choose another path with --report", err)
 		}
 		names = append(names, base+f.ext)
 	}

@@ -42,7 +42,7 @@ func newRun(out *Out, t *Target, kind string) *run {
 func (r *run) identify(ctx context.Context) error {
 	v, err := r.target.Node.Version(ctx)
 	if err != nil {
-		return fmt.Errorf("no node at %s: %w; start one (make run) or name it with --node", r.target.Node.Addr(), err)
+		return fmt.Errorf("cannot reach a node at %s: %w; start a node (make run) or select one with --node", r.target.Node.Addr(), err)
 	}
 	r.report.Node, r.report.Version = v.Node, v.Version
 	return nil
@@ -66,7 +66,7 @@ func (r *run) plan(c Clients) error {
 		s, err = swarm.New(o)
 	}
 	if err != nil {
-		return fmt.Errorf("cannot hold these connections: %w", err)
+		return fmt.Errorf("cannot open this many connections: %w", err)
 	}
 	r.swarm = s
 	p := s.Plan()
@@ -91,7 +91,7 @@ func (r *run) connect(ctx context.Context) error {
 	c, l := r.swarm.Snapshot(), r.swarm.Latency(false)
 	took := r.out.Now().Sub(begin)
 	q := quantiles(&l.Connect)
-	r.line(fmt.Sprintf("ramp %s/s, connect p99 %s, the last %s", whole(float64(c.Opened)/max(took.Seconds(), 1e-3)), span(q.P99), span(took.Seconds())))
+	r.line(fmt.Sprintf("ramp %s/s, connect p99 %s, finished in %s", whole(float64(c.Opened)/max(took.Seconds(), 1e-3)), span(q.P99), span(took.Seconds())))
 	r.report.figure("connect_rate", float64(c.Opened)/max(took.Seconds(), 1e-3), "1/s", Higher)
 	r.report.figure("connect_p99", q.P99, "s", Lower)
 	r.report.figure("connect_last", took.Seconds(), "s", Lower)
@@ -105,7 +105,7 @@ func (r *run) connect(ctx context.Context) error {
 		r.report.invalid("%s of %s connections could not be opened: %s", units.Count(c.GivenUp), units.Count(c.Target), reasons(c.FailedBy))
 	}
 	if c.Opened == 0 {
-		return fmt.Errorf("no connection opened: %s; is the client listener at %v (--addr)?", reasons(c.FailedBy), r.target.Clients)
+		return fmt.Errorf("no connection could be opened: %s; check that the client listener is at %v (--addr)", reasons(c.FailedBy), r.target.Clients)
 	}
 	return nil
 }
@@ -123,7 +123,7 @@ func (r *run) each(ctx context.Context, done <-chan struct{}) error {
 		case <-done:
 			return nil
 		case <-r.swarmDone():
-			return errors.New("the clients ended early")
+			return errors.New("the simulated clients stopped early")
 		case <-tick.C:
 			r.sample(ctx)
 		}
@@ -256,7 +256,7 @@ func (r *run) finish() {
 		c := r.swarm.Snapshot()
 		r.report.Clients = &c
 		if err := r.swarm.Close(); err != nil {
-			r.report.invalid("the clients broke: %v", err)
+			r.report.invalid("the simulated clients failed: %v", err)
 		}
 	}
 	if r.pub != nil {
@@ -264,6 +264,6 @@ func (r *run) finish() {
 		r.report.Published = p.report()
 	}
 	if _, err := processCPU(r.target.PID); r.target.PID > 0 && err != nil {
-		r.report.wrong("the node's process %d is gone; its log says why", r.target.PID)
+		r.report.wrong("the node's process %d has exited; see the node's log", r.target.PID)
 	}
 }

@@ -86,7 +86,7 @@ func (r *run) memory(ctx context.Context, before int64) string {
 	if before > 0 {
 		grown := float64(pss-before) / float64(n)
 		r.report.figure("memory_growth_per_connection", grown, "B", Lower)
-		text += fmt.Sprintf(", %s B without the %s of the empty node", whole(grown), units.Bytes(before))
+		text += fmt.Sprintf(", %s B excluding the idle node's %s", whole(grown), units.Bytes(before))
 	}
 	return text + r.flat()
 }
@@ -102,7 +102,7 @@ func RunFlood(ctx context.Context, out *Out, t *Target, l Load) (*Report, error)
 		return r.each(ctx, nil)
 	}, func() {
 		if n := r.report.Clients.Malformed; n > 0 {
-			r.report.wrong("%s frames were not what the protocol allows", units.Count(n))
+			r.report.wrong("%s frames violated the protocol", units.Count(n))
 		}
 	})
 }
@@ -132,7 +132,7 @@ func RunMsggen(ctx context.Context, out *Out, t *Target, l Load) (*Report, error
 		}
 		out.linef("sent %s in %s, %s/s   delivered %s  absent %s  kept %s", units.Count(p.Sent), span(r.report.Seconds),
 			whole(float64(p.Sent)/r.report.Seconds), units.Count(p.Result.Delivered), units.Count(p.Result.Absent), units.Count(p.Result.Kept))
-		out.linef("generator lag p50 %s  p99 %s  max %s   held back by the node %s", get(r.report, "generator_lag_p50"),
+		out.linef("generator lag p50 %s  p99 %s  max %s   blocked by the node %s", get(r.report, "generator_lag_p50"),
 			get(r.report, "generator_lag_p99"), get(r.report, "generator_lag_max"), span(p.Blocked.Seconds()))
 	})
 }
@@ -193,7 +193,7 @@ func (r *run) results(begin mark, p *Published, s *Load, err error) error {
 	exact := s.exact()
 	if st := r.stats(context.Background()); st != nil && st.Connections.Total > c.Open {
 		exact = false
-		r.report.note("the node has %s of others", units.Plural(st.Connections.Total-c.Open, "connection"))
+		r.report.note("the node also has %s from other clients", units.Plural(st.Connections.Total-c.Open, "connection"))
 	}
 	r.report.check(c, p, iv.received, exact && err == nil)
 	r.report.judge(p, s.Rate)
@@ -246,10 +246,10 @@ func (r *run) summary() {
 		r.out.linef("node  cpu %.2f s/10k msg, %s deliveries per cpu-s, %s switches/msg", cpu,
 			whole(each), get(rep, "switches_per_message"))
 	} else if r.target.PID == 0 {
-		r.out.linef("node  cpu not known: its process was not found (run as its user, or as root)")
+		r.out.linef("node  cpu unknown: process not found (run as the node's user, or as root)")
 	}
 	if c := rep.Clients; c != nil {
-		r.out.linef("lost %s, duplicates %s, out of order %s, announced as dropped %s",
+		r.out.linef("lost %s, duplicates %s, out of order %s, reported as dropped %s",
 			units.Count(c.Lost), units.Count(c.Duplicates), units.Count(c.OutOfOrder), units.Count(c.Declared))
 	}
 	if len(rep.Invalid) == 0 && rep.Rate > 0 {

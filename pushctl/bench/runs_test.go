@@ -101,7 +101,7 @@ func TestSoakSeesFaults(t *testing.T) {
 	}
 	f(func(n *fakeNode) { n.loseEvery = 50 }, "lost without a gap frame")
 	f(func(n *fakeNode) { n.loseEvery = 1 }, "did not arrive")
-	f(func(n *fakeNode) { n.doubleEvery = 50 }, "came twice")
+	f(func(n *fakeNode) { n.doubleEvery = 50 }, "arrived twice")
 	f(func(n *fakeNode) { n.refuse = true }, "refused")
 	f(func(n *fakeNode) { n.quiet = true }, "before the last result")
 }

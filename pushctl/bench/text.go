@@ -20,7 +20,7 @@ import (
 // reasons lists counted reasons, the most frequent first, at most four.
 func reasons(m map[string]int64) string {
 	if len(m) == 0 {
-		return "no reason known"
+		return "reason unknown"
 	}
 	keys := slices.SortedFunc(maps.Keys(m), func(a, b string) int {
 		return cmp.Or(cmp.Compare(m[b], m[a]), cmp.Compare(a, b))

@@ -18,18 +18,18 @@ func Closed(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "closed", Category: "look", Usage: "list closed connections and the reasons",
 		UsageText: "pushctl closed [--reason REASON] [-n N]",
-		Description: `The node keeps the most recent connections for each close reason, so that normal closes do not push slow clients out of the list. LEFT is the number of messages that were still queued.
+		Description: `The node keeps the most recent connections for each close reason, so that normal disconnects do not displace slow clients from the list. LEFT is the number of messages that were still queued.
 
   pushctl closed --reason slow
   pushctl closed -n 200 -o csv > closed.csv`,
 		Flags: []cli.Flag{
-			app.ChoiceFlag("reason", "only connections closed for `REASON`: "+strings.Join(push.CloseReasonNames(), ", "), "", push.CloseReasonNames()),
+			app.ChoiceFlag("reason", "show only connections closed for `REASON`: "+strings.Join(push.CloseReasonNames(), ", "), "", push.CloseReasonNames()),
 			&cli.IntFlag{Name: "n", Usage: "show at most `N` rows", Value: 50},
 		},
 		Action: e.On(0, 0, func(o *app.Options, c *cli.Context) error {
 			reason := c.String("reason")
 			if c.Int("n") < 1 {
-				return app.Usagef("-n %d: want at least 1", c.Int("n"))
+				return app.Usagef("-n %d: expected at least 1", c.Int("n"))
 			}
 			nodes, err := o.Clients(c.Context)
 			if err != nil {

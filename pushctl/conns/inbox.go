@@ -14,9 +14,9 @@ import (
 // Inbox tells what is stored for users who have not had it.
 func Inbox(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "inbox", Category: "look", Usage: "list backlogs of stored messages, or one user's",
+		Name: "inbox", Category: "look", Usage: "list the backlogs of stored messages, for all users or one",
 		UsageText: "pushctl inbox [-n N]\npushctl inbox [--user] USER\npushctl inbox migrate",
-		Description: `Stored messages wait until a client acknowledges them. TRIES counts the deliveries without an acknowledgement. After inbox.tries_max deliveries, the messages are PARKED and are not sent again. Any node can answer for the whole fleet.
+		Description: `Stored messages wait until a client acknowledges them. TRIES counts the deliveries without an acknowledgement. After inbox.tries_max deliveries, the messages are PARKED and are not sent again. Any node can report on the whole fleet.
 
   pushctl inbox
   pushctl inbox u-88121 -o json`,
@@ -25,7 +25,7 @@ func Inbox(e *app.Env) *cli.Command {
 		Subcommands: []*cli.Command{migrate(e)}, HideHelpCommand: true,
 		Action: e.On(0, 1, func(o *app.Options, c *cli.Context) error {
 			if c.Int("n") < 1 {
-				return app.Usagef("-n %d: want at least 1", c.Int("n"))
+				return app.Usagef("-n %d: expected at least 1", c.Int("n"))
 			}
 			nodes, err := o.Clients(c.Context)
 			if err != nil {

@@ -33,9 +33,9 @@ func Kick(e *app.Env) *cli.Command {
 			var ref app.ConnRef
 			switch {
 			case user == "" && id == "":
-				return app.Usagef("kick: no target: use pushctl kick ID, or pushctl kick --user USER")
+				return app.Usagef("kick: no target given: use pushctl kick ID, or pushctl kick --user USER")
 			case user != "" && id != "":
-				return app.Usagef("kick: either ID or --user, not both")
+				return app.Usagef("kick: give either a connection ID or --user, not both")
 			case user == "" && c.IsSet("bar"):
 				return app.Usagef("kick: --bar needs a user: pushctl kick --user USER --bar TIME")
 			case user == "":
@@ -90,12 +90,12 @@ func kickUser(ctx context.Context, o *app.Options, nodes []*pushdapi.Client, use
 	text := fmt.Sprintf("kicked %s of %s", units.Plural(int64(k.Kicked.Kicked), "connection"), table.Safe(user))
 	switch {
 	case k.Unanswered > 0:
-		text += fmt.Sprintf(", %d more as soon as their loop, which is busy, gets to it", k.Unanswered)
+		text += fmt.Sprintf("; %d more will be closed when their busy event loop responds", k.Unanswered)
 	case k.Kicked.Kicked == 0:
 		text = table.Safe(user) + " has no connection"
 	}
 	if bar != nil && *bar > 0 {
-		text += fmt.Sprintf(", and may not come back for %s", units.Seconds(bar.Seconds()))
+		text += fmt.Sprintf(", and banned the user for %s", units.Seconds(bar.Seconds()))
 	}
 	return cmp.Or(o.Print(app.One(k, func() []string { return []string{text} })), a.Err())
 }
@@ -120,7 +120,7 @@ func kickConn(ctx context.Context, o *app.Options, nodes []*pushdapi.Client, ref
 			for _, c := range a.Vals {
 				on = append(on, fmt.Sprintf("%s of %s", table.ConnID(c.Node, id), table.Safe(c.User)))
 			}
-			return app.Usagef("%s is open on several nodes: name one of %s, or choose with --node", id, strings.Join(on, ", "))
+			return app.Usagef("connection ID %s exists on several nodes: give one of %s, or select a node with --node", id, strings.Join(on, ", "))
 		}
 		holder = nodes[a.From[0]]
 	}

@@ -23,12 +23,12 @@ func Message(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "message", Category: "look", Usage: "show what happened to a message",
 		UsageText: "pushctl message ID [--user USER] [--since TIME] [-n N]",
-		Description: `ID is the id that the publisher gave the message. Each node keeps a history without payloads, up to history.bytes_max, and any node of a fleet answers for all of them. The exit status is 1 if no node has a record, and 3 if a node could not be asked, keeps no history, or has a history that begins after a message whose delivery is in doubt.
+		Description: `ID is the id that the publisher gave the message. Each node keeps a history without payloads, up to history.bytes_max. Any node can search the histories of the whole fleet. The exit status is 1 if no node has a record of the message. It is 3 if a node did not respond or keeps no history, or if delivery is uncertain and a node's history starts after the message was sent.
 
   pushctl message order-9
   pushctl message order-9 --user u-88121 -o json`,
-		Flags: append([]cli.Flag{&cli.StringFlag{Name: "user", Usage: "leave out the events of other users than `USER`"}},
-			historyFlags(since, "look back only this `TIME`, such as 10m")...),
+		Flags: append([]cli.Flag{&cli.StringFlag{Name: "user", Usage: "show only the events of `USER`"}},
+			historyFlags(since, "search only the last `TIME`, such as 10m")...),
 		Action: e.On(1, 1, func(o *app.Options, c *cli.Context) error {
 			q, err := historyQuery(c, since)
 			if err != nil {
@@ -53,7 +53,7 @@ func Message(e *app.Env) *cli.Command {
 			case len(trail.Events) == 0:
 				err = app.Told(errors.New("no node has a record of the message"))
 			case len(report.LateNodes) > 0:
-				err = app.Told(app.Partial(fmt.Errorf("the history of %s begins after the message", strings.Join(report.LateNodes, ", "))))
+				err = app.Told(app.Partial(fmt.Errorf("the history of %s starts after the message was sent", strings.Join(report.LateNodes, ", "))))
 			}
 			return cmp.Or(o.Print(&app.View{Docs: []any{report}, Rows: app.Anys(trail.Events),
 				Lines: func() []string { return table.Message(report, o.Now(), o.Wide(), o.Style) }}), err)
@@ -63,12 +63,12 @@ func Message(e *app.Env) *cli.Command {
 
 func historyFlags(since *app.Span, usage string) []cli.Flag {
 	return []cli.Flag{&cli.GenericFlag{Name: "since", Usage: usage, Value: since},
-		&cli.IntFlag{Name: "n", Usage: "at most `N` failures and N other events from each node's history", Value: pushdapi.EventsDefault}}
+		&cli.IntFlag{Name: "n", Usage: "show at most `N` failures and N other events from each node's history", Value: pushdapi.EventsDefault}}
 }
 
 func historyQuery(c *cli.Context, since *app.Span) (q pushdapi.HistoryQuery, err error) {
 	if q.N, q.Since = c.Int("n"), since.D; q.N < 1 || q.N > pushdapi.EventsMax {
-		return q, app.Usagef("-n %d: want 1 to %d", q.N, pushdapi.EventsMax)
+		return q, app.Usagef("-n %d: expected 1 to %d", q.N, pushdapi.EventsMax)
 	}
 	return q, nil
 }
@@ -96,7 +96,7 @@ func gatherEvents(ctx context.Context, nodes []*pushdapi.Client, q pushdapi.Hist
 	}
 	trail := table.MergeEvents(a.Vals, silent)
 	if blind := slices.Concat(trail.UnansweredNodes, trail.Off()); len(blind) > 0 {
-		return trail, cmp.Or(a.Err(), app.Told(app.Partial(fmt.Errorf("no history of %s", strings.Join(blind, ", ")))))
+		return trail, cmp.Or(a.Err(), app.Told(app.Partial(fmt.Errorf("no history is available from %s", strings.Join(blind, ", ")))))
 	}
 	return trail, nil
 }

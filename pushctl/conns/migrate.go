@@ -26,7 +26,7 @@ func migrate(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "migrate", Usage: "migrate the store from one replica to three",
 		UsageText: "pushctl inbox migrate [--wait TIME]",
-		Description: `Shows which node to restart next with --inbox 3, and exits when three replicas have all messages at their original positions. The nodes copy the data automatically; no message can be stored until they finish. The command itself changes nothing, so you can interrupt it.
+		Description: `Shows which node to restart next with --inbox 3, and exits when three replicas have all messages. Message positions do not change. The nodes copy the data automatically; no message can be stored until they finish. The command itself changes nothing, so you can interrupt it.
 
   pushctl inbox migrate
   pushctl inbox migrate --wait 0s`,
@@ -44,11 +44,11 @@ func migrate(e *app.Env) *cli.Command {
 				case err != nil && (first || time.Now().After(end)):
 					return err
 				case err != nil:
-					next = "no node answers"
+					next = "no node responds"
 				case next == "":
 					return o.Print(app.One(m, m.lines))
 				case time.Now().After(end):
-					return fmt.Errorf("not done: %s", next)
+					return fmt.Errorf("the migration is not finished: %s", next)
 				}
 				progress.Tell(next)
 				select {
@@ -84,11 +84,11 @@ func (m *migrated) look(ctx context.Context, node *pushdapi.Client, alone *strin
 	case in.Ready && len(in.Stores) == 0:
 		return "", fmt.Errorf("pushd %s does not report which nodes store messages: upgrade it first", table.Safe(s.Version))
 	case len(m.Nodes) == 0:
-		return "no node keeps messages: start three with --inbox 3", nil
+		return "no node stores messages: start three nodes with --inbox 3", nil
 	case len(m.Nodes) < 3 && (brings || !in.Ready): // with a NATS elsewhere one is enough
 		return "restart " + units.Plural(int64(3-len(m.Nodes)), "more node") + " with --inbox 3 and the same --keeper", nil
 	case brings:
-		return table.Safe(*alone) + " copies; if that lasts, see its log, and that port 7406 is open", nil
+		return table.Safe(*alone) + " is copying the messages; if this takes long, check its log and that port 7406 is open", nil
 	}
 	if next := m.awaitedCopy(in.State); next != "" {
 		return next, nil
@@ -97,7 +97,7 @@ func (m *migrated) look(ctx context.Context, node *pushdapi.Client, alone *strin
 		m.Waiting = all.Waiting
 		return "", nil
 	}
-	return "the three do not answer yet", nil
+	return "waiting for the three replicas to respond", nil
 }
 
 // awaitedCopy describes a replica that is not in sync, or else narrows Nodes to the replicas.
@@ -108,7 +108,7 @@ func (m *migrated) awaitedCopy(state *pushdapi.StoreState) string {
 	m.Nodes = nil
 	for _, r := range state.Replicas {
 		if m.Nodes = append(m.Nodes, r.Node); !r.InSync {
-			return table.Safe(r.Node) + " has no current copy; pushctl store shows the replicas"
+			return table.Safe(r.Node) + " is not in sync yet; pushctl store shows the replicas"
 		}
 	}
 	if len(m.Nodes) < 3 {
@@ -118,5 +118,5 @@ func (m *migrated) awaitedCopy(state *pushdapi.StoreState) string {
 }
 
 func (m *migrated) lines() []string {
-	return []string{fmt.Sprintf("%s have a copy each, with %s waiting", table.Safe(strings.Join(m.Nodes, ", ")), units.Plural(m.Waiting, "message"))}
+	return []string{fmt.Sprintf("%s each have a replica, with %s waiting", table.Safe(strings.Join(m.Nodes, ", ")), units.Plural(m.Waiting, "message"))}
 }

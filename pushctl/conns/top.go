@@ -19,7 +19,7 @@ func Top(e *app.Env) *cli.Command {
 		UsageText: "pushctl top [--by COLUMN] [--window S] [--where EXPR] [-n N] [-w [SECONDS]]\n" +
 			"pushctl top --pid P|--unit NAME [--port N,…] [--by COLUMN] [-n N] [-w]\n" +
 			"pushctl top tokens|groups|users|apps|addresses|refusals",
-		Description: `WAIT is how long a message sent now will wait. DRAIN is the time until the queue is empty: "never" if the queue grows, and "unsure" if the data is inconclusive. EXPR is evaluated on the node over conn, user, proto, age, queued, bytes, in, out, wait, drain, drops, rtt and peak; numbers may have a unit.
+		Description: `WAIT is how long a message sent now will wait. DRAIN is the time until the queue is empty: "never" if the queue grows, and "unsure" if the data is inconclusive. The node evaluates EXPR, which can use the fields conn, user, proto, age, queued, bytes, in, out, wait, drain, drops, rtt and peak; numbers may have a unit.
 
 With --pid or --unit, top reads the kernel's sockets of any server on this host. It then counts bytes instead of messages, and cannot see queues inside the server.
 
@@ -30,8 +30,8 @@ With --pid or --unit, top reads the kernel's sockets of any server on this host.
   pushctl top --pid 4711 -w     nginx, mosquitto or any other server`,
 		Flags: app.Flags([]cli.Flag{
 			app.ChoiceFlag("by", "sort by `COLUMN`, worst first: "+strings.Join(table.TopKeys(), ", "), "wait", table.TopKeys()),
-			app.ChoiceFlag("window", "rates over the last `S` seconds: 1, 10 or 100", "10", []string{"1", "10", "100"}),
-			&cli.StringFlag{Name: "where", Usage: "only connections for which `EXPR` is true"},
+			app.ChoiceFlag("window", "show rates over the last `S` seconds: 1, 10 or 100", "10", []string{"1", "10", "100"}),
+			&cli.StringFlag{Name: "where", Usage: "show only connections for which `EXPR` is true"},
 			&cli.IntFlag{Name: "n", Usage: "show at most `N` rows", Value: 20},
 			app.WatchFlag(every),
 		}, outside.Flags(), outside.MaxCPUFlag()),
@@ -41,7 +41,7 @@ With --pid or --unit, top reads the kernel's sockets of any server on this host.
 		}), e.On(0, 0, func(o *app.Options, c *cli.Context) error {
 			q := pushdapi.TopQuery{By: c.String("by"), Window: c.Int("window"), N: c.Int("n"), Where: c.String("where")}
 			if q.N < 1 {
-				return app.Usagef("-n %d: want at least 1", q.N)
+				return app.Usagef("-n %d: expected at least 1", q.N)
 			}
 			nodes, err := o.Clients(c.Context)
 			if err != nil {

@@ -189,7 +189,7 @@ func (m *topModel) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	case kickMsg:
 		m.note = "kicked " + msg.id
 		if msg.err != nil {
-			m.note = "not kicked: " + msg.err.Error()
+			m.note = "kick failed: " + msg.err.Error()
 		}
 		return m, m.ask()
 	case tea.KeyPressMsg:
@@ -238,7 +238,7 @@ func (m *topModel) takeConn(msg connMsg) {
 	if msg.err != nil {
 		m.note = app.Cause(msg.err)
 		if app.IsNotFound(msg.err) {
-			m.note = msg.id + " is gone: pushctl closed"
+			m.note = msg.id + " has closed: see pushctl closed"
 			m.mode = modeList
 		}
 		return

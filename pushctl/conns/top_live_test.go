@@ -192,10 +192,10 @@ func TestLiveFilter(t *testing.T) {
 	// One that the node refuses is shown, and the one before stays.
 	l.err = &pushdapi.Error{Status: 400, Message: "unknown name nosuch"}
 	l.keys("/", "ctrl+u", "nosuch", "enter")
-	l.want("filter refused: unknown name nosuch", "3.1f20.2")
+	l.want("invalid filter: unknown name nosuch", "3.1f20.2")
 	l.err = nil
 	l.look()
-	l.want("filter refused")
+	l.want("invalid filter")
 	if q := l.asked[len(l.asked)-1]; q.Where != "queued > 3" {
 		t.Errorf("after a refusal asked where %q", q.Where)
 	}
@@ -225,7 +225,7 @@ func TestLiveExplain(t *testing.T) {
 	// A connection that has gone meanwhile.
 	l.m.target, l.m.mode = "9.9.9", modeConn
 	l.do(l.m.askConn())
-	l.want("9.9.9 is gone: pushctl closed")
+	l.want("9.9.9 has closed: see pushctl closed")
 }
 
 func TestLiveKickAsksFirst(t *testing.T) {
@@ -247,10 +247,10 @@ func TestLiveSilentNodeAndRecovery(t *testing.T) {
 	l := newLiveTest(t)
 	l.err = &app.SilentError{Asked: 1, Silent: []app.SilentNode{{Addr: "/run/pushd/admin.sock", Err: errors.New("connection refused")}}}
 	l.look()
-	l.want("/run/pushd/admin.sock: connection refused, for", "asking again", "3.1f20.2")
+	l.want("/run/pushd/admin.sock: connection refused, for", "retrying", "3.1f20.2")
 	l.err = nil
 	l.look()
-	if s := strings.Join(l.screen(), "\n"); strings.Contains(s, "asking again") {
+	if s := strings.Join(l.screen(), "\n"); strings.Contains(s, "retrying") {
 		t.Errorf("after recovery:\n%s", s)
 	}
 }
@@ -266,7 +266,7 @@ func TestLiveOldAnswersAreNotShown(t *testing.T) {
 func TestLivePause(t *testing.T) {
 	l := newLiveTest(t)
 	l.keys("p")
-	l.want("paused: what you see is from")
+	l.want("paused: showing data from")
 	n := len(l.asked)
 	l.m.every = time.Nanosecond
 	l.m.onTick()

@@ -32,20 +32,20 @@ type ranking struct {
 
 // trafficCommands are the subcommands of top that rank tokens, groups, users, applications and addresses.
 func trafficCommands(e *app.Env) (all []*cli.Command) {
-	const reconnects = "Reconnects are counted as connections that ended, apart from finished long polls."
+	const reconnects = "The reconnect count is the number of closed connections, excluding completed long polls."
 	for _, r := range []ranking{
 		{name: "tokens", of: pushdapi.TrafficTokens, usage: "list the tokens that publish most",
-			description: "A message to several users counts once for each. Callers on the node's own machine appear as (none)."},
+			description: "A message to several users counts once per user. Callers on the node's own machine appear as (none)."},
 		{name: "groups", of: pushdapi.TrafficGroups, by: byMembers, byOf: pushdapi.TrafficGroups, usage: "list the busiest or the largest groups",
-			description: "MEMBERS counts connections. Each node reports its 1,024 busiest and 1,024 largest groups. With more groups than that, the counts of quiet or small ones are too low."},
+			description: "MEMBERS counts connections. Each node reports its 1,024 busiest and 1,024 largest groups. With more groups than that, quiet or small groups are undercounted."},
 		{name: "users", of: pushdapi.TrafficUsers, by: byReconnects, byOf: pushdapi.TrafficUserCloses, usage: "list the users with the most messages or reconnects",
 			description: "Each node tracks its 1,024 busiest users, and samples the messages of fast publishers. " + reconnects},
 		{name: "apps", of: pushdapi.TrafficApps, by: byReconnects, byOf: pushdapi.TrafficAppCloses, usage: "list the applications with the most messages or reconnects",
-			description: "A message counts for the application of its user or group. The messages of fast publishers are sampled. " + reconnects},
+			description: "Each message is attributed to the application of its target user or group. The messages of fast publishers are sampled. " + reconnects},
 		{name: "addresses", of: pushdapi.TrafficAddressCloses, usage: "list the client addresses that reconnect most",
 			description: "Each node tracks its 1,024 busiest IP addresses. " + reconnects + " Refused connections count too."},
 		{name: "refusals", of: pushdapi.TrafficRefusals, usage: "list refused API calls by token and error code",
-			description: "The code token is HTTP status 401. A revoked token keeps its name; a secret that the node does not know appears as (unknown)."},
+			description: "The error code \"token\" corresponds to HTTP status 401. A revoked token is listed by its name, and an unrecognized token as (unknown)."},
 	} {
 		all = append(all, trafficCommand(e, r))
 	}
@@ -70,7 +70,7 @@ func trafficCommand(e *app.Env, r ranking) *cli.Command {
 		Description: r.description + " The rows of all nodes are added up.\n\n  " + call + "\n  " + call + example,
 		Action: e.On(0, 0, func(o *app.Options, c *cli.Context) error {
 			if c.Int("n") < 1 {
-				return app.Usagef("-n %d: want at least 1", c.Int("n"))
+				return app.Usagef("-n %d: expected at least 1", c.Int("n"))
 			}
 			of, bySize := r.of, false
 			if r.by != "" && c.String("by") == r.by {
@@ -96,7 +96,7 @@ func gatherTraffic(ctx context.Context, nodes []*pushdapi.Client, of string) *ap
 	return app.Ask(ctx, nodes, func(ctx context.Context, node *pushdapi.Client) ([]pushdapi.TrafficRow, error) {
 		rows, err := node.Traffic(ctx, of)
 		if e, ok := errors.AsType[*pushdapi.Error](err); ok && (e.Status == http.StatusNotFound || e.Code == "bad_query") {
-			err = errors.New("this release of pushd does not count this traffic; upgrade it")
+			err = errors.New("this release of pushd does not collect these statistics; upgrade the node")
 		}
 		return rows, err
 	})

@@ -56,7 +56,7 @@ func (m *topModel) screen() string {
 
 func (m *topModel) listLines() []string {
 	if m.view == nil {
-		return []string{"asking …"}
+		return []string{"loading …"}
 	}
 	lines := []string{m.style.Apply(table.Strong, table.TopTitle(m.view))}
 	g := table.TopGrid(m.view, m.mins)
@@ -82,7 +82,7 @@ func (m *topModel) listLines() []string {
 
 func (m *topModel) connLines() []string {
 	if m.conn == nil {
-		return []string{"asking for " + m.target + " …"}
+		return []string{"loading " + m.target + " …"}
 	}
 	return table.Conn(m.conn, false, m.style)
 }
@@ -96,7 +96,7 @@ func (m *topModel) status() string {
 	case m.mode == modeFilter:
 		return "filter: " + table.Cut(table.Safe(m.edit), max(1, m.width-10)) + "▏"
 	case m.refuse != "":
-		return cut(table.Bad, "filter refused: "+m.refuse)
+		return cut(table.Bad, "invalid filter: "+m.refuse)
 	case m.silent != nil:
 		return cut(table.Bad, m.silence())
 	case m.note != "":
@@ -104,7 +104,7 @@ func (m *topModel) status() string {
 	case m.view != nil && len(m.view.Links) > 0 && !m.paused:
 		return cut(table.Warn, m.view.Links[0])
 	case m.paused:
-		return cut(table.Warn, "paused: what you see is from "+table.Clock(m.view.At))
+		return cut(table.Warn, "paused: showing data from "+table.Clock(m.view.At))
 	case m.query.Where != "":
 		return cut(table.Faint, "where "+m.query.Where)
 	}
@@ -128,12 +128,12 @@ func (m *topModel) silence() string {
 	if s, ok := errors.AsType[*app.SilentError](m.silent); ok && len(s.Silent) > 0 {
 		who = s.Silent[0].String()
 		if n := len(s.Silent); n > 1 {
-			who = fmt.Sprintf("%d nodes silent, %s", n, who)
+			who = fmt.Sprintf("%d nodes not responding, %s", n, who)
 		}
 	} else if e, ok := errors.AsType[*pushdapi.Error](m.silent); ok {
 		who = e.Message
 	}
-	return fmt.Sprintf("%s, for %s; asking again", who, units.Seconds(max(0, m.now.Sub(m.since).Round(1e9).Seconds())))
+	return fmt.Sprintf("%s, for %s; retrying", who, units.Seconds(max(0, m.now.Sub(m.since).Round(1e9).Seconds())))
 }
 
 // keys is the last line.
@@ -141,9 +141,9 @@ func (m *topModel) keys() string {
 	var text string
 	switch m.mode {
 	case modeFilter:
-		text = "enter apply · esc leave · ctrl-u clear     for example queued > 100 and wait > 5s"
+		text = "enter apply · esc cancel · ctrl-u clear     for example queued > 100 and wait > 5s"
 	case modeKick:
-		text = "y close it with code 4001 · any other key keeps it"
+		text = "y close the connection with code 4001 · any other key cancels"
 	case modeConn:
 		text = "esc back · ↑↓ scroll · k kick · p pause"
 	default:

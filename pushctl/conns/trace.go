@@ -21,7 +21,7 @@ import (
 // Trace follows one user's messages.
 func Trace(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "trace", Category: "look", Usage: "follow what happens to one user's messages",
+		Name: "trace", Category: "look", Usage: "trace one user's messages live",
 		UsageText: "pushctl trace USER [--for TIME]",
 		Description: `Shows each message that is queued, written or dropped, and each connection that opens, stalls or closes. In a fleet, it also shows where a message was published and where it arrived, with the time on each node's own clock. "lost" means that the trace could not keep up; the node never slows down for a trace.
 
@@ -30,7 +30,7 @@ func Trace(e *app.Env) *cli.Command {
 		Flags: []cli.Flag{&cli.DurationFlag{Name: "for", Usage: "stop after `TIME`", Value: 30 * time.Second}},
 		Action: e.On(1, 1, func(o *app.Options, c *cli.Context) error {
 			if c.Duration("for") <= 0 {
-				return app.Usagef("--for %s: want a time above zero", c.Duration("for"))
+				return app.Usagef("--for %s: expected a positive duration", c.Duration("for"))
 			}
 			nodes, err := o.Clients(c.Context)
 			if err != nil {
@@ -93,7 +93,7 @@ func (t *tracer) event(ev pushdapi.TraceEvent) error {
 
 func (t *tracer) summary(user string) []string {
 	if t.events == 0 {
-		return []string{fmt.Sprintf("nothing happened. Is %s connected?  pushctl top --where 'user == \"%s\"'", table.Safe(user), table.Safe(user))}
+		return []string{fmt.Sprintf("no events. Check whether %s is connected:  pushctl top --where 'user == \"%s\"'", table.Safe(user), table.Safe(user))}
 	}
 	var items []string
 	for _, k := range slices.Sorted(maps.Keys(t.counts)) {

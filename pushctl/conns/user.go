@@ -16,7 +16,7 @@ func User(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "user", Category: "look", Usage: "show a user's connections, backlog and history",
 		UsageText: "pushctl user USER [--since TIME [-n N]] [-w [SECONDS]]",
-		Description: `Any node can answer for the whole fleet. SINCE is how long a connection has been open. WAIT is how long a message sent now would wait. For a user without a connection, it counts the stored messages and lists the groups that they follow.
+		Description: `Any node can report on the whole fleet. SINCE is how long a connection has been open. WAIT is how long a message sent now would wait. For a user without a connection, the command counts the stored messages and lists the groups that the user follows (durable subscriptions).
 
 --since adds the history: the messages to the user with their outcome, dropped messages to groups, and closed connections.
 

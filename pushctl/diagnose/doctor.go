@@ -56,11 +56,11 @@ func examine(o *app.Options, s doctor.System, conns int64, tls bool) error {
 }
 
 func stopped(n int, conns int64) error {
-	what := "1 limit stops"
+	what := "1 limit prevents"
 	if n > 1 {
-		what = fmt.Sprintf("%d limits stop", n)
+		what = fmt.Sprintf("%d limits prevent", n)
 	}
-	return fmt.Errorf("%s this machine from holding %s connections; the lines to change are above", what, units.Count(conns))
+	return fmt.Errorf("%s this machine from holding %s connections; the settings to change are listed above", what, units.Count(conns))
 }
 
 // parsePlan reads 100000, 100,000, 200k and 1m.
@@ -76,14 +76,14 @@ func parsePlan(text string) (int64, error) {
 	if n := v * float64(times); err == nil && n >= 1 && n <= plannedMax {
 		return int64(n), nil
 	}
-	return 0, app.Usagef("doctor: --conns %s: want a number from 1 to %s, for example 200k", text, units.Count(plannedMax))
+	return 0, app.Usagef("doctor: --conns %s: expected a number from 1 to %s, for example 200k", text, units.Count(plannedMax))
 }
 
 // kernelClock asks the kernel whether anybody disciplines its clock.
 func kernelClock() (synced bool, off time.Duration, err error) {
 	var t unix.Timex
 	if _, err := unix.Adjtimex(&t); err != nil {
-		return false, 0, fmt.Errorf("the kernel does not tell: %w", err)
+		return false, 0, fmt.Errorf("cannot read the clock status from the kernel: %w", err)
 	}
 	return t.Status&unix.STA_UNSYNC == 0, time.Duration(t.Maxerror) * time.Microsecond, nil
 }
@@ -93,8 +93,8 @@ func doctorScreen(r *doctor.Report, host string, st table.Style) []string {
 	if host == "" {
 		host = "this machine"
 	}
-	lines := []string{units.Count(r.Conns) + " connections on " + table.Safe(host) + " take " + units.Bytes(r.MemoryBytes) +
-		" and " + units.Count(r.Descriptors) + " descriptors", ""}
+	lines := []string{units.Count(r.Conns) + " connections on " + table.Safe(host) + " need " + units.Bytes(r.MemoryBytes) +
+		" and " + units.Count(r.Descriptors) + " file descriptors", ""}
 	sorted := slices.Clone(r.Findings)
 	slices.SortStableFunc(sorted, func(a, b doctor.Finding) int { return gravity(b.State) - gravity(a.State) })
 	g := &table.Grid{Columns: []table.Column{{Head: ""}, {Head: "CHECK"}, {Head: "HAVE", Flex: true}, {Head: "NEED", Flex: true}}}
@@ -141,7 +141,7 @@ func remedies(found []doctor.Finding) []string {
 	if len(files) == 0 {
 		return []string{"", "There is nothing to change."}
 	}
-	lines := []string{"", "To change, for those that you agree with; nothing was changed:"}
+	lines := []string{"", "Suggested changes (nothing has been changed):"}
 	for _, file := range files {
 		fixes := byFile[file]
 		lines = append(lines, "", "  "+file)

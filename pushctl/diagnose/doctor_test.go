@@ -26,25 +26,25 @@ func TestDoctorScreen(t *testing.T) {
 	r := doctor.Examine(cramped(), 200_000, false)
 	r.Findings = r.Findings[:6]
 	got := strings.Join(doctorScreen(&r, "gw-1", table.Style{}), "\n")
-	const want = `200,000 connections on gw-1 take 994 MB and 200,512 descriptors
+	const want = `200,000 connections on gw-1 need 994 MB and 200,512 file descriptors
 
          CHECK               HAVE                      NEED
-stop     descriptors         65,536, by pushd.service  200,512
+stop     descriptors         65,536, in pushd.service  200,512
 warn     net.core.somaxconn  128                       4,096
 unknown  fs.file-max         –
 fine     memory              12 GB free                994 MB
 fine     fs.nr_open          1,048,576                 200,512
 fine     processors          –
 
-descriptors: each connection needs a descriptor; if the limit cannot be raised,
-  --unshare-files gives each loop its own table
+descriptors: each connection needs a file descriptor; if the limit cannot be
+  raised, --unshare-files gives each event loop its own descriptor table
 
 net.core.somaxconn: when many clients reconnect at once, the clients beyond this
   limit wait seconds before they retry
 
 fs.file-max: /proc/sys/fs/file-nr cannot be read
 
-To change, for those that you agree with; nothing was changed:
+Suggested changes (nothing has been changed):
 
   /etc/systemd/system/pushd.service.d/limits.conf
     [Service]
@@ -74,9 +74,9 @@ func TestDoctorFailsWhenSomethingStops(t *testing.T) {
 	}
 	f(1000, "table", "1,000 connections on this machine", "")
 	f(1000, "json", `"stops": 0`, "")
-	f(200_000, "json", `"line": "LimitNOFILE=262144"`, "1 limit stops this machine from holding 200,000 connections")
-	f(200_000, "csv", "descriptors,stop,", "1 limit stops")
-	f(16_000_000, "table", "To change", "limits stop this machine")
+	f(200_000, "json", `"line": "LimitNOFILE=262144"`, "1 limit prevents this machine from holding 200,000 connections")
+	f(200_000, "csv", "descriptors,stop,", "1 limit prevents")
+	f(16_000_000, "table", "Suggested changes", "limits prevent this machine")
 }
 
 func TestParsePlan(t *testing.T) {

@@ -22,9 +22,9 @@ func profiles() []string {
 // Pprof fetches profiles.
 func Pprof(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "pprof", Category: "inside", Usage: "fetch a profile of the node's process",
+		Name: "pprof", Category: "inside", Usage: "fetch a pprof profile from a node",
 		UsageText: "pushctl pprof [KIND] [--seconds N] [-f FILE]",
-		Description: `KIND is heap, goroutine, profile (CPU; the default), mutex, block, allocs or trace. The file is for go tool pprof, or go tool trace.
+		Description: `KIND is heap, goroutine, profile (CPU; the default), mutex, block, allocs or trace. Open the file with go tool pprof or go tool trace.
 
   pushctl pprof
   pushctl pprof heap -f heap.pb.gz
@@ -60,11 +60,11 @@ func fetchProfile(c *cli.Context, o *app.Options, kind string) error {
 		return err
 	}
 	if len(nodes) > 1 {
-		return app.Usagef("pprof: one node at a time: name it with --node")
+		return app.Usagef("pprof profiles one node at a time: select the node with --node")
 	}
 	n := c.Int("seconds")
 	if n < 0 || n > profileMax || (n == 0 && c.IsSet("seconds")) {
-		return app.Usagef("--seconds %d: want 1 to %d", n, profileMax)
+		return app.Usagef("--seconds %d: expected 1 to %d", n, profileMax)
 	}
 	if n == 0 {
 		n = defaultSeconds(kind)

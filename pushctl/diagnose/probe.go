@@ -39,7 +39,7 @@ func probeFlags(hist bool, more ...cli.Flag) []cli.Flag {
 	flags := []cli.Flag{
 		&cli.IntFlag{Name: "pid", Usage: "probe process `N`; or use --node ADDR to probe a node"},
 		&cli.DurationFlag{Name: "duration", Aliases: []string{"d"}, Value: probeDuration, Usage: "watch for `TIME` (10s)"},
-		&cli.StringFlag{Name: "max-cpu", Value: "2%", Usage: "use at most `SHARE` of a core; to stay within it, lock and --assist pause, and other probes detach; 0 for no limit (2%)"},
+		&cli.StringFlag{Name: "max-cpu", Value: "2%", Usage: "use at most `SHARE` of a core; at this limit, lock and --assist sample intermittently, and other probes detach; 0 for no limit (2%)"},
 		&cli.BoolFlag{Name: "follow", Usage: "after a live upgrade of the node, probe its new process and print another report (default for tables only)"},
 	}
 	if hist {
@@ -81,13 +81,13 @@ func newProbing(e *app.Env, c *cli.Context, find func(pid int) (*probe.Target, e
 	p := &probing{Options: o, find: find, hist: c.Bool("hist"), top: c.Int("top"), pprof: c.String("pprof"), flame: c.String("flame")}
 	p.how.Duration = c.Duration("duration")
 	if p.how.Duration <= 0 || p.how.Duration > probeDurationMax {
-		return nil, app.Usagef("--duration %s: want a time above zero, at most %s", p.how.Duration, probeDurationMax)
+		return nil, app.Usagef("--duration %s: expected a positive duration, at most %s", p.how.Duration, probeDurationMax)
 	}
 	if p.how.Interval = c.Duration("interval"); c.IsSet("interval") && p.how.Interval < probeIntervalMin {
-		return nil, app.Usagef("--interval %s: want at least %s", p.how.Interval, probeIntervalMin)
+		return nil, app.Usagef("--interval %s: expected at least %s", p.how.Interval, probeIntervalMin)
 	}
 	if c.IsSet("top") && p.top < 1 {
-		return nil, app.Usagef("--top %d: want 1 or more", p.top)
+		return nil, app.Usagef("--top %d: expected 1 or more", p.top)
 	}
 	if p.how.MaxCPU, err = app.ParseMaxCPU(c.String("max-cpu")); err != nil {
 		return nil, err
@@ -117,7 +117,7 @@ func (p *probing) which(c *cli.Context) (int, error) {
 		p.node = p.Client(nodes[0])
 		return processOf(c, p.node)
 	case pid <= 0:
-		return 0, app.Usagef("%s: which process? for example --pid $(pidof pushd), or --node ADDR", app.Short(c.Command))
+		return 0, app.Usagef("%s: no process given: add --pid $(pidof pushd) or --node ADDR", app.Short(c.Command))
 	}
 	return pid, nil
 }
@@ -162,21 +162,21 @@ func runLine(r *probe.Run, seen string) string {
 func endLines(r *probe.Run) []string {
 	switch {
 	case r.End == probe.EndExited:
-		return []string{fmt.Sprintf("the process ended after %.1f s", r.Seconds)}
+		return []string{fmt.Sprintf("the process exited after %.1f s", r.Seconds)}
 	case r.Watched < 0.99*r.Seconds:
 		share := r.Watched / max(r.Seconds, 1e-9)
-		lines := []string{fmt.Sprintf("watched %s of the time, in %s, to stay within --max-cpu %s", units.Percent(100*share), units.Plural(int64(r.Parts), "part"), units.Percent(100*r.MaxCPU)),
-			fmt.Sprintf("for all of the time, multiply counts and totals by %.1f, or add --max-cpu %s", 1/max(share, 1e-9), enough(r))}
+		lines := []string{fmt.Sprintf("sampled %s of the time, in %s, to stay within --max-cpu %s", units.Percent(100*share), units.Plural(int64(r.Parts), "interval"), units.Percent(100*r.MaxCPU)),
+			fmt.Sprintf("to extrapolate, multiply counts and totals by %.1f, or add --max-cpu %s", 1/max(share, 1e-9), enough(r))}
 		if r.Lost.Cut > 0 {
-			lines = append(lines, fmt.Sprintf("%s cut off by the pauses and not counted", units.Plural(int64(r.Lost.Cut), "wait")))
+			lines = append(lines, fmt.Sprintf("%s not counted because sampling paused", units.Plural(int64(r.Lost.Cut), "wait")))
 		}
 		if r.End == probe.EndBudget {
-			lines = append(lines, fmt.Sprintf("ended after %.1f s: one more part would have cost too much for the time left", r.Seconds))
+			lines = append(lines, fmt.Sprintf("stopped after %.1f s: further sampling would have exceeded --max-cpu", r.Seconds))
 		}
 		return lines
 	case r.End == probe.EndBudget:
-		return []string{fmt.Sprintf("detached after %.1f s: it took %s of a processor, and --max-cpu allows %s", r.Seconds, units.Percent(100*r.Watching()), units.Percent(100*r.MaxCPU)),
-			fmt.Sprintf("to watch for longer, add --max-cpu %s (--min does not make it cheaper)", enough(r))}
+		return []string{fmt.Sprintf("detached after %.1f s: the probe used %s of a core, and --max-cpu allows %s", r.Seconds, units.Percent(100*r.Watching()), units.Percent(100*r.MaxCPU)),
+			fmt.Sprintf("to probe for longer, add --max-cpu %s (--min does not reduce the overhead)", enough(r))}
 	}
 	return nil
 }

@@ -51,11 +51,11 @@ func newBeside(ctx context.Context, node *pushdapi.Client, show func(*probe.Cycl
 	s, err := node.RecState(ctx)
 	switch {
 	case err != nil:
-		b.node, b.why = nil, "its recorder does not answer: "+table.Safe(app.Cause(err))
+		b.node, b.why = nil, "the node's recorder does not respond: "+table.Safe(app.Cause(err))
 	case !s.On:
-		b.node, b.why = nil, "its recorder is off: pushctl knob set recorder.on on"
+		b.node, b.why = nil, "the node's recorder is off: pushctl knob set recorder.on on"
 	case s.Paused != "":
-		b.node, b.why = nil, "its recorder has paused: "+table.Safe(s.Paused)
+		b.node, b.why = nil, "the node's recorder is paused: "+table.Safe(s.Paused)
 	}
 	return b
 }
@@ -193,13 +193,13 @@ func (b *beside) lines() []string {
 	var out []string
 	why := b.why
 	if why == "" && b.told != "" {
-		why = "its recorder stopped to answer: " + table.Safe(b.told)
+		why = "the node's recorder stopped responding: " + table.Safe(b.told)
 	}
 	if why != "" {
-		out = append(out, table.Wrap("no waits beside: "+why, "", table.Columns)...)
+		out = append(out, table.Wrap("no latency data: "+why, "", table.Columns)...)
 	}
 	if b.unknown != "" {
-		out = append(out, "agrees with the runtime: not known, "+table.Safe(b.unknown))
+		out = append(out, "agrees with the runtime: unknown, "+table.Safe(b.unknown))
 	}
 	return out
 }
@@ -219,11 +219,11 @@ func agreeLine(a *probe.Agreement) string {
 	case a == nil:
 		return ""
 	case a.Agrees && a.Apart != "":
-		return fmt.Sprintf("agrees with the runtime: yes, %s; pauses not compared, as one cycle had begun before", units.Plural(int64(a.Cycles), "cycle"))
+		return fmt.Sprintf("agrees with the runtime: yes, %s; pauses not compared, because a cycle began before the probe", units.Plural(int64(a.Cycles), "cycle"))
 	case a.Agrees:
 		return fmt.Sprintf("agrees with the runtime: yes, %s with %s of pauses", units.Plural(int64(a.Cycles), "cycle"), units.Seconds(a.Paused))
 	}
-	line := fmt.Sprintf("agrees with the runtime: no, it counts %s with %s of pauses, the probe %d with %s", units.Plural(int64(a.RuntimeCycles), "cycle"),
+	line := fmt.Sprintf("agrees with the runtime: no; the runtime counts %s with %s of pauses, the probe %d with %s", units.Plural(int64(a.RuntimeCycles), "cycle"),
 		units.Seconds(a.RuntimePaused), a.Cycles, units.Seconds(a.Paused))
 	return line
 }

@@ -73,8 +73,8 @@ func TestBesideSaysWhyNot(t *testing.T) {
 	f(func(w http.ResponseWriter) { apptest.Answer(w, pushdapi.RecState{}) }, "recorder.on on")
 	f(func(w http.ResponseWriter) { apptest.Answer(w, pushdapi.RecState{On: true, Paused: "no_space"}) }, "no_space")
 	f(func(w http.ResponseWriter) { apptest.Refuse(w, http.StatusNotFound, "not_found", "gw has no recorder") }, "gw has no recorder")
-	b := &beside{told: app.Cause(errors.New("gone")), unknown: "the process has ended"}
-	if got := strings.Join(b.lines(), "\n"); got != "no waits beside: its recorder stopped to answer: gone\nagrees with the runtime: not known, the process has ended" {
+	b := &beside{told: app.Cause(errors.New("gone")), unknown: "the process has exited"}
+	if got := strings.Join(b.lines(), "\n"); got != "no latency data: the node's recorder stopped responding: gone\nagrees with the runtime: unknown, the process has exited" {
 		t.Errorf("%q", got)
 	}
 	if newBeside(context.Background(), nil, nil).lines() != nil {
@@ -91,6 +91,6 @@ func TestAgreeLine(t *testing.T) {
 	}
 	f(nil, "")
 	f(&probe.Agreement{Agrees: true, Cycles: 2, Paused: 1e-3}, "agrees with the runtime: yes, 2 cycles with 1.0 ms of pauses")
-	f(&probe.Agreement{Agrees: true, Cycles: 2, Apart: "begun before"}, "agrees with the runtime: yes, 2 cycles; pauses not compared, as one cycle had begun before")
-	f(&probe.Agreement{Cycles: 2, RuntimeCycles: 3, Paused: 1e-3, RuntimePaused: 2e-3}, "agrees with the runtime: no, it counts 3 cycles with 2.0 ms of pauses, the probe 2 with 1.0 ms")
+	f(&probe.Agreement{Agrees: true, Cycles: 2, Apart: "begun before"}, "agrees with the runtime: yes, 2 cycles; pauses not compared, because a cycle began before the probe")
+	f(&probe.Agreement{Cycles: 2, RuntimeCycles: 3, Paused: 1e-3, RuntimePaused: 2e-3}, "agrees with the runtime: no; the runtime counts 3 cycles with 2.0 ms of pauses, the probe 2 with 1.0 ms")
 }

@@ -21,7 +21,7 @@ func probeCPUCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "cpu", Usage: "show where a process spends CPU time",
 		UsageText: "pushctl probe cpu --pid N [--hertz N] [--top N] [--flame F] [--pprof F]",
-		Description: `Samples the process many times per second, in both user and kernel mode. The column own is the time in a function itself, and the column all includes the functions that it calls.
+		Description: `Samples the process many times per second, in both user and kernel mode. The column "own" is the time spent in a function itself, and the column "all" includes the functions that it calls.
 
   pushctl probe cpu --pid 4711 --flame cpu.svg
   pushctl probe cpu --pid 4711 --pprof cpu.pb.gz --duration 30s`,
@@ -30,7 +30,7 @@ func probeCPUCommand(e *app.Env) *cli.Command {
 			&cli.IntFlag{Name: "top", Value: cpuTop, Usage: "show `N` functions (20)"})...),
 		Action: func(c *cli.Context) error {
 			if n := c.Int("hertz"); n < 1 || n > probe.HertzMax {
-				return app.Usagef("--hertz %d: want 1 to %d", n, probe.HertzMax)
+				return app.Usagef("--hertz %d: expected 1 to %d", n, probe.HertzMax)
 			}
 			p, err := newProbing(e, c, probe.Find)
 			if err != nil {
@@ -46,7 +46,7 @@ func (p *probing) cpu(c *cli.Context, hertz int) error {
 	if err != nil {
 		return err
 	}
-	title := fmt.Sprintf("computing, %s[%d], %.1f s", r.Name, r.PID, r.Seconds)
+	title := fmt.Sprintf("CPU time, %s[%d], %.1f s", r.Name, r.PID, r.Seconds)
 	if err := p.Print(&app.View{Docs: []any{r}, Rows: app.Anys(r.Functions), Lines: func() []string { return cpuLines(r, p.top, p.Style) }}); err != nil {
 		return err
 	}
@@ -54,10 +54,10 @@ func (p *probing) cpu(c *cli.Context, hertz int) error {
 }
 
 func cpuLines(r *probe.CPUReport, top int, st table.Style) []string {
-	seen := fmt.Sprintf("%s of computing in %s", units.Seconds(r.CPU), units.Plural(int64(r.Samples), "sample"))
+	seen := fmt.Sprintf("%s of CPU time in %s", units.Seconds(r.CPU), units.Plural(int64(r.Samples), "sample"))
 	lines := append([]string{runLine(&r.Run, seen)}, endLines(&r.Run)...)
 	if r.Samples == 0 {
-		return append(lines, "it did not compute when looked at")
+		return append(lines, "the process was idle in every sample")
 	}
 	g := &table.Grid{Columns: []table.Column{{Head: "OWN", Right: true}, {Head: "ALL", Right: true}, {Head: "FUNCTION", Flex: true}}}
 	share := func(n uint64) table.Text {

@@ -64,7 +64,7 @@ func (p *probing) follow(c *cli.Context, run func() error) error {
 		}
 		target, err := p.find(next)
 		if err != nil {
-			return fmt.Errorf("follow the node to its new process: %w", err)
+			return fmt.Errorf("cannot attach to the node's new process: %w", err)
 		}
 		p.target.Close()
 		p.target, p.node, p.how.Duration = target, node, max(time.Until(end), followEvery)

@@ -17,15 +17,15 @@ func probeGCCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "gc", Usage: "show each garbage collection: pauses, marking, heap",
 		UsageText: "pushctl probe gc --pid N [--duration TIME] [--assist] [--hist]",
-		Description: `Pauses are measured with the runtime's own timestamps, so they match the process's own statistics. For a node, the last line compares the two, and each cycle is shown with the message and scheduler latency that the node recorded in the same second. --assist shows where goroutines had to help with marking before they could allocate. Only assists have stacks for --pprof and --flame.
+		Description: `Pauses are measured with the runtime's own timestamps, so they match the process's own statistics. For a node, the last line compares the probe's results with those statistics, and each cycle is shown with the message and scheduler latency that the node recorded in the same second. --assist shows where goroutines had to help with marking before they could allocate. --pprof and --flame need --assist, because stacks are recorded only for assists.
 
   pushctl probe gc --pid 4711 --duration 30s
   pushctl probe gc --pid 4711 --assist --flame assist.svg
   pushctl probe gc --pid 4711 -o ndjson | jq .stop_mark_seconds`,
-		Flags: probeFlags(true, append(stackFlags(), &cli.BoolFlag{Name: "assist", Usage: "also show where goroutines had to assist the collector"})...),
+		Flags: probeFlags(true, append(stackFlags(), &cli.BoolFlag{Name: "assist", Usage: "also show where goroutines had to assist the garbage collector"})...),
 		Action: func(c *cli.Context) error {
 			if !c.Bool("assist") && (c.IsSet("pprof") || c.IsSet("flame")) {
-				return app.Usagef("probe gc: --pprof and --flame need --assist: only assists have stacks")
+				return app.Usagef("probe gc: --pprof and --flame need --assist: stacks are recorded only for assists")
 			}
 			p, err := newProbing(e, c, probe.Find)
 			if err != nil {
@@ -42,7 +42,7 @@ func (p *probing) gc(c *cli.Context, assist bool) error {
 	if p.node == nil {
 		var err error
 		if p.node, err = p.findAPI(ctx); err != nil {
-			why = err.Error() + "; name it with --node ADDR"
+			why = err.Error() + "; select the node with --node ADDR"
 		}
 	}
 	show, began := func(*probe.Cycle) {}, func() {}
@@ -75,7 +75,7 @@ func (p *probing) gc(c *cli.Context, assist bool) error {
 // ends what its runtime counts.
 func (p *probing) watchGC(ctx context.Context, o probe.GCOptions, by *beside, began func()) (*probe.GCReport, error) {
 	var before, after probe.Said
-	failed := errors.New("not asked")
+	failed := errors.New("the node was not queried")
 	o.Began = began
 	if p.node != nil {
 		o.Began = func() {
@@ -101,7 +101,7 @@ func (p *probing) watchGC(ctx context.Context, o probe.GCOptions, by *beside, be
 	switch {
 	case p.node == nil:
 	case r.End == probe.EndExited:
-		by.unknown = "the process has ended"
+		by.unknown = "the process has exited"
 	case failed != nil:
 		by.unknown = app.Cause(failed)
 	case r.Lost.Total() > 0:
@@ -114,7 +114,7 @@ func (p *probing) watchGC(ctx context.Context, o probe.GCOptions, by *beside, be
 }
 
 func gcTitle(r *probe.GCReport) string {
-	return fmt.Sprintf("assists of the collector, %s[%d], %.1f s", r.Name, r.PID, r.Seconds)
+	return fmt.Sprintf("GC assists, %s[%d], %.1f s", r.Name, r.PID, r.Seconds)
 }
 
 // cycleHead is the heading of cycles: the waits are of a node's second.
@@ -154,7 +154,7 @@ func gcLines(r *probe.GCReport, hist bool) []string {
 		lines = append(lines, agree)
 	}
 	if r.Other.Count > 0 {
-		lines = append(lines, fmt.Sprintf("stopped %s more for other reasons, total %s", times(r.Other.Count), units.Seconds(r.Other.Total)))
+		lines = append(lines, fmt.Sprintf("paused %s for reasons other than GC, total %s", times(r.Other.Count), units.Seconds(r.Other.Total)))
 	}
 	if hist {
 		lines = append(append(lines, ""), histLines(r.Hist)...)

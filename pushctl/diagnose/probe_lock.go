@@ -24,7 +24,7 @@ const (
 func probeLockCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "lock", Usage: "show which locks a process waits for",
-		UsageText: "pushctl probe lock --pid N [--go|--kernel] [--min TIME] [--by WHAT]",
+		UsageText: "pushctl probe lock --pid N [--go|--kernel] [--min TIME] [--by KEY]",
 		Description: `Shows each source line that waits for a sync.Mutex or sync.RWMutex, and for how long. It also shows waits for locks in the Go runtime (channels, timers, the scheduler, the heap) and in the kernel. A wait lasts until the goroutine runs again, so it includes time in the run queue. Short waits that end while spinning are counted too; see --min. Probing adds a few µs to each wait for a contended lock.
 
   pushctl probe lock --pid 4711 --holders
@@ -37,7 +37,7 @@ func probeLockCommand(e *app.Env) *cli.Command {
 			&cli.BoolFlag{Name: "both", Usage: "show both kinds of lock (the default)"},
 			&cli.DurationFlag{Name: "interval", Aliases: []string{"i"}, Usage: "print the results so far every `TIME`"},
 			&cli.DurationFlag{Name: "min", Usage: "ignore waits shorter than `TIME`"},
-			app.ChoiceFlag("by", "group waits by `WHAT`: site, stack, lock or goroutine (site)", string(probe.BySite), lockWays()),
+			app.ChoiceFlag("by", "group waits by `KEY`: site, stack, lock or goroutine (site)", string(probe.BySite), lockWays()),
 			app.ChoiceFlag("sort", "sort by `COLUMN`: total, count, max or p99 (total)", "total", []string{"total", "count", "max", "p99"}),
 			&cli.IntFlag{Name: "top", Value: lockTop, Usage: "show `N` sites of each kind (20)"},
 			&cli.BoolFlag{Name: "holders", Usage: "also show the code that held the locks"},
@@ -74,7 +74,7 @@ func lockFlags(c *cli.Context) (probe.LockOptions, error) {
 	o.Go, o.Kernel = both || c.Bool("go"), both || c.Bool("kernel")
 	switch {
 	case o.Min < 0:
-		return o, app.Usagef("--min %s: want a time above zero, for example 10us", o.Min)
+		return o, app.Usagef("--min %s: expected a positive duration, for example 10us", o.Min)
 	case o.Holders && !o.Go:
 		return o, app.Usagef("--holders: the kernel does not report who holds its locks; remove --kernel")
 	}
@@ -127,7 +127,7 @@ func lockLines(r *probe.LockReport, top int, hist bool) []string {
 		}
 	}
 	if len(r.Sites) == 0 {
-		lines = append(lines, "nobody waited for a lock")
+		lines = append(lines, "no lock contention was seen")
 	}
 	for _, w := range r.Waiting {
 		lines = append(lines, fmt.Sprintf("%s still waiting at the end, oldest %s: %s", units.Plural(int64(len(w.Goroutines)), "goroutine"),

@@ -23,9 +23,9 @@ const (
 
 func probeNetCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "net", Usage: "show connections that are refused, lost or not read",
+		Name: "net", Usage: "show refused connections, packet loss and unread data",
 		UsageText: "pushctl probe net --pid N [--interval TIME] [--top N] [--peer ADDR:PORT]",
-		Description: `Shows connections that were rejected because a listen queue was full, retransmitted segments, and connections that wait for their peer's receive window, worst first. Counting starts with the probe, even for older connections. Works on any process, in any network namespace. WINDOW is the share of time in which the peer's window blocked data. NOW is the current state: full (data waits for the window), shut (the window is zero), no answer (retransmissions are not acknowledged) or closed.
+		Description: `Shows connections that were rejected because a listen queue was full, retransmitted segments, and connections that wait for their peer's receive window, worst first. Counting starts with the probe, even for older connections. Works on any process, in any network namespace. WINDOW is the share of time in which the peer's receive window blocked sending. NOW is the current state: full (data waits for the window), shut (the window is zero), no answer (retransmissions are not acknowledged) or closed.
 
   pushctl probe net --pid 4711
   pushctl probe net --pid 4711 --interval 1s --duration 1m
@@ -66,7 +66,7 @@ func netFlags(c *cli.Context) (probe.NetOptions, error) {
 	for _, text := range app.Several(c, "peer") {
 		a, err := netip.ParseAddrPort(text)
 		if err != nil {
-			return o, app.Usagef("--peer %s: want an address with a port, such as 203.0.113.7:51234 or [2001:db8::7]:51234", text)
+			return o, app.Usagef("--peer %s: expected an address with a port, such as 203.0.113.7:51234 or [2001:db8::7]:51234", text)
 		}
 		o.Peers = append(o.Peers, a)
 	}
@@ -144,7 +144,7 @@ func netLines(r *probe.NetReport, top int, wide bool, st table.Style) []string {
 
 func listenerLines(ls []probe.Listener, wide bool, st table.Style) []string {
 	right := func(head string) table.Column { return table.Column{Head: head, Right: true} }
-	g := &table.Grid{Columns: []table.Column{{Head: "LISTENER", Flex: true}, right("SOCKETS"), right("WAITING"), right("PEAK"), right("MAX"), right("TURNED AWAY")}}
+	g := &table.Grid{Columns: []table.Column{{Head: "LISTENER", Flex: true}, right("SOCKETS"), right("WAITING"), right("PEAK"), right("MAX"), right("REJECTED")}}
 	for _, l := range ls {
 		mark := table.Plain
 		if l.Drops > 0 {
@@ -162,7 +162,7 @@ func listenerLines(ls []probe.Listener, wide bool, st table.Style) []string {
 }
 
 func peerLines(ps []probe.NetPeer, top int, st table.Style) []string {
-	g := &table.Grid{Columns: []table.Column{{Head: "PEER", Flex: true}, {Head: "SENT AGAIN", Right: true}, {Head: "RESETS", Right: true}}}
+	g := &table.Grid{Columns: []table.Column{{Head: "PEER", Flex: true}, {Head: "RETRANSMITS", Right: true}, {Head: "RESETS", Right: true}}}
 	for _, p := range ps[:min(top, len(ps))] {
 		g.Rows = append(g.Rows, []table.Text{{S: p.Addr.String()}, {S: units.Count(p.Retransmits)}, {S: units.Count(p.Resets)}})
 	}
@@ -176,7 +176,7 @@ func peerLines(ps []probe.NetPeer, top int, st table.Style) []string {
 func connLines(cs []probe.NetConn, top int, wide bool, st table.Style) []string {
 	right := func(head string) table.Column { return table.Column{Head: head, Right: true} }
 	only := func(c table.Column) table.Column { c.Wide = true; return c }
-	g := &table.Grid{Columns: []table.Column{{Head: "CONNECTION"}, {Head: "USER", Flex: true, Spare: true}, right("UNSENT"), right("UNACKED"), right("RTT"), right("AGAIN"),
+	g := &table.Grid{Columns: []table.Column{{Head: "CONNECTION"}, {Head: "USER", Flex: true, Spare: true}, right("UNSENT"), right("UNACKED"), right("RTT"), right("RETRANS"),
 		right("WINDOW"), {Head: "NOW"}, only(right("PROBES")), only(right("OVER")), only(right("ACKED")), only(right("UNREAD")), only(right("SNDBUF")), only(right("BUSY")), only(right("CWND")), only(table.Column{Head: "LOCAL"}), only(table.Column{Head: "CONN"})}}
 	for i := range cs[:min(top, len(cs))] {
 		c := &cs[i]
@@ -236,8 +236,8 @@ func sentAgain(c *probe.NetConn) string {
 // netTotals are the sums in a line or two.
 func netTotals(t *probe.NetTotals) []string {
 	parts := []string{
-		fmt.Sprintf("%s sent", units.Plural(int64(t.Segments), "segment")), fmt.Sprintf("%s again", units.Count(t.Retransmits)), fmt.Sprintf("%s received", units.Plural(int64(t.Resets), "reset")),
-		fmt.Sprintf("%s unsent", units.Bytes(t.Unsent)), fmt.Sprintf("%s unacknowledged", units.Bytes(t.Unacked)), fmt.Sprintf("%s of %s waiting for a window", units.Count(t.Stalled), units.Count(t.Open)),
+		fmt.Sprintf("%s sent", units.Plural(int64(t.Segments), "segment")), fmt.Sprintf("%s retransmitted", units.Count(t.Retransmits)), fmt.Sprintf("%s received", units.Plural(int64(t.Resets), "reset")),
+		fmt.Sprintf("%s unsent", units.Bytes(t.Unsent)), fmt.Sprintf("%s unacknowledged", units.Bytes(t.Unacked)), fmt.Sprintf("%s of %s blocked by the receive window", units.Count(t.Stalled), units.Count(t.Open)),
 	}
 	return table.Wrap(strings.Join(parts, ", "), "", table.Columns)
 }
@@ -245,7 +245,7 @@ func netTotals(t *probe.NetTotals) []string {
 // findingLines say what is wrong, and what to do about each.
 func findingLines(fs []probe.NetFinding) []string {
 	if len(fs) == 0 {
-		return []string{"Nothing is wrong here: connections get in, data gets out."}
+		return []string{"No problems found: connections are accepted and data is delivered."}
 	}
 	var lines []string
 	for _, f := range fs {

@@ -25,7 +25,7 @@ func someNet() *probe.NetReport {
 			{Local: at("10.0.0.1:8080"), Peer: at("203.0.113.8:1")},
 		},
 		Totals:   probe.NetTotals{Open: 48210, Unwell: 3, Stalled: 1, Limited: 1, Unsent: 131072, Unacked: 5000, Segments: 20000, Retransmits: 1203, Resets: 3, Drops: 105},
-		Findings: []probe.NetFinding{{What: "0.0.0.0:8080 turned away 105 connections because its queue of 128 was full", Do: []string{"pushctl doctor: is it set too low?"}}}}
+		Findings: []probe.NetFinding{{What: "0.0.0.0:8080 rejected 105 connections because its accept queue of 128 was full", Do: []string{"pushctl doctor: is it set too low?"}}}}
 }
 
 func TestNetScreen(t *testing.T) {
@@ -46,45 +46,45 @@ func TestNetScreen(t *testing.T) {
 	f(func(*probe.NetReport) {}, 2, false, `
 pushd[4711], 10.0 s, 48,210 connections, cost 0.3 % cpu, lost 0
 
-LISTENER      SOCKETS  WAITING  PEAK  MAX  TURNED AWAY
-0.0.0.0:8080        2        1   129  128          105
+LISTENER      SOCKETS  WAITING  PEAK  MAX  REJECTED
+0.0.0.0:8080        2        1   129  128       105
 
-PEER         SENT AGAIN  RESETS
-203.0.113.7       1,203       1
-203.0.113.8           0       2
+PEER         RETRANSMITS  RESETS
+203.0.113.7        1,203       1
+203.0.113.8            0       2
 
-CONNECTION             USER    UNSENT UNACKED    RTT     AGAIN WINDOW NOW
+CONNECTION             USER    UNSENT UNACKED    RTT   RETRANS WINDOW NOW
 203.0.113.7:51234      u-88121 131 KB  4.1 KB 212 ms 1,203 12%   94 % full
 [2001:db…01:db8]:65535            0 B     0 B      –         0    0 % no answer
 and 1 more connection: --top 3 shows them
 
-20,000 segments sent, 1,203 again, 3 resets received, 131 KB unsent, 5.0 KB
-unacknowledged, 1 of 48,210 waiting for a window
+20,000 segments sent, 1,203 retransmitted, 3 resets received, 131 KB unsent,
+5.0 KB unacknowledged, 1 of 48,210 blocked by the receive window
 
-0.0.0.0:8080 turned away 105 connections because its queue of 128 was full
+0.0.0.0:8080 rejected 105 connections because its accept queue of 128 was full
   pushctl doctor: is it set too low?`)
 	f(func(r *probe.NetReport) {
 		r.Listeners, r.Peers, r.Connections, r.Totals, r.Findings = nil, nil, nil, probe.NetTotals{Open: 1}, nil
 	}, 2, false, `
 pushd[4711], 10.0 s, 1 connection, cost 0.3 % cpu, lost 0
 
-0 segments sent, 0 again, 0 resets received, 0 B unsent, 0 B unacknowledged, 0
-of 1 waiting for a window
-Nothing is wrong here: connections get in, data gets out.`)
+0 segments sent, 0 retransmitted, 0 resets received, 0 B unsent, 0 B
+unacknowledged, 0 of 1 blocked by the receive window
+No problems found: connections are accepted and data is delivered.`)
 	f(func(r *probe.NetReport) { r.Peers, r.Findings, r.Connections = nil, nil, r.Connections[:1] }, 2, true, `
 pushd[4711], 10.0 s, 48,210 connections, cost 0.3 % cpu, lost 0
 
-LISTENER      SOCKETS  WAITING  PEAK  MAX  TURNED AWAY
-0.0.0.0:8080        2        1   129  128          105
-  socket 31                  0   129               105
-  socket 32                  1     2                 0
+LISTENER      SOCKETS  WAITING  PEAK  MAX  REJECTED
+0.0.0.0:8080        2        1   129  128       105
+  socket 31                  0   129            105
+  socket 32                  1     2              0
 
-CONNECTION         USER     UNSENT  UNACKED     RTT      AGAIN  WINDOW  NOW   PROBES  OVER  ACKED  UNREAD  SNDBUF  BUSY  CWND  LOCAL          CONN
+CONNECTION         USER     UNSENT  UNACKED     RTT    RETRANS  WINDOW  NOW   PROBES  OVER  ACKED  UNREAD  SNDBUF  BUSY  CWND  LOCAL          CONN
 203.0.113.7:51234  u-88121  131 KB   4.1 KB  212 ms  1,203 12%    94 %  full       3   10s    0 B     0 B     0 %   0 %     0  10.0.0.1:8080  3.1f20.2
 
-20,000 segments sent, 1,203 again, 3 resets received, 131 KB unsent, 5.0 KB
-unacknowledged, 1 of 48,210 waiting for a window
-Nothing is wrong here: connections get in, data gets out.`)
+20,000 segments sent, 1,203 retransmitted, 3 resets received, 131 KB unsent,
+5.0 KB unacknowledged, 1 of 48,210 blocked by the receive window
+No problems found: connections are accepted and data is delivered.`)
 }
 
 // TestNetUsage wants exit status 2 and a sentence for wrong flags.
@@ -98,8 +98,8 @@ func TestNetUsage(t *testing.T) {
 			t.Errorf("%s: exit %d, %s, want %q", line, code, errs.String(), want)
 		}
 	}
-	f("probe net", "which process")
-	f("probe net --pid 1 --top 0", "want 1 or more")
+	f("probe net", "no process given")
+	f("probe net --pid 1 --top 0", "expected 1 or more")
 	f("probe net --pid 1 --interval 1ms", "at least 100ms")
 	f("probe net --pid 1 --peer 203.0.113.7", "an address with a port")
 }

@@ -24,8 +24,8 @@ func processOf(c *cli.Context, node *pushdapi.Client) (int, error) {
 		return 0, noPlace(c, app.Silence(node.Addr(), err))
 	}
 	if v.Place == nil {
-		return 0, app.Advise(fmt.Errorf("%s runs pushd %s, which does not say where", node.Addr(), table.Safe(v.Version)),
-			"  on its own host   sudo pushctl "+again(c)+" --pid $(pidof pushd)")
+		return 0, app.Advise(fmt.Errorf("%s runs pushd %s, which does not report its host and process ID", node.Addr(), table.Safe(v.Version)),
+			"  run on its host   sudo pushctl "+again(c)+" --pid $(pidof pushd)")
 	}
 	here := pushdapi.Here()
 	if !v.Place.SameHost(here) {
@@ -37,7 +37,7 @@ func processOf(c *cli.Context, node *pushdapi.Client) (int, error) {
 // noPlace adds to an error that a node which hangs can be probed all the same.
 func noPlace(c *cli.Context, err error) error {
 	if hint := app.Next(err); errors.Is(err, context.DeadlineExceeded) || app.IsTimeout(err) {
-		return app.Advise(err, hint+"\n  without asking it sudo pushctl "+again(c)+" --pid $(pidof pushd)")
+		return app.Advise(err, hint+"\n  probe by PID      sudo pushctl "+again(c)+" --pid $(pidof pushd)")
 	}
 	return err
 }
@@ -57,8 +57,8 @@ func elsewhere(c *cli.Context, v *pushdapi.Version) error {
 		pid = "$(pidof pushd)"
 	}
 	host := cmp.Or(v.Place.Hostname, "HOST")
-	return app.Advise(fmt.Errorf("%s runs on host %s, and a probe sees the processes of its own host only", table.Safe(v.Node), table.Safe(host)),
-		fmt.Sprintf("  run it there      ssh %s sudo pushctl %s --pid %s", app.Quoted(host), again(c), shielded(pid)))
+	return app.Advise(fmt.Errorf("%s runs on host %s, and a probe can only inspect processes on the local host", table.Safe(v.Node), table.Safe(host)),
+		fmt.Sprintf("  run on that host  ssh %s sudo pushctl %s --pid %s", app.Quoted(host), again(c), shielded(pid)))
 }
 
 // again is the command line that was given, without --node, for another shell.
@@ -113,5 +113,5 @@ func (p *probing) findAPI(ctx context.Context) (*pushdapi.Client, error) {
 		}
 		client.Close()
 	}
-	return nil, errors.New("none of the places where it listens answers as a node does")
+	return nil, errors.New("none of the process's listening sockets serves the node API")
 }

@@ -48,7 +48,7 @@ func TestProbeOfAnotherHost(t *testing.T) {
 	wild := far
 	wild.Hostname = "x$(reboot)\x1b[31m"
 	f(&wild, "probe sched", "ssh 'x$(reboot)")
-	f(nil, "probe gc", "does not say where")
+	f(nil, "probe gc", "does not report its host")
 	f(nil, "probe gc", "sudo pushctl probe gc --pid $(pidof pushd)")
 	here := pushdapi.Here()
 	here.PID, here.PIDs = 1<<22+1, here.PIDs+1

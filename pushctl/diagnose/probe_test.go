@@ -77,9 +77,9 @@ spin    try_to_wake_up ← ep_poll_callback ← reactor.(*Loop).flush
 		r.Sites, r.Waiting, r.Go.Count, r.Runtime.Count, r.Kernel.Count, r.End, r.CostCPU, r.Lost.Stacks = nil, nil, 0, 0, 0, probe.EndBudget, 0.031, 3
 	}, 1, false, `
 pushd[4711] go1.26.8, 10.0 s, 0 contended waits, cost 3.1 % cpu, lost 3 stacks
-detached after 10.0 s: it took 3.1 % of a processor, and --max-cpu allows 2 %
-to watch for longer, add --max-cpu 5% (--min does not make it cheaper)
-nobody waited for a lock`)
+detached after 10.0 s: the probe used 3.1 % of a core, and --max-cpu allows 2 %
+to probe for longer, add --max-cpu 5% (--min does not reduce the overhead)
+no lock contention was seen`)
 }
 
 func TestEndLines(t *testing.T) {
@@ -92,14 +92,14 @@ func TestEndLines(t *testing.T) {
 		}
 	}
 	f(func(*probe.Run) {}, "")
-	f(func(r *probe.Run) { r.End = probe.EndExited }, "the process ended after 10.0 s")
+	f(func(r *probe.Run) { r.End = probe.EndExited }, "the process exited after 10.0 s")
 	f(func(r *probe.Run) { r.Watched, r.Parts, r.CostCPU, r.Lost.Cut = 2.1, 5, 0.02, 12 }, `
-watched 21 % of the time, in 5 parts, to stay within --max-cpu 2 %
-for all of the time, multiply counts and totals by 4.8, or add --max-cpu 15%
-12 waits cut off by the pauses and not counted`)
+sampled 21 % of the time, in 5 intervals, to stay within --max-cpu 2 %
+to extrapolate, multiply counts and totals by 4.8, or add --max-cpu 15%
+12 waits not counted because sampling paused`)
 	f(func(r *probe.Run) { r.End, r.Seconds, r.Watched, r.CostCPU = probe.EndBudget, 0.5, 0.5, 0.9 }, `
-detached after 0.5 s: it took 90 % of a processor, and --max-cpu allows 2 %
-to watch for longer, add --max-cpu 100% (--min does not make it cheaper)`)
+detached after 0.5 s: the probe used 90 % of a core, and --max-cpu allows 2 %
+to probe for longer, add --max-cpu 100% (--min does not reduce the overhead)`)
 }
 
 func TestGCScreen(t *testing.T) {
@@ -133,10 +133,10 @@ cycle begun      heap          goal   stop   stop   mark assist
 	r.End = probe.EndExited
 	r.Runtime = &probe.Agreement{Agrees: true, Cycles: 31, RuntimeCycles: 31, Paused: 2.9e-3, RuntimePaused: 2.9e-3}
 	r.Assists = []probe.Assist{{Times: probe.Times{Count: 5, Total: 1e-3, P50: 2e-6, P99: 3e-6, Max: 4e-6}, Stack: probe.Stack{{Func: "runtime.mallocgc"}, {Func: "main.work", File: "a/b/main.go", Line: 3}}}}
-	const wantEnd = `the process ended after 10.0 s
+	const wantEnd = `the process exited after 10.0 s
 pauses 62  p50 31 µs  p99 190 µs  max 200 µs  total 2.9 ms (<0.1 %)
 agrees with the runtime: yes, 31 cycles with 2.9 ms of pauses
-stopped once more for other reasons, total 20 µs
+paused once for reasons other than GC, total 20 µs
 
 ASSISTS              waits     total       p50       p99       max
 main.work                                                            b/main.go:3
@@ -151,10 +151,10 @@ func TestCheckScreen(t *testing.T) {
 	r := probe.Check(probe.Facts{Kernel: "6.1.0", Arch: "amd64", Lockdown: "none", BTF: true, HostPIDs: true, Missing: []string{"CAP_BPF"}})
 	var out bytes.Buffer
 	err := probeCheck((&app.Options{Env: &app.Env{Out: &out}, Format: "table"}), r)
-	if err == nil || !strings.Contains(err.Error(), "1 thing missing here") {
+	if err == nil || !strings.Contains(err.Error(), "1 requirement missing on this host") {
 		t.Errorf("%v", err)
 	}
-	for _, want := range []string{"\nmissing rights", "without CAP_BPF", "to have every probe: sudo pushctl probe"} {
+	for _, want := range []string{"\nmissing rights", "without CAP_BPF", "to enable every probe: run sudo pushctl probe"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("%q is not in\n%s", want, out.String())
 		}
@@ -168,7 +168,7 @@ func TestCheckScreen(t *testing.T) {
 
 func TestCPUScreen(t *testing.T) {
 	r := &probe.CPUReport{Run: someRun(), Samples: 200, CPU: 2.02, Functions: []probe.Function{{Func: "github.com/pushfleet/pushfleet/pushd/wire.Encode", Own: 150, All: 180}, {Func: "tcp_sendmsg", Own: 50, All: 50}}}
-	const want = `pushd[4711] go1.26.8, 10.0 s, 2 s of computing in 200 samples, cost 0.3 % cpu, lost 0
+	const want = `pushd[4711] go1.26.8, 10.0 s, 2 s of CPU time in 200 samples, cost 0.3 % cpu, lost 0
 
  OWN   ALL  FUNCTION
 75 %  90 %  wire.Encode`
@@ -176,7 +176,7 @@ func TestCPUScreen(t *testing.T) {
 		t.Errorf("%s\nwant\n%s", got, want)
 	}
 	r.Samples = 0
-	if got := cpuLines(r, 1, table.Style{}); got[len(got)-1] != "it did not compute when looked at" {
+	if got := cpuLines(r, 1, table.Style{}); got[len(got)-1] != "the process was idle in every sample" {
 		t.Errorf("%q", got)
 	}
 }
@@ -208,24 +208,24 @@ func TestProbeUsage(t *testing.T) {
 			t.Errorf("%s: exit %d, %s, want %q", line, code, errs.String(), want)
 		}
 	}
-	f("probe lock", "which process")
-	f("probe gc --pid 0", "which process")
+	f("probe lock", "no process given")
+	f("probe gc --pid 0", "no process given")
 	f("probe gc --pid 1 --duration 2h", "at most 1h")
 	f("probe gc --pid 1 --flame x.svg", "need --assist")
-	f("probe gc --pid 1 --max-cpu 200%", "want 0% to 100%")
+	f("probe gc --pid 1 --max-cpu 200%", "expected 0% to 100%")
 	f("probe lock --pid 1 --by stak", "did you mean stack?")
-	f("probe lock --pid 1 --sort size", "want one of total, count, max, p99")
-	f("probe lock --pid 1 --top 0", "want 1 or more")
+	f("probe lock --pid 1 --sort size", "expected one of total, count, max, p99")
+	f("probe lock --pid 1 --top 0", "expected 1 or more")
 	f("probe lock --pid 1 --interval 1ms", "at least 100ms")
 	f("probe lock --pid 1 --kernel --holders", "remove --kernel")
-	f("probe lock --pid 1 --min -1s", "above zero")
+	f("probe lock --pid 1 --min -1s", "positive duration")
 	f("probe check extra", "unexpected argument")
 	f("probe gc --pid 1 --node gw-1:7401", "--pid cannot be combined with --node")
 	f("probe gc --node gw-1:7401 --node gw-2:7401", "one --node at a time")
-	f("probe cpu", "which process")
-	f("probe cpu --pid 1 --hertz 5000", "want 1 to 1000")
-	f("probe cpu --pid 1 --top 0", "want 1 or more")
-	f("probe sched --pid 1 --top 0", "want 1 or more")
+	f("probe cpu", "no process given")
+	f("probe cpu --pid 1 --hertz 5000", "expected 1 to 1000")
+	f("probe cpu --pid 1 --top 0", "expected 1 or more")
+	f("probe sched --pid 1 --top 0", "expected 1 or more")
 	f("probe loc", "did you mean lock?")
 }
 

@@ -39,7 +39,7 @@ func Why(e *app.Env) *cli.Command {
 		UsageText: "pushctl why ID|USER [--for TIME] [--no-probe]\npushctl why --pid P|--unit NAME [PEER] [--port N,…] [--for TIME]",
 		Description: `The node watches the connection for a few seconds. If the node runs on this host and pushctl has permission, pushctl also probes the node's locks, garbage collector and run queue. The result ranks the possible causes with their evidence, or says that the evidence is inconclusive. For a user, it explains all connections, worst first.
 
-With --pid or --unit, why reads the kernel's sockets of any server on this host and names the client, the network or the server. It explains the worst connection for each cause, or the connections of PEER, an IP address with or without a port.
+With --pid or --unit, why reads the kernel's sockets of any server on this host, and attributes the delay to the client, the network or the server. It explains the worst connection for each cause, or the connections of PEER, an IP address with or without a port.
 
   pushctl why 3.1f20.2
   sudo pushctl why u-88121 --for 20s
@@ -80,7 +80,7 @@ With --pid or --unit, why reads the kernel's sockets of any server on this host 
 func watchTime(c *cli.Context) (time.Duration, error) {
 	d := c.Duration("for")
 	if d < whyMin || d > pushdapi.WatchMax {
-		return 0, app.Usagef("--for %s: want %s to %s", d, whyMin, pushdapi.WatchMax)
+		return 0, app.Usagef("--for %s: expected %s to %s", d, whyMin, pushdapi.WatchMax)
 	}
 	return d, nil
 }
@@ -148,7 +148,7 @@ func (w *whying) links(ctx context.Context) (notes []string) {
 // is not there.
 func tooOld(err error, id string) error {
 	if e, ok := errors.AsType[*pushdapi.Error](err); ok && e.Status == http.StatusNotFound && e.Code == "http" {
-		return app.Advise(errors.New("the node is older than this pushctl and cannot watch connections"), "  ask it what it knows   pushctl conn "+id)
+		return app.Advise(errors.New("the node is older than this pushctl and cannot watch connections"), "  current state     pushctl conn "+id)
 	}
 	return err
 }
@@ -187,13 +187,13 @@ func (w *whying) user(ctx context.Context) error {
 		online = append(online, f.Client)
 	}
 	if len(online) == 0 && unanswered > 0 {
-		return app.Advise(fmt.Errorf("%s of %s: the loop that has it is too busy to tell more", units.Plural(int64(unanswered), "connection"), table.Safe(w.arg)),
-			"  what it is busy with   pushctl stats, pushctl probe cpu")
+		return app.Advise(fmt.Errorf("cannot inspect %s of %s: the event loop is too busy to respond", units.Plural(int64(unanswered), "connection"), table.Safe(w.arg)),
+			"  find the load     pushctl stats, pushctl probe cpu")
 	}
 	for _, there := range found.Vals[0].info.Elsewhere {
 		if len(online) == 0 && there.Online {
-			return app.Advise(fmt.Errorf("%s is connected to %s, which has not been asked or has not answered", table.Safe(w.arg), table.Safe(there.Node)),
-				"  ask there, or all nodes   pushctl --context NAME why "+table.Safe(w.arg))
+			return app.Advise(fmt.Errorf("%s is connected to %s, which was not queried or did not respond", table.Safe(w.arg), table.Safe(there.Node)),
+				"  query all nodes   pushctl --context NAME why "+table.Safe(w.arg))
 		}
 	}
 	if len(online) == 0 {
@@ -202,10 +202,10 @@ func (w *whying) user(ctx context.Context) error {
 	var mu sync.Mutex
 	var notes []string
 	if more > 0 {
-		notes = append(notes, fmt.Sprintf("and %s: those above have the longest queues", units.Plural(int64(more), "more connection")))
+		notes = append(notes, fmt.Sprintf("and %s; the connections above have the longest queues", units.Plural(int64(more), "more connection")))
 	}
 	if unanswered > 0 {
-		notes = append(notes, fmt.Sprintf("and %s of a loop that is too busy to tell more: pushctl stats", units.Plural(int64(unanswered), "connection")))
+		notes = append(notes, fmt.Sprintf("and %s on an event loop that is too busy to respond: pushctl stats", units.Plural(int64(unanswered), "connection")))
 	}
 	explained, inFleet := false, sync.OnceValue(func() int { return w.endedInFleet(ctx, online[0]) })
 	a := app.Ask(ctx, online, func(ctx context.Context, c *pushdapi.Client) ([]*whyAnswer, error) {
@@ -215,9 +215,9 @@ func (w *whying) user(ctx context.Context) error {
 		mu.Lock()
 		defer mu.Unlock()
 		for _, id := range slices.Sorted(maps.Keys(gone)) {
-			notes = append(notes, fmt.Sprintf("%s ended meanwhile: pushctl closed", id))
+			notes = append(notes, fmt.Sprintf("%s closed while it was being watched: pushctl closed", id))
 		}
-		note := fmt.Sprintf("It comes and goes: %s ended within the last minute, see pushctl closed", units.Plural(int64(ended), "connection"))
+		note := fmt.Sprintf("The user reconnects often: %s closed within the last minute, see pushctl closed", units.Plural(int64(ended), "connection"))
 		if ended >= restless && !slices.Contains(notes, note) {
 			notes = append(notes, note)
 		}

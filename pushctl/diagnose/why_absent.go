@@ -96,7 +96,7 @@ func absentLines(all []*whyAbsent, ended int) []string {
 		lines = []string{fmt.Sprintf("%s has no connection on any of %d nodes.", user, len(all))}
 	}
 	if ended >= restless {
-		lines = []string{fmt.Sprintf("%s comes and goes: %s ended within the last minute.", user, units.Plural(int64(ended), "connection"))}
+		lines = []string{fmt.Sprintf("%s reconnects often: %s closed within the last minute.", user, units.Plural(int64(ended), "connection"))}
 	}
 	known := false
 	for _, a := range all {
@@ -113,11 +113,11 @@ func absentLines(all []*whyAbsent, ended int) []string {
 			lines = append(lines, table.Wrap(text, "  ", table.Columns)...)
 		}
 		if a.Replay > 0 {
-			lines = append(lines, fmt.Sprintf("%s wait for it to come back.", units.Plural(int64(a.Replay), "message")))
+			lines = append(lines, fmt.Sprintf("The replay buffer holds %s for this user.", units.Plural(int64(a.Replay), "message")))
 		}
 	}
 	if !known {
-		lines = append(lines, "None of those that closed lately was its own: it was never here, or too long ago.")
+		lines = append(lines, "No recently closed connection belongs to this user.")
 	}
-	return append(lines, "  see who is connected   pushctl top", "  see who was            pushctl closed")
+	return append(lines, "  list open connections     pushctl top", "  list closed connections   pushctl closed")
 }

@@ -31,7 +31,7 @@ type probed struct {
 }
 
 // withoutProbes is what is missed when nothing can be probed.
-const withoutProbes = "locks by line, run queue and stops"
+const withoutProbes = "lock, run queue and GC probes"
 
 // look probes the process of a node for as long as its connections are watched,
 // if that may be done from here. What cannot be had is named.
@@ -44,18 +44,18 @@ func (w *whying) look(ctx context.Context, c *pushdapi.Client) probed {
 	}
 	v, err := c.Version(ctx)
 	if err != nil {
-		return missing("the node does not say where it runs: "+app.Cause(err), "")
+		return missing("the node does not report its host: "+app.Cause(err), "")
 	}
 	here := pushdapi.Here()
 	switch {
 	case v.Place == nil:
-		return missing("the node does not say where it runs", "")
+		return missing("the node does not report its host", "")
 	case !v.Place.SameHost(here):
 		return missing("the node runs on another host", fmt.Sprintf("ssh %s sudo %s", cmp.Or(v.Place.Hostname, "HOST"), w.again()))
 	}
 	pid, err := numberHere(v.Place, here)
 	if err != nil {
-		return missing("the node runs in another container", "sudo "+w.again()+"   on its host, or inside of that container")
+		return missing("the node runs in another container", "sudo "+w.again()+"   on the host, or inside that container")
 	}
 	t, err := probe.Find(pid)
 	if err != nil {
@@ -92,21 +92,21 @@ func (w *whying) run(ctx context.Context, t *probe.Target) (p probed) {
 	wg.Wait()
 	switch {
 	case errs[0] != nil:
-		p.miss("locks by line", errs[0], w.again())
+		p.miss("the lock probe", errs[0], w.again())
 	default:
 		p.locks = locksOf(locks)
 		if locks.End == probe.EndBudget {
-			p.missing = append(p.missing, why.Missing{What: "locks by line after " + time.Duration(locks.Seconds*1e9).Round(time.Millisecond).String(), Why: "there are so many waits that watching them costs too much",
+			p.missing = append(p.missing, why.Missing{What: "the lock probe after " + time.Duration(locks.Seconds*1e9).Round(time.Millisecond).String(), Why: "there are too many lock waits to probe within the CPU limit",
 				Do: fmt.Sprintf("sudo pushctl probe lock --pid %d --go --max-cpu 20%%", t.PID)})
 		}
 	}
 	if errs[1] != nil {
-		p.miss("the run queue by thread", errs[1], w.again())
+		p.miss("the run queue probe", errs[1], w.again())
 	} else {
 		p.sched = &why.Sched{Seconds: sched.Seconds, Waits: sched.All.Count, Total: sched.All.Total, P99: sched.All.P99, Max: sched.All.Max}
 	}
 	if errs[2] != nil {
-		p.miss("each stop of the collector", errs[2], w.again())
+		p.miss("the GC probe", errs[2], w.again())
 	} else {
 		p.gc = gcOf(gc)
 	}
@@ -117,7 +117,7 @@ func (w *whying) run(ctx context.Context, t *probe.Target) (p probed) {
 func (p *probed) miss(what string, err error, again string) {
 	m := why.Missing{What: what, Why: err.Error(), Do: "pushctl probe check"}
 	if errors.Is(err, fs.ErrPermission) || errors.Is(err, unix.EPERM) || errors.Is(err, unix.EACCES) {
-		m.Why, m.Do = "this user may not probe", "sudo "+again
+		m.Why, m.Do = "the current user lacks permission to run probes", "sudo "+again
 	}
 	p.missing = append(p.missing, m)
 }

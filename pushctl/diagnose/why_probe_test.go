@@ -59,17 +59,17 @@ func TestWhatCannotBeProbedIsNamed(t *testing.T) {
 		}
 	}
 	here := pushdapi.Here()
-	f(nil, "the node does not say where it runs", "")
+	f(nil, "the node does not report its host", "")
 	f(&pushdapi.Place{PID: 1, Boot: "another", Hostname: "gw-7.example"}, "the node runs on another host", "ssh gw-7.example sudo pushctl why 'u 1' --node gw-7")
-	f(&pushdapi.Place{PID: 1, Boot: here.Boot, PIDs: 1}, "the node runs in another container", "sudo pushctl why 'u 1' --node gw-7   on its host, or inside of that container")
+	f(&pushdapi.Place{PID: 1, Boot: here.Boot, PIDs: 1}, "the node runs in another container", "sudo pushctl why 'u 1' --node gw-7   on the host, or inside that container")
 }
 
 func TestMissingRightsSaySudo(t *testing.T) {
 	var p probed
-	p.miss("locks by line", syscall.EPERM, "pushctl why u-1")
-	p.miss("locks by line", context.DeadlineExceeded, "pushctl why u-1")
-	want := []why.Missing{{What: "locks by line", Why: "this user may not probe", Do: "sudo pushctl why u-1"},
-		{What: "locks by line", Why: "context deadline exceeded", Do: "pushctl probe check"}}
+	p.miss("the lock probe", syscall.EPERM, "pushctl why u-1")
+	p.miss("the lock probe", context.DeadlineExceeded, "pushctl why u-1")
+	want := []why.Missing{{What: "the lock probe", Why: "the current user lacks permission to run probes", Do: "sudo pushctl why u-1"},
+		{What: "the lock probe", Why: "context deadline exceeded", Do: "pushctl probe check"}}
 	if !reflect.DeepEqual(p.missing, want) {
 		t.Errorf("%+v", p.missing)
 	}

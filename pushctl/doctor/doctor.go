@@ -159,7 +159,7 @@ func clock(l *look, _ plan) []Finding {
 	case err != nil:
 		return one(Finding{Check: "clock", State: Unknown, Have: "–", Why: err.Error()})
 	case !synced:
-		return one(Finding{Check: "clock", State: Warn, Have: "kept by nobody", Why: "token expiry, knob deadlines and comparisons between nodes depend on the clock: install chrony, or systemctl enable --now systemd-timesyncd"})
+		return one(Finding{Check: "clock", State: Warn, Have: "not synchronised", Why: "token expiry, knob deadlines and comparisons between nodes depend on the clock: install chrony, or systemctl enable --now systemd-timesyncd"})
 	}
 	return one(Finding{Check: "clock", State: Fine, Have: fmt.Sprintf("synchronised, at most %s off", off.Round(time.Millisecond))})
 }
@@ -177,13 +177,13 @@ func probes(l *look, _ plan) []Finding {
 	f := Finding{Check: "probes", State: Fine, Have: "possible"}
 	switch {
 	case !l.exists("sys/kernel/btf/vmlinux"):
-		f.Have, f.Why = "no BTF", "pushctl probe needs a kernel that describes its types (CONFIG_DEBUG_INFO_BTF)"
+		f.Have, f.Why = "no BTF", "pushctl probe needs a kernel with BTF type information (CONFIG_DEBUG_INFO_BTF)"
 	case l.lockedDown():
 		f.Have, f.Why = "locked down", "the kernel is in confidentiality lockdown, which blocks probes"
 	case !l.exists("sys/kernel/tracing/events") && !l.exists("sys/kernel/debug/tracing/events"):
 		f.Have, f.Why = "no tracefs", "pushctl probe needs tracepoints: mount -t tracefs tracefs /sys/kernel/tracing"
 	case l.UID != 0 && !l.may(capSysAdmin) && !(l.may(capBPF) && l.may(capPerfmon)):
-		f.Have, f.Why = "not as this user", "pushctl probe loads programs into the kernel: run it with sudo"
+		f.Have, f.Why = "no permission", "pushctl probe loads eBPF programs into the kernel: run it with sudo"
 	}
 	if f.Why != "" {
 		f.State = Warn

@@ -22,16 +22,16 @@ func descriptors(l *look, p plan) []Finding {
 	f := Finding{Check: "descriptors", State: Fine, Have: count(have) + ", " + from, Need: count(p.fds)}
 	switch {
 	case from == "":
-		f.Have, f.State, f.Why = "–", Unknown, "pushd is not running here and has no unit, so it inherits the limit of the process that starts it (ulimit -n)"
+		f.Have, f.State, f.Why = "–", Unknown, "pushd is not running here and has no systemd unit, so it will inherit the limit of the process that starts it (ulimit -n)"
 	case have < p.fds && from == fromShell:
-		f.State, f.Why = Stop, "pushd does not run here and has no unit, so it would get this limit: install the package, or raise it with ulimit -n"
+		f.State, f.Why = Stop, "pushd is not running here and has no systemd unit, so it would inherit this limit: install the package, or raise the limit with ulimit -n"
 	case have < p.fds:
-		f.State, f.Why = Stop, "each connection needs a descriptor; if the limit cannot be raised, --unshare-files gives each loop its own table"
+		f.State, f.Why = Stop, "each connection needs a file descriptor; if the limit cannot be raised, --unshare-files gives each event loop its own descriptor table"
 		f.Fixes = setUnit("LimitNOFILE", roundUp(p.fds))
 	}
 	top := Finding{Check: "fs.nr_open", State: Fine, Have: count(ceiling), Need: count(p.fds)}
 	if ceiling < p.fds || ceiling < have && from == fromUnit {
-		top.State, top.Why = Stop, "a higher limit is silently lowered; systemd lowers it to its own limit"
+		top.State, top.Why = Stop, "a higher open-file limit is silently reduced to this value; systemd reduces it to systemd's own limit"
 		top.Fixes = setSysctl("fs.nr_open", roundUp(max(p.fds, 1<<20)))
 		if ceiling >= p.fds {
 			top.State = Warn
@@ -41,9 +41,9 @@ func descriptors(l *look, p plan) []Finding {
 }
 
 const (
-	fromProcess = "of the running pushd"
-	fromUnit    = "by pushd.service"
-	fromShell   = "of this shell"
+	fromProcess = "in the running pushd"
+	fromUnit    = "in pushd.service"
+	fromShell   = "in this shell"
 )
 
 // fdLimit returns the limit of pushd and where it is from, "" when unknown.
@@ -100,10 +100,10 @@ func handshakes(l *look, p plan) []Finding {
 		return unknown("handshakes", "proc/cpuinfo")
 	}
 	took := time.Duration(p.conns) * handshake / time.Duration(max(1, cores/2))
-	f := Finding{Check: "handshakes", State: Fine, Have: "all clients back in " + units.Seconds(took.Seconds()), Need: units.Seconds(comeBackMost.Seconds())}
+	f := Finding{Check: "handshakes", State: Fine, Have: "all reconnect in " + units.Seconds(took.Seconds()), Need: units.Seconds(comeBackMost.Seconds())}
 	if took > comeBackMost {
 		f.State = Warn
-		f.Why = "after a restart clients wait that long for their TLS handshake, with an RSA key four times as long: use ECDSA keys, more cores, or more nodes"
+		f.Why = "after a restart, clients wait this long for their TLS handshake, or four times as long with an RSA key: use ECDSA keys, more cores, or more nodes"
 	}
 	return one(f)
 }
@@ -161,7 +161,7 @@ func socketMemory(l *look, p plan) []Finding {
 		return unknown(name, sysctlFile(name))
 	}
 	need := p.conns / 10
-	f := Finding{Check: name, State: Fine, Have: units.Bytes(v[1]*pageBytes) + " to pressure", Need: units.Bytes(need * pageBytes)}
+	f := Finding{Check: name, State: Fine, Have: units.Bytes(v[1]*pageBytes) + " until pressure", Need: units.Bytes(need * pageBytes)}
 	if v[1] < need {
 		f.State, f.Why = Warn, "if every tenth connection has one page queued, the kernel starts to drop packets on all connections"
 		f.Fixes = setSysctl(name, fmt.Sprintf("%d %d %d", max(v[0], need*3/4), need, max(v[2], need*3/2)))
@@ -179,7 +179,7 @@ func conntrack(l *look, p plan) []Finding {
 	used, _ := l.sysctl("net.netfilter.nf_conntrack_count")
 	f := Finding{Check: "nf_conntrack", State: Fine, Have: count(most) + ", used " + count(used), Need: count(used + p.conns)}
 	if used+p.conns > most {
-		f.State, f.Why = Stop, "the firewall tracks every connection, and drops new connections when its table is full; a notrack rule for the client port is better still"
+		f.State, f.Why = Stop, "the firewall tracks every connection, and drops new connections when its table is full; a notrack rule for the client port avoids this limit"
 		f.Fixes = setSysctl(name, roundUp(used+p.conns))
 	}
 	return one(f)
@@ -195,7 +195,7 @@ func localPorts(l *look, p plan) []Finding {
 	have := v[1] - v[0] + 1
 	f := Finding{Check: "local ports", State: Fine, Have: count(have)}
 	if have < p.conns {
-		f.Need = count(p.conns) + " by a proxy"
+		f.Need = count(p.conns) + " via a proxy"
 		f.State, f.Why = Warn, "direct clients are not affected. This range limits the connections of a local proxy per pair of addresses: let pushd listen on several addresses in 127.0.0.0/8, or widen the range"
 		if have < 60_000 {
 			f.Fixes = setSysctl(name, "1024 65535")
@@ -224,9 +224,9 @@ func ports(l *look, _ plan) (found []Finding) {
 			switch name, _, _ := strings.Cut(owner, "["); name {
 			case "pushd", "keeper", "systemd":
 			case "":
-				f.Have, f.State, f.Why = "taken", Unknown, "by a process that only root may see: sudo pushctl doctor"
+				f.Have, f.State, f.Why = "taken", Unknown, "the port is used by a process that only root can identify: run sudo pushctl doctor"
 			default:
-				f.State, f.Why = Warn, fmt.Sprintf("pushd cannot listen there for %s: end the other program, or choose another port with %s in /etc/pushd/pushd.toml", p.what, p.key)
+				f.State, f.Why = Warn, fmt.Sprintf("pushd cannot use this port for %s: stop the other program, or choose another port with %s in /etc/pushd/pushd.toml", p.what, p.key)
 			}
 		}
 		found = append(found, f)

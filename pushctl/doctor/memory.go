@@ -21,10 +21,10 @@ func memory(l *look, p plan) []Finding {
 	switch {
 	case p.bytes > free:
 		f.State = Stop
-		f.Why = fmt.Sprintf("a connection takes %d B in pushd and %s in the kernel, queues not counted: use a larger machine, or plan at most %s connections",
+		f.Why = fmt.Sprintf("a connection takes %d B in pushd and %s in the kernel, excluding queues: use a larger machine, or plan for at most %s connections",
 			p.each, units.Bytes(kernelBytes), count(free/(p.each+kernelBytes)))
 	case p.bytes > free/10*8:
-		f.State, f.Why = Warn, "less than a fifth is left for queued messages and everything else"
+		f.State, f.Why = Warn, "less than 20 % of the memory is left for queued messages and other uses"
 	}
 	return one(f)
 }
@@ -130,7 +130,7 @@ func swap(l *look, _ plan) []Finding {
 		swappiness, _ := l.sysctl("vm.swappiness")
 		f.Have = fmt.Sprintf("%s, swappiness %d", units.Bytes(total), swappiness)
 		if swappiness > 10 {
-			f.State, f.Why = Warn, "idle connections are what a kernel swaps out first, and each message to one then waits for the disk"
+			f.State, f.Why = Warn, "the kernel swaps out idle connections first, and a message to such a connection then waits for the disk"
 			f.Fixes = setSysctl("vm.swappiness", 1)
 		}
 	}

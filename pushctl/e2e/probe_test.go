@@ -39,7 +39,7 @@ func probeLock(t *testing.T, n *node) (wrong string) {
 	}
 	probe(t, n, &r, "lock", "--go")
 	if len(r.Sites) == 0 {
-		return "no waits"
+		return "no latency data"
 	}
 	var names []string
 	for _, f := range r.Sites[0].Stack {

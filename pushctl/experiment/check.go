@@ -34,7 +34,7 @@ func (e *experiment) check(ctx context.Context) error {
 	}
 	e.before = e.production.history(ctx, baseSeconds*time.Second)
 	if mute := e.production.state().mute; mute != nil {
-		e.note("production's recorder does not answer (%v): there is no telling whether its CPU or p99 rise, and no p99 in the verdict", mute)
+		e.note("the production node's recorder does not respond (%v): increases in its CPU or p99 latency cannot be detected, and the verdict has no p99", mute)
 	}
 	if e.r.Unmirrored = unmirrored(e.production.state().last); e.r.Unmirrored != nil {
 		e.note("not mirrored and not counted: %s", strings.Join(e.r.Unmirrored, "; "))
@@ -68,17 +68,17 @@ func unmirrored(production *pushdapi.Stats) (kinds []string) {
 	if len(production.Links) > 0 && production.LocalLatency == nil { // release 0.2.0, whose stored messages do not name their entry node
 		kinds = append(kinds, "stored messages that other nodes accepted")
 	}
-	return append(kinds, "stored messages from before the tee", "which groups users follow")
+	return append(kinds, "messages stored before the tee started", "durable group subscriptions (follows)")
 }
 
 // alikeText says that there is nothing to be found out by a trial but noise:
 // allowed, because that is worth knowing, but hardly what was meant.
 func alikeText(set []Setting) string {
-	why := "without --set, --sweep or --control nothing is tried"
+	why := "no --set, --sweep or --control was given"
 	if len(set) > 0 {
-		why = "the shadow has " + trialName(set) + " already"
+		why = "the shadow already has " + trialName(set)
 	}
-	return why + ": A and B are alike, and what is found is the noise of this pair"
+	return why + ": A and B are identical, so the result shows only the noise between these nodes"
 }
 
 // apart refuses a shadow that is production, or the control.
@@ -87,13 +87,13 @@ func (e *experiment) apart() error {
 	for i, a := range all {
 		for _, b := range all[i+1:] {
 			if sameProcess(a.state().last, b.state().last) {
-				return fmt.Errorf("%s and %s are the same node, %s: an experiment needs a node of its own to try things on", a.node.Addr(), b.node.Addr(), a.state().last.Node)
+				return fmt.Errorf("%s and %s are the same node, %s: an experiment needs a separate shadow node", a.node.Addr(), b.node.Addr(), a.state().last.Node)
 			}
 		}
 	}
 	for _, s := range all[1:] {
 		if st := s.state().last; !st.Shadow {
-			return fmt.Errorf("%s (%s) has %d connections and was not started as a shadow, so mirrored messages could reach real users: name a node started with pushd --shadow", s.node.Addr(), st.Node, st.Connections.Total)
+			return fmt.Errorf("%s (%s) has %d connections and was not started as a shadow, so mirrored messages could reach real users: use a node started with pushd --shadow", s.node.Addr(), st.Node, st.Connections.Total)
 		}
 	}
 	return nil
@@ -115,7 +115,7 @@ func Busy(dir, addr, node string) error {
 	all, _ := Journals(dir) // damaged ones are told of by who puts back
 	for _, j := range all {
 		if e := j.Entry(); e.of(addr, node) && e.Alive() {
-			return fmt.Errorf("an experiment on %s runs already: process %d on %s, since %s; pushctl tee stop --from %s ends it",
+			return fmt.Errorf("an experiment on %s is already running: process %d on %s, since %s; stop it with pushctl tee stop --from %s",
 				e.Node, e.Place.PID, e.Place.Hostname, e.Begun.Format(time.DateTime), e.From)
 		}
 	}
@@ -141,10 +141,10 @@ func (e *experiment) leftovers(ctx context.Context) error {
 		}
 		back, err := j.PutBack(ctx, e.o.To)
 		if err != nil {
-			return fmt.Errorf("an experiment of %s was killed and %s could not be put back: %w", entry.Begun.Format(time.DateTime), entry.Node, err)
+			return fmt.Errorf("the experiment started at %s was killed, and the settings of %s could not be restored: %w", entry.Begun.Format(time.DateTime), entry.Node, err)
 		}
 		for _, b := range back {
-			e.note("an experiment of %s was killed: %s of %s is %s again", entry.Begun.Format(time.DateTime), b.Name, entry.Node, b.Value)
+			e.note("the experiment started at %s was killed: restored %s on %s to %s", entry.Begun.Format(time.DateTime), b.Name, entry.Node, b.Value)
 		}
 	}
 	return nil
@@ -160,7 +160,7 @@ func (j *Journal) PutBack(ctx context.Context, node Node) ([]Restored, error) {
 		return nil, err
 	}
 	if st.Node != j.entry.Node {
-		return nil, errors.New("another node, " + st.Node + ", answers at " + j.entry.Shadow + " now")
+		return nil, errors.New("a different node, " + st.Node + ", now responds at " + j.entry.Shadow)
 	}
 	out, err := putBack(ctx, node, j.entry.Knobs)
 	if err != nil {

@@ -191,13 +191,13 @@ func dropShare(rows []row) (share, dropped float64) {
 func (c *charge) harm() (reason, detail string) {
 	switch {
 	case c.cpu.known && c.cpu.least > cpuRiseMax && c.cores > cpuLeast:
-		return StopCPU, fmt.Sprintf("production spent %.1f µs of CPU on a message before and spends %.1f µs now: surely %.0f %% more, allowed are %.0f %%",
+		return StopCPU, fmt.Sprintf("the production node's CPU time per message rose from %.1f µs to %.1f µs: an increase of at least %.0f %%, and the limit is %.0f %%",
 			c.cpu.from*1e6, c.cpu.to*1e6, 100*c.cpu.least, 100*cpuRiseMax)
 	case c.p99.known && c.p99.least > p99RiseMax && c.p99.to-c.p99.from > p99Least:
-		return StopP99, fmt.Sprintf("deliveries of production had a p99 of %.2f ms before and have one of %.2f ms now: surely %.0f %% more, allowed are %.0f %%",
+		return StopP99, fmt.Sprintf("the production node's p99 delivery latency rose from %.2f ms to %.2f ms: an increase of at least %.0f %%, and the limit is %.0f %%",
 			c.p99.from*1e3, c.p99.to*1e3, 100*c.p99.least, 100*p99RiseMax)
 	case c.drops > dropShareMax && c.dropped >= dropsLeast:
-		return StopDrops, fmt.Sprintf("production dropped %.0f messages within %d s, surely %.2f %% more of all than before; allowed are %.1f %%",
+		return StopDrops, fmt.Sprintf("the production node dropped %.0f messages within %d s: its drop rate rose by at least %.2f %% of all messages, and the limit is %.1f %%",
 			c.dropped, dropBlocks*blockSeconds, 100*c.drops, 100*dropShareMax)
 	}
 	return "", ""

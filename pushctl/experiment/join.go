@@ -22,7 +22,7 @@ func (e *experiment) mirror(inner context.Context) error {
 	e.tee = body.ID
 	if e.knobs != nil {
 		if err := e.knobs.journal.Teed(body.ID); err != nil {
-			e.note("which tee this is could not be noted, so that pushctl tee stop ends whichever reads %s: %v", e.o.Production.Addr(), err)
+			e.note("cannot record the ID of this tee, so pushctl tee stop will stop any tee on %s: %v", e.o.Production.Addr(), err)
 		}
 	}
 	streams := []teewire.Batches{teewire.NewStream(body)}
@@ -106,7 +106,7 @@ func (e *experiment) lacks(s *Shadow) bool {
 
 func (e *experiment) notJoined(since time.Duration) error {
 	if e.tap == nil || !e.tap.Active || e.tap.Joining {
-		return &stop{reason: StopProduction, detail: fmt.Sprintf("after %s %s still has connections to tell of: is it overloaded?", short(since), e.o.Production.Addr())}
+		return &stop{reason: StopProduction, detail: fmt.Sprintf("after %s, %s has still not sent all its open connections: check whether the node is overloaded", short(since), e.o.Production.Addr())}
 	}
 	if e.o.Control != nil && !e.lacks(&e.o.To) {
 		return e.lacking("control", e.o.Control, since)
@@ -117,8 +117,8 @@ func (e *experiment) notJoined(since time.Duration) error {
 // lacking is for a shadow that holds too little; side is the word of its flag.
 func (e *experiment) lacking(side string, s *Shadow, since time.Duration) error {
 	c := s.Counts()
-	return &stop{reason: StopShadow, detail: fmt.Sprintf("after %s %s (%s) holds %d of %d mirrored connections, %d refused and %d torn: "+
-		"is its client listener reachable from here, does its conns.max allow them, and is this machine fast enough?", short(since), shadowName(s), side, c.Open, e.tapConns(), c.Failed, c.Torn)}
+	return &stop{reason: StopShadow, detail: fmt.Sprintf("after %s, %s (%s) has only %d of %d mirrored connections, with %d refused and %d incomplete: "+
+		"check that its client listener is reachable from here, that its conns.max is high enough, and that this machine is fast enough", short(since), shadowName(s), side, c.Open, e.tapConns(), c.Failed, c.Torn)}
 }
 
 // shadowName is its address, or that it only listens.
@@ -142,7 +142,7 @@ func (e *experiment) nothingIn() error {
 		total = s.Connections.Total
 	}
 	if total == 0 {
-		return &stop{reason: StopProduction, detail: "production has no connections: there is nothing to mirror"}
+		return &stop{reason: StopProduction, detail: "the production node has no connections, so there is nothing to mirror"}
 	}
-	return &stop{reason: StopProduction, detail: fmt.Sprintf("none of the %d connections of production is in a sample of %g %% of users: take a larger --sample", total, e.o.Query.Sample)}
+	return &stop{reason: StopProduction, detail: fmt.Sprintf("none of the production node's %d connections is in the sample of %g %% of users: increase --sample", total, e.o.Query.Sample)}
 }

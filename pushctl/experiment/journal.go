@@ -161,7 +161,7 @@ func readJournal(name string) (*Journal, error) {
 		return nil, err
 	}
 	if info.Size() > journalBytesMax {
-		return nil, fmt.Errorf("is %d bytes long, no journal of an experiment", info.Size())
+		return nil, fmt.Errorf("not an experiment journal: the file is too large (%d bytes)", info.Size())
 	}
 	b, err := os.ReadFile(name)
 	if err != nil {
@@ -173,13 +173,13 @@ func readJournal(name string) (*Journal, error) {
 
 func parseEntry(b []byte) (e Entry, err error) {
 	if err := json.Unmarshal(b, &e); err != nil {
-		return e, fmt.Errorf("is no journal of an experiment: %w", err)
+		return e, fmt.Errorf("not an experiment journal: %w", err)
 	}
 	if e.Format > journalFormat {
-		return e, fmt.Errorf("has format %d, this pushctl reads %d: put the shadow back with the newer pushctl that wrote it", e.Format, journalFormat)
+		return e, fmt.Errorf("the journal has format version %d, but this pushctl reads version %d: restore the shadow with the newer pushctl that wrote the journal", e.Format, journalFormat)
 	}
 	if e.Shadow == "" {
-		return e, errors.New("is no journal of an experiment: it names no shadow")
+		return e, errors.New("not an experiment journal: the file names no shadow")
 	}
 	return e, nil
 }

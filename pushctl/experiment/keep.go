@@ -58,7 +58,7 @@ func (k *Keeper) Run(_ context.Context, r *teewire.Reader) error {
 		case errors.Is(err, teewire.ErrFull):
 			return err
 		case err != nil:
-			return fmt.Errorf("keep the tee: %w", err)
+			return fmt.Errorf("write the recording: %w", err)
 		}
 		k.count(kind, r)
 	}

@@ -60,13 +60,13 @@ func (p *Plan) Check() error {
 	least := windowsAA*p.Window + pairsAB*p.round()
 	switch {
 	case p.Window < WindowMin || p.Window > WindowMax:
-		return fmt.Errorf("--window %s: want %s to %s", short(p.Window), short(WindowMin), short(WindowMax))
+		return fmt.Errorf("--window %s: expected %s to %s", short(p.Window), short(WindowMin), short(WindowMax))
 	case p.AA < windowsAA*p.Window && !(p.Beside && p.AA == 0):
-		return fmt.Errorf("--aa: an A/A phase of less than %d windows of %s shows no noise: give it %s or more", windowsAA, short(p.Window), short(windowsAA*p.Window))
+		return fmt.Errorf("--aa: the A/A phase needs at least %d windows of %s to measure the noise: use %s or more", windowsAA, short(p.Window), short(windowsAA*p.Window))
 	case p.AB < pairsAB*p.round():
 		return fmt.Errorf("--for: the time is too short: windows of %s need at least %s, and a longer run gives a clearer result", short(p.Window), short(max(least, p.AA+pairsAB*p.round())))
 	case p.Total() > ForMax:
-		return fmt.Errorf("--for: %s is longer than the %s that an experiment may take", short(p.Total()), short(ForMax))
+		return fmt.Errorf("--for: %s exceeds the maximum experiment length of %s", short(p.Total()), short(ForMax))
 	}
 	return nil
 }

@@ -47,11 +47,11 @@ func TestPlansThatSayNothing(t *testing.T) {
 	}
 	const s, m = time.Second, time.Minute
 	f(30*s, 0, 0, "windows of 5s need at least 50s")
-	f(10*m, 10*s, 0, "give it 40s or more")
-	f(10*m, 0, s, "--window 1s: want 5s to 10m")
-	f(10*m, 0, time.Hour, "want 5s to 10m")
+	f(10*m, 10*s, 0, "use 40s or more")
+	f(10*m, 0, s, "--window 1s: expected 5s to 10m")
+	f(10*m, 0, time.Hour, "expected 5s to 10m")
 	f(10*m, 9*m+50*s, 0, "the time is too short")
-	f(25*time.Hour, 0, 0, "longer than the 24h")
+	f(25*time.Hour, 0, 0, "maximum experiment length of 24h")
 }
 
 // Each treatment of a sweep has its own control beside it, both as long.

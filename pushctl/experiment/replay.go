@@ -56,11 +56,11 @@ func Replay(ctx context.Context, o ReplayOptions) (*Replayed, error) {
 	switch {
 	case err == nil:
 	case ctx.Err() != nil:
-		r.Ended, r.Detail = StopInterrupted, "who ran it ended it"
+		r.Ended, r.Detail = StopInterrupted, "interrupted by the user"
 	case errors.Is(err, io.ErrUnexpectedEOF):
-		r.Detail = "the recording does not tell how the tee ended"
+		r.Detail = "the recording has no end record"
 		if o.From.Extent(false) == teewire.Cut {
-			r.Detail += ": it was cut off, or still goes on"
+			r.Detail += ": it is truncated, or still being written"
 		}
 	case errors.As(err, &s):
 		r.Ended, r.Detail = s.reason, s.detail

@@ -67,7 +67,7 @@ func rows(ctx context.Context, n Node, from, to time.Time, at func(ms int64) flo
 			out = append(out, r)
 		}
 		if len(out) > rowsMax {
-			return fmt.Errorf("more than %d records came", rowsMax)
+			return fmt.Errorf("received more than %d records", rowsMax)
 		}
 		return nil
 	})

@@ -114,7 +114,7 @@ func Run(ctx context.Context, o Options) (*report.Report, error) {
 	switch {
 	case err == nil:
 	case ctx.Err() != nil:
-		e.r.Stopped = e.stopped(&stop{reason: StopInterrupted, detail: "who ran it ended it"})
+		e.r.Stopped = e.stopped(&stop{reason: StopInterrupted, detail: "interrupted by the user"})
 	case errors.As(err, &s):
 		e.r.Stopped = e.stopped(s)
 	default:

@@ -138,24 +138,24 @@ func TestWhatEndsAnExperiment(t *testing.T) {
 		})
 	}
 	f("interrupt", func(_ *pair, cancel func()) { cancel() }, StopInterrupted, "")
-	f("the shadow is away", func(p *pair, _ func()) { p.shadow.change(func(n *fakeNode) { n.dead = io.EOF }) }, StopShadow, "has not answered for 1")
+	f("the shadow is away", func(p *pair, _ func()) { p.shadow.change(func(n *fakeNode) { n.dead = io.EOF }) }, StopShadow, "has not responded for 1")
 	f("the shadow was started again", func(p *pair, _ func()) {
 		p.shadow.change(func(n *fakeNode) { n.born, n.second = time.Now(), nil })
-	}, StopShadow, "was started again")
+	}, StopShadow, "restarted during the experiment")
 	f("the shadow refuses", func(p *pair, _ func()) { p.shadow.change(func(n *fakeNode) { n.refuse = "400" }) }, StopShadow, "set gc.percent to 400 on gw-shadow:7401")
-	f("production is away", func(p *pair, _ func()) { p.production.change(func(n *fakeNode) { n.dead = io.EOF }) }, StopProduction, "has not answered for 1")
+	f("production is away", func(p *pair, _ func()) { p.production.change(func(n *fakeNode) { n.dead = io.EOF }) }, StopProduction, "has not responded for 1")
 	f("production ends the tee", func(p *pair, _ func()) {
 		var b teewire.Batch
 		b.End(&teewire.End{Reason: "sample", Detail: "tap.sample_percent is 0"})
 		p.production.out.Write(b.Seal())
 		p.production.out.Close()
-	}, StopStream, "production has ended the tee (sample): tap.sample_percent is 0")
+	}, StopStream, "the production node ended the tee (sample): tap.sample_percent is 0")
 	f("the network is cut", func(p *pair, _ func()) { p.production.out.CloseWithError(errors.New("connection reset")) }, StopStream, "connection reset")
-	f("production drops", func(p *pair, _ func()) { p.production.change(func(n *fakeNode) { n.drops = 0.01 }) }, StopDrops, "production dropped")
+	f("production drops", func(p *pair, _ func()) { p.production.change(func(n *fakeNode) { n.drops = 0.01 }) }, StopDrops, "production node dropped")
 	f("production works harder", func(p *pair, _ func()) {
 		p.production.change(func(n *fakeNode) { n.cost = func(*fakeNode) float64 { return 15e-6 } })
-	}, StopCPU, "surely")
-	f("production is late", func(p *pair, _ func()) { p.production.change(func(n *fakeNode) { n.p99 = 3e-3 }) }, StopP99, "had a p99 of")
+	}, StopCPU, "an increase of at least")
+	f("production is late", func(p *pair, _ func()) { p.production.change(func(n *fakeNode) { n.p99 = 3e-3 }) }, StopP99, "p99 delivery latency rose from")
 	f("the driver is late", func(p *pair, _ func()) {
 		p.driver.mu.Lock()
 		defer p.driver.mu.Unlock()
@@ -186,7 +186,7 @@ func TestConditionsEndAnExperiment(t *testing.T) {
 			}
 		})
 	}
-	f("conns > 10", "it is so: conns > 10 (conns 1000)")
+	f("conns > 10", "the stop condition is true: conns > 10 (conns 1000)")
 	f("shadow.conns < 10", "shadow.conns 0")
 	f("conns > 5000", "")
 	f("cpu.rise > 200%", "")
@@ -235,9 +235,9 @@ func TestWhatCannotBegin(t *testing.T) {
 	}
 	set := func(s ...Setting) func(*pair) { return func(p *pair) { p.o.Set = s } }
 	f("no such knob", set(Setting{"gc.percnet", "400"}), "no knob gc.percnet")
-	f("bad value", set(Setting{"gc.percent", "bad"}), "gc.percent cannot be bad: gc.percent bad: want 1% to 100000%")
-	f("restart", set(Setting{"dedup.entries_max", "5"}), "acts after a restart: start a second shadow")
-	f("new connections", set(Setting{"conns.max", "5"}), "acts on new connections only")
+	f("bad value", set(Setting{"gc.percent", "bad"}), "cannot set gc.percent to bad: gc.percent bad: want 1% to 100000%")
+	f("restart", set(Setting{"dedup.entries_max", "5"}), "takes effect only after a restart: start a second shadow")
+	f("new connections", set(Setting{"conns.max", "5"}), "affects only new connections")
 	f("busy", func(p *pair) {
 		p.production.busy = &pushdapi.Error{Code: "busy", Message: "a tee to desk runs since 14:03", Status: 409}
 	}, "a tee to desk runs since 14:03")
@@ -260,7 +260,7 @@ func TestNothingInTheSample(t *testing.T) {
 		p := newPair(t)
 		p.production.tap.Connections, p.driver.counts.Open = 0, 0
 		r := p.run(t.Context())
-		if r.Stopped == nil || !strings.Contains(r.Stopped.Detail, "take a larger --sample") {
+		if r.Stopped == nil || !strings.Contains(r.Stopped.Detail, "increase --sample") {
 			t.Errorf("stopped by %+v", r.Stopped)
 		}
 	})
@@ -271,7 +271,7 @@ func TestAShadowThatTakesNobody(t *testing.T) {
 		p := newPair(t)
 		p.driver.counts.Open = 10
 		r := p.run(t.Context())
-		if r.Stopped == nil || r.Stopped.Reason != StopShadow || !strings.Contains(r.Stopped.Detail, "gw-shadow:7401 (to) holds 10 of 50 mirrored connections") {
+		if r.Stopped == nil || r.Stopped.Reason != StopShadow || !strings.Contains(r.Stopped.Detail, "gw-shadow:7401 (to) has only 10 of 50 mirrored connections") {
 			t.Errorf("stopped by %+v", r.Stopped)
 		}
 	})
@@ -294,9 +294,9 @@ func TestTornConnectionsAreNotWaitedFor(t *testing.T) {
 	}
 	f(drive.Counts{Open: 20, Torn: 20, Failed: 10}, 0, "")
 	f(drive.Counts{Open: 50, Torn: 20}, 20, "")
-	f(drive.Counts{Open: 30, Torn: 20}, 20, "gw-shadow:7401 (to) holds 30 of 50 mirrored connections, 0 refused and 20 torn")
+	f(drive.Counts{Open: 30, Torn: 20}, 20, "gw-shadow:7401 (to) has only 30 of 50 mirrored connections, with 0 refused and 20 incomplete")
 	f(drive.Counts{Failed: 50, FailedBy: map[string]int64{"status 401": 50}}, 0, "accepted none of 50 connections (status 401)")
-	f(drive.Counts{Torn: 50}, 0, "(to) holds 0 of 50 mirrored connections, 0 refused and 50 torn")
+	f(drive.Counts{Torn: 50}, 0, "(to) has only 0 of 50 mirrored connections, with 0 refused and 50 incomplete")
 }
 
 func TestTheShadowThatLacksConnectionsIsNamed(t *testing.T) {
@@ -306,7 +306,7 @@ func TestTheShadowThatLacksConnectionsIsNamed(t *testing.T) {
 		control.conns, d.counts.Open = 0, 10
 		p.o.Control, p.o.Set = &Shadow{control, d}, nil
 		r := p.run(t.Context())
-		if r.Stopped == nil || r.Stopped.Reason != StopShadow || !strings.Contains(r.Stopped.Detail, "gw-old:7401 (control) holds 10 of 50 mirrored connections") {
+		if r.Stopped == nil || r.Stopped.Reason != StopShadow || !strings.Contains(r.Stopped.Detail, "gw-old:7401 (control) has only 10 of 50 mirrored connections") {
 			t.Errorf("stopped by %+v", r.Stopped)
 		}
 	})
@@ -317,7 +317,7 @@ func TestProductionThatDoesNotFinishJoining(t *testing.T) {
 		p := newPair(t)
 		p.production.tap.Joining = true
 		r := p.run(t.Context())
-		if r.Stopped == nil || r.Stopped.Reason != StopProduction || !strings.Contains(r.Stopped.Detail, "gw-1:7401 still has connections to tell of") {
+		if r.Stopped == nil || r.Stopped.Reason != StopProduction || !strings.Contains(r.Stopped.Detail, "gw-1:7401 has still not sent all its open connections") {
 			t.Errorf("stopped by %+v", r.Stopped)
 		}
 	})
@@ -339,7 +339,7 @@ func TestTheNextOnePutsBack(t *testing.T) {
 		if len(p.shadow.sets) == 0 || p.shadow.sets[0] != "gc.percent=200%" || p.shadow.value("queue.messages_max") != "2048" {
 			t.Errorf("sets: %q", p.shadow.sets)
 		}
-		if !slices.ContainsFunc(r.Notes, func(s string) bool { return strings.Contains(s, "gc.percent of gw-shadow is 200% again") }) {
+		if !slices.ContainsFunc(r.Notes, func(s string) bool { return strings.Contains(s, "restored gc.percent on gw-shadow to 200%") }) {
 			t.Errorf("notes: %q", r.Notes)
 		}
 		if r.Restored[0].Before != "200%" || p.journals() != 0 {
@@ -355,7 +355,7 @@ func TestOneExperimentAtATime(t *testing.T) {
 		if err := j.Write(nil); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := Run(t.Context(), p.o); err == nil || !strings.Contains(err.Error(), "runs already") {
+		if _, err := Run(t.Context(), p.o); err == nil || !strings.Contains(err.Error(), "is already running") {
 			t.Error(err)
 		}
 	})
@@ -456,8 +456,8 @@ func TestNothingIsTried(t *testing.T) {
 			}
 		})
 	}
-	f(nil, "nothing is tried: A and B are alike")
-	f([]Setting{{"gc.percent", "200"}}, "the shadow has gc.percent=200 already: A and B are alike")
+	f(nil, "--control was given: A and B are identical")
+	f([]Setting{{"gc.percent", "200"}}, "the shadow already has gc.percent=200: A and B are identical")
 }
 
 func TestWithoutARecorder(t *testing.T) {
@@ -483,6 +483,6 @@ func TestTeeNamesWhatItCannotMirror(t *testing.T) {
 			}
 		})
 	}
-	f(nil, "stored messages from before the tee")
+	f(nil, "messages stored before the tee started")
 	f([]pushdapi.Link{{Node: "gw-2"}}, "stored messages that other nodes accepted")
 }

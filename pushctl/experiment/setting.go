@@ -48,7 +48,7 @@ func ParseSweep(text string) ([]Setting, error) {
 		out = append(out, one)
 	}
 	if len(out) < 2 || len(out) > SweepMax {
-		return nil, fmt.Errorf("--sweep %s: want 2 to %d values; use --set for a single value", text, SweepMax)
+		return nil, fmt.Errorf("--sweep %s: expected 2 to %d values; use --set for a single value", text, SweepMax)
 	}
 	return out, nil
 }
@@ -82,13 +82,13 @@ func (k *knobs) look(ctx context.Context, all []Setting) (same bool, err error) 
 		}
 		switch {
 		case knob.Acts == "restart":
-			return false, fmt.Errorf("%s acts after a restart: start a second shadow with it, and give that as --to and this one as --control", s.Name)
+			return false, fmt.Errorf("%s takes effect only after a restart: start a second shadow with the new value, and pass it as --to and this shadow as --control", s.Name)
 		case knob.Acts != "live":
-			return false, fmt.Errorf("%s acts on %s only, and mirrored connections stay open: set it on a second shadow, and give that as --to and this one as --control", s.Name, knob.Acts)
+			return false, fmt.Errorf("%s affects only %s, and mirrored connections stay open: set the knob on a second shadow, and pass it as --to and this shadow as --control", s.Name, knob.Acts)
 		}
 		change, err := k.node.SetKnob(ctx, s.Name, pushdapi.KnobSet{Value: s.Value, DryRun: true})
 		if err != nil {
-			return false, fmt.Errorf("%s cannot be %s: %w", s.Name, s.Value, err)
+			return false, fmt.Errorf("cannot set %s to %s: %w", s.Name, s.Value, err)
 		}
 		same = same && change.New == knob.Value
 		i := slices.IndexFunc(k.kept, func(o Kept) bool { return o.Name == s.Name })
@@ -139,7 +139,7 @@ func (k *knobs) back(ctx context.Context) ([]Restored, error) {
 	defer stop()
 	out, err := putBack(ctx, k.node, k.kept)
 	if err != nil {
-		return out, fmt.Errorf("the shadow could not be put back: %w; pushctl tee stop does it when it is reachable again", err)
+		return out, fmt.Errorf("cannot restore the shadow's settings: %w; run pushctl tee stop when the shadow is reachable again", err)
 	}
 	return out, k.journal.Remove()
 }
@@ -157,7 +157,7 @@ func putBack(ctx context.Context, node Node, kept []Kept) (out []Restored, err e
 		switch {
 		case now.Value == k.Value:
 		case !slices.Contains(k.Tried, now.Value):
-			r.Note = fmt.Sprintf("left at %s, which somebody else has set; it was %s", now.Value, k.Value)
+			r.Note = fmt.Sprintf("left at %s, which was set by someone else; the original value was %s", now.Value, k.Value)
 		default:
 			change, e := node.SetKnob(ctx, k.Name, pushdapi.KnobSet{Value: k.Value, Why: whyBack})
 			if e != nil {

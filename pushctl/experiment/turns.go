@@ -70,7 +70,7 @@ func (e *experiment) switchTo(ctx context.Context, tick <-chan time.Time, s Slot
 		}
 	}
 	if lost := e.now() - from; lost > lookEvery.Seconds() {
-		e.r.Excluded = append(e.r.Excluded, verdict.Span{From: from, To: e.now(), Why: "the shadow was slow to take its knobs"})
+		e.r.Excluded = append(e.r.Excluded, verdict.Span{From: from, To: e.now(), Why: "the shadow was slow to apply the knob values"})
 	}
 	e.stage(e.stretch(s))
 	return nil

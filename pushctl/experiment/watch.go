@@ -52,7 +52,7 @@ func (e *experiment) askTap(ctx context.Context) {
 	limit, stop := context.WithTimeout(ctx, lookMax)
 	defer stop()
 	if e.lookAtTap(limit) && e.tap.Active && e.tap.Sample < e.tap.Asked {
-		e.note("production mirrors %g %% of its users instead of %g %%: its tap has a smaller allowance", e.tap.Sample, e.tap.Asked)
+		e.note("the production node mirrors %g %% of its users instead of %g %%, because its mirroring limit is lower", e.tap.Sample, e.tap.Asked)
 	}
 }
 
@@ -85,9 +85,9 @@ func (s *side) alive(reason string) error {
 	st := s.state()
 	switch silent := time.Since(st.heard); {
 	case st.missed >= 2 && silent >= silentMax:
-		return &stop{reason: reason, detail: fmt.Sprintf("%s has not answered for %.0f s: %v", s.node.Addr(), silent.Seconds(), st.why), err: st.why}
+		return &stop{reason: reason, detail: fmt.Sprintf("%s has not responded for %.0f s: %v", s.node.Addr(), silent.Seconds(), st.why), err: st.why}
 	case st.again:
-		return &stop{reason: reason, detail: fmt.Sprintf("%s was started again meanwhile", s.node.Addr())}
+		return &stop{reason: reason, detail: fmt.Sprintf("%s restarted during the experiment", s.node.Addr())}
 	}
 	return nil
 }
@@ -99,14 +99,14 @@ func (e *experiment) streamEnded(err error) error {
 	}
 	for _, s := range e.shadows() {
 		if end := s.Counts().End; end.Reason != "" {
-			return &stop{reason: StopStream, detail: fmt.Sprintf("production has ended the tee (%s): %s", end.Reason, end.Detail), err: err}
+			return &stop{reason: StopStream, detail: fmt.Sprintf("the production node ended the tee (%s): %s", end.Reason, end.Detail), err: err}
 		}
 	}
 	if err == nil {
-		return &stop{reason: StopStream, detail: "the stream from production has ended without a word"}
+		return &stop{reason: StopStream, detail: "the stream from the production node ended without an end record"}
 	}
 	if errors.Is(err, io.ErrUnexpectedEOF) {
-		return &stop{reason: StopStream, detail: fmt.Sprintf("production hung up: it has ended or was killed, or the way to %s is cut (%v)", e.o.Production.Addr(), err), err: err}
+		return &stop{reason: StopStream, detail: fmt.Sprintf("the production node closed the stream: the node has stopped, or the connection to %s failed (%v)", e.o.Production.Addr(), err), err: err}
 	}
 	return &stop{reason: StopStream, detail: err.Error(), err: err}
 }
@@ -141,7 +141,7 @@ func (e *experiment) keepsUp() error {
 	if float64(missed) <= slowShare*float64(read) {
 		return nil
 	}
-	return &stop{reason: StopDriver, detail: fmt.Sprintf("this machine cannot keep up: of the last %d records %d were too late or too many to be replayed; take a smaller --sample or --amplify, or run pushctl on a less busy machine", read, missed)}
+	return &stop{reason: StopDriver, detail: fmt.Sprintf("this machine cannot keep up: of the last %d records, %d could not be replayed in time; reduce --sample or --amplify, or run pushctl on a less busy machine", read, missed)}
 }
 
 func dropsFor(c *drive.Counts, why ...string) (n uint64) {
@@ -180,7 +180,7 @@ func (e *experiment) conditions() error {
 	f := e.figures()
 	for _, c := range e.o.StopIf {
 		if c.True(f) {
-			return &stop{reason: StopCondition, detail: "it is so: " + c.String() + " (" + c.Eval(f).Figures + ")"}
+			return &stop{reason: StopCondition, detail: "the stop condition is true: " + c.String() + " (" + c.Eval(f).Figures + ")"}
 		}
 	}
 	return nil

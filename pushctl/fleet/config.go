@@ -26,7 +26,7 @@ func Config(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "config", Category: "change", Usage: "distribute certificates, keys, webhooks and lists to the nodes",
 		UsageText: "pushctl config set|get|diff|history|rollback|unset",
-		Description: "The keepers hold these items, and the nodes apply them without a restart. No command shows a secret.\n\n" + items.String() + `
+		Description: "The keepers store the following configuration items, and the nodes apply them without a restart. No command shows a secret.\n\n" + items.String() + `
   pushctl config set certificates fullchain.pem privkey.pem
   pushctl config get`,
 		Subcommands: []*cli.Command{configSetCommand(e), configGetCommand(e), configDiffCommand(e), configHistoryCommand(e),
@@ -78,7 +78,7 @@ func readLimited(stdin io.Reader, name string, limit int64) ([]byte, error) {
 
 func configSetCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "set", Usage: "give the nodes a new version of an item",
+		Name: "set", Usage: "distribute a new version of a configuration item",
 		UsageText: "pushctl config set ITEM FILE… [--on SCOPE] [--plan STEPS] [--soak TIME]\n[--guard EXPR] [--why TEXT] …",
 		Description: `FILE may be - for the standard input; PEM items take several files. All nodes check the item first, and if any node rejects it, nothing changes. Exit status 3 means that the change is committed, but some nodes have not applied it.
 
@@ -86,13 +86,13 @@ func configSetCommand(e *app.Env) *cli.Command {
   pushctl config set certificates fullchain.pem privkey.pem \
       --plan 1,25%,all --guard 'tls.rejected.10s < 1/s'
 
-A guard is watched until the last step has soaked, and a failed guard rolls the change back everywhere. --guard without --plan is a plan of one step. Besides the metrics of pushctl knob set, guards can use tls.rejected.10s, auth.rejected.10s and webhooks.failing.`,
+The guard is checked until the soak time of the last step ends. If the guard fails, the change is rolled back on all nodes. Without --plan, --guard changes all nodes in one step. Besides the metrics of pushctl knob set, guards can use tls.rejected.10s, auth.rejected.10s and webhooks.failing.`,
 		Flags: append([]cli.Flag{
 			onFlag(),
 			&cli.StringFlag{Name: "guard", Usage: "roll back if `EXPR` becomes false on a node"},
 			&cli.GenericFlag{Name: "plan", Usage: "roll out in `STEPS`, such as 1,5%,25%,all", Value: &app.Choice{Of: []string{"1,5%,25%,all", "1,all"}, Free: true}},
 			&cli.DurationFlag{Name: "soak", Usage: "wait `TIME` after each step of the plan (1m)", Value: time.Minute},
-			&cli.BoolFlag{Name: "now", Usage: "with --all: override freezes and rollouts, and skip the pre-flight; needs --why"},
+			&cli.BoolFlag{Name: "now", Usage: "with --all: override freezes and rollouts, and skip the pre-flight check; needs --why"},
 			&cli.BoolFlag{Name: "all", Usage: "with --now: change all nodes at once"},
 		}, changeFlags()...),
 		Action: e.OnFleet(2, -1, keeperapi.RoleAdmin, configSet),
@@ -147,14 +147,14 @@ func lacksConfig(err error) bool {
 
 func oldKeepers(err error) error {
 	if lacksConfig(err) {
-		return errors.New("the keepers' release cannot distribute configuration: upgrade all keepers")
+		return errors.New("the keepers run a release that cannot distribute configuration: upgrade all keepers")
 	}
 	return err
 }
 
 func configUnsetCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "unset", Usage: "remove an item, so that the nodes' own setting applies",
+		Name: "unset", Usage: "remove an item, so that each node uses its local setting",
 		UsageText: "pushctl config unset ITEM [--on SCOPE] [--why TEXT]", Description: "  pushctl config unset deny --why 'the flood is over'",
 		Flags: append([]cli.Flag{onFlag()}, changeFlags()...),
 		Action: e.OnFleet(1, 1, keeperapi.RoleAdmin, func(f *app.Fleet, c *cli.Context) error {
@@ -177,7 +177,7 @@ func configRollbackCommand(e *app.Env) *cli.Command {
   pushctl config rollback certificates
   pushctl config rollback apps r418`,
 		Flags: append([]cli.Flag{
-			&cli.BoolFlag{Name: "now", Usage: "with --all: override freezes and rollouts, and skip the pre-flight; needs --why"},
+			&cli.BoolFlag{Name: "now", Usage: "with --all: override freezes and rollouts, and skip the pre-flight check; needs --why"},
 			&cli.BoolFlag{Name: "all", Usage: "with --now: change all nodes at once"},
 		}, changeFlags()...),
 		Action: e.OnFleet(1, 2, keeperapi.RoleAdmin, configRollback),

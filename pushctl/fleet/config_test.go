@@ -69,7 +69,7 @@ func TestConfigCommands(t *testing.T) {
 
 	plain, sealed := filepath.Join(dir, "plain"), filepath.Join(dir, "sealed")
 	passphrase := " --passphrase-file " + file("passphrase", "a passphrase for the test\n")
-	f("keeper backup "+plain, 0, "leaves out the items")
+	f("keeper backup "+plain, 0, "omits the items")
 	f("keeper backup "+sealed+passphrase, 0, "written")
 	f("config unset apps", 0, "config.apps")
 	f("config diff apps", 0, "- [shop]")

@@ -39,14 +39,14 @@ func Drain(e *app.Env) *cli.Command {
 				return err
 			}
 			return o.Print(app.One(&end, func() []string {
-				return []string{fmt.Sprintf("%s has no clients left after %s; it accepts clients again after pushctl undrain %s or a restart", d.name, units.Seconds(end.Seconds), d.name)}
+				return []string{fmt.Sprintf("%s drained in %s; it accepts clients again after pushctl undrain %s or a restart", d.name, units.Seconds(end.Seconds), d.name)}
 			}))
 		}),
 	}
 }
 
 func rateFlag() cli.Flag {
-	return &cli.StringFlag{Name: "rate", Usage: "ask `N/s` clients per second to reconnect elsewhere", Value: fmt.Sprintf("%d/s", pushdapi.DrainRate)}
+	return &cli.StringFlag{Name: "rate", Usage: "ask clients to reconnect elsewhere at a rate of `N/s`", Value: fmt.Sprintf("%d/s", pushdapi.DrainRate)}
 }
 
 func readRate(c *cli.Context) (float64, error) {
@@ -70,7 +70,7 @@ func oneNode(o *app.Options, c *cli.Context) (*pushdapi.Client, error) {
 		return nil, err
 	}
 	if len(nodes) != 1 {
-		return nil, app.Usagef("%s: there are %d nodes: name one", app.Short(c.Command), len(nodes))
+		return nil, app.Usagef("%s: there are %d nodes: give the name of one node", app.Short(c.Command), len(nodes))
 	}
 	return nodes[0], nil
 }
@@ -91,11 +91,11 @@ func (d *drain) run(ctx context.Context, order pushdapi.DrainOrder) (now pushdap
 	now, err = d.node.Drain(ctx, order)
 	switch {
 	case app.IsNotFound(err):
-		return now, fmt.Errorf("%s: this version of pushd cannot drain gradually: stop it, which closes its clients within drain.window", d.name)
+		return now, fmt.Errorf("%s: this version of pushd cannot drain gradually: stop the node instead, which disconnects its clients within drain.window", d.name)
 	case err != nil:
 		return now, fmt.Errorf("%s: %w", d.name, err)
 	case now.Again:
-		fmt.Fprintf(d.Err, "%s is %s already, at %s, and goes on so\n", d.name, now.State, units.Rate(now.Rate))
+		fmt.Fprintf(d.Err, "%s is already %s at %s; the rate is unchanged\n", d.name, now.State, units.Rate(now.Rate))
 	}
 	for !now.Done() && !(d.once && now.Asked >= now.Of) {
 		d.tell(&now)
@@ -111,7 +111,7 @@ func (d *drain) run(ctx context.Context, order pushdapi.DrainOrder) (now pushdap
 		case err != nil:
 			return now, fmt.Errorf("%s: %w", d.name, err)
 		case next.State == pushdapi.DrainNone && now.State == pushdapi.DrainAll:
-			return now, fmt.Errorf("%s: the drain was cancelled by someone else, %s are left", d.name, units.Plural(next.Connections, "connection"))
+			return now, fmt.Errorf("%s: the drain was cancelled by someone else, with %s left", d.name, units.Plural(next.Connections, "connection"))
 		case next.State != pushdapi.DrainNone:
 			now = next
 		default:
@@ -123,14 +123,14 @@ func (d *drain) run(ctx context.Context, order pushdapi.DrainOrder) (now pushdap
 
 // tell shows how far it is: in place, or now and then a line.
 func (d *drain) tell(now *pushdapi.Drain) {
-	line := fmt.Sprintf("%s  %s of %s left, %s asked to leave at %s, about %s to go", d.name, units.Count(now.Connections), units.Count(now.Of),
+	line := fmt.Sprintf("%s  %s of %s left, %s asked to leave at %s, ETA %s", d.name, units.Count(now.Connections), units.Count(now.Of),
 		units.Count(now.Asked), units.Rate(now.Rate), units.Seconds(float64(int64(float64(now.Connections)/now.Rate)+1)))
 	d.Tell(line)
 }
 
 // left says how things stand when somebody goes away from a drain.
 func (d *drain) left(ctx context.Context, now *pushdapi.Drain) error {
-	fmt.Fprintf(d.Err, "%s goes on sending its clients away, %s are left\n  watch it          pushctl drain %s\n  end it            pushctl undrain %s\n",
+	fmt.Fprintf(d.Err, "%s continues to drain, with %s left\n  show progress     pushctl drain %s\n  cancel the drain  pushctl undrain %s\n",
 		d.name, units.Plural(now.Connections, "connection"), d.name, d.name)
 	return ctx.Err()
 }
@@ -154,7 +154,7 @@ func Undrain(e *app.Env) *cli.Command {
 				if was.State == pushdapi.DrainNone {
 					return []string{name + " was not draining"}
 				}
-				return []string{fmt.Sprintf("%s takes clients again: %s have stayed", name, units.Plural(was.Connections, "connection"))}
+				return []string{fmt.Sprintf("%s accepts clients again, and still has %s", name, units.Plural(was.Connections, "connection"))}
 			}))
 		}),
 	}

@@ -76,9 +76,9 @@ func keeperTransferCommand(e *app.Env) *cli.Command {
 			}
 			leader := s.LeaderID
 			if leader == "" {
-				leader = "not known yet"
+				leader = "not yet known"
 			}
-			return did(f, "handed over; the leader is "+table.Safe(leader), map[string]any{"leader_id": s.LeaderID})
+			return did(f, "leadership transferred; the leader is "+table.Safe(leader), map[string]any{"leader_id": s.LeaderID})
 		}),
 	}
 }
@@ -111,21 +111,21 @@ Name each surviving keeper with --peer, and use the same list on every machine.
   pushctl keeper recover              prints these steps`,
 		SkipFlagParsing: true,
 		Action: func(c *cli.Context) error {
-			return app.Advise(app.Usagef("keeper recover works on the disk of a stopped keeper: it belongs to the keeper program"),
-				"  on each that is left   keeper recover --peer ID=HOST:PORT … --dry-run\n"+
-					"  more                   pushctl keeper recover --help")
+			return app.Advise(app.Usagef("keeper recover works on the disk of a stopped keeper: run it with the keeper binary, not with pushctl"),
+				"  on each surviving keeper   keeper recover --peer ID=HOST:PORT … --dry-run\n"+
+					"  details                    pushctl keeper recover --help")
 		},
 	}
 }
 
 func keeperAuditCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "audit", Usage: "list who did what, when and why", UsageText: "pushctl keeper audit [-n N]",
+		Name: "audit", Usage: "show the audit log", UsageText: "pushctl keeper audit [-n N]",
 		Description: "The newest entry is last.\n\n  pushctl keeper audit -n 20\n  pushctl keeper audit -n 1000 -o csv > audit.csv",
 		Flags:       []cli.Flag{&cli.IntFlag{Name: "n", Usage: "show the last `N` entries", Value: 50}},
 		Action: e.OnFleet(0, 0, keeperapi.RoleRead, func(f *app.Fleet, c *cli.Context) error {
 			if c.Int("n") < 1 {
-				return app.Usagef("-n %d: want at least 1", c.Int("n"))
+				return app.Usagef("-n %d: expected at least 1", c.Int("n"))
 			}
 			as, err := f.Audit(c.Context, c.Int("n"), f.Read)
 			if err != nil {
@@ -182,15 +182,15 @@ func (j *joining) lines() []string {
 
 // joinLines explain it.
 func joinLines(s *keeperapi.Status, j *joining) []string {
-	lines := []string{"On the new machine, IP being its own address:", "",
+	lines := []string{"Run this on the new machine, replacing IP with its address:", "",
 		"  " + strings.Join(j.lines(), " \\\n         "), "",
-		"Its certificate is signed as those of the others. Then: pushctl keeper status"}
+		"Sign its certificate with the other keepers' CA. Then run: pushctl keeper status"}
 	if n := len(s.Members) + 1; n%2 == 0 {
-		lines = append(lines, fmt.Sprintf("%d keepers tolerate no more failures than %d: add another.", n, n-1))
+		lines = append(lines, fmt.Sprintf("%d keepers tolerate no more failures than %d: add another keeper.", n, n-1))
 	}
 	if loopback(j.Join) {
-		lines = append(lines, "The keepers here listen on this machine only, where no other can join: start them",
-			"with another --raft address first.")
+		lines = append(lines, "These keepers listen only on loopback, so other machines cannot join. Restart",
+			"them with another --raft address first.")
 	}
 	return lines
 }

@@ -101,7 +101,7 @@ func keeperRestore(f *app.Fleet, c *cli.Context) error {
 		err = json.Unmarshal(text, &file)
 	}
 	if err == nil && file.Version == 0 {
-		err = errors.New("it is not a backup")
+		err = errors.New("the file is not a keeper backup")
 	}
 	if err != nil {
 		return fmt.Errorf("keeper restore: %w: use a file written by pushctl keeper backup", err)

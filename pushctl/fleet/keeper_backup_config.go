@@ -42,7 +42,7 @@ func (b *backupFile) addConfig(f *app.Fleet, c *cli.Context) error {
 		return err
 	}
 	if b.ConfigOmitted = slices.ContainsFunc(items, func(k keeperapi.KnobInfo) bool { return len(k.Values) > 0 }); b.ConfigOmitted {
-		fmt.Fprintln(f.Err, "pushctl: the backup leaves out the items of pushctl config: add --passphrase-file FILE to include them, encrypted")
+		fmt.Fprintln(f.Err, "pushctl: the backup omits the items of pushctl config: add --passphrase-file FILE to include them in encrypted form")
 	}
 	return nil
 }

@@ -172,15 +172,15 @@ func tellToken(o *app.Options, t *newToken) error {
 // tokenNote stands beside the token, on the other stream, so that it can be
 // sent to a file alone.
 func tokenNote(t *newToken, now time.Time) []string {
-	good := "for ever"
+	good := "indefinitely"
 	if t.Expires != 0 {
 		good = "for " + table.Span(t.Expires.Go().Sub(now).Round(time.Second))
 	}
 	use := "  PUSHCTL_TOKEN=… pushctl …   or   pushctl --token-file FILE …"
 	if t.Role == keeperapi.RolePublish {
-		use = `  curl -H "Authorization: Bearer …" https://NODE/v1/send …     NODE is what pushd --api says`
+		use = `  curl -H "Authorization: Bearer …" https://NODE/v1/send …     NODE is the pushd --api address`
 	}
-	return []string{"token of " + table.Safe(t.Name) + ", " + string(t.Role) + ", good " + good + ". It is shown once; use it as", use}
+	return []string{"token " + table.Safe(t.Name) + ", " + string(t.Role) + ", valid " + good + ". It is shown only once. Usage:", use}
 }
 
 func tokensRemove(f *app.Fleet, c *cli.Context) error {
@@ -244,7 +244,7 @@ func changeLimit(l *keeperapi.Limits, name, value string) error {
 	}
 	n, err := strconv.Atoi(value)
 	if err != nil {
-		return app.Usagef("keeper limits set %s %s: want a whole number", name, value)
+		return app.Usagef("keeper limits set %s %s: expected a whole number", name, value)
 	}
 	for _, x := range countLimits(l) {
 		if x.name == name {
@@ -252,7 +252,7 @@ func changeLimit(l *keeperapi.Limits, name, value string) error {
 			return nil
 		}
 	}
-	return app.Advise(app.Misuse(app.NoSuch("limit", name, limitNames())), "  all limits        pushctl keeper limits")
+	return app.Advise(app.Misuse(app.NoSuch("limit", name, limitNames())), "  list limits       pushctl keeper limits")
 }
 
 type countLimit struct {

@@ -43,7 +43,7 @@ func Knob(e *app.Env) *cli.Command {
 func knobArg(c *cli.Context) string { return knob.ReleasedName(c.Args().First()) }
 
 func localFlag() cli.Flag {
-	return &cli.BoolFlag{Name: "local", Usage: "bypass the keepers and use this machine's node, or the nodes of --node"}
+	return &cli.BoolFlag{Name: "local", Usage: "bypass the keepers and use this machine's node, or the nodes given with --node"}
 }
 
 // fleetOrLocal is the action of a knob command that asks keepers, or with
@@ -114,7 +114,7 @@ func localKnobGet(o *app.Options, nodes []*pushdapi.Client, c *cli.Context) erro
 // knobHint says where the names are when one is not known.
 func knobHint(err error) error {
 	if e, ok := errors.AsType[*pushdapi.Error](err); ok && e.Status == 404 && !strings.Contains(e.Message, "knob list") {
-		return app.Advise(e, "  all names         pushctl knob list --local")
+		return app.Advise(e, "  list knobs        pushctl knob list --local")
 	}
 	return err
 }

@@ -124,15 +124,15 @@ func (d *draft) forget() {
 // too, though of nothing else.
 func (d *draft) kept(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
-		fmt.Fprintf(d.Err, "your text is kept in %s\n", d.path())
+		fmt.Fprintf(d.Err, "your edits are saved in %s\n", d.path())
 		return ctx.Err()
 	}
 	hint := app.Next(err)
 	if hint != "" {
 		hint += "\n"
 	}
-	return app.Advise(fmt.Errorf("%w\n  your text is kept in %s", err, d.path()),
-		hint+"  try it again      pushctl knob import "+d.path()+" --dry-run")
+	return app.Advise(fmt.Errorf("%w\n  your edits are saved in %s", err, d.path()),
+		hint+"  retry             pushctl knob import "+d.path()+" --dry-run")
 }
 
 // commit puts what changed in force.
@@ -168,7 +168,7 @@ func (d *draft) commit(c *cli.Context, last uint64, ask keeperapi.Ask) error {
 
 // reason asks why; without a reason nothing is done.
 func (d *draft) reason() (string, error) {
-	fmt.Fprint(d.Err, "why (empty changes nothing): ")
+	fmt.Fprint(d.Err, "reason (leave empty to cancel): ")
 	line, err := bufio.NewReader(d.In).ReadString('\n')
 	if err != nil && !errors.Is(err, io.EOF) {
 		return "", err

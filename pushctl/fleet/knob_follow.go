@@ -169,13 +169,13 @@ func (w *follower) look(ctx context.Context, id string) (*keeperapi.RolloutInfo,
 func (w *follower) tell(err error) {
 	if text := app.KeeperCause(err); text != w.trouble {
 		w.trouble = text
-		fmt.Fprintf(w.Err, "pushctl: %s; asking again\n", text)
+		fmt.Fprintf(w.Err, "pushctl: %s; retrying\n", text)
 	}
 }
 
 // leave says how to come back to a rollout.
 func leave(f *app.Fleet, ctx context.Context, id string) error {
-	fmt.Fprintf(f.Err, "%s goes on\n  watch it          pushctl knob rollout watch %s\n  end it            pushctl knob rollout abort %s\n", id, id, id)
+	fmt.Fprintf(f.Err, "%s is still running\n  show progress     pushctl knob rollout watch %s\n  abort             pushctl knob rollout abort %s\n", id, id, id)
 	return ctx.Err()
 }
 

@@ -127,7 +127,7 @@ func late(t *testing.T, after int, labels map[string]string) (f func(args ...str
 func TestSetWaitsForTheFirstNode(t *testing.T) {
 	run, changes := late(t, 3, nil)
 	out, code := run("knob", "set", "conns.max", "5")
-	if code != app.ExitFine || *changes != 1 || strings.Count(out, "waiting for one") != 1 {
+	if code != app.ExitFine || *changes != 1 || strings.Count(out, "waiting for the first node") != 1 {
 		t.Errorf("exit %d, %d changes: %s", code, *changes, out)
 	}
 	run, changes = late(t, 1e9, nil)

@@ -20,7 +20,7 @@ const historyKnobs = 20
 
 func knobHistoryCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "history", Usage: "list changes: who, when and why",
+		Name: "history", Usage: "list knob changes with author, time and reason",
 		UsageText: "pushctl knob history [NAME] [-n N]",
 		Description: `The newest change is first. Without a name, the list covers the 20 most recently changed knobs.
 
@@ -34,7 +34,7 @@ func knobHistoryCommand(e *app.Env) *cli.Command {
 
 func knobHistory(f *app.Fleet, c *cli.Context) error {
 	if c.Int("n") < 1 {
-		return app.Usagef("-n %d: want at least 1", c.Int("n"))
+		return app.Usagef("-n %d: expected at least 1", c.Int("n"))
 	}
 	var rows []table.HistoryRow
 	var floor uint64
@@ -95,7 +95,7 @@ func knobRollbackCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "rollback", Usage: "restore the values that knobs had at a revision",
 		UsageText: "pushctl knob rollback REV [NAME]… [--why TEXT]",
-		Description: `The rollback is one atomic change with a new revision. Without names, it covers every knob that has changed since that revision, but no item of pushctl config. Temporary values that have expired are not restored.
+		Description: `The rollback is one atomic change with a new revision. Without names, it covers every knob that has changed since that revision, but not the items managed by pushctl config. Temporary values that have expired are not restored.
 
   pushctl knob rollback 418
   pushctl knob rollback r418 queue.messages_max --dry-run`,

@@ -120,7 +120,7 @@ func knobDiffCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "diff", Usage: "show values that are not the default, or compare nodes",
 		UsageText: "pushctl knob diff [NODE [NODE]]",
-		Description: `Without a node, lists every value that has been set. With one node, lists the values that differ from the defaults. With two nodes, lists the values that differ between them. Values from a node's flags or configuration file are marked start. These are the intended values; knob drift shows where a node deviates from them.
+		Description: `Without a node, lists every value that has been set. With one node, lists the values that differ from the defaults. With two nodes, lists the values that differ between them. Values from a node's flags or configuration file are marked "start". These are the intended values; knob drift shows where a node deviates from them.
 
   pushctl knob diff
   pushctl knob diff gw-3
@@ -188,13 +188,13 @@ func withStartValues(ctx context.Context, f *app.Fleet, name string, held map[st
 		return held
 	}
 	var knobs []pushdapi.Knob
-	err := errors.New("the keepers know no --api address for it")
+	err := errors.New("the keepers have no --api address for this node")
 	if node := f.Member(name); node != nil {
 		defer node.Close()
 		knobs, err = node.Knobs(ctx)
 	}
 	if err != nil {
-		fmt.Fprintf(f.Err, "the start values of %s are not compared: %s\n", table.Safe(name), app.Cause(err))
+		fmt.Fprintf(f.Err, "the startup values of %s are not compared: %s\n", table.Safe(name), app.Cause(err))
 	}
 	all := map[string]keeperapi.Held{}
 	for _, k := range knobs {

@@ -32,7 +32,7 @@ func knobRolloutCommand(e *app.Env) *cli.Command {
 				Description: "  pushctl knob rollout advance ro419 --force --why 'seen enough'",
 				Flags: []cli.Flag{&cli.BoolFlag{Name: "force", Usage: "do not wait for the soak time to end"},
 					&cli.StringFlag{Name: "why", Usage: "record `TEXT` as the reason in the audit log"}},
-				BashComplete: app.FirstWord(rolloutsInReach), Action: onRollout(e, keeperapi.RoleOperate, moveBy((*keeperapi.Client).AdvanceRollout, "took its next step"))},
+				BashComplete: app.FirstWord(rolloutsInReach), Action: onRollout(e, keeperapi.RoleOperate, moveBy((*keeperapi.Client).AdvanceRollout, "advanced to the next step"))},
 			{Name: "abort", Usage: "abort a rollout and revert its values", UsageText: "pushctl knob rollout abort [ID] [--why TEXT]",
 				Description:  "  pushctl knob rollout abort ro419 --why 'wrong value'",
 				Flags:        []cli.Flag{&cli.StringFlag{Name: "why", Usage: "record `TEXT` as the reason in the history"}},

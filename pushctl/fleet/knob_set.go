@@ -66,7 +66,7 @@ func askOf(c *cli.Context) (keeperapi.Ask, error) {
 	a := keeperapi.Ask{Why: strings.TrimSpace(c.String("why")), DryRun: c.Bool("dry-run")}
 	wait := c.Duration("wait")
 	if wait < 0 || wait > keeperapi.WaitMaxMS*time.Millisecond {
-		return a, app.Usagef("--wait %s: want 0s to %s", wait, keeperapi.WaitMaxMS*time.Millisecond)
+		return a, app.Usagef("--wait %s: expected 0s to %s", wait, keeperapi.WaitMaxMS*time.Millisecond)
 	}
 	if !c.Bool("no-wait") && !a.DryRun {
 		a.WaitMS = wait.Milliseconds()
@@ -131,7 +131,7 @@ func checkSet(c *cli.Context, steps string) error {
 	case plan && checkPlan(app.SplitList(steps)) != nil:
 		return checkPlan(app.SplitList(steps))
 	case c.Duration("soak") < 0:
-		return app.Usagef("%s: --soak %s: want a time, for example 1m", command, c.Duration("soak"))
+		return app.Usagef("%s: --soak %s: expected a duration, for example 1m", command, c.Duration("soak"))
 	}
 	return nil
 }
@@ -201,8 +201,8 @@ func lagging(a *keeperapi.Answer) error {
 		}
 	}
 	err := fmt.Errorf("%s is committed, but %d of %s not applied it", table.Rev(p.Revision), p.Of-p.Applied, have(p.Of))
-	return app.Advise(app.Partial(err), "  how far they are  pushctl nodes\n"+
-		"  undo it           "+strings.Join(undo, " "))
+	return app.Advise(app.Partial(err), "  check the nodes   pushctl nodes\n"+
+		"  undo the change   "+strings.Join(undo, " "))
 }
 
 // have makes a count of nodes the subject of a sentence.
@@ -283,7 +283,7 @@ func misnamed(f *app.Fleet, ctx context.Context, names []string) error {
 	known := app.KnobNames(ks)
 	for _, name := range names {
 		if !slices.Contains(known, name) {
-			return app.Advise(app.NoSuch("knob", name, known), "  all names         pushctl knob list")
+			return app.Advise(app.NoSuch("knob", name, known), "  list knobs        pushctl knob list")
 		}
 	}
 	return nil
@@ -291,7 +291,7 @@ func misnamed(f *app.Fleet, ctx context.Context, names []string) error {
 
 func knobFreezeCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "freeze", Usage: "stop changes to a knob, or '*' for all",
+		Name: "freeze", Usage: "block changes to a knob, or to all knobs with '*'",
 		UsageText: "pushctl knob freeze NAME|'*' --why TEXT",
 		Description: `The knob cannot be changed until it is thawed, except with --now --all.
 

@@ -36,7 +36,7 @@ func knobWatchCommand(e *app.Env) *cli.Command {
 func knobWatch(f *app.Fleet, c *cli.Context) error {
 	ctx := c.Context
 	if d := c.Duration("for"); d < 0 || d == 0 && c.IsSet("for") {
-		return app.Usagef("--for %s: want a time above zero", d)
+		return app.Usagef("--for %s: expected a positive duration", d)
 	} else if d > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, d)
@@ -82,12 +82,12 @@ func (w *eventWatch) begin(fr *keeperapi.WatchFrame) error {
 	}
 	if !w.begun {
 		w.begun = true
-		fmt.Fprintf(w.Err, "watching from %s on; ctrl-C ends it\n", table.Rev(fr.Position))
+		fmt.Fprintf(w.Err, "watching from %s; press Ctrl-C to stop\n", table.Rev(fr.Position))
 		_, err := fmt.Fprintln(w.Out, table.EventHead(w.Style))
 		return err
 	}
 	if fr.Snapshot {
-		_, err := fmt.Fprintf(w.Out, "%s  %s  the stream began anew: what came before this was missed\n",
+		_, err := fmt.Fprintf(w.Out, "%s  %s  the stream restarted: earlier events were missed\n",
 			fr.NowMS.Go().Local().Format(time.TimeOnly+".000"), table.Rev(fr.Position))
 		return err
 	}

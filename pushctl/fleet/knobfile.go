@@ -208,7 +208,7 @@ func valueText(v any) (string, error) {
 		}
 		return "off", nil
 	}
-	return "", fmt.Errorf("is not a valid value: write a number, or a string such as \"64KiB\"")
+	return "", fmt.Errorf("invalid value: write a number, or a string such as \"64KiB\"")
 }
 
 // lastChange is a revision that no knob changed after, when they were read:
@@ -266,7 +266,7 @@ func knobExport(f *app.Fleet, c *cli.Context) error {
 		rows := setRows(ks)
 		return f.Print(&app.View{Docs: []any{file}, Rows: app.Anys(rows)})
 	}
-	_, err = io.WriteString(f.Out, "# Values of knobs by scope. Put in force: pushctl knob import FILE --why TEXT\n\n"+cmp.Or(file.encode(), "[fleet]\n"))
+	_, err = io.WriteString(f.Out, "# Knob values by scope. To apply: pushctl knob import FILE --why TEXT\n\n"+cmp.Or(file.encode(), "[fleet]\n"))
 	return err
 }
 
@@ -274,7 +274,7 @@ func knobImportCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "import", Usage: "apply the values of a TOML file",
 		UsageText: "pushctl knob import FILE|- [--prune] [--dry-run] [--why TEXT]",
-		Description: `Only the values that differ are changed, in one transaction of at most 1,000 changes. Values that the file does not name stay, unless --prune unsets them. Empty input is refused with --prune; to unset every value, import the single line [fleet].
+		Description: `Only the values that differ are changed, in one transaction of at most 1,000 changes. Values that are not in the file are kept, unless you add --prune. Empty input is refused with --prune; to unset every value, import the single line [fleet].
 
   pushctl knob import knobs.toml --dry-run
   pushctl knob import knobs.toml --prune --why 'as in git, 4f2c1'

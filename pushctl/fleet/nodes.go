@@ -22,10 +22,10 @@ func Nodes(e *app.Env) *cli.Command {
   pushctl nodes -o wide
   pushctl nodes gw-3
   pushctl nodes forget gw-9           take a stopped node off the list
-  pushctl nodes remove gw-9           lock its machine out for good`,
+  pushctl nodes remove gw-9           revoke its access permanently`,
 		Subcommands: []*cli.Command{{
-			Name: "forget", Usage: "take a dead or stopped node off the list; it may return",
-			UsageText: "pushctl nodes forget NAME", Description: "Its knob values are kept. For a removed node, this accepts the name again. After a stopped node has been forgotten, keepers cannot go back to release 0.2.0.\n\n  pushctl nodes forget gw-9",
+			Name: "forget", Usage: "remove a dead or stopped node from the list; it may rejoin",
+			UsageText: "pushctl nodes forget NAME", Description: "The node's knob values are kept. If the node was removed with pushctl nodes remove, its name can be used again. After a stopped node has been forgotten, the keepers cannot be downgraded to release 0.2.0.\n\n  pushctl nodes forget gw-9",
 			BashComplete: app.FirstWord(nodesInReach),
 			Action:       e.OnFleet(1, 1, keeperapi.RoleOperate, nodesForget),
 		}, nodesRemoveCommand(e)},
@@ -55,7 +55,7 @@ func nodesLook(f *app.Fleet, c *cli.Context) error {
 func nodeLook(f *app.Fleet, ns []keeperapi.NodeInfo, name string) error {
 	i := slices.IndexFunc(ns, func(n keeperapi.NodeInfo) bool { return n.ID == name })
 	if i < 0 {
-		return app.Advise(app.NoSuch("node", name, nodeNames(ns)), "  all nodes         pushctl nodes")
+		return app.Advise(app.NoSuch("node", name, nodeNames(ns)), "  list nodes        pushctl nodes")
 	}
 	n := &ns[i]
 	return f.Print(app.One(n, func() []string { return table.Node(n, f.Now(), f.Style) }))

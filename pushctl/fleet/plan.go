@@ -19,10 +19,10 @@ import (
 
 func planFlags() []cli.Flag {
 	return []cli.Flag{
-		&cli.BoolFlag{Name: "all", Usage: "all nodes, one after another"},
+		&cli.BoolFlag{Name: "all", Usage: "apply to all nodes, one after another"},
 		&cli.GenericFlag{Name: "plan", Usage: "proceed in `STEPS`, such as 1,10%,all", Value: &app.Choice{Of: []string{"1,10%,all", "1,all"}, Free: true}},
 		&cli.DurationFlag{Name: "soak", Usage: "wait `TIME` after each step, then compare metrics (30s)", Value: 30 * time.Second},
-		&cli.StringFlag{Name: "guard", Usage: "stop if `EXPR` is false on a node that is already done"},
+		&cli.StringFlag{Name: "guard", Usage: "stop if `EXPR` is false on a node that has already been changed"},
 	}
 }
 
@@ -66,7 +66,7 @@ func readPlan(o *app.Options, c *cli.Context) (u *plan, err error) {
 		u.nodes, err = app.Called(c.Context, u.nodes, c.Args().First())
 	}
 	if err == nil && !all && len(u.nodes) > 1 {
-		return nil, app.Usagef(c.Command.Name+": there are %d nodes: name one, or add --all", len(u.nodes))
+		return nil, app.Usagef(c.Command.Name+": there are %d nodes: give the name of one node, or add --all", len(u.nodes))
 	}
 	return u, err
 }
@@ -82,7 +82,7 @@ func (u *plan) run(ctx context.Context) error {
 		if len(u.nodes) == 1 {
 			return nil
 		}
-		fmt.Fprintf(u.Err, "step %d of %d: %d of %d nodes have %s, compared in %s\n", i+1, len(u.steps), len(u.were), len(u.nodes), u.gets, u.soak)
+		fmt.Fprintf(u.Err, "step %d of %d: %d of %d nodes %s; comparing metrics in %s\n", i+1, len(u.steps), len(u.were), len(u.nodes), u.gets, u.soak)
 		select {
 		case <-ctx.Done():
 			return u.stopped(ctx.Err())
@@ -101,9 +101,9 @@ func (u *plan) stopped(err error) error {
 		return err
 	}
 	if len(u.were) == len(u.nodes) {
-		return fmt.Errorf("%w\nall %d nodes have %s", err, len(u.nodes), u.gets)
+		return fmt.Errorf("%w\nall %d nodes were %s", err, len(u.nodes), u.gets)
 	}
-	return fmt.Errorf("%w\n%d of %d nodes have %s, the others stay as they are", err, len(u.were), len(u.nodes), u.gets)
+	return fmt.Errorf("%w\n%d of %d nodes were %s; the other nodes are unchanged", err, len(u.were), len(u.nodes), u.gets)
 }
 
 // next changes the next node.
@@ -140,7 +140,7 @@ func (u *plan) compare(ctx context.Context) error {
 			}
 		}
 		if worse != "" {
-			return fmt.Errorf("%s is worse off with %s: %s", table.Safe(s.Node), u.gets, worse)
+			return fmt.Errorf("%s got worse after it was %s: %s", table.Safe(s.Node), u.gets, worse)
 		}
 	}
 	return nil
@@ -157,11 +157,11 @@ func worse(was, is *pushdapi.Stats) string {
 	case now != table.Good && now > before:
 		return word
 	case is.Connections.Total*10 < was.Connections.Total*9 && was.Connections.Total-is.Connections.Total > comeAndGo:
-		return fmt.Sprintf("%s of %s are left", units.Count(is.Connections.Total), units.Plural(was.Connections.Total, "connection"))
+		return fmt.Sprintf("only %s of %s remain", units.Count(is.Connections.Total), units.Plural(was.Connections.Total, "connection"))
 	case is.Dropped.S10 > 2*was.Dropped.S10+1:
-		return fmt.Sprintf("it drops %s, before %s", units.Rate(is.Dropped.S10), units.Rate(was.Dropped.S10))
+		return fmt.Sprintf("messages are dropped at %s, up from %s", units.Rate(is.Dropped.S10), units.Rate(was.Dropped.S10))
 	case is.OwnLatency().P99 > 2*was.OwnLatency().P99+0.05:
-		return fmt.Sprintf("deliveries have a p99 of %s, before %s", units.Seconds(is.OwnLatency().P99), units.Seconds(was.OwnLatency().P99))
+		return fmt.Sprintf("p99 delivery latency is %s, up from %s", units.Seconds(is.OwnLatency().P99), units.Seconds(was.OwnLatency().P99))
 	}
 	return ""
 }

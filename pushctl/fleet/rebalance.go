@@ -98,14 +98,14 @@ func giveOf(plan []given, node string) int64 {
 }
 
 func balanced(plan []given, rate float64, dry bool) (lines []string) {
-	word := "sends"
+	word := "moves"
 	if dry {
-		word = "would send"
+		word = "would move"
 	}
 	for _, g := range plan {
 		line := fmt.Sprintf("%s has %s", table.Safe(g.Node), units.Plural(g.Connections, "connection"))
 		if g.Gives > 0 {
-			line += fmt.Sprintf(" and %s %s away, at %s", word, units.Count(g.Gives), units.Rate(rate))
+			line += fmt.Sprintf(" and %s %s to other nodes, at %s", word, units.Count(g.Gives), units.Rate(rate))
 		}
 		lines = append(lines, line)
 	}

@@ -35,7 +35,7 @@ func Restart(e *app.Env) *cli.Command {
 				return err
 			}
 			r := &restart{plan: p, rate: rate, wait: c.Duration("wait")}
-			p.gets, p.change = "a new start", r.one
+			p.gets, p.change = "restarted", r.one
 			if err = p.run(c.Context); len(r.done) == 0 {
 				return err
 			}
@@ -64,7 +64,7 @@ func (r *restart) one(ctx context.Context, node *pushdapi.Client, was *pushdapi.
 	}
 	switch err := node.Restart(ctx, pushdapi.RestartOrder{DryRun: true}); {
 	case app.IsNotFound(err):
-		return fmt.Errorf("pushd %s cannot restart by itself: use systemctl restart pushd", table.Safe(was.Version))
+		return fmt.Errorf("pushd %s cannot restart itself: use systemctl restart pushd", table.Safe(was.Version))
 	case err != nil:
 		return err
 	}
@@ -74,11 +74,11 @@ func (r *restart) one(ctx context.Context, node *pushdapi.Client, was *pushdapi.
 	}
 	begin := time.Now()
 	if err := node.Restart(ctx, pushdapi.RestartOrder{}); err != nil {
-		return fmt.Errorf("%w; it is drained until pushctl undrain", err)
+		return fmt.Errorf("%w; the node stays drained until you run pushctl undrain", err)
 	}
-	for lacks := "stops"; lacks != ""; lacks = missing(ctx, node, was) {
+	for lacks := "is still stopping"; lacks != ""; lacks = missing(ctx, node, was) {
 		if time.Since(begin) > r.wait {
-			return fmt.Errorf("after %s it still %s: see its log", r.wait, lacks)
+			return fmt.Errorf("after %s, the node %s: see its log", r.wait, lacks)
 		}
 		d.Tell(d.name + "  " + lacks)
 		select {
@@ -99,24 +99,24 @@ func missing(ctx context.Context, node *pushdapi.Client, was *pushdapi.Stats) st
 	}
 	switch is, err := node.Stats(ctx); {
 	case err != nil:
-		return "does not answer"
+		return "still does not respond"
 	case is.State != "serving" || is.UptimeSeconds > is.At.Sub(was.At).Seconds():
-		return "is " + table.Safe(is.State)
+		return "is still " + table.Safe(is.State)
 	case was.Follow.Connected && !is.Follow.Connected:
-		return "waits for its keepers"
+		return "is still waiting for its keepers"
 	case linked(is) < linked(was):
-		return "waits for other nodes"
+		return "is still waiting for other nodes"
 	case was.Inbox != nil && was.Inbox.Ready && is.Inbox != nil && !is.Inbox.Ready:
-		return "waits for the store"
+		return "is still waiting for the store"
 	case replicaBehind(was, is):
-		return "waits for its replica to catch up"
+		return "is still waiting for its replica to catch up"
 	}
 	return ""
 }
 
 func (r *restart) lines() (lines []string) {
 	for _, n := range r.done {
-		lines = append(lines, fmt.Sprintf("%s has sent %s away, and was back after %s", table.Safe(n.Node), units.Plural(n.Connections, "connection"), units.Seconds(n.Seconds)))
+		lines = append(lines, fmt.Sprintf("%s drained %s and was back after %s", table.Safe(n.Node), units.Plural(n.Connections, "connection"), units.Seconds(n.Seconds)))
 	}
 	return lines
 }

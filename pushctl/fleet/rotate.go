@@ -18,7 +18,7 @@ const rotationWait = 2 * time.Minute
 
 func rotationFlags() []cli.Flag {
 	return []cli.Flag{
-		&cli.GenericFlag{Name: "wait", Usage: "follow the rotation for up to `TIME` (2m); the keepers finish it either way", Value: &app.Span{}},
+		&cli.GenericFlag{Name: "wait", Usage: "show the rotation's progress for up to `TIME` (2m); the keepers finish the rotation even if pushctl exits", Value: &app.Span{}},
 		&cli.StringFlag{Name: "why", Usage: "record `TEXT` as the reason in the audit log"},
 	}
 }
@@ -42,17 +42,17 @@ func Rotate(e *app.Env) *cli.Command {
 		})
 	}
 	return &cli.Command{
-		Name: "rotate", Category: "fleet", Usage: "replace the fleet's CA or secret while it runs",
+		Name: "rotate", Category: "fleet", Usage: "replace the fleet's CA or secret without downtime",
 		UsageText: "pushctl rotate ca|secret",
-		Description: `All hosts first learn the new key, then use it, and then stop accepting the old key. Clients stay connected. A host that is down catches up when it returns.
+		Description: `All hosts first receive the new key, then use it, and then stop accepting the old key. Clients stay connected. A host that is down catches up when it returns.
 
   pushctl rotate secret
   pushctl rotate ca --why 'yearly rotation'`,
 		Subcommands: []*cli.Command{
-			{Name: "ca", Usage: "replace the CA and all certificates of hosts", UsageText: "pushctl rotate ca [--ca-cert FILE --ca-key FILE]",
-				Description: "The context in use is updated too.\n\n  pushctl rotate ca\n  pushctl rotate ca --ca-cert ca.pem --ca-key ca.key",
+			{Name: "ca", Usage: "replace the CA and all host certificates", UsageText: "pushctl rotate ca [--ca-cert FILE --ca-key FILE]",
+				Description: "The current pushctl context is updated with the new CA.\n\n  pushctl rotate ca\n  pushctl rotate ca --ca-cert ca.pem --ca-key ca.key",
 				Flags:       append(app.CAFlags(), rotationFlags()...), Action: action(keeperapi.RotateCA)},
-			{Name: "secret", Usage: "replace the secret of links and store replicas", UsageText: "pushctl rotate secret",
+			{Name: "secret", Usage: "replace the secret that node links and store replicas use", UsageText: "pushctl rotate secret",
 				Description: "  pushctl rotate secret", Flags: rotationFlags(), Action: action(keeperapi.RotateSecret)},
 		},
 	}
@@ -60,11 +60,11 @@ func Rotate(e *app.Env) *cli.Command {
 
 func nodesRemoveCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "remove", Usage: "lock a machine out of links, store and keepers",
+		Name: "remove", Usage: "revoke a host's access to the nodes, store and keepers",
 		UsageText: "pushctl nodes remove NAME [--token NAME] [--force] [--why TEXT]",
 		Description: `Revokes the host's identity and rotates the fleet secret. If the host ran a keeper, that keeper leaves the cluster and the CA is rotated too. Drain and stop a running node first, or its clients miss messages until they reconnect elsewhere.
 
-A node that did not join with pushctl join has an ordinary API token. Name it with --token, or it keeps working.
+A node that did not join with pushctl join has an ordinary API token. Revoke that token with --token; otherwise it stays valid.
 
   pushctl nodes remove gw-9 --why 'disk sent for repair'
   pushctl nodes remove gw-9 --token gw-9`,
@@ -84,7 +84,7 @@ A node that did not join with pushctl join has an ordinary API token. Name it wi
 			}
 			return f.Print(app.One(r, func() []string {
 				if r.Keeper {
-					return []string{"removed " + table.Safe(r.Node) + " and its keeper; the next host that joins replaces them"}
+					return []string{"removed " + table.Safe(r.Node) + " and its keeper; the next host that joins takes over both roles"}
 				}
 				return []string{"removed " + table.Safe(r.Node)}
 			}))
@@ -115,7 +115,7 @@ func followRotations(f *app.Fleet, c *cli.Context) (*keeperapi.Trust, error) {
 		select {
 		case <-time.After(100 * time.Millisecond):
 		case <-ctx.Done():
-			return nil, cmp.Or(c.Context.Err(), app.Partial(fmt.Errorf("the rotation is not finished (%s); the keepers continue it, see pushctl trust", last)))
+			return nil, cmp.Or(c.Context.Err(), app.Partial(fmt.Errorf("the rotation is not finished (%s); it continues in the background, see pushctl trust", last)))
 		}
 	}
 }

@@ -128,7 +128,7 @@ func patient(ctx context.Context, f *app.Fleet, do func() error) error {
 		}
 		if !told {
 			told = true
-			fmt.Fprintln(f.Err, "no node has joined the keepers yet: waiting for one")
+			fmt.Fprintln(f.Err, "no node has joined the keepers yet: waiting for the first node")
 		}
 		select {
 		case <-ctx.Done():

@@ -29,10 +29,10 @@ func Trust(e *app.Env) *cli.Command {
 		UsageText:   "pushctl trust [ca|update]",
 		Description: "  pushctl trust\n  pushctl trust ca > ca.pem",
 		Subcommands: []*cli.Command{
-			{Name: "ca", Usage: "print the CA certificate, for back ends", UsageText: "pushctl trust ca", Description: "  pushctl trust ca > ca.pem",
+			{Name: "ca", Usage: "print the CA certificate that back ends need to trust", UsageText: "pushctl trust ca", Description: "  pushctl trust ca > ca.pem",
 				Action: withTrust(func(f *app.Fleet, t *keeperapi.Trust) error {
 					if t.Roots == "" {
-						return errors.New("the keepers have no CA, because the fleet was not made with pushctl init")
+						return errors.New("the keepers have no CA, because the fleet was not created with pushctl init")
 					}
 					return f.Print(app.One(map[string]string{"roots": t.Roots}, func() []string { return strings.Split(strings.TrimSpace(t.Roots), "\n") }))
 				})},
@@ -44,7 +44,7 @@ func Trust(e *app.Env) *cli.Command {
 						return err
 					}
 					if name == "" {
-						return errors.New("no context from pushctl init or pushctl join is in use, or it was edited: update it by hand, with the output of pushctl trust ca")
+						return errors.New("the current context was not created by pushctl init or pushctl join, or has been edited: update it manually with the output of pushctl trust ca")
 					}
 					return did(f, "updated the context "+name, map[string]any{"context": name, "keepers": t.Keepers})
 				})},

@@ -40,7 +40,7 @@ With --all, the nodes are upgraded one after another. After each step of the pla
 				return err
 			}
 			u := &upgrade{Options: o, several: len(p.nodes) > 1}
-			p.gets, p.change = "the new program", u.one
+			p.gets, p.change = "upgraded", u.one
 			if err = p.run(c.Context); len(u.done) == 0 {
 				return err
 			}
@@ -59,7 +59,7 @@ type upgrade struct {
 func (u *upgrade) one(ctx context.Context, node *pushdapi.Client, was *pushdapi.Stats) error {
 	end, err := node.Upgrade(ctx, func(step string) { fmt.Fprintf(u.Err, "%s: %s\n", table.Safe(was.Node), table.Safe(step)) })
 	if app.IsNotFound(err) {
-		return fmt.Errorf("pushd %s cannot hand over its connections: restart it, and its clients will reconnect", table.Safe(was.Version))
+		return fmt.Errorf("pushd %s cannot hand over its connections: restart the node instead, and its clients will reconnect", table.Safe(was.Version))
 	}
 	if err != nil {
 		return err
@@ -68,7 +68,7 @@ func (u *upgrade) one(ctx context.Context, node *pushdapi.Client, was *pushdapi.
 	if !u.several || !hasReplica(was) {
 		return nil
 	}
-	fmt.Fprintf(u.Err, "%s: waiting for its replica of the store\n", table.Safe(was.Node))
+	fmt.Fprintf(u.Err, "%s: waiting for its store replica to catch up\n", table.Safe(was.Node))
 	return awaitStore(ctx, was, node.Stats)
 }
 
@@ -101,7 +101,7 @@ func awaitStore(ctx context.Context, was *pushdapi.Stats, stats func(context.Con
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-limit:
-			return fmt.Errorf("it runs the new program, but its replica of the store has not caught up within %s: see pushctl store", storeWait)
+			return fmt.Errorf("the node was upgraded, but its store replica has not caught up within %s: see pushctl store", storeWait)
 		case <-time.After(100 * time.Millisecond):
 		}
 	}
@@ -109,7 +109,7 @@ func awaitStore(ctx context.Context, was *pushdapi.Stats, stats func(context.Con
 
 func (u *upgrade) lines() (lines []string) {
 	for _, n := range u.done {
-		lines = append(lines, fmt.Sprintf("%s goes on as process %d with %s, which waited %s", table.Safe(n.Node), n.PID,
+		lines = append(lines, fmt.Sprintf("%s now runs as process %d with %s, paused for %s", table.Safe(n.Node), n.PID,
 			units.Plural(n.Connections, "connection"), time.Duration(n.SilenceSeconds*1e9).Round(time.Millisecond)))
 	}
 	return lines

@@ -17,7 +17,7 @@ import (
 // Kubernetes is the command with the chart's sidecar, startup probe and preStop hooks.
 func Kubernetes(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "kubernetes", Category: "more", Usage: "the sidecar, probe and hooks of the Helm chart",
+		Name: "kubernetes", Category: "more", Usage: "run the sidecar, probe and hooks of the Helm chart",
 		UsageText: "pushctl kubernetes reconcile|started|stop-keeper|stop-node",
 		Description: `The chart runs these commands in its pods. You do not need to call them.
 
@@ -45,9 +45,9 @@ func clusterOf(e *app.Env, c *cli.Context, required ...string) (cluster, error) 
 
 func reconcileCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "reconcile", Usage: "keep members and tokens in line with Kubernetes",
+		Name: "reconcile", Usage: "keep members and tokens in sync with Kubernetes",
 		UsageText: "pushctl kubernetes reconcile --keepers NAME --nodes NAME --tokens DIR",
-		Description: `Runs beside a keeper until it is interrupted. While that keeper leads, it removes the keepers and forgets the nodes that a scale-down took away, and adds the API tokens in the files admin, nodes, backend and metrics.
+		Description: `Runs as a keeper's sidecar until it is interrupted. While that keeper is the leader, the sidecar removes scaled-down keepers and nodes from the fleet. It also registers the API tokens in the files admin, nodes, backend and metrics.
 
   pushctl kubernetes reconcile --keepers keeper --nodes pushd --tokens /tokens`,
 		Flags: append(clusterFlags(),
@@ -69,7 +69,7 @@ func reconcileCommand(e *app.Env) *cli.Command {
 func stopKeeperCommand(e *app.Env) *cli.Command {
 	wait := &app.Span{D: 30 * time.Second}
 	return &cli.Command{
-		Name: "stop-keeper", Usage: "leave the keepers if a scale-down stops this pod",
+		Name: "stop-keeper", Usage: "remove this pod's keeper on a scale-down",
 		UsageText: "pushctl kubernetes stop-keeper --keepers NAME [--wait TIME]",
 		Description: `Removes the keeper that has this host's name from the cluster, if its StatefulSet no longer includes the pod. A restart or a scale to zero removes nothing.
 
@@ -90,14 +90,14 @@ func stopKeeperCommand(e *app.Env) *cli.Command {
 func stopNodeCommand(e *app.Env) *cli.Command {
 	wait, delay := &app.Span{D: 90 * time.Second}, &app.Span{D: 5 * time.Second}
 	return &cli.Command{
-		Name: "stop-node", Usage: "wait until this node can stop without harm",
+		Name: "stop-node", Usage: "wait until this node can stop safely",
 		UsageText: "pushctl kubernetes stop-node [--wait TIME] [--delay TIME]",
 		Description: `Waits until the store's other replicas are in sync, and long enough for Services to stop sending new connections. It does not stop the node.
 
   pushctl kubernetes stop-node --wait 90s`,
 		Flags: []cli.Flag{
 			&cli.GenericFlag{Name: "wait", Usage: "wait at most `TIME` for the store (90s)", Value: wait},
-			&cli.GenericFlag{Name: "delay", Usage: "take at least `TIME` (5s)", Value: delay},
+			&cli.GenericFlag{Name: "delay", Usage: "wait at least `TIME` (5s)", Value: delay},
 		},
 		Action: e.On(0, 0, func(o *app.Options, c *cli.Context) error {
 			earliest := time.Now().Add(delay.D)
@@ -119,7 +119,7 @@ func stopNodeCommand(e *app.Env) *cli.Command {
 
 func startedCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "started", Usage: "fail until this node has found its fleet",
+		Name: "started", Usage: "check whether this node has connected to its fleet",
 		UsageText: "pushctl kubernetes started",
 		Description: `Exits with 0 once the node has a session with the keepers, or a link to another node. Before that, its clients would miss the messages that other nodes accept.
 

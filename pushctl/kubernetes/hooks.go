@@ -28,7 +28,7 @@ func foundFleet(s *pushdapi.Stats) error {
 	if s.Follow.Connected || slices.ContainsFunc(s.Links, func(l pushdapi.Link) bool { return !l.Silent && l.Received > 0 }) {
 		return nil
 	}
-	return errors.New("the node has reached neither a keeper nor another node: see its log, and whether the keepers are ready")
+	return errors.New("the node has reached neither a keeper nor another node: check its log, and check that the keepers are ready")
 }
 
 // storeCanSpare returns why the store would lose its majority if the node stopped now.

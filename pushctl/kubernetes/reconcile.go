@@ -46,7 +46,7 @@ func (r *reconciler) run(ctx context.Context) {
 			r.log.Warn("cannot reconcile; retrying", "err", err)
 		case err == nil && reported != "":
 			reported = ""
-			r.log.Info("reconciling works again")
+			r.log.Info("reconciliation has recovered")
 		}
 		pause(ctx, reconcileEvery)
 	}

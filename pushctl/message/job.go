@@ -35,7 +35,7 @@ func Job(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "job", Category: "by hand", Usage: "show and control rate-limited broadcasts",
 		UsageText: "pushctl job [list|watch|pause|resume|cancel]",
-		Description: `pushctl broadcast --rate starts a job. Any node can answer for the whole fleet. If the node that runs a job dies, another node continues the job within 15 s.
+		Description: `pushctl broadcast --rate starts a job. Any node can report on the whole fleet. If the node that runs a job dies, another node continues the job within 15 s.
 
   pushctl job
   pushctl job pause sale
@@ -52,7 +52,7 @@ func Job(e *app.Env) *cli.Command {
 }
 
 func rateFlag() cli.Flag {
-	return &cli.StringFlag{Name: "rate", Usage: "send to `N/s` users per second"}
+	return &cli.StringFlag{Name: "rate", Usage: "send to users at a rate of `N/s`"}
 }
 
 // readRate is 0 if none is given.
@@ -122,7 +122,7 @@ func watchJob(ctx context.Context, o *app.Options, nodes []*pushdapi.Client, j p
 		}
 		now, err := app.First(ctx, nodes, func(ctx context.Context, n *pushdapi.Client) (pushdapi.Job, error) { return n.Job(ctx, j.ID) })
 		if ctx.Err() != nil || err != nil && time.Since(heard) > jobSilence {
-			fmt.Fprintf(o.Err, "the job goes on: pushctl job watch %s, or pause, or cancel\n", id)
+			fmt.Fprintf(o.Err, "the job is still running: use pushctl job watch %s, job pause or job cancel\n", id)
 			return cmp.Or(ctx.Err(), err)
 		}
 		if err == nil {

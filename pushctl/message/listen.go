@@ -22,7 +22,7 @@ import (
 // Listen connects as a client.
 func Listen(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "listen", Category: "by hand", Usage: "connect as a client and print what arrives",
+		Name: "listen", Category: "by hand", Usage: "connect as a client and print the received messages",
 		UsageText: "pushctl listen USER [--proto ws|sse|stream|poll] [--count N]",
 		Description: `Connects to the client listener as an application would. It answers pings, resumes after a disconnect, and follows the close codes: it exits on 4000-4099, backs off on 4100-4199, and reconnects immediately on 4200-4299. -o ndjson prints the frames unchanged.
 
@@ -30,7 +30,7 @@ func Listen(e *app.Env) *cli.Command {
   pushctl listen u-88121 --proto sse --count 1 -o ndjson
   pushctl listen --token "$JWT" --addr wss://push.example.com`,
 		Flags: []cli.Flag{
-			app.ChoiceFlag("proto", "`PROTO`: ws, sse, stream or poll", "ws", []string{"ws", "sse", "stream", "poll"}),
+			app.ChoiceFlag("proto", "use the transport `PROTO`: ws, sse, stream or poll", "ws", []string{"ws", "sse", "stream", "poll"}),
 			&cli.StringFlag{Name: "addr", Usage: "connect to the client listener at `ADDR`: host:port, or an http(s) or ws(s) URL (default: the node's listener)"},
 			&cli.StringFlag{Name: "token", Usage: "authenticate with the JWT `TOKEN`", EnvVars: []string{"PUSHCTL_TOKEN"}},
 			&cli.StringSliceFlag{Name: "group", Usage: "join `GROUP`; repeat for several"},
@@ -50,7 +50,7 @@ func Listen(e *app.Env) *cli.Command {
 				return err
 			}
 			if c.Int("count") < 0 {
-				return app.Usagef("--count %d: want at least 1", c.Int("count"))
+				return app.Usagef("--count %d: expected at least 1", c.Int("count"))
 			}
 			l := &listener{Options: o, print: o.Printer(), user: c.Args().First(), token: c.String("token"),
 				groups: app.Several(c, "group"), last: c.String("last"), proto: c.String("proto"), count: c.Int("count")}
@@ -83,7 +83,7 @@ func clientAddr(addr string) (base string, secure bool, err error) {
 	case "https", "wss":
 		return rest, true, nil
 	}
-	return "", false, app.Usagef("--addr %s: want host:port, http, https, ws or wss", addr)
+	return "", false, app.Usagef("--addr %s: expected host:port, http, https, ws or wss", addr)
 }
 
 // listener is one client that stays connected.
@@ -151,9 +151,9 @@ func (l *listener) run(ctx context.Context) error {
 		if l.proto != "poll" || end.code != 1000 {
 			back := "in " + units.Seconds(wait.Seconds())
 			if wait == 0 {
-				back = "at once"
+				back = "now"
 			}
-			fmt.Fprintf(l.Err, "%s; back %s\n", end, back)
+			fmt.Fprintf(l.Err, "%s; reconnecting %s\n", end, back)
 		}
 		select {
 		case <-ctx.Done():
@@ -180,7 +180,7 @@ func (l *listener) connect(ctx context.Context) (e ending) {
 func (l *listener) distrust(err error) string {
 	if h, ok := errors.AsType[x509.HostnameError](err); ok {
 		_, port, _ := net.SplitHostPort(l.base) // "" without one
-		return fmt.Sprintf("its certificate is for %.200s, not for %s: name the node as the certificate does, pushctl listen --addr wss://NAME:%s",
+		return fmt.Sprintf("its certificate is for %.200s, not for %s: use a name from the certificate, as in pushctl listen --addr wss://NAME:%s",
 			table.Safe(app.List(app.CertificateNames(h.Certificate), "and")), h.Host, cmp.Or(port, "443"))
 	}
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
@@ -226,7 +226,7 @@ func (l *listener) final(e ending) error {
 		return errors.New(e.String())
 	case !l.everBeen && app.Next(app.Silence(l.base, e.err)) != "":
 		return app.Advise(fmt.Errorf("%s: %s", l.base, app.Cause(e.err)),
-			"  start one         make run   or   systemctl start pushd\n  point elsewhere   pushctl listen --addr HOST:7400 …")
+			"  start a node      make run   or   systemctl start pushd\n  use another node  pushctl listen --addr HOST:7400 …")
 	}
 	return fmt.Errorf("%s: %w", l.base, e.err)
 }

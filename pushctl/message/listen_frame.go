@@ -111,7 +111,7 @@ func frameText(f *frame) (string, table.Mark) {
 		}
 		return fmt.Sprintf("gap  %d to %d, %s lost (%s)", f.From, f.To, units.Plural(int64(f.Count), "message"), f.Reason), table.Bad
 	case "drain":
-		return "drain  the node asks to reconnect after " + units.Seconds(float64(f.AfterMS)/1000), table.Warn
+		return "drain  the node asks the client to reconnect after " + units.Seconds(float64(f.AfterMS)/1000), table.Warn
 	case "close":
 		return "close  " + string(f.Code) + " " + f.Reason, table.Warn
 	case "error":

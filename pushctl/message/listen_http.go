@@ -81,7 +81,7 @@ func (l *listener) connectHTTP(ctx context.Context) ending {
 	return end
 }
 
-var errQuiet = errors.New("nothing heard, not even a ping")
+var errQuiet = errors.New("timed out: the node sent no data and no ping")
 
 // readBody reads lines until the response ends. A long poll is read to its last
 // byte, so that the next one can use the connection.

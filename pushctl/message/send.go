@@ -28,11 +28,11 @@ const dataMax = 16 << 20
 
 func sendFlags() []cli.Flag {
 	return []cli.Flag{
-		app.ChoiceFlag("class", "`CLASS` of the message: normal, volatile or stored", "", []string{"normal", "volatile", "stored"}),
+		app.ChoiceFlag("class", "delivery `CLASS` of the message: normal, volatile or stored", "", []string{"normal", "volatile", "stored"}),
 		&cli.DurationFlag{Name: "ttl", Usage: "drop the message if it has waited for `TIME`"},
-		&cli.DurationFlag{Name: "ack-timeout", Usage: "with --class stored: send the event unacked if the user has not acknowledged the message after `TIME`"},
+		&cli.DurationFlag{Name: "ack-timeout", Usage: "with --class stored: emit an \"unacked\" event if the user has not acknowledged the message within `TIME`"},
 		&cli.StringFlag{Name: "id", Usage: "message `ID`; a user receives each ID only once"},
-		&cli.StringFlag{Name: "key", Usage: "replace a queued message with the same `KEY` (policy coalesce)"},
+		&cli.StringFlag{Name: "key", Usage: "replace a queued message with the same `KEY` (with the queue policy coalesce)"},
 		&cli.StringFlag{Name: "event", Usage: "event `NAME` of the message"},
 		&cli.BoolFlag{Name: "retain", Usage: "with --group: keep the message as the group's last value for new subscribers"},
 		&cli.StringFlag{Name: "group", Usage: "send to every member of `GROUP`"},
@@ -61,7 +61,7 @@ func Send(e *app.Env) *cli.Command {
 			words := c.Args().Slice()
 			users, data := words[:len(words)-1], words[len(words)-1]
 			if c.String("group") != "" && len(users) > 0 {
-				return app.Usagef("send: either users or --group, not both")
+				return app.Usagef("send: give either users or --group, not both")
 			}
 			s := pushdapi.Send{Group: c.String("group")}
 			if len(users) == 1 {
@@ -77,7 +77,7 @@ func Send(e *app.Env) *cli.Command {
 // Broadcast sends a message to everyone.
 func Broadcast(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "broadcast", Category: "by hand", Usage: "send a message to everyone",
+		Name: "broadcast", Category: "by hand", Usage: "send a message to all clients",
 		UsageText: "pushctl broadcast DATA [--group GROUP]\npushctl broadcast DATA --rate N/s [--group GROUP | --app NAME]",
 		Description: `DATA is JSON, @FILE, or - for standard input. With --rate, the broadcast becomes a job for the users who are connected now, and any node can continue it; see pushctl job. Jobs need a node with --inbox. For millions of users, also raise --timeout.
 

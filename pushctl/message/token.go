@@ -79,13 +79,13 @@ func claimsOf(c *cli.Context) (jwt.MapClaims, error) {
 		return nil, app.Usagef("token: a user is required: add --sub USER")
 	}
 	if c.Duration("for") <= 0 {
-		return nil, app.Usagef("--for %s: want a time above zero, for example 1h", c.Duration("for"))
+		return nil, app.Usagef("--for %s: expected a positive duration, for example 1h", c.Duration("for"))
 	}
 	now := time.Now()
 	claims := jwt.MapClaims{"sub": c.String("sub"), "iat": now.Unix(), "exp": now.Add(c.Duration("for")).Unix()}
 	if c.IsSet("join") {
 		if c.String("join") == "" || c.IsSet("for") && c.Duration("for") > 15*time.Minute {
-			return nil, app.Usagef("token: --join needs a group, and a time of at most 15m")
+			return nil, app.Usagef("token: --join needs a group name, and allows a --for of at most 15m")
 		}
 		claims["join"], claims["for"] = c.String("join"), c.String("sub")
 		if delete(claims, "sub"); !c.IsSet("for") {
@@ -95,7 +95,7 @@ func claimsOf(c *cli.Context) (jwt.MapClaims, error) {
 	for _, text := range c.StringSlice("claim") {
 		name, value, ok := strings.Cut(text, "=")
 		if !ok || name == "" {
-			return nil, app.Usagef("--claim %s: want NAME=VALUE", text)
+			return nil, app.Usagef("--claim %s: expected NAME=VALUE", text)
 		}
 		var v any
 		if json.Unmarshal([]byte(value), &v) != nil {
@@ -121,9 +121,9 @@ func secretOfNode(ctx context.Context, o *app.Options, claims jwt.MapClaims) (fi
 	case a.Mode == "":
 		return "", fmt.Errorf("node %s runs an older release that does not report the path of its secret: use --key", s.Node)
 	case a.Mode != "jwt":
-		return "", fmt.Errorf("node %s does not require tokens (auth none): pushctl listen %s", s.Node, pushdapi.Quote(fmt.Sprint(cmp.Or(claims["sub"], claims["for"]))))
+		return "", fmt.Errorf("node %s does not require tokens (auth none): connect with pushctl listen %s", s.Node, pushdapi.Quote(fmt.Sprint(cmp.Or(claims["sub"], claims["for"]))))
 	case a.SecretFile == "":
-		return "", fmt.Errorf("node %s has public keys only, or has its secret from the keepers: sign with --key FILE", s.Node)
+		return "", fmt.Errorf("node %s has only public keys, or gets its secret from the keepers: sign with --key FILE", s.Node)
 	default:
 		for name, value := range map[string]string{"aud": a.Audience, "iss": a.Issuer} {
 			if _, given := claims[name]; !given && value != "" {
@@ -177,5 +177,5 @@ func privateKey(block *pem.Block) (crypto.PrivateKey, error) {
 	case "EC PRIVATE KEY":
 		return x509.ParseECPrivateKey(block.Bytes)
 	}
-	return nil, fmt.Errorf("it contains a %s: an unencrypted private key is needed", block.Type)
+	return nil, fmt.Errorf("the file contains a %s, but an unencrypted private key is needed", block.Type)
 }

@@ -102,11 +102,11 @@ func TestTokenOpensTheNode(t *testing.T) {
 		}
 	}
 	g("--sub USER", app.ExitUsage)
-	g("above zero", app.ExitUsage, "--sub", "a", "--for", "-1h")
+	g("positive duration", app.ExitUsage, "--sub", "a", "--for", "-1h")
 	g("NAME=VALUE", app.ExitUsage, "--sub", "a", "--claim", "aud")
 	g("an unencrypted private key is needed", app.ExitFailed, "--sub", "a", "--key", keys)
 	open := testnode.Start(t, nil)
 	g("does not require tokens", app.ExitFailed, "--sub", "a", "--node", open.PrivateAddr())
 	one := testnode.Start(t, func(c *testnode.Config) { c.Auth, c.JWT.Keys = "jwt", keys })
-	g("public keys only", app.ExitFailed, "--sub", "a", "--node", one.PrivateAddr())
+	g("only public keys", app.ExitFailed, "--sub", "a", "--node", one.PrivateAddr())
 }

@@ -133,13 +133,13 @@ func TestExportRefusesBadInput(t *testing.T) {
 	}
 	f("", 2, "either --pid P or --unit NAME")
 	f(self+" --unit nginx", 2, "either --pid P or --unit NAME")
-	f("--pid 0", 2, "want a process ID")
-	f("--unit a/b", 2, "want the name of a systemd unit")
+	f("--pid 0", 2, "expected a process ID")
+	f("--unit a/b", 2, "expected the name of a systemd unit")
 	f(self+" --port 70000", 2, "from 1 to 65535")
-	f(self+" --max-cpu lots", 2, "want 0% to 100%")
+	f(self+" --max-cpu lots", 2, "expected 0% to 100%")
 	f(self+" --node gw-1", 2, "cannot be combined with --node")
 	f("--pid 2147483647", 1, "process 2147483647 is not running")
-	f(self+" --port 1", 1, "does not listen on the TCP ports [1]")
+	f(self+" --port 1", 1, "is not listening on the TCP ports [1]")
 	f(self+" --listen "+l.Addr().String(), 1, "address already in use")
 }
 

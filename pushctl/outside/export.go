@@ -28,7 +28,7 @@ func Export(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "export", Category: "look", Usage: "serve Prometheus metrics for any push server",
 		UsageText: "pushctl export --pid P|--unit NAME [--port N,…] [--listen ADDR]",
-		Description: `Samples the server's TCP sockets once a second and serves queues, rates, waits and verdicts at /metrics, without authentication. With --pid it fails when the process exits. With --unit it reports pushctl_server_up 0 until the unit runs again.
+		Description: `Samples the server's TCP sockets once a second and serves queues, rates, waits and verdicts at /metrics, without authentication. With --pid, the command fails when the process exits. With --unit it reports pushctl_server_up 0 until the unit runs again.
 
   pushctl export --pid 4711
   pushctl export --unit nginx --port 443 --listen :7420`,
@@ -120,7 +120,7 @@ func (x *exporter) update() (err error) {
 		}
 		if err.Error() != x.problem {
 			x.problem = err.Error()
-			fmt.Fprintf(x.log, "%s; waiting for it\n", table.Safe(x.problem))
+			fmt.Fprintf(x.log, "%s; waiting for the server\n", table.Safe(x.problem))
 		}
 	}
 	page := metrics(x.observer)

@@ -34,17 +34,17 @@ func metrics(o *observer) []byte {
 	gauge("stopped_processes", "Processes stopped by a signal, a debugger or a frozen cgroup.", float64(len(s.Stopped)))
 	gauge("connections", "Open connections.", float64(s.Connections))
 	gauge("unaccepted_connections", "Connections in the accept queue.", float64(s.Unaccepted))
-	counter("opened_total", "Connections opened, if they lived until a sample.", o.totals.opened)
-	counter("closed_total", "Connections closed, if they lived until a sample.", o.totals.closed)
+	counter("opened_total", "Connections opened, excluding connections too short-lived to be sampled.", o.totals.opened)
+	counter("closed_total", "Connections closed, excluding connections too short-lived to be sampled.", o.totals.closed)
 	gauge("queued_connections", "Connections with unacknowledged bytes in their socket.", float64(s.WithQueue))
 	gauge("queued_bytes", "Bytes written by the server and not yet acknowledged.", float64(o.current.queuedBytes))
 	gauge("unread_bytes", "Bytes from clients that the server has not read.", float64(o.current.unreadBytes))
 	counter("written_bytes_total", "Bytes written by the server.", o.totals.written)
 	counter("acknowledged_bytes_total", "Bytes acknowledged by the clients' hosts.", o.totals.acked)
-	rates("written_bytes_rate", "Bytes written per second, decayed over the window.", o.rates(&o.in, o.now))
-	rates("acknowledged_bytes_rate", "Bytes acknowledged per second, decayed over the window.", o.rates(&o.out, o.now))
+	rates("written_bytes_rate", "Bytes written per second, as a moving average over the window.", o.rates(&o.in, o.now))
+	rates("acknowledged_bytes_rate", "Bytes acknowledged per second, as a moving average over the window.", o.rates(&o.out, o.now))
 	counter("segments_total", "TCP data segments sent, including retransmissions.", o.totals.segments)
-	counter("retransmitted_segments_total", "TCP segments sent again.", o.totals.resent)
+	counter("retransmitted_segments_total", "TCP segments retransmitted.", o.totals.resent)
 
 	limits := [...]float64{1, 10, 100}
 	var waiting [len(limits)]float64
@@ -72,8 +72,8 @@ func metrics(o *observer) []byte {
 		p.Sample(prom.Series(prefix+"waiting_connections", "over", strconv.Itoa(int(limit))+"s"), waiting[i])
 	}
 	gauge("drain_max_seconds", "The longest drain time among the queues that shrink.", drainMax)
-	gauge("never_draining_connections", "Connections whose queue grows or does not move.", growing)
-	p.Family(prefix+"held_connections", "gauge", "Connections held back, by verdict.")
+	gauge("never_draining_connections", "Connections whose queue is growing or stalled.", growing)
+	p.Family(prefix+"held_connections", "gauge", "Delayed connections, by cause.")
 	for _, kind := range []why.Kind{why.Client, why.Network, why.Server, why.Unsure} {
 		p.Sample(prom.Series(prefix+"held_connections", "by", string(kind)), held[kind])
 	}

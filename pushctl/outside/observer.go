@@ -23,7 +23,7 @@ func Flags() []cli.Flag {
 	return []cli.Flag{
 		&cli.IntFlag{Name: "pid", Usage: "read the sockets of any server on this host: process `P` and its workers"},
 		&cli.StringFlag{Name: "unit", Usage: "like --pid, for the processes of the systemd unit `NAME`"},
-		&cli.StringFlag{Name: "port", Usage: "with --pid or --unit: only the listening ports `N`,…"},
+		&cli.StringFlag{Name: "port", Usage: "with --pid or --unit: include only the listening ports `N`,…"},
 	}
 }
 
@@ -47,18 +47,18 @@ func selector(c *cli.Context) (sel sockets.Selector, err error) {
 	sel.PID, sel.Unit = c.Int("pid"), c.String("unit")
 	switch {
 	case c.IsSet("pid") == c.IsSet("unit"):
-		return sel, app.Usagef("name the server with either --pid P or --unit NAME")
+		return sel, app.Usagef("select the server with either --pid P or --unit NAME")
 	case len(app.Several(c, "node")) > 0:
 		return sel, app.Usagef("--pid and --unit read a process on this host and cannot be combined with --node")
 	case c.IsSet("pid") && sel.PID < 1:
-		return sel, app.Usagef("--pid %d: want a process ID, for example $(pidof -s nginx)", sel.PID)
+		return sel, app.Usagef("--pid %d: expected a process ID, for example $(pidof -s nginx)", sel.PID)
 	case c.IsSet("unit") && (sel.Unit == "" || strings.Contains(sel.Unit, "/")):
-		return sel, app.Usagef("--unit %q: want the name of a systemd unit, for example nginx", sel.Unit)
+		return sel, app.Usagef("--unit %q: expected the name of a systemd unit, for example nginx", sel.Unit)
 	}
 	for _, text := range app.SplitList(c.String("port")) {
 		port, err := strconv.ParseUint(text, 10, 16)
 		if err != nil || port == 0 {
-			return sel, app.Usagef("--port %s: want a number from 1 to 65535", text)
+			return sel, app.Usagef("--port %s: expected a number from 1 to 65535", text)
 		}
 		sel.Ports = append(sel.Ports, uint16(port))
 	}
@@ -71,7 +71,7 @@ func advise(err error) error {
 	case errors.Is(err, sockets.ErrNotRunning):
 		return app.Advise(err, "  list servers   sudo ss -ltnp")
 	case errors.Is(err, sockets.ErrNoListener):
-		return app.Advise(err, "  list servers     sudo ss -ltnp\n  in a container   name the server's own process, as the host numbers it")
+		return app.Advise(err, "  list servers     sudo ss -ltnp\n  in a container   give the server's process ID as seen from the host")
 	}
 	return err
 }

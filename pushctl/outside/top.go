@@ -46,7 +46,7 @@ func Top(o *app.Options, c *cli.Context, every time.Duration) error {
 	case err != nil:
 		return err
 	case q.n < 1:
-		return app.Usagef("-n %d: want at least 1", q.n)
+		return app.Usagef("-n %d: expected at least 1", q.n)
 	case q.by == "drops":
 		return app.Usagef("--by drops: the kernel cannot see messages that a server drops; use --by wait")
 	case c.IsSet("where"):
@@ -171,7 +171,7 @@ func (d *topDoc) lines(selected string, every time.Duration, wide bool, st table
 	case d.By == "in" || d.By == "out" || d.By == "rtt":
 		lines = append(lines, "the server has sent nothing")
 	default:
-		lines = append(lines, table.Next("nothing is queued. The busiest: pushctl top "+selected+" --by out")...)
+		lines = append(lines, table.Next("nothing is queued. To list the busiest connections: pushctl top "+selected+" --by out")...)
 	}
 	if every > 0 && d.IntervalSeconds > 2*every.Seconds() {
 		lines = append(lines, fmt.Sprintf("Updated every %s to stay within --max-cpu.", units.Seconds(d.IntervalSeconds)))

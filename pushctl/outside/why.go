@@ -112,7 +112,7 @@ func parsePeer(text string) (netip.AddrPort, error) {
 	if err != nil {
 		ip, err := netip.ParseAddr(text)
 		if err != nil {
-			return peer, app.Usagef("%q is not a peer: want a client's IP address, with or without its port; the kernel knows no users", text)
+			return peer, app.Usagef("%q is not a peer address: expected a client's IP address, with or without a port; user names need a pushd node", text)
 		}
 		peer = netip.AddrPortFrom(ip, 0)
 	}
@@ -187,7 +187,7 @@ func (e *explained) hints(selected string, pid int) []pushdapi.Hint {
 	case e.Kind == why.Network:
 		return hint("compare round trips", "pushctl top %s --by rtt", selected)
 	case e.Cause == why.Stopped:
-		return hint("resume after a signal", "kill -CONT %d", pid)
+		return hint("resume the process", "kill -CONT %d", pid)
 	case e.Cause == why.Buffer:
 		return hint("see the buffer limits", "sysctl net.ipv4.tcp_wmem net.core.wmem_max")
 	case e.Cause == why.NotAccepting:
@@ -215,12 +215,12 @@ func (d *whyDoc) lines(onePeer, wide bool, st table.Style) []string {
 			title += fmt.Sprintf(", process %d", e.PID)
 		}
 		if e.Closed {
-			title += ", closed meanwhile"
+			title += ", now closed"
 		}
 		lines = append(append(lines, ""), table.Verdict(title, &e.Verdict, wide, st)...)
 	}
 	if d.Omitted > 0 {
-		lines = append(lines, "", fmt.Sprintf("and %s; add a port to choose among them", units.Plural(d.Omitted, "more connection")))
+		lines = append(lines, "", fmt.Sprintf("and %s; add a port to select a connection", units.Plural(d.Omitted, "more connection")))
 	}
 	usage := fmt.Sprintf("The server used %s of a core and waited %s for a CPU; %s closed.",
 		units.Percent(100*d.CPUSeconds/d.OverSeconds), units.Seconds(d.RunQueueSeconds), units.Plural(d.Closed, "connection"))

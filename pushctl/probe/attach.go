@@ -36,7 +36,7 @@ func (t *Target) load(name string, values map[string]any, without ...string) (*e
 	}
 	objs, err := ebpf.NewCollection(spec)
 	if denied(err) && bound != nil && older(release(), 5, 11) {
-		return nil, &Refusal{"RLIMIT_MEMLOCK is too low for a probe, and may not be raised", "run it with sudo, or after ulimit -l unlimited", err}
+		return nil, &Refusal{"RLIMIT_MEMLOCK is too low for a probe, and cannot be raised", "run pushctl with sudo, or run ulimit -l unlimited first", err}
 	}
 	if err != nil {
 		return nil, fmt.Errorf("load the probe: %w", needs(err))
@@ -118,7 +118,7 @@ func (t *Target) place(p point) (ls links, err error) {
 	for _, a := range p.addrs() {
 		off, ok := t.Bin.FileOffset(a)
 		if !ok {
-			return nil, fmt.Errorf("address %#x is in no executable segment", a)
+			return nil, fmt.Errorf("address %#x is not in an executable segment", a)
 		}
 		offsets, cookies = append(offsets, off), append(cookies, p.cookie)
 	}
@@ -156,10 +156,10 @@ func (t *Target) verify(addrs []uint64) error {
 		var b [1]byte
 		_, err := unix.ProcessVMReadv(t.PID, []unix.Iovec{{Base: &b[0], Len: 1}}, []unix.RemoteIovec{{Base: uintptr(a), Len: 1}}, 0)
 		if err != nil {
-			return fmt.Errorf("read its code at %#x: %w", a, needs(err))
+			return fmt.Errorf("read the process's code at %#x: %w", a, needs(err))
 		}
 		if b[0] != bytePush && b[0] != byteRet && b[0] != byteBreak {
-			return fmt.Errorf("its code at %#x is %#02x, which is not what the file holds: not probed, because a breakpoint there could kill it", a, b[0])
+			return fmt.Errorf("the process's code at %#x is %#02x, which differs from its executable file: not probed, because a breakpoint there could crash the process", a, b[0])
 		}
 	}
 	return nil
@@ -187,7 +187,7 @@ func each[K, V any](m *ebpf.Map, f func(K, *V)) error {
 		f(k, &v)
 	}
 	if err := it.Err(); err != nil {
-		return fmt.Errorf("read what was counted: %w", err)
+		return fmt.Errorf("read the probe's counters: %w", err)
 	}
 	return nil
 }
@@ -204,7 +204,7 @@ func drain(m *ebpf.Map) (n uint64, err error) {
 		key, n = next, n+1
 	}
 	if err != nil {
-		return n, fmt.Errorf("forget what has begun: %w", err)
+		return n, fmt.Errorf("clear the probe's pending events: %w", err)
 	}
 	return n, nil
 }

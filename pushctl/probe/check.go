@@ -85,14 +85,14 @@ func Check(f Facts) CheckReport {
 		}
 		r.Needs = append(r.Needs, Need{name, ok, have, use, do})
 	}
-	add("processor", f.Arch == "amd64", f.Arch, "every probe", "run it on linux/amd64: Go's calling convention elsewhere is not known here")
+	add("processor", f.Arch == "amd64", f.Arch, "every probe", "run pushctl on linux/amd64, the only platform whose Go calling convention is supported")
 	caps := "all"
 	if len(f.Missing) > 0 {
 		caps = "without " + strings.Join(f.Missing, ", ")
 	}
-	add("rights", len(f.Missing) == 0, caps, "every probe", "sudo pushctl probe …, or give pushctl CAP_BPF and CAP_PERFMON, CAP_SYS_PTRACE for processes of other users, CAP_SYSLOG for names of the kernel, and CAP_SYS_ADMIN where kernel.perf_event_paranoid is above 2 or a process has a network of its own")
-	add("lockdown", f.Lockdown != "confidentiality", f.Lockdown, "every probe", "boot with lockdown=integrity: with confidentiality no program may read memory")
-	add("types of the kernel", f.BTF, yes(f.BTF, "yes", "no"), "every probe", "a kernel built with CONFIG_DEBUG_INFO_BTF")
+	add("rights", len(f.Missing) == 0, caps, "every probe", "run sudo pushctl probe …, or give pushctl CAP_BPF and CAP_PERFMON. Add CAP_SYS_PTRACE for other users' processes, and CAP_SYSLOG for kernel symbols. Add CAP_SYS_ADMIN if kernel.perf_event_paranoid is above 2 or the process has its own network namespace")
+	add("lockdown", f.Lockdown != "confidentiality", f.Lockdown, "every probe", "boot with lockdown=integrity, because lockdown=confidentiality stops eBPF programs from reading memory")
+	add("types of the kernel", f.BTF, yes(f.BTF, "yes", "no"), "every probe", "use a kernel built with CONFIG_DEBUG_INFO_BTF")
 	try := func(name string, err error, use string, major, minor int) {
 		have, do := "works", ""
 		var why *Refusal
@@ -102,11 +102,11 @@ func Check(f Facts) CheckReport {
 				have = fmt.Sprintf("%.1f µs, at a return %.1f µs", f.Cost.Push.Seconds()*1e6, f.Cost.Return.Seconds()*1e6)
 			}
 		case older(f.Kernel, major, minor):
-			have, do = err.Error(), fmt.Sprintf("Linux %d.%d or later", major, minor)
+			have, do = err.Error(), fmt.Sprintf("use Linux %d.%d or later", major, minor)
 		case errors.As(err, &why):
 			have, do = why.Why, why.Do
 		default:
-			have, do = err.Error(), "this kernel is new enough, so it was built without something: another one of the distribution may have it"
+			have, do = err.Error(), "this kernel is new enough, but was built without a required option: try another kernel from your distribution"
 		}
 		add(name, err == nil, have, use, do)
 	}
@@ -117,8 +117,8 @@ func Check(f Facts) CheckReport {
 	try("clock", f.Clock, "cpu", 5, 8)
 	try("run queue", f.Queue, "sched", 5, 8)
 	try("sockets", f.Net, "net", 6, 1)
-	add("kernel names", f.Names == nil, yes(f.Names == nil, "works", "hidden"), "lock --kernel, cpu", "CAP_SYSLOG, or sysctl kernel.kptr_restrict=1")
-	add("process numbers", f.HostPIDs, yes(f.HostPIDs, "the host's", "a container's"), "lock --kernel, cpu, sched", "run pushctl outside of the container")
+	add("kernel names", f.Names == nil, yes(f.Names == nil, "works", "hidden"), "lock --kernel, cpu", "give pushctl CAP_SYSLOG, or run sysctl kernel.kptr_restrict=1")
+	add("process numbers", f.HostPIDs, yes(f.HostPIDs, "the host's", "a container's"), "lock --kernel, cpu, sched", "run pushctl outside the container")
 	if f.Breakpoints == nil {
 		r.Cost = &f.Cost
 	}

@@ -93,8 +93,8 @@ func TestRefusal(t *testing.T) {
 		}
 	}
 	verifier := &ebpf.VerifierError{Cause: unix.EACCES, Log: []string{"0: R1=ctx()", "R1 type=untrusted_ptr_ expected=sock_common", "processed 9 insns (limit 1000000)"}}
-	f(verifier, nil, "none", "refuses the program: R1 type=untrusted_ptr_ expected=sock_common", false)
-	f(unix.EPERM, []string{"CAP_BPF", "CAP_PERFMON"}, "none", "without CAP_BPF, CAP_PERFMON: run it with sudo", true)
+	f(verifier, nil, "none", "rejected the probe: R1 type=untrusted_ptr_ expected=sock_common", false)
+	f(unix.EPERM, []string{"CAP_BPF", "CAP_PERFMON"}, "none", "without CAP_BPF, CAP_PERFMON: run pushctl with sudo", true)
 	f(unix.EPERM, nil, "confidentiality", "lockdown=integrity", true)
 	f(unix.EACCES, nil, "integrity", "container", true)
 	f(ebpf.ErrNotSupported, nil, "none", "probe check", false)

@@ -213,7 +213,7 @@ const eventSize = 56
 
 func readEvent(raw []byte) (event, error) {
 	if len(raw) < eventSize {
-		return event{}, fmt.Errorf("an event of %d bytes, want %d: the probe's object is not this program's", len(raw), eventSize)
+		return event{}, fmt.Errorf("received an event of %d bytes, expected %d: the eBPF object does not match this build of pushctl", len(raw), eventSize)
 	}
 	w := func(i int) uint64 { return binary.LittleEndian.Uint64(raw[8*i:]) }
 	return event{w(0), w(1), w(2), w(3), w(4), w(5), w(6)}, nil
@@ -291,7 +291,7 @@ func (cs *cycles) add(e event) (*Cycle, error) {
 func (cs *cycles) stop(e event) (*Cycle, error) {
 	started, finished, now := e.a, e.b, e.time
 	if started > finished || finished > now || now-started > pauseMax || e.e < finished || e.e > now {
-		return nil, fmt.Errorf("the runtime says that the world stopped at %d, stood at %d until %d and ran at %d: its calling convention differs from that of %s",
+		return nil, fmt.Errorf("the runtime reports inconsistent GC pause times (stopping at %d, stopped from %d to %d, running at %d): its calling convention differs from that of %s",
 			started, finished, e.e, now, gobin.Tested)
 	}
 	p, c, reason := pause{now - started, finished - started}, cs.cur, e.kind>>8

@@ -106,7 +106,7 @@ func TestContainer(t *testing.T) {
 	if errors.Is(err, fs.ErrPermission) {
 		t.Skip(err)
 	}
-	for _, want := range []string{"this is a container: run pushctl on the host\n", "this is a container: run pushctl on the host, or with --go\n"} {
+	for _, want := range []string{"pushctl runs in a container: run pushctl on the host\n", "pushctl runs in a container: run pushctl on the host; alternatively, use --go\n"} {
 		if !strings.Contains(string(out), want) {
 			t.Errorf("%s: %v, want %q", out, err, want)
 		}

@@ -126,7 +126,7 @@ func Locks(ctx context.Context, t *Target, o LockOptions) (*LockReport, error) {
 	if o.Kernel {
 		err := rootPIDs()
 		if err != nil {
-			return nil, fmt.Errorf("%w, or with --go", err)
+			return nil, fmt.Errorf("%w; alternatively, use --go", err)
 		}
 		if names, err = kernelNames(); err != nil {
 			return nil, err
@@ -233,7 +233,7 @@ func (t *Target) lockPoints(objs *ebpf.Collection, holders bool) ([]point, error
 		}
 	}
 	if out == nil {
-		return nil, errors.New("the program is linked with no lock of package sync: try --kernel")
+		return nil, errors.New("the program does not use any lock from package sync: try --kernel")
 	}
 	return out, nil
 }

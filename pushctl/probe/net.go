@@ -159,7 +159,7 @@ type seenListen struct {
 
 func watchNet(t *Target, peers []netip.AddrPort) (*netWatch, error) {
 	if len(peers) > NetPeersMax {
-		return nil, fmt.Errorf("%d peers to watch, at most %d: watch all of them with none named", len(peers), NetPeersMax)
+		return nil, fmt.Errorf("%d peers were given, but the limit is %d: omit --peer to watch all peers", len(peers), NetPeersMax)
 	}
 	w := &netWatch{t: t, conns: map[socketKey]*seenConn{}, listens: map[uint64]*seenListen{}}
 	var err error
@@ -183,7 +183,7 @@ func watchNet(t *Target, peers []netip.AddrPort) (*netWatch, error) {
 func (w *netWatch) look() error {
 	w.looks++
 	if err := w.objs.Variables["sums"].Set(netSums{Look: uint32(w.looks)}); err != nil {
-		return fmt.Errorf("begin a look: %w", err)
+		return fmt.Errorf("start a sample: %w", err)
 	}
 	at := time.Now()
 	w.totals = NetTotals{}
@@ -202,7 +202,7 @@ func (w *netWatch) look() error {
 	}
 	var sums netSums
 	if err := w.objs.Variables["sums"].Get(&sums); err != nil {
-		return fmt.Errorf("end a look: %w", err)
+		return fmt.Errorf("finish a sample: %w", err)
 	}
 	w.totals.Open, w.totals.Unsent, w.totals.Unacked, w.totals.Segments = int(sums.Open), sums.Unsent, sums.Unacked, sums.Segments
 	if w.looks == 1 {
@@ -228,7 +228,7 @@ func (w *netWatch) countDrops() error {
 	case w.gone(err):
 		return nil // its figures are those of the look before
 	case err != nil:
-		return fmt.Errorf("counters of its network: %w", needs(err))
+		return fmt.Errorf("read the process's network counters: %w", needs(err))
 	}
 	if w.dropped[1] = n; w.looks == 1 {
 		w.dropped[0] = n
@@ -416,5 +416,5 @@ func readCounter(r io.Reader, group, name string) (uint64, error) {
 		}
 		break
 	}
-	return 0, fmt.Errorf("no %s %s in netstat: this kernel does not count it", group, name)
+	return 0, fmt.Errorf("netstat has no counter %s %s: this kernel does not provide it", group, name)
 }

@@ -195,9 +195,9 @@ func judgeListeners(r *NetReport) *NetFinding {
 		return nil
 	}
 	l := r.Listeners[0]
-	return &NetFinding{NetListener, fmt.Sprintf("%s turned away %s because its queue of %d was full", l.Local, number(l.Drops, "connection"), l.BacklogMax), []string{
-		fmt.Sprintf("pushctl probe sched --pid %d: does it get a processor to accept with?", r.PID),
-		"pushctl doctor: is net.core.somaxconn less than the program asks for?",
+	return &NetFinding{NetListener, fmt.Sprintf("%s rejected %s because its accept queue of %d was full", l.Local, number(l.Drops, "connection"), l.BacklogMax), []string{
+		fmt.Sprintf("pushctl probe sched --pid %d: check whether the process waits for a CPU", r.PID),
+		"pushctl doctor: check whether net.core.somaxconn limits the listen backlog",
 	}}
 }
 
@@ -210,26 +210,26 @@ func judgeWindows(r *NetReport) *NetFinding {
 	if r.Totals.Limited > 1 {
 		do = "do"
 	}
-	return &NetFinding{NetWindow, fmt.Sprintf("%s %s not read fast enough: the window of %s kept data back for %.0f %% of the time", number(uint64(r.Totals.Limited), "client"), do, c.Peer, 100*c.WindowLimited), []string{
-		"pushctl top --by wait: who they are; pushctl why USER: what else holds one back",
+	return &NetFinding{NetWindow, fmt.Sprintf("%s %s not read fast enough: the receive window of %s blocked sending for %.0f %% of the time", number(uint64(r.Totals.Limited), "client"), do, c.Peer, 100*c.WindowLimited), []string{
+		"pushctl top --by wait lists the slow clients; pushctl why USER diagnoses one user",
 	}}
 }
 
 func judgeLoss(r *NetReport) *NetFinding {
 	if again, sent := r.Totals.Retransmits, r.Totals.Segments; len(r.Peers) > 0 && again >= againMin && loss(again, sent) >= lossMin {
 		p := r.Peers[0]
-		return lossTo(p.Addr, fmt.Sprintf("the network loses: %s sent again, %.1f %%, of them %d to %s", number(again, "segment"), 100*loss(again, sent), p.Retransmits, p.Addr))
+		return lossTo(p.Addr, fmt.Sprintf("packet loss: %s retransmitted (%.1f %%), %d of them to %s", number(again, "segment"), 100*loss(again, sent), p.Retransmits, p.Addr))
 	}
 	i := slices.IndexFunc(r.Connections, func(c NetConn) bool { return c.Retransmits >= againMin && c.Loss() >= lossMin })
 	if i < 0 {
 		return nil
 	}
 	c := &r.Connections[i]
-	return lossTo(c.Peer.Addr(), fmt.Sprintf("the network loses on the way to %s: %s sent again, %.1f %%", c.Peer, number(uint64(c.Retransmits), "segment"), 100*c.Loss()))
+	return lossTo(c.Peer.Addr(), fmt.Sprintf("packet loss on the path to %s: %s retransmitted (%.1f %%)", c.Peer, number(uint64(c.Retransmits), "segment"), 100*c.Loss()))
 }
 
 func lossTo(a netip.Addr, what string) *NetFinding {
-	return &NetFinding{NetLoss, what, []string{fmt.Sprintf("look at the way to it: ip route get %s, then ip -s link show and ethtool -S of that interface", a)}}
+	return &NetFinding{NetLoss, what, []string{fmt.Sprintf("check the route: ip route get %s, then ip -s link show and ethtool -S for that interface", a)}}
 }
 
 func judgeUnread(r *NetReport) *NetFinding {
@@ -246,7 +246,7 @@ func judgeUnread(r *NetReport) *NetFinding {
 		return nil
 	}
 	return &NetFinding{NetUnread, fmt.Sprintf("the process leaves data unread on %s, most from %s: %d KiB", number(uint64(n), "connection"), most.Peer, most.Unread>>10), []string{
-		fmt.Sprintf("what keeps it from reading? pushctl probe sched --pid %d, pushctl probe lock --pid %d", r.PID, r.PID),
+		fmt.Sprintf("find out why the process does not read: pushctl probe sched --pid %d, pushctl probe lock --pid %d", r.PID, r.PID),
 	}}
 }
 

@@ -30,23 +30,23 @@ func TestJudgeNet(t *testing.T) {
 	}
 	f(NetReport{})
 	f(NetReport{Listeners: []Listener{{Local: local, Drops: 1, BacklogMax: 128}}, Totals: NetTotals{Drops: 1}},
-		"10.0.0.1:80 turned away 1 connection because its queue of 128 was full")
+		"10.0.0.1:80 rejected 1 connection because its accept queue of 128 was full")
 	f(NetReport{Connections: conns(NetConn{WindowLimited: 0.94}), Totals: NetTotals{Limited: 1}},
-		"1 client does not read fast enough: the window of 203.0.113.7:51234 kept data back for 94 % of the time")
+		"1 client does not read fast enough: the receive window of 203.0.113.7:51234 blocked sending for 94 % of the time")
 	f(NetReport{Connections: conns(NetConn{WindowLimited: 0.09}, NetConn{WindowLimited: 0.1}), Totals: NetTotals{Limited: 2}},
-		"2 clients do not read fast enough: the window of 203.0.113.7:51234 kept data back for 10 % of the time")
+		"2 clients do not read fast enough: the receive window of 203.0.113.7:51234 blocked sending for 10 % of the time")
 	f(NetReport{Totals: NetTotals{Retransmits: 50, Segments: 1000}, Peers: []NetPeer{{Addr: peer.Addr(), Retransmits: 49}}},
-		"the network loses: 50 segments sent again, 5.0 %, of them 49 to 203.0.113.7")
+		"packet loss: 50 segments retransmitted (5.0 %), 49 of them to 203.0.113.7")
 	// Few of very many, but to one they were many; and single ones happen.
 	f(NetReport{Totals: NetTotals{Retransmits: 50, Segments: 1e6}, Peers: []NetPeer{{Addr: peer.Addr(), Retransmits: 50}},
 		Connections: conns(NetConn{Retransmits: 4, Segments: 4}, NetConn{Retransmits: 6, Segments: 60})},
-		"the network loses on the way to 203.0.113.7:51234: 6 segments sent again, 10.0 %")
+		"packet loss on the path to 203.0.113.7:51234: 6 segments retransmitted (10.0 %)")
 	f(NetReport{Totals: NetTotals{Retransmits: 4, Segments: 8}, Peers: []NetPeer{{Addr: peer.Addr(), Retransmits: 4}}})
 	f(NetReport{Connections: conns(NetConn{Unread: 1 << 20, Open: true}, NetConn{Unread: 2 << 20, Open: true}, NetConn{Unread: 4 << 20})},
 		"the process leaves data unread on 2 connections, most from 203.0.113.7:51234: 2048 KiB")
 	f(NetReport{Listeners: []Listener{{Local: local, Drops: 2, BacklogMax: 16}}, Totals: NetTotals{Drops: 2, Limited: 1}, Connections: conns(NetConn{WindowLimited: 1})},
-		"10.0.0.1:80 turned away 2 connections because its queue of 16 was full",
-		"1 client does not read fast enough: the window of 203.0.113.7:51234 kept data back for 100 % of the time")
+		"10.0.0.1:80 rejected 2 connections because its accept queue of 16 was full",
+		"1 client does not read fast enough: the receive window of 203.0.113.7:51234 blocked sending for 100 % of the time")
 }
 
 func TestWorse(t *testing.T) {

@@ -38,7 +38,7 @@ func pidIn(proc string, namespace uint64, pid int) (int, error) {
 	if hidden {
 		return 0, needs(unix.EPERM)
 	}
-	return 0, fmt.Errorf("process %d of a container is not seen from here: run pushctl on the host, outside of containers", pid)
+	return 0, fmt.Errorf("process %d runs in a container and is not visible from here: run pushctl on the host, outside any container", pid)
 }
 
 // numbered tells whether a process has a number in the innermost of its
@@ -69,7 +69,7 @@ func rootPIDs() error {
 		return err
 	}
 	if st.Ino != HostPIDs {
-		return &Refusal{"this probe knows processes by the host's numbers, and this is a container", "run pushctl on the host", nil}
+		return &Refusal{"this probe needs the host's process IDs, but pushctl runs in a container", "run pushctl on the host", nil}
 	}
 	return nil
 }

@@ -40,19 +40,19 @@ func refusal(err error, lacking []string, lockdown string) error {
 	case err == nil, errors.As(err, &told):
 		return err
 	case errors.As(err, &v) && len(v.Log) > 0:
-		return &Refusal{"the verifier of this kernel refuses the program: " + lastWords(v.Log), "no right helps against that; another kernel does, and a report with this line and the output of pushctl probe check", nil}
+		return &Refusal{"the kernel's eBPF verifier rejected the probe: " + lastWords(v.Log), "this is not a permission problem; try another kernel, and report a bug with this message and the output of pushctl probe check", nil}
 	case errors.Is(err, ebpf.ErrNotSupported) && slices.Contains(lacking, "CAP_BPF"): // it could not be tried
 		return refusal(unix.EPERM, lacking, lockdown)
 	case errors.Is(err, ebpf.ErrNotSupported):
-		return &Refusal{fmt.Sprintf("%v by this kernel", ebpf.ErrNotSupported), "pushctl probe check says what is missing", ebpf.ErrNotSupported}
+		return &Refusal{fmt.Sprintf("%v by this kernel", ebpf.ErrNotSupported), "run pushctl probe check to see what is missing", ebpf.ErrNotSupported}
 	case !denied(err):
 		return err
 	case len(lacking) > 0:
-		return &Refusal{"not permitted without " + strings.Join(lacking, ", "), "run it with sudo, or give pushctl these capabilities", err}
+		return &Refusal{"not permitted without " + strings.Join(lacking, ", "), "run pushctl with sudo, or give it these capabilities", err}
 	case lockdown == "confidentiality":
-		return &Refusal{"this kernel is locked down: no program may read its memory", "boot with lockdown=integrity", err}
+		return &Refusal{"this kernel is locked down, so eBPF programs cannot read its memory", "boot with lockdown=integrity", err}
 	}
-	return &Refusal{"not permitted, though no capability is missing", "a container or a security module forbids it: run pushctl on the host", err}
+	return &Refusal{"not permitted, although pushctl has all required capabilities", "a container or a security module blocks the probe: run pushctl on the host", err}
 }
 
 // lastWords of the verifier say what it does not like.
@@ -62,14 +62,14 @@ func lastWords(log []string) string {
 			return l
 		}
 	}
-	return "it does not say why"
+	return "no reason given"
 }
 
 // perfNeeds is needs for perf events, which some distributions keep for
 // CAP_SYS_ADMIN.
 func perfNeeds(err error) error {
 	if p := paranoid(); denied(err) && p > 2 && len(lacking("CAP_SYS_ADMIN")) > 0 {
-		return &Refusal{fmt.Sprintf("not permitted without CAP_SYS_ADMIN, because kernel.perf_event_paranoid is %d", p), "run it with sudo, give pushctl this capability, or sysctl kernel.perf_event_paranoid=2", err}
+		return &Refusal{fmt.Sprintf("not permitted without CAP_SYS_ADMIN, because kernel.perf_event_paranoid is %d", p), "run pushctl with sudo, give it this capability, or run sysctl kernel.perf_event_paranoid=2", err}
 	}
 	return needs(err)
 }

@@ -159,7 +159,7 @@ func readSymbols(r io.Reader) (kernelSymbols, error) {
 		return nil, fmt.Errorf("/proc/kallsyms: %w", err)
 	}
 	if len(out) == 0 {
-		return nil, &Refusal{"the kernel hides the names of its functions", "run with sudo, give CAP_SYSLOG, or set kernel.kptr_restrict to 1", nil}
+		return nil, &Refusal{"the kernel hides its symbol addresses", "run pushctl with sudo, give it CAP_SYSLOG, or set kernel.kptr_restrict to 1", nil}
 	}
 	slices.SortFunc(out, func(a, b kernelSymbol) int { return cmp.Compare(a.addr, b.addr) })
 	return out, nil

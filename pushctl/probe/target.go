@@ -48,7 +48,7 @@ func Find(pid int) (*Target, error) {
 // and name no functions.
 func FindAny(pid int) (*Target, error) {
 	if runtime.GOARCH != "amd64" {
-		return nil, fmt.Errorf("probes know linux/amd64 only, this is %s", runtime.GOARCH)
+		return nil, fmt.Errorf("probes support only linux/amd64, but this machine is %s", runtime.GOARCH)
 	}
 	fd, err := unix.PidfdOpen(pid, 0)
 	if err != nil {
@@ -76,7 +76,7 @@ func (t *Target) read() error {
 	}
 	defer f.Close()
 	if t.Bin, err = gobin.Open(f); err != nil {
-		return fmt.Errorf("%w; probe sched and probe net take any program", err)
+		return fmt.Errorf("%w; probe sched and probe net work on any program", err)
 	}
 	if t.Bin.PIE {
 		if t.base, err = t.loadBase(f); err != nil {
@@ -107,7 +107,7 @@ func (t *Target) loadBase(exe *os.File) (uint64, error) {
 			return start - addr, nil
 		}
 	}
-	return 0, errors.New("its code is not mapped: it may be starting or ending, try again")
+	return 0, errors.New("the process's code is not mapped: the process may be starting or exiting, so try again")
 }
 
 // mapping reads an executable line of /proc/PID/maps.

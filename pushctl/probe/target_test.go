@@ -184,7 +184,7 @@ func TestFindRefuses(t *testing.T) {
 		t.Skip(err)
 	}
 	defer func() { c.Process.Kill(); c.Wait() }()
-	f(c.Process.Pid, "no Go program")
+	f(c.Process.Pid, "not a Go program")
 }
 
 func TestMapping(t *testing.T) {

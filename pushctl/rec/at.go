@@ -18,7 +18,7 @@ func recAtCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "at", Usage: "show the metrics of one second, or compare two seconds",
 		UsageText: "pushctl rec at TIME [--diff TIME] [--fields NAME,…] [--file DIR]",
-		Description: `TIME is ` + app.WhenForms + `. A time of day without a date means its most recent occurrence. -o wide shows all fields. Several nodes are shown side by side.
+		Description: `TIME has a form such as ` + app.WhenForms + `. A time of day without a date means its most recent occurrence. -o wide shows all fields. Several nodes are shown side by side.
 
   pushctl rec at 14:03:07
   pushctl rec at 14:03:07 --diff 14:02:00    what changed, and when it began

@@ -37,7 +37,7 @@ func recFind(o *app.Options, c *cli.Context, ms []memory) error {
 		return err
 	}
 	if c.Int("n") < 1 {
-		return app.Usagef("-n %d: want at least 1", c.Int("n"))
+		return app.Usagef("-n %d: expected at least 1", c.Int("n"))
 	}
 	expr := strings.Join(c.Args().Slice(), " ")
 	if s.fields, err = findNames(c.Context, expr, ms); err != nil {

@@ -43,7 +43,7 @@ func recFields(o *app.Options, c *cli.Context, ms []memory) error {
 		return !strings.Contains(f.Name, word) && !strings.Contains(strings.ToLower(f.Help), word)
 	})
 	if len(fields) == 0 {
-		return fmt.Errorf("no field has %q in its name or text; pushctl rec fields lists all", word)
+		return fmt.Errorf("no field has %q in its name or description; pushctl rec fields lists all fields", word)
 	}
 	return o.Print(app.Rows(fields, func() []string { return table.RecFields(fields, o.Wide(), o.Style) }))
 }
@@ -182,7 +182,7 @@ func unpack(r io.Reader, dir string) (names []string, err error) {
 			return names, err
 		}
 		if left -= h.Size; left < 0 {
-			return names, fmt.Errorf("it unpacks to more than %d bytes", int64(unpackMax))
+			return names, fmt.Errorf("the unpacked bundle is larger than %d bytes", int64(unpackMax))
 		}
 		data, err := io.ReadAll(t)
 		if err != nil {

@@ -101,7 +101,7 @@ func sheetOf(s *recSpan, all []*table.RecSeries) *chart.Sheet {
 		sheet.Facts = append(sheet.Facts, chart.Fact{Name: fmt.Sprintf("%.0f s", m.At), Text: m.Name})
 	}
 	sheet.Title = strings.Join(nodes, ", ")
-	sheet.Texts = []chart.Text{{S: fmt.Sprintf("since %s, to %s", s.from.Local().Format(time.DateTime), s.to.Local().Format(time.DateTime))}}
+	sheet.Texts = []chart.Text{{S: fmt.Sprintf("from %s to %s", s.from.Local().Format(time.DateTime), s.to.Local().Format(time.DateTime))}}
 	return sheet
 }
 

@@ -213,7 +213,7 @@ queued          2,640          2,640
 14:02:55  knob     gw-2: queue.messages_max 1024 → 256 (maria: INC-311)
 `, "at", "14:03", "--fields", "queued", "--node", a, "--node", b)
 	out, errs, code := rec(t, "at", "14:03", "--fields", "queued", "--node", a, "--node", apptest.Dead(t))
-	if code != app.ExitPartial || !strings.Contains(out, "2,640") || !strings.Contains(errs, "1 of 2 nodes answered") {
+	if code != app.ExitPartial || !strings.Contains(out, "2,640") || !strings.Contains(errs, "1 of 2 nodes responded") {
 		t.Errorf("exit %d: %s%s", code, out, errs)
 	}
 }
@@ -242,10 +242,10 @@ NODE  FROM                 TO          FOR  FIELD     WORST  AT
 gw-1  2026-11-21 14:06:15  14:06:39    25s  queued  112,140  14:06:39
 gw-1  2026-11-21 14:07:01  14:09:59  2m59s  queued  212,140  14:09:59
 
-look closer: pushctl rec at 2026-11-21T14:09:59 --diff 2026-11-21T14:06:01
+show details: pushctl rec at 2026-11-21T14:09:59 --diff 2026-11-21T14:06:01
 `, "find", "queued > 1e5 && cpu.softirq > 10%", "--from", "14:00", "--file", dir)
-	shows(t, "never in this span: queued > 1e9\n", "find", "queued > 1e9", "--from", "14:00", "--file", dir)
-	shows(t, "never in this span: queued > 1e9\nrecords of gw-1 begin at 2026-11-21 14:00:00\n", "find", "queued > 1e9", "--from", "13:00", "--every", "1s", "--file", dir)
+	shows(t, "never true in this time range: queued > 1e9\n", "find", "queued > 1e9", "--from", "14:00", "--file", dir)
+	shows(t, "never true in this time range: queued > 1e9\nrecords of gw-1 begin at 2026-11-21 14:00:00\n", "find", "queued > 1e9", "--from", "13:00", "--every", "1s", "--file", dir)
 	out, _, _ := rec(t, "find", "queued > 1e5", "--json", "--node", recNode(t, dir), "--from", "14:00")
 	var rows []table.RecFound
 	if err := json.Unmarshal([]byte(out), &rows); err != nil || len(rows) != 2 || rows[1].Worst != 212_140 {
@@ -265,10 +265,10 @@ func TestRecRefusals(t *testing.T) {
 	f(app.ExitUsage, "did you mean queued?", "find", "queud > 5")
 	f(app.ExitUsage, "rec find, column 9: expected a quantity", "find", "queued >")
 	f(app.ExitUsage, "did you mean queued?", "show", "--fields", "qeued", "--from", "14:00")
-	f(app.ExitUsage, "is not a valid time: write 14:03:07, -5m", "at", "noonish")
+	f(app.ExitUsage, "is not a valid time: use a form such as 14:03:07, -5m", "at", "noonish")
 	f(app.ExitUsage, "is not before", "show", "--from", "14:05", "--to", "14:04")
-	f(app.ExitUsage, "want one of 100ms, 1s, 10s", "show", "--every", "2s")
-	f(app.ExitFailed, "there are records of 1s from 2026-11-21 14:00:00 to 2026-11-21 14:09:59", "at", "2026-11-01T10:00")
+	f(app.ExitUsage, "expected one of 100ms, 1s, 10s", "show", "--every", "2s")
+	f(app.ExitFailed, "available records: 1s from 2026-11-21 14:00:00 to 2026-11-21 14:09:59", "at", "2026-11-01T10:00")
 	f(app.ExitUsage, "use one of --openmetrics, --csv and --json", "export")
 	f(app.ExitUsage, "must end in .png or .html", "plot", "-f", "x.gif")
 	_, errs, code := rec(t, "find", "nonsense > 5", "--node", recNode(t, dir), "--node", recNode(t, recFiles(t, "gw-2")))
@@ -356,7 +356,7 @@ func TestRecStatusAndBundles(t *testing.T) {
 NODE  ID                     AT  BYTES  WHY
 gw-1  20261121T140300  14:03:07  53 KB  a message has waited 12s in its queue
 
-fetch one: pushctl rec bundle 20261121T140300
+fetch a bundle: pushctl rec bundle 20261121T140300
 `, "bundles", "--node", node)
 	to := t.TempDir()
 	out, errs, code := rec(t, "bundle", "20261121T140300", "-o", to, "--node", node)

@@ -146,7 +146,7 @@ func knownFields(ctx context.Context, ms []memory, names []string) error {
 		if best := knob.Closest(name, known); best != "" {
 			return app.Usagef("--fields: there is no field %s; did you mean %s?", name, best)
 		}
-		return app.Usagef("--fields: there is no field %s; pushctl rec fields lists them", name)
+		return app.Usagef("--fields: there is no field %s; pushctl rec fields lists all fields", name)
 	}
 	return nil
 }
@@ -178,9 +178,9 @@ func nothingThen(ctx context.Context, m memory, from, to time.Time) error {
 		}
 	}
 	if len(have) == 0 {
-		return app.Advise(fmt.Errorf("%s, nor ever", said), "  see why           pushctl rec status")
+		return app.Advise(fmt.Errorf("%s, or at any other time", said), "  check recorder    pushctl rec status")
 	}
-	return fmt.Errorf("%s; there are records of %s", said, strings.Join(have, ", "))
+	return fmt.Errorf("%s; available records: %s", said, strings.Join(have, ", "))
 }
 
 func momentText(from, to time.Time) string {

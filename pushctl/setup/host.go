@@ -39,9 +39,9 @@ type host struct {
 
 func hostFlags() []cli.Flag {
 	return []cli.Flag{
-		&cli.StringFlag{Name: "name", Usage: "call this machine `NAME` (default: its host name)"},
+		&cli.StringFlag{Name: "name", Usage: "use `NAME` for this machine (default: its host name)"},
 		&cli.StringFlag{Name: "address", Usage: "other machines reach this host at `HOST`, an IP address or a DNS name (default: detected)"},
-		&cli.StringFlag{Name: "root", Usage: "keep all files below `DIR`, and print the commands to start instead of using systemd"},
+		&cli.StringFlag{Name: "root", Usage: "keep all files under `DIR`, and print the start commands instead of using systemd"},
 	}
 }
 
@@ -111,7 +111,7 @@ func (h *host) checkUnused() error {
 		found = append(found, h.stateDir(keeper))
 	}
 	if len(found) > 0 {
-		return fmt.Errorf("this host is already set up, and nothing was changed: to start anew, stop pushd and keeper, and move away %s", app.List(found, "and"))
+		return fmt.Errorf("this host is already set up, and nothing was changed: to start over, stop pushd and keeper, and move or delete %s", app.List(found, "and"))
 	}
 	if c, err := net.Dial("unix", h.adminSocket()); err == nil {
 		c.Close()

@@ -31,16 +31,16 @@ func Init(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "init", Category: "fleet", Usage: "create a fleet, with this machine as its first host",
 		UsageText: "pushctl init [--fleet NAME] [--name NAME] [--address HOST] [--root DIR]",
-		Description: `Creates the fleet's CA, configures and starts a keeper and a node, and saves an admin context for the current user. It then prints join tokens for two more hosts and for an operator's machine. Each works once, within an hour.
+		Description: `Creates the fleet's CA, configures and starts a keeper and a node, and saves an admin context for the current user. It then prints join tokens for two more hosts and for an operator's machine. Each token can be used once, and expires after an hour.
 
-Without --auth-jwt-keys, it also creates a key for signing the tokens of clients. The hosts get only the public key.
+Without --auth-jwt-keys, it also creates a key for signing client tokens. The hosts get only the public key.
 
   pushctl init
   pushctl init --fleet prod --address gw-1.example
   pushctl init --auth-jwt-keys keys.json --auth-jwt-audience push
   pushctl init --ca-cert ca.pem --ca-key ca.key`,
 		Flags: slices.Concat(hostFlags(), app.CAFlags(), []cli.Flag{
-			&cli.StringFlag{Name: "fleet", Value: "fleet", Usage: "call the fleet and its contexts `NAME` (fleet)"},
+			&cli.StringFlag{Name: "fleet", Value: "fleet", Usage: "use `NAME` for the fleet and its contexts (fleet)"},
 			&cli.StringFlag{Name: "auth-jwt-keys", Usage: "verify client tokens with the public keys in `FILE`, or at an https:// URL"},
 			&cli.StringFlag{Name: "auth-jwt-audience", Usage: "require the aud claim `NAME` in client tokens"},
 			&cli.StringFlag{Name: "auth-jwt-issuer", Usage: "require the iss claim `NAME` in client tokens"},
@@ -65,7 +65,7 @@ func (r *initResult) lines() []string {
 		lines = append(lines, "Move "+r.SigningKey+" to your back end, which signs client tokens with it.")
 	}
 	return append(lines, "", "On the second host:", "  pushctl join "+r.HostTokens[0], "On the third host:", "  pushctl join "+r.HostTokens[1],
-		"On your own machine:", "  pushctl join "+r.OperatorToken, "", expiryLine("Each token", r.Expires)+" For more, run pushctl invite.")
+		"On your own machine:", "  pushctl join "+r.OperatorToken, "", expiryLine("Each token", r.Expires)+" For more tokens, run pushctl invite.")
 }
 
 func contextLine(c *app.SavedContext) string {
@@ -76,7 +76,7 @@ func contextLine(c *app.SavedContext) string {
 }
 
 func expiryLine(subject string, t time.Time) string {
-	return subject + " works once, until " + t.Local().Format("2006-01-02 15:04:05 MST") + "."
+	return subject + " can be used once, until " + t.Local().Format("2006-01-02 15:04:05 MST") + "."
 }
 
 func initFleet(o *app.Options, c *cli.Context) error {
@@ -119,7 +119,7 @@ func initFleet(o *app.Options, c *cli.Context) error {
 	}
 	started, err := h.start(c.Context, o, enrolled, programs)
 	if err != nil {
-		return app.Advise(err, "  then, for tokens  pushctl invite")
+		return app.Advise(err, "  get join tokens   pushctl invite")
 	}
 	r.hostResult = *started
 	return o.Print(app.One(r, r.lines))
@@ -227,5 +227,5 @@ func onlyAddress() (string, error) {
 	case 1:
 		return v4[0], nil
 	}
-	return "", app.Usagef("this machine has several addresses: choose the one for the other hosts with --address %s", app.List(v4, "or"))
+	return "", app.Usagef("this machine has several addresses: choose the address that other hosts should use, with --address %s", app.List(v4, "or"))
 }

@@ -18,7 +18,7 @@ func Invite(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "invite", Category: "fleet", Usage: "print a join token for a host or an operator",
 		UsageText: "pushctl invite [--operator ROLE] [--for TIME]",
-		Description: `Prints a token for pushctl join. It works once. Anyone who has a host token can add a machine that sees all traffic, so treat it like a password.
+		Description: `Prints a token for pushctl join. The token can be used once. Anyone who has a host token can add a machine that sees all traffic, so treat it like a password.
 
   pushctl invite
   pushctl invite --operator read --for 10m`,
@@ -28,14 +28,14 @@ func Invite(e *app.Env) *cli.Command {
 		},
 		Action: e.OnFleet(0, 0, keeperapi.RoleAdmin, func(f *app.Fleet, c *cli.Context) error {
 			if life.D > keeperapi.InvitationMax {
-				return app.Usagef("--for %s: a join token lasts at most 7d", life.D)
+				return app.Usagef("--for %s: a join token can be valid for at most 7d", life.D)
 			}
 			t, err := f.Trust(c.Context)
 			if err != nil {
 				return err
 			}
 			if t.Pin == "" {
-				return errors.New("this fleet was not made with pushctl init, so it has no join tokens: add hosts by hand, and operators with pushctl keeper tokens add")
+				return errors.New("this fleet was not created with pushctl init, so it has no join tokens: add hosts manually, and add operators with pushctl keeper tokens add")
 			}
 			token, record := newToken(keeperapi.Role(c.String("operator")), t.Pin, t.Keepers, f.Now().Add(cmp.Or(life.D, tokenLife)))
 			if err := f.Invite(c.Context, record); err != nil {

@@ -24,11 +24,11 @@ const enrollMax = 20 * time.Second
 // Join adds this machine to a fleet.
 func Join(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "join", Category: "fleet", Usage: "add this machine to a fleet, as a host or for an operator",
+		Name: "join", Category: "fleet", Usage: "join a fleet as a host or as an operator",
 		UsageText: "pushctl join TOKEN [--name NAME] [--address HOST] [--root DIR]",
-		Description: `With a host token, it makes this host's private keys, gets its certificates, and configures and starts a node. While the fleet has fewer than three keepers, the host also runs a keeper and a store replica. With an operator token, it only saves a context for the current user.
+		Description: `With a host token, the command generates this host's private keys, gets its certificates, and configures and starts a node. While the fleet has fewer than three keepers, the host also runs a keeper and a store replica. With an operator token, it only saves a context for the current user.
 
-The token names the keepers and pins their CA. With - it is read from standard input, which keeps it out of ps. An interrupted join of a host can be repeated with the same token.
+The token names the keepers and pins their CA. If TOKEN is -, the token is read from standard input, which keeps it out of the process list. If a host's join is interrupted, repeat it with the same token.
 
   pushctl join pf1.host.…
   pushctl join - --name gw-4 --address gw-4.example`,
@@ -61,9 +61,9 @@ func enroll(ctx context.Context, o *app.Options, t joinToken, a keeperapi.Applic
 	e, err := client.Enroll(ctx, keeperapi.EnrollRequest{Applicant: a, Secret: t.secret})
 	switch at := app.List(t.keepers, "or"); {
 	case errors.Is(err, pki.ErrForeign):
-		return nil, fmt.Errorf("the join token is for another fleet than the one at %s, or that fleet's CA has been replaced: create a new token with pushctl invite", at)
+		return nil, fmt.Errorf("the join token does not belong to the fleet at %s, or that fleet's CA has been replaced: create a new token with pushctl invite", at)
 	case app.IsSilence(err):
-		return nil, fmt.Errorf("cannot join at %s: %s; check that the keepers run and that the firewall allows port %s", at, app.KeeperCause(err), keeperapi.Port)
+		return nil, fmt.Errorf("cannot join at %s: %s; check that the keepers are running and that the firewall allows port %s", at, app.KeeperCause(err), keeperapi.Port)
 	}
 	return e, err
 }
@@ -105,7 +105,7 @@ func addressTowards(keepers []string) (_ string, err error) {
 
 func joinOperator(o *app.Options, c *cli.Context, t joinToken) error {
 	if c.IsSet("address") || c.IsSet("root") {
-		return app.Usagef("this token is for an operator's machine, which takes neither --address nor --root: create a token for a host with pushctl invite")
+		return app.Usagef("this is an operator token, so --address and --root do not apply: create a host token with pushctl invite")
 	}
 	if err := o.PrepareContext(); err != nil {
 		return err
@@ -123,6 +123,6 @@ func joinOperator(o *app.Options, c *cli.Context, t joinToken) error {
 		return err
 	}
 	return o.Print(app.One(map[string]any{"token_name": name, "context": saved}, func() []string {
-		return []string{contextLine(saved), "Its API token is called " + name + "."}
+		return []string{contextLine(saved), "The context's API token is named " + name + "."}
 	}))
 }

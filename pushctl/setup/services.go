@@ -74,7 +74,7 @@ func (r *hostResult) lines() []string {
 	}
 	lines := []string{fmt.Sprintf("%s (%s) is in the fleet %s, with %s", r.Name, r.Address, r.Fleet, runs)}
 	if r.Keepers < keeperapi.FleetKeepers {
-		lines = append(lines, fmt.Sprintf("the store opens at %d hosts; the fleet has %d", keeperapi.FleetKeepers, r.Keepers))
+		lines = append(lines, fmt.Sprintf("the message store needs %d hosts to start; the fleet has %d", keeperapi.FleetKeepers, r.Keepers))
 	}
 	if len(r.Start) > 0 {
 		lines = append(lines, "", "Nothing was started. Run:")
@@ -141,7 +141,7 @@ func (h *host) waitsFor(ctx context.Context, r *hostResult) string {
 	defer member.Close()
 	status, err := member.Status(ctx)
 	if err != nil || !slices.ContainsFunc(status.Members, func(m keeperapi.Member) bool { return m.ID == h.Name && m.Voter }) {
-		return "the keeper to get its vote"
+		return "the keeper to become a voting member"
 	}
 	return ""
 }

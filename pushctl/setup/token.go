@@ -41,7 +41,7 @@ func (t joinToken) String() string {
 
 var tokenForm = regexp.MustCompile(`^pf1\.(host|operator)\.([A-Za-z0-9_-]+)\.([0-9a-f]{64})\.([A-Z2-7]{26})$`)
 
-var errNoToken = errors.New("this is not a join token, or it is incomplete: copy the whole word that pushctl init or pushctl invite printed")
+var errNoToken = errors.New("this is not a join token, or it is incomplete: copy the whole token that pushctl init or pushctl invite printed")
 
 // parseToken never quotes the text, which is a secret.
 func parseToken(text string) (joinToken, error) {

@@ -31,13 +31,13 @@ func placeCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "place", Usage: "move a name prefix to a shard, or pin it to a region",
 		UsageText: "pushctl shards place PREFIX [--shard NAME] [--region NAME]",
-		Description: `Copies the stored messages, acknowledgements and follows of the users and groups with the prefix. Stored messages to them wait meanwhile, and their clients get a gap and continue with their unacknowledged messages. With --region, nodes of that region also own the names. The prefix of an application is its name and a colon. A finished move cannot be undone; an interrupted one can be repeated. Needs the role admin.
+		Description: `Copies the stored messages, acknowledgements and follows (durable subscriptions) of the users and groups with the prefix. New stored messages to these users and groups are delayed during the move. Their clients get a gap frame, and then continue with their unacknowledged messages. With --region, the nodes of that region also route the messages for these names. The prefix of an application is its name and a colon. A finished move cannot be undone; an interrupted move can be repeated. Needs the role admin.
 
   pushctl shards place shop: --shard eu-1
   pushctl shards place eu: --region eu`,
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "shard", Usage: "store their messages in the shard `NAME` (the shard in the region)"},
-			&cli.StringFlag{Name: "region", Usage: "keep them on the nodes with the label region=`NAME`"},
+			&cli.StringFlag{Name: "shard", Usage: "store the prefix's messages in the shard `NAME` (default: the region's shard)"},
+			&cli.StringFlag{Name: "region", Usage: "pin the prefix to the nodes with the label region=`NAME`"},
 		},
 		Action: withNodes(e, func(f *app.Fleet, c *cli.Context) error {
 			if c.String("shard") == "" && c.String("region") == "" {
@@ -73,7 +73,7 @@ func chooseShard(s *keeperapi.PlacementStatus, name, region string) (string, err
 	})
 	switch len(there) {
 	case 0:
-		return "", fmt.Errorf("no shard has all its nodes in the region %s: add one with pushctl shards add", table.Safe(region))
+		return "", fmt.Errorf("no shard has all its nodes in the region %s: add a shard with pushctl shards add", table.Safe(region))
 	case 1:
 		return there[0], nil
 	}
@@ -114,7 +114,7 @@ func place(ctx context.Context, f *app.Fleet, change keeperapi.PlacementChange) 
 		if change.Action = keeperapi.PlaceCancel; f.ChangePlacement(undo, change) != nil {
 			return nil, fmt.Errorf("%w; the move could not be cancelled: check it with pushctl shards", err)
 		}
-		return nil, fmt.Errorf("%w; the move was cancelled, and the names stay where they were", err)
+		return nil, fmt.Errorf("%w; the move was cancelled, and the prefix stays in its previous shard", err)
 	}
 	if _, err := confirmed(ctx, f); err != nil {
 		return nil, app.Partial(fmt.Errorf("the prefix was placed, but %w", err))
@@ -146,8 +146,8 @@ func finish(ctx context.Context, f *app.Fleet, node *pushdapi.Client, change kee
 
 func cancelCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "cancel", Usage: "give up an unfinished move of a prefix", UsageText: "pushctl shards cancel",
-		Description: "The names stay in the main shard, which takes their messages again. Needs the role admin.\n\n  pushctl shards cancel",
+		Name: "cancel", Usage: "cancel an unfinished move of a prefix", UsageText: "pushctl shards cancel",
+		Description: "The prefix stays in the main shard, which accepts its messages again. Needs the role admin.\n\n  pushctl shards cancel",
 		Action: e.OnFleet(0, 0, keeperapi.RoleAdmin, func(f *app.Fleet, c *cli.Context) error {
 			s, err := f.Placement(c.Context)
 			if err == nil && s.Moving() != nil {

@@ -21,9 +21,9 @@ import (
 // Shards shows and changes the placement.
 func Shards(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "shards", Category: "fleet", Usage: "add store shards, and place name prefixes in shards and regions",
+		Name: "shards", Category: "fleet", Usage: "add store shards, and assign name prefixes to shards and regions",
 		UsageText: "pushctl shards\npushctl shards COMMAND",
-		Description: `Lists the shards of the message store with their nodes, and the prefixes that are placed. All other names are in the shard main. pushctl store shows the replicas of each shard.
+		Description: `Lists the shards of the message store with their nodes, and the name prefixes assigned to each shard. All other names are in the shard main. pushctl store shows the replicas of each shard.
 
   pushctl shards
   pushctl shards -o json | jq .rules`,
@@ -141,7 +141,7 @@ func confirmed(ctx context.Context, f *app.Fleet) (*keeperapi.PlacementStatus, e
 		case err != nil || len(s.Behind) == 0:
 			return s, err
 		case waited > confirmMax:
-			return nil, fmt.Errorf("the placement is not confirmed by %s: start or upgrade each such node, or drop it with pushctl nodes forget if it is gone", table.Safe(health.Names(s.Behind)))
+			return nil, fmt.Errorf("the placement is not confirmed by %s: start or upgrade these nodes, or run pushctl nodes forget for nodes that no longer exist", table.Safe(health.Names(s.Behind)))
 		case waited > time.Second:
 			progress.Tell("waiting for " + table.Safe(health.Names(s.Behind)))
 		}
@@ -167,7 +167,7 @@ func awaitShard(ctx context.Context, f *app.Fleet, shard string) (*pushdapi.Clie
 			return node, err
 		}
 		if time.Since(begin) > openMax {
-			return nil, fmt.Errorf("the shard %s does not answer: check its nodes with pushctl store", table.Safe(shard))
+			return nil, fmt.Errorf("the shard %s does not respond: check its nodes with pushctl store", table.Safe(shard))
 		}
 		progress.Tell("waiting for the shard to open")
 	}

@@ -137,7 +137,7 @@ func (h *histories) addAbsent(v *health.View) {
 		if s := v.Nodes[i].Stats; s != nil {
 			for j := range s.Links {
 				if name := s.Links[j].Node; !h.known[name] {
-					h.miss(name, "in the fleet, but not read")
+					h.miss(name, "in the fleet, but not queried")
 				}
 			}
 		}
@@ -147,13 +147,13 @@ func (h *histories) addAbsent(v *health.View) {
 	case status != nil:
 		for _, m := range status.Members {
 			if !h.known[m.ID] {
-				h.miss(m.ID, "this keeper did not answer, or --keeper does not name it")
+				h.miss(m.ID, "this keeper did not respond, or is not listed in --keeper")
 			}
 		}
 	case v.KeepersErr != "" || v.KeepersRefusal != "":
 		h.miss(both, cmp.Or(v.KeepersErr, v.KeepersRefusal))
 	case followsKeepers:
-		h.miss(both, "name the keepers with --keeper or --context")
+		h.miss(both, "give the keepers' addresses with --keeper or --context")
 	}
 	for _, text := range v.Unseen {
 		if strings.Contains(text, "nodes") { // the gaps that concern keepers are covered above

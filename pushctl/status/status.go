@@ -19,9 +19,9 @@ func Status(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "status", Category: "look", Usage: "show what is wrong with the fleet, and what to run next",
 		UsageText: "pushctl status [-w [SECONDS]]",
-		Description: `Asks the keepers and all nodes that they know, or only the nodes given with --node. Problems come first, each with its start time, its effect and the next command. Without keepers it asks the nodes that they listed last time.
+		Description: `Queries the keepers and all registered nodes, or only the nodes given with --node. Problems come first, each with its start time, its effect and a command to run next. If the keepers are unreachable, pushctl uses the last cached node list.
 
-The exit code is 0 for a healthy fleet, 1 if there is a problem, and 3 if none was found but a part of the fleet could not be seen.
+The exit code is 0 for a healthy fleet, 1 if there is a problem, and 3 if no problem was found but part of the fleet could not be checked.
 
   pushctl status
   pushctl status -w 5
@@ -64,7 +64,7 @@ func outcome(state string) error {
 	case health.StateOK:
 		return nil
 	case health.StateUnknown:
-		return app.Told(app.Partial(errors.New("a part of the fleet could not be seen")))
+		return app.Told(app.Partial(errors.New("part of the fleet could not be checked")))
 	}
 	return app.Told(errors.New("the fleet has problems"))
 }

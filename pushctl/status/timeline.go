@@ -36,9 +36,9 @@ The exit code is 3 if some histories could not be read, and 1 if none could.
 			&cli.StringFlag{Name: "since", Usage: "begin at `TIME`", Value: "24h"},
 			&cli.StringFlag{Name: "until", Usage: "end at `TIME`", Value: "now"},
 			&cli.StringFlag{Name: "around", Usage: "show the 5 minutes before and after `TIME`"},
-			&cli.StringFlag{Name: "kind", Usage: "only events of `KIND,…`"},
-			&cli.StringFlag{Name: "about", Usage: "only events that the node or keeper `NAME` reports, or that mention it"},
-			&cli.StringFlag{Name: "by", Usage: "only events that the token or user `NAME` caused"},
+			&cli.StringFlag{Name: "kind", Usage: "show only events of `KIND,…`"},
+			&cli.StringFlag{Name: "about", Usage: "show only events that the node or keeper `NAME` reports, or that mention it"},
+			&cli.StringFlag{Name: "by", Usage: "show only events caused by the token or user `NAME`"},
 			&cli.IntFlag{Name: "n", Usage: "show the latest `N` events; 0 for all", Value: 100},
 		},
 		Action: e.On(0, 0, showTimeline),
@@ -78,7 +78,7 @@ func showTimeline(o *app.Options, c *cli.Context) error {
 	case err != nil || len(r.Unseen) == 0:
 		return err
 	case !o.ForPeople() && o.Format != "json": // rows have no place for it
-		err = errors.New("not seen: " + table.Safe(strings.Join(r.Unseen, "; ")))
+		err = errors.New("not checked: " + table.Safe(strings.Join(r.Unseen, "; ")))
 		if len(r.Sources) > 0 {
 			return app.Partial(err)
 		}
@@ -101,11 +101,11 @@ func parseFilter(c *cli.Context, now time.Time) (f filter, err error) {
 	f = filter{kinds: app.SplitList(c.String("kind")), about: c.String("about"), by: c.String("by"), limit: c.Int("n")}
 	for _, kind := range f.kinds {
 		if !slices.Contains(timeline.Kinds(), kind) {
-			return f, app.Usagef("--kind: there is no kind %q; give %s", kind, app.List(timeline.Kinds(), "or"))
+			return f, app.Usagef("--kind: unknown kind %q; use %s", kind, app.List(timeline.Kinds(), "or"))
 		}
 	}
 	if f.limit < 0 {
-		return f, app.Usagef("-n %d: give 0 for all events, or more", f.limit)
+		return f, app.Usagef("-n %d: expected a positive number, or 0 for all events", f.limit)
 	}
 	moment := func(flag string) (time.Time, error) {
 		if d, err := knob.ParseDuration(c.String(flag)); err == nil && d >= 0 {
@@ -115,7 +115,7 @@ func parseFilter(c *cli.Context, now time.Time) (f filter, err error) {
 	}
 	if c.IsSet("around") {
 		if c.IsSet("since") || c.IsSet("until") {
-			return f, app.Usagef("--around replaces --since and --until: leave them out")
+			return f, app.Usagef("--around cannot be combined with --since or --until: remove one of them")
 		}
 		at, err := moment("around")
 		f.since, f.until = at.Add(-aroundSpan), at.Add(aroundSpan)

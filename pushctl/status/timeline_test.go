@@ -75,7 +75,7 @@ func TestTimelineOfAFleet(t *testing.T) {
 	n.Stop()
 	n = start()
 	await(`gw-1 +\[node\] started \S+\n`, `drain started, 0 clients to move \(by user \S+\)`, `drain ended[^\n]*\(by user \S+\)`,
-		`set queue.messages_max=77 on this node[^\n]*reason: test \(by user`, `\[node\] stopping`, `\[node\] stopped`, `\[node\] started \S+\n`, "History reaches back to")
+		`set queue.messages_max=77 on this node[^\n]*reason: test \(by user`, `\[node\] stopping`, `\[node\] stopped`, `\[node\] started \S+\n`, "History goes back to")
 
 	client := keepers.Client()
 	defer client.Close()
@@ -158,8 +158,9 @@ func TestTimelineFiltersAndGaps(t *testing.T) {
 
 NOT SEEN  gw-old: this release keeps no timeline; see pushctl rec show and the
           log
-Times are by this machine's clock, corrected for gw-10 (2m00s ahead).
-History reaches back to 11:10:00.
+Times use this machine's clock, corrected for the clock offset of gw-10 (2m00s
+ahead).
+History goes back to 11:10:00.
 `
 	if out, errs, exit := run(t, clock, "timeline", "--node", one, "--node", ten, "--node", old); out != screen || exit != app.ExitPartial {
 		t.Errorf("exit %d:\n%s%s", exit, out, errs)
@@ -192,8 +193,8 @@ func TestTimelineReadsTheAuditLogOfAnOlderKeeper(t *testing.T) {
 	}))
 	defer keeper.Close()
 	out, errs, exit := run(t, func() time.Time { return now }, "timeline", "--keeper", keeper.URL, "--since", "2h", "--kind", "token")
-	for _, want := range []string{"13:10:00  keepers  add token ci for read (by maria)", "k1: this release keeps no timeline", "k2: this keeper did not answer",
-		"gw-dead: the keepers have lost it", "gw-stopped: stopped", "History reaches back to 13:10:00."} {
+	for _, want := range []string{"13:10:00  keepers  add token ci for read (by maria)", "k1: this release keeps no timeline", "k2: this keeper did not respond",
+		"gw-dead: the keepers have lost contact with the node", "gw-stopped: stopped", "History goes back to 13:10:00."} {
 		if !strings.Contains(out, want) || strings.Contains(out, "gw-earlier") || exit != app.ExitPartial {
 			t.Fatalf("exit %d; want %q in\n%s%s", exit, want, out, errs)
 		}

@@ -17,7 +17,7 @@ import (
 func Erase(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "erase", Category: "change", Usage: "erase a user's data from all nodes and their disks", UsageText: "pushctl erase USER",
-		Description: `Closes the user's connections, and removes their stored messages, acknowledgements, follows, places in jobs, replay buffers and history. Each replica overwrites the deleted bytes. This cannot be undone. Backups and recordings keep their copies. The exit code is 3 if a node has not finished; the command is safe to repeat. Needs the role admin.
+		Description: `Closes the user's connections, and removes their stored messages, acknowledgements, follows (durable subscriptions), entries in broadcast jobs, replay buffers and history. Each replica overwrites the deleted bytes. This cannot be undone. Backups and recordings keep their copies. The exit code is 3 if a node has not finished; the command is safe to repeat. Needs the role admin.
 
   pushctl erase u-88121
   pushctl erase u-88121 -o json | jq .complete`,
@@ -34,7 +34,7 @@ func Erase(e *app.Env) *cli.Command {
 			if err := o.Print(app.One(r, func() []string { return erasedLines(&r) })); err != nil || r.Complete {
 				return err
 			}
-			return app.Partial(errors.New("the user is not erased on all nodes yet"))
+			return app.Partial(errors.New("the user's data has not been erased on all nodes yet"))
 		}),
 	}
 }

@@ -18,12 +18,12 @@ import (
 func restoreCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "restore", Usage: "restore the message store from a backup", UsageText: "pushctl store restore FILE|- [--shard NAME] [--dry-run]",
-		Description: `The whole file is verified before anything changes. The store then takes no messages until the restore has finished; clients stay connected. Unacknowledged messages, follows and jobs that are not in the backup are kept. Each client gets a gap, the messages that its user had not acknowledged, and then every new message. Needs the role admin.
+		Description: `The whole file is verified before anything changes. The store then accepts no messages until the restore has finished; clients stay connected. Unacknowledged messages, follows and jobs that are not in the backup are kept. Each client gets a gap frame, the messages that its user had not acknowledged, and then every new message. Needs the role admin.
 
   pushctl store restore store.backup --dry-run
   pushctl store restore store.backup`,
 		Flags: []cli.Flag{&cli.BoolFlag{Name: "dry-run", Usage: "only verify the file and show its contents; needs no node"},
-			&cli.StringFlag{Name: "shard", Usage: "restore only the shard `NAME` (all of which the backup has records)"}},
+			&cli.StringFlag{Name: "shard", Usage: "restore only the shard `NAME` (default: all shards in the backup)"}},
 		Action: e.On(1, 1, func(o *app.Options, c *cli.Context) error {
 			f, from := backupFile{File: c.Args().First()}, o.In
 			if f.File != "-" {
@@ -41,7 +41,7 @@ func restoreCommand(e *app.Env) *cli.Command {
 				return f.refusal(err)
 			}
 			return o.Print(app.One(f, func() []string {
-				return []string{table.Safe(f.File) + " is intact, made " + f.Created.Format(time.RFC3339), contents(f.Counts)}
+				return []string{table.Safe(f.File) + " is intact, created " + f.Created.Format(time.RFC3339), contents(f.Counts)}
 			}))
 		}),
 	}
@@ -81,7 +81,7 @@ func restore(o *app.Options, c *cli.Context, f *backupFile, from io.Reader) erro
 			lines = append(lines, table.Safe("shards: "+strings.Join(r.Shards, ", ")))
 		}
 		if r.Expired > 0 {
-			lines = append(lines, "left out "+units.Plural(r.Expired, "message")+" older than inbox.age_max")
+			lines = append(lines, "skipped "+units.Plural(r.Expired, "message")+" older than inbox.age_max")
 		}
 		if r.Kept > 0 {
 			lines = append(lines, "kept "+units.Plural(r.Kept, "newer message"))
@@ -92,8 +92,8 @@ func restore(o *app.Options, c *cli.Context, f *backupFile, from io.Reader) erro
 
 func resumeCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "resume", Usage: "end a pause of the store", UsageText: "pushctl store resume",
-		Description: `Cancels pushctl store shrink, or gives up a restore that did not finish. After such a restore, the store continues with the unacknowledged messages that it has, and clients get a gap. Needs the role admin.
+		Name: "resume", Usage: "resume a paused store", UsageText: "pushctl store resume",
+		Description: `Cancels pushctl store shrink, or abandons a restore that did not finish. After such a restore, the store continues with the unacknowledged messages that it has, and clients get a gap frame. Needs the role admin.
 
   pushctl store resume`,
 		Action: e.On(0, 0, func(o *app.Options, c *cli.Context) error {
@@ -109,7 +109,7 @@ func resumeCommand(e *app.Env) *cli.Command {
 				if r.PausedFor == "" {
 					return []string{"the store was not paused"}
 				}
-				return []string{"the store takes messages again"}
+				return []string{"the store accepts messages again"}
 			}))
 		}),
 	}

@@ -20,24 +20,24 @@ func Advice(s *pushdapi.Stats, drain []TopRow) []string {
 		lines = append(lines, ProblemAdvice(&p))
 	}
 	if n, at := willCap(drain); n > 0 {
-		will, first := "will hit its limit in ", ""
+		will, first := "will reach its queue limit in ", ""
 		if n > 1 {
-			will, first = "will hit their limit", ", the first in "
+			will, first = "will reach their queue limit", ", the first in "
 		}
 		add("%s %s%s%s: pushctl top --by drain", units.Plural(int64(n), "connection"), will, first, units.Seconds(round(at)))
 	}
 	if n := s.Queued.OverHard; n > 0 {
-		is := "is at its limit"
+		is := "is at its queue limit"
 		if n > 1 {
-			is = "are at their limit"
+			is = "are at their queue limit"
 		}
 		add("%s %s: pushctl top --by queued", units.Plural(n, "connection"), is)
 	}
 	if n := s.Queued.Late; n > 0 && len(lines) == 0 {
-		add("%s late, by up to %s: pushctl top", map[bool]string{true: "1 client reads", false: units.Count(n) + " clients read"}[n == 1], units.Seconds(round(s.Queued.OldestSeconds)))
+		add("%s behind, by up to %s: pushctl top", map[bool]string{true: "1 client is", false: units.Count(n) + " clients are"}[n == 1], units.Seconds(round(s.Queued.OldestSeconds)))
 	}
 	if len(lines) == 0 && s.Dropped.S10 >= 0.05 {
-		lines = append(lines, ProblemAdvice(&pushdapi.Problem{Message: "messages are dropped, " + units.Rate(s.Dropped.S10), Next: health.DropsCommand(s.DroppedBy)}))
+		lines = append(lines, ProblemAdvice(&pushdapi.Problem{Message: "messages are being dropped at " + units.Rate(s.Dropped.S10), Next: health.DropsCommand(s.DroppedBy)}))
 	}
 	if c := &s.Connections; c.Total < c.Max && c.Total*10 > c.Max*9 {
 		add("%s of %s connections are open: pushctl knob list conns", units.Count(c.Total), units.Count(c.Max))

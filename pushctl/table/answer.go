@@ -24,7 +24,7 @@ func Answer(a *keeperapi.Answer, extra string, wide bool, st Style) []string {
 	if !a.DryRun && len(a.Changes) == 0 && a.Tokens != nil {
 		lines = append(lines, st.Apply(Strong, rev)+"  restored; no knob value changed")
 	} else if !a.DryRun && len(a.Changes) == 0 && a.Rollout == "" {
-		lines = append(lines, st.Apply(Strong, rev)+"  nothing changed: all is as it was")
+		lines = append(lines, st.Apply(Strong, rev)+"  nothing changed: the values were already set")
 	} else {
 		lines = append(lines, deltas(rev, a.Changes, st)...)
 	}
@@ -38,7 +38,7 @@ func Answer(a *keeperapi.Answer, extra string, wide bool, st Style) []string {
 		lines = append(lines, preflight(a.Checked, st)...)
 	}
 	if knob := outweighed(a); knob != "" {
-		lines = append(lines, label("", st.Apply(Warn, "no node holds anything else now: pushctl knob explain "+Safe(knob))))
+		lines = append(lines, label("", st.Apply(Warn, "no connected node's value changes: pushctl knob explain "+Safe(knob))))
 	}
 	lines = append(lines, Followed(a, st)...)
 	if a.DryRun {
@@ -122,7 +122,7 @@ func deltaText(d *keeperapi.Delta) string {
 	case d.New == "" && d.Old != "":
 		return before + unit + " → " + after
 	case d.New == d.Old:
-		return after + unit + ", as it was"
+		return after + unit + ", unchanged"
 	}
 	return before + " → " + after + unit
 }
@@ -156,16 +156,16 @@ func preflight(p *keeperapi.Preflight, st Style) []string {
 	text := fmt.Sprintf("%s of %s accept", units.Count(p.Accepted), units.Plural(int64(p.Asked), "node"))
 	switch p.Asked {
 	case 0:
-		text = "no node to ask"
+		text = "no node needs checking"
 	case 1:
 		text += "s"
 	}
 	if p.Spared > 0 {
-		text += fmt.Sprintf(", and stand for %s just like them", units.Count(p.Spared))
+		text += fmt.Sprintf(", representing %s identical nodes", units.Count(p.Spared))
 	}
 	lines := []string{label("pre-flight", st.Apply(mark, text))}
 	if len(p.Silent) > 0 {
-		lines = append(lines, label("", Fit(safes(p.Silent), ", ", Columns-labelWidth-16)+" did not answer"))
+		lines = append(lines, label("", Fit(safes(p.Silent), ", ", Columns-labelWidth-17)+" did not respond"))
 	}
 	return append(lines, refusalLines(p.Refused, st)...)
 }
@@ -177,16 +177,16 @@ func applied(a *keeperapi.Applied, st Style) []string {
 	}
 	text := fmt.Sprintf("%s of %s in %s", units.Count(a.Applied), units.Plural(int64(a.Of), "node"), strings.Replace(units.Seconds(a.TookMS/1000), ".0 ms", " ms", 1))
 	if a.Of == 0 {
-		text, mark = "no node is connected: they take it when they come", Warn
+		text, mark = "no node is connected; nodes apply the change when they connect", Warn
 	}
 	lines := []string{label("applied", st.Apply(mark, text))}
 	if len(a.Pending) > 0 {
-		lines = append(lines, label("", "not yet: "+Fit(safes(a.Pending), ", ", Columns-labelWidth-9)))
+		lines = append(lines, label("", "pending: "+Fit(safes(a.Pending), ", ", Columns-labelWidth-9)))
 	}
 	if n := len(a.Away); n > 0 {
-		text := "no session, later: "
+		text := "offline, will apply later: "
 		if n >= keeperapi.NamesMax {
-			text = fmt.Sprintf("no session, %s or more, later: ", units.Count(n))
+			text = fmt.Sprintf("%s or more offline, will apply later: ", units.Count(n))
 		}
 		lines = append(lines, label("", st.Apply(Warn, text+Fit(safes(a.Away), ", ", Columns-labelWidth-Width(text)))))
 	}
@@ -215,7 +215,7 @@ func safes(words []string) []string {
 // nodeDiffs lists what nodes would hold otherwise.
 func nodeDiffs(a *keeperapi.Answer, wide bool, st Style) []string {
 	if a.DiffNodes == 0 {
-		return []string{"", "no node would hold anything else; nothing was changed"}
+		return []string{"", "no node's value would change; nothing was changed"}
 	}
 	most := shownMost
 	if wide {
@@ -231,7 +231,7 @@ func nodeDiffs(a *keeperapi.Answer, wide bool, st Style) []string {
 	if n := len(a.Diff) - most; n > 0 {
 		lines = append(lines, fmt.Sprintf("and %s more: -o wide", units.Count(n)))
 	}
-	verb := " would hold something else; nothing was changed"
+	verb := " would get a different value; nothing was changed"
 	return append(lines, "", units.Plural(int64(a.DiffNodes), "node")+verb)
 }
 

@@ -16,27 +16,27 @@ func TestAnswerSaysWhatWasDone(t *testing.T) {
 		}
 	}
 	delta := keeperapi.Delta{Knob: "log.level", Scope: keeperapi.Fleet, Old: "debug", New: "debug", Acts: "live"}
-	f(keeperapi.Answer{Result: keeperapi.Result{Revision: 7}}, "r7  nothing changed: all is as it was")
+	f(keeperapi.Answer{Result: keeperapi.Result{Revision: 7}}, "r7  nothing changed: the values were already set")
 	// The same value under another deadline is a change all the same.
 	f(keeperapi.Answer{Result: keeperapi.Result{Revision: 8}, Changes: []keeperapi.Delta{delta}},
-		"r8  log.level  debug, as it was   live, no reconnects")
+		"r8  log.level  debug, unchanged   live, no reconnects")
 	delta.Old, delta.Scope = "", "app=shop"
 	f(keeperapi.Answer{Result: keeperapi.Result{Revision: 9}, Changes: []keeperapi.Delta{delta}, Checked: &keeperapi.Preflight{},
 		Applied: &keeperapi.Applied{}},
-		"r9  log.level  – → debug  on app=shop   live, no reconnects|pre-flight   no node to ask|"+
-			"applied      no node is connected: they take it when they come")
+		"r9  log.level  – → debug  on app=shop   live, no reconnects|pre-flight   no node needs checking|"+
+			"applied      no node is connected; nodes apply the change when they connect")
 	// Who has no session is named: it may serve with the old value.
 	f(keeperapi.Answer{Result: keeperapi.Result{Revision: 9}, Changes: []keeperapi.Delta{delta}, Checked: &keeperapi.Preflight{Asked: 1, Accepted: 1},
 		Applied: &keeperapi.Applied{Of: 1, Applied: 1, TookMS: 8, Away: []string{"gw-2", "gw-3"}}},
 		"r9  log.level  – → debug  on app=shop   live, no reconnects|pre-flight   1 of 1 node accepts|"+
-			"applied      1 of 1 node in 8 ms|             no session, later: gw-2, gw-3")
+			"applied      1 of 1 node in 8 ms|             offline, will apply later: gw-2, gw-3")
 	// A stronger scope says otherwise.
 	f(keeperapi.Answer{Result: keeperapi.Result{Revision: 9}, Changes: []keeperapi.Delta{delta}, Checked: &keeperapi.Preflight{},
 		Applied: &keeperapi.Applied{Of: 3, Applied: 3, TookMS: 8}},
-		"r9  log.level  – → debug  on app=shop   live, no reconnects|pre-flight   no node to ask|"+
-			"             no node holds anything else now: pushctl knob explain log.level|"+
+		"r9  log.level  – → debug  on app=shop   live, no reconnects|pre-flight   no node needs checking|"+
+			"             no connected node's value changes: pushctl knob explain log.level|"+
 			"applied      3 of 3 nodes in 8 ms")
-	f(keeperapi.Answer{DryRun: true, Result: keeperapi.Result{Revision: 9}}, "|no node would hold anything else; nothing was changed")
+	f(keeperapi.Answer{DryRun: true, Result: keeperapi.Result{Revision: 9}}, "|no node's value would change; nothing was changed")
 }
 
 func TestTerms(t *testing.T) {

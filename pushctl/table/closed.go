@@ -35,7 +35,7 @@ func Closed(rows []ClosedRow, several bool, reason string, now time.Time, wide b
 	lines := []string{st.Apply(Strong, title) + "  " + Fit(counts(by, " "), ", ", Columns-2-Width(title))}
 	lines = append(lines, g.Lines(st.Columns(wide), st)...)
 	if by["slow"] > 0 && reason == "" {
-		lines = append(lines, "", "slow clients were let go: pushctl closed --reason slow")
+		lines = append(lines, "", "slow clients were disconnected: pushctl closed --reason slow")
 	}
 	return lines
 }
@@ -80,7 +80,7 @@ func Result(r *pushdapi.Result) string {
 		parts = append(parts, "stored for "+units.Plural(int64(r.Stored), "receiver"))
 	}
 	if r.Kept > 0 {
-		parts = append(parts, "kept for "+units.Plural(int64(r.Kept), "user")+" just gone")
+		parts = append(parts, "buffered for "+units.Plural(int64(r.Kept), "recently disconnected user"))
 	}
 	if n := r.Absent - min(r.Absent, r.Kept); n > 0 {
 		parts = append(parts, units.Plural(int64(n), "user")+" not connected")
@@ -89,10 +89,10 @@ func Result(r *pushdapi.Result) string {
 		parts = append(parts, "dropped "+strings.Join(items, ", "))
 	}
 	if r.Pending > 0 {
-		parts = append(parts, units.Count(r.Pending)+" not decided yet")
+		parts = append(parts, units.Count(r.Pending)+" pending")
 	}
 	if len(parts) == 0 {
-		return "delivered to nobody"
+		return "not delivered to any connection"
 	}
 	return strings.Join(parts, "; ")
 }

@@ -49,7 +49,7 @@ func connTitle(c *pushdapi.Conn, wide bool) string {
 		parts = append(parts, Safe(c.State))
 	}
 	if c.LastSeenAgo >= 1 {
-		parts = append(parts, "heard "+units.Seconds(round(c.LastSeenAgo))+" ago")
+		parts = append(parts, "last seen "+units.Seconds(round(c.LastSeenAgo))+" ago")
 	}
 	return strings.Join(parts, ", ")
 }
@@ -58,7 +58,7 @@ func connTLS(c *pushdapi.Conn) string {
 	if c.TLS == nil {
 		return ""
 	}
-	return " by TLS " + Safe(c.TLS.Version)
+	return " over TLS " + Safe(c.TLS.Version)
 }
 
 // connText is the room right of the figures.
@@ -128,7 +128,7 @@ func connDrops(c *pushdapi.Conn) string {
 			parts = append(parts, fmt.Sprintf("drains in %s to %s", units.Seconds(round(d.Low)), units.Seconds(round(d.High))))
 		}
 	case "unsure":
-		parts = append(parts, "too few messages to say whether it drains")
+		parts = append(parts, "too few messages to estimate the drain time")
 	}
 	if items := counts(c.DroppedBy, " "); len(items) > 0 {
 		parts = append(parts, "dropped: "+strings.Join(items, ", "))
@@ -165,7 +165,7 @@ func connTCP(c *pushdapi.Conn, wide bool) []string {
 			"delivery "+units.ByteRate(float64(t.DeliveryRateBytes)), "received "+units.Seconds(t.LastReceivedAgo)+" ago",
 			"sent "+units.Seconds(t.LastSentAgo)+" ago")
 	}
-	parts = append(parts, orNone(c.LoopTurn > 0, "loop turn p99 "+units.Seconds(c.LoopTurn)))
+	parts = append(parts, orNone(c.LoopTurn > 0, "loop iteration p99 "+units.Seconds(c.LoopTurn)))
 	return flow("tcp", parts)
 }
 

@@ -19,7 +19,7 @@ func Explain(e *keeperapi.Explain, now time.Time, st Style) []string {
 	lines := side(Quantity(e.Decl, e.Value), from, st)
 	lines = append(lines, layerLines(e)...)
 	if e.Decl == nil {
-		lines = append(lines, Block(Safe(e.Node)+" does not declare it: its build is older or newer, the value does nothing there", "  ")...)
+		lines = append(lines, Block(Safe(e.Node)+" does not have this knob: it runs an older or newer build, so the value has no effect there", "  ")...)
 	} else {
 		lines = append(lines, Block(fmt.Sprintf("range %s%s, %s, risk %s; %s", declRange(e.Decl),
 			orNone(e.Decl.Unit != "" && e.Decl.Type == "int", " "+e.Decl.Unit), Acts(e.Decl.Acts), or(e.Decl.Risk), lowerFirst(Safe(e.Decl.Help))), "  ")...)
@@ -146,9 +146,9 @@ func NodeValues(rows []NodeValue, a, b string, wide bool, st Style) []string {
 // Drifts renders what nodes hold otherwise than they should.
 func Drifts(ds []keeperapi.Drift, wide bool, st Style) []string {
 	if len(ds) == 0 {
-		return []string{"no drift: every node that is alive holds what it should"}
+		return []string{"no drift: every live node has the intended values"}
 	}
-	g := &Grid{Columns: []Column{{Head: "NODE", Flex: true}, {Head: "KNOB"}, {Head: "SHOULD", Right: true}, {Head: "HAS", Right: true}, {Head: "BECAUSE", Flex: true}}}
+	g := &Grid{Columns: []Column{{Head: "NODE", Flex: true}, {Head: "KNOB"}, {Head: "EXPECTED", Right: true}, {Head: "ACTUAL", Right: true}, {Head: "REASON", Flex: true}}}
 	local := false
 	for _, d := range ds {
 		local = local || d.Reason == keeperapi.DriftLocal
@@ -156,28 +156,28 @@ func Drifts(ds []keeperapi.Drift, wide bool, st Style) []string {
 	}
 	lines := append(g.Lines(st.Columns(wide), st), "")
 	if local {
-		lines = append(lines, "Set the knob again, on that node or the fleet, to end what was set locally.")
+		lines = append(lines, "To replace a local value, set the knob again for that node or the fleet.")
 	}
-	return append(lines, "why a node holds it: pushctl knob explain NAME --node NODE")
+	return append(lines, "explain a node's value: pushctl knob explain NAME --node NODE")
 }
 
 // driftText is a reason of drift in words.
 func driftText(reason string) string {
 	switch reason {
 	case keeperapi.DriftGuard:
-		return "its guard broke, the node went back"
+		return "the guard failed, so the node reverted"
 	case keeperapi.DriftLocal:
-		return "somebody set it on the node itself"
+		return "it was set locally on the node"
 	case keeperapi.DriftNacked:
 		return "the node refused the value"
 	case keeperapi.DriftBehind:
 		return "the node has not applied it yet"
 	case keeperapi.DriftRestart:
-		return "it acts after a restart of the node"
+		return "it takes effect after a node restart"
 	case keeperapi.DriftCrash:
-		return "the node died after applying it"
+		return "the node crashed after applying it"
 	case keeperapi.DriftSilent:
-		return "no keeper answered the node for too long"
+		return "the node lost its keepers for too long"
 	}
 	return or(Safe(reason))
 }

@@ -19,7 +19,7 @@ func TestFleetScreensFitWhateverTheTexts(t *testing.T) {
 		for what, lines := range w.screens() {
 			for _, l := range lines {
 				// Commands to copy and the change itself are never cut.
-				if Width(l) > Columns && !strings.Contains(l, "pushctl") && !strings.Contains(l, " → ") && !strings.Contains(l, "as it was") {
+				if Width(l) > Columns && !strings.Contains(l, "pushctl") && !strings.Contains(l, " → ") && !strings.Contains(l, ", unchanged") {
 					t.Fatalf("seed %d, %s: %d columns: %s", seed, what, Width(l), l)
 				}
 				if strings.ContainsAny(l, "\x1b\n\r") {

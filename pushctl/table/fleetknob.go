@@ -28,7 +28,7 @@ func FleetKnobs(ks []keeperapi.KnobInfo, now time.Time, wide bool, st Style) []s
 		g.Rows = append(g.Rows, fleetKnobCells(k, now, wide))
 	}
 	return append(g.Lines(st.Columns(wide), st), "",
-		fmt.Sprintf("%s, %d set by somebody. One in full: pushctl knob get NAME", units.Plural(int64(len(ks)), "knob"), set))
+		fmt.Sprintf("%s, %d set explicitly. Show details: pushctl knob get NAME", units.Plural(int64(len(ks)), "knob"), set))
 }
 
 func fleetKnobCells(k *keeperapi.KnobInfo, now time.Time, wide bool) []Text {
@@ -77,7 +77,7 @@ func elsewhere(k *keeperapi.KnobInfo, now time.Time) string {
 		items = append(items, "frozen")
 	}
 	if k.Rollout != "" && At(k, keeperapi.CanaryScope(k.Rollout)) == nil {
-		items = append(items, Safe(k.Rollout)+" runs")
+		items = append(items, Safe(k.Rollout)+" running")
 	}
 	if k.Variants > 1 {
 		items = append(items, units.Plural(int64(k.Variants), "build")+" differ")
@@ -185,7 +185,7 @@ func Quantity(d *keeperapi.Decl, text string) string {
 // Freezes lists what is held still.
 func Freezes(fs []keeperapi.Freeze, now time.Time, wide bool, st Style) []string {
 	if len(fs) == 0 {
-		return []string{"nothing is frozen"}
+		return []string{"no knob is frozen"}
 	}
 	g := &Grid{Columns: []Column{{Head: "KNOB"}, {Head: "BY", Flex: true}, {Head: "SINCE", Right: true}, {Head: "WHY", Flex: true}, {Head: "FROM", Wide: true}}}
 	for i := range fs {
@@ -196,5 +196,5 @@ func Freezes(fs []keeperapi.Freeze, now time.Time, wide bool, st Style) []string
 		}
 		g.Rows = append(g.Rows, []Text{{S: what}, {S: somebody(f.Who)}, {S: ago(f.At, now)}, {S: Safe(f.Why)}, {S: Safe(or(f.From))}})
 	}
-	return append(g.Lines(st.Columns(wide), st), "", "let one go: pushctl knob thaw NAME")
+	return append(g.Lines(st.Columns(wide), st), "", "unfreeze a knob: pushctl knob thaw NAME")
 }

@@ -35,9 +35,9 @@ type HistoryRow struct {
 func History(rows []HistoryRow, floor uint64, several bool, now time.Time, wide bool, st Style) []string {
 	if len(rows) == 0 {
 		if several {
-			return []string{"nobody has changed any knob"}
+			return []string{"no knob has been changed"}
 		}
-		return []string{"nobody has changed it" + orNone(floor > 0, " since "+Rev(floor)+"; what was before is forgotten")}
+		return []string{"the knob has not been changed" + orNone(floor > 0, " since "+Rev(floor)+"; older history was discarded")}
 	}
 	g := &Grid{Columns: []Column{{Head: "REV", Right: true}, {Head: "WHEN", Right: true}, {Head: "KNOB", Wide: !several}, {Head: "SCOPE", Flex: true},
 		{Head: "CHANGE", Flex: true}, {Head: "WHO", Flex: true}, {Head: "WHY", Flex: true}, {Head: "FROM", Wide: true}}}
@@ -48,9 +48,9 @@ func History(rows []HistoryRow, floor uint64, several bool, now time.Time, wide 
 	}
 	lines := g.Lines(st.Columns(wide), st)
 	if floor > 0 {
-		lines = append(lines, "", "what was at "+Rev(floor)+" and before is forgotten")
+		lines = append(lines, "", "history up to "+Rev(floor)+" was discarded")
 	}
-	return append(lines, "", "make a knob what it was: pushctl knob rollback REV NAME")
+	return append(lines, "", "restore an earlier value: pushctl knob rollback REV NAME")
 }
 
 // what says how a value changed, and by what if not by a plain set.
@@ -58,7 +58,7 @@ func what(c *keeperapi.Change) string {
 	s := saidAt(c.Scope, text(c.Old)) + " → " + saidAt(c.Scope, text(c.New))
 	switch c.Kind {
 	case keeperapi.KindSet, keeperapi.KindUnset:
-		return s + orNone(c.New != nil && c.New.Deadline != 0, " for a time")
+		return s + orNone(c.New != nil && c.New.Deadline != 0, " temporarily")
 	}
 	return s + " (" + KindText(c.Kind) + ")"
 }
@@ -73,7 +73,7 @@ func KindText(k keeperapi.Kind) string {
 	case keeperapi.KindRolloutAbort:
 		return "rollout aborted"
 	case keeperapi.KindRolloutBroke:
-		return "guard broke"
+		return "guard failed"
 	case keeperapi.KindRolloutExpire:
 		return "rollout expired"
 	}
@@ -132,7 +132,7 @@ func eventText(e *keeperapi.Event) string {
 	case keeperapi.KindRolloutStep:
 		return KnobName(e.Knob) + " " + value(e.Value) + " on " + eventScope(e) + " (step of " + Safe(e.Rollout) + ")"
 	case keeperapi.KindRolloutAbort, keeperapi.KindRolloutBroke, keeperapi.KindRolloutExpire:
-		return KnobName(e.Knob) + " " + value(e.Old) + " taken back on " + eventScope(e) + " (" + KindText(e.Kind) + ")"
+		return KnobName(e.Knob) + " " + value(e.Old) + " rolled back on " + eventScope(e) + " (" + KindText(e.Kind) + ")"
 	}
 	s := KnobName(e.Knob) + " " + saidAt(e.Scope, e.Old) + " → " + saidAt(e.Scope, e.Value) + " on " + eventScope(e)
 	if e.Kind != keeperapi.KindSet && e.Kind != keeperapi.KindUnset {
@@ -155,7 +155,7 @@ func eventScope(e *keeperapi.Event) string {
 // Audits renders who did what, the oldest first.
 func Audits(as []keeperapi.Audit, now time.Time, wide bool, st Style) []string {
 	if len(as) == 0 {
-		return []string{"nobody has done anything yet"}
+		return []string{"the audit log is empty"}
 	}
 	g := &Grid{Columns: []Column{{Head: "REV", Right: true}, {Head: "WHEN", Right: true}, {Head: "WHO", Flex: true}, {Head: "WHAT", Flex: true}, {Head: "WHY", Flex: true}, {Head: "FROM", Wide: true}}}
 	for _, a := range as {
@@ -167,10 +167,10 @@ func Audits(as []keeperapi.Audit, now time.Time, wide bool, st Style) []string {
 // Tokens renders who may come in.
 func Tokens(ts []keeperapi.Token, now time.Time, wide bool, st Style) []string {
 	if len(ts) == 0 {
-		return []string{"no token is known here: only the keepers' own sockets let anybody in", "make one: pushctl keeper tokens add NAME --role operate"}
+		return []string{"no tokens exist: the keepers are accessible only through their local sockets", "create a token: pushctl keeper tokens add NAME --role operate"}
 	}
 	g := &Grid{Columns: []Column{{Head: "TOKEN", Flex: true}, {Head: "ROLE"}, {Head: "ONLY", Flex: true}, {Head: "EXPIRES", Right: true},
-		{Head: "USED", Right: true}, {Head: "FROM", Flex: true}, {Head: "MADE BY", Flex: true, Wide: true}, {Head: "MADE", Right: true, Wide: true}}}
+		{Head: "USED", Right: true}, {Head: "FROM", Flex: true}, {Head: "CREATED BY", Flex: true, Wide: true}, {Head: "CREATED", Right: true, Wide: true}}}
 	for i := range ts {
 		t := &ts[i]
 		expires, mark := "never", Plain
@@ -206,10 +206,10 @@ func Limits(l *keeperapi.Limits) []string {
 		return fmt.Sprintf("%-13s %9s  %s", name, units.Count(n), help)
 	}
 	return []string{
-		line("history_max", l.History, "changes remembered per knob"), line("audit_max", l.Audit, "lines of the audit"),
-		line("ids_max", l.IDs, "answers remembered for repeated requests"), line("events_max", l.Events, "events kept for watchers that resume"),
-		line("rollouts_max", l.Rollouts, "ended rollouts remembered"), line("nodes_max", l.Nodes, "nodes"),
-		line("values_max", l.Values, "values over all scopes"), line("tokens_max", l.Tokens, "tokens"),
-		fmt.Sprintf("%-13s %9s  %s", "forget", Span(time.Duration(l.ForgetMS)*time.Millisecond), "a node dead for longer is forgotten"),
-		"", "change one: pushctl keeper limits set history_max 200"}
+		line("history_max", l.History, "changes kept per knob"), line("audit_max", l.Audit, "entries in the audit log"),
+		line("ids_max", l.IDs, "responses kept to deduplicate retried requests"), line("events_max", l.Events, "events kept for watchers that resume"),
+		line("rollouts_max", l.Rollouts, "finished rollouts kept"), line("nodes_max", l.Nodes, "nodes"),
+		line("values_max", l.Values, "values across all scopes"), line("tokens_max", l.Tokens, "tokens"),
+		fmt.Sprintf("%-13s %9s  %s", "forget", Span(time.Duration(l.ForgetMS)*time.Millisecond), "time until a dead node is removed from the list"),
+		"", "change a limit: pushctl keeper limits set history_max 200"}
 }

@@ -12,7 +12,7 @@ import (
 // Inbox renders for whom stored messages wait.
 func Inbox(all *pushdapi.Inboxes, now time.Time, wide bool, st Style) []string {
 	if len(all.Top) == 0 {
-		return []string{"no stored message waits for its user"}
+		return []string{"no stored messages are waiting"}
 	}
 	g := &Grid{Columns: []Column{{Head: "USER", Flex: true}, {Head: "WAITING", Right: true}, {Head: "BYTES", Right: true},
 		{Head: "OLDEST", Right: true}, {Head: "TRIES", Right: true}, {Head: "PARKED", Right: true}}}
@@ -30,7 +30,7 @@ func Inbox(all *pushdapi.Inboxes, now time.Time, wide bool, st Style) []string {
 	title := units.Plural(all.Waiting, "message") + " for " + units.Plural(all.Users, "user") + ", " + units.Bytes(all.Bytes)
 	lines := append([]string{st.Apply(Strong, title)}, g.Lines(st.Columns(wide), st)...)
 	if all.Parked > 0 {
-		lines = append(lines, "", "parked: their clients take messages and acknowledge none")
+		lines = append(lines, "", "parked: no longer sent, because the clients never acknowledged the messages")
 	}
 	return lines
 }
@@ -41,7 +41,7 @@ func Messages(user string, h *pushdapi.History, wide bool, st Style) []string {
 		return Wrap(parkedNote(user, h.Parked), "  ", Columns)
 	}
 	if len(h.Messages) == 0 {
-		return []string{Cut("nothing waits for "+Safe(user), Columns)}
+		return []string{Cut("no stored messages are waiting for "+Safe(user), Columns)}
 	}
 	g := &Grid{Columns: []Column{{Head: "SEQ"}, {Head: "ID", Flex: true}, {Head: "BYTES", Right: true}, {Head: "DATA", Flex: true}}}
 	for _, m := range h.Messages {
@@ -55,7 +55,7 @@ func Messages(user string, h *pushdapi.History, wide bool, st Style) []string {
 	}
 	lines := append([]string{st.Apply(Strong, Cut(units.Plural(h.Count, "message")+" for "+Safe(user), Columns))}, g.Lines(st.Columns(wide), st)...)
 	if h.More {
-		lines = append(lines, "", "these are the oldest; all others: GET /v1/users/USER/messages?after=SEQ")
+		lines = append(lines, "", "showing the oldest messages; for more: GET /v1/users/USER/messages?after=SEQ")
 	}
 	if h.Parked > 0 {
 		lines = append(append(lines, ""), Wrap(parkedNote(user, h.Parked), "  ", Columns)...)

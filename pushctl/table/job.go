@@ -14,7 +14,7 @@ import (
 func JobBar(j *pushdapi.Job) string {
 	tail := Safe(j.State)
 	if j.State == pushdapi.JobRunning {
-		tail = units.Rate(j.Rate) + ", " + units.Seconds(math.Ceil(float64(j.Users-j.Sent)/j.Rate)) + " to go"
+		tail = units.Rate(j.Rate) + ", " + units.Seconds(math.Ceil(float64(j.Users-j.Sent)/j.Rate)) + " left"
 	}
 	return fmt.Sprintf("%s  %s %s of %s  %s", Safe(j.ID), bar(time.Duration(j.Sent), time.Duration(j.Users), ""), units.Count(j.Sent), units.Count(j.Users), cmp.Or(Safe(j.Error), tail))
 }
@@ -23,7 +23,7 @@ func JobBar(j *pushdapi.Job) string {
 func Job(j *pushdapi.Job) []string {
 	lines := []string{fmt.Sprintf("%s is %s: %s of %s, %s", Safe(j.ID), Safe(j.State), units.Count(j.Sent), units.Plural(int64(j.Users), "user"), Result(&j.Result))}
 	if j.Skipped > 0 {
-		lines = append(lines, units.Plural(int64(j.Skipped), "member")+" of the group skipped: not covered by the token")
+		lines = append(lines, units.Plural(int64(j.Skipped), "member")+" of the group skipped: outside the token's scope")
 	}
 	return lines
 }
@@ -31,7 +31,7 @@ func Job(j *pushdapi.Job) []string {
 // Jobs lists them.
 func Jobs(all []pushdapi.Job, now time.Time, wide bool, st Style) []string {
 	if len(all) == 0 {
-		return []string{"no jobs; pushctl broadcast --rate 5000/s DATA begins one"}
+		return []string{"no jobs; start a job with pushctl broadcast --rate 5000/s DATA"}
 	}
 	g := Grid{Columns: []Column{{Head: "JOB"}, {Head: "STATE"}, {Head: "SENT", Right: true}, {Head: "USERS", Right: true}, {Head: "RATE", Right: true}, {Head: "AGE", Right: true}, {Head: "NODE"}}}
 	var trouble []string

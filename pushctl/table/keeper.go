@@ -60,7 +60,7 @@ func keepersVerdict(s *keeperapi.Status) (string, Mark) {
 	case s.LeaderID == "":
 		return "no leader", Bad
 	case down > 0:
-		return units.Plural(int64(down), "keeper") + " silent", Bad
+		return units.Plural(int64(down), "keeper") + " unreachable", Bad
 	case slices.ContainsFunc(s.Members, diskLow) || low(s.DiskFree):
 		return "disk nearly full", Bad
 	}
@@ -91,9 +91,9 @@ func memberCells(m *keeperapi.Member, s *keeperapi.Status, now time.Time) []Text
 	}
 	state, mark := units.Dash, Plain
 	if m.Known {
-		state, mark = "well", Good
+		state, mark = "up", Good
 		if !m.OK {
-			state, mark = "silent", Bad
+			state, mark = "unreachable", Bad
 		}
 	}
 	since, lag := units.Dash, units.Dash
@@ -108,7 +108,7 @@ func memberCells(m *keeperapi.Member, s *keeperapi.Status, now time.Time) []Text
 		note += orNone(note != "", "; ") + "disk: " + units.Bytes(m.DiskFree) + " left"
 	}
 	if m.ID == s.ID {
-		note = "answered" + orNone(s.Embedded, ", inside pushd") + orNone(note != "", "; "+note)
+		note = "queried" + orNone(s.Embedded, ", embedded in pushd") + orNone(note != "", "; "+note)
 	}
 	return []Text{{S: Safe(m.ID)}, {S: role}, {S: Safe(m.Address)}, {state, mark}, {S: since}, {S: lag}, {S: note}}
 }
@@ -127,15 +127,15 @@ func keeperAdvice(s *keeperapi.Status) []string {
 	spare := (voters-1)/2 - down
 	switch {
 	case s.LeaderID == "":
-		return []string{"", "Nobody leads: nodes keep their knobs, nobody can turn them. Start the missing",
-			"keepers; if their disks are lost, see pushctl keeper recover."}
+		return []string{"", "There is no leader: nodes keep their knob values, but changes are impossible.",
+			"Start the missing keepers; if their disks are lost, see pushctl keeper recover."}
 	case down > 0 && spare <= 0:
-		return []string{"", "One more lost and nobody can turn knobs: bring the silent keeper back, or",
-			"pushctl keeper remove ID and let another join (pushctl keeper join)."}
+		return []string{"", "One more failure will block knob changes. Restart the unreachable keeper, or",
+			"replace it with pushctl keeper remove ID and pushctl keeper join."}
 	case slices.ContainsFunc(s.Members, diskLow) || low(s.DiskFree):
-		return []string{"", "A keeper without room takes no change: make room where its state_dir is."}
+		return []string{"", "A keeper with a full disk accepts no changes: free up space in its state_dir."}
 	case s.Nodes.Nacked+s.Nodes.Behind > 0:
-		return []string{"", "which nodes, and why: pushctl nodes"}
+		return []string{"", "list the affected nodes: pushctl nodes"}
 	}
 	return nil
 }

@@ -46,7 +46,7 @@ func Knobs(rows []KnobRow, wide bool, st Style) []string {
 	}
 	g.Columns[0].Wide = !several
 	lines := g.Lines(st.Columns(wide), st)
-	return append(lines, "", fmt.Sprintf("%s, %d not at default. Explain one: pushctl knob get NAME --local",
+	return append(lines, "", fmt.Sprintf("%s, %d not at default. Show details: pushctl knob get NAME --local",
 		units.Plural(int64(len(rows)), "knob"), changed))
 }
 
@@ -109,7 +109,7 @@ func Acts(acts string) string {
 	case "live":
 		return "live, no reconnects"
 	case "new connections":
-		return "for new connections; open ones keep the old"
+		return "for new connections; open ones keep the old value"
 	case "restart":
 		return "after a restart of pushd"
 	}
@@ -124,7 +124,7 @@ func KnobChange(node string, c *pushdapi.KnobChange, unit string) string {
 	}
 	what := value(c.Old) + " → " + value(c.New)
 	if c.Old == c.New {
-		what = value(c.New) + ", as it was"
+		what = value(c.New) + ", unchanged"
 	}
 	return strings.Join([]string{rev, KnobName(c.Name), what + orNone(unit != "", "  "+unit), Safe(node), Acts(c.Acts)}, "  ")
 }
@@ -139,7 +139,7 @@ func FleetKnob(k *keeperapi.KnobInfo, now time.Time, wide bool, st Style) []stri
 	lines := side(head, from, st)
 	lines = append(lines, Block(Safe(k.Help), "  ")...)
 	lines = append(lines, Block(Declared(&k.Decl)+", on "+units.Plural(int64(k.Nodes), "node")+
-		orNone(k.Variants > 1, fmt.Sprintf(", whose builds declare it in %d ways", k.Variants)), "  ")...)
+		orNone(k.Variants > 1, fmt.Sprintf(", whose builds have %d different definitions of it", k.Variants)), "  ")...)
 	if more := scopeLines(k, now, wide, st); more != nil {
 		lines = append(append(lines, ""), more...)
 	}

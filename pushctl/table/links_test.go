@@ -12,7 +12,7 @@ func TestStatsTellOfLinks(t *testing.T) {
 		{Node: "gw-2", Queued: 1200, WaitSeconds: 1.5, Out: pushdapi.Windows{S1: 10, S10: 20, S100: 30}},
 		{Node: "gw-3", Silent: true},
 	}}), "\n")
-	for _, want := range []string{"to gw-2", "1,200", "oldest 1.5", "to gw-3", "does not answer"} {
+	for _, want := range []string{"to gw-2", "1,200", "oldest 1.5", "to gw-3", "not responding"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("no %q in\n%s", want, got)
 		}
@@ -21,7 +21,7 @@ func TestStatsTellOfLinks(t *testing.T) {
 
 func TestSlowLinksAreNamed(t *testing.T) {
 	got := SlowLinks("a", []pushdapi.Link{{Node: "b", Queued: 3, WaitSeconds: 0.01}, {Node: "c", Queued: 1200, WaitSeconds: 2}, {Node: "d", Silent: true}})
-	if len(got) != 2 || !strings.Contains(got[0], "a → c: 1,200 queued") || !strings.Contains(got[1], "a → d: no answer") {
+	if len(got) != 2 || !strings.Contains(got[0], "a → c: 1,200 queued") || !strings.Contains(got[1], "a → d: no response") {
 		t.Errorf("%q", got)
 	}
 }

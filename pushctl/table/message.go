@@ -35,14 +35,14 @@ func Message(r *MessageReport, now time.Time, wide bool, st Style) []string {
 	}
 	lines = append(lines, r.notes(now)...)
 	if len(r.LateNodes) > 0 {
-		lines = append(lines, Wrap("NOT SEEN: "+Safe(strings.Join(r.LateNodes, ", "))+": the history begins after the message, because of a restart or eviction.", "  ", Columns)...)
+		lines = append(lines, Wrap("NOT SEEN: "+Safe(strings.Join(r.LateNodes, ", "))+": the history starts after the message was sent, because of a restart or eviction.", "  ", Columns)...)
 	}
 	return lines
 }
 
 // userHistory renders the events of a user.
 func userHistory(t *Trail, now time.Time, wide bool, st Style) []string {
-	lines := []string{"No events in that time."}
+	lines := []string{"No events in this period."}
 	if len(t.Events) > 0 {
 		lines = eventLines(t.Events, now, wide, st, func(e *pushdapi.HistoryEvent) string { return e.ID })
 	}
@@ -112,7 +112,7 @@ func describe(e *pushdapi.HistoryEvent) (string, Mark) {
 		}
 		return "published" + by + ", class " + Safe(e.Class), Plain
 	case pushdapi.EventForwarded:
-		return "passed on for routing in the fleet", Plain
+		return "forwarded to other nodes for routing", Plain
 	case pushdapi.EventStored:
 		return fmt.Sprintf("stored as seq %d", e.Seq), Plain
 	case pushdapi.EventQueued:
@@ -129,7 +129,7 @@ func describe(e *pushdapi.HistoryEvent) (string, Mark) {
 	case pushdapi.EventAcked:
 		return fmt.Sprintf("acknowledged up to seq %d", e.Seq), Good
 	case pushdapi.EventPending:
-		return "no outcome within the publisher's wait", Warn
+		return "no outcome before the publisher's timeout", Warn
 	case pushdapi.EventMaybeDropped:
 		return "MAYBE DROPPED " + reason + ": some messages of the same call or stream were lost between nodes", Warn
 	case pushdapi.EventParked:
@@ -156,16 +156,16 @@ func dropCause(reason string) string {
 	return [push.DropReasonCount]string{
 		push.DropOverflow:    ": the queue was full",
 		push.DropCoalesced:   ": replaced by a newer message with the same key",
-		push.DropTTL:         ": its time to live ended",
+		push.DropTTL:         ": its time to live expired",
 		push.DropMemory:      ": the node's memory for messages was used up",
 		push.DropInboxFull:   ": the event loop's queue was full",
 		push.DropDuplicate:   ": the ID was published before",
-		push.DropClosed:      ": the connection ended first",
+		push.DropClosed:      ": the connection closed before delivery",
 		push.DropDisconnect:  ": the queue was full, so the connection was closed",
-		push.DropGone:        ": the connection ended first",
+		push.DropGone:        ": the connection closed before delivery",
 		push.DropStore:       ": the store did not confirm the write",
 		push.DropLinkFull:    ": the link to another node was full",
-		push.DropUnreachable: ": a node that may have the receiver did not respond",
+		push.DropUnreachable: ": a node that may host the receiver did not respond",
 	}[r]
 }
 
@@ -199,7 +199,7 @@ func (o *Outcome) verdict(t *Trail) string {
 	if o.InStore != nil && !*o.InStore {
 		last += ", and since deleted from the store"
 	}
-	return "not known; " + nodes + " may have delivered it (on record: " + last + ")"
+	return "unknown; " + nodes + " may have delivered it (on record: " + last + ")"
 }
 
 // recorded describes the outcome by the events on record.
@@ -232,7 +232,7 @@ func (o *Outcome) recorded(t *Trail) string {
 		}
 		return "stored, but since deleted by retention (pushctl knob list inbox); no write to a socket is on record"
 	case pushdapi.EventKept:
-		return "kept for a client that resumes; no write to a socket is on record"
+		return "buffered for replay; no write to a socket is on record"
 	case pushdapi.EventAbsent:
 		return "not delivered, because no receiver was connected"
 	case pushdapi.EventQueued:
@@ -275,16 +275,16 @@ func (t *Trail) notes(now time.Time) (lines []string) {
 		return text + ")"
 	}
 	if all, drops := reach(shortest.Node, shortest.Since), reach(shortestDrops.Node, shortestDrops.DropsSince); all != drops {
-		say("History reaches back to %s.", all)
-		say("Drops reach back to %s.", drops)
+		say("History goes back to %s.", all)
+		say("The history of drops goes back to %s.", drops)
 	} else if !shortest.Since.IsZero() {
-		say("History reaches back to %s.", all)
+		say("History goes back to %s.", all)
 	}
 	if more {
 		say("Older events are not shown; raise -n.")
 	}
 	if t.AcksSkipped > 0 {
-		say("Acknowledgements of %s could not be looked up; ask again with --user.", units.Plural(t.AcksSkipped, "user"))
+		say("Acknowledgements of %s could not be looked up; retry with --user.", units.Plural(t.AcksSkipped, "user"))
 	}
 	if off := t.Off(); len(off) > 0 {
 		say("NOT SEEN: %s: history.bytes_max is 0.", Safe(strings.Join(off, ", ")))

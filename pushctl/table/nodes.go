@@ -14,7 +14,7 @@ import (
 // Nodes renders the nodes of a fleet, the worst first.
 func Nodes(ns []keeperapi.NodeInfo, now time.Time, wide bool, st Style) []string {
 	if len(ns) == 0 {
-		return []string{"no node is known here: start pushd with --keeper ADDR"}
+		return []string{"no node is registered: start pushd with --keeper ADDR"}
 	}
 	sorted := slices.Clone(ns)
 	slices.SortStableFunc(sorted, func(a, b keeperapi.NodeInfo) int { return rankNode(&b) - rankNode(&a) })
@@ -122,10 +122,10 @@ func nodesFoot(ns []keeperapi.NodeInfo) []string {
 	s := units.Plural(int64(len(ns)), "node") + ", " + units.Count(alive) + " alive, " + units.Count(current) + " with the current knobs"
 	foot := append([]string{"", s + orNone(dead > 0, ", "+units.Count(dead)+" dead") + orNone(stopped > 0, ", "+units.Count(stopped)+" stopped")}, lines...)
 	if current < alive {
-		foot = append(foot, "what differs: pushctl knob drift")
+		foot = append(foot, "show the differences: pushctl knob drift")
 	}
 	if dead > 0 {
-		foot = append(foot, "a node that will not come back: pushctl nodes forget NAME")
+		foot = append(foot, "remove a dead node from the list: pushctl nodes forget NAME")
 	}
 	return foot
 }

@@ -233,7 +233,7 @@ func recMarks(marks []record.Mark, most int, st Style) (lines []string) {
 		}
 	}
 	if hidden > 0 {
-		lines = append([]string{st.Apply(Faint, fmt.Sprintf("%d earlier marks: -o json shows all", hidden))}, lines...)
+		lines = append([]string{st.Apply(Faint, fmt.Sprintf("%d earlier events: -o json shows all", hidden))}, lines...)
 	}
 	return lines
 }
@@ -280,14 +280,14 @@ func RecStatus(s *pushdapi.RecState, files bool, st Style) []string {
 	lines = append(lines, g.Lines(st.Columns(false), st)...)
 	if s.Records > 0 {
 		n := float64(s.Records)
-		line := fmt.Sprintf("since its start %s records, %s each", units.Count(s.Records), units.Seconds(s.TookSeconds/n))
+		line := fmt.Sprintf("%s records since the start, %s each", units.Count(s.Records), units.Seconds(s.TookSeconds/n))
 		if s.Records >= settled {
 			line += fmt.Sprintf(", %s or %s a day", units.Bytes(float64(s.Bytes)/n), units.Bytes(float64(s.Bytes)/n*86400))
 		}
 		lines = append(lines, line)
 	}
 	for _, gap := range s.Gaps {
-		lines = append(lines, Block(fmt.Sprintf("no %s: %s", gap.File, gap.Why), "")...)
+		lines = append(lines, Block(fmt.Sprintf("cannot record %s: %s", gap.File, gap.Why), "")...)
 	}
 	if s.Bundles > 0 {
 		lines = append(lines, fmt.Sprintf("%s: pushctl rec bundles", units.Plural(int64(s.Bundles), "bundle")))
@@ -312,7 +312,7 @@ func RecFields(fields []pushdapi.RecField, wide bool, st Style) []string {
 // times need a date.
 func RecBundles(rows []pushdapi.RecBundle, now time.Time, wide bool, st Style) []string {
 	if len(rows) == 0 {
-		return []string{"no bundle: nothing has triggered one (see pushctl knob list recorder.trigger)"}
+		return []string{"no bundles: no trigger has fired (see pushctl knob list recorder.trigger)"}
 	}
 	g := &Grid{Columns: []Column{{Head: "NODE", Flex: true}, {Head: "ID"}, {Head: "AT", Right: true}, {Head: "BYTES", Right: true}, {Head: "WHY", Flex: true}, {Head: "FILES", Wide: true}, {Head: "LEFT OUT", Wide: true}}}
 	for i := range rows {
@@ -320,5 +320,5 @@ func RecBundles(rows []pushdapi.RecBundle, now time.Time, wide bool, st Style) [
 		g.Rows = append(g.Rows, []Text{{S: Safe(b.Node)}, {S: Safe(b.ID)}, {S: when(b.At, now)}, {S: units.Bytes(b.Bytes)}, {S: Safe(b.Why)},
 			{S: Safe(strings.Join(b.Files, " "))}, {S: Safe(strings.Join(b.LeftOut, "; "))}})
 	}
-	return append(g.Lines(st.Columns(wide), st), "", "fetch one: pushctl rec bundle "+Safe(rows[0].ID))
+	return append(g.Lines(st.Columns(wide), st), "", "fetch a bundle: pushctl rec bundle "+Safe(rows[0].ID))
 }

@@ -199,7 +199,7 @@ type RecFound struct {
 // RecFind renders them, the oldest first.
 func RecFind(expr string, rows []RecFound, cut bool, wide bool, st Style) []string {
 	if len(rows) == 0 {
-		return []string{"never in this span: " + Safe(expr)}
+		return []string{"never true in this time range: " + Safe(expr)}
 	}
 	g := &Grid{Columns: []Column{{Head: "NODE", Flex: true}, {Head: "FROM"}, {Head: "TO"}, {Head: "FOR", Right: true}, {Head: "FIELD", Flex: true}, {Head: "WORST", Right: true}, {Head: "AT"}}}
 	for i := range rows {
@@ -209,7 +209,7 @@ func RecFind(expr string, rows []RecFound, cut bool, wide bool, st Style) []stri
 	}
 	lines := g.Lines(st.Columns(wide), st)
 	if cut {
-		lines = append(lines, "there are more: raise -n, or narrow it with --from and --to")
+		lines = append(lines, "there are more matches: raise -n, or narrow the range with --from and --to")
 	}
 	worst := rows[0]
 	for _, r := range rows {
@@ -218,5 +218,5 @@ func RecFind(expr string, rows []RecFound, cut bool, wide bool, st Style) []stri
 		}
 	}
 	before := time.UnixMilli(worst.From - 60_000).Local().Format("2006-01-02T15:04:05")
-	return append(lines, "", "look closer: pushctl rec at "+time.UnixMilli(worst.WorstAt).Local().Format("2006-01-02T15:04:05")+" --diff "+before)
+	return append(lines, "", "show details: pushctl rec at "+time.UnixMilli(worst.WorstAt).Local().Format("2006-01-02T15:04:05")+" --diff "+before)
 }

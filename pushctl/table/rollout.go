@@ -129,12 +129,12 @@ func RolloutEnd(i *keeperapi.RolloutInfo, reached []string, st Style) []string {
 	case keeperapi.PhaseDone:
 		return Block(st.Apply(Good, "done")+" in "+took+": "+assignments(r)+" for "+everybody(r.Scope), "")
 	case keeperapi.PhaseBroke:
-		text := Safe(or(r.EndWhy)) + orNone(i.Baseline != "", " (untouched nodes: "+Safe(i.Baseline)+")")
+		text := Safe(or(r.EndWhy)) + orNone(i.Baseline != "", " (unchanged nodes: "+Safe(i.Baseline)+")")
 		return append(Block(st.Apply(Bad, text), ""), back(reached)...)
 	case keeperapi.PhaseAborted:
 		return append(Block("aborted by "+somebody(r.EndedBy)+quoted(r.EndWhy), ""), back(reached)...)
 	case keeperapi.PhaseExpired:
-		return append(Block("its deadline came before its end", ""), back(reached)...)
+		return append(Block("the temporary value expired before the rollout finished", ""), back(reached)...)
 	}
 	return nil
 }
@@ -142,9 +142,9 @@ func RolloutEnd(i *keeperapi.RolloutInfo, reached []string, st Style) []string {
 // back says what was taken back.
 func back(reached []string) []string {
 	if len(reached) == 0 {
-		return []string{"What it gave was taken back. Nothing else changed."}
+		return []string{"The rollout's values were rolled back. Nothing else changed."}
 	}
-	return []string{"taken back on " + Fit(safes(reached), ", ", Columns-38) + ". Nothing else changed."}
+	return []string{"rolled back on " + Fit(safes(reached), ", ", Columns-39) + ". Nothing else changed."}
 }
 
 func everybody(s keeperapi.Scope) string {
@@ -190,7 +190,7 @@ func Rollouts(rs []keeperapi.Rollout, now time.Time, wide bool, st Style) []stri
 	}
 	lines := g.Lines(st.Columns(wide), st)
 	if running != "" {
-		lines = append(lines, "", "see how it does: pushctl knob rollout watch "+Safe(running))
+		lines = append(lines, "", "show progress: pushctl knob rollout watch "+Safe(running))
 	}
 	return lines
 }
@@ -223,7 +223,7 @@ func RolloutNodes(i *keeperapi.RolloutInfo, wide bool, st Style) []string {
 	if wide {
 		most = len(i.Reached)
 	}
-	g := &Grid{Columns: []Column{{Head: "NODE", Flex: true}, {Head: "APPLIED"}, {Head: "GUARD"}, {Head: "FIGURES", Flex: true}}}
+	g := &Grid{Columns: []Column{{Head: "NODE", Flex: true}, {Head: "APPLIED"}, {Head: "GUARD"}, {Head: "METRICS", Flex: true}}}
 	for _, n := range i.Reached[:min(most, len(i.Reached))] {
 		ok, mark := "holds", Good
 		if !n.OK {

@@ -34,14 +34,14 @@ func TestAdvice(t *testing.T) {
 		}
 	}
 	f(pushdapi.Stats{}, nil, "")
-	f(pushdapi.Stats{}, []TopRow{growing(11.6)}, "1 connection will hit its limit in 12 s: pushctl top --by drain")
+	f(pushdapi.Stats{}, []TopRow{growing(11.6)}, "1 connection will reach its queue limit in 12 s: pushctl top --by drain")
 	f(pushdapi.Stats{}, []TopRow{growing(90), growing(11.6), growing(4000)},
-		"2 connections will hit their limit, the first in 12 s: pushctl top --by drain")
+		"2 connections will reach their queue limit, the first in 12 s: pushctl top --by drain")
 	f(pushdapi.Stats{}, []TopRow{growing(4000), growing(0)}, "")
 	f(pushdapi.Stats{Queued: pushdapi.Queued{OverHard: 2}, Dropped: pushdapi.Windows{S10: 3}}, nil,
-		"2 connections are at their limit: pushctl top --by queued")
-	f(pushdapi.Stats{Dropped: pushdapi.Windows{S10: 3}}, nil, "messages are dropped, 3/s: pushctl top --by drops")
-	f(pushdapi.Stats{Dropped: pushdapi.Windows{S10: 3}, DroppedBy: map[string]uint64{"store": 30}}, nil, "messages are dropped, 3/s: pushctl store")
+		"2 connections are at their queue limit: pushctl top --by queued")
+	f(pushdapi.Stats{Dropped: pushdapi.Windows{S10: 3}}, nil, "messages are being dropped at 3/s: pushctl top --by drops")
+	f(pushdapi.Stats{Dropped: pushdapi.Windows{S10: 3}, DroppedBy: map[string]uint64{"store": 30}}, nil, "messages are being dropped at 3/s: pushctl store")
 	f(pushdapi.Stats{SilentLoop: []int{2}}, nil,
 		"1 event loop did not answer, so its clients get nothing and its metrics are missing: pushctl pprof goroutine")
 	f(pushdapi.Stats{Process: pushdapi.Process{FDs: 950, FDMax: 1000}}, nil,
@@ -122,10 +122,10 @@ func TestResult(t *testing.T) {
 		}
 	}
 	f(pushdapi.Result{Delivered: 1}, "delivered to 1 connection")
-	f(pushdapi.Result{}, "delivered to nobody")
-	f(pushdapi.Result{Absent: 3, Kept: 1}, "kept for 1 user just gone; 2 users not connected")
+	f(pushdapi.Result{}, "not delivered to any connection")
+	f(pushdapi.Result{Absent: 3, Kept: 1}, "buffered for 1 recently disconnected user; 2 users not connected")
 	f(pushdapi.Result{Delivered: 2, Dropped: map[string]uint64{"ttl": 1, "overflow": 3}, Pending: 4},
-		"delivered to 2 connections; dropped overflow 3, ttl 1; 4 not decided yet")
+		"delivered to 2 connections; dropped overflow 3, ttl 1; 4 pending")
 }
 
 func TestWhen(t *testing.T) {
@@ -256,7 +256,7 @@ func TestStatsOfTees(t *testing.T) {
 	f(pushdapi.Stats{}, "")
 	f(pushdapi.Stats{Tap: &pushdapi.Tap{EndReason: "stopped"}}, "")
 	f(pushdapi.Stats{At: at, Tap: &pushdapi.Tap{Active: true, Since: at.Add(-90 * time.Second), Connections: 1230, Sample: 5, CPUPercent: 0.31, Torn: 2}},
-		"  mirrored       1,230, 5 % of users, for 1m30s, tap 0.3 % of a core, 2 torn")
+		"  mirrored       1,230, 5 % of users, for 1m30s, cpu 0.3 %, 2 incomplete")
 	f(pushdapi.Stats{Shadow: true, ShadowCut: map[string]uint64{pushdapi.CutUplink: 3}},
-		"  shadow         takes the clients of a tee only, 3 uplink messages cut off")
+		"  shadow         accepts only mirrored clients, 3 uplink messages discarded")
 }

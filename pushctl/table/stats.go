@@ -90,8 +90,8 @@ func statsHeartbeat(s *pushdapi.Stats) []string {
 	if t.PingsSaved == 0 && t.DeadSeconds == 0 {
 		return nil
 	}
-	return []string{join("heartbeat", []string{units.Plural(int64(t.Pings), "ping"), orNone(t.PingsSaved > 0, units.Count(t.PingsSaved)+" saved"),
-		orNone(dead > 0, units.Count(dead)+" found dead after "+units.Seconds(t.DeadSeconds/float64(max(1, dead))))})}
+	return []string{join("heartbeat", []string{units.Plural(int64(t.Pings), "ping"), orNone(t.PingsSaved > 0, units.Count(t.PingsSaved)+" skipped"),
+		orNone(dead > 0, units.Count(dead)+" timed out after "+units.Seconds(t.DeadSeconds/float64(max(1, dead))))})}
 }
 
 // statsLinks tells of the queues to other nodes.
@@ -100,7 +100,7 @@ func statsLinks(s *pushdapi.Stats) (lines []string) {
 		text := ""
 		switch {
 		case l.Silent:
-			text = "does not answer"
+			text = "not responding"
 		case l.WaitSeconds >= 0.1:
 			text = "oldest " + units.Seconds(l.WaitSeconds)
 		}
@@ -115,7 +115,7 @@ func statsInbox(b *pushdapi.Inbox) []string {
 		return nil
 	}
 	some := func(n uint64, what string) string { return orNone(n > 0, units.Count(n)+" "+what) }
-	lines := []string{join("stored", []string{units.Count(b.Stored) + " since start", some(uint64(b.Waiting), "on their way"),
+	lines := []string{join("stored", []string{units.Count(b.Stored) + " since start", some(uint64(b.Waiting), "being written"),
 		some(b.Refused, "refused"), some(b.Dropped, "missed"), some(b.Parked, "parked")})}
 	if b.Out != (pushdapi.Windows{}) {
 		lines = append(lines, windows("  writes", units.Count(b.Waiting), b.Out, units.Rate, latency(b.Write, false)))
@@ -147,13 +147,13 @@ func statsEvents(label string, e *pushdapi.Events) []string {
 	text := ""
 	switch {
 	case e.Gone:
-		text = "it wants no more (410)"
+		text = "endpoint is gone (410)"
 	case e.WaitSeconds >= 1:
 		text = "oldest " + units.Seconds(e.WaitSeconds)
 	}
 	lines := []string{windows(label, units.Count(e.Queued), e.Out, units.Rate, Cut(text, statsText))}
 	if e.Failing != "" && !e.Gone {
-		lines = append(lines, Cut("  fails          "+Safe(e.Failing), Columns))
+		lines = append(lines, Cut("  failing        "+Safe(e.Failing), Columns))
 	}
 	lost := counts(e.DroppedBy, " ")
 	if e.Busy > 0 {
@@ -179,23 +179,23 @@ func statsTLS(s *pushdapi.Stats) []string {
 		return nil
 	}
 	failed := counts(t.FailedBy, " ")
-	return []string{join("  tls", []string{units.Rate(t.Handshakes.S10) + " handshakes", orNone(t.Waiting > 0, units.Count(t.Waiting)+" in line"),
+	return []string{join("  tls", []string{units.Rate(t.Handshakes.S10) + " handshakes", orNone(t.Waiting > 0, units.Count(t.Waiting)+" waiting"),
 		orNone(len(failed) > 0, "failed: "+strings.Join(failed[:min(2, len(failed))], ", ")),
-		"certificate ends in " + units.Seconds(round(max(0, t.Expires.Sub(s.At).Seconds())))})}
+		"certificate expires in " + units.Seconds(round(max(0, t.Expires.Sub(s.At).Seconds())))})}
 }
 
 // statsTee says that a node is mirrored, or is what others are mirrored to.
 func statsTee(s *pushdapi.Stats) (lines []string) {
 	if t := s.Tap; t != nil && t.Active {
 		lines = append(lines, join("  mirrored", []string{units.Count(t.Connections), units.Percent(t.Sample) + " of users",
-			"for " + units.Seconds(s.At.Sub(t.Since).Seconds()), "tap " + units.Percent(t.CPUPercent) + " of a core",
-			orNone(t.Torn > 0, units.Count(t.Torn)+" torn")}))
+			"for " + units.Seconds(s.At.Sub(t.Since).Seconds()), "cpu " + units.Percent(t.CPUPercent),
+			orNone(t.Torn > 0, units.Count(t.Torn)+" incomplete")}))
 	} else if n := s.Connections.Sampled; n > 0 { // of a fleet
 		lines = append(lines, join("  mirrored", []string{units.Count(n)}))
 	}
 	if s.Shadow {
-		lines = append(lines, join("  shadow", []string{"takes the clients of a tee only",
-			orNone(s.ShadowCut[pushdapi.CutUplink] > 0, units.Plural(int64(s.ShadowCut[pushdapi.CutUplink]), "uplink message")+" cut off")}))
+		lines = append(lines, join("  shadow", []string{"accepts only mirrored clients",
+			orNone(s.ShadowCut[pushdapi.CutUplink] > 0, units.Plural(int64(s.ShadowCut[pushdapi.CutUplink]), "uplink message")+" discarded")}))
 	}
 	return lines
 }
@@ -279,9 +279,9 @@ func statsProcess(s *pushdapi.Stats) []string {
 	fds := orNone(p.FDs > 0, "fds "+units.Count(p.FDs)+orNone(p.FDMax > 0, " of "+units.Count(p.FDMax)))
 	return slices.Concat(
 		flow("cpu "+units.Percent(p.CPUPercent), []string{
-			"gc " + orNone(p.GCHeld, "held back ") + units.Percent(p.GCPercent10) + orNone(p.GCPauseP99 > 0, " pause p99 "+units.Seconds(p.GCPauseP99)),
+			"gc " + orNone(p.GCHeld, "deferred ") + units.Percent(p.GCPercent10) + orNone(p.GCPauseP99 > 0, " pause p99 "+units.Seconds(p.GCPauseP99)),
 			orNone(p.SchedP99 > 0, "sched p99 "+units.Seconds(p.SchedP99)),
-			orNone(p.StandstillMax > 0, "stood still "+units.Percent(p.StandstillPercent)+", up to "+units.Seconds(p.StandstillMax)), "over 10 s"}),
+			orNone(p.StandstillMax > 0, "stalled "+units.Percent(p.StandstillPercent)+", up to "+units.Seconds(p.StandstillMax)), "over 10 s"}),
 		flow("memory "+units.Bytes(first(m.PSSBytes, m.RSSBytes)), []string{
 			orNone(m.PerConnBytes > 0, units.Bytes(m.PerConnBytes)+"/connection"), "heap " + units.Bytes(m.HeapBytes),
 			"slab " + units.Bytes(m.SlabBytes), "messages " + part(m.MessageBytes, m.MessageBytesMax)}),
@@ -295,7 +295,7 @@ func statsTotals(s *pushdapi.Stats) []string {
 		"accepted " + units.Count(t.Accepted), "published " + units.Count(t.Published), "absent " + units.Count(t.Absent),
 		"kept " + units.Count(t.Kept), "delivered " + units.Count(t.Delivered), "out " + units.Bytes(t.BytesOut),
 		"received " + units.Count(t.Received), "pings " + units.Count(t.Pings), "writes " + units.Count(t.Writes),
-		"would wait " + units.Count(t.WouldWait), "uplink nowhere " + units.Count(t.UplinkNo),
+		"blocked writes " + units.Count(t.WouldWait), "uplink unhandled " + units.Count(t.UplinkNo),
 		"cpu user " + units.Seconds(s.Process.CPUUserSeconds) + " sys " + units.Seconds(s.Process.CPUSystemSeconds) + " gc " + units.Percent(s.Process.GCPercent),
 		"voluntary switches " + units.Count(s.Process.VoluntarySwitch)}, ", ")
 	return append([]string{"since start"}, Block(text, "  ")...)
@@ -313,10 +313,10 @@ func statsLoops(s *pushdapi.Stats, wide bool, st Style) []string {
 			inbox += l.Inbox
 		}
 		return flow(units.Plural(int64(len(s.Loops)), "loop"), []string{
-			fmt.Sprintf("turn p99 %s (loop %d)", units.Seconds(worst.TurnP99), worst.Loop), "inbox " + units.Count(inbox)})
+			fmt.Sprintf("iteration p99 %s (loop %d)", units.Seconds(worst.TurnP99), worst.Loop), "loop queue " + units.Count(inbox)})
 	}
 	g := Grid{Columns: []Column{{Head: "LOOP"}, {Head: "CONNS", Right: true}, {Head: "OUT/s", Right: true},
-		{Head: "QUEUED", Right: true}, {Head: "INBOX", Right: true}, {Head: "TURN P99", Right: true}}}
+		{Head: "QUEUED", Right: true}, {Head: "LOOP QUEUE", Right: true}, {Head: "ITERATION P99", Right: true}}}
 	for _, l := range s.Loops {
 		g.Rows = append(g.Rows, []Text{{S: strconv.Itoa(l.Loop)}, {S: units.Count(l.Conns)}, {S: units.Figure(l.Delivered.S10)},
 			{S: units.Count(l.Queued)}, {S: units.Count(l.Inbox)}, {S: units.Cell(l.TurnP99)}})
@@ -391,7 +391,7 @@ func Fleet(nodes []*pushdapi.Stats, silent int, between []health.Finding, st Sty
 		}
 	}
 	if silent > 0 {
-		word, mark = units.Plural(int64(silent), "node")+" silent", Bad
+		word, mark = units.Plural(int64(silent), "node")+" unreachable", Bad
 	}
 	head := Sides(left, word)
 	head = st.Apply(Strong, left) + head[len(left):len(head)-len(word)] + st.Apply(mark, word)

@@ -12,7 +12,7 @@ import (
 // Store renders the replicas of the message store, and its problems.
 func Store(r *health.StoreReport, now time.Time, wide bool, st Style) []string {
 	if r.Summary == "" {
-		return []string{"no node stores messages: start one with --inbox 1, or three with --inbox 3"}
+		return []string{"no node stores messages: start one node with --inbox 1, or three with --inbox 3"}
 	}
 	lines := shardLines(r, wide, st)
 	for _, shard := range r.Shards {
@@ -50,7 +50,7 @@ func shardLines(r *health.StoreReport, wide bool, st Style) []string {
 		lines = append(lines, g.Lines(st.Columns(wide), st)...)
 	}
 	for _, node := range r.Spares {
-		lines = append(lines, Cut(Safe(node)+" has no copy; it can replace a lost replica", Columns))
+		lines = append(lines, Cut(Safe(node)+" has no replica; it can replace a lost replica", Columns))
 	}
 	return lines
 }

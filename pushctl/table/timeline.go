@@ -85,16 +85,16 @@ func timelineNotes(r *timeline.Report) (notes []string) {
 		}
 	}
 	if skewed != nil {
-		notes = append(notes, "Times are by this machine's clock, corrected for "+health.Names(skewed)+".")
+		notes = append(notes, "Times use this machine's clock, corrected for the clock offset of "+health.Names(skewed)+".")
 	}
 	if dated == nil {
 		return notes
 	}
 	slices.SortStableFunc(dated, func(a, b timeline.Reach) int { return a.From.Compare(b.From) })
 	first, last := dated[0], dated[len(dated)-1]
-	text := "History reaches back to " + clock(first.From, r.At)
+	text := "History goes back to " + clock(first.From, r.At)
 	if last.From.Sub(first.From) > time.Minute {
-		text += "; that of " + last.Name + " only to " + clock(last.From, r.At)
+		text += "; the history of " + last.Name + " goes back only to " + clock(last.From, r.At)
 	}
 	return append(notes, text+".")
 }

@@ -69,7 +69,7 @@ func SlowLinks(node string, links []pushdapi.Link) (lines []string) {
 		head := "link " + Safe(name(node)) + " → " + Safe(l.Node) + ": "
 		switch {
 		case l.Silent:
-			lines = append(lines, head+"no answer; what is for its users is dropped as unreachable")
+			lines = append(lines, head+"no response; messages to its users are dropped as unreachable")
 		case l.WaitSeconds >= 0.5:
 			lines = append(lines, fmt.Sprintf("%s%s queued, oldest %s, in %s, out %s", head, units.Count(l.Queued), units.Seconds(l.WaitSeconds), units.Rate(l.In.S10), units.Rate(l.Out.S10)))
 		}
@@ -271,10 +271,10 @@ func NoRows(v *TopView) string {
 	case v.Connections == 0:
 		return "no connections"
 	case v.WithQueue == 0 && slices.Contains([]string{"queued", "bytes", "wait", "drain"}, v.By):
-		return "nothing is queued. The busiest: pushctl top --by out"
+		return "nothing is queued. To list the busiest connections: pushctl top --by out"
 	}
 	if v.By == "drops" || v.By == "rtt" {
-		return "no connection matches, or none has " + v.By + " to tell"
+		return "no connection matches, or none has data for " + v.By
 	}
 	return "no connection matches"
 }

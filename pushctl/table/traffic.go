@@ -18,11 +18,11 @@ func Traffic(of string, bySize bool, rows []pushdapi.TrafficRow, wide bool, st S
 	case pushdapi.TrafficApps:
 		name, none = "APP", "nothing was published to an application"
 	case pushdapi.TrafficUserCloses:
-		name, rate, none = "USER", "CLOSED/s 1s", "no connection of a user has ended"
+		name, rate, none = "USER", "CLOSED/s 1s", "no user's connection has closed"
 	case pushdapi.TrafficAppCloses:
-		name, rate, none = "APP", "CLOSED/s 1s", "no connection of an application has ended"
+		name, rate, none = "APP", "CLOSED/s 1s", "no application's connection has closed"
 	case pushdapi.TrafficAddressCloses:
-		name, rate, none = "ADDRESS", "CLOSED/s 1s", "no connection has ended"
+		name, rate, none = "ADDRESS", "CLOSED/s 1s", "no connection has closed"
 	}
 	if len(rows) == 0 && bySize {
 		return []string{"no group has members"}

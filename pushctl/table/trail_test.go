@@ -32,7 +32,7 @@ func TestOutcomeOfAMessage(t *testing.T) {
 	f("To u: written", published, step("written", "", 0), step("maybe_dropped", "unreachable", 0))
 	f("To u: probably dropped (unreachable)", published, step("maybe_dropped", "unreachable", 0))
 	f("To u: probably dropped (unreachable); a node did not respond", published, step("dropped", "unreachable", 0))
-	f("To u: kept", published, step("kept", "", 0), step("dropped", "unreachable", 0))
+	f("To u: buffered", published, step("kept", "", 0), step("dropped", "unreachable", 0))
 	f("To u: stored; no write", published, step("stored", "", 7), step("dropped", "closed", 7))
 	f("To u: dropped (ttl).", published, step("stored", "", 7), step("dropped", "ttl", 7))
 	f("To u: parked", published, step("written", "", 7), step("parked", "", 7))
@@ -94,7 +94,7 @@ func TestVerdictAllowsForAHistoryThatBeginsLater(t *testing.T) {
 			t.Errorf("%s with the late nodes %v\nwant %s with %q", got, r.LateNodes, want, late)
 		}
 	}
-	const doubt = "not known; b may have delivered it (on record: "
+	const doubt = "unknown; b may have delivered it (on record: "
 	f(doubt+"dropped, unreachable)", "b", stepAt(1, "a", "dropped", "unreachable", 0))
 	f(doubt+"forwarded)", "b", stepAt(0, "a", "forwarded", "", 0))
 	f(doubt+"stored)", "b", stepAt(1, "a", "stored", "", 7))

@@ -92,10 +92,10 @@ func User(w *Whereabouts, now time.Time, wide bool, st Style) []string {
 				{S: bytesCell(c.Bytes)}, {Estimate(c.Wait), estimateMark(c.Wait)}, dropCell(c.Drops), {S: Safe(or(strings.Join(groups, " ")))}})
 		}
 		if unanswered += there.Unanswered; there.Replay > 0 {
-			notes = append(notes, fmt.Sprintf("%s held on %s for a client that comes back", units.Plural(int64(there.Replay), "message"), Safe(name(there.Node))))
+			notes = append(notes, fmt.Sprintf("%s buffered on %s for replay", units.Plural(int64(there.Replay), "message"), Safe(name(there.Node))))
 		}
 		if len(there.DroppedBy) > 0 {
-			notes = append(notes, fmt.Sprintf("dropped on %s before a connection: %s", Safe(name(there.Node)), strings.Join(counts(there.DroppedBy, " "), ", ")))
+			notes = append(notes, fmt.Sprintf("dropped on %s before reaching a connection: %s", Safe(name(there.Node)), strings.Join(counts(there.DroppedBy, " "), ", ")))
 		}
 	}
 	title := "is not connected"
@@ -107,13 +107,13 @@ func User(w *Whereabouts, now time.Time, wide bool, st Style) []string {
 		lines = append(lines, g.Lines(st.Columns(wide), st)...)
 	}
 	if unanswered > 0 {
-		notes = append(notes, units.Plural(int64(unanswered), "connection")+" of a loop that is too busy to tell more")
+		notes = append(notes, units.Plural(int64(unanswered), "connection")+" on an event loop that is too busy to respond")
 	}
 	if w.BarredSeconds > 0 {
-		notes = append(notes, "may not come back for "+units.Seconds(w.BarredSeconds))
+		notes = append(notes, "banned for another "+units.Seconds(w.BarredSeconds))
 	}
 	if len(w.UnansweredNodes) > 0 {
-		notes = append(notes, "no answer from "+Safe(strings.Join(w.UnansweredNodes, ", "))+": connections there are not shown")
+		notes = append(notes, "no response from "+Safe(strings.Join(w.UnansweredNodes, ", "))+": connections there are not shown")
 	}
 	for i, n := range notes {
 		notes[i] = Cut(n, Columns)

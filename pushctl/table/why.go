@@ -36,10 +36,10 @@ func Verdict(title string, v *why.Verdict, wide bool, st Style) []string {
 		lines = append(lines, whyCandidate(&v.Candidates[i], wide, st)...)
 	}
 	for _, m := range v.Missing {
-		text := "without " + m.What + ": " + m.Why
+		text := "diagnosed without " + m.What + ": " + m.Why
 		lines = append(lines, Wrap(Safe(text), "  ", Columns)...)
 		if m.Do != "" {
-			lines = append(lines, "  to have it   "+Safe(m.Do))
+			lines = append(lines, "  to enable    "+Safe(m.Do))
 		}
 	}
 	return append(lines, hints(v.Try)...)

@@ -14,24 +14,25 @@ func TestWhy(t *testing.T) {
 	w.Conn.Conn, w.Conn.User, w.Conn.Node, w.Conn.Proto, w.Conn.Peer = "3.1f20.2", "u-\x1b[31m", "gw-1", "ws", "203.0.113.7:51234"
 	w.Loop.LateMean, w.Loop.Late.P99, w.Loop.Turn.P99 = 0.0006, 0.004, 0.0004
 	e := why.Evidence{Seen: w}
-	e.Missing = []why.Missing{{What: "locks by line", Why: "this user may not probe", Do: "sudo pushctl why u-1"}}
+	e.Missing = []why.Missing{{What: "the lock probe", Why: "the current user lacks permission to run probes", Do: "sudo pushctl why u-1"}}
 	v := why.Judge(e)
 	got := strings.Join(Why(e.Seen, &v, false, Style{}), "\n")
 	want := `u-` + "\uFFFD" + `[31m on gw-1, ws from 203.0.113.7:51234, conn 3.1f20.2, watched 5 s
 
 The client does not read fast enough: its receive window was full for 94 % of
-5 s, the network lost nothing, and this node took work up within 4.0 ms.
+5 s, the network lost no packets, and this node responded within 4.0 ms.
 
 client     strong receive window full 94 % of 5 s
-                  took 1.2 KB/s, 300 → 390 queued, oldest 20 s
+                  received 1.2 KB/s, 300 → 390 queued, oldest 20 s
 network    –      lost 0 of 30 segments, round trip up to 200 ms
-publisher  –      in 20/s, too young to know what is usual; out 2/s
-node       –      took work up within 0.6 ms on average, p99 4.0 ms; turns p99
+publisher  –      in 20/s, too new to have a usual rate; out 2/s
+node       –      loop delay 0.6 ms on average, p99 4.0 ms; iterations p99
                     400 µs
-without locks by line: this user may not probe
-  to have it   sudo pushctl why u-1
-  see what is sent   pushctl trace 'u-` + "\uFFFD" + `[31m'
-  let it go          pushctl kick 3.1f20.2`
+diagnosed without the lock probe: the current user lacks permission to run
+  probes
+  to enable    sudo pushctl why u-1
+  trace the messages      pushctl trace 'u-` + "\uFFFD" + `[31m'
+  disconnect the client   pushctl kick 3.1f20.2`
 	if got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}

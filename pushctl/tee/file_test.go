@@ -154,7 +154,7 @@ func TestReplayTellsDamageFromAnEnd(t *testing.T) {
 		if err := json.Unmarshal([]byte(out), &r); err != nil || code != c.code || r.State != c.state || r.Driver.Read["open"] != 1 {
 			t.Errorf("%s: exit %d, want %d, state %q, want %q, %v in\n%s%s", name, code, c.code, r.State, c.state, err, out, errs)
 		}
-		if cut := strings.Contains(r.Detail, "was cut off"); cut != (c.state == teewire.Cut) {
+		if cut := strings.Contains(r.Detail, "is truncated"); cut != (c.state == teewire.Cut) {
 			t.Errorf("%s: %q", name, r.Detail)
 		}
 		if told := strings.Contains(errs, "pushctl tee inspect"); told != (code != app.ExitFine) {
@@ -214,9 +214,9 @@ func TestReportsThatAreDamaged(t *testing.T) {
 	}
 	f("x.json", whole.String(), app.ExitFine, true, "")
 	f("x.json", whole.String()+"\n \n", app.ExitFine, true, "")
-	f("x.json", whole.String()[:whole.Len()/2], app.ExitFailed, false, "it was cut off")
-	f("x.json", whole.String()[:whole.Len()/2], app.ExitFailed, false, "x.html may be whole")
-	f("x.json", "", app.ExitFailed, false, "it was cut off")
+	f("x.json", whole.String()[:whole.Len()/2], app.ExitFailed, false, "the file is truncated")
+	f("x.json", whole.String()[:whole.Len()/2], app.ExitFailed, false, "x.html may be intact")
+	f("x.json", "", app.ExitFailed, false, "the file is truncated")
 	damaged := strings.Replace(whole.String(), `"begin": `, `"begin": \`, 1)
 	f("x.json", damaged, app.ExitFailed, false, fmt.Sprintf("at byte %d\n", strings.Index(damaged, `\`)+1))
 	f("x.json", whole.String()+"{", app.ExitFailed, true, "the data after it is ignored")

@@ -39,7 +39,7 @@ func inspect(o *app.Options, path string) error {
 	if err := o.Print(app.One(out, out.lines)); err != nil {
 		return err
 	}
-	return unwhole(path, in.State, in.Damage, "read", "  replay that       pushctl tee replay "+app.Quoted(path)+" --to ADDR")
+	return unwhole(path, in.State, in.Damage, "read", "  replay the rest   pushctl tee replay "+app.Quoted(path)+" --to ADDR")
 }
 
 // inspected is what a recording holds.
@@ -54,13 +54,13 @@ func (in *inspected) lines() []string {
 	lines := []string{
 		fmt.Sprintf("traffic of %s, pushd %s", table.Safe(in.Node), table.Safe(in.Build)),
 		fmt.Sprintf("  time        %s, from %s", teeTime(length), in.From.Local().Format("2006-01-02 15:04:05")),
-		fmt.Sprintf("  sample      %s %% of users, %s replaced", plainFloat(in.Sample), redacted(in.Redact)),
+		fmt.Sprintf("  sample      %s %% of users, %s redacted", plainFloat(in.Sample), redacted(in.Redact)),
 		fmt.Sprintf("  connections %s, at most %s at once, of %s users", units.Count(in.Conns), units.Count(in.Peak), users),
 		"  records     " + recordsOf(in.Info),
 		fmt.Sprintf("  size        %s in %s, %s unpacked", units.Bytes(in.Bytes), units.Plural(int64(in.Files), "file"), units.Bytes(in.Raw)),
 	}
 	if in.Torn > 0 {
-		lines = append(lines, "  torn        "+units.Plural(int64(in.Torn), "gap")+", where the node had no room or the file is damaged")
+		lines = append(lines, "  incomplete  "+units.Plural(int64(in.Torn), "gap")+", caused by a full buffer on the node or by file damage")
 	}
 	lines = append(lines, table.Cut("  end         "+endOf(in.State, in.End), table.Columns))
 	return append(lines, damageLines(in.Damage)...)
@@ -95,9 +95,9 @@ func endOf(state teewire.Extent, end *teewire.End) string {
 	case end != nil && end.Reason != "":
 		return table.Safe(end.Reason + ": " + end.Detail)
 	case state == teewire.Whole:
-		return "not told: the recording was full before, or the tee broke off"
+		return "unknown: the recording reached its size limit, or the tee failed"
 	}
-	return "not told: it was cut off, or still goes on"
+	return "unknown: the recording is truncated, or still being written"
 }
 
 // damageLines list what is lost.
@@ -122,10 +122,10 @@ func unwhole(path string, state teewire.Extent, holes []teewire.Damage, done, hi
 		for _, d := range holes {
 			lost += d.Bytes
 		}
-		return app.Advise(fmt.Errorf("%s is damaged: %s in %s are lost; all else was %s", table.Safe(path), units.Bytes(lost),
+		return app.Advise(fmt.Errorf("%s is damaged: %s in %s could not be read; the rest was %s", table.Safe(path), units.Bytes(lost),
 			units.Plural(int64(len(holes)), "place"), done), hint)
 	case teewire.Cut:
-		return app.Advise(app.Partial(fmt.Errorf("%s breaks off: whoever recorded it was killed, or goes on; all up to there was %s", table.Safe(path), done)), hint)
+		return app.Advise(app.Partial(fmt.Errorf("%s is truncated, because the recorder was killed or is still running; the available part was %s", table.Safe(path), done)), hint)
 	}
 	return nil
 }

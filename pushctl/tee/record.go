@@ -59,13 +59,13 @@ func teeRecord(t *teeing) error {
 	}
 	path := c.String("to-file")
 	if path == "" {
-		return app.Usagef("tee record: where to? for example --to-file evening.tee")
+		return app.Usagef("tee record: no output path given: add --to-file PATH, such as evening.tee")
 	}
 	most, err := parseSize(c.String("max-bytes"))
 	if err != nil {
 		return app.Usagef("--max-bytes %s: %w", c.String("max-bytes"), err)
 	}
-	from, err := t.node("from", "whose traffic")
+	from, err := t.node("from", "no production node given")
 	if err != nil {
 		return err
 	}
@@ -119,16 +119,16 @@ func parseSize(text string) (int64, error) {
 	}
 	v, err := strconv.ParseFloat(number, 64)
 	if v *= times; err != nil || !(v >= 1 && v < 1<<62) {
-		return 0, errors.New("want a size such as 10GiB or 500MB")
+		return 0, errors.New("expected a size such as 10GiB or 500MB")
 	}
 	return int64(v), nil
 }
 
 func (r *recorded) lines(why []string) []string {
-	lines := []string{fmt.Sprintf("recorded %s in %s: %s records, %s in %s, %s torn", teeTime(time.Duration(r.Seconds*float64(time.Second))),
+	lines := []string{fmt.Sprintf("recorded %s in %s: %s records, %s in %s, %s incomplete", teeTime(time.Duration(r.Seconds*float64(time.Second))),
 		table.Safe(r.Path), units.Count(drive.Sum(r.Records)), units.Bytes(r.Bytes), units.Plural(int64(r.Files), "file"), units.Count(r.Torn))}
 	if lines = append(lines, why...); r.Records["open"] == 0 {
 		return lines
 	}
-	return append(lines, "replay it: pushctl tee replay "+table.Safe(r.Path)+" --to ADDR")
+	return append(lines, "to replay: pushctl tee replay "+table.Safe(r.Path)+" --to ADDR")
 }

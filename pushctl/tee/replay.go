@@ -19,18 +19,18 @@ import (
 
 func teeReplayCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "replay", Usage: "replay a recording against a shadow",
+		Name: "replay", Usage: "replay a recording against a shadow node",
 		UsageText: "pushctl tee replay PATH --to ADDR [--speed 2x]",
 		Description: `Replays at the recorded speed, or faster or slower. With --speed 2x, everything happens in half the time, and slow clients read twice as fast. Message IDs get a suffix, so that the messages of a second replay are not dropped as duplicates.
 
-Damaged parts and their time are skipped. The exit status is 0 if a complete recording was replayed, 1 if it is damaged or the replay had to stop, and 3 if it is truncated because the recorder was killed or is still running.
+Damaged parts are skipped without a pause. The exit status is 0 if a complete recording was replayed, 1 if it is damaged or the replay had to stop, and 3 if it is truncated because the recorder was killed or is still running.
 
   pushctl tee replay evening --to gw-shadow
   pushctl tee replay busy.tee --to gw-shadow --speed 2x --amplify 3`,
 		Flags: app.Flags(shadowFlags(),
 			&cli.StringFlag{Name: "speed", Usage: "replay `N` times as fast, from 0.1x to 100x", Value: "1x"},
 			&cli.GenericFlag{Name: "skip", Usage: "skip the first `TIME` of the recording", Value: new(app.Span)},
-			&cli.StringSliceFlag{Name: "allow", Usage: "ignore the stop condition `WHAT`: driver (this machine is too slow)"}),
+			&cli.StringSliceFlag{Name: "allow", Usage: "ignore the stop condition `NAME`: driver (this machine is too slow)"}),
 		Action: onTee(e, 1, teeReplay),
 	}
 }
@@ -83,7 +83,7 @@ func teeReplay(t *teeing) error {
 	if stopped != nil {
 		return stopped
 	}
-	return unwhole(path, out.State, out.Damage, "replayed", "  what it holds     pushctl tee inspect "+app.Quoted(path))
+	return unwhole(path, out.State, out.Damage, "replayed", "  show contents     pushctl tee inspect "+app.Quoted(path))
 }
 
 // replayed is what came of a recording, and how much of it was there.
@@ -97,7 +97,7 @@ type replayed struct {
 func parseSpeed(text string) (float64, error) {
 	v, err := strconv.ParseFloat(strings.TrimSuffix(strings.TrimSpace(text), "x"), 64)
 	if err != nil || !(v >= 0.1 && v <= 100) {
-		return 0, app.Usagef("--speed %s: want 0.1x to 100x, for example 2x", text)
+		return 0, app.Usagef("--speed %s: expected 0.1x to 100x, for example 2x", text)
 	}
 	return v, nil
 }
@@ -106,9 +106,9 @@ func (r *replayed) lines() []string {
 	d := &r.Driver
 	lines := []string{
 		fmt.Sprintf("replayed to %s in %s", table.Safe(r.Shadow), teeTime(r.End.Sub(r.Begin))),
-		fmt.Sprintf("  records     %s replayed, %s left out%s", units.Count(drive.Sum(d.Replayed)), units.Count(d.LeftOut()), leftOutBy(d)),
-		fmt.Sprintf("  connections %s torn, %s refused, %s ended by the shadow", units.Count(d.Torn), units.Count(d.Failed), units.Count(d.Lost)),
-		fmt.Sprintf("  delivered   %s messages, %s, %s announced as dropped", units.Count(d.Frames), units.Bytes(d.Bytes), units.Count(d.Gaps)),
+		fmt.Sprintf("  records     %s replayed, %s skipped%s", units.Count(drive.Sum(d.Replayed)), units.Count(d.LeftOut()), leftOutBy(d)),
+		fmt.Sprintf("  connections %s incomplete, %s refused, %s closed by the shadow", units.Count(d.Torn), units.Count(d.Failed), units.Count(d.Lost)),
+		fmt.Sprintf("  delivered   %s messages, %s, %s reported as dropped", units.Count(d.Frames), units.Bytes(d.Bytes), units.Count(d.Gaps)),
 		fmt.Sprintf("  lateness    p50 %s, p99 %s", units.Seconds(d.LateP50), units.Seconds(d.LateP99)),
 	}
 	if r.Ended == "" {

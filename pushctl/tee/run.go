@@ -26,7 +26,7 @@ const teeFor = 10 * time.Minute
 
 func teeRunCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "run", Usage: "run an A/B experiment on a shadow",
+		Name: "run", Usage: "run an A/B experiment on a shadow node",
 		UsageText: "pushctl tee run --from ADDR --to ADDR --set KNOB=VALUE [--for TIME]\npushctl tee run --from ADDR --to ADDR --sweep KNOB=VALUE,VALUE\npushctl tee run --from ADDR --to NEW --control OLD",
 		Description: `The shadow first runs unchanged (A/A), which measures the noise on these machines. Then the new settings (B) and the original settings (A) alternate in random order. Knobs are set only on the shadow, and are restored at the end or after Ctrl-C. If pushctl is killed, pushctl tee stop or the next experiment restores them.
 
@@ -51,7 +51,7 @@ The exit status is 0 if nothing got worse, 1 if something got worse or the exper
 			&cli.StringSliceFlag{Name: "stop-if", Usage: "stop when `EXPR` is true, such as 'drops.10s > 5/s'; repeatable"},
 			allowFlag("cpu, p99, drops or driver"),
 			&cli.Uint64Flag{Name: "seed", Usage: "use `N` as the seed for the order of A and B", Value: 1},
-			&cli.StringFlag{Name: "report", Usage: "write the report to `FILE`.html and its data to FILE.json; none writes neither", Value: "tee-TIME.html"}),
+			&cli.StringFlag{Name: "report", Usage: "write the report to `FILE`.html and its data to FILE.json; the value none disables both files", Value: "tee-TIME.html"}),
 		Action: onTee(e, 0, teeRun),
 	}
 }
@@ -189,9 +189,9 @@ func (t *teeing) finish(r *tee.Report, name string) error {
 func teeResult(r *tee.Report) error {
 	switch stopped := r.Stopped; {
 	case r.Result == verdict.Fail:
-		return app.Told(errors.New("something got worse"))
+		return app.Told(errors.New("at least one metric got worse"))
 	case stopped != nil && stopped.Reason == experiment.StopInterrupted:
-		return app.Told(app.Partial(errors.New("it was interrupted")))
+		return app.Told(app.Partial(errors.New("the experiment was interrupted")))
 	case stopped != nil:
 		return app.Told(errors.New(stopped.Detail))
 	case r.Result == verdict.Inconclusive:
@@ -258,14 +258,14 @@ func reportHint(path string, err error) string {
 		lines = append(lines, fmt.Sprintf("  damaged           at byte %d", s.Offset))
 	}
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		lines = append(lines, "  damaged           it was cut off: it ends before the report does")
+		lines = append(lines, "  damaged           the file is truncated")
 	}
 	if strings.HasSuffix(path, teewire.FileEnd) {
 		lines = append(lines, "  show a recording  pushctl tee inspect "+app.Quoted(path))
 	}
 	page := strings.TrimSuffix(path, ".json") + ".html"
 	if _, err := os.Stat(page); err == nil && page != path {
-		lines = append(lines, "  the page of it    "+table.Safe(page)+" may be whole")
+		lines = append(lines, "  HTML report       "+table.Safe(page)+" may be intact")
 	}
 	return strings.Join(lines, "\n")
 }

@@ -112,7 +112,7 @@ func joinedLine(p *experiment.Progress) string {
 	if p.Total > 0 {
 		share = fmt.Sprintf(" (%.1f %%)", 100*float64(p.Open)/float64(p.Total))
 	}
-	return fmt.Sprintf("mirroring %s of %s connections%s, joined in %s, %s torn",
+	return fmt.Sprintf("mirroring %s of %s connections%s, joined in %s, %s incomplete",
 		units.Count(p.Open), units.Count(p.Total), share, units.Seconds(p.Since.Seconds()), units.Count(p.Torn))
 }
 
@@ -121,7 +121,7 @@ func progressLine(p *experiment.Progress) string {
 	head := ""
 	switch p.Stage {
 	case "join":
-		return fmt.Sprintf("joining: the shadow holds %s connections", units.Count(p.Open))
+		return fmt.Sprintf("connecting: the shadow has %s connections", units.Count(p.Open))
 	case "aa":
 		head = "A/A"
 	case "ab":
@@ -143,10 +143,10 @@ func progressLine(p *experiment.Progress) string {
 	}
 	parts = append(parts, units.Count(p.Open)+" conns")
 	if p.Torn > 0 {
-		parts = append(parts, units.Count(p.Torn)+" torn")
+		parts = append(parts, units.Count(p.Torn)+" partial")
 	}
 	if p.Dropped > 0 {
-		parts = append(parts, units.Count(p.Dropped)+" records left out")
+		parts = append(parts, units.Count(p.Dropped)+" records skipped")
 	}
 	if !math.IsNaN(p.CPURise) {
 		parts = append(parts, fmt.Sprintf("production cpu %+.0f ±%.0f %%", p.CPURise, p.CPUErr))

@@ -26,7 +26,7 @@ func teeStatusCommand(e *app.Env) *cli.Command {
 		Description: `Shows the tee of each node, and lists the experiments on this machine, including experiments that were killed.
 
   pushctl tee status --from gw-1 -w`,
-		Flags:  []cli.Flag{&cli.StringSliceFlag{Name: "from", Usage: "ask the node at `ADDR`; repeat for several"}, app.WatchFlag(every)},
+		Flags:  []cli.Flag{&cli.StringSliceFlag{Name: "from", Usage: "query the node at `ADDR`; repeatable"}, app.WatchFlag(every)},
 		Action: e.On(0, 0, func(o *app.Options, c *cli.Context) error { return teeStatus(o, c, every.D) }),
 	}
 }
@@ -101,7 +101,7 @@ func tapLines(t *tapRow, now time.Time, st table.Style) []string {
 	if !t.Active {
 		text := st.Apply(table.Strong, name) + "  no tee"
 		if !t.EndedAt.IsZero() {
-			text += fmt.Sprintf("; the last one ended %s ago (%s): %s", units.Seconds(now.Sub(t.EndedAt).Seconds()), table.Safe(t.EndReason), table.Safe(t.EndDetail))
+			text += fmt.Sprintf("; the last tee ended %s ago (%s): %s", units.Seconds(now.Sub(t.EndedAt).Seconds()), table.Safe(t.EndReason), table.Safe(t.EndDetail))
 		}
 		return table.Wrap(text, "  ", table.Columns)
 	}
@@ -110,8 +110,8 @@ func tapLines(t *tapRow, now time.Time, st table.Style) []string {
 		lines = append(lines, "  tee         "+table.Safe(t.ID))
 	}
 	lines = append(lines,
-		fmt.Sprintf("  sample      %s %% of users%s, %s replaced", plainFloat(t.Sample), asked(t.Tap), redacted(t.Redact)),
-		fmt.Sprintf("  connections %s, joined %s, torn %s%s", units.Count(t.Connections), units.Count(t.Joined), units.Count(t.Torn), stillJoining(t.Tap)),
+		fmt.Sprintf("  sample      %s %% of users%s, %s redacted", plainFloat(t.Sample), asked(t.Tap), redacted(t.Redact)),
+		fmt.Sprintf("  connections %s, joined %s, incomplete %s%s", units.Count(t.Connections), units.Count(t.Joined), units.Count(t.Torn), stillJoining(t.Tap)),
 		fmt.Sprintf("  records     %s sent, %s dropped%s", units.Count(drive.Sum(t.Sent)), units.Count(drive.Sum(t.DroppedBy)), reasons(t.DroppedBy)),
 		fmt.Sprintf("  cost        cpu %s of a core, %s sent, buffers %s", units.Percent(t.CPUPercent), units.Bytes(t.Bytes), units.Bytes(t.BufferBytes)))
 	return lines
@@ -121,7 +121,7 @@ func plainFloat(v float64) string { return strconv.FormatFloat(math.Round(100*v)
 
 func asked(t *pushdapi.Tap) string {
 	if t.Asked > t.Sample {
-		return fmt.Sprintf(" (%s %% asked for)", plainFloat(t.Asked))
+		return fmt.Sprintf(" (%s %% requested)", plainFloat(t.Asked))
 	}
 	return ""
 }
@@ -161,13 +161,13 @@ func experimentLines(e *experimentRow, now time.Time, st table.Style) []string {
 	for _, k := range e.Knobs {
 		tried = append(tried, fmt.Sprintf("%s %s (was %s)", k.Name, strings.Join(k.Tried, ", "), k.Value))
 	}
-	text := fmt.Sprintf("experiment of process %d on %s, begun %s ago: %s to %s", e.Place.PID, table.Safe(e.Place.Hostname),
+	text := fmt.Sprintf("experiment in process %d on %s, started %s ago: %s to %s", e.Place.PID, table.Safe(e.Place.Hostname),
 		units.Seconds(now.Sub(e.Begun).Seconds()), table.Safe(e.From), table.Safe(e.Node))
 	if len(tried) > 0 {
-		text += ", tries " + table.Safe(strings.Join(tried, "; "))
+		text += ", testing " + table.Safe(strings.Join(tried, "; "))
 	}
 	if !e.Alive {
-		text += "; " + st.Apply(table.Warn, "it has ended and not put the shadow back: pushctl tee stop")
+		text += "; " + st.Apply(table.Warn, "it exited without restoring the shadow: run pushctl tee stop")
 	}
 	return table.Wrap(text, "  ", table.Columns)
 }

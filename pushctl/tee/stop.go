@@ -20,7 +20,7 @@ func teeStopCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "stop", Usage: "stop a node's tee and restore the shadows' knobs",
 		UsageText: "pushctl tee stop [--from ADDR] [--id ID]",
-		Description: `Stops a tee, no matter who started it. An experiment whose tee is stopped restores its shadow and writes its report. The command also restores shadows that a killed experiment on this machine left changed. Without --from, it uses the node of --node or this machine's node; if experiments run on this machine, it stops only their tees.
+		Description: `Stops a tee, no matter who started it. An experiment whose tee is stopped restores its shadow and writes its report. The command also restores shadows that a killed experiment on this machine left changed. Without --from, the command uses the node given with --node or this machine's node; if experiments run on this machine, it stops only their tees.
 
 The exit status is 0 if none of these tees is running any more, 1 on failure, and 3 if it failed for some nodes.
 
@@ -93,18 +93,18 @@ func (s *stopDone) String() string {
 		if s.To != "" {
 			text += " to " + s.To
 		}
-		return table.Safe(text + " has ended")
+		return table.Safe(text + " has stopped")
 	case "none":
-		return "no tee reads " + table.Safe(s.Node)
+		return "no tee is running on " + table.Safe(s.Node)
 	case "failed":
 		return table.Safe(s.Node + ": " + s.Note)
 	}
-	text := fmt.Sprintf("%s of %s is %s again", s.Knob, s.Node, s.Value)
+	text := fmt.Sprintf("restored %s on %s to %s", s.Knob, s.Node, s.Value)
 	if s.Note != "" {
-		text = fmt.Sprintf("%s of %s: %s", s.Knob, s.Node, s.Note)
+		text = fmt.Sprintf("%s on %s: %s", s.Knob, s.Node, s.Note)
 	}
 	if s.Knob == "" {
-		text = s.Node + " is as it was"
+		text = s.Node + " is unchanged"
 	}
 	return table.Safe(text)
 }
@@ -172,7 +172,7 @@ func putBack(o *app.Options, ctx context.Context, notes []*experiment.Journal) (
 		stop()
 		if err != nil {
 			rows = append(rows, &stopDone{Node: e.Node, Did: "failed", err: err,
-				Note: fmt.Sprintf("it cannot be put back to what it was before %s: %s; try again when it is there, or forget what it was: rm %s",
+				Note: fmt.Sprintf("cannot restore the settings from before %s: %s; retry when the node is reachable, or discard the saved settings: rm %s",
 					e.Begun.Format(time.DateTime), app.Cause(err), app.Quoted(j.Path()))})
 			continue
 		}

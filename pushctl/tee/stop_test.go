@@ -41,7 +41,7 @@ func (n *teedNode) serve(t *testing.T) (addr string) {
 		n.asked = append(n.asked, r.URL.RawQuery)
 		switch id := r.URL.Query().Get("id"); {
 		case n.now == "":
-			apptest.Refuse(w, 404, "not_found", "no tee reads gw-1")
+			apptest.Refuse(w, 404, "not_found", "no tee is running on gw-1")
 		case id != "" && id != n.now:
 			apptest.Refuse(w, 409, "another", "tee "+id+" does not read gw-1: tee "+n.now+" does")
 		default:
@@ -68,13 +68,13 @@ func TestTeeStopEndsNoOther(t *testing.T) {
 		}
 	}
 	a := pushdapi.Tap{Active: true, ID: "a", To: "pushctl[7]"}
-	f(a, "a", nil, app.ExitFine, " to pushctl[7] has ended", "id=a")
+	f(a, "a", nil, app.ExitFine, " to pushctl[7] has stopped", "id=a")
 	f(a, "b", nil, app.ExitFailed, "tee b does", "id=a")
-	f(a, "", nil, app.ExitFine, "no tee reads", "id=a")
-	f(pushdapi.Tap{}, "b", nil, app.ExitFine, "no tee reads")
+	f(a, "", nil, app.ExitFine, "no tee is running on", "id=a")
+	f(pushdapi.Tap{}, "b", nil, app.ExitFine, "no tee is running on")
 	f(a, "a", []string{"--id", "a"}, app.ExitFine, "the tee a of ", "id=a")
 	f(a, "a", []string{"--id", "b"}, app.ExitFailed, "tee a does", "id=b")
-	f(pushdapi.Tap{Active: true, To: "x"}, "c", nil, app.ExitFine, " to x has ended", "") // a node that gives no names
+	f(pushdapi.Tap{Active: true, To: "x"}, "c", nil, app.ExitFine, " to x has stopped", "") // a node that gives no names
 	f(a, "a", []string{"-o", "json"}, app.ExitFine, `"tee": "a"`, "id=a")
 }
 
@@ -107,7 +107,7 @@ func TestTeeStopInPart(t *testing.T) {
 	dead := httptest.NewServer(http.NotFoundHandler())
 	dead.Close()
 	out, _, code := obeyed(t, nil, "tee", "stop", "--from", n.serve(t), "--from", dead.Listener.Addr().String())
-	if code != app.ExitPartial || !strings.Contains(out, "has ended") || !strings.Contains(out, "no node is running there") {
+	if code != app.ExitPartial || !strings.Contains(out, "has stopped") || !strings.Contains(out, "no node is running at this address") {
 		t.Errorf("exit %d\n%s", code, out)
 	}
 	other := httptest.NewServer(http.NotFoundHandler()) // listens, and is no node

@@ -38,7 +38,7 @@ func mirrorFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Name: "from", Usage: "mirror the node at `ADDR`: socket path or host:port"},
 		&cli.StringFlag{Name: "sample", Usage: "mirror `SHARE` of its users, 0.01% to 100%", Value: "5%"},
-		&cli.StringFlag{Name: "redact", Usage: "redact `WHAT` before data leaves the node: payload, names (includes payload) or off", Value: "payload"},
+		&cli.StringFlag{Name: "redact", Usage: "redact `DATA` before it leaves the node: payload, names (includes payload) or off", Value: "payload"},
 	}
 }
 
@@ -49,7 +49,7 @@ func forFlag() cli.Flag {
 
 // allowFlag is that of commands that end by themselves when words hold.
 func allowFlag(words string) cli.Flag {
-	return &cli.StringSliceFlag{Name: "allow", Usage: "ignore the stop condition `WHAT`: " + words + "; repeatable"}
+	return &cli.StringSliceFlag{Name: "allow", Usage: "ignore the stop condition `NAME`: " + words + "; repeatable"}
 }
 
 // shadowFlags are those of commands that drive a shadow.
@@ -131,10 +131,10 @@ func mirrored(r *tee.Report) []string {
 	d := r.Driver
 	took, replayed := teeTime(r.End.Sub(r.Begin)), units.Count(drive.Sum(d.Replayed))
 	if len(r.Unmirrored) == 0 {
-		return []string{fmt.Sprintf("mirrored for %s: %s records replayed, %s left out; the shadow delivered %s messages",
+		return []string{fmt.Sprintf("mirrored for %s: %s records replayed, %s skipped; the shadow delivered %s messages",
 			took, replayed, units.Count(d.LeftOut()), units.Count(d.Frames))}
 	}
 	// A bare count would claim that nothing else is missing.
 	return append([]string{fmt.Sprintf("mirrored for %s: %s records replayed; the shadow delivered %s messages", took, replayed, units.Count(d.Frames))},
-		table.Wrap(fmt.Sprintf("left out: %s, and in unknown number: %s", units.Plural(d.LeftOut(), "record"), strings.Join(r.Unmirrored, "; ")), "  ", table.Columns)...)
+		table.Wrap(fmt.Sprintf("skipped: %s, and an unknown number of: %s", units.Plural(d.LeftOut(), "record"), strings.Join(r.Unmirrored, "; ")), "  ", table.Columns)...)
 }

@@ -61,19 +61,19 @@ func TestProgressLines(t *testing.T) {
 	}
 	unknown := math.NaN()
 	f(experiment.Progress{Stage: "check"}, "")
-	f(experiment.Progress{Stage: "join", Open: 1200}, "joining: the shadow holds 1,200 connections")
+	f(experiment.Progress{Stage: "join", Open: 1200}, "connecting: the shadow has 1,200 connections")
 	f(experiment.Progress{Stage: "aa", Since: time.Minute, Of: 2 * time.Minute, Left: 9 * time.Minute, Open: 2410, CPURise: 0.31, CPUErr: 4.2},
 		"A/A   █████░░░░░ 1m of 2m, 9m left, 2,410 conns, production cpu +0 ±4 %")
 	f(experiment.Progress{Stage: "ab", Arm: verdict.Treatment, Trial: "gc.percent=400", Since: 75 * time.Second, Of: 8 * time.Minute, Left: time.Hour, Open: 2410, Torn: 3, CPURise: unknown},
-		"A/B   █░░░░░░░░░ 1m15s of 8m, 1h left, B gc.percent=400, 2,410 conns, 3 torn")
+		"A/B   █░░░░░░░░░ 1m15s of 8m, 1h left, B gc.percent=400, 2,410 conns, 3 partial")
 	f(experiment.Progress{Stage: "ab", Since: 80 * time.Minute, Of: 80 * time.Minute, Open: 1, CPURise: unknown}, "A/B   ██████████ 1h20m of 1h20m, A, 1 conns")
-	f(experiment.Progress{Stage: "mirror", Since: 3 * time.Second, Open: 7, Dropped: 2, CPURise: unknown}, "tee   3s, 7 conns, 2 records left out")
+	f(experiment.Progress{Stage: "mirror", Since: 3 * time.Second, Open: 7, Dropped: 2, CPURise: unknown}, "tee   3s, 7 conns, 2 records skipped")
 	f(experiment.Progress{Stage: "ab", Arm: verdict.Treatment, Trial: strings.Repeat("knob=1 ", 20), Of: time.Minute, CPURise: unknown}, "A/B   ░░░░░░░░░░ 0s of 1m …")
 }
 
 func TestJoinedLine(t *testing.T) {
 	got := joinedLine(&experiment.Progress{Open: 2410, Total: 48210, Since: 1200 * time.Millisecond})
-	if want := "mirroring 2,410 of 48,210 connections (5.0 %), joined in 1.2 s, 0 torn"; got != want {
+	if want := "mirroring 2,410 of 48,210 connections (5.0 %), joined in 1.2 s, 0 incomplete"; got != want {
 		t.Errorf("got  %q\nwant %q", got, want)
 	}
 }

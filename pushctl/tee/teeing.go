@@ -49,7 +49,7 @@ func (t *teeing) named(flag, what string) (n *pushdapi.Client, name string, err 
 		addr = nodes[0]
 	}
 	if addr == "" {
-		return nil, "", app.Usagef("%s: %s? give its address by --%s, for example --%s gw-1:7401", app.Short(t.c.Command), what, flag, flag)
+		return nil, "", app.Usagef("%s: %s: add --%s ADDR, for example --%s gw-1:7401", app.Short(t.c.Command), what, flag, flag)
 	}
 	n = t.Client(addr)
 	ctx, stop := context.WithTimeout(t.c.Context, t.Timeout)
@@ -78,7 +78,7 @@ func (t *teeing) asked() (o experiment.Options, err error) {
 func (t *teeing) allowed() ([]string, error) {
 	for _, word := range app.Several(t.c, "allow") {
 		if !slices.Contains(experiment.Allowable(), word) {
-			return nil, app.Usagef("--allow %s: want one of %s", word, strings.Join(experiment.Allowable(), ", "))
+			return nil, app.Usagef("--allow %s: expected one of %s", word, strings.Join(experiment.Allowable(), ", "))
 		}
 	}
 	return app.Several(t.c, "allow"), nil
@@ -89,11 +89,11 @@ func (t *teeing) query() (q pushdapi.TeeQuery, err error) {
 	text := strings.TrimSpace(strings.TrimSuffix(strings.TrimSpace(t.c.String("sample")), "%"))
 	q.Sample, err = strconv.ParseFloat(text, 64)
 	if err != nil || !(q.Sample >= 0.01 && q.Sample <= 100) {
-		return q, app.Usagef("--sample %s: want a share of users in percent, 0.01%% to 100%%", t.c.String("sample"))
+		return q, app.Usagef("--sample %s: expected a share of users in percent, 0.01%% to 100%%", t.c.String("sample"))
 	}
 	r, ok := teewire.ParseRedact(t.c.String("redact"))
 	if !ok {
-		return q, app.Usagef("--redact %s: want payload, names or off", t.c.String("redact"))
+		return q, app.Usagef("--redact %s: expected payload, names or off", t.c.String("redact"))
 	}
 	q.Redact = r
 	return q, nil
@@ -102,7 +102,7 @@ func (t *teeing) query() (q pushdapi.TeeQuery, err error) {
 // shadow is the node that flag names, with its driver; clients is the flag of
 // its client listener.
 func (t *teeing) shadow(flag, clients string, production *pushdapi.Client, o drive.Options) (experiment.Shadow, *drive.Driver, error) {
-	n, name, err := t.named(flag, "which node is the shadow")
+	n, name, err := t.named(flag, "no shadow node given")
 	if err == nil {
 		err = experiment.Busy(journals(t.Getenv), n.Addr(), name)
 	}
@@ -112,11 +112,11 @@ func (t *teeing) shadow(flag, clients string, production *pushdapi.Client, o dri
 	o.Shadow, o.Production = n, production
 	if text := t.c.String(clients); text != "" {
 		if o.Clients, err = netip.ParseAddrPort(text); err != nil || !o.Clients.Addr().Is4() {
-			return experiment.Shadow{}, nil, app.Usagef("--%s %s: want an IPv4 address and port such as 127.0.0.1:7400", clients, text)
+			return experiment.Shadow{}, nil, app.Usagef("--%s %s: expected an IPv4 address and port such as 127.0.0.1:7400", clients, text)
 		}
 	}
 	if o.Amplify = t.c.Int("amplify"); o.Amplify < 1 || o.Amplify > amplifyMax {
-		return experiment.Shadow{}, nil, app.Usagef("--amplify %d: want 1 to %d", o.Amplify, amplifyMax)
+		return experiment.Shadow{}, nil, app.Usagef("--amplify %d: expected 1 to %d", o.Amplify, amplifyMax)
 	}
 	if o.Token, err = t.tokens(); err != nil {
 		return experiment.Shadow{}, nil, err
@@ -124,8 +124,8 @@ func (t *teeing) shadow(flag, clients string, production *pushdapi.Client, o dri
 	d, err := drive.New(o)
 	if err != nil {
 		err = fmt.Errorf("--%s: %w", flag, err)
-		if !o.Clients.IsValid() && strings.Contains(err.Error(), "takes clients") {
-			err = app.Advise(err, "  say where         --"+clients+" IP:PORT")
+		if !o.Clients.IsValid() && strings.Contains(err.Error(), "no IPv4 client listener") {
+			err = app.Advise(err, "  give the address  --"+clients+" IP:PORT")
 		}
 		return experiment.Shadow{}, nil, err
 	}
@@ -152,7 +152,7 @@ func (t *teeing) sides(o *experiment.Options) (unused func(), err error) {
 			_ = d.Close() // of a driver that has run nothing is left
 		}
 	}
-	from, err := t.node("from", "whose traffic")
+	from, err := t.node("from", "no production node given")
 	if err != nil {
 		return unused, err
 	}
@@ -189,9 +189,9 @@ func (t *teeing) hint(err error) error {
 	switch {
 	case ok && e.Status == 409 && e.Code == "busy":
 		from := " --from " + app.Quoted(t.c.String("from"))
-		return app.Advise(err, "  look at it        pushctl tee status"+from+"\n  end it            pushctl tee stop"+from)
+		return app.Advise(err, "  show the tee      pushctl tee status"+from+"\n  stop the tee      pushctl tee stop"+from)
 	case ok && e.Status == 404 && strings.Contains(err.Error(), "knob"):
-		return app.Advise(err, "  all names         pushctl knob list --local")
+		return app.Advise(err, "  list knobs        pushctl knob list --local")
 	case errors.Is(err, context.DeadlineExceeded):
 		return app.Advise(err, "  wait longer       pushctl --timeout 30s …")
 	}
@@ -242,7 +242,7 @@ func (t *teeing) tokens() (func(users, groups []string) string, error) {
 		return nil, app.Usagef("--secret-file: %w", err)
 	}
 	if secret = bytes.TrimRight(secret, "\r\n"); len(secret) < secretMin {
-		return nil, app.Usagef("--secret-file %s: has %d bytes, but a node needs a secret of at least %d", name, len(secret), secretMin)
+		return nil, app.Usagef("--secret-file %s: the secret has %d bytes, but a node needs at least %d", name, len(secret), secretMin)
 	}
 	audience, issuer, expires := t.c.String("audience"), t.c.String("issuer"), t.Now().Add(teeTokenLasts)
 	return func(users, groups []string) string {

@@ -23,5 +23,5 @@ func TestMessageHistorySurvivesAnUpgrade(t *testing.T) {
 		t.Fatalf("%v\n%s", err, p.text())
 	}
 	eventually(t, "the new process has the history", complete, func() string { return out })
-	wantText(t, "user --since", ctl(t, p, "user", "bob", "--since", "1h"), "order-9", "NOT DELIVERED", "History reaches back to")
+	wantText(t, "user --since", ctl(t, p, "user", "bob", "--since", "1h"), "order-9", "NOT DELIVERED", "History goes back to")
 }

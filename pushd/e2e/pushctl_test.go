@@ -279,8 +279,8 @@ func TestPushctlExitCodes(t *testing.T) {
 	f(2, "not JSON", "--node", n.admin, "send", "a", `{"a":`)
 	f(1, "", "--node", n.admin, "send", "a", "@/nonexistent")
 	f(2, "did you mean", "--node", n.admin, "pprof", "haep")
-	f(1, "no node is running there", "--node", down.admin, "stats")
-	f(1, "no node is running there", "--node", down.API.Addr(), "top")
+	f(1, "no node is running at this address", "--node", down.admin, "stats")
+	f(1, "no node is running at this address", "--node", down.API.Addr(), "top")
 	f(1, "", "listen", "a", "--addr", down.client[0])
 	f(3, down.admin, "--node", n.admin, "--node", down.admin, "stats")
 }

@@ -137,7 +137,7 @@ systemd-run --unit=ann pushctl listen ann`, "nothing is started")
 func TestDoctorKnowsTheRunningUnit(t *testing.T) {
 	m := install(t)
 	m.run("systemctl start pushd")
-	m.says("pushctl doctor --conns 10", "of the running pushd", "pushd[")
+	m.says("pushctl doctor --conns 10", "in the running pushd", "pushd[")
 	// The container's own limit is below what the unit asks for, so that it was
 	// silently lowered.
 	limit := strings.TrimSpace(m.run("awk '/Max open files/ {print $5}' /proc/$(systemctl show -P MainPID pushd)/limits"))

@@ -31,7 +31,7 @@ func (d *Driver) check() error {
 		}
 	}
 	if !s.Shadow {
-		return fmt.Errorf("%s was not started with --shadow, so mirrored messages could reach real users, their stored messages and the back end; start a node with pushd --shadow and name that", s.Node)
+		return fmt.Errorf("%s was not started with --shadow, so mirrored messages could reach real users, their stored messages and the back end; start a node with pushd --shadow and use it as the shadow", s.Node)
 	}
 	d.between = bufferBytes(d.unsent(ctx), d.opts.Window)
 	d.target, d.secure, err = clientAddr(s, d.opts.Shadow.Addr(), d.opts.Clients)
@@ -52,7 +52,7 @@ func (d *Driver) unsent(ctx context.Context) int64 {
 		return unsentDefault
 	}
 	r := knob.NewRegistry() // knows how sizes are written
-	v := r.Bytes(knob.Spec{Name: unsentKnob, Help: "As the shadow has it."}, unsentDefault, 0, 1<<30)
+	v := r.Bytes(knob.Spec{Name: unsentKnob, Help: "The value on the shadow."}, unsentDefault, 0, 1<<30)
 	_, _ = r.Set(unsentKnob, k.Value, "", "") // or it is not understood
 	return v.Get()
 }
@@ -65,7 +65,7 @@ func (d *Driver) empty(ctx context.Context) (*pushdapi.Stats, error) {
 	for {
 		s, err := d.opts.Shadow.Stats(ctx)
 		if err != nil {
-			return nil, fmt.Errorf("ask shadow %s: %w", d.opts.Shadow.Addr(), err)
+			return nil, fmt.Errorf("query the shadow %s: %w", d.opts.Shadow.Addr(), err)
 		}
 		n := s.Connections.Total
 		if n == 0 {
@@ -85,15 +85,15 @@ func (d *Driver) empty(ctx context.Context) (*pushdapi.Stats, error) {
 func (d *Driver) another(ctx context.Context, shadow *pushdapi.Stats) error {
 	theirs, err := d.opts.Production.Stats(ctx)
 	if err != nil {
-		return fmt.Errorf("ask production %s: %w", d.opts.Production.Addr(), err)
+		return fmt.Errorf("query the production node %s: %w", d.opts.Production.Addr(), err)
 	}
 	a, err := d.opts.Production.Version(ctx)
 	if err != nil {
-		return fmt.Errorf("ask production %s: %w", d.opts.Production.Addr(), err)
+		return fmt.Errorf("query the production node %s: %w", d.opts.Production.Addr(), err)
 	}
 	b, err := d.opts.Shadow.Version(ctx)
 	if err != nil {
-		return fmt.Errorf("ask shadow %s: %w", d.opts.Shadow.Addr(), err)
+		return fmt.Errorf("query the shadow %s: %w", d.opts.Shadow.Addr(), err)
 	}
 	same := a.Node == b.Node && len(theirs.Clients) > 0 && fmt.Sprint(theirs.Clients) == fmt.Sprint(shadow.Clients)
 	if a.Place != nil && b.Place != nil {
@@ -101,7 +101,7 @@ func (d *Driver) another(ctx context.Context, shadow *pushdapi.Stats) error {
 		same = same && *a.Place == *b.Place
 	}
 	if same || d.opts.Production.Addr() == d.opts.Shadow.Addr() {
-		return fmt.Errorf("%s is both production and shadow; start another node with --shadow and name that", a.Node)
+		return fmt.Errorf("%s is both production and shadow; start another node with --shadow and use it as the shadow", a.Node)
 	}
 	return nil
 }
@@ -135,7 +135,7 @@ func clientAddr(s *pushdapi.Stats, api string, given netip.AddrPort) (addr netip
 		secure = len(s.Clients) > 0 && len(s.ClientsTLS) == len(s.Clients)
 	}
 	if !addr.IsValid() {
-		err = fmt.Errorf("%s reports no IPv4 address at which it takes clients without a PROXY header (%v); give one, for example 127.0.0.1:7400", s.Node, s.Clients)
+		err = fmt.Errorf("%s reports no IPv4 client listener without a PROXY header (%v); give an address such as 127.0.0.1:7400", s.Node, s.Clients)
 	}
 	return addr, secure, err
 }
@@ -177,7 +177,7 @@ func (d *Driver) makeSwarm() (err error) {
 		})
 	}
 	if d.swarm, err = swarm.New(o); err != nil {
-		return fmt.Errorf("clients of the shadow: %w", err)
+		return fmt.Errorf("start the shadow's simulated clients: %w", err)
 	}
 	d.opts.ConnsMax = o.Conns
 	d.slots = make([]slot, o.Conns)

@@ -86,7 +86,7 @@ func (d *Driver) open(rec *record) {
 	}
 	for i := range d.opts.Amplify {
 		if err := d.dial(c, o, i); err != nil {
-			d.log.Warn("a mirrored connection was left out", "users", o.Users, "error", err)
+			d.log.Warn("skipped a mirrored connection", "users", o.Users, "error", err)
 			d.hang(c, false)
 			d.refuse(c, dropFull)
 			return
@@ -131,7 +131,7 @@ func (d *Driver) dial(c *mirrored, o *teewire.Open, number int) error {
 	}
 	n, last, ok := d.slotFor(users[0], o.Resume)
 	if !ok { // open has looked
-		return errors.New("no connection is left")
+		return errors.New("no free connection slot is left")
 	}
 	r.Last = last
 	if err := d.swarm.Dial(int(n), r); err != nil {

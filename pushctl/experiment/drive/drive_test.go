@@ -287,7 +287,7 @@ func TestStreamBreaksOff(t *testing.T) {
 	f.open(teewire.Open{Conn: 1, Users: []string{"a"}})
 	f.end()
 	d.over = true
-	if err := <-d.done; err == nil || !strings.Contains(err.Error(), "without saying why") {
+	if err := <-d.done; err == nil || !strings.Contains(err.Error(), "without an end record") {
 		t.Errorf("Run: %v", err)
 	}
 	if c := d.Counts(); c.Replayed["open"] != 1 {

@@ -94,7 +94,7 @@ func (c *clock) until(now int64) int64 {
 // can hold so many connections. Errors say what to change.
 func New(o Options) (*Driver, error) {
 	if o.Shadow == nil {
-		return nil, errors.New("nobody to drive: name a shadow")
+		return nil, errors.New("no shadow node was given")
 	}
 	o.defaults()
 	d := &Driver{opts: o, log: o.Log, base: time.Now(), recordsN: queueRecords, bytesN: queueBytes, settle: settleMax,
@@ -233,7 +233,7 @@ func (d *Driver) read(ctx context.Context, r *teewire.Reader) error {
 			return fmt.Errorf("read mirrored traffic: %w", err)
 		}
 		if k == teewire.KindHead && r.Head.Version > teewire.Version {
-			return fmt.Errorf("the traffic has format %d and this program reads up to %d; use a newer pushctl", r.Head.Version, teewire.Version)
+			return fmt.Errorf("the traffic has format version %d, but this pushctl reads only versions up to %d; use a newer pushctl", r.Head.Version, teewire.Version)
 		}
 		d.took(ctx, r, k, at)
 	}
@@ -244,7 +244,7 @@ func (d *Driver) eof() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.books.end.Reason == "" {
-		return fmt.Errorf("the traffic ended without saying why: %w", io.ErrUnexpectedEOF)
+		return fmt.Errorf("the mirrored traffic ended without an end record: %w", io.ErrUnexpectedEOF)
 	}
 	return nil
 }

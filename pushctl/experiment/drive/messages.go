@@ -248,7 +248,7 @@ func (s *sender) exclude(err error) {
 	now := time.Now()
 	s.d.books.spans.add(now, now.Add(retryAfter), DropLost)
 	if !errors.Is(err, context.Canceled) {
-		s.d.log.Warn("the stream of messages to the shadow broke", "error", err, "again_after", retryAfter)
+		s.d.log.Warn("the message stream to the shadow failed", "error", err, "again_after", retryAfter)
 	}
 }
 

@@ -116,7 +116,7 @@ func bar(e *verdict.Effect) template.HTML {
 	x := func(v float64) float64 { return barW/2 + min(max(v/span, -1), 1)*barW/2 }
 	var b strings.Builder
 	fmt.Fprintf(&b, `<svg class="bar" viewBox="0 0 %d %d" role="img" aria-label="interval %s">`, barW, barH, e.Interval())
-	fmt.Fprintf(&b, `<rect class="same" x="%.1f" y="2" width="%.1f" height="%d"><title>smaller than matters: ±%s</title></rect>`,
+	fmt.Fprintf(&b, `<rect class="same" x="%.1f" y="2" width="%.1f" height="%d"><title>negligible: ±%s</title></rect>`,
 		x(-matters), x(matters)-x(-matters), barH-4, e.Size(matters))
 	fmt.Fprintf(&b, `<line class="zero" x1="%d" x2="%d" y1="0" y2="%d"/>`, barW/2, barW/2, barH)
 	if e.Noise > 0 {

@@ -39,13 +39,13 @@ func Read(path string) (*Report, error) {
 func Decode(in io.Reader) (*Report, error) {
 	r := new(Report)
 	if err := json.NewDecoder(in).Decode(r); err != nil {
-		return nil, fmt.Errorf("no report of an experiment: %w; pushctl tee run writes one beside each page", err)
+		return nil, fmt.Errorf("not an experiment report: %w; pushctl tee run writes the JSON report next to the HTML report", err)
 	}
 	switch {
 	case r.Form < 1:
-		return nil, fmt.Errorf("no report of an experiment: it has no form; pushctl tee run writes one beside each page")
+		return nil, fmt.Errorf("not an experiment report: the field form is missing; pushctl tee run writes the JSON report next to the HTML report")
 	case r.Form > Form:
-		return nil, fmt.Errorf("a report of form %d, and this pushctl reads up to %d: use a newer one", r.Form, Form)
+		return nil, fmt.Errorf("the report has format version %d, but this pushctl reads only versions up to %d: use a newer pushctl", r.Form, Form)
 	}
 	return r, nil
 }

@@ -21,7 +21,7 @@ func (r *Report) Finish() {
 		r.Result, r.Why = r.sweep()
 	}
 	if r.Stopped != nil && r.Result == verdict.Pass {
-		r.Result, r.Why = verdict.Inconclusive, "it was stopped early ("+r.Stopped.Reason+"); until then "+r.Why
+		r.Result, r.Why = verdict.Inconclusive, "the experiment was stopped early ("+r.Stopped.Reason+"); result so far: "+r.Why
 	}
 }
 
@@ -46,11 +46,11 @@ func (r *Report) sweep() (verdict.Result, string) {
 	case n[verdict.Fail] == len(r.Trials):
 		return verdict.Fail, "every value is worse; " + strings.Join(why, "; ")
 	case n[verdict.Pass] == len(r.Trials):
-		return verdict.Pass, fmt.Sprintf("all %d values are equal to control", len(r.Trials))
+		return verdict.Pass, fmt.Sprintf("all %d values perform the same as the control", len(r.Trials))
 	case len(why) > 0:
-		return verdict.Inconclusive, "no value is known to be better; " + strings.Join(why, "; ")
+		return verdict.Inconclusive, "no value is measurably better; " + strings.Join(why, "; ")
 	}
-	return verdict.Inconclusive, "no value is known to differ from control; " + r.Trials[0].Verdict.Why
+	return verdict.Inconclusive, "no value differs measurably from the control; " + r.Trials[0].Verdict.Why
 }
 
 // Best is the trial of a sweep that improves most, by the first metric in

@@ -69,7 +69,7 @@ func measured(all []verdict.Effect) (seen []*verdict.Effect, silent []string) {
 // facts are the settings and who took part.
 func (r *Report) facts() []fact {
 	s := &r.Settings
-	out := []fact{{"began", r.Begin.Format("2006-01-02 15:04:05 MST") + ", " + length(r.End.Sub(r.Begin).Seconds()) + " in all"},
+	out := []fact{{"began", r.Begin.Format("2006-01-02 15:04:05 MST") + ", " + length(r.End.Sub(r.Begin).Seconds()) + " in total"},
 		{"production", r.From.words()}, {"shadow", r.To.words()}}
 	if r.Control != nil {
 		out = append(out, fact{"control", r.Control.words()})
@@ -87,7 +87,7 @@ func (r *Report) facts() []fact {
 	add("redaction", s.Redact)
 	if len(r.Trials) > 0 {
 		add("A/A, A/B", length(r.length("aa"))+", "+length(r.length("ab"))+" in windows of "+length(s.Window)+
-			", of which "+length(s.Settle)+" settle after a change")
+			", including "+length(s.Settle)+" to settle after each change")
 		add("false alarms", "at most "+percent(100*s.Alpha)+" of experiments, over all metrics")
 	}
 	add("stops if", strings.Join(s.StopIf, " or "))
@@ -129,15 +129,15 @@ func (r *Report) safety() []fact {
 			}
 			out = append(out, fact{"dropped messages", units.Rate(c.Before.Dropped) + " before, " + units.Rate(c.During.Dropped) + " with the tee"})
 		}
-		out = append(out, fact{"the tap's own cpu", units.Percent(c.TapCPU) + " of a core"})
+		out = append(out, fact{"cpu for mirroring", units.Percent(c.TapCPU) + " of a core"})
 	}
 	if t := r.Tap; t != nil {
 		dropped := units.Count(drive.Sum(t.Dropped))
 		if by := most(t.DroppedBy); by != "" {
 			dropped += " (" + by + ")"
 		}
-		out = append(out, fact{"records by the tap", units.Count(drive.Sum(t.Seen)) + " seen, " + units.Count(drive.Sum(t.Sent)) + " sent, " + dropped + " dropped"},
-			fact{"mirrored", units.Plural(t.Connections, "connection") + ", " + units.Count(t.Torn) + " torn, " + units.Bytes(t.Bytes)})
+		out = append(out, fact{"captured records", units.Count(drive.Sum(t.Seen)) + " seen, " + units.Count(drive.Sum(t.Sent)) + " sent, " + dropped + " dropped"},
+			fact{"mirrored", units.Plural(t.Connections, "connection") + ", " + units.Count(t.Torn) + " incomplete, " + units.Bytes(t.Bytes)})
 		if t.EndReason != "" {
 			out = append(out, fact{"ended", t.EndReason + ": " + t.EndDetail})
 		}
@@ -164,9 +164,9 @@ func (r *Report) ended() []string {
 	for _, k := range r.Restored {
 		switch {
 		case k.Failed != "":
-			out = append(out, "Not put back: "+k.Name+" on "+r.To.Name+": "+k.Failed)
+			out = append(out, "Not restored: "+k.Name+" on "+r.To.Name+": "+k.Failed)
 		default:
-			out = append(out, "Put back: "+k.Name+"="+k.Value+" on "+r.To.Name)
+			out = append(out, "Restored: "+k.Name+"="+k.Value+" on "+r.To.Name)
 		}
 	}
 	return append(out, r.Notes...)

@@ -30,12 +30,12 @@ func TestHTML(t *testing.T) {
 	for _, want := range []string{
 		"<b>pass</b><span>better in cpu per message (−9.2 %)",
 		"<td>cpu per message</td><td>9.51 µs</td>",
-		"A/A: nothing changed, and nothing was found",
+		"A/A: nothing changed, and no difference was found",
 		`aria-label="cpu per message over time"`,
 		"300 to 304 s</dt><dd>torn",
 		"9.78 µs before, 9.81 µs with the tee (&#43;0.31 %)",
 		"<td class=\"left\">out</td><td>1,240,000</td><td>1,239,950</td><td>50</td><td class=\"left\">torn 30, late 20</td>",
-		"Put back: gc.percent=100 on gw-shadow",
+		"Restored: gc.percent=100 on gw-shadow",
 		"pushctl tee run --from gw-1",
 	} {
 		if !strings.Contains(s, want) {
@@ -132,11 +132,11 @@ func TestDecodeRefuses(t *testing.T) {
 			t.Errorf("%q: %v, want …%s…", in, err, want)
 		}
 	}
-	f("", "no report of an experiment")
-	f("{}", "it has no form")
-	f(`{"kind":"soak"}`, "it has no form")
-	f(`{"form":99}`, "use a newer one")
-	f(`{"form":1,"plots":[{"shadow":["x"]}]}`, "no report of an experiment")
+	f("", "not an experiment report")
+	f("{}", "the field form is missing")
+	f(`{"kind":"soak"}`, "the field form is missing")
+	f(`{"form":99}`, "use a newer pushctl")
+	f(`{"form":1,"plots":[{"shadow":["x"]}]}`, "not an experiment report")
 	if _, err := Read(filepath.Join(t.TempDir(), "none.json")); err == nil {
 		t.Error("a file that is not there was read")
 	}

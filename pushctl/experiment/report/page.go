@@ -50,27 +50,27 @@ dl{display:grid;grid-template-columns:max-content 1fr;gap:.15rem 1rem;margin:0}d
 {{range .Ended}}<p>{{.}}</p>{{end}}
 {{range $i, $t := .Trials}}{{with .Verdict}}<h2>{{if $t.Name}}{{$t.Name}} <span class="{{class .Result}}">{{.Result}}{{if $.IsBest $i}}, best{{end}}</span>{{else}}Effects{{end}}</h2>
 {{if gt (len $.Trials) 1}}<p>{{.Why}}</p>{{end}}
-<div class="wide"><table><tr><th></th><th>production</th><th>as is</th><th>tried</th><th>change</th><th>95 %</th><th></th><th class="left">verdict</th><th>A/A noise</th><th>could see</th><th>by chance</th><th>windows</th></tr>
+<div class="wide"><table><tr><th></th><th>production</th><th>unchanged</th><th>changed</th><th>change</th><th>95 %</th><th></th><th class="left">verdict</th><th>A/A noise</th><th>detectable</th><th>p-value</th><th>windows</th></tr>
 {{range seen .Effects}}<tr{{if .Metric.Watch}} class="watch"{{end}}{{if .Why}} title="{{.Why}}"{{end}}><td>{{.Metric.Title}}</td><td>{{.Metric.Value .Production}}</td><td>{{.Metric.Value .Control}}</td><td>{{.Metric.Value .Treatment}}</td><td><b>{{.Signed .Change}}</b></td><td>{{.Interval}}</td><td>{{bar .}}</td><td class="left {{effect .}}">{{word .}}</td><td>{{if gt .Noise 0.0}}±{{.Size .Noise}}{{else}}–{{end}}</td><td>{{if gt .Detectable 0.0}}{{.Size .Detectable}}{{else}}–{{end}}</td><td>{{chance .P}}</td><td>{{.Windows}}</td></tr>
 {{end}}</table></div>
 {{range silent .Effects}}<p class="dim">{{.}}</p>{{end}}
 {{end}}{{end}}
-{{with .Trials}}<p class="dim">Change is between the windows of both settings on the shadow, less what production shared of it; levels are as measured, and one that could be seen is found 9 times of 10.
-Grey bands are changes too small to matter, dashed lines what this pair of machines calls a difference when nothing differs.
-"By chance" is over all metrics together; what stands in parentheses has no say.</p>{{end}}
-{{with .Trials}}{{with (index . 0).Verdict}}{{with seen .AA}}<h2>A/A: nothing changed{{if (index $.Trials 0).Verdict.AAClean}}, and nothing was found{{end}}</h2>
+{{with .Trials}}<p class="dim">"Change" compares the shadow's windows under the two settings, minus any change that production showed at the same time. The other values are as measured. A change of the "detectable" size is found 9 times out of 10.
+Grey bands mark negligible changes. Dashed lines mark the noise that these machines show with identical settings.
+The p-value is adjusted for testing all metrics together. Verdicts in parentheses do not affect the result.</p>{{end}}
+{{with .Trials}}{{with (index . 0).Verdict}}{{with seen .AA}}<h2>A/A: nothing changed{{if (index $.Trials 0).Verdict.AAClean}}, and no difference was found{{end}}</h2>
 <div class="wide"><table><tr><th></th><th>half of the windows</th><th>the other half</th><th>difference</th><th>95 %</th><th></th><th class="left">verdict</th><th>windows</th></tr>
 {{range .}}<tr{{if .Metric.Watch}} class="watch"{{end}}><td>{{.Metric.Title}}</td><td>{{.Metric.Value .Control}}</td><td>{{.Metric.Value .Treatment}}</td><td>{{.Signed .Change}}</td><td>{{.Interval}}</td><td>{{bar .}}</td><td class="left {{effect .}}">{{word .}}</td><td>{{.Windows}}</td></tr>
 {{end}}</table></div>{{end}}{{end}}{{end}}
 {{if .Charts}}<h2>Over time</h2>
-<p class="dim key">The shadow's windows<i style="background:#0072b2"></i>as is<i style="background:#e08a00"></i>tried{{if .Excluded}}<i style="background:var(--worse);opacity:.3"></i>not counted{{end}}</p>
+<p class="dim key">The shadow's windows<i style="background:#0072b2"></i>unchanged<i style="background:#e08a00"></i>changed{{if .Excluded}}<i style="background:var(--worse);opacity:.3"></i>not counted{{end}}</p>
 <div class="charts">{{range .Charts}}{{.}}{{end}}</div>{{end}}
-{{with .Safety}}<h2>What it cost production</h2><dl>{{range .}}<dt>{{.Name}}</dt><dd>{{.Text}}</dd>{{end}}</dl>{{end}}
-{{with .Drivers}}<h2>What was replayed</h2>
+{{with .Safety}}<h2>Overhead on production</h2><dl>{{range .}}<dt>{{.Name}}</dt><dd>{{.Text}}</dd>{{end}}</dl>{{end}}
+{{with .Drivers}}<h2>Replayed traffic</h2>
 <div class="wide"><table><tr><th></th><th class="left">record</th><th>read</th><th>replayed</th><th>dropped</th><th class="left">why</th><th>pending</th></tr>
 {{range $d := .}}{{range $kind, $read := .Read}}<tr><td>{{$d.Side}}</td><td class="left">{{$kind}}</td><td>{{count $read}}</td><td>{{count (index $d.Replayed $kind)}}</td>{{with index $d.Dropped $kind}}<td>{{count (sum .)}}</td><td class="left">{{most .}}</td>{{else}}<td>0</td><td></td>{{end}}<td>{{count (index $d.Pending $kind)}}</td></tr>
 {{end}}{{end}}</table></div>{{end}}
-{{with .Excluded}}<h2>What does not count</h2><dl>{{range .}}<dt>{{printf "%.0f to %.0f s" .From .To}}</dt><dd>{{.Why}}</dd>{{end}}</dl>{{end}}
+{{with .Excluded}}<h2>Excluded periods</h2><dl>{{range .}}<dt>{{printf "%.0f to %.0f s" .From .To}}</dt><dd>{{.Why}}</dd>{{end}}</dl>{{end}}
 <h2>Settings</h2><dl>{{range .Facts}}<dt>{{.Name}}</dt><dd>{{.Text}}</dd>{{end}}</dl>
 </html>
 `))

@@ -62,13 +62,13 @@ func (r *Report) mirrored() []string {
 		} else {
 			s += " connections"
 		}
-		out = append(out, s+fmt.Sprintf(" (%s of users), %s torn", percent(r.Settings.Sample), units.Count(t.Torn)))
+		out = append(out, s+fmt.Sprintf(" (%s of users), %s incomplete", percent(r.Settings.Sample), units.Count(t.Torn)))
 	}
 	if r.Driver != nil {
 		out = append(out, table.Wrap(replayed(r.Driver, "replayed"), "  ", table.Columns)...)
 	}
 	if r.Beside != nil {
-		out = append(out, table.Wrap(replayed(r.Beside, "beside it"), "  ", table.Columns)...)
+		out = append(out, table.Wrap(replayed(r.Beside, "control: replayed"), "  ", table.Columns)...)
 	}
 	return out
 }
@@ -95,7 +95,7 @@ func (r *Report) tried() string {
 	case r.Control != nil:
 		return "tried " + table.Safe(r.To.Version) + " against " + table.Safe(r.Control.Version)
 	case len(r.Trials) > 0:
-		return "tried nothing: A and B were alike"
+		return "no change was tested: A and B were identical"
 	}
 	return ""
 }
@@ -155,9 +155,9 @@ func (r *Report) noise() string {
 		}
 	}
 	if len(parts) == 0 {
-		return "too short to say how noisy this pair is"
+		return "too short to measure the noise"
 	}
-	return "this pair's noise: " + strings.Join(parts, ", ")
+	return "measured noise: " + strings.Join(parts, ", ")
 }
 
 // cost is what production paid.
@@ -168,7 +168,7 @@ func (r *Report) cost() string {
 			e := verdict.Effect{}
 			parts = append(parts, e.Signed(c.During.CPUMessage/c.Before.CPUMessage-1)+" cpu per message")
 		}
-		parts = append(parts, "tap "+units.Percent(c.TapCPU)+" of a core")
+		parts = append(parts, "mirroring "+units.Percent(c.TapCPU)+" of a core")
 	}
 	if t := r.Tap; t != nil {
 		parts = append(parts, units.Count(drive.Sum(t.Dropped))+" records dropped")
@@ -176,14 +176,14 @@ func (r *Report) cost() string {
 	if len(parts) == 0 {
 		return ""
 	}
-	return "production's cost: " + strings.Join(parts, ", ")
+	return "production overhead: " + strings.Join(parts, ", ")
 }
 
 // effectLines are the table of a verdict, and why some of it says nothing.
 func (r *Report) effectLines(v *verdict.Verdict, width int, st table.Style) []string {
 	g := table.Grid{Columns: []table.Column{{Head: ""}, {Head: "production", Right: true, Wide: true},
 		{Head: "control", Right: true}, {Head: "tried", Right: true}, {Head: "change", Right: true},
-		{Head: "95 %", Right: true}, {Head: "verdict"}, {Head: "could see", Right: true, Wide: true}}}
+		{Head: "95 %", Right: true}, {Head: "verdict"}, {Head: "detectable", Right: true, Wide: true}}}
 	seen, why := measured(v.Effects)
 	for _, e := range seen {
 		g.Rows = append(g.Rows, effectRow(e))

@@ -32,7 +32,7 @@ func (r *Report) ending(st table.Style) []string {
 	}
 	for _, k := range r.Restored {
 		if k.Failed != "" {
-			add(table.Bad, table.Safe("NOT PUT BACK: "+k.Name+" on "+r.To.Name+": "+k.Failed))
+			add(table.Bad, table.Safe("NOT RESTORED: "+k.Name+" on "+r.To.Name+": "+k.Failed))
 		}
 	}
 	if r.Result != "" {
@@ -77,10 +77,10 @@ func replayed(c *drive.Counts, verb string) string {
 		s += ", late p99 " + units.Seconds(c.LateP99)
 	}
 	if c.Failed > 0 {
-		s += ", not taken by the shadow " + units.Count(c.Failed)
+		s += ", refused by the shadow " + units.Count(c.Failed)
 	}
 	if c.Lost > 0 {
-		s += ", ended by the shadow " + units.Count(c.Lost)
+		s += ", closed by the shadow " + units.Count(c.Lost)
 	}
 	return s
 }

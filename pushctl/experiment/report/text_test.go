@@ -72,7 +72,7 @@ func TestTextOfWhatWentWrong(t *testing.T) {
 	s := text(t, r)
 	for _, want := range []string{
 		"stopped after 5m30s (production_cpu): production took 4.1 % more CPU",
-		"NOT PUT BACK: gc.percent on gw-shadow",
+		"NOT RESTORED: gc.percent on gw-shadow",
 		"gw-shadow was not started with --shadow",
 		"FAIL: worse in cpu per message",
 	} {
@@ -150,10 +150,10 @@ func TestFinish(t *testing.T) {
 	f(false, "", "")
 	f(false, verdict.Fail, "why a; more", trial("a", verdict.Fail, 0))
 	f(true, verdict.Fail, "why a; more", trial("a", verdict.Fail, 0))
-	f(true, verdict.Inconclusive, "it was stopped early (user); until then why a; more", trial("a", verdict.Pass, -1))
+	f(true, verdict.Inconclusive, "the experiment was stopped early (user); result so far: why a; more", trial("a", verdict.Pass, -1))
 	f(false, verdict.Pass, "b: why b; more", trial("a", verdict.Pass, -0.1), trial("b", verdict.Pass, -0.2), trial("c", verdict.Fail, 0))
-	f(false, verdict.Pass, "all 2 values are equal to control", trial("a", verdict.Pass, 0), trial("b", verdict.Pass, 0))
+	f(false, verdict.Pass, "all 2 values perform the same as the control", trial("a", verdict.Pass, 0), trial("b", verdict.Pass, 0))
 	f(false, verdict.Fail, "every value is worse; a: why a; b: why b", trial("a", verdict.Fail, 0), trial("b", verdict.Fail, 0))
-	f(false, verdict.Inconclusive, "no value is known to be better; a: why a", trial("a", verdict.Fail, 0), trial("b", verdict.Inconclusive, 0))
-	f(false, verdict.Inconclusive, "no value is known to differ from control; why a; more", trial("a", verdict.Inconclusive, 0), trial("b", verdict.Pass, 0))
+	f(false, verdict.Inconclusive, "no value is measurably better; a: why a", trial("a", verdict.Fail, 0), trial("b", verdict.Inconclusive, 0))
+	f(false, verdict.Inconclusive, "no value differs measurably from the control; why a; more", trial("a", verdict.Inconclusive, 0), trial("b", verdict.Pass, 0))
 }

@@ -14,7 +14,7 @@ func (v *Verdict) conclude() {
 		if e.decides() && (e.Result == Better || e.Result == Worse) {
 			v.AAClean = false
 			v.Result = Inconclusive
-			v.Why = fmt.Sprintf("with nothing changed %s differs by %s already: this pair of machines does not compare like with like",
+			v.Why = fmt.Sprintf("%s differs by %s even with identical settings, so these machines are not comparable",
 				e.Metric.Title, e.Signed(e.Change))
 			return
 		}
@@ -27,7 +27,7 @@ func (v *Verdict) conclude() {
 	}
 	switch {
 	case measured == 0:
-		v.Result, v.Why = Inconclusive, "nothing was measured in enough windows of both arms: "+v.reason()
+		v.Result, v.Why = Inconclusive, "no metric was measured in enough windows of both A and B: "+v.reason()
 	case len(worse) > 0:
 		v.Result, v.Why = Fail, "worse in "+list(worse)
 		if len(better) > 0 {
@@ -36,15 +36,15 @@ func (v *Verdict) conclude() {
 	case len(better) > 0:
 		v.Result, v.Why = Pass, "better in "+list(better)+", worse in none"
 	case len(equal) == measured:
-		v.Result, v.Why = Pass, fmt.Sprintf("equal in all %d: no difference that matters", measured)
+		v.Result, v.Why = Pass, fmt.Sprintf("no significant difference in any of the %d metrics", measured)
 	default:
-		v.Result, v.Why = Inconclusive, "no difference was found, and not all of any size that matters can be ruled out"
+		v.Result, v.Why = Inconclusive, "no difference was found, but the data cannot rule out a relevant difference"
 	}
 	if seen := v.Smallest(); seen != "" {
-		v.Why += "; smallest that could be seen " + seen
+		v.Why += "; the smallest detectable change is " + seen
 	}
 	if !v.AAClean && measured > 0 {
-		v.Why += "; without an A/A phase, so the machines are taken to be alike"
+		v.Why += "; there was no A/A phase, so the machines are assumed to be identical"
 	}
 }
 
@@ -80,7 +80,7 @@ func (v *Verdict) Smallest() string {
 	for i := range v.Effects {
 		e := &v.Effects[i]
 		if e.decides() && e.Detectable > 0 {
-			return strings.TrimPrefix(e.Signed(e.Detectable), "+") + " of " + e.Metric.Title
+			return strings.TrimPrefix(e.Signed(e.Detectable), "+") + " in " + e.Metric.Title
 		}
 	}
 	return ""

@@ -177,9 +177,9 @@ func (f *found) say(alpha, share float64) {
 	case e.Low > -least && e.High < least:
 		e.Result = Equal
 	case e.P <= alpha:
-		e.Why = "a change, but smaller than matters"
+		e.Why = "the change is measurable, but negligible"
 	case f.fewest > share:
-		e.Why = fmt.Sprintf("too few windows: %d pairs cannot show anything, however large; let it run longer", f.n)
+		e.Why = fmt.Sprintf("too few windows: %d pairs cannot show a difference of any size; run the experiment for longer", f.n)
 	}
 }
 
@@ -259,13 +259,13 @@ func (c *compare) tooFew(phase Phase) string {
 	case len(c.shadow.points) == 0:
 		return "not measured"
 	case len(windows) < 4:
-		return "it ended too early"
+		return "the experiment ended too early"
 	case c.in.Window < need && !c.beside():
-		return fmt.Sprintf("its values look back: windows of %g s or more are needed", math.Ceil(need))
+		return fmt.Sprintf("this metric lags, so it needs windows of at least %g s", math.Ceil(need))
 	case !m.Absolute && c.zero(windows):
 		return "zero most of the time"
 	}
-	return "not known in enough windows"
+	return "measured in too few windows"
 }
 
 // zero tells whether the metric is mostly zero on the shadow.

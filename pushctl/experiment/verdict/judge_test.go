@@ -52,11 +52,11 @@ func TestResults(t *testing.T) {
 	more := less
 	more.Better = 1
 	f(less, 1.1, Worse, 0.1, Fail, "worse in x (+10.0 %)")
-	f(less, 0.9, Better, -0.1, Pass, "better in x (−10.0 %), worse in none; smallest that could be seen 2.0 % of x")
+	f(less, 0.9, Better, -0.1, Pass, "better in x (−10.0 %), worse in none; the smallest detectable change is 2.0 % in x")
 	f(more, 1.1, Better, 0.1, Pass, "better in x")
 	f(more, 0.9, Worse, -0.1, Fail, "worse in x")
-	f(less, 1.01, Equal, 0.01, Pass, "equal in all 1")
-	f(less, 1.0, Equal, 0, Pass, "equal in all 1")
+	f(less, 1.01, Equal, 0.01, Pass, "no significant difference in any of the 1")
+	f(less, 1.0, Equal, 0, Pass, "no significant difference in any of the 1")
 }
 
 func TestAbsolute(t *testing.T) {
@@ -111,7 +111,7 @@ func TestUncleanAA(t *testing.T) {
 		}
 	}
 	v := Judge(Input{Series: []Series{s}})
-	if v.Result != Inconclusive || v.AAClean || !strings.Contains(v.Why, "with nothing changed cpu differs by +20.0 % already") {
+	if v.Result != Inconclusive || v.AAClean || !strings.Contains(v.Why, "cpu differs by +20.0 % even with identical settings") {
 		t.Errorf("%s: %s", v.Result, v.Why)
 	}
 }
@@ -130,7 +130,7 @@ func TestAAWithoutArms(t *testing.T) {
 		t.Errorf("%+v", v)
 	}
 	v = Judge(Input{Series: []Series{plain(metric("cpu"), 0, 48, 1.1)}})
-	if v.AAClean || v.AA != nil || v.Result != Fail || !strings.Contains(v.Why, "without an A/A phase") {
+	if v.AAClean || v.AA != nil || v.Result != Fail || !strings.Contains(v.Why, "there was no A/A phase") {
 		t.Errorf("%+v", v)
 	}
 }
@@ -143,12 +143,12 @@ func TestTooShort(t *testing.T) {
 			t.Errorf("%s: %s; %+v\nwant %s", v.Result, v.Why, v.Effects[0], want)
 		}
 	}
-	f(Input{Series: []Series{plain(metric("cpu"), 12, 2, 2)}}, "it ended too early")
-	f(Input{Series: []Series{plain(metric("cpu"), 12, 28, 1.5)}, Alpha: 1e-5}, "too few windows: 14 pairs cannot show anything")
+	f(Input{Series: []Series{plain(metric("cpu"), 12, 2, 2)}}, "the experiment ended too early")
+	f(Input{Series: []Series{plain(metric("cpu"), 12, 28, 1.5)}, Alpha: 1e-5}, "too few windows: 14 pairs cannot show a difference")
 	f(Input{Series: []Series{{Metric: metric("cpu")}}}, "not measured")
 	lag := metric("memory")
 	lag.Lag = 7
-	f(Input{Series: []Series{plain(lag, 12, 48, 1.5)}}, "windows of 11 s or more are needed")
+	f(Input{Series: []Series{plain(lag, 12, 48, 1.5)}}, "windows of at least 11 s")
 	if v := Judge(Input{}); v.Result != Inconclusive || !strings.Contains(v.Why, "no metrics") {
 		t.Errorf("%+v", v)
 	}

@@ -31,7 +31,7 @@ func Metrics() []Metric {
 		{Name: GCPause, Title: "gc pause", Unit: Seconds, Better: -1, Min: 0.20, Floor: 20e-6, Watch: true},
 		{Name: SchedWait, Title: "sched wait p99", Unit: Seconds, Better: -1, Min: 0.20, Floor: 5e-6, Watch: true},
 		{Name: LockWait, Title: "lock wait", Unit: Ratio, Better: -1, Min: 0.001, Absolute: true, Watch: true},
-		{Name: WouldWait, Title: "writes that wait", Unit: Ratio, Better: -1, Min: 0.005, Absolute: true, Watch: true},
+		{Name: WouldWait, Title: "blocked writes", Unit: Ratio, Better: -1, Min: 0.005, Absolute: true, Watch: true},
 		{Name: SwitchesPerMsg, Title: "switches per msg", Unit: Count, Better: -1, Min: 0.05, Watch: true},
 	}
 }

@@ -34,7 +34,7 @@ type State struct {
 }
 
 // ErrNoListener is wrapped by the error for a server that listens on no selected port.
-var ErrNoListener = errors.New("does not listen")
+var ErrNoListener = errors.New("is not listening")
 
 // rescanEvery is how often /proc is searched for new worker processes.
 const rescanEvery = 10 * time.Second

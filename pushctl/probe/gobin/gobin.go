@@ -52,18 +52,18 @@ type segment struct{ addr, off, size uint64 }
 func Open(r io.ReaderAt) (*Binary, error) {
 	info, err := buildinfo.Read(r)
 	if err != nil {
-		return nil, fmt.Errorf("no Go program: %w", err)
+		return nil, fmt.Errorf("not a Go program: %w", err)
 	}
 	if !known(info.GoVersion) {
-		return nil, fmt.Errorf("built with %s, and only %s is known: its calling convention or tables may differ; build the program with %s",
+		return nil, fmt.Errorf("the program was built with %s, but only %s is supported, because calling conventions and tables may differ; rebuild the program with %s",
 			info.GoVersion, Tested, Tested)
 	}
 	f, err := elf.NewFile(r)
 	if err != nil {
-		return nil, fmt.Errorf("no ELF file: %w", err)
+		return nil, fmt.Errorf("not an ELF file: %w", err)
 	}
 	if f.Machine != elf.EM_X86_64 || f.Data != elf.ELFDATA2LSB {
-		return nil, fmt.Errorf("built for %v, and only EM_X86_64 is known", f.Machine)
+		return nil, fmt.Errorf("the program was built for %v, but only EM_X86_64 is supported", f.Machine)
 	}
 	b := &Binary{Version: info.GoVersion, Path: info.Path, PIE: f.Type == elf.ET_DYN}
 	return b, b.read(f)
@@ -139,7 +139,7 @@ func readModule(f *elf.File) (module, error) {
 	}
 	m := module{at(moduleText), at(moduleEText), at(moduleGofunc)}
 	if low, high := at(moduleMinPC), at(moduleMaxPC); m.text == 0 || low < m.text || high <= low || m.etext < high {
-		return module{}, fmt.Errorf("section .go.module does not hold the layout of %s: text %#x to %#x, functions %#x to %#x",
+		return module{}, fmt.Errorf("section .go.module does not have the layout of %s: text %#x to %#x, functions %#x to %#x",
 			Tested, m.text, m.etext, low, high)
 	}
 	return m, nil
@@ -168,7 +168,7 @@ func named(f *elf.File, names ...string) (section, error) {
 			return load(s)
 		}
 	}
-	return section{}, fmt.Errorf("no section %s, which every %s program has: packed or cut by a tool", names[0], Tested)
+	return section{}, fmt.Errorf("section %s is missing, although every %s program has it: a tool may have packed the binary or removed the section", names[0], Tested)
 }
 
 func holding(f *elf.File, addr uint64) (section, error) {
@@ -177,7 +177,7 @@ func holding(f *elf.File, addr uint64) (section, error) {
 			return load(s)
 		}
 	}
-	return section{}, fmt.Errorf("no section holds address %#x", addr)
+	return section{}, fmt.Errorf("no section contains address %#x", addr)
 }
 
 func load(s *elf.Section) (section, error) {

@@ -188,8 +188,8 @@ func TestOpenRefuses(t *testing.T) {
 			t.Errorf("%s: %v, want %q", what, err, want)
 		}
 	}
-	f("C program", "/bin/sh", "no Go program")
-	f("text", "gobin_test.go", "no Go program")
+	f("C program", "/bin/sh", "not a Go program")
+	f("text", "gobin_test.go", "not a Go program")
 }
 
 func TestKnownVersions(t *testing.T) {
@@ -214,11 +214,11 @@ func TestScanRefuses(t *testing.T) {
 			t.Errorf("% x: %+v, %v, want %q", code, s, err, want)
 		}
 	}
-	f([]byte{0x90, 0xc3}, "does not begin with push")
-	f([]byte{0xc3, 0x55, 0xc3}, "does not begin with push")                            // a push behind a return
-	f([]byte{0xe8, 0, 0, 0, 0, 0x55, 0xc3}, "does not begin with push")                // behind a call
-	f([]byte{0x48, 0xb8, 0x55, 0, 0, 0, 0, 0, 0, 0, 0xc3}, "does not begin with push") // inside an instruction
-	f([]byte{0x55, 0x90}, "never returns")
+	f([]byte{0x90, 0xc3}, "does not begin with the push")
+	f([]byte{0xc3, 0x55, 0xc3}, "does not begin with the push")                            // a push behind a return
+	f([]byte{0xe8, 0, 0, 0, 0, 0x55, 0xc3}, "does not begin with the push")                // behind a call
+	f([]byte{0x48, 0xb8, 0x55, 0, 0, 0, 0, 0, 0, 0, 0xc3}, "does not begin with the push") // inside an instruction
+	f([]byte{0x55, 0x90}, "no return instruction")
 	f([]byte{0x55, 0x06}, "unknown instruction")
 	if s, err := scan(0x1000, []byte{0x90, 0x55, 0xc3, 0x90, 0xc3}); err != nil || s.Entry != 0x1001 || len(s.Returns) != 2 || s.Returns[1] != 0x1004 {
 		t.Errorf("%+v, %v", s, err)

@@ -33,7 +33,7 @@ func (b *Binary) Site(name string) (Site, error) {
 	code := b.code.from(start)
 	size := uint64(b.tab.start(i+1)) - uint64(b.tab.start(i))
 	if size == 0 || size > uint64(len(code)) {
-		return Site{}, fmt.Errorf("%s: its code is not where the tables say", name)
+		return Site{}, fmt.Errorf("%s: the function's code is not at the address in the symbol table", name)
 	}
 	s, err := scan(start, code[:size])
 	if err != nil {
@@ -42,7 +42,7 @@ func (b *Binary) Site(name string) (Site, error) {
 	s.Func = name
 	for _, a := range append([]uint64{s.Entry}, s.Returns...) {
 		if _, ok := b.FileOffset(a); !ok {
-			return Site{}, fmt.Errorf("%s: address %#x is in no executable segment", name, a)
+			return Site{}, fmt.Errorf("%s: address %#x is not in an executable segment", name, a)
 		}
 	}
 	return s, nil
@@ -71,9 +71,9 @@ func scan(start uint64, code []byte) (Site, error) {
 	}
 	switch {
 	case s.Entry == 0:
-		return Site{}, fmt.Errorf("it does not begin with push %%rbp as %s makes it", Tested)
+		return Site{}, fmt.Errorf("the function does not begin with the push %%rbp that %s generates", Tested)
 	case len(s.Returns) == 0:
-		return Site{}, fmt.Errorf("it never returns")
+		return Site{}, fmt.Errorf("the function has no return instruction")
 	}
 	return s, nil
 }

@@ -363,7 +363,7 @@ func TestJoinTokens(t *testing.T) {
 		t.Helper()
 		j.refused(says, "n3", append([]string{"join", token, "--root", t.TempDir()}, flags...)...)
 	}
-	f("is for another fleet", foreign.Tokens[0], "--name", "n3")
+	f("does not belong to the fleet", foreign.Tokens[0], "--name", "n3")
 	f("does not know the join token", token[:len(token)-26]+rand.Text(), "--name", "n3")
 	f("not a join token", token[:len(token)-1], "--name", "n3")
 	f("already in the fleet", token, "--name", "n1")

@@ -85,7 +85,7 @@ func TestMigration(t *testing.T) {
 		n.args = append(n.args, "--inbox", "3")
 		n.run()
 	}
-	f.pushctl("n1, n2, n3 have a copy each", "inbox", "migrate", "--wait", "3m")
+	f.pushctl("n1, n2, n3 each have a replica", "inbox", "migrate", "--wait", "3m")
 	f.nodes[0].proc.Kill()
 	f.nodes = f.nodes[1:]
 	f.healthy()
@@ -126,8 +126,8 @@ func (c *crowd) drain(t *testing.T) {
 	if err = errors.Join(err, again, undone); err != nil || second.Rate != 1 || !second.Again || left.Connections < first.Of/2 {
 		t.Fatalf("%+v, %+v, %+v, %v", first, second, left, err)
 	}
-	c.fleet.pushctl("has no clients", "drain", "n1", "--rate", "500/s")
-	c.fleet.pushctl("takes clients again", "undrain", "n1")
+	c.fleet.pushctl("drained in", "drain", "n1", "--rate", "500/s")
+	c.fleet.pushctl("accepts clients again", "undrain", "n1")
 	if n := c.adrift.Load(); n > 0 {
 		t.Errorf("%d clients were told no address", n)
 	}

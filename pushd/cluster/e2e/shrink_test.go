@@ -50,7 +50,7 @@ func TestShrink(t *testing.T) {
 		chosen.proc.Kill()
 		resumes("n1 has not confirmed")
 		chosen.run()
-		resumes("takes messages again")
+		resumes("accepts messages again")
 		restart(chosen, "1")
 		testlan.Eventually(t, "n1 does not start as the only copy", func() bool { return chosen.proc.Logged("go back to --inbox 3") })
 		chosen.proc.Kill()
@@ -67,6 +67,6 @@ func TestShrink(t *testing.T) {
 		for _, i := range []int{1, 0, 2} {
 			restart(f.nodes[i], "3")
 		}
-		f.pushctl("n1, n2, n3 have a copy each", "inbox", "migrate", "--wait", "3m")
+		f.pushctl("n1, n2, n3 each have a replica", "inbox", "migrate", "--wait", "3m")
 	})
 }

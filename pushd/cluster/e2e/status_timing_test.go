@@ -54,9 +54,9 @@ func BenchmarkFalseAlarms(b *testing.B) {
 			}
 			return out
 		}
-		upgraded := run("goes on as process", "upgrade", "--all", "--soak", "0s")
+		upgraded := run("now runs as process", "upgrade", "--all", "--soak", "0s")
 		for _, n := range f.nodes { // so that the cleanup ends the new processes
-			if found := regexp.MustCompile(n.id + `\b.*goes on as process (\d+)`).FindSubmatch(upgraded); found != nil {
+			if found := regexp.MustCompile(n.id + `\b.*now runs as process (\d+)`).FindSubmatch(upgraded); found != nil {
 				pid, _ := strconv.Atoi(string(found[1]))
 				n.proc.Succeeded(pid)
 			}
