@@ -28,7 +28,7 @@ gofmt = files=$$(gofmt -l $$(git ls-files -co --exclude-standard '*.go')); if [ 
 
 all: check build unit ## format check, vet, build and tests without a browser
 
-help: ## this list
+help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9.\/-]+:.*## / { printf "  make %-17s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 build: ## bin/pushd, bin/keeper and bin/pushctl
@@ -40,26 +40,26 @@ run: build ## a node on loopback with a little traffic, until ctrl-C
 $(JS)/dist/index.js: $(JS)/node_modules/.package-lock.json $(wildcard $(JS)/src/*)
 	cd $(JS) && npm run --silent build
 
-dist/pushfleet.js: $(JS)/dist/index.js ## the JavaScript client as one file, for a page
+dist/pushfleet.js: $(JS)/dist/index.js ## the JavaScript client as a single file for browsers
 	@mkdir -p dist
 	sed '/^..# sourceMappingURL/d' $< > $@
 
-chat: build $(JS)/dist/index.js ## an application to look at: people who talk, see examples/chat
+chat: build $(JS)/dist/index.js ## run the example chat application; see examples/chat
 	@examples/run.sh chat
 
-orders: build $(JS)/dist/index.js ## another one, with its back end in Node: see examples/orders
+orders: build $(JS)/dist/index.js ## run the example with a Node.js back end; see examples/orders
 	@examples/run.sh orders
 
-check: ## gofmt, go vet, sh -n, no built programs
+check: ## gofmt, go vet, sh -n, and a check for committed binaries
 	@$(gofmt)
 	$(GO) vet -trimpath ./...
 	@for f in scripts/*.sh examples/*.sh systemd/scripts/* .ci/run; do sh -n $$f || exit 1; done
-	@! LC_ALL=C git grep -al -e '^.ELF' -- ':!*.o' || { echo "built programs are no source: git rm --cached them"; exit 1; }
+	@! LC_ALL=C git grep -al -e '^.ELF' -- ':!*.o' || { echo "binaries must not be committed: remove them with git rm --cached"; exit 1; }
 
 # Code that plants trouble does what staticcheck warns of, and a test of full disks
 # does the same thing twice (SA4000).
 lint: export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath
-lint: modules ## staticcheck, deadcode, tsc and eslint over all code, tests too
+lint: modules ## staticcheck, deadcode, tsc and eslint on all code, including tests
 	$(GO) run honnef.co/go/tools/cmd/staticcheck@v0.8.2 -tags e2e -checks inherit,-SA4000 ./...
 	@dead=$$($(GO) run golang.org/x/tools/cmd/deadcode@v0.54.0 -test -tags e2e,plant ./...) || exit 1; \
 		if [ -n "$$dead" ]; then echo "$$dead"; exit 1; fi
@@ -70,7 +70,7 @@ lint: modules ## staticcheck, deadcode, tsc and eslint over all code, tests too
 %/node_modules/.package-lock.json: %/package-lock.json
 	cd $* && npm ci --ignore-scripts --legacy-peer-deps --no-audit --no-fund
 
-deps: ## what the tests need of the machine
+deps: ## install the system packages and tools that the tests need
 	@scripts/test-deps.sh
 
 modules: $(RENDER)/node_modules/.package-lock.json $(JS)/node_modules/.package-lock.json
@@ -79,7 +79,7 @@ modules: $(RENDER)/node_modules/.package-lock.json $(JS)/node_modules/.package-l
 warm:
 	@CGO_ENABLED=1 $(GO) list -trimpath -race -export -test -deps $(packages) >/dev/null
 
-quick: ## the short loop: format check and the fast Go tests, cached where nothing has changed
+quick: ## for quick iteration: format check and the fast Go tests, cached where nothing has changed
 	@$(gofmt)
 	@scripts/test.sh quick
 
@@ -98,10 +98,10 @@ e2e: build ## tests of the built programs with real browsers, proxies and kernel
 js: build $(JS)/node_modules/.package-lock.json ## dist/pushfleet-VERSION.tgz, the JavaScript client, and its tests
 	@scripts/test.sh js
 
-soak-keeper: build ## faults under keepers of two releases, judged by Porcupine, for NEMESIS (3m)
+soak-keeper: build ## inject faults into keepers of two releases for NEMESIS (3m), and check linearizability with Porcupine
 	E2E_NEMESIS=$(NEMESIS) BIN=$(CURDIR)/bin $(GO) test -tags e2e -count=1 -timeout 0 -run Linearizable -v ./keeper/e2e
 
-soak-fleet: build ## faults for NEMESIS (3m), drain, restart and a job under CLIENTS (30000), every message judged
+soak-fleet: build ## inject faults for NEMESIS (3m), then drain, restart and run a job with CLIENTS (30000); verifies every message
 	E2E_CLIENTS=$(CLIENTS) E2E_NEMESIS=$(NEMESIS) BIN=$(CURDIR)/bin $(GO) test -tags e2e -count=1 -timeout 0 -run 'TestFleet|TestOperator|TestRestless' -v ./pushd/cluster/e2e
 
 bench: build ## Go benchmarks, then 200,000 connections to one node
@@ -111,24 +111,24 @@ bench: build ## Go benchmarks, then 200,000 connections to one node
 bench-million: build ## 900,000 connections to one node
 	scripts/bench-conns.sh 900000
 
-bench-peers: build ## pushd beside mosquitto, nginx, nats-server and Bun; PEERS=--help lists the options
+bench-peers: build ## compare pushd with mosquitto, nginx, nats-server and Bun; PEERS=--help lists the options
 	$(GO) test -trimpath -c -o bin/bench.test ./pushctl/bench
 	$(GO) build -trimpath -o bin/peers/nats-server github.com/nats-io/nats-server/v2
 	PATH="$(CURDIR)/bin/peers:$$PATH" scripts/bench-peers.py $(PEERS)
 
-test-kernels: ## every probe in Debian's kernels, emulated; a minute for each
+test-kernels: ## test every probe on Debian's kernels in an emulator; about a minute each
 	@scripts/test-kernels.sh $(KERNELS)
 
 fuzz: ## every fuzz target for FUZZTIME (60s)
 	scripts/fuzz.sh $(FUZZTIME)
 
-bench-keeper: build ## three keepers with up to 4,000 nodes, beside etcd if it is installed
+bench-keeper: build ## three keepers with up to 4,000 nodes, compared with etcd if it is installed
 	scripts/bench-keeper.sh
 
 soak: build ## steady load for SOAK (30m); fails when a message is lost
 	scripts/soak.sh $(SOAK)
 
-package: ## dist/pushfleet_VERSION_ARCH.deb; ARCH=arm64 for another processor
+package: ## dist/pushfleet_VERSION_ARCH.deb; ARCH=arm64 to cross-compile
 	@scripts/package.sh
 
 image: ## dist/pushfleet_VERSION_ARCH.oci.tar, a container image
@@ -137,7 +137,7 @@ image: ## dist/pushfleet_VERSION_ARCH.oci.tar, a container image
 chart: ## dist/pushfleet-VERSION.chart.tgz, the Helm chart
 	@scripts/chart.sh
 
-install: build ## into PREFIX (/usr/local), with completions
+install: build ## install into PREFIX (/usr/local), with shell completions
 	install -D -m 755 bin/pushd $(DESTDIR)$(PREFIX)/bin/pushd
 	install -D -m 755 bin/keeper $(DESTDIR)$(PREFIX)/bin/keeper
 	install -D -m 755 bin/pushctl $(DESTDIR)$(PREFIX)/bin/pushctl
@@ -147,7 +147,7 @@ install: build ## into PREFIX (/usr/local), with completions
 	bin/pushctl completion zsh > $(DESTDIR)$(PREFIX)/share/zsh/site-functions/_pushctl
 	bin/pushctl completion fish > $(DESTDIR)$(PREFIX)/share/fish/vendor_completions.d/pushctl.fish
 
-gen: ## what is generated and committed: dashboards, eBPF objects (clang-14)
+gen: ## regenerate the committed generated files: dashboards, eBPF objects (clang-14)
 	$(GO) run ./dashboards/generate dashboards
 	@scripts/gen-bpf.sh
 
@@ -155,8 +155,8 @@ gen-docs: build ## docs/reference, from the built programs (needs root)
 	GEN_DOCS=1 BIN=$(CURDIR)/bin $(GO) test -trimpath -tags e2e -count=1 -run TestReference ./docs/e2e
 	GEN_DOCS=1 $(GO) test -trimpath -count=1 -run TestErrorReference ./internal/house
 
-dashboards-png: build $(RENDER)/node_modules/.package-lock.json ## pictures of the dashboards, from a fleet that runs for 3 minutes
+dashboards-png: build $(RENDER)/node_modules/.package-lock.json ## screenshots of the dashboards, from a fleet that runs for 3 minutes
 	BIN=$(CURDIR)/bin DASHBOARDS_PNG=$(CURDIR)/dashboards/png $(GO) test -tags e2e -count=1 -run TestPictures ./dashboards/e2e
 
-clean: ## remove what was built
+clean: ## remove build output
 	rm -rf bin dist $(JS)/build $(JS)/dist

@@ -195,7 +195,7 @@ func (c *Client) request(ctx context.Context, question command) (frame, error) {
 	c.update(func() {
 		l := c.line
 		if l == nil {
-			done <- errors.New("there is no connection")
+			done <- errors.New("not connected")
 			return
 		}
 		l.tasks.Go(func() { // ends with the line

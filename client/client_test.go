@@ -86,7 +86,7 @@ func TestRefused(t *testing.T) {
 	f(200, `{}`, "unexpected response 200"+proxy)
 	f(404, `{"code":"FST_ERR_NOT_FOUND","error":"Not Found"}`, "unexpected response 404"+proxy)
 	f(404, `{"code":"no_route","message":"no"}`, "unexpected response 404"+proxy)
-	f(401, `{"message":"Unauthorized"}`, closed+"4201 a proxy has refused the token")
+	f(401, `{"message":"Unauthorized"}`, closed+"4201 a proxy rejected the token")
 }
 
 func TestBacksOffFromANodeThatClosesSoonAfterEachHello(t *testing.T) {
@@ -133,7 +133,7 @@ func TestSilence(t *testing.T) {
 	})
 	inWorld(t, Options{}, func(w *world) { // no answer at all
 		time.Sleep(11 * time.Second)
-		w.saw("lost: no answer in time")
+		w.saw("lost: timed out waiting for the server")
 	})
 }
 
@@ -366,7 +366,7 @@ func TestUp(t *testing.T) {
 				t.Errorf("%s, want %s", got, want)
 			}
 		}
-		f(func() { l.hello("") }, "there is no connection")
+		f(func() { l.hello("") }, "not connected")
 		f(func() { l.answer() }, "<nil>")
 		f(func() { l.answer("") }, "forbidden: no")
 		f(func() { l.close(0, "") }, "connection lost: EOF")

@@ -96,7 +96,7 @@ func (c *Client) release(g *group) {
 		return
 	}
 	delete(c.groups, g.name)
-	g.settle(fmt.Errorf("%s: left before it was joined", g.name))
+	g.settle(fmt.Errorf("%s: left the group before the join completed", g.name))
 	if l := c.line; l != nil {
 		l.tasks.Go(func() { c.leave(l, g.name) })
 	}

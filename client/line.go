@@ -140,7 +140,7 @@ func dial(ctx context.Context, transport http.RoundTripper, url, token string) (
 	conn, ok := response.Body.(io.ReadWriteCloser)
 	if !ok || response.Header.Get("Sec-WebSocket-Accept") != accept(key) {
 		response.Body.Close()
-		return nil, errors.New("the server did not respond with WebSocket: check that the URL ends in /connect")
+		return nil, errors.New("the server did not accept the WebSocket upgrade: check that the URL ends in /connect")
 	}
 	l := &line{in: bufio.NewReader(conn), out: conn, answers: map[int]chan frame{}}
 	l.ctx, l.end = context.WithCancelCause(context.WithoutCancel(ctx))
@@ -160,7 +160,7 @@ func refusal(response *http.Response) error {
 	text, _ := io.ReadAll(io.LimitReader(response.Body, 64<<10))
 	if json.Unmarshal(text, &body) != nil || body.Code == "" || body.Error == "" || strings.Trim(body.Code, "abcdefghijklmnopqrstuvwxyz_") != "" {
 		if response.StatusCode == http.StatusUnauthorized { // a proxy may check tokens too
-			return &CloseError{Code: 4201, Reason: "a proxy has refused the token"}
+			return &CloseError{Code: 4201, Reason: "a proxy rejected the token"}
 		}
 		return fmt.Errorf("unexpected response %s: not from pushd; check the URL and any proxy", response.Status)
 	}
@@ -192,7 +192,7 @@ func (l *line) read() (f frame, err error) {
 			return f, fmt.Errorf("connection lost: %w", err)
 		}
 		if h.Length > messageMax-int64(len(text)) {
-			return f, fmt.Errorf("a message of more than %d bytes", messageMax)
+			return f, fmt.Errorf("received a message larger than the limit of %d bytes", messageMax)
 		}
 		part := make([]byte, h.Length)
 		if _, err := io.ReadFull(l.in, part); err != nil {

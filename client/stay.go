@@ -19,7 +19,7 @@ const (
 )
 
 // errNoToken ends it: the user has left.
-var errNoToken = errors.New("there is no token")
+var errNoToken = errors.New("no token is available")
 
 var errSilence = errors.New("silence")
 
@@ -96,7 +96,7 @@ func backoff(tries int) time.Duration {
 // attempt connects, and returns when that is over: how long the connection was open, and why it ended.
 func (c *Client) attempt(ctx context.Context, handled <-chan struct{}) (time.Duration, error) {
 	// The longer it has failed, the more others wait for the same node.
-	soon, cancel := context.WithTimeoutCause(ctx, helloWait+backoff(c.tries), errors.New("no answer in time"))
+	soon, cancel := context.WithTimeoutCause(ctx, helloWait+backoff(c.tries), errors.New("timed out waiting for the server"))
 	defer cancel()
 	c.fresh = false
 	if c.options.Token != nil && c.token == "" {

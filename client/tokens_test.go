@@ -68,7 +68,7 @@ func TestWithoutToken(t *testing.T) {
 	hangs := func(ctx context.Context) (string, error) { <-ctx.Done(); return "late", nil }
 	inWorld(t, Options{Token: hangs}, func(w *world) {
 		time.Sleep(12 * time.Second)
-		w.saw("lost: no answer in time")
+		w.saw("lost: timed out waiting for the server")
 	})
 }
 

@@ -100,7 +100,7 @@ func (h *reporter) start(ctx context.Context) error {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case err == nil:
-		h.log.Info("keeper serves", "id", h.cfg.ID, "api", h.member.APIAddr(), "members", h.member.RaftAddr())
+		h.log.Info("keeper is ready", "id", h.cfg.ID, "api", h.member.APIAddr(), "members", h.member.RaftAddr())
 	case errors.Is(waiting.Err(), context.DeadlineExceeded):
 		h.log.Warn("keeper is running and waiting for its cluster", "for", h.status())
 	default:
@@ -136,17 +136,17 @@ func statusLine(s keeperapi.Status, cfg *config.Config) string {
 	others := strings.Join(voters, ", ")
 	switch {
 	case s.LeaderID == s.ID && len(voters) == 0:
-		return fmt.Sprintf("alone, revision %d", s.Revision)
+		return fmt.Sprintf("only member, revision %d", s.Revision)
 	case s.LeaderID == s.ID:
-		return fmt.Sprintf("leads %s, revision %d", others, s.Revision)
+		return fmt.Sprintf("leader of %s, revision %d", others, s.Revision)
 	case s.LeaderID != "":
-		return fmt.Sprintf("follows %s, revision %d", s.LeaderID, s.Revision)
+		return fmt.Sprintf("following %s, revision %d", s.LeaderID, s.Revision)
 	case len(s.Members) == 0 && cfg.BootstrapExpect > 1:
-		return fmt.Sprintf("waits for %d keepers to found the cluster: %s", cfg.BootstrapExpect, strings.Join(cfg.Join, ", "))
+		return fmt.Sprintf("waiting for %d keepers to bootstrap the cluster: %s", cfg.BootstrapExpect, strings.Join(cfg.Join, ", "))
 	case len(s.Members) == 0 && len(cfg.Join) > 0:
-		return "waits to be let in by " + strings.Join(cfg.Join, ", ")
+		return "waiting to be admitted by " + strings.Join(cfg.Join, ", ")
 	case len(voters) == 0:
 		return "starts"
 	}
-	return fmt.Sprintf("no leader: waits for most of %s and itself", others)
+	return fmt.Sprintf("no leader: waiting for a majority of %s and this keeper", others)
 }

@@ -145,10 +145,10 @@ func TestReport(t *testing.T) {
 		}
 	}
 	notes(change{"k", "a", "a", true}, "stays")
-	notes(change{"k", "a", "a", false}, "gets a vote")
-	notes(change{"k", "a", "b", true}, "moves")
-	notes(change{"k", "a", "", true}, "given up")
-	notes(change{"k", "", "b", false}, "was no member here")
+	notes(change{"k", "a", "a", false}, "becomes a voter")
+	notes(change{"k", "a", "b", true}, "address changes")
+	notes(change{"k", "a", "", true}, "removed from the cluster")
+	notes(change{"k", "", "b", false}, "not a member so far")
 }
 
 // TestRootWorksForTheService: what root recovers stays the service's, and what

@@ -98,13 +98,13 @@ func reportOf(r *config.Recovery, found store.Recovery) report {
 func (c change) note() string {
 	switch {
 	case c.After == "":
-		return "given up"
+		return "removed from the cluster"
 	case c.Before == "":
-		return "was no member here: it must have this cluster's state, or join afterwards instead"
+		return "not a member so far: it must have this cluster's state, or else join after the recovery"
 	case c.Before != c.After:
-		return "moves: start it with --raft-advertise " + c.After
+		return "address changes: start it with --raft-advertise " + c.After
 	case !c.Voter:
-		return "gets a vote"
+		return "becomes a voter"
 	}
 	return "stays"
 }
@@ -113,7 +113,7 @@ func (r report) write(w io.Writer) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, "keeper %s in %s\n", r.ID, r.StateDir)
 	fmt.Fprintf(&b, "last entry %d of term %d; the snapshot ends at %d\n", r.LastIndex, r.LastTerm, r.SnapshotIndex)
-	fmt.Fprintf(&b, "%d entries behind it may not have been committed; a recovery counts them as such\n\n", r.Uncertain)
+	fmt.Fprintf(&b, "%d entries after the snapshot may not have been committed; recovery treats them as committed\n\n", r.Uncertain)
 	grid := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(grid, "MEMBER\tBEFORE\tAFTER\tWHAT")
 	for _, c := range r.Members {
@@ -145,12 +145,12 @@ func (r report) next() string {
 	command := "keeper recover --peer " + strings.Join(r.peers, " --peer ")
 	on := others
 	if r.Done {
-		fmt.Fprintf(&b, "Done: the cluster is called %s from now on. Next:\n", r.Cluster)
+		fmt.Fprintf(&b, "Done: the cluster is now named %s. Next:\n", r.Cluster)
 	} else {
 		b.WriteString("Dry run, nothing was changed. Next:\n")
 		on = left
 		if len(others) > 0 {
-			step("look at %s as well, stopped too: who has the highest term,\n     and in it the highest entry, knows most", strings.Join(others, ", "))
+			step("stop %s and do a dry run there too: the keeper with the highest term,\n     and then the highest entry, has the newest data", strings.Join(others, ", "))
 		}
 	}
 	if len(on) > 0 {
@@ -159,8 +159,8 @@ func (r report) next() string {
 	if len(left) == 1 {
 		step("start %s", left[0])
 	} else {
-		step("start the one that knows most, then the others of %s", strings.Join(left, ", "))
+		step("start the keeper with the newest data first, then the rest of %s", strings.Join(left, ", "))
 	}
-	step("let others join with an empty state directory: keeper --join HOST:PORT")
+	step("add more keepers, each with an empty state directory: keeper --join HOST:PORT")
 	return b.String()
 }

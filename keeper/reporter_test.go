@@ -51,7 +51,7 @@ func TestReporter(t *testing.T) {
 		if err := h.start(t.Context()); err != nil {
 			t.Error(err)
 		}
-		if strings.Contains(log.String(), "keeper serves") == waits {
+		if strings.Contains(log.String(), "keeper is ready") == waits {
 			t.Errorf("said %s", log.String())
 		}
 		heard.SetReadDeadline(time.Now().Add(patience))
@@ -67,8 +67,8 @@ func TestReporter(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	f("alone, revision 0", false)
-	f("waits to be let in by 127.0.0.1:1", true, "127.0.0.1:1")
+	f("only member, revision 0", false)
+	f("waiting to be admitted by 127.0.0.1:1", true, "127.0.0.1:1")
 }
 
 // TestReporterGivesUp: a signal during the wait ends it.
@@ -111,12 +111,12 @@ func TestStatusLine(t *testing.T) {
 		}
 		return append(out, keeperapi.Member{ID: "late"})
 	}
-	f("alone, revision 7", keeperapi.Status{LeaderID: "k1", Members: voters("k1")}, config.Config{})
-	f("leads k2, k3, revision 7", keeperapi.Status{LeaderID: "k1", Members: voters("k1", "k2", "k3")}, config.Config{})
-	f("follows k2, revision 7", keeperapi.Status{LeaderID: "k2", Members: voters("k1", "k2")}, config.Config{})
-	f("no leader: waits for most of k2, k3 and itself", keeperapi.Status{Members: voters("k1", "k2", "k3")}, config.Config{})
+	f("only member, revision 7", keeperapi.Status{LeaderID: "k1", Members: voters("k1")}, config.Config{})
+	f("leader of k2, k3, revision 7", keeperapi.Status{LeaderID: "k1", Members: voters("k1", "k2", "k3")}, config.Config{})
+	f("following k2, revision 7", keeperapi.Status{LeaderID: "k2", Members: voters("k1", "k2")}, config.Config{})
+	f("no leader: waiting for a majority of k2, k3 and this keeper", keeperapi.Status{Members: voters("k1", "k2", "k3")}, config.Config{})
 	f("starts", keeperapi.Status{Members: voters("k1")}, config.Config{})
 	f("starts", keeperapi.Status{}, config.Config{})
-	f("waits for 3 keepers to found the cluster: a:1, b:1, c:1", keeperapi.Status{}, config.Config{BootstrapExpect: 3, Join: []string{"a:1", "b:1", "c:1"}})
-	f("waits to be let in by a:1", keeperapi.Status{}, config.Config{Join: []string{"a:1"}})
+	f("waiting for 3 keepers to bootstrap the cluster: a:1, b:1, c:1", keeperapi.Status{}, config.Config{BootstrapExpect: 3, Join: []string{"a:1", "b:1", "c:1"}})
+	f("waiting to be admitted by a:1", keeperapi.Status{}, config.Config{Join: []string{"a:1"}})
 }

@@ -257,7 +257,7 @@ func (k *fakeKeeper) explain(r *http.Request) (any, *keeperapi.Error) {
 	}
 	x := &keeperapi.Explain{Node: r.FormValue("node"), Knob: info.Name, Value: info.Default, Winner: keeperapi.LayerDefault, Decl: &info.Decl, Frozen: info.Frozen}
 	if !slices.ContainsFunc(k.nodes(), func(n keeperapi.NodeInfo) bool { return n.ID == x.Node }) {
-		return nil, no(keeperapi.CodeUnknownNode, "", "no node is called %q", x.Node)
+		return nil, no(keeperapi.CodeUnknownNode, "", "no node is named %q", x.Node)
 	}
 	labels := map[string]string{"app": map[string]string{"gw-1": "chat", "gw-3": "shop"}[x.Node]}
 	for _, v := range info.Values {
@@ -408,7 +408,7 @@ func (k *fakeKeeper) nodes() []keeperapi.NodeInfo {
 func (k *fakeKeeper) held(r *http.Request) (any, *keeperapi.Error) {
 	id := r.PathValue("id")
 	if id != "gw-1" && id != "gw-3" {
-		return nil, no(keeperapi.CodeUnknownNode, "", "no node is called %q", id)
+		return nil, no(keeperapi.CodeUnknownNode, "", "no node is named %q", id)
 	}
 	e := keeperapi.Effective{Node: id, Revision: 418, Knobs: map[string]keeperapi.Held{"queue.messages_max": {Value: "1024", Layer: keeperapi.LayerFleet, Scope: keeperapi.Fleet, Revision: 377}}}
 	if id == "gw-3" {

@@ -99,7 +99,7 @@ func TestTimesHaveOneMeaning(t *testing.T) {
 			e := app.Blank()
 			e.Err = &errs
 			words := append(path[:len(path):len(path)], "--"+f.Names()[0]+"=10.000s")
-			if code := app.Run(words, e, commands()...); code != app.ExitUsage || !strings.Contains(errs.String(), "10.000s: could be two numbers: write 10000 or 10") {
+			if code := app.Run(words, e, commands()...); code != app.ExitUsage || !strings.Contains(errs.String(), "10.000s: is ambiguous: write 10000 or 10") {
 				t.Errorf("pushctl %s: exit %d: %s", strings.Join(words, " "), code, errs.String())
 			}
 		}

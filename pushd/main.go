@@ -67,9 +67,9 @@ func run(args []string) int {
 	}
 	if stays && context.Cause(ctx) == errHandedOver {
 		if err != nil {
-			log.Error("the old program did not stop cleanly", "err", err)
+			log.Error("the old process did not stop cleanly", "err", err)
 		}
-		log.Info("this process stays to pass on signals, because a container ends with its main process")
+		log.Info("this process keeps running to forward signals, because the container would stop if its main process exited")
 		return handover.Stay(forGood)
 	}
 	if err != nil {

@@ -27,7 +27,7 @@ fi
 need=$((conns / 1000 * 11 / 1000))
 free=$(awk '/MemAvailable/ { print int($2 / 1024 / 1024) }' /proc/meminfo)
 if [ "$free" -lt "$need" ]; then
-	echo "bench: $conns connections need about $need GB, $free GB are free; give a smaller number" >&2
+	echo "bench: $conns connections need about $need GB, $free GB are free; use fewer connections" >&2
 	exit 1
 fi
 
@@ -75,7 +75,7 @@ if [ -n "$beside" ]; then
 	kill "$beside"
 	wait "$beside" || true
 	beside=
-	echo "those who were connected before:"
+	echo "clients that were already connected:"
 	cat "$dir/beside"
 fi
 exit "$failed"

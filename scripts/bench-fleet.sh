@@ -75,7 +75,7 @@ def until(what, f):
             if f(): return
         except OSError: pass
         time.sleep(0.1)
-    sys.exit("bench-fleet: never: " + what)
+    sys.exit("bench-fleet: timed out waiting for: " + what)
 
 def here(i): return b"h%04d" % i
 def there(i): return b"t%04d" % i

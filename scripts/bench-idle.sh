@@ -9,7 +9,7 @@ if [ -z "${BENCH_ALONE:-}" ]; then
 	BENCH_ALONE=1 exec unshare -rn "$0" "$@"
 fi
 ip link set lo up
-other=$(realpath "${1:?name the pushd to compare with}")
+other=$(realpath "${1:?pass the path of the pushd binary to compare with}")
 cd "$(dirname "$0")/.."
 name=bench-idle
 . scripts/bench-lib.sh

@@ -34,7 +34,7 @@ wait_leader() {
 		[ -n "$(leader 2>/dev/null)" ] && return
 		sleep 0.1
 	done
-	echo "bench: the keepers found no leader" >&2
+	echo "bench: the keepers did not elect a leader" >&2
 	exit 1
 }
 wait_leader
@@ -51,7 +51,7 @@ if command -v etcd >/dev/null 2>&1; then
 	done
 	sleep 3
 else
-	echo "bench: no etcd here (apt-get install etcd-server), the keepers run alone"
+	echo "bench: etcd is not installed (apt-get install etcd-server); measuring only the keepers"
 fi
 
 # $etcd is a list.
@@ -66,7 +66,7 @@ for how in KILL TERM; do
 		run=$!
 		sleep 2
 		kill -$how "$(cat "$dir/$victim.pid")"
-		wait $run || echo "  the run did not end well"
+		wait $run || echo "  the run failed"
 		sed -n 's/.*"gap_seconds": *\([0-9.e-]*\).*/  \1 s/p' "$dir/gap.json"
 		keeper "${victim#k}"
 		sleep 1

@@ -30,7 +30,7 @@ serve() {
 	tries=0
 	until ctl stats >/dev/null 2>&1; do
 		tries=$((tries + 1))
-		kill -0 "$node" 2>/dev/null && [ $tries -lt 100 ] || die "the node does not answer"
+		kill -0 "$node" 2>/dev/null && [ $tries -lt 100 ] || die "the node is not responding"
 		sleep 0.1
 	done
 }
@@ -43,7 +43,7 @@ look() {
 	tries=0
 	until [ -n "$seen" ]; do
 		tries=$((tries + 1))
-		[ "$tries" -lt 50 ] || die "the node does not say how much it delivered"
+		[ "$tries" -lt 50 ] || die "the node did not report its delivered count"
 		ctl stats -o json >"$dir/stats"
 		seen=$(tr -d ' ' <"$dir/stats" | awk -F'[:,]' '
 			/^"delivered":[0-9]/ { n = $2 }

@@ -58,7 +58,7 @@ run
 awk -F'"' -v window="$window" -v rounds="$rounds" -v conns="$conns" '
 	/push_ns/ { split($3, v, /[:, ]+/); push = v[2] }
 	/return_ns/ { split($3, v, /[:, ]+/); ret = v[2] }
-	END { printf "%d connections, %d rounds of %d s. A breakpoint with nothing behind it: %.1f µs at an entry, %.1f µs at a return.\n\n", conns, rounds, window, push / 1e3, ret / 1e3 }
+	END { printf "%d connections, %d rounds of %d s. Cost of an empty probe: %.1f µs at an entry, %.1f µs at a return.\n\n", conns, rounds, window, push / 1e3, ret / 1e3 }
 ' "$dir/check"
 awk -F'|' -v idle="$idle" "$compare"'
 	$5 > 0 {

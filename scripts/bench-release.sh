@@ -10,7 +10,7 @@ if [ -z "${BENCH_ALONE:-}" ]; then
 	BENCH_ALONE=1 exec unshare -rn "$0" "$@"
 fi
 ip link set lo up
-old=$(realpath "${1:?name the pushd of the earlier release}")
+old=$(realpath "${1:?pass the path of the earlier release pushd binary}")
 cd "$(dirname "$0")/.."
 name=bench-release
 . scripts/bench-lib.sh
@@ -49,7 +49,7 @@ def until(what, f):
             if f(): return
         except OSError: pass
         time.sleep(0.1)
-    sys.exit("bench-release: never: " + what)
+    sys.exit("bench-release: timed out waiting for: " + what)
 
 for build in 10, 20:
     until("the store works", lambda: call(17600 + build, "/v1/send", b'{"user":"x","class":"stored","data":1}').get("stored"))

@@ -34,7 +34,7 @@ mirror() {
 	tries=0
 	until ctl tee status -o json 2>/dev/null | tr -d ' \n' | grep -q '"active":true.*"joining":false'; do
 		tries=$((tries + 1))
-		[ "$tries" -lt 100 ] || die "the tee does not begin"
+		[ "$tries" -lt 100 ] || die "the tee did not start"
 		sleep 0.1
 	done
 	case $1 in *stalled) kill -STOP "$reader" ;; esac

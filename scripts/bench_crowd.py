@@ -9,7 +9,7 @@ def until(s, end, times=1):
     text = b""
     while text.count(end) < times:
         more = s.recv(1 << 20)
-        if not more: raise OSError("a server hangs up: %r" % text[-300:])
+        if not more: raise OSError("a server closed the connection: %r" % text[-300:])
         text += more
     return text
 
@@ -93,7 +93,7 @@ class Crowd:
     def have(self, each):
         end = time.monotonic() + 120
         while sum(self.counts[:3]) < self.size or sum(self.counts[3:]) < each * self.size:
-            if time.monotonic() > end: sys.exit("bench-fleet: clients and messages by server: %s" % self.counts[:])
+            if time.monotonic() > end: sys.exit("bench-fleet: timed out; clients and messages by server: %s" % self.counts[:])
             time.sleep(0.002)
 
     def leave(self):
@@ -115,9 +115,9 @@ for turn, server in enumerate(turns(servers, int(sys.argv[1]))):
         took[server][column].append(((time.monotonic() - begin) / times, (cpu(servers[server]) - used) / things / times * 1e6))
 
     print("bench-fleet:", server.name, file=sys.stderr)
-    if not any(stores(server) or time.sleep(1) for _ in range(30)): sys.exit("bench-fleet: it stores nothing")
+    if not any(stores(server) or time.sleep(1) for _ in range(30)): sys.exit("bench-fleet: the server did not store a message within 30 s")
     users = [b"t%du%d" % (turn, i) for i in range(USERS)]
-    timed(0, USERS * EACH, 1, lambda: all(server.store(users[i % USERS:][:BATCH]) for i in range(0, USERS * EACH, BATCH)) or sys.exit("bench-fleet: not stored"))
+    timed(0, USERS * EACH, 1, lambda: all(server.store(users[i % USERS:][:BATCH]) for i in range(0, USERS * EACH, BATCH)) or sys.exit("bench-fleet: a batch of messages was not stored"))
     crowd = Crowd(server, [server.back(u) for u in users])
     timed(1, USERS, 1, lambda: crowd.come(EACH))
     crowd.leave()

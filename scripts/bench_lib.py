@@ -57,7 +57,7 @@ def asked(s, request):
     s.sendall(request)
     answer = s.recv(4096)
     if not answer.startswith(b"HTTP/1.1 20"):
-        raise OSError("a server refuses a message: %r" % answer)
+        raise OSError("a server refused a message: %r" % answer)
 
 
 def nginx(s, i):

@@ -35,7 +35,7 @@ done
 zip NEWS.md <CHANGELOG.md
 cat docs/protocol.md docs/protocol/*.md | zip protocol.md
 {
-	printf 'pushfleet (%s) stable; urgency=medium\n\n  * What is new: NEWS.md.gz beside this file.\n\n -- %s  %s\n' \
+	printf 'pushfleet (%s) stable; urgency=medium\n\n  * See NEWS.md.gz in this directory for the changes.\n\n -- %s  %s\n' \
 		"$VERSION" "$MAINTAINER" "$(LC_ALL=C date -Rud "@$SOURCE_DATE_EPOCH")"
 } | zip changelog
 GOARCH=$ARCH GO=$GO scripts/copyright.sh >"$STAGE/copyright"

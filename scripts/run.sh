@@ -24,7 +24,7 @@ tries=0
 until bin/pushctl stats >/dev/null 2>&1; do
 	tries=$((tries + 1))
 	if ! kill -0 $node 2>/dev/null || [ $tries -gt 50 ]; then
-		echo "the node does not answer; is another one running? (ss -ltn | grep 740)" >&2
+		echo "the node is not responding; is another one running? (ss -ltn | grep 740)" >&2
 		exit 1
 	fi
 	sleep 0.1

@@ -15,11 +15,11 @@ priority: optional
 maintainer: ${MAINTAINER}
 homepage: ${HOMEPAGE}
 description: |-
-  push gateway with knobs that can be turned while it runs
-  pushd delivers messages to very many WebSocket, server-sent events, stream
-  and long-poll connections, and says which of them are slow, and why. keeper
-  holds the settings of a fleet, changes them in steps and takes them back when
-  a guard breaks. pushctl shows and steers both.
+  push gateway for WebSocket and SSE, configurable at runtime
+  pushd delivers messages to large numbers of WebSocket, server-sent events,
+  HTTP stream and long-poll connections, and reports which are slow and why.
+  keeper stores a fleet's settings, rolls out changes in steps and rolls them
+  back when a guard fails. pushctl is the command-line tool for both.
 license: Apache-2.0
 depends:
   - systemd

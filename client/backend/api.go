@@ -169,7 +169,7 @@ func call[T any](ctx context.Context, a *API, r request) (result T, _ error) {
 	address := a.node + "/v1"
 	for _, segment := range r.path {
 		if segment == "" {
-			return result, errors.New("the name of a user, group or job must not be empty")
+			return result, errors.New("the user, group or job name must not be empty")
 		}
 		address += "/" + strings.ReplaceAll(url.PathEscape(segment), ".", "%2E") // or ".." would name another route
 	}

@@ -51,7 +51,7 @@ func VerifyWebhook(secrets string, header http.Header, body []byte) (Webhook, er
 		text, ok := strings.CutPrefix(secret, "whsec_")
 		key, err := base64.StdEncoding.DecodeString(text)
 		if !ok || err != nil || len(key) < 24 {
-			return Webhook{}, errors.New("a webhook secret is whsec_ and the base64 of at least 24 bytes")
+			return Webhook{}, errors.New("invalid webhook secret: expected whsec_ followed by at least 24 bytes in base64")
 		}
 		want := []byte("v1," + base64.StdEncoding.EncodeToString(mac(key, []byte(id+"."+timestamp+"."), body)))
 		for signature := range strings.FieldsSeq(header.Get("webhook-signature")) {
@@ -59,10 +59,10 @@ func VerifyWebhook(secrets string, header http.Header, body []byte) (Webhook, er
 		}
 	}
 	if !signed {
-		return Webhook{}, errors.New("the webhook's signature matches no secret: check the secret, and pass the body unchanged")
+		return Webhook{}, errors.New("the webhook's signature does not match any secret: check the secret, and pass the body unchanged")
 	}
 	if seconds, err := strconv.ParseInt(timestamp, 10, 64); err != nil || time.Since(time.Unix(seconds, 0)).Abs() > tolerance {
-		return Webhook{}, errors.New("the webhook's timestamp is more than 5 minutes from now: check the clocks")
+		return Webhook{}, errors.New("the webhook's timestamp differs from the current time by more than 5 minutes: check the clocks")
 	}
 	var envelope struct{ Data Webhook }
 	if err := json.Unmarshal(body, &envelope); err != nil {

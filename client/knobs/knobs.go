@@ -70,7 +70,7 @@ type Knobs struct {
 // is in force, whether or not a keeper answers.
 func Bind(settings any, o Options) (*Knobs, error) {
 	if len(o.Keepers) == 0 {
-		return nil, errors.New("knobs: name at least one keeper in Options.Keepers")
+		return nil, errors.New("knobs: set at least one keeper in Options.Keepers")
 	}
 	k := &Knobs{registry: knob.NewRegistry(), keepers: keeperapi.NewClient(o.Keepers, keeperapi.ClientOptions{Token: o.Token, TLS: o.TLS})}
 	err := knob.Bind(k.registry, settings)

@@ -120,7 +120,7 @@ func (p *Publisher) Send(ctx context.Context, m Message) (Result, error) {
 func (p *Publisher) Queue(ctx context.Context, m Message, done func(Result, error)) error {
 	data, err := json.Marshal(m.Data)
 	if err != nil {
-		return fmt.Errorf("data of a message: %w", err)
+		return fmt.Errorf("encode message data: %w", err)
 	}
 	select {
 	case p.room <- struct{}{}:

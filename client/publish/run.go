@@ -60,7 +60,7 @@ func (p *Publisher) giveUp(why error) {
 	old := slices.Clone(p.waiting[:n])
 	p.mu.Unlock()
 	for _, m := range old {
-		p.settle(m, Result{}, &Error{"unreachable", fmt.Sprintf("no node has taken it for %v: %v", patience, why)})
+		p.settle(m, Result{}, &Error{"unreachable", fmt.Sprintf("no node accepted the message within %v: %v", patience, why)})
 	}
 }
 
@@ -128,7 +128,7 @@ func refusal(response *http.Response) error {
 
 // answers reads what became of each message. It returns an error if some were not answered.
 func (p *Publisher) answers(r io.Reader, batch []*message) error {
-	why := errors.New("the answer has ended early")
+	why := errors.New("the response ended unexpectedly")
 	left := len(batch)
 	in := bufio.NewReader(r)
 	for {
@@ -153,7 +153,7 @@ func (p *Publisher) answers(r io.Reader, batch []*message) error {
 			left--
 			p.settle(batch[a.Line-1], Result{}, &Error{a.Code, a.Error})
 		case a.Dropped["draining"]+a.Dropped["store"] > 0:
-			why = errors.New("the node stops, or cannot store") // who had it does not get it again
+			why = errors.New("the node is shutting down or cannot store the message") // who had it does not get it again
 		case a.Pending > 0 && batch[a.Line-1].store:
 			why = errors.New("the store has not confirmed the message")
 		default:

@@ -11,8 +11,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page, job: pushd, instance: "gw-1:7401", reason: handshake_backlog}
             exp_annotations:
-              summary: "gw-1:7401 has the problem handshake_backlog"
-              runbook: "pushctl status describes the problem and names the next command"
+              summary: "gw-1:7401 reports the problem handshake_backlog"
+              runbook: "pushctl status describes the problem and suggests the next command"
               runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
   - name: PushfleetNodeProblem is silent
     interval: 10s
@@ -32,8 +32,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket, job: pushd, instance: "gw-1:7401", reason: link_slow}
             exp_annotations:
-              summary: "gw-1:7401 has the problem link_slow"
-              runbook: "pushctl status describes the problem and names the next command"
+              summary: "gw-1:7401 reports the problem link_slow"
+              runbook: "pushctl status describes the problem and suggests the next command"
               runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
   - name: PushfleetNodeWarning is silent
     interval: 10s
@@ -122,7 +122,7 @@ tests:
           - exp_labels: {severity: page, job: pushd}
             exp_annotations:
               summary: "a replica of the message store is not in sync, so one more failure stops the store"
-              runbook: "pushctl store names the replica; check its node, its disk and port 7406"
+              runbook: "pushctl store shows which replica; check its node, its disk and port 7406"
               runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-cannot-be-stored"
   - name: PushfleetStoreNoSpareReplica is silent
     interval: 10s

@@ -142,7 +142,7 @@ tests:
           - exp_labels: {severity: page, job: keeper, group: shop, instance: "k1:7410"}
             exp_annotations:
               summary: "the keeper on k1:7410 has no leader, so knobs cannot be changed"
-              runbook: "pushctl keeper status shows the missing members; use keeper recover only if a majority is lost for good"
+              runbook: "pushctl keeper status shows the missing members; use keeper recover only if a majority is permanently lost"
               runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#keepers"
   - name: PushfleetNoLeader is silent
     interval: 10s
@@ -163,7 +163,7 @@ tests:
           - exp_labels: {severity: ticket, job: keeper}
             exp_annotations:
               summary: "a keeper is down"
-              runbook: "pushctl keeper status names it; another failure may lose the majority"
+              runbook: "pushctl keeper status shows which keeper; another failure may break the quorum"
               runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#keepers"
   - name: PushfleetKeeperDown is silent
     interval: 10s
@@ -184,7 +184,7 @@ tests:
           - exp_labels: {severity: ticket, job: keeper}
             exp_annotations:
               summary: "the keepers have elected 6 leaders in 10 min"
-              runbook: "pushctl keeper status; slow disks and lost packets are the usual reasons"
+              runbook: "pushctl keeper status shows the current leader; the usual causes are slow disks and packet loss"
               runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#keepers"
   - name: PushfleetElections is silent
     interval: 10s
@@ -229,7 +229,7 @@ tests:
           - exp_labels: {severity: ticket, job: keeper, group: shop, instance: "k1:7410"}
             exp_annotations:
               summary: "one write to the keeper's log takes 200ms on k1:7410"
-              runbook: "pushctl keeper transfer gives the leadership to a member with a better disk"
+              runbook: "pushctl keeper transfer moves the leadership to another keeper; choose one with a faster disk"
               runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#keepers"
   - name: PushfleetKeeperDiskSlow is silent
     interval: 10s
@@ -251,8 +251,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket, job: keeper, group: shop, instance: "k1:7410"}
             exp_annotations:
-              summary: "the keeper on k1:7410 has 51856 entries beyond its last snapshot"
-              runbook: "pushctl keeper snapshot tries one now and says why it fails"
+              summary: "the keeper on k1:7410 has 51856 log entries since its last snapshot"
+              runbook: "pushctl keeper snapshot takes a snapshot now, or shows why it fails"
               runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#keepers"
   - name: PushfleetSnapshotsFail is silent
     interval: 10s

@@ -11,8 +11,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page, job: pushd, group: shop, instance: "gw-1:7401"}
             exp_annotations:
-              summary: "a full listen queue of gw-1:7401 has lost 11 connections"
-              runbook: "pushctl doctor says which of somaxconn and backlog to raise; pushctl knob set accept.rate_max spreads a storm"
+              summary: "a full listen queue of gw-1:7401 has dropped 11 connections"
+              runbook: "pushctl doctor shows whether to raise somaxconn or the backlog; pushctl knob set accept.rate_max spreads out a reconnect storm"
               runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
   - name: PushfleetListenOverflows is silent
     interval: 10s
@@ -54,7 +54,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page, job: pushd, instance: "gw-1:7401"}
             exp_annotations:
-              summary: "gw-1:7401 accepts 6k connections a minute"
+              summary: "gw-1:7401 accepts 6k connections per minute"
               runbook: "pushctl closed shows why clients disconnected; pushctl knob set accept.rate_max slows their reconnects"
               runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
   - name: PushfleetReconnectStorm is silent
@@ -101,7 +101,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket, job: pushd, instance: "gw-1:7401"}
             exp_annotations:
-              summary: "goroutines of gw-1:7401 wait up to 235ms for a processor"
+              summary: "goroutines of gw-1:7401 wait up to 235ms for a CPU"
               runbook: "pushctl rec show --fields cpu.runnable,stall.cpu shows whether the machine or the process is overloaded"
               runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
   - name: PushfleetSchedulerLatency is silent

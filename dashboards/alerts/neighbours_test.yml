@@ -12,7 +12,7 @@ tests:
           - exp_labels: {severity: page, job: pushd, instance: "gw-1:7401"}
             exp_annotations:
               summary: "gw-1:7401 cannot reach another node, so that node's users miss its messages"
-              runbook: "pushctl stats names the node; check that it is running and that its port 7405 is reachable"
+              runbook: "pushctl stats shows which node; check that it is running and that its port 7405 is reachable"
               runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-are-late-or-dropped"
   - name: PushfleetLinkSilent is silent
     interval: 10s
@@ -97,7 +97,7 @@ tests:
           - exp_labels: {severity: page, job: pushd, instance: "gw-1:7401", reason: store_unavailable}
             exp_annotations:
               summary: "gw-1:7401 cannot write or read stored messages"
-              runbook: "pushctl stats names the cause; check the nodes with --inbox, or the NATS servers, and their disks"
+              runbook: "pushctl stats shows the cause; check the nodes with --inbox, or the NATS servers, and their disks"
               runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-cannot-be-stored"
   - name: PushfleetStoreUnavailable is silent
     interval: 10s
@@ -117,7 +117,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket, job: pushd, instance: "gw-1:7401", reason: store_damaged}
             exp_annotations:
-              summary: "the store of gw-1:7401 has the problem store_damaged"
+              summary: "the store of gw-1:7401 reports the problem store_damaged"
               runbook: "pushctl stats describes the problem and what to do"
               runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-cannot-be-stored"
   - name: PushfleetStoreNeedsAttention is silent

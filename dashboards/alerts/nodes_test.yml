@@ -53,7 +53,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page, job: pushd, group: shop, instance: "gw-1:7401"}
             exp_annotations:
-              summary: "gw-1:7401 does not answer its scrapes"
+              summary: "gw-1:7401 is not responding to scrapes"
               runbook: "pushctl nodes shows whether the keepers still reach it; then read journalctl -u pushd on the machine"
               runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
   - name: PushfleetNodeDown is silent
@@ -97,7 +97,7 @@ tests:
           - exp_labels: {severity: page, job: pushd, group: shop, instance: "gw-1:7401"}
             exp_annotations:
               summary: "gw-1:7401 is running but not ready for connections"
-              runbook: "pushctl stats --node ADDR says why"
+              runbook: "pushctl stats --node ADDR shows the reason"
               runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
   - name: PushfleetNodeNotReady is silent
     interval: 10s
@@ -184,7 +184,7 @@ tests:
           - exp_labels: {severity: ticket, job: pushd, group: shop, instance: "gw-1:7401"}
             exp_annotations:
               summary: "the recorder on gw-1:7401 is paused"
-              runbook: "pushctl rec status says why; usually the disk is full"
+              runbook: "pushctl rec status shows the reason; usually the disk is full"
               runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
   - name: PushfleetRecorderPaused is silent
     interval: 10s

@@ -12,7 +12,7 @@ groups:
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} does not answer its scrapes"
+          summary: "{{ $labels.instance }} is not responding to scrapes"
           runbook: "pushctl nodes shows whether the keepers still reach it; then read journalctl -u pushd on the machine"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
       - alert: PushfleetNodeDead
@@ -29,23 +29,23 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} is running but not ready for connections"
-          runbook: "pushctl stats --node ADDR says why"
+          runbook: "pushctl stats --node ADDR shows the reason"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
       - alert: PushfleetNodeProblem
         expr: pushd_problem{reason=~"connections_full|message_memory_low|handshake_backlog|nats_unreachable|certificate_expired"} > 0
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} has the problem {{ $labels.reason }}"
-          runbook: "pushctl status describes the problem and names the next command"
+          summary: "{{ $labels.instance }} reports the problem {{ $labels.reason }}"
+          runbook: "pushctl status describes the problem and suggests the next command"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
       - alert: PushfleetNodeWarning
         expr: pushd_problem{reason=~"link_slow|flooding|backend_slow|drain_forgotten"} > 0
         for: 2m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} has the problem {{ $labels.reason }}"
-          runbook: "pushctl status describes the problem and names the next command"
+          summary: "{{ $labels.instance }} reports the problem {{ $labels.reason }}"
+          runbook: "pushctl status describes the problem and suggests the next command"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
       - alert: PushfleetNodeRestarts
         expr: changes(process_start_time_seconds{job=~"pushd|keeper"}[15m]) > 2
@@ -76,7 +76,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "the recorder on {{ $labels.instance }} is paused"
-          runbook: "pushctl rec status says why; usually the disk is full"
+          runbook: "pushctl rec status shows the reason; usually the disk is full"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
 
   - name: pushfleet-neighbours
@@ -87,7 +87,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} cannot reach another node, so that node's users miss its messages"
-          runbook: "pushctl stats names the node; check that it is running and that its port 7405 is reachable"
+          runbook: "pushctl stats shows which node; check that it is running and that its port 7405 is reachable"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-are-late-or-dropped"
       - alert: PushfleetInboxRefuses
         expr: rate(pushd_inbox_refused_total[1m]) > 0
@@ -103,14 +103,14 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} cannot write or read stored messages"
-          runbook: "pushctl stats names the cause; check the nodes with --inbox, or the NATS servers, and their disks"
+          runbook: "pushctl stats shows the cause; check the nodes with --inbox, or the NATS servers, and their disks"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-cannot-be-stored"
       - alert: PushfleetStoreNeedsAttention
         expr: pushd_problem{reason=~"store_damaged|erase_failed|store_slow|store_disk_low|store_not_forwarded|nats_payload|retention_pending"} > 0
         for: 2m
         labels: {severity: ticket}
         annotations:
-          summary: "the store of {{ $labels.instance }} has the problem {{ $labels.reason }}"
+          summary: "the store of {{ $labels.instance }} reports the problem {{ $labels.reason }}"
           runbook: "pushctl stats describes the problem and what to do"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-cannot-be-stored"
       - alert: PushfleetStoreNoSpareReplica
@@ -119,7 +119,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "a replica of the message store is not in sync, so one more failure stops the store"
-          runbook: "pushctl store names the replica; check its node, its disk and port 7406"
+          runbook: "pushctl store shows which replica; check its node, its disk and port 7406"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-cannot-be-stored"
       - alert: PushfleetStoreDiskFull
         expr: pushd_problem{reason="store_disk_failed"} > 0
@@ -191,7 +191,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "new messages on {{ $labels.instance }} wait {{ $value | humanizeDuration }}"
-          runbook: "pushctl top --by wait; pushctl rec at TIME shows the machine at that moment"
+          runbook: "pushctl top --by wait lists the slowest connections; pushctl rec at TIME shows the machine's state at that time"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-are-late-or-dropped"
       - alert: PushfleetNeverDrains
         expr: >
@@ -200,7 +200,7 @@ groups:
         for: 5m
         labels: {severity: page}
         annotations:
-          summary: "the queues of {{ $labels.instance }} grow by {{ $value | humanize }} messages a second and do not drain"
+          summary: "the queues of {{ $labels.instance }} grow by {{ $value | humanize }} messages per second and do not drain"
           runbook: "pushctl top --by drain lists the growing queues; pushctl knob explain queue.messages_max shows their limit"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-are-late-or-dropped"
       - alert: PushfleetTimeToCap
@@ -220,7 +220,7 @@ groups:
         for: 2m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $value }} connections of {{ $labels.instance }}, over 5 %, are above the soft limit of their queue"
+          summary: "{{ $value }} connections of {{ $labels.instance }} (more than 5 %) are above the soft limit of their queue"
           runbook: "pushctl top --by queued lists them; if they read as fast as before, check pushctl stats for bursts from the publisher"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-are-late-or-dropped"
       - alert: PushfleetDrops
@@ -229,15 +229,15 @@ groups:
         for: 1m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} drops {{ $value | humanize }} messages a second: {{ $labels.reason }}"
-          runbook: "pushctl status names the command for the reason; pushctl top --by drops lists open connections with drops; pushctl closed --reason slow lists closed ones"
+          summary: "{{ $labels.instance }} drops {{ $value | humanize }} messages per second: {{ $labels.reason }}"
+          runbook: "pushctl status suggests a command for this drop reason; pushctl top --by drops lists open connections with drops; pushctl closed --reason slow lists closed connections"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-are-late-or-dropped"
       - alert: PushfleetSlowCloses
         expr: sum by (job, instance) (rate(pushd_closed_total{reason=~"slow|memory"}[1m])) > 1
         for: 1m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} closes {{ $value | humanize }} slow readers a second"
+          summary: "{{ $labels.instance }} closes {{ $value | humanize }} slow readers per second"
           runbook: "pushctl closed --reason slow shows how far behind they were"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-are-late-or-dropped"
       - alert: PushfleetSlowDelivery
@@ -263,8 +263,8 @@ groups:
         for: 30s
         labels: {severity: page}
         annotations:
-          summary: "a full listen queue of {{ $labels.instance }} has lost {{ $value | humanize }} connections"
-          runbook: "pushctl doctor says which of somaxconn and backlog to raise; pushctl knob set accept.rate_max spreads a storm"
+          summary: "a full listen queue of {{ $labels.instance }} has dropped {{ $value | humanize }} connections"
+          runbook: "pushctl doctor shows whether to raise somaxconn or the backlog; pushctl knob set accept.rate_max spreads out a reconnect storm"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
       - alert: PushfleetStandstill
         expr: rate(pushd_standstill_seconds_total[1m]) > 0.05
@@ -282,7 +282,7 @@ groups:
         for: 30s
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} accepts {{ $value | humanize }} connections a minute"
+          summary: "{{ $labels.instance }} accepts {{ $value | humanize }} connections per minute"
           runbook: "pushctl closed shows why clients disconnected; pushctl knob set accept.rate_max slows their reconnects"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
       - alert: PushfleetGarbage
@@ -300,7 +300,7 @@ groups:
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: "goroutines of {{ $labels.instance }} wait up to {{ $value | humanizeDuration }} for a processor"
+          summary: "goroutines of {{ $labels.instance }} wait up to {{ $value | humanizeDuration }} for a CPU"
           runbook: "pushctl rec show --fields cpu.runnable,stall.cpu shows whether the machine or the process is overloaded"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
 
@@ -378,7 +378,7 @@ groups:
         for: 1m
         labels: {severity: ticket}
         annotations:
-          summary: "the tee of {{ $labels.instance }} is dropping {{ $value | humanize }} records a second"
+          summary: "the tee of {{ $labels.instance }} is dropping {{ $value | humanize }} records per second"
           runbook: "pushctl tee status shows the reason and the reader; its results are unreliable, so use a smaller sample or stop it"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#knobs-and-experiments"
       - alert: PushfleetTeeForgotten
@@ -409,7 +409,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "the keeper on {{ $labels.instance }} has no leader, so knobs cannot be changed"
-          runbook: "pushctl keeper status shows the missing members; use keeper recover only if a majority is lost for good"
+          runbook: "pushctl keeper status shows the missing members; use keeper recover only if a majority is permanently lost"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#keepers"
       - alert: PushfleetKeeperDown
         expr: up{job="keeper"} == 0 or max by (job) (keeper_members{state="failing"}) > 0
@@ -417,14 +417,14 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "a keeper is down{{ with $labels.instance }}: {{ . }}{{ end }}"
-          runbook: "pushctl keeper status names it; another failure may lose the majority"
+          runbook: "pushctl keeper status shows which keeper; another failure may break the quorum"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#keepers"
       - alert: PushfleetElections
         expr: sum by (job) (increase(keeper_elections_total{job="keeper"}[10m])) > 3
         labels: {severity: ticket}
         annotations:
           summary: "the keepers have elected {{ $value | humanize }} leaders in 10 min"
-          runbook: "pushctl keeper status; slow disks and lost packets are the usual reasons"
+          runbook: "pushctl keeper status shows the current leader; the usual causes are slow disks and packet loss"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#keepers"
       - alert: PushfleetKeeperDisk
         expr: keeper_disk_waiting == 1 or increase(keeper_log_append_failures_total[5m]) > 0 or keeper_disk_free_bytes < 268435456
@@ -440,7 +440,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "one write to the keeper's log takes {{ $value | humanizeDuration }} on {{ $labels.instance }}"
-          runbook: "pushctl keeper transfer gives the leadership to a member with a better disk"
+          runbook: "pushctl keeper transfer moves the leadership to another keeper; choose one with a faster disk"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#keepers"
       - alert: PushfleetSnapshotsFail
         # One is due after 8192 entries.
@@ -448,6 +448,6 @@ groups:
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "the keeper on {{ $labels.instance }} has {{ $value }} entries beyond its last snapshot"
-          runbook: "pushctl keeper snapshot tries one now and says why it fails"
+          summary: "the keeper on {{ $labels.instance }} has {{ $value }} log entries since its last snapshot"
+          runbook: "pushctl keeper snapshot takes a snapshot now, or shows why it fails"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#keepers"

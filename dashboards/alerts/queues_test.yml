@@ -34,7 +34,7 @@ tests:
           - exp_labels: {severity: page, job: pushd, group: shop, instance: "gw-1:7401"}
             exp_annotations:
               summary: "new messages on gw-1:7401 wait 6s"
-              runbook: "pushctl top --by wait; pushctl rec at TIME shows the machine at that moment"
+              runbook: "pushctl top --by wait lists the slowest connections; pushctl rec at TIME shows the machine's state at that time"
               runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-are-late-or-dropped"
   - name: PushfleetWait is silent
     interval: 10s
@@ -56,7 +56,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page, job: pushd, instance: "gw-1:7401"}
             exp_annotations:
-              summary: "the queues of gw-1:7401 grow by 10 messages a second and do not drain"
+              summary: "the queues of gw-1:7401 grow by 10 messages per second and do not drain"
               runbook: "pushctl top --by drain lists the growing queues; pushctl knob explain queue.messages_max shows their limit"
               runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-are-late-or-dropped"
   - name: PushfleetNeverDrains is silent
@@ -103,7 +103,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket, job: pushd, instance: "gw-1:7401"}
             exp_annotations:
-              summary: "60 connections of gw-1:7401, over 5 %, are above the soft limit of their queue"
+              summary: "60 connections of gw-1:7401 (more than 5 %) are above the soft limit of their queue"
               runbook: "pushctl top --by queued lists them; if they read as fast as before, check pushctl stats for bursts from the publisher"
               runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-are-late-or-dropped"
   - name: PushfleetManyNearTheirLimit is silent
@@ -126,8 +126,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket, job: pushd, instance: "gw-1:7401", reason: overflow}
             exp_annotations:
-              summary: "gw-1:7401 drops 2 messages a second: overflow"
-              runbook: "pushctl status names the command for the reason; pushctl top --by drops lists open connections with drops; pushctl closed --reason slow lists closed ones"
+              summary: "gw-1:7401 drops 2 messages per second: overflow"
+              runbook: "pushctl status suggests a command for this drop reason; pushctl top --by drops lists open connections with drops; pushctl closed --reason slow lists closed connections"
               runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-are-late-or-dropped"
   - name: PushfleetDrops is silent
     interval: 10s
@@ -149,7 +149,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket, job: pushd, instance: "gw-1:7401"}
             exp_annotations:
-              summary: "gw-1:7401 closes 2 slow readers a second"
+              summary: "gw-1:7401 closes 2 slow readers per second"
               runbook: "pushctl closed --reason slow shows how far behind they were"
               runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-are-late-or-dropped"
   - name: PushfleetSlowCloses is silent

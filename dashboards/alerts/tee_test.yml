@@ -12,7 +12,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket, job: pushd, instance: "gw-1:7401"}
             exp_annotations:
-              summary: "the tee of gw-1:7401 is dropping 10 records a second"
+              summary: "the tee of gw-1:7401 is dropping 10 records per second"
               runbook: "pushctl tee status shows the reason and the reader; its results are unreliable, so use a smaller sample or stop it"
               runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#knobs-and-experiments"
   - name: PushfleetTapDropping is silent

@@ -10,12 +10,12 @@ func appsBoard() *board {
 	}
 	b.head("Traffic")
 	b.add(8, height, graph("Connections", look{unit: "short", stack: true}, level("pushd_app_connections")))
-	b.add(8, height, graph("Published per second", look{unit: "short", stack: true, about: "pushctl top tokens names the publishers."}, rate("pushd_app_published_total")))
+	b.add(8, height, graph("Published per second", look{unit: "short", stack: true, about: "pushctl top tokens lists the publishers."}, rate("pushd_app_published_total")))
 	b.add(8, height, graph("Delivered per second", look{unit: "short", stack: true}, rate("pushd_app_delivered_total")))
 
 	b.head("Drops and limits")
 	b.add(12, height, graph("Dropped per second", look{unit: "short", soft: 1}, rate("pushd_app_dropped_total")))
-	b.add(12, height, graph("Refused per second by limit", look{unit: "short", soft: 1, about: "Connections and messages, by the application's knob that was exceeded."},
+	b.add(12, height, graph("Refused per second by limit", look{unit: "short", soft: 1, about: "Refused connections and messages, by the application limit (knob) that was exceeded."},
 		line{`sum by (application, knob) (rate(pushd_app_refused_total$S[$__rate_interval]))`, "{{application}} {{knob}}"}))
 
 	b.head("Back ends")

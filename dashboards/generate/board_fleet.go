@@ -2,48 +2,48 @@ package main
 
 // fleetBoard answers: are all nodes well, and which one is not?
 func fleetBoard() *board {
-	b := newBoard("fleet", "Fleet", "All nodes at a glance: what is served, what waits, what is lost, and where.", "pushd_build_info")
+	b := newBoard("fleet", "Fleet", "Overview of all nodes: traffic, queues and dropped messages.", "pushd_build_info")
 	nodeChanges(b)
 	// A node that is down has no metrics, so the total counts the scrape targets of the jobs that have nodes.
 	const ready, total = `(sum(pushd_ready$S) or vector(0))`, `count(up$S and on (job) last_over_time(pushd_build_info$G[1h]))`
 	b.add(6, statHeight, figure("Nodes ready", look{about: "Nodes that accept new connections."}, ready))
 	b.add(6, statHeight, figure("Nodes in total", look{about: "Scrape targets, including those that are down."}, total))
-	b.add(6, statHeight, figure("Nodes not ready", look{warn: []float64{1, 2}, about: "Down, starting or draining. pushctl status names them."}, total+` - `+ready))
-	b.add(6, statHeight, figure("Problems", look{warn: []float64{1, 5}, about: "As the nodes report them. pushctl status describes them."}, `sum(pushd_problem$S) or vector(0)`))
+	b.add(6, statHeight, figure("Nodes not ready", look{warn: []float64{1, 2}, about: "Down, starting or draining. pushctl status lists them."}, total+` - `+ready))
+	b.add(6, statHeight, figure("Problems", look{warn: []float64{1, 5}, about: "Problems reported by the nodes. pushctl status describes them."}, `sum(pushd_problem$S) or vector(0)`))
 	b.add(5, statHeight, figure("Connections", look{unit: "short"}, `sum(pushd_connections$S)`))
 	b.add(5, statHeight, figure("Delivered per second", look{unit: "short"}, `sum(rate(pushd_delivered_total$S[$__rate_interval]))`))
-	b.add(5, statHeight, figure("Dropped per second", look{unit: "short", warn: []float64{0.1, 10}, decimals: 2, about: "Messages that reached no connection. pushctl top --by drops names the connections."},
+	b.add(5, statHeight, figure("Dropped per second", look{unit: "short", warn: []float64{0.1, 10}, decimals: 2, about: "Messages that reached no connection. pushctl top --by drops lists the connections."},
 		`sum(rate(pushd_dropped_total$S[$__rate_interval]))`))
-	b.add(5, statHeight, figure("Oldest queued message", look{unit: "s", warn: []float64{1, 5}, decimals: 3, about: "The worst node. pushctl top --by wait says for whom it waits."}, `max(pushd_queued_oldest_seconds$S)`))
-	b.add(4, statHeight, figure("Knob drift", look{warn: []float64{1, 5}, about: "Knobs that differ from what the keepers want. See pushctl knob drift."}, `sum(pushd_knob_drift$S)`))
+	b.add(5, statHeight, figure("Oldest queued message", look{unit: "s", warn: []float64{1, 5}, decimals: 3, about: "On the worst node. pushctl top --by wait lists the affected connections."}, `max(pushd_queued_oldest_seconds$S)`))
+	b.add(4, statHeight, figure("Knob drift", look{warn: []float64{1, 5}, about: "Knobs that differ from the keepers' values. See pushctl knob drift."}, `sum(pushd_knob_drift$S)`))
 
 	b.head("Traffic")
 	b.add(8, height, graph("Connections by node", look{unit: "short", stack: true}, line{`sum by (instance) (pushd_connections$S)`, nodeName}))
 	b.add(8, height, graph("Delivered per second by node", look{unit: "short", stack: true}, line{`sum by (instance) (rate(pushd_delivered_total$S[$__rate_interval]))`, nodeName}))
-	b.add(8, height, graph("Published and received per second", look{unit: "short", about: "Absent: sends to a user without a connection."},
+	b.add(8, height, graph("Published and received per second", look{unit: "short", about: "Absent: messages sent to a user without a connection."},
 		line{`sum(rate(pushd_published_total$S[$__rate_interval]))`, "published"},
 		line{`sum(rate(pushd_absent_total$S[$__rate_interval]))`, "to absent users"},
 		line{`sum(rate(pushd_received_total$S[$__rate_interval]))`, "received from clients"}))
 
 	b.head("Latency and reliability")
-	b.add(8, height, graph("Delivery latency", look{unit: "s", log: true, about: "From the server API having read a message to the socket having it, over all nodes."},
+	b.add(8, height, graph("Delivery latency", look{unit: "s", log: true, about: "Time from reading a message at the server API to writing it to the socket, across all nodes."},
 		quantiles("pushd_deliver_latency_seconds", "$S")...))
 	b.add(8, height, graph("Oldest queued message by node", look{unit: "s", soft: 1}, line{`pushd_queued_oldest_seconds$S`, nodeName}))
-	b.add(8, height, graph("Delivered within 1 s", look{unit: "percentunit", percent: true, about: "Share of delivered messages; messages that still wait are not in it."},
+	b.add(8, height, graph("Delivered within 1 s", look{unit: "percentunit", percent: true, about: "Share of delivered messages. Messages that are still queued are not counted."},
 		line{`sum(rate(pushd_deliver_latency_seconds_bucket{$s,le=~"1|1.0"}[$__rate_interval])) / clamp_min(sum(rate(pushd_deliver_latency_seconds_count$S[$__rate_interval])), 1e-9)`, "within 1 s"}))
 
 	b.head("Drops, connects and disconnects")
 	b.add(8, height, graph("Dropped per second by reason", look{unit: "short", soft: 1, stack: true}, dropped()))
 	b.add(8, height, graph("Closed per second by reason", look{unit: "short", stack: true}, closed()))
-	b.add(8, height, graph("Accepted per second by node", look{unit: "short", stack: true, about: "A reconnect storm is seen here first."}, line{`sum by (instance) (rate(pushd_accepted_total$S[$__rate_interval]))`, nodeName}))
+	b.add(8, height, graph("Accepted per second by node", look{unit: "short", stack: true, about: "A reconnect storm shows up here first."}, line{`sum by (instance) (rate(pushd_accepted_total$S[$__rate_interval]))`, nodeName}))
 
 	b.head("Links, store and back ends")
 	b.add(8, height, linkWait())
 	b.add(8, height, storedMessages())
-	b.add(8, height, graph("Longest wait for a back end", look{unit: "s", soft: 1, about: "The oldest event that --events-url has not taken."}, line{`pushd_events_oldest_seconds$S`, nodeName}))
+	b.add(8, height, graph("Longest wait for a back end", look{unit: "s", soft: 1, about: "Age of the oldest event that the back end (--events-url) has not accepted."}, line{`pushd_events_oldest_seconds$S`, nodeName}))
 
 	b.head("Resource use")
-	b.add(8, height, graph("CPU by node", look{unit: "short", about: "Cores in use by the process. CPU alone does not say whether a node is busy: see the run queue in Runtime and kernel."},
+	b.add(8, height, graph("CPU by node", look{unit: "short", about: "Cores in use by the process. CPU alone does not show whether a node is busy: see the run queue in Runtime and kernel."},
 		line{`rate(pushd_cpu_user_seconds_total$S[$__rate_interval]) + rate(pushd_cpu_system_seconds_total$S[$__rate_interval])`, nodeName}))
 	b.add(8, height, graph("Memory by node", look{unit: "bytes", about: "Proportional set size."}, line{`pushd_memory_pss_bytes$S`, nodeName}))
 	b.add(8, height, graph("Memory per connection", look{unit: "bytes"}, line{`pushd_memory_per_connection_bytes$S`, nodeName}))
@@ -83,7 +83,7 @@ func nodeChanges(b *board) {
 	if b.name != "tee" { // an experiment changes its shadow's knobs every few seconds
 		changed += ` unless on (job, instance) pushd_shadow$S == 1`
 	}
-	b.knobChanges(changed, "knobs changed on {{node_name}}", "pushctl knob history NAME says who and why")
+	b.knobChanges(changed, "knobs changed on {{node_name}}", "pushctl knob history NAME shows who changed a knob and why")
 	b.mark("upgrades", "blue", `changes(pushd_upgrades_total$S[1m]) > 0`, "{{node_name}} was upgraded", "pushctl timeline shows the versions and who started it")
 }
 

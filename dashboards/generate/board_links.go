@@ -4,7 +4,7 @@ package main
 func linksBoard() *board {
 	b := newBoard("links", "Links and partitions", "Traffic between nodes, and each node's share of the users and groups.", "pushd_build_info")
 	nodeChanges(b)
-	b.add(6, statHeight, figure("Links down", look{warn: []float64{1, 2}, about: "Each direction counts once. pushctl status names the nodes."}, `sum(pushd_links_silent$S)`))
+	b.add(6, statHeight, figure("Links down", look{warn: []float64{1, 2}, about: "Each direction counts once. pushctl status lists the nodes."}, `sum(pushd_links_silent$S)`))
 	b.add(6, statHeight, figure("Longest wait on a link", look{unit: "s", warn: []float64{0.1, 1}}, `max(pushd_links_oldest_seconds$S)`))
 	b.add(6, statHeight, figure("Records lost per second", look{unit: "short", warn: []float64{0.01, 1}, decimals: 2}, `sum(rate(pushd_links_lost_total$S[$__rate_interval]))`))
 	b.add(6, statHeight, figure("Nodes that own partitions", look{}, `sum(pushd_partitions_owned$S > bool 0)`))
@@ -16,7 +16,7 @@ func linksBoard() *board {
 	b.add(8, height, graph("Records sent per second", look{unit: "short", stack: true, about: "A record is a message, a request or a response."},
 		line{`rate(pushd_links_sent_total$S[$__rate_interval])`, nodeName}))
 	b.add(8, height, graph("Frames retransmitted per second", look{unit: "short", soft: 1}, line{`rate(pushd_links_again_total$S[$__rate_interval])`, nodeName}))
-	b.add(8, height, graph("Records lost per second", look{unit: "short", soft: 1, about: "Discarded because the other node did not answer."},
+	b.add(8, height, graph("Records lost per second", look{unit: "short", soft: 1, about: "Discarded because the other node did not respond."},
 		line{`rate(pushd_links_lost_total$S[$__rate_interval])`, nodeName}))
 
 	b.head("Partitions")
@@ -29,6 +29,6 @@ func linksBoard() *board {
 }
 
 func linkWait() object {
-	return graph("Longest wait on a link", look{unit: "s", soft: 1, about: "The age of the oldest record on any link of a node. pushctl stats names the link."},
+	return graph("Longest wait on a link", look{unit: "s", soft: 1, about: "The age of the oldest record on any link of a node. pushctl stats shows which link."},
 		line{`pushd_links_oldest_seconds$S`, nodeName})
 }

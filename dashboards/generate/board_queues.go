@@ -2,7 +2,7 @@ package main
 
 // queuesBoard is about what waits: how much, how long, and how it will end.
 func queuesBoard() *board {
-	b := newBoard("queues", "Queues", "What waits for clients that read slowly: level, wait, drain, and what is dropped at the end.", "pushd_build_info")
+	b := newBoard("queues", "Queues", "Messages queued for slow clients: queue length, wait time, drain time and drops.", "pushd_build_info")
 	nodeChanges(b)
 	const hour = "3600"
 	wait := `pushd_queued_messages$S / ignoring (window) clamp_min(pushd_delivered_rate{$s,window="10s"}, 1)`
@@ -11,10 +11,10 @@ func queuesBoard() *board {
 
 	b.add(4, statHeight, figure("Queued messages", look{unit: "short"}, `sum(pushd_queued_messages$S)`))
 	b.add(4, statHeight, figure("Queued bytes", look{unit: "bytes"}, `sum(pushd_queued_bytes$S)`))
-	b.add(4, statHeight, figure("Connections with a queue", look{unit: "short", about: "pushctl top --by queued names them."}, `sum(pushd_queued_connections$S)`))
+	b.add(4, statHeight, figure("Connections with a queue", look{unit: "short", about: "pushctl top --by queued lists them."}, `sum(pushd_queued_connections$S)`))
 	b.add(4, statHeight, figure("Oldest queued message", look{unit: "s", warn: []float64{1, 5}, decimals: 3}, `max(pushd_queued_oldest_seconds$S)`))
-	b.add(4, statHeight, figure("Time to empty queues", look{unit: "s", decimals: 2, about: "At the pace of the last minute; an hour stands for never."}, `max(`+drain+`)`))
-	b.add(4, statHeight, figure("Time until memory is full", look{unit: "s", decimals: 2, warn: []float64{300, 900}, less: true, about: "Until messages take all of memory.message_bytes_max; an hour stands for never."}, `min(`+full+`)`))
+	b.add(4, statHeight, figure("Time to empty queues", look{unit: "s", decimals: 2, about: "Estimated from the rate of the last minute; one hour means never."}, `max(`+drain+`)`))
+	b.add(4, statHeight, figure("Time until memory is full", look{unit: "s", decimals: 2, warn: []float64{300, 900}, less: true, about: "Time until messages reach memory.message_bytes_max; one hour means never."}, `min(`+full+`)`))
 
 	b.head("Queue length over 1, 10 and 100 s")
 	for _, w := range []string{"1s", "10s", "100s"} {
@@ -22,19 +22,19 @@ func queuesBoard() *board {
 	}
 
 	b.head("Wait times")
-	b.add(8, height, graph("Expected wait of a new message", look{unit: "s", soft: 1, about: "Messages waiting divided by those delivered per second: what the newest one has before it, on average over the node."}, line{wait, nodeName}))
+	b.add(8, height, graph("Expected wait of a new message", look{unit: "s", soft: 1, about: "Queued messages divided by the delivery rate: how long a new message waits, averaged over the node."}, line{wait, nodeName}))
 	b.add(8, height, graph("Oldest queued message", look{unit: "s", soft: 1}, line{`pushd_queued_oldest_seconds$S`, nodeName}))
-	b.add(8, height, graph("Time until queues are empty", look{unit: "s", soft: 1, about: "Time until the queues are empty at the pace of the last minute; an hour stands for never."}, line{drain, nodeName}))
+	b.add(8, height, graph("Time until queues are empty", look{unit: "s", soft: 1, about: "Estimated from the rate of the last minute; one hour means never."}, line{drain, nodeName}))
 
-	b.head("Affected connections and outlook")
-	b.add(8, height, graph("Connections near or at their limit", look{unit: "short", soft: 1, about: "Soft: queue.soft_percent of a limit. pushctl top --by queued names them."},
+	b.head("Affected connections and forecast")
+	b.add(8, height, graph("Connections near or at their limit", look{unit: "short", soft: 1, about: "The soft limit is queue.soft_percent of a queue limit. pushctl top --by queued lists the connections."},
 		line{`sum(pushd_queued_connections$S)`, "waiting"}, line{`sum(pushd_queued_over_soft_connections$S)`, "above the soft limit"}, line{`sum(pushd_queued_over_hard_connections$S)`, "at the limit"}))
-	b.add(8, height, graph("Time until memory is full", look{unit: "s", about: "Until messages take all of memory.message_bytes_max, at the pace of the last minute; an hour stands for never."}, line{full, nodeName}))
+	b.add(8, height, graph("Time until memory is full", look{unit: "s", about: "Time until messages reach memory.message_bytes_max, at the rate of the last minute; one hour means never."}, line{full, nodeName}))
 	b.add(8, height, graph("Dropped per second: 1, 10 and 100 s", look{unit: "short", soft: 1}, line{`sum by (window) (pushd_dropped_rate$S)`, "{{window}}"}))
 
 	b.head("Latency and drops")
-	b.add(12, height+2, heat("Delivery latency", look{unit: "s", about: "From the server API having read a message to the socket having it. Two bands: those who read, and those who do not."}, counts("pushd_deliver_latency_seconds", "$S")))
-	b.add(12, height+2, graph("Dropped per second by reason", look{unit: "short", soft: 1, stack: true, about: "Each reason is the same word in the log, the API and the close frame."},
+	b.add(12, height+2, heat("Delivery latency", look{unit: "s", about: "Time from reading a message at the server API to writing it to the socket. Two bands indicate a mix of fast and slow readers."}, counts("pushd_deliver_latency_seconds", "$S")))
+	b.add(12, height+2, graph("Dropped per second by reason", look{unit: "short", soft: 1, stack: true, about: "The log, the API and close frames use the same reason codes."},
 		dropped()))
 	return b
 }

@@ -9,13 +9,13 @@ func serverBoard() *board {
 	b.add(4, statHeight, figure("Servers down", look{unit: "short", warn: []float64{1, 1}}, `sum(1 - pushctl_server_up$S)`))
 	b.add(4, statHeight, figure("Stopped processes", look{unit: "short", warn: []float64{1, 1}, about: "Stopped by a signal, a debugger or a frozen cgroup."}, `sum(pushctl_server_stopped_processes$S)`))
 	b.add(4, statHeight, figure("Connections", look{unit: "short"}, `sum(pushctl_server_connections$S)`))
-	b.add(4, statHeight, figure("Held back", look{unit: "short", about: "pushctl why --pid P names the connections and shows the evidence."}, `sum(pushctl_server_held_connections$S)`))
+	b.add(4, statHeight, figure("Delayed connections", look{unit: "short", about: "pushctl why --pid P lists the connections and shows the evidence."}, `sum(pushctl_server_held_connections$S)`))
 	b.add(4, statHeight, figure("Bytes queued", look{unit: "bytes"}, `sum(pushctl_server_queued_bytes$S)`))
 	b.add(4, statHeight, figure("Longest wait", look{unit: "s", warn: []float64{1, 5}, decimals: 3}, `max(pushctl_server_wait_max_seconds$S)`))
 
 	b.head("Slow connections")
-	b.add(8, height, graph("Held back by", look{unit: "short", soft: 1, stack: true}, line{`sum by (by) (pushctl_server_held_connections$S)`, "{{by}}"}))
-	b.add(8, height, graph("Connections that wait", look{unit: "short", soft: 1, about: "pushctl top --pid P lists them."},
+	b.add(8, height, graph("Delayed connections by cause", look{unit: "short", soft: 1, stack: true}, line{`sum by (by) (pushctl_server_held_connections$S)`, "{{by}}"}))
+	b.add(8, height, graph("Connections by wait time", look{unit: "short", soft: 1, about: "pushctl top --pid P lists them."},
 		line{`sum by (over) (pushctl_server_waiting_connections$S)`, "at least {{over}}"}, line{`sum(pushctl_server_never_draining_connections$S)`, "never draining"}))
 	b.add(8, height, graph("Longest wait and drain", look{unit: "s", soft: 1, about: "Drain covers only the queues that shrink."},
 		line{`max(pushctl_server_wait_max_seconds$S)`, "wait"}, line{`max(pushctl_server_drain_max_seconds$S)`, "drain"}))

@@ -171,7 +171,7 @@ func build(cfg Config, open func(keeperapi.Handler) session) (*Agent, error) {
 	}
 	if cfg.Dir != "" {
 		if err := os.MkdirAll(cfg.Dir, 0o750); err != nil {
-			return nil, fmt.Errorf("last known good: %w: create the directory or choose another one", err)
+			return nil, fmt.Errorf("cannot use the directory for last known good knob values: %w: create the directory or choose another one", err)
 		}
 	}
 	a.mu.Lock()

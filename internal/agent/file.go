@@ -77,13 +77,13 @@ func encode(b *book, node string, now time.Time) ([]byte, error) {
 	return append(out, '\n'), err
 }
 
-var errDamaged = errors.New("its checksum is wrong: the file is damaged")
+var errDamaged = errors.New("checksum mismatch: the file is corrupt")
 
 // decode reads what encode wrote.
 func decode(text []byte, node string, now time.Time) (b book, err error) {
 	var s sealed
 	if err := json.Unmarshal(text, &s); err != nil {
-		return b, fmt.Errorf("it is damaged: %w", err)
+		return b, fmt.Errorf("the file is corrupt: %w", err)
 	}
 	if sum := sha256.Sum256(s.Content); hex.EncodeToString(sum[:]) != s.SHA256 {
 		return b, errDamaged
@@ -91,13 +91,13 @@ func decode(text []byte, node string, now time.Time) (b book, err error) {
 	var c content
 	err = json.Unmarshal(s.Content, &c) // reads on after what it does not know
 	if c.Version > fileVersion {
-		return b, fmt.Errorf("it has version %d, this build reads up to %d: a later release wrote it", c.Version, fileVersion)
+		return b, fmt.Errorf("the file has format version %d, but this build supports only up to %d: it was written by a newer release", c.Version, fileVersion)
 	}
 	if err != nil || c.Version < 1 {
-		return b, fmt.Errorf("its content cannot be read: %w", cmp.Or(err, errDamaged))
+		return b, fmt.Errorf("cannot parse the file: %w", cmp.Or(err, errDamaged))
 	}
 	if c.Node != node {
-		return b, fmt.Errorf("it belongs to the node %q, this is %q", c.Node, node)
+		return b, fmt.Errorf("the file belongs to node %q, but this node is %q", c.Node, node)
 	}
 	return c.book(now), nil
 }
@@ -186,7 +186,7 @@ func read(path string) ([]byte, time.Time, error) {
 	}
 	text, err := io.ReadAll(io.LimitReader(f, fileMax+1))
 	if err == nil && len(text) > fileMax {
-		err = fmt.Errorf("it is larger than %d bytes", fileMax)
+		err = fmt.Errorf("the file is larger than %d bytes", fileMax)
 	}
 	return text, info.ModTime(), err
 }
@@ -226,9 +226,9 @@ func (a *Agent) save(now time.Time) error {
 		a.pruneDocuments()
 		return nil
 	}
-	err = fmt.Errorf("the last known good cannot be written: %w: check the free disk space and the directory's owner", err)
+	err = fmt.Errorf("cannot save the last known good knob values: %w: check the free disk space and the directory's owner", err)
 	if a.saveAt.IsZero() { // once per trouble
-		a.cfg.Log.Error("a change would not survive a restart", "err", err)
+		a.cfg.Log.Error("cannot save knob values; changes will be lost on restart", "err", err)
 	}
 	a.unsaved, a.saveAt = true, now.Add(retryEvery)
 	return err

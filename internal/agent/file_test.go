@@ -63,12 +63,12 @@ func TestFileIsRefused(t *testing.T) {
 			t.Errorf("%v, want %q", err, part)
 		}
 	}
-	f(nil, "damaged")
-	f(text[:len(text)/2], "damaged")
-	f(bytes.Replace(text, []byte("10s"), []byte("11s"), 1), "checksum is wrong")
-	f(sealedText(`{"version":2,"knobs":["in another way"]}`), "has version 2, this build reads up to 1")
-	f(sealedText(`{"version":1,"node":"gw-2"}`), `belongs to the node "gw-2"`)
-	f(sealedText(`{"version":"x"}`), "content cannot be read")
+	f(nil, "corrupt")
+	f(text[:len(text)/2], "corrupt")
+	f(bytes.Replace(text, []byte("10s"), []byte("11s"), 1), "checksum mismatch")
+	f(sealedText(`{"version":2,"knobs":["in another way"]}`), "has format version 2, but this build supports only up to 1")
+	f(sealedText(`{"version":1,"node":"gw-2"}`), `belongs to node "gw-2"`)
+	f(sealedText(`{"version":"x"}`), "cannot parse the file")
 	for i := range text { // no bit can turn without notice
 		turned := bytes.Clone(text)
 		turned[i] ^= 4

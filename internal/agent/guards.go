@@ -92,7 +92,7 @@ func (a *Agent) watchSilence(now time.Time) {
 		return
 	}
 	slices.Sort(names)
-	why := "no keeper has answered for " + a.cfg.CanaryPatience.String()
+	why := "no keeper has responded for " + a.cfg.CanaryPatience.String()
 	for _, name := range names {
 		a.book.giveUp(name, keeperapi.DriftSilent, why)
 	}
@@ -176,7 +176,7 @@ func (a *Agent) judgeGuard(text string) string {
 		return reasonOf(err)
 	}
 	if o := e.Eval(figures); !o.Holds {
-		return "the guard does not hold already: " + o.Figures
+		return "the guard already fails before the change: " + o.Figures
 	}
 	return ""
 }

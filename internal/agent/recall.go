@@ -175,7 +175,7 @@ func (a *Agent) afterCrash(newest, before *book, touched time.Time) book {
 		before = &book{}
 	}
 	last, at, below := newest.newest()
-	why := fmt.Sprintf("died %s applying r%d, came back on %s", lifeAfter(at, touched), last, before.name(below))
+	why := fmt.Sprintf("crashed %s applying r%d, restarted with %s", lifeAfter(at, touched), last, before.name(below))
 	next := newest.clone()
 	next.position = 0
 	for name, it := range newest.items {
@@ -188,7 +188,7 @@ func (a *Agent) afterCrash(newest, before *book, touched time.Time) book {
 		}
 	}
 	next.ack = keeperapi.Ack{Offered: newest.revision, Applied: below, Nacked: last, Reason: why}
-	a.cfg.Log.Error("the process died soon after a change; starting without that change", "reason", why)
+	a.cfg.Log.Error("the process crashed soon after a knob change; starting without that change", "reason", why)
 	return next
 }
 

@@ -98,7 +98,7 @@ func TestCrashOnProbationComesBackOnTheOneBefore(t *testing.T) {
 		n.die()
 
 		n.start(true)
-		const died = "died 3s after applying r420, came back on r418"
+		const died = "crashed 3s after applying r420, restarted with r418"
 		n.logs(died)
 		check := func() {
 			t.Helper()
@@ -154,7 +154,7 @@ func TestCrashTakesBackOnlyWhatIsYoung(t *testing.T) {
 		n.holds(messages, "1009 fleet r9")
 		n.holds(soft, "16 default")
 		n.holds(size, "1KiB fleet r1")
-		n.logs("died 5s after applying r11, came back on r10")
+		n.logs("crashed 5s after applying r11, restarted with r10")
 		n.end()
 	})
 }
@@ -196,7 +196,7 @@ func TestCrashDoesNotBlameWhatIsOver(t *testing.T) {
 				n.die()
 				n.start(true)
 				if s, _ := n.registry.Get(ping); s.Value != "10s" {
-					t.Errorf("came back on %s", s.Value)
+					t.Errorf("restarted with %s", s.Value)
 				}
 				if h := (handler{n.Agent}).Hello(false); h.Knobs.Nacked != 0 {
 					t.Errorf("hello %+v", h.Knobs)
@@ -221,7 +221,7 @@ func TestCrashWithoutAGenerationBefore(t *testing.T) {
 		n.die()
 		n.start(false)
 		n.holds(ping, "20s config")
-		n.logs("right after applying r5, came back on its own defaults")
+		n.logs("right after applying r5, restarted with its own defaults")
 		n.drifts("heartbeat.ping 10s 20s crash")
 		n.end()
 	})
@@ -277,7 +277,7 @@ func TestOrderlyStopWithAFullDisk(t *testing.T) {
 		n.die()
 		n.start(true)
 		n.holds(ping, "10s fleet r5")
-		n.logs("the process died soon after a change")
+		n.logs("the process crashed soon after a knob change")
 		n.end()
 	})
 }
@@ -329,13 +329,13 @@ func TestFullDiskRefusesAndTakesLater(t *testing.T) {
 			t.Fatal(err)
 		}
 		ack := n.delta(2, knobs{ping: fleet(2, "5s")})
-		if ack.Nacked != 2 || ack.Applied != 1 || !strings.Contains(ack.Reason, "last known good cannot be written") {
+		if ack.Nacked != 2 || ack.Applied != 1 || !strings.Contains(ack.Reason, "cannot save the last known good knob values") {
 			t.Errorf("ack %+v", ack)
 		}
 		n.holds(ping, "10s fleet r1")
 		n.pass(retryEvery * 3)
 		n.drifts("heartbeat.ping 5s 10s nacked")
-		if got := strings.Count(n.log.String(), "would not survive a restart"); got != 1 {
+		if got := strings.Count(n.log.String(), "changes will be lost on restart"); got != 1 {
 			t.Errorf("logged %d times", got)
 		}
 		if err := os.Remove(blocked); err != nil {
@@ -376,7 +376,7 @@ func TestFileOfAnotherNode(t *testing.T) {
 		n.cfg.ID = "gw-2"
 		n.start(false)
 		n.holds(ping, "20s config")
-		n.logs(`belongs to the node`)
+		n.logs(`belongs to node`)
 		n.end()
 	})
 }

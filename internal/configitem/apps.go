@@ -46,7 +46,7 @@ func decodeTOML(content []byte, into any) error {
 		return errors.New("a field has the wrong type: secrets is a list of strings, the other fields are strings, and each application is a table")
 	}
 	if _, generic := into.(*map[string]any); !generic && len(meta.Undecoded()) > 0 {
-		return fmt.Errorf("this node knows no field %.80q: check its spelling, or upgrade the node", meta.Undecoded()[0].String())
+		return fmt.Errorf("unknown field %.80q: check its spelling, or upgrade the node", meta.Undecoded()[0].String())
 	}
 	return nil
 }

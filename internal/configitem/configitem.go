@@ -69,7 +69,7 @@ func Find(name string) (Item, error) {
 			return item, nil
 		}
 	}
-	return Item{}, fmt.Errorf("%.40q is not an item of configuration: use one of %s", name, strings.Join(Names(), ", "))
+	return Item{}, fmt.Errorf("unknown configuration item %.40q: use one of %s", name, strings.Join(Names(), ", "))
 }
 
 // IsKnob reports whether a knob belongs to an item.
@@ -133,7 +133,7 @@ func describeSecret(content []byte) ([]Line, error) {
 func describeNetworks(content []byte) (lines []Line, err error) {
 	list, err := netlist.Parse(content)
 	if err == nil && len(list) == 0 {
-		err = errors.New("the list has no entry: to remove it, use pushctl config unset")
+		err = errors.New("the list is empty: to remove it, use pushctl config unset")
 	}
 	for _, p := range list {
 		lines = append(lines, Line{Text: p.String()})

@@ -47,7 +47,7 @@ const (
 // ErrForced is returned when a second signal, 0.3 s or more after the first,
 // asked to end at once. Parts may
 // still be running: the process should exit.
-var ErrForced = errors.New("ended by a second signal, without waiting")
+var ErrForced = errors.New("forced to exit by a second signal")
 
 // Run starts the parts in order, says READY, waits for a signal or the end
 // of ctx, and stops the parts in reverse order. When a start fails,
@@ -230,7 +230,7 @@ func (p *process) stopOne(ctx context.Context, stop func(context.Context) error)
 		case err := <-done:
 			return err
 		case <-late:
-			return fmt.Errorf("not done after %s", p.StopTimeout)
+			return fmt.Errorf("timed out after %s", p.StopTimeout)
 		case s := <-p.Signals:
 			if p.again() {
 				return ErrForced

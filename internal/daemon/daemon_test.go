@@ -154,7 +154,7 @@ func TestStopHasADeadline(t *testing.T) {
 		began := time.Now()
 		g.signals <- syscall.SIGTERM
 		err := <-g.err
-		for _, part := range []string{"stop obedient: context deadline exceeded", "stop stuck: not done after 5s"} {
+		for _, part := range []string{"stop obedient: context deadline exceeded", "stop stuck: timed out after 5s"} {
 			if err == nil || !strings.Contains(err.Error(), part) {
 				t.Errorf("Run: %v does not say %q", err, part)
 			}

@@ -31,7 +31,7 @@ func InheritedSockets(getenv func(string) string) ([]Inherited, error) {
 	}
 	n, err := strconv.Atoi(getenv("LISTEN_FDS"))
 	if err != nil || n < 0 || n > inheritedMax {
-		return nil, fmt.Errorf("LISTEN_FDS is %q, expected a number up to %d: start the process by its .socket unit, or without LISTEN_PID", getenv("LISTEN_FDS"), inheritedMax)
+		return nil, fmt.Errorf("LISTEN_FDS is %q, expected a number up to %d: start the process through its .socket unit, or without LISTEN_PID", getenv("LISTEN_FDS"), inheritedMax)
 	}
 	names := strings.Split(getenv("LISTEN_FDNAMES"), ":")
 	list := make([]Inherited, n)

@@ -28,7 +28,7 @@ func NewNotifier(getenv func(string) string) (*Notifier, error) {
 	}
 	conn, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: path, Net: "unixgram"})
 	if err != nil {
-		return nil, fmt.Errorf("notify socket of systemd: %w", err)
+		return nil, fmt.Errorf("systemd notify socket: %w", err)
 	}
 	return &Notifier{conn: conn, watchdog: watchdogInterval(getenv)}, nil
 }

@@ -49,7 +49,7 @@ func Parse(text string) (*Expr, error) {
 	p.next()
 	root, err := p.expression(0, false)
 	if err == nil && p.tok.kind != tokEnd {
-		err = p.expected("&&, || or the end")
+		err = p.expected("&&, || or the end of the expression")
 	}
 	if err != nil {
 		return nil, err
@@ -80,12 +80,12 @@ func (e *Expr) Check(known []string) error {
 }
 
 func unknownFigure(name string, known []string) string {
-	said := fmt.Sprintf("there is no metric %q", name)
+	said := fmt.Sprintf("unknown metric %q", name)
 	if near := knob.Closest(name, known); near != "" {
 		return said + "; did you mean " + near + "?"
 	}
 	if len(known) == 0 {
-		return said + ": this node reports none"
+		return said + ": this node reports no metrics"
 	}
 	const show = 12
 	list := slices.Sorted(slices.Values(known))
@@ -93,5 +93,5 @@ func unknownFigure(name string, known []string) string {
 	if len(list) > show {
 		list, more = list[:show], ", …"
 	}
-	return said + "; there are " + strings.Join(list, ", ") + more
+	return said + "; available metrics: " + strings.Join(list, ", ") + more
 }

@@ -109,7 +109,7 @@ func TestRefused(t *testing.T) {
 	f("a < 5parsec", 5, "is not a quantity: write it like")
 	f("a < 1,000", 5, `"1,000"`, "is not a quantity")
 	f("a < 1.2.3", 5, "is not a quantity")
-	f("a < 10.000/s", 5, "could be two numbers: write 10000 or 10")
+	f("a < 10.000/s", 5, "is ambiguous: write 10000 or 10")
 	f("a < -", 5, "is not a quantity")
 	f("a < "+strings.Repeat("9", 400), 5, "is not a quantity")
 	f("a. < 5", 1, "ends in a dot")
@@ -139,9 +139,9 @@ func TestCheck(t *testing.T) {
 			t.Errorf("Check(%q) = %v, want %s", known, err, want)
 		}
 	}
-	f(`guard, column 17: there is no metric "drop.10s"; did you mean drops.10s?`, "conns", "drops.10s", "nothing")
-	f(`guard, column 35: there is no metric "nothing"; there are b, conns, drop.10s`, "drop.10s", "conns", "b")
-	f(`guard, column 2: there is no metric "conns": this node reports none`)
+	f(`guard, column 17: unknown metric "drop.10s"; did you mean drops.10s?`, "conns", "drops.10s", "nothing")
+	f(`guard, column 35: unknown metric "nothing"; available metrics: b, conns, drop.10s`, "drop.10s", "conns", "b")
+	f(`guard, column 2: unknown metric "conns": this node reports no metrics`)
 	if err := e.Check([]string{"nothing", "conns", "drop.10s"}); err != nil {
 		t.Errorf("all known: %v", err)
 	}

@@ -72,7 +72,7 @@ func (p *parser) comparison(negated bool) (node, error) {
 		p.uses[c.name] = p.tok.column
 	}
 	if c.name[len(c.name)-1] == '.' {
-		return nil, &Error{p.tok.column, fmt.Sprintf("the name %q ends in a dot: write it as in drops.10s", c.name)}
+		return nil, &Error{p.tok.column, fmt.Sprintf("the name %q ends in a dot: use a full name such as drops.10s", c.name)}
 	}
 	if p.next(); p.tok.kind != tokOp {
 		return nil, p.expected("one of < <= > >= == != after " + c.name)
@@ -91,7 +91,7 @@ func (p *parser) comparison(negated bool) (node, error) {
 
 // expected makes the error of a token that may not stand where it does.
 func (p *parser) expected(what string) error {
-	found := "the end"
+	found := "the end of the expression"
 	if p.tok.kind != tokEnd {
 		found = fmt.Sprintf("%q", p.tok.text)
 	}

@@ -72,7 +72,7 @@ func readQuantity(text string) (quantity, error) {
 	scale, known := scales[bare]
 	switch {
 	case !known && strings.ContainsRune(bare, '/'):
-		return q, errors.New("is not per second: rates are written as in 5/s")
+		return q, errors.New("is not a per-second rate: write rates like 5/s")
 	case !known:
 		return q.compound()
 	case rate && strings.Contains(timeUnits, " "+bare+" ") && bare != "":

@@ -136,7 +136,7 @@ func nodesDown(v *View) []Finding {
 			continue
 		}
 		if f.Where = append(f.Where, n.Name); f.Message == "" {
-			f.Message, f.Since = fmt.Sprintf("not answering (%s); clients must use other nodes", n.Err), n.LastSeen
+			f.Message, f.Since = fmt.Sprintf("not responding (%s); clients must use other nodes", n.Err), n.LastSeen
 		}
 	}
 	if f.Where == nil {
@@ -149,14 +149,14 @@ func keepersUnreachable(v *View) []Finding {
 	if v.KeepersErr == "" || slices.ContainsFunc(v.answered(), func(s *pushdapi.Stats) bool { return s.Follow.Connected }) {
 		return nil
 	}
-	return []Finding{finding(fmt.Sprintf("no keeper answers (%s); messages flow, but knobs and tokens cannot be changed and nodes cannot join", v.KeepersErr))}
+	return []Finding{finding(fmt.Sprintf("no keeper is responding (%s); messages flow, but knobs and tokens cannot be changed and nodes cannot join", v.KeepersErr))}
 }
 
 func noLeader(v *View) []Finding {
 	if k := v.BestKeeper(); k == nil && !v.Leaderless || k != nil && k.LeaderID != "" {
 		return nil
 	}
-	return []Finding{finding("no keeper leads; messages flow, but knobs and tokens cannot be changed and nodes cannot join")}
+	return []Finding{finding("the keepers have no leader; messages flow, but knobs and tokens cannot be changed and nodes cannot join")}
 }
 
 func keepersDown(v *View) []Finding {
@@ -183,7 +183,7 @@ func keepersDown(v *View) []Finding {
 	if f.Where == nil {
 		return nil
 	}
-	f.Message = "not answering the leader" + when(down >= (voters-1)/2, "; one more failure loses the majority")
+	f.Message = "not responding to the leader" + when(down >= (voters-1)/2, "; one more failure loses the majority")
 	return []Finding{f}
 }
 
@@ -199,7 +199,7 @@ func keeperDiskLow(v *View) (all []Finding) {
 	}
 	for _, id := range slices.Sorted(maps.Keys(free)) {
 		if free[id] != 0 && free[id] < keeperapi.DiskLow {
-			all = append(all, finding(fmt.Sprintf("only %s of disk are free, and a keeper with a full disk accepts no change", units.Bytes(free[id])), id))
+			all = append(all, finding(fmt.Sprintf("only %s of disk space is free, and a keeper with a full disk cannot accept changes", units.Bytes(free[id])), id))
 		}
 	}
 	return all
@@ -310,7 +310,7 @@ func settingsDiffer(v *View) []Finding {
 		return nil
 	}
 	slices.Sort(odd)
-	return []Finding{finding(fmt.Sprintf("start settings differ from those of other nodes (%s), so clients are treated differently by node", Names(settings)), slices.Compact(odd)...)}
+	return []Finding{finding(fmt.Sprintf("start settings differ from those of other nodes (%s), so behavior depends on which node a client reaches", Names(settings)), slices.Compact(odd)...)}
 }
 
 // versions returns the nodes by version, and a description such as "0.3.0 on 11, 0.2.0 on 1".

@@ -50,7 +50,7 @@ func TestFleetRules(t *testing.T) {
 	f("ok", "", func(*View) {})
 	f("critical node_down[gw-2]", "refused", func(v *View) { v.Nodes[1] = Node{Name: "gw-2", Err: "refused"} })
 	f("unknown", "gw-2: no route", func(v *View) { v.Nodes[1] = Node{Name: "gw-2", Err: "no route", Alive: true} })
-	f("unknown", "gw-1: in the fleet, but not asked", func(v *View) { v.Nodes = v.Nodes[1:] })
+	f("unknown", "gw-1: in the fleet, but not queried", func(v *View) { v.Nodes = v.Nodes[1:] })
 
 	f("unknown", "this machine does not (timeout)", func(v *View) { v.Keepers, v.KeepersErr = nil, "timeout" })
 	f("critical keepers_unreachable[]", "timeout", func(v *View) { v.Keepers, v.KeepersErr, v.Nodes = nil, "timeout", nil })
@@ -136,10 +136,10 @@ func TestStoreReport(t *testing.T) {
 	f("critical: 2 of 3 replicas in sync, 1.0 MB of 4.0 GB; gw-1 leader true; gw-2 follower true; gw-3 follower false", func(v *View) {
 		v.Nodes[2].Stats.StoreDisk.Failed, v.Nodes[2].Stats.Checked = true, false
 	})
-	f("critical: no leader answers; gw-1 unknown false", each(func(s *stats) { s.Checked, s.Inbox = false, &pushdapi.Inbox{Stores: []pushdapi.Store{{Node: "gw-1"}}} }))
+	f("critical: no leader is responding; gw-1 unknown false", each(func(s *stats) { s.Checked, s.Inbox = false, &pushdapi.Inbox{Stores: []pushdapi.Store{{Node: "gw-1"}}} }))
 	f("unknown: available to 3 of 3 nodes; they do not report replicas", each(func(s *stats) { s.Inbox.State = nil }))
 	f("ok: ", each(func(s *stats) { s.Inbox = nil }))
-	f("unknown: no node answers", func(v *View) { v.Nodes = nil })
+	f("unknown: no node is responding", func(v *View) { v.Nodes = nil })
 }
 
 func TestPartitionsWithTwoOwnersAreNotOK(t *testing.T) {

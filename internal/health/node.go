@@ -42,7 +42,7 @@ func loopSilent(s, _ *pushdapi.Stats) string {
 	if s.ClosingSeconds > 0 {
 		return fmt.Sprintf("the node closed its event loops %s ago, but has not finished stopping", units.Seconds(s.ClosingSeconds))
 	}
-	return when(len(s.SilentLoop) > 0, "%s did not answer, so its clients get nothing and its metrics are missing", units.Plural(len(s.SilentLoop), "event loop"))
+	return when(len(s.SilentLoop) > 0, "%s did not respond, so its clients get nothing and its metrics are missing", units.Plural(len(s.SilentLoop), "event loop"))
 }
 
 func descriptorsLow(s, _ *pushdapi.Stats) string {
@@ -67,14 +67,14 @@ func stalled(s, _ *pushdapi.Stats) string {
 }
 
 func cpuShort(s, _ *pushdapi.Stats) string {
-	return when(s.Process.SchedP99 > SchedulerMax.Seconds(), "goroutines wait %s for a core, which delays messages", units.Seconds(s.Process.SchedP99))
+	return when(s.Process.SchedP99 > SchedulerMax.Seconds(), "goroutines wait %s for a CPU, which delays messages", units.Seconds(s.Process.SchedP99))
 }
 
 func handshakeBacklog(s, _ *pushdapi.Stats) string {
 	if s.TLS == nil {
 		return ""
 	}
-	return when(s.TLS.Waiting >= handshakeQueueMax, "%s wait for a TLS handshake, at %s", units.Plural(s.TLS.Waiting, "client"), units.Rate(s.TLS.Handshakes.S10))
+	return when(s.TLS.Waiting >= handshakeQueueMax, "%s waiting for a TLS handshake; handshakes complete at %s", units.Plural(s.TLS.Waiting, "client"), units.Rate(s.TLS.Handshakes.S10))
 }
 
 func linkDown(s, _ *pushdapi.Stats) string {
@@ -189,7 +189,7 @@ func backEnds(s *pushdapi.Stats) (all []*pushdapi.Events) {
 func backEndFailing(s, _ *pushdapi.Stats) string {
 	for _, e := range backEnds(s) {
 		if e.Failing != "" {
-			return fmt.Sprintf("%s does not accept events (%s); %s queued", e.To, e.Failing, units.Count(e.Queued))
+			return fmt.Sprintf("%s is not accepting events (%s); %s queued", e.To, e.Failing, units.Count(e.Queued))
 		}
 	}
 	return ""
@@ -254,7 +254,7 @@ const keeperLostAfter = 10 * time.Second
 func keeperLost(s, _ *pushdapi.Stats) string {
 	f := &s.Follow
 	follows := f.Mode == pushdapi.FollowKeepers || f.Mode == pushdapi.FollowEmbedded
-	return when(follows && !f.Connected && f.Since > keeperLostAfter.Seconds(), "no session with the keepers, so changes of knobs, tokens and nodes do not arrive")
+	return when(follows && !f.Connected && f.Since > keeperLostAfter.Seconds(), "no session with the keepers, so changes to knobs, tokens and nodes do not arrive")
 }
 
 func knobDrift(s, _ *pushdapi.Stats) string {
@@ -266,7 +266,7 @@ func knobDrift(s, _ *pushdapi.Stats) string {
 }
 
 func drainForgotten(s, _ *pushdapi.Stats) string {
-	return when(s.DrainedSeconds > drainMax.Seconds(), "drained %s ago and still takes no clients", units.Seconds(s.DrainedSeconds))
+	return when(s.DrainedSeconds > drainMax.Seconds(), "drained %s ago and still not accepting clients", units.Seconds(s.DrainedSeconds))
 }
 
 func teeForgotten(s, _ *pushdapi.Stats) string {

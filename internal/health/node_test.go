@@ -83,7 +83,7 @@ func TestNodeRules(t *testing.T) {
 	f("", "", func(s *stats) { s.DroppedBy["coalesced"] += 9000 })
 	f("", "", func(s *stats) { s.DroppedBy["overflow"] = 0 })
 	f("delivery_slow", "3 s", func(s *stats) { s.Latency.P99 = 3 })
-	f("backend_failing", "https://shop/events does not accept events (500)", func(s *stats) { s.Events.Failing, s.Events.WaitSeconds = "500", 60 })
+	f("backend_failing", "https://shop/events is not accepting events (500)", func(s *stats) { s.Events.Failing, s.Events.WaitSeconds = "500", 60 })
 	f("backend_failing", "https://chat", func(s *stats) {
 		s.Apps = []pushdapi.App{{}, {Events: &pushdapi.Events{To: "https://chat", Failing: "500"}}}
 	})
@@ -220,7 +220,7 @@ func TestStoppingIsAProblemOnlyIfItTakesTooLong(t *testing.T) {
 			t.Errorf("after %v s: %+v", closingSeconds, got)
 		}
 	}
-	f(0, "loop_silent store_unavailable", "did not answer")
+	f(0, "loop_silent store_unavailable", "did not respond")
 	f(0.001, "", "")
 	f(14, "", "")
 	f(15, "loop_silent store_unavailable", "has not finished stopping")

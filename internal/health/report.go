@@ -97,7 +97,7 @@ func unseen(v *View) []string {
 		all = append(all, fmt.Sprintf("%s: %s", Names(hidden[why]), why))
 	}
 	if len(others) > 0 && len(v.answered()) == len(v.Nodes) { // a node that did not answer may be known by its address only
-		all = append(all, Names(slices.Sorted(maps.Keys(others)))+": in the fleet, but not asked")
+		all = append(all, Names(slices.Sorted(maps.Keys(others)))+": in the fleet, but not queried")
 	}
 	return all
 }
@@ -127,7 +127,7 @@ func sumKeepers(v *View) string {
 		return ""
 	}
 	if k.LeaderID == "" {
-		return fmt.Sprintf("%d of %d answer, no leader", len(v.Keepers), len(k.Members))
+		return fmt.Sprintf("%d of %d responding, no leader", len(v.Keepers), len(k.Members))
 	}
 	up := 0
 	for _, m := range k.Members {
@@ -167,7 +167,7 @@ func sumPartitions(v *View) string {
 		return fmt.Sprintf("%s of %s have two owners%s: the nodes disagree", units.Count(min(extra, sum.Total)), units.Count(sum.Total), when(extra > sum.Total, " or more"))
 	}
 	return when(owners > 0, "%s of %s owned by %s", units.Count(sum.Owned), units.Count(sum.Total), units.Plural(owners, "node")) +
-		when(sum.Owned < sum.Total, ", the rest by nodes that did not answer") +
+		when(sum.Owned < sum.Total, ", the rest by nodes that did not respond") +
 		when(sum.Standby > 0, ", %s on a standby", units.Count(sum.Standby)) + when(sum.Flooded > 0, ", %s flooded", units.Count(sum.Flooded))
 }
 
@@ -209,7 +209,7 @@ func sumBackEnds(v *View) string {
 	}
 	all := len(failing)
 	maps.DeleteFunc(failing, func(_ string, fails bool) bool { return !fails })
-	return when(all > 0, "%d of %d answer", all-len(failing), all) + when(oldest > 0, ", oldest event %s", units.Seconds(oldest))
+	return when(all > 0, "%d of %d responding", all-len(failing), all) + when(oldest > 0, ", oldest event %s", units.Seconds(oldest))
 }
 
 func sumTokenKeys(v *View) string {

@@ -8,7 +8,7 @@ import (
 
 // storeNotReady covers nodes of release 0.2.0, which do not report store_unavailable themselves.
 func storeNotReady(s, before *pushdapi.Stats) string {
-	return when(before == nil && s.Inbox != nil && !s.Inbox.Ready, "stored messages are refused: the store does not answer")
+	return when(before == nil && s.Inbox != nil && !s.Inbox.Ready, "stored messages are refused: the store is not responding")
 }
 
 func storeFull(s, before *pushdapi.Stats) string {
@@ -82,5 +82,5 @@ func storeSlow(s, _ *pushdapi.Stats) string {
 	case s.Inbox != nil && s.Inbox.Ready && s.Inbox.Write.P50 > storeWaitMax.Seconds():
 		return "storing a message takes " + units.Seconds(s.Inbox.Write.P50) + " (median)"
 	}
-	return when(s.StaleSeconds > staleMax.Seconds(), "the NATS server has not answered for %s, probably because of a slow disk; its metrics are that old", units.Seconds(s.StaleSeconds))
+	return when(s.StaleSeconds > staleMax.Seconds(), "the NATS server has not responded for %s, probably because of a slow disk; its metrics are that old", units.Seconds(s.StaleSeconds))
 }

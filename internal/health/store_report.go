@@ -78,7 +78,7 @@ func storeOf(v *View) *StoreReport {
 	}
 	for _, shard := range append([]*StoreReport{r}, r.Shards...) {
 		if shard.Summary == "" && r.Shards != nil {
-			shard.State, shard.Summary = StateUnknown, "none of its nodes answers"
+			shard.State, shard.Summary = StateUnknown, "none of its nodes is responding"
 		}
 		if shard.State != StateOK {
 			r.State = shard.State
@@ -98,7 +98,7 @@ func (r *StoreReport) summary() string {
 			unseen = append(unseen, shard.Shard)
 		}
 	}
-	return fmt.Sprintf("%d shards, %d of %d replicas in sync, %s", 1+len(r.Shards), inSync, replicas, units.Bytes(bytes)) + when(unseen != nil, "; no leader answers for %s", Names(unseen))
+	return fmt.Sprintf("%d shards, %d of %d replicas in sync, %s", 1+len(r.Shards), inSync, replicas, units.Bytes(bytes)) + when(unseen != nil, "; no leader is responding for %s", Names(unseen))
 }
 
 // shardOf describes a shard as its own nodes see it; "" is the main shard, which gateways report too.
@@ -148,10 +148,10 @@ func shardOf(v *View, shard string) *StoreReport {
 	case ready > 0:
 		r.State, r.Summary = StateUnknown, fmt.Sprintf("available to %d of %s; they do not report replicas", ready, units.Plural(users, "node"))
 	default:
-		r.State, r.Summary = StateUnknown, "no leader answers"
+		r.State, r.Summary = StateUnknown, "no leader is responding"
 	}
 	if len(v.answered()) == 0 {
-		r.State, r.Summary = StateUnknown, "no node answers"
+		r.State, r.Summary = StateUnknown, "no node is responding"
 	}
 	return r
 }

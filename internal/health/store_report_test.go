@@ -31,7 +31,7 @@ func TestStoreReportShowsEachShard(t *testing.T) {
 	if r.Shard != "main" || r.Leader != "gw-1" || len(r.Shards) != 2 || r.Shards[0].Leader != "gw-2" || r.State == StateOK {
 		t.Errorf("%+v", r)
 	}
-	if got, want := sumStore(v), "3 shards, 2 of 2 replicas in sync, 0 B; no leader answers for lost"; got != want {
+	if got, want := sumStore(v), "3 shards, 2 of 2 replicas in sync, 0 B; no leader is responding for lost"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
 }

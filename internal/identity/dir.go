@@ -47,10 +47,10 @@ func (d Dir) State() (s State, err error) {
 		err = json.Unmarshal(text, &s)
 	}
 	if err == nil && s.Format > format {
-		err = fmt.Errorf("it has format %d, and this release reads up to %d", s.Format, format)
+		err = fmt.Errorf("the file has format version %d, but this release supports only up to %d", s.Format, format)
 	}
 	if err == nil && len(s.Keepers) == 0 {
-		err = errors.New("it names no keeper")
+		err = errors.New("the file lists no keepers")
 	}
 	if err != nil {
 		return s, fmt.Errorf("the identity in %s cannot be read: %w; restore it, or join this host again", d, err)
@@ -69,7 +69,7 @@ func (d Dir) Install(b *keeperapi.Bundle) error {
 		return err
 	}
 	if _, err := pki.Parse(b.Roots); err != nil || len(b.Keepers) == 0 {
-		return errors.Join(errors.New("the keepers have sent no CA or no addresses"), err)
+		return errors.Join(errors.New("the keepers' response has no CA certificate or no addresses"), err)
 	}
 	state, _ := json.Marshal(State{format, b.Revision, b.Keepers}) // texts and numbers always encode
 	for _, f := range [][2]string{{CAFile, b.Roots}, {CertFile, b.Cert}, {stateFile, string(state) + "\n"}} {

@@ -107,7 +107,7 @@ func (r *Renewer) Run(ctx context.Context) {
 				failures = 0
 				r.failing.Store(nil)
 			} else if failures >= failuresMax && (due || behind) && ctx.Err() == nil {
-				if r.failing.Swap(new(fmt.Sprint("the automatic renewal fails: ", err))) == nil {
+				if r.failing.Swap(new(fmt.Sprint("automatic renewal is failing: ", err))) == nil {
 					r.cfg.Log.Error("cannot renew the certificate; retrying", "dir", r.cfg.Dir, "err", err)
 				}
 			}
@@ -132,7 +132,7 @@ func (r *Renewer) renew(ctx context.Context, due bool) error {
 		case err != nil:
 			return err
 		case b.Stale && (b.Cert == "" || b.Revision < r.state.Revision):
-			return errors.New("no keeper leads")
+			return errors.New("the keepers have no leader")
 		case b.Cert == "":
 			return nil
 		}
@@ -148,7 +148,7 @@ func (r *Renewer) renew(ctx context.Context, due bool) error {
 		}
 		r.cfg.Log.Info("certificate renewed", "revision", b.Revision, "keepers", b.Keepers)
 	}
-	return errors.New("the keepers do not confirm the installed certificate")
+	return errors.New("the keepers have not confirmed the installed certificate")
 }
 
 func (r *Renewer) ask(ctx context.Context, request *keeperapi.RenewRequest) (*keeperapi.Bundle, error) {

@@ -62,7 +62,7 @@ func TestRenewal(t *testing.T) {
 			}
 		}
 		f(29*time.Minute, 45, "")
-		f(2*time.Minute, 45, "renewal fails: no keeper")
+		f(2*time.Minute, 45, "renewal is failing: no keeper")
 		fault.Store("garbage")
 		f(time.Minute, 45, "the new certificate")
 		fault.Store("")

@@ -269,7 +269,7 @@ func (c *Client) call(ctx context.Context, r request) error {
 	defer cancel()
 	x := &exchange{c: c, sites: c.sites(), r: r}
 	if len(x.sites) == 0 {
-		return errors.New("no address of a keeper is known")
+		return errors.New("no keeper address is configured")
 	}
 	if r.in != nil {
 		var err error
@@ -356,7 +356,7 @@ func (x *exchange) round(ctx context.Context) (done bool, err error) {
 func (x *exchange) take(a attempt) (done bool, err error) {
 	if a.err == nil && x.r.out != nil {
 		if err := json.Unmarshal(a.answer, x.r.out); err != nil {
-			a.err = fmt.Errorf("answer to %s %s: %w", x.r.method, x.r.path, err)
+			a.err = fmt.Errorf("read response to %s %s: %w", x.r.method, x.r.path, err)
 		}
 	}
 	if a.err == nil {
@@ -379,7 +379,7 @@ func (x *exchange) giveUp(ctx context.Context) error {
 		return x.best
 	}
 	return &Error{Code: CodeUnknownState, Message: fmt.Sprintf(
-		"no keeper has confirmed the change within %s: it may have been made or may still be (%v); check pushctl knob history before trying again",
+		"no keeper confirmed the change within %s, so it may or may not be applied (%v); check pushctl knob history before trying again",
 		x.c.o.Timeout+x.r.wait, x.best)}
 }
 

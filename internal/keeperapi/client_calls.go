@@ -208,7 +208,7 @@ func read[T any](ctx context.Context, c *Client, path string, q url.Values) (out
 // be, and resumes where it was; only an *Error that will stay ends it.
 func (c *Client) Watch(ctx context.Context, from uint64, f func(*WatchFrame) error) error {
 	if len(c.sites()) == 0 {
-		return errors.New("no address of a keeper is known")
+		return errors.New("no keeper address is configured")
 	}
 	for turn, pause := 0, 50*time.Millisecond; ; turn++ {
 		began := from

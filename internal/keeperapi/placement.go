@@ -139,7 +139,7 @@ func (p *Placement) Extends(old *Placement) bool {
 func (p *Placement) With(c *PlacementChange, at Time) (*Placement, *Error) {
 	p = p.OrEmpty()
 	if c.Revision != p.Revision {
-		return nil, placementError(CodeRevision, "the placement has changed meanwhile: check it with pushctl shards, and try again")
+		return nil, placementError(CodeRevision, "the placement was changed by another request: check it with pushctl shards, and try again")
 	}
 	next := &Placement{p.Revision + 1, slices.Clone(p.Shards), slices.Clone(p.Regions), slices.Clone(p.Rules)}
 	switch moving := next.Moving(); {
@@ -148,9 +148,9 @@ func (p *Placement) With(c *PlacementChange, at Time) (*Placement, *Error) {
 	case c.Action == PlaceBegin:
 		return next, next.begin(PrefixRule{Prefix: c.Prefix, Shard: c.Shard, Region: c.Region, Moving: true, Since: at})
 	case c.Action != PlaceFinish && c.Action != PlaceCancel:
-		return nil, placementError(CodeMalformed, "%.40q is not an action: give add_shard, begin, finish or cancel", c.Action)
+		return nil, placementError(CodeMalformed, "unknown action %.40q: use add_shard, begin, finish or cancel", c.Action)
 	case moving == nil || moving.Prefix != c.Prefix:
-		return nil, placementError(CodeNotFound, "the prefix %.70q is not being moved, and a finished move is final: see pushctl shards", c.Prefix)
+		return nil, placementError(CodeNotFound, "the prefix %.70q is not being moved, and a finished move cannot be undone: see pushctl shards", c.Prefix)
 	case c.Action == PlaceFinish:
 		moving.Moving, moving.Copied, moving.Since = false, c.Copied, at
 	default:
@@ -164,9 +164,9 @@ func (p *Placement) addShard(name string) *Error {
 	case err != nil:
 		return placementError(CodeSyntax, "%s", err)
 	case slices.Contains(p.Shards, name):
-		return placementError(CodeExists, "the shard %s exists already: choose another name", name)
+		return placementError(CodeExists, "the shard %s already exists: choose another name", name)
 	case len(p.Shards) >= ShardsMax:
-		return placementError(CodeTooMany, "a fleet has at most %d shards besides the main shard: use an existing one", ShardsMax)
+		return placementError(CodeTooMany, "a fleet can have at most %d shards besides the main shard: use an existing shard", ShardsMax)
 	}
 	p.Shards = append(p.Shards, name)
 	return nil
@@ -181,17 +181,17 @@ func (p *Placement) begin(r PrefixRule) *Error {
 	case r.Prefix == "" || len(r.Prefix) > PrefixBytesMax || !utf8.ValidString(r.Prefix) || strings.ContainsFunc(r.Prefix, unicode.IsControl):
 		return placementError(CodeSyntax, "%.70q is not a valid prefix: give 1 to %d bytes of text, such as shop:", r.Prefix, PrefixBytesMax)
 	case r.Shard == "" && r.Region == "":
-		return placementError(CodeMalformed, "all names are in the main shard by default: give another shard, or a region")
+		return placementError(CodeMalformed, "all names are in the main shard by default: specify a different shard or a region")
 	case r.Shard != "" && !slices.Contains(p.Shards, r.Shard):
 		return placementError(CodeNotFound, "there is no shard %.40q: add it with pushctl shards add", r.Shard)
 	case p.Moving() != nil:
-		return placementError(CodeExists, "the prefix %q is being moved: finish or cancel that first", p.Moving().Prefix)
+		return placementError(CodeExists, "the prefix %q is being moved: finish or cancel that move first", p.Moving().Prefix)
 	case overlaps >= 0:
-		return placementError(CodeExists, "the prefix %q is placed already, which is final: choose a prefix that does not overlap it", p.Rules[overlaps].Prefix)
+		return placementError(CodeExists, "the prefix %q is already assigned and cannot be reassigned: choose a prefix that does not overlap it", p.Rules[overlaps].Prefix)
 	case len(p.Rules) >= PlacedMax:
-		return placementError(CodeTooMany, "a fleet has at most %d placed prefixes: put new names under an existing one", PlacedMax)
+		return placementError(CodeTooMany, "a fleet can have at most %d assigned prefixes: put new names under an existing prefix", PlacedMax)
 	case newRegion && len(p.Regions) >= RegionsMax:
-		return placementError(CodeTooMany, "prefixes can be pinned to at most %d regions: use an existing one", RegionsMax)
+		return placementError(CodeTooMany, "prefixes can be pinned to at most %d regions: use an existing region", RegionsMax)
 	}
 	if p.Rules = append(p.Rules, r); newRegion {
 		p.Regions = append(p.Regions, r.Region)

@@ -93,7 +93,7 @@ func (s *Session) Say(f NodeFrame) {
 // The error is that of a client without addresses.
 func (s *Session) Run(ctx context.Context) error {
 	if len(s.c.sites()) == 0 {
-		return errors.New("no address of a keeper is known; name one with --keeper")
+		return errors.New("no keeper address is configured; set one with --keeper")
 	}
 	k := newSeeker(s.c.sites(), s.c.o)
 	o := newOutage(time.Now())
@@ -162,7 +162,7 @@ func (s *Session) note(to *site, heard time.Time, err error, o *outage) {
 	if !heard.IsZero() {
 		s.log.Warn("session with the keeper ended", "addr", to.addr, "err", err)
 	} else if o.tell(err.Error(), time.Now()) {
-		s.log.Warn("no session with a keeper", "addr", to.addr, "err", err)
+		s.log.Warn("cannot establish a keeper session", "addr", to.addr, "err", err)
 	}
 }
 

@@ -151,7 +151,7 @@ func TestSessionLeavesASilentKeeper(t *testing.T) {
 		time.Sleep(5 * time.Millisecond)
 	}
 	c.gone() // from here on nothing is said
-	until(t, "says that the keeper is silent", func() bool { return contains(s.Err(), "silent") })
+	until(t, "says that the keeper is silent", func() bool { return contains(s.Err(), "timed out waiting for the keeper") })
 	k.accept(t).welcome("k1", time.Minute)
 }
 
@@ -173,10 +173,10 @@ func TestSessionRefusesNonsense(t *testing.T) {
 			k.accept(t).welcome("k1", time.Minute)
 		})
 	}
-	f("no JSON", "hello\n", "no frame")
-	f("oversize", strings.Repeat(" ", FrameMax+1<<17), "above the bound")
-	f("no clock", `{"knobs":{"revision":1}}`+"\n", "its clock")
-	f("no beat", `{"welcome":{"member":"k1","beat_ms":0}}`+"\n", "between beats")
+	f("no JSON", "hello\n", "invalid frame")
+	f("oversize", strings.Repeat(" ", FrameMax+1<<17), "longer than the limit")
+	f("no clock", `{"knobs":{"revision":1}}`+"\n", "without a timestamp")
+	f("no beat", `{"welcome":{"member":"k1","beat_ms":0}}`+"\n", "invalid heartbeat interval")
 	f("end", `{"bye":{"reason":"stopping"}}`+"\n", "stopping")
 }
 
@@ -186,7 +186,7 @@ func TestSessionRefusesValuesBeforeTheWelcome(t *testing.T) {
 	c := k.accept(t)
 	c.next()
 	c.say(KeeperFrame{NowMS: 1, Knobs: &Effective{Revision: 1}})
-	until(t, "refused", func() bool { return contains(s.Err(), "without a welcome") })
+	until(t, "refused", func() bool { return contains(s.Err(), "before its welcome frame") })
 	if len(h.updates) > 0 {
 		t.Error("the values were taken")
 	}

@@ -96,7 +96,7 @@ func (c *Client) upgrade(ctx context.Context, to *site, bare net.Conn) (*link, e
 	lines := bufio.NewReaderSize(bounded, 64<<10)
 	resp, err := http.ReadResponse(lines, req)
 	if err != nil {
-		return nil, fmt.Errorf("no keeper's answer: %w", err)
+		return nil, fmt.Errorf("invalid response from the keeper: %w", err)
 	}
 	if resp.StatusCode != http.StatusSwitchingProtocols || !strings.EqualFold(resp.Header.Get("Upgrade"), SessionProtocol) {
 		defer resp.Body.Close()
@@ -113,7 +113,7 @@ func (l *link) write(f NodeFrame) error {
 		return fmt.Errorf("encode frame: %w", err)
 	}
 	if len(b) > FrameMax {
-		return fmt.Errorf("a frame of %d bytes is above the bound of %d", len(b), FrameMax)
+		return fmt.Errorf("a frame of %d bytes exceeds the limit of %d", len(b), FrameMax)
 	}
 	_, err = l.conn.Write(append(b, '\n'))
 	return err
@@ -128,7 +128,7 @@ func (l *link) read(frames chan<- KeeperFrame, ended chan<- error, done <-chan s
 		line, err := readLine(l.lines, buf)
 		if err == nil && len(line) > 0 {
 			if err = json.Unmarshal(line, &f); err != nil {
-				err = fmt.Errorf("the keeper sent what is no frame: %w", err)
+				err = fmt.Errorf("the keeper sent an invalid frame: %w", err)
 			}
 		}
 		if err != nil {
@@ -152,7 +152,7 @@ func readLine(r *bufio.Reader, buf []byte) ([]byte, error) {
 	for {
 		part, err := r.ReadSlice('\n')
 		if len(buf)+len(part) > FrameMax+1 {
-			return nil, fmt.Errorf("the keeper sent a line above the bound of %d bytes", FrameMax)
+			return nil, fmt.Errorf("the keeper sent a line longer than the limit of %d bytes", FrameMax)
 		}
 		buf = append(buf, part...)
 		switch {
@@ -169,7 +169,7 @@ func readLine(r *bufio.Reader, buf []byte) ([]byte, error) {
 // silence says what a timeout while reading means.
 func silence(err error) error {
 	if e, ok := errors.AsType[net.Error](err); ok && e.Timeout() {
-		return fmt.Errorf("the keeper is silent: %w", err)
+		return fmt.Errorf("timed out waiting for the keeper: %w", err)
 	}
 	return err
 }
@@ -209,7 +209,7 @@ const (
 // farewell is a Bye as an error.
 type farewell struct{ Bye }
 
-func (f *farewell) Error() string { return "the keeper says goodbye: " + f.Reason }
+func (f *farewell) Error() string { return "the keeper closed the session: " + f.Reason }
 
 // talk is the state of one connection, used by the session's goroutine only.
 type talk struct {
@@ -285,7 +285,7 @@ func (t *talk) hear(f KeeperFrame) error {
 	}
 	if u, ok := f.update(); ok {
 		if t.beat == 0 || f.NowMS <= 0 {
-			return errors.New("the keeper sent values without a welcome or its clock")
+			return errors.New("the keeper sent knob values before its welcome frame, or without a timestamp")
 		}
 		u.Cluster = t.of
 		if err := t.write(NodeFrame{Ack: new(t.h.Update(u))}); err != nil {
@@ -329,14 +329,14 @@ func (f *KeeperFrame) update() (Update, bool) {
 func (t *talk) welcome(w *Welcome) error {
 	beat := time.Duration(w.BeatMS) * time.Millisecond
 	if beat < beatMin || beat > beatMax {
-		return errors.New("the keeper's welcome names no sensible time between beats")
+		return errors.New("the keeper's welcome frame has an invalid heartbeat interval")
 	}
 	t.beat, t.heard, t.of = beat, time.Now(), w.Cluster
 	if err := t.conn.expect(silentIn * beat); err != nil {
 		return err
 	}
 	t.welcomed(w.Member)
-	t.log.Info("session with the keeper", "leader", w.Member, "cluster", w.Cluster, "beat", beat.String())
+	t.log.Info("session with the keeper established", "leader", w.Member, "cluster", w.Cluster, "beat", beat.String())
 	if err := t.sendBeat(); err != nil {
 		return err
 	}

@@ -79,11 +79,11 @@ func (r *Rights) Empty() bool { return len(r.Only)+len(r.Users)+len(r.Groups) ==
 // Check says what is wrong with the rights of a role.
 func (r *Rights) Check(role Role) error {
 	if role != RolePublish && !r.Empty() {
-		return fmt.Errorf("only the role publish can be restricted, not %s: omit the calls, users and groups", role)
+		return fmt.Errorf("only tokens with the role publish can be restricted, not %s: omit the calls, users and groups", role)
 	}
 	for i, c := range r.Only {
 		if !slices.Contains(calls, c) || slices.Contains(r.Only[:i], c) {
-			return fmt.Errorf("%.40q is not a kind of call, or is named twice: give each of %s at most once", c, strings.Join(calls, ", "))
+			return fmt.Errorf("unknown or duplicate call type %.40q: use each of %s at most once", c, strings.Join(calls, ", "))
 		}
 	}
 	bytes := 0
@@ -167,11 +167,11 @@ func ParseTokens(text []byte) (tokens []Token, err error) {
 		err := d.Decode(&t)
 		switch {
 		case err != nil || d.More():
-			err = errors.New("this is not a token")
+			err = errors.New("not a valid token entry")
 		case t.Name == "" || names[t.Name]:
-			err = fmt.Errorf("the name %.80q is empty or taken", t.Name)
+			err = fmt.Errorf("the token name %.80q is empty or already in use", t.Name)
 		case !t.Role.Known():
-			err = fmt.Errorf("%.40q is not a role", t.Role)
+			err = fmt.Errorf("unknown role %.40q", t.Role)
 		case len(t.Hash) != 64 || strings.Trim(t.Hash, "0123456789abcdef") != "" || hashes[t.Hash]:
 			err = errors.New("the hash is not a hexadecimal SHA-256, or belongs to another token")
 		default:

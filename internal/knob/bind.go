@@ -26,12 +26,12 @@ import (
 func Bind(r *Registry, into any) error {
 	v := reflect.ValueOf(into)
 	if v.Kind() != reflect.Pointer || v.IsNil() || v.Elem().Kind() != reflect.Struct {
-		return fmt.Errorf("knobs are bound to a pointer to a struct, not to %T", into)
+		return fmt.Errorf("knobs must be bound to a pointer to a struct, not to %T", into)
 	}
 	var b binding
 	b.walk(v.Elem())
 	if len(b.problems) == 0 && len(b.fields) == 0 {
-		return fmt.Errorf("%T has no field with a tag knob", into)
+		return fmt.Errorf("%T has no field with a knob tag", into)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -62,7 +62,7 @@ func (b *binding) walk(v reflect.Value) {
 		_, tagged := at.Tag.Lookup("knob")
 		switch {
 		case tagged && !at.IsExported():
-			b.refuse(at, errors.New("cannot be set: begin its name with a capital"))
+			b.refuse(at, errors.New("is not exported: start its name with a capital letter"))
 		case tagged:
 			k, err := declaredBy(at)
 			if err != nil {
@@ -123,7 +123,7 @@ func declaredBy(at reflect.StructField) (*declared, error) {
 		d.Type = "enum"
 		d.Values = slices.DeleteFunc(strings.Split(tag("values"), ","), func(s string) bool { return s == "" })
 	default:
-		return nil, fmt.Errorf("is a %s, which is no handle: make it a *knob.Int, Duration, Float, Bool or Enum", at.Type)
+		return nil, fmt.Errorf("has the unsupported type %s: use *knob.Int, Duration, Float, Bool or Enum", at.Type)
 	}
 	k, err := d.declared()
 	if err != nil {
@@ -147,7 +147,7 @@ func wordIn(word, tag string, words []string) (int, error) {
 	}
 	at := slices.Index(words, word)
 	if at < 0 {
-		return 0, fmt.Errorf("the tag %s is %q; there are %s", tag, word, orList(words))
+		return 0, fmt.Errorf("the tag %s has the invalid value %q; valid values are %s", tag, word, orList(words))
 	}
 	return at, nil
 }
@@ -172,7 +172,7 @@ func Canonical(d State, text string) (string, error) {
 func (d State) declared() (*declared, error) {
 	at := slices.Index(kindNames[:], d.Type)
 	if at < 0 {
-		return nil, fmt.Errorf("knob %s: %q is no type; there are %s", d.Name, d.Type, orList(kindNames[:]))
+		return nil, fmt.Errorf("knob %s: unknown type %q; valid types are %s", d.Name, d.Type, orList(kindNames[:]))
 	}
 	k := &declared{spec: Spec{Name: d.Name, Unit: d.unit()}, kind: kind(at), values: d.Values}
 	switch k.kind {
@@ -181,7 +181,7 @@ func (d State) declared() (*declared, error) {
 		fallthrough
 	case kindEnum:
 		if len(k.values) == 0 {
-			return nil, fmt.Errorf("knob %s: a choice needs values", d.Name)
+			return nil, fmt.Errorf("knob %s: an enum knob needs a list of values", d.Name)
 		}
 		k.max = int64(len(k.values) - 1)
 		return k, nil

@@ -69,7 +69,7 @@ func TestBindRefuses(t *testing.T) {
 	f(nil, "pointer to a struct")
 	f(allKinds{}, "pointer to a struct", "knob.allKinds")
 	f((*allKinds)(nil), "pointer to a struct")
-	f(&struct{ A *Int }{}, "no field with a tag knob")
+	f(&struct{ A *Int }{}, "no field with a knob tag")
 	f(&struct {
 		A *Int      `knob:"a.a" default:"1" min:"0"`
 		B *Duration `knob:"a.b" default:"1" min:"0s" max:"1m"`
@@ -85,9 +85,9 @@ func TestBindRefuses(t *testing.T) {
 		l *Bool     `knob:"a.l" default:"on"`
 		M *Bool     `knob:"a.m" default:"on"`
 	}{}, `field A: knob a.a: the declared maximum "" is empty`, `field B: a.b: "1" has no unit`, "field C",
-		"is empty", "field D: is a string, which is no handle", "field E: knob a.e: a choice needs values",
-		"field F", "dotted and lower case", "field G", "out of range", `the tag risk is "huge"; there are low, medium or high`,
-		`the tag acts is "soon"`, "knob is.taken is declared twice", "knob a.j is declared twice", "field l: cannot be set")
+		"is empty", "field D: has the unsupported type string", "field E: knob a.e: an enum knob needs a list of values",
+		"field F", "lower-case words separated by dots", "field G", "out of range", `the tag risk has the invalid value "huge"; valid values are low, medium or high`,
+		`the tag acts has the invalid value "soon"`, "knob is.taken is declared twice", "knob a.j is declared twice", "field l: is not exported")
 }
 
 func TestOriginsByName(t *testing.T) {

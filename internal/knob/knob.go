@@ -203,7 +203,7 @@ func (r *Registry) declare(c *cell, k *declared) {
 func (k *declared) sound() error {
 	name := k.spec.Name
 	if !nameForm.MatchString(name) {
-		return fmt.Errorf("knob %q: a name is dotted and lower case, as in queue.bytes_max", name)
+		return fmt.Errorf("knob %q: a name must be lower-case words separated by dots, such as queue.bytes_max", name)
 	}
 	if !k.holds(k.def) {
 		return fmt.Errorf("knob %s: the default %s is outside %s", name, k.format(k.def), k.rangeText())

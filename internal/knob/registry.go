@@ -320,7 +320,7 @@ func (r *Registry) Constrain(sentence string, holds func(Values) bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !holds(Values{}) {
-		panic("knob defaults break the rule: " + sentence)
+		panic("the knob defaults violate a constraint: " + sentence)
 	}
 	r.rules = append(r.rules, rule{sentence, holds})
 }

@@ -107,9 +107,9 @@ func parseEnum(s string, values []string) (int64, error) {
 		}
 	}
 	if near := Closest(s, values); near != "" {
-		return 0, errors.New("is not a choice, did you mean " + near + "?")
+		return 0, errors.New("is not a valid choice, did you mean " + near + "?")
 	}
-	return 0, errors.New("is not a choice")
+	return 0, errors.New("is not a valid choice")
 }
 
 func parseFloat(text string) (int64, error) {
@@ -155,7 +155,7 @@ func parseBytes(s string) (int64, error) {
 		switch last := number[len(number)-1]; last {
 		case 'k', 'K', 'm', 'M', 'g', 'G', 't', 'T':
 			n, unit := strings.TrimSpace(number[:len(number)-1]), strings.ToUpper(string(last))
-			return 0, errors.New("could be two sizes: write " + n + unit + "iB (powers of 1024) or " + n + unit + "B (of 1000)")
+			return 0, errors.New("has an ambiguous unit: write " + n + unit + "iB (powers of 1024) or " + n + unit + "B (powers of 1000)")
 		}
 	}
 	return scaled(number, times)
@@ -233,13 +233,13 @@ func OneMeaning(text, printed string) error {
 	}
 	whole := strings.ReplaceAll(m[1], ".", "")
 	if strings.Count(m[1], ".") > 1 {
-		return errors.New("has points between thousands: write " + whole)
+		return errors.New("uses dots as thousands separators: write " + whole)
 	}
 	fraction := strings.TrimRight(m[1], "0")
 	if fraction == m[1] {
 		fraction += "0"
 	}
-	return errors.New("could be two numbers: write " + whole + " or " + strings.TrimSuffix(fraction, "."))
+	return errors.New("is ambiguous: write " + whole + " or " + strings.TrimSuffix(fraction, "."))
 }
 
 // ungroup removes _ and , where they group three digits as in 1,048,576, and
@@ -256,7 +256,7 @@ func ungroup(s string) (string, error) {
 		good = good && (i == 0 || len(g) == 3)
 	}
 	if !good {
-		return "", errors.New("has a separator that does not group three digits, as in 1,048,576")
+		return "", errors.New("has a misplaced thousands separator: group digits in threes, as in 1,048,576")
 	}
 	return strings.NewReplacer("_", "", ",", "").Replace(s), nil
 }

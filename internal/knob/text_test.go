@@ -92,12 +92,12 @@ func TestTextRefused(t *testing.T) {
 	f("queue.messages_max", "", CodeSyntax, "empty", "-10 to 1099511627776 messages")
 	f("queue.messages_max", "many", CodeSyntax, `"many"`, "whole number")
 	f("queue.messages_max", "1.5", CodeSyntax, "whole number")
-	f("queue.messages_max", "1,5", CodeSyntax, "three digits")
-	f("queue.messages_max", "1,,000", CodeSyntax, "three digits")
+	f("queue.messages_max", "1,5", CodeSyntax, "digits in threes")
+	f("queue.messages_max", "1,,000", CodeSyntax, "digits in threes")
 	f("queue.messages_max", ",000", CodeSyntax)
 	f("queue.messages_max", "99999999999999999999", CodeSyntax, "too large")
 	f("queue.messages_max", "1e5", CodeSyntax)
-	f("queue.messages_max", "10.000", CodeSyntax, "could be two numbers: write 10000 or 10;")
+	f("queue.messages_max", "10.000", CodeSyntax, "is ambiguous: write 10000 or 10;")
 	f("queue.messages_max", "-2.000 messages", CodeSyntax, "write 2000 or 2;")
 	f("queue.messages_max", "1.000.000", CodeSyntax, "write 1000000;")
 	f("queue.messages_max", "1.250k", CodeSyntax, "write 1250 or 1.25;")
@@ -125,7 +125,7 @@ func TestTextRefused(t *testing.T) {
 	f("drain.spread", "0x1p-2", CodeSyntax)
 	f("tap.on", "maybe", CodeSyntax, "off or on")
 	f("queue.policy", "drop-oldst", CodeSyntax, "did you mean drop-oldest", "coalesce or disconnect")
-	f("queue.policy", "zzz", CodeSyntax, "not a choice;")
+	f("queue.policy", "zzz", CodeSyntax, "not a valid choice;")
 	f("queue.message_max", "1", CodeUnknown, "did you mean queue.messages_max")
 	f("policy", "1", CodeUnknown, "did you mean queue.policy")
 	f("nothing.like_it", "1", CodeUnknown, "pushctl knob list")
@@ -192,10 +192,10 @@ func TestCanonicalRefusesABadDeclaration(t *testing.T) {
 			t.Errorf("Canonical(%+v) = %v, want %q in it", d, err, part)
 		}
 	}
-	f(State{Name: "a.b", Type: "integer"}, `"integer" is no type; there are int, bytes`)
+	f(State{Name: "a.b", Type: "integer"}, `"integer"; valid types are int, bytes`)
 	f(State{Name: "a.b", Type: "int", Max: "9"}, `the declared minimum "" is empty`)
 	f(State{Name: "a.b", Type: "duration", Min: "0s", Max: "9"}, `the declared maximum "9" has no unit`)
-	f(State{Name: "a.b", Type: "enum"}, "needs values")
+	f(State{Name: "a.b", Type: "enum"}, "needs a list of values")
 }
 
 // TestCanonicalIsWhatARegistryDoes holds Canonical, which knows a declaration

@@ -43,7 +43,7 @@ func Parse(text []byte) (List, error) {
 		for word := range strings.FieldsFuncSeq(line, func(c rune) bool { return c == ',' || unicode.IsSpace(c) }) {
 			p, err := ParseNetwork(word)
 			if err != nil {
-				return nil, fmt.Errorf("an entry in line %d %w", number, err)
+				return nil, fmt.Errorf("the entry on line %d %w", number, err)
 			}
 			all = append(all, p.Masked())
 		}

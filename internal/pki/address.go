@@ -18,7 +18,7 @@ func CheckAddress(address string) error {
 	ip, err := netip.ParseAddr(address)
 	switch {
 	case err == nil && ip.IsLoopback() || address == "localhost":
-		return fmt.Errorf("other hosts cannot reach the loopback address %s: give this host's address in the network", address)
+		return fmt.Errorf("other hosts cannot reach the loopback address %s: give this host's network address", address)
 	case err == nil && ip.IsGlobalUnicast() && ip.Unmap().WithZone("").String() == address:
 		return nil
 	case err != nil && len(address) <= addressMax && dnsName.MatchString(address) && address != KeeperName && strings.Trim(address, "0123456789.") != "":

@@ -53,13 +53,13 @@ func PublicKey(private string) ([]byte, error) {
 func parseKey(text string) (crypto.Signer, error) {
 	block, _ := pem.Decode([]byte(text))
 	if block == nil {
-		return nil, errors.New("no PEM private key")
+		return nil, errors.New("no PEM private key found")
 	}
 	key, err := x509.ParsePKCS8PrivateKey(block.Bytes)
 	if signer, ok := key.(crypto.Signer); ok {
 		return signer, nil
 	}
-	return nil, errors.Join(errors.New("the private key cannot sign"), err)
+	return nil, errors.Join(errors.New("the private key cannot be used for signing"), err)
 }
 
 func encode(kind string, der []byte) string {
@@ -76,7 +76,7 @@ func Parse(text string) (certs []*x509.Certificate, err error) {
 		certs = append(certs, c)
 	}
 	if len(certs) == 0 {
-		return nil, errors.New("no PEM certificate")
+		return nil, errors.New("no PEM certificate found")
 	}
 	return certs, nil
 }
@@ -226,7 +226,7 @@ func sign(ca keeperapi.CA, t *x509.Certificate, public any) (string, error) {
 }
 
 // ErrForeign says that a server is not a keeper of the pinned CA.
-var ErrForeign = errors.New("the keeper does not have the CA that the join token names")
+var ErrForeign = errors.New("the keeper's CA does not match the CA in the join token")
 
 // Pinned returns a client's configuration that accepts only a keeper whose CA has this Pin.
 func Pinned(pin string) *tls.Config {

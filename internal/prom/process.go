@@ -19,13 +19,13 @@ func (p *Page) Process(started time.Time) {
 	_ = unix.Getrusage(unix.RUSAGE_SELF, &r) // errs on bad arguments only
 	var limit unix.Rlimit
 	_ = unix.Getrlimit(unix.RLIMIT_NOFILE, &limit)
-	p.Counter("process_cpu_seconds_total", "CPU in program and kernel.", float64(r.Utime.Nano()+r.Stime.Nano())/1e9)
+	p.Counter("process_cpu_seconds_total", "CPU time in user and kernel mode.", float64(r.Utime.Nano()+r.Stime.Nano())/1e9)
 	p.Gauge("process_open_fds", "Open file descriptors.", float64(new(FDs).Open(0)))
 	p.Gauge("process_max_fds", "Limit of open file descriptors.", float64(limit.Cur))
-	p.Gauge("process_resident_memory_bytes", "Memory of the process, shared pages whole.", float64(Resident()))
+	p.Gauge("process_resident_memory_bytes", "Resident memory of the process (RSS), with shared pages counted in full.", float64(Resident()))
 	p.Gauge("process_start_time_seconds", "Unix time at which the process started.", float64(started.UnixMilli())/1e3)
 	p.Gauge("go_goroutines", "Goroutines.", float64(runtime.NumGoroutine()))
-	p.Info("go_info", "Always 1; the label says what built the program.", "version", runtime.Version())
+	p.Info("go_info", "Always 1; the label is the Go version of the build.", "version", runtime.Version())
 }
 
 // FDs counts the open descriptors of the process. The zero value is ready; it

@@ -36,25 +36,25 @@ func GoNumbers() []GoNumber {
 		objects, tiny  = "/gc/heap/allocs:objects", "/gc/heap/tiny/allocs:objects"
 	)
 	return []GoNumber{
-		{"go_threads", "go.threads", "", gauge, "Threads of the process that Go made.", "/sched/threads/total:threads"},
-		{"go_gomaxprocs", "", "", gauge, "Threads that may run Go code at once.", "/sched/gomaxprocs:threads"},
+		{"go_threads", "go.threads", "", gauge, "OS threads created by the Go runtime.", "/sched/threads/total:threads"},
+		{"go_gomaxprocs", "", "", gauge, "Maximum threads that can run Go code at the same time (GOMAXPROCS).", "/sched/gomaxprocs:threads"},
 		{"", "go.goroutines", "", gauge, "Goroutines.", goroutines},
-		{"go_gc_cycles_total", "go.gc_cycles", "", counter, "Garbage collections.", cycles},
-		{"go_gc_cpu_seconds_total", "go.gc_cpu", "%", counter, "Estimated CPU that garbage collection took from the program; the runtime tells it at the end of a collection.", collecting},
-		{"go_gc_mark_assist_cpu_seconds_total", "go.gc_assist", "%", counter, "Estimated CPU that allocating goroutines gave to the collector.", assisting},
-		{"go_mutex_wait_seconds_total", "go.lock_wait", "%", counter, "Time that goroutines waited for locks, of all together.", waiting},
+		{"go_gc_cycles_total", "go.gc_cycles", "", counter, "Completed garbage collection cycles.", cycles},
+		{"go_gc_cpu_seconds_total", "go.gc_cpu", "%", counter, "Estimated CPU time spent on garbage collection; updated at the end of each cycle.", collecting},
+		{"go_gc_mark_assist_cpu_seconds_total", "go.gc_assist", "%", counter, "Estimated CPU time that allocating goroutines spent on GC assists.", assisting},
+		{"go_mutex_wait_seconds_total", "go.lock_wait", "%", counter, "Total time that goroutines waited for locks.", waiting},
 		{"go_memlimit_bytes", "", "B", gauge, "GOMEMLIMIT.", "/gc/gomemlimit:bytes"},
 		{"go_memstats_alloc_bytes_total", "go.allocated", "B", counter, "Bytes allocated on the heap.", "/gc/heap/allocs:bytes"},
 		{"go_memstats_mallocs_total", "go.allocations", "", counter, "Objects allocated on the heap.", objects + " " + tiny},
 		{"go_memstats_frees_total", "", "", counter, "Objects freed.", "/gc/heap/frees:objects " + tiny},
-		{"go_memstats_heap_alloc_bytes", "go.heap", "B", gauge, "Objects on the heap, dead ones not yet swept included.", heapObjects},
-		{"", "go.heap_live", "B", gauge, "Objects that the last collection found alive.", "/gc/heap/live:bytes"},
+		{"go_memstats_heap_alloc_bytes", "go.heap", "B", gauge, "Size of the objects on the heap, including dead objects that are not yet swept.", heapObjects},
+		{"", "go.heap_live", "B", gauge, "Size of the live heap after the last garbage collection.", "/gc/heap/live:bytes"},
 		{"go_memstats_heap_objects", "", "", gauge, "Objects on the heap.", "/gc/heap/objects:objects"},
 		{"go_memstats_heap_inuse_bytes", "", "B", gauge, "Bytes of spans in use.", heapObjects + " " + heap + "unused:bytes"},
-		{"go_memstats_heap_idle_bytes", "", "B", gauge, "Bytes of the heap not in use.", heap + "free:bytes " + heap + "released:bytes"},
-		{"go_memstats_heap_released_bytes", "", "B", gauge, "Bytes of the heap given back.", heap + "released:bytes"},
-		{"go_memstats_stack_inuse_bytes", "go.stacks", "B", gauge, "Bytes of stacks.", heap + "stacks:bytes"},
-		{"go_memstats_next_gc_bytes", "go.heap_goal", "B", gauge, "Heap size at which the next collection ends.", "/gc/heap/goal:bytes"},
+		{"go_memstats_heap_idle_bytes", "", "B", gauge, "Heap bytes that are not in use.", heap + "free:bytes " + heap + "released:bytes"},
+		{"go_memstats_heap_released_bytes", "", "B", gauge, "Heap bytes returned to the operating system.", heap + "released:bytes"},
+		{"go_memstats_stack_inuse_bytes", "go.stacks", "B", gauge, "Bytes used by stacks.", heap + "stacks:bytes"},
+		{"go_memstats_next_gc_bytes", "go.heap_goal", "B", gauge, "Target heap size of the next garbage collection.", "/gc/heap/goal:bytes"},
 		{"go_memstats_sys_bytes", "go.memory", "B", gauge, "Bytes mapped by the Go runtime.", "/memory/classes/total:bytes"},
 	}
 }
@@ -154,6 +154,6 @@ func (p *Page) Go(g *Go) {
 	}
 	bounds := append([]float64{1e-6, 2.5e-6, 5e-6}, hist.LatencyBounds()...)
 	const note = "; the sum is estimated from the runtime's buckets."
-	p.Histogram("go_gc_pauses_seconds", "Times that garbage collection stopped the program"+note, g.Pauses, bounds)
-	p.Histogram("go_sched_latencies_seconds", "Times that goroutines waited for a processor"+note, g.Sched, bounds)
+	p.Histogram("go_gc_pauses_seconds", "Duration of stop-the-world pauses for garbage collection"+note, g.Pauses, bounds)
+	p.Histogram("go_sched_latencies_seconds", "Time that runnable goroutines waited for a CPU"+note, g.Sched, bounds)
 }

@@ -74,7 +74,7 @@ func ParseHandle(s string) (Handle, error) {
 	}
 	p := strings.Split(rest, ".")
 	if len(p) != 3 {
-		return 0, fmt.Errorf("connection %q: want LOOP.SLOT.GENERATION as printed by pushctl top, for example 3.1f20.2", s)
+		return 0, fmt.Errorf("invalid connection ID %q: expected LOOP.SLOT.GENERATION as printed by pushctl top, for example 3.1f20.2", s)
 	}
 	var v [4]uint64
 	for i, f := range []struct {
@@ -83,7 +83,7 @@ func ParseHandle(s string) (Handle, error) {
 	}{{node, 10, 16}, {p[0], 10, 8}, {p[1], 16, 24}, {p[2], 10, 16}} {
 		n, err := strconv.ParseUint(f.text, f.base, f.bits)
 		if err != nil {
-			return 0, fmt.Errorf("connection %q: %q is no part of one; want LOOP.SLOT.GENERATION as printed by pushctl top, for example 3.1f20.2", s, f.text)
+			return 0, fmt.Errorf("invalid connection ID %q: cannot parse %q; expected LOOP.SLOT.GENERATION as printed by pushctl top, for example 3.1f20.2", s, f.text)
 		}
 		v[i] = n
 	}

@@ -147,13 +147,13 @@ func (c *Client) do(ctx context.Context, method, path string, query url.Values, 
 	defer resp.Body.Close()
 	var answer bytes.Buffer
 	if _, err := copyMost(&answer, resp.Body, BodyMax); err != nil {
-		return fmt.Errorf("read answer to %s %s: %w", method, path, err)
+		return fmt.Errorf("read response to %s %s: %w", method, path, err)
 	}
 	if out == nil {
 		return nil
 	}
 	if err := json.Unmarshal(answer.Bytes(), out); err != nil {
-		return fmt.Errorf("answer to %s %s is not what pushd says: %w", method, path, err)
+		return fmt.Errorf("the response to %s %s is not a valid pushd response: %w", method, path, err)
 	}
 	return nil
 }
@@ -219,7 +219,7 @@ func plain(err error) error {
 func copyMost(w io.Writer, r io.Reader, limit int64) (int64, error) {
 	n, err := io.Copy(w, io.LimitReader(r, limit+1))
 	if err == nil && n > limit {
-		err = fmt.Errorf("larger than %d bytes", limit)
+		err = fmt.Errorf("the response is larger than %d bytes", limit)
 	}
 	return n, err
 }

@@ -93,7 +93,7 @@ func (c *Client) publishStream(ctx context.Context, q url.Values, body io.Reader
 	err = lines(resp.Body, func(line []byte) error {
 		last = PublishResult{}
 		if err := json.Unmarshal(line, &last); err != nil {
-			return fmt.Errorf("answer to publish: %w", err)
+			return fmt.Errorf("read publish response: %w", err)
 		}
 		if onResult != nil {
 			onResult(last)

@@ -83,7 +83,7 @@ const TeeIDHeader = "Push-Tee-Id"
 func (c *Client) Tee(ctx context.Context, q TeeQuery) (*TeeStream, error) {
 	resp, err := c.begin(ctx, "/v1/tee", q.values())
 	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
-		err = fmt.Errorf("%s has not answered within %s: check with pushctl stats that it is a running node", c.addr, c.timeout)
+		err = fmt.Errorf("%s did not respond within %s: check with pushctl stats that it is a running node", c.addr, c.timeout)
 	}
 	if err != nil {
 		return nil, cmp.Or(context.Cause(ctx), err)

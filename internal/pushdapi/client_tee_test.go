@@ -120,7 +120,7 @@ func TestTeeWaitsForTheAnswerOnly(t *testing.T) {
 	c := serve(t, func(w http.ResponseWriter, _ *http.Request) { <-hang })
 	t.Cleanup(func() { close(hang) }) // before the server is closed
 	c.timeout = 20 * time.Millisecond
-	if _, err := c.Tee(t.Context(), TeeQuery{Sample: 1}); err == nil || !strings.Contains(err.Error(), "has not answered within 20ms") {
+	if _, err := c.Tee(t.Context(), TeeQuery{Sample: 1}); err == nil || !strings.Contains(err.Error(), "did not respond within 20ms") {
 		t.Errorf("%v", err)
 	}
 }

@@ -44,7 +44,7 @@ func (s *Stats) Knobs() string {
 	said := "current"
 	switch {
 	case !f.Connected:
-		said = "keepers silent for " + time.Duration(f.Since*float64(time.Second)).Round(time.Second).String()
+		said = "keepers unreachable for " + time.Duration(f.Since*float64(time.Second)).Round(time.Second).String()
 	case len(f.Drift) > 0:
 		said = fmt.Sprintf("%d differ", len(f.Drift))
 	}

@@ -13,5 +13,5 @@ func TestKnobsInAFewWords(t *testing.T) {
 	f(Stats{KnobRevision: 7, Follow: Follow{Mode: FollowOff}}, "r7")
 	f(Stats{KnobRevision: 7, Follow: Follow{Mode: FollowKeepers, Revision: 418, Connected: true}}, "r418 (current)")
 	f(Stats{Follow: Follow{Mode: FollowEmbedded, Revision: 3, Connected: true, Drift: make([]KnobDrift, 2)}}, "r3 (2 differ)")
-	f(Stats{Follow: Follow{Mode: FollowKeepers, Revision: 418, Since: 12.3, Drift: make([]KnobDrift, 2)}}, "r418 (keepers silent for 12s)")
+	f(Stats{Follow: Follow{Mode: FollowKeepers, Revision: 418, Since: 12.3, Drift: make([]KnobDrift, 2)}}, "r418 (keepers unreachable for 12s)")
 }

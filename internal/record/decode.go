@@ -21,7 +21,7 @@ type Item struct {
 }
 
 // ErrNewer is returned for files of a later build.
-var ErrNewer = errors.New("the record is of a newer form than this build knows: read it with the build that wrote it or a later one")
+var ErrNewer = errors.New("the recording has a newer format than this build supports: read it with the version that wrote it, or a later version")
 
 // Decoder reads the form from a stream. It never fails on damaged bytes: it
 // tells of them and goes on at the next record that stands by itself.
@@ -129,7 +129,7 @@ func (d *Decoder) skip() (Item, error) {
 			break
 		}
 	}
-	return Item{Schema: d.schema, Damage: fmt.Sprintf("%d bytes at %d cannot be read", d.offset-from, from)}, nil
+	return Item{Schema: d.schema, Damage: fmt.Sprintf("cannot read %d bytes at offset %d", d.offset-from, from)}, nil
 }
 
 // item decodes one frame; ok is false for one that shows nothing.
@@ -140,7 +140,7 @@ func (d *Decoder) item(kind byte, payload []byte) (it Item, ok bool, err error) 
 	case frameMark:
 		m := &Mark{}
 		if json.Unmarshal(payload, m) != nil || d.schema == nil {
-			return Item{Schema: d.schema, Damage: fmt.Sprintf("a mark at %d cannot be read", d.offset)}, true, nil
+			return Item{Schema: d.schema, Damage: fmt.Sprintf("cannot read the marker at offset %d", d.offset)}, true, nil
 		}
 		return Item{Schema: d.schema, Mark: m}, true, nil
 	}
@@ -153,7 +153,7 @@ func (d *Decoder) header(payload []byte) (Item, bool, error) {
 	s := &Schema{}
 	d.lost, d.schema = true, nil
 	if err := json.Unmarshal(payload, s); err != nil {
-		return Item{Damage: fmt.Sprintf("the fields at %d cannot be read", d.offset)}, true, nil
+		return Item{Damage: fmt.Sprintf("cannot read the field list at offset %d", d.offset)}, true, nil
 	}
 	if s.Format > Format {
 		return Item{}, false, ErrNewer
@@ -171,7 +171,7 @@ func (d *Decoder) record(kind byte, payload []byte) (Item, bool, error) {
 	}
 	if d.state.take(payload) != nil {
 		d.lost = true
-		return Item{Schema: d.schema, Damage: fmt.Sprintf("a record at %d cannot be read", d.offset)}, true, nil
+		return Item{Schema: d.schema, Damage: fmt.Sprintf("cannot read the record at offset %d", d.offset)}, true, nil
 	}
 	d.lost = false
 	d.rec = Record{At: d.state.at, Mono: d.state.mono, V: d.state.now}

@@ -37,7 +37,7 @@ type Folder struct {
 // a record tells who changed which knob.
 func OpenFolder(dir string) (*Folder, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, fmt.Errorf("folder of records: %w", err)
+		return nil, fmt.Errorf("recording directory: %w", err)
 	}
 	return &Folder{os.DirFS(dir), dir}, nil
 }
@@ -69,7 +69,7 @@ func segmentName(ring string, number uint64) string {
 func Segments(fsys fs.FS, ring string) ([]Segment, error) {
 	entries, err := fs.ReadDir(fsys, ".")
 	if err != nil {
-		return nil, fmt.Errorf("list records: %w", err)
+		return nil, fmt.Errorf("list recording files: %w", err)
 	}
 	var all []Segment
 	for _, e := range entries {

@@ -25,8 +25,8 @@ const frameHead = 1 + binary.MaxVarintLen32
 const frameTail = 4
 
 var (
-	errShort = errors.New("the frame is cut off")
-	errFrame = errors.New("the frame is damaged")
+	errShort = errors.New("the frame is truncated")
+	errFrame = errors.New("the frame is corrupt")
 )
 
 func castagnoli() *crc32.Table { return crc32.MakeTable(crc32.Castagnoli) }

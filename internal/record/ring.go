@@ -104,7 +104,7 @@ func (r *Ring) begin(rec *Record) error {
 	name := segmentName(r.c.Name, r.next)
 	f, err := r.c.Disk.Create(name)
 	if err != nil {
-		return fmt.Errorf("begin a file of records: %w", err)
+		return fmt.Errorf("create a recording file: %w", err)
 	}
 	if n := len(r.segs); n > 0 {
 		r.segs[n-1].end = rec.At

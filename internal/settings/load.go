@@ -205,7 +205,7 @@ func (p *Program[C]) parseFlags(args []string) (map[string][]string, error) {
 		return nil, err
 	}
 	if set.NArg() > 0 {
-		return nil, fmt.Errorf("%q is not a flag: %s; %s lists them", set.Arg(0), p.Usage, p.hint())
+		return nil, fmt.Errorf("%q is not a flag: %s; %s lists all flags", set.Arg(0), p.Usage, p.hint())
 	}
 	out := map[string][]string{}
 	for name, texts := range given {
@@ -221,7 +221,7 @@ func (p *Program[C]) unknownFlag(name string, names []string) error {
 	if near := knob.Closest(name, names); near != "" {
 		return fmt.Errorf("%s; did you mean --%s?", msg, near)
 	}
-	return fmt.Errorf("%s; %s lists them", msg, p.hint())
+	return fmt.Errorf("%s; %s lists all flags", msg, p.hint())
 }
 
 // ReadText reads a file that people write. What Windows puts before its text is
@@ -229,7 +229,7 @@ func (p *Program[C]) unknownFlag(name string, names []string) error {
 func ReadText(readFile func(string) ([]byte, error), path string) ([]byte, error) {
 	data, err := readFile(path)
 	if len(data) > 3 && (bytes.HasPrefix(data, []byte("\xff\xfe")) && data[3] == 0 || bytes.HasPrefix(data, []byte("\xfe\xff\x00"))) {
-		return nil, fmt.Errorf("%s is written in UTF-16: save it as UTF-8", path)
+		return nil, fmt.Errorf("%s is encoded as UTF-16: save it as UTF-8", path)
 	}
 	return bytes.TrimPrefix(data, []byte("\ufeff")), err
 }
@@ -271,7 +271,7 @@ const Format = 1
 // CheckFormat judges the "format = 1" that such a file may begin with; nil is none.
 func CheckFormat(v any) error {
 	if n, ok := v.(int64); v != nil && (!ok || n < 1 || n > Format) {
-		return fmt.Errorf("the file has format %v, but this version reads only up to %d: upgrade to the version that it was written for", v, Format)
+		return fmt.Errorf("the file has format %v, but this version supports only up to %d: upgrade to the version that it was written for", v, Format)
 	}
 	return nil
 }

@@ -40,11 +40,11 @@ func AsOwner(program, dir string, w World) (exit int, did bool) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: who, Pdeathsig: syscall.SIGTERM}
 	err = cmd.Run()
 	if failed, ok := errors.AsType[*exec.ExitError](err); ok {
-		fmt.Fprintf(w.Stderr, "%s: this was as %s, whose %s is\n", program, name, dir)
+		fmt.Fprintf(w.Stderr, "%s: the command ran as user %s, the owner of %s\n", program, name, dir)
 		return max(failed.ExitCode(), ExitFailed), true
 	}
 	if err != nil {
-		fmt.Fprintf(w.Stderr, "%s: cannot run as %s, whose %s is: %s; run it as that user\n", program, name, dir, err)
+		fmt.Fprintf(w.Stderr, "%s: cannot run as user %s, the owner of %s: %s; run the command as that user\n", program, name, dir, err)
 		return ExitFailed, true
 	}
 	return ExitFine, true

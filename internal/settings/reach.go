@@ -14,7 +14,7 @@ import (
 // listen.
 func CheckReachable(add Adder, key string, a netip.AddrPort, who, flag string) {
 	if a.Addr().IsUnspecified() {
-		add(key, "%s means every interface and does not tell %s where to connect: add %s HOST:PORT", a, who, flag)
+		add(key, "%s listens on all interfaces, so %s cannot tell which address to connect to: add %s HOST:PORT", a, who, flag)
 	}
 }
 
@@ -33,7 +33,7 @@ func CheckHostPort(add Adder, key, text string) {
 // CheckPair tells what is wrong with a certificate and its key, PEM files both.
 func CheckPair(cert, key string, readFile func(string) ([]byte, error)) error {
 	if cert == "" || key == "" {
-		return errors.New("a certificate needs its key: give both files")
+		return errors.New("a certificate needs its private key: give both files")
 	}
 	c, err := readFile(cert)
 	if err != nil {

@@ -124,7 +124,7 @@ func (p *Program[C]) Command(args []string, w World) (cfg C, serve bool, exit in
 		case "sample-config":
 			env := len(args) == 2 && args[1] == "env"
 			if len(args) > 1 && !env {
-				fmt.Fprintf(w.Stderr, "%s: sample-config takes nothing, or env: %s\n", p.Name, p.hint())
+				fmt.Fprintf(w.Stderr, "%s: the only argument that sample-config accepts is env: %s\n", p.Name, p.hint())
 				return cfg, false, ExitUsage
 			}
 			p.Sample(w.Stdout, w.Getenv, env)

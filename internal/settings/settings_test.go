@@ -141,10 +141,10 @@ func TestProblemsAreSaidAllAtOnce(t *testing.T) {
 		}
 	}
 	f("", "", "--nmae x", "there is no flag --nmae; did you mean --name?")
-	f("", "", "--qqq x", "there is no flag --qqq; oven --help lists them")
-	f("", "", "toast", `"toast" is not a flag: oven [check-config] [flags]; oven --help lists them`)
+	f("", "", "--qqq x", "there is no flag --qqq; oven --help lists all flags")
+	f("", "", "toast", `"toast" is not a flag: oven [check-config] [flags]; oven --help lists all flags`)
 	f("", "nmae = 1", "", `there is no key "nmae"; did you mean name? (from /etc/oven.toml:1)`)
-	f("", "format = 2\nnmae = 1", "", `the file has format 2, but this version reads only up to 1: upgrade`)
+	f("", "format = 2\nnmae = 1", "", `the file has format 2, but this version supports only up to 1: upgrade`)
 	f("", "format = \"a\"", "", `the file has format a`)
 	f("", "mode = \"grill\"", "", `there is no key "mode"; did you mean mode.main?`)
 	f("", "now = true", "", `there is no key "now"`)
@@ -154,7 +154,7 @@ func TestProblemsAreSaidAllAtOnce(t *testing.T) {
 	f("OVEN_TRAYS=many", "every = 5", "--mode gril --fan=maybe --door x --doors y --timer egg",
 		"every: \"5\" has no unit: write 5s or 5ms", "trays: \"many\" is not a whole number (from env OVEN_TRAYS)",
 		"did you mean grill?", "neither true nor false", "door: \"x\" is not an address", "doors: \"y\" is not an address", "timers: \"egg\" is not an assignment")
-	f("", "trays = 2.000", "--every 10.000s", "trays: \"2.000\" is not a whole number", "every: \"10.000s\" could be two numbers: write 10000 or 10")
+	f("", "trays = 2.000", "--every 10.000s", "trays: \"2.000\" is not a whole number", "every: \"10.000s\" is ambiguous: write 10000 or 10")
 	f("", "name = [\"a\", \"b\"]", "", "one value, not 2")
 	f("", "", "--trays 10", "trays: 10 is too many", "it is hot")
 	f("", "", "--name x --trays 10 --fan=maybe", "fan", "trays: 10", "it is hot")
@@ -219,7 +219,7 @@ func TestChecks(t *testing.T) {
 	}
 	f(func(a Adder) { CheckSocket(a, "s", "/run/a.sock") })
 	f(func(a Adder) { CheckSocket(a, "s", "a.sock") }, "absolute")
-	f(func(a Adder) { CheckSocket(a, "s", "/"+strings.Repeat("x", 107)) }, "the kernel allows 107")
+	f(func(a Adder) { CheckSocket(a, "s", "/"+strings.Repeat("x", 107)) }, "the kernel allows only 107")
 	f(func(a Adder) { CheckName(a, "n", "gw-1.eu_x") })
 	f(func(a Adder) {
 		CheckName(a, "n", "a/b")
@@ -335,7 +335,7 @@ func TestCommandPrintsSamplesAndTheManual(t *testing.T) {
 	f("sample-config", "\n# what trays is\n#trays = 0\n", ExitFine)
 	f("sample-config", "#timers.NAME = \"VALUE\"\n", ExitFine)
 	f("sample-config env", "\n#OVEN_TRAYS=0\n", ExitFine)
-	f("sample-config toml", "sample-config takes nothing, or env", ExitUsage)
+	f("sample-config toml", "the only argument that sample-config accepts is env", ExitUsage)
 	f("man", ".TH OVEN 8 \"\" \"pushfleet 1.2\" pushfleet\n", ExitFine)
 	f("man", "\\fB\\-\\-mode\\fR \\fIX\\fR\nwhat mode.main is.\nKey mode.main, variable OVEN_MODE; default bake.\n", ExitFine)
 }

@@ -267,7 +267,7 @@ const socketPathMax = 107 // bytes, unix(7) without the final NUL
 func CheckSocket(add Adder, key, path string) {
 	CheckPath(add, key, path)
 	if len(path) > socketPathMax {
-		add(key, "the path has %d bytes, the kernel allows %d: give a shorter one", len(path), socketPathMax)
+		add(key, "the path is %d bytes long, but the kernel allows only %d: use a shorter path", len(path), socketPathMax)
 	}
 }
 
@@ -283,7 +283,7 @@ var nameForm = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
 // CheckName complains of what is no name of a node or a member.
 func CheckName(add Adder, key, name string) {
 	if !nameForm.MatchString(name) {
-		add(key, "%q: letters, digits, dot, dash and underscore only, at most 63", name)
+		add(key, "%q: use at most 63 letters, digits, dots, dashes and underscores", name)
 	}
 }
 

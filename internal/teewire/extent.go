@@ -26,7 +26,7 @@ type Damage struct {
 }
 
 func (d Damage) String() string {
-	return fmt.Sprintf("%s: %d bytes at %d are lost: %s", d.File, d.Bytes, d.Offset, d.What)
+	return fmt.Sprintf("%s: lost %d bytes at offset %d: %s", d.File, d.Bytes, d.Offset, d.What)
 }
 
 // damaged makes a Damage of what reading has met. It names its file, so that it

@@ -78,20 +78,20 @@ func TestFilesWithoutAHead(t *testing.T) {
 		}
 	}
 	f(last, cut(len(whole[last])), Whole, "", 0, 0)
-	const off = "its head is cut off"
+	const off = "the file header is truncated"
 	for _, n := range []int{0, 5, 8, 31, 32, 40} {
 		f(next, cut(n), Cut, off, 1, 0) // just begun
 		f(last, cut(n), Cut, off, 1, 0)
 		f(middle, cut(n), Damaged, off, 1, 1)
 		f(first, cut(n), Damaged, off, 1, 0)
 	}
-	for at, what := range map[int]string{3: "does not begin with", 13: "sum of its head", 17: "sum of its head", 26: "a head of", 50: "sum of its head"} {
+	for at, what := range map[int]string{3: "does not start with", 13: "checksum mismatch in the file header", 17: "checksum mismatch in the file header", 26: "the header has", 50: "checksum mismatch in the file header"} {
 		f(next, flip(at), Damaged, what, 1, 0)
 		f(middle, flip(at), Damaged, what, 1, 1)
 	}
-	f(next, func([]byte) []byte { return []byte("push, but not so") }, Damaged, "does not begin with", 1, 0)
+	f(next, func([]byte) []byte { return []byte("push, but not so") }, Damaged, "does not start with", 1, 0)
 	f(filepath.Join(dir, "copy.tee"), cut(0), Damaged, off, 1, 0) // of no place
-	f(filepath.Join(dir, segmentName(uint32(len(names)+2))), cut(0), Damaged, "files before it are missing", 2, 0)
+	f(filepath.Join(dir, segmentName(uint32(len(names)+2))), cut(0), Damaged, "earlier files of the recording are missing", 2, 0)
 }
 
 // What has no head at all, or one of another version, is no recording.
@@ -108,10 +108,10 @@ func TestNoHeadAtAll(t *testing.T) {
 			t.Errorf("%v, want %q", err, what)
 		}
 	}
-	f("a recording of version 2, this program reads up to 1", fileMagic+"\x02\x00\x00\x00"+strings.Repeat("x", 100))
-	f("its head is cut off", "")
-	f("its head is cut off", "pushte", "")
-	f("does not begin with", "something else", "")
+	f("the recording has format version 2, but this program supports only up to 1", fileMagic+"\x02\x00\x00\x00"+strings.Repeat("x", 100))
+	f("the file header is truncated", "")
+	f("the file header is truncated", "pushte", "")
+	f("does not start with", "something else", "")
 	f("version 2", fileMagic+"\x02\x00\x00\x00"+strings.Repeat("\x00", 20), "")
 }
 

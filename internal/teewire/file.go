@@ -67,24 +67,24 @@ func (h *fileHead) append(b []byte) []byte {
 // it, and want its sum with this part.
 func parseFileHead(b []byte) (h fileHead, rest int, want uint32, err error) {
 	if len(b) < fileHeadBytes && strings.HasPrefix(fileMagic, string(b[:min(len(b), len(fileMagic))])) {
-		return h, 0, 0, short("its head is cut off")
+		return h, 0, 0, short("the file header is truncated")
 	}
 	if len(b) < fileHeadBytes || string(b[:8]) != fileMagic {
-		return h, 0, 0, bad("no recording: it does not begin with %q", fileMagic)
+		return h, 0, 0, bad("not a recording: the file does not start with %q", fileMagic)
 	}
 	if v := le.Uint32(b[8:]); v > fileVersion {
 		return h, 0, 0, &newerError{int(v), fileVersion}
 	} else if v == 0 {
-		return h, 0, 0, bad("version 0")
+		return h, 0, 0, bad("invalid format version 0")
 	}
 	h.number, h.recording = le.Uint32(b[12:]), le.Uint64(b[16:])
 	if n := le.Uint32(b[24:]); n > FileHeadMax {
-		return h, 0, 0, bad("a head of %d bytes; there are at most %d", n, FileHeadMax)
+		return h, 0, 0, bad("the header has %d bytes, but the limit is %d", n, FileHeadMax)
 	} else {
 		rest = int(n)
 	}
 	if h.number == 0 {
-		return h, 0, 0, bad("file number 0")
+		return h, 0, 0, bad("invalid file number 0")
 	}
 	return h, rest, le.Uint32(b[28:]), nil
 }
@@ -133,15 +133,15 @@ func (h *blockHead) append(b []byte) []byte {
 
 func parseBlockHead(b []byte) (h blockHead, err error) {
 	if len(b) < blockHeadBytes || string(b[:4]) != blockMagic {
-		return h, bad("no block where one should begin")
+		return h, bad("a block header is missing")
 	}
 	if sum(b[:blockHeadBytes-4]) != le.Uint32(b[blockHeadBytes-4:]) {
-		return h, bad("the sum of a block's head is wrong")
+		return h, bad("checksum mismatch in a block header")
 	}
 	h = blockHead{packed: le.Uint32(b[4:]), raw: le.Uint32(b[8:]), batches: le.Uint32(b[12:]),
 		first: int64(le.Uint64(b[16:])), last: int64(le.Uint64(b[24:])), records: le.Uint32(b[32:]), sum: le.Uint32(b[36:])}
 	if h.packed > blockPackedMax || h.raw > BlockMax {
-		return h, bad("a block of %d bytes, %d packed; there are at most %d", h.raw, h.packed, BlockMax)
+		return h, bad("a block has %d bytes (%d compressed), but the limit is %d", h.raw, h.packed, BlockMax)
 	}
 	return h, nil
 }
@@ -203,22 +203,22 @@ func parseIndex(b []byte, begin, end int64) ([]entry, bool) {
 // the earliest and latest time.
 func survey(b []byte) (first, last int64, records uint32, err error) {
 	if len(b) < HeadBytes || int(le.Uint32(b)) != len(b)-HeadBytes || len(b)-HeadBytes > BatchMax {
-		return 0, 0, 0, bad("a batch's length is wrong")
+		return 0, 0, 0, bad("invalid batch length")
 	}
 	if sum(b[8:]) != le.Uint32(b[4:]) {
-		return 0, 0, 0, bad("a batch's sum is wrong")
+		return 0, 0, 0, bad("checksum mismatch in a batch")
 	}
 	records = le.Uint32(b[8:])
 	base := int64(le.Uint64(b[16:]))
 	rest := b[HeadBytes:]
 	for i := range records {
 		if len(rest) < recordHead {
-			return 0, 0, 0, bad("a record is cut off")
+			return 0, 0, 0, bad("a record is truncated")
 		}
 		n := int(rest[1]) | int(rest[2])<<8 | int(rest[3])<<16
 		v, m := binary.Varint(rest[recordHead:])
 		if n > len(rest)-recordHead || m <= 0 || m > n {
-			return 0, 0, 0, bad("a record is cut off")
+			return 0, 0, 0, bad("a record is truncated")
 		}
 		at := base + v
 		if i == 0 {
@@ -228,7 +228,7 @@ func survey(b []byte) (first, last int64, records uint32, err error) {
 		rest = rest[recordHead+n:]
 	}
 	if records == 0 || len(rest) > 0 {
-		return 0, 0, 0, bad("a batch of %d records has %d bytes too many", records, len(rest))
+		return 0, 0, 0, bad("a batch of %d records has %d trailing bytes", records, len(rest))
 	}
 	return first, last, records, nil
 }

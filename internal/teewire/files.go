@@ -50,7 +50,7 @@ func OpenFiles(path string) (*Files, error) {
 	}
 	r := NewReader(&oneBatch{f.segs[0].head.head})
 	if k, _, err := r.Next(); err != nil || k != KindHead {
-		return nil, cmp.Or(err, bad("%s does not say whose traffic it holds", f.segs[0].path))
+		return nil, cmp.Or(err, bad("%s has no header record that identifies the recorded node", f.segs[0].path))
 	}
 	f.Head = r.Head
 	f.dec, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(BlockMax), zstd.WithDecoderMaxWindow(blockPackedMax))
@@ -72,7 +72,7 @@ func recordingFiles(path string) ([]string, error) {
 	}
 	names, err := filepath.Glob(filepath.Join(escape(path), "*"+FileEnd))
 	if err == nil && len(names) == 0 {
-		err = fmt.Errorf("%s holds no recording: there is no *%s", path, FileEnd)
+		err = fmt.Errorf("%s contains no recording: no *%s files found", path, FileEnd)
 	}
 	return names, err
 }
@@ -108,7 +108,7 @@ func (f *Files) order() error {
 		before := f.segs[i]
 		switch {
 		case s.head.recording != before.head.recording:
-			return fmt.Errorf("%s and %s are of two recordings: read one at a time", before.path, s.path)
+			return fmt.Errorf("%s and %s belong to different recordings: read one at a time", before.path, s.path)
 		case s.head.number == before.head.number:
 			return fmt.Errorf("%s and %s are the same part of the recording: remove one", before.path, s.path)
 		}
@@ -117,7 +117,7 @@ func (f *Files) order() error {
 	before := uint32(0)
 	for i, s := range f.all {
 		if s.head.number > before+1 && len(f.all) > 1 {
-			f.holes = append(f.holes, Damage{File: s.path, What: "files before it are missing"})
+			f.holes = append(f.holes, Damage{File: s.path, What: "earlier files of the recording are missing"})
 		}
 		if before = s.head.number; s.cut != nil {
 			d := *s.cut
@@ -178,11 +178,11 @@ func (f *Files) NextBatch() ([]byte, error) {
 // take cuts a batch off what is left of a block.
 func (f *Files) take() ([]byte, error) {
 	if len(f.left) < HeadBytes {
-		return nil, bad("a batch is cut off")
+		return nil, bad("a batch is truncated")
 	}
 	n := HeadBytes + int(le.Uint32(f.left))
 	if n > len(f.left) || n > HeadBytes+BatchMax {
-		return nil, bad("a batch is cut off")
+		return nil, bad("a batch is truncated")
 	}
 	b := f.left[:n:n]
 	f.left = f.left[n:]
@@ -282,7 +282,7 @@ func readAt(r io.ReaderAt, b []byte, at int64) error {
 		return nil
 	}
 	if err == io.EOF {
-		return bad("a block is cut off")
+		return bad("a block is truncated")
 	}
 	return err
 }
@@ -291,14 +291,14 @@ func readAt(r io.ReaderAt, b []byte, at int64) error {
 // replace.
 func unpack(dec *zstd.Decoder, h *blockHead, packed, buf []byte) ([]byte, error) {
 	if sum(packed) != h.sum {
-		return nil, bad("the sum of a block is wrong")
+		return nil, bad("checksum mismatch in a block")
 	}
 	raw, err := dec.DecodeAll(packed, slices.Grow(buf[:0], int(h.raw)))
 	if err != nil {
-		return nil, bad("unpack a block: %v", err)
+		return nil, bad("decompress a block: %v", err)
 	}
 	if len(raw) != int(h.raw) {
-		return nil, bad("a block has %d bytes, not %d", len(raw), h.raw)
+		return nil, bad("a block has %d bytes, expected %d", len(raw), h.raw)
 	}
 	return raw, nil
 }

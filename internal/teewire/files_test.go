@@ -235,7 +235,7 @@ func TestFilesCutOff(t *testing.T) {
 	}
 	f := open(t, path)
 	got := words(t, f)
-	if len(got) == 0 || len(got) >= len(want) || !slices.Equal(got, want[:len(got)]) || len(f.Damage()) != 1 || !strings.Contains(f.Damage()[0].What, "cut off") {
+	if len(got) == 0 || len(got) >= len(want) || !slices.Equal(got, want[:len(got)]) || len(f.Damage()) != 1 || !strings.Contains(f.Damage()[0].What, "truncated") {
 		t.Errorf("%d records of %d, %v", len(got), len(want), f.Damage())
 	}
 }
@@ -372,8 +372,8 @@ func TestCreateOverwritesNothing(t *testing.T) {
 			t.Errorf("%s: %v, want %q", path, err, want)
 		}
 	}
-	f(dir, WriterOptions{}, "holds a recording already")
-	f(dir+"/00000001.tee", WriterOptions{}, "is there already")
+	f(dir, WriterOptions{}, "already contains a recording")
+	f(dir+"/00000001.tee", WriterOptions{}, "already exists")
 	f(dir+"/00000001.tee/x", WriterOptions{}, "not a directory")
 	f(t.TempDir(), WriterOptions{SegmentBytes: 1000}, "too small")
 	g := func(path, want string) {
@@ -382,13 +382,13 @@ func TestCreateOverwritesNothing(t *testing.T) {
 			t.Errorf("%s: %v, want %q", path, err, want)
 		}
 	}
-	g(t.TempDir(), "holds no recording")
+	g(t.TempDir(), "contains no recording")
 	g(dir+"/nothing", "no such file")
 	other := record(t, filepath.Join(t.TempDir(), "r"), WriterOptions{}, story(3))
 	if err := os.Rename(other+"/00000001.tee", dir+"/00000002.tee"); err != nil {
 		t.Fatal(err)
 	}
-	g(dir, "two recordings")
+	g(dir, "different recordings")
 }
 
 func TestWriterRefuses(t *testing.T) {
@@ -427,7 +427,7 @@ func TestBytesMax(t *testing.T) {
 	for i := range 10 {
 		batches = append(batches, big(i, 600<<10))
 	}
-	fullAfter(t, w, batches, "it has its 3145728 bytes")
+	fullAfter(t, w, batches, "the size limit of 3145728 bytes")
 	if w.Bytes() > 3<<20 {
 		t.Errorf("%d bytes", w.Bytes())
 	}
@@ -471,7 +471,7 @@ func TestDiskFull(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	fullAfter(t, w, batches, "make room")
+	fullAfter(t, w, batches, "free some space")
 	f, err := OpenFiles(dir + "/r")
 	if err != nil {
 		t.Fatal(err)
@@ -483,7 +483,7 @@ func TestDiskFull(t *testing.T) {
 	if w, err = Create(dir+"/s", WriterOptions{FreeMin: 3 << 20}); err != nil {
 		t.Fatal(err)
 	}
-	fullAfter(t, w, batches, "to stay free")
+	fullAfter(t, w, batches, "must stay free")
 }
 
 // What can hold nothing is known before anything is mirrored.

@@ -16,7 +16,7 @@ import (
 const Magic = "pushtee1"
 
 // ErrFormat is wrapped by all refusals of bytes that are no such stream.
-var ErrFormat = errors.New("not a tee stream, or a damaged one")
+var ErrFormat = errors.New("invalid or corrupt tee stream")
 
 // formatError is what is wrong with bytes.
 type formatError struct {
@@ -33,7 +33,7 @@ func (e *formatError) Unwrap() error { return ErrFormat }
 type newerError struct{ version, known int }
 
 func (e *newerError) Error() string {
-	return fmt.Sprintf("a recording of version %d, this program reads up to %d: take a pushctl as new as what recorded it", e.version, e.known)
+	return fmt.Sprintf("the recording has format version %d, but this program supports only up to %d: upgrade pushctl to the version that recorded it", e.version, e.known)
 }
 
 // Unwrap makes it an ErrFormat.
@@ -72,7 +72,7 @@ func (s *Stream) NextBatch() ([]byte, error) {
 			return nil, err
 		}
 		if string(m[:]) != Magic {
-			return nil, bad("it begins with %q", m[:])
+			return nil, bad("unexpected magic bytes %q", m[:])
 		}
 		s.begun = true
 	}
@@ -93,7 +93,7 @@ func ReadBatch(r io.Reader, buf []byte) ([]byte, error) {
 	}
 	n := int(binary.LittleEndian.Uint32(buf))
 	if n > BatchMax {
-		return buf, bad("a batch of %d bytes; there are at most %d", n, BatchMax)
+		return buf, bad("a batch has %d bytes, but the limit is %d", n, BatchMax)
 	}
 	if cap(buf) < HeadBytes+n {
 		buf = append(make([]byte, 0, HeadBytes+n), buf...)
@@ -142,7 +142,7 @@ func (r *Reader) Next() (Kind, int64, error) {
 	for {
 		for r.left == 0 {
 			if len(r.rest) > 0 {
-				return 0, 0, bad("%d bytes behind the last record of a batch", len(r.rest))
+				return 0, 0, bad("%d trailing bytes after the last record of a batch", len(r.rest))
 			}
 			if err := r.batch(); err != nil {
 				return 0, 0, err
@@ -161,10 +161,10 @@ func (r *Reader) batch() error {
 		return err
 	}
 	if len(b) < HeadBytes || int(binary.LittleEndian.Uint32(b)) != len(b)-HeadBytes {
-		return bad("a batch's length is wrong")
+		return bad("invalid batch length")
 	}
 	if crc32.Checksum(b[8:], castagnoli()) != binary.LittleEndian.Uint32(b[4:]) {
-		return bad("a batch's sum is wrong")
+		return bad("checksum mismatch in a batch")
 	}
 	r.left = binary.LittleEndian.Uint32(b[8:])
 	r.Source = binary.LittleEndian.Uint32(b[12:])
@@ -176,12 +176,12 @@ func (r *Reader) batch() error {
 // record decodes one; kind 0 is one that is not known, or to be left out.
 func (r *Reader) record() (Kind, int64, error) {
 	if len(r.rest) < recordHead {
-		return 0, 0, bad("a record is cut off")
+		return 0, 0, bad("a record is truncated")
 	}
 	k := Kind(r.rest[0])
 	n := int(r.rest[1]) | int(r.rest[2])<<8 | int(r.rest[3])<<16
 	if n > len(r.rest)-recordHead {
-		return 0, 0, bad("a record of %s is cut off", k)
+		return 0, 0, bad("a record of type %s is truncated", k)
 	}
 	d := &r.d
 	*d = decoder{b: r.rest[recordHead : recordHead+n]}
@@ -193,7 +193,7 @@ func (r *Reader) record() (Kind, int64, error) {
 	}
 	r.decode(k, at, d)
 	if d.failed {
-		return 0, 0, bad("a record of %s is malformed", k)
+		return 0, 0, bad("a record of type %s is malformed", k)
 	}
 	if k == KindHead && r.Head.Version > Version {
 		return 0, 0, &newerError{r.Head.Version, Version}

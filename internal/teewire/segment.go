@@ -34,7 +34,7 @@ func openSegment(path string) (*segment, error) {
 		return nil, err
 	}
 	if !st.Mode().IsRegular() {
-		return nil, fmt.Errorf("%s is no file", path)
+		return nil, fmt.Errorf("%s is not a regular file", path)
 	}
 	return readSegment(path, f, st.Size())
 }
@@ -83,14 +83,14 @@ func (s *segment) readHead(f io.ReaderAt) (begin int64, err error) {
 		return 0, err
 	}
 	if int64(n) > s.size-fileHeadBytes {
-		return 0, short("its head is cut off")
+		return 0, short("the file header is truncated")
 	}
 	h.head = make([]byte, n)
 	if _, err := f.ReadAt(h.head, fileHeadBytes); err != nil && err != io.EOF {
 		return 0, err
 	}
 	if sum(fixed[:28], h.head) != want {
-		return 0, bad("the sum of its head is wrong")
+		return 0, bad("checksum mismatch in the file header")
 	}
 	s.head = h
 	return fileHeadBytes + int64(n), nil
@@ -137,7 +137,7 @@ func (s *segment) scan(f io.ReaderAt, at int64) error {
 		case err == nil && int64(h.packed) > s.size-at-blockHeadBytes:
 			err = short(lastBlock)
 		case err == nil && len(s.blocks) == EntriesMax:
-			err = bad("there are more than %d blocks", EntriesMax)
+			err = bad("the file has more than %d blocks", EntriesMax)
 		}
 		if err != nil {
 			d := damaged(s.path, at, s.size-at, err)
@@ -151,4 +151,4 @@ func (s *segment) scan(f io.ReaderAt, at int64) error {
 }
 
 // lastBlock tells of a block that was being written when the end came.
-const lastBlock = "it was cut off: the last block is not whole"
+const lastBlock = "the file is truncated: the last block is incomplete"

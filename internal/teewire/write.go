@@ -29,7 +29,7 @@ const SegmentMin = blockPackedMax + FileHeadMax + 1<<20
 // ErrFull is wrapped when a recording ends because there is no room for more:
 // the disk is full, or a bound of WriterOptions is reached. What was written is
 // whole and can be read.
-var ErrFull = errors.New("no room for more of the recording")
+var ErrFull = errors.New("no space left for the recording")
 
 // Writer writes batches to a recording. It has one owner. A process that is
 // killed loses the block that it was collecting, at most a second or 1 MiB of
@@ -64,7 +64,7 @@ func Create(path string, o WriterOptions) (*Writer, error) {
 		w.o.SegmentBytes = SegmentBytes
 	}
 	if w.o.SegmentBytes < SegmentMin {
-		return nil, fmt.Errorf("files of %d bytes are too small for a recording: at least %d", o.SegmentBytes, SegmentMin)
+		return nil, fmt.Errorf("a file size of %d bytes is too small for a recording: the minimum is %d", o.SegmentBytes, SegmentMin)
 	}
 	if err := w.place(); err != nil {
 		return nil, err
@@ -83,16 +83,16 @@ func Create(path string, o WriterOptions) (*Writer, error) {
 func (w *Writer) place() error {
 	if w.single {
 		if _, err := os.Lstat(w.path); err == nil {
-			return fmt.Errorf("%s is there already: record to another name, or remove it", w.path)
+			return fmt.Errorf("%s already exists: choose another name, or remove it", w.path)
 		}
 		return nil
 	}
 	if err := os.MkdirAll(w.path, 0o700); err != nil {
-		return fmt.Errorf("folder of the recording: %w", err)
+		return fmt.Errorf("recording directory: %w", err)
 	}
 	old, err := filepath.Glob(filepath.Join(escape(w.path), "*"+FileEnd))
 	if err == nil && len(old) > 0 {
-		return fmt.Errorf("%s holds a recording already: record to another folder, or remove it", w.path)
+		return fmt.Errorf("%s already contains a recording: choose another directory, or remove the recording", w.path)
 	}
 	return err
 }
@@ -145,12 +145,12 @@ func (w *Writer) begin(b []byte) error {
 	if k, _, err := r.Next(); err != nil {
 		return err
 	} else if k != KindHead {
-		return bad("it begins with a record of %s, not with a head", k)
+		return bad("the stream starts with a record of type %s instead of a header", k)
 	}
 	var h Batch
 	h.Head(&r.Head)
 	if w.head = h.Seal(); len(w.head) > FileHeadMax {
-		return bad("a head of %d bytes; there are at most %d", len(w.head), FileHeadMax)
+		return bad("the header has %d bytes, but the limit is %d", len(w.head), FileHeadMax)
 	}
 	return nil
 }
@@ -178,7 +178,7 @@ func (w *Writer) Flush() error {
 func (w *Writer) put(e entry) error {
 	if w.file != nil && !w.single && w.at+int64(len(w.out))+indexBytes(len(w.index)+1) > w.o.SegmentBytes || len(w.index) == EntriesMax {
 		if w.single {
-			return w.full("it has %d blocks, more than one file may have: record to a folder", EntriesMax)
+			return w.full("the file has reached the limit of %d blocks: record to a directory instead", EntriesMax)
 		}
 		if err := w.endFile(); err != nil {
 			return err
@@ -208,7 +208,7 @@ func (w *Writer) room() error {
 		need += fileHeadBytes + int64(len(w.head))
 	}
 	if most := w.o.BytesMax; most > 0 && w.Bytes()+need > most {
-		return w.full("it has its %d bytes", most)
+		return w.full("the size limit of %d bytes was reached", most)
 	}
 	if w.o.FreeMin == 0 {
 		return nil
@@ -228,19 +228,19 @@ func (w *Writer) disk(need int64) error {
 		dir = filepath.Dir(dir)
 	}
 	if err := unix.Statfs(dir, &st); err != nil {
-		return fmt.Errorf("room on the disk of %s: %w", w.path, err)
+		return fmt.Errorf("check free disk space for %s: %w", w.path, err)
 	}
 	if free := int64(st.Bavail) * st.Bsize; free < w.o.FreeMin+need {
-		return w.full("the disk has %d MiB left, and %d MiB are to stay free", free>>20, w.o.FreeMin>>20)
+		return w.full("the disk has %d MiB left, and %d MiB must stay free", free>>20, w.o.FreeMin>>20)
 	}
 	return nil
 }
 
 func (w *Writer) full(format string, args ...any) error {
 	if w.Bytes() == 0 {
-		return fmt.Errorf("%w: %s; make room, or record to another place than %s", ErrFull, fmt.Sprintf(format, args...), w.path)
+		return fmt.Errorf("%w: %s; free some space, or record to a path other than %s", ErrFull, fmt.Sprintf(format, args...), w.path)
 	}
-	return fmt.Errorf("%w: %s; the %d bytes in %s are whole", ErrFull, fmt.Sprintf(format, args...), w.Bytes(), w.path)
+	return fmt.Errorf("%w: %s; the %d bytes in %s are intact", ErrFull, fmt.Sprintf(format, args...), w.Bytes(), w.path)
 }
 
 // append writes at the end of the file, or takes back what could be written.
@@ -253,9 +253,9 @@ func (w *Writer) append(b []byte) error {
 		err = errors.Join(err, terr)
 	}
 	if errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) {
-		return fmt.Errorf("%w: %w; the %d bytes in %s are whole: make room and record again", ErrFull, err, w.Bytes(), w.path)
+		return fmt.Errorf("%w: %w; the %d bytes in %s are intact: free some space and record again", ErrFull, err, w.Bytes(), w.path)
 	}
-	return fmt.Errorf("write the recording: %w; the %d bytes before are whole", err, w.Bytes())
+	return fmt.Errorf("write the recording: %w; the %d bytes already written are intact", err, w.Bytes())
 }
 
 func (w *Writer) nextFile() error {
@@ -265,7 +265,7 @@ func (w *Writer) nextFile() error {
 	}
 	f, err := os.OpenFile(name, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600) // it holds what users were sent
 	if err != nil {
-		return fmt.Errorf("begin a file of the recording: %w", err)
+		return fmt.Errorf("create a recording file: %w", err)
 	}
 	w.file, w.at, w.index = f, 0, w.index[:0]
 	w.number++

@@ -74,7 +74,7 @@ func (l *Log) Open(dir string) {
 		return
 	case old.Format > format:
 		l.failing = fmt.Sprintf("%s has format %d, and this build reads format %d; upgrade, or remove the file", path, old.Format, format)
-		l.log.Warn("the timeline is not saved", "err", l.failing)
+		l.log.Warn("the timeline will not be saved", "err", l.failing)
 		return
 	case err == nil:
 		recent := l.state.Events
@@ -90,7 +90,7 @@ func (l *Log) Open(dir string) {
 
 func decode(data []byte) (f file, err error) {
 	if err = json.Unmarshal(data, &f); err == nil && f.Format < 1 {
-		err = errors.New("the file states no format")
+		err = errors.New("the file has no format version")
 	}
 	return f, err
 }

@@ -37,7 +37,7 @@ func ParseBundle(text []byte) (pairs []tls.Certificate, err error) {
 	for i, key := range keys {
 		found := withKey(all, key)
 		if len(found) == 0 {
-			return nil, fmt.Errorf("private key %d is unreadable or belongs to none of the certificates: give each certificate with its own key", i+1)
+			return nil, fmt.Errorf("private key %d is unreadable or does not match any of the certificates: give each certificate with its own key", i+1)
 		}
 		for _, pair := range found {
 			for _, der := range pair.Certificate {
@@ -47,7 +47,7 @@ func ParseBundle(text []byte) (pairs []tls.Certificate, err error) {
 		pairs = append(pairs, found...)
 	}
 	if i := slices.IndexFunc(all, func(c *x509.Certificate) bool { return !used[string(c.Raw)] }); i >= 0 {
-		return nil, fmt.Errorf("certificate %d (%s) has no key and has signed none of the others: add its key, or remove it", i+1, all[i].Subject)
+		return nil, fmt.Errorf("certificate %d (%s) has no private key and is not the issuer of any other certificate: add its key, or remove it", i+1, all[i].Subject)
 	}
 	slices.SortStableFunc(pairs, func(a, b tls.Certificate) int { return slices.Index(all, a.Leaf) - slices.Index(all, b.Leaf) })
 	return pairs, nil

@@ -29,7 +29,7 @@ func blocks(text []byte) (all []*pem.Block, err error) {
 		all = append(all, b)
 	}
 	if begun := bytes.Count(text, []byte(blockStart)); begun > len(all) {
-		return nil, fmt.Errorf("has %d PEM blocks, of which %d are damaged or cut off: copy the file again", begun, begun-len(all))
+		return nil, fmt.Errorf("has %d PEM blocks, of which %d are corrupt or truncated: copy the file again", begun, begun-len(all))
 	}
 	return all, nil
 }
@@ -75,7 +75,7 @@ func ParseCertificates(text []byte) (chain []*x509.Certificate, err error) {
 		chain = append(chain, c)
 	}
 	if len(chain) == 0 {
-		return nil, errors.New("holds no certificate: give a PEM certificate and its own key")
+		return nil, errors.New("contains no certificate: give a PEM certificate and its own key")
 	}
 	return chain, nil
 }
@@ -84,7 +84,7 @@ func checkKey(text []byte) error {
 	all, err := blocks(text)
 	for _, b := range all {
 		if b.Type == "ENCRYPTED PRIVATE KEY" || strings.Contains(b.Headers["Proc-Type"], "ENCRYPTED") {
-			return errors.New("is protected by a passphrase: write a copy without one, with openssl pkey -in KEY -out PLAIN")
+			return errors.New("is protected by a passphrase: create an unencrypted copy with openssl pkey -in KEY -out PLAIN")
 		}
 	}
 	return err

@@ -76,7 +76,7 @@ func TestFilesAsPeopleBringThem(t *testing.T) {
 	f(strings.TrimSpace(leaf)+middle, key, "chain: leaf middle")
 	f(strings.ReplaceAll(leaf+middle, "\n", "\r\n"), key, "chain: leaf middle")
 	f(key+leaf+middle, key+leaf+middle, "chain: leaf middle")
-	f(leaf+middle[:100], key, "damaged or cut off")
+	f(leaf+middle[:100], key, "corrupt or truncated")
 	f(leaf, strings.ReplaceAll(key, "PRIVATE", "ENCRYPTED PRIVATE"), "passphrase")
 	f(leaf, strings.Replace(key, "\n", "\nProc-Type: 4,ENCRYPTED\nDEK-Info: AES-128-CBC,00\n\n", 1), "passphrase")
 	f("\xff\xfe-\x00", key, "UTF-16")

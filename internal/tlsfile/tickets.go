@@ -60,7 +60,7 @@ func CheckSecret(text []byte) error {
 func (t *Tickets) read() error {
 	text, err := os.ReadFile(t.path)
 	if err != nil {
-		return fmt.Errorf("secret of session tickets: %w", err)
+		return fmt.Errorf("session ticket secret: %w", err)
 	}
 	if err := CheckSecret(text); err != nil {
 		return fmt.Errorf("%s: %w", t.path, err)

@@ -139,7 +139,7 @@ func pool(file string) (*x509.CertPool, error) {
 func Roots(file string, pem []byte) (*x509.CertPool, error) {
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(Tidy(pem)) {
-		return nil, fmt.Errorf("CA: %s holds no certificate: give a PEM file", file)
+		return nil, fmt.Errorf("CA: %s contains no certificate: give a PEM file", file)
 	}
 	return roots, nil
 }

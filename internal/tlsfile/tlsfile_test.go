@@ -162,7 +162,7 @@ func TestRefusals(t *testing.T) {
 	}
 	f(tlsfile.Files{CA: files.CA}, "give both files")
 	f(tlsfile.Files{Cert: files.Cert, Key: other.Key}, "private key does not match")
-	f(tlsfile.Files{CA: files.Key, Cert: files.Cert, Key: files.Key}, "holds no certificate")
+	f(tlsfile.Files{CA: files.Key, Cert: files.Cert, Key: files.Key}, "contains no certificate")
 	f(tlsfile.Files{CA: filepath.Join(t.TempDir(), "absent"), Cert: files.Cert, Key: files.Key}, "no such file")
 	if _, err := tlsfile.Client(files.Key); err == nil {
 		t.Error("a client trusts a key")

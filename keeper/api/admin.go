@@ -22,7 +22,7 @@ func (s *Server) healthz(w http.ResponseWriter, _ *http.Request, _ identity) err
 // readyz says that a majority follows a leader.
 func (s *Server) readyz(w http.ResponseWriter, _ *http.Request, _ identity) error {
 	if st := s.cfg.Member.Status(); st.LeaderID == "" {
-		return refuse(keeperapi.CodeNoLeader, "no keeper leads at the moment; see pushctl keeper status")
+		return refuse(keeperapi.CodeNoLeader, "the keepers currently have no leader; see pushctl keeper status")
 	}
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	_, err := io.WriteString(w, "ready\n")
@@ -49,7 +49,7 @@ func (s *Server) status(w http.ResponseWriter, r *http.Request, _ identity) erro
 // where says where this member's API is and how far the state is, if it leads.
 func (s *Server) where(w http.ResponseWriter, r *http.Request, _ identity) error {
 	if !s.cfg.Member.Leads() {
-		return refuse(keeperapi.CodeNotLeader, "this keeper does not lead; ask another")
+		return refuse(keeperapi.CodeNotLeader, "this keeper is not the leader; try another keeper")
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), readWait)
 	defer cancel()
@@ -63,7 +63,7 @@ func (s *Server) forgetNode(ctx context.Context, r *http.Request, who identity) 
 	id := r.PathValue("id")
 	if s.cfg.State.Trust().Refuses(id) != nil {
 		if !who.Role.Allows(keeperapi.RoleAdmin) {
-			return nil, refuse(keeperapi.CodeRole, "%s was removed, and forgetting that would accept its name again, which needs the role admin", id)
+			return nil, refuse(keeperapi.CodeRole, "%s was removed from the fleet; forgetting it would allow its name to be used again, which needs the role admin", id)
 		}
 		return nil, s.simple(ctx, r, who, state.OpRemove, state.Removal{Node: id, Undo: true})
 	}
@@ -127,7 +127,7 @@ func (s *Server) removeMember(ctx context.Context, r *http.Request, who identity
 	if err := s.knows(id); err != nil {
 		return nil, err
 	}
-	s.cfg.Log.Info("member is removed", "id", id, "who", who.Who, "from", who.From)
+	s.cfg.Log.Info("keeper removed from the cluster", "id", id, "who", who.Who, "from", who.From)
 	if err := s.cfg.Member.Remove(ctx, id); err != nil {
 		return nil, err
 	}
@@ -140,7 +140,7 @@ func (s *Server) knows(id string) error {
 	if slices.ContainsFunc(s.cfg.Member.Status().Members, func(m keeperapi.Member) bool { return m.ID == id }) {
 		return nil
 	}
-	return refuse(keeperapi.CodeNotFound, "no keeper is called %q; see pushctl keeper status", id)
+	return refuse(keeperapi.CodeNotFound, "no keeper is named %q; see pushctl keeper status", id)
 }
 
 func (s *Server) transfer(ctx context.Context, r *http.Request, who identity, b *keeperapi.MemberMove) (any, error) {
@@ -149,7 +149,7 @@ func (s *Server) transfer(ctx context.Context, r *http.Request, who identity, b 
 			return nil, err
 		}
 	}
-	s.cfg.Log.Info("leadership is handed over", "to", b.ID, "who", who.Who, "from", who.From)
+	s.cfg.Log.Info("transferring leadership", "to", b.ID, "who", who.Who, "from", who.From)
 	s.cfg.Timeline.Add(timeline.Event{Kind: timeline.KindKeeper, Text: "leadership transfer to " + cmp.Or(b.ID, "another keeper") + " requested", By: who.Who})
 	return nil, s.cfg.Member.Transfer(ctx, b.ID)
 }

@@ -184,16 +184,16 @@ func (s *Server) Handler() http.Handler {
 		slices.Sort(allowed)
 		mux.Handle(path, s.answered(func(w http.ResponseWriter, r *http.Request) error {
 			w.Header().Set("Allow", strings.Join(allowed, ", "))
-			return refuse(keeperapi.CodeMethod, "%s is not allowed here; use %s", r.Method, strings.Join(allowed, ", "))
+			return refuse(keeperapi.CodeMethod, "method %s is not allowed for this path; use %s", r.Method, strings.Join(allowed, ", "))
 		}))
 	}
 	mux.Handle("/", s.answered(func(_ http.ResponseWriter, r *http.Request) error {
-		return refuse(keeperapi.CodeNotFound, "there is no %s here; see docs/keeper-api.md", r.URL.Path)
+		return refuse(keeperapi.CodeNotFound, "unknown path %s; see docs/keeper-api.md", r.URL.Path)
 	}))
 	// Without it any web page could have a browser on this machine turn knobs.
 	pages := http.NewCrossOriginProtection()
 	pages.SetDenyHandler(s.answered(func(http.ResponseWriter, *http.Request) error {
-		return refuse(keeperapi.CodeCrossOrigin, "requests from web pages are not allowed; use pushctl or a program")
+		return refuse(keeperapi.CodeCrossOrigin, "requests from web pages are not allowed; use pushctl or another API client")
 	}))
 	return pages.Handler(mux)
 }
@@ -210,7 +210,7 @@ func (s *Server) guarded(r route) http.Handler {
 		}
 		if who.Host != "" {
 			if r.path != "/v1/session" && r.path != "/v1/whoami" {
-				return refuse(keeperapi.CodeRole, "the token of the host %s opens only its node's session: use an API token (pushctl keeper tokens add)", who.Host)
+				return refuse(keeperapi.CodeRole, "the token of the host %s is valid only for its node's session: use an API token (pushctl keeper tokens add)", who.Host)
 			}
 		} else if !who.Role.Allows(r.role) {
 			return refuse(keeperapi.CodeRole, "%s has role %s, but this call needs %s: use a token with that role (pushctl keeper tokens add)", who.Who, who.Role, r.role)
@@ -310,7 +310,7 @@ func errorOf(err error) *keeperapi.Error {
 		return refuse(keeperapi.CodeTimeout, "the client disconnected, or the keeper is stopping; the request may have been carried out")
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
-		return refuse(keeperapi.CodeTimeout, "no majority of the keepers answered in time; see pushctl keeper status")
+		return refuse(keeperapi.CodeTimeout, "timed out waiting for a majority of the keepers; see pushctl keeper status")
 	}
 	return refuse(keeperapi.CodeFailed, "%s; see the keeper's log", err)
 }
@@ -357,7 +357,7 @@ func writeJSON(w http.ResponseWriter, v any) error {
 	}
 	b, err := json.Marshal(v)
 	if err != nil {
-		return fmt.Errorf("encode answer: %w", err)
+		return fmt.Errorf("encode response: %w", err)
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.Write(append(b, '\n'))
@@ -370,7 +370,7 @@ func body[T any](r *http.Request) (*T, error) {
 	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		return nil, refuse(keeperapi.CodeTooLong, "the body is longer than %d bytes: split the change", bodyMax)
 	} else if err != nil {
-		return nil, refuse(keeperapi.CodeMalformed, "the body cannot be read: %s", err)
+		return nil, refuse(keeperapi.CodeMalformed, "cannot read the request body: %s", err)
 	}
 	v := new(T)
 	d := json.NewDecoder(bytes.NewReader(b))

@@ -64,7 +64,7 @@ type rollbackBody struct {
 
 func (s *Server) rollback(ctx context.Context, r *http.Request, who identity, b *rollbackBody) (any, error) {
 	if b.To == nil {
-		return nil, refuse(keeperapi.CodeMalformed, "the field to is missing: give the revision to roll back to; 0 undoes all changes")
+		return nil, refuse(keeperapi.CodeMalformed, "the field \"to\" is missing: give the revision to roll back to; 0 undoes all changes")
 	}
 	b.Rollback.To, b.Knobs = *b.To, knob.ReleasedNames(b.Knobs)
 	if b.NowAll && !who.Role.Allows(keeperapi.RoleAdmin) {
@@ -211,7 +211,7 @@ func sentence(p *keeperapi.Preflight) string {
 		refusing[r.Node] = true
 	}
 	first := p.Refused[0]
-	return refuse("", "%d of %d nodes would refuse it, so nothing was changed: %s: %s",
+	return refuse("", "%d of %d nodes would reject the change, so nothing was changed: %s: %s",
 		len(refusing), p.Asked, first.Node, first.Reason).Message
 }
 
@@ -357,7 +357,7 @@ func (s *Server) declarations(name string) ([]keeperapi.Decl, error) {
 	names := s.cfg.State.Knobs()
 	if len(names) == 0 {
 		return nil, &keeperapi.Error{Code: keeperapi.CodeUnknownKnob, Knob: name,
-			Message: "no node has connected yet, so no knob is known; start one, or see pushctl nodes"}
+			Message: "no knobs are known because no node has connected yet; start a node, or see pushctl nodes"}
 	}
 	e := refuse(keeperapi.CodeUnknownKnob, "no node declares a knob %q; see pushctl knob list", clip(name, 100))
 	if near := knob.Closest(name, knob.WithCurrentNames(names)); near != "" {

@@ -118,7 +118,7 @@ func (s *Server) requireAnswer(c *change, p *keeperapi.Preflight) error {
 		})
 	}
 	if p.Accepted == 0 && slices.ContainsFunc(s.cfg.State.Nodes(), func(n keeperapi.Node) bool { return concerned(n.ID, n.Labels) }) {
-		return refuse(keeperapi.CodeBusy, "no node has answered the pre-flight, so nothing was changed: see pushctl nodes, or skip the check with --now --all --why TEXT")
+		return refuse(keeperapi.CodeBusy, "no node responded to the pre-flight check, so nothing was changed: see pushctl nodes, or skip the check with --now --all --why TEXT")
 	}
 	return nil
 }

@@ -47,12 +47,12 @@ func newForward(link *http.Transport, log *slog.Logger) http.Handler {
 		Transport: link,
 		ErrorHandler: func(w http.ResponseWriter, r *http.Request, err error) {
 			log.Debug("cannot reach the leader", "path", r.URL.Path, "err", err)
-			e := refuse(keeperapi.CodeNoLeader, "the leader cannot be reached from this keeper (%s); try again, or ask another", err)
+			e := refuse(keeperapi.CodeNoLeader, "the leader cannot be reached from this keeper (%s); try again, or use another keeper", err)
 			// What has a body is never sent twice, so it was not sent before.
 			_, unsent := errors.AsType[*undialled](err)
 			if r.Method != http.MethodGet && (!unsent || r.ContentLength == 0) {
 				e.Code = keeperapi.CodeUnknownState
-				e.Message = "the leader was lost while it processed the change, which may have been made: check before trying again (" + err.Error() + ")"
+				e.Message = "lost contact with the leader while it was processing the change, which may have been applied: check before trying again (" + err.Error() + ")"
 			}
 			writeError(w, e)
 		},
@@ -64,10 +64,10 @@ func newForward(link *http.Transport, log *slog.Logger) http.Handler {
 // on: two members that each take the other for the leader would play ping-pong.
 func (s *Server) pass(w http.ResponseWriter, r *http.Request, who identity) error {
 	if e, _ := r.Context().Value(entryKey{}).(entry); e.via == ViaMember {
-		return refuse(keeperapi.CodeNotLeader, "this keeper does not lead any more; try again")
+		return refuse(keeperapi.CodeNotLeader, "this keeper is no longer the leader; try again")
 	}
 	if s.cfg.Member.Status().LeaderID == "" {
-		return refuse(keeperapi.CodeNoLeader, "no keeper leads: a majority of the keepers must be running; start the missing keepers")
+		return refuse(keeperapi.CodeNoLeader, "the keepers have no leader: a majority of the keepers must be running; start the missing keepers")
 	}
 	b, err := json.Marshal(who)
 	if err != nil {
@@ -107,7 +107,7 @@ func (s *Server) askAs(ctx context.Context, header http.Header, path string, out
 	}
 	e := &keeperapi.Error{}
 	if answer.Decode(e) != nil || e.Code == "" {
-		e = refuse(keeperapi.CodeNoLeader, "the leader answered %s", resp.Status)
+		e = refuse(keeperapi.CodeNoLeader, "the leader responded with %s", resp.Status)
 	}
 	return e
 }

@@ -92,14 +92,14 @@ func logMetrics(p *prom.Page, st *keeperapi.Status, f *store.Stats) {
 // knows of drift, and of acknowledgements at once.
 func (s *Server) fleetMetrics(p *prom.Page) {
 	c := s.counts()
-	p.Family("keeper_nodes", "gauge", "Nodes by liveness and by whether they have applied their knobs.")
+	p.Family("keeper_nodes", "gauge", "Nodes, by liveness and by whether they have applied their knobs.")
 	for _, one := range []struct {
 		word string
 		n    int
 	}{{"current", c.Current}, {"behind", c.Behind}, {"nacked", c.Nacked}, {"dead", c.Dead}} {
 		p.Sample(prom.Series("keeper_nodes", "state", one.word), float64(one.n))
 	}
-	p.Gauge("keeper_nodes_alive", "Nodes with a lease; the sum of keeper_nodes without the dead ones.", float64(c.Alive))
+	p.Gauge("keeper_nodes_alive", "Nodes with a lease; the sum of keeper_nodes excluding dead nodes.", float64(c.Alive))
 	drift := 0
 	for _, n := range s.cfg.Sessions.Seen() {
 		drift += len(n.Drift)
@@ -178,5 +178,5 @@ func (s *Server) requestMetrics(p *prom.Page) {
 	for word, n := range s.requests {
 		counts[word] = n.Load()
 	}
-	p.Counters("keeper_requests_total", "Requests answered, by result; a stream counts when it ends.", "result", requestResults(), counts)
+	p.Counters("keeper_requests_total", "Requests served, by result; a stream is counted when it ends.", "result", requestResults(), counts)
 }

@@ -30,7 +30,7 @@ func checkNodes(now *keeperapi.PlacementStatus, c *keeperapi.PlacementChange) er
 		return nil
 	}
 	if len(now.Behind) > 0 {
-		return refuse(keeperapi.CodePreflight, "the node %s has not confirmed the placement (%d in all): start or upgrade it, or drop it with pushctl nodes forget if it is gone", now.Behind[0], len(now.Behind))
+		return refuse(keeperapi.CodePreflight, "the node %s has not confirmed the placement (%d unconfirmed in total): start or upgrade it, or drop it with pushctl nodes forget if it is gone", now.Behind[0], len(now.Behind))
 	}
 	storeNodes := func(shard string) []keeperapi.PlacedNode {
 		return slices.DeleteFunc(slices.Clone(now.Nodes), func(n keeperapi.PlacedNode) bool { return n.Shard != shard || n.Replicas == 0 })
@@ -62,7 +62,7 @@ func checkRemoval(now *keeperapi.PlacementStatus, id, shard string, known bool) 
 	running := slices.ContainsFunc(now.Nodes, func(n keeperapi.PlacedNode) bool { return n.Node == id })
 	switch {
 	case known && noOther(shard) && (shard == "" || slices.Contains(now.Shards, shard)):
-		return refuse(keeperapi.CodePreflight, "%s has a replica of the shard %s, and no other running node has one: add replicas first, or add --force to give up the shard's messages", id, cmp.Or(shard, keeperapi.MainShard))
+		return refuse(keeperapi.CodePreflight, "%s has a replica of the shard %s, and no other running node has one: add replicas first, or add --force to discard the shard's messages", id, cmp.Or(shard, keeperapi.MainShard))
 	case known || running || len(now.Shards) == 0:
 		return nil
 	}

@@ -221,16 +221,16 @@ func (s *Server) held(r *http.Request) (any, error) {
 
 func (s *Server) noNode(id string) error {
 	if id == "" {
-		return refuse(keeperapi.CodeUnknownNode, "the node is missing: name a node from pushctl nodes")
+		return refuse(keeperapi.CodeUnknownNode, "the node name is missing: use a name from pushctl nodes")
 	}
 	var names []string
 	for _, n := range s.cfg.State.Nodes() {
 		names = append(names, n.ID)
 	}
 	if near := knob.Closest(id, names); near != "" {
-		return refuse(keeperapi.CodeUnknownNode, "no node is called %q; did you mean %s?", clip(id, 100), near)
+		return refuse(keeperapi.CodeUnknownNode, "no node is named %q; did you mean %s?", clip(id, 100), near)
 	}
-	return refuse(keeperapi.CodeUnknownNode, "no node is called %q; see pushctl nodes", clip(id, 100))
+	return refuse(keeperapi.CodeUnknownNode, "no node is named %q; see pushctl nodes", clip(id, 100))
 }
 
 // counts sums up nodes for the status.

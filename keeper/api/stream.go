@@ -84,13 +84,13 @@ func (s *Server) catchUp(ctx context.Context, from uint64) error {
 	}
 	var leader whereabouts
 	if err := s.ask(ctx, "/v1/where", &leader); err != nil {
-		return refuse(keeperapi.CodeNoLeader, "cannot ask the leader how far this keeper is behind (%s); try again, or use another keeper", err)
+		return refuse(keeperapi.CodeNoLeader, "cannot check with the leader whether this keeper is up to date (%s); try again, or use another keeper", err)
 	}
 	for revision < leader.Revision {
 		select {
 		case <-more:
 		case <-ctx.Done():
-			return refuse(keeperapi.CodeBusy, "this keeper is at r%d, the leader at r%d; ask another, or try again", revision, leader.Revision)
+			return refuse(keeperapi.CodeBusy, "this keeper is at r%d, but the leader is at r%d; try again, or use another keeper", revision, leader.Revision)
 		}
 		revision, more = s.cfg.Hub.Any()
 	}
@@ -105,9 +105,9 @@ func (s *Server) session(w http.ResponseWriter, r *http.Request, who identity) e
 	if !s.cfg.Member.Leads() {
 		ctx, cancel := context.WithTimeout(r.Context(), readWait)
 		defer cancel()
-		e := refuse(keeperapi.CodeNotLeader, "this keeper does not lead; ask the leader")
+		e := refuse(keeperapi.CodeNotLeader, "this keeper is not the leader; connect to the leader")
 		if e.Leader = s.LeaderAPI(ctx); e.Leader == "" {
-			e.Code, e.Message = keeperapi.CodeNoLeader, "no keeper leads at the moment; try again"
+			e.Code, e.Message = keeperapi.CodeNoLeader, "the keepers currently have no leader; try again"
 		}
 		return e
 	}

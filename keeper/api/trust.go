@@ -23,7 +23,7 @@ func anonymous[T any](w http.ResponseWriter, r *http.Request) (*T, error) {
 	_ = control.SetReadDeadline(time.Now().Add(readWait))
 	text, err := io.ReadAll(http.MaxBytesReader(w, r.Body, anonymousBodyMax))
 	if err != nil {
-		return nil, refuse(keeperapi.CodeMalformed, "the body cannot be read: %s", err)
+		return nil, refuse(keeperapi.CodeMalformed, "cannot read the request body: %s", err)
 	}
 	_ = control.SetReadDeadline(time.Time{})
 	r.Body = io.NopCloser(bytes.NewReader(text))
@@ -92,7 +92,7 @@ func (s *Server) removeNode(ctx context.Context, r *http.Request, who identity, 
 		return nil, s.noNode(id)
 	}
 	if who.Token != "" && (who.Token == b.Token || who.Token == keeperapi.HostAdmin(id)) {
-		return nil, refuse(keeperapi.CodeRole, "removing %s revokes the token %s, which you are using: get your own with pushctl invite --operator admin and pushctl join, and use that", id, who.Token)
+		return nil, refuse(keeperapi.CodeRole, "removing %s revokes the token %s, which you are using: first get your own token with pushctl invite --operator admin and pushctl join", id, who.Token)
 	}
 	if !b.Force && t.Refuses(id) == nil {
 		shard, known := s.cfg.Sessions.ReplicaOf(id)

@@ -89,7 +89,7 @@ func (s *Server) identify(r *http.Request, need keeperapi.Role) (identity, error
 		if text := r.Header.Get(identityHeader); text != "" {
 			var who identity
 			if err := json.Unmarshal([]byte(text), &who); err != nil {
-				return who, refuse(keeperapi.CodeMalformed, "another member sent an identity that cannot be read; the members' versions differ too much")
+				return who, refuse(keeperapi.CodeMalformed, "cannot parse the caller identity forwarded by another keeper; the keepers' versions are incompatible")
 			}
 			if who.Token != "" {
 				s.cfg.Sessions.Used(who.Token, who.From)
@@ -166,7 +166,7 @@ func (s *Server) admit(ctx context.Context, t ticket, linked bool) (identity, er
 	}
 	if !s.cfg.Member.Leads() {
 		if linked {
-			return identity{}, refuse(keeperapi.CodeNotLeader, "this keeper does not lead any more; try again")
+			return identity{}, refuse(keeperapi.CodeNotLeader, "this keeper is no longer the leader; try again")
 		}
 		return s.askWho(ctx, t)
 	}
@@ -182,7 +182,7 @@ func (s *Server) admit(ctx context.Context, t ticket, linked bool) (identity, er
 		if no := s.cfg.State.Trust().RemovedByHash(keeperapi.HashToken(t.secret)); no != nil {
 			return identity{}, no
 		}
-		return identity{}, refuse(keeperapi.CodeToken, "the token is not known, or has expired: create a new token (pushctl keeper tokens add)")
+		return identity{}, refuse(keeperapi.CodeToken, "the token is unknown or has expired: create a new token (pushctl keeper tokens add)")
 	}
 	if t.local && len(s.cfg.State.Tokens()) == 0 {
 		return somebody(t, keeperapi.RoleAdmin), nil
@@ -280,7 +280,7 @@ func (s *Server) askWho(ctx context.Context, t ticket) (identity, error) {
 	case t.secret == "" && known:
 		return who, errNoToken()
 	}
-	return who, refuse(keeperapi.CodeNoLeader, "this keeper does not know the token, and no leader can be asked (%s): start the missing keepers, or use the keeper's socket on its own machine", err)
+	return who, refuse(keeperapi.CodeNoLeader, "this keeper does not know the token, and cannot reach a leader to verify it (%s): start the missing keepers, or use the keeper's socket on its own machine", err)
 }
 
 // whoami says who asks and what he may.

@@ -69,7 +69,7 @@ func (c *Config) checkRaft(add settings.Adder, ports *settings.Ports) {
 		add("raft.heartbeat", "%s is outside %s to %s", c.Heartbeat, heartbeatMin, waitMax)
 	}
 	if c.Election < c.Heartbeat || c.Election > waitMax {
-		add("raft.election", "%s is outside the heartbeat's %s to %s", c.Election, c.Heartbeat, waitMax)
+		add("raft.election", "%s is outside the range from the heartbeat timeout (%s) to %s", c.Election, c.Heartbeat, waitMax)
 	}
 }
 
@@ -107,23 +107,23 @@ func checkCA(file string, readFile func(string) ([]byte, error)) error {
 		return err
 	}
 	if !x509.NewCertPool().AppendCertsFromPEM(tlsfile.Tidy(pem)) {
-		return fmt.Errorf("%s holds no certificate: give a PEM file", file)
+		return fmt.Errorf("%s contains no certificate: give a PEM file", file)
 	}
 	return nil
 }
 
 func (c *Config) checkCluster(add settings.Adder) {
 	if c.BootstrapExpect < 0 || c.BootstrapExpect > membersMax {
-		add("bootstrap_expect", "%d is outside 0 to %d; three or five are usual", c.BootstrapExpect, membersMax)
+		add("bootstrap_expect", "%d is outside 0 to %d; a typical cluster has three or five keepers", c.BootstrapExpect, membersMax)
 	}
 	if len(c.Join) > membersMax {
-		add("join", "%d addresses exceed the limit of %d: a few of the cluster's keepers are enough", len(c.Join), membersMax)
+		add("join", "%d addresses exceed the limit of %d: list only a few of the cluster's keepers", len(c.Join), membersMax)
 	}
 	for _, a := range c.Join {
 		settings.CheckHostPort(add, "join", a)
 	}
 	if c.Elastic && len(c.Join) == 0 {
-		add("elastic", "a keeper can ask to be admitted only at known addresses: add --join")
+		add("elastic", "a keeper needs the addresses of other keepers to request admission: add --join")
 	}
 	self := c.raftAddress()
 	founders := append(slices.Clone(c.Join), self)

@@ -104,11 +104,11 @@ func crashAfterApplying(t *testing.T, c *keeperapi.Client, nodes []*node) {
 	n.proc.Kill()
 	n.run()
 	testlan.Eventually(t, "the node is back on the value before", func() bool { return n.holds(knobQueue, "300") && n.drifts(knobQueue, keeperapi.DriftCrash) })
-	testlan.Eventually(t, "the log says so", func() bool { return n.proc.Logged("came back on") })
+	testlan.Eventually(t, "the log says so", func() bool { return n.proc.Logged("restarted with") })
 	testlan.Eventually(t, "the keepers are told", func() bool {
 		ns, err := c.Nodes(t.Context(), keeperapi.Read{})
 		for i := range ns {
-			if k := ns[i].Knobs; err == nil && ns[i].ID == n.id && !ns[i].Current && k.Nacked == a.Revision && strings.Contains(k.Reason, "died") {
+			if k := ns[i].Knobs; err == nil && ns[i].ID == n.id && !ns[i].Current && k.Nacked == a.Revision && strings.Contains(k.Reason, "crashed") {
 				return true
 			}
 		}

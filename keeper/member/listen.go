@@ -31,7 +31,7 @@ func (m *Member) listen() ([]listener, error) {
 	for _, address := range m.cfg.API {
 		l, err := net.Listen("tcp", address)
 		if err != nil {
-			return fail(fmt.Errorf("keeper's API: %w; is another keeper running? choose another address", err))
+			return fail(fmt.Errorf("keeper API: %w; is another keeper running? choose another address", err))
 		}
 		via, err := viaOf(l, m.cfg.APITLS)
 		listeners = append(listeners, listener{l, via})
@@ -63,7 +63,7 @@ func viaOf(l net.Listener, secure *tls.Config) (api.Via, error) {
 	case local:
 		return api.ViaLoopback, nil
 	case secure == nil:
-		return 0, fmt.Errorf("keeper's API on %s can be reached from other machines without TLS: give a certificate and key, or listen on 127.0.0.1", l.Addr())
+		return 0, fmt.Errorf("the keeper API on %s can be reached from other machines without TLS: give a certificate and key, or listen on 127.0.0.1", l.Addr())
 	}
 	return api.ViaTCP, nil
 }
@@ -78,7 +78,7 @@ func (m *Member) serve(listeners []listener) {
 		m.servers = append(m.servers, s)
 		m.serving.Go(func() { // ended by Stop
 			if err := s.Serve(d.Listener); !errors.Is(err, http.ErrServerClosed) && !errors.Is(err, net.ErrClosed) {
-				m.log.Error("keeper's API ended", "addr", d.Addr().String(), "err", err)
+				m.log.Error("the keeper API server stopped unexpectedly", "addr", d.Addr().String(), "err", err)
 			}
 		})
 	}

@@ -244,7 +244,7 @@ func (m *Member) leadTerm(ctx context.Context, term uint64) {
 		m.log.Debug("leadership not confirmed", "err", err)
 		pause(reign, 20*time.Millisecond)
 	} else if v := m.state.Unread(); v != 0 {
-		m.log.Error("this keeper's release is too old for what the others have written: upgrade it", "version", v)
+		m.log.Error("this keeper's release is too old to read data written by the other keepers: upgrade it", "version", v)
 		_ = m.store.Transfer(reign, "") // to whoever can; without others it is asked again
 		pause(reign, time.Second)
 	} else {
@@ -296,7 +296,7 @@ func (m *Member) Propose(ctx context.Context, c state.Command) (keeperapi.Result
 	m.propose.Record(int64(time.Since(begin)))
 	var r keeperapi.Result
 	if err := json.Unmarshal(answer, &r); err != nil {
-		return r, fmt.Errorf("answer of the state: %w", err)
+		return r, fmt.Errorf("decode the state machine's result: %w", err)
 	}
 	return r, nil
 }
@@ -316,12 +316,12 @@ func (m *Member) apiError(err error) error {
 	leader, elsewhere := errors.AsType[store.ErrNotLeader](err)
 	switch {
 	case elsewhere && leader.ID == "":
-		e.Code, e.Message = keeperapi.CodeNoLeader, "no keeper leads at the moment, so nothing was changed; try again, or see pushctl keeper status"
+		e.Code, e.Message = keeperapi.CodeNoLeader, "the keepers currently have no leader, so nothing was changed; try again, or see pushctl keeper status"
 	case elsewhere:
 		e.Code = keeperapi.CodeNotLeader
 	case errors.Is(err, store.ErrOutcomeUnknown):
 		e.Code = keeperapi.CodeUnknownState
-		e.Message += ": the change may have been made or may still be; look before trying again"
+		e.Message += ": the change may or may not be applied; check before trying again"
 	case errors.Is(err, store.ErrBusy), errors.Is(err, store.ErrShutdown):
 		e.Code = keeperapi.CodeBusy
 	default:

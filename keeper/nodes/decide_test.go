@@ -24,11 +24,11 @@ func TestDecide(t *testing.T) {
 	f("after the last step it is done", all, 11_000, verdict{step: 3}, ok)
 	f("a node has not applied it", ro, 11_000, none, ok, reached{id: "b", connected: true})
 	f("nor has one that is cut off", ro, 11_000, none, ok, reached{id: "b"})
-	f("nor long after", ro, 11_000+LateMax, verdict{-1, "b", "has not applied it 30 s after its soak time"}, ok, reached{id: "b", connected: true})
-	f("a refusal ends it at once", ro, 1001, verdict{-1, "b", "refused it: no memory"}, ok, reached{id: "b", connected: true, nacked: "no memory"})
-	f("so does a death", ro, 1001, verdict{-1, "b", "died with it"}, ok, reached{id: "b", dead: true, applied: true})
+	f("nor long after", ro, 11_000+LateMax, verdict{-1, "b", "has not applied the change 30 s after the soak time ended"}, ok, reached{id: "b", connected: true})
+	f("a refusal ends it at once", ro, 1001, verdict{-1, "b", "rejected the change: no memory"}, ok, reached{id: "b", connected: true, nacked: "no memory"})
+	f("so does a death", ro, 1001, verdict{-1, "b", "went down after the change"}, ok, reached{id: "b", dead: true, applied: true})
 	f("once all are reached nodes come and go", all, 11_000, verdict{step: 3}, ok, reached{id: "b", dead: true}, reached{id: "c"})
-	f("but a refusal still ends it", all, 1001, verdict{-1, "b", "refused it: no"}, reached{id: "b", connected: true, nacked: "no"})
+	f("but a refusal still ends it", all, 1001, verdict{-1, "b", "rejected the change: no"}, reached{id: "b", connected: true, nacked: "no"})
 }
 
 func TestLookAgain(t *testing.T) {

@@ -238,9 +238,9 @@ func decide(l look) verdict {
 	for _, n := range l.reached {
 		switch {
 		case n.nacked != "":
-			return verdict{-1, n.id, "refused it: " + n.nacked}
+			return verdict{-1, n.id, "rejected the change: " + n.nacked}
 		case n.dead && !r.All:
-			return verdict{-1, n.id, "died with it"}
+			return verdict{-1, n.id, "went down after the change"}
 		case !n.applied && (n.connected || !r.All) && waiting == "":
 			waiting = n.id
 		}
@@ -249,7 +249,7 @@ func decide(l look) verdict {
 	case !soaked:
 		return verdict{step: -1}
 	case waiting != "" && l.now >= r.SoakedAt()+LateMax:
-		return verdict{-1, waiting, fmt.Sprintf("has not applied it %d s after its soak time", LateMax/1000)}
+		return verdict{-1, waiting, fmt.Sprintf("has not applied the change %d s after the soak time ended", LateMax/1000)}
 	case waiting != "":
 		return verdict{step: -1}
 	}

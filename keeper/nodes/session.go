@@ -68,7 +68,7 @@ func (d *Sessions) serve(ctx context.Context, s *session, in *bufio.Reader, read
 	s.all, s.answered, s.checks = d, make(chan struct{}, 1), map[uint64]chan keeperapi.Checked{}
 	hello, err := s.read(in)
 	if err != nil || hello.Hello == nil {
-		return fmt.Errorf("hello of %s: %w", from, cmp.Or(err, errNoHello))
+		return fmt.Errorf("invalid hello from %s: %w", from, cmp.Or(err, errNoHello))
 	}
 	if err := ready(ctx); err != nil {
 		s.sendLeader(err)
@@ -85,7 +85,7 @@ func (d *Sessions) serve(ctx context.Context, s *session, in *bufio.Reader, read
 	return s.listen(ctx, in)
 }
 
-var errNoHello = errors.New("it did not say hello")
+var errNoHello = errors.New("the node did not send a hello frame")
 
 // admit makes the node known and the session its own.
 func (s *session) admit(ctx context.Context, in *bufio.Reader, h *keeperapi.Hello) error {
@@ -136,7 +136,7 @@ func (s *session) displaces(old *session) *keeperapi.Error {
 	if old == nil || old.join.Epoch == s.join.Epoch || !old.lively() {
 		return nil
 	}
-	return &keeperapi.Error{Code: keeperapi.CodeExists, Node: s.join.ID, Message: "a node called " + s.join.ID + " is connected from " +
+	return &keeperapi.Error{Code: keeperapi.CodeExists, Node: s.join.ID, Message: "a node named " + s.join.ID + " is connected from " +
 		old.from + "; give each node its own name (pushd --node-name)"}
 }
 
@@ -159,7 +159,7 @@ func (s *session) propose(ctx context.Context, in *bufio.Reader, join *keeperapi
 		}
 		again, err := s.read(in)
 		if err != nil || again.Hello == nil || again.Hello.Definition == nil {
-			return fmt.Errorf("definition of the schema: %w", cmp.Or(err, errNoHello))
+			return fmt.Errorf("schema definition: %w", cmp.Or(err, errNoHello))
 		}
 		join.Definition = again.Hello.Definition
 	}

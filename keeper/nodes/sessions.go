@@ -104,7 +104,7 @@ func (d *Sessions) Open(ctx context.Context, away func() string) {
 	d.open = false
 	all := slices.Collect(maps.Values(d.sessions))
 	d.mu.Unlock()
-	bye := &keeperapi.Bye{Reason: "this member does not lead any more", Leader: away(), WithinMS: spread(len(all))}
+	bye := &keeperapi.Bye{Reason: "this keeper is no longer the leader", Leader: away(), WithinMS: spread(len(all))}
 	for _, s := range all {
 		s.end(bye)
 	}
@@ -159,7 +159,7 @@ func (d *Sessions) enter(s *session) *keeperapi.Error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if !d.open {
-		return &keeperapi.Error{Code: keeperapi.CodeNotLeader, Message: "this keeper does not lead; ask another"}
+		return &keeperapi.Error{Code: keeperapi.CodeNotLeader, Message: "this keeper is not the leader; try another keeper"}
 	}
 	if len(d.sessions) >= SessionsMax {
 		return &keeperapi.Error{Code: keeperapi.CodeTooMany, Message: "this keeper has reached its session limit; split the fleet"}
@@ -250,7 +250,7 @@ func (d *Sessions) commit(ctx context.Context, batch []keeperapi.NodeReport) {
 	}
 	for _, id := range r.Unknown { // forgotten, or of another start: it must say hello again
 		if s := d.session(id); s != nil {
-			go s.end(&keeperapi.Bye{Reason: "the keepers do not know this node any more"}) // ends when it is told, or cannot be
+			go s.end(&keeperapi.Bye{Reason: "this node is no longer registered with the keepers"}) // ends when it is told, or cannot be
 		}
 	}
 }

@@ -256,7 +256,7 @@ func TestForgottenNodeIsAskedToJoin(t *testing.T) {
 		p.hear()
 		b.apply(state.Command{Op: state.OpLeave, Body: keeperapi.Leave{ID: "gw-1"}})
 		p.say(keeperapi.NodeFrame{Ack: &keeperapi.Ack{Applied: 0}})
-		if f := p.hear(); f.Bye == nil || !strings.Contains(f.Bye.Reason, "do not know") {
+		if f := p.hear(); f.Bye == nil || !strings.Contains(f.Bye.Reason, "no longer registered") {
 			t.Errorf("it was told %+v", f)
 		}
 	})

@@ -73,7 +73,7 @@ func (s *State) Apply(_ uint64, cmd []byte) []byte {
 }
 
 func tooNew(version int) *keeperapi.Error {
-	return refuse(keeperapi.CodeVersion, "this keeper stopped at a command of version %d, it reads up to %d: upgrade it", version, Version)
+	return refuse(keeperapi.CodeVersion, "this keeper stopped at a command of version %d because it supports only up to version %d: upgrade it", version, Version)
 }
 
 // Versions returns the newest version among the commands so far, which whoever
@@ -113,7 +113,7 @@ func (s *State) Check(cmd []byte) keeperapi.Result {
 func (s *State) judge(c *command) (commit, *keeperapi.Error) {
 	judge := judges[c.Op]
 	if judge == nil {
-		return nil, refuse(keeperapi.CodeVersion, "this keeper knows no command %q: upgrade all keepers first", shortened(string(c.Op)))
+		return nil, refuse(keeperapi.CodeVersion, "this keeper does not support the command %q: upgrade all keepers first", shortened(string(c.Op)))
 	}
 	return judge(s, c)
 }

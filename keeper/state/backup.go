@@ -39,7 +39,7 @@ func (s *State) Backup() (b keeperapi.Backup, err error) {
 // unpack reads a backup into a state of its own.
 func unpack(b *keeperapi.Backup) (*State, *keeperapi.Error) {
 	if b.Version > Version {
-		return nil, refuse(keeperapi.CodeVersion, "the backup has version %d, this keeper reads up to %d: upgrade all keepers first", b.Version, Version)
+		return nil, refuse(keeperapi.CodeVersion, "the backup has version %d, but this keeper supports only up to version %d: upgrade all keepers first", b.Version, Version)
 	}
 	old := New()
 	z, err := gzip.NewReader(bytes.NewReader(b.State))
@@ -54,7 +54,7 @@ func unpack(b *keeperapi.Backup) (*State, *keeperapi.Error) {
 		err = errDamaged
 	}
 	if err != nil {
-		return nil, refuse(keeperapi.CodeMalformed, "the backup cannot be read: %s; take another one", err)
+		return nil, refuse(keeperapi.CodeMalformed, "cannot read the backup: %s; use another backup", err)
 	}
 	return old, nil
 }

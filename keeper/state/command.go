@@ -91,7 +91,7 @@ func with[T any](judge func(*State, *command, *T) (commit, *keeperapi.Error)) ju
 	return func(s *State, c *command) (commit, *keeperapi.Error) {
 		b := new(T)
 		if err := strict(c.Body, b); err != nil {
-			return nil, refuse(keeperapi.CodeMalformed, "the body of the %s command cannot be read: %s; check the fields", c.Op, shortened(err.Error()))
+			return nil, refuse(keeperapi.CodeMalformed, "cannot parse the body of the %s command: %s; check the fields", c.Op, shortened(err.Error()))
 		}
 		return judge(s, c, b)
 	}
@@ -181,10 +181,10 @@ func decode(b []byte) (*command, *keeperapi.Error) {
 	c := &command{}
 	err := strict(b, c) // reads on after what it does not know
 	if c.V > Version || c.V < 1 && err == nil {
-		return c, refuse(keeperapi.CodeVersion, "this keeper reads commands up to version %d, not %d: upgrade it", Version, c.V)
+		return c, refuse(keeperapi.CodeVersion, "this keeper supports commands up to version %d, not %d: upgrade it", Version, c.V)
 	}
 	if err != nil {
-		return nil, refuse(keeperapi.CodeMalformed, "the command cannot be read: look for an older keeper or a damaged log")
+		return nil, refuse(keeperapi.CodeMalformed, "cannot parse the command: check for a keeper with an older release, or a corrupt log")
 	}
 	if c.At <= 0 || c.At > keeperapi.TimeMax {
 		return nil, refuse(keeperapi.CodeMalformed, "the command has an invalid time: check the leader's clock")
@@ -207,7 +207,7 @@ func strict(b []byte, into any) error {
 		return err
 	}
 	if _, err := d.Token(); err != io.EOF {
-		return fmt.Errorf("something follows the end")
+		return fmt.Errorf("unexpected data after the JSON value")
 	}
 	return nil
 }

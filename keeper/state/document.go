@@ -31,7 +31,7 @@ func (s *State) judgeDocument(c *command, b *keeperapi.Document) (commit, *keepe
 		return nil, refuse(keeperapi.CodeTooLong, "the document has %d bytes, but the limit is %d: shorten it", len(b.Content), keeperapi.DocumentBytesMax)
 	}
 	if old := s.documents[b.ID]; old != nil && (old.Item != b.Item || !bytes.Equal(old.Content, b.Content)) {
-		return nil, refuse(keeperapi.CodeExists, "the document %s exists with other content: omit the ID", b.ID)
+		return nil, refuse(keeperapi.CodeExists, "the document %s already exists with different content: omit the ID", b.ID)
 	}
 	kept := s.neededDocuments(c.At)
 	kept[b.ID] = &document{*b, c.At}

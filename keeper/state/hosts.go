@@ -41,7 +41,7 @@ type Removal struct {
 
 // ErrNoCA refuses what only a fleet from pushctl init can do.
 func ErrNoCA() *keeperapi.Error {
-	return refuse(keeperapi.CodeNoCA, "these keepers have no CA, because the fleet was not made with pushctl init: manage its certificates and tokens by hand")
+	return refuse(keeperapi.CodeNoCA, "these keepers have no CA, because the fleet was not created with pushctl init: manage its certificates and tokens by hand")
 }
 
 func isHash(text string) bool { return len(text) == 64 && strings.Trim(text, "0123456789abcdef") == "" }
@@ -88,7 +88,7 @@ func (s *State) judgeInvitation(c *command, b *keeperapi.Invitation) (commit, *k
 	case exists:
 		return nil, refuse(keeperapi.CodeExists, "this join token already exists: create another")
 	case len(kept) >= invitationsMax:
-		return nil, refuse(keeperapi.CodeTooMany, "%d join tokens are unused: wait until some expire", len(kept))
+		return nil, refuse(keeperapi.CodeTooMany, "the limit of %d unused join tokens is reached: wait until some expire", len(kept))
 	}
 	return func(t *turn) keeperapi.Result {
 		kept[b.Hash] = Invitation{Invitation: *b}
@@ -104,7 +104,7 @@ func (s *State) judgeEnrollment(c *command, b *Enrollment) (commit, *keeperapi.E
 	i, known := trust.Invitations[b.Invitation]
 	switch {
 	case !known:
-		return nil, refuse(keeperapi.CodeInvitation, "this fleet does not know the join token, which may have expired long ago: %s", another)
+		return nil, refuse(keeperapi.CodeInvitation, "this fleet does not know the join token, which may have expired: %s", another)
 	case i.UsedHash == b.Hash && i.UsedBy == b.Name && i.UsedAt != 0 && (trust.Hosts[b.Name].Hash == b.Hash || s.hashes[b.Hash] != nil):
 		return func(*turn) keeperapi.Result { return keeperapi.Result{} }, nil // the same machine has lost the response
 	case i.UsedAt != 0:
@@ -154,7 +154,7 @@ func (s *State) judgeHost(b *keeperapi.Applicant) *keeperapi.Error {
 		}
 	}
 	if s.nodes[b.Name] != nil {
-		return refuse(keeperapi.CodeExists, "the fleet already has a node called %s: choose another name, or run pushctl nodes remove %s", b.Name, b.Name)
+		return refuse(keeperapi.CodeExists, "the fleet already has a node named %s: choose another name, or run pushctl nodes remove %s", b.Name, b.Name)
 	}
 	return nil
 }
@@ -163,7 +163,7 @@ func (s *State) judgeHost(b *keeperapi.Applicant) *keeperapi.Error {
 func (s *State) judgeInstalled(_ *command, b *Installed) (commit, *keeperapi.Error) {
 	h, known := s.currentTrust().Hosts[b.Host]
 	if !known {
-		return nil, refuse(keeperapi.CodeUnknownNode, "no host is called %q: see pushctl trust", shortened(b.Host))
+		return nil, refuse(keeperapi.CodeUnknownNode, "no host is named %q: see pushctl trust", shortened(b.Host))
 	}
 	return func(*turn) keeperapi.Result {
 		if b.Part == keeperapi.PartKeeper {
@@ -181,7 +181,7 @@ func (s *State) judgeRemoval(_ *command, b *Removal) (commit, *keeperapi.Error) 
 		return nil, refuse(keeperapi.CodeMalformed, "%q is not a valid node name: see pushctl nodes", shortened(b.Node))
 	}
 	if b.Token != "" && s.tokens[b.Token] == nil {
-		return nil, refuse(keeperapi.CodeUnknownName, "no token is called %q: see pushctl keeper tokens", shortened(b.Token))
+		return nil, refuse(keeperapi.CodeUnknownName, "no token is named %q: see pushctl keeper tokens", shortened(b.Token))
 	}
 	return func(t *turn) keeperapi.Result {
 		trust := s.editTrust()

@@ -21,10 +21,10 @@ func (s *State) judgeJoin(c *command, b *keeperapi.Join) (commit, *keeperapi.Err
 	sc := s.schemas[b.Schema]
 	if sc == nil && b.Schema != "" {
 		if b.Definition == nil {
-			return nil, refuse(keeperapi.CodeSchema, "the schema %s of %s is not known: send the definition with it", shortened(b.Schema), b.ID)
+			return nil, refuse(keeperapi.CodeSchema, "the schema %s of %s is unknown: include the schema definition", shortened(b.Schema), b.ID)
 		}
 		if b.Definition.Hash() != b.Schema {
-			return nil, refuse(keeperapi.CodeMalformed, "the definition of %s does not match its hash: fix the node's build", b.ID)
+			return nil, refuse(keeperapi.CodeMalformed, "the schema definition of %s does not match its hash: fix the node's build", b.ID)
 		}
 		var no *keeperapi.Error
 		if sc, no = readSchema(b.Definition); no != nil {
@@ -50,10 +50,10 @@ func judgeNode(b *keeperapi.Join) *keeperapi.Error {
 	for _, name := range slices.Sorted(maps.Keys(b.Labels)) {
 		sc := keeperapi.Scope(name + "=" + b.Labels[name])
 		if !named(name, 64) || !named(b.Labels[name], 128) || sc.Layer() != keeperapi.LayerGroup {
-			return refuse(keeperapi.CodeMalformed, "%s has a bad label %q: use letters, digits and _.:/@-, and not the names node and canary", b.ID, shortened(string(sc)))
+			return refuse(keeperapi.CodeMalformed, "%s has an invalid label %q: use letters, digits and _.:/@-; the names node and canary are reserved", b.ID, shortened(string(sc)))
 		}
 	}
-	if no := short("the reason of a nack", b.Knobs.Reason, 1024); no != nil {
+	if no := short("the rejection reason", b.Knobs.Reason, 1024); no != nil {
 		return no
 	}
 	return judgeLease(b.ID, b.LeaseMS)
@@ -61,7 +61,7 @@ func judgeNode(b *keeperapi.Join) *keeperapi.Error {
 
 func judgeLease(id string, ms int64) *keeperapi.Error {
 	if ms < 1 || ms > leaseMax {
-		return refuse(keeperapi.CodeMalformed, "%s asks for a lease of %d ms: ask for 1 ms to 1 hour", shortened(id), ms)
+		return refuse(keeperapi.CodeMalformed, "%s requested a lease of %d ms, but a lease must be between 1 ms and 1 hour", shortened(id), ms)
 	}
 	return nil
 }
@@ -108,7 +108,7 @@ func (s *State) dropNode(n *keeperapi.Node) {
 func (s *State) judgeLeave(c *command, b *keeperapi.Leave) (commit, *keeperapi.Error) {
 	n := s.nodes[b.ID]
 	if n == nil && !b.Stopped {
-		return nil, refuse(keeperapi.CodeUnknownNode, "no node is called %q: see pushctl nodes", shortened(b.ID))
+		return nil, refuse(keeperapi.CodeUnknownNode, "no node is named %q: see pushctl nodes", shortened(b.ID))
 	}
 	return func(t *turn) keeperapi.Result {
 		if t.Who != "" { // not the node itself

@@ -7,7 +7,7 @@ import "github.com/pushfleet/pushfleet/internal/keeperapi"
 // others count, so that one bad node cannot make all of a batch look dead.
 func (s *State) judgeReport(c *command, b *keeperapi.Report) (commit, *keeperapi.Error) {
 	if len(b.Nodes) == 0 || len(b.Nodes) > 10_000 {
-		return nil, refuse(keeperapi.CodeTooMany, "a report has 1 to 10000 nodes, not %d: split it", len(b.Nodes))
+		return nil, refuse(keeperapi.CodeTooMany, "a report must have 1 to 10000 nodes, not %d: split it", len(b.Nodes))
 	}
 	return func(t *turn) (r keeperapi.Result) {
 		for i := range b.Nodes {

@@ -77,7 +77,7 @@ func (s *State) restores(c *command, b *keeperapi.Rollback) ([]restore, *keepera
 		}
 		if b.To < h.Floor {
 			return nil, refuseKnob(keeperapi.CodeHistory, knob,
-				"the history of %s reaches back to r%d, not to r%d: set it by hand", knob, h.Floor, b.To)
+				"the history of %s only goes back to r%d, not to r%d: set the value manually", knob, h.Floor, b.To)
 		}
 		of, no := s.restoresOf(c, b, knob, h)
 		if no != nil {

@@ -129,7 +129,7 @@ func (s *State) judgeStart(c *command, b *keeperapi.RolloutStart) (commit, *keep
 		return nil, no
 	}
 	if len(s.running) >= rolloutsRunningMax {
-		return nil, refuse(keeperapi.CodeTooMany, "%d rollouts are running: wait for one, or abort one", len(s.running))
+		return nil, refuse(keeperapi.CodeTooMany, "the limit of %d running rollouts is reached: wait for one to finish, or abort one", len(s.running))
 	}
 	if s.count+len(b.Changes) > s.limits.Values {
 		return nil, refuse(keeperapi.CodeTooMany, "the limit of %d values is reached: unset some, or raise values_max", s.count)
@@ -169,7 +169,7 @@ func judgePlan(b *keeperapi.RolloutStart) *keeperapi.Error {
 		}
 	}
 	if b.SoakMS < 0 || b.SoakMS > forMax {
-		return refuse(keeperapi.CodeMalformed, "a step cannot soak for %d ms: give 0 or more", b.SoakMS)
+		return refuse(keeperapi.CodeMalformed, "invalid soak time of %d ms: it must not be negative", b.SoakMS)
 	}
 	if len(b.Steps) == 0 || len(b.Steps) > 20 || b.Steps[len(b.Steps)-1] != keeperapi.StepAll {
 		return refuse(keeperapi.CodeMalformed, "a plan must have 1 to 20 steps and end with all, for example 1,5%%,25%%,all")
@@ -193,7 +193,7 @@ func (s *State) judgeAdvance(c *command, b *keeperapi.RolloutMove) (commit, *kee
 		return nil, refuse(keeperapi.CodeRollout, "rollout %s is at step %d, so the next is %d, not %d: check its state and retry", r.ID, r.Step, r.Step+1, b.Step)
 	}
 	if c.At < r.SoakedAt() && !b.Force {
-		return nil, refuse(keeperapi.CodeSoaking, "rollout %s soaks for %d ms more: wait, or force it", r.ID, r.SoakedAt()-c.At)
+		return nil, refuse(keeperapi.CodeSoaking, "rollout %s has %d ms of soak time left: wait, or force the next step", r.ID, r.SoakedAt()-c.At)
 	}
 	for _, knob := range slices.Sorted(maps.Keys(r.Values)) {
 		if f := s.frozen(knob); f != nil {
@@ -216,7 +216,7 @@ func (s *State) judgeMove(b *keeperapi.RolloutMove) (*rollout, *keeperapi.Error)
 		return nil, refuse(keeperapi.CodeRollout, "there is no rollout %q: see pushctl knob rollout list", shortened(b.Rollout))
 	}
 	if r.Phase != keeperapi.PhaseRunning {
-		return nil, refuse(keeperapi.CodeRollout, "rollout %s is %s already: start another, or roll back", r.ID, r.Phase)
+		return nil, refuse(keeperapi.CodeRollout, "rollout %s has already ended (%s): start a new rollout, or roll back", r.ID, r.Phase)
 	}
 	if no := short("node", b.Node, 128); no != nil {
 		return nil, no

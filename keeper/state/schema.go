@@ -24,11 +24,11 @@ func readSchema(defs keeperapi.Schema) (*schema, *keeperapi.Error) {
 	for i := range sc.decls {
 		d := &sc.decls[i]
 		if !named(d.Name, 128) || len(d.Help) > 1000 || sc.knobs[d.Name] != nil {
-			return nil, refuseKnob(keeperapi.CodeMalformed, d.Name, "the schema declares %q twice or badly: fix the node's build", shortened(d.Name))
+			return nil, refuseKnob(keeperapi.CodeMalformed, d.Name, "the schema has a duplicate or invalid declaration of %q: fix the node's build", shortened(d.Name))
 		}
 		read, err := readDecl(d)
 		if err != nil {
-			return nil, refuseKnob(keeperapi.CodeMalformed, d.Name, "the schema's %s has a bad type, default or range: fix the node's build", d.Name)
+			return nil, refuseKnob(keeperapi.CodeMalformed, d.Name, "the knob %s in the schema has an invalid type, default or range: fix the node's build", d.Name)
 		}
 		sc.knobs[d.Name] = read
 	}
@@ -48,7 +48,7 @@ func (s *State) declares(n *keeperapi.Node, knob string) bool {
 // newer build and will ignore it.
 func (s *State) accepts(a keeperapi.Assign, c *command) *keeperapi.Error {
 	if s.lacksDocument(c, a.Knob, a.Value) {
-		return refuseKnob(keeperapi.CodeHistory, a.Knob, "the keepers hold no document %s for %s: set the item from its file with pushctl config set", shortened(a.Value), a.Knob)
+		return refuseKnob(keeperapi.CodeHistory, a.Knob, "the keepers have no document %s for %s: set the item from its file with pushctl config set", shortened(a.Value), a.Knob)
 	}
 	lists := max(s.version, c.V) >= versionLists // before, a member may refuse them
 	known := false
@@ -82,7 +82,7 @@ func (s *State) knownByNode(a keeperapi.Assign) *keeperapi.Error {
 	_, id := a.Scope.Label()
 	n := s.nodes[id]
 	if n == nil {
-		return refuse(keeperapi.CodeUnknownNode, "no node is called %q: see pushctl nodes", id)
+		return refuse(keeperapi.CodeUnknownNode, "no node is named %q: see pushctl nodes", id)
 	}
 	if !s.declares(n, a.Knob) {
 		e := refuseKnob(keeperapi.CodeUnknownKnob, a.Knob, "%s has no knob %s: upgrade it, or set the knob elsewhere", called(n), a.Knob)
@@ -115,7 +115,7 @@ func (s *State) blame(a keeperapi.Assign, id string) *keeperapi.Error {
 	n := s.nodes[id]
 	d := s.schemas[n.Schema].knobs[a.Knob]
 	code, reason := d.judge(a.Value)
-	e := refuseKnob(code, a.Knob, "%s: %q %s for %s; allowed is %s",
+	e := refuseKnob(code, a.Knob, "%s: %q %s for %s; allowed: %s",
 		a.Knob, shortened(a.Value), reason, called(n), d.allowed())
 	e.Node = id
 	return e

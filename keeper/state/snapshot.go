@@ -76,14 +76,14 @@ func (s *State) Restore(snapshot []byte) error {
 	var i image
 	err := json.Unmarshal(snapshot, &i) // reads on after what it does not know
 	if i.Format > Version {
-		return fmt.Errorf("the snapshot has version %d, this keeper reads up to %d: run the release that wrote it, or a later one", i.Format, Version)
+		return fmt.Errorf("the snapshot has version %d, but this keeper supports only up to version %d: run the release that wrote it, or a later release", i.Format, Version)
 	}
 	fresh := New()
 	if err == nil {
 		err = fresh.take(&i)
 	}
 	if err != nil {
-		return fmt.Errorf("read snapshot: %w; restore an older one", err)
+		return fmt.Errorf("read snapshot: %w; restore an older snapshot", err)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -98,7 +98,7 @@ func (s *State) Swap(other *State) {
 	s.content, other.content = other.content, s.content
 }
 
-var errDamaged = errors.New("it contradicts itself")
+var errDamaged = errors.New("the snapshot is inconsistent")
 
 // take fills an empty state and derives the rest.
 func (s *State) take(i *image) error {
@@ -239,7 +239,7 @@ func (s *State) copy() (*State, error) {
 	}
 	c := New()
 	if err := c.take(i); err != nil {
-		return nil, fmt.Errorf("copy of the state: %w", err)
+		return nil, fmt.Errorf("copy the state: %w", err)
 	}
 	return c, nil
 }

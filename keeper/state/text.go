@@ -56,7 +56,7 @@ func (d *decl) judge(text string) (code keeperapi.Code, reason string) {
 				return "", ""
 			}
 		}
-		return keeperapi.CodeSyntax, "is not a choice"
+		return keeperapi.CodeSyntax, "is not a valid choice"
 	case "float":
 		v, err := readFloat(d.Unit, text)
 		if err != nil {

@@ -13,7 +13,7 @@ func (s *State) judgeToken(c *command, b *keeperapi.TokenSet) (commit, *keeperap
 	old := s.tokens[b.Name]
 	if b.Remove {
 		if old == nil {
-			return nil, refuse(keeperapi.CodeUnknownName, "no token is called %q: see pushctl keeper tokens", shortened(b.Name))
+			return nil, refuse(keeperapi.CodeUnknownName, "no token is named %q: see pushctl keeper tokens", shortened(b.Name))
 		}
 		return func(t *turn) keeperapi.Result {
 			t.what = "remove token " + b.Name
@@ -49,7 +49,7 @@ func (s *State) judgeNewToken(c *command, b *keeperapi.TokenSet) *keeperapi.Erro
 		return refuse(keeperapi.CodeMalformed, "%q is not a valid token name: use 1 to 128 letters, digits and _.:/@-", shortened(b.Name))
 	}
 	if !b.Role.Known() {
-		return refuse(keeperapi.CodeMalformed, "%q is not a role: give publish, read, operate or admin", shortened(string(b.Role)))
+		return refuse(keeperapi.CodeMalformed, "%q is not a role: use publish, read, operate or admin", shortened(string(b.Role)))
 	}
 	if err := b.Rights.Check(b.Role); err != nil {
 		return refuse(keeperapi.CodeMalformed, "%s", err)
@@ -64,7 +64,7 @@ func (s *State) judgeNewToken(c *command, b *keeperapi.TokenSet) *keeperapi.Erro
 		return refuse(keeperapi.CodeExists, "a token with that name or secret already exists: remove it first, or create another")
 	}
 	if len(s.tokens) >= s.limits.Tokens {
-		return refuse(keeperapi.CodeTooMany, "%d tokens exist already: remove some, or raise tokens_max", len(s.tokens))
+		return refuse(keeperapi.CodeTooMany, "the limit of %d tokens is reached: remove some, or raise tokens_max", len(s.tokens))
 	}
 	return nil
 }
@@ -80,7 +80,7 @@ func (s *State) dropToken(t *turn, tok *keeperapi.Token) {
 func (s *State) judgeUsed(c *command, b *keeperapi.TokenUses) (commit, *keeperapi.Error) {
 	for _, use := range b.Tokens {
 		if len(use.From) > 256 || use.At <= 0 || use.At > keeperapi.TimeMax {
-			return nil, refuse(keeperapi.CodeMalformed, "the last use of a token makes no sense: look for a damaged log")
+			return nil, refuse(keeperapi.CodeMalformed, "the last-use record of a token is invalid: check for a corrupt log")
 		}
 	}
 	return func(*turn) keeperapi.Result {
@@ -133,11 +133,11 @@ func (s *State) TokenByHash(hash string) (tok keeperapi.Token, ok bool) {
 func checkLimits(b *keeperapi.Limits) *keeperapi.Error {
 	for _, n := range []int{b.History, b.Audit, b.IDs, b.Events, b.Rollouts, b.Nodes, b.Values, b.Tokens} {
 		if n < 1 || n > 10_000_000 {
-			return refuse(keeperapi.CodeRange, "a limit of %d is out of range: give each 1 to 10000000", n)
+			return refuse(keeperapi.CodeRange, "a limit of %d is out of range: each limit must be between 1 and 10000000", n)
 		}
 	}
 	if b.ForgetMS < 1000 || b.ForgetMS > forMax {
-		return refuse(keeperapi.CodeRange, "forgetting nodes after %d ms is out of range: give 1 s to 10 years", b.ForgetMS)
+		return refuse(keeperapi.CodeRange, "a delay of %d ms before dead nodes are forgotten is out of range: use 1 s to 10 years", b.ForgetMS)
 	}
 	return nil
 }
@@ -194,7 +194,7 @@ func (s *State) judgeFreeze(c *command, b *keeperapi.FreezeSet) (commit, *keeper
 		return nil, refuseKnob(keeperapi.CodeReason, b.Knob, "a freeze needs a reason: add --why TEXT")
 	}
 	if f := s.freezes[b.Knob]; f != nil {
-		return nil, refuseKnob(keeperapi.CodeExists, b.Knob, "%s is frozen by %s already: %s; ask them, or thaw it first", b.Knob, cmp.Or(f.Who, "somebody"), f.Why)
+		return nil, refuseKnob(keeperapi.CodeExists, b.Knob, "%s is already frozen by %s: %s; ask them, or thaw it first", b.Knob, cmp.Or(f.Who, "somebody"), f.Why)
 	}
 	return func(t *turn) keeperapi.Result {
 		t.what = "freeze " + b.Knob

@@ -44,7 +44,7 @@ func (s *State) judgeDepth(a keeperapi.Assign) *keeperapi.Error {
 		return nil
 	}
 	return refuseKnob(keeperapi.CodeTooMany, a.Knob,
-		"%s has %d temporary values on %s already: unset it first", a.Knob, temporaryMax, a.Scope)
+		"%s already has %d temporary values on %s: unset it first", a.Knob, temporaryMax, a.Scope)
 }
 
 func (s *State) commitTxn(t *turn, b *keeperapi.Txn) (r keeperapi.Result) {
@@ -79,7 +79,7 @@ func (s *State) commitTxn(t *turn, b *keeperapi.Txn) (r keeperapi.Result) {
 // judgeFrame checks what transactions and rollouts have in common.
 func (s *State) judgeFrame(c *command, forMS int64, guard string, nowAll bool) *keeperapi.Error {
 	if forMS < 0 || forMS > forMax {
-		return refuse(keeperapi.CodeMalformed, "a value cannot last for %d ms: give 1 ms to 10 years, or omit it for a permanent value", forMS)
+		return refuse(keeperapi.CodeMalformed, "invalid duration of %d ms: use 1 ms to 10 years, or omit the duration for a permanent value", forMS)
 	}
 	if nowAll && strings.TrimSpace(c.Why) == "" {
 		return refuse(keeperapi.CodeReason, "--now --all needs a reason: add --why TEXT")

@@ -41,7 +41,7 @@ func TestStopsAtWhatIsTooNew(t *testing.T) {
 // TestNewerSnapshotIsRefused by the name of its version, whatever is in it.
 func TestNewerSnapshotIsRefused(t *testing.T) {
 	err := New().Restore(fmt.Appendf(nil, `{"format":%d,"revision":"r7","zones":[]}`, Version+1))
-	if want := fmt.Sprintf("the snapshot has version %d, this keeper reads up to %d", Version+1, Version); err == nil || !strings.Contains(err.Error(), want) {
+	if want := fmt.Sprintf("the snapshot has version %d, but this keeper supports only up to version %d", Version+1, Version); err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("%v, want %s", err, want)
 	}
 }

@@ -18,7 +18,7 @@ import (
 func (s *Store) Apply(ctx context.Context, cmd []byte) (index uint64, result []byte, err error) {
 	switch {
 	case len(cmd) > s.cfg.CommandMax:
-		return 0, nil, fmt.Errorf("command of %d bytes is larger than %d", len(cmd), s.cfg.CommandMax)
+		return 0, nil, fmt.Errorf("a command of %d bytes exceeds the limit of %d", len(cmd), s.cfg.CommandMax)
 	case ctx.Err() != nil:
 		return 0, nil, ctx.Err()
 	case s.ctx.Err() != nil:
@@ -100,7 +100,7 @@ func (e ErrNotLeader) Error() string {
 	if e.ID == "" {
 		return "no leader at the moment; try again"
 	}
-	return fmt.Sprintf("not the leader, which is %s at %s", e.ID, e.Address)
+	return fmt.Sprintf("this keeper is not the leader; the leader is %s at %s", e.ID, e.Address)
 }
 
 var (
@@ -115,7 +115,7 @@ var (
 	ErrLeadershipLost = fmt.Errorf("lost the leadership, %w", ErrOutcomeUnknown)
 	// ErrShutdown: the member is closing. The outcome of commands that were on
 	// their way is unknown; their error says so too.
-	ErrShutdown = errors.New("the member is stopping")
+	ErrShutdown = errors.New("the keeper is stopping")
 	// ErrBusy: Config.InflightMax commands are on their way. Nothing changed.
 	ErrBusy = errors.New("too many commands are in progress; try again")
 )

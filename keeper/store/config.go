@@ -133,16 +133,16 @@ func (c Config) check() error {
 	case c.Machine == nil:
 		return errors.New("a member needs a state machine")
 	case c.Expect < 0 || c.Expect > membersMax || len(c.Join) > membersMax:
-		return fmt.Errorf("a cluster has at most %d members", membersMax)
+		return fmt.Errorf("a cluster can have at most %d members", membersMax)
 	}
 	if c.Advertise != "" {
 		if host, port, err := net.SplitHostPort(c.Advertise); err != nil || host == "" || port == "" {
-			return fmt.Errorf("advertise %q: want HOST:PORT", c.Advertise)
+			return fmt.Errorf("invalid advertise address %q: expected HOST:PORT", c.Advertise)
 		}
 	}
 	for _, a := range c.Join {
 		if _, _, err := net.SplitHostPort(a); err != nil {
-			return fmt.Errorf("join %q: want HOST:PORT: %w", a, err)
+			return fmt.Errorf("invalid join address %q: expected HOST:PORT: %w", a, err)
 		}
 	}
 	return raft.ValidateConfig(raftConfig(c))

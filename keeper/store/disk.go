@@ -42,7 +42,7 @@ func openDisk(c Config) (*disk, error) {
 	d := &disk{lock: lock}
 	err = d.open(c)
 	if errors.Is(err, syscall.ENOSPC) {
-		err = fmt.Errorf("%w; make room on the disk", err)
+		err = fmt.Errorf("%w; free some disk space", err)
 	}
 	if err != nil {
 		return nil, errors.Join(err, lock.Close())
@@ -55,7 +55,7 @@ func (d *disk) open(c Config) (err error) {
 		return fmt.Errorf("snapshots: %w", err)
 	}
 	if err := takeOverBolt(c, d.snaps); err != nil {
-		return fmt.Errorf("take over the log in %s: %w", c.Dir, err)
+		return fmt.Errorf("convert the log in %s: %w", c.Dir, err)
 	}
 	if d.log, err = openLog(walDir(c.Dir), c, d.snaps); err != nil {
 		return fmt.Errorf("open log in %s: %w", c.Dir, err)
@@ -126,7 +126,7 @@ func copyLog(to *durableLog, from *boltdb.BoltStore) error {
 func lockDir(dir string) (*os.File, error) {
 	f, err := os.OpenFile(filepath.Join(dir, "LOCK"), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
-		return nil, fmt.Errorf("lock of the state directory: %w", err)
+		return nil, fmt.Errorf("lock the state directory: %w", err)
 	}
 	err = syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
 	// A process that another goroutine starts has our descriptors until its
@@ -137,7 +137,7 @@ func lockDir(dir string) (*os.File, error) {
 	}
 	if err != nil {
 		f.Close()
-		return nil, fmt.Errorf("state directory %s is in use by a running member; stop it first: %w", dir, err)
+		return nil, fmt.Errorf("state directory %s is in use by a running keeper; stop it first: %w", dir, err)
 	}
 	return f, nil
 }

@@ -120,7 +120,7 @@ func (r *replica) restore(from io.ReadCloser) error {
 		return fmt.Errorf("snapshot is larger than %d bytes", snapshotMax)
 	}
 	if len(data) < snapshotHead || string(data[:len(snapshotMagic)]) != snapshotMagic {
-		return errors.New("not a snapshot of this version")
+		return errors.New("unsupported snapshot format")
 	}
 	if err := r.machine.Restore(data[snapshotHead:]); err != nil {
 		return fmt.Errorf("restore snapshot: %w", err)
@@ -139,7 +139,7 @@ type snapshot struct {
 func (s *snapshot) Persist(sink raft.SnapshotSink) error {
 	state, err := s.encode()
 	if err != nil {
-		return errors.Join(fmt.Errorf("snapshot of the state: %w", err), sink.Cancel())
+		return errors.Join(fmt.Errorf("take a snapshot of the state: %w", err), sink.Cancel())
 	}
 	for _, part := range [][]byte{s.head, state} {
 		if _, err := sink.Write(part); err != nil {

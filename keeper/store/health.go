@@ -78,14 +78,14 @@ func judge(before Health, m seen, l look) Health {
 	case m.id == l.self:
 		h.LastIndex = l.committed
 	case r == nil:
-		h.OK, h.Reason = false, "no answer"
+		h.OK, h.Reason = false, "not responding"
 	default:
 		h.LastIndex = r.LastIndex
 		if r.Committed != nil { // release 0.1.0 does not tell; its log may hold what no leader has committed
 			h.LastIndex = *r.Committed
 		}
 		if r.LeaderID != l.self {
-			h.OK, h.Reason = false, "follows another leader or none"
+			h.OK, h.Reason = false, "follows a different leader, or has no leader"
 		}
 		if max(r.Reads, 1) < l.written {
 			h.OK, h.Reason = false, "its release is too old: upgrade it"
@@ -97,7 +97,7 @@ func judge(before Health, m seen, l look) Health {
 		h.OK, h.Reason = false, "behind"
 	}
 	if !h.OK && m.answer != nil && m.answer.Trouble != "" {
-		h.Reason += "; its disk: " + m.answer.Trouble
+		h.Reason += "; disk error: " + m.answer.Trouble
 	}
 	if !before.Known || before.OK != h.OK {
 		h.Since = l.now
@@ -128,7 +128,7 @@ func (s *Store) lookAfter(ctx context.Context) {
 		s.log.Info("member has caught up and can now vote", "id", promote)
 		bounded, cancel := context.WithTimeout(ctx, s.cfg.Timing.RPC)
 		if err := s.promote(bounded, promote, s.configIndex()); err != nil {
-			s.log.Warn("member not promoted", "id", promote, "err", err)
+			s.log.Warn("cannot promote the member to voter", "id", promote, "err", err)
 		}
 		cancel()
 	}

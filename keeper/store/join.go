@@ -28,12 +28,12 @@ func (s *Store) form(ctx context.Context) {
 			return
 		}
 		if errors.Is(err, errRemoved) {
-			s.log.Error("not a member any more", "err", err)
+			s.log.Error("this keeper is no longer a cluster member", "err", err)
 			return
 		}
 		if err.Error() != said {
 			said = err.Error()
-			s.log.Info("not in a cluster yet", "why", err)
+			s.log.Info("this keeper has not joined a cluster yet", "why", err)
 		}
 		pause := s.cfg.Timing.Retry/2 + rand.N(s.cfg.Timing.Retry)
 		select {
@@ -53,7 +53,7 @@ func (s *Store) formStep(ctx context.Context) error {
 	}
 	if s.cfg.Expect == 0 {
 		if len(s.cfg.Join) == 0 {
-			return errors.New("no cluster to join: give addresses to join, or the number of founding members")
+			return errors.New("no cluster to join: set --join, or --bootstrap-expect to create a cluster")
 		}
 		return s.join(ctx)
 	}
@@ -82,7 +82,7 @@ func (s *Store) rejoin(ctx context.Context) error {
 	case !in && s.ident.get().Joined && !s.cfg.Rejoin:
 		return errRemoved
 	case len(s.cfg.Join) == 0 && in:
-		return fmt.Errorf("the others know this member at %s, not %s: give addresses to join, so that it can tell them", me.Address, s.link.advertise)
+		return fmt.Errorf("the other members have this member's address as %s, not %s: set --join so that it can announce its new address", me.Address, s.link.advertise)
 	case len(s.cfg.Join) == 0:
 		return errors.New("the leader has not admitted this member yet")
 	}
@@ -138,17 +138,17 @@ func mayFound(founders []string, expect int, answers []reply) error {
 	for i, r := range answers {
 		switch {
 		case i >= len(founders) || r.Address != founders[i]:
-			return fmt.Errorf("the member at %s calls itself %s: list members by the address that they advertise", founders[min(i, len(founders)-1)], r.Address)
+			return fmt.Errorf("the member at %s advertises the address %s: list members by their advertised addresses", founders[min(i, len(founders)-1)], r.Address)
 		case !slices.Equal(r.Founders, founders):
-			return fmt.Errorf("%s founds with [%s], this member with [%s]: give all founding members the same list",
+			return fmt.Errorf("%s has the founding members [%s], but this member has [%s]: give all founding members the same list",
 				r.ID, strings.Join(r.Founders, ", "), strings.Join(founders, ", "))
 		case ids[r.ID] != "":
-			return fmt.Errorf("%s and %s are both called %s: give each member its own id", ids[r.ID], r.Address, r.ID)
+			return fmt.Errorf("%s and %s are both named %s: give each member its own id", ids[r.ID], r.Address, r.ID)
 		}
 		ids[r.ID] = r.Address
 	}
 	if len(answers) != len(founders) {
-		return fmt.Errorf("%d of %d founding members answer", len(answers), len(founders))
+		return fmt.Errorf("%d of %d founding members have responded", len(answers), len(founders))
 	}
 	return nil
 }
@@ -175,13 +175,13 @@ func (s *Store) found(ctx context.Context, answers []reply) error {
 			err = fmt.Errorf("%s %s", r.ID, a.Error)
 		}
 		if err != nil {
-			return fmt.Errorf("found the cluster: %w", err)
+			return fmt.Errorf("bootstrap the cluster: %w", err)
 		}
 	}
 	if err := s.await(ctx, s.raft.BootstrapCluster(first)); err != nil {
-		return fmt.Errorf("found the cluster: %w", err)
+		return fmt.Errorf("bootstrap the cluster: %w", err)
 	}
-	s.log.Info("cluster founded", "cluster", s.ident.cluster(), "members", len(answers))
+	s.log.Info("cluster bootstrapped", "cluster", s.ident.cluster(), "members", len(answers))
 	return s.rejoin(ctx)
 }
 
@@ -202,7 +202,7 @@ func (s *Store) join(ctx context.Context) error {
 		asked[a] = true
 		r, err := s.askToJoin(ctx, a)
 		if err == nil {
-			return errors.New("let in, waiting for the configuration")
+			return errors.New("admitted to the cluster; waiting for its configuration")
 		}
 		errs = append(errs, err)
 		if r.LeaderAddress != "" {
@@ -281,7 +281,7 @@ func (s *Store) answer(c call) reply {
 			joined = s.ident.cluster()
 		}
 	default:
-		err = fmt.Errorf("unknown call %q: the members' versions differ too much", c.Kind)
+		err = fmt.Errorf("unknown call %q: the members' versions are incompatible", c.Kind)
 	}
 	r := s.status()
 	r.Cluster = joined
@@ -321,11 +321,11 @@ func (s *Store) foundWith(c call) error {
 	founders := s.founders()
 	switch {
 	case s.hasState():
-		return errors.New("has state already")
+		return errors.New("this member already has cluster state")
 	case s.cfg.Expect == 0 || c.Address != founders[0]:
-		return fmt.Errorf("does not found a cluster with %s", c.Address)
+		return fmt.Errorf("this member is not configured to bootstrap a cluster with %s", c.Address)
 	case c.Cluster == "" || len(c.Cluster) > idMax:
-		return errors.New("a cluster needs a name")
+		return errors.New("the cluster name is empty or too long")
 	}
 	return s.ident.change(func(d *identityData) { d.Cluster = c.Cluster })
 }

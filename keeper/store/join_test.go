@@ -31,7 +31,7 @@ func TestMayFound(t *testing.T) {
 	f(3, "own id", a, b, at("k1", "c:1", list...))
 	f(3, "same list", a, b, at("k3", "c:1", "c:1", "d:1"))
 	f(3, "same list", a, b, at("k3", "c:1"))
-	f(3, "calls itself", a, at("k2", "other:1", list...), c)
+	f(3, "advertises the address", a, at("k2", "other:1", list...), c)
 }
 
 // TestFoundingRaces starts founders in every order, some of them twice, and
@@ -142,7 +142,7 @@ func TestOtherClusterRefused(t *testing.T) {
 	defer s.Close()
 	c.eventually("refusal", func() bool { // not while nobody leads
 		err := s.join(t.Context())
-		if err == nil || strings.Contains(err.Error(), "let in") {
+		if err == nil || strings.Contains(err.Error(), "admitted to the cluster") {
 			t.Fatal("it was let in")
 		}
 		return strings.Contains(err.Error(), "another cluster") || strings.Contains(err.Error(), "already")

@@ -33,10 +33,10 @@ const (
 )
 
 // errAPIStreams is the reason when there is no room for another stream.
-var errAPIStreams = fmt.Errorf("%d streams of the API are open between members, which is the most; try again later", apiStreamsMax)
+var errAPIStreams = fmt.Errorf("the limit of %d API streams between members is reached; try again later", apiStreamsMax)
 
 // errDeaf is why a member speaks with nobody for a while.
-var errDeaf = errors.New("this member waits for its disk")
+var errDeaf = errors.New("this member is offline because of a disk error")
 
 // link carries raft's streams, our calls and the API's streams.
 type link struct {
@@ -85,13 +85,13 @@ func newLink(c Config, ident *identity, answer func(call) reply) (*link, error) 
 func (l *link) checkAddress() error {
 	a := l.listener.Addr()
 	if l.creds == nil && !loopback(a) {
-		return fmt.Errorf("traffic between members needs TLS on %s: give CA, certificate and key, or listen on 127.0.0.1", a)
+		return fmt.Errorf("traffic between members needs TLS on %s: give a CA, a certificate and a key, or listen on 127.0.0.1", a)
 	}
 	if l.advertise != "" {
 		return nil
 	}
 	if t, ok := a.(*net.TCPAddr); ok && t.IP.IsUnspecified() {
-		return fmt.Errorf("listening on %s does not tell the others where to dial: give an address to advertise", a)
+		return fmt.Errorf("%s listens on all interfaces, so the other members cannot tell which address to connect to: set --raft-advertise", a)
 	}
 	l.advertise = a.String()
 	return nil
@@ -107,7 +107,7 @@ func (l *link) serve() {
 				case <-l.raft.closed:
 					return
 				case <-time.After(50 * time.Millisecond): // no descriptors, most likely
-					l.log.Warn("accept of a member's connection", "err", err)
+					l.log.Warn("cannot accept a connection from a member", "err", err)
 					continue
 				}
 			}
@@ -135,11 +135,11 @@ func (l *link) greet(t *linkConn) {
 		err = l.serveCall(t)
 		t.Close()
 		if err != nil {
-			l.log.Debug("call of a member", "from", t.RemoteAddr(), "err", err)
+			l.log.Debug("a request from a member failed", "from", t.RemoteAddr(), "err", err)
 		}
 		return
 	case cluster != l.ident.cluster() || cluster == "":
-		err = fmt.Errorf("it is of the cluster %q, this member of %q", cluster, l.ident.cluster())
+		err = fmt.Errorf("the peer belongs to cluster %q, but this member belongs to %q", cluster, l.ident.cluster())
 	case kind == kindAPI:
 		err = l.admit(t)
 	case l.assign(t, kindRaft) != nil: // it comes again
@@ -156,7 +156,7 @@ func (l *link) greet(t *linkConn) {
 	}
 	t.Close()
 	if !errors.Is(err, net.ErrClosed) { // this member or its API is stopping
-		l.log.Warn("connection refused", "from", t.RemoteAddr(), "err", err)
+		l.log.Warn("rejected a connection on the Raft port", "from", t.RemoteAddr(), "err", err)
 	}
 }
 
@@ -196,10 +196,10 @@ func (l *link) call(ctx context.Context, address string, c call) (reply, error) 
 	defer t.Close()
 	defer context.AfterFunc(ctx, func() { t.Close() })()
 	if err := json.NewEncoder(t).Encode(c); err != nil {
-		return r, fmt.Errorf("ask %s: %w", address, err)
+		return r, fmt.Errorf("send request to %s: %w", address, err)
 	}
 	if err := json.NewDecoder(io.LimitReader(t, callMax)).Decode(&r); err != nil {
-		return r, fmt.Errorf("answer of %s: %w", address, err)
+		return r, fmt.Errorf("read response from %s: %w", address, err)
 	}
 	return r, nil
 }
@@ -218,7 +218,7 @@ func (l *link) dialAPI(ctx context.Context, address string) (net.Conn, error) {
 	}
 	if err != nil {
 		t.Close()
-		return nil, fmt.Errorf("the leader at %s does not take the stream: %w", address, err)
+		return nil, fmt.Errorf("the leader at %s did not accept the stream: %w", address, err)
 	}
 	return t, nil
 }
@@ -263,7 +263,7 @@ func readHello(r io.Reader) (kind byte, cluster string, err error) {
 	}
 	kind = head[len(helloMagic)]
 	if string(head[:len(helloMagic)]) != helloMagic || kind != kindRaft && kind != kindCall && kind != kindAPI {
-		return 0, "", errors.New("hello: not a member of a keeper")
+		return 0, "", errors.New("hello: the peer is not a keeper")
 	}
 	name := make([]byte, head[len(helloMagic)+1])
 	if _, err := io.ReadFull(r, name); err != nil {
@@ -400,7 +400,7 @@ func (s *streams) hand(c net.Conn, late <-chan time.Time) error {
 	case <-s.closed:
 		return net.ErrClosed
 	case <-late:
-		return errors.New("nobody has accepted it")
+		return errors.New("timed out waiting for the connection to be accepted")
 	}
 }
 

@@ -234,9 +234,9 @@ func (d *durableLog) write(change func() error) error {
 	for before, again := d.trouble(), true; ; again = false {
 		if before != nil {
 			if err := d.reopen(); err != nil {
-				return fmt.Errorf("log unusable since %w: %w", before, err)
+				return fmt.Errorf("the log is unusable after the error %w, and reopening it failed: %w", before, err)
 			}
-			d.config.Log.Warn("log opened anew after an error", "err", before, "last", d.last)
+			d.config.Log.Warn("reopened the log after an error", "err", before, "last", d.last)
 			d.broken.Store(nil)
 		}
 		err := change()

@@ -54,14 +54,14 @@ func (s *Store) letIn(ctx context.Context, c call) error {
 	case c.ID == "" || len(c.ID) > idMax || c.Address == "":
 		return errors.New("a member needs an id and an address")
 	case c.Cluster != "" && c.Cluster != s.ident.cluster() && !c.Fresh:
-		return errors.New("that state belongs to another cluster; join with an empty state directory")
+		return errors.New("the joining member's state belongs to another cluster; join with an empty state directory")
 	case written > max(c.Reads, 1):
-		return fmt.Errorf("the cluster has commands of version %d, and this member's release reads up to %d; install the others' release on it", written, max(c.Reads, 1))
+		return fmt.Errorf("the cluster has commands of version %d, but this member supports only up to version %d; upgrade it to the release of the other members", written, max(c.Reads, 1))
 	}
 	known := s.listed()
 	for _, m := range known {
 		if m.ID != c.ID && m.Address == c.Address {
-			return fmt.Errorf("member %s is at %s already; remove it first", m.ID, c.Address)
+			return fmt.Errorf("member %s already uses the address %s; remove it first", m.ID, c.Address)
 		}
 	}
 	old, in := s.member(c.ID)
@@ -112,14 +112,14 @@ func (s *Store) configIndex() uint64 {
 func (s *Store) promote(ctx context.Context, id string, config uint64) error {
 	m, ok := s.member(id)
 	if !ok {
-		return fmt.Errorf("no member %q", id)
+		return fmt.Errorf("no member is named %q", id)
 	}
 	f := s.raft.AddVoter(raft.ServerID(id), raft.ServerAddress(m.Address), config, untilEnd(ctx))
 	return s.callError(s.await(ctx, f))
 }
 
 // ErrOldMember says that a command is too new for one of the members.
-var ErrOldMember = errors.New("not all members can read it")
+var ErrOldMember = errors.New("not all members support this command")
 
 // Readable returns nil on the leader when all members read commands of the
 // version. The first one makes it so for good: who reads less is not let in.
@@ -132,7 +132,7 @@ func (s *Store) Readable(ctx context.Context, version int) error {
 	}
 	for _, m := range s.look(ctx).members {
 		if m.answer == nil {
-			return fmt.Errorf("%w: %s does not answer; start it, or remove it", ErrOldMember, m.id)
+			return fmt.Errorf("%w: %s is not responding; start it, or remove it", ErrOldMember, m.id)
 		}
 		if max(m.answer.Reads, 1) < version {
 			return fmt.Errorf("%w: %s runs an older release; upgrade it first", ErrOldMember, m.id)
@@ -151,12 +151,12 @@ func (s *Store) Remove(ctx context.Context, id string) error {
 	_, ok := s.member(id)
 	switch {
 	case !ok:
-		return fmt.Errorf("no member %q", id)
+		return fmt.Errorf("no member is named %q", id)
 	case id == s.cfg.ID && s.otherVoters() == 0:
 		return fmt.Errorf("%s is the last voter and cannot be removed", id)
 	case id == s.cfg.ID:
 		if err := s.Transfer(ctx, ""); err != nil {
-			return fmt.Errorf("hand over before the removal: %w", err)
+			return fmt.Errorf("transfer leadership before the removal: %w", err)
 		}
 		return s.notLeader()
 	}
@@ -180,20 +180,20 @@ func (s *Store) Transfer(ctx context.Context, id string) error {
 	if id != "" {
 		m, ok := s.member(id)
 		if !ok || !m.Voter {
-			return fmt.Errorf("no voter %q", id)
+			return fmt.Errorf("no voter is named %q", id)
 		}
 		start = func() raft.Future {
 			return s.raft.LeadershipTransferToServer(raft.ServerID(id), raft.ServerAddress(m.Address))
 		}
 	}
 	if err := s.await(ctx, start()); err != nil {
-		return fmt.Errorf("hand over the leadership: %w", err)
+		return fmt.Errorf("transfer leadership: %w", err)
 	}
 	// The new leader says so within an election timeout.
 	ctx, cancel := context.WithTimeout(ctx, 2*s.cfg.Timing.Election+time.Second)
 	defer cancel()
 	if err := until(ctx, s, &s.lead, func(l Leadership) bool { return l.ID != "" && l.ID != s.cfg.ID }); err != nil {
-		return fmt.Errorf("hand over the leadership: no successor: %w", err)
+		return fmt.Errorf("transfer leadership: no new leader was elected: %w", err)
 	}
 	return nil
 }

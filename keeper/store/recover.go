@@ -34,7 +34,7 @@ func Recover(cfg Config, peers []Member, dryRun bool) (Recovery, error) {
 		return Recovery{}, err
 	}
 	if _, err := os.Stat(identityFile(cfg.Dir)); err != nil { // opening would make the directory
-		return Recovery{}, fmt.Errorf("%w in %s: %w; name the right directory, or let this member join instead", errNoState, cfg.Dir, err)
+		return Recovery{}, fmt.Errorf("%w in %s: %w; specify the correct directory, or let this member join instead", errNoState, cfg.Dir, err)
 	}
 	d, err := openDisk(cfg)
 	if err != nil {
@@ -113,7 +113,7 @@ func newPeers(self string, peers []Member) (raft.Configuration, error) {
 	ids, addresses := map[string]bool{}, map[string]bool{}
 	for _, p := range peers {
 		if p.ID == "" || p.Address == "" || ids[p.ID] || addresses[p.Address] {
-			return c, fmt.Errorf("member %q at %q: each needs an id and an address of its own", p.ID, p.Address)
+			return c, fmt.Errorf("member %q at %q: each member needs a unique id and address", p.ID, p.Address)
 		}
 		ids[p.ID], addresses[p.Address] = true, true
 		c.Servers = append(c.Servers, raft.Server{ID: raft.ServerID(p.ID), Address: raft.ServerAddress(p.Address)})

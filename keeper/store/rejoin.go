@@ -24,7 +24,7 @@ func (s *Store) stayMember(ctx context.Context) {
 		if id, _ := s.Leader(); id != "" {
 			leaderless = 0
 		} else if leaderless++; leaderless > 1 { // an election, or a stop after a removal, is over sooner
-			s.log.Debug("asked to be admitted again", "result", s.join(ctx))
+			s.log.Debug("requested readmission to the cluster", "result", s.join(ctx))
 		}
 	}
 }

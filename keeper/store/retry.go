@@ -117,7 +117,7 @@ func (r *retryingDisk) note(change int, err error) {
 	}
 	switch {
 	case change == 1 && r.waiting == 1:
-		r.log.Error("disk error; this member leaves the cluster and keeps retrying: make room on the disk or replace it", "err", err)
+		r.log.Error("disk error; this member leaves the cluster and keeps retrying: free some disk space or replace the disk", "err", err)
 		r.deafen(true)
 	case change == -1 && r.waiting == 0:
 		r.log.Info("the member has recovered from a disk error")
@@ -147,7 +147,7 @@ func (r *retryingDisk) start(newRaft func() (*raft.Raft, error)) (made *raft.Raf
 	}()
 	<-done
 	if why := r.trouble(); made == nil && err == nil {
-		return nil, fmt.Errorf("%w; make room on the disk or replace it", why)
+		return nil, fmt.Errorf("%w; free some disk space or replace the disk", why)
 	}
 	r.raft.Store(made)
 	return made, err

@@ -182,7 +182,7 @@ func TestFullDiskAtStart(t *testing.T) {
 	cfg := c.configOf("k1", func(cfg *Config) {
 		cfg.stable, cfg.Timing.Disk = d.under, 50*time.Millisecond
 	})
-	if _, err := Open(cfg); !errors.Is(err, syscall.ENOSPC) || !strings.Contains(err.Error(), "make room") {
+	if _, err := Open(cfg); !errors.Is(err, syscall.ENOSPC) || !strings.Contains(err.Error(), "free some disk space") {
 		t.Errorf("open on a full disk: %v", err)
 	}
 	c.start("k1")

@@ -5,7 +5,7 @@ import (
 	"errors"
 )
 
-var errRevoked = errors.New("its certificate belongs to a keeper that was removed")
+var errRevoked = errors.New("the peer's certificate belongs to a keeper that was removed")
 
 // checkPeer records the key of a connection after its handshake, and refuses a revoked key.
 func (l *link) checkPeer(c *linkConn) error {

@@ -144,7 +144,7 @@ func TestStreamsAreBounded(t *testing.T) {
 		c.write("x")
 	}
 	f(follower, errAPIStreams.Error())
-	f(leader, "does not take the stream")
+	f(leader, "did not accept the stream")
 	s, err := follower.DialLeader(t.Context())
 	if err != nil {
 		t.Fatal(err)

@@ -33,7 +33,7 @@ type credentials struct {
 
 func newCredentials(f TLSFiles, log *slog.Logger) (*credentials, error) {
 	if f.CA == "" || f.Cert == "" || f.Key == "" {
-		return nil, errors.New("TLS between members needs CA, certificate and key")
+		return nil, errors.New("TLS between members needs a CA, a certificate and a key")
 	}
 	s, err := tlsfile.Open(tlsfile.Files{CA: f.CA, Cert: f.Cert, Key: f.Key}, log)
 	if err != nil {

@@ -43,7 +43,7 @@ func TestVersionsOfMembers(t *testing.T) {
 	machine.mu.Lock()
 	machine.written = 2
 	machine.mu.Unlock()
-	if err := l.letIn(t.Context(), call{ID: "k3", Address: "k3:1", Fresh: true}); err == nil || !strings.Contains(err.Error(), "reads up to 1") {
+	if err := l.letIn(t.Context(), call{ID: "k3", Address: "k3:1", Fresh: true}); err == nil || !strings.Contains(err.Error(), "supports only up to version 1") {
 		t.Errorf("a member of the release before: %v", err)
 	}
 	if err := l.letIn(t.Context(), call{ID: "k3", Address: "k3:1", Fresh: true, Reads: 2}); err != nil {

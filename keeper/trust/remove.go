@@ -36,19 +36,19 @@ func (s *Service) Remove(ctx context.Context, by Caller, name, token string) (*k
 	out := &keeperapi.Removal{Node: name, Keeper: host.Keeper}
 	warn := func(format string, args ...any) { out.Warnings = append(out.Warnings, fmt.Sprintf(format, args...)) }
 	if !joined && t.Removed[name].Hash == "" && token == "" {
-		warn("if %s had an API token, that token still opens the keepers and gets the new secret: revoke it with pushctl nodes remove %s --token NAME", name, name)
+		warn("if %s had an API token, that token can still access the keepers and get the new secret: revoke it with pushctl nodes remove %s --token NAME", name, name)
 	}
 	if !joined && member {
 		warn("the keeper %s is still a member: run pushctl keeper remove %s, and replace the CA of --raft-tls-ca", name, name)
 	}
 	if host.Keeper && !s.cfg.State.Trust().CA.Due && (t.CA.Current.Imported || t.CA.Next != nil && t.CA.Next.Imported) {
-		warn("the disk of %s has the key of your CA: run pushctl rotate ca --ca-cert FILE --ca-key FILE with a new one", name)
+		warn("the disk of %s has the key of your CA: run pushctl rotate ca --ca-cert FILE --ca-key FILE with a new CA", name)
 	}
 	if joined && t.Settings.Founder == name && t.Settings.JWTKeys != "" {
 		warn("if the private key for client tokens is still on %s, replace it", name)
 	}
 	if old := slices.DeleteFunc(s.cfg.Sessions.CannotRotate(), func(id string) bool { return id == name }); len(old) > 0 {
-		warn("%d nodes, such as %s, run an older release: they restart their links, and miss messages for some seconds", len(old), old[0])
+		warn("%d nodes, such as %s, run an older release: they will restart their links and miss messages for a few seconds", len(old), old[0])
 	}
 	if s.cfg.Sessions.ExternalNATS() {
 		warn("the login of %s at the external NATS still works: revoke it there", name)

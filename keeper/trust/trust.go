@@ -136,13 +136,13 @@ func (s *Service) Renew(ctx context.Context, r *keeperapi.RenewRequest, leads bo
 	has := host.NodeHas
 	switch {
 	case !known && (!leads || t.Settings == nil):
-		return nil, refuse(keeperapi.CodeNoLeader, "this keeper does not know the host yet; try again")
+		return nil, refuse(keeperapi.CodeNoLeader, "the host's registration has not reached this keeper yet; try again")
 	case !known:
-		return nil, refuse(keeperapi.CodeToken, "the token is not that of a host of this fleet: join the host with pushctl join")
+		return nil, refuse(keeperapi.CodeToken, "the token does not belong to a host of this fleet: join the host with pushctl join")
 	case r.Part == keeperapi.PartKeeper && host.Keeper:
 		has = host.KeeperHas
 	case r.Part != keeperapi.PartNode:
-		return nil, refuse(keeperapi.CodeRole, "%s has no certificate for the part %.20q", host.Name, r.Part)
+		return nil, refuse(keeperapi.CodeRole, "%s has no certificate for the component %.20q", host.Name, r.Part)
 	}
 	out := bundle(t)
 	out.Stale = !leads

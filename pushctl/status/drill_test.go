@@ -268,6 +268,6 @@ func TestStatusSaysThatATokenIsMissing(t *testing.T) {
 	f(app.ExitFailed, "a token is needed", "--keeper", hangsUp.URL+","+keeper)
 	f(app.ExitPartial, "no token was given; pass one with --token-file or PUSHCTL_TOKEN", "--node", node)
 	f(app.ExitPartial, "0 of 1 ready; 1 not seen", "--node", node)
-	f(app.ExitPartial, "the token is not known here", "--node", node, "--token-file", wrong)
+	f(app.ExitPartial, "the token is unknown", "--node", node, "--token-file", wrong)
 	f(app.ExitPartial, "NOT SEEN the keepers: a token is needed", "--node", node, "--keeper", keeper)
 }

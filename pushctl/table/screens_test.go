@@ -43,7 +43,7 @@ func TestAdvice(t *testing.T) {
 	f(pushdapi.Stats{Dropped: pushdapi.Windows{S10: 3}}, nil, "messages are being dropped at 3/s: pushctl top --by drops")
 	f(pushdapi.Stats{Dropped: pushdapi.Windows{S10: 3}, DroppedBy: map[string]uint64{"store": 30}}, nil, "messages are being dropped at 3/s: pushctl store")
 	f(pushdapi.Stats{SilentLoop: []int{2}}, nil,
-		"1 event loop did not answer, so its clients get nothing and its metrics are missing: pushctl pprof goroutine")
+		"1 event loop did not respond, so its clients get nothing and its metrics are missing: pushctl pprof goroutine")
 	f(pushdapi.Stats{Process: pushdapi.Process{FDs: 950, FDMax: 1000}}, nil,
 		"950 of 1,000 file descriptors are used; raise LimitNOFILE before new clients are refused: pushctl doctor")
 	f(pushdapi.Stats{Auth: pushdapi.Auth{Failing: []string{"key file k is empty"}}}, nil,

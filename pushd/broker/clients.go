@@ -56,7 +56,7 @@ func (p *Broker) FromClient(m *message.Message) (code string, err error) {
 		return "busy", err
 	}
 	if !p.clients.add(m.AppendTail(make([]byte, 0, m.TailLen(nil)), nil)) {
-		return "busy", errors.New("too many messages of clients wait on this node; try again later")
+		return "busy", errors.New("too many client messages are queued on this node; try again later")
 	}
 	return "", nil
 }

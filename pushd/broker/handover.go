@@ -36,7 +36,7 @@ func (p *Broker) Hold(ctx context.Context) error {
 		if ctx.Err() != nil {
 			waiting := p.posting.Load()
 			p.resume()
-			return fmt.Errorf("publishers do not pause (%d wait for room in the queue of a loop or of a link to another node; see pushctl stats): %w", waiting, ctx.Err())
+			return fmt.Errorf("timed out pausing publishers (%d are waiting for space in an event loop's queue or on a link to another node; see pushctl stats): %w", waiting, ctx.Err())
 		}
 		time.Sleep(time.Millisecond)
 	}

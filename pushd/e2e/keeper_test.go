@@ -58,7 +58,7 @@ func TestKeeperInside(t *testing.T) {
 
 	p, c = start()
 	want(p, "256")
-	if line := p.logged("the process died soon after a change"); !strings.Contains(string(line), "came back on") {
+	if line := p.logged("the process crashed soon after a knob change"); !strings.Contains(string(line), "restarted with") {
 		t.Errorf("the death is not told:\n%s", p.text())
 	}
 	eventually(t, "the difference is shown", func() bool {
@@ -67,7 +67,7 @@ func TestKeeperInside(t *testing.T) {
 	})
 	eventually(t, "the keeper knows", func() bool {
 		nodes, err := c.Nodes(t.Context(), keeperapi.Read{})
-		return err == nil && len(nodes) == 1 && strings.Contains(nodes[0].Knobs.Reason, "died")
+		return err == nil && len(nodes) == 1 && strings.Contains(nodes[0].Knobs.Reason, "crashed")
 	})
 	set(c, "65") // a newer revision is taken again
 	want(p, "65")
@@ -81,7 +81,7 @@ func TestStartWithDeadKeepers(t *testing.T) {
 	if f := follows(t, p); f.Connected || f.Mode != pushdapi.FollowKeepers {
 		t.Errorf("follows %+v", f)
 	}
-	eventually(t, "says why", func() bool { return p.logged("no session with a keeper") != nil })
+	eventually(t, "says why", func() bool { return p.logged("cannot establish a keeper session") != nil })
 	began := time.Now()
 	p.signal(syscall.SIGTERM)
 	if code := p.exit(); code != 0 || time.Since(began) > patience/2 {

@@ -96,7 +96,7 @@ func (m *Message) field(sc *scanner, raw []byte) error {
 	if known, err := m.label(sc, name); known {
 		return err
 	}
-	return &Error{Code: "unknown_field", Message: fmt.Sprintf("there is no field %q; use user, users, group, groups, data, id, class, ttl, ack_timeout, key, event, from, except, retain", name)}
+	return &Error{Code: "unknown_field", Message: fmt.Sprintf("unknown field %q; use user, users, group, groups, data, id, class, ttl, ack_timeout, key, event, from, except, retain", name)}
 }
 
 // noteBlank records a target field that left the message without a target, and returns err.

@@ -28,9 +28,9 @@ func (s *scanner) errorf(format string, args ...any) error {
 // unexpected returns an error that names the next byte and the expected token.
 func (s *scanner) unexpected(want string) error {
 	if s.i >= len(s.b) {
-		return s.errorf("the JSON ends where %s should be", want)
+		return s.errorf("unexpected end of JSON, expected %s", want)
 	}
-	return s.errorf("found %q where %s should be", s.b[s.i], want)
+	return s.errorf("found %q, expected %s", s.b[s.i], want)
 }
 
 // space skips white space and returns the next byte, or 0 at the end. A NUL byte is never valid there, so the two

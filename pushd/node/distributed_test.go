@@ -241,7 +241,7 @@ func TestWebhooksAndApplicationsFromTheKeepers(t *testing.T) {
 	general, shop := startHooks(t, "a"), startHooks(t, "b")
 	c := startConfigured(t, func(cfg *testnode.Config) { cfg.Apps = []string{"chat"} })
 	fields := func(url, secret string) string { return fmt.Sprintf("url = %q\nsecrets = [%q]\n", url, secret) }
-	for content, want := range map[string]string{"[Shop]": "not a valid application name", "[shop]\nsecrest = []": "no field", "[shop]\n" + fields(shop.URL, "hunter2"): "a secret is whsec_"} {
+	for content, want := range map[string]string{"[Shop]": "not a valid application name", "[shop]\nsecrest = []": "unknown field", "[shop]\n" + fields(shop.URL, "hunter2"): "a secret must be whsec_"} {
 		if err := c.try("apps", content); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%s: %v, want %q", content, err, want)
 		}

@@ -50,4 +50,4 @@ func (n *Node) word() string {
 	return stateNames[s]
 }
 
-var errDrained = errors.New("node is draining: pushctl undrain ends that")
+var errDrained = errors.New("node is draining: run pushctl undrain to accept clients again")

@@ -46,7 +46,7 @@ func (n *Node) letIn() {
 	for _, w := range n.workers.All {
 		var err error
 		if lost := w.Do(context.Background(), func() { err = w.Loop.Listen(nil, 0) }); lost != nil || err != nil {
-			n.log.Error("a loop does not listen", "err", errors.Join(lost, err))
+			n.log.Error("an event loop cannot listen for clients", "err", errors.Join(lost, err))
 		}
 	}
 	n.release()

@@ -134,7 +134,7 @@ func TestStartWithDeadKeepers(t *testing.T) {
 		t.Errorf("the knob is %+v", *k)
 	}
 	s := n.Stats()
-	if s.Follow.Connected || s.Follow.Revision == 0 || !strings.Contains(s.Knobs(), "keepers silent for") {
+	if s.Follow.Connected || s.Follow.Revision == 0 || !strings.Contains(s.Knobs(), "keepers unreachable for") {
 		t.Errorf("stats say %q of %+v", s.Knobs(), s.Follow)
 	}
 	if len(s.Follow.Drift) > 0 {

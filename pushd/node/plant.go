@@ -41,7 +41,7 @@ func (n *Node) plant(loop int, h reactor.Handler) reactor.Handler {
 			}
 			h = &handicappedHandler{Handler: h, handicap: n.planted.handicap}
 		case name != "gc" && name != "":
-			panic(fmt.Sprintf("PUSHD_PLANT: there is no %q, only lock, gc and handicap", name))
+			panic(fmt.Sprintf("PUSHD_PLANT: unknown fault %q; use lock, gc or handicap", name))
 		}
 	}
 	return h

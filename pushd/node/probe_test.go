@@ -206,7 +206,7 @@ func TestSelfProbeSeesThatNobodyAccepts(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	p.fails("a client connection is not served")
+	p.fails("the node does not serve client connections")
 }
 
 func TestAFullNodeIsAlive(t *testing.T) {

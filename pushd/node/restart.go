@@ -31,7 +31,7 @@ func (n *Node) Restart(ctx context.Context, by string, dry bool) error {
 		return no(err.Error())
 	}
 	if said, err := exec.CommandContext(ctx, program, append([]string{"check-config"}, os.Args[1:]...)...).CombinedOutput(); err != nil {
-		return no(fmt.Sprintf("it would not start again (%v), so it keeps running: %s", err, bytes.TrimSpace(said)))
+		return no(fmt.Sprintf("the node would fail to start again (%v), so it was not restarted: %s", err, bytes.TrimSpace(said)))
 	}
 	if !dry && len(n.restart) == 0 {
 		n.note(timeline.Event{Kind: timeline.KindNode, Text: "restart requested", By: by})

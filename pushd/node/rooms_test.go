@@ -103,9 +103,9 @@ func TestSubscriptionTokens(t *testing.T) {
 		ann.ask(want, `"type":"bind","group":"room:1","token":%q`, signed(c))
 	}
 	f(claims{"join": "room:2", "for": "ann"}, "another group")
-	f(claims{"join": "room:1", "for": "bob"}, "no user of this connection")
+	f(claims{"join": "room:1", "for": "bob"}, "does not name a user of this connection")
 	f(claims{"join": "room:1"}, "for must be a string")
-	f(claims{"join": "room:1", "for": "ann", "sub": "ann"}, "token of a connection")
+	f(claims{"join": "room:1", "for": "ann", "sub": "ann"}, "not allowed in a subscription token")
 	f(claims{"join": "room:1", "for": "ann", "conn": "abc/0.1.1"}, "another connection")
 	f(claims{"join": "room:1", "for": "ann", "exp": time.Now().Add(-time.Minute).Unix()}, "expired")
 	f(claims{"join": "room:1", "for": "ann", "exp": time.Now().Add(time.Hour).Unix()}, "short-lived")

@@ -205,7 +205,7 @@ func TestBackupNamesAShardThatIsDown(t *testing.T) {
 	f := startSharded(t)
 	storeSoon(t, f.main, pushdapi.Send{User: "bob"}, "of-main")
 	f.eu.Stop()
-	if _, err := f.main.API.BackupStore(t.Context(), ""); err == nil || !strings.Contains(err.Error(), "shard eu: the store does not answer") {
+	if _, err := f.main.API.BackupStore(t.Context(), ""); err == nil || !strings.Contains(err.Error(), "shard eu: the store is not responding") {
 		t.Errorf("a backup of all shards: %v", err)
 	}
 }

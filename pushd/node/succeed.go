@@ -66,7 +66,7 @@ func (n *Node) openState() {
 		}
 	}
 	if err := n.startKeeper(); err != nil {
-		n.log.Error("continuing without the keeper", "err", err)
+		n.log.Error("cannot start the keeper; continuing without it", "err", err)
 	}
 	n.startAlone()
 }

@@ -30,7 +30,7 @@ func (n *Node) openTimeline() {
 	}
 	e := timeline.Event{Kind: timeline.KindNode, Text: "started " + build.Version}
 	if last := n.timeline.Last(timeline.KindNode, timeline.KindUpgrade); last.Kind != "" && last.Text != textStopped {
-		e.Detail = "the previous process recorded no clean stop"
+		e.Detail = "the previous process did not shut down cleanly"
 	}
 	n.note(e)
 }

@@ -62,7 +62,7 @@ type Events struct {
 
 // ErrUnavailable is the error of a request that the store did not answer. A write may have
 // succeeded all the same.
-var ErrUnavailable = errors.New("the store of messages does not answer")
+var ErrUnavailable = errors.New("the message store is not responding")
 
 // Message is a stored message. One that is passed to a function is valid until the function returns.
 type Message struct {
@@ -147,7 +147,7 @@ type Batch struct {
 const FollowsMax = 256
 
 // ErrFollows is the error for one group too many.
-var ErrFollows = fmt.Errorf("a user follows at most %d groups: take some away first", FollowsMax)
+var ErrFollows = fmt.Errorf("a user can follow at most %d groups: unfollow some first", FollowsMax)
 
 // FollowChange lists the groups that a user has begun and ceased to follow.
 type FollowChange struct {

@@ -75,7 +75,7 @@ sed -i 's/^#node_name = .*/node_name = "mine"/' /etc/pushd/pushd.toml`)
 	}
 	m.run("rm /etc/default/pushfleet; systemd-run --unit=ann pushctl listen ann")
 	m.until("ann is connected", func() bool { out, _ := m.try("pushctl send ann 1"); return strings.Contains(out, "delivered") })
-	m.says("dpkg -i /mnt/new.deb </dev/null", "pushd.service goes on with the new version, with all connections")
+	m.says("dpkg -i /mnt/new.deb </dev/null", "pushd.service was upgraded without dropping connections")
 	m.says("pushctl send ann 1", "delivered")
 	m.says("pushctl stats -o json", `"upgrades": 1`)
 	m.says("systemctl reload pushd; pushctl stats -o json", `"upgrades": 2`)
@@ -114,18 +114,18 @@ func TestUpgradeOfAReleaseThatCannotHandOver(t *testing.T) {
 	m := boot(t)
 	m.says(`dpkg -i /mnt/released.deb
 systemctl enable --now pushd
-systemd-run --unit=ann pushctl listen ann`, "nothing is started")
+systemd-run --unit=ann pushctl listen ann`, "installed but not started")
 	heard := func() string { return m.run("journalctl --sync; journalctl --no-pager -o cat -u ann") }
 	m.until("ann is connected", func() bool { return strings.Contains(heard(), "hello") })
 	before := m.show("pushd", "MainPID")
 
-	m.says("dpkg -i /mnt/new.deb </dev/null", "pushd.service goes on with the version before", "systemctl restart pushd.service", "told to come back")
+	m.says("dpkg -i /mnt/new.deb </dev/null", "pushd.service is still running the previous version", "systemctl restart pushd.service", "asks its clients to reconnect")
 	m.says("pushctl send ann 1", "delivered")
 	if after, said := m.show("pushd", "MainPID"), heard(); after != before || strings.Count(said, "hello") != 1 || strings.Contains(said, "drain") {
 		t.Errorf("process %s before the upgrade, %s after; ann heard\n%s", before, after, said)
 	}
 
-	m.says("echo RESTART_ON_UPGRADE=yes >/etc/default/pushfleet; dpkg -i /mnt/new.deb </dev/null", "restarting pushd.service", "told to come back")
+	m.says("echo RESTART_ON_UPGRADE=yes >/etc/default/pushfleet; dpkg -i /mnt/new.deb </dev/null", "restarting pushd.service", "asks its clients to reconnect")
 	m.until("ann is back", func() bool { return strings.Count(heard(), "hello") == 2 })
 	m.says("pushctl send ann 2", "delivered")
 	if after, said := m.show("pushd", "MainPID"), heard(); after == before || !strings.Contains(said, "drain") || !strings.Contains(said, "1012") {

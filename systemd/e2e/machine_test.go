@@ -210,6 +210,6 @@ func (m *machine) journal() string {
 func install(t testing.TB) *machine {
 	t.Helper()
 	m := boot(t)
-	m.says("dpkg -i /mnt/old.deb", "nothing is started")
+	m.says("dpkg -i /mnt/old.deb", "installed but not started")
 	return m
 }

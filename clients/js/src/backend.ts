@@ -108,12 +108,12 @@ export async function verifyWebhook(secrets: string, headers: WebhookHeaders, bo
   let signed = false;
   for (const secret of secrets.trim().split(/\s+/)) {
     const raw = fromBase64(secret.slice("whsec_".length));
-    if (!secret.startsWith("whsec_") || raw.length < 24) throw failure("bad_secret", "a webhook secret is whsec_ and the base64 of at least 24 bytes");
+    if (!secret.startsWith("whsec_") || raw.length < 24) throw failure("bad_secret", "invalid webhook secret: expected whsec_ followed by at least 24 bytes in base64");
     const key = await hmacKey(raw);
     for (const signature of signatures) signed ||= await crypto.subtle.verify("HMAC", key, fromBase64(signature.slice(3)), content);
   }
-  if (!signed) throw failure("bad_signature", "the webhook's signature matches no secret: check the secret, and pass the body unchanged");
-  if (!(Math.abs(Date.now() / 1000 - Number(timestamp)) <= toleranceSeconds)) throw failure("bad_timestamp", "the webhook's timestamp is more than 5 minutes from now: check the clocks");
+  if (!signed) throw failure("bad_signature", "the webhook's signature does not match any secret: check the secret, and pass the body unchanged");
+  if (!(Math.abs(Date.now() / 1000 - Number(timestamp)) <= toleranceSeconds)) throw failure("bad_timestamp", "the webhook's timestamp differs from the current time by more than 5 minutes: check the clocks");
   return { ...(JSON.parse(new TextDecoder().decode(bytes)) as { data: Omit<Webhook, "id"> }).data, id };
 }
 

@@ -183,7 +183,7 @@ export class Client implements Connection {
     // The longer it has failed, the more others wait for the same node.
     this.#after("attempt", 10_000 + backoffMs(this.#tries), () => {
       if (this.#byRequest) this.#buffered = !this.#buffered;
-      this.#lost(1006, "no answer in time");
+      this.#lost(1006, "timed out");
     });
     try {
       this.#fresh = false;
@@ -245,7 +245,7 @@ export class Client implements Connection {
       await request(this.#options.fetch ?? fetch, this.#address(poll), this.#token, signal, on);
       poll &&= Math.ceil(this.#pingMs / 1000);
     } while (poll && this.#opened && !signal.aborted);
-    on.end(1006, "the answer has ended");
+    on.end(1006, "the response ended");
   }
 
   #address(poll?: number): string {

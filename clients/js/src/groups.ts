@@ -113,7 +113,7 @@ export class Groups {
         group.received = "";
       }
       if (joined) this.#settle(group, {});
-      else if (joined === 0 && group.offered) this.#settle(group, { code: "group", message: "the node has refused the group" });
+      else if (joined === 0 && group.offered) this.#settle(group, { code: "group", message: "the node refused the group" });
       else joins.push(this.#join(group));
     }
     void this.#reportMissed(joins);

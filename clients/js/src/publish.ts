@@ -53,7 +53,7 @@ export interface Options {
 export interface Publisher {
   /**
    * Sends a message after all earlier ones. Rejects with the node's `code` if the node refuses the message,
-   * `unreachable` if no node has taken it for 45 s, `busy` if 10,000 are unanswered, and `bad_json` if it is not JSON.
+   * `unreachable` if no node accepted the message within 45 s, `busy` if 10,000 are unanswered, and `bad_json` if it is not JSON.
    */
   readonly send: (message: Message) => Promise<Result>;
   /** Resolves when at most so many messages are unanswered: before the end, or before the next of very many. */
@@ -100,7 +100,7 @@ class Sender {
   constructor(readonly nodes: string[], readonly options: Options) {}
 
   async send(message: Message): Promise<Result> {
-    if (this.#waiting.size >= most) throw failure("busy", `${most} messages are unanswered: await flush(${most / 2}) before the next`);
+    if (this.#waiting.size >= most) throw failure("busy", `${most} messages are awaiting a response: await flush(${most / 2}) before you publish more`);
     if (!this.nodes.length || this.nodes.some(node => /^[\w.-]+:\d+$/.test(node))) {
       throw failure("unreachable", "give the publisher at least one address, each with http:// or https://");
     }
@@ -108,7 +108,7 @@ class Sender {
     try {
       line = JSON.stringify({ ...message, id: message.id ?? `${this.#name}:${++this.#sent}` }) + "\n";
     } catch (error) {
-      throw failure("bad_json", `the message cannot be written as JSON: ${error}`);
+      throw failure("bad_json", `cannot serialize the message as JSON: ${error}`);
     }
     return new Promise((resolve, reject) => {
       this.#waiting.add({ line, until: Date.now() + patienceMs, again: false, store: message.class === "stored", resolve, reject });
@@ -133,7 +133,7 @@ class Sender {
         for (const message of batch) message.again = true;
         this.#node = (this.#node + 1) % this.nodes.length;
         for (const message of this.#waiting) {
-          if (message.until < Date.now()) this.#settle(message, failure("unreachable", `no node has taken it for ${patienceMs / 1000} s: ${error}`));
+          if (message.until < Date.now()) this.#settle(message, failure("unreachable", `no node accepted the message within ${patienceMs / 1000} s: ${error}`));
         }
         await new Promise(resolve => setTimeout(resolve, Math.random() * Math.min(5000, 100 * 2 ** ++tries)));
       }
@@ -155,11 +155,11 @@ class Sender {
       await this.#refused(batch, answer);
       return;
     }
-    let end = "the answer has ended early";
+    let end = "the response ended unexpectedly";
     await eachLine(answer, text => {
       const { line, id, code, error, ...result } = JSON.parse(text) as Answer;
       const message = line ? batch[line - 1] : undefined;
-      if (result.dropped?.["store"] ?? result.dropped?.["draining"]) end = "the node stops, or cannot store"; // who had it does not get it again
+      if (result.dropped?.["store"] ?? result.dropped?.["draining"]) end = "the node is shutting down or cannot store the message"; // who had it does not get it again
       else if (message?.store && result.pending) end = "the store has not confirmed the message";
       else if (message) this.#settle(message, code ? failure(code, String(error)) : arrived(result, message.again));
       else end = error ?? end;
@@ -174,7 +174,7 @@ class Sender {
       this.#atOnce = batch.length >> 1;
       return;
     }
-    const refused = await refusal(answer) ?? (status === 413 ? { code: "oversize", error: "a proxy refuses the message as too large" } : undefined);
+    const refused = await refusal(answer) ?? (status === 413 ? { code: "oversize", error: "a proxy rejected the message as too large" } : undefined);
     if (!refused) throw new Error(`HTTP ${status} from a proxy`);
     if (status === 429 || status === 503) throw failure(refused.code, refused.error);
     for (const message of batch) this.#settle(message, failure(refused.code, refused.error));
@@ -196,7 +196,7 @@ async function withTimeout(ms: number, work: (signal: AbortSignal) => Promise<vo
   let timer: ReturnType<typeof setTimeout> | undefined;
   const late = new Promise<never>((_, reject) => {
     timer = setTimeout(() => {
-      reject(new Error(`no token or no response within ${ms / 1000} s`));
+      reject(new Error(`timed out after ${ms / 1000} s waiting for the token or the response`));
       controller.abort();
     }, ms);
   });

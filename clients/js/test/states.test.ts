@@ -75,9 +75,9 @@ test("a node about to stop is left when it says goodbye, which is behind all mes
   await w.next(1000);
 }));
 
-test("no answer in time", inWorld(async w => {
+test("timed out", inWorld(async w => {
   await w.connect().clock.pass(10_600);
-  assert.deepEqual(w.why?.reason, "no answer in time");
+  assert.deepEqual(w.why?.reason, "timed out");
   assert.ok(w.socket.closed);
   w.socket.hello(); // too late
   assert.equal(w.push.state, "waiting");

@@ -5,7 +5,7 @@ image:
   pullSecrets: [] # names of Secrets
 
 pushd:
-  replicas: null # null: 3 at the installation; upgrades then keep the number from kubectl scale
+  replicas: null # null: 3 on install; upgrades then keep the count set with kubectl scale
   cpu: "1" # the request; there is no CPU limit
   # Request and limit. A quarter is for queued messages, a sixteenth for the
   # store's read cache, and half is the soft limit of the Go heap.
@@ -43,7 +43,7 @@ clients:
   jwtAudience: ""
   jwtIssuer: ""
   allowOrigins: [] # web pages that may use SSE, streams and polls
-  trustedProxies: [] # CIDRs of the proxies that may name a client's address
+  trustedProxies: [] # CIDRs of the proxies that are trusted to report a client's address
   tlsSecret: "" # a kubernetes.io/tls Secret; opens port 7443
   service:
     type: ClusterIP
@@ -71,6 +71,6 @@ networkPolicy:
 monitoring:
   serviceMonitor: null # null: if the Prometheus operator is installed
   alerts: null # a PrometheusRule; null works as above
-  labels: {} # by which your Prometheus selects both
+  labels: {} # labels by which your Prometheus selects the ServiceMonitor and the PrometheusRule
   dashboards: true # ConfigMaps for Grafana's sidecar
   dashboardLabels: {grafana_dashboard: "1"}

@@ -51,7 +51,7 @@ func rowsOf(w http.ResponseWriter, r *http.Request, usual int, more string) (n i
 
 func (p *Server) serveMembers(w http.ResponseWriter, r *http.Request, group string) {
 	after := r.URL.Query().Get("after")
-	n, ok := rowsOf(w, r, membersUsual, ", and the last name with after= for more")
+	n, ok := rowsOf(w, r, membersUsual, ", and pass the last name as after= to get the next page")
 	if !ok {
 		return
 	}

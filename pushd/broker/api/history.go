@@ -21,7 +21,7 @@ func (p *Server) serveHistory(w http.ResponseWriter, r *http.Request, to string,
 	if text := r.URL.Query().Get("after"); text != "" {
 		var err error
 		if a.After, err = strconv.ParseUint(text, 10, 64); err != nil {
-			refuse(w, http.StatusBadRequest, "bad_field", fmt.Sprintf("after=%.40s: give the seq of a message", text))
+			refuse(w, http.StatusBadRequest, "bad_field", fmt.Sprintf("after=%.40s: expected the seq of a message", text))
 			return
 		}
 		a.Floor, a.First = false, false
@@ -73,5 +73,5 @@ func (p *Server) keeps(w http.ResponseWriter) bool {
 
 func refuseStore(w http.ResponseWriter) {
 	w.Header().Set("Retry-After", "1")
-	refuse(w, http.StatusServiceUnavailable, "store", "the message store does not answer; try again")
+	refuse(w, http.StatusServiceUnavailable, "store", "the message store is not responding; try again")
 }

@@ -63,7 +63,7 @@ func readJSON(r *http.Request, into any) error {
 		return err
 	}
 	if body = bytes.TrimPrefix(body, []byte("\ufeff")); !utf8.Valid(body) || !json.Valid(body) {
-		return message.BadJSON("the body is not one JSON object in UTF-8")
+		return message.BadJSON("the body must be a single JSON object in UTF-8")
 	}
 	var fields map[string]json.RawMessage
 	_ = json.Unmarshal(body, &fields) // what is no object is refused below
@@ -75,7 +75,7 @@ func readJSON(r *http.Request, into any) error {
 	d := json.NewDecoder(bytes.NewReader(body))
 	d.DisallowUnknownFields()
 	if err := d.Decode(into); err != nil {
-		return message.BadField("%.200s; GET /v1/openapi.json has the fields", err.Error())
+		return message.BadField("%.200s; GET /v1/openapi.json lists the valid fields", err.Error())
 	}
 	return nil
 }
@@ -141,12 +141,12 @@ func (p *Server) checkJob(g *access.Grant, o *pushdapi.JobOrder) error {
 	}
 	switch {
 	case o.User != "" || o.Groups != nil || o.App != "" && o.Group != "" || o.Users != nil && o.App+o.Group != "":
-		return &message.Error{Code: "bad_target", Message: "a job goes to one of users, group and app, or to everybody"}
+		return &message.Error{Code: "bad_target", Message: "a job can have only one of users, group and app; omit all three to send to all users"}
 	case o.Retain:
-		return message.BadField("a job sends to users, so it cannot retain; use POST /v1/broadcast")
+		return message.BadField("a job sends to users, so it cannot set retain; use POST /v1/broadcast")
 	case o.Group != "" && g != nil && !g.All() && len(g.Users) == 0:
 		return &pushdapi.Error{Status: http.StatusForbidden, Code: access.CodeScope,
-			Message: "token " + g.Name + " covers no users, and a job sends to each member as a user: use POST /v1/broadcast, or a token with --users"}
+			Message: "token " + g.Name + " allows no users, but a job sends to each group member as a user: use POST /v1/broadcast, or a token with --users"}
 	case o.App == "":
 		return mayReach(g, &m)
 	}

@@ -97,7 +97,7 @@ func serveOne(w http.ResponseWriter, r *http.Request, routes []route) {
 		}
 	}
 	if len(others) == 0 {
-		refuse(w, http.StatusNotFound, "not_found", "there is no such call; GET /v1/openapi.json lists them. Names are percent-encoded")
+		refuse(w, http.StatusNotFound, "not_found", "unknown endpoint; GET /v1/openapi.json lists all endpoints. Names in paths must be percent-encoded")
 		return
 	}
 	w.Header().Set("Allow", strings.Join(others, ", "))

@@ -32,7 +32,7 @@ func (p *Server) serveEvents(w http.ResponseWriter, r *http.Request, n names) {
 	}
 	here, err := p.broker.History.Find(r.Context(), q)
 	if err != nil {
-		refuse(w, http.StatusServiceUnavailable, "busy", "the search of the history was cancelled; try again")
+		refuse(w, http.StatusServiceUnavailable, "busy", "the history search was cancelled; try again")
 		return
 	}
 	here.Node = p.Node
@@ -57,7 +57,7 @@ func historyQuery(v url.Values, n names) (q pushdapi.HistoryQuery, err error) {
 		q.User = v.Get("user")
 	}
 	if len(q.ID) > push.IDMax || len(q.User) > push.UserIDMax {
-		return q, fmt.Errorf("IDs and names of users have at most %d bytes", push.IDMax)
+		return q, fmt.Errorf("message IDs and user names can have at most %d bytes", push.IDMax)
 	}
 	if text := v.Get("since"); text != "" {
 		if q.Since, err = duration(text, sinceMax); err != nil {

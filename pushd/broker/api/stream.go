@@ -29,7 +29,7 @@ const (
 )
 
 // movedText ends a stream after an upgrade.
-const movedText = "the node goes on with a new program: open a new stream, and send again what has no answer"
+const movedText = "the node was upgraded: open a new stream, and resend the messages that got no response"
 
 // stream is one POST /v1/publish. It belongs to its goroutine.
 type stream struct {
@@ -60,7 +60,7 @@ func (p *Server) servePublish(w http.ResponseWriter, r *http.Request) {
 	}
 	asked := r.URL.Query().Get("results")
 	if asked != "" && asked != "each" && asked != "refused" {
-		refuse(w, http.StatusBadRequest, "bad_results", fmt.Sprintf("results=%.40s: give each, refused, or nothing for counts", asked))
+		refuse(w, http.StatusBadRequest, "bad_results", fmt.Sprintf("results=%.40s: use each or refused, or omit the parameter to get only counts", asked))
 		return
 	}
 	if r.ProtoMajor != 1 || r.ProtoMinor != 1 {

@@ -137,7 +137,7 @@ func TestStreamEach(t *testing.T) {
 		got = append(got, string(b))
 	}
 	want := `{"line":1,"id":"a","delivered":2}
-{"line":2,"delivered":0,"code":"bad_json","error":"byte 1: found 'x' where an object should be"}
+{"line":2,"delivered":0,"code":"bad_json","error":"byte 1: found 'x', expected an object"}
 {"line":3,"delivered":0,"absent":1}
 {"line":4,"id":"a","delivered":0,"dropped":{"duplicate":1}}
 {"lines":4,"delivered":2,"absent":1,"dropped":{"duplicate":1},"error":"1 of 4 lines were not accepted","done":true}`

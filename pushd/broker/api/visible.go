@@ -44,7 +44,7 @@ func (p *Server) hideForeign(g *access.Grant, info *pushdapi.UserInfo) {
 func (p *Server) membersPage(group, after string) (m pushdapi.Members, err error) {
 	text := p.serveItself(context.Background(), http.MethodGet, "/v1/groups/"+url.PathEscape(group)+"/members?n=10000&after="+url.QueryEscape(after))
 	if json.Unmarshal(text, &m) != nil {
-		return m, &pushdapi.Error{Status: http.StatusBadRequest, Code: "bad_field", Message: "group is not a valid group name"}
+		return m, &pushdapi.Error{Status: http.StatusBadRequest, Code: "bad_field", Message: "the group parameter is not a valid group name"}
 	}
 	return m, nil
 }

@@ -58,7 +58,7 @@ func Check(names []string) error {
 		case slices.Contains(names[:i], name):
 			return fmt.Errorf("%s is given twice: remove one", name)
 		case i == Max:
-			return fmt.Errorf("%d applications: a node has at most %d", len(names), Max)
+			return fmt.Errorf("%d applications are configured, but a node supports at most %d", len(names), Max)
 		}
 	}
 	return nil
@@ -82,7 +82,7 @@ func (s Set) Fits(names []string) error {
 		}
 	}
 	if known > math.MaxUint8 {
-		return fmt.Errorf("a process can know at most %d applications, including removed ones: run pushctl upgrade first", math.MaxUint8)
+		return fmt.Errorf("a process can track at most %d applications, including removed ones: run pushctl upgrade first", math.MaxUint8)
 	}
 	return Check(names)
 }

@@ -132,7 +132,7 @@ func (s *Feeds) Uplink() func(users []string, conn string, data, ref []byte) (st
 	return func(users []string, conn string, data, ref []byte) (code string, err error) {
 		f := s.Of(cmp.Or(users...))
 		if f == nil {
-			return "no_uplink", errors.New("this node has no back end for this user")
+			return "no_uplink", errors.New("no back end is configured for this user on this node")
 		}
 		if err = f.Up(Sender{Users: users, Conn: conn}, data, ref); errors.Is(err, ErrBusy) {
 			return "busy", err
@@ -175,7 +175,7 @@ func closeFeed(ctx context.Context, f *Feed, log *slog.Logger) {
 	ctx, cancel := context.WithTimeout(ctx, closeTimeout)
 	defer cancel()
 	if lost := f.Close(ctx); lost > 0 {
-		log.Error("events that the back end did not accept are lost", "to", f.To(), "events", lost)
+		log.Error("discarding events that the back end has not accepted", "to", f.To(), "events", lost)
 	}
 }
 

@@ -207,7 +207,7 @@ func (f *Feed) attempt(r *request) *failure {
 			err = u.Err // without the URL and its password
 		}
 		if errors.Is(err, context.DeadlineExceeded) {
-			err = fmt.Errorf("no answer within %s", answerWait)
+			err = fmt.Errorf("no response within %s", answerWait)
 		}
 		return &failure{text: err.Error()}
 	}
@@ -218,12 +218,12 @@ func (f *Feed) attempt(r *request) *failure {
 
 // judge says what an answer means.
 func judge(r *http.Response) *failure {
-	why := &failure{text: "it answers " + r.Status}
+	why := &failure{text: "responded with " + r.Status}
 	switch code := r.StatusCode; {
 	case code >= 200 && code < 300:
 		return nil
 	case code >= 300 && code < 400:
-		why.text = fmt.Sprintf("it redirects to %q, which is not followed: set that address as --events-url", redact.URL(r.Header.Get("Location")))
+		why.text = fmt.Sprintf("redirected to %q, but redirects are not followed: set that address as --events-url", redact.URL(r.Header.Get("Location")))
 	case code == http.StatusGone:
 		why.gone = true
 	case code == http.StatusTooManyRequests || code >= 502 && code <= 504:

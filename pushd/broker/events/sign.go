@@ -41,12 +41,12 @@ func ParseSecrets(data []byte) (all [][]byte, err error) {
 		text, ok := strings.CutPrefix(line, secretPrefix)
 		secret, err := base64.StdEncoding.DecodeString(text)
 		if !ok || err != nil || len(secret) < secretMin || len(secret) > secretMax {
-			return nil, errors.New("a secret is " + secretPrefix + " and the base64 of 24 to 64 random bytes; " + SecretAdvice)
+			return nil, errors.New("a secret must be " + secretPrefix + " followed by 24 to 64 random bytes in base64; " + SecretAdvice)
 		}
 		all = append(all, secret)
 	}
 	if len(all) == 0 {
-		return nil, errors.New("there is no secret in it; " + SecretAdvice)
+		return nil, errors.New("no secret found; " + SecretAdvice)
 	}
 	return all, nil
 }

@@ -18,7 +18,7 @@ type Target struct {
 // Load checks the URL and reads the secrets of SecretFile.
 func (t Target) Load() (_ Target, err error) {
 	if _, err := url.Parse(t.URL); err != nil {
-		return t, errors.New("the events URL does not parse: " + redact.URL(t.URL))
+		return t, errors.New("cannot parse the events URL: " + redact.URL(t.URL))
 	}
 	if t.SecretFile != "" || t.Secrets == nil {
 		t.Secrets, err = ReadSecrets(t.SecretFile)

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-var errFull = errors.New("the queue of events is half full")
+var errFull = errors.New("the event queue is half full")
 
 // Unacked is Feed.Unacked for the user's feed.
 func (s *Feeds) Unacked(user string, seq uint64, tail []byte) (done func() bool, err error) {

@@ -90,9 +90,9 @@ func refuse(status int, code, format string, args ...any) error {
 }
 
 // ErrNone is the answer for an id that names no job.
-var ErrNone = refuse(http.StatusNotFound, "not_found", "there is no such job: GET /v1/jobs and pushctl job list them")
+var ErrNone = refuse(http.StatusNotFound, "not_found", "there is no such job: list jobs with GET /v1/jobs or pushctl job")
 
-var errRate = refuse(http.StatusBadRequest, "bad_field", "rate must be 1 to %.0f users a second", rateMax)
+var errRate = refuse(http.StatusBadRequest, "bad_field", "rate must be 1 to %.0f users per second", rateMax)
 
 func (b *book) find(id string) *job {
 	if i := slices.IndexFunc(b.Jobs, func(j job) bool { return j.ID == id }); i >= 0 {
@@ -205,7 +205,7 @@ func (b *book) add(j job, most int) (job, error) {
 	case same != nil:
 		return job{}, refuse(http.StatusConflict, "job", "job %s belongs to another publisher: choose another id", j.ID)
 	case open >= most:
-		return job{}, refuse(http.StatusTooManyRequests, "busy", "%d jobs are unfinished: wait, cancel a job, or raise the knob jobs.max", open)
+		return job{}, refuse(http.StatusTooManyRequests, "busy", "the limit of %d unfinished jobs is reached: wait, cancel a job, or raise the knob jobs.max", open)
 	}
 	if err := b.fair(&j, most-open); err != nil {
 		return job{}, err
@@ -237,7 +237,7 @@ func (s *Jobs) write(ctx context.Context, j *job, m *pushdapi.Send, roll Roll) e
 			page = append(page, user)
 		}
 		if most := s.Knobs.UsersMax.Get(); int64(len(seen)) > most {
-			return refuse(http.StatusRequestEntityTooLarge, "oversize", "more than %d users: raise the knob jobs.users_max", most)
+			return refuse(http.StatusRequestEntityTooLarge, "oversize", "the job has more than %d users: raise the knob jobs.users_max", most)
 		}
 		if len(page) < pageSize {
 			return nil

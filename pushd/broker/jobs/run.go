@@ -142,7 +142,7 @@ func (r *runner) send(ctx context.Context, j *job, n int) (_ int, result pushdap
 	}
 	if m.Class == push.ClassStored.String() {
 		if result.Stored+result.Dropped[push.DropDuplicate.String()] < uint64(len(m.Users)) {
-			return 0, result, errors.New("the store did not accept a whole batch, which will be sent again")
+			return 0, result, errors.New("the store did not accept all messages of a batch; the batch will be retried")
 		}
 		result = pushdapi.Result{Stored: uint64(len(m.Users))}
 	}

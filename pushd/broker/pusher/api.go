@@ -126,7 +126,7 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, c *call) (result any
 			return t.serve(a, c)
 		}
 	}
-	return nil, &failure{http.StatusNotFound, "not_found", "there is no such call: see the guide to Pusher for the list"}
+	return nil, &failure{http.StatusNotFound, "not_found", "unknown endpoint: see the Pusher guide for the supported endpoints"}
 }
 
 // callerName stands for an API token in the history and in pushctl top.

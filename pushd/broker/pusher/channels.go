@@ -26,7 +26,7 @@ func parseAttributes(info string) (wanted attributes, err error) {
 		case "cache":
 			wanted.cache = true
 		default:
-			return wanted, badRequest("info has %.40q: use user_count, subscription_count or cache", name)
+			return wanted, badRequest("info has the unknown attribute %.40q: use user_count, subscription_count or cache", name)
 		}
 	}
 	return wanted, nil
@@ -99,7 +99,7 @@ func (a *API) listUsers(c *call) (any, error) {
 // terminate fails unless every node has confirmed, because the caller may rely on the user being gone.
 func (a *API) terminate(c *call) (any, error) {
 	if !pusher.ValidName(c.name) {
-		return nil, badRequest("a user id has 1 to %d bytes without control characters", pusher.NameMax)
+		return nil, badRequest("a user id must have 1 to %d bytes without control characters", pusher.NameMax)
 	}
 	if silent := a.survey(c, query{Terminate: c.name}).silent; len(silent) > 0 {
 		return nil, &failure{http.StatusServiceUnavailable, push.DropUnreachable.String(),

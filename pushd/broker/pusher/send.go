@@ -76,7 +76,7 @@ func (w *Webhooks) sleep(d time.Duration, signal <-chan struct{}) bool {
 // post returns why the back end has not accepted the events, or "".
 func (w *Webhooks) post(app *pusher.App, batch []*queued) (failure string) {
 	if app == nil || app.WebhookURL == "" {
-		return "the application has no webhook_url any more"
+		return "the application no longer has a webhook_url"
 	}
 	var texts [][]byte
 	for _, e := range batch {

@@ -46,11 +46,11 @@ func (e *event) check() error {
 	case e.Data == nil:
 		return badRequest("data is missing: give a string")
 	case len(e.Channels) == 0 || len(e.Channels) > eventsMax:
-		return badRequest("give channel, or 1 to %d channels", eventsMax)
+		return badRequest("specify either channel, or channels with 1 to %d names", eventsMax)
 	case len(e.Channels) > 1 && slices.ContainsFunc(e.Channels, pusher.Channel.Encrypted):
 		return badRequest("an event for an encrypted channel can have only one channel, because each has its own key")
 	case e.SocketID != "" && !socketIDForm.MatchString(e.SocketID):
-		return badRequest("socket_id must be digits, a dot and digits")
+		return badRequest("socket_id must be two numbers separated by a dot, such as 123.456")
 	}
 	for _, channel := range e.Channels {
 		if _, toUser := channel.User(); !toUser && !channel.Valid() {
@@ -169,7 +169,7 @@ func (a *API) publish(c *call, events ...*event) error {
 	}
 	// A failed node counts as unreachable for as long as it is listed, also when all other subscribers are served.
 	if err == nil && counts.Dropped[push.DropUnreachable] > 0 && counts.Delivered == 0 {
-		err = &failure{http.StatusServiceUnavailable, push.DropUnreachable.String(), "a node is unreachable, and no subscriber is known to have got the event"}
+		err = &failure{http.StatusServiceUnavailable, push.DropUnreachable.String(), "a node is unreachable, and no subscriber is known to have received the event"}
 	}
 	return err
 }

@@ -219,7 +219,7 @@ func (w *Webhooks) Close(ctx context.Context) {
 	defer w.mu.Unlock()
 	for name, q := range w.queues {
 		if len(q.events) > 0 {
-			w.Log.Error("webhook events that the back end did not accept are lost", "app", name, "events", len(q.events))
+			w.Log.Error("discarding webhook events that the back end has not accepted", "app", name, "events", len(q.events))
 		}
 	}
 }

@@ -149,12 +149,12 @@ func (e Endpoint) Reserve(host, last string, inherited bool, log *slog.Logger) (
 		}
 		_, got := split(l.Addr().String())
 		if got != wanted && wanted != "0" {
-			log.Warn("this node is not on its usual port, which another process has or had: allow the port in the firewall, or choose one with "+e.Flag,
+			log.Warn("this node is not using its default port because another process uses or used it: allow the new port in the firewall, or choose one with "+e.Flag,
 				"usual", wanted, "port", got)
 		}
 		return &Reservation{l, net.JoinHostPort(ip, got), net.JoinHostPort(host, cmp.Or(mapped, got))}, nil
 	}
-	return nil, fmt.Errorf("%w; stop the process that has the port, or choose another port with %s", err, e.Flag)
+	return nil, fmt.Errorf("%w; stop the process that is using the port, or choose another port with %s", err, e.Flag)
 }
 
 // candidates lists the ports to try, in order. No firewall stands between the nodes of one machine, so any port will do on loopback.

@@ -75,7 +75,7 @@ func (d *Dispatcher) Where(user, region string) (*pushdapi.Dispatch, *pushdapi.E
 	}
 	urls := v.all.urls(user, cmp.Or(region, v.region), owner)
 	if len(urls) == 0 {
-		return nil, &pushdapi.Error{Status: http.StatusServiceUnavailable, Code: "no_node", Message: "no node accepts clients at the moment: try again later"}
+		return nil, &pushdapi.Error{Status: http.StatusServiceUnavailable, Code: "no_node", Message: "no node is accepting clients at the moment: try again later"}
 	}
 	return &pushdapi.Dispatch{URLs: urls, TTLMS: d.Knobs.TTL.Get().Milliseconds(), RetryMS: d.RetryMS()}, nil
 }

@@ -120,7 +120,7 @@ func TestCertificatesFromTheKeepers(t *testing.T) {
 		for i := range 9 {
 			streams = append(streams, b.stream(b.nodes[i%3], "tls-user"))
 		}
-		b.refused("belongs to none of the certificates", "", set(tlsfile.Files{Cert: first.Cert, Key: second.Key})...)
+		b.refused("does not match any of the certificates", "", set(tlsfile.Files{Cert: first.Cert, Key: second.Key})...)
 		b.refused("expired at", "", set(expired)...)
 		b.refused("--require-config certificates", "", "config", "unset", "certificates")
 

@@ -272,7 +272,7 @@ func (j *joined) opensNothing(n *node) {
 	n.proc = testlan.Launch(j.t, "n4", append([]string{n.program}, alone...)...)
 	planted := rand.Text()
 	testlan.Eventually(j.t, "the fleet stores a message", func() bool { return stores(j.t, j.nodes[1], planted) })
-	testlan.Eventually(j.t, n.id+" is refused by the other nodes", func() bool { return n.proc.Logged("another secret") })
+	testlan.Eventually(j.t, n.id+" is refused by the other nodes", func() bool { return n.proc.Logged("different fleet secret") })
 	if out, _ := j.try("", "--timeout", "1s", "--node", n.socket, "inbox", "erin"); strings.Contains(out, planted) {
 		j.t.Errorf("%s reads the store", n.id)
 	}
@@ -372,7 +372,7 @@ func TestJoinTokens(t *testing.T) {
 	j.refused("already set up", "n1", "join", token, "--name", "n9", "--root", first.state)
 	renewalFails := func() bool {
 		s := first.stats()
-		return s != nil && slices.ContainsFunc(s.Problems, func(p pushdapi.Problem) bool { return strings.Contains(p.Message, "renewal fails") })
+		return s != nil && slices.ContainsFunc(s.Problems, func(p pushdapi.Problem) bool { return strings.Contains(p.Message, "renewal is failing") })
 	}
 	obstacle := first.identity("pushd").Path(identity.CertFile + ".new") // a new keeper makes n1 renew
 	if err := os.MkdirAll(obstacle+"/x", 0o700); err != nil {
@@ -388,7 +388,7 @@ func TestJoinTokens(t *testing.T) {
 	testlan.Eventually(t, "the token's time is over", func() bool { return time.Since(brief.Expires) > time.Second })
 	f("expired at", brief.Token, "--name", "n3")
 
-	j.refused("opens only its node's session", "", "--token-file", second.identity("pushd").Path(identity.TokenFile), "nodes")
+	j.refused("is valid only for its node's session", "", "--token-file", second.identity("pushd").Path(identity.TokenFile), "nodes")
 	testlan.Eventually(t, "n2 has a session", func() bool { s := second.stats(); return s != nil && s.Follow.Connected })
 	cert, flags = ownCA("next")
 	j.do("", append([]string{"rotate", "ca"}, flags...)...)
@@ -408,9 +408,9 @@ func TestRemoveInAFleetSetUpByHand(t *testing.T) {
 	j, gone := &joined{fleet: f, home: filepath.Dir(f.nodes[0].socket)}, f.nodes[2]
 	keeper := []string{"--keeper", filepath.Join(j.home, "keeper.sock")}
 	j.refused("also uses the token nodes", "", append(keeper, "nodes", "remove", "n3", "--token", "nodes")...)
-	j.refused("not made with pushctl init", "", append(keeper, "rotate", "ca")...)
+	j.refused("not created with pushctl init", "", append(keeper, "rotate", "ca")...)
 	before := gone.read(gone.state + "/fleet.json")
-	if out := j.do("", append(keeper, "nodes", "remove", "n3", "-o", "json")...); !strings.Contains(out, "still opens the keepers") {
+	if out := j.do("", append(keeper, "nodes", "remove", "n3", "-o", "json")...); !strings.Contains(out, "can still access the keepers") {
 		t.Errorf("no warning of the shared token: %s", out)
 	}
 	testlan.Eventually(t, "n3 is not ready", func() bool { s := gone.stats(); return s != nil && !s.Ready() })
@@ -441,6 +441,6 @@ func TestRevokedTokenEndsLinks(t *testing.T) {
 	j.do("", append(keeper, "rotate", "secret")...) // from now on, the list has the nodes' keys
 	f.linked()
 	j.do("", append(keeper, "keeper", "tokens", "remove", "n2")...)
-	testlan.Eventually(t, "n2 is refused", func() bool { return gone.proc.Logged("another secret") })
+	testlan.Eventually(t, "n2 is refused", func() bool { return gone.proc.Logged("different fleet secret") })
 	testlan.Eventually(t, "n1 drops n2", func() bool { s := stays.stats(); return s != nil && len(s.Links) == 0 })
 }

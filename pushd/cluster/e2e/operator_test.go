@@ -111,7 +111,7 @@ func (c *crowd) trace(t *testing.T, p *publisher) {
 	testlan.Eventually(t, "all hops are traced", func() bool {
 		p.send(address{users: []int{0}}, push.ClassNormal)
 		p.send(address{users: []int{0}}, push.ClassStored)
-		return trace.Logged("n3 ", "publish", "passed on") && trace.Logged("arrive", "from another node") &&
+		return trace.Logged("n3 ", "publish", "forwarded") && trace.Logged("arrive", "from another node") &&
 			trace.Logged("publish", "to the store") && trace.Logged("arrive", "from the store") && trace.Logged("write")
 	})
 	t.Log(trace.Tail(12))

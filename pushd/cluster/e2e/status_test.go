@@ -148,6 +148,6 @@ func TestStatusDrill(t *testing.T) {
 				return slices.Contains(e.Sources, source) && strings.Contains(e.String(), text)
 			})
 		}
-		return has("n2", "no clean stop") && has("n1", "the link to n2 is down")
+		return has("n2", "did not shut down cleanly") && has("n1", "the link to n2 is down")
 	})
 }

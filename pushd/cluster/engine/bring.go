@@ -128,7 +128,7 @@ func (e *Engine) bringOnce(ctx context.Context, dir string) error {
 			}
 		}
 		if err == nil && !has {
-			err = errors.New("not all of it has come")
+			err = errors.New("the copy of the stream is incomplete")
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
@@ -153,7 +153,7 @@ func reaches(ctx context.Context, js jetstream.JetStream, name string, last uint
 	if c := s.CachedInfo().Cluster; c != nil {
 		for _, r := range c.Replicas {
 			if !r.Current {
-				return false, fmt.Errorf("%s does not have all of it yet", r.Name)
+				return false, fmt.Errorf("replica %s has not caught up yet", r.Name)
 			}
 		}
 	}
@@ -189,7 +189,7 @@ func carry(ctx context.Context, from, to *nats.Conn, name string) error {
 			return err
 		}
 		if status := m.Header.Get("Status"); len(m.Data) == 0 && status != "" && status != "204" {
-			return errors.New("the old stream cannot be read: " + m.Header.Get("Description"))
+			return errors.New("cannot read the old stream: " + m.Header.Get("Description"))
 		}
 		answer, err := request(ctx, to, give.DeliverSubject, m.Data)
 		if err != nil {

@@ -16,7 +16,7 @@ import (
 const dialWait = 20 * time.Millisecond
 
 // errLater looks to nats.Connect like a server that is not there yet.
-var errLater = errors.Join(errors.New("not yet"), syscall.ECONNREFUSED)
+var errLater = errors.Join(errors.New("not connected yet"), syscall.ECONNREFUSED)
 
 // dialer keeps an address that does not answer, such as that of a deleted pod, from blocking the node.
 // nats.go dials with the connection's lock held, so Close, IsClosed and Publish would wait for dialMax.

@@ -94,12 +94,12 @@ type Engine struct {
 }
 
 // ErrNoStore is why Store has no connection.
-var ErrNoStore = errors.New("no node keeps stored messages: start one with --inbox 1")
+var ErrNoStore = errors.New("the fleet has no message store: start a node with --inbox 1")
 
 // ErrPortTaken is returned by Open if another process listens on one of the engine's ports.
-var ErrPortTaken = errors.New("a port is taken")
+var ErrPortTaken = errors.New("a port is already in use")
 
-var errClosed = errors.New("the engine is closed")
+var errClosed = errors.New("the NATS engine is shut down")
 
 // Open starts the server, unless there is a URL, and returns when it takes
 // connections.
@@ -182,7 +182,7 @@ func (e *Engine) dial(url string, more ...nats.Option) (*nats.Conn, error) {
 		return e.connect(e.cfg.URL, more...)
 	}
 	if e.keys == nil {
-		return nil, errors.New("the engine has no secret to reach other nodes with")
+		return nil, errors.New("cannot connect to other nodes: the fleet secret is not set")
 	}
 	return e.connect(url, append(more, e.keys.client()...)...)
 }
@@ -272,6 +272,6 @@ func (e *Engine) Close(ctx context.Context) error {
 	case <-done:
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("the engine still writes: %w", ctx.Err())
+		return fmt.Errorf("the embedded NATS server is still writing to disk: %w", ctx.Err())
 	}
 }

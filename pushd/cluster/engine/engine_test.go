@@ -147,7 +147,7 @@ func TestStrangersAreNotTaken(t *testing.T) {
 	}
 	select {
 	case line := <-log:
-		if !strings.Contains(line, "another secret") {
+		if !strings.Contains(line, "different fleet secret") {
 			t.Errorf("a node with another secret is told %s", line)
 		}
 	case <-time.After(patience):

@@ -109,7 +109,7 @@ func presentedKey(s tls.ConnectionState) string {
 	return string(key)
 }
 
-var errStranger = errors.New("not a node of this fleet: it has another secret")
+var errStranger = errors.New("the peer is not a node of this fleet: it has a different fleet secret")
 
 // verify checks the certificate of the other side. inbound is the connection if the other side has dialled.
 func (i *identity) verify(s tls.ConnectionState, inbound net.Conn) error {

@@ -106,7 +106,7 @@ func (e *Engine) removeMember(login *systemLogin, peer string) error {
 		return err
 	}
 	if response.Error != nil {
-		return fmt.Errorf("JetStream refuses: %w", response.Error)
+		return fmt.Errorf("JetStream rejected the request: %w", response.Error)
 	}
 	return nil
 }

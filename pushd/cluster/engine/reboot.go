@@ -65,7 +65,7 @@ func (e *Engine) private(dir string) (c *nats.Conn, end func(), err error) {
 		return nil, nil, err
 	}
 	end = func() { c.Close(); s.Shutdown(); s.WaitForShutdown() }
-	err = errors.New("the store does not open")
+	err = errors.New("cannot open the store")
 	if s.Start(); s.ReadyForConnections(startMax) {
 		c, err = nats.Connect("", nats.InProcessServer(s))
 	}

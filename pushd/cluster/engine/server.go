@@ -49,7 +49,7 @@ func (e *Engine) serve() error {
 					e.tasks.Go(func() { e.replaceLost(login) })
 				}
 				if err := e.answerDamage(); err != nil {
-					e.cfg.Log.Warn("the other replicas cannot ask whether this one is damaged", "err", err)
+					e.cfg.Log.Warn("cannot serve damage checks from the other replicas", "err", err)
 				}
 				if e.cfg.Store.Brings() {
 					e.bringing.Store(true)
@@ -58,7 +58,7 @@ func (e *Engine) serve() error {
 			}
 			return nil
 		}
-		err = errors.New("it was not ready within a minute")
+		err = errors.New("the embedded NATS server was not ready within a minute")
 	}
 	s.Shutdown()
 	return fmt.Errorf("engine: %w", err)
@@ -71,7 +71,7 @@ func (e *Engine) options() (*server.Options, error) {
 	}
 	if !o.DontListen {
 		if e.keys == nil {
-			return nil, errors.New("an engine that listens needs a secret")
+			return nil, errors.New("the embedded NATS server needs the fleet secret to accept connections")
 		}
 		host, port, err := net.SplitHostPort(e.cfg.Listen)
 		if err != nil {

@@ -44,7 +44,7 @@ func (e *Engine) AwaitReplica(ctx context.Context, positions map[string]uint64) 
 func (e *Engine) AwaitSoleReplica(ctx context.Context) error {
 	err := poll(ctx, func() error {
 		if !e.cfg.Store.isSoleReplica() {
-			return errors.New("the replica has not learnt that it is to stay")
+			return errors.New("the replica has not yet been marked as the only remaining replica")
 		}
 		return nil
 	})

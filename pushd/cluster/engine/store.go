@@ -108,7 +108,7 @@ func (e *Engine) keep(o *server.Options) (err error) {
 	}
 	e.verifyBeforeStart(o.StoreDir)
 	if err := e.rebooted(); err != nil {
-		e.cfg.Log.Warn("if the machine has lost power, clients may skip the first messages that are stored now", "err", err)
+		e.cfg.Log.Warn("cannot check the store after a reboot; if the machine lost power, clients may skip the next few stored messages", "err", err)
 	}
 	if o.JetStreamMaxStore = s.Max; s.Max == 0 {
 		if o.JetStreamMaxStore, err = room(o.StoreDir); err != nil {
@@ -137,7 +137,7 @@ func (e *Engine) keep(o *server.Options) (err error) {
 	o.CustomClientAuthentication, o.AuthTimeout = newSystemLogin(e), startMax.Seconds()
 	peers, _ := e.Peers()
 	if o.Routes = e.routes(peers); o.Routes == nil {
-		return fmt.Errorf("stored messages are kept by exactly %d nodes with --inbox %d, and this node is not one of them", copies, copies)
+		return fmt.Errorf("the store needs exactly %d nodes with --inbox %d, and this node is not one of them", copies, copies)
 	}
 	return nil
 }
@@ -170,7 +170,7 @@ func (e *Engine) follow(peers []keeperapi.Peer) {
 	}
 	if routes := e.routes(peers); routes != nil { // else somebody is away
 		if err := e.reload(routes); err != nil {
-			e.cfg.Log.Error("stored messages are not copied to a node that has moved: restart this one", "err", err)
+			e.cfg.Log.Error("cannot replicate stored messages to a node whose address changed: restart this node", "err", err)
 		}
 	}
 }
@@ -199,7 +199,7 @@ func (e *Engine) settle(dir string) {
 		if i, err := os.Stat(streams); err == nil && !i.ModTime().Equal(last) {
 			last = i.ModTime()
 			if err := syncAll(streams); err != nil {
-				e.cfg.Log.Warn("stored messages may be lost if the machine loses power", "err", err)
+				e.cfg.Log.Warn("cannot sync the store to disk; stored messages may be lost if the machine loses power", "err", err)
 			}
 		}
 		select {

@@ -61,7 +61,7 @@ func New(c Config) (*Follower, error) {
 		Status: func() (string, map[string]float64) { return c.Health(), load(c.Figures()) },
 	})
 	if err != nil {
-		return nil, fmt.Errorf("follow keepers: %w", err)
+		return nil, fmt.Errorf("start the session with the keepers: %w", err)
 	}
 	return f, nil
 }
@@ -69,7 +69,7 @@ func New(c Config) (*Follower, error) {
 // Run obeys keepers until ctx is done, and then takes leave of them.
 func (f *Follower) Run(ctx context.Context) {
 	if err := f.agent.Run(ctx); err != nil {
-		f.c.Log.Error("cannot follow the keepers", "err", err)
+		f.c.Log.Error("cannot run the session with the keepers", "err", err)
 	}
 }
 

@@ -32,7 +32,7 @@ func TestLoad(t *testing.T) {
 func TestFollowerNeedsAnID(t *testing.T) {
 	c := config()
 	c.ID = ""
-	if _, err := New(c); err == nil || !strings.Contains(err.Error(), "follow keepers") {
+	if _, err := New(c); err == nil || !strings.Contains(err.Error(), "start the session with the keepers") {
 		t.Errorf("without an ID: %v", err)
 	}
 }
@@ -48,7 +48,7 @@ func TestRunSaysWhyItCannotFollow(t *testing.T) {
 			t.Fatal(err)
 		}
 		f.Run(t.Context()) // returns at once: there is no address
-		if !strings.Contains(log.String(), "no address of a keeper") {
+		if !strings.Contains(log.String(), "no keeper address") {
 			t.Errorf("log:\n%s", log.String())
 		}
 	})

@@ -33,7 +33,7 @@ type head struct {
 	echo   uint32 // the last stamp that it has heard
 }
 
-var errFrame = errors.New("link: not a frame of a version that is known here")
+var errFrame = errors.New("link: invalid frame or unsupported frame version")
 
 func (h *head) put(b []byte) {
 	le := binary.LittleEndian

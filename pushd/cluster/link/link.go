@@ -178,8 +178,8 @@ func (l *Link) Start() {
 
 // Why a record is not taken.
 var (
-	ErrSilent = errors.New("the other node does not answer")
-	ErrFull   = errors.New("too much waits for the other node")
+	ErrSilent = errors.New("the other node is not responding")
+	ErrFull   = errors.New("the queue to the other node is full")
 )
 
 // Ready tells whether Put would take a record: nil, ErrSilent or ErrFull.

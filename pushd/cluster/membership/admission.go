@@ -38,7 +38,7 @@ func (m *Member) exclusion(others []keeperapi.Peer) *pushdapi.Problem {
 		return nil
 	}
 	if why := m.follower.Session().NameTaken; why != "" {
-		return notReady(pushdapi.ProblemNameTaken, "the keepers refuse this node: %s", why)
+		return notReady(pushdapi.ProblemNameTaken, "the keepers rejected this node: %s", why)
 	}
 	if len(others) >= keeperapi.PeersMax { // the keepers' list is full, and this node is not in it
 		return notReady(pushdapi.ProblemFleetFull, "the keepers already list %d nodes, which is their limit: stop a node, or start this one with --fleet off", keeperapi.PeersMax)
@@ -130,7 +130,7 @@ func (m *Member) isolation(others []keeperapi.Peer) *pushdapi.Problem {
 	if time.Since(m.linkedAt) < isolatedAfter {
 		return nil
 	}
-	return notReady(pushdapi.ProblemIsolated, "the other nodes reach each other, but not this node: check --fleet, --nats and the firewall")
+	return notReady(pushdapi.ProblemIsolated, "the other nodes can reach each other, but not this node: check --fleet, --nats and the firewall")
 }
 
 // Alone reports whether the node knows no other node.

@@ -251,7 +251,7 @@ func (m *Member) openEngine(want wanted, others *keeperapi.Peers) error {
 	if m.peers == nil {
 		return nil
 	}
-	m.c.Log.Info("other nodes reach this one", "at", advertised)
+	m.c.Log.Info("listening for other nodes", "at", advertised)
 	m.moveTo(advertised)
 	return nil
 }

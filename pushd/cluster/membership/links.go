@@ -53,7 +53,7 @@ func (m *Member) join(e *engine.Engine) (end func(context.Context)) {
 		})
 	}
 	if err != nil {
-		m.c.Log.Error("other nodes do not reach this one", "err", err)
+		m.c.Log.Error("cannot accept messages from other nodes", "err", err)
 		return func(context.Context) {}
 	}
 	ctx, leave := context.WithCancel(context.Background())
@@ -109,7 +109,7 @@ func (m *Member) Await(ctx context.Context, storeKnown func() bool) {
 	for since := begin; time.Since(since) < meetAll; {
 		connected := m.follower.State().Connected
 		if waited := time.Since(begin); waited > meetMax || waited > meetKeepers && !connected {
-			m.c.Log.Warn("clients are taken before all other nodes are met", "keepers", connected)
+			m.c.Log.Warn("accepting clients before the links to all other nodes are up", "keepers", connected)
 			return
 		}
 		if !connected || !m.met(storeKnown()) {
@@ -151,7 +151,7 @@ func (m *Member) meet(ctx context.Context, peers []keeperapi.Peer) {
 		}})
 	}
 	if err := m.c.Fleet.SetPeers(ctx, all); err != nil {
-		m.c.Log.Error("some nodes get no messages of this one", "err", err)
+		m.c.Log.Error("cannot update the list of peers; some nodes will not get messages from this node", "err", err)
 	}
 }
 
@@ -182,7 +182,7 @@ func (w *peerConn) conn() (*nats.Conn, error) {
 	return w.c, err
 }
 
-var errNoEngine = errors.New("the engine is not open")
+var errNoEngine = errors.New("the NATS engine is not running")
 
 func (w *peerConn) end() {
 	w.mu.Lock()

@@ -113,7 +113,7 @@ func (g *Grant) uncovered(kind, name string, patterns []string) error {
 	if len(patterns) > 0 {
 		covers = "the " + kind + "s " + strings.Join(patterns, ", ")
 	}
-	return refuse(CodeScope, "token %s covers %.200s, not %.80q: use a token whose --%ss covers it", g.Name, covers, name, kind)
+	return refuse(CodeScope, "token %s covers %.200s, not %.80q: use a token whose --%ss includes that name", g.Name, covers, name, kind)
 }
 
 // NeedAll refuses what reaches everybody, when the token is narrowed to names.

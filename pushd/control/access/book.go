@@ -102,7 +102,7 @@ func (b *Book) Bearer(secret, from string) (*Grant, error) {
 	}
 	g := (*b.grants.Load())[keeperapi.HashToken(secret)]
 	if g == nil {
-		return nil, refuse(CodeToken, "the token is not known here: it was removed, never existed, or belongs to another fleet; create a new token (pushctl keeper tokens add)")
+		return nil, refuse(CodeToken, "the token is unknown: it was removed, never existed, or belongs to another fleet; create a new token (pushctl keeper tokens add)")
 	}
 	if g.holds.Err() != nil {
 		return nil, context.Cause(g.holds)

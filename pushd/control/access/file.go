@@ -96,7 +96,7 @@ func (b *Book) read(stamp string) {
 		return
 	}
 	b.replace(tokens)
-	b.log.Info("tokens read", "file", b.file, "tokens", len(tokens))
+	b.log.Info("tokens loaded", "file", b.file, "tokens", len(tokens))
 }
 
 // stampOf tells one content of a file from another, "" if there is none.

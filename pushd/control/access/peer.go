@@ -74,7 +74,7 @@ func (p *peer) uid() (int, error) {
 		return 0, err
 	}
 	if n < diagHead+diagUID+4 || binary.NativeEndian.Uint16(answer[4:]) != diagByFamily {
-		return 0, errors.New("it has gone")
+		return 0, errors.New("the socket no longer exists")
 	}
 	return int(binary.NativeEndian.Uint32(answer[diagHead+diagUID:])), nil
 }

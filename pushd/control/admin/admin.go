@@ -98,7 +98,7 @@ type API struct {
 // New makes an API over c. It panics without Source or Knobs.
 func New(c Config) *API {
 	if c.Source == nil || c.Knobs == nil {
-		panic("admin: Source and Knobs are needed")
+		panic("admin: Source and Knobs are required")
 	}
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)

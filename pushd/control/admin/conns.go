@@ -139,7 +139,7 @@ func (a *API) watch(w http.ResponseWriter, r *http.Request) error {
 	}
 	b, err := json.Marshal(&seen)
 	if err != nil {
-		return fmt.Errorf("encode answer: %w", err)
+		return fmt.Errorf("encode response: %w", err)
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.Write(append(b, '\n'))
@@ -157,7 +157,7 @@ func watchTime(r *http.Request) (time.Duration, error) {
 	}
 	d, err := time.ParseDuration(text)
 	if err != nil || d < watchMin || d > pushdapi.WatchMax {
-		return 0, badQuery("for=%q: give a time from %s to %s, as in ?for=5s", text, watchMin, pushdapi.WatchMax)
+		return 0, badQuery("for=%q: give a duration from %s to %s, as in ?for=5s", text, watchMin, pushdapi.WatchMax)
 	}
 	return d, nil
 }

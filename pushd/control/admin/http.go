@@ -112,7 +112,7 @@ func (a *API) allowed(r route) http.Handler {
 }
 
 func nowhere(_ http.ResponseWriter, r *http.Request) error {
-	return refuse(http.StatusNotFound, "not_found", "there is no %.80s here; docs/protocol.md lists the paths of the server API, and clients use the client listener", r.URL.Path)
+	return refuse(http.StatusNotFound, "not_found", "unknown path %.80s; docs/protocol.md lists the paths of the server API, and clients use the client listener", r.URL.Path)
 }
 
 func onlyMethods(allowed []string) handler {
@@ -123,7 +123,7 @@ func onlyMethods(allowed []string) handler {
 	list := strings.Join(allowed, ", ")
 	return func(w http.ResponseWriter, r *http.Request) error {
 		w.Header().Set("Allow", list)
-		return refuse(http.StatusMethodNotAllowed, "method", "%s is not allowed here; use %s", r.Method, list)
+		return refuse(http.StatusMethodNotAllowed, "method", "method %s is not allowed for this path; use %s", r.Method, list)
 	}
 }
 
@@ -173,7 +173,7 @@ func (a *API) answer(f func(*http.Request, url.Values) (any, error), known ...st
 		}
 		b, err := json.Marshal(v)
 		if err != nil {
-			return nil, fmt.Errorf("encode answer: %w", err)
+			return nil, fmt.Errorf("encode response: %w", err)
 		}
 		return append(b, '\n'), nil
 	}
@@ -219,7 +219,7 @@ func (a *API) errorOf(err error) *pushdapi.Error {
 			"there is no such connection on %s; list open connections with pushctl top, or closed connections with pushctl closed", a.nodeName())
 	case errors.Is(err, context.DeadlineExceeded):
 		return refuse(http.StatusGatewayTimeout, "timeout",
-			"no answer within %s; a loop may be silent (pushctl stats names it); raise %s to wait longer",
+			"no response within %s; an event loop may be stuck (see pushctl stats); raise %s to wait longer",
 			a.c.Limits.Timeout.Get(), a.c.Limits.Timeout.Name())
 	}
 	return refuse(http.StatusInternalServerError, "failed", "%s; see the node's log", err)

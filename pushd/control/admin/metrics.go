@@ -40,7 +40,7 @@ func (a *API) scrape(ctx context.Context) ([]byte, error) {
 	p.Info("go_info", "Always 1; the label is the Go version of the build.", "version", runtime.Version())
 	a.c.Figures.Write(p, s)
 	a.trafficMetrics(p)
-	p.Family("pushd_admin_requests_total", "counter", "Admin requests answered, by result.")
+	p.Family("pushd_admin_requests_total", "counter", "Admin requests served, by result.")
 	var b bytes.Buffer
 	a.requests.WritePrometheus(&b)
 	p.Held(b.Bytes())

@@ -25,7 +25,7 @@ func (a *API) profiles(w http.ResponseWriter, _ *http.Request) error {
 	for _, kind := range profileKinds() {
 		io.WriteString(w, "/debug/pprof/"+kind+"\n")
 	}
-	io.WriteString(w, "?seconds=1…"+strconv.Itoa(ProfileMax)+" shows what happens meanwhile\n")
+	io.WriteString(w, "?seconds=1…"+strconv.Itoa(ProfileMax)+" returns a profile of that many seconds\n")
 	return nil
 }
 

@@ -42,7 +42,7 @@ type Tap interface {
 
 func (a *API) tap() (Tap, error) {
 	if a.c.Tap == nil {
-		return nil, refuse(http.StatusNotFound, "not_found", "%s has no tap; mirror another node", a.nodeName())
+		return nil, refuse(http.StatusNotFound, "not_found", "%s does not support traffic mirroring; mirror another node", a.nodeName())
 	}
 	return a.c.Tap, nil
 }
@@ -89,7 +89,7 @@ func (a *API) tee(w http.ResponseWriter, r *http.Request) error {
 	// Unlike other GETs it begins something that costs the node, so that no
 	// web page may have a browser on this machine do it.
 	if site := r.Header.Get("Sec-Fetch-Site"); site != "" && site != "same-origin" && site != "none" {
-		return refuse(http.StatusForbidden, "cross_origin", "a web page of another origin may not start a tee; use pushctl tee")
+		return refuse(http.StatusForbidden, "cross_origin", "cross-origin requests cannot start a tee; use pushctl tee")
 	}
 	t := Tee{q, teeID(), asker(r)}
 	out := newStream(w, r, "application/octet-stream", tap.Patience)

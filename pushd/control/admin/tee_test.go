@@ -176,9 +176,9 @@ func TestTapAndItsEnd(t *testing.T) {
 func TestTeeRefusals(t *testing.T) {
 	b := newBench(t)
 	for _, path := range []string{"/v1/tee?sample=1", "/v1/tap"} {
-		b.refused(t, "GET", path, "", http.StatusNotFound, "not_found", "no tap")
+		b.refused(t, "GET", path, "", http.StatusNotFound, "not_found", "does not support traffic mirroring")
 	}
-	b.refused(t, "DELETE", "/v1/tee", "", http.StatusNotFound, "not_found", "no tap")
+	b.refused(t, "DELETE", "/v1/tee", "", http.StatusNotFound, "not_found", "does not support traffic mirroring")
 	b.c.Tap = &fakeTap{
 		mirror: func(context.Context, Tee, Sink) error { return refuse(http.StatusConflict, "busy", "somebody reads") },
 		stop:   func(string, string) error { return refuse(http.StatusNotFound, "not_found", "nobody reads") },

@@ -86,7 +86,7 @@ func (c *Config) CheckClients(a netip.AddrPort) error {
 
 func (c *Config) checkNode(add settings.Adder) {
 	if c.Loops < 0 || c.Loops > loopsMax {
-		add("loops", "%d is outside 0 to %d; 0 is one per core", c.Loops, loopsMax)
+		add("loops", "%d is outside 0 to %d; 0 means one per core", c.Loops, loopsMax)
 	}
 	settings.CheckName(add, "node_name", c.NodeName)
 	settings.CheckSocket(add, "admin_socket", c.AdminSocket)

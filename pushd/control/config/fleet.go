@@ -113,7 +113,7 @@ func (c *Config) checkFleet(add settings.Adder, ports *settings.Ports, readFile 
 	}
 	switch {
 	case f.Inbox != 0 && f.Inbox != 1 && f.Inbox != 3:
-		add("inbox", "%d nodes: stored messages are kept by 1 node or by 3", f.Inbox)
+		add("inbox", "%d is not a valid number of replicas: use 1 or 3", f.Inbox)
 	case f.Inbox == 3 && c.StandsAlone() && f.NATS == "":
 		add("inbox", "a store with three replicas needs a fleet, but this node runs alone: add --keeper, or use --inbox 1")
 	}
@@ -125,9 +125,9 @@ func (c *Config) checkShard(add settings.Adder) {
 	case keeperapi.CheckShardName(f.Shard) != nil:
 		add("shard", "%s", keeperapi.CheckShardName(f.Shard))
 	case f.Inbox == 0:
-		add("shard", "a shard's node holds a replica: add --inbox 3 or --inbox 1")
+		add("shard", "a node with --shard must hold a replica: add --inbox 3 or --inbox 1")
 	case f.NATS != "":
-		add("shard", "a fleet on an external NATS has one shard: remove --shard")
+		add("shard", "a fleet on an external NATS can have only one shard: remove --shard")
 	case c.StandsAlone():
 		add("shard", "a shard needs a fleet, but this node runs alone: add --keeper")
 	}
@@ -154,7 +154,7 @@ func (f *Fleet) checkNATSLogin(add settings.Adder, readFile func(string) ([]byte
 		if text, err := readFile(f.NATSCredentials); err != nil {
 			add("nats_creds", "%s", err)
 		} else if !bytes.Contains(text, []byte("NATS USER JWT")) || !bytes.Contains(text, []byte("USER NKEY SEED")) {
-			add("nats_creds", "%s does not hold a user's JWT and seed: give the file that nsc generate creds writes", f.NATSCredentials)
+			add("nats_creds", "%s does not contain a user's JWT and seed: give the file that nsc generate creds writes", f.NATSCredentials)
 		}
 	}
 	if f.NATSCA != "" {

@@ -113,7 +113,7 @@ func checkKeeperAddress(addr string) error {
 	network, target, base := keeperapi.Target(addr)
 	if network == "unix" {
 		if !filepath.IsAbs(target) && !strings.HasPrefix(target, "@") {
-			return fmt.Errorf("%q: give an absolute path of a keeper's socket", addr)
+			return fmt.Errorf("%q: give an absolute path to a keeper's socket", addr)
 		}
 		return nil
 	}
@@ -171,7 +171,7 @@ func checkFollowed(add settings.Adder, addresses []string) {
 		case a == KeeperOff:
 			add("keeper", "off cannot be combined with keeper addresses: give either addresses or off")
 		case slices.Contains(addresses[:i], a):
-			add("keeper", "%s is named twice: name each keeper once", a)
+			add("keeper", "%s is listed twice: list each keeper once", a)
 		default:
 			if err := checkKeeperAddress(a); err != nil {
 				add("keeper", "%s", err)

@@ -87,7 +87,7 @@ func TestKeeperProblems(t *testing.T) {
 		}
 	}
 	f("--keeper off,10.0.0.1", "off cannot be combined with keeper addresses")
-	f("--keeper 10.0.0.1,10.0.0.1", "named twice")
+	f("--keeper 10.0.0.1,10.0.0.1", "listed twice")
 	f("--keeper unix:keeper.sock", "absolute path")
 	f("--keeper ftp://10.0.0.1", "http and https")
 	f("--keeper http://10.0.0.1:7410", "without TLS", "use https://")

@@ -111,7 +111,7 @@ func (d *Disk) readFile(id string) ([]byte, error) {
 	}
 	_, content, _ := bytes.Cut(text, []byte("\n"))
 	if !bytes.HasPrefix(text, header(content)) {
-		return nil, fmt.Errorf("the file of the document %s is damaged or has a newer format: the keepers send it again when they are reachable", id)
+		return nil, fmt.Errorf("the file of the document %s is damaged or has a newer format: the keepers will send it again when they are reachable", id)
 	}
 	return content, nil
 }

@@ -20,7 +20,7 @@ import (
 func (s *socket) copy() (fd int, err error) {
 	l, ok := s.Listener.(syscall.Conn)
 	if !ok {
-		return -1, errors.New("this socket cannot be passed on")
+		return -1, errors.New("cannot pass this socket to the new process")
 	}
 	raw, err := l.SyscallConn()
 	if err != nil {

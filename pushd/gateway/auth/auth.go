@@ -64,7 +64,7 @@ func MayBind(patterns iter.Seq[string], group string) bool {
 // it is who it says and may log in anybody. Errors are *Error.
 func Open(users, groups []string) (Identity, error) {
 	if len(users) == 0 {
-		return Identity{}, refuse(CodeClaims, "no user: add ?user=NAME")
+		return Identity{}, refuse(CodeClaims, "the user is missing: add ?user=NAME")
 	}
 	for _, l := range []struct {
 		what            string
@@ -128,7 +128,7 @@ func (v *JWT) verified(token string, waited time.Duration) (map[string]any, erro
 	}
 	t, ok := parseToken(token)
 	if !ok {
-		return nil, refuse(CodeMalformed, "this is not a JSON Web Token")
+		return nil, refuse(CodeMalformed, "the token is not a JSON Web Token")
 	}
 	if err := v.signed(t, waited); err != nil {
 		return nil, err
@@ -209,13 +209,13 @@ func (v *JWT) validate(c *claims) time.Time {
 	case m["exp"] == nil:
 		c.refuse("exp", "is missing: the token must have an expiry time")
 	case c.err == nil && !now.Before(expires):
-		c.err = refuse(CodeExpired, "the token has expired (exp): connect with a new one")
+		c.err = refuse(CodeExpired, "the token has expired (exp): connect with a new token")
 	case now.Before(begins.Add(-v.Leeway)):
 		c.refuse("nbf", "is in the future: wait, or check the clocks")
 	case len(v.audiences) > 0 && !slices.ContainsFunc(v.audiences, func(name string) bool { return slices.Contains(audience, any(name)) }):
 		c.refuse("aud", "does not name this server")
 	case len(v.audiences) == 0 && (v.Keys != "" || v.setReplaced.Load()) && m["aud"] != nil: // RFC 7519 section 4.1.3
-		c.refuse("aud", "names another service: this server has no audience configured (auth.jwt.audience)")
+		c.refuse("aud", "is for another service: this server has no audience configured (auth.jwt.audience)")
 	case v.Issuer != "" && m["iss"] != v.Issuer:
 		c.refuse("iss", "is not the issuer that this server accepts")
 	}

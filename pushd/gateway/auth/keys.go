@@ -44,24 +44,24 @@ func newKey(id string, of any) (key, error) {
 	switch k := of.(type) {
 	case []byte:
 		if len(k) < secretMin {
-			return key{}, fmt.Errorf("%d bytes, at least %d are needed: openssl rand -hex 32", len(k), secretMin)
+			return key{}, fmt.Errorf("the secret has %d bytes, but at least %d are needed: create one with openssl rand -hex 32", len(k), secretMin)
 		}
 		return key{id, []string{"HS256"}, k}, nil
 	case *rsa.PublicKey:
 		if k.N.BitLen() < rsaBitsMin {
-			return key{}, fmt.Errorf("%d bits, at least %d are needed", k.N.BitLen(), rsaBitsMin)
+			return key{}, fmt.Errorf("the RSA key has %d bits, but at least %d are needed", k.N.BitLen(), rsaBitsMin)
 		}
 		return key{id, rsaAlgs, k}, nil
 	case *ecdsa.PublicKey:
 		alg, ok := curveAlgs[k.Params().Name]
 		if !ok {
-			return key{}, fmt.Errorf("its curve is %s: use P-256, P-384 or P-521", k.Params().Name)
+			return key{}, fmt.Errorf("unsupported curve %s: use P-256, P-384 or P-521", k.Params().Name)
 		}
 		return key{id, []string{alg}, k}, nil
 	case ed25519.PublicKey:
 		return key{id, []string{"EdDSA"}, k}, nil
 	}
-	return key{}, fmt.Errorf("a %T cannot verify tokens", of)
+	return key{}, fmt.Errorf("a key of type %T cannot verify tokens", of)
 }
 
 // signed reports whether this key has signed a text with an algorithm, which must be one of its own.
@@ -73,7 +73,7 @@ func (k *key) signed(alg, text string, signature []byte) bool {
 // and the newline at its end are a part.
 func parseSecret(b []byte) (keys []key, err error) {
 	if bytes.Contains(b, []byte("-----BEGIN")) {
-		return nil, errors.New("the file holds PEM, not a shared secret: use the setting for public keys")
+		return nil, errors.New("the file contains PEM data, not a shared secret: use the setting for public keys")
 	}
 	line, err := newKey("", bytes.TrimRight(b, "\r\n"))
 	if err != nil {
@@ -92,7 +92,7 @@ func parseFirst(alg, kind string) func([]byte) ([]key, error) {
 	return func(b []byte) ([]key, error) {
 		k, _, err := nextPEM(b)
 		if err == nil && k.algs[0] != alg {
-			err = fmt.Errorf("it is a %T, not an %s key", k.of, kind)
+			err = fmt.Errorf("the key has type %T, but an %s key is required", k.of, kind)
 		}
 		k.algs = []string{alg}
 		return []key{k}, err
@@ -119,7 +119,7 @@ func parseKeys(b []byte) (keys []key, err error) {
 func nextPEM(b []byte) (k key, rest []byte, err error) {
 	block, rest := pem.Decode(b)
 	if block == nil {
-		return k, nil, errors.New("no PEM block in the file: openssl pkey -in KEY -pubout")
+		return k, nil, errors.New("no PEM block in the file: export the public key with openssl pkey -in KEY -pubout")
 	}
 	var of any
 	switch block.Type {
@@ -130,7 +130,7 @@ func nextPEM(b []byte) (k key, rest []byte, err error) {
 	case "CERTIFICATE":
 		of, err = certifiedKey(block.Bytes)
 	default:
-		err = fmt.Errorf("the PEM block is a %s: give the public key, openssl pkey -in KEY -pubout", block.Type)
+		err = fmt.Errorf("the PEM block is a %s: export the public key with openssl pkey -in KEY -pubout", block.Type)
 	}
 	if err == nil {
 		k, err = newKey("", of)
@@ -188,7 +188,7 @@ func parseJWKS(b []byte) (keys []key, err error) {
 	if len(set.Keys) > keysMax {
 		return nil, fmt.Errorf("there are more than %d keys: remove unused keys", keysMax)
 	}
-	problems := []error{errors.New("it has no key that can verify tokens")}
+	problems := []error{errors.New("no key in the set can verify tokens")}
 	for i, text := range set.Keys {
 		var j jwk
 		err := json.Unmarshal(text, &j)
@@ -209,15 +209,15 @@ func parseJWKS(b []byte) (keys []key, err error) {
 
 func (j *jwk) key() (k key, err error) {
 	if j.Use != "" && j.Use != "sig" || j.Ops != nil && !slices.Contains(j.Ops, "verify") {
-		return k, errors.New("it is not for signatures")
+		return k, errors.New("the key is not a signing key")
 	}
 	if j.D != "" {
-		return k, errors.New("it is private: keep it with the token issuer, and give the public key")
+		return k, errors.New("the key is a private key: keep it with the token issuer, and give the public key")
 	}
 	number := func(s string) []byte {
 		b, bad := anyBase64(s)
 		if bad != nil || len(b) == 0 {
-			err = errors.New("a member is missing or not in base64url")
+			err = errors.New("a key parameter is missing or not base64url-encoded")
 		}
 		return b
 	}
@@ -230,7 +230,7 @@ func (j *jwk) key() (k key, err error) {
 	case kind == "RSA":
 		e := new(big.Int).SetBytes(number(j.E))
 		if of = (&rsa.PublicKey{N: new(big.Int).SetBytes(number(j.N)), E: int(e.Int64())}); e.BitLen() > 31 || e.Bit(0) == 0 {
-			err = errors.New("its exponent is not an odd number of at most 31 bits")
+			err = errors.New("the RSA exponent must be an odd number of at most 31 bits")
 		}
 	case j.Kty == "EC" && curves[j.Crv] != nil:
 		x, y := number(j.X), number(j.Y)
@@ -240,12 +240,12 @@ func (j *jwk) key() (k key, err error) {
 	case kind == "OKPEd25519":
 		x := number(j.X)
 		if of = ed25519.PublicKey(x); len(x) != ed25519.PublicKeySize {
-			err = errors.New("x does not have the length of an Ed25519 key")
+			err = errors.New("the parameter x has the wrong length for an Ed25519 key")
 		}
 	case kind == "oct":
 		of = number(j.K)
 	default:
-		return k, fmt.Errorf("kty %q with crv %q is none of RSA, EC P-256, P-384 or P-521, OKP Ed25519, oct", j.Kty, j.Crv)
+		return k, fmt.Errorf("kty %q with crv %q is not supported: use RSA, EC P-256, P-384 or P-521, OKP Ed25519, or oct", j.Kty, j.Crv)
 	}
 	if err == nil {
 		k, err = newKey(j.Kid, of)

@@ -115,7 +115,7 @@ func NewJWT(o JWTOptions) (*JWT, error) {
 		}
 	}
 	if len(problems) == 0 && len(v.files) == 0 && v.remote == nil && !o.KeysLater {
-		problems = append(problems, errors.New("no key: give auth.jwt.keys, "+
+		problems = append(problems, errors.New("no token key is configured: set auth.jwt.keys, "+
 			"or one of auth.jwt.hs256_secret_file, auth.jwt.ed25519_public_key_file, auth.jwt.rs256_public_key_file"))
 	}
 	v.use()
@@ -332,7 +332,7 @@ func parsePublicJWKS(b []byte) ([]key, error) {
 	keys, err := parseJWKS(b)
 	for _, k := range keys {
 		if k.algs[0] == "HS256" {
-			return nil, errors.New("it publishes a shared secret (kty oct) that anyone can read: remove it, and create a new secret")
+			return nil, errors.New("the key set publishes a shared secret (kty oct) that anyone can read: remove it, and create a new secret")
 		}
 	}
 	return keys, err
@@ -376,7 +376,7 @@ func (v *JWT) get(ctx context.Context, address string) ([]byte, error) {
 		return nil, fmt.Errorf("%s redirects to %q: if that is correct, use that URL in auth.jwt.keys", address, to)
 	}
 	if answer.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("%s answers %s", address, answer.Status)
+		return nil, fmt.Errorf("%s responded with %s", address, answer.Status)
 	}
 	data, err := io.ReadAll(io.LimitReader(answer.Body, setMax+1))
 	if len(data) > setMax {

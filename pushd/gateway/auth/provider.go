@@ -18,7 +18,7 @@ const discoveryPath = "/.well-known/openid-configuration"
 func checkURL(address string) error {
 	u, err := url.Parse(address)
 	if err != nil || u.Host == "" || u.User != nil || u.Scheme != "https" && u.Scheme != "http" {
-		return errors.New("the URL of keys must be https://HOST/PATH, without a password")
+		return errors.New("the key URL must be https://HOST/PATH, without a password")
 	}
 	if ip, _ := netip.ParseAddr(u.Hostname()); u.Scheme == "http" && !ip.IsLoopback() {
 		return fmt.Errorf("keys from %s could be tampered with in transit: use https; http is for 127.0.0.1 only", address)
@@ -40,7 +40,7 @@ func (v *JWT) getKeys(ctx context.Context) ([]byte, error) {
 		return nil, fmt.Errorf("%s has no jwks_uri: give the URL of the key set in auth.jwt.keys", address)
 	}
 	if err = checkURL(metadata.Keys); err == nil && strings.HasPrefix(address, "https:") && !strings.HasPrefix(metadata.Keys, "https:") {
-		err = errors.New("it does not use https")
+		err = errors.New("the URL does not use https")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("jwks_uri of %s: %w", address, err)

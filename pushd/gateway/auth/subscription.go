@@ -34,7 +34,7 @@ func (v *JWT) VerifySubscription(token string, waited time.Duration) (Subscripti
 	}
 	c := claims{all, nil}
 	if v.rename(all)["sub"] != nil || all["sub"] != nil {
-		c.refuse("sub", "makes it the token of a connection: a subscription token has join and for instead")
+		c.refuse("sub", "is not allowed in a subscription token, which uses the claims join and for instead")
 	}
 	s := Subscription{Group: c.name("join", push.GroupIDMax, true), User: c.name("for", push.UserIDMax, true),
 		Conn: c.name("conn", push.ConnIDMax, false), Member: c.name("member", push.UserIDMax, false), Info: c.info()}
@@ -43,7 +43,7 @@ func (v *JWT) VerifySubscription(token string, waited time.Duration) (Subscripti
 		c.refuse("publish", "must be true or false")
 	}
 	if v.validate(&c).Sub(v.Now()) > SubscriptionTTLMax+2*v.Leeway {
-		c.refuse("exp", fmt.Sprintf("is more than %v ahead: a subscription token must be short-lived", SubscriptionTTLMax))
+		c.refuse("exp", fmt.Sprintf("is more than %v in the future: a subscription token must be short-lived", SubscriptionTTLMax))
 	}
 	if c.err != nil {
 		return Subscription{}, c.err

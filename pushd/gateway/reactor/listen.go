@@ -33,7 +33,7 @@ const backlog = 4096
 func (l *Listener) open() (int, error) {
 	if l.Inherited > 0 {
 		fd, err := unix.FcntlInt(uintptr(l.Inherited), unix.F_DUPFD_CLOEXEC, 0)
-		return fd, os.NewSyscallError("dup of the inherited listener", err)
+		return fd, os.NewSyscallError("duplicate the inherited listener", err)
 	}
 	fd, err := l.bind(true)
 	if err != nil {
@@ -127,7 +127,7 @@ func (l *Listener) Resolve() (func(), error) {
 func (l *Listener) adopt() error {
 	listens, err := unix.GetsockoptInt(l.Inherited, unix.SOL_SOCKET, unix.SO_ACCEPTCONN)
 	if err != nil || listens == 0 {
-		return fmt.Errorf("inherited descriptor %d does not listen: pass stream sockets only (ListenStream= and Accept=no in the unit)", l.Inherited)
+		return fmt.Errorf("inherited descriptor %d is not a listening socket: pass stream sockets only (ListenStream= and Accept=no in the unit)", l.Inherited)
 	}
 	sa, err := unix.Getsockname(l.Inherited)
 	if err != nil {

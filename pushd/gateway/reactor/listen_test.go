@@ -89,7 +89,7 @@ func TestWhatCannotBeInheritedIsRefused(t *testing.T) {
 			t.Errorf("Resolve: %v, want %s", err, want)
 		}
 	}
-	f("does not listen", func() (*os.File, error) { return os.Open(os.DevNull) })
+	f("is not a listening socket", func() (*os.File, error) { return os.Open(os.DevNull) })
 	l, err := net.ListenUnix("unix", &net.UnixAddr{Name: t.TempDir() + "/s", Net: "unix"})
 	if err != nil {
 		t.Fatal(err)

@@ -78,7 +78,7 @@ func (t *Conns) TakeBack(slot uint32) {
 // TakeOver goes on with a connection as HandOver of another process has described it.
 func (t *Conns) TakeOver(slot uint32, fd int, described []byte) error {
 	if t == nil {
-		return errors.New("a connection with TLS, which this node has no certificate for")
+		return errors.New("cannot take over a TLS connection: this node has no certificate")
 	}
 	if t.Server.broken != nil {
 		return t.Server.broken
@@ -88,7 +88,7 @@ func (t *Conns) TakeOver(slot uint32, fd int, described []byte) error {
 	t.Server.own.Add(1)
 	o := &t.own.conns[slot]
 	who := certified{}
-	err := errors.New("no keys are in what is told of TLS")
+	err := errors.New("the handed-over TLS state has no keys")
 	f := handover.Read(described)
 	for f.Next() {
 		switch f.Num {

@@ -225,14 +225,14 @@ func (t *Conns) greet(slot uint32, b []byte) {
 	if h == nil {
 		if b[0] != typeHandshake {
 			t.write(slot, notTLS)
-			t.fail(slot, failedNotTLS, "the client does not speak TLS")
+			t.fail(slot, failedNotTLS, "the client did not start a TLS handshake")
 			return
 		}
 		h = &handshake{conns: t, slot: slot}
 		t.shaking[slot] = h
 	}
 	if !h.give(b) {
-		t.fail(slot, failedOther, "more than 64 KiB before the handshake was over")
+		t.fail(slot, failedOther, "the client sent more than 64 KiB before the handshake finished")
 		return
 	}
 	if h.asked != 0 || !h.whole() {
@@ -240,7 +240,7 @@ func (t *Conns) greet(slot uint32, b []byte) {
 	}
 	h.asked = t.Loop.Now()
 	if len(t.line) >= t.share(t.Server.Knobs.Queue.Get()) {
-		t.fail(slot, failedBusy, "tls.handshakes_waiting_max clients are in line")
+		t.fail(slot, failedBusy, "the handshake queue is full (tls.handshakes_waiting_max)")
 		return
 	}
 	t.line = append(t.line, h)

@@ -28,7 +28,7 @@ type owned struct {
 }
 
 // errNoRoom tells that a record cannot be kept until the rest of it comes.
-var errNoRoom = errors.New("no buffer for the beginning of a TLS record")
+var errNoRoom = errors.New("no buffer is available for a partial TLS record")
 
 func newOwn(loop int, slots int64, buffers *slab.Blocks) (*own, error) {
 	m, err := slab.Map(fmt.Sprintf("tls-keys-%d", loop), slots*int64(unsafe.Sizeof(owned{})))

@@ -54,13 +54,13 @@ func (s *State) TakeBack() { s.flags &^= givenAway }
 func (s *State) Unmarshal(src []byte) error {
 	switch {
 	case len(src) == 0:
-		return errors.New("a TLS state that is empty")
+		return errors.New("the saved TLS state is empty")
 	case src[0] != form:
-		return fmt.Errorf("a TLS state of form %d, which this version does not know", src[0])
+		return fmt.Errorf("the saved TLS state has the unsupported format %d", src[0])
 	case len(src) < MarshalSize:
-		return fmt.Errorf("a TLS state of %d bytes instead of %d", len(src), MarshalSize)
+		return fmt.Errorf("the saved TLS state has %d bytes, expected %d", len(src), MarshalSize)
 	case src[1] == 0 || int(src[1]) > len(suites) || flags(src[2]) >= givenAway || src[4] > idleMax+1 || src[5] > 4:
-		return errors.New("a TLS state that makes no sense")
+		return errors.New("the saved TLS state is invalid")
 	}
 	*s = State{suite: src[1], flags: flags(src[2]), idle: src[4], partial: src[5]}
 	s.alert = tls.AlertError(src[3])

@@ -61,9 +61,9 @@ func (s *State) whole(buf []byte) (int, error) {
 	n := headerLen + int(buf[3])<<8 + int(buf[4])
 	switch {
 	case buf[1] != 3 || buf[2] != 3:
-		return 0, s.refuse(protocolVersion, "a TLS record of another version")
+		return 0, s.refuse(protocolVersion, "TLS record has the wrong version")
 	case n > recordMax:
-		return 0, s.refuse(recordOverflow, "a TLS record that is too large")
+		return 0, s.refuse(recordOverflow, "TLS record is too large")
 	case n > len(buf):
 		return 0, nil
 	}
@@ -76,7 +76,7 @@ func (s *State) openOne(c *Ciphers, rec []byte) ([]byte, error) {
 	if header[0] == typeChangeCipherSpec {
 		// Old middleboxes want to see one. It is not encrypted, and not counted.
 		if len(body) != 1 || body[0] != 1 || s.partial > 0 {
-			return nil, s.refuse(unexpectedMessage, "a stray TLS ChangeCipherSpec")
+			return nil, s.refuse(unexpectedMessage, "unexpected TLS ChangeCipherSpec")
 		}
 		return nil, s.nothing()
 	}
@@ -86,24 +86,24 @@ func (s *State) openOne(c *Ciphers, rec []byte) ([]byte, error) {
 	}
 	inner, err := aead.Open(body[:0], c.take(&s.in), body, header)
 	if err != nil {
-		return nil, s.refuse(badRecordMAC, "a TLS record that is damaged or forged")
+		return nil, s.refuse(badRecordMAC, "TLS record failed authentication")
 	}
 	if header[0] != typeData {
-		return nil, s.refuse(unexpectedMessage, "a TLS record of an unknown kind")
+		return nil, s.refuse(unexpectedMessage, "unknown TLS record type")
 	}
 	if len(inner) > contentMax+1 {
-		return nil, s.refuse(recordOverflow, "a TLS record with too much content")
+		return nil, s.refuse(recordOverflow, "TLS record plaintext is too large")
 	}
 	end := len(inner) - 1
 	for end >= 0 && inner[end] == 0 {
 		end--
 	}
 	if end < 0 {
-		return nil, s.refuse(unexpectedMessage, "a TLS record of padding alone")
+		return nil, s.refuse(unexpectedMessage, "TLS record contains only padding")
 	}
 	typ, content := inner[end], inner[:end:end]
 	if s.partial > 0 && typ != typeHandshake {
-		return nil, s.refuse(unexpectedMessage, "a TLS record within a KeyUpdate")
+		return nil, s.refuse(unexpectedMessage, "unexpected TLS record inside a KeyUpdate message")
 	}
 	switch typ {
 	case typeData:
@@ -117,7 +117,7 @@ func (s *State) openOne(c *Ciphers, rec []byte) ([]byte, error) {
 	case typeHandshake:
 		return nil, s.keyUpdate(c, content)
 	}
-	return nil, s.refuse(unexpectedMessage, "a TLS record of an unknown kind")
+	return nil, s.refuse(unexpectedMessage, "unknown TLS record type")
 }
 
 // nothing counts what brought nothing.
@@ -130,7 +130,7 @@ func (s *State) nothing() error {
 
 func (s *State) alerted(content []byte) error {
 	if len(content) != 2 {
-		return s.refuse(unexpectedMessage, "a TLS alert of a wrong size")
+		return s.refuse(unexpectedMessage, "TLS alert has the wrong length")
 	}
 	switch a := tls.AlertError(content[1]); a {
 	case closeNotify:
@@ -139,7 +139,7 @@ func (s *State) alerted(content []byte) error {
 		return s.nothing()
 	default:
 		s.flags = s.flags&^updateOwed | outClosed // a broken connection gets no answer
-		return fmt.Errorf("the client has ended the connection: %w", a)
+		return fmt.Errorf("the client closed the connection: %w", a)
 	}
 }
 
@@ -148,23 +148,23 @@ func (s *State) alerted(content []byte) error {
 // pieces, but must end with a record, since the keys change behind it.
 func (s *State) keyUpdate(c *Ciphers, content []byte) error {
 	if len(content) == 0 {
-		return s.refuse(unexpectedMessage, "an empty TLS handshake message")
+		return s.refuse(unexpectedMessage, "empty TLS handshake message")
 	}
 	for i, b := range content {
 		switch want := [...]byte{typeKeyUpdate, 0, 0, 1}; {
 		case int(s.partial) < len(want):
 			if b != want[s.partial] {
 				if s.partial == 0 {
-					return s.refuse(unexpectedMessage, "a TLS handshake message other than KeyUpdate")
+					return s.refuse(unexpectedMessage, "unexpected TLS handshake message: only KeyUpdate is allowed")
 				}
-				return s.refuse(decodeError, "a TLS KeyUpdate of a wrong size")
+				return s.refuse(decodeError, "TLS KeyUpdate has the wrong length")
 			}
 			s.partial++
 			continue
 		case b > 1:
-			return s.refuse(illegalParameter, "a TLS KeyUpdate that is malformed")
+			return s.refuse(illegalParameter, "malformed TLS KeyUpdate")
 		case i != len(content)-1:
-			return s.refuse(unexpectedMessage, "a TLS message across a change of keys")
+			return s.refuse(unexpectedMessage, "TLS message spans a key change")
 		}
 		s.partial = 0
 		if err := s.nothing(); err != nil {

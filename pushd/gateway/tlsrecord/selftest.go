@@ -17,7 +17,7 @@ import (
 )
 
 // errFIPS: the AEADs that this package can use are not approved for TLS.
-var errFIPS = errors.New("FIPS 140 mode is on, in which crypto/tls must do all of TLS")
+var errFIPS = errors.New("FIPS 140 mode is enabled, which requires crypto/tls for all encryption")
 
 // SelfTest shakes hands within the process in every suite, with and without a
 // session ticket, and talks with crypto/tls through a State: data, new keys and
@@ -105,7 +105,7 @@ func converse(s *State, l *link) (err error) {
 		l.wait()
 		got, n, err := s.Open(c, l.up)
 		if err != nil || string(got) != message {
-			return fmt.Errorf("the client answers %q to %q: %v, %v", got, message, err, l.err)
+			return fmt.Errorf("the client responded with %q to %q: %v, %v", got, message, err, l.err)
 		}
 		l.up = l.up[n:]
 		if l.down, err = s.renew(c, l.down, true); err != nil {
@@ -117,7 +117,7 @@ func converse(s *State, l *link) (err error) {
 	}
 	l.wait()
 	if _, _, err := s.Open(c, l.up); err != io.EOF || l.err != io.EOF {
-		return fmt.Errorf("the end is %v for the server and %v for the client", err, l.err)
+		return fmt.Errorf("expected EOF after the close, but the server got %v and the client got %v", err, l.err)
 	}
 	return nil
 }
@@ -183,7 +183,7 @@ func (e serverEnd) Read(p []byte) (int, error) {
 		e.wait()
 	}
 	if len(e.up) == 0 {
-		return 0, fmt.Errorf("the client says nothing more: %v", e.err)
+		return 0, fmt.Errorf("the client sent no more data: %v", e.err)
 	}
 	n := copy(p, e.up)
 	e.up = e.up[n:]

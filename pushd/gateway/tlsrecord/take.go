@@ -22,7 +22,7 @@ import (
 func (s *State) Take(conn *tls.Conn) (rest []byte, err error) {
 	is := conn.ConnectionState()
 	if !is.HandshakeComplete || is.Version != tls.VersionTLS13 {
-		return nil, errors.New("only connections of TLS 1.3 can be taken over, after their handshake")
+		return nil, errors.New("only TLS 1.3 connections with a completed handshake can be taken over")
 	}
 	var t State
 	for i := range suites {
@@ -31,7 +31,7 @@ func (s *State) Take(conn *tls.Conn) (rest []byte, err error) {
 		}
 	}
 	if t.suite == 0 {
-		return nil, fmt.Errorf("TLS cipher suite %s is not known here", tls.CipherSuiteName(is.CipherSuite))
+		return nil, fmt.Errorf("TLS cipher suite %s is not supported", tls.CipherSuiteName(is.CipherSuite))
 	}
 	f := fields{v: reflect.ValueOf(conn).Elem()}
 	u := &suites[t.suite-1]
@@ -39,7 +39,7 @@ func (s *State) Take(conn *tls.Conn) (rest []byte, err error) {
 	t.out = f.half(u, "out")
 	rest = f.unread("rawInput", "buf", "off")
 	if n := len(f.unread("hand", "buf", "off")) + len(f.unread("input", "s", "i")); n != 0 && f.err == nil {
-		f.err = fmt.Errorf("crypto/tls has opened %d bytes that nobody has read", n)
+		f.err = fmt.Errorf("crypto/tls has %d decrypted bytes that have not been read", n)
 	}
 	if f.err != nil {
 		return nil, f.err
@@ -63,7 +63,7 @@ func (f *fields) get(kind reflect.Kind, path ...string) (v reflect.Value, ok boo
 		}
 	}
 	if !v.IsValid() || v.Kind() != kind {
-		f.err = fmt.Errorf("crypto/tls of this Go has no %v", path)
+		f.err = fmt.Errorf("crypto/tls in this Go version has no field %v", path)
 		return v, false
 	}
 	return v, f.err == nil
@@ -79,7 +79,7 @@ func (f *fields) half(u *suite, name string) (h half) {
 		return h
 	}
 	if secret.Len() != u.secretLen || seq.Len() != 8 {
-		f.err = fmt.Errorf("crypto/tls of this Go keeps secrets of %d bytes and numbers of %d", secret.Len(), seq.Len())
+		f.err = fmt.Errorf("crypto/tls in this Go version has secrets of %d bytes and sequence numbers of %d bytes", secret.Len(), seq.Len())
 		return h
 	}
 	if err := h.start(u, secret.Bytes()); err != nil {

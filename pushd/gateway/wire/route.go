@@ -19,7 +19,7 @@ func readClaimed(h *http.Request, route Route) (*Request, *HTTPError) {
 	r := &Request{Proto: push.ProtoWS, Host: h.Host, Origin: h.Header.Get("Origin"), head: h.Method == http.MethodHead}
 	switch {
 	case h.Method != http.MethodGet || !h.ProtoAtLeast(1, 1) || h.Host == "":
-		return r, bad("upgrade", "this path takes only WebSocket handshakes: send GET with HTTP/1.1 and a Host header")
+		return r, bad("upgrade", "this path accepts only WebSocket handshakes: send GET with HTTP/1.1 and a Host header")
 	case h.ContentLength != 0:
 		return r, bad("body", "the request has a body: send the WebSocket handshake without one")
 	}

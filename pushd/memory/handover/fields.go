@@ -24,7 +24,7 @@ const Format = 2
 const Must = 1000
 
 // ErrUnknown tells that a record has a field that must be understood and is not.
-var ErrUnknown = errors.New("a field of a newer format that must be understood")
+var ErrUnknown = errors.New("unknown required field from a newer format")
 
 var errMalformed = errors.New("malformed record")
 

@@ -143,12 +143,12 @@ func (l *Link) flush(flags int) (all bool, err error) {
 				refused = time.Now()
 			}
 			if time.Since(refused) > cmp.Or(l.timeout, inFlightTimeout) {
-				return false, fmt.Errorf("send descriptors to the other process: %w: this user has more in flight than its open-file limit; raise LimitNOFILE (ulimit -n)", err)
+				return false, fmt.Errorf("send descriptors to the other process: %w: this user has more descriptors in flight than the open-file limit allows; raise LimitNOFILE (ulimit -n)", err)
 			}
 			time.Sleep(inFlightPoll)
 			continue
 		case err != nil:
-			return false, fmt.Errorf("tell the other process: %w", err)
+			return false, fmt.Errorf("write to the other process: %w", err)
 		}
 		l.sent += n
 		l.outFDs = l.outFDs[:0] // they go with the first byte
@@ -214,13 +214,13 @@ func (l *Link) fill() error {
 		case errors.Is(err, unix.ECONNRESET):
 			return io.EOF
 		case err != nil:
-			return fmt.Errorf("hear the other process: %w", err)
+			return fmt.Errorf("read from the other process: %w", err)
 		}
 		if c > 0 {
 			l.take(l.control[:c])
 		}
 		if flags&unix.MSG_CTRUNC != 0 {
-			return fmt.Errorf("no descriptors left for what is handed over: raise LimitNOFILE (ulimit -n)")
+			return fmt.Errorf("not enough file descriptors to receive the handover: raise LimitNOFILE (ulimit -n)")
 		}
 		if n == 0 {
 			return io.EOF
@@ -245,7 +245,7 @@ func (l *Link) take(control []byte) {
 // Take returns the next descriptor that came. It is the caller's.
 func (l *Link) Take() (int, error) {
 	if len(l.fds) == 0 {
-		return -1, errors.New("a descriptor is missing in what is handed over")
+		return -1, errors.New("a file descriptor is missing from the handover")
 	}
 	fd := l.fds[0]
 	if l.fds = l.fds[1:]; len(l.fds) == 0 {

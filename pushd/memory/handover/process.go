@@ -24,7 +24,7 @@ const Variable = "PUSHD_HANDOVER"
 func Program() (string, error) {
 	path, err := exec.LookPath(os.Args[0])
 	if err != nil && !errors.Is(err, exec.ErrDot) {
-		return "", fmt.Errorf("where is the program? %w", err)
+		return "", fmt.Errorf("cannot find the executable: %w", err)
 	}
 	dir, err := os.Getwd()
 	if strings.HasPrefix(path, "/") {
@@ -60,7 +60,7 @@ func Start(program string, links []*Link) (*exec.Cmd, error) {
 	if ok, err := takesOver(program); err != nil {
 		return nil, err
 	} else if !ok { // it would start as one more node
-		return nil, fmt.Errorf("%s cannot take over from a running node: restart it instead", program)
+		return nil, fmt.Errorf("%s cannot take over from a running node: restart the node instead", program)
 	}
 	cmd := exec.Command(program, os.Args[1:]...)
 	cmd.Args[0] = os.Args[0]
@@ -115,7 +115,7 @@ func Inherited() ([]*Link, error) {
 	os.Unsetenv(Variable)
 	n, err := strconv.Atoi(text)
 	if err != nil || n < 3 || n > 1<<10 {
-		return nil, fmt.Errorf("%s is %q: leave it alone, a running pushd sets it for its successor", Variable, text)
+		return nil, fmt.Errorf("%s has the invalid value %q: do not set this variable; pushd sets it during an upgrade", Variable, text)
 	}
 	links := make([]*Link, n)
 	for i := range links {

@@ -147,7 +147,7 @@ func (m *Messages) drop(r Ref) bool {
 	meta := m.Meta(r)
 	n := atomic.AddInt32(&meta.refs, -1)
 	if n < 0 {
-		panic("slab: message released more often than held")
+		panic("slab: message released more often than it was retained")
 	}
 	if n == 0 && atomic.LoadUint32(&meta.ID) != 0 {
 		m.Unheard(meta)

@@ -46,11 +46,11 @@ func (c *Conns) published(user []byte, m *message.Message, hop broker.Hop, o mes
 	case hop == broker.HopFromFleet:
 		e.Event, e.Note = "arrive", "from another node"
 	case hop == broker.HopToFleet:
-		e.Note = "not here, passed on"
+		e.Note = "not connected here, forwarded"
 	case o == message.Absent:
 		e.Note = "absent"
 	case o == message.Kept:
-		e.Note = "absent, kept for replay"
+		e.Note = "offline, buffered for replay"
 	}
 	tracer.Emit(e)
 }
@@ -79,7 +79,7 @@ func (c *Conns) Trace(ctx context.Context, user string, emit func(pushdapi.Trace
 			}
 			if now := sub.Lost(); now > lost {
 				if err := emit(pushdapi.TraceEvent{Node: c.Node, At: time.Now(), User: user, Event: "lost", Queue: int64(now - lost),
-					Note: "events that this watcher was too slow for"}); err != nil {
+					Note: "events skipped because this watcher read too slowly"}); err != nil {
 					return err
 				}
 				lost = now

@@ -46,14 +46,14 @@ func conns() []Figure {
 		level("groups", "pushd_groups", "", "Groups with a member.", func(s *Sample) int64 { return s.Groups }),
 		total("accepts", "pushd_accepted_total", "", "Connections accepted.", func(s *Sample) uint64 { return s.Totals.Accepted }),
 		total("accept_errors", "", "", "Connections that could not be accepted.", func(s *Sample) uint64 { return s.Totals.AcceptErrors }),
-		total("closed", "", "", "Connections that ended.", func(s *Sample) uint64 { return sum(s.ClosedBy) }),
+		total("closed", "", "", "Connections closed.", func(s *Sample) uint64 { return sum(s.ClosedBy) }),
 		total("upgrades", "pushd_upgrades_total", "", "In-place upgrades of this node.", func(s *Sample) uint64 { return s.Totals.Upgrades }),
-		level("knobs.revision", "pushd_knob_revision", "", "Changes of knobs on this node since its start.", func(s *Sample) uint64 { return s.KnobRevision }),
+		level("knobs.revision", "pushd_knob_revision", "", "Knob changes on this node since it started.", func(s *Sample) uint64 { return s.KnobRevision }),
 		level("knobs.fleet_revision", "pushd_knob_fleet_revision", "", "Keeper revision that the node has applied; 0 without keepers.", func(s *Sample) uint64 { return s.Follow.Revision }),
 	}, byProto,
 		rates("accepts", "pushd_accepted_rate", "Connections accepted per second, decayed over the window.", func(s *Sample) pushdapi.Windows { return s.Connections.Accepted }),
-		rates("closed", "pushd_closed_rate", "Connections ended per second, decayed over the window.", func(s *Sample) pushdapi.Windows { return s.Closed }),
-		each("closed", "pushd_closed_total", "reason", "Connections ended, by reason.", push.CloseReasonNames(), func(s *Sample) map[string]uint64 { return s.ClosedBy }))
+		rates("closed", "pushd_closed_rate", "Connections closed per second, decayed over the window.", func(s *Sample) pushdapi.Windows { return s.Closed }),
+		each("closed", "pushd_closed_total", "reason", "Connections closed, by reason.", push.CloseReasonNames(), func(s *Sample) map[string]uint64 { return s.ClosedBy }))
 }
 
 func messages() []Figure {
@@ -63,7 +63,7 @@ func messages() []Figure {
 	}
 	return slices.Concat([]Figure{
 		total("published", "pushd_published_total", "", "Messages accepted by the server API.", func(s *Sample) uint64 { return s.Totals.Published }),
-		total("absent", "pushd_absent_total", "", "Sends to a user without a connection.", func(s *Sample) uint64 { return s.Totals.Absent }),
+		total("absent", "pushd_absent_total", "", "Messages sent to a user without a connection.", func(s *Sample) uint64 { return s.Totals.Absent }),
 		total("kept", "pushd_kept_total", "", "Messages to absent users that were buffered for replay.", func(s *Sample) uint64 { return s.Totals.Kept }),
 		total("offered", "", "", "Messages added to a connection's queue.", func(s *Sample) uint64 { return s.Totals.Offered }),
 		total("delivered", "pushd_delivered_total", "", "Messages written completely to a socket.", func(s *Sample) uint64 { return s.Totals.Delivered }),
@@ -184,7 +184,7 @@ func state() []Figure {
 		level("tls.own_records", "pushd_tls_own_records", "", "Connections that use the node's own TLS record encryption; see the knob tls.own_records.", func(s *Sample) int64 { return s.TLSOwn }),
 		total("", "pushd_tls_own_records_failed_total", "", "Connections that fell back to Go's TLS library although tls.own_records is on; see the log.", func(s *Sample) uint64 { return s.TLSOwnFailed }),
 		level("", "pushd_connections_max", "", "The connection limit, conns.max.", func(s *Sample) int64 { return s.Connections.Max }),
-		level("", "pushd_memory_message_max_bytes", "B", "Knob memory.message_bytes_max.", func(s *Sample) int64 { return s.Memory.MessageBytesMax }),
+		level("", "pushd_memory_message_max_bytes", "B", "The message memory limit, memory.message_bytes_max.", func(s *Sample) int64 { return s.Memory.MessageBytesMax }),
 	)
 }
 
@@ -256,7 +256,7 @@ func recorder() []Figure {
 		total("", "pushd_recorder_records_total", "", "One-second records written.", func(s *Sample) uint64 { return s.Recorder.Records }),
 		total("", "pushd_recorder_bytes_total", "", "Bytes written by the recorder.", func(s *Sample) uint64 { return s.Recorder.Bytes }),
 		total("", "pushd_recorder_seconds_total", "", "Time spent on recording.", func(s *Sample) float64 { return s.Recorder.TookSeconds }),
-		total("", "pushd_recorder_bursts_total", "", "Bursts of 100 ms records that a trigger started.", func(s *Sample) uint64 { return s.Recorder.Bursts }))
+		total("", "pushd_recorder_bursts_total", "", "High-resolution (100 ms) recording bursts started by a trigger.", func(s *Sample) uint64 { return s.Recorder.Bursts }))
 	for _, ring := range []string{"1s", "10s", "burst"} {
 		figures = append(figures, live(level("", `pushd_recorder_disk_bytes{ring="`+ring+`"}`, "", "Disk space used by records, by resolution.", func(s *Sample) int64 {
 			if i := slices.IndexFunc(s.Recorder.Rings, func(r pushdapi.RecRing) bool { return r.Ring == ring }); i >= 0 {
@@ -358,7 +358,7 @@ func links() []Figure {
 			}
 			return most
 		}))),
-		peak(level("links.silent", "pushd_links_silent", "", "Other nodes that do not answer.", all(func(l *pushdapi.Link) float64 { return float64(one(l.Silent)) }))),
+		peak(level("links.silent", "pushd_links_silent", "", "Other nodes that are not responding.", all(func(l *pushdapi.Link) float64 { return float64(one(l.Silent)) }))),
 		total("links.sent", "pushd_links_sent_total", "", "Records that other nodes have acknowledged.", all(func(l *pushdapi.Link) float64 { return float64(l.Sent) })),
 		total("links.again", "pushd_links_again_total", "", "Frames to other nodes that were sent more than once.", all(func(l *pushdapi.Link) float64 { return float64(l.Again) })),
 		total("links.lost", "pushd_links_lost_total", "", "Records dropped because another node did not respond.", all(func(l *pushdapi.Link) float64 { return float64(l.Lost) })),

@@ -24,9 +24,9 @@ const coresMax = 128
 func cpuSource(cores int) *source {
 	modes := []struct{ mode, help string }{
 		{"user", "in user mode, nice included, in % of one core."}, {"user", ""}, // nice
-		{"system", "in the kernel."}, {"idle", "with nothing to do."}, {"iowait", "idle with a disk to wait for."},
-		{"irq", "in hardware interrupts."}, {"softirq", "in soft interrupts: most of the network."},
-		{"steal", "taken by other machines of the host."},
+		{"system", "in the kernel."}, {"idle", "idle."}, {"iowait", "idle, waiting for disk I/O."},
+		{"irq", "in hardware interrupts."}, {"softirq", "in soft interrupts, which do most network processing."},
+		{"steal", "stolen by other virtual machines on the host."},
 	}
 	var table []column
 	for i, m := range modes {
@@ -55,7 +55,7 @@ func cpuSource(cores int) *source {
 // waitSource reads /proc/schedstat, if the kernel keeps it.
 func waitSource() *source {
 	return named("schedstat", []column{{"cpu 8", kernel("cpu.wait", "pushd_host_cpu_wait_seconds_total", "%", record.Counter, 1e-7,
-		"Time that threads of the machine waited for a core, in % of the time of one.")}},
+		"Time that threads of the machine waited for a core, in % of one core.")}},
 		func(line []byte) (name, rest []byte) {
 			name, rest = cutWord(line)
 			return name[:min(3, len(name))], rest // any core
@@ -85,7 +85,7 @@ func memorySource() *source {
 		g("Cached", "cached", "", "Page cache."),
 		g("Dirty", "dirty", "", "Dirty pages that wait to be written to disk."),
 		g("Slab", "slab", "", "Kernel slab memory, which includes sockets."),
-		g("SwapFree", "swap_free", "", "Swap that is free."),
+		g("SwapFree", "swap_free", "", "Free swap space."),
 	}, firstWord)
 }
 
@@ -144,8 +144,8 @@ func deviceSource() *source {
 		c("device", d.from+2, "net."+d.short+"_errors", "", "", "Packets that were damaged when "+d.long+".")
 		c("device", d.from+3, "net."+d.short+"_drops", "", "", "Packets that were to be "+d.long+" and dropped.")
 	}
-	c("lo", 1, "lo.bytes", "", "B", "Bytes over the loopback.")
-	c("lo", 2, "lo.packets", "", "", "Packets over the loopback.")
+	c("lo", 1, "lo.bytes", "", "B", "Bytes sent over the loopback interface.")
+	c("lo", 2, "lo.packets", "", "", "Packets sent over the loopback interface.")
 	device := []byte("device")
 	return named("self/net/dev", table, func(line []byte) (name, rest []byte) {
 		if name, rest = firstWord(line); string(name) != "lo" {
@@ -158,7 +158,7 @@ func deviceSource() *source {
 // protocolSource reads /proc/net/snmp.
 func protocolSource() *source {
 	return headed("self/net/snmp", []column{
-		tcp("Tcp.CurrEstab", "established", "", record.Gauge, "TCP connections of the machine that are open."),
+		tcp("Tcp.CurrEstab", "established", "", record.Gauge, "Open TCP connections on the machine."),
 		tcp("Tcp.ActiveOpens", "dials", "", record.Counter, "Outgoing TCP connections opened."),
 		tcp("Tcp.PassiveOpens", "accepts", "", record.Counter, "Incoming TCP connections opened."),
 		tcp("Tcp.AttemptFails", "failed", "", record.Counter, "Failed TCP connection attempts."),
@@ -211,7 +211,7 @@ func socketSource() *source {
 		return column{key, kernel(name, metric, unit, record.Gauge, scale, help)}
 	}
 	return named("self/net/sockstat", []column{
-		g("sockets 2", "sockets", "pushd_host_sockets", "", 0, "Sockets of all kinds, of this network namespace."),
+		g("sockets 2", "sockets", "pushd_host_sockets", "", 0, "Sockets of all kinds in this network namespace."),
 		g("TCP 2", "tcp.in_use", "", "", 0, "TCP sockets that are open."),
 		g("TCP 4", "tcp.orphans", "", "", 0, "Orphaned TCP sockets."),
 		g("TCP 6", "tcp.time_wait", "", "", 0, "TCP sockets in TIME_WAIT."),

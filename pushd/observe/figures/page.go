@@ -78,7 +78,7 @@ func loops(p *prom.Page, s *pushdapi.Stats) {
 	for _, loop := range s.SilentLoop {
 		silent[loop] = 1
 	}
-	p.Family("pushd_loop_silent", "gauge", "1 if the loop did not answer in time.")
+	p.Family("pushd_loop_silent", "gauge", "1 if the loop did not respond in time.")
 	for _, loop := range slices.Sorted(maps.Keys(silent)) {
 		p.Sample(prom.Series("pushd_loop_silent", "loop", strconv.Itoa(loop)), silent[loop])
 	}

@@ -19,7 +19,7 @@ func partitions() []Figure {
 	return live(
 		level("", "pushd_partitions_owned", "", "Partitions of users and groups that this node owns; absent without peers.",
 			of(func(p *pushdapi.Partitions) float64 { return float64(p.Owned) })),
-		total("", "pushd_partitions_routed_total", "", "Messages that this node has sent out as their owner; absent without peers.",
+		total("", "pushd_partitions_routed_total", "", "Messages that this node has routed as the owner of their partition; absent without peers.",
 			of(func(p *pushdapi.Partitions) float64 { return float64(p.Routed) })),
 		total("", "pushd_partitions_losses_total", "", "Times that this node sent gaps to clients because of a failure between nodes; absent without peers.",
 			of(func(p *pushdapi.Partitions) float64 { return float64(p.Losses) })))

@@ -93,7 +93,7 @@ func (b *bundle) profile(kind string) {
 
 func (b *bundle) add(name string, data []byte) {
 	if int64(len(data)) > b.left {
-		b.leave(name, fmt.Errorf("%d bytes are more than recorder.bundle_bytes_max leaves", len(data)))
+		b.leave(name, fmt.Errorf("%d bytes exceed the space left under recorder.bundle_bytes_max", len(data)))
 		return
 	}
 	b.left -= int64(len(data))
@@ -166,7 +166,7 @@ func (r *Recorder) save(b *bundle) (pushdapi.RecBundle, error) {
 		return b.info, err
 	}
 	if int64(out.Len()) > r.c.Knobs.Bundle.Get() { // what does not shrink grows a little
-		return b.info, fmt.Errorf("bundle of %d bytes: raise recorder.bundle_bytes_max", out.Len())
+		return b.info, fmt.Errorf("the bundle is too large (%d bytes): raise recorder.bundle_bytes_max", out.Len())
 	}
 	b.info.Bytes = int64(out.Len())
 	if info, err = json.Marshal(b.info); err != nil {

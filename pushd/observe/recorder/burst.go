@@ -16,7 +16,7 @@ func (r *Recorder) beginBurst(now time.Time, why string) {
 	r.before.each(r.c.Knobs.Before.Get(), func(rec *record.Record) { r.append(now, &r.burst, rec) })
 	r.append(now, &r.burst, &r.now)
 	r.countBurst()
-	r.c.Log.Warn("recording closely", "why", why, "for", r.c.Knobs.Burst.Get().String())
+	r.c.Log.Warn("started high-resolution recording", "why", why, "for", r.c.Knobs.Burst.Get().String())
 	if r.c.Knobs.Bundles.Get() > 0 {
 		r.bundle = beginBundle(now, why, r.c.Knobs.Trace.Get(), r.c.Knobs.Bundle.Get())
 	}
@@ -42,7 +42,7 @@ func (r *Recorder) endBurst(now time.Time) {
 	r.bundle = nil
 	info, err := r.finishBundle(b, now)
 	if err != nil {
-		r.c.Log.Warn("no bundle was saved", "err", err)
+		r.c.Log.Warn("cannot save the diagnostic bundle", "err", err)
 		return
 	}
 	r.c.Log.Info("bundle saved", "id", info.ID, "bytes", info.Bytes, "see", "pushctl rec bundle "+info.ID)

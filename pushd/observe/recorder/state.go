@@ -37,7 +37,7 @@ func (r *Recorder) pause(now time.Time, err error) {
 		why = "the disk is full"
 	}
 	if r.paused.why != why {
-		r.c.Log.Warn("recording pauses", "dir", r.dir, "err", err, "then", "recording resumes automatically when writing is possible again")
+		r.c.Log.Warn("recording paused", "dir", r.dir, "err", err, "then", "recording resumes automatically when writing is possible again")
 	}
 	if r.paused.since.IsZero() {
 		r.paused.since = now
@@ -144,7 +144,7 @@ func lock(dir string) (*os.File, error) {
 	}
 	f.Close()
 	if errors.Is(err, unix.EWOULDBLOCK) {
-		return nil, fmt.Errorf("another node records in %s: give each its own --state-dir", dir)
+		return nil, fmt.Errorf("another node is recording in %s: give each node its own --state-dir", dir)
 	}
 	return nil, fmt.Errorf("lock %s: %w", dir, err)
 }

@@ -56,7 +56,7 @@ func (p *Probe) dialer() (*dialer, bool) {
 // answer is a refusal: the node serves, but not this.
 type answer struct{ status int }
 
-func (a *answer) Error() string { return fmt.Sprintf("answered with status %d", a.status) }
+func (a *answer) Error() string { return fmt.Sprintf("responded with status %d", a.status) }
 
 // conn is an open stream. It is read all the time: broadcasts come by it,
 // too, and a probe must not be the slowest client of its node.

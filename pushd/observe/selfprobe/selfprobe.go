@@ -161,7 +161,7 @@ func (p *Probe) connect(ctx context.Context) error {
 			return nil
 		}
 		if answered, ok := errors.AsType[*answer](err); ok {
-			p.Log.Debug("self-probe was answered, but not let in", "status", answered.status)
+			p.Log.Debug("the self-probe's connection was rejected", "status", answered.status)
 			return nil
 		}
 		if err != nil && tries == 1 {
@@ -201,7 +201,7 @@ func (p *Probe) excuse(err error) error {
 	if others || refused || s.Connections.Total >= s.Connections.Max {
 		return nil
 	}
-	return fmt.Errorf("a client connection is not served: %w", err)
+	return fmt.Errorf("the node does not serve client connections: %w", err)
 }
 
 // deliver publishes a message to the probe's connection and waits for it.
@@ -213,14 +213,14 @@ func (p *Probe) deliver(ctx context.Context) error {
 	}
 	switch {
 	case err != nil:
-		return fmt.Errorf("the server API does not answer: %w", err)
+		return fmt.Errorf("the server API is not responding: %w", err)
 	case r.Absent > 0:
-		return errors.New("the probe's connection has ended")
+		return errors.New("the probe's connection was closed")
 	case len(r.Dropped) > 0:
 		return nil // with a reason
 	}
 	if err := p.conn.await(ctx, p.sent); err != nil {
-		return fmt.Errorf("a published message does not arrive: %w", err)
+		return fmt.Errorf("a published message did not arrive: %w", err)
 	}
 	return nil
 }

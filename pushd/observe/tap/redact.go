@@ -111,7 +111,7 @@ func newKey(degree teewire.Redact) *key {
 	mac, err := aes.NewCipher(k[:16])
 	out, err2 := aes.NewCipher(k[16:])
 	if err != nil || err2 != nil {
-		panic("AES refuses a key of 16 bytes")
+		panic("AES rejected a 16-byte key")
 	}
 	return &key{mac, out}
 }

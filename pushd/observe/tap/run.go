@@ -42,7 +42,7 @@ type run struct {
 }
 
 func (r *run) String() string {
-	return fmt.Sprintf("tee %s to %s runs since %s", r.o.ID, r.o.To, r.since.Format(time.RFC3339))
+	return fmt.Sprintf("tee %s to %s has been running since %s", r.o.ID, r.o.To, r.since.Format(time.RFC3339))
 }
 
 func (r *run) sample() float64 { return float64(r.steps.Load()) * 100 / steps }
@@ -65,7 +65,7 @@ func (t *Tap) Run(ctx context.Context, o Options, w Sink) error {
 	if err != nil {
 		return err
 	}
-	t.Log.Info("tee begins", "id", o.ID, "to", o.To, "sample", r.sample(), "redact", o.Redact.String())
+	t.Log.Info("tee started", "id", o.ID, "to", o.To, "sample", r.sample(), "redact", o.Redact.String())
 	f := flusher{t: t, r: r, w: w, second: r.at}
 	err = f.serve(ctx)
 	t.finish(r)
@@ -129,7 +129,7 @@ func (f *flusher) serve(ctx context.Context) error {
 		case <-f.r.stop:
 			return f.last()
 		case <-ctx.Done():
-			f.t.stop(f.r, EndGone, "its reader has left")
+			f.t.stop(f.r, EndGone, "its reader disconnected")
 			return f.last()
 		case <-f.t.wake:
 			err = f.flush(false)
@@ -259,9 +259,9 @@ func (f *flusher) last() error {
 // failed ends the tee because of its sink.
 func (f *flusher) failed(err error) error {
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		f.t.stop(f.r, EndStalled, fmt.Sprintf("its reader took nothing for %s, knob tap.stall_timeout", f.t.Knobs.Stall.Get()))
+		f.t.stop(f.r, EndStalled, fmt.Sprintf("its reader read nothing for %s (knob tap.stall_timeout)", f.t.Knobs.Stall.Get()))
 	} else {
-		f.t.stop(f.r, EndGone, "its reader has left: "+err.Error())
+		f.t.stop(f.r, EndGone, "its reader disconnected: "+err.Error())
 	}
 	return fmt.Errorf("tee to %s: %w", f.r.o.To, err)
 }
@@ -294,8 +294,8 @@ func (f *flusher) eachSecond() error {
 	rate := float64(f.r.taken.Swap(0)) / (float64(took) / 1e9)
 	f.second, f.cpu = now, cpu
 	f.r.percent.Store(int64(math.Round(percent * 1000)))
-	f.judge(teewire.DropCPU, percent > f.t.Knobs.CPU.Get(), fmt.Sprintf("it cost %.1f %% of a core, knob tap.cpu_percent_max", percent))
-	f.judge(teewire.DropRate, rate > float64(f.t.Knobs.Rate.Get()), fmt.Sprintf("it mirrored %.0f bytes/s, knob tap.bytes_rate_max", rate))
+	f.judge(teewire.DropCPU, percent > f.t.Knobs.CPU.Get(), fmt.Sprintf("it used %.1f %% of a core (knob tap.cpu_percent_max)", percent))
+	f.judge(teewire.DropRate, rate > float64(f.t.Knobs.Rate.Get()), fmt.Sprintf("it mirrored %.0f bytes/s (knob tap.bytes_rate_max)", rate))
 	if all.torn > f.told {
 		f.t.Log.Warn("tee is dropping connections from its sample", "to", f.r.o.To, "torn", all.torn, "now", all.torn-f.told)
 		f.told = all.torn
@@ -316,7 +316,7 @@ func (f *flusher) judge(why teewire.Drop, exceeded bool, detail string) {
 	f.strikes = [teewire.DropLimit]int{}
 	n := f.r.steps.Load() / 2
 	if n == 0 {
-		f.t.stop(f.r, why.String(), detail+", with the smallest sample")
+		f.t.stop(f.r, why.String(), detail+", even with the smallest sample")
 		return
 	}
 	half := float64(n) * 100 / steps

@@ -22,13 +22,13 @@ func TestOnlyTheTeeThatIsNamedIsStopped(t *testing.T) {
 		t.Errorf("the tee that nobody named: %+v", s)
 	}
 	f("a", "")
-	if s := r.wait(); s.end.Reason != EndStopped || s.end.Detail != "by request of a test" {
+	if s := r.wait(); s.end.Reason != EndStopped || s.end.Detail != "at the request of a test" {
 		t.Errorf("%+v", s.end)
 	}
 	f("a", "not_found")
 	r.begin(Options{Sample: 100, ID: "b", To: "two"}, false)
 	f("a", "another")
-	if err := r.tap.StopFor("a", "a test"); !strings.Contains(err.Error(), "tee b to two runs since") {
+	if err := r.tap.StopFor("a", "a test"); !strings.Contains(err.Error(), "tee b to two has been running since") {
 		t.Errorf("who reads instead is not told: %v", err)
 	}
 	f("", "")

@@ -128,7 +128,7 @@ func (t *Tap) start(o Options) (*run, error) {
 	knob := t.Knobs.Sample.Get()
 	if stepsOf(min(knob, o.Sample)) == 0 {
 		return nil, &pushdapi.Error{Status: http.StatusConflict, Code: "off",
-			Message: fmt.Sprintf("nothing would be mirrored: the sample asked for is %v %%, and the knob tap.sample_percent allows %v %%; raise them", o.Sample, knob)}
+			Message: fmt.Sprintf("nothing would be mirrored: the requested sample is %v %%, and the knob tap.sample_percent allows %v %%; raise them", o.Sample, knob)}
 	}
 	now := t.Clock()
 	t.runs++
@@ -188,7 +188,7 @@ const (
 // is none. When it returns nothing is mirrored any more; Run returns when the
 // reader has been told.
 func (t *Tap) Stop(reason string) bool {
-	detail := map[string]string{EndStopped: "by request", EndDrain: "the node stops"}[reason]
+	detail := map[string]string{EndStopped: "by request", EndDrain: "the node is stopping"}[reason]
 	return t.stop(t.run.Load(), reason, detail)
 }
 
@@ -199,11 +199,11 @@ func (t *Tap) StopFor(id, who string) error {
 	r := t.run.Load()
 	if r != nil && id != "" && r.o.ID != id {
 		return &pushdapi.Error{Status: http.StatusConflict, Code: "another", Message: fmt.Sprintf(
-			"tee %s does not read %s: %s; pushctl tee status says more, and pushctl tee stop --id %s ends that one", id, t.Node, r, r.o.ID)}
+			"tee %s is not running on %s: %s; see pushctl tee status, or stop that tee with pushctl tee stop --id %s", id, t.Node, r, r.o.ID)}
 	}
-	if !t.stop(r, EndStopped, "by request of "+who) {
+	if !t.stop(r, EndStopped, "at the request of "+who) {
 		return &pushdapi.Error{Status: http.StatusNotFound, Code: "not_found", Message: fmt.Sprintf(
-			"no tee reads %s; pushctl tee status says how the last one ended", t.Node)}
+			"no tee is running on %s; pushctl tee status shows how the last tee ended", t.Node)}
 	}
 	return nil
 }

@@ -128,14 +128,14 @@ func (e *Eraser) Erase(ctx context.Context, user string) (result pushdapi.Erased
 
 func describe(node string, r *response, replica bool) pushdapi.ErasedNode {
 	n := pushdapi.ErasedNode{Node: node, State: pushdapi.NodeErased, Replica: replica || r != nil && r.Replica}
-	const memory = "If it has kept running, its memory still holds the user's connections, replay buffer and history: erase the user again when it is back."
+	const memory = "If the node is still running, its memory still holds the user's connections, replay buffer and history: erase the user again when it is back."
 	switch {
 	case r == nil && replica:
 		n.State, n.Detail = pushdapi.NodeUnreachable, "Its replica erases the user automatically when it returns; if it does not return, destroy its disk. "+memory
 	case r == nil:
 		n.State, n.Detail = pushdapi.NodeUnreachable, memory
 	case !r.Done:
-		n.State, n.Detail = pushdapi.NodePending, fmt.Sprintf("It continues automatically (%s). Erase the user again to confirm.", cmp.Or(r.Error, "still working"))
+		n.State, n.Detail = pushdapi.NodePending, fmt.Sprintf("Erasure continues automatically (%s). Erase the user again to confirm.", cmp.Or(r.Error, "still working"))
 	case len(r.OldCopies) > 0:
 		n.State, n.Detail = pushdapi.NodeOldCopy, "Its disk has an unused copy of the store, which is not erased: delete "+strings.Join(r.OldCopies, " and ")+"."
 	}

@@ -39,8 +39,8 @@ const (
 
 var (
 	errLost    = errors.New("a frame was lost")
-	errSilent  = errors.New("the forwarder is silent")
-	errOverdue = errors.New("the forwarder does not confirm a name in time")
+	errSilent  = errors.New("the forwarder is not responding")
+	errOverdue = errors.New("the forwarder did not confirm a subscription in time")
 )
 
 // Session is a gateway's side of its exchange with one forwarder. Receive must be called from one

@@ -96,7 +96,7 @@ const (
 const chunkBytes = 8 << 10
 
 var (
-	errMalformed = errors.New("a frame cannot be read: the forwarder is not running, or has another version")
+	errMalformed = errors.New("cannot parse a frame: the forwarder is not running, or runs a different version")
 	errDropped   = errors.New("the forwarder has ended the session")
 )
 

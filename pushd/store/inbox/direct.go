@@ -13,7 +13,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
-var errAnswerLost = fmt.Errorf("%w: a part of its answer was lost on the way", store.ErrUnavailable)
+var errAnswerLost = fmt.Errorf("%w: part of the response was lost", store.ErrUnavailable)
 
 // fetch gives each the messages from seq on whose subject matches, as many as max and
 // maxBytes allow. more tells that there are others.

@@ -43,7 +43,7 @@ func Admit(ctx context.Context, conn *nats.Conn, fleet []string) error {
 	case errors.Is(err, nats.ErrNoResponders), errors.Is(err, jetstream.ErrJetStreamNotEnabled), errors.Is(err, jetstream.ErrJetStreamNotEnabledForAccount):
 		return errors.New("the NATS server has no JetStream for this account: enable JetStream there, or run the nodes without --inbox")
 	case err != nil && !errors.Is(err, jetstream.ErrStreamNotFound):
-		return fmt.Errorf("JetStream does not answer: check the NATS servers and the permissions of the NATS user: %w", err)
+		return fmt.Errorf("JetStream is not responding: check the NATS servers and the permissions of the NATS user: %w", err)
 	case len(fleet) == 0:
 		return errors.New("the node has never reached a keeper and cannot tell whether the streams in NATS belong to its fleet: check --keeper, or set --fleet-name")
 	case err != nil:

@@ -23,8 +23,8 @@ const (
 var (
 	errDisconnected = errors.New("this node has no connection to the store")
 	errOpening      = errors.New("the store is not open yet")
-	errNoLeader     = errors.New("the store does not answer, or has no majority")
-	errWritesFail   = errors.New("the store does not accept messages")
+	errNoLeader     = errors.New("the store is not responding, or has no quorum")
+	errWritesFail   = errors.New("the store is not accepting messages")
 )
 
 // health collects the evidence for Fault and PendingRetention.

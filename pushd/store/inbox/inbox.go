@@ -201,7 +201,7 @@ func (b *Inbox) Ready() bool { return b.ready.Load() }
 // Last is the position up to which Arrived was given every message that it must get.
 func (b *Inbox) Last() uint64 { return b.last.Load() }
 
-var errOutgrown = errors.New("three nodes keep them now, which no keeper has told this one yet")
+var errOutgrown = errors.New("the store now has three replicas, but no keeper has notified this node yet")
 
 // again is how soon what the store refused is tried again.
 const again = time.Second
@@ -231,7 +231,7 @@ func (b *Inbox) follow(ctx context.Context) {
 			continue
 		}
 		if ctx.Err() == nil && !told {
-			b.Log.Warn("inbox: stored messages wait for their store", "err", err)
+			b.Log.Warn("inbox: waiting for the message store to become available", "err", err)
 			told = true
 		}
 		sleep(ctx, again)

@@ -37,7 +37,7 @@ type PausedError struct{ Reason string }
 
 func (e *PausedError) Error() string {
 	if e.Reason == PausedForShrink {
-		return "the store is paused to go down to one replica: restart the chosen node with --inbox 1, or cancel with pushctl store resume"
+		return "the store is paused to shrink to one replica: restart the chosen node with --inbox 1, or cancel with pushctl store resume"
 	}
 	return "the store is paused for a restore: if none is running, run pushctl store restore again, or pushctl store resume"
 }

@@ -63,7 +63,7 @@ func (b *Inbox) Restore(ctx context.Context, in Restoring) (result pushdapi.Stor
 		if err == nil || attempt == restoreAttempts || errors.Is(err, errTakenOver) || ctx.Err() != nil || b.Conn.IsClosed() {
 			return r.result, err
 		}
-		b.Log.Warn("inbox: the restore was interrupted and begins again", "err", err)
+		b.Log.Warn("inbox: the restore was interrupted and is starting over", "err", err)
 	}
 }
 

@@ -19,7 +19,7 @@ const (
 )
 
 // errNoRoom means that the server cannot reserve the disk space for a restore.
-var errNoRoom = errors.New("the store cannot hold its messages and the restored ones at once")
+var errNoRoom = errors.New("the store cannot hold both its current messages and the restored messages")
 
 // storedSizeMax is an upper bound for the bytes that the copy of a message takes in the store.
 func storedSizeMax(m *storebackup.Record) int64 {

@@ -33,8 +33,8 @@ func (s *Service) confirmNotSole(ctx context.Context, node string) error {
 		select {
 		case <-time.After(confirmEvery):
 		case <-ctx.Done():
-			return refuse(http.StatusConflict, "store_paused", "the store stays paused, because %s has not confirmed the cancellation and could still start as the only copy, "+
-				"without the messages stored from now on: start it with --inbox 3, or run pushctl nodes remove %[1]s if it is lost; then run pushctl store resume again, after a removal within 10 minutes", node)
+			return refuse(http.StatusConflict, "store_paused", "the store stays paused, because %s has not confirmed the cancellation and could still start as the only replica, "+
+				"without the messages stored from now on: start it with --inbox 3, or run pushctl nodes remove %[1]s if it is lost; then run pushctl store resume again, within 10 minutes if you removed the node", node)
 		}
 	}
 	return nil

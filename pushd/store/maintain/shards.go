@@ -57,7 +57,7 @@ func (t target) probe(ctx context.Context) error {
 	defer cancel()
 	_, err := t.Paused(ctx)
 	if err != nil && ctx.Err() != nil {
-		return refuse(http.StatusServiceUnavailable, "store_failed", "the store does not answer: check its nodes with pushctl store, and try again")
+		return refuse(http.StatusServiceUnavailable, "store_failed", "the store is not responding: check its nodes with pushctl store, and try again")
 	}
 	return storeError(err)
 }
@@ -121,7 +121,7 @@ func (s *Service) backupAll(ctx context.Context, from []target, w io.Writer) err
 // restoreAll restores the shards one by one, and leaves alone those of which the backup has nothing.
 func (s *Service) restoreAll(ctx context.Context, into []target, file *os.File, h storebackup.Header, progress func(pushdapi.RestoreStep)) (*pushdapi.StoreRestored, error) {
 	if r := into[0].layout.Placement().Moving(); r != nil {
-		return nil, refuse(http.StatusConflict, "store_paused", "the prefix %q is being moved: finish that, or run pushctl shards cancel", r.Prefix)
+		return nil, refuse(http.StatusConflict, "store_paused", "the prefix %q is being moved: finish the move, or run pushctl shards cancel", r.Prefix)
 	}
 	sum := &pushdapi.StoreRestored{Created: h.Created}
 	for _, t := range into {
@@ -175,7 +175,7 @@ func (s *Service) Import(ctx context.Context, revision uint64, progress func(pus
 	l := s.Store.Layout()
 	rule := l.Placement().Moving()
 	if l.Placement().Revision != revision || rule == nil || rule.Shard == "" {
-		return nil, refuse(http.StatusConflict, "no_move", "this node knows of no move to a shard at revision %d: use pushctl shards place", revision)
+		return nil, refuse(http.StatusConflict, "no_move", "this node has no record of a shard move at revision %d: use pushctl shards place", revision)
 	}
 	from, err := s.open(ctx, l, keeperapi.MainShard)
 	if err != nil {
@@ -216,7 +216,7 @@ func checkFollows(r *storebackup.Record, prefix string) error {
 	_ = json.Unmarshal(r.Data, &follows) // a record of another form has no groups
 	moves := strings.HasPrefix(r.Name, prefix)
 	if i := slices.IndexFunc(follows.Groups, func(g string) bool { return strings.HasPrefix(g, prefix) != moves }); i >= 0 {
-		return refuse(http.StatusConflict, "follows", "the user %q follows the group %q, and only one of them has the prefix %q: remove such follows first", r.Name, follows.Groups[i], prefix)
+		return refuse(http.StatusConflict, "follows", "the user %q follows the group %q, and only one of them has the prefix %q: remove these subscriptions first", r.Name, follows.Groups[i], prefix)
 	}
 	return nil
 }

@@ -16,7 +16,7 @@ const shrinkMax = 2 * time.Minute
 func (s *Service) Shrink(ctx context.Context) error {
 	replica := s.Engine()
 	if replica == nil || !replica.HasReplica() {
-		return refuse(http.StatusConflict, "no_replica", "this node holds none of three replicas: choose a node that pushctl store lists. The replicas of an external NATS are changed there")
+		return refuse(http.StatusConflict, "no_replica", "this node does not hold one of the store's three replicas: choose a node that pushctl store lists. With an external NATS, change the replicas in NATS itself")
 	}
 	own, err := s.begin(ctx, cmp.Or(s.Shard, keeperapi.MainShard))
 	if err != nil {

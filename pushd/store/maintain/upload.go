@@ -44,7 +44,7 @@ func (u *upload) Write(b []byte) (int, error) {
 	case u.written > u.limit:
 		u.refusal = fmt.Errorf("the backup is larger than %d MiB, so the store cannot hold it: raise inbox.bytes_max", u.limit>>20)
 	case unix.Fstatfs(int(u.file.Fd()), &disk) == nil && int64(disk.Bavail)*int64(disk.Bsize) < diskReserve+int64(len(b)):
-		u.refusal = errors.New("the node's state directory has no room for a temporary copy of the backup: free disk space, or restore through another node")
+		u.refusal = errors.New("the node's state directory has no space for a temporary copy of the backup: free disk space, or restore through another node")
 	default:
 		return u.file.Write(b)
 	}

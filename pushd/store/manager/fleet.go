@@ -66,7 +66,7 @@ func (r *Manager) admitStore(ctx context.Context, conn *nats.Conn, refused func(
 		if pause == time.Second { // no longer the normal delay of a start
 			refused()
 			if old := r.refusal.Swap(&err); old == nil || (*old).Error() != err.Error() {
-				r.c.Log.Error("stored messages are refused", "err", err)
+				r.c.Log.Error("the node is refusing stored messages", "err", err)
 			}
 		}
 		select {

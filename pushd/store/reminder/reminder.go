@@ -78,7 +78,7 @@ func Run(ctx context.Context, s Store, enabled func() bool, notify Notify, log *
 			err = r.step(ctx)
 		}
 		if err != nil && !failing && ctx.Err() == nil {
-			log.Warn("unacked events are delayed; retrying", "err", err)
+			log.Warn("cannot check for unacknowledged messages, so unacked events are delayed; retrying", "err", err)
 		}
 		failing = err != nil
 		select {

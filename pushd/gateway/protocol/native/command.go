@@ -92,7 +92,7 @@ func (c *command) readFields(f *fields) *protocol.CommandError {
 	case protocol.CmdPing:
 		return nil
 	}
-	return &protocol.CommandError{Code: "unknown_type", Message: fmt.Sprintf("type %q is not known: send one of bind, unbind, login, logout, ack, up, publish, history, ping", c.Type)}
+	return &protocol.CommandError{Code: "unknown_type", Message: fmt.Sprintf("unknown type %q: send one of bind, unbind, login, logout, ack, up, publish, history, ping", c.Type)}
 }
 
 func (c *command) readData(f *fields) *protocol.CommandError {

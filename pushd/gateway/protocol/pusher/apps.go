@@ -71,10 +71,10 @@ func ParseApps(text []byte, declared []string) ([]*App, error) {
 		return nil, fmt.Errorf("write one table for each application, such as [shop]: %w", err)
 	}
 	if unknown := meta.Undecoded(); len(unknown) > 0 {
-		return nil, fmt.Errorf("%s is not a setting: see the guide to Pusher for the list", unknown[0])
+		return nil, fmt.Errorf("unknown setting %s: see the Pusher guide for the list", unknown[0])
 	}
 	if len(tables) == 0 {
-		return nil, errors.New("there is no application: add a table such as [shop] with id, key and secrets")
+		return nil, errors.New("no application is configured: add a table such as [shop] with id, key and secrets")
 	}
 	var all []*App
 	for _, name := range slices.Sorted(maps.Keys(tables)) {
@@ -108,12 +108,12 @@ func (a *App) check(others []*App) error {
 	}
 	for _, name := range a.WebhookEvents {
 		if !slices.Contains(hookNames, name) {
-			return fmt.Errorf("webhook_events has %q: use %s", name, strings.Join(hookNames, ", "))
+			return fmt.Errorf("webhook_events has the unknown event %q: use %s", name, strings.Join(hookNames, ", "))
 		}
 	}
 	for _, origin := range a.Origins {
 		if !webURL(origin) || strings.Count(origin, "/") != 2 {
-			return fmt.Errorf("origins has %q: write a scheme and a host without a path, such as https://shop.example", origin)
+			return fmt.Errorf("origins has the invalid entry %q: write a scheme and a host without a path, such as https://shop.example", origin)
 		}
 	}
 	return nil

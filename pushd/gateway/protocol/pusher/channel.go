@@ -13,7 +13,7 @@ const (
 )
 
 // ChannelRule says in words which names are valid.
-const ChannelRule = "a channel name has 1 to 200 of the characters A-Z a-z 0-9 _ - = @ , . ;"
+const ChannelRule = "a channel name must have 1 to 200 of the characters A-Z a-z 0-9 _ - = @ , . ;"
 
 const (
 	presencePrefix = "presence-"

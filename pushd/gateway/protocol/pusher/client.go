@@ -142,7 +142,7 @@ func (c client) trigger(cmd *command) error {
 	member, joined := c.Member(group)
 	switch {
 	case !strings.HasPrefix(cmd.Event, clientPrefix) || !ValidName(cmd.Event):
-		return fmt.Errorf("unknown event: the name of a client event starts with %s and has at most %d bytes", clientPrefix, NameMax)
+		return fmt.Errorf("unknown event: the name of a client event must start with %s and have at most %d bytes", clientPrefix, NameMax)
 	case !c.app.ClientEvents:
 		return errors.New("client events are off: set client_events = true for the application")
 	case !cmd.Channel.Signed() || cmd.Channel.Encrypted():

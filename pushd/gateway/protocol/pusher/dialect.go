@@ -59,7 +59,7 @@ func (d *Dialect) Admit(r *wire.Request) (terms protocol.Admission, refusal *wir
 	case version != "5" && version != "6" && version != "7": // the SDKs for Java and .NET say 5
 		return refuse(refusedBadVersion, "this protocol version is not supported: use ?protocol=7")
 	case r.Origin != "" && len(app.Origins) > 0 && !slices.Contains(app.Origins, r.Origin):
-		return refuse("cross_origin", "pages of this origin may not connect: add it to the application's origins")
+		return refuse("cross_origin", "this origin is not allowed: add it to the application's origins")
 	}
 	return protocol.Admission{App: app.Name, Deadline: app.AuthTimeout}, nil
 }
@@ -73,7 +73,7 @@ func (*Dialect) Greeting(id protocol.ConnID) []byte {
 func (d *Dialect) Receive(c protocol.Client, message []byte) {
 	app := d.Apps.ByName(c.App())
 	if app == nil {
-		c.Close(push.CloseAuth, "its application is no longer configured")
+		c.Close(push.CloseAuth, "the connection's application is no longer configured")
 		return
 	}
 	cmd, err := parseCommand(message)

@@ -67,7 +67,7 @@ func TestParseApps(t *testing.T) {
 	f("id = '1'", "table")
 	f("[shop]\nsecrets = ["+secret+"]", "line 2")
 	f("[shop]\nsecrets = '"+secret+"'", "line 2")
-	f(shopApp+"secret = 'x'", "shop.secret is not a setting")
+	f(shopApp+"secret = 'x'", "unknown setting shop.secret")
 	f(strings.Replace(shopApp, "shop", "other", 1), "add --app other")
 	f(shopApp+strings.Replace(shopApp, "shop", "chat", 1), "same id or key")
 	f(strings.Replace(shopApp, "'k'", "'a/b'", 1), "id and key")

@@ -118,6 +118,6 @@ func (h *Heartbeat) Judge(slot uint32, c *conn.Conn) {
 	delete(h.doubted, slot)
 	mute := c.Protocol().Duplex && c.Asked != 0 && int32(h.LastSeen[slot]-since) <= 0
 	if ok && c.State == conn.StateOpen && (mute || h.Unacknowledged(c, h.Knobs.ProbeTimeout.Get()/2)) {
-		h.out.End(slot, output.Abort, push.CloseHeartbeat, "no sign of life when its user wanted another connection")
+		h.out.End(slot, output.Abort, push.CloseHeartbeat, "no response to the liveness probe sent when its user opened another connection")
 	}
 }

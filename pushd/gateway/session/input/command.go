@@ -103,7 +103,7 @@ func (s *Commands) execute(slot uint32, c *conn.Conn, cmd *protocol.Command, los
 	case protocol.CmdUp:
 		if s.Uplink == nil || s.HasUplink != nil && !s.HasUplink() {
 			s.Totals.UplinkNone++
-			return "no_uplink", errors.New("this node has no back end for uplink data")
+			return "no_uplink", errors.New("no back end is configured for client messages on this node")
 		}
 		return s.up(slot, c, cmd)
 	}
@@ -139,7 +139,7 @@ func (s *Commands) up(slot uint32, c *conn.Conn, cmd *protocol.Command) (code st
 		users = slices.DeleteFunc(users, func(u string) bool { return s.Apps.Of(u) != a }) // no business of its back end
 		if a != nil {
 			if !a.Up.Open(s.Loop.Now()) {
-				return "busy", fmt.Errorf("clients of this application send more than %s allows: try again later", a.Up.Max.Name())
+				return "busy", fmt.Errorf("clients of this application are sending faster than %s allows: try again later", a.Up.Max.Name())
 			}
 			a.Up.Take()
 		}

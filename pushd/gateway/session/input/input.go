@@ -165,7 +165,7 @@ func (in *Reader) hold(slot uint32, n int) (slab.Ref, bool) {
 			return r, true
 		}
 	}
-	in.out.End(slot, output.Abort, push.CloseMemory, "conns.buffer_bytes_max is used up")
+	in.out.End(slot, output.Abort, push.CloseMemory, "the limit conns.buffer_bytes_max was reached")
 	return 0, false
 }
 

@@ -27,7 +27,7 @@ func (m *Set) join(slot uint32, c *conn.Conn, cmd *protocol.Command, usual rooms
 		if pass, err = m.passOf(slot, c, group, cmd.Token); needsKeys(err) {
 			return string(auth.CodeKeys), err
 		} else if err != nil {
-			return "forbidden", fmt.Errorf("the subscription token is refused: %w", err)
+			return "forbidden", fmt.Errorf("the subscription token was rejected: %w", err)
 		}
 	}
 	switch {
@@ -43,7 +43,7 @@ func (m *Set) join(slot uint32, c *conn.Conn, cmd *protocol.Command, usual rooms
 		return "no_presence", fmt.Errorf("group %q has no member list: the node's --presence-groups must include it", group)
 	}
 	if cmd.Public && m.Router.InReserve(group) { // or anybody could keep all applications from creating groups
-		return "group", errors.New("the node has too many groups for a further public one; raise the knob groups.max")
+		return "group", errors.New("the node has too many groups to create another public group; raise the knob groups.max")
 	}
 	fresh, err := m.add(slot, c, group, origin)
 	switch {
@@ -82,7 +82,7 @@ func needsKeys(err error) bool {
 // passOf checks a subscription token.
 func (m *Set) passOf(slot uint32, c *conn.Conn, group, token string) (*protocol.Pass, error) {
 	if m.Rooms.VerifySubscription == nil {
-		return nil, errors.New("this node has no keys for tokens; join without one")
+		return nil, errors.New("this node has no keys to verify tokens; join without a token")
 	}
 	s, err := m.Rooms.VerifySubscription(token, 0)
 	if needsKeys(err) {
@@ -93,11 +93,11 @@ func (m *Set) passOf(slot uint32, c *conn.Conn, group, token string) (*protocol.
 	case err != nil:
 		return nil, err
 	case s.Group != group:
-		return nil, errors.New("its join claim names another group")
+		return nil, errors.New("its \"join\" claim names another group")
 	case !slices.Contains(m.Router.Users(h, c.Users), s.User):
-		return nil, errors.New("its for claim names no user of this connection")
+		return nil, errors.New("its \"for\" claim does not name a user of this connection")
 	case s.Conn != "" && s.Conn != push.ConnID{Epoch: m.Epoch, Handle: h}.String():
-		return nil, errors.New("its conn claim names another connection")
+		return nil, errors.New("its \"conn\" claim names another connection")
 	}
 	return &protocol.Pass{Member: cmp.Or(s.Member, s.User), Info: cmp.Or(s.Info, m.infoOf(slot, cmp.Or(s.Member, s.User))), Publish: s.Publish, User: s.User}, nil
 }

@@ -267,7 +267,7 @@ func (o *Writer) stalled(slot uint32, c *conn.Conn) {
 	o.Totals.WouldWait++
 	c.Set(conn.FlagBlocked)
 	if c.Is(conn.FlagTraced) {
-		o.trace.Event(slot, c, pushdapi.TraceEvent{Event: "stall", Note: "the socket takes no more"})
+		o.trace.Event(slot, c, pushdapi.TraceEvent{Event: "stall", Note: "the socket's send buffer is full"})
 	}
 }
 
@@ -348,7 +348,7 @@ func (o *Writer) Event(slot uint32, c *conn.Conn, e protocol.Event) {
 func (o *Writer) QueueControl(slot uint32, c *conn.Conn, b []byte) {
 	need := int(c.CtlLen) + len(b)
 	if int64(need) > o.Knobs.ControlMax.Get() {
-		o.End(slot, Abort, push.CloseControl, "control frames unread")
+		o.End(slot, Abort, push.CloseControl, "too many unread control frames")
 		return
 	}
 	if c.Ctl == 0 || o.Buffers.Size(c.Ctl) < need {

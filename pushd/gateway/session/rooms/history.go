@@ -66,7 +66,7 @@ func (s *Set) History(slot uint32, cmd *protocol.Command) (code string, err erro
 	case s.Look == nil || !s.Inbox.Keeps():
 		return "no_inbox", errors.New("the fleet has no message store; start a node with --inbox 1")
 	case own >= readsPerConn || len(s.reads) >= readsPerLoop:
-		return "busy", errors.New("too many history requests are under way: try again")
+		return "busy", errors.New("too many history requests are in progress: try again")
 	}
 	s.reads = append(s.reads, r)
 	ask := store.Ask{To: r.group, Group: true, After: cmd.After, First: cmd.After == 0}
@@ -106,7 +106,7 @@ func (s *Set) answer(r *read, got *store.Batch) {
 			return
 		}
 	}
-	s.out.Event(r.to.Slot(), c, protocol.Refused{Ref: r.ref, Code: "busy", Message: "the store did not answer, or the connection's queue is full: try again"})
+	s.out.Event(r.to.Slot(), c, protocol.Refused{Ref: r.ref, Code: "busy", Message: "the store did not respond, or the connection's queue is full: try again"})
 }
 
 // page returns the tail of a frame with as many messages as fit into a size, but at least one.

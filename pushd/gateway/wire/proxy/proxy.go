@@ -25,7 +25,7 @@ const (
 )
 
 // ErrMissing says that the input does not begin with a PROXY header.
-var ErrMissing = errors.New("no PROXY header: let the load balancer send one (send-proxy), or remove its address from the trusted proxies")
+var ErrMissing = errors.New("no PROXY header: configure the load balancer to send one (send-proxy), or remove its address from the trusted proxies")
 
 // Parse reads one header at the start of b and the n bytes that it takes up.
 // n = 0 without an error means that b holds only a part of a header. The
@@ -73,7 +73,7 @@ func parse1(b []byte) (src, dst netip.AddrPort, n int, err error) {
 	src, ok1 := endpoint(f[2], f[4], f[1] == "TCP4")
 	dst, ok2 := endpoint(f[3], f[5], f[1] == "TCP4")
 	if !ok1 || !ok2 {
-		return netip.AddrPort{}, netip.AddrPort{}, 0, fmt.Errorf("PROXY v1 line %q: not %s addresses and ports without leading zeros", line, f[1])
+		return netip.AddrPort{}, netip.AddrPort{}, 0, fmt.Errorf("PROXY v1 line %q: expected %s addresses and ports without leading zeros", line, f[1])
 	}
 	return src, dst, end + 1, nil
 }
@@ -120,7 +120,7 @@ func parse2(b []byte) (src, dst netip.AddrPort, n int, err error) {
 	}
 	n = fixed2 + int(binary.BigEndian.Uint16(b[14:]))
 	if n > HeaderMax {
-		return src, dst, 0, fmt.Errorf("PROXY v2 header of %d bytes: at most %d are taken; let the load balancer send fewer TLVs", n, HeaderMax)
+		return src, dst, 0, fmt.Errorf("PROXY v2 header of %d bytes exceeds the limit of %d; configure the load balancer to send fewer TLVs", n, HeaderMax)
 	}
 	if len(b) < n {
 		return src, dst, 0, nil

@@ -260,12 +260,12 @@ var (
 	errUnmasked   = protocol("frame from the client is not masked")
 	errControlFin = protocol("control frame is fragmented")
 	errControlLen = protocol("control frame is longer than 125 bytes")
-	errNested     = protocol("new message before the end of a fragmented one")
-	errNothing    = protocol("continuation without a message to continue")
+	errNested     = protocol("new message before the end of a fragmented message")
+	errNothing    = protocol("continuation frame without a preceding fragment")
 	errMinimal    = protocol("payload length is not in its shortest form")
 	errSign       = protocol("payload length has its highest bit set")
-	errCloseLen   = protocol("close payload of one byte")
-	errCloseCode  = protocol("close code that must not be sent")
+	errCloseLen   = protocol("close payload is only one byte long")
+	errCloseCode  = protocol("invalid close code")
 
 	errUTF8      = &Error{push.CloseUTF8, "text message is not UTF-8"}
 	errCloseUTF8 = &Error{push.CloseUTF8, "close reason is not UTF-8"}
