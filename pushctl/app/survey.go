@@ -276,7 +276,7 @@ func (o *Options) AskNode(ctx context.Context, c *pushdapi.Client) health.Node {
 	refusal, refused := errors.AsType[*pushdapi.Error](err)
 	n.Err, n.Alive = Cause(err), refused && refusal.Status < http.StatusInternalServerError || errors.Is(err, os.ErrPermission) || isTLS(err)
 	if refused && refusal.Status == http.StatusUnauthorized && !c.SendsToken() {
-		n.Err = "no token was given; pass one with --token-file or PUSHCTL_TOKEN (the role read is enough)"
+		n.Err = "no token was given; pass one with --token-file or PUSHCTL_TOKEN (the read role is enough)"
 	}
 	if errors.Is(err, errNoAPI) {
 		n.Err, n.Alive = errNoAPI.Error(), true

@@ -34,7 +34,7 @@ func benchFlood(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "flood", Usage: "open many connections and keep them open",
 		UsageText: "pushctl bench flood [--conns N] [--for TIME]",
-		Description: `Prints the plan first, and refuses to start if the machine's limits are too low. Then prints {connected, closed, received} every second.
+		Description: `Prints the required resources first, and refuses to start if the machine's limits are too low. Then prints {connected, closed, received} every second.
 
   pushctl bench flood --conns 15000 --ramp 2000/s --profile fast,slow=1%,stalled=0.5% --for 60s`,
 		Flags: app.Flags(clientFlags(10_000), reportFlag(""),
@@ -81,7 +81,7 @@ func benchSoak(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "soak", Usage: "load the node with connections and messages",
 		UsageText: "pushctl bench soak [--conns N] [--rate R] [--for TIME]",
-		Description: `With --report NAME it writes NAME.json, NAME.html and NAME.png. --rate max publishes as fast as the clients receive the messages, and reports the node's deliveries per CPU-second.
+		Description: `With --report NAME, the command writes NAME.json, NAME.html and NAME.png. --rate max publishes as fast as the clients receive the messages, and reports the node's deliveries per CPU-second.
 
   pushctl bench soak --conns 10000 --rate 1000/s --for 60s
   pushctl bench soak --rate max --for 10s`,

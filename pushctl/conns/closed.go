@@ -16,7 +16,7 @@ import (
 // Closed lists connections that are gone.
 func Closed(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "closed", Category: "look", Usage: "list closed connections and the reasons",
+		Name: "closed", Category: "inspect", Usage: "list closed connections and the reasons",
 		UsageText: "pushctl closed [--reason REASON] [-n N]",
 		Description: `The node keeps the most recent connections for each close reason, so that normal disconnects do not displace slow clients from the list. LEFT is the number of messages that were still queued.
 

@@ -13,7 +13,7 @@ import (
 func Conn(e *app.Env) *cli.Command {
 	every := &app.Seconds{}
 	return &cli.Command{
-		Name: "conn", Category: "look", Usage: "show one connection, why it is slow and what to try",
+		Name: "conn", Category: "inspect", Usage: "show a connection's details and diagnose its delays",
 		UsageText: "pushctl conn ID [-w [SECONDS]]",
 		Description: `ID is the connection ID that top prints; with several nodes, use NODE/ID. The node reads the TCP statistics of this socket. The last sentence names the cause of a slow connection: a client that does not read, the network, the publisher or the node.
 

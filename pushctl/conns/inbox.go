@@ -14,7 +14,7 @@ import (
 // Inbox tells what is stored for users who have not had it.
 func Inbox(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "inbox", Category: "look", Usage: "list the backlogs of stored messages, for all users or one",
+		Name: "inbox", Category: "inspect", Usage: "list the backlogs of stored messages, for all users or one",
 		UsageText: "pushctl inbox [-n N]\npushctl inbox [--user] USER\npushctl inbox migrate",
 		Description: `Stored messages wait until a client acknowledges them. TRIES counts the deliveries without an acknowledgement. After inbox.tries_max deliveries, the messages are PARKED and are not sent again. Any node can report on the whole fleet.
 

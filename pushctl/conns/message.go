@@ -21,7 +21,7 @@ import (
 func Message(e *app.Env) *cli.Command {
 	since := &app.Span{}
 	return &cli.Command{
-		Name: "message", Category: "look", Usage: "show what happened to a message",
+		Name: "message", Category: "inspect", Usage: "show what happened to a message",
 		UsageText: "pushctl message ID [--user USER] [--since TIME] [-n N]",
 		Description: `ID is the id that the publisher gave the message. Each node keeps a history without payloads, up to history.bytes_max. Any node can search the histories of the whole fleet. The exit status is 1 if no node has a record of the message. It is 3 if a node did not respond or keeps no history, or if delivery is uncertain and a node's history starts after the message was sent.
 

@@ -17,7 +17,7 @@ import (
 func Stats(e *app.Env) *cli.Command {
 	every := &app.Seconds{}
 	return &cli.Command{
-		Name: "stats", Category: "look", Usage: "show a node's key metrics over 1, 10 and 100 s",
+		Name: "stats", Category: "inspect", Usage: "show a node's key metrics over 1, 10 and 100 s",
 		UsageText: "pushctl stats [-w [SECONDS]]",
 		Description: `Rates are moving averages over 1, 10 and 100 s. The rates marked "+" count accepted connections, and the line "closed" counts closed connections. With several nodes, each node has its own block, and one line sums up the fleet. If something is wrong, the last line suggests what to check next.
 

@@ -15,7 +15,7 @@ import (
 func Top(e *app.Env) *cli.Command {
 	every := &app.Seconds{}
 	return &cli.Command{
-		Name: "top", Category: "look", Usage: "list the slowest connections",
+		Name: "top", Category: "inspect", Usage: "list the slowest connections",
 		UsageText: "pushctl top [--by COLUMN] [--window S] [--where EXPR] [-n N] [-w [SECONDS]]\n" +
 			"pushctl top --pid P|--unit NAME [--port N,…] [--by COLUMN] [-n N] [-w]\n" +
 			"pushctl top tokens|groups|users|apps|addresses|refusals",

@@ -21,7 +21,7 @@ import (
 // Trace follows one user's messages.
 func Trace(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "trace", Category: "look", Usage: "trace one user's messages live",
+		Name: "trace", Category: "inspect", Usage: "trace one user's messages live",
 		UsageText: "pushctl trace USER [--for TIME]",
 		Description: `Shows each message that is queued, written or dropped, and each connection that opens, stalls or closes. In a fleet, it also shows where a message was published and where it arrived, with the time on each node's own clock. "lost" means that the trace could not keep up; the node never slows down for a trace.
 

@@ -14,7 +14,7 @@ import (
 func User(e *app.Env) *cli.Command {
 	every, since := &app.Seconds{}, &app.Span{}
 	return &cli.Command{
-		Name: "user", Category: "look", Usage: "show a user's connections, backlog and history",
+		Name: "user", Category: "inspect", Usage: "show a user's connections, backlog and history",
 		UsageText: "pushctl user USER [--since TIME [-n N]] [-w [SECONDS]]",
 		Description: `Any node can report on the whole fleet. SINCE is how long a connection has been open. WAIT is how long a message sent now would wait. For a user without a connection, the command counts the stored messages and lists the groups that the user follows (durable subscriptions).
 

@@ -22,7 +22,7 @@ func profiles() []string {
 // Pprof fetches profiles.
 func Pprof(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "pprof", Category: "inside", Usage: "fetch a pprof profile from a node",
+		Name: "pprof", Category: "profile", Usage: "fetch a pprof profile from a node",
 		UsageText: "pushctl pprof [KIND] [--seconds N] [-f FILE]",
 		Description: `KIND is heap, goroutine, profile (CPU; the default), mutex, block, allocs or trace. Open the file with go tool pprof or go tool trace.
 

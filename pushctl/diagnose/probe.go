@@ -19,9 +19,9 @@ import (
 // Probe looks into a running process.
 func Probe(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "probe", Category: "inside", Usage: "inspect a running Go process with eBPF",
+		Name: "probe", Category: "profile", Usage: "inspect a running Go process with eBPF",
 		UsageText:   "pushctl probe COMMAND",
-		Description: "Needs root, or the capabilities that probe check lists. Works on any " + probe.Releases() + " program on this host, stripped or not, without restarting it. All breakpoints are removed when the probe ends, even if it is killed. With --node, it probes that node's process. If the node is on another host, pushctl prints the command to run there.\n\n  pushctl probe check\n  pushctl probe lock --pid 4711\n  pushctl probe gc --node /run/pushd/admin.sock",
+		Description: "Probes require root, or the capabilities that probe check lists. They work on any " + probe.Releases() + " program on this host, stripped or not, without restarting it. All breakpoints are removed when the probe ends, even if it is killed. With --node, it probes that node's process. If the node is on another host, pushctl prints the command to run there.\n\n  pushctl probe check\n  pushctl probe lock --pid 4711\n  pushctl probe gc --node /run/pushd/admin.sock",
 		Subcommands: []*cli.Command{probeLockCommand(e), probeGCCommand(e), probeCPUCommand(e), probeSchedCommand(e), probeNetCommand(e), probeCheckCommand(e)},
 	}
 }

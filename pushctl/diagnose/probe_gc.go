@@ -15,7 +15,7 @@ import (
 
 func probeGCCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "gc", Usage: "show each garbage collection: pauses, marking, heap",
+		Name: "gc", Usage: "show the pauses and heap size of each GC cycle",
 		UsageText: "pushctl probe gc --pid N [--duration TIME] [--assist] [--hist]",
 		Description: `Pauses are measured with the runtime's own timestamps, so they match the process's own statistics. For a node, the last line compares the probe's results with those statistics, and each cycle is shown with the message and scheduler latency that the node recorded in the same second. --assist shows where goroutines had to help with marking before they could allocate. --pprof and --flame need --assist, because stacks are recorded only for assists.
 

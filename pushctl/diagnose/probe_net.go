@@ -25,7 +25,7 @@ func probeNetCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "net", Usage: "show refused connections, packet loss and unread data",
 		UsageText: "pushctl probe net --pid N [--interval TIME] [--top N] [--peer ADDR:PORT]",
-		Description: `Shows connections that were rejected because a listen queue was full, retransmitted segments, and connections that wait for their peer's receive window, worst first. Counting starts with the probe, even for older connections. Works on any process, in any network namespace. WINDOW is the share of time in which the peer's receive window blocked sending. NOW is the current state: full (data waits for the window), shut (the window is zero), no answer (retransmissions are not acknowledged) or closed.
+		Description: `Shows connections that were rejected because a listen queue was full, retransmitted segments, and connections that wait for their peer's receive window, worst first. Counting starts with the probe, even for older connections. The probe works on any process, in any network namespace. WINDOW is the share of time in which the peer's receive window blocked sending. NOW is the current state: full (data waits for the window), shut (the window is zero), no answer (retransmissions are not acknowledged) or closed.
 
   pushctl probe net --pid 4711
   pushctl probe net --pid 4711 --interval 1s --duration 1m

@@ -35,7 +35,7 @@ const whyMax = 32
 // Why says who holds a connection back.
 func Why(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "why", Category: "look", Usage: "find the cause of a slow connection",
+		Name: "why", Category: "inspect", Usage: "find the cause of a slow connection",
 		UsageText: "pushctl why ID|USER [--for TIME] [--no-probe]\npushctl why --pid P|--unit NAME [PEER] [--port N,…] [--for TIME]",
 		Description: `The node watches the connection for a few seconds. If the node runs on this host and pushctl has permission, pushctl also probes the node's locks, garbage collector and run queue. The result ranks the possible causes with their evidence, or says that the evidence is inconclusive. For a user, it explains all connections, worst first.
 

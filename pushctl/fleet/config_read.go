@@ -59,7 +59,7 @@ func configDiffCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "diff", Usage: "compare an item with files or with another version",
 		UsageText: "pushctl config diff ITEM [FILE…] [--to VERSION] [--on SCOPE]",
-		Description: `With files, it shows what pushctl config set would change, and needs the role admin. With --to, it compares the current version with a version from pushctl config history. Otherwise it shows the item's last change. A line whose secret differs is shown as removed and added.
+		Description: `With files, it shows what pushctl config set would change, and requires the admin role. With --to, it compares the current version with a version from pushctl config history. Otherwise it shows the item's last change. A line whose secret differs is shown as removed and added.
 
   pushctl config diff apps apps.toml
   pushctl config diff certificates`,

@@ -31,7 +31,7 @@ func keeperTokensCommand(e *app.Env) *cli.Command {
 		Subcommands: []*cli.Command{
 			{Name: "list", Usage: "list all tokens", UsageText: "pushctl keeper tokens list", Description: "  pushctl keeper tokens list", Action: show},
 			{Name: "add", Usage: "create a token and print its secret once", UsageText: "pushctl keeper tokens add NAME --role ROLE [--for TIME]\npushctl keeper tokens add NAME --role publish [--only CALL] [--users NAME]",
-				Description: `A token with the role publish can be restricted to certain calls, and to users and groups by name or prefix. It then cannot reach any other user or group. For a node without keepers (--keeper off), --to adds the token to the file that pushd --api-tokens-file reads.
+				Description: `A token with the publish role can be restricted to certain calls, and to users and groups by name or prefix. It then cannot reach any other user or group. For a node without keepers (--keeper off), --to adds the token to the file that pushd --api-tokens-file reads.
 
   pushctl keeper tokens add maria --role operate --for 90d > token
   pushctl keeper tokens add shop --role publish --users 'shop:*' --groups news

@@ -17,7 +17,7 @@ import (
 
 func knobListCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "list", Usage: "list knobs, all or those whose name contains a word",
+		Name: "list", Usage: "list knobs, optionally filtered by name",
 		UsageText: "pushctl knob list [WORD] [--changed] [--local]",
 		Description: `VALUE is the value for the whole fleet. ELSEWHERE lists the labels, nodes and rollouts that have a different value.
 
@@ -79,7 +79,7 @@ func fleetKnobGet(f *app.Fleet, c *cli.Context) error {
 
 func knobExplainCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "explain", Usage: "explain where a node's value comes from",
+		Name: "explain", Usage: "explain where a node's knob value comes from",
 		UsageText: "pushctl knob explain NAME [--node NODE]",
 		Description: `The scopes take precedence in this order: canary, node, group, fleet. If several groups have a value, the newest value applies. Without --node, the command shows the value of each scope, or explains the only node of the fleet.
 

@@ -25,7 +25,7 @@ func knobRolloutCommand(e *app.Env) *cli.Command {
 				Description: "  pushctl knob rollout list -o wide", Action: list},
 			{Name: "status", Usage: "show one rollout and its nodes", UsageText: "pushctl knob rollout status [ID]",
 				Description: "  pushctl knob rollout status ro419", BashComplete: app.FirstWord(rolloutsInReach), Action: onRollout(e, keeperapi.RoleRead, rolloutStatus)},
-			{Name: "watch", Usage: "follow a rollout until it ends", UsageText: "pushctl knob rollout watch [ID]",
+			{Name: "watch", Usage: "show a rollout's progress until it ends", UsageText: "pushctl knob rollout watch [ID]",
 				Description:  "The exit status is 1 if the rollout does not complete.\n\n  pushctl knob rollout watch ro419",
 				BashComplete: app.FirstWord(rolloutsInReach), Action: onRollout(e, keeperapi.RoleRead, func(f *app.Fleet, c *cli.Context, id string) error { return follow(f, c.Context, id, true) })},
 			{Name: "advance", Usage: "start the next step now", UsageText: "pushctl knob rollout advance [ID] [--force] [--why TEXT]",

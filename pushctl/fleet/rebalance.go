@@ -21,7 +21,7 @@ func Rebalance(e *app.Env) *cli.Command {
 
   pushctl rebalance --dry-run
   pushctl rebalance --rate 200/s`,
-		Flags: []cli.Flag{rateFlag(), &cli.BoolFlag{Name: "dry-run", Usage: "show what would be done"}},
+		Flags: []cli.Flag{rateFlag(), &cli.BoolFlag{Name: "dry-run", Usage: "show the plan, but move no clients"}},
 		Action: e.On(0, 0, func(o *app.Options, c *cli.Context) error {
 			rate, err := readRate(c)
 			if err != nil {

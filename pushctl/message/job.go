@@ -33,7 +33,7 @@ func Job(e *app.Env) *cli.Command {
 			Action: e.On(1, 1, func(o *app.Options, c *cli.Context) error { return steerJob(o, c, state) })}
 	}
 	return &cli.Command{
-		Name: "job", Category: "by hand", Usage: "show and control rate-limited broadcasts",
+		Name: "job", Category: "messages", Usage: "show and control rate-limited broadcasts",
 		UsageText: "pushctl job [list|watch|pause|resume|cancel]",
 		Description: `pushctl broadcast --rate starts a job. Any node can report on the whole fleet. If the node that runs a job dies, another node continues the job within 15 s.
 

@@ -22,7 +22,7 @@ import (
 // Listen connects as a client.
 func Listen(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "listen", Category: "by hand", Usage: "connect as a client and print the received messages",
+		Name: "listen", Category: "messages", Usage: "connect as a client and print the received messages",
 		UsageText: "pushctl listen USER [--proto ws|sse|stream|poll] [--count N]",
 		Description: `Connects to the client listener as an application would. It answers pings, resumes after a disconnect, and follows the close codes: it exits on 4000-4099, backs off on 4100-4199, and reconnects immediately on 4200-4299. -o ndjson prints the frames unchanged.
 

@@ -42,7 +42,7 @@ func sendFlags() []cli.Flag {
 // Send sends a message to users or a group.
 func Send(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "send", Category: "by hand", Usage: "send a message to users or a group",
+		Name: "send", Category: "messages", Usage: "send a message to users or a group",
 		UsageText: "pushctl send USER… DATA\npushctl send --group GROUP DATA",
 		Description: `DATA is JSON, @FILE, or - for standard input. Data that is not JSON is sent as a string. In a fleet, the node forwards the message to the other nodes.
 
@@ -77,7 +77,7 @@ func Send(e *app.Env) *cli.Command {
 // Broadcast sends a message to everyone.
 func Broadcast(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "broadcast", Category: "by hand", Usage: "send a message to all clients",
+		Name: "broadcast", Category: "messages", Usage: "send a message to all clients",
 		UsageText: "pushctl broadcast DATA [--group GROUP]\npushctl broadcast DATA --rate N/s [--group GROUP | --app NAME]",
 		Description: `DATA is JSON, @FILE, or - for standard input. With --rate, the broadcast becomes a job for the users who are connected now, and any node can continue it; see pushctl job. Jobs need a node with --inbox. For millions of users, also raise --timeout.
 

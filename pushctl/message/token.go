@@ -26,7 +26,7 @@ import (
 // Token makes an identity to try out.
 func Token(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "token", Category: "by hand", Usage: "create a client token for testing",
+		Name: "token", Category: "messages", Usage: "create a client token for testing",
 		UsageText: "pushctl token --sub USER [--join GROUP] [--for TIME] [--key FILE] [options]",
 		Description: `Signs a token with the node's shared secret, whose file must be readable here, and sets the aud and iss claims that the node requires. If the node has only public keys, use --key with the PEM private key (Ed25519, EC P-256 or RSA). --key also accepts another shared secret, and does not contact a node. VALUE is JSON or a string. Pass the printed token to pushctl listen --token.
 

@@ -26,7 +26,7 @@ const (
 // Export serves the metrics of any server.
 func Export(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "export", Category: "look", Usage: "serve Prometheus metrics for any push server",
+		Name: "export", Category: "inspect", Usage: "serve Prometheus metrics for any push server",
 		UsageText: "pushctl export --pid P|--unit NAME [--port N,…] [--listen ADDR]",
 		Description: `Samples the server's TCP sockets once a second and serves queues, rates, waits and verdicts at /metrics, without authentication. With --pid, the command fails when the process exits. With --unit it reports pushctl_server_up 0 until the unit runs again.
 

@@ -18,7 +18,7 @@ import (
 
 func recExportCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "export", Usage: "write records for other tools",
+		Name: "export", Usage: "export recorded metrics for other tools",
 		UsageText: "pushctl rec export --openmetrics|--csv|--json [-f FILE] [--from TIME] …",
 		Description: `OpenMetrics output has the raw counters with timestamps, for promtool tsdb create-blocks-from openmetrics. CSV and JSON have rates per second.
 

@@ -97,7 +97,7 @@ func recBundlesCommand(e *app.Env) *cli.Command {
 
 func recBundleCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "bundle", Usage: "fetch a bundle and unpack it",
+		Name: "bundle", Usage: "download and unpack a diagnostic bundle",
 		UsageText: "pushctl rec bundle ID [-o DIR]",
 		Description: `  pushctl rec bundle 20261128T140307
   pushctl rec bundle 20261128T140307 -o /tmp

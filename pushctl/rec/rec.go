@@ -11,7 +11,7 @@ import (
 // Rec shows what was recorded.
 func Rec(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "rec", Category: "look", Usage: "read a node's recorded metrics history",
+		Name: "rec", Category: "inspect", Usage: "read a node's recorded metrics history",
 		UsageText: "pushctl rec at|show|find|export|plot|…",
 		Description: `Every second, each node records its metrics on the kernel, the Go runtime, connections, queues and knobs. It keeps one day at 1 s resolution and two weeks at 10 s resolution. Around a slow period, it also records every 100 ms. Use --file to read the records from the disk of a node that is down.
 

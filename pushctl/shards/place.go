@@ -31,7 +31,7 @@ func placeCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "place", Usage: "move a name prefix to a shard, or pin it to a region",
 		UsageText: "pushctl shards place PREFIX [--shard NAME] [--region NAME]",
-		Description: `Copies the stored messages, acknowledgements and follows (durable subscriptions) of the users and groups with the prefix. New stored messages to these users and groups are delayed during the move. Their clients get a gap frame, and then continue with their unacknowledged messages. With --region, the nodes of that region also route the messages for these names. The prefix of an application is its name and a colon. A finished move cannot be undone; an interrupted move can be repeated. Needs the role admin.
+		Description: `Copies the stored messages, acknowledgements and follows (durable subscriptions) of the users and groups with the prefix. New stored messages to these users and groups are delayed during the move. Their clients get a gap frame, and then continue with their unacknowledged messages. With --region, the nodes of that region also route the messages for these names. The prefix of an application is its name and a colon. A finished move cannot be undone; an interrupted move can be repeated. Requires the admin role.
 
   pushctl shards place shop: --shard eu-1
   pushctl shards place eu: --region eu`,
@@ -147,7 +147,7 @@ func finish(ctx context.Context, f *app.Fleet, node *pushdapi.Client, change kee
 func cancelCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "cancel", Usage: "cancel an unfinished move of a prefix", UsageText: "pushctl shards cancel",
-		Description: "The prefix stays in the main shard, which accepts its messages again. Needs the role admin.\n\n  pushctl shards cancel",
+		Description: "The prefix stays in the main shard, which accepts its messages again. Requires the admin role.\n\n  pushctl shards cancel",
 		Action: e.OnFleet(0, 0, keeperapi.RoleAdmin, func(f *app.Fleet, c *cli.Context) error {
 			s, err := f.Placement(c.Context)
 			if err == nil && s.Moving() != nil {

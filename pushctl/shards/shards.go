@@ -90,7 +90,7 @@ func nodesOf(s *keeperapi.PlacementStatus, shard string) (nodes, regions []strin
 func addCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "add", Usage: "add a shard to the message store", UsageText: "pushctl shards add NAME",
-		Description: `First start three nodes with --shard NAME --inbox 3, or one with --shard NAME --inbox 1. The shard stays empty until a prefix is placed in it, and cannot be removed. Needs the role admin.
+		Description: `First start three nodes with --shard NAME --inbox 3, or one with --shard NAME --inbox 1. The shard stays empty until a prefix is placed in it, and cannot be removed. Requires the admin role.
 
   pushctl shards add eu-1`,
 		Action: withNodes(e, func(f *app.Fleet, c *cli.Context) error {

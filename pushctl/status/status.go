@@ -17,7 +17,7 @@ import (
 func Status(e *app.Env) *cli.Command {
 	every := &app.Seconds{}
 	return &cli.Command{
-		Name: "status", Category: "look", Usage: "show what is wrong with the fleet, and what to run next",
+		Name: "status", Category: "inspect", Usage: "show what is wrong with the fleet, and what to run next",
 		UsageText: "pushctl status [-w [SECONDS]]",
 		Description: `Queries the keepers and all registered nodes, or only the nodes given with --node. Problems come first, each with its start time, its effect and a command to run next. If the keepers are unreachable, pushctl uses the last cached node list.
 

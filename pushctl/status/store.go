@@ -13,7 +13,7 @@ import (
 func Store(e *app.Env) *cli.Command {
 	every := &app.Seconds{}
 	return &cli.Command{
-		Name: "store", Category: "look", Usage: "show, back up or restore the message store",
+		Name: "store", Category: "inspect", Usage: "show, back up or restore the message store",
 		UsageText: "pushctl store [-w [SECONDS]]\npushctl store COMMAND",
 		Description: `BEHIND is the replica's lag, in entries of the replicated log. WRITE P99 is the p99 latency of the node's own writes in the last 10 to 20 s. FSYNC is the duration of the node's latest test write. The exit code is 1 if the store has a problem, and 3 if its replicas cannot be checked.
 

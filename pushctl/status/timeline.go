@@ -20,7 +20,7 @@ const aroundSpan = 5 * time.Minute
 // Timeline lists the changes in a fleet in time order.
 func Timeline(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "timeline", Category: "look", Usage: "list what changed in the fleet, when, and who caused it",
+		Name: "timeline", Category: "inspect", Usage: "list what changed in the fleet, when, and who caused it",
 		UsageText: "pushctl timeline [--since TIME] [--until TIME | --around TIME] [--kind KIND,…]",
 		Description: `Merges the histories of all nodes and keepers with the audit log: starts, stops, upgrades, drains, knob and token changes, elections, link outages, partition moves and new certificates. Times are converted to this machine's clock.
 

@@ -73,7 +73,7 @@ const progressRecords = 5000
 func backupCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "backup", Usage: "back up messages, acknowledgements, follows and jobs", UsageText: "pushctl store backup FILE|- [--shard NAME]",
-		Description: `The store stays online during the backup. The backup contains everything that was stored before the command began, and FILE is replaced only after its checksum has been verified. The file holds the messages unencrypted, and gets mode 0600. Needs the role admin.
+		Description: `The store stays online during the backup. The backup contains everything that was stored before the command began, and FILE is replaced only after its checksum has been verified. The file holds the messages unencrypted, and gets mode 0600. Requires the admin role.
 
   pushctl store backup store.backup
   pushctl store backup - | zstd > store.backup.zst`,

@@ -18,7 +18,7 @@ import (
 func restoreCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "restore", Usage: "restore the message store from a backup", UsageText: "pushctl store restore FILE|- [--shard NAME] [--dry-run]",
-		Description: `The whole file is verified before anything changes. The store then accepts no messages until the restore has finished; clients stay connected. Unacknowledged messages, follows and jobs that are not in the backup are kept. Each client gets a gap frame, the messages that its user had not acknowledged, and then every new message. Needs the role admin.
+		Description: `The whole file is verified before anything changes. The store then accepts no messages until the restore has finished; clients stay connected. Unacknowledged messages, follows and jobs that are not in the backup are kept. Each client gets a gap frame, the messages that its user had not acknowledged, and then every new message. Requires the admin role.
 
   pushctl store restore store.backup --dry-run
   pushctl store restore store.backup`,
@@ -93,7 +93,7 @@ func restore(o *app.Options, c *cli.Context, f *backupFile, from io.Reader) erro
 func resumeCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "resume", Usage: "resume a paused store", UsageText: "pushctl store resume",
-		Description: `Cancels pushctl store shrink, or abandons a restore that did not finish. After such a restore, the store continues with the unacknowledged messages that it has, and clients get a gap frame. Needs the role admin.
+		Description: `Cancels pushctl store shrink, or abandons a restore that did not finish. After such a restore, the store continues with the unacknowledged messages that it has, and clients get a gap frame. Requires the admin role.
 
   pushctl store resume`,
 		Action: e.On(0, 0, func(o *app.Options, c *cli.Context) error {

@@ -93,9 +93,9 @@ func typedTee(t *app.Typing) (out []app.Candidate) {
 
 func teeStartCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "start", Usage: "mirror until Ctrl-C, without a verdict",
+		Name: "start", Usage: "mirror traffic until Ctrl-C, without an A/B test",
 		UsageText: "pushctl tee start --from ADDR --to ADDR [--sample SHARE] [--for TIME]",
-		Description: `Use this to inspect a shadow with pushctl top, conn, probe and the dashboards, and to change its knobs by hand.
+		Description: `Use this command to inspect a shadow with pushctl top, conn, probe and the dashboards, and to change its knobs by hand.
 
   pushctl tee start --from gw-1 --to gw-shadow --sample 1%
   pushctl tee start --from gw-1 --to gw-shadow --sample 20% --amplify 3 --for 1h`,
