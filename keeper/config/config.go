@@ -120,7 +120,7 @@ func selfKeys() []key {
 			Value: settings.Text(func(c *Config) *string { return &c.StateDir })},
 		{Name: "socket", Flag: "socket", Group: groupSelf, Arg: "PATH", Help: "unix socket for pushctl, protected by file permissions; empty = none",
 			Value: settings.Text(func(c *Config) *string { return &c.Socket })},
-		{Name: "identity_dir", Flag: "identity-dir", Group: groupSelf, Arg: "DIR", Help: "directory from pushctl init or join, in which the keeper renews its certificate and CA file",
+		{Name: "identity_dir", Flag: "identity-dir", Group: groupSelf, Arg: "DIR", Help: "directory created by pushctl init or join; the keeper keeps its certificate and CA file up to date there",
 			Value: settings.Text(func(c *Config) *string { return &c.IdentityDir })},
 	}
 }
@@ -131,7 +131,7 @@ func apiKeys() []key {
 			Value: settings.Addrs(func(c *Config) *[]string { return &c.API })},
 		{Name: "api.advertise", Flag: "api-advertise", Group: groupAPI, Arg: "HOST:PORT", Help: "address that nodes use, if different from the first --api",
 			Value: settings.Text(func(c *Config) *string { return &c.APIAdvertise })},
-		{Name: "api.tls_cert", Flag: "api-tls-cert", Group: groupAPI, Arg: "FILE", Help: "PEM certificate of the API, read again when it changes",
+		{Name: "api.tls_cert", Flag: "api-tls-cert", Group: groupAPI, Arg: "FILE", Help: "PEM certificate of the API, reloaded when it changes",
 			Value: settings.Text(func(c *Config) *string { return &c.APITLS.Cert })},
 		{Name: "api.tls_key", Flag: "api-tls-key", Group: groupAPI, Arg: "FILE", Help: "PEM private key of that certificate",
 			Value: settings.Text(func(c *Config) *string { return &c.APITLS.Key })},
@@ -146,7 +146,7 @@ func memberKeys() []key {
 			Value: settings.Text(func(c *Config) *string { return &c.RaftAdvertise })},
 		{Name: "raft.tls_ca", Flag: "raft-tls-ca", Group: groupMembers, Arg: "FILE", Help: "PEM CA certificates; every certificate that they sign is accepted as a keeper",
 			Value: settings.Text(func(c *Config) *string { return &c.RaftTLS.CA })},
-		{Name: "raft.tls_cert", Flag: "raft-tls-cert", Group: groupMembers, Arg: "FILE", Help: "PEM certificate for server and client use, read again when it changes",
+		{Name: "raft.tls_cert", Flag: "raft-tls-cert", Group: groupMembers, Arg: "FILE", Help: "PEM certificate for server and client use, reloaded when it changes",
 			Value: settings.Text(func(c *Config) *string { return &c.RaftTLS.Cert })},
 		{Name: "raft.tls_key", Flag: "raft-tls-key", Group: groupMembers, Arg: "FILE", Help: "PEM private key of that certificate",
 			Value: settings.Text(func(c *Config) *string { return &c.RaftTLS.Key })},
@@ -167,7 +167,7 @@ func clusterKeys() []key {
 			Value: settings.Int(func(c *Config) *int { return &c.BootstrapExpect })},
 		{Name: "join", Flag: "join", Group: groupCluster, Arg: "HOST:PORT", Help: "the --raft address of a keeper; repeatable; retried until this keeper is admitted",
 			Value: settings.List(func(c *Config) *[]string { return &c.Join })},
-		{Name: "elastic", Flag: "elastic", Group: groupCluster, Help: "for an orchestrator that gives all keepers the same flags: a keeper that is not among the founders in --join joins them, and a removed keeper that runs asks to be admitted again",
+		{Name: "elastic", Flag: "elastic", Group: groupCluster, Help: "for an orchestrator that gives all keepers the same flags: a keeper that is not one of the initial members in --join joins their cluster, and a removed keeper that is still running asks to rejoin",
 			Value: settings.Toggle(func(c *Config) *bool { return &c.Elastic })},
 	}
 }
@@ -279,7 +279,7 @@ const helpTail = `
 Configuration file
   --config FILE         default /etc/keeper/keeper.toml, which may be absent
 
-Each flag is also a key of the file (--state-dir is state_dir, --api is listen
+Each flag is also a key in the file (--state-dir is state_dir, --api is listen
 in [api], --raft-tls-ca is tls_ca in [raft]) and an environment variable
 (KEEPER_STATE_DIR; lists with commas). Flags override the environment, and the
 environment overrides the file.

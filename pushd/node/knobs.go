@@ -73,12 +73,12 @@ func newKnobs(connsMax int64) knobs {
 			Help: "Memory limit for the messages in all queues and replay buffers of this node; beyond this limit new messages are dropped with reason memory."},
 			512<<20, 1<<20, messageSpace),
 		history: r.Bytes(knob.Spec{Name: "history.bytes_max", Risk: knob.Low,
-			Help: "Memory for the history of messages that pushctl message and pushctl user --since search. It is used only as it fills; 0 turns the history off."},
+			Help: "Memory for the history of messages that pushctl message and pushctl user --since search. The memory is allocated as the history grows; 0 turns the history off."},
 			16<<20, 0, history.BytesMax),
 		closed: r.Int(knob.Spec{Name: "stats.closed_max", Unit: "connections", Risk: knob.Low, Acts: knob.Restart,
 			Help: "Closed connections remembered per reason, for pushctl closed."}, 1024, 16, 65536),
 		drain: r.Duration(knob.Spec{Name: "drain.window", Risk: knob.Medium,
-			Help: "Time over which a stopping node spreads the closing of its connections. During a drain, each client has this long to leave."}, 5*time.Second, 0, 10*time.Minute),
+			Help: "A stopping node closes its connections gradually over this time. During a drain, each client has this long to leave."}, 5*time.Second, 0, 10*time.Minute),
 	}
 }
 

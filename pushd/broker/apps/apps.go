@@ -130,7 +130,7 @@ func declare(r *knob.Registry, name string, id uint8) *App {
 		ConnsMax:   r.Int(spec("conns_max", "connections", "Maximum connections of the application on one node; more are refused with 429 and reason app_full."), 0, 0, 1<<24),
 		QueueBytes: r.Bytes(spec("queue_bytes_max", "", "Maximum bytes queued for one of the application's connections, if lower than queue.bytes_max."), 0, 0, 1<<30),
 		Publish:    Pace{Max: r.Int(spec("publish_rate_max", "messages/s", "Maximum messages per second that a node accepts for the application's users and groups, with a burst of the same size; more are refused with 429 app_rate."), 0, 0, 100_000_000)},
-		Up:         Pace{Max: r.Int(spec("up_rate_max", "messages/s", "Maximum up messages per second from all of the application's clients on one node; more get the error busy."), 0, 0, 100_000_000)},
+		Up:         Pace{Max: r.Int(spec("up_rate_max", "messages/s", "Maximum client-to-server (up) messages per second from all of the application's clients on one node; further messages are refused with the error busy."), 0, 0, 100_000_000)},
 	}
 }
 

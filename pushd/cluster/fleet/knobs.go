@@ -19,13 +19,13 @@ type Knobs struct {
 // NewKnobs declares them.
 func NewKnobs(r *knob.Registry) Knobs {
 	r.Int(knob.Spec{Name: "fleet.names_max", Unit: "names", Risk: knob.Low, Acts: knob.Restart,
-		Help: "Has no effect since release 0.3.0, in which owners replaced the cache of locations. It is still accepted."}, 1<<20, 1<<10, 1<<28)
+		Help: "Has no effect since release 0.3.0, which replaced the location cache with owner nodes. The knob is still accepted for compatibility."}, 1<<20, 1<<10, 1<<28)
 	return Knobs{
 		Bytes: r.Bytes(knob.Spec{Name: "link.bytes_max", Risk: knob.Medium,
 			Help: "Size of the queue to each other node. When the queue is full, publishers wait for publish.queue_wait, and then messages are dropped with reason link_full."},
 			16<<20, 1<<20, 4<<30),
 		Silence: r.Duration(knob.Spec{Name: "link.silence_max", Risk: knob.Medium,
-			Help: "How long another node may be silent before the messages queued for it are dropped with reason unreachable."},
+			Help: "How long another node may be unresponsive before the messages queued for it are dropped with reason unreachable."},
 			3*time.Second, time.Second, time.Minute),
 	}
 }

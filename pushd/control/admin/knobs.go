@@ -26,7 +26,7 @@ func NewKnobs(r *knob.Registry) Knobs {
 		Traces: r.Int(knob.Spec{Name: "admin.traces_max", Unit: "traces", Risk: knob.Low,
 			Help: "Maximum concurrent traces; more are refused as busy."}, 16, 1, 1024),
 		Watches: r.Int(knob.Spec{Name: "admin.watches_max", Unit: "connections", Risk: knob.Low,
-			Help: "Maximum connections that pushctl why can watch at the same time; more are refused as busy. Each is sampled 40 times a second."},
+			Help: "Maximum connections that pushctl why can watch at the same time; more are refused as busy. Each connection is sampled 40 times a second."},
 			64, 1, 1024),
 		Timeout: r.Duration(knob.Spec{Name: "admin.timeout", Risk: knob.Low,
 			Help: "Timeout of an admin request, and of a trace whose reader has stopped reading."},

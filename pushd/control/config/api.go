@@ -51,7 +51,7 @@ func apiKeys() []key {
 			Value: settings.Addr(func(c *Config) *string { return &c.API.Listen })},
 		{Name: "api.advertise", Flag: "api-advertise", Group: groupAPI, Arg: "HOST:PORT", Help: "address that other machines use, if different from --api; the certificate must contain this name",
 			Value: settings.Text(func(c *Config) *string { return &c.API.Advertise })},
-		{Name: "api.tls_cert", Flag: "api-tls-cert", Group: groupAPI, Arg: "FILE", Help: "PEM certificate of the API, read again when it changes",
+		{Name: "api.tls_cert", Flag: "api-tls-cert", Group: groupAPI, Arg: "FILE", Help: "PEM certificate of the API, reloaded when it changes",
 			Value: settings.Text(func(c *Config) *string { return &c.API.Cert })},
 		{Name: "api.tls_key", Flag: "api-tls-key", Group: groupAPI, Arg: "FILE", Help: "PEM private key of that certificate",
 			Value: settings.Text(func(c *Config) *string { return &c.API.Key })},

@@ -55,15 +55,15 @@ func (c *Config) StandsAlone() bool {
 
 func fleetKeys() []key {
 	return []key{
-		{Name: "fleet", Flag: "fleet", Group: groupFleet, Arg: "IP:PORT", Help: "address for other nodes; defaults to port 7405 on the address that routes to the keepers, or with a warning to a port from 7500 if 7405 is taken; off: do not join a fleet",
+		{Name: "fleet", Flag: "fleet", Group: groupFleet, Arg: "IP:PORT", Help: "address for other nodes; defaults to port 7405 on the address that routes to the keepers, or, with a warning, to a port from 7500 upwards if 7405 is in use; off: do not join a fleet",
 			Value: settings.Text(func(c *Config) *string { return &c.Fleet.Listen })},
-		{Name: "fleet_advertise", Flag: "fleet-advertise", Group: groupFleet, Arg: "HOST[:PORT]", Help: "address that other nodes use, if different from --fleet, as behind NAT; without --fleet the node then listens on all interfaces",
+		{Name: "fleet_advertise", Flag: "fleet-advertise", Group: groupFleet, Arg: "HOST[:PORT]", Help: "address that other nodes use, if different from --fleet, for example behind NAT; without --fleet the node then listens on all interfaces",
 			Value: settings.Text(func(c *Config) *string { return &c.Fleet.Advertise })},
 		{Name: "fleet_replica", Flag: "fleet-replica", Group: groupFleet, Arg: "IP:PORT", Help: "address for the other replicas of the store; defaults to port 7406 on the IP address of --fleet",
 			Value: settings.Text(func(c *Config) *string { return &c.Fleet.Replica })},
 		{Name: "fleet_replica_advertise", Flag: "fleet-replica-advertise", Group: groupFleet, Arg: "HOST[:PORT]", Help: "address that the other replicas use; defaults to the host of --fleet-advertise",
 			Value: settings.Text(func(c *Config) *string { return &c.Fleet.ReplicaAdvertise })},
-		{Name: "nats", Flag: "nats", Group: groupFleet, Arg: "URL", Help: "external NATS for traffic between nodes and for stored messages, as nats://USER:PASSWORD@HOST:4222, comma-separated; by default pushd embeds one",
+		{Name: "nats", Flag: "nats", Group: groupFleet, Arg: "URL", Help: "external NATS for traffic between nodes and for stored messages, as nats://USER:PASSWORD@HOST:4222, comma-separated; by default pushd embeds a NATS server",
 			Value: settings.Text(func(c *Config) *string { return &c.Fleet.NATS })},
 		{Name: "nats_creds", Flag: "nats-creds", Group: groupFleet, Arg: "FILE", Help: "credentials file (JWT and seed) for the external NATS, read for each connection",
 			Value: settings.Text(func(c *Config) *string { return &c.Fleet.NATSCredentials })},
@@ -73,13 +73,13 @@ func fleetKeys() []key {
 			Value: settings.Text(func(c *Config) *string { return &c.Fleet.NATSCert })},
 		{Name: "nats_tls_key", Flag: "nats-tls-key", Group: groupFleet, Arg: "FILE", Help: "PEM private key of that certificate",
 			Value: settings.Text(func(c *Config) *string { return &c.Fleet.NATSKey })},
-		{Name: "fleet_name", Flag: "fleet-name", Group: groupFleet, Arg: "NAME", Help: "name by which this fleet owns its stored messages on an external NATS; needed if the state of all keepers and nodes can be lost at once",
+		{Name: "fleet_name", Flag: "fleet-name", Group: groupFleet, Arg: "NAME", Help: "name that identifies this fleet's stored messages on an external NATS; needed if all keepers and nodes can lose their state at the same time",
 			Value: settings.Text(func(c *Config) *string { return &c.Fleet.Name })},
-		{Name: "inbox", Flag: "inbox", Group: groupFleet, Arg: "N", Help: "store messages of the class stored on this node: 1 as the only replica, 3 as one of three replicas; 0: no replica here",
+		{Name: "inbox", Flag: "inbox", Group: groupFleet, Arg: "N", Help: "keep a replica of the offline message store on this node: 1 for the only replica, 3 for one of three replicas, 0 for no replica",
 			Value: settings.Int(func(c *Config) *int { return &c.Fleet.Inbox })},
 		{Name: "shard", Flag: "shard", Group: groupFleet, Arg: "NAME", Help: "store shard of this node's replica, for pushctl shards add; needs --inbox; defaults to the main shard",
 			Value: settings.Text(func(c *Config) *string { return &c.Fleet.Shard })},
-		{Name: "inbox_sync", Flag: "inbox-sync", Group: groupFleet, Arg: "DURATION", Help: "how often stored messages are synced to disk, which is the most that a power failure loses; 0s syncs before each response, and is the default with --inbox 3",
+		{Name: "inbox_sync", Flag: "inbox-sync", Group: groupFleet, Arg: "DURATION", Help: "how often stored messages are synced to disk, which limits the data that a power failure can lose; 0s syncs before each response, and is the default with --inbox 3",
 			Value: settings.Duration(func(c *Config) *time.Duration { return &c.Fleet.Sync }).Shown(func(c *Config) string { return c.InboxSync().String() })},
 	}
 }

@@ -35,9 +35,9 @@ func clientKeys() []key {
 			Value: settings.Addrs(func(c *Config) *[]string { return &c.ListenProxy })},
 		{Name: "advertise", Flag: "advertise", Group: groupClients, Arg: "URL", Help: "public URL of this node, such as https://gw-1.example, for GET /v1/dispatch and drain frames; repeatable",
 			Value: settings.List(func(c *Config) *[]string { return &c.Advertise })},
-		{Name: "share_port", Flag: "share-port", Group: groupClients, Arg: "", Help: "let other pushd processes of the same user share the client addresses, each with a part of the connections. Processes with the same keepers form a fleet, so you can publish to any of them",
+		{Name: "share_port", Flag: "share-port", Group: groupClients, Arg: "", Help: "let other pushd processes of the same user share the client addresses, each taking a share of the connections. Processes with the same keepers form a fleet, so you can publish to any of them",
 			Value: settings.Toggle(func(c *Config) *bool { return &c.SharePort })},
-		{Name: "proxy_trusted", Flag: "proxy-trusted", Group: groupClients, Arg: "CIDR", Help: "proxies that may name the client's address, by a PROXY header, X-Forwarded-For or Forwarded; repeatable",
+		{Name: "proxy_trusted", Flag: "proxy-trusted", Group: groupClients, Arg: "CIDR", Help: "proxies that are trusted to report the client's address in a PROXY header, X-Forwarded-For or Forwarded; repeatable",
 			Value: settings.Prefixes(func(c *Config) *[]netip.Prefix { return &c.ProxyTrusted })},
 		{Name: "cors.allow_origins", Flag: "cors-allow-origins", Group: groupClients, Arg: "ORIGIN", Help: "origins of web pages that may use SSE, streams and polls, or connect at all with --auth none; * allows any; repeatable",
 			Value: settings.Origins(func(c *Config) *[]string { return &c.CORSOrigins })},
@@ -45,7 +45,7 @@ func clientKeys() []key {
 			Value: settings.List(func(c *Config) *[]string { return &c.Presence })},
 		{Name: "auth.mode", Flag: "auth", Group: groupAuth, Arg: "none|jwt|cert", Help: "client authentication: none (loopback only), a JSON Web Token, or a TLS client certificate",
 			Value: settings.Choice(func(c *Config) *string { return &c.Auth }, AuthNone, AuthJWT, AuthCert)},
-		{Name: "auth.jwt.keys", Flag: "auth-jwt-keys", Group: groupAuth, Arg: "FILE|URL", Help: "public keys of tokens: a JSON Web Key Set or a map of certificates, as a file or at https://; an OpenID provider's https://…/.well-known/openid-configuration; or a file of PEM keys or certificates",
+		{Name: "auth.jwt.keys", Flag: "auth-jwt-keys", Group: groupAuth, Arg: "FILE|URL", Help: "public keys for verifying tokens: a JSON Web Key Set or a map of certificates, as a file or at https://; an OpenID provider's https://…/.well-known/openid-configuration; or a file of PEM keys or certificates",
 			Value: settings.Text(func(c *Config) *string { return &c.JWT.Keys })},
 		{Name: "auth.jwt.hs256_secret_file", Flag: "auth-jwt-hs256-secret-file", Group: groupAuth, Arg: "FILE", Help: "shared secret of HS256 tokens, 32 bytes or more",
 			Value: settings.Text(func(c *Config) *string { return &c.JWT.HS256SecretFile })},
@@ -55,7 +55,7 @@ func clientKeys() []key {
 			Value: settings.Text(func(c *Config) *string { return &c.JWT.RS256PublicKeyFile })},
 		{Name: "auth.jwt.audience", Flag: "auth-jwt-audience", Group: groupAuth, Arg: "NAME", Help: "required aud claim",
 			Value: settings.Text(func(c *Config) *string { return &c.JWT.Audience })},
-		{Name: "auth.jwt.audiences", Flag: "auth-jwt-audiences", Group: groupAuth, Arg: "NAME", Help: "further accepted values of the aud claim",
+		{Name: "auth.jwt.audiences", Flag: "auth-jwt-audiences", Group: groupAuth, Arg: "NAME", Help: "additional accepted values of the aud claim",
 			Value: settings.List(func(c *Config) *[]string { return &c.JWT.Audiences })},
 		{Name: "auth.jwt.claims", Flag: "auth-jwt-claims", Group: groupAuth, Arg: "NAME=CLAIM", Help: "read sub, groups, binds or logins from another claim, as in groups=push_groups; groups= ignores the claim",
 			Value: settings.List(func(c *Config) *[]string { return &c.JWT.Claims })},
@@ -82,7 +82,7 @@ func nodeKeys() []key {
 			Value: settings.Int(func(c *Config) *int { return &c.Loops })},
 		{Name: "unshare_files", Flag: "unshare-files", Group: groupNode, Arg: "", Help: "give each loop its own descriptor table, to exceed the open-file limit",
 			Value: settings.Toggle(func(c *Config) *bool { return &c.UnshareFiles })},
-		{Name: "shadow", Flag: "shadow", Group: groupNode, Arg: "", Help: "accept only mirrored traffic (pushctl tee); join no fleet and send nothing to the outside",
+		{Name: "shadow", Flag: "shadow", Group: groupNode, Arg: "", Help: "accept only mirrored traffic (pushctl tee); do not join a fleet or send anything to other systems",
 			Value: settings.Toggle(func(c *Config) *bool { return &c.Shadow })},
 	}
 }
@@ -95,11 +95,11 @@ func keeperKeys() []key {
 			Value: settings.Text(func(c *Config) *string { return &c.Keeper.TokenFile })},
 		{Name: "keeper_ca", Flag: "keeper-ca", Group: groupKeeper, Arg: "FILE", Help: "PEM CA certificates for verifying keepers; defaults to the system's",
 			Value: settings.Text(func(c *Config) *string { return &c.Keeper.CA })},
-		{Name: "identity_dir", Flag: "identity-dir", Group: groupKeeper, Arg: "DIR", Help: "directory from pushctl init or join, in which the node renews its certificate, its CA file and the list of keepers, which replaces --keeper",
+		{Name: "identity_dir", Flag: "identity-dir", Group: groupKeeper, Arg: "DIR", Help: "directory created by pushctl init or join; the node keeps its certificate, CA file and list of keepers up to date there, and uses that list instead of --keeper",
 			Value: settings.Text(func(c *Config) *string { return &c.Keeper.IdentityDir })},
-		{Name: "labels", Flag: "label", Group: groupKeeper, Arg: "NAME=VALUE", Help: "label by which knobs can target this node, such as app=shop; repeatable",
+		{Name: "labels", Flag: "label", Group: groupKeeper, Arg: "NAME=VALUE", Help: "label that knob scopes use to select this node, such as app=shop; repeatable",
 			Value: settings.List(func(c *Config) *[]string { return &c.Keeper.Labels })},
-		{Name: "require_config", Flag: "require-config", Group: groupKeeper, Arg: "ITEM", Help: "item of pushctl config, such as certificates, for which the node needs no files; it is not ready until the keepers have given it the item; repeatable",
+		{Name: "require_config", Flag: "require-config", Group: groupKeeper, Arg: "ITEM", Help: "get this pushctl config item, such as certificates, from the keepers instead of local files; the node is not ready until it has received the item; repeatable",
 			Value: settings.List(func(c *Config) *[]string { return &c.Keeper.Require })},
 		{Name: "keeper_api", Flag: "keeper-api", Group: groupKeeper, Arg: "IP:PORT", Help: "API address of the embedded keeper; loopback only",
 			Value: settings.Addr(func(c *Config) *string { return &c.Keeper.API })},
@@ -120,12 +120,12 @@ usage: pushd [flags]               serve until SIGTERM or ctrl-C
 
 const helpTail = `
 Knobs (change while pushd runs: pushctl knob list)
-  --knob NAME=VALUE     start value; repeatable
+  --knob NAME=VALUE     set a knob's value at startup; repeatable
 
 Configuration file
   --config FILE         default /etc/pushd/pushd.toml, which may be absent
 
-Each flag is also a key of the file (--state-dir is state_dir, --log-level is
+Each flag is also a key in the file (--state-dir is state_dir, --log-level is
 level in [log], --auth is mode in [auth], knobs are in [knobs]) and an
 environment variable (PUSHD_STATE_DIR; lists with commas, PUSHD_KNOB with
 semicolons). Flags override the environment, which overrides the file.

@@ -37,7 +37,7 @@ func tlsKeys() []key {
 			Value: settings.List(func(c *Config) *[]string { return &c.TLS.Certs })},
 		{Name: "tls.key", Flag: "tls-key", Group: groupTLS, Arg: "FILE", Help: "PEM private key; one for each --tls-cert, in the same order",
 			Value: settings.List(func(c *Config) *[]string { return &c.TLS.Keys })},
-		{Name: "tls.client_ca", Flag: "tls-client-ca", Group: groupTLS, Arg: "FILE", Help: "PEM CA certificates for mutual TLS; a client with a valid certificate needs no token, and the certificate names the user",
+		{Name: "tls.client_ca", Flag: "tls-client-ca", Group: groupTLS, Arg: "FILE", Help: "PEM CA certificates for mutual TLS; a client with a valid certificate needs no token, and the certificate identifies the user",
 			Value: settings.Text(func(c *Config) *string { return &c.TLS.ClientCA })},
 		{Name: "tls.ticket_secret_file", Flag: "tls-ticket-secret-file", Group: groupTLS, Arg: "FILE", Help: "secret of at least 32 bytes, shared by all nodes so that clients can resume TLS sessions on any node",
 			Value: settings.Text(func(c *Config) *string { return &c.TLS.TicketSecret })},

@@ -38,7 +38,7 @@ func NewKnobs(r *knob.Registry) Knobs {
 		Limit: r.Bytes(knob.Spec{Name: "gc.memory_limit", Risk: knob.High,
 			Help: "Soft memory limit of the Go runtime; GOMEMLIMIT sets the start value. Connection records, queues and messages do not count. 0 means no limit; a limit below the live heap wastes CPU."}, 0, 0, 1<<50),
 		Hold: r.Int(knob.Spec{Name: "gc.hold_while_backlog", Unit: "messages", Risk: knob.High,
-			Help: "Pauses garbage collection while more than this many messages are queued, until half of them are gone or the heap reaches 90% of gc.memory_limit, which must be set. 0 never pauses it."}, 0, 0, 1<<40),
+			Help: "Pauses garbage collection while more than this many messages are queued, until half of them are gone or the heap reaches 90% of gc.memory_limit, which must be set. 0 never pauses garbage collection."}, 0, 0, 1<<40),
 		LogLevel: r.Enum(knob.Spec{Name: "log.level", Risk: knob.Low,
 			Help: "Minimum level of log messages; the setting log.level gives the start value."}, 1, levels()),
 	}

@@ -21,7 +21,7 @@ type Knobs struct {
 func NewKnobs(r *knob.Registry) Knobs {
 	policy := func(c push.Class, def push.Policy) *knob.Enum {
 		return r.Enum(knob.Spec{Name: "queue." + c.String() + ".policy", Risk: knob.Medium,
-			Help: "What a full queue does with a new message of class " + c.String() + "."}, int(def), push.PolicyNames)
+			Help: "Overflow policy of a full queue for a new message of class " + c.String() + "."}, int(def), push.PolicyNames)
 	}
 	k := Knobs{
 		MessagesMax: r.Int(knob.Spec{Name: "queue.messages_max", Unit: "messages", Risk: knob.Medium,

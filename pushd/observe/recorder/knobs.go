@@ -44,7 +44,7 @@ func NewKnobs(r *knob.Registry) Knobs {
 		BurstBytes: r.Bytes(knob.Spec{Name: "recorder.burst_bytes_max", Risk: knob.Low,
 			Help: "Disk limit for the 100 ms records of bursts."}, 8<<20, 1<<20, 1<<30),
 		Before: r.Duration(knob.Spec{Name: "recorder.before", Risk: knob.Low,
-			Help: "How much history before a burst is kept in memory, as cheap samples every 100 ms while the node uses more than 10% of a core. 0 samples only once a second."},
+			Help: "How much history is kept in memory for the time before a high-resolution burst. It is sampled every 100 ms while the node uses more than 10% of a core. 0 samples only once a second."},
 			5*time.Second, 0, beforeMax),
 		Burst: r.Duration(knob.Spec{Name: "recorder.burst", Risk: knob.Low,
 			Help: "How long all metrics are recorded every 100 ms after a trigger. 0 turns bursts and bundles off."}, 10*time.Second, 0, 10*time.Minute),

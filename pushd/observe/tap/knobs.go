@@ -21,7 +21,7 @@ type Knobs struct {
 func NewKnobs(r *knob.Registry) Knobs {
 	k := Knobs{
 		Sample: r.Float(knob.Spec{Name: "tap.sample_percent", Unit: "percent", Risk: knob.Low,
-			Help: "Maximum percentage of users that a tee may mirror, in steps of 0.01. A larger sample includes every smaller sample, on all nodes. 0 stops a running tee and refuses new ones."}, 100, 0, 100),
+			Help: "Maximum percentage of users that a tee may mirror, in steps of 0.01. A larger sample includes every smaller sample, on all nodes. 0 stops a running tee and refuses new tees."}, 100, 0, 100),
 		Buffer: r.Bytes(knob.Spec{Name: "tap.buffer_bytes_max", Risk: knob.Low,
 			Help: "Size of the buffer for mirrored traffic. When the buffer is full, connections leave the sample with reason buffer; clients are never delayed."}, 16<<20, 1<<20, 1<<30),
 		CPU: r.Float(knob.Spec{Name: "tap.cpu_percent_max", Unit: "percent", Risk: knob.Low,

@@ -23,9 +23,9 @@ type Knobs struct {
 func NewKnobs(r *knob.Registry) Knobs {
 	return Knobs{
 		Messages: r.Int(knob.Spec{Name: "inbox.messages_max", Unit: "messages", Risk: knob.Medium,
-			Help: "Maximum stored messages per user or group, for the whole fleet. Beyond this limit the oldest message is deleted, and a client that missed it gets a gap."}, 100, 1, 100_000),
+			Help: "Maximum stored messages per user or group, for the whole fleet. Beyond this limit the oldest message is deleted, and a client that missed it gets a gap frame."}, 100, 1, 100_000),
 		Each: r.Bytes(knob.Spec{Name: "inbox.user_bytes_max", Risk: knob.Medium,
-			Help: "Maximum bytes of stored messages per user or group; beyond this limit the oldest are dropped, and a client that missed them gets a gap."}, 8<<20, 1<<10, 1<<32),
+			Help: "Maximum bytes of stored messages per user or group; beyond this limit the oldest are dropped, and a client that missed them gets a gap frame."}, 8<<20, 1<<10, 1<<32),
 		Age: r.Duration(knob.Spec{Name: "inbox.age_max", Risk: knob.Medium,
 			Help: "How long a stored message is kept, for the whole fleet."}, 72*time.Hour, time.Minute, 365*24*time.Hour),
 		Bytes: r.Bytes(knob.Spec{Name: "inbox.bytes_max", Risk: knob.High,
@@ -33,9 +33,9 @@ func NewKnobs(r *knob.Registry) Knobs {
 		Trim: r.Int(knob.Spec{Name: "inbox.trim_max", Unit: "messages", Risk: knob.High,
 			Help: "Maximum stored messages that may be deleted by lowering inbox.messages_max, inbox.age_max or inbox.bytes_max. If more would be deleted, the store keeps its old limits."}, 0, 0, 1<<40),
 		Tries: r.Int(knob.Spec{Name: "inbox.tries_max", Unit: "deliveries", Risk: knob.Low,
-			Help: "How often stored messages are sent to a user who reconnects without acknowledging them; after that they are not delivered again."}, 10, 1, 1_000_000),
+			Help: "Maximum delivery attempts for stored messages when a user reconnects without acknowledging them. After that, the messages are parked and not delivered again."}, 10, 1, 1_000_000),
 		Timeout: r.Duration(knob.Spec{Name: "inbox.timeout", Risk: knob.Low,
-			Help: "How long a publisher waits for the store to take a message before it is refused with reason store."},
+			Help: "How long a publisher waits for the store to accept a message before the message is refused with reason store."},
 			5*time.Second, 10*time.Millisecond, 30*time.Second),
 		Writes: r.Int(knob.Spec{Name: "inbox.writes_max", Unit: "messages", Risk: knob.Low, Acts: knob.Restart,
 			Help: "Maximum concurrent writes to the message store; beyond this limit publishers wait."}, 4096, 16, 1<<20),

@@ -58,7 +58,7 @@ func NewKnobs(r *knob.Registry, fdMax int64) Knobs {
 		ProbeTimeout: r.Duration(knob.Spec{Name: "heartbeat.probe_timeout", Risk: knob.Medium,
 			Help: "After a user is refused because of user.sessions_max, their open connections must respond within this time or are closed with reason heartbeat."}, 5*time.Second, time.Second, 10*time.Minute),
 		ReconnectSpread: r.Duration(knob.Spec{Name: "reconnect.spread", Risk: knob.Medium, Acts: knob.NewConns,
-			Help: "Each client is told a different delay, up to this value, to wait after its connection drops. Set it to about connections divided by accept.rate_max. With 0, clients reconnect within a second."}, 0, 0, 10*time.Minute),
+			Help: "Maximum reconnect delay after a connection drops; each client is assigned a different delay up to this value. Set it to about connections divided by accept.rate_max. With 0, clients reconnect within a second."}, 0, 0, 10*time.Minute),
 		ReadBytesMax: r.Bytes(knob.Spec{Name: "read.message_bytes_max", Risk: knob.Low,
 			Help: "Maximum size of a client's message; a larger message closes the connection with reason oversize."}, 64<<10, 128, 1<<20),
 		ReadRate: r.Int(knob.Spec{Name: "read.rate_max", Unit: "messages/s", Risk: knob.Medium,
@@ -76,13 +76,13 @@ func NewKnobs(r *knob.Registry, fdMax int64) Knobs {
 		CloseWait: r.Duration(knob.Spec{Name: "close.wait", Risk: knob.Low,
 			Help: "Time for a closing client to read its remaining data and confirm the close before the node closes the socket."}, 3*time.Second, 100*time.Millisecond, time.Minute),
 		CoalesceDelay: r.Duration(knob.Spec{Name: "write.coalesce_delay", Risk: knob.Medium,
-			Help: "How long a connection's messages wait to be combined into one write, unless they already fill one. This trades latency for fewer system calls. 0 writes immediately."}, 0, 0, 50*time.Millisecond),
+			Help: "How long a connection's messages wait to be combined into one write, unless they already fill a whole write. This trades latency for fewer system calls. 0 writes immediately."}, 0, 0, 50*time.Millisecond),
 		SlowWait: r.Duration(knob.Spec{Name: "slow.wait_max", Risk: knob.High,
 			Help: "A connection whose oldest message has waited longer than this is closed with reason slow, within a second. With 0, only the queue limits apply."}, 0, 0, time.Hour),
 		Deflate: r.Bool(knob.Spec{Name: "websocket.deflate", Risk: knob.Medium, Acts: knob.NewConns,
 			Help: "If on, WebSocket clients that offer permessage-deflate get messages of 256 bytes or more compressed. This saves bandwidth and costs CPU."}, false),
 		HistoryGroups: knob.NewList(r, knob.Spec{Name: "groups.history", Risk: knob.High,
-			Help: "Groups whose members may fetch the group's stored messages, including those from before they joined. Give names, or prefixes such as room:*."}, "PATTERN", readPattern),
+			Help: "Groups whose members may fetch the group's stored messages, including messages sent before they joined. Give names, or prefixes such as room:*."}, "PATTERN", readPattern),
 		GroupsOpen: r.Bool(knob.Spec{Name: "groups.open", Risk: knob.Medium,
 			Help: "If on, a client whose token has no binds claim may join any group. If off, such a client is only in the groups that its token or the back end assigns."}, true),
 	}
@@ -135,7 +135,7 @@ func timeoutHelp(p push.Proto) string {
 	case push.ProtoPoll:
 		return "A poll is closed with reason heartbeat if its socket stays full for this long while the response is written."
 	}
-	return "A " + p.String() + " client is closed with reason heartbeat if it reads nothing for this long, because its host does not acknowledge data or its socket is full."
+	return "A client on the " + p.String() + " transport is closed with reason heartbeat if it reads nothing for this long, because its host does not acknowledge data or its socket is full."
 }
 
 // SlowRound is how often each queue is looked at for slow.wait_max.
