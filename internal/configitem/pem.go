@@ -28,7 +28,7 @@ func describeCertificates(content []byte) (lines []Line, err error) {
 
 func describeCA(content []byte) (lines []Line, err error) {
 	if bytes.Contains(content, []byte("PRIVATE KEY")) {
-		return nil, errors.New("the document contains a private key, which nodes do not need: give only the CA certificates")
+		return nil, errors.New("the document contains a private key, which nodes do not need: provide only the CA certificates")
 	}
 	all, err := tlsfile.ParseCertificates(content)
 	if err != nil {
@@ -55,7 +55,7 @@ func fingerprint(der []byte) string {
 	return fmt.Sprintf("%x", sum[:8])
 }
 
-var errPrivateTokenKey = errors.New("the document contains a private key: keep it with the token issuer, and give the public key")
+var errPrivateTokenKey = errors.New("the document contains a private key: keep it with the token issuer, and provide the public key")
 
 func describeTokenKeys(content []byte) (lines []Line, err error) {
 	if bytes.Contains(content, []byte("PRIVATE KEY")) {
@@ -68,7 +68,7 @@ func describeTokenKeys(content []byte) (lines []Line, err error) {
 		lines = append(lines, Line{Text: strings.ToLower(b.Type) + ", SHA-256 " + fingerprint(b.Bytes)})
 	}
 	if len(lines) == 0 {
-		return nil, errors.New("the document contains no key: give a JSON Web Key Set or public keys in PEM, or set a shared secret as " + TokenSecret)
+		return nil, errors.New("the document contains no key: provide a JSON Web Key Set or public keys in PEM, or set a shared secret as " + TokenSecret)
 	}
 	return lines, nil
 }

@@ -102,7 +102,7 @@ func flooding(s, _ *pushdapi.Stats) string {
 	if s.Partitions == nil {
 		return ""
 	}
-	return when(s.Partitions.Flooded > 0, "sends the messages of %s to nodes without a receiver, because the nodes disagree on the members or some run release 0.2.0",
+	return when(s.Partitions.Flooded > 0, "sends the messages of %s to nodes that have no recipient, because the nodes disagree on the member list or some run release 0.2.0",
 		units.Plural(s.Partitions.Flooded, "partition"))
 }
 

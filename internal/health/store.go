@@ -35,14 +35,14 @@ func notForwarded(s, before *pushdapi.Stats) string {
 	}
 	for i, other := range b.Shards {
 		if own := other.Name == b.Shard || i == 0 && b.Shard == ""; !own && other.Ready && other.Forwarder == "" {
-			return "no node of the shard " + other.Name + " forwards to this node, so it reads every stored message of that shard"
+			return "no node of the shard " + other.Name + " forwards messages to this node, so it reads every stored message of that shard"
 		}
 	}
 	if !b.Ready || b.Forwarder != "" {
 		return ""
 	}
 	gateway := len(b.Stores) > 0 && !slices.ContainsFunc(b.Stores, func(store pushdapi.Store) bool { return store.Node == s.Node })
-	return when(gateway, "no store node forwards to this node, so it reads every stored message of the fleet; nothing is lost, but the store's traffic grows with each such node")
+	return when(gateway, "no store node forwards messages to this node, so it reads every stored message of the fleet; nothing is lost, but the store's traffic grows with each such node")
 }
 
 func storeDiskFailed(s, _ *pushdapi.Stats) string {

@@ -179,7 +179,7 @@ func (p *Placement) begin(r PrefixRule) *Error {
 	newRegion := r.Region != "" && !slices.Contains(p.Regions, r.Region)
 	switch {
 	case r.Prefix == "" || len(r.Prefix) > PrefixBytesMax || !utf8.ValidString(r.Prefix) || strings.ContainsFunc(r.Prefix, unicode.IsControl):
-		return placementError(CodeSyntax, "%.70q is not a valid prefix: give 1 to %d bytes of text, such as shop:", r.Prefix, PrefixBytesMax)
+		return placementError(CodeSyntax, "%.70q is not a valid prefix: use 1 to %d bytes of text, such as shop:", r.Prefix, PrefixBytesMax)
 	case r.Shard == "" && r.Region == "":
 		return placementError(CodeMalformed, "all names are in the main shard by default: specify a different shard or a region")
 	case r.Shard != "" && !slices.Contains(p.Shards, r.Shard):

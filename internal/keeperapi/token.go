@@ -92,7 +92,7 @@ func (r *Rights) Check(role Role) error {
 			return fmt.Errorf("the names have more than %d bytes in total: use prefixes such as shop:*, or create several tokens", RightsMax)
 		}
 		if p == "" || len(p) > 256 || strings.Contains(strings.TrimSuffix(p, "*"), "*") {
-			return fmt.Errorf("%.40q is not a valid pattern: give a name, or a prefix followed by one *, such as shop:*", p)
+			return fmt.Errorf("%.40q is not a valid pattern: specify a name, or a prefix followed by one *, such as shop:*", p)
 		}
 	}
 	return nil

@@ -18,11 +18,11 @@ func CheckAddress(address string) error {
 	ip, err := netip.ParseAddr(address)
 	switch {
 	case err == nil && ip.IsLoopback() || address == "localhost":
-		return fmt.Errorf("other hosts cannot reach the loopback address %s: give this host's network address", address)
+		return fmt.Errorf("other hosts cannot reach the loopback address %s: specify this host's network address", address)
 	case err == nil && ip.IsGlobalUnicast() && ip.Unmap().WithZone("").String() == address:
 		return nil
 	case err != nil && len(address) <= addressMax && dnsName.MatchString(address) && address != KeeperName && strings.Trim(address, "0123456789.") != "":
 		return nil
 	}
-	return fmt.Errorf("%.120q is not a valid address for a host: give an IP address, or a DNS name of at most %d bytes in lower case, without a port", address, addressMax)
+	return fmt.Errorf("%.120q is not a valid address for a host: specify an IP address, or a DNS name of at most %d bytes in lower case, without a port", address, addressMax)
 }

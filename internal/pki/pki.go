@@ -111,7 +111,7 @@ func ImportCA(cert, key string, now time.Time) (keeperapi.CA, error) {
 		return keeperapi.CA{}, err
 	}
 	if !pair.Leaf.IsCA {
-		return keeperapi.CA{}, fmt.Errorf("%s is not a CA: give a certificate with CA:TRUE", pair.Leaf.Subject)
+		return keeperapi.CA{}, fmt.Errorf("%s is not a CA: provide a certificate with CA:TRUE", pair.Leaf.Subject)
 	}
 	private, err := x509.MarshalPKCS8PrivateKey(pair.PrivateKey)
 	if err != nil {

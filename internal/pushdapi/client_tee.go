@@ -41,7 +41,7 @@ func ParseTeeQuery(v url.Values) (q TeeQuery, err error) {
 	text := v.Get(teeSample)
 	q.Sample, err = strconv.ParseFloat(strings.TrimSuffix(text, "%"), 64)
 	if err != nil || !(q.Sample >= 0.01 && q.Sample <= 100) {
-		return q, fmt.Errorf("sample=%q: give the share of users to mirror in percent, 0.01 to 100", text)
+		return q, fmt.Errorf("sample=%q: expected the percentage of users to mirror, 0.01 to 100", text)
 	}
 	if text = v.Get(teeRedact); text != "" {
 		var ok bool

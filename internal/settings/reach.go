@@ -33,7 +33,7 @@ func CheckHostPort(add Adder, key, text string) {
 // CheckPair tells what is wrong with a certificate and its key, PEM files both.
 func CheckPair(cert, key string, readFile func(string) ([]byte, error)) error {
 	if cert == "" || key == "" {
-		return errors.New("a certificate needs its private key: give both files")
+		return errors.New("a certificate needs its private key: provide both files")
 	}
 	c, err := readFile(cert)
 	if err != nil {

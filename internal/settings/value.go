@@ -274,7 +274,7 @@ func CheckSocket(add Adder, key, path string) {
 // CheckPath complains of a path that depends on the working directory.
 func CheckPath(add Adder, key, path string) {
 	if !filepath.IsAbs(path) {
-		add(key, "%q: give an absolute path", path)
+		add(key, "%q: specify an absolute path", path)
 	}
 }
 

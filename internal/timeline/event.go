@@ -70,7 +70,7 @@ func ParseMaxAge(text string) (time.Duration, error) {
 	}
 	seconds, err := strconv.ParseUint(text, 10, 32)
 	if err != nil {
-		return 0, fmt.Errorf("max_age=%.40q: give a whole number of seconds", text)
+		return 0, fmt.Errorf("max_age=%.40q: expected a whole number of seconds", text)
 	}
 	return time.Duration(seconds) * time.Second, nil
 }

@@ -28,7 +28,7 @@ func ParseBundle(text []byte) (pairs []tls.Certificate, err error) {
 	keys, _ := blocks(text) // checkKey has read them
 	keys = slices.DeleteFunc(keys, func(b *pem.Block) bool { return !strings.HasSuffix(b.Type, "PRIVATE KEY") })
 	if len(keys) == 0 {
-		return nil, errors.New("the document has no private key: give the key file too")
+		return nil, errors.New("the document has no private key: provide the key file too")
 	}
 	if max(len(all), len(keys)) > bundleMax {
 		return nil, fmt.Errorf("the document has more than %d certificates or keys: remove some", bundleMax)

@@ -55,7 +55,7 @@ func ParsePair(p Pair, certText, keyText []byte) (tls.Certificate, error) {
 			first = err
 		}
 	}
-	return tls.Certificate{}, fmt.Errorf("%s and %s: %w; give a PEM certificate and its own key", p.Cert, p.Key, first)
+	return tls.Certificate{}, fmt.Errorf("%s and %s: %w; provide a PEM certificate and its own key", p.Cert, p.Key, first)
 }
 
 // ParseCertificates reads all certificates of a PEM text. Its error follows the name of the text in a sentence.
@@ -75,7 +75,7 @@ func ParseCertificates(text []byte) (chain []*x509.Certificate, err error) {
 		chain = append(chain, c)
 	}
 	if len(chain) == 0 {
-		return nil, errors.New("contains no certificate: give a PEM certificate and its own key")
+		return nil, errors.New("contains no certificate: provide a PEM certificate and its own key")
 	}
 	return chain, nil
 }

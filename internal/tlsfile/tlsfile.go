@@ -51,7 +51,7 @@ type Source struct {
 func Open(f Files, log *slog.Logger) (*Source, error) {
 	for _, p := range f.pairs() {
 		if p.Cert == "" || p.Key == "" {
-			return nil, errors.New("TLS needs a certificate and its key: give both files")
+			return nil, errors.New("TLS needs a certificate and its key: provide both files")
 		}
 	}
 	s := &Source{files: f, log: log}
@@ -139,7 +139,7 @@ func pool(file string) (*x509.CertPool, error) {
 func Roots(file string, pem []byte) (*x509.CertPool, error) {
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(Tidy(pem)) {
-		return nil, fmt.Errorf("CA: %s contains no certificate: give a PEM file", file)
+		return nil, fmt.Errorf("CA: %s contains no certificate: provide a PEM file", file)
 	}
 	return roots, nil
 }

@@ -160,7 +160,7 @@ func TestRefusals(t *testing.T) {
 			t.Errorf("%v does not say %q", err, part)
 		}
 	}
-	f(tlsfile.Files{CA: files.CA}, "give both files")
+	f(tlsfile.Files{CA: files.CA}, "provide both files")
 	f(tlsfile.Files{Cert: files.Cert, Key: other.Key}, "private key does not match")
 	f(tlsfile.Files{CA: files.Key, Cert: files.Cert, Key: files.Key}, "contains no certificate")
 	f(tlsfile.Files{CA: filepath.Join(t.TempDir(), "absent"), Cert: files.Cert, Key: files.Key}, "no such file")

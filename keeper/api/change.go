@@ -64,7 +64,7 @@ type rollbackBody struct {
 
 func (s *Server) rollback(ctx context.Context, r *http.Request, who identity, b *rollbackBody) (any, error) {
 	if b.To == nil {
-		return nil, refuse(keeperapi.CodeMalformed, "the field \"to\" is missing: give the revision to roll back to; 0 undoes all changes")
+		return nil, refuse(keeperapi.CodeMalformed, "the field \"to\" is missing: specify the revision to roll back to; 0 undoes all changes")
 	}
 	b.Rollback.To, b.Knobs = *b.To, knob.ReleasedNames(b.Knobs)
 	if b.NowAll && !who.Role.Allows(keeperapi.RoleAdmin) {
@@ -128,7 +128,7 @@ func (s *Server) moveRollout(op state.Op) func(context.Context, *http.Request, i
 func (s *Server) commit(ctx context.Context, c *change, guarded string) (*keeperapi.Answer, error) {
 	began := time.Now()
 	if c.ask.WaitMS < 0 || c.ask.WaitMS > keeperapi.WaitMaxMS {
-		return nil, refuse(keeperapi.CodeMalformed, "cannot wait %d ms for nodes: give 0 to %d", c.ask.WaitMS, keeperapi.WaitMaxMS)
+		return nil, refuse(keeperapi.CodeMalformed, "cannot wait %d ms for nodes: the wait must be 0 to %d ms", c.ask.WaitMS, keeperapi.WaitMaxMS)
 	}
 	if guarded != "" {
 		if _, err := guard.Parse(guarded); err != nil {

@@ -160,7 +160,7 @@ func (s *Server) audit(r *http.Request) (any, error) {
 	if text := r.URL.Query().Get("n"); text != "" {
 		var err error
 		if n, err = strconv.Atoi(text); err != nil || n < 1 {
-			return nil, refuse(keeperapi.CodeMalformed, "n=%q: give a whole number above 0", clip(text, 20))
+			return nil, refuse(keeperapi.CodeMalformed, "n=%q: expected a whole number above 0", clip(text, 20))
 		}
 	}
 	return list(s.cfg.State.Audit(n)), nil

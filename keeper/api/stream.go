@@ -26,7 +26,7 @@ func (s *Server) watch(w http.ResponseWriter, r *http.Request, who identity) err
 	if text := r.URL.Query().Get("from"); text != "" {
 		var err error
 		if from, err = strconv.ParseUint(text, 10, 64); err != nil {
-			return refuse(keeperapi.CodeMalformed, "from=%q: give a revision", clip(text, 30))
+			return refuse(keeperapi.CodeMalformed, "from=%q: expected a revision", clip(text, 30))
 		}
 	}
 	if err := s.catchUp(r.Context(), from); err != nil {

@@ -47,7 +47,7 @@ func (c *Config) checkAPI(add settings.Adder, ports *settings.Ports) {
 			continue
 		}
 		if !a.Addr().IsLoopback() && c.APITLS == (APITLS{}) {
-			add("api.listen", "%s can be reached from other machines, so tokens would be sent unencrypted: give --api-tls-cert and --api-tls-key, or listen on 127.0.0.1", text)
+			add("api.listen", "%s can be reached from other machines, so tokens would be sent unencrypted: set --api-tls-cert and --api-tls-key, or listen on 127.0.0.1", text)
 		}
 		if i == 0 && c.APIAdvertise == "" {
 			settings.CheckReachable(add, "api.listen", a, "nodes", "--api-advertise")
@@ -59,14 +59,14 @@ func (c *Config) checkAPI(add settings.Adder, ports *settings.Ports) {
 func (c *Config) checkRaft(add settings.Adder, ports *settings.Ports) {
 	a, ok := ports.Take("raft.listen", c.Raft)
 	if ok && !a.Addr().IsLoopback() && !c.raftTLS() {
-		add("raft.listen", "%s can be reached from other machines, so any of them could join the cluster: give --raft-tls-ca, --raft-tls-cert and --raft-tls-key, or listen on 127.0.0.1 when all keepers are on this machine", c.Raft)
+		add("raft.listen", "%s can be reached from other machines, so any of them could join the cluster: set --raft-tls-ca, --raft-tls-cert and --raft-tls-key, or listen on 127.0.0.1 when all keepers are on this machine", c.Raft)
 	}
 	if ok && c.RaftAdvertise == "" {
 		settings.CheckReachable(add, "raft.listen", a, "the other keepers", "--raft-advertise")
 	}
 	settings.CheckHostPort(add, "raft.advertise", c.RaftAdvertise)
 	if c.Heartbeat < heartbeatMin || c.Heartbeat > waitMax {
-		add("raft.heartbeat", "%s is outside %s to %s", c.Heartbeat, heartbeatMin, waitMax)
+		add("raft.heartbeat", "%s is outside the range %s to %s", c.Heartbeat, heartbeatMin, waitMax)
 	}
 	if c.Election < c.Heartbeat || c.Election > waitMax {
 		add("raft.election", "%s is outside the range from the heartbeat timeout (%s) to %s", c.Election, c.Heartbeat, waitMax)
@@ -86,11 +86,11 @@ func (c *Config) checkTLS(add settings.Adder, readFile func(string) ([]byte, err
 	switch {
 	case !c.raftTLS():
 		if c.RaftTLS.Name != "" {
-			add("raft.tls_name", "there are no certificates to check for the name %q: also give --raft-tls-ca, --raft-tls-cert and --raft-tls-key", c.RaftTLS.Name)
+			add("raft.tls_name", "there are no certificates to check for the name %q: also set --raft-tls-ca, --raft-tls-cert and --raft-tls-key", c.RaftTLS.Name)
 		}
 		return
 	case c.RaftTLS.CA == "":
-		add("raft.tls_ca", "no CA is configured: also give --raft-tls-ca")
+		add("raft.tls_ca", "no CA is configured: also set --raft-tls-ca")
 	default:
 		if err := checkCA(c.RaftTLS.CA, readFile); err != nil {
 			add("raft.tls_ca", "%s", err)
@@ -107,14 +107,14 @@ func checkCA(file string, readFile func(string) ([]byte, error)) error {
 		return err
 	}
 	if !x509.NewCertPool().AppendCertsFromPEM(tlsfile.Tidy(pem)) {
-		return fmt.Errorf("%s contains no certificate: give a PEM file", file)
+		return fmt.Errorf("%s contains no certificate: provide a PEM file", file)
 	}
 	return nil
 }
 
 func (c *Config) checkCluster(add settings.Adder) {
 	if c.BootstrapExpect < 0 || c.BootstrapExpect > membersMax {
-		add("bootstrap_expect", "%d is outside 0 to %d; a typical cluster has three or five keepers", c.BootstrapExpect, membersMax)
+		add("bootstrap_expect", "%d is outside the range 0 to %d; a typical cluster has three or five keepers", c.BootstrapExpect, membersMax)
 	}
 	if len(c.Join) > membersMax {
 		add("join", "%d addresses exceed the limit of %d: list only a few of the cluster's keepers", len(c.Join), membersMax)

@@ -232,7 +232,7 @@ func recoverProgram() *settings.Program[Recovery] {
 func (r *Recovery) check(add settings.Adder) {
 	r.checkSelf(add)
 	if len(r.Peers) == 0 {
-		add("peer", "no surviving keepers were specified: give --peer ID=HOST:PORT for each survivor, with its --raft address")
+		add("peer", "no surviving keepers were specified: set --peer ID=HOST:PORT for each survivor, with its --raft address")
 	}
 	for _, text := range r.Peers {
 		if _, err := peer(text); err != nil {

@@ -63,7 +63,7 @@ func viaOf(l net.Listener, secure *tls.Config) (api.Via, error) {
 	case local:
 		return api.ViaLoopback, nil
 	case secure == nil:
-		return 0, fmt.Errorf("the keeper API on %s can be reached from other machines without TLS: give a certificate and key, or listen on 127.0.0.1", l.Addr())
+		return 0, fmt.Errorf("the keeper API on %s can be reached from other machines without TLS: provide a certificate and key, or listen on 127.0.0.1", l.Addr())
 	}
 	return api.ViaTCP, nil
 }

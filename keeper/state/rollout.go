@@ -197,7 +197,7 @@ func (s *State) judgeAdvance(c *command, b *keeperapi.RolloutMove) (commit, *kee
 	}
 	for _, knob := range slices.Sorted(maps.Keys(r.Values)) {
 		if f := s.frozen(knob); f != nil {
-			return nil, refuseKnob(keeperapi.CodeFrozen, knob, "%s is frozen by %s: %s; ask them, or abort the rollout", knob, cmp.Or(f.Who, "somebody"), f.Why)
+			return nil, refuseKnob(keeperapi.CodeFrozen, knob, "%s is frozen by %s: %s; contact them, or abort the rollout", knob, cmp.Or(f.Who, "somebody"), f.Why)
 		}
 	}
 	return func(t *turn) keeperapi.Result {

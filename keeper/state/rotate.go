@@ -26,7 +26,7 @@ func (s *State) judgeRotation(_ *command, b *Rotation) (commit, *keeperapi.Error
 	case b.What == keeperapi.RotateCA:
 		step = trust.CA.Step
 	case b.What != keeperapi.RotateSecret:
-		return nil, refuse(keeperapi.CodeMalformed, "%q cannot be rotated: give ca or secret", shortened(b.What))
+		return nil, refuse(keeperapi.CodeMalformed, "%q cannot be rotated: specify ca or secret", shortened(b.What))
 	case trust.Secret.Current == "" && b.InUse == "" || b.Secret != nil && *b.Secret == "":
 		return nil, refuse(keeperapi.CodeMalformed, "the rotation has no secret: check for a corrupt log")
 	}

@@ -58,7 +58,7 @@ func (s *State) judgeNewToken(c *command, b *keeperapi.TokenSet) *keeperapi.Erro
 		return refuse(keeperapi.CodeMalformed, "the token has no valid SHA-256 hash: send 64 hexadecimal digits, never the secret")
 	}
 	if b.Expires < 0 || b.Expires > keeperapi.TimeMax || b.Expires != 0 && b.Expires <= c.At {
-		return refuse(keeperapi.CodeMalformed, "the expiry time is in the past: give a later time")
+		return refuse(keeperapi.CodeMalformed, "the expiry time is in the past: specify a later time")
 	}
 	if s.tokens[b.Name] != nil || s.hashes[b.Hash] != nil {
 		return refuse(keeperapi.CodeExists, "a token with that name or secret already exists: remove it first, or create another")
@@ -194,7 +194,7 @@ func (s *State) judgeFreeze(c *command, b *keeperapi.FreezeSet) (commit, *keeper
 		return nil, refuseKnob(keeperapi.CodeReason, b.Knob, "a freeze needs a reason: add --why TEXT")
 	}
 	if f := s.freezes[b.Knob]; f != nil {
-		return nil, refuseKnob(keeperapi.CodeExists, b.Knob, "%s is already frozen by %s: %s; ask them, or thaw it first", b.Knob, cmp.Or(f.Who, "somebody"), f.Why)
+		return nil, refuseKnob(keeperapi.CodeExists, b.Knob, "%s is already frozen by %s: %s; contact them, or thaw the knob first", b.Knob, cmp.Or(f.Who, "somebody"), f.Why)
 	}
 	return func(t *turn) keeperapi.Result {
 		t.what = "freeze " + b.Knob

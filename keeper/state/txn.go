@@ -155,7 +155,7 @@ func (s *State) judgeMoved(knob string, ifRev *uint64) *keeperapi.Error {
 func (s *State) judgeHeldStill(knob string) *keeperapi.Error {
 	if f := s.frozen(knob); f != nil {
 		return refuseKnob(keeperapi.CodeFrozen, knob,
-			"%s is frozen by %s: %s; ask them, or override the freeze with --now --all --why TEXT", knob, cmp.Or(f.Who, "somebody"), f.Why)
+			"%s is frozen by %s: %s; contact them, or override the freeze with --now --all --why TEXT", knob, cmp.Or(f.Who, "somebody"), f.Why)
 	}
 	if r := s.rolloutOf(knob); r != nil {
 		return refuseKnob(keeperapi.CodeRollout, knob,

@@ -127,7 +127,7 @@ func orElse[T comparable](p *T, value T) {
 func (c Config) check() error {
 	switch {
 	case c.ID == "" || len(c.ID) > idMax:
-		return fmt.Errorf("id %q: a member needs a name of 1 to %d bytes", c.ID, idMax)
+		return fmt.Errorf("invalid id %q: a member id must have 1 to %d bytes", c.ID, idMax)
 	case c.Dir == "":
 		return errors.New("a member needs a state directory")
 	case c.Machine == nil:

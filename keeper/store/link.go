@@ -85,7 +85,7 @@ func newLink(c Config, ident *identity, answer func(call) reply) (*link, error) 
 func (l *link) checkAddress() error {
 	a := l.listener.Addr()
 	if l.creds == nil && !loopback(a) {
-		return fmt.Errorf("traffic between members needs TLS on %s: give a CA, a certificate and a key, or listen on 127.0.0.1", a)
+		return fmt.Errorf("traffic between members needs TLS on %s: provide a CA, a certificate and a key, or listen on 127.0.0.1", a)
 	}
 	if l.advertise != "" {
 		return nil

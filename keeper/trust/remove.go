@@ -64,7 +64,7 @@ func keepsMajority(members []keeperapi.Member, gone string) error {
 			continue
 		}
 		if !m.Known && !m.Leader {
-			return refuse(keeperapi.CodeBusy, "the leader has not checked the keeper %s yet; try again", m.ID)
+			return refuse(keeperapi.CodeBusy, "the leader has not checked the health of the keeper %s yet; try again", m.ID)
 		}
 		if voters++; m.OK || m.Leader {
 			running++

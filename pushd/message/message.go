@@ -91,7 +91,7 @@ func (m *Message) Weight() int { return max(1, len(m.Users), len(m.Groups)) }
 // CheckData returns an *Error if the message has no data.
 func (m *Message) CheckData() error {
 	if m.Data == nil {
-		return &Error{Code: "no_data", Message: "data is missing; give any JSON value, or null"}
+		return &Error{Code: "no_data", Message: "data is missing; specify any JSON value, or null"}
 	}
 	return nil
 }
@@ -107,19 +107,19 @@ func (m *Message) CheckTarget(all bool) error {
 	}
 	switch {
 	case n > 1:
-		return &Error{Code: "bad_target", Message: "more than one of user, users, group and groups are given; send one message for each"}
+		return &Error{Code: "bad_target", Message: "the message has more than one of user, users, group and groups; send a separate message for each"}
 	case n == 0 && !all:
-		return &Error{Code: "no_target", Message: "the message has no target; give user, users, group or groups (for all users: POST /v1/broadcast)"}
+		return &Error{Code: "no_target", Message: "the message has no target; specify user, users, group or groups (for all users: POST /v1/broadcast)"}
 	case n == 0 && m.blank != "": // a variable that was not set must not mean everybody
 		return BadField("%s is null or empty: name a group, or leave the field out to send to everybody", m.blank)
 	case m.Retain && !m.Group.Given() && len(m.Groups) == 0:
-		return BadField("retain needs a group; give group or groups")
+		return BadField("retain needs a group; specify group or groups")
 	case m.Retain && m.Class == push.ClassStored:
 		return BadField("a stored message cannot be retained; use another class, or read the group's stored messages")
 	case m.AckTimeout > 0 && (m.Class != push.ClassStored || !m.User.Given() && len(m.Users) == 0):
-		return BadField(`ack_timeout is only for stored messages to users: give "class":"stored", and user or users`)
+		return BadField(`ack_timeout is only for stored messages to users: specify "class":"stored", and user or users`)
 	case all && !m.Group.Given() && len(m.Groups) == 0 && n > 0:
-		return &Error{Code: "bad_target", Message: "a broadcast goes to a group or everybody; use POST /v1/send for users"}
+		return &Error{Code: "bad_target", Message: "a broadcast cannot target users; use POST /v1/send"}
 	}
 	return nil
 }

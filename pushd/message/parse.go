@@ -119,7 +119,7 @@ func (m *Message) str(sc *scanner, field string, max int, to *Text) error {
 		}
 		t := m.text(raw)
 		if len(t.Val) == 0 || len(t.Val) > max {
-			return BadField("%s has %d bytes; give 1 to %d", field, len(t.Val), max)
+			return BadField("%s has %d bytes; it must have 1 to %d", field, len(t.Val), max)
 		}
 		*to = t
 		return nil

@@ -250,7 +250,7 @@ func TestAReplicaKeepsItsShard(t *testing.T) {
 	n := testnode.Start(t, config(""))
 	storeSoon(t, n, pushdapi.Send{User: "ann"}, "m")
 	n.Stop()
-	if err := testnode.Try(t, config("eu")); err == nil || !strings.Contains(err.Error(), "has messages of the main shard") {
+	if err := testnode.Try(t, config("eu")); err == nil || !strings.Contains(err.Error(), "contains messages of the main shard") {
 		t.Errorf("another shard on the same directory: %v", err)
 	}
 }

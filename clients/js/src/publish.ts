@@ -102,7 +102,7 @@ class Sender {
   async send(message: Message): Promise<Result> {
     if (this.#waiting.size >= most) throw failure("busy", `${most} messages are awaiting a response: await flush(${most / 2}) before you publish more`);
     if (!this.nodes.length || this.nodes.some(node => /^[\w.-]+:\d+$/.test(node))) {
-      throw failure("unreachable", "give the publisher at least one address, each with http:// or https://");
+      throw failure("unreachable", "the publisher needs at least one address, and each must start with http:// or https://");
     }
     let line: string;
     try {

@@ -43,7 +43,7 @@ func rowsOf(w http.ResponseWriter, r *http.Request, usual int, more string) (n i
 	}
 	n, err := strconv.Atoi(text)
 	if err != nil || n < 0 || n > membersMax {
-		refuse(w, http.StatusBadRequest, "bad_field", fmt.Sprintf("n=%.40s: give a number from 0 to %d%s", text, membersMax, more))
+		refuse(w, http.StatusBadRequest, "bad_field", fmt.Sprintf("n=%.40s: expected a number from 0 to %d%s", text, membersMax, more))
 		return 0, false
 	}
 	return n, true

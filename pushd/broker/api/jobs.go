@@ -69,7 +69,7 @@ func readJSON(r *http.Request, into any) error {
 	_ = json.Unmarshal(body, &fields) // what is no object is refused below
 	for to, value := range fields {   // a variable that was not set must not mean everybody
 		if v := string(value); isTarget(to) && (v == `""` || v == "null") && !(strings.EqualFold(to, "user") && namesTarget(fields)) {
-			return message.BadField("%s is %s: give a target, or omit the field", to, v)
+			return message.BadField("%s is %s: specify a target, or omit the field", to, v)
 		}
 	}
 	d := json.NewDecoder(bytes.NewReader(body))

@@ -141,7 +141,7 @@ func (t *route) allowed(w http.ResponseWriter, r *http.Request, n names) {
 		return
 	}
 	if name := targetIn(r.URL); name != "" && t.call == keeperapi.CallBroadcast && t.method == http.MethodPost {
-		refuse(w, http.StatusBadRequest, "bad_target", "the query has "+name+", but the target is read from the body only: move it there")
+		refuse(w, http.StatusBadRequest, "bad_target", "the query has "+name+", but the target must be in the request body: move it there")
 		return
 	}
 	grant := access.From(r.Context())

@@ -66,12 +66,12 @@ func historyQuery(v url.Values, n names) (q pushdapi.HistoryQuery, err error) {
 	}
 	if text := v.Get("n"); text != "" {
 		if q.N, err = strconv.Atoi(text); err != nil || q.N < 1 || q.N > pushdapi.EventsMax {
-			return q, fmt.Errorf("n=%.40s: give a number from 1 to %d", text, pushdapi.EventsMax)
+			return q, fmt.Errorf("n=%.40s: expected a number from 1 to %d", text, pushdapi.EventsMax)
 		}
 	}
 	if text := v.Get("acked"); text != "" && n.id == "" {
 		if q.Acked, err = strconv.ParseUint(text, 10, 64); err != nil {
-			return q, fmt.Errorf("acked=%.40s: give the seq of a stored message", text)
+			return q, fmt.Errorf("acked=%.40s: expected the seq of a stored message", text)
 		}
 	}
 	return q, nil

@@ -47,7 +47,7 @@ func (f *File) Load() (changed bool, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.text != nil && !slices.EqualFunc(list, f.own, func(a, b *pusher.App) bool { return a.Name == b.Name }) {
-		return false, fmt.Errorf("%s: applications were added or removed: run pushctl upgrade", f.Path)
+		return false, fmt.Errorf("%s: applications were added or removed: run pushctl upgrade to apply the change", f.Path)
 	}
 	if f.text, f.own = text, list; f.given == nil {
 		f.Apps.Set(list)

@@ -44,7 +44,7 @@ func (e *event) check() error {
 	case !pusher.ValidName(e.Name) || pusher.Reserved(e.Name):
 		return badRequest("name must have 1 to %d bytes without control characters, and not start with pusher: or pusher_internal:", pusher.NameMax)
 	case e.Data == nil:
-		return badRequest("data is missing: give a string")
+		return badRequest("data is missing: specify a string")
 	case len(e.Channels) == 0 || len(e.Channels) > eventsMax:
 		return badRequest("specify either channel, or channels with 1 to %d names", eventsMax)
 	case len(e.Channels) > 1 && slices.ContainsFunc(e.Channels, pusher.Channel.Encrypted):

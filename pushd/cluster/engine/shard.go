@@ -87,9 +87,9 @@ func (s *Store) Claim(shard string) error {
 		return nil
 	case !exists(filepath.Join(s.Dir, dirAlone)) && !exists(filepath.Join(s.Dir, dirTogether)):
 	case was == "":
-		return fmt.Errorf("%s has messages of the main shard: remove --shard, or use a new state directory", s.Dir)
+		return fmt.Errorf("%s contains messages of the main shard: remove --shard, or use a new state directory", s.Dir)
 	default:
-		return fmt.Errorf("%s has messages of the shard %s: start with --shard %[2]s, or use a new state directory", s.Dir, was)
+		return fmt.Errorf("%s contains messages of the shard %s: start with --shard %[2]s, or use a new state directory", s.Dir, was)
 	}
 	if err := os.MkdirAll(s.Dir, 0o700); err != nil {
 		return err

@@ -125,7 +125,7 @@ func (a *API) watch(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	if a.c.Watcher == nil {
-		return refuse(http.StatusNotFound, "not_found", "%s cannot watch connections; use pushctl conn", a.nodeName())
+		return refuse(http.StatusNotFound, "not_found", "%s does not support watching connections; use pushctl conn", a.nodeName())
 	}
 	if err := a.watches.enter(0); err != nil {
 		return err
@@ -157,7 +157,7 @@ func watchTime(r *http.Request) (time.Duration, error) {
 	}
 	d, err := time.ParseDuration(text)
 	if err != nil || d < watchMin || d > pushdapi.WatchMax {
-		return 0, badQuery("for=%q: give a duration from %s to %s, as in ?for=5s", text, watchMin, pushdapi.WatchMax)
+		return 0, badQuery("for=%q: expected a duration from %s to %s, as in ?for=5s", text, watchMin, pushdapi.WatchMax)
 	}
 	return d, nil
 }

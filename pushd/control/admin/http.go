@@ -339,7 +339,7 @@ func number(q url.Values, name string, most int) (int, error) {
 	}
 	n, err := strconv.Atoi(text)
 	if err != nil || n < 1 || n > most {
-		return 0, badQuery("%s=%q: give a whole number from 1 to %d", name, text, most)
+		return 0, badQuery("%s=%q: expected a whole number from 1 to %d", name, text, most)
 	}
 	return n, nil
 }
@@ -369,7 +369,7 @@ func body(r *http.Request, v any) error {
 
 func badJSON(err error, v any) error {
 	if t, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		return badBody("field %q cannot be a %s; give a %s", t.Field, t.Value, t.Type)
+		return badBody("field %q cannot be a %s; expected a %s", t.Field, t.Value, t.Type)
 	}
 	if name, ok := strings.CutPrefix(err.Error(), "json: unknown field "); ok {
 		return badBody("unknown field %s; valid fields are %s", name, strings.Join(fields(v), ", "))

@@ -90,7 +90,7 @@ func profileQuery(r *http.Request, kind string) (url.Values, error) {
 	case "1":
 		clean.Set("gc", "1")
 	default:
-		return nil, badQuery("gc=%s: give 1 to collect garbage first, or leave it out", gc)
+		return nil, badQuery("gc=%s: use gc=1 to collect garbage first, or omit the parameter", gc)
 	}
 	return clean, nil
 }

@@ -63,7 +63,7 @@ func (a *API) restoreStore(w http.ResponseWriter, r *http.Request) error {
 func (a *API) importPrefix(w http.ResponseWriter, r *http.Request) error {
 	revision, err := strconv.ParseUint(r.URL.Query().Get("revision"), 10, 64)
 	if err != nil {
-		return badQuery("give the revision of the placement, as in ?revision=2")
+		return badQuery("the placement revision is missing or invalid: specify it as in ?revision=2")
 	}
 	return a.streamRestore(w, r, func(progress func(pushdapi.RestoreStep)) (*pushdapi.StoreRestored, error) {
 		return a.c.Store.Import(r.Context(), revision, progress)

@@ -190,7 +190,7 @@ func recQuery(r *http.Request) (pushdapi.RecQuery, error) {
 	for name, to := range map[string]*time.Time{"from": &q.From, "to": &q.To} {
 		ms, err := strconv.ParseInt(v.Get(name), 10, 64)
 		if err != nil {
-			return q, badQuery("%s=%q: give milliseconds since 1970", name, v.Get(name))
+			return q, badQuery("%s=%q: expected milliseconds since 1970", name, v.Get(name))
 		}
 		*to = time.UnixMilli(ms)
 	}
@@ -198,7 +198,7 @@ func recQuery(r *http.Request) (pushdapi.RecQuery, error) {
 		q.Fields = strings.Split(text, ",")
 	}
 	if len(q.Fields) > recFieldsMax {
-		return q, badQuery("fields names %d fields; ask for at most %d, or leave it out for all", len(q.Fields), recFieldsMax)
+		return q, badQuery("the fields parameter lists %d fields; request at most %d, or omit it to get all fields", len(q.Fields), recFieldsMax)
 	}
 	return q, nil
 }

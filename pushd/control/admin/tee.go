@@ -62,7 +62,7 @@ func (a *API) stopTee(r *http.Request, v url.Values) (any, error) {
 	}
 	id := v.Get("id")
 	if id == "" && v.Has("id") { // of a script whose variable is not set
-		return nil, badQuery("id is empty: give the tee's ID from GET /v1/tap, or omit id to stop any running tee")
+		return nil, badQuery("id is empty: specify the tee's ID from GET /v1/tap, or omit id to stop any running tee")
 	}
 	if err := tap.Stop(id, asker(r)); err != nil {
 		return nil, err

@@ -15,7 +15,7 @@ import (
 func (a *API) traffic(r *http.Request, q url.Values) (any, error) {
 	of := q.Get("of")
 	if !slices.Contains(pushdapi.TrafficKinds(), of) {
-		return nil, badQuery("of=%.40q: give one of %s", of, list(pushdapi.TrafficKinds()))
+		return nil, badQuery("of=%.40q: expected one of %s", of, list(pushdapi.TrafficKinds()))
 	}
 	rows := a.c.Traffic.Rows(of)
 	if of == pushdapi.TrafficGroups && a.c.GroupSizes != nil {

@@ -77,7 +77,7 @@ func (c *Config) checkAPI(add settings.Adder, ports *settings.Ports, readFile fu
 	}
 	if at, ok := ports.Take("api.listen", a.Listen); ok {
 		if !at.Addr().IsLoopback() && a.Cert == "" && a.Key == "" {
-			add("api.listen", "%s can be reached from other machines, so tokens would be sent unencrypted: give --api-tls-cert and --api-tls-key, or listen on 127.0.0.1", a.Listen)
+			add("api.listen", "%s can be reached from other machines, so tokens would be sent unencrypted: set --api-tls-cert and --api-tls-key, or listen on 127.0.0.1", a.Listen)
 		}
 		if a.Advertise == "" {
 			settings.CheckReachable(add, "api.listen", at, "pushctl", "--api-advertise")

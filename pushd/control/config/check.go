@@ -66,7 +66,7 @@ func (c *Config) checkAddresses(add settings.Adder, ports *settings.Ports) {
 		}
 	}
 	if len(c.Advertise) > dispatch.URLsMax {
-		add("advertise", "%d addresses: give at most %d", len(c.Advertise), dispatch.URLsMax)
+		add("advertise", "too many addresses (%d): the limit is %d", len(c.Advertise), dispatch.URLsMax)
 	}
 	if a, ok := ports.Take("private", c.Private); ok && !a.Addr().IsLoopback() {
 		add("private", "%s can be reached from other machines, and this API has no authentication: keep it on 127.0.0.1 and reach it with ssh -L or through a proxy that authenticates", c.Private)
@@ -86,13 +86,13 @@ func (c *Config) CheckClients(a netip.AddrPort) error {
 
 func (c *Config) checkNode(add settings.Adder) {
 	if c.Loops < 0 || c.Loops > loopsMax {
-		add("loops", "%d is outside 0 to %d; 0 means one per core", c.Loops, loopsMax)
+		add("loops", "%d is outside the range 0 to %d; 0 means one per core", c.Loops, loopsMax)
 	}
 	settings.CheckName(add, "node_name", c.NodeName)
 	settings.CheckSocket(add, "admin_socket", c.AdminSocket)
 	settings.CheckPath(add, "state_dir", c.StateDir)
 	if c.JWT.Leeway < 0 || c.JWT.Leeway > leewayMax {
-		add("auth.jwt.leeway", "%s is outside 0s to %s", c.JWT.Leeway, leewayMax)
+		add("auth.jwt.leeway", "%s is outside the range 0s to %s", c.JWT.Leeway, leewayMax)
 	}
 }
 

@@ -109,7 +109,7 @@ func (c *Config) checkFleet(add settings.Adder, ports *settings.Ports, readFile 
 		add("fleet_name", "%q is not a valid name: use at most 64 bytes without spaces", f.Name)
 	}
 	if f.Sync < 0 || f.Sync > syncMax {
-		add("inbox_sync", "%s is outside 0s to %s", f.Sync, syncMax)
+		add("inbox_sync", "%s is outside the range 0s to %s", f.Sync, syncMax)
 	}
 	switch {
 	case f.Inbox != 0 && f.Inbox != 1 && f.Inbox != 3:
@@ -154,7 +154,7 @@ func (f *Fleet) checkNATSLogin(add settings.Adder, readFile func(string) ([]byte
 		if text, err := readFile(f.NATSCredentials); err != nil {
 			add("nats_creds", "%s", err)
 		} else if !bytes.Contains(text, []byte("NATS USER JWT")) || !bytes.Contains(text, []byte("USER NKEY SEED")) {
-			add("nats_creds", "%s does not contain a user's JWT and seed: give the file that nsc generate creds writes", f.NATSCredentials)
+			add("nats_creds", "%s does not contain a user's JWT and seed: provide the file that nsc generate creds writes", f.NATSCredentials)
 		}
 	}
 	if f.NATSCA != "" {

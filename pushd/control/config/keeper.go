@@ -113,7 +113,7 @@ func checkKeeperAddress(addr string) error {
 	network, target, base := keeperapi.Target(addr)
 	if network == "unix" {
 		if !filepath.IsAbs(target) && !strings.HasPrefix(target, "@") {
-			return fmt.Errorf("%q: give an absolute path to a keeper's socket", addr)
+			return fmt.Errorf("%q: specify an absolute path to a keeper's socket", addr)
 		}
 		return nil
 	}
@@ -169,7 +169,7 @@ func checkFollowed(add settings.Adder, addresses []string) {
 	for i, a := range addresses {
 		switch {
 		case a == KeeperOff:
-			add("keeper", "off cannot be combined with keeper addresses: give either addresses or off")
+			add("keeper", "off cannot be combined with keeper addresses: specify either addresses or off")
 		case slices.Contains(addresses[:i], a):
 			add("keeper", "%s is listed twice: list each keeper once", a)
 		default:

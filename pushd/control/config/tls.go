@@ -56,7 +56,7 @@ func (c *Config) checkTLS(add settings.Adder, readFile func(string) ([]byte, err
 		}
 		return
 	case len(t.Certs) == 0 && !c.requires(configitem.Certificates) || len(t.Certs) != len(t.Keys):
-		add("tls.cert", "there are %d certificates and %d keys: give --tls-cert and --tls-key, one key for each certificate in the same order", len(t.Certs), len(t.Keys))
+		add("tls.cert", "there are %d certificates and %d keys: set --tls-cert and --tls-key, one key for each certificate in the same order", len(t.Certs), len(t.Keys))
 		return
 	}
 	for _, p := range t.Pairs() {

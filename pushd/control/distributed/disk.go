@@ -104,7 +104,7 @@ func (d *Disk) readFile(id string) ([]byte, error) {
 	}
 	text, err := os.ReadFile(filepath.Join(d.dir, id))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("this node has not received the document %s: check its session with the keepers, and their release", id)
+		return nil, fmt.Errorf("this node has not received the document %s: check its session with the keepers, and the keepers' version", id)
 	}
 	if err != nil {
 		return nil, err

@@ -182,11 +182,11 @@ func checkCertificates(pairs []tls.Certificate, hosts []string, now time.Time) e
 		c := p.Leaf
 		switch {
 		case now.After(c.NotAfter):
-			return fmt.Errorf("the certificate %s expired at %s: give a valid certificate", c.Subject, c.NotAfter.UTC().Format(time.RFC3339))
+			return fmt.Errorf("the certificate %s expired at %s: provide a valid certificate", c.Subject, c.NotAfter.UTC().Format(time.RFC3339))
 		case now.Before(c.NotBefore):
 			return fmt.Errorf("the certificate %s is not valid before %s: wait, or check the node's clock", c.Subject, c.NotBefore.UTC().Format(time.RFC3339))
 		case len(c.ExtKeyUsage) > 0 && !slices.Contains(c.ExtKeyUsage, x509.ExtKeyUsageServerAuth) && !slices.Contains(c.ExtKeyUsage, x509.ExtKeyUsageAny):
-			return fmt.Errorf("the certificate %s is not a server certificate: give a certificate with the extended key usage serverAuth", c.Subject)
+			return fmt.Errorf("the certificate %s is not a server certificate: provide a certificate with the extended key usage serverAuth", c.Subject)
 		}
 	}
 	for _, host := range hosts {

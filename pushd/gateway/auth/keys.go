@@ -212,7 +212,7 @@ func (j *jwk) key() (k key, err error) {
 		return k, errors.New("the key is not a signing key")
 	}
 	if j.D != "" {
-		return k, errors.New("the key is a private key: keep it with the token issuer, and give the public key")
+		return k, errors.New("the key is a private key: keep it with the token issuer, and provide the public key")
 	}
 	number := func(s string) []byte {
 		b, bad := anyBase64(s)

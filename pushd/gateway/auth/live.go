@@ -233,11 +233,11 @@ func find(keys []key, t token) (known bool, _ error) {
 			continue
 		}
 		if err.Code == CodeAlgorithm {
-			err = refuse(CodeSignature, "the token names a key (kid) that this server does not have")
+			err = refuse(CodeSignature, "the token's key ID (kid) does not match any key of this server")
 		}
 		if t.kid == "" && k.id != "" {
 			if tried++; tried > triedMax {
-				return true, refuse(CodeSignature, "the token names no key (kid), and this server has too many to try them all")
+				return true, refuse(CodeSignature, "the token has no key ID (kid), and this server has too many keys to try them all")
 			}
 		}
 		if same || k.id == "" || t.kid == "" {

@@ -37,7 +37,7 @@ func (v *JWT) getKeys(ctx context.Context) ([]byte, error) {
 		Keys string `json:"jwks_uri"`
 	}
 	if json.Unmarshal(data, &metadata) != nil || metadata.Keys == "" {
-		return nil, fmt.Errorf("%s has no jwks_uri: give the URL of the key set in auth.jwt.keys", address)
+		return nil, fmt.Errorf("%s has no jwks_uri: provide the URL of the key set in auth.jwt.keys", address)
 	}
 	if err = checkURL(metadata.Keys); err == nil && strings.HasPrefix(address, "https:") && !strings.HasPrefix(metadata.Keys, "https:") {
 		err = errors.New("the URL does not use https")

@@ -16,7 +16,7 @@ import (
 var (
 	ErrGroupName  = errors.New("a group name must have 1 to 255 bytes; use a shorter name")
 	ErrGroups     = errors.New("too many groups on this node; raise the knob groups.max")
-	ErrConnGroups = errors.New("too many groups on this connection; leave one first or raise the knob conn.groups_max")
+	ErrConnGroups = errors.New("too many groups on this connection; leave a group first or raise the knob conn.groups_max")
 )
 
 // LoopSet is a set of loop numbers.

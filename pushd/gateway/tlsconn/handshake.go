@@ -258,7 +258,7 @@ func (t *Conns) Heard(slot uint32) bool {
 
 // notTLS answers a browser or a program that was given the wrong scheme.
 var notTLS = []byte("HTTP/1.1 400 Bad Request\r\nConnection: close\r\nContent-Type: application/json\r\nContent-Length: 80\r\n\r\n" +
-	`{"code":"not_tls","error":"this address speaks TLS: ask by https:// or wss://"}` + "\n")
+	`{"code":"not_tls","error":"this listener requires TLS: use https:// or wss://"}` + "\n")
 
 // share is this loop's part of a bound of the node.
 func (t *Conns) share(n int64) int { return int(max(1, n/int64(max(1, t.Loop.Loops)))) }

@@ -78,7 +78,7 @@ const (
 )
 
 var (
-	errNone   = errors.New("this TLS state holds no connection")
+	errNone   = errors.New("the TLS state is not initialized")
 	errClosed = errors.New("this TLS connection has been closed for writing")
 	errGone   = errors.New("this TLS connection has been handed over")
 )

@@ -104,7 +104,7 @@ func (h *Handshakes) refuse(fd int, why push.CloseReason) {
 	h.Loop.CloseFD(fd)
 }
 
-var nodeFull = wire.HTTPError{Status: http.StatusServiceUnavailable, Code: "max_conns", Message: "this node is full; connect to another one"}
+var nodeFull = wire.HTTPError{Status: http.StatusServiceUnavailable, Code: "max_conns", Message: "this node is full; connect to another node"}
 
 // full refuses a request to a node without room.
 func (h *Handshakes) full(slot uint32, r *wire.Request) {
