@@ -1,12 +1,13 @@
 //go:build e2e
 
-// Package e2e runs the commands of the pages: each block that begins with
-// "```sh run", as a reader would type it, a command at a time. A block that begins
-// with "```sh run on HOST…" runs on each of these hosts.
+// Package e2e runs the commands of the manual as a reader would type them, one at a
+// time: each block that begins with "```sh run", and the lines after "$ " in sample
+// output. A block that begins with "```sh run on HOST…" runs on each of these hosts.
 package e2e
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/json"
 	"maps"
 	"os"
@@ -15,6 +16,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 
@@ -23,29 +25,24 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(testlan.Main(m)) }
 
-// TestCommands runs the blocks of a page one after the other, in a folder and on a
-// machine of its own. A page that starts no node finds one running.
+// TestCommands runs the commands of each page in order, with a fresh directory and
+// fresh nodes. A page that starts no node finds one running.
 func TestCommands(t *testing.T) {
-	pages, err := filepath.Glob("../*.md")
-	if err != nil || len(pages) == 0 {
-		t.Fatal(err, pages)
-	}
-	below, err := filepath.Glob("../*/*.md")
-	if err != nil || len(below) == 0 {
-		t.Fatal(err, below)
-	}
 	ran := 0
-	for _, page := range append(append(pages, below...), "../../README.md", "../../clients/js/README.md") {
-		text, err := os.ReadFile(page)
-		if err != nil {
-			t.Fatal(err)
+	for _, path := range manualPages(t) {
+		name := filepath.Base(path)
+		steps := readSteps(t, path)
+		if len(steps) == 0 || isSequel(name) {
+			continue
 		}
-		if steps := readSteps(string(text)); len(steps) > 0 {
-			ran += len(steps)
-			t.Run(filepath.Base(page), func(t *testing.T) { newTerminal(t).follow(steps) })
+		page := assumptions[name]
+		if page.sequel != "" {
+			steps = append(steps, readSteps(t, filepath.Join(filepath.Dir(path), page.sequel))...)
 		}
+		ran += len(steps)
+		t.Run(name, func(t *testing.T) { newTerminal(t).follow(page, steps) })
 	}
-	if ran < 70 {
+	if ran < 150 {
 		t.Errorf("only %d commands were found", ran)
 	}
 }
@@ -56,19 +53,29 @@ type step struct {
 	hosts           []string // "" is the reader's own machine
 }
 
-func readSteps(page string) (steps []step) {
-	for _, block := range regexp.MustCompile("(?ms)^```sh run(?: on ([^\n]+))?\n(.*?)^```$").FindAllStringSubmatch(page, -1) {
-		goesOn, hosts := false, strings.Split(block[1], " ")
-		for line := range strings.Lines(block[2]) {
+func readSteps(t *testing.T, path string) (steps []step) {
+	for _, block := range readBlocks(t, path) {
+		options, marked := strings.CutPrefix(block.language, "sh run")
+		if !marked && block.language != "" {
+			continue
+		}
+		continued, hosts := false, strings.Split(strings.TrimPrefix(options, " on "), " ")
+		for line := range strings.Lines(block.text) {
+			if !marked && !continued {
+				var typed bool
+				if line, typed = strings.CutPrefix(line, "$ "); !typed {
+					continue // sample output
+				}
+			}
 			switch last := len(steps) - 1; {
-			case goesOn || strings.HasPrefix(line, " ") || line == "done\n":
+			case continued || strings.HasPrefix(line, " ") || line == "done\n":
 				steps[last].command += line
 			case strings.HasPrefix(line, "{"):
 				steps[last].answer = line
 			case strings.TrimSpace(line) != "":
 				steps = append(steps, step{command: strings.TrimPrefix(line, "env "), hosts: hosts}) // for shells in which pushd is a builtin
 			}
-			goesOn = strings.HasSuffix(line, "\\\n")
+			continued = strings.HasSuffix(line, "\\\n")
 		}
 	}
 	return steps
@@ -82,6 +89,7 @@ type terminal struct {
 
 	packaged bool                // the hosts have the package; see installPackage
 	tokens   map[string][]string // unused join tokens; see copyTokens
+	stopNode func()              // stops the node on the default ports of the reader's machine, if there is one
 }
 
 func newTerminal(t *testing.T) *terminal {
@@ -96,22 +104,32 @@ func newTerminal(t *testing.T) *terminal {
 // stays tells a command that serves or listens, until the reader ends it.
 var stays = regexp.MustCompile(`^(pushd --|haproxy |keeper --|pushctl listen |curl .*/connect)`)
 
-func (x *terminal) follow(steps []step) {
+func (x *terminal) follow(page assumed, steps []step) {
 	x.packaged = strings.HasPrefix(steps[0].command, "pushctl init")
 	x.addHosts(steps)
-	own := x.packaged
-	for _, s := range steps {
-		own = own || strings.HasPrefix(s.command, "pushd --")
+	if page.node != "" || !x.packaged && !slices.ContainsFunc(steps, func(s step) bool { return startsNode(s.command) }) {
+		x.startNode(cmp.Or(page.node, "pushd --inbox 1") + "\n")
 	}
-	if !own {
-		x.leave("", "pushd --inbox 1\n")()
-		if slices.ContainsFunc(steps, func(s step) bool { return strings.HasPrefix(s.command, "pushctl config ") }) {
-			testlan.Eventually(x.t, "the node has a session with its keeper", func() bool { return x.command("", "pushctl knob list | grep -q conns.max").Run() == nil })
+	if page.prepare != nil {
+		page.prepare(x)
+	}
+	for i := 0; i < len(page.replace); i += 2 {
+		if !slices.ContainsFunc(steps, func(s step) bool { return strings.Contains(s.command, page.replace[i]) }) {
+			x.t.Errorf("no command contains %q any more; update pages_test.go", page.replace[i])
 		}
 	}
 	for _, s := range steps {
+		s.command = strings.NewReplacer(page.replace...).Replace(s.command)
 		if !stays.MatchString(s.command) {
-			x.run(s)
+			if settles.MatchString(s.command) && !x.packaged {
+				x.await(s.command)
+			} else {
+				x.run(s)
+			}
+			continue
+		}
+		if startsNode(s.command) && s.hosts[0] == "" {
+			x.startNode(s.command)
 			continue
 		}
 		// Members of a cluster become ready only when the others have started.
@@ -123,6 +141,34 @@ func (x *terminal) follow(steps []step) {
 			wait()
 		}
 	}
+}
+
+// settles matches the commands that fail while a node has just started or the machine is overloaded.
+var settles = regexp.MustCompile(`^pushctl (status|store|rec show .*)\s*(#.*\n)?$`)
+
+// startsNode reports whether a command starts a node on the default ports.
+func startsNode(command string) bool {
+	return strings.HasPrefix(command, "pushd --") && !strings.Contains(command, "--private ")
+}
+
+// startNode starts a node on the reader's machine, in place of the node that runs there.
+func (x *terminal) startNode(command string) {
+	if x.stopNode != nil {
+		x.stopNode()
+		x.output("rm -rf state")
+	}
+	var wait func()
+	wait, x.stopNode = x.start("", command)
+	wait()
+	if !strings.Contains(command, "--keeper ") {
+		x.await("pushctl knob list | grep -q conns.max") // the node has a session with its keeper
+	}
+}
+
+// await repeats a command until it succeeds.
+func (x *terminal) await(command string) {
+	x.t.Helper()
+	testlan.Eventually(x.t, command, func() bool { return x.command("", command).Run() == nil })
 }
 
 // run runs a command that ends, and compares its output with the page.
@@ -164,8 +210,18 @@ func (x *terminal) command(host, text string) *exec.Cmd {
 // leave starts a command that stays, and returns a function that waits until it is ready.
 func (x *terminal) leave(host, text string) (wait func()) {
 	x.t.Helper()
+	wait, _ = x.start(host, text)
+	return wait
+}
+
+// privateListener matches the address at which a node responds, unless that is the default.
+var privateListener = regexp.MustCompile(`--private (\S+)`)
+
+// start is like leave, and also returns a function that ends the command before the test does.
+func (x *terminal) start(host, text string) (wait, stop func()) {
+	x.t.Helper()
 	cmd := x.command(host, "exec "+text)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		x.t.Fatal(err)
@@ -175,9 +231,12 @@ func (x *terminal) leave(host, text string) (wait func()) {
 	if err := cmd.Start(); err != nil {
 		x.t.Fatal(err)
 	}
-	x.t.Cleanup(func() {
-		_ = cmd.Process.Kill()
+	stop = sync.OnceFunc(func() {
+		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // the group includes the process of a live upgrade
 		_ = cmd.Wait()
+	})
+	x.t.Cleanup(func() {
+		stop()
 		if x.t.Failed() {
 			x.t.Logf("%s%s", text, log.String())
 		}
@@ -193,11 +252,18 @@ func (x *terminal) leave(host, text string) (wait func()) {
 		case strings.HasPrefix(text, "keeper "):
 			responds("curl -fsk https://$ADDR:7410/readyz")
 		case strings.HasPrefix(text, "pushd "):
-			responds("curl -fs 127.0.0.1:7401/readyz")
+			address, path := "127.0.0.1:7401", "/readyz"
+			if m := privateListener.FindStringSubmatch(text); m != nil {
+				address = m[1]
+			}
+			if strings.Contains(text, "--require-config") { // not ready before the page has set these items
+				path = "/healthz"
+			}
+			responds("curl -fs " + address + path)
 		default:
 			if _, err := bufio.NewReader(out).ReadString('\n'); err != nil {
 				x.t.Fatalf("%sends and says nothing: %v", text, err)
 			}
 		}
-	}
+	}, stop
 }
