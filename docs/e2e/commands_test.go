@@ -101,8 +101,8 @@ func newTerminal(t *testing.T) *terminal {
 	return &terminal{t: t, dir: t.TempDir(), tokens: map[string][]string{}}
 }
 
-// stays tells a command that serves or listens, until the reader ends it.
-var stays = regexp.MustCompile(`^(pushd --|haproxy |keeper --|pushctl listen |curl .*/connect)`)
+// stays matches the commands that keep running while the reader continues in another terminal.
+var stays = regexp.MustCompile(`^(pushd --|haproxy |keeper --|pushctl listen |pushctl tee run |curl .*/connect)`)
 
 func (x *terminal) follow(page assumed, steps []step) {
 	x.packaged = strings.HasPrefix(steps[0].command, "pushctl init")

@@ -52,8 +52,8 @@ var assumptions = map[string]assumed{
 	"experiments.md": {
 		node:    gw1,
 		prepare: connect("user=u1"),
-		// Such a short run has no reliable verdict; pushctl/e2e tests the verdicts.
-		replace: []string{"--sample 50%", "--sample 100%", "--for 4m", "--for 4s --window 1s > verdict; grep ^mirroring verdict"},
+		// The test waits only until the experiment has started; pushctl/e2e tests the verdicts.
+		replace: []string{"--sample 50%", "--sample 100%"},
 	},
 	"network.md": {
 		prepare: shell(newCertificate + "-keyout key -out cert"),
