@@ -121,7 +121,7 @@ func (x *terminal) follow(page assumed, steps []step) {
 	for _, s := range steps {
 		s.command = strings.NewReplacer(page.replace...).Replace(s.command)
 		if !stays.MatchString(s.command) {
-			if settles.MatchString(s.command) && !x.packaged {
+			if settles.MatchString(s.command) {
 				x.await(s.command)
 			} else {
 				x.run(s)
