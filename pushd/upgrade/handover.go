@@ -254,6 +254,10 @@ func (s *successor) precopy() error {
 	s.out = slab.NewOutgoing(s.Shared.Messages, s.messages, s.reads)
 	s.talk.Before = s.out.Flush
 	s.rings = s.Shared.Router.Tell(s.talk, s.out)
+	var pace handover.Pace
+	if _, _, err := s.rings.Rings(pace.Spend); err != nil {
+		return err
+	}
 	var told []<-chan error
 	for i, w := range s.Loops.All {
 		if err := w.Lend(s.loops[i].FD); err != nil {
@@ -274,9 +278,6 @@ func (s *successor) precopy() error {
 		}
 		told = append(told, done)
 	}
-	if err := s.rings.Rings(); err != nil {
-		return err
-	}
 	for i, done := range told {
 		var err error
 		select {
@@ -292,7 +293,15 @@ func (s *successor) precopy() error {
 			return fmt.Errorf("the new program did not accept the connections: %w", err)
 		}
 	}
-	return s.rings.Rings()
+	for rounds := new(handover.Rounds); ; {
+		sent, all, err := s.rings.Rings(pace.Spend)
+		if err != nil {
+			return err
+		}
+		if rounds.Enough(sent, all) {
+			return s.rings.Rest() // if the buffers change faster than the pace, the switch must not inherit the backlog
+		}
+	}
 }
 
 // abort kills the successor before the switch, and discards the pre-copy.

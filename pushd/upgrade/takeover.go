@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"slices"
+	"sync"
 
 	"github.com/pushfleet/pushfleet/pushd/gateway/session"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
@@ -21,6 +22,7 @@ type Predecessor struct {
 	c              Config // set by TakeOver
 	talk, messages *handover.Link
 	loops          []*handover.Link
+	in             *slab.Incoming // set by TakeOver, closed by Finish
 }
 
 // Meet reads the introduction of the process at the other end of links.
@@ -93,7 +95,8 @@ func (p *Predecessor) TakeOver(c Config, steps Steps) (err error) {
 	if err := in.End(); err != nil {
 		return fmt.Errorf("the old program ended before it had told all messages: %w", err)
 	}
-	in.Close()
+	in.ReleaseIDs()
+	p.in = in
 	passes("new-heard")
 	_ = p.talk.Say(handover.KindTook, nil) // fails if the predecessor is dead
 	passes("new-took")
@@ -189,6 +192,9 @@ func (p *Predecessor) takeKnob(record []byte) error {
 // process has closed the state on disk.
 func (p *Predecessor) Finish(onFree func()) {
 	defer p.talk.Close()
+	var closing sync.WaitGroup
+	defer closing.Wait()
+	closing.Go(p.in.Close) // too slow for the switch
 	free := false
 	for {
 		k, record, err := p.talk.Next()

@@ -7,16 +7,18 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
 
-// Precopy sends the logged messages to a successor process while the node still serves.
-func (s *Set) Precopy(out *slab.Outgoing) {
+// Precopy sends the logged messages to a successor process while the node still serves. It calls pause after
+// each log, without a lock.
+func (s *Set) Precopy(out *slab.Outgoing, pause func()) {
 	for _, l := range s.all() {
 		l.mu.Lock()
 		for _, e := range l.entries {
 			out.Name(e.msg)
 		}
 		l.mu.Unlock()
+		out.Flush()
+		pause()
 	}
-	out.Flush()
 }
 
 // HandOver calls put with a record for each log. No message may be published meanwhile.

@@ -3,9 +3,11 @@ package reactor
 import (
 	"errors"
 	"net/netip"
+	"time"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/pushfleet/pushfleet/internal/rawsys"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 )
 
@@ -30,9 +32,10 @@ func (l *Loop) Settle() {
 }
 
 // Leave ends the loop with all that it holds belonging to another process: nothing
-// is said to anybody, and what waits for the loop is told that it has ended. Call it
+// is said to anybody, and what waits for the loop is told that it has ended. Run then
+// closes the given sockets gradually, within handover.ReleaseMax, and returns. Call it
 // on the loop.
-func (l *Loop) Leave() { l.stop, l.left = true, true }
+func (l *Loop) Leave(given []int32) { l.stop, l.left, l.door.given = true, true, given }
 
 // abandon is teardown after Leave.
 func (l *Loop) abandon() {
@@ -43,9 +46,43 @@ func (l *Loop) abandon() {
 	l.lists = nil
 	unix.Close(l.timer)
 	l.alarm.close()
-	l.poller.Close()
 	l.closeDoor()
 	close(l.ended)
+	l.release()
+	l.poller.Close()
+}
+
+// release closes this process's copies of the sockets slowly, because the successor needs the processors for the
+// messages that waited during the switch. A socket that is open in another process stays in the epoll set when it
+// is closed here, and closing the set would remove them all in one long system call.
+func (l *Loop) release() {
+	pace, begin := handover.AfterSwitch(l.Loops), time.Now()
+	for _, fd := range l.door.given {
+		if time.Since(begin) < handover.ReleaseMax {
+			pace.Spend(handover.WorkRelease)
+		}
+		_ = l.poller.Del(int(fd))
+		l.CloseFD(int(fd))
+	}
+}
+
+// Skim discards one batch of pending events. Every adopted socket reports once that it is writable, and the loop
+// would otherwise go through all those events right after the switch. The caller must Rewatch the sockets whose
+// data Skim returns, which had more to report, and later those whose writes are blocked. Call it on the loop.
+func (l *Loop) Skim() (unread []uint64, err error) {
+	if l.budget == &l.lent { // the loop's own goroutine is using the poller
+		return nil, nil
+	}
+	events, err := l.poller.Poll()
+	for i := range events {
+		switch data := rawsys.Data(&events[i]); {
+		case data>>kindShift != kindConn:
+			l.dispatch(&events[i])
+		case events[i].Events != unix.EPOLLOUT:
+			unread = append(unread, data)
+		}
+	}
+	return unread, err
 }
 
 // Adopt watches a socket that another process has accepted; data as of
@@ -77,6 +114,7 @@ func (l *Loop) Listen(had map[netip.AddrPort]int, dropped uint64) error {
 type door struct {
 	out, in *handover.Link
 	same    chan int
+	given   []int32 // the sockets that were passed to a successor; see Leave
 }
 
 func newDoor(apart bool) (d door, err error) {

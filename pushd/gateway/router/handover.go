@@ -30,6 +30,9 @@ type Telling struct {
 	out  *slab.Outgoing
 	told [shards][]ring // as they were told, by their place
 
+	looked, sent int           // rings in the current round
+	work         handover.Work // since the last pause, without new messages
+
 	name     []byte
 	messages []uint64
 	marks    []uint64
@@ -49,19 +52,39 @@ func (t *Telling) End() { t.r.telling.Store(false) }
 // ringsPerLock bounds how long those who publish wait for a look at rings.
 const ringsPerLock = 64
 
+// ringBytesPerSend is the size from which records are sent before the end of a round.
+const ringBytesPerSend = 16 << 10
+
 // Rings tells of replay rings, and of users who are away, what is new since the last
-// call. Messages may be published meanwhile.
-func (t *Telling) Rings() error {
-	t.r.Logs.Precopy(t.out)
+// call. Messages may be published meanwhile. After each few rings it calls spend, without
+// a lock, with their work. It returns how many rings it has sent, and how many there are.
+func (t *Telling) Rings(spend func(handover.Work)) (sent, all int, err error) {
+	t.looked, t.sent = 0, 0
+	named := t.out.Named()
+	pause := func() {
+		now := t.out.Named()
+		spend(t.work + handover.Work(now-named)*handover.WorkMessage)
+		t.work, named = 0, now
+	}
+	t.r.Logs.Precopy(t.out, pause)
 	for i := range t.r.shards {
-		for from := uint32(1); from != 0; {
+		for from := uint32(1); from != 0; pause() {
 			from = t.r.shards[i].handOver(t, from)
+			if t.link.Waiting() < ringBytesPerSend {
+				continue
+			}
 			if err := t.link.Flush(); err != nil {
-				return err
+				return 0, 0, err
 			}
 		}
 	}
-	return nil
+	return t.sent, t.looked, t.link.Flush()
+}
+
+// Rest is Rings at full speed.
+func (t *Telling) Rest() error {
+	_, _, err := t.Rings(func(handover.Work) {})
+	return err
 }
 
 // handOver looks at some rings from one on, and returns the next; 0 is the end.
@@ -80,6 +103,8 @@ func (s *shard) handOver(t *Telling, from uint32) (next uint32) {
 		if g.user == 0 || s.users[g.user].ring != i {
 			continue // given back
 		}
+		t.looked++
+		t.work += handover.WorkLook
 		now := *g
 		now.lruNext, now.lruPrev, now.goneNext, now.gonePrev = 0, 0, 0, 0
 		if s.online(g.user) {
@@ -89,7 +114,9 @@ func (s *shard) handOver(t *Telling, from uint32) (next uint32) {
 			continue
 		}
 		(*told)[i] = now
+		t.sent++
 		t.ring(s, g)
+		t.work += handover.WorkChange + handover.Work(len(t.messages))*handover.WorkReference
 	}
 	return 0
 }
@@ -131,7 +158,7 @@ func (t *Telling) ring(s *shard, g *ring) {
 // HandOver tells a successor of all else, and what is new of replay rings. Nobody may
 // publish meanwhile.
 func (t *Telling) HandOver() error {
-	if err := t.Rings(); err != nil {
+	if err := t.Rest(); err != nil {
 		return err
 	}
 	r, link, floor := t.r, t.link, uint32(0)

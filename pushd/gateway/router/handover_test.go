@@ -96,13 +96,13 @@ func TestTellRings(t *testing.T) {
 		old.publish(name(i), fmt.Sprint("first for ", i), 0)
 	}
 	to := tell(t, old)
-	if n := to.settled(t, to.Rings()); n != users {
+	if n := to.settled(t, to.Rest()); n != users {
 		t.Fatalf("%d rings were told, want %d", n, users)
 	}
 	old.publish(name(7), "second", 0)
 	old.Drop(h(8), links[7])
 	old.Drop(h(9), links[8]) // replay.ttl is 0, but the heir has been told of it
-	if n := to.settled(t, to.Rings()); n != 2 {
+	if n := to.settled(t, to.Rest()); n != 2 {
 		t.Errorf("%d rings were told again, want 2", n)
 	}
 	old.publish(name(9), "third", 0)
@@ -129,6 +129,35 @@ func TestTellRings(t *testing.T) {
 	if c := old.Counts(); c.Names != users-2 {
 		t.Errorf("users who are gone stay when nobody took over: %+v", c)
 	}
+}
+
+// The pre-copy of rings accounts for all its work in small steps, and pauses without a shard's lock.
+func TestRingsPauseBetweenSlices(t *testing.T) {
+	old := newBench(t, 4000)
+	const users, each = 1000, 3
+	for i := range users {
+		old.login(t, fmt.Sprint("u", i), uint32(i+1), &Resume{})
+		for range each {
+			old.publish(fmt.Sprint("u", i), "text", 0)
+		}
+	}
+	to := tell(t, old)
+	f := func(wantSent int, want handover.Work) {
+		t.Helper()
+		var total, most handover.Work
+		sent, all, err := to.Rings(func(w handover.Work) {
+			old.Counts() // takes every lock
+			total, most = total+w, max(most, w)
+		})
+		if got := to.settled(t, err); got != wantSent || sent != wantSent || all != users || total != want || most > 2*handover.WorkSlice {
+			t.Errorf("%d of %d rings sent, %d arrived, work %d and at most %d at once; want %d rings and work %d", sent, all, got, total, most, wantSent, want)
+		}
+	}
+	const look, ring = users * handover.WorkLook, handover.WorkChange + each*handover.WorkReference
+	f(users, look+users*(ring+each*handover.WorkMessage))
+	f(0, look)
+	old.publish("u7", "more", 0)
+	f(1, look+ring+handover.WorkReference+handover.WorkMessage)
 }
 
 // Positions of a node that has stopped hold over an upgrade, and what they stand for is for nobody else.

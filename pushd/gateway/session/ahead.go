@@ -19,10 +19,10 @@ type ahead struct {
 	reads  int    // format that the successor reads
 	cursor uint32 // 0 after an error
 	next   int64  // ns clock of the loop, when the next slice is due
-	slow   int64  // the pause between slices, as a multiple of what aheadRate asks for
-	begun  int64  // when the round was
-	moved  int64  // when the successor last had taken in all that was sent
-	rounds int
+	pace   handover.Pace
+	begun  int64 // when the round was
+	moved  int64 // when the successor last had taken in all that was sent
+	rounds handover.Rounds
 	news   int  // connections told of in this round
 	full   bool // it is time to send
 	marked bool // the successor is to say when it has taken in what was told
@@ -34,24 +34,8 @@ type ahead struct {
 	enc  handover.Enc
 }
 
-// The successor needs processors that clients need too. So connections go in slices of
-// aheadSlice, and aheadRate of them from the node in a second; less, down to one in
-// aheadSlow, while a loop comes to its slices later than aheadLate, since the machine is
-// busy. One that is told of again costs a fourth.
-const (
-	aheadSlice = 64
-	aheadRate  = 40_000
-	aheadSlow  = 8
-	aheadLate  = int64(time.Millisecond)
-	aheadNew   = 4
-)
-
-// A round takes aheadRound at least, and the successor is asked after the first that has
-// few news, or the last of aheadRounds.
-const (
-	aheadRound  = int64(20 * time.Millisecond)
-	aheadRounds = 10
-)
+// aheadRound is the shortest time from the start of a round to the start of the next.
+const aheadRound = int64(20 * time.Millisecond)
 
 // aheadStall is how long the successor may take nothing in before the pre-copy fails.
 const aheadStall = 30 * time.Second
@@ -62,7 +46,8 @@ const aheadStall = 30 * time.Second
 // has taken them in. Call it on the loop.
 func (t *Table) HandOverAhead(link *handover.Link, out *slab.Outgoing, reads int) <-chan error {
 	link.Before = out.Flush
-	t.ahead = &ahead{Precopy: conn.Precopy{Link: link}, out: out, reads: reads, next: t.Loop.Now(), moved: t.Loop.Now(), slow: 1, done: make(chan error, 1)}
+	t.ahead = &ahead{Precopy: conn.Precopy{Link: link}, out: out, reads: reads, next: t.Loop.Now(), moved: t.Loop.Now(),
+		pace: handover.Pace{Workers: t.Loop.Loops}, done: make(chan error, 1)}
 	t.Precopy = &t.ahead.Precopy
 	t.ahead.round(t)
 	return t.ahead.done
@@ -131,18 +116,15 @@ func (t *Table) stepAhead() (more bool) {
 		return !t.Loop.Alarm(t.Loop.Now() + int64(time.Millisecond))
 	}
 	a.moved = t.Loop.Now()
-	if a.slow = max(1, a.slow-1); late > aheadLate {
-		a.slow = min(aheadSlow, 2*a.slow+1)
-	}
-	work := 0
-	for a.cursor < uint32(len(a.Told)) && work < aheadSlice*aheadNew {
+	a.pace.Started(time.Duration(late))
+	var work handover.Work
+	for a.cursor < uint32(len(a.Told)) && work < handover.WorkSlice {
 		work += t.tell(a, a.cursor)
 		a.cursor++
 	}
-	a.next = t.Loop.Now() + int64(time.Second)*a.slow*int64(work*max(1, t.Loop.Loops))/(aheadRate*aheadNew)
+	a.next = t.Loop.Now() + int64(a.pace.Pause(work))
 	if a.cursor == uint32(len(a.Told)) {
-		a.rounds++
-		if !a.marked && (a.news <= len(a.Told)/100+aheadSlice || a.rounds == aheadRounds) {
+		if !a.marked && a.rounds.Enough(a.news, len(a.Told)) {
 			a.marked = true
 			a.Link.Add(handover.KindStep, nil)
 			a.done <- nil
@@ -155,7 +137,7 @@ func (t *Table) stepAhead() (more bool) {
 }
 
 // tell says what is new of a slot, and how much work that is.
-func (t *Table) tell(a *ahead, slot uint32) (work int) {
+func (t *Table) tell(a *ahead, slot uint32) handover.Work {
 	c, was := &t.Conns[slot], a.Told[slot]
 	if c.State == conn.StateFree || t.TLSConns.Stays(slot) { // this process says goodbye to the latter when it Leaves
 		if was != 0 {
@@ -163,13 +145,13 @@ func (t *Table) tell(a *ahead, slot uint32) (work int) {
 			a.enc = a.enc[:0]
 			a.enc.Uint(1, uint64(slot))
 			a.full = a.Link.Add(handover.KindGone, a.enc)
-			return 1
+			return handover.WorkChange
 		}
-		return 0
+		return handover.WorkLook
 	}
 	sum := t.hash(slot, c)
 	if sum == was|conn.ToldMembers {
-		return 0
+		return handover.WorkLook
 	}
 	a.news++
 	a.Told[slot] = sum
@@ -180,12 +162,12 @@ func (t *Table) tell(a *ahead, slot uint32) (work int) {
 	if same {
 		a.conn.Append(&a.enc)
 		a.full = a.Link.Add(handover.KindConn, a.enc)
-		return 1
+		return handover.WorkChange
 	}
 	a.conn.Socket = true
 	a.conn.Append(&a.enc)
 	a.full = a.Link.Add(handover.KindConn, a.enc, int(c.FD))
-	return aheadNew
+	return handover.WorkConn
 }
 
 // hash tells whether anything has changed of a connection; the generation stands in

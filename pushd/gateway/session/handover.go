@@ -166,11 +166,10 @@ func (t *Table) handOverDeadlines(link *handover.Link) error {
 	return nil
 }
 
-// Leave lets go of all sockets, which another process has, and ends the loop. To clients
-// whom that cannot go on with it says goodbye. It takes its time: the other one needs the
-// processors. Call it on the loop.
+// Leave ends the loop, whose connections another process has. It says goodbye to the clients that this
+// other process cannot serve. Call it on the loop.
 func (t *Table) Leave() {
-	const slice = 128
+	var given []int32
 	for slot := uint32(1); slot < t.Slots.High(); slot++ {
 		c := &t.Conns[slot]
 		if c.State == conn.StateFree {
@@ -187,9 +186,7 @@ func (t *Table) Leave() {
 			}
 			continue // closed with the process: what was sent may still be under way
 		}
-		if t.Loop.CloseFD(int(c.FD)); slot%slice == 0 {
-			time.Sleep(time.Millisecond)
-		}
+		given = append(given, c.FD)
 	}
-	t.Loop.Leave()
+	t.Loop.Leave(given)
 }

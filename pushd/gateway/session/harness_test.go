@@ -53,6 +53,12 @@ func startRig(t testing.TB, proxied bool, set ...string) *rig {
 // startRigWith lets tweak change what is static before the loop runs.
 func startRigWith(t testing.TB, proxied bool, tweak func(*conn.Shared), set ...string) *rig {
 	t.Helper()
+	return startRigOn(t, reactor.Config{}, proxied, tweak, set...)
+}
+
+// startRigOn also takes options for the loop.
+func startRigOn(t testing.TB, c reactor.Config, proxied bool, tweak func(*conn.Shared), set ...string) *rig {
+	t.Helper()
 	reg := knob.NewRegistry()
 	s := &conn.Shared{Epoch: "test1", Clock: reactor.NewClock(), Receipts: receipt.NewTable(64), Closed: stats.NewClosed(256),
 		Tracer: trace.New(), Knobs: conn.NewKnobs(reg, 1000), QueueKnobs: queue.NewKnobs(reg), RouterKnobs: router.NewKnobs(reg),
@@ -88,7 +94,8 @@ func startRigWith(t testing.TB, proxied bool, tweak func(*conn.Shared), set ...s
 	release, err := l.Resolve()
 	must(err)
 	tweak(s)
-	loop, err := reactor.New(reactor.Config{Loops: 1, Listeners: []*reactor.Listener{l}, Clock: s.Clock, Knobs: rk})
+	c.Loops, c.Listeners, c.Clock, c.Knobs = 1, []*reactor.Listener{l}, s.Clock, rk
+	loop, err := reactor.New(c)
 	must(err)
 	table, err := NewTable(s, loop, rigSlots)
 	must(err)

@@ -72,6 +72,21 @@ func TestPrecopyFailsWhenSuccessorStopsReading(t *testing.T) {
 	}
 }
 
+// A loop that has sent all its connections keeps looking for changes until the switch. That is paced too.
+func TestPrecopyPacesUnchangedConnections(t *testing.T) {
+	r := newRig(t)
+	_, done := r.startPrecopy()
+	<-done
+	r.do(func() {
+		a := r.table.ahead
+		a.Told, a.cursor, a.next = make([]uint64, rigSlots), 1, r.loop.Now()
+		r.table.stepAhead()
+		if looked := int(a.cursor) - 1; looked != int(handover.WorkSlice/handover.WorkLook) || a.next <= r.loop.Now() {
+			t.Errorf("looked at %d slots in one turn, and pauses for %d ns", looked, a.next-r.loop.Now())
+		}
+	})
+}
+
 // silentOthers are nodes that never answer what they hold.
 type silentOthers struct{}
 

@@ -23,6 +23,7 @@ type Inherited struct {
 	drops   uint64
 	high    uint32          // first slot that was never used
 	lost    map[uint32]bool // slots of those who cannot stay
+	adopted int             // sockets that were received
 	Conns   int             // whom it has taken over
 	Lost    int             // of them, who cannot stay: this build does not know all of their state
 }
@@ -58,6 +59,11 @@ func (t *Table) TakeOver(link *handover.Link, in *slab.Incoming) (*Inherited, er
 			} else {
 				delete(h.lost, c.Slot)
 			}
+			if err == nil && c.Socket {
+				if h.adopted++; h.adopted%skimEvery == 0 {
+					err = t.skim()
+				}
+			}
 		case handover.KindStep:
 			err = link.Say(handover.KindStep, nil)
 		case handover.KindGone:
@@ -69,6 +75,20 @@ func (t *Table) TakeOver(link *handover.Link, in *slab.Incoming) (*Inherited, er
 			return nil, err
 		}
 	}
+}
+
+// skimEvery is the number of sockets between two calls of skim. It is less than the events of one poll.
+const skimEvery = 128
+
+// skim discards the events that only say that a socket is writable. Serve asks again where that matters.
+func (t *Table) skim() error {
+	unread, err := t.Loop.Skim()
+	for _, data := range unread {
+		if c := &t.Conns[uint32(data)]; c.State != conn.StateFree && c.Gen == uint16(data>>32) {
+			err = errors.Join(err, t.Loop.Rewatch(int(c.FD), data))
+		}
+	}
+	return err
 }
 
 // refuse has the predecessor say goodbye to those who cannot stay. It may be dead: then
@@ -241,6 +261,11 @@ func (t *Table) Serve(h *Inherited) error {
 			t.MarkDirty(slot)
 		}
 		t.mail.GoOn(slot, c)
+		if c.Is(conn.FlagBlocked) { // skim may have discarded its event
+			if err := t.Loop.Rewatch(int(c.FD), uint64(c.Gen)<<32|uint64(slot)); err != nil {
+				t.out.End(slot, output.Abort, push.CloseError, err.Error())
+			}
+		}
 	}
 	slices.SortStableFunc(waiting, func(a, b conn.Entry) int { return int(int32(t.Conns[a.Slot].Opened - t.Conns[b.Slot].Opened)) })
 	for _, e := range waiting {
@@ -249,6 +274,10 @@ func (t *Table) Serve(h *Inherited) error {
 	for slot := range h.lost {
 		t.TLSConns.Free(slot) // its keys are used by the predecessor
 		t.out.End(slot, output.Abort, push.CloseDrain, "this build does not know all of its state")
+		if c := &t.Conns[slot]; c.State != conn.StateFree {
+			t.release(slot, c) // before SharedUntil is set, because the predecessor still writes to it
+		}
 	}
+	t.SharedUntil = t.Clock.Now() + int64(2*handover.ReleaseMax)
 	return t.Loop.Listen(h.sockets, h.drops)
 }

@@ -82,6 +82,13 @@ func (o *Outgoing) Name(r Ref) uint64 {
 	return uint64(r)
 }
 
+// Named returns the number of messages that have a name.
+func (o *Outgoing) Named() int {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return len(o.told)
+}
+
 // Describe writes a message down under a name, for Read in another process.
 func (m *Messages) Describe(e *handover.Enc, name uint64, r Ref) {
 	meta := m.Meta(r)
@@ -167,6 +174,7 @@ type Incoming struct {
 	mu   sync.Mutex
 	more *sync.Cond
 	refs map[uint64]Ref // one reference each
+	ids  []uint64       // the names of the messages with an id
 	err  error          // after which none come
 }
 
@@ -207,6 +215,9 @@ func (in *Incoming) take(record []byte) error {
 	}
 	in.mu.Lock()
 	in.refs[name] = r
+	if in.m.Meta(r).ID != 0 {
+		in.ids = append(in.ids, name)
+	}
 	in.more.Broadcast()
 	in.mu.Unlock()
 	return nil
@@ -278,6 +289,7 @@ func (in *Incoming) unheard(record []byte) error {
 	defer in.mu.Unlock()
 	if r, ok := in.refs[name]; ok {
 		atomic.StoreUint32(&in.m.Meta(r).ID, id)
+		in.ids = append(in.ids, name)
 	}
 	return f.Err
 }
@@ -311,9 +323,23 @@ func (in *Incoming) End() error {
 	return in.err
 }
 
-// Close gives up what nobody has asked for.
+// ReleaseIDs is the part of Close that must precede the first publish: a message that no connection has had frees
+// its id with its last reference. Call it after End and the last Ref.
+func (in *Incoming) ReleaseIDs() {
+	for _, name := range in.ids {
+		if r, ok := in.refs[name]; ok {
+			delete(in.refs, name)
+			in.m.Release(r)
+		}
+	}
+	in.ids = nil
+}
+
+// Close gives up what nobody has asked for. It paces itself, so its time grows with the number of messages.
 func (in *Incoming) Close() {
+	pace := handover.AfterSwitch(1)
 	for _, r := range in.refs {
+		pace.Spend(handover.WorkReference)
 		in.m.Release(r)
 	}
 	in.refs = nil

@@ -54,13 +54,17 @@ func TestHandOverIDs(t *testing.T) {
 	if err := in.End(); err != nil {
 		t.Fatal(err)
 	}
-	in.Close()
+	in.ReleaseIDs()
 	for _, i := range []int{0, 1, 3} {
 		m[1].Release(heir[i])
 	}
 	if want := map[uint32]bool{1: true}; !maps.Equal(unheard[1], want) {
 		t.Errorf("free in the heir: %v, want %v", unheard[1], want)
 	}
+	if m[1].Bytes() == 0 {
+		t.Error("messages without an id were released during the switch")
+	}
+	in.Close()
 	if n := m[1].Bytes(); n != 0 {
 		t.Errorf("%d bytes stay in the heir", n)
 	}

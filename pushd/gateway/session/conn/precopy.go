@@ -31,11 +31,13 @@ func (r *Records) again(slot uint32, but uint64) {
 	}
 }
 
-// HangUp ends a socket of which a successor may have a copy: closing it would tell
-// the client nothing.
+// HangUp ends a socket of which a successor or a predecessor may have a copy: closing it
+// would tell the client nothing.
 func (r *Records) HangUp(slot uint32, fd int) {
 	if a := r.Precopy; a != nil && int(slot) < len(a.Told) && a.Told[slot] != 0 {
 		_ = unix.Shutdown(fd, unix.SHUT_RDWR)
 		a.Link.Retain(fd)
+	} else if r.Loop.Now() < r.SharedUntil {
+		_ = unix.Shutdown(fd, unix.SHUT_RDWR)
 	}
 }

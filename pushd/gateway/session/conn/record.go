@@ -74,6 +74,9 @@ type Records struct {
 	Scratch   []byte
 	tcp       unix.TCPInfo
 	sited     bits // slots that are in addresses
+
+	// SharedUntil is the time of the loop's clock until which a predecessor may have copies of the sockets.
+	SharedUntil int64
 }
 
 // nodesPerLoop bounds the messages that wait in all queues of a loop; address
