@@ -3,7 +3,9 @@
 # RATE messages per second (5000) goes on with another build TIMES times (10), to and
 # fro, one each EVERY (at once), and tells how long clients waited. It fails when one is
 # closed, a message is lost, doubled or out of order, or the node grows. TLS=off leaves
-# TLS out, whose clients need memory. For an hour, and for as many as there is room for:
+# TLS out, whose clients need memory. GC=between lets the clients and publishers collect
+# their garbage only between upgrades, which leaves the delay that the node causes.
+# For an hour, and for as many as there is room for:
 #
 #   RATE=200 TIMES=60 EVERY=1m scripts/bench-upgrade.sh 2000
 #   RATE=100 TIMES=1 TLS=off scripts/bench-upgrade.sh 900000
@@ -14,6 +16,7 @@ UPGRADE_RATE=${RATE:-5000}
 UPGRADE_TIMES=${TIMES:-10}
 UPGRADE_EVERY=${EVERY:-}
 UPGRADE_TLS=${TLS:-}
+UPGRADE_GC=${GC:-}
 
 # As in bench-conns.sh: a table of descriptors per loop where one does not do. So many
 # heartbeats of idle connections would take both cores of a small machine.
@@ -26,5 +29,5 @@ if [ "$UPGRADE_CONNS" -gt "$room" ]; then
 	done
 fi
 UPGRADE_FLAGS="$UPGRADE_FLAGS --knob conns.max=$((UPGRADE_CONNS + 1000))"
-export UPGRADE_CONNS UPGRADE_RATE UPGRADE_TIMES UPGRADE_FLAGS UPGRADE_EVERY UPGRADE_TLS
+export UPGRADE_CONNS UPGRADE_RATE UPGRADE_TIMES UPGRADE_FLAGS UPGRADE_EVERY UPGRADE_TLS UPGRADE_GC
 exec "${GO:-go}" test ./pushd/e2e -run '^TestUpgradeMany$' -v -timeout 2h

@@ -3,12 +3,15 @@ package e2e
 import (
 	"fmt"
 	"os"
+	"runtime"
+	"runtime/debug"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/swarm"
 )
 
@@ -23,10 +26,28 @@ func startCrowd(t testing.TB, p *process, conns, rate int, plain bool) crowd {
 	ramp := func(o *swarm.Options) { o.Rate = 4000 }
 	resume := func(o *swarm.Options) { o.Query = "resume=1" }
 	c := crowd{connect(t, p, conns/2, ramp), connect(t, p, conns/2, secure(p), ramp, resume)}
+	c[1].fillReplay(t, p)
 	for _, f := range c {
 		f.begin(t, p, max(1, rate/len(c)))
 	}
 	return c
+}
+
+// fillReplay sends each user a few messages, so that even the first upgrade has replay buffers to copy.
+func (f *traffic) fillReplay(t testing.TB, p *process) {
+	t.Helper()
+	clock, total := swarm.NewClock(), 4*f.users
+	stream := p.API.Publish(t.Context(), false, func(pushdapi.PublishResult) {})
+	for i := range total {
+		if err := stream.Send(&pushdapi.Send{User: f.user(i % f.users), Data: fmt.Appendf(nil, `{"t":%d}`, clock.Now())}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := stream.Close(); err != nil {
+		t.Fatal(err)
+	}
+	f.delivered.Add(int64(total))
+	eventually(t, "the replay buffers are filled", func() bool { return f.swarm.Received() >= int64(total) })
 }
 
 func (c crowd) delivered() (n int64) {
@@ -76,6 +97,15 @@ func (c crowd) wantWhole(t testing.TB) {
 	t.Logf("%d messages: all came, once and in order", c.delivered())
 }
 
+// exited reports whether a process has ended, even if its parent has not yet waited for it.
+func exited(pid int) bool {
+	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	return err != nil || strings.Contains(string(stat), ") Z ")
+}
+
+// floorSeconds is how long TestUpgradeMany measures the delay without an upgrade.
+const floorSeconds = 10
+
 // TestUpgradeMany is what scripts/bench-upgrade.sh runs: it tells how long clients of a
 // large node wait while it goes to and fro between two builds, and what the node holds
 // then. That may not grow.
@@ -93,23 +123,42 @@ func TestUpgradeMany(t *testing.T) {
 	p := serving(t, launchAt(t, b.installed, append(strings.Fields(os.Getenv("UPGRADE_FLAGS")),
 		"--listen-tls", "127.0.0.1:0", "--tls-cert", pair, "--tls-key", pair)...))
 	c := startCrowd(t, p, conns, rate, os.Getenv("UPGRADE_TLS") == "off")
+	tidy := func() {}
+	if os.Getenv("UPGRADE_GC") == "between" { // a collection of the clients' heap delays messages by itself
+		defer debug.SetGCPercent(debug.SetGCPercent(-1))
+		tidy = runtime.GC
+	}
+	tidy()
+	c.settle(t, rate)
+	for range floorSeconds {
+		c.pass(t, rate)
+	}
+	fmt.Printf("without an upgrade: worst delay %.1f ms in %d s\n", c.latest().Seconds()*1e3, floorSeconds)
 	var first, last figures
 	for i := range times {
 		<-tick.C
 		b.install()
+		tidy()
 		calm := c.settle(t, rate)
+		old, err := p.API.Version(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		begin := time.Now()
 		end, err := p.upgrade()
 		if err != nil {
 			t.Fatalf("%v\n%s", err, p.text())
 		}
+		eventually(t, "the old process ends", func() bool { return exited(old.Place.PID) })
+		gone := time.Since(begin)
 		c.pass(t, rate)
 		late := c.latest()
 		last = holds(t, p)
 		if i == min(1, times-1) { // the first process was no successor
 			first = last
 		}
-		fmt.Printf("%d connections: nobody was served for %.1f ms, all took %.0f ms; the latest message came after %.1f ms, of the second before %.1f ms; %+v\n",
-			end.Connections, end.SilenceSeconds*1e3, end.Seconds*1e3, late.Seconds()*1e3, calm.Seconds()*1e3, last)
+		fmt.Printf("%d connections: pause %.1f ms, switch after %.1f s, old process gone after %.1f s; worst delay %.1f ms, in the second before %.1f ms; %+v\n",
+			end.Connections, end.SilenceSeconds*1e3, end.Seconds, gone.Seconds(), late.Seconds()*1e3, calm.Seconds()*1e3, last)
 	}
 	c.wantWhole(t)
 	first.fds += first.fds / 50 // with a table of each loop, it is that of one
