@@ -42,7 +42,7 @@ func (n *Node) Upgrade(by string, tell func(step string)) (u pushdapi.UpgradeSte
 	}
 	close(n.left)
 	u.Seconds = time.Since(begin).Seconds()
-	n.log.Info("handed over to a new program", "pid", u.PID, "connections", u.Connections, "silence_s", u.SilenceSeconds, "took_s", u.Seconds)
+	n.log.Info("handed over to the new process", "pid", u.PID, "connections", u.Connections, "silence_s", u.SilenceSeconds, "took_s", u.Seconds)
 	return u, nil
 }
 

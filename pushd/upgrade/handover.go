@@ -69,7 +69,7 @@ func (s *successor) start(in handover.Intro) error {
 		return err
 	}
 	if handover.Running(program) {
-		s.hooks.Progress("starting " + program + " (the same file as is running)")
+		s.hooks.Progress("starting " + program + " (the same binary that is running)")
 	} else {
 		s.hooks.Progress("starting " + program)
 	}
@@ -125,14 +125,14 @@ func (s *successor) await(want handover.Kind) error {
 		}
 		return nil
 	case err == nil && k == handover.KindFail:
-		return fmt.Errorf("the new program cannot take over: %s", handover.TextOf(record))
+		return fmt.Errorf("the new process cannot take over: %s", handover.TextOf(record))
 	case errors.Is(err, io.EOF):
 		<-s.ended
-		return fmt.Errorf("the new program ended (%s): see its log", s.cmd.ProcessState)
+		return fmt.Errorf("the new process exited (%s): see its log", s.cmd.ProcessState)
 	case errors.Is(err, syscall.EAGAIN):
-		return errors.New("the new program was not ready in time: see its log")
+		return errors.New("the new process was not ready in time: see its log")
 	}
-	return fmt.Errorf("the new program sent an invalid response: %w", err)
+	return fmt.Errorf("the new process sent an invalid response: %w", err)
 }
 
 // kill ends the successor, and reports whether it had taken over.
@@ -179,7 +179,7 @@ func (s *successor) introduce(in handover.Intro) (err error) {
 
 // switchOver transfers the node. No client is served between the pause of the publishers and the end.
 func (s *successor) switchOver() (u pushdapi.UpgradeStep, err error) {
-	s.hooks.Progress("the new program is ready")
+	s.hooks.Progress("the new process is ready")
 	passes("old-ready")
 	if err := s.precopy(); err != nil {
 		s.abort()
@@ -224,7 +224,7 @@ func (s *successor) switchOver() (u pushdapi.UpgradeStep, err error) {
 		verdict := resume
 		if s.kill() {
 			verdict = drop
-			err = fmt.Errorf("%w; it had the connections already, which are closed", err)
+			err = fmt.Errorf("%w; the new process had already taken over the connections, so they were closed", err)
 		}
 		f.decide(verdict)
 		s.forget()
@@ -290,7 +290,7 @@ func (s *successor) precopy() error {
 			_, _, err = s.loops[i].Next()
 		}
 		if err != nil {
-			return fmt.Errorf("the new program did not accept the connections: %w", err)
+			return fmt.Errorf("the new process did not accept the connections: %w", err)
 		}
 	}
 	for rounds := new(handover.Rounds); ; {
@@ -349,7 +349,7 @@ func (s *successor) leave(loops func()) {
 	s.Private.Leave(func(name string, c net.Conn, early []byte) error {
 		sc, ok := c.(syscall.Conn)
 		if !ok {
-			return errors.New("a connection with TLS stays with its process")
+			return errors.New("a TLS connection cannot be handed over to the new process")
 		}
 		raw, err := sc.SyscallConn()
 		if err != nil {

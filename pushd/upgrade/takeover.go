@@ -93,7 +93,7 @@ func (p *Predecessor) TakeOver(c Config, steps Steps) (err error) {
 		}
 	}
 	if err := in.End(); err != nil {
-		return fmt.Errorf("the old program ended before it had told all messages: %w", err)
+		return fmt.Errorf("the old process exited before it had sent all messages: %w", err)
 	}
 	in.ReleaseIDs()
 	p.in = in
@@ -138,7 +138,7 @@ func (p *Predecessor) readState(l *handover.Link, in *slab.Incoming) error {
 	for {
 		k, record, err := l.Next()
 		if err != nil {
-			return fmt.Errorf("the old program ended before it had told all: %w", err)
+			return fmt.Errorf("the old process exited before the handover was complete: %w", err)
 		}
 		switch k {
 		case handover.KindEnd:

@@ -158,4 +158,4 @@ func (l *Loop) Fetch() (int, error) {
 }
 
 // errLeft says why a Do has not run.
-var errLeft = errors.Join(ErrEnded, errors.New("its connections are with another process"))
+var errLeft = errors.Join(ErrEnded, errors.New("the connections were handed over to another process"))

@@ -103,7 +103,7 @@ func (t *Table) stepAhead() (more bool) {
 	all, err := a.Link.Try()
 	blocked := !all || a.out.Behind()
 	if err == nil && blocked && t.Loop.Now()-a.moved > int64(aheadStall) {
-		err = fmt.Errorf("it has read nothing for %s: see its log", aheadStall)
+		err = fmt.Errorf("the new process has read nothing for %s: see its log", aheadStall)
 	}
 	if err != nil {
 		a.cursor = 0
@@ -193,7 +193,7 @@ func (t *Table) takeOverAgain(d *handover.Conn, link *handover.Link, in *slab.In
 	fd, known := int(c.FD), c.State != conn.StateFree
 	switch {
 	case !known && (d.Known || !d.Socket):
-		return fmt.Errorf("connection %d of loop %d is told of as if it were known", d.Slot, t.Loop.Index)
+		return fmt.Errorf("the handover refers to connection %d of loop %d, which was never transferred", d.Slot, t.Loop.Index)
 	case known && d.Known:
 		t.strip(d.Slot)
 	case known:

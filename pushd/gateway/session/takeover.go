@@ -153,7 +153,7 @@ func (t *Table) takeOverLoop(h *Inherited, record []byte) error {
 func (t *Table) takeOver(d *handover.Conn, fd int, in *slab.Incoming) error {
 	slot := d.Slot
 	if slot == 0 || int(slot) >= len(t.Conns) || d.State == uint8(conn.StateFree) || d.State > uint8(conn.StateClosing) || d.Proto >= uint8(push.ProtoCount) {
-		return fmt.Errorf("connection %d of loop %d is not described as one", slot, t.Loop.Index)
+		return fmt.Errorf("the handover has an invalid record for connection %d of loop %d", slot, t.Loop.Index)
 	}
 	c := &t.Conns[slot]
 	users, groups := c.Users, c.Groups // none unless they are Known
@@ -178,7 +178,7 @@ func (t *Table) takeOver(d *handover.Conn, fd int, in *slab.Incoming) error {
 	c.Msg, ok[1] = t.Copied(d.Message)
 	c.Ctl, ok[2] = t.Copied(d.Control)
 	if ok != [3]bool{true, true, true} {
-		return errors.New("no memory for what clients have sent in part")
+		return errors.New("not enough memory to restore partially received client data")
 	}
 	c.InLen, c.MsgLen, c.CtlLen = uint16(len(d.In)), uint32(len(d.Message)), uint16(len(d.Control))
 	if len(d.Decoder) == 5 {
@@ -273,7 +273,7 @@ func (t *Table) Serve(h *Inherited) error {
 	}
 	for slot := range h.lost {
 		t.TLSConns.Free(slot) // its keys are used by the predecessor
-		t.out.End(slot, output.Abort, push.CloseDrain, "this build does not know all of its state")
+		t.out.End(slot, output.Abort, push.CloseDrain, "this build cannot restore all of the connection's state")
 		if c := &t.Conns[slot]; c.State != conn.StateFree {
 			t.release(slot, c) // before SharedUntil is set, because the predecessor still writes to it
 		}

@@ -260,7 +260,7 @@ func (m *Messages) Read(record []byte) (name uint64, r Ref, err error) {
 	}
 	r, room, ok := m.make(len(tail), meta)
 	if !ok {
-		return 0, 0, errors.New("no memory for a message that is handed over")
+		return 0, 0, errors.New("not enough memory for a message in the handover")
 	}
 	copy(room, tail)
 	if meta.Stored {
@@ -304,7 +304,7 @@ func (in *Incoming) Ref(name uint64) (Ref, error) {
 			return r, nil
 		}
 		if in.err != nil {
-			return 0, errors.New("a message is missing in what is handed over")
+			return 0, errors.New("a message is missing from the handover")
 		}
 		in.more.Wait()
 	}
