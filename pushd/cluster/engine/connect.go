@@ -1,9 +1,11 @@
 package engine
 
 import (
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -45,12 +47,37 @@ func (e *Engine) connect(url string, more ...nats.Option) (*nats.Conn, error) {
 		nats.NoCallbacksAfterClientClose(), nats.ErrorHandler(e.complain), nats.ReconnectErrHandler(e.unreached(url)),
 		nats.SetCustomDialer(d),
 	}
-	c, err := nats.Connect(url, slices.Concat(o, e.cfg.Login.options(), more)...)
+	key := &serverKey{}
+	c, err := nats.Connect(url, slices.Concat(o, e.cfg.Login.options(), more, []nats.Option{key.record})...)
 	if err != nil { // it may quote the URL
 		return nil, errors.New(redact.Text(err.Error()))
 	}
-	e.conns = append(slices.DeleteFunc(e.conns, (*nats.Conn).IsClosed), c)
+	e.conns = append(slices.DeleteFunc(e.conns, outbound.IsClosed), outbound{c, key})
 	return c, nil
+}
+
+// outbound is a connection that the engine has dialled.
+type outbound struct {
+	*nats.Conn
+	key *serverKey
+}
+
+// serverKey is the key that a server presented in a connection's latest TLS handshake. It replaces
+// nats.Conn.TLSConnectionState, which races with a reconnect and reports nothing until the login is complete.
+type serverKey struct{ atomic.Pointer[string] }
+
+// record is a nats.Option. It stores each key before the key is verified, so a rotation of the secret either
+// fails the handshake or finds the key.
+func (k *serverKey) record(o *nats.Options) error {
+	if o.TLSConfig == nil || o.TLSConfig.VerifyConnection == nil {
+		return nil
+	}
+	verify := o.TLSConfig.VerifyConnection
+	o.TLSConfig.VerifyConnection = func(s tls.ConnectionState) error {
+		k.Store(new(presentedKey(s)))
+		return verify(s)
+	}
+	return nil
 }
 
 func (l Login) options() (o []nats.Option) {

@@ -89,7 +89,7 @@ type Engine struct {
 	tag         atomic.Uint32         // see Tag
 
 	mu     sync.Mutex
-	conns  []*nats.Conn // to end with the engine
+	conns  []outbound // to end with the engine
 	closed bool
 }
 

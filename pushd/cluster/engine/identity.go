@@ -242,9 +242,9 @@ func (e *Engine) closeStale(members map[string]bool) {
 	conns := slices.Clone(e.conns)
 	e.mu.Unlock()
 	for _, c := range conns {
-		s, err := c.TLSConnectionState() // waits for a handshake, which takes the identity's lock
+		key := c.key.Load()
 		i.mu.Lock()
-		stale := err == nil && i.stale(presentedKey(s), members)
+		stale := key != nil && i.stale(*key, members)
 		i.mu.Unlock()
 		if stale {
 			_ = c.ForceReconnect() // fails only for a closed connection
