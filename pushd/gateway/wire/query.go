@@ -2,7 +2,6 @@ package wire
 
 import (
 	"fmt"
-	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
@@ -144,13 +143,13 @@ func readPoll(r *Request, q url.Values) *HTTPError {
 
 // readHeaders lets Authorization win over the query, because a client that
 // reconnects by itself keeps its first URL.
-func readHeaders(r *Request, h http.Header) *HTTPError {
-	r.Tee = r.Tee || h.Get("Push-Tee") == "1"
-	r.Last = newest(h.Get("Last-Event-Id"), r.Last)
+func readHeaders(r *Request, h fields) *HTTPError {
+	r.Tee = r.Tee || h.get("Push-Tee") == "1"
+	r.Last = newest(h.get("Last-Event-Id"), r.Last)
 	if len(r.Last) > LastMax {
 		return bad("bad_last", fmt.Sprintf("the resume position is longer than %d bytes: send the last pos received, or none", LastMax))
 	}
-	if t := bearer(h.Get("Authorization")); t != "" {
+	if t := bearer(h.get("Authorization")); t != "" {
 		r.Token = t
 	}
 	if r.Token == "" && r.Proto == push.ProtoWS {

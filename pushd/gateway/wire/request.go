@@ -1,12 +1,12 @@
 package wire
 
 import (
-	"bufio"
 	"bytes"
 	"encoding/base64"
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -89,12 +89,13 @@ func ParseRequest(b []byte, routes ...Route) (r *Request, n int, err error) {
 	}
 	head, body := head[:end+len(headEnd)], head[end+len(headEnd):]
 	n = lead + len(head)
-	h, e := parseHead(head)
+	var room [commonFields]field
+	h, e := parseHead(head, room[:0])
 	if e != nil {
 		return nil, n, e
 	}
-	r, e = readRequest(h, routes)
-	if e == nil && h.TransferEncoding != nil { // an HTTP/2 client in front ended the request by an empty frame
+	r, e = readRequest(&h, routes)
+	if e == nil && h.chunked { // an HTTP/2 client in front ended the request by an empty frame
 		switch {
 		case bytes.HasPrefix(body, []byte(LastChunk)):
 			n += len(LastChunk)
@@ -110,46 +111,46 @@ func ParseRequest(b []byte, routes ...Route) (r *Request, n int, err error) {
 	return r, n, nil
 }
 
-func readRequest(h *http.Request, routes []Route) (*Request, *HTTPError) {
+func readRequest(h *requestHead, routes []Route) (*Request, *HTTPError) {
 	for _, route := range routes {
-		if route != nil && route.Claims(h.URL.Path) {
+		if route != nil && route.Claims(h.path) {
 			return readClaimed(h, route)
 		}
 	}
 	r := &Request{
-		Host:       h.Host,
-		Origin:     h.Header.Get("Origin"),
-		KeepAlive:  !hasToken(h.Header, "Connection", "close"),
-		Dispatch:   h.URL.Path == PathDispatch,
-		Preflight:  h.Method == http.MethodOptions,
-		head:       h.Method == http.MethodHead,
-		authorized: bearer(h.Header.Get("Authorization")) != "",
-		crossSite:  h.Header.Get("Sec-Fetch-Site") == "cross-site",
+		Host:       h.host,
+		Origin:     h.fields.get("Origin"),
+		KeepAlive:  !hasToken(h.fields, "Connection", "close"),
+		Dispatch:   h.path == PathDispatch,
+		Preflight:  h.method == http.MethodOptions,
+		head:       h.method == http.MethodHead,
+		authorized: bearer(h.fields.get("Authorization")) != "",
+		crossSite:  h.fields.get("Sec-Fetch-Site") == "cross-site",
 	}
 	if e := checkHead(h); e != nil {
 		return r, e
 	}
 	if r.Preflight {
-		r.askedHeaders = strings.Join(h.Header.Values("Access-Control-Request-Headers"), ", ")
+		r.askedHeaders = strings.Join(slices.Collect(h.fields.all("Access-Control-Request-Headers")), ", ")
 		return r, nil
 	}
 	if e := chooseProto(r, h); e != nil {
 		return r, e
 	}
-	if e := readQuery(r, h.URL.RawQuery); e != nil {
+	if e := readQuery(r, h.query); e != nil {
 		return r, e
 	}
-	return r, readHeaders(r, h.Header)
+	return r, readHeaders(r, h.fields)
 }
 
 // chooseProto picks the transport. The first that is asked for wins: WebSocket,
 // SSE, long poll (by readQuery), stream.
-func chooseProto(r *Request, h *http.Request) *HTTPError {
+func chooseProto(r *Request, h *requestHead) *HTTPError {
 	switch {
-	case hasToken(h.Header, "Upgrade", "websocket") || h.Header.Get("Sec-Websocket-Key") != "":
+	case hasToken(h.fields, "Upgrade", "websocket") || h.fields.get("Sec-Websocket-Key") != "":
 		r.Proto = push.ProtoWS
-		return readUpgrade(r, h.Header)
-	case accepts(h.Header, "text/event-stream"):
+		return readUpgrade(r, h.fields)
+	case accepts(h.fields, "text/event-stream"):
 		r.Proto, r.Resume = push.ProtoSSE, true
 	default:
 		r.Proto = push.ProtoStream
@@ -159,8 +160,8 @@ func chooseProto(r *Request, h *http.Request) *HTTPError {
 
 // hasToken says whether the comma-separated list of a header holds the token,
 // in any case.
-func hasToken(h http.Header, key, token string) bool {
-	for _, line := range h.Values(key) {
+func hasToken(h fields, key, token string) bool {
+	for line := range h.all(key) {
 		for item := range strings.SplitSeq(line, ",") {
 			if strings.EqualFold(strings.TrimSpace(item), token) {
 				return true
@@ -172,8 +173,8 @@ func hasToken(h http.Header, key, token string) bool {
 
 // accepts says whether Accept names the media type itself; a wildcard does not
 // count, or every curl would be an event source.
-func accepts(h http.Header, media string) bool {
-	for _, line := range h.Values("Accept") {
+func accepts(h fields, media string) bool {
+	for line := range h.all("Accept") {
 		for item := range strings.SplitSeq(line, ",") {
 			name, _, _ := strings.Cut(item, ";")
 			if strings.EqualFold(strings.TrimSpace(name), media) {
@@ -196,18 +197,18 @@ const lostUpgrade = "the WebSocket upgrade is incomplete (Upgrade: websocket and
 	"configure the proxy to forward them"
 
 // readUpgrade checks a WebSocket handshake (RFC 6455 section 4.2.1).
-func readUpgrade(r *Request, h http.Header) *HTTPError {
+func readUpgrade(r *Request, h fields) *HTTPError {
 	if !hasToken(h, "Upgrade", "websocket") || !hasToken(h, "Connection", "upgrade") {
 		return bad("upgrade", lostUpgrade)
 	}
-	if v := h.Values("Sec-Websocket-Version"); len(v) != 1 || strings.TrimSpace(v[0]) != "13" {
+	if strings.TrimSpace(h.only("Sec-Websocket-Version")) != "13" {
 		return &HTTPError{Status: http.StatusUpgradeRequired, Code: "ws_version", Message: "only WebSocket version 13 (RFC 6455) is supported: send Sec-WebSocket-Version: 13"}
 	}
-	keys := h.Values("Sec-Websocket-Key")
-	if len(keys) != 1 || !validKey(keys[0]) {
+	key := h.only("Sec-Websocket-Key")
+	if !validKey(key) {
 		return bad("ws_key", "Sec-WebSocket-Key must be one base64 value of 16 bytes: use a WebSocket client")
 	}
-	r.WSKey = keys[0]
+	r.WSKey = key
 	if hasExact(h, Subprotocol) {
 		r.WSProtocol = Subprotocol
 	}
@@ -224,14 +225,14 @@ func validKey(key string) bool {
 }
 
 // hasExact looks for an offered subprotocol; they are compared case by case.
-func hasExact(h http.Header, name string) bool {
+func hasExact(h fields, name string) bool {
 	found := false
 	offered(h, func(p string) { found = found || p == name })
 	return found
 }
 
 // protocolToken is the first token among the offered subprotocols.
-func protocolToken(h http.Header) string {
+func protocolToken(h fields) string {
 	token := ""
 	offered(h, func(p string) {
 		if t, ok := strings.CutPrefix(p, tokenProtocol); ok && token == "" {
@@ -241,8 +242,8 @@ func protocolToken(h http.Header) string {
 	return token
 }
 
-func offered(h http.Header, f func(string)) {
-	for _, line := range h.Values("Sec-Websocket-Protocol") {
+func offered(h fields, f func(string)) {
+	for line := range h.all("Sec-Websocket-Protocol") {
 		for p := range strings.SplitSeq(line, ",") {
 			f(strings.TrimSpace(p))
 		}
@@ -266,72 +267,20 @@ func checkStart(head []byte) *HTTPError {
 	return bad("not_http", "this is not an HTTP/1.1 request: open GET "+Path)
 }
 
-// cleanLines holds the head to what every HTTP parser on the way reads alike:
-// lines that end in CRLF, no other CR or LF, no NUL, and no header folded over
-// two lines (RFC 9112 sections 2.2 and 5.2).
-func cleanLines(head []byte) bool {
-	for i, c := range head {
-		switch c {
-		case 0:
-			return false
-		case '\r':
-			if i+1 == len(head) || head[i+1] != '\n' {
-				return false
-			}
-		case '\n':
-			if i == 0 || head[i-1] != '\r' || i+1 < len(head) && (head[i+1] == ' ' || head[i+1] == '\t') {
-				return false
-			}
-		}
-	}
-	return true
-}
-
-// parseHead reads the head. No error repeats what the client sent, which may be
-// a part of a token: errors go into logs and lists.
-func parseHead(head []byte) (*http.Request, *HTTPError) {
-	if !cleanLines(head) {
-		return nil, bad("bad_head", "the request head has a folded line, a bare CR or LF, or a NUL: end each header with CRLF")
-	}
-	if line, _, _ := bytes.Cut(head, []byte("\r\n")); bytes.Count(line, []byte(" ")) > 2 {
-		return nil, bad("bad_head", "the request line has a space in its URL: percent-encode it")
-	}
-	h, err := http.ReadRequest(bufio.NewReaderSize(bytes.NewReader(head), len(head)))
-	if err != nil {
-		return nil, bad("bad_head", "the request head does not parse: send a well-formed HTTP/1.1 request")
-	}
-	if h.URL.Host != "" && !bytes.Contains(bytes.ToLower(head), []byte("\r\nhost:")) {
-		h.Host = "" // a URL with a host does not replace the header
-	}
-	// net/http leaves names to its server. One with a space before the colon, as
-	// in "Content-Length : 5", is read differently by different proxies.
-	for name := range h.Header {
-		if strings.ContainsFunc(name, func(c rune) bool { return !isTokenChar(c) }) {
-			return nil, bad("bad_head", "a header's name is not a token: send a well-formed HTTP/1.1 request")
-		}
-	}
-	return h, nil
-}
-
-// isTokenChar is tchar of RFC 9110 section 5.6.2.
-func isTokenChar(c rune) bool {
-	return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || strings.ContainsRune("!#$%&'*+-.^_`|~", c)
-}
-
 // checkHead refuses what is not GET Path over HTTP/1.1 without a body.
-func checkHead(h *http.Request) *HTTPError {
-	preflight := h.Method == http.MethodOptions && h.Header.Get("Access-Control-Request-Method") != ""
+func checkHead(h *requestHead) *HTTPError {
+	preflight := h.method == http.MethodOptions && h.fields.get("Access-Control-Request-Method") != ""
 	switch {
-	case h.ProtoMajor != 1 || h.ProtoMinor < 1:
+	case h.major != 1 || h.minor < 1:
 		return &HTTPError{Status: http.StatusHTTPVersionNotSupported, Code: "http_version",
-			Message: fmt.Sprintf("%s is not supported: use HTTP/1.1; configure any proxy to use it (nginx: proxy_http_version 1.1)", h.Proto)}
-	case h.URL.Path != Path && h.URL.Path != PathDispatch:
+			Message: fmt.Sprintf("HTTP/%d.%d is not supported: use HTTP/1.1; configure any proxy to use it (nginx: proxy_http_version 1.1)", h.major, h.minor)}
+	case h.path != Path && h.path != PathDispatch:
 		return &HTTPError{Status: http.StatusNotFound, Code: "not_found", Message: "there is only GET " + Path + " here; the server API is on the private listener"}
-	case h.Method != http.MethodGet && !preflight:
+	case h.method != http.MethodGet && !preflight:
 		return &HTTPError{Status: http.StatusMethodNotAllowed, Code: "method", Message: "use GET " + Path}
-	case h.Host == "":
+	case h.host == "":
 		return bad("no_host", "the Host header is missing: HTTP/1.1 requires it")
-	case h.ContentLength > 0:
+	case h.length > 0:
 		return hasBody()
 	}
 	return nil

@@ -15,18 +15,18 @@ type Route interface {
 }
 
 // readClaimed sets Request.Claimed only for a valid handshake; other requests get an HTTP error.
-func readClaimed(h *http.Request, route Route) (*Request, *HTTPError) {
-	r := &Request{Proto: push.ProtoWS, Host: h.Host, Origin: h.Header.Get("Origin"), head: h.Method == http.MethodHead}
+func readClaimed(h *requestHead, route Route) (*Request, *HTTPError) {
+	r := &Request{Proto: push.ProtoWS, Host: h.host, Origin: h.fields.get("Origin"), head: h.method == http.MethodHead}
 	switch {
-	case h.Method != http.MethodGet || !h.ProtoAtLeast(1, 1) || h.Host == "":
+	case h.method != http.MethodGet || h.major < 1 || h.major == 1 && h.minor < 1 || h.host == "":
 		return r, bad("upgrade", "this path accepts only WebSocket handshakes: send GET with HTTP/1.1 and a Host header")
-	case h.ContentLength != 0:
+	case h.length != 0:
 		return r, bad("body", "the request has a body: send the WebSocket handshake without one")
 	}
-	if e := readUpgrade(r, h.Header); e != nil {
+	if e := readUpgrade(r, h.fields); e != nil {
 		return r, e
 	}
-	if r.Claimed, r.WSProtocol = h.URL, ""; hasExact(h.Header, route.Subprotocol()) {
+	if r.Claimed, r.WSProtocol = h.url(), ""; hasExact(h.fields, route.Subprotocol()) {
 		r.WSProtocol = route.Subprotocol()
 	}
 	return r, nil
