@@ -75,8 +75,8 @@ func Sides(c net.Conn) (io.Reader, io.Writer) {
 	if err != nil {
 		return c, c
 	}
-	r := &rawReader{rawSide{wait: rc.Read, call: (*Budget).Read}}
-	w := &rawWriter{rawSide{wait: rc.Write, call: (*Budget).Write}}
+	r := &rawReader{rawSide{wait: rc.Read, call: (*Budget).Recv}}
+	w := &rawWriter{rawSide{wait: rc.Write, call: (*Budget).Send}}
 	r.try, w.try = r.ready, w.ready
 	return r, w
 }

@@ -70,12 +70,25 @@ func (b *Budget) Read(fd int, p []byte) (int, error) {
 	return b.buffer(unix.SYS_READ, fd, unsafe.Pointer(&p[0]), len(p))
 }
 
-// Write writes to a non-blocking descriptor; it may take less than all.
-func (b *Budget) Write(fd int, p []byte) (int, error) {
+// socket makes the calls that also take flags and an address, which is left out.
+//
+//go:noinline
+func (b *Budget) socket(trap uintptr, fd int, p []byte, flags uintptr) (int, error) {
 	if len(p) == 0 {
 		return 0, nil
 	}
-	return b.buffer(unix.SYS_WRITE, fd, unsafe.Pointer(&p[0]), len(p))
+	if b.spend() {
+		return result(unix.RawSyscall6(trap, uintptr(fd), uintptr(unsafe.Pointer(&p[0])), uintptr(len(p)), flags, 0, 0))
+	}
+	return result(unix.Syscall6(trap, uintptr(fd), uintptr(unsafe.Pointer(&p[0])), uintptr(len(p)), flags, 0, 0))
+}
+
+// Recv is Read for a socket. It is cheaper, because it skips the kernel's checks for files.
+func (b *Budget) Recv(fd int, p []byte) (int, error) { return b.socket(unix.SYS_RECVFROM, fd, p, 0) }
+
+// Send writes to a non-blocking socket; it may take less than all.
+func (b *Budget) Send(fd int, p []byte) (int, error) {
+	return b.socket(unix.SYS_SENDTO, fd, p, unix.MSG_NOSIGNAL)
 }
 
 // Writev writes several pieces to a non-blocking descriptor in one call; at
@@ -138,17 +151,17 @@ func BlockingEpollWait(epfd int, events []unix.EpollEvent, msec int) (int, error
 		uintptr(len(events)), uintptr(msec), 0, 0))
 }
 
-// RawRead and RawWrite are read and write by unbudgeted raw calls, with the
+// RawRead and RawWrite are Recv and Send by unbudgeted raw calls, with the
 // same restriction.
 //
 //go:noinline
 func RawRead(fd int, p []byte) (int, error) {
-	return result(unix.RawSyscall(unix.SYS_READ, uintptr(fd), uintptr(unsafe.Pointer(unsafe.SliceData(p))), uintptr(len(p))))
+	return result(unix.RawSyscall6(unix.SYS_RECVFROM, uintptr(fd), uintptr(unsafe.Pointer(unsafe.SliceData(p))), uintptr(len(p)), 0, 0, 0))
 }
 
 // RawWrite is described at RawRead.
 //
 //go:noinline
 func RawWrite(fd int, p []byte) (int, error) {
-	return result(unix.RawSyscall(unix.SYS_WRITE, uintptr(fd), uintptr(unsafe.Pointer(unsafe.SliceData(p))), uintptr(len(p))))
+	return result(unix.RawSyscall6(unix.SYS_SENDTO, uintptr(fd), uintptr(unsafe.Pointer(unsafe.SliceData(p))), uintptr(len(p)), unix.MSG_NOSIGNAL, 0, 0))
 }

@@ -22,7 +22,7 @@ func TestBudgetSpendsRawCallsThenGoesOn(t *testing.T) {
 	var budget Budget
 	budget.Reset()
 	for i := 0; i < 3*Turn; i++ {
-		if n, err := budget.Write(a, []byte{byte(i)}); n != 1 || err != nil {
+		if n, err := budget.Send(a, []byte{byte(i)}); n != 1 || err != nil {
 			t.Fatalf("write %d: %d, %v", i, n, err)
 		}
 	}

@@ -47,7 +47,7 @@ func TestAnswersArriveAtEachStackDepth(t *testing.T) {
 		},
 		"Write, Read": func(budget *Budget) bool {
 			out, in := [8]byte{'g', 'o'}, [8]byte{}
-			n, err := budget.Write(a, out[:])
+			n, err := budget.Send(a, out[:])
 			m, err2 := budget.Read(b, in[:])
 			return err == nil && err2 == nil && n == 8 && m == 8 && in == out
 		},

@@ -98,7 +98,7 @@ func (w *worker) write(slot uint32, c *record, b []byte) bool {
 // pass gives b to the socket and keeps what it does not take.
 func (w *worker) pass(slot uint32, c *record, b []byte) bool {
 	if c.out == 0 {
-		n, err := w.poll.Budget.Write(int(c.fd), b)
+		n, err := w.poll.Budget.Send(int(c.fd), b)
 		if err != nil && err != unix.EAGAIN {
 			w.lose(slot, c, err.Error())
 			return false
@@ -120,7 +120,7 @@ func (w *worker) pass(slot uint32, c *record, b []byte) bool {
 // flush sends what write kept.
 func (w *worker) flush(slot uint32, c *record) bool {
 	p := w.outs.at(c.out)
-	n, err := w.poll.Budget.Write(int(c.fd), *p)
+	n, err := w.poll.Budget.Send(int(c.fd), *p)
 	if err != nil && err != unix.EAGAIN {
 		w.lose(slot, c, err.Error())
 		return false
@@ -137,6 +137,6 @@ func (w *worker) flush(slot uint32, c *record) bool {
 func (w *worker) goodbye(slot uint32, c *record) {
 	if c.state == connOpen && c.proto == push.ProtoWS && c.out == 0 {
 		w.request = appendFrame(w.request[:0], opClose, w.rng.Uint32(), []byte{1000 >> 8, 1000 & 0xff})
-		_, _ = w.poll.Budget.Write(int(c.fd), w.seal(slot, w.request))
+		_, _ = w.poll.Budget.Send(int(c.fd), w.seal(slot, w.request))
 	}
 }

@@ -232,7 +232,7 @@ func (w *worker) event(slot uint32, c *record, ev uint32) {
 func (w *worker) read(slot uint32, c *record, limit int) {
 	for limit > 0 {
 		buf := w.buf[:min(limit, len(w.buf))]
-		n, err := w.poll.Budget.Read(int(c.fd), buf)
+		n, err := w.poll.Budget.Recv(int(c.fd), buf)
 		switch {
 		case err == unix.EAGAIN:
 			return

@@ -291,7 +291,7 @@ func (p *Publisher) write() error {
 			stuck = 0
 		}
 		for len(p.out) > 0 && failed == nil {
-			n, err := p.poll.Budget.Write(int(fd), p.out)
+			n, err := p.poll.Budget.Send(int(fd), p.out)
 			if err == unix.EAGAIN {
 				stuck, p.behind = p.clock.Now(), true
 				return false

@@ -33,6 +33,7 @@ type batch struct {
 	bodies  []byte            // of the messages in passed
 	relay   *Relay            // set if the messages come from an owner
 	here    bool              // the messages are for this node only
+	corked  bool              // see Broker.Start
 	patient bool              // see routing.Batch
 	transit slab.Age          // of the message that the relay is adding
 
@@ -289,7 +290,15 @@ func (b *batch) post(wait time.Duration) {
 			continue
 		}
 		b.receipt.Expect(uint32(len(items)))
-		rest := items[b.p.Loops.Post(loop, items):]
+		rest := items
+		if b.corked {
+			if rest = rest[b.p.Loops.Queue(loop, rest):]; len(rest) > 0 {
+				b.p.Loops.Flush(loop)
+			}
+		}
+		if len(rest) > 0 {
+			rest = rest[b.p.Loops.Post(loop, rest):]
+		}
 		for len(rest) > 0 && o.again() {
 			rest = rest[b.p.Loops.Post(loop, rest):]
 		}

@@ -32,6 +32,9 @@ import (
 type Loops interface {
 	Count() int
 	Post(loop int, items []reactor.Item) (accepted int)
+	// Queue is like Post, but leaves a sleeping loop asleep until Flush.
+	Queue(loop int, items []reactor.Item) (accepted int)
+	Flush(loop int)
 }
 
 // Sessions gives access to open connections. All methods but Members call the connection's loop and wait briefly.

@@ -1,14 +1,10 @@
 package broker
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/pushd/broker/receipt"
 	"github.com/pushfleet/pushfleet/pushd/message"
 	"github.com/pushfleet/pushfleet/pushd/observe/traffic"
 )
@@ -27,13 +23,6 @@ var (
 type Caller struct {
 	Token string         // the name of its API token
 	Meter *traffic.Meter // nil if its messages are not counted
-}
-
-// Options are the settings of one Publish.
-type Options struct {
-	Caller
-	Wait time.Duration // how long to wait for outcomes; later outcomes are reported as pending
-	Here bool          // deliver only to this node's connections
 }
 
 // Check returns a *message.Error if a message has no valid target or exceeds a limit. all makes it a broadcast.
@@ -89,74 +78,6 @@ type RateError struct{ App, Knob string }
 
 func (e *RateError) Error() string {
 	return "application " + e.App + " publishes too fast: send it again later, or raise the knob " + e.Knob
-}
-
-// Publish sends messages in order as one batch, and returns the sum of their outcomes. The caller has passed each
-// to Check and Admit, and may reuse them afterwards. A user without a connection is not an error.
-// The error is ErrDraining, ErrMoved, ErrBusy, ErrNoMemory, ErrNotStored or that of ctx.
-func (p *Broker) Publish(ctx context.Context, o Options, messages ...*message.Message) (c receipt.Counts, err error) {
-	if p.draining.Load() {
-		return c, ErrDraining
-	}
-	weight := 0
-	for _, m := range messages {
-		weight += m.Weight()
-		meterGroups(o.Meter, m)
-	}
-	o.Meter.Published(o.Token, weight)
-	rcpt := p.Receipts.Open()
-	if rcpt == nil {
-		return c, ErrBusy
-	}
-	defer rcpt.Close()
-	b := p.pool.Get().(*batch)
-	defer p.pool.Put(b)
-	b.here, b.meter, b.token, b.sole = o.Here, o.Meter, o.Token, weight == 1
-	b.begin(rcpt)
-	if !p.acquireUnless(ctx.Done()) {
-		return c, ctx.Err()
-	}
-	if p.moved.Load() {
-		p.release()
-		return c, ErrMoved
-	}
-	if p.draining.Load() { // the node's last Hold may be over, and its links about to close
-		p.release()
-		return c, ErrDraining
-	}
-	for _, m := range messages {
-		b.add(m)
-	}
-	forwarded := len(b.passed) > 0
-	b.post(p.Knobs.InboxWait.Get())
-	p.release()
-	if o.Wait > 0 && slices.ContainsFunc(messages, p.stores) {
-		o.Wait = max(o.Wait, p.Inbox.Patience()+storeSlack)
-	}
-	if o.Wait > 0 && rcpt.Pending() > 0 {
-		ctx, cancel := context.WithTimeout(ctx, o.Wait)
-		_ = rcpt.Wait(ctx) // the counts show what is still pending
-		cancel()
-	}
-	if c = rcpt.Counts(); forwarded {
-		for _, m := range messages {
-			b.recordAnswer(m, uint64(weight), &c, o.Wait > 0)
-		}
-	}
-	switch {
-	case b.tally.Dropped[push.DropMemory] > 0 && b.tally.Published == 0:
-		err = ErrNoMemory
-	case c.Dropped[push.DropStore] > 0 && c.Stored == 0:
-		err = ErrNotStored
-	}
-	return c, err
-}
-
-func meterGroups(meter *traffic.Meter, m *message.Message) {
-	meter.Group(m.Group.Val)
-	for i := range m.Groups {
-		meter.Group(m.Groups[i].Val)
-	}
 }
 
 // Drain refuses all further messages, and interrupts the open streams.

@@ -35,7 +35,7 @@ func (n *Node) startLoops() error {
 		forRooms.VerifySubscription = n.tokens.VerifySubscription
 	}
 	for i := range n.loops {
-		loop, err := reactor.New(reactor.Config{Index: i, Loops: n.loops, Listeners: n.listen, Clock: n.shared.Clock,
+		loop, err := reactor.New(reactor.Config{Index: i, Loops: n.loops, Listeners: n.listen, Clock: n.shared.Clock, Log: n.log,
 			Knobs: n.knobs.reactor, Unshare: n.cfg.UnshareFiles, ConnsMax: connsMax, Later: n.heir != nil || n.release != nil})
 		if err != nil {
 			return err
@@ -66,6 +66,12 @@ func (n *Node) Count() int { return n.loops }
 
 // Post leaves items with a loop; see reactor.Loop.Post.
 func (n *Node) Post(loop int, items []reactor.Item) int { return n.workers.All[loop].Post(items) }
+
+// Queue implements broker.Loops.
+func (n *Node) Queue(loop int, items []reactor.Item) int { return n.workers.All[loop].Queue(items) }
+
+// Flush implements broker.Loops.
+func (n *Node) Flush(loop int) { n.workers.All[loop].Flush() }
 
 // backlog is the number of messages that wait on the node: those in queues and
 // what has yet to get there, a broadcast counted once per loop. From any

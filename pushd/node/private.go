@@ -30,7 +30,7 @@ func (n *Node) startPrivate() error {
 	a.Register(mux)
 	a.RegisterHealth(health)
 	n.api.Handle(mux)
-	n.private.Direct = func(path string) bool { return path == "/v1/send" || pusher.IsTrigger(path) }
+	n.private.Direct = func(path string) bool { return path == "/v1/send" || path == "/v1/broadcast" || pusher.IsTrigger(path) }
 
 	var err error
 	here := http.Server{Handler: n.withPusher(keepPages(mux, n.cfg.Hosts)), ConnContext: access.Loopback}

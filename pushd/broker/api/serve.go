@@ -51,7 +51,13 @@ func (p *Server) repeatSends(w *httpconn.Response, r *http.Request, all bool) {
 		if grant.Err() != nil || int64(len(body)) > p.broker.Knobs.BodyBytes.Get() {
 			return false
 		}
-		if p.takeSend(ctx, w, body, all, false, p.broker.Knobs.Wait.Get()) {
+		var back bool
+		if wait := p.broker.Knobs.Wait.Get(); w.Pipelined() && p.broker.MayOverlap() {
+			back = p.startSend(ctx, w, body, all, wait)
+		} else {
+			back = p.takeSend(ctx, w, body, all, false, wait)
+		}
+		if back {
 			httpconn.PutBack(w, r, body)
 		}
 		countRefusal(ctx, w)
@@ -65,22 +71,61 @@ const deliveredOnce = `{"delivered":1}` + "\n"
 // takeSend publishes the body of a request and writes the response. It returns true, and writes nothing, if the
 // request must go to the successor process: see httpconn.PutBack.
 func (p *Server) takeSend(ctx context.Context, w http.ResponseWriter, body []byte, all, here bool, wait time.Duration) (back bool) {
+	m := p.messages.Get().(*message.Message)
+	defer p.messages.Put(m)
+	if !p.acceptSend(ctx, w, body, m, all) {
+		return false
+	}
+	o := broker.Options{Caller: callerOf(ctx), Wait: wait, Here: here}
+	if _, internal := w.(*memoryResponse); internal {
+		o.Token = jobToken
+	}
+	counts, err := p.broker.Publish(ctx, o, m)
+	return answerSend(ctx, w, counts, err)
+}
+
+// startSend is takeSend for a pipelined request. The response is deferred, so that the messages of the following
+// requests can share writes and round trips with this message.
+func (p *Server) startSend(ctx context.Context, w *httpconn.Response, body []byte, all bool, wait time.Duration) (back bool) {
+	m := p.messages.Get().(*message.Message)
+	if !p.acceptSend(ctx, w, body, m, all) {
+		p.messages.Put(m)
+		return false
+	}
+	call, err := p.broker.Start(ctx, broker.Options{Caller: callerOf(ctx), Wait: wait}, m)
+	if err != nil {
+		p.messages.Put(m)
+		return answerSend(ctx, w, receipt.Counts{}, err)
+	}
+	w.Defer(func() {
+		counts, err := call.Finish(ctx, m)
+		p.messages.Put(m)
+		answerSend(ctx, w, counts, err)
+		countRefusal(ctx, w)
+	})
+	return false
+}
+
+func callerOf(ctx context.Context) broker.Caller {
+	return broker.Caller{Token: tokenName(access.From(ctx)), Meter: traffic.From(ctx)}
+}
+
+// acceptSend reads the body of a request into m, or writes a refusal and returns false.
+func (p *Server) acceptSend(ctx context.Context, w http.ResponseWriter, body []byte, m *message.Message, all bool) bool {
 	if p.broker.Draining() {
 		refusePublish(w, broker.ErrDraining)
 		return false
 	}
-	m := p.messages.Get().(*message.Message)
-	defer p.messages.Put(m)
-	grant := access.From(ctx)
-	if err := p.accept(grant, body, m, all); err != nil {
+	err := p.accept(access.From(ctx), body, m, all)
+	if err != nil {
 		p.refuseMessage(w, err)
-		return false
 	}
-	o := broker.Options{Caller: broker.Caller{Token: tokenName(grant), Meter: traffic.From(ctx)}, Wait: wait, Here: here}
-	if _, internal := w.(*memoryResponse); internal {
-		o.Token = jobToken
-	}
-	switch counts, err := p.broker.Publish(ctx, o, m); err {
+	return err == nil
+}
+
+// answerSend writes the response for the result of a publish. It returns the same as takeSend.
+func answerSend(ctx context.Context, w http.ResponseWriter, counts receipt.Counts, err error) (back bool) {
+	switch err {
 	case nil:
 		if direct, ok := w.(*httpconn.Response); ok && counts == (receipt.Counts{Delivered: 1}) {
 			direct.WriteJSON(deliveredOnce)
@@ -90,7 +135,7 @@ func (p *Server) takeSend(ctx context.Context, w http.ResponseWriter, body []byt
 	case broker.ErrMoved:
 		return true
 	case ctx.Err(): // the token has ended or the client has left, before anything was published
-		access.Refuse(w, cmp.Or(grant.Err(), err))
+		access.Refuse(w, cmp.Or(access.From(ctx).Err(), err))
 	default:
 		refusePublish(w, err)
 	}

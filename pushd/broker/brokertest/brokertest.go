@@ -66,6 +66,12 @@ func (l *Loops) Post(loop int, items []reactor.Item) int {
 	return len(items)
 }
 
+// Queue implements broker.Loops.
+func (l *Loops) Queue(loop int, items []reactor.Item) int { return l.Post(loop, items) }
+
+// Flush implements broker.Loops.
+func (l *Loops) Flush(int) {}
+
 func (l *Loops) settle(it reactor.Item) {
 	if it.Kind == reactor.KindSend {
 		l.receipts.Settle(it.Receipt, push.DropNone, 1)

@@ -41,7 +41,8 @@ type conn struct {
 	deadline  time.Time // of reads; zero if it is not known
 	head      head
 	response  Response
-	responses []byte // not written yet
+	responses []byte   // not written yet
+	deferred  []func() // see Response.Defer
 
 	mu    sync.Mutex
 	waits bool // for the first byte of a request
@@ -204,6 +205,9 @@ func (c *conn) fill() error {
 
 // flush writes the waiting responses.
 func (c *conn) flush() error {
+	if len(c.deferred) > 0 {
+		c.finishDeferred()
+	}
 	if len(c.responses) == 0 {
 		return nil
 	}

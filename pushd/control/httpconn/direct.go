@@ -17,8 +17,10 @@ type Response struct {
 	header http.Header
 	status int
 	body   []byte
-	json   bool // see WriteJSON
-	back   bool // see PutBack
+	json   bool   // see WriteJSON
+	back   bool   // see PutBack
+	more   bool   // bytes of a further request follow
+	later  func() // see Defer
 	now    time.Time
 	date   []byte
 	dated  int64 // the Unix time in date
@@ -44,17 +46,33 @@ func (w *Response) Repeat(f func(body []byte) bool) {
 	w.c.head.repeat, w.c.head.repeatUntil = f, w.now.Add(repeatFor)
 }
 
+// deferredMax limits the pipelined requests of a connection that are in progress together.
+const deferredMax = 64
+
+// Pipelined reports whether the request has arrived together with others, so that Defer is useful.
+func (w *Response) Pipelined() bool { return w.more || len(w.c.deferred) > 0 }
+
+// Defer lets a function of Repeat postpone its response. The requests that have already arrived are started
+// first. Then f is called, in the order of the requests, and writes to w. The body stays valid until then.
+func (w *Response) Defer(f func()) { w.later = f }
+
+func (w *Response) reset() {
+	clear(w.header)
+	w.status, w.body, w.json, w.back, w.later = http.StatusOK, w.body[:0], false, false, nil
+}
+
 // answer handles the request of a size at the start of the buffer. It returns false if the connection must end.
 func (c *conn) answer(size int) bool {
 	h, w := &c.head, &c.response
 	if w.header == nil {
 		w.c, w.header = c, http.Header{}
 	}
-	clear(w.header)
-	w.status, w.body, w.json, w.back, w.now = http.StatusOK, w.body[:0], false, false, time.Now()
+	w.reset()
+	w.now, w.more = time.Now(), len(c.unread) > size
 	body := c.unread[h.size:size:size]
-	if h.repeat == nil || w.now.After(h.repeatUntil) || c.server.give.Load() != nil || !h.repeat(body) {
+	if h.repeat == nil || w.now.After(h.repeatUntil) || c.server.give.Load() != nil || c.server.closing() || !h.repeat(body) {
 		h.repeat = nil
+		c.finishDeferred()
 		r := h.request.WithContext(c.ctx)
 		r.Header, r.URL = r.Header.Clone(), new(*r.URL) // the handler may change them
 		r.Header["Content-Length"] = []string{strconv.Itoa(len(body))}
@@ -66,11 +84,35 @@ func (c *conn) answer(size int) bool {
 		return false
 	}
 	c.unread, c.lineEnds = c.unread[size:], lineEndsMax
+	if w.later != nil {
+		c.deferred = append(c.deferred, w.later)
+		return len(c.deferred) < deferredMax || c.flush() == nil
+	}
 	if c.server.closing() {
 		w.header.Set("Connection", "close")
 	}
-	c.responses = w.appendTo(c.responses)
-	return w.header["Connection"] == nil && (len(c.responses) < responsesMax || c.flush() == nil)
+	reusable := w.header["Connection"] == nil
+	if len(c.deferred) == 0 {
+		c.responses = w.appendTo(c.responses)
+	} else {
+		response := w.appendTo(nil)
+		c.finishDeferred()
+		c.responses = append(c.responses, response...)
+	}
+	return reusable && (len(c.responses) < responsesMax || c.flush() == nil)
+}
+
+// finishDeferred appends the postponed responses to those that wait to be written.
+func (c *conn) finishDeferred() {
+	w := &c.response
+	for _, f := range c.deferred {
+		w.reset()
+		f()
+		c.responses = w.appendTo(c.responses)
+	}
+	w.reset()
+	clear(c.deferred)
+	c.deferred = c.deferred[:0]
 }
 
 func (w *Response) appendTo(b []byte) []byte {

@@ -7,6 +7,7 @@ type Knobs struct {
 	AcceptRate *knob.Int // connections per second and node
 	InboxMax   *knob.Int // items per loop
 	UnsentMax  *knob.Int // bytes per socket
+	IOUring    *knob.Bool
 }
 
 // NewKnobs declares them.
@@ -21,5 +22,7 @@ func NewKnobs(r *knob.Registry) Knobs {
 		UnsentMax: r.Bytes(knob.Spec{Name: "socket.unsent_bytes_max", Risk: knob.Medium, Acts: knob.NewConns,
 			Help: "Maximum unsent bytes in a socket's kernel buffer (TCP_NOTSENT_LOWAT). The node can neither measure nor drop messages in that buffer. This knob does not limit throughput."},
 			32<<10, 4<<10, 64<<20),
+		IOUring: r.Bool(knob.Spec{Name: "write.io_uring", Risk: knob.Low,
+			Help: "Write small messages to up to 64 plaintext connections with one system call, which saves CPU in broadcasts. Without io_uring (Linux before 5.19, or the default seccomp profile of a container), each connection gets its own call."}, true),
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/netip"
 	"runtime"
 	"sync"
@@ -43,6 +44,7 @@ type Config struct {
 	Listeners []*Listener
 	Clock     *Clock
 	Knobs     Knobs
+	Log       *slog.Logger // may be nil
 	// Unshare locks the loop to a thread with a descriptor table of its own,
 	// so that the process may hold more than RLIMIT_NOFILE connections. It
 	// costs about twice the CPU at low rates.
@@ -86,6 +88,7 @@ type Loop struct {
 	retry   bool // accept failed; look at the listeners again at the next tick
 	timer   int
 	alarm   alarm
+	sender  sender
 	// AcceptErrors counts accept calls that failed for want of descriptors or memory.
 	AcceptErrors uint64
 	dropped      uint64 // by listeners that are closed
@@ -141,11 +144,22 @@ func (l *Loop) Inbox() int64 { return l.inbox.waiting.Load() }
 // took; the others stay the caller's. A few deliveries to a loop that sleeps are
 // made before Post returns. From any goroutine.
 func (l *Loop) Post(items []Item) int {
-	n := l.inbox.post(items, int(l.Knobs.InboxMax.Get()))
+	n := l.Queue(items)
 	if n > 0 && l.inbox.rouse() && (n > lendMax || !l.borrow()) {
 		l.poller.Wake()
 	}
 	return n
+}
+
+// Queue is like Post, but does not wake the loop. The items may wait for the next tick unless Flush follows.
+func (l *Loop) Queue(items []Item) int { return l.inbox.post(items, int(l.Knobs.InboxMax.Get())) }
+
+// Flush has a sleeping loop take its queued items. The caller runs the first turn, because it would otherwise
+// only wait for the outcomes.
+func (l *Loop) Flush() {
+	if l.inbox.waitingItems() && l.inbox.rouse() && !l.borrow() {
+		l.poller.Wake()
+	}
 }
 
 // lendMax is the number of deliveries up to which waking the loop's goroutine
@@ -194,6 +208,7 @@ var ErrEnded = errors.New("loop has ended")
 func (l *Loop) Run(h Handler, started func(error)) {
 	l.owner.Lock()
 	defer l.owner.Unlock()
+	defer l.sender.close()
 	l.handler = h
 	if err := l.setup(); err != nil {
 		l.teardown()
@@ -259,6 +274,7 @@ func (l *Loop) setup() (err error) {
 		return err
 	}
 	l.poller.BeforePark, l.budget = l.inbox.park, &l.poller.Budget
+	l.CanSendTogether() // makes the ring while descriptors are plentiful
 	if !l.Later {
 		if err := l.listen(); err != nil {
 			return err

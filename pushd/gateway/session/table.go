@@ -120,7 +120,10 @@ func (t *Table) Turn() (busy bool) {
 	more := t.held.Release(delay, t.write)
 	dirty := t.Dirty
 	t.Dirty = nil
-	for _, slot := range dirty {
+	for i, slot := range dirty {
+		if i%output.TogetherMax == 0 && delay == 0 {
+			t.out.WriteTogether(dirty[i:min(len(dirty), i+output.TogetherMax)])
+		}
 		c := &t.Conns[slot]
 		c.Clear(conn.FlagDirty)
 		if c.State != conn.StateFree && (delay == 0 || !t.held.Postpone(slot, c, delay)) {

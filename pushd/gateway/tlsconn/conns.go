@@ -242,7 +242,7 @@ func (t *Conns) Tick() {
 
 // write gives bytes to the socket, which may take less than all.
 func (t *Conns) write(slot uint32, b []byte) (n int, err error) {
-	if n, err = t.Loop.Budget().Write(int(t.conns[slot].fd), b); err == unix.EAGAIN {
+	if n, err = t.Loop.Budget().Send(int(t.conns[slot].fd), b); err == unix.EAGAIN {
 		return 0, nil
 	}
 	return n, err

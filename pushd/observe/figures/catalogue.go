@@ -70,7 +70,7 @@ func messages() []Figure {
 		total("received", "pushd_received_total", "", "Messages from clients.", func(s *Sample) uint64 { return s.Totals.Received }),
 		total("bytes_out", "pushd_out_bytes_total", "B", "Bytes written to client sockets.", func(s *Sample) uint64 { return s.Totals.BytesOut }),
 		total("bytes_in", "", "B", "Bytes read from client sockets.", func(s *Sample) uint64 { return s.Totals.BytesIn }),
-		total("writes", "pushd_writes_total", "", "Write system calls on client sockets.", func(s *Sample) uint64 { return s.Totals.Writes }),
+		total("writes", "pushd_writes_total", "", "Writes to client sockets. With io_uring, several writes can share one system call.", func(s *Sample) uint64 { return s.Totals.Writes }),
 		total("write_stalls", "pushd_would_wait_total", "", "Writes that a client socket did not accept completely (EAGAIN or a short write).", func(s *Sample) uint64 { return s.Totals.WouldWait }),
 		total("pings", "pushd_pings_total", "", "Heartbeats sent.", func(s *Sample) uint64 { return s.Totals.Pings }),
 		total("pings.saved", "pushd_pings_saved_total", "", "Heartbeats saved by the adaptive heartbeat interval.", func(s *Sample) uint64 { return s.Totals.PingsSaved }),

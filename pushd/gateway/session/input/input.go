@@ -54,7 +54,7 @@ func (in *Reader) ReadOn() {
 func (in *Reader) Readable(slot uint32, end bool) {
 	c := &in.Conns[slot]
 	for range readsPerTurn {
-		n, err := in.Loop.Budget().Read(int(c.FD), in.buf)
+		n, err := in.Loop.Budget().Recv(int(c.FD), in.buf)
 		switch {
 		case err == unix.EAGAIN || err == unix.EINTR:
 			return

@@ -99,8 +99,8 @@ func (w *batch) frame(codec wire.Codec, f *wire.Frame, skip int) {
 	w.total += len(foot)
 }
 
-// gathered is what writev would write.
-func (w *batch) gathered() (all []byte) {
+// appendTo appends the bytes that writev would write.
+func (w *batch) appendTo(all []byte) []byte {
 	w.cut()
 	for _, v := range w.iov {
 		all = append(all, unsafe.Slice(v.Base, v.Len)...)

@@ -28,7 +28,7 @@ func TestWriterTakesUpAFrameAnywhere(t *testing.T) {
 			w.add([]byte("control"))
 			w.frame(native.Protocols()[p].Codec, &two, 0)
 			want := string(first[skip:]) + "control" + string(second)
-			if got := w.gathered(); string(got) != want || w.total != len(want) {
+			if got := w.appendTo(nil); string(got) != want || w.total != len(want) {
 				t.Fatalf("%s of %d bytes from %d: %.80q (total %d), want %.80q", p, size, skip, got, w.total, want)
 			}
 			if len(w.frames) != 2 || w.frames[0] != len(first) || w.frames[1] != len(second) {

@@ -34,6 +34,7 @@ type Writer struct {
 	unknown   map[push.Handle]int // see Announce
 	twins     twins
 	next      batch
+	together  together
 	deflating deflating
 	taken     uint64 // bytes that sockets took
 }
@@ -74,7 +75,7 @@ func (o *Writer) write(slot uint32, c *conn.Conn, b []byte) (n int, full bool, e
 		n, err = o.TLSConns.Send(slot, b)
 		return n, o.TLSConns.Waiting(slot), err
 	}
-	n, err = o.Loop.Budget().Write(int(c.FD), b)
+	n, err = o.Loop.Budget().Send(int(c.FD), b)
 	return short(n, len(b), err)
 }
 
@@ -96,21 +97,19 @@ func (o *Writer) Flush(slot uint32, c *conn.Conn) (out uint32, empty bool) {
 	if !c.Is(conn.FlagBlocked|conn.FlagDead) && (c.Queue.Sealed > 0 || o.TLSConns.Waiting(slot)) {
 		out, bytes = o.drain(slot, c)
 	}
-	for i := 0; !c.Is(conn.FlagBlocked | conn.FlagDead); i++ {
+	for i := 0; !c.Is(conn.FlagBlocked|conn.FlagDead) && hasOutput(c); i++ {
 		if i == writesPerTurn {
 			o.MarkDirty(slot)
 			break
 		}
-		headOff := int(c.Queue.HeadOff)
-		ctl := o.gather(slot, c)
-		if o.next.total == 0 {
+		r := writeResult{headOff: int(c.Queue.HeadOff)}
+		if r.ctl = o.gather(slot, c); o.next.total == 0 {
 			break
 		}
-		n, b := o.sent(slot, c, headOff, ctl)
+		r.frames, r.places = o.next.frames, o.next.places
+		r.n, r.full, r.err = o.send(slot, c)
+		n, b := o.settle(slot, c, &r)
 		out, bytes = out+n, bytes+b
-		if c.Queue.Count == 0 && c.CtlLen == 0 && c.Queue.Sent == c.Queue.Seq {
-			break
-		}
 	}
 	o.account(slot, c, out, bytes)
 	if c.Is(conn.FlagsTee) && (o.taken != taken || c.Is(conn.FlagBlocked) && !blocked) {
@@ -120,6 +119,11 @@ func (o *Writer) Flush(slot uint32, c *conn.Conn) (out uint32, empty bool) {
 		c.Set(conn.FlagAnswer) // though a gap behind the message may still wait for the socket
 	}
 	return out, c.Queue.Count == 0 && c.CtlLen == 0 && !c.Is(conn.FlagBlocked)
+}
+
+// hasOutput reports whether a connection has a message, a control frame or a report of dropped messages to write.
+func hasOutput(c *conn.Conn) bool {
+	return c.Queue.Count > 0 || c.CtlLen > 0 || c.Queue.Sent != c.Queue.Seq
 }
 
 func (o *Writer) account(slot uint32, c *conn.Conn, out, bytes uint32) {
@@ -216,17 +220,26 @@ func (o *Writer) gap(slot uint32, c *conn.Conn, n *queue.Node) bool {
 	return true
 }
 
-// sent writes what was gathered and takes what went into the socket off the
-// queue.
-func (o *Writer) sent(slot uint32, c *conn.Conn, headOff, ctl int) (out, bytes uint32) {
-	w := &o.next
-	n, full, err := o.send(slot, c)
-	if err != nil {
-		o.End(slot, Abort, push.CloseGone, err.Error())
+// writeResult is a write to a socket, and how much of it the socket took.
+type writeResult struct {
+	headOff int        // bytes of the first frame that an earlier write took
+	ctl     int        // bytes of control frames
+	frames  []int      // as in batch
+	places  []wire.Pos // as in batch
+	n       int
+	full    bool
+	err     error
+}
+
+// settle removes the bytes that a socket has taken from the connection's queue.
+func (o *Writer) settle(slot uint32, c *conn.Conn, w *writeResult) (out, bytes uint32) {
+	if w.err != nil {
+		o.End(slot, Abort, push.CloseGone, w.err.Error())
 		return 0, 0
 	}
+	n, headOff, ctl := w.n, w.headOff, w.ctl
 	o.taken += uint64(n)
-	if full {
+	if w.full {
 		o.stalled(slot, c)
 	}
 	i := 0 // frames that are whole

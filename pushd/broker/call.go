@@ -1,0 +1,145 @@
+package broker
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/broker/receipt"
+	"github.com/pushfleet/pushfleet/pushd/message"
+	"github.com/pushfleet/pushfleet/pushd/observe/traffic"
+)
+
+// Options are the settings of one Publish or Start.
+type Options struct {
+	Caller
+	Wait time.Duration // how long to wait for outcomes; later outcomes are reported as pending
+	Here bool          // deliver only to this node's connections
+}
+
+// Publish sends messages in order as one batch, and returns the sum of their outcomes. The caller has passed each
+// to Check and Admit, and may reuse them afterwards. A user without a connection is not an error.
+// The error is ErrDraining, ErrMoved, ErrBusy, ErrNoMemory, ErrNotStored or that of ctx.
+func (p *Broker) Publish(ctx context.Context, o Options, messages ...*message.Message) (receipt.Counts, error) {
+	c, err := p.start(ctx, o, false, messages)
+	if err != nil {
+		return receipt.Counts{}, err
+	}
+	return c.Finish(ctx, messages...)
+}
+
+// Call is a publish whose messages were routed, and whose outcomes have not been collected.
+type Call struct {
+	p         *Broker
+	receipt   *receipt.Receipt
+	until     int64 // end of the wait for outcomes, on the node's clock; 0 if there is no wait
+	weight    int
+	corked    bool
+	forwarded bool // some messages went to their owners
+	noMemory  bool // every message was dropped for lack of memory
+}
+
+// Start is the first half of Publish, for a caller that has several calls ready. The loops are not woken before
+// the first Finish, so a connection gets the messages of all these calls in one write. Unless Start returns an
+// error, the caller must call Finish, and must not wait for anything but the broker before that.
+func (p *Broker) Start(ctx context.Context, o Options, messages ...*message.Message) (Call, error) {
+	return p.start(ctx, o, true, messages)
+}
+
+// MayOverlap reports whether a caller may start a call before it has finished its previous call. Half of the
+// receipts are reserved for callers that do not.
+func (p *Broker) MayOverlap() bool { return p.Receipts.Opened() < receipt.OpenMax/2 }
+
+func (p *Broker) start(ctx context.Context, o Options, corked bool, messages []*message.Message) (Call, error) {
+	if p.draining.Load() {
+		return Call{}, ErrDraining
+	}
+	c := Call{p: p, corked: corked}
+	for _, m := range messages {
+		c.weight += m.Weight()
+		meterGroups(o.Meter, m)
+	}
+	o.Meter.Published(o.Token, c.weight)
+	if c.receipt = p.Receipts.Open(); c.receipt == nil {
+		return Call{}, ErrBusy
+	}
+	b := p.pool.Get().(*batch)
+	defer p.pool.Put(b)
+	b.here, b.meter, b.token, b.sole, b.corked = o.Here, o.Meter, o.Token, c.weight == 1, corked
+	b.begin(c.receipt)
+	if err := p.enter(ctx); err != nil {
+		c.receipt.Close()
+		return Call{}, err
+	}
+	for _, m := range messages {
+		b.add(m)
+	}
+	c.forwarded = len(b.passed) > 0
+	b.post(p.Knobs.InboxWait.Get())
+	p.release()
+	c.noMemory = b.tally.Dropped[push.DropMemory] > 0 && b.tally.Published == 0
+	if o.Wait > 0 {
+		if slices.ContainsFunc(messages, p.stores) {
+			o.Wait = max(o.Wait, p.Inbox.Patience()+storeSlack)
+		}
+		c.until = p.Clock() + int64(o.Wait)
+	}
+	return c, nil
+}
+
+// enter takes a slot of publish.concurrency for a call, unless it returns an error.
+func (p *Broker) enter(ctx context.Context) error {
+	switch {
+	case !p.acquireUnless(ctx.Done()):
+		return ctx.Err()
+	case p.moved.Load():
+		p.release()
+		return ErrMoved
+	case p.draining.Load(): // the node's last Hold may be over, and its links about to close
+		p.release()
+		return ErrDraining
+	}
+	return nil
+}
+
+// Finish waits for the outcomes of the call and returns their sum. The messages are those given to Start, unchanged.
+// The error is ErrNoMemory or ErrNotStored.
+func (c *Call) Finish(ctx context.Context, messages ...*message.Message) (receipt.Counts, error) {
+	p := c.p
+	defer c.receipt.Close()
+	if c.corked && c.receipt.Pending() > 0 {
+		for loop := range p.Loops.Count() {
+			p.Loops.Flush(loop)
+		}
+	}
+	counts := c.receipt.Counts()
+	if c.until != 0 && counts.Pending > 0 {
+		ctx, cancel := context.WithTimeout(ctx, time.Duration(c.until-p.Clock()))
+		_ = c.receipt.Wait(ctx) // the counts show what is still pending
+		cancel()
+		counts = c.receipt.Counts()
+	}
+	if c.forwarded {
+		b := p.pool.Get().(*batch)
+		b.receipt, b.sole = c.receipt, c.weight == 1
+		for _, m := range messages {
+			b.recordAnswer(m, uint64(c.weight), &counts, c.until != 0)
+		}
+		p.pool.Put(b)
+	}
+	switch {
+	case c.noMemory:
+		return counts, ErrNoMemory
+	case counts.Dropped[push.DropStore] > 0 && counts.Stored == 0:
+		return counts, ErrNotStored
+	}
+	return counts, nil
+}
+
+func meterGroups(meter *traffic.Meter, m *message.Message) {
+	meter.Group(m.Group.Val)
+	for i := range m.Groups {
+		meter.Group(m.Groups[i].Val)
+	}
+}
