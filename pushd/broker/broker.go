@@ -47,7 +47,7 @@ type Sessions interface {
 }
 
 // ErrGone is the error for a connection that is no longer open.
-var ErrGone = errors.New("the connection is gone")
+var ErrGone = errors.New("the connection is closed")
 
 // Trace is called for each message to a user, with its outcome or the reason why it was dropped. Its arguments are
 // valid only during the call.

@@ -11,12 +11,12 @@ import (
 
 // Errors of Publish and OpenStream.
 var (
-	ErrDraining  = errors.New("the node is draining; publish to another")
+	ErrDraining  = errors.New("the node is draining; publish to another node")
 	ErrMoved     = errors.New("the node is being upgraded") // nothing was published; the successor process can do it
 	ErrBusy      = errors.New("too many responses are pending")
 	ErrNoMemory  = errors.New("the node's message memory is exhausted; retry later")
 	ErrNotStored = errors.New("the message may not have been stored: send it again with the same id, which prevents duplicates")
-	ErrStreams   = errors.New("too many publish streams; end one or raise the knob publish.streams_max")
+	ErrStreams   = errors.New("too many publish streams; close one or raise the knob publish.streams_max")
 )
 
 // Caller identifies a publisher in the history and the traffic rankings.
@@ -34,10 +34,10 @@ func (p *Broker) Check(m *message.Message, all bool) error {
 		return &message.Error{Code: push.DropOversize.String(), Message: fmt.Sprintf("data has %d bytes, the limit is %d; send less or raise the knob message.bytes_max", len(m.Data), limit)}
 	}
 	if limit := p.Knobs.UsersMax.Get(); int64(len(m.Users)) > limit {
-		return message.BadField("%d users, the limit is %d; send to fewer at a time or raise the knob send.users_max", len(m.Users), limit)
+		return message.BadField("the message has %d users, the limit is %d; send to fewer at a time or raise the knob send.users_max", len(m.Users), limit)
 	}
 	if len(m.Groups) > GroupsMax {
-		return message.BadField("%d groups, the limit is %d; send to fewer at a time", len(m.Groups), GroupsMax)
+		return message.BadField("the message has %d groups, the limit is %d; send to fewer at a time", len(m.Groups), GroupsMax)
 	}
 	if m.AckTimeout > 0 {
 		return p.checkAckTimeout(m)
@@ -77,7 +77,7 @@ func (p *Broker) Admit(m *message.Message) error {
 type RateError struct{ App, Knob string }
 
 func (e *RateError) Error() string {
-	return "application " + e.App + " publishes too fast: send it again later, or raise the knob " + e.Knob
+	return "application " + e.App + " is publishing too fast: retry later, or raise the knob " + e.Knob
 }
 
 // Drain refuses all further messages, and interrupts the open streams.

@@ -201,7 +201,7 @@ func (l *Loop) Do(ctx context.Context, f func()) error {
 }
 
 // ErrEnded tells that a loop no longer runs.
-var ErrEnded = errors.New("loop has ended")
+var ErrEnded = errors.New("the event loop has stopped")
 
 // Run runs the loop until Stop. started is called once, with the error if
 // the loop could not start.

@@ -156,7 +156,7 @@ func parseAnyHead(head []byte, room fields) (h requestHead, _ *HTTPError) {
 	}
 	r, err := http.ReadRequest(bufio.NewReaderSize(bytes.NewReader(head), len(head)))
 	if err != nil {
-		return h, bad("bad_head", "the request head does not parse: send a well-formed HTTP/1.1 request")
+		return h, bad("bad_head", "cannot parse the request headers: send a well-formed HTTP/1.1 request")
 	}
 	h = requestHead{method: r.Method, path: r.URL.Path, query: r.URL.RawQuery, parsed: r.URL, major: r.ProtoMajor, minor: r.ProtoMinor,
 		host: r.Host, length: r.ContentLength, chunked: r.TransferEncoding != nil, fields: room}
@@ -166,7 +166,7 @@ func parseAnyHead(head []byte, room fields) (h requestHead, _ *HTTPError) {
 	for name, values := range r.Header {
 		// Proxies disagree about a name with a space before the colon, as in "Content-Length : 5".
 		if !consistsOf(name, inToken) {
-			return h, bad("bad_head", "a header's name is not a token: send a well-formed HTTP/1.1 request")
+			return h, bad("bad_head", "a header name has invalid characters: send a well-formed HTTP/1.1 request")
 		}
 		for _, value := range values {
 			h.fields = append(h.fields, field{name, value})
