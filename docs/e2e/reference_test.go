@@ -93,7 +93,9 @@ func (x *terminal) knobsPage() string {
 }
 
 func (x *terminal) metricsPage() string {
-	scrape := x.output("curl -fs 127.0.0.1:7401/metrics")
+	// The store's gauges appear only after its state and its disk were first sampled.
+	scrape := x.output("for i in $(seq 600); do curl -fs 127.0.0.1:7401/metrics > scrape; " +
+		"grep -q '^pushd_store_replicas' scrape && grep -q '^pushd_store_fsync_seconds' scrape && break; sleep 0.2; done; cat scrape")
 	rows := map[string]string{}
 	for _, m := range regexp.MustCompile(`(?m)^# HELP (\S+) (.*)\n# TYPE \S+ (\S+)$`).FindAllStringSubmatch(scrape, -1) {
 		// Metrics of the host and the process vary with the kernel.
