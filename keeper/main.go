@@ -102,7 +102,7 @@ func (h *reporter) start(ctx context.Context) error {
 	case err == nil:
 		h.log.Info("keeper is ready", "id", h.cfg.ID, "api", h.member.APIAddr(), "members", h.member.RaftAddr())
 	case errors.Is(waiting.Err(), context.DeadlineExceeded):
-		h.log.Warn("keeper is running and waiting for its cluster", "for", h.status())
+		h.log.Warn("the keeper is running, but is still waiting for its cluster to become ready", "for", h.status())
 	default:
 		return err
 	}

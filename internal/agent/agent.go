@@ -96,7 +96,7 @@ const (
 
 func (c *Config) complete() error {
 	if c.ID == "" || c.Registry == nil {
-		return errors.New("an agent needs the ID of its node and a registry of knobs")
+		return errors.New("cannot create the knob agent: Config.ID and Config.Registry are required")
 	}
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)

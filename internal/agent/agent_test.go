@@ -302,7 +302,7 @@ func TestLocalChangeIsLeftAlone(t *testing.T) {
 		}
 		n.pass(guardEvery)
 		n.drifts("heartbeat.ping 10s 3s local")
-		n.logs("a fleet knob was set locally")
+		n.logs("a fleet-wide knob was overridden on this node")
 		n.full(4, knobs{ping: value})
 		n.delta(5, knobs{size: fleet(5, "1KiB")})
 		n.pass(2 * time.Hour) // past the deadline
@@ -321,7 +321,7 @@ func TestLocalChangeIsLeftAlone(t *testing.T) {
 		n.pass(time.Minute)
 		n.drifts("heartbeat.ping 20s 3s local")
 		n.holds(ping, "3s admin")
-		if got := strings.Count(n.log.String(), "a fleet knob was set locally"); got != 2 {
+		if got := strings.Count(n.log.String(), "a fleet-wide knob was overridden on this node"); got != 2 {
 			t.Errorf("logged %d times", got)
 		}
 	})
@@ -478,8 +478,8 @@ func TestConfigIsChecked(t *testing.T) {
 			t.Errorf("%v, want %q", err, part)
 		}
 	}
-	f(Config{Registry: someKnobs()}, "needs the ID")
-	f(Config{ID: "x"}, "a registry")
+	f(Config{Registry: someKnobs()}, "Config.ID and Config.Registry are required")
+	f(Config{ID: "x"}, "Config.ID and Config.Registry are required")
 	file := filepath.Join(t.TempDir(), "file")
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		t.Fatal(err)

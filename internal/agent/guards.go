@@ -43,7 +43,7 @@ func (a *Agent) broken(p promise, names []string, rollout, figures string) {
 		a.book.giveUp(name, keeperapi.DriftGuard, figures)
 	}
 	a.unsaved = true
-	a.cfg.Log.Warn("a guard failed; the node is reverting the change", "revision", p.revision, "guard", p.guard,
+	a.cfg.Log.Warn("a knob change failed its guard condition; the node is reverting the change", "revision", p.revision, "guard", p.guard,
 		"figures", figures, "knobs", shortList(names))
 	a.say(keeperapi.NodeFrame{Broke: &keeperapi.Broke{Knobs: names, Revision: p.revision, Rollout: rollout, Guard: p.guard, Figures: figures}})
 }
@@ -97,7 +97,7 @@ func (a *Agent) watchSilence(now time.Time) {
 		a.book.giveUp(name, keeperapi.DriftSilent, why)
 	}
 	a.unsaved = true
-	a.cfg.Log.Warn("reverting canary values until a keeper confirms them", "why", why, "knobs", shortList(names))
+	a.cfg.Log.Warn("reverting the canary knob values; they will be applied again when a keeper confirms them", "why", why, "knobs", shortList(names))
 }
 
 // unconfirmed tells whether a keeper must say everything again: a canary value

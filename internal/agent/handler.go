@@ -63,7 +63,7 @@ func (h handler) Update(u keeperapi.Update) keeperapi.Ack {
 		return a.book.ack
 	}
 	if a.book.foreign(u) {
-		a.cfg.Log.Warn("the keepers were replaced or recovered from an older state; using their values",
+		a.cfg.Log.Warn("the keepers were replaced or recovered from an older state; using their knob values",
 			"revision", u.Revision, "have", a.book.revision, "cluster", u.Cluster)
 		a.proven = book{}.clone() // the same number may be another value
 	}

@@ -184,7 +184,7 @@ func (a *Agent) look() {
 		it.local = local
 		a.book.items[name] = it
 		if local && !it.itsOwn() {
-			a.cfg.Log.Warn("a fleet knob was set locally; keeping the local value until the keepers change it",
+			a.cfg.Log.Warn("a fleet-wide knob was overridden on this node; the local value applies until the keepers change the knob",
 				"knob", name, "fleet", put.text, "have", a.seen[name])
 		}
 	}

@@ -43,7 +43,7 @@ func decodeTOML(content []byte, into any) error {
 		return fmt.Errorf("line %d is not valid TOML: write NAME = \"TEXT\", NAME = [\"TEXT\"] or [APPLICATION]", syntax.Position.Line)
 	}
 	if err != nil {
-		return errors.New("a field has the wrong type: secrets is a list of strings, the other fields are strings, and each application is a table")
+		return errors.New("a field has the wrong type: secrets must be a list of strings, the other fields must be strings, and each application must be a table")
 	}
 	if _, generic := into.(*map[string]any); !generic && len(meta.Undecoded()) > 0 {
 		return fmt.Errorf("unknown field %.80q: check its spelling, or upgrade the node", meta.Undecoded()[0].String())

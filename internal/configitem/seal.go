@@ -52,7 +52,7 @@ func Seal(documents []keeperapi.Document, passphrase string) (*keeperapi.SealedD
 // Open decrypts the result of Seal.
 func Open(s *keeperapi.SealedDocuments, passphrase string) (documents []keeperapi.Document, err error) {
 	if s.Format != sealFormat {
-		return nil, fmt.Errorf("the configuration in the backup has format %d, and this pushctl reads format %d: upgrade it", s.Format, sealFormat)
+		return nil, fmt.Errorf("the configuration in the backup has format version %d, but this pushctl reads version %d: upgrade pushctl", s.Format, sealFormat)
 	}
 	aead, err := sealer(passphrase, s.Salt)
 	if err != nil {

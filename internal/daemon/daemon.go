@@ -168,7 +168,7 @@ func (p *process) watch(ctx context.Context, interval time.Duration) {
 			return
 		}
 		if err != nil {
-			p.Log.Error("self-probe failed; not notifying the watchdog", "err", err)
+			p.Log.Error("the self-probe failed, so the systemd watchdog is not being notified", "err", err)
 		} else {
 			p.Notify.Watchdog()
 		}

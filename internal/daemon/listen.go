@@ -15,18 +15,18 @@ import (
 // the socket in errors: "admin socket".
 func ListenUnix(path, what string) (net.Listener, error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		return nil, fmt.Errorf("%s: %w; choose another path", what, err)
+		return nil, fmt.Errorf("cannot create the %s: %w; choose another path", what, err)
 	}
 	if c, err := net.DialTimeout("unix", path, time.Second); err == nil {
 		c.Close()
-		return nil, fmt.Errorf("%s %s: %w: another process is running; choose another path", what, path, syscall.EADDRINUSE)
+		return nil, fmt.Errorf("%s %s: %w: another process is listening on it; choose another path", what, path, syscall.EADDRINUSE)
 	}
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("%s: %w", what, err)
 	}
 	l, err := net.Listen("unix", path)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w; choose another path", what, err)
+		return nil, fmt.Errorf("cannot create the %s: %w; choose another path", what, err)
 	}
 	if err := os.Chmod(path, 0o660); err != nil {
 		return nil, errors.Join(fmt.Errorf("%s: %w", what, err), l.Close())

@@ -148,7 +148,7 @@ func (r *Renewer) renew(ctx context.Context, due bool) error {
 		}
 		r.cfg.Log.Info("certificate renewed", "revision", b.Revision, "keepers", b.Keepers)
 	}
-	return errors.New("the keepers have not confirmed the installed certificate")
+	return errors.New("the keepers have not yet confirmed the newly installed certificate")
 }
 
 func (r *Renewer) ask(ctx context.Context, request *keeperapi.RenewRequest) (*keeperapi.Bundle, error) {

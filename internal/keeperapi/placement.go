@@ -93,7 +93,7 @@ var shardName = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,31}$`)
 // CheckShardName returns why a name cannot be that of an added shard, or nil.
 func CheckShardName(name string) error {
 	if name == MainShard || !shardName.MatchString(name) {
-		return fmt.Errorf("%.40q is not a valid name for a new shard: use up to 32 lower-case letters, digits and hyphens, other than %q", name, MainShard)
+		return fmt.Errorf("%.40q is not a valid name for a new shard: use up to 32 lower-case letters, digits and hyphens; the name %q is reserved", name, MainShard)
 	}
 	return nil
 }

@@ -79,7 +79,7 @@ func (r *Rights) Empty() bool { return len(r.Only)+len(r.Users)+len(r.Groups) ==
 // Check says what is wrong with the rights of a role.
 func (r *Rights) Check(role Role) error {
 	if role != RolePublish && !r.Empty() {
-		return fmt.Errorf("only tokens with the role publish can be restricted, not %s: omit the calls, users and groups", role)
+		return fmt.Errorf("a token with the role %s cannot be restricted to calls, users or groups: omit the restrictions, or use the role publish", role)
 	}
 	for i, c := range r.Only {
 		if !slices.Contains(calls, c) || slices.Contains(r.Only[:i], c) {
@@ -89,7 +89,7 @@ func (r *Rights) Check(role Role) error {
 	bytes := 0
 	for _, p := range slices.Concat(r.Users, r.Groups) {
 		if bytes += len(p); bytes > RightsMax {
-			return fmt.Errorf("the names have more than %d bytes in total: use prefixes such as shop:*, or create several tokens", RightsMax)
+			return fmt.Errorf("the token's user and group names have more than %d bytes in total: use prefixes such as shop:*, or create several tokens", RightsMax)
 		}
 		if p == "" || len(p) > 256 || strings.Contains(strings.TrimSuffix(p, "*"), "*") {
 			return fmt.Errorf("%.40q is not a valid pattern: specify a name, or a prefix followed by one *, such as shop:*", p)

@@ -202,7 +202,7 @@ func Issue(ca keeperapi.CA, host keeperapi.Applicant, part string, now time.Time
 	}
 	public, err := x509.ParsePKIXPublicKey(der)
 	if err != nil {
-		return "", fmt.Errorf("the %s's public key: %w", part, err)
+		return "", fmt.Errorf("cannot parse the public key of the %s: %w", part, err)
 	}
 	cert, err := sign(ca, t, public)
 	return cert + ca.Chain, err

@@ -101,7 +101,7 @@ func (c *Client) publishStream(ctx context.Context, q url.Values, body io.Reader
 		return nil
 	})
 	if err == nil && !last.Done {
-		err = fmt.Errorf("publish stream: %w before the last result", io.ErrUnexpectedEOF)
+		err = fmt.Errorf("the publish stream ended before the last result: %w", io.ErrUnexpectedEOF)
 	}
 	return last, err
 }

@@ -53,7 +53,7 @@ func (c *Client) Trace(ctx context.Context, user string, f func(TraceEvent) erro
 		return f(ev)
 	})
 	if err == nil && ctx.Err() == nil {
-		err = fmt.Errorf("trace: %w: the node closed the stream", io.ErrUnexpectedEOF)
+		err = fmt.Errorf("the node closed the trace stream: %w", io.ErrUnexpectedEOF)
 	}
 	return ended(ctx, err)
 }

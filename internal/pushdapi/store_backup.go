@@ -96,7 +96,7 @@ func (c *Client) followRestore(ctx context.Context, path string, q url.Values, b
 	case err == nil:
 		err = io.ErrUnexpectedEOF
 	}
-	return nil, fmt.Errorf("%w: the restore continues if the node is running; pushctl store shows whether the store is still paused", err)
+	return nil, fmt.Errorf("lost contact with the node during the restore (%w); if the node is still running, the restore continues: check with pushctl store whether the store is still paused", err)
 }
 
 // StoreResumed is the answer to POST /v1/store/resume.

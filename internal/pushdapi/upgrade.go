@@ -44,7 +44,7 @@ func (c *Client) Upgrade(ctx context.Context, f func(step string)) (end UpgradeS
 	case err != nil:
 		return end, err
 	case !end.Done:
-		return end, fmt.Errorf("upgrade: %w: see the node's log for the result", io.ErrUnexpectedEOF)
+		return end, fmt.Errorf("the node's response ended before the upgrade finished (%w): see the node's log for the result", io.ErrUnexpectedEOF)
 	case end.Error != "":
 		return end, errors.New(end.Error)
 	}

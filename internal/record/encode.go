@@ -30,7 +30,7 @@ func (e *Encoder) Header(b []byte) ([]byte, error) {
 		return b, fmt.Errorf("encode schema: %w", err)
 	}
 	if len(p) > frameMax {
-		return b, fmt.Errorf("the schema of %d fields takes %d bytes, more than %d", len(head.Fields), len(p), frameMax)
+		return b, fmt.Errorf("the schema (%d fields, %d bytes) exceeds the limit of %d bytes", len(head.Fields), len(p), frameMax)
 	}
 	e.left = 0
 	return appendFrame(b, frameHeader, p), nil

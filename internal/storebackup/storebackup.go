@@ -198,7 +198,7 @@ func (r *reader) header() (h Header, err error) {
 		return h, ErrForeign
 	}
 	if version > Version {
-		return h, fmt.Errorf("%w (%d) than this release can read (%d)", ErrNewer, version, Version)
+		return h, fmt.Errorf("%w: the file has version %d, but this release supports only up to version %d; restore it with a newer release", ErrNewer, version, Version)
 	}
 	if json.Unmarshal(r.line(), &h) != nil {
 		r.fail(fmt.Errorf("%w: its header is not valid", ErrDamaged))

@@ -240,7 +240,7 @@ func (w *Writer) full(format string, args ...any) error {
 	if w.Bytes() == 0 {
 		return fmt.Errorf("%w: %s; free some space, or record to a path other than %s", ErrFull, fmt.Sprintf(format, args...), w.path)
 	}
-	return fmt.Errorf("%w: %s; the %d bytes in %s are intact", ErrFull, fmt.Sprintf(format, args...), w.Bytes(), w.path)
+	return fmt.Errorf("%w: %s; the %d bytes already recorded in %s are intact", ErrFull, fmt.Sprintf(format, args...), w.Bytes(), w.path)
 }
 
 // append writes at the end of the file, or takes back what could be written.
@@ -253,7 +253,7 @@ func (w *Writer) append(b []byte) error {
 		err = errors.Join(err, terr)
 	}
 	if errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) {
-		return fmt.Errorf("%w: %w; the %d bytes in %s are intact: free some space and record again", ErrFull, err, w.Bytes(), w.path)
+		return fmt.Errorf("%w: %w; the %d bytes already recorded in %s are intact: free some space and record again", ErrFull, err, w.Bytes(), w.path)
 	}
 	return fmt.Errorf("write the recording: %w; the %d bytes already written are intact", err, w.Bytes())
 }

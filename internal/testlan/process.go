@@ -178,11 +178,11 @@ func (p *Process) Term(t testing.TB) {
 	select {
 	case <-p.Ended:
 	case <-time.After(Patience):
-		t.Errorf("%s had to be killed:\n%s", p.Host, p.Tail(50))
+		t.Errorf("the process on %s did not exit and had to be killed:\n%s", p.Host, p.Tail(50))
 		p.Kill()
 	}
 	if code := p.cmd.ProcessState.ExitCode(); code != 0 {
-		t.Errorf("%s ended with %d:\n%s", p.Host, code, p.Tail(50))
+		t.Errorf("the process on %s exited with status %d:\n%s", p.Host, code, p.Tail(50))
 	}
 }
 

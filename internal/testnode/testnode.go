@@ -70,7 +70,7 @@ func Try(t testing.TB, edit func(*Config)) error {
 	n, err := start(t, edit)
 	if err == nil {
 		err = n.Stop(t.Context())
-		t.Errorf("the node started; stop: %v", err)
+		t.Errorf("the node started, but was expected to fail (stopping it returned %v)", err)
 		return nil
 	}
 	return err

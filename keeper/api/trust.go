@@ -114,6 +114,6 @@ func (s *Server) tokenRemoved(ctx context.Context, who identity, token string) {
 	}
 	by := trust.Caller{Who: who.Who, From: who.From, Why: "the token " + token + " was removed"}
 	if err := s.cfg.Trust.Rotate(ctx, by, &keeperapi.RotateRequest{What: keeperapi.RotateSecret}); err != nil {
-		s.cfg.Log.Warn("nodes that had the removed token still have the fleet's secret: run pushctl rotate secret", "token", token, "err", err)
+		s.cfg.Log.Warn("cannot rotate the fleet secret, which nodes that used the removed token still know: run pushctl rotate secret", "token", token, "err", err)
 	}
 }

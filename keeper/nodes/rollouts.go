@@ -27,7 +27,7 @@ func (d *Sessions) guardBroke(node string, b *keeperapi.Broke) {
 	select {
 	case d.broke <- broken{node, *b}:
 	default:
-		d.cfg.Log.Warn("a guard failed, but too many reports are queued", "node", node, "knobs", b.Knobs)
+		d.cfg.Log.Warn("dropped a node's report of a failed guard because the report queue is full; the node has already reverted the change", "node", node, "knobs", b.Knobs)
 	}
 }
 

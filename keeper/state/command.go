@@ -184,7 +184,7 @@ func decode(b []byte) (*command, *keeperapi.Error) {
 		return c, refuse(keeperapi.CodeVersion, "this keeper supports commands up to version %d, not %d: upgrade it", Version, c.V)
 	}
 	if err != nil {
-		return nil, refuse(keeperapi.CodeMalformed, "cannot parse the command: check for a keeper with an older release, or a corrupt log")
+		return nil, refuse(keeperapi.CodeMalformed, "cannot parse the command: check whether a keeper runs an older release, or the Raft log is corrupt")
 	}
 	if c.At <= 0 || c.At > keeperapi.TimeMax {
 		return nil, refuse(keeperapi.CodeMalformed, "the command has an invalid time: check the leader's clock")

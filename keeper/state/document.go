@@ -25,7 +25,7 @@ type document struct {
 // revision, because nothing changes for a node.
 func (s *State) judgeDocument(c *command, b *keeperapi.Document) (commit, *keeperapi.Error) {
 	if !named(b.ID, 64) || !strings.HasPrefix(b.ID, keeperapi.DocumentPrefix) || !named(b.Item, 64) {
-		return nil, refuse(keeperapi.CodeMalformed, "the document has an invalid ID or item: omit the ID, and see pushctl config get for the items")
+		return nil, refuse(keeperapi.CodeMalformed, "the document's ID or item name is invalid: omit the ID, and use an item name listed by pushctl config get")
 	}
 	if len(b.Content) > keeperapi.DocumentBytesMax {
 		return nil, refuse(keeperapi.CodeTooLong, "the document has %d bytes, but the limit is %d: shorten it", len(b.Content), keeperapi.DocumentBytesMax)

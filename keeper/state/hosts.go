@@ -55,7 +55,7 @@ func (s *State) judgeFounding(_ *command, b *keeperapi.Founding) (commit, *keepe
 	}
 	admin := keeperapi.HostAdmin(b.Host.Name)
 	if b.Secret == "" || b.CA.Key == "" || !isHash(b.AdminHash) || s.tokens[admin] != nil || s.hashes[b.AdminHash] != nil {
-		return nil, refuse(keeperapi.CodeMalformed, "the new fleet lacks a secret, a CA or an unused admin token: run pushctl init again")
+		return nil, refuse(keeperapi.CodeMalformed, "cannot create the fleet: the request needs a secret, a CA and an admin token that is not in use yet; run pushctl init again")
 	}
 	return func(t *turn) keeperapi.Result {
 		trust := s.editTrust()
@@ -82,7 +82,7 @@ func (s *State) judgeInvitation(c *command, b *keeperapi.Invitation) (commit, *k
 	case trust.Settings == nil:
 		return nil, ErrNoCA()
 	case !isHash(b.Hash) || b.Role != "" && !b.Role.Known():
-		return nil, refuse(keeperapi.CodeMalformed, "a join token needs a SHA-256 hash in hexadecimal, and a valid role or none")
+		return nil, refuse(keeperapi.CodeMalformed, "cannot create the join token: its hash must be a hexadecimal SHA-256, and its role, if given, must be valid")
 	case b.Expires <= c.At || b.Expires > c.At+keeperapi.Time(keeperapi.InvitationMax.Milliseconds()+60_000):
 		return nil, refuse(keeperapi.CodeRange, "a join token must expire within the next 7 days: check the time, and this machine's clock")
 	case exists:
@@ -143,7 +143,7 @@ func (s *State) judgeEnrollment(c *command, b *Enrollment) (commit, *keeperapi.E
 func (s *State) judgeHost(b *keeperapi.Applicant) *keeperapi.Error {
 	trust := s.currentTrust()
 	if !named(b.Name, 63) || !named(b.Address, 128) || !isHash(b.Hash) || len(b.NodeKey) == 0 || len(b.KeeperKey) == 0 {
-		return refuse(keeperapi.CodeMalformed, "a host needs a name, an address, the hash of a token and two public keys")
+		return refuse(keeperapi.CodeMalformed, "cannot register the host: the request needs a name, an address, a token hash, and the public keys of the node and the keeper")
 	}
 	if len(trust.Hosts) >= keeperapi.PeersMax {
 		return refuse(keeperapi.CodeTooMany, "the fleet has %d hosts, which is the limit: remove some with pushctl nodes remove", len(trust.Hosts))

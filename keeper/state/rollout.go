@@ -172,7 +172,7 @@ func judgePlan(b *keeperapi.RolloutStart) *keeperapi.Error {
 		return refuse(keeperapi.CodeMalformed, "invalid soak time of %d ms: it must not be negative", b.SoakMS)
 	}
 	if len(b.Steps) == 0 || len(b.Steps) > 20 || b.Steps[len(b.Steps)-1] != keeperapi.StepAll {
-		return refuse(keeperapi.CodeMalformed, "a plan must have 1 to 20 steps and end with all, for example 1,5%%,25%%,all")
+		return refuse(keeperapi.CodeMalformed, "a plan must have 1 to 20 steps and its last step must be all, for example 1,5%%,25%%,all")
 	}
 	for _, step := range b.Steps {
 		if _, ok := keeperapi.StepSize(step, 1); !ok {

@@ -28,7 +28,7 @@ func (s *State) judgeRotation(_ *command, b *Rotation) (commit, *keeperapi.Error
 	case b.What != keeperapi.RotateSecret:
 		return nil, refuse(keeperapi.CodeMalformed, "%q cannot be rotated: specify ca or secret", shortened(b.What))
 	case trust.Secret.Current == "" && b.InUse == "" || b.Secret != nil && *b.Secret == "":
-		return nil, refuse(keeperapi.CodeMalformed, "the rotation has no secret: check for a corrupt log")
+		return nil, refuse(keeperapi.CodeMalformed, "the rotation command contains no secret: check whether the Raft log is corrupt")
 	}
 	if b.Step != step {
 		return nil, refuse(keeperapi.CodeBusy, "another rotation has just changed its phase; try again")

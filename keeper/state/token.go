@@ -55,7 +55,7 @@ func (s *State) judgeNewToken(c *command, b *keeperapi.TokenSet) *keeperapi.Erro
 		return refuse(keeperapi.CodeMalformed, "%s", err)
 	}
 	if !isHash(b.Hash) {
-		return refuse(keeperapi.CodeMalformed, "the token has no valid SHA-256 hash: send 64 hexadecimal digits, never the secret")
+		return refuse(keeperapi.CodeMalformed, "the token has no valid SHA-256 hash: send the hash as 64 hexadecimal digits, not the token's secret")
 	}
 	if b.Expires < 0 || b.Expires > keeperapi.TimeMax || b.Expires != 0 && b.Expires <= c.At {
 		return refuse(keeperapi.CodeMalformed, "the expiry time is in the past: specify a later time")
@@ -80,7 +80,7 @@ func (s *State) dropToken(t *turn, tok *keeperapi.Token) {
 func (s *State) judgeUsed(c *command, b *keeperapi.TokenUses) (commit, *keeperapi.Error) {
 	for _, use := range b.Tokens {
 		if len(use.From) > 256 || use.At <= 0 || use.At > keeperapi.TimeMax {
-			return nil, refuse(keeperapi.CodeMalformed, "the last-use record of a token is invalid: check for a corrupt log")
+			return nil, refuse(keeperapi.CodeMalformed, "the record of when a token was last used is invalid: check whether the Raft log is corrupt")
 		}
 	}
 	return func(*turn) keeperapi.Result {

@@ -59,7 +59,7 @@ func loadIdentity(dir, id string) (*identity, error) {
 		return nil, fmt.Errorf("identity: %s: %w", i.path, err)
 	}
 	if i.data.ID != id {
-		return nil, fmt.Errorf("%s belongs to member %q, not %q; use that id or another directory", dir, i.data.ID, id)
+		return nil, fmt.Errorf("the state directory %s belongs to member %q, not %q; use the original id or another directory", dir, i.data.ID, id)
 	}
 	return i, nil
 }

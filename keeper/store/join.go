@@ -82,7 +82,7 @@ func (s *Store) rejoin(ctx context.Context) error {
 	case !in && s.ident.get().Joined && !s.cfg.Rejoin:
 		return errRemoved
 	case len(s.cfg.Join) == 0 && in:
-		return fmt.Errorf("the other members have this member's address as %s, not %s: set --join so that it can announce its new address", me.Address, s.link.advertise)
+		return fmt.Errorf("the cluster knows this member by its old address %s, not by %s: set --join so that the member can announce its new address", me.Address, s.link.advertise)
 	case len(s.cfg.Join) == 0:
 		return errors.New("the leader has not admitted this member yet")
 	}
@@ -148,7 +148,7 @@ func mayFound(founders []string, expect int, answers []reply) error {
 		ids[r.ID] = r.Address
 	}
 	if len(answers) != len(founders) {
-		return fmt.Errorf("%d of %d founding members have responded", len(answers), len(founders))
+		return fmt.Errorf("waiting for the founding members: only %d of %d have responded", len(answers), len(founders))
 	}
 	return nil
 }

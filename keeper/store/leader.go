@@ -113,7 +113,7 @@ func (s *Store) DialLeader(ctx context.Context) (net.Conn, error) {
 	case l.ID == "":
 		return nil, ErrNotLeader{}
 	case l.ID == s.cfg.ID:
-		return nil, errors.New("cannot dial the leader: this member is the leader")
+		return nil, errors.New("cannot open a connection to the leader, because this member is itself the leader")
 	}
 	return s.link.dialAPI(ctx, l.Address)
 }

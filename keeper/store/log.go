@@ -234,9 +234,9 @@ func (d *durableLog) write(change func() error) error {
 	for before, again := d.trouble(), true; ; again = false {
 		if before != nil {
 			if err := d.reopen(); err != nil {
-				return fmt.Errorf("the log is unusable after the error %w, and reopening it failed: %w", before, err)
+				return fmt.Errorf("the Raft log failed (%w) and cannot be reopened: %w", before, err)
 			}
-			d.config.Log.Warn("reopened the log after an error", "err", before, "last", d.last)
+			d.config.Log.Warn("reopened the Raft log after an error", "err", before, "last", d.last)
 			d.broken.Store(nil)
 		}
 		err := change()
@@ -364,7 +364,7 @@ func (d *durableLog) GetUint64(key []byte) (uint64, error) {
 		return 0, err
 	}
 	if len(b) != 8 {
-		return 0, fmt.Errorf("value of %q has %d bytes, want 8", key, len(b))
+		return 0, fmt.Errorf("the stored value of %q has %d bytes, expected 8", key, len(b))
 	}
 	return binary.LittleEndian.Uint64(b), nil
 }

@@ -70,7 +70,7 @@ func (s *Store) letIn(ctx context.Context, c call) error {
 	}
 	forgot := in && old.Voter && c.Fresh && c.Cluster != s.ident.cluster()
 	if forgot { // and for whom it voted, too: out, then in again without vote
-		s.log.Warn("a voter returned without its state; it rejoins as a non-voter", "id", c.ID)
+		s.log.Warn("a voting member came back with an empty state directory; it rejoins as a non-voting member", "id", c.ID)
 		if err := s.Remove(ctx, c.ID); err != nil {
 			return err
 		}

@@ -34,7 +34,7 @@ func Recover(cfg Config, peers []Member, dryRun bool) (Recovery, error) {
 		return Recovery{}, err
 	}
 	if _, err := os.Stat(identityFile(cfg.Dir)); err != nil { // opening would make the directory
-		return Recovery{}, fmt.Errorf("%w in %s: %w; specify the correct directory, or let this member join instead", errNoState, cfg.Dir, err)
+		return Recovery{}, fmt.Errorf("%w in %s: %w; specify the correct directory, or have this member join the cluster instead of recovering it", errNoState, cfg.Dir, err)
 	}
 	d, err := openDisk(cfg)
 	if err != nil {
@@ -53,7 +53,7 @@ func (d *disk) recover(cfg Config, peers []Member, dryRun bool) (Recovery, error
 	}
 	report := Recovery{Cluster: ident.cluster()}
 	if has, err := raft.HasExistingState(d.logs, d.log, d.snaps); err != nil || !has {
-		return report, errors.Join(err, fmt.Errorf("%w in %s; let this member join instead", errNoState, cfg.Dir))
+		return report, errors.Join(err, fmt.Errorf("%w in %s; have this member join the cluster instead of recovering it", errNoState, cfg.Dir))
 	}
 	if err := d.survey(&report); err != nil {
 		return report, err

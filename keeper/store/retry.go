@@ -117,7 +117,7 @@ func (r *retryingDisk) note(change int, err error) {
 	}
 	switch {
 	case change == 1 && r.waiting == 1:
-		r.log.Error("disk error; this member leaves the cluster and keeps retrying: free some disk space or replace the disk", "err", err)
+		r.log.Error("disk error; this member is offline until its disk works again: free some disk space or replace the disk", "err", err)
 		r.deafen(true)
 	case change == -1 && r.waiting == 0:
 		r.log.Info("the member has recovered from a disk error")

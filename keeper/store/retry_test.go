@@ -255,7 +255,7 @@ func TestEntryThatCannotBeRead(t *testing.T) {
 		if returned == (end && waits) {
 			t.Errorf("%v: returned %t", errs, returned)
 		}
-		if said := strings.Count(log.String(), "disk error; this member leaves"); said != map[bool]int{true: 1}[waits] {
+		if said := strings.Count(log.String(), "disk error; this member is offline"); said != map[bool]int{true: 1}[waits] {
 			t.Errorf("%v: said %d times", errs, said)
 		}
 		if back := strings.Count(log.String(), "recovered from a disk error"); back != map[bool]int{true: 1}[waits && !end] || heard != back+map[bool]int{true: 1}[waits] {

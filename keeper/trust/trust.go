@@ -109,12 +109,12 @@ func (s *Service) Enroll(ctx context.Context, from string, r *keeperapi.EnrollRe
 
 func checkApplicant(a *keeperapi.Applicant) error {
 	if !hostName.MatchString(a.Name) {
-		return fmt.Errorf("%.80q is not a valid host name: use up to 63 letters, digits and ._-", a.Name)
+		return fmt.Errorf("%.80q is not a valid host name: use up to 63 characters (letters, digits, dots, underscores or hyphens)", a.Name)
 	}
 	for _, der := range [][]byte{a.NodeKey, a.KeeperKey} {
 		key, _ := x509.ParsePKIXPublicKey(der)
 		if _, ok := key.(*ecdsa.PublicKey); !ok {
-			return fmt.Errorf("a key of %s is not an ECDSA public key in PKIX form", a.Name)
+			return fmt.Errorf("a key of host %s is not an ECDSA public key in PKIX format", a.Name)
 		}
 	}
 	return pki.CheckAddress(a.Address)

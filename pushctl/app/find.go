@@ -98,7 +98,7 @@ func (o *Options) found(n *keeperapi.NodeInfo) *pushdapi.Client {
 	return pushdapi.New(n.Address, show)
 }
 
-var errNoAPI = errors.New("not reachable remotely: start pushd with --api, or run pushctl on its host")
+var errNoAPI = errors.New("the node cannot be reached from other hosts: start pushd with --api, or run pushctl on the node's host")
 
 // shown is what nodes are shown, and how they are checked.
 func (o *Options) shown(k keepers) (pushdapi.Options, error) {

@@ -132,7 +132,7 @@ func GateOf(ctx context.Context, node *pushdapi.Client, needTLS bool) (addr stri
 	case len(plain) > 0:
 		return "", false, errors.New("the node has no TLS listener for clients: remove --tls, or start the node with --listen-tls")
 	}
-	return "", false, fmt.Errorf("the node accepts clients only with a PROXY header, at %s: give the address of that proxy with --addr HOST:PORT", table.Safe(List(s.Clients, "and")))
+	return "", false, fmt.Errorf("the node's client listener at %s accepts connections only through a proxy (PROXY protocol): give the proxy's address with --addr HOST:PORT", table.Safe(List(s.Clients, "and")))
 }
 
 // reach is how to reach an address of a node: all its interfaces by the one that we
@@ -164,7 +164,7 @@ func ParseConn(text string) (ConnRef, error) {
 	i := strings.LastIndexByte(text, '/')
 	r := ConnRef{text[:max(0, i)], text[i+1:]}
 	if i == 0 {
-		return r, fmt.Errorf("connection %q: the name of the node before / is empty", text)
+		return r, fmt.Errorf("invalid connection %q: the node name before the slash is missing", text)
 	}
 	_, err := push.ParseHandle(r.Id)
 	return r, err

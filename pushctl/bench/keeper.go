@@ -160,7 +160,7 @@ func (k *Keeper) crowds(ctx context.Context, out *Out, systems []crowd, n int) (
 	last, answered := make([][]float64, len(systems)), make([][]float64, len(systems))
 	for i, s := range systems {
 		if err := s.grow(ctx, n); err != nil {
-			return nil, fmt.Errorf("%s with %d watchers: %w", s.name(), n, err)
+			return nil, fmt.Errorf("the benchmark of %s with %d watchers failed: %w", s.name(), n, err)
 		}
 		rows[i] = KeeperRow{System: s.name(), Watchers: n, Sets: k.Sets}
 	}
@@ -169,7 +169,7 @@ func (k *Keeper) crowds(ctx context.Context, out *Out, systems []crowd, n int) (
 			servers, crowd := s.cpu(), cpuOf([]int{os.Getpid()})
 			l, a, err := once(ctx, s, value, n)
 			if err != nil {
-				return nil, fmt.Errorf("%s with %d watchers: %w", s.name(), n, err)
+				return nil, fmt.Errorf("the benchmark of %s with %d watchers failed: %w", s.name(), n, err)
 			}
 			last[i], answered[i] = append(last[i], l), append(answered[i], a)
 			rows[i].ServerCPU += (s.cpu() - servers) / float64(k.Sets)

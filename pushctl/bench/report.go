@@ -161,7 +161,7 @@ func ReadReport(path string) (*Report, error) {
 		return nil, fmt.Errorf("%s is not a bench report: %w", path, err)
 	}
 	if r.Kind == "" {
-		return nil, fmt.Errorf("%s is not a bench report: the field kind is missing; create a report with pushctl bench soak --report", path)
+		return nil, fmt.Errorf("%s is not a bench report: the field \"kind\" is missing; create a report with pushctl bench soak --report", path)
 	}
 	return r, nil
 }

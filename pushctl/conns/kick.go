@@ -37,10 +37,10 @@ func Kick(e *app.Env) *cli.Command {
 			case user != "" && id != "":
 				return app.Usagef("kick: give either a connection ID or --user, not both")
 			case user == "" && c.IsSet("bar"):
-				return app.Usagef("kick: --bar needs a user: pushctl kick --user USER --bar TIME")
+				return app.Usagef("kick: --bar applies only to users: run pushctl kick --user USER --bar TIME")
 			case user == "":
 				if ref, err = app.ParseConn(id); err != nil {
-					return app.Misuse(fmt.Errorf("%w; for a user: pushctl kick --user %s", err, pushdapi.Quote(id)))
+					return app.Misuse(fmt.Errorf("%w; to disconnect a user, run pushctl kick --user %s", err, pushdapi.Quote(id)))
 				}
 			}
 			nodes, err := o.Clients(c.Context)

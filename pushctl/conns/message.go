@@ -35,7 +35,7 @@ func Message(e *app.Env) *cli.Command {
 				return err
 			}
 			if q.ID, q.User = c.Args().First(), c.String("user"); q.ID == "" {
-				return app.Usagef("the ID is empty; for messages without an id, use pushctl user USER --since 1h")
+				return app.Usagef("the message ID is empty; to find messages that were sent without an ID, use pushctl user USER --since 1h")
 			}
 			nodes, err := o.FleetClients(c.Context)
 			if err != nil {
@@ -53,7 +53,7 @@ func Message(e *app.Env) *cli.Command {
 			case len(trail.Events) == 0:
 				err = app.Told(errors.New("no node has a record of the message"))
 			case len(report.LateNodes) > 0:
-				err = app.Told(app.Partial(fmt.Errorf("the history of %s starts after the message was sent", strings.Join(report.LateNodes, ", "))))
+				err = app.Told(app.Partial(fmt.Errorf("the result may be incomplete: the history on %s does not go back to when the message was sent", strings.Join(report.LateNodes, ", "))))
 			}
 			return cmp.Or(o.Print(&app.View{Docs: []any{report}, Rows: app.Anys(trail.Events),
 				Lines: func() []string { return table.Message(report, o.Now(), o.Wide(), o.Style) }}), err)

@@ -25,7 +25,7 @@ func probeGCCommand(e *app.Env) *cli.Command {
 		Flags: probeFlags(true, append(stackFlags(), &cli.BoolFlag{Name: "assist", Usage: "also show where goroutines had to assist the garbage collector"})...),
 		Action: func(c *cli.Context) error {
 			if !c.Bool("assist") && (c.IsSet("pprof") || c.IsSet("flame")) {
-				return app.Usagef("probe gc: --pprof and --flame need --assist: stacks are recorded only for assists")
+				return app.Usagef("probe gc: --pprof and --flame need --assist, because stack traces are recorded only for GC assists")
 			}
 			p, err := newProbing(e, c, probe.Find)
 			if err != nil {

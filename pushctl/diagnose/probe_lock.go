@@ -76,7 +76,7 @@ func lockFlags(c *cli.Context) (probe.LockOptions, error) {
 	case o.Min < 0:
 		return o, app.Usagef("--min %s: expected a positive duration, for example 10us", o.Min)
 	case o.Holders && !o.Go:
-		return o, app.Usagef("--holders: the kernel does not report who holds its locks; remove --kernel")
+		return o, app.Usagef("--holders cannot be combined with --kernel, because the kernel does not report lock holders: remove one of them")
 	}
 	return o, nil
 }

@@ -217,7 +217,7 @@ func TestProbeUsage(t *testing.T) {
 	f("probe lock --pid 1 --sort size", "expected one of total, count, max, p99")
 	f("probe lock --pid 1 --top 0", "expected 1 or more")
 	f("probe lock --pid 1 --interval 1ms", "at least 100ms")
-	f("probe lock --pid 1 --kernel --holders", "remove --kernel")
+	f("probe lock --pid 1 --kernel --holders", "--holders cannot be combined with --kernel")
 	f("probe lock --pid 1 --min -1s", "positive duration")
 	f("probe check extra", "unexpected argument")
 	f("probe gc --pid 1 --node gw-1:7401", "--pid cannot be combined with --node")

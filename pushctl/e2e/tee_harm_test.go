@@ -276,7 +276,7 @@ func (h *harmed) overBudget(t *testing.T) {
 		})
 		tidy(t, s)
 		eventually(t, "the log tells of "+c.reason, func() bool {
-			return slices.Contains(h.reasons("tee is reducing its sample"), c.reason)
+			return slices.Contains(h.reasons("traffic mirroring (tee) exceeded a resource limit; halving the percentage of users that are mirrored"), c.reason)
 		})
 		h.set(t, c.knob, c.usual)
 		cancel()

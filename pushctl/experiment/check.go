@@ -141,7 +141,7 @@ func (e *experiment) leftovers(ctx context.Context) error {
 		}
 		back, err := j.PutBack(ctx, e.o.To)
 		if err != nil {
-			return fmt.Errorf("the experiment started at %s was killed, and the settings of %s could not be restored: %w", entry.Begun.Format(time.DateTime), entry.Node, err)
+			return fmt.Errorf("an earlier experiment (started at %s) was killed, and the original settings of %s could not be restored: %w", entry.Begun.Format(time.DateTime), entry.Node, err)
 		}
 		for _, b := range back {
 			e.note("the experiment started at %s was killed: restored %s on %s to %s", entry.Begun.Format(time.DateTime), b.Name, entry.Node, b.Value)

@@ -24,7 +24,7 @@ const fanDepth = 64
 // fanWait is how long a batch waits for one branch before that gets no more.
 const fanWait = 5 * time.Second
 
-var errSlow = errors.New("one of the shadows read the traffic too slowly; test them one at a time")
+var errSlow = errors.New("one of the shadow nodes could not keep up with the mirrored traffic; test the shadows one at a time")
 
 // branch is one reader's side. It implements teewire.Batches.
 type branch struct {

@@ -82,9 +82,9 @@ func (k *knobs) look(ctx context.Context, all []Setting) (same bool, err error) 
 		}
 		switch {
 		case knob.Acts == "restart":
-			return false, fmt.Errorf("%s takes effect only after a restart: start a second shadow with the new value, and pass it as --to and this shadow as --control", s.Name)
+			return false, fmt.Errorf("%s takes effect only after a restart: start a second shadow with the new value, then compare the two with --to NEW --control OLD", s.Name)
 		case knob.Acts != "live":
-			return false, fmt.Errorf("%s affects only %s, and mirrored connections stay open: set the knob on a second shadow, and pass it as --to and this shadow as --control", s.Name, knob.Acts)
+			return false, fmt.Errorf("a change to %s affects only %s, but mirrored connections stay open: set the knob on a second shadow, then compare the two with --to NEW --control OLD", s.Name, knob.Acts)
 		}
 		change, err := k.node.SetKnob(ctx, s.Name, pushdapi.KnobSet{Value: s.Value, DryRun: true})
 		if err != nil {

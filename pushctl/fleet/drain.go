@@ -111,7 +111,7 @@ func (d *drain) run(ctx context.Context, order pushdapi.DrainOrder) (now pushdap
 		case err != nil:
 			return now, fmt.Errorf("%s: %w", d.name, err)
 		case next.State == pushdapi.DrainNone && now.State == pushdapi.DrainAll:
-			return now, fmt.Errorf("%s: the drain was cancelled by someone else, with %s left", d.name, units.Plural(next.Connections, "connection"))
+			return now, fmt.Errorf("%s: the drain was cancelled by another command; the node still has %s", d.name, units.Plural(next.Connections, "connection"))
 		case next.State != pushdapi.DrainNone:
 			now = next
 		default:

@@ -237,7 +237,7 @@ func changeLimit(l *keeperapi.Limits, name, value string) error {
 	if name == "forget" {
 		var s app.Span
 		if err := s.Set(value); err != nil {
-			return app.Usagef("keeper limits set forget %s: %w", value, err)
+			return app.Usagef("keeper limits set: invalid value %s for the limit \"forget\": %w", value, err)
 		}
 		l.ForgetMS = s.D.Milliseconds()
 		return nil

@@ -343,7 +343,7 @@ func notByAccident(want knobFile, changes []keeperapi.Assign) error {
 	if len(want) > 0 || len(changes) == 0 {
 		return nil
 	}
-	return fmt.Errorf("the input is empty and would unset %d values, so nothing was changed: check the input, or give it the line [fleet] to unset them all", len(changes))
+	return fmt.Errorf("nothing was changed, because importing the empty input would unset %d values: check the input; to unset them all, import a file that contains only the line [fleet]", len(changes))
 }
 
 func fewEnough(as []keeperapi.Assign) error {

@@ -45,7 +45,7 @@ func readPlan(o *app.Options, c *cli.Context) (u *plan, err error) {
 	case all && c.NArg() > 0:
 		return nil, app.Usagef(c.Command.Name+": the node %s cannot be combined with --all: remove one of them", c.Args().First())
 	case !all && (len(u.steps) > 0 || c.IsSet("soak") || c.IsSet("guard")):
-		return nil, app.Usagef("%s: --plan, --soak and --guard are for several nodes: add --all", c.Command.Name)
+		return nil, app.Usagef("%s: --plan, --soak and --guard apply only when several nodes are selected: add --all", c.Command.Name)
 	case len(u.steps) == 0:
 		u.steps = []string{keeperapi.StepAll}
 	}
@@ -140,7 +140,7 @@ func (u *plan) compare(ctx context.Context) error {
 			}
 		}
 		if worse != "" {
-			return fmt.Errorf("%s got worse after it was %s: %s", table.Safe(s.Node), u.gets, worse)
+			return fmt.Errorf("node %s became less healthy after it was %s: %s", table.Safe(s.Node), u.gets, worse)
 		}
 	}
 	return nil

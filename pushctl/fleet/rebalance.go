@@ -63,7 +63,7 @@ func rebalance(ctx context.Context, o *app.Options, nodes []*pushdapi.Client, ra
 		case app.IsNotFound(err):
 			err = fmt.Errorf("%s: this version of pushd cannot move clients gradually", table.Safe(s.Node))
 		case err == nil && got.Again:
-			err = fmt.Errorf("%s is already moving clients, and continues to do so", table.Safe(s.Node))
+			err = fmt.Errorf("%s is already moving clients to other nodes; that operation continues unchanged", table.Safe(s.Node))
 		}
 		failed = errors.Join(failed, err)
 	}

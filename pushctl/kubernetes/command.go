@@ -144,7 +144,7 @@ func ownNode(ctx context.Context, o *app.Options) (*pushdapi.Client, error) {
 		return nil, err
 	}
 	if len(nodes) != 1 {
-		return nil, app.Usagef("%d nodes were found: name this pod's node with --node", len(nodes))
+		return nil, app.Usagef("found %d nodes instead of one: select this pod's node with --node", len(nodes))
 	}
 	return nodes[0], nil
 }

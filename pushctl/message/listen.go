@@ -83,7 +83,7 @@ func clientAddr(addr string) (base string, secure bool, err error) {
 	case "https", "wss":
 		return rest, true, nil
 	}
-	return "", false, app.Usagef("--addr %s: expected host:port, http, https, ws or wss", addr)
+	return "", false, app.Usagef("--addr %s: expected HOST:PORT, or a URL with the scheme http, https, ws or wss", addr)
 }
 
 // listener is one client that stays connected.

@@ -90,7 +90,7 @@ func Broadcast(e *app.Env) *cli.Command {
 				return err
 			}
 			if c.IsSet("app") && (c.String("app") == "" || !c.IsSet("rate")) {
-				return app.Usagef("broadcast: --app needs a name and --rate, as in --app shop --rate 5000/s")
+				return app.Usagef("broadcast: --app needs an application name and must be used with --rate, as in --app shop --rate 5000/s")
 			}
 			return publish(e, c, pushdapi.Send{Group: c.String("group")}, c.Args().First(), (*pushdapi.Client).Broadcast, (*pushdapi.Client).BroadcastHere)
 		},

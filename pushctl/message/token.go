@@ -85,7 +85,7 @@ func claimsOf(c *cli.Context) (jwt.MapClaims, error) {
 	claims := jwt.MapClaims{"sub": c.String("sub"), "iat": now.Unix(), "exp": now.Add(c.Duration("for")).Unix()}
 	if c.IsSet("join") {
 		if c.String("join") == "" || c.IsSet("for") && c.Duration("for") > 15*time.Minute {
-			return nil, app.Usagef("token: --join needs a group name, and allows a --for of at most 15m")
+			return nil, app.Usagef("token: --join needs a group name; with --join, --for can be at most 15m")
 		}
 		claims["join"], claims["for"] = c.String("join"), c.String("sub")
 		if delete(claims, "sub"); !c.IsSet("for") {

@@ -159,7 +159,7 @@ func (t *Target) verify(addrs []uint64) error {
 			return fmt.Errorf("read the process's code at %#x: %w", a, needs(err))
 		}
 		if b[0] != bytePush && b[0] != byteRet && b[0] != byteBreak {
-			return fmt.Errorf("the process's code at %#x is %#02x, which differs from its executable file: not probed, because a breakpoint there could crash the process", a, b[0])
+			return fmt.Errorf("the process's code at %#x (byte %#02x) differs from its executable file; the probe was not attached, because a breakpoint there could crash the process", a, b[0])
 		}
 	}
 	return nil

@@ -52,7 +52,7 @@ func newHost(o *app.Options, c *cli.Context, detect func() (string, error)) (h *
 	short, _, _ := strings.Cut(o.Hostname, ".")
 	h = &host{Applicant: keeperapi.Applicant{Name: cmp.Or(c.String("name"), short), Address: strings.ToLower(c.String("address"))}}
 	if !hostName.MatchString(h.Name) {
-		return nil, app.Usagef("%q is not a valid name: give --name with up to 63 letters, digits and ._-", h.Name)
+		return nil, app.Usagef("%q is not a valid name: set --name to at most 63 characters (letters, digits, dots, underscores or hyphens)", h.Name)
 	}
 	if h.Address == "" {
 		if h.Address, err = detect(); err != nil {
@@ -111,11 +111,11 @@ func (h *host) checkUnused() error {
 		found = append(found, h.stateDir(keeper))
 	}
 	if len(found) > 0 {
-		return fmt.Errorf("this host is already set up, and nothing was changed: to start over, stop pushd and keeper, and move or delete %s", app.List(found, "and"))
+		return fmt.Errorf("this host is already set up, so nothing was changed: to start over, stop pushd and keeper, and move or delete %s", app.List(found, "and"))
 	}
 	if c, err := net.Dial("unix", h.adminSocket()); err == nil {
 		c.Close()
-		return errors.New("pushd is running on this host, and nothing was changed: stop it first")
+		return errors.New("pushd is running on this host, so nothing was changed: stop pushd first")
 	}
 	return nil
 }

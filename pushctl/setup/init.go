@@ -174,7 +174,7 @@ var (
 func readSettings(c *cli.Context, s *keeperapi.FleetSettings) (private string, err error) {
 	s.Name, s.JWTAudience, s.JWTIssuer = c.String("fleet"), c.String("auth-jwt-audience"), c.String("auth-jwt-issuer")
 	if !fleetName.MatchString(s.Name) {
-		return "", app.Usagef("--fleet %q: use up to 63 letters, digits, _ and -", s.Name)
+		return "", app.Usagef("--fleet %q: use up to 63 characters (letters, digits, underscores or hyphens)", s.Name)
 	}
 	for _, flag := range []string{"auth-jwt-audience", "auth-jwt-issuer"} {
 		if !printable.MatchString(c.String(flag)) {

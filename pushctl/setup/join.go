@@ -82,7 +82,7 @@ func joinHost(o *app.Options, c *cli.Context, t joinToken) error {
 	}
 	programs, err := h.install(enrolled)
 	if err != nil {
-		return fmt.Errorf("%w; fix that, and repeat the command with the same token", err)
+		return fmt.Errorf("%w; fix the problem, then repeat the command with the same token", err)
 	}
 	r, err := h.start(c.Context, o, enrolled, programs)
 	if err != nil {

@@ -117,7 +117,7 @@ func place(ctx context.Context, f *app.Fleet, change keeperapi.PlacementChange) 
 		return nil, fmt.Errorf("%w; the move was cancelled, and the prefix stays in its previous shard", err)
 	}
 	if _, err := confirmed(ctx, f); err != nil {
-		return nil, app.Partial(fmt.Errorf("the prefix was placed, but %w", err))
+		return nil, app.Partial(fmt.Errorf("the prefix was assigned to its shard, but %w", err))
 	}
 	p.Seconds = time.Since(begin).Seconds()
 	return p, nil
@@ -130,7 +130,7 @@ func finish(ctx context.Context, f *app.Fleet, node *pushdapi.Client, change kee
 		return err
 	}
 	if s.Revision != change.Revision {
-		return errors.New("another command has changed the placement")
+		return errors.New("another command changed the assignment of prefixes to shards in the meantime: check pushctl shards")
 	}
 	if node != nil {
 		progress := app.Progress{Options: f.Options}

@@ -25,7 +25,7 @@ func shrinkCommand(e *app.Env) *cli.Command {
 		Action: e.On(1, 1, func(o *app.Options, c *cli.Context) error {
 			s := shrinking{Keep: c.Args().First(), Others: []string{}}
 			if s.Keep == "" {
-				return app.Misuse(errors.New("store shrink: name the node that keeps its replica"))
+				return app.Misuse(errors.New("store shrink: specify the node whose replica is to be kept"))
 			}
 			nodes, err := o.Clients(c.Context)
 			if err == nil {

@@ -220,7 +220,7 @@ func TestReportsThatAreDamaged(t *testing.T) {
 	damaged := strings.Replace(whole.String(), `"begin": `, `"begin": \`, 1)
 	f("x.json", damaged, app.ExitFailed, false, fmt.Sprintf("at byte %d\n", strings.Index(damaged, `\`)+1))
 	f("x.json", whole.String()+"{", app.ExitFailed, true, "the data after it is ignored")
-	f("x.json", `{"form":1}`, app.ExitFailed, false, "does not record what was mirrored and when")
+	f("x.json", `{"form":1}`, app.ExitFailed, false, "the details of the mirrored traffic and its time are missing")
 	f("x.json", `{"form":"1"}`, app.ExitFailed, false, "form")
 	f("x.tee", "pushtees", app.ExitFailed, false, "pushctl tee inspect")
 }

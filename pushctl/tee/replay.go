@@ -54,7 +54,7 @@ func teeReplay(t *teeing) error {
 	from, to := files.Span()
 	if skip := t.span("skip", 0); skip > 0 {
 		if from += int64(skip); from >= to {
-			return app.Usagef("--skip %s: the recording is %s long", skip, teeTime(time.Duration(to-from+int64(skip))))
+			return app.Usagef("--skip %s would skip the whole recording, which is %s long", skip, teeTime(time.Duration(to-from+int64(skip))))
 		}
 		if err := files.SeekTo(c.Context, from); err != nil {
 			return err

@@ -106,7 +106,7 @@ func (t *teeing) experiment() (experiment.Options, error) {
 			return o, app.Misuse(err)
 		}
 		if slices.ContainsFunc(o.Set, func(s experiment.Setting) bool { return s.Name == o.Sweep[0].Name }) {
-			return o, app.Usagef("--sweep %s: --set sets the same knob", o.Sweep[0].Name)
+			return o, app.Usagef("the knob %s is given in both --sweep and --set: remove it from one of them", o.Sweep[0].Name)
 		}
 		if c.String("control") != "" {
 			return o, app.Usagef("--sweep cannot be combined with --control: remove one of them")
@@ -123,7 +123,7 @@ func (t *teeing) experiment() (experiment.Options, error) {
 	aa := t.span("aa", 0)
 	if beside && len(o.Set) == 0 {
 		if aa > 0 {
-			return o, app.Usagef("--aa: there is no A/A phase when two different shadows are compared; remove it, or try a knob with --set")
+			return o, app.Usagef("--aa does not apply when two different shadows are compared, because there is no A/A phase: remove --aa, or test a knob with --set")
 		}
 		aa = -1
 	}
@@ -189,7 +189,7 @@ func (t *teeing) finish(r *tee.Report, name string) error {
 func teeResult(r *tee.Report) error {
 	switch stopped := r.Stopped; {
 	case r.Result == verdict.Fail:
-		return app.Told(errors.New("at least one metric got worse"))
+		return app.Told(errors.New("the experiment failed: at least one metric got worse"))
 	case stopped != nil && stopped.Reason == experiment.StopInterrupted:
 		return app.Told(app.Partial(errors.New("the experiment was interrupted")))
 	case stopped != nil:
@@ -236,7 +236,7 @@ func readReport(path string) (r *tee.Report, damage, err error) {
 		return nil, nil, app.Advise(err, reportHint(path, err))
 	}
 	if r.Begin.IsZero() || r.End.IsZero() || r.From.Address == "" {
-		return nil, nil, app.Advise(fmt.Errorf("%s: not an experiment report: it does not record what was mirrored and when", table.Safe(path)), reportHint(path, nil))
+		return nil, nil, app.Advise(fmt.Errorf("%s: not an experiment report: the details of the mirrored traffic and its time are missing", table.Safe(path)), reportHint(path, nil))
 	}
 	b, err := os.ReadFile(path)
 	if err != nil {

@@ -14,7 +14,7 @@ func (m *Message) except(sc *scanner) error {
 		return err
 	}
 	if _, ok := push.ParseConnID(m.Except.View()); !ok {
-		return BadField("except %q is not a valid connection; specify EPOCH/CONN from the client's hello frame, such as mfx2k1ab3c/3.1f20.2", m.Except.Val)
+		return BadField("the except field has the invalid connection ID %q; specify EPOCH/CONN from the client's hello frame, such as mfx2k1ab3c/3.1f20.2", m.Except.Val)
 	}
 	m.Except.Raw = m.Except.Val // some encoders escape the slash, and ExceptOf compares bytes
 	return nil

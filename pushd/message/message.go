@@ -115,7 +115,7 @@ func (m *Message) CheckTarget(all bool) error {
 	case m.Retain && !m.Group.Given() && len(m.Groups) == 0:
 		return BadField("retain needs a group; specify group or groups")
 	case m.Retain && m.Class == push.ClassStored:
-		return BadField("a stored message cannot be retained; use another class, or read the group's stored messages")
+		return BadField("retain cannot be combined with the class stored; use another class, or read the group's stored messages instead")
 	case m.AckTimeout > 0 && (m.Class != push.ClassStored || !m.User.Given() && len(m.Users) == 0):
 		return BadField(`ack_timeout is only for stored messages to users: specify "class":"stored", and user or users`)
 	case all && !m.Group.Given() && len(m.Groups) == 0 && n > 0:

@@ -119,7 +119,7 @@ func (m *Message) str(sc *scanner, field string, max int, to *Text) error {
 		}
 		t := m.text(raw)
 		if len(t.Val) == 0 || len(t.Val) > max {
-			return BadField("%s has %d bytes; it must have 1 to %d", field, len(t.Val), max)
+			return BadField("%s has %d bytes, but must have 1 to %d bytes", field, len(t.Val), max)
 		}
 		*to = t
 		return nil
@@ -205,7 +205,7 @@ func (m *Message) duration(sc *scanner, field string, most time.Duration, to *ti
 		*to, err = time.ParseDuration(view(m.text(raw).Val))
 	default:
 		if sc.number() != nil {
-			return BadField("%s must be a duration such as \"30s\", or seconds", field)
+			return BadField("%s must be a duration such as \"30s\", or a number of seconds", field)
 		}
 		var seconds float64
 		seconds, err = strconv.ParseFloat(view(sc.b[start:sc.i]), 64)
@@ -215,7 +215,7 @@ func (m *Message) duration(sc *scanner, field string, most time.Duration, to *ti
 		*to = time.Duration(seconds * float64(time.Second))
 	}
 	if err != nil || *to < 0 || *to > most {
-		return BadField("%s %.40s must be a duration such as \"30s\", or seconds, of at most %v", field, sc.b[start:sc.i], most)
+		return BadField("%s %.40s is not valid: use a duration such as \"30s\" or a number of seconds, at most %v", field, sc.b[start:sc.i], most)
 	}
 	return nil
 }

@@ -63,7 +63,7 @@ func (n *Node) followsChanged(change store.FollowChange) {
 func (n *Node) vetKnobs(values map[string]string, limited []string) error {
 	for _, name := range limited {
 		if n.knobs.inbox.IsRetention(name) {
-			return fmt.Errorf("%s applies to the store of the whole fleet, and deleted messages cannot be restored: set it without --on, --for, --guard, --plan or --local", name)
+			return fmt.Errorf("%s can only be set permanently and for all nodes at once, because it can irreversibly delete messages from the shared store: omit --on, --for, --guard, --plan and --local", name)
 		}
 	}
 	if n.inbox == nil {

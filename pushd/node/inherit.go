@@ -91,7 +91,7 @@ func (n *Node) explain(l *reactor.Listener, err error) error {
 	case errors.Is(err, unix.EACCES):
 		return fmt.Errorf("%w; ports below 1024 need root: let systemd open the port (pushd.socket), or lower net.ipv4.ip_unprivileged_port_start with sysctl", err)
 	case n.cfg.SharePort:
-		return fmt.Errorf("%w; --share-port works only among pushd processes of the same user that all set it: is another program using the port? choose another address with --listen", err)
+		return fmt.Errorf("%w; check whether another program uses the port, or choose another address with --listen (to share a port, all pushd processes must run as the same user and set --share-port)", err)
 	}
 	return fmt.Errorf("%w; is another pushd running? choose another address with --listen, or give all of them --share-port", err)
 }

@@ -135,7 +135,7 @@ func newNode(cfg config.Config, log *slog.Logger, h *upgrade.Predecessor) (*Node
 		n.loops = min(runtime.NumCPU(), runtime.GOMAXPROCS(0)) // a CPU quota allows less than the cores
 	}
 	if n.loops > push.LoopMax+1 {
-		return nil, fmt.Errorf("loops = %d: at most %d are possible", n.loops, push.LoopMax+1)
+		return nil, fmt.Errorf("cannot run %d event loops: the maximum is %d", n.loops, push.LoopMax+1)
 	}
 	fds, err := fdLimit()
 	if err != nil {

@@ -307,7 +307,7 @@ func TestAPortIsSharedOnlyWithConsent(t *testing.T) {
 	addr := a.ClientAddrs()[0]
 	share := func(c *config.Config) { c.SharePort, c.Listen = true, []string{addr} }
 	b := prepare(t, share)
-	if err := b.Start(t.Context()); err == nil || !strings.Contains(err.Error(), addr+" is used by a pushd that does not share it") {
+	if err := b.Start(t.Context()); err == nil || !strings.Contains(err.Error(), addr+" is in use by a pushd process that was started without --share-port") {
 		t.Errorf("start: %v", err)
 	}
 	if err := errors.Join(a.probe.Close(t.Context()), a.Stop(t.Context())); err != nil {

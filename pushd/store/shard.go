@@ -53,4 +53,4 @@ type Layout interface {
 }
 
 // ErrOtherShard is the error for following a group that is not in the user's shard.
-var ErrOtherShard = errors.New("the user and the group are in different store shards: follow a group with the user's prefix, or see pushctl shards")
+var ErrOtherShard = errors.New("the user and the group are in different store shards: use a group whose name has the same prefix as the user's name, or see pushctl shards")

@@ -46,7 +46,7 @@ func TestInstanceDoesNotTakeUsersFromAPushdThatSharesNothing(t *testing.T) {
 	if out, err := m.try("timeout 5 systemctl start pushd@1"); err == nil {
 		t.Errorf("started: %s", out)
 	}
-	m.logs("-u pushd@1", "127.0.0.1:7400 is used by a pushd that does not share it: start that process with --share-port too")
+	m.logs("-u pushd@1", "127.0.0.1:7400 is in use by a pushd process that was started without --share-port: restart that process with --share-port")
 	m.run("systemctl stop pushd@1; echo 'share_port = true' >>/etc/pushd/pushd.toml; systemctl restart pushd; systemctl start pushd@1")
 	m.says("systemctl is-active pushd pushd@1", "active\nactive")
 	m.until("the keeper inside pushd serves both", m.alive("2 nodes, 2 alive"))

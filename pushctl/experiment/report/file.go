@@ -43,7 +43,7 @@ func Decode(in io.Reader) (*Report, error) {
 	}
 	switch {
 	case r.Form < 1:
-		return nil, fmt.Errorf("not an experiment report: the field form is missing; pushctl tee run writes the JSON report next to the HTML report")
+		return nil, fmt.Errorf("not an experiment report: the field \"form\" is missing; pushctl tee run writes the JSON report next to the HTML report")
 	case r.Form > Form:
 		return nil, fmt.Errorf("the report has format version %d, but this pushctl reads only versions up to %d: use a newer pushctl", r.Form, Form)
 	}

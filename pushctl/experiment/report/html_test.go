@@ -133,8 +133,8 @@ func TestDecodeRefuses(t *testing.T) {
 		}
 	}
 	f("", "not an experiment report")
-	f("{}", "the field form is missing")
-	f(`{"kind":"soak"}`, "the field form is missing")
+	f("{}", `the field "form" is missing`)
+	f(`{"kind":"soak"}`, `the field "form" is missing`)
 	f(`{"form":99}`, "use a newer pushctl")
 	f(`{"form":1,"plots":[{"shadow":["x"]}]}`, "not an experiment report")
 	if _, err := Read(filepath.Join(t.TempDir(), "none.json")); err == nil {

@@ -128,7 +128,7 @@ func readModule(f *elf.File) (module, error) {
 		return module{}, err
 	}
 	if len(s.data) < moduleSize {
-		return module{}, fmt.Errorf("section .go.module has %d bytes, want at least %d: unknown layout", len(s.data), moduleSize)
+		return module{}, fmt.Errorf("section .go.module has an unknown layout: it has %d bytes, expected at least %d", len(s.data), moduleSize)
 	}
 	relocated := relative(f)
 	at := func(off uint64) uint64 {
@@ -139,7 +139,7 @@ func readModule(f *elf.File) (module, error) {
 	}
 	m := module{at(moduleText), at(moduleEText), at(moduleGofunc)}
 	if low, high := at(moduleMinPC), at(moduleMaxPC); m.text == 0 || low < m.text || high <= low || m.etext < high {
-		return module{}, fmt.Errorf("section .go.module does not have the layout of %s: text %#x to %#x, functions %#x to %#x",
+		return module{}, fmt.Errorf("section .go.module does not have the layout that %s generates (text at %#x-%#x, functions at %#x-%#x)",
 			Tested, m.text, m.etext, low, high)
 	}
 	return m, nil
@@ -182,7 +182,7 @@ func holding(f *elf.File, addr uint64) (section, error) {
 
 func load(s *elf.Section) (section, error) {
 	if s.Size > sectionMax {
-		return section{}, fmt.Errorf("section %s has %d bytes, more than %d", s.Name, s.Size, sectionMax)
+		return section{}, fmt.Errorf("section %s has %d bytes, which exceeds the limit of %d", s.Name, s.Size, sectionMax)
 	}
 	data, err := s.Data()
 	if err != nil {

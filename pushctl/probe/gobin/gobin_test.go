@@ -214,10 +214,10 @@ func TestScanRefuses(t *testing.T) {
 			t.Errorf("% x: %+v, %v, want %q", code, s, err, want)
 		}
 	}
-	f([]byte{0x90, 0xc3}, "does not begin with the push")
-	f([]byte{0xc3, 0x55, 0xc3}, "does not begin with the push")                            // a push behind a return
-	f([]byte{0xe8, 0, 0, 0, 0, 0x55, 0xc3}, "does not begin with the push")                // behind a call
-	f([]byte{0x48, 0xb8, 0x55, 0, 0, 0, 0, 0, 0, 0, 0xc3}, "does not begin with the push") // inside an instruction
+	f([]byte{0x90, 0xc3}, "does not begin with the instruction push")
+	f([]byte{0xc3, 0x55, 0xc3}, "does not begin with the instruction push")                            // a push behind a return
+	f([]byte{0xe8, 0, 0, 0, 0, 0x55, 0xc3}, "does not begin with the instruction push")                // behind a call
+	f([]byte{0x48, 0xb8, 0x55, 0, 0, 0, 0, 0, 0, 0, 0xc3}, "does not begin with the instruction push") // inside an instruction
 	f([]byte{0x55, 0x90}, "no return instruction")
 	f([]byte{0x55, 0x06}, "unknown instruction")
 	if s, err := scan(0x1000, []byte{0x90, 0x55, 0xc3, 0x90, 0xc3}); err != nil || s.Entry != 0x1001 || len(s.Returns) != 2 || s.Returns[1] != 0x1004 {

@@ -31,7 +31,7 @@ var errLines = errors.New("section .gopclntab is damaged")
 
 func newLineTable(raw, data []byte) (*lineTable, error) {
 	if len(raw) < lineHeader || binary.LittleEndian.Uint32(raw) != lineMagic || raw[6] != 1 || raw[7] != 8 {
-		return nil, fmt.Errorf("section .gopclntab does not have the format of %s", Tested)
+		return nil, fmt.Errorf("section .gopclntab does not have the format that %s generates", Tested)
 	}
 	word := func(i int) uint64 { return binary.LittleEndian.Uint64(raw[8+8*i:]) }
 	part := func(i int) []byte {

@@ -69,7 +69,7 @@ func readJSON(r *http.Request, into any) error {
 	_ = json.Unmarshal(body, &fields) // what is no object is refused below
 	for to, value := range fields {   // a variable that was not set must not mean everybody
 		if v := string(value); isTarget(to) && (v == `""` || v == "null") && !(strings.EqualFold(to, "user") && namesTarget(fields)) {
-			return message.BadField("%s is %s: specify a target, or omit the field", to, v)
+			return message.BadField("the field %s is %s: specify a target, or omit the field", to, v)
 		}
 	}
 	d := json.NewDecoder(bytes.NewReader(body))
@@ -143,7 +143,7 @@ func (p *Server) checkJob(g *access.Grant, o *pushdapi.JobOrder) error {
 	case o.User != "" || o.Groups != nil || o.App != "" && o.Group != "" || o.Users != nil && o.App+o.Group != "":
 		return &message.Error{Code: "bad_target", Message: "a job can have only one of users, group and app; omit all three to send to all users"}
 	case o.Retain:
-		return message.BadField("a job sends to users, so it cannot set retain; use POST /v1/broadcast")
+		return message.BadField("retain is not allowed in a job, because a job sends to individual users; use POST /v1/broadcast")
 	case o.Group != "" && g != nil && !g.All() && len(g.Users) == 0:
 		return &pushdapi.Error{Status: http.StatusForbidden, Code: access.CodeScope,
 			Message: "token " + g.Name + " allows no users, but a job sends to each group member as a user: use POST /v1/broadcast, or a token with --users"}

@@ -179,7 +179,7 @@ func duration(text string, most time.Duration) (time.Duration, error) {
 		d, err = time.Duration(seconds*float64(time.Second)), nil
 	}
 	if err != nil || d < 0 || d > most {
-		return 0, fmt.Errorf("%.40s: give a duration such as 500ms, or seconds, of at most %v", text, most)
+		return 0, fmt.Errorf("invalid duration %.40s: use a value such as 500ms or a number of seconds, at most %v", text, most)
 	}
 	return d, nil
 }

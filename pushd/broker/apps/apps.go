@@ -54,7 +54,7 @@ func Check(names []string) error {
 	for i, name := range names {
 		switch {
 		case !nameForm.MatchString(name):
-			return fmt.Errorf("%.40q is not a valid application name: use up to 32 of a-z, 0-9 and _, starting with a letter", name)
+			return fmt.Errorf("%.40q is not a valid application name: use up to 32 characters (lower-case letters, digits or underscores), starting with a letter", name)
 		case slices.Contains(names[:i], name):
 			return fmt.Errorf("%s is given twice: remove one", name)
 		case i == Max:
@@ -82,7 +82,7 @@ func (s Set) Fits(names []string) error {
 		}
 	}
 	if known > math.MaxUint8 {
-		return fmt.Errorf("a process can track at most %d applications, including removed ones: run pushctl upgrade first", math.MaxUint8)
+		return fmt.Errorf("a process can track at most %d applications, including removed ones: run pushctl upgrade to start a new process", math.MaxUint8)
 	}
 	return Check(names)
 }

@@ -205,7 +205,7 @@ func New(t testing.TB, set ...string) *Rig {
 		}
 		rt.Close()
 		if n := msgs.Bytes(); n != 0 && len(r.FakeLoops.Held) == 0 {
-			t.Errorf("%d bytes of messages left", n)
+			t.Errorf("%d bytes of message memory were not released", n)
 		}
 		msgs.Close()
 	})

@@ -8,13 +8,13 @@ import (
 	"time"
 )
 
-var errFull = errors.New("the event queue is half full")
+var errFull = errors.New("the event queue is more than half full, so unacked events are postponed")
 
 // Unacked is Feed.Unacked for the user's feed.
 func (s *Feeds) Unacked(user string, seq uint64, tail []byte) (done func() bool, err error) {
 	f := s.Of(user)
 	if f == nil {
-		return nil, errors.New("this node has no webhook for the application of a user: give all nodes the same webhooks")
+		return nil, errors.New("this node has no webhook for the user's application: configure the same webhooks on all nodes")
 	}
 	return f.Unacked(user, seq, tail)
 }

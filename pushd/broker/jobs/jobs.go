@@ -177,7 +177,7 @@ func (s *Jobs) Start(ctx context.Context, m pushdapi.Send, rate float64, by Owne
 	case rate < 1 || rate > rateMax:
 		return j.Job, errRate
 	case !idForm.MatchString(m.ID):
-		return j.Job, refuse(http.StatusBadRequest, "bad_field", "a job ID must have at most 64 letters, digits and _.:-")
+		return j.Job, refuse(http.StatusBadRequest, "bad_field", "invalid job ID: use up to 64 characters (letters, digits, underscores, dots, colons or hyphens), starting with a letter, digit or underscore")
 	}
 	var listed job
 	defer func() {

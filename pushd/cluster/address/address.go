@@ -149,7 +149,7 @@ func (e Endpoint) Reserve(host, last string, inherited bool, log *slog.Logger) (
 		}
 		_, got := split(l.Addr().String())
 		if got != wanted && wanted != "0" {
-			log.Warn("this node is not using its default port because another process uses or used it: allow the new port in the firewall, or choose one with "+e.Flag,
+			log.Warn("this node is not using its default port, which is or was taken by another process: allow the new port in the firewall, or choose one with "+e.Flag,
 				"usual", wanted, "port", got)
 		}
 		return &Reservation{l, net.JoinHostPort(ip, got), net.JoinHostPort(host, cmp.Or(mapped, got))}, nil

@@ -52,7 +52,7 @@ func TestShrink(t *testing.T) {
 		chosen.run()
 		resumes("accepts messages again")
 		restart(chosen, "1")
-		testlan.Eventually(t, "n1 does not start as the only copy", func() bool { return chosen.proc.Logged("go back to --inbox 3") })
+		testlan.Eventually(t, "n1 does not start as the only copy", func() bool { return chosen.proc.Logged("restart with --inbox 3") })
 		chosen.proc.Kill()
 		chosen.set("--inbox", "3")
 		chosen.run()

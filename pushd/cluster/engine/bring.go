@@ -80,7 +80,7 @@ func (e *Engine) bring(brought func()) {
 			break
 		}
 		if !told && ctx.Err() == nil {
-			e.cfg.Log.Warn("engine: this node's stored messages are waiting to be migrated to three replicas", "err", err)
+			e.cfg.Log.Warn("engine: this node's stored messages cannot be migrated to the three-replica store yet; retrying", "err", err)
 		}
 		select {
 		case <-ctx.Done():

@@ -69,12 +69,12 @@ func (e *Engine) noteDamage(found map[string]error) {
 		}
 		d.found++
 		if !replicated {
-			e.cfg.Log.Error("the store is damaged and has no replica, so stored data is lost: check the disk", "stream", stream, "err", err)
+			e.cfg.Log.Error("stored data was lost, because the store is damaged and has no other replica: check the disk", "stream", stream, "err", err)
 			continue
 		}
 		e.cfg.Log.Error("this node's replica of the store is damaged and will be rebuilt from the other two: check the disk", "stream", stream, "err", err)
 		if err := durable.WriteFile(e.marker(stream), []byte(err.Error()), 0o600); err != nil {
-			e.cfg.Log.Warn("cannot record the damage; a restart before the repair may hide it", "err", err)
+			e.cfg.Log.Warn("cannot record that the replica is damaged; if the node restarts before the repair, the damage may go unnoticed", "err", err)
 		}
 	}
 	if replicated {
@@ -153,7 +153,7 @@ func (e *Engine) discard(dir string, streams []string) {
 		e.damage.mu.Lock()
 		delete(e.damage.streams, stream)
 		e.damage.mu.Unlock()
-		e.cfg.Log.Warn("deleted the damaged replica; it is being copied from the leader", "stream", stream)
+		e.cfg.Log.Warn("deleted the damaged replica; a new copy is being fetched from the leader", "stream", stream)
 	}
 }
 

@@ -49,7 +49,7 @@ func (e *Engine) serve() error {
 					e.tasks.Go(func() { e.replaceLost(login) })
 				}
 				if err := e.answerDamage(); err != nil {
-					e.cfg.Log.Warn("cannot serve damage checks from the other replicas", "err", err)
+					e.cfg.Log.Warn("cannot respond when other replicas ask whether this replica is damaged", "err", err)
 				}
 				if e.cfg.Store.Brings() {
 					e.bringing.Store(true)

@@ -55,7 +55,7 @@ func (e *Engine) AwaitSoleReplica(ctx context.Context) error {
 // only copy even after a power failure.
 func (e *Engine) CheckNotSoleReplica() error {
 	if !e.HasReplica() || e.cfg.Store.isSoleReplica() {
-		return errors.New("the replica may still become the only copy")
+		return errors.New("this node is not confirmed as one of three replicas; its replica could still become the store's only replica")
 	}
 	return syncAll(e.streamsRoot())
 }
@@ -90,7 +90,7 @@ func (s *Store) shrink() error {
 		err = errors.Join(err, setOneReplica(filepath.Join(streamsDir(dir), stream.Name())))
 	}
 	if err != nil {
-		return fmt.Errorf("cannot turn the replica into the only copy: %w", err)
+		return fmt.Errorf("cannot convert this replica into a single-replica store: %w", err)
 	}
 	if err := os.RemoveAll(filepath.Join(dir, "jetstream", "$SYS")); err != nil { // the raft state
 		return err

@@ -45,7 +45,7 @@ func (e *Engine) StepDown(ctx context.Context) error {
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("engine: no other replica leads stream %s yet: %w", waiting, ctx.Err())
+			return fmt.Errorf("engine: no other replica has taken over as leader of stream %s yet: %w", waiting, ctx.Err())
 		case <-time.After(5 * time.Millisecond):
 		}
 	}

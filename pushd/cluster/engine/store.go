@@ -51,7 +51,7 @@ func (s *Store) dirOf() (string, error) {
 		return together, nil
 	}
 	if exists(together) && !s.isSoleReplica() {
-		return "", fmt.Errorf("%s has stored messages of a store with three replicas: go back to --inbox 3 and run pushctl store shrink, or move the directory away to start without them", together)
+		return "", fmt.Errorf("%s holds messages from a three-replica store: restart with --inbox 3 and run pushctl store shrink, or move the directory away to start without these messages", together)
 	}
 	return alone, nil
 }

@@ -67,7 +67,7 @@ func (p *Peers) Read() {
 		err = json.Unmarshal(text, &last)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		p.log.Warn("the other nodes are unknown until a keeper responds", "err", err)
+		p.log.Warn("cannot read the saved list of nodes; the other nodes are unknown until a keeper responds", "err", err)
 		last = peersFile{}
 	}
 	p.mu.Lock()
@@ -152,7 +152,7 @@ func (p *Peers) save(told *keeperapi.Peers) {
 		err = durable.WriteFile(p.file, append(text, '\n'), 0o600)
 	}
 	if err != nil {
-		p.log.Error("after a restart, the other nodes will be unknown until a keeper responds", "err", err)
+		p.log.Error("cannot save the list of nodes; after a restart, the other nodes will be unknown until a keeper responds", "err", err)
 	}
 }
 

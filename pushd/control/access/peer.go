@@ -36,7 +36,7 @@ func (p *peer) need(role keeperapi.Role) error {
 	case err != nil:
 		return refuse(CodeRole, "cannot identify the local user of this connection (%s): use the node's admin socket, as pushctl does without --node", err)
 	case uid != 0 && uid != os.Geteuid():
-		return refuse(CodeRole, "over TCP, only root and the node's own user may do this: use the node's admin socket, as pushctl does without --node")
+		return refuse(CodeRole, "over TCP, this request is allowed only for root and the user that runs the node: use the node's admin socket, as pushctl does without --node")
 	}
 	return nil
 }

@@ -91,7 +91,7 @@ func (c *Config) readKeeperFiles(readFile func(string) ([]byte, error)) (keepera
 			return o, fmt.Errorf("keeper_token_file: %w", err)
 		}
 		if o.Token = string(bytes.TrimSpace(b)); o.Token == "" || strings.ContainsAny(o.Token, "\r\n") {
-			return o, fmt.Errorf("keeper_token_file: %s must contain exactly one token: write the line that pushctl keeper tokens add prints", c.Keeper.TokenFile)
+			return o, fmt.Errorf("keeper_token_file: %s must contain exactly one token: save the token printed by pushctl keeper tokens add in it", c.Keeper.TokenFile)
 		}
 	}
 	if c.Keeper.CA != "" {

@@ -92,7 +92,7 @@ func parseWebhook(content []byte) (events.Target, error) {
 
 func target(b configitem.BackEnd) (t events.Target, err error) {
 	if !events.GoodURL(b.URL) {
-		return t, errors.New("url is missing or not valid: write https://HOST/PATH, or in a private network http:// or nats://HOST/SUBJECT")
+		return t, errors.New("url is missing or not valid: use https://HOST/PATH; in a private network, http://HOST/PATH and nats://HOST/SUBJECT also work")
 	}
 	t.URL = b.URL
 	if t.Secrets, err = events.ParseSecrets([]byte(strings.Join(b.Secrets, "\n"))); err != nil {
@@ -159,7 +159,7 @@ func (i *Items) Missing() (names []string) {
 func (i *Items) Preflight(values map[string]string, now time.Time) error {
 	for _, name := range i.c.Required {
 		if values[keeperapi.ConfigPrefix+name] == knob.NoDocument {
-			return fmt.Errorf("this node has --require-config %s, so it could not serve without the item: set another version instead", name)
+			return fmt.Errorf("cannot unset the item, because this node was started with --require-config %s: replace the item with another version instead", name)
 		}
 	}
 	id := values[i.Certificates.Name()]

@@ -355,7 +355,7 @@ func (v *JWT) fetch(ctx context.Context) {
 	}
 	if changed && v.Saved != "" {
 		if err := v.save(data); err != nil {
-			v.Log.Warn("cannot save the token keys; a restart will need their URL to be reachable", "err", err)
+			v.Log.Warn("cannot save the token keys; after a restart, the node has no keys until it can fetch them from their URL", "err", err)
 		}
 	}
 }

@@ -54,7 +54,7 @@ func (v *JWT) configureClaims() error {
 	for _, text := range v.Claims {
 		name, claim, ok := strings.Cut(text, "=")
 		if _, twice := v.renamed[name]; !ok || twice || text == "sub=" || !slices.Contains([]string{"sub", "groups", "binds", "logins"}, name) {
-			return fmt.Errorf("auth.jwt.claims: cannot use %q: write NAME=CLAIM, at most once for each of sub, groups, binds and logins", text)
+			return fmt.Errorf("auth.jwt.claims: invalid entry %q: write NAME=CLAIM, where NAME is sub, groups, binds or logins, and use each NAME only once", text)
 		}
 		v.renamed[name] = claim
 	}

@@ -34,7 +34,7 @@ func (v *JWT) VerifySubscription(token string, waited time.Duration) (Subscripti
 	}
 	c := claims{all, nil}
 	if v.rename(all)["sub"] != nil || all["sub"] != nil {
-		c.refuse("sub", "is not allowed in a subscription token, which uses the claims join and for instead")
+		c.refuse("sub", "is not allowed in a subscription token, which uses the claims \"join\" and \"for\" instead")
 	}
 	s := Subscription{Group: c.name("join", push.GroupIDMax, true), User: c.name("for", push.UserIDMax, true),
 		Conn: c.name("conn", push.ConnIDMax, false), Member: c.name("member", push.UserIDMax, false), Info: c.info()}

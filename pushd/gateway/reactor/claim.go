@@ -29,7 +29,7 @@ func (l *Listener) Claim() error {
 		a := netip.AddrPortFrom(ip, l.Addr.Port())
 		if c, err := net.Dial("unix", claimName(a)); err == nil {
 			c.Close()
-			return fmt.Errorf("%s is used by a pushd that does not share it: start that process with --share-port too, or choose another address with --listen", a)
+			return fmt.Errorf("%s is in use by a pushd process that was started without --share-port: restart that process with --share-port, or choose another address with --listen", a)
 		}
 	}
 	return nil

@@ -114,7 +114,7 @@ func (a *Arriving) Close() {
 	clear(a.refs)
 }
 
-var errRing = errors.New("a transferred replay buffer has too many message IDs, or not one ID per message")
+var errRing = errors.New("a replay buffer in the handover is invalid: it has too many message IDs, or the numbers of IDs and messages differ")
 
 // Take reads a record of Write. With the last one it returns the ring, which is to be
 // given to Back, Adopt or Forget. A message for which there was no memory is a hole in it.

@@ -30,7 +30,7 @@ const (
 var (
 	ErrName     = errors.New("a user name must have 1 to 255 bytes; use a shorter name")
 	ErrUsers    = errors.New("too many users on this connection; log one out first or raise the knob conn.users_max")
-	ErrSessions = errors.New("too many connections of this user; close one first or raise the knob user.sessions_max")
+	ErrSessions = errors.New("too many connections for this user; close one first or raise the knob user.sessions_max")
 	ErrBarred   = errors.New("this user is temporarily banned; try again later")
 	ErrFull     = errors.New("the user table is full; start the node with a larger capacity")
 )

@@ -39,7 +39,7 @@ func SelfTest() (err error) {
 	for i := range suites {
 		for _, tickets := range []bool{true, false} {
 			if err := testSuite(suites[i].id, tickets, cert); err != nil {
-				return fmt.Errorf("self-test of TLS records, %s, tickets %t: %w", tls.CipherSuiteName(suites[i].id), tickets, err)
+				return fmt.Errorf("self-test of TLS records failed (cipher suite %s, session tickets: %t): %w", tls.CipherSuiteName(suites[i].id), tickets, err)
 			}
 		}
 	}
@@ -105,7 +105,7 @@ func converse(s *State, l *link) (err error) {
 		l.wait()
 		got, n, err := s.Open(c, l.up)
 		if err != nil || string(got) != message {
-			return fmt.Errorf("the client responded with %q to %q: %v, %v", got, message, err, l.err)
+			return fmt.Errorf("the test client did not echo the message: got %q, expected %q (server error: %v; client error: %v)", got, message, err, l.err)
 		}
 		l.up = l.up[n:]
 		if l.down, err = s.renew(c, l.down, true); err != nil {
@@ -183,7 +183,7 @@ func (e serverEnd) Read(p []byte) (int, error) {
 		e.wait()
 	}
 	if len(e.up) == 0 {
-		return 0, fmt.Errorf("the client sent no more data: %v", e.err)
+		return 0, fmt.Errorf("the test client stopped sending data: %v", e.err)
 	}
 	n := copy(p, e.up)
 	e.up = e.up[n:]

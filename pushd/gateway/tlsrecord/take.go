@@ -79,7 +79,7 @@ func (f *fields) half(u *suite, name string) (h half) {
 		return h
 	}
 	if secret.Len() != u.secretLen || seq.Len() != 8 {
-		f.err = fmt.Errorf("crypto/tls in this Go version has secrets of %d bytes and sequence numbers of %d bytes", secret.Len(), seq.Len())
+		f.err = fmt.Errorf("crypto/tls in this Go version has an unexpected layout: secrets have %d bytes and sequence numbers have %d bytes", secret.Len(), seq.Len())
 		return h
 	}
 	if err := h.start(u, secret.Bytes()); err != nil {

@@ -24,7 +24,7 @@ const Format = 2
 const Must = 1000
 
 // ErrUnknown tells that a record has a field that must be understood and is not.
-var ErrUnknown = errors.New("unknown required field from a newer format")
+var ErrUnknown = errors.New("the handover uses a newer format: it has a required field that this release does not know")
 
 var errMalformed = errors.New("malformed record")
 

@@ -68,7 +68,7 @@ type Blocks struct {
 func NewBlocks(name string, max int64) (*Blocks, error) {
 	max = Align(max, chunkSize)
 	if max > int64(^uint32(0))*unit {
-		return nil, fmt.Errorf("blocks %s: %d bytes exceed the addressable size", name, max)
+		return nil, fmt.Errorf("cannot create the block pool %s: %d bytes exceed the addressable size", name, max)
 	}
 	m, err := Map(name, max)
 	if err != nil {

@@ -30,12 +30,12 @@ func Map(name string, size int64) (*Mapping, error) {
 	}
 	if err := unix.Ftruncate(fd, size); err != nil {
 		unix.Close(fd)
-		return nil, fmt.Errorf("memfd %s of %d bytes: %w", name, size, err)
+		return nil, fmt.Errorf("cannot resize the memory file %s to %d bytes: %w", name, size, err)
 	}
 	mem, err := unix.Mmap(fd, 0, int(size), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED|unix.MAP_NORESERVE)
 	if err != nil {
 		unix.Close(fd)
-		return nil, fmt.Errorf("map %s of %d bytes: %w", name, size, err)
+		return nil, fmt.Errorf("cannot map the memory file %s (%d bytes): %w", name, size, err)
 	}
 	return &Mapping{fd: fd, mem: mem}, nil
 }

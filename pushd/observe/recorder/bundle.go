@@ -93,7 +93,7 @@ func (b *bundle) profile(kind string) {
 
 func (b *bundle) add(name string, data []byte) {
 	if int64(len(data)) > b.left {
-		b.leave(name, fmt.Errorf("%d bytes exceed the space left under recorder.bundle_bytes_max", len(data)))
+		b.leave(name, fmt.Errorf("the file's %d bytes would make the bundle larger than recorder.bundle_bytes_max", len(data)))
 		return
 	}
 	b.left -= int64(len(data))

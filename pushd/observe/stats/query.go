@@ -65,7 +65,7 @@ func ParseQuery(by string, window, n int, where string) (q Query, err error) {
 		window = 10
 	case 1, 10, 100:
 	default:
-		return q, fmt.Errorf("there is no window of %d s; choose 1, 10 or 100", window)
+		return q, fmt.Errorf("a window of %d seconds is not supported; choose 1, 10 or 100", window)
 	}
 	if n == 0 {
 		n = RowsDefault

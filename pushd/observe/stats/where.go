@@ -145,7 +145,7 @@ func (c *checker) Visit(n *ast.Node) {
 	case *ast.CallNode, *ast.BuiltinNode:
 		c.err = errors.New("functions are not allowed")
 	default:
-		c.err = errors.New("only comparisons, arithmetic, and, or, not, in, matches, contains, startsWith, endsWith are allowed")
+		c.err = errors.New("the expression may use only comparisons, arithmetic and these operators: and, or, not, in, matches, contains, startsWith, endsWith")
 	}
 }
 

@@ -297,7 +297,7 @@ func (f *flusher) eachSecond() error {
 	f.judge(teewire.DropCPU, percent > f.t.Knobs.CPU.Get(), fmt.Sprintf("it used %.1f %% of a core (knob tap.cpu_percent_max)", percent))
 	f.judge(teewire.DropRate, rate > float64(f.t.Knobs.Rate.Get()), fmt.Sprintf("it mirrored %.0f bytes/s (knob tap.bytes_rate_max)", rate))
 	if all.torn > f.told {
-		f.t.Log.Warn("tee is dropping connections from its sample", "to", f.r.o.To, "torn", all.torn, "now", all.torn-f.told)
+		f.t.Log.Warn("traffic mirroring (tee) lost records of some connections, so their capture is incomplete", "to", f.r.o.To, "torn", all.torn, "now", all.torn-f.told)
 		f.told = all.torn
 	}
 	return nil
@@ -320,7 +320,7 @@ func (f *flusher) judge(why teewire.Drop, exceeded bool, detail string) {
 		return
 	}
 	half := float64(n) * 100 / steps
-	f.t.Log.Warn("tee is reducing its sample", "to", f.r.o.To, "reason", why.String(), "detail", detail, "sample", half)
+	f.t.Log.Warn("traffic mirroring (tee) exceeded a resource limit; halving the percentage of users that are mirrored", "to", f.r.o.To, "reason", why.String(), "detail", detail, "sample", half)
 	f.t.resize(f.r, half, why)
 }
 

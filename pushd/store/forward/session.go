@@ -39,8 +39,8 @@ const (
 
 var (
 	errLost    = errors.New("a frame was lost")
-	errSilent  = errors.New("the forwarder is not responding")
-	errOverdue = errors.New("the forwarder did not confirm a subscription in time")
+	errSilent  = errors.New("the node that forwards stored messages is not responding")
+	errOverdue = errors.New("the node that forwards stored messages did not confirm a subscription in time")
 )
 
 // Session is a gateway's side of its exchange with one forwarder. Receive must be called from one

@@ -96,8 +96,8 @@ const (
 const chunkBytes = 8 << 10
 
 var (
-	errMalformed = errors.New("cannot parse a frame: the forwarder is not running, or runs a different version")
-	errDropped   = errors.New("the forwarder has ended the session")
+	errMalformed = errors.New("cannot parse a frame: the node that forwards stored messages is not running, or runs a different version")
+	errDropped   = errors.New("the node that forwards stored messages has closed the session")
 )
 
 func appendUints(b []byte, values ...uint64) []byte {

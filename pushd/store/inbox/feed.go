@@ -23,8 +23,8 @@ const (
 )
 
 var (
-	errBehind         = errors.New("this node has not caught up with the forwarder")
-	errForwarderStuck = errors.New("the forwarder has stopped reading the store")
+	errBehind         = errors.New("this node has not caught up with the node that forwards stored messages")
+	errForwarderStuck = errors.New("the node that forwards stored messages has stopped reading the store")
 )
 
 // feed keeps a gateway in a session with a forwarder. Without a live session, the tails read the

@@ -67,7 +67,7 @@ func (b *Inbox) Restore(ctx context.Context, in Restoring) (result pushdapi.Stor
 	}
 }
 
-var errTakenOver = errors.New("another restore has taken over")
+var errTakenOver = errors.New("this restore was superseded by another restore")
 
 // restore is one call of Restore. It needs 16 bytes per message, and holds the acknowledgements and
 // follows of the current store.

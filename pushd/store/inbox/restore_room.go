@@ -57,10 +57,10 @@ func (r *restore) makeRoom(ctx context.Context) error {
 	case !lacksSpace(err):
 		return err
 	case len(r.ids) == 0 && r.wasPaused: // pushctl store resume must always be able to end the pause
-		r.b.Log.Warn("inbox: the disk is too small for a second copy of the messages; the oldest may be lost", "bytes", need)
+		r.b.Log.Warn("inbox: the disk is too small for the temporary copy of the messages that a restore needs; the oldest messages may be lost", "bytes", need)
 		return raise(0)
 	}
-	return fmt.Errorf("%w, which takes up to %d MiB: free disk space and restart the store nodes, or restore into an empty store", errNoRoom, need>>20+1)
+	return fmt.Errorf("%w (up to %d MiB are needed): free disk space and restart the store nodes, or restore into an empty store", errNoRoom, need>>20+1)
 }
 
 // refuse ends a restore that does not fit. It returns a BackupError if the store is as it was.

@@ -82,7 +82,7 @@ func (b *Inbox) checkHistory(ctx context.Context) error {
 	if err != nil || common == last {
 		return err
 	}
-	b.Log.Warn("inbox: the store was lost or restored from a copy; clients get a gap and continue from its end", "read", last, "end", common)
+	b.Log.Warn("inbox: the store was lost or restored from a copy; clients are notified of a gap and resume from the store's last message", "read", last, "end", common)
 	t.stop()
 	t.giving.Lock()
 	defer t.giving.Unlock()

@@ -113,7 +113,7 @@ func (s *Service) backupAll(ctx context.Context, from []target, w io.Writer) err
 		}
 	}
 	if s.Store.Layout().Placement().Revision != from[0].layout.Placement().Revision {
-		return storeError(errors.New("the placement of prefixes changed during the backup"))
+		return storeError(errors.New("the assignment of prefixes to shards changed during the backup"))
 	}
 	return out.Close()
 }
@@ -135,7 +135,7 @@ func (s *Service) restoreAll(ctx context.Context, into []target, file *os.File, 
 			return err
 		})
 		if err != nil && sum.Shards != nil {
-			return nil, fmt.Errorf("the shards %s were restored, but not %w", strings.Join(sum.Shards, ", "), t.named(err))
+			return nil, fmt.Errorf("only the shards %s were restored; the next shard failed: %w", strings.Join(sum.Shards, ", "), t.named(err))
 		} else if err != nil {
 			return nil, t.named(err)
 		}

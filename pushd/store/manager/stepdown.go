@@ -12,7 +12,7 @@ func (r *Manager) Release(ctx context.Context) {
 	if b := r.now.Load(); b != nil {
 		b.PauseWrites(ctx, func(ctx context.Context) {
 			if err := e.StepDown(ctx); err != nil {
-				r.c.Log.Warn("stored messages may be refused until the store has elected a leader", "err", err)
+				r.c.Log.Warn("cannot transfer the store's leadership; stored messages may be refused until a new leader is elected", "err", err)
 			}
 		})
 	}

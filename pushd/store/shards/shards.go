@@ -151,7 +151,7 @@ func (s *Store) arrived(from store.Shard, m *store.Message) {
 		// A node has started with an outdated placement while no keeper answered. Each replica passes the message
 		// on, and the ID keeps one copy.
 		w := store.Write{Group: m.Group, To: m.To, ID: fmt.Appendf(nil, "\x00%d", m.Seq), Until: m.Until, Stamp: m.Stamp, Data: m.Data}
-		s.c.Log.Warn("a node stores messages in the main shard although their prefix has moved; check that all nodes reach the keepers",
+		s.c.Log.Warn("a node is still storing messages in the main shard although their prefix has moved to another shard; check that all nodes can reach the keepers",
 			"prefix", r.prefix, "position", m.Seq, "passed_on", l.shards[r.to].Write(&w))
 	}
 }

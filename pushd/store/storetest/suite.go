@@ -115,7 +115,7 @@ func (s *subject) expect(a store.Ask, missed bool, want ...string) {
 	for first := true; ; first = false {
 		b := s.read(a)
 		if b.Missed != (first && missed) {
-			s.Errorf("after %d: Missed is %v", a.After, b.Missed)
+			s.Errorf("reading after position %d returned the wrong value for Missed: %v", a.After, b.Missed)
 		}
 		for _, m := range b.Messages {
 			texts, a.After, a.Floor = append(texts, string(m.Data)), m.Seq, false
@@ -124,7 +124,7 @@ func (s *subject) expect(a store.Ask, missed bool, want ...string) {
 			continue
 		}
 		if !slices.Equal(texts, want) || b.Upto != s.store.Last() {
-			s.Errorf("read %q up to %d, want %q up to %d", texts, b.Upto, want, s.store.Last())
+			s.Errorf("read messages %q up to position %d, expected %q up to position %d", texts, b.Upto, want, s.store.Last())
 		}
 		return
 	}
@@ -136,7 +136,7 @@ func checkOrder(s *subject) {
 	s.send(false, "a.b *", "3")
 	s.expectEvents("false a.b * 1 0 0", "true a.b * 2 7 9223372036854775808", "false a.b * 3 0 0")
 	if began := s.store.Began(); began >= first || began <= store.CameFirst {
-		s.Errorf("the store began at %d, and its first message is %d", began, first)
+		s.Errorf("the store's start position %d is not valid for its first message at position %d", began, first)
 	}
 	s.expect(store.Ask{To: "a.b *"}, false, "1", "3")
 	s.expect(store.Ask{To: "a.b *", After: first}, false, "3")
@@ -209,7 +209,7 @@ func checkAcks(s *subject) {
 func checkPastEnd(s *subject) {
 	seq := s.send(false, "u", "1")
 	if b := s.read(store.Ask{To: "u", After: seq + 1}); !b.Rewound || b.From != s.store.Began() {
-		s.Errorf("%+v, want a rewind to %d", b, s.store.Began())
+		s.Errorf("got the batch %+v, expected a rewind to position %d", b, s.store.Began())
 	}
 }
 

@@ -68,7 +68,7 @@ func ParseApps(text []byte, declared []string) ([]*App, error) {
 	if syntax, ok := errors.AsType[toml.ParseError](err); ok {
 		return nil, fmt.Errorf("line %d is not valid TOML, or its value has the wrong type", syntax.Position.Line)
 	} else if err != nil {
-		return nil, fmt.Errorf("write one table for each application, such as [shop]: %w", err)
+		return nil, fmt.Errorf("expected one table for each application, such as [shop]: %w", err)
 	}
 	if unknown := meta.Undecoded(); len(unknown) > 0 {
 		return nil, fmt.Errorf("unknown setting %s: see the Pusher guide for the list", unknown[0])
@@ -94,11 +94,11 @@ func ParseApps(text []byte, declared []string) ([]*App, error) {
 func (a *App) check(others []*App) error {
 	switch {
 	case !idForm.MatchString(a.ID) || !idForm.MatchString(a.Key):
-		return errors.New("id and key must each have 1 to 128 letters, digits, dots, dashes or underscores")
+		return errors.New("id and key must each have 1 to 128 characters (letters, digits, dots, hyphens or underscores)")
 	case slices.ContainsFunc(others, func(o *App) bool { return o.ID == a.ID || o.Key == a.Key }):
 		return errors.New("another application has the same id or key")
 	case len(a.Secrets) == 0 || slices.ContainsFunc(a.Secrets, func(s string) bool { return len(s) < secretMin }):
-		return fmt.Errorf("secrets must list at least one secret, each of %d characters or more: create one with openssl rand -hex 20", secretMin)
+		return fmt.Errorf("the secrets list must not be empty, and each secret needs at least %d characters: create one with openssl rand -hex 20", secretMin)
 	case a.AuthTimeout != 0 && a.AuthTimeout < time.Second:
 		return errors.New(`auth_timeout must be a duration of at least a second, such as "30s"`)
 	case a.WebhookURL != "" && !webURL(a.WebhookURL):

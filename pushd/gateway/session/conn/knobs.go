@@ -143,7 +143,7 @@ const SlowRound = time.Second
 
 func readPattern(text string) (string, error) {
 	if !push.GoodName(text, push.GroupIDMax) || strings.Contains(strings.TrimSuffix(text, "*"), "*") {
-		return "", errors.New("is not a group name, or a prefix with one * at its end")
+		return "", errors.New("is neither a group name nor a prefix followed by one *")
 	}
 	return text, nil
 }

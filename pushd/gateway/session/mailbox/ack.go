@@ -133,10 +133,10 @@ func (m *Set) AckPos(slot uint32, c *conn.Conn, pos string) error {
 	p, ok := wire.ParsePos(pos)
 	b := m.sole(slot, c)
 	if !ok {
-		return fmt.Errorf("%.40q is not a position; send the pos of a frame", pos)
+		return fmt.Errorf("%.40q is not a valid position; send the pos field of a received frame", pos)
 	}
 	if b != nil && p.Foreign(wire.OwnerOf(b.user)) {
-		return fmt.Errorf("position %.40q belongs to another user; send the pos of a frame of this connection", pos)
+		return fmt.Errorf("position %.40q belongs to another user; send the pos field of a frame received on this connection", pos)
 	}
 	if b != nil && p.Stored > 0 {
 		m.ackUser(slot, c, b, min(p.Stored, b.At))

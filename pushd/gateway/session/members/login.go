@@ -34,7 +34,7 @@ func NewLogins(set *Set, out *output.Writer, trace *instrument.Tracing, mirror *
 func (s *Logins) Login(slot uint32, c *conn.Conn, cmd *protocol.Command) (lost protocol.Lost, err error) {
 	switch {
 	case s.Verifier == nil && cmd.Token != "":
-		return lost, errors.New("this node does not use tokens; log in with a user")
+		return lost, errors.New("token authentication is disabled on this node; send a user name instead of a token")
 	case s.Verifier == nil:
 		if _, err = auth.Open([]string{cmd.User}, nil); err == nil {
 			err = s.addUser(slot, c, cmd.User, "")
@@ -68,7 +68,7 @@ func (s *Logins) loginByName(slot uint32, c *conn.Conn, user string) (lost proto
 	grants := s.members.grantsOf(slot, c)
 	at := slices.IndexFunc(grants, func(g grant) bool { return g.mayLogin(user) })
 	if at < 0 {
-		return lost, fmt.Errorf("the token of this connection does not allow user %q; log in with a token of that user", user)
+		return lost, fmt.Errorf("this connection's token does not allow logging in as user %q; log in with a token issued for that user", user)
 	}
 	if err := s.addUser(slot, c, user, s.members.infoOf(slot, user)); err != nil {
 		return lost, err
@@ -90,7 +90,7 @@ func (s *Logins) loginWithToken(slot uint32, c *conn.Conn, cmd *protocol.Command
 	user := id.Users[0]
 	if cmd.User != "" {
 		if user = cmd.User; !id.MayLogin(user) {
-			return lost, fmt.Errorf("the token does not allow user %q", user)
+			return lost, fmt.Errorf("the token does not allow logging in as user %q", user)
 		}
 	}
 	if c.Is(conn.FlagsTee) {

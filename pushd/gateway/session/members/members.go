@@ -92,7 +92,7 @@ func (m *Set) BindAll(slot uint32, c *conn.Conn, groups []string, origin func(in
 		}
 	}
 	if failed > 0 {
-		return fmt.Errorf("%d of %d groups not joined; %w", failed, len(groups), first)
+		return fmt.Errorf("cannot join %d of %d groups; %w", failed, len(groups), first)
 	}
 	return nil
 }
@@ -107,7 +107,7 @@ func (m *Set) SubscribeAll(slot uint32, c *conn.Conn, subscriptions []wire.Subsc
 		}
 		refusal, err := m.join(slot, c, &protocol.Command{Group: s.Group, Token: s.Token, Members: s.Members}, last)
 		if refusal == "forbidden" && s.Token == "" {
-			err = errors.New("the token's groups or binds claim must include it")
+			err = errors.New("the token's groups or binds claim must include the group")
 		}
 		joined = append(joined, err == nil)
 		if m.replays.Subscribe(slot, c, s, refusal); err != nil {
@@ -117,7 +117,7 @@ func (m *Set) SubscribeAll(slot uint32, c *conn.Conn, subscriptions []wire.Subsc
 		}
 	}
 	if failed > 0 {
-		return joined, fmt.Errorf("%d of %d groups not joined; %w", failed, len(subscriptions), first)
+		return joined, fmt.Errorf("cannot join %d of %d groups; %w", failed, len(subscriptions), first)
 	}
 	return joined, nil
 }

@@ -40,7 +40,7 @@ func (m *Set) join(slot uint32, c *conn.Conn, cmd *protocol.Command, usual rooms
 		return "forbidden", fmt.Errorf("the token of this connection does not allow group %q: its binds claim must include the group", group)
 	}
 	if cmd.Members && !m.Router.Presence.Watches(group) {
-		return "no_presence", fmt.Errorf("group %q has no member list: the node's --presence-groups must include it", group)
+		return "no_presence", fmt.Errorf("group %q has no member list: add the group to the node's --presence-groups", group)
 	}
 	if cmd.Public && m.Router.InReserve(group) { // or anybody could keep all applications from creating groups
 		return "group", errors.New("the node has too many groups to create another public group; raise the knob groups.max")

@@ -21,7 +21,7 @@ func (s *Set) Publish(slot uint32, from string, cmd *protocol.Command) (code str
 	}
 	h, limit := s.Handle(slot), s.RouterKnobs.ClientRate.Get()
 	if s.published[h] >= limit {
-		return "rate", fmt.Errorf("this connection may publish %d messages per second (client_publish.rate_max); send fewer", limit)
+		return "rate", fmt.Errorf("this connection exceeded its limit of %d published messages per second (client_publish.rate_max); publish more slowly", limit)
 	}
 	m := message.Message{Group: message.NewText(cmd.Group), Event: message.NewText(cmd.Event), From: message.NewText(from)}
 	if !cmd.Echo {

@@ -68,7 +68,7 @@ func parse1(b []byte) (src, dst netip.AddrPort, n int, err error) {
 	}
 	f := strings.Split(line, " ")
 	if len(f) != 6 || f[1] != "TCP4" && f[1] != "TCP6" {
-		return src, dst, 0, fmt.Errorf("PROXY v1 line %q: want PROXY TCP4|TCP6 SRC DST SPORT DPORT", line)
+		return src, dst, 0, fmt.Errorf("invalid PROXY v1 line %q: expected PROXY TCP4|TCP6 SRC DST SPORT DPORT", line)
 	}
 	src, ok1 := endpoint(f[2], f[4], f[1] == "TCP4")
 	dst, ok2 := endpoint(f[3], f[5], f[1] == "TCP4")
@@ -113,7 +113,7 @@ const (
 // cannot describe a TCP connection.
 func parse2(b []byte) (src, dst netip.AddrPort, n int, err error) {
 	if len(b) > versionByte && b[versionByte] != local && b[versionByte] != proxied {
-		return src, dst, 0, fmt.Errorf("PROXY v2 version and command byte %#02x: want 0x20 or 0x21", b[versionByte])
+		return src, dst, 0, fmt.Errorf("invalid PROXY v2 version and command byte %#02x: expected 0x20 or 0x21", b[versionByte])
 	}
 	if len(b) < fixed2 {
 		return src, dst, 0, nil
@@ -151,10 +151,10 @@ func addresses(family byte, b []byte) (src, dst netip.AddrPort, rest []byte, err
 	case unixSock, unixDgram:
 		size = blockUds
 	default:
-		return src, dst, nil, fmt.Errorf("PROXY v2 family byte %#02x: want TCP over IPv4 or IPv6, UNIX or UNSPEC", family)
+		return src, dst, nil, fmt.Errorf("unsupported PROXY v2 address family %#02x: expected TCP over IPv4 or IPv6, UNIX or UNSPEC", family)
 	}
 	if len(b) < size {
-		return src, dst, nil, fmt.Errorf("PROXY v2 address block of %d bytes: family %#02x needs %d", len(b), family, size)
+		return src, dst, nil, fmt.Errorf("PROXY v2 address block is too short: it has %d bytes, but family %#02x needs %d", len(b), family, size)
 	}
 	block, rest := b[:size], b[size:]
 	if family == tcp4 || family == tcp6 {
@@ -178,11 +178,11 @@ func pair(b []byte) (src, dst netip.AddrPort) {
 func checkTLVs(b []byte) error {
 	for len(b) > 0 {
 		if len(b) < 3 {
-			return fmt.Errorf("PROXY v2 header ends within a TLV of %d bytes", len(b))
+			return fmt.Errorf("PROXY v2 header is truncated: it ends inside a TLV of %d bytes", len(b))
 		}
 		size := 3 + int(binary.BigEndian.Uint16(b[1:]))
 		if size > len(b) {
-			return fmt.Errorf("PROXY v2 TLV %#02x of %d bytes exceeds the header", b[0], size)
+			return fmt.Errorf("PROXY v2 TLV %#02x of %d bytes extends past the end of the header", b[0], size)
 		}
 		b = b[size:]
 	}

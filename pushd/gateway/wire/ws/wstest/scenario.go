@@ -163,7 +163,7 @@ type Accepted func(want Want, got Reply) error
 // Echo is the Accepted of a server that sends every message back.
 func Echo(want Want, got Reply) error {
 	if got.Op != want.Op || !bytes.Equal(got.Payload, want.Payload) {
-		return fmt.Errorf("echo is opcode %d %.60q, want opcode %d %.60q", got.Op, got.Payload, want.Op, want.Payload)
+		return fmt.Errorf("wrong echo: got opcode %d with payload %.60q, expected opcode %d with payload %.60q", got.Op, got.Payload, want.Op, want.Payload)
 	}
 	return nil
 }
@@ -226,12 +226,12 @@ func check(want Want, got Reply, accepted Accepted) error {
 	switch want.Kind {
 	case Message:
 		if got.Op == CloseOp || got.Op == PongOp {
-			return fmt.Errorf("opcode %d %.60q, want an answer to a message", got.Op, got.Payload)
+			return fmt.Errorf("got opcode %d with payload %.60q, expected a response to the message", got.Op, got.Payload)
 		}
 		return accepted(want, got)
 	case Pong:
 		if got.Op != PongOp || !bytes.Equal(got.Payload, want.Payload) {
-			return fmt.Errorf("opcode %d %.60q, want a pong with %.60q", got.Op, got.Payload, want.Payload)
+			return fmt.Errorf("got opcode %d with payload %.60q, expected a pong with payload %.60q", got.Op, got.Payload, want.Payload)
 		}
 		return nil
 	}
@@ -240,7 +240,7 @@ func check(want Want, got Reply, accepted Accepted) error {
 		code = binary.BigEndian.Uint16(got.Payload)
 	}
 	if got.Op != CloseOp || !slices.Contains(want.Codes, code) {
-		return fmt.Errorf("opcode %d %.60q, want a close with a code of %v", got.Op, got.Payload, want.Codes)
+		return fmt.Errorf("got opcode %d with payload %.60q, expected a close frame with one of the codes %v", got.Op, got.Payload, want.Codes)
 	}
 	return nil
 }
@@ -253,7 +253,7 @@ func ReadFrame(r io.Reader) (Reply, error) {
 		return Reply{}, err
 	}
 	if head[0]&0xf0 != 0x80 || head[1]&0x80 != 0 {
-		return Reply{}, fmt.Errorf("frame header % x: want FIN, no reserved bits, no mask", head[:2])
+		return Reply{}, fmt.Errorf("invalid frame header % x: FIN must be set, and the reserved and mask bits must be clear", head[:2])
 	}
 	size, extra, least := uint64(head[1]), 0, uint64(0)
 	switch size {
