@@ -166,3 +166,14 @@ func TestPartitionsWithTwoOwnersAreNotOK(t *testing.T) {
 	f("warning: 90 of 90 have two owners or more: the nodes disagree", true, 90, 90, 90)
 	f("unknown: 5 of 90 have two owners: the nodes disagree", false, 35, 30, 30)
 }
+
+func TestComponentsThatAreStartingAreNotOK(t *testing.T) {
+	v := soundFleet(3)
+	s := v.answered()[1]
+	s.State, s.Inbox.Ready = "starting", false
+	for _, c := range Judge(v).Components {
+		if (c.State == StateUnknown) != (c.Name == Nodes || c.Name == Store) {
+			t.Errorf("%+v", c)
+		}
+	}
+}

@@ -61,7 +61,9 @@ func Judge(v *View) *Report {
 		summary, state := c.summarize(v), StateOK
 		if i := slices.IndexFunc(r.Problems, func(f Finding) bool { return f.Component == c.name }); i >= 0 {
 			state = r.Problems[i].Severity
-		} else if c.name == Nodes && len(v.answered()) < max(1, len(v.Nodes)) {
+		} else if c.name == Nodes && (len(v.answered()) < max(1, len(v.Nodes)) || slices.ContainsFunc(v.answered(), notYetReady)) {
+			state = StateUnknown
+		} else if c.name == Store && slices.ContainsFunc(v.answered(), opensStore) {
 			state = StateUnknown
 		} else if c.name == Partitions {
 			state = partitionsState(v, r.Problems)
@@ -72,6 +74,12 @@ func Judge(v *View) *Report {
 	}
 	return r
 }
+
+// notYetReady reports whether a node is not ready although it is not draining. That is a problem only if it lasts.
+func notYetReady(s *pushdapi.Stats) bool { return s.State != "draining" && !s.Ready() }
+
+// opensStore is like notYetReady for a node's access to the store.
+func opensStore(s *pushdapi.Stats) bool { return s.Inbox != nil && !s.Inbox.Ready }
 
 func unseen(v *View) []string {
 	all := append([]string{}, v.Unseen...)

@@ -150,6 +150,10 @@ func refusalHint(e *keeperapi.Error, need keeperapi.Role) string {
 	if name == "" {
 		name = "NAME"
 	}
+	if strings.Contains(e.Error(), "HTTP request to an HTTPS server") {
+		return "  the keeper uses TLS   put https:// before its address, or use a context: pushctl --context NAME …\n" +
+			"  query only one node   pushctl --node SOCKET …"
+	}
 	switch e.Code {
 	case keeperapi.CodeToken:
 		return "  give a token      pushctl --token-file FILE …   or   PUSHCTL_TOKEN=…\n" +

@@ -1,6 +1,9 @@
 package app
 
 import (
+	"errors"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -15,5 +18,16 @@ func TestOnlyRefusalsByNodesSuggestAScope(t *testing.T) {
 	e.Refused = []keeperapi.Refusal{{Node: "gw-1"}}
 	if hint := refusalHint(e, keeperapi.RoleAdmin); !strings.Contains(hint, "--on SCOPE") {
 		t.Errorf("for a value: %q", hint)
+	}
+}
+
+func TestPlaintextRequestToAKeeperWithTLS(t *testing.T) {
+	s := httptest.NewTLSServer(http.NotFoundHandler())
+	defer s.Close()
+	client := keeperapi.NewClient([]string{"http://" + s.Listener.Addr().String()}, keeperapi.ClientOptions{})
+	defer client.Close()
+	_, err := client.Status(t.Context())
+	if e, ok := errors.AsType[*keeperapi.Error](err); !ok || !strings.Contains(refusalHint(e, keeperapi.RoleRead), "https://") {
+		t.Errorf("no hint for: %v", err)
 	}
 }

@@ -79,8 +79,9 @@ func (n *Node) releasePartitions(ctx context.Context) (reclaim func()) {
 // handOn gives the replay buffers of absent users to the other nodes.
 func (n *Node) handOn(ctx context.Context) {
 	if n.fleet != nil {
-		given, left := n.fleet.HandOn(ctx, n.shared.Router.Gone)
-		n.log.Info("other nodes have taken over the replay buffers", "users", given, "lost", left)
+		if given, left := n.fleet.HandOn(ctx, n.shared.Router.Gone); given+left > 0 {
+			n.log.Info("offered the replay buffers of absent users to the other nodes", "users", given, "lost", left)
+		}
 	}
 	n.shared.Router.End()
 }
