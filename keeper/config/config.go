@@ -118,16 +118,16 @@ func selfKeys() []key {
 			Value: settings.Text(func(c *Config) *string { return &c.ID })},
 		{Name: "state_dir", Flag: "state-dir", Group: groupSelf, Arg: "DIR", Help: "directory for the log and snapshots; one per keeper",
 			Value: settings.Text(func(c *Config) *string { return &c.StateDir })},
-		{Name: "socket", Flag: "socket", Group: groupSelf, Arg: "PATH", Help: "unix socket for pushctl, protected by file permissions; empty = none",
+		{Name: "socket", Flag: "socket", Group: groupSelf, Arg: "PATH", Help: "unix socket for pushctl, protected by file permissions; an empty path disables the socket",
 			Value: settings.Text(func(c *Config) *string { return &c.Socket })},
-		{Name: "identity_dir", Flag: "identity-dir", Group: groupSelf, Arg: "DIR", Help: "directory created by pushctl init or join; the keeper keeps its certificate and CA file up to date there",
+		{Name: "identity_dir", Flag: "identity-dir", Group: groupSelf, Arg: "DIR", Help: `directory created by "pushctl init" or "pushctl join". The keeper maintains its current certificate and CA file there`,
 			Value: settings.Text(func(c *Config) *string { return &c.IdentityDir })},
 	}
 }
 
 func apiKeys() []key {
 	return []key{
-		{Name: "api.listen", Flag: "api", Group: groupAPI, Arg: "IP:PORT", Help: "address of the API; repeatable; :7410 is all interfaces, which needs TLS",
+		{Name: "api.listen", Flag: "api", Group: groupAPI, Arg: "IP:PORT", Help: `address on which to serve the API; repeatable. ":7410" listens on all interfaces, which requires TLS`,
 			Value: settings.Addrs(func(c *Config) *[]string { return &c.API })},
 		{Name: "api.advertise", Flag: "api-advertise", Group: groupAPI, Arg: "HOST:PORT", Help: "address that nodes use, if different from the first --api",
 			Value: settings.Text(func(c *Config) *string { return &c.APIAdvertise })},
@@ -154,7 +154,7 @@ func memberKeys() []key {
 			Value: settings.Text(func(c *Config) *string { return &c.RaftTLS.Name })},
 		{Name: "raft.log", Flag: "raft-log", Group: groupMembers, Arg: "wal|bolt", Help: `has no effect; a log in the former "bolt" format is converted automatically`,
 			Value: settings.Choice(func(c *Config) *string { return &c.RaftLog }, "wal", "bolt")},
-		{Name: "raft.heartbeat", Flag: "raft-heartbeat", Group: groupMembers, Arg: "DURATION", Help: "how long a follower waits for the leader before an election; use more than 10 round trips",
+		{Name: "raft.heartbeat", Flag: "raft-heartbeat", Group: groupMembers, Arg: "DURATION", Help: "how long a follower waits for the leader before it starts an election; use more than 10 times the round-trip time between keepers",
 			Value: settings.Duration(func(c *Config) *time.Duration { return &c.Heartbeat })},
 		{Name: "raft.election", Flag: "raft-election", Group: groupMembers, Arg: "DURATION", Help: "how long a candidate waits for votes; at least --raft-heartbeat",
 			Value: settings.Duration(func(c *Config) *time.Duration { return &c.Election })},
@@ -163,11 +163,11 @@ func memberKeys() []key {
 
 func clusterKeys() []key {
 	return []key{
-		{Name: "bootstrap_expect", Flag: "bootstrap-expect", Group: groupCluster, Arg: "N", Help: "number of keepers that form a new cluster, all with the same --join; used on the first start only",
+		{Name: "bootstrap_expect", Flag: "bootstrap-expect", Group: groupCluster, Arg: "N", Help: "number of keepers that form a new cluster. All of them must have the same --join list. This flag is used only on the first start",
 			Value: settings.Int(func(c *Config) *int { return &c.BootstrapExpect })},
-		{Name: "join", Flag: "join", Group: groupCluster, Arg: "HOST:PORT", Help: "the --raft address of a keeper; repeatable; retried until this keeper is admitted",
+		{Name: "join", Flag: "join", Group: groupCluster, Arg: "HOST:PORT", Help: "the --raft address of a keeper to join; repeatable. This keeper keeps trying until it is admitted to the cluster",
 			Value: settings.List(func(c *Config) *[]string { return &c.Join })},
-		{Name: "elastic", Flag: "elastic", Group: groupCluster, Help: "for an orchestrator that gives all keepers the same flags: a keeper that is not one of the initial members in --join joins their cluster, and a removed keeper that is still running asks to rejoin",
+		{Name: "elastic", Flag: "elastic", Group: groupCluster, Help: "use this flag if an orchestrator gives all keepers the same flags. A keeper that is not listed in --join then joins the cluster of the listed keepers. A keeper that was removed but is still running asks to rejoin",
 			Value: settings.Toggle(func(c *Config) *bool { return &c.Elastic })},
 	}
 }
@@ -279,10 +279,13 @@ const helpTail = `
 Configuration file
   --config FILE         default /etc/keeper/keeper.toml, which may be absent
 
-Each flag is also a key in the file (--state-dir is state_dir, --api is listen
-in [api], --raft-tls-ca is tls_ca in [raft]) and an environment variable
-(KEEPER_STATE_DIR; lists with commas). Flags override the environment, and the
-environment overrides the file.
+Each flag can also be set in the configuration file. For example, --state-dir
+is the key "state_dir", --api is "listen" in the section [api], and
+--raft-tls-ca is "tls_ca" in the section [raft].
+
+Each flag also has an environment variable, such as KEEPER_STATE_DIR. Separate
+list items with commas. Flags override the environment, and the environment
+overrides the file.
 
 Without --join or --bootstrap-expect, a keeper creates its own cluster on its
 first start. A single machine needs no separate keeper: pushd embeds one.

@@ -9,7 +9,7 @@ import (
 // CAFlags are the flags that name an operator's own CA.
 func CAFlags() []cli.Flag {
 	return []cli.Flag{
-		&cli.StringFlag{Name: "ca-cert", Usage: "use your own CA, whose PEM certificate and chain are in `FILE`"},
+		&cli.StringFlag{Name: "ca-cert", Usage: "use your own CA, and read its PEM certificate and chain from `FILE`"},
 		&cli.StringFlag{Name: "ca-key", Usage: "read that CA's private key from `FILE`; the keepers store the key"},
 	}
 }

@@ -243,7 +243,7 @@ func completionCommand(e *Env) *cli.Command {
 	return &cli.Command{
 		Name: "completion", Category: "more", Usage: "print the completion script for bash, zsh or fish",
 		UsageText: "pushctl completion bash|zsh|fish",
-		Description: `Completes commands, flags and flag values. The names of knobs, nodes, scopes and rollouts are fetched from the keepers.
+		Description: `The script completes commands, flags and flag values. The names of runtime settings (knobs), nodes, scopes and rollouts are fetched from the keepers.
 
   bash   source <(pushctl completion bash)
   zsh    pushctl completion zsh > "${fpath[1]}/_pushctl"

@@ -15,16 +15,16 @@ import (
 // globalFlags work before and after the command.
 func globalFlags() []cli.Flag {
 	return []cli.Flag{
-		&cli.StringSliceFlag{Name: "node", Usage: "use the node at `ADDR`: a socket path, host:port, https://… for its --api, or its name in the fleet; repeatable (PUSHCTL_NODE; default: this machine's node)"},
-		&cli.StringSliceFlag{Name: "keeper", Usage: "use the keepers at `ADDR`,…: a socket path, host:port or URL (PUSHCTL_KEEPER; default: this machine's keeper)"},
+		&cli.StringSliceFlag{Name: "node", Usage: "use the node at `ADDR`, which is a socket path, a host:port, the https:// URL of the node's API, or the node's name; repeatable (PUSHCTL_NODE; default: this machine's node)"},
+		&cli.StringSliceFlag{Name: "keeper", Usage: "use the keepers at `ADDR`, a comma-separated list of socket paths, host:port pairs or URLs (PUSHCTL_KEEPER; default: this machine's keeper)"},
 		&cli.StringFlag{Name: "keeper-ca", Usage: "verify keepers and nodes with the PEM CA certificates in `FILE` (PUSHCTL_KEEPER_CA)"},
 		&cli.StringFlag{Name: "token-file", Usage: "authenticate with the token in `FILE` (or put the token itself in PUSHCTL_TOKEN)"},
 		&cli.BoolFlag{Name: "stale", Usage: "read from any keeper, even without a leader; the data may be out of date"},
 		&cli.StringFlag{Name: "context", Usage: "use the keepers and nodes of context `NAME` in ~/.config/pushctl/config.toml"},
-		ChoiceFlag("output", "write `FORMAT`: table (the default), wide, json, ndjson or csv", "table", []string{"table", "wide", "json", "ndjson", "csv"}, "o"),
+		ChoiceFlag("output", "print the output as `FORMAT`: table (the default), wide, json, ndjson or csv", "table", []string{"table", "wide", "json", "ndjson", "csv"}, "o"),
 		&cli.BoolFlag{Name: "json", Usage: "same as -o json"},
-		&cli.DurationFlag{Name: "timeout", Usage: "wait up to `TIME` for a response (5s)", Value: 5 * time.Second},
-		ChoiceFlag("color", "`WHEN` to use colour: auto, always or never (NO_COLOR is honoured)", "auto", []string{"auto", "always", "never"}),
+		&cli.DurationFlag{Name: "timeout", Usage: "wait up to `TIME` for a response (default: 5s)", Value: 5 * time.Second},
+		ChoiceFlag("color", "choose `WHEN` to use colour: auto, always or never (NO_COLOR is honoured)", "auto", []string{"auto", "always", "never"}),
 	}
 }
 

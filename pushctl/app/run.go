@@ -37,7 +37,7 @@ func New(e *Env, commands ...Command) *cli.App {
 	app := &cli.App{
 		Name: "pushctl", Usage: "inspect and control pushfleet nodes and keepers",
 		UsageText:   "pushctl [--node ADDR]… [--keeper ADDR] [-o FORMAT] COMMAND [ARGUMENT]… [FLAG]…",
-		Description: "Exit status: 0 on success, 1 on failure, 2 for invalid usage, and 3 for a partial result (some nodes did not respond or have not applied a change, or a recording is truncated).\n\n  pushctl top --by wait      the slowest connections\n  pushctl help top           help for one command",
+		Description: "The exit status is 0 on success, 1 on failure, 2 for invalid usage, and 3 for a partial result. A result is partial if some nodes did not respond or have not applied a change, or if a recording is truncated.\n\n  pushctl top --by wait      the slowest connections\n  pushctl help top           help for one command",
 		Commands:    cs, Flags: globalFlags(),
 		Writer: e.Out, ErrWriter: e.Err, Reader: e.In,
 		HideHelp: true, HideVersion: true, DisableSliceFlagSeparator: true, // see Several

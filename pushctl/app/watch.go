@@ -16,7 +16,7 @@ import (
 
 // WatchFlag is -w.
 func WatchFlag(every *Seconds) cli.Flag {
-	return &cli.GenericFlag{Name: "watch", Aliases: []string{"w"}, Usage: "refresh every `SECONDS` (1 if omitted)", Value: every}
+	return &cli.GenericFlag{Name: "watch", Aliases: []string{"w"}, Usage: "refresh the output at an interval of `SECONDS` (default: 1)", Value: every}
 }
 
 // look asks the nodes once. It may return both a view, of the nodes that

@@ -21,7 +21,7 @@ func withPeers(e *app.Env, p peers) *cli.Command {
 	return &cli.Command{
 		Name: "bench", Category: "experiment", Usage: "load-test the node on this machine",
 		UsageText: "pushctl bench COMMAND [FLAG]…",
-		Description: `Latency is measured from the time at which a message was scheduled, so a stall of the node or the generator cannot hide it. An invalid run is reported and exits with status 1. Only loopback addresses are accepted. Ctrl-C ends a run early and still prints the report.
+		Description: `Latency is measured from the time at which a message was scheduled to be sent. The results therefore include any delay caused by a stall of the node or the load generator. If a run is invalid, the command says so and exits with status 1. The target node must have a loopback address. Ctrl-C ends a run early and still prints the report.
 
   pushctl bench soak --conns 10000 --rate 1000/s --for 60s`,
 		Subcommands: []*cli.Command{
@@ -34,7 +34,7 @@ func benchFlood(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "flood", Usage: "open many connections and keep them open",
 		UsageText: "pushctl bench flood [--conns N] [--for TIME]",
-		Description: `Prints the required resources first, and refuses to start if the machine's limits are too low. Then prints {connected, closed, received} every second.
+		Description: `This command first prints the resources that the run needs, and refuses to start if the machine's limits are too low. During the run, it prints the numbers of open connections, closed connections and received messages every second.
 
   pushctl bench flood --conns 15000 --ramp 2000/s --profile fast,slow=1%,stalled=0.5% --for 60s`,
 		Flags: app.Flags(clientFlags(10_000), reportFlag(""),
@@ -53,14 +53,14 @@ func benchMsggen(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "msggen", Usage: "publish at a steady rate to connected users",
 		UsageText: "pushctl bench msggen [--rate R] [--for TIME]\npushctl bench msggen --num N --interval TIME --count N",
-		Description: `The second form sends --num messages every --interval until --count are sent.
+		Description: `The second form sends messages in batches. The --num flag sets the size of a batch, --interval sets the time between batches, and --count sets the total number of messages.
 
   pushctl bench msggen --rate 1000/s --arrivals poisson --users 10000 --choice zipf --for 60s
   pushctl bench msggen --num 100 --interval 10ms --count 100000`,
 		Flags: app.Flags(publishFlags("1000/s"), reportFlag(""),
-			&cli.IntFlag{Name: "users", Usage: "publish to `N` users, numbered from u-0", Value: 10_000},
+			&cli.IntFlag{Name: "users", Usage: "publish to `N` users, named u-0, u-1 and so on", Value: 10_000},
 			&cli.IntFlag{Name: "num", Usage: "send `N` messages at a time", Value: 1},
-			&cli.DurationFlag{Name: "interval", Usage: "send every `TIME`, instead of at --rate"},
+			&cli.DurationFlag{Name: "interval", Usage: "send a batch at intervals of `TIME`, instead of using --rate"},
 			&cli.Int64Flag{Name: "count", Usage: "stop after `N` messages"},
 			&cli.DurationFlag{Name: "for", Usage: "stop after `TIME`; 0 runs until --count is reached or until interrupted"}),
 		Action: benchAction(e, func(b *benchRun) (*Report, error) {
@@ -81,7 +81,7 @@ func benchSoak(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "soak", Usage: "load the node with connections and messages",
 		UsageText: "pushctl bench soak [--conns N] [--rate R] [--for TIME]",
-		Description: `With --report NAME, the command writes NAME.json, NAME.html and NAME.png. --rate max publishes as fast as the clients receive the messages, and reports the node's deliveries per CPU-second.
+		Description: `With --report NAME, the command writes NAME.json, NAME.html and NAME.png. With "--rate max", it publishes as fast as the clients can receive, and reports how many messages the node delivers per second of CPU time.
 
   pushctl bench soak --conns 10000 --rate 1000/s --for 60s
   pushctl bench soak --rate max --for 10s`,
@@ -109,7 +109,7 @@ func benchBroadcast(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "broadcast", Usage: "measure broadcasts, alone and during other traffic",
 		UsageText: "pushctl bench broadcast [--conns N]",
-		Description: `Measures the CPU time per million deliveries, the time until the last client has received a broadcast, and the effect on concurrent unicast traffic.
+		Description: `This benchmark measures the CPU time per million deliveries, and how long a broadcast takes to reach the last client. It also measures how broadcasts affect concurrent messages to individual users.
 
   pushctl bench broadcast --conns 10000 --bytes 256`,
 		Flags: app.Flags(clientFlags(10_000), reportFlag(""), allowFlags(),
@@ -193,7 +193,7 @@ func benchDemo(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "demo", Usage: "generate light demo traffic until interrupted",
 		UsageText: "pushctl bench demo",
-		Description: `Connects clients on all transports. One client is slow, one is stalled, and one reconnects repeatedly.
+		Description: `This command connects demo clients over every transport. One client is slow, one is stalled, and one reconnects repeatedly.
 
   pushctl bench demo &
   pushctl top --by wait -w`,
@@ -211,37 +211,37 @@ func benchDemo(e *app.Env) *cli.Command {
 }
 
 func addrFlag() cli.Flag {
-	return &cli.StringFlag{Name: "addr", Usage: "connect to the client listener at `ADDR`, loopback only (default: the node's listener)"}
+	return &cli.StringFlag{Name: "addr", Usage: "connect to the client listener at `ADDR`, which must be a loopback address (default: the node's listener)"}
 }
 
 func clientFlags(conns int) []cli.Flag {
 	return []cli.Flag{
 		addrFlag(),
 		&cli.IntFlag{Name: "conns", Aliases: []string{"n"}, Usage: "open `N` connections", Value: conns},
-		&cli.StringFlag{Name: "ramp", Usage: "open `R` connections per second, or max for thousands at once", Value: "5000/s"},
-		&cli.BoolFlag{Name: "tls", Usage: "connect with wss:// or https://, without verifying the certificate; automatic if the node has only TLS listeners"},
-		&cli.StringFlag{Name: "proto", Usage: "use this `MIX` of the transports ws, sse, stream and poll, such as ws,sse=10%", Value: "ws"},
-		&cli.StringFlag{Name: "profile", Usage: "use this `MIX` of the client behaviours fast, slow, stalled, half-open, silent and churn, such as fast,slow=1%", Value: "fast"},
-		&cli.IntFlag{Name: "slow-bytes", Usage: "slow clients read `N` bytes per second", Value: 200},
-		&cli.DurationFlag{Name: "churn", Usage: "clients with the churn profile reconnect after `TIME` on average", Value: 10 * time.Second},
+		&cli.StringFlag{Name: "ramp", Usage: "open `R` connections per second; \"max\" opens thousands at once", Value: "5000/s"},
+		&cli.BoolFlag{Name: "tls", Usage: "connect with wss:// or https://, without verifying the certificate; this is the default if the node has only TLS listeners"},
+		&cli.StringFlag{Name: "proto", Usage: "use this `MIX` of transports, such as \"ws,sse=10%\"; the transports are ws, sse, stream and poll", Value: "ws"},
+		&cli.StringFlag{Name: "profile", Usage: "use this `MIX` of client behaviours, such as \"fast,slow=1%\"; the behaviours are fast, slow, stalled, half-open, silent and churn", Value: "fast"},
+		&cli.IntFlag{Name: "slow-bytes", Usage: "make slow clients read `N` bytes per second", Value: 200},
+		&cli.DurationFlag{Name: "churn", Usage: "make clients with the \"churn\" behaviour reconnect after `TIME` on average", Value: 10 * time.Second},
 		&cli.BoolFlag{Name: "reconnect", Usage: "reconnect after the node closes a connection"},
 		&cli.StringFlag{Name: "unshare", Usage: "give each worker its own descriptor table: auto, on or off", Value: "auto"},
-		&cli.IntFlag{Name: "workers", Usage: "run `N` event loops for the clients; 0 is automatic"},
+		&cli.IntFlag{Name: "workers", Usage: "run `N` event loops for the clients; 0 chooses the number automatically"},
 	}
 }
 
 func publishFlags(rate string) []cli.Flag {
 	return []cli.Flag{
-		&cli.StringFlag{Name: "rate", Usage: "publish `R` messages per second, or max", Value: rate},
-		&cli.StringFlag{Name: "arrivals", Usage: "distribution of the `GAPS` between messages: constant or poisson", Value: "constant"},
-		&cli.StringFlag{Name: "choice", Usage: "pick users with this `DISTRIBUTION`: uniform or zipf (zipf=1.2)", Value: "uniform"},
+		&cli.StringFlag{Name: "rate", Usage: "publish `R` messages per second; \"max\" publishes as fast as possible", Value: rate},
+		&cli.StringFlag{Name: "arrivals", Usage: "choose how the `GAPS` between messages are distributed: \"constant\" or \"poisson\"", Value: "constant"},
+		&cli.StringFlag{Name: "choice", Usage: "pick users with this `DISTRIBUTION`: \"uniform\", \"zipf\", or zipf with an exponent, as in \"zipf=1.2\"", Value: "uniform"},
 		&cli.IntFlag{Name: "size", Usage: "send `N` bytes of data in each message", Value: 200},
-		&cli.IntFlag{Name: "window", Usage: "with --rate max, keep `N` messages in flight; 0 is automatic"},
+		&cli.IntFlag{Name: "window", Usage: "with --rate max, keep `N` messages in flight; 0 chooses the number automatically"},
 	}
 }
 
 func reportFlag(base string) cli.Flag {
-	return &cli.StringFlag{Name: "report", Usage: "write the report to `NAME`.json, .html and .png; an empty name writes no files", Value: base}
+	return &cli.StringFlag{Name: "report", Usage: "write the report to `NAME`.json, NAME.html and NAME.png; if NAME is empty, no files are written", Value: base}
 }
 
 func allowFlags() []cli.Flag {

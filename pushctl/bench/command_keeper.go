@@ -11,14 +11,14 @@ import (
 
 func benchKeeper(e *app.Env, p peers) *cli.Command {
 	return &cli.Command{
-		Name: "keeper", Usage: "measure how fast a change reaches many nodes",
+		Name: "keeper", Usage: "measure how fast a changed setting reaches many nodes",
 		UsageText: "pushctl bench keeper [--watchers N,N] [--sets N] [--writers N --for TIME]",
-		Description: `Simulates nodes that use a separate label and a separate knob. Real nodes are not affected, and only the history of bench.value remains. A change is complete when the last node has confirmed it. With --etcd, the same test also runs against an etcd cluster, in alternating rounds.
+		Description: `This benchmark simulates nodes that have their own label and their own runtime setting, "bench.value". Real nodes are not affected. After the run, only the change history of that setting remains. A change is complete when the last node has confirmed it. With --etcd, the same test also runs against an etcd cluster, in alternating rounds.
 
   pushctl bench keeper --watchers 1,100,1000 --sets 200
   pushctl bench keeper --watchers 1 --writers 64 --for 10s    # kill the leader meanwhile`,
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "watchers", Usage: "simulate each of these numbers of nodes, `N,N` in ascending order", Value: "1,100,1000"},
+			&cli.StringFlag{Name: "watchers", Usage: "run the test once for each number of simulated nodes in the list `N,N`, which must be in ascending order", Value: "1,100,1000"},
 			&cli.IntFlag{Name: "sets", Usage: "make `N` changes for each number of nodes", Value: 100},
 			&cli.IntFlag{Name: "writers", Usage: "run `N` concurrent writers that do not wait for the nodes", Value: 64},
 			&cli.DurationFlag{Name: "for", Usage: "run the writers for `TIME`; 0 skips them", Value: 5 * time.Second},

@@ -16,9 +16,9 @@ import (
 // Closed lists connections that are gone.
 func Closed(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "closed", Category: "inspect", Usage: "list closed connections and the reasons",
+		Name: "closed", Category: "inspect", Usage: "list closed connections and why they were closed",
 		UsageText: "pushctl closed [--reason REASON] [-n N]",
-		Description: `The node keeps the most recent connections for each close reason, so that normal disconnects do not displace slow clients from the list. LEFT is the number of messages that were still queued.
+		Description: `The node keeps a separate list of recently closed connections for each close reason. Normal disconnects therefore cannot push slow clients out of the output. The LEFT column shows how many messages were still queued when the connection closed.
 
   pushctl closed --reason slow
   pushctl closed -n 200 -o csv > closed.csv`,

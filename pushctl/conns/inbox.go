@@ -14,14 +14,14 @@ import (
 // Inbox tells what is stored for users who have not had it.
 func Inbox(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "inbox", Category: "inspect", Usage: "list the backlogs of stored messages, for all users or one",
+		Name: "inbox", Category: "inspect", Usage: "list the stored messages that users have not acknowledged",
 		UsageText: "pushctl inbox [-n N]\npushctl inbox [--user] USER\npushctl inbox migrate",
-		Description: `Stored messages wait until a client acknowledges them. TRIES counts the deliveries without an acknowledgement. After inbox.tries_max deliveries, the messages are PARKED and are not sent again. Any node can report on the whole fleet.
+		Description: `Stored messages wait until a client acknowledges them. The TRIES column shows how often the messages were delivered without being acknowledged. When that number reaches the setting "inbox.tries_max", the node stops delivering the messages, and they are shown as PARKED. The output covers the whole fleet, whichever node you query.
 
   pushctl inbox
   pushctl inbox u-88121 -o json`,
 		Flags: []cli.Flag{&cli.IntFlag{Name: "n", Usage: "show at most `N` users", Value: 20},
-			&cli.StringFlag{Name: "user", Usage: "show the messages of `USER`; needed for a user named migrate"}},
+			&cli.StringFlag{Name: "user", Usage: "show the messages of `USER`; this flag is required if the user's name is \"migrate\""}},
 		Subcommands: []*cli.Command{migrate(e)}, HideHelpCommand: true,
 		Action: e.On(0, 1, func(o *app.Options, c *cli.Context) error {
 			if c.Int("n") < 1 {

@@ -19,7 +19,7 @@ func Kick(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "kick", Category: "change", Usage: "close one connection, or all connections of a user",
 		UsageText: "pushctl kick ID\npushctl kick --user USER [--bar TIME]",
-		Description: `ID is the connection ID that top prints; with several nodes, use NODE/ID. The client gets close code 4001, which tells it not to reconnect automatically.
+		Description: `ID is a connection ID as printed by "pushctl top". If there are several nodes, write it as NODE/ID. The client gets close code 4001, which tells it not to reconnect automatically.
 
   pushctl kick 3.1f20.2
   pushctl kick --user u-88121

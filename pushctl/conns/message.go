@@ -23,12 +23,14 @@ func Message(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "message", Category: "inspect", Usage: "show what happened to a message",
 		UsageText: "pushctl message ID [--user USER] [--since TIME] [-n N]",
-		Description: `ID is the id that the publisher gave the message. Each node keeps a history without payloads, up to history.bytes_max. Any node can search the histories of the whole fleet. The exit status is 1 if no node has a record of the message. It is 3 if a node did not respond or keeps no history, or if delivery is uncertain and a node's history starts after the message was sent.
+		Description: `ID is the message ID that the publisher assigned. Each node keeps a history of messages, without their payloads. The setting "history.bytes_max" limits the size of this history. The search covers the whole fleet, whichever node you query.
+
+The exit status is 1 if no node has a record of the message. It is 3 if a node did not respond or keeps no history. It is also 3 if delivery is uncertain because a node's history does not go back to the time when the message was sent.
 
   pushctl message order-9
   pushctl message order-9 --user u-88121 -o json`,
 		Flags: append([]cli.Flag{&cli.StringFlag{Name: "user", Usage: "show only the events of `USER`"}},
-			historyFlags(since, "search only the last `TIME`, such as 10m")...),
+			historyFlags(since, "search only the most recent period of length `TIME`, such as 10m")...),
 		Action: e.On(1, 1, func(o *app.Options, c *cli.Context) error {
 			q, err := historyQuery(c, since)
 			if err != nil {

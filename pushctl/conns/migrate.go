@@ -26,11 +26,11 @@ func migrate(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "migrate", Usage: "migrate the store from one replica to three",
 		UsageText: "pushctl inbox migrate [--wait TIME]",
-		Description: `Shows which node to restart next with --inbox 3, and exits when three replicas have all messages. Message positions do not change. The nodes copy the data automatically; no message can be stored until they finish. The command itself changes nothing, so you can interrupt it.
+		Description: `This command tells you which node to restart next with "--inbox 3". It exits when all three replicas hold all messages. Clients can still resume from their saved positions. The nodes copy the data automatically. No new message can be stored until the copy is complete. The command itself changes nothing, so you can interrupt it.
 
   pushctl inbox migrate
   pushctl inbox migrate --wait 0s`,
-		Flags: []cli.Flag{&cli.DurationFlag{Name: "wait", Usage: "give up after `TIME` and print the next step (1h)", Value: time.Hour}},
+		Flags: []cli.Flag{&cli.DurationFlag{Name: "wait", Usage: "give up after `TIME` and print the next step (default: 1h)", Value: time.Hour}},
 		Action: e.On(0, 0, func(o *app.Options, c *cli.Context) error {
 			nodes, err := o.Clients(c.Context)
 			if err != nil {

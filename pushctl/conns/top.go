@@ -19,14 +19,16 @@ func Top(e *app.Env) *cli.Command {
 		UsageText: "pushctl top [--by COLUMN] [--window S] [--where EXPR] [-n N] [-w [SECONDS]]\n" +
 			"pushctl top --pid P|--unit NAME [--port N,…] [--by COLUMN] [-n N] [-w]\n" +
 			"pushctl top tokens|groups|users|apps|addresses|refusals",
-		Description: `WAIT is how long a message sent now will wait. DRAIN is the time until the queue is empty: "never" if the queue grows, and "unsure" if the data is inconclusive. The node evaluates EXPR, which can use the fields conn, user, proto, age, queued, bytes, in, out, wait, drain, drops, rtt and peak; numbers may have a unit.
+		Description: `The WAIT column shows how long a message would be queued if it were sent now. The DRAIN column estimates the time until the queue is empty. It shows "never" if the queue is growing, and "unsure" if the data is inconclusive.
 
-With --pid or --unit, top reads the kernel's sockets of any server on this host. It then counts bytes instead of messages, and cannot see queues inside the server.
+The filter expression EXPR can use these fields: conn, user, proto, age, queued, bytes, in, out, wait, drain, drops, rtt and peak. Numbers in the expression may have a unit, as in "5s".
+
+With --pid or --unit, the command inspects any server on this host by reading the kernel's socket statistics. It then counts bytes instead of messages, and cannot see queues inside the server.
 
   pushctl top --by wait -n 4
   pushctl top groups
   pushctl top --where 'proto == "sse" and wait > 5s'
-  pushctl top -w                live; s sorts, / filters, enter explains
+  pushctl top -w                live view; keys: s (sort), / (filter), Enter
   pushctl top --pid 4711 -w     nginx, mosquitto or any other server`,
 		Flags: app.Flags([]cli.Flag{
 			app.ChoiceFlag("by", "sort by `COLUMN`, worst first: "+strings.Join(table.TopKeys(), ", "), "wait", table.TopKeys()),

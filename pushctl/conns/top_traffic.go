@@ -34,18 +34,18 @@ type ranking struct {
 func trafficCommands(e *app.Env) (all []*cli.Command) {
 	const reconnects = "The reconnect count is the number of closed connections, excluding completed long polls."
 	for _, r := range []ranking{
-		{name: "tokens", of: pushdapi.TrafficTokens, usage: "list the tokens that publish most",
-			description: "A message to several users counts once per user. Callers on the node's own machine appear as (none)."},
+		{name: "tokens", of: pushdapi.TrafficTokens, usage: "list the API tokens that publish the most messages",
+			description: `A message to several users counts once per user. Callers on the node's own machine need no token and are listed as "(none)".`},
 		{name: "groups", of: pushdapi.TrafficGroups, by: byMembers, byOf: pushdapi.TrafficGroups, usage: "list the busiest or the largest groups",
-			description: "MEMBERS counts connections. Each node reports its 1,024 busiest and 1,024 largest groups. With more groups than that, quiet or small groups are undercounted."},
+			description: "The MEMBERS column shows the number of connections in the group. Each node reports its 1,024 busiest and 1,024 largest groups. If a node has more groups than that, the totals for quiet or small groups may be too low."},
 		{name: "users", of: pushdapi.TrafficUsers, by: byReconnects, byOf: pushdapi.TrafficUserCloses, usage: "list the users with the most messages or reconnects",
-			description: "Each node tracks its 1,024 busiest users, and samples the messages of fast publishers. " + reconnects},
+			description: "Each node tracks its 1,024 busiest users. At high publish rates, message counts are estimated from a sample. " + reconnects},
 		{name: "apps", of: pushdapi.TrafficApps, by: byReconnects, byOf: pushdapi.TrafficAppCloses, usage: "list the applications with the most messages or reconnects",
-			description: "Each message is attributed to the application of its target user or group. The messages of fast publishers are sampled. " + reconnects},
-		{name: "addresses", of: pushdapi.TrafficAddressCloses, usage: "list the client addresses that reconnect most",
-			description: "Each node tracks its 1,024 busiest IP addresses. " + reconnects + " Refused connections count too."},
+			description: "Each message is attributed to the application of its target user or group. At high publish rates, message counts are estimated from a sample. " + reconnects},
+		{name: "addresses", of: pushdapi.TrafficAddressCloses, usage: "list the client addresses that reconnect most often",
+			description: "Each node tracks its 1,024 busiest IP addresses. " + reconnects + " Refused connections are also counted."},
 		{name: "refusals", of: pushdapi.TrafficRefusals, usage: "list refused API calls by token and error code",
-			description: "The error code \"token\" corresponds to HTTP status 401. A revoked token is listed by its name, and an unrecognized token as (unknown)."},
+			description: `The error code "token" corresponds to HTTP status 401. A revoked token is listed by its name, and an unrecognized token is listed as "(unknown)".`},
 	} {
 		all = append(all, trafficCommand(e, r))
 	}
@@ -67,7 +67,7 @@ func trafficCommand(e *app.Env, r ranking) *cli.Command {
 	}
 	return &cli.Command{
 		Name: r.name, Usage: r.usage, UsageText: call + by + " [--window S] [-n N] [-w [SECONDS]]", Flags: flags,
-		Description: r.description + " The rows of all nodes are added up.\n\n  " + call + "\n  " + call + example,
+		Description: r.description + " Each row shows the total across all nodes.\n\n  " + call + "\n  " + call + example,
 		Action: e.On(0, 0, func(o *app.Options, c *cli.Context) error {
 			if c.Int("n") < 1 {
 				return app.Usagef("-n %d: expected at least 1", c.Int("n"))

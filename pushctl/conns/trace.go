@@ -23,7 +23,7 @@ func Trace(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "trace", Category: "inspect", Usage: "trace one user's messages live",
 		UsageText: "pushctl trace USER [--for TIME]",
-		Description: `Shows each message that is queued, written or dropped, and each connection that opens, stalls or closes. In a fleet, it also shows where a message was published and where it arrived, with the time on each node's own clock. "lost" means that the trace could not keep up; the node never slows down for a trace.
+		Description: `The trace shows each message that is queued, written or dropped, and each connection that opens, stalls or closes. In a fleet, it also shows where a message was published and where it arrived. Each timestamp comes from the clock of the node that reported the event. A line marked "lost" means that events were skipped because the trace could not keep up. The node never slows down for a trace.
 
   pushctl trace u-88121 --for 30s
   pushctl trace u-88121 -o ndjson | jq 'select(.event == "drop")'`,

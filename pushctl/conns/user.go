@@ -16,14 +16,14 @@ func User(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "user", Category: "inspect", Usage: "show a user's connections, backlog and history",
 		UsageText: "pushctl user USER [--since TIME [-n N]] [-w [SECONDS]]",
-		Description: `Any node can report on the whole fleet. SINCE is how long a connection has been open. WAIT is how long a message sent now would wait. For a user without a connection, the command counts the stored messages and lists the groups that the user follows (durable subscriptions).
+		Description: `The output covers the whole fleet, whichever node you query. The SINCE column shows how long a connection has been open. The WAIT column shows how long a message would be queued if it were sent now. If the user is not connected, the command shows the number of stored messages and the user's durable group subscriptions.
 
---since adds the history: the messages to the user with their outcome, dropped messages to groups, and closed connections.
+With --since, the output also includes the user's history. The history shows what happened to each message sent to the user, which group messages were dropped, and which connections were closed.
 
   pushctl user u-88121
   pushctl user u-88121 --since 1h
   pushctl user u-88121 -o json`,
-		Flags: append(historyFlags(since, "show the history of the last `TIME`, such as 1h"), app.WatchFlag(every)),
+		Flags: append(historyFlags(since, "show the history for the most recent period of length `TIME`, such as 1h"), app.WatchFlag(every)),
 		Action: e.On(1, 1, func(o *app.Options, c *cli.Context) error {
 			q, err := historyQuery(c, since)
 			if err != nil {

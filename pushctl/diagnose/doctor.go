@@ -26,14 +26,14 @@ const (
 // Doctor holds a machine against planned connections.
 func Doctor(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "doctor", Category: "more", Usage: "check this machine's limits for many connections",
+		Name: "doctor", Category: "more", Usage: "check whether this machine can hold many connections",
 		UsageText: "pushctl doctor [--conns N] [--tls]",
-		Description: `Checks whether the limits of this machine, of a running pushd and of pushd.service allow N connections. It prints the settings to change, and changes nothing itself. Some checks need root. The exit status is 1 if a limit would prevent N connections.
+		Description: `This command checks whether the resource limits allow N connections. It looks at the limits of this machine, of a running pushd process and of the systemd unit "pushd.service". It prints the settings that you should change, but changes nothing itself. Some checks need root. The exit status is 1 if a limit would prevent N connections.
 
   pushctl doctor
   sudo pushctl doctor --conns 1m --tls
   pushctl doctor --conns 200k -o json | jq .findings[].fixes`,
-		Flags: []cli.Flag{&cli.StringFlag{Name: "conns", Aliases: []string{"n"}, Value: plannedConns, Usage: "check for `N` connections to one node, such as 200k or 1m (100k)"},
+		Flags: []cli.Flag{&cli.StringFlag{Name: "conns", Aliases: []string{"n"}, Value: plannedConns, Usage: "check for `N` connections to one node, such as 200k or 1m (default: 100k)"},
 			&cli.BoolFlag{Name: "tls", Usage: "assume that clients connect with TLS (--listen-tls)"}},
 		Action: e.Here(0, 0, func(o *app.Options, c *cli.Context) error {
 			conns, err := parsePlan(c.String("conns"))

@@ -24,13 +24,13 @@ func Pprof(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "pprof", Category: "profile", Usage: "fetch a pprof profile from a node",
 		UsageText: "pushctl pprof [KIND] [--seconds N] [-f FILE]",
-		Description: `KIND is heap, goroutine, profile (CPU; the default), mutex, block, allocs or trace. Open the file with go tool pprof or go tool trace.
+		Description: `KIND is one of "profile", "heap", "goroutine", "mutex", "block", "allocs" and "trace". The default is "profile", which is a CPU profile. Open the file with "go tool pprof", or with "go tool trace" if it is a trace.
 
   pushctl pprof
   pushctl pprof heap -f heap.pb.gz
   pushctl pprof allocs --seconds 30      only the allocations of the next 30 s`,
 		Flags: []cli.Flag{
-			&cli.IntFlag{Name: "seconds", Usage: "profile for `N` seconds (profile, mutex, block: 10; trace: 1; the other kinds default to a snapshot)"},
+			&cli.IntFlag{Name: "seconds", Usage: "collect data for `N` seconds; the default is 10 for \"profile\", \"mutex\" and \"block\", 1 for \"trace\", and an instant snapshot for the other kinds"},
 			&cli.StringFlag{Name: "file", Aliases: []string{"f"}, Usage: "write to `FILE` instead of NODE-KIND-TIME.pb.gz"},
 		},
 		BashComplete: app.FirstWord(func(*app.Typing) []app.Candidate { return app.PlainWords(profiles()) }),

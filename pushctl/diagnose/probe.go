@@ -21,7 +21,7 @@ func Probe(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "probe", Category: "profile", Usage: "inspect a running Go process with eBPF",
 		UsageText:   "pushctl probe COMMAND",
-		Description: "Probes require root, or the capabilities that probe check lists. They work on any " + probe.Releases() + " program on this host, stripped or not, without restarting it. All breakpoints are removed when the probe ends, even if it is killed. With --node, it probes that node's process. If the node is on another host, pushctl prints the command to run there.\n\n  pushctl probe check\n  pushctl probe lock --pid 4711\n  pushctl probe gc --node /run/pushd/admin.sock",
+		Description: "Probes require root, or the Linux capabilities listed by \"pushctl probe check\". They work on any program on this host that was built with " + probe.Releases() + ", even if its binary is stripped. The program does not need to be restarted. All breakpoints are removed when the probe ends, even if pushctl is killed. With --node, pushctl probes that node's process. If the node is on another host, pushctl prints the command to run there.\n\n  pushctl probe check\n  pushctl probe lock --pid 4711\n  pushctl probe gc --node /run/pushd/admin.sock",
 		Subcommands: []*cli.Command{probeLockCommand(e), probeGCCommand(e), probeCPUCommand(e), probeSchedCommand(e), probeNetCommand(e), probeCheckCommand(e)},
 	}
 }
@@ -38,9 +38,9 @@ const (
 func probeFlags(hist bool, more ...cli.Flag) []cli.Flag {
 	flags := []cli.Flag{
 		&cli.IntFlag{Name: "pid", Usage: "probe process `N`; or use --node ADDR to probe a node"},
-		&cli.DurationFlag{Name: "duration", Aliases: []string{"d"}, Value: probeDuration, Usage: "watch for `TIME` (10s)"},
-		&cli.StringFlag{Name: "max-cpu", Value: "2%", Usage: "use at most `SHARE` of a core; at this limit, lock and --assist sample intermittently, and other probes detach; 0 for no limit (2%)"},
-		&cli.BoolFlag{Name: "follow", Usage: "after a live upgrade of the node, probe its new process and print another report (default for tables only)"},
+		&cli.DurationFlag{Name: "duration", Aliases: []string{"d"}, Value: probeDuration, Usage: "watch for `TIME` (default: 10s)"},
+		&cli.StringFlag{Name: "max-cpu", Value: "2%", Usage: "limit the overhead to `SHARE` of a core (default: 2%; 0 means no limit). At the limit, \"probe lock\" and \"probe gc --assist\" switch to sampling, and the other probes detach"},
+		&cli.BoolFlag{Name: "follow", Usage: "after a live upgrade of the node, probe its new process and print another report (on by default if the output is a table)"},
 	}
 	if hist {
 		flags = append(flags, &cli.BoolFlag{Name: "hist", Usage: "also show a histogram"})
@@ -51,8 +51,8 @@ func probeFlags(hist bool, more ...cli.Flag) []cli.Flag {
 // stackFlags are those of probes that see stacks.
 func stackFlags() []cli.Flag {
 	return []cli.Flag{
-		&cli.StringFlag{Name: "pprof", Usage: "write stacks to `FILE` for go tool pprof"},
-		&cli.StringFlag{Name: "flame", Usage: "draw stacks as a flame graph to `FILE`, an SVG"},
+		&cli.StringFlag{Name: "pprof", Usage: "write the stack traces to `FILE` in pprof format"},
+		&cli.StringFlag{Name: "flame", Usage: "write a flame graph to `FILE` in SVG format"},
 	}
 }
 

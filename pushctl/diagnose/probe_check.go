@@ -14,7 +14,7 @@ func probeCheckCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "check", Usage: "check which probes work on this host",
 		UsageText:   "pushctl probe check",
-		Description: "Tests each probe on pushctl itself, without touching any other process. The exit status is 1 if a requirement is missing.\n\n  pushctl probe check",
+		Description: "This command tests each probe on pushctl itself, without touching any other process. The exit status is 1 if a requirement is missing.\n\n  pushctl probe check",
 		Action:      e.Here(0, 0, func(o *app.Options, c *cli.Context) error { return probeCheck(o, probe.Check(probe.Look(c.Context))) }),
 	}
 }

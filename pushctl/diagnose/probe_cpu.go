@@ -21,13 +21,13 @@ func probeCPUCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "cpu", Usage: "show where a process spends CPU time",
 		UsageText: "pushctl probe cpu --pid N [--hertz N] [--top N] [--flame F] [--pprof F]",
-		Description: `Samples the process many times per second, in both user and kernel mode. The column "own" is the time spent in a function itself, and the column "all" includes the functions that it calls.
+		Description: `This probe samples the process many times per second, in both user and kernel mode. The column "own" is the time spent in a function itself, and the column "all" includes the functions that it calls.
 
   pushctl probe cpu --pid 4711 --flame cpu.svg
   pushctl probe cpu --pid 4711 --pprof cpu.pb.gz --duration 30s`,
 		Flags: probeFlags(false, append(stackFlags(),
-			&cli.IntFlag{Name: "hertz", Value: probeHertz, Usage: "take `N` samples per second (99)"},
-			&cli.IntFlag{Name: "top", Value: cpuTop, Usage: "show `N` functions (20)"})...),
+			&cli.IntFlag{Name: "hertz", Value: probeHertz, Usage: "take `N` samples per second (default: 99)"},
+			&cli.IntFlag{Name: "top", Value: cpuTop, Usage: "show `N` functions (default: 20)"})...),
 		Action: func(c *cli.Context) error {
 			if n := c.Int("hertz"); n < 1 || n > probe.HertzMax {
 				return app.Usagef("--hertz %d: expected 1 to %d", n, probe.HertzMax)

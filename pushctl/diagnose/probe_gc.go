@@ -17,7 +17,9 @@ func probeGCCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "gc", Usage: "show the pauses and heap size of each GC cycle",
 		UsageText: "pushctl probe gc --pid N [--duration TIME] [--assist] [--hist]",
-		Description: `Pauses are measured with the runtime's own timestamps, so they match the process's own statistics. For a node, the last line compares the probe's results with those statistics, and each cycle is shown with the message and scheduler latency that the node recorded in the same second. --assist shows where goroutines had to help with marking before they could allocate. --pprof and --flame need --assist, because stacks are recorded only for assists.
+		Description: `Pauses are measured with the runtime's own timestamps, so they match the process's own statistics. If the process is a pushd node, the last line compares the probe's results with those statistics. Each cycle is then also shown with the message latency and scheduler latency that the node recorded in the same second.
+
+The --assist flag shows where goroutines had to help the garbage collector before they could allocate memory. The flags --pprof and --flame require --assist, because stack traces are recorded only for these assists.
 
   pushctl probe gc --pid 4711 --duration 30s
   pushctl probe gc --pid 4711 --assist --flame assist.svg

@@ -25,7 +25,7 @@ func probeLockCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "lock", Usage: "show which locks a process waits for",
 		UsageText: "pushctl probe lock --pid N [--go|--kernel] [--min TIME] [--by KEY]",
-		Description: `Shows each source line that waits for a sync.Mutex or sync.RWMutex, and for how long. It also shows waits for locks in the Go runtime (channels, timers, the scheduler, the heap) and in the kernel. A wait lasts until the goroutine runs again, so it includes time in the run queue. Short waits that end while spinning are counted too; see --min. Probing adds a few µs to each wait for a contended lock.
+		Description: `This probe shows each source line that waits for a sync.Mutex or sync.RWMutex, and for how long. It also shows waits for locks in the Go runtime (channels, timers, the scheduler, the heap) and in the kernel. A wait lasts until the goroutine runs again, so it includes time in the run queue. Short waits in which the goroutine only spins are also counted. Use --min to exclude short waits. Probing adds a few µs to each wait for a contended lock.
 
   pushctl probe lock --pid 4711 --holders
   pushctl probe lock --pid 4711 --go --by lock --min 100us
@@ -35,11 +35,11 @@ func probeLockCommand(e *app.Env) *cli.Command {
 			&cli.BoolFlag{Name: "go", Usage: "show only the locks of Go code and the Go runtime"},
 			&cli.BoolFlag{Name: "kernel", Usage: "show only kernel locks"},
 			&cli.BoolFlag{Name: "both", Usage: "show both kinds of lock (the default)"},
-			&cli.DurationFlag{Name: "interval", Aliases: []string{"i"}, Usage: "print the results so far every `TIME`"},
+			&cli.DurationFlag{Name: "interval", Aliases: []string{"i"}, Usage: "print intermediate results at intervals of `TIME`"},
 			&cli.DurationFlag{Name: "min", Usage: "ignore waits shorter than `TIME`"},
-			app.ChoiceFlag("by", "group waits by `KEY`: site, stack, lock or goroutine (site)", string(probe.BySite), lockWays()),
-			app.ChoiceFlag("sort", "sort by `COLUMN`: total, count, max or p99 (total)", "total", []string{"total", "count", "max", "p99"}),
-			&cli.IntFlag{Name: "top", Value: lockTop, Usage: "show `N` sites of each kind (20)"},
+			app.ChoiceFlag("by", "group waits by `KEY`: site, stack, lock or goroutine (default: site)", string(probe.BySite), lockWays()),
+			app.ChoiceFlag("sort", "sort by `COLUMN`: total, count, max or p99 (default: total)", "total", []string{"total", "count", "max", "p99"}),
+			&cli.IntFlag{Name: "top", Value: lockTop, Usage: "show the top `N` call sites for each kind of lock (default: 20)"},
 			&cli.BoolFlag{Name: "holders", Usage: "also show the code that held the locks"},
 		)...),
 		Action: func(c *cli.Context) error {

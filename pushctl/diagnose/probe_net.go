@@ -25,14 +25,16 @@ func probeNetCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "net", Usage: "show refused connections, packet loss and unread data",
 		UsageText: "pushctl probe net --pid N [--interval TIME] [--top N] [--peer ADDR:PORT]",
-		Description: `Shows connections that were rejected because a listen queue was full, retransmitted segments, and connections that wait for their peer's receive window, worst first. Counting starts with the probe, even for older connections. The probe works on any process, in any network namespace. WINDOW is the share of time in which the peer's receive window blocked sending. NOW is the current state: full (data waits for the window), shut (the window is zero), no answer (retransmissions are not acknowledged) or closed.
+		Description: `This probe shows retransmitted segments and connections that were rejected because a listen queue was full. It also lists the connections that are blocked by the peer's receive window, starting with the worst. All counts begin when the probe starts, even for older connections. The probe works on any process, in any network namespace.
+
+The WINDOW column shows the share of time in which the peer's receive window blocked sending. The NOW column shows the current state of the connection. The state "full" means that data is waiting for space in the window, and "shut" means that the window is zero. The state "no answer" means that retransmissions are not acknowledged, and "closed" means that the connection has ended.
 
   pushctl probe net --pid 4711
   pushctl probe net --pid 4711 --interval 1s --duration 1m
   pushctl probe net --pid 4711 --peer 203.0.113.7:51234 -o json`,
 		Flags: probeFlags(false,
-			&cli.DurationFlag{Name: "interval", Aliases: []string{"i"}, Usage: "print the results so far every `TIME`"},
-			&cli.IntFlag{Name: "top", Value: netTop, Usage: "show `N` connections and peers (20)"},
+			&cli.DurationFlag{Name: "interval", Aliases: []string{"i"}, Usage: "print intermediate results at intervals of `TIME`"},
+			&cli.IntFlag{Name: "top", Value: netTop, Usage: "show `N` connections and peers (default: 20)"},
 			&cli.StringSliceFlag{Name: "peer", Usage: "show only the connection with `ADDR:PORT`, even if it is healthy; repeatable"},
 		),
 		Action: func(c *cli.Context) error {

@@ -17,10 +17,10 @@ func probeSchedCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "sched", Usage: "show how long threads wait for a CPU",
 		UsageText: "pushctl probe sched --pid N [--duration TIME] [--top N] [--hist]",
-		Description: `Measures the time from when a thread becomes runnable, or is preempted, until it runs. Long waits mean that the machine has too few cores for its load. The probe works on any process.
+		Description: `This probe measures how long a thread waits for a CPU after it becomes runnable or is preempted. Long waits mean that the machine has too few cores for its load. The probe works on any process.
 
   pushctl probe sched --pid 4711 --hist`,
-		Flags: probeFlags(true, &cli.IntFlag{Name: "top", Value: schedTop, Usage: "show `N` threads (20)"}),
+		Flags: probeFlags(true, &cli.IntFlag{Name: "top", Value: schedTop, Usage: "show `N` threads (default: 20)"}),
 		Action: func(c *cli.Context) error {
 			p, err := newProbing(e, c, probe.FindAny)
 			if err != nil {

@@ -37,9 +37,9 @@ func Why(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "why", Category: "inspect", Usage: "find the cause of a slow connection",
 		UsageText: "pushctl why ID|USER [--for TIME] [--no-probe]\npushctl why --pid P|--unit NAME [PEER] [--port N,…] [--for TIME]",
-		Description: `The node watches the connection for a few seconds. If the node runs on this host and pushctl has permission, pushctl also probes the node's locks, garbage collector and run queue. The result ranks the possible causes with their evidence, or says that the evidence is inconclusive. For a user, it explains all connections, worst first.
+		Description: `The node watches the connection for a few seconds. If the node runs on this host and pushctl has permission, pushctl also probes the node's locks, garbage collector and run queue. The result ranks the possible causes with their evidence, or says that the evidence is inconclusive. If you name a user, the command analyses all of that user's connections, starting with the slowest.
 
-With --pid or --unit, why reads the kernel's sockets of any server on this host, and attributes the delay to the client, the network or the server. It explains the worst connection for each cause, or the connections of PEER, an IP address with or without a port.
+With --pid or --unit, the command inspects any server on this host by reading the kernel's socket statistics. It attributes the delay to the client, the network or the server. By default, it analyses the slowest connection for each of these causes. If you give PEER (an IP address with an optional port), it analyses the connections from that address instead.
 
   pushctl why 3.1f20.2
   sudo pushctl why u-88121 --for 20s
@@ -47,7 +47,7 @@ With --pid or --unit, why reads the kernel's sockets of any server on this host,
   pushctl why --pid 4711
   pushctl why --unit mosquitto 203.0.113.9`,
 		Flags: app.Flags([]cli.Flag{
-			&cli.DurationFlag{Name: "for", Value: whyFor, Usage: "watch for `TIME` (5s)"},
+			&cli.DurationFlag{Name: "for", Value: whyFor, Usage: "watch for `TIME` (default: 5s)"},
 			&cli.BoolFlag{Name: "no-probe", Usage: "use only the node's data, without probes"},
 			&cli.BoolFlag{Name: "user", Usage: "treat the argument as a user, even if it looks like a connection ID"},
 		}, outside.Flags()),

@@ -24,9 +24,9 @@ func Config(e *app.Env) *cli.Command {
 		fmt.Fprintf(&items, "  %-13s %s\n", item.Name, item.Help)
 	}
 	return &cli.Command{
-		Name: "config", Category: "change", Usage: "distribute certificates, keys, webhooks and lists to the nodes",
+		Name: "config", Category: "change", Usage: "distribute certificates, keys and other configuration",
 		UsageText: "pushctl config set|get|diff|history|rollback|unset",
-		Description: "The keepers store the following configuration items, and the nodes apply them without a restart. No command shows a secret.\n\n" + items.String() + `
+		Description: "The keepers store the following configuration items, and the nodes apply them without a restart. Secrets are never shown in the output of any command.\n\n" + items.String() + `
   pushctl config set certificates fullchain.pem privkey.pem
   pushctl config get`,
 		Subcommands: []*cli.Command{configSetCommand(e), configGetCommand(e), configDiffCommand(e), configHistoryCommand(e),
@@ -80,19 +80,19 @@ func configSetCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "set", Usage: "distribute a new version of a configuration item",
 		UsageText: "pushctl config set ITEM FILE… [--on SCOPE] [--plan STEPS] [--soak TIME]\n[--guard EXPR] [--why TEXT] …",
-		Description: `FILE may be - for the standard input; PEM items take several files. All nodes check the item first, and if any node rejects it, nothing changes. Exit status 3 means that the change is committed, but some nodes have not applied it.
+		Description: `Use "-" as FILE to read from standard input. For items in PEM format, you can give several files. All nodes check the item first, and if any node rejects it, nothing changes. Exit status 3 means that the change is committed, but some nodes have not applied it.
 
   pushctl config set deny blocked.txt --why 'connection flood'
   pushctl config set certificates fullchain.pem privkey.pem \
       --plan 1,25%,all --guard 'tls.rejected.10s < 1/s'
 
-The guard is checked until the soak time of the last step ends. If the guard fails, the change is rolled back on all nodes. Without --plan, --guard changes all nodes in one step. Besides the metrics of pushctl knob set, guards can use tls.rejected.10s, auth.rejected.10s and webhooks.failing.`,
+A guard is a health condition that you give with --guard. It is checked until the waiting time (--soak) of the last step ends. If the condition becomes false, the change is rolled back on all nodes. If you use --guard without --plan, all nodes are changed in one step. A guard can use the metrics listed in "pushctl knob set --help". It can also use "tls.rejected.10s", "auth.rejected.10s" and "webhooks.failing".`,
 		Flags: append([]cli.Flag{
 			onFlag(),
 			&cli.StringFlag{Name: "guard", Usage: "roll back if `EXPR` becomes false on a node"},
-			&cli.GenericFlag{Name: "plan", Usage: "roll out in `STEPS`, such as 1,5%,25%,all", Value: &app.Choice{Of: []string{"1,5%,25%,all", "1,all"}, Free: true}},
-			&cli.DurationFlag{Name: "soak", Usage: "wait `TIME` after each step of the plan (1m)", Value: time.Minute},
-			&cli.BoolFlag{Name: "now", Usage: "with --all: override freezes and rollouts, and skip the pre-flight check; needs --why"},
+			&cli.GenericFlag{Name: "plan", Usage: "roll out the change in `STEPS`, each a number or percentage of nodes, such as \"1,5%,25%,all\"", Value: &app.Choice{Of: []string{"1,5%,25%,all", "1,all"}, Free: true}},
+			&cli.DurationFlag{Name: "soak", Usage: "wait `TIME` after each step of the plan (default: 1m)", Value: time.Minute},
+			&cli.BoolFlag{Name: "now", Usage: "make an emergency change without asking the nodes to check it, even if the item is frozen or being rolled out; requires --all and --why"},
 			&cli.BoolFlag{Name: "all", Usage: "with --now: change all nodes at once"},
 		}, changeFlags()...),
 		Action: e.OnFleet(2, -1, keeperapi.RoleAdmin, configSet),
@@ -172,12 +172,12 @@ func configRollbackCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "rollback", Usage: "restore an earlier version of an item",
 		UsageText: "pushctl config rollback ITEM [REV] [--why TEXT]",
-		Description: `Without a revision, it undoes the item's last change. The nodes check the earlier version first. The keepers keep the last 10 versions of an item.
+		Description: `If you omit REV, the command undoes the most recent change to the item. The nodes validate the earlier version before it is applied. The last 10 versions of each item are available.
 
   pushctl config rollback certificates
   pushctl config rollback apps r418`,
 		Flags: append([]cli.Flag{
-			&cli.BoolFlag{Name: "now", Usage: "with --all: override freezes and rollouts, and skip the pre-flight check; needs --why"},
+			&cli.BoolFlag{Name: "now", Usage: "make an emergency change without asking the nodes to check it, even if the item is frozen or being rolled out; requires --all and --why"},
 			&cli.BoolFlag{Name: "all", Usage: "with --now: change all nodes at once"},
 		}, changeFlags()...),
 		Action: e.OnFleet(1, 2, keeperapi.RoleAdmin, configRollback),

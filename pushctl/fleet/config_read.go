@@ -25,7 +25,7 @@ func namedItems(f *app.Fleet, c *cli.Context) ([]keeperapi.KnobInfo, error) {
 
 func configGetCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "get", Usage: "describe the items that are set, without their secrets",
+		Name: "get", Usage: "show the current configuration items, without secrets",
 		UsageText: "pushctl config get [ITEM]", Description: "  pushctl config get\n  pushctl config get deny -o json",
 		Action: e.OnFleet(0, 1, keeperapi.RoleRead, configGet),
 	}
@@ -59,13 +59,13 @@ func configDiffCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "diff", Usage: "compare an item with files or with another version",
 		UsageText: "pushctl config diff ITEM [FILE…] [--to VERSION] [--on SCOPE]",
-		Description: `With files, it shows what pushctl config set would change, and requires the admin role. With --to, it compares the current version with a version from pushctl config history. Otherwise it shows the item's last change. A line whose secret differs is shown as removed and added.
+		Description: `If you give files, the command shows what "pushctl config set" would change. This form requires the admin role. With --to, the command compares the current version with a version listed by "pushctl config history". Otherwise, it shows the most recent change to the item. If only the secret in a line has changed, the line is shown once as removed and once as added.
 
   pushctl config diff apps apps.toml
   pushctl config diff certificates`,
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "to", Usage: "compare with `VERSION`, such as doc-5kq2m7xw3d"},
-			&cli.StringFlag{Name: "on", Usage: "take the current version from `SCOPE` (fleet)", Value: string(keeperapi.Fleet)},
+			&cli.StringFlag{Name: "on", Usage: "take the current version from `SCOPE` (default: fleet)", Value: string(keeperapi.Fleet)},
 		},
 		Action: e.OnFleet(1, -1, keeperapi.RoleRead, configDiff),
 	}
@@ -138,7 +138,7 @@ func versionsToCompare(f *app.Fleet, c *cli.Context, item configitem.Item) (from
 
 func configHistoryCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "history", Usage: "list the changes of items, with author, time and reason",
+		Name: "history", Usage: "list changes to items, with author, time and reason",
 		UsageText: "pushctl config history [ITEM] [-n N]", Description: "  pushctl config history\n  pushctl config history certificates -n 5",
 		Flags:  []cli.Flag{&cli.IntFlag{Name: "n", Usage: "show at most `N` changes", Value: 50}},
 		Action: e.OnFleet(0, 1, keeperapi.RoleRead, configHistory),

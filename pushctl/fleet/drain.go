@@ -18,7 +18,7 @@ func Drain(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "drain", Category: "change", Usage: "move a node's clients to other nodes gradually",
 		UsageText: "pushctl drain [NODE] [--rate N/s]",
-		Description: `The node reports that it is not ready, so that load balancers send it no new clients, and asks its clients to reconnect elsewhere at --rate. Each client has drain.window to leave, and is then closed with code 1012. Messages are still delivered. The node stays drained until undrain, a stop or a restart. Ctrl-C does not cancel the drain; run the command again to see its progress.
+		Description: `The node reports that it is not ready, so that load balancers send it no new clients. It then asks its clients to reconnect elsewhere, at the rate given with --rate. If a client does not leave within the time set by "drain.window", its connection is closed with code 1012. Messages are still delivered during the drain. The node stays drained until you run "pushctl undrain", or until the node stops or restarts. Ctrl-C does not cancel the drain; run the command again to see its progress.
 
   pushctl drain gw-1
   pushctl drain gw-1 --rate 2000/s
@@ -139,7 +139,7 @@ func (d *drain) left(ctx context.Context, now *pushdapi.Drain) error {
 func Undrain(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "undrain", Category: "change", Usage: "end a drain, so that the node accepts clients again",
-		UsageText: "pushctl undrain [NODE]", Description: "Clients that were already asked to leave still leave. The other clients stay.\n\n  pushctl undrain gw-1",
+		UsageText: "pushctl undrain [NODE]", Description: "Clients that the node has already asked to reconnect elsewhere will still leave. All other clients stay connected.\n\n  pushctl undrain gw-1",
 		Action: e.On(0, 1, func(o *app.Options, c *cli.Context) error {
 			node, err := oneNode(o, c)
 			if err != nil {

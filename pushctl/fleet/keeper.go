@@ -14,9 +14,9 @@ import (
 // Keeper is about the keepers themselves.
 func Keeper(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "keeper", Category: "fleet", Usage: "manage the keepers: members, tokens, audit",
+		Name: "keeper", Category: "fleet", Usage: "manage the keepers, which form the fleet's control plane",
 		UsageText: "pushctl keeper status|audit|tokens|…",
-		Description: `Keepers replicate the knobs of a fleet. A cluster has 1, 3 or 5 keepers, and a majority must be running to change a knob.
+		Description: `Keepers are the servers that store and replicate the fleet's runtime settings (knobs). A cluster has 1, 3 or 5 keepers. Settings can be changed only while a majority of the keepers is running.
 
   pushctl keeper status
   pushctl keeper audit -n 20
@@ -49,7 +49,7 @@ func keeperStatus(f *app.Fleet, c *cli.Context) error {
 func keeperRemoveCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "remove", Usage: "remove a member from the cluster", UsageText: "pushctl keeper remove ID",
-		Description:  "The member cannot rejoin with the same name and its old state. Remove one member at a time.\n\n  pushctl keeper remove k3",
+		Description:  "A removed keeper cannot rejoin under the same name while it still has its old data. Remove one member at a time.\n\n  pushctl keeper remove k3",
 		BashComplete: app.FirstWord(membersInReach),
 		Action: e.OnFleet(1, 1, keeperapi.RoleAdmin, func(f *app.Fleet, c *cli.Context) error {
 			id := c.Args().First()
@@ -63,8 +63,8 @@ func keeperRemoveCommand(e *app.Env) *cli.Command {
 
 func keeperTransferCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "transfer", Usage: "transfer the leadership, for example before a restart", UsageText: "pushctl keeper transfer [ID]",
-		Description:  "The transfer takes a few milliseconds. Without ID, the most up-to-date member becomes the leader.\n\n  pushctl keeper transfer\n  pushctl keeper transfer k2",
+		Name: "transfer", Usage: "make another keeper the leader", UsageText: "pushctl keeper transfer [ID]",
+		Description:  "Use this command before you restart the leader, for example. The transfer takes a few milliseconds. Without ID, the most up-to-date member becomes the leader.\n\n  pushctl keeper transfer\n  pushctl keeper transfer k2",
 		BashComplete: app.FirstWord(membersInReach),
 		Action: e.OnFleet(0, 1, keeperapi.RoleAdmin, func(f *app.Fleet, c *cli.Context) error {
 			if err := f.Transfer(c.Context, c.Args().First()); err != nil {
@@ -85,7 +85,7 @@ func keeperTransferCommand(e *app.Env) *cli.Command {
 
 func keeperSnapshotCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "snapshot", Usage: "write a snapshot now", UsageText: "pushctl keeper snapshot",
+		Name: "snapshot", Usage: "write a snapshot of a keeper's state to its disk now", UsageText: "pushctl keeper snapshot",
 		Description: "Keepers write snapshots automatically. Use this command before you copy a keeper's disk.\n\n  pushctl keeper snapshot --keeper 10.0.0.2:7410",
 		Action: e.OnFleet(0, 0, keeperapi.RoleAdmin, func(f *app.Fleet, c *cli.Context) error {
 			if err := f.Snapshot(c.Context); err != nil {
@@ -99,7 +99,7 @@ func keeperSnapshotCommand(e *app.Env) *cli.Command {
 func keeperRecoverCommand() *cli.Command {
 	return &cli.Command{
 		Name: "recover", Usage: "recover when more than half of the keepers are lost", UsageText: "keeper recover --peer ID=HOST:PORT … [--dry-run]",
-		Description: `Recovery works on the disk of a stopped keeper, so it is a command of the keeper program, not of pushctl. On every surviving machine, run:
+		Description: `Recovery works on the disk of a stopped keeper, so you run it with the "keeper" program instead of pushctl. On every surviving machine, run:
 
   systemctl stop keeper
   keeper recover --peer k1=10.0.0.1:7411 --dry-run
@@ -121,7 +121,7 @@ Name each surviving keeper with --peer, and use the same list on every machine.
 func keeperAuditCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "audit", Usage: "show the audit log", UsageText: "pushctl keeper audit [-n N]",
-		Description: "The newest entry is last.\n\n  pushctl keeper audit -n 20\n  pushctl keeper audit -n 1000 -o csv > audit.csv",
+		Description: "The newest entry is listed last.\n\n  pushctl keeper audit -n 20\n  pushctl keeper audit -n 1000 -o csv > audit.csv",
 		Flags:       []cli.Flag{&cli.IntFlag{Name: "n", Usage: "show the last `N` entries", Value: 50}},
 		Action: e.OnFleet(0, 0, keeperapi.RoleRead, func(f *app.Fleet, c *cli.Context) error {
 			if c.Int("n") < 1 {
@@ -139,7 +139,7 @@ func keeperAuditCommand(e *app.Env) *cli.Command {
 func keeperJoinCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "join", Usage: "show how to add a keeper to this cluster", UsageText: "pushctl keeper join [ID]",
-		Description: `Prints the command that starts the new keeper, and changes nothing. The new keeper cannot vote until it has caught up.
+		Description: `This command changes nothing. It only prints the command line that starts the new keeper. The new keeper cannot vote until it has caught up.
 
   pushctl keeper join k4`,
 		Action: e.OnFleet(0, 1, keeperapi.RoleRead, func(f *app.Fleet, c *cli.Context) error {

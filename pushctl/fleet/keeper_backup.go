@@ -18,7 +18,7 @@ import (
 func keeperBackupCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "backup", Usage: "back up the keepers' state to a file", UsageText: "pushctl keeper backup FILE|- [--passphrase-file FILE]",
-		Description: `The backup contains knob values with their history, freezes, rollouts, tokens, limits and the audit log. Nodes are not included, because they register again automatically. Tokens are stored as hashes, which cannot be used to log in. Names and reasons are readable, so the file gets mode 0600. The items of pushctl config are included only with --passphrase-file, and are then encrypted.
+		Description: `The backup contains the runtime settings (knobs), their history, and the state of frozen settings and rollouts. It also contains the API tokens, the storage limits and the audit log. Nodes are not included, because they register again automatically. Tokens are stored as hashes, which cannot be used to log in. Names and the reasons given for changes are stored as plain text, so the file is created with mode 0600. The items managed with "pushctl config" are included only if you give --passphrase-file, and they are encrypted.
 
   pushctl keeper backup keepers.json
   pushctl keeper backup keepers.json --passphrase-file passphrase
@@ -71,7 +71,9 @@ func writePrivate(name string, text []byte) error {
 func keeperRestoreCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "restore", Usage: "restore the keepers' state from a backup", UsageText: "pushctl keeper restore FILE|- [--dry-run] [--why TEXT]",
-		Description: `You can restore into the same cluster or a new cluster. The backup replaces all values, freezes, rollouts, tokens and limits, so tokens that were created later are deleted; --dry-run lists them. The token that you are using and the token from pushctl init are kept. pushctl knob rollback REV can undo the change of values. Rollouts that were running restart their soak time.
+		Description: `You can restore into the same cluster or a new cluster. The backup replaces all runtime settings (knobs), including the state of frozen settings and rollouts. It also replaces all API tokens and storage limits. Tokens that were created after the backup are therefore deleted. Use --dry-run to list them first. The token that you are using and the token created by "pushctl init" are kept.
+
+You can undo the changes to settings with "pushctl knob rollback REV". Rollouts that were running at the time of the backup start the waiting time of their current step again.
 
   pushctl keeper restore keepers.json --dry-run
   pushctl keeper restore keepers.json --why 'new machines'`,

@@ -22,7 +22,7 @@ func keeperTokensCommand(e *app.Env) *cli.Command {
 	show := e.OnFleet(0, 0, keeperapi.RoleAdmin, tokensList)
 	return &cli.Command{
 		Name: "tokens", Usage: "manage API tokens", UsageText: "pushctl keeper tokens [list|add|remove]",
-		Description: `A token grants access to the keepers' API and to the nodes' API (pushd --api). The roles are publish (only send messages through nodes), read, operate (change knobs, kick, mirror, publish) and admin (tokens, limits, members, emergency changes). Keepers and nodes store only a hash of each token.
+		Description: `A token grants access to the keepers' API and to the nodes' API (pushd --api). Each token has one of four roles. The "publish" role can only send messages through nodes. The "read" role can inspect the fleet. The "operate" role can also change runtime settings, close connections, mirror traffic and publish. The "admin" role can also manage tokens, limits and cluster members, and make emergency changes. Keepers and nodes store only a hash of each token.
 
   pushctl keeper tokens
   pushctl keeper tokens add maria --role operate --for 90d
@@ -31,16 +31,16 @@ func keeperTokensCommand(e *app.Env) *cli.Command {
 		Subcommands: []*cli.Command{
 			{Name: "list", Usage: "list all tokens", UsageText: "pushctl keeper tokens list", Description: "  pushctl keeper tokens list", Action: show},
 			{Name: "add", Usage: "create a token and print its secret once", UsageText: "pushctl keeper tokens add NAME --role ROLE [--for TIME]\npushctl keeper tokens add NAME --role publish [--only CALL] [--users NAME]",
-				Description: `A token with the publish role can be restricted to certain calls, and to users and groups by name or prefix. It then cannot reach any other user or group. For a node without keepers (--keeper off), --to adds the token to the file that pushd --api-tokens-file reads.
+				Description: `A token with the "publish" role can be restricted to certain API calls. It can also be restricted to certain users and groups, by name or by prefix, and then cannot reach any others. If a node runs without keepers ("--keeper off"), use --to to add the token to that node's token file. The node reads the file given with "pushd --api-tokens-file".
 
   pushctl keeper tokens add maria --role operate --for 90d > token
   pushctl keeper tokens add shop --role publish --users 'shop:*' --groups news
   pushctl keeper tokens add shop --role publish --only send,kick --for 90d
   pushctl keeper tokens add shop --role publish --to tokens.json > token`,
 				Flags: []cli.Flag{
-					app.ChoiceFlag("role", "the token's `ROLE`: publish, read, operate or admin", "", []string{string(keeperapi.RolePublish), string(keeperapi.RoleRead), string(keeperapi.RoleOperate), string(keeperapi.RoleAdmin)}),
+					app.ChoiceFlag("role", "give the token this `ROLE`: publish, read, operate or admin", "", []string{string(keeperapi.RolePublish), string(keeperapi.RoleRead), string(keeperapi.RoleOperate), string(keeperapi.RoleAdmin)}),
 					&cli.GenericFlag{Name: "for", Aliases: []string{"expires"}, Usage: "expire after `TIME`, such as 90d or 12h (default: never)", Value: &app.Span{}},
-					&cli.StringSliceFlag{Name: "only", Usage: "allow only these kinds of `CALL`: " + strings.Join(keeperapi.Calls(), ", ")},
+					&cli.StringSliceFlag{Name: "only", Usage: "allow only the API calls named in `CALL`, chosen from " + strings.Join(keeperapi.Calls(), ", ")},
 					&cli.StringSliceFlag{Name: "app", Usage: "allow only the users and groups of application `NAME`; repeatable"},
 					&cli.StringSliceFlag{Name: "users", Usage: "allow only the user `NAME`, or a prefix such as 'shop:*'; repeatable"},
 					&cli.StringSliceFlag{Name: "groups", Usage: "allow only the group `NAME`, or a prefix such as 'shop:*'; repeatable"},
@@ -201,7 +201,7 @@ func keeperLimitsCommand(e *app.Env) *cli.Command {
 		Name: "limits", Usage: "show or change the keepers' storage limits", UsageText: "pushctl keeper limits [set NAME VALUE]",
 		Description: "  pushctl keeper limits\n  pushctl keeper limits set history_max 200\n  pushctl keeper limits set forget 30d",
 		Subcommands: []*cli.Command{{
-			Name: "set", Usage: "change one limit", UsageText: "pushctl keeper limits set NAME VALUE",
+			Name: "set", Usage: "change one of the keepers' storage limits", UsageText: "pushctl keeper limits set NAME VALUE",
 			Description:  "  pushctl keeper limits set history_max 200\n  pushctl keeper limits set forget 30d",
 			BashComplete: app.FirstWord(func(*app.Typing) []app.Candidate { return app.PlainWords(limitNames()) }),
 			Action:       e.OnFleet(2, 2, keeperapi.RoleAdmin, limitsSet),

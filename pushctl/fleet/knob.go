@@ -20,9 +20,9 @@ import (
 // Knob reads and turns knobs.
 func Knob(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "knob", Category: "change", Usage: "read and change the settings of a running fleet",
+		Name: "knob", Category: "change", Usage: "read and change the fleet's runtime settings (knobs)",
 		UsageText: "pushctl knob list|get|set|…",
-		Description: `A knob is a setting that can change while nodes run. The nodes declare each knob's range and risk. The keepers store values for the whole fleet, for the nodes with a label, or for a single node.
+		Description: `A knob is a setting that you can change while the nodes are running. Each knob has an allowed range and a risk level. The keepers (the fleet's control plane) store the values. A value can apply to the whole fleet, to all nodes with a certain label, or to a single node.
 
   pushctl knob list queue
   pushctl knob set queue.messages_max 256 --on app=shop --for 1h --why INC-311

@@ -22,9 +22,9 @@ import (
 
 func knobEditCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "edit", Usage: "change many values in your editor",
+		Name: "edit", Usage: "change several runtime settings in your text editor",
 		UsageText: "pushctl knob edit [WORD] [--why TEXT]",
-		Description: `Opens the values in $VISUAL or $EDITOR as TOML, with ranges and units in comments. Your changes are committed as one transaction, unless someone else has changed the same knobs in the meantime. Deleting a line unsets its value. If the change is rejected, your text is saved in a file.
+		Description: `This command opens the settings as a TOML file in the editor named by $VISUAL or $EDITOR. Comments in the file show the allowed ranges and the units. Your changes are committed as one transaction, unless someone else has changed the same settings in the meantime. Deleting a line unsets its value. If the change is rejected, your text is saved in a file.
 
   pushctl knob edit
   pushctl knob edit queue             only knobs whose name contains queue

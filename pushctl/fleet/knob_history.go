@@ -20,9 +20,9 @@ const historyKnobs = 20
 
 func knobHistoryCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "history", Usage: "list knob changes with author, time and reason",
+		Name: "history", Usage: "list changes to settings, with author, time and reason",
 		UsageText: "pushctl knob history [NAME] [-n N]",
-		Description: `The newest change is first. Without a name, the list covers the 20 most recently changed knobs.
+		Description: `The newest change is listed first. If you omit NAME, the list covers the 20 most recently changed settings.
 
   pushctl knob history queue.messages_max
   pushctl knob history -n 10`,
@@ -93,14 +93,14 @@ func histories(f *app.Fleet, ctx context.Context, ks []keeperapi.KnobInfo) ([]ta
 
 func knobRollbackCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "rollback", Usage: "restore the values that knobs had at a revision",
+		Name: "rollback", Usage: "restore the settings of an earlier revision",
 		UsageText: "pushctl knob rollback REV [NAME]… [--why TEXT]",
-		Description: `The rollback is one atomic change with a new revision. Without names, it covers every knob that has changed since that revision, but not the items managed by pushctl config. Temporary values that have expired are not restored.
+		Description: `The rollback is applied as one atomic change and creates a new revision. If you name no settings, it covers every runtime setting that has changed since revision REV. It does not cover the items that are managed with "pushctl config". Temporary values that have expired are not restored.
 
   pushctl knob rollback 418
   pushctl knob rollback r418 queue.messages_max --dry-run`,
 		Flags: append([]cli.Flag{
-			&cli.BoolFlag{Name: "now", Usage: "with --all: override freezes and rollouts; needs --why"},
+			&cli.BoolFlag{Name: "now", Usage: "make an emergency change, even if a setting is frozen or being rolled out; requires --all and --why"},
 			&cli.BoolFlag{Name: "all", Usage: "with --now: change all nodes at once"},
 		}, changeFlags()...),
 		BashComplete: app.Completes(typedKnobs(1, 1000)),

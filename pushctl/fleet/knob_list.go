@@ -17,16 +17,16 @@ import (
 
 func knobListCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "list", Usage: "list knobs, optionally filtered by name",
+		Name: "list", Usage: "list runtime settings (knobs), optionally filtered by name",
 		UsageText: "pushctl knob list [WORD] [--changed] [--local]",
-		Description: `VALUE is the value for the whole fleet. ELSEWHERE lists the labels, nodes and rollouts that have a different value.
+		Description: `The VALUE column shows the value for the whole fleet. The ELSEWHERE column lists the labels, nodes and rollouts that have a different value.
 
   pushctl knob list
   pushctl knob list queue
   pushctl knob list --changed -o wide
   pushctl knob list --local           the values on this machine's node`,
 		Flags: []cli.Flag{
-			&cli.BoolFlag{Name: "changed", Usage: "list only the knobs that have been set"},
+			&cli.BoolFlag{Name: "changed", Usage: "list only the settings that someone has set explicitly"},
 			localFlag(),
 		},
 		Action: fleetOrLocal(e, 0, 1, keeperapi.RoleRead, fleetKnobList, localKnobList),
@@ -58,7 +58,7 @@ func localKnobList(o *app.Options, nodes []*pushdapi.Client, c *cli.Context) err
 
 func knobGetCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "get", Usage: "show one knob and its values in the fleet",
+		Name: "get", Usage: "show one runtime setting and its values in the fleet",
 		UsageText: "pushctl knob get NAME [--local]",
 		Description: `  pushctl knob get queue.messages_max
   pushctl knob get queue.messages_max -o json | jq .set
@@ -79,9 +79,9 @@ func fleetKnobGet(f *app.Fleet, c *cli.Context) error {
 
 func knobExplainCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "explain", Usage: "explain where a node's knob value comes from",
+		Name: "explain", Usage: "explain where a node gets the value of a setting from",
 		UsageText: "pushctl knob explain NAME [--node NODE]",
-		Description: `The scopes take precedence in this order: canary, node, group, fleet. If several groups have a value, the newest value applies. Without --node, the command shows the value of each scope, or explains the only node of the fleet.
+		Description: `A runtime setting (knob) can have values in several scopes. From highest to lowest priority, the scopes are "canary" (a running rollout), "node", "group" (nodes with a label) and "fleet". If a node is in several groups that have a value, the newest value applies. Without --node, the command shows the value in each scope. If the fleet has only one node, the command explains that node's value.
 
   pushctl knob explain queue.messages_max --node gw-3
   pushctl knob explain queue.messages_max`,
@@ -118,9 +118,9 @@ func knobExplain(f *app.Fleet, c *cli.Context) error {
 
 func knobDiffCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "diff", Usage: "show values that are not the default, or compare nodes",
+		Name: "diff", Usage: "show settings that differ from the default or between nodes",
 		UsageText: "pushctl knob diff [NODE [NODE]]",
-		Description: `Without a node, lists every value that has been set. With one node, lists the values that differ from the defaults. With two nodes, lists the values that differ between them. Values from a node's flags or configuration file are marked "start". These are the intended values; knob drift shows where a node deviates from them.
+		Description: `If you name no node, the command lists every value that has been set. If you name one node, it lists that node's values that differ from the defaults. If you name two nodes, it lists the values that differ between them. Values that come from a node's flags or configuration file are marked "start". The command shows the intended values. To find nodes that actually use other values, run "pushctl knob drift".
 
   pushctl knob diff
   pushctl knob diff gw-3
@@ -238,9 +238,9 @@ func compare(ks []keeperapi.KnobInfo, a, b map[string]keeperapi.Held) []table.No
 
 func knobDriftCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "drift", Usage: "list nodes whose values differ from what was set",
+		Name: "drift", Usage: "list nodes that are not using their intended settings",
 		UsageText: "pushctl knob drift",
-		Description: `Also shows the cause: a failed guard, a local change on the node, a rejected value or a pending restart.
+		Description: `The output also shows the cause of each difference. The node may have rejected the value, or reverted it because a --guard condition failed. The value may also have been changed locally, or may require a restart.
 
   pushctl knob drift`,
 		Action: e.OnFleet(0, 0, keeperapi.RoleRead, knobDrift),

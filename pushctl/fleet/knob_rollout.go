@@ -15,7 +15,7 @@ func knobRolloutCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "rollout", Usage: "watch and control staged rollouts",
 		UsageText: "pushctl knob rollout [list|status|watch|advance|abort] [ID]",
-		Description: `knob set --plan starts a rollout. You can omit ID if only one rollout is running.
+		Description: `A rollout applies a change to the nodes in steps. You start one with "pushctl knob set --plan". You can omit ID if only one rollout is running.
 
   pushctl knob rollout
   pushctl knob rollout watch ro419
@@ -28,9 +28,9 @@ func knobRolloutCommand(e *app.Env) *cli.Command {
 			{Name: "watch", Usage: "show a rollout's progress until it ends", UsageText: "pushctl knob rollout watch [ID]",
 				Description:  "The exit status is 1 if the rollout does not complete.\n\n  pushctl knob rollout watch ro419",
 				BashComplete: app.FirstWord(rolloutsInReach), Action: onRollout(e, keeperapi.RoleRead, func(f *app.Fleet, c *cli.Context, id string) error { return follow(f, c.Context, id, true) })},
-			{Name: "advance", Usage: "start the next step now", UsageText: "pushctl knob rollout advance [ID] [--force] [--why TEXT]",
+			{Name: "advance", Usage: "start the next step of a rollout now", UsageText: "pushctl knob rollout advance [ID] [--force] [--why TEXT]",
 				Description: "  pushctl knob rollout advance ro419 --force --why 'seen enough'",
-				Flags: []cli.Flag{&cli.BoolFlag{Name: "force", Usage: "do not wait for the soak time to end"},
+				Flags: []cli.Flag{&cli.BoolFlag{Name: "force", Usage: "skip the rest of the current step's waiting time (--soak)"},
 					&cli.StringFlag{Name: "why", Usage: "record `TEXT` as the reason in the audit log"}},
 				BashComplete: app.FirstWord(rolloutsInReach), Action: onRollout(e, keeperapi.RoleOperate, moveBy((*keeperapi.Client).AdvanceRollout, "advanced to the next step"))},
 			{Name: "abort", Usage: "abort a rollout and revert its values", UsageText: "pushctl knob rollout abort [ID] [--why TEXT]",

@@ -21,9 +21,9 @@ const waitDefault = 5 * time.Second
 
 func knobSetCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "set", Usage: "change knobs",
+		Name: "set", Usage: "change runtime settings (knobs)",
 		UsageText: "pushctl knob set NAME VALUE [NAME VALUE]… [--on SCOPE] [--for TIME]\n[--plan STEPS --soak TIME] [--guard EXPR] [--why TEXT] …",
-		Description: `Write VALUE in the knob's unit, such as 256, 64KiB, 30s, 5% or drop-oldest. Several knobs are changed in one transaction. The nodes check the change first; if any node rejects it, nothing changes. Exit status 3 means that the change is committed, but some nodes have not applied it.
+		Description: `Write VALUE in the form that the setting expects, such as "256", "64KiB", "30s", "5%" or "drop-oldest". If you name several settings, they are changed in one transaction. The nodes check the change first; if any node rejects it, nothing changes. Exit status 3 means that the change is committed, but some nodes have not applied it.
 
   pushctl knob set queue.messages_max 256 --why 'memory at peak, INC-311'
   pushctl knob set queue.bytes_max 64KiB --on node=gw-3 --for 10m
@@ -32,16 +32,16 @@ func knobSetCommand(e *app.Env) *cli.Command {
   pushctl knob set heartbeat.ws.timeout 90s --dry-run
   pushctl knob set conns.max 1 --now --all --why 'evacuate, INC-312'
 
-With the --plan above, one node gets the value first, then 5 % of the nodes, and so on. The rollout waits for the soak time after each step, and is rolled back everywhere if the guard fails. --now --all is for emergencies: it overrides freezes and rollouts.
+With the --plan above, one node gets the value first, then 5 % of the nodes, and so on. After each step, the rollout waits for the time given with --soak. If the --guard condition becomes false, the change is rolled back on all nodes. In an emergency, use "--now --all" to change a setting even if it is frozen or is being rolled out.
 
-A guard is a condition on each node's own metrics: conns, queued, queued.bytes, oldest, wait.p50, wait.p99, wait.p999, loops.silent, memory.bytes, memory.heap_bytes, gc, sched.p99, cpu.10s. These metrics take a window of 1s, 10s or 100s, as in drops.10s: accepts, published, delivered, received, drops, closed, queued.`,
+A guard is a health condition that each node checks against its own metrics. It can use these metrics: conns, queued, queued.bytes, oldest, wait.p50, wait.p99, wait.p999, loops.silent, memory.bytes, memory.heap_bytes, gc, sched.p99, cpu.10s. It can also use accepts, published, delivered, received, drops, closed and queued with a time window. The window is a suffix of 1s, 10s or 100s, as in "drops.10s".`,
 		Flags: append([]cli.Flag{
 			onFlag(),
 			&cli.GenericFlag{Name: "for", Usage: "revert after `TIME`, even if all keepers are down", Value: &app.Span{}},
-			&cli.StringFlag{Name: "guard", Usage: "each node reverts the change if `EXPR` becomes false"},
-			&cli.GenericFlag{Name: "plan", Usage: "roll out in `STEPS`, such as 1,5%,25%,all", Value: &app.Choice{Of: []string{"1,5%,25%,all", "1,all"}, Free: true}},
-			&cli.DurationFlag{Name: "soak", Usage: "wait `TIME` after each step of the plan (1m)", Value: time.Minute},
-			&cli.BoolFlag{Name: "now", Usage: "with --all: override freezes and rollouts; needs --why"},
+			&cli.StringFlag{Name: "guard", Usage: "make each node revert the change if the condition `EXPR` becomes false"},
+			&cli.GenericFlag{Name: "plan", Usage: "roll out the change in `STEPS`, each a number or percentage of nodes, such as \"1,5%,25%,all\"", Value: &app.Choice{Of: []string{"1,5%,25%,all", "1,all"}, Free: true}},
+			&cli.DurationFlag{Name: "soak", Usage: "wait `TIME` after each step of the plan (default: 1m)", Value: time.Minute},
+			&cli.BoolFlag{Name: "now", Usage: "make an emergency change, even if a setting is frozen or being rolled out; requires --all and --why"},
 			&cli.BoolFlag{Name: "all", Usage: "with --now: change all nodes at once"},
 			localFlag(),
 		}, changeFlags()...),
@@ -54,9 +54,9 @@ A guard is a condition on each node's own metrics: conns, queued, queued.bytes, 
 func changeFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Name: "why", Usage: "record `TEXT` as the reason in the history"},
-		&cli.BoolFlag{Name: "dry-run", Usage: "check with the nodes and show the difference, but change nothing"},
-		&cli.Uint64Flag{Name: "if-rev", Usage: "refuse if a knob changed after revision `N`"},
-		&cli.DurationFlag{Name: "wait", Usage: "wait `TIME` for the nodes to apply it (5s)", Value: waitDefault},
+		&cli.BoolFlag{Name: "dry-run", Usage: "have the nodes validate the change and show its effect, but do not apply it"},
+		&cli.Uint64Flag{Name: "if-rev", Usage: "refuse the change if a setting was modified after revision `N`"},
+		&cli.DurationFlag{Name: "wait", Usage: "wait up to `TIME` for the nodes to apply the change (default: 5s)", Value: waitDefault},
 		&cli.BoolFlag{Name: "no-wait", Usage: "return as soon as the change is committed"},
 	}
 }
@@ -232,7 +232,7 @@ func localKnobSet(o *app.Options, nodes []*pushdapi.Client, c *cli.Context) erro
 
 func knobUnsetCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "unset", Usage: "remove a value, so that a broader scope applies",
+		Name: "unset", Usage: "remove a setting's value, so that the inherited one applies",
 		UsageText: "pushctl knob unset NAME… [--on SCOPE] [--why TEXT]",
 		Description: `  pushctl knob unset queue.messages_max
   pushctl knob unset queue.messages_max --on node=gw-3 --why 'gw-3 is repaired'`,
@@ -291,13 +291,13 @@ func misnamed(f *app.Fleet, ctx context.Context, names []string) error {
 
 func knobFreezeCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "freeze", Usage: "block changes to a knob, or to all knobs with '*'",
+		Name: "freeze", Usage: "block changes to one runtime setting, or to all of them",
 		UsageText: "pushctl knob freeze NAME|'*' --why TEXT",
-		Description: `The knob cannot be changed until it is thawed, except with --now --all.
+		Description: `A frozen setting cannot be changed until you run "pushctl knob thaw". The only exception is an emergency change with "--now --all". Use '*' as the name to freeze all settings.
 
   pushctl knob freeze queue.messages_max --why 'measuring, until Friday'
   pushctl knob freeze '*' --why 'sale weekend'`,
-		Flags:        []cli.Flag{&cli.StringFlag{Name: "why", Usage: "show `TEXT` as the reason to anyone who tries a change"}},
+		Flags:        []cli.Flag{&cli.StringFlag{Name: "why", Usage: "show `TEXT` as the reason to anyone who tries to make a change"}},
 		BashComplete: app.Completes(typedKnobs(0, 0)),
 		Action:       e.OnFleet(1, 1, keeperapi.RoleOperate, func(f *app.Fleet, c *cli.Context) error { return hold(f, c, false) }),
 	}
@@ -305,7 +305,7 @@ func knobFreezeCommand(e *app.Env) *cli.Command {
 
 func knobThawCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "thaw", Usage: "allow changes to a frozen knob again",
+		Name: "thaw", Usage: "allow changes to a frozen setting again",
 		UsageText:    "pushctl knob thaw NAME|'*' [--why TEXT]",
 		Description:  "  pushctl knob thaw queue.messages_max\n  pushctl knob thaw '*' --why 'the sale is over'",
 		Flags:        []cli.Flag{&cli.StringFlag{Name: "why", Usage: "record `TEXT` as the reason in the audit log"}},
@@ -337,7 +337,7 @@ func hold(f *app.Fleet, c *cli.Context, off bool) error {
 
 func knobFreezesCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "freezes", Usage: "list frozen knobs, with who froze them and why",
+		Name: "freezes", Usage: "list frozen settings, and show who froze them and why",
 		UsageText: "pushctl knob freezes", Description: "  pushctl knob freezes",
 		Action: e.OnFleet(0, 0, keeperapi.RoleRead, func(f *app.Fleet, c *cli.Context) error {
 			fs, err := f.Freezes(c.Context, f.Read)

@@ -16,9 +16,9 @@ import (
 
 func knobWatchCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "watch", Usage: "show changes as they happen",
+		Name: "watch", Usage: "show changes to runtime settings as they happen",
 		UsageText: "pushctl knob watch [NAME]… [--nodes] [--from REV] [--for TIME]",
-		Description: `Prints one line for each event: changed values, freezes, rollouts, and nodes that reject a change. With --nodes, it also shows nodes that join or leave.
+		Description: `This command prints a line whenever a value changes, a setting is frozen, a rollout progresses, or a node rejects a change. With --nodes, it also shows nodes that join or leave.
 
   pushctl knob watch
   pushctl knob watch queue.messages_max -o ndjson

@@ -246,9 +246,9 @@ const changesMax = 1000
 
 func knobExportCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "export", Usage: "write all values as TOML, for version control",
+		Name: "export", Usage: "export the runtime settings as TOML, for version control",
 		UsageText: "pushctl knob export > knobs.toml",
-		Description: `The output has a stable order and no timestamps, so the same values give the same file. For a temporary value, the file has the value that it will revert to. Running rollouts are omitted.
+		Description: `The output has a stable order and no timestamps, so the same values give the same file. If a setting has a temporary value, the file contains the value that the setting will revert to. Values from unfinished rollouts are omitted.
 
   pushctl knob export > knobs.toml
   pushctl knob import knobs.toml --dry-run`,
@@ -272,9 +272,9 @@ func knobExport(f *app.Fleet, c *cli.Context) error {
 
 func knobImportCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "import", Usage: "apply the values of a TOML file",
+		Name: "import", Usage: "apply the runtime settings in a TOML file",
 		UsageText: "pushctl knob import FILE|- [--prune] [--dry-run] [--why TEXT]",
-		Description: `Only the values that differ are changed, in one transaction of at most 1,000 changes. Values that are not in the file are kept, unless you add --prune. Empty input is refused with --prune; to unset every value, import the single line [fleet].
+		Description: `Only the values that differ are changed, in one transaction of at most 1,000 changes. Values that are not in the file are kept, unless you add --prune. With --prune, an empty file is refused. To unset every value, use --prune with a file that contains only the line "[fleet]".
 
   pushctl knob import knobs.toml --dry-run
   pushctl knob import knobs.toml --prune --why 'as in git, 4f2c1'

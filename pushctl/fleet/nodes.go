@@ -16,7 +16,7 @@ func Nodes(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "nodes", Category: "fleet", Usage: "list the nodes of the fleet and their state",
 		UsageText: "pushctl nodes [NAME]\npushctl nodes forget|remove NAME",
-		Description: `Lists the nodes that the keepers know, starting with the nodes that need attention. A dead node is shown with the time since its last heartbeat. A node that was stopped stays in the list for a day.
+		Description: `This command lists the nodes that are registered with the keepers, starting with the nodes that need attention. A dead node is shown with the time since its last heartbeat. A node that was stopped stays in the list for a day.
 
   pushctl nodes
   pushctl nodes -o wide
@@ -24,8 +24,8 @@ func Nodes(e *app.Env) *cli.Command {
   pushctl nodes forget gw-9           take a stopped node off the list
   pushctl nodes remove gw-9           revoke its access permanently`,
 		Subcommands: []*cli.Command{{
-			Name: "forget", Usage: "remove a dead or stopped node from the list; it may rejoin",
-			UsageText: "pushctl nodes forget NAME", Description: "The node's knob values are kept. If the node was removed with pushctl nodes remove, its name can be used again. After a stopped node has been forgotten, the keepers cannot be downgraded to release 0.2.0.\n\n  pushctl nodes forget gw-9",
+			Name: "forget", Usage: "remove a dead or stopped node from the list of nodes",
+			UsageText: "pushctl nodes forget NAME", Description: "The node can rejoin later, and its runtime settings (knobs) are kept. If you revoked the node's access with \"pushctl nodes remove\", this command makes its name available again. After a stopped node has been forgotten, the keepers cannot be downgraded to release 0.2.0.\n\n  pushctl nodes forget gw-9",
 			BashComplete: app.FirstWord(nodesInReach),
 			Action:       e.OnFleet(1, 1, keeperapi.RoleOperate, nodesForget),
 		}, nodesRemoveCommand(e)},

@@ -20,8 +20,8 @@ import (
 func planFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.BoolFlag{Name: "all", Usage: "apply to all nodes, one after another"},
-		&cli.GenericFlag{Name: "plan", Usage: "proceed in `STEPS`, such as 1,10%,all", Value: &app.Choice{Of: []string{"1,10%,all", "1,all"}, Free: true}},
-		&cli.DurationFlag{Name: "soak", Usage: "wait `TIME` after each step, then compare metrics (30s)", Value: 30 * time.Second},
+		&cli.GenericFlag{Name: "plan", Usage: "proceed in `STEPS`, each a number or percentage of nodes, such as \"1,10%,all\"", Value: &app.Choice{Of: []string{"1,10%,all", "1,all"}, Free: true}},
+		&cli.DurationFlag{Name: "soak", Usage: "wait `TIME` after each step, then compare metrics (default: 30s)", Value: 30 * time.Second},
 		&cli.StringFlag{Name: "guard", Usage: "stop if `EXPR` is false on a node that has already been changed"},
 	}
 }

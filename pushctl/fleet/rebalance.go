@@ -17,7 +17,7 @@ func Rebalance(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "rebalance", Category: "change", Usage: "move clients from busy nodes to other nodes",
 		UsageText: "pushctl rebalance [--rate N/s] [--dry-run]",
-		Description: `After a restart, a node has few clients, because they have moved to the other nodes. Each node with more connections than the average asks its surplus clients to reconnect elsewhere, at --rate. The load balancer, or the address that the clients use, decides where they go. A node within 5 % of the average keeps its clients. Nodes that are draining or not serving are ignored.
+		Description: `After a restart, a node has few clients, because they have moved to the other nodes. Each node with more connections than the average asks its surplus clients to reconnect elsewhere, at the rate given with --rate. The node that they reconnect to depends on your load balancer, or on the address that the clients use. A node within 5 % of the average keeps its clients. Nodes that are draining or not serving are ignored.
 
   pushctl rebalance --dry-run
   pushctl rebalance --rate 200/s`,

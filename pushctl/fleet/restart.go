@@ -20,11 +20,13 @@ func Restart(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "restart", Category: "change", Usage: "drain a node and restart it",
 		UsageText: "pushctl restart [NODE] [--rate N/s]\npushctl restart --all [--plan STEPS --soak TIME] [--guard EXPR]",
-		Description: `Use restart for settings that upgrade cannot change, such as the number of loops. A node with an invalid configuration is not restarted. The next node restarts once the previous node has reconnected to its keepers, the other nodes and the store, and its replica has caught up. --plan and --guard work as in upgrade. Afterwards, run rebalance to spread the clients evenly.
+		Description: `Use this command to change settings that "pushctl upgrade" cannot change, such as the number of event loops. A node with an invalid configuration is not restarted.
+
+With --all, the nodes restart one at a time. Before moving on, pushctl waits until the restarted node has reconnected to the keepers, the other nodes and the store. It also waits until that node's replica of the store has caught up. The flags --plan and --guard work as they do in "pushctl upgrade". Afterwards, run "pushctl rebalance" to spread the clients evenly.
 
   pushctl restart gw-1
   pushctl restart --all --plan 1,10%,all --rate 2000/s`,
-		Flags: append(planFlags(), rateFlag(), &cli.DurationFlag{Name: "wait", Usage: "stop if a node is not back after `TIME` (2m)", Value: 2 * time.Minute}),
+		Flags: append(planFlags(), rateFlag(), &cli.DurationFlag{Name: "wait", Usage: "stop if a node is not back after `TIME` (default: 2m)", Value: 2 * time.Minute}),
 		Action: e.On(0, 1, func(o *app.Options, c *cli.Context) error {
 			rate, err := readRate(c)
 			if err != nil {

@@ -18,7 +18,7 @@ const rotationWait = 2 * time.Minute
 
 func rotationFlags() []cli.Flag {
 	return []cli.Flag{
-		&cli.GenericFlag{Name: "wait", Usage: "show the rotation's progress for up to `TIME` (2m); the keepers finish the rotation even if pushctl exits", Value: &app.Span{}},
+		&cli.GenericFlag{Name: "wait", Usage: "show the rotation's progress for up to `TIME` (default: 2m); the keepers finish the rotation even if pushctl exits", Value: &app.Span{}},
 		&cli.StringFlag{Name: "why", Usage: "record `TEXT` as the reason in the audit log"},
 	}
 }
@@ -44,7 +44,7 @@ func Rotate(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "rotate", Category: "fleet", Usage: "replace the fleet's CA or secret without downtime",
 		UsageText: "pushctl rotate ca|secret",
-		Description: `All hosts first receive the new key, then use it, and then stop accepting the old key. Clients stay connected. A host that is down catches up when it returns.
+		Description: `A rotation has three steps: all hosts receive the new key, they start using it, and they stop accepting the old key. Clients stay connected. A host that is down catches up when it returns.
 
   pushctl rotate secret
   pushctl rotate ca --why 'yearly rotation'`,
@@ -52,7 +52,7 @@ func Rotate(e *app.Env) *cli.Command {
 			{Name: "ca", Usage: "replace the CA and all host certificates", UsageText: "pushctl rotate ca [--ca-cert FILE --ca-key FILE]",
 				Description: "The current pushctl context is updated with the new CA.\n\n  pushctl rotate ca\n  pushctl rotate ca --ca-cert ca.pem --ca-key ca.key",
 				Flags:       append(app.CAFlags(), rotationFlags()...), Action: action(keeperapi.RotateCA)},
-			{Name: "secret", Usage: "replace the secret that node links and store replicas use", UsageText: "pushctl rotate secret",
+			{Name: "secret", Usage: "replace the secret that authenticates nodes to each other", UsageText: "pushctl rotate secret",
 				Description: "  pushctl rotate secret", Flags: rotationFlags(), Action: action(keeperapi.RotateSecret)},
 		},
 	}
@@ -62,9 +62,9 @@ func nodesRemoveCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "remove", Usage: "revoke a host's access to the nodes, store and keepers",
 		UsageText: "pushctl nodes remove NAME [--token NAME] [--force] [--why TEXT]",
-		Description: `Revokes the host's identity and rotates the fleet secret. If the host ran a keeper, that keeper leaves the cluster and the CA is rotated too. Drain and stop a running node first, or its clients miss messages until they reconnect elsewhere.
+		Description: `This command revokes the host's identity and rotates the fleet secret. If the host ran a keeper, that keeper leaves the cluster and the CA is rotated too. If the node is running, drain and stop it first. Otherwise, its clients will miss messages until they reconnect elsewhere.
 
-A node that did not join with pushctl join has an ordinary API token. Revoke that token with --token; otherwise it stays valid.
+A node that was not added with "pushctl join" uses an ordinary API token. Revoke that token with --token; otherwise it stays valid.
 
   pushctl nodes remove gw-9 --why 'disk sent for repair'
   pushctl nodes remove gw-9 --token gw-9`,

@@ -18,7 +18,7 @@ import (
 
 // onFlag says what a change is for.
 func onFlag() cli.Flag {
-	return &cli.StringFlag{Name: "on", Usage: "apply to `SCOPE`: fleet (the default), a label such as app=shop, or node=NAME (the same as --node NAME)", Value: "fleet",
+	return &cli.StringFlag{Name: "on", Usage: "apply the change to `SCOPE`, which is \"fleet\" (the default), a label such as \"app=shop\", or \"node=NAME\" (the same as --node NAME)", Value: "fleet",
 		Action: func(c *cli.Context, scope string) error {
 			if strings.TrimSpace(scope) == "" { // a variable that was not set must not mean the whole fleet
 				return app.Usagef("%s: --on is empty: name a scope, or leave the flag out", app.Short(c.Command))

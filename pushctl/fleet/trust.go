@@ -25,7 +25,7 @@ func Trust(e *app.Env) *cli.Command {
 		})
 	}
 	return &cli.Command{
-		Name: "trust", Category: "fleet", Usage: "show the fleet's CA, joined hosts and rotations",
+		Name: "trust", Category: "fleet", Usage: "show the fleet's CA, its hosts and its key rotations",
 		UsageText:   "pushctl trust [ca|update]",
 		Description: "  pushctl trust\n  pushctl trust ca > ca.pem",
 		Subcommands: []*cli.Command{
@@ -36,8 +36,8 @@ func Trust(e *app.Env) *cli.Command {
 					}
 					return f.Print(app.One(map[string]string{"roots": t.Roots}, func() []string { return strings.Split(strings.TrimSpace(t.Roots), "\n") }))
 				})},
-			{Name: "update", Usage: "save the current CA and keepers in the context", UsageText: "pushctl trust update",
-				Description: "Run it after another operator has rotated the CA or replaced a keeper.\n\n  pushctl trust update",
+			{Name: "update", Usage: "refresh the CA and keeper addresses that pushctl has saved", UsageText: "pushctl trust update",
+				Description: "Run this command after another operator has rotated the CA or replaced a keeper.\n\n  pushctl trust update",
 				Action: withTrust(func(f *app.Fleet, t *keeperapi.Trust) error {
 					name, err := f.UpdateContext(t)
 					if err != nil {

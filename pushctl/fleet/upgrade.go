@@ -26,13 +26,13 @@ func Upgrade(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "upgrade", Category: "change", Usage: "upgrade a node in place, keeping its connections",
 		UsageText: "pushctl upgrade [NODE]\npushctl upgrade --all [--plan STEPS --soak TIME] [--guard EXPR]",
-		Description: `The node starts the binary that is now at its original path, and hands over its listeners, connections and queued messages. Clients stay connected. If the new binary does not start, the old process keeps running.
+		Description: `Install the new binary at the path of the old one before you run this command. The node starts the new binary and hands over its listeners, connections and queued messages to the new process. Clients stay connected. If the new binary does not start, the old process keeps running.
 
   pushctl upgrade
   pushctl upgrade gw-1
   pushctl upgrade --all --plan 1,10%,all --soak 1m --guard 'drops.10s < 5/s'
 
-With --all, the nodes are upgraded one after another. After each step of the plan, pushctl compares the upgraded nodes with their earlier state. It stops if a node is less healthy, loses connections, drops more messages or delivers more slowly, or if the guard fails. See knob set --help for guards.`,
+With --all, the nodes are upgraded one after another. After each step of the plan, pushctl compares the upgraded nodes with their earlier state. The upgrade stops if a node is less healthy, loses connections, drops more messages or delivers more slowly. It also stops if the --guard condition becomes false. See "pushctl knob set --help" for the syntax of that condition.`,
 		Flags: planFlags(),
 		Action: e.On(0, 1, func(o *app.Options, c *cli.Context) error {
 			p, err := readPlan(o, c)

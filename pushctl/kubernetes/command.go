@@ -45,14 +45,14 @@ func clusterOf(e *app.Env, c *cli.Context, required ...string) (cluster, error) 
 
 func reconcileCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "reconcile", Usage: "keep members and tokens in sync with Kubernetes",
+		Name: "reconcile", Usage: "sync the fleet's members with Kubernetes",
 		UsageText: "pushctl kubernetes reconcile --keepers NAME --nodes NAME --tokens DIR",
-		Description: `Runs as a keeper's sidecar until it is interrupted. While that keeper is the leader, the sidecar removes scaled-down keepers and nodes from the fleet. It also registers the API tokens in the files admin, nodes, backend and metrics.
+		Description: `This command runs as a keeper's sidecar until it is interrupted. While that keeper is the leader, the sidecar removes keepers and nodes from the fleet after their StatefulSet has been scaled down. It also registers the API tokens that it finds in the files named "admin", "nodes", "backend" and "metrics".
 
   pushctl kubernetes reconcile --keepers keeper --nodes pushd --tokens /tokens`,
 		Flags: append(clusterFlags(),
 			&cli.StringFlag{Name: "nodes", Usage: "the `NAME` of the nodes' StatefulSet"},
-			&cli.StringFlag{Name: "tokens", Usage: "the `DIR` with the API tokens"}),
+			&cli.StringFlag{Name: "tokens", Usage: "read the API tokens from the files in `DIR`"}),
 		Action: e.OnFleet(0, 0, keeperapi.RoleAdmin, func(f *app.Fleet, c *cli.Context) error {
 			cluster, err := clusterOf(e, c, "keepers", "nodes", "tokens")
 			if err != nil {
@@ -69,7 +69,7 @@ func reconcileCommand(e *app.Env) *cli.Command {
 func stopKeeperCommand(e *app.Env) *cli.Command {
 	wait := &app.Span{D: 30 * time.Second}
 	return &cli.Command{
-		Name: "stop-keeper", Usage: "remove this pod's keeper on a scale-down",
+		Name: "stop-keeper", Usage: "remove this pod's keeper when scaling down",
 		UsageText: "pushctl kubernetes stop-keeper --keepers NAME [--wait TIME]",
 		Description: `Removes the keeper that has this host's name from the cluster, if its StatefulSet no longer includes the pod. A restart or a scale to zero removes nothing.
 
@@ -92,12 +92,12 @@ func stopNodeCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "stop-node", Usage: "wait until this node can stop safely",
 		UsageText: "pushctl kubernetes stop-node [--wait TIME] [--delay TIME]",
-		Description: `Waits until the store's other replicas are in sync, and long enough for Services to stop sending new connections. It does not stop the node.
+		Description: `This command waits until the other replicas of the message store are in sync. It also waits long enough for Kubernetes Services to stop sending new connections to the node. It does not stop the node itself.
 
   pushctl kubernetes stop-node --wait 90s`,
 		Flags: []cli.Flag{
-			&cli.GenericFlag{Name: "wait", Usage: "wait at most `TIME` for the store (90s)", Value: wait},
-			&cli.GenericFlag{Name: "delay", Usage: "wait at least `TIME` (5s)", Value: delay},
+			&cli.GenericFlag{Name: "wait", Usage: "wait at most `TIME` for the store (default: 90s)", Value: wait},
+			&cli.GenericFlag{Name: "delay", Usage: "wait at least `TIME` (default: 5s)", Value: delay},
 		},
 		Action: e.On(0, 0, func(o *app.Options, c *cli.Context) error {
 			earliest := time.Now().Add(delay.D)
@@ -121,7 +121,7 @@ func startedCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "started", Usage: "check whether this node has connected to its fleet",
 		UsageText: "pushctl kubernetes started",
-		Description: `Exits with 0 once the node has a session with the keepers, or a link to another node. Before that, its clients would miss the messages that other nodes accept.
+		Description: `The exit status is 0 once the node is connected to the keepers or to another node. Until then, the node's clients would miss messages that are published through other nodes.
 
   pushctl kubernetes started`,
 		Action: e.On(0, 0, func(o *app.Options, c *cli.Context) error {

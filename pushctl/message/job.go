@@ -35,7 +35,7 @@ func Job(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "job", Category: "messages", Usage: "show and control rate-limited broadcasts",
 		UsageText: "pushctl job [list|watch|pause|resume|cancel]",
-		Description: `pushctl broadcast --rate starts a job. Any node can report on the whole fleet. If the node that runs a job dies, another node continues the job within 15 s.
+		Description: `A job is a rate-limited broadcast, which you start with "pushctl broadcast --rate". The output covers the whole fleet, whichever node you query. If the node that runs a job dies, another node continues the job within 15 s.
 
   pushctl job
   pushctl job pause sale

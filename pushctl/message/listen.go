@@ -24,7 +24,7 @@ func Listen(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "listen", Category: "messages", Usage: "connect as a client and print the received messages",
 		UsageText: "pushctl listen USER [--proto ws|sse|stream|poll] [--count N]",
-		Description: `Connects to the client listener as an application would. It answers pings, resumes after a disconnect, and follows the close codes: it exits on 4000-4099, backs off on 4100-4199, and reconnects immediately on 4200-4299. -o ndjson prints the frames unchanged.
+		Description: `This command connects to the node's client port, as an application would. It answers pings and resumes after a disconnect. It also obeys the close codes. It exits on codes 4000-4099, reconnects after a delay on codes 4100-4199, and reconnects immediately on codes 4200-4299. Use "-o ndjson" to print the frames unchanged.
 
   pushctl listen u-88121
   pushctl listen u-88121 --proto sse --count 1 -o ndjson
@@ -33,7 +33,7 @@ func Listen(e *app.Env) *cli.Command {
 			app.ChoiceFlag("proto", "use the transport `PROTO`: ws, sse, stream or poll", "ws", []string{"ws", "sse", "stream", "poll"}),
 			&cli.StringFlag{Name: "addr", Usage: "connect to the client listener at `ADDR`: host:port, or an http(s) or ws(s) URL (default: the node's listener)"},
 			&cli.StringFlag{Name: "token", Usage: "authenticate with the JWT `TOKEN`", EnvVars: []string{"PUSHCTL_TOKEN"}},
-			&cli.StringSliceFlag{Name: "group", Usage: "join `GROUP`; repeat for several"},
+			&cli.StringSliceFlag{Name: "group", Usage: "join `GROUP`; repeat the flag to join several groups"},
 			&cli.IntFlag{Name: "count", Usage: "exit after `N` messages"},
 			&cli.StringFlag{Name: "last", Usage: "resume after position `POS`"},
 		},

@@ -28,12 +28,12 @@ const dataMax = 16 << 20
 
 func sendFlags() []cli.Flag {
 	return []cli.Flag{
-		app.ChoiceFlag("class", "delivery `CLASS` of the message: normal, volatile or stored", "", []string{"normal", "volatile", "stored"}),
-		&cli.DurationFlag{Name: "ttl", Usage: "drop the message if it has waited for `TIME`"},
+		app.ChoiceFlag("class", "send the message with this delivery `CLASS`: normal, volatile or stored", "", []string{"normal", "volatile", "stored"}),
+		&cli.DurationFlag{Name: "ttl", Usage: "drop the message if it is not delivered within `TIME`"},
 		&cli.DurationFlag{Name: "ack-timeout", Usage: "with --class stored: emit an \"unacked\" event if the user has not acknowledged the message within `TIME`"},
-		&cli.StringFlag{Name: "id", Usage: "message `ID`; a user receives each ID only once"},
-		&cli.StringFlag{Name: "key", Usage: "replace a queued message with the same `KEY` (with the queue policy coalesce)"},
-		&cli.StringFlag{Name: "event", Usage: "event `NAME` of the message"},
+		&cli.StringFlag{Name: "id", Usage: "use `ID` as the message ID; a user does not receive duplicates with the same ID"},
+		&cli.StringFlag{Name: "key", Usage: "replace a queued message with the same `KEY` (applies only if the queue's policy is \"coalesce\")"},
+		&cli.StringFlag{Name: "event", Usage: "use `NAME` as the message's event name"},
 		&cli.BoolFlag{Name: "retain", Usage: "with --group: keep the message as the group's last value for new subscribers"},
 		&cli.StringFlag{Name: "group", Usage: "send to every member of `GROUP`"},
 	}
@@ -44,7 +44,7 @@ func Send(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "send", Category: "messages", Usage: "send a message to users or a group",
 		UsageText: "pushctl send USER… DATA\npushctl send --group GROUP DATA",
-		Description: `DATA is JSON, @FILE, or - for standard input. Data that is not JSON is sent as a string. In a fleet, the node forwards the message to the other nodes.
+		Description: `DATA is a JSON value, "@FILE" to read a file, or "-" to read standard input. Data that is not JSON is sent as a string. In a fleet, the node forwards the message to the other nodes.
 
   pushctl send u-88121 '{"text":"hello"}'
   pushctl send u-1 u-2 @offer.json --class volatile --ttl 10s
@@ -79,7 +79,7 @@ func Broadcast(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "broadcast", Category: "messages", Usage: "send a message to all clients",
 		UsageText: "pushctl broadcast DATA [--group GROUP]\npushctl broadcast DATA --rate N/s [--group GROUP | --app NAME]",
-		Description: `DATA is JSON, @FILE, or - for standard input. With --rate, the broadcast becomes a job for the users who are connected now, and any node can continue it; see pushctl job. Jobs need a node with --inbox. For millions of users, also raise --timeout.
+		Description: `DATA is a JSON value, "@FILE" to read a file, or "-" to read standard input. With --rate, the broadcast runs as a background job that sends to the users who are currently connected. If the node that runs the job fails, another node can continue it. Use "pushctl job" to control the job. Jobs require a message store, so at least one node must run with --inbox. If you send to millions of users, also increase --timeout.
 
   pushctl broadcast '"maintenance at 22:00"'
   pushctl broadcast --group ops @notice.json

@@ -28,7 +28,7 @@ func Token(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "token", Category: "messages", Usage: "create a client token for testing",
 		UsageText: "pushctl token --sub USER [--join GROUP] [--for TIME] [--key FILE] [options]",
-		Description: `Signs a token with the node's shared secret, whose file must be readable here, and sets the aud and iss claims that the node requires. If the node has only public keys, use --key with the PEM private key (Ed25519, EC P-256 or RSA). --key also accepts another shared secret, and does not contact a node. VALUE is JSON or a string. Pass the printed token to pushctl listen --token.
+		Description: `This command signs a token with the node's shared secret, so you must be able to read the secret file on this machine. It sets the "aud" and "iss" claims that the node requires. If the node has only public keys, use --key to give the private key in PEM format (Ed25519, EC P-256 or RSA). You can also give a shared secret with --key. With --key, the command does not contact a node. The VALUE of a claim is JSON or a plain string. To use the printed token, pass it to "pushctl listen --token".
 
   pushctl token --sub alice --for 1h
   pushctl token --sub alice --claim groups='["news"]' --claim aud=push
@@ -37,10 +37,10 @@ func Token(e *app.Env) *cli.Command {
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "sub", Usage: "issue the token for `USER`"},
 			&cli.StringFlag{Name: "join", Usage: "create a subscription token, which only lets the user join `GROUP`"},
-			&cli.DurationFlag{Name: "for", Usage: "expire after `TIME` (1h; with --join 5m)", Value: time.Hour},
+			&cli.DurationFlag{Name: "for", Usage: "make the token expire after `TIME` (default: 1h, or 5m with --join)", Value: time.Hour},
 			&cli.StringSliceFlag{Name: "claim", Usage: "add the claim `NAME=VALUE`; repeatable"},
 			&cli.StringFlag{Name: "key", Usage: "sign with the private key or shared secret in `FILE`"},
-			&cli.StringFlag{Name: "kid", Usage: "the key's `ID` in the node's key set"},
+			&cli.StringFlag{Name: "kid", Usage: "use `ID` as the key ID, which selects the key in the node's key set"},
 		},
 		Action: e.On(0, 0, func(o *app.Options, c *cli.Context) error {
 			claims, err := claimsOf(c)

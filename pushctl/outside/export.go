@@ -28,13 +28,13 @@ func Export(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "export", Category: "inspect", Usage: "serve Prometheus metrics for any push server",
 		UsageText: "pushctl export --pid P|--unit NAME [--port N,…] [--listen ADDR]",
-		Description: `Samples the server's TCP sockets once a second and serves queues, rates, waits and verdicts at /metrics, without authentication. With --pid, the command fails when the process exits. With --unit it reports pushctl_server_up 0 until the unit runs again.
+		Description: `This command samples the server's TCP sockets once a second. It serves the queue sizes, rates, wait times and diagnosed causes of delay at /metrics, without authentication. With --pid, the command fails when the monitored process exits. With --unit, it keeps running, and the metric "pushctl_server_up" is 0 while the unit is down.
 
   pushctl export --pid 4711
   pushctl export --unit nginx --port 443 --listen :7420`,
 		Flags: app.Flags(Flags(), MaxCPUFlag(),
 			&cli.StringFlag{Name: "listen", Value: exportListen, EnvVars: []string{"PUSHCTL_EXPORT_LISTEN"},
-				Usage: "serve /metrics at `ADDR` (PUSHCTL_EXPORT_LISTEN; " + exportListen + ")"}),
+				Usage: "serve /metrics at `ADDR` (PUSHCTL_EXPORT_LISTEN; default: " + exportListen + ")"}),
 		Action: e.Here(0, 0, func(o *app.Options, c *cli.Context) error {
 			sel, err := selector(c)
 			if err != nil {

@@ -16,9 +16,9 @@ import (
 
 func recAtCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "at", Usage: "show the metrics of one second, or compare two seconds",
+		Name: "at", Usage: "show the metrics at one moment, or compare two moments",
 		UsageText: "pushctl rec at TIME [--diff TIME] [--fields NAME,…] [--file DIR]",
-		Description: `TIME has a form such as ` + app.WhenForms + `. A time of day without a date means its most recent occurrence. -o wide shows all fields. Several nodes are shown side by side.
+		Description: `TIME can be written in forms such as ` + app.WhenForms + `. A time of day without a date means its most recent occurrence. Use "-o wide" to show all fields. If you query several nodes, their values are shown side by side.
 
   pushctl rec at 14:03:07
   pushctl rec at 14:03:07 --diff 14:02:00    what changed, and when it began
@@ -26,7 +26,7 @@ func recAtCommand(e *app.Env) *cli.Command {
   pushctl rec at yesterday 14:03 -o json | jq '.values["queued"]'`,
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "diff", Usage: "compare with `TIME`"},
-			&cli.StringFlag{Name: "fields", Usage: "show only the fields `NAME,…`, or all (see pushctl rec fields)"},
+			&cli.StringFlag{Name: "fields", Usage: "show only the given fields (`NAME,…`), or \"all\" for every field; \"pushctl rec fields\" lists the names"},
 			fileFlag(),
 		},
 		Action: onMemories(e, 1, -1, recAt),

@@ -20,13 +20,13 @@ func recExportCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "export", Usage: "export recorded metrics for other tools",
 		UsageText: "pushctl rec export --openmetrics|--csv|--json [-f FILE] [--from TIME] …",
-		Description: `OpenMetrics output has the raw counters with timestamps, for promtool tsdb create-blocks-from openmetrics. CSV and JSON have rates per second.
+		Description: `The OpenMetrics output contains the raw counters with timestamps. You can import it into Prometheus with "promtool tsdb create-blocks-from openmetrics". The CSV and JSON outputs contain rates per second instead.
 
   pushctl rec export --openmetrics --from 14:00 --to 14:10 -f incident.txt
   pushctl rec export --csv --from -1h --fields queued,drops | sqlite3 …`,
 		Flags: append([]cli.Flag{
 			&cli.BoolFlag{Name: "openmetrics", Usage: "write OpenMetrics text"},
-			&cli.BoolFlag{Name: "csv", Usage: "write CSV, a row for each record"},
+			&cli.BoolFlag{Name: "csv", Usage: "write CSV, with one row per record"},
 			&cli.StringFlag{Name: "out", Aliases: []string{"f"}, Usage: "write to `FILE` instead of standard output"},
 		}, spanFlags("-1h")...),
 		Action: onMemories(e, 0, 0, recExport),

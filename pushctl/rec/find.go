@@ -19,7 +19,7 @@ func recFindCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "find", Usage: "find the times when a condition was true",
 		UsageText: "pushctl rec find EXPR [--from TIME] [--to TIME] [-n N] [--file DIR]",
-		Description: `EXPR has the syntax of a knob guard or of top --where. It compares fields with quantities (5/s, 250ms, 5%, 64KiB, 1e5), and combines comparisons with and, or and not, or with &&, || and !. Counters are compared as rates per second. A comparison with a missing value is false.
+		Description: `EXPR is a condition with the same syntax as in "pushctl top --where". It compares fields with quantities such as 5/s, 250ms, 5%, 64KiB or 1e5. You can combine comparisons with the operators "and", "or" and "not" (also written as "&&", "||" and "!"). Counters are compared as rates per second. A comparison with a missing value is false.
 
   pushctl rec find 'queued > 1e5'
   pushctl rec find 'go.sched_p99 > 20ms && cpu.steal > 10%' --from -7d

@@ -22,9 +22,9 @@ import (
 
 func recFieldsCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "fields", Usage: "list the recorded fields",
+		Name: "fields", Usage: "list the recorded metrics (fields)",
 		UsageText: "pushctl rec fields [WORD] [--file DIR]",
-		Description: `With WORD, lists only the fields whose name or description contains it.
+		Description: `If you give WORD, the command lists only the fields whose name or description contains that word.
 
   pushctl rec fields retransmit
   pushctl rec fields -o wide`,
@@ -74,7 +74,7 @@ func recBundlesCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "bundles", Usage: "list the profiles captured during slow periods",
 		UsageText: "pushctl rec bundles",
-		Description: `When a trigger fires (recorder.trigger_wait, recorder.trigger_sched), the node saves a bundle: the surrounding records at 100 ms resolution, profiles, the slowest connections and its metrics. The newest bundle is first.
+		Description: `When a node detects a slowdown, it saves a diagnostic bundle. The settings "recorder.trigger_wait" and "recorder.trigger_sched" define what counts as a slowdown. A bundle contains profiles, the node's metrics, a list of the slowest connections, and records at 100 ms resolution from around that time. The newest bundle is listed first.
 
   pushctl rec bundles
   pushctl rec bundle 20261128T140307`,
@@ -102,7 +102,7 @@ func recBundleCommand(e *app.Env) *cli.Command {
 		Description: `  pushctl rec bundle 20261128T140307
   pushctl rec bundle 20261128T140307 -o /tmp
   pushctl rec show --every 100ms --file 20261128T140307/rec --from 14:03`,
-		Flags:        []cli.Flag{&cli.StringFlag{Name: "dir", Aliases: []string{"o"}, Usage: "unpack into the directory ID under `DIR`", Value: "."}},
+		Flags:        []cli.Flag{&cli.StringFlag{Name: "dir", Aliases: []string{"o"}, Usage: "unpack into a subdirectory of `DIR` that is named after the bundle's ID", Value: "."}},
 		BashComplete: app.FirstWord(bundlesInReach),
 		Action:       e.On(1, 1, fetchBundle),
 	}

@@ -20,12 +20,12 @@ func recPlotCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "plot", Usage: "plot a time range as an image or an HTML page",
 		UsageText: "pushctl rec plot [-f FILE.png|FILE.html] [--from TIME] [--fields NAME,…]",
-		Description: `Draws one chart per field with one line per node, and marks knob changes and triggers.
+		Description: `This command draws one chart per field, with one line per node. The charts mark the moments when a runtime setting (knob) changed or a node detected a slowdown.
 
   pushctl rec plot --from -1h -f hour.png
   pushctl rec plot --from 14:00 --to 14:10 --fields queued,oldest -f page.html`,
 		Flags: append([]cli.Flag{
-			&cli.StringFlag{Name: "out", Aliases: []string{"f"}, Usage: "write to `FILE`; .png or .html", Value: "rec.png"},
+			&cli.StringFlag{Name: "out", Aliases: []string{"f"}, Usage: "write to `FILE`, whose name must end in .png or .html", Value: "rec.png"},
 		}, spanFlags("-10m")...),
 		Action: onMemories(e, 0, 0, recPlot),
 	}

@@ -13,7 +13,7 @@ func Rec(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "rec", Category: "inspect", Usage: "read a node's recorded metrics history",
 		UsageText: "pushctl rec at|show|find|export|plot|…",
-		Description: `Every second, each node records its metrics on the kernel, the Go runtime, connections, queues and knobs. It keeps one day at 1 s resolution and two weeks at 10 s resolution. Around a slow period, it also records every 100 ms. Use --file to read the records from the disk of a node that is down.
+		Description: `Every second, each node records metrics about the kernel, the Go runtime, connections and queues, along with its runtime settings (knobs). It keeps one day of records at 1 s resolution and two weeks at 10 s resolution. Just before and during a slowdown, it also takes a record every 100 ms. Such a series of records is called a burst. Use --file to read the records from the disk of a node that is down.
 
   pushctl rec at 14:03:07 --diff 14:02:00
   pushctl rec show --from -10m --fields queued,cpu.softirq

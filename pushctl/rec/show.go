@@ -15,9 +15,9 @@ import (
 
 func recShowCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "show", Usage: "show a time range, one line per field",
+		Name: "show", Usage: "show the metrics for a time range, one line per metric",
 		UsageText: "pushctl rec show [--from TIME] [--to TIME] [--fields NAME,…] [--every SPAN]",
-		Description: `Each field is shown as a sparkline with its minimum, mean, maximum and last value. A blank means missing data, and ▲ marks a knob change, a trigger or a start. -o csv and ndjson write every record.
+		Description: `Each field is shown as a sparkline with its minimum, mean, maximum and last value. A blank space in the line means that data is missing. The symbol ▲ marks a moment when the node started, a runtime setting (knob) changed, or the node detected a slowdown. Use "-o csv" or "-o ndjson" to print every record.
 
   pushctl rec show                                       the last 10 minutes
   pushctl rec show --from 14:00 --to 14:10 --fields queued,drops,cpu.softirq

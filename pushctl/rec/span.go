@@ -35,10 +35,10 @@ func recShort() []string {
 // spanFlags say which records.
 func spanFlags(from string) []cli.Flag {
 	return []cli.Flag{
-		&cli.StringFlag{Name: "from", Usage: "begin at `TIME`: " + app.WhenForms, Value: from},
+		&cli.StringFlag{Name: "from", Usage: "begin at `TIME`, such as " + app.WhenForms, Value: from},
 		&cli.StringFlag{Name: "to", Usage: "end at `TIME`", Value: "now"},
-		&cli.StringFlag{Name: "fields", Usage: "show only the fields `NAME,…`, or all (see pushctl rec fields)"},
-		app.ChoiceFlag("every", "resolution `SPAN`: 100ms (bursts only), 1s or 10s (default: the finest that covers the range)", "", []string{"100ms", "1s", "10s", "burst"}),
+		&cli.StringFlag{Name: "fields", Usage: "show only the given fields (`NAME,…`), or \"all\" for every field; \"pushctl rec fields\" lists the names"},
+		app.ChoiceFlag("every", "use the resolution `SPAN`, which is 1s, 10s, or 100ms (recorded only around slowdowns); the default is the finest resolution that covers the range", "", []string{"100ms", "1s", "10s", "burst"}),
 		fileFlag(),
 	}
 }

@@ -40,7 +40,7 @@ type host struct {
 func hostFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Name: "name", Usage: "use `NAME` for this machine (default: its host name)"},
-		&cli.StringFlag{Name: "address", Usage: "other machines reach this host at `HOST`, an IP address or a DNS name (default: detected)"},
+		&cli.StringFlag{Name: "address", Usage: "use `HOST`, an IP address or DNS name, as the address at which other machines reach this host (default: detected automatically)"},
 		&cli.StringFlag{Name: "root", Usage: "keep all files under `DIR`, and print the start commands instead of using systemd"},
 	}
 }

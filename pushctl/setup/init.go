@@ -31,7 +31,7 @@ func Init(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "init", Category: "fleet", Usage: "create a fleet, with this machine as its first host",
 		UsageText: "pushctl init [--fleet NAME] [--name NAME] [--address HOST] [--root DIR]",
-		Description: `Creates the fleet's CA, configures and starts a keeper and a node, and saves an admin context for the current user. It then prints join tokens for two more hosts and for an operator's machine. Each token can be used once, and expires after an hour.
+		Description: `This command creates the fleet's certificate authority (CA). It configures and starts a keeper (a control plane server) and a node. It also saves the fleet's address and admin credentials as a pushctl context for the current user. It then prints join tokens for two more hosts and for an operator's machine. Each token can be used once, and expires after an hour.
 
 Without --auth-jwt-keys, it also creates a key for signing client tokens. The hosts get only the public key.
 
@@ -40,10 +40,10 @@ Without --auth-jwt-keys, it also creates a key for signing client tokens. The ho
   pushctl init --auth-jwt-keys keys.json --auth-jwt-audience push
   pushctl init --ca-cert ca.pem --ca-key ca.key`,
 		Flags: slices.Concat(hostFlags(), app.CAFlags(), []cli.Flag{
-			&cli.StringFlag{Name: "fleet", Value: "fleet", Usage: "use `NAME` for the fleet and its contexts (fleet)"},
+			&cli.StringFlag{Name: "fleet", Value: "fleet", Usage: "use `NAME` for the fleet and its contexts (default: fleet)"},
 			&cli.StringFlag{Name: "auth-jwt-keys", Usage: "verify client tokens with the public keys in `FILE`, or at an https:// URL"},
-			&cli.StringFlag{Name: "auth-jwt-audience", Usage: "require the aud claim `NAME` in client tokens"},
-			&cli.StringFlag{Name: "auth-jwt-issuer", Usage: "require the iss claim `NAME` in client tokens"},
+			&cli.StringFlag{Name: "auth-jwt-audience", Usage: "require the \"aud\" claim of client tokens to be `NAME`"},
+			&cli.StringFlag{Name: "auth-jwt-issuer", Usage: "require the \"iss\" claim of client tokens to be `NAME`"},
 		}),
 		Action: e.Here(0, 0, initFleet),
 	}

@@ -18,13 +18,13 @@ func Invite(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "invite", Category: "fleet", Usage: "print a join token for a host or an operator",
 		UsageText: "pushctl invite [--operator ROLE] [--for TIME]",
-		Description: `Prints a token for pushctl join. The token can be used once. Anyone who has a host token can add a machine that sees all traffic, so treat it like a password.
+		Description: `This command prints a token that you pass to "pushctl join". The token can be used once. Anyone who has a host token can add a machine that sees all traffic, so treat it like a password.
 
   pushctl invite
   pushctl invite --operator read --for 10m`,
 		Flags: []cli.Flag{
-			app.ChoiceFlag("operator", "invite an operator with `ROLE` read, operate or admin, instead of a host", "", roles),
-			&cli.GenericFlag{Name: "for", Usage: "expire after `TIME`, at most 7d (1h)", Value: life},
+			app.ChoiceFlag("operator", "invite an operator instead of a host; `ROLE` is \"read\", \"operate\" or \"admin\"", "", roles),
+			&cli.GenericFlag{Name: "for", Usage: "make the token expire after `TIME`, which can be at most 7d (default: 1h)", Value: life},
 		},
 		Action: e.OnFleet(0, 0, keeperapi.RoleAdmin, func(f *app.Fleet, c *cli.Context) error {
 			if life.D > keeperapi.InvitationMax {

@@ -26,9 +26,9 @@ func Join(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "join", Category: "fleet", Usage: "join a fleet as a host or as an operator",
 		UsageText: "pushctl join TOKEN [--name NAME] [--address HOST] [--root DIR]",
-		Description: `With a host token, the command generates this host's private keys, gets its certificates, and configures and starts a node. While the fleet has fewer than three keepers, the host also runs a keeper and a store replica. With an operator token, it only saves a context for the current user.
+		Description: `With a host token, the command generates this host's private keys, gets its certificates, and configures and starts a node. While the fleet has fewer than three keepers, the host also runs a keeper and a store replica. With an operator token, the command only saves the fleet's address and credentials as a pushctl context for the current user.
 
-The token names the keepers and pins their CA. If TOKEN is -, the token is read from standard input, which keeps it out of the process list. If a host's join is interrupted, repeat it with the same token.
+The token contains the addresses of the keepers and identifies their CA. If TOKEN is "-", the token is read from standard input, which keeps it out of the process list. If the command is interrupted on a host, run it again with the same token.
 
   pushctl join pf1.host.…
   pushctl join - --name gw-4 --address gw-4.example`,

@@ -29,9 +29,11 @@ type placed struct {
 
 func placeCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "place", Usage: "move a name prefix to a shard, or pin it to a region",
+		Name: "place", Usage: "move users and groups to a shard or region, by name prefix",
 		UsageText: "pushctl shards place PREFIX [--shard NAME] [--region NAME]",
-		Description: `Copies the stored messages, acknowledgements and follows (durable subscriptions) of the users and groups with the prefix. New stored messages to these users and groups are delayed during the move. Their clients get a gap frame, and then continue with their unacknowledged messages. With --region, the nodes of that region also route the messages for these names. The prefix of an application is its name and a colon. A finished move cannot be undone; an interrupted move can be repeated. Requires the admin role.
+		Description: `This command moves all users and groups whose names start with PREFIX. It copies their stored messages, acknowledgements and durable group subscriptions to the shard. During the move, new messages that need to be stored for them are delayed. Each affected client receives a "gap" frame, which warns it that it may have missed messages. The node then sends the client all messages that it has not yet acknowledged.
+
+With --region, the nodes of that region also route the messages for these users and groups. To move a whole application, use its name followed by a colon as the prefix. A finished move cannot be undone. If a move is interrupted, you can run the command again. This command requires the admin role.
 
   pushctl shards place shop: --shard eu-1
   pushctl shards place eu: --region eu`,
@@ -146,8 +148,8 @@ func finish(ctx context.Context, f *app.Fleet, node *pushdapi.Client, change kee
 
 func cancelCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "cancel", Usage: "cancel an unfinished move of a prefix", UsageText: "pushctl shards cancel",
-		Description: "The prefix stays in the main shard, which accepts its messages again. Requires the admin role.\n\n  pushctl shards cancel",
+		Name: "cancel", Usage: `cancel an unfinished "shards place" operation`, UsageText: "pushctl shards cancel",
+		Description: "The users and groups that were being moved stay in the main shard, and that shard accepts messages for them again. This command requires the admin role.\n\n  pushctl shards cancel",
 		Action: e.OnFleet(0, 0, keeperapi.RoleAdmin, func(f *app.Fleet, c *cli.Context) error {
 			s, err := f.Placement(c.Context)
 			if err == nil && s.Moving() != nil {

@@ -21,9 +21,9 @@ import (
 // Shards shows and changes the placement.
 func Shards(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "shards", Category: "fleet", Usage: "add store shards, and assign name prefixes to shards and regions",
+		Name: "shards", Category: "fleet", Usage: "manage the shards of the message store",
 		UsageText: "pushctl shards\npushctl shards COMMAND",
-		Description: `Lists the shards of the message store with their nodes, and the name prefixes assigned to each shard. All other names are in the shard main. pushctl store shows the replicas of each shard.
+		Description: `This command lists the shards of the message store and their nodes. Users and groups are assigned to shards by the prefix of their name, and the list shows these prefixes too. Names that match no prefix belong to the shard called "main". To see the replicas of each shard, run "pushctl store".
 
   pushctl shards
   pushctl shards -o json | jq .rules`,
@@ -90,7 +90,7 @@ func nodesOf(s *keeperapi.PlacementStatus, shard string) (nodes, regions []strin
 func addCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "add", Usage: "add a shard to the message store", UsageText: "pushctl shards add NAME",
-		Description: `First start three nodes with --shard NAME --inbox 3, or one with --shard NAME --inbox 1. The shard stays empty until a prefix is placed in it, and cannot be removed. Requires the admin role.
+		Description: `Before you run this command, start three nodes with "--shard NAME --inbox 3", or one node with "--shard NAME --inbox 1". The shard stays empty until you assign a name prefix to it with "pushctl shards place". A shard cannot be removed. This command requires the admin role.
 
   pushctl shards add eu-1`,
 		Action: withNodes(e, func(f *app.Fleet, c *cli.Context) error {

@@ -17,9 +17,9 @@ import (
 func Status(e *app.Env) *cli.Command {
 	every := &app.Seconds{}
 	return &cli.Command{
-		Name: "status", Category: "inspect", Usage: "show what is wrong with the fleet, and what to run next",
+		Name: "status", Category: "inspect", Usage: "show the fleet's problems and suggest commands to run",
 		UsageText: "pushctl status [-w [SECONDS]]",
-		Description: `Queries the keepers and all registered nodes, or only the nodes given with --node. Problems come first, each with its start time, its effect and a command to run next. If the keepers are unreachable, pushctl uses the last cached node list.
+		Description: `This command queries the keepers (the control plane) and all registered nodes. With --node, it queries only the given nodes. Problems are listed first, each with its start time, its effect and a command to run next. If the keepers are unreachable, pushctl uses the last cached node list.
 
 The exit code is 0 for a healthy fleet, 1 if there is a problem, and 3 if no problem was found but part of the fleet could not be checked.
 

@@ -15,7 +15,7 @@ func Store(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "store", Category: "inspect", Usage: "show, back up or restore the message store",
 		UsageText: "pushctl store [-w [SECONDS]]\npushctl store COMMAND",
-		Description: `BEHIND is the replica's lag, in entries of the replicated log. WRITE P99 is the p99 latency of the node's own writes in the last 10 to 20 s. FSYNC is the duration of the node's latest test write. The exit code is 1 if the store has a problem, and 3 if its replicas cannot be checked.
+		Description: `The BEHIND column shows how many log entries a replica lags behind. The WRITE P99 column shows the 99th percentile latency of the node's own writes in the last 10 to 20 s. The FSYNC column shows how long the node's latest test write to disk took. The exit code is 1 if the store has a problem, and 3 if its replicas cannot be checked.
 
   pushctl store
   pushctl store -o json | jq .in_sync`,

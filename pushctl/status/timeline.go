@@ -20,13 +20,13 @@ const aroundSpan = 5 * time.Minute
 // Timeline lists the changes in a fleet in time order.
 func Timeline(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "timeline", Category: "inspect", Usage: "list what changed in the fleet, when, and who caused it",
+		Name: "timeline", Category: "inspect", Usage: "list changes in the fleet, with their time and author",
 		UsageText: "pushctl timeline [--since TIME] [--until TIME | --around TIME] [--kind KIND,…]",
-		Description: `Merges the histories of all nodes and keepers with the audit log: starts, stops, upgrades, drains, knob and token changes, elections, link outages, partition moves and new certificates. Times are converted to this machine's clock.
+		Description: `This command merges the event histories of all nodes and keepers with the audit log. The events include starts, stops, upgrades and drains of nodes, and changes to runtime settings (knobs), tokens and certificates. They also include leader elections, outages of links between nodes, and partition moves. Times are converted to this machine's clock.
 
-TIME is a duration such as 2h, or ` + app.WhenForms + `. KIND is ` + app.List(timeline.Kinds(), "or") + `.
+TIME is either a duration, such as 2h, or a point in time, such as ` + app.WhenForms + `. KIND is one of the following: ` + app.List(timeline.Kinds(), "or") + `.
 
-The exit code is 3 if some histories could not be read, and 1 if none could.
+The exit code is 3 if some histories could not be read, and 1 if no history could be read.
 
   pushctl timeline
   pushctl timeline --around 14:03
@@ -36,10 +36,10 @@ The exit code is 3 if some histories could not be read, and 1 if none could.
 			&cli.StringFlag{Name: "since", Usage: "begin at `TIME`", Value: "24h"},
 			&cli.StringFlag{Name: "until", Usage: "end at `TIME`", Value: "now"},
 			&cli.StringFlag{Name: "around", Usage: "show the 5 minutes before and after `TIME`"},
-			&cli.StringFlag{Name: "kind", Usage: "show only events of `KIND,…`"},
+			&cli.StringFlag{Name: "kind", Usage: "show only events of the given kinds (`KIND,…`)"},
 			&cli.StringFlag{Name: "about", Usage: "show only events that the node or keeper `NAME` reports, or that mention it"},
 			&cli.StringFlag{Name: "by", Usage: "show only events caused by the token or user `NAME`"},
-			&cli.IntFlag{Name: "n", Usage: "show the latest `N` events; 0 for all", Value: 100},
+			&cli.IntFlag{Name: "n", Usage: "show the latest `N` events; 0 shows all events", Value: 100},
 		},
 		Action: e.On(0, 0, showTimeline),
 	}

@@ -72,12 +72,12 @@ const progressRecords = 5000
 
 func backupCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "backup", Usage: "back up messages, acknowledgements, follows and jobs", UsageText: "pushctl store backup FILE|- [--shard NAME]",
-		Description: `The store stays online during the backup. The backup contains everything that was stored before the command began, and FILE is replaced only after its checksum has been verified. The file holds the messages unencrypted, and gets mode 0600. Requires the admin role.
+		Name: "backup", Usage: "back up the message store to a file", UsageText: "pushctl store backup FILE|- [--shard NAME]",
+		Description: `The store stays online during the backup. The backup contains the messages, acknowledgements, durable group subscriptions and broadcast jobs that were stored before the command began. An existing FILE is replaced only after the checksum of the new backup has been verified. The messages in the file are not encrypted, so the file is created with mode 0600. This command requires the admin role.
 
   pushctl store backup store.backup
   pushctl store backup - | zstd > store.backup.zst`,
-		Flags: []cli.Flag{&cli.StringFlag{Name: "shard", Usage: "back up only the shard `NAME` (all)"}},
+		Flags: []cli.Flag{&cli.StringFlag{Name: "shard", Usage: "back up only the shard `NAME` (default: all)"}},
 		Action: e.On(1, 1, func(o *app.Options, c *cli.Context) error {
 			node, err := oneNode(c.Context, o)
 			if err != nil {

@@ -17,7 +17,7 @@ import (
 func Erase(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "erase", Category: "change", Usage: "erase a user's data from all nodes and their disks", UsageText: "pushctl erase USER",
-		Description: `Closes the user's connections, and removes their stored messages, acknowledgements, follows (durable subscriptions), entries in broadcast jobs, replay buffers and history. Each replica overwrites the deleted bytes. This cannot be undone. Backups and recordings keep their copies. The exit code is 3 if a node has not finished; the command is safe to repeat. Requires the admin role.
+		Description: `This command closes the user's connections. It deletes the user's stored messages, acknowledgements and durable group subscriptions. It also removes the user from broadcast jobs, replay buffers and the message history. Each replica of the store overwrites the deleted data on disk. This cannot be undone. Existing backups and recordings are not changed, so they may still contain the user's data. The exit code is 3 if a node has not finished erasing. It is safe to run the command again. This command requires the admin role.
 
   pushctl erase u-88121
   pushctl erase u-88121 -o json | jq .complete`,

@@ -18,11 +18,13 @@ import (
 func restoreCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "restore", Usage: "restore the message store from a backup", UsageText: "pushctl store restore FILE|- [--shard NAME] [--dry-run]",
-		Description: `The whole file is verified before anything changes. The store then accepts no messages until the restore has finished; clients stay connected. Unacknowledged messages, follows and jobs that are not in the backup are kept. Each client gets a gap frame, the messages that its user had not acknowledged, and then every new message. Requires the admin role.
+		Description: `The whole file is verified before anything changes. The store then accepts no messages until the restore has finished, but clients stay connected. The restore keeps any unacknowledged messages, durable group subscriptions and broadcast jobs that are missing from the backup.
+
+Afterwards, each client receives a "gap" frame, which warns it that it may have missed messages. The client then receives its user's unacknowledged messages, followed by all new messages. This command requires the admin role.
 
   pushctl store restore store.backup --dry-run
   pushctl store restore store.backup`,
-		Flags: []cli.Flag{&cli.BoolFlag{Name: "dry-run", Usage: "only verify the file and show its contents; needs no node"},
+		Flags: []cli.Flag{&cli.BoolFlag{Name: "dry-run", Usage: "only verify the file and show its contents, without contacting a node"},
 			&cli.StringFlag{Name: "shard", Usage: "restore only the shard `NAME` (default: all shards in the backup)"}},
 		Action: e.On(1, 1, func(o *app.Options, c *cli.Context) error {
 			f, from := backupFile{File: c.Args().First()}, o.In
@@ -92,8 +94,8 @@ func restore(o *app.Options, c *cli.Context, f *backupFile, from io.Reader) erro
 
 func resumeCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "resume", Usage: "resume a paused store", UsageText: "pushctl store resume",
-		Description: `Cancels pushctl store shrink, or abandons a restore that did not finish. After such a restore, the store continues with the unacknowledged messages that it has, and clients get a gap frame. Requires the admin role.
+		Name: "resume", Usage: "let a paused message store accept messages again", UsageText: "pushctl store resume",
+		Description: `Use this command to cancel "pushctl store shrink", or to abandon a restore that did not finish. After an abandoned restore, the store keeps the unacknowledged messages that it holds at that point. Clients receive a "gap" frame, which warns them that they may have missed messages. This command requires the admin role.
 
   pushctl store resume`,
 		Action: e.On(0, 0, func(o *app.Options, c *cli.Context) error {

@@ -19,7 +19,9 @@ type shrinking struct {
 func shrinkCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "shrink", Usage: "reduce the store from three replicas to one", UsageText: "pushctl store shrink NODE",
-		Description: `Pauses the store, waits until the replica of NODE is complete, and prints which nodes to restart. Once NODE runs with --inbox 1, the store resumes with all messages, and their positions do not change. Until then, pushctl store resume cancels the operation. pushctl inbox migrate returns to three replicas. Requires the admin role.
+		Description: `This command pauses the store and waits until the replica on NODE has all messages. It then prints which nodes you need to restart. Once NODE runs with "--inbox 1", the store resumes with all of its messages. Clients can still resume from their saved positions.
+
+Until you restart NODE, you can cancel the operation with "pushctl store resume". To return to three replicas later, use "pushctl inbox migrate". This command requires the admin role.
 
   pushctl store shrink gw-1`,
 		Action: e.On(1, 1, func(o *app.Options, c *cli.Context) error {

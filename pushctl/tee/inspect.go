@@ -15,9 +15,9 @@ func teeInspectCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "inspect", Usage: "check a recording and summarize its contents",
 		UsageText: "pushctl tee inspect PATH",
-		Description: `Reads the whole recording, verifies its checksums, and reports damaged or truncated parts.
+		Description: `This command reads the whole recording, verifies its checksums, and reports damaged or truncated parts.
 
-The exit status is 0 if the recording is complete, 1 if a part is damaged or missing, and 3 if it is truncated because the recorder was killed or is still running. The readable part is shown and can be replayed.
+The exit status is 0 if the recording is complete, and 1 if a part is damaged or missing. It is 3 if the recording is truncated because the recorder was killed or is still running. The readable part is shown and can be replayed.
 
   pushctl tee inspect evening
   pushctl tee inspect busy.tee -o json`,

@@ -24,13 +24,13 @@ func teeRecordCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "record", Usage: "record live traffic in files, to replay it later",
 		UsageText: "pushctl tee record --from ADDR --to-file PATH [--sample SHARE] [--for TIME]",
-		Description: `A path that ends in .tee becomes one file; any other path becomes a directory of 64 MiB files. The data is compressed and each block has a checksum, so a truncated recording is readable up to the cut. Recording stops at --max-bytes, or before the disk is full. Data is redacted before it leaves the node.
+		Description: `If PATH ends in ".tee", the recording is written to a single file. Otherwise, PATH is created as a directory of 64 MiB files. The data is compressed in blocks, each with a checksum. A truncated recording can be read up to the point where it was cut off. Recording stops when it reaches the size given with --max-bytes, or shortly before the disk is full. Data is redacted before it leaves the node.
 
   pushctl tee record --from gw-1 --sample 5% --to-file evening --for 1h
   pushctl tee record --from gw-1 --sample 100% --redact names --to-file busy.tee`,
 		Flags: app.Flags(mirrorFlags(),
 			&cli.StringFlag{Name: "to-file", Usage: "write to `PATH`, which must not exist yet"},
-			&cli.StringFlag{Name: "max-bytes", Usage: "stop after writing `SIZE`", Value: "10GiB"},
+			&cli.StringFlag{Name: "max-bytes", Usage: "stop when the recording reaches `SIZE`", Value: "10GiB"},
 			forFlag(), allowFlag("cpu, p99 or drops")),
 		Action: onTee(e, 0, teeRecord),
 	}

@@ -19,18 +19,18 @@ import (
 
 func teeReplayCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "replay", Usage: "replay a recording against a shadow node",
+		Name: "replay", Usage: "replay recorded traffic against a shadow (test) node",
 		UsageText: "pushctl tee replay PATH --to ADDR [--speed 2x]",
-		Description: `Replays at the recorded speed, or faster or slower. With --speed 2x, everything happens in half the time, and slow clients read twice as fast. Message IDs get a suffix, so that the messages of a second replay are not dropped as duplicates.
+		Description: `By default, the traffic is replayed at its original speed. With "--speed 2x", everything happens in half the time, and slow clients read twice as fast. Message IDs get a suffix, so that the messages of a second replay are not dropped as duplicates.
 
-Damaged parts are skipped without a pause. The exit status is 0 if a complete recording was replayed, 1 if it is damaged or the replay had to stop, and 3 if it is truncated because the recorder was killed or is still running.
+Damaged parts are skipped without a pause. The exit status is 0 if a complete recording was replayed, and 1 if the recording is damaged or the replay had to stop. It is 3 if the recording is truncated because the recorder was killed or is still running.
 
   pushctl tee replay evening --to gw-shadow
   pushctl tee replay busy.tee --to gw-shadow --speed 2x --amplify 3`,
 		Flags: app.Flags(shadowFlags(),
 			&cli.StringFlag{Name: "speed", Usage: "replay `N` times as fast, from 0.1x to 100x", Value: "1x"},
 			&cli.GenericFlag{Name: "skip", Usage: "skip the first `TIME` of the recording", Value: new(app.Span)},
-			&cli.StringSliceFlag{Name: "allow", Usage: "ignore the stop condition `NAME`: driver (this machine is too slow)"}),
+			&cli.StringSliceFlag{Name: "allow", Usage: "ignore the stop condition `NAME`; the only condition is \"driver\" (this machine is too slow)"}),
 		Action: onTee(e, 1, teeReplay),
 	}
 }

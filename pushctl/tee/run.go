@@ -26,13 +26,15 @@ const teeFor = 10 * time.Minute
 
 func teeRunCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "run", Usage: "run an A/B experiment on a shadow node",
+		Name: "run", Usage: "run an A/B experiment on a shadow (test) node",
 		UsageText: "pushctl tee run --from ADDR --to ADDR --set KNOB=VALUE [--for TIME]\npushctl tee run --from ADDR --to ADDR --sweep KNOB=VALUE,VALUE\npushctl tee run --from ADDR --to NEW --control OLD",
-		Description: `The shadow first runs unchanged (A/A), which measures the noise on these machines. Then the new settings (B) and the original settings (A) alternate in random order. Knobs are set only on the shadow, and are restored at the end or after Ctrl-C. If pushctl is killed, pushctl tee stop or the next experiment restores them.
+		Description: `A shadow node is a test node that receives a copy of live traffic. The shadow node first runs with unchanged settings (the A/A phase) to measure the normal variation on these machines. Then the new settings (B) and the original settings (A) alternate in random order. Settings are changed only on the shadow node, and are restored at the end or after Ctrl-C. If pushctl is killed, the settings are restored when you run "pushctl tee stop" or start the next experiment.
 
-With --control, a second, unchanged shadow gets the same traffic at the same time. Use this to compare two builds on machines of the same kind.
+With --control, a second shadow node with unchanged settings gets the same traffic at the same time. Use this to compare two builds on machines of the same kind.
 
-The experiment stops early if production is clearly and persistently worse than before: more CPU per message (by 3 %, and by 3 % of a core in total), higher p99 latency (by 5 %) or more drops (by 0.1 %). It also stops if a node dies, if this machine cannot keep up, or if --stop-if is true. --stop-if accepts the metrics of guards, the same metrics of the shadow with the prefix shadow., and cpu.rise, p99.rise, drops.share, tap.cpu and tap.torn.
+The experiment stops early if the production node performs clearly and persistently worse than before. That is the case if its p99 latency rises by 5 %, or its dropped messages rise by 0.1 %. It is also the case if its CPU time per message rises by 3 % and its total CPU use rises by 3 % of a core. The experiment also stops if a node dies, if this machine cannot keep up, or if the --stop-if condition is true.
+
+The --stop-if condition can use the metrics listed in "pushctl knob set --help". To refer to a metric of the shadow node, add the prefix "shadow." to its name. The condition can also use "cpu.rise", "p99.rise", "drops.share", "tap.cpu" and "tap.torn".
 
 The exit status is 0 if nothing got worse, 1 if something got worse or the experiment had to stop, and 3 if the result is inconclusive.
 
@@ -41,17 +43,17 @@ The exit status is 0 if nothing got worse, 1 if something got worse or the exper
   pushctl tee run --from gw-1 --to gw-new --control gw-old --amplify 3
   pushctl tee run --from gw-1 --to gw-9 --stop-if 'cpu.10s > 90%'`,
 		Flags: app.Flags(mirrorFlags(), shadowFlags(),
-			&cli.StringSliceFlag{Name: "set", Usage: "try `KNOB=VALUE` on the shadow; repeat to try several knobs together"},
-			&cli.StringFlag{Name: "sweep", Usage: "try each value of `KNOB=VALUE,VALUE,…` separately"},
-			&cli.StringFlag{Name: "control", Usage: "compare with a second shadow at `ADDR` that gets the same traffic"},
-			&cli.StringFlag{Name: "control-clients", Usage: "`ADDR` of the second shadow's client listener"},
-			&cli.GenericFlag{Name: "for", Usage: "run for `TIME` in total (10m; for a sweep, 10m per value)", Value: new(app.Span)},
-			&cli.GenericFlag{Name: "aa", Usage: "spend `TIME` on the A/A phase (a fifth of the total)", Value: new(app.Span)},
-			&cli.GenericFlag{Name: "window", Usage: "switch between A and B every `TIME` (10s)", Value: new(app.Span)},
+			&cli.StringSliceFlag{Name: "set", Usage: "try `KNOB=VALUE` on the shadow node; repeat the flag to try several settings together"},
+			&cli.StringFlag{Name: "sweep", Usage: "try several values of one setting in turn, given as `KNOB=VALUE,VALUE,…`"},
+			&cli.StringFlag{Name: "control", Usage: "compare with a second shadow node at `ADDR`, which gets the same traffic"},
+			&cli.StringFlag{Name: "control-clients", Usage: "connect clients to the second shadow node at `ADDR`"},
+			&cli.GenericFlag{Name: "for", Usage: "run for `TIME` in total (default: 10m, or 10m per value with --sweep)", Value: new(app.Span)},
+			&cli.GenericFlag{Name: "aa", Usage: "spend `TIME` on the initial phase with unchanged settings (default: a fifth of the total time)", Value: new(app.Span)},
+			&cli.GenericFlag{Name: "window", Usage: "switch between A and B every `TIME` (default: 10s)", Value: new(app.Span)},
 			&cli.StringSliceFlag{Name: "stop-if", Usage: "stop when `EXPR` is true, such as 'drops.10s > 5/s'; repeatable"},
-			allowFlag("cpu, p99, drops or driver"),
+			allowFlag("cpu, p99, drops or driver (this machine is too slow)"),
 			&cli.Uint64Flag{Name: "seed", Usage: "use `N` as the seed for the order of A and B", Value: 1},
-			&cli.StringFlag{Name: "report", Usage: "write the report to `FILE`.html and its data to FILE.json; the value none disables both files", Value: "tee-TIME.html"}),
+			&cli.StringFlag{Name: "report", Usage: "write the report to `FILE`.html and its data to FILE.json; with the value \"none\", neither file is written", Value: "tee-TIME.html"}),
 		Action: onTee(e, 0, teeRun),
 	}
 }
@@ -204,7 +206,7 @@ func teeReportCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "report", Usage: "show the report of a finished experiment",
 		UsageText: "pushctl tee report FILE.json [--report FILE.html]",
-		Description: `The JSON file next to the HTML report contains all of its data. If the file is damaged, the readable part is shown and the exit status is 1.
+		Description: `Each experiment writes a JSON file next to its HTML report, and this file contains all of the report's data. If the file is damaged, the readable part is shown and the exit status is 1.
 
   pushctl tee report tee-2026-11-21T14-03-07.json
   pushctl tee report old.json --report again.html`,

@@ -21,9 +21,9 @@ import (
 func teeStatusCommand(e *app.Env) *cli.Command {
 	every := &app.Seconds{}
 	return &cli.Command{
-		Name: "status", Usage: "show which nodes are mirrored, where to, and at what cost",
+		Name: "status", Usage: "show the source, target and overhead of each traffic mirror",
 		UsageText: "pushctl tee status [--from ADDR] [-w]",
-		Description: `Shows the tee of each node, and lists the experiments on this machine, including experiments that were killed.
+		Description: `This command shows the tee (traffic mirror) of each node. It also lists the experiments on this machine, including experiments that were killed.
 
   pushctl tee status --from gw-1 -w`,
 		Flags:  []cli.Flag{&cli.StringSliceFlag{Name: "from", Usage: "query the node at `ADDR`; repeatable"}, app.WatchFlag(every)},

@@ -18,17 +18,19 @@ import (
 
 func teeStopCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "stop", Usage: "stop a node's tee and restore the shadows' knobs",
+		Name: "stop", Usage: "stop mirroring and restore the settings of the test nodes",
 		UsageText: "pushctl tee stop [--from ADDR] [--id ID]",
-		Description: `Stops a tee, no matter who started it. An experiment whose tee is stopped restores its shadow and writes its report. The command also restores shadows that a killed experiment on this machine left changed. Without --from, the command uses the node given with --node or this machine's node; if experiments run on this machine, it stops only their tees.
+		Description: `This command stops a tee (a traffic mirror), no matter who started it. If the tee belongs to an experiment, the experiment restores the settings of its shadow (test) node and writes its report. If an experiment on this machine was killed, the command restores the settings that the experiment had changed.
 
-The exit status is 0 if none of these tees is running any more, 1 on failure, and 3 if it failed for some nodes.
+Without --from, the command uses the node given with --node, or else this machine's node. In that case, if experiments are running on this machine, it stops only their tees.
+
+The exit status is 0 if all selected tees have stopped, 1 on failure, and 3 if the command failed for only some of the nodes.
 
   pushctl tee stop --from gw-1
   pushctl tee stop --from gw-1 --id 3f9a1c02`,
 		Flags: []cli.Flag{
 			&cli.StringSliceFlag{Name: "from", Usage: "stop mirroring the node at `ADDR`; repeatable"},
-			&cli.StringFlag{Name: "id", Usage: "stop the tee only if it has this `ID` in tee status"}},
+			&cli.StringFlag{Name: "id", Usage: "stop the mirror only if it has this `ID`, as shown by \"pushctl tee status\""}},
 		Action: e.On(0, 0, teeStop),
 	}
 }

@@ -18,9 +18,9 @@ import (
 // Tee mirrors traffic to a shadow.
 func Tee(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "tee", Category: "experiment", Usage: "test changes on a shadow node with live traffic",
+		Name: "tee", Category: "experiment", Usage: "try out changes by mirroring live traffic to a test node",
 		UsageText: "pushctl tee run|start|stop|status|record|replay|inspect|report",
-		Description: `A tee mirrors a share of a node's users to a shadow, with everything that their connections send and receive. A shadow is a node without real clients, preferably started with pushd --shadow. The production node never waits for the shadow.
+		Description: `A tee is a traffic mirror. It selects a share of a production node's users and copies everything that their connections send and receive to a shadow node. A shadow node is a test node without real clients, preferably started with "pushd --shadow". The production node never waits for the shadow node.
 
   pushctl tee run --from gw-1 --to gw-shadow --sample 5% --set gc.percent=400
   pushctl tee status
@@ -36,9 +36,9 @@ func Tee(e *app.Env) *cli.Command {
 // mirrorFlags are those of commands that mirror a node.
 func mirrorFlags() []cli.Flag {
 	return []cli.Flag{
-		&cli.StringFlag{Name: "from", Usage: "mirror the node at `ADDR`: socket path or host:port"},
-		&cli.StringFlag{Name: "sample", Usage: "mirror `SHARE` of its users, 0.01% to 100%", Value: "5%"},
-		&cli.StringFlag{Name: "redact", Usage: "redact `DATA` before it leaves the node: payload, names (includes payload) or off", Value: "payload"},
+		&cli.StringFlag{Name: "from", Usage: "mirror the traffic of the node at `ADDR` (a socket path or host:port)"},
+		&cli.StringFlag{Name: "sample", Usage: "mirror this `SHARE` of the node's users, from 0.01% to 100%", Value: "5%"},
+		&cli.StringFlag{Name: "redact", Usage: "choose which `DATA` is redacted before it leaves the node: \"payload\", \"names\" (both names and payloads) or \"off\"", Value: "payload"},
 	}
 }
 
@@ -55,12 +55,12 @@ func allowFlag(words string) cli.Flag {
 // shadowFlags are those of commands that drive a shadow.
 func shadowFlags() []cli.Flag {
 	return []cli.Flag{
-		&cli.StringFlag{Name: "to", Usage: "send to the shadow at `ADDR`: socket path or host:port"},
-		&cli.StringFlag{Name: "clients", Usage: "`ADDR` of the shadow's client listener, if the shadow reports the wrong address"},
-		&cli.IntFlag{Name: "amplify", Usage: "open `N` connections for each mirrored connection, as users u, u~2, u~3, …", Value: 1},
-		&cli.StringFlag{Name: "secret-file", Usage: "sign tokens with the HS256 secret in `FILE`, if the shadow requires tokens"},
-		&cli.StringFlag{Name: "audience", Usage: "put audience `NAME` in these tokens"},
-		&cli.StringFlag{Name: "issuer", Usage: "put issuer `NAME` in these tokens"},
+		&cli.StringFlag{Name: "to", Usage: "send the traffic to the shadow (test) node at `ADDR` (a socket path or host:port)"},
+		&cli.StringFlag{Name: "clients", Usage: "connect clients to the shadow node at `ADDR`; use this if that node reports the wrong client address"},
+		&cli.IntFlag{Name: "amplify", Usage: "open `N` connections for each mirrored connection; the copies of user \"u\" are named \"u~2\", \"u~3\" and so on", Value: 1},
+		&cli.StringFlag{Name: "secret-file", Usage: "sign tokens with the HS256 secret in `FILE`, if the shadow node requires tokens"},
+		&cli.StringFlag{Name: "audience", Usage: "use `NAME` as the audience of the tokens signed with --secret-file"},
+		&cli.StringFlag{Name: "issuer", Usage: "use `NAME` as the issuer of the tokens signed with --secret-file"},
 	}
 }
 
@@ -95,12 +95,12 @@ func teeStartCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "start", Usage: "mirror traffic until Ctrl-C, without an A/B test",
 		UsageText: "pushctl tee start --from ADDR --to ADDR [--sample SHARE] [--for TIME]",
-		Description: `Use this command to inspect a shadow with pushctl top, conn, probe and the dashboards, and to change its knobs by hand.
+		Description: `This command copies live traffic to a shadow (test) node, so that you can change that node's settings by hand and watch the effect. You can inspect the node with the dashboards, or with the pushctl commands "top", "conn" and "probe".
 
   pushctl tee start --from gw-1 --to gw-shadow --sample 1%
   pushctl tee start --from gw-1 --to gw-shadow --sample 20% --amplify 3 --for 1h`,
 		Flags: app.Flags(mirrorFlags(), shadowFlags(),
-			forFlag(), allowFlag("cpu, p99, drops or driver")),
+			forFlag(), allowFlag("cpu, p99, drops or driver (this machine is too slow)")),
 		Action: onTee(e, 0, teeStart),
 	}
 }

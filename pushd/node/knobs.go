@@ -70,15 +70,15 @@ func newKnobs(connsMax int64) knobs {
 		dispatch: dispatch.NewKnobs(r),
 		jobs:     jobs.NewKnobs(r),
 		messages: r.Bytes(knob.Spec{Name: "memory.message_bytes_max", Risk: knob.High,
-			Help: "Memory limit for the messages in all queues and replay buffers of this node; beyond this limit new messages are dropped with reason memory."},
+			Help: `Memory limit for the messages in all queues and replay buffers of this node. Beyond this limit, new messages are dropped with the reason "memory".`},
 			512<<20, 1<<20, messageSpace),
 		history: r.Bytes(knob.Spec{Name: "history.bytes_max", Risk: knob.Low,
-			Help: "Memory for the history of messages that pushctl message and pushctl user --since search. The memory is allocated as the history grows; 0 turns the history off."},
+			Help: `Memory limit for the message history. The commands "pushctl message" and "pushctl user --since" search this history. The memory is allocated as the history grows. A value of 0 turns the history off.`},
 			16<<20, 0, history.BytesMax),
 		closed: r.Int(knob.Spec{Name: "stats.closed_max", Unit: "connections", Risk: knob.Low, Acts: knob.Restart,
-			Help: "Closed connections remembered per reason, for pushctl closed."}, 1024, 16, 65536),
+			Help: `Number of closed connections that the node remembers for each close reason. The command "pushctl closed" lists them.`}, 1024, 16, 65536),
 		drain: r.Duration(knob.Spec{Name: "drain.window", Risk: knob.Medium,
-			Help: "A stopping node closes its connections gradually over this time. During a drain, each client has this long to leave."}, 5*time.Second, 0, 10*time.Minute),
+			Help: "Period over which a node gradually closes its connections when it shuts down. During a drain, this is also how long each client has to disconnect after it is asked to."}, 5*time.Second, 0, 10*time.Minute),
 	}
 }
 

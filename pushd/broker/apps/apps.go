@@ -124,13 +124,13 @@ func find(all []*App, name string) *App {
 
 func declare(r *knob.Registry, name string, id uint8) *App {
 	spec := func(last, unit, help string) knob.Spec {
-		return knob.Spec{Name: "app." + name + "." + last, Unit: unit, Risk: knob.Medium, Help: help + " 0 means no separate limit."}
+		return knob.Spec{Name: "app." + name + "." + last, Unit: unit, Risk: knob.Medium, Help: help + " A value of 0 means no separate limit."}
 	}
 	return &App{Name: name, ID: id,
-		ConnsMax:   r.Int(spec("conns_max", "connections", "Maximum connections of the application on one node; more are refused with 429 and reason app_full."), 0, 0, 1<<24),
-		QueueBytes: r.Bytes(spec("queue_bytes_max", "", "Maximum bytes queued for one of the application's connections, if lower than queue.bytes_max."), 0, 0, 1<<30),
-		Publish:    Pace{Max: r.Int(spec("publish_rate_max", "messages/s", "Maximum messages per second that a node accepts for the application's users and groups, with a burst of the same size; more are refused with 429 app_rate."), 0, 0, 100_000_000)},
-		Up:         Pace{Max: r.Int(spec("up_rate_max", "messages/s", "Maximum client-to-server (up) messages per second from all of the application's clients on one node; further messages are refused with the error busy."), 0, 0, 100_000_000)},
+		ConnsMax:   r.Int(spec("conns_max", "connections", `Maximum number of connections of the application on one node. Further connections are refused with HTTP status 429 and the reason "app_full".`), 0, 0, 1<<24),
+		QueueBytes: r.Bytes(spec("queue_bytes_max", "", `Maximum number of bytes queued for one of the application's connections. This limit applies only if it is lower than "queue.bytes_max".`), 0, 0, 1<<30),
+		Publish:    Pace{Max: r.Int(spec("publish_rate_max", "messages/s", `Maximum number of messages per second that a node accepts for the application's users and groups. A burst of the same size is allowed. Further messages are refused with HTTP status 429 and the code "app_rate".`), 0, 0, 100_000_000)},
+		Up:         Pace{Max: r.Int(spec("up_rate_max", "messages/s", `Maximum number of messages per second that all of the application's clients together may send to one node. Further messages are refused with the error "busy".`), 0, 0, 100_000_000)},
 	}
 }
 

@@ -16,10 +16,10 @@ type Knobs struct {
 func NewKnobs(r *knob.Registry) Knobs {
 	return Knobs{
 		Bytes: r.Bytes(knob.Spec{Name: "events.bytes_max", Risk: knob.Medium,
-			Help: "Size of the queue of events for the back end. When the queue is full, client messages (up) are refused as busy; when it is half full, presence and acknowledgement events are dropped."},
+			Help: `Size of the queue of events for the back end. When the queue is full, messages from clients are refused with the error "busy". When it is half full, presence and acknowledgement events are dropped.`},
 			16<<20, 64<<10, 1<<30),
 		Retry: r.Duration(knob.Spec{Name: "events.retry_max", Risk: knob.Low,
-			Help: "How long events that the back end refuses are retried before they are dropped. Events keep waiting while the back end is unreachable or responds with 429, 502, 503 or 504."},
+			Help: "How long the node retries an event that the back end has refused. After this time, the event is dropped. Events are not dropped while the back end is unreachable or responds with 429, 502, 503 or 504."},
 			15*time.Minute, time.Second, 7*24*time.Hour),
 	}
 }

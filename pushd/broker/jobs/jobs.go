@@ -36,9 +36,9 @@ type Knobs struct{ Max, UsersMax *knob.Int }
 func NewKnobs(r *knob.Registry) Knobs {
 	return Knobs{
 		Max: r.Int(knob.Spec{Name: "jobs.max", Unit: "jobs", Risk: knob.Low,
-			Help: "Maximum running or paused jobs in the fleet. The same number of finished jobs is remembered."}, 16, 1, 256),
+			Help: "Maximum number of running or paused jobs in the fleet. A job is a rate-limited broadcast. The fleet also remembers up to this number of finished jobs."}, 16, 1, 256),
 		UsersMax: r.Int(knob.Spec{Name: "jobs.users_max", Unit: "users", Risk: knob.Medium,
-			Help: "Maximum users in one job. Their names are written to disk, and the starting node temporarily needs about 40 B per user."}, 10_000_000, 1, 1_000_000_000),
+			Help: "Maximum number of users that one rate-limited broadcast (job) can address. Their names are written to disk. The node that starts the job temporarily needs about 40 bytes of memory per user."}, 10_000_000, 1, 1_000_000_000),
 	}
 }
 

@@ -27,7 +27,7 @@ type Knobs struct {
 func NewKnobs(r *knob.Registry) Knobs {
 	return Knobs{
 		Weight: r.Float(knob.Spec{Name: "dispatch.weight", Risk: knob.Medium, Acts: knob.NewConns,
-			Help: "This node's share of the clients that GET /v1/dispatch assigns in its region: 2 doubles the share, and 0 sends it no clients."}, 1, 0, 100),
+			Help: "Relative weight of this node when GET /v1/dispatch assigns clients to the nodes of a region. A value of 2 doubles the node's share, and a value of 0 sends it no clients."}, 1, 0, 100),
 		TTL: r.Duration(knob.Spec{Name: "dispatch.ttl", Risk: knob.Low,
 			Help: "How long a client may cache the addresses from GET /v1/dispatch."}, 5*time.Minute, time.Second, 24*time.Hour),
 	}

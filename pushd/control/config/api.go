@@ -47,7 +47,7 @@ func (c *Config) TokensPath() string {
 
 func apiKeys() []key {
 	return []key{
-		{Name: "api.listen", Flag: "api", Group: groupAPI, Arg: "IP:PORT", Help: "address of the server API and pushctl for other machines, with token authentication; :7403 is all interfaces and needs TLS; off by default",
+		{Name: "api.listen", Flag: "api", Group: groupAPI, Arg: "IP:PORT", Help: `address at which other machines reach the server API and run pushctl commands, using a token. ":7403" listens on all interfaces, which requires TLS; off by default`,
 			Value: settings.Addr(func(c *Config) *string { return &c.API.Listen })},
 		{Name: "api.advertise", Flag: "api-advertise", Group: groupAPI, Arg: "HOST:PORT", Help: "address that other machines use, if different from --api; the certificate must contain this name",
 			Value: settings.Text(func(c *Config) *string { return &c.API.Advertise })},
@@ -55,7 +55,7 @@ func apiKeys() []key {
 			Value: settings.Text(func(c *Config) *string { return &c.API.Cert })},
 		{Name: "api.tls_key", Flag: "api-tls-key", Group: groupAPI, Arg: "FILE", Help: "PEM private key of that certificate",
 			Value: settings.Text(func(c *Config) *string { return &c.API.Key })},
-		{Name: "api.tokens_file", Flag: "api-tokens-file", Group: groupAPI, Arg: "FILE", Help: "API tokens for a node with --keeper off, reloaded when the file changes; other nodes get tokens from their keepers",
+		{Name: "api.tokens_file", Flag: "api-tokens-file", Group: groupAPI, Arg: "FILE", Help: `file of API tokens for a node that runs with "--keeper off", reloaded when it changes. Nodes that have keepers get their tokens from the keepers`,
 			Value: settings.Text(func(c *Config) *string { return &c.API.TokensFile })},
 		{Name: "health", Flag: "health", Group: groupAPI, Arg: "IP:PORT", Help: "address for /healthz, /readyz and /metrics, without authentication; off by default",
 			Value: settings.Addr(func(c *Config) *string { return &c.Health })},

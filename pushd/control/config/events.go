@@ -22,11 +22,11 @@ type Events struct {
 
 func eventsKeys() []key {
 	return []key{
-		{Name: "events.url", Flag: "events-url", Group: groupEvents, Arg: "URL", Help: "back end that receives client messages (up) and presence events, as signed POST requests (Standard Webhooks) or at nats://HOST/SUBJECT; off by default",
+		{Name: "events.url", Flag: "events-url", Group: groupEvents, Arg: "URL", Help: "URL of the back end that receives presence events and messages from clients. They are sent as signed POST requests (Standard Webhooks), or published to NATS if the URL is nats://HOST/SUBJECT; off by default",
 			Value: settings.Text(func(c *Config) *string { return &c.Events.URL })},
-		{Name: "events.secret_file", Flag: "events-secret-file", Group: groupEvents, Arg: "FILE", Help: "webhook signing secret (whsec_…), one per line during a rotation; reloaded when the file changes",
+		{Name: "events.secret_file", Flag: "events-secret-file", Group: groupEvents, Arg: "FILE", Help: "file with the secret (whsec_…) for signing webhooks, reloaded when it changes. During a rotation, put each secret on its own line",
 			Value: settings.Text(func(c *Config) *string { return &c.Events.SecretFile })},
-		{Name: "events.fleet", Flag: "events-fleet", Group: groupEvents, Help: "also send fleet.user.online and fleet.user.offline, which cover all nodes; set it on every node",
+		{Name: "events.fleet", Flag: "events-fleet", Group: groupEvents, Help: `also send the events "fleet.user.online" and "fleet.user.offline", which report a user's presence across all nodes. Set this flag on every node`,
 			Value: settings.Toggle(func(c *Config) *bool { return &c.Events.Fleet })},
 	}
 }

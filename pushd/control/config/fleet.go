@@ -55,19 +55,19 @@ func (c *Config) StandsAlone() bool {
 
 func fleetKeys() []key {
 	return []key{
-		{Name: "fleet", Flag: "fleet", Group: groupFleet, Arg: "IP:PORT", Help: "address for other nodes; defaults to port 7405 on the address that routes to the keepers, or, with a warning, to a port from 7500 upwards if 7405 is in use; off: do not join a fleet",
+		{Name: "fleet", Flag: "fleet", Group: groupFleet, Arg: "IP:PORT", Help: `address on which to listen for other nodes. The default is port 7405 on the local address that is used to reach the keepers. If that port is in use, the node logs a warning and picks a port from 7500 upwards. With "off", the node does not join a fleet`,
 			Value: settings.Text(func(c *Config) *string { return &c.Fleet.Listen })},
-		{Name: "fleet_advertise", Flag: "fleet-advertise", Group: groupFleet, Arg: "HOST[:PORT]", Help: "address that other nodes use, if different from --fleet, for example behind NAT; without --fleet the node then listens on all interfaces",
+		{Name: "fleet_advertise", Flag: "fleet-advertise", Group: groupFleet, Arg: "HOST[:PORT]", Help: "address that other nodes use, if different from --fleet, for example behind NAT. If you set this flag without --fleet, the node listens on all interfaces",
 			Value: settings.Text(func(c *Config) *string { return &c.Fleet.Advertise })},
 		{Name: "fleet_replica", Flag: "fleet-replica", Group: groupFleet, Arg: "IP:PORT", Help: "address for the other replicas of the store; defaults to port 7406 on the IP address of --fleet",
 			Value: settings.Text(func(c *Config) *string { return &c.Fleet.Replica })},
 		{Name: "fleet_replica_advertise", Flag: "fleet-replica-advertise", Group: groupFleet, Arg: "HOST[:PORT]", Help: "address that the other replicas use; defaults to the host of --fleet-advertise",
 			Value: settings.Text(func(c *Config) *string { return &c.Fleet.ReplicaAdvertise })},
-		{Name: "nats", Flag: "nats", Group: groupFleet, Arg: "URL", Help: "external NATS for traffic between nodes and for stored messages, as nats://USER:PASSWORD@HOST:4222, comma-separated; by default pushd embeds a NATS server",
+		{Name: "nats", Flag: "nats", Group: groupFleet, Arg: "URL", Help: "external NATS servers for traffic between nodes and for stored messages. Give a comma-separated list of URLs such as nats://USER:PASSWORD@HOST:4222. By default, pushd runs an embedded NATS server",
 			Value: settings.Text(func(c *Config) *string { return &c.Fleet.NATS })},
 		{Name: "nats_creds", Flag: "nats-creds", Group: groupFleet, Arg: "FILE", Help: "credentials file (JWT and seed) for the external NATS, read for each connection",
 			Value: settings.Text(func(c *Config) *string { return &c.Fleet.NATSCredentials })},
-		{Name: "nats_tls_ca", Flag: "nats-tls-ca", Group: groupFleet, Arg: "FILE", Help: "PEM CA certificates of the external NATS; defaults to the system's",
+		{Name: "nats_tls_ca", Flag: "nats-tls-ca", Group: groupFleet, Arg: "FILE", Help: "PEM CA certificates of the external NATS; defaults to the system's CA certificates",
 			Value: settings.Text(func(c *Config) *string { return &c.Fleet.NATSCA })},
 		{Name: "nats_tls_cert", Flag: "nats-tls-cert", Group: groupFleet, Arg: "FILE", Help: "PEM client certificate for the external NATS, read for each connection",
 			Value: settings.Text(func(c *Config) *string { return &c.Fleet.NATSCert })},
@@ -77,9 +77,9 @@ func fleetKeys() []key {
 			Value: settings.Text(func(c *Config) *string { return &c.Fleet.Name })},
 		{Name: "inbox", Flag: "inbox", Group: groupFleet, Arg: "N", Help: "keep a replica of the offline message store on this node: 1 for the only replica, 3 for one of three replicas, 0 for no replica",
 			Value: settings.Int(func(c *Config) *int { return &c.Fleet.Inbox })},
-		{Name: "shard", Flag: "shard", Group: groupFleet, Arg: "NAME", Help: "store shard of this node's replica, for pushctl shards add; needs --inbox; defaults to the main shard",
+		{Name: "shard", Flag: "shard", Group: groupFleet, Arg: "NAME", Help: `shard of the message store that this node's replica belongs to (see "pushctl shards add"). Requires --inbox; defaults to the main shard`,
 			Value: settings.Text(func(c *Config) *string { return &c.Fleet.Shard })},
-		{Name: "inbox_sync", Flag: "inbox-sync", Group: groupFleet, Arg: "DURATION", Help: "how often stored messages are synced to disk, which limits the data that a power failure can lose; 0s syncs before each response, and is the default with --inbox 3",
+		{Name: "inbox_sync", Flag: "inbox-sync", Group: groupFleet, Arg: "DURATION", Help: `how often stored messages are synced to disk. This limits how much data a power failure can destroy. With 0s, each message is synced before it is confirmed. The default is 0s with "--inbox 3"`,
 			Value: settings.Duration(func(c *Config) *time.Duration { return &c.Fleet.Sync }).Shown(func(c *Config) string { return c.InboxSync().String() })},
 	}
 }

@@ -16,7 +16,7 @@ const (
 	groupAuth    = "Client authentication"
 	groupNode    = "Node"
 	groupAPI     = "For other machines"
-	groupKeeper  = "Keeper (knobs of a fleet)"
+	groupKeeper  = "Keepers (the control plane that stores runtime settings)"
 	groupFleet   = "Other nodes"
 	groupEvents  = "Events to a back end"
 )
@@ -29,23 +29,23 @@ func keys() []key {
 
 func clientKeys() []key {
 	return []key{
-		{Name: "listen", Flag: "listen", Group: groupClients, Arg: "IP:PORT", Help: "client address; repeatable; :7400 is all interfaces",
+		{Name: "listen", Flag: "listen", Group: groupClients, Arg: "IP:PORT", Help: `address on which to listen for clients; ":7400" listens on all interfaces; repeatable`,
 			Value: settings.Addrs(func(c *Config) *[]string { return &c.Listen })},
-		{Name: "listen_proxy", Flag: "listen-proxy", Group: groupClients, Arg: "IP:PORT", Help: "client address behind a proxy that sends the PROXY protocol; repeatable",
+		{Name: "listen_proxy", Flag: "listen-proxy", Group: groupClients, Arg: "IP:PORT", Help: "address on which to listen for clients that connect through a proxy using the PROXY protocol; repeatable",
 			Value: settings.Addrs(func(c *Config) *[]string { return &c.ListenProxy })},
-		{Name: "advertise", Flag: "advertise", Group: groupClients, Arg: "URL", Help: "public URL of this node, such as https://gw-1.example, for GET /v1/dispatch and drain frames; repeatable",
+		{Name: "advertise", Flag: "advertise", Group: groupClients, Arg: "URL", Help: "public URL of this node, such as https://gw-1.example. Clients are given this URL by GET /v1/dispatch and when another node is drained; repeatable",
 			Value: settings.List(func(c *Config) *[]string { return &c.Advertise })},
-		{Name: "share_port", Flag: "share-port", Group: groupClients, Arg: "", Help: "let other pushd processes of the same user share the client addresses, each taking a share of the connections. Processes with the same keepers form a fleet, so you can publish to any of them",
+		{Name: "share_port", Flag: "share-port", Group: groupClients, Arg: "", Help: "let other pushd processes of the same user listen on the same client addresses. The connections are divided among the processes. Processes with the same keepers form a fleet, so you can publish to any of them",
 			Value: settings.Toggle(func(c *Config) *bool { return &c.SharePort })},
 		{Name: "proxy_trusted", Flag: "proxy-trusted", Group: groupClients, Arg: "CIDR", Help: "proxies that are trusted to report the client's address in a PROXY header, X-Forwarded-For or Forwarded; repeatable",
 			Value: settings.Prefixes(func(c *Config) *[]netip.Prefix { return &c.ProxyTrusted })},
-		{Name: "cors.allow_origins", Flag: "cors-allow-origins", Group: groupClients, Arg: "ORIGIN", Help: "origins of web pages that may use SSE, streams and polls, or connect at all with --auth none; * allows any; repeatable",
+		{Name: "cors.allow_origins", Flag: "cors-allow-origins", Group: groupClients, Arg: "ORIGIN", Help: `origins of web pages that may use SSE, streams and long polling. With "--auth none", web pages from other origins cannot connect at all. "*" allows every origin; repeatable`,
 			Value: settings.Origins(func(c *Config) *[]string { return &c.CORSOrigins })},
-		{Name: "presence.groups", Flag: "presence-groups", Group: groupClients, Arg: "GROUP", Help: "groups whose members get join and leave frames, by name or prefix, such as room:*; repeatable",
+		{Name: "presence.groups", Flag: "presence-groups", Group: groupClients, Arg: "GROUP", Help: `groups whose members are notified when a user joins or leaves. Give a name, or a prefix such as "room:*"; repeatable`,
 			Value: settings.List(func(c *Config) *[]string { return &c.Presence })},
 		{Name: "auth.mode", Flag: "auth", Group: groupAuth, Arg: "none|jwt|cert", Help: "client authentication: none (loopback only), a JSON Web Token, or a TLS client certificate",
 			Value: settings.Choice(func(c *Config) *string { return &c.Auth }, AuthNone, AuthJWT, AuthCert)},
-		{Name: "auth.jwt.keys", Flag: "auth-jwt-keys", Group: groupAuth, Arg: "FILE|URL", Help: "public keys for verifying tokens: a JSON Web Key Set or a map of certificates, as a file or at https://; an OpenID provider's https://…/.well-known/openid-configuration; or a file of PEM keys or certificates",
+		{Name: "auth.jwt.keys", Flag: "auth-jwt-keys", Group: groupAuth, Arg: "FILE|URL", Help: "public keys for verifying tokens. Give a file or https:// URL with a JSON Web Key Set or a map of certificates. You can also give an OpenID provider's https://…/.well-known/openid-configuration URL, or a file of PEM keys or certificates",
 			Value: settings.Text(func(c *Config) *string { return &c.JWT.Keys })},
 		{Name: "auth.jwt.hs256_secret_file", Flag: "auth-jwt-hs256-secret-file", Group: groupAuth, Arg: "FILE", Help: "shared secret of HS256 tokens, 32 bytes or more",
 			Value: settings.Text(func(c *Config) *string { return &c.JWT.HS256SecretFile })},
@@ -53,13 +53,13 @@ func clientKeys() []key {
 			Value: settings.Text(func(c *Config) *string { return &c.JWT.Ed25519PublicKeyFile })},
 		{Name: "auth.jwt.rs256_public_key_file", Flag: "auth-jwt-rs256-public-key-file", Group: groupAuth, Arg: "FILE", Help: "PEM public key of RS256 tokens",
 			Value: settings.Text(func(c *Config) *string { return &c.JWT.RS256PublicKeyFile })},
-		{Name: "auth.jwt.audience", Flag: "auth-jwt-audience", Group: groupAuth, Arg: "NAME", Help: "required aud claim",
+		{Name: "auth.jwt.audience", Flag: "auth-jwt-audience", Group: groupAuth, Arg: "NAME", Help: `value that the "aud" claim of a token must have`,
 			Value: settings.Text(func(c *Config) *string { return &c.JWT.Audience })},
-		{Name: "auth.jwt.audiences", Flag: "auth-jwt-audiences", Group: groupAuth, Arg: "NAME", Help: "additional accepted values of the aud claim",
+		{Name: "auth.jwt.audiences", Flag: "auth-jwt-audiences", Group: groupAuth, Arg: "NAME", Help: `additional values that are accepted in the "aud" claim`,
 			Value: settings.List(func(c *Config) *[]string { return &c.JWT.Audiences })},
-		{Name: "auth.jwt.claims", Flag: "auth-jwt-claims", Group: groupAuth, Arg: "NAME=CLAIM", Help: "read sub, groups, binds or logins from another claim, as in groups=push_groups; groups= ignores the claim",
+		{Name: "auth.jwt.claims", Flag: "auth-jwt-claims", Group: groupAuth, Arg: "NAME=CLAIM", Help: `read the claim NAME ("sub", "groups", "binds" or "logins") from a claim with another name, as in "groups=push_groups". If CLAIM is empty, as in "groups=", the claim is ignored`,
 			Value: settings.List(func(c *Config) *[]string { return &c.JWT.Claims })},
-		{Name: "auth.jwt.issuer", Flag: "auth-jwt-issuer", Group: groupAuth, Arg: "NAME", Help: "required iss claim",
+		{Name: "auth.jwt.issuer", Flag: "auth-jwt-issuer", Group: groupAuth, Arg: "NAME", Help: `value that the "iss" claim of a token must have`,
 			Value: settings.Text(func(c *Config) *string { return &c.JWT.Issuer })},
 		{Name: "auth.jwt.leeway", Flag: "auth-jwt-leeway", Group: groupAuth, Arg: "DURATION", Help: "allowed clock skew, at most 5m",
 			Value: settings.Duration(func(c *Config) *time.Duration { return &c.JWT.Leeway })},
@@ -68,7 +68,7 @@ func clientKeys() []key {
 
 func nodeKeys() []key {
 	return []key{
-		{Name: "private", Flag: "private", Group: groupNode, Arg: "IP:PORT", Help: "server API, health, /metrics, pprof; loopback only",
+		{Name: "private", Flag: "private", Group: groupNode, Arg: "IP:PORT", Help: "loopback address that serves the server API, health checks, /metrics and pprof",
 			Value: settings.Addr(func(c *Config) *string { return &c.Private })},
 		{Name: "admin_socket", Flag: "admin-socket", Group: groupNode, Arg: "PATH", Help: "unix socket for pushctl",
 			Value: settings.Text(func(c *Config) *string { return &c.AdminSocket })},
@@ -76,11 +76,11 @@ func nodeKeys() []key {
 			Value: settings.Text(func(c *Config) *string { return &c.StateDir })},
 		{Name: "node_name", Flag: "node-name", Group: groupNode, Arg: "NAME", Help: "name of this node; defaults to the host name", Sample: "gw-1",
 			Value: settings.Text(func(c *Config) *string { return &c.NodeName })},
-		{Name: "apps", Flag: "app", Group: groupNode, Arg: "NAME[=URL]", Help: "application that owns the users and groups NAME:…, with its own metrics and knobs; its events go to URL, signed with the secret in --events-secret-file plus .NAME; repeatable",
+		{Name: "apps", Flag: "app", Group: groupNode, Arg: "NAME[=URL]", Help: `declare an application with its own metrics and runtime settings. It owns the users and groups whose names start with "NAME:". Its events are sent to URL. They are signed with the secret in the file named by --events-secret-file with ".NAME" appended; repeatable`,
 			Value: settings.List(func(c *Config) *[]string { return &c.Apps })},
-		{Name: "loops", Flag: "loops", Group: groupNode, Arg: "N", Help: "event loops; 0 = one per core, fewer under a CPU quota",
+		{Name: "loops", Flag: "loops", Group: groupNode, Arg: "N", Help: "number of event loops; 0 starts one per core, or fewer if a CPU quota applies",
 			Value: settings.Int(func(c *Config) *int { return &c.Loops })},
-		{Name: "unshare_files", Flag: "unshare-files", Group: groupNode, Arg: "", Help: "give each loop its own descriptor table, to exceed the open-file limit",
+		{Name: "unshare_files", Flag: "unshare-files", Group: groupNode, Arg: "", Help: "give each event loop its own file descriptor table, so that the node can hold more connections than the open-file limit allows",
 			Value: settings.Toggle(func(c *Config) *bool { return &c.UnshareFiles })},
 		{Name: "shadow", Flag: "shadow", Group: groupNode, Arg: "", Help: "accept only mirrored traffic (pushctl tee); do not join a fleet or send anything to other systems",
 			Value: settings.Toggle(func(c *Config) *bool { return &c.Shadow })},
@@ -89,17 +89,17 @@ func nodeKeys() []key {
 
 func keeperKeys() []key {
 	return []key{
-		{Name: "keeper", Flag: "keeper", Group: groupKeeper, Arg: "ADDR", Help: "keeper to use, as HOST:PORT or a socket; repeatable; by default pushd runs an embedded keeper; off: no keeper",
+		{Name: "keeper", Flag: "keeper", Group: groupKeeper, Arg: "ADDR", Help: `address of a keeper, as HOST:PORT or a socket path; repeatable. By default, pushd runs an embedded keeper. With "off", it uses no keeper`,
 			Value: settings.List(func(c *Config) *[]string { return &c.Keeper.Addresses })},
 		{Name: "keeper_token_file", Flag: "keeper-token-file", Group: groupKeeper, Arg: "FILE", Help: "file with this node's token for the keepers",
 			Value: settings.Text(func(c *Config) *string { return &c.Keeper.TokenFile })},
-		{Name: "keeper_ca", Flag: "keeper-ca", Group: groupKeeper, Arg: "FILE", Help: "PEM CA certificates for verifying keepers; defaults to the system's",
+		{Name: "keeper_ca", Flag: "keeper-ca", Group: groupKeeper, Arg: "FILE", Help: "PEM CA certificates for verifying keepers; defaults to the system's CA certificates",
 			Value: settings.Text(func(c *Config) *string { return &c.Keeper.CA })},
-		{Name: "identity_dir", Flag: "identity-dir", Group: groupKeeper, Arg: "DIR", Help: "directory created by pushctl init or join; the node keeps its certificate, CA file and list of keepers up to date there, and uses that list instead of --keeper",
+		{Name: "identity_dir", Flag: "identity-dir", Group: groupKeeper, Arg: "DIR", Help: `directory created by "pushctl init" or "pushctl join". The node keeps its certificate, CA file and list of keepers up to date there. It uses that list instead of --keeper`,
 			Value: settings.Text(func(c *Config) *string { return &c.Keeper.IdentityDir })},
-		{Name: "labels", Flag: "label", Group: groupKeeper, Arg: "NAME=VALUE", Help: "label that knob scopes use to select this node, such as app=shop; repeatable",
+		{Name: "labels", Flag: "label", Group: groupKeeper, Arg: "NAME=VALUE", Help: `label of this node, such as "app=shop". You can apply runtime settings to all nodes that have a label; repeatable`,
 			Value: settings.List(func(c *Config) *[]string { return &c.Keeper.Labels })},
-		{Name: "require_config", Flag: "require-config", Group: groupKeeper, Arg: "ITEM", Help: "get this pushctl config item, such as certificates, from the keepers instead of local files; the node is not ready until it has received the item; repeatable",
+		{Name: "require_config", Flag: "require-config", Group: groupKeeper, Arg: "ITEM", Help: `get this configuration item, such as "certificates", from the keepers instead of local files (see "pushctl config"). The node is not ready until it has received the item; repeatable`,
 			Value: settings.List(func(c *Config) *[]string { return &c.Keeper.Require })},
 		{Name: "keeper_api", Flag: "keeper-api", Group: groupKeeper, Arg: "IP:PORT", Help: "API address of the embedded keeper; loopback only",
 			Value: settings.Addr(func(c *Config) *string { return &c.Keeper.API })},
@@ -119,16 +119,19 @@ usage: pushd [flags]               serve until SIGTERM or ctrl-C
 `
 
 const helpTail = `
-Knobs (change while pushd runs: pushctl knob list)
-  --knob NAME=VALUE     set a knob's value at startup; repeatable
+Knobs (runtime settings; "pushctl knob list" shows them all)
+  --knob NAME=VALUE     set the initial value of a runtime setting; repeatable
 
 Configuration file
   --config FILE         default /etc/pushd/pushd.toml, which may be absent
 
-Each flag is also a key in the file (--state-dir is state_dir, --log-level is
-level in [log], --auth is mode in [auth], knobs are in [knobs]) and an
-environment variable (PUSHD_STATE_DIR; lists with commas, PUSHD_KNOB with
-semicolons). Flags override the environment, which overrides the file.
+Each flag can also be set in the configuration file. For example, --state-dir
+is the key "state_dir", --log-level is "level" in the section [log], and --auth
+is "mode" in the section [auth]. Runtime settings go in the section [knobs].
+
+Each flag also has an environment variable, such as PUSHD_STATE_DIR. Separate
+list items with commas, except in PUSHD_KNOB, which uses semicolons. Flags
+override the environment, and the environment overrides the file.
 
 example
   openssl rand -hex 32 > secret

@@ -7,7 +7,7 @@ import (
 
 func pusherKeys() []key {
 	return []key{
-		{Name: "pusher_apps", Flag: "pusher-apps", Group: groupClients, Arg: "FILE", Help: "serve the Pusher protocol: a TOML file with the id, key and secrets of each Pusher --app, in one table per application; reloaded when it changes",
+		{Name: "pusher_apps", Flag: "pusher-apps", Group: groupClients, Arg: "FILE", Help: "serve the Pusher protocol for the applications in this TOML file. The file has one table for each such --app, with its id, key and secrets. It is reloaded when it changes",
 			Value: settings.Text(func(c *Config) *string { return &c.PusherApps })},
 	}
 }

@@ -29,11 +29,11 @@ func (c *Config) TLSOn() bool { return len(c.ListenTLS)+len(c.ListenBoth) > 0 }
 
 func tlsKeys() []key {
 	return []key{
-		{Name: "listen_tls", Flag: "listen-tls", Group: groupTLS, Arg: "IP:PORT", Help: "client address for https:// and wss://; repeatable",
+		{Name: "listen_tls", Flag: "listen-tls", Group: groupTLS, Arg: "IP:PORT", Help: "address on which to listen for https:// and wss:// clients; repeatable",
 			Value: settings.Addrs(func(c *Config) *[]string { return &c.ListenTLS })},
-		{Name: "listen_proxy_tls", Flag: "listen-proxy-tls", Group: groupTLS, Arg: "IP:PORT", Help: "TLS address behind a proxy that sends the PROXY protocol and passes TLS through; repeatable",
+		{Name: "listen_proxy_tls", Flag: "listen-proxy-tls", Group: groupTLS, Arg: "IP:PORT", Help: "like --listen-proxy, but for TLS connections that the proxy passes through without decrypting them; repeatable",
 			Value: settings.Addrs(func(c *Config) *[]string { return &c.ListenBoth })},
-		{Name: "tls.cert", Flag: "tls-cert", Group: groupTLS, Arg: "FILE", Help: "PEM certificate with its chain, reloaded when it changes; repeatable: chosen by server name, otherwise the first",
+		{Name: "tls.cert", Flag: "tls-cert", Group: groupTLS, Arg: "FILE", Help: "PEM certificate with its chain, reloaded when it changes. If you give several, the node chooses by the requested server name (SNI), and uses the first if none matches",
 			Value: settings.List(func(c *Config) *[]string { return &c.TLS.Certs })},
 		{Name: "tls.key", Flag: "tls-key", Group: groupTLS, Arg: "FILE", Help: "PEM private key; one for each --tls-cert, in the same order",
 			Value: settings.List(func(c *Config) *[]string { return &c.TLS.Keys })},

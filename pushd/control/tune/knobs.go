@@ -34,13 +34,13 @@ func levels() []string { return []string{"debug", "info", "warn", "error"} }
 func NewKnobs(r *knob.Registry) Knobs {
 	k := Knobs{
 		Percent: r.Int(knob.Spec{Name: "gc.percent", Unit: "percent", Risk: knob.Medium,
-			Help: "Heap growth that triggers a garbage collection; GOGC sets the start value. Higher values use less CPU and more memory. Connections and messages are outside the Go heap."}, 200, 1, percentMax),
+			Help: "Percentage by which the heap must grow to trigger a garbage collection. The environment variable GOGC sets the initial value. Higher values use less CPU and more memory. Connections and messages are outside the Go heap."}, 200, 1, percentMax),
 		Limit: r.Bytes(knob.Spec{Name: "gc.memory_limit", Risk: knob.High,
-			Help: "Soft memory limit of the Go runtime; GOMEMLIMIT sets the start value. Connection records, queues and messages do not count. 0 means no limit; a limit below the live heap wastes CPU."}, 0, 0, 1<<50),
+			Help: "Soft memory limit of the Go runtime. The environment variable GOMEMLIMIT sets the initial value. Memory for connection state, queues and messages does not count towards this limit. A value of 0 means no limit. A limit that is smaller than the live heap wastes CPU time."}, 0, 0, 1<<50),
 		Hold: r.Int(knob.Spec{Name: "gc.hold_while_backlog", Unit: "messages", Risk: knob.High,
-			Help: "Pauses garbage collection while more than this many messages are queued, until half of them are gone or the heap reaches 90% of gc.memory_limit, which must be set. 0 never pauses garbage collection."}, 0, 0, 1<<40),
+			Help: `Garbage collection is paused when more than this number of messages are queued. It resumes when half of them have left the queues, or when the heap reaches 90% of "gc.memory_limit". That memory limit must be set. With a value of 0, garbage collection is never paused.`}, 0, 0, 1<<40),
 		LogLevel: r.Enum(knob.Spec{Name: "log.level", Risk: knob.Low,
-			Help: "Minimum level of log messages; the setting log.level gives the start value."}, 1, levels()),
+			Help: "Minimum level of log messages. The flag --log-level sets the initial value."}, 1, levels()),
 	}
 	r.Constrain("gc.memory_limit must be 0 (none) or at least 16MiB", func(v knob.Values) bool {
 		return v.Int(k.Limit) == 0 || v.Int(k.Limit) >= limitMin

@@ -21,15 +21,15 @@ type Knobs struct {
 func NewKnobs(r *knob.Registry) Knobs {
 	policy := func(c push.Class, def push.Policy) *knob.Enum {
 		return r.Enum(knob.Spec{Name: "queue." + c.String() + ".policy", Risk: knob.Medium,
-			Help: "Overflow policy of a full queue for a new message of class " + c.String() + "."}, int(def), push.PolicyNames)
+			Help: `Overflow policy for the delivery class "` + c.String() + `". It decides what happens when a message of this class arrives at a full queue.`}, int(def), push.PolicyNames)
 	}
 	k := Knobs{
 		MessagesMax: r.Int(knob.Spec{Name: "queue.messages_max", Unit: "messages", Risk: knob.Medium,
-			Help: "Maximum messages queued for one connection; a full queue applies the policy of the message's class."}, 1024, 1, 65_536),
+			Help: "Maximum number of messages queued for one connection. When the queue is full, the overflow policy for the new message's delivery class decides what happens."}, 1024, 1, 65_536),
 		BytesMax: r.Bytes(knob.Spec{Name: "queue.bytes_max", Risk: knob.Medium,
-			Help: "Maximum bytes of messages queued for one connection."}, 1<<20, 1<<10, 1<<30),
+			Help: "Maximum total size of the messages queued for one connection."}, 1<<20, 1<<10, 1<<30),
 		Soft: r.Float(knob.Spec{Name: "queue.soft_percent", Unit: "percent", Risk: knob.Low,
-			Help: "Percentage of a queue limit above which a connection is reported as over its soft limit."}, 50, 1, 100),
+			Help: "Warning threshold, as a percentage of the queue limits. A connection whose queue exceeds this threshold is reported as being over its soft limit."}, 50, 1, 100),
 	}
 	k.Policy[push.ClassNormal] = policy(push.ClassNormal, push.PolicyDropOldest)
 	k.Policy[push.ClassVolatile] = policy(push.ClassVolatile, push.PolicyCoalesce)

@@ -14,15 +14,15 @@ type Knobs struct {
 func NewKnobs(r *knob.Registry) Knobs {
 	return Knobs{
 		AcceptRate: r.Int(knob.Spec{Name: "accept.rate_max", Unit: "connections/s", Risk: knob.Medium,
-			Help: "Maximum new connections per second; the rest wait in the kernel's accept queue. 0 means no limit."},
+			Help: "Maximum number of new connections that are accepted per second. Additional connections wait in the kernel's accept queue. A value of 0 means no limit."},
 			0, 0, 1_000_000),
 		InboxMax: r.Int(knob.Spec{Name: "inbox.items_max", Unit: "items", Risk: knob.Medium,
-			Help: "Maximum deliveries queued for one event loop; more are dropped with reason inbox_full. Set it as loop.queue_items_max or by its older name, inbox.items_max."},
+			Help: `Maximum number of deliveries queued for one event loop. Further deliveries are dropped with the reason "inbox_full". The former name of this setting, "inbox.items_max", is also accepted.`},
 			1<<18, 1<<10, 1<<24),
 		UnsentMax: r.Bytes(knob.Spec{Name: "socket.unsent_bytes_max", Risk: knob.Medium, Acts: knob.NewConns,
-			Help: "Maximum unsent bytes in a socket's kernel buffer (TCP_NOTSENT_LOWAT). The node can neither measure nor drop messages in that buffer. This knob does not limit throughput."},
+			Help: "Maximum number of unsent bytes in a socket's kernel buffer (TCP_NOTSENT_LOWAT). Once a message is in that buffer, the node can no longer measure its delay or drop it. This setting does not limit throughput."},
 			32<<10, 4<<10, 64<<20),
 		IOUring: r.Bool(knob.Spec{Name: "write.io_uring", Risk: knob.Low,
-			Help: "Write small messages to up to 64 plaintext connections with one system call, which saves CPU in broadcasts. Without io_uring (Linux before 5.19, or the default seccomp profile of a container), each connection gets its own call."}, true),
+			Help: "If on, the node uses io_uring to write small messages to as many as 64 non-TLS connections in one system call. This saves CPU time during broadcasts. If io_uring is unavailable, the node makes one system call per connection. That is the case before Linux 5.19, and in containers with the default seccomp profile."}, true),
 	}
 }
