@@ -64,7 +64,7 @@ func (p *Plan) Check() error {
 	case p.AA < windowsAA*p.Window && !(p.Beside && p.AA == 0):
 		return fmt.Errorf("--aa: the A/A phase needs at least %d windows of %s to measure the noise: use %s or more", windowsAA, short(p.Window), short(windowsAA*p.Window))
 	case p.AB < pairsAB*p.round():
-		return fmt.Errorf("--for: the time is too short: windows of %s need at least %s, and a longer run gives a clearer result", short(p.Window), short(max(least, p.AA+pairsAB*p.round())))
+		return fmt.Errorf("--for: the run is too short: with a measurement window of %s, it must last at least %s; a longer run gives a clearer result", short(p.Window), short(max(least, p.AA+pairsAB*p.round())))
 	case p.Total() > ForMax:
 		return fmt.Errorf("--for: %s exceeds the maximum experiment length of %s", short(p.Total()), short(ForMax))
 	}

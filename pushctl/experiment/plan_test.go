@@ -50,7 +50,7 @@ func TestPlansThatSayNothing(t *testing.T) {
 	f(10*m, 10*s, 0, "use 40s or more")
 	f(10*m, 0, s, "--window 1s: expected 5s to 10m")
 	f(10*m, 0, time.Hour, "expected 5s to 10m")
-	f(10*m, 9*m+50*s, 0, "the time is too short")
+	f(10*m, 9*m+50*s, 0, "the run is too short")
 	f(25*time.Hour, 0, 0, "maximum experiment length of 24h")
 }
 

@@ -45,7 +45,7 @@ func NewKnobs(r *knob.Registry) Knobs {
 		RetainBytes: r.Bytes(knob.Spec{Name: "retain.bytes_max", Risk: knob.Low,
 			Help: "Memory limit for retained messages. A retained message is a group's last value, which is kept on every node for new subscribers. Beyond this limit, the oldest values are discarded."}, 32<<20, 0, 1<<30),
 		OrdersMax: r.Int(knob.Spec{Name: "orders.max", Unit: "orders", Risk: knob.Low,
-			Help: "Maximum number of user bans and group membership changes (overrides) that the node remembers for the back end. Each takes about 150 bytes. Further overrides and bans are refused."},
+			Help: "Maximum number of user bans and group membership overrides that a node stores. Back ends create them through the server API. Each takes about 150 bytes. Further overrides and bans are refused."},
 			100_000, 0, 10_000_000),
 		OrdersTTL: r.Duration(knob.Spec{Name: "orders.ttl", Risk: knob.Low,
 			Help: "When the back end adds a user to a group or removes them, the change overrides the groups in the user's token for this long. Set this to at least the lifetime of your tokens. A value of 0 applies changes to open connections only."},
