@@ -114,7 +114,7 @@ func TestUpgradeOfAReleaseThatCannotHandOver(t *testing.T) {
 	m := boot(t)
 	m.says(`dpkg -i /mnt/released.deb
 systemctl enable --now pushd
-systemd-run --unit=ann pushctl listen ann`, "installed but not started")
+systemd-run --unit=ann pushctl listen ann`, "nothing is started") // the text of that release
 	heard := func() string { return m.run("journalctl --sync; journalctl --no-pager -o cat -u ann") }
 	m.until("ann is connected", func() bool { return strings.Contains(heard(), "hello") })
 	before := m.show("pushd", "MainPID")
