@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/testkeeper"
 	"github.com/pushfleet/pushfleet/internal/testnode"
 )
 
@@ -134,4 +135,33 @@ func TestSlowPublishersHoldNoLoop(t *testing.T) {
 		return err != nil
 	})
 	expectService(t, n)
+}
+
+// The second write reaches the store before its replicas have committed the first.
+func TestPipelinedDuplicateOfAStoredMessage(t *testing.T) {
+	f := &sharded{t: t, keepers: testkeeper.Start(t, 1, nil)}
+	n := f.start("a", 3, "", "")
+	f.start("b", 3, "", "")
+	f.start("c", 3, "", "")
+	storeSoon(t, n, pushdapi.Send{User: "ann"}, "first")
+	c, round := dialPrivate(t, n), 0
+	in := bufio.NewReader(c)
+	until(t, "every duplicate of a burst is reported as such", func() bool { // an election can fail a round
+		const pairs = 10
+		var requests, responses string
+		for i := range 2 * pairs {
+			requests += postRequest("/v1/send", fmt.Sprintf(`{"user":"ann","class":"stored","id":"%d-%d","data":1}`, round, i/2))
+		}
+		round++
+		io.WriteString(c, requests)
+		for range 2 * pairs {
+			resp, err := http.ReadResponse(in, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			body, _ := io.ReadAll(resp.Body)
+			responses += string(body)
+		}
+		return strings.Count(responses, `"stored":1`) == pairs && strings.Count(responses, `"duplicate":1`) == pairs
+	})
 }

@@ -236,8 +236,32 @@ func (w *writer) report(f *flight, o store.WriteResult) {
 // answered reads what the store says of a write.
 func (w *writer) answered(m *nats.Msg) {
 	name, err := strconv.ParseUint(strings.TrimPrefix(m.Subject, w.prefix), 36, 64)
-	if err == nil {
-		w.land(uint32(name>>32), uint32(name), readAnswer(m.Data))
+	switch place, number := uint32(name>>32), uint32(name); {
+	case err != nil:
+	case bytes.Contains(m.Data, []byte(idInFlight)):
+		time.AfterFunc(resendAfter, func() { w.resend(place, number) })
+	default:
+		w.land(place, number, readAnswer(m.Data))
+	}
+}
+
+// idInFlight is in the response of a replicated store while an earlier write with the same ID awaits its commit.
+// The same write succeeds as a duplicate a moment later.
+const (
+	idInFlight  = `"err_code":10158`
+	resendAfter = 10 * time.Millisecond
+)
+
+// resend repeats a write that has not timed out.
+func (w *writer) resend(place, number uint32) {
+	var f *flight
+	w.mu.Lock()
+	if int(place) < len(w.flying) {
+		f = w.flying[place]
+	}
+	w.mu.Unlock()
+	if f != nil && f.number == number && w.b.Conn.PublishMsg(&f.msg) != nil {
+		w.land(place, number, store.WriteResult{Err: store.ErrUnavailable})
 	}
 }
 
