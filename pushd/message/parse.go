@@ -45,7 +45,9 @@ func (m *Message) fields(sc *scanner) error {
 		if err != nil {
 			return err
 		}
-		sc.space()
+		if sc.space(); sc.i == len(sc.b) {
+			return sc.unexpected("a value")
+		}
 		if err := m.field(sc, name); err != nil {
 			return err
 		}

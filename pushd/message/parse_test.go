@@ -47,6 +47,7 @@ func TestParseRefuses(t *testing.T) {
 	}
 	f(``, "bad_json", "an object")
 	f(`[]`, "bad_json", "an object")
+	f(`{"user": `, "bad_json", "end of JSON")
 	f(`{"user":"u"}`, "no_data", "data is missing")
 	f(`{"user":"u","data":1} x`, "bad_json", "end of the message")
 	f(`{"usr":"u","data":1}`, "unknown_field", `"usr"`)
