@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
@@ -82,6 +83,7 @@ func (n *fakeNode) handler() http.Handler {
 	mux.HandleFunc("GET /v1/version", func(w http.ResponseWriter, _ *http.Request) {
 		apptest.Answer(w, pushdapi.Version{Version: "0.1.0", Go: "go1.26", Node: n.name, Commit: "0123456789abcdef0123"})
 	})
+	var askedOnce atomic.Bool
 	mux.HandleFunc("DELETE /v1/users/{u}/sessions", func(w http.ResponseWriter, r *http.Request) {
 		k := 0
 		if r.PathValue("u") == "u-88121" {
@@ -90,7 +92,13 @@ func (n *fakeNode) handler() http.Handler {
 		if r.URL.Query().Get("bar") == "10m0s" {
 			k = 1
 		}
-		apptest.Answer(w, pushdapi.Kicked{Kicked: k})
+		var silent []string
+		if u := r.PathValue("u"); u == "u-cut-off" || u == "u-upgraded" && !askedOnce.Swap(true) {
+			silent = []string{"gw-3"}
+		} else if u == "u-upgraded" {
+			k = 1
+		}
+		apptest.Answer(w, pushdapi.Kicked{Kicked: k, UnansweredNodes: silent})
 	})
 	// gw-2 is worse off with the new program; gw-0 has one that cannot hand over.
 	mux.HandleFunc("POST /v1/upgrade", func(w http.ResponseWriter, _ *http.Request) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -66,38 +67,50 @@ type kicked struct {
 	User string `json:"user,omitempty"`
 }
 
+// kickAttempts limits the calls for a user. Each waits a second for a node that does not respond, and a node that
+// was just upgraded responds after about that time.
+const kickAttempts = 3
+
 // kickUser also keeps the user away for a time, if one is given.
 func kickUser(ctx context.Context, o *app.Options, nodes []*pushdapi.Client, user string, bar *time.Duration) error {
-	a := app.Ask(ctx, nodes, func(ctx context.Context, c *pushdapi.Client) (pushdapi.Kicked, error) {
-		kick := c.KickUser
-		if bar != nil {
-			kick = func(ctx context.Context, user string) (pushdapi.Kicked, error) { return c.BarUser(ctx, user, *bar) }
-		}
-		k, err := kick(ctx, user)
-		if app.IsNotFound(err) {
-			err = nil
-		}
-		return k, err
-	})
-	if len(a.Vals) == 0 {
-		return a.Err()
-	}
 	k := kicked{User: user}
-	for _, on := range a.Vals {
-		k.Kicked.Kicked += on.Kicked
-		k.Unanswered += on.Unanswered
+	var failed error
+	for attempt := 0; attempt == 0 || attempt < kickAttempts && len(k.UnansweredNodes) > 0; attempt++ {
+		a := app.Ask(ctx, nodes, func(ctx context.Context, c *pushdapi.Client) (on pushdapi.Kicked, err error) {
+			if bar != nil {
+				on, err = c.BarUser(ctx, user, *bar)
+			} else {
+				on, err = c.KickUser(ctx, user)
+			}
+			if app.IsNotFound(err) {
+				err = nil
+			}
+			return on, err
+		})
+		if failed = a.Err(); len(a.Vals) == 0 {
+			return failed
+		}
+		k.Unanswered, k.UnansweredNodes = 0, a.Vals[0].UnansweredNodes
+		for _, on := range a.Vals {
+			k.Kicked.Kicked += on.Kicked
+			k.Unanswered += on.Unanswered
+			k.UnansweredNodes = slices.DeleteFunc(k.UnansweredNodes, func(node string) bool { return !slices.Contains(on.UnansweredNodes, node) })
+		}
+	}
+	if failed == nil && len(k.UnansweredNodes) > 0 {
+		failed = app.Partial(fmt.Errorf("no response from %s: the user may still be connected there; repeat the command", table.Safe(strings.Join(k.UnansweredNodes, ", "))))
 	}
 	text := fmt.Sprintf("kicked %s of %s", units.Plural(int64(k.Kicked.Kicked), "connection"), table.Safe(user))
 	switch {
 	case k.Unanswered > 0:
 		text += fmt.Sprintf("; %d more will be closed when their busy event loop responds", k.Unanswered)
-	case k.Kicked.Kicked == 0:
+	case k.Kicked.Kicked == 0 && failed == nil:
 		text = table.Safe(user) + " has no connection"
 	}
 	if bar != nil && *bar > 0 {
 		text += fmt.Sprintf(", and banned the user for %s", units.Seconds(bar.Seconds()))
 	}
-	return cmp.Or(o.Print(app.One(k, func() []string { return []string{text} })), a.Err())
+	return cmp.Or(o.Print(app.One(k, func() []string { return []string{text} })), failed)
 }
 
 // kickConn closes a connection on the one node that has it. Nodes that are no

@@ -108,6 +108,19 @@ func (p *Broker) Leave() {
 // Moved reports whether Leave was called.
 func (p *Broker) Moved() bool { return p.moved.Load() }
 
+// StillServes waits for the end of a Hold, and reports whether this process has kept the node. If it has not, the
+// successor may lack a change that was made before the call.
+func (p *Broker) StillServes(ctx context.Context) bool {
+	if h := p.paused.Load(); h != nil {
+		select {
+		case <-h.ended:
+		case <-ctx.Done():
+			return false
+		}
+	}
+	return !p.Moved()
+}
+
 // each calls f with every counter and its stable name.
 func (c *Counts) each(f func(name string, v *uint64)) {
 	f("published", &c.Published)

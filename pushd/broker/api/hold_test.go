@@ -43,3 +43,25 @@ func TestUnreadResultHoldsNoSlot(t *testing.T) {
 	f(`{"user":"bob","data":1}`)
 	f(`not JSON`)
 }
+
+// A kick from another node must not count as done in a process that hands its connections over.
+func TestChangeDuringAnUpgradeIsNotConfirmed(t *testing.T) {
+	for _, upgraded := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			r := newRig(t)
+			if err := r.Hold(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			response := make(chan []byte)
+			go func() { response <- r.api.Answer(t.Context(), "DELETE /v1/users/bob/sessions") }()
+			if synctest.Wait(); upgraded {
+				r.Leave()
+			} else {
+				r.Release()
+			}
+			if got := <-response; (got == nil) != upgraded {
+				t.Errorf("upgraded: %t, response: %s", upgraded, got)
+			}
+		})
+	}
+}

@@ -51,7 +51,11 @@ func (p *Server) Answer(ctx context.Context, question string) []byte {
 	if method == questionRoll {
 		return p.rollPage(uri)
 	}
-	return p.serveItself(context.WithValue(ctx, fromNode{}, true), method, uri)
+	response := p.serveItself(context.WithValue(ctx, fromNode{}, true), method, uri)
+	if method != http.MethodGet && !p.broker.StillServes(ctx) { // the caller reports this node as unanswered
+		return nil
+	}
+	return response
 }
 
 // serveItself serves a request without a body, and returns the response if its status is 200.
