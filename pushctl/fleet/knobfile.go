@@ -266,7 +266,7 @@ func knobExport(f *app.Fleet, c *cli.Context) error {
 		rows := setRows(ks)
 		return f.Print(&app.View{Docs: []any{file}, Rows: app.Anys(rows)})
 	}
-	_, err = io.WriteString(f.Out, "# Knob values by scope. To apply: pushctl knob import FILE --why TEXT\n\n"+cmp.Or(file.encode(), "[fleet]\n"))
+	_, err = io.WriteString(f.Out, "# Values of knobs by scope. Put in force: pushctl knob import FILE --why TEXT\n\n"+cmp.Or(file.encode(), "[fleet]\n"))
 	return err
 }
 
