@@ -52,13 +52,8 @@ func roomFor(clients int) []string {
 // underTraffic does something to three nodes while back ends publish, and judges every message.
 // With together all clients begin on the first node.
 func underTraffic(t testing.TB, together bool, do func(*crowd, *publisher)) {
-	underTrafficOn(t, together, func(*node) {}, do)
-}
-
-// underTrafficOn has each node prepared before it runs.
-func underTrafficOn(t testing.TB, together bool, prepare func(*node), do func(*crowd, *publisher)) {
 	underTrafficOf(t, together, func(flags []string) *fleet {
-		return startFleetOn(t, 3, func(n *node) { testlan.NewDisk(t, n.state, "512m"); prepare(n) }, append([]string{"--inbox", "3"}, flags...)...)
+		return startFleetOn(t, 3, func(n *node) { testlan.NewDisk(t, n.state, "512m") }, append([]string{"--inbox", "3"}, flags...)...)
 	}, do)
 }
 

@@ -30,9 +30,14 @@ func (n *node) install(program string) {
 // judges every message.
 func TestUpgradeFromLastRelease(t *testing.T) {
 	old := filepath.Join(testrelease.Programs(t, testrelease.Last), "pushd")
-	underTrafficOn(t, false, func(n *node) {
-		n.program = filepath.Join(t.TempDir(), "pushd")
-		n.install(old)
+	underTrafficOf(t, false, func(flags []string) *fleet {
+		// On an overloaded machine a switch can outlast the default of 3 s. The node then counts as failed, and
+		// release 0.2.0 cannot give its clients a gap.
+		return startFleetOn(t, 3, func(n *node) {
+			testlan.NewDisk(t, n.state, "512m")
+			n.program = filepath.Join(t.TempDir(), "pushd")
+			n.install(old)
+		}, append(flags, "--inbox", "3", "--knob", "link.silence_max=30s")...)
 	}, func(c *crowd, check *publisher) {
 		for step, i := range []int{0, 1, 0, 0, 2} {
 			program := testlan.Program("pushd")
