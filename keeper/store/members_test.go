@@ -75,7 +75,7 @@ func TestNextRemembers(t *testing.T) {
 	stuck := &reply{ID: "b", LeaderID: "a", LastIndex: 10, Committed: new(uint64(8)), Trouble: "no room"}
 	f(8, stuck, true, 5, "b")
 	f(9, stuck, false, 9, "")
-	if why := known["b"].Reason; why != "behind; its disk: no room" {
+	if why := known["b"].Reason; why != "behind; disk error: no room" {
 		t.Errorf("reason %q", why)
 	}
 	stuck.Committed = new(uint64(9)) // it moves
