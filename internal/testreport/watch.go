@@ -81,6 +81,8 @@ func show(screen io.Writer, r *result, output map[string][]string) {
 		}
 	case r.Action == "fail":
 		fmt.Fprint(screen, strings.Join(output[r.Test], ""))
+	case slices.Contains(output[r.Test], "WARNING: DATA RACE\n"): // among parallel tests, another test fails for it
+		fmt.Fprint(screen, strings.Join(output[r.Test], ""))
 	case r.Test == "":
 		fmt.Fprintf(screen, "ok  \t%s\t%.1fs\n", r.Package, r.Seconds)
 	}
