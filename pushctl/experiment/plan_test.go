@@ -46,7 +46,7 @@ func TestPlansThatSayNothing(t *testing.T) {
 		}
 	}
 	const s, m = time.Second, time.Minute
-	f(30*s, 0, 0, "windows of 5s need at least 50s")
+	f(30*s, 0, 0, "a measurement window of 5s, it must last at least 50s")
 	f(10*m, 10*s, 0, "use 40s or more")
 	f(10*m, 0, s, "--window 1s: expected 5s to 10m")
 	f(10*m, 0, time.Hour, "expected 5s to 10m")

@@ -134,7 +134,7 @@ func TestPushctlKnob(t *testing.T) {
 		t.Errorf("knob list has %d knobs", len(knobs))
 	}
 	wantText(t, "knob list queue", ctl(t, n, "knob", "list", "--local", "queue"), "queue.messages_max", "1024")
-	wantText(t, "knob get", ctl(t, n, "knob", "get", "--local", "queue.messages_max"), "1024", "Maximum messages queued")
+	wantText(t, "knob get", ctl(t, n, "knob", "get", "--local", "queue.messages_max"), "1024", "Maximum number of messages queued")
 
 	queued := func() int64 {
 		data := json.RawMessage(`"` + strings.Repeat("x", 4000) + `"`)
