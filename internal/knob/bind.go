@@ -193,7 +193,7 @@ func (d State) declared() (*declared, error) {
 	}{{"minimum", d.Min, &k.min}, {"maximum", d.Max, &k.max}} {
 		bits, err := k.parseBits(strings.TrimSpace(bound.text))
 		if err != nil {
-			return nil, fmt.Errorf("knob %s: the declared %s value %q %w", d.Name, bound.what, bound.text, err)
+			return nil, fmt.Errorf("knob %s: the declared %s %q %w", d.Name, bound.what, bound.text, err)
 		}
 		*bound.into = bits
 	}
