@@ -260,7 +260,7 @@ func TestBundlesAreCapped(t *testing.T) {
 		t.Errorf("bundles %v", bundleIDs(all))
 	}
 	left := strings.Join(all[0].LeftOut, "; ")
-	if !strings.Contains(left, "big.json: 1048578 bytes") || !strings.Contains(left, "broken.json: no answer") {
+	if !strings.Contains(left, "big.json: the file's 1048578 bytes") || !strings.Contains(left, "broken.json: no answer") {
 		t.Errorf("left out: %s", left)
 	}
 	entries, err := os.ReadDir(g.bundles())
