@@ -219,7 +219,7 @@ func TestSpreadAsksOnlyGatewaysWithTheUser(t *testing.T) {
 func TestFedGatewayNoticesARestoredStore(t *testing.T) {
 	f := newFleet(t, "f", "gateway")
 	var rewound atomic.Bool
-	f.open("f")
+	forwarder := f.open("f")
 	x := f.open("gateway", func(c *Config) { c.Rewound = func(uint64) { rewound.Store(true) } }).awaitFeed()
 	x.connect(false, "u")
 	f.send(x, false, "u", "1")
@@ -231,10 +231,12 @@ func TestFedGatewayNoticesARestoredStore(t *testing.T) {
 	f.store.start()
 	f.send(x, false, "u", "2")
 	f.send(x.awaitFeed(), false, "u", "3")
-	x.heardOf("u", "1", "2", "3")
-	x.mu.Lock()
-	x.newest = 0
-	x.mu.Unlock()
+	for _, node := range []*box{x, forwarder} { // the restored store moves both back
+		node.heardOf("u", "1", "2", "3")
+		node.mu.Lock()
+		node.newest = 0
+		node.mu.Unlock()
+	}
 	f.store.end()
 	f.store.dir = backup
 	f.store.start()

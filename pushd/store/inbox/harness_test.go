@@ -115,7 +115,7 @@ func openWith(t testing.TB, s *server, configure func(*Config), knobs ...string)
 				x.mu.Lock()
 				defer x.mu.Unlock()
 				if m.Seq <= x.newest {
-					t.Errorf("%d arrives after %d", m.Seq, x.newest)
+					t.Errorf("%d (%s) arrives after %d; so far %q", m.Seq, m.Data, x.newest, x.arrived)
 				}
 				x.newest = m.Seq
 				x.arrived = append(x.arrived, fmt.Sprintf("%s %s", m.To, m.Data))
