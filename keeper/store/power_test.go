@@ -175,8 +175,16 @@ func (f *powerFile) Sync() error {
 		p.fail()
 		return errPower
 	}
-	p.disk[f.name] = slices.Clone(f.data)
-	f.pending = nil
+	// Only the pending writes are copied. Under the race detector, copying a whole
+	// segment stalls the process for long enough to cause elections in other tests.
+	durable := p.disk[f.name]
+	if durable == nil {
+		durable = make([]byte, len(f.data))
+	}
+	for _, w := range f.pending {
+		durable = overwrite(durable, w.at, w.data)
+	}
+	p.disk[f.name], f.pending = durable, nil
 	return nil
 }
 

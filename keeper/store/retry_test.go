@@ -8,6 +8,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -145,9 +146,14 @@ func TestFullDiskOfOne(t *testing.T) {
 	c.agree("a", "b")
 }
 
-// TestLeaderWithFullDiskIsReplaced at once, and does not come back to lead before.
+// TestLeaderWithFullDiskIsReplaced checks that the old leader does not win the next election.
+// It runs in virtual time, because a stalled machine can delay that election without limit.
 func TestLeaderWithFullDiskIsReplaced(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, replaceLeadersWithFullDisks)
+}
+
+func replaceLeadersWithFullDisks(t *testing.T) {
 	disks := map[string]*powerFS{}
 	c := newCluster3(t, newPipeNet(), func(cfg *Config) {
 		disks[cfg.ID] = newPowerFS(1)
