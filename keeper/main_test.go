@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -21,6 +20,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/testmachine"
 	"github.com/pushfleet/pushfleet/internal/tlsfile/tlstest"
 	"github.com/pushfleet/pushfleet/keeper/config"
 	"github.com/pushfleet/pushfleet/keeper/store"
@@ -45,25 +45,12 @@ func TestScripts(t *testing.T) {
 			env.Setenv("KEEPER_SOCKET", filepath.Join(env.WorkDir, "s"))
 			env.Setenv("KEEPER_ID", "k1")
 			for _, name := range []string{"KEEPER_API", "KEEPER_RAFT", "API2", "RAFT2", "API3", "RAFT3"} {
-				a, err := freeAddress()
-				if err != nil {
-					return err
-				}
-				env.Setenv(name, a)
+				env.Setenv(name, testmachine.Address(t))
 			}
 			return nil
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){"serves": serves, "state": stateIs},
 	})
-}
-
-func freeAddress() (string, error) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return "", err
-	}
-	defer l.Close()
-	return l.Addr().String(), nil
 }
 
 // serves waits until the keeper of the script answers on its socket and on its
@@ -164,10 +151,7 @@ func TestRootWorksForTheService(t *testing.T) {
 	}
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	state := filepath.Join(dir, "state")
-	address, err := freeAddress()
-	if err != nil {
-		t.Fatal(err)
-	}
+	address := testmachine.Address(t)
 	run := func(want int, says string, args ...string) {
 		t.Helper()
 		cmd := exec.Command("keeper", args...)

@@ -9,8 +9,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"math/rand/v2"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -18,6 +16,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/testmachine"
 	"github.com/pushfleet/pushfleet/keeper/member"
 	"github.com/pushfleet/pushfleet/keeper/nodes"
 	"github.com/pushfleet/pushfleet/keeper/store"
@@ -47,7 +46,7 @@ func Start(t testing.TB, n int, edit func(i int, c *Config)) *Cluster {
 	c := &Cluster{t: t, members: make([]*member.Member, n)}
 	var rafts []string
 	for range n {
-		rafts = append(rafts, free(t))
+		rafts = append(rafts, testmachine.Address(t))
 	}
 	for i := range n {
 		dir, err := os.MkdirTemp("", "keeper") // a socket's path must be short
@@ -57,7 +56,7 @@ func Start(t testing.TB, n int, edit func(i int, c *Config)) *Cluster {
 		t.Cleanup(func() { os.RemoveAll(dir) })
 		cfg := Config{
 			Store: store.Config{ID: fmt.Sprintf("k%d", i+1), Dir: filepath.Join(dir, "state"), Listen: rafts[i], Expect: n, Join: rafts},
-			API:   []string{free(t)}, Socket: filepath.Join(dir, "keeper.sock"), Log: slog.New(slog.DiscardHandler), Timing: Timing(),
+			API:   []string{testmachine.Address(t)}, Socket: filepath.Join(dir, "keeper.sock"), Log: slog.New(slog.DiscardHandler), Timing: Timing(),
 		}
 		if edit != nil {
 			edit(i, &cfg)
@@ -76,21 +75,6 @@ func Start(t testing.TB, n int, edit func(i int, c *Config)) *Cluster {
 		}
 	}
 	return c
-}
-
-// free returns an address whose port was free a moment ago. It is none that the
-// kernel gives to who connects, so that nobody else is likely to take it.
-func free(t testing.TB) string {
-	var err error
-	for range 100 {
-		var l net.Listener
-		if l, err = net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", 10_000+rand.IntN(20_000))); err == nil {
-			defer l.Close()
-			return l.Addr().String()
-		}
-	}
-	t.Fatal(err)
-	return ""
 }
 
 // Run starts a member that is stopped.

@@ -1,4 +1,4 @@
-// Package testmachine tells tests how busy the machine is that they run on.
+// Package testmachine helps tests share a machine: it measures the load and reserves ports.
 package testmachine
 
 import (

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"github.com/pushfleet/pushfleet/internal/testmachine"
 )
 
 const patience = time.Minute // for what must come at last
@@ -84,30 +84,10 @@ func (c *cluster) address(id string) string {
 	if c.addrs[id] == "" {
 		c.addrs[id] = id + ":1"
 		if c.pipes == nil {
-			c.addrs[id] = freeAddress(c.t)
+			c.addrs[id] = testmachine.Address(c.t)
 		}
 	}
 	return c.addrs[id]
-}
-
-// freeAddress returns an address that is kept from others until the test ends: a
-// socket has its port and does not listen, which members may share.
-func freeAddress(t testing.TB) string {
-	t.Helper()
-	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { unix.Close(fd) })
-	err = errors.Join(unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1), unix.Bind(fd, &unix.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}}))
-	if err != nil {
-		t.Fatal(err)
-	}
-	a, err := unix.Getsockname(fd)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return fmt.Sprintf("127.0.0.1:%d", a.(*unix.SockaddrInet4).Port)
 }
 
 func (c *cluster) configOf(id string, change ...func(*Config)) Config {

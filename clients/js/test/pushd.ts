@@ -22,10 +22,12 @@ export function sign(sub: string, seconds: number, claims: object = {}): string 
   return `${text}.${createHmac("sha256", secret).update(text).digest("base64url")}`;
 }
 
+/** Reserves an address for a minute: the kernel gives no other test a port that is in TIME_WAIT. */
 async function freeAddress(): Promise<string> {
-  const server = createServer();
+  const server = createServer(socket => socket.end());
   await new Promise<void>(resolve => server.listen(0, "127.0.0.1", resolve));
   const { port } = server.address() as AddressInfo;
+  await new Promise((resolve, reject) => dial(port, "127.0.0.1").on("close", resolve).on("error", reject).resume());
   await new Promise(resolve => server.close(resolve));
   return `127.0.0.1:${port}`;
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/testmachine"
 	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
 )
 
@@ -265,12 +266,7 @@ func TestStoreOfThreeIsNotThatOfOne(t *testing.T) {
 func TestThreeKeepCopies(t *testing.T) {
 	var all []keeperapi.Peer
 	for _, name := range []string{"a", "b", "c"} {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		l.Close()
-		all = append(all, keeperapi.Peer{ID: name, Inbox: 3, Copies: l.Addr().String()})
+		all = append(all, keeperapi.Peer{ID: name, Inbox: 3, Copies: testmachine.Address(t)})
 	}
 	dirs := map[string]string{}
 	start := func(i int) *engine.Engine {

@@ -16,6 +16,7 @@ import (
 	"github.com/nats-io/nkeys"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/testmachine"
 	"github.com/pushfleet/pushfleet/internal/tlsfile"
 	"github.com/pushfleet/pushfleet/internal/tlsfile/tlstest"
 	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
@@ -96,7 +97,7 @@ func TestRetiredSecret(t *testing.T) {
 func TestRetiredSecretEndsRoutes(t *testing.T) {
 	var peers []keeperapi.Peer
 	for _, id := range []string{"a", "b", "gone"} {
-		peers = append(peers, keeperapi.Peer{ID: id, Inbox: 3, Copies: freeAddress(t)})
+		peers = append(peers, keeperapi.Peer{ID: id, Inbox: 3, Copies: testmachine.Address(t)})
 	}
 	var engines []*engine.Engine
 	for i, p := range peers {

@@ -14,6 +14,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/testmachine"
 	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
 )
 
@@ -87,7 +88,7 @@ func TestDamagedReplicaIsRebuilt(t *testing.T) {
 	var all []keeperapi.Peer
 	var dirs []string
 	for _, id := range []string{"a", "b", "c"} {
-		all, dirs = append(all, keeperapi.Peer{ID: id, Inbox: 3, Copies: freeAddress(t)}), append(dirs, t.TempDir())
+		all, dirs = append(all, keeperapi.Peer{ID: id, Inbox: 3, Copies: testmachine.Address(t)}), append(dirs, t.TempDir())
 	}
 	engines := make([]*engine.Engine, 3)
 	others := func(i int) []keeperapi.Peer { return slices.Concat(all[:i:i], all[i+1:]) }

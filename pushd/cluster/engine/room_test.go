@@ -3,7 +3,6 @@ package engine_test
 import (
 	"context"
 	"log/slog"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/testmachine"
 	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
 )
 
@@ -27,7 +27,7 @@ func TestDiskThatWasFull(t *testing.T) {
 			for _, id := range []string{"a", "b", "c"}[:copies] {
 				p := keeperapi.Peer{ID: id}
 				if copies > 1 {
-					p.Copies = freeAddress(t)
+					p.Copies = testmachine.Address(t)
 				}
 				peers = append(peers, p)
 			}
@@ -105,16 +105,6 @@ func smallDisk(t *testing.T) string {
 		}
 	})
 	return dir
-}
-
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	l.Close()
-	return l.Addr().String()
 }
 
 func until(t *testing.T, what string, ok func() bool) {
