@@ -78,6 +78,9 @@ type Engine struct {
 	ended   chan struct{}
 	probe   *nats.Conn // to the external NATS; see External
 
+	reopening bool // under reloads
+	isolation isolation
+
 	held        atomic.Bool    // see HoldStore
 	bringing    atomic.Bool    // this node does
 	writeError  atomic.Bool    // the server has logged a write error since its streams were opened

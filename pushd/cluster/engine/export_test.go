@@ -8,3 +8,6 @@ func (e *Engine) Scrub() {
 
 // FirstDamage is firstDamage.
 var FirstDamage = firstDamage
+
+// Reopen closes the streams and opens them again.
+func (e *Engine) Reopen() error { return e.reopen(func() {}) }

@@ -32,7 +32,7 @@ func (e *Engine) Figures() Figures {
 		e.damage.mu.Lock()
 		f.Damaged = e.damage.found
 		e.damage.mu.Unlock()
-		if z, err := e.server.Jsz(nil); err == nil {
+		if z, err := e.report(nil); err == nil {
 			f.StoreBytes, f.StoreMax = int64(z.Store), z.Config.MaxStore
 			e.storeBytes.Store(f.StoreBytes)
 		}

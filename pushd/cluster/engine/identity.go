@@ -262,5 +262,5 @@ func (e *Engine) redialRoutes(members map[string]bool) error {
 	if len(kept) == len(routes) {
 		return nil
 	}
-	return errors.Join(e.reload(kept), e.reload(routes))
+	return errors.Join(e.setRoutes(kept), e.setRoutes(routes))
 }

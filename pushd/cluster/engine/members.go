@@ -53,7 +53,7 @@ func (e *Engine) replaceLost(login *systemLogin) {
 		if leading.IsZero() {
 			leading = time.Now()
 		}
-		info, err := e.server.Jsz(nil)
+		info, err := e.report(nil)
 		if err != nil || info.Meta == nil {
 			continue
 		}

@@ -127,12 +127,7 @@ func (e *Engine) repair(dir string) {
 	if len(streams) == 0 {
 		return
 	}
-	err := e.server.ShutdownJetStream()
-	if err == nil {
-		e.discard(dir, streams)
-		err = e.reload(nil)
-	}
-	if err != nil {
+	if err := e.reopen(func() { e.discard(dir, streams) }); err != nil {
 		e.cfg.Log.Error("cannot reopen the store to rebuild its damaged replica; retrying", "err", err)
 	}
 }

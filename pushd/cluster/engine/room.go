@@ -48,7 +48,7 @@ func (e *Engine) watchRoom(dir string) {
 		if !hasRoom(dir) {
 			continue
 		}
-		if err := e.restartStreams(); err != nil {
+		if err := e.reopen(func() { e.writeError.Store(false) }); err != nil {
 			e.cfg.Log.Error("cannot open this node's replica of the store; retrying", "err", err)
 		} else if e.writes() {
 			e.cfg.Log.Info("this node's replica of the store is online again", "folder", dir)
@@ -74,13 +74,4 @@ func (e *Engine) writes() bool {
 func hasRoom(dir string) bool {
 	var st unix.Statfs_t
 	return unix.Statfs(dir, &st) == nil && int64(st.Bavail)*int64(st.Bsize) >= roomMin
-}
-
-// restartStreams closes all streams and opens them again; connections stay.
-func (e *Engine) restartStreams() error {
-	if err := e.server.ShutdownJetStream(); err != nil {
-		return err
-	}
-	e.writeError.Store(false)
-	return e.reload(nil)
 }

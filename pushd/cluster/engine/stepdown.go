@@ -20,7 +20,9 @@ func (e *Engine) CanStepDown() bool {
 func (e *Engine) StepDown(ctx context.Context) error {
 	asked := map[string]bool{}
 	for {
+		e.isolation.reports.RLock()
 		account, err := e.server.JszAccount(&server.JSzOptions{Account: server.DEFAULT_GLOBAL_ACCOUNT, Streams: true})
+		e.isolation.reports.RUnlock()
 		if err != nil {
 			return fmt.Errorf("engine: %w", err)
 		}

@@ -10,7 +10,6 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
-	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -135,6 +134,7 @@ func (e *Engine) keep(o *server.Options) (err error) {
 	o.Cluster = server.ClusterOpts{Name: e.clusterName(), Host: cmp.Or(host, "0.0.0.0"), Port: n, Advertise: s.Copies, TLSConfig: e.keys.tls(), TLSTimeout: dialMax.Seconds(),
 		NoAdvertise: true, PingInterval: pingEvery * pingsOut, MaxPingsOut: pingsOut}
 	o.CustomClientAuthentication, o.AuthTimeout = newSystemLogin(e), startMax.Seconds()
+	o.CustomRouterAuthentication = &e.isolation
 	peers, _ := e.Peers()
 	if o.Routes = e.routes(peers); o.Routes == nil {
 		return fmt.Errorf("the store needs exactly %d nodes with --inbox %d, and this node is not one of them", copies, copies)
@@ -156,7 +156,7 @@ func (e *Engine) routes(peers []keeperapi.Peer) (all []*url.URL) {
 		return nil
 	}
 	for _, p := range with {
-		all = append(all, &url.URL{Scheme: "nats-route", Host: p.Copies})
+		all = append(all, routeTo(p.Copies))
 	}
 	// A reload sorts the server's current routes in place while it reads them, unless they are in this order.
 	slices.SortFunc(all, func(a, b *url.URL) int { return strings.Compare(a.String(), b.String()) })
@@ -169,24 +169,10 @@ func (e *Engine) follow(peers []keeperapi.Peer) {
 		return
 	}
 	if routes := e.routes(peers); routes != nil { // else somebody is away
-		if err := e.reload(routes); err != nil {
+		if err := e.setRoutes(routes); err != nil {
 			e.cfg.Log.Error("cannot replicate stored messages to a node whose address changed: restart this node", "err", err)
 		}
 	}
-}
-
-// reload has the server open streams that are shut, and find peers by other routes, if
-// there are any.
-func (e *Engine) reload(routes []*url.URL) error {
-	e.reloads.Lock()
-	defer e.reloads.Unlock()
-	if routes != nil {
-		if reflect.DeepEqual(routes, e.running.Routes) {
-			return nil
-		}
-		e.running.Routes = routes
-	}
-	return e.server.ReloadOptions(e.running.Clone())
 }
 
 // settle forces to disk that there are streams, which the server does not by itself,

@@ -128,7 +128,7 @@ func poll(ctx context.Context, check func() error) error {
 // hasApplied returns nil if this node's copies of the streams have reached the positions. A stream
 // of which the node has no copy has nothing to reach.
 func (e *Engine) hasApplied(positions map[string]uint64) error {
-	info, err := e.server.Jsz(&server.JSzOptions{Account: globalAccount, Streams: true})
+	info, err := e.report(&server.JSzOptions{Account: globalAccount, Streams: true})
 	if err != nil {
 		return err
 	}
@@ -154,7 +154,7 @@ func (e *Engine) compactLogs(ctx context.Context, streams map[string]uint64) (fi
 	}
 	committed, first := map[string]uint64{}, map[string]uint64{}
 	return first, poll(ctx, func() error {
-		info, err := e.server.Jsz(&server.JSzOptions{Account: globalAccount, Streams: true, RaftGroups: true})
+		info, err := e.report(&server.JSzOptions{Account: globalAccount, Streams: true, RaftGroups: true})
 		if err != nil || info.Disabled {
 			return errors.Join(errors.New("the replica is offline"), err)
 		}
