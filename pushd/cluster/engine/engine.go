@@ -51,7 +51,7 @@ type Login struct {
 type Store struct {
 	Node string // see MetaSoleReplica
 	Dir  string
-	Max  int64         // bytes; publishing beyond fails at once, where a full disk would hold it up; 0: nearly all that is free
+	Max  int64         // bytes for streams; 0: nearly all that is free. Without Copies, a write beyond it fails at once
 	Sync time.Duration // how often what is written is forced to disk; 0: before it is acknowledged
 	// Copies is HOST:PORT for the two peers that keep the same streams; "" if this node
 	// keeps them alone.
@@ -77,6 +77,9 @@ type Engine struct {
 	peers   signal.Signal[*[]keeperapi.Peer]
 	ended   chan struct{}
 	probe   *nats.Conn // to the external NATS; see External
+
+	capacity int64 // bytes that the disk had for streams at the start
+	storeMax int64 // the same, but at least the sum of the streams' limits
 
 	reopening bool // under reloads
 	isolation isolation

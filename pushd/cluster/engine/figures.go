@@ -33,7 +33,7 @@ func (e *Engine) Figures() Figures {
 		f.Damaged = e.damage.found
 		e.damage.mu.Unlock()
 		if z, err := e.report(nil); err == nil {
-			f.StoreBytes, f.StoreMax = int64(z.Store), z.Config.MaxStore
+			f.StoreBytes, f.StoreMax = int64(z.Store), e.storeMax
 			e.storeBytes.Store(f.StoreBytes)
 		}
 	}

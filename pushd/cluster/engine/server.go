@@ -47,6 +47,9 @@ func (e *Engine) serve() error {
 				e.tasks.Go(func() { e.scrub(o.StoreDir) })
 				if login, ok := o.CustomClientAuthentication.(*systemLogin); ok {
 					e.tasks.Go(func() { e.replaceLost(login) })
+					if err := e.answerCapacity(); err != nil {
+						e.cfg.Log.Warn("cannot tell other nodes the size of this replica's disk, so the store cannot grow", "err", err)
+					}
 				}
 				if err := e.answerDamage(); err != nil {
 					e.cfg.Log.Warn("cannot respond when other replicas ask whether this replica is damaged", "err", err)

@@ -114,15 +114,17 @@ func (e *Engine) keep(o *server.Options) (err error) {
 			return err
 		}
 	}
+	e.capacity = o.JetStreamMaxStore
 	if need := reserved(o.StoreDir); need > 0 && need >= o.JetStreamMaxStore {
 		e.cfg.Log.Warn("the disk may fill up before the store reaches inbox.bytes_max: free disk space, or lower the knob",
 			"folder", o.StoreDir, "available_bytes", o.JetStreamMaxStore, "reserved_bytes", need)
 		o.JetStreamMaxStore = need + roomMin // the rest is for streams without a limit
 	}
 	o.JetStream, o.SyncInterval, o.SyncAlways = true, s.Sync, s.Sync == 0
-	if s.Copies == "" {
+	if e.storeMax = o.JetStreamMaxStore; s.Copies == "" {
 		return nil
 	}
+	o.JetStreamMaxStore = replicaStoreMax
 	host, port, err := net.SplitHostPort(cmp.Or(s.CopiesListen, s.Copies))
 	if err != nil {
 		return err

@@ -53,10 +53,14 @@ func (r *restore) makeRoom(ctx context.Context) error {
 			c.MaxBytes = max(c.MaxBytes, bytes)
 		})
 	}
-	switch err = raise(need); {
-	case !lacksSpace(err):
-		return err
-	case len(r.ids) == 0 && r.wasPaused: // pushctl store resume must always be able to end the pause
+	normal := info.Config
+	resetLimits(&normal)
+	if smallest, _ := r.b.capacity(ctx); smallest == 0 || need <= info.Config.MaxBytes || need+sideBytes(normal.MaxBytes) <= smallest {
+		if err := raise(need); !lacksSpace(err) {
+			return err
+		}
+	}
+	if len(r.ids) == 0 && r.wasPaused { // pushctl store resume must always be able to end the pause
 		r.b.Log.Warn("inbox: the disk is too small for the temporary copy of the messages that a restore needs; the oldest messages may be lost", "bytes", need)
 		return raise(0)
 	}

@@ -91,7 +91,17 @@ func TestRestoreThatDoesNotFitChangesNothing(t *testing.T) {
 	s.end()
 	s.dir, s.room = t.TempDir(), 2<<20
 	s.start()
-	x := open(t, s, "inbox.bytes_max", "1MiB", "inbox.timeout", "30s")
+	restoreTooMuch(t, open(t, s, "inbox.bytes_max", "1MiB", "inbox.timeout", "30s"))
+}
+
+func TestRestoreThatDoesNotFitOneReplicaChangesNothing(t *testing.T) {
+	t.Parallel()
+	s, _, _ := newReplicas(t, 8<<30, 8<<30, 2<<20)
+	restoreTooMuch(t, openWith(t, s, func(c *Config) { c.Replicas = 3 }, "inbox.bytes_max", "1MiB", "inbox.timeout", "30s"))
+}
+
+func restoreTooMuch(t *testing.T, x *box) {
+	t.Helper()
 	x.fillWithOwn()
 	err := x.restore(t.Context(), backupOf(t, "bob", 25_000), func(string) {})
 	if _, unchanged := errors.AsType[BackupError](err); !unchanged || !errors.Is(err, errNoRoom) {

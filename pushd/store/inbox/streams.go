@@ -51,7 +51,11 @@ func (b *Inbox) openStreams(ctx context.Context) (*jetstream.StreamInfo, error) 
 // configure gives all streams the limits r; old is the message stream, or nil if there is none.
 // If the server cannot reserve r.bytes, the size is halved until it fits, but not below least.
 func (b *Inbox) configure(ctx context.Context, old *jetstream.StreamInfo, r retention, least int64) (info *jetstream.StreamInfo, err error) {
-	for wanted := r.bytes; ; r.bytes = max(r.bytes/2, least) {
+	wanted := r.bytes
+	if r.bytes, err = b.fitToReplicas(ctx, old != nil, r.bytes, least); err != nil {
+		return nil, err
+	}
+	for ; ; r.bytes = max(r.bytes/2, least) {
 		if err = b.configureSides(ctx, r); err == nil {
 			info, err = b.configureMessages(ctx, old, r)
 		}
