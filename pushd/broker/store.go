@@ -35,7 +35,7 @@ const storeSlack = 500 * time.Millisecond
 
 // stores reports whether a message goes to the store, from where its receivers get it.
 func (p *Broker) stores(s *message.Message) bool {
-	return s.Class == push.ClassStored && p.Inbox != nil && (s.User.Given() || len(s.Users) > 0 || s.Group.Given() || len(s.Groups) > 0) && p.Inbox.Keeps()
+	return s.Class == push.ClassStored && (s.User.Given() || len(s.Users) > 0 || s.Group.Given() || len(s.Groups) > 0) && p.HasStore()
 }
 
 // store writes a message for a user, or for its group if user is nil. Like post, it waits while too many writes

@@ -103,8 +103,10 @@ func (p *Broker) Members(ctx context.Context, group string) (map[string]int, err
 	return p.Sessions.Members(ctx, group)
 }
 
-// HasStore reports whether the fleet has a message store.
-func (p *Broker) HasStore() bool { return p.Inbox != nil && p.Inbox.Keeps() }
+// HasStore reports whether the fleet has a message store, even if this node has not reached it yet.
+func (p *Broker) HasStore() bool {
+	return p.Inbox != nil && (p.Inbox.Keeps() || p.StoreListed != nil && p.StoreListed())
+}
 
 // Follow adds a durable subscription or removes it, and returns all groups that the user follows. It needs a store.
 // The error is store.ErrFollows or store.ErrUnavailable.

@@ -18,7 +18,7 @@ func (n *Node) askOthers() {
 	if n.cfg.StandsAlone() {
 		return
 	}
-	n.api.Others = a
+	n.api.Others, a.Expected = a, n.member.Expected
 	n.member.Use(func(e *engine.Engine) func(context.Context) {
 		end, err := a.Join(e)
 		if err != nil {

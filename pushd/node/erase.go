@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
+	"github.com/pushfleet/pushfleet/pushd/cluster/membership"
 	"github.com/pushfleet/pushfleet/pushd/observe/conns"
 	"github.com/pushfleet/pushfleet/pushd/store/erase"
 )
@@ -27,7 +29,11 @@ func (n *Node) newEraser() *erase.Eraser {
 	return e
 }
 
+// peerNames includes membership.UnknownNodes if the list of nodes does not arrive in time.
 func (n *Node) peerNames() (names []string) {
+	if slices.Contains(n.asker.Await(context.Background()), membership.UnknownNodes) {
+		names = append(names, membership.UnknownNodes)
+	}
 	if peers := n.member.Peers(); peers != nil {
 		others, _ := peers.Others()
 		for _, p := range others.List {

@@ -18,14 +18,20 @@ import (
 
 // Bounds of questions.
 const (
-	patience   = time.Second // for the answers of all
-	answersMax = 8           // of this node at a time; others wait
-	waitingMax = 1024        // beyond, the node is one that does not answer
-	sizeMax    = 4 << 20     // bytes of an answer
+	patience   = time.Second     // for the answers of all
+	linkMax    = 2 * time.Second // before that, for this node's links to the others
+	linkPoll   = 5 * time.Millisecond
+	answersMax = 8       // of this node at a time; others wait
+	waitingMax = 1024    // beyond, the node is one that does not answer
+	sizeMax    = 4 << 20 // bytes of an answer
 )
 
 // Asker is one node. Its methods may be called from any goroutine.
 type Asker struct {
+	// Expected returns the nodes that a question must reach, even if no engine knows them yet, and whether a
+	// missing link is worth waiting for. Set it before the first question. If it is nil, no node is expected.
+	Expected func() (nodes []string, wait bool)
+
 	node   string
 	answer func(ctx context.Context, question string) []byte
 
@@ -96,14 +102,15 @@ func (a *Asker) reply(ctx context.Context, c *nats.Conn, m *nats.Msg) {
 }
 
 // Ask returns the answers of all other nodes, by name, and the names of those that
-// have not answered within a second.
+// have not answered within a second or that Await reports.
 func (a *Asker) Ask(ctx context.Context, question string) (answers map[string][]byte, silent []string) {
+	conns, silent := a.await(ctx)
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	answers = map[string][]byte{}
 	var mu sync.Mutex
 	var all sync.WaitGroup
-	for name, c := range a.others() {
+	for name, c := range conns {
 		all.Go(func() {
 			text, err := c.ask(ctx, question)
 			mu.Lock()
@@ -122,10 +129,36 @@ func (a *Asker) Ask(ctx context.Context, question string) (answers map[string][]
 
 // AskOne returns the answer of one node, nil if it has none within a second.
 func (a *Asker) AskOne(ctx context.Context, node, question string) []byte {
+	conns, _ := a.await(ctx)
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	text, _ := a.others()[node].ask(ctx, question)
+	text, _ := conns[node].ask(ctx, question)
 	return text
+}
+
+// Await waits for at most two seconds until this node can send questions to all expected nodes. It returns the
+// nodes that are still missing.
+func (a *Asker) Await(ctx context.Context) (missing []string) {
+	_, missing = a.await(ctx)
+	return missing
+}
+
+func (a *Asker) await(ctx context.Context) (conns map[string]conn, missing []string) {
+	if a.Expected == nil {
+		return a.others(), nil
+	}
+	for end := time.Now().Add(linkMax); ; time.Sleep(linkPoll) {
+		expected, wait := a.Expected()
+		conns, missing = a.others(), nil
+		for _, node := range expected {
+			if _, linked := conns[node]; !linked {
+				missing = append(missing, node)
+			}
+		}
+		if missing == nil || !wait || ctx.Err() != nil || time.Now().After(end) {
+			return conns, missing
+		}
+	}
 }
 
 // others are connections to all of them; nil is one that cannot be.

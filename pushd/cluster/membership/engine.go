@@ -322,12 +322,13 @@ func (m *Member) closeEngine() {
 
 // reachable returns the peers that have the same kind of engine open.
 func (m *Member) reachable(list []keeperapi.Peer) []keeperapi.Peer {
-	elsewhere := m.c.Node.Fleet.NATS != ""
-	list = slices.DeleteFunc(slices.Clone(list), func(p keeperapi.Peer) bool {
-		return p.Address == "" || (p.Address == keeperapi.PeerElsewhere) != elsewhere
-	})
+	list = slices.DeleteFunc(slices.Clone(list), func(p keeperapi.Peer) bool { return !m.canReach(p) })
 	for i := range list {
 		list[i].Linked, list[i].Key = false, "" // a change of these is no reason to reconnect
 	}
 	return list
+}
+
+func (m *Member) canReach(p keeperapi.Peer) bool {
+	return p.Address != "" && (p.Address == keeperapi.PeerElsewhere) == (m.c.Node.Fleet.NATS != "")
 }

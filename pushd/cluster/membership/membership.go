@@ -33,6 +33,7 @@ type Config struct {
 // any goroutine.
 type Member struct {
 	c        Config
+	began    time.Time
 	follower *follow.Follower // nil without keepers
 	joining  sync.Mutex       // orders StopExpecting and join
 	peers    *follow.Peers    // nil without keepers
@@ -59,7 +60,7 @@ type User func(*engine.Engine) (end func(context.Context))
 
 // New checks the store's directory and reads the last known peers. It opens nothing.
 func New(c Config) (*Member, error) {
-	m := &Member{c: c}
+	m := &Member{c: c, began: time.Now()}
 	if err := m.buildEngine(); err != nil {
 		return nil, err
 	}
