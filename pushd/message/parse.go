@@ -2,6 +2,8 @@ package message
 
 import (
 	"bytes"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"strconv"
 	"time"
@@ -31,12 +33,24 @@ func Parse(line []byte, m *Message) error {
 	if sc.space() == '}' {
 		sc.i++
 	} else if err := m.fields(&sc); err != nil {
-		return err
+		return preferSyntaxError(line, err)
 	}
 	if sc.space(); sc.i < len(line) {
 		return sc.unexpected("the end of the message")
 	}
 	return m.CheckData()
+}
+
+// preferSyntaxError replaces the error about a field if the text is not valid JSON. Parse stops at the first bad
+// field, so it has not checked the rest. too_deep stays, because encoding/json also has a limit on nesting.
+func preferSyntaxError(line []byte, err error) error {
+	if e, ok := errors.AsType[*Error](err); ok && (e.Code == "bad_json" || e.Code == "too_deep") {
+		return err
+	}
+	if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(line, &struct{}{})); ok {
+		return BadJSON("byte %d: %v", syntax.Offset, syntax)
+	}
+	return err
 }
 
 func (m *Message) fields(sc *scanner) error {

@@ -48,6 +48,11 @@ func TestParseRefuses(t *testing.T) {
 	f(``, "bad_json", "an object")
 	f(`[]`, "bad_json", "an object")
 	f(`{"user": `, "bad_json", "end of JSON")
+	f(`{"user":a,"data":1}`, "bad_json", "byte 9")
+	f(`{"users":["a",],"data":1}`, "bad_json", "byte 15")
+	f(`{"user":"a","ttl":1.`, "bad_json", "byte 20")
+	f(`{"user":"a","data":1,"foo":}`, "bad_json", "byte 28")
+	f(`{"user":7,"data":1} x`, "bad_json", "byte 21")
 	f(`{"user":"u"}`, "no_data", "data is missing")
 	f(`{"user":"u","data":1} x`, "bad_json", "end of the message")
 	f(`{"usr":"u","data":1}`, "unknown_field", `"usr"`)
@@ -122,7 +127,13 @@ func same(t *testing.T, line []byte) {
 	var s Message
 	err := Parse(line, &s)
 	var e *Error
-	if errors.As(err, &e) && e.Code == "too_deep" || !exactNames(line) {
+	if errors.As(err, &e) && e.Code == "too_deep" {
+		return
+	}
+	if !json.Valid(bytes.TrimPrefix(line, []byte("\ufeff"))) && (e == nil || e.Code != "bad_json") {
+		t.Fatalf("%q is not JSON: %v, want bad_json", line, err)
+	}
+	if !exactNames(line) {
 		return
 	}
 	var want pushdapi.Send
@@ -216,6 +227,7 @@ func FuzzParse(f *testing.F) {
 		`{"user":"u","data":1}`, `{"users":["a","b\u00e9"],"data":{"x":[1,2.5e-3,"\ud83d\ude00"]},"ttl":"1m30s","class":"volatile"}`,
 		`{"group":"g","id":"i","key":"k","ttl":1.5,"data":null}`, `{"data":[[[[]]],{},{"a":{}}]}`, "{\"data\":\r\n[\n]}",
 		`{"user":null,"users":null,"ttl":null,"data":"\\\"\/\b\f\n\r\t"}`, `{"user":"u","data":-0}`, `{"data":truee}`,
+		`{"user":a,"data":1}`, `{"users":["a",],"data":1}`, `{"ttl":1.`, `{"data":1,"foo":}`,
 	} {
 		f.Add([]byte(s))
 	}
