@@ -37,7 +37,7 @@ func TestReopeningServerDoesNotDenyItsStreams(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			pause := &pauseAtRecovery{paused: make(chan struct{}), resume: make(chan struct{})}
-			engines := openReplicas(t, copies, slog.New(slog.NewTextHandler(pause, &slog.HandlerOptions{Level: slog.LevelDebug})))
+			engines := openReplicas(t, copies, t.TempDir(), slog.New(slog.NewTextHandler(pause, &slog.HandlerOptions{Level: slog.LevelDebug})))
 			fill(t, engines[0], copies, 16<<20)
 			var clients []jetstream.JetStream
 			for _, e := range engines {
@@ -75,8 +75,8 @@ func TestReopeningServerDoesNotDenyItsStreams(t *testing.T) {
 	}
 }
 
-// openReplicas starts the engines of one store. The first engine writes to log.
-func openReplicas(t *testing.T, copies int, log *slog.Logger) (engines []*engine.Engine) {
+// openReplicas starts the engines of one store. Only the first engine uses dir and log.
+func openReplicas(t *testing.T, copies int, dir string, log *slog.Logger) (engines []*engine.Engine) {
 	var peers []keeperapi.Peer
 	for _, id := range []string{"a", "b", "c"}[:copies] {
 		p := keeperapi.Peer{ID: id}
@@ -87,8 +87,8 @@ func openReplicas(t *testing.T, copies int, log *slog.Logger) (engines []*engine
 	}
 	for i, p := range peers {
 		engines = append(engines, open(t, engine.Config{Node: p.ID, Listen: "127.0.0.1:0", Secret: []byte("secret"), Log: log,
-			Peers: slices.Concat(peers[:i:i], peers[i+1:]), Store: &engine.Store{Dir: t.TempDir(), Max: 1 << 30, Copies: p.Copies, Sync: time.Second}}))
-		log = nil
+			Peers: slices.Concat(peers[:i:i], peers[i+1:]), Store: &engine.Store{Dir: dir, Max: 1 << 30, Copies: p.Copies, Sync: time.Second}}))
+		dir, log = t.TempDir(), nil
 	}
 	return engines
 }

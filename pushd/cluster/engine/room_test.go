@@ -12,10 +12,6 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 	"golang.org/x/sys/unix"
-
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
-	"github.com/pushfleet/pushfleet/internal/testmachine"
-	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
 )
 
 // TestDiskThatWasFull has a node store again without a restart once there is room, alone
@@ -23,14 +19,6 @@ import (
 func TestDiskThatWasFull(t *testing.T) {
 	for name, copies := range map[string]int{"alone": 1, "of three": 3} {
 		t.Run(name, func(t *testing.T) {
-			var peers []keeperapi.Peer
-			for _, id := range []string{"a", "b", "c"}[:copies] {
-				p := keeperapi.Peer{ID: id}
-				if copies > 1 {
-					p.Copies = testmachine.Address(t)
-				}
-				peers = append(peers, p)
-			}
 			dir := smallDisk(t)
 			told := make(lines, 10_000)
 			says := func(text string) func() bool {
@@ -43,17 +31,7 @@ func TestDiskThatWasFull(t *testing.T) {
 					return false
 				}
 			}
-			var at *engine.Engine
-			for i, p := range peers {
-				cfg := engine.Config{Node: p.ID, Listen: "127.0.0.1:0", Secret: []byte("secret"), Peers: slices.Concat(peers[:i:i], peers[i+1:]),
-					Store: &engine.Store{Dir: t.TempDir(), Max: 1 << 30, Copies: p.Copies, Sync: time.Second}}
-				if i == 0 {
-					cfg.Store.Dir, cfg.Log = filepath.Join(dir, "inbox"), slog.New(slog.NewTextHandler(told, nil))
-				}
-				if e := open(t, cfg); i == 0 {
-					at = e
-				}
-			}
+			at := openReplicas(t, copies, filepath.Join(dir, "inbox"), slog.New(slog.NewTextHandler(told, nil)))[0]
 			js, err := jetstream.New(conn(t, at.Store))
 			if err != nil {
 				t.Fatal(err)
