@@ -31,6 +31,9 @@ type peer struct {
 
 	failedAt  time.Duration // since when records to it may be lost; 0 if none are
 	suspected bool          // the other members have been asked to probe it
+	cutOffAt  time.Duration // see reportCutOff
+
+	helloSent, helloReceived uint64 // serials of the last hello records
 
 	digest   uint32        // of its member list
 	members  []uint32      // its member list, sorted; known only while the digests differ
@@ -218,6 +221,7 @@ func (n *Node) Up(name string, legacy bool) {
 func (n *Node) Down(name string, age time.Duration) {
 	if p := n.byName[name]; p != nil {
 		n.markDown(p, n.host.Now()-age)
+		n.reportCutOff(p, n.host.Now())
 		n.leaveRooms(p)
 		n.reroute()
 		n.fail(p)
@@ -244,7 +248,8 @@ func (n *Node) fail(p *peer) {
 func (n *Node) greet(p *peer, failedAt time.Duration) {
 	n.sendSubscriptions()
 	w := writer{kindHello}
-	w.uint(n.nextSerial())
+	p.helloSent, p.cutOffAt = n.nextSerial(), 0
+	w.uint(p.helloSent)
 	w.bool(failedAt != 0)
 	w.age(n.host.Now() - failedAt)
 	w.text(p.Epoch)
@@ -260,7 +265,7 @@ func (n *Node) onHello(from *peer, r *reader) {
 	serial, failed, age, epoch := r.uint(), r.bool(), r.age(), r.text()
 	n.forgetGateway(from)
 	n.orphan(from.Name)
-	from.left = false
+	from.left, from.helloReceived = false, serial
 	n.classify(from)
 	n.confirm(from, serial, nil)
 	if !failed || epoch != n.self.Epoch {
@@ -387,6 +392,7 @@ func (n *Node) watchPeers(now time.Duration) {
 		}
 	}
 	for _, p := range n.sorted {
+		n.reportCutOff(p, now)
 		switch {
 		case p.digest == n.digest || p.digest == 0 || p.down:
 			p.differs = 0

@@ -158,6 +158,8 @@ func (n *Node) handle(from *peer, record []byte) error {
 		n.onMissed(r)
 	case kindOwed:
 		n.onOwed(r)
+	case kindCutOff:
+		n.onCutOff(from, r)
 	case kindFollow:
 		n.onFollow(from, r)
 	case kindUnfollow:

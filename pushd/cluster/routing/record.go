@@ -16,6 +16,7 @@ const (
 	kindSuspect     byte = 'X' // a member that does not respond
 	kindMissed      byte = 'M' // the receiver's epoch, partitions
 	kindOwed        byte = 'G' // a gateway, and the values of a missed record for it
+	kindCutOff      byte = '1' // an owner, a gateway that cannot reach it, the gateway's epoch, the serial of its last hello
 	kindFollow      byte = 'F' // serial, then per partition: ID, names, rooms with their users and info
 	kindUnfollow    byte = 'U' // serial, partitions
 	kindSubscribe   byte = 'B' // serial, names

@@ -394,7 +394,7 @@ func TestExport(t *testing.T) {
 }
 
 func FuzzReceive(f *testing.F) {
-	for _, kind := range "HSXMFUBNKPDAIJLRCWEY" {
+	for _, kind := range "HSXMFUBNKPDAIJLRCWEYG1" {
 		f.Add([]byte{byte(kind), 1, 1, 1, 0, 1, 2, 3, 4, 5, 6, 7, 8, 0, 0})
 	}
 	f.Add((&Batch{Messages: []Message{{To: 1, ID: 2, Body: []byte("body")}}}).record(kindPublish))
@@ -484,4 +484,39 @@ func TestWitnessReportsALoss(t *testing.T) {
 			t.Errorf("no gap for a name that the gateway owns: %t", ownedByGateway)
 		}
 	}
+}
+
+// The owner must not report a user as absent who has connected to a gateway that only other nodes reach.
+func TestOwnerLearnsThatAGatewayIsCutOff(t *testing.T) {
+	for _, size := range []int{3, 12} { // in the larger fleet, the owner does not probe the gateway
+		w := newWorld(t, 1, size)
+		w.run(2 * time.Second)
+		entry, gateway, owner := w.nodes[0], w.nodes[1], w.nodes[2]
+		w.cut(owner, gateway, true)
+		c := gateway.connect(ownedBy(owner))
+		for c.since == 0 || w.now-c.since < 5*time.Millisecond { // the record takes two hops
+			w.run(time.Millisecond)
+		}
+		m := entry.send(c.name, 0)
+		if w.run(2 * silence); m.result&message.Unreachable == 0 || c.gapAt < m.at {
+			t.Errorf("%d nodes: result %b, %d gaps", size, m.result, gateway.gaps)
+		}
+		clear(w.cuts)
+		w.run(2 * silence)
+		w.check()
+		w.checkAtRest()
+	}
+}
+
+func TestLateCutOffRecordIsIgnored(t *testing.T) {
+	w := newWorld(t, 1, 3)
+	witness, gateway, owner := w.nodes[0], w.nodes[1], w.nodes[2]
+	late := cutOffRecord(owner.name, gateway.name, gateway.self.Epoch, gateway.byName[owner.name].helloSent)
+	w.cut(owner, gateway, true)
+	w.run(2 * silence)
+	clear(w.cuts)
+	w.run(2 * silence)
+	owner.do(func() { _ = owner.Receive(witness.name, late) })
+	w.run(time.Second)
+	w.checkAtRest()
 }
