@@ -173,6 +173,10 @@ func (j *bench) message(n int) {
 	if j.silent[n] == 0 {
 		return
 	}
+	if j.h.droppedByOldRelease(m) {
+		j.v.counts["dropped by release 0.2.0"]++
+		return
+	}
 	j.v.fault("silent", "%d clients lack message %d (%s) and were told nothing; client %d at %s saw %s", j.silent[n], n, m,
 		j.example[n], j.h.clients[j.example[n]].node(m.at), j.h.clients[j.example[n]].around(m.at))
 }

@@ -45,7 +45,10 @@ func TestUpgradeFromLastRelease(t *testing.T) {
 				program = old
 			}
 			c.fleet.nodes[i].install(program)
-			c.fleet.nodes[i].upgrade()
+			began := c.h.now()
+			if c.fleet.nodes[i].upgrade(); program != old { // only release 0.2.0 is replaced by this build
+				c.h.oldHandovers = append(c.h.oldHandovers, period{began, c.h.now()})
+			}
 			c.fleet.healthy()
 			c.whole(t)
 			c.census(t, check)
