@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"context"
-	"crypto/rand"
 	"fmt"
 	"net"
 	"os"
@@ -53,7 +52,7 @@ func startFleet(t testing.TB, n int, flags ...string) *fleet {
 // startFleetOn has each node prepared before it runs.
 func startFleetOn(t testing.TB, n int, prepare func(*node), flags ...string) *fleet {
 	t.Helper()
-	f := &fleet{t: t, lan: testlan.New(t), key: []byte(rand.Text() + rand.Text())}
+	f := &fleet{t: t, lan: testlan.New(t), key: []byte(tokenKey)}
 	home := testlan.ShortDir(t)
 	key, bearer := filepath.Join(home, "key"), filepath.Join(home, "bearer")
 	for file, text := range map[string]string{key: string(f.key), bearer: secret} {
@@ -88,6 +87,9 @@ const askMax = 5 * time.Second
 
 // secret is what nodes bear.
 const secret = "secret of the tests"
+
+// tokenKey signs the clients' tokens.
+const tokenKey = "the key of the tokens in these tests"
 
 // startKeeper runs a keeper in the test's own process.
 func startKeeper(t testing.TB, home string) (addr, ca string) {

@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"os"
 	"testing"
 	"time"
 
@@ -14,9 +13,6 @@ import (
 // node, which owns that user.
 func startForLatency(t testing.TB) (f *fleet, user string, client *stream) {
 	f = startFleetOn(t, 3, func(n *node) {
-		if err := os.WriteFile(flagOf(n, "--auth-jwt-hs256-secret-file"), []byte(scaleKey), 0o600); err != nil {
-			t.Fatal(err)
-		}
 		if n.id == "n3" {
 			n.args = append(n.args, "--inbox", "1", "--knob", "inbox.bytes_max=64MB")
 		}

@@ -59,8 +59,7 @@ func TestUsersOnlineInTheFleet(t *testing.T) {
 	f := startFleetOn(t, 3, func(n *node) {
 		if url == "" {
 			l, err := net.Listen("tcp", "10.77.0.1:0")
-			if err = errors.Join(err, os.WriteFile(secretFile, []byte("whsec_"+strings.Repeat("abcd", 8)), 0o600),
-				os.WriteFile(flagOf(n, "--auth-jwt-hs256-secret-file"), []byte(scaleKey), 0o600)); err != nil {
+			if err = errors.Join(err, os.WriteFile(secretFile, []byte("whsec_"+strings.Repeat("abcd", 8)), 0o600)); err != nil {
 				t.Fatal(err)
 			}
 			server := &http.Server{Handler: back}

@@ -25,8 +25,6 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 )
 
-const scaleKey = "the key of the tokens in these benchmarks"
-
 // startOnOneHost runs nodes on one host, whose loopback device then carries only the traffic between
 // them. The first node has the store. With apart, the last node has a host of its own, named like the node.
 // Nodes start a few at a time: each pair shakes hands twice, and one machine does that for all of them.
@@ -39,7 +37,7 @@ func startOnOneHost(b *testing.B, size int, apart bool) *fleet {
 	}
 	keeper, ca := startKeeperWith(b, home, timing)
 	on, host, bearer, key := "all", f.lan.Host("all"), filepath.Join(home, "bearer"), filepath.Join(home, "key")
-	if err := errors.Join(os.WriteFile(bearer, []byte(secret), 0o600), os.WriteFile(key, []byte(scaleKey), 0o600)); err != nil {
+	if err := errors.Join(os.WriteFile(bearer, []byte(secret), 0o600), os.WriteFile(key, []byte(tokenKey), 0o600)); err != nil {
 		b.Fatal(err)
 	}
 	for i := range size {
@@ -100,11 +98,7 @@ type stream struct {
 }
 
 func (n *node) connect(user int, last string) *stream {
-	return n.connectWith([]byte(scaleKey), user, last)
-}
-
-func (n *node) connectWith(key []byte, user int, last string) *stream {
-	token, _ := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"sub": userName(user), "exp": 4e9}).SignedString(key)
+	token, _ := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"sub": userName(user), "exp": 4e9}).SignedString([]byte(tokenKey))
 	resp, err := (&http.Client{Transport: &http.Transport{}}).Get("http://" + n.addr + "/connect?resume=1&token=" + token + "&last=" + last)
 	if err != nil {
 		n.t.Fatal(err)

@@ -84,7 +84,7 @@ func TestUpgradeCostsNoGap(t *testing.T) {
 		})
 	}
 	for i, n := range f.nodes {
-		client := n.connectWith(f.key, i, "")
+		client := n.connect(i, "")
 		work.Go(func() {
 			for k := 0; ctx.Err() == nil; k++ {
 				r, err := f.nodes[k%3].api.Send(t.Context(), pushdapi.Send{User: userName(i), ID: fmt.Sprint(k), Data: []byte("1")})
