@@ -76,7 +76,7 @@ func (r *report) summary(w io.Writer, strict bool) error {
 		fmt.Fprintf(w, "%s: %s\n\t%s\n", mark, key, r.results[key].Reason)
 	}
 	for _, key := range failed {
-		fmt.Fprintln(w, "FAILED:", key)
+		fmt.Fprintf(w, "FAILED: %s\n%s", key, r.results[key].Reason)
 	}
 	passed := len(r.keys("pass"))
 	fmt.Fprintf(w, "%d passed, %d failed, %d skipped\n", passed, len(failed), len(skipped))

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -22,7 +23,7 @@ type event struct {
 type result struct {
 	Package, Test string
 	Action        string // pass, fail or skip
-	Reason        string `json:",omitempty"` // of a skip
+	Reason        string `json:",omitempty"` // of a skip or failure
 	Seconds       float64
 }
 
@@ -69,7 +70,7 @@ func watch(in io.Reader, screen, results io.Writer) error {
 	}
 }
 
-// show prints what a result calls for, notes the reason of a skip, and forgets the test's output.
+// show prints what a result calls for, notes the reason of a skip or failure, and forgets the test's output.
 func show(screen io.Writer, r *result, output map[string][]string) {
 	switch {
 	case r.Action == "skip":
@@ -80,6 +81,7 @@ func show(screen io.Writer, r *result, output map[string][]string) {
 			fmt.Fprint(screen, strings.Join(output[test], ""))
 		}
 	case r.Action == "fail":
+		r.Reason = lastMessages(output[r.Test])
 		fmt.Fprint(screen, strings.Join(output[r.Test], ""))
 	case slices.Contains(output[r.Test], "WARNING: DATA RACE\n"): // among parallel tests, another test fails for it
 		fmt.Fprint(screen, strings.Join(output[r.Test], ""))
@@ -98,3 +100,18 @@ func skipReason(output []string) string {
 	}
 	return "no test ran"
 }
+
+// lastMessages returns the first line of each of a test's last messages. The summary repeats them, because the
+// full output may be far up in a long log.
+func lastMessages(output []string) string {
+	const count, length = 8, 500
+	var lines []string
+	for _, line := range output {
+		if messageStart.MatchString(line) {
+			lines = append(lines, fmt.Sprintf("\t%.*s\n", length, strings.TrimSpace(line)))
+		}
+	}
+	return strings.Join(lines[max(0, len(lines)-count):], "")
+}
+
+var messageStart = regexp.MustCompile(`^ *\w+\.go:\d+: `)
