@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -37,7 +38,7 @@ func TestImage(t *testing.T) {
 		}
 	}
 	dir := t.TempDir()
-	t.Cleanup(func() { _ = unix.Unmount(filepath.Join(dir, "store/overlay"), 0) }) // podman leaves it mounted
+	t.Cleanup(func() { releaseStore(t, dir) })
 	out, err := sh(imageScript, dir)
 	if err != nil {
 		t.Fatal(err)
@@ -50,6 +51,23 @@ func TestImage(t *testing.T) {
 	t.Run("runsc", func(t *testing.T) {
 		(&engine{t, dir, []string{"--runtime=runsc", "--runtime-flag=ignore-cgroups", "--runtime-flag=network=none", "--runtime-flag=platform=ptrace"}}).serve()
 	})
+}
+
+// releaseStore unmounts podman's store. After a container has ended, a process of podman still cleans up in the
+// background, and mounts the store again.
+func releaseStore(t *testing.T, dir string) {
+	usesStore := func(file string) bool {
+		arguments, _ := os.ReadFile(file) // the process may be gone
+		return bytes.Contains(arguments, []byte(dir+"/store"))
+	}
+	for end := time.Now().Add(patience); time.Now().Before(end); <-time.After(100 * time.Millisecond) {
+		if processes, _ := filepath.Glob("/proc/[0-9]*/cmdline"); !slices.ContainsFunc(processes, usesStore) {
+			for unix.Unmount(filepath.Join(dir, "store/overlay"), unix.MNT_DETACH) == nil { // it can be mounted twice
+			}
+			return
+		}
+	}
+	t.Error("podman's processes have not ended")
 }
 
 // engine is podman with a store of its own.
