@@ -6,7 +6,6 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/testlan"
-	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 )
 
 // startForLatency runs three nodes, the last with the store, and connects a user to the second
@@ -17,16 +16,7 @@ func startForLatency(t testing.TB) (f *fleet, user string, client *stream) {
 			n.args = append(n.args, "--inbox", "1", "--knob", "inbox.bytes_max=64MB")
 		}
 	}, "--knob", "link.silence_max=1m")
-	table, i := partition.Assign([]string{"n1", "n2", "n3"}), 0
-	for table[partition.NameOf(false, []byte(userName(i))).Partition()] != 1 {
-		i++
-	}
-	for _, n := range f.nodes {
-		testlan.Eventually(t, n.id+" agrees on the owners", func() bool {
-			s := n.stats()
-			return s != nil && s.Partitions != nil && len(s.Links) == 2 && s.Partitions.Owned <= partition.Count/3+1 && s.Partitions.Flooded+s.Partitions.Moving == 0
-		})
-	}
+	i := f.userOwnedByN2()
 	return f, userName(i), f.nodes[1].connect(i, "")
 }
 

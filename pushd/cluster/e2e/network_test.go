@@ -6,10 +6,13 @@ import (
 	"net"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/testlan"
+	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 )
 
 // mapPort forwards a port of the test's host to target, as NAT does, and returns its address.
@@ -41,6 +44,41 @@ func (f *fleet) linked() {
 			return s != nil && len(s.Links) == len(f.nodes)-1 && !slices.ContainsFunc(s.Links, func(l pushdapi.Link) bool { return l.Silent })
 		})
 	}
+}
+
+// userOwnedByN2 waits until three nodes agree on the owners, and returns the number of such a user.
+func (f *fleet) userOwnedByN2() int {
+	table, i := partition.Assign([]string{"n1", "n2", "n3"}), 0
+	for table[partition.NameOf(false, []byte(userName(i))).Partition()] != 1 {
+		i++
+	}
+	for _, n := range f.nodes {
+		testlan.Eventually(f.t, n.id+" agrees on the owners", func() bool {
+			s := n.stats()
+			return s != nil && s.Partitions != nil && len(s.Links) == 2 && s.Partitions.Owned <= partition.Count/3+1 && s.Partitions.Flooded+s.Partitions.Moving == 0
+		})
+	}
+	return i
+}
+
+// TestUserOnCutOffNode connects a user to a node that has lost only its link to the user's owner.
+func TestUserOnCutOffNode(t *testing.T) {
+	f := startFleet(t, 3)
+	user := f.userOwnedByN2()
+	f.lan.Cut("n2", "n3")
+	f.lan.Cut("n3", "n2")
+	client := f.nodes[2].connect(user, "")
+	testlan.Eventually(t, "the publisher learns that the user may have been missed", func() bool {
+		r, err := f.nodes[0].api.Send(t.Context(), pushdapi.Send{User: userName(user), Data: []byte("1")})
+		return err == nil && r.Dropped["unreachable"] == 1
+	})
+	defer time.AfterFunc(testlan.Patience, func() { client.Close() }).Stop()
+	for client.lines.Scan() {
+		if strings.Contains(client.lines.Text(), `"gap"`) {
+			return
+		}
+	}
+	t.Error("the client gets no gap while the link is down")
 }
 
 // TestMappedPorts runs links and replicas between hosts that have no route to each other.
