@@ -19,15 +19,20 @@ type history struct {
 
 	// When release 0.2.0 handed over to a successor. It drops the messages for which it is still asking the
 	// other nodes about receivers, and tells only the publisher.
-	oldHandovers []period
+	oldHandovers []handover
 }
 
-// period is a time in ms since the history began.
-type period struct{ from, to uint32 }
+// handover is the upgrade of a node, with times in ms since the history began.
+type handover struct {
+	node     string
+	from, to uint32
+}
 
 // droppedByOldRelease reports whether a message may have been lost as described at oldHandovers.
 func (h *history) droppedByOldRelease(m *message) bool {
-	return !m.stored && m.failed() && slices.ContainsFunc(h.oldHandovers, func(p period) bool { return m.at <= p.to && m.done >= p.from })
+	return !m.stored && m.failed() && slices.ContainsFunc(h.oldHandovers, func(u handover) bool {
+		return m.at <= u.to && m.done >= u.from && (m.by == u.node || m.asked > 1)
+	})
 }
 
 // message is one that was published, again and again until it was answered.

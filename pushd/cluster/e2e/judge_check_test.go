@@ -47,16 +47,17 @@ func TestJudge(t *testing.T) {
 		*s = append(slices.Delete(*s, 3, 4), note{at: 99, what: gap})
 		h.sent[2].answer = pushdapi.Result{Dropped: map[string]uint64{"unreachable": 1}}
 	})
-	duringHandover := func(p period, answer pushdapi.Result) func(*history, *[]note) {
+	duringHandover := func(p handover, answer pushdapi.Result) func(*history, *[]note) {
 		return func(h *history, s *[]note) {
 			*s = slices.Delete(*s, 3, 4)
-			h.sent[2].answer, h.sent[2].done, h.oldHandovers = answer, 32, []period{p}
+			h.sent[2].answer, h.sent[2].by, h.sent[2].done, h.oldHandovers = answer, "n1", 32, []handover{p}
 		}
 	}
 	unreachable := pushdapi.Result{Dropped: map[string]uint64{"unreachable": 1}}
-	f("", duringHandover(period{31, 35}, unreachable))
-	f("silent", duringHandover(period{33, 35}, unreachable))
-	f("silent", duringHandover(period{31, 35}, pushdapi.Result{Absent: 1}))
+	f("", duringHandover(handover{"n1", 31, 35}, unreachable))
+	f("silent", duringHandover(handover{"n2", 31, 35}, unreachable))
+	f("silent", duringHandover(handover{"n1", 33, 35}, unreachable))
+	f("silent", duringHandover(handover{"n1", 31, 35}, pushdapi.Result{Absent: 1}))
 	f("silent", func(_ *history, s *[]note) { (*s)[3] = note{at: 31, what: groupGap} })
 	f("", func(_ *history, s *[]note) { (*s)[5] = note{at: 61, what: groupGap} })
 	f("silent", func(_ *history, s *[]note) { (*s)[3] = note{at: 42, what: gap}; (*s)[3], (*s)[4] = (*s)[4], (*s)[3] }) // told too late

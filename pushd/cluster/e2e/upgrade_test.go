@@ -47,7 +47,7 @@ func TestUpgradeFromLastRelease(t *testing.T) {
 			c.fleet.nodes[i].install(program)
 			began := c.h.now()
 			if c.fleet.nodes[i].upgrade(); program != old { // only release 0.2.0 is replaced by this build
-				c.h.oldHandovers = append(c.h.oldHandovers, period{began, c.h.now()})
+				c.h.oldHandovers = append(c.h.oldHandovers, handover{c.fleet.nodes[i].id, began, c.h.now()})
 			}
 			c.fleet.healthy()
 			c.whole(t)
