@@ -7,9 +7,10 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
-	"time"
 
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/testlan"
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
@@ -61,24 +62,42 @@ func (f *fleet) userOwnedByN2() int {
 	return i
 }
 
-// TestUserOnCutOffNode connects a user to a node that has lost only its link to the user's owner.
+// TestUserOnCutOffNode connects a user to a node that has lost its link to the user's owner, and then
+// loses the keepers too. A third node reaches both nodes throughout.
 func TestUserOnCutOffNode(t *testing.T) {
 	f := startFleet(t, 3)
-	user := f.userOwnedByN2()
+	owner, gateway, user := f.nodes[1], f.nodes[2], f.userOwnedByN2()
 	f.lan.Cut("n2", "n3")
 	f.lan.Cut("n3", "n2")
-	client := f.nodes[2].connect(user, "")
-	testlan.Eventually(t, "the publisher learns that the user may have been missed", func() bool {
-		r, err := f.nodes[0].api.Send(t.Context(), pushdapi.Send{User: userName(user), Data: []byte("1")})
-		return err == nil && r.Dropped["unreachable"] == 1
-	})
-	defer time.AfterFunc(testlan.Patience, func() { client.Close() }).Stop()
-	for client.lines.Scan() {
-		if strings.Contains(client.lines.Text(), `"gap"`) {
-			return
+	client := gateway.connect(user, "")
+	var gaps atomic.Int64
+	go func() { // ends with the client
+		for client.lines.Scan() {
+			if strings.Contains(client.lines.Text(), `"gap"`) {
+				gaps.Add(1)
+			}
 		}
+	}()
+	bothAreTold := func(when string, entry *node) {
+		t.Helper()
+		before := gaps.Load()
+		testlan.Eventually(t, when+", the publisher and the client learn of a loss", func() bool {
+			r, err := entry.api.Send(t.Context(), pushdapi.Send{User: userName(user), Data: []byte("1")})
+			return err == nil && r.Dropped["unreachable"] == 1 && gaps.Load() > before+3 // gaps come once a second, so the state has lasted
+		})
 	}
-	t.Error("the client gets no gap while the link is down")
+	bothAreTold("after the cut", f.nodes[0])
+
+	f.lan.IP("-n", "n3", "rule", "add", "ipproto", "tcp", "dport", keeperapi.Port, "blackhole")
+	keeper := keeperapi.NewClient([]string{filepath.Join(filepath.Dir(owner.socket), "keeper.sock")}, keeperapi.ClientOptions{Timeout: askMax})
+	defer keeper.Close()
+	testlan.Eventually(t, "the lease of n3 ends", func() bool {
+		list, err := keeper.Nodes(t.Context(), keeperapi.Read{})
+		return err == nil && slices.ContainsFunc(list, func(n keeperapi.NodeInfo) bool { return n.ID == "n3" && n.Dead })
+	})
+	bothAreTold("without a lease", owner)
+	owner.upgrade() // the successor drops n3 at first
+	bothAreTold("after an upgrade", owner)
 }
 
 // TestMappedPorts runs links and replicas between hosts that have no route to each other.

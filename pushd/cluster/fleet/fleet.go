@@ -214,6 +214,12 @@ func (f *Fleet) Agreed() bool {
 	return agreed
 }
 
+// CutOff is described at routing.Node.
+func (f *Fleet) CutOff(node string) (cut bool) {
+	f.do(func() { cut = f.core.CutOff(node) })
+	return cut
+}
+
 // Owner returns the node that owns a user when all nodes work; empty on a node that has never had a peer.
 func (f *Fleet) Owner(user string) string {
 	if homes := f.homes.Load(); homes != nil {

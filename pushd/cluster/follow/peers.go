@@ -6,12 +6,14 @@ import (
 	"errors"
 	"io/fs"
 	"log/slog"
+	"maps"
 	"os"
 	"reflect"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/pushfleet/pushfleet/internal/durable"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
@@ -22,9 +24,9 @@ import (
 // other. Both are on disk too, so that a node finds the others while no keeper
 // answers. Make it with NewPeers.
 type Peers struct {
-	// Answers tells whether the link to a node works. Such a one stays though keepers have
-	// given it up: it may be cut off from them alone, and its users are not absent. Set it
-	// before Take; nil: none does.
+	// Answers reports whether a node is heard from, directly or through a third node. Such a node
+	// stays in the list, or returns to it, although the keepers have given it up: its users are not
+	// absent. Set it before Take; with nil, no node is heard from.
 	Answers func(node string) bool
 
 	placed func(*keeperapi.Placement) // see OnPlacement
@@ -36,9 +38,21 @@ type Peers struct {
 
 	mu     sync.Mutex // held for a change with its write to disk
 	me     keeperapi.Peer
-	spared *keeperapi.Peers // what keepers told last, while it lacks one that answers
-	at     addresses        // where this node is reached, or was last
+	latest keeperapi.Peers       // what the keepers sent last
+	spared bool                  // the list has a node that latest lacks
+	former map[string]formerPeer // by ID
+	at     addresses             // where this node is reached, or was last
 }
+
+// formerPeer is a node that was dropped from the list. A process that has just started drops a running
+// node that the keepers do not list, because it has not heard from that node yet.
+type formerPeer struct {
+	keeperapi.Peer
+	droppedAt time.Time
+}
+
+// formerMax is how long a dropped node can return without the keepers.
+const formerMax = time.Minute
 
 type addresses struct {
 	Address string `json:"address,omitempty"`
@@ -54,7 +68,7 @@ type peersFile struct {
 // NewPeers returns what was told last, by its file, which may be absent. me is this
 // node.
 func NewPeers(file string, me keeperapi.Peer, log *slog.Logger) *Peers {
-	p := &Peers{file: file, log: log, me: me}
+	p := &Peers{file: file, log: log, me: me, former: map[string]formerPeer{}}
 	p.Read()
 	return p
 }
@@ -163,19 +177,22 @@ func (p *Peers) Take(now keeperapi.Peers) {
 	p.take(now)
 }
 
-// Sweep gives up who was kept for answering, and does not any more. Call it now and then.
+// Sweep applies changes of Answers to the list. Call it about once a second.
 func (p *Peers) Sweep() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.spared != nil {
-		p.take(*p.spared)
+	maps.DeleteFunc(p.former, func(_ string, n formerPeer) bool { return time.Since(n.droppedAt) > formerMax })
+	if p.spared || slices.ContainsFunc(slices.Collect(maps.Keys(p.former)), p.answers) {
+		p.take(p.latest)
 	}
 }
+
+func (p *Peers) answers(node string) bool { return p.Answers != nil && p.Answers(node) }
 
 func (p *Peers) take(now keeperapi.Peers) {
 	old, _ := p.told.Get()
 	list := slices.DeleteFunc(keeperapi.AllSeenFrom(now.List, p.me.Shard), func(n keeperapi.Peer) bool { return n.ID == p.me.ID })
-	p.spared = nil
+	p.latest, p.spared = now, false
 	for _, n := range old.List {
 		n.Key = "" // the keepers do not vouch for a node that they do not list
 		switch {
@@ -183,8 +200,19 @@ func (p *Peers) take(now keeperapi.Peers) {
 		case slices.Contains(now.Removed, n.ID):
 		case now.Partial: // a new leader has not heard of the rest yet
 			list = append(list, n)
-		case p.Answers != nil && p.Answers(n.ID):
-			list, p.spared = append(list, n), new(now)
+		case p.answers(n.ID):
+			list, p.spared = append(list, n), true
+		default:
+			p.former[n.ID] = formerPeer{n, time.Now()}
+		}
+	}
+	for id, n := range p.former {
+		switch {
+		case slices.Contains(now.Removed, id) || slices.ContainsFunc(list, func(m keeperapi.Peer) bool { return m.ID == id }):
+			delete(p.former, id)
+		case p.answers(id):
+			list, p.spared = append(list, n.Peer), true
+			delete(p.former, id)
 		}
 	}
 	slices.SortFunc(list, func(a, b keeperapi.Peer) int { return strings.Compare(a.ID, b.ID) })

@@ -5,8 +5,11 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 )
@@ -61,4 +64,34 @@ func TestPeersAreKeptOverRestarts(t *testing.T) {
 	if at, _ := p.Last(); at != "a:2" {
 		t.Errorf("after a restart it was at %q", at)
 	}
+}
+
+func TestDroppedPeerReturnsWhenItIsHeardFrom(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, heard := NewPeers(filepath.Join(t.TempDir(), "fleet.json"), keeperapi.Peer{ID: "gw-1"}, slog.New(slog.DiscardHandler)), false
+		p.Answers = func(string) bool { return heard }
+		drop := func() {
+			heard = false
+			p.Take(keeperapi.Peers{List: []keeperapi.Peer{{ID: "gw-2", Key: "k"}}})
+			p.Take(keeperapi.Peers{})
+		}
+		f := func(what string, answers bool, want ...keeperapi.Peer) {
+			t.Helper()
+			heard = answers
+			p.Sweep()
+			if got, _ := p.Others(); !slices.Equal(got.List, want) {
+				t.Errorf("%s: %+v, want %+v", what, got.List, want)
+			}
+		}
+		drop()
+		f("silent", false)
+		f("heard from", true, keeperapi.Peer{ID: "gw-2"})
+		f("silent again", false)
+		p.Take(keeperapi.Peers{Removed: []string{"gw-2"}})
+		p.Take(keeperapi.Peers{})
+		f("removed by an operator", true)
+		drop()
+		<-time.After(2 * formerMax)
+		f("dropped long ago", true)
+	})
 }

@@ -67,7 +67,7 @@ func New(c Config) (*Member, error) {
 	if c.Fleet != nil {
 		m.users = append(m.users, m.join)
 		m.peers.Answers = func(node string) bool {
-			return slices.ContainsFunc(m.Links(), func(l pushdapi.Link) bool { return l.Node == node && !l.Silent })
+			return c.Fleet.CutOff(node) || slices.ContainsFunc(m.Links(), func(l pushdapi.Link) bool { return l.Node == node && !l.Silent })
 		}
 	}
 	return m, nil

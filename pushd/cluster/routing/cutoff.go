@@ -29,14 +29,26 @@ func cutOffRecord(owner, gateway, epoch string, hello uint64) []byte {
 
 // onCutOff is the part of the witness and of the owner.
 func (n *Node) onCutOff(from *peer, r *reader) {
-	owner, gateway, epoch, hello := n.byName[r.text()], n.byName[r.text()], r.text(), r.uint()
+	owner, name, epoch, hello := n.byName[r.text()], r.text(), r.text(), r.uint()
+	gateway := n.byName[name]
 	switch {
-	case r.bad || owner == nil || gateway == nil || gateway == n.self:
+	case r.bad || owner == nil || gateway == n.self:
 	case owner != n.self:
 		if from == gateway && !owner.legacy {
-			n.send(owner, cutOffRecord(owner.Name, gateway.Name, epoch, hello), true)
+			n.send(owner, cutOffRecord(owner.Name, name, epoch, hello), true)
 		}
-	case epoch == gateway.Epoch && (gateway.down || hello == gateway.helloReceived): // else it has followed again since
-		n.forgetGateway(gateway)
+	default:
+		n.heardOf[name] = n.host.Now()
+		// A record about an earlier hello is late: the gateway has followed again since.
+		if gateway != nil && epoch == gateway.Epoch && (gateway.down || hello == gateway.helloReceived) {
+			n.forgetGateway(gateway)
+		}
 	}
+}
+
+// CutOff reports whether a node has lately said, through a witness, that it cannot reach this node.
+// Such a node is running and may have receivers, even if it is no member any more.
+func (n *Node) CutOff(name string) bool {
+	at, ok := n.heardOf[name]
+	return ok && n.host.Now()-at < n.host.Limits().Silence+3*witnessEvery
 }

@@ -19,6 +19,7 @@ type losses struct {
 	lost     map[partition.ID]bool          // not reported yet
 	absences map[string]absence             // by the name of a former member
 	debts    map[*peer]*debt
+	heardOf  map[string]time.Duration // by name: the last record of reportCutOff
 	reported uint64
 
 	failed    map[partition.ID]time.Duration // when a publish request last failed
@@ -50,7 +51,7 @@ const (
 )
 
 func (l *losses) init() {
-	l.debts = map[*peer]*debt{}
+	l.debts, l.heardOf = map[*peer]*debt{}, map[string]time.Duration{}
 	l.servedAt, l.lost, l.absences = map[partition.ID]time.Duration{}, map[partition.ID]bool{}, map[string]absence{}
 	l.failed, l.newest, l.troubleAt = map[partition.ID]time.Duration{}, map[stream]newest{}, map[partition.ID]time.Duration{}
 }
@@ -169,5 +170,6 @@ func (n *Node) expireLosses(now time.Duration) {
 	}
 	n.sweptAt = now
 	maps.DeleteFunc(n.failed, func(_ partition.ID, at time.Duration) bool { return now-at > lateMax })
+	maps.DeleteFunc(n.heardOf, func(name string, _ time.Duration) bool { return !n.CutOff(name) })
 	maps.DeleteFunc(n.newest, func(_ stream, last newest) bool { return now-last.at > lateMax })
 }

@@ -501,8 +501,13 @@ func TestOwnerLearnsThatAGatewayIsCutOff(t *testing.T) {
 		if w.run(2 * silence); m.result&message.Unreachable == 0 || c.gapAt < m.at {
 			t.Errorf("%d nodes: result %b, %d gaps", size, m.result, gateway.gaps)
 		}
+		if !owner.CutOff(gateway.name) {
+			t.Errorf("%d nodes: the owner does not know that the gateway is running", size)
+		}
 		clear(w.cuts)
-		w.run(2 * silence)
+		if w.run(3 * silence); owner.CutOff(gateway.name) {
+			t.Errorf("%d nodes: the gateway still counts as cut off", size)
+		}
 		w.check()
 		w.checkAtRest()
 	}
