@@ -11,7 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/testmachine"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testmachine"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testwait"
 )
 
 const patience = time.Minute // for what must come at last
@@ -224,16 +225,4 @@ func (c *cluster) eventually(what string, ok func() bool) {
 	eventually(c.t, what, ok)
 }
 
-func eventually(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	tick := time.NewTicker(2 * time.Millisecond)
-	defer tick.Stop()
-	late := time.After(patience)
-	for !ok() {
-		select {
-		case <-tick.C:
-		case <-late:
-			t.Fatalf("no %s after %s", what, patience)
-		}
-	}
-}
+var eventually = testwait.For(patience).Every(2 * time.Millisecond).Until

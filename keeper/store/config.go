@@ -21,7 +21,9 @@ type Config struct {
 	TLS       TLSFiles // all empty = plain, on loopback only
 	// Revoked reports whether a public key (PKIX) is refused although the CA has signed it; it may be nil.
 	Revoked func(publicKey []byte) bool
-	Network Network // nil = TCP
+	// CheckCaller may refuse an incoming connection without TLS; it may be nil.
+	CheckCaller func(net.Conn) error
+	Network     Network // nil = TCP
 
 	// Join lists addresses of members. Expect 0: ask these to be let in.
 	// Expect n: found a new cluster together with exactly these n addresses,

@@ -5,12 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/pushfleet/pushfleet/internal/backoff"
 )
 
 // form makes this member part of a cluster and then returns. Each attempt looks
@@ -35,7 +36,7 @@ func (s *Store) form(ctx context.Context) {
 			said = err.Error()
 			s.log.Info("this keeper has not joined a cluster yet", "why", err)
 		}
-		pause := s.cfg.Timing.Retry/2 + rand.N(s.cfg.Timing.Retry)
+		pause := backoff.Between(s.cfg.Timing.Retry/2, s.cfg.Timing.Retry*3/2)
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():
@@ -81,6 +82,10 @@ func (s *Store) rejoin(ctx context.Context) error {
 		return s.ident.change(func(d *identityData) { d.Joined = true })
 	case !in && s.ident.get().Joined && !s.cfg.Rejoin:
 		return errRemoved
+	case in && s.raft.State() == raft.Leader:
+		return s.await(ctx, s.raft.AddVoter(raft.ServerID(s.cfg.ID), raft.ServerAddress(s.link.advertise), 0, s.cfg.Timing.RPC))
+	case in && s.otherVoters() == 0:
+		return errors.New("this member has a new address, which it records once it has elected itself")
 	case len(s.cfg.Join) == 0 && in:
 		return fmt.Errorf("the cluster knows this member by its old address %s, not by %s: set --join so that the member can announce its new address", me.Address, s.link.advertise)
 	case len(s.cfg.Join) == 0:
@@ -275,6 +280,7 @@ func (s *Store) answer(c call) reply {
 	case callFound:
 		err = s.foundWith(c)
 	case callJoin:
+		s.noteMove(c)
 		ctx, cancel := context.WithTimeout(s.ctx, s.cfg.Timing.RPC)
 		defer cancel()
 		if err = s.letIn(ctx, c); err == nil {

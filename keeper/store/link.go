@@ -40,15 +40,17 @@ var errDeaf = errors.New("this member is offline because of a disk error")
 
 // link carries raft's streams, our calls and the API's streams.
 type link struct {
-	listener  net.Listener
-	network   Network
-	creds     *credentials      // nil = plain
-	revoked   func([]byte) bool // may be nil
-	advertise string
-	ident     *identity
-	answer    func(call) reply
-	log       *slog.Logger
-	timeout   time.Duration
+	listener    net.Listener
+	network     Network
+	creds       *credentials         // nil = plain
+	revoked     func([]byte) bool    // may be nil
+	checkCaller func(net.Conn) error // may be nil
+	advertise   string
+	moved       sync.Map // old address to new address; see noteMove
+	ident       *identity
+	answer      func(call) reply
+	log         *slog.Logger
+	timeout     time.Duration
 
 	raft    *streams
 	api     *streams
@@ -64,7 +66,7 @@ type link struct {
 func newLink(c Config, ident *identity, answer func(call) reply) (*link, error) {
 	l := &link{
 		network: c.Network, revoked: c.Revoked, advertise: c.Advertise, ident: ident, answer: answer, log: c.Log, timeout: c.Timing.RPC,
-		conns: map[*linkConn]struct{}{}, open: map[byte]int{},
+		conns: map[*linkConn]struct{}{}, open: map[byte]int{}, checkCaller: c.CheckCaller,
 	}
 	var err error
 	if c.TLS.used() {
@@ -126,6 +128,9 @@ func (l *link) greet(t *linkConn) {
 		t.Conn = tls.Server(t.Conn, l.creds.server())
 	}
 	kind, cluster, err := readHello(t)
+	if err == nil && l.creds == nil && l.checkCaller != nil {
+		err = l.checkCaller(t.Conn)
+	}
 	if err == nil {
 		err = l.checkPeer(t)
 	}
@@ -433,5 +438,8 @@ type raftStreams struct {
 func (r raftStreams) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
+	if moved, ok := r.link.moved.Load(string(address)); ok {
+		return r.link.dial(ctx, moved.(string), kindRaft)
+	}
 	return r.link.dial(ctx, string(address), kindRaft)
 }

@@ -13,12 +13,11 @@ import (
 	wal "github.com/hashicorp/raft-wal"
 	"github.com/hashicorp/raft-wal/metadb"
 	"github.com/hashicorp/raft-wal/segment"
-	"github.com/hashicorp/raft-wal/types"
 	"github.com/pushfleet/pushfleet/internal/durable"
 )
 
 // durableLog holds the entries, terms and votes of a member in a raft-wal, and
-// keeps three promises that raft 1.7.3 relies on and raft-wal 0.4.2 breaks when
+// keeps four promises that raft 1.7.3 relies on and raft-wal 0.4.0 breaks when
 // a disk is full or broken or the process ends:
 //
 //   - A log that could not write goes on when the disk does. It is opened anew
@@ -95,8 +94,8 @@ func (d *durableLog) checkTail() error {
 	if err != nil || len(state.Segments) == 0 || !state.Segments[len(state.Segments)-1].SealTime.IsZero() {
 		return err
 	}
-	tail := &state.Segments[len(state.Segments)-1]
-	file, err := d.config.files.OpenWriter(d.dir, segment.FileName(*tail))
+	tail := state.Segments[len(state.Segments)-1]
+	file, err := d.config.files.OpenWriter(d.dir, segment.FileName(tail))
 	if errors.Is(err, os.ErrNotExist) { // raft-wal makes it
 		return nil
 	}
@@ -106,7 +105,7 @@ func (d *durableLog) checkTail() error {
 	if err := errors.Join(file.Sync(), file.Close(), durable.SyncDir(d.dir)); err != nil {
 		return err
 	}
-	full, err := d.files.RecoverTail(*tail)
+	full, err := d.files.RecoverTail(tail)
 	if err != nil {
 		return err
 	}
@@ -114,31 +113,7 @@ func (d *durableLog) checkTail() error {
 	if sealed, _, err := full.Sealed(); err != nil || !sealed {
 		return err
 	}
-	next := types.SegmentInfo{
-		ID: state.NextSegmentID, BaseIndex: tail.MinIndex, MinIndex: tail.MinIndex, Codec: tail.Codec,
-		CreateTime: time.Now(), SizeLimit: uint32(d.config.segment),
-	}
-	var entries []types.LogEntry
-	for i := tail.MinIndex; i <= full.LastIndex(); i++ {
-		entry, err := full.GetLog(i)
-		if err != nil {
-			return err
-		}
-		entries = append(entries, types.LogEntry{Index: i, Data: append([]byte(nil), entry.Bs...)})
-		next.SizeLimit += uint32(len(entry.Bs)) + 32 // with its head, padding and place in the index
-		entry.Close()
-	}
-	_ = d.files.Delete(next.BaseIndex, next.ID) // there is one if this was interrupted
-	larger, err := d.files.Create(next)
-	if err != nil {
-		return err
-	}
-	if err := errors.Join(larger.Append(entries), larger.Close()); err != nil {
-		return err
-	}
-	state.NextSegmentID++
-	*tail = next
-	return d.meta.CommitState(state)
+	return d.replaceTail(state, full, full.LastIndex())
 }
 
 // StoreLogs is durable when it returns nil. Entries that are there already from
@@ -164,7 +139,7 @@ func (d *durableLog) StoreLog(l *raft.Log) error { return d.StoreLogs([]*raft.Lo
 func (d *durableLog) store(logs []*raft.Log) error {
 	first := logs[0].Index
 	if d.last > 0 && first > d.last+1 && d.covered(first-1) { // the process ended before the log made way for a snapshot
-		if err := d.log.DeleteRange(0, d.last); err != nil {
+		if err := d.deleteAll(); err != nil {
 			return err
 		}
 	}
@@ -200,9 +175,16 @@ func (d *durableLog) borrow(from, to uint64) error {
 		taken = append(taken, l)
 	}
 	d.mu.Lock()
+	defer d.mu.Unlock()
 	d.owed = append(taken, d.owed...)
-	d.mu.Unlock()
-	return d.log.DeleteRange(from, to)
+	return d.truncate(from - 1)
+}
+
+// deleteAll empties the log on disk. The caller holds writes.
+func (d *durableLog) deleteAll() error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.truncate(0)
 }
 
 // DeleteRange forgets the beginning of the log, or all of it when a snapshot has
@@ -218,6 +200,9 @@ func (d *durableLog) DeleteRange(_, to uint64) error {
 		d.mu.Lock() // whatever comes of it, raft counts on none of them any more
 		d.owed, d.last = nil, 0
 		d.mu.Unlock()
+	}
+	if to >= d.written() {
+		return d.write(d.deleteAll)
 	}
 	return d.write(func() error { return d.log.DeleteRange(0, to) })
 }
@@ -258,7 +243,7 @@ func (d *durableLog) reopen() error {
 	}
 	last, err := d.log.LastIndex()
 	if err == nil && last > d.written() {
-		err = d.log.DeleteRange(d.written()+1, last)
+		err = d.truncate(d.written())
 	}
 	return err
 }

@@ -98,6 +98,15 @@ func (s *Store) move(ctx context.Context, m Member, address string) error {
 	return s.callError(s.await(ctx, add(raft.ServerID(m.ID), raft.ServerAddress(address), 0, untilEnd(ctx))))
 }
 
+// noteMove lets this member reach a caller at its new address until the configuration changes. Without the caller's
+// vote, there may never be a leader to record that address.
+func (s *Store) noteMove(c call) {
+	old, in := s.member(c.ID)
+	if in && !c.Fresh && c.Cluster == s.ident.cluster() && old.Address != c.Address {
+		s.link.moved.Store(old.Address, c.Address)
+	}
+}
+
 // configIndex is that of the last configuration which is known to be committed.
 func (s *Store) configIndex() uint64 {
 	index := s.machine.config.Load()
@@ -200,6 +209,7 @@ func (s *Store) Transfer(ctx context.Context, id string) error {
 
 // configured notes that this member is in a committed configuration.
 func (s *Store) configured(c raft.Configuration) {
+	s.link.moved.Clear()
 	if slices.ContainsFunc(c.Servers, func(m raft.Server) bool { return string(m.ID) == s.cfg.ID }) {
 		if err := s.ident.change(func(d *identityData) { d.Joined = true }); err != nil {
 			s.log.Error("cannot record that this member has joined", "err", err)

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/pushfleet/pushfleet/internal/backoff"
 )
 
 // retryingDisk stands between raft and the disk. raft 1.7.3 panics when it
@@ -91,9 +93,9 @@ func (r *retryingDisk) insist(f func() error) {
 	}
 	r.note(1, err)
 	began := time.Now()
-	for pause := r.pause; err != nil; pause = min(2*pause, 8*r.pause) {
+	for retries := 0; err != nil; retries++ {
 		select {
-		case <-time.After(pause):
+		case <-time.After(backoff.Delay(retries, r.pause, 8*r.pause)):
 		case <-r.ctx.Done():
 			runtime.Goexit()
 		}

@@ -1,0 +1,31 @@
+package store
+
+import (
+	"testing"
+	"time"
+)
+
+// TestNeededVoterChangesAddress moves a member without which the cluster has no majority.
+func TestNeededVoterChangesAddress(t *testing.T) {
+	t.Parallel()
+	f := func(members int, change func(*Config)) {
+		c := foundCluster(t, members, newPipeNet())
+		c.write("a")
+		c.kill("k1")
+		c.addrs["k1"] = "moved:1"
+		c.start("k1", change, func(cfg *Config) {
+			if members > 1 {
+				cfg.Join = []string{c.address("k2")}
+			}
+		})
+		c.eventually("the new address is recorded", func() bool {
+			m, _ := c.leader().member("k1")
+			return m.Address == "moved:1" && m.Voter
+		})
+		c.write("b")
+		c.agree("a", "b")
+	}
+	f(1, func(*Config) {})
+	f(2, func(*Config) {})
+	f(2, func(cfg *Config) { cfg.Timing.Heartbeat, cfg.Timing.Election = time.Hour, time.Hour }) // the other member must lead
+}
