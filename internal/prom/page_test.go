@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/prom/promtest"
+	"github.com/pushfleet/pushfleet/internal/testsupport/promtest"
 )
 
 func TestPage(t *testing.T) {

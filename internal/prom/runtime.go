@@ -157,3 +157,6 @@ func (p *Page) Go(g *Go) {
 	p.Histogram("go_gc_pauses_seconds", "Duration of stop-the-world pauses for garbage collection"+note, g.Pauses, bounds)
 	p.Histogram("go_sched_latencies_seconds", "Time that runnable goroutines waited for a CPU"+note, g.Sched, bounds)
 }
+
+// GCSeconds is the estimated CPU time of garbage collection.
+func (g *Go) GCSeconds() float64 { return g.Number(collecting) }

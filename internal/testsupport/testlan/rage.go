@@ -15,8 +15,9 @@ import (
 type Evils map[string]func() (undo func())
 
 // Rage does every evil in turn, in a random order, until ctx ends; the last one is
-// undone. heal waits until all is well again. It returns how often each was done.
-func Rage(ctx context.Context, r *rand.Rand, evils Evils, heal func()) (done map[string]int) {
+// undone. length draws how long each lasts, and heal waits until all is well again.
+// It returns how often each was done.
+func Rage(ctx context.Context, r *rand.Rand, evils Evils, length func(*rand.Rand) time.Duration, heal func()) (done map[string]int) {
 	done = map[string]int{}
 	names := slices.Sorted(maps.Keys(evils))
 	for ctx.Err() == nil {
@@ -26,7 +27,7 @@ func Rage(ctx context.Context, r *rand.Rand, evils Evils, heal func()) (done map
 			}
 			undo := evils[names[i]]()
 			done[names[i]]++
-			hold(ctx, time.Duration(400+r.IntN(1000))*time.Millisecond)
+			hold(ctx, length(r))
 			undo()
 			heal()
 			hold(ctx, time.Duration(300+r.IntN(400))*time.Millisecond)
@@ -34,6 +35,9 @@ func Rage(ctx context.Context, r *rand.Rand, evils Evils, heal func()) (done map
 	}
 	return done
 }
+
+// Briefly is a length for Rage, of 0.4 to 1.4 s.
+func Briefly(r *rand.Rand) time.Duration { return time.Duration(400+r.IntN(1000)) * time.Millisecond }
 
 // hold lets something last for a while.
 func hold(ctx context.Context, d time.Duration) {

@@ -3,14 +3,14 @@
 //	go test -json ./... | testreport watch RESULTS   print packages and failures, and append to RESULTS
 //	testreport undecided RESULTS ALLOWED             print the package and name of each skip that is not allowed
 //	testreport summary RESULTS ALLOWED               list failures and skips, and exit with 1 if the run has failed
-//
-// With CI set in the environment, a skip fails the run unless the file ALLOWED lists it.
+//	testreport strict RESULTS ALLOWED                like summary, but a skip fails the run unless ALLOWED lists it
 package main
 
 import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 )
 
 func main() {
@@ -28,8 +28,8 @@ func run(args []string) error {
 		}
 		return errors.Join(watch(os.Stdin, os.Stdout, file), file.Close())
 	}
-	if len(args) != 3 || args[0] != "undecided" && args[0] != "summary" {
-		return errors.New("usage: testreport watch RESULTS | undecided RESULTS ALLOWED | summary RESULTS ALLOWED")
+	if len(args) != 3 || !slices.Contains([]string{"undecided", "summary", "strict"}, args[0]) {
+		return errors.New("usage: testreport watch RESULTS | undecided|summary|strict RESULTS ALLOWED")
 	}
 	results, err := os.ReadFile(args[1])
 	if err != nil {
@@ -47,5 +47,5 @@ func run(args []string) error {
 		r.undecided(os.Stdout)
 		return nil
 	}
-	return r.summary(os.Stdout, os.Getenv("CI") != "")
+	return r.summary(os.Stdout, args[0] == "strict")
 }

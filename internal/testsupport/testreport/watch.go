@@ -107,7 +107,7 @@ func lastMessages(output []string) string {
 	const count, length = 8, 500
 	var lines []string
 	for _, line := range output {
-		if messageStart.MatchString(line) {
+		if messageStart.MatchString(line) && !strings.Contains(line, ": --- ") { // the heading of a process's log
 			lines = append(lines, fmt.Sprintf("\t%.*s\n", length, strings.TrimSpace(line)))
 		}
 	}

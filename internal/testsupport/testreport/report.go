@@ -69,7 +69,7 @@ func (r *report) summary(w io.Writer, strict bool) error {
 	unlisted := 0
 	for _, key := range skipped {
 		mark := "skipped"
-		if !r.allows(key) {
+		if strict && !r.allows(key) {
 			mark = "SKIPPED, and not allowed in CI"
 			unlisted++
 		}
@@ -85,7 +85,7 @@ func (r *report) summary(w io.Writer, strict bool) error {
 		return errors.New("tests have failed")
 	case passed == 0:
 		return errors.New("no test has passed")
-	case strict && unlisted > 0:
+	case unlisted > 0:
 		return errors.New("tests were skipped: give the machine what they need, or list them with a reason in .ci/skips")
 	}
 	return nil

@@ -1,0 +1,70 @@
+package testdelivery
+
+import (
+	"fmt"
+	"slices"
+)
+
+// sequence is a set of messages that must arrive in order.
+type sequence struct {
+	publisher int
+	name      Name
+	stored    bool
+}
+
+// checkArrivals requires that each message is for the client, and arrives once and in order.
+func (c *clientCheck) checkArrivals() {
+	newest, previous := map[sequence]int{}, map[int]int{}
+	for i, e := range c.events {
+		if !e.isMessage() {
+			continue
+		}
+		name, ok := c.nameOf(e.Message)
+		if !ok {
+			c.report.problem("wrong recipient", func() string { return fmt.Sprintf("message %d; %s", e.Message, c.describe(e.At)) })
+			continue
+		}
+		if first, ok := c.arrived[e.Message]; ok {
+			c.checkRepeat(max(first, previous[e.Message]), i, name)
+			previous[e.Message] = i
+			continue
+		}
+		c.arrived[e.Message] = i
+		m := &c.Messages[e.Message]
+		if m.Stored {
+			c.reached[delivery{e.Message, name}] = true
+		}
+		if m.Unordered || c.OldRelease && !m.Stored && !name.isUser() {
+			continue
+		}
+		s := sequence{m.Publisher, name, m.Stored}
+		overtaken := m.retried() && c.Messages[newest[s]].Sent < m.Answered // by a later line of the same stream
+		if e.Message < newest[s] && !overtaken && !c.leftWithFailedNode(m) {
+			c.messageProblem("order", e.Message, e.At)
+		}
+		newest[s] = max(newest[s], e.Message)
+	}
+	c.report.Counts["received"] += len(c.arrived)
+}
+
+// leftWithFailedNode reports whether the publisher gave up an attempt at a failed node. That node can still deliver
+// the attempt when it returns, to clients that the retry has missed.
+func (h *History) leftWithFailedNode(m *Message) bool {
+	return m.retried() && !m.Stored && h.failed(m.Sent, m.Answered, m.Entries[:len(m.Entries)-1]...)
+}
+
+// checkRepeat never permits a message twice on one connection. A later connection can get it again if it is stored,
+// was still being sent to many, was retried, or if the client's position was lost.
+func (c *clientCheck) checkRepeat(earlier, later int, name Name) {
+	e := c.events[later]
+	m := &c.Messages[e.Message]
+	if c.OldRelease && m.retried() {
+		return
+	}
+	lostPosition := slices.ContainsFunc(c.events[earlier:later], func(e event) bool { return c.reloads(&e, name) })
+	if e.connection != c.events[earlier].connection && (m.Stored || !name.isUser() || m.retried() || lostPosition) {
+		c.report.Counts["repeated after a reconnect"]++
+		return
+	}
+	c.messageProblem("duplicate", e.Message, e.At)
+}

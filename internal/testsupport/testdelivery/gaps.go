@@ -1,0 +1,83 @@
+package testdelivery
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// checkGaps requires a reason for each gap: the client has lost a message, or its node could not rule that out.
+func (c *clientCheck) checkGaps() {
+	for i := range c.events {
+		e := &c.events[i]
+		switch {
+		case !e.Gap:
+		case e.needed:
+			c.report.Counts["gap for a loss"]++
+		case c.OldRelease || c.Moved || c.nodeCannotKnow(e) || c.resumeAtRisk(e) || c.messageAtRisk(e):
+			c.report.Counts["gap for a possible loss"]++
+		default:
+			c.report.problem("needless gap", func() string { return fmt.Sprintf("at %v; %s", e.At, c.describe(e.At)) })
+		}
+	}
+}
+
+// nodeCannotKnow reports whether a long failure has recently hit the client's node, or left it without a majority.
+func (c *clientCheck) nodeCannotKnow(gap *event) bool {
+	since := gap.At - c.GapMax
+	return slices.ContainsFunc(c.Failures, func(f Failure) bool {
+		if !f.Long || !f.overlaps(since, gap.At) {
+			return false
+		}
+		return f.Node == c.Connections[gap.connection].Node || c.lostMajority(max(since, f.From), min(gap.At, f.To))
+	})
+}
+
+// resumeAtRisk reports whether a gap follows a resume that could not be complete: a node of the resume had failed,
+// or a message that is never replayed was sent while the client may have been offline.
+func (c *clientCheck) resumeAtRisk(gap *event) bool {
+	for i := gap.connection; i > 0 && c.Connections[i].Resumed && gap.At-c.Connections[i].From <= c.GapMax; i-- {
+		before, after := &c.Connections[i-1], &c.Connections[i]
+		offline := before.To - c.Offline
+		if c.failed(offline, gap.At, before.Node) && before.Node != after.Node || c.failed(offline, after.From, after.Node) {
+			return true
+		}
+		if c.anyMessage(gap, offline, func(m *Message, name Name) bool { return !c.replays(name) && m.Sent <= after.From }) {
+			return true
+		}
+	}
+	return false
+}
+
+// messageAtRisk reports whether the confirmation of a recent message may have been lost in a failure.
+func (c *clientCheck) messageAtRisk(gap *event) bool {
+	node := c.Connections[gap.connection].Node
+	return c.anyMessage(gap, 0, func(m *Message, _ Name) bool {
+		confirmed := m.Outcome == Success && !m.retried() && !c.failed(m.Sent, m.Answered, node) && !c.forgot(m)
+		return !confirmed && !c.bystandersOnly(m, node) && gap.At <= c.deadline(&m.Request)
+	})
+}
+
+// forgot reports whether a message's entry node had failed for so long that it may not have known all gateways.
+func (h *History) forgot(m *Message) bool {
+	return slices.ContainsFunc(h.Failures, func(f Failure) bool {
+		return f.Long && f.overlaps(m.Sent, m.Answered) && slices.Contains(m.Entries, f.Node)
+	})
+}
+
+// anyMessage reports whether there is a matching ordinary message that a gap can be about, and that was under way
+// between a time and the gap. A missed broadcast can cause a gap for any name.
+func (c *clientCheck) anyMessage(gap *event, since time.Duration, matches func(*Message, Name) bool) bool {
+	for _, name := range c.names {
+		if !name.isEveryone() && !c.reloads(gap, name) {
+			continue
+		}
+		for _, number := range c.byName[name] {
+			m := &c.Messages[number]
+			if !m.Stored && m.Sent <= gap.At && m.Answered >= since && matches(m, name) {
+				return true
+			}
+		}
+	}
+	return false
+}

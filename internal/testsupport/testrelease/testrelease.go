@@ -1,0 +1,32 @@
+// Package testrelease gives tests the programs of earlier releases. scripts/build-release.sh builds them
+// beforehand, because some tests run in a network namespace where no module can be downloaded.
+package testrelease
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+// The commits that tests use. scripts/build-release.sh reads this list.
+const (
+	V010          = "d0b9e33"  // release 0.1.0
+	FirstHandover = "862e398"  // the first build that can upgrade in place
+	V020          = "1cec2dc"  // release 0.2.0
+	V030          = "4e5daec9" // release 0.3.0
+)
+
+// Programs returns a folder with pushd, pushctl and keeper of a commit. Tests must not change the
+// folder. The test is skipped if the commit has not been built.
+func Programs(t testing.TB, commit string) string {
+	t.Helper()
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := filepath.Join(cache, "pushfleet", "release-"+commit)
+	if _, err := os.Stat(dir); err != nil {
+		t.Skipf("%v: run scripts/build-release.sh", err)
+	}
+	return dir
+}
