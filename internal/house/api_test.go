@@ -75,6 +75,9 @@ func publicNames(t *testing.T, pkg string) (names []string) {
 func declared(d ast.Decl) (lines []string) {
 	switch d := d.(type) {
 	case *ast.FuncDecl:
+		if d.Recv != nil && !ast.IsExported(strings.TrimPrefix(text(d.Recv.List[0].Type), "*")) {
+			return nil
+		}
 		d.Body = nil
 		return []string{text(d)}
 	case *ast.GenDecl:

@@ -13,7 +13,7 @@ import (
 // TestPusherStaysInItsPackages checks that only its own packages, the configuration and the wiring mention the
 // Pusher protocol. The rest of the programs knows only protocol.Dialect.
 func TestPusherStaysInItsPackages(t *testing.T) {
-	own := []string{"pushd/gateway/protocol/pusher", "pushd/broker/pusher"}
+	own := []string{"pushd/gateway/protocol/pusher", "pushd/api/pusher"}
 	wiring := []string{"pushd/control/config", "pushd/control/distributed", "internal/configitem", "pushd/node", "pushd/gateway/protocol/builtin"}
 	root, mentions := findRoot(t), 0
 	for _, tree := range []string{"pushd", "keeper", "pushctl", "internal", "client"} {

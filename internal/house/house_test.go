@@ -12,22 +12,6 @@ import (
 	"testing"
 )
 
-// TestImports holds the tree to the table in docs/internals/packages.md.
-func TestImports(t *testing.T) {
-	root := findRoot(t)
-	page, err := os.ReadFile(filepath.Join(root, "docs/internals/packages.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	rooms, err := readRooms(string(page))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, c := range judgeImports(rooms, goList(t, root)) {
-		t.Error(c)
-	}
-}
-
 // TestSource looks at every Go file of the tree.
 func TestSource(t *testing.T) {
 	root := findRoot(t)
@@ -111,7 +95,7 @@ func findRoot(t *testing.T) string {
 func goList(t *testing.T, root string) []pkg {
 	t.Helper()
 	var errs bytes.Buffer
-	cmd := exec.Command("go", "list", "-e", "-json=ImportPath,Dir,Imports,TestImports,XTestImports", "./...")
+	cmd := exec.Command("go", "list", "-e", "-json=ImportPath,Dir,Doc,GoFiles,Imports", "./...")
 	cmd.Dir, cmd.Stderr = root, &errs
 	out, err := cmd.Output()
 	if err != nil {

@@ -1,113 +1,112 @@
+// Package house checks the project's rules for imports, source files and documentation.
 package house
 
 import (
 	"fmt"
+	"slices"
 	"strings"
+	"testing"
 )
 
-// pkg is what go list knows of a package.
-type pkg struct {
-	ImportPath   string
-	Dir          string
-	Imports      []string
-	TestImports  []string
-	XTestImports []string
+const module = "github.com/pushfleet/pushfleet"
+
+// layers lists the folders of each program from the top down. A package may import
+// from its own folder and from the folders after it. docs/architecture.md has the picture.
+var layers = [][]string{
+	{"pushd", "pushd/node", "pushd/upgrade", "pushd/api", "pushd/control", "pushd/observe", "pushd/broker",
+		"pushd/cluster", "pushd/gateway", "pushd/store", "pushd/engine", "pushd/meter", "pushd/message", "pushd/memory",
+		"client", "internal"},
+	{"pushd/node", "keeper", "internal"}, // A node can run a keeper in its own process.
+	{"pushctl", "bpf", "client", "internal"},
+	{"examples", "client"},
+	{"dashboards", "internal"},
 }
 
-// name returns the path within the module, "" for its root.
-func (p *pkg) name() string { return inModule(p.ImportPath) }
+// libraryOwners names the only folder that may import a library.
+var libraryOwners = map[string]string{
+	"github.com/urfave/cli":          "pushctl",
+	"github.com/hashicorp/raft":      "keeper/store",
+	"github.com/nats-io/nats-server": "pushd/engine",
+}
+
+// pkg is a package as go list describes it.
+type pkg struct {
+	ImportPath string
+	Dir        string
+	Doc        string
+	GoFiles    []string
+	Imports    []string
+}
 
 func inModule(path string) string {
 	return strings.TrimPrefix(strings.TrimPrefix(path, module), "/")
 }
 
-// judgeImports returns a complaint for each import that the table does not
-// allow and for each row that has no package or package that has no row.
-func judgeImports(rooms []room, pkgs []pkg) []string {
-	var out []string
-	lived := map[string]bool{}
-	for i := range pkgs {
-		p := &pkgs[i]
-		r := roomOf(rooms, p.name())
-		if r == nil {
-			out = append(out, fmt.Sprintf("%s has no row in docs/internals/packages.md: add one that says what lives there and what it may import", p.name()))
-			continue
-		}
-		lived[r.pattern] = true
-		if r.later {
-			out = append(out, fmt.Sprintf("docs/internals/packages.md:%d: %s exists now: take the mark %s off", r.line, p.name(), laterMark))
-		}
-		for _, path := range p.Imports {
-			out = append(out, judgeImport(r, p, path, false)...)
-		}
-		for _, path := range append(p.TestImports, p.XTestImports...) {
-			out = append(out, judgeImport(r, p, path, true)...)
-		}
+func layerOf(name string) string {
+	parts := strings.Split(name, "/")
+	if parts[0] == "pushd" && len(parts) > 1 {
+		return "pushd/" + parts[1]
 	}
-	for _, r := range rooms {
-		if !lived[r.pattern] && !r.later {
-			out = append(out, fmt.Sprintf("docs/internals/packages.md:%d: there is no package %s: remove the row or mark it %s", r.line, r.pattern, laterMark))
-		}
-	}
-	return out
+	return parts[0]
 }
 
-func judgeImport(r *room, p *pkg, path string, test bool) []string {
-	from := p.name()
-	if owner := keptTo(path); owner != "" && from != owner && !strings.HasPrefix(from, owner+"/") {
-		return []string{fmt.Sprintf("%s imports %s, which only %s may", from, path, owner)}
-	}
-	if path != module && !strings.HasPrefix(path, module+"/") {
-		return nil
+func isTestSupport(name string) bool {
+	return strings.HasPrefix(name, "internal/testsupport/") || strings.HasSuffix(name, "test")
+}
+
+// checkImport returns an error if the package named from must not import path.
+func checkImport(from, path string) error {
+	for library, owner := range libraryOwners {
+		if strings.HasPrefix(path, library) && !strings.HasPrefix(from+"/", owner+"/") {
+			return fmt.Errorf("%s imports %s, which only %s may import", from, path, owner)
+		}
 	}
 	to := inModule(path)
-	if to == from || mayImport(r, to, test) {
+	switch {
+	case to == path || isTestSupport(from):
 		return nil
+	case isTestSupport(to):
+		return fmt.Errorf("%s imports %s, which is only for tests", from, to)
 	}
-	if !test && forTests(to) {
-		return []string{fmt.Sprintf("%s imports %s, which is for tests only", from, to)}
-	}
-	what := "imports"
-	if test {
-		what = "imports in a test"
-	}
-	return []string{fmt.Sprintf("%s %s %s, which its row does not allow (docs/internals/packages.md:%d): turn the dependency round, or change the row and say why",
-		from, what, to, r.line)}
-}
-
-func mayImport(r *room, to string, test bool) bool {
-	if forTests(to) {
-		return test || forTests(r.pattern)
-	}
-	if test && strings.HasPrefix(to, "internal/") {
-		return true
-	}
-	for _, pattern := range r.imports {
-		if matches(pattern, to) {
-			return true
+	for _, order := range layers {
+		i := slices.Index(order, layerOf(from))
+		if i >= 0 && slices.Contains(order[i:], layerOf(to)) {
+			return nil
 		}
 	}
-	return false
+	return fmt.Errorf("%s imports %s, which is not in a lower layer: declare an interface in %[1]s instead", from, to)
 }
 
-// forTests tells whether a package exists for tests only.
-func forTests(name string) bool {
-	switch name {
-	case "internal/testnode", "internal/testkeeper", "internal/testlan", "internal/house", "internal/tlsfile/tlstest", "internal/prom/promtest", "pushctl/app/apptest", "pushd/store/storetest", "pushd/broker/brokertest":
-		return true
+func TestImports(t *testing.T) {
+	for _, p := range goList(t, findRoot(t)) {
+		name := inModule(p.ImportPath)
+		if p.Doc == "" && len(p.GoFiles) > 0 {
+			t.Errorf("%s needs a doc comment that states its purpose", name)
+		}
+		for _, path := range p.Imports {
+			if err := checkImport(name, path); err != nil {
+				t.Error(err)
+			}
+		}
 	}
-	return strings.HasSuffix(name, "test") && strings.HasPrefix(name, "pushd/gateway/wire/")
 }
 
-// keptTo returns the room that has a library for itself.
-func keptTo(path string) string {
-	switch {
-	case strings.HasPrefix(path, "github.com/urfave/cli"):
-		return "pushctl"
-	case strings.HasPrefix(path, "github.com/hashicorp/raft"):
-		return "keeper/store"
-	case strings.HasPrefix(path, "github.com/nats-io/nats-server"):
-		return "pushd/cluster/engine"
+func TestCheckImport(t *testing.T) {
+	f := func(from, path string, allowed bool) {
+		t.Helper()
+		if err := checkImport(from, path); (err == nil) != allowed {
+			t.Errorf("%s imports %s: error %v, want allowed = %v", from, path, err, allowed)
+		}
 	}
-	return ""
+	f("pushd/broker/jobs", "net/http", true)
+	f("pushd/broker/jobs", module+"/pushd/broker", true)
+	f("pushd/broker/jobs", module+"/pushd/store/inbox", true)
+	f("pushd/store/inbox", module+"/pushd/broker/jobs", false)
+	f("pushd/unlisted", module+"/pushd/message", false)
+	f("pushctl/app", module+"/pushd/message", false)
+	f("internal/health", module+"/keeper/store", false)
+	f("pushd/node", module+"/internal/testsupport/testlan", false)
+	f("internal/testsupport/testnode", module+"/pushd/node", true)
+	f("pushd/engine", "github.com/nats-io/nats-server/v2/server", true)
+	f("pushd/node", "github.com/nats-io/nats-server/v2/server", false)
 }

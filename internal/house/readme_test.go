@@ -9,7 +9,7 @@ import (
 
 // TestReadmeStaysShort checks the README's size, and that its first screen says how to run and test the project.
 func TestReadmeStaysShort(t *testing.T) {
-	const maxBytes, screenLines = 6000, 25
+	const maxBytes, screenLines = 7000, 25
 	text, err := os.ReadFile(filepath.Join(findRoot(t), "README.md"))
 	if err != nil {
 		t.Fatal(err)

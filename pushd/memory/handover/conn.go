@@ -27,11 +27,13 @@ type Conn struct {
 	Drops, RTT                      uint32 // RTT in µs
 
 	In      []byte   // received and not decoded yet
+	Request []byte   // the start of an API request that waits for the successor; it must be understood
 	Message []byte   // parts of a client message under way
 	Control []byte   // control frames that the socket has not taken yet
 	Decoder []uint64 // of WebSocket frames: left, total, key, flags, text
 	Deflate bool     // also in Decoder; a build without permessage-deflate refuses the connection
 
+	Guest   bool     // must be understood, or the connection would get the rights of a token
 	Users   []string // the first login first
 	Groups  []string // likewise
 	Binds   *string  // groups that its token lets it join, one a line; nil: the token does not say
@@ -52,6 +54,9 @@ type Conn struct {
 
 	Mail []Mail // how far it is with stored messages, by user
 
+	Client  string // name and version
+	Network uint8  // a push.Network
+
 	// Dialect must be understood: the connection speaks a foreign protocol, and belongs to App.
 	Dialect bool
 	App     string
@@ -67,14 +72,17 @@ type Flags uint32
 
 // The flags. Their values are part of the format.
 const (
-	FlagResume   Flags = 1 << iota // frames carry positions
-	FlagShut                       // our side of the socket is shut
-	FlagClosed                     // the close frame is written or waits
-	FlagKeep                       // a poll that may ask again
-	FlagAnswer                     // the poll is to be answered
-	FlagExpires                    // its token ends
-	FlagTextPing                   // is told of pings in a control frame too
-	FlagBlocked                    // the socket took no more
+	FlagResume        Flags = 1 << iota // frames carry positions
+	FlagShut                            // our side of the socket is shut
+	FlagClosed                          // the close frame is written or waits
+	FlagKeep                            // a poll that may ask again
+	FlagAnswer                          // the poll is to be answered
+	FlagExpires                         // its token ends
+	FlagTextPing                        // is told of pings in a control frame too
+	FlagBlocked                         // the socket took no more
+	FlagOffersDeflate                   // the client has offered compression; builds up to 0.3.0 ignore it
+	FlagCheckUser                       // the client is pushctl check; builds up to 0.3.0 ignore it
+	FlagBackEnd                         // its last request was for the API
 )
 
 // Mail is how far a connection is with the stored messages of a user.
@@ -87,6 +95,7 @@ type Mail struct {
 	Unbound  bool   // the groups that its users follow are still to be joined
 	Marks    []Mark
 	Came     uint64 // how far the inbox was when the client came
+	Acked    uint64 // the highest position that the client has acknowledged
 }
 
 // Mark says that the client has all up to At when it has the frame Seq.
@@ -106,11 +115,12 @@ func (m *Mail) append(e *Enc) {
 		list = append(list, uint64(k.Seq), k.At)
 	}
 	list = append(list, m.Came)
-	num := 44
+	num := connUserMail
 	if m.User == 0 {
-		num = 45 // builds that do not know it deliver nothing stored to groups
+		num = connGroupMail // builds that do not know it deliver nothing stored to groups
 	}
 	e.List(num, list...)
+	e.Uint(connMailAcked, m.Acked)
 }
 
 func readMail(v []uint64) (m Mail) {
@@ -137,88 +147,96 @@ type Queued struct {
 
 // Append writes the record behind e.
 func (c *Conn) Append(e *Enc) {
-	e.Uint(1, uint64(c.Slot))
-	e.Uint(2, uint64(c.Gen))
-	e.Uint(3, uint64(c.Proto))
-	e.Uint(4, uint64(c.State))
-	e.Uint(5, uint64(c.Flags))
+	e.Uint(connSlot, uint64(c.Slot))
+	e.Uint(connGen, uint64(c.Gen))
+	e.Uint(connProto, uint64(c.Proto))
+	e.Uint(connState, uint64(c.State))
+	e.Uint(connFlags, uint64(c.Flags))
 	if c.Why != "" {
-		e.Text(6, c.Why)
+		e.Text(connWhy, c.Why)
 	}
-	e.Bytes(7, c.Peer)
-	e.Uint(8, uint64(c.Port))
-	e.Uint(9, uint64(c.Opened))
-	e.Uint(10, uint64(c.LastSeen))
-	e.Uint(11, uint64(c.ReadAt))
-	e.Uint(12, uint64(c.Asked))
-	e.Uint(13, uint64(c.Expires))
-	e.Uint(14, uint64(c.ReadLeft))
-	e.Uint(15, uint64(c.Answer))
-	e.Uint(16, uint64(c.Beats))
-	e.Uint(46, uint64(c.Pace))
-	e.Uint(17, uint64(c.Delivered))
-	e.Uint(18, uint64(c.Received))
-	e.Uint(19, c.BytesOut)
-	e.Uint(20, uint64(c.Pos))
-	e.Uint(21, uint64(c.Drops))
-	e.Uint(22, uint64(c.RTT))
-	e.Bytes(23, c.In)
-	e.Bytes(24, c.Message)
-	e.Bytes(25, c.Control)
-	e.List(26, c.Decoder...)
+	e.Bytes(connPeer, c.Peer)
+	e.Uint(connPort, uint64(c.Port))
+	e.Uint(connOpened, uint64(c.Opened))
+	e.Uint(connLastSeen, uint64(c.LastSeen))
+	e.Uint(connReadAt, uint64(c.ReadAt))
+	e.Uint(connAsked, uint64(c.Asked))
+	e.Uint(connExpires, uint64(c.Expires))
+	e.Uint(connReadLeft, uint64(c.ReadLeft))
+	e.Uint(connAnswer, uint64(c.Answer))
+	e.Uint(connBeats, uint64(c.Beats))
+	e.Uint(connPace, uint64(c.Pace))
+	e.Uint(connDelivered, uint64(c.Delivered))
+	e.Uint(connReceived, uint64(c.Received))
+	e.Uint(connBytesOut, c.BytesOut)
+	e.Uint(connPos, uint64(c.Pos))
+	e.Uint(connDrops, uint64(c.Drops))
+	e.Uint(connRTT, uint64(c.RTT))
+	e.Bytes(connIn, c.In)
+	e.Bytes(connMessage, c.Message)
+	e.Bytes(connControl, c.Control)
+	e.List(connDecoder, c.Decoder...)
 	for _, u := range c.Users {
-		e.Text(27, u)
+		e.Text(connUser, u)
 	}
 	for _, g := range c.Groups {
-		e.Text(28, g)
+		e.Text(connGroup, g)
 	}
 	if c.Binds != nil {
-		e.Text(29, *c.Binds)
+		e.Text(connBinds, *c.Binds)
 	}
 	for _, u := range c.Logins {
-		e.Text(30, u)
+		e.Text(connLogin, u)
 	}
 	if c.AnyUser {
-		e.Uint(31, 1)
+		e.Uint(connAnyUser, 1)
 	}
-	e.Bytes(50, c.Origins)
-	e.Bytes(60, c.Seats)
+	e.Bytes(connOrigins, c.Origins)
+	e.Bytes(connSeats, c.Seats)
 	for i := range c.Grants {
-		e.Bytes(51, c.Grants[i].record())
+		e.Bytes(connGrant, c.Grants[i].record())
 	}
-	e.Uint(32, uint64(c.Seq))
-	e.Uint(33, uint64(c.Sent))
-	e.Uint(34, uint64(c.Accounted))
-	e.Uint(35, uint64(c.HeadOff))
-	e.Uint(40, uint64(c.HeadLen))
+	e.Uint(connSeq, uint64(c.Seq))
+	e.Uint(connSent, uint64(c.Sent))
+	e.Uint(connAccounted, uint64(c.Accounted))
+	e.Uint(connHeadOff, uint64(c.HeadOff))
+	e.Uint(connHeadLen, uint64(c.HeadLen))
 	if c.Socket {
-		e.Uint(41, 1)
+		e.Uint(connSocket, 1)
 	}
-	e.Uint(42, uint64(c.Sealed))
+	e.Uint(connSealed, uint64(c.Sealed))
 	if c.Known {
-		e.Uint(43, 1)
+		e.Uint(connKnown, 1)
 	}
 	if c.DropWhy != "" {
-		e.Text(36, c.DropWhy)
+		e.Text(connDropWhy, c.DropWhy)
 	}
 	for _, q := range c.Queue {
-		e.List(37, q.Msg, uint64(q.Seq), uint64(q.Pos), uint64(q.At))
+		e.List(connQueued, q.Msg, uint64(q.Seq), uint64(q.Pos), uint64(q.At))
 	}
 	if len(c.Windows) > 0 {
-		e.Floats(38, c.Windows...)
-		e.Uint(39, uint64(c.WindowsAt))
+		e.Floats(connWindows, c.Windows...)
+		e.Uint(connWindowsAt, uint64(c.WindowsAt))
 	}
 	for i := range c.Mail {
 		c.Mail[i].append(e)
 	}
-	if c.Dialect {
-		e.Text(70, c.App)
-		e.Bytes(71, c.Profile)
-		e.Uint(Must+10, 1)
+	if c.Client != "" {
+		e.Text(connClient, c.Client)
 	}
-	e.Bytes(Must, c.TLS)
+	e.Uint(connNetwork, uint64(c.Network))
+	if c.Dialect {
+		e.Text(connApp, c.App)
+		e.Bytes(connProfile, c.Profile)
+		e.Uint(connDialect, 1)
+	}
+	e.Bytes(connTLS, c.TLS)
+	e.Bytes(connRequest, c.Request)
+	if c.Guest {
+		e.Uint(connGuest, 1)
+	}
 	if c.Deflate {
-		e.Uint(Must+1, 1)
+		e.Uint(connDeflate, 1)
 	}
 }
 
@@ -242,75 +260,75 @@ func (c *Conn) Read(record []byte) error {
 func (c *Conn) field(f *Fields) {
 	small := uint32(f.Uint)
 	switch f.Num {
-	case 1:
+	case connSlot:
 		c.Slot = small
-	case 2:
+	case connGen:
 		c.Gen = uint16(small)
-	case 3:
+	case connProto:
 		c.Proto = uint8(small)
-	case 4:
+	case connState:
 		c.State = uint8(small)
-	case 5:
+	case connFlags:
 		c.Flags = Flags(small)
-	case 6:
+	case connWhy:
 		c.Why = f.Text()
-	case 7:
+	case connPeer:
 		c.Peer = f.Raw
-	case 8:
+	case connPort:
 		c.Port = uint16(small)
-	case 9:
+	case connOpened:
 		c.Opened = small
-	case 10:
+	case connLastSeen:
 		c.LastSeen = small
-	case 11:
+	case connReadAt:
 		c.ReadAt = small
-	case 12:
+	case connAsked:
 		c.Asked = small
-	case 13:
+	case connExpires:
 		c.Expires = small
-	case 14:
+	case connReadLeft:
 		c.ReadLeft = uint16(small)
-	case 15:
+	case connAnswer:
 		c.Answer = uint16(small)
-	case 16:
+	case connBeats:
 		c.Beats = uint8(small)
-	case 46:
+	case connPace:
 		c.Pace = uint8(small)
-	case 17:
+	case connDelivered:
 		c.Delivered = small
-	case 18:
+	case connReceived:
 		c.Received = small
-	case 19:
+	case connBytesOut:
 		c.BytesOut = f.Uint
-	case 20:
+	case connPos:
 		c.Pos = small
-	case 21:
+	case connDrops:
 		c.Drops = small
-	case 22:
+	case connRTT:
 		c.RTT = small
-	case 23:
+	case connIn:
 		c.In = f.Raw
-	case 24:
+	case connMessage:
 		c.Message = f.Raw
-	case 25:
+	case connControl:
 		c.Control = f.Raw
-	case 26:
+	case connDecoder:
 		c.Decoder = f.List(c.Decoder)
-	case 27:
+	case connUser:
 		c.Users = append(c.Users, f.Text())
-	case 28:
+	case connGroup:
 		c.Groups = append(c.Groups, f.Text())
-	case 29:
+	case connBinds:
 		c.Binds = new(f.Text())
-	case 30:
+	case connLogin:
 		c.Logins = append(c.Logins, f.Text())
-	case 31:
+	case connAnyUser:
 		c.AnyUser = f.Uint != 0
-	case 60:
+	case connSeats:
 		c.Seats = f.Raw
-	case 50:
+	case connOrigins:
 		c.Origins = f.Raw
-	case 51:
+	case connGrant:
 		var g Grant
 		g, f.Err = readGrant(f.Raw)
 		c.Grants = append(c.Grants, g)
@@ -322,44 +340,56 @@ func (c *Conn) field(f *Fields) {
 func (c *Conn) queueField(f *Fields) {
 	small := uint32(f.Uint)
 	switch f.Num {
-	case 32:
+	case connSeq:
 		c.Seq = small
-	case 33:
+	case connSent:
 		c.Sent = small
-	case 34:
+	case connAccounted:
 		c.Accounted = small
-	case 35:
+	case connHeadOff:
 		c.HeadOff = small
-	case 36:
+	case connDropWhy:
 		c.DropWhy = f.Text()
-	case 37:
+	case connQueued:
 		var v [8]uint64
 		f.List(v[:0])
 		c.Queue = append(c.Queue, Queued{v[0], uint32(v[1]), uint32(v[2]), uint32(v[3])})
-	case 38:
+	case connWindows:
 		c.Windows = append(c.Windows, make([]float32, 15)...)
 		f.Floats(c.Windows)
-	case 39:
+	case connWindowsAt:
 		c.WindowsAt = small
-	case 40:
+	case connHeadLen:
 		c.HeadLen = small
-	case 41:
+	case connSocket:
 		c.Socket = f.Uint != 0
-	case 42:
+	case connSealed:
 		c.Sealed = uint8(small)
-	case 43:
+	case connKnown:
 		c.Known = f.Uint != 0
-	case 44, 45:
+	case connUserMail, connGroupMail:
 		c.Mail = append(c.Mail, readMail(f.List(nil)))
-	case 70:
+	case connMailAcked: // follows the field of its mailbox
+		if len(c.Mail) > 0 {
+			c.Mail[len(c.Mail)-1].Acked = f.Uint
+		}
+	case connClient:
+		c.Client = f.Text()
+	case connNetwork:
+		c.Network = uint8(f.Uint)
+	case connApp:
 		c.App = f.Text()
-	case 71:
+	case connProfile:
 		c.Profile = f.Raw
-	case Must + 10:
+	case connDialect:
 		c.Dialect = f.Uint != 0
-	case Must:
+	case connRequest:
+		c.Request = f.Raw
+	case connTLS:
 		c.TLS = f.Raw
-	case Must + 1:
+	case connGuest:
+		c.Guest = true
+	case connDeflate:
 		c.Deflate = true
 	default:
 		f.Skip()

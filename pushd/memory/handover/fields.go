@@ -11,13 +11,19 @@ import (
 	"math"
 
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/pushfleet/pushfleet/internal/codec"
 )
 
 // Format is what this build writes. A build reads every format up to its own, and
 // of a later one what it knows; so it grows only when that is not enough. A successor says
 // with KindReady which one it reads: of 1 it says nothing, takes no Known connection, and
 // refuses none.
-const Format = 2
+const Format = 3
+
+// FormatGroupRounds is the first format in which a group log or last value can be sent again or
+// removed, and in which the successor confirms a KindStep among the node's records.
+const FormatGroupRounds = 3
 
 // Must is the number from which on a field has to be understood: who does not know
 // it cannot take over what it belongs to. Lower ones may be skipped.
@@ -40,7 +46,7 @@ func (e *Enc) Uint(field int, v uint64) {
 }
 
 // Int adds a number that may be negative.
-func (e *Enc) Int(field int, v int64) { e.Uint(field, protowire.EncodeZigZag(v)) }
+func (e *Enc) Int(field int, v int64) { e.Uint(field, codec.Zigzag(v)) }
 
 // Float adds a number with a fraction.
 func (e *Enc) Float(field int, v float64) { e.Uint(field, math.Float64bits(v)) }
@@ -67,9 +73,7 @@ func (e *Enc) List(field int, v ...uint64) {
 		n += protowire.SizeVarint(x)
 	}
 	*e = protowire.AppendVarint(protowire.AppendTag(*e, protowire.Number(field), protowire.BytesType), uint64(n))
-	for _, x := range v {
-		*e = protowire.AppendVarint(*e, x)
-	}
+	*e = codec.AppendUints(*e, v...)
 }
 
 // Floats adds numbers of 32 bits in one field.
@@ -84,7 +88,7 @@ func (e *Enc) Floats(field int, v ...float32) {
 //
 //	for f := Read(b); f.Next(); {
 //		switch f.Num {
-//		case 1: …
+//		case fieldName: …
 //		default: f.Skip()
 //		}
 //	}
@@ -138,7 +142,7 @@ func (f *Fields) Skip() {
 }
 
 // Int is the number as Enc.Int has written it.
-func (f *Fields) Int() int64 { return protowire.DecodeZigZag(f.Uint) }
+func (f *Fields) Int() int64 { return codec.Unzigzag(f.Uint) }
 
 // Float is the number as Enc.Float has written it.
 func (f *Fields) Float() float64 { return math.Float64frombits(f.Uint) }
@@ -148,13 +152,13 @@ func (f *Fields) Text() string { return string(f.Raw) }
 
 // List appends the numbers of the field to dst.
 func (f *Fields) List(dst []uint64) []uint64 {
-	for b := f.Raw; len(b) > 0; {
-		v, n := protowire.ConsumeVarint(b)
-		if n < 0 {
+	for r := codec.NewReader(f.Raw); r.More(); {
+		v := r.Uint()
+		if r.Failed() {
 			f.fail()
-			return dst
+			break
 		}
-		dst, b = append(dst, v), b[n:]
+		dst = append(dst, v)
 	}
 	return dst
 }

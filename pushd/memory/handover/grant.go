@@ -14,24 +14,41 @@ type Grant struct {
 	Info      string  // JSON
 }
 
+// Fields of a Grant.
+const (
+	grantSubject   = 1
+	grantUser      = 2
+	grantGroup     = 3
+	grantLogin     = 4
+	grantBinds     = 5
+	grantAnyUser   = 6
+	grantExpires   = 7
+	grantPublishes = 8
+	grantInfo      = 9
+)
+
 func (g *Grant) record() (e Enc) {
-	e.Text(1, g.Subject)
-	for i, list := range [][]string{g.Users, g.Groups, g.Logins} {
-		for _, name := range list {
-			e.Text(2+i, name)
-		}
+	e.Text(grantSubject, g.Subject)
+	for _, name := range g.Users {
+		e.Text(grantUser, name)
+	}
+	for _, name := range g.Groups {
+		e.Text(grantGroup, name)
+	}
+	for _, name := range g.Logins {
+		e.Text(grantLogin, name)
 	}
 	if g.Binds != nil {
-		e.Text(5, *g.Binds)
+		e.Text(grantBinds, *g.Binds)
 	}
 	if g.AnyUser {
-		e.Uint(6, 1)
+		e.Uint(grantAnyUser, 1)
 	}
-	e.Uint(7, uint64(g.Expires))
+	e.Uint(grantExpires, uint64(g.Expires))
 	if g.Publishes != nil {
-		e.Text(8, *g.Publishes)
+		e.Text(grantPublishes, *g.Publishes)
 	}
-	e.Bytes(9, []byte(g.Info))
+	e.Bytes(grantInfo, []byte(g.Info))
 	return e
 }
 
@@ -39,23 +56,23 @@ func readGrant(record []byte) (g Grant, err error) {
 	f := Read(record)
 	for f.Next() {
 		switch f.Num {
-		case 1:
+		case grantSubject:
 			g.Subject = f.Text()
-		case 2:
+		case grantUser:
 			g.Users = append(g.Users, f.Text())
-		case 3:
+		case grantGroup:
 			g.Groups = append(g.Groups, f.Text())
-		case 4:
+		case grantLogin:
 			g.Logins = append(g.Logins, f.Text())
-		case 5:
+		case grantBinds:
 			g.Binds = new(f.Text())
-		case 6:
+		case grantAnyUser:
 			g.AnyUser = f.Uint != 0
-		case 7:
+		case grantExpires:
 			g.Expires = uint32(f.Uint)
-		case 8:
+		case grantPublishes:
 			g.Publishes = new(f.Text())
-		case 9:
+		case grantInfo:
 			g.Info = f.Text()
 		default:
 			f.Skip()

@@ -1,6 +1,9 @@
 package handover
 
-import "time"
+import (
+	"bytes"
+	"time"
+)
 
 // Intro is what a successor has to know before it builds anything.
 type Intro struct {
@@ -11,6 +14,46 @@ type Intro struct {
 	Loops     int
 	Listeners []Listener // of clients
 	Sockets   []Socket   // of the private side
+	TLS       []TLS      // release 0.3.0 neither sends nor reads it
+}
+
+// TLS describes the certificates in use for one purpose, which a successor must not replace with worse ones.
+type TLS struct {
+	Flag    string   // that names the certificate files
+	Leaves  [][]byte // in DER
+	ValidCA bool     // there is a list of CAs, and one of them is valid
+}
+
+// Fields of a TLS description.
+const (
+	tlsFlag    = 1
+	tlsLeaf    = 2
+	tlsValidCA = 3
+)
+
+func (t *TLS) encode() (e Enc) {
+	e.Text(tlsFlag, t.Flag)
+	for _, leaf := range t.Leaves {
+		e.Bytes(tlsLeaf, leaf)
+	}
+	if t.ValidCA {
+		e.Uint(tlsValidCA, 1)
+	}
+	return e
+}
+
+func readTLS(record []byte) (t TLS) {
+	for f := Read(record); f.Next(); {
+		switch f.Num {
+		case tlsFlag:
+			t.Flag = f.Text()
+		case tlsLeaf:
+			t.Leaves = append(t.Leaves, bytes.Clone(f.Raw))
+		case tlsValidCA:
+			t.ValidCA = f.Uint != 0
+		}
+	}
+	return t
 }
 
 // Listener is an address of clients: as configured, as found, and its socket if the
@@ -28,38 +71,69 @@ type Socket struct {
 	FD          int
 }
 
+// Fields of a KindIntro record.
+const (
+	introFormat       = 1
+	introEpoch        = 2
+	introStarted      = 3
+	introNodeClock    = 4
+	introMachineClock = 5
+	introLoops        = 6
+	introListener     = 7
+	introSocket       = 8
+	introTLS          = 9
+)
+
+// Fields of a Listener.
+const (
+	listenerAsked     = 1
+	listenerAddr      = 2
+	listenerProxy     = 3
+	listenerInherited = 4
+	listenerTLS       = 5
+)
+
+// Fields of a Socket.
+const (
+	socketName  = 1
+	socketAsked = 2
+)
+
 // Say sends the introduction, with the descriptors in it.
 func (in *Intro) Say(l *Link) error {
 	var e Enc
 	var fds []int
-	e.Uint(1, Format)
-	e.Text(2, in.Epoch)
-	e.Int(3, in.Started.UnixNano())
-	e.Int(4, in.Clock[0])
-	e.Int(5, in.Clock[1])
-	e.Uint(6, uint64(in.Loops))
+	e.Uint(introFormat, Format)
+	e.Text(introEpoch, in.Epoch)
+	e.Int(introStarted, in.Started.UnixNano())
+	e.Int(introNodeClock, in.Clock[0])
+	e.Int(introMachineClock, in.Clock[1])
+	e.Uint(introLoops, uint64(in.Loops))
 	for _, a := range in.Listeners {
 		var s Enc
-		s.Text(1, a.Asked)
-		s.Text(2, a.Addr)
+		s.Text(listenerAsked, a.Asked)
+		s.Text(listenerAddr, a.Addr)
 		if a.Proxy {
-			s.Uint(3, 1)
+			s.Uint(listenerProxy, 1)
 		}
 		if a.TLS {
-			s.Uint(5, 1)
+			s.Uint(listenerTLS, 1)
 		}
 		if a.Inherited {
-			s.Uint(4, 1)
+			s.Uint(listenerInherited, 1)
 			fds = append(fds, a.FD)
 		}
-		e.Bytes(7, s)
+		e.Bytes(introListener, s)
 	}
 	for _, a := range in.Sockets {
 		var s Enc
-		s.Text(1, a.Name)
-		s.Text(2, a.Asked)
-		e.Bytes(8, s)
+		s.Text(socketName, a.Name)
+		s.Text(socketAsked, a.Asked)
+		e.Bytes(introSocket, s)
 		fds = append(fds, a.FD)
+	}
+	for _, t := range in.TLS {
+		e.Bytes(introTLS, t.encode())
 	}
 	return l.Say(KindIntro, e, fds...)
 }
@@ -73,30 +147,32 @@ func (in *Intro) Hear(l *Link) error {
 	f := Read(record)
 	for f.Next() {
 		switch f.Num {
-		case 1:
+		case introFormat:
 			in.Format = int(f.Uint)
-		case 2:
+		case introEpoch:
 			in.Epoch = f.Text()
-		case 3:
+		case introStarted:
 			in.Started = time.Unix(0, f.Int())
-		case 4, 5:
-			in.Clock[f.Num-4] = f.Int()
-		case 6:
+		case introNodeClock:
+			in.Clock[0] = f.Int()
+		case introMachineClock:
+			in.Clock[1] = f.Int()
+		case introLoops:
 			in.Loops = int(f.Uint)
-		case 7:
+		case introListener:
 			a := Listener{FD: -1}
 			g := Read(f.Raw)
 			for g.Next() {
 				switch g.Num {
-				case 1:
+				case listenerAsked:
 					a.Asked = g.Text()
-				case 2:
+				case listenerAddr:
 					a.Addr = g.Text()
-				case 3:
+				case listenerProxy:
 					a.Proxy = g.Uint != 0
-				case 4:
+				case listenerInherited:
 					a.Inherited = g.Uint != 0
-				case 5:
+				case listenerTLS:
 					a.TLS = g.Uint != 0
 				}
 			}
@@ -106,14 +182,14 @@ func (in *Intro) Hear(l *Link) error {
 				}
 			}
 			in.Listeners = append(in.Listeners, a)
-		case 8:
+		case introSocket:
 			var s Socket
 			g := Read(f.Raw)
 			for g.Next() {
 				switch g.Num {
-				case 1:
+				case socketName:
 					s.Name = g.Text()
-				case 2:
+				case socketAsked:
 					s.Asked = g.Text()
 				}
 			}
@@ -121,6 +197,8 @@ func (in *Intro) Hear(l *Link) error {
 				return err
 			}
 			in.Sockets = append(in.Sockets, s)
+		case introTLS:
+			in.TLS = append(in.TLS, readTLS(f.Raw))
 		default:
 			f.Skip()
 		}
@@ -128,16 +206,21 @@ func (in *Intro) Hear(l *Link) error {
 	return f.Err
 }
 
+// Fields of a record with one text.
+const (
+	textValue = 1
+)
+
 // Text is a record of one text.
 func Text(s string) (e Enc) {
-	e.Text(1, s)
+	e.Text(textValue, s)
 	return e
 }
 
 // TextOf reads it.
 func TextOf(record []byte) string {
 	for f := Read(record); f.Next(); {
-		if f.Num == 1 {
+		if f.Num == textValue {
 			return f.Text()
 		}
 	}

@@ -69,6 +69,9 @@ func (p *Pace) Spend(w Work) {
 	p.Started(time.Since(begin) - pause - sleepRounding)
 }
 
+// Unpaced replaces Pace.Spend for work that must not pause.
+func Unpaced(Work) {}
+
 // roundsMax limits the rounds of a pre-copy.
 const roundsMax = 10
 

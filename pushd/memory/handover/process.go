@@ -65,7 +65,7 @@ func Start(program string, links []*Link) (*exec.Cmd, error) {
 	cmd := exec.Command(program, os.Args[1:]...)
 	cmd.Args[0] = os.Args[0]
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
-	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool {
+	cmd.Env = slices.DeleteFunc(reloadedEnvironment(), func(v string) bool {
 		// They speak of descriptors and of the process that systemd has started.
 		return strings.HasPrefix(v, "LISTEN_") || strings.HasPrefix(v, "WATCHDOG_PID=") || strings.HasPrefix(v, Variable+"=")
 	})

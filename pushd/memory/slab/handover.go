@@ -60,6 +60,21 @@ func (o *Outgoing) run() {
 	}
 }
 
+// Fields of KindMessage and KindUnheard records.
+const (
+	fieldName     = 1
+	fieldAt       = 2
+	fieldDeadline = 3
+	fieldKey      = 4
+	fieldClass    = 5
+	fieldID       = 6
+	fieldTail     = 7
+	fieldOrigin   = 8
+	// FieldClock is reserved for the writer's clock, which is added to a record for another node.
+	FieldClock   = 9
+	fieldTransit = 10
+)
+
 // Name returns what a message is called on the way. Flush sends it.
 func (o *Outgoing) Name(r Ref) uint64 {
 	o.mu.Lock()
@@ -76,11 +91,14 @@ func (o *Outgoing) Name(r Ref) uint64 {
 	o.enc = o.enc[:0]
 	o.m.Describe(&o.enc, uint64(r), r)
 	if o.reads < 2 {
-		o.enc.Uint(6, uint64(meta.ID)) // which later ones are told by KindUnheard
+		o.enc.Uint(fieldID, uint64(meta.ID)) // which later ones are told by KindUnheard
 	}
 	o.link.Add(handover.KindMessage, o.enc)
 	return uint64(r)
 }
+
+// Format returns the handover format that the successor reads.
+func (o *Outgoing) Format() int { return o.reads }
 
 // Named returns the number of messages that have a name.
 func (o *Outgoing) Named() int {
@@ -92,15 +110,15 @@ func (o *Outgoing) Named() int {
 // Describe writes a message down under a name, for Read in another process.
 func (m *Messages) Describe(e *handover.Enc, name uint64, r Ref) {
 	meta := m.Meta(r)
-	e.Uint(1, name)
-	e.Int(2, meta.At)
-	e.Uint(3, uint64(meta.Deadline))
-	e.Uint(4, uint64(meta.Key))
-	e.Uint(5, uint64(meta.Class))
-	e.Uint(9, uint64(meta.Transit))
-	e.Bytes(7, m.Tail(r))
+	e.Uint(fieldName, name)
+	e.Int(fieldAt, meta.At)
+	e.Uint(fieldDeadline, uint64(meta.Deadline))
+	e.Uint(fieldKey, uint64(meta.Key))
+	e.Uint(fieldClass, uint64(meta.Class))
+	e.Uint(fieldTransit, uint64(meta.Transit))
+	e.Bytes(fieldTail, m.Tail(r))
 	if at := m.Origin(r); at != (Origin{}) {
-		e.List(8, at.Seq, at.User)
+		e.List(fieldOrigin, at.Seq, at.User)
 	}
 }
 
@@ -142,8 +160,8 @@ func (o *Outgoing) End() error {
 	for _, r := range o.ids {
 		if id := atomic.LoadUint32(&o.m.Meta(r).ID); id != 0 {
 			o.enc = o.enc[:0]
-			o.enc.Uint(1, uint64(r))
-			o.enc.Uint(6, uint64(id))
+			o.enc.Uint(fieldName, uint64(r))
+			o.enc.Uint(fieldID, uint64(id))
 			o.link.Add(handover.KindUnheard, o.enc)
 		}
 	}
@@ -232,24 +250,24 @@ func (m *Messages) Read(record []byte) (name uint64, r Ref, err error) {
 	f := handover.Read(record)
 	for f.Next() {
 		switch f.Num {
-		case 1:
+		case fieldName:
 			name = f.Uint
-		case 2:
+		case fieldAt:
 			meta.At = f.Int()
-		case 3:
+		case fieldDeadline:
 			meta.Deadline = uint32(f.Uint)
-		case 4:
+		case fieldKey:
 			meta.Key = uint32(f.Uint)
-		case 5:
+		case fieldClass:
 			meta.Class = push.Class(f.Uint)
-		case 6: // of format 1
+		case fieldID: // of format 1
 			meta.ID = uint32(f.Uint)
-		case 7:
+		case fieldTail:
 			tail = f.Raw
-		case 8:
+		case fieldOrigin:
 			origin = f.List(nil)
 			meta.Stored = len(origin) == 2
-		case 9:
+		case fieldTransit:
 			meta.Transit = Age(f.Uint)
 		default:
 			f.Skip()
@@ -277,9 +295,9 @@ func (in *Incoming) unheard(record []byte) error {
 	f := handover.Read(record)
 	for f.Next() {
 		switch f.Num {
-		case 1:
+		case fieldName:
 			name = f.Uint
-		case 6:
+		case fieldID:
 			id = uint32(f.Uint)
 		default:
 			f.Skip()

@@ -76,23 +76,20 @@ func (s *Scanner) scan(q Query, nowMs uint64, srcs []Source) {
 		case ByIn, ByOut:
 			s.scanRates(uint32(i), cols)
 		case ByWait, ByDrain:
-			late := q.By == ByWait && len(srcs[i].Late) > 0
-			if with > 0 || late {
+			if with > 0 {
 				s.scanEstimates(uint32(i), cols)
 			}
-			if late {
-				s.scanLate(uint32(i), cols)
-			}
+		case ByBytes:
+			s.scanBytes(uint32(i), cols)
 		default:
 			s.scanColumn(uint32(i), cols, cols.column(q.By))
 		}
+		s.scanLate(uint32(i), cols)
 	}
 }
 
 func (c *Columns) column(by By) []uint32 {
 	switch by {
-	case ByBytes:
-		return c.QBytes
 	case ByDrops:
 		return c.Drops
 	case ByRTT:
@@ -207,23 +204,11 @@ func (s *Scanner) scanEstimates(src uint32, c *Columns) {
 	})
 }
 
-// scanLate ranks clients that read late though nothing is queued for them.
-func (s *Scanner) scanLate(src uint32, c *Columns) {
-	for _, l := range s.srcs[src].Late {
-		e := entry{src: src, slot: l.Slot, win: c.window(l.Slot), score: floatScore(l.seconds(s.now))}
-		if atomic.LoadUint32(&c.Queued[l.Slot]) == 0 && e.score > s.rank.threshold() {
-			s.offer(e)
-		}
-	}
-}
-
-func (l Late) seconds(now uint64) float64 { return float64(uint32(now)-l.Since) / 1000 }
-
 func (s *Scanner) estimateScore(c *Columns, e *entry, queued uint32, limit float64) uint64 {
 	w := c.Win[e.win-1].Load()
 	snap := w.Snapshot(uint32(s.now), s.srcs[e.src].age(e.slot), queued)
 	if s.q.By == ByWait {
-		return waitScore(snap.Wait(s.win, float64(queued)))
+		return max(waitScore(snap.Wait(s.win, float64(queued))), s.lateScore(e.src, e.slot))
 	}
 	return drainScore(snap.Drain(s.win, float64(queued), limit), queued)
 }
@@ -256,7 +241,7 @@ func (src *Source) age(slot uint32) uint32 {
 // gone or the filter refuses it.
 func (s *Scanner) offer(e entry) {
 	e.ident = atomic.LoadUint32(&s.srcs[e.src].Cols.Ident[e.slot])
-	if !live(e.ident) {
+	if !live(e.ident) || !s.srcs[e.src].selects(e.slot, e.ident) {
 		return
 	}
 	if s.q.Where != nil {
@@ -303,12 +288,10 @@ func (s *Scanner) describe(e *entry, row *pushdapi.ConnRow, only *Where) bool {
 	snap := w.Snapshot(uint32(s.now), age, queued)
 	row.In, row.Out, row.BytesOut, row.Peak = snap.In[s.win], snap.Out[s.win], snap.Bytes[s.win], snap.Peak[s.win]
 	row.Wait = Estimate(snap.Wait(s.win, float64(queued)))
-	for _, l := range src.Late {
-		if l.Slot == e.slot {
-			row.LateSeconds = l.seconds(s.now)
-			row.Wait = AtLeast(row.Wait, row.LateSeconds)
-		}
-	}
+	unacked := c.Unacked(e.slot)
+	row.UnackedBytes, row.UnackedSeconds = int64(unacked.Bytes), unacked.Seconds()
+	row.LateSeconds = src.ReadsLate(e.slot, uint32(s.now))
+	row.Wait = AtLeast(row.Wait, max(row.LateSeconds, row.UnackedSeconds))
 	limit := src.limit(queued, uint32(row.Bytes))
 	row.Drain = Estimate(snap.Drain(s.win, float64(queued), limit))
 	return atomic.LoadUint32(&c.Ident[e.slot])>>16 == e.ident>>16

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 )
 
@@ -31,12 +32,18 @@ func (t *Totals) Each(f func(name string, v *uint64)) {
 	}
 }
 
+// Fields of a list of counters.
+const (
+	fieldCountName  = 1
+	fieldCountValue = 2
+)
+
 // Counts writes what each goes through, as fields 1 (name) and 2 (number) in turn.
 func Counts(e *handover.Enc, each func(f func(name string, v *uint64))) {
 	each(func(name string, v *uint64) {
 		if *v > 0 {
-			e.Text(1, name)
-			e.Uint(2, *v)
+			e.Text(fieldCountName, name)
+			e.Uint(fieldCountValue, *v)
 		}
 	})
 }
@@ -47,9 +54,9 @@ func ReadCounts(record []byte, each func(f func(name string, v *uint64))) error 
 	f := handover.Read(record)
 	for f.Next() {
 		switch f.Num {
-		case 1:
+		case fieldCountName:
 			name = f.Text()
-		case 2:
+		case fieldCountValue:
 			all[name] = f.Uint
 		default:
 			f.Skip()
@@ -59,6 +66,27 @@ func ReadCounts(record []byte, each func(f func(name string, v *uint64))) error 
 	return f.Err
 }
 
+// Fields of a KindClosed record.
+const (
+	fieldClosedTotals   = 1
+	fieldClosedHandle   = 2
+	fieldClosedAt       = 3
+	fieldClosedPeer     = 4
+	fieldClosedUser     = 5
+	fieldClosedDetail   = 6
+	fieldClosedProto    = 7
+	fieldClosedReason   = 8
+	fieldClosedAge      = 9
+	fieldClosedCounts   = 10
+	fieldClosedRates    = 11
+	fieldClosedApp      = 12
+	fieldClosedProtocol = 13
+	fieldClosedNetwork  = 14
+	fieldClosedClient   = 15
+	fieldClosedSocketID = 16
+	fieldClosedGroup    = 17
+)
+
 // HandOver tells a successor of the connections that are remembered, the oldest
 // first, and how many ended for each reason.
 func (c *Closed) HandOver(link *handover.Link) error {
@@ -66,11 +94,11 @@ func (c *Closed) HandOver(link *handover.Link) error {
 	var e handover.Enc
 	Counts(&e, func(f func(string, *uint64)) { eachReason(&totals, f) })
 	var all handover.Enc
-	all.Bytes(1, e)
+	all.Bytes(fieldClosedTotals, e)
 	if err := link.Put(handover.KindClosed, all); err != nil {
 		return err
 	}
-	conns := c.pick(push.CloseNone, 0)
+	conns := c.pick(pushdapi.Selection{}, push.CloseNone, 0)
 	for i := len(conns) - 1; i >= 0; i-- {
 		e = e[:0]
 		conns[i].append(&e)
@@ -88,18 +116,26 @@ func eachReason(totals *[push.CloseReasonCount]uint64, f func(string, *uint64)) 
 }
 
 func (c *ClosedConn) append(e *handover.Enc) {
-	e.Uint(2, uint64(c.Handle))
-	e.Int(3, c.At.UnixNano())
+	e.Uint(fieldClosedHandle, uint64(c.Handle))
+	e.Int(fieldClosedAt, c.At.UnixNano())
 	if c.Peer.IsValid() {
-		e.Text(4, c.Peer.String())
+		e.Text(fieldClosedPeer, c.Peer.String())
 	}
-	e.Text(5, c.User)
-	e.Text(6, c.Detail)
-	e.Text(7, c.Proto.String())
-	e.Text(8, c.Reason.String())
-	e.Int(9, int64(c.Age))
-	e.List(10, c.Delivered, c.Received, uint64(c.Drops), uint64(c.Queued), uint64(c.QueuedB), uint64(c.RTT))
-	e.Floats(11, c.In10, c.Out10, c.Peak100)
+	e.Text(fieldClosedUser, c.User)
+	e.Text(fieldClosedDetail, c.Detail)
+	e.Text(fieldClosedProto, c.Proto.String())
+	e.Text(fieldClosedReason, c.Reason.String())
+	e.Int(fieldClosedAge, int64(c.Age))
+	e.List(fieldClosedCounts, c.Delivered, c.Received, uint64(c.Drops), uint64(c.Queued), uint64(c.QueuedB), uint64(c.RTT))
+	e.Floats(fieldClosedRates, c.In10, c.Out10, c.Peak100)
+	e.Text(fieldClosedApp, c.Labels.App)
+	e.Text(fieldClosedProtocol, c.Labels.Protocol)
+	e.Text(fieldClosedNetwork, c.Labels.Network)
+	e.Text(fieldClosedClient, c.Labels.Client)
+	e.Text(fieldClosedSocketID, c.Labels.SocketID)
+	for _, group := range c.Groups {
+		e.Text(fieldClosedGroup, group)
+	}
 }
 
 // TakeOver reads a record of HandOver.
@@ -108,31 +144,43 @@ func (c *Closed) TakeOver(record []byte) error {
 	f := handover.Read(record)
 	for f.Next() {
 		switch f.Num {
-		case 1:
+		case fieldClosedTotals:
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			return ReadCounts(f.Raw, func(g func(string, *uint64)) { eachReason(&c.total, g) })
-		case 2:
+		case fieldClosedHandle:
 			conn.Handle = push.Handle(f.Uint)
-		case 3:
+		case fieldClosedAt:
 			conn.At = time.Unix(0, f.Int())
-		case 4:
+		case fieldClosedPeer:
 			conn.Peer, _ = netip.ParseAddrPort(f.Text())
-		case 5:
+		case fieldClosedUser:
 			conn.User = f.Text()
-		case 6:
+		case fieldClosedDetail:
 			conn.Detail = f.Text()
-		case 7:
+		case fieldClosedProto:
 			conn.Proto, _ = push.ParseProto(f.Text())
-		case 8:
+		case fieldClosedReason:
 			conn.Reason, _ = push.ParseCloseReason(f.Text())
-		case 9:
+		case fieldClosedApp:
+			conn.Labels.App = f.Text()
+		case fieldClosedProtocol:
+			conn.Labels.Protocol = f.Text()
+		case fieldClosedNetwork:
+			conn.Labels.Network = f.Text()
+		case fieldClosedClient:
+			conn.Labels.Client = f.Text()
+		case fieldClosedSocketID:
+			conn.Labels.SocketID = f.Text()
+		case fieldClosedGroup:
+			conn.Groups = append(conn.Groups, f.Text())
+		case fieldClosedAge:
 			conn.Age = time.Duration(f.Int())
-		case 10:
+		case fieldClosedCounts:
 			var v [8]uint64
 			f.List(v[:0])
 			conn.Delivered, conn.Received, conn.Drops, conn.Queued, conn.QueuedB, conn.RTT = v[0], v[1], uint32(v[2]), uint32(v[3]), uint32(v[4]), uint32(v[5])
-		case 11:
+		case fieldClosedRates:
 			var v [3]float32
 			f.Floats(v[:])
 			conn.In10, conn.Out10, conn.Peak100 = v[0], v[1], v[2]

@@ -17,7 +17,14 @@ func AtLeast(wait pushdapi.Estimate, late float64) pushdapi.Estimate {
 	if late < 1 || wait.State == "known" && wait.Seconds >= late {
 		return wait
 	}
-	return pushdapi.Estimate{State: "known", Seconds: late}
+	if wait.State == "unsure" {
+		late = max(late, wait.Low)
+	}
+	raised := pushdapi.Estimate{State: "known", Seconds: late, Low: late}
+	if wait.High > 0 {
+		raised.High = max(wait.High, late)
+	}
+	return raised
 }
 
 func fromAPI(e pushdapi.Estimate) decay.Estimate {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 
+	"github.com/pushfleet/pushfleet/internal/codec"
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 )
@@ -65,7 +66,6 @@ const (
 	countOffset = 8
 	kindOffset  = 12
 	fixedBytes  = 16
-	varints     = 6
 )
 
 func (e *Entry) appendTo(b []byte) []byte {
@@ -94,18 +94,20 @@ func (e *Entry) appendTo(b []byte) []byte {
 func (e *Entry) decode(b []byte) (token, rest []byte) {
 	e.At, e.Count = int64(binary.LittleEndian.Uint64(b)), binary.LittleEndian.Uint32(b[countOffset:])
 	e.Kind, e.Reason, e.Class, e.Flags = Kind(b[kindOffset]), b[kindOffset+1], push.Class(b[kindOffset+2]), Flags(b[kindOffset+3])
-	b = b[fixedBytes:]
-	var v [varints]uint64
-	for i := range v {
-		n := 0
-		v[i], n = binary.Uvarint(b)
-		b = b[n:]
-	}
-	e.Ref, e.Seq = v[0], v[1]
-	e.User, b = b[:v[2]], b[v[2]:]
-	e.Group, b = b[:v[3]], b[v[3]:]
-	e.ID, b = b[:v[4]], b[v[4]:]
-	return b[:v[5]], b[v[5]:]
+	r := codec.NewReader(b[fixedBytes:])
+	token = e.decodeVariable(&r)
+	return token, r.Rest()
+}
+
+// decodeVariable reads the part of an entry that follows its fixed bytes.
+func (e *Entry) decodeVariable(r *codec.Reader) (token []byte) {
+	e.Ref = r.Uint()
+	e.Seq = r.Uint()
+	userLen, groupLen, idLen, tokenLen := r.Uint(), r.Uint(), r.Uint(), r.Uint()
+	e.User = r.Take(userLen)
+	e.Group = r.Take(groupLen)
+	e.ID = r.Take(idLen)
+	return r.Take(tokenLen)
 }
 
 // nameMax is the length of the longest name when each of its bytes is a JSON escape.
@@ -133,7 +135,11 @@ func (e *Entry) ReadTail(tail []byte) bool {
 	case len(tail) > 9 && string(tail[:9]) == `"group":"`:
 		e.Group, tail = cutString(tail[9:])
 	}
-	return len(tail) > 7 && (string(tail[:7]) == `"data":` || string(tail[:7]) == `"event"` || string(tail[:7]) == `"from":` || string(tail[:7]) == `"ack_ti`)
+	switch string(tail[:min(len(tail), 7)]) {
+	case `"data":`, `"event"`, `"from":`, `"ack_ti`, `"retain`:
+		return true
+	}
+	return false
 }
 
 // cutString splits b at the `",` that ends a JSON string. It returns nothing if there is no such end.

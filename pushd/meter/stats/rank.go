@@ -101,7 +101,7 @@ func floatOf(score uint64) float64 { return math.Float64frombits(score) }
 func rowScore(by By, row *pushdapi.ConnRow) uint64 {
 	switch by {
 	case ByBytes:
-		return uint64(row.Bytes)
+		return uint64(row.WaitingBytes())
 	case ByWait:
 		return waitScore(fromAPI(row.Wait))
 	case ByDrain:

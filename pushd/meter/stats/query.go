@@ -48,6 +48,10 @@ type Query struct {
 	N      int    // rows, 1…RowsMax; 0 is RowsDefault
 	Where  *Where // nil: all
 	Node   string // copied to the answer
+
+	// These need a Census.
+	Select  pushdapi.Selection
+	GroupBy string
 }
 
 // ParseQuery reads a query as it comes from the command line or URL; empty by
@@ -94,10 +98,8 @@ type Source struct {
 	// the rows of the answer, and with a filter for every candidate, on the
 	// querying goroutine. It may be nil.
 	Fill func(h push.Handle, row *pushdapi.ConnRow)
-	// Late are the connections whose clients read late.
+	// Late are the connections whose clients read late, sorted by slot.
 	Late []Late
-}
 
-// Late is a client that now reads what was written at Since (ms clock): what
-// waits for it waits in the kernels, and the columns do not show it.
-type Late struct{ Slot, Since uint32 }
+	selected []uint16 // by slot, the generation that a Census has selected; nil selects all
+}

@@ -9,7 +9,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 )
 
-// ClosedConn is a connection that ended, as its loop tells it. 168 bytes and
+// ClosedConn is a connection that ended, as its loop tells it. 272 bytes and
 // its strings.
 type ClosedConn struct {
 	Handle    push.Handle
@@ -17,6 +17,8 @@ type ClosedConn struct {
 	Peer      netip.AddrPort
 	User      string // first of its users
 	Detail    string // more than the reason says, may be empty
+	Labels    pushdapi.Labels
+	Groups    []string
 	Delivered uint64
 	Received  uint64
 	Age       time.Duration
@@ -39,7 +41,7 @@ func (c *ClosedConn) Row() pushdapi.ClosedRow {
 		Detail: c.Detail, At: c.At, AgeSeconds: c.Age.Seconds(), Delivered: c.Delivered,
 		Received: c.Received, Drops: uint64(c.Drops), Queued: int64(c.Queued), QueuedB: int64(c.QueuedB),
 		In10: float64(c.In10), Out10: float64(c.Out10), Peak100: float64(c.Peak100),
-		RTTSeconds: float64(c.RTT) / 1e6,
+		RTTSeconds: float64(c.RTT) / 1e6, Labels: c.Labels, Groups: c.Groups,
 	}
 	if c.Peer.IsValid() {
 		row.Peer = c.Peer.String()
@@ -104,7 +106,12 @@ func (r *ring) newest(i int) *ClosedConn {
 // List returns at most n connections that ended for reason, newest first; for
 // CloseNone those of any reason. n ≤ 0 means all that are remembered.
 func (c *Closed) List(reason push.CloseReason, n int) []pushdapi.ClosedRow {
-	found := c.pick(reason, n)
+	return c.Select(pushdapi.Selection{}, reason, n)
+}
+
+// Select is like List, but returns only the selected connections.
+func (c *Closed) Select(s pushdapi.Selection, reason push.CloseReason, n int) []pushdapi.ClosedRow {
+	found := c.pick(s, reason, n)
 	rows := make([]pushdapi.ClosedRow, len(found))
 	for i := range found {
 		rows[i] = found[i].Row()
@@ -113,7 +120,7 @@ func (c *Closed) List(reason push.CloseReason, n int) []pushdapi.ClosedRow {
 }
 
 // pick copies the records under the lock; they are formatted after it.
-func (c *Closed) pick(reason push.CloseReason, n int) (found []ClosedConn) {
+func (c *Closed) pick(s pushdapi.Selection, reason push.CloseReason, n int) (found []ClosedConn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var taken [push.CloseReasonCount]int
@@ -132,7 +139,9 @@ func (c *Closed) pick(reason push.CloseReason, n int) (found []ClosedConn) {
 			break
 		}
 		taken[best.Reason]++
-		found = append(found, *best)
+		if s.Match(&pushdapi.Labeled{Labels: best.Labels, Groups: best.Groups, Peer: best.Peer.Addr()}) {
+			found = append(found, *best)
+		}
 	}
 	return found
 }

@@ -1,9 +1,9 @@
 package history
 
 import (
-	"encoding/binary"
 	"slices"
 
+	"github.com/pushfleet/pushfleet/internal/codec"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 )
 
@@ -103,21 +103,12 @@ func wellFormed(b []byte) bool {
 		if len(b) < fixedBytes || int(b[kindOffset]) >= len(eventNames) {
 			return false
 		}
-		b = b[fixedBytes:]
-		names := uint64(0)
-		for i := range varints {
-			v, n := binary.Uvarint(b)
-			if n <= 0 {
-				return false
-			}
-			if b = b[n:]; i >= 2 {
-				names += min(v, chunkBytes)
-			}
-		}
-		if names > uint64(len(b)) {
+		r := codec.NewReader(b[fixedBytes:])
+		new(Entry).decodeVariable(&r)
+		if r.Failed() {
 			return false
 		}
-		b = b[names:]
+		b = r.Rest()
 	}
 	return true
 }

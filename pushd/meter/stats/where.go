@@ -101,7 +101,7 @@ func (w *Where) Match(row *pushdapi.ConnRow) bool {
 	defer w.mu.Unlock()
 	w.env = whereEnv{
 		Conn: row.Conn, User: row.User, Proto: row.Proto, Age: row.AgeSeconds,
-		Queued: float64(row.Queued), Bytes: float64(row.Bytes), In: row.In, Out: row.Out,
+		Queued: float64(row.Queued), Bytes: float64(row.WaitingBytes()), In: row.In, Out: row.Out,
 		Wait: seconds(row.Wait), Drain: seconds(row.Drain),
 		Drops: float64(row.Drops), RTT: row.RTTSeconds, Peak: row.Peak,
 	}

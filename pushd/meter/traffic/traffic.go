@@ -5,6 +5,7 @@ import (
 	"context"
 	"hash/maphash"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -141,6 +142,14 @@ func (m *Meter) rank(of string, name []byte, now uint32, n int) {
 		m.rankings[of] = r
 	}
 	r.add(maphash.Bytes(m.seed, name), name, now, n)
+}
+
+// BackEndRefusals returns the refusals that show a fault of a back end. It omits what scanners
+// cause without a token, and queries for something that does not exist.
+func (m *Meter) BackEndRefusals() []pushdapi.TrafficRow {
+	return slices.DeleteFunc(m.Rows(pushdapi.TrafficRefusals), func(r pushdapi.TrafficRow) bool {
+		return r.Name == NoToken && (r.Code == "token" || r.Code == "method") || r.Code == "not_found"
+	})
 }
 
 // Rows returns the rows of one of pushdapi.TrafficKinds, in no particular order.

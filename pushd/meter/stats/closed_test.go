@@ -2,6 +2,7 @@ package stats
 
 import (
 	"net/netip"
+	"reflect"
 	"testing"
 	"time"
 
@@ -68,7 +69,7 @@ func TestClosedRowSaysAll(t *testing.T) {
 	want := pushdapi.ClosedRow{Conn: "3.1f20.2", User: "u-88121", Proto: "ws", Peer: "203.0.113.7:51234", Reason: "slow",
 		Detail: "queue.messages_max", At: at, AgeSeconds: 90, Delivered: 5, Received: 6, Drops: 7,
 		Queued: 8, QueuedB: 9, In10: 10, Out10: 11, Peak100: 12, RTTSeconds: 0.212}
-	if got := c.Row(); got != want {
+	if got := c.Row(); !reflect.DeepEqual(got, want) {
 		t.Errorf("got  %+v\nwant %+v", got, want)
 	}
 }

@@ -1,7 +1,6 @@
 // Package stats holds what is known of all connections at once: dense columns
 // that a query scans without stopping a loop, totals, connections that are
-// gone, and why one is slow. Room of docs/internals/packages.md: imports internal/push,
-// internal/decay, internal/hist, internal/pushdapi.
+// gone, and why one is slow.
 package stats
 
 import (
@@ -31,6 +30,9 @@ type Columns struct {
 	QBytes []uint32 // bytes queued; 0 in a free slot
 	Drops  []uint32 // messages dropped since it opened
 	RTT    []uint32 // smoothed round-trip time in µs, 0 if not sampled
+
+	Sockets     []atomic.Uint64 // see SetUnacked
+	lateSockets atomic.Int32    // entries of Sockets that are not zero
 
 	Win   []decay.Windows
 	Keys  []decay.Keys
@@ -98,6 +100,7 @@ func (c *Columns) ClearSlot(slot uint32) {
 	c.SetQueued(slot, 0, 0)
 	c.SetDrops(slot, 0)
 	c.SetRTT(slot, 0)
+	c.SetUnacked(slot, Unacked{})
 }
 
 // handle names the connection in a slot.

@@ -2,7 +2,7 @@ package stats
 
 import "net/netip"
 
-// Erase removes the name and the address from the closed connections of a user.
+// Erase removes the name, the address, the groups and the client from the closed connections of a user.
 func (c *Closed) Erase(user string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -10,6 +10,7 @@ func (c *Closed) Erase(user string) {
 		for i := range c.rings[reason].conns {
 			if conn := &c.rings[reason].conns[i]; conn.User == user {
 				conn.User, conn.Peer, conn.Detail = "", netip.AddrPort{}, ""
+				conn.Groups, conn.Labels.Client, conn.Labels.SocketID = nil, "", ""
 			}
 		}
 	}

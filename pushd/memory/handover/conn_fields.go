@@ -1,0 +1,64 @@
+package handover
+
+// Fields of a KindConn record.
+const (
+	connSlot      = 1
+	connGen       = 2
+	connProto     = 3
+	connState     = 4
+	connFlags     = 5
+	connWhy       = 6
+	connPeer      = 7
+	connPort      = 8
+	connOpened    = 9
+	connLastSeen  = 10
+	connReadAt    = 11
+	connAsked     = 12
+	connExpires   = 13
+	connReadLeft  = 14
+	connAnswer    = 15
+	connBeats     = 16
+	connDelivered = 17
+	connReceived  = 18
+	connBytesOut  = 19
+	connPos       = 20
+	connDrops     = 21
+	connRTT       = 22
+	connIn        = 23
+	connMessage   = 24
+	connControl   = 25
+	connDecoder   = 26
+	connUser      = 27
+	connGroup     = 28
+	connBinds     = 29
+	connLogin     = 30
+	connAnyUser   = 31
+	connSeq       = 32
+	connSent      = 33
+	connAccounted = 34
+	connHeadOff   = 35
+	connDropWhy   = 36
+	connQueued    = 37
+	connWindows   = 38
+	connWindowsAt = 39
+	connHeadLen   = 40
+	connSocket    = 41
+	connSealed    = 42
+	connKnown     = 43
+	connUserMail  = 44
+	connGroupMail = 45
+	connPace      = 46
+	connOrigins   = 50
+	connGrant     = 51
+	connMailAcked = 55
+	connSeats     = 60
+	connApp       = 70
+	connProfile   = 71
+	connClient    = 72
+	connNetwork   = 73
+	connTLS       = Must
+	connDeflate   = Must + 1
+	connDialect   = Must + 10
+	connRequest   = Must + 11
+	connGuest     = Must + 12
+)

@@ -1,0 +1,122 @@
+// Package outcome counts the client requests that succeed or are refused. It also estimates how many
+// different clients are refused, which distinguishes an outage from a few clients that keep retrying.
+package outcome
+
+import (
+	"cmp"
+	"maps"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+)
+
+// periodLength is half the longest time that the recent counts cover.
+const periodLength = 10 * time.Second
+
+// Meter is safe for concurrent use, and its zero value is ready. Requests, applications and reasons
+// must come from bounded sets, never from a client.
+type Meter struct {
+	mu      sync.Mutex
+	rows    map[key]*row
+	rotated time.Duration
+	short   shortSessions
+}
+
+type key struct{ request, app string }
+
+type row struct {
+	total, refused    uint64
+	previous, current period
+}
+
+type period struct {
+	succeeded uint64
+	refused   map[string]refusals // by reason
+	clients   *clientSet          // nil without refusals
+}
+
+type refusals struct {
+	count uint64
+	last  netip.Addr
+}
+
+// count adds a request to the total of its row, and returns the row.
+func (m *Meter) count(k key) *row {
+	if m.rows == nil {
+		m.rows = map[key]*row{}
+	}
+	r := m.rows[k]
+	if r == nil {
+		r = &row{}
+		m.rows[k] = r
+	}
+	r.total++
+	return r
+}
+
+// Succeeded counts a successful request. app is empty for a client without an application.
+func (m *Meter) Succeeded(request, app string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.count(key{request, app}).current.succeeded++
+}
+
+// Refused counts a refused request.
+func (m *Meter) Refused(request, app, reason string, c Client) {
+	bit := c.bit()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	r := m.count(key{request, app})
+	r.refused++
+	p := &r.current
+	if p.clients == nil {
+		p.clients, p.refused = &clientSet{}, map[string]refusals{}
+	}
+	p.clients.add(bit)
+	p.refused[reason] = refusals{p.refused[reason].count + 1, c.Addr}
+}
+
+// Sample returns the counts, sorted by request and application. It also expires old counts, so
+// call it every second, with the time of a monotonic clock.
+func (m *Meter) Sample(now time.Duration) (all []pushdapi.Outcome) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.short.age(now)
+	if now-m.rotated >= periodLength {
+		m.rotated = now
+		for _, r := range m.rows {
+			r.previous, r.current = r.current, period{}
+		}
+	}
+	for k, r := range m.rows {
+		all = append(all, r.describe(k))
+	}
+	slices.SortFunc(all, func(a, b pushdapi.Outcome) int {
+		return cmp.Or(cmp.Compare(a.Request, b.Request), cmp.Compare(a.App, b.App))
+	})
+	return all
+}
+
+func (r *row) describe(k key) pushdapi.Outcome {
+	o := pushdapi.Outcome{Request: k.request, App: k.app, Total: r.total, RefusedTotal: r.refused}
+	byReason := map[string]refusals{}
+	for _, p := range []*period{&r.previous, &r.current} {
+		o.Succeeded += p.succeeded
+		for reason, n := range p.refused {
+			o.Refused += n.count
+			byReason[reason] = refusals{byReason[reason].count + n.count, n.last}
+		}
+	}
+	if o.Refused == 0 {
+		return o
+	}
+	o.Reason = slices.MaxFunc(slices.Sorted(maps.Keys(byReason)), func(a, b string) int {
+		return cmp.Compare(byReason[a].count, byReason[b].count)
+	})
+	o.Source = byReason[o.Reason].last.Unmap().String()
+	o.Clients = min(unionSize(r.previous.clients, r.current.clients), int64(o.Refused))
+	return o
+}

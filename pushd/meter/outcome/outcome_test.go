@@ -1,0 +1,74 @@
+package outcome
+
+import (
+	"net/netip"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/health"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+)
+
+func user(i int) Client { return Client{netip.MustParseAddr("192.0.2.1"), strconv.Itoa(i)} }
+
+func TestCountsExpire(t *testing.T) {
+	var m Meter
+	m.Succeeded("connect", "shop")
+	m.Refused("connect", "shop", "expired", user(1))
+	m.Refused("connect", "shop", "signature", user(2))
+	m.Sample(periodLength)
+	m.Refused("connect", "shop", "signature", user(2))
+	want := pushdapi.Outcome{Request: "connect", App: "shop", Total: 4, RefusedTotal: 3, Succeeded: 1, Refused: 3, Clients: 2, Reason: "signature", Source: "192.0.2.1"}
+	if got := m.Sample(periodLength)[0]; got != want {
+		t.Errorf("got %+v", got)
+	}
+	m.Sample(2 * periodLength)
+	want = pushdapi.Outcome{Request: "connect", App: "shop", Total: 4, RefusedTotal: 3}
+	if got := m.Sample(3 * periodLength)[0]; got != want {
+		t.Errorf("after 20 s: %+v", got)
+	}
+	if n := testing.AllocsPerRun(10, func() { m.Succeeded("connect", "shop") }); n > 0 {
+		t.Errorf("a success makes %v allocations", n)
+	}
+}
+
+func TestManyClientsAreEstimated(t *testing.T) {
+	var s clientSet
+	for i := range 100_000 {
+		s.add(user(i).bit())
+	}
+	if n := unionSize(&s, nil); n < 98_000 || n > 102_000 {
+		t.Errorf("got %d, want about 100,000", n)
+	}
+}
+
+// A node with 1,000 connections runs for ten virtual minutes, and is upgraded after five.
+func TestOnlyWidespreadRefusalsAreAProblem(t *testing.T) {
+	f := func(name string, clients, refusals, successes int, want bool) {
+		t.Helper()
+		m, monitor := new(Meter), new(health.Monitor)
+		for second := range 600 {
+			if second == 300 {
+				m, monitor = new(Meter), new(health.Monitor)
+			}
+			for i := range refusals {
+				m.Refused("connect", "", "signature", user((second*refusals+i)%clients))
+			}
+			for range successes {
+				m.Succeeded("connect", "")
+			}
+			s := &pushdapi.Stats{State: "serving", At: time.Unix(int64(second), 0), Outcomes: m.Sample(time.Duration(second%300) * time.Second)}
+			s.Connections.Total = 1000
+			monitor.Check(s)
+			got := len(s.Problems) > 0
+			if !s.Ready() || got && !want || want && !got && second%300 >= 30 {
+				t.Fatalf("%s, after %d s: %+v", name, second, s.Problems)
+			}
+		}
+	}
+	f("one client retries fast", 1, 100, 0, false)
+	f("2 % are bad, and nobody else connects", 20, 40, 0, false)
+	f("all renew an expired token", 1000, 10, 10, false)
+	f("a wrong key", 1000, 10, 1, true)
+}
