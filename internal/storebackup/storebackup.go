@@ -18,6 +18,8 @@ import (
 	"io"
 	"slices"
 	"time"
+
+	"github.com/pushfleet/pushfleet/internal/codec"
 )
 
 // Version is the format that Writer writes, and the newest that Reader reads.
@@ -116,10 +118,8 @@ func NewWriter(w io.Writer, h Header) (*Writer, error) {
 // Write adds a record.
 func (w *Writer) Write(r *Record) error {
 	b := append(w.head[:0], byte(r.Kind))
-	for _, n := range []uint64{r.Seq, r.ID, uint64(r.Time), uint64(r.Until), uint64(len(r.Name))} {
-		b = binary.AppendUvarint(b, n)
-	}
-	w.head = binary.AppendUvarint(append(b, r.Name...), uint64(len(r.Data)))
+	b = codec.AppendUints(b, r.Seq, r.ID, uint64(r.Time), uint64(r.Until))
+	w.head = binary.AppendUvarint(codec.AppendBytes(b, r.Name), uint64(len(r.Data)))
 	_, _ = w.out.Write(w.head) // the next write returns the error again
 	_, err := w.out.Write(r.Data)
 	return err

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 
 	"github.com/pushfleet/pushfleet/pushd/message"
 )
@@ -25,7 +26,7 @@ type Store interface {
 type Reader interface {
 	// Read begins to answer a request. It is false if the store cannot take it now: try again.
 	Read(Ask) bool
-	// Ack records that a user has all messages up to a position. An acknowledgement may be lost.
+	// Ack records that a user has all messages up to a position. It never lowers the position, and may be lost.
 	Ack(user string, seq uint64)
 	// Last is the position up to which Events.Arrived has been given the messages for this node.
 	Last() uint64
@@ -49,20 +50,23 @@ type Writer interface {
 	Following(ctx context.Context, user string) ([]string, error)
 }
 
-// Events are the calls from a Store to its node.
+// Events are the calls from a Store to its node. All are required.
 type Events struct {
 	// Settled reports the outcome of a Write. It must not wait.
 	Settled func(ticket uint32, r WriteResult)
 	// Arrived is given each stored message that may have a receiver on this node, once and in
-	// order. It may wait, and may be nil.
+	// order. It may wait.
 	Arrived func(*Message)
-	// Followed reports a change of a user's follows. It must not wait, and may be nil.
+	// Followed reports a change of a user's follows. It must not wait.
 	Followed func(FollowChange)
 }
 
 // ErrUnavailable is the error of a request that the store did not answer. A write may have
 // succeeded all the same.
 var ErrUnavailable = errors.New("the message store is not responding")
+
+// ErrPageToken is the error for a survey that continues after a token which the store has not issued.
+var ErrPageToken = errors.New(`expected the value of "next" in the previous response`)
 
 // Message is a stored message. One that is passed to a function is valid until the function returns.
 type Message struct {
@@ -71,6 +75,7 @@ type Message struct {
 	Seq   uint64 // position among all stored messages
 	Until int64  // ms since 1970 after which it is not sent; 0 means never
 	Stamp uint64 // see Write
+	Time  int64  // ms since 1970 at which it was stored; set only by reads
 	Data  []byte
 }
 
@@ -117,11 +122,20 @@ type Ask struct {
 	// Floor is set if the client has no position. The read then starts after the acknowledgement
 	// of To, or after After if that is earlier and not 0.
 	Floor bool
+	// KnowsRestore is set if the client has had its gap for Batch.Restored.
+	KnowsRestore bool
+	// Uncounted keeps a read with Floor from counting as a delivery attempt.
+	Uncounted bool
 	// Came is Last at the time when a client without a position connected. The client gets the
 	// messages after it even if another client has acknowledged them.
 	Came uint64
 	Got  func(*Batch) // called once, from another goroutine
+	// Canceled, if not nil, becomes true when the response is no longer needed. The store may then answer ErrCanceled.
+	Canceled *atomic.Bool
 }
+
+// ErrCanceled is the error of a read that was not executed; see Ask.Canceled.
+var ErrCanceled = errors.New("the read was canceled because its connection has closed")
 
 // Values of Ask.Came for a client that connected before the store was open. Positions are far larger.
 const (
@@ -157,6 +171,9 @@ type FollowChange struct {
 	Late bool
 	// AfterLogin is set if the user's connections were greeted before the node could look up In.
 	AfterLogin bool
+	// Overtaken reports whether the node may by now have passed a message to In that was stored after the change. Any
+	// goroutine may call it. It is nil if the node has only loaded or looked up the follows.
+	Overtaken func() bool
 }
 
 // GroupsOf returns the name under which Ack and Ask keep a user's position in their groups.

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/pushfleet/pushfleet/internal/codec"
 )
 
 // pair is a gateway and a forwarder with a network that loses nothing.
@@ -120,7 +122,7 @@ func TestSilentForwarderEndsTheSession(t *testing.T) {
 }
 
 func FuzzFrame(f *testing.F) {
-	head := appendUints(nil, version, 4, 4, 9, 9, 9)
+	head := codec.AppendUints(nil, version, 4, 4, 9, 9, 9)
 	f.Add((&Message{To: []byte("u"), Data: []byte("1")}).append(slices.Clone(head)))
 	f.Add(Activity{Seq: 1}.append((&Record{User: "u", Groups: []string{"g"}}).append(slices.Clone(head))))
 	f.Fuzz(func(t *testing.T, frame []byte) {
@@ -134,7 +136,7 @@ func FuzzFrame(f *testing.F) {
 }
 
 func FuzzRequest(f *testing.F) {
-	f.Add(appendText(append(appendKey(append(appendUints(nil, version, 6, 0), opAdd), 7), opLookup), "u"))
+	f.Add(codec.AppendBytes(append(appendKey(append(codec.AppendUints(nil, version, 6, 0), opAdd), 7), opLookup), "u"))
 	f.Fuzz(func(t *testing.T, request []byte) {
 		p := newPair("u")
 		if p.forwarder.Request("address", request); len(p.frames) == 0 {

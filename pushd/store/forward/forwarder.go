@@ -3,6 +3,8 @@ package forward
 import (
 	"slices"
 	"sync"
+
+	"github.com/pushfleet/pushfleet/internal/codec"
 )
 
 // Source is the node on which a Forwarder runs. Its methods must not wait or call the Forwarder.
@@ -107,7 +109,7 @@ func (f *Forwarder) each(k Key, do func(*gateway)) {
 func (f *Forwarder) send(g *gateway, items []byte) {
 	at, ready := f.source.Position()
 	g.frames++
-	f.frame = appendUints(f.frame[:0], version, g.frames, g.requests, max(at.Messages, f.at.Messages), uint64(at.StoredAt), max(at.Follows, f.at.Follows))
+	f.frame = codec.AppendUints(f.frame[:0], version, g.frames, g.requests, max(at.Messages, f.at.Messages), uint64(at.StoredAt), max(at.Follows, f.at.Follows))
 	f.frame = append(f.frame, items...)
 	if g.sent += uint64(len(f.frame)); !ready || g.sent-g.taken > windowBytes || f.source.Send(g.address, f.frame) != nil {
 		f.drop(g)
@@ -134,11 +136,11 @@ func (f *Forwarder) Request(address string, request []byte) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	d := newDecoder(request)
-	number, taken := d.uint(), d.uint()
+	number, taken := d.Uint(), d.Uint()
 	g := f.byAddress[address]
-	if g == nil && number == 1 && d.uint() == opOpen {
+	if g == nil && number == 1 && d.Uint() == opOpen {
 		f.lastID++
-		g = &gateway{id: f.lastID, node: string(d.text()), address: address}
+		g = &gateway{id: f.lastID, node: d.Text(), address: address}
 		f.byAddress[address], f.byID[g.id] = g, g
 	}
 	switch {
@@ -153,19 +155,19 @@ func (f *Forwarder) Request(address string, request []byte) {
 }
 
 // apply leaves the last part of the response in f.items. It is false if the session is over.
-func (f *Forwarder) apply(g *gateway, d *decoder) bool {
-	for f.items = f.items[:0]; d.more(); {
+func (f *Forwarder) apply(g *gateway, d *codec.Reader) bool {
+	for f.items = f.items[:0]; d.More(); {
 		before := len(f.items)
-		switch d.uint() {
+		switch d.Uint() {
 		case opAdd:
-			k := d.key()
+			k := Key(d.Fixed64())
 			if f.add(k, g); k&groupBit != 0 {
 				f.items = f.source.Activity(k).append(f.items)
 			}
 		case opRemove:
-			f.remove(d.key(), g)
+			f.remove(Key(d.Fixed64()), g)
 		case opLookup:
-			r := Record{User: string(d.text())}
+			r := Record{User: d.Text()}
 			r.Groups = f.source.Follows(r.User)
 			f.items = r.append(f.items)
 		case opLoaded:
@@ -180,7 +182,7 @@ func (f *Forwarder) apply(g *gateway, d *decoder) bool {
 			f.items = slices.Delete(f.items, 0, before)
 		}
 	}
-	return !d.bad
+	return !d.Failed()
 }
 
 func (f *Forwarder) add(k Key, g *gateway) {

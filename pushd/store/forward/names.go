@@ -3,6 +3,7 @@ package forward
 import (
 	"sync"
 
+	"github.com/pushfleet/pushfleet/internal/codec"
 	"github.com/pushfleet/pushfleet/internal/keyed"
 )
 
@@ -151,7 +152,7 @@ func (n *Names) Lookup(user string) bool {
 		return false
 	}
 	r := s.next()
-	*r = appendText(append(*r, opLookup), user)
+	*r = codec.AppendBytes(append(*r, opLookup), user)
 	s.notify()
 	return true
 }

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"maps"
 	"slices"
+
+	"github.com/pushfleet/pushfleet/internal/codec"
 )
 
 // Sink is the gateway on which a Session runs.
@@ -77,7 +79,7 @@ type waiter struct {
 // Open begins a session for the gateway with that node name. The session before must have ended.
 func (n *Names) Open(node string, sink Sink) *Session {
 	s := &Session{names: n, sink: sink, wake: make(chan struct{}, 1), done: make(chan struct{}), barrier: 1, unconfirmed: map[ID]uint64{}}
-	s.queued = [][]byte{appendText([]byte{opOpen}, node)}
+	s.queued = [][]byte{codec.AppendBytes([]byte{opOpen}, node)}
 	s.notify()
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -160,7 +162,7 @@ func (s *Session) Requests() (requests [][]byte, waiting bool) {
 	for _, items := range s.queued {
 		s.sent++
 		s.acked = s.taken
-		requests = append(requests, append(appendUints(nil, version, s.sent, s.taken), items...))
+		requests = append(requests, append(codec.AppendUints(nil, version, s.sent, s.taken), items...))
 	}
 	s.queued = nil
 	return requests, len(s.waiters) > 0

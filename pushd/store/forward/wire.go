@@ -13,6 +13,7 @@ import (
 	"encoding/binary"
 	"errors"
 
+	"github.com/pushfleet/pushfleet/internal/codec"
 	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
@@ -100,112 +101,58 @@ var (
 	errDropped   = errors.New("the node that forwards stored messages has closed the session")
 )
 
-func appendUints(b []byte, values ...uint64) []byte {
-	for _, v := range values {
-		b = binary.AppendUvarint(b, v)
-	}
-	return b
-}
-
-func appendText[T string | []byte](b []byte, text T) []byte {
-	return append(binary.AppendUvarint(b, uint64(len(text))), text...)
-}
-
 func appendKey(b []byte, k Key) []byte { return binary.LittleEndian.AppendUint64(b, uint64(k)) }
 
-func bit(on bool) uint64 {
-	if on {
-		return 1
-	}
-	return 0
-}
-
 func (m *Message) append(b []byte) []byte {
-	return appendText(appendText(appendUints(b, itemMessage, bit(m.Group), uint64(m.Until), m.Stamp), m.To), m.Data)
+	return codec.AppendBytes(codec.AppendBytes(codec.AppendUints(b, itemMessage, codec.Bit(m.Group), uint64(m.Until), m.Stamp), m.To), m.Data)
 }
 
 func (r *Record) append(b []byte) []byte {
-	b = appendText(appendUints(b, itemRecord, bit(r.Late), uint64(r.StoredAt), uint64(len(r.Groups))), r.User)
+	b = codec.AppendBytes(codec.AppendUints(b, itemRecord, codec.Bit(r.Late), uint64(r.StoredAt), uint64(len(r.Groups))), r.User)
 	for _, g := range r.Groups {
-		b = appendText(b, g)
+		b = codec.AppendBytes(b, g)
 	}
 	return b
 }
 
 func (a Activity) append(b []byte) []byte {
-	return appendKey(appendUints(b, itemActivity, a.Seq, uint64(a.StoredAt)), a.Group)
+	return appendKey(codec.AppendUints(b, itemActivity, a.Seq, uint64(a.StoredAt)), a.Group)
 }
 
-// decoder reads the fields of a frame or request. After an error it is empty and returns zeros.
-type decoder struct {
-	rest []byte
-	bad  bool
-}
-
-func newDecoder(b []byte) *decoder {
-	d := &decoder{rest: b}
-	if d.uint() != version {
-		d.fail()
+// newDecoder returns a reader of the fields after the version.
+func newDecoder(b []byte) *codec.Reader {
+	d := new(codec.NewReader(b))
+	if d.Uint() != version {
+		d.Fail()
 	}
 	return d
-}
-
-func (d *decoder) fail()      { d.rest, d.bad = nil, true }
-func (d *decoder) more() bool { return len(d.rest) > 0 }
-
-func (d *decoder) uint() uint64 {
-	v, n := binary.Uvarint(d.rest)
-	if n <= 0 {
-		d.fail()
-		return 0
-	}
-	d.rest = d.rest[n:]
-	return v
-}
-
-func (d *decoder) take(n uint64) (b []byte) {
-	if n > uint64(len(d.rest)) {
-		d.fail()
-		return nil
-	}
-	b, d.rest = d.rest[:n], d.rest[n:]
-	return b
-}
-
-func (d *decoder) text() []byte { return d.take(d.uint()) }
-
-func (d *decoder) key() Key {
-	if b := d.take(8); b != nil {
-		return Key(binary.LittleEndian.Uint64(b))
-	}
-	return 0
 }
 
 // parseFrame returns a frame whose message refers to b.
 func parseFrame(b []byte) (*Frame, error) {
 	d := newDecoder(b)
-	if !d.bad && !d.more() {
+	if !d.Failed() && !d.More() {
 		return nil, errDropped
 	}
-	f := &Frame{Number: d.uint(), Confirmed: d.uint(), At: Position{Messages: d.uint(), StoredAt: int64(d.uint()), Follows: d.uint()}}
-	for d.more() {
-		switch d.uint() {
+	f := &Frame{Number: d.Uint(), Confirmed: d.Uint(), At: Position{Messages: d.Uint(), StoredAt: int64(d.Uint()), Follows: d.Uint()}}
+	for d.More() {
+		switch d.Uint() {
 		case itemMessage:
-			f.Message = &Message{Group: d.uint() != 0, Until: int64(d.uint()), Stamp: d.uint(), To: d.text(), Data: d.text()}
+			f.Message = &Message{Group: d.Bool(), Until: int64(d.Uint()), Stamp: d.Uint(), To: d.Bytes(), Data: d.Bytes()}
 		case itemRecord:
-			r := Record{Late: d.uint() != 0, StoredAt: int64(d.uint())}
-			groups := d.uint()
-			for r.User = string(d.text()); groups > 0 && !d.bad; groups-- {
-				r.Groups = append(r.Groups, string(d.text()))
+			r := Record{Late: d.Bool(), StoredAt: int64(d.Uint())}
+			groups := d.Uint()
+			for r.User = d.Text(); groups > 0 && !d.Failed(); groups-- {
+				r.Groups = append(r.Groups, d.Text())
 			}
 			f.Records = append(f.Records, r)
 		case itemActivity:
-			f.Activity = append(f.Activity, Activity{Seq: d.uint(), StoredAt: int64(d.uint()), Group: d.key()})
+			f.Activity = append(f.Activity, Activity{Seq: d.Uint(), StoredAt: int64(d.Uint()), Group: Key(d.Fixed64())})
 		default:
-			d.fail()
+			d.Fail()
 		}
 	}
-	if d.bad {
+	if d.Failed() {
 		return nil, errMalformed
 	}
 	return f, nil

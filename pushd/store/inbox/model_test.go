@@ -1,4 +1,4 @@
-package inbox
+package inbox_test
 
 import (
 	"fmt"
@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/pushfleet/pushfleet/pushd/store"
+	"github.com/pushfleet/pushfleet/pushd/store/inboxtest"
 )
 
 // kept is what a model knows of a user: texts in order, by position.
@@ -18,8 +19,8 @@ type kept struct {
 
 // TestModel holds an inbox to a list per user, while its store is ended and started again.
 func TestModel(t *testing.T) {
-	s := newStore(t)
-	x := open(t, s, "inbox.timeout", "100ms", "inbox.tries_max", "1000000", "inbox.messages_max", "600")
+	s := inboxtest.NewServer(t)
+	x := inboxtest.Open(t, s, "inbox.timeout", "100ms", "inbox.tries_max", "1000000", "inbox.messages_max", "600")
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	rnd := rand.New(rand.NewPCG(seed, 1))
@@ -33,9 +34,9 @@ func TestModel(t *testing.T) {
 		switch n := rnd.IntN(100); {
 		case n < 55:
 			text := fmt.Sprint(step)
-			o := x.write(name, text, text)
+			o := x.Store(name, text, text)
 			for try := 0; o.Err != nil && try < 3; try++ {
-				o = x.write(name, text, text)
+				o = x.Store(name, text, text)
 			}
 			if o.Err != nil {
 				u.maybe[text] = true
@@ -55,16 +56,16 @@ func TestModel(t *testing.T) {
 			}
 			u.check(t, x, name, after)
 		case n < 99:
-			s.end()
+			s.Stop()
 			for range rnd.IntN(3) {
 				text := fmt.Sprint(step, " away")
-				if o := x.write(name, text, text); o.Err == nil {
+				if o := x.Store(name, text, text); o.Err == nil {
 					t.Fatal("stored without a store")
 				}
 				u.maybe[text] = true
 			}
-			s.start()
-			x.wait("the store", func() bool { return x.write("nobody", "", "x").Err == nil })
+			s.Start()
+			x.Await("the store", func() bool { return x.Store("nobody", "", "x").Err == nil })
 		}
 	}
 	for name, u := range users {
@@ -74,7 +75,7 @@ func TestModel(t *testing.T) {
 }
 
 // check reads behind a position, or behind the floor if that is negative.
-func (u *kept) check(t *testing.T, x *box, name string, after int64) {
+func (u *kept) check(t *testing.T, x *inboxtest.Node, name string, after int64) {
 	t.Helper()
 	from, at := uint64(max(0, after)), after
 	if after < 0 {
@@ -83,7 +84,7 @@ func (u *kept) check(t *testing.T, x *box, name string, after int64) {
 	var got []store.Message
 	for {
 		var b *store.Batch
-		x.wait("the store", func() bool { b = x.read(name, at); return b.Err == nil })
+		x.Await("the store", func() bool { b = x.Fetch(name, at); return b.Err == nil })
 		got = append(got, b.Messages...)
 		if !b.More {
 			break

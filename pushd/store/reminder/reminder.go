@@ -15,18 +15,18 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
 // Store holds the reminders of one shard.
 type Store interface {
-	// NextReminder returns the first reminder that was written after a revision. Its Revision is 0 if there is none.
-	NextReminder(ctx context.Context, after uint64) (store.Reminder, error)
-	DeleteReminder(ctx context.Context, r store.Reminder) error
-	// Unacknowledged returns the message at a position, or nil if it is acknowledged or gone.
-	Unacknowledged(ctx context.Context, seq uint64) (*store.Message, error)
+	// Read calls each with the reminders that were written after a revision, in that order, until each returns false.
+	Read(ctx context.Context, after uint64, each func(store.Reminder) bool) error
+	// Delete deletes all reminders up to a revision, which takes one request, and others, which take one each.
+	Delete(ctx context.Context, upto uint64, others []store.Reminder) error
+	// Unacknowledged returns the message of each reminder, or nil if it is acknowledged or gone.
+	// If the messages are large, it covers only the first reminders, but at least one.
+	Unacknowledged(ctx context.Context, due []store.Reminder) ([]*store.Message, error)
 	// Get and Put read and write a record. Put reports whether the record was still at that revision.
 	Get(ctx context.Context, key string) (value []byte, revision uint64, err error)
 	Put(ctx context.Context, key string, value []byte, revision uint64) (bool, error)
@@ -45,8 +45,10 @@ const (
 	grace = 1500 * time.Millisecond
 	// pendingMax limits the reminders in memory. Later ones are read when there is room.
 	pendingMax = 1 << 20
-	// batch is the number of reminders that are checked at the same time.
-	batch = 32
+	// batch is the number of reminders that are written or checked together.
+	batch = 1000
+	// deleteBatch is the number of reminders that are deleted one by one between two checks of the time.
+	deleteBatch = 64
 )
 
 type runner struct {
@@ -91,7 +93,12 @@ func Run(ctx context.Context, s Store, enabled func() bool, notify Notify, log *
 
 func (r *runner) step(ctx context.Context) error {
 	if len(r.waiting)+len(r.sent) == 0 {
-		if next, err := r.store.NextReminder(ctx, r.read); err != nil || next.Revision == 0 {
+		found := false
+		err := r.store.Read(ctx, r.read, func(store.Reminder) bool {
+			found = true
+			return false
+		})
+		if !found {
 			r.read = 0 // see hold
 			return err
 		}
@@ -100,7 +107,7 @@ func (r *runner) step(ctx context.Context) error {
 		return err
 	}
 	end := time.Now().Add(round)
-	return errors.Join(r.load(ctx, end.Add(-round/2)), r.check(ctx, end), r.finish(ctx, end.Add(round/2)))
+	return errors.Join(r.load(ctx, end.Add(-round/2)), r.check(ctx, end), r.finish(ctx, end.Add(-round/2)))
 }
 
 // hold takes or renews the lease. It uses no clock of another node.
@@ -109,7 +116,7 @@ func (r *runner) hold(ctx context.Context) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	if revision < r.lease { // the store has lost its records, and numbers them anew
+	if revision == 0 || revision < r.lease { // the store has lost its records, and numbers them anew
 		r.read = 0
 		r.waiting, r.sent = nil, nil
 	}
@@ -133,14 +140,14 @@ func (r *runner) load(ctx context.Context, end time.Time) error {
 			slices.SortFunc(r.waiting, func(a, b store.Reminder) int { return cmp.Compare(a.Due, b.Due) })
 		}
 	}()
-	for len(r.waiting) < pendingMax && time.Now().Before(end) {
-		next, err := r.store.NextReminder(ctx, r.read)
-		if err != nil || next.Revision == 0 {
-			return err
-		}
-		r.read, r.waiting = next.Revision, append(r.waiting, next)
+	if had >= pendingMax {
+		return nil
 	}
-	return nil
+	return r.store.Read(ctx, r.read, func(next store.Reminder) bool {
+		r.read = next.Revision
+		r.waiting = append(r.waiting, next)
+		return len(r.waiting) < pendingMax && time.Now().Before(end)
+	})
 }
 
 // check queues the events of the reminders that are due. A reminder that fails is tried again in the next round.
@@ -155,23 +162,21 @@ func (r *runner) check(ctx context.Context, end time.Time) error {
 		if n == 0 {
 			break
 		}
-		var done [batch]func() bool
-		var all errgroup.Group
-		for i, due := range r.waiting[:n] {
-			all.Go(func() (err error) {
-				done[i], err = r.remind(ctx, due.Seq)
-				return err
-			})
+		messages, err := r.store.Unacknowledged(ctx, r.waiting[:n])
+		if err != nil {
+			last = err
+			break
 		}
-		last = cmp.Or(all.Wait(), last)
-		for i, due := range r.waiting[:n] {
-			if done[i] == nil {
-				failed = append(failed, due)
-			} else {
-				r.sent = append(r.sent, sent{due, done[i]})
+		for i, m := range messages {
+			done, err := r.remind(m)
+			if err != nil {
+				last = err
+				failed = append(failed, r.waiting[i])
+				continue
 			}
+			r.sent = append(r.sent, sent{r.waiting[i], done})
 		}
-		r.waiting = r.waiting[n:]
+		r.waiting = r.waiting[len(messages):]
 	}
 	// The failed reminders go behind the others that are due, so that one back end cannot hold up the rest.
 	at, _ := slices.BinarySearchFunc(r.waiting, time.Now().Add(-grace).UnixMilli(), func(a store.Reminder, now int64) int { return cmp.Compare(a.Due, now) })
@@ -179,33 +184,59 @@ func (r *runner) check(ctx context.Context, end time.Time) error {
 	return last
 }
 
-func (r *runner) remind(ctx context.Context, seq uint64) (done func() bool, err error) {
-	m, err := r.store.Unacknowledged(ctx, seq)
-	switch {
-	case err != nil:
-		return nil, err
-	case m == nil:
+func (r *runner) remind(m *store.Message) (done func() bool, err error) {
+	if m == nil {
 		return func() bool { return true }, nil
 	}
 	return r.notify(m)
 }
 
-// finish deletes the reminders that are done.
+// finish deletes the reminders that are done. Those before the oldest unfinished one take a single request.
 func (r *runner) finish(ctx context.Context, end time.Time) error {
-	var all errgroup.Group
-	all.SetLimit(batch)
-	for i := range r.sent {
-		if s := &r.sent[i]; s.done() && time.Now().Before(end) {
-			all.Go(func() error {
-				err := r.store.DeleteReminder(ctx, s.Reminder)
-				if err == nil {
-					s.Revision = 0
-				}
-				return err
-			})
+	if len(r.sent) == 0 {
+		return nil
+	}
+	upto := r.read
+	for _, w := range r.waiting {
+		upto = min(upto, w.Revision-1)
+	}
+	for _, s := range r.sent {
+		if !s.done() {
+			upto = min(upto, s.Revision-1)
 		}
 	}
-	err := all.Wait()
-	r.sent = slices.DeleteFunc(r.sent, func(s sent) bool { return s.Revision == 0 })
-	return err
+	covered := func(s sent) bool { return s.Revision <= upto }
+	if slices.ContainsFunc(r.sent, covered) {
+		if err := r.store.Delete(ctx, upto, nil); err != nil {
+			return err
+		}
+		r.sent = slices.DeleteFunc(r.sent, covered)
+	}
+	return r.finishSingly(ctx, end)
+}
+
+// finishSingly deletes the finished reminders that follow an unfinished one.
+func (r *runner) finishSingly(ctx context.Context, end time.Time) error {
+	deleted := map[uint64]bool{} // by revision
+	defer func() {
+		r.sent = slices.DeleteFunc(r.sent, func(s sent) bool { return deleted[s.Revision] })
+	}()
+	var finished []store.Reminder
+	for _, s := range r.sent {
+		if s.done() {
+			finished = append(finished, s.Reminder)
+		}
+	}
+	for some := range slices.Chunk(finished, deleteBatch) {
+		if err := r.store.Delete(ctx, 0, some); err != nil {
+			return err
+		}
+		for _, one := range some {
+			deleted[one.Revision] = true
+		}
+		if !time.Now().Before(end) {
+			break
+		}
+	}
+	return nil
 }

@@ -23,6 +23,7 @@ type world struct {
 	acked     map[uint64]bool
 	events    []uint64
 	queueFull map[uint64]bool
+	requests  int  // to check and delete reminders
 	stalled   bool // the back end does not answer
 }
 
@@ -39,29 +40,36 @@ func (w *world) add(seq uint64, after time.Duration) {
 	})
 }
 
-func (w *world) NextReminder(_ context.Context, after uint64) (next store.Reminder, _ error) {
+func (w *world) Read(_ context.Context, after uint64, each func(store.Reminder) bool) error {
 	w.with(func() {
-		if i := slices.IndexFunc(w.reminders, func(r store.Reminder) bool { return r.Revision > after }); i >= 0 {
-			next = w.reminders[i]
+		for _, r := range w.reminders {
+			if r.Revision > after && !each(r) {
+				return
+			}
 		}
-	})
-	return next, nil
-}
-
-func (w *world) DeleteReminder(_ context.Context, done store.Reminder) error {
-	w.with(func() {
-		w.reminders = slices.DeleteFunc(w.reminders, func(r store.Reminder) bool { return r == done })
 	})
 	return nil
 }
 
-func (w *world) Unacknowledged(_ context.Context, seq uint64) (m *store.Message, _ error) {
+func (w *world) Delete(_ context.Context, upto uint64, others []store.Reminder) error {
 	w.with(func() {
-		if !w.acked[seq] {
-			m = &store.Message{Seq: seq}
+		w.requests += 1 + len(others)
+		w.reminders = slices.DeleteFunc(w.reminders, func(r store.Reminder) bool { return r.Revision <= upto || slices.Contains(others, r) })
+	})
+	return nil
+}
+
+func (w *world) Unacknowledged(_ context.Context, due []store.Reminder) ([]*store.Message, error) {
+	messages := make([]*store.Message, min(len(due), batch/2))
+	w.with(func() {
+		w.requests++
+		for i := range messages {
+			if !w.acked[due[i].Seq] {
+				messages[i] = &store.Message{Seq: due[i].Seq}
+			}
 		}
 	})
-	return m, nil
+	return messages, nil
 }
 
 func (w *world) Get(context.Context, string) (value []byte, revision uint64, _ error) {
@@ -151,5 +159,22 @@ func TestFullQueueDelaysOnlyItsOwnEvents(t *testing.T) {
 		w.expect(t, 15*time.Second, 1, 2)
 		w.with(func() { w.queueFull = nil })
 		w.expect(t, 2*time.Second, 0, 1, 2)
+	})
+}
+
+func TestManyRemindersTakeFewRequests(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &world{}
+		var events []uint64
+		for seq := range uint64(5000) {
+			w.add(seq, time.Second)
+			events = append(events, seq)
+		}
+		w.add(5000, time.Hour)
+		w.start(t)
+		w.expect(t, 4*time.Second, 1, events...)
+		if w.requests > 20 {
+			t.Errorf("%d requests for %d reminders", w.requests, len(events))
+		}
 	})
 }

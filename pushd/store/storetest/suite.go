@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/testsupport/testwait"
 	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
@@ -63,11 +64,7 @@ func (s *subject) note(event string) {
 
 func (s *subject) await(what string, done func() bool) {
 	s.Helper()
-	for end := time.Now().Add(timeout); !done(); <-time.After(time.Millisecond) {
-		if time.Now().After(end) {
-			s.Fatalf("timed out waiting for %s", what)
-		}
-	}
+	testwait.For(timeout).Until(s, what, done)
 }
 
 func (s *subject) expectEvents(want ...string) {
@@ -152,7 +149,11 @@ func checkDuplicates(s *subject) {
 	if first.Duplicate || !again.Duplicate || again.Seq != first.Seq || other.Duplicate {
 		s.Errorf("outcomes %+v, %+v, %+v", first, again, other)
 	}
-	s.expectEvents("false a 1 0 0", "false b 3 0 0")
+	group := s.write(store.Write{Group: true, To: []byte("a"), ID: []byte("id"), Data: []byte("4")})
+	if group.Duplicate {
+		s.Errorf("a group shares its IDs with the user of the same name")
+	}
+	s.expectEvents("false a 1 0 0", "false b 3 0 0", "true a 4 0 0")
 }
 
 func checkGroups(s *subject) {

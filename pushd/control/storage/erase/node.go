@@ -1,0 +1,139 @@
+package erase
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushd/engine"
+	"github.com/pushfleet/pushfleet/pushd/store/natsformat"
+)
+
+const (
+	checkEvery = 10 * time.Second // for erasures of which the node was not told
+	wipeMax    = 30 * time.Minute // of one attempt
+)
+
+// Answer begins this node's part of an erasure, and returns at once with how far it is.
+func (e *Eraser) Answer(question string) []byte {
+	var q request
+	if json.Unmarshal([]byte(strings.TrimPrefix(question, Question)), &q) != nil || len(q.User) == 0 {
+		return nil
+	}
+	r, wiped, engine := response{Node: e.Node}, uint64(0), e.Engine()
+	if engine != nil {
+		wiped, r.Replica = engine.Wiped()
+	}
+	r.OldCopies = engine.OldCopies(natsformat.Format{}, e.Dir)
+
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	forgotten, begun := e.forgets[q.ID]
+	owed := r.Replica && wiped < q.Entries[e.Shard]
+	if !begun {
+		e.forgets[q.ID] = false
+		go e.forget(q) // ends within waitMax
+	}
+	if !begun && owed {
+		e.announced[q.Entries[e.Shard]] = true
+		select {
+		case e.wake <- struct{}{}:
+		default:
+		}
+	}
+	if r.Done = forgotten && !owed; owed && e.wipeErr != nil {
+		r.Error = e.wipeErr.Error()
+	}
+	text, _ := json.Marshal(r)
+	return text
+}
+
+func (e *Eraser) forget(q request) {
+	ctx, cancel := context.WithTimeout(context.Background(), waitMax)
+	defer cancel()
+	err := e.Forget(ctx, string(q.User))
+	cancel() // a store that is not open holds nothing in memory
+	for _, shard := range e.Shards() {
+		if b := e.Inbox(ctx, shard); b != nil {
+			b.Forget(string(q.User), q.Deleted)
+		}
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.forgets[q.ID] = err == nil
+	time.AfterFunc(waitMax, func() {
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		delete(e.forgets, q.ID)
+	})
+}
+
+// Run applies the store's log of erasures to this node's replica, until ctx ends.
+func (e *Eraser) Run(ctx context.Context, replica *engine.Engine) {
+	if _, ok := replica.Wiped(); !ok {
+		return
+	}
+	for pause := time.Second; ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-e.wake:
+		case <-time.After(pause):
+		}
+		checked, err := e.wipe(ctx, replica)
+		if pause = time.Second; checked {
+			pause = checkEvery
+		}
+		e.mu.Lock()
+		if err != nil && e.wipeErr == nil && ctx.Err() == nil {
+			e.Log.Error("cannot overwrite the data of an erased user in this node's replica; retrying", "err", err)
+		}
+		if checked { // an outage of the store does not make the failure go away
+			e.wipeErr = err
+		}
+		e.mu.Unlock()
+	}
+}
+
+// Problem returns nil unless the last attempt to overwrite an erased user's data has failed.
+func (e *Eraser) Problem() *pushdapi.Problem {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.wipeErr == nil {
+		return nil
+	}
+	return &pushdapi.Problem{Code: pushdapi.ProblemEraseFailed,
+		Message: "the data of an erased user is still on this node's disk: " + e.wipeErr.Error() + "; the node keeps trying, so check its disk, or replace the replica"}
+}
+
+// wipe applies the entries that the replica has not applied. checked is false while the store is away.
+func (e *Eraser) wipe(ctx context.Context, replica *engine.Engine) (checked bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, wipeMax)
+	defer cancel()
+	b := e.Inbox(ctx, e.Shard)
+	if b == nil || !b.Ready() {
+		return false, nil
+	}
+	wiped, _ := replica.Wiped()
+	w, entries, err := b.Maintenance.Erasures(ctx, wiped, recipients)
+	if err != nil || len(entries) == 0 {
+		return err == nil, nil // an outage of the store is reported elsewhere
+	}
+	if err := replica.Wipe(ctx, w); err != nil {
+		return true, err
+	}
+	e.Log.Info("overwrote the data of erased users in this node's replica", "erasures", len(entries))
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if slices.ContainsFunc(entries, func(entry uint64) bool { return !e.announced[entry] }) {
+		b.Feed.ReloadFollows()
+		b.Backlog.DropCache()
+	}
+	for _, entry := range entries {
+		delete(e.announced, entry)
+	}
+	return true, nil
+}

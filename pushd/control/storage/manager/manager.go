@@ -1,0 +1,342 @@
+// Package manager runs the life cycle of one shard of a node's message store: it opens the store when the NATS engine is open,
+// reopens it when the store nodes change, decides who may change its retention, and reports its metrics and problems.
+package manager
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushd/control/config"
+	"github.com/pushfleet/pushfleet/pushd/control/membership"
+	"github.com/pushfleet/pushfleet/pushd/engine"
+	"github.com/pushfleet/pushfleet/pushd/store"
+	"github.com/pushfleet/pushfleet/pushd/store/feed"
+	"github.com/pushfleet/pushfleet/pushd/store/inbox"
+	"github.com/pushfleet/pushfleet/pushd/store/maintenance"
+	"github.com/pushfleet/pushfleet/pushd/store/provision"
+	"github.com/pushfleet/pushfleet/pushd/store/reminder"
+	"github.com/pushfleet/pushfleet/pushd/store/streams"
+)
+
+// Config has the dependencies of a Manager.
+type Config struct {
+	Node         *config.Config
+	Member       *membership.Member
+	Shard        string // "" for the main shard
+	Number       store.Shard
+	Belongs      func(user string) bool // see inbox.Config
+	Receivers    *feed.Receivers        // set only on a node without a replica of the shard
+	Knobs        streams.Knobs
+	Registry     *knob.Registry
+	MessageBytes *knob.Int            // message.bytes_max
+	Uptime       func() time.Duration // of this process
+	Hooks        Hooks
+	Log          *slog.Logger
+}
+
+// Hooks are the calls from a Manager to its node. All must be set; those without a comment are described at
+// inbox.Config.
+type Hooks struct {
+	Events    store.Events
+	Wrote     func(data []byte, r store.WriteResult)
+	Parked    func(user string, m *store.Message)
+	Joined    func(user string)
+	Rewound   func(to uint64)
+	Restored  func()                        // inbox.Config.Refetch
+	Acked     func(user string, seq uint64) // the store has a user's acknowledgement of their own messages
+	Found     func()                        // the node has learned that the fleet has a store
+	Unacked   reminder.Notify
+	Webhooks  func() bool           // the node has a back end for events
+	WhileOpen func(context.Context) // runs while a store is open, and returns when the context is done
+}
+
+// Manager implements store.Store with whichever inbox is open. Its methods may be called from any goroutine.
+type Manager struct {
+	c           Config
+	since       time.Time // no client connected earlier
+	now         atomic.Pointer[inbox.Inbox]
+	last        atomic.Uint64         // the newest message that an earlier inbox has delivered
+	hadPeers    atomic.Bool           // another node may have read the store since this process began
+	known       atomic.Bool           // the fleet has a store
+	refused     atomic.Uint64         // writes while the external NATS could not be the store
+	refusal     atomic.Pointer[error] // why the external NATS cannot be the store; or nil
+	slowFigures slowRead[Figures]     // belongs to the goroutine that takes a sample
+	inherited   inheritedAcks
+}
+
+// New returns a Manager. Call Use with each engine of c.Member.
+func New(c Config) *Manager {
+	r := &Manager{c: c, since: time.Now()}
+	r.known.Store(c.Node.Fleet.Inbox > 0 || c.Number > 0)
+	return r
+}
+
+// Use keeps the store open on an engine until the returned function is called.
+func (r *Manager) Use(replica *engine.Engine) (end func(context.Context)) {
+	e := replica.Shard(r.c.Shard)
+	ctx, cancel := context.WithCancel(context.Background())
+	done := make(chan struct{})
+	go r.awaitPeer(ctx) // ends with ctx
+	go func() {         // ended by end
+		defer close(done)
+		for ctx.Err() == nil {
+			_, changed := e.Peers()
+			same, moved := context.WithCancel(ctx)
+			b, err := r.open(same, e, moved)
+			if err != nil && !errors.Is(err, engine.ErrNoStore) {
+				r.c.Log.Error("the message store is unavailable; retrying", "err", err)
+			}
+			if b == nil {
+				moved()
+				select {
+				case <-ctx.Done():
+				case <-changed:
+				}
+				continue
+			}
+			go func() { defer moved(); watchStore(same, e, b) }()
+			var reminders sync.WaitGroup
+			reminders.Go(func() { reminder.Run(same, b.Reminders, r.c.Hooks.Webhooks, r.c.Hooks.Unacked, r.c.Log) })
+			r.c.Hooks.WhileOpen(same)
+			reminders.Wait()
+			r.last.Store(b.Last())
+			r.now.Store(nil)
+			b.Close()
+			b.Client.Conn.Close()
+			r.last.Store(b.Last())
+		}
+	}()
+	return func(context.Context) { cancel(); <-done }
+}
+
+// watchStore keeps the list of store nodes current. It returns when the store changes its number
+// of replicas, or ctx is done.
+func watchStore(ctx context.Context, e engine.Shard, b *inbox.Inbox) {
+	for {
+		_, changed := e.Peers()
+		if e.Held() || e.Copies() > 0 && e.Copies() != b.Client.Replicas {
+			return
+		}
+		e.UpdateStore(b.Client.Conn)
+		select {
+		case <-ctx.Done():
+			return
+		case <-changed:
+		}
+	}
+}
+
+func (r *Manager) open(ctx context.Context, e engine.Shard, evicted func()) (*inbox.Inbox, error) {
+	conn, err := e.Store()
+	if err != nil {
+		return nil, err
+	}
+	fleet, err := r.admitStore(ctx, conn, r.announce)
+	if err != nil {
+		conn.Close()
+		return nil, err
+	}
+	copies := e.Copies()
+	hooks := &r.c.Hooks
+	b, err := r.newInbox(inbox.Config{
+		Streams: streams.Config{Conn: conn, Replicas: copies, External: r.c.Node.Fleet.NATS != "", Shard: r.c.Number, Knobs: r.c.Knobs, Log: r.c.Log},
+		Provision: provision.Config{Authority: r.retentionAuthority, Fleet: fleet, Evicted: evicted,
+			Outgrown: func() bool { return copies == 1 && e.Together(conn) }},
+		Events: hooks.Events, Node: r.c.Node.NodeName, Peers: r.peers(e), Reaches: r.c.Member.Reaches, Joined: hooks.Joined,
+		From: r.last.Load(), Since: r.since, Rewound: hooks.Rewound, Refetch: hooks.Restored, Wrote: hooks.Wrote,
+		Acked: r.reportAck, Parked: hooks.Parked, Belongs: r.c.Belongs, CountsExpired: func() bool { return r.firstStore(e) },
+	})
+	if err == nil {
+		err = b.Start()
+	}
+	if err != nil {
+		conn.Close()
+		return nil, err
+	}
+	r.activate(b)
+	r.announce()
+	return b, nil
+}
+
+func (r *Manager) newInbox(c inbox.Config) (*inbox.Inbox, error) {
+	if f := &r.c.Node.Fleet; f.Inbox > 0 && f.Shard == r.c.Shard {
+		return inbox.NewStoreNode(c)
+	}
+	return inbox.NewGateway(c, r.c.Receivers)
+}
+
+// announce reports once that the fleet has a store.
+func (r *Manager) announce() {
+	if !r.known.Swap(true) {
+		r.c.Hooks.Found()
+	}
+}
+
+// firstStore reports whether this node is the first by name of the nodes with --inbox.
+func (r *Manager) firstStore(e engine.Shard) bool {
+	others, _ := e.Peers()
+	return r.hasReplica() && !slices.ContainsFunc(others, func(p keeperapi.Peer) bool { return p.Inbox > 0 && p.ID < r.c.Node.NodeName })
+}
+
+// hasReplica reports whether this node holds the shard.
+func (r *Manager) hasReplica() bool {
+	return r.c.Member.HasStore() && r.c.Node.Fleet.Shard == r.c.Shard
+}
+
+// Keeps reports whether the fleet has a store, even if it is unavailable.
+func (r *Manager) Keeps() bool { return r.known.Load() }
+
+// Patience is the timeout of a write.
+func (r *Manager) Patience() time.Duration { return r.c.Knobs.Timeout.Get() }
+
+// Write is inbox.Inbox.Write; false while there is none. It fails at once if the external NATS cannot be the store.
+func (r *Manager) Write(w *store.Write) bool {
+	b := r.now.Load()
+	if b == nil && r.refusal.Load() != nil {
+		r.refused.Add(1)
+		r.c.Hooks.Wrote(w.Data, store.WriteResult{Err: store.ErrUnavailable})
+		r.c.Hooks.Events.Settled(w.Ticket, store.WriteResult{Err: store.ErrUnavailable})
+		return true
+	}
+	return b != nil && b.Write(w)
+}
+
+// Read is inbox.Inbox.Read; false while there is none.
+func (r *Manager) Read(a store.Ask) bool {
+	b := r.now.Load()
+	return b != nil && b.Read(a)
+}
+
+// Await waits for a store that is opening, for as long as a write would. It returns nil if none is open then.
+func (r *Manager) Await(ctx context.Context) *inbox.Inbox {
+	for end := time.Now().Add(r.Patience()); ; time.Sleep(10 * time.Millisecond) {
+		if b := r.now.Load(); b != nil && b.Ready() || ctx.Err() != nil || time.Now().After(end) {
+			return b
+		}
+	}
+}
+
+// Look is backlog.Reader.Look.
+func (r *Manager) Look(ctx context.Context, a store.Ask) (*store.Batch, error) {
+	b := r.Await(ctx)
+	if b == nil {
+		return nil, store.ErrUnavailable
+	}
+	return b.Backlog.Look(ctx, a)
+}
+
+// Ack is inbox.Inbox.Ack. Without an open store it does nothing, and the messages are sent again.
+func (r *Manager) Ack(user string, seq uint64) {
+	if b := r.now.Load(); b != nil {
+		b.Ack(user, seq)
+	}
+}
+
+// ConfirmAck is acks.Table.ConfirmAck. It fails at once without an open store.
+func (r *Manager) ConfirmAck(user string, seq uint64, done func(error)) {
+	b := r.now.Load()
+	if b == nil {
+		done(store.ErrUnavailable)
+		return
+	}
+	b.Acks.ConfirmAck(user, seq, done)
+}
+
+// Last is inbox.Inbox.Last, or what it was when there was one.
+func (r *Manager) Last() uint64 {
+	if b := r.now.Load(); b != nil {
+		return b.Last()
+	}
+	return r.last.Load()
+}
+
+// Follows is inbox.Inbox.Follows; nobody while there is none.
+func (r *Manager) Follows(user string) []string {
+	if b := r.now.Load(); b != nil {
+		return b.Follows(user)
+	}
+	return nil
+}
+
+// Follow is inbox.Inbox.Follow.
+func (r *Manager) Follow(ctx context.Context, user, group string, in bool) ([]string, error) {
+	if b := r.Await(ctx); b != nil {
+		return b.Follow(ctx, user, group, in)
+	}
+	return nil, store.ErrUnavailable
+}
+
+// Survey is maintenance.Operator.Survey.
+func (r *Manager) Survey(ctx context.Context, from maintenance.SurveyPosition, limit int) (*maintenance.SurveyPage, error) {
+	if b := r.Await(ctx); b != nil {
+		return b.Maintenance.Survey(ctx, from, limit)
+	}
+	return nil, store.ErrUnavailable
+}
+
+// Get is streams.Client.Get.
+func (r *Manager) Get(ctx context.Context, key string) ([]byte, uint64, error) {
+	if b := r.Await(ctx); b != nil {
+		return b.Client.Get(ctx, key)
+	}
+	return nil, 0, store.ErrUnavailable
+}
+
+// Put is streams.Client.Put.
+func (r *Manager) Put(ctx context.Context, key string, value []byte, revision uint64) (bool, error) {
+	if b := r.Await(ctx); b != nil {
+		return b.Client.Put(ctx, key, value, revision)
+	}
+	return false, store.ErrUnavailable
+}
+
+// Drop is streams.Client.Drop.
+func (r *Manager) Drop(ctx context.Context, word string) {
+	if b := r.now.Load(); b != nil {
+		b.Client.Drop(ctx, word)
+	}
+}
+
+// figures returns nil while the fleet has no store.
+func (r *Manager) figures() *pushdapi.Inbox {
+	if !r.Keeps() {
+		return nil
+	}
+	var f pushdapi.Inbox
+	if b := r.now.Load(); b != nil {
+		f = b.Figures()
+	}
+	f.Refused += r.refused.Load()
+	all := []keeperapi.Peer{{ID: r.c.Node.NodeName, Inbox: r.c.Node.Fleet.Inbox}}
+	if peers := r.c.Member.Peers(); peers != nil {
+		others, _ := peers.Others()
+		all[0], _ = peers.Known()
+		all = append(all, others.List...)
+	}
+	for _, p := range keeperapi.AllSeenFrom(all, r.c.Shard) {
+		if p.Inbox > 0 {
+			f.Stores = append(f.Stores, pushdapi.Store{Node: p.ID, Copies: p.Inbox, Brings: p.Brings})
+		}
+	}
+	return &f
+}
+
+// ContinueAfter sets the position up to which the previous process has delivered messages.
+func (r *Manager) ContinueAfter(position uint64) { r.last.Store(position) }
+
+// Flush is msglog.Writer.Flush. No write outlasts its timeout, so it waits for at most twice that.
+func (r *Manager) Flush(ctx context.Context) {
+	if b := r.now.Load(); b != nil {
+		ctx, cancel := context.WithTimeout(ctx, 2*r.Patience())
+		defer cancel()
+		b.Writer.Flush(ctx)
+	}
+}

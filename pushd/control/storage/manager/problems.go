@@ -1,0 +1,81 @@
+package manager
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushd/engine"
+)
+
+// payloadOverhead is what the store adds to a message's data at most.
+const payloadOverhead = 2 << 10
+
+// storeProblems lists the faults of the NATS server and the store. It may wait for the disk.
+func (r *Manager) storeProblems() (all []pushdapi.Problem) {
+	add := func(code, format string, args ...any) {
+		all = append(all, pushdapi.Problem{Code: code, Message: fmt.Sprintf(format, args...)})
+	}
+	e, maxPayload := r.c.Member.Engine(), int64(0)
+	if e != nil {
+		var err error
+		if maxPayload, err = e.External(); err != nil {
+			add(pushdapi.ProblemNATSUnreachable, "%s; check the server and --nats", err)
+		}
+	}
+	if !r.Keeps() {
+		return all
+	}
+	if err := r.storeFault(); err != nil && !r.openingStore() {
+		add(pushdapi.ProblemStoreUnavailable, "stored messages are refused: %s", err)
+	}
+	if text := r.damage(e); text != "" {
+		add(pushdapi.ProblemStoreDamaged, "%s", text)
+	}
+	if need := r.c.MessageBytes.Get() + payloadOverhead; maxPayload > 0 && maxPayload < need {
+		add(pushdapi.ProblemNATSPayload, "large stored messages are refused: raise max_payload of the NATS server from %d to %d, or lower message.bytes_max", maxPayload, need)
+	}
+	if b := r.now.Load(); b != nil && b.Provisioner.PendingRetention() != nil {
+		add(pushdapi.ProblemRetention, "the store keeps its previous limits: %v", b.Provisioner.PendingRetention())
+	}
+	return all
+}
+
+// damage describes the damage to this node's replica, or returns "". e may be nil.
+func (r *Manager) damage(e *engine.Engine) string {
+	const lost = "check the disk. Without another replica the data is lost, and clients that may have missed a message get a gap"
+	if e == nil {
+		return ""
+	}
+	switch b, err := r.now.Load(), e.Damage(); {
+	case err != nil && r.c.Member.Replicas() > 1:
+		return fmt.Sprintf("%v; check the disk. A replica is rebuilt once the other two are running", err)
+	case err != nil:
+		return fmt.Sprintf("%v; %s", err, lost)
+	case b != nil && r.hasReplica() && b.Log.LostBefore() > 0:
+		return "the store has discarded damaged messages; " + lost
+	}
+	return ""
+}
+
+// addedMax is how long a shard that was just added may take to create its streams.
+const addedMax = 10 * time.Second
+
+// openingStore reports whether the node was started or upgraded so recently that writes still wait
+// for the store instead of failing.
+func (r *Manager) openingStore() bool {
+	return r.refusal.Load() == nil && (r.c.Uptime() < r.Patience() || r.c.Number > 0 && time.Since(r.since) < addedMax)
+}
+
+// storeFault returns why the node cannot use the store, or nil.
+func (r *Manager) storeFault() error {
+	if b := r.now.Load(); b != nil {
+		if err := b.Fault(); err != nil {
+			return fmt.Errorf("%w; check the nodes with --inbox, or the NATS servers, and their disks", err)
+		}
+		return nil
+	}
+	return *cmp.Or(r.refusal.Load(), new(errors.New("the store is not open; check that the nodes with --inbox are running")))
+}

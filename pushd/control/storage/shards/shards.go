@@ -1,0 +1,219 @@
+// Package shards joins the replica sets of the message store into one store. A name prefix decides the
+// shard of a user or group, and each shard has a manager of its own. With one shard, every call goes
+// straight to that manager.
+package shards
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/pushd/control/storage/manager"
+	"github.com/pushfleet/pushfleet/pushd/engine"
+	"github.com/pushfleet/pushfleet/pushd/memory/handover"
+	"github.com/pushfleet/pushfleet/pushd/store"
+	"github.com/pushfleet/pushfleet/pushd/store/feed"
+	"github.com/pushfleet/pushfleet/pushd/store/inbox"
+)
+
+// Store is a node's access to all shards. Its methods may be called from any goroutine.
+type Store struct {
+	c       manager.Config
+	now     atomic.Pointer[Layout]
+	writing sync.RWMutex // held for reading from the choice of a shard until its queue has the write
+	follows followsUnderWay
+
+	mu     sync.Mutex // orders Place and the opening and closing of an engine
+	engine *engine.Engine
+	ends   []func(context.Context)
+}
+
+// New returns a store with the main shard. c is the pattern for the manager of each shard.
+func New(c manager.Config) *Store {
+	s := &Store{c: c}
+	s.now.Store(newLayout(nil, []*shard{s.newShard("", 0)}))
+	c.Member.Use(s.use)
+	return s
+}
+
+func (s *Store) newShard(name string, number store.Shard) *shard {
+	c := s.c
+	c.Shard, c.Number = name, number
+	c.Belongs = func(name string) bool { return s.Layout().ShardOf(name) == number }
+	if f := &c.Node.Fleet; f.Inbox == 0 || f.Shard != name { // the shard's nodes send this node only the messages for its own clients
+		c.Receivers = feed.NewReceivers()
+	}
+	c.Hooks.Events.Arrived = func(m *store.Message) { s.arrived(number, m) }
+	c.Hooks.Events.Followed = func(change store.FollowChange) {
+		if c.Belongs(change.User) {
+			s.c.Hooks.Events.Followed(change)
+		}
+	}
+	if number > 0 {
+		c.Log, c.Hooks.WhileOpen = c.Log.With("shard", name), func(ctx context.Context) { <-ctx.Done() }
+	}
+	return &shard{Manager: manager.New(c), name: name, receivers: c.Receivers}
+}
+
+func (s *Store) use(e *engine.Engine) (end func(context.Context)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.engine = e
+	for _, one := range s.Layout().shards {
+		s.ends = append(s.ends, one.Use(e))
+	}
+	return func(ctx context.Context) {
+		s.mu.Lock()
+		ends := s.ends
+		s.engine, s.ends = nil, nil
+		s.mu.Unlock()
+		var all sync.WaitGroup
+		for _, end := range ends {
+			all.Go(func() { end(ctx) })
+		}
+		all.Wait()
+	}
+}
+
+// Layout returns the current layout.
+func (s *Store) Layout() *Layout { return s.now.Load() }
+
+// Main returns the manager of the main shard, which also holds the jobs.
+func (s *Store) Main() *manager.Manager { return s.Layout().Manager(0) }
+
+// Own returns the manager of the shard of this node's replica, or nil while that shard is not added.
+// On a gateway it is the main shard.
+func (s *Store) Own() *manager.Manager {
+	l := s.Layout()
+	if own, known := l.Find(s.c.Node.Fleet.Shard); known {
+		return l.Manager(own)
+	}
+	return nil
+}
+
+// Names returns the names of the shards, with "" for the main shard. It returns none for a fleet without
+// a store, and for a nil Store.
+func (s *Store) Names() []string {
+	if s == nil || !s.Keeps() && !s.c.Member.StoreListed() {
+		return nil
+	}
+	return append([]string{""}, s.Layout().placement.Shards...)
+}
+
+// Await is manager.Manager.Await for the shard with a name; nil if there is no such shard.
+func (s *Store) Await(ctx context.Context, name string) *inbox.Inbox {
+	l := s.Layout()
+	if number, known := l.Find(name); known {
+		return l.Manager(number).Await(ctx)
+	}
+	return nil
+}
+
+// Place applies a placement that extends the previous one. It does not wait for the store.
+func (s *Store) Place(p *keeperapi.Placement) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	all := slices.Clone(s.Layout().shards)
+	had := len(all)
+	for i, name := range p.OrEmpty().Shards {
+		if i+1 >= had && i+1 < store.ShardCount {
+			all = append(all, s.newShard(name, store.Shard(i+1)))
+		}
+	}
+	s.writing.Lock()
+	s.now.Store(newLayout(p, all))
+	s.writing.Unlock()
+	for _, added := range all[had:] {
+		if s.engine != nil {
+			s.ends = append(s.ends, added.Use(s.engine))
+		}
+	}
+}
+
+// Settle returns when this node has no change under way to the prefix that is being moved, or ctx is done.
+func (s *Store) Settle(ctx context.Context) {
+	if s.Layout().moving != "" {
+		s.follows.await(ctx)
+		s.Main().Flush(ctx)
+	}
+}
+
+// arrived passes on a message, unless its name has left the shard.
+func (s *Store) arrived(from store.Shard, m *store.Message) {
+	l := s.Layout()
+	switch r := rule(l, m.To); {
+	case r.to == from:
+		s.c.Hooks.Events.Arrived(m)
+	case from == 0 && m.Seq > r.copied && l.shards[0].receivers == nil:
+		// A node has started with an outdated placement while no keeper answered. Each replica passes the message
+		// on, and the ID keeps one copy.
+		w := store.Write{Group: m.Group, To: m.To, ID: fmt.Appendf(nil, "\x00%d", m.Seq), Until: m.Until, Stamp: m.Stamp, Data: m.Data}
+		s.c.Log.Warn("a node is still storing messages in the main shard although their prefix has moved to another shard; check that all nodes can reach the keepers",
+			"prefix", r.prefix, "position", m.Seq, "passed_on", l.shards[r.to].Write(&w))
+	}
+}
+
+// Release is manager.Manager.Release.
+func (s *Store) Release(ctx context.Context) {
+	if own := s.Own(); own != nil {
+		own.Release(ctx)
+	}
+}
+
+// Preflight is manager.Manager.Preflight for all shards at once.
+func (s *Store) Preflight(values map[string]string) error {
+	shards := s.Layout().shards
+	errs := make([]error, len(shards))
+	var all sync.WaitGroup
+	for i, one := range shards {
+		all.Go(func() { errs[i] = one.Preflight(values) })
+	}
+	all.Wait()
+	return errors.Join(errs...)
+}
+
+// Fields of the record for a successor process.
+const (
+	fieldMain  = 1
+	fieldAdded = 2 // once per shard, which the position identifies
+
+	fieldAckUser = 3 // of the next fieldAck
+	fieldAck     = 4
+)
+
+// HandOver sends a successor the positions up to which messages were delivered, and the pending acknowledgements.
+func (s *Store) HandOver(l *handover.Link) error {
+	var e handover.Enc
+	e.Uint(fieldMain, s.Last())
+	for _, added := range s.Layout().shards[1:] {
+		if last := added.Last(); last != 0 {
+			e.Uint(fieldAdded, last)
+		}
+	}
+	return errors.Join(l.Put(handover.KindInbox, e), s.handOverAcks(l))
+}
+
+// TakeOver reads a record of HandOver.
+func (s *Store) TakeOver(record []byte) error {
+	f, l := handover.Read(record), s.Layout()
+	var user string
+	for f.Next() {
+		switch of := store.ShardOf(f.Uint); {
+		case f.Num == fieldAckUser:
+			user = f.Text()
+		case f.Num != fieldMain && f.Num != fieldAdded && f.Num != fieldAck:
+			f.Skip()
+		case int(of) >= l.Len():
+			return errors.New("a store shard was added during the upgrade: upgrade again")
+		case f.Num == fieldAck:
+			l.shards[of].InheritAck(user, f.Uint)
+		default:
+			l.shards[of].ContinueAfter(f.Uint)
+		}
+	}
+	return f.Err
+}

@@ -1,0 +1,247 @@
+package engine
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+)
+
+// Brings tells whether the node has streams from when it kept them alone, which are to
+// be kept by three from now on. Until they are nobody may use the store: its first
+// stream of a name is the one that stays.
+func (s *Store) Brings() bool { return s.Copies != "" && exists(filepath.Join(s.Dir, dirAlone)) }
+
+// HoldStore says whether another node still brings streams: then there is no store yet.
+func (e *Engine) HoldStore(held bool) {
+	if e.held.Swap(held) != held {
+		e.wake()
+	}
+}
+
+// Held tells that there is no store yet, since a node brings streams.
+func (e *Engine) Held() bool { return e.held.Load() || e.bringing.Load() }
+
+// wake has those look again who wait for peers to change.
+func (e *Engine) wake() {
+	peers, _ := e.Peers()
+	e.peers.Set(&peers)
+}
+
+func brings(peers []keeperapi.Peer) bool {
+	for _, p := range peers {
+		if p.Brings {
+			return true
+		}
+	}
+	return false
+}
+
+// lookAgain is after how long copies are looked at once more. One counts as current until its
+// leader hears it ask for the stream, which it repeats after 5 s.
+const lookAgain = 6 * time.Second
+
+// bring has the three keep what this node kept alone, with its positions, and tries
+// until it has.
+func (e *Engine) bring(brought func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	go func() { // ends with the engine, or with the work
+		select {
+		case <-e.ended:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	dir := filepath.Join(e.cfg.Store.Dir, dirAlone)
+	for told := false; ; told = true {
+		hasData, err := e.bringOnce(ctx, dir)
+		if err == nil && hasData {
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(lookAgain):
+			}
+			_, err = e.bringOnce(ctx, dir)
+		}
+		if err == nil {
+			err = os.Rename(dir, fmt.Sprintf("%s.%d", dir, time.Now().Unix()))
+		}
+		if err == nil {
+			break
+		}
+		if !told && ctx.Err() == nil {
+			e.cfg.Log.Warn("engine: this node's stored messages cannot be migrated to the three-replica store yet; retrying", "err", err)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(time.Second):
+		}
+	}
+	e.cfg.Log.Info("this node's stored messages were migrated to three replicas; the old directory can be deleted", "folder", dir+".*")
+	e.bringing.Store(false)
+	if brought != nil {
+		brought()
+	}
+	e.wake()
+}
+
+func (e *Engine) bringOnce(ctx context.Context, dir string) (hasData bool, err error) {
+	from, end, err := e.private(dir)
+	if err != nil {
+		return false, err
+	}
+	defer end()
+	to, err := nats.Connect("", nats.InProcessServer(e.server))
+	if err != nil {
+		return false, err
+	}
+	defer to.Close()
+	old, err := jetstream.New(from)
+	if err != nil {
+		return false, err
+	}
+	now, err := jetstream.New(to)
+	if err != nil {
+		return false, err
+	}
+	streams := old.ListStreams(ctx)
+	for s := range streams.Info() {
+		if s.State.LastSeq == 0 {
+			continue // it is made anew; of a copy nobody could tell whether it was cut short
+		}
+		hasData = true
+		name := s.Config.Name
+		has, err := reaches(ctx, now, name, s.State.LastSeq)
+		if err == nil && !has {
+			if err = carry(ctx, from, to, name); err == nil {
+				has, err = reaches(ctx, now, name, s.State.LastSeq)
+			}
+		}
+		if err == nil && !has {
+			err = errors.New("the copy of the stream is incomplete")
+		}
+		if err != nil {
+			return true, fmt.Errorf("%s: %w", name, err)
+		}
+	}
+	return hasData, streams.Err()
+}
+
+// reaches tells whether the three have a stream up to a message. One that they have only
+// in part is of an attempt that was cut short, since nobody else may store anything, and
+// is removed.
+func reaches(ctx context.Context, js jetstream.JetStream, name string, last uint64) (bool, error) {
+	s, err := js.Stream(ctx, name)
+	switch {
+	case errors.Is(err, jetstream.ErrStreamNotFound):
+		return false, nil
+	case err != nil:
+		return false, err
+	case s.CachedInfo().State.LastSeq < last:
+		return false, js.DeleteStream(ctx, name)
+	}
+	if c := s.CachedInfo().Cluster; c != nil {
+		for _, r := range c.Replicas {
+			if !r.Current {
+				return false, fmt.Errorf("replica %s has not caught up yet", r.Name)
+			}
+		}
+	}
+	return true, nil
+}
+
+// carry copies a stream as it is.
+func carry(ctx context.Context, from, to *nats.Conn, name string) error {
+	chunks, err := from.SubscribeSync(nats.NewInbox())
+	if err != nil {
+		return err
+	}
+	var taken server.JSApiStreamSnapshotResponse
+	if err := ask(ctx, from, fmt.Sprintf(server.JSApiStreamSnapshotT, name), server.JSApiStreamSnapshotRequest{DeliverSubject: chunks.Subject}, &taken); err != nil {
+		return err
+	}
+	if taken.Error != nil {
+		return taken.Error
+	}
+	taken.Config.Replicas = copies
+	var give server.JSApiStreamRestoreResponse
+	if err := ask(ctx, to, fmt.Sprintf(server.JSApiStreamRestoreT, name), server.JSApiStreamRestoreRequest{Config: *taken.Config, State: *taken.State}, &give); err != nil {
+		return err
+	}
+	if give.Error != nil {
+		return give.Error
+	}
+	for {
+		wait, cancel := context.WithTimeout(ctx, askMax)
+		m, err := chunks.NextMsgWithContext(wait)
+		cancel()
+		if err != nil {
+			return err
+		}
+		if status := m.Header.Get("Status"); len(m.Data) == 0 && status != "" && status != "204" {
+			return errors.New("cannot read the old stream: " + m.Header.Get("Description"))
+		}
+		answer, err := request(ctx, to, give.DeliverSubject, m.Data)
+		if err != nil {
+			return err
+		}
+		if len(m.Data) == 0 {
+			var made server.JSApiStreamCreateResponse
+			if err := json.Unmarshal(answer.Data, &made); err != nil || made.Error == nil {
+				return err
+			}
+			return made.Error
+		}
+		if m.Reply != "" {
+			if err := m.Respond(nil); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// request gives a chunk to the server that restores. That it listens may be heard of after it has said so.
+func request(ctx context.Context, c *nats.Conn, subject string, chunk []byte) (*nats.Msg, error) {
+	limit := askMax
+	if len(chunk) == 0 {
+		limit = restoreMax
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	for end := time.Now().Add(askMax); ; time.Sleep(10 * time.Millisecond) {
+		if m, err := c.RequestWithContext(ctx, subject, chunk); !errors.Is(err, nats.ErrNoResponders) || time.Now().After(end) {
+			return m, err
+		}
+	}
+}
+
+// askMax bounds the wait for an answer of JetStream.
+const askMax = 10 * time.Second
+
+// restoreMax bounds the wait after the last chunk, while the server opens the whole stream.
+const restoreMax = 10 * time.Minute
+
+func ask(ctx context.Context, c *nats.Conn, subject string, question, answer any) error {
+	ctx, cancel := context.WithTimeout(ctx, askMax)
+	defer cancel()
+	text, err := json.Marshal(question)
+	if err != nil {
+		return err
+	}
+	m, err := c.RequestWithContext(ctx, subject, text)
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(m.Data, answer)
+}

@@ -1,0 +1,14 @@
+package engine
+
+// Scrub verifies the store at once.
+func (e *Engine) Scrub() {
+	dir, _ := e.cfg.Store.dirOf()
+	e.verify(dir, func() bool { return true })
+}
+
+// Reopen closes the streams and opens them again.
+func (e *Engine) Reopen() error { return e.reopen(func() {}) }
+
+const CheckpointFile = checkpointFile
+
+func (e *Engine) SaveCheckpoint() { e.saveCheckpoint() }

@@ -1,0 +1,141 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/pushfleet/pushfleet/internal/durable"
+)
+
+// A damaged stream without replicas cannot be repaired. The loss is recorded in the stream's metadata instead, where
+// every node sees it, and where it outlives the damaged block.
+const (
+	metaDamaged   = "pushfleet.damaged"
+	damagedFormat = "before %d finding %x"
+)
+
+// LostBefore returns the position before which a stream has lost records to damage. It is 0 if there was no damage,
+// or if all records from that time have expired.
+func LostBefore(info *jetstream.StreamInfo) uint64 {
+	before, _ := lossOf(info)
+	if before < info.State.FirstSeq {
+		return 0
+	}
+	return before
+}
+
+func lossOf(info *jetstream.StreamInfo) (before uint64, finding uint32) {
+	if text := info.Config.Metadata[metaDamaged]; text != "" {
+		_, _ = fmt.Sscanf(text, damagedFormat, &before, &finding)
+	}
+	return before, finding
+}
+
+// recordLossBeforeStart records damage before any node can read the streams.
+func (e *Engine) recordLossBeforeStart(dir string) error {
+	found := e.damage.list()
+	if len(found) == 0 {
+		return nil
+	}
+	_, end, err := e.private(dir) // the server cuts the damaged blocks off when it opens them
+	if err != nil {
+		return err
+	}
+	end()
+	cut := false
+	remaining := e.cfg.Store.Format.FindDamage(dir, false, func() bool { return true })
+	for stream, err := range found {
+		if fmt.Sprint(remaining[stream]) != err.Error() { // a new loss, even if the damage is known
+			found[stream] = fmt.Errorf("%w, cut off at %s", err, time.Now())
+			cut = true
+		}
+	}
+	if cut { // the last positions must not be used again
+		if err := e.skip(dir); err != nil {
+			return err
+		}
+	}
+	conn, end, err := e.private(dir)
+	if err != nil {
+		return err
+	}
+	defer end()
+	return e.recordLoss(conn, found)
+}
+
+// recordLossWhileRunning records the damage that the last verification has found.
+func (e *Engine) recordLossWhileRunning() error {
+	found := e.damage.list()
+	if len(found) == 0 {
+		return nil
+	}
+	conn, err := e.Local()
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	return e.recordLoss(conn, found)
+}
+
+// cutOff acts on a warning of the server that it cannot parse a block. It cuts the block off before the server does,
+// and leaves a marker for the next verification, because the block shows no damage afterwards.
+func (s *Store) cutOff(warning string) error {
+	stream, path, ok := s.Format.UnreadableBlock(warning)
+	if !ok {
+		return nil
+	}
+	dir, _ := s.dirOf()                                     // it was checked at the start
+	if !strings.HasPrefix(path, s.Format.StreamsDir(dir)) { // a Raft log, or a store that is being migrated
+		return s.Format.CutOff(path)
+	}
+	finding := fmt.Appendf(nil, "an unreadable block of the stream %s was cut off at %s", stream, time.Now().Format(time.RFC3339Nano))
+	return errors.Join(durable.WriteFile(filepath.Join(s.Dir, markerPrefix+stream), finding, 0o600), s.Format.CutOff(path))
+}
+
+// recordLoss writes each new finding to its stream, and then removes its marker file.
+func (e *Engine) recordLoss(conn *nats.Conn, found map[string]error) error {
+	js, err := jetstream.New(conn)
+	if err != nil {
+		return err
+	}
+	for stream, damage := range found {
+		failure := markStream(js, stream, crc32.ChecksumIEEE([]byte(damage.Error())))
+		folder := filepath.Join(e.cfg.Store.Format.StreamsDir(filepath.Join(e.cfg.Store.Dir, dirAlone)), stream)
+		gone := errors.Is(failure, jetstream.ErrStreamNotFound) && !exists(folder)
+		if failure != nil && !gone {
+			err = errors.Join(err, failure)
+			continue
+		}
+		_ = os.Remove(e.marker(stream)) // a remaining file only repeats the finding
+	}
+	return err
+}
+
+func markStream(js jetstream.JetStream, stream string, finding uint32) error {
+	ctx, cancel := context.WithTimeout(context.Background(), askMax)
+	defer cancel()
+	s, err := js.Stream(ctx, stream)
+	if err != nil {
+		return err
+	}
+	info := s.CachedInfo()
+	if _, known := lossOf(info); known == finding {
+		return nil
+	}
+	config := info.Config
+	config.Metadata = map[string]string{}
+	maps.Copy(config.Metadata, info.Config.Metadata)
+	config.Metadata[metaDamaged] = fmt.Sprintf(damagedFormat, info.State.LastSeq+1, finding)
+	_, err = js.UpdateStream(ctx, config)
+	return err
+}

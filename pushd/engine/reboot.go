@@ -1,0 +1,78 @@
+package engine
+
+import (
+	"bytes"
+	"errors"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nats.go"
+
+	"github.com/pushfleet/pushfleet/internal/durable"
+)
+
+// rebooted uses up numbers of streams that are kept alone, if the machine has started since they were
+// open. With its power it may have lost their last messages, and would give new ones the same
+// numbers: who has had the old ones would skip those.
+func (e *Engine) rebooted() error {
+	s := e.cfg.Store
+	dir, file := filepath.Join(s.Dir, dirAlone), filepath.Join(s.Dir, "boot_id")
+	now, _ := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	was, _ := os.ReadFile(file)
+	if bytes.Equal(was, now) {
+		return nil
+	}
+	if len(was) > 0 && s.Sync > 0 && exists(dir) {
+		if err := errors.Join(e.skip(dir), syncAll(dir)); err != nil {
+			return err
+		}
+	}
+	return durable.WriteFile(file, now, 0o600)
+}
+
+// skipMax bounds for how long a time numbers are used up, which takes about as long.
+const skipMax = 10 * time.Second
+
+func (e *Engine) skip(dir string) error {
+	c, end, err := e.private(dir)
+	if err != nil {
+		return err
+	}
+	defer end()
+	for subject, rate := range e.cfg.Store.Blanks {
+		for left := int(float64(rate) * min(max(e.cfg.Store.Sync, time.Second), skipMax).Seconds()); left >= 0 && err == nil; left-- {
+			if left%1000 != 0 {
+				err = c.Publish(subject, nil)
+			} else if _, err = c.Request(subject, nil, askMax); errors.Is(err, nats.ErrNoResponders) { // no such stream yet
+				left, err = 0, nil
+			}
+		}
+	}
+	return err
+}
+
+// private opens the streams in a folder for nobody else.
+func (e *Engine) private(dir string) (c *nats.Conn, end func(), err error) {
+	most, err := room(dir)
+	if err != nil {
+		return nil, nil, err
+	}
+	s, err := server.NewServer(&server.Options{ServerName: e.cfg.Node, DontListen: true, NoSigs: true, NoLog: true, JetStream: true, StoreDir: dir,
+		JetStreamMaxStore: max(most, e.cfg.Store.reserved(dir)+roomMin), MaxPayload: payloadMax})
+	if err != nil {
+		return nil, nil, err
+	}
+	s.SetLoggerV2(&logger{&e.cfg, nil, new(atomic.Bool)}, false, false, false) // for Store.cutOff
+	end = func() { c.Close(); s.Shutdown(); s.WaitForShutdown() }
+	err = errors.New("cannot open the store")
+	if s.Start(); s.ReadyForConnections(startMax) {
+		c, err = nats.Connect("", nats.InProcessServer(s))
+	}
+	if err != nil {
+		end()
+	}
+	return c, end, err
+}

@@ -1,0 +1,260 @@
+package engine
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nats.go"
+
+	"github.com/pushfleet/pushfleet/internal/durable"
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+)
+
+// A running store is verified first after scrubFirst and then every scrubEvery, with a pause
+// before each block of up to 8 MiB.
+const (
+	scrubFirst = time.Minute
+	scrubEvery = 10 * time.Minute
+	scrubPause = 50 * time.Millisecond
+)
+
+// consultMax limits the wait for the other replicas before a repair.
+const consultMax = 3 * time.Second
+
+// markerPrefix, followed by a stream's name, is a file in Store.Dir that keeps the finding until the
+// replica is rebuilt or the loss is recorded: the server may remove the evidence together with the messages after it.
+const markerPrefix = "damaged."
+
+// damage is what is wrong with this node's copies of the streams.
+type damage struct {
+	mu      sync.Mutex
+	streams map[string]error
+	found   uint64 // since the start
+}
+
+func (d *damage) list() map[string]error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return maps.Clone(d.streams)
+}
+
+// Damage returns why the node's copy of the store lacks messages, or nil.
+func (e *Engine) Damage() error {
+	streams := e.damage.list()
+	if len(streams) == 0 {
+		return nil
+	}
+	return streams[slices.Min(slices.Collect(maps.Keys(streams)))]
+}
+
+// noteDamage records the result of a verification. A replica stays damaged until it is rebuilt; a
+// single copy counts as intact again once the damaged block is gone.
+func (e *Engine) noteDamage(found map[string]error) {
+	d, replicated := &e.damage, e.cfg.Store.Copies != ""
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for stream, err := range found {
+		if d.streams[stream] != nil {
+			continue
+		}
+		d.found++
+		if !replicated {
+			e.cfg.Log.Error("stored data was lost, because the store is damaged and has no other replica: check the disk", "stream", stream, "err", err)
+		} else {
+			e.cfg.Log.Error("this node's replica of the store is damaged and will be rebuilt from the other two: check the disk", "stream", stream, "err", err)
+		}
+		if err := durable.WriteFile(e.marker(stream), []byte(err.Error()), 0o600); err != nil {
+			e.cfg.Log.Warn("cannot record that the replica is damaged; if the node restarts before the repair, the damage may go unnoticed", "err", err)
+		}
+	}
+	if replicated {
+		maps.Copy(found, d.streams)
+	}
+	d.streams = found
+}
+
+func (e *Engine) marker(stream string) string {
+	return filepath.Join(e.cfg.Store.Dir, markerPrefix+stream)
+}
+
+// verifyBeforeStart finds damage before the server can serve or truncate it, and discards damaged
+// replicas that the other two nodes can replace.
+func (e *Engine) verifyBeforeStart(dir string) {
+	s := e.cfg.Store
+	found := map[string]error{}
+	var saved map[string]checkpoint
+	if !s.Resumed {
+		found = s.Format.FindDamage(dir, s.Copies != "", func() bool { return true })
+		if s.Copies == "" {
+			saved = e.checkMetadata(dir, found)
+		}
+	}
+	e.addMarked(found)
+	e.noteDamage(maps.Clone(found)) // before the evidence is removed
+	if err := e.salvage(dir, saved, found); err != nil {
+		e.cfg.Log.Error("cannot save the intact data of the damaged store: check the disk", "err", err)
+	}
+	if s.Copies == "" {
+		if err := e.addMissingBeforeStart(dir, saved, found); err != nil {
+			e.cfg.Log.Warn("cannot check the store for truncated or deleted files: check the disk", "err", err)
+		}
+		e.noteDamage(found)
+		e.logUnrecorded(e.recordLossBeforeStart(dir))
+		return
+	}
+	e.discard(dir, e.replaceable())
+}
+
+// addMarked adds the findings that are still in marker files. They take precedence, because they may have left no other trace.
+func (e *Engine) addMarked(found map[string]error) {
+	files, _ := os.ReadDir(e.cfg.Store.Dir) // it was created at the start
+	for _, f := range files {
+		if stream, ok := strings.CutPrefix(f.Name(), markerPrefix); ok && !strings.Contains(stream, ".") { // not a temporary file
+			text, _ := os.ReadFile(e.marker(stream))
+			found[stream] = errors.New(string(text))
+		}
+	}
+}
+
+// verify checks the running store. proceed is called before each block.
+func (e *Engine) verify(dir string, proceed func() bool) {
+	complete := true
+	found := e.cfg.Store.Format.FindDamage(dir, e.cfg.Store.Copies != "", func() bool {
+		complete = proceed()
+		return complete
+	})
+	e.addMarked(found)
+	if e.cfg.Store.Copies != "" || !complete {
+		e.noteDamage(found)
+		return
+	}
+	e.addMissingWhileRunning(dir, found)
+	e.noteDamage(found)
+	e.logUnrecorded(e.recordLossWhileRunning())
+}
+
+func (e *Engine) logUnrecorded(err error) {
+	if err != nil {
+		e.cfg.Log.Error("cannot record the loss of stored data, so clients get no gap yet; retrying at the next verification", "err", err)
+	}
+}
+
+// scrub verifies the store from time to time, until the engine ends.
+func (e *Engine) scrub(dir string) {
+	wait := func(d time.Duration) bool {
+		select {
+		case <-e.ended:
+			return false
+		case <-time.After(d):
+			return true
+		}
+	}
+	for pause := scrubFirst; wait(pause); pause = scrubEvery {
+		e.verify(dir, func() bool { return wait(scrubPause) })
+	}
+}
+
+// repair rebuilds the damaged replicas that the other two nodes can replace. The streams are closed
+// for that; client connections stay open.
+func (e *Engine) repair(dir string) {
+	streams := e.replaceable()
+	if len(streams) == 0 {
+		return
+	}
+	if err := e.reopen(func() { e.discard(dir, streams) }); err != nil {
+		e.cfg.Log.Error("cannot reopen the store to rebuild its damaged replica; retrying", "err", err)
+	}
+}
+
+// discard deletes this node's copies of streams. The raft state stays, so the node keeps its votes,
+// notices that the stream is behind its log, and fetches the messages from the leader.
+func (e *Engine) discard(dir string, streams []string) {
+	trash := filepath.Join(e.cfg.Store.Dir, "discarded")
+	for _, stream := range streams {
+		err := errors.Join(os.RemoveAll(trash), os.Rename(filepath.Join(e.cfg.Store.Format.StreamsDir(dir), stream), trash))
+		if err != nil && !errors.Is(err, os.ErrNotExist) {
+			e.cfg.Log.Error("cannot delete the damaged replica", "stream", stream, "err", err)
+			continue
+		}
+		if err := errors.Join(os.RemoveAll(trash), syncAll(dir), os.RemoveAll(e.marker(stream))); err != nil {
+			e.cfg.Log.Warn("cannot remove the remains of the damaged replica", "err", err)
+		}
+		e.damage.mu.Lock()
+		delete(e.damage.streams, stream)
+		e.damage.mu.Unlock()
+		e.cfg.Log.Warn("deleted the damaged replica; a new copy is being fetched from the leader", "stream", stream)
+	}
+}
+
+// replaceable returns the damaged streams of which the other two nodes have a complete copy.
+func (e *Engine) replaceable() (streams []string) {
+	damaged := e.damage.list()
+	peers, _ := e.Peers()
+	i := slices.IndexFunc(peers, func(p keeperapi.Peer) bool { return p.Copies != "" && p.Address != "" })
+	if len(damaged) == 0 || e.cfg.Store.Copies == "" || i < 0 {
+		return nil
+	}
+	c, err := nats.Connect("nats://"+peers[i].Address, append(e.keys.client(), nats.Timeout(dialMax), nats.NoReconnect())...)
+	if err != nil {
+		return nil
+	}
+	defer c.Close()
+	ctx, cancel := context.WithTimeout(context.Background(), consultMax)
+	defer cancel()
+	for stream := range damaged {
+		if e.othersHave(ctx, c, stream) {
+			streams = append(streams, stream)
+		}
+	}
+	return streams
+}
+
+// othersHave reports whether an undamaged node leads the stream and the third replica is current.
+// If that replica is damaged as well, the node with the smaller name is rebuilt first.
+func (e *Engine) othersHave(ctx context.Context, c *nats.Conn, stream string) bool {
+	var info server.JSApiStreamInfoResponse
+	if err := ask(ctx, c, fmt.Sprintf(server.JSApiStreamInfoT, stream), struct{}{}, &info); err != nil || info.StreamInfo == nil || info.Cluster == nil {
+		return false
+	}
+	me, leader := e.cfg.Node, info.Cluster.Leader
+	current := slices.DeleteFunc(info.Cluster.Replicas, func(p *server.PeerInfo) bool { return p.Name == me || !p.Current || p.Offline })
+	if leader == me && len(current) == copies-1 {
+		_, _ = c.RequestWithContext(ctx, fmt.Sprintf(server.JSApiStreamLeaderStepDownT, stream), nil) // or at the next attempt
+	}
+	if leader == "" || leader == me || len(current) == 0 {
+		return false
+	}
+	intact := func(node string) bool {
+		m, err := c.RequestWithContext(ctx, damageSubject(node), []byte(stream))
+		return errors.Is(err, nats.ErrNoResponders) || err == nil && len(m.Data) == 0 // earlier releases do not answer
+	}
+	return intact(leader) && (me < current[0].Name || intact(current[0].Name))
+}
+
+func damageSubject(node string) string { return "push.damage." + hex.EncodeToString([]byte(node)) }
+
+// answerDamage tells the other replicas whether a stream is damaged here: an empty reply means no.
+func (e *Engine) answerDamage() error {
+	c, err := e.Local()
+	if err != nil {
+		return err
+	}
+	_, err = c.Subscribe(damageSubject(e.cfg.Node), func(m *nats.Msg) {
+		var reply []byte
+		if e.damage.list()[string(m.Data)] != nil {
+			reply = []byte("damaged")
+		}
+		_ = m.Respond(reply) // the other node asks again
+	})
+	return err
+}

@@ -1,0 +1,192 @@
+package engine_test
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testmachine"
+	"github.com/pushfleet/pushfleet/pushd/engine"
+	"github.com/pushfleet/pushfleet/pushd/store/natsformat"
+)
+
+const filled = 20
+
+// fill creates the stream S with the messages message-00 and so on, every other one with a header.
+func fill(t *testing.T, e *engine.Engine, replicas int, maxBytes int64) {
+	t.Helper()
+	js, err := jetstream.New(conn(t, e.Store))
+	if err != nil {
+		t.Fatal(err)
+	}
+	try := func(what string, f func(context.Context) error) {
+		until(t, what, func() bool {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			return f(ctx) == nil
+		})
+	}
+	try("there is a stream", func(ctx context.Context) error {
+		_, err := js.CreateStream(ctx, jetstream.StreamConfig{Name: "S", Subjects: []string{"s"}, Replicas: replicas, MaxBytes: maxBytes, FirstSeq: 1000})
+		return err
+	})
+	for i := range filled {
+		m := &nats.Msg{Subject: "s", Data: fmt.Appendf(nil, "message-%02d", i)}
+		if i%2 == 0 {
+			m.Header = nats.Header{nats.MsgIdHdr: {string(m.Data)}}
+		}
+		try("a message is stored", func(ctx context.Context) error { _, err := js.PublishMsg(ctx, m); return err })
+	}
+}
+
+// block returns the path and content of the stream's first block in a store folder.
+func block(dir string) (string, []byte) {
+	paths, _ := filepath.Glob(filepath.Join(dir, "*", "jetstream", "$G", "streams", "S", "msgs", "*.blk"))
+	if len(paths) == 0 {
+		return "", nil
+	}
+	b, _ := os.ReadFile(paths[0])
+	return paths[0], b
+}
+
+func complete(dir string) func() bool {
+	return func() bool {
+		_, b := block(dir)
+		for i := range filled {
+			if !bytes.Contains(b, fmt.Appendf(nil, "message-%02d", i)) {
+				return false
+			}
+		}
+		return true
+	}
+}
+
+func flipBit(t *testing.T, dir string) {
+	t.Helper()
+	path, b := block(dir)
+	f, err := os.OpenFile(path, os.O_WRONLY, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	at := bytes.Index(b, []byte("message-05"))
+	if _, err := f.WriteAt([]byte{b[at] ^ 1}, int64(at)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestDamagedReplicaIsRebuilt(t *testing.T) {
+	t.Parallel()
+	var all []keeperapi.Peer
+	var dirs []string
+	for _, id := range []string{"a", "b", "c"} {
+		all, dirs = append(all, keeperapi.Peer{ID: id, Inbox: 3, Copies: testmachine.Address(t)}), append(dirs, t.TempDir())
+	}
+	engines := make([]*engine.Engine, 3)
+	others := func(i int) []keeperapi.Peer { return slices.Concat(all[:i:i], all[i+1:]) }
+	start := func(i int) {
+		engines[i] = open(t, engine.Config{Node: all[i].ID, Listen: "127.0.0.1:0", Secret: []byte("secret"), Peers: others(i),
+			Store: &engine.Store{Format: natsformat.Format{}, Dir: dirs[i], Max: 1 << 30, Copies: all[i].Copies, Sync: time.Second}})
+		all[i].Address = engines[i].Addr()
+		for k, e := range engines {
+			if e != nil {
+				e.SetPeers(others(k))
+			}
+		}
+	}
+	for i := range all {
+		start(i)
+	}
+	fill(t, engines[0], 3, 16<<20)
+	for _, dir := range dirs {
+		until(t, "each replica has all messages", complete(dir))
+	}
+	rebuilt := func(i int) {
+		t.Helper()
+		if n := engines[i].Figures().Damaged; n != 1 {
+			t.Fatalf("%s has counted %d damaged streams", all[i].ID, n)
+		}
+		until(t, all[i].ID+" is rebuilt", func() bool { return engines[i].Damage() == nil && complete(dirs[i])() })
+	}
+
+	end(t, engines[2])
+	flipBit(t, dirs[2])
+	start(2)
+	rebuilt(2)
+
+	for i := range 2 { // while they run; one of them is the leader
+		flipBit(t, dirs[i])
+	}
+	engines[0].Scrub()
+	engines[1].Scrub()
+	rebuilt(0)
+	rebuilt(1)
+}
+
+func TestDamageOfASingleCopyIsReported(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	cfg := engine.Config{Node: "a", Store: &engine.Store{Format: natsformat.Format{}, Dir: dir, Max: 1 << 30, Sync: time.Second}}
+	e := open(t, cfg)
+	fill(t, e, 1, 16<<20)
+	if e.Scrub(); e.Damage() != nil {
+		t.Fatalf("an intact store: %v", e.Damage())
+	}
+	end(t, e)
+	flipBit(t, dir)
+	if e = open(t, cfg); e.Damage() == nil || e.Figures().Damaged != 1 {
+		t.Errorf("a single copy with a flipped bit: %v, %+v", e.Damage(), e.Figures())
+	}
+}
+
+func TestStreamsChangeAfterRestartWithLessDisk(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	e := open(t, engine.Config{Node: "a", Store: &engine.Store{Format: natsformat.Format{}, Dir: dir, Max: 8 << 30, Sync: time.Second}})
+	fill(t, e, 1, 4<<30)
+	end(t, e)
+	e = open(t, engine.Config{Node: "a", Store: &engine.Store{Format: natsformat.Format{}, Dir: dir, Max: 1 << 30, Sync: time.Second}})
+	js, err := jetstream.New(conn(t, e.Store))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "T"}); err != nil {
+		t.Error("a new stream:", err)
+	}
+	s, err := js.UpdateStream(t.Context(), jetstream.StreamConfig{Name: "S", Subjects: []string{"s"}, MaxBytes: 2 << 30, FirstSeq: 1000})
+	if err != nil || s.CachedInfo().State.Msgs != filled {
+		t.Error("a lower limit:", err)
+	}
+}
+
+func TestFleetStore(t *testing.T) {
+	f := func(want string, all ...keeperapi.Peer) {
+		t.Helper()
+		got := ""
+		for _, p := range engine.FleetStore(all) {
+			got += p.ID
+		}
+		if got != want {
+			t.Errorf("%+v: %q, want %q", all, got, want)
+		}
+	}
+	single := func(id string, created int64) keeperapi.Peer {
+		return keeperapi.Peer{ID: id, Inbox: 1, StoreCreated: created}
+	}
+	replica := func(id string) keeperapi.Peer { return keeperapi.Peer{ID: id, Inbox: 3, Copies: id + ":7406"} }
+	f("", keeperapi.Peer{ID: "a"})
+	f("b", single("a", 2), single("b", 1))
+	f("a", single("b", 0), single("a", 0))
+	f("a", single("a", 1), replica("b"), replica("c"))
+	f("bc", replica("b"), replica("c"))
+	f("bcd", single("a", 1), replica("b"), replica("c"), replica("d"), keeperapi.Peer{ID: "e", Inbox: 3})
+}

@@ -1,0 +1,73 @@
+package engine
+
+import (
+	"slices"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+	"golang.org/x/sys/unix"
+)
+
+// roomMin is what has to be free on a disk that was full before streams are written
+// there again. They are read anew then, so a little is not enough.
+const roomMin = 32 << 20
+
+// watchRoom has the server keep streams again when there is room on a disk that was full,
+// until the engine ends. The server by itself writes nothing more until it is restarted.
+// Repairs run here too, since they also close and open the streams.
+func (e *Engine) watchRoom(dir string) {
+	tick := time.NewTicker(time.Second)
+	defer tick.Stop()
+	for full, off := false, false; ; {
+		select {
+		case <-e.ended:
+			return
+		case <-tick.C:
+		}
+		writes := e.writes()
+		e.disk.update(func(w *diskWatch) { w.last.Failed = !writes })
+		if writes {
+			full, off = false, false
+			e.repair(dir)
+			continue
+		}
+		if !full {
+			full = true
+			e.cfg.Log.Error("this node's replica is offline because its disk is full: free 32 MiB, and it resumes automatically", "folder", dir)
+		}
+		switch { // a server that shuts its streams by itself says so seconds before it has
+		case e.server.JetStreamEnabled():
+		case e.server.JetStreamConfig() != nil:
+			off = false
+			continue
+		case !off:
+			off = true
+			continue
+		}
+		if !hasRoom(dir) {
+			continue
+		}
+		if err := e.reopen(func() { e.writeError.Store(false) }); err != nil {
+			e.cfg.Log.Error("cannot open this node's replica of the store; retrying", "err", err)
+		} else if e.writes() {
+			e.cfg.Log.Info("this node's replica of the store is online again", "folder", dir)
+		}
+	}
+}
+
+// writes tells whether all streams can be written to. The server logs every write error
+// that it keeps, so its health report is needed only after such a line. The report copies
+// every consumer, and races with the end of a stream restore (nats-server 2.15).
+func (e *Engine) writes() bool {
+	if on := e.server.JetStreamEnabled(); !on || !e.writeError.Load() {
+		return on
+	}
+	return !slices.ContainsFunc(e.server.Healthz(&server.HealthzOptions{Details: true}).Errors, func(h server.HealthzError) bool {
+		return e.cfg.Store.Format.IsWriteError(h.Error)
+	})
+}
+
+func hasRoom(dir string) bool {
+	var st unix.Statfs_t
+	return unix.Statfs(dir, &st) == nil && int64(st.Bavail)*int64(st.Bsize) >= roomMin
+}

@@ -1,0 +1,205 @@
+package engine
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+	"golang.org/x/sys/unix"
+
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+)
+
+// Where streams are below Store.Dir.
+const (
+	dirAlone    = "alone"
+	dirTogether = "together"
+)
+
+// copies is how many nodes keep the same streams, if one does not keep them alone.
+const copies = 3
+
+// Check tells why the streams in Dir could not be opened, before anything is.
+func (s *Store) Check() error {
+	_, err := s.dirOf()
+	return err
+}
+
+// New tells whether nothing is kept in Dir yet.
+func (s *Store) New() bool {
+	dir, err := s.dirOf()
+	return err == nil && !exists(dir)
+}
+
+// dirOf is where the streams are. A server that has others deletes those which it kept
+// alone, so each kind has a folder of its own.
+func (s *Store) dirOf() (string, error) {
+	alone, together := filepath.Join(s.Dir, dirAlone), filepath.Join(s.Dir, dirTogether)
+	if s.Copies != "" {
+		return together, nil
+	}
+	if exists(together) && !s.isSoleReplica() {
+		return "", fmt.Errorf("%s holds messages from a three-replica store: restart with --inbox 3 and run pushctl store shrink, or move the directory away to start without these messages", together)
+	}
+	return alone, nil
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}
+
+// room is what JetStream may take: what it has and nearly all that is free.
+func room(dir string) (int64, error) {
+	var st unix.Statfs_t
+	if err := unix.Statfs(dir, &st); err != nil {
+		return 0, fmt.Errorf("%s: %w", dir, err)
+	}
+	used := int64(0)
+	err := filepath.WalkDir(dir, func(_ string, d fs.DirEntry, err error) error {
+		if err == nil && !d.IsDir() {
+			if i, err := d.Info(); err == nil {
+				used += i.Size()
+			}
+		}
+		return nil
+	})
+	return used + int64(st.Bavail)*int64(st.Bsize)/10*9, err
+}
+
+// reserved returns the sum of the size limits of the streams below dir. A server whose own limit
+// is lower refuses to create or change any stream, even to make it smaller.
+func (s *Store) reserved(dir string) (sum int64) {
+	for _, c := range s.Format.StreamConfigs(dir) {
+		sum += max(0, c.MaxBytes)
+	}
+	return sum
+}
+
+// keep has a server keep streams.
+func (e *Engine) keep(o *server.Options) (err error) {
+	s := e.cfg.Store
+	if s.Format == nil {
+		return errors.New("engine: Store.Format is not set: use natsformat.Format{}")
+	}
+	if err := errors.Join(s.Format.FinishWipe(filepath.Join(s.Dir, dirAlone)), s.Format.FinishWipe(filepath.Join(s.Dir, dirTogether)), s.shrink()); err != nil {
+		return err
+	}
+	if o.StoreDir, err = s.dirOf(); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(o.StoreDir, 0o700); err != nil {
+		return err
+	}
+	e.verifyBeforeStart(o.StoreDir)
+	if err := e.rebooted(); err != nil {
+		e.cfg.Log.Warn("cannot check the store after a reboot; if the machine lost power, clients may skip the next few stored messages", "err", err)
+	}
+	if o.JetStreamMaxStore = s.Max; s.Max == 0 {
+		if o.JetStreamMaxStore, err = room(o.StoreDir); err != nil {
+			return err
+		}
+	}
+	e.capacity = o.JetStreamMaxStore
+	if need := s.reserved(o.StoreDir); need > 0 && need >= o.JetStreamMaxStore {
+		e.cfg.Log.Warn("the disk may fill up before the store reaches inbox.bytes_max: free disk space, or lower the knob",
+			"folder", o.StoreDir, "available_bytes", o.JetStreamMaxStore, "reserved_bytes", need)
+		o.JetStreamMaxStore = need + roomMin // the rest is for streams without a limit
+	}
+	o.JetStream, o.SyncInterval, o.SyncAlways = true, s.Sync, s.Sync == 0
+	if e.storeMax = o.JetStreamMaxStore; s.Copies == "" {
+		return nil
+	}
+	o.JetStreamMaxStore = replicaStoreMax
+	host, port, err := net.SplitHostPort(cmp.Or(s.CopiesListen, s.Copies))
+	if err != nil {
+		return err
+	}
+	n, err := strconv.Atoi(port)
+	if err != nil {
+		return err
+	}
+	o.Cluster = server.ClusterOpts{Name: e.clusterName(), Host: cmp.Or(host, "0.0.0.0"), Port: n, Advertise: s.Copies, TLSConfig: e.keys.tls(), TLSTimeout: dialMax.Seconds(),
+		NoAdvertise: true, PingInterval: pingEvery * pingsOut, MaxPingsOut: pingsOut}
+	o.CustomClientAuthentication, o.AuthTimeout = newSystemLogin(e), startMax.Seconds()
+	o.CustomRouterAuthentication = &e.isolation
+	peers, _ := e.Peers()
+	if o.Routes = e.routes(peers); o.Routes == nil {
+		return fmt.Errorf("the store needs exactly %d nodes with --inbox %d, and this node is not one of them", copies, copies)
+	}
+	return nil
+}
+
+// routes lead to all who keep the same streams, this node included; nil while they are
+// not known. Of more than there should be, all new nodes take the same ones. A node that has
+// streams takes all: one of them may be a replaced node that has returned.
+func (e *Engine) routes(peers []keeperapi.Peer) (all []*url.URL) {
+	with := slices.DeleteFunc(slices.Clone(peers), func(p keeperapi.Peer) bool { return p.Copies == "" })
+	with = append(with, keeperapi.Peer{ID: e.cfg.Node, Copies: e.cfg.Store.Copies})
+	slices.SortFunc(with, func(a, b keeperapi.Peer) int { return strings.Compare(a.ID, b.ID) })
+	if !exists(e.cfg.Store.Format.StreamsDir(filepath.Join(e.cfg.Store.Dir, dirTogether))) {
+		with = with[:min(len(with), copies)]
+	}
+	if len(with) < copies || !slices.ContainsFunc(with, func(p keeperapi.Peer) bool { return p.ID == e.cfg.Node }) {
+		return nil
+	}
+	for _, p := range with {
+		all = append(all, routeTo(p.Copies))
+	}
+	// A reload sorts the server's current routes in place while it reads them, unless they are in this order.
+	slices.SortFunc(all, func(a, b *url.URL) int { return strings.Compare(a.String(), b.String()) })
+	return all
+}
+
+// follow has the server find peers that have moved.
+func (e *Engine) follow(peers []keeperapi.Peer) {
+	if e.server == nil || e.cfg.Store == nil || e.cfg.Store.Copies == "" {
+		return
+	}
+	if routes := e.routes(peers); routes != nil { // else somebody is away
+		if err := e.setRoutes(routes); err != nil {
+			e.cfg.Log.Error("cannot replicate stored messages to a node whose address changed: restart this node", "err", err)
+		}
+	}
+}
+
+// settle forces to disk that there are streams, which the server does not by itself,
+// until the engine ends.
+func (e *Engine) settle(dir string) {
+	tick := time.NewTicker(time.Second)
+	defer tick.Stop()
+	streams := e.cfg.Store.Format.StreamsDir(dir)
+	for last := (time.Time{}); ; {
+		if i, err := os.Stat(streams); err == nil && !i.ModTime().Equal(last) {
+			last = i.ModTime()
+			if err := syncAll(streams); err != nil {
+				e.cfg.Log.Warn("cannot sync the store to disk; stored messages may be lost if the machine loses power", "err", err)
+			}
+		}
+		select {
+		case <-e.ended:
+			return
+		case <-tick.C:
+		}
+	}
+}
+
+// syncAll writes the file system of a folder to disk.
+func syncAll(dir string) error {
+	f, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	return unix.Syncfs(int(f.Fd()))
+}

@@ -1,0 +1,57 @@
+package backlog
+
+import (
+	"context"
+	"errors"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/pushfleet/pushfleet/pushd/store"
+	"github.com/pushfleet/pushfleet/pushd/store/streams"
+)
+
+// Serve answers requests together, as a worker does that finds them in its queue.
+func (r *Reader) Serve(ctx context.Context, asks ...store.Ask) []*store.Batch {
+	got := make([]*store.Batch, len(asks))
+	for i := range asks {
+		asks[i].Got = func(b *store.Batch) { got[i] = b }
+	}
+	r.serve(ctx, asks)
+	return got
+}
+
+// CacheAll starts a cache that does not expire, and loads the whole log. It returns the bytes of the cached data.
+func (r *Reader) CacheAll(ctx context.Context) (bytes int, err error) {
+	c := newCache(r.client, &r.log.Info().State)
+	for n := c.start / segmentLen; n <= r.log.Last()/segmentLen; n++ {
+		c.due = append(c.due, n)
+	}
+	r.cache.Store(c)
+	err = c.advance(ctx, nil)
+	for _, s := range c.segments {
+		for _, messages := range s.bySubject {
+			bytes += len(messages) * entryOverhead
+		}
+	}
+	return bytes, err
+}
+
+// FetchUpto reads a user's messages for a node whose position is upto.
+func (r *Reader) FetchUpto(ctx context.Context, user string, after, upto uint64) *store.Batch {
+	p := &part{subject: streams.MessageSubject(false, []byte(user)), at: after, upto: upto, bytesMax: batchBytes}
+	q := &request{parts: []*part{p}, upto: upto, got: &store.Batch{From: after}}
+	err := errors.Join(r.fetch(ctx, q.parts), r.finish(ctx, q, limitsOf(r.log.Info())))
+	q.got.Err = err
+	return q.got
+}
+
+// ExpiryChecker returns a function that checks for expired messages, and returns how many it has read in advance.
+func (r *Reader) ExpiryChecker(ctx context.Context) func(*jetstream.StreamInfo) int {
+	var e expiry
+	return func(info *jetstream.StreamInfo) int {
+		r.checkExpiry(ctx, &e, info)
+		return len(e.next)
+	}
+}
+
+func (r *Reader) MayExpire() bool { return mayExpire(r.log.Info()) }

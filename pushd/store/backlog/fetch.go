@@ -1,0 +1,160 @@
+package backlog
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+
+	"github.com/pushfleet/pushfleet/pushd/store"
+	"github.com/pushfleet/pushfleet/pushd/store/streams"
+)
+
+// There are three ways to read the messages of one user or group:
+//
+//   - A range read takes one round trip. But the server also counts the remaining messages, for which it scans
+//     up to a whole block. It is used when few clients read, and for long backlogs.
+//   - A lookup returns only the next message. The server finds the first message of a subject in a block through
+//     an index, and scans only between two messages in the same block. Many lookups share one round trip.
+//   - The cache has the segments of the log through which many lookups have scanned.
+const (
+	lookupPartsMin = 4  // fewer parts use range reads
+	lookupPartsMax = 64 // per round trip, so that the later parts gain from the cache
+	lookupsMax     = 8  // per part, after which a range read fetches the rest
+)
+
+// Limits of a range read that is not for one response.
+const (
+	rangeMessages = 1000
+	rangeBytes    = 1 << 20
+)
+
+// part is the messages of one user or group in a response.
+type part struct {
+	subject  string
+	upto     uint64 // see request
+	bytesMax int
+	canceled *atomic.Bool // see store.Ask
+
+	at       uint64 // all messages up to here were read
+	messages []store.Message
+	bytes    int
+	last     uint64 // the position of the newest of messages
+	waiting  int64  // includes the messages that did not fit
+	more     bool   // some did not fit
+	lookups  int
+	done     bool
+	lags     bool // the replica may lack messages after at
+}
+
+func (p *part) full() bool { return len(p.messages) >= batchMessages || p.bytes >= p.bytesMax }
+
+// add counts the next message, and keeps it if it fits.
+func (p *part) add(m store.Message) {
+	p.at = m.Seq
+	p.waiting++
+	if p.full() {
+		p.more = true
+		return
+	}
+	p.last = m.Seq
+	p.bytes += len(m.Data)
+	p.messages = append(p.messages, m)
+}
+
+// fetch reads the messages of all parts.
+func (r *Reader) fetch(ctx context.Context, parts []*part) error {
+	c := r.currentCache()
+	if len(parts) >= lookupPartsMin || c.inUse() {
+		for rest := parts; len(rest) > 0; {
+			n := c.admit(len(rest))
+			if err := r.lookUp(ctx, c, slices.Clone(rest[:n])); err != nil {
+				return err
+			}
+			rest = rest[n:]
+		}
+	}
+	for _, p := range parts {
+		if p.done || isSet(p.canceled) {
+			continue
+		}
+		if err := r.readRange(ctx, c, p); err != nil {
+			return err
+		}
+	}
+	r.checkLag(ctx, parts)
+	return nil
+}
+
+// lookUp advances parts through the cache and by lookups, until each is done or needs a range read.
+func (r *Reader) lookUp(ctx context.Context, c *cache, parts []*part) error {
+	for {
+		if err := c.advance(ctx, parts); err != nil {
+			return err
+		}
+		parts = slices.DeleteFunc(parts, func(p *part) bool { return p.done || p.full() || p.lookups == lookupsMax || isSet(p.canceled) })
+		if len(parts) == 0 {
+			return nil
+		}
+		err := r.client.GetMany(ctx, streams.Messages, nextQueries(parts), func(i int, d streams.Direct) {
+			p := parts[i]
+			p.lookups++
+			if d.Seq == 0 {
+				c.charge(p.at, p.upto, false)
+				p.done = true
+				return
+			}
+			c.charge(p.at, d.Seq, p.waiting > 0)
+			p.add(d.Message())
+		})
+		if err != nil {
+			return err
+		}
+	}
+}
+
+func nextQueries(parts []*part) [][]byte {
+	queries := make([][]byte, len(parts))
+	for i, p := range parts {
+		queries[i] = streams.NextOf(p.subject, p.at)
+	}
+	return queries
+}
+
+// readRange fills a part, and counts the messages that do not fit.
+func (r *Reader) readRange(ctx context.Context, c *cache, p *part) error {
+	count, size := max(1, batchMessages-len(p.messages)), max(1, p.bytesMax-p.bytes)
+	left, err := r.client.GetRange(ctx, p.subject, p.at, count, size, func(d streams.Direct) {
+		c.charge(p.at, d.Seq, p.waiting > 0)
+		p.add(d.Message())
+	})
+	p.waiting += int64(left)
+	p.more = p.more || left > 0
+	return err
+}
+
+// checkLag asks the leader about each part whose end only a replica has reported.
+func (r *Reader) checkLag(ctx context.Context, parts []*part) {
+	if r.client.Replicas == 1 {
+		return
+	}
+	var unsure []*part
+	var upto uint64
+	for _, p := range parts {
+		p.lags = !p.more && p.at < p.upto && !isSet(p.canceled)
+		if p.lags {
+			unsure = append(unsure, p)
+			upto = max(upto, p.upto)
+		}
+	}
+	if len(unsure) == 0 || !r.log.LeaderHas(ctx, upto) {
+		return
+	}
+	// After an error, the remaining parts count as lagging, and their clients read again.
+	_ = r.client.GetManyFromLeader(ctx, streams.Messages, nextQueries(unsure), func(i int, _ []byte, next uint64) {
+		p := unsure[i]
+		p.lags = next != 0
+		if p.lags {
+			p.at = next - 1
+		}
+	})
+}

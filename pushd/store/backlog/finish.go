@@ -1,0 +1,199 @@
+package backlog
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/pushfleet/pushfleet/pushd/store"
+	"github.com/pushfleet/pushfleet/pushd/store/acks"
+	"github.com/pushfleet/pushfleet/pushd/store/provision"
+	"github.com/pushfleet/pushfleet/pushd/store/streams"
+)
+
+// cursorLagMax is how far the cursor of a user without a backlog may be behind the log. An old cursor would
+// cause a needless gap once the messages around it have expired.
+const cursorLagMax = 10_000
+
+// limits describes which messages the store may have lost.
+type limits struct {
+	first uint64               // the oldest message that was kept after all parts had been read
+	count provision.CountLimit // the store's limit, which may differ from this node's knob
+}
+
+func limitsOf(info *jetstream.StreamInfo) limits {
+	return limits{first: info.State.FirstSeq, count: provision.CountLimitOf(info)}
+}
+
+// finish builds the response from the parts.
+func (r *Reader) finish(ctx context.Context, q *request, l limits) error {
+	got := q.got
+	if len(q.parts) > 0 && got.From > 0 && max(got.From, q.idleUpto)+1 < l.first {
+		got.Missed = true
+	}
+	for _, p := range q.parts {
+		if p.waiting > l.count.Current+1 || len(p.messages) > 0 && p.messages[0].Seq < l.first { // some were deleted after they were read
+			if err := r.reread(ctx, p, got.From); err != nil {
+				return err
+			}
+		}
+		if err := r.limitBytes(ctx, q, p); err != nil {
+			return err
+		}
+		r.limitCount(q, p, l.count)
+		if p.more && len(p.messages) == 0 && p.last > 0 { // a large message that was left out had filled the response
+			if err := r.reread(ctx, p, p.last); err != nil {
+				return err
+			}
+		}
+	}
+	q.merge()
+	// A long backlog gets a gap with its first response. The last has one too, because the damage may be newer than the first.
+	if got.From < r.lostBefore(q) && (q.All == nil || len(q.All) > 0) && (q.First || !got.More) {
+		got.Missed = true
+	}
+	if !got.More {
+		got.Upto = q.upto
+		if n := len(got.Messages); n > 0 {
+			got.Upto = max(q.upto, got.Messages[n-1].Seq)
+		}
+	}
+	if q.Look {
+		got.Parked = q.cursor.Parked
+		return nil
+	}
+	if q.Floor && (!q.Uncounted || len(got.Messages) == 0) { // an empty read only advances an old cursor
+		r.countAttempt(q.To, q.cursor, got)
+	}
+	r.count.read.Add(uint64(len(got.Messages)))
+	return nil
+}
+
+// lostBefore returns the position before which a request needs a gap because of damage or a restore. A client with
+// a position learns of a restore from answerBeforeRestore instead.
+func (r *Reader) lostBefore(q *request) uint64 {
+	if !q.Floor || q.Look || q.KnowsRestore {
+		return r.log.LostBefore()
+	}
+	return max(r.log.LostBefore(), streams.RolledBackBefore(r.log.Info()))
+}
+
+// reread replaces the messages of a part by those that the store has now after a position.
+func (r *Reader) reread(ctx context.Context, p *part, after uint64) error {
+	*p = part{subject: p.subject, upto: p.upto, bytesMax: p.bytesMax, at: after}
+	if err := r.readRange(ctx, r.currentCache(), p); err != nil {
+		return err
+	}
+	r.checkLag(ctx, []*part{p})
+	return nil
+}
+
+// limitBytes leaves out the oldest messages of a backlog that exceeds inbox.user_bytes_max.
+func (r *Reader) limitBytes(ctx context.Context, q *request, p *part) (err error) {
+	limit := int(r.client.Knobs.Each.Get())
+	if !q.First || !p.more && p.bytes <= limit {
+		return nil
+	}
+	var sizes []int
+	var seqs []uint64
+	total := 0
+	for at, left := q.got.From, uint64(1); left > 0; {
+		left, err = r.client.GetRange(ctx, p.subject, at, rangeMessages, rangeBytes, func(d streams.Direct) {
+			at = d.Seq
+			total += len(d.Data)
+			sizes = append(sizes, len(d.Data))
+			seqs = append(seqs, d.Seq)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	over := 0
+	for ; total > limit && over < len(sizes)-1; over++ {
+		total -= sizes[over]
+	}
+	if over == 0 {
+		return nil
+	}
+	q.got.Missed = true
+	if !q.Look {
+		r.count.overBytes.Add(uint64(over))
+	}
+	return r.reread(ctx, p, seqs[over-1])
+}
+
+// limitCount leaves out the oldest messages of a backlog that exceeds inbox.messages_max.
+func (r *Reader) limitCount(q *request, p *part, limit provision.CountLimit) {
+	q.got.Waiting += min(p.waiting, limit.Current)
+	q.got.Missed = q.got.Missed || limit.Exceeded(q.got.From, p.waiting)
+	over := p.waiting - limit.Current
+	if over <= 0 {
+		return
+	}
+	p.messages = p.messages[min(int(over), len(p.messages)):]
+	if !q.Look {
+		r.count.overCount.Add(uint64(over))
+	}
+}
+
+// merge puts the messages of all parts into one order, as far as none can be missing in between. A response for
+// groups ends at the node's position, because a group that was left out as idle may have messages after that.
+func (q *request) merge() {
+	got := q.got
+	if q.All == nil {
+		got.Messages, got.More = q.parts[0].messages, q.parts[0].more || q.parts[0].lags
+		return
+	}
+	upto := q.upto
+	for _, p := range q.parts {
+		got.Messages = append(got.Messages, p.messages...)
+		if p.more {
+			upto, got.More = min(upto, p.last), true
+		}
+		if p.lags && p.at < q.upto {
+			upto, got.More = min(upto, p.at), true
+		}
+	}
+	slices.SortFunc(got.Messages, func(a, b store.Message) int { return cmp.Compare(a.Seq, b.Seq) })
+	bytes := 0
+	for i := range got.Messages {
+		if i >= batchMessages || bytes >= batchBytes {
+			got.Messages, got.More = got.Messages[:i], true
+			return
+		}
+		if got.Messages[i].Seq > upto {
+			got.Messages = got.Messages[:i] // if there is nothing more, they are about to arrive
+			return
+		}
+		bytes += len(got.Messages[i].Data)
+	}
+}
+
+// countAttempt records a delivery attempt for a user's unacknowledged messages, or parks them after inbox.tries_max.
+func (r *Reader) countAttempt(user string, cursor acks.Cursor, got *store.Batch) {
+	n := len(got.Messages)
+	switch {
+	case n == 0:
+		if cursor.Seq > 0 && got.Upto > cursor.Seq+cursorLagMax {
+			r.cursors.Set(user, acks.Cursor{Seq: got.Upto})
+		}
+		return
+	case cursor.Tries == 0 || cursor.Top < got.Messages[0].Seq:
+		cursor.Tries, cursor.Top = 0, got.Messages[n-1].Seq
+	}
+	cursor.Tries++
+	if cursor.Tries <= r.client.Knobs.Tries.Get() {
+		r.cursors.Set(user, cursor)
+		return
+	}
+	old := 0
+	for old < n && got.Messages[old].Seq <= cursor.Top {
+		r.config.Parked(user, &got.Messages[old])
+		old++
+	}
+	got.Messages, got.From = got.Messages[old:], cursor.Top
+	r.count.parked.Add(uint64(old))
+	r.cursors.Set(user, acks.Cursor{Seq: cursor.Top, Parked: cursor.Parked + int64(old)})
+}

@@ -1,0 +1,195 @@
+// Package backlog reads the stored messages that a client has not received yet. It decides whether the client gets
+// a gap, counts delivery attempts, and counts the messages that the store deletes before they are acknowledged.
+package backlog
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushd/store"
+	"github.com/pushfleet/pushfleet/pushd/store/acks"
+	"github.com/pushfleet/pushfleet/pushd/store/msglog"
+	"github.com/pushfleet/pushfleet/pushd/store/streams"
+)
+
+// Limits of one response.
+const (
+	batchMessages = 64
+	batchBytes    = 512 << 10
+)
+
+const (
+	workers     = 4
+	queuedMax   = 16384
+	togetherMax = 256 // requests that one worker serves together
+)
+
+// Config is the input of New. All functions are required.
+type Config struct {
+	// Parked gets each message that has run out of delivery attempts. It must not wait.
+	Parked func(user string, m *store.Message)
+	// Belongs is false for a user whose records have moved to another shard.
+	Belongs func(user string) bool
+}
+
+// Reader answers requests for stored messages while Run runs. Its methods may be called from any goroutine.
+type Reader struct {
+	client  *streams.Client
+	log     *msglog.Log
+	cursors *acks.Table
+	config  Config
+
+	queue chan store.Ask
+	polls chan *jetstream.StreamInfo // see CountExpired
+	cache atomic.Pointer[cache]      // nil while there are no reads
+	count counters
+
+	mu     sync.RWMutex
+	closed bool
+}
+
+type counters struct {
+	read, parked atomic.Uint64
+	// Messages that were lost, by the limit that they exceeded.
+	overCount, overBytes, overAge, overDisk atomic.Uint64
+}
+
+// New returns a Reader.
+func New(client *streams.Client, log *msglog.Log, cursors *acks.Table, config Config) *Reader {
+	return &Reader{client: client, log: log, cursors: cursors, config: config,
+		queue: make(chan store.Ask, queuedMax), polls: make(chan *jetstream.StreamInfo, 1)}
+}
+
+// Run serves requests until ctx is done, and then fails the requests that are still queued.
+func (r *Reader) Run(ctx context.Context) {
+	var tasks sync.WaitGroup
+	for range workers {
+		tasks.Go(func() { r.work(ctx) })
+	}
+	r.watchExpiry(ctx)
+	tasks.Wait()
+	r.mu.Lock()
+	r.closed = true
+	r.mu.Unlock()
+	for len(r.queue) > 0 {
+		a := <-r.queue
+		a.Got(&store.Batch{Err: store.ErrUnavailable})
+	}
+}
+
+// Read implements store.Reader.
+func (r *Reader) Read(a store.Ask) bool {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	if r.closed {
+		return false
+	}
+	select {
+	case r.queue <- a:
+		return true
+	default:
+		return false
+	}
+}
+
+// Look returns messages that are not to be delivered; see store.Ask.Look.
+func (r *Reader) Look(ctx context.Context, a store.Ask) (*store.Batch, error) {
+	got := make(chan *store.Batch, 1)
+	a.Look = true
+	a.Got = func(b *store.Batch) { got <- b }
+	if !r.log.Ready() || !r.Read(a) {
+		return nil, store.ErrUnavailable
+	}
+	select {
+	case b := <-got:
+		return b, b.Err
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// Report sets the metrics of reads and losses in f.
+func (r *Reader) Report(f *pushdapi.Inbox) {
+	c := &r.count
+	f.Read = c.read.Load()
+	f.Parked = c.parked.Load()
+	f.DroppedBy = map[string]uint64{pushdapi.InboxMessages: c.overCount.Load(), pushdapi.InboxBytes: c.overBytes.Load(),
+		pushdapi.InboxAge: c.overAge.Load(), pushdapi.InboxDisk: c.overDisk.Load()}
+	for _, n := range f.DroppedBy {
+		f.Dropped += n
+	}
+}
+
+func (r *Reader) work(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case a := <-r.queue:
+			r.serve(ctx, r.withQueued(a))
+		}
+	}
+}
+
+// withQueued returns a request together with those that wait behind it.
+func (r *Reader) withQueued(first store.Ask) []store.Ask {
+	asks := []store.Ask{first}
+	for len(asks) < togetherMax {
+		select {
+		case a := <-r.queue:
+			asks = append(asks, a)
+		default:
+			return asks
+		}
+	}
+	return asks
+}
+
+func isSet(flag *atomic.Bool) bool { return flag != nil && flag.Load() }
+
+// withoutCanceled answers the canceled requests, and returns the others.
+func withoutCanceled(asks []store.Ask) []store.Ask {
+	wanted := asks[:0]
+	for _, a := range asks {
+		if isSet(a.Canceled) {
+			a.Got(&store.Batch{Err: store.ErrCanceled})
+			continue
+		}
+		wanted = append(wanted, a)
+	}
+	return wanted
+}
+
+// serve answers requests. They share their round trips to the store, and fail together.
+func (r *Reader) serve(ctx context.Context, asks []store.Ask) {
+	requests := r.begin(ctx, withoutCanceled(asks))
+	if len(requests) == 0 {
+		return
+	}
+	var parts []*part
+	hasPosition := false
+	for _, q := range requests {
+		parts = append(parts, q.parts...)
+		hasPosition = hasPosition || len(q.parts) > 0 && q.got.From > 0
+	}
+	err := r.fetch(ctx, parts)
+	limits := limitsOf(r.log.Info())
+	if err == nil && hasPosition {
+		limits.first, err = r.oldest(ctx)
+	}
+	for _, q := range requests {
+		if isSet(q.Canceled) { // its parts may be incomplete
+			q.Got(&store.Batch{Err: store.ErrCanceled})
+			continue
+		}
+		if err == nil {
+			err = r.finish(ctx, q, limits)
+		}
+		q.got.Err = err
+		q.Got(q.got)
+	}
+}

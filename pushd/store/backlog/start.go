@@ -1,0 +1,174 @@
+package backlog
+
+import (
+	"context"
+	"time"
+
+	"github.com/pushfleet/pushfleet/pushd/store"
+	"github.com/pushfleet/pushfleet/pushd/store/acks"
+	"github.com/pushfleet/pushfleet/pushd/store/forward"
+	"github.com/pushfleet/pushfleet/pushd/store/streams"
+)
+
+// request is an Ask while it is being served.
+type request struct {
+	store.Ask
+	parts    []*part
+	cursor   acks.Cursor // with Ask.Floor
+	upto     uint64      // the response must be complete up to here, because later messages are delivered live
+	idleUpto uint64      // the user had no message from the start up to here
+	got      *store.Batch
+}
+
+// begin finds the position from which each request reads. It answers the requests that have no valid position.
+func (r *Reader) begin(ctx context.Context, asks []store.Ask) []*request {
+	var users []string
+	first := r.log.Info().State.FirstSeq
+	for _, a := range asks {
+		if a.Floor || isForUser(a) && a.After > 0 && a.After+1 < first {
+			users = append(users, a.To)
+		}
+	}
+	var cursors map[string]acks.Cursor
+	err := store.ErrUnavailable
+	if r.log.Ready() {
+		cursors, err = r.cursors.Load(ctx, users...)
+	}
+	var requests []*request
+	for _, a := range asks {
+		if err != nil && a.Floor || !r.log.Ready() {
+			a.Got(&store.Batch{Err: store.ErrUnavailable})
+			continue
+		}
+		if !a.Look && (r.answerBeforeRestore(ctx, a) || !a.Floor && r.answerPastEnd(a)) {
+			continue
+		}
+		q := &request{Ask: a, got: &store.Batch{From: a.After}}
+		if a.Floor {
+			q.got.Err = r.startAtCursor(q, cursors[a.To])
+		}
+		if q.got.Err != nil {
+			a.Got(q.got)
+			continue
+		}
+		if c := cursors[a.To]; isForUser(a) && c.Seq <= q.got.From {
+			q.idleUpto = c.IdleUpto
+		}
+		r.addParts(q)
+		requests = append(requests, q)
+	}
+	return requests
+}
+
+func isForUser(a store.Ask) bool { return !a.Group && a.All == nil }
+
+// startAtCursor sets the start for a client without a position.
+func (r *Reader) startAtCursor(q *request, cursor acks.Cursor) error {
+	valid, err := r.log.Reaches(cursor.Seq)
+	if valid { // otherwise it refers to a store that was lost
+		q.cursor = cursor
+	}
+	from := q.cursor.Seq
+	if q.After > 0 {
+		from = min(from, q.After)
+	}
+	switch {
+	case q.Came == store.CameOnce:
+		q.got.Missed = q.cursor.Seq > 0
+	case q.Came == store.CameFirst:
+		from = min(from, r.log.Began())
+	case q.Came > 0 && q.cursor.Parked == 0:
+		from = min(from, q.Came)
+	}
+	q.got.From = from
+	return err
+}
+
+// addParts adds a part for each user or group that may have messages after the start.
+func (r *Reader) addParts(q *request) {
+	q.upto = r.log.Head()
+	var subjects []string
+	if q.All == nil {
+		subjects = []string{streams.MessageSubject(q.Group, []byte(q.To))}
+	}
+	for _, group := range q.All {
+		if q.got.From < r.log.Activity(forward.KeyOf(true, []byte(group))).Seq {
+			subjects = append(subjects, streams.MessageSubject(true, []byte(group)))
+		}
+	}
+	for _, subject := range subjects {
+		q.parts = append(q.parts, &part{subject: subject, at: q.got.From, upto: q.upto, bytesMax: batchBytes / len(subjects), canceled: q.Canceled})
+	}
+}
+
+// answerPastEnd takes over a request whose position lies past the end of the stream. A leader can be a
+// moment behind the replica that the position came from, so a replicated store is asked twice.
+func (r *Reader) answerPastEnd(a store.Ask) bool {
+	switch stored, err := r.log.Reaches(a.After); {
+	case stored:
+		return false
+	case err != nil:
+		a.Got(&store.Batch{Err: err})
+	case r.client.Replicas > 1:
+		time.AfterFunc(streams.RetryDelay, func() { r.recheckEnd(a) })
+	default:
+		a.Got(&store.Batch{Rewound: true, From: r.log.Began()})
+	}
+	return true
+}
+
+func (r *Reader) recheckEnd(a store.Ask) {
+	switch stored, err := r.log.Reaches(a.After); {
+	case err == nil && !stored:
+		a.Got(&store.Batch{Rewound: true, From: r.log.Began()})
+	case err != nil || !r.Read(a):
+		a.Got(&store.Batch{Err: store.ErrUnavailable})
+	}
+}
+
+// missedImport reports whether a position of the main shard may need a restore that the node has not noticed yet.
+// Without it, the client would get the messages before its position again.
+func (r *Reader) missedImport(ctx context.Context, position uint64) bool {
+	if r.client.Shard == 0 || position <= store.CameFirst || store.ShardOf(position) != 0 || r.log.Restored().Replaces(position) {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, streams.RequestTimeout)
+	defer cancel()
+	s, err := r.client.LeaderStream(ctx)
+	return err != nil || streams.RestoredOf(s.CachedInfo()) != streams.RestoredSpan{}
+}
+
+// answerBeforeRestore takes over a request whose position is from before the latest restore. The response
+// is the position before the first restored message that the client had not reached.
+func (r *Reader) answerBeforeRestore(ctx context.Context, a store.Ask) bool {
+	old := a.After
+	if a.Floor && old == 0 {
+		old = a.Came
+	}
+	if r.missedImport(ctx, old) {
+		a.Got(&store.Batch{Err: store.ErrUnavailable})
+		return true
+	}
+	span := r.log.Restored()
+	if !span.Replaces(old) {
+		return false
+	}
+	got := &store.Batch{Rewound: true, Restored: true, From: span.Upto}
+	names := a.All
+	if names == nil {
+		names = []string{a.To}
+	}
+	for _, name := range names {
+		subject := streams.MessageSubject(a.Group || a.All != nil, []byte(name))
+		for at, left := span.After, uint64(1); left > 0 && at < got.From && got.Err == nil; {
+			left, got.Err = r.client.GetRange(ctx, subject, at, batchMessages, batchBytes, func(d streams.Direct) {
+				if origin, _ := streams.OriginOf(d.Header); origin.Seq > old {
+					got.From = min(got.From, d.Seq-1)
+				}
+				at = d.Seq
+			})
+		}
+	}
+	a.Got(got)
+	return true
+}

@@ -1,0 +1,92 @@
+package backlog_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/pushfleet/pushfleet/pushd/store"
+	"github.com/pushfleet/pushfleet/pushd/store/inboxtest"
+)
+
+func userName(i int) string { return fmt.Sprint("user ", i) }
+
+// Lookups and the cache return the same as a range read, also if the cache is too small, or if the store has deleted
+// cached messages.
+func TestManyClientsGetWhatEachGetsAlone(t *testing.T) {
+	for _, cacheBytes := range []int{0, 100_000, 64 << 20} {
+		t.Run(fmt.Sprint(cacheBytes), func(t *testing.T) {
+			s := inboxtest.NewServer(t)
+			x := inboxtest.Open(t, s, "inbox.messages_max", "70", "inbox.cache_bytes_max", fmt.Sprint(cacheBytes), "inbox.timeout", "30s")
+			alone := inboxtest.Open(t, s, "inbox.messages_max", "70")
+			const users = 100
+			random := rand.New(rand.NewPCG(1, 2))
+			skewed := func(int) string { return userName(random.IntN(1 + random.IntN(users))) }
+			start := x.Store("keeps the start of the log", "", "0").Seq
+			x.Fill(2500, skewed)
+			asks := make([]store.Ask, users)
+			for i := range asks {
+				asks[i] = store.Ask{To: userName(i), Look: true, Floor: i%2 == 0, After: start + random.Uint64N(2500)}
+				if i%3 == 0 {
+					x.Ack(userName(i), start+1000)
+					alone.Ack(userName(i), start+1000)
+				}
+			}
+			compare := func() {
+				t.Helper()
+				x.Await("the other node", func() bool { return alone.Last() == x.Last() })
+				for i, got := range x.Backlog.Serve(t.Context(), asks...) {
+					alone.Backlog.DropCache()
+					want := alone.Backlog.Serve(t.Context(), asks[i])[0]
+					x.Expect(got, inboxtest.Texts(want)...)
+					if got.Missed != want.Missed || got.More != want.More || got.Upto != want.Upto || got.Waiting != want.Waiting {
+						t.Fatalf("%s gets %+v with others, and %+v alone", userName(i), got, want)
+					}
+				}
+			}
+			compare()
+			if n, err := x.Backlog.CacheAll(t.Context()); err != nil || n > cacheBytes || n == 0 && cacheBytes > 0 {
+				t.Fatalf("the cache has %d bytes: %v", n, err)
+			}
+			compare()
+			x.Fill(500, skewed)
+			compare()
+		})
+	}
+}
+
+func TestStormReadsOnlyTheMessagesOfItsClients(t *testing.T) {
+	x := inboxtest.Open(t, inboxtest.NewServer(t), "inbox.timeout", "30s")
+	const users, others = 100, 10_000
+	x.Fill(others+2*users, func(i int) string {
+		if i < others {
+			return userName(users + i)
+		}
+		return userName(i % users)
+	})
+	asks := make([]store.Ask, users)
+	for i := range asks {
+		asks[i] = store.Ask{To: userName(i), Floor: true, Look: true}
+	}
+	before := x.Client.Conn.Stats().InMsgs
+	for i, got := range x.Backlog.Serve(t.Context(), asks...) {
+		x.Expect(got, fmt.Sprint(others+i), fmt.Sprint(others+users+i))
+	}
+	if n := x.Client.Conn.Stats().InMsgs - before; n > others/3 {
+		t.Errorf("the node has received %d messages for %d clients", n, users)
+	}
+}
+
+func TestClientsOfOneNameShareTheirReads(t *testing.T) {
+	x := inboxtest.Open(t, inboxtest.NewServer(t))
+	x.Fill(5, func(int) string { return "ann" })
+	asks := slices.Repeat([]store.Ask{{To: "ann", Look: true}}, 3000)
+	before := x.Client.Conn.Stats().OutMsgs
+	for _, got := range x.Backlog.Serve(t.Context(), asks...) {
+		x.Expect(got, "0", "1", "2", "3", "4")
+	}
+	if n := x.Client.Conn.Stats().OutMsgs - before; n > uint64(len(asks)) {
+		t.Errorf("%d requests for %d clients", n, len(asks))
+	}
+}

@@ -1,0 +1,79 @@
+package feed_test
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/pushfleet/pushfleet/pushd/store"
+	"github.com/pushfleet/pushfleet/pushd/store/forward"
+	"github.com/pushfleet/pushfleet/pushd/store/inboxtest"
+)
+
+// What nodes are told at the same moment holds, on all of them and over restarts.
+func TestFollow(t *testing.T) {
+	s := inboxtest.NewServer(t)
+	x, y := inboxtest.Open(t, s), inboxtest.Open(t, s)
+	follow := func(b *inboxtest.Node, group string, in bool) {
+		t.Helper()
+		if _, err := b.Follow(t.Context(), "alice", group, in); err != nil {
+			t.Error(err)
+		}
+	}
+	var all sync.WaitGroup
+	for i := range 20 {
+		all.Go(func() { follow([]*inboxtest.Node{x, y}[i%2], fmt.Sprint("g", i), true) })
+	}
+	all.Wait()
+	follow(x, "g7", false)
+	follow(x, "g7", false)
+	follow(y, "g8", true) // again
+	if got := x.Follows("alice"); len(got) != 19 || slices.Contains(got, "g7") {
+		t.Errorf("who has changed it knows %q", got)
+	}
+	y.Await("the other node", func() bool { return len(y.Follows("alice")) == 19 })
+	for _, b := range []*inboxtest.Node{x, y} {
+		b.Close()
+	}
+	s.Stop()
+	s.Start()
+	z := inboxtest.Open(t, s)
+	z.Await("a new node", func() bool { return len(z.Follows("alice")) == 19 })
+	if got := z.Follows("bob"); got != nil {
+		t.Errorf("bob follows %q", got)
+	}
+}
+
+func TestFollowHasABound(t *testing.T) {
+	x := inboxtest.Open(t, inboxtest.NewServer(t))
+	for i := range store.FollowsMax {
+		if _, err := x.Follow(t.Context(), "u", fmt.Sprint(i), true); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := x.Follow(t.Context(), "u", "more", true); err != store.ErrFollows {
+		t.Errorf("one too many: %v", err)
+	}
+}
+
+func TestFollowOvertakenByAMessageIsLate(t *testing.T) {
+	s := inboxtest.NewServer(t)
+	x := inboxtest.Open(t, s)
+	late := make(chan bool, 2)
+	y := inboxtest.OpenWith(t, s, func(c *inboxtest.Config) {
+		c.Events.Followed = func(c store.FollowChange) { late <- c.Late && c.Overtaken() }
+	})
+	y.Await("the follows", func() bool { return y.FollowsKnown("u") })
+	busy := forward.Activity{Group: forward.KeyOf(true, []byte("busy")), Seq: 1, StoredAt: time.Now().Add(time.Hour).UnixNano()}
+	y.Log.AcceptFrame(&forward.Frame{Activity: []forward.Activity{busy}})
+	for _, group := range []string{"silent", "busy"} {
+		if _, err := x.Follow(t.Context(), "u", group, true); err != nil {
+			t.Fatal(err)
+		}
+		if got := <-late; got != (group == "busy") {
+			t.Errorf("following %s: late is %v", group, got)
+		}
+	}
+}

@@ -1,0 +1,147 @@
+package feed
+
+import (
+	"context"
+	"encoding/json"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/pushfleet/pushfleet/internal/signal"
+	"github.com/pushfleet/pushfleet/pushd/store/forward"
+	"github.com/pushfleet/pushfleet/pushd/store/streams"
+)
+
+// recordSink applies the follow records that a recordReader reads.
+type recordSink interface {
+	// needsHistory reports whether the records from before the node's start must be read.
+	needsHistory() bool
+	applyRecord(r forward.Record, seq uint64)
+	// inOrder runs a step once the records before it are applied.
+	inOrder(step func())
+	// restartRecords calls rewind, which moves the reader back to the start, and forgets all records.
+	restartRecords(rewind func())
+	// recordsLoaded is called when the reader has first caught up.
+	recordsLoaded()
+}
+
+// recordReader reads the stream of follows, which has one record per user.
+type recordReader struct {
+	client    *streams.Client
+	table     *table
+	sink      recordSink
+	tail      *streams.Tail
+	suspended signal.Signal[bool] // a forwarder replaces the tail
+
+	delivering sync.Mutex    // held while last changes
+	late       bool          // the records that are being read were stored before the reader started
+	created    time.Time     // of the stream
+	last       atomic.Uint64 // the newest record that was read
+	loaded     atomic.Bool   // all records that existed at the start were applied
+	stale      atomic.Bool   // all records must be read again
+}
+
+func newRecordReader(client *streams.Client, t *table, sink recordSink) *recordReader {
+	r := &recordReader{client: client, table: t, sink: sink}
+	r.tail = streams.NewTail(client, streams.TailConfig{Stream: streams.Follows, Position: r.last.Load, Deliver: r.deliver,
+		Delivering: &r.delivering, Check: func(context.Context) error { return nil }, Suspended: &r.suspended})
+	return r
+}
+
+// run reads until ctx is done. ready reports whether the streams are open.
+func (r *recordReader) run(ctx context.Context, ready func() bool) {
+	for ctx.Err() == nil {
+		if !ready() {
+			streams.Sleep(ctx, 4*streams.ReadyPoll)
+			continue
+		}
+		r.read(ctx)
+		streams.Sleep(ctx, streams.RetryDelay)
+	}
+}
+
+// read returns when the stream has been replaced or has to be read again.
+func (r *recordReader) read(ctx context.Context) {
+	s, err := r.client.JS.Stream(ctx, streams.Follows)
+	if err != nil {
+		return
+	}
+	position := r.begin(s.CachedInfo())
+	r.tail.Run(ctx, func(info *jetstream.StreamInfo) bool {
+		valid := !r.stale.Load() && !r.replaced(info, position)
+		position = r.last.Load()
+		return valid
+	})
+}
+
+// begin chooses and returns the position from which to read.
+func (r *recordReader) begin(info *jetstream.StreamInfo) uint64 {
+	r.delivering.Lock()
+	defer r.delivering.Unlock()
+	stale := r.stale.Swap(false)
+	switch {
+	case stale || r.replaced(info, r.last.Load()):
+		r.sink.restartRecords(func() {
+			r.loaded.Store(false)
+			r.last.Store(0)
+		})
+	case r.created.IsZero() && !r.sink.needsHistory():
+		r.moveTo(info.State.LastSeq)
+	}
+	r.created = info.Created
+	r.late = info.State.LastSeq > r.last.Load()
+	if !r.late || info.State.Msgs == 0 {
+		r.sink.inOrder(r.setLoaded)
+	}
+	return r.last.Load()
+}
+
+// replaced reports whether the stream ends before a position that was read earlier, and not merely because
+// its leader is behind a replica.
+func (r *recordReader) replaced(info *jetstream.StreamInfo, position uint64) bool {
+	return info.State.LastSeq < position && (r.client.Replicas == 1 || !info.Created.Equal(r.created))
+}
+
+func (r *recordReader) current() bool { return r.loaded.Load() && !r.stale.Load() }
+
+func (r *recordReader) setLoaded() {
+	was := r.loaded.Swap(true)
+	if !was {
+		r.sink.recordsLoaded()
+	}
+}
+
+func (r *recordReader) moveTo(seq uint64) {
+	r.last.Store(seq)
+	r.sink.inOrder(func() { r.table.advance(seq) })
+}
+
+func (r *recordReader) deliver(msg jetstream.Msg, meta *jetstream.MsgMetadata) {
+	if meta.NumPending == 0 {
+		defer r.sink.inOrder(r.setLoaded)
+	}
+	name, ok := streams.ReadName(nil, strings.TrimPrefix(msg.Subject(), streams.FollowsPrefix))
+	var stored streams.FollowsRecord
+	if !ok || json.Unmarshal(msg.Data(), &stored) != nil {
+		return
+	}
+	r.sink.applyRecord(forward.Record{User: string(name), Groups: stored.Groups, StoredAt: meta.Timestamp.UnixNano(), Late: r.late}, meta.Sequence.Stream)
+	r.late = r.late && meta.NumPending > 0
+	r.moveTo(meta.Sequence.Stream)
+}
+
+// deliverFrame takes the records of a forwarder's frame. The position may go back, because a lookup returns
+// what the forwarder knows, whatever the tail has passed.
+func (r *recordReader) deliverFrame(f *forward.Frame) {
+	r.delivering.Lock()
+	defer r.delivering.Unlock()
+	for _, record := range f.Records {
+		r.sink.applyRecord(record, f.At.Follows)
+	}
+	if r.last.Load() != f.At.Follows {
+		r.moveTo(f.At.Follows)
+	}
+}

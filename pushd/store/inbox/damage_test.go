@@ -1,0 +1,99 @@
+package inbox_test
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+	"testing"
+
+	"github.com/pushfleet/pushfleet/pushd/store/inboxtest"
+	"github.com/pushfleet/pushfleet/pushd/store/streams"
+)
+
+// damage flips a bit of a stored message, and returns the path of its block.
+func damage(t *testing.T, s *inboxtest.Server, text string) (block string) {
+	t.Helper()
+	paths, _ := filepath.Glob(filepath.Join(s.Dir, "*", "jetstream", "$G", "streams", streams.Messages, "msgs", "*.blk"))
+	for _, path := range paths {
+		data, _ := os.ReadFile(path)
+		if at := bytes.Index(data, []byte(text)); at >= 0 {
+			data[at] ^= 0x40
+			if err := os.WriteFile(path, data, 0o600); err != nil {
+				t.Fatal(err)
+			}
+			return path
+		}
+	}
+	t.Fatalf("%q is not in %v", text, paths)
+	return ""
+}
+
+// expectOneGap returns the position from which ann gets no further gap.
+func expectOneGap(x *inboxtest.Node, position uint64) uint64 {
+	x.T.Helper()
+	x.Await("a position after the loss", func() bool { return x.Last() >= x.Log.LostBefore() })
+	got := x.Fetch("ann", int64(position))
+	if got.Err != nil || !got.Missed || got.More {
+		x.T.Fatalf("no gap: %+v", got)
+	}
+	if again := x.Fetch("ann", int64(got.Upto)); again.Err != nil || again.Missed {
+		x.T.Errorf("a second gap: %+v", again)
+	}
+	return got.Upto
+}
+
+func TestDamagedRecordIsAGap(t *testing.T) {
+	t.Parallel()
+	s := inboxtest.NewServer(t)
+	restart := func(old *inboxtest.Node, change func()) *inboxtest.Node {
+		old.Close()
+		s.Stop()
+		change()
+		s.Start()
+		return inboxtest.Open(t, s)
+	}
+	x := inboxtest.Open(t, s)
+	position := x.Store("ann", "", "first").Seq
+	x.Store("ann", "", "second")
+	x.Store("bob", "", "third")
+
+	var block string
+	x = restart(x, func() { block = damage(t, s, "second") })
+	position = expectOneGap(x, position)
+
+	x.Store("ann", "", "fourth")
+	x.Store("bob", "", "fifth")
+	x = restart(x, func() {})
+	if got := x.Fetch("ann", int64(position)); got.Missed || len(got.Messages) != 1 {
+		t.Errorf("after a restart without new damage: %+v", got)
+	}
+
+	x = restart(x, func() { damage(t, s, "fourth") })
+	position = expectOneGap(x, position)
+
+	// Without its index, as after a crash, the server forgets the position of a damaged last record.
+	lost := x.Store("ann", "", "sixth").Seq
+	x = restart(x, func() {
+		damage(t, s, "sixth")
+		_ = os.Remove(filepath.Join(filepath.Dir(block), "index.db"))
+	})
+	expectOneGap(x, position)
+	if next := x.Store("ann", "", "seventh").Seq; next <= lost {
+		t.Errorf("position %d was used again, after %d", next, lost)
+	}
+}
+
+func TestRunningNodeLearnsOfDamage(t *testing.T) {
+	t.Parallel()
+	s := inboxtest.NewServer(t)
+	var refetched atomic.Bool
+	x := inboxtest.OpenWith(t, s, func(c *inboxtest.Config) { c.Refetch = func() { refetched.Store(true) } })
+	x.Store("ann", "", "first")
+	position := x.Store("ann", "", "second").Seq
+	s.Stop()
+	damage(t, s, "first")
+	s.Start()
+	x.Await("the call for the connected clients", refetched.Load)
+	expectOneGap(x, position)
+}

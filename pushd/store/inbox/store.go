@@ -1,0 +1,38 @@
+package inbox
+
+import (
+	"context"
+
+	"github.com/pushfleet/pushfleet/pushd/store"
+)
+
+// Read implements store.Reader.
+func (b *Inbox) Read(a store.Ask) bool { return b.Feed.WhenSubscribed(a, b.Backlog.Read) }
+
+// Ack implements store.Reader.
+func (b *Inbox) Ack(user string, seq uint64) { b.Acks.Ack(user, seq) }
+
+// Last implements store.Reader.
+func (b *Inbox) Last() uint64 { return b.Log.Last() }
+
+// Began implements store.Reader.
+func (b *Inbox) Began() uint64 { return b.Log.Began() }
+
+// Follows implements store.Reader.
+func (b *Inbox) Follows(user string) []string { return b.Feed.Follows(user) }
+
+// FollowsKnown implements store.Reader.
+func (b *Inbox) FollowsKnown(user string) bool { return b.Feed.FollowsKnown(user) }
+
+// Write implements store.Writer.
+func (b *Inbox) Write(w *store.Write) bool { return b.Writer.Write(w) }
+
+// Follow implements store.Writer.
+func (b *Inbox) Follow(ctx context.Context, user, group string, in bool) ([]string, error) {
+	return b.Feed.Follow(ctx, user, group, in)
+}
+
+// Following implements store.Writer.
+func (b *Inbox) Following(ctx context.Context, user string) ([]string, error) {
+	return b.Feed.Following(ctx, user)
+}

@@ -1,0 +1,110 @@
+package maintenance
+
+import (
+	"context"
+	"errors"
+	"io"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/storebackup"
+	"github.com/pushfleet/pushfleet/pushd/store"
+	"github.com/pushfleet/pushfleet/pushd/store/reminder"
+	"github.com/pushfleet/pushfleet/pushd/store/streams"
+)
+
+// sideStreams are the streams beside the messages, in the order in which a backup reads them. A
+// record refers only to data that was written before it, and that data is in a later stream: a job's
+// progress to its messages, a follow to its first acknowledgement, an acknowledgement to a message.
+var sideStreams = []struct {
+	name, prefix string
+	kind         storebackup.Kind
+}{
+	{streams.Jobs, streams.JobPrefix, storebackup.Job},
+	{streams.Follows, streams.FollowsPrefix, storebackup.Follows},
+	{streams.Acks, streams.AckPrefix, storebackup.Ack},
+}
+
+// Backup writes the whole store to w while it stays in use. The backup has all that was stored
+// before the call. It fails with a *streams.PausedError while the store is paused.
+func (op *Operator) Backup(ctx context.Context, w io.Writer) error {
+	before, err := op.client.LeaderInfo(ctx, streams.Messages)
+	if err != nil {
+		return err
+	}
+	if err := streams.PauseOf(before); err != nil {
+		return err
+	}
+	h := storebackup.Header{Created: time.Now().UTC(), Node: op.config.Node, Records: before.State.Msgs}
+	for _, s := range sideStreams {
+		info, err := op.client.LeaderInfo(ctx, s.name)
+		if err != nil {
+			return err
+		}
+		h.Records += info.State.Msgs
+	}
+	out, err := storebackup.NewWriter(w, h)
+	for _, s := range sideStreams {
+		if err == nil {
+			err = op.scanSide(ctx, s.name, s.prefix, func(name string, data []byte) error {
+				if s.name == streams.Jobs && reminder.OwnsKey(name) {
+					return nil // see noteReminder
+				}
+				return out.Write(&storebackup.Record{Kind: s.kind, Name: name, Data: data})
+			})
+		}
+	}
+	if err != nil {
+		return err
+	}
+	// The second round reads the messages that have pushed older ones out during the first.
+	for round, after := 0, uint64(0); ; round++ {
+		now, err := op.client.LeaderInfo(ctx, streams.Messages)
+		switch {
+		case err != nil:
+			return err
+		case streams.PauseOf(now) != nil || streams.RestoredOf(now) != streams.RestoredOf(before) || now.Config.FirstSeq != before.Config.FirstSeq:
+			return errors.New("the store was paused or replaced during the backup")
+		case round == 2:
+			return out.Close()
+		}
+		if err := op.scanMessages(ctx, after, now.State.LastSeq, out.Write); err != nil {
+			return err
+		}
+		after = now.State.LastSeq
+	}
+}
+
+// scanSide calls each with the records of a side stream and their users or keys.
+func (op *Operator) scanSide(ctx context.Context, stream, prefix string, each func(name string, data []byte) error) error {
+	return op.client.Scan(ctx, streams.Range{Stream: stream, Upto: streams.Unlimited}, func(s *streams.Record) error {
+		token := strings.TrimPrefix(s.Subject, prefix)
+		if stream == streams.Jobs && token != streams.Blank {
+			return each(token, s.Data)
+		}
+		if name, ok := streams.ReadName(nil, token); ok {
+			return each(string(name), s.Data)
+		}
+		return nil
+	})
+}
+
+// scanMessages calls each with the messages between two positions, without the blanks.
+func (op *Operator) scanMessages(ctx context.Context, after, upto uint64, each func(*storebackup.Record) error) error {
+	var m store.Message
+	return op.client.Scan(ctx, streams.Range{Stream: streams.Messages, After: after, Upto: upto}, func(s *streams.Record) error {
+		if !streams.ReadMessage(&m, s.Subject, s.Header, s.Data) {
+			return nil
+		}
+		r := storebackup.Record{Kind: storebackup.UserMessage, Seq: s.Seq, Time: s.Time.UnixNano(), Until: m.Until, Name: string(m.To), Data: m.Data}
+		if m.Group {
+			r.Kind = storebackup.GroupMessage
+		}
+		r.ID = store.Hash(strconv.AppendInt(strconv.AppendUint(nil, r.Seq, 10), r.Time, 10))
+		if was, ok := streams.OriginOf(s.Header); ok {
+			r.ID, r.Time = was.ID, was.Time
+		}
+		return each(&r)
+	})
+}

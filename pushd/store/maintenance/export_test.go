@@ -1,0 +1,13 @@
+package maintenance
+
+import (
+	"context"
+
+	"github.com/pushfleet/pushfleet/internal/storebackup"
+)
+
+var ErrNoSpace = errNoSpace
+
+func (op *Operator) ScanMessages(ctx context.Context, after, upto uint64, each func(*storebackup.Record) error) error {
+	return op.scanMessages(ctx, after, upto, each)
+}

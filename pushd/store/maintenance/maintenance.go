@@ -1,0 +1,45 @@
+// Package maintenance has the operator's tasks on a whole shard: backup, restore, shrinking to one replica, erasing
+// a user, and the survey of backlogs. They work on the streams, and do not depend on a node's position.
+package maintenance
+
+import (
+	"context"
+	"sync"
+
+	"github.com/pushfleet/pushfleet/pushd/store/acks"
+	"github.com/pushfleet/pushfleet/pushd/store/streams"
+)
+
+// Config is the input of New. All fields are required.
+type Config struct {
+	Node string // this node's name
+	// Belongs is false for a user whose records have moved to another shard.
+	Belongs func(user string) bool
+	// Spread waits until the nodes have applied a user's follows.
+	Spread func(ctx context.Context, user string) bool
+}
+
+// Operator runs the tasks. Its methods may be called from any goroutine.
+type Operator struct {
+	client    *streams.Client
+	cursors   *acks.Table
+	config    Config
+	surveying sync.Mutex
+}
+
+// New returns an Operator.
+func New(client *streams.Client, cursors *acks.Table, config Config) *Operator {
+	return &Operator{client: client, cursors: cursors, config: config}
+}
+
+// pauseSpread is how long nodes take to see a pause, after which they write no acknowledgements.
+const pauseSpread = streams.PollInterval + acks.WriteInterval
+
+// Paused returns the reason for which the store is paused, or "".
+func (op *Operator) Paused(ctx context.Context) (string, error) {
+	info, err := op.client.LeaderInfo(ctx, streams.Messages)
+	if err != nil {
+		return "", err
+	}
+	return info.Config.Metadata[streams.MetaPaused], nil
+}

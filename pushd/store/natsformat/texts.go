@@ -1,0 +1,25 @@
+package natsformat
+
+import "strings"
+
+// IsWriteError reports whether a line of the server's log or health report says that a write has failed.
+func (Format) IsWriteError(text string) bool { return strings.Contains(text, "write error") }
+
+// IsExpectedWarning reports whether a warning is about the TLS settings that the engine chooses on purpose.
+func IsExpectedWarning(text string) bool {
+	return strings.Contains(text, "TLS Handshake First") || strings.Contains(text, "chain and hostname")
+}
+
+// LacksSpace reports whether JetStream has refused a stream's size. The error code is not enough,
+// because a cluster uses one code for all the reasons why it cannot place a stream.
+func LacksSpace(err error) bool {
+	return err != nil && strings.Contains(err.Error(), "insufficient storage")
+}
+
+// UnreadableBlock returns the stream and the file of a warning which says that the server cannot parse a block. The server then
+// cuts the block off. Its API reports that only together with a list of all deleted messages.
+func (Format) UnreadableBlock(warning string) (stream, path string, ok bool) {
+	_, rest, _ := strings.Cut(warning, "] indexCacheBuf corrupt record state in ")
+	path, _, ok = strings.Cut(rest, ": dlen ")
+	return streamOf(path), path, ok
+}

@@ -1,0 +1,111 @@
+package natsformat
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"hash"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+)
+
+// FindDamage describes the damage of each stream below root, by stream name. Further damage changes the text. It
+// calls proceed before each block and stops when that returns false. The server may be running.
+//
+// JetStream skips a record with a wrong checksum when it reads, and after an unclean stop it cuts
+// the rest of that block off. It reports neither, and has no call that verifies a running stream.
+//
+// The end of a replica's newest block may hold anything after a power failure, because Raft writes it again.
+func (f Format) FindDamage(root string, replica bool, proceed func() bool) map[string]error {
+	found := map[string]error{}
+	streams, _ := os.ReadDir(f.StreamsDir(root)) // there are none before the first start
+	for _, s := range streams {
+		paths := f.blockPaths(root, s.Name())
+		var first error
+		total := 0
+		for i, path := range paths {
+			if !proceed() {
+				return found
+			}
+			harmless := func(tail []byte) bool { return i == len(paths)-1 && (replica || isRecordPrefix(tail)) }
+			if _, err := verifyFile(path, harmless); err == nil {
+				continue
+			}
+			if size, err := verifyFile(path, harmless); err != nil { // the server may have written during the first read
+				first = cmp.Or(first, err)
+				total += size
+				found[s.Name()] = fmt.Errorf("%w (%d bytes of the stream are damaged)", first, total)
+			}
+		}
+	}
+	return found
+}
+
+// blockPaths returns the blocks of a stream, oldest first.
+func (f Format) blockPaths(root, stream string) (paths []string) {
+	dir := filepath.Join(f.StreamsDir(root), stream, blocksDir)
+	files, _ := os.ReadDir(dir) // the engine's checkpoint reveals a missing directory
+	for _, file := range files {
+		if strings.HasSuffix(file.Name(), blockSuffix) {
+			paths = append(paths, filepath.Join(dir, file.Name()))
+		}
+	}
+	slices.SortStableFunc(paths, func(a, b string) int { return len(a) - len(b) })
+	return paths
+}
+
+// verifyFile returns the number of damaged bytes in a block, and their first place. harmless judges the bytes after
+// the last complete record.
+func verifyFile(path string, harmless func(tail []byte) bool) (int, error) {
+	block, err := os.ReadFile(path)
+	if err != nil && !errors.Is(err, syscall.EIO) {
+		return 0, nil // deleted meanwhile, or out of descriptors: no sign of damage
+	}
+	if err != nil {
+		return max(1, len(block)), err
+	}
+	h := blockHash(path)
+	at := validPrefix(block, h)
+	tail := block[at:]
+	if len(tail) == 0 || harmless(tail) && firstDamage(tail, h) < 0 {
+		return 0, nil
+	}
+	return invalidBytes(tail, h), fmt.Errorf("%s: the record at byte %d fails its checksum", path, at)
+}
+
+// invalidBytes counts the bytes that are not part of a valid record.
+func invalidBytes(b []byte, h hash.Hash64) (n int) {
+	for len(b) > 0 {
+		size, valid := readRecord(b, h)
+		if !valid {
+			size = 1
+			n++
+		}
+		b = b[size:]
+	}
+	return n
+}
+
+// firstDamage returns the offset of the first damaged record of a block, or -1. An unfinished
+// record at the end is no damage: a write in progress and a power failure both leave one.
+func firstDamage(block []byte, h hash.Hash64) int {
+	for at := 0; at < len(block); {
+		size, valid := readRecord(block[at:], h)
+		if valid {
+			at += size
+			continue
+		}
+		if size > 0 && !bytes.Equal(block[at+size-recordChecksum:at+size], make([]byte, recordChecksum)) {
+			return at
+		}
+		if containsRecord(block[at+1:], h) {
+			return at
+		}
+		break
+	}
+	return -1
+}

@@ -1,0 +1,43 @@
+package natsformat
+
+import (
+	"bytes"
+	"testing"
+)
+
+func TestEveryFlippedBitIsFound(t *testing.T) {
+	s := writeSample(t)
+	b, h := s.block, blockHash(s.path)
+	record := bytes.Index(b, []byte("s.xmessage!")) - recordHead // 41 bytes, without headers
+	for bit := record * 8; bit < (record+41)*8; bit++ {
+		if bit/8 == record+20 { // JetStream's checksum does not cover the length of the subject
+			continue
+		}
+		b[bit/8] ^= 1 << (bit % 8)
+		if at := firstDamage(b, h); at != record {
+			t.Errorf("bit %d of the record at %d: damage at %d", bit-record*8, record, at)
+		}
+		b[bit/8] ^= 1 << (bit % 8)
+	}
+	for cut := record; cut < record+32; cut++ {
+		if firstDamage(b[:cut], h) >= 0 || firstDamage(append(b[:cut:cut], make([]byte, 100)...), h) >= 0 {
+			t.Errorf("a write that ends at byte %d counts as damage", cut)
+		}
+	}
+}
+
+func FuzzFirstDamage(f *testing.F) {
+	f.Add(append([]byte{40, 0, 0, 0x80}, make([]byte, 60)...))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		h := newHash("S-1")
+		if scanBlock(b, h, func(int, []byte) {}) == nil && firstDamage(b, h) >= 0 {
+			t.Error("a damaged block is recognized")
+		}
+		if kept := validRecords(b, h); validPrefix(kept, h) != len(kept) || len(kept) < validPrefix(b, h) {
+			t.Error("the salvaged block is invalid or too short")
+		}
+		if at := firstDamage(b, h); at >= len(b) {
+			t.Errorf("damage at %d of %d bytes", at, len(b))
+		}
+	})
+}

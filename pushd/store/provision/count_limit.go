@@ -1,0 +1,53 @@
+package provision
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/pushfleet/pushfleet/pushd/store/streams"
+)
+
+// JetStream deletes a user's oldest message without a trace. The stream keeps one message more than
+// inbox.messages_max, so a backlog above the limit shows a loss. A raised limit would hide that, so the metadata
+// records the earlier limit.
+const (
+	metaBefore   = "pushfleet.before"
+	beforeFormat = "%d up to %d"
+)
+
+// CountLimit is how many messages the stream keeps of one user or group.
+type CountLimit struct {
+	Current int64
+	before  int64  // the lowest limit under which a remaining message was stored
+	upto    uint64 // the last message that was stored under an earlier limit
+}
+
+// CountLimitOf reads the limit from the state of the message stream.
+func CountLimitOf(info *jetstream.StreamInfo) CountLimit {
+	l := CountLimit{Current: info.Config.MaxMsgsPerSubject - 1}
+	if _, err := fmt.Sscanf(info.Config.Metadata[metaBefore], beforeFormat, &l.before, &l.upto); err != nil || l.upto < info.State.FirstSeq {
+		l.before, l.upto = l.Current, 0
+	}
+	return l
+}
+
+// Exceeded reports whether a backlog of this length after a position may have lost messages.
+func (l CountLimit) Exceeded(after uint64, waiting int64) bool {
+	return waiting > l.Current || after < l.upto && waiting > l.before
+}
+
+// raiseCountLimit gives a stream a configuration that keeps more messages per user, and records the old limit.
+func (p *Provisioner) raiseCountLimit(ctx context.Context, old *jetstream.StreamInfo, want jetstream.StreamConfig) (info *jetstream.StreamInfo, err error) {
+	was, upto := CountLimitOf(old), old.State.LastSeq
+	for range 2 { // the second time with what was stored meanwhile
+		want.Metadata = streams.WithEntry(want.Metadata, metaBefore, fmt.Sprintf(beforeFormat, min(was.before, was.Current), upto))
+		info, err = p.replace(ctx, want)
+		if err != nil {
+			return nil, err
+		}
+		upto = info.State.LastSeq
+	}
+	return info, nil
+}

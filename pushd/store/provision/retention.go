@@ -1,0 +1,205 @@
+package provision
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushd/store/streams"
+)
+
+// Retention holds the limits beyond which the store deletes messages. The message stream has one
+// set of them for the whole fleet, and JetStream enforces a lower limit at once.
+type Retention struct {
+	messages int64 // per user or group
+	age      time.Duration
+	bytes    int64
+}
+
+func wantedRetention(k streams.Knobs) Retention {
+	return Retention{k.Messages.Get(), k.Age.Get(), k.Bytes.Get()}
+}
+
+// RetentionOf returns the limits of the message stream.
+func RetentionOf(info *jetstream.StreamInfo) Retention {
+	return Retention{info.Config.MaxMsgsPerSubject - 1, info.Config.MaxAge, info.Config.MaxBytes}
+}
+
+// Authority says how far this node's value of a retention knob may change the shared store.
+type Authority uint8
+
+// The levels of Authority.
+const (
+	MaySet       Authority = iota // the value is that of the whole fleet
+	MayRaise                      // the value is this node's own, and counts only if it keeps more
+	MayNotChange                  // the value is ignored
+)
+
+func permit[T cmp.Ordered](a Authority, have, want T) T {
+	switch a {
+	case MaySet:
+		return want
+	case MayRaise:
+		return max(have, want)
+	}
+	return have
+}
+
+// permitted returns the limits that this node may give a store whose limits are have.
+func (p *Provisioner) permitted(have Retention) Retention {
+	k, own := p.client.Knobs, wantedRetention(p.client.Knobs)
+	return Retention{
+		permit(p.config.Authority(k.Messages.Name()), have.messages, own.messages),
+		permit(p.config.Authority(k.Age.Name()), have.age, own.age),
+		permit(p.config.Authority(k.Bytes.Name()), have.bytes, own.bytes),
+	}
+}
+
+// adjustment is the last attempt to change the store's limits.
+type adjustment struct {
+	want Retention
+	trim int64
+	at   time.Time
+}
+
+// adjustAgain is the pause before the same adjustment is tried again.
+const adjustAgain = time.Minute
+
+// adjustRetention applies the limits that this node is permitted to set, and returns the stream's
+// new state. A failure leaves the store usable with its old limits; PendingRetention reports it.
+func (p *Provisioner) adjustRetention(ctx context.Context, info *jetstream.StreamInfo) *jetstream.StreamInfo {
+	have, last := RetentionOf(info), p.adjusted
+	want, trim := p.permitted(have), p.client.Knobs.Trim.Get()
+	if want == have && !last.at.IsZero() {
+		p.adjusted.want = want
+		p.setPending(nil)
+		return info
+	}
+	if want == last.want && trim == last.trim && time.Since(last.at) < adjustAgain {
+		return info
+	}
+	p.adjusted = adjustment{want, trim, time.Now()}
+	ctx, cancel := context.WithTimeout(ctx, streams.UpdateTimeout)
+	defer cancel()
+	refusal := p.checkLoss(ctx, info, want, trim)
+	if refusal != nil { // limits that rise still do
+		want = Retention{max(want.messages, have.messages), max(want.age, have.age), max(want.bytes, have.bytes)}
+	}
+	now, err := p.configure(ctx, info, want, min(have.bytes, want.bytes))
+	if err != nil {
+		now, p.adjusted.at = info, time.Now().Add(streams.UpdateTimeout-adjustAgain)
+	} else if r := RetentionOf(now); r != have {
+		p.client.Log.Info("inbox: changed the store's retention", "messages_max", r.messages, "age_max", r.age.String(), "bytes_max", r.bytes)
+	}
+	p.setPending(cmp.Or(refusal, err))
+	return now
+}
+
+// LossError refuses lower limits that would delete more messages than inbox.trim_max allows.
+type LossError struct{ Deleted, Of, Allowed int64 }
+
+func (e *LossError) Error() string {
+	return fmt.Sprintf("the lower limit would delete up to %d of the fleet's %d stored messages, acknowledged ones included, and inbox.trim_max allows %d; "+
+		"to accept that, first run: pushctl knob set inbox.trim_max %d --for 10m", e.Deleted, e.Of, e.Allowed, e.Deleted+e.Deleted/10)
+}
+
+// Preflight returns a *LossError if the knob values in changes (name to text) would make the store
+// delete more than inbox.trim_max allows. Any other error means that the loss is unknown.
+func (p *Provisioner) Preflight(ctx context.Context, changes map[string]string) error {
+	scratch := knob.NewRegistry()
+	next, trim := streams.NewKnobs(scratch), p.client.Knobs.Trim.Get()
+	changes = maps.Clone(changes)
+	maps.DeleteFunc(changes, func(name, _ string) bool { return !next.IsRetention(name) && name != next.Trim.Name() })
+	if !slices.ContainsFunc(slices.Collect(maps.Keys(changes)), next.IsRetention) {
+		return nil
+	}
+	if _, err := scratch.SetMany(changes, "", ""); err != nil {
+		return err
+	}
+	info, err := p.find(ctx, streams.Messages)
+	if err != nil {
+		return err
+	}
+	want := RetentionOf(info)
+	for name := range changes {
+		switch name {
+		case next.Messages.Name():
+			want.messages = next.Messages.Get()
+		case next.Age.Name():
+			want.age = next.Age.Get()
+		case next.Bytes.Name():
+			want.bytes = next.Bytes.Get()
+		default:
+			trim = next.Trim.Get()
+		}
+	}
+	return p.checkLoss(ctx, info, want, trim)
+}
+
+// checkLoss returns a *LossError if the limits want would delete more than allowed messages.
+// A message beyond two limits counts twice, so the number is an upper bound.
+func (p *Provisioner) checkLoss(ctx context.Context, info *jetstream.StreamInfo, want Retention, allowed int64) error {
+	have, all := RetentionOf(info), int64(info.State.Msgs)
+	var surplus, old, large int64
+	var err error
+	if want.messages < have.messages && all > want.messages {
+		surplus, err = p.countSurplus(ctx, want.messages)
+	}
+	if cutoff := info.TimeStamp.Add(-want.age); err == nil && want.age < have.age && all > 0 && info.State.FirstTime.Before(cutoff) {
+		old, err = p.countOlder(ctx, cutoff, all)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot count the messages that the lower limit would delete: %w", err)
+	}
+	if size := int64(info.State.Bytes); want.bytes < have.bytes && size > want.bytes {
+		large = 1 + int64(float64(all)*float64(size-want.bytes)/float64(size)) // by the mean size
+	}
+	if deleted := min(surplus+old+large, all); deleted > allowed {
+		return &LossError{deleted, all, allowed}
+	}
+	return nil
+}
+
+// countSurplus counts the messages of all users and groups beyond a limit for each.
+func (p *Provisioner) countSurplus(ctx context.Context, limit int64) (surplus int64, err error) {
+	s, err := p.client.JS.Stream(ctx, streams.Messages)
+	if err != nil {
+		return 0, err
+	}
+	info, err := s.Info(ctx, jetstream.WithSubjectFilter(">"))
+	if err != nil {
+		return 0, err
+	}
+	for blank := range streams.Blanks() {
+		delete(info.State.Subjects, blank)
+	}
+	for _, n := range info.State.Subjects {
+		surplus += max(0, int64(n)-limit)
+	}
+	return surplus, nil
+}
+
+// countOlder counts the messages that were stored before cutoff, of all in the stream.
+func (p *Provisioner) countOlder(ctx context.Context, cutoff time.Time, all int64) (int64, error) {
+	c, err := p.client.JS.CreateConsumer(ctx, streams.Messages, jetstream.ConsumerConfig{DeliverPolicy: jetstream.DeliverByStartTimePolicy, OptStartTime: &cutoff,
+		AckPolicy: jetstream.AckNonePolicy, Replicas: 1, MemoryStorage: true, InactiveThreshold: time.Second})
+	if err != nil {
+		return 0, err
+	}
+	return max(1, all-int64(c.CachedInfo().NumPending)), nil
+}
+
+// Figures returns the limits for the API, or nil for the zero value.
+func (r Retention) Figures() *pushdapi.Retention {
+	if r == (Retention{}) {
+		return nil
+	}
+	return &pushdapi.Retention{Messages: r.messages, AgeSeconds: r.age.Seconds(), Bytes: r.bytes}
+}
