@@ -25,21 +25,21 @@ const awaySlots = 1 << 14
 // asked in one round may still be there, so that the next one begins when they have
 // left.
 func (t *Table) SendAway(n int, notice time.Duration) (asked int) {
-	a, now := &t.away, reactor.MS(t.Loop.Now())
+	a, now := &t.away, reactor.MS(t.loop.Now())
 	if a.cursor == 0 {
-		if a.since != 0 && time.Duration(now-a.since)*time.Millisecond <= a.notice+t.Loop.TickEvery()*2 {
+		if a.since != 0 && time.Duration(now-a.since)*time.Millisecond <= a.notice+t.loop.TickEvery()*2 {
 			return 0
 		}
 		a.cursor = 1
 	}
 	for looked := 0; asked < n && looked < awaySlots; looked++ {
-		if a.cursor >= t.Slots.High() {
+		if a.cursor >= t.conns.High() {
 			a.cursor = 0
 			return asked
 		}
 		slot := a.cursor
 		a.cursor++
-		if c := &t.Conns[slot]; c.State == conn.StateOpen {
+		if c := t.conns.Conn(slot); c.State() == conn.StateOpen {
 			t.sayDrain(slot, c, notice)
 			a.since, a.notice = max(1, now), notice
 			asked++
@@ -50,7 +50,7 @@ func (t *Table) SendAway(n int, notice time.Duration) (asked int) {
 
 // sayDrain asks a client to connect elsewhere, and says goodbye after a time.
 func (t *Table) sayDrain(slot uint32, c *conn.Conn, after time.Duration) {
-	urls := t.Dispatch.Away(t.Router.First(t.Handle(slot), c.Users))
+	urls := t.node.Dispatch.Away(t.node.Router.First(t.conns.Handle(slot), c.Users))
 	t.out.Event(slot, c, protocol.Drain{After: after, URLs: urls})
-	t.Due(slot, conn.DueGoodbye, after)
+	t.conns.Due(slot, conn.DueGoodbye, after)
 }

@@ -1,4 +1,4 @@
-package session
+package session_test
 
 import (
 	"fmt"
@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
+	"reflect"
 	"runtime"
 	"strings"
 	"sync"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/sessiontest"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire/ws/wstest"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
@@ -23,67 +25,72 @@ import (
 // messages are published and connections kicked; then nothing of them is left.
 func TestNothingIsLeftOfManyConnections(t *testing.T) {
 	const clients, workers = 5000, 24
-	r := newRig(t, "close.wait", "100ms", "handshake.timeout", "500ms", "queue.messages_max", "20", "replay.ttl", "0s",
+	r := sessiontest.New(t, "close.wait", "100ms", "handshake.timeout", "500ms", "queue.messages_max", "20", "replay.ttl", "0s",
 		"broadcast.slice", "8", "conn.groups_max", "4", "handshake.pending_max", "16", "read.rate_max", "200", "queue.control_bytes_max", "2KiB")
-	r.do(func() {}) // it runs
+	r.Do(func() {}) // it runs
 	fds, goroutines := countFDs(t), runtime.NumGoroutine()
 	stop, publishing := make(chan struct{}), sync.WaitGroup{}
-	publishing.Go(func() { r.disturb(stop) })
+	publishing.Go(func() { disturb(r, stop) })
 	var next atomic.Int64
 	var wg sync.WaitGroup
 	for w := range workers {
 		wg.Go(func() {
 			rnd := rand.New(rand.NewPCG(uint64(w), 11))
 			for next.Add(1) <= clients {
-				misbehave(r.addr, rnd)
+				misbehave(r.Addr, rnd)
 			}
 		})
 	}
 	wg.Wait()
 	close(stop)
 	publishing.Wait()
-	r.eventually("all connections gone", func() bool { return r.table.Live() == 0 && r.loop.Inbox() == 0 && !r.table.delivery.Active() })
-	r.do(func() { r.nothingLeft(clients) })
-	r.eventually("goroutines gone", func() bool { return runtime.NumGoroutine() <= goroutines+1 }) // Do's own
+	r.Eventually("all connections gone", func() bool { return r.Table.Live() == 0 && r.Loop.Inbox() == 0 && !r.Delivery.Active() })
+	r.Do(func() { nothingLeft(r, clients) })
+	r.Eventually("goroutines gone", func() bool { return runtime.NumGoroutine() <= goroutines+1 }) // Do's own
 	if n := countFDs(t); n != fds {
 		t.Errorf("%d descriptors, %d before", n, fds)
 	}
 }
 
 // nothingLeft looks everywhere where a connection leaves something.
-func (r *rig) nothingLeft(accepted uint64) {
+func nothingLeft(r *sessiontest.Rig, accepted uint64) {
 	zero := func(what string, n int64) {
-		r.t.Helper()
+		r.T.Helper()
 		if n != 0 {
-			r.t.Errorf("%s: %d left", what, n)
+			r.T.Errorf("%s: %d left", what, n)
 		}
 	}
-	t := r.table
-	t.Queues.Bin().Flush()
-	zero("slots", int64(t.Slots.Live()))
-	zero("node's connections", r.s.Open.Load())
-	zero("buffers", t.Buffers.Used())
-	zero("queue nodes", int64(t.Queues.Nodes()))
-	zero("queued messages", t.Queues.Messages)
-	zero("queued bytes", t.Queues.MessageBytes)
-	zero("members", t.members.Groups.Len())
-	zero("details", int64(len(t.out.Ends)+len(t.members.Grants)))
-	zero("message bytes", r.s.Messages.Bytes())
-	for p, n := range t.Totals.Open {
+	r.Conns.Queues.Bin().Flush()
+	zero("slots", int64(r.Conns.Live()))
+	zero("node's connections", r.Node.Open.Load())
+	zero("buffers", r.Conns.Buffers.Used())
+	zero("queue nodes", int64(r.Conns.Queues.Nodes()))
+	zero("queued messages", r.Conns.Queues.Messages)
+	zero("queued bytes", r.Conns.Queues.MessageBytes)
+	zero("members", r.Groups.Len())
+	for _, part := range []any{r.Conns, r.Out, r.Heartbeat, r.Positions, r.Positions.Logs(), r.Rooms, r.Members, r.Handshakes} {
+		for field, value := range reflect.ValueOf(part).Elem().Fields() {
+			if value.Kind() == reflect.Map {
+				zero(fmt.Sprintf("%T.%s", part, field.Name), int64(value.Len()))
+			}
+		}
+	}
+	zero("message bytes", r.Node.Messages.Bytes())
+	for p, n := range r.Conns.Totals.Open {
 		zero("open as "+push.Proto(p).String(), n)
 	}
-	c := r.s.Router.Counts()
+	c := r.Node.Router.Counts()
 	zero("users, links, groups, rings", c.Users+c.Links+c.Groups+c.Rings+c.Names)
-	for s := range t.Slots.High() {
-		zero("columns", int64(t.Cols.Ident[s]|t.Cols.Queued[s]|t.Cols.QBytes[s]|t.Cols.Drops[s]|t.Cols.RTT[s]|t.Cols.WinOf[s]|t.Cols.Owner[s]))
+	for s := range r.Conns.High() {
+		zero("columns", int64(r.Conns.Cols.Ident[s]|r.Conns.Cols.Queued[s]|r.Conns.Cols.QBytes[s]|r.Conns.Cols.Drops[s]|r.Conns.Cols.RTT[s]|r.Conns.Cols.WinOf[s]|r.Conns.Cols.Owner[s]))
 	}
-	all := t.AllTotals()
+	all := r.Instruments.Meter.AllTotals()
 	if all.Accepted != accepted || all.ClosedTotal() != accepted {
-		r.t.Errorf("%d accepted and %d closed of %d", all.Accepted, all.ClosedTotal(), accepted)
+		r.T.Errorf("%d accepted and %d closed of %d", all.Accepted, all.ClosedTotal(), accepted)
 	}
-	r.t.Logf("closed %v, dropped %v, delivered %d", all.ClosedBy(), all.DroppedBy(), all.Delivered)
+	r.T.Logf("closed %v, dropped %v, delivered %d", all.ClosedBy(), all.DroppedBy(), all.Delivered)
 	if got := all.Delivered + all.DroppedTotal() - all.Dropped[push.DropGone]; got != all.Offered {
-		r.t.Errorf("%d offered, %d delivered or dropped: %v", all.Offered, got, all.DroppedBy())
+		r.T.Errorf("%d offered, %d delivered or dropped: %v", all.Offered, got, all.DroppedBy())
 	}
 }
 
@@ -97,7 +104,7 @@ func countFDs(t *testing.T) int {
 }
 
 // disturb publishes to everybody and kicks somebody until stop.
-func (r *rig) disturb(stop chan struct{}) {
+func disturb(r *sessiontest.Rig, stop chan struct{}) {
 	rnd := rand.New(rand.NewPCG(5, 5))
 	for {
 		select {
@@ -107,39 +114,39 @@ func (r *rig) disturb(stop chan struct{}) {
 		}
 		meta := slab.Meta{Class: push.Class(rnd.IntN(int(push.ClassCount))), Key: rnd.Uint32N(3)}
 		if rnd.IntN(4) == 0 {
-			meta.Deadline = max(1, reactor.MS(r.s.Clock.Now())+rnd.Uint32N(5))
+			meta.Deadline = max(1, reactor.MS(r.Node.Clock.Now())+rnd.Uint32N(5))
 		}
 		size := rnd.IntN(200)
 		if rnd.IntN(8) == 0 {
 			size = rnd.IntN(60 << 10)
 		}
-		data := `"` + pad(size) + `"`
+		data := `"` + sessiontest.Pad(size) + `"`
 		switch rnd.IntN(20) {
 		case 0:
-			r.broadcast(reactor.Item{Kind: reactor.KindAll}, data, meta)
+			broadcast(r, reactor.Item{Kind: reactor.KindAll}, data, meta)
 		case 1, 2:
-			if idx, _ := r.s.Router.GroupLookup([]byte("g1")); idx != 0 {
-				r.broadcast(reactor.Item{Kind: reactor.KindGroup, H: push.Handle(idx)}, data, meta)
+			if idx, _ := r.Node.Router.GroupLookup([]byte("g1")); idx != 0 {
+				broadcast(r, reactor.Item{Kind: reactor.KindGroup, H: push.Handle(idx)}, data, meta)
 			}
 		case 3:
-			r.do(func() {
-				if high := r.table.Slots.High(); high > 1 {
+			r.Do(func() {
+				if high := r.Conns.High(); high > 1 {
 					slot := 1 + rnd.Uint32N(high-1)
-					r.table.Kick(r.table.Handle(slot), push.CloseKicked)
+					r.Table.Kick(r.Conns.Handle(slot), push.CloseKicked)
 				}
 			})
 		default:
-			if err := r.publish(fmt.Sprintf("u%d", rnd.IntN(8)), data, meta); err != nil {
-				r.t.Error(err)
+			if err := r.Publish(fmt.Sprintf("u%d", rnd.IntN(8)), data, meta); err != nil {
+				r.T.Error(err)
 			}
 		}
 	}
 }
 
-func (r *rig) broadcast(it reactor.Item, data string, meta slab.Meta) {
-	it.Msg = r.message(data, meta)
-	if r.loop.Post([]reactor.Item{it}) == 0 {
-		r.s.Messages.Release(it.Msg)
+func broadcast(r *sessiontest.Rig, it reactor.Item, data string, meta slab.Meta) {
+	it.Msg = r.Message(data, meta)
+	if r.Loop.Post([]reactor.Item{it}) == 0 {
+		r.Node.Messages.Release(it.Msg)
 	}
 }
 
@@ -151,8 +158,8 @@ func misbehave(addr string, rnd *rand.Rand) {
 	}
 	defer c.Close()
 	_ = c.SetDeadline(time.Now().Add(5 * time.Second))
-	p := protos[rnd.IntN(len(protos))]
-	req := request(p, fmt.Sprintf("user=u%d&group=g%d&resume=%d&poll=1", rnd.IntN(8), rnd.IntN(3), rnd.IntN(2)))
+	p := sessiontest.Protos[rnd.IntN(len(sessiontest.Protos))]
+	req := sessiontest.Request(p, fmt.Sprintf("user=u%d&group=g%d&resume=%d&poll=1", rnd.IntN(8), rnd.IntN(3), rnd.IntN(2)))
 	switch rnd.IntN(12) {
 	case 0: // a part of a request
 		req = req[:rnd.IntN(len(req))]
@@ -214,7 +221,7 @@ func utterance(rnd *rand.Rand) []byte {
 	case 4:
 		return wstest.Frame(true, 0, wstest.PingOp, "x")
 	case 5:
-		return wstest.Frame(false, 0, wstest.Text, pad(rnd.IntN(3000))) // to be continued, never
+		return wstest.Frame(false, 0, wstest.Text, sessiontest.Pad(rnd.IntN(3000))) // to be continued, never
 	case 6:
 		return text(`{"type":"ping"}`)[:rnd.IntN(20)]
 	case 7:
@@ -226,7 +233,7 @@ func utterance(rnd *rand.Rand) []byte {
 	case 10:
 		b := []byte(nil)
 		for range 300 {
-			b = append(b, wstest.Frame(true, 0, wstest.PingOp, pad(100))...)
+			b = append(b, wstest.Frame(true, 0, wstest.PingOp, sessiontest.Pad(100))...)
 		}
 		return b
 	}

@@ -1,4 +1,4 @@
-package session
+package session_test
 
 import (
 	"encoding/binary"
@@ -10,32 +10,33 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/sessiontest"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire/ws/wstest"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
 
 // open connects a client of any transport and reads up to its hello.
-func (r *rig) open(p push.Proto, query string) *client {
-	r.t.Helper()
+func open(r *sessiontest.Rig, p push.Proto, query string) *sessiontest.Client {
+	r.T.Helper()
 	switch p {
 	case push.ProtoWS:
-		return r.ws(query)
+		return r.WS(query)
 	case push.ProtoSSE:
-		return r.stream(query, "text/event-stream")
+		return r.Stream(query, "text/event-stream")
 	case push.ProtoPoll:
-		return r.stream(query+"&poll=30", "*/*")
+		return r.Stream(query+"&poll=30", "*/*")
 	}
-	return r.stream(query, "*/*")
+	return r.Stream(query, "*/*")
 }
 
 // ended expects the goodbye of a transport without Close frames, and the end.
-func (c *client) ended(why push.CloseReason) {
-	c.t.Helper()
-	if f := c.expectType("close"); f.num("code") != int(why.Code()) || f.str("reason") != why.String() {
-		c.t.Fatalf("told %v, want %d %s", f, why.Code(), why)
+func ended(c *sessiontest.Client, why push.CloseReason) {
+	c.T.Helper()
+	if f := c.ExpectType("close"); f.Num("code") != int(why.Code()) || f.Str("reason") != why.String() {
+		c.T.Fatalf("told %v, want %d %s", f, why.Code(), why)
 	}
-	if f, err := c.tryRead(); err == nil {
-		c.t.Fatalf("after the goodbye: %v", f)
+	if f, err := c.TryRead(); err == nil {
+		c.T.Fatalf("after the goodbye: %v", f)
 	}
 }
 
@@ -44,23 +45,23 @@ func closeFrame(code uint16, reason string) string {
 }
 
 func TestClientSaysGoodbye(t *testing.T) {
-	r := newRig(t, "close.wait", "1m")
+	r := sessiontest.New(t, "close.wait", "1m")
 	f := func(echo []byte, pieces ...string) {
 		t.Helper()
-		c := r.rawWS("user=u")
+		c := r.RawWS("user=u")
 		for i, p := range pieces {
 			if i > 0 { // the first piece must have been read alone
-				r.eventually("piece read", func() bool { return r.table.Conns[1].InLen > 0 })
+				r.Eventually("piece read", func() bool { return len(r.State(1).In) > 0 })
 			}
-			c.write(p)
+			c.Send(p)
 		}
-		if got := c.frame(); got.Op != wstest.CloseOp || string(got.Payload) != string(echo) {
+		if got := c.Frame(); got.Op != wstest.CloseOp || string(got.Payload) != string(echo) {
 			t.Errorf("answer %d %q, want a close with % x", got.Op, got.Payload, echo)
 		}
-		if rest := c.rest(); rest != "" {
+		if rest := c.Rest(); rest != "" {
 			t.Errorf("after the close: %q", rest)
 		}
-		r.eventually("closed", func() bool { return r.table.Live() == 0 })
+		r.Eventually("closed", func() bool { return r.Table.Live() == 0 })
 	}
 	f([]byte{0x03, 0xe8}, closeFrame(1000, "bye"))
 	f([]byte{0x0f, 0xa1}, closeFrame(4001, ""))
@@ -68,42 +69,42 @@ func TestClientSaysGoodbye(t *testing.T) {
 	bye := closeFrame(1001, "going away")
 	f([]byte{0x03, 0xe9}, bye[:4], bye[4:])
 	f([]byte{0x03, 0xe9}, bye[:len(bye)-1], bye[len(bye)-1:])
-	if n := r.s.Closed.Totals()[push.CloseClient]; n != 5 {
+	if n := r.Node.Closed.Totals()[push.CloseClient]; n != 5 {
 		t.Errorf("%d closed by the client, want 5", n)
 	}
 }
 
 func TestClientLeavesWithoutAWord(t *testing.T) {
-	r := newRig(t, "close.wait", "1m")
-	for i, p := range protos {
+	r := sessiontest.New(t, "close.wait", "1m")
+	for i, p := range sessiontest.Protos {
 		f := func(how string, leave func(c *net.TCPConn)) {
 			t.Helper()
-			c := r.open(p, "user=u")
-			leave(c.conn.(*net.TCPConn))
-			r.eventually(p.String()+" "+how, func() bool { return r.table.Live() == 0 })
+			c := open(r, p, "user=u")
+			leave(c.Conn.(*net.TCPConn))
+			r.Eventually(p.String()+" "+how, func() bool { return r.Table.Live() == 0 })
 		}
 		f("closed", func(c *net.TCPConn) { c.Close() })
 		f("half closed", func(c *net.TCPConn) { _ = c.CloseWrite() })
 		f("reset", func(c *net.TCPConn) { _ = c.SetLinger(0); c.Close() })
-		if n := r.s.Closed.Totals()[push.CloseGone]; int(n) != 3*(i+1) {
+		if n := r.Node.Closed.Totals()[push.CloseGone]; int(n) != 3*(i+1) {
 			t.Errorf("%s: %d gone, want %d", p, n, 3*(i+1))
 		}
 	}
-	c := r.rawWS("user=u")
-	r.send("u", "1", slab.Meta{})
-	r.eventually("sent", func() bool { return r.table.Totals.Delivered == 1 })
+	c := r.RawWS("user=u")
+	r.Send("u", "1", slab.Meta{})
+	r.Eventually("sent", func() bool { return r.Conns.Totals.Delivered == 1 })
 	_ = c.Conn.(*net.TCPConn).CloseWrite()
-	c.frame()
-	if rest := c.rest(); rest != "" { // it reads to the end what was sent before
+	c.Frame()
+	if rest := c.Rest(); rest != "" { // it reads to the end what was sent before
 		t.Errorf("after the message: %q", rest)
 	}
 }
 
-func (r *rig) kick(why push.CloseReason) (n int) {
-	r.t.Helper()
-	r.do(func() {
-		for s := uint32(1); s < r.table.Slots.High(); s++ {
-			if r.table.Conns[s].State != conn.StateFree && r.table.Kick(r.table.Handle(s), why) {
+func kick(r *sessiontest.Rig, why push.CloseReason) (n int) {
+	r.T.Helper()
+	r.Do(func() {
+		for s := uint32(1); s < r.Conns.High(); s++ {
+			if r.Conns.Conn(s).State() != conn.StateFree && r.Table.Kick(r.Conns.Handle(s), why) {
 				n++
 			}
 		}
@@ -112,31 +113,31 @@ func (r *rig) kick(why push.CloseReason) (n int) {
 }
 
 func TestKick(t *testing.T) {
-	r := newRig(t, "close.wait", "1m")
-	for _, p := range protos[1:] {
-		c := r.open(p, "user=u")
-		r.kick(push.CloseKicked)
-		c.ended(push.CloseKicked)
-		c.conn.Close()
-		r.eventually(p.String()+" closed", func() bool { return r.table.Live() == 0 })
+	r := sessiontest.New(t, "close.wait", "1m")
+	for _, p := range sessiontest.Protos[1:] {
+		c := open(r, p, "user=u")
+		kick(r, push.CloseKicked)
+		ended(c, push.CloseKicked)
+		c.Conn.Close()
+		r.Eventually(p.String()+" closed", func() bool { return r.Table.Live() == 0 })
 	}
-	c := r.rawWS("user=u")
-	if n := r.kick(push.CloseKicked); n != 1 {
+	c := r.RawWS("user=u")
+	if n := kick(r, push.CloseKicked); n != 1 {
 		t.Errorf("kicked %d", n)
 	}
-	if n := r.kick(push.CloseKicked); n != 0 {
+	if n := kick(r, push.CloseKicked); n != 0 {
 		t.Errorf("kicked %d that were on their way out", n)
 	}
-	c.expectClose(push.CloseKicked)
+	c.ExpectClose(push.CloseKicked)
 	c.Close()
-	h := r.raw() // not yet asked for anything
-	r.eventually("accepted", func() bool { return r.table.Totals.Open[push.ProtoNone] == 1 })
-	r.kick(push.CloseKicked)
-	if rest := h.rest(); rest != "" {
+	h := r.Raw() // not yet asked for anything
+	r.Eventually("accepted", func() bool { return r.Conns.Totals.Open[push.ProtoNone] == 1 })
+	kick(r, push.CloseKicked)
+	if rest := h.Rest(); rest != "" {
 		t.Errorf("told %q", rest)
 	}
-	r.eventually("all closed", func() bool { return r.table.Live() == 0 })
-	if n := r.s.Closed.Totals()[push.CloseKicked]; n != 5 {
+	r.Eventually("all closed", func() bool { return r.Table.Live() == 0 })
+	if n := r.Node.Closed.Totals()[push.CloseKicked]; n != 5 {
 		t.Errorf("%d kicked, want 5", n)
 	}
 }
@@ -144,19 +145,19 @@ func TestKick(t *testing.T) {
 // The client's answer to our Close ends the connection, in however many pieces
 // it comes; what it sent before it had ours is skipped.
 func TestAnswerToOurClose(t *testing.T) {
-	r := newRig(t, "close.wait", "1m")
+	r := sessiontest.New(t, "close.wait", "1m")
 	f := func(pieces ...string) {
 		t.Helper()
-		c := r.rawWS("user=u")
-		r.kick(push.CloseKicked)
-		c.expectClose(push.CloseKicked)
+		c := r.RawWS("user=u")
+		kick(r, push.CloseKicked)
+		c.ExpectClose(push.CloseKicked)
 		for _, p := range pieces {
 			in := uint64(0)
-			r.do(func() { in = r.table.Totals.BytesIn })
-			c.write(p)
-			r.eventually("read", func() bool { return r.table.Totals.BytesIn == in+uint64(len(p)) })
+			r.Do(func() { in = r.Conns.Totals.BytesIn })
+			c.Send(p)
+			r.Eventually("read", func() bool { return r.Conns.Totals.BytesIn == in+uint64(len(p)) })
 		}
-		r.eventually("closed", func() bool { return r.table.Live() == 0 })
+		r.Eventually("closed", func() bool { return r.Table.Live() == 0 })
 	}
 	bye := closeFrame(4001, "")
 	ping := string(wstest.Frame(true, 0, wstest.PingOp, "late"))
@@ -169,14 +170,14 @@ func TestAnswerToOurClose(t *testing.T) {
 }
 
 func TestCloseWaitEndsAClientThatDoesNotAnswer(t *testing.T) {
-	r := newRig(t, "close.wait", "100ms")
-	for _, p := range protos {
-		c := r.open(p, "user=u")
-		r.kick(push.CloseKicked)
-		r.eventually(p.String()+" closed", func() bool { return r.table.Live() == 0 })
-		c.conn.Close()
+	r := sessiontest.New(t, "close.wait", "100ms")
+	for _, p := range sessiontest.Protos {
+		c := open(r, p, "user=u")
+		kick(r, push.CloseKicked)
+		r.Eventually(p.String()+" closed", func() bool { return r.Table.Live() == 0 })
+		c.Conn.Close()
 	}
-	if n := r.s.Closed.Totals()[push.CloseKicked]; n != 4 {
+	if n := r.Node.Closed.Totals()[push.CloseKicked]; n != 4 {
 		t.Errorf("%d kicked, want 4", n)
 	}
 }
@@ -186,15 +187,15 @@ func TestBacklogIsFlushedBeforeTheGoodbye(t *testing.T) {
 	const n = 100
 	f := func(why push.CloseReason) {
 		t.Helper()
-		r := newRig(t, "close.wait", "1m")
-		c := r.blocked("u", n, 8<<10)
-		r.kick(why)
+		r := sessiontest.New(t, "close.wait", "1m")
+		c := r.Blocked("u", n, 8<<10)
+		kick(r, why)
 		for i := 1; i <= n; i++ {
-			if f := c.frame(); !strings.HasPrefix(string(f.Payload), fmt.Sprintf(`{"seq":%d,"data"`, i)) {
+			if f := c.Frame(); !strings.HasPrefix(string(f.Payload), fmt.Sprintf(`{"seq":%d,"data"`, i)) {
 				t.Fatalf("%s: frame %d is %d %.40q", why, i, f.Op, f.Payload)
 			}
 		}
-		c.expectClose(why)
+		c.ExpectClose(why)
 	}
 	f(push.CloseKicked)
 	f(push.CloseExpired)
@@ -203,41 +204,41 @@ func TestBacklogIsFlushedBeforeTheGoodbye(t *testing.T) {
 
 func TestDrain(t *testing.T) {
 	const window = 300 * time.Millisecond
-	r := newRig(t, "close.wait", "1m")
-	var others []*client
-	for _, p := range protos[1:] {
-		others = append(others, r.open(p, "user=u"))
+	r := sessiontest.New(t, "close.wait", "1m")
+	var others []*sessiontest.Client
+	for _, p := range sessiontest.Protos[1:] {
+		others = append(others, open(r, p, "user=u"))
 	}
-	w := r.rawWS("user=u")
-	silent := r.raw()
-	r.eventually("accepted", func() bool { return r.table.Live() == 5 })
-	r.do(func() { r.table.Drain(window) })
-	drained := func(f frame) {
+	w := r.RawWS("user=u")
+	silent := r.Raw()
+	r.Eventually("accepted", func() bool { return r.Table.Live() == 5 })
+	r.Do(func() { r.Table.Drain(window) })
+	drained := func(f sessiontest.Frame) {
 		t.Helper()
-		if f.str("type") != "drain" || f.num("after_ms") < 0 || f.num("after_ms") > int(window/time.Millisecond) {
+		if f.Str("type") != "drain" || f.Num("after_ms") < 0 || f.Num("after_ms") > int(window/time.Millisecond) {
 			t.Errorf("told %v, want drain within %v", f, window)
 		}
 	}
 	for _, c := range others {
-		drained(c.read())
-		c.ended(push.CloseDrain)
-		c.conn.Close()
+		drained(c.Read())
+		ended(c, push.CloseDrain)
+		c.Conn.Close()
 	}
-	f, err := parseFrame(w.frame().Payload)
+	f, err := sessiontest.ParseFrame(w.Frame().Payload)
 	if err != nil {
 		t.Fatal(err)
 	}
 	drained(f)
-	w.expectClose(push.CloseDrain)
+	w.ExpectClose(push.CloseDrain)
 	w.Close()
-	if rest := silent.rest(); rest != "" {
+	if rest := silent.Rest(); rest != "" {
 		t.Errorf("told %q", rest)
 	}
-	r.eventually("all closed", func() bool { return r.table.Live() == 0 })
-	if n := r.s.Closed.Totals()[push.CloseDrain]; n != 5 {
+	r.Eventually("all closed", func() bool { return r.Table.Live() == 0 })
+	if n := r.Node.Closed.Totals()[push.CloseDrain]; n != 5 {
 		t.Errorf("%d drained, want 5", n)
 	}
-	if c, err := net.Dial("tcp", r.addr); err == nil {
+	if c, err := net.Dial("tcp", r.Addr); err == nil {
 		c.Close()
 		t.Error("a drained loop takes connections")
 	}
@@ -245,18 +246,18 @@ func TestDrain(t *testing.T) {
 
 // A client that polls on a kept connection is not served for ever either.
 func TestDrainEndsKeptPolls(t *testing.T) {
-	r := newRig(t, "handshake.timeout", "2m")
-	c := r.raw()
-	c.ask("user=u")
-	r.eventually("poll waits", r.waiting(1))
-	r.do(func() { r.table.Drain(time.Minute) })
-	r.eventually("told", func() bool { return !r.table.drain.stepping() })
-	r.send("u", "1", slab.Meta{})
-	frames, _ := c.answer()
-	if len(frames) != 2 || frames[0].str("type") != "drain" || frames[1].num("data") != 1 {
+	r := sessiontest.New(t, "handshake.timeout", "2m")
+	c := r.Raw()
+	c.Ask("user=u")
+	r.Eventually("poll waits", r.Waiting(1))
+	r.Do(func() { r.Table.Drain(time.Minute) })
+	r.Eventually("told", func() bool { return !r.Table.DrainStepping() })
+	r.Send("u", "1", slab.Meta{})
+	frames, _ := c.Answer()
+	if len(frames) != 2 || frames[0].Str("type") != "drain" || frames[1].Num("data") != 1 {
 		t.Errorf("answer %v", frames)
 	}
-	if rest := c.rest(); rest != "" {
+	if rest := c.Rest(); rest != "" {
 		t.Errorf("after the answer: %q", rest)
 	}
 }

@@ -12,96 +12,98 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
-	"github.com/pushfleet/pushfleet/pushd/gateway/session/delivery"
-	"github.com/pushfleet/pushfleet/pushd/gateway/session/heartbeat"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/instrument"
-	"github.com/pushfleet/pushfleet/pushd/gateway/session/members"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/output"
-	"github.com/pushfleet/pushfleet/pushd/observe/stats"
+	"github.com/pushfleet/pushfleet/pushd/meter/stats"
 )
 
-// view is what others may see of single connections.
-type view struct {
-	*conn.Records
-	members  *members.Set
-	meter    *instrument.Meter
-	answers  *heartbeat.Answers
-	delivery *delivery.Delivery
-}
+// Columns returns the statistics of all connections, which any goroutine may read.
+func (t *Table) Columns() *stats.Columns { return t.conns.Cols }
+
+// Meter returns the metrics of the loop.
+func (t *Table) Meter() *instrument.Meter { return t.instruments.Meter }
+
+// Late returns the clients that read late. Any goroutine may call it.
+func (t *Table) Late() []stats.Late { return t.heartbeat.Late() }
+
+// Ask pings a WebSocket client, to measure how late it reads. Call it on the loop.
+func (t *Table) Ask(h push.Handle) { t.heartbeat.Ask(h) }
 
 // Fill completes a row of top with what is not in the columns. From any
 // goroutine: a record that changes meanwhile gives an old or a new value.
-func (v *view) Fill(h push.Handle, row *pushdapi.ConnRow) {
-	c := &v.Conns[h.Slot()]
-	opened := atomic.LoadUint32(&c.Opened)
+func (t *Table) Fill(h push.Handle, row *pushdapi.ConnRow) {
+	c := t.conns.Conn(h.Slot())
+	opened := c.Opened()
 	users := atomic.LoadUint32((*uint32)(&c.Users))
-	ident := atomic.LoadUint32(&v.Cols.Ident[h.Slot()])
+	ident := atomic.LoadUint32(&t.conns.Cols.Ident[h.Slot()])
 	row.Conn = h.String()
 	row.Proto = push.Proto(ident >> 8).String()
-	row.AgeSeconds = float64(uint32(v.Clock.Now()/1e6)-opened) / 1000
-	row.User = v.Router.First(h, router.Link(users))
+	row.AgeSeconds = float64(uint32(t.node.Clock.Now()/1e6)-opened) / 1000
+	row.User = t.node.Router.FirstOrAlias(h, router.Link(users))
 }
 
 // Age is how long ago the connection in a slot opened, in ms. From any goroutine.
-func (v *view) Age(slot uint32) uint32 {
-	return reactor.MS(v.Clock.Now()) - atomic.LoadUint32(&v.Conns[slot].Opened)
+func (t *Table) Age(slot uint32) uint32 {
+	return reactor.MS(t.node.Clock.Now()) - t.conns.Conn(slot).Opened()
 }
 
 // Describe explains one connection, its socket included. Call it on the loop.
-func (v *view) Describe(h push.Handle) (d pushdapi.Conn, ok bool) {
-	c := v.At(h)
+func (t *Table) Describe(h push.Handle) (d pushdapi.Conn, ok bool) {
+	c := t.conns.At(h)
 	if c == nil {
 		return d, false
 	}
 	slot := h.Slot()
-	v.Fill(h, &d.ConnRow)
-	d.Users = v.Router.Users(h, c.Users)
-	for _, g := range v.members.Groups.Groups(c.Groups) {
-		d.Groups = append(d.Groups, v.Router.GroupName(g))
-	}
-	d.Peer = v.PeerOf(c).String()
-	d.State = c.State.String()
-	d.LastSeenAgo = float64(v.NowMS-v.LastSeen[slot]) / 1000
+	t.Fill(h, &d.ConnRow)
+	d.Users = t.node.Router.UsersAndAliases(h, c.Users)
+	d.Groups = t.members.GroupNames(c)
+	d.Labels = t.labels(slot, c)
+	d.Peer = t.conns.PeerOf(c).String()
+	d.State = c.State().String()
+	d.LastSeenAgo = float64(t.heartbeat.IdleMS(slot)) / 1000
 	d.Queued, d.Bytes = int64(c.Queue.Count), int64(c.Queue.Bytes)
-	d.QueueLimit, d.QueueBytesMax = v.QueueKnobs.MessagesMax.Get(), v.QueueKnobs.Bytes(c.Queue.App)
-	if at, waits := v.Queues.Oldest(&c.Queue); waits {
-		d.OldestSeconds = float64(v.NowMS-at) / 1000
+	d.QueueLimit, d.QueueBytesMax = t.node.QueueKnobs.MessagesMax.Get(), t.node.QueueKnobs.Bytes(c.Queue.App)
+	if at, waits := t.conns.Queues.Oldest(&c.Queue); waits {
+		d.OldestSeconds = float64(t.conns.NowMS-at) / 1000
 	}
-	d.Drops = uint64(v.Cols.Drops[slot])
-	d.RTTSeconds = float64(v.Cols.RTT[slot]) / 1e6
-	d.LateSeconds = float64(c.LateBy(v.NowMS)) / 1000
-	d.Totals.Offered, d.Totals.Delivered = uint64(c.Queue.Seq), uint64(c.Delivered)
-	d.Totals.BytesOut, d.Totals.Received = c.BytesOut, uint64(c.Received)
-	v.describeRates(c, &d)
-	d.Wait = stats.AtLeast(d.Wait, d.LateSeconds)
-	d.TCP = v.describeTCP(c)
-	if a, ok := v.TLSConns.About(slot); ok {
+	d.Drops = uint64(t.conns.Cols.Drops[slot])
+	d.RTTSeconds = float64(t.conns.Cols.RTT[slot]) / 1e6
+	d.LateSeconds = float64(t.heartbeat.LateBy(h.Slot())) / 1000
+	d.Totals.Offered = uint64(c.Queue.Seq)
+	d.Totals.Delivered, d.Totals.BytesOut = t.out.Sent(slot)
+	d.Totals.Received = t.in.Received(slot)
+	t.describeRates(c, &d)
+	unacked := t.conns.Cols.Unacked(slot)
+	d.UnackedBytes, d.UnackedSeconds = int64(unacked.Bytes), unacked.Seconds()
+	d.Wait = stats.AtLeast(d.Wait, max(d.LateSeconds, d.UnackedSeconds))
+	d.TCP = t.describeTCP(c)
+	if a, ok := t.conns.TLSConns.About(slot); ok {
 		d.TLS = &pushdapi.ConnTLS{Version: a.Version, Suite: a.Suite, Resumed: a.Resumed}
 	}
-	d.LoopTurn = v.meter.TurnP99()
+	d.LoopTurn = t.instruments.Meter.TurnP99()
 	return d, true
 }
 
-func (v *view) describeRates(c *conn.Conn, d *pushdapi.Conn) {
+func (t *Table) describeRates(c *conn.Conn, d *pushdapi.Conn) {
 	var w decay.Windows
-	if p := v.Queues.Window(&c.Queue); p != nil {
+	if p := t.conns.Queues.Window(&c.Queue); p != nil {
 		w = *p
 	} else {
-		w.At = v.NowMS
+		w.At = t.conns.NowMS
 	}
-	s := w.Snapshot(v.NowMS, v.NowMS-c.Opened, c.Queue.Count)
+	s := w.Snapshot(t.conns.NowMS, t.conns.NowMS-c.Opened(), c.Queue.Count)
 	d.Rates = stats.Rates(&s)
-	d.WaitBy, d.DrainBy = stats.EstimatesBy(&s, float64(c.Queue.Count), v.queueLimit(c.Queue.Count, c.Queue.Bytes))
+	d.WaitBy, d.DrainBy = stats.EstimatesBy(&s, float64(c.Queue.Count), t.queueLimit(c.Queue.Count, c.Queue.Bytes))
 	d.In, d.Out, d.BytesOut, d.Peak = s.In[1], s.Out[1], s.Bytes[1], s.Peak[1]
 	d.Wait, d.Drain = d.WaitBy["10s"], d.DrainBy["10s"]
 }
 
-func (v *view) describeTCP(c *conn.Conn) *pushdapi.TCP {
-	info, ok := v.TCPInfo(int(c.FD))
+func (t *Table) describeTCP(c *conn.Conn) *pushdapi.TCP {
+	info, ok := t.conns.TCPInfo(c.FD())
 	if !ok {
 		return nil
 	}
-	outq, err := unix.IoctlGetInt(int(c.FD), unix.TIOCOUTQ)
+	outq, err := unix.IoctlGetInt(c.FD(), unix.TIOCOUTQ)
 	if err != nil {
 		outq = 0
 	}
@@ -109,19 +111,24 @@ func (v *view) describeTCP(c *conn.Conn) *pushdapi.TCP {
 }
 
 // epitaph is what the ring of closed connections keeps.
-func (v *view) epitaph(slot uint32, c *conn.Conn, l output.Ending) stats.ClosedConn {
-	h := v.Handle(slot)
+func (t *Table) epitaph(slot uint32, c *conn.Conn, l output.Ending) stats.ClosedConn {
+	h := t.conns.Handle(slot)
+	delivered, _ := t.out.Sent(slot)
 	e := stats.ClosedConn{
-		Handle: h, User: v.Router.First(h, c.Users), Proto: c.Proto, Reason: c.Why, Detail: l.Detail,
-		At: v.Clock.Wall(v.Loop.Now()), Age: time.Duration(v.NowMS-c.Opened) * time.Millisecond,
-		Delivered: uint64(c.Delivered), Received: uint64(c.Received), Drops: v.Cols.Drops[slot],
-		Queued: c.Queue.Count, QueuedB: c.Queue.Bytes, RTT: v.Cols.RTT[slot], Peer: v.PeerOf(c),
+		Handle: h, User: t.node.Router.FirstOrAlias(h, c.Users), Proto: c.Proto(), Reason: c.Why, Detail: l.Detail,
+		At: t.node.Clock.Wall(t.loop.Now()), Age: time.Duration(t.conns.NowMS-c.Opened()) * time.Millisecond,
+		Delivered: delivered, Received: t.in.Received(slot), Drops: t.conns.Cols.Drops[slot],
+		Queued: c.Queue.Count, QueuedB: c.Queue.Bytes, RTT: t.conns.Cols.RTT[slot], Peer: t.conns.PeerOf(c),
+		Labels: t.labels(slot, c), Groups: t.closedGroups(c),
+	}
+	if l.App != "" {
+		e.Labels.App = l.App
 	}
 	if l.Messages > 0 {
 		e.Queued, e.QueuedB = l.Messages, l.Bytes
 	}
-	if w := v.Queues.Window(&c.Queue); w != nil {
-		s := w.Snapshot(v.NowMS, v.NowMS-c.Opened, c.Queue.Count)
+	if w := t.conns.Queues.Window(&c.Queue); w != nil {
+		s := w.Snapshot(t.conns.NowMS, t.conns.NowMS-c.Opened(), c.Queue.Count)
 		e.In10, e.Out10, e.Peak100 = float32(s.In[1]), float32(s.Out[1]), float32(s.Peak[2])
 	}
 	return e
@@ -130,40 +137,52 @@ func (v *view) epitaph(slot uint32, c *conn.Conn, l output.Ending) stats.ClosedC
 // Backlog sums the queues of the loop that hold something; soft is the share of
 // a bound above which a connection counts as over soft. From any goroutine: it
 // reads the backlog column and looks at the queues that are not empty.
-func (v *view) Backlog(soft float64) (b Backlog) {
-	now := uint32(v.Clock.Now() / 1e6)
-	for slot := uint32(1); slot < v.Cols.Used.Load(); slot++ {
-		n := atomic.LoadUint32(&v.Cols.Queued[slot])
+func (t *Table) Backlog(soft float64) (b Backlog) {
+	now := uint32(t.node.Clock.Now() / 1e6)
+	for slot := uint32(1); slot < t.conns.Cols.Used.Load(); slot++ {
+		n := atomic.LoadUint32(&t.conns.Cols.Queued[slot])
 		if n == 0 {
 			continue
 		}
 		b.Conns++
-		limit := v.queueLimit(n, atomic.LoadUint32(&v.Cols.QBytes[slot]))
+		limit := t.queueLimit(n, atomic.LoadUint32(&t.conns.Cols.QBytes[slot]))
 		if float64(n) >= soft*limit {
 			b.OverSoft++
 		}
 		if float64(n) >= limit {
 			b.OverHard++
 		}
-		if at, ok := v.Queues.OldestRacy(&v.Conns[slot].Queue); ok {
+		if at, ok := t.conns.Queues.OldestRacy(&t.conns.Conn(slot).Queue); ok {
 			b.OldestSeconds = max(b.OldestSeconds, float64(int32(now-at))/1000)
 		}
 	}
-	for _, l := range v.answers.Late() {
+	src := stats.Source{Cols: t.conns.Cols, Late: t.Late()}
+	src.EachLate(func(slot uint32) {
+		unacked, reads := src.Cols.Unacked(slot), src.ReadsLate(slot, now)
 		b.Late++
-		b.OldestSeconds = max(b.OldestSeconds, float64(now-l.Since)/1000)
-	}
+		b.UnackedBytes += int64(unacked.Bytes)
+		b.LateSeconds = max(b.LateSeconds, reads, unacked.Seconds())
+		b.OldestSeconds = max(b.OldestSeconds, reads)
+		if !unacked.Silent { // phones vanish all the time, which must not trigger alerts and guards
+			b.OldestSeconds = max(b.OldestSeconds, unacked.Seconds())
+		}
+		if win := atomic.LoadUint32(&src.Cols.WinOf[slot]); win != 0 {
+			b.LateRate += src.Cols.Win[win-1].Rate(decay.QuantityOut, 1, now)
+		}
+	})
 	return b
 }
 
-func (v *view) queueLimit(queued, bytes uint32) float64 {
-	return stats.QueueLimit(float64(v.QueueKnobs.MessagesMax.Get()), float64(v.QueueKnobs.BytesMax.Get()), queued, bytes)
+func (t *Table) queueLimit(queued, bytes uint32) float64 {
+	return stats.QueueLimit(float64(t.node.QueueKnobs.MessagesMax.Get()), float64(t.node.QueueKnobs.BytesMax.Get()), queued, bytes)
 }
 
 // Backlog sums the queues that hold something.
 type Backlog struct {
 	Conns, OverSoft, OverHard int64
-	Late                      int64   // connections whose client reads late, with a queue or without
+	Late                      int64   // connections whose client reads or acknowledges late, with a queue or without
+	LateSeconds, LateRate     float64 // see pushdapi.Queued
+	UnackedBytes              int64
 	OldestSeconds             float64 // age of what has waited longest, here or in the kernels
 }
 
@@ -181,18 +200,18 @@ type Glance struct {
 }
 
 // Glance looks at a connection; false if it is gone. Call it on the loop.
-func (v *view) Glance(h push.Handle) (g Glance, ok bool) {
-	c := v.At(h)
+func (t *Table) Glance(h push.Handle) (g Glance, ok bool) {
+	c := t.conns.At(h)
 	if c == nil {
 		return g, false
 	}
-	g = Glance{Queued: int64(c.Queue.Count), TCP: v.describeTCP(c), Walking: v.delivery.Active(), Thread: unix.Gettid(),
-		Drops: v.Cols.Drops[h.Slot()], Why: c.Queue.Why(), Late: float64(c.LateBy(v.NowMS)) / 1000}
-	g.Transit = v.meter.TransitOf(h.Slot())
-	if at, waits := v.Queues.Oldest(&c.Queue); waits {
+	g = Glance{Queued: int64(c.Queue.Count), TCP: t.describeTCP(c), Walking: t.delivery.Active(), Thread: unix.Gettid(),
+		Drops: t.conns.Cols.Drops[h.Slot()], Why: c.Queue.Why(), Late: float64(t.heartbeat.LateBy(h.Slot())) / 1000}
+	g.Transit = t.instruments.Meter.TransitOf(h.Slot())
+	if at, waits := t.conns.Queues.Oldest(&c.Queue); waits {
 		// At least 0: a message that came in this very turn may be newer than
 		// the turn's clock.
-		g.Oldest = float64(max(0, int32(reactor.MS(v.Loop.Now())-at))) / 1000
+		g.Oldest = float64(max(0, int32(reactor.MS(t.loop.Now())-at))) / 1000
 	}
 	return g, true
 }

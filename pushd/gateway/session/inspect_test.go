@@ -1,4 +1,4 @@
-package session
+package session_test
 
 import (
 	"fmt"
@@ -9,13 +9,15 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/instrument"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/sessiontest"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
-	"github.com/pushfleet/pushfleet/pushd/observe/trace"
+	"github.com/pushfleet/pushfleet/pushd/meter/trace"
 )
 
 func events(s *trace.Subscription, n int) (list []string) {
-	deadline := time.After(patience)
+	deadline := time.After(sessiontest.Timeout)
 	for range n {
 		select {
 		case e := <-s.C:
@@ -32,16 +34,16 @@ func events(s *trace.Subscription, n int) (list []string) {
 }
 
 func TestTraceOfAWatchedUser(t *testing.T) {
-	r := newRig(t)
-	sub := r.s.Tracer.Watch("u")
-	other := r.s.Tracer.Watch("nobody")
-	r.ws("user=x") // not watched
-	c := r.ws("user=u")
-	r.send("u", "123", slab.Meta{})
-	c.expectData("123")
-	c.ask(`{"type":"ping"}`, "pong", "")
-	r.kick(push.CloseKicked)
-	c.conn.Close()
+	r := sessiontest.New(t)
+	sub := r.Node.Tracer.Watch("u")
+	other := r.Node.Tracer.Watch("nobody")
+	r.WS("user=x") // not watched
+	c := r.WS("user=u")
+	r.Send("u", "123", slab.Meta{})
+	c.ExpectData("123")
+	c.Ask(`{"type":"ping"}`, "pong", "")
+	kick(r, push.CloseKicked)
+	c.Conn.Close()
 	want := []string{"open 0 0", "offer 1 11", "write 1 11", "up 0 15 ping", "close 0 0 kicked"}
 	if got := events(sub, len(want)); !slices.Equal(got, want) {
 		t.Errorf("events %q, want %q", got, want)
@@ -52,47 +54,47 @@ func TestTraceOfAWatchedUser(t *testing.T) {
 	sub.Close()
 	sub.Close()
 	other.Close()
-	if r.s.Tracer.Active() {
+	if r.Node.Tracer.Active() {
 		t.Error("somebody still watches")
 	}
 }
 
 func TestTraceMayBeginLaterAndLosesRatherThanWaits(t *testing.T) {
-	r := newRig(t)
-	c := r.ws("user=u")
-	sub := r.s.Tracer.Watch("u")
+	r := sessiontest.New(t)
+	c := r.WS("user=u")
+	sub := r.Node.Tracer.Watch("u")
 	defer sub.Close()
-	r.do(func() { r.table.SetTraced(r.table.Handle(1), true) })
+	r.Do(func() { r.Table.SetTraced(r.Conns.Handle(1), true) })
 	n := cap(sub.C)
 	for i := range n { // two events each
-		r.send("u", fmt.Sprint(i), slab.Meta{})
+		r.Send("u", fmt.Sprint(i), slab.Meta{})
 	}
 	for i := range n {
-		c.expectData(fmt.Sprint(i))
+		c.ExpectData(fmt.Sprint(i))
 	}
 	if len(sub.C) != n || sub.Lost() != uint64(n) {
 		t.Errorf("%d events wait, %d lost; want %d and %d", len(sub.C), sub.Lost(), n, uint64(n))
 	}
-	r.do(func() { r.table.SetTraced(r.table.Handle(1), false) })
-	r.send("u", "1", slab.Meta{})
-	c.expectData("1")
+	r.Do(func() { r.Table.SetTraced(r.Conns.Handle(1), false) })
+	r.Send("u", "1", slab.Meta{})
+	c.ExpectData("1")
 	if sub.Lost() != uint64(n) {
 		t.Error("traced on")
 	}
 }
 
 func TestDescribe(t *testing.T) {
-	r := newRig(t, "queue.messages_max", "500")
-	c := r.ws("user=u&group=g&group=h")
-	c.ask(`{"type":"login","user":"v"}`, "ok", "")
+	r := sessiontest.New(t, "queue.messages_max", "500")
+	c := r.WS("user=u&group=g&group=h")
+	c.Ask(`{"type":"login","user":"v"}`, "ok", "")
 	for i := range 3 {
-		r.send("u", fmt.Sprint(i), slab.Meta{})
-		c.expectData(fmt.Sprint(i))
+		r.Send("u", fmt.Sprint(i), slab.Meta{})
+		c.ExpectData(fmt.Sprint(i))
 	}
 	var d pushdapi.Conn
 	ok := false
-	r.do(func() { d, ok = r.table.Describe(r.table.Handle(1)) })
-	if !ok || d.Conn != "0.1.1" || d.User != "v" || d.Proto != "ws" || d.State != "open" || d.Peer != c.conn.LocalAddr().String() {
+	r.Do(func() { d, ok = r.Table.Describe(r.Conns.Handle(1)) })
+	if !ok || d.Conn != "0.1.1" || d.User != "v" || d.Proto != "ws" || d.State != "open" || d.Peer != c.Conn.LocalAddr().String() {
 		t.Errorf("%v %+v", ok, d)
 	}
 	slices.Sort(d.Users)
@@ -109,26 +111,26 @@ func TestDescribe(t *testing.T) {
 	if d.TCP == nil || d.TCP.State != "established" || d.TCP.CongestionWindow == 0 || d.TCP.SegmentsOut == 0 || d.TCP.RTTSeconds <= 0 {
 		t.Errorf("TCP %+v", d.TCP)
 	}
-	r.do(func() { _, ok = r.table.Describe(push.MakeHandle(0, 0, 1, 2)) })
+	r.Do(func() { _, ok = r.Table.Describe(push.MakeHandle(0, 0, 1, 2)) })
 	if ok {
 		t.Error("a connection that never was is described")
 	}
 }
 
 func TestBacklogAndSnapshotCountWhatWaits(t *testing.T) {
-	r := newRig(t, "queue.messages_max", "40", "queue.bytes_max", "64MiB")
-	r.ws("user=idle")
-	c := r.blocked("u", 60, 64<<10)
-	var b, hard Backlog
+	r := sessiontest.New(t, "queue.messages_max", "40", "queue.bytes_max", "64MiB")
+	r.WS("user=idle")
+	c := r.Blocked("u", 60, 64<<10)
+	var b, hard session.Backlog
 	var s instrument.Snapshot
 	var d pushdapi.Conn
 	for b.OverHard == 0 { // the kernel may have taken one more meanwhile
-		r.send("u", `"`+pad(64<<10)+`"`, slab.Meta{})
-		r.eventually("inbox empty", func() bool { return r.loop.Inbox() == 0 })
-		r.do(func() {
-			b, hard = r.table.Backlog(0.5), r.table.Backlog(2)
-			r.table.Snapshot(&s)
-			d, _ = r.table.Describe(r.table.Handle(2))
+		r.Send("u", `"`+sessiontest.Pad(64<<10)+`"`, slab.Meta{})
+		r.Eventually("inbox empty", func() bool { return r.Loop.Inbox() == 0 })
+		r.Do(func() {
+			b, hard = r.Table.Backlog(0.5), r.Table.Backlog(2)
+			r.Instruments.Meter.Snapshot(&s)
+			d, _ = r.Table.Describe(r.Conns.Handle(2))
 		})
 	}
 	if b.Conns != 1 || b.OverSoft != 1 || hard.OverSoft != 0 || b.OldestSeconds < 0 || b.OldestSeconds > 60 {
@@ -143,9 +145,9 @@ func TestBacklogAndSnapshotCountWhatWaits(t *testing.T) {
 	if d.Queued != 40 || d.OldestSeconds < 0 || d.Wait.State == "none" || d.TCP == nil || d.TCP.SendBufferBytes == 0 {
 		t.Errorf("%+v, TCP %+v", d, d.TCP)
 	}
-	c.reset()
-	r.eventually("gone", func() bool { return r.table.Backlog(0.5) == Backlog{} })
-	row := r.s.Closed.List(push.CloseGone, 1)[0]
+	c.Reset()
+	r.Eventually("gone", func() bool { return r.Table.Backlog(0.5) == session.Backlog{} })
+	row := r.Node.Closed.List(push.CloseGone, 1)[0]
 	if row.Queued < 38 || row.User != "u" || row.Drops != uint64(s.Totals.DroppedTotal()) || row.Peak100 < 40 || row.In10 <= 0 ||
 		!strings.Contains(row.Detail, "reset") || row.Peer != c.LocalAddr().String() || row.Proto != "ws" {
 		t.Errorf("closed row %+v", row)

@@ -2,36 +2,45 @@ package session
 
 import (
 	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/position"
 	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
 // Move makes a connection a member of a group, or none, as a back end orders; ok is
 // false if it is gone. The error says why nothing has changed. Call it on the loop.
 func (t *Table) Move(h push.Handle, group string, in bool) (err error, ok bool) {
-	c := t.At(h)
-	if c == nil || c.State != conn.StateOpen {
+	c := t.conns.At(h)
+	if c == nil || c.State() != conn.StateOpen {
 		return nil, false
 	}
 	command := "unbind"
 	if in {
 		command, err = "bind", t.members.Bind(h.Slot(), c, group, router.ByBackEnd)
 	} else {
-		err = t.members.Unbind(h.Slot(), c, group)
+		err = t.removeMember(h.Slot(), c, group)
 	}
 	if err == nil && c.Is(conn.FlagsTee) {
-		t.tee.Moved(h.Slot(), c, command, group)
+		t.instruments.Tee.Moved(h.Slot(), c, command, group)
 	}
 	return err, true
+}
+
+// removeMember takes a connection out of a group for a back end, and notifies a client that keeps positions.
+func (t *Table) removeMember(slot uint32, c *conn.Conn, group string) error {
+	err := t.members.Unbind(slot, c, group)
+	if err == nil {
+		t.positions.Removed(slot, c, group)
+	}
+	return err
 }
 
 // Roll tells the users of the next n members of a group, by its index; see
 // router.Members.Walk, whose walk it goes on with. Call it on the loop.
 func (t *Table) Roll(group, cursor uint32, n int, f func(users []string)) (next uint32, done bool) {
-	return t.members.Groups.Walk(group, cursor, n, func(slot uint32) {
-		f(t.Router.Users(t.Handle(slot), t.Conns[slot].Users))
+	return t.groups.Walk(group, cursor, n, func(slot uint32) {
+		f(t.conns.Users(slot))
 	})
 }
 
@@ -39,36 +48,42 @@ func (t *Table) Roll(group, cursor uint32, n int, f func(users []string)) (next 
 // more. A connection that may have missed messages to the new groups gets a gap.
 // Call it on the loop.
 func (t *Table) Follow(h push.Handle, change store.FollowChange) {
-	c, slot := t.At(h), h.Slot()
-	if c == nil || c.State != conn.StateOpen {
+	defer position.CheckNewFollow(t.node, change) // a message can overtake the change until the connection has joined
+	c, slot := t.conns.At(h), h.Slot()
+	if c == nil || c.State() != conn.StateOpen {
 		return
 	}
 	for _, g := range change.Out {
-		_ = t.members.Unbind(slot, c, g) // it may have left by itself
+		_ = t.removeMember(slot, c, g) // it may have left by itself
+		t.instruments.Tee.Followed(slot, c, "unbind", g)
 	}
-	was := c.Groups
-	if whole := t.members.Follow(slot, c, change.In); change.Late && !whole || change.AfterLogin && c.Groups != was {
-		t.out.Event(slot, c, protocol.Gap{After: t.mail.PlaceOf(slot, c)})
-	}
+	t.positions.Followed(slot, c, change)
 }
 
-// MailCame begins to deliver stored messages to those who came before the node had an
-// inbox. Only its loop may call it.
-func (t *Table) MailCame() { t.mail.EachOpen(1, t.mail.GoOn) }
+// joinFollowed adds a connection to a group that one of its users follows.
+func (t *Table) joinFollowed(slot uint32, c *conn.Conn, group string, origin router.Origin) error {
+	before := c.Groups
+	err := t.members.Bind(slot, c, group, origin)
+	if c.Groups != before {
+		t.instruments.Tee.Followed(slot, c, "bind", group)
+	}
+	return err
+}
+
+// MailCame starts to deliver stored messages once the node has opened the store. Call it on the loop.
+func (t *Table) MailCame() { t.positions.Stored().StoreOpened() }
 
 // RefetchMail makes all connections ask the store again, which was restored from a backup. It does
 // so in one turn, because a new message would otherwise take a connection past the restored ones.
 // Only its loop may call it.
-func (t *Table) RefetchMail() { t.mail.Refetch() }
+func (t *Table) RefetchMail() { t.positions.Stored().Refetch() }
 
 // RelayoutMail applies a change of Shared.Layout. Only its loop may call it.
-func (t *Table) RelayoutMail() { t.mail.Relayout() }
+func (t *Table) RelayoutMail() { t.positions.Stored().Relayout() }
 
 // RewindMail moves the connections that have passed a position back to it, because the store
 // has lost the messages after it. Only its loop may call it.
-func (t *Table) RewindMail(to uint64) {
-	t.mail.EachOpen(1, func(slot uint32, c *conn.Conn) { t.mail.Rewind(slot, c, store.ShardOf(to), to, to+1) })
-}
+func (t *Table) RewindMail(to uint64) { t.positions.Stored().Rewind(to) }
 
 // Doubt gives a connection heartbeat.probe_timeout to show that it is alive. A further connection
 // of its user was refused, so the user may have changed networks. Call it on the loop.

@@ -1,4 +1,4 @@
-package session
+package session_test
 
 import (
 	"errors"
@@ -11,8 +11,10 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/output"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/sessiontest"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire/ws/wstest"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
@@ -20,52 +22,52 @@ import (
 
 // switchOver hands the connections to a new rig. The old loop first runs stopped, and then stays
 // stopped with its copies of the sockets until the test ends.
-func (r *rig) switchOver(stopped func()) *rig {
-	r.t.Helper()
-	next := startRigOn(r.t, reactor.Config{Later: true}, false, func(s *conn.Shared) { s.Clock = r.s.Clock })
+func switchOver(r *sessiontest.Rig, stopped func()) *sessiontest.Rig {
+	r.T.Helper()
+	next := sessiontest.StartOn(r.T, reactor.Config{Later: true}, false, func(s *conn.Shared) { s.Clock = r.Node.Clock })
 	link, theirs, err1 := handover.Pair()
 	messages, arrive, err2 := handover.Pair()
 	if err := errors.Join(err1, err2); err != nil {
-		r.t.Fatal(err)
+		r.T.Fatal(err)
 	}
-	out, in := slab.NewOutgoing(r.s.Messages, messages, handover.Format), slab.NewIncoming(next.s.Messages)
+	out, in := slab.NewOutgoing(r.Node.Messages, messages, handover.Format), slab.NewIncoming(next.Node.Messages)
 	go func() { _ = in.Run(arrive) }() // ended by out.End
 	results, end := make(chan error, 2), make(chan struct{})
-	r.t.Cleanup(func() {
+	r.T.Cleanup(func() {
 		close(end)
 		out.Close()
 		for _, l := range []*handover.Link{theirs, messages, arrive} {
 			l.Close()
 		}
 	})
-	r.loop.Call(func() {
-		r.table.HandOverAhead(link, out, handover.Format)
-		r.table.ahead.cursor = 0 // everything is sent in the switch
-		r.table.Quiesce()
+	r.Loop.Call(func() {
+		r.Table.HandOverAhead(link, out, handover.Format)
+		r.Table.HaltPrecopy() // everything is sent in the switch
+		r.Table.Quiesce()
 		stopped()
-		results <- errors.Join(r.table.HandOver(), out.End())
+		results <- errors.Join(r.Table.HandOver(), out.End())
 		<-end
-		r.table.Keep()
+		r.Table.Keep()
 	})
-	next.loop.Call(func() {
-		got, err := next.table.TakeOver(theirs, in)
+	next.Loop.Call(func() {
+		got, err := next.Table.TakeOver(theirs, in)
 		if err == nil {
-			err = errors.Join(in.End(), next.table.Serve(got))
+			err = errors.Join(in.End(), next.Table.Serve(got))
 			in.Close()
 		}
 		results <- err
 	})
 	if err := errors.Join(<-results, <-results); err != nil {
-		r.t.Fatal(err)
+		r.T.Fatal(err)
 	}
 	return next
 }
 
 // await waits for an event of a slot's socket. Call it on the loop.
-func (r *rig) await(slot uint32, event int16) {
-	for fds := []unix.PollFd{{Fd: r.table.Conns[slot].FD, Events: event}}; fds[0].Revents == 0; {
-		if n, err := unix.Poll(fds, int(patience.Milliseconds())); n == 0 && err == nil {
-			r.t.Errorf("slot %d has no event %d", slot, event)
+func await(r *sessiontest.Rig, slot uint32, event int16) {
+	for fds := []unix.PollFd{{Fd: int32(r.Conns.Conn(slot).FD()), Events: event}}; fds[0].Revents == 0; {
+		if n, err := unix.Poll(fds, int(sessiontest.Timeout.Milliseconds())); n == 0 && err == nil {
+			r.T.Errorf("slot %d has no event %d", slot, event)
 			return
 		}
 	}
@@ -74,26 +76,26 @@ func (r *rig) await(slot uint32, event int16) {
 // The successor skims its events while it takes sockets in. It must still learn of the input
 // and of the room for writing that sockets had at that time.
 func TestSkimmedSocketsContinue(t *testing.T) {
-	r := newRig(t)
+	r := sessiontest.New(t)
 	const n = 200
-	slow := r.blocked("slow", n, 4<<10)
-	talker := r.raw().upgrade("user=talker")
-	for i := range skimEvery {
-		r.ws(fmt.Sprint("user=idle", i))
+	slow := r.Blocked("slow", n, 4<<10)
+	talker := r.Raw().Upgrade("user=talker")
+	for i := range session.SkimEvery {
+		r.WS(fmt.Sprint("user=idle", i))
 	}
 	_ = slow.SetDeadline(time.Now().Add(time.Minute))
 	_ = talker.SetDeadline(time.Now().Add(time.Minute))
 	read := make(chan error, 1)
-	r.switchOver(func() {
+	switchOver(r, func() {
 		go func() { // ended by the deadline
 			_, err := io.CopyN(io.Discard, slow, n*4<<10)
 			read <- err
 		}()
 		_, _ = talker.Write(wstest.Frame(true, 0, wstest.PingOp, "there?"))
-		r.await(1, unix.POLLOUT)
-		r.await(2, unix.POLLIN)
+		await(r, 1, unix.POLLOUT)
+		await(r, 2, unix.POLLIN)
 	})
-	if f := talker.frame(); f.Op != wstest.PongOp {
+	if f := talker.Frame(); f.Op != wstest.PongOp {
 		t.Errorf("frame %d %q, want a pong", f.Op, f.Payload)
 	}
 	if err := <-read; err != nil {
@@ -104,9 +106,18 @@ func TestSkimmedSocketsContinue(t *testing.T) {
 // The old process closes its copies of the sockets slowly. A client that the successor drops
 // meanwhile must notice at once.
 func TestSuccessorHangsUpSharedSockets(t *testing.T) {
-	r := newRig(t)
-	c := r.raw().upgrade("user=ann")
-	next := r.switchOver(func() {})
-	next.do(func() { next.table.out.End(1, output.Abort, push.CloseError, "") })
-	c.rest()
+	r := sessiontest.New(t)
+	c := r.Raw().Upgrade("user=ann")
+	next := switchOver(r, func() {})
+	next.Do(func() { next.Out.End(1, output.Abort, push.CloseError, "") })
+	c.Rest()
+}
+
+func TestWaitingLoginContinuesAfterAnUpgrade(t *testing.T) {
+	r, in := sessiontest.GatewayRig(t)
+	c := r.Raw()
+	c.Send(sessiontest.Request(push.ProtoWS, "user=u"))
+	<-in.Requests
+	switchOver(r, func() {})
+	c.Response(101)
 }

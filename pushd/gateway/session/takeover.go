@@ -1,11 +1,9 @@
 package session
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"net/netip"
-	"slices"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
@@ -14,7 +12,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/output"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
-	"github.com/pushfleet/pushfleet/pushd/observe/stats"
+	"github.com/pushfleet/pushfleet/pushd/meter/stats"
 )
 
 // Inherited is what a Table has taken over and not begun to serve.
@@ -31,7 +29,7 @@ type Inherited struct {
 // TakeOver reads what HandOver has told. Nothing is said to anybody yet. Call it on
 // the loop, which listens later and has no connections.
 func (t *Table) TakeOver(link *handover.Link, in *slab.Incoming) (*Inherited, error) {
-	t.NowMS = reactor.MS(t.Clock.Now())
+	t.conns.NowMS = reactor.MS(t.node.Clock.Now())
 	h := &Inherited{sockets: map[netip.AddrPort]int{}, lost: map[uint32]bool{}, high: 1} // slot 0 is none
 	var c handover.Conn
 	for {
@@ -54,13 +52,15 @@ func (t *Table) TakeOver(link *handover.Link, in *slab.Incoming) (*Inherited, er
 				return nil, err
 			}
 			unknown := err != nil
-			if err = t.takeOverAgain(&c, link, in); unknown || err == nil && !(t.out.SameFrame(&c) && t.secure(&c) && t.hasApp(&c)) {
+			err = t.takeOverAgain(&c, link, in)
+			if unknown || err == nil && !(t.out.SameFrame(&c) && t.secure(&c) && t.hasApp(&c)) {
 				h.lost[c.Slot] = true
 			} else {
 				delete(h.lost, c.Slot)
 			}
 			if err == nil && c.Socket {
-				if h.adopted++; h.adopted%skimEvery == 0 {
+				h.adopted++
+				if h.adopted%skimEvery == 0 {
 					err = t.skim()
 				}
 			}
@@ -82,10 +82,10 @@ const skimEvery = 128
 
 // skim discards the events that only say that a socket is writable. Serve asks again where that matters.
 func (t *Table) skim() error {
-	unread, err := t.Loop.Skim()
+	unread, err := t.loop.Skim()
 	for _, data := range unread {
-		if c := &t.Conns[uint32(data)]; c.State != conn.StateFree && c.Gen == uint16(data>>32) {
-			err = errors.Join(err, t.Loop.Rewatch(int(c.FD), data))
+		if c := t.conns.Conn(uint32(data)); c.State() != conn.StateFree && c.Gen() == uint16(data>>32) {
+			err = errors.Join(err, t.loop.Rewatch(c.FD(), data))
 		}
 	}
 	return err
@@ -96,7 +96,7 @@ func (t *Table) skim() error {
 func (h *Inherited) refuse(link *handover.Link) {
 	for slot := range h.lost {
 		var e handover.Enc
-		e.Uint(1, uint64(slot))
+		e.Uint(fieldSlot, uint64(slot))
 		_ = link.Put(handover.KindRefused, e)
 	}
 	_ = link.Say(handover.KindEnd, nil)
@@ -109,7 +109,7 @@ func (h *Inherited) listener(link *handover.Link, record []byte) error {
 	}
 	f := handover.Read(record)
 	for f.Next() {
-		if f.Num == 1 {
+		if f.Num == fieldListenerAddr {
 			at, err := netip.ParseAddrPort(f.Text())
 			if err != nil {
 				return err
@@ -125,92 +125,66 @@ func (t *Table) takeOverLoop(h *Inherited, record []byte) error {
 	f := handover.Read(record)
 	for f.Next() {
 		switch f.Num {
-		case 1:
-			if err := stats.ReadCounts(f.Raw, t.Totals.Each); err != nil {
+		case fieldLoopTotals:
+			if err := stats.ReadCounts(f.Raw, t.conns.Totals.Each); err != nil {
 				return err
 			}
-		case 2:
+		case fieldLoopGenerations:
 			list = f.List(list[:0])
-			if len(list) >= len(t.Conns) { // slot 0 is none
-				return fmt.Errorf("cannot restore %d connections on a loop: the old process had a higher open-file limit; raise the limit and upgrade again", len(list))
-			}
-			for i, gen := range list {
-				t.Conns[i+1].Gen = uint16(gen)
+			if err := t.conns.SetGenerations(list); err != nil {
+				return err
 			}
 			h.high = uint32(len(list)) + 1
-		case 3:
+		case fieldLoopListenDrops:
 			h.drops = f.Uint
-		case 4:
-			t.Loop.AcceptErrors = f.Uint
+		case fieldLoopAcceptErrors:
+			t.loop.AcceptErrors = f.Uint
 		default:
 			f.Skip()
 		}
 	}
-	t.Meter.TakeOver(record)
+	t.instruments.Meter.TakeOver(record)
 	return f.Err
 }
 
+// takeOver lets each part restore its state of a connection.
 func (t *Table) takeOver(d *handover.Conn, fd int, in *slab.Incoming) error {
-	slot := d.Slot
-	if slot == 0 || int(slot) >= len(t.Conns) || d.State == uint8(conn.StateFree) || d.State > uint8(conn.StateClosing) || d.Proto >= uint8(push.ProtoCount) {
-		return fmt.Errorf("the handover has an invalid record for connection %d of loop %d", slot, t.Loop.Index)
+	if err := t.conns.TakeOver(d, fd); err != nil {
+		return err
 	}
-	c := &t.Conns[slot]
-	users, groups := c.Users, c.Groups // none unless they are Known
-	*c = conn.Conn{FD: int32(fd), Users: users, Groups: groups, Gen: d.Gen, Proto: push.Proto(d.Proto), Beats: d.Beats, Opened: d.Opened, Expires: d.Expires, ReadAt: d.ReadAt,
-		ReadLeft: d.ReadLeft, Answer: d.Answer, Delivered: d.Delivered, Received: d.Received, BytesOut: d.BytesOut, Pos: d.Pos, Asked: d.Asked}
-	for _, f := range told {
-		if d.Flags&f.there != 0 {
-			c.Set(f.here)
-		}
+	if err := errors.Join(t.in.TakeOver(d), t.out.TakeOver(d)); err != nil {
+		return err
 	}
-	c.Why, _ = push.ParseCloseReason(cmp.Or(d.Why, push.CloseNone.String()))
-	ip, _ := netip.AddrFromSlice(d.Peer)
-	t.SetPeer(slot, c, netip.AddrPortFrom(ip, d.Port))
-	t.LastSeen[slot] = d.LastSeen
-	t.SetPace(slot, conn.Pace(d.Pace))
-	t.Cols.SetDrops(slot, d.Drops)
-	t.Cols.SetRTT(slot, d.RTT)
-	t.Totals.Open[c.Proto]++
-	t.Shared.Open.Add(1)
-	var ok [3]bool
-	c.In, ok[0] = t.Copied(d.In)
-	c.Msg, ok[1] = t.Copied(d.Message)
-	c.Ctl, ok[2] = t.Copied(d.Control)
-	if ok != [3]bool{true, true, true} {
-		return errors.New("not enough memory to restore partially received client data")
-	}
-	c.InLen, c.MsgLen, c.CtlLen = uint16(len(d.In)), uint32(len(d.Message)), uint16(len(d.Control))
-	if len(d.Decoder) == 5 {
-		c.WS.Resume([5]uint64(d.Decoder))
-	}
-	t.SetState(slot, conn.State(d.State))
+	c := t.conns.Conn(d.Slot)
+	t.relay.TakeOver(c, d)
+	t.heartbeat.TakeOver(c, d)
+	t.handshakes.TakeOver(c, d)
 	if !d.Known {
-		if err := t.members.TakeOver(slot, c, d); err != nil {
+		if err := t.members.TakeOver(d.Slot, c, d); err != nil {
 			return err
 		}
 	}
-	t.SetProfile(slot, d.Profile)
-	if c.Queue.Dialect = d.Dialect; d.Dialect {
-		t.EnterApp(c, d.App+":")
-	} else if t.Apps.Any() && c.Users != 0 {
-		users := t.Router.Users(t.Handle(slot), c.Users)
-		t.EnterApp(c, users[len(users)-1])
+	if d.Dialect {
+		t.conns.EnterApp(c, d.App+":")
+	} else if t.node.Apps.Any() && c.Users != 0 {
+		users := t.conns.Users(d.Slot)
+		t.conns.EnterApp(c, users[len(users)-1])
 	}
-	if err := t.Queues.TakeOver(&c.Queue, slot, d, in, t.NowMS64()); err != nil {
+	if err := t.conns.Queues.TakeOver(&c.Queue, d.Slot, d, in, t.conns.NowMS64()); err != nil {
 		return err
 	}
-	t.out.Reset(slot)
-	t.mail.TakeOver(slot, c, d.Mail)
+	t.positions.TakeOver(c, d)
 	return nil
 }
 
 // hasApp is false for a dialect's connection whose application this node lacks.
-func (t *Table) hasApp(d *handover.Conn) bool { return !d.Dialect || t.Conns[d.Slot].Queue.App != 0 }
+func (t *Table) hasApp(d *handover.Conn) bool {
+	return !d.Dialect || t.conns.Conn(d.Slot).Queue.App != 0
+}
 
 // secure goes on with the TLS of a connection; false if this node cannot.
 func (t *Table) secure(d *handover.Conn) bool {
-	return len(d.TLS) == 0 || t.TLSConns.TakeOver(d.Slot, int(t.Conns[d.Slot].FD), d.TLS) == nil
+	return len(d.TLS) == 0 || t.conns.TLSConns.TakeOver(d.Slot, t.conns.Conn(d.Slot).FD(), d.TLS) == nil
 }
 
 func (t *Table) takeOverDeadline(record []byte) error {
@@ -218,66 +192,120 @@ func (t *Table) takeOverDeadline(record []byte) error {
 	f := handover.Read(record)
 	for f.Next() {
 		switch f.Num {
-		case 1:
+		case fieldDueSlot:
 			slot = f.Uint
-		case 2:
+		case fieldDueKind:
 			kind = f.Uint
-		case 3:
+		case fieldDueAfterMS:
 			after = f.Uint
 		default:
 			f.Skip()
 		}
 	}
-	if kind > 0 && slot > 0 && slot < uint64(len(t.Conns)) {
+	if kind > 0 && slot > 0 && slot < uint64(t.conns.Capacity()) {
 		if uint8(kind-1) == conn.DueReplay {
-			t.out.InheritReplay(uint32(slot))
+			t.positions.InheritReplay(uint32(slot))
 		}
-		t.Due(uint32(slot), uint8(kind-1), time.Duration(after)*time.Millisecond)
+		t.conns.Due(uint32(slot), uint8(kind-1), time.Duration(after)*time.Millisecond)
 	}
 	return f.Err
 }
 
 // inherit counts what has come.
 func (t *Table) inherit(h *Inherited) {
-	t.Slots.Resume(h.high, func(slot uint32) bool { return t.Cols.Ident[slot]&0xff != uint32(conn.StateFree) })
-	t.Cols.Used.Store(h.high)
-	t.Meter.ContinueRates()
+	t.conns.FinishTakeOver(h.high)
+	t.instruments.Meter.ContinueRates()
 	h.Conns, h.Lost = t.Live(), len(h.lost)
 }
 
 // Serve begins to serve whom the table has inherited, and to take new clients. From
 // here on they are this process's. Call it on the loop.
 func (t *Table) Serve(h *Inherited) error {
-	var waiting []conn.Entry
-	for slot := uint32(1); slot < t.Slots.High(); slot++ {
-		c := &t.Conns[slot]
-		if c.State == conn.StateFree {
+	var waiting []uint32
+	for slot := uint32(1); slot < t.conns.High(); slot++ {
+		c := t.conns.Conn(slot)
+		if c.State() == conn.StateFree {
 			continue
 		}
 		if c.Unfinished() {
-			waiting = append(waiting, conn.Entry{Slot: slot, Gen: c.Gen})
+			waiting = append(waiting, slot)
 		}
-		if c.Queue.Count > 0 || c.Queue.Seq != c.Queue.Sent || c.CtlLen > 0 || c.State == conn.StateClosing || c.Is(conn.FlagAnswer) || t.TLSConns.Waiting(slot) {
-			t.MarkDirty(slot)
+		if t.out.HasOutput(slot, c) || c.State() == conn.StateClosing || c.Is(conn.FlagAnswer) || t.conns.TLSConns.Waiting(slot) {
+			t.conns.MarkDirty(slot)
 		}
-		t.mail.GoOn(slot, c)
+		t.positions.Serve(slot, c)
 		if c.Is(conn.FlagBlocked) { // skim may have discarded its event
-			if err := t.Loop.Rewatch(int(c.FD), uint64(c.Gen)<<32|uint64(slot)); err != nil {
+			if err := t.conns.Rewatch(slot); err != nil {
 				t.out.End(slot, output.Abort, push.CloseError, err.Error())
 			}
 		}
 	}
-	slices.SortStableFunc(waiting, func(a, b conn.Entry) int { return int(int32(t.Conns[a.Slot].Opened - t.Conns[b.Slot].Opened)) })
-	for _, e := range waiting {
-		t.handshakes.Inherit(e)
-	}
+	t.handshakes.Inherit(waiting)
 	for slot := range h.lost {
-		t.TLSConns.Free(slot) // its keys are used by the predecessor
+		t.conns.TLSConns.Free(slot) // its keys are used by the predecessor
 		t.out.End(slot, output.Abort, push.CloseDrain, "this build cannot restore all of the connection's state")
-		if c := &t.Conns[slot]; c.State != conn.StateFree {
-			t.release(slot, c) // before SharedUntil is set, because the predecessor still writes to it
+		if c := t.conns.Conn(slot); c.State() != conn.StateFree {
+			t.release(slot, c) // before ShareSockets, because the predecessor still writes to it
 		}
 	}
-	t.SharedUntil = t.Clock.Now() + int64(2*handover.ReleaseMax)
-	return t.Loop.Listen(h.sockets, h.drops)
+	t.conns.ShareSockets(2 * handover.ReleaseMax)
+	t.CloseUnauthorized()
+	return t.loop.Listen(h.sockets, h.drops)
+}
+
+// takeOverAgain takes a connection over, or what is new of it.
+func (t *Table) takeOverAgain(d *handover.Conn, link *handover.Link, in *slab.Incoming) (err error) {
+	if int(d.Slot) >= t.conns.Capacity() {
+		return fmt.Errorf("cannot restore connection %d: the old process had a higher open-file limit; raise the limit and upgrade again", d.Slot)
+	}
+	c := t.conns.Conn(d.Slot)
+	fd, known := c.FD(), c.State() != conn.StateFree
+	switch {
+	case !known && (d.Known || !d.Socket):
+		return fmt.Errorf("the handover refers to connection %d of loop %d, which was never transferred", d.Slot, t.loop.Index)
+	case known && d.Known:
+		t.strip(d.Slot)
+	case known:
+		t.forget(d.Slot)
+	}
+	if !d.Socket {
+		return t.takeOver(d, fd, in)
+	}
+	if known {
+		t.loop.CloseFD(fd)
+	}
+	fd, err = link.Take()
+	if err != nil {
+		return err
+	}
+	if err := t.takeOver(d, fd, in); err != nil {
+		return err
+	}
+	return t.loop.Adopt(fd, t.conns.EventData(d.Slot))
+}
+
+// takeOverEnd forgets a connection that has ended before it was ours.
+func (t *Table) takeOverEnd(record []byte) error {
+	f := handover.Read(record)
+	for f.Next() {
+		if slot := uint32(f.Uint); f.Num == fieldSlot && int(slot) < t.conns.Capacity() && t.conns.Conn(slot).State() != conn.StateFree {
+			fd := t.conns.Conn(slot).FD()
+			t.forget(slot)
+			t.loop.CloseFD(fd)
+		}
+	}
+	return f.Err
+}
+
+// forget drops the copy of a connection, apart from its socket.
+func (t *Table) forget(slot uint32) {
+	t.members.Leave(slot, t.conns.Conn(slot))
+	t.strip(slot)
+	t.conns.Reset(slot)
+}
+
+// strip drops the copy of a connection, apart from its socket, users, groups and rights.
+func (t *Table) strip(slot uint32) {
+	t.releaseBuffers(slot)
+	t.conns.DropCopy(slot)
 }

@@ -5,14 +5,16 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
 
 // addresses counts the connections of the node by the address of their client, while
 // conns.address_max is set: it has one entry for each that is connected, else none.
 type addresses struct {
-	some atomic.Bool // there are entries
-	mu   sync.Mutex
-	Of   map[netip.Addr]int32
+	some   atomic.Bool // there are entries
+	mu     sync.Mutex
+	counts map[netip.Addr]int32
 }
 
 // site is what counts as one address: of IPv6 the network that one customer is given.
@@ -27,14 +29,14 @@ func site(a netip.Addr) netip.Addr {
 func (a *addresses) add(of netip.Addr, n int32) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.Of == nil {
-		a.Of = map[netip.Addr]int32{}
+	if a.counts == nil {
+		a.counts = map[netip.Addr]int32{}
 	}
 	of = site(of)
-	if a.Of[of] += n; a.Of[of] <= 0 {
-		delete(a.Of, of)
+	if a.counts[of] += n; a.counts[of] <= 0 {
+		delete(a.counts, of)
 	}
-	a.some.Store(len(a.Of) > 0)
+	a.some.Store(len(a.counts) > 0)
 }
 
 // Count returns the number of connections from an address.
@@ -44,7 +46,7 @@ func (a *addresses) Count(of netip.Addr) int64 {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return int64(a.Of[site(of)])
+	return int64(a.counts[site(of)])
 }
 
 // bits are slots.
@@ -63,29 +65,73 @@ func (b bits) clear(i uint32) { b[i/64] &^= 1 << (i % 64) }
 
 // countPeer counts a connection for its address, until uncountPeer.
 func (r *Records) countPeer(slot uint32, c *Conn) {
-	if r.Knobs.AddressMax.Get() > 0 {
-		r.Shared.Addresses.add(r.PeerOf(c).Addr(), 1)
+	if r.node.Knobs.AddressMax.Get() > 0 {
+		r.node.Addresses.add(r.PeerOf(c).Addr(), 1)
 		r.sited.set(slot)
 	}
 }
 
 func (r *Records) uncountPeer(slot uint32, c *Conn) {
 	if r.sited.has(slot) {
-		r.Shared.Addresses.add(r.PeerOf(c).Addr(), -1)
+		r.node.Addresses.add(r.PeerOf(c).Addr(), -1)
 		r.sited.clear(slot)
 	}
 }
 
 // Denied tells whether the operator wants no clients of an address.
-func (r *Records) Denied(a netip.Addr) bool {
-	allow, longAllow := r.Knobs.Allow.Get(), r.Shared.Allow.Get()
+func (s *Shared) Denied(a netip.Addr) bool {
+	allow, longAllow := s.Knobs.Allow.Get(), s.Allow.Get()
 	allowed := len(allow)+len(longAllow) == 0 || within(allow, a) || longAllow.Contains(a)
-	return (!allowed || within(r.Knobs.Deny.Get(), a) || r.Shared.Deny.Get().Contains(a)) && !r.Trusted(a)
+	return (!allowed || within(s.Knobs.Deny.Get(), a) || s.Deny.Get().Contains(a)) && !s.Trusted(a)
 }
 
 // Trusted reports whether an address is in proxy_trusted.
-func (r *Records) Trusted(a netip.Addr) bool { return within(r.ProxyTrusted, a) }
+func (s *Shared) Trusted(a netip.Addr) bool { return within(s.ProxyTrusted, a) }
 
 func within(networks []netip.Prefix, a netip.Addr) bool {
 	return slices.ContainsFunc(networks, func(p netip.Prefix) bool { return p.Contains(a.Unmap().WithZone("")) })
+}
+
+// SetPeer replaces the address of a client, and counts it for conns.address_max.
+func (r *Records) SetPeer(slot uint32, c *Conn, a netip.AddrPort) {
+	r.freePeer(slot, c)
+	r.writePeer(c, a)
+	r.countPeer(slot, c)
+}
+
+func (r *Records) writePeer(c *Conn, a netip.AddrPort) {
+	c.port = a.Port()
+	ip := a.Addr().Unmap()
+	if ip.Is4() {
+		c.peer = ip.As4()
+		return
+	}
+	if ref, ok := r.Buffers.Alloc(16); ok && ip.IsValid() {
+		b := ip.As16()
+		copy(r.Buffers.Bytes(ref, 16), b[:])
+		c.peer = [4]byte{byte(ref), byte(ref >> 8), byte(ref >> 16), byte(ref >> 24)}
+		c.Set(flagPeer6)
+	}
+}
+
+// PeerOf returns the address of a client.
+func (r *Records) PeerOf(c *Conn) netip.AddrPort {
+	if c.Is(flagPeer6) {
+		return netip.AddrPortFrom(netip.AddrFrom16([16]byte(r.Buffers.Bytes(c.peerRef(), 16))), c.port)
+	}
+	return netip.AddrPortFrom(netip.AddrFrom4(c.peer), c.port)
+}
+
+// freePeer undoes SetPeer.
+func (r *Records) freePeer(slot uint32, c *Conn) {
+	r.uncountPeer(slot, c)
+	if c.Is(flagPeer6) {
+		r.Buffers.Free(c.peerRef())
+		c.Clear(flagPeer6)
+		c.peer = [4]byte{}
+	}
+}
+
+func (c *Conn) peerRef() slab.Ref {
+	return slab.Ref(c.peer[0]) | slab.Ref(c.peer[1])<<8 | slab.Ref(c.peer[2])<<16 | slab.Ref(c.peer[3])<<24
 }

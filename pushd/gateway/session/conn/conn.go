@@ -1,18 +1,15 @@
-// Package conn holds the records of a loop's connections, and what all loops of a node share. The other
-// parts of a session work on these records. Only the loop's goroutine may use them, apart from the
-// statistics columns.
+// Package conn keeps the identity and life cycle of a loop's connections, and the resources that all parts of a
+// session use. A part keeps its own per-connection state in a private column; see NewColumn.
 package conn
 
 import (
-	"math"
+	"sync/atomic"
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol/builtin"
 	"github.com/pushfleet/pushfleet/pushd/gateway/queue"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
-	"github.com/pushfleet/pushfleet/pushd/gateway/wire/ws"
-	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
 
 // State is where a connection stands.
@@ -31,95 +28,84 @@ var stateNames = [...]string{"free", "proxy", "handshake", "open", "closing"}
 
 func (s State) String() string { return stateNames[s] }
 
-// Flag is a set of the flags below.
-type Flag uint16
+// Flag is a set of facts about a connection that the hot path tests at once.
+type Flag uint32
 
+// The flags.
 const (
-	FlagBlocked  Flag = 1 << iota // the socket takes no more; EPOLLOUT will tell
-	FlagDirty                     // in Records.Dirty
-	FlagResume                    // frames carry positions
-	FlagTraced                    // somebody watches this user
-	FlagShut                      // our side of the socket is shut
-	FlagClosed                    // the close frame is written or queued: nothing may follow
-	FlagKeep                      // poll: the connection may ask again, or waits to do so
-	FlagAnswer                    // poll: end the response with this flush
-	flagPeer6                     // peer address is in a block
-	FlagReadMore                  // input left for the next turn
-	FlagExpires                   // expires is set
-	FlagDead                      // the socket is lost: closed at the end of the turn
-	FlagHeld                      // what is queued waits for more
-	FlagSampled                   // mirrored by a tee
-	FlagTorn                      // was, and has a hole
-	FlagTextPing                  // pings are told in a control frame too
+	FlagBlocked       Flag = 1 << iota // the socket is full until the next EPOLLOUT
+	FlagResume                         // frames carry positions
+	FlagTraced                         // an operator traces one of the users
+	FlagShut                           // the node has shut down its half of the socket
+	FlagClosed                         // the close frame is written or queued, so no frame may follow
+	FlagKeep                           // the client may send another poll on this socket
+	FlagAnswer                         // the next flush ends the response to a poll
+	FlagReadMore                       // input is left for the next loop iteration
+	FlagDead                           // the socket is unusable, and is closed at the end of the loop iteration
+	FlagHeld                           // queued messages wait for write.coalesce_delay
+	FlagSampled                        // a tee mirrors the connection
+	FlagTorn                           // the tee has lost a record of the connection
+	FlagTextPing                       // each ping is also sent as a text frame
+	FlagDeflate                        // permessage-deflate was negotiated
+	FlagOffersDeflate                  // the client has offered it; a shadow may accept an offer that this node declined
+	FlagFresh                          // the session has begun in this process, and continues no earlier session
+	FlagGuest                          // the client has no user, and may only read public groups
+	FlagBackEnd                        // the last request was for the API; see Shared.BackEnds
+	FlagRelayed                        // package relay has the current request
+	FlagListenerCheck                  // a node is checking the listener; see OpenCheck
+	FlagCheckUser                      // the client is pushctl check, which reaches only its own user
+	FlagNoTries                        // reads from the store do not count towards inbox.tries_max
+	FlagMissed                         // the client has had a gap, so its last values may be out of date
+	flagDirty                          // the slot is in Records.dirty
+	flagPeer6                          // peer refers to an IPv6 address
+	flagExpires                        // expires is valid
 )
 
-// Conn is everything a connection is, 144 bytes without pointers. Only the
-// owning loop writes it. Statistics columns hold the rest: backlog, drops,
-// round-trip time, last sign of life (24 bytes), and windows once it had a
-// message (84 bytes).
+// Conn is the state of a connection that all parts need. It has 76 bytes and no pointers. Only its loop writes it.
 type Conn struct {
-	FD     int32
-	Gen    uint16
-	Flags  Flag
-	State  State
-	Proto  push.Proto
-	Why    push.CloseReason // when closing
-	Beats  uint8            // pings unanswered
-	Queue  queue.Q
-	WS     ws.Decoder
-	Users  router.Link
-	Groups router.GLink
-	In     slab.Ref // input not decodable yet
-	Msg    slab.Ref // client message under way
-	Ctl    slab.Ref // control frames that wait
-	InLen  uint16
-	CtlLen uint16
-	CtlOff uint16
-	Port   uint16
-	MsgLen uint32
+	fd    int32
+	flags Flag
+	gen   uint16
+	port  uint16
+	state State
+	proto push.Proto
 
-	Opened    uint32  // ms clock
-	Expires   uint32  // s of the clock, when its earliest token ends
-	ReadAt    uint32  // ms clock of the last read-rate refill
-	ReadLeft  uint16  // messages the client may send now
-	Answer    uint16  // how long the last pong took, in answerUnit
-	Peer      [4]byte // IPv4, or a slab.Ref to 16 bytes
-	Delivered uint32
-	Received  uint32
-	BytesOut  uint64
-	Pos       uint32 // position of the message offered last, with FlagResume
-	Asked     uint32 // ms clock of the first ping without a pong, or when the token began to wait for keys; 0 none
+	Why    push.CloseReason // set once the node has decided to close the connection
+	Queue  queue.Q          // for the methods of queue.Set
+	Users  router.Link      // for the methods of router.Router; only package members changes it
+	Groups router.GLink     // for the methods of router.Members; only package members changes it
+
+	opened  uint32  // ms clock
+	expires uint32  // seconds of the clock at which the earliest token expires
+	peer    [4]byte // an IPv4 address, or a slab.Ref to 16 bytes
 }
 
-// AnswerUnit is the unit of Conn.Answer, in ms.
-const AnswerUnit = 100
+// FD returns the socket.
+func (c *Conn) FD() int { return int(c.fd) }
+
+// Gen returns the generation, which distinguishes the sessions that have used a slot.
+func (c *Conn) Gen() uint16 { return c.gen }
+
+// State returns the stage of the life cycle.
+func (c *Conn) State() State { return c.state }
+
+// Proto returns the transport, or push.ProtoNone during the handshake.
+func (c *Conn) Proto() push.Proto { return c.proto }
+
+// Opened returns the ms clock at which the socket was accepted. Any goroutine may call it.
+func (c *Conn) Opened() uint32 { return atomic.LoadUint32(&c.opened) }
+
+// Receiving reports whether a connection can take messages.
+func (c *Conn) Receiving() bool { return c.state == StateOpen && !c.Is(FlagDead) }
 
 // Is reports whether any of the flags is set.
-func (c *Conn) Is(f Flag) bool { return c.Flags&f != 0 }
+func (c *Conn) Is(f Flag) bool { return c.flags&f != 0 }
 
 // Set sets flags.
-func (c *Conn) Set(f Flag) { c.Flags |= f }
+func (c *Conn) Set(f Flag) { c.flags |= f }
 
 // Clear clears flags.
-func (c *Conn) Clear(f Flag) { c.Flags &^= f }
-
-func (c *Conn) peerRef() slab.Ref {
-	return slab.Ref(c.Peer[0]) | slab.Ref(c.Peer[1])<<8 | slab.Ref(c.Peer[2])<<16 | slab.Ref(c.Peer[3])<<24
-}
-
-// SetExpiry ends the connection at a deadline.
-func (c *Conn) SetExpiry(deadline uint32) {
-	c.Set(FlagExpires)
-	c.Expires = deadline
-}
-
-// Expiry returns the deadline of the earliest token, or Never.
-func (c *Conn) Expiry() uint32 {
-	if !c.Is(FlagExpires) {
-		return Never
-	}
-	return c.Expires
-}
+func (c *Conn) Clear(f Flag) { c.flags &^= f }
 
 // protocols and dialect are constant.
 var protocols, dialect = builtin.Protocols()
@@ -129,25 +115,14 @@ func (c *Conn) Protocol() *protocol.Protocol {
 	if c.Queue.Dialect {
 		return &dialect
 	}
-	return &protocols[c.Proto]
+	return &protocols[c.proto]
 }
 
 // Unfinished tells that a connection has not sent its request yet.
-func (c *Conn) Unfinished() bool { return c.State == StateHandshake || c.State == StateProxy }
+func (c *Conn) Unfinished() bool {
+	return c.state == StateHandshake && !c.Is(FlagRelayed) || c.state == StateProxy
+}
 
 // FlagsTee are those of connections that a tee concerns: one test of them is
 // all that a hook costs the others.
 const FlagsTee = FlagSampled | FlagTorn
-
-// LateBy is how long ago, in ms, what the client reads now was written: the
-// time of its last answer, or that since the first ping without one.
-func (c *Conn) LateBy(nowMS uint32) uint32 {
-	late := uint32(c.Answer) * AnswerUnit
-	if c.Asked != 0 && !c.Unfinished() {
-		late = max(late, nowMS-c.Asked)
-	}
-	return late
-}
-
-// Never is the expiry of a token that does not expire.
-const Never = math.MaxUint32

@@ -9,12 +9,12 @@ import (
 
 // DialectID returns the name by which a dialect knows a connection.
 func (r *Records) DialectID(slot uint32, c *Conn) protocol.ConnID {
-	return protocol.ConnID{ConnID: push.ConnID{Epoch: r.Epoch, Handle: r.Handle(slot)}, Opened: c.Opened}
+	return protocol.ConnID{ConnID: push.ConnID{Epoch: r.node.Epoch, Handle: r.Handle(slot)}, Opened: c.opened}
 }
 
 // AppName returns the name of a connection's application, or "".
 func (r *Records) AppName(c *Conn) string {
-	if a := r.Apps.At(c.Queue.App); a != nil {
+	if a := r.node.Apps.At(c.Queue.App); a != nil {
 		return a.Name
 	}
 	return ""

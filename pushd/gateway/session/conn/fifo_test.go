@@ -12,8 +12,8 @@ func TestFifo(t *testing.T) {
 			}
 		}
 	}
-	if cap(f.List) > 8192 {
-		t.Errorf("room for %d to hold 100", cap(f.List))
+	if cap(f.list) > 8192 {
+		t.Errorf("room for %d to hold 100", cap(f.list))
 	}
 	for range 10 * fifoKept {
 		f.Push(0)
@@ -21,7 +21,7 @@ func TestFifo(t *testing.T) {
 	for f.Len() > 0 {
 		f.Pop()
 	}
-	if cap(f.List) > fifoKept {
-		t.Errorf("room for %d when nothing waits", cap(f.List))
+	if cap(f.list) > fifoKept {
+		t.Errorf("room for %d when nothing waits", cap(f.list))
 	}
 }

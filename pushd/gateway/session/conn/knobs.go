@@ -32,7 +32,7 @@ type Knobs struct {
 	CloseWait                                  *knob.Duration
 	CoalesceDelay                              *knob.Duration
 	SlowWait                                   *knob.Duration
-	HistoryGroups                              *knob.List[string]
+	HistoryGroups, PublicGroups                *knob.List[string]
 	Deflate                                    *knob.Bool
 	GroupsOpen                                 *knob.Bool
 }
@@ -62,9 +62,9 @@ func NewKnobs(r *knob.Registry, fdMax int64) Knobs {
 		ReadBytesMax: r.Bytes(knob.Spec{Name: "read.message_bytes_max", Risk: knob.Low,
 			Help: `Maximum size of a client's message. A larger message closes the connection with the reason "oversize".`}, 64<<10, 128, 1<<20),
 		ReadRate: r.Int(knob.Spec{Name: "read.rate_max", Unit: "messages/s", Risk: knob.Medium,
-			Help: `Maximum number of messages per second from one client. A burst of the same size is allowed. A faster client is closed with the reason "read_rate". A value of 0 means no limit.`}, 200, 0, 60_000),
+			Help: `Maximum number of messages per second from one client. A burst of the same size is allowed, and a message that joins a new group is not counted. A faster client is closed with the reason "read_rate". A value of 0 means no limit.`}, 200, 0, 60_000),
 		ControlMax: r.Bytes(knob.Spec{Name: "queue.control_bytes_max", Risk: knob.Low,
-			Help: `Maximum total size of the control frames queued for one connection. A client that exceeds this limit is closed with the reason "control".`}, 16<<10, 1<<10, 60<<10),
+			Help: `Maximum total size of the control frames queued for one connection. Each group of the connection adds 320 bytes to the limit. A client that exceeds this limit is closed with the reason "control".`}, 16<<10, 1<<10, 60<<10),
 		BuffersMax: r.Bytes(knob.Spec{Name: "conns.buffer_bytes_max", Risk: knob.Medium,
 			Help: `Limit on the memory that holds partly received requests, partly received messages and queued control frames. A connection that needs memory beyond this limit is closed with the reason "memory".`}, 256<<20, 1<<20, 8<<30),
 		BroadcastRate: r.Int(knob.Spec{Name: "broadcast.rate_max", Unit: "messages/s", Risk: knob.Medium,
@@ -83,6 +83,8 @@ func NewKnobs(r *knob.Registry, fdMax int64) Knobs {
 			Help: "If on, the node compresses messages of 256 bytes or more for WebSocket clients that support the permessage-deflate extension. This saves bandwidth and costs CPU."}, false),
 		HistoryGroups: knob.NewList(r, knob.Spec{Name: "groups.history", Risk: knob.High,
 			Help: `List of groups whose members may fetch the group's stored messages, including messages sent before they joined. Each entry is a group name or a prefix such as "room:*".`}, "PATTERN", readPattern),
+		PublicGroups: knob.NewList(r, knob.Spec{Name: "groups.public", Risk: knob.High,
+			Help: `List of groups that anybody may read, including guests who connect with "?guest=1" and no token. Each entry is a group name or a prefix such as "news:*". Removing a group closes the guests in it.`}, "PATTERN", readPattern),
 		GroupsOpen: r.Bool(knob.Spec{Name: "groups.open", Risk: knob.Medium,
 			Help: `If on, a client whose token has no "binds" claim (the list of groups that it may join) can join any group. If off, such a client belongs only to the groups that its token or the back end assigns.`}, true),
 	}

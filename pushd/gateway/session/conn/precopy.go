@@ -1,43 +1,122 @@
 package conn
 
 import (
+	"encoding/binary"
+	"hash/maphash"
+	"math"
+	"time"
+	"unsafe"
+
 	"golang.org/x/sys/unix"
 
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 )
 
-// Precopy records which connections the successor of an upgrade has a copy of.
+// Precopy tracks the copies of connections that the successor of an upgrade has, while this process still serves them.
 type Precopy struct {
-	Link *handover.Link
-	Told []uint64 // by slot: the generation, a hash of the copy, and the flags below; 0 if there is no copy
+	records *Records
+	link    *handover.Link
+	seed    maphash.Seed
+	copies  []uint64 // by slot: 16 bits of generation, a hash and the flags below; 0 if there is no copy
+	scratch []byte
 }
 
-// Flags in precopy.told.
 const (
-	ToldOnce    = 1 << iota
-	ToldMembers // users, groups and permissions have not changed since
-	ToldFlags   = iota
+	copyExists     = 1 << iota
+	copyHasMembers // users, groups and rights have not changed since the copy
+	copyGenShift   = 48
 )
 
-// Changed has a connection told of again, with its users and groups.
-func (r *Records) Changed(slot uint32) { r.again(slot, 0) }
+// Change is the difference between a connection and the successor's copy.
+type Change uint8
 
-// Touched has a connection told of again, which has had input.
-func (r *Records) Touched(slot uint32) { r.again(slot, ToldMembers) }
+// The changes.
+const (
+	Unchanged      Change = iota
+	Removed               // the successor must drop its copy
+	Added                 // the successor needs the socket and the whole state
+	MembersChanged        // the successor needs the whole state
+	StateChanged          // the successor has the current users, groups and rights
+)
 
-func (r *Records) again(slot uint32, but uint64) {
-	if a := r.Precopy; a != nil && int(slot) < len(a.Told) && a.Told[slot] != 0 {
-		a.Told[slot] = a.Told[slot]>>48<<48 | a.Told[slot]&but | ToldOnce
+// StartPrecopy begins to track changes for the successor at the other end of link.
+func (r *Records) StartPrecopy(link *handover.Link) *Precopy {
+	r.precopy = &Precopy{records: r, link: link, seed: maphash.MakeSeed()}
+	return r.precopy
+}
+
+// StopPrecopy undoes StartPrecopy.
+func (r *Records) StopPrecopy() { r.precopy = nil }
+
+// Grow extends the tracking to all slots that are in use, and returns the first slot after them.
+func (p *Precopy) Grow() uint32 {
+	high := p.records.High()
+	p.copies = append(p.copies, make([]uint64, int(high)-len(p.copies))...)
+	return high
+}
+
+// Update returns how a slot has changed since the last call. The caller must send that change.
+func (p *Precopy) Update(slot uint32) Change {
+	c := &p.records.conns[slot]
+	old := p.copies[slot]
+	if c.state == StateFree || p.records.TLSConns.Stays(slot) {
+		if old == 0 {
+			return Unchanged
+		}
+		p.copies[slot] = 0
+		return Removed
+	}
+	p.copies[slot] = uint64(c.gen)<<copyGenShift | p.hash(slot)>>(64-copyGenShift) | copyExists | copyHasMembers
+	switch {
+	case p.copies[slot] == old:
+		return Unchanged
+	case old == 0 || uint16(old>>copyGenShift) != c.gen:
+		return Added
+	case old&copyHasMembers == 0:
+		return MembersChanged
+	}
+	return StateChanged
+}
+
+// hash covers the record and all columns. Parts report changes to other state with Changed or Touched.
+func (p *Precopy) hash(slot uint32) uint64 {
+	r := p.records
+	c := r.conns[slot]
+	c.Clear(flagDirty | FlagHeld | FlagReadMore | FlagTraced | FlagsTee)
+	b := binary.LittleEndian.AppendUint64(p.scratch[:0], r.TLSConns.Mark(slot))
+	b = append(b, unsafe.Slice((*byte)(unsafe.Pointer(&c)), unsafe.Sizeof(c))...)
+	for _, column := range r.columns {
+		b = append(b, column.at(slot)...)
+	}
+	p.scratch = b
+	return maphash.Bytes(p.seed, b)
+}
+
+func (p *Precopy) has(slot uint32) bool {
+	return p != nil && int(slot) < len(p.copies) && p.copies[slot] != 0
+}
+
+// Changed makes a pre-copy send a connection again, including its users, groups and rights.
+func (r *Records) Changed(slot uint32) { r.precopy.invalidate(slot, copyExists) }
+
+// Touched makes a pre-copy send a connection again, after a change outside its record and columns.
+func (r *Records) Touched(slot uint32) { r.precopy.invalidate(slot, copyExists|copyHasMembers) }
+
+func (p *Precopy) invalidate(slot uint32, keep uint64) {
+	if p.has(slot) {
+		p.copies[slot] &= math.MaxUint16<<copyGenShift | keep
 	}
 }
 
-// HangUp ends a socket of which a successor or a predecessor may have a copy: closing it
-// would tell the client nothing.
-func (r *Records) HangUp(slot uint32, fd int) {
-	if a := r.Precopy; a != nil && int(slot) < len(a.Told) && a.Told[slot] != 0 {
+// ShareSockets records that a predecessor may keep copies of the sockets for some time.
+func (r *Records) ShareSockets(d time.Duration) { r.sharedUntil = r.node.Clock.Now() + int64(d) }
+
+// hangUp shuts down a socket of which another process may have a copy. The client would not notice a plain close.
+func (r *Records) hangUp(slot uint32, fd int) {
+	if r.precopy.has(slot) {
 		_ = unix.Shutdown(fd, unix.SHUT_RDWR)
-		a.Link.Retain(fd)
-	} else if r.Loop.Now() < r.SharedUntil {
+		r.precopy.link.Retain(fd)
+	} else if r.Loop.Now() < r.sharedUntil {
 		_ = unix.Shutdown(fd, unix.SHUT_RDWR)
 	}
 }

@@ -3,8 +3,7 @@ package conn
 import (
 	"errors"
 	"fmt"
-	"net/netip"
-	"time"
+	"sync/atomic"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -14,69 +13,38 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/queue"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/tlsconn"
-	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
-	"github.com/pushfleet/pushfleet/pushd/observe/stats"
+	"github.com/pushfleet/pushfleet/pushd/meter/stats"
 )
 
-// SetPeer records the address of a client, and counts it for conns.address_max.
-func (r *Records) SetPeer(slot uint32, c *Conn, a netip.AddrPort) {
-	r.writePeer(c, a)
-	r.countPeer(slot, c)
-}
-
-func (r *Records) writePeer(c *Conn, a netip.AddrPort) {
-	c.Port = a.Port()
-	ip := a.Addr().Unmap()
-	if ip.Is4() {
-		c.Peer = ip.As4()
-		return
-	}
-	if ref, ok := r.Buffers.Alloc(16); ok && ip.IsValid() {
-		b := ip.As16()
-		copy(r.Buffers.Bytes(ref, 16), b[:])
-		c.Peer = [4]byte{byte(ref), byte(ref >> 8), byte(ref >> 16), byte(ref >> 24)}
-		c.Set(flagPeer6)
-	}
-}
-
-// PeerOf returns the address of a client.
-func (r *Records) PeerOf(c *Conn) netip.AddrPort {
-	if c.Is(flagPeer6) {
-		return netip.AddrPortFrom(netip.AddrFrom16([16]byte(r.Buffers.Bytes(c.peerRef(), 16))), c.Port)
-	}
-	return netip.AddrPortFrom(netip.AddrFrom4(c.Peer), c.Port)
-}
-
-// Records is what a loop keeps of its connections, and its clock: all parts of
-// the room stand on it. Owned by the loop's goroutine.
+// Records holds the connections of one loop. Only the loop's goroutine may use it, apart from Cols.
 type Records struct {
-	*Shared
-	profiles map[uint32][]byte // by slot; see SetProfile
+	// Resources of the loop. The pointers are constant after construction.
 	Loop     *reactor.Loop
 	Cols     *stats.Columns
+	Buffers  *slab.Blocks
+	TLSConns *tlsconn.Conns
+	Queues   *queue.Set
 
-	Mapping   *slab.Mapping
-	Conns     []Conn
-	LastSeen  []uint32 // ms clock of the last sign of life
-	Paces     []Pace
-	Slots     slab.Slots
-	Buffers   *slab.Blocks
-	TLSConns  *tlsconn.Conns
-	Queues    *queue.Set
-	Wheel     wheel
-	Dirty     []uint32                 // slots to be written to at the end of the turn
-	Absent    map[push.Handle]*Absence // clients of which other nodes are asked what they have missed
-	Precopy   *Precopy                 // set while an upgrade copies connections that are still served
-	NowMS     uint32
-	Totals    stats.Totals
-	Recording recording
-	Scratch   []byte
-	tcp       unix.TCPInfo
-	sited     bits // slots that are in addresses
+	NowMS  uint32       // the loop's clock; see UpdateClock
+	Totals stats.Totals // each part adds to its own counters
 
-	// SharedUntil is the time of the loop's clock until which a predecessor may have copies of the sockets.
-	SharedUntil int64
+	checks   map[uint32]string // the test messages of open listener checks, by slot
+	node     *Shared
+	mapping  *slab.Mapping
+	conns    []Conn
+	columns  []column
+	slots    slab.Slots
+	wheel    wheel
+	dirty    []uint32          // slots to write to at the end of the loop iteration
+	profiles map[uint32][]byte // by slot; see SetProfile
+	sited    bits              // slots that are counted in Shared.Addresses
+	clients  clients
+	scratch  []byte
+	tcp      unix.TCPInfo
+
+	precopy     *Precopy // set while an upgrade copies connections that are still served
+	sharedUntil int64    // ns clock until which a predecessor may have copies of the sockets
 }
 
 // nodesPerLoop bounds the messages that wait in all queues of a loop; address
@@ -91,28 +59,72 @@ const bufferSpace = 8 << 30
 // space only.
 const connSpace = 512
 
-// Init makes room for n connections of a loop. The caller sets TLSConns.
-func (r *Records) Init(s *Shared, loop *reactor.Loop, n int64) (err error) {
-	*r = Records{Shared: s, Loop: loop, Scratch: make([]byte, 0, 4<<10), Absent: map[push.Handle]*Absence{}}
-	r.Recording.Log = s.History
-	if err = r.mapColumns(n); err != nil {
-		return err
-	}
-	if r.Buffers, err = slab.NewBlocks(fmt.Sprintf("buffers-%d", r.Loop.Index), bufferSpace); err != nil {
-		return err
-	}
-	wins := slab.Take[uint32](r.Mapping, n)
-	r.Queues, err = queue.New(fmt.Sprintf("queues-%d", r.Loop.Index), nodesPerLoop, r.Messages, r.Cols, wins, r.QueueKnobs)
+// New reserves address space for the connections of a loop. decrypted and failed are Plain and End of tlsconn.Config.
+func New(node *Shared, loop *reactor.Loop, capacity int, decrypted func(uint32, []byte) bool, failed func(uint32, push.CloseReason, string)) (*Records, error) {
+	r := &Records{node: node, Loop: loop, scratch: make([]byte, 0, 4<<10)}
+	n := int64(capacity) + 1 // slot 0 means no connection
+	err := r.mapColumns(n)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	r.Queues.OnDrop = func(slot uint32, msg slab.Ref, why push.DropReason) { r.RecordDrop(r.Handle(slot), msg, why) }
-	return nil
+	r.clients = clients{of: NewColumn[uint16](r), ids: map[Client]uint16{}}
+	r.Buffers, err = slab.NewBlocks(fmt.Sprintf("buffers-%d", loop.Index), bufferSpace)
+	if err != nil {
+		return nil, err
+	}
+	windows := slab.Take[uint32](r.mapping, n)
+	r.Queues, err = queue.New(fmt.Sprintf("queues-%d", loop.Index), nodesPerLoop, node.Messages, r.Cols, windows, node.QueueKnobs)
+	if err != nil {
+		return nil, err
+	}
+	resume := func(slot uint32) {
+		err := r.Rewatch(slot)
+		if err != nil {
+			failed(slot, push.CloseError, err.Error())
+		}
+	}
+	r.TLSConns, err = tlsconn.New(tlsconn.Config{Server: node.TLS, Loop: loop, Buffers: r.Buffers, Plain: decrypted, Waits: r.MarkDirty, Resume: resume, End: failed, Outcome: r.countHandshake}, n)
+	if err != nil {
+		return nil, err
+	}
+	return r, nil
 }
+
+// Node returns the services that all loops share.
+func (r *Records) Node() *Shared { return r.node }
+
+// Conn returns the record in a slot, which may be free.
+func (r *Records) Conn(slot uint32) *Conn { return &r.conns[slot] }
+
+// Capacity returns the number of slots, including slot 0.
+func (r *Records) Capacity() int { return len(r.conns) }
+
+// High returns the first slot that was never used.
+func (r *Records) High() uint32 { return r.slots.High() }
+
+// Live returns the number of connections.
+func (r *Records) Live() int { return int(r.slots.Live()) - len(r.checks) }
+
+// Users returns the users of a connection, the latest login first.
+func (r *Records) Users(slot uint32) []string {
+	return r.node.Router.Users(r.Handle(slot), r.conns[slot].Users)
+}
+
+// MemoryUsed returns the bytes that records, columns and TLS state occupy.
+func (r *Records) MemoryUsed() int64 {
+	used, _ := r.mapping.Used()
+	return used + r.TLSConns.Used()
+}
+
+// Scratch returns an empty buffer, whose contents are valid until the next call.
+func (r *Records) Scratch() []byte { return r.scratch }
+
+// UpdateClock sets NowMS. Call it wherever the loop enters a part.
+func (r *Records) UpdateClock() { r.NowMS = reactor.MS(r.Loop.Now()) }
 
 // Unmap frees the memory of all connections. The loop must have ended.
 func (r *Records) Unmap() error {
-	return errors.Join(r.TLSConns.Close(), r.Queues.Close(), r.Buffers.Close(), r.Mapping.Close())
+	return errors.Join(r.TLSConns.Close(), r.Queues.Close(), r.Buffers.Close(), r.mapping.Close())
 }
 
 // mapColumns lays one loop's records and columns out in one mapping.
@@ -122,64 +134,59 @@ func (r *Records) mapColumns(n int64) error {
 		return err
 	}
 	column := func() []uint32 { return slab.Take[uint32](m, n) }
-	r.Mapping, r.Conns, r.Slots, r.LastSeen = m, slab.Take[Conn](m, n), slab.NewSlots(column()), column()
-	r.Paces = slab.Take[Pace](m, n)
-	r.Cols = &stats.Columns{Loop: r.Loop.Index, Node: r.Node,
+	r.mapping = m
+	r.conns = slab.Take[Conn](m, n)
+	r.slots = slab.NewSlots(column())
+	r.Cols = &stats.Columns{Loop: r.Loop.Index, Node: r.node.Node,
 		Ident: column(), Queued: column(), QBytes: column(), Drops: column(), RTT: column(), Owner: column(), WinOf: column(),
-		Win: slab.Take[decay.Windows](m, n), Keys: slab.Take[decay.Keys](m, n)}
+		Sockets: slab.Take[atomic.Uint64](m, n), Win: slab.Take[decay.Windows](m, n), Keys: slab.Take[decay.Keys](m, n)}
 	return nil
 }
 
 // Handle returns the fleet-wide name of the connection in a slot.
 func (r *Records) Handle(slot uint32) push.Handle {
-	return push.MakeHandle(r.Node, uint8(r.Loop.Index), slot, r.Conns[slot].Gen)
+	return push.MakeHandle(r.node.Node, uint8(r.Loop.Index), slot, r.conns[slot].gen)
 }
 
 // At returns the connection that a handle names, nil if it is gone.
 func (r *Records) At(h push.Handle) *Conn {
 	slot := h.Slot()
-	if slot == 0 || slot >= r.Slots.High() {
+	if slot == 0 || slot >= r.slots.High() {
 		return nil
 	}
-	if c := &r.Conns[slot]; c.Gen == h.Gen() && c.State != StateFree {
+	if c := &r.conns[slot]; c.gen == h.Gen() && c.state != StateFree {
 		return c
 	}
 	return nil
 }
 
-// SetState changes the state in the record and in the statistics columns.
-func (r *Records) SetState(slot uint32, s State) {
-	c := &r.Conns[slot]
-	c.State = s
-	r.Cols.SetIdent(slot, stats.Ident(c.Gen, c.Proto, uint8(s)))
-}
-
 // MarkDirty has a connection written to at the end of the turn.
 func (r *Records) MarkDirty(slot uint32) {
-	if c := &r.Conns[slot]; !c.Is(FlagDirty) {
-		c.Set(FlagDirty)
-		r.Dirty = append(r.Dirty, slot)
+	if c := &r.conns[slot]; !c.Is(flagDirty) {
+		c.Set(flagDirty)
+		r.dirty = append(r.dirty, slot)
 	}
 }
 
-// Due adds a deadline for a connection.
-func (r *Records) Due(slot uint32, kind uint8, after time.Duration) {
-	every := r.Loop.TickEvery()
-	r.Wheel.add(Entry{Slot: slot, Gen: r.Conns[slot].Gen, Kind: kind}, uint64((after+every-1)/every))
+// Dirty returns the slots that wait for a write.
+func (r *Records) Dirty() []uint32 { return r.dirty }
+
+// DrainDirty passes the dirty slots to write, which must call Conn.Clean for each. Slots that become dirty
+// meanwhile wait for the next call.
+func (r *Records) DrainDirty(write func(slots []uint32)) {
+	slots := r.dirty
+	r.dirty = nil
+	write(slots)
+	if r.dirty == nil {
+		r.dirty = slots[:0]
+	}
 }
+
+// Clean lets MarkDirty list a connection again.
+func (c *Conn) Clean() { c.Clear(flagDirty) }
 
 // NowMS64 returns the loop's clock in ms, without wrapping.
 func (r *Records) NowMS64() uint64 { return uint64(r.Loop.Now()) / 1e6 }
-
-// FreePeer undoes SetPeer.
-func (r *Records) FreePeer(slot uint32, c *Conn) {
-	r.uncountPeer(slot, c)
-	if c.Is(flagPeer6) {
-		r.Buffers.Free(c.peerRef())
-		c.Clear(flagPeer6)
-		c.Peer = [4]byte{}
-	}
-}
 
 // Free releases a buffer, if there is one, and clears the reference.
 func (r *Records) Free(b *slab.Ref) {
@@ -195,29 +202,6 @@ func (r *Records) Free(b *slab.Ref) {
 func (r *Records) TCPInfo(fd int) (*unix.TCPInfo, bool) {
 	_, err := r.Loop.Budget().Getsockopt(fd, unix.IPPROTO_TCP, unix.TCP_INFO, unsafe.Pointer(&r.tcp), uint32(unsafe.Sizeof(r.tcp)))
 	return &r.tcp, err == nil
-}
-
-// Deadline converts the end of a token to seconds of the clock; the zero time is never.
-func (r *Records) Deadline(at time.Time) uint32 {
-	if at.IsZero() {
-		return Never
-	}
-	// Rounded up; beyond 136 years a token lasts for ever.
-	end := r.Loop.Now() + min(int64(max(0, time.Until(at))), 1<<62)
-	return uint32(min((end+1e9-1)/1e9, Never))
-}
-
-// TTLMS is the time until the token ends, in ms; 0: it does not.
-func (r *Records) TTLMS(c *Conn) int64 {
-	if c.Expiry() == Never {
-		return 0
-	}
-	return max(1, int64(c.Expires)*1000-r.Loop.Now()/1e6)
-}
-
-// Position returns the text form of a position in this node's replay buffers.
-func (r *Records) Position(n uint32) string {
-	return string(wire.Pos{Epoch: r.Epoch, N: n}.Append(nil))
 }
 
 // Copied puts bytes into a buffer of the loop; none are no buffer.

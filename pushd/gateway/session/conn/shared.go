@@ -3,24 +3,29 @@ package conn
 import (
 	"net/netip"
 	"sync/atomic"
+	"time"
 
 	"github.com/pushfleet/pushfleet/internal/netlist"
+	"github.com/pushfleet/pushfleet/internal/origin"
 	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/pushd/broker/apps"
-	"github.com/pushfleet/pushfleet/pushd/broker/receipt"
-	"github.com/pushfleet/pushfleet/pushd/cluster/dispatch"
+	"github.com/pushfleet/pushfleet/pushd/gateway/apps"
 	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
+	"github.com/pushfleet/pushfleet/pushd/gateway/bridge"
+	"github.com/pushfleet/pushfleet/pushd/gateway/dispatch"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/queue"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
+	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
+	"github.com/pushfleet/pushfleet/pushd/gateway/tap"
 	"github.com/pushfleet/pushfleet/pushd/gateway/tlsconn"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
-	"github.com/pushfleet/pushfleet/pushd/observe/history"
-	"github.com/pushfleet/pushfleet/pushd/observe/stats"
-	"github.com/pushfleet/pushfleet/pushd/observe/tap"
-	"github.com/pushfleet/pushfleet/pushd/observe/trace"
-	"github.com/pushfleet/pushfleet/pushd/observe/traffic"
+	"github.com/pushfleet/pushfleet/pushd/message/receipt"
+	"github.com/pushfleet/pushfleet/pushd/meter/history"
+	"github.com/pushfleet/pushfleet/pushd/meter/outcome"
+	"github.com/pushfleet/pushfleet/pushd/meter/stats"
+	"github.com/pushfleet/pushfleet/pushd/meter/trace"
+	"github.com/pushfleet/pushfleet/pushd/meter/traffic"
 	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
@@ -35,11 +40,14 @@ type Shared struct {
 	Receipts     *receipt.Table
 	Closed       *stats.Closed
 	Tracer       *trace.Tracer
+	Checks       ExpectedChecks
+	Outcomes     outcome.Meter
 	History      *history.Log   // nil: none is kept
 	Traffic      *traffic.Meter // nil: closed connections are not ranked
 	Verifier     auth.Verifier  // nil: clients name themselves
+	TokenCookie  string         // the cookie that may hold a token; "" for none
 	ProxyTrusted []netip.Prefix
-	AllowOrigins []string
+	AllowOrigins origin.List
 	Shadow       bool // only clients of a tee come in
 	Knobs        Knobs
 	QueueKnobs   queue.Knobs
@@ -47,12 +55,16 @@ type Shared struct {
 	Tap          *tap.Tap             // nil: nothing is mirrored
 	TLS          *tlsconn.Server      // nil: no client speaks it
 	Open         atomic.Int64         // connections of the node, handshakes included
+	BackEnds     atomic.Int64         // the part of Open that uses the API, which a drain does not wait for
 	Others       Others               // nil: there are no other nodes
 	Inbox        Inbox                // nil: class stored is a policy of queues only
 	Layout       func() store.Layout  // of the store's shards, as of now; nil stands for one shard with all messages
 	Dispatch     *dispatch.Dispatcher // nil: no node is named to clients
 	Apps         apps.Set
 	Dialect      protocol.Dialect // nil: clients speak only the native protocol
+	Bridge       *bridge.Bridge   // nil: the client listeners serve no API
+	// ProxiedAt is when the last client came through a proxy while Verifier is nil, in ns of Clock; 0 for never.
+	ProxiedAt atomic.Int64
 	// Doubt has Table.Doubt called for a connection of any loop, and does not wait; or nil.
 	Doubt func(push.Handle)
 	// Allow and Deny add to the knobs conns.allow and conns.deny.
@@ -63,6 +75,8 @@ type Shared struct {
 	// client; it must not wait. nil: there is none.
 	Uplink    func(users []string, conn string, data, ref []byte) (code string, err error)
 	Addresses addresses
+	// Departed holds the disconnected users whose follows the node still watches. It belongs to package position.
+	Departed UserCounts
 }
 
 // Inbox is the node's store, which may be away. Its methods must not wait.
@@ -72,28 +86,20 @@ type Inbox interface {
 	Alone() bool    // no other node has read the store since this one began
 	Prepares() bool // the node is a gateway; Prepare never waits on other nodes
 	Prepare(users, groups []string, ready func()) (waits bool)
+	// ConfirmAck repeats an Ack, and calls done with nil once the acknowledgement is stored. It does not wait.
+	ConfirmAck(user string, seq uint64, done func(error))
 }
 
 // Others is the other nodes, from which clients come with positions.
 type Others interface {
-	// Recall asks what they hold for a user, and calls then with what router.Back needs when
+	// Recall asks what they hold for a user, and calls then with what router.ResumeFrom needs when
 	// they have answered or are silent. It does not wait; false if there is nobody to ask.
-	Recall(q router.Recall, then func(*router.Recall, *router.Moved)) bool
+	Recall(q replay.Request, then func(*replay.Request, *replay.Snapshot)) bool
 	// Announce calls done once the owners of these users and groups route their messages to this
 	// node. confirmed is false if an owner did not reply in time. Announce does not wait, and
 	// returns false, without calling done, if the owners have confirmed already.
 	Announce(users, groups []string, done func(confirmed bool)) (waits bool)
-}
-
-// Absence is what a client may have missed since it was on another node. While that is
-// being asked for, all that has a position waits in the ring of its user.
-type Absence struct {
-	router.Recall
-	Last string // position as the client has told it
-	Torn bool   // stored messages to the client's groups may be missing
-}
-
-// Awaits tells that a connection waits for what other nodes hold.
-func (r *Records) Awaits(h push.Handle) bool {
-	return len(r.Absent) > 0 && r.Absent[h] != nil
+	// Quiet calls done once the messages of groups that a connection has just joined reach this node. quiet is true if
+	// no message to these groups can have passed this node by during the given period. Quiet does not wait.
+	Quiet(groups []string, period time.Duration, done func(quiet bool))
 }

@@ -1,5 +1,9 @@
 package conn
 
+import (
+	"time"
+)
+
 // wheel holds the rare deadlines of connections: handshakes, polls, goodbyes.
 // It is a hashed timing wheel (Varghese and Lauck, 1987) with one slot per
 // tick; heartbeats do not use it, they are a sweep over a column. An entry is
@@ -28,8 +32,8 @@ const (
 	DueGoodbye // say goodbye (drain)
 	DueAnswer  // to a ping
 	DueKeys    // look at the request again: the keys of its token may be there
-	DueMail    // ask the inbox again
-	DueDoubt   // has it shown that it is alive?
+	DueStore   // read from the store again
+	DueProbe   // end a liveness probe
 	DueReplay  // continue a replay after an upgrade
 )
 
@@ -41,8 +45,8 @@ func (w *wheel) add(e Entry, ticks uint64) {
 	w.slots[i] = append(w.slots[i], e)
 }
 
-// Tick advances by one and gives what is due to f. f may add entries.
-func (w *wheel) Tick(f func(Entry)) {
+// tick advances by one and gives what is due to f. f may add entries.
+func (w *wheel) tick(f func(Entry)) {
 	w.at++
 	i := w.at % wheelSize
 	due := w.slots[i]
@@ -57,13 +61,38 @@ func (w *wheel) Tick(f func(Entry)) {
 	}
 }
 
-// All yields every deadline with the ticks that are left until it is due.
-func (w *wheel) All(yield func(e Entry, ticks uint64) bool) {
+// all yields every deadline with the ticks that are left until it is due.
+func (w *wheel) all(yield func(e Entry, ticks uint64) bool) {
 	for i := range uint64(wheelSize) {
 		for _, e := range w.slots[(w.at+1+i)%wheelSize] {
 			if !yield(e, i+1+uint64(e.round)*wheelSize) {
 				return
 			}
+		}
+	}
+}
+
+// Due adds a deadline for a connection.
+func (r *Records) Due(slot uint32, kind uint8, after time.Duration) {
+	every := r.Loop.TickEvery()
+	r.wheel.add(Entry{Slot: slot, Gen: r.conns[slot].gen, Kind: kind}, uint64((after+every-1)/every))
+}
+
+// Tick advances the deadlines by one tick, and calls f for each one that is due.
+func (r *Records) Tick(f func(slot uint32, c *Conn, kind uint8)) {
+	r.wheel.tick(func(e Entry) {
+		if c := &r.conns[e.Slot]; c.gen == e.Gen {
+			f(e.Slot, c, e.Kind)
+		}
+	})
+}
+
+// Deadlines yields the deadlines of the existing connections, each with the time until it is due.
+func (r *Records) Deadlines(yield func(Entry, time.Duration) bool) {
+	for e, ticks := range r.wheel.all {
+		c := &r.conns[e.Slot]
+		if c.gen == e.Gen && c.state != StateFree && !yield(e, time.Duration(ticks)*r.Loop.TickEvery()) {
+			return
 		}
 	}
 }

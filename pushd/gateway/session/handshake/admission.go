@@ -16,17 +16,17 @@ import (
 // hop that is not trusted itself. Such an address has port 0, which no socket has. That
 // marks the connection as a proxy's, whose next request may be another client's.
 func (h *Handshakes) forwarded(slot uint32, head []byte) {
-	c := &h.Conns[slot]
-	if c.Port != 0 && !h.Trusted(h.PeerOf(c).Addr()) {
+	c := h.conns.Conn(slot)
+	if h.conns.PeerOf(c).Port() != 0 && !h.node.Trusted(h.conns.PeerOf(c).Addr()) {
 		return
 	}
 	hops := wire.Forwarded(head)
-	if c.Port != 0 && len(hops) == 0 {
+	if h.conns.PeerOf(c).Port() != 0 && len(hops) == 0 {
 		return
 	}
 	client := netip.IPv4Unspecified() // of a request without the header, after one with it
 	if len(hops) == 0 {
-		switch a, _ := unix.Getpeername(int(c.FD)); a := a.(type) {
+		switch a, _ := unix.Getpeername(c.FD()); a := a.(type) {
 		case *unix.SockaddrInet4:
 			client = netip.AddrFrom4(a.Addr)
 		case *unix.SockaddrInet6:
@@ -34,12 +34,11 @@ func (h *Handshakes) forwarded(slot uint32, head []byte) {
 		}
 	}
 	for _, client = range hops {
-		if !h.Trusted(client) {
+		if !h.node.Trusted(client) {
 			break
 		}
 	}
-	h.FreePeer(slot, c)
-	h.SetPeer(slot, c, netip.AddrPortFrom(client, 0))
+	h.conns.SetPeer(slot, c, netip.AddrPortFrom(client, 0))
 }
 
 var crowdedAddress = wire.HTTPError{Status: http.StatusTooManyRequests, Code: "address",
@@ -48,17 +47,17 @@ var crowdedAddress = wire.HTTPError{Status: http.StatusTooManyRequests, Code: "a
 // crowded refuses a request from an address with too many connections. A proxy has those
 // of many clients, so who may name a client's address is not held to it.
 func (h *Handshakes) crowded(slot uint32, r *wire.Request) bool {
-	limit := h.Knobs.AddressMax.Get()
+	limit := h.node.Knobs.AddressMax.Get()
 	if limit == 0 {
 		return false
 	}
-	a := h.PeerOf(&h.Conns[slot]).Addr()
-	if h.Shared.Addresses.Count(a) <= limit || h.Trusted(a) {
+	a := h.conns.PeerOf(h.conns.Conn(slot)).Addr()
+	if h.node.Addresses.Count(a) <= limit || h.node.Trusted(a) {
 		return false
 	}
 	e := crowdedAddress
 	e.RetryAfter = h.retryAfter()
-	h.Reject(slot, push.CloseAddress, &e, r)
+	h.reject(slot, push.CloseAddress, &e, r)
 	return true
 }
 
@@ -67,12 +66,13 @@ var deniedAddress = &wire.HTTPError{Status: http.StatusForbidden, Code: "denied"
 
 // appFull refuses a user whose application has all the connections that it may.
 func (h *Handshakes) appFull(slot uint32, r *wire.Request, user string) bool {
-	a := h.Apps.Of(user)
+	a := h.node.Apps.Of(user)
 	if a == nil || a.Conns.Load() < cmp.Or(a.ConnsMax.Get(), math.MaxInt64) {
 		return false
 	}
 	a.Full.Add(1)
-	h.Reject(slot, push.CloseAppFull, &wire.HTTPError{Status: http.StatusTooManyRequests, Code: push.CloseAppFull.String(), RetryAfter: h.retryAfter(),
+	h.out.SetRefusedApp(slot, a.Name)
+	h.reject(slot, push.CloseAppFull, &wire.HTTPError{Status: http.StatusTooManyRequests, Code: push.CloseAppFull.String(), RetryAfter: h.retryAfter(),
 		Message: "this application has too many connections on this node: try again later, or ask the operator to raise the knob " + a.ConnsMax.Name()}, r)
 	return true
 }

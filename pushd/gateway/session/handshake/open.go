@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"net/netip"
-	"slices"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
@@ -18,78 +17,80 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/heartbeat"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/instrument"
-	"github.com/pushfleet/pushfleet/pushd/gateway/session/mailbox"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/members"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/output"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/position"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/relay"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire/proxy"
+	"github.com/pushfleet/pushfleet/pushd/meter/outcome"
 )
 
 // Handshakes brings connections from the socket to the first message.
 type Handshakes struct {
-	*conn.Records
+	conns     *conn.Records
+	node      *conn.Shared
+	loop      *reactor.Loop
 	out       *output.Writer
 	members   *members.Set
 	trace     *instrument.Tracing
 	tee       *instrument.Tee
 	heartbeat *heartbeat.Heartbeat
-	mail      *mailbox.Set
-	reparse   func(slot uint32, c *conn.Conn, more []byte) // input.plaintext
-	oldest    conn.FIFO[conn.Entry]                        // unfinished ones, in the order in which they came
-	Preparing map[push.Handle]*preparation
+	positions *position.Tracker
+	relay     *relay.Requests
+	reparse   func(slot uint32, c *conn.Conn)
+
+	oldest  conn.FIFO[conn.Entry]    // unfinished handshakes, oldest first
+	waiting map[uint32]*waitingLogin // by slot
 }
 
-// New returns the handshakes of a loop. reparse parses a connection's buffered input again.
-func New(r *conn.Records, out *output.Writer, set *members.Set, trace *instrument.Tracing, mirror *instrument.Tee, beat *heartbeat.Heartbeat, stored *mailbox.Set, reparse func(slot uint32, c *conn.Conn, more []byte)) *Handshakes {
-	return &Handshakes{Records: r, out: out, members: set, trace: trace, tee: mirror, heartbeat: beat, mail: stored, reparse: reparse, Preparing: map[push.Handle]*preparation{}}
+// New returns the handshakes of a loop. reparse passes a connection's buffered input to Request again.
+func New(r *conn.Records, out *output.Writer, set *members.Set, positions *position.Tracker, beat *heartbeat.Heartbeat,
+	requests *relay.Requests, instruments instrument.Set, reparse func(slot uint32, c *conn.Conn)) *Handshakes {
+	return &Handshakes{
+		conns: r, node: r.Node(), loop: r.Loop,
+		out: out, members: set, positions: positions, heartbeat: beat, trace: instruments.Trace, tee: instruments.Tee,
+		relay: requests, reparse: reparse,
+		waiting: map[uint32]*waitingLogin{},
+	}
 }
 
 // Accept takes a socket that was accepted.
 func (h *Handshakes) Accept(fd int, peer netip.AddrPort, from *reactor.Listener) (uint64, bool) {
-	h.NowMS = reactor.MS(h.Loop.Now())
-	h.Totals.Accepted++
-	over := h.Shared.Open.Add(1) - h.Knobs.ConnsMax.Get()
+	h.conns.UpdateClock()
+	h.conns.Totals.Accepted++
+	over := h.node.Open.Add(1) - h.node.Knobs.ConnsMax.Get()
 	if over > RefusedMax || over > 0 && from.TLS { // a handshake would cost what the node does not have
-		h.refuse(fd, push.CloseMaxConns)
+		h.refuse(fd, peer, push.CloseMaxConns)
 		return 0, false
 	}
-	if from.TLS && !from.Proxy && h.Denied(peer.Addr()) { // not worth a handshake
-		h.refuse(fd, push.CloseDenied)
+	if from.TLS && !from.Proxy && h.node.Denied(peer.Addr()) { // not worth a handshake
+		h.refuse(fd, peer, push.CloseDenied)
 		return 0, false
 	}
-	slot, ok := h.Slots.Take()
+	state := conn.StateHandshake
+	if from.Proxy {
+		state = conn.StateProxy
+	}
+	slot, ok := h.conns.Open(fd, peer, state)
 	if !ok {
-		h.refuse(fd, push.CloseMaxConns)
+		h.refuse(fd, peer, push.CloseMaxConns)
 		return 0, false
 	}
-	h.Cols.Used.Store(h.Slots.High())
-	c := &h.Conns[slot]
-	gen := c.Gen + 1
-	if gen == 0 {
-		gen = 1
-	}
-	*c = conn.Conn{FD: int32(fd), Gen: gen, Opened: h.NowMS, ReadAt: h.NowMS}
-	h.SetPeer(slot, c, peer)
+	c := h.conns.Conn(slot)
 	if over > 0 {
 		c.Why = push.CloseMaxConns // said once it has asked
 	}
 	if from.TLS {
-		h.TLSConns.Start(slot, fd)
+		h.conns.TLSConns.Start(slot, fd)
 	}
-	h.LastSeen[slot] = h.NowMS
-	h.Totals.Open[push.ProtoNone]++
-	state := conn.StateHandshake
-	if from.Proxy {
-		state = conn.StateProxy
-		if !h.Trusted(peer.Addr()) {
-			// Watched sockets only can be closed the usual way.
-			c.Why = push.CloseProxy
-		}
+	if from.Proxy && !h.node.Trusted(peer.Addr()) {
+		c.Why = push.CloseProxy // it can be closed only after the loop has begun to watch it
 	}
-	h.SetState(slot, state)
-	h.AwaitRequest(slot, c)
+	h.heartbeat.Seen(slot)
+	h.AwaitRequest(slot, c, h.node.Knobs.HandshakeTimeout.Get())
 	h.relievePressure()
-	return uint64(gen)<<32 | uint64(slot), true
+	return h.conns.EventData(slot), true
 }
 
 // RefusedMax is how many connections beyond conns.max are heard out, to be told that
@@ -98,19 +99,20 @@ func (h *Handshakes) Accept(fd int, peer netip.AddrPort, from *reactor.Listener)
 const RefusedMax = 256
 
 // refuse cuts off a connection before it has a record.
-func (h *Handshakes) refuse(fd int, why push.CloseReason) {
-	h.Shared.Open.Add(-1)
-	h.Totals.Closed[why]++
-	h.Loop.CloseFD(fd)
+func (h *Handshakes) refuse(fd int, peer netip.AddrPort, why push.CloseReason) {
+	h.node.Outcomes.Refused(refusedRequest(why), "", why.String(), outcome.Client{Addr: peer.Addr()})
+	h.node.Open.Add(-1)
+	h.conns.Totals.Closed[why]++
+	h.loop.CloseFD(fd)
 }
 
 var nodeFull = wire.HTTPError{Status: http.StatusServiceUnavailable, Code: "max_conns", Message: "this node is full; connect to another node"}
 
-// full refuses a request to a node without room.
+// full refuses a request to a full node.
 func (h *Handshakes) full(slot uint32, r *wire.Request) {
 	e := nodeFull
 	e.RetryAfter = h.retryAfter()
-	h.Reject(slot, push.CloseMaxConns, &e, r)
+	h.reject(slot, push.CloseMaxConns, &e, r)
 }
 
 // RetryLeast are the seconds after which the first of those who were refused come back,
@@ -123,18 +125,15 @@ const (
 func (h *Handshakes) retryAfter() int { return RetryLeast + rand.IntN(RetryMost-RetryLeast+1) }
 
 // AwaitRequest bounds the time until a request is complete.
-func (h *Handshakes) AwaitRequest(slot uint32, c *conn.Conn) {
-	h.Due(slot, conn.DueHandshake, h.Knobs.HandshakeTimeout.Get())
-	h.oldest.Push(conn.Entry{Slot: slot, Gen: c.Gen})
+func (h *Handshakes) AwaitRequest(slot uint32, c *conn.Conn, timeout time.Duration) {
+	h.conns.Due(slot, conn.DueHandshake, timeout)
+	h.oldest.Push(conn.Entry{Slot: slot, Gen: c.Gen()})
 }
-
-// Inherit adds an unfinished handshake of the predecessor. Calls must come oldest first.
-func (h *Handshakes) Inherit(e conn.Entry) { h.oldest.Push(e) }
 
 // waitsFor tells that the request of a connection is still to come.
 func (h *Handshakes) waitsFor(e conn.Entry) bool {
-	c := &h.Conns[e.Slot]
-	return c.Gen == e.Gen && c.Unfinished()
+	c := h.conns.Conn(e.Slot)
+	return c.Gen() == e.Gen && c.Unfinished()
 }
 
 // Forget drops those at the front that are finished.
@@ -149,12 +148,12 @@ func (h *Handshakes) Forget() {
 // by TLS waits for the node. If it gave way, nobody would get in while more come
 // than can be served.
 func (h *Handshakes) relievePressure() {
-	limit := h.Knobs.HandshakesMax.Get() / int64(max(1, h.Loop.Loops))
-	if h.Totals.Open[push.ProtoNone] <= max(1, limit) {
+	limit := h.node.Knobs.HandshakesMax.Get() / int64(max(1, h.loop.Loops))
+	if h.conns.Totals.Open[push.ProtoNone] <= max(1, limit) {
 		return
 	}
 	for h.oldest.Len() > 0 {
-		if e := h.oldest.Pop(); h.waitsFor(e) && !h.TLSConns.Heard(e.Slot) {
+		if e := h.oldest.Pop(); h.waitsFor(e) && !h.conns.TLSConns.Heard(e.Slot) {
 			h.out.End(e.Slot, output.Abort, push.CloseHandshakePressure, "")
 			return
 		}
@@ -163,7 +162,7 @@ func (h *Handshakes) relievePressure() {
 
 // Proxied reads the PROXY header; n is 0 while it is incomplete.
 func (h *Handshakes) Proxied(slot uint32, b []byte) (n int) {
-	c := &h.Conns[slot]
+	c := h.conns.Conn(slot)
 	if c.Why == push.CloseProxy {
 		h.out.End(slot, output.Abort, push.CloseProxy, "PROXY header from an address that is not in proxy_trusted")
 		return 0
@@ -176,95 +175,59 @@ func (h *Handshakes) Proxied(slot uint32, b []byte) (n int) {
 	if n == 0 {
 		return 0
 	}
-	if src.IsValid() {
-		h.FreePeer(slot, c)
-		h.SetPeer(slot, c, netip.AddrPortFrom(src.Addr(), max(1, src.Port()))) // for port 0 see forwarded
+	if h.node.Verifier == nil && !c.Is(conn.FlagListenerCheck) {
+		h.node.ProxiedAt.Store(h.loop.Now())
 	}
-	h.SetState(slot, conn.StateHandshake)
+	if src.IsValid() {
+		h.conns.SetPeer(slot, c, netip.AddrPortFrom(src.Addr(), max(1, src.Port()))) // for port 0 see forwarded
+	}
+	h.conns.SetState(slot, conn.StateHandshake)
 	return n
 }
 
 // Request reads a request; n is 0 while it is incomplete or refused.
 func (h *Handshakes) Request(slot uint32, b []byte) (n int) {
+	n = h.parse(slot, b)
+	if n == 0 && len(b) >= HeadMax && h.conns.Conn(slot).State() == conn.StateHandshake {
+		h.reject(slot, push.CloseBadRequest, headTooLarge, nil)
+	}
+	return n
+}
+
+func (h *Handshakes) parse(slot uint32, b []byte) (n int) {
 	// A head over the bound is refused however it was cut into segments.
-	req, n, err := wire.ParseRequest(b[:min(len(b), HeadMax)], h.Dialect)
+	req, n, err := wire.ParseRequest(b[:min(len(b), HeadMax)], h.node.Dialect)
 	if req != nil {
 		req.AllowOrigin = h.readableBy(req.Origin)
+		h.conns.SetClient(slot, conn.Client{Name: req.Client, Network: req.Network})
 	}
 	var bad *wire.HTTPError
 	switch {
+	case req != nil && h.conns.Conn(slot).Is(conn.FlagListenerCheck):
+		h.answerCheck(slot, req)
+		return n
+	case h.isForAPI(req):
+		h.relayRequest(slot, req, b[:n], b)
+		return len(b)
 	case errors.As(err, &bad):
-		h.Reject(slot, push.CloseBadRequest, bad, req)
+		h.reject(slot, push.CloseBadRequest, bad, req)
 		return n
 	case n == 0:
 		return 0
 	}
 	if req.Preflight {
-		h.out.Control(slot, &h.Conns[slot], wire.AppendPreflight(h.Scratch[:0], req))
+		h.out.Control(slot, h.conns.Conn(slot), wire.AppendPreflight(h.conns.Scratch(), req))
 		h.out.End(slot, output.Answered, push.CloseClient, "preflight")
 		return 0
 	}
-	if p := h.preparationOf(slot); p != nil {
-		if !p.ready {
-			return 0
-		}
-		p.ready, h.Conns[slot].Asked = false, 0
-		h.admit(slot, req, p.id)
-		return n
-	}
-	h.forwarded(slot, b[:n])
-	if req.WSKey != "" && h.Knobs.Deflate.Get() && wire.OffersDeflate(b[:n]) {
-		h.Conns[slot].WS.EnableDeflate()
-	}
-	switch {
-	case h.Conns[slot].Why == push.CloseMaxConns && !req.Dispatch:
-		h.full(slot, req)
-		return n
-	case h.Denied(h.PeerOf(&h.Conns[slot]).Addr()):
-		h.Reject(slot, push.CloseDenied, deniedAddress, req)
-		return n
-	case h.crowded(slot, req):
-		return n
-	case h.Shadow && !req.Tee:
-		h.Reject(slot, push.CloseShadow, shadowOnly, req)
-		return n
-	case req.Claimed != nil:
-		h.admitDialect(slot, req)
-		return n
-	case h.anyPage(slot, req) && req.AllowOrigin == "" && req.Foreign():
-		h.Reject(slot, push.CloseAuth, foreignPage, req)
-		return n
-	}
-	c, waited := &h.Conns[slot], time.Duration(0)
-	if c.Asked != 0 {
-		waited = time.Duration(h.NowMS-c.Asked) * time.Millisecond
-	}
-	id, bad, why := h.identify(slot, req, waited)
-	if bad != nil && bad.Code == string(auth.CodeKeys) && waited < h.Knobs.HandshakeTimeout.Get() {
-		if c.Asked == 0 {
-			c.Asked = max(1, h.NowMS)
-			h.Due(slot, conn.DueKeys, KeysRound)
-		}
+	state := h.step(slot, req, b[:n])
+	if state != finished {
 		return 0
-	}
-	c.Asked = 0
-	if bad == nil && slices.ContainsFunc(id.Users, h.Router.Orders.Barred) {
-		bad, why = barred, push.CloseKicked
-	}
-	switch {
-	case bad != nil:
-		h.Reject(slot, why, bad, req)
-	case req.Dispatch:
-		h.dispatch(slot, req, id.Users[0])
-	case h.prepare(slot, c, id):
-		return 0
-	default:
-		h.admit(slot, req, id)
 	}
 	return n
 }
 
-// admit welcomes an authenticated request, if its application has room.
+// admit welcomes an authenticated request, if its application is below its limit.
 func (h *Handshakes) admit(slot uint32, r *wire.Request, id auth.Identity) {
 	if !h.appFull(slot, r, id.Users[0]) {
 		h.welcome(slot, r, id)
@@ -274,30 +237,35 @@ func (h *Handshakes) admit(slot uint32, r *wire.Request, id auth.Identity) {
 // anyPage tells that any web page could make the request: it shows no token, and
 // certificates are shown by browsers.
 func (h *Handshakes) anyPage(slot uint32, r *wire.Request) bool {
-	_, certified, _ := h.TLSConns.Identity(slot)
-	return h.Verifier == nil || certified && r.Token == ""
+	_, certified, _ := h.conns.TLSConns.Identity(slot)
+	return h.node.Verifier == nil || r.Guest || certified && r.Token == ""
 }
-
-// KeysRound is how often a request is looked at whose token waits for keys.
-const KeysRound = 200 * time.Millisecond
 
 // readableBy is the origin that may read an answer to a page of origin; "" none.
 func (h *Handshakes) readableBy(origin string) string {
-	for _, o := range []string{origin, "*"} { // for * a browser sends no cookies
-		if slices.Contains(h.AllowOrigins, o) {
-			return o
-		}
+	switch {
+	case h.node.AllowOrigins.Names(origin):
+		return origin
+	case h.node.AllowOrigins.Allows(origin):
+		return "*" // for which a browser sends no cookies
 	}
 	return ""
 }
 
 func (h *Handshakes) identify(slot uint32, r *wire.Request, waited time.Duration) (id auth.Identity, bad *wire.HTTPError, why push.CloseReason) {
-	id, certified, err := h.TLSConns.Identity(slot)
+	id, certified, err := h.conns.TLSConns.Identity(slot)
 	switch {
-	case h.Verifier == nil:
+	case h.node.Verifier == nil:
+		if err := h.node.CheckProtected(h.conns.Conn(slot), protocol.UseLogin, r.Users...); err != nil {
+			return id, &wire.HTTPError{Status: http.StatusForbidden, Code: "forbidden", Message: err.Error()}, push.CloseAuth
+		}
 		id, err = auth.Open(r.Users, r.Groups)
 	case !certified || r.Token != "":
-		id, err = h.Verifier.Verify(r.Token, waited)
+		bad = h.useCookie(r)
+		if bad != nil {
+			return id, bad, push.CloseAuth
+		}
+		id, err = h.node.Verifier.Verify(r.Token, waited)
 	}
 	if err == nil {
 		return id, nil, 0
@@ -316,24 +284,23 @@ func (h *Handshakes) identify(slot uint32, r *wire.Request, waited time.Duration
 	return id, &wire.HTTPError{Status: status, Code: code, Message: err.Error()}, why
 }
 
-// Reject answers a request that does not become a session; r is what was read of
+// reject answers a request that does not become a session; r is what was read of
 // it, nil for nothing. A page is let in and told goodbye: it would take a refused
 // WebSocket for a dead network.
-func (h *Handshakes) Reject(slot uint32, why push.CloseReason, e *wire.HTTPError, r *wire.Request) {
-	c, detail := &h.Conns[slot], e.Code+": "+e.Message
+func (h *Handshakes) reject(slot uint32, why push.CloseReason, e *wire.HTTPError, r *wire.Request) {
+	c, detail := h.conns.Conn(slot), e.Code+": "+e.Message
+	h.countRefusal(slot, why, e.Code, r)
 	if r != nil && r.Claimed != nil {
 		h.rejectDialect(slot, r, protocol.Rejected{Reason: why, Code: e.Code, Message: e.Message})
 		return
 	}
 	if r == nil || !r.SeesCloseOnly() {
-		h.out.Control(slot, c, wire.AppendHTTPError(h.Scratch[:0], e, r))
+		h.out.Control(slot, c, wire.AppendHTTPError(h.conns.Scratch(), e, r))
 		h.out.End(slot, output.Answered, why, detail)
 		return
 	}
-	c.Proto = r.Proto
-	h.Totals.Open[push.ProtoNone]--
-	h.Totals.Open[r.Proto]++
-	h.out.Control(slot, c, c.Protocol().Encode(c.Protocol().Hello(h.Scratch[:0], r), protocol.Refused{Code: e.Code, Message: e.Message}))
+	h.conns.SetProto(c, r.Proto)
+	h.out.Control(slot, c, c.Protocol().Encode(c.Protocol().Hello(h.conns.Scratch(), r), protocol.Refused{Code: e.Code, Message: e.Message}))
 	h.out.End(slot, output.Graceful, why, detail)
 }
 
@@ -352,18 +319,18 @@ var shadowOnly = &wire.HTTPError{Status: http.StatusServiceUnavailable, Code: "s
 
 // dispatch tells a user where to connect, and ends the connection.
 func (h *Handshakes) dispatch(slot uint32, r *wire.Request, user string) {
-	where, no := h.Dispatch.Where(user, r.Region)
+	where, no := h.node.Dispatch.Where(user, r.Region)
 	if no != nil {
-		h.Reject(slot, push.CloseBadRequest, &wire.HTTPError{Status: no.Status, Code: no.Code, Message: no.Message, RetryAfter: h.retryAfter()}, r)
+		h.reject(slot, push.CloseBadRequest, &wire.HTTPError{Status: no.Status, Code: no.Code, Message: no.Message, RetryAfter: h.retryAfter()}, r)
 		return
 	}
 	body, _ := json.Marshal(where) // strings and numbers
-	h.out.Control(slot, &h.Conns[slot], wire.AppendJSON(h.Scratch[:0], r, append(body, '\n')))
+	h.out.Control(slot, h.conns.Conn(slot), wire.AppendJSON(h.conns.Scratch(), r, append(body, '\n')))
 	h.out.End(slot, output.Answered, push.CloseClient, "dispatch")
 }
 
-// HeadTooLarge answers a request that does not end.
-var HeadTooLarge = &wire.HTTPError{Status: 431, Code: "head_too_large",
+// headTooLarge answers a request that does not end.
+var headTooLarge = &wire.HTTPError{Status: 431, Code: "head_too_large",
 	Message: "the request head is larger than 16 KiB; send fewer or shorter headers"}
 
 // HeadMax bounds a request head, and what a connection may hold undecoded.

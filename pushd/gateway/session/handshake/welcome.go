@@ -3,15 +3,14 @@ package handshake
 import (
 	"cmp"
 	"errors"
-	"slices"
-	"time"
+	"strings"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
-	"github.com/pushfleet/pushfleet/pushd/gateway/session/mailbox"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/output"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire/ws"
@@ -19,30 +18,17 @@ import (
 
 // welcome turns a request into a session.
 func (h *Handshakes) welcome(slot uint32, r *wire.Request, id auth.Identity) {
-	c := &h.Conns[slot]
-	c.Proto = r.Proto
+	c := h.conns.Conn(slot)
+	h.conns.SetProto(c, r.Proto)
+	if strings.HasPrefix(cmp.Or(id.Users...), pushdapi.CheckUserPrefix) {
+		c.Set(conn.FlagCheckUser)
+	}
 	h.members.Permit(slot, c, id)
 	claimed := len(id.Groups)
 	for _, u := range id.Users {
-		id.Groups = append(id.Groups, h.Router.Orders.Groups(u)...)
+		id.Groups = append(id.Groups, h.node.Router.Orders.Groups(u)...)
 	}
-	groups := slices.Clip(id.Groups)
-	for _, u := range id.Users {
-		groups = append(groups, h.mail.Follows(u)...)
-	}
-	for _, s := range r.Subscriptions {
-		groups = append(groups, s.Group)
-	}
-	var resume *router.Resume
-	last := mailbox.OwnPosition(r.Last, id.Users[0])
-	if r.Resume && len(id.Users) == 1 {
-		c.Set(conn.FlagResume) // a position is of one user; with several it would not say whose
-		resume = h.resumption(last)
-		resume.Ask = r.Last != "" // another user's position gets a gap
-		resume.Groups, resume.Poll = h.unlogged(groups, r.Subscriptions), c.Protocol().Polled
-	} else if r.Last != "" {
-		defer func() { h.out.Event(slot, c, protocol.Gap{After: r.Last}) }()
-	}
+	start := h.positions.Begin(slot, r, id.Users, id.Groups)
 	c.Clear(conn.FlagKeep)
 	if r.KeepAlive && c.Protocol().Polled {
 		c.Set(conn.FlagKeep)
@@ -50,132 +36,69 @@ func (h *Handshakes) welcome(slot uint32, r *wire.Request, id auth.Identity) {
 	if r.TextPing {
 		c.Set(conn.FlagTextPing)
 	}
-	c.ReadLeft, c.ReadAt = uint16(h.Knobs.ReadRate.Get()), h.NowMS
 	h.heartbeat.Offer(slot, c, r.Network)
-	r.RetryMS = h.Knobs.RetryMS()
-	h.EnterApp(c, id.Users[0])
-	h.Totals.Open[push.ProtoNone]--
-	h.Totals.Open[r.Proto]++
-	h.SetState(slot, conn.StateOpen)
-	if h.Tracer.Active() {
+	r.RetryMS = h.node.Knobs.RetryMS()
+	h.conns.EnterApp(c, cmp.Or(id.Users...))
+	h.conns.SetState(slot, conn.StateOpen)
+	if h.node.Tracer.Active() {
 		h.trace.Opened(slot, c, id.Users)
 	}
-	if err := h.members.LoginAll(slot, c, id.Users, resume); err != nil {
-		h.greet(slot, c, r, "", []bool{}) // the client keeps the position that it has
+	if err := h.members.LoginAll(slot, c, id.Users, start.Resume()); err != nil {
+		h.countRefusal(slot, whyRefused(err), whyRefused(err).String(), r)
+		h.greet(slot, c, r, "", nil) // the client keeps the position that it has
 		h.out.End(slot, output.Graceful, whyRefused(err), err.Error())
 		return
 	}
-	whole := resume == nil || h.mail.Resume(slot, c, id.Users[0], last, len(id.Groups)+len(r.Subscriptions) > 0, !r.NoAck)
+	start.LoggedIn()
+	h.conns.CountOutcome(slot, c, pushdapi.RequestConnect, "")
 	unbound := h.members.BindAll(slot, c, id.Groups, func(i int) router.Origin {
 		if i < claimed {
 			return router.ByToken
 		}
 		return router.ByBackEnd
 	})
-	subscribed, refused := h.members.SubscribeAll(slot, c, r.Subscriptions)
+	codes, refused := h.members.SubscribeAll(slot, c, r.Subscriptions)
 	unbound = cmp.Or(unbound, refused)
-	if away := h.cameFrom(last, id.Users[0], resume); away != nil {
-		c.Pos, away.Torn = resume.Pos, !whole
-		h.greet(slot, c, r, r.Last, subscribed) // it stays good until one of this node follows
-		if len(r.Subscriptions) > 0 {
-			h.out.Announce(slot, nil, groups)
-		}
-		h.ask(slot, away)
-	} else {
-		if resume != nil && resume.Ask && (!whole || h.Router.Unheard(resume, h.timeoutMS(slot, c))) {
-			h.Router.Tear(h.Handle(slot), c.Users, resume) // what goes to many is held only if it is stored
-		}
-		h.greet(slot, c, r, h.startOf(slot, c, resume), subscribed)
-		h.replay(slot, c, r.Last, resume)
-		h.out.Announce(slot, id.Users, groups)
-	}
+	start.Finish(h.heartbeat.TimeoutMS(slot, c), func(pos string) { h.greet(slot, c, r, pos, codes) })
 	if unbound != nil {
 		h.out.Event(slot, c, protocol.Refused{Code: "group", Message: unbound.Error()})
 	}
 	if c.Protocol().Polled {
-		h.Due(slot, conn.DuePoll, r.Poll)
+		h.conns.Due(slot, conn.DuePoll, r.Poll)
 	}
 	h.heartbeat.WatchSilence(c)
-	h.tee.Sample(slot, c, id.Users, id.Groups, r.Poll)
-	h.MarkDirty(slot)
-}
-
-// unlogged returns the groups for which a client gets a gap if they had a message while it was away.
-// Join and leave frames are not replayed, so a presence group is always among them.
-func (h *Handshakes) unlogged(groups []string, subscriptions []wire.Subscription) []string {
-	if len(subscriptions) == 0 {
-		return groups
-	}
-	return slices.DeleteFunc(slices.Clone(groups), func(group string) bool {
-		return !h.Router.Presence.Watches(group) &&
-			slices.ContainsFunc(subscriptions, func(s wire.Subscription) bool { return s.Group == group && s.Position != "" })
-	})
+	h.tee.Sample(slot, c, id.Users, r.Poll)
+	h.conns.MarkDirty(slot)
 }
 
 // greet queues the response head and the hello frame, after the users were
 // logged in: whoever has seen the hello can be reached.
-func (h *Handshakes) greet(slot uint32, c *conn.Conn, r *wire.Request, pos string, subscribed []bool) {
-	hello := protocol.Hello{Conn: h.Handle(slot).String(), Epoch: h.Epoch, Heartbeat: h.Interval(slot, c), TTLMS: h.TTLMS(c), RetryMS: r.RetryMS, Pos: pos}
+func (h *Handshakes) greet(slot uint32, c *conn.Conn, r *wire.Request, pos string, codes []string) {
+	hello := protocol.Hello{Conn: h.conns.Handle(slot).String(), Epoch: h.node.Epoch, Heartbeat: h.heartbeat.Interval(slot, c), TTLMS: h.conns.TTLMS(c), RetryMS: r.RetryMS, Pos: pos}
 	if len(r.Subscriptions) > 0 {
-		hello.Subscribed = subscribed
+		hello.Subscribed = make([]bool, len(codes))
+		hello.Refused = map[string][]int{}
 	}
-	h.out.QueueControl(slot, c, c.Protocol().Encode(h.response(c, r), hello))
+	for i, code := range codes {
+		hello.Subscribed[i] = code == ""
+		if code != "" && r.Reasons {
+			hello.Refused[code] = append(hello.Refused[code], i)
+		}
+	}
+	if r.FromCookie && c.Users != 0 {
+		users := h.conns.Users(slot)
+		hello.User = users[len(users)-1] // the first login
+	}
+	h.out.QueueControl(slot, c.Protocol().Encode(h.response(c, r), hello))
 }
 
 // response returns the head of the response that opens a connection, in the scratch buffer.
 func (h *Handshakes) response(c *conn.Conn, r *wire.Request) []byte {
-	head := c.Protocol().Hello(h.Scratch[:0], r)
-	if c.WS.Deflate() {
+	head := c.Protocol().Hello(h.conns.Scratch(), r)
+	if c.Is(conn.FlagDeflate) {
 		return ws.AcceptDeflate(head)
 	}
 	return head
-}
-
-// startOf is the position of a hello. Where there is a gap, that tells it: a hello with one could
-// be all that arrives.
-func (h *Handshakes) startOf(slot uint32, c *conn.Conn, resume *router.Resume) string {
-	if resume == nil || resume.Gap {
-		return ""
-	}
-	return h.placed(slot, c, resume.From())
-}
-
-// placed is a position in the ring of the user, and in its inbox what the client has.
-func (h *Handshakes) placed(slot uint32, c *conn.Conn, n uint32) string {
-	if h.mail.SetReplayPos(slot, c, n) {
-		return h.mail.PlaceOf(slot, c)
-	}
-	return h.Position(n)
-}
-
-// resumption asks for what came after the client's last position, if it told
-// one.
-func (h *Handshakes) resumption(last string) *router.Resume {
-	q := &router.Resume{Ask: last != ""}
-	if p, ok := wire.ParsePos(last); ok && p.Epoch == h.Epoch {
-		q.Epoch, q.After = true, p.N
-	}
-	return q
-}
-
-// timeoutMS is how long a connection like this one may be dead before its heartbeat fails.
-func (h *Handshakes) timeoutMS(slot uint32, c *conn.Conn) uint32 {
-	longer := time.Duration(0)
-	if h.Paces[slot] != 0 {
-		longer = h.Longer(c.Proto, conn.PaceSteps)
-	}
-	return uint32((h.Knobs.Timeout[c.Proto].Get() + longer).Milliseconds())
-}
-
-// replay offers what a resumable client missed after its last position.
-func (h *Handshakes) replay(slot uint32, c *conn.Conn, last string, resume *router.Resume) {
-	if resume == nil {
-		return
-	}
-	if resume.Gap {
-		h.out.Event(slot, c, protocol.Gap{After: last, Pos: h.placed(slot, c, resume.From())})
-	}
-	h.out.Feed(slot, c, resume)
 }
 
 // whyRefused is the reason for a login that the register refuses. What passes by

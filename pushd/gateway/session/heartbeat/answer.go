@@ -1,6 +1,7 @@
 package heartbeat
 
 import (
+	"math"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -9,8 +10,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
-	"github.com/pushfleet/pushfleet/pushd/gateway/session/output"
-	"github.com/pushfleet/pushfleet/pushd/observe/stats"
+	"github.com/pushfleet/pushfleet/pushd/meter/stats"
 )
 
 // How late a client reads does not show here before the buffers of two kernels
@@ -19,132 +19,134 @@ import (
 // seconds, the others as often as the heartbeat asks.
 const (
 	lateLeast = 1000 // ms that an answer is due from which on a client is late
-	lateMax   = 1000 // clients of a loop that are followed
+	lateMax   = 1000 // clients of a loop that are tracked
 	busyRound = 4000 // ms in which each busy client is asked once
 	busyLeast = 5.0  // messages per second of a busy client
 	steadyOut = 0.5  // messages per second from which on there is something to be late with
 )
 
-// Answers measures by them how late clients read.
-type Answers struct {
-	*conn.Records
-	out        *output.Writer
-	late       []uint32 // slots of clients that read late
-	lateAt     uint32   // ms clock of the last look at them
-	busyCursor uint32   // of the search for clients to ask
+// lateReaders tracks the clients that answer pings late.
+type lateReaders struct {
+	late       []uint32 // slots
+	lateAt     uint32   // ms clock of the last check
+	busyCursor uint32   // of the search for clients to ping
 	latePage   atomic.Pointer[[]stats.Late]
 }
 
-// NewAnswers returns the measurement of late readers for a loop.
-func NewAnswers(r *conn.Records, out *output.Writer) *Answers { return &Answers{Records: r, out: out} }
-
-// SendPing sends a ping, unless something is in its way; then what waits tells more.
-func (a *Answers) SendPing(slot uint32, c *conn.Conn) bool {
-	if c.CtlLen > 0 || c.Queue.HeadOff > 0 || c.Is(conn.FlagBlocked) {
+// sendPing sends a ping, unless something is in its way; then what waits tells more.
+func (h *Heartbeat) sendPing(slot uint32, c *conn.Conn) bool {
+	if h.out.HasControl(slot) || c.Queue.HeadOff > 0 || c.Is(conn.FlagBlocked) {
 		return false
 	}
-	a.Totals.Pings++
-	if c.Protocol().Duplex && c.Asked == 0 {
-		c.Asked = max(1, a.NowMS)
-		a.Due(slot, conn.DueAnswer, lateLeast*time.Millisecond+a.Loop.TickEvery())
+	h.conns.Totals.Pings++
+	if c.Protocol().Duplex && h.states[slot].pingedAt == 0 {
+		h.states[slot].pingedAt = max(1, h.conns.NowMS)
+		h.conns.Due(slot, conn.DueAnswer, lateLeast*time.Millisecond+h.loop.TickEvery())
 	}
-	ping := c.Protocol().Ping(a.Scratch[:0])
+	ping := c.Protocol().Ping(h.conns.Scratch())
 	if c.Is(conn.FlagTextPing) {
 		ping = c.Protocol().Encode(ping, protocol.Ping{})
 	}
-	a.out.Control(slot, c, ping)
+	h.out.Control(slot, c, ping)
 	return true
 }
 
-// Ask asks a WebSocket client for an answer now, if it owes none. Call it on
-// the loop.
-func (a *Answers) Ask(h push.Handle) {
-	if c := a.At(h); c != nil && c.State == conn.StateOpen && c.Protocol().Duplex && c.Asked == 0 {
-		a.SendPing(h.Slot(), c)
+// Ask samples a socket now, and pings a WebSocket client that owes no answer. Call it on the loop.
+func (h *Heartbeat) Ask(to push.Handle) {
+	c := h.conns.At(to)
+	if c == nil || c.State() != conn.StateOpen {
+		return
+	}
+	h.sampleSocket(to.Slot(), c)
+	if c.Protocol().Duplex && h.states[to.Slot()].pingedAt == 0 {
+		h.sendPing(to.Slot(), c)
 	}
 }
 
-// Answered notes how long the client took.
-func (a *Answers) Answered(c *conn.Conn) {
-	if c.Asked != 0 {
-		c.Answer, c.Asked = uint16(min((a.NowMS-c.Asked)/conn.AnswerUnit, 1<<16-1)), 0
+// Answered records a pong.
+func (h *Heartbeat) Answered(slot uint32) {
+	s := &h.states[slot]
+	if s.pingedAt != 0 {
+		s.pongDelay = uint16(min((h.conns.NowMS-s.pingedAt)/pongDelayUnit, math.MaxUint16))
+		s.pingedAt = 0
 	}
 }
 
 // readsLate tells that a client is late with messages, though its host is
 // there: it has acknowledged something since it was asked.
-func (a *Answers) readsLate(c *conn.Conn) bool {
-	late := c.LateBy(a.NowMS)
-	w := a.Queues.Window(&c.Queue)
-	if c.State != conn.StateOpen || late < lateLeast || w == nil || w.Rate(decay.QuantityOut, 1, a.NowMS) < steadyOut {
+func (h *Heartbeat) readsLate(slot uint32, c *conn.Conn) bool {
+	late := h.LateBy(slot)
+	w := h.queues.Window(&c.Queue)
+	if c.State() != conn.StateOpen || late < lateLeast || w == nil || w.Rate(decay.QuantityOut, 1, h.conns.NowMS) < steadyOut {
 		return false
 	}
-	info, ok := a.TCPInfo(int(c.FD))
+	info, ok := h.conns.TCPInfo(c.FD())
 	return ok && info.Last_ack_recv <= late+1 && // on a fast way in the same millisecond
 		late >= lateLeast+3*info.Rtt/1000 // and not just far away
 }
 
-// Unanswered begins to follow a client that owes an answer for long.
-func (a *Answers) Unanswered(slot uint32, c *conn.Conn) {
-	if len(a.late) < lateMax && !slices.Contains(a.late, slot) && a.readsLate(c) {
-		a.late = append(a.late, slot)
+// Unanswered begins to track a client that owes an answer for long.
+func (h *Heartbeat) Unanswered(slot uint32, c *conn.Conn) {
+	if len(h.late) < lateMax && !slices.Contains(h.late, slot) && h.readsLate(slot, c) {
+		h.late = append(h.late, slot)
 	}
 }
 
-// FollowLate tells others once a second who is late, and asks again who has
-// answered.
-func (a *Answers) FollowLate() {
-	if a.NowMS-a.lateAt < lateLeast {
+// publishLate updates the result of Late once a second, and pings the late clients that have answered.
+func (h *Heartbeat) publishLate() {
+	if h.conns.NowMS-h.lateAt < lateLeast {
 		return
 	}
-	a.lateAt = a.NowMS
-	if len(a.late) == 0 {
-		a.latePage.Store(nil)
+	h.lateAt = h.conns.NowMS
+	if len(h.late) == 0 {
+		h.latePage.Store(nil)
 		return
 	}
-	page := make([]stats.Late, 0, len(a.late))
-	a.late = slices.DeleteFunc(a.late, func(slot uint32) bool {
-		c := &a.Conns[slot]
-		if !a.readsLate(c) {
+	slices.Sort(h.late)
+	page := make([]stats.Late, 0, len(h.late))
+	h.late = slices.DeleteFunc(h.late, func(slot uint32) bool {
+		c := h.conns.Conn(slot)
+		if !h.readsLate(slot, c) {
 			return true
 		}
-		page = append(page, stats.Late{Slot: slot, Since: a.NowMS - c.LateBy(a.NowMS)})
-		if c.Asked == 0 {
-			a.SendPing(slot, c)
+		page = append(page, stats.Late{Slot: slot, Since: h.conns.NowMS - h.LateBy(slot)})
+		if h.states[slot].pingedAt == 0 {
+			h.sendPing(slot, c)
 		}
 		return false
 	})
-	a.latePage.Store(&page)
+	h.latePage.Store(&page)
 }
 
 // Late are the clients that read late, as of the last second. From any
 // goroutine.
-func (a *Answers) Late() []stats.Late {
-	if page := a.latePage.Load(); page != nil {
+func (h *Heartbeat) Late() []stats.Late {
+	if page := h.latePage.Load(); page != nil {
 		return *page
 	}
 	return nil
 }
 
-// AskBusy asks a share of the clients that are sent much. It reads a dense
+// pingBusy asks a share of the clients that are sent much. It reads a dense
 // column and touches only theirs.
-func (a *Answers) AskBusy() {
-	used := a.Cols.WinUsed.Load()
-	floor := decay.Floor10(busyLeast, uint64(a.Loop.Now())/1e6)
-	for n := used*uint32(a.Loop.TickEvery().Milliseconds())/busyRound + 1; n > 0 && used > 0; n-- {
-		if a.busyCursor++; a.busyCursor >= used {
-			a.busyCursor = 0
+func (h *Heartbeat) pingBusy() {
+	used := h.conns.Cols.WinUsed.Load()
+	floor := decay.Floor10(busyLeast, uint64(h.loop.Now())/1e6)
+	for n := used*uint32(h.loop.TickEvery().Milliseconds())/busyRound + 1; n > 0 && used > 0; n-- {
+		h.busyCursor++
+		if h.busyCursor >= used {
+			h.busyCursor = 0
 		}
-		key, owner := a.Cols.Keys[a.busyCursor].Out10, atomic.LoadUint32(&a.Cols.Owner[a.busyCursor])
+		key, owner := h.conns.Cols.Keys[h.busyCursor].Out10, atomic.LoadUint32(&h.conns.Cols.Owner[h.busyCursor])
 		if key == 0 || owner == 0 || !decay.AtLeast(key, floor) {
 			continue
 		}
-		switch c := &a.Conns[owner-1]; {
-		case c.State != conn.StateOpen || !c.Protocol().Duplex:
-		case c.Asked != 0:
-			a.Unanswered(owner-1, c)
+		switch c := h.conns.Conn(owner - 1); {
+		case c.State() != conn.StateOpen || !c.Protocol().Duplex:
+		case h.states[owner-1].pingedAt != 0:
+			h.Unanswered(owner-1, c)
 		default:
-			a.SendPing(owner-1, c)
+			h.sendPing(owner-1, c)
 		}
 	}
 }

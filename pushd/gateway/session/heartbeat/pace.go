@@ -2,6 +2,7 @@ package heartbeat
 
 import (
 	"math"
+	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
@@ -10,12 +11,56 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/output"
 )
 
+// Routers silently forget a connection that is idle for too long, and that time differs between networks. So the
+// interval of a client that names its network grows step by step, and each loop learns at which step clients die.
+
+// pace is the adaptive interval of one connection: its network (2 bits), whether it was pinged after a silence of
+// the current length (1 bit), and its step (5 bits). Zero is a fixed interval. It is part of the handover format.
+type pace uint8
+
+const (
+	paceSteps      = 32
+	paceTried pace = paceSteps
+)
+
+func paceOf(n push.Network, step int) pace { return pace(n)<<6 | pace(step) }
+
+func (p pace) network() push.Network { return push.Network(p >> 6) }
+
+func (p pace) step() int { return int(p % paceSteps) }
+
+// longer returns the time that steps add to the interval and timeout of a transport: half an interval each.
+func (h *Heartbeat) longer(p push.Proto, steps int) time.Duration {
+	least := h.node.Knobs.Interval[p].Get()
+	return max(0, min(least*time.Duration(steps)/2, h.node.Knobs.IntervalMax.Get()-least))
+}
+
+// Interval returns the longest silence that a client was promised.
+func (h *Heartbeat) Interval(slot uint32, c *conn.Conn) time.Duration {
+	return h.node.Knobs.Interval[c.Proto()].Get() + h.longer(c.Proto(), h.states[slot].pace.step())
+}
+
+// TimeoutMS returns how long a connection like this one can be dead before its heartbeat fails.
+func (h *Heartbeat) TimeoutMS(slot uint32, c *conn.Conn) uint32 {
+	timeout := h.node.Knobs.Timeout[c.Proto()].Get()
+	if h.states[slot].pace != 0 {
+		timeout += h.longer(c.Proto(), paceSteps)
+	}
+	return uint32(timeout.Milliseconds())
+}
+
+// unacknowledged reports whether data is in flight to a host that has been silent for the given time.
+func (h *Heartbeat) unacknowledged(c *conn.Conn, silence time.Duration) bool {
+	info, ok := h.conns.TCPInfo(c.FD())
+	return ok && info.Unacked > 0 && int64(info.Last_ack_recv) >= silence.Milliseconds()
+}
+
 // lesson is what a loop knows of one transport in one network.
 type lesson struct {
-	lived, died [conn.PaceSteps]uint16 // silences of late, by step
-	offer       int                    // the step of new connections
-	deadly      int                    // from this step on too many die; 0 none
-	since       uint32                 // ms clock when that was found
+	lived, died [paceSteps]uint16 // silences of late, by step
+	offer       int               // the step of new connections
+	deadly      int               // from this step on too many die; 0 none
+	since       uint32            // ms clock when that was found
 }
 
 const (
@@ -48,76 +93,76 @@ func (l *lesson) note(step int, lived bool, now uint32) {
 func (l *lesson) most(now uint32) int {
 	if l.deadly == 0 || now-l.since >= lessonMS {
 		l.deadly = 0
-		return conn.PaceSteps - 1
+		return paceSteps - 1
 	}
 	return l.deadly - 1
 }
 
 // Offer gives a new connection the heartbeat that has proved good for its like.
 func (h *Heartbeat) Offer(slot uint32, c *conn.Conn, n push.Network) {
-	h.SetPace(slot, conn.PaceOf(n, h.lessons[c.Proto][n].offer))
+	h.states[slot].pace = paceOf(n, h.lessons[c.Proto()][n].offer)
 }
 
 // adapt is called with a ping that ends a whole silence. That the connection is there shows
 // that it has survived the one before.
 func (h *Heartbeat) adapt(slot uint32, c *conn.Conn) {
-	p := h.Paces[slot]
-	l, step, least := &h.lessons[c.Proto][p.Network()], p.Step(), h.Knobs.Interval[c.Proto].Get()
-	if !c.Protocol().Duplex && h.Unacknowledged(c, least) { // the one before has not arrived
+	p := h.states[slot].pace
+	l, step, least := &h.lessons[c.Proto()][p.network()], p.step(), h.node.Knobs.Interval[c.Proto()].Get()
+	if !c.Protocol().Duplex && h.unacknowledged(c, least) { // the one before has not arrived
 		return
 	}
-	h.saved += float64(h.Longer(c.Proto, step)) / float64(least)
+	h.saved += float64(h.longer(c.Proto(), step)) / float64(least)
 	whole, rest := math.Modf(h.saved)
-	h.Totals.PingsSaved, h.saved = h.Totals.PingsSaved+uint64(whole), rest
-	if p&conn.PaceTried != 0 {
-		l.note(step, true, h.NowMS)
-		if h.Longer(c.Proto, step+1) > h.Longer(c.Proto, step) {
+	h.conns.Totals.PingsSaved, h.saved = h.conns.Totals.PingsSaved+uint64(whole), rest
+	if p&paceTried != 0 {
+		l.note(step, true, h.conns.NowMS)
+		if h.longer(c.Proto(), step+1) > h.longer(c.Proto(), step) {
 			step++
 		}
 	}
-	if step = min(step, l.most(h.NowMS)); step == p.Step() {
-		h.Paces[slot] |= conn.PaceTried
+	step = min(step, l.most(h.conns.NowMS))
+	if step == p.step() {
+		h.states[slot].pace |= paceTried
 		return
 	}
-	h.Paces[slot] = conn.PaceOf(p.Network(), step)
+	h.states[slot].pace = paceOf(p.network(), step)
 	h.out.Event(slot, c, protocol.Ping{Heartbeat: h.Interval(slot, c)})
 }
 
 // Ended learns from a connection that was found dead, or was cut, as by a proxy, in a
 // silence that only its step has allowed.
 func (h *Heartbeat) Ended(slot uint32, c *conn.Conn) {
-	p, silent := h.Paces[slot], h.NowMS-h.LastSeen[slot]
+	p, silent := h.states[slot].pace, h.conns.NowMS-h.states[slot].lastSeen
 	if c.Why == push.CloseHeartbeat {
-		if info, ok := h.TCPInfo(int(c.FD)); ok && !c.Protocol().Duplex {
+		if info, ok := h.conns.TCPInfo(c.FD()); ok && !c.Protocol().Duplex {
 			silent = max(silent, info.Last_ack_recv)
 		}
-		h.Totals.DeadMS += uint64(silent)
+		h.conns.Totals.DeadMS += uint64(silent)
 	}
-	if p.Step() > 0 && (c.Why == push.CloseHeartbeat && p&conn.PaceTried != 0 ||
-		c.Why == push.CloseGone && int64(silent) > (h.Knobs.Interval[c.Proto].Get()+h.Longer(c.Proto, p.Step()-1)).Milliseconds()) {
-		h.lessons[c.Proto][p.Network()].note(p.Step(), false, h.NowMS)
+	if p.step() > 0 && (c.Why == push.CloseHeartbeat && p&paceTried != 0 ||
+		c.Why == push.CloseGone && int64(silent) > (h.node.Knobs.Interval[c.Proto()].Get()+h.longer(c.Proto(), p.step()-1)).Milliseconds()) {
+		h.lessons[c.Proto()][p.network()].note(p.step(), false, h.conns.NowMS)
 	}
-	h.SetPace(slot, 0)
-	delete(h.doubted, slot)
+	delete(h.probed, slot)
 }
 
-// Probe pings a connection, which Judge closes if it stays silent.
+// Probe pings a connection, which EndProbe closes if it stays silent.
 func (h *Heartbeat) Probe(of push.Handle) {
-	c, slot := h.At(of), of.Slot()
-	if _, already := h.doubted[slot]; already || c == nil || c.State != conn.StateOpen || c.Protocol().Polled {
+	c, slot := h.conns.At(of), of.Slot()
+	if _, already := h.probed[slot]; already || c == nil || c.State() != conn.StateOpen || c.Protocol().Polled {
 		return
 	}
-	h.doubted[slot] = reactor.MS(h.Loop.Now())
-	h.answers.SendPing(slot, c)
-	h.Due(slot, conn.DueDoubt, h.Knobs.ProbeTimeout.Get())
+	h.probed[slot] = reactor.MS(h.loop.Now())
+	h.sendPing(slot, c)
+	h.conns.Due(slot, conn.DueProbe, h.node.Knobs.ProbeTimeout.Get())
 }
 
-// Judge ends a doubt.
-func (h *Heartbeat) Judge(slot uint32, c *conn.Conn) {
-	since, ok := h.doubted[slot]
-	delete(h.doubted, slot)
-	mute := c.Protocol().Duplex && c.Asked != 0 && int32(h.LastSeen[slot]-since) <= 0
-	if ok && c.State == conn.StateOpen && (mute || h.Unacknowledged(c, h.Knobs.ProbeTimeout.Get()/2)) {
+// EndProbe closes a connection that has been silent since Probe.
+func (h *Heartbeat) EndProbe(slot uint32, c *conn.Conn) {
+	since, ok := h.probed[slot]
+	delete(h.probed, slot)
+	mute := c.Protocol().Duplex && h.states[slot].pingedAt != 0 && int32(h.states[slot].lastSeen-since) <= 0
+	if ok && c.State() == conn.StateOpen && (mute || h.unacknowledged(c, h.node.Knobs.ProbeTimeout.Get()/2)) {
 		h.out.End(slot, output.Abort, push.CloseHeartbeat, "no response to the liveness probe sent when its user opened another connection")
 	}
 }

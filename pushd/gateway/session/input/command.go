@@ -8,36 +8,38 @@ import (
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
+	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/instrument"
-	"github.com/pushfleet/pushfleet/pushd/gateway/session/mailbox"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/members"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/output"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/position"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/rooms"
+	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 )
 
-// Commands is what clients ask for while they are connected.
-type Commands struct {
-	*conn.Records
-	out     *output.Writer
-	members *members.Set
-	trace   *instrument.Tracing
-	tee     *instrument.Tee
-	mail    *mailbox.Set
-	logins  *members.Logins
+// commands executes the commands of open connections.
+type commands struct {
+	conns     *conn.Records
+	node      *conn.Shared
+	loop      *reactor.Loop
+	out       *output.Writer
+	members   *members.Set
+	trace     *instrument.Tracing
+	tee       *instrument.Tee
+	rooms     *rooms.Set
+	positions *position.Tracker
+	responses *responses
+	logins    *members.Logins
 }
 
-// NewCommands returns the handler of client commands for a loop.
-func NewCommands(r *conn.Records, out *output.Writer, set *members.Set, trace *instrument.Tracing, mirror *instrument.Tee, stored *mailbox.Set) *Commands {
-	return &Commands{r, out, set, trace, mirror, stored, members.NewLogins(set, out, trace, mirror)}
-}
-
-// obey answers one client message.
-func (s *Commands) obey(slot uint32, c *conn.Conn, b []byte) {
-	if c.WS.Binary() {
+// handle answers one client message.
+func (s *commands) handle(slot uint32, c *conn.Conn, b []byte, binary bool) {
+	if binary {
 		if c.Is(conn.FlagsTee) {
 			s.tee.Received(slot, c, b, false)
 		}
-		s.out.Event(slot, c, protocol.Refused{Code: "binary", Message: "binary messages are not supported; send JSON text"})
+		s.responses.send(slot, c, protocol.Refused{Code: "binary", Message: "binary messages are not supported; send JSON text"})
 		return
 	}
 	cmd, err := c.Protocol().Decode(b)
@@ -47,7 +49,7 @@ func (s *Commands) obey(slot uint32, c *conn.Conn, b []byte) {
 	if err != nil {
 		var bad *protocol.CommandError
 		if errors.As(err, &bad) {
-			s.out.Event(slot, c, protocol.Refused{Ref: cmd.Ref, Code: bad.Code, Message: bad.Message})
+			s.responses.send(slot, c, protocol.Refused{Ref: cmd.Ref, Code: bad.Code, Message: bad.Message})
 		}
 		return
 	}
@@ -56,24 +58,44 @@ func (s *Commands) obey(slot uint32, c *conn.Conn, b []byte) {
 	}
 	var lost protocol.Lost
 	code, err := s.execute(slot, c, &cmd, &lost)
+	if c.State() == conn.StateOpen {
+		s.count(slot, c, &cmd, code, err)
+	}
 	switch {
-	case c.State != conn.StateOpen:
+	case c.State() != conn.StateOpen:
 	case err != nil:
-		s.out.Event(slot, c, protocol.Refused{Ref: cmd.Ref, Code: code, Message: err.Error()})
+		s.responses.send(slot, c, protocol.Refused{Ref: cmd.Ref, Code: code, Message: err.Error()})
 	case cmd.Type == protocol.CmdPing:
-		s.out.Event(slot, c, protocol.Pong{Ref: cmd.Ref})
+		s.responses.send(slot, c, protocol.Pong{Ref: cmd.Ref})
 	case cmd.Type == protocol.CmdLogin || cmd.Type == protocol.CmdLogout:
-		s.out.Event(slot, c, protocol.OK{Ref: cmd.Ref, TTLMS: s.TTLMS(c), Lost: lost})
+		s.responses.send(slot, c, protocol.OK{Ref: cmd.Ref, TTLMS: s.conns.TTLMS(c), Lost: lost})
 	case cmd.Type == protocol.CmdHistory:
 		// The page comes later.
 	case cmd.Type == protocol.CmdAck && len(cmd.Ref) == 0:
 		// An ack is itself an answer.
+	case cmd.Type == protocol.CmdAck:
+		s.responses.confirm(slot, c, cmd.Ref)
 	default:
-		s.out.Event(slot, c, protocol.OK{Ref: cmd.Ref})
+		s.responses.send(slot, c, protocol.OK{Ref: cmd.Ref})
 	}
 }
 
-func (s *Commands) execute(slot uint32, c *conn.Conn, cmd *protocol.Command, lost *protocol.Lost) (code string, err error) {
+func (s *commands) count(slot uint32, c *conn.Conn, cmd *protocol.Command, code string, err error) {
+	switch cmd.Type {
+	case protocol.CmdBind:
+		s.conns.CountResult(slot, c, pushdapi.RequestSubscribe, code, err)
+	case protocol.CmdUp, protocol.CmdPublish, protocol.CmdLogin, protocol.CmdHistory:
+		s.conns.CountResult(slot, c, pushdapi.RequestCommand, code, err)
+	}
+}
+
+func (s *commands) execute(slot uint32, c *conn.Conn, cmd *protocol.Command, lost *protocol.Lost) (code string, err error) {
+	if c.Is(conn.FlagGuest) && (cmd.Type == protocol.CmdLogin || cmd.Type == protocol.CmdUp) {
+		return "forbidden", errors.New("guests may only read public groups: open a new connection with a token")
+	}
+	if c.Is(conn.FlagCheckUser) && cmd.Type != protocol.CmdPing && cmd.Type != protocol.CmdAck {
+		return "forbidden", errors.New("the user of a check can only receive its own messages: connect as another user")
+	}
 	switch cmd.Type {
 	case protocol.CmdBind:
 		return s.bind(slot, c, cmd)
@@ -83,8 +105,11 @@ func (s *Commands) execute(slot uint32, c *conn.Conn, cmd *protocol.Command, los
 		if !s.members.In(c, cmd.Group) {
 			return "forbidden", fmt.Errorf("this connection is not in group %q: join it before asking for its history", cmd.Group)
 		}
-		return s.members.Rooms.History(slot, cmd)
+		return s.rooms.History(slot, cmd)
 	case protocol.CmdUnbind:
+		if cmd.KeepFollowed {
+			return "group", s.members.Release(slot, c, cmd.Group)
+		}
 		return "group", s.members.Unbind(slot, c, cmd.Group)
 	case protocol.CmdLogin:
 		*lost, err = s.logins.Login(slot, c, cmd)
@@ -97,12 +122,12 @@ func (s *Commands) execute(slot uint32, c *conn.Conn, cmd *protocol.Command, los
 		return "login", err
 	case protocol.CmdAck:
 		if cmd.Pos != "" {
-			return "bad_field", s.mail.AckPos(slot, c, cmd.Pos)
+			return "bad_field", s.positions.Stored().AckPos(slot, c, cmd.Pos)
 		}
-		s.mail.Ack(slot, c, cmd.Seq)
+		s.positions.Stored().Ack(slot, cmd.Seq)
 	case protocol.CmdUp:
-		if s.Uplink == nil || s.HasUplink != nil && !s.HasUplink() {
-			s.Totals.UplinkNone++
+		if s.node.Uplink == nil || s.node.HasUplink != nil && !s.node.HasUplink() {
+			s.conns.Totals.UplinkNone++
 			return "no_uplink", errors.New("no back end is configured for client messages on this node")
 		}
 		return s.up(slot, c, cmd)
@@ -110,24 +135,25 @@ func (s *Commands) execute(slot uint32, c *conn.Conn, cmd *protocol.Command, los
 	return "", nil
 }
 
-func (s *Commands) bind(slot uint32, c *conn.Conn, cmd *protocol.Command) (code string, err error) {
-	if code, err = s.members.Join(slot, c, cmd); err != nil {
+func (s *commands) bind(slot uint32, c *conn.Conn, cmd *protocol.Command) (code string, err error) {
+	code, err = s.members.Join(slot, c, cmd)
+	if err != nil {
 		return code, err
 	}
 	if cmd.Resume {
-		s.members.Subscribe(slot, c, cmd.Group)
+		s.positions.Logs().Subscribe(slot, c, wire.Subscription{Group: cmd.Group}, "")
 	}
 	if cmd.Token != "" && c.Is(conn.FlagsTee) { // the command itself was not mirrored
 		s.tee.Moved(slot, c, "bind", cmd.Group)
 	}
-	s.out.Announce(slot, nil, []string{cmd.Group})
+	s.positions.Announce(slot, nil, []string{cmd.Group})
 	return "", nil
 }
 
 // up passes data on for the user that the command names, or the first login.
-func (s *Commands) up(slot uint32, c *conn.Conn, cmd *protocol.Command) (code string, err error) {
-	h := s.Handle(slot)
-	users := s.Router.Users(h, c.Users)
+func (s *commands) up(slot uint32, c *conn.Conn, cmd *protocol.Command) (code string, err error) {
+	h := s.conns.Handle(slot)
+	users := s.node.Router.Users(h, c.Users)
 	slices.Reverse(users)
 	if at := slices.Index(users, cmd.User); at > 0 {
 		users[0], users[at] = users[at], users[0]
@@ -135,14 +161,14 @@ func (s *Commands) up(slot uint32, c *conn.Conn, cmd *protocol.Command) (code st
 		return "login", fmt.Errorf("user %q is not logged in on this connection", cmd.User)
 	}
 	if len(users) > 0 {
-		a := s.Apps.Of(users[0])
-		users = slices.DeleteFunc(users, func(u string) bool { return s.Apps.Of(u) != a }) // no business of its back end
+		a := s.node.Apps.Of(users[0])
+		users = slices.DeleteFunc(users, func(u string) bool { return s.node.Apps.Of(u) != a }) // no business of its back end
 		if a != nil {
-			if !a.Up.Open(s.Loop.Now()) {
+			if !a.Up.Open(s.loop.Now()) {
 				return "busy", fmt.Errorf("clients of this application are sending faster than %s allows: try again later", a.Up.Max.Name())
 			}
 			a.Up.Take()
 		}
 	}
-	return s.Uplink(users, h.String(), cmd.Data, cmd.Ref)
+	return s.node.Uplink(users, h.String(), cmd.Data, cmd.Ref)
 }

@@ -10,28 +10,28 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/output"
 )
 
-// obeyDialect passes one client message to the dialect.
-func (s *Commands) obeyDialect(slot uint32, c *conn.Conn, b []byte) {
+// handleDialect passes one client message to the dialect.
+func (s *commands) handleDialect(slot uint32, c *conn.Conn, b []byte) {
 	if c.Is(conn.FlagTraced) {
 		s.trace.Event(slot, c, pushdapi.TraceEvent{Event: "up", Bytes: len(b)})
 	}
-	s.Dialect.Receive(&dialectClient{s, slot, c}, b)
+	s.node.Dialect.Receive(&dialectClient{s, slot, c}, b)
 }
 
 // dialectClient implements protocol.Client.
 type dialectClient struct {
-	s    *Commands
+	s    *commands
 	slot uint32
 	c    *conn.Conn
 }
 
-func (d *dialectClient) ID() protocol.ConnID { return d.s.DialectID(d.slot, d.c) }
-func (d *dialectClient) App() string         { return d.s.AppName(d.c) }
-func (d *dialectClient) Authorized()         { d.c.Clear(conn.FlagExpires) }
+func (d *dialectClient) ID() protocol.ConnID { return d.s.conns.DialectID(d.slot, d.c) }
+func (d *dialectClient) App() string         { return d.s.conns.AppName(d.c) }
+func (d *dialectClient) Authorized()         { d.c.ClearExpiry() }
 
 func (d *dialectClient) Send(text []byte) {
-	if d.c.State == conn.StateOpen {
-		d.s.out.Control(d.slot, d.c, d.c.Protocol().Control(d.s.Scratch[:0], "", "", text))
+	if d.c.State() == conn.StateOpen {
+		d.s.out.Control(d.slot, d.c, d.c.Protocol().Control(d.s.conns.Scratch(), "", "", text))
 	}
 }
 
@@ -42,13 +42,13 @@ func (d *dialectClient) Close(why push.CloseReason, detail string) {
 func (d *dialectClient) Login(user string, profile []byte) error {
 	err := d.s.logins.LoginAuthorized(d.slot, d.c, user)
 	if err == nil {
-		d.s.SetProfile(d.slot, profile)
+		d.s.conns.SetProfile(d.slot, profile)
 	}
 	return err
 }
 
 func (d *dialectClient) User() (string, []byte) {
-	return d.s.Router.First(d.s.Handle(d.slot), d.c.Users), d.s.Profile(d.slot)
+	return d.s.node.Router.First(d.s.conns.Handle(d.slot), d.c.Users), d.s.conns.Profile(d.slot)
 }
 
 func (d *dialectClient) Execute(cmd protocol.Command) *protocol.CommandError {
@@ -56,13 +56,16 @@ func (d *dialectClient) Execute(cmd protocol.Command) *protocol.CommandError {
 	var err error
 	if cmd.Type == protocol.CmdPublish { // a pass for that would cost memory in every private group
 		user, _ := d.User()
-		rooms := d.s.members.Rooms
-		code, err = rooms.Publish(d.slot, cmp.Or(rooms.Member(d.slot, cmd.Group), user, d.s.GuestName(d.slot, d.c)), &cmd)
+		rooms := d.s.rooms
+		code, err = rooms.Publish(d.slot, cmp.Or(rooms.Member(d.slot, cmd.Group), user, d.s.conns.GuestName(d.slot, d.c)), &cmd)
 	} else {
 		code, err = d.s.execute(d.slot, d.c, &cmd, new(protocol.Lost))
 	}
 	if err != nil {
 		return &protocol.CommandError{Code: code, Message: err.Error()}
+	}
+	if cmd.Pass != nil && cmd.Pass.Member != "" && !d.c.Is(conn.FlagTraced) && d.s.node.Tracer.Active() {
+		d.s.trace.Opened(d.slot, d.c, []string{cmd.Pass.Member})
 	}
 	if d.c.Is(conn.FlagsTee) && (cmd.Type == protocol.CmdBind || cmd.Type == protocol.CmdUnbind) {
 		d.s.tee.Moved(d.slot, d.c, cmd.Type, cmd.Group)
@@ -71,5 +74,11 @@ func (d *dialectClient) Execute(cmd protocol.Command) *protocol.CommandError {
 }
 
 func (d *dialectClient) Member(group string) (string, bool) {
-	return d.s.members.Rooms.Member(d.slot, group), d.s.members.In(d.c, group)
+	return d.s.rooms.Member(d.slot, group), d.s.members.In(d.c, group)
+}
+
+func (d *dialectClient) CountSubscribe(refusal string) {
+	if d.c.State() == conn.StateOpen {
+		d.s.conns.CountOutcome(d.slot, d.c, pushdapi.RequestSubscribe, refusal)
+	}
 }

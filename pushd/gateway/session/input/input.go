@@ -2,13 +2,22 @@
 package input
 
 import (
+	"cmp"
+	"math"
+
 	"golang.org/x/sys/unix"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/handshake"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/heartbeat"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/instrument"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/members"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/output"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/position"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/relay"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/rooms"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire/ws"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
@@ -18,30 +27,46 @@ const readsPerTurn = 4
 
 // Reader turns what sockets bring into requests, messages and goodbyes.
 type Reader struct {
-	*conn.Records
+	conns      *conn.Records
+	node       *conn.Shared
+	loop       *reactor.Loop
 	out        *output.Writer
 	handshakes *handshake.Handshakes
-	commands   *Commands
-	answers    *heartbeat.Answers
+	relay      *relay.Requests
+	commands   *commands
+	heartbeat  *heartbeat.Heartbeat
+	states     []state // by slot
 	buf        []byte
 	inflater   ws.Inflater
-	Again      []uint32 // slots with input left
+	again      []uint32 // slots with input left
 }
 
 // New returns the input of a loop.
-func New(r *conn.Records, out *output.Writer, requests *handshake.Handshakes, handler *Commands, pings *heartbeat.Answers) *Reader {
-	return &Reader{Records: r, out: out, handshakes: requests, commands: handler, answers: pings, buf: make([]byte, 64<<10)}
+func New(r *conn.Records, out *output.Writer, handshakes *handshake.Handshakes, set *members.Set, features *rooms.Set,
+	positions *position.Tracker, beat *heartbeat.Heartbeat, requests *relay.Requests, instruments instrument.Set) *Reader {
+	handler := &commands{
+		conns: r, node: r.Node(), loop: r.Loop,
+		out: out, members: set, rooms: features, positions: positions, trace: instruments.Trace, tee: instruments.Tee,
+		logins:    members.NewLogins(set, out, instruments),
+		responses: newResponses(r, out, positions.Stored()),
+	}
+	return &Reader{
+		conns: r, node: r.Node(), loop: r.Loop,
+		out: out, handshakes: handshakes, relay: requests, heartbeat: beat, commands: handler,
+		states: conn.NewColumn[state](r),
+		buf:    make([]byte, 64<<10),
+	}
 }
 
 // Busy reports whether a client has input left for the next turn.
-func (in *Reader) Busy() bool { return len(in.Again) > 0 }
+func (in *Reader) Busy() bool { return len(in.again) > 0 }
 
 // ReadOn goes on with the clients that had more to say than a turn takes.
 func (in *Reader) ReadOn() {
-	again := in.Again
-	in.Again = in.Again[len(in.Again):]
+	again := in.again
+	in.again = in.again[len(in.again):]
 	for _, slot := range again {
-		if c := &in.Conns[slot]; c.Is(conn.FlagReadMore) {
+		if c := in.conns.Conn(slot); c.Is(conn.FlagReadMore) {
 			c.Clear(conn.FlagReadMore)
 			in.Readable(slot, true)
 		}
@@ -52,13 +77,17 @@ func (in *Reader) ReadOn() {
 // the readiness is told only once; a short read says that it is, unless the
 // end of the stream may be behind it.
 func (in *Reader) Readable(slot uint32, end bool) {
-	c := &in.Conns[slot]
+	c := in.conns.Conn(slot)
 	for range readsPerTurn {
-		n, err := in.Loop.Budget().Recv(int(c.FD), in.buf)
+		buf := in.buf[:in.conns.TLSConns.ReadLimit(slot, len(in.buf))]
+		if len(buf) == 0 || c.Is(conn.FlagRelayed) && in.relay.Throttle(slot) {
+			return
+		}
+		n, err := in.loop.Budget().Recv(c.FD(), buf)
 		switch {
 		case err == unix.EAGAIN || err == unix.EINTR:
 			return
-		case n <= 0 && in.TLSConns.Hangup(slot):
+		case n <= 0 && in.conns.TLSConns.Hangup(slot):
 			return
 		case err != nil:
 			in.out.End(slot, output.Abort, LossOf(c, err), err.Error())
@@ -67,16 +96,17 @@ func (in *Reader) Readable(slot uint32, end bool) {
 			in.out.End(slot, output.Abort, LossOf(c, nil), "")
 			return
 		}
-		in.Totals.BytesIn += uint64(n)
-		in.LastSeen[slot] = in.NowMS
-		in.Touched(slot)
-		c.Beats = 0
-		if c.State == conn.StateClosing && !in.goodbyeLeft(slot, c, n) {
+		if !c.Is(conn.FlagListenerCheck) {
+			in.conns.Totals.BytesIn += uint64(n)
+		}
+		in.heartbeat.Received(slot)
+		in.conns.Touched(slot)
+		if c.State() == conn.StateClosing && !in.goodbyeLeft(slot, c, n) {
 			return
 		}
-		gen := c.Gen
-		in.taken(slot, c, in.buf[:n])
-		if c.Gen != gen || c.State == conn.StateFree || c.Is(conn.FlagDead) || n < len(in.buf) && !end {
+		gen := c.Gen()
+		in.taken(slot, c, buf[:n])
+		if c.Gen() != gen || c.State() == conn.StateFree || c.Is(conn.FlagDead) || n < len(buf) && !end {
 			return
 		}
 	}
@@ -84,7 +114,7 @@ func (in *Reader) Readable(slot uint32, end bool) {
 	// further entry would come again every turn.
 	if !c.Is(conn.FlagReadMore) {
 		c.Set(conn.FlagReadMore)
-		in.Again = append(in.Again, slot)
+		in.again = append(in.again, slot)
 	}
 }
 
@@ -94,8 +124,10 @@ const closingReadMax = 256 << 10
 
 // goodbyeLeft counts what a closing connection still sends.
 func (in *Reader) goodbyeLeft(slot uint32, c *conn.Conn, n int) bool {
-	c.MsgLen += uint32(n) // no message is collected any more
-	if c.MsgLen > closingReadMax {
+	s := &in.states[slot]
+	in.dropMessage(slot)
+	s.messageLen += uint32(n) // no message is collected any more
+	if s.messageLen > closingReadMax {
 		in.out.End(slot, output.Abort, c.Why, "")
 		return false
 	}
@@ -117,8 +149,8 @@ func LossOf(c *conn.Conn, err error) push.CloseReason {
 // plaintext, and between output and the socket: codecs and queues see plaintext
 // only.
 func (in *Reader) taken(slot uint32, c *conn.Conn, b []byte) {
-	if c.State != conn.StateProxy && in.TLSConns.Has(slot) {
-		in.TLSConns.Take(slot, b)
+	if c.State() != conn.StateProxy && in.conns.TLSConns.Has(slot) {
+		in.conns.TLSConns.Take(slot, b)
 		return
 	}
 	in.Plaintext(slot, c, b)
@@ -126,23 +158,25 @@ func (in *Reader) taken(slot uint32, c *conn.Conn, b []byte) {
 
 // Plaintext takes bytes as the codec is to see them.
 func (in *Reader) Plaintext(slot uint32, c *conn.Conn, b []byte) {
-	if c.In == 0 {
+	s := &in.states[slot]
+	if s.rest == 0 {
 		in.keep(slot, c, in.consume(slot, c, b))
 		return
 	}
 	// Join what waited with what came; the waiting part is small.
-	joined := append(append(make([]byte, 0, int(c.InLen)+len(b)), in.Buffers.Bytes(c.In, int(c.InLen))...), b...)
-	in.Free(&c.In)
-	c.InLen = 0
+	joined := append(append(make([]byte, 0, int(s.restLen)+len(b)), in.conns.Buffers.Bytes(s.rest, int(s.restLen))...), b...)
+	in.conns.Free(&s.rest)
+	s.restLen = 0
 	in.keep(slot, c, in.consume(slot, c, joined))
 }
 
 // keep holds the bytes that could not be decoded yet.
 func (in *Reader) keep(slot uint32, c *conn.Conn, rest []byte) {
-	if len(rest) == 0 || c.State == conn.StateFree || c.Is(conn.FlagDead) {
+	s := &in.states[slot]
+	if len(rest) == 0 || c.State() == conn.StateFree || c.Is(conn.FlagDead) {
 		return
 	}
-	if c.State == conn.StateClosing && len(rest) >= ws.ControlMax {
+	if c.State() == conn.StateClosing && len(rest) >= ws.ControlMax {
 		return // no part of a Close frame
 	}
 	if len(rest) > handshake.HeadMax {
@@ -153,15 +187,16 @@ func (in *Reader) keep(slot uint32, c *conn.Conn, rest []byte) {
 	if !ok {
 		return
 	}
-	copy(in.Buffers.Bytes(r, len(rest)), rest)
-	c.In, c.InLen = r, uint16(len(rest))
+	copy(in.conns.Buffers.Bytes(r, len(rest)), rest)
+	s.rest = r
+	s.restLen = uint16(len(rest))
 }
 
 // hold takes a buffer of the loop's share of conns.buffer_bytes_max; when that
 // is used up the connection that asks is closed.
 func (in *Reader) hold(slot uint32, n int) (slab.Ref, bool) {
-	if in.Buffers.Used() < in.Knobs.BuffersMax.Get()/int64(max(1, in.Loop.Loops)) {
-		if r, ok := in.Buffers.Alloc(n); ok {
+	if in.conns.Buffers.Used() < in.node.Knobs.BuffersMax.Get()/int64(max(1, in.loop.Loops)) {
+		if r, ok := in.conns.Buffers.Alloc(n); ok {
 			return r, true
 		}
 	}
@@ -174,23 +209,28 @@ func (in *Reader) consume(slot uint32, c *conn.Conn, b []byte) []byte {
 	for len(b) > 0 {
 		n := 0
 		switch {
-		case c.State == conn.StateProxy:
-			if n = in.handshakes.Proxied(slot, b); n > 0 && in.TLSConns.Has(slot) {
-				if b = b[n:]; len(b) > 0 {
-					in.TLSConns.Take(slot, b)
+		case c.State() == conn.StateProxy:
+			n = in.handshakes.Proxied(slot, b)
+			if n > 0 && in.conns.TLSConns.Has(slot) {
+				b = b[n:]
+				if len(b) > 0 {
+					in.conns.TLSConns.Take(slot, b)
 				}
 				return nil
 			}
-		case c.State == conn.StateHandshake:
-			n = in.handshakes.Request(slot, b)
-			if n == 0 && len(b) >= handshake.HeadMax && c.State == conn.StateHandshake {
-				in.handshakes.Reject(slot, push.CloseBadRequest, handshake.HeadTooLarge, nil)
-			}
-		case c.State == conn.StateOpen && c.Protocol().Duplex:
+		case c.Is(conn.FlagRelayed):
+			in.relay.Feed(slot, b)
+			return nil
+		case c.State() == conn.StateHandshake:
+			n = in.request(slot, c, b)
+		case c.State() == conn.StateOpen && c.Protocol().Duplex:
 			n = in.frame(slot, c, b)
-		case c.State == conn.StateOpen && c.Protocol().Polled:
+			if c.State() != conn.StateOpen {
+				in.dropMessage(slot)
+			}
+		case c.State() == conn.StateOpen && c.Protocol().Polled:
 			return b // the next request waits until this poll is answered
-		case c.State == conn.StateClosing && c.Protocol().Duplex && !c.Is(conn.FlagDead):
+		case c.State() == conn.StateClosing && c.Protocol().Duplex && !c.Is(conn.FlagDead):
 			return in.awaitClose(slot, c, b)
 		default:
 			return nil // nothing that such a client sends means anything
@@ -203,18 +243,33 @@ func (in *Reader) consume(slot uint32, c *conn.Conn, b []byte) []byte {
 	return nil
 }
 
+// request passes bytes to the handshake, and prepares for frames once the handshake has ended.
+func (in *Reader) request(slot uint32, c *conn.Conn, b []byte) (n int) {
+	s := &in.states[slot]
+	n = in.handshakes.Request(slot, b)
+	if c.Is(conn.FlagDeflate) {
+		s.decoder.EnableDeflate()
+	}
+	if c.State() == conn.StateOpen {
+		s.allowance = uint16(cmp.Or(in.node.Knobs.ReadRate.Get(), math.MaxUint16)) // a later limit starts with a full burst
+		s.refilledAt = in.conns.NowMS
+	}
+	return n
+}
+
 // frame decodes one piece of a WebSocket stream; n is 0 when it needs more
 // bytes or the connection is ending.
 func (in *Reader) frame(slot uint32, c *conn.Conn, b []byte) (n int) {
-	limit := uint32(in.Knobs.ReadBytesMax.Get())
-	ev, payload, n, err := c.WS.Next(b, limit)
+	s := &in.states[slot]
+	limit := uint32(in.node.Knobs.ReadBytesMax.Get())
+	ev, payload, n, err := s.decoder.Next(b, limit)
 	if err != nil {
 		in.out.End(slot, output.Graceful, err.Reason, err.Text)
 		return 0
 	}
 	switch ev {
 	case ws.Data:
-		if !in.collect(slot, c, payload) {
+		if !in.collect(slot, payload) {
 			return 0
 		}
 	case ws.End:
@@ -222,12 +277,12 @@ func (in *Reader) frame(slot uint32, c *conn.Conn, b []byte) (n int) {
 			return 0
 		}
 	case ws.Ping:
-		if !in.Allowed(slot, c) {
+		if !in.allowed(slot) {
 			return 0
 		}
-		in.out.Control(slot, c, ws.AppendPong(in.Scratch[:0], payload))
+		in.out.Control(slot, c, ws.AppendPong(in.conns.Scratch(), payload))
 	case ws.Pong:
-		in.answers.Answered(c)
+		in.heartbeat.Answered(slot)
 	case ws.Close:
 		in.answerClose(slot, c, payload)
 		return 0
@@ -236,91 +291,101 @@ func (in *Reader) frame(slot uint32, c *conn.Conn, b []byte) (n int) {
 }
 
 // collect appends a piece of a client message.
-func (in *Reader) collect(slot uint32, c *conn.Conn, piece []byte) bool {
+func (in *Reader) collect(slot uint32, piece []byte) bool {
+	s := &in.states[slot]
 	if len(piece) == 0 {
 		return true
 	}
-	need := int(c.MsgLen) + len(piece)
-	if c.Msg == 0 || in.Buffers.Size(c.Msg) < need {
+	need := int(s.messageLen) + len(piece)
+	if s.message == 0 || in.conns.Buffers.Size(s.message) < need {
 		r, ok := in.hold(slot, max(need, 256))
 		if !ok {
 			return false
 		}
-		copy(in.Buffers.Bytes(r, need), in.pending(c))
-		in.Free(&c.Msg)
-		c.Msg = r
+		copy(in.conns.Buffers.Bytes(r, need), in.pending(slot))
+		in.conns.Free(&s.message)
+		s.message = r
 	}
-	copy(in.Buffers.Bytes(c.Msg, need)[c.MsgLen:], piece)
-	c.MsgLen = uint32(need)
+	copy(in.conns.Buffers.Bytes(s.message, need)[s.messageLen:], piece)
+	s.messageLen = uint32(need)
 	return true
 }
 
-func (in *Reader) pending(c *conn.Conn) []byte {
-	if c.Msg == 0 {
+func (in *Reader) pending(slot uint32) []byte {
+	s := &in.states[slot]
+	if s.message == 0 {
 		return nil
 	}
-	return in.Buffers.Bytes(c.Msg, int(c.MsgLen))
+	return in.conns.Buffers.Bytes(s.message, int(s.messageLen))
 }
 
 // message handles a whole client message whose last part is last.
 func (in *Reader) message(slot uint32, c *conn.Conn, last []byte) bool {
-	if !in.Allowed(slot, c) {
+	s := &in.states[slot]
+	if !in.allowed(slot) {
 		return false
 	}
-	if c.Msg != 0 {
-		if !in.collect(slot, c, last) {
+	if s.message != 0 {
+		if !in.collect(slot, last) {
 			return false
 		}
-		last = in.pending(c)
+		last = in.pending(slot)
 	}
-	if c.WS.Compressed() {
+	if s.decoder.Compressed() {
 		var err *ws.Error
-		if last, err = in.inflater.Inflate(last, in.Knobs.ReadBytesMax.Get(), c.WS.Binary()); err != nil {
+		last, err = in.inflater.Inflate(last, in.node.Knobs.ReadBytesMax.Get(), s.decoder.Binary())
+		if err != nil {
 			in.out.End(slot, output.Graceful, err.Reason, err.Text)
 			return false
 		}
 	}
-	c.Received++
-	in.Totals.Received++
-	if c.Queue.Dialect && !c.WS.Binary() {
-		in.commands.obeyDialect(slot, c, last)
+	s.received++
+	in.conns.Totals.Received++
+	memberships := in.commands.members.Memberships()
+	if c.Queue.Dialect && !s.decoder.Binary() {
+		in.commands.handleDialect(slot, c, last)
 	} else {
-		in.commands.obey(slot, c, last)
+		in.commands.handle(slot, c, last, s.decoder.Binary())
 	}
-	in.Free(&c.Msg)
-	c.MsgLen = 0
-	return c.State == conn.StateOpen
+	// Clients send all their subscriptions at once. conn.groups_max limits those, and leaving a group is not free.
+	if in.commands.members.Memberships() > memberships && s.allowance < math.MaxUint16 {
+		s.allowance++
+	}
+	in.dropMessage(slot)
+	return c.State() == conn.StateOpen
 }
 
-// Allowed takes one from the connection's read allowance.
-func (in *Reader) Allowed(slot uint32, c *conn.Conn) bool {
-	rate := in.Knobs.ReadRate.Get()
+// allowed takes one from the connection's read allowance.
+func (in *Reader) allowed(slot uint32) bool {
+	s := &in.states[slot]
+	rate := in.node.Knobs.ReadRate.Get()
 	if rate == 0 {
 		return true
 	}
-	c.ReadLeft = uint16(min(int64(c.ReadLeft), rate)) // the knob may have been turned down
-	if c.ReadLeft == 0 {
-		more := int64(in.NowMS-c.ReadAt) * rate / 1000
+	s.allowance = uint16(min(int64(s.allowance), rate)) // the knob may have been turned down
+	if s.allowance == 0 {
+		more := int64(in.conns.NowMS-s.refilledAt) * rate / 1000
 		if more == 0 {
 			in.out.End(slot, output.Graceful, push.CloseReadRate, "")
 			return false
 		}
-		c.ReadLeft = uint16(min(more, rate))
-		c.ReadAt = in.NowMS
+		s.allowance = uint16(min(more, rate))
+		s.refilledAt = in.conns.NowMS
 	}
-	c.ReadLeft--
+	s.allowance--
 	return true
 }
 
 // awaitClose skips what a WebSocket client still sends until its Close frame.
 func (in *Reader) awaitClose(slot uint32, c *conn.Conn, b []byte) []byte {
+	s := &in.states[slot]
 	for len(b) > 0 {
-		ev, _, n, err := c.WS.Next(b, uint32(in.Knobs.ReadBytesMax.Get()))
+		ev, _, n, err := s.decoder.Next(b, uint32(in.node.Knobs.ReadBytesMax.Get()))
 		if err != nil {
 			return nil
 		}
 		if ev == ws.Close {
-			if c.Is(conn.FlagClosed) && c.CtlLen == 0 {
+			if c.Is(conn.FlagClosed) && !in.out.HasControl(slot) {
 				in.out.End(slot, output.Abort, c.Why, "")
 			}
 			return nil
@@ -335,7 +400,7 @@ func (in *Reader) awaitClose(slot uint32, c *conn.Conn, b []byte) []byte {
 
 // answerClose echoes the client's Close frame and ends the connection.
 func (in *Reader) answerClose(slot uint32, c *conn.Conn, payload []byte) {
-	in.out.Control(slot, c, appendCloseEcho(in.Scratch[:0], payload))
+	in.out.Control(slot, c, appendCloseEcho(in.conns.Scratch(), payload))
 	in.out.End(slot, output.Answered, push.CloseClient, "")
 }
 

@@ -1,22 +1,27 @@
-// Package instrument measures the connections of a loop: rates and latency, traces of single users, and
-// the mirror for a tee.
 package instrument
 
 import (
 	"sync/atomic"
+	"time"
 
 	"github.com/pushfleet/pushfleet/internal/decay"
 	"github.com/pushfleet/pushfleet/internal/hist"
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/queue"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/tlsconn"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
-	"github.com/pushfleet/pushfleet/pushd/observe/stats"
+	"github.com/pushfleet/pushfleet/pushd/meter/outcome"
+	"github.com/pushfleet/pushfleet/pushd/meter/stats"
 )
 
 // Meter is the loop's own figures.
 type Meter struct {
-	*conn.Records
+	conns      *conn.Records
+	node       *conn.Shared
+	loop       *reactor.Loop
+	queues     *queue.Set
 	counted    stats.Totals // what rates have been told
 	rates      Rates
 	windows    decay.Windows // of all queues of the loop together: level and peak
@@ -29,10 +34,9 @@ type Meter struct {
 	turns      hist.Log     // length of turns
 	queued     uint32       // messages in all queues at the end of the last turn
 	backlog    atomic.Int64 // the same for any goroutine
-}
 
-// NewMeter returns the meter of a loop.
-func NewMeter(r *conn.Records) *Meter { return &Meter{Records: r, transits: transits{}} }
+	dropping, abandoned, delayed outcome.Conns // see pushdapi.Queued
+}
 
 // markEvery is the least time in ms that recent latency is of; the most is
 // twice that.
@@ -41,16 +45,33 @@ const markEvery = 10_000
 // Advance brings rates and marks up to date.
 func (m *Meter) Advance() {
 	m.countRates()
-	if m.NowMS-m.marked >= markEvery {
-		m.marks[0], m.marks[1], m.marked = m.marks[1], m.latency, m.NowMS
+	if m.conns.NowMS-m.marked >= markEvery {
+		m.marks[0], m.marks[1], m.marked = m.marks[1], m.latency, m.conns.NowMS
 		m.localMarks[0], m.localMarks[1] = m.localMarks[1], m.local
-		m.transits.expire(m.NowMS)
+		m.transits.expire(m.conns.NowMS)
+		m.dropping.Rotate()
+		m.abandoned.Rotate()
+		m.delayed.Rotate()
+	}
+}
+
+// Dropped notes the connection whose queue has dropped a message.
+func (m *Meter) Dropped(slot uint32, why push.DropReason) {
+	switch why {
+	case push.DropClosed:
+		m.abandoned.Add(slot, m.conns.Conn(slot).Gen())
+	case push.DropOverflow, push.DropTTL, push.DropDisconnect:
+		m.dropping.Add(slot, m.conns.Conn(slot).Gen())
 	}
 }
 
 // Delivered counts the latency of a message that is now in a connection's socket.
-func (m *Meter) Delivered(slot uint32, meta *slab.Meta, now int64) {
-	m.local.Record(m.sinceConnected(slot, now-meta.At, now))
+func (m *Meter) Delivered(slot, openedMS uint32, meta *slab.Meta, now int64) {
+	wait := sinceConnected(openedMS, now-meta.At, now)
+	m.local.Record(wait)
+	if wait > int64(time.Second) {
+		m.delayed.Add(slot, uint16(openedMS))
+	}
 	m.latency.Record(now - meta.At + int64(meta.Transit.Duration()))
 	if meta.Transit != 0 && len(m.transits) > 0 {
 		m.transits.count(slot, meta.Transit)
@@ -59,12 +80,12 @@ func (m *Meter) Delivered(slot uint32, meta *slab.Meta, now int64) {
 
 // sinceConnected limits a message's wait to the age of its connection, both in ns. The time that a
 // replayed message has waited for an absent client says nothing about the speed of this node.
-func (m *Meter) sinceConnected(slot uint32, wait, now int64) int64 {
+func sinceConnected(openedMS uint32, wait, now int64) int64 {
 	const ms = 1e6
 	if wait <= ms {
 		return wait
 	}
-	return min(wait, (int64(reactor.MS(now)-m.Conns[slot].Opened)+1)*ms)
+	return min(wait, (int64(reactor.MS(now)-openedMS)+1)*ms)
 }
 
 // Snapshot is one loop's figures at one instant.
@@ -83,6 +104,8 @@ type Snapshot struct {
 	SlabBytes    int64
 	AcceptErrors uint64
 	ListenDrops  uint64
+
+	Dropping, Abandoned, Delayed int64 // see pushdapi.Queued
 }
 
 // Rates are a loop's decayed rates.
@@ -99,13 +122,13 @@ func (m *Meter) Snapshot(s *Snapshot) {
 	s.Recent.Since(&m.marks[0])
 	s.RecentLocal = m.local
 	s.RecentLocal.Since(&m.localMarks[0])
-	m.TLSConns.Snapshot(&s.TLS)
-	s.NowMS = m.NowMS
-	s.Live = int64(m.Slots.Live())
-	s.BufferBytes = m.Buffers.Used()
-	s.SlabBytes, _ = m.Mapping.Used()
-	s.SlabBytes += m.TLSConns.Used()
-	s.AcceptErrors, s.ListenDrops = m.Loop.AcceptErrors, m.Loop.ListenDrops()
+	m.conns.TLSConns.Snapshot(&s.TLS)
+	s.Dropping, s.Abandoned, s.Delayed = m.dropping.Count(), m.abandoned.Count(), m.delayed.Count()
+	s.NowMS = m.conns.NowMS
+	s.Live = int64(m.conns.Live())
+	s.BufferBytes = m.conns.Buffers.Used()
+	s.SlabBytes = m.conns.MemoryUsed()
+	s.AcceptErrors, s.ListenDrops = m.loop.AcceptErrors, m.loop.ListenDrops()
 }
 
 // ContinueRates keeps the totals that an upgrade has brought out of the rates.
@@ -115,16 +138,16 @@ func (m *Meter) ContinueRates() { m.counted = m.AllTotals() }
 func (m *Meter) TurnP99() float64 { return float64(m.turns.Quantile(0.99)) / 1e9 }
 
 // TransitOf returns the Transit of a connection since the first call for it.
-func (m *Meter) TransitOf(slot uint32) Transit { return m.transits.glance(slot, m.NowMS) }
+func (m *Meter) TransitOf(slot uint32) Transit { return m.transits.glance(slot, m.conns.NowMS) }
 
 // Upgraded counts that the node has gone on with this program. Call it on the loop.
-func (m *Meter) Upgraded() { m.Totals.Upgrades++ }
+func (m *Meter) Upgraded() { m.conns.Totals.Upgrades++ }
 
 // AllTotals adds what the queues count themselves.
 func (m *Meter) AllTotals() stats.Totals {
-	all := m.Totals
-	all.Queued, all.QueuedBytes = m.Queues.Messages, m.Queues.MessageBytes
-	for r, n := range m.Queues.Dropped {
+	all := m.conns.Totals
+	all.Queued, all.QueuedBytes = m.queues.Messages, m.queues.MessageBytes
+	for r, n := range m.queues.Dropped {
 		all.Dropped[r] += n
 	}
 	return all
@@ -139,7 +162,7 @@ func (m *Meter) Queued() int64 { return m.backlog.Load() }
 func (m *Meter) countRates() {
 	all := m.AllTotals()
 	was := &m.counted
-	add := func(r *decay.Rate, now, before uint64) { r.Spread(m.NowMS, now-before) }
+	add := func(r *decay.Rate, now, before uint64) { r.Spread(m.conns.NowMS, now-before) }
 	add(&m.rates.Accepted, all.Accepted, was.Accepted)
 	add(&m.rates.Offered, all.Offered, was.Offered)
 	add(&m.rates.Delivered, all.Delivered, was.Delivered)
@@ -155,10 +178,10 @@ func (m *Meter) Turns(to *hist.Log) { *to = m.turns }
 
 // EndTurn records the length of a turn and the backlog after it.
 func (m *Meter) EndTurn() {
-	if queued := uint32(m.Queues.Messages); queued != m.queued {
-		m.windows.Add(m.NowMS, 0, 0, 0, m.queued, queued)
+	if queued := uint32(m.queues.Messages); queued != m.queued {
+		m.windows.Add(m.conns.NowMS, 0, 0, 0, m.queued, queued)
 		m.queued = queued
-		m.backlog.Store(m.Queues.Messages)
+		m.backlog.Store(m.queues.Messages)
 	}
-	m.turns.Record(m.Clock.Now() - m.Loop.Now())
+	m.turns.Record(m.node.Clock.Now() - m.loop.Now())
 }

@@ -4,7 +4,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
 
@@ -12,8 +11,8 @@ func TestLocalLatencyLeavesOutTheAbsenceOfAClient(t *testing.T) {
 	f := func(published, opened, wantLocal time.Duration) {
 		t.Helper()
 		const now = time.Minute
-		m := &Meter{Records: &conn.Records{Conns: []conn.Conn{{Opened: uint32(opened.Milliseconds())}}}}
-		m.Delivered(0, &slab.Meta{At: int64(published)}, int64(now))
+		m := &Meter{}
+		m.Delivered(0, uint32(opened.Milliseconds()), &slab.Meta{At: int64(published)}, int64(now))
 		near := func(got int64, want time.Duration) bool { return (time.Duration(got) - want).Abs() <= want/5 }
 		if local, all := int64(m.local.Quantile(1)), int64(m.latency.Quantile(1)); !near(local, wantLocal) || !near(all, now-published) {
 			t.Errorf("published at %s, opened at %s: local latency %d ns of %d ns", published, opened, local, all)

@@ -8,73 +8,71 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/teewire"
+	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
-	"github.com/pushfleet/pushfleet/pushd/observe/tap"
+	"github.com/pushfleet/pushfleet/pushd/gateway/tap"
 )
 
 // Tee is what a loop knows of the tee that mirrors its connections. Owned by
 // the loop.
 type Tee struct {
-	*conn.Records
+	conns  *conn.Records
+	node   *conn.Shared
+	loop   *reactor.Loop
 	groups *router.Members
 
 	shard  *tap.Shard
-	Gen    uint64    // of the tap, when it was looked at last
-	Now    tap.State // adopted; Run is 0 while nothing is mirrored
-	Marks  bool      // connections may have FlagsTee
-	Walk   teeWalk
+	gen    uint64    // of the tap, when it was looked at last
+	state  tap.State // adopted; Run is 0 while nothing is mirrored
+	marks  bool      // connections may have FlagsTee
+	walk   teeWalk
 	cursor uint32
 	due    int64 // ns clock until which the walk rests
 	users  int   // torn ones that were heard of
 	out    teewire.Out
-}
-
-// NewTee returns the tee of a loop.
-func NewTee(r *conn.Records, groups *router.Members) *Tee {
-	e := &Tee{Records: r, groups: groups}
-	if r.Tap != nil {
-		e.shard = r.Tap.Loop(r.Loop.Index)
-	}
-	return e
+	reopen []push.Handle // see Followed
 }
 
 // teeWalk is what is done to all connections, a slice at a time.
 type teeWalk uint8
 
 const (
-	WalkNone   teeWalk = iota
-	WalkClear          // take the marks of the tee before away
+	walkNone   teeWalk = iota
+	walkClear          // take the marks of the tee before away
 	walkChoose         // let connections join or leave
 )
 
 // Slices of walks, in connections. Choosing looks its users up; joining also
 // writes them down.
 const (
-	ClearSlice  = 4096
+	clearSlice  = 4096
 	chooseSlice = 512
 	joinSlice   = 128
-	// joinRest is how long joining waits for room.
+	// joinRest is how long joining waits for buffer space.
 	joinRest = 10 * time.Millisecond
 )
 
+// Active reports whether a tee is running.
+func (e *Tee) Active() bool { return e.state.Run != 0 }
+
 // Note looks, at each tick, whether the tap has changed.
 func (e *Tee) Note() {
-	if e.Tap == nil {
+	if e.node.Tap == nil {
 		return
 	}
-	gen := e.Tap.Gen()
-	if gen == e.Gen {
+	gen := e.node.Tap.Gen()
+	if gen == e.gen {
 		return
 	}
-	e.Gen = gen
-	switch st := e.Tap.State(); {
-	case e.Walk == WalkClear: // it takes up at its end what is mirrored then
-	case st.Run != e.Now.Run:
-		e.Now = tap.State{}
-		e.Walk, e.cursor = WalkClear, 1
-	case st.Sample != e.Now.Sample:
-		e.Now = st
+	e.gen = gen
+	switch st := e.node.Tap.State(); {
+	case e.walk == walkClear: // it takes up at its end what is mirrored then
+	case st.Run != e.state.Run:
+		e.state = tap.State{}
+		e.walk, e.cursor = walkClear, 1
+	case st.Sample != e.state.Sample:
+		e.state = st
 		e.choose()
 	}
 	e.tearUsers()
@@ -82,14 +80,17 @@ func (e *Tee) Note() {
 
 // choose begins to hold all connections against the sample.
 func (e *Tee) choose() {
-	e.Walk, e.cursor, e.due = walkChoose, 1, 0
+	e.walk, e.cursor, e.due = walkChoose, 1, 0
 	e.shard.Joining(true)
 }
 
 // Step gives a walk under way one slice; busy asks for a further turn.
 func (e *Tee) Step() (busy bool) {
-	switch e.Walk {
-	case WalkClear:
+	if len(e.reopen) > 0 {
+		e.reopenAll()
+	}
+	switch e.walk {
+	case walkClear:
 		e.stepClear()
 		return true
 	case walkChoose:
@@ -99,18 +100,18 @@ func (e *Tee) Step() (busy bool) {
 }
 
 func (e *Tee) stepClear() {
-	for n := 0; e.Marks && n < ClearSlice && e.cursor < e.Slots.High(); n++ {
-		c := &e.Conns[e.cursor]
-		e.SetSampled(c, false)
+	for n := 0; e.marks && n < clearSlice && e.cursor < e.conns.High(); n++ {
+		c := e.conns.Conn(e.cursor)
+		e.setSampled(c, false)
 		c.Clear(conn.FlagTorn)
 		e.cursor++
 	}
-	if e.Marks && e.cursor < e.Slots.High() {
+	if e.marks && e.cursor < e.conns.High() {
 		return
 	}
-	e.Walk, e.Marks = WalkNone, false
-	if st := e.Tap.State(); st.Run != 0 {
-		e.Now, e.users = st, 0
+	e.walk, e.marks = walkNone, false
+	if st := e.node.Tap.State(); st.Run != 0 {
+		e.state, e.users = st, 0
 		e.shard.Adopt(st.Run)
 		e.choose()
 	}
@@ -119,32 +120,32 @@ func (e *Tee) stepClear() {
 // stepChoose works in a share of tap.cpu_percent_max and of the buffers: who
 // was mirrored before loses nothing by those who join.
 func (e *Tee) stepChoose() (busy bool) {
-	now := e.Loop.Now()
+	now := e.loop.Now()
 	if now < e.due {
 		return false
 	}
 	if !e.shard.Roomy() {
 		e.due = now + int64(joinRest)
-		e.Loop.Alarm(e.due)
+		e.loop.Alarm(e.due)
 		return false
 	}
-	start := e.Clock.Now()
+	start := e.node.Clock.Now()
 	joined := 0
-	for n := 0; n < chooseSlice && joined < joinSlice && e.cursor < e.Slots.High(); n++ {
-		if c := &e.Conns[e.cursor]; c.State == conn.StateOpen && !c.Is(conn.FlagTorn) && e.chosen(e.cursor, c) {
+	for n := 0; n < chooseSlice && joined < joinSlice && e.cursor < e.conns.High(); n++ {
+		if c := e.conns.Conn(e.cursor); c.State() == conn.StateOpen && !c.Is(conn.FlagTorn) && e.chosen(e.cursor, c) {
 			joined++
 		}
 		e.cursor++
 	}
-	end := e.Clock.Now()
+	end := e.node.Clock.Now()
 	e.shard.Spent(end - start)
-	if e.cursor >= e.Slots.High() {
-		e.Walk = WalkNone
+	if e.cursor >= e.conns.High() {
+		e.walk = walkNone
 		e.shard.Joining(false)
 		return false
 	}
 	e.due = start + e.shard.Pace(end-start)
-	e.Loop.Alarm(e.due)
+	e.loop.Alarm(e.due)
 	return e.due <= end
 }
 
@@ -152,50 +153,51 @@ func (e *Tee) stepChoose() (busy bool) {
 // A long poll is not joined: what is left of its wait is short, and the next
 // one is seen from its beginning.
 func (e *Tee) chosen(slot uint32, c *conn.Conn) bool {
-	users := e.Router.Users(e.Handle(slot), c.Users)
+	users := e.conns.Users(slot)
 	slices.Reverse(users) // the first login decides
 	if c.Queue.Dialect {
-		users = slices.Insert(users, 0, e.GuestName(slot, c))
+		users = slices.Insert(users, 0, e.conns.GuestName(slot, c))
 	}
-	in := len(users) > 0 && tap.In(users[0], e.Now.Sample)
+	in := len(users) > 0 && tap.In(users[0], e.state.Sample)
 	switch {
 	case in == c.Is(conn.FlagSampled) || in && c.Protocol().Polled:
 		return false
 	case !in:
-		e.SetSampled(c, false)
-		e.shard.Leave(uint64(e.Handle(slot)), e.Now.Why)
+		e.setSampled(c, false)
+		e.shard.Leave(uint64(e.conns.Handle(slot)), e.state.Why)
 		return false
 	}
 	o := &teewire.Open{Users: users, Joined: true, Blocked: c.Is(conn.FlagBlocked), Queued: c.Queue.Count,
-		Age: time.Duration(e.NowMS-c.Opened) * time.Millisecond, RTT: time.Duration(atomic.LoadUint32(&e.Cols.RTT[slot])) * time.Microsecond}
-	for _, g := range e.groups.Groups(c.Groups) {
-		o.Groups = append(o.Groups, e.Router.GroupName(g))
-	}
+		Age: time.Duration(e.conns.NowMS-c.Opened()) * time.Millisecond, RTT: time.Duration(atomic.LoadUint32(&e.conns.Cols.RTT[slot])) * time.Microsecond}
 	e.mirror(slot, c, o)
 	return true
 }
 
 // Sample mirrors a connection that opens, if its first user is in the sample.
-func (e *Tee) Sample(slot uint32, c *conn.Conn, users, groups []string, poll time.Duration) {
-	if e.Now.Run == 0 || !tap.In(users[0], e.Now.Sample) {
+func (e *Tee) Sample(slot uint32, c *conn.Conn, users []string, poll time.Duration) {
+	if e.state.Run == 0 || len(users) == 0 || !tap.In(users[0], e.state.Sample) {
 		return
 	}
-	e.mirror(slot, c, &teewire.Open{Users: users, Groups: slices.Clone(groups), Poll: poll})
+	e.mirror(slot, c, &teewire.Open{Users: users, Poll: poll})
 }
 
 func (e *Tee) mirror(slot uint32, c *conn.Conn, o *teewire.Open) {
-	e.Marks = true
+	e.marks = true
 	users := o.Users
-	o.Users = slices.Clone(users) // the tap may hide them
-	o.At, o.Conn, o.Proto, o.Resume = e.Loop.Now(), uint64(e.Handle(slot)), c.Proto, c.Is(conn.FlagResume)
+	o.Users = slices.Clone(users)                                  // the tap may hide them
+	for _, g := range slices.Backward(e.groups.Groups(c.Groups)) { // in the order of joining
+		o.Groups = append(o.Groups, e.node.Router.GroupName(g))
+	}
+	o.Deflate = c.Is(conn.FlagOffersDeflate | conn.FlagDeflate)
+	o.At, o.Conn, o.Proto, o.Resume = e.loop.Now(), uint64(e.conns.Handle(slot)), c.Proto(), c.Is(conn.FlagResume)
 	switch {
-	case slices.ContainsFunc(users, e.Tap.Torn):
+	case slices.ContainsFunc(users, e.node.Tap.Torn):
 		e.shard.Lost(teewire.KindOpen)
 		c.Set(conn.FlagTorn)
 	case !e.shard.Open(o):
 		c.Set(conn.FlagTorn)
 	default:
-		e.SetSampled(c, true)
+		e.setSampled(c, true)
 		e.Also(slot, c, users)
 	}
 }
@@ -209,37 +211,37 @@ func (e *Tee) Also(slot uint32, c *conn.Conn, users []string) {
 	for _, u := range users {
 		why := teewire.DropNone
 		switch {
-		case e.Tap.Torn(u):
+		case e.node.Tap.Torn(u):
 			why = teewire.DropTorn
-		case !e.Tap.Also(u):
+		case !e.node.Tap.Also(u):
 			why = teewire.DropBuffer
 		default:
 			continue
 		}
 		e.tear(c)
-		e.shard.Leave(uint64(e.Handle(slot)), why)
+		e.shard.Leave(uint64(e.conns.Handle(slot)), why)
 		return
 	}
 }
 
 // tear takes a connection with a hole out of the sample until the tee ends.
 func (e *Tee) tear(c *conn.Conn) {
-	e.SetSampled(c, false)
+	e.setSampled(c, false)
 	c.Set(conn.FlagTorn)
 }
 
 // tearUsers lets the connections go of users of whom a message was left out.
 func (e *Tee) tearUsers() {
-	if e.Now.Run == 0 {
+	if e.state.Run == 0 {
 		return
 	}
-	for _, u := range e.Tap.TornUsers(e.users) {
+	for _, u := range e.node.Tap.TornUsers(e.users) {
 		e.users++
-		for _, h := range e.Router.Sessions(u) {
-			if h.Loop() != e.Loop.Index {
+		for _, h := range e.node.Router.Sessions(u) {
+			if h.Loop() != e.loop.Index {
 				continue
 			}
-			if c := e.At(h); c != nil && c.Is(conn.FlagSampled) {
+			if c := e.conns.At(h); c != nil && c.Is(conn.FlagSampled) {
 				e.tear(c)
 				e.shard.Leave(uint64(h), teewire.DropTorn)
 			}
@@ -251,10 +253,10 @@ func (e *Tee) tearUsers() {
 // by token is mirrored by login.
 func (e *Tee) Received(slot uint32, c *conn.Conn, b []byte, known bool) {
 	switch {
-	case e.Now.Run == 0:
+	case e.state.Run == 0:
 	case c.Is(conn.FlagTorn):
 		e.shard.Lost(teewire.KindIn)
-	case !e.shard.In(e.Loop.Now(), uint64(e.Handle(slot)), b, known):
+	case !e.shard.In(e.loop.Now(), uint64(e.conns.Handle(slot)), b, known):
 		e.tear(c)
 	}
 }
@@ -281,7 +283,7 @@ func (e *Tee) Moved(slot uint32, c *conn.Conn, command, group string) {
 	if !c.Protocol().Duplex {
 		if c.Is(conn.FlagSampled) {
 			e.tear(c)
-			e.shard.Leave(uint64(e.Handle(slot)), teewire.DropTorn)
+			e.shard.Leave(uint64(e.conns.Handle(slot)), teewire.DropTorn)
 		}
 		return
 	}
@@ -291,15 +293,38 @@ func (e *Tee) Moved(slot uint32, c *conn.Conn, command, group string) {
 	}
 }
 
+// Followed mirrors that a connection has joined or left a group that its user follows. A stream has no commands,
+// so its mirror is closed, and the next Step opens it with the new groups. A poll has them from its next request on.
+func (e *Tee) Followed(slot uint32, c *conn.Conn, command, group string) {
+	switch {
+	case !c.Is(conn.FlagSampled) || c.Protocol().Polled:
+	case c.Protocol().Duplex:
+		e.Moved(slot, c, command, group)
+	default:
+		e.Ended(slot, c, push.CloseClient)
+		e.reopen = append(e.reopen, e.conns.Handle(slot))
+	}
+}
+
+func (e *Tee) reopenAll() {
+	for _, h := range e.reopen {
+		c := e.conns.At(h)
+		if e.Active() && c != nil && c.State() == conn.StateOpen && !c.Is(conn.FlagsTee) {
+			e.chosen(h.Slot(), c)
+		}
+	}
+	e.reopen = nil
+}
+
 // Wrote mirrors what a socket took: frames are whole messages, bytes all that
 // was written.
 func (e *Tee) Wrote(slot uint32, c *conn.Conn, frames uint32, bytes uint64) {
 	switch {
-	case e.Now.Run == 0:
+	case e.state.Run == 0:
 	case c.Is(conn.FlagTorn):
 		e.shard.Lost(teewire.KindOut)
 	default:
-		e.out = teewire.Out{At: e.Loop.Now(), Conn: uint64(e.Handle(slot)), Frames: frames, Bytes: uint32(bytes),
+		e.out = teewire.Out{At: e.loop.Now(), Conn: uint64(e.conns.Handle(slot)), Frames: frames, Bytes: uint32(bytes),
 			Queued: c.Queue.Count, Blocked: c.Is(conn.FlagBlocked)}
 		if !e.shard.Out(&e.out) {
 			e.tear(c)
@@ -310,26 +335,26 @@ func (e *Tee) Wrote(slot uint32, c *conn.Conn, frames uint32, bytes uint64) {
 // Ended mirrors the end of a connection, or of a long poll.
 func (e *Tee) Ended(slot uint32, c *conn.Conn, why push.CloseReason) {
 	switch {
-	case e.Now.Run == 0:
+	case e.state.Run == 0:
 	case c.Is(conn.FlagTorn):
 		e.shard.Lost(teewire.KindClose)
 	default:
-		e.shard.Close(&teewire.Close{At: e.Loop.Now(), Conn: uint64(e.Handle(slot)), Reason: why})
+		e.shard.Close(&teewire.Close{At: e.loop.Now(), Conn: uint64(e.conns.Handle(slot)), Reason: why})
 	}
-	e.SetSampled(c, false)
+	e.setSampled(c, false)
 	c.Clear(conn.FlagTorn)
 }
 
-// SetSampled notes whether a connection is mirrored.
-func (e *Tee) SetSampled(c *conn.Conn, in bool) {
+// setSampled notes whether a connection is mirrored.
+func (e *Tee) setSampled(c *conn.Conn, in bool) {
 	switch {
 	case in == c.Is(conn.FlagSampled):
 	case in:
 		c.Set(conn.FlagSampled)
-		e.Totals.Sampled++
+		e.conns.Totals.Sampled++
 	default:
 		c.Clear(conn.FlagSampled)
-		e.Totals.Sampled--
+		e.conns.Totals.Sampled--
 	}
 }
 

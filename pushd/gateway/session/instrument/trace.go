@@ -11,26 +11,30 @@ import (
 )
 
 // Tracing tells the tracer what happens to the connections of a loop.
-type Tracing struct{ *conn.Records }
+type Tracing struct {
+	conns  *conn.Records
+	node   *conn.Shared
+	queues *queue.Set
+}
 
 // Event emits an event for each user of a connection that is watched.
 func (tr *Tracing) Event(slot uint32, c *conn.Conn, e pushdapi.TraceEvent) {
-	h := tr.Handle(slot)
+	h := tr.conns.Handle(slot)
 	e.Conn, e.At, e.Queue = h.String(), time.Now(), int64(c.Queue.Count)
-	for _, u := range tr.Router.Users(h, c.Users) {
+	for _, u := range tr.node.Router.UsersAndAliases(h, c.Users) {
 		e.User = u
-		tr.Tracer.Emit(e)
+		tr.node.Tracer.Emit(e)
 	}
 }
 
 // Opened starts to trace a connection if one of its users is watched.
 func (tr *Tracing) Opened(slot uint32, c *conn.Conn, users []string) {
-	if slices.ContainsFunc(users, tr.Tracer.Watched) {
+	if slices.ContainsFunc(users, tr.node.Tracer.Watched) {
 		c.Set(conn.FlagTraced)
-		h := tr.Handle(slot)
+		h := tr.conns.Handle(slot)
 		for _, u := range users {
-			tr.Tracer.Emit(pushdapi.TraceEvent{At: time.Now(), Conn: h.String(), User: u, Event: "open",
-				Note: c.Proto.String() + " from " + tr.PeerOf(c).String()})
+			tr.node.Tracer.Emit(pushdapi.TraceEvent{At: time.Now(), Conn: h.String(), User: u, Event: "open",
+				Note: c.Proto().String() + " from " + tr.conns.PeerOf(c).String()})
 		}
 	}
 }
@@ -47,5 +51,5 @@ func (tr *Tracing) Dropped(slot uint32, c *conn.Conn, n uint32) {
 // Written reports a message that is now in the socket.
 func (tr *Tracing) Written(slot uint32, c *conn.Conn, n *queue.Node) {
 	tr.Event(slot, c, pushdapi.TraceEvent{Event: "write", Seq: n.Seq, Bytes: int(n.Len),
-		Note: "after " + time.Duration(tr.Clock.Now()-tr.Queues.PublishedAt(n)).Round(time.Microsecond).String()})
+		Note: "after " + time.Duration(tr.node.Clock.Now()-tr.queues.PublishedAt(n)).Round(time.Microsecond).String()})
 }

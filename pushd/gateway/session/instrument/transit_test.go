@@ -21,7 +21,8 @@ func TestTransitOfAWatchedConnection(t *testing.T) {
 	if got := all.glance(1, 50); got != (Transit{Messages: 2, Sum: 3 * ms}) {
 		t.Errorf("without further messages: %+v", got)
 	}
-	if all.expire(51 + watchEndsMS); len(all) > 0 {
+	all.expire(51 + watchEndsMS)
+	if len(all) > 0 {
 		t.Error("the connection is still watched")
 	}
 }

@@ -12,3 +12,14 @@ func (s *Logins) LoginAuthorized(slot uint32, c *conn.Conn, user string) error {
 	}
 	return nil
 }
+
+// alias adds or removes a member's name as an alias. Only in a dialect is that name also the user's.
+func (m *Set) alias(slot uint32, c *conn.Conn, member string, add bool) {
+	switch {
+	case !c.Queue.Dialect:
+	case add:
+		m.node.Router.Aliases.Add(member, m.conns.Handle(slot))
+	default:
+		m.node.Router.Aliases.Remove(member, m.conns.Handle(slot))
+	}
+}

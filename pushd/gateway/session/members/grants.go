@@ -46,19 +46,19 @@ func (g *grant) mayLogin(user string) bool {
 func (m *Set) newGrant(id auth.Identity, users []string) grant {
 	return grant{subject: id.Users[0], users: users, groups: slices.Clone(id.Groups), binds: patternsOf(id.Binds),
 		publishes: patternsOf(id.Publishes), info: id.Info,
-		logins: slices.Concat(id.Users[1:], id.Logins), anyLogin: id.AnyLogin, expires: m.Deadline(id.Expires)}
+		logins: slices.Concat(id.Users[1:], id.Logins), anyLogin: id.AnyLogin, expires: m.conns.Deadline(id.Expires)}
 }
 
 // Permit records the rights of the token that opens a connection.
 func (m *Set) Permit(slot uint32, c *conn.Conn, id auth.Identity) {
-	if m.Verifier == nil {
+	if m.node.Verifier == nil {
 		return
 	}
-	m.Changed(slot)
-	c.SetExpiry(m.Deadline(id.Expires))
+	m.conns.Changed(slot)
+	c.SetExpiry(m.conns.Deadline(id.Expires))
 	switch {
 	case len(id.Users) > 1 || len(id.Logins) > 0 || id.AnyLogin || id.Publishes != nil || id.Info != "":
-		m.Grants[slot] = []grant{m.newGrant(id, slices.Clone(id.Users))}
+		m.grants[slot] = []grant{m.newGrant(id, slices.Clone(id.Users))}
 	case id.Binds != nil:
 		m.binds[slot] = patternsOf(id.Binds)
 	}
@@ -66,16 +66,16 @@ func (m *Set) Permit(slot uint32, c *conn.Conn, id auth.Identity) {
 
 // grantsOf returns the grants of a connection, oldest first. Changes go through setGrants.
 func (m *Set) grantsOf(slot uint32, c *conn.Conn) []grant {
-	if stored, ok := m.Grants[slot]; ok {
+	if stored, ok := m.grants[slot]; ok {
 		return stored
 	}
-	g := grant{users: m.Router.Users(m.Handle(slot), c.Users), binds: m.binds[slot], expires: c.Expiry()}
+	g := grant{users: m.conns.Users(slot), binds: m.binds[slot], expires: c.Expiry()}
 	if len(g.users) > 0 {
 		g.subject = g.users[0]
 	}
-	for idx, origin := range m.Groups.Origins(c.Groups) {
+	for idx, origin := range m.groups.Origins(c.Groups) {
 		if origin&router.ByToken != 0 {
-			g.groups = append(g.groups, m.Router.GroupName(idx))
+			g.groups = append(g.groups, m.node.Router.GroupName(idx))
 		}
 	}
 	return []grant{g}
@@ -83,9 +83,9 @@ func (m *Set) grantsOf(slot uint32, c *conn.Conn) []grant {
 
 // storeGrants keeps the grants of a connection in full.
 func (m *Set) storeGrants(slot uint32, grants []grant) {
-	m.Grants[slot] = grants
+	m.grants[slot] = grants
 	delete(m.binds, slot)
-	m.Changed(slot)
+	m.conns.Changed(slot)
 }
 
 // setGrants makes these the grants of a connection, and stores none if grantsOf can derive them.
@@ -100,27 +100,27 @@ func (m *Set) setGrants(slot uint32, c *conn.Conn, grants []grant) {
 	if len(grants) > 1 || len(g.logins) > 0 || g.anyLogin || g.publishes != (patterns{}) || g.info != "" || !slices.Equal(g.users, []string{g.subject}) {
 		return
 	}
-	joined := m.groupNames(c)
+	joined := m.GroupNames(c)
 	if slices.ContainsFunc(g.groups, func(name string) bool { return !slices.Contains(joined, name) }) {
 		return
 	}
-	delete(m.Grants, slot)
+	delete(m.grants, slot)
 	if g.binds != (patterns{}) {
 		m.binds[slot] = g.binds
 	}
 }
 
-// MayBind reports whether a token of the connection lets the client join a group by itself.
-func (m *Set) MayBind(slot uint32, c *conn.Conn, group string) bool {
-	if m.Verifier == nil {
+// mayBind reports whether a token of the connection lets the client join a group by itself.
+func (m *Set) mayBind(slot uint32, c *conn.Conn, group string) bool {
+	if m.node.Verifier == nil {
 		return true
 	}
-	if grants, ok := m.Grants[slot]; ok {
+	if grants, ok := m.grants[slot]; ok {
 		return m.anyAllows(grants, group)
 	}
 	g := grant{binds: m.binds[slot]}
-	if m.Apps.Any() {
-		g.users = m.Router.Users(m.Handle(slot), c.Users)
+	if m.node.Apps.Any() {
+		g.users = m.conns.Users(slot)
 	}
 	return m.allows(&g, group)
 }
@@ -132,11 +132,14 @@ func (m *Set) anyAllows(grants []grant, group string) bool {
 // allows applies the binds claim. A token without it opens the groups that belong to the
 // application of one of its own users, or like that user to no application.
 func (m *Set) allows(g *grant, group string) bool {
+	if m.node.IsPublic(group) {
+		return true
+	}
 	if g.binds != (patterns{}) {
 		return auth.MayBind(strings.SplitSeq(g.binds.Value(), "\n"), group)
 	}
-	return m.Knobs.GroupsOpen.Get() && (!m.Apps.Any() ||
-		slices.ContainsFunc(g.users, func(user string) bool { return m.Apps.Of(user) == m.Apps.Of(group) }))
+	return m.node.Knobs.GroupsOpen.Get() && (!m.node.Apps.Any() ||
+		slices.ContainsFunc(g.users, func(user string) bool { return m.node.Apps.Of(user) == m.node.Apps.Of(group) }))
 }
 
 // review leaves the groups for which the connection has no reason any more, and returns them.
@@ -144,11 +147,11 @@ func (m *Set) allows(g *grant, group string) bool {
 // a logout it stays only if an order or a subscription of a remaining user names the group.
 func (m *Set) review(slot uint32, c *conn.Conn, grants []grant, loggedOut bool) (left []string) {
 	var assigned []string
-	for _, user := range m.Router.Users(m.Handle(slot), c.Users) {
-		assigned = slices.Concat(assigned, m.Router.Orders.Groups(user), m.mail.Follows(user))
+	for _, user := range m.conns.Users(slot) {
+		assigned = slices.Concat(assigned, m.node.Router.Orders.Groups(user), m.positions.FollowedGroups(user))
 	}
-	for idx, was := range m.Groups.Origins(c.Groups) {
-		name, now := m.Router.GroupName(idx), router.Origin(0)
+	for idx, was := range m.groups.Origins(c.Groups) {
+		name, now := m.node.Router.GroupName(idx), router.Origin(0)
 		if slices.ContainsFunc(grants, func(g grant) bool { return slices.Contains(g.groups, name) }) {
 			now |= router.ByToken
 		}
@@ -161,7 +164,8 @@ func (m *Set) review(slot uint32, c *conn.Conn, grants []grant, loggedOut bool) 
 		if was&router.ByBackEnd != 0 && !loggedOut || slices.Contains(assigned, name) {
 			now |= router.ByBackEnd
 		}
-		if m.Groups.SetOrigin(idx, c.Groups, now); now == 0 {
+		m.groups.SetOrigin(idx, c.Groups, now)
+		if now == 0 {
 			left = append(left, name)
 		}
 	}
@@ -183,7 +187,8 @@ func withoutUsers(grants []grant, users ...string) []grant {
 // the connection still expires and the client may log in again.
 func inUse(grants []grant) []grant {
 	newest := grants[len(grants)-1]
-	if grants = slices.DeleteFunc(grants, func(g grant) bool { return len(g.users) == 0 }); len(grants) == 0 {
+	grants = slices.DeleteFunc(grants, func(g grant) bool { return len(g.users) == 0 })
+	if len(grants) == 0 {
 		return []grant{newest}
 	}
 	return grants

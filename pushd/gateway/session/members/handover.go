@@ -14,15 +14,15 @@ import (
 // HandOver describes the users, groups and rights of a connection. Binds, Logins and AnyUser hold the
 // oldest grant, for builds that know only one.
 func (m *Set) HandOver(slot uint32, c *conn.Conn, d *handover.Conn) {
-	d.Users = m.Router.Users(m.Handle(slot), c.Users)
+	d.Users = m.conns.Users(slot)
 	slices.Reverse(d.Users)
-	for idx, origin := range m.Groups.Origins(c.Groups) {
-		d.Groups, d.Origins = append(d.Groups, m.Router.GroupName(idx)), append(d.Origins, byte(origin))
+	for idx, origin := range m.groups.Origins(c.Groups) {
+		d.Groups, d.Origins = append(d.Groups, m.node.Router.GroupName(idx)), append(d.Origins, byte(origin))
 	}
 	slices.Reverse(d.Groups)
 	slices.Reverse(d.Origins)
-	d.Binds, d.Seats = textOf(m.binds[slot]), m.Rooms.HandOver(slot)
-	for i, g := range m.Grants[slot] {
+	d.Binds, d.Seats = textOf(m.binds[slot]), m.rooms.HandOver(slot)
+	for i, g := range m.grants[slot] {
 		d.Grants = append(d.Grants, handover.Grant{Subject: g.subject, Users: g.users, Groups: g.groups, Binds: textOf(g.binds),
 			Logins: g.logins, AnyUser: g.anyLogin, Expires: g.expires, Publishes: textOf(g.publishes), Info: g.info})
 		if i == 0 {
@@ -48,15 +48,15 @@ func patternsIn(text *string) (p patterns) {
 // takeOverRights restores the rights of a connection whose users and groups are in place.
 func (m *Set) takeOverRights(slot uint32, c *conn.Conn, d *handover.Conn) {
 	switch {
-	case m.Verifier == nil:
+	case m.node.Verifier == nil:
 		return
 	case len(d.Grants) > 0:
 		for _, g := range d.Grants {
-			m.Grants[slot] = append(m.Grants[slot], grant{subject: g.Subject, users: g.Users, groups: g.Groups, binds: patternsIn(g.Binds),
+			m.grants[slot] = append(m.grants[slot], grant{subject: g.Subject, users: g.Users, groups: g.Groups, binds: patternsIn(g.Binds),
 				logins: g.Logins, anyLogin: g.AnyUser, expires: g.Expires, publishes: patternsIn(g.Publishes), info: g.Info})
 		}
 	case len(d.Users) > 1 || len(d.Logins) > 0 || d.AnyUser:
-		m.Grants[slot] = splitRights(d, c.Expiry())
+		m.grants[slot] = splitRights(d, c.Expiry())
 	case d.Binds != nil:
 		m.binds[slot] = patternsIn(d.Binds)
 	}
@@ -65,15 +65,15 @@ func (m *Set) takeOverRights(slot uint32, c *conn.Conn, d *handover.Conn) {
 	}
 	// The predecessor recorded no origins. A group that the client could not have joined by
 	// itself counts as named by the first token, and lasts until that token is renewed.
-	for idx := range m.Groups.Origins(c.Groups) {
-		name, origin := m.Router.GroupName(idx), router.ByClient
-		if !m.MayBind(slot, c, name) {
+	for idx := range m.groups.Origins(c.Groups) {
+		name, origin := m.node.Router.GroupName(idx), router.ByClient
+		if !m.mayBind(slot, c, name) {
 			origin = router.ByToken
-			if grants := m.Grants[slot]; grants != nil {
+			if grants := m.grants[slot]; grants != nil {
 				grants[0].groups = append(grants[0].groups, name)
 			}
 		}
-		m.Groups.SetOrigin(idx, c.Groups, origin)
+		m.groups.SetOrigin(idx, c.Groups, origin)
 	}
 }
 
@@ -100,24 +100,27 @@ func splitRights(d *handover.Conn, expires uint32) []grant {
 // TakeOver restores the users, groups and rights of a connection.
 func (m *Set) TakeOver(slot uint32, c *conn.Conn, d *handover.Conn) (err error) {
 	for _, u := range d.Users {
-		if c.Users, err = m.Router.Resume(u, m.Handle(slot), c.Users); err != nil {
+		c.Users, err = m.node.Router.Resume(u, m.conns.Handle(slot), c.Users)
+		if err != nil {
 			return err
 		}
 	}
 	for i, g := range d.Groups {
-		idx, err := m.Router.GroupJoin(g, m.Loop.Index)
+		idx, err := m.node.Router.GroupJoin(g, m.loop.Index)
 		if err != nil {
 			return fmt.Errorf("group %q: %w", g, err)
 		}
-		if c.Groups, _, err = m.Groups.Add(idx, slot, c.Groups); err != nil {
+		m.node.Router.GroupInherited(idx)
+		c.Groups, _, err = m.groups.Add(idx, slot, c.Groups)
+		if err != nil {
 			return fmt.Errorf("group %q: %w", g, err)
 		}
 		if i < len(d.Origins) {
-			m.Groups.SetOrigin(idx, c.Groups, router.Origin(d.Origins[i]))
+			m.groups.SetOrigin(idx, c.Groups, router.Origin(d.Origins[i]))
 		}
 	}
 	m.takeOverRights(slot, c, d)
-	err = m.Rooms.TakeOver(slot, d.Seats)
+	err = m.rooms.TakeOver(slot, d.Seats)
 	m.attendAll(slot, c, true)
 	return err
 }

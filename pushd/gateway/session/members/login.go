@@ -11,32 +11,34 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/instrument"
-	"github.com/pushfleet/pushfleet/pushd/gateway/session/mailbox"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/output"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/position"
 )
 
 // Logins executes the commands that change the users and tokens of an open connection.
 type Logins struct {
-	*conn.Records
-	out     *output.Writer
-	members *Set
-	trace   *instrument.Tracing
-	tee     *instrument.Tee
-	mail    *mailbox.Set
+	node      *conn.Shared
+	out       *output.Writer
+	members   *Set
+	trace     *instrument.Tracing
+	tee       *instrument.Tee
+	positions *position.Tracker
 }
 
 // NewLogins returns the handler of logins for a loop.
-func NewLogins(set *Set, out *output.Writer, trace *instrument.Tracing, mirror *instrument.Tee) *Logins {
-	return &Logins{set.Records, out, set, trace, mirror, set.mail}
+func NewLogins(set *Set, out *output.Writer, instruments instrument.Set) *Logins {
+	r := set.conns
+	return &Logins{node: r.Node(), out: out, members: set, positions: set.positions, trace: instruments.Trace, tee: instruments.Tee}
 }
 
 // Login executes the command of that name: it adds a user to an open connection, or renews a token.
 func (s *Logins) Login(slot uint32, c *conn.Conn, cmd *protocol.Command) (lost protocol.Lost, err error) {
 	switch {
-	case s.Verifier == nil && cmd.Token != "":
+	case s.node.Verifier == nil && cmd.Token != "":
 		return lost, errors.New("token authentication is disabled on this node; send a user name instead of a token")
-	case s.Verifier == nil:
-		if _, err = auth.Open([]string{cmd.User}, nil); err == nil {
+	case s.node.Verifier == nil:
+		_, err = auth.Open([]string{cmd.User}, nil)
+		if err == nil {
 			err = s.addUser(slot, c, cmd.User, "")
 		}
 	case cmd.Token == "":
@@ -53,11 +55,8 @@ func (s *Logins) addUser(slot uint32, c *conn.Conn, user, info string) error {
 	}
 	users := []string{user}
 	s.tee.Also(slot, c, users)
-	s.out.Announce(slot, users, s.mail.GroupsOf(c))
-	if len(s.Router.Users(s.Handle(slot), c.Users)) > 1 {
-		c.Clear(conn.FlagResume) // a position would not say whose it is
-	}
-	if s.Tracer.Active() {
+	s.positions.Announce(slot, users, s.members.GroupNames(c))
+	if s.node.Tracer.Active() {
 		s.trace.Opened(slot, c, users)
 	}
 	return nil
@@ -89,7 +88,8 @@ func (s *Logins) loginWithToken(slot uint32, c *conn.Conn, cmd *protocol.Command
 	}
 	user := id.Users[0]
 	if cmd.User != "" {
-		if user = cmd.User; !id.MayLogin(user) {
+		user = cmd.User
+		if !id.MayLogin(user) {
 			return lost, fmt.Errorf("the token does not allow logging in as user %q", user)
 		}
 	}
@@ -133,7 +133,7 @@ func (s *Logins) loginWithToken(slot uint32, c *conn.Conn, cmd *protocol.Command
 
 // Logout executes the command of that name. A token ends with the last of its users.
 func (s *Logins) Logout(slot uint32, c *conn.Conn, user string) (lost protocol.Lost, err error) {
-	if s.Verifier == nil {
+	if s.node.Verifier == nil {
 		return lost, s.members.logout(slot, c, user)
 	}
 	grants := s.members.grantsOf(slot, c)
@@ -152,7 +152,7 @@ func (s *Logins) apply(slot uint32, c *conn.Conn, grants []grant, join []string,
 	failed := s.members.BindAll(slot, c, join, func(int) router.Origin { return router.ByToken })
 	s.members.setGrants(slot, c, grants)
 	if len(join) > 0 {
-		s.out.Announce(slot, nil, join)
+		s.positions.Announce(slot, nil, join)
 	}
 	if failed != nil {
 		s.out.Event(slot, c, protocol.Refused{Code: "group", Message: failed.Error()})
@@ -173,9 +173,9 @@ func (s *Logins) apply(slot uint32, c *conn.Conn, grants []grant, join []string,
 const loginKeysAge = 10 * time.Second
 
 func (s *Logins) verify(token string) (auth.Identity, error) {
-	id, err := s.Verifier.Verify(token, 0)
+	id, err := s.node.Verifier.Verify(token, 0)
 	if needsKeys(err) {
-		return s.Verifier.Verify(token, loginKeysAge)
+		return s.node.Verifier.Verify(token, loginKeysAge)
 	}
 	return id, err
 }

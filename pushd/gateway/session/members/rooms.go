@@ -23,8 +23,12 @@ func (m *Set) Join(slot uint32, c *conn.Conn, cmd *protocol.Command) (code strin
 // join gives a new member the last value as usual says, unless the command asks for it.
 func (m *Set) join(slot uint32, c *conn.Conn, cmd *protocol.Command, usual rooms.Last) (code string, err error) {
 	group, pass, origin := cmd.Group, cmd.Pass, router.ByPass
+	if err := m.node.CheckProtected(c, protocol.UseJoin, group); err != nil {
+		return "forbidden", err
+	}
 	if cmd.Token != "" {
-		if pass, err = m.passOf(slot, c, group, cmd.Token); needsKeys(err) {
+		pass, err = m.passOf(slot, c, group, cmd.Token)
+		if needsKeys(err) {
 			return string(auth.CodeKeys), err
 		} else if err != nil {
 			return "forbidden", fmt.Errorf("the subscription token was rejected: %w", err)
@@ -32,25 +36,39 @@ func (m *Set) join(slot uint32, c *conn.Conn, cmd *protocol.Command, usual rooms
 	}
 	switch {
 	case pass != nil:
-	case m.MayBind(slot, c, group):
+	case m.mayBind(slot, c, group):
 		origin = router.ByClient
 	case m.In(c, group): // it only asks for more
 		origin = 0
 	default:
+		origin = m.assignedBy(slot, c, group)
+		if origin != 0 {
+			break
+		}
 		return "forbidden", fmt.Errorf("the token of this connection does not allow group %q: its binds claim must include the group", group)
 	}
-	if cmd.Members && !m.Router.Presence.Watches(group) {
+	if cmd.Members && c.Is(conn.FlagGuest) {
+		return "forbidden", errors.New("guests get no member list: connect with a token")
+	}
+	if cmd.Members && !m.node.Router.Presence.Watches(group) {
 		return "no_presence", fmt.Errorf("group %q has no member list: add the group to the node's --presence-groups", group)
 	}
-	if cmd.Public && m.Router.InReserve(group) { // or anybody could keep all applications from creating groups
+	if (cmd.Public || c.Is(conn.FlagGuest)) && m.node.Router.InReserve(group) { // or anybody could keep all applications from creating groups
 		return "group", errors.New("the node has too many groups to create another public group; raise the knob groups.max")
+	}
+	if c.Queue.Dialect && pass != nil && pass.Member != "" {
+		m.alias(slot, c, pass.Member, true) // first, so that a concurrent ban either is seen here or finds the connection
+		defer m.alias(slot, c, pass.Member, false)
+		if orders := &m.node.Router.Orders; orders.Barred(pass.Member) || orders.KeptOut([]string{pass.Member}, group) {
+			return "forbidden", errors.New("a back end has banned this user, or removed them from the group")
+		}
 	}
 	fresh, err := m.add(slot, c, group, origin)
 	switch {
 	case err != nil:
 		return "group", err
 	case fresh && pass != nil:
-		m.Rooms.SetPass(slot, group, *pass)
+		m.rooms.SetPass(slot, group, *pass)
 		fallthrough
 	case fresh:
 		m.attend(slot, c, group, true)
@@ -58,20 +76,49 @@ func (m *Set) join(slot uint32, c *conn.Conn, cmd *protocol.Command, usual rooms
 		m.changePass(slot, c, group, *pass)
 	}
 	if cmd.Members {
-		m.Rooms.SendList(slot, group)
+		m.rooms.SendList(slot, group)
 	}
+	reopened := m.rooms.Reopen(slot, group)
 	if cmd.Last {
-		m.Rooms.SendLast(slot, group, rooms.LastOrMiss)
-	} else if fresh {
-		m.Rooms.SendLast(slot, group, usual)
+		m.rooms.SendLast(slot, group, rooms.LastOrMiss)
+	} else if fresh || reopened {
+		m.rooms.SendLast(slot, group, usual)
 	}
 	return "", nil
 }
 
+// assignedBy returns the reasons for which a new connection with the same tokens would start in a group. A client
+// that has left such a group may join it again.
+func (m *Set) assignedBy(slot uint32, c *conn.Conn, group string) (origin router.Origin) {
+	if slices.ContainsFunc(m.grantsOf(slot, c), func(g grant) bool { return slices.Contains(g.groups, group) }) {
+		origin |= router.ByToken
+	}
+	for _, user := range m.conns.Users(slot) {
+		if slices.Contains(m.node.Router.Orders.Groups(user), group) || slices.Contains(m.positions.FollowedGroups(user), group) {
+			origin |= router.ByBackEnd
+		}
+	}
+	return origin
+}
+
+// Release is like Unbind, but a follower loses only its pass and member list. All groups share one position in the
+// store, so a follower that left would acknowledge this group's messages without receiving them.
+func (m *Set) Release(slot uint32, c *conn.Conn, group string) error {
+	follows := func(user string) bool { return slices.Contains(m.positions.FollowedGroups(user), group) }
+	if !m.In(c, group) || !slices.ContainsFunc(m.conns.Users(slot), follows) {
+		return m.Unbind(slot, c, group)
+	}
+	if m.rooms.Pass(slot, group) != (protocol.Pass{}) {
+		m.changePass(slot, c, group, protocol.Pass{})
+	}
+	m.rooms.Release(slot, group)
+	return nil
+}
+
 // In reports whether a connection is in a group.
 func (m *Set) In(c *conn.Conn, group string) bool {
-	idx, _ := m.Router.GroupLookup([]byte(group))
-	return m.Groups.Origin(idx, c.Groups) != 0
+	idx, _ := m.node.Router.GroupLookup([]byte(group))
+	return m.groups.Origin(idx, c.Groups) != 0
 }
 
 func needsKeys(err error) bool {
@@ -81,22 +128,22 @@ func needsKeys(err error) bool {
 
 // passOf checks a subscription token.
 func (m *Set) passOf(slot uint32, c *conn.Conn, group, token string) (*protocol.Pass, error) {
-	if m.Rooms.VerifySubscription == nil {
+	if m.verify == nil {
 		return nil, errors.New("this node has no keys to verify tokens; join without a token")
 	}
-	s, err := m.Rooms.VerifySubscription(token, 0)
+	s, err := m.verify(token, 0)
 	if needsKeys(err) {
-		s, err = m.Rooms.VerifySubscription(token, loginKeysAge)
+		s, err = m.verify(token, loginKeysAge)
 	}
-	h := m.Handle(slot)
+	h := m.conns.Handle(slot)
 	switch {
 	case err != nil:
 		return nil, err
 	case s.Group != group:
 		return nil, errors.New("its \"join\" claim names another group")
-	case !slices.Contains(m.Router.Users(h, c.Users), s.User):
+	case !slices.Contains(m.node.Router.Users(h, c.Users), s.User):
 		return nil, errors.New("its \"for\" claim does not name a user of this connection")
-	case s.Conn != "" && s.Conn != push.ConnID{Epoch: m.Epoch, Handle: h}.String():
+	case s.Conn != "" && s.Conn != push.ConnID{Epoch: m.node.Epoch, Handle: h}.String():
 		return nil, errors.New("its \"conn\" claim names another connection")
 	}
 	return &protocol.Pass{Member: cmp.Or(s.Member, s.User), Info: cmp.Or(s.Info, m.infoOf(slot, cmp.Or(s.Member, s.User))), Publish: s.Publish, User: s.User}, nil
@@ -105,14 +152,14 @@ func (m *Set) passOf(slot uint32, c *conn.Conn, group, token string) (*protocol.
 // changePass replaces the pass of a member. Its name stays listed, because a leave takes some seconds.
 func (m *Set) changePass(slot uint32, c *conn.Conn, group string, p protocol.Pass) {
 	m.attend(slot, c, group, false)
-	m.Rooms.SetPass(slot, group, p)
+	m.rooms.SetPass(slot, group, p)
 	m.attend(slot, c, group, true)
 }
 
 // keepsPass reports whether a connection's pass for a group is still valid, and takes it away if not.
 func (m *Set) keepsPass(slot uint32, c *conn.Conn, group string) bool {
-	user := m.Rooms.Pass(slot, group).User
-	keeps := user == "" || slices.Contains(m.Router.Users(m.Handle(slot), c.Users), user)
+	user := m.rooms.Pass(slot, group).User
+	keeps := user == "" || slices.Contains(m.conns.Users(slot), user)
 	if !keeps {
 		m.changePass(slot, c, group, protocol.Pass{})
 	}
@@ -121,22 +168,23 @@ func (m *Set) keepsPass(slot uint32, c *conn.Conn, group string) bool {
 
 // attend counts a connection into a presence group or out of it: as the member of its pass, or else as its users.
 func (m *Set) attend(slot uint32, c *conn.Conn, group string, in bool) {
-	if !m.Router.Presence.Watches(group) {
+	if !m.node.Router.Presence.Watches(group) {
 		return
 	}
-	if p := m.Rooms.Pass(slot, group); p.Member != "" {
+	if p := m.rooms.Pass(slot, group); p.Member != "" {
 		m.count(group, p.Member, p.Info, in)
+		m.alias(slot, c, p.Member, in)
 		return
 	}
-	for _, user := range m.Router.Users(m.Handle(slot), c.Users) {
+	for _, user := range m.conns.Users(slot) {
 		m.count(group, user, m.infoOf(slot, user), in)
 	}
 }
 
 // attendAll is attend for all groups of a connection.
 func (m *Set) attendAll(slot uint32, c *conn.Conn, in bool) {
-	if m.Router.Presence.Any() {
-		for _, group := range m.groupNames(c) {
+	if m.node.Router.Presence.Any() {
+		for _, group := range m.GroupNames(c) {
 			m.attend(slot, c, group, in)
 		}
 	}
@@ -144,11 +192,11 @@ func (m *Set) attendAll(slot uint32, c *conn.Conn, in bool) {
 
 // attendUser counts one user of a connection into its presence groups or out of them.
 func (m *Set) attendUser(slot uint32, c *conn.Conn, user, info string, in bool) {
-	if !m.Router.Presence.Any() {
+	if !m.node.Router.Presence.Any() {
 		return
 	}
-	for _, group := range m.groupNames(c) {
-		if m.Router.Presence.Watches(group) && m.Rooms.Member(slot, group) == "" {
+	for _, group := range m.GroupNames(c) {
+		if m.node.Router.Presence.Watches(group) && m.rooms.Member(slot, group) == "" {
 			m.count(group, user, info, in)
 		}
 	}
@@ -156,15 +204,15 @@ func (m *Set) attendUser(slot uint32, c *conn.Conn, user, info string, in bool) 
 
 func (m *Set) count(group, member, info string, in bool) {
 	if in {
-		m.Router.Presence.Enter(group, member, info)
+		m.node.Router.Presence.Enter(group, member, info)
 	} else {
-		m.Router.Presence.Exit(group, member)
+		m.node.Router.Presence.Exit(group, member)
 	}
 }
 
 // infoOf returns the info claim of the token whose subject is a user.
 func (m *Set) infoOf(slot uint32, user string) string {
-	for _, g := range m.Grants[slot] {
+	for _, g := range m.grants[slot] {
 		if g.subject == user {
 			return g.info
 		}
@@ -174,24 +222,27 @@ func (m *Set) infoOf(slot uint32, user string) string {
 
 // Publish executes the command of that name.
 func (m *Set) Publish(slot uint32, c *conn.Conn, cmd *protocol.Command) (code string, err error) {
+	if err := m.node.CheckProtected(c, protocol.UsePublish, cmd.Group); err != nil {
+		return "forbidden", err
+	}
 	if !m.In(c, cmd.Group) {
 		return "forbidden", fmt.Errorf("this connection is not in group %q: join it before publishing", cmd.Group)
 	}
 	from, allowed := m.author(slot, c, cmd.Group)
-	if !allowed || from == "" && !m.Rooms.Pass(slot, cmd.Group).Publish { // without an author it could pass for the back end
+	if !allowed || from == "" && !m.rooms.Pass(slot, cmd.Group).Publish { // without an author it could pass for the back end
 		return "forbidden", fmt.Errorf("no token of this connection allows publishing to group %q: the publishes claim must include the group", cmd.Group)
 	}
-	return m.Rooms.Publish(slot, from, cmd)
+	return m.rooms.Publish(slot, from, cmd)
 }
 
 // author returns the name under which a connection may publish to a group.
 func (m *Set) author(slot uint32, c *conn.Conn, group string) (name string, allowed bool) {
-	p := m.Rooms.Pass(slot, group)
-	if p.Publish || m.Verifier == nil {
-		users := append([]string{""}, m.Router.Users(m.Handle(slot), c.Users)...)
+	p := m.rooms.Pass(slot, group)
+	if p.Publish || m.node.Verifier == nil {
+		users := append([]string{""}, m.conns.Users(slot)...)
 		return cmp.Or(p.Member, users[len(users)-1]), true // the first login is the last
 	}
-	for _, g := range m.Grants[slot] {
+	for _, g := range m.grants[slot] {
 		if g.publishes != (patterns{}) && len(g.users) > 0 && auth.MayBind(strings.SplitSeq(g.publishes.Value(), "\n"), group) {
 			return cmp.Or(p.Member, g.users[0]), true
 		}

@@ -5,7 +5,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/pushfleet/pushfleet/pushd/gateway/session/mailbox"
 	"github.com/pushfleet/pushfleet/pushd/gateway/tlsconn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 )
@@ -22,15 +21,15 @@ const (
 
 // batch gathers the pieces of one write. Owned by the loop.
 type batch struct {
-	buf    []byte // heads, feet and small tails; never grown while pieces point into it
-	iov    []unix.Iovec
-	start  int // of the run in buf that is not in iov yet
-	total  int
-	frames []int         // lengths of the message frames gathered
-	places []wire.Pos    // of those, where messages are stored
-	record []byte        // see joined
-	place  mailbox.Place // of the frame gathered last
-	one    wire.Frame    // the frame to encode: a local one would escape to the heap
+	buf       []byte // heads, feet and small tails; never grown while pieces point into it
+	iov       []unix.Iovec
+	start     int // of the run in buf that is not in iov yet
+	total     int
+	frames    []int      // lengths of the message frames gathered
+	positions []wire.Pos // of those, where messages are stored
+	record    []byte     // see joined
+	stamped   bool       // the frames need Positions.Stamp
+	one       wire.Frame // the frame to encode: a local one would escape to the heap
 }
 
 func newBatch() batch {
@@ -43,7 +42,7 @@ func newBatch() batch {
 
 func (w *batch) reset() {
 	w.buf, w.iov, w.frames = w.buf[:0], w.iov[:0], w.frames[:0]
-	w.places, w.start, w.total = w.places[:0], 0, 0
+	w.positions, w.start, w.total = w.positions[:0], 0, 0
 }
 
 func (w *batch) full() bool {

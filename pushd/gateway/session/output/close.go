@@ -25,33 +25,31 @@ const (
 // close.wait to read and to leave: closing a socket at once would reset it if
 // client bytes are unread, and lose what was sent. The first reason counts.
 func (o *Writer) End(slot uint32, how Manner, why push.CloseReason, detail string) {
-	c := &o.Conns[slot]
-	if c.State == conn.StateFree || c.Is(conn.FlagDead) {
+	c := o.conns.Conn(slot)
+	if c.State() == conn.StateFree || c.Is(conn.FlagDead) {
 		return
 	}
-	if e := o.Ends[slot]; detail != "" && e.Detail == "" {
+	if e := o.endings[slot]; detail != "" && e.Detail == "" {
 		e.Detail = detail
-		o.Ends[slot] = e
+		o.endings[slot] = e
 	}
-	if c.State != conn.StateClosing {
+	if c.State() != conn.StateClosing {
 		c.Why = why
 	}
 	switch {
-	case how == Abort || how == Graceful && c.Proto == push.ProtoNone:
+	case how == Abort || how == Graceful && c.Proto() == push.ProtoNone:
 		c.Set(conn.FlagDead)
-	case c.State != conn.StateClosing:
+	case c.State() != conn.StateClosing:
 		if how == Answered {
 			c.Set(conn.FlagClosed)
 		}
 		if how == Answered || !flushFirst(why) {
 			o.dropWaiting(slot, c)
 		}
-		o.Free(&c.Msg)
-		c.MsgLen = 0
-		o.SetState(slot, conn.StateClosing)
-		o.Due(slot, conn.DueClose, o.Knobs.CloseWait.Get())
+		o.conns.SetState(slot, conn.StateClosing)
+		o.conns.Due(slot, conn.DueClose, o.node.Knobs.CloseWait.Get())
 	}
-	o.MarkDirty(slot)
+	o.conns.MarkDirty(slot)
 }
 
 // Ending is what the ring of closed connections is told of an end: why in words,
@@ -59,21 +57,32 @@ func (o *Writer) End(slot uint32, how Manner, why push.CloseReason, detail strin
 type Ending struct {
 	Detail          string
 	Messages, Bytes uint32
+	App             string // of a client that was refused, and so never counted as one of the application's connections
 }
+
+// SetRefusedApp sets Ending.App of a connection that is about to end.
+func (o *Writer) SetRefusedApp(slot uint32, app string) {
+	e := o.endings[slot]
+	e.App = app
+	o.endings[slot] = e
+}
+
+// RefusedApp returns the value of SetRefusedApp.
+func (o *Writer) RefusedApp(slot uint32) string { return o.endings[slot].App }
 
 // TakeEnding returns and forgets the ending of a connection that is being released.
 func (o *Writer) TakeEnding(slot uint32) Ending {
-	e := o.Ends[slot]
-	delete(o.Ends, slot)
+	e := o.endings[slot]
+	delete(o.endings, slot)
 	return e
 }
 
 // dropWaiting gives up what the goodbye does not wait for.
 func (o *Writer) dropWaiting(slot uint32, c *conn.Conn) {
 	if c.Queue.Count > 0 {
-		o.Ends[slot] = Ending{o.Ends[slot].Detail, c.Queue.Count, c.Queue.Bytes}
+		o.endings[slot] = Ending{o.endings[slot].Detail, c.Queue.Count, c.Queue.Bytes, o.endings[slot].App}
 	}
-	o.Queues.DropWaiting(&c.Queue, slot, push.DropClosed)
+	o.queues.DropWaiting(&c.Queue, slot, push.DropClosed)
 }
 
 // Part goes on with the end of a connection when all is written: first the
@@ -82,13 +91,13 @@ func (o *Writer) Part(slot uint32, c *conn.Conn) {
 	switch {
 	case !c.Is(conn.FlagClosed):
 		c.Set(conn.FlagClosed)
-		o.Control(slot, c, c.Protocol().Close(o.Scratch[:0], c.Why))
-		o.MarkDirty(slot)
+		o.Control(slot, c, c.Protocol().Close(o.conns.Scratch(), c.Why))
+		o.conns.MarkDirty(slot)
 	case c.Why == push.CloseClient && c.Protocol().Duplex:
 		o.End(slot, Abort, c.Why, "")
 	case !c.Is(conn.FlagShut):
 		c.Set(conn.FlagShut)
-		o.TLSConns.Bye(slot)
-		_ = unix.Shutdown(int(c.FD), unix.SHUT_WR)
+		o.conns.TLSConns.Bye(slot)
+		_ = unix.Shutdown(c.FD(), unix.SHUT_WR)
 	}
 }

@@ -12,5 +12,5 @@ const LeftOut = push.DropReasonCount
 // is reports whether a connection has that push.ConnID.
 func (o *Writer) is(slot uint32, id []byte) bool {
 	var own [push.ConnIDMax]byte
-	return bytes.Equal(id, push.ConnID{Epoch: o.Epoch, Handle: o.Handle(slot)}.Append(own[:0]))
+	return bytes.Equal(id, push.ConnID{Epoch: o.node.Epoch, Handle: o.conns.Handle(slot)}.Append(own[:0]))
 }

@@ -1,8 +1,8 @@
 package output
 
 import (
+	"errors"
 	"hash/crc32"
-	"time"
 
 	"github.com/pushfleet/pushfleet/pushd/gateway/queue"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
@@ -10,23 +10,29 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 )
 
-// PartialLen returns the length of a connection's partly written frame, or 0 if it has none.
-func (o *Writer) PartialLen(slot uint32, c *conn.Conn) uint32 {
+// HandOver describes the output state of a connection for the successor of an upgrade.
+func (o *Writer) HandOver(slot uint32, c *conn.Conn, d *handover.Conn) {
+	d.Delivered = o.states[slot].delivered
+	d.BytesOut = o.states[slot].bytesOut()
+	if o.HasControl(slot) {
+		d.Control = o.unsentControl(slot)
+	}
 	if n := o.partly(c); n != nil {
-		return o.frameLen(slot, c, n)
-	}
-	return 0
-}
-
-// ScheduleReplays gives each unfinished replay a deadline, which the successor of an upgrade inherits.
-func (o *Writer) ScheduleReplays() {
-	for slot := range o.replaying {
-		o.Due(slot, conn.DueReplay, time.Millisecond)
+		d.HeadLen = o.frameLen(slot, c, n)
 	}
 }
 
-// InheritReplay continues a replay that the predecessor has begun.
-func (o *Writer) InheritReplay(slot uint32) { o.replaying[slot] = true }
+// TakeOver restores the state that HandOver has described.
+func (o *Writer) TakeOver(d *handover.Conn) error {
+	control, ok := o.conns.Copied(d.Control)
+	if !ok {
+		return errors.New("not enough memory to restore unsent control frames")
+	}
+	s := &o.states[d.Slot]
+	*s = state{control: control, controlLen: uint32(len(d.Control)), delivered: d.Delivered}
+	s.setBytesOut(d.BytesOut)
+	return nil
+}
 
 // frameLen is the length of a partly written frame as this build writes it. With compression
 // it includes a checksum, because another build may produce other bytes of the same length.
@@ -34,19 +40,19 @@ func (o *Writer) frameLen(slot uint32, c *conn.Conn, of *queue.Node) uint32 {
 	f := o.frameOf(slot, c, of)
 	head, foot := o.codec(c).Head(nil, &f)
 	n := uint32(len(head) + len(f.Tail) + len(foot))
-	if c.WS.Deflate() {
+	if c.Is(conn.FlagDeflate) {
 		n ^= crc32.ChecksumIEEE(f.Tail)
 	}
 	return n
 }
 
 func (o *Writer) frameOf(slot uint32, c *conn.Conn, of *queue.Node) wire.Frame {
-	f := wire.Frame{Seq: of.Seq, Pos: of.Pos, Epoch: o.Epoch, Tail: o.Queues.Tail(of)}
-	if p := o.mail.Place(slot, c); p.On {
-		for n := o.Queues.Head(&c.Queue); n != of; n = o.Queues.After(n) {
-			o.mail.Advance(&p, n, &wire.Frame{})
+	f := wire.Frame{Seq: of.Seq, Pos: of.Pos, Epoch: o.node.Epoch, Tail: o.queues.Tail(of)}
+	if o.beginFrames(slot, c) {
+		for n := o.queues.Head(&c.Queue); n != of; n = o.queues.After(n) {
+			o.positions.Stamp(n, &wire.Frame{})
 		}
-		o.mail.Advance(&p, of, &f)
+		o.positions.Stamp(of, &f)
 	}
 	if p, ok := o.begun[slot]; ok {
 		f.SetPosition(p)
@@ -56,9 +62,9 @@ func (o *Writer) frameOf(slot uint32, c *conn.Conn, of *queue.Node) wire.Frame {
 
 // SameFrame tells that a frame which is partly written goes on as it began.
 func (o *Writer) SameFrame(d *handover.Conn) bool {
-	c := &o.Conns[d.Slot]
+	c := o.conns.Conn(d.Slot)
 	n := o.partly(c)
-	if n != nil && o.mail.Enabled() && d.HeadLen != o.frameLen(d.Slot, c, n) { // older builds write no owner
+	if n != nil && o.positions != nil && d.HeadLen != o.frameLen(d.Slot, c, n) { // older builds write no owner
 		f := o.frameOf(d.Slot, c, n)
 		f.Owner = 0
 		o.begun[d.Slot] = f.Position()
@@ -72,10 +78,10 @@ func (o *Writer) partly(c *conn.Conn) *queue.Node {
 	if c.Queue.HeadOff == 0 {
 		return nil
 	}
-	n := o.Queues.Head(&c.Queue)
+	n := o.queues.Head(&c.Queue)
 	for range c.Queue.Sealed {
 		if n != nil {
-			n = o.Queues.After(n)
+			n = o.queues.After(n)
 		}
 	}
 	return n

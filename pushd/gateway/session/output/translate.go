@@ -31,17 +31,17 @@ type twin struct {
 func (o *Writer) translate(slot uint32, c *conn.Conn, msg slab.Ref) (slab.Ref, push.DropReason) {
 	t, ok := o.twinOf(msg)
 	if !ok {
-		o.Totals.Offered++
-		o.Queues.Skip(&c.Queue, slot, msg, push.DropMemory)
-		o.MarkDirty(slot)
+		o.conns.Totals.Offered++
+		o.queues.Skip(&c.Queue, slot, msg, push.DropMemory)
+		o.conns.MarkDirty(slot)
 		return 0, push.DropMemory
 	}
-	defer o.Queues.Bin().Release(msg)
+	defer o.queues.Bin().Release(msg)
 	if t.msg == 0 || t.everyone && c.Users == 0 || !t.everyone && (t.app == 0 || t.app != c.Queue.App) {
 		return 0, LeftOut
 	}
-	o.Messages.Heard(msg)
-	o.Messages.Retain(t.msg, 1)
+	o.node.Messages.Heard(msg)
+	o.node.Messages.Retain(t.msg, 1)
 	return t.msg, push.DropNone
 }
 
@@ -51,16 +51,18 @@ func (o *Writer) twinOf(msg slab.Ref) (t twin, ok bool) {
 	if msg == cache.last {
 		return cache.ofLast, true
 	}
-	if t, ok = cache.of[msg]; !ok {
+	t, ok = cache.of[msg]
+	if !ok {
 		var to string
-		cache.scratch, to = o.Dialect.Translate(cache.scratch[:0], o.Messages.Tail(msg))
-		if a := o.Apps.Of(to); a != nil {
+		cache.scratch, to = o.node.Dialect.Translate(cache.scratch[:0], o.node.Messages.Tail(msg))
+		if a := o.node.Apps.Of(to); a != nil {
 			t.app = a.ID
 		}
-		if t.everyone = to == ""; len(cache.scratch) > 0 {
-			m := o.Messages.Meta(msg)
+		t.everyone = to == ""
+		if len(cache.scratch) > 0 {
+			m := o.node.Messages.Meta(msg)
 			var tail []byte
-			t.msg, tail, ok = o.Messages.New(len(cache.scratch), slab.Meta{At: m.At, Deadline: m.Deadline, Key: m.Key, Class: m.Class, Transit: m.Transit})
+			t.msg, tail, ok = o.node.Messages.New(len(cache.scratch), slab.Meta{At: m.At, Deadline: m.Deadline, Key: m.Key, Class: m.Class, Transit: m.Transit})
 			if !ok {
 				return t, false
 			}
@@ -69,7 +71,7 @@ func (o *Writer) twinOf(msg slab.Ref) (t twin, ok bool) {
 		if cache.of == nil {
 			cache.of = map[slab.Ref]twin{}
 		}
-		o.Messages.Retain(msg, 1)
+		o.node.Messages.Retain(msg, 1)
 		cache.of[msg] = t
 	}
 	cache.last, cache.ofLast = msg, t
@@ -83,8 +85,9 @@ func (o *Writer) TrimTranslations(delivering bool) {
 		return
 	}
 	for msg, t := range cache.of {
-		if o.Queues.Bin().Release(msg); t.msg != 0 {
-			o.Queues.Bin().Release(t.msg)
+		o.queues.Bin().Release(msg)
+		if t.msg != 0 {
+			o.queues.Bin().Release(t.msg)
 		}
 	}
 	clear(cache.of)

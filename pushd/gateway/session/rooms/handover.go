@@ -51,7 +51,8 @@ func (s *Set) TakeOver(slot uint32, record []byte) error {
 			var v [4]uint64
 			copy(v[:], f.List(nil))
 			st.last, st.epoch, st.stamp = Last(v[1]), int64(v[2]), int64(v[3])
-			if s.listen(st); listState(v[0]) != listDone {
+			s.listen(st)
+			if listState(v[0]) != listDone {
 				s.await(st, min(listState(v[0]), listAgain))
 			}
 			s.checked = ^uint64(0) // the list may have changed since the last Tick

@@ -12,7 +12,6 @@ import (
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
-	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 	"github.com/pushfleet/pushfleet/pushd/store"
@@ -50,20 +49,21 @@ type read struct {
 	to    push.Handle
 	ref   json.RawMessage
 	group string
+	times bool
 }
 
 // History starts to read a page of a group's stored messages. The caller has checked that the client is a member.
 func (s *Set) History(slot uint32, cmd *protocol.Command) (code string, err error) {
-	r, own := &read{s.Handle(slot), bytes.Clone(cmd.Ref), cmd.Group}, 0
+	r, own := &read{s.conns.Handle(slot), bytes.Clone(cmd.Ref), cmd.Group, cmd.Times}, 0
 	for _, other := range s.reads {
 		if other.to == r.to {
 			own++
 		}
 	}
 	switch {
-	case !auth.MayBind(slices.Values(s.Knobs.HistoryGroups.Get()), r.group):
+	case !auth.MayBind(slices.Values(s.node.Knobs.HistoryGroups.Get()), r.group):
 		return "forbidden", fmt.Errorf("clients may not fetch the history of group %q: add it to the knob groups.history", r.group)
-	case s.Look == nil || !s.Inbox.Keeps():
+	case s.backend.Look == nil || !s.node.Inbox.Keeps():
 		return "no_inbox", errors.New("the fleet has no message store; start a node with --inbox 1")
 	case own >= readsPerConn || len(s.reads) >= readsPerLoop:
 		return "busy", errors.New("too many history requests are in progress: try again")
@@ -73,11 +73,11 @@ func (s *Set) History(slot uint32, cmd *protocol.Command) (code string, err erro
 	go func() { // ended by readTimeout
 		ctx, cancel := context.WithTimeout(context.Background(), readTimeout)
 		defer cancel()
-		got, err := s.Look(ctx, ask)
+		got, err := s.backend.Look(ctx, ask)
 		if err != nil || got.More && len(got.Messages) == 0 { // the client could not continue from an empty page
 			got = nil
 		}
-		s.Loop.Call(func() { s.answer(r, got) })
+		s.loop.Call(func() { s.answer(r, got) })
 	}()
 	return "", nil
 }
@@ -95,34 +95,39 @@ func (s *Set) answer(r *read, got *store.Batch) {
 	if at < 0 {
 		return
 	}
-	s.reads, s.NowMS = slices.Delete(s.reads, at, at+1), reactor.MS(s.Loop.Now())
-	c := s.At(r.to)
-	if c == nil || c.State != conn.StateOpen {
+	s.reads = slices.Delete(s.reads, at, at+1)
+	s.conns.UpdateClock()
+	c := s.conns.At(r.to)
+	if c == nil || c.State() != conn.StateOpen {
 		return
 	}
 	if got != nil {
-		tail := r.page(got, int(min(pageBytes, s.QueueKnobs.Bytes(c.Queue.App)/4)))
-		if s.Queues.Room(&c.Queue, len(tail)) && s.offer(r.to.Slot(), tail) {
+		tail := HistoryTail(r.ref, r.group, got, int(min(pageBytes, s.node.QueueKnobs.Bytes(c.Queue.App)/4)), r.times)
+		if s.queues.Room(&c.Queue, len(tail)) && s.offer(r.to.Slot(), tail) {
 			return
 		}
 	}
 	s.out.Event(r.to.Slot(), c, protocol.Refused{Ref: r.ref, Code: "busy", Message: "the store did not respond, or the connection's queue is full: try again"})
 }
 
-// page returns the tail of a frame with as many messages as fit into a size, but at least one.
-func (r *read) page(got *store.Batch, size int) []byte {
+// HistoryTail returns the tail of a history frame with as many messages as fit into a size, but at least one.
+func HistoryTail(ref json.RawMessage, group string, got *store.Batch, size int, times bool) []byte {
 	tail := []byte(`"type":"history",`)
-	if len(r.ref) > 0 {
-		tail = fmt.Appendf(tail, `"ref":%s,`, r.ref)
+	if len(ref) > 0 {
+		tail = fmt.Appendf(tail, `"ref":%s,`, ref)
 	}
-	tail = append(wire.AppendString(append(tail, `"group":`...), r.group), `,"messages":[`...)
+	tail = append(wire.AppendString(append(tail, `"group":`...), group), `,"messages":[`...)
 	more, comma := got.More, ""
 	for _, m := range got.Messages {
 		if comma != "" && len(tail)+len(m.Data) > size {
 			more = true
 			break
 		}
-		tail, comma = append(fmt.Appendf(tail, `%s{"seq":%d,`, comma, m.Seq), m.Data...), ","
+		tail = fmt.Appendf(tail, `%s{"seq":%d,`, comma, m.Seq)
+		if times && m.Time != 0 {
+			tail = fmt.Appendf(tail, `"time":%d,`, m.Time)
+		}
+		tail, comma = append(tail, m.Data...), ","
 	}
 	return fmt.Appendf(tail, `],"more":%t,"missed":%t}`, more, got.Missed || got.Rewound)
 }

@@ -21,11 +21,13 @@ func TestHistoryLeavesReadersForDeliveries(t *testing.T) {
 		for range 10 {
 			go look(t.Context(), store.Ask{})
 		}
-		if synctest.Wait(); started.Load() != readsPerNode {
+		synctest.Wait()
+		if started.Load() != readsPerNode {
 			t.Errorf("%d reads at once", started.Load())
 		}
 		close(answer)
-		if synctest.Wait(); started.Load() != 10 {
+		synctest.Wait()
+		if started.Load() != 10 {
 			t.Errorf("%d of 10 reads were made", started.Load())
 		}
 	})

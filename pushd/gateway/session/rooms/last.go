@@ -22,15 +22,15 @@ func (s *Set) SendLast(slot uint32, group string, last Last) {
 	}
 	if st := s.find(slot, group); st != nil && st.state != listDone {
 		st.last = max(st.last, last)
-		s.Changed(slot)
+		s.conns.Changed(slot)
 		return
 	}
-	v, ok := s.Router.Retained.Get(group)
+	v, ok := s.node.Router.Retained.Get(group)
 	if !ok && last == LastOrMiss {
 		v.Tail = (&message.Frame{Type: message.TypeNoLast, Group: group}).Tail()
 	}
 	if v.Tail != nil && !s.offer(slot, v.Tail) {
-		s.Queues.Miss(&s.Conns[slot].Queue, push.DropMemory)
-		s.MarkDirty(slot)
+		s.queues.Miss(&s.conns.Conn(slot).Queue, push.DropMemory)
+		s.conns.MarkDirty(slot)
 	}
 }

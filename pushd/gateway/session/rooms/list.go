@@ -65,7 +65,7 @@ func (s *Set) listen(st *seat) {
 
 func (s *Set) await(st *seat, state listState) {
 	st.state, st.after, s.waiting[st], s.retry = state, "", struct{}{}, true
-	s.Changed(st.slot)
+	s.conns.Changed(st.slot)
 }
 
 // resend starts a seat's list afresh.
@@ -78,7 +78,8 @@ func (s *Set) resend(st *seat) {
 func (s *Set) stopListing(st *seat) {
 	delete(s.waiting, st)
 	if a := s.audiences[st.group]; a != nil {
-		if delete(a.seats, st); len(a.seats) == 0 {
+		delete(a.seats, st)
+		if len(a.seats) == 0 {
 			delete(s.audiences, st.group)
 		}
 	}
@@ -87,18 +88,18 @@ func (s *Set) stopListing(st *seat) {
 // Listening reports whether any connection of the loop has asked for a list.
 func (s *Set) Listening() bool { return len(s.audiences) > 0 }
 
-// Covered reports whether a connection's list includes, or will include, a join or leave frame with that stamp.
-func (s *Set) Covered(slot uint32, group string, stamp int64) bool {
+// covered reports whether a connection's list includes, or will include, a join or leave frame with that stamp.
+func (s *Set) covered(slot uint32, group string, stamp int64) bool {
 	st := s.find(slot, group)
 	return st != nil && st.listens && (st.state == listAsked || st.state == listAgain || stamp <= st.stamp)
 }
 
-// dropped is told of each frame that a queue drops.
-func (s *Set) dropped(slot uint32, msg slab.Ref) {
-	if !s.Listening() || len(s.seats[slot]) == 0 || !message.Typed(s.Messages.Tail(msg)) {
+// Dropped is told of each frame that a queue drops.
+func (s *Set) Dropped(slot uint32, msg slab.Ref) {
+	if !s.Listening() || len(s.seats[slot]) == 0 || !message.Typed(s.node.Messages.Tail(msg)) {
 		return
 	}
-	f, _ := message.ReadFrame(s.Messages.Tail(msg)) // this node has written it
+	f, _ := message.ReadFrame(s.node.Messages.Tail(msg)) // this node has written it
 	if st := s.find(slot, f.Group); st != nil {
 		s.resend(st)
 	}
@@ -107,13 +108,13 @@ func (s *Set) dropped(slot uint32, msg slab.Ref) {
 // Tick finds the lists that have changed without a frame, and has full queues tried again.
 func (s *Set) Tick() {
 	s.retry = len(s.waiting) > 0
-	changes := s.Router.Rosters.Changes()
+	changes := s.node.Router.Rosters.Changes()
 	if changes == s.checked {
 		return
 	}
 	s.checked = changes
 	for group, a := range s.audiences {
-		epoch := s.Router.Rosters.Epoch(group)
+		epoch := s.node.Router.Rosters.Epoch(group)
 		if epoch == a.epoch {
 			continue
 		}
@@ -134,14 +135,14 @@ func (s *Set) Step() (more bool) {
 	if len(s.waiting) == 0 {
 		return false
 	}
-	changes := s.Router.Rosters.Changes()
+	changes := s.node.Router.Rosters.Changes()
 	if changes == s.stepped && !s.retry {
 		return false
 	}
 	s.stepped, s.retry = changes, false
 	pages := 0
 	for st := range s.waiting {
-		for c := &s.Conns[st.slot]; st.state != listDone && c.State == conn.StateOpen && s.sendPage(st, c); {
+		for c := s.conns.Conn(st.slot); st.state != listDone && c.State() == conn.StateOpen && s.sendPage(st, c); {
 			pages++
 		}
 		if pages >= pagesPerTurn {
@@ -154,17 +155,21 @@ func (s *Set) Step() (more bool) {
 
 // sendPage reports whether it has queued a part of the list.
 func (s *Set) sendPage(st *seat, c *conn.Conn) bool {
-	q := roster.Query{Group: st.group, After: st.after, Again: st.state == listAgain, Bytes: int(min(pageBytes, s.QueueKnobs.Bytes(c.Queue.App)/4))}
+	q := roster.Query{Group: st.group, After: st.after, Again: st.state == listAgain, Bytes: int(min(pageBytes, s.node.QueueKnobs.Bytes(c.Queue.App)/4))}
 	if c.Queue.Dialect { // its clients take a list only in one frame, which grows when it is translated
-		q.Whole, q.Bytes = true, int(s.QueueKnobs.Bytes(c.Queue.App)/2)
+		q.Whole, q.Bytes = true, int(s.node.QueueKnobs.Bytes(c.Queue.App)/2)
 	}
-	if !s.Queues.Room(&c.Queue, q.Bytes) {
+	if !s.queues.Room(&c.Queue, q.Bytes) {
 		return false
 	}
-	if q.Needs = []string{st.pass.Member}; st.pass.Member == "" {
-		q.Needs = s.Router.Users(s.Handle(st.slot), c.Users)
+	q.Needs = []string{st.pass.Member}
+	if st.pass.Member == "" {
+		q.Needs = s.conns.Users(st.slot)
 	}
-	page, ready := s.Router.Rosters.Read(q)
+	if st.state == listAsked && c.Queue.Dialect && st.pass.Member != "" { // a native client gets an update
+		q.Info = st.pass.Info
+	}
+	page, ready := s.node.Router.Rosters.Read(q)
 	if !ready {
 		return false
 	}
@@ -177,7 +182,8 @@ func (s *Set) sendPage(st *seat, c *conn.Conn) bool {
 		st.listing = was
 		return false
 	}
-	if s.Changed(st.slot); st.state != listSending { // the queue has dropped it
+	s.conns.Changed(st.slot)
+	if st.state != listSending { // the queue has dropped it
 		return false
 	}
 	if page.Next == "" {

@@ -5,11 +5,11 @@ package rooms
 
 import (
 	"slices"
-	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
+	"github.com/pushfleet/pushfleet/pushd/gateway/queue"
+	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/output"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
@@ -18,20 +18,21 @@ import (
 
 // Node is what rooms need of the rest of the node.
 type Node struct {
-	// VerifySubscription checks a subscription token; nil if the node has no keys.
-	VerifySubscription func(token string, waited time.Duration) (auth.Subscription, error)
 	// FromClient publishes a copy of a client's message, or refuses it with a code. It must not wait.
-	FromClient func(*message.Message) (code string, err error)
+	FromClient func(sender push.Handle, m *message.Message) (code string, err error)
 	Look       Look // nil if the node has no store
 }
 
 // Set is the seats of a loop's connections.
 type Set struct {
-	*conn.Records
-	Node
-	out   *output.Writer
-	seats map[uint32][]*seat // by slot
-	reads []*read            // of history
+	conns   *conn.Records
+	node    *conn.Shared
+	loop    *reactor.Loop
+	queues  *queue.Set
+	backend Node
+	out     *output.Writer
+	seats   map[uint32][]*seat // by slot
+	reads   []*read            // of history
 	lists
 	rates
 }
@@ -42,19 +43,19 @@ type seat struct {
 	group string
 	pass  protocol.Pass
 	listing
+
+	released bool // see Release
 }
 
 // New returns a set without seats.
 func New(r *conn.Records, out *output.Writer) *Set {
-	s := &Set{Records: r, out: out, seats: map[uint32][]*seat{}}
+	s := &Set{conns: r, node: r.Node(), loop: r.Loop, queues: r.Queues, out: out, seats: map[uint32][]*seat{}}
 	s.audiences, s.waiting = map[string]*audience{}, map[*seat]struct{}{}
-	recordDrop := r.Queues.OnDrop
-	r.Queues.OnDrop = func(slot uint32, msg slab.Ref, why push.DropReason) {
-		recordDrop(slot, msg, why)
-		s.dropped(slot, msg)
-	}
 	return s
 }
+
+// Attach must be called before the loop runs.
+func (s *Set) Attach(n Node) { s.backend = n }
 
 func (s *Set) find(slot uint32, group string) *seat {
 	for _, st := range s.seats[slot] {
@@ -90,7 +91,7 @@ func (s *Set) Member(slot uint32, group string) string { return s.Pass(slot, gro
 func (s *Set) SetPass(slot uint32, group string, p protocol.Pass) {
 	if p != s.Pass(slot, group) {
 		s.take(slot, group).pass = p
-		s.Changed(slot)
+		s.conns.Changed(slot)
 	}
 }
 
@@ -111,12 +112,29 @@ func (s *Set) Leave(slot uint32, group string) {
 	}
 }
 
+// Release empties the seat of a connection that has unsubscribed, but stays a member.
+func (s *Set) Release(slot uint32, group string) {
+	s.Leave(slot, group)
+	s.take(slot, group).released = true
+	s.conns.Changed(slot)
+}
+
+// Reopen reports whether this is the first subscription since Release.
+func (s *Set) Reopen(slot uint32, group string) bool {
+	st := s.find(slot, group)
+	if st == nil || !st.released {
+		return false
+	}
+	st.released = false
+	return true
+}
+
 // offer queues a frame for one connection. It returns false if there is no memory.
 func (s *Set) offer(slot uint32, tail []byte) bool {
-	msg, room, ok := s.Messages.New(len(tail), slab.Meta{At: s.Clock.Now()})
+	msg, buf, ok := s.node.Messages.New(len(tail), slab.Meta{At: s.node.Clock.Now()})
 	if ok {
-		copy(room, tail)
-		s.out.Offer(slot, &s.Conns[slot], msg, 0)
+		copy(buf, tail)
+		s.out.Offer(slot, s.conns.Conn(slot), msg, 0)
 	}
 	return ok
 }

@@ -1,0 +1,300 @@
+package delivery
+
+import (
+	"math"
+	"runtime"
+	"slices"
+
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/cursor"
+	"github.com/pushfleet/pushfleet/pushd/gateway/grouplog"
+	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/output"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/position"
+	"github.com/pushfleet/pushfleet/pushd/memory/slab"
+	"github.com/pushfleet/pushfleet/pushd/message"
+	"github.com/pushfleet/pushfleet/pushd/message/receipt"
+)
+
+// fanOut is a broadcast or group message that is being delivered on this loop. It visits its receivers in slices, so
+// that other work is not delayed.
+type fanOut struct {
+	msg     slab.Ref       // 0: the message was lost, or must be read from the store
+	stored  uint64         // its position in the store; 0 none
+	index   grouplog.Index // in the group's log; 0 none
+	receipt uint32
+	late    uint32 // the receipt of an item that arrived after its fan-out had started from the log
+	group   uint32
+	cursor  uint32
+	queued  uint32 // connections that have it so far
+	all     bool
+	begun   bool                 // it has had its first slice
+	polls   map[push.Handle]bool // that have it
+	until   uint32               // slots that existed when a broadcast began
+}
+
+func (f *fanOut) message() position.GroupMessage {
+	return position.GroupMessage{Msg: f.msg, Group: f.group, Index: f.index}
+}
+
+func (f *fanOut) isLoss() bool { return f.msg == 0 && f.stored == 0 }
+
+// Active reports whether a broadcast or group message is being delivered.
+func (d *Delivery) Active() bool { return len(d.fanOuts) > 0 }
+
+// Busy reports whether a fan-out needs another turn of the loop now.
+func (d *Delivery) Busy() bool { return len(d.fanOuts) > 0 && !d.paced() }
+
+// emptyPerStep bounds how many free slots one step may skip.
+const emptyPerStep = 8192
+
+func (d *Delivery) startFanOut(it *reactor.Item) {
+	f := fanOut{msg: it.Msg, receipt: it.Receipt, all: it.Kind == reactor.KindAll, until: d.conns.High(), cursor: 1}
+	tag := uint32(0)
+	if !f.all {
+		f.group, tag = it.Group()
+		f.cursor = 0
+	}
+	if it.Kind == reactor.KindStoredGroup {
+		f.stored = it.StoredSeq()
+		f.receipt = 0
+	} else {
+		d.node.Router.Activity.Dequeued(d.loop.Index, it.Pos)
+	}
+	if d.conns.Live() == 0 {
+		d.endFanOut(&f) // nobody to wait for; the loop may be about to end
+		return
+	}
+	if tag != 0 && !d.orderFanOut(&f, grouplog.Tag(tag)) {
+		d.endFanOut(&f)
+		return
+	}
+	if f.isLoss() {
+		d.beginLoss()
+	}
+	d.fanOuts = append(d.fanOuts, f)
+}
+
+// orderFanOut first starts the fan-outs for earlier messages of a group's log that have not reached this
+// loop. It returns false for a message that was delivered in that way.
+func (d *Delivery) orderFanOut(f *fanOut, tag grouplog.Tag) bool {
+	log := d.node.Router.LogOf(f.group)
+	if log == nil {
+		return true
+	}
+	step := log.Walk(d.loop.Index, tag)
+	if step.Late && f.receipt != 0 {
+		d.node.Receipts.Count(f.receipt, push.DropNone, d.groups.Size(f.group))
+		// The publisher must wait for the fan-out, or its next message could overtake this one.
+		i := slices.IndexFunc(d.fanOuts, func(o fanOut) bool { return o.group == f.group && o.index == step.Index && o.late == 0 })
+		if i >= 0 {
+			d.fanOuts[i].late = f.receipt
+			f.receipt = 0
+		}
+	}
+	f.index = step.Index
+	if step.Gap {
+		d.beginLoss()
+		d.fanOuts = append(d.fanOuts, fanOut{group: f.group})
+	}
+	for i, msg := range step.Earlier {
+		d.fanOuts = append(d.fanOuts, fanOut{msg: msg, group: f.group, index: f.index - grouplog.Index(len(step.Earlier)-i)})
+	}
+	return !step.Late
+}
+
+// FanningOut reports whether an ordinary message to a group has yet to reach some members.
+func (d *Delivery) FanningOut(group uint32) bool {
+	return slices.ContainsFunc(d.fanOuts, func(f fanOut) bool { return f.group == group && f.stored == 0 })
+}
+
+// Step gives each fan-out under way one slice. New messages to a group wait while an earlier fan-out of that group is
+// under way. They then start in the same turn and visit the members together, so each member gets them in one write.
+func (d *Delivery) Step() {
+	d.hadLoss = false
+	if len(d.fanOuts) == 0 {
+		d.positions.ResetLost() // frees its memory
+	}
+	rate := d.node.Knobs.BroadcastRate.Get()
+	if rate != d.pace {
+		d.pace, d.paid = rate, 0 // what was owed at another rate would hold the new one up
+	}
+	if len(d.fanOuts) == 0 || d.paid > d.loop.Now() {
+		return
+	}
+	// With as many loops as processors nothing else would run meanwhile.
+	runtime.Gosched()
+	slice := int(d.node.Knobs.BroadcastSlice.Get())
+	clear(d.underWay)
+	served := 0
+	left := d.fanOuts[:0]
+	stored := false
+	for i := range d.fanOuts {
+		f := &d.fanOuts[i]
+		if f.stored != 0 && stored { // these have an order
+			left = append(left, *f)
+			continue
+		}
+		stored = stored || f.stored != 0
+		if !f.begun && f.stored == 0 && d.underWay[f.group] {
+			left = append(left, *f)
+			continue
+		}
+		n, done := d.step(f, slice)
+		if f.begun && !done && f.stored == 0 && rate == 0 { // a paced fan-out can take minutes
+			d.underWay[f.group] = true
+		}
+		served = served + n
+		f.begun = true
+		if done {
+			d.endFanOut(f)
+		} else {
+			left = append(left, *f)
+		}
+	}
+	d.fanOuts = left
+	if rate > 0 {
+		share := float64(rate) / float64(max(1, d.loop.Loops))
+		// An idle loop looks again at the next tick: what is due until then adds up.
+		d.paid = max(d.paid, d.loop.Now()-int64(d.loop.TickEvery())) + int64(float64(served)/share*1e9)
+	}
+}
+
+func (d *Delivery) endFanOut(f *fanOut) {
+	if f.all && f.isLoss() {
+		d.node.Router.Activity.LossReported()
+	}
+	d.history.FannedOut(f.msg, f.stored, f.queued)
+	if f.msg != 0 {
+		d.queues.Bin().Release(f.msg)
+	}
+	if f.receipt != 0 {
+		d.node.Receipts.Finish(f.receipt, 1)
+	}
+	d.node.Receipts.Finish(f.late, 1)
+}
+
+func (d *Delivery) step(f *fanOut, slice int) (served int, done bool) {
+	var became [output.LeftOut + 1]uint32
+	var kept uint32          // members that get the message from the group's log
+	var typed *message.Frame // nil for a published message
+	if f.msg != 0 && message.Typed(d.node.Messages.Tail(f.msg)) {
+		frame, _ := message.ReadFrame(d.node.Messages.Tail(f.msg)) // this node has written it
+		typed = &frame
+	}
+	logs := d.positions.Logs()
+	give := func(slot uint32) {
+		c := d.conns.Conn(slot)
+		if c.State() != conn.StateOpen || c.Is(conn.FlagCheckUser) {
+			return
+		}
+		if f.all && f.msg != 0 && c.Is(conn.FlagGuest) { // a broadcast is not public
+			return
+		}
+		served++
+		if f.stored != 0 {
+			f.queued++
+			d.positions.Stored().ToMember(slot, c, f.msg, f.stored)
+			return
+		}
+		if typed != nil {
+			wanted := d.rooms.Prepare(slot, c, typed, d.node.Messages.Meta(f.msg).At)
+			if !wanted {
+				return
+			}
+		}
+		if logs.CatchingUp() && !f.all && f.msg != 0 {
+			switch logs.Filter(slot, f.message()) {
+			case cursor.None:
+				became[push.DropNone]++
+				return
+			case cursor.Fetch:
+				kept++
+				return
+			}
+		}
+		pos := uint32(0)
+		if c.Protocol().Polled {
+			pos = d.toPoll(f, d.conns.Handle(slot), c)
+		}
+		if f.msg == 0 {
+			d.positions.LostOnce(d.conns.Handle(slot))
+			return
+		}
+		d.node.Messages.Retain(f.msg, 1)
+		became[d.out.Offer(slot, c, f.msg, pos)]++
+	}
+	if f.all {
+		done = d.stepAll(f, slice, give, &served)
+	} else {
+		f.cursor, done = d.groups.Walk(f.group, f.cursor, slice, give)
+	}
+	f.queued += became[push.DropNone]
+	if f.receipt != 0 && kept > 0 {
+		d.node.Receipts.Count(f.receipt, receipt.Kept, kept)
+	}
+	if f.receipt != 0 {
+		for r, n := range became[:output.LeftOut] {
+			if n > 0 {
+				d.node.Receipts.Count(f.receipt, push.DropReason(r), n)
+			}
+		}
+	}
+	return served, done
+}
+
+func (d *Delivery) stepAll(f *fanOut, slice int, give func(uint32), served *int) (done bool) {
+	for looked := 0; f.cursor < f.until && *served < slice && looked < emptyPerStep; looked++ {
+		give(f.cursor)
+		f.cursor++
+	}
+	return f.cursor >= f.until
+}
+
+// toPoll notes that a fan-out comes to a poll, and returns the position that its message has there.
+func (d *Delivery) toPoll(f *fanOut, h push.Handle, c *conn.Conn) (pos uint32) {
+	if f.polls == nil {
+		f.polls = map[push.Handle]bool{}
+	}
+	f.polls[h] = true
+	return d.positions.NumberForPoll(h.Slot(), c, f.message())
+}
+
+// Answered reports the end of a poll, which is complete unless a fan-out has yet to reach it.
+func (d *Delivery) Answered(slot uint32, c *conn.Conn) {
+	h := d.conns.Handle(slot)
+	groups := d.groups.Groups(c.Groups)
+	if !slices.ContainsFunc(d.fanOuts, func(f fanOut) bool {
+		return f.stored == 0 && (f.all || slices.Contains(groups, f.group)) && !f.polls[h]
+	}) {
+		d.positions.PollComplete(slot, c)
+	}
+}
+
+// Stop gives up the fan-outs under way.
+func (d *Delivery) Stop() {
+	for i := range d.fanOuts {
+		f := &d.fanOuts[i]
+		if !f.all && f.cursor != 0 {
+			d.groups.Stop(f.group)
+		}
+		d.endFanOut(f)
+	}
+	d.fanOuts = nil
+}
+
+// paced tells that fan-outs wait for their pace only; the tick goes on with them.
+func (d *Delivery) paced() bool { return len(d.fanOuts) > 0 && d.paid > d.loop.Now() }
+
+// Finish completes all fan-outs at once.
+func (d *Delivery) Finish() {
+	for i := range d.fanOuts {
+		f := &d.fanOuts[i]
+		for done := false; !done; {
+			_, done = d.step(f, math.MaxInt32)
+		}
+		d.endFanOut(f)
+	}
+	d.fanOuts = nil
+}

@@ -1,0 +1,33 @@
+package handshake
+
+import (
+	"bytes"
+	"net/http"
+
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
+)
+
+var tooManyRequests = &wire.HTTPError{Status: http.StatusServiceUnavailable, Code: "busy", RetryAfter: 1,
+	Message: "too many API requests are running on the client port: retry, or raise the knob conns.buffer_bytes_max"}
+
+// isForAPI reports whether the bridge claims a request that is not a client's. r may be nil.
+func (h *Handshakes) isForAPI(r *wire.Request) bool {
+	return h.node.Bridge != nil && r != nil && r.RefusedPath != "" && h.node.Bridge.Claims(r.RefusedPath)
+}
+
+// relayRequest passes all input to the API, unless the client's address is refused. input starts with head.
+func (h *Handshakes) relayRequest(slot uint32, r *wire.Request, head, input []byte) {
+	c := h.conns.Conn(slot)
+	h.forwarded(slot, head)
+	switch {
+	case h.node.Denied(h.conns.PeerOf(c).Addr()):
+		h.reject(slot, push.CloseDenied, deniedAddress, r)
+	case h.crowded(slot, r):
+	default:
+		begun := h.relay.Begin(slot, c, bytes.TrimPrefix(input, []byte("\r\n")))
+		if !begun {
+			h.reject(slot, push.CloseMemory, tooManyRequests, nil)
+		}
+	}
+}

@@ -1,0 +1,3 @@
+package handshake
+
+func (h *Handshakes) Waiting() int { return len(h.waiting) }

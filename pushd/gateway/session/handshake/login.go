@@ -1,0 +1,175 @@
+package handshake
+
+import (
+	"slices"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/output"
+	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
+)
+
+// loginState is the progress of a login. A login passes through the states in this order, and skips the waits that
+// it does not need. While it waits, its request stays in the input buffer and is parsed again for each step.
+type loginState uint8
+
+const (
+	awaitingRequest loginState = iota // until the request is complete, or handshake.timeout
+	awaitingKeys                      // until the keys for the token are loaded, or handshake.timeout
+	awaitingStore                     // until Inbox.Prepare has looked up the users' follows
+	storeReady                        // the next step admits the client
+	finished                          // the connection is open, closing or closed
+)
+
+// retryInterval is the time between the steps of a waiting login.
+const retryInterval = 200 * time.Millisecond
+
+// waitingLogin is a login whose request is complete, but cannot be answered yet.
+type waitingLogin struct {
+	state loginState
+	since uint32        // ms clock at which the wait began; never 0
+	id    auth.Identity // from awaitingStore on
+}
+
+func (h *Handshakes) stateOf(slot uint32, c *conn.Conn) loginState {
+	if !c.Unfinished() {
+		return finished
+	}
+	if w := h.waiting[slot]; w != nil {
+		return w.state
+	}
+	return awaitingRequest
+}
+
+// wait puts a login into a waiting state, unless the login is in that state already.
+func (h *Handshakes) wait(slot uint32, state loginState, id auth.Identity) loginState {
+	if w := h.waiting[slot]; w == nil || w.state != state {
+		h.waiting[slot] = &waitingLogin{state, max(1, h.conns.NowMS), id}
+		h.conns.Touched(slot)
+		h.conns.Due(slot, conn.DueKeys, retryInterval)
+	}
+	return state
+}
+
+// Release forgets the login of a connection that has closed.
+func (h *Handshakes) Release(slot uint32) { delete(h.waiting, slot) }
+
+// step continues a login as far as possible, and returns its new state. head is the text of the request.
+func (h *Handshakes) step(slot uint32, r *wire.Request, head []byte) loginState {
+	c := h.conns.Conn(slot)
+	to := finished
+	switch h.stateOf(slot, c) {
+	case awaitingRequest, awaitingKeys:
+		to = h.screen(slot, c, r, head)
+	case awaitingStore:
+		to = awaitingStore
+	case storeReady:
+		h.admit(slot, r, h.waiting[slot].id)
+	}
+	if to == finished {
+		delete(h.waiting, slot)
+	}
+	return to
+}
+
+// Retry handles conn.DueKeys: a waiting login takes another step.
+func (h *Handshakes) Retry(slot uint32, c *conn.Conn) {
+	if state := h.stateOf(slot, c); state == awaitingRequest || state == finished {
+		return
+	}
+	h.reparse(slot, c)
+	if h.stateOf(slot, c) != finished {
+		h.conns.Due(slot, conn.DueKeys, retryInterval)
+	}
+}
+
+// Timeout handles conn.DueHandshake: it closes a connection that has not sent its request, or has missed the
+// deadline of its dialect.
+func (h *Handshakes) Timeout(slot uint32, c *conn.Conn) {
+	switch {
+	case c.Queue.Dialect && c.Receiving() && uint32(h.loop.Now()/1e9) >= c.Expiry():
+		h.out.End(slot, output.Graceful, push.CloseExpired, "")
+	case h.stateOf(slot, c) != awaitingRequest:
+	case c.Is(conn.FlagKeep):
+		h.out.End(slot, output.Abort, push.ClosePollDone, "")
+	default:
+		h.out.End(slot, output.Abort, push.CloseHandshakeTimeout, "")
+	}
+}
+
+// screen makes the checks that need no identity, and then authenticates the request.
+func (h *Handshakes) screen(slot uint32, c *conn.Conn, r *wire.Request, head []byte) loginState {
+	if h.node.Verifier == nil && wire.Proxied(head) {
+		h.node.ProxiedAt.Store(h.loop.Now())
+	}
+	h.conns.SetBackEnd(c, false)
+	h.forwarded(slot, head)
+	if r.WSKey != "" && wire.OffersDeflate(head) {
+		c.Set(conn.FlagOffersDeflate)
+		if h.node.Knobs.Deflate.Get() {
+			c.Set(conn.FlagDeflate)
+		}
+	}
+	switch {
+	case c.Why == push.CloseMaxConns && !r.Dispatch:
+		h.full(slot, r)
+	case h.node.Denied(h.conns.PeerOf(c).Addr()):
+		h.reject(slot, push.CloseDenied, deniedAddress, r)
+	case h.crowded(slot, r):
+	case h.node.Shadow && !r.Tee:
+		h.reject(slot, push.CloseShadow, shadowOnly, r)
+	case r.Claimed != nil:
+		h.admitDialect(slot, r)
+	case h.anyPage(slot, r) && r.AllowOrigin == "" && r.Foreign():
+		h.reject(slot, push.CloseAuth, foreignPage, r)
+	case r.Guest:
+		h.admitGuest(slot, c, r)
+	default:
+		return h.authenticate(slot, r)
+	}
+	return finished
+}
+
+func (h *Handshakes) authenticate(slot uint32, r *wire.Request) loginState {
+	var waited time.Duration
+	if w := h.waiting[slot]; w != nil {
+		waited = time.Duration(h.conns.NowMS-w.since) * time.Millisecond
+	}
+	id, bad, why := h.identify(slot, r, waited)
+	switch {
+	case bad != nil && bad.Code == string(auth.CodeKeys) && waited < h.node.Knobs.HandshakeTimeout.Get():
+		return h.wait(slot, awaitingKeys, auth.Identity{})
+	case bad != nil:
+		h.reject(slot, why, bad, r)
+	case slices.ContainsFunc(id.Users, h.node.Router.Orders.Barred):
+		h.reject(slot, push.CloseKicked, barred, r)
+	case r.Dispatch:
+		h.dispatch(slot, r, id.Users[0])
+	default:
+		return h.prepare(slot, r, id)
+	}
+	return finished
+}
+
+// prepare admits a client, unless the node must first look up its users' follows.
+func (h *Handshakes) prepare(slot uint32, r *wire.Request, id auth.Identity) loginState {
+	if h.node.Inbox != nil && h.node.Inbox.Prepares() {
+		to := h.conns.Handle(slot)
+		waits := h.node.Inbox.Prepare(id.Users, id.Groups, func() { h.loop.Call(func() { h.prepared(to) }) })
+		if waits {
+			return h.wait(slot, awaitingStore, id)
+		}
+	}
+	h.admit(slot, r, id)
+	return finished
+}
+
+func (h *Handshakes) prepared(to push.Handle) {
+	if c := h.conns.At(to); c != nil && c.State() == conn.StateHandshake && !c.Is(conn.FlagDead) {
+		h.conns.UpdateClock()
+		h.waiting[to.Slot()].state = storeReady
+		h.reparse(to.Slot(), c)
+	}
+}

@@ -1,0 +1,35 @@
+package handshake
+
+import (
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
+	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
+	"github.com/pushfleet/pushfleet/pushd/meter/outcome"
+)
+
+// countRefusal counts a refused connect, and labels the connection with the application that it claims. It omits
+// invalid requests, such as those of scanners. r is nil if the request could not be read.
+func (h *Handshakes) countRefusal(slot uint32, why push.CloseReason, code string, r *wire.Request) {
+	if r == nil || why == push.CloseBadRequest || why == push.CloseShadow {
+		return
+	}
+	client := outcome.Client{Addr: h.conns.PeerOf(h.conns.Conn(slot)).Addr()}
+	if r.Token != "" {
+		client.User = auth.ClaimedUser(r.Token)
+	} else if len(r.Users) > 0 {
+		client.User = r.Users[0]
+	}
+	if a := h.node.Apps.Of(client.User); a != nil {
+		h.out.SetRefusedApp(slot, a.Name)
+	}
+	h.node.Outcomes.Refused(refusedRequest(why), h.out.RefusedApp(slot), code, client)
+}
+
+// refusedRequest keeps the clients that an operator has shut out from lowering the success rate.
+func refusedRequest(why push.CloseReason) string {
+	if why == push.CloseDenied || why == push.CloseKicked {
+		return pushdapi.RequestBlocked
+	}
+	return pushdapi.RequestConnect
+}

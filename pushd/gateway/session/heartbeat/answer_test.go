@@ -1,0 +1,48 @@
+package heartbeat_test
+
+import (
+	"testing"
+
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/sessiontest"
+	"github.com/pushfleet/pushfleet/pushd/gateway/wire/ws/wstest"
+	"github.com/pushfleet/pushfleet/pushd/memory/slab"
+)
+
+// A client that reads nothing is found though its queue is empty: the kernels
+// have taken all. Once it has read on, it is late no more.
+func TestClientThatReadsLateIsFound(t *testing.T) {
+	t.Parallel()
+	r := sessiontest.New(t)
+	c := r.RawWS("user=u")
+	idle := r.RawWS("user=idle") // owes an answer too, and no message waits for it
+	r.Do(func() { r.Heartbeat.SendPing(2, r.Conns.Conn(2)) })
+	for range 100 {
+		r.Send("u", `"x"`, slab.Meta{})
+	}
+	r.Eventually("late", func() bool { return len(r.Table.Late()) == 1 && r.Table.Late()[0].Slot == 1 })
+	r.Do(func() {
+		if b := r.Table.Backlog(1); b.Conns != 0 || b.Late != 1 || b.OldestSeconds < 1 {
+			t.Errorf("%+v", b)
+		}
+		if d, _ := r.Table.Describe(r.Conns.Handle(1)); d.LateSeconds < 1 || d.Wait.State != "known" || d.Wait.Seconds < 1 {
+			t.Errorf("late by %v s, wait %+v", d.LateSeconds, d.Wait)
+		}
+	})
+	read := make(chan struct{})
+	go func() { // ended by the end of the connection
+		defer close(read)
+		for {
+			f, err := wstest.ReadFrame(c.Reader)
+			if err != nil {
+				return
+			}
+			if f.Op == wstest.PingOp {
+				_, _ = c.Conn.Write(wstest.Frame(true, 0, wstest.PongOp, ""))
+			}
+		}
+	}()
+	r.Eventually("late no more", func() bool { return r.Table.Late() == nil })
+	c.Close()
+	<-read
+	idle.Close()
+}

@@ -1,0 +1,61 @@
+package heartbeat
+
+import (
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+	"github.com/pushfleet/pushfleet/pushd/memory/handover"
+)
+
+// state is the heartbeat of one connection. It has 12 bytes.
+type state struct {
+	lastSeen   uint32 // ms clock of the last activity
+	pingedAt   uint32 // ms clock of the oldest ping without a pong, or 0
+	pongDelay  uint16 // of the last pong, in pongDelayUnit
+	unanswered uint8  // pings since the last input
+	pace       pace
+}
+
+// pongDelayUnit is in ms.
+const pongDelayUnit = 100
+
+// Seen records activity other than input: a socket was accepted, or a full socket has taken bytes.
+func (h *Heartbeat) Seen(slot uint32) { h.states[slot].lastSeen = h.conns.NowMS }
+
+// Received records input from a client.
+func (h *Heartbeat) Received(slot uint32) {
+	h.Seen(slot)
+	h.states[slot].unanswered = 0
+}
+
+// IdleMS returns the time since the last activity of a connection.
+func (h *Heartbeat) IdleMS(slot uint32) uint32 { return h.conns.NowMS - h.states[slot].lastSeen }
+
+// LateBy estimates the age, in ms, of the data that a client is reading now.
+func (h *Heartbeat) LateBy(slot uint32) uint32 {
+	s := &h.states[slot]
+	late := uint32(s.pongDelay) * pongDelayUnit
+	if s.pingedAt != 0 {
+		late = max(late, h.conns.NowMS-s.pingedAt)
+	}
+	return late
+}
+
+// HandOver describes the heartbeat of a connection for the successor of an upgrade.
+func (h *Heartbeat) HandOver(slot uint32, c *conn.Conn, d *handover.Conn) {
+	s := &h.states[slot]
+	d.LastSeen = s.lastSeen
+	d.Answer = s.pongDelay
+	d.Beats = s.unanswered
+	d.Pace = uint8(s.pace)
+	if !c.Unfinished() { // otherwise the field belongs to the handshake
+		d.Asked = s.pingedAt
+	}
+}
+
+// TakeOver restores the state that HandOver has described.
+func (h *Heartbeat) TakeOver(c *conn.Conn, d *handover.Conn) {
+	s := &h.states[d.Slot]
+	*s = state{lastSeen: d.LastSeen, pongDelay: d.Answer, unanswered: d.Beats, pace: pace(d.Pace)}
+	if !c.Unfinished() {
+		s.pingedAt = d.Asked
+	}
+}

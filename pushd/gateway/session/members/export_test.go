@@ -1,0 +1,3 @@
+package members
+
+func (m *Set) StoredGrants() int { return len(m.grants) }

@@ -1,0 +1,103 @@
+package members_test
+
+import (
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/router"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/sessiontest"
+	"github.com/pushfleet/pushfleet/pushd/memory/slab"
+)
+
+// What a back end says of a user holds for open connections and for those to come.
+func TestBackEndSaysWhoIsInAGroup(t *testing.T) {
+	r := sessiontest.New(t)
+	orders := &r.Node.Router.Orders
+	order := func(user, group string, in bool) {
+		t.Helper()
+		if err := orders.Give(&router.Order{User: user, Group: group, In: in}); err != nil {
+			t.Fatal(err)
+		}
+		for _, h := range r.Node.Router.Sessions(user) {
+			r.Do(func() {
+				if err, ok := r.Table.Move(h, group, in); err != nil || !ok {
+					t.Errorf("%s, %s: %v, %v", user, group, err, ok)
+				}
+			})
+		}
+	}
+	before := r.WS("user=ann")
+	order("ann", "news", true)
+	after := r.Stream("user=ann", "*/*")
+	r.SendGroup("news", "1", 0)
+	before.ExpectData("1")
+	after.ExpectData("1")
+	before.Say(`{"type":"login","user":"bob"}`)
+	before.ExpectType("ok")
+	order("bob", "staff", true)
+	r.SendGroup("staff", "2", 0)
+	before.ExpectData("2")
+
+	order("ann", "news", false)
+	before.Ask(`{"type":"bind","group":"news"}`, "error", "group")
+	if c := r.Stream("user=ann&group=news", "*/*"); c.ExpectType("error").Str("code") != "group" {
+		t.Error("a request brings a user back into a group")
+	}
+	order("ann", "news", true)
+	r.SendGroup("news", "3", 0)
+	before.ExpectData("3")
+	after.ExpectData("3")
+
+	var users []string
+	idx, _ := r.Node.Router.GroupLookup([]byte("news"))
+	r.Do(func() {
+		for cursor, done := uint32(0), false; !done; {
+			cursor, done = r.Table.Roll(idx, cursor, 1, func(names []string) { users = append(users, names...) })
+		}
+	})
+	if got := strings.Join(users, " "); strings.Count(got, "ann") != 3 || strings.Count(got, "bob") != 1 {
+		t.Errorf("in the group are %s", got)
+	}
+}
+
+// A resuming client may have missed messages of a group that a back end assigned, as of a group that it requested.
+func TestOrderedGroupsCountForResumption(t *testing.T) {
+	r := sessiontest.New(t)
+	if err := r.Node.Router.Orders.Give(&router.Order{User: "ann", Group: "news", In: true}); err != nil {
+		t.Fatal(err)
+	}
+	c := r.Stream("user=ann&resume=1", "*/*")
+	c.Conn.Close()
+	r.Eventually("gone", func() bool { return r.Table.Live() == 0 })
+	r.Do(func() { r.Node.Router.Send([]byte("news")) })
+	r.Stream("user=ann&resume=1&last="+c.Hello.Str("pos"), "*/*").ExpectType("gap")
+}
+
+func TestBarredUserStaysAway(t *testing.T) {
+	r := sessiontest.New(t)
+	c := r.WS("user=bob")
+	if err := r.Node.Router.Orders.Give(&router.Order{User: "ann", Left: time.Hour}); err != nil {
+		t.Fatal(err)
+	}
+	c.Ask(`{"type":"login","user":"ann"}`, "error", "login")
+	for _, p := range sessiontest.Protos {
+		c := r.Raw()
+		c.Send(sessiontest.Request(p, "user=ann"))
+		if b, _ := io.ReadAll(c.Response(403).Body); !strings.Contains(string(b), `"code":"barred"`) {
+			t.Errorf("%s is told %q", p, b)
+		}
+		c.Close()
+	}
+	page := r.Raw()
+	page.Send(sessiontest.Request(push.ProtoWS, "user=ann", "Sec-WebSocket-Protocol: push.v1"))
+	page.Response(101)
+	page.ExpectClose(push.CloseKicked)
+	if err := r.Node.Router.Orders.Give(&router.Order{User: "ann", Left: 0}); err != nil {
+		t.Fatal(err)
+	}
+	r.WS("user=ann")
+	r.Send("ann", "1", slab.Meta{})
+}

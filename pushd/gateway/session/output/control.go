@@ -1,0 +1,103 @@
+package output
+
+import (
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+)
+
+// Control writes a control frame at once if nothing is in its way; what the
+// socket does not take waits in front of all messages.
+func (o *Writer) Control(slot uint32, c *conn.Conn, b []byte) {
+	if !o.HasControl(slot) && c.Queue.HeadOff == 0 && !c.Is(conn.FlagBlocked) && !o.isPaused(slot, c) {
+		n, full, err := o.write(slot, c, b)
+		if err != nil {
+			o.End(slot, Abort, push.CloseGone, err.Error())
+			return
+		}
+		o.taken += uint64(n)
+		if full {
+			o.conns.Totals.WouldWait++
+			c.Set(conn.FlagBlocked)
+		}
+		if c.Is(conn.FlagsTee) {
+			o.tee.Wrote(slot, c, 0, uint64(n))
+		}
+		b = b[n:]
+		if len(b) == 0 {
+			return
+		}
+	}
+	o.QueueControl(slot, b)
+}
+
+// Event tells an open connection something, ahead of its queued messages.
+func (o *Writer) Event(slot uint32, c *conn.Conn, e protocol.Event) {
+	if c.Is(conn.FlagClosed) || c.State() != conn.StateOpen {
+		return
+	}
+	if frame := c.Protocol().Encode(make([]byte, 0, 192), e); len(frame) > 0 {
+		o.Control(slot, c, frame)
+	}
+}
+
+// QueueControl lets a control frame wait for the next flush.
+func (o *Writer) QueueControl(slot uint32, b []byte) {
+	s := &o.states[slot]
+	need := int(s.controlLen) + len(b)
+	if !o.controlFits(slot, need) {
+		o.End(slot, Abort, push.CloseControl, "too many unread control frames")
+		return
+	}
+	if s.control == 0 || o.conns.Buffers.Size(s.control) < need {
+		r, ok := o.conns.Buffers.Alloc(max(need, 256))
+		if !ok {
+			o.End(slot, Abort, push.CloseMemory, "")
+			return
+		}
+		if s.control != 0 {
+			copy(o.conns.Buffers.Bytes(r, need), o.conns.Buffers.Bytes(s.control, int(s.controlLen)))
+		}
+		o.conns.Free(&s.control)
+		s.control = r
+	}
+	copy(o.conns.Buffers.Bytes(s.control, need)[s.controlLen:], b)
+	s.controlLen = uint32(need)
+	o.conns.MarkDirty(slot)
+}
+
+// confirmationBytes is enough for the confirmation of a subscription in any protocol.
+const confirmationBytes = 320
+
+// controlFits applies queue.control_bytes_max. Each group adds to the limit, because in a fleet the confirmations of
+// a burst of subscriptions wait together for the owners.
+func (o *Writer) controlFits(slot uint32, size int) bool {
+	over := int64(size) - o.node.Knobs.ControlMax.Get()
+	if over <= 0 {
+		return true
+	}
+	for range o.groups.Origins(o.conns.Conn(slot).Groups) {
+		over -= confirmationBytes
+	}
+	return over <= 0
+}
+
+func (o *Writer) controlSent(s *state, n int) {
+	if n == 0 {
+		return
+	}
+	waiting := o.conns.Buffers.Bytes(s.control, int(s.controlLen))
+	s.controlLen = uint32(copy(waiting, waiting[n:]))
+	if s.controlLen == 0 {
+		o.conns.Free(&s.control)
+	}
+}
+
+// HasControl reports whether control frames wait for a connection's socket.
+func (o *Writer) HasControl(slot uint32) bool { return o.states[slot].controlLen > 0 }
+
+// unsentControl returns the control bytes that wait. HasControl must be true.
+func (o *Writer) unsentControl(slot uint32) []byte {
+	s := &o.states[slot]
+	return o.conns.Buffers.Bytes(s.control, int(s.controlLen))
+}

@@ -1,0 +1,115 @@
+package position
+
+import (
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/cursor"
+	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
+	"github.com/pushfleet/pushfleet/pushd/memory/slab"
+	"github.com/pushfleet/pushfleet/pushd/message/receipt"
+)
+
+// A replay can be longer than the queue. The part that does not fit stays in the user's replay buffer, followed by
+// new messages, and is fetched from there as the socket drains.
+
+// ToUser delivers an ordinary message whose position in the user's replay buffer is pos, or 0 if it has none.
+// ToUser takes over the reference, and returns the outcome for the publisher's receipt.
+func (t *Tracker) ToUser(slot uint32, c *conn.Conn, msg slab.Ref, pos uint32) push.DropReason {
+	if pos != 0 && t.behind(slot) {
+		t.queues.Bin().Release(msg)
+		return receipt.Kept
+	}
+	if pos != 0 && c.Is(conn.FlagResume) {
+		isNew := t.advance(slot, c, pos)
+		if !isNew {
+			t.queues.Bin().Release(msg)
+			return push.DropNone
+		}
+	}
+	return t.out.Offer(slot, c, msg, pos)
+}
+
+// NumberForPoll returns the position that a group message has for a poll, or 0. With that position, the next poll
+// gets a gap if the response is lost.
+func (t *Tracker) NumberForPoll(slot uint32, c *conn.Conn, m GroupMessage) uint32 {
+	h := t.conns.Handle(slot)
+	if !c.Is(conn.FlagResume) || t.behind(slot) || t.logs.replayable(h, m) {
+		return 0
+	}
+	pos := t.node.Router.ReservePos(h, c.Users)
+	if pos != 0 {
+		t.advance(slot, c, pos)
+	}
+	return pos
+}
+
+// PollComplete records that a poll ends with all group messages and broadcasts that have reached its loop.
+func (t *Tracker) PollComplete(slot uint32, c *conn.Conn) {
+	t.node.Router.PollEnded(t.conns.Handle(slot), c.Users, t.groupsOf(c))
+}
+
+// behind reports whether new messages must wait in the replay buffer.
+func (t *Tracker) behind(slot uint32) bool { return t.recalling(slot) || t.isReplaying(slot) }
+
+func (t *Tracker) isReplaying(slot uint32) bool { return len(t.replaying) > 0 && t.replaying[slot] }
+
+// bufferPosition returns the position of the last queued message, without the parts for the store.
+func (t *Tracker) bufferPosition(slot uint32) string {
+	return string(wire.Pos{Epoch: t.node.Epoch, N: t.queued[slot]}.Append(nil))
+}
+
+// advance moves a connection to the position of a live message, and reports whether the message is new. It first
+// queues earlier messages that have not arrived, because a publisher is late or the loop queue was full.
+func (t *Tracker) advance(slot uint32, c *conn.Conn, pos uint32) bool {
+	switch cursor.Live(int64(int32(pos-t.queued[slot])), false) {
+	case cursor.None:
+		return false
+	case cursor.Fetch:
+		missed, lacks := t.node.Router.Missed(t.conns.Handle(slot), c.Users, t.queued[slot], pos)
+		t.checkReplay(slot, c, lacks, "", "")
+		for _, m := range missed {
+			t.out.Offer(slot, c, m.Msg, m.Pos)
+		}
+	}
+	t.queued[slot] = pos
+	return true
+}
+
+// startAt puts a connection at a position of its replay buffer, and returns the whole position for the client.
+func (t *Tracker) startAt(slot uint32, c *conn.Conn, pos uint32) string {
+	t.queued[slot] = pos
+	b := t.stored.sole(slot, c)
+	if b == nil {
+		return t.bufferPosition(slot)
+	}
+	b.pos = pos
+	return t.stored.position(slot, c)
+}
+
+// replay queues as many messages of q as fit, and takes over all their references. See checkReplay for last and start.
+func (t *Tracker) replay(slot uint32, c *conn.Conn, q *replay.Resume, last, start string) {
+	t.checkReplay(slot, c, q.Gap, last, start)
+	t.queued[slot] = q.From()
+	for i, m := range q.Messages {
+		if c.Is(conn.FlagResume) && !t.queues.Room(&c.Queue, int(t.node.Messages.Meta(m.Msg).Len)) {
+			for _, rest := range q.Messages[i:] {
+				t.queues.Bin().Release(rest.Msg)
+			}
+			t.replaying[slot] = true
+			return
+		}
+		t.out.Offer(slot, c, m.Msg, m.Pos)
+		t.queued[slot] = m.Pos
+	}
+	delete(t.replaying, slot)
+}
+
+func (t *Tracker) continueReplay(slot uint32, c *conn.Conn) {
+	q := &replay.Resume{Gap: true, Pos: t.queued[slot]} // with a further user there is no position to continue from
+	if c.Is(conn.FlagResume) {
+		q = t.node.Router.Continue(t.conns.Handle(slot), c.Users, t.queued[slot])
+	}
+	t.replay(slot, c, q, "", "")
+	t.conns.MarkDirty(slot)
+}

@@ -1,0 +1,60 @@
+package position_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/sessiontest"
+	"github.com/pushfleet/pushfleet/pushd/memory/slab"
+)
+
+// slowOthers know of somebody when the test says so.
+type slowOthers chan func(sure bool)
+
+func (slowOthers) Recall(replay.Request, func(*replay.Request, *replay.Snapshot)) bool { return false }
+
+func (slowOthers) Quiet(_ []string, _ time.Duration, done func(bool)) { done(false) }
+
+func (o slowOthers) Announce(_, _ []string, then func(bool)) bool {
+	o <- then
+	return true
+}
+
+func TestAnswersWaitUntilOthersKnow(t *testing.T) {
+	others := make(slowOthers, 1)
+	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Others = others })
+	c := r.Raw()
+	c.Ask("user=ann")
+	known := <-others
+	r.Send("ann", "1", slab.Meta{})
+	r.Eventually("it is offered", func() bool { return r.Conns.Totals.Offered == 1 })
+	r.Do(func() {
+		if r.Conns.Totals.Writes != 0 {
+			t.Error("something is written")
+		}
+	})
+	known(false)
+	if frames, _ := c.Answer(); len(frames) != 2 || frames[0].Str("type") != "gap" {
+		t.Errorf("%v, want a gap and the message", frames)
+	}
+}
+
+// To be in a group makes positions longer.
+func TestABindLeavesAFrameAloneThatIsPartlyWritten(t *testing.T) {
+	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Inbox = sessiontest.FollowsStore{} })
+	r.SmallSendBuffers()
+	c := r.RawBuffer(2048)
+	c.Ask("user=ann")
+	r.Eventually("it waits", r.Waiting(1))
+	text := strings.Repeat("x", 60_000)
+	r.Send("ann", `"`+text+`"`, slab.Meta{})
+	h := r.Node.Router.Sessions("ann")[0]
+	r.Eventually("a part is written", func() bool { return r.Conns.At(h).Queue.HeadOff > 0 })
+	r.Do(func() { _, _ = r.Table.Move(h, "room", true) })
+	if frames, _ := c.Answer(); len(frames) != 1 || frames[0].Str("data") != text {
+		t.Error("the message has changed")
+	}
+}

@@ -1,0 +1,10 @@
+package position
+
+func (t *Tracker) AwaitsFollows(slot uint32) bool { return t.follows.awaited(slot) }
+
+// RetryNow ends the pause after a failed read.
+func (m *Mailboxes) RetryNow() { m.retries[0].next = 0 }
+
+func (m *Mailboxes) Behind(slot uint32) bool { return m.boxes[m.first[slot]].Behind() }
+
+func (t *Tracker) ExpireDepartures(now int64) { t.departed.expire(now) }

@@ -1,0 +1,101 @@
+package position
+
+import (
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+	"github.com/pushfleet/pushfleet/pushd/memory/slab"
+)
+
+// This file has one function for each kind of gap. The kinds differ in what happens to the client's position.
+// Messages that a full queue drops are not among them: package output reports those by their frame numbers.
+
+// Lost reports a lost message that no source can replay. The gap has no position.
+func (t *Tracker) Lost(h push.Handle) {
+	if c := t.conns.At(h); c != nil {
+		t.sendGap(h.Slot(), c, protocol.Gap{})
+		c.Set(conn.FlagMissed)
+		t.conns.MarkDirty(h.Slot())
+	}
+}
+
+// incomplete reports messages that a connection may have missed, although its position stays valid.
+func (t *Tracker) incomplete(slot uint32, c *conn.Conn) {
+	t.sendGap(slot, c, protocol.Gap{After: t.stored.position(slot, c)})
+}
+
+// checkReplay sends a gap if the replay buffer lacks messages. The gap leads from the position that the client has
+// sent to start. For a connection that has caught up before, both are empty.
+func (t *Tracker) checkReplay(slot uint32, c *conn.Conn, lacks bool, last, start string) {
+	if !lacks {
+		return
+	}
+	if last == "" && start == "" {
+		last = t.bufferPosition(slot)
+	}
+	t.sendGap(slot, c, protocol.Gap{After: last, Pos: start})
+}
+
+// jump calls move, which reports whether it has moved mailboxes past messages that the store has lost or deleted.
+// The gap then leads from the old position to the new one.
+func (m *Mailboxes) jump(slot uint32, c *conn.Conn, move func() bool) {
+	before := m.position(slot, c)
+	if move() {
+		m.tracker.sendGap(slot, c, protocol.Gap{After: before, Pos: m.position(slot, c)})
+	}
+}
+
+// restart sends a gap for one group, and continues with the messages that its log still has, if there is a log.
+func (g *GroupLogs) restart(slot uint32, c *conn.Conn, r *groupReplay) {
+	gap := protocol.GroupGap{Reason: r.reason, Group: r.name}
+	if r.log != nil {
+		delete(g.polls, g.conns.Handle(slot)) // the gap can leave the client without a position
+		place, position, known := r.log.Start(r.place.At)
+		r.place = place
+		r.placed = true
+		if known {
+			gap.GroupPos = position.String()
+		}
+		g.conns.MarkDirty(slot)
+	}
+	g.tracker.sendGap(slot, c, gap)
+}
+
+// Removed notifies a resumable connection that a back end has taken it out of a group.
+func (t *Tracker) Removed(slot uint32, c *conn.Conn, group string) {
+	if c.Is(conn.FlagResume) {
+		t.sendGap(slot, c, protocol.GroupGap{Reason: "removed", Group: group})
+	}
+}
+
+func (t *Tracker) sendGap(slot uint32, c *conn.Conn, gap protocol.Event) {
+	if c.Receiving() {
+		t.out.Event(slot, c, gap)
+	}
+}
+
+// LostOnce is like Lost, but gives a connection only one gap until ResetLost.
+func (t *Tracker) LostOnce(h push.Handle) {
+	if c := t.conns.At(h); c == nil || c.State() != conn.StateOpen {
+		return
+	}
+	if t.notified == nil {
+		t.notified = map[push.Handle]bool{}
+	}
+	if !t.notified[h] {
+		t.notified[h] = true
+		t.Lost(h)
+	}
+}
+
+// ResetLost must be called before LostOnce reports a loss that may be newer than its last gap.
+func (t *Tracker) ResetLost() { t.notified = nil }
+
+// offer queues a message that no source can replay, and takes over the reference. The reference 0 is a lost message.
+func (t *Tracker) offer(slot uint32, c *conn.Conn, msg slab.Ref) {
+	if msg == 0 {
+		t.Lost(t.conns.Handle(slot))
+	} else {
+		t.out.Offer(slot, c, msg, 0)
+	}
+}

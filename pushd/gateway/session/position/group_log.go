@@ -1,0 +1,238 @@
+package position
+
+import (
+	"slices"
+
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/cursor"
+	"github.com/pushfleet/pushfleet/pushd/gateway/grouplog"
+	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
+	"github.com/pushfleet/pushfleet/pushd/gateway/queue"
+	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/output"
+	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
+	"github.com/pushfleet/pushfleet/pushd/memory/slab"
+	"github.com/pushfleet/pushfleet/pushd/message"
+)
+
+// GroupLogs keeps the positions of a loop's connections in the logs of resumable groups. A subscription has state
+// here only until it has caught up. After that, the messages themselves carry its position.
+type GroupLogs struct {
+	conns      *conn.Records
+	node       *conn.Shared
+	loop       *reactor.Loop
+	queues     *queue.Set
+	tracker    *Tracker
+	out        *output.Writer
+	fanningOut func(group uint32) bool // see Tracker.Attach
+	afterGap   func(slot uint32, group string)
+	starting   map[push.Handle][]*groupReplay
+	polls      map[push.Handle][]*grouplog.Log // the logs for which an open poll has sent a position
+}
+
+// GroupMessage is an ordinary message that is being fanned out.
+type GroupMessage struct {
+	Msg   slab.Ref       // 0 for a message that was lost
+	Group uint32         // the group's index; 0 for a broadcast
+	Index grouplog.Index // in the group's log; 0 if the message is not logged
+}
+
+// AfterGap sets the function that runs when a member has had a gap in a group. Call it before the loop runs.
+func (g *GroupLogs) AfterGap(f func(slot uint32, group string)) { g.afterGap = f }
+
+// CatchingUp reports whether any subscription needs Filter.
+func (g *GroupLogs) CatchingUp() bool { return len(g.starting) > 0 }
+
+// groupReplay is a subscription that has no position yet, or is behind its group's log.
+type groupReplay struct {
+	name     string
+	group    uint32        // index
+	log      *grouplog.Log // nil if the subscription was refused
+	reason   string        // for a gap
+	resumes  bool          // the client has sent a position, so live messages wait in the log
+	want     grouplog.Position
+	searches bool // the other gateways are being asked
+	placed   bool // place is the client's; until then it is where the connection joined
+	place    grouplog.Place
+}
+
+// Subscribe starts a subscription to a group. The connection has tried to join the group; refusal says
+// why it is no member.
+func (g *GroupLogs) Subscribe(slot uint32, c *conn.Conn, s wire.Subscription, refusal string) {
+	h := g.conns.Handle(slot)
+	r := &groupReplay{name: s.Group, reason: refusal}
+	r.group, _ = g.node.Router.GroupLookup([]byte(s.Group))
+	if g.tracker.groups.Origin(r.group, c.Groups) != 0 {
+		r.log = g.node.Router.Logs.Open(s.Group)
+		r.reason = "replay"
+	}
+	r.want, _ = grouplog.ParsePosition(s.Position) // a damaged one is not found
+	r.resumes = s.Position != ""
+	if r.log == nil && !r.resumes || slices.ContainsFunc(g.starting[h], func(o *groupReplay) bool { return o.name == s.Group }) {
+		return
+	}
+	g.starting[h] = append(g.starting[h], r)
+	g.conns.MarkDirty(slot)
+	if r.log == nil {
+		return
+	}
+	if r.resumes && c.Protocol().Polled {
+		g.polls[h] = append(g.polls[h], r.log)
+	}
+	r.place = r.log.Now(g.loop.Index)
+	if _, _, known := r.log.Start(r.place.At); known && !r.resumes || r.resumes && r.find() {
+		return
+	}
+	var want *grouplog.Position
+	r.searches = true
+	if r.resumes {
+		want = &r.want
+	}
+	r.log.Search(want, func() { g.loop.Call(func() { g.searched(h, r) }) })
+}
+
+func (r *groupReplay) find() bool {
+	if place, ok := r.log.Find(r.want); ok {
+		r.place = place
+		r.placed = true
+	}
+	return r.placed
+}
+
+func (g *GroupLogs) searched(h push.Handle, r *groupReplay) {
+	r.searches = false
+	if r.resumes {
+		r.find()
+	}
+	if g.conns.At(h) != nil {
+		g.conns.MarkDirty(h.Slot())
+	}
+}
+
+// advance continues the subscriptions of a connection whose output is empty. Control frames overtake
+// queued messages, so a position may be sent only then. It reports whether there is more to write.
+func (g *GroupLogs) advance(slot uint32, c *conn.Conn) (more bool) {
+	if len(g.starting) == 0 || c.State() != conn.StateOpen {
+		return false
+	}
+	g.conns.UpdateClock()
+	h := g.conns.Handle(slot)
+	g.keep(h, func(r *groupReplay) bool {
+		return c.Queue.Count > 0 || g.out.HasControl(slot) || c.Is(conn.FlagDead|conn.FlagBlocked) || !g.step(slot, c, r)
+	})
+	return c.Queue.Count > 0 || g.out.HasControl(slot)
+}
+
+// keep forgets the subscriptions of a connection for which f is false.
+func (g *GroupLogs) keep(h push.Handle, f func(*groupReplay) bool) {
+	if left := slices.DeleteFunc(g.starting[h], func(r *groupReplay) bool { return !f(r) }); len(left) > 0 {
+		g.starting[h] = left
+	} else {
+		delete(g.starting, h)
+	}
+}
+
+// leave forgets a connection's subscription to a group, or all its subscriptions if the name is empty.
+func (g *GroupLogs) leave(slot uint32, group string) {
+	if group == "" {
+		delete(g.polls, g.conns.Handle(slot))
+	}
+	if len(g.starting) > 0 {
+		g.keep(g.conns.Handle(slot), func(r *groupReplay) bool { return group != "" && r.name != group })
+	}
+}
+
+// step reports whether a subscription needs no more attention.
+func (g *GroupLogs) step(slot uint32, c *conn.Conn, r *groupReplay) (done bool) {
+	if r.searches {
+		return false
+	}
+	if !r.resumes {
+		return g.sendPosition(slot, c, r)
+	}
+	action := cursor.Gap
+	if r.placed {
+		action = r.log.Read(&r.place, func(msg slab.Ref) bool {
+			fits := g.queues.Room(&c.Queue, int(g.node.Messages.Meta(msg).Len))
+			if fits {
+				g.out.Offer(slot, c, msg, 0)
+			}
+			return fits
+		})
+	}
+	if action == cursor.Gap {
+		g.restart(slot, c, r)
+		if r.log != nil {
+			g.afterGap(slot, r.name)
+		}
+		return r.log == nil
+	}
+	caughtUp := action == cursor.None && r.place.At == r.log.Now(g.loop.Index).At
+	return caughtUp && !g.fanningOut(r.group) && !g.node.Router.Activity.Queued(g.loop.Index, r.name)
+}
+
+// sendPosition tells a new subscriber where the group stands, unless a message is about to do so.
+func (g *GroupLogs) sendPosition(slot uint32, c *conn.Conn, r *groupReplay) (done bool) {
+	if g.fanningOut(r.group) {
+		return false
+	}
+	now := r.log.Now(g.loop.Index)
+	if place, position, known := r.log.Start(now.At); known && place == now {
+		pos := ""
+		if !g.tracker.recalling(slot) {
+			pos = g.tracker.stored.position(slot, c) // it has a part for stored group messages only since the first group
+		}
+		g.out.Event(slot, c, protocol.GroupPosition{Group: r.name, GroupPos: position.String(), Pos: pos})
+		return true
+	}
+	return false
+}
+
+// Filter decides on a message that a fan-out brings to a member: Deliver, None or Fetch.
+func (g *GroupLogs) Filter(slot uint32, m GroupMessage) cursor.Action {
+	h := g.conns.Handle(slot)
+	at := slices.IndexFunc(g.starting[h], func(r *groupReplay) bool { return r.group == m.Group && r.log != nil })
+	if at < 0 {
+		return cursor.Deliver
+	}
+	r := g.starting[h][at]
+	action := cursor.Deliver
+	switch {
+	case !r.resumes || m.Index == 0 && message.Typed(g.node.Messages.Tail(m.Msg)): // join and leave frames are not logged
+		if grouplog.Stamped(g.node.Messages.Tail(m.Msg)) {
+			g.leave(slot, r.name)
+		}
+	case m.Index == 0: // it is older than the log
+		action = cursor.None
+	case !r.placed:
+		action = cursor.Fetch
+	default:
+		action = cursor.Live(int64(m.Index-r.place.At), !r.log.Valid(r.place))
+		if action == cursor.Deliver {
+			g.leave(slot, r.name)
+		}
+	}
+	g.conns.MarkDirty(slot)
+	return action
+}
+
+// replayable reports whether a client's next poll gets the message of a fan-out from the group's log, if the
+// response to this poll is lost.
+func (g *GroupLogs) replayable(h push.Handle, m GroupMessage) bool {
+	return m.Index != 0 && slices.Contains(g.polls[h], g.node.Router.LogOf(m.Group))
+}
+
+// stop prepares for an upgrade. The successor gets the logs but not these subscriptions, so a client
+// that is behind is asked to reconnect. It then resumes from its position.
+func (g *GroupLogs) stop() {
+	for h, all := range g.starting {
+		behind := func(r *groupReplay) bool {
+			return r.resumes && (r.log == nil || !r.placed || r.place != r.log.Now(g.loop.Index))
+		}
+		if g.conns.At(h) != nil && slices.ContainsFunc(all, behind) {
+			g.out.End(h.Slot(), output.Graceful, push.CloseDrain, "upgrade while resuming a group")
+		}
+	}
+	clear(g.starting)
+}

@@ -1,0 +1,79 @@
+package position_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/sessiontest"
+	"github.com/pushfleet/pushfleet/pushd/store"
+)
+
+// confirmedPeers are other nodes that have confirmed all subscriptions.
+type confirmedPeers struct{}
+
+func (confirmedPeers) Recall(replay.Request, func(*replay.Request, *replay.Snapshot)) bool {
+	return false
+}
+
+func (confirmedPeers) Quiet(_ []string, _ time.Duration, done func(bool)) { done(false) }
+
+func (confirmedPeers) Announce(_, _ []string, _ func(bool)) bool { return false }
+
+func TestFollowerThatResumesBeforeTheStoreIsOpen(t *testing.T) {
+	f := func(name string, peers conn.Others, missed, wantGap bool) {
+		t.Run(name, func(t *testing.T) {
+			for _, reported := range []bool{false, true} { // the store reports the follow, or the mailbox finds it
+				in := &sessiontest.LateStore{Acks: map[string]uint64{}}
+				r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Inbox, s.Others = in, peers })
+				if missed {
+					r.Node.Router.Send([]byte("news"))
+				}
+				c := r.WS("user=u&resume=1&last=" + sessiontest.PositionOf("u", 100))
+				r.Do(func() {
+					in.Mu.Lock()
+					in.Open = true
+					in.Mu.Unlock()
+					if reported {
+						r.Table.Follow(r.Conns.Handle(1), store.FollowChange{User: "u", In: []string{"news"}, Late: true})
+					}
+					r.Table.MailCame()
+				})
+				if wantGap {
+					c.ExpectType("gap")
+				}
+				c.ExpectData("news")
+			}
+		})
+	}
+	f("alone, nothing missed", nil, false, false)
+	f("alone, a message missed", nil, true, true)
+	f("in a fleet", confirmedPeers{}, false, true)
+}
+
+// openingInbox opens right after the first lookup of a user's follows.
+type openingInbox struct{ sessiontest.LateStore }
+
+func (in *openingInbox) Follows(user string) []string {
+	groups := in.LateStore.Follows(user)
+	in.Mu.Lock()
+	defer in.Mu.Unlock()
+	in.Open = true
+	return groups
+}
+
+func TestFollowsThatLoadDuringTheLogin(t *testing.T) {
+	for _, missed := range []bool{false, true} {
+		in := &openingInbox{sessiontest.LateStore{Acks: map[string]uint64{}}}
+		r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Inbox = in })
+		if missed {
+			r.Node.Router.Send([]byte("news"))
+		}
+		c := r.WS("user=u&resume=1&last=" + sessiontest.PositionOf("u", 100))
+		if missed {
+			c.ExpectType("gap")
+		}
+		c.ExpectData("news")
+	}
+}

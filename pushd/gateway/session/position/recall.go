@@ -1,0 +1,74 @@
+package position
+
+import (
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
+	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/output"
+)
+
+// recall is a request for the replay buffer of a client's previous node. Until the response arrives, new messages
+// with a position wait in this node's replay buffer.
+type recall struct {
+	query      replay.Request
+	last       string // the position that the client has sent
+	incomplete bool   // see Start
+	timeoutMS  uint32 // see Start.Finish
+}
+
+func (t *Tracker) recalling(slot uint32) bool {
+	return len(t.recalls) > 0 && t.recalls[t.conns.Handle(slot)] != nil
+}
+
+// startRecall sends the request, unless this node has adopted the other node's replay buffer.
+func (t *Tracker) startRecall(slot uint32, r *recall) {
+	h := t.conns.Handle(slot)
+	t.recalls[h] = r
+	done := func(query *replay.Request, buffer *replay.Snapshot) {
+		running := t.loop.Call(func() { t.finishRecall(h, query, buffer) })
+		if !running {
+			buffer.Release()
+		}
+	}
+	sent := !t.node.Router.KnowsPosition(&r.query) && t.node.Others.Recall(r.query, done)
+	if !sent {
+		t.Announce(slot, nil, r.query.Groups)
+		t.finishRecall(h, &r.query, nil)
+	}
+}
+
+// finishRecall replays the missed messages. buffer is nil if no node has sent one.
+func (t *Tracker) finishRecall(h push.Handle, query *replay.Request, buffer *replay.Snapshot) {
+	r := t.recalls[h]
+	delete(t.recalls, h)
+	c := t.conns.At(h)
+	if r == nil || c == nil || !c.Receiving() {
+		buffer.Release()
+		return
+	}
+	t.conns.UpdateClock()
+	q := &replay.Resume{Groups: r.query.Groups, Poll: r.query.Poll}
+	t.node.Router.ResumeFrom(query, buffer, q)
+	furtherUser := !c.Is(conn.FlagResume)
+	q.Gap = q.Gap || r.incomplete || furtherUser || t.node.Router.Activity.Missed(q, r.timeoutMS)
+	slot := h.Slot()
+	start := t.startAt(slot, c, q.From())
+	if !q.Gap && len(q.Messages) == 0 {
+		t.out.Event(slot, c, protocol.Ping{Pos: start})
+	}
+	t.replay(slot, c, q, r.last, start)
+	t.stored.schedule(slot)
+	t.conns.MarkDirty(slot)
+}
+
+// stopRecalls ends the waits for other nodes. A client whose position is still valid is asked to reconnect, and then
+// resumes exactly. A gap would cost it the messages on the other node, and repeat those that are on their way here.
+func (t *Tracker) stopRecalls() {
+	for h, r := range t.recalls {
+		if c := t.conns.At(h); c != nil && c.Is(conn.FlagResume) {
+			t.out.End(h.Slot(), output.Graceful, push.CloseDrain, "upgrade while resuming from another node")
+		}
+		t.finishRecall(h, &r.query, nil)
+	}
+}

@@ -1,0 +1,12 @@
+package position
+
+import (
+	"testing"
+	"unsafe"
+)
+
+func TestMailboxSize(t *testing.T) {
+	if size := unsafe.Sizeof(mailbox{}); size != 120 {
+		t.Errorf("a mailbox has %d bytes, want 120", size)
+	}
+}

@@ -1,0 +1,155 @@
+package position
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
+	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
+)
+
+// Start finds the first position of a session. The handshake calls Tracker.Begin, logs the users in with Resume,
+// calls LoggedIn, joins the groups, and calls Finish.
+type Start struct {
+	tracker  *Tracker
+	slot     uint32
+	conn     *conn.Conn
+	request  *wire.Request
+	users    []string
+	assigned []string // groups from the token and from back ends
+	followed []string
+	groups   []string // all groups, to announce to other nodes
+
+	last       string         // the client's position; "" if it has none, or has another user's
+	position   wire.Pos       // last, parsed; it has no epoch if last is invalid
+	resume     *replay.Resume // nil if frames carry no positions
+	incomplete bool           // messages to the client's groups may be missing
+}
+
+// Begin reads the position in a request. assigned are the groups from the token and from back ends.
+func (t *Tracker) Begin(slot uint32, r *wire.Request, users, assigned []string) Start {
+	c := t.conns.Conn(slot)
+	s := Start{tracker: t, slot: slot, conn: c, request: r, users: users, assigned: assigned, last: ownPosition(r.Last, cmp.Or(users...))}
+	if p, ok := wire.ParsePos(s.last); ok {
+		s.position = p
+	}
+	if r.Resume && len(users) == 1 { // a position belongs to one user
+		c.Set(conn.FlagResume)
+		s.resume = &replay.Resume{HasPos: r.Last != "", Poll: c.Protocol().Polled}
+		if s.position.Epoch == t.node.Epoch {
+			s.resume.Epoch = true
+			s.resume.After = s.position.N
+		}
+	}
+	if r.Last == "" || s.resume == nil {
+		c.Set(conn.FlagFresh)
+	}
+	if r.NoTries {
+		c.Set(conn.FlagNoTries)
+	}
+	s.setGroups(s.followedNow())
+	return s
+}
+
+// Resume returns the argument for router.Router.Login.
+func (s *Start) Resume() *replay.Resume { return s.resume }
+
+// LoggedIn moves the connection's mailboxes to the client's position.
+func (s *Start) LoggedIn() {
+	t := s.tracker
+	if s.resume != nil {
+		inGroups := len(s.assigned)+len(s.request.Subscriptions) > 0
+		s.incomplete = !t.stored.resume(s.slot, s.conn, s.users[0], s.last, inGroups, !s.request.NoAck)
+	}
+	if followed := s.followedNow(); !slices.Equal(followed, s.followed) { // another goroutine loads them
+		s.setGroups(followed)
+	}
+	if s.resume != nil {
+		complete := t.follows.checkLogin(s)
+		s.incomplete = s.incomplete || !complete
+	}
+}
+
+// Finish calls greet with the position for the hello frame, and then replays the missed messages. timeoutMS is how
+// long the client's previous connection may have been dead before its node noticed.
+func (s *Start) Finish(timeoutMS uint32, greet func(pos string)) {
+	t := s.tracker
+	p := s.position
+	switch {
+	case s.resume == nil:
+		greet("")
+		t.replay(s.slot, s.conn, &replay.Resume{Gap: s.request.Last != ""}, s.request.Last, "")
+	case p.Epoch != "" && p.Epoch != t.node.Epoch && t.node.Others != nil:
+		greet(s.last) // it stays valid until the client gets a position of this node
+		s.resumeFromPeer(p, timeoutMS)
+		return
+	default:
+		s.resumeHere(timeoutMS, greet)
+	}
+	t.Announce(s.slot, s.users, s.groups)
+}
+
+func (s *Start) resumeHere(timeoutMS uint32, greet func(pos string)) {
+	t := s.tracker
+	q := s.resume
+	if q.HasPos && (s.incomplete || t.node.Router.Activity.Missed(q, timeoutMS)) {
+		t.node.Router.ForceGap(t.conns.Handle(s.slot), s.conn.Users, q)
+	}
+	t.follows.resumed(s, timeoutMS)
+	start := t.startAt(s.slot, s.conn, q.From())
+	if q.Gap {
+		greet("") // the gap has the position, because the hello could be the only frame that arrives
+	} else {
+		greet(start)
+	}
+	t.replay(s.slot, s.conn, q, s.request.Last, start)
+}
+
+func (s *Start) resumeFromPeer(p wire.Pos, timeoutMS uint32) {
+	t := s.tracker
+	q := s.resume
+	t.queued[s.slot] = q.Pos
+	if len(s.request.Subscriptions) > 0 {
+		t.Announce(s.slot, nil, s.groups)
+	}
+	query := replay.Request{User: s.users[0], Epoch: p.Epoch, After: p.N, Groups: q.Groups, Poll: q.Poll, LoginPos: q.Pos}
+	if p.Groups != 0 {
+		query.Followed = s.followed
+	}
+	t.startRecall(s.slot, &recall{query: query, last: s.last, incomplete: s.incomplete, timeoutMS: timeoutMS})
+}
+
+func (s *Start) followedNow() (groups []string) {
+	for _, user := range s.users {
+		groups = append(groups, s.tracker.FollowedGroups(user)...)
+	}
+	return groups
+}
+
+func (s *Start) setGroups(followed []string) {
+	s.followed = followed
+	groups := slices.Concat(s.assigned, followed)
+	for _, sub := range s.request.Subscriptions {
+		groups = append(groups, sub.Group)
+	}
+	// A gap would reveal that a protected group has had a message.
+	s.groups = slices.DeleteFunc(groups, func(group string) bool {
+		return s.tracker.node.CheckProtected(s.conn, protocol.UseJoin, group) != nil
+	})
+	if s.resume == nil {
+		return
+	}
+	s.resume.Groups = s.groups
+	if len(s.request.Subscriptions) > 0 {
+		s.resume.Groups = slices.DeleteFunc(slices.Clone(s.groups), s.replaysFromLog)
+	}
+}
+
+// replaysFromLog reports whether a group's log has all that the client may have missed. Join and leave frames are
+// not logged, so that is never so for a presence group.
+func (s *Start) replaysFromLog(group string) bool {
+	hasPosition := func(sub wire.Subscription) bool { return sub.Group == group && sub.Position != "" }
+	return !s.tracker.node.Router.Presence.Watches(group) && slices.ContainsFunc(s.request.Subscriptions, hasPosition)
+}

@@ -1,0 +1,111 @@
+package position
+
+import (
+	"github.com/pushfleet/pushfleet/pushd/gateway/queue"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
+	"github.com/pushfleet/pushfleet/pushd/store"
+)
+
+// framePosition is the position that a frame carries. It covers both the replay buffer and the store, because a
+// client keeps only its last position.
+type framePosition struct {
+	inGroups bool
+	shard    store.Shard // of groups
+	pos      uint32
+	stored   uint64
+	groups   uint64
+	came     uint64
+	user     uint64 // the hash of the name
+}
+
+// trim omits the store's position at the time of the login, once the client's own positions are known.
+func (p *framePosition) trim() {
+	if p.stored != 0 && (p.groups != 0 || !p.inGroups) {
+		p.came = 0
+	}
+}
+
+// lastWritten sets p to the position after the last written frame. It returns false if the connection's position
+// has no part for the store.
+func (m *Mailboxes) lastWritten(slot uint32, c *conn.Conn, p *framePosition) bool {
+	b := m.sole(slot, c)
+	if b == nil {
+		return false
+	}
+	b.settle(c)
+	*p = framePosition{pos: b.pos, stored: b.sent, came: b.Came, user: b.user}
+	if g := m.box(slot, toGroups); g != nil {
+		g.settle(c)
+		p.inGroups = true
+		p.groups = g.sent
+		p.shard = g.shard
+	}
+	p.trim()
+	return true
+}
+
+// position returns lastWritten as text, or "".
+func (m *Mailboxes) position(slot uint32, c *conn.Conn) string {
+	var p framePosition
+	if !m.lastWritten(slot, c, &p) {
+		return ""
+	}
+	return string(wire.Pos{Epoch: m.node.Epoch, N: p.pos, Stored: p.stored, Groups: p.groups, Came: p.came, Owner: wire.OwnerOf(p.user)}.Append(nil))
+}
+
+// BeginFrames implements output.Positions.
+func (m *Mailboxes) BeginFrames(slot uint32, c *conn.Conn) bool {
+	return m.lastWritten(slot, c, &m.frame)
+}
+
+// Stamp implements output.Positions.
+func (m *Mailboxes) Stamp(n *queue.Node, f *wire.Frame) {
+	p := &m.frame
+	at := m.node.Messages.Origin(n.Msg)
+	switch {
+	case at.Seq != 0 && at.User == toGroups && store.ShardOf(at.Seq) != p.shard:
+		return
+	case at.Seq != 0 && at.User == toGroups:
+		p.groups = at.Seq
+	case at.Seq != 0 && at.User != p.user:
+		return // for a user who has logged out
+	case at.Seq != 0:
+		p.stored = at.Seq
+	case n.Pos != 0:
+		p.pos = n.Pos
+	default:
+		return // an ordinary group message or broadcast
+	}
+	p.trim()
+	f.Pos = p.pos
+	f.Stored = p.stored
+	f.Groups = p.groups
+	f.Came = p.came
+	f.Owner = wire.OwnerOf(p.user)
+}
+
+// Written implements output.Positions.
+func (m *Mailboxes) Written(slot uint32, c *conn.Conn, n *queue.Node) {
+	at := m.node.Messages.Origin(n.Msg)
+	if at.Seq == 0 {
+		if b := m.sole(slot, c); b != nil && n.Pos != 0 {
+			b.pos = n.Pos
+		}
+		return
+	}
+	b := m.boxOf(slot, at)
+	if b == nil {
+		return
+	}
+	b.sent = at.Seq
+	b.waiting = max(b.waiting, 1) - 1 // the user may have logged out and in meanwhile
+	if b.marked < uint8(len(b.marks)) {
+		b.marked++ // otherwise the last mark is overwritten, and an ack for it covers fewer messages
+	}
+	b.marks[b.marked-1] = at.Seq
+	b.seqs[b.marked-1] = n.Seq
+	if b.waiting == 0 && b.Behind() {
+		m.schedule(slot)
+	}
+}

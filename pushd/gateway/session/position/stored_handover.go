@@ -1,0 +1,126 @@
+package position
+
+import (
+	"slices"
+
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+	"github.com/pushfleet/pushfleet/pushd/memory/handover"
+	"github.com/pushfleet/pushfleet/pushd/store"
+)
+
+// handOver appends the mailboxes of a connection for the successor of an upgrade.
+func (m *Mailboxes) handOver(slot uint32, to []handover.Mail) []handover.Mail {
+	if m.first == nil {
+		return to
+	}
+	for i := m.first[slot]; i != 0; i = m.boxes[i].next {
+		b := &m.boxes[i]
+		one := handover.Mail{User: b.user, At: b.At, Sent: b.sent, Pos: b.pos, Known: b.Known, Unread: b.Behind(), Came: b.Came, Unbound: b.unbound, Acked: b.acked}
+		for k := range b.marked {
+			one.Marks = append(one.Marks, handover.Mark{Seq: b.seqs[k], At: b.marks[k]})
+		}
+		to = append(to, one)
+	}
+	return to
+}
+
+// takeOver restores the mailboxes of a connection. Its queue must have been restored.
+func (m *Mailboxes) takeOver(slot uint32, c *conn.Conn, from []handover.Mail) {
+	m.removeAll(slot)
+	if m.first == nil {
+		return
+	}
+	for _, one := range slices.Backward(from) {
+		b := m.allocate(slot, one.User) // serve calls track, when the table is complete
+		if b == nil {
+			return
+		}
+		b.At = one.At
+		b.sent = one.Sent
+		b.pos = one.Pos
+		b.Known = one.Known
+		b.Unread = one.Unread
+		b.Came = one.Came
+		b.unbound = one.Unbound
+		b.acked = one.Acked
+		b.Unread = b.Unread || store.ShardOf(b.At) != b.shard // the connection's first user has logged out
+		for _, k := range one.Marks[:min(len(one.Marks), len(b.marks))] {
+			b.marks[b.marked] = k.At
+			b.seqs[b.marked] = k.Seq
+			b.marked++
+		}
+	}
+	for n := m.queues.Head(&c.Queue); n != nil; n = m.queues.After(n) {
+		if at := m.node.Messages.Origin(n.Msg); at.Seq != 0 {
+			if b := m.boxOf(slot, at); b != nil {
+				b.waiting++
+			}
+		}
+	}
+}
+
+// eachOpen calls f for the open connections from a slot on, spread over several loop iterations.
+func (m *Mailboxes) eachOpen(slot uint32, f func(uint32, *conn.Conn)) {
+	if m.first == nil {
+		return
+	}
+	for end := slot + connsPerStep; slot < min(end, m.conns.High()); slot++ {
+		if c := m.conns.Conn(slot); c.Receiving() {
+			f(slot, c)
+		}
+	}
+	if slot < m.conns.High() {
+		m.loop.Call(func() { m.eachOpen(slot, f) })
+	}
+}
+
+// StoreOpened starts to deliver stored messages to the connections that are older than the node's access to the store.
+func (m *Mailboxes) StoreOpened() { m.eachOpen(1, m.serve) }
+
+// serve starts to deliver to a connection that was taken over, or is older than the node's access to the store. Its
+// missing mailboxes start where the node began to read the store.
+func (m *Mailboxes) serve(slot uint32, c *conn.Conn) {
+	if m.first == nil || c.State() != conn.StateOpen {
+		return
+	}
+	if c.Protocol().LiveOnly {
+		if m.node.Inbox.Keeps() {
+			m.track()
+		}
+		return
+	}
+	if m.first[slot] != 0 {
+		m.track()
+	}
+	m.schedule(slot)
+	awaited := m.tracker.follows.awaited(slot)
+	if m.node.Inbox.Keeps() {
+		m.addMissing(slot, c)
+	}
+	if !awaited {
+		m.tracker.follows.deferCheck(slot, c)
+	}
+}
+
+func (m *Mailboxes) addMissing(slot uint32, c *conn.Conn) {
+	start := func(tag uint64) *mailbox {
+		if m.box(slot, tag) != nil {
+			return nil
+		}
+		b := m.add(slot, tag)
+		if b != nil {
+			b.Came = store.CameFirst
+			b.pos = m.tracker.queued[slot]
+			b.unbound = tag == toGroups
+			m.conns.Changed(slot)
+		}
+		return b
+	}
+	added := false
+	for _, user := range m.conns.Users(slot) {
+		added = start(store.Hash([]byte(user))) != nil || added
+	}
+	if added || c.Groups != 0 {
+		start(toGroups)
+	}
+}

@@ -1,0 +1,96 @@
+package position
+
+import (
+	"github.com/pushfleet/pushfleet/pushd/gateway/cursor"
+	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+	"github.com/pushfleet/pushfleet/pushd/memory/slab"
+	"github.com/pushfleet/pushfleet/pushd/store"
+)
+
+// Arrived delivers a user's message that was just stored. The item has no message if the node lacked the memory.
+func (m *Mailboxes) Arrived(it *reactor.Item) {
+	seq := it.StoredSeq()
+	c := m.conns.At(it.H)
+	slot := it.H.Slot()
+	if c == nil || !c.Receiving() || m.first == nil {
+		m.release(it.Msg)
+		return
+	}
+	if c.Protocol().LiveOnly {
+		m.tracker.offer(slot, c, it.Msg)
+		return
+	}
+	if it.Msg == 0 {
+		for i := m.first[slot]; i != 0; i = m.boxes[i].next {
+			if b := &m.boxes[i]; b.shard == store.ShardOf(seq) {
+				b.Defer(seq)
+			}
+		}
+		m.schedule(slot)
+		return
+	}
+	user := m.node.Messages.Origin(it.Msg).User
+	b := m.box(slot, user)
+	if b == nil { // the client connected before there was a store
+		m.serve(slot, c)
+		b = m.box(slot, user)
+	}
+	if b == nil || b.shard != store.ShardOf(seq) { // after a move, Relayout has the message read
+		m.release(it.Msg)
+		return
+	}
+	m.take(slot, c, b, it.Msg, seq)
+}
+
+// ToMember is Arrived for one member of a group. The caller keeps its reference.
+func (m *Mailboxes) ToMember(slot uint32, c *conn.Conn, msg slab.Ref, seq uint64) {
+	b := m.box(slot, toGroups)
+	liveOnly := c.Protocol().LiveOnly
+	if b == nil && !liveOnly {
+		m.serve(slot, c)
+		b = m.box(slot, toGroups)
+	}
+	if liveOnly || b != nil && b.shard != store.ShardOf(seq) {
+		if msg != 0 {
+			m.node.Messages.Retain(msg, 1)
+		}
+		m.tracker.offer(slot, c, msg)
+		return
+	}
+	switch {
+	case b == nil && msg == 0:
+		return
+	case msg == 0:
+		b.Defer(seq)
+		m.schedule(slot)
+		return
+	}
+	m.node.Messages.Retain(msg, 1)
+	if b == nil {
+		m.out.Offer(slot, c, msg, 0)
+		return
+	}
+	m.take(slot, c, b, msg, seq)
+}
+
+// take queues a new message. If the mailbox is behind or the queue is full, the message is read from the store later.
+func (m *Mailboxes) take(slot uint32, c *conn.Conn, b *mailbox, msg slab.Ref, seq uint64) {
+	blocked := m.tracker.recalling(slot) || !m.queues.Room(&c.Queue, int(m.node.Messages.Meta(msg).Len))
+	switch b.Live(seq, blocked) {
+	case cursor.Deliver:
+		m.put(slot, c, b, msg, seq, false)
+	case cursor.Fetch:
+		m.release(msg)
+		m.schedule(slot)
+	default:
+		m.release(msg)
+	}
+}
+
+// release gives up a reference to a message, if there is one.
+func (m *Mailboxes) release(msg slab.Ref) {
+	if msg != 0 {
+		m.queues.Bin().Release(msg)
+	}
+}

@@ -1,0 +1,186 @@
+// Package position owns the positions of a loop's connections, and decides when a client gets a gap.
+//
+// A position never passes a message that was neither queued nor covered by a gap. Messages come from three sources:
+// the user's replay buffer (buffer.go), the logs of groups (GroupLogs) and the store (Mailboxes). Other packages
+// only report events, such as a login, a message or an empty queue. All gaps are sent in gap.go.
+package position
+
+import (
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/grouplog"
+	"github.com/pushfleet/pushfleet/pushd/gateway/queue"
+	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
+	"github.com/pushfleet/pushfleet/pushd/gateway/router"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/instrument"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/output"
+)
+
+// Tracker keeps the positions of one loop's connections.
+type Tracker struct {
+	conns  *conn.Records
+	node   *conn.Shared
+	loop   *reactor.Loop
+	queues *queue.Set
+	out    *output.Writer
+	groups *router.Members
+
+	stored   *Mailboxes
+	logs     *GroupLogs
+	follows  *follows
+	departed departures
+
+	queued    []uint32                // by slot: the position in the replay buffer of the last queued message
+	replaying map[uint32]bool         // slots whose replay continues as their queue drains
+	recalls   map[push.Handle]*recall // connections that wait for another node's replay buffer
+	notified  map[push.Handle]bool    // see LostOnce
+	resends   map[uint32]resend       // by slot
+}
+
+// JoinFunc adds a connection to a group.
+type JoinFunc func(slot uint32, c *conn.Conn, group string, origin router.Origin) error
+
+// New returns the tracker of a loop. Attach must follow.
+func New(r *conn.Records, out *output.Writer, groups *router.Members, record *instrument.History) (*Tracker, error) {
+	t := &Tracker{
+		conns: r, node: r.Node(), loop: r.Loop, queues: r.Queues, out: out, groups: groups,
+		queued:    conn.NewColumn[uint32](r),
+		replaying: map[uint32]bool{},
+		recalls:   map[push.Handle]*recall{},
+		resends:   map[uint32]resend{},
+	}
+	stored, err := newMailboxes(t, record)
+	if err != nil {
+		return nil, err
+	}
+	t.stored = stored
+	t.follows = &follows{conns: r, node: r.Node(), tracker: t, stored: stored, late: map[uint32]*lateJoin{}}
+	t.departed = departures{node: t.node, until: map[string]int64{}}
+	t.logs = &GroupLogs{
+		conns: r, node: r.Node(), loop: r.Loop, queues: r.Queues, tracker: t, out: out,
+		starting: map[push.Handle][]*groupReplay{},
+		polls:    map[push.Handle][]*grouplog.Log{},
+	}
+	return t, nil
+}
+
+// Attach supplies the calls into higher parts. fanningOut reports whether an ordinary message to a group has yet to
+// reach some members.
+func (t *Tracker) Attach(join JoinFunc, fanningOut func(group uint32) bool) {
+	t.follows.joinGroup = join
+	t.logs.fanningOut = fanningOut
+}
+
+// Close frees the tracker's memory. The loop must have ended.
+func (t *Tracker) Close() error { return t.stored.close() }
+
+// Stored returns the positions in the store.
+func (t *Tracker) Stored() *Mailboxes { return t.stored }
+
+// Logs returns the positions in the logs of groups.
+func (t *Tracker) Logs() *GroupLogs { return t.logs }
+
+// UserAdded starts the stored messages and followed groups of a user who has logged in. further is set if the
+// connection has other users.
+func (t *Tracker) UserAdded(slot uint32, c *conn.Conn, user string, further bool) {
+	waits := t.stored.register(slot, user, false)
+	t.stored.addName(false, user)
+	t.stored.addUser(slot, user)
+	if !waits || !further { // a further user gets only new group messages
+		t.follows.await(slot, user)
+	}
+	t.follows.join(slot, c, t.FollowedGroups(user))
+	if further {
+		c.Clear(conn.FlagResume) // a position belongs to one user
+	}
+}
+
+// UserRemoved undoes UserAdded. The connection stays in its groups.
+func (t *Tracker) UserRemoved(slot uint32, user string) {
+	t.stored.removeName(false, user)
+	t.stored.removeUser(slot, user)
+}
+
+// GroupJoined starts the stored messages of a group that a connection has joined.
+func (t *Tracker) GroupJoined(slot uint32, group string) {
+	t.stored.addName(true, group)
+	t.stored.addGroups(slot)
+	t.stored.register(slot, group, true)
+}
+
+// GroupLeft undoes GroupJoined.
+func (t *Tracker) GroupLeft(slot uint32, group string) {
+	t.logs.leave(slot, group)
+	t.stored.removeName(true, group)
+}
+
+// Leave forgets the positions of a session that ends. The connection must still have its users and groups.
+func (t *Tracker) Leave(slot uint32, c *conn.Conn) {
+	if t.stored.tracking && t.stored.sole(slot, c) != nil && t.stored.box(slot, toGroups) != nil {
+		t.departed.add(t.follows.user(slot, c), t.stored.layout, t.loop.Now())
+	}
+	delete(t.follows.late, slot)
+	t.stored.eachName(slot, c, t.stored.removeName)
+	t.stored.removeAll(slot)
+	t.logs.leave(slot, "")
+	delete(t.replaying, slot)
+	delete(t.resends, slot)
+}
+
+// Announce pauses a connection's output until the other nodes route the messages of these users and groups to this
+// node. So a client that has its hello or ok can be reached from every node.
+func (t *Tracker) Announce(slot uint32, users, groups []string) {
+	if t.node.Others == nil {
+		return
+	}
+	h := t.conns.Handle(slot)
+	waits := t.node.Others.Announce(users, groups, func(confirmed bool) {
+		t.loop.Call(func() {
+			t.out.Unpause(h)
+			if !confirmed {
+				t.Lost(h)
+			}
+		})
+	})
+	if waits {
+		t.out.Pause(h)
+	}
+}
+
+// Refill continues the sources in which a connection is behind. Call it after each flush; empty says that the flush
+// has written everything. Refill reports whether the output is still empty.
+func (t *Tracker) Refill(slot uint32, c *conn.Conn, empty bool) bool {
+	if t.isReplaying(slot) && c.Receiving() && c.Queue.Count == 0 {
+		t.continueReplay(slot, c)
+		return false
+	}
+	if !empty {
+		return false
+	}
+	t.stored.drained(slot)
+	return !t.logs.advance(slot, c) && !t.resendLast(slot, c)
+}
+
+// Tick does the periodic work.
+func (t *Tracker) Tick() {
+	t.stored.retry()
+	t.departed.expire(t.loop.Now())
+}
+
+// Due handles the deadlines conn.DueStore and conn.DueReplay.
+func (t *Tracker) Due(slot uint32, c *conn.Conn, kind uint8) {
+	if kind == conn.DueStore {
+		t.stored.schedule(slot)
+	} else if c.State() == conn.StateOpen {
+		t.conns.MarkDirty(slot)
+	}
+}
+
+// groupsOf never returns nil, which has another meaning in store.Ask.
+func (t *Tracker) groupsOf(c *conn.Conn) []string {
+	names := []string{}
+	for _, group := range t.groups.Groups(c.Groups) {
+		names = append(names, t.node.Router.GroupName(group))
+	}
+	return names
+}

@@ -1,0 +1,21 @@
+package session
+
+import (
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/output"
+)
+
+// CloseUnauthorized closes the anonymous connections that have a user or group which now needs authorization. It
+// checks all of them in one loop iteration, so that no later message reaches them. Call it on the loop.
+func (t *Table) CloseUnauthorized() {
+	for slot := uint32(1); slot < t.conns.High(); slot++ {
+		c := t.conns.Conn(slot)
+		if c.State() != conn.StateOpen || !t.node.Anonymous(c) {
+			continue
+		}
+		if err := t.members.CheckNames(slot, c); err != nil {
+			t.out.End(slot, output.Graceful, push.CloseAuth, err.Error())
+		}
+	}
+}
