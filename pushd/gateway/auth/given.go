@@ -1,5 +1,11 @@
 package auth
 
+import (
+	"errors"
+
+	"github.com/pushfleet/pushfleet/internal/textfile"
+)
+
 // KeySet holds keys that the keepers distribute. The zero value is no set.
 type KeySet struct{ keys []key }
 
@@ -9,9 +15,12 @@ func ParseKeySet(text []byte) (KeySet, error) {
 	return KeySet{keys}, err
 }
 
-// ParseSharedSecret reads the secret of HS256 tokens.
+// ParseSharedSecret reads the secret of HS256 tokens. It accepts an ambiguous file, because release 0.3.0 may have stored one.
 func ParseSharedSecret(text []byte) (KeySet, error) {
 	keys, err := parseSecret(text)
+	if errors.Is(err, textfile.ErrAmbiguous) {
+		keys, err = secretKeys(text)
+	}
 	return KeySet{keys}, err
 }
 

@@ -17,6 +17,8 @@ import (
 	"strings"
 
 	"github.com/golang-jwt/jwt/v5"
+
+	"github.com/pushfleet/pushfleet/internal/textfile"
 )
 
 const (
@@ -69,12 +71,27 @@ func (k *key) signed(alg, text string, signature []byte) bool {
 	return jwt.GetSigningMethod(alg).Verify(text, signature, k.of) == nil
 }
 
-// parseSecret reads the file of a shared secret. Issuers differ in whether blanks
-// and the newline at its end are a part.
-func parseSecret(b []byte) (keys []key, err error) {
-	if bytes.Contains(b, []byte("-----BEGIN")) {
-		return nil, errors.New("the file contains PEM data, not a shared secret: use the setting for public keys")
+// parseSecret reads the file of a shared secret.
+func parseSecret(b []byte) ([]key, error) {
+	if _, err := textfile.SharedSecret(b); err != nil {
+		return nil, err
 	}
+	return secretKeys(b)
+}
+
+// secretKeys returns the keys that issuers derive from a file: some decode it, and some use its bytes.
+func secretKeys(b []byte) ([]key, error) {
+	text := textfile.DecodeSecret(b)
+	keys, err := trimmedKeys(text)
+	if err != nil || bytes.Equal(text, b) {
+		return keys, err
+	}
+	raw, err := trimmedKeys(b)
+	return append(keys, raw...), err
+}
+
+// trimmedKeys returns a secret with and without its surrounding blanks and final line end, because issuers differ in that.
+func trimmedKeys(b []byte) (keys []key, err error) {
 	line, err := newKey("", bytes.TrimRight(b, "\r\n"))
 	if err != nil {
 		return nil, err
@@ -84,6 +101,17 @@ func parseSecret(b []byte) (keys []key, err error) {
 		keys = append(keys, short)
 	}
 	return keys, nil
+}
+
+// decoded returns a parser that first applies textfile.Decode.
+func decoded(parse func([]byte) ([]key, error)) func([]byte) ([]key, error) {
+	return func(b []byte) ([]key, error) {
+		text, err := textfile.Decode(b)
+		if err != nil {
+			return nil, fmt.Errorf("the file %w", err)
+		}
+		return parse(text)
+	}
 }
 
 // parseFirst returns a parser for the first key of a PEM file, which must be of

@@ -16,6 +16,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/pushfleet/pushfleet/internal/textfile"
 )
 
 // JWTOptions name the keys and the claims that a token must carry. At least one
@@ -95,9 +97,9 @@ func NewJWT(o JWTOptions) (*JWT, error) {
 			v.files = append(v.files, &source{name: name, parse: parse})
 		}
 	}
-	add(o.HS256SecretFile, parseSecret)
-	add(o.Ed25519PublicKeyFile, parseFirst("EdDSA", "Ed25519"))
-	add(o.RS256PublicKeyFile, parseFirst("RS256", "RSA"))
+	add(o.HS256SecretFile, v.parseSecretFile)
+	add(o.Ed25519PublicKeyFile, decoded(parseFirst("EdDSA", "Ed25519")))
+	add(o.RS256PublicKeyFile, decoded(parseFirst("RS256", "RSA")))
 	var problems []error
 	if err := v.configureClaims(); err != nil {
 		problems = append(problems, err)
@@ -107,7 +109,7 @@ func NewJWT(o JWTOptions) (*JWT, error) {
 			problems = append(problems, err)
 		}
 	} else {
-		add(o.Keys, parseKeys)
+		add(o.Keys, decoded(parseKeys))
 	}
 	for _, s := range v.files {
 		if _, err := s.read(v.ReadFile(s.name)); err != nil {
@@ -120,6 +122,21 @@ func NewJWT(o JWTOptions) (*JWT, error) {
 	}
 	v.use()
 	return v, errors.Join(problems...)
+}
+
+// parseSecretFile refuses an ambiguous change of the file. At the start it only warns about wrapped base64, because
+// an earlier process may have used the same file.
+func (v *JWT) parseSecretFile(data []byte) ([]key, error) {
+	keys, err := parseSecret(data)
+	ambiguous := textfile.CheckNewSecret(data)
+	if err != nil || ambiguous == nil {
+		return keys, err
+	}
+	if started := v.keys.Load() != nil; started {
+		return nil, ambiguous
+	}
+	v.Log.Warn("using all lines of the file as one secret", "from", v.HS256SecretFile, "err", ambiguous)
+	return keys, nil
 }
 
 // read takes over what a source holds now, if it is good.

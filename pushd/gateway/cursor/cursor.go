@@ -23,6 +23,7 @@ type Cursor struct {
 	fetching bool
 	answered bool // the store has answered a fetch
 	stale    bool // the fetch under way is out of date
+	restored bool // see store.Ask.KnowsRestore
 }
 
 // Action is the caller's next step.
@@ -50,7 +51,7 @@ func (c *Cursor) StartLive(last uint64) { c.At, c.Known, c.Unread = last, true, 
 
 // Restart forgets the position, as New does, and discards a fetch that is under way.
 func (c *Cursor) Restart(came uint64) {
-	*c = Cursor{Came: came, Unread: true, fetching: c.fetching, stale: c.fetching}
+	*c = Cursor{Came: came, Unread: true, fetching: c.fetching, stale: c.fetching, restored: c.restored}
 }
 
 // Rewind restarts at the end of a restored store if the cursor has reached a position that the
@@ -102,7 +103,7 @@ func (c *Cursor) Advance(seq uint64) { c.At = seq }
 
 // Request returns the next fetch, without its names. Call Sent once the store has taken it.
 func (c *Cursor) Request() store.Ask {
-	return store.Ask{After: c.At, Floor: !c.Known, Came: c.Came, First: !c.answered}
+	return store.Ask{After: c.At, Floor: !c.Known, Came: c.Came, First: !c.answered, KnowsRestore: c.restored}
 }
 
 // Sent records that a fetch is under way.
@@ -120,6 +121,7 @@ func (c *Cursor) Fetched(got *store.Batch) Action {
 		c.stale = false
 		return Fetch
 	case got.Rewound:
+		c.restored = got.Restored
 		return Rewind
 	}
 	if c.answered = true; !c.Known {

@@ -1,43 +1,33 @@
 package grouplog
 
 import (
+	"math"
 	"slices"
 
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
 
-// Precopy sends the logged messages to a successor process while the node still serves. It calls pause after
-// each log, without a lock.
-func (s *Set) Precopy(out *slab.Outgoing, pause func()) {
-	for _, l := range s.all() {
-		l.mu.Lock()
-		for _, e := range l.entries {
-			out.Name(e.msg)
-		}
-		l.mu.Unlock()
-		out.Flush()
-		pause()
-	}
+// Track starts to track changes for a successor process. All current logs count as changed.
+func (s *Set) Track() *handover.Changes {
+	s.changes.Start(s.Names)
+	return &s.changes
 }
 
-// HandOver calls put with a record for each log. No message may be published meanwhile.
-func (s *Set) HandOver(out *slab.Outgoing, put func(handover.Enc) error) error {
-	for _, l := range s.all() {
-		if err := put(l.record(out)); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (l *Log) record(out *slab.Outgoing) (e handover.Enc) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if e.Text(fieldGroup, l.name); !l.agreed {
+// Record describes the log of a group for TakeOver, or says that there is none. Its messages are sent through out.
+func (s *Set) Record(group string, out *slab.Outgoing) (e handover.Enc) {
+	e.Text(fieldGroup, group)
+	l := s.Of([]byte(group))
+	if l == nil {
+		e.Uint(fieldRemoved, 1)
 		return e
 	}
-	var entries []uint64
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.agreed {
+		return e
+	}
+	entries := make([]uint64, 0, 3*len(l.entries))
 	for _, entry := range l.entries {
 		entries = append(entries, out.Name(entry.msg), uint64(entry.pos), uint64(entry.at))
 	}
@@ -46,28 +36,43 @@ func (l *Log) record(out *slab.Outgoing) (e handover.Enc) {
 	return e
 }
 
-// TakeOver reads a record of HandOver.
+// changed marks the log for the next round of a pre-copy. The caller holds l.mu.
+func (l *Log) changed() { l.set.changes.Note(l.name) }
+
+// TakeOver replaces or removes a log as a Record says. It applies no limit, because the knobs that
+// were set on this node arrive later.
 func (s *Set) TakeOver(record []byte, in *slab.Incoming) error {
 	var group string
 	var base Position
 	var entries []uint64
+	var removed bool
 	r := handover.Read(record)
 	for r.Next() {
 		switch r.Num {
 		case fieldGroup:
 			group = r.Text()
+		case fieldRemoved:
+			removed = true
 		case fieldBase:
 			base = Position(r.Uint)
 		case fieldEntries:
 			entries = r.List(nil)
 		}
 	}
-	l := s.Open(group)
-	if r.Err != nil || l == nil || base == 0 {
+	if r.Err != nil {
 		return r.Err
 	}
+	if removed {
+		s.Drop(group)
+		return nil
+	}
+	l := s.open(group, math.MaxInt64)
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.interrupt()
+	if base == 0 {
+		return nil
+	}
 	l.base, l.agreed = base, true
 	for e := range slices.Chunk(entries[:len(entries)/3*3], 3) {
 		msg, err := in.Ref(e[0])

@@ -73,6 +73,7 @@ func (l *Log) account(n int64) {
 }
 
 func (l *Log) dropOldest() {
+	l.changed()
 	e := l.entries[0]
 	if l.base, l.entries = e.pos, l.entries[1:]; len(l.entries) == 0 {
 		l.entries = nil
@@ -105,21 +106,20 @@ func (l *Log) append(msg slab.Ref, mark uint64) (slab.Ref, Tag) {
 		return msg, 0
 	}
 	messages, pos := l.set.Messages, l.positionAt(l.head).after(mark)
+	messages.Heard(msg) // subscribers may get a copy, so a retry with the same ID is a duplicate from now on
 	if l.agreed {
-		meta := metaOf(messages.Meta(msg))
-		meta.ID = messages.Meta(msg).ID // no other goroutine has the message yet
-		stamped, ok := stamp(messages, meta, messages.Tail(msg), pos)
+		stamped, ok := stamp(messages, metaOf(messages.Meta(msg)), messages.Tail(msg), pos)
 		if !ok {
 			l.interrupt()
 			return msg, 0
 		}
-		messages.Heard(msg)
 		messages.Release(msg)
 		msg = stamped
 	}
 	messages.Retain(msg, 1)
 	l.entries = append(l.entries, entry{pos, msg, l.set.Clock()})
 	l.head++
+	l.changed()
 	l.account(l.cost(msg))
 	l.trim()
 	return msg, Tag(l.head) | tagBit
@@ -127,6 +127,7 @@ func (l *Log) append(msg slab.Ref, mark uint64) (slab.Ref, Tag) {
 
 // interrupt forgets all positions, because a message is missing.
 func (l *Log) interrupt() {
+	l.changed()
 	l.dropAll()
 	l.base, l.agreed, l.cut = Position(rand.Uint64()), false, 0
 	l.version++

@@ -61,7 +61,7 @@ func newWorld(t testing.TB, gateways int) *world {
 
 func (g *gateway) LossDelay() time.Duration { return time.Second }
 
-func (g *gateway) AskLogs(_, from string, query []byte, cut func(), done func([][]byte, bool)) bool {
+func (g *gateway) AskLogs(_, from string, query []byte, cut func(), done func([][]byte, bool, time.Duration)) bool {
 	w := g.world
 	w.steps <- func() {
 		cut()
@@ -73,7 +73,7 @@ func (g *gateway) AskLogs(_, from string, query []byte, cut func(), done func([]
 		}
 		w.inexact--
 		exact := w.inexact < 0
-		w.steps <- func() { done(answers, exact) }
+		w.steps <- func() { done(answers, exact, 0) }
 	}
 	return true
 }

@@ -44,6 +44,7 @@ const (
 	fieldClass
 	fieldTail
 	fieldEntries // triples of a message's name, its position and its time
+	fieldRemoved // the group has no log any more
 )
 
 func (q *query) encode() []byte {

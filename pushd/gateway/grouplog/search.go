@@ -3,6 +3,8 @@ package grouplog
 import (
 	"slices"
 	"time"
+
+	"github.com/pushfleet/pushfleet/internal/msclock"
 )
 
 // Peers is the other gateways of the groups.
@@ -10,8 +12,9 @@ type Peers interface {
 	// AskLogs has the group's owner put a query at one point in the order of the group's messages. There
 	// it calls cut on this node, and Set.Answer on the group's other gateways, or only on the gateway
 	// with the epoch from. cut may be called again. If exact is false, some gateway may lack a message
-	// without knowing. AskLogs does not wait, and returns false if there are no other nodes.
-	AskLogs(group, from string, query []byte, cut func(), done func(answers [][]byte, exact bool)) bool
+	// without knowing. steady is the time for which this node has had the same link to the same owner.
+	// AskLogs does not wait, and returns false if there are no other nodes.
+	AskLogs(group, from string, query []byte, cut func(), done func(answers [][]byte, exact bool, steady time.Duration)) bool
 	// LossDelay is the time after which all gateways know of a loss.
 	LossDelay() time.Duration
 }
@@ -27,6 +30,7 @@ type search struct {
 	waiting   []request // for the next round
 	cut       Index     // the log had the messages up to here when the others answered; 0 none
 	cutPos    Position
+	copied    []entry // not yet reported to Set.Copied; one reference each
 }
 
 type request struct {
@@ -46,6 +50,8 @@ const (
 	wantsMax  = 16 // positions in a query; clients that return together have similar ones
 	busyMax   = 100
 	busyPause = 20 * time.Millisecond
+
+	roundingMax = 2 * time.Millisecond // of an age that has passed through the clocks of two nodes
 )
 
 // Search calls done when the log has positions, and has the position want if another gateway knows
@@ -94,7 +100,8 @@ func (l *Log) ask(r *round) {
 	needed := !l.dropped && (!l.agreed || len(q.wants) > 0)
 	l.mu.Unlock()
 	peers := l.set.peers.Load()
-	if needed && peers != nil && (*peers).AskLogs(l.name, r.from, q.encode(), l.noteCut, func(answers [][]byte, exact bool) { l.answered(r, answers, exact) }) {
+	done := func(answers [][]byte, exact bool, steady time.Duration) { l.answered(r, answers, exact, steady) }
+	if needed && peers != nil && (*peers).AskLogs(l.name, r.from, q.encode(), l.noteCut, done) {
 		return
 	}
 	l.mu.Lock()
@@ -109,11 +116,13 @@ func (l *Log) noteCut() {
 	l.cut, l.cutPos = l.head, l.positionAt(l.head)
 }
 
-func (l *Log) answered(r *round, answers [][]byte, exact bool) {
+func (l *Log) answered(r *round, answers [][]byte, exact bool, steady time.Duration) {
 	l.mu.Lock()
 	pause, again := l.decide(r, answers, exact)
-	l.cut = 0
+	copied := l.copied
+	l.cut, l.copied = 0, nil
 	l.mu.Unlock()
+	l.reportCopied(copied, steady)
 	switch {
 	case !again:
 		l.nextRound(r.requests)
@@ -121,6 +130,17 @@ func (l *Log) answered(r *round, answers [][]byte, exact bool) {
 		l.ask(r)
 	default:
 		time.AfterFunc(pause, func() { l.ask(r) })
+	}
+}
+
+func (l *Log) reportCopied(entries []entry, steady time.Duration) {
+	defer l.release(entries)
+	if l.set.Copied == nil {
+		return
+	}
+	for _, e := range entries {
+		age := time.Duration(msclock.Since(l.set.Clock(), e.at))*time.Millisecond - roundingMax
+		l.set.Copied(l.name, unstamped(l.set.Messages.Tail(e.msg)), e.at, max(age, steady))
 	}
 }
 
@@ -159,6 +179,7 @@ func (l *Log) startOwn() {
 // restamp shifts the positions of the messages, and writes them into the messages. Without memory for
 // that, it starts an empty log and returns false.
 func (l *Log) restamp(shift Position) bool {
+	l.changed()
 	messages := l.set.Messages
 	defer func() { l.agreed = true }()
 	for i := range l.entries {
@@ -198,9 +219,12 @@ func (l *Log) adopt(a *answer) {
 }
 
 func (l *Log) prepend(older []entry, base Position) {
+	l.changed()
 	for _, e := range older {
 		l.account(l.cost(e.msg))
+		l.set.Messages.Retain(e.msg, 1)
 	}
+	l.copied = append(l.copied, older...)
 	l.entries, l.base = append(older, l.entries...), base
 	l.trim()
 }

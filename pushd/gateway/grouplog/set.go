@@ -13,8 +13,10 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
 
@@ -33,9 +35,16 @@ type Config struct {
 // Set is the logs of a node. It is safe for concurrent use.
 type Set struct {
 	Config
+	// Copied is told of each message from another gateway's log, before the search that copied it ends. at is on
+	// Config.Clock. A member that joined less than safe ago cannot have lost the message to a failure.
+	// Copied may be nil, and must be set before SetPeers.
+	Copied func(group string, tail []byte, at uint32, safe time.Duration)
+
 	peers atomic.Pointer[Peers]
 	count atomic.Int64
 	bytes atomic.Int64
+
+	changes handover.Changes
 
 	mu   sync.RWMutex
 	logs map[string]*Log
@@ -61,11 +70,13 @@ func (s *Set) Of(group []byte) *Log {
 }
 
 // Open returns the log of a group, and creates it if necessary. It returns nil if there are too many.
-func (s *Set) Open(group string) *Log {
+func (s *Set) Open(group string) *Log { return s.open(group, 2*s.GroupsMax.Get()) }
+
+func (s *Set) open(group string, limit int64) *Log {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	l := s.logs[group]
-	if l == nil && int64(len(s.logs)) < 2*s.GroupsMax.Get() {
+	if l == nil && int64(len(s.logs)) < limit {
 		l = &Log{set: s, name: group, base: Position(rand.Uint64()), head: firstIndex, walked: slices.Repeat([]Index{firstIndex}, s.Loops)}
 		s.logs[group] = l
 		s.count.Add(1)
@@ -73,6 +84,7 @@ func (s *Set) Open(group string) *Log {
 	if l != nil {
 		l.mu.Lock()
 		l.used = s.Clock()
+		l.changed()
 		l.mu.Unlock()
 	}
 	return l
@@ -101,6 +113,7 @@ func (s *Set) Left(group string) {
 	if l := s.Of([]byte(group)); l != nil {
 		l.mu.Lock()
 		l.used = s.Clock()
+		l.changed()
 		l.mu.Unlock()
 	}
 }

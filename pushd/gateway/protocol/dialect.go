@@ -17,12 +17,30 @@ type Dialect interface {
 	Admit(r *wire.Request) (Admission, *wire.HTTPError)
 	// Greeting returns the first text message of a connection.
 	Greeting(id ConnID) []byte
+	// Name returns the word for the dialect in reports on connections.
+	Name() string
+	// SocketID returns the text by which the dialect's clients know a connection.
+	SocketID(id ConnID) string
+	// ParseSocketID undoes SocketID. It is false for any other text.
+	ParseSocketID(text string) (ConnID, bool)
 	// Receive handles one text message of a client.
 	Receive(c Client, message []byte)
 	// Translate appends the tail of a message in the dialect's form, and returns the user or group that the
 	// message is for, or "" if it is for everybody. It appends nothing if the dialect cannot express the message.
 	Translate(dst, tail []byte) (translated []byte, to string)
+	// Protects reports whether this use of a user or group needs authorization in the dialect.
+	Protects(use Use, name string) bool
 }
+
+// Use is something that a client does with a user or group. Its text is for error messages.
+type Use string
+
+// The uses. Member lists, last values, history and replay need a membership, so UseJoin covers them.
+const (
+	UseLogin   Use = "log in as"
+	UseJoin    Use = "join"
+	UsePublish Use = "publish to"
+)
 
 // Admission is the terms on which a dialect accepts a connection.
 type Admission struct {
@@ -52,6 +70,8 @@ type Client interface {
 	// Execute runs a command of the type CmdBind, CmdUnbind or CmdPublish, and sends no response. A bind needs a
 	// Pass. The dialect decides who may publish.
 	Execute(cmd Command) *CommandError
+	// CountSubscribe counts the outcome of a subscription. refusal is a fixed error code, or "" for a success.
+	CountSubscribe(refusal string)
 	// Member reports whether the connection is in a group, and as which member.
 	Member(group string) (member string, joined bool)
 	// Close ends the connection. detail is for the list of closed connections.

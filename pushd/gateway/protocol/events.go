@@ -18,6 +18,8 @@ type Hello struct {
 	// Subscribed says for each subscription of the request whether its group was joined. It is nil if
 	// the request has none, and empty if the connection was refused.
 	Subscribed []bool
+	Refused    map[string][]int // indexes into Subscribed, by error code
+	User       string           // for a client that cannot read its token
 }
 
 // Dropped says that Count of the frames From to To were dropped from the queue.

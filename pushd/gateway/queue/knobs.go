@@ -5,7 +5,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/pushd/broker/apps"
+	"github.com/pushfleet/pushfleet/pushd/gateway/apps"
 )
 
 // Knobs are the bounds of queues and what happens at them.

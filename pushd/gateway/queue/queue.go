@@ -10,7 +10,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
-	"github.com/pushfleet/pushfleet/pushd/observe/stats"
+	"github.com/pushfleet/pushfleet/pushd/meter/stats"
 )
 
 // Q is one connection's queue, part of its record: 40 bytes, no pointers. The
@@ -247,7 +247,7 @@ func (s *Set) drop(q *Q, slot uint32, msg slab.Ref, r push.DropReason) {
 	s.bin.Release(msg)
 	s.Dropped[r]++
 	if a := s.Knobs.Apps.At(q.App); a != nil {
-		a.Dropped.Add(1)
+		a.Drop(r)
 	}
 	s.Cols.AddDrops(slot, 1)
 }

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testwait"
 )
 
 // spy is a Handler that holds sockets and notes what it is told.
@@ -165,15 +166,10 @@ func (r *running) do(f func()) {
 // eventually waits for a condition, asked on the loop.
 func (r *running) eventually(what string, f func() bool) {
 	r.t.Helper()
-	for end := time.Now().Add(10 * time.Second); ; {
-		ok := false
-		if r.do(func() { ok = f() }); ok {
-			return
-		}
-		if time.Now().After(end) {
-			r.t.Fatalf("did not happen: %s", what)
-		}
-	}
+	testwait.For(10*time.Second).Every(0).Until(r.t, what, func() (ok bool) {
+		r.do(func() { ok = f() })
+		return ok
+	})
 }
 
 func (r *running) dial() net.Conn {

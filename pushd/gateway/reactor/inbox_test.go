@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testwait"
 )
 
 // never is a number of loops that makes ticks so rare that none comes to the
@@ -104,10 +105,8 @@ func TestEveryItemIsHandledOnceInOrder(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	for end := time.Now().Add(20 * time.Second); handled.Load() < total; runtime.Gosched() {
-		if time.Now().After(end) {
-			t.Fatalf("%d of %d items handled", handled.Load(), total)
-		}
+	if !testwait.For(20 * time.Second).Every(0).Reached(func() bool { return handled.Load() >= total }) {
+		t.Fatalf("%d of %d items handled", handled.Load(), total)
 	}
 	for i, r := range rs {
 		if n := r.loop.Inbox(); n != 0 {

@@ -3,6 +3,8 @@
 package retained
 
 import (
+	"bytes"
+	"cmp"
 	"container/list"
 	"sync"
 	"sync/atomic"
@@ -25,19 +27,27 @@ const entryCost = 192
 
 func (v *Value) cost() int64 { return int64(len(v.Group) + len(v.Tail) + entryCost) }
 
+func (v *Value) expired(now time.Time) bool { return !now.Before(v.Expires) }
+
+func (v *Value) live(now time.Time) bool { return v.Tail != nil && !v.expired(now) }
+
 // Store is the values of a node. It is safe for concurrent use.
 type Store struct {
 	bytesMax *knob.Int
 	bytes    atomic.Int64
+	evicted  atomic.Uint64
+	changes  handover.Changes
 
-	mu     sync.RWMutex
-	groups map[string]*list.Element
-	order  list.List // of *Value, the oldest first
+	mu      sync.RWMutex
+	groups  map[string]*entry
+	values  list.List  // of *entry with a tail, the oldest first
+	cleared list.List  // of *entry without a tail, the oldest first
+	expiry  expiryHeap // of all entries
 }
 
-// New returns an empty store, which evicts the oldest values beyond bytesMax.
+// New returns an empty store that holds at most bytesMax.
 func New(bytesMax *knob.Int) *Store {
-	return &Store{bytesMax: bytesMax, groups: map[string]*list.Element{}}
+	return &Store{bytesMax: bytesMax, groups: map[string]*entry{}}
 }
 
 // Get returns the value of a group.
@@ -47,10 +57,8 @@ func (s *Store) Get(group string) (Value, bool) {
 	}
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	if e := s.groups[group]; e != nil {
-		if v := e.Value.(*Value); v.Tail != nil && time.Now().Before(v.Expires) {
-			return *v, true
-		}
+	if e := s.groups[group]; e != nil && e.live(time.Now()) {
+		return e.Value, true
 	}
 	return Value{}, false
 }
@@ -60,38 +68,28 @@ func (s *Store) Set(v Value) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if e := s.groups[v.Group]; e != nil {
-		v.Stamp = max(v.Stamp, e.Value.(*Value).Stamp+1)
+		v.Stamp = max(v.Stamp, e.Stamp+1)
 	}
-	s.put(&v)
+	s.put(v)
 }
 
-func (s *Store) put(v *Value) {
-	if e := s.groups[v.Group]; e != nil {
-		s.remove(e)
-	}
-	s.groups[v.Group] = s.order.PushBack(v)
-	s.bytes.Add(v.cost())
-	now := time.Now()
-	for e := s.order.Front(); e != nil && (s.bytes.Load() > s.bytesMax.Get() || now.After(e.Value.(*Value).Expires)); e = s.order.Front() {
-		s.remove(e)
-	}
-}
-
-func (s *Store) remove(e *list.Element) {
-	v := s.order.Remove(e).(*Value)
-	delete(s.groups, v.Group)
-	s.bytes.Add(-v.cost())
-}
-
-// All returns the values, the oldest first. It includes cleared values, which must replace other nodes' copies too.
+// All returns the cleared values, which must replace other nodes' copies too, and then the others, the oldest first.
 func (s *Store) All() (all []*Value) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	for e := s.order.Front(); e != nil; e = e.Next() {
-		all = append(all, e.Value.(*Value))
+	for _, order := range []*list.List{&s.cleared, &s.values} {
+		for e := order.Front(); e != nil; e = e.Next() {
+			all = append(all, &e.Value.(*entry).Value)
+		}
 	}
 	return all
 }
+
+// Evicted returns the number of values that the limit has discarded before they expired.
+func (s *Store) Evicted() uint64 { return s.evicted.Load() }
+
+// AddEvicted adds the count of the previous process in an upgrade.
+func (s *Store) AddEvicted(n uint64) { s.evicted.Add(n) }
 
 // Fields of a record.
 const (
@@ -99,9 +97,10 @@ const (
 	fieldTail
 	fieldStamp
 	fieldExpires // ms since 1970
+	fieldRemoved // only for a successor process
 )
 
-// Append encodes a value for Merge on another node, or in a successor process.
+// Append encodes a value for Merge on another node.
 func (v *Value) Append(e handover.Enc) handover.Enc {
 	e.Text(fieldGroup, v.Group)
 	e.Bytes(fieldTail, v.Tail)
@@ -110,9 +109,7 @@ func (v *Value) Append(e handover.Enc) handover.Enc {
 	return e
 }
 
-// Merge copies an encoded value, unless the store has a newer one.
-func (s *Store) Merge(record []byte) error {
-	var v Value
+func decode(record []byte) (v Value, removed bool, err error) {
 	f := handover.Read(record)
 	for f.Next() {
 		switch f.Num {
@@ -124,17 +121,27 @@ func (s *Store) Merge(record []byte) error {
 			v.Stamp = f.Int()
 		case fieldExpires:
 			v.Expires = time.UnixMilli(f.Int())
+		case fieldRemoved:
+			removed = true
 		default:
 			f.Skip()
 		}
 	}
-	if f.Err != nil {
-		return f.Err
+	return v, removed, f.Err
+}
+
+// Merge copies an encoded value, unless the store has a newer one. With equal stamps the content decides, so
+// that all nodes choose the same value.
+func (s *Store) Merge(record []byte) (copied bool, err error) {
+	v, _, err := decode(record)
+	if err != nil {
+		return false, err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if e := s.groups[v.Group]; e == nil || e.Value.(*Value).Stamp < v.Stamp {
-		s.put(&v)
+	if e := s.groups[v.Group]; e == nil || cmp.Or(cmp.Compare(e.Stamp, v.Stamp), bytes.Compare(e.Tail, v.Tail)) < 0 {
+		s.put(v)
+		return true, nil
 	}
-	return nil
+	return false, nil
 }

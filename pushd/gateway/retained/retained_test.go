@@ -19,7 +19,7 @@ func TestStore(t *testing.T) {
 			return &Value{Group: group, Tail: append([]byte(nil), tail...), Stamp: stamp, Expires: time.Now().Add(time.Minute)}
 		}
 		merge := func(v *Value) {
-			if err := s.Merge(v.Append(nil)); err != nil {
+			if _, err := s.Merge(v.Append(nil)); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -51,7 +51,7 @@ func FuzzMerge(f *testing.F) {
 	f.Add([]byte((&Value{Group: "g", Tail: []byte("x"), Expires: time.Unix(1<<33, 0)}).Append(nil)))
 	s := newStore(4096)
 	f.Fuzz(func(t *testing.T, record []byte) {
-		if _ = s.Merge(record); s.bytes.Load() > 4096 {
+		if _, _ = s.Merge(record); s.bytes.Load() > 4096 {
 			t.Errorf("the store holds %d bytes", s.bytes.Load())
 		}
 	})

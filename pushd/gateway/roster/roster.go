@@ -45,9 +45,11 @@ func (t *Table) list(group string, epoch int64) *list {
 	return t.lists[group]
 }
 
-func (l *list) set(user, info string) {
+func (l *list) set(user, info string) { l.members[user] = member{info, encodeMember(user, info)} }
+
+func encodeMember(user, info string) []byte {
 	encoded, _ := json.Marshal(message.Member{User: user, Info: json.RawMessage(info)}) // info was checked when it was accepted
-	l.members[user] = member{info, encoded}
+	return encoded
 }
 
 // Apply makes an update, and returns the frames that report it. stamp is the node's clock, moved on if necessary
@@ -94,6 +96,17 @@ func (t *Table) Invalidate(group string) {
 	}
 }
 
+// Members returns the members of a group, in no order. A crowded group has no list.
+func (t *Table) Members(group string) []string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	l := t.lists[group]
+	if l == nil || l.crowded {
+		return nil
+	}
+	return slices.Collect(maps.Keys(l.members))
+}
+
 // Changes counts the updates.
 func (t *Table) Changes() uint64 { return t.changes.Load() }
 
@@ -111,6 +124,7 @@ func (t *Table) Epoch(group string) int64 {
 type Query struct {
 	Group string
 	Needs []string // members that the list must have, because they are the client's own
+	Info  string   // replaces the info of Needs[0] unless it is empty, because a change may still be on its way
 	After string   // the last member of the previous part; empty for the first part
 	Again bool     // the client has not asked for the list
 	Bytes int      // of the members; a part has at least one member
@@ -152,6 +166,9 @@ func (t *Table) Read(q Query) (Page, bool) {
 	var body []byte
 	for i := from; i < len(l.sorted); i++ {
 		encoded := l.members[l.sorted[i]].encoded
+		if q.Info != "" && l.sorted[i] == q.Needs[0] {
+			encoded = encodeMember(q.Needs[0], q.Info)
+		}
 		if i > from && len(body)+len(encoded) >= q.Bytes {
 			p.Next = l.sorted[i-1]
 			break

@@ -4,12 +4,12 @@ import (
 	"errors"
 	"iter"
 	"sync"
-	"sync/atomic"
+	"time"
 
-	"github.com/pushfleet/pushfleet/internal/keyed"
 	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/grouplog"
+	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
 )
 
 // What joining a group can be refused for.
@@ -40,7 +40,8 @@ func (s *LoopSet) set(loop int, in bool) {
 // A group's index is not used again before all others were, so that a delivery
 // under way when the last member leaves cannot reach another group.
 type Groups struct {
-	Logs *grouplog.Set
+	Logs     *grouplog.Set
+	Activity *replay.Activity
 
 	loops int
 	max   *knob.Int
@@ -51,21 +52,20 @@ type Groups struct {
 	byName map[string]*group
 	byID   map[uint32]*group
 	last   uint32
-
-	sends
 }
 
 type group struct {
-	name    string
-	id      uint32
-	members int64
-	on      LoopSet
-	counts  []int32 // by loop
+	name      string
+	id        uint32
+	created   time.Time
+	inherited bool // from the previous process, so it is older than created says
+	members   int64
+	on        LoopSet
+	counts    []int32 // by loop
 }
 
 func (g *Groups) init(loops int, max *knob.Int) {
 	g.loops, g.max = loops, max
-	g.secret, g.coming = keyed.New(), make([][places]atomic.Int32, loops)
 	g.byName, g.byID = map[string]*group{}, map[uint32]*group{}
 }
 
@@ -82,9 +82,9 @@ func (g *Groups) GroupJoin(name string, loop int) (idx uint32, err error) {
 		if int64(len(g.byName)) >= g.max.Get() {
 			return 0, ErrGroups
 		}
-		e = &group{name: name, id: g.nextID(), counts: make([]int32, g.loops)}
+		e = &group{name: name, id: g.nextID(), created: time.Now(), counts: make([]int32, g.loops)}
 		g.byName[name], g.byID[e.id] = e, e
-		g.lapse(g.Place([]byte(name)))
+		g.Activity.CheckLapse(name)
 		if g.known != nil {
 			g.known(true, []byte(name), true)
 		}
@@ -98,6 +98,31 @@ func (g *Groups) GroupJoin(name string, loop int) (idx uint32, err error) {
 	}
 	e.on.set(loop, true)
 	return e.id, nil
+}
+
+// GroupAge returns for how long a group has had members without interruption.
+func (g *Groups) GroupAge(name string) time.Duration {
+	g.mu.RLock()
+	defer g.mu.RUnlock()
+	if e := g.byName[name]; e != nil {
+		return time.Since(e.created)
+	}
+	return 0
+}
+
+// GroupInherited notes that a group had members in the previous process.
+func (g *Groups) GroupInherited(idx uint32) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.byID[idx].inherited = true
+}
+
+// GroupIsNewer reports whether all members of a group are known to have joined less than age ago.
+func (g *Groups) GroupIsNewer(name string, age time.Duration) bool {
+	g.mu.RLock()
+	defer g.mu.RUnlock()
+	e := g.byName[name]
+	return e == nil || !e.inherited && time.Since(e.created) < age
 }
 
 // InReserve reports whether joining a group would create it in the last quarter of groups.max.
@@ -137,11 +162,7 @@ func (g *Groups) GroupLeave(idx uint32, loop int) {
 		if g.known != nil {
 			g.known(true, []byte(e.name), false)
 		}
-		if g.clock != nil {
-			place := g.Place([]byte(e.name))
-			g.lapse(place) // of another group with this place
-			g.left[place].Store(max(1, g.clock()))
-		}
+		g.Activity.Emptied(e.name)
 	}
 }
 

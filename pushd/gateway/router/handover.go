@@ -1,59 +1,62 @@
 package router
 
 import (
-	"errors"
-
+	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
 
-// Telling is what a successor knows of replay rings.
-type Telling struct {
-	r    *Router
-	link *handover.Link
-	out  *slab.Outgoing
-	told [shards][]ring // as they were told, by their place
-
-	looked, sent int           // rings in the current round
-	work         handover.Work // since the last pause, without new messages
-
-	name     []byte
-	messages []uint64
-	marks    []uint64
-	enc      handover.Enc
+// Precopy sends the replay buffers and the state of groups to the next process, while the node serves.
+type Precopy struct {
+	r       *Router
+	link    *handover.Link
+	out     *slab.Outgoing
+	copiers [shards]*replay.Copier
+	groups  []groupTable
 }
 
-// Tell begins to tell of them by link; their messages go by out. Until End no ring is
-// forgotten, which the successor would have to be told.
-func (r *Router) Tell(link *handover.Link, out *slab.Outgoing) *Telling {
-	r.telling.Store(true)
-	return &Telling{r: r, link: link, out: out}
+// NewPrecopy starts a copy. Until End, no replay buffer is deleted, because the format has no record for that.
+func (r *Router) NewPrecopy(link *handover.Link, out *slab.Outgoing) *Precopy {
+	r.copying.Store(true)
+	t := &Precopy{r: r, link: link, out: out}
+	r.eachShard(func(s *shard) {
+		t.copiers[s.index] = s.buffers.NewCopier(link, out, func(dst []byte, u uint32) []byte { return s.appendName(dst, &s.users[u]) })
+	})
+	t.trackGroups()
+	return t
 }
 
-// End is for a node that goes on.
-func (t *Telling) End() { t.r.telling.Store(false) }
-
-// ringsPerLock bounds how long those who publish wait for a look at rings.
-const ringsPerLock = 64
+// End cancels the copy.
+func (t *Precopy) End() {
+	t.r.copying.Store(false)
+	for _, table := range t.groups {
+		table.changes.Stop()
+	}
+}
 
 // ringBytesPerSend is the size from which records are sent before the end of a round.
 const ringBytesPerSend = 16 << 10
 
-// Rings tells of replay rings, and of users who are away, what is new since the last
-// call. Messages may be published meanwhile. After each few rings it calls spend, without
-// a lock, with their work. It returns how many rings it has sent, and how many there are.
-func (t *Telling) Rings(spend func(handover.Work)) (sent, all int, err error) {
-	t.looked, t.sent = 0, 0
+// Rings sends the replay buffers and groups that have changed since the last call. Messages may be published
+// meanwhile. It reports its work to spend regularly, without holding a lock. It returns the number of
+// records sent, and the number of replay buffers.
+func (t *Precopy) Rings(spend func(handover.Work)) (sent, all int, err error) {
+	groups, err := t.Groups(spend)
+	if err != nil {
+		return 0, 0, err
+	}
+	var progress replay.Progress
 	named := t.out.Named()
 	pause := func() {
 		now := t.out.Named()
-		spend(t.work + handover.Work(now-named)*handover.WorkMessage)
-		t.work, named = 0, now
+		spend(progress.Work + handover.Work(now-named)*handover.WorkMessage)
+		progress.Work, named = 0, now
 	}
-	t.r.Logs.Precopy(t.out, pause)
 	for i := range t.r.shards {
 		for from := uint32(1); from != 0; pause() {
-			from = t.r.shards[i].handOver(t, from)
+			t.r.shards[i].mu.Lock()
+			from = t.copiers[i].Step(from, &progress)
+			t.r.shards[i].mu.Unlock()
 			if t.link.Waiting() < ringBytesPerSend {
 				continue
 			}
@@ -62,123 +65,40 @@ func (t *Telling) Rings(spend func(handover.Work)) (sent, all int, err error) {
 			}
 		}
 	}
-	return t.sent, t.looked, t.link.Flush()
+	return groups + progress.Sent, progress.Checked, t.link.Flush()
 }
 
 // Rest is Rings at full speed.
-func (t *Telling) Rest() error {
-	_, _, err := t.Rings(func(handover.Work) {})
+func (t *Precopy) Rest() error {
+	_, _, err := t.Rings(handover.Unpaced)
 	return err
 }
 
-// handOver looks at some rings from one on, and returns the next; 0 is the end.
-func (s *shard) handOver(t *Telling, from uint32) (next uint32) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	told := &t.told[s.index]
-	if more := int(s.ringFree.high) + 1 - len(*told); more > 0 {
-		*told = append(*told, make([]ring, more)...)
-	}
-	for i := from; i <= s.ringFree.high; i++ {
-		if i == from+ringsPerLock {
-			return i
-		}
-		g := &s.rings[i]
-		if g.user == 0 || s.users[g.user].ring != i {
-			continue // given back
-		}
-		t.looked++
-		t.work += handover.WorkLook
-		now := *g
-		now.lruNext, now.lruPrev, now.goneNext, now.gonePrev = 0, 0, 0, 0
-		if s.online(g.user) {
-			now.since = 0
-		}
-		if now == (*told)[i] {
-			continue
-		}
-		(*told)[i] = now
-		t.sent++
-		t.ring(s, g)
-		t.work += handover.WorkChange + handover.Work(len(t.messages))*handover.WorkReference
-	}
-	return 0
-}
-
-func (t *Telling) ring(s *shard, g *ring) {
-	t.name, t.messages, t.marks, t.enc = s.appendName(t.name[:0], &s.users[g.user]), t.messages[:0], t.marks[:0], t.enc[:0]
-	for i := g.head; i != 0; i = s.nodes[i].next {
-		name := uint64(0)
-		if msg := s.nodes[i].msg; msg != 0 {
-			name = t.out.Name(msg)
-		}
-		t.messages = append(t.messages, name)
-		t.marks = append(t.marks, s.nodes[i].mark)
-	}
-	t.enc.Bytes(fieldUser, t.name)
-	t.enc.Uint(fieldPos, uint64(g.pos))
-	t.enc.Uint(fieldBase, uint64(g.base))
-	t.enc.Uint(fieldUsed, uint64(g.used))
-	since := g.since
-	if s.online(g.user) {
-		since = s.r.clock() // a connection that is not handed over ends now
-	}
-	t.enc.Uint(fieldSince, uint64(since))
-	if g.extra == 0 {
-		t.enc.List(fieldMessages, t.messages...)
-	} else { // to a build that knows no detours the ring is empty
-		t.enc.List(fieldNodes, t.messages...)
-	}
-	t.enc.Uint(fieldExtra, uint64(g.extra))
-	t.enc.Uint(fieldDeaf, uint64(g.deaf))
-	t.enc.Uint(fieldTurn, g.turn)
-	appendAliases(&t.enc, s.aliases[s.users[g.user].ring])
-	if s.r.epoch != "" {
-		t.enc.List(fieldMarks, t.marks...)
-	}
-	t.link.Add(handover.KindRing, t.enc)
-}
-
-// HandOver tells a successor of all else, and what is new of replay rings. Nobody may
-// publish meanwhile.
-func (t *Telling) HandOver() error {
+// HandOver sends the last changes and all remaining state. Publishing must have stopped.
+func (t *Precopy) HandOver() error {
+	t.r.eachShard(func(s *shard) { s.buffers.FailChecks() })
 	if err := t.Rest(); err != nil {
 		return err
 	}
-	r, link, floor := t.r, t.link, uint32(0)
-	for i := range r.shards {
-		s := &r.shards[i]
-		s.mu.Lock()
-		floor = max(floor, s.floor)
-		s.mu.Unlock()
-	}
+	r, link, start := t.r, t.link, uint32(0)
+	r.eachShard(func(s *shard) { start = max(start, s.buffers.Start()) })
 	var e handover.Enc
-	e.Uint(1, uint64(floor))
-	e.List(2, r.Groups.secret[:]...)
-	var sent, left, turns [places]uint64
-	for i := range places {
-		sent[i], left[i], turns[i] = uint64(r.sent[i].Load()), uint64(r.left[i].Load()), r.sentTurn[i].Load()
-	}
-	e.List(3, sent[:]...)
-	e.List(4, left[:]...)
-	e.List(5, turns[:]...)
+	e.Uint(fieldStart, uint64(start))
+	r.Activity.Encode(&e)
+	e.Uint(fieldRetainedEvicted, r.Retained.Evicted())
 	if err := link.Put(handover.KindRouter, e); err != nil {
 		return err
 	}
-	in := func(field int) func(handover.Enc) error {
-		return func(record handover.Enc) error {
-			var e handover.Enc
-			e.Bytes(field, record)
-			return link.Put(handover.KindRouter, e)
-		}
-	}
-	if err := errors.Join(r.Logs.HandOver(t.out, in(fieldGroupLog)), r.Rosters.HandOver(in(fieldRoster))); err != nil {
+	err := r.Rosters.HandOver(func(record handover.Enc) error {
+		var e handover.Enc
+		e.Bytes(fieldRoster, record)
+		return link.Put(handover.KindRouter, e)
+	})
+	if err != nil {
 		return err
 	}
-	for _, v := range r.Retained.All() {
-		if err := in(fieldRetained)(v.Append(nil)); err != nil {
-			return err
-		}
+	if err := t.finishGroups(); err != nil {
+		return err
 	}
 	if err := r.Orders.handOver(link); err != nil {
 		return err
@@ -186,32 +106,55 @@ func (t *Telling) HandOver() error {
 	return r.Presence.handOver(link)
 }
 
+// fieldStart is the first field of a KindRouter record. The next four belong to replay.Activity.
+const fieldStart = 1
+
 // Fields of a KindRouter record that release 0.2.0 skips.
 const (
 	fieldGroupLog = iota + 6
 	fieldRoster
 	fieldRetained
+	fieldRetainedEvicted // release 0.3.0 skips it too
+)
+
+// Fields of a KindOrders record.
+const (
+	fieldOrderUser         = 1
+	fieldOrderGroup        = 2
+	fieldOrderIn           = 3
+	fieldOrderUntil        = 4
+	fieldOrderStamp        = 5
+	fieldOrderVersionUntil = 6
 )
 
 func (o *Orders) handOver(link *handover.Link) error {
 	o.mu.RLock()
 	defer o.mu.RUnlock()
-	for user, orders := range o.users {
-		for _, order := range orders {
-			var e handover.Enc
-			e.Text(1, user)
-			e.Text(2, order.group)
-			if order.in {
-				e.Uint(3, 1)
-			}
-			e.Int(4, order.until.UnixMilli())
-			if err := link.Put(handover.KindOrders, e); err != nil {
-				return err
-			}
+	for s, v := range o.versions.of {
+		order := o.find(s)
+		var e handover.Enc
+		e.Text(fieldOrderUser, s.user)
+		e.Text(fieldOrderGroup, s.group)
+		if order.in {
+			e.Uint(fieldOrderIn, 1)
+		}
+		e.Int(fieldOrderUntil, order.until.UnixMilli())
+		e.Int(fieldOrderStamp, v.stamp)
+		e.Int(fieldOrderVersionUntil, v.until.UnixMilli())
+		if err := link.Put(handover.KindOrders, e); err != nil {
+			return err
 		}
 	}
 	return nil
 }
+
+// Fields of a KindGuest record.
+const (
+	fieldGuestGroup = 1
+	fieldGuestUser  = 2
+	fieldGuestLeft  = 3
+	fieldGuestInfo  = 4
+)
 
 // handOver tells of whom groups know that they are there: their connections are
 // counted again by the successor.
@@ -224,11 +167,11 @@ func (p *Presence) handOver(link *handover.Link) error {
 				continue
 			}
 			var e handover.Enc
-			e.Text(1, group)
-			e.Text(2, user)
-			e.Text(4, g.toldInfo)
+			e.Text(fieldGuestGroup, group)
+			e.Text(fieldGuestUser, user)
+			e.Text(fieldGuestInfo, g.toldInfo)
 			if g.conns == 0 {
-				e.Int(3, g.left.UnixMilli())
+				e.Int(fieldGuestLeft, g.left.UnixMilli())
 			}
 			if err := link.Put(handover.KindGuest, e); err != nil {
 				return err

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
@@ -11,7 +12,7 @@ import (
 // telling is a router that tells another one of its rings.
 type telling struct {
 	old, heir *bench
-	*Telling
+	*Precopy
 	heard chan int // records of rings that the heir has got, for each KindStep
 }
 
@@ -51,7 +52,7 @@ func tell(t *testing.T, old *bench) *telling {
 	}()
 	out := slab.NewOutgoing(old.msgs, messages, handover.Format)
 	talk.Before = out.Flush
-	h.Telling = old.Tell(talk, out)
+	h.Precopy = old.NewPrecopy(talk, out)
 	t.Cleanup(func() {
 		if err := out.End(); err != nil {
 			t.Error(err)
@@ -92,7 +93,7 @@ func TestTellRings(t *testing.T) {
 	name := func(i int) string { return fmt.Sprint("u", i) }
 	links := [users]Link{}
 	for i := range users {
-		links[i] = old.login(t, name(i), uint32(i+1), &Resume{})
+		links[i] = old.login(t, name(i), uint32(i+1), &replay.Resume{})
 		old.publish(name(i), fmt.Sprint("first for ", i), 0)
 	}
 	to := tell(t, old)
@@ -110,7 +111,7 @@ func TestTellRings(t *testing.T) {
 		t.Errorf("%d rings were told in the end, want 1", n)
 	}
 	for i, want := range map[int][]string{7: {"first for 7", "second"}, 8: {"first for 8"}, 9: {"first for 9", "third"}, 10: {"first for 10"}} {
-		q := &Resume{Ask: true, Epoch: true}
+		q := &replay.Resume{HasPos: true, Epoch: true}
 		to.heir.login(t, name(i), uint32(i+1), q)
 		var got []string
 		for _, m := range q.Messages {
@@ -136,7 +137,7 @@ func TestRingsPauseBetweenSlices(t *testing.T) {
 	old := newBench(t, 4000)
 	const users, each = 1000, 3
 	for i := range users {
-		old.login(t, fmt.Sprint("u", i), uint32(i+1), &Resume{})
+		old.login(t, fmt.Sprint("u", i), uint32(i+1), &replay.Resume{})
 		for range each {
 			old.publish(fmt.Sprint("u", i), "text", 0)
 		}
@@ -162,20 +163,22 @@ func TestRingsPauseBetweenSlices(t *testing.T) {
 
 // Positions of a node that has stopped hold over an upgrade, and what they stand for is for nobody else.
 func TestTellDetours(t *testing.T) {
-	old := newBench(t, 4000)
-	old.epoch = "here"
-	given := &Recall{User: "u", Epoch: "there", After: 6}
+	old, stopped := newFleetBench(t, "here", 4000), newFleetBench(t, "there", 100)
+	stopped.Drop(h(1), stopped.login(t, "u", 1, &replay.Resume{}))
+	stopped.publish("u", "had", 0)
+	stopped.publish("u", "missed", 0)
+	given := &replay.Request{User: "u", Epoch: "there", After: 1, Whole: true}
 	if err := old.Hold(given); err != nil {
 		t.Fatal(err)
 	}
-	old.Adopt(given, &Moved{pos: 7, nodes: []node{{msg: old.message("had", 0)}, {msg: old.message("missed", 0)}}})
+	old.Adopt(given, transfer(t, stopped, old, given))
 	old.publish("u", "new", 0)
 	to := tell(t, old)
 	to.settled(t, to.HandOver())
-	moved, other := &Resume{}, &Resume{Ask: true, Epoch: true}
-	to.heir.Back(given, nil, moved)
+	moved, other := &replay.Resume{}, &replay.Resume{HasPos: true, Epoch: true}
+	to.heir.ResumeFrom(given, nil, moved)
 	to.heir.login(t, "u", 1, other)
-	for q, want := range map[*Resume]string{moved: " missed new", other: " new"} {
+	for q, want := range map[*replay.Resume]string{moved: " missed new", other: " new"} {
 		got := ""
 		for _, m := range q.Messages {
 			got += " " + string(to.heir.msgs.Tail(m.Msg))

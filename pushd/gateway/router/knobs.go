@@ -43,7 +43,7 @@ func NewKnobs(r *knob.Registry) Knobs {
 		RetainTTL: r.Duration(knob.Spec{Name: "retain.ttl", Risk: knob.Low,
 			Help: `How long a group's retained message (its last value) is kept. If the message has a shorter "ttl", that time applies instead.`}, 24*time.Hour, time.Second, 30*24*time.Hour),
 		RetainBytes: r.Bytes(knob.Spec{Name: "retain.bytes_max", Risk: knob.Low,
-			Help: "Memory limit for retained messages. A retained message is a group's last value, which is kept on every node for new subscribers. Beyond this limit, the oldest values are discarded."}, 32<<20, 0, 1<<30),
+			Help: "Memory limit for retained messages. A retained message is a group's last value, which is kept on every node for new subscribers. Beyond this limit, expired and cleared values are discarded first, and then the oldest values."}, 32<<20, 0, 1<<30),
 		OrdersMax: r.Int(knob.Spec{Name: "orders.max", Unit: "orders", Risk: knob.Low,
 			Help: "Maximum number of user bans and group membership overrides that a node stores. Back ends create them through the server API. Each takes about 150 bytes. Further overrides and bans are refused."},
 			100_000, 0, 10_000_000),

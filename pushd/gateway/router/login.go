@@ -1,6 +1,9 @@
 package router
 
-import "github.com/pushfleet/pushfleet/internal/push"
+import (
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
+)
 
 // Login makes user reachable over the connection h, whose list begins with
 // head, and returns the list's new head. Logging in twice changes nothing. A
@@ -9,7 +12,7 @@ import "github.com/pushfleet/pushfleet/internal/push"
 // Errors are ErrName, ErrUsers, ErrSessions, ErrBarred and ErrFull.
 //
 // Only the loop that owns h may call it, as Logout and Drop.
-func (r *Router) Login(user string, h push.Handle, head Link, resume *Resume) (Link, error) {
+func (r *Router) Login(user string, h push.Handle, head Link, resume *replay.Resume) (Link, error) {
 	if user == "" || len(user) > push.UserIDMax {
 		return head, ErrName
 	}
@@ -22,7 +25,9 @@ func (r *Router) Login(user string, h push.Handle, head Link, resume *Resume) (L
 	_, u := s.find(tag, name)
 	if u != 0 {
 		if again, n := s.holds(u, h); again {
-			s.resume(u, resume, true)
+			if resume != nil {
+				s.ensureBuffer(u).StartLive(resume)
+			}
 			return head, nil
 		} else if n >= r.knobs.SessionsMax.Get() {
 			return head, ErrSessions
@@ -37,7 +42,7 @@ func (r *Router) Login(user string, h push.Handle, head Link, resume *Resume) (L
 	return s.login(tag, u, name, h, head, resume)
 }
 
-func (s *shard) login(tag, u uint32, name []byte, h push.Handle, head Link, resume *Resume) (Link, error) {
+func (s *shard) login(tag, u uint32, name []byte, h push.Handle, head Link, resume *replay.Resume) (Link, error) {
 	fresh := u == 0
 	if fresh {
 		if u = s.insert(tag, name); u == 0 {
@@ -52,13 +57,12 @@ func (s *shard) login(tag, u uint32, name []byte, h push.Handle, head Link, resu
 		}
 		return head, ErrFull
 	}
-	if back {
-		s.comeBack(u, resume)
-	}
 	if (fresh || back) && s.r.turn != nil {
 		s.r.turn(false, name, true)
 	}
-	s.resume(u, resume, false)
+	if resume != nil || s.users[u].buffer != 0 {
+		s.ensureBuffer(u).Connect(resume)
+	}
 	return l, nil
 }
 
@@ -127,13 +131,16 @@ func (r *Router) end(l Link) {
 // end removes one session, and its user if nothing keeps it.
 func (s *shard) end(l Link, u uint32) {
 	s.detach(l)
-	if i := s.users[u].ring; i != 0 && s.online(u) {
-		s.rings[i].leftAt(s.r.clock())
-	}
-	if s.r.turn != nil && !s.online(u) {
+	last := !s.online(u)
+	if last && s.r.turn != nil {
 		s.r.turn(false, s.appendName(nil, &s.users[u]), false)
 	}
-	if !s.online(u) && !s.keep(u) {
+	b, keep := s.bufferOf(u)
+	if keep {
+		b.Disconnect(last)
+		keep = s.r.knobs.ReplayTTL.Get() > 0 || s.r.copying.Load()
+	}
+	if last && !keep {
 		s.remove(u)
 	}
 }

@@ -19,11 +19,6 @@ func (g *Groups) HoldLog(group string) *grouplog.Log {
 	return g.Logs.Open(group)
 }
 
-// Coming reports whether a message to a group may be waiting in the queue of a loop.
-func (g *Groups) Coming(loop int, group string) bool {
-	return g.coming[loop][g.Place([]byte(group))%places].Load() > 0
-}
-
 // dropLog ends the log of a group that has no members, and reports whether it has none.
 func (g *Groups) dropLog(group string) bool {
 	g.mu.RLock()

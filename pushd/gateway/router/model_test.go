@@ -12,6 +12,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 	"github.com/pushfleet/pushfleet/pushd/message"
 )
@@ -26,6 +27,11 @@ type bench struct {
 
 func newBench(t testing.TB, users int, set ...string) *bench {
 	t.Helper()
+	return newFleetBench(t, "", users, set...)
+}
+
+func newFleetBench(t testing.TB, epoch string, users int, set ...string) *bench {
+	t.Helper()
 	b := &bench{reg: knob.NewRegistry(), now: 1}
 	k := NewKnobs(b.reg)
 	for i := 0; i < len(set); i += 2 {
@@ -37,7 +43,7 @@ func newBench(t testing.TB, users int, set ...string) *bench {
 	if b.msgs, err = slab.NewMessages(256<<20, func() int64 { return 256 << 20 }); err != nil {
 		t.Fatal(err)
 	}
-	b.Router, err = New(Config{UsersMax: users, Loops: 4, Messages: b.msgs, Knobs: k, Clock: func() uint32 { return b.now }})
+	b.Router, err = New(Config{Epoch: epoch, UsersMax: users, Loops: 4, Messages: b.msgs, Knobs: k, Clock: func() uint32 { return b.now }})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -124,9 +130,9 @@ func (m *model) name(t *rapid.T) string { return rapid.SampledFrom(modelNames).D
 func (m *model) login(t *rapid.T) {
 	h, name := m.handle(t), m.name(t)
 	c, u := m.conns[h], m.users[name]
-	var q *Resume
+	var q *replay.Resume
 	if rapid.Bool().Draw(t, "resume") {
-		q = &Resume{Ask: rapid.Bool().Draw(t, "ask"), Epoch: rapid.IntRange(0, 4).Draw(t, "epoch") > 0}
+		q = &replay.Resume{HasPos: rapid.Bool().Draw(t, "ask"), Epoch: rapid.IntRange(0, 4).Draw(t, "epoch") > 0}
 		if u != nil && u.pos > 0 {
 			q.After = u.pos + 1 - uint32(rapid.IntRange(0, min(6, int(u.pos))).Draw(t, "back"))
 		}
@@ -170,14 +176,14 @@ func (m *model) loginError(c *modelConn, u *modelUser, name string, h push.Handl
 	return nil
 }
 
-func (m *model) checkResume(t *rapid.T, u *modelUser, q *Resume, again bool) {
+func (m *model) checkResume(t *rapid.T, u *modelUser, q *replay.Resume, again bool) {
 	if u.pos > 0 && q.Pos != u.pos {
 		t.Fatalf("position %d, want %d", q.Pos, u.pos)
 	}
 	var want []string
 	gap := false
 	switch {
-	case again || !q.Ask:
+	case again || !q.HasPos:
 	case !q.Epoch || q.After > q.Pos:
 		gap = true
 	default:
@@ -186,7 +192,7 @@ func (m *model) checkResume(t *rapid.T, u *modelUser, q *Resume, again bool) {
 		for _, e := range u.held {
 			switch {
 			case e.pos <= q.After:
-			case expired(e.deadline, m.now):
+			case e.deadline != 0 && int32(m.now-e.deadline) >= 0:
 				gap = true
 			default:
 				want, last = append(want, fmt.Sprint(e.pos, e.text)), e.text
@@ -335,7 +341,9 @@ func (m *model) end(t *rapid.T) {
 		t.Fatalf("left at the end: %+v", got)
 	}
 	for i := range m.shards {
-		if s := &m.shards[i]; s.blkFree.live+s.linkFree.live+s.nodeFree.live+s.userFree.live+s.ringFree.live != 0 {
+		s := &m.shards[i]
+		buffers, idle, entries := s.buffers.Counts()
+		if s.blkFree.Live()+s.linkFree.Live()+s.userFree.Live() != 0 || buffers+idle+entries != 0 {
 			t.Fatalf("shard %d leaks: %+v", i, s)
 		}
 	}

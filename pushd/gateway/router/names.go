@@ -1,6 +1,8 @@
 package router
 
-import "github.com/pushfleet/pushfleet/internal/push"
+import (
+	"github.com/pushfleet/pushfleet/internal/push"
+)
 
 // eachUser calls f with every user of the table, under the lock of their shard.
 func (r *Router) eachUser(f func(s *shard, u uint32, name []byte)) {
@@ -67,8 +69,9 @@ func (r *Router) Interrupt(missed func(user []byte) bool) (handles []push.Handle
 		if !missed(name) {
 			return
 		}
-		if handles = s.handles(u, handles); s.users[u].ring != 0 {
-			s.aside(s.users[u].ring, node{})
+		handles = s.handles(u, handles)
+		if b, ok := s.bufferOf(u); ok {
+			b.AddHole()
 		}
 	})
 	return handles
@@ -79,8 +82,8 @@ func (r *Router) Unwatch(group string) {
 	if !r.dropLog(group) { // a member has just joined, and the node subscribes anew
 		r.Logs.Interrupt([]byte(group))
 	}
-	if name := []byte(group); r.KnowsGroup(name) { // another group with its place hides that from lapse
-		r.sent[r.Place(name)].Store(max(1, r.clock()))
+	if r.KnowsGroup([]byte(group)) { // Another group in the same bucket hides the lapse.
+		r.Activity.AssumeSent(group)
 	}
 }
 
@@ -89,12 +92,7 @@ func (r *Router) UnwatchAll() {
 	for _, group := range r.Logs.Names() {
 		r.dropLog(group)
 	}
-	now, ttl := r.clock(), r.knobs.ReplayTTL.Get().Milliseconds()
-	for place := range places {
-		if left := r.left[place].Load(); left != 0 && int64(now-left) < ttl {
-			r.sent[place].Store(max(1, now))
-		}
-	}
+	r.Activity.AssumeSentToEmptied()
 }
 
 // Connected calls f with every user who has a connection. f must not call the router.

@@ -18,9 +18,10 @@ type Orders struct {
 	knobs *Knobs
 	count atomic.Int64 // mostly there are none, and nobody waits for the lock
 
-	mu    sync.RWMutex
-	users map[string][]order
-	swept time.Time
+	mu       sync.RWMutex
+	users    map[string][]order
+	swept    time.Time
+	versions versions
 }
 
 // order is about a group, or a bar if that has no name.
@@ -28,11 +29,6 @@ type order struct {
 	group string
 	in    bool
 	until time.Time
-}
-
-// Bar keeps a user away for a time; 0 lets it come again. The error is ErrOrders.
-func (o *Orders) Bar(user string, length time.Duration) error {
-	return o.give(user, order{until: time.Now().Add(length)})
 }
 
 // Barred tells whether a user is to stay away.
@@ -44,11 +40,6 @@ func (o *Orders) BarredFor(user string) (left time.Duration) {
 		left = time.Until(e.until)
 	}
 	return left
-}
-
-// Member says for orders.ttl whether a user is in a group. The error is ErrOrders.
-func (o *Orders) Member(user, group string, in bool) error {
-	return o.give(user, order{group, in, time.Now().Add(o.knobs.OrdersTTL.Get())})
 }
 
 // Groups are those that a user is to be in.
@@ -71,33 +62,74 @@ type Order struct {
 	User  string        `json:"user"`
 	Group string        `json:"group,omitempty"`
 	In    bool          `json:"in,omitempty"`
-	Left  time.Duration `json:"left_ns"`
+	Left  time.Duration `json:"left_ns"` // 0 lifts a ban
+	// Stamp is when a back end gave the order, in µs since 1970. It is 0 for an order of release 0.3.0.
+	Stamp int64 `json:"stamp,omitempty"`
 }
 
-// All returns the orders that are in force.
+// Give records a back end's order, unless a later one about the same thing is known. It sets a missing Stamp, and
+// the Left of an override, which lasts for orders.ttl. The error is ErrOrders.
+func (o *Orders) Give(given *Order) error {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	known := o.versions.stampOf(subject{given.User, given.Group})
+	if given.Stamp == 0 {
+		given.Stamp = max(time.Now().UnixMicro(), known+1)
+	}
+	if given.Group != "" {
+		given.Left = o.knobs.OrdersTTL.Get()
+	}
+	if !o.wins(given) {
+		return nil
+	}
+	return o.put(given)
+}
+
+// Adopt takes another node's copy of an order. It returns false if the copy is not news, or if there is no room.
+func (o *Orders) Adopt(from Order) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.wins(&from) && o.put(&from) == nil
+}
+
+// wins reports whether an order replaces the known one. Of two with the same stamp, a removal wins.
+func (o *Orders) wins(given *Order) bool {
+	s := subject{given.User, given.Group}
+	known, old := o.versions.stampOf(s), o.find(s)
+	if given.Stamp == 0 {
+		return known == 0 && old.until.IsZero()
+	}
+	return given.Stamp > known || given.Stamp == known && old.in && !given.In && given.Left > 0
+}
+
+// Superseded reports whether a later order about the same thing is known.
+func (o *Orders) Superseded(given Order) bool {
+	o.mu.RLock()
+	defer o.mu.RUnlock()
+	return given.Stamp < o.versions.stampOf(subject{given.User, given.Group})
+}
+
+// All returns the orders that are in force, and the ended orders that must still replace the copies of other nodes.
 func (o *Orders) All() (all []Order) {
 	o.mu.RLock()
 	defer o.mu.RUnlock()
-	for user, orders := range o.users {
-		for _, e := range orders {
-			if left := time.Until(e.until); left > 0 {
-				all = append(all, Order{user, e.group, e.in, left})
-			}
+	now := time.Now()
+	for s, v := range o.versions.of {
+		if e := o.find(s); now.Before(v.until) {
+			all = append(all, Order{s.user, s.group, e.in, max(0, e.until.Sub(now)), v.stamp})
 		}
 	}
 	return all
 }
 
-// Adopt takes an order from another node, unless this node has one about the same thing, or no room.
-func (o *Orders) Adopt(from Order) bool {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if o.count.Load() >= o.knobs.OrdersMax.Get() || slices.ContainsFunc(o.users[from.User], func(e order) bool { return e.group == from.Group }) {
-		return false
+// find returns the zero order if there is none.
+func (o *Orders) find(s subject) order {
+	for _, e := range o.users[s.user] {
+		if e.group == s.group {
+			return e
+		}
 	}
-	o.users[from.User] = append(o.users[from.User], order{from.Group, from.In, time.Now().Add(from.Left)})
-	o.count.Add(1)
-	return true
+	return order{}
 }
 
 // Any tells whether there is any order.
@@ -117,11 +149,11 @@ func (o *Orders) about(user string, which func(order) bool) (found []order) {
 	return found
 }
 
-// give replaces the order about the same thing.
-func (o *Orders) give(user string, e order) error {
-	o.mu.Lock()
-	defer o.mu.Unlock()
+// put replaces the order about the same thing. The lock is held.
+func (o *Orders) put(given *Order) error {
 	now := time.Now()
+	user, e := given.User, order{given.Group, given.In, now.Add(given.Left)}
+	o.sweepVersions(now)
 	if o.count.Load() >= o.knobs.OrdersMax.Get() && now.Sub(o.swept) > time.Second {
 		for u := range o.users {
 			o.keep(u, func(old order) bool { return now.Before(old.until) })
@@ -129,14 +161,16 @@ func (o *Orders) give(user string, e order) error {
 		o.swept = now
 	}
 	o.keep(user, func(old order) bool { return old.group != e.group && now.Before(old.until) })
-	switch {
-	case !now.Before(e.until):
-		return nil // it says no more than that the one before is void
-	case o.count.Load() >= o.knobs.OrdersMax.Get():
-		return ErrOrders
+	if given.Left > 0 {
+		if o.count.Load() >= o.knobs.OrdersMax.Get() {
+			return ErrOrders
+		}
+		o.users[user] = append(o.users[user], e)
+		o.count.Add(1)
 	}
-	o.users[user] = append(o.users[user], e)
-	o.count.Add(1)
+	// The time counts from the stamp, so that copies of an ended order do not keep each other alive.
+	remembered := time.Until(time.UnixMicro(given.Stamp).Add(o.knobs.OrdersTTL.Get()))
+	o.versions.set(subject{user, e.group}, given.Stamp, now.Add(max(given.Left, remembered)))
 	return nil
 }
 

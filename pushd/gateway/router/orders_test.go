@@ -31,21 +31,21 @@ func TestOrders(t *testing.T) {
 			}
 		}
 		f(0, false, false)
-		must(nil, o.Bar("ann", time.Minute), o.Member("ann", "news", true), o.Member("ann", "staff", true))
+		must(nil, o.Give(&Order{User: "ann", Left: time.Minute}), o.Give(&Order{User: "ann", Group: "news", In: true}), o.Give(&Order{User: "ann", Group: "staff", In: true}))
 		f(0, true, false, "news", "staff")
-		must(nil, o.Member("ann", "staff", false))
+		must(nil, o.Give(&Order{User: "ann", Group: "staff", In: false}))
 		f(time.Minute, false, true, "news")
-		must(nil, o.Bar("ann", time.Hour), o.Bar("ann", 0))
+		must(nil, o.Give(&Order{User: "ann", Left: time.Hour}), o.Give(&Order{User: "ann", Left: 0}))
 		f(0, false, true, "news")
 		f(time.Hour, false, false) // orders.ttl
 
 		if _, err := reg.SetMany(map[string]string{"orders.max": "2", "orders.ttl": "1m"}, "test", ""); err != nil {
 			t.Fatal(err)
 		}
-		must(nil, o.Member("ann", "a", true), o.Member("bob", "a", true), o.Member("bob", "a", false))
-		must(ErrOrders, o.Member("ann", "b", true), o.Bar("carl", time.Second))
+		must(nil, o.Give(&Order{User: "ann", Group: "a", In: true}), o.Give(&Order{User: "bob", Group: "a", In: true}), o.Give(&Order{User: "bob", Group: "a", In: false}))
+		must(ErrOrders, o.Give(&Order{User: "ann", Group: "b", In: true}), o.Give(&Order{User: "carl", Left: time.Second}))
 		time.Sleep(time.Minute)
-		must(nil, o.Member("ann", "b", true), o.Bar("carl", time.Minute))
+		must(nil, o.Give(&Order{User: "ann", Group: "b", In: true}), o.Give(&Order{User: "carl", Left: time.Minute}))
 		if len(o.users) != 2 || o.count.Load() != 2 {
 			t.Errorf("%d orders about %d users are left, want 2", o.count.Load(), len(o.users))
 		}

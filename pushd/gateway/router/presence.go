@@ -142,7 +142,8 @@ func (p *Presence) Next() (news []Arrival, again time.Time) {
 		if g == nil || g.conns > 0 || g.left.Add(leaveAfter).After(now) {
 			continue
 		}
-		if g.told {
+		endsCrowding := int64(len(p.groups[a.Group])) == p.max.Get()+1 // unreported users count too
+		if g.told || endsCrowding {
 			news = p.tell(news, a)
 		}
 		if delete(p.groups[a.Group], a.User); len(p.groups[a.Group]) == 0 {

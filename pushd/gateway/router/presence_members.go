@@ -1,12 +1,25 @@
 package router
 
-// Connected returns the members of a watched group who have a connection to this node, in no order.
-func (p *Presence) Connected(group string) (members []string) {
+// PresenceMembers returns the members of a presence group as this node's clients know them, with the number of
+// connections that each has to this node. A member without a connection is listed until their leave frame is sent.
+func (r *Router) PresenceMembers(group string) map[string]int {
+	members := r.Presence.local(group)
+	for _, member := range r.Rosters.Members(group) {
+		if _, ok := members[member]; !ok {
+			members[member] = 0
+		}
+	}
+	return members
+}
+
+// local returns the number of connections of each member who is connected to this node or has not left it yet.
+func (p *Presence) local(group string) map[string]int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	members := map[string]int{}
 	for member, g := range p.groups[group] {
-		if g.conns > 0 {
-			members = append(members, member)
+		if g.conns > 0 || g.told {
+			members[member] = int(g.conns)
 		}
 	}
 	return members

@@ -2,148 +2,80 @@ package router
 
 import (
 	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/pushd/gateway/cursor"
-	"github.com/pushfleet/pushfleet/pushd/memory/slab"
+	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
 )
 
-// Resume asks a Login to make its user resumable, and is filled by it.
-type Resume struct {
-	Ask    bool     // the client told a position
-	Epoch  bool     // which is of this node and this start of it
-	After  uint32   // the position
-	Groups []string // that the client is in
-	Poll   bool
+// Only the loop that owns a connection may call the methods in this file with its handle.
+// They use the replay buffer of the connection's first user.
 
-	// Filled by Login, and by Back.
-	Messages []Replay // newer than After, oldest first; one reference each is the caller's
-	Gap      bool     // something after After is not among them, or After is not known here
-	Pos      uint32   // the newest position; messages routed to the connection have later ones
-
-	from uint32 // the position before Messages
-	absence
-}
-
-// From is the position to resume from as long as none of Messages has come.
-func (q *Resume) From() uint32 {
-	if len(q.Messages) > 0 {
-		return q.from
-	}
-	return q.Pos
-}
-
-// Replay is a message held for a user.
-type Replay struct {
-	Msg slab.Ref
-	Pos uint32
-}
-
-// resume makes a user resumable and says what it missed. again is true if the
-// user was logged in on the connection before: then it missed nothing.
-func (s *shard) resume(u uint32, q *Resume, again bool) {
-	if q == nil {
-		return
-	}
-	i := s.makeRing(u)
-	if i == 0 {
-		q.Pos, q.Messages, q.Gap = 0, nil, true
-		return
-	}
-	g := &s.rings[i]
-	if g.count > 0 {
-		s.touch(i)
-	}
-	if !again {
-		s.listen(i, q)
-	}
-	q.Pos, q.Messages, q.Gap = g.pos, nil, false
-	switch {
-	case again || !q.Ask:
-	case !q.Epoch || int32(g.pos-q.After) < 0:
-		q.Gap = true
-	default:
-		s.replay(g, q.After, q)
-	}
-}
-
-// replay fills q with what is behind a position.
-func (s *shard) replay(g *ring, after uint32, q *Resume) {
-	missed, late, holes := s.collect(g, after, g.pos)
-	q.Messages, q.Gap = missed, late || holes || g.lacks(after)
-	if len(missed) > 0 {
-		q.from = missed[0].Pos - 1
-	}
-	q.endAt(g.pos)
-}
-
-// lacks reports whether the ring has dropped the message after a position.
-func (g *ring) lacks(after uint32) bool {
-	return cursor.Replay(int64(int32(after-g.first()))) == cursor.Gap
-}
-
-// endAt leaves the client behind all that he is told of.
-func (q *Resume) endAt(pos uint32) {
-	if q.Pos = pos; len(q.Messages) > 0 {
-		q.Messages[len(q.Messages)-1].Pos = pos
-	}
-}
-
-// Missed returns what was routed to the first user of h after position after
-// and before position before, and has not reached the connection: publishers
-// take positions under the shard's lock, but their deliveries may overtake each
-// other or be refused by a full inbox. One reference of each message is the
-// caller's. gap tells that some of it is not held any more.
-//
-// Only the loop that owns h may call it.
-func (r *Router) Missed(h push.Handle, head Link, after, before uint32) (missed []Replay, gap bool) {
+// withConnBuffer calls f with the locked replay buffer of a connection, if there is one.
+func (r *Router) withConnBuffer(h push.Handle, head Link, f func(*shard, replay.Buffer)) {
 	r.walk(h, head, func(s *shard, _ Link, e session) bool {
-		i := s.users[e.user].ring
-		if i == 0 {
-			return false
+		if b, ok := s.bufferOf(e.user); ok {
+			f(s, b)
 		}
-		g := &s.rings[i]
-		if int32(g.base-after) > 0 {
-			after = g.base // nothing was before
-		}
-		missed, gap, _ = s.collect(g, after, before-1)
-		gap = gap || g.lacks(after) && int32(before-after) > 1
 		return false
 	})
+}
+
+// withSoleBuffer is like withConnBuffer, but does nothing if the user may have other clients.
+func (r *Router) withSoleBuffer(h push.Handle, head Link, f func(replay.Buffer)) {
+	r.withConnBuffer(h, head, func(s *shard, b replay.Buffer) {
+		if _, sessions := s.holds(b.Owner(), 0); sessions <= 1 && !b.HasAbsentClient() {
+			f(b)
+		}
+	})
+}
+
+// Missed returns the messages between two positions, with one reference each. They have not reached the connection,
+// because publishers have overtaken each other or the loop queue was full. gap reports that some are gone.
+func (r *Router) Missed(h push.Handle, head Link, after, before uint32) (missed []replay.Message, gap bool) {
+	r.withConnBuffer(h, head, func(_ *shard, b replay.Buffer) { missed, gap = b.Between(after, before) })
 	return missed, gap
 }
 
-// Continue returns the rest of a replay: the messages for the first user of h after a position.
-// Only the loop that owns h may call it.
-func (r *Router) Continue(h push.Handle, head Link, after uint32) *Resume {
-	q := &Resume{Pos: after}
-	r.walk(h, head, func(s *shard, _ Link, e session) bool {
-		if i := s.users[e.user].ring; i != 0 {
-			s.replay(&s.rings[i], after, q)
-		} else {
-			q.Gap = true
-		}
-		return false
-	})
+// Continue returns the rest of a replay after a position.
+func (r *Router) Continue(h push.Handle, head Link, after uint32) *replay.Resume {
+	q := &replay.Resume{Pos: after, Gap: true}
+	r.withConnBuffer(h, head, func(_ *shard, b replay.Buffer) { b.Replay(after, q) })
 	return q
 }
 
-// collect retains the messages on the way from one position up to another. late tells that the
-// time of one was up.
-func (s *shard) collect(g *ring, after, upto uint32) (out []Replay, late, holes bool) {
-	if after == upto {
-		return nil, false, false
+// PollEnded records that a poll has ended with all fan-outs that its loop has taken.
+func (r *Router) PollEnded(h push.Handle, head Link, groups []string) {
+	if number, ok := r.Activity.Settled(h.Loop(), groups); ok {
+		r.withSoleBuffer(h, head, func(b replay.Buffer) { b.SetPolled(number) })
 	}
-	now, way := s.r.clock(), reader{pos: g.first(), after: after}
-	for i := g.head; i != 0 && int32(upto-way.pos) > 0; i = s.nodes[i].next {
-		switch n := &s.nodes[i]; {
-		case !way.meets(n):
-		case n.msg == 0:
-			holes = true
-		case expired(s.r.msgs.Meta(n.msg).Deadline, now):
-			late = true
-		default:
-			s.r.msgs.Retain(n.msg, 1)
-			out = append(out, Replay{n.msg, way.pos})
-		}
-	}
-	return out, late, holes
 }
+
+// ReservePos returns a position for a frame that cannot be replayed, or 0 if the user has other clients.
+// If the frame is lost, the client resumes from an earlier position and gets a gap.
+func (r *Router) ReservePos(h push.Handle, head Link) (pos uint32) {
+	r.withSoleBuffer(h, head, func(b replay.Buffer) { pos = b.AddHole() })
+	return pos
+}
+
+// ForceGap gives q a gap, which the next resume repeats if the frame is lost.
+func (r *Router) ForceGap(h push.Handle, head Link, q *replay.Resume) {
+	if !q.Gap {
+		q.SkipHole(r.ReservePos(h, head))
+	}
+	q.Gap = true
+}
+
+// DeferCheck is described at replay.Buffer.
+func (r *Router) DeferCheck(user string) { r.withBuffer(user, replay.Buffer.DeferCheck) }
+
+// FinishCheck is described at replay.Buffer.
+func (r *Router) FinishCheck(user string, missed bool, q *replay.Resume) {
+	r.withBuffer(user, func(b replay.Buffer) { b.FinishCheck(missed, q) })
+}
+
+// DeferredChecks is described at replay.Buffer.
+func (r *Router) DeferredChecks(user string) (n int) {
+	r.withBuffer(user, func(b replay.Buffer) { n = b.DeferredChecks() })
+	return n
+}
+
+// AddHole gives a gap to every client of a user that resumes from a present position.
+func (r *Router) AddHole(user string) { r.withBuffer(user, func(b replay.Buffer) { b.AddHole() }) }

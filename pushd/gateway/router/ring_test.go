@@ -5,12 +5,13 @@ import (
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
 	"github.com/pushfleet/pushfleet/pushd/message"
 )
 
 func h(slot uint32) push.Handle { return push.MakeHandle(0, 1, slot, 1) }
 
-func (b *bench) login(t *testing.T, user string, slot uint32, q *Resume) Link {
+func (b *bench) login(t *testing.T, user string, slot uint32, q *replay.Resume) Link {
 	t.Helper()
 	l, err := b.Login(user, h(slot), 0, q)
 	if err != nil {
@@ -22,7 +23,7 @@ func (b *bench) login(t *testing.T, user string, slot uint32, q *Resume) Link {
 func TestPositionsOutliveTheSession(t *testing.T) {
 	b := newBench(t, 100, "replay.ttl", "1s")
 	defer b.close()
-	l := b.login(t, "u", 1, &Resume{})
+	l := b.login(t, "u", 1, &replay.Resume{})
 	b.publish("u", "one", 0)
 	b.Drop(h(1), l)
 	if hs, pos, o := b.publish("u", "two", 0); len(hs) != 0 || pos != 2 || o != message.Kept {
@@ -30,7 +31,7 @@ func TestPositionsOutliveTheSession(t *testing.T) {
 	}
 	b.now += 999
 	b.Expire(b.now)
-	q := &Resume{Ask: true, Epoch: true, After: 1}
+	q := &replay.Resume{HasPos: true, Epoch: true, After: 1}
 	l = b.login(t, "u", 2, q)
 	if len(q.Messages) != 1 || q.Messages[0].Pos != 2 || string(b.msgs.Tail(q.Messages[0].Msg)) != "two" || q.Gap || q.Pos != 2 {
 		t.Fatalf("replay = %+v", q)
@@ -49,13 +50,13 @@ func TestPositionsOutliveTheSession(t *testing.T) {
 func TestPositionWithoutMessagesStaysGood(t *testing.T) {
 	b := newBench(t, 4000, "replay.ttl", "1s")
 	defer b.close()
-	q := &Resume{}
+	q := &replay.Resume{}
 	l := b.login(t, "u", 1, q)
 	told := q.From()
 	churn := func() {
 		for i := range 4 * shards { // some of them in the shard of u
 			name := fmt.Sprint("v", i)
-			l := b.login(t, name, uint32(10+i), &Resume{})
+			l := b.login(t, name, uint32(10+i), &replay.Resume{})
 			b.Drop(h(uint32(10+i)), l)
 		}
 		b.now += 1000
@@ -63,13 +64,13 @@ func TestPositionWithoutMessagesStaysGood(t *testing.T) {
 	}
 	churn()
 	b.Drop(h(1), l)
-	q = &Resume{Ask: true, Epoch: true, After: told}
+	q = &replay.Resume{HasPos: true, Epoch: true, After: told}
 	if l = b.login(t, "u", 2, q); q.Gap || q.From() != told {
 		t.Fatalf("nothing was published, yet position %d is unknown: %+v", told, q)
 	}
 	b.Drop(h(2), l)
 	b.publish("u", "missed", 0)
-	q = &Resume{Ask: true, Epoch: true, After: told}
+	q = &replay.Resume{HasPos: true, Epoch: true, After: told}
 	l = b.login(t, "u", 3, q)
 	if q.Gap || len(q.Messages) != 1 || q.From() != told {
 		t.Fatalf("the message published meanwhile is not there: %+v", q)
@@ -78,7 +79,7 @@ func TestPositionWithoutMessagesStaysGood(t *testing.T) {
 	b.Drop(h(3), l)
 	b.now += 1000
 	b.Expire(b.now)
-	q = &Resume{Ask: true, Epoch: true, After: told}
+	q = &replay.Resume{HasPos: true, Epoch: true, After: told}
 	if b.login(t, "u", 4, q); !q.Gap {
 		t.Fatalf("position %d is known although the ring is gone: %+v", told, q)
 	}
@@ -89,7 +90,7 @@ func TestPositionWithoutMessagesStaysGood(t *testing.T) {
 func TestPositionsOfALaterRingAreUnknown(t *testing.T) {
 	b := newBench(t, 100, "replay.ttl", "1s")
 	defer b.close()
-	l := b.login(t, "u", 1, &Resume{})
+	l := b.login(t, "u", 1, &replay.Resume{})
 	for range 3 {
 		b.publish("u", "x", 0)
 	}
@@ -100,14 +101,14 @@ func TestPositionsOfALaterRingAreUnknown(t *testing.T) {
 		t.Fatalf("position %d, outcome %v after replay.ttl", pos, o)
 	}
 	for after := uint32(1); after <= 3; after++ {
-		q := &Resume{Ask: true, Epoch: true, After: after}
+		q := &replay.Resume{HasPos: true, Epoch: true, After: after}
 		l := b.login(t, "u", 2, q)
 		if !q.Gap {
 			t.Fatalf("position %d of the ring before passes for known: %+v", after, q)
 		}
 		b.publish("u", "new", 0)
 		b.Drop(h(2), l)
-		q = &Resume{Ask: true, Epoch: true, After: after}
+		q = &replay.Resume{HasPos: true, Epoch: true, After: after}
 		l = b.login(t, "u", 2, q)
 		if !q.Gap || len(q.Messages) != 1 {
 			t.Fatalf("after one more message: %+v", q)
@@ -124,7 +125,7 @@ func TestRingsGiveWay(t *testing.T) {
 	defer b.close()
 	const users = 20
 	for i := range users {
-		b.login(t, fmt.Sprint("u", i), uint32(i), &Resume{})
+		b.login(t, fmt.Sprint("u", i), uint32(i), &replay.Resume{})
 	}
 	for i := range 50 * users {
 		b.now += 10
@@ -137,7 +138,7 @@ func TestRingsGiveWay(t *testing.T) {
 	if b.publish("u3", "y", 0); b.Held("u3") == 0 {
 		t.Error("the most recently used ring gave way")
 	}
-	q := &Resume{Ask: true, Epoch: true, After: 10}
+	q := &replay.Resume{HasPos: true, Epoch: true, After: 10}
 	if _, err := b.Login("u0", h(500), 0, q); err != nil || !q.Gap {
 		t.Errorf("what gave way is no gap: %+v, %v", q, err)
 	}
@@ -146,28 +147,28 @@ func TestRingsGiveWay(t *testing.T) {
 	}
 }
 
-func TestPositionZeroIsNone(t *testing.T) {
-	b := newBench(t, 100)
-	defer b.close()
-	b.login(t, "u", 1, &Resume{})
-	b.publish("u", "x", 0)
-	s, tag := b.lookup([]byte("u"))
-	_, u := s.find(tag, []byte("u"))
-	s.rings[s.users[u].ring].pos = ^uint32(0)
-	if _, pos, _ := b.publish("u", "y", 0); pos != 1 || b.Held("u") != 1 {
-		t.Fatalf("after the last position came %d with %d held, want 1 with 1", pos, b.Held("u"))
-	}
-}
-
 func TestNoReplay(t *testing.T) {
 	b := newBench(t, 100, "replay.messages_max", "0", "replay.ttl", "0")
 	defer b.close()
-	l := b.login(t, "u", 1, &Resume{})
+	l := b.login(t, "u", 1, &replay.Resume{})
 	if _, pos, _ := b.publish("u", "x", 0); pos != 1 || b.Held("u") != 0 {
 		t.Fatalf("position %d with %d held", pos, b.Held("u"))
 	}
 	b.Drop(h(1), l)
 	if c := b.Counts(); c != (Counts{}) {
 		t.Fatalf("left: %+v", c)
+	}
+}
+
+func TestClientDisconnectsDuringExpiry(t *testing.T) {
+	b := newBench(t, 100)
+	defer b.close()
+	link := b.login(t, "u", 1, &replay.Resume{})
+	expiryStart := b.now
+	b.now++
+	b.Drop(h(1), link)
+	b.Expire(expiryStart)
+	if _, _, outcome := b.publish("u", "missed", 0); outcome != message.Kept {
+		t.Errorf("the outcome is %v, so the replay buffer has expired at once", outcome)
 	}
 }

@@ -9,7 +9,7 @@ func (r *Router) Roll(prefix string, cursor uint64) (users []string, next uint64
 	for at, from := cursor>>32, uint32(cursor); at < shards; at, from = at+1, 0 {
 		s := &r.shards[at]
 		s.mu.Lock()
-		high := s.userFree.high
+		high := s.userFree.High()
 		for u := from + 1; u <= min(high, from+most); u++ {
 			name := s.appendName(nil, &s.users[u])
 			_, tag := r.lookup(name)

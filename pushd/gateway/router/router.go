@@ -1,6 +1,5 @@
-// Package router says which connections a user has: users and groups to
-// handles, many to many, and for resumable users the last messages. State of
-// users lies outside the Go heap and holds no pointers.
+// Package router maps users and groups to their connections, and users to their replay buffers.
+// The state of users is outside the Go heap and has no pointers.
 //
 // A connection keeps one Link, the head of the list of its users; only the
 // loop that owns the connection changes that list, everybody may read it.
@@ -15,6 +14,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/grouplog"
+	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
 	"github.com/pushfleet/pushfleet/pushd/gateway/retained"
 	"github.com/pushfleet/pushfleet/pushd/gateway/roster"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
@@ -62,6 +62,7 @@ type Config struct {
 // Router is the register of one node. All its methods may be called from any
 // goroutine.
 type Router struct {
+	Aliases Aliases
 	Groups
 	Orders   Orders
 	Presence Presence
@@ -69,20 +70,19 @@ type Router struct {
 	Retained *retained.Store
 
 	// Static after construction.
-	msgs  *slab.Messages
-	knobs Knobs
-	clock func() uint32
-	known func(group bool, name []byte, known bool)
-	turn  func(group bool, name []byte, there bool)
-	epoch string
-	seed  maphash.Seed // per router, so that nobody can aim names at one slot
-	mem   *slab.Mapping
+	buffers *replay.Pool
+	knobs   Knobs
+	clock   func() uint32
+	known   func(group bool, name []byte, known bool)
+	turn    func(group bool, name []byte, there bool)
+	epoch   string
+	seed    maphash.Seed // per router, so that nobody can aim names at one slot
+	mem     *slab.Mapping
 
-	shards    [shards]shard
-	ending    atomic.Bool
-	telling   atomic.Bool // a successor: no ring is forgotten
-	ringBytes atomic.Int64
-	giving    sync.Mutex // held by whoever makes rings give way
+	shards   [shards]shard
+	ending   atomic.Bool
+	copying  atomic.Bool // during a pre-copy, no replay buffer is deleted
+	evicting sync.Mutex
 }
 
 // Counts is how much a router holds.
@@ -100,12 +100,11 @@ func New(c Config) (*Router, error) {
 	if c.UsersMax <= 0 {
 		c.UsersMax = 4 << 20
 	}
-	r := &Router{msgs: c.Messages, knobs: c.Knobs, clock: c.Clock, known: c.Known, turn: c.Turn, seed: maphash.MakeSeed()}
-	if r.epoch = c.Epoch; c.Epoch != "" {
-		r.lasts = c.Knobs.ReplayTTL
-	}
+	r := &Router{epoch: c.Epoch, knobs: c.Knobs, clock: c.Clock, known: c.Known, turn: c.Turn, seed: maphash.MakeSeed()}
 	r.Groups.init(max(1, c.Loops), c.Knobs.GroupsMax)
-	r.Groups.known, r.Groups.turn, r.Groups.clock = c.Known, c.Turn, c.Clock
+	r.Groups.known, r.Groups.turn = c.Known, c.Turn
+	r.Activity = replay.NewActivity(r.loops, c.Clock, c.Knobs.ReplayTTL, c.Epoch != "")
+	r.buffers = replay.NewPool(replay.Config{Messages: c.Messages, MessagesMax: c.Knobs.ReplayMessages, Activity: r.Activity, Clock: c.Clock, Epoch: c.Epoch})
 	r.Logs = grouplog.New(grouplog.Config{Loops: r.loops, Messages: c.Messages, Clock: c.Clock, Nanos: c.Nanos,
 		MessagesMax: c.Knobs.LogMessages, BytesMax: c.Knobs.LogBytes, GroupsMax: c.Knobs.GroupsMax, TTL: c.Knobs.ReplayTTL})
 	r.Presence.init(c.Presence, c.Knobs.PresenceMax)
@@ -126,27 +125,25 @@ func New(c Config) (*Router, error) {
 // Close gives the memory back. Nothing may be called afterwards.
 func (r *Router) Close() error {
 	r.Logs.Close()
-	for i := range r.shards {
-		s := &r.shards[i]
-		s.mu.Lock()
-		for s.lru.first != 0 {
-			s.emptyRing(s.lru.first)
+	r.eachShard(func(s *shard) {
+		for more := true; more; {
+			more = s.buffers.Evict()
 		}
-		s.mu.Unlock()
-	}
+	})
 	return r.mem.Close()
 }
 
 // Counts locks each shard in turn; the sums are of slightly different moments.
 func (r *Router) Counts() Counts {
-	c := Counts{RingBytes: r.ringBytes.Load() + r.Logs.Bytes(), Groups: r.Groups.Len()}
+	c := Counts{RingBytes: r.buffers.Bytes() + r.Logs.Bytes(), Groups: r.Groups.Len()}
 	for i := range r.shards {
 		s := &r.shards[i]
 		s.mu.Lock()
-		c.Users += int64(s.userFree.live) - int64(s.offline)
-		c.Names += int64(s.userFree.live)
+		buffers, idle, _ := s.buffers.Counts()
+		c.Users += int64(s.userFree.Live()) - idle
+		c.Names += int64(s.userFree.Live())
 		c.Links += int64(s.sessions)
-		c.Rings += int64(s.ringFree.live)
+		c.Rings += buffers
 		s.mu.Unlock()
 	}
 	return c
@@ -183,12 +180,12 @@ func (r *Router) Route(user []byte, msg slab.Ref, mark uint64, dst []push.Handle
 	}
 	n, held := len(dst), false
 	dst = s.handles(u, dst)
-	if s.users[u].ring != 0 {
-		pos, held = s.append(u, msg, mark)
+	if i := s.users[u].buffer; i != 0 {
+		pos, held = s.buffers.Buffer(i).Append(msg, mark)
 	}
 	s.mu.Unlock()
-	if held && r.ringBytes.Load() > r.knobs.ReplayBytes.Get() {
-		r.giveWay()
+	if held {
+		r.evict()
 	}
 	switch {
 	case len(dst) > n:
@@ -236,15 +233,6 @@ func (r *Router) Knows(user []byte) bool {
 
 // Held returns the number of messages in a user's replay ring.
 func (r *Router) Held(user string) (n int) {
-	s, tag := r.lookup([]byte(user))
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if _, u := s.find(tag, []byte(user)); u != 0 {
-		for i := s.rings[s.users[u].ring].head; i != 0; i = s.nodes[i].next {
-			if s.nodes[i].msg != 0 {
-				n++
-			}
-		}
-	}
+	r.withBuffer(user, func(b replay.Buffer) { n = b.Len() })
 	return n
 }

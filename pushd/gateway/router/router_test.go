@@ -10,6 +10,7 @@ import (
 	"unsafe"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
 )
 
 func TestLoginRefuses(t *testing.T) {
@@ -104,7 +105,7 @@ func TestConcurrent(t *testing.T) {
 				c := push.MakeHandle(0, uint8(loop), uint32(1+i%7), uint16(i)) // slot 0 is none
 				var head Link
 				for range rnd.IntN(5) {
-					q := &Resume{}
+					q := &replay.Resume{}
 					if rnd.IntN(2) == 0 {
 						q = nil
 					}
@@ -155,8 +156,6 @@ func TestRecordsStaySmall(t *testing.T) {
 	f("user", unsafe.Sizeof(user{}), 36)
 	f("link", unsafe.Sizeof(link{}), 20)
 	f("block", unsafe.Sizeof(block{}), 32)
-	f("ring", unsafe.Sizeof(ring{}), 64)
-	f("node", unsafe.Sizeof(node{}), 16)
 	f("member", unsafe.Sizeof(member{}), 16)
 }
 
@@ -187,7 +186,7 @@ func TestRouteAllocatesNothing(t *testing.T) {
 	b := newBench(t, 100)
 	defer b.close()
 	b.login(t, "plain", 1, nil)
-	b.login(t, "ring", 2, &Resume{})
+	b.login(t, "ring", 2, &replay.Resume{})
 	dst := make([]push.Handle, 0, 4)
 	msg := b.message("x", 0)
 	f := func(user string) {

@@ -7,11 +7,12 @@ import (
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
 )
 
 const timedUsers = 1 << 20
 
-func timed(b *testing.B, q *Resume) (*bench, [][]byte) {
+func timed(b *testing.B, q *replay.Resume) (*bench, [][]byte) {
 	r := newBench(b, 2*timedUsers, "replay.bytes_max", "1GiB")
 	names := make([][]byte, timedUsers)
 	for i := range names {
@@ -40,7 +41,7 @@ func BenchmarkRoute1M(b *testing.B) {
 
 // With the cost of making and freeing the message.
 func BenchmarkRouteRing(b *testing.B) {
-	r, names := timed(b, &Resume{})
+	r, names := timed(b, &replay.Resume{})
 	defer r.close()
 	b.ReportAllocs()
 	i := 0

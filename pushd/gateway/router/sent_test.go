@@ -3,7 +3,7 @@ package router
 import (
 	"testing"
 
-	"github.com/pushfleet/pushfleet/pushd/memory/handover"
+	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
 )
 
 // A client is away for long, while another one of its user stays and reconnects.
@@ -13,9 +13,9 @@ func TestOneOfSeveralClientsMissesItsGroup(t *testing.T) {
 	links := map[uint32]Link{}
 	back := func(slot, pos uint32) (now uint32, gap bool) {
 		b.Drop(h(slot), links[slot])
-		q := &Resume{Ask: true, Epoch: true, After: pos, Groups: []string{"room"}}
+		q := &replay.Resume{HasPos: true, Epoch: true, After: pos, Groups: []string{"room"}}
 		links[slot] = b.login(t, "u", slot, q)
-		return q.Pos, q.Gap || b.Unheard(q, 1000)
+		return q.Pos, q.Gap || b.Activity.Missed(q, 1000)
 	}
 	first, _ := back(1, 0)
 	back(2, 0)
@@ -33,14 +33,14 @@ func TestOneOfSeveralClientsMissesItsGroup(t *testing.T) {
 func TestAPollThatEndsBeforeAMessageComesToItsLoop(t *testing.T) {
 	for _, taken := range []bool{false, true} {
 		b := newBench(t, 100)
-		q := &Resume{Epoch: true, Poll: true}
+		q := &replay.Resume{Epoch: true, Poll: true}
 		l := b.login(t, "u", 1, q)
 		if place := b.Send(nil).Place; taken {
-			b.Taken(h(1).Loop(), place)
+			b.Activity.Dequeued(h(1).Loop(), place)
 		}
-		b.Answered(h(1), l, nil)
+		b.PollEnded(h(1), l, nil)
 		b.Drop(h(1), l)
-		if b.login(t, "u", 2, q); b.Unheard(q, 1000) == taken {
+		if b.login(t, "u", 2, q); b.Activity.Missed(q, 1000) == taken {
 			t.Errorf("the loop has taken it: %v, and so is the gap", taken)
 		}
 		b.close()
@@ -51,7 +51,7 @@ func TestAPollThatEndsBeforeAMessageComesToItsLoop(t *testing.T) {
 func TestHolesOfPollsAreFreed(t *testing.T) {
 	b := newBench(t, 100)
 	defer b.close()
-	q := &Resume{Ask: true, Epoch: true, Poll: true}
+	q := &replay.Resume{HasPos: true, Epoch: true, Poll: true}
 	for i := range 1000 {
 		l := b.login(t, "u", 1, q)
 		if q.Gap {
@@ -60,11 +60,11 @@ func TestHolesOfPollsAreFreed(t *testing.T) {
 		if i%100 == 0 {
 			b.publish("u", "held", 0)
 		}
-		q.After = b.Number(h(1), l)
+		q.After = b.ReservePos(h(1), l)
 		b.Drop(h(1), l)
-		b.withRing("u", func(s *shard, ring uint32) {
-			if n := s.rings[ring].count; n > 4 {
-				t.Fatalf("%d nodes after poll %d", n, i)
+		b.withBuffer("u", func(buffer replay.Buffer) {
+			if n := buffer.Pos() - buffer.First(); n > 4 {
+				t.Fatalf("%d entries after poll %d", n, i)
 			}
 		})
 	}
@@ -73,21 +73,15 @@ func TestHolesOfPollsAreFreed(t *testing.T) {
 // Other nodes send nothing for groups without members to one that keeps nothing any more.
 func TestANodeThatStopsCannotVouchForAGroup(t *testing.T) {
 	for _, stops := range []bool{false, true} {
-		old, next := newBench(t, 100), newBench(t, 100)
-		old.epoch = "old"
-		old.Drop(h(1), old.login(t, "u", 1, &Resume{}))
+		old, next := newFleetBench(t, "old", 100), newBench(t, 100)
+		old.Drop(h(1), old.login(t, "u", 1, &replay.Resume{}))
 		if stops {
 			old.End()
 		}
-		q, asked := &Resume{}, &Recall{User: "u", Epoch: "old", Groups: []string{"room"}}
+		q, asked := &replay.Resume{}, &replay.Request{User: "u", Epoch: "old", Groups: []string{"room"}}
 		next.login(t, "u", 1, q)
-		old.Write(asked, func(k handover.Kind, record handover.Enc) {
-			m, err := next.Arriving().Take(k, record)
-			if next.Back(asked, m, q); err != nil {
-				t.Error(err)
-			}
-		})
-		if gap := q.Gap || next.Unheard(q, 1000); gap != stops {
+		next.ResumeFrom(asked, transfer(t, old, next, asked), q)
+		if gap := q.Gap || next.Activity.Missed(q, 1000); gap != stops {
 			t.Errorf("the node stops: %v, gap: %v", stops, gap)
 		}
 		old.close()

@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
 
@@ -19,19 +20,11 @@ type shard struct {
 	users    []user
 	links    []link
 	blocks   []block
-	rings    []ring
-	nodes    []node
-	userFree freelist
-	linkFree freelist
-	blkFree  freelist
-	ringFree freelist
-	nodeFree freelist
-	sessions uint32             // user-session pairs
-	offline  uint32             // users kept for their ring only
-	floor    uint32             // position from which the next ring numbers on
-	lru      list               // rings with messages, least recently used first
-	aliases  map[uint32][]alias // by ring, of users whose node has stopped
-	gone     list               // rings without sessions, in the order they became so
+	userFree slab.FreeList
+	linkFree slab.FreeList
+	blkFree  slab.FreeList
+	sessions uint32 // user-session pairs
+	buffers  *replay.Shard
 }
 
 // user is a record of 36 bytes. Its first session lies in it; most users have
@@ -39,9 +32,9 @@ type shard struct {
 type user struct {
 	name [nameSize]byte
 	handle
-	next Link   // the connection's next user
-	more uint32 // further sessions; threads the free list when the record is free
-	ring uint32 // replay ring; 0 when not resumable
+	next   Link   // the connection's next user
+	more   uint32 // further sessions; threads the free list when the record is free
+	buffer uint32 // replay buffer; 0 when not resumable
 }
 
 // link is a further session of a user, 20 bytes.
@@ -75,33 +68,8 @@ func (s *shard) open(r *Router, m *slab.Mapping, index uint32, n int64) {
 	}
 	s.r, s.index, s.mask = r, index, tableMin-1
 	s.table, s.users, s.links = slab.Take[slot](m, table), slab.Take[user](m, n+1), slab.Take[link](m, 4*n+1)
-	s.blocks, s.rings, s.nodes = slab.Take[block](m, 4*n+1), slab.Take[ring](m, n+1), slab.Take[node](m, 4*n+1<<16)
-}
-
-// freelist hands out indices from 1. The list of given back ones is threaded
-// through a field of the records, which the caller names.
-type freelist struct{ first, high, live uint32 }
-
-// take returns 0 when all max records are in use.
-func (f *freelist) take(max int, next func(uint32) *uint32) uint32 {
-	i := f.first
-	switch {
-	case i != 0:
-		f.first = *next(i)
-	case int(f.high)+1 < max:
-		f.high++
-		i = f.high
-	default:
-		return 0
-	}
-	f.live++
-	return i
-}
-
-func (f *freelist) give(i uint32, next *uint32) {
-	*next = f.first
-	f.first = i
-	f.live--
+	s.blocks = slab.Take[block](m, 4*n+1)
+	s.buffers = r.buffers.NewShard(m, n)
 }
 
 // Link names one session of one user: shard (6 bits), whether it is a further
@@ -137,13 +105,13 @@ type session struct {
 func (s *shard) at(l Link, h push.Handle) (e session, ok bool) {
 	i := l.index()
 	if l.more() {
-		if i > s.linkFree.high {
+		if i > s.linkFree.High() {
 			return e, false
 		}
 		k := &s.links[i]
 		return session{&k.handle, &k.next, k.user}, k.get() == h
 	}
-	if i > s.userFree.high {
+	if i > s.userFree.High() {
 		return e, false
 	}
 	u := &s.users[i]
@@ -159,7 +127,7 @@ func (s *shard) attach(u uint32, h push.Handle, next Link) (Link, bool) {
 		s.sessions++
 		return s.linkTo(u, false), true
 	}
-	i := s.linkFree.take(len(s.links), func(i uint32) *uint32 { return &s.links[i].more })
+	i := s.linkFree.Take(len(s.links), func(i uint32) *uint32 { return &s.links[i].more })
 	if i == 0 {
 		return 0, false
 	}
@@ -187,7 +155,7 @@ func (s *shard) detach(l Link) {
 	}
 	*at = s.links[i].more
 	s.links[i] = link{}
-	s.linkFree.give(i, &s.links[i].more)
+	s.linkFree.Give(i, &s.links[i].more)
 }
 
 // handles appends the sessions of a user.

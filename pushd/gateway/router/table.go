@@ -26,16 +26,16 @@ func (s *shard) find(tag uint32, name []byte) (at, u uint32) {
 
 // insert makes a record for a name that is not in the table; 0 when full.
 func (s *shard) insert(tag uint32, name []byte) uint32 {
-	if s.userFree.live+1 > (s.mask+1)/4*3 && !s.grow() {
+	if s.userFree.Live()+1 > (s.mask+1)/4*3 && !s.grow() {
 		return 0
 	}
-	u := s.userFree.take(len(s.users), func(i uint32) *uint32 { return &s.users[i].more })
+	u := s.userFree.Take(len(s.users), func(i uint32) *uint32 { return &s.users[i].more })
 	if u == 0 {
 		return 0
 	}
 	s.users[u] = user{}
 	if !s.setName(&s.users[u], name) {
-		s.userFree.give(u, &s.users[u].more)
+		s.userFree.Give(u, &s.users[u].more)
 		return 0
 	}
 	s.place(tag, u)
@@ -72,10 +72,14 @@ func (s *shard) grow() bool {
 	return true
 }
 
-// remove deletes a user's record and closes the gap in the table by shifting
+// remove deletes a user's record and replay buffer. It closes the gap in the table by shifting
 // back what was displaced over it (Knuth, volume 3, 6.4, algorithm R), so that
 // no tombstones pile up.
 func (s *shard) remove(u uint32) {
+	if b, ok := s.bufferOf(u); ok {
+		b.Delete()
+		s.users[u].buffer = 0
+	}
 	name := s.appendName(nil, &s.users[u])
 	_, tag := s.r.lookup(name)
 	gap, _ := s.find(tag, name)
@@ -88,7 +92,7 @@ func (s *shard) remove(u uint32) {
 	}
 	s.table[gap] = slot{}
 	s.freeName(&s.users[u])
-	s.userFree.give(u, &s.users[u].more)
+	s.userFree.Give(u, &s.users[u].more)
 	if s.r.known != nil {
 		s.r.known(false, name, false)
 	}
@@ -147,7 +151,7 @@ func (s *shard) setName(u *user, name []byte) bool {
 	end := len(name)
 	for end > 0 { // from the end, so that each block knows the next
 		start := (end - 1) / len(text.text) * len(text.text)
-		b := s.blkFree.take(len(s.blocks), func(i uint32) *uint32 { return &s.blocks[i].next })
+		b := s.blkFree.Take(len(s.blocks), func(i uint32) *uint32 { return &s.blocks[i].next })
 		if b == 0 {
 			binary.LittleEndian.PutUint32(u.name[nameSize-4:], text.next)
 			s.freeName(u)
@@ -185,7 +189,7 @@ func (s *shard) freeName(u *user) {
 	}
 	for b := u.chain(); b != 0; {
 		next := s.blocks[b].next
-		s.blkFree.give(b, &s.blocks[b].next)
+		s.blkFree.Give(b, &s.blocks[b].next)
 		b = next
 	}
 	u.name[0] = 0

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
 	"github.com/pushfleet/pushfleet/pushd/gateway/roster"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
@@ -32,95 +33,29 @@ func (r *Router) TakeOver(k handover.Kind, record []byte, in *slab.Incoming) err
 	case handover.KindGuest:
 		return r.Presence.takeOver(record, r.Rosters)
 	}
-	var g ring
-	var name []byte
-	var messages, marks []uint64
-	var aliases []alias
-	f := handover.Read(record)
-	for f.Next() {
-		small := uint32(f.Uint)
-		switch f.Num {
-		case fieldUser:
-			name = f.Raw
-		case fieldPos:
-			g.pos = small
-		case fieldBase:
-			g.base = small
-		case fieldUsed:
-			g.used = small
-		case fieldSince:
-			g.since = small
-		case fieldExtra:
-			g.extra = small
-		case fieldDeaf:
-			g.deaf = small
-		case fieldTurn:
-			g.turn = f.Uint
-		case fieldAlias:
-			aliases = append(aliases, readAlias(f.Raw))
-		case fieldMessages, fieldNodes:
-			messages = f.List(messages)
-		case fieldMarks:
-			marks = f.List(marks)
-		default:
-			f.Skip()
-		}
+	saved, err := replay.ParseRecord(record)
+	if err != nil {
+		return err
 	}
-	if f.Err != nil {
-		return f.Err
-	}
-	nodes := make([]node, len(messages))
-	defer r.release(nodes)
-	for i, m := range messages {
-		if i < len(marks) {
-			nodes[i].mark = marks[i]
-		}
-		if m == 0 {
-			continue
-		}
-		ref, err := in.Ref(m)
-		if err != nil {
-			return err
-		}
-		nodes[i].msg = ref
-	}
-	return r.takeRing(name, &g, nodes, aliases)
+	return r.withNewBuffer(saved.User, func(b replay.Buffer, connected bool) error { return b.Restore(&saved, in, !connected) })
 }
 
 func (r *Router) takeSelf(record []byte, in *slab.Incoming) error {
 	f := handover.Read(record)
 	for f.Next() {
 		switch f.Num {
-		case 1:
-			for i := range r.shards {
-				s := &r.shards[i]
-				s.mu.Lock()
-				s.floor = max(s.floor, uint32(f.Uint))
-				s.mu.Unlock()
-			}
-		case 2:
-			copy(r.Groups.secret[:], f.List(nil))
-		case 3:
-			for i, at := range f.List(nil) {
-				r.sent[i%places].Store(uint32(at))
-			}
-		case 4:
-			for i, at := range f.List(nil) {
-				r.left[i%places].Store(uint32(at))
-			}
-		case 5:
-			for i, turn := range f.List(nil) {
-				r.sentTurn[i%places].Store(turn)
-				r.turns.Store(max(r.turns.Load(), turn))
-			}
+		case fieldStart:
+			r.eachShard(func(s *shard) { s.buffers.RaiseStart(uint32(f.Uint)) })
 		case fieldGroupLog:
 			f.Err = r.Logs.TakeOver(f.Raw, in)
 		case fieldRoster:
 			f.Err = r.Rosters.TakeOver(f.Raw)
 		case fieldRetained:
-			f.Err = r.Retained.Merge(f.Raw)
+			f.Err = r.Retained.TakeOver(f.Raw)
+		case fieldRetainedEvicted:
+			r.Retained.AddEvicted(f.Uint)
 		default:
-			f.Skip()
+			r.Activity.Decode(&f)
 		}
 	}
 	return f.Err
@@ -129,17 +64,23 @@ func (r *Router) takeSelf(record []byte, in *slab.Incoming) error {
 func (o *Orders) takeOver(record []byte) error {
 	var user string
 	var was order
+	var v version
 	f := handover.Read(record)
 	for f.Next() {
 		switch f.Num {
-		case 1:
+		case fieldOrderUser:
 			user = f.Text()
-		case 2:
+		case fieldOrderGroup:
 			was.group = f.Text()
-		case 3:
+		case fieldOrderIn:
 			was.in = f.Uint != 0
-		case 4:
+		case fieldOrderUntil:
 			was.until = time.UnixMilli(f.Int())
+			v.until = was.until
+		case fieldOrderStamp:
+			v.stamp = f.Int()
+		case fieldOrderVersionUntil:
+			v.until = time.UnixMilli(f.Int())
 		default:
 			f.Skip()
 		}
@@ -149,8 +90,11 @@ func (o *Orders) takeOver(record []byte) error {
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.users[user] = append(o.users[user], was)
-	o.count.Add(1)
+	o.versions.set(subject{user, was.group}, v.stamp, v.until)
+	if time.Now().Before(was.until) {
+		o.users[user] = append(o.users[user], was)
+		o.count.Add(1)
+	}
 	return nil
 }
 
@@ -161,13 +105,13 @@ func (p *Presence) takeOver(record []byte, lists *roster.Table) error {
 	f := handover.Read(record)
 	for f.Next() {
 		switch f.Num {
-		case 1:
+		case fieldGuestGroup:
 			group = f.Text()
-		case 2:
+		case fieldGuestUser:
 			user = f.Text()
-		case 3:
+		case fieldGuestLeft:
 			left = time.UnixMilli(f.Int())
-		case 4:
+		case fieldGuestInfo:
 			info, listed = f.Text(), true
 		default:
 			f.Skip()
@@ -191,46 +135,4 @@ func (p *Presence) takeOver(record []byte, lists *roster.Table) error {
 		lists.Apply(&message.RosterUpdate{Group: group, Silent: true, Changes: []message.MemberChange{{User: user}}}, 0)
 	}
 	return nil
-}
-
-// takeRing makes a user's ring what it was; the references stay the caller's.
-func (r *Router) takeRing(name []byte, was *ring, nodes []node, aliases []alias) error {
-	s, tag := r.lookup(name)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	_, u := s.find(tag, name)
-	if u == 0 {
-		if u = s.insert(tag, name); u == 0 {
-			return ErrFull
-		}
-	}
-	again := s.users[u].ring != 0
-	i := s.makeRing(u)
-	if i == 0 {
-		return ErrFull
-	}
-	s.emptyRing(i)
-	g := &s.rings[i]
-	g.extra, g.deaf, g.turn = was.extra, was.deaf, was.turn
-	s.pushAll(i, nodes)
-	for _, a := range aliases {
-		s.remember(i, a)
-	}
-	g.pos, g.base, g.used = was.pos, was.base, was.used
-	if s.online(u) {
-		return nil
-	}
-	if again {
-		s.gone.remove(i, s.goneLinks)
-		s.offline--
-	}
-	s.hold(i, was.since)
-	return nil
-}
-
-// hold begins to keep a user without a session.
-func (s *shard) hold(i, since uint32) {
-	s.rings[i].since = since
-	s.gone.pushLast(i, s.goneLinks)
-	s.offline++
 }

@@ -43,8 +43,12 @@ type Config struct {
 	Plain func(slot uint32, b []byte) (more bool)
 	// Waits tells that something is to be sent by Drain, at the end of the turn.
 	Waits func(slot uint32)
+	// Resume has the loop read a socket again; see ReadLimit.
+	Resume func(slot uint32)
 	// End ends a connection. CloseNone: the client has said that nothing follows.
 	End func(slot uint32, why push.CloseReason, detail string)
+	// Outcome counts a handshake; reason is empty for a success. It may be nil.
+	Outcome func(slot uint32, reason string)
 }
 
 // conn is the TLS of one connection, 24 bytes without pointers.
@@ -58,6 +62,8 @@ type conn struct {
 	version uint8 // of versions
 	suite   uint16
 	resumed bool
+
+	uncounted bool
 }
 
 // stage says who understands the bytes of a connection.
@@ -110,6 +116,12 @@ func (t *Conns) Used() int64 {
 // Start makes a connection begin with a handshake.
 func (t *Conns) Start(slot uint32, fd int) {
 	t.conns[slot] = conn{fd: int32(fd), stage: stageShaking}
+}
+
+// StartUncounted is Start for a connection that no statistics are to show.
+func (t *Conns) StartUncounted(slot uint32, fd int) {
+	t.Start(slot, fd)
+	t.conns[slot].uncounted = true
 }
 
 // Has tells whether a connection speaks TLS.
@@ -219,7 +231,7 @@ func (t *Conns) Free(slot uint32) {
 	if h := t.shaking[slot]; h != nil {
 		h.leave()
 		delete(t.shaking, slot)
-		t.totals.Failed[failedLeft]++
+		t.countFailure(slot, failedLeft)
 	} else if c.stage != stageShaking {
 		t.of(slot).Free(slot)
 		if c.stage == stageOwn {

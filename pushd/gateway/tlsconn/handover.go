@@ -13,6 +13,17 @@ import (
 // during a handshake, and where crypto/tls has the records.
 func (t *Conns) Stays(slot uint32) bool { return t.Has(slot) && t.conns[slot].stage != stageOwn }
 
+// Fields of a connection's TLS state.
+const (
+	fieldKeys          = 1
+	fieldPartialRecord = 2
+	fieldUnsent        = 3
+	fieldUser          = 4
+	fieldExpires       = 5
+	fieldSuite         = 6
+	fieldResumed       = 7
+)
+
 // HandOver describes the TLS of a connection for another process, which goes on with it
 // once it was given away here; nil without TLS. The description grows old when Mark
 // changes. It is valid until the next call, and without keys if the connection Stays.
@@ -24,21 +35,21 @@ func (t *Conns) HandOver(slot uint32) handover.Enc {
 	keys, _ := o.Marshal(t.keys[:0]) // an error is that there are none
 	e := &t.described
 	*e = (*e)[:0]
-	e.Bytes(1, keys)
+	e.Bytes(fieldKeys, keys)
 	if o.part != 0 {
-		e.Bytes(2, t.Buffers.Bytes(o.part, int(o.partLen)))
+		e.Bytes(fieldPartialRecord, t.Buffers.Bytes(o.part, int(o.partLen)))
 	}
 	c := &t.conns[slot]
 	if c.len > 0 {
-		e.Bytes(3, t.Buffers.Bytes(c.rest, int(c.off+c.len))[c.off:])
+		e.Bytes(fieldUnsent, t.Buffers.Bytes(c.rest, int(c.off+c.len))[c.off:])
 	}
-	e.Uint(6, uint64(c.suite))
+	e.Uint(fieldSuite, uint64(c.suite))
 	if c.resumed {
-		e.Uint(7, 1)
+		e.Uint(fieldResumed, 1)
 	}
 	if who, ok := t.known[slot]; ok && who.err == nil {
-		e.Text(4, who.id.Users[0])
-		e.Int(5, who.id.Expires.Unix())
+		e.Text(fieldUser, who.id.Users[0])
+		e.Int(fieldExpires, who.id.Expires.Unix())
 	}
 	return *e
 }
@@ -92,19 +103,19 @@ func (t *Conns) TakeOver(slot uint32, fd int, described []byte) error {
 	f := handover.Read(described)
 	for f.Next() {
 		switch f.Num {
-		case 1:
+		case fieldKeys:
 			err = o.Unmarshal(f.Raw)
-		case 2:
+		case fieldPartialRecord:
 			err = errors.Join(err, t.own.keep(o, f.Raw, true))
-		case 3:
+		case fieldUnsent:
 			t.append(slot, f.Raw)
-		case 4:
+		case fieldUser:
 			who.id.Users = []string{f.Text()}
-		case 5:
+		case fieldExpires:
 			who.id.Expires = time.Unix(f.Int(), 0)
-		case 6:
+		case fieldSuite:
 			c.suite = uint16(f.Uint)
-		case 7:
+		case fieldResumed:
 			c.resumed = f.Uint != 0
 		default:
 			f.Skip()

@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"io"
 	"iter"
+	"net"
 	"sync"
 
 	"github.com/pushfleet/pushfleet/internal/push"
@@ -18,6 +19,7 @@ type handshake struct {
 	conns   *Conns
 	slot    uint32
 	running bool                    // has gone to the gate
+	stalled bool                    // the loop has stopped reading; see ReadLimit
 	asked   int64                   // ns clock of the loop when the first record was whole
 	began   int64                   // likewise, when there was a processor for it
 	certs   bool                    // the client is asked for a certificate
@@ -26,6 +28,7 @@ type handshake struct {
 	tc      *tls.Conn
 	state   tls.ConnectionState
 	err     error
+	alert   []byte // the last record that was read, if it is an unencrypted alert
 
 	mu   sync.Mutex
 	in   []byte
@@ -43,7 +46,11 @@ const (
 	// typeHandshake is the first byte of a client that speaks TLS.
 	typeHandshake = 22
 	typeChange    = 20
+	typeAlert     = 21
 	typeData      = 23
+
+	alertLen   = recordHead + 2 // unencrypted: a level and a description
+	alertFatal = 2
 )
 
 // give brings bytes from the socket; false when those are too many.
@@ -145,6 +152,10 @@ func (h *handshake) run(pause func(struct{}) bool) {
 	h.certs = c.ClientCAs != nil
 	h.tc = tls.Server(&pipe{handshake: h, std: h.conns.std}, c)
 	h.err = h.tc.Handshake()
+	// OpenSSL rejects a certificate before it starts to encrypt. In TLS 1.3, crypto/tls reports that alert as a bad record.
+	if h.err != nil && len(h.alert) == alertLen && h.alert[recordHead] == alertFatal {
+		h.err = &net.OpError{Op: "remote error", Err: tls.AlertError(h.alert[recordHead+1])}
+	}
 	h.state = h.tc.ConnectionState()
 }
 
@@ -178,8 +189,15 @@ func (h *handshake) take(b []byte) (n int, gone bool) {
 	h.news = false
 	if h.left == 0 && len(h.in) >= recordHead {
 		h.left = recordLen(h.in)
+		h.alert = nil
+		if h.in[0] == typeAlert && h.left == alertLen {
+			h.alert = make([]byte, 0, alertLen)
+		}
 	}
 	n = copy(b, h.in[:min(h.left, len(h.in))])
+	if h.alert != nil {
+		h.alert = append(h.alert, b[:n]...)
+	}
 	h.in = h.in[n:]
 	h.left -= n
 	return n, h.gone
@@ -245,6 +263,22 @@ func (t *Conns) greet(slot uint32, b []byte) {
 	}
 	t.line = append(t.line, h)
 	t.admit()
+}
+
+// ReadLimit returns how many of n bytes Take can accept now. A client of TLS 1.3 may send a large request before the
+// node has finished the handshake. After a result of 0, Config.Resume is called when the handshake has succeeded.
+func (t *Conns) ReadLimit(slot uint32, n int) int {
+	if t == nil || t.conns[slot].stage != stageShaking {
+		return n
+	}
+	h := t.shaking[slot]
+	if h == nil || !h.running {
+		return n
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.stalled = len(h.in) == aheadMax
+	return min(n, aheadMax-len(h.in))
 }
 
 // Heard tells that a client has begun to shake hands, or has done so.
@@ -338,13 +372,16 @@ func (t *Conns) finish(h *handshake, err error) {
 	t.reply(slot, h.written())
 	h.tc.NetConn().(*pipe).handshake = nil
 	t.conns[slot].stage = t.settle(slot, h.tc)
-	t.succeeded(&t.conns[slot], &h.state, h.began-h.asked)
+	t.succeeded(slot, &h.state, h.began-h.asked)
 	if shown := h.state.PeerCertificates; len(shown) > 0 {
 		id, err := auth.Certified(shown[0])
 		t.known[slot] = certified{id, err}
 	}
 	if len(h.in) > 0 {
 		t.Take(slot, h.in)
+	}
+	if h.stalled {
+		t.Resume(slot)
 	}
 	if h.gone { // Hangup was told, and the poller tells it only once
 		t.End(slot, push.CloseNone, "")

@@ -22,6 +22,7 @@ type Files struct {
 	Pairs        []tlsfile.Pair // certificates and keys, which may be missing until Replace; the first is for clients who name none
 	ClientCA     string         // "" = clients are not asked for a certificate
 	TicketSecret string         // shared by the nodes of a fleet; "" = one of this node's own
+	Hosts        []string       // see tlsfile.Files
 }
 
 // Server is what all loops of a node have in common. It is safe for concurrent
@@ -44,7 +45,8 @@ type Server struct {
 	config *tls.Config
 	looked time.Time // when files were, to see whether config is to be another
 
-	given atomic.Pointer[given]
+	given      atomic.Pointer[given]
+	challenges atomic.Pointer[[]tls.Certificate]
 }
 
 // given takes the place of the files; see Replace.
@@ -60,6 +62,9 @@ func (s *Server) Replace(certs []tls.Certificate, roots *x509.CertPool) {
 	s.given.Store(&given{certs, roots})
 	s.looked = time.Time{}
 }
+
+// Local returns the certificates and the PEM text of the client CAs that apply without Replace.
+func (s *Server) Local() ([]tls.Certificate, []byte) { return s.files.Loaded() }
 
 // inUse returns the certificates and the client CAs, and why newer files of them are refused.
 func (s *Server) inUse() (certs []tls.Certificate, roots *x509.CertPool, failing error) {
@@ -84,7 +89,7 @@ const lookEvery = time.Second
 func NewServer(f Files, k Knobs, log *slog.Logger) (*Server, error) {
 	names := tlsfile.Files{CA: f.ClientCA, NoPair: true}
 	if len(f.Pairs) > 0 {
-		names = tlsfile.Files{CA: f.ClientCA, Cert: f.Pairs[0].Cert, Key: f.Pairs[0].Key, More: f.Pairs[1:]}
+		names = tlsfile.Files{CA: f.ClientCA, Cert: f.Pairs[0].Cert, Key: f.Pairs[0].Key, More: f.Pairs[1:], Hosts: f.Hosts}
 	}
 	files, err := tlsfile.Open(names, log)
 	if err != nil {
@@ -153,6 +158,7 @@ func (s *Server) current() *tls.Config {
 		// A message is in one record; small ones at the beginning would only
 		// help pages that are shown while they load.
 		DynamicRecordSizingDisabled: true,
+		GetConfigForClient:          s.challengeConfig,
 	}
 	if roots != nil {
 		c.ClientCAs, c.ClientAuth = roots, tls.VerifyClientCertIfGiven

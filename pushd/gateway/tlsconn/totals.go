@@ -132,7 +132,7 @@ func (t *Conns) fail(slot uint32, f failure, detail string) {
 		h.leave()
 		delete(t.shaking, slot)
 	}
-	t.totals.Failed[f]++
+	t.countFailure(slot, f)
 	why := push.CloseTLS
 	if f == failedBusy {
 		why = push.CloseTLSBusy
@@ -140,8 +140,36 @@ func (t *Conns) fail(slot uint32, f failure, detail string) {
 	t.End(slot, why, detail)
 }
 
+func (t *Conns) countFailure(slot uint32, f failure) {
+	if t.conns[slot].uncounted {
+		return
+	}
+	t.totals.Failed[f]++
+	if t.Outcome != nil && f.isOutcome() {
+		t.Outcome(slot, failureNames[f])
+	}
+}
+
+// isOutcome excludes failures after the handshake, and the garbage and obsolete versions that scanners send.
+func (f failure) isOutcome() bool {
+	return f != failedNotTLS && f != failedVersion && f != failedOther && f != failedRecord
+}
+
+// Reason names the error of a handshake, and reports whether it counts in the success rate.
+func Reason(err error) (reason string, counts bool) {
+	f := failureOf(err)
+	return failureNames[f], f.isOutcome()
+}
+
 // succeeded counts a handshake, which waited so long in ns.
-func (t *Conns) succeeded(c *conn, s *tls.ConnectionState, waited int64) {
+func (t *Conns) succeeded(slot uint32, s *tls.ConnectionState, waited int64) {
+	c := &t.conns[slot]
+	if c.uncounted {
+		return
+	}
+	if t.Outcome != nil {
+		t.Outcome(slot, "")
+	}
 	for i, v := range versions {
 		if v == s.Version {
 			c.version = uint8(i)

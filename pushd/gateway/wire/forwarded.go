@@ -72,3 +72,16 @@ func parseHop(text string) (netip.Addr, bool) {
 	a, err := netip.ParseAddr(text)
 	return a.Unmap().WithZone(""), err == nil
 }
+
+// Proxied reports whether a request head has a header that proxies add.
+func Proxied(head []byte) bool {
+	for line := range bytes.Lines(head) {
+		key, _, _ := bytes.Cut(line, []byte(":"))
+		for _, name := range [...]string{"Forwarded", "Via", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto", "X-Real-IP"} {
+			if len(key) == len(name) && bytes.EqualFold(key, []byte(name)) {
+				return true
+			}
+		}
+	}
+	return false
+}

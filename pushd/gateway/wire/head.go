@@ -163,6 +163,9 @@ func parseAnyHead(head []byte, room fields) (h requestHead, _ *HTTPError) {
 	if r.URL.Host != "" && !bytes.Contains(bytes.ToLower(head), []byte("\r\nhost:")) {
 		h.host = "" // a URL with a host does not replace the header
 	}
+	if h.chunked && bytes.Contains(bytes.ToLower(head), []byte("\r\ncontent-length:")) {
+		h.fields = append(h.fields, field{"Connection", "close"}) // RFC 9112 section 6.1
+	}
 	for name, values := range r.Header {
 		// Proxies disagree about a name with a space before the colon, as in "Content-Length : 5".
 		if !consistsOf(name, inToken) {

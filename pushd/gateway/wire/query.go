@@ -47,6 +47,10 @@ func readQuery(r *Request, raw string) *HTTPError {
 	for _, pos := range slices.Concat(q["last"], q["lastEventId"]) {
 		r.Last = newest(pos, r.Last)
 	}
+	r.Client = clientOfQuery(q)
+	r.Guest = q.Get("guest") == "1"
+	r.NoTries = q.Get("tries") == "0"
+	r.Reasons = q.Get("reasons") == "1"
 	r.NoAck = q.Get("ack") == "0"
 	r.Network, r.Region = network(q.Get("network")), q.Get("region")
 	return readPoll(r, q)
@@ -154,6 +158,10 @@ func readHeaders(r *Request, h fields) *HTTPError {
 	}
 	if r.Token == "" && r.Proto == push.ProtoWS {
 		r.Token = protocolToken(h)
+	}
+	r.Guest = r.Guest && r.Token == ""
+	for line := range h.all("Cookie") {
+		r.cookies = append(r.cookies, line)
 	}
 	if len(r.Token) > TokenMax {
 		return bad("bad_token", fmt.Sprintf("the token is longer than %d bytes: put fewer claims into it", TokenMax))

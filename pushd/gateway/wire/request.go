@@ -26,9 +26,14 @@ type Request struct {
 	Groups []string   // ?group=, likewise
 	Token  string     // from Authorization, ?token= or a subprotocol, in this order
 	Last   string     // newest of Last-Event-ID, ?lastEventId= and ?last=; not yet parsed, at most LastMax bytes
+	Guest  bool       // ?guest=1 without a token
 	NoAck  bool       // ?ack=0: Last says where to resume, but acknowledges no stored message
 	Resume bool       // frames carry positions; always on SSE and poll
 	Poll   time.Duration
+
+	NoTries    bool // ?tries=0: deliveries do not count towards inbox.tries_max
+	Reasons    bool // ?reasons=1: the hello says why subscriptions were refused
+	FromCookie bool // the session has taken Token from a cookie
 
 	Subscriptions []Subscription // ?subscribe=, each group once; at most NamesMax
 
@@ -36,9 +41,13 @@ type Request struct {
 	// handshake whose query and credentials are left to the route.
 	Claimed *url.URL
 
+	// RefusedPath is the path of a well-formed request that is not a valid request of a client, and otherwise empty.
+	RefusedPath string
+
 	Dispatch bool         // it only asks where to connect
 	Region   string       // ?region=, for that
 	Network  push.Network // ?network=; none for a poll
+	Client   string       // NAME/VERSION of the client program, or empty
 
 	WSKey      string // Sec-WebSocket-Key
 	WSProtocol string // Subprotocol if the client offered it, else empty
@@ -57,10 +66,12 @@ type Request struct {
 	// RetryMS is set by the session too: how long to wait when the line breaks; 0 says nothing.
 	RetryMS int64
 
-	askedHeaders string // that the page of a preflight wants to send
-	head         bool   // HEAD: the answer has no body
-	authorized   bool   // the token is in a header
-	crossSite    bool   // a browser says that a page of another site asks
+	askedHeaders string   // that the page of a preflight wants to send
+	head         bool     // HEAD: the answer has no body
+	authorized   bool     // the token is in a header
+	cookies      []string // the Cookie headers
+	sameOrigin   bool     // a browser says that the page has the origin of the request
+	crossSite    bool     // a browser says that a page of another site asks
 }
 
 // SeesCloseOnly tells whether the client is a page with a WebSocket: it is not
@@ -95,6 +106,12 @@ func ParseRequest(b []byte, routes ...Route) (r *Request, n int, err error) {
 		return nil, n, e
 	}
 	r, e = readRequest(&h, routes)
+	if e != nil {
+		r.RefusedPath = h.path
+	}
+	if r.Client == "" {
+		r.Client = clientOfAgent(h.fields.get("User-Agent"))
+	}
 	if e == nil && h.chunked { // an HTTP/2 client in front ended the request by an empty frame
 		switch {
 		case bytes.HasPrefix(body, []byte(LastChunk)):
@@ -126,6 +143,7 @@ func readRequest(h *requestHead, routes []Route) (*Request, *HTTPError) {
 		head:       h.method == http.MethodHead,
 		authorized: bearer(h.fields.get("Authorization")) != "",
 		crossSite:  h.fields.get("Sec-Fetch-Site") == "cross-site",
+		sameOrigin: h.fields.get("Sec-Fetch-Site") == "same-origin",
 	}
 	if e := checkHead(h); e != nil {
 		return r, e
@@ -275,7 +293,7 @@ func checkHead(h *requestHead) *HTTPError {
 		return &HTTPError{Status: http.StatusHTTPVersionNotSupported, Code: "http_version",
 			Message: fmt.Sprintf("HTTP/%d.%d is not supported: use HTTP/1.1; configure any proxy to use it (nginx: proxy_http_version 1.1)", h.major, h.minor)}
 	case h.path != Path && h.path != PathDispatch:
-		return &HTTPError{Status: http.StatusNotFound, Code: "not_found", Message: "this listener serves only GET " + Path + "; the server API is on the private listener"}
+		return &HTTPError{Status: http.StatusNotFound, Code: "not_found", Message: "unknown path: clients use GET " + Path + "; the server API is on the private listener, and also here with --api-on-client-port"}
 	case h.method != http.MethodGet && !preflight:
 		return &HTTPError{Status: http.StatusMethodNotAllowed, Code: "method", Message: "use GET " + Path}
 	case h.host == "":

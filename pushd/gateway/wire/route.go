@@ -29,5 +29,6 @@ func readClaimed(h *requestHead, route Route) (*Request, *HTTPError) {
 	if r.Claimed, r.WSProtocol = h.url(), ""; hasExact(h.fields, route.Subprotocol()) {
 		r.WSProtocol = route.Subprotocol()
 	}
+	r.Client = clientOfQuery(r.Claimed.Query())
 	return r, nil
 }

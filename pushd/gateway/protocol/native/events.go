@@ -21,6 +21,7 @@ func Control(event protocol.Event) (typ, pos string, json []byte) {
 	case protocol.Hello:
 		typ, pos = "hello", e.Pos
 		o = begin(typ).text("conn", e.Conn).number("ping_ms", e.Heartbeat.Milliseconds()).nonZero("ttl_ms", e.TTLMS).nonZero("retry_ms", e.RetryMS).text("epoch", e.Epoch).bits("subscribed", e.Subscribed)
+		o = o.refused(e.Refused).nonEmpty("user", e.User)
 	case protocol.Dropped:
 		typ = "gap"
 		o = begin(typ).number("from", int64(e.From)).number("to", int64(e.To)).number("count", int64(e.Count)).text("reason", e.Reason)
@@ -116,6 +117,14 @@ func (o object) bits(name string, values []bool) object {
 		}
 	}
 	return append(o, ']')
+}
+
+func (o object) refused(indexes map[string][]int) object {
+	if len(indexes) == 0 {
+		return o
+	}
+	text, _ := json.Marshal(indexes) // cannot fail for this type
+	return append(o.key("refused"), text...)
 }
 
 // lostBytesMax bounds the names of a Lost, so that the frame fits the smallest queue.control_bytes_max.

@@ -1,6 +1,6 @@
 // Package pusher is the client side of the Pusher Channels protocol, version 7: applications, signatures,
 // channels, commands and frames. It does no I/O. Channel C of application A is the group A:C, and its user U is
-// the user A:U. Package pushd/broker/pusher has the HTTP API and the webhooks.
+// the user A:U. Package pushd/api/pusher has the HTTP API and the webhooks.
 package pusher
 
 import (
@@ -15,6 +15,9 @@ import (
 	"time"
 
 	"github.com/BurntSushi/toml"
+
+	"github.com/pushfleet/pushfleet/internal/origin"
+	"github.com/pushfleet/pushfleet/internal/webhook"
 )
 
 // App is the settings of one application. It does not change after ParseApps.
@@ -28,11 +31,14 @@ type App struct {
 
 	ClientEvents bool          `toml:"client_events"`
 	AuthTimeout  time.Duration `toml:"auth_timeout"` // for a connection's first signature; 0 means no limit
-	Origins      []string      `toml:"origins"`      // of the web pages that may connect; empty allows all
+	Origins      origin.List   `toml:"origins"`      // of the web pages that may connect; empty allows all
 
-	WebhookURL    string   `toml:"webhook_url"`
-	WebhookEvents []string `toml:"webhook_events"` // empty means all
-	WebhookBatch  bool     `toml:"webhook_batch"`
+	SubscriptionCount bool `toml:"subscription_count"`
+
+	WebhookURL     string          `toml:"webhook_url"`
+	WebhookEvents  []string        `toml:"webhook_events"` // empty means all
+	WebhookBatch   bool            `toml:"webhook_batch"`
+	WebhookHeaders webhook.Headers `toml:"webhook_headers"`
 }
 
 // The names of webhook events.
@@ -43,14 +49,18 @@ const (
 	HookMemberRemoved = "member_removed"
 	HookClientEvent   = "client_event"
 	HookCacheMiss     = "cache_miss"
+	HookCount         = "subscription_count"
 )
 
-var hookNames = []string{HookOccupied, HookVacated, HookMemberAdded, HookMemberRemoved, HookClientEvent, HookCacheMiss}
+var hookNames = []string{HookOccupied, HookVacated, HookMemberAdded, HookMemberRemoved, HookClientEvent, HookCacheMiss, HookCount}
 
 // Wants reports whether the application has a webhook for an event.
 func (a *App) Wants(hook string) bool {
 	return a.WebhookURL != "" && (len(a.WebhookEvents) == 0 || slices.Contains(a.WebhookEvents, hook))
 }
+
+// Counts reports whether the subscribers of a channel are told their number.
+func (a *App) Counts(c Channel) bool { return a.SubscriptionCount && !c.Presence() }
 
 // Qualify returns the node's name for a channel or a user of the application.
 func (a *App) Qualify(name string) string { return a.Name + ":" + name }
@@ -71,7 +81,7 @@ func ParseApps(text []byte, declared []string) ([]*App, error) {
 		return nil, fmt.Errorf("expected one table for each application, such as [shop]: %w", err)
 	}
 	if unknown := meta.Undecoded(); len(unknown) > 0 {
-		return nil, fmt.Errorf("unknown setting %s: see the Pusher guide for the list", unknown[0])
+		return nil, fmt.Errorf("unknown setting %s: see docs/protocol/pusher.md for the list", unknown[0])
 	}
 	if len(tables) == 0 {
 		return nil, errors.New("no application is configured: add a table such as [shop] with id, key and secrets")
@@ -91,6 +101,7 @@ func ParseApps(text []byte, declared []string) ([]*App, error) {
 	return all, nil
 }
 
+// check validates the settings, and normalizes the origins.
 func (a *App) check(others []*App) error {
 	switch {
 	case !idForm.MatchString(a.ID) || !idForm.MatchString(a.Key):
@@ -103,18 +114,25 @@ func (a *App) check(others []*App) error {
 		return errors.New(`auth_timeout must be a duration of at least a second, such as "30s"`)
 	case a.WebhookURL != "" && !webURL(a.WebhookURL):
 		return errors.New("webhook_url must start with https:// or http:// and name a host")
-	case a.WebhookURL == "" && (len(a.WebhookEvents) > 0 || a.WebhookBatch):
-		return errors.New("webhook_events and webhook_batch need a webhook_url")
+	case slices.Contains(a.WebhookEvents, HookCount) && !a.SubscriptionCount:
+		return errors.New("the webhook event subscription_count needs subscription_count = true")
+	case a.WebhookURL == "" && (len(a.WebhookEvents) > 0 || len(a.WebhookHeaders) > 0 || a.WebhookBatch):
+		return errors.New("webhook_headers, webhook_events and webhook_batch need a webhook_url")
 	}
 	for _, name := range a.WebhookEvents {
 		if !slices.Contains(hookNames, name) {
 			return fmt.Errorf("webhook_events has the unknown event %q: use %s", name, strings.Join(hookNames, ", "))
 		}
 	}
-	for _, origin := range a.Origins {
-		if !webURL(origin) || strings.Count(origin, "/") != 2 {
-			return fmt.Errorf("origins has the invalid entry %q: write a scheme and a host without a path, such as https://shop.example", origin)
+	for i, entry := range a.Origins {
+		parsed, err := origin.Parse(entry)
+		if err != nil {
+			return fmt.Errorf("origins: %w", err)
 		}
+		a.Origins[i] = parsed
+	}
+	if err := a.WebhookHeaders.Check(); err != nil {
+		return fmt.Errorf("webhook_headers: %w", err)
 	}
 	return nil
 }

@@ -50,6 +50,7 @@ const (
 // reaches the channel's handlers in pusher-js and Echo.
 func (c client) subscribe(a arguments) error {
 	err := c.join(a)
+	c.CountSubscribe(refusalOf(err))
 	if err != nil && len(a.Channel) <= len(userPrefix)+NameMax {
 		kind, status := "SubscriptionError", http.StatusBadRequest
 		if codeOf(err) == codeUnauthorized {
@@ -58,6 +59,20 @@ func (c client) subscribe(a arguments) error {
 		c.Send(frame(subscriptionError, a.Channel, object(map[string]any{"type": kind, "error": err.Error(), "status": status})))
 	}
 	return err
+}
+
+// refusalOf returns the code under which the result of a subscription is counted.
+func refusalOf(err error) string {
+	if err == nil {
+		return ""
+	}
+	if refusal, ok := errors.AsType[*protocol.CommandError](err); ok {
+		return refusal.Code
+	}
+	if codeOf(err) == codeUnauthorized {
+		return "signature"
+	}
+	return "bad_field"
 }
 
 func (c client) join(a arguments) error {
@@ -78,6 +93,9 @@ func (c client) join(a arguments) error {
 	bind := protocol.Command{Type: protocol.CmdBind, Group: c.app.Qualify(string(a.Channel)), Pass: &pass, Public: !a.Channel.Signed(), Members: a.Channel.Presence(), Last: a.Channel.Cached()}
 	if refusal := c.Execute(bind); refusal != nil {
 		return refusal
+	}
+	if c.app.Counts(a.Channel) {
+		c.dialect.Joined(bind.Group)
 	}
 	if !bind.Members { // else the member list is the confirmation
 		c.Send(frame(subscribed, a.Channel, "{}"))

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
 	"strings"
 
 	"github.com/pushfleet/pushfleet/internal/push"
@@ -20,6 +19,7 @@ type HookEvent struct {
 	Data     *string `json:"data,omitempty"`
 	SocketID string  `json:"socket_id,omitempty"`
 	UserID   string  `json:"user_id,omitempty"`
+	Count    int64   `json:"subscription_count,omitempty"`
 }
 
 // Dialect implements protocol.Dialect.
@@ -27,6 +27,8 @@ type Dialect struct {
 	Apps *Apps
 	// Hook queues a webhook event, if the application wants it. It must not wait.
 	Hook func(*App, HookEvent)
+	// Joined is told of each subscription to a channel that App.Counts. It must not wait.
+	Joined func(group string)
 }
 
 // keyIn returns the key in a path of the form [PREFIX]/app/KEY.
@@ -54,15 +56,32 @@ func (d *Dialect) Admit(r *wire.Request) (terms protocol.Admission, refusal *wir
 	switch version := r.Claimed.Query().Get("protocol"); {
 	case app == nil:
 		return refuse(refusedApp, "no application has this key: use the key in the node's configuration")
-	case version == "":
-		return refuse(refusedNoVersion, "the protocol version is missing: add ?protocol=7")
-	case version != "5" && version != "6" && version != "7": // the SDKs for Java and .NET say 5
+	case version != "" && version != "5" && version != "6" && version != "7": // the SDKs for Java and .NET say 5
 		return refuse(refusedBadVersion, "this protocol version is not supported: use ?protocol=7")
-	case r.Origin != "" && len(app.Origins) > 0 && !slices.Contains(app.Origins, r.Origin):
+	case r.Origin != "" && len(app.Origins) > 0 && !app.Origins.Allows(r.Origin):
 		return refuse("cross_origin", "this origin is not allowed: add it to the application's origins")
 	}
 	return protocol.Admission{App: app.Name, Deadline: app.AuthTimeout}, nil
 }
+
+// Protects implements protocol.Dialect. Without a signature, a client can only subscribe to public channels.
+func (d *Dialect) Protects(use protocol.Use, name string) bool {
+	app, rest, qualified := strings.Cut(name, ":")
+	if !qualified || d.Apps.ByName(app) == nil {
+		return false
+	}
+	channel := Channel(rest)
+	return use != protocol.UseJoin || !channel.Valid() || channel.Signed()
+}
+
+// Name implements protocol.Dialect.
+func (*Dialect) Name() string { return "pusher" }
+
+// SocketID implements protocol.Dialect.
+func (*Dialect) SocketID(id protocol.ConnID) string { return SocketID(id) }
+
+// ParseSocketID implements protocol.Dialect.
+func (*Dialect) ParseSocketID(text string) (protocol.ConnID, bool) { return ParseSocketID(text) }
 
 // Greeting implements protocol.Dialect.
 func (*Dialect) Greeting(id protocol.ConnID) []byte {

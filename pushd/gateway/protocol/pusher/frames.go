@@ -18,7 +18,6 @@ const (
 	codeNoApp        = 4001
 	codeBadPath      = 4005
 	codeBadVersion   = 4007
-	codeNoVersion    = 4008
 	codeUnauthorized = 4009
 	codeCapacity     = 4100
 	codeReconnect    = 4200
@@ -30,7 +29,6 @@ const (
 const (
 	refusedApp        = "unknown_app"
 	refusedBadVersion = "bad_version"
-	refusedNoVersion  = "no_version"
 )
 
 // activityTimeout is the silence, in seconds, after which a client sends pusher:ping. Pages cannot see the node's
@@ -49,8 +47,22 @@ func (codec) Head(dst []byte, f *wire.Frame) ([]byte, string) {
 	return append(ws.AppendTextHeader(dst, 1+len(f.Tail)), '{'), ""
 }
 
+// Close explains a 4009 first, because applications listen for pusher:error to learn that the client stays away.
 func (codec) Close(dst []byte, why push.CloseReason) []byte {
+	if closeCode(why) == codeUnauthorized {
+		dst = appendText(dst, errorFrame(codeUnauthorized, unauthorizedText(why)))
+	}
 	return appendClose(dst, closeCode(why), why)
+}
+
+func unauthorizedText(why push.CloseReason) string {
+	switch why {
+	case push.CloseKicked:
+		return "the back end or an operator has terminated this connection"
+	case push.CloseExpired:
+		return "the connection was not authorized in time: sign in, or subscribe to a private or presence channel"
+	}
+	return "the connection is no longer authorized"
 }
 
 func appendClose(dst []byte, code uint16, why push.CloseReason) []byte {
@@ -82,7 +94,7 @@ func closeCode(why push.CloseReason) uint16 {
 func encode(dst []byte, event protocol.Event) []byte {
 	switch e := event.(type) {
 	case protocol.Rejected:
-		code, own := map[string]uint16{refusedApp: codeNoApp, refusedBadVersion: codeBadVersion, refusedNoVersion: codeNoVersion}[e.Code]
+		code, own := map[string]uint16{refusedApp: codeNoApp, refusedBadVersion: codeBadVersion}[e.Code]
 		if !own {
 			code = closeCode(e.Reason)
 		}

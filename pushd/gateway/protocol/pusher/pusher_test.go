@@ -76,7 +76,7 @@ func TestParseApps(t *testing.T) {
 	f(shopApp+"auth_timeout = 30", "auth_timeout")
 	f(shopApp+"webhook_batch = true", "need a webhook_url")
 	f(shopApp+"webhook_url = 'http://a.example'\nwebhook_events = ['joined']", `"joined"`)
-	f(shopApp+"origins = ['https://a.example/']", "without a path")
+	f(shopApp+"origins = ['https://a.example/a']", "without a path")
 }
 
 func FuzzParseApps(f *testing.F) {
@@ -152,7 +152,7 @@ func TestTranslate(t *testing.T) {
 	const room = "shop:presence-a"
 	f(`"group":"`+room+`","event":"client-x","from":"shop:u","data":1}`, room, `client-x presence-a 1 u`)
 	f(`"type":"join","group":"`+room+`","user":"shop:u"}`, room, `pusher_internal:member_added presence-a {"user_id":"u","user_info":null}`)
-	f(`"type":"join","group":"`+room+`","user":"shop:u","update":true}`, room, ``)
+	f(`"type":"join","group":"`+room+`","user":"shop:u","update":true}`, room, `pusher_internal:member_added presence-a {"user_id":"u","user_info":null}`)
 	f(`"type":"join","group":"shop:a","user":"shop:u"}`, "shop:a", ``)
 	f(`"type":"leave","group":"`+room+`","user":"shop:u"}`, room, `pusher_internal:member_removed presence-a {"user_id":"u"}`)
 	f(`"type":"members","group":"`+room+`","members":[{"user":"shop:u"},{"user":"shop:v","info":{"a":1}}]}`, room,
@@ -197,6 +197,7 @@ type guest struct {
 }
 
 func (guest) ID() protocol.ConnID          { return protocol.ConnID{} }
+func (guest) CountSubscribe(string)        {}
 func (guest) App() string                  { return "shop" }
 func (guest) User() (string, []byte)       { return "", nil }
 func (guest) Member(string) (string, bool) { return "", false }

@@ -39,6 +39,8 @@ func (d *Dialect) Translate(dst, tail []byte) (translated []byte, to string) {
 			d.Hook(app, HookEvent{Name: HookCacheMiss, Channel: channel})
 		}
 		event, data = "pusher:cache_miss", map[string]any{}
+	case t.Type == message.TypeCount:
+		event, data = "pusher_internal:subscription_count", map[string]any{"subscription_count": t.Data}
 	case channel.Presence():
 		event, data = t.presenceEvent()
 	}
@@ -78,7 +80,7 @@ func (t *nativeTail) appendMessage(dst []byte, channel Channel) []byte {
 
 func (t *nativeTail) presenceEvent() (event string, data map[string]any) {
 	switch {
-	case t.Type == message.TypeJoin && !t.Update: // Swift would list the member twice
+	case t.Type == message.TypeJoin: // a leave precedes an update, or Swift would list the member twice
 		return "pusher_internal:member_added", map[string]any{"user_id": Unqualify(t.User), "user_info": t.Info}
 	case t.Type == message.TypeLeave:
 		return "pusher_internal:member_removed", map[string]any{"user_id": Unqualify(t.User)}

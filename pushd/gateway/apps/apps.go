@@ -14,6 +14,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/decay"
 	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 )
 
@@ -39,8 +40,9 @@ type App struct {
 	QueueBytes  *knob.Int
 	Publish, Up Pace
 
-	Conns                    atomic.Int64
-	Delivered, Dropped, Full atomic.Uint64
+	Conns           atomic.Int64
+	Delivered, Full atomic.Uint64
+	droppedBy       [push.DropReasonCount]atomic.Uint64
 
 	mu      sync.Mutex
 	out     decay.Rate
@@ -150,6 +152,20 @@ func (s Set) At(id uint8) *App {
 	return s.t.now.Load().byID[id-1]
 }
 
+// Drop counts a message that a queue has dropped.
+func (a *App) Drop(why push.DropReason) { a.droppedBy[why].Add(1) }
+
+// DroppedBy returns the drops by reason.
+func (a *App) DroppedBy() map[string]uint64 {
+	all := map[string]uint64{}
+	for why := range push.DropReasonCount {
+		if n := a.droppedBy[why].Load(); n > 0 {
+			all[why.String()] = n
+		}
+	}
+	return all
+}
+
 // Figures are those of now, by a clock of ms.
 func (a *App) Figures(now uint32) pushdapi.App {
 	a.mu.Lock()
@@ -158,8 +174,12 @@ func (a *App) Figures(now uint32) pushdapi.App {
 	a.out.Spread(now, delivered-a.counted)
 	a.counted = delivered
 	out := a.out.Read(now)
+	var dropped uint64
+	for why := range a.droppedBy {
+		dropped += a.droppedBy[why].Load()
+	}
 	return pushdapi.App{Name: a.Name, Connections: a.Conns.Load(), Published: a.Publish.taken.Load(), Up: a.Up.taken.Load(),
-		Delivered: delivered, Out: pushdapi.Windows{S1: out[0], S10: out[1], S100: out[2]}, Dropped: a.Dropped.Load(),
+		Delivered: delivered, Out: pushdapi.Windows{S1: out[0], S10: out[1], S100: out[2]}, Dropped: dropped,
 		RefusedBy: map[string]uint64{"conns_max": a.Full.Load(), "publish_rate_max": a.Publish.refused.Load(), "up_rate_max": a.Up.refused.Load()}}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/teewire"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testwait"
 )
 
 // rig is a tap with one loop, and a tee that is read into memory.
@@ -256,16 +257,7 @@ func (r *rig) publish(user, group string, bytes int) {
 	r.tap.Publish(m)
 }
 
-// until waits for a condition.
-func until(t testing.TB, what string, f func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !f(); {
-		if time.Now().After(deadline) {
-			t.Fatalf("did not happen: %s", what)
-		}
-		<-time.After(time.Millisecond)
-	}
-}
+var until = testwait.For(time.Minute).Until
 
 func code(err error) string {
 	if e, ok := err.(*pushdapi.Error); ok {

@@ -1,0 +1,59 @@
+package replay
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// nodeLoss tracks the gaps for all clients of a node. Such a gap counts as a broadcast for a returning client,
+// unless its position shows that it has had the gap. That evidence does not hold for a real broadcast, which can
+// wait in a queue while later messages overtake it.
+type nodeLoss struct {
+	broadcastAt atomic.Uint32 // the last real broadcast; 0 is never
+	unreported  atomic.Int32  // the gaps that a loop has yet to give to all its connections
+	reportedAt  atomic.Uint32 // when a loop last finished that; 0 is never
+	reporting   sync.Mutex    // keeps reportedAt from moving backwards
+}
+
+// SentLoss is Sent for a gap to all clients. Each loop must then call LossReported.
+func (a *Activity) SentLoss(key uint32) {
+	a.loss.unreported.Add(int32(len(a.queued)))
+	a.record(key)
+}
+
+// LossReported records that a loop has given the gap of SentLoss to all its connections.
+func (a *Activity) LossReported() {
+	a.loss.reporting.Lock()
+	defer a.loss.reporting.Unlock()
+	a.loss.reportedAt.Store(a.now())
+	a.loss.unreported.Add(-1)
+}
+
+// lastBroadcast omits the gaps that were sent before a time at which the client was still receiving.
+func (a *Activity) lastBroadcast(receivedAt uint32) uint32 {
+	at := a.buckets[0].sentAt.Load()
+	if receivedAt != 0 && a.loss.unreported.Load() == 0 && isAfter(receivedAt, a.loss.reportedAt.Load()) {
+		return a.loss.broadcastAt.Load()
+	}
+	return at
+}
+
+// receivedAt returns a time before which a position cannot have been sent, or 0 if that is unknown or not needed.
+func (b Buffer) receivedAt(pos uint32) (at uint32) {
+	config := &b.shard.pool.config
+	if config.Activity.loss.reportedAt.Load() == 0 || isAfter(pos, b.pos) {
+		return 0
+	}
+	r := reader{pos: b.First(), after: b.First()} // skips the segments, whose messages are from other nodes
+	for e := range b.all {
+		own := r.wants(e)
+		if isAfter(r.pos, pos) {
+			break
+		}
+		if own && e.msg != 0 {
+			at = uint32(config.Messages.Meta(e.msg).At / int64(time.Millisecond))
+		}
+	}
+	return at
+}

@@ -1,0 +1,243 @@
+package replay
+
+import (
+	"slices"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/push"
+)
+
+// A node gets all messages of a user for as long as it has their buffer. If a client moves, the old node's buffer
+// therefore has the missed messages up to some moment, and the new node's buffer has the rest. The two parts are
+// merged by message ID into a segment, so the positions of the user's other clients keep their meaning.
+//
+// The result is exact because the user's owner orders these steps with the user's messages: Cut on the new node,
+// Snapshot on the old node, and then ResumeFrom or Adopt on the new node.
+
+// Request asks another node for a user's buffer.
+type Request struct {
+	User     string
+	Epoch    string // of the client's position
+	After    uint32
+	Groups   []string // see Resume
+	Poll     bool
+	Whole    bool   // the other node is stopping, and transfers the whole buffer
+	LoginPos uint32 // the local position at the time of the login
+
+	// Followed lists the groups that the user follows, if the position has a part for stored group messages.
+	Followed []string
+
+	cut uint32 // the local position up to which the other node has all messages
+}
+
+// Snapshot is a copy of a buffer for another node. It holds references to its messages until Release.
+type Snapshot struct {
+	User string
+
+	pool    *Pool
+	pos     uint32
+	entries []entry // oldest first; the entries that the client does not need have only their IDs
+	aliases []alias
+	absence absence
+}
+
+func (s *Snapshot) first() uint32 { return s.pos - uint32(len(s.entries)) }
+
+func (s *Snapshot) overflowed(q *Request) bool { return isAfter(s.first(), q.After) }
+
+// Better reports whether s is a more complete response to q than other.
+func (s *Snapshot) Better(other *Snapshot, q *Request) bool {
+	if s.overflowed(q) != other.overflowed(q) {
+		return other.overflowed(q)
+	}
+	return isAfter(s.pos, other.pos)
+}
+
+// AddHole marks the snapshot as incomplete, so that its clients get a gap.
+func (s *Snapshot) AddHole() {
+	s.entries = append(s.entries, entry{})
+	s.pos++
+}
+
+// NoteFanOut records a message to the client's groups that the snapshot's node may not have seen.
+func (s *Snapshot) NoteFanOut(age time.Duration) {
+	if age < 20*24*time.Hour { // The clock wraps.
+		s.absence.sentAt = latest(s.absence.sentAt, max(1, s.pool.config.Clock()-uint32(age.Milliseconds())))
+	}
+}
+
+// Release frees the messages. s may be nil.
+func (s *Snapshot) Release() {
+	if s != nil {
+		s.pool.release(s.entries)
+		s.entries = nil
+	}
+}
+
+// after returns the entries that a client at a position needs.
+func (s *Snapshot) after(pos uint32) (entries []entry) {
+	r := reader{pos: s.first(), after: pos}
+	for _, e := range s.entries {
+		if r.wants(e) {
+			entries = append(entries, e)
+		}
+	}
+	return entries
+}
+
+// alias maps the positions of a stopped node to a segment.
+type alias struct {
+	epoch         string // empty for the buffer's own positions
+	first, last   uint32 // the range of that node's positions
+	shift         uint32 // is added to give a local position
+	since, sentAt uint32 // see absence
+}
+
+// aliasesMax is the number of stopped nodes whose positions a buffer remembers.
+const aliasesMax = 8
+
+func (a *alias) clamp(pos uint32) uint32 {
+	if isAfter(a.first, pos) {
+		return a.first
+	}
+	return pos
+}
+
+func (b Buffer) addAlias(a alias) {
+	all := slices.DeleteFunc(b.shard.aliases[b.index], func(old alias) bool { return old.epoch == a.epoch })
+	all = append(all, a)
+	b.shard.aliases[b.index] = all[max(0, len(all)-aliasesMax):]
+}
+
+// locate returns the mapping for the position of a request.
+func (b Buffer) locate(q *Request) (alias, bool) {
+	if push.SameEpoch(q.Epoch, b.shard.pool.config.Epoch) {
+		return alias{first: b.First(), last: b.pos}, !isAfter(q.After, b.pos)
+	}
+	for _, a := range b.shard.aliases[b.index] {
+		if push.SameEpoch(q.Epoch, a.epoch) {
+			return a, !isAfter(q.After, a.last)
+		}
+	}
+	return alias{}, false
+}
+
+// Knows reports whether the position of a request is valid on this node.
+func (b Buffer) Knows(q *Request) bool {
+	_, ok := b.locate(q)
+	return ok
+}
+
+// Cut records that the other node's snapshot will cover all messages so far.
+func (b Buffer) Cut(q *Request) { q.cut = b.pos }
+
+// Snapshot copies the buffer for a request. It returns nil if the position is not valid on this node.
+func (b Buffer) Snapshot(q *Request) *Snapshot {
+	a, ok := b.locate(q)
+	if !ok {
+		return nil
+	}
+	s := &Snapshot{User: q.User, pool: b.shard.pool, pos: b.pos - a.shift, absence: b.remoteAbsence(&a, q)}
+	r := reader{pos: b.First() - a.shift, after: a.clamp(q.After)}
+	for e := range b.all {
+		needed := r.wants(e) || q.Whole
+		if !needed {
+			e.msg = 0
+		}
+		if isAfter(r.pos, a.first) {
+			s.entries = append(s.entries, e)
+		}
+	}
+	s.pool.retain(s.entries)
+	if q.Whole {
+		s.aliases = slices.Clone(b.shard.aliases[b.index])
+	}
+	return s
+}
+
+// remoteAbsence returns the absence of a client that has changed its node.
+func (b Buffer) remoteAbsence(a *alias, q *Request) absence {
+	activity := b.shard.pool.config.Activity
+	receivedAt := uint32(0)
+	if a.epoch == "" && !q.Whole {
+		receivedAt = b.receivedAt(q.After)
+	}
+	sentAt, number := activity.last(q.Groups, receivedAt)
+	if a.epoch != "" {
+		if len(q.Groups) > 0 { // This node may not have received the groups' messages.
+			sentAt = activity.now()
+		}
+		return absence{remote: true, since: a.since, sentAt: latest(sentAt, a.sentAt)}
+	}
+	own := b.absence(b.isIdle())
+	if !q.Poll && !q.Whole {
+		b.shorten(&own, q.After)
+	}
+	switch {
+	case len(q.Groups) > 0 && b.DeferredChecks() > 0: // The client may not have joined the groups here.
+		sentAt = activity.now()
+		own.since = sentAt - 1
+	case own.arrival.covers(sentAt, number):
+		sentAt = 0
+	case q.Poll && number > own.polled:
+		own.since = sentAt - 1
+	}
+	return absence{remote: true, closed: own.closed, since: own.since, sentAt: sentAt}
+}
+
+// ResumeFrom fills out for a client with a position from another node. If s is nil and no alias has the position,
+// the client gets a gap and the messages since its login.
+func (b Buffer) ResumeFrom(q *Request, s *Snapshot, out *Resume) {
+	after, gap := q.LoginPos, true
+	if a, ok := b.locate(q); ok {
+		after = a.clamp(q.After) + a.shift
+		gap = isAfter(a.first, q.After)
+		out.absence = b.remoteAbsence(&a, q)
+	} else if s != nil {
+		gap = s.overflowed(q)
+		out.absence = s.absence
+		missed := b.newerThan(s, q, gap)
+		// If this buffer has overflowed, the snapshot is older than the loss, and must not follow the gap.
+		if len(missed) == 0 || missed[0].msg != 0 {
+			missed = append(s.after(q.After), missed...)
+		}
+		after = b.addSegment(missed)
+	}
+	b.Replay(after, out)
+	out.Gap = out.Gap || gap
+}
+
+// newerThan returns the messages since the login that a snapshot lacks, after a hole if some are gone.
+// If the snapshot has overflowed, the messages that are older than it are left out.
+func (b Buffer) newerThan(s *Snapshot, q *Request, overflowed bool) (entries []entry) {
+	inSnapshot := make(map[uint64]bool, len(s.entries))
+	for _, e := range s.entries {
+		inSnapshot[e.id] = e.id != 0
+	}
+	if isAfter(b.First(), q.LoginPos) {
+		entries = []entry{{}}
+	}
+	r := reader{pos: b.First(), after: q.LoginPos}
+	for e := range b.all {
+		switch {
+		case !r.wants(e):
+		case e.msg == 0 && !q.Whole: // The client is connected, and was notified directly.
+		case inSnapshot[e.id] && overflowed:
+			entries = entries[:0]
+		case e.id == 0 || !inSnapshot[e.id] && isAfter(r.pos, q.cut): // An entry without an ID is only on this node.
+			entries = append(entries, e)
+		}
+	}
+	return entries
+}
+
+// Adopt makes the positions of a stopping node's buffer valid on this node.
+func (b Buffer) Adopt(q *Request, s *Snapshot) {
+	shift := b.addSegment(slices.Concat(s.entries, b.newerThan(s, q, false))) - s.first()
+	for _, a := range append(s.aliases, alias{epoch: q.Epoch, first: s.first(), last: s.pos, since: s.absence.since}) {
+		a.first = a.clamp(s.first() - a.shift)
+		a.sentAt = latest(a.sentAt, s.absence.sentAt)
+		a.shift += shift
+		b.addAlias(a)
+	}
+}

@@ -1,0 +1,67 @@
+package router
+
+import "github.com/pushfleet/pushfleet/pushd/memory/handover"
+
+// groupTable is state by group that is pre-copied: the group logs or the last values.
+type groupTable struct {
+	field        int // of a KindRouter record
+	changes      *handover.Changes
+	record       func(group string) handover.Enc
+	bytesPerWork int
+}
+
+// trackGroups marks all group logs and last values as unsent.
+func (t *Precopy) trackGroups() {
+	logRecord := func(group string) handover.Enc { return t.r.Logs.Record(group, t.out) }
+	t.groups = []groupTable{
+		{fieldGroupLog, t.r.Logs.Track(), logRecord, logBytesPerWork},
+		{fieldRetained, t.r.Retained.Track(), t.r.Retained.Record, valueBytesPerWork},
+	}
+}
+
+// How many bytes of a record cost one unit of handover.Work. A log's record consists of references to messages.
+const (
+	logBytesPerWork   = 8
+	valueBytesPerWork = 256
+)
+
+// Groups sends the group logs and last values that have changed since the last call, and returns their
+// number. It calls spend, without a lock, with the work of each one. A successor that cannot replace
+// them gets only the logged messages until HandOver.
+func (t *Precopy) Groups(spend func(handover.Work)) (sent int, err error) {
+	return t.sendGroups(t.out.Format() < handover.FormatGroupRounds, spend)
+}
+
+// finishGroups sends the group logs and last values that the successor still lacks.
+func (t *Precopy) finishGroups() error {
+	if t.out.Format() < handover.FormatGroupRounds {
+		t.trackGroups()
+	}
+	_, err := t.sendGroups(false, handover.Unpaced)
+	return err
+}
+
+func (t *Precopy) sendGroups(messagesOnly bool, spend func(handover.Work)) (sent int, err error) {
+	var e handover.Enc
+	unflushed := 0
+	for _, table := range t.groups {
+		for _, group := range table.changes.Take() {
+			named := t.out.Named()
+			e = e[:0]
+			e.Bytes(table.field, table.record(group))
+			if !messagesOnly {
+				t.link.Add(handover.KindRouter, e)
+			}
+			sent++
+			unflushed += len(e)
+			if unflushed >= ringBytesPerSend {
+				unflushed = 0
+				if err := t.link.Flush(); err != nil {
+					return 0, err
+				}
+			}
+			spend(handover.WorkChange + handover.Work(len(e)/table.bytesPerWork) + handover.Work(t.out.Named()-named)*handover.WorkMessage)
+		}
+	}
+	return sent, t.link.Flush()
+}

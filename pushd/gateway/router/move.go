@@ -1,0 +1,87 @@
+package router
+
+import (
+	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
+	"github.com/pushfleet/pushfleet/pushd/memory/handover"
+)
+
+// This file moves replay buffers between nodes. Package replay describes the steps.
+
+// KnowsPosition reports whether the position of a request is valid on this node.
+func (r *Router) KnowsPosition(q *replay.Request) (ok bool) {
+	r.withBuffer(q.User, func(b replay.Buffer) { ok = b.Knows(q) })
+	return ok
+}
+
+// Cut is described at replay.Buffer.
+func (r *Router) Cut(q *replay.Request) {
+	r.withBuffer(q.User, func(b replay.Buffer) { b.Cut(q) })
+}
+
+// WriteSnapshot encodes a snapshot for another node. It does not call put if the position is unknown.
+func (r *Router) WriteSnapshot(q *replay.Request, put func(handover.Kind, handover.Enc)) {
+	for _, group := range q.Groups {
+		switch {
+		case r.KnowsGroup([]byte(group)):
+		case r.Keeps():
+			r.Activity.CheckLapse(group)
+		default: // The other nodes stopped forwarding when the last member left.
+			r.Activity.AssumeSent(group)
+		}
+	}
+	var snapshot *replay.Snapshot
+	r.withBuffer(q.User, func(b replay.Buffer) { snapshot = b.Snapshot(q) })
+	if snapshot != nil {
+		snapshot.Encode(q.Epoch, put)
+		snapshot.Release()
+	}
+}
+
+// NewDecoder returns a decoder for the snapshots of other nodes.
+func (r *Router) NewDecoder() *replay.Decoder { return r.buffers.NewDecoder() }
+
+// ResumeFrom fills out for a client with a position from another node. It releases the snapshot, which may be nil.
+func (r *Router) ResumeFrom(q *replay.Request, snapshot *replay.Snapshot, out *replay.Resume) {
+	defer snapshot.Release()
+	out.Gap, out.Messages, out.Pos = true, nil, q.LoginPos
+	r.withBuffer(q.User, func(b replay.Buffer) { b.ResumeFrom(q, snapshot, out) })
+}
+
+// IdleUsers yields a request for the whole buffer of each user without a connection.
+func (r *Router) IdleUsers(yield func(replay.Request) bool) {
+	for i := range r.shards {
+		for _, q := range r.shards[i].idleUsers() {
+			if !yield(q) {
+				return
+			}
+		}
+	}
+}
+
+func (s *shard) idleUsers() (all []replay.Request) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for b := range s.buffers.Idle {
+		user := string(s.appendName(nil, &s.users[b.Owner()]))
+		all = append(all, replay.Request{User: user, Epoch: s.r.epoch, After: b.First(), Whole: true})
+	}
+	return all
+}
+
+// Hold prepares for Adopt. It buffers a user's messages as if a client had connected and disconnected.
+func (r *Router) Hold(q *replay.Request) error {
+	return r.withNewBuffer([]byte(q.User), func(b replay.Buffer, connected bool) error {
+		if !connected {
+			b.Connect(nil)
+			b.Disconnect(true)
+		}
+		q.LoginPos = b.Pos()
+		return nil
+	})
+}
+
+// Adopt makes the positions of a stopping node's buffer valid on this node. It releases the snapshot.
+func (r *Router) Adopt(q *replay.Request, snapshot *replay.Snapshot) {
+	defer snapshot.Release()
+	r.withBuffer(q.User, func(b replay.Buffer) { b.Adopt(q, snapshot) })
+}
