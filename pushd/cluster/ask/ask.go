@@ -13,7 +13,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
-	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
+	"github.com/pushfleet/pushfleet/pushd/engine"
 )
 
 // Bounds of questions.
@@ -169,29 +169,43 @@ func (a *Asker) others() map[string]conn {
 		return nil
 	}
 	peers, _ := a.e.Peers()
-	now := make(map[string]conn, len(peers))
+	a.closeDeparted(peers)
 	for _, p := range peers {
-		c, known := a.conns[p.ID]
-		if !known || c.to != p {
-			dialled, err := a.e.Dial(p)
-			if err != nil { // it is closing
-				dialled = nil
-			}
-			if c.Conn != nil {
-				c.Close()
-			}
-			c = conn{Conn: dialled, to: p}
-		}
-		c.tag = a.e.Tag()
-		now[p.ID] = c
+		a.dial(p)
 	}
-	for name, c := range a.conns {
-		if _, stays := now[name]; !stays && c.Conn != nil {
+	return maps.Clone(a.conns)
+}
+
+// dial returns the connection to a peer, and opens it if necessary. The caller holds mu.
+func (a *Asker) dial(p keeperapi.Peer) conn {
+	c, known := a.conns[p.ID]
+	if !known || c.to != p {
+		dialled, err := a.e.Dial(p)
+		if err != nil { // it is closing
+			dialled = nil
+		}
+		if c.Conn != nil {
+			c.Close()
+		}
+		c = conn{Conn: dialled, to: p}
+	}
+	c.tag = a.e.Tag()
+	a.conns[p.ID] = c
+	return c
+}
+
+// closeDeparted closes the connections to nodes that are not among peers. The caller holds mu.
+func (a *Asker) closeDeparted(peers []keeperapi.Peer) {
+	departed := maps.Clone(a.conns)
+	for _, p := range peers {
+		delete(departed, p.ID)
+	}
+	for name, c := range departed {
+		delete(a.conns, name)
+		if c.Conn != nil {
 			c.Close()
 		}
 	}
-	a.conns = now
-	return maps.Clone(now)
 }
 
 func (c conn) ask(ctx context.Context, question string) ([]byte, error) {

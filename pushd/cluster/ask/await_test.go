@@ -10,7 +10,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/pushd/cluster/ask"
-	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
+	"github.com/pushfleet/pushfleet/pushd/engine"
 )
 
 func TestAskWithoutLinks(t *testing.T) {

@@ -79,7 +79,8 @@ func (r *Receiver) Take(from string, message []byte, tag uint16) []byte {
 		delete(r.partial, from)
 		return nil
 	}
-	if p.b = append(p.b, message[fragmentHead:]...); len(p.b) < size {
+	p.b = append(p.b, message[fragmentHead:]...)
+	if len(p.b) < size {
 		return nil
 	}
 	delete(r.partial, from)

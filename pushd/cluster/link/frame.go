@@ -3,34 +3,38 @@ package link
 import (
 	"encoding/binary"
 	"errors"
+
+	"github.com/pushfleet/pushfleet/internal/codec"
 )
 
-// A frame is a head and records, each behind its length as a uvarint. All numbers of
-// the head are little-endian.
+// A frame is a head followed by records, each with its length in front as a uvarint. The numbers of the
+// head are little-endian.
 const (
 	version  = 1
 	headSize = 60
 
-	flagAgain = 1 << 0 // send again what follows got: something is missing
-	flagBye   = 1 << 1 // the sender ends; what it has not acknowledged it did not take
-	flagHeir  = 1 << 2 // with it: another process goes on in its place
-	flagQuiet = 1 << 3 // the sender needs no heartbeats; release 0.2.0 does
-	flagProbe = 1 << 4 // respond at once
+	flagResend    = 1 << 0 // the frames after ack are missing
+	flagClose     = 1 << 1 // the sender closes the link, and has handled no frame after ack
+	flagSuccessor = 1 << 2 // with flagClose: another process takes over
+	flagQuiet     = 1 << 3 // always set; a frame without it is from release 0.2.0, and is refused
+	flagProbe     = 1 << 4 // respond at once
+	flagEnvelopes = 1 << 5 // the sender reads envelopes; release 0.3.0 does not
+	flagDirect    = 1 << 6 // the sender has just had a frame of the receiver on the direct path
 )
 
 // head goes with every frame, and is written anew each time the frame is sent.
 type head struct {
-	flags  uint8
-	life   uint64 // of the sender: drawn when it began
-	to     uint64 // life that is spoken to; 0: whichever there is
-	stream uint32 // of the sender, from 1; the next begins when it has given one up
-	seq    uint64 // number of the frame in the stream, from 1; 0: it has no records
-	of     uint32 // stream of the receiver that is acknowledged; 0 none
-	got    uint64 // up to this frame
-	room   uint32 // that the sender has left of inMax; all: nothing that came waits to be taken
-	good   uint32 // ms that the frame may be taken after echo was told
-	stamp  uint32 // clock of the sender, ms; wraps
-	echo   uint32 // the last stamp that it has heard
+	flags     uint8
+	from      uint64 // the sender's incarnation, which is random
+	to        uint64 // the receiver's incarnation; 0 if unknown
+	stream    uint32 // of the sender; it rises after each failure
+	seq       uint64 // of the frame in the stream, from 1; 0 without records
+	ackStream uint32 // the receiver's stream that ack refers to; 0 for none
+	ack       uint64 // the last frame that the sender has handled
+	window    uint32 // the sender's free part of inMax
+	ttl       uint32 // the frame expires this many ms after echo
+	stamp     uint32 // the sender's clock
+	echo      uint32 // the receiver's clock; see remote.describe
 }
 
 var errFrame = errors.New("link: invalid frame or unsupported frame version")
@@ -38,40 +42,47 @@ var errFrame = errors.New("link: invalid frame or unsupported frame version")
 func (h *head) put(b []byte) {
 	le := binary.LittleEndian
 	b[0], b[1], b[2], b[3] = version, h.flags, 0, 0 // Sender.Put fills in the fleet tag
-	le.PutUint64(b[4:], h.life)
+	le.PutUint64(b[4:], h.from)
 	le.PutUint64(b[12:], h.to)
 	le.PutUint32(b[20:], h.stream)
 	le.PutUint64(b[24:], h.seq)
-	le.PutUint32(b[32:], h.of)
-	le.PutUint64(b[36:], h.got)
-	le.PutUint32(b[44:], h.room)
-	le.PutUint32(b[48:], h.good)
+	le.PutUint32(b[32:], h.ackStream)
+	le.PutUint64(b[36:], h.ack)
+	le.PutUint32(b[44:], h.window)
+	le.PutUint32(b[48:], h.ttl)
 	le.PutUint32(b[52:], h.stamp)
 	le.PutUint32(b[56:], h.echo)
 }
 
+// frame returns a new frame with a copy of the records.
+func (h *head) frame(records []byte) []byte {
+	b := make([]byte, headSize, headSize+len(records))
+	h.put(b)
+	return append(b, records...)
+}
+
 // parse takes a frame apart and makes sure that its records are whole.
 func parse(b []byte) (h head, records []byte, err error) {
-	if len(b) < headSize || b[0] != version {
+	if len(b) < headSize || b[0] != version || b[1]&flagQuiet == 0 {
 		return h, nil, errFrame
 	}
 	le := binary.LittleEndian
 	h = head{
-		flags: b[1], life: le.Uint64(b[4:]), to: le.Uint64(b[12:]),
+		flags: b[1], from: le.Uint64(b[4:]), to: le.Uint64(b[12:]),
 		stream: le.Uint32(b[20:]), seq: le.Uint64(b[24:]),
-		of: le.Uint32(b[32:]), got: le.Uint64(b[36:]), room: le.Uint32(b[44:]),
-		good: le.Uint32(b[48:]), stamp: le.Uint32(b[52:]), echo: le.Uint32(b[56:]),
+		ackStream: le.Uint32(b[32:]), ack: le.Uint64(b[36:]), window: le.Uint32(b[44:]),
+		ttl: le.Uint32(b[48:]), stamp: le.Uint32(b[52:]), echo: le.Uint32(b[56:]),
 	}
 	records = b[headSize:]
-	if h.life == 0 || h.stream == 0 || (h.seq == 0) != (len(records) == 0) {
+	if h.from == 0 || h.stream == 0 || (h.seq == 0) != (len(records) == 0) {
 		return h, nil, errFrame
 	}
-	for rest := records; len(rest) > 0; {
-		n, size := binary.Uvarint(rest)
-		if size <= 0 || n > uint64(len(rest)-size) {
-			return h, nil, errFrame
-		}
-		rest = rest[size+int(n):]
+	r := codec.NewReader(records)
+	for r.More() {
+		r.Bytes()
+	}
+	if r.Failed() {
+		return h, nil, errFrame
 	}
 	return h, records, nil
 }
@@ -82,12 +93,8 @@ type Records []byte
 // Next takes the first record off; ok is false at the end. It is valid as long as the
 // frame.
 func (r *Records) Next() (record []byte, ok bool) {
-	n, size := binary.Uvarint(*r)
-	if size <= 0 {
-		return nil, false
-	}
-	end := size + int(n)
-	record = (*r)[size:end:end]
-	*r = (*r)[end:]
-	return record, true
+	reader := codec.NewReader(*r)
+	record = reader.Bytes()
+	*r = reader.Rest()
+	return record, !reader.Failed()
 }

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/pushfleet/pushfleet/internal/testsupport/testwait"
 )
 
 // wire is a bad one between two links; the zero value is good.
@@ -119,7 +121,7 @@ func newSide(out *wire, bytes int64) *side {
 			}
 			return true
 		},
-		Up: func(bool) {},
+		Up: func() {},
 		Lost: func(time.Duration) {
 			s.mu.Lock()
 			s.lost++
@@ -162,16 +164,7 @@ func number(n uint64, size int) []byte {
 	return binary.LittleEndian.AppendUint64(make([]byte, 0, size+8), n)[:max(8, size)]
 }
 
-func await(t *testing.T, what string, f func() bool) {
-	t.Helper()
-	for range 10_000 {
-		if f() {
-			return
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
-	t.Fatalf("never: %s", what)
-}
+var await = testwait.For(100 * time.Second).Every(10 * time.Millisecond).Until
 
 // Whatever the wire does for less than the silence, all arrives once and in order.
 func TestInOrderOnce(t *testing.T) {
@@ -367,7 +360,7 @@ func TestFull(t *testing.T) {
 		if s := a.Stats(); s.Bytes > 1<<20+frameSize || s.Records == 0 {
 			t.Errorf("full with %+v", s)
 		}
-		if err := a.Reply(number(0, 1000)); err != nil {
+		if err := a.Send(number(0, 1000), true); err != nil {
 			t.Error("an answer:", err)
 		}
 		if s := a.Stats(); !s.Up {
@@ -394,16 +387,17 @@ func TestLater(t *testing.T) {
 		}
 		f(time.Second, 0, 0)
 		for i := range uint64(3) {
-			a.Later(number(i, 8))
+			a.Send(number(i, 8), false)
 			f(ackWithin/4, 0, 0)
 		}
 		f(ackWithin/4, 3, 1)
-		a.Later(number(3, 8))
-		a.Reply(number(4, 8), number(5, 8))
+		a.Send(number(3, 8), false)
+		a.Send(number(4, 8), false)
+		a.Send(number(5, 8), true)
 		f(0, 6, 2)
 		b.Put(number(0, 8))
 		f(ackWithin/2, 6, 2)
-		a.Later(number(6, 8))
+		a.Send(number(6, 8), false)
 		f(ackWithin/2, 7, 3) // with the acknowledgement
 	})
 }
@@ -500,12 +494,12 @@ func TestHeir(t *testing.T) {
 }
 
 func FuzzReceive(f *testing.F) {
-	h := head{life: 1, stream: 1, seq: 1}
+	h := head{flags: flagQuiet, from: 1, stream: 1, seq: 1}
 	b := make([]byte, headSize)
 	h.put(b)
 	f.Add(append(b, 3, 1, 2, 3))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		l := New(Config{Silence: func() time.Duration { return time.Second }, Lost: func(time.Duration) {}, Up: func(bool) {}, Bytes: func() int64 { return 1 << 20 }})
+		l := New(Config{Silence: func() time.Duration { return time.Second }, Lost: func(time.Duration) {}, Up: func() {}, Bytes: func() int64 { return 1 << 20 }})
 		if _, records, err := parse(b); err == nil {
 			n := 0
 			for r := Records(records); ; n++ {

@@ -18,7 +18,7 @@ func BenchmarkRecords(b *testing.B) {
 					Send:    func(f []byte) error { return to[other].Receive(append([]byte(nil), f...)) },
 					Take:    func(uint32, Records) bool { return true },
 					Lost:    func(time.Duration) {},
-					Up:      func(bool) {},
+					Up:      func() {},
 					Silence: func() time.Duration { return time.Minute },
 					Bytes:   func() int64 { return 4 << 20 },
 				})

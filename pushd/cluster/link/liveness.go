@@ -2,128 +2,161 @@ package link
 
 import "time"
 
-// waits reports whether the link expects to hear from the other side.
-func (l *Link) waits() bool { return !l.quiet || !l.up || l.probing || l.bytes > 0 }
+// state is the state of a link's outgoing stream.
+type state uint8
 
-// await is called before the link has something new to wait for.
-func (l *Link) await(now time.Time) {
-	if !l.waits() {
-		l.awaited = now
-	}
-	l.arm()
+const (
+	connecting state = iota // records wait for the first response, or for the peer's successor process
+	up
+	down // records are refused
+)
+
+// liveness times the link's wait for a response.
+type liveness struct {
+	heardAt   time.Time
+	waitBegan time.Time
+	peerWait  time.Duration // how long the peer had been waiting at heardAt
+	probing   bool          // a response is wanted although no record is queued
+	probedAt  time.Time
+	sentAt    time.Time // the last frame of any kind
+
+	timer   *time.Timer // runs checkTimeout; nil in a Stepped link
+	checkAt time.Time   // zero while the timer is not set
 }
 
-func (l *Link) arm() {
-	if !l.watching && l.watch != nil {
-		l.watching = true
-		l.watch.Reset(beat)
-	}
-}
-
-// silentSince is when the current wait for a sign of the other side began.
-func (l *Link) silentSince() time.Time {
-	if l.awaited.After(l.heard) {
-		return l.awaited
-	}
-	return l.heard
-}
-
-// Probe checks that the other side responds. If it does not, Lost follows.
-func (l *Link) Probe() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if now := time.Now(); !l.waits() && now.Sub(l.heard) >= beat {
-		l.await(now)
-		l.probing = true
-		l.pay(now)
+func (v *liveness) checkIn(d time.Duration, now time.Time) {
+	v.checkAt = now.Add(d)
+	if v.timer != nil {
+		v.timer.Reset(d)
 	}
 }
 
-// Waiting returns how long the link has been waiting for a sign of the other side.
-func (l *Link) Waiting() time.Duration {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+func (v *liveness) silentSince() time.Time {
+	if v.waitBegan.After(v.heardAt) {
+		return v.waitBegan
+	}
+	return v.heardAt
+}
+
+// usualSilence is the value of Config.Silence for which the intervals of this package are made.
+const usualSilence = 3 * time.Second
+
+// stretch lengthens an interval while the peer is late, as far as a raised limit of silence allows.
+// Repeats from all nodes would otherwise keep an overloaded fleet from catching up.
+func (v *liveness) stretch(interval, silence time.Duration) time.Duration {
+	if most := float64(silence) / float64(usualSilence); most > 1 {
+		return min(max(interval, 2*v.sentAt.Sub(v.silentSince())), time.Duration(float64(interval)*most))
+	}
+	return interval
+}
+
+// probeFlag requests a response, at most twice per beat.
+func (v *liveness) probeFlag(now time.Time) uint8 {
+	if now.Sub(v.heardAt) < beat/2 || now.Sub(v.probedAt) < beat/2 {
+		return 0
+	}
+	v.probedAt = now
+	return flagProbe
+}
+
+// waits reports whether the link expects a response.
+func (l *Link) waits() bool { return l.state != up || l.live.probing || l.out.size() > 0 }
+
+func (l *Link) waited(now time.Time) time.Duration {
 	if !l.waits() {
 		return 0
 	}
-	return time.Since(l.silentSince())
+	return now.Sub(l.live.silentSince())
 }
 
-// echo returns a time on the other side's clock that is no later than the start of the current
-// wait. After an idle time it is estimated, with a margin for clocks that run at different rates.
-// An estimate that is off only costs a round trip: the other side refuses the frame and sends its time.
-func (l *Link) echo(now time.Time) uint32 {
-	if l.waits() {
-		now = l.awaited
+// beginWait is called before the link has something new to wait for.
+func (l *Link) beginWait(now time.Time) {
+	if !l.waits() {
+		l.live.waitBegan = now
 	}
-	idle := now.Sub(l.stampAt)
-	if !l.quiet || idle <= 0 {
-		return l.stamp
+	if l.live.checkAt.IsZero() {
+		l.live.checkIn(beat, now)
 	}
-	return l.stamp + uint32((idle-idle/2000)/time.Millisecond)
 }
 
-// look notices silence, even while Send blocks.
-func (l *Link) look() {
+// Probe checks that the peer responds. If it does not, Lost follows.
+func (l *Link) Probe() {
 	l.mu.Lock()
-	if l.watching = false; l.closed || !l.waits() {
+	defer l.mu.Unlock()
+	if now := l.now(); !l.waits() && now.Sub(l.live.heardAt) >= beat {
+		l.beginWait(now)
+		l.live.probing = true
+		l.in.ackNow(now)
+	}
+}
+
+// Waiting returns how long the link has been waiting for a response. If frames only arrive, it is the
+// time that the peer has been waiting, so both sides notice the failure together.
+func (l *Link) Waiting() time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now := l.now()
+	if l.live.peerWait >= l.detourAfter() && now.Sub(l.live.heardAt) < 2*beat {
+		return max(l.waited(now), l.live.peerWait)
+	}
+	return l.waited(now)
+}
+
+// checkTimeout runs on a timer, so it notices silence even while Send blocks.
+func (l *Link) checkTimeout() {
+	l.mu.Lock()
+	now := l.now()
+	l.live.checkAt = time.Time{}
+	if l.closed || !l.waits() {
 		l.mu.Unlock()
 		return
 	}
-	l.arm()
-	if (l.up || l.heir) && (l.over || time.Since(l.silentSince()) > l.c.Silence()) {
-		l.giveUp()
+	l.live.checkIn(beat, now)
+	if l.state != down && (l.overflow || l.waited(now) > l.c.Silence()) {
+		l.fail(now)
 	}
-	l.unlock()
+	l.unlockAndNotify()
+	l.tryNextPath()
 }
 
-// unlock releases the lock, and calls Lost and Up if they are due.
-func (l *Link) unlock() {
+// fail ends the outgoing stream. The next stream starts when the peer responds again.
+func (l *Link) fail(now time.Time) {
+	if !l.events.lost {
+		l.events.lostAt = l.out.oldest(now.Add(-l.waited(now)))
+	}
+	l.beginWait(now)
+	l.events.lost, l.events.unreported, l.events.up = true, true, false
+	l.state, l.overflow = down, false
+	l.out.discard(now)
+	l.wakeWriter()
+}
+
+// events is the calls of Config.Lost and Config.Up that are due.
+type events struct {
+	lost, up   bool
+	lostAt     time.Time // of the first record that may be lost
+	unreported bool      // Lost has not returned yet
+	notifying  bool      // a goroutine is making the calls
+}
+
+func (l *Link) unlockAndNotify() {
 	defer l.mu.Unlock()
-	if l.calling {
+	e := &l.events
+	if e.notifying {
 		return
 	}
-	l.calling = true
-	for l.lost || l.rose {
-		lost, age, legacy := l.lost, time.Since(l.lostAt), !l.quiet
-		l.lost, l.rose = false, lost && l.rose
+	e.notifying = true
+	for e.lost || e.up {
+		lost, age := e.lost, l.now().Sub(e.lostAt)
+		e.lost, e.up = false, lost && e.up
 		l.mu.Unlock()
 		if lost {
 			l.c.Lost(age)
 		} else {
-			l.c.Up(legacy)
+			l.c.Up()
 		}
 		l.mu.Lock()
-		l.losing = l.lost
+		e.unreported = e.lost
 	}
-	l.calling = false
-}
-
-// giveUp ends the outgoing stream; the next one starts when the other side is heard again. Call
-// unlock afterwards.
-func (l *Link) giveUp() {
-	now := time.Now()
-	if !l.lost {
-		l.lostAt = l.firstInDoubt(now)
-	}
-	l.await(now)
-	l.lost, l.losing, l.over, l.rose = true, true, false, false
-	l.stats.Lost += uint64(l.stats.Records)
-	l.count(now, 0, l.stats.Records, 0)
-	l.up, l.heir, l.stream = false, false, l.stream+1
-	l.open, l.frames, l.sent, l.flying, l.bytes, l.seq, l.retries = frame{}, nil, 0, 0, 0, 0, 0
-	rouse(l.wake)
-}
-
-// firstInDoubt is when the oldest unacknowledged record was Put, or else when the silence began.
-func (l *Link) firstInDoubt(now time.Time) time.Time {
-	switch {
-	case len(l.frames) > 0:
-		return l.frames[0].at
-	case l.open.b != nil:
-		return l.open.at
-	case l.waits():
-		return l.silentSince()
-	}
-	return now
+	e.notifying = false
 }

@@ -10,7 +10,8 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
+	"github.com/pushfleet/pushfleet/pushd/cluster/view"
+	"github.com/pushfleet/pushfleet/pushd/engine"
 )
 
 // How long a starting node waits for the keepers to accept its name: at most, and if they fail.
@@ -48,7 +49,7 @@ func (m *Member) exclusion(others []keeperapi.Peer) *pushdapi.Problem {
 
 // secondStore returns a problem if the node has --inbox 1 and another store is the fleet's.
 func (m *Member) secondStore(others []keeperapi.Peer) *pushdapi.Problem {
-	if m.peers == nil || m.store == nil || m.c.Node.Fleet.Inbox != 1 {
+	if m.peers == nil || m.store == nil || m.Replicas() != 1 {
 		return nil
 	}
 	me, _ := m.peers.Known()
@@ -104,33 +105,36 @@ func (m *Member) Identities() (ids []string) {
 	return ids
 }
 
-// isolatedAfter is longer than a dead node stays in the keepers' list.
-const isolatedAfter = 30 * time.Second
-
 // notReady describes a problem that keeps the fleet's messages from this node's clients.
 func notReady(code, format string, args ...any) *pushdapi.Problem {
 	return &pushdapi.Problem{Code: code, Message: fmt.Sprintf(format, args...), NotReady: true}
 }
 
 // isolation announces whether the node is linked to another, and returns a problem if it has had no
-// link for a while although other nodes have. So at least one node of a fleet stays ready.
+// link for a while although other nodes have, or if it has lost its network.
 func (m *Member) isolation(others []keeperapi.Peer) *pushdapi.Problem {
 	if m.peers == nil {
 		return nil
 	}
-	linked := slices.ContainsFunc(m.Links(), func(l pushdapi.Link) bool { return !l.Silent })
+	reachable, _ := m.Members()
+	linked, keepers := len(reachable) > 0, m.Keepers().Connected
 	if e := m.Engine(); e != nil && m.c.Node.Fleet.NATS != "" && len(m.reachable(others)) > 0 {
 		_, err := e.External()
 		linked = err == nil
 	}
 	m.follower.Announce(func(me *keeperapi.Peer) { me.Linked = linked })
-	if linked || !m.Keepers().Connected || !slices.ContainsFunc(others, func(p keeperapi.Peer) bool { return p.Linked }) {
-		m.linkedAt = time.Now()
+	var isolation view.Isolation
+	m.withView(func(v *view.View) {
+		v.SetKeepers(keepers)
+		isolation = v.CheckIsolation(linked)
+	})
+	switch isolation {
+	case view.NoNetwork:
+		return notReady(pushdapi.ProblemIsolated, "this node has lost all other nodes at once, and the keepers too: check its network; if the other hosts are gone, restart this node to make it ready")
+	case view.Unlinked:
+		return notReady(pushdapi.ProblemIsolated, "the other nodes can reach each other, but not this node: check --fleet, --nats and the firewall")
 	}
-	if time.Since(m.linkedAt) < isolatedAfter {
-		return nil
-	}
-	return notReady(pushdapi.ProblemIsolated, "the other nodes can reach each other, but not this node: check --fleet, --nats and the firewall")
+	return nil
 }
 
 // Alone reports whether the node knows no other node.

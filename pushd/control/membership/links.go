@@ -14,9 +14,9 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
 	"github.com/pushfleet/pushfleet/pushd/cluster/fleet"
 	"github.com/pushfleet/pushfleet/pushd/cluster/link"
+	"github.com/pushfleet/pushfleet/pushd/engine"
 )
 
 // Expect makes messages that are published from now on wait until the peers know this process.
@@ -74,7 +74,7 @@ func (m *Member) join(e *engine.Engine) (end func(context.Context)) {
 		on.Wait()
 		if leaving, upgraded := m.c.Leaving(); leaving {
 			m.c.Fleet.Leave(ctx, upgraded)
-		} else {
+		} else if !m.reopening {
 			_ = m.c.Fleet.SetPeers(ctx, nil) // there is nothing to dial
 		}
 		c.Close()
@@ -125,7 +125,7 @@ func (m *Member) Await(ctx context.Context, storeKnown func() bool) {
 
 func (m *Member) met(storeKnown bool) bool {
 	others, _ := m.peers.Others()
-	links := slices.DeleteFunc(m.c.Fleet.Links(), func(l pushdapi.Link) bool { return l.Silent })
+	links, _ := m.Members()
 	inbox := storeKnown || !slices.ContainsFunc(others.List, func(p keeperapi.Peer) bool { return p.Inbox > 0 })
 	return others.Secret != "" && len(links) >= len(others.List) && inbox && m.c.Fleet.Agreed()
 }
@@ -155,26 +155,29 @@ func (m *Member) meet(ctx context.Context, peers []keeperapi.Peer) {
 	}
 }
 
-// peerConn is the connection to another node. It is dialed on first use.
+// peerConn is the connection to another node. It is dialed on first use, and again when the engine has reopened.
 type peerConn struct {
 	engine *atomic.Pointer[engine.Engine]
 	to     keeperapi.Peer
 
 	mu    sync.Mutex
 	c     *nats.Conn
-	from  *engine.Engine // of c; set once, with c
+	from  *engine.Engine // of c
 	ended bool
 }
 
 func (w *peerConn) conn() (*nats.Conn, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.c != nil {
+	e := w.engine.Load()
+	if w.c != nil && (e == nil || e == w.from) {
 		return w.c, nil
 	}
-	e := w.engine.Load()
 	if e == nil || w.ended {
 		return nil, errNoEngine
+	}
+	if w.c != nil {
+		w.c.Close()
 	}
 	var err error
 	w.from = e

@@ -5,17 +5,16 @@ package membership
 import (
 	"context"
 	"log/slog"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/cluster/address"
-	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
 	"github.com/pushfleet/pushfleet/pushd/cluster/fleet"
 	"github.com/pushfleet/pushfleet/pushd/cluster/follow"
 	"github.com/pushfleet/pushfleet/pushd/control/config"
+	"github.com/pushfleet/pushfleet/pushd/engine"
 )
 
 // Config has the dependencies of a Member.
@@ -44,14 +43,16 @@ type Member struct {
 
 	open    atomic.Pointer[engine.Engine]    // nil while there is none
 	problem atomic.Pointer[pushdapi.Problem] // see Problem
+	single  atomic.Bool                      // see Replicas
 
 	// These belong to the goroutine of runEngine.
-	held     *address.Reservation // of store.Copies, until the store opens
-	host     string               // that is advertised
-	with     wanted               // the settings of the open engine
-	standby  standby
-	linkedAt time.Time // see isolation
-	ends     []func(context.Context)
+	held      *address.Reservation // of store.Copies, until the store opens
+	host      string               // that is advertised
+	with      wanted               // the settings of the open engine
+	reopening bool                 // see closeToReopen
+	standby   standby
+	growth    growth
+	ends      []func(context.Context)
 }
 
 // A User starts to use an engine, and returns the function that ends the use. It is called for each engine that
@@ -66,9 +67,6 @@ func New(c Config) (*Member, error) {
 	}
 	if c.Fleet != nil {
 		m.users = append(m.users, m.join)
-		m.peers.Answers = func(node string) bool {
-			return c.Fleet.CutOff(node) || slices.ContainsFunc(m.Links(), func(l pushdapi.Link) bool { return l.Node == node && !l.Silent })
-		}
 	}
 	return m, nil
 }

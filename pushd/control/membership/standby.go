@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
-	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
+	"github.com/pushfleet/pushfleet/pushd/engine"
 )
 
 // A replacement may start while the keepers still list the dead node. So a surplus store node takes

@@ -6,14 +6,16 @@ import (
 	"errors"
 	"path/filepath"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/cluster/address"
-	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
 	"github.com/pushfleet/pushfleet/pushd/cluster/follow"
-	"github.com/pushfleet/pushfleet/pushd/store/inbox"
+	"github.com/pushfleet/pushfleet/pushd/engine"
+	"github.com/pushfleet/pushfleet/pushd/store/natsformat"
+	"github.com/pushfleet/pushfleet/pushd/store/streams"
 )
 
 // wanted are the settings of an engine whose change requires reopening it.
@@ -38,17 +40,21 @@ const portRaces = 20
 
 func (m *Member) buildEngine() error {
 	f, me := &m.c.Node.Fleet, keeperapi.Peer{ID: m.c.Node.NodeName, Epoch: m.c.Epoch, Inbox: m.c.Node.Fleet.Inbox, SecretStep: 1, Placed: 1}
+	me.Settings = m.c.Node.OwnSettings()
 	me.Shard, me.Region = f.Shard, m.c.Node.Keeper.LabelMap()["region"]
 	if f.Inbox > 0 && f.NATS == "" {
-		s := &engine.Store{Node: m.c.Node.NodeName, Dir: filepath.Join(m.c.Node.StateDir, "inbox"), Sync: m.c.Node.InboxSync(), Blanks: inbox.Blanks(), Resumed: m.c.Successor}
-		if f.Inbox > 1 {
-			s.Copies, s.Brought = copiesLater, func() { m.follower.Brought() }
+		s := &engine.Store{Format: natsformat.Format{}, Node: m.c.Node.NodeName, Dir: filepath.Join(m.c.Node.StateDir, "inbox"), Sync: m.c.Node.InboxSync(), Blanks: streams.Blanks(), Resumed: m.c.Successor}
+		s.Brought = func() { m.follower.Brought() }
+		m.single.Store(f.Inbox > 1 && m.c.Node.Keeper.IdentityDir != "" && s.RunsAlone(m.onlyHost()))
+		me.Inbox = m.Replicas()
+		if me.Inbox > 1 {
+			s.Copies = copiesLater
 		}
 		if err := cmp.Or(s.Check(), s.Claim(f.Shard)); err != nil {
 			return err
 		}
 		m.store, me.Brings = s, s.Brings()
-		if f.Inbox == 1 {
+		if me.Inbox == 1 {
 			var err error
 			if me.StoreCreated, err = s.Created(); err != nil {
 				return err
@@ -58,7 +64,7 @@ func (m *Member) buildEngine() error {
 		m.c.Log.Warn("--inbox-sync has no effect on an external NATS: a power failure loses acknowledged messages unless that server has sync_interval: always")
 	}
 	if !m.c.Node.StandsAlone() {
-		m.peers = follow.NewPeers(filepath.Join(m.c.Node.StateDir, "fleet.json"), me, m.c.Log)
+		m.peers = follow.NewPeers(filepath.Join(m.c.Node.StateDir, "fleet.json"), me, m.c.Fleet.View, m.c.Log)
 	}
 	return nil
 }
@@ -72,7 +78,10 @@ func (m *Member) Start() {
 	m.leave, m.left = cancel, make(chan struct{})
 	go func() { // ended by Close
 		defer close(m.left)
+		var dialing sync.WaitGroup
+		dialing.Go(func() { m.dialSilentNodes(ctx) })
 		m.runEngine(ctx)
+		dialing.Wait()
 	}()
 }
 
@@ -88,10 +97,12 @@ func (m *Member) Close() {
 func (m *Member) runEngine(ctx context.Context) {
 	defer m.closeEngine()
 	m.awaitVerdict(ctx)
+	if m.c.Successor && m.peers != nil && m.store != nil { // the predecessor may have finished a migration since New
+		m.follower.Announce(func(me *keeperapi.Peer) { me.Brings = m.store.Brings() })
+	}
 	check := time.NewTicker(engineCheck)
 	defer check.Stop()
 	begin, failed := time.Now(), error(nil)
-	m.linkedAt = begin
 	for retryAt := begin; ctx.Err() == nil; {
 		others, changed := &keeperapi.Peers{}, (<-chan struct{})(nil)
 		if m.peers != nil {
@@ -99,6 +110,7 @@ func (m *Member) runEngine(ctx context.Context) {
 			m.c.Fleet.SetApart(m.Apart(others))
 		}
 		m.fillVacancy(others.List)
+		m.grow(others.List)
 		problem := m.exclusion(others.List)
 		if problem != nil {
 			m.closeEngine()
@@ -110,6 +122,7 @@ func (m *Member) runEngine(ctx context.Context) {
 			}
 			retryAt = time.Now().Add(engineRetry)
 		}
+		m.endReopening(ctx)
 		if problem == nil && failed != nil {
 			problem = notReady(pushdapi.ProblemCannotJoin, "cannot start NATS for fleet links and stored messages: %s; check --fleet and the state directory", failed)
 			problem.NotReady = len(others.List) > 0
@@ -121,7 +134,7 @@ func (m *Member) runEngine(ctx context.Context) {
 			e.HoldStore(second != nil || slices.ContainsFunc(others.List, func(p keeperapi.Peer) bool { return p.Brings }))
 			e.SetPeers(m.reachable(others.List))
 		}
-		problem = cmp.Or(problem, second, m.isolation(others.List))
+		problem = cmp.Or(problem, second, m.isolation(others.List), m.growth.problem)
 		if old := m.problem.Swap(problem); problem != nil && (old == nil || old.Code != problem.Code) {
 			m.c.Log.Error(problem.Message, "problem", problem.Code)
 		}
@@ -147,12 +160,12 @@ func (m *Member) adjustEngine(others *keeperapi.Peers, waited bool) error {
 			return err
 		}
 	}
-	want := wanted{linked, m.store != nil && (f.Inbox == 1 || m.keepWith(others.List) >= f.Inbox)}
+	want := wanted{linked, m.store != nil && (m.Replicas() == 1 || m.keepWith(others.List) >= f.Inbox)}
 	if m.open.Load() != nil {
 		if m.with == want || !want.store && m.with.linked == want.linked { // one that keeps messages is away
 			return nil
 		}
-		m.closeEngine()
+		m.closeToReopen()
 	}
 	use := f.Inbox > 0 || len(others.List) > 0
 	if known := others.Secret != "" || m.peers == nil || waited; !use || !known {
@@ -164,7 +177,7 @@ func (m *Member) adjustEngine(others *keeperapi.Peers, waited bool) error {
 // Apart reports whether receivers may be on other nodes. A host that has joined a fleet assumes so
 // until the keepers have sent their first list.
 func (m *Member) Apart(others *keeperapi.Peers) bool {
-	return len(others.List) > 0 || others.Secret == "" && m.c.Node.Keeper.IdentityDir != ""
+	return len(others.List) > 0 || others.Secret == "" && m.c.Node.Keeper.IdentityDir != "" && !m.c.Node.Shadow
 }
 
 // applySecrets passes a rotation of the fleet's secret to the engine, and confirms it to the keepers.
@@ -207,7 +220,7 @@ func (m *Member) placeEngine(others []keeperapi.Peer) error {
 
 func (m *Member) openEngine(want wanted, others *keeperapi.Peers) error {
 	f := &m.c.Node.Fleet
-	cfg := engine.Config{Node: m.c.Node.NodeName, URL: f.NATS, Shard: f.Shard, Peers: others.List, Log: m.c.Log,
+	cfg := engine.Config{Node: m.c.Node.NodeName, URL: f.NATS, Shard: f.Shard, Peers: others.List, Log: m.c.Log, IgnoreWarning: natsformat.IsExpectedWarning,
 		Login: engine.Login{Credentials: f.NATSCredentials, CA: f.NATSCA, Cert: f.NATSCert, Key: f.NATSKey}}
 	advertised := ""
 	if f.NATS != "" {
@@ -222,7 +235,7 @@ func (m *Member) openEngine(want wanted, others *keeperapi.Peers) error {
 		cfg.Secret, cfg.Accepted, cfg.Listen, advertised = []byte(others.Secret), others.Accepted, port.Listen, port.Advertised
 	}
 	if f.NATS != "" && f.Inbox > 0 {
-		cfg.Store = &engine.Store{}
+		cfg.Store = &engine.Store{Format: natsformat.Format{}}
 		if f.Inbox > 1 {
 			cfg.Store.Copies = copiesLater
 		}
@@ -302,6 +315,24 @@ func (m *Member) keepWith(others []keeperapi.Peer) int {
 		}
 	}
 	return with
+}
+
+// closeToReopen closes the engine, but keeps the links. They send their unacknowledged frames again through the
+// next engine, so messages are only delayed.
+func (m *Member) closeToReopen() {
+	m.reopening = m.c.Fleet != nil
+	m.closeEngine()
+}
+
+// endReopening closes the links if no engine has opened after closeToReopen.
+func (m *Member) endReopening(ctx context.Context) {
+	if !m.reopening {
+		return
+	}
+	m.reopening = false
+	ctx, cancel := context.WithTimeout(ctx, closeTimeout)
+	defer cancel()
+	m.StopExpecting(ctx)
 }
 
 func (m *Member) closeEngine() {

@@ -1,0 +1,62 @@
+package view
+
+import "time"
+
+// Isolation is a reason for which a node should get no new clients.
+type Isolation uint8
+
+// The values of Isolation.
+const (
+	NotIsolated Isolation = iota
+	Unlinked              // the keepers say that other nodes reach each other, but this node reaches none
+	NoNetwork             // the keepers and several nodes have fallen silent together
+)
+
+const (
+	isolatedAfter = 30 * time.Second // longer than a dead node stays in the keepers' list
+	suddenWithin  = 5 * time.Second  // the time that a node needs to notice the failure of all its links
+)
+
+// readiness tells a node that has lost its network from the last survivor of a fleet. Neither reaches a
+// node or a keeper. But the survivor has seen the nodes fail one by one, or their hosts refuse connections.
+type readiness struct {
+	severalAt time.Duration // when at least two links last worked
+	sudden    bool          // the last links have failed together
+	reason    Isolation
+	since     time.Duration
+}
+
+// CheckIsolation must be called about once a second. linked says that the node reaches a member, or the
+// external NATS that carries its links.
+func (v *View) CheckIsolation(linked bool) Isolation {
+	r, now := &v.ready, v.c.Now()
+	reachable, _ := v.Members()
+	if len(reachable) >= 2 {
+		r.severalAt = now
+	}
+	if len(reachable) > 0 {
+		r.sudden = now-r.severalAt < suddenWithin
+	}
+	silent, othersLinked := 0, false
+	for name, n := range v.nodes {
+		if n.droppedAt == 0 && !n.refused && !v.Left(name) {
+			silent++
+		}
+		othersLinked = othersLinked || n.droppedAt == 0 && n.Linked
+	}
+	reason := NotIsolated
+	switch {
+	case linked:
+	case v.HasKeepers() && othersLinked:
+		reason = Unlinked
+	case !v.HasKeepers() && r.sudden && silent >= 2:
+		reason = NoNetwork
+	}
+	if reason != r.reason {
+		r.reason, r.since = reason, now
+	}
+	if now-r.since < isolatedAfter {
+		return NotIsolated
+	}
+	return reason
+}
