@@ -1,5 +1,5 @@
-// Package fleet runs the state machine of package routing in a node. It gives the machine a lock, a
-// clock and links to the other nodes, and connects it to the node's routing table and publishers.
+// Package fleet runs the state machines of packages view and routing in a node. It gives them a lock, a
+// clock and links to the other nodes, and connects them to the node's routing table and publishers.
 package fleet
 
 import (
@@ -10,9 +10,11 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushd/cluster/link"
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
 	"github.com/pushfleet/pushfleet/pushd/cluster/transit"
+	"github.com/pushfleet/pushfleet/pushd/cluster/view"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/message"
 )
@@ -40,6 +42,8 @@ type Config struct {
 	Online      OnlineUsers // nil if no back end wants to know who is online in the fleet
 	// Adopted applies an order from another node to the connections that its user has opened before it came. It may be nil.
 	Adopted func(router.Order)
+	// LacksFollow reports whether the node has yet to learn that a user follows one of the groups. It may be nil.
+	LacksFollow func(user string, groups []string) bool
 }
 
 // Fleet is the other nodes. Its methods may be called from any goroutine.
@@ -53,6 +57,7 @@ type Fleet struct {
 	active atomic.Bool // core exists. A node that has never had a peer keeps no routing state
 	busy   atomic.Bool // published messages have no outcome yet
 	apart  atomic.Bool // see SetApart
+	mesh   link.Mesh
 	peers  atomic.Pointer[map[string]*peer]
 	homes  atomic.Pointer[func(partition.Name) string]
 	pins   atomic.Pointer[partition.Pins]
@@ -64,11 +69,13 @@ type Fleet struct {
 	offers   chan *peer // peers that have taken an offer
 
 	mu        sync.Mutex
+	view      *view.View
 	core      *routing.Node
 	timer     *time.Timer
 	closed    bool
 	lingering lingering
 	regions   regions
+	repairs   repairs
 	inherited [][]byte // records of the previous process
 }
 
@@ -76,6 +83,8 @@ type Fleet struct {
 func New(c Config) *Fleet {
 	f := &Fleet{Config: c, began: time.Now(), offers: make(chan *peer, 1)}
 	f.peers.Store(&map[string]*peer{})
+	f.view = view.New(view.Config{Self: c.Node, Now: f.now, Silence: func() time.Duration { return c.Knobs.Silence.Get() }})
+	f.mesh.Heard = func(node string) { f.doSoon(func() { f.view.Heard(node) }) }
 	return f
 }
 
@@ -143,6 +152,7 @@ func (f *Fleet) tick() {
 		f.soon.Store(false)
 		f.applyChanges()
 		f.expireGroups()
+		f.repairIfDue()
 		f.core.Tick()
 	})
 }
@@ -152,7 +162,7 @@ func (f *Fleet) activate() {
 	f.mu.Lock()
 	if f.core == nil && !f.closed {
 		f.timer = time.AfterFunc(routing.TickEvery, f.tick)
-		f.core = routing.New(f.Node, f.Epoch, rand.Uint64(), host{f})
+		f.core = routing.New(f.Node, f.Epoch, rand.Uint64(), f.view, host{f})
 		f.core.SetRegions(f.regions.own, f.regions.all)
 		f.active.Store(true)
 		f.subscribeAll()
@@ -214,12 +224,6 @@ func (f *Fleet) Agreed() bool {
 	return agreed
 }
 
-// CutOff is described at routing.Node.
-func (f *Fleet) CutOff(node string) (cut bool) {
-	f.do(func() { cut = f.core.CutOff(node) })
-	return cut
-}
-
 // Owner returns the node that owns a user when all nodes work; empty on a node that has never had a peer.
 func (f *Fleet) Owner(user string) string {
 	if homes := f.homes.Load(); homes != nil {
@@ -236,7 +240,8 @@ func (f *Fleet) Partitions() (p *pushdapi.Partitions) {
 	f.do(func() {
 		s := f.core.Stats()
 		p = &pushdapi.Partitions{Total: partition.Count + len(f.regions.all)*partition.PerRegion, Owned: s.Owned, Standby: s.Standby, Moving: s.Moving, Flooded: s.Flooded,
-			Names: s.Names, Routed: s.Messages, Losses: s.Losses}
+			Names: s.Names, Routed: s.Messages, Losses: s.Losses,
+			ResendBytes: s.Buffered, ResendBytesMax: f.resendMax(), Resent: s.Resent, Markers: s.Markers}
 	})
 	return p
 }

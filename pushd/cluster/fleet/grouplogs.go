@@ -9,7 +9,7 @@ import (
 )
 
 // AskLogs is described at grouplog.Peers.
-func (f *Fleet) AskLogs(group, from string, query []byte, cut func(), done func(answers [][]byte, exact bool)) bool {
+func (f *Fleet) AskLogs(group, from string, query []byte, cut func(), done func(answers [][]byte, exact bool, steady time.Duration)) bool {
 	if !f.linked.Load() {
 		return false
 	}
@@ -17,8 +17,11 @@ func (f *Fleet) AskLogs(group, from string, query []byte, cut func(), done func(
 	e.Bytes(fieldGroupLog, query)
 	go f.do(func() { // ends with the call. The caller may be a loop, or a task of the gateway
 		f.core.Recall(&routing.Recall{Name: f.groupName(group), Epoch: from, Query: e,
-			Cut:  func() { f.gateway.Add(cut) },
-			Done: func(answers [][]byte, exact bool) { f.gateway.Add(func() { done(answers, exact) }) }})
+			Cut: func() { f.gateway.Add(cut) },
+			Done: func(answers [][]byte, exact bool) {
+				steady := f.core.SteadyFor(f.groupName(group))
+				f.gateway.Add(func() { done(answers, exact, steady) })
+			}})
 	})
 	return true
 }

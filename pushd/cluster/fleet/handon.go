@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/pushfleet/pushfleet/pushd/gateway/router"
+	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 )
 
@@ -20,15 +20,28 @@ const (
 	offerUsers = 256
 )
 
+// reachable needs the fleet's lock.
+func (f *Fleet) reachable() []*peer {
+	return slices.DeleteFunc(f.sortedPeers(), func(p *peer) bool { return !f.view.Reaches(p.node) })
+}
+
 func (f *Fleet) takers() []*peer {
-	return slices.DeleteFunc(f.sortedPeers(), func(p *peer) bool { return !p.current.Load() || !p.Stats().Up })
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.reachable()
 }
 
 // Takes reports whether another node can take over replay buffers.
 func (f *Fleet) Takes() bool { return len(f.takers()) > 0 }
 
+// Fields of an offer.
+const (
+	fieldOfferUser  = 1
+	fieldOfferGroup = 2
+)
+
 // HandOn gives users, and then the group logs, to the other nodes in turn, until ctx is done or none responds.
-func (f *Fleet) HandOn(ctx context.Context, users iter.Seq[router.Recall]) (given, lost int) {
+func (f *Fleet) HandOn(ctx context.Context, users iter.Seq[replay.Request]) (given, lost int) {
 	takers := f.takers()
 	offer, n := handover.Enc{kindOffer}, 0
 	give := func() {
@@ -42,7 +55,7 @@ func (f *Fleet) HandOn(ctx context.Context, users iter.Seq[router.Recall]) (give
 		offer, n = offer[:1], 0
 	}
 	for q := range users {
-		offer.Bytes(1, encodeQuery(&q))
+		offer.Bytes(fieldOfferUser, encodeQuery(&q))
 		if n++; n == offerUsers {
 			give()
 		}
@@ -50,7 +63,7 @@ func (f *Fleet) HandOn(ctx context.Context, users iter.Seq[router.Recall]) (give
 	give()
 	usersGiven, usersLost := given, lost
 	for _, group := range f.router.Logs.Names() {
-		offer.Bytes(2, f.offerLog(group))
+		offer.Bytes(fieldOfferGroup, f.offerLog(group))
 		if n++; n == offerUsers {
 			give()
 		}
@@ -98,19 +111,19 @@ func (p *peer) onOffer(record []byte) {
 	}
 	defer done()
 	for r := handover.Read(record[1:]); r.Next(); {
-		if r.Num == 2 {
+		if r.Num == fieldOfferGroup {
 			if left.Add(1); !f.takeLog(r.Raw, done) {
 				done()
 			}
 			continue
 		}
 		q := decodeQuery(r.Raw)
-		if q.Given = true; q.User == "" || f.router.Hold(&q) != nil {
+		if q.Whole = true; q.User == "" || f.router.Hold(&q) != nil {
 			continue
 		}
 		f.applyChanges()
 		left.Add(1)
-		f.recall(&q, func(q *router.Recall, m *router.Moved) {
+		f.recall(&q, func(q *replay.Request, m *replay.Snapshot) {
 			if m != nil {
 				f.router.Adopt(q, m)
 			}

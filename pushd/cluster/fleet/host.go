@@ -21,9 +21,12 @@ func (h host) Stamp() uint64      { return h.transit.Now() }
 func (h host) Wall() time.Time    { return time.Now() }
 func (h host) Wake()              { h.wake() }
 
+// resendMax is the size of the resend buffer in bytes.
+func (f *Fleet) resendMax() int { return int(4 * f.Knobs.Bytes.Get()) }
+
 func (h host) Limits() routing.Limits {
 	k := &h.Knobs
-	return routing.Limits{Silence: k.Silence.Get(), Window: int(k.Bytes.Get() / 4), DedupWindow: k.DedupWindow.Get(),
+	return routing.Limits{Silence: k.Silence.Get(), Window: int(k.Bytes.Get() / 4), Buffer: h.resendMax(), DedupWindow: k.DedupWindow.Get(),
 		DedupIDs: int(k.DedupIDs.Get()), RoomUsers: int(k.RoomUsers.Get())}
 }
 
@@ -48,12 +51,7 @@ func (h host) Finished(receipt uint32, results []message.Outcome, counts *routin
 	h.gateway.Finished(receipt, results, counts)
 }
 
-func (h host) Missed(partitions []partition.ID) {
-	hit := make(map[partition.ID]bool, len(partitions))
-	for _, id := range partitions {
-		hit[id] = true
-	}
-	missed := func(name partition.Name) bool { return hit[name.Partition()] }
+func (h host) Missed(missed func(partition.Name) bool) {
 	var empty []string
 	for group := range h.lingering.since {
 		if missed(h.groupName(group)) {

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
 	"github.com/pushfleet/pushfleet/pushd/cluster/transit"
+	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
@@ -78,6 +80,10 @@ func (w *world) run() {
 	for _, c := range clients {
 		c.finish()
 	}
+	w.close()
+}
+
+func (w *world) close() {
 	for _, n := range w.nodes {
 		n.leave()
 	}
@@ -104,7 +110,7 @@ func (w *world) replace(clients []*modelClient) {
 	var work sync.WaitGroup
 	work.Go(func() {
 		old.fleet.Release(w.t.Context())
-		if _, lost := old.fleet.HandOn(w.t.Context(), old.Gone); lost > 0 {
+		if _, lost := old.fleet.HandOn(w.t.Context(), old.IdleUsers); lost > 0 {
 			w.t.Errorf("no node took over the replay buffers of %d users", lost)
 		}
 	})
@@ -125,6 +131,8 @@ type modelNode struct {
 	fleet *Fleet
 	msgs  *slab.Messages
 	sent  int
+
+	unplugged atomic.Bool
 }
 
 func (w *world) start() {
@@ -163,6 +171,9 @@ func (w *world) start() {
 func (w *world) way(from, to *modelNode) Peer {
 	delay, last := 100*time.Microsecond<<w.draw(11), time.Now()
 	send := func(frame []byte) error {
+		if from.unplugged.Load() || to.unplugged.Load() {
+			return nil
+		}
 		frame = slices.Clone(frame)
 		wait := max(delay, time.Until(last)+1)
 		last = time.Now().Add(wait)
@@ -204,7 +215,7 @@ func (g modelGateway) Gap(func(partition.Name) bool, []string) { g.n.w.t.Error("
 
 func (g modelGateway) Deliver(bodies [][]byte, _ routing.Source, done func([]message.Outcome, *routing.Counts)) {
 	for _, body := range bodies {
-		body = body[bytes.LastIndexByte(body, '<')+1:] // package legacy puts fields in front
+		body = body[bytes.LastIndexByte(body, '<')+1:]
 		msg, tail, _ := g.n.msgs.New(len(body), slab.Meta{})
 		copy(tail, body)
 		g.n.Route([]byte("u"), msg, uint64(partition.NameOf(true, body)), nil)
@@ -236,25 +247,25 @@ type modelFrame struct {
 
 func (c *modelClient) come(n *modelNode) {
 	c.w.conns++
-	q, ready := &router.Resume{Ask: c.epoch != "", Epoch: c.epoch == fmt.Sprint(n.id), After: c.pos}, make(chan func(), 1)
+	q, ready := &replay.Resume{HasPos: c.epoch != "", Epoch: c.epoch == fmt.Sprint(n.id), After: c.pos}, make(chan func(), 1)
 	c.on, c.h, c.ready = n, push.Handle(c.w.conns), ready
 	c.link, _ = n.Login("u", c.h, 0, q)
 	greet := func() {
 		frames := n.frames(q.From(), q.Gap, q.Messages)
 		ready <- func() { c.frames, c.at = frames, q.Pos }
 	}
-	back := func(r *router.Recall, m *router.Moved) { n.Back(r, m, q); greet() }
-	r := router.Recall{User: "u", Epoch: c.epoch, After: c.pos, Came: q.Pos}
-	if !q.Ask || q.Epoch {
+	back := func(r *replay.Request, m *replay.Snapshot) { n.ResumeFrom(r, m, q); greet() }
+	r := replay.Request{User: "u", Epoch: c.epoch, After: c.pos, LoginPos: q.Pos}
+	if !q.HasPos || q.Epoch {
 		if !n.fleet.Announce([]string{"u"}, nil, func(bool) { greet() }) {
 			greet()
 		}
-	} else if n.Has(&r) || !n.fleet.Recall(r, back) {
+	} else if n.KnowsPosition(&r) || !n.fleet.Recall(r, back) {
 		back(&r, nil)
 	}
 }
 
-func (n *modelNode) frames(from uint32, gap bool, all []router.Replay) []modelFrame {
+func (n *modelNode) frames(from uint32, gap bool, all []replay.Message) []modelFrame {
 	frames := []modelFrame{{from, map[bool]string{true: "gap"}[gap]}}
 	for _, m := range all {
 		frames = append(frames, modelFrame{m.Pos, string(n.msgs.Tail(m.Msg))})

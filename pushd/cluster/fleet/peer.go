@@ -12,11 +12,10 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/pushd/cluster/legacy"
 	"github.com/pushfleet/pushfleet/pushd/cluster/link"
 	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
 	"github.com/pushfleet/pushfleet/pushd/cluster/transit"
-	"github.com/pushfleet/pushfleet/pushd/message"
+	"github.com/pushfleet/pushfleet/pushd/cluster/view"
 )
 
 // Peer is another node.
@@ -36,12 +35,8 @@ type peer struct {
 	f        *Fleet
 	node, at string
 	end      func()
-	current  atomic.Bool   // the node is known to run a release with owners
-	left     atomic.Bool   // the node has stopped gracefully
 	sharing  atomic.Uint64 // counts the calls of share
-	owning   bool          // under the fleet's lock
 	member   bool          // under the fleet's lock: the state machine knows this link
-	old      legacy.Peer   // likewise
 }
 
 // SetPeers says which other nodes there are. It closes the links to former peers gracefully, until
@@ -67,6 +62,7 @@ func (f *Fleet) setPeers(ctx context.Context, now []Peer, successor bool) error 
 	var members []routing.Member
 	var errs []error
 	epochs := make(map[string]string, len(now))
+	links := make(map[string]*link.Link, len(now))
 	for _, c := range now {
 		p := before[c.Name]
 		if p == nil || p.at != c.At {
@@ -76,7 +72,7 @@ func (f *Fleet) setPeers(ctx context.Context, now []Peer, successor bool) error 
 				continue
 			}
 		}
-		epochs[c.Node] = c.Epoch
+		epochs[c.Node], links[c.Node] = c.Epoch, p.Link
 		after[c.Name], members = p, append(members, routing.Member{Name: c.Node, Epoch: c.Epoch, Region: c.Region, Link: p})
 	}
 	var closing sync.WaitGroup
@@ -98,6 +94,7 @@ func (f *Fleet) setPeers(ctx context.Context, now []Peer, successor bool) error 
 			}
 		}
 		f.peers.Store(&after)
+		f.mesh.Set(links)
 		f.core.SetMembers(members)
 		f.homes.Store(new(f.core.Homes()))
 		f.linked.Store(len(after) > 0)
@@ -111,19 +108,7 @@ func (f *Fleet) dial(c Peer) (*peer, error) {
 		return nil, err
 	}
 	p := &peer{f: f, node: c.Node, at: c.At, end: end}
-	p.Link = link.New(link.Config{Send: send, Take: p.take, Lost: p.lost, Up: p.up, Silence: f.Knobs.Silence.Get, Bytes: f.Knobs.Bytes.Get})
-	p.old = legacy.Peer{Name: c.Name, Send: p.put,
-		Deliver: func(bodies [][]byte, done func([]message.Outcome, *routing.Counts)) {
-			f.gateway.Add(func() { f.gateway.Deliver(bodies, routing.Source{}, done) })
-		},
-		Answered: func(a *routing.Answer) { _ = f.core.Receive(p.node, a.Record()) }, // written just now
-		SendOthers: func(record []byte) {
-			for _, other := range *f.peers.Load() {
-				if other != p && !other.current.Load() {
-					other.put(record, true)
-				}
-			}
-		}}
+	p.Link = link.New(link.Config{Peer: c.Node, Mesh: &f.mesh, Send: send, Take: p.take, Lost: p.lost, Up: p.up, Silence: f.Knobs.Silence.Get, Bytes: f.Knobs.Bytes.Get})
 	return p, nil
 }
 
@@ -143,26 +128,8 @@ func (f *Fleet) Receive(from string, frame []byte) bool {
 	return p != nil
 }
 
-// Send implements routing.Link. A node that owns nothing may be about to be replaced by release
-// 0.2.0, so it gets messages in the form that every release reads.
-func (p *peer) Send(record []byte, urgent bool) {
-	if !p.current.Load() || !p.owning {
-		if b, ok := routing.ReadDelivery(record); ok {
-			p.old.Forward(&b)
-			return
-		}
-	}
-	p.put(record, urgent)
-}
-
 // put ignores errors, because the link reports any loss through lost.
-func (p *peer) put(record []byte, urgent bool) {
-	if urgent {
-		_ = p.Reply(record)
-	} else {
-		_ = p.Later(record)
-	}
-}
+func (p *peer) put(record []byte, urgent bool) { _ = p.Send(record, urgent) }
 
 // Probe implements routing.Link. Every few seconds, a question for the node's time serves as the probe.
 func (p *peer) Probe() {
@@ -172,30 +139,24 @@ func (p *peer) Probe() {
 }
 
 func (p *peer) askTime(newLink bool) bool {
-	if !p.current.Load() {
-		return false
-	}
 	question := p.f.transit.Question(p.node, newLink)
-	return question != nil && p.Reply(question) == nil
+	return question != nil && p.Send(question, true) == nil
 }
 
-// Full implements routing.Link.
-func (p *peer) Full() bool { return errors.Is(p.Ready(), link.ErrFull) }
-
-func (p *peer) up(legacy bool) {
+func (p *peer) up() {
 	p.f.do(func() {
-		if p.current.Store(!legacy); p.member {
-			p.f.core.Up(p.node, legacy)
-			if p.askTime(true); !legacy {
-				p.share()
-			}
+		if p.member {
+			p.f.core.Up(p.node)
+			p.askTime(true)
+			p.share()
 		}
 	})
 }
 
 func (p *peer) lost(age time.Duration) {
 	p.f.do(func() {
-		if p.old.Lost(); p.member {
+		if p.member {
+			p.f.noteOutage(p.node, age)
 			p.f.core.Down(p.node, age)
 		}
 	})
@@ -219,7 +180,7 @@ func (p *peer) take(_ uint32, records link.Records) bool {
 
 func needsGateway(records link.Records) bool {
 	for r, ok := records.Next(); ok; r, ok = records.Next() {
-		if len(r) > 0 && (r[0] == kindOffer || r[0] == kindRetained || r[0] == kindOrder || routing.NeedsGateway(r) || legacy.NeedsGateway(r)) {
+		if len(r) > 0 && (r[0] == kindOffer || r[0] == kindRetained || r[0] == kindOrder || r[0] == kindRing || routing.NeedsGateway(r)) {
 			return true
 		}
 	}
@@ -231,30 +192,19 @@ func (p *peer) handle(records link.Records) {
 		if len(r) == 0 {
 			continue
 		}
-		if legacy.Handles(r) {
-			p.old.Receive(r)
-			continue
-		}
 		switch r[0] { // the compiler refuses two kinds with the same byte
 		case transit.Kind:
 			if answer := p.f.transit.Receive(p.node, r); answer != nil {
 				p.put(answer, true)
 			}
-		case kindRetained:
-			_ = p.f.router.Retained.Merge(r[1:]) // other nodes send the value too
-		case kindOrder:
-			p.f.adopt(r[1:])
+		case kindRetained, kindOrder, kindRing:
+			p.f.onCopy(r)
 		case kindOffer, kindTaken:
 			p.onOffer(r)
 		default:
-			p.old.Flush()
 			_ = p.f.core.Receive(p.node, r) // the sender's request fails in the end
 		}
 	}
-	owning, left := p.f.core.Standing(p.node)
-	p.owning = owning
-	p.left.Store(left)
-	p.old.Flush()
 }
 
 func (f *Fleet) sortedPeers() []*peer {
@@ -263,12 +213,11 @@ func (f *Fleet) sortedPeers() []*peer {
 
 // Links describes the links to all other nodes, except those that have stopped gracefully.
 func (f *Fleet) Links() (all []pushdapi.Link) {
-	for _, p := range f.sortedPeers() {
-		if p.left.Load() {
-			continue
-		}
+	peers := f.sortedPeers()
+	f.View(func(v *view.View) { peers = slices.DeleteFunc(peers, func(p *peer) bool { return v.Left(p.node) }) })
+	for _, p := range peers {
 		s := p.Stats()
-		all = append(all, pushdapi.Link{Node: p.node, Silent: !s.Up, Queued: int64(s.Records), Bytes: s.Bytes, WaitSeconds: s.Wait.Seconds(),
+		all = append(all, pushdapi.Link{Node: p.node, Silent: !s.Up || s.Via != "", Via: s.Via, Queued: int64(s.Records), Bytes: s.Bytes, WaitSeconds: s.Wait.Seconds(),
 			In: windows(s.Windows.In), Out: windows(s.Windows.Out), Level: windows(s.Windows.Level), Peak: windows(s.Windows.Peak),
 			Sent: s.Out, Received: s.In, Again: s.Again, Lost: s.Lost})
 	}

@@ -2,7 +2,7 @@ package fleet
 
 import (
 	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
-	"github.com/pushfleet/pushfleet/pushd/gateway/router"
+	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 )
 
@@ -16,17 +16,19 @@ const (
 	fieldGiven
 	fieldGroupLog // a query of package grouplog instead
 	fieldOldest   // in an offer: the first position of a group's log
+	fieldFollowed
 )
 
-// Fields of the response: the last group messages that the gateway has seen, and the records of router.Write.
+// Fields of the response: the last group messages that the gateway has seen, and the records of router.WriteSnapshot.
 const (
 	fieldSeen = iota + 1
 	fieldMessage
 	fieldRing
+	fieldLacksFollow // before the ring; see Config.LacksFollow
 )
 
 // Recall is described at conn.Others.
-func (f *Fleet) Recall(q router.Recall, done func(*router.Recall, *router.Moved)) bool {
+func (f *Fleet) Recall(q replay.Request, done func(*replay.Request, *replay.Snapshot)) bool {
 	if !f.linked.Load() {
 		return false
 	}
@@ -34,7 +36,7 @@ func (f *Fleet) Recall(q router.Recall, done func(*router.Recall, *router.Moved)
 	return true
 }
 
-func (f *Fleet) recall(q *router.Recall, done func(*router.Recall, *router.Moved)) {
+func (f *Fleet) recall(q *replay.Request, done func(*replay.Request, *replay.Snapshot)) {
 	groups := f.namesOf(nil, q.Groups)
 	f.core.Recall(&routing.Recall{Name: f.userName(q.User), Epoch: q.Epoch, Query: encodeQuery(q),
 		Cut: func() { f.gateway.Add(func() { f.router.Cut(q) }) },
@@ -50,32 +52,35 @@ func (f *Fleet) recall(q *router.Recall, done func(*router.Recall, *router.Moved
 }
 
 // bestBuffer decodes the replay buffers that other gateways have sent, and returns the most complete one or nil.
-func (f *Fleet) bestBuffer(q *router.Recall, buffers [][]byte, last []routing.GroupMessage, exact bool) (best *router.Moved) {
+func (f *Fleet) bestBuffer(q *replay.Request, buffers [][]byte, last []routing.GroupMessage, exact bool) (best *replay.Snapshot) {
 	for _, buffer := range buffers {
 		m, seen := f.readBuffer(buffer)
 		if m == nil || m.User != q.User || best != nil && !m.Better(best, q) {
-			f.router.Forget(m)
+			m.Release()
 			continue
 		}
-		f.router.Forget(best)
+		best.Release()
 		best = m
 		for i, g := range last { // such a message may have been on its way to the other gateway
 			if g.At != 0 && (i >= len(seen) || g.Tag == 0 || g.Tag != seen[i]) {
-				f.router.NoteSent(m, f.now()-g.At)
+				m.NoteFanOut(f.now() - g.At)
 			}
 		}
 	}
 	if best != nil && !exact {
-		best.Tear()
+		best.AddHole()
 	}
 	return best
 }
 
-func (f *Fleet) readBuffer(buffer []byte) (m *router.Moved, seen []uint64) {
-	in := f.router.Arriving()
+func (f *Fleet) readBuffer(buffer []byte) (m *replay.Snapshot, seen []uint64) {
+	in := f.router.NewDecoder()
 	defer in.Close()
+	lacksFollow := false
 	for r := handover.Read(buffer); r.Next() && m == nil; {
 		switch r.Num {
+		case fieldLacksFollow:
+			lacksFollow = true
 		case fieldSeen:
 			seen = r.List(nil)
 		case fieldMessage:
@@ -83,6 +88,9 @@ func (f *Fleet) readBuffer(buffer []byte) (m *router.Moved, seen []uint64) {
 		case fieldRing:
 			m, _ = in.Take(handover.KindRing, r.Raw) // likewise
 		}
+	}
+	if m != nil && lacksFollow {
+		m.AddHole()
 	}
 	return m, seen
 }
@@ -108,10 +116,13 @@ func (h host) ReadReplay(t routing.Ticket, query []byte) {
 
 // writeBuffer returns nil if the position is not known here. Messages beyond half of link.bytes_max
 // are left out, and become a gap.
-func (f *Fleet) writeBuffer(q *router.Recall, seen []uint64) (buffer []byte) {
+func (f *Fleet) writeBuffer(q *replay.Request, seen []uint64) (buffer []byte) {
 	var e handover.Enc
 	e.List(fieldSeen, seen...)
-	f.router.Write(q, func(kind handover.Kind, record handover.Enc) {
+	if f.LacksFollow != nil && f.LacksFollow(q.User, q.Followed) {
+		e.Uint(fieldLacksFollow, 1)
+	}
+	f.router.WriteSnapshot(q, func(kind handover.Kind, record handover.Enc) {
 		switch {
 		case kind == handover.KindRing:
 			e.Bytes(fieldRing, record)
@@ -126,7 +137,7 @@ func (f *Fleet) writeBuffer(q *router.Recall, seen []uint64) (buffer []byte) {
 // bufferMax keeps an answer well within the largest frame.
 const bufferMax = 16 << 20
 
-func encodeQuery(q *router.Recall) []byte {
+func encodeQuery(q *replay.Request) []byte {
 	var e handover.Enc
 	e.Text(fieldUser, q.User)
 	e.Text(fieldEpoch, q.Epoch)
@@ -134,16 +145,19 @@ func encodeQuery(q *router.Recall) []byte {
 	for _, g := range q.Groups {
 		e.Text(fieldGroup, g)
 	}
+	for _, g := range q.Followed {
+		e.Text(fieldFollowed, g)
+	}
 	if q.Poll {
 		e.Uint(fieldPoll, 1)
 	}
-	if q.Given {
+	if q.Whole {
 		e.Uint(fieldGiven, 1)
 	}
 	return e
 }
 
-func decodeQuery(query []byte) (q router.Recall) {
+func decodeQuery(query []byte) (q replay.Request) {
 	for r := handover.Read(query); r.Next(); {
 		switch r.Num {
 		case fieldUser:
@@ -154,10 +168,12 @@ func decodeQuery(query []byte) (q router.Recall) {
 			q.After = uint32(r.Uint)
 		case fieldGroup:
 			q.Groups = append(q.Groups, r.Text())
+		case fieldFollowed:
+			q.Followed = append(q.Followed, r.Text())
 		case fieldPoll:
 			q.Poll = true
 		case fieldGiven:
-			q.Given = true
+			q.Whole = true
 		}
 	}
 	return q

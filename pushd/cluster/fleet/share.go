@@ -1,61 +1,195 @@
 package fleet
 
 import (
+	"encoding/binary"
 	"encoding/json"
+	"errors"
+	"iter"
+	"slices"
 	"time"
 
+	"github.com/pushfleet/pushfleet/pushd/cluster/link"
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 )
 
-// Every node holds all last values, bans and membership overrides. A node that is new, or was cut off, gets them from
-// the others when its links come up.
+// Every node holds all last values, bans and membership overrides. Each has a stamp, and of two copies the
+// higher stamp wins. A node that is new, or was cut off, gets copies from the others when its links come up.
+//
+// A failure can also leave a change on only some of the other nodes. So after a link has failed or
+// returned, each node sends its recent changes to the next node by name, which passes on those that it lacked.
 const (
 	kindRetained byte = 'V' // a value of package retained
 	kindOrder    byte = 'Q' // a router.Order
+	kindRing     byte = '4' // how many more nodes may get the record (2 bytes), then one of the two records above
 
 	// retainedSenders is how many nodes send each record, so that a large fleet does not flood a new node.
 	retainedSenders = 3
 
-	// adoptFor is how long after its start a node takes orders from others. Orders have no version, so later a
-	// node that was cut off could bring back a ban that has been lifted.
+	// adoptFor is how long after its start a node takes the orders of release 0.3.0, which have no stamp.
 	adoptFor = 2 * time.Minute
+
+	outagesMax = 4096
 )
 
-// share sends a node this node's share of the orders and last values, in the background. The fleet's lock is held.
-func (p *peer) share() {
-	round := p.sharing.Add(1)
-	send := func(record []byte) bool {
+// repairs is guarded by the fleet's lock.
+type repairs struct {
+	outages map[string]time.Time // by node: since when its link has failed
+	since   time.Time            // changes from then on are to go round the ring; zero if none are
+	dueAt   time.Time
+}
+
+func ringRecord(hops int, record []byte) []byte {
+	return append(binary.LittleEndian.AppendUint16([]byte{kindRing}, uint16(hops)), record...)
+}
+
+func orderRecord(o router.Order) []byte {
+	text, _ := json.Marshal(o) // strings and numbers
+	return append([]byte{kindOrder}, text...)
+}
+
+// copies yields the records of the selected orders and last values. With hops, they go round the ring.
+func (f *Fleet) copies(hops int, selected func(name string, stamp int64) bool) iter.Seq[[]byte] {
+	wrap := func(record []byte, ended bool) []byte {
+		if hops > 0 || ended { // release 0.3.0 would take an ended order for one in force
+			return ringRecord(hops, record)
+		}
+		return record
+	}
+	return func(yield func([]byte) bool) {
+		for _, o := range f.router.Orders.All() {
+			if selected(o.User, o.Stamp) && !yield(wrap(orderRecord(o), o.Left <= 0)) {
+				return
+			}
+		}
+		for _, v := range f.router.Retained.All() {
+			if selected(v.Group, v.Stamp) && !yield(wrap(v.Append(handover.Enc{kindRetained}), false)) {
+				return
+			}
+		}
+	}
+}
+
+// sendCopies returns false if the link fails or comes up again, which ends the round.
+func (p *peer) sendCopies(round uint64, records iter.Seq[[]byte]) bool {
+	for record := range records {
 		for p.sharing.Load() == round && p.Stats().Bytes > p.f.Knobs.Bytes.Get()/4 { // leaves room for messages
-			if time.Sleep(10 * time.Millisecond); !p.Stats().Up || p.Ready() != nil && !p.Full() {
+			time.Sleep(10 * time.Millisecond)
+			if !p.Stats().Up || errors.Is(p.Ready(), link.ErrSilent) {
 				return false
 			}
 		}
-		return p.sharing.Load() == round && p.Reply(record) == nil
-	}
-	go func() { // ends with the records, or when the link fails or comes up again
-		senders := p.f.takers()
-		for _, o := range p.f.router.Orders.All() {
-			text, _ := json.Marshal(o) // strings and numbers
-			if p.sends(o.User, senders) && !send(append([]byte{kindOrder}, text...)) {
-				return
-			}
+		if p.sharing.Load() != round || p.Send(record, true) != nil {
+			return false
 		}
-		for _, v := range p.f.router.Retained.All() {
-			if p.sends(v.Group, senders) && !send(v.Append(handover.Enc{kindRetained})) {
-				return
-			}
+	}
+	return true
+}
+
+// share sends a node this node's share of the orders and last values, in the background. The fleet's lock is held.
+func (p *peer) share() {
+	if since, failed := p.f.repairs.outages[p.node]; failed {
+		delete(p.f.repairs.outages, p.node)
+		p.f.repairSoon(since)
+	}
+	round := p.sharing.Add(1)
+	go func() { // ends with the round
+		senders := p.f.takers()
+		p.sendCopies(round, p.f.copies(0, func(name string, _ int64) bool { return p.sends(name, senders) }))
+	}()
+}
+
+// noteOutage is called when the link to a node has failed. The fleet's lock is held.
+func (f *Fleet) noteOutage(node string, age time.Duration) {
+	r := &f.repairs
+	since := time.Now().Add(-age - 4*f.Knobs.Silence.Get()) // an idle link notices late, and the node may have been repairing
+	if r.outages == nil || len(r.outages) >= outagesMax {
+		r.outages = map[string]time.Time{}
+	}
+	if _, known := r.outages[node]; !known {
+		r.outages[node] = since
+	}
+	f.repairSoon(since)
+}
+
+// repairSoon leaves time for the other links to fail or return, and for messages to be sent again.
+func (f *Fleet) repairSoon(since time.Time) {
+	r := &f.repairs
+	if r.since.IsZero() || since.Before(r.since) {
+		r.since = since
+	}
+	r.dueAt = time.Now().Add(f.Knobs.Silence.Get())
+}
+
+// repairIfDue starts the recent changes on their way round the ring. The fleet's lock is held.
+func (f *Fleet) repairIfDue() {
+	since := f.repairs.since
+	if since.IsZero() || time.Now().Before(f.repairs.dueAt) {
+		return
+	}
+	next := f.nextInRing()
+	if next == nil {
+		return
+	}
+	f.repairs.since = time.Time{}
+	records := f.copies(len(*f.peers.Load()), func(_ string, stamp int64) bool { return stamp >= since.UnixMicro() })
+	go func() { // ends with the round
+		if !next.sendCopies(next.sharing.Load(), records) {
+			f.do(func() { f.repairSoon(since) })
 		}
 	}()
 }
 
-func (f *Fleet) adopt(record []byte) {
+// nextInRing returns the next reachable node by name, or nil.
+func (f *Fleet) nextInRing() *peer {
+	peers := f.reachable()
+	if len(peers) == 0 {
+		return nil
+	}
+	return peers[max(0, slices.IndexFunc(peers, func(p *peer) bool { return p.node > f.Node }))]
+}
+
+// SendOrder is described at broker.Fleet.
+func (f *Fleet) SendOrder(o router.Order, nodes []string) {
+	for _, p := range *f.peers.Load() {
+		if slices.Contains(nodes, p.node) {
+			p.put(ringRecord(0, orderRecord(o)), true)
+		}
+	}
+}
+
+// onCopy handles the three kinds of records.
+func (f *Fleet) onCopy(record []byte) {
+	hops := 0
+	if record[0] == kindRing && len(record) > 3 {
+		hops, record = int(binary.LittleEndian.Uint16(record[1:])), record[3:]
+	}
+	changed := false
+	switch record[0] {
+	case kindRetained:
+		changed, _ = f.router.Retained.Merge(record[1:]) // other nodes send the value too
+	case kindOrder:
+		changed = f.adopt(record[1:])
+	}
+	if !changed || hops == 0 {
+		return
+	}
+	if next := f.nextInRing(); next != nil {
+		next.put(ringRecord(hops-1, record), false)
+	}
+}
+
+func (f *Fleet) adopt(text []byte) (changed bool) {
 	var o router.Order
-	if time.Since(f.began) < adoptFor && json.Unmarshal(record, &o) == nil && f.router.Orders.Adopt(o) && f.Adopted != nil &&
-		len(f.router.Sessions(o.User)) > 0 {
+	if json.Unmarshal(text, &o) != nil || o.Stamp == 0 && time.Since(f.began) >= adoptFor {
+		return false
+	}
+	changed = f.router.Orders.Adopt(o)
+	if changed && o.Left > 0 && f.Adopted != nil && len(f.router.Connections(o.User)) > 0 {
 		go f.Adopted(o) // it waits briefly for the loops
 	}
+	return changed
 }
 
 // sends reports whether this node is among the first senders of a name's record by rendezvous hashing. A node that

@@ -28,6 +28,17 @@ type change struct {
 type lingering struct {
 	since map[string]time.Duration
 	queue []emptyGroup
+	// inherited holds the groups that were empty at the last upgrade, and whose subscriptions have not ended since.
+	inherited map[string]bool
+
+	changes handover.Changes // for a successor process
+}
+
+func (l *lingering) remove(group string) {
+	if _, ok := l.since[group]; ok {
+		delete(l.since, group)
+		l.changes.Note(group)
+	}
 }
 
 type emptyGroup struct {
@@ -74,7 +85,7 @@ func (f *Fleet) applyChanges() {
 	for _, c := range list {
 		switch {
 		case c.known:
-			delete(f.lingering.since, c.group)
+			f.lingering.remove(c.group)
 			c.name.each(f.core.Subscribe)
 		case c.group != "":
 			f.linger(c.group)
@@ -90,13 +101,15 @@ func (f *Fleet) linger(group string) {
 		l.since = map[string]time.Duration{}
 	}
 	l.since[group], l.queue = now, append(l.queue, emptyGroup{group, now})
+	l.changes.Note(group)
 }
 
 func (f *Fleet) expireGroups() {
 	l, before := &f.lingering, f.now()-f.Knobs.ReplayTTL.Get()-routing.TickEvery
 	for ; len(l.queue) > 0 && l.queue[0].since < before; l.queue = l.queue[1:] {
 		if g := l.queue[0]; l.since[g.name] == g.since {
-			delete(l.since, g.name)
+			l.remove(g.name)
+			delete(l.inherited, g.name)
 			f.subscriptionOf(true, []byte(g.name)).each(f.core.Unsubscribe)
 			f.router.Unwatch(g.name)
 		}
@@ -110,19 +123,20 @@ func (f *Fleet) subscribeAll() {
 	}
 	for _, record := range f.inherited {
 		for r := handover.Read(record); r.Next(); {
-			switch r.Num {
-			case fieldRouting:
+			if r.Num == fieldRouting {
 				_ = f.core.Import(r.Raw) // at worst a room reports its members again
-			case fieldEmptyGroup:
-				f.subscriptionOf(true, r.Raw).each(f.core.Subscribe)
-				f.linger(r.Text())
 			}
 		}
 	}
 	f.inherited = nil
+	f.lingering.inherited = map[string]bool{}
+	for group := range f.lingering.since {
+		f.lingering.inherited[group] = true
+		f.subscriptionOf(true, []byte(group)).each(f.core.Subscribe)
+	}
 	f.router.Names(func(group bool, name []byte) {
 		if f.subscriptionOf(group, name).each(f.core.Subscribe); group {
-			delete(f.lingering.since, string(name))
+			f.lingering.remove(string(name))
 		}
 	})
 	if f.Online != nil {
@@ -155,41 +169,4 @@ func (f *Fleet) Announce(users, groups []string, done func(confirmed bool)) (wai
 		}
 	})
 	return true
-}
-
-// Fields of the records for a successor process.
-const (
-	fieldRouting = iota + 1
-	fieldEmptyGroup
-)
-
-// HandOver sends a successor process the state that it cannot rebuild.
-func (f *Fleet) HandOver(l *handover.Link) error {
-	var records []handover.Enc
-	f.do(func() {
-		records = append(records, nil) // says that the empty groups are complete
-		for _, state := range f.core.Export() {
-			var e handover.Enc
-			e.Bytes(fieldRouting, state)
-			records = append(records, e)
-		}
-		for group := range f.lingering.since {
-			var e handover.Enc
-			e.Text(fieldEmptyGroup, group)
-			records = append(records, e)
-		}
-	})
-	for _, record := range records {
-		if err := l.Put(handover.KindFleet, record); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// TakeOver keeps a copy of a record of HandOver, for the first call of SetPeers or SetApart.
-func (f *Fleet) TakeOver(record []byte) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.inherited = append(f.inherited, append([]byte(nil), record...))
 }

@@ -31,9 +31,10 @@ type Config struct {
 
 	Successor bool // see agent.Config
 
-	// Figures are what guards may ask for, as of the last second. It must not
-	// wait.
-	Figures func() map[string]float64
+	// Figures and GuardFigures return the last second's metrics, for lists of nodes and for guards. They must not wait.
+	Figures, GuardFigures func() map[string]float64
+	// OnRevert is agent.Config.OnRevert.
+	OnRevert func(knobs, why string)
 	// Health is the node's state in a word.
 	Health func() string
 	// Vet is agent.Config.Vet.
@@ -57,7 +58,7 @@ func New(c Config) (*Follower, error) {
 	f.agent, err = agent.New(agent.Config{
 		Client: c.Client, Registry: c.Registry, Dir: c.Dir, Log: c.Log,
 		ID: c.ID, Epoch: c.Epoch, Address: c.Address, Version: c.Version, Labels: c.Labels, Tokens: c.Tokens, Peers: peers,
-		Figures: c.Figures, Vet: c.Vet, Documents: c.Documents, Successor: c.Successor,
+		Figures: c.GuardFigures, OnRevert: c.OnRevert, Vet: c.Vet, Documents: c.Documents, Successor: c.Successor,
 		Status: func() (string, map[string]float64) { return c.Health(), load(c.Figures()) },
 	})
 	if err != nil {

@@ -6,11 +6,9 @@ import (
 	"errors"
 	"io/fs"
 	"log/slog"
-	"maps"
 	"os"
 	"reflect"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,17 +16,14 @@ import (
 	"github.com/pushfleet/pushfleet/internal/durable"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/signal"
+	"github.com/pushfleet/pushfleet/pushd/cluster/view"
 )
 
 // Peers are the other nodes of the fleet, and the secret by which they know each
 // other. Both are on disk too, so that a node finds the others while no keeper
 // answers. Make it with NewPeers.
 type Peers struct {
-	// Answers reports whether a node is heard from, directly or through a third node. Such a node
-	// stays in the list, or returns to it, although the keepers have given it up: its users are not
-	// absent. Set it before Take; with nil, no node is heard from.
-	Answers func(node string) bool
-
+	view   func(func(*view.View))     // decides which nodes are in the list
 	placed func(*keeperapi.Placement) // see OnPlacement
 	behind atomic.Bool                // see KeepersBehind
 
@@ -36,23 +31,17 @@ type Peers struct {
 	log  *slog.Logger
 	told signal.Signal[*keeperapi.Peers]
 
-	mu     sync.Mutex // held for a change with its write to disk
-	me     keeperapi.Peer
-	latest keeperapi.Peers       // what the keepers sent last
-	spared bool                  // the list has a node that latest lacks
-	former map[string]formerPeer // by ID
-	at     addresses             // where this node is reached, or was last
+	mu      sync.Mutex // held for a change with its write to disk
+	me      keeperapi.Peer
+	dropped []droppedPeer // as saved
+	at      addresses     // where this node is reached, or was last
 }
 
-// formerPeer is a node that was dropped from the list. A process that has just started drops a running
-// node that the keepers do not list, because it has not heard from that node yet.
-type formerPeer struct {
+// droppedPeer is the saved form of a view.Dropped.
+type droppedPeer struct {
 	keeperapi.Peer
-	droppedAt time.Time
+	At time.Time `json:"dropped_at"`
 }
-
-// formerMax is how long a dropped node can return without the keepers.
-const formerMax = time.Minute
 
 type addresses struct {
 	Address string `json:"address,omitempty"`
@@ -63,12 +52,13 @@ type addresses struct {
 type peersFile struct {
 	keeperapi.Peers
 	addresses
+	Dropped []droppedPeer `json:"dropped,omitempty"`
 }
 
 // NewPeers returns what was told last, by its file, which may be absent. me is this
-// node.
-func NewPeers(file string, me keeperapi.Peer, log *slog.Logger) *Peers {
-	p := &Peers{file: file, log: log, me: me, former: map[string]formerPeer{}}
+// node. withView runs a function with the node's membership state machine.
+func NewPeers(file string, me keeperapi.Peer, withView func(func(*view.View)), log *slog.Logger) *Peers {
+	p := &Peers{file: file, log: log, me: me, view: withView}
 	p.Read()
 	return p
 }
@@ -87,6 +77,12 @@ func (p *Peers) Read() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.at, last.List = last.addresses, keeperapi.AllSeenFrom(last.List, p.me.Shard)
+	p.dropped = last.Dropped
+	var dropped []view.Dropped
+	for _, d := range last.Dropped {
+		dropped = append(dropped, view.Dropped{Peer: d.Peer, Age: time.Since(d.At)})
+	}
+	p.view(func(v *view.View) { v.Restore(last.List, dropped) })
 	p.tell(&last.Peers)
 }
 
@@ -161,7 +157,7 @@ func (p *Peers) brought() {
 
 // save needs the lock.
 func (p *Peers) save(told *keeperapi.Peers) {
-	text, err := json.Marshal(peersFile{*told, p.at})
+	text, err := json.Marshal(peersFile{*told, p.at, p.dropped})
 	if err == nil {
 		err = durable.WriteFile(p.file, append(text, '\n'), 0o600)
 	}
@@ -174,55 +170,43 @@ func (p *Peers) save(told *keeperapi.Peers) {
 func (p *Peers) Take(now keeperapi.Peers) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.take(now)
+	now.List = keeperapi.AllSeenFrom(now.List, p.me.Shard)
+	p.view(func(v *view.View) { v.SetList(now) })
+	old, _ := p.told.Get()
+	p.behind.Store(!now.Placement.Extends(old.Placement))
+	if p.behind.Load() || reflect.DeepEqual(now.Placement, old.Placement) {
+		now.Placement = old.Placement
+	}
+	now.Partial, now.Removed = false, nil
+	p.publish(now)
 }
 
-// Sweep applies changes of Answers to the list. Call it about once a second.
+// Sweep applies the changes of the view to the list. Call it about once a second.
 func (p *Peers) Sweep() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	maps.DeleteFunc(p.former, func(_ string, n formerPeer) bool { return time.Since(n.droppedAt) > formerMax })
-	if p.spared || slices.ContainsFunc(slices.Collect(maps.Keys(p.former)), p.answers) {
-		p.take(p.latest)
-	}
+	p.view((*view.View).Sweep)
+	current, _ := p.told.Get()
+	p.publish(*current)
 }
 
-func (p *Peers) answers(node string) bool { return p.Answers != nil && p.Answers(node) }
-
-func (p *Peers) take(now keeperapi.Peers) {
+// publish fills in the nodes of the view, and saves and announces any change. It needs the lock.
+func (p *Peers) publish(now keeperapi.Peers) {
+	var dropped []droppedPeer
+	p.view(func(v *view.View) {
+		now.List = v.Nodes()
+		for _, d := range v.Dropped() {
+			dropped = append(dropped, droppedPeer{d.Peer, time.Now().Add(-d.Age)})
+		}
+	})
 	old, _ := p.told.Get()
-	list := slices.DeleteFunc(keeperapi.AllSeenFrom(now.List, p.me.Shard), func(n keeperapi.Peer) bool { return n.ID == p.me.ID })
-	p.latest, p.spared = now, false
-	for _, n := range old.List {
-		n.Key = "" // the keepers do not vouch for a node that they do not list
-		switch {
-		case slices.ContainsFunc(list, func(m keeperapi.Peer) bool { return m.ID == n.ID }):
-		case slices.Contains(now.Removed, n.ID):
-		case now.Partial: // a new leader has not heard of the rest yet
-			list = append(list, n)
-		case p.answers(n.ID):
-			list, p.spared = append(list, n), true
-		default:
-			p.former[n.ID] = formerPeer{n, time.Now()}
-		}
+	same := now.Placement == old.Placement && now.Secret == old.Secret && now.SecretStep == old.SecretStep &&
+		now.TrustRevision == old.TrustRevision && slices.Equal(now.List, old.List)
+	if !same || len(dropped) != len(p.dropped) {
+		p.dropped = dropped
+		p.save(&now)
 	}
-	for id, n := range p.former {
-		switch {
-		case slices.Contains(now.Removed, id) || slices.ContainsFunc(list, func(m keeperapi.Peer) bool { return m.ID == id }):
-			delete(p.former, id)
-		case p.answers(id):
-			list, p.spared = append(list, n.Peer), true
-			delete(p.former, id)
-		}
+	if !same {
+		p.tell(&now)
 	}
-	slices.SortFunc(list, func(a, b keeperapi.Peer) int { return strings.Compare(a.ID, b.ID) })
-	if p.behind.Store(!now.Placement.Extends(old.Placement)); p.behind.Load() || reflect.DeepEqual(now.Placement, old.Placement) {
-		now.Placement = old.Placement
-	}
-	if now.Placement == old.Placement && now.Secret == old.Secret && now.SecretStep == old.SecretStep && now.TrustRevision == old.TrustRevision && slices.Equal(list, old.List) {
-		return
-	}
-	now.List, now.Partial, now.Removed = list, false, nil
-	p.save(&now)
-	p.tell(&now)
 }

@@ -12,11 +12,39 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/pushd/cluster/view"
 )
+
+func openPeers(file string) (*Peers, *view.View) {
+	v := view.New(view.Config{Self: "gw-1", Now: func() time.Duration { return time.Duration(time.Now().UnixNano()) },
+		Silence: func() time.Duration { return time.Second }})
+	return NewPeers(file, keeperapi.Peer{ID: "gw-1"}, func(fn func(*view.View)) { fn(v) }, slog.New(slog.DiscardHandler)), v
+}
+
+func TestDroppedPeerIsKeptOverRestarts(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "fleet.json")
+	p, v := openPeers(file)
+	f := func(want int) {
+		t.Helper()
+		p, v = openPeers(file)
+		if len(v.Dropped()) != want || len(v.Nodes()) > 0 {
+			t.Errorf("dropped %v, nodes %v; want %d and none", v.Dropped(), v.Nodes(), want)
+		}
+	}
+	p.Take(keeperapi.Peers{List: []keeperapi.Peer{{ID: "gw-2", Address: "b:1"}}})
+	p.Take(keeperapi.Peers{})
+	f(1)
+	v.SetRefused("gw-2", true)
+	p.Sweep()
+	f(0)
+}
 
 func TestPeersAreKeptOverRestarts(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "fleet.json")
-	open := func() *Peers { return NewPeers(file, keeperapi.Peer{ID: "gw-1"}, slog.New(slog.DiscardHandler)) }
+	open := func() *Peers {
+		p, _ := openPeers(file)
+		return p
+	}
 	peers := func(text string) (p keeperapi.Peers) {
 		for id := range strings.FieldsSeq(text) {
 			name, address, _ := strings.Cut(id, "@")
@@ -68,16 +96,17 @@ func TestPeersAreKeptOverRestarts(t *testing.T) {
 
 func TestDroppedPeerReturnsWhenItIsHeardFrom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p, heard := NewPeers(filepath.Join(t.TempDir(), "fleet.json"), keeperapi.Peer{ID: "gw-1"}, slog.New(slog.DiscardHandler)), false
-		p.Answers = func(string) bool { return heard }
+		p, v := openPeers(filepath.Join(t.TempDir(), "fleet.json"))
 		drop := func() {
-			heard = false
 			p.Take(keeperapi.Peers{List: []keeperapi.Peer{{ID: "gw-2", Key: "k"}}})
 			p.Take(keeperapi.Peers{})
 		}
 		f := func(what string, answers bool, want ...keeperapi.Peer) {
 			t.Helper()
-			heard = answers
+			<-time.After(10 * time.Second)
+			if answers {
+				v.Heard("gw-2")
+			}
 			p.Sweep()
 			if got, _ := p.Others(); !slices.Equal(got.List, want) {
 				t.Errorf("%s: %+v, want %+v", what, got.List, want)
@@ -91,7 +120,7 @@ func TestDroppedPeerReturnsWhenItIsHeardFrom(t *testing.T) {
 		p.Take(keeperapi.Peers{})
 		f("removed by an operator", true)
 		drop()
-		<-time.After(2 * formerMax)
+		<-time.After(2 * view.DroppedMax)
 		f("dropped long ago", true)
 	})
 }

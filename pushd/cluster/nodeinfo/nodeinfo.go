@@ -13,8 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/pushd/cluster/dispatch"
+	"github.com/pushfleet/pushfleet/pushd/gateway/dispatch"
 )
 
 // A node that dispatches asks cardsPerRound other nodes for their cards every cardsEvery.
@@ -39,8 +38,8 @@ type Others interface {
 type Config struct {
 	Dispatcher *dispatch.Dispatcher // gets the cards; nil on a node that only responds to requests
 	Others     Others
-	Self       func() dispatch.Card // this node's present card
-	Links      func() []pushdapi.Link
+	Self       func() dispatch.Card                     // this node's present card
+	Members    func() (reachable, unreachable []string) // see package view
 }
 
 // Exchange holds the other nodes' cards. Its methods may be called from any goroutine.
@@ -95,12 +94,12 @@ func (x *Exchange) Gather(ctx context.Context) {
 
 // refresh asks the reachable nodes that have no card, and a few others, starting at an index.
 func (x *Exchange) refresh(first int) {
-	links := slices.DeleteFunc(x.c.Links(), func(l pushdapi.Link) bool { return l.Silent })
+	nodes, _ := x.c.Members()
 	answers, stays := map[string][]byte{}, map[string]bool{}
 	var mu sync.Mutex
 	var asking sync.WaitGroup
-	for i := range links {
-		node := links[(first+i)%len(links)].Node
+	for i := range nodes {
+		node := nodes[(first+i)%len(nodes)]
 		x.mu.Lock()
 		_, known := x.byNode[node]
 		x.mu.Unlock()

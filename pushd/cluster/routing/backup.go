@@ -14,6 +14,9 @@ import (
 
 // backups is both sides of that.
 type backups struct {
+	*peers
+	online *onlineUsers
+
 	backup   *peer    // nil if no member has this node's current list
 	unbacked []string // users whose state the backup lacks
 
@@ -29,6 +32,9 @@ type userCopy struct {
 	failed  bool // the gateway was unreachable, so its users may have been reported as offline
 }
 
+// returnMax is how long a gateway that was removed is expected back.
+const returnMax = 24 * time.Hour
+
 // Modes of a backup record.
 const (
 	backupChanges = iota // the sender's epoch, then pairs of a user and whether they are online
@@ -36,64 +42,57 @@ const (
 	backupFailed         // the receiver's epoch; it must announce its users again
 )
 
-func (b *backups) init() { b.copies = map[string]*userCopy{} }
-
-func (n *Node) backUp(user string) {
-	if n.backup != nil {
-		n.unbacked = append(n.unbacked, user)
+// restartAt is called when a member forgets what this node has sent.
+func (bk *backups) restartAt(p *peer) {
+	if p == bk.backup {
+		bk.backup, bk.unbacked = nil, nil
 	}
 }
 
-func (n *Node) nextReachable() *peer {
-	at := slices.Index(n.sorted, n.self)
-	for i := 1; i < len(n.sorted); i++ {
-		if p := n.sorted[(at+i)%len(n.sorted)]; n.live.has(p.slot) && p.digest != 0 {
-			return p
-		}
+func (bk *backups) backUp(user string) {
+	if bk.backup != nil {
+		bk.unbacked = append(bk.unbacked, user)
 	}
-	return nil
 }
 
 // sendBackup brings the backup's copy up to date, as far as the link has room.
-func (n *Node) sendBackup() {
-	b := &n.backups
-	if b.backup == nil && len(n.online)+len(n.turns) == 0 {
+func (bk *backups) sendBackup() {
+	if bk.backup == nil && bk.online.empty() {
 		return
 	}
-	if next := n.nextReachable(); next != b.backup {
-		if b.backup != nil {
-			n.send(b.backup, writer{kindBackup, backupEnded}, true)
+	if next := bk.nextLive(func(p *peer) bool { return p.digest != 0 }); next != bk.backup {
+		if bk.backup != nil {
+			bk.send(bk.backup, writer{kindBackup, backupEnded}, true)
 		}
-		if b.backup, b.unbacked = next, nil; next != nil {
-			b.unbacked = slices.AppendSeq(slices.Collect(maps.Keys(n.online)), maps.Keys(n.turns))
+		if bk.backup, bk.unbacked = next, nil; next != nil {
+			bk.unbacked = bk.online.users()
 		}
 	}
-	for len(b.unbacked) > 0 && !b.backup.Link.Full() {
+	for len(bk.unbacked) > 0 && !bk.backup.Link.Full() {
 		w := writer{kindBackup, backupChanges}
-		w.text(n.self.Epoch)
-		for ; len(b.unbacked) > 0 && len(w) < batchBytes; b.unbacked = b.unbacked[1:] {
-			_, online := n.online[b.unbacked[0]]
-			w.text(b.unbacked[0])
-			w.bool(online || n.turns[b.unbacked[0]] != nil)
+		w.text(bk.self.Epoch)
+		for ; len(bk.unbacked) > 0 && len(w) < batchBytes; bk.unbacked = bk.unbacked[1:] {
+			w.text(bk.unbacked[0])
+			w.bool(bk.online.includes(bk.unbacked[0]))
 		}
-		n.send(b.backup, w, true)
+		bk.send(bk.backup, w, true)
 	}
-	if len(b.unbacked) == 0 {
-		b.unbacked = nil
+	if len(bk.unbacked) == 0 {
+		bk.unbacked = nil
 	}
 }
 
-func (n *Node) onBackup(from *peer, r *reader) {
-	c := n.copies[from.Name]
-	switch r.uint() {
+func (bk *backups) onBackup(from *peer, r *reader) {
+	c := bk.copies[from.Name]
+	switch r.Uint() {
 	case backupChanges:
 		if c == nil {
 			c = &userCopy{users: map[string]struct{}{}}
-			n.copies[from.Name] = c
+			bk.copies[from.Name] = c
 		}
-		for c.epoch = r.text(); r.more(); {
-			user := r.text()
-			if delete(c.users, user); r.bool() {
+		for c.epoch = r.Text(); r.More(); {
+			user := r.Text()
+			if delete(c.users, user); r.Bool() {
 				c.users[user] = struct{}{}
 			}
 		}
@@ -102,46 +101,46 @@ func (n *Node) onBackup(from *peer, r *reader) {
 			c.users = map[string]struct{}{}
 		}
 	case backupFailed:
-		if r.text() == n.self.Epoch {
-			n.announceAgain()
+		if r.Text() == bk.self.Epoch {
+			bk.online.announceAgain()
 		}
 	}
 }
 
 // orphan schedules a check of all users in a gateway's copy. They get time to reconnect.
-func (n *Node) orphan(gateway string) {
-	if c := n.copies[gateway]; c != nil && len(c.users) > 0 {
-		c.orphans, c.checkAt = slices.AppendSeq(c.orphans, maps.Keys(c.users)), n.host.Now()+reconnectGrace
+func (bk *backups) orphan(gateway string) {
+	if c := bk.copies[gateway]; c != nil && len(c.users) > 0 {
+		c.orphans, c.checkAt = slices.AppendSeq(c.orphans, maps.Keys(c.users)), bk.host.Now()+reconnectGrace
 		c.users = map[string]struct{}{}
 	}
 }
 
-func (n *Node) checkCopies(now time.Duration) {
-	for _, name := range slices.Sorted(maps.Keys(n.copies)) {
-		c, p := n.copies[name], n.byName[name]
+func (bk *backups) checkCopies(now time.Duration) {
+	for _, name := range slices.Sorted(maps.Keys(bk.copies)) {
+		c, p := bk.copies[name], bk.byName[name]
 		var failed Member
-		if p == nil || !n.live.has(p.slot) {
+		if p == nil || !bk.live.has(p.slot) {
 			failed = Member{Name: name, Epoch: c.epoch}
 			c.failed = true
-			n.orphan(name)
+			bk.orphan(name)
 		} else if c.failed {
 			w := writer{kindBackup, backupFailed}
 			w.text(c.epoch)
-			n.send(p, w, true)
+			bk.send(p, w, true)
 			c.failed = false
 		}
 		if len(c.orphans) > 0 && now >= c.checkAt {
-			n.checkOrphans(c, failed)
+			bk.checkOrphans(c, failed)
 		}
-		_, mayReturn := n.absences[name]
+		mayReturn := now-c.checkAt < returnMax
 		if len(c.users)+len(c.orphans)+c.asking == 0 && !(c.failed && (p != nil || mayReturn)) {
-			delete(n.copies, name)
+			delete(bk.copies, name)
 		}
 	}
 }
 
-func (n *Node) checkOrphans(c *userCopy, failed Member) {
-	retry := func(user string) { c.orphans, c.checkAt = append(c.orphans, user), n.host.Now()+turnRetry }
+func (bk *backups) checkOrphans(c *userCopy, failed Member) {
+	retry := func(user string) { c.orphans, c.checkAt = append(c.orphans, user), bk.host.Now()+turnRetry }
 	count := min(len(c.orphans), turnsPerTick)
 	var out grouping[string]
 	users := c.orphans[:count]
@@ -150,7 +149,7 @@ func (n *Node) checkOrphans(c *userCopy, failed Member) {
 		if _, back := c.users[user]; back {
 			continue
 		}
-		if owner := n.decider(user); owner != nil {
+		if owner := bk.online.decider(user); owner != nil {
 			out.add(owner, user)
 		} else {
 			retry(user)
@@ -159,10 +158,10 @@ func (n *Node) checkOrphans(c *userCopy, failed Member) {
 	for _, g := range out.groups {
 		for users := range slices.Chunk(g.items, turnsPerRecord) {
 			c.asking += len(users)
-			n.sendTurns(g.peer, failed, users, slices.Repeat([]uint64{turnCheck}, len(users)), func(i int, result message.Outcome, order uint64) {
+			bk.online.sendTurns(g.peer, failed, users, slices.Repeat([]uint64{turnCheck}, len(users)), func(i int, result message.Outcome, order uint64) {
 				switch c.asking--; result {
 				case turnSole:
-					n.host.Online(users[i], false, order)
+					bk.host.Online(users[i], false, order)
 				case turnShared:
 				default:
 					retry(users[i])

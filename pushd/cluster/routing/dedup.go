@@ -11,8 +11,15 @@ import (
 // recentIDs holds the IDs of messages that have reached all their gateways. A retry of any other
 // message goes out again, and the gateways that already have it drop it themselves.
 type recentIDs struct {
+	*peers
+	entry  *entry
+	routes *routes
+
 	seen  map[uint64]struct{}
 	queue []recentID // about oldest first
+	// The IDs that this node has published through other owners. They go to the next owner, in case the
+	// last one has crashed.
+	copies []recentID
 }
 
 type recentID struct {
@@ -21,75 +28,108 @@ type recentID struct {
 	partition partition.ID
 }
 
-func (r *recentIDs) has(hash uint64) bool {
-	_, ok := r.seen[hash]
+func (dd *recentIDs) has(hash uint64) bool {
+	_, ok := dd.seen[hash]
 	return ok
 }
 
-func (r *recentIDs) add(id recentID) {
-	if id.hash != 0 && !r.has(id.hash) {
-		r.seen[id.hash] = struct{}{}
-		r.queue = append(r.queue, id)
+func (dd *recentIDs) add(id recentID) {
+	if id.hash != 0 && !dd.has(id.hash) {
+		dd.seen[id.hash] = struct{}{}
+		dd.queue = append(dd.queue, id)
 	}
 }
 
-func (r *recentIDs) expire(now time.Duration, limits Limits) {
-	for len(r.queue) > 0 && (len(r.queue) > limits.DedupIDs || now-r.queue[0].at >= limits.DedupWindow) {
-		delete(r.seen, r.queue[0].hash)
-		r.queue = r.queue[1:]
+func (dd *recentIDs) expire(now time.Duration, limits Limits) {
+	for len(dd.queue) > 0 && (len(dd.queue) > limits.DedupIDs || now-dd.queue[0].at >= limits.DedupWindow) {
+		delete(dd.seen, dd.queue[0].hash)
+		dd.queue = dd.queue[1:]
+	}
+	for len(dd.copies) > 0 && (len(dd.copies) > limits.DedupIDs || now-dd.copies[0].at >= limits.DedupWindow) {
+		dd.copies = dd.copies[1:]
 	}
 }
 
-func (n *Node) rememberIDs(f *fanOut) {
-	for reason, count := range f.answer.Counts {
+// dropped reports whether a connection has missed a message. The counts do not say which message.
+func (c *Counts) dropped() bool {
+	for reason, count := range c {
 		if r := push.DropReason(reason); count > 0 && reason != CountKept && r != push.DropNone && r != push.DropDuplicate {
-			return // the counts do not say which message was dropped
+			return true
 		}
+	}
+	return false
+}
+
+// needsNoRetry reports whether a message has an ID, and has reached all its gateways.
+func (m *Message) needsNoRetry(result message.Outcome) bool {
+	return m.ID != 0 && m.To != 0 && result != 0 && result&^(message.Routed|message.Kept) == 0
+}
+
+func (dd *recentIDs) keepCopies(messages []Message, results []message.Outcome, counts *Counts, at time.Duration) {
+	if counts.dropped() {
+		return
+	}
+	for i := range messages {
+		if m := &messages[i]; m.needsNoRetry(results[i]) && dd.entry.firstHop(m) != dd.self {
+			dd.copies = append(dd.copies, recentID{m.ID, at, m.To.Partition()})
+		}
+	}
+}
+
+func (dd *recentIDs) remember(f *fanOut) {
+	if f.answer.Counts.dropped() {
+		return
 	}
 	var moved grouping[recentID]
 	for i := range f.batch.Messages {
-		m, result := &f.batch.Messages[i], f.answer.Results[i]
-		if m.ID == 0 || m.To == 0 || result == 0 || result&^(message.Routed|message.Kept) != 0 {
+		m := &f.batch.Messages[i]
+		if !m.needsNoRetry(f.answer.Results[i]) {
 			continue
 		}
-		id := recentID{m.ID, n.host.Now(), m.To.Partition()}
-		if n.ids.add(id); n.ownerOf(id.partition) != n.self {
-			moved.add(n.ownerOf(id.partition), id)
+		id := recentID{m.ID, dd.host.Now(), m.To.Partition()}
+		dd.add(id)
+		if dd.routes.ownerOf(id.partition) != dd.self {
+			moved.add(dd.routes.ownerOf(id.partition), id)
 		}
 	}
-	n.sendIDs(&moved)
+	dd.sendIDs(&moved)
 }
 
-// handOverIDs gives the IDs of partitions that have moved to their new owners.
-func (n *Node) handOverIDs() {
+// handOver gives the IDs of partitions that have moved to their new owners.
+func (dd *recentIDs) handOver() {
 	var moved grouping[recentID]
-	for _, id := range n.ids.queue {
-		if m := n.moveOf(id.partition); m != nil && m.from == n.self && n.ownerOf(id.partition) != n.self {
-			moved.add(n.ownerOf(id.partition), id)
+	for _, id := range dd.copies {
+		if dd.routes.moveOf(id.partition) != nil {
+			moved.add(dd.routes.ownerOf(id.partition), id)
 		}
 	}
-	n.sendIDs(&moved)
+	for _, id := range dd.queue {
+		if m := dd.routes.moveOf(id.partition); m != nil && m.from == dd.self && dd.routes.ownerOf(id.partition) != dd.self {
+			moved.add(dd.routes.ownerOf(id.partition), id)
+		}
+	}
+	dd.sendIDs(&moved)
 }
 
-func (n *Node) sendIDs(moved *grouping[recentID]) {
+func (dd *recentIDs) sendIDs(moved *grouping[recentID]) {
 	for _, g := range moved.groups {
-		for ids := g.items; len(ids) > 0 && !g.peer.Link.Full(); {
+		for ids := g.items; len(ids) > 0 && (g.peer == dd.self || !g.peer.Link.Full()); {
 			w := writer{kindIDs}
 			for ; len(ids) > 0 && len(w) < batchBytes; ids = ids[1:] {
 				w.partition(ids[0].partition)
 				w.hash(ids[0].hash)
-				w.age(n.host.Now() - ids[0].at)
+				w.age(dd.host.Now() - ids[0].at)
 			}
-			n.send(g.peer, w, true)
+			dd.send(g.peer, w, true)
 		}
 	}
 }
 
-func (n *Node) onIDs(r *reader) {
-	for r.more() {
-		id := recentID{partition: r.partition(), hash: r.hash(), at: n.host.Now() - r.age()}
+func (dd *recentIDs) onIDs(r *reader) {
+	for r.More() {
+		id := recentID{partition: r.partition(), hash: r.Fixed64(), at: dd.host.Now() - r.age()}
 		if id.partition != partition.Everyone {
-			n.ids.add(id)
+			dd.add(id)
 		}
 	}
 }

@@ -2,27 +2,35 @@ package routing
 
 import (
 	"bytes"
+	"cmp"
+	"container/list"
 	"slices"
+	"time"
 
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 	"github.com/pushfleet/pushfleet/pushd/message"
 )
 
-// entry is the role of the node that has accepted a message from a publisher.
+// entry is the role of the node that has accepted a message from a publisher. It keeps each message
+// until the message has an outcome, either in held or in a flight.
 type entry struct {
-	owners  []slot // by partition
-	stale   bool   // owners must be computed again
-	standby int
-	moves   []*move
-	moving  []*move // by partition; nil while there are no moves
-	started bool    // see followSelf
+	*peers
+	routes    *routes
+	requests  *requests
+	losses    *losses
+	isolation *isolation
+	ids       *recentIDs
+	previous  *previousRelease
 
-	number     uint64         // of the last message
-	unanswered map[uint32]int // bytes by receipt
-}
+	number       uint64         // of the last message
+	publications list.List      // of *publication, the oldest first
+	unanswered   map[uint32]int // bytes by receipt
+	buffered     int            // their sum
+	resent       uint64
 
-func (e *entry) init() {
-	e.unanswered = map[uint32]int{}
+	held       []heldMessage
+	releaseDue bool // a held message may be free to go
+	starting   bool // messages are held until the owners are known; see endStart
 }
 
 // Publisher says where the outcome of messages goes.
@@ -31,101 +39,154 @@ type Publisher struct {
 	Patient bool   // see Batch
 }
 
-type heldBatch struct {
-	publisher Publisher
-	messages  []Message
+// publication is consecutive messages of one call of Publish, which fit into one record.
+type publication struct {
+	Publisher
+	at      time.Duration
+	first   uint64 // number
+	open    int    // messages without an outcome
+	element *list.Element
+}
+
+type heldMessage struct {
+	Message
+	of *publication
 }
 
 // batchBytes limits a record, unless a single message is larger.
 const batchBytes = 48 << 10
 
-// Publish routes messages, and returns how many of them, from the first, it has taken. It stops when
-// the link to an owner is full, or when too many of the publisher's messages have no outcome yet.
-// That passes the pressure of a slow gateway on to the publishers who send to it.
-func (n *Node) Publish(from Publisher, messages []Message) (taken int) {
-	window, unanswered := n.host.Limits().Window, n.unanswered[from.Receipt]
+func (en *entry) publish(from Publisher, messages []Message) (taken int) {
+	en.release()
+	limits := en.host.Limits()
+	free := min(limits.Window-en.unanswered[from.Receipt], limits.Buffer-en.buffered)
 	start, size := 0, 0
-	for ; taken < len(messages) && unanswered < window; taken++ {
+	for ; taken < len(messages) && free > 0; taken++ {
 		m := &messages[taken]
-		if to := n.firstHop(m); to != n.self && to.Link.Full() {
+		if to := en.firstHop(m); to != en.self && to.Link.Full() {
 			break
 		}
-		n.number++
-		m.number = n.number
-		unanswered += m.size()
-		if size += m.size(); size >= batchBytes {
-			n.forward(from, messages[start:taken+1])
+		en.number++
+		m.number = en.number
+		free -= m.size()
+		size += m.size()
+		if size >= batchBytes {
+			en.accept(from, messages[start:taken+1], size)
 			start, size = taken+1, 0
 		}
 	}
-	if taken > 0 {
-		n.unanswered[from.Receipt] = unanswered
-		n.forward(from, messages[start:taken])
+	if taken > start {
+		en.accept(from, messages[start:taken], size)
 	}
 	return taken
 }
 
+func (en *entry) accept(from Publisher, messages []Message, size int) {
+	p := &publication{Publisher: from, at: en.host.Now(), first: messages[0].number, open: len(messages)}
+	p.element = en.publications.PushBack(p)
+	en.unanswered[from.Receipt] += size
+	en.buffered += size
+	en.forward(p, messages)
+}
+
 func (m *Message) size() int { return 64 + len(m.Body) }
 
-// Idle reports whether all published messages have an outcome.
-func (n *Node) Idle() bool { return len(n.unanswered) == 0 }
+func (en *entry) idle() bool { return en.buffered == 0 }
+
+// floor returns a number below which all messages have an outcome. The node must not be idle.
+func (en *entry) floor() uint64 { return en.publications.Front().Value.(*publication).first }
 
 // firstHop is the owner of a message's target. The entry node sends a broadcast out itself.
-func (n *Node) firstHop(m *Message) *peer {
+func (en *entry) firstHop(m *Message) *peer {
 	if m.To == 0 {
-		return n.self
+		return en.self
 	}
-	return n.ownerOf(m.To.Partition())
+	return en.routes.ownerOf(m.To.Partition())
 }
 
-// forward sends messages to their owners, or holds them while their partition moves.
-func (n *Node) forward(from Publisher, messages []Message) {
+// mustHold reports whether a message could overtake an earlier one if it were sent now.
+func (en *entry) mustHold(m *Message) bool {
+	return en.starting || en.routes.moveOf(m.To.Partition()) != nil || en.firstHop(m).drainingSince != 0
+}
+
+// forward sends messages to their owners, or holds them.
+func (en *entry) forward(p *publication, messages []Message) {
 	var out grouping[Message]
 	for _, m := range messages {
-		id := m.To.Partition()
-		if mv := n.moveOf(id); mv != nil {
+		if en.mustHold(&m) {
 			m.Body = bytes.Clone(m.Body)
-			mv.hold(from, m)
+			en.held = append(en.held, heldMessage{m, p})
 			continue
 		}
-		m.rerouted = id != partition.Everyone && (n.failed[id] != 0 || n.homeOf(id).down)
-		out.add(n.firstHop(&m), m)
+		id := m.To.Partition()
+		m.rerouted = id != partition.Everyone && (m.rerouted || en.previous.wasAbandoned(id) || en.routes.homeOf(id).state.Down())
+		if m.needsOneOrder() {
+			en.routes.followArrivedNow()
+		}
+		out.add(en.firstHop(&m), m)
 	}
 	for _, g := range out.groups {
-		n.publishAt(g.peer, from, g.items)
+		en.launch(g.peer, p, g.items)
 	}
 }
 
-func (m *move) hold(from Publisher, msg Message) {
-	const batchMessages = 32
-	last := len(m.held) - 1
-	if last < 0 || m.held[last].publisher != from || len(m.held[last].messages) >= batchMessages {
-		last, m.held = last+1, append(m.held, heldBatch{publisher: from})
+// unblock notes that a held message may be free to go.
+func (en *entry) unblock() { en.releaseDue = true }
+
+// release sends the held messages that are free to go, in the order in which they were published.
+func (en *entry) release() {
+	if !en.releaseDue {
+		return
 	}
-	m.held[last].messages = append(m.held[last].messages, msg)
+	en.releaseDue = false
+	en.takeHeld(func(m *Message) bool { return !en.mustHold(m) }, en.forward)
 }
 
-func (n *Node) publishAt(owner *peer, from Publisher, messages []Message) {
-	ids, names, size := make([]partition.ID, len(messages)), make([]partition.Name, len(messages)), 0
+// takeHeld removes the matching messages from held, and passes them on by publication.
+func (en *entry) takeHeld(match func(*Message) bool, take func(*publication, []Message)) {
+	held := en.held
+	en.held = nil
+	slices.SortFunc(held, func(a, b heldMessage) int { return cmp.Compare(a.number, b.number) })
+	var run []Message
+	for i := range held {
+		h := &held[i]
+		if match(&h.Message) {
+			run = append(run, h.Message)
+		} else {
+			en.held = append(en.held, *h)
+		}
+		if len(run) > 0 && (i+1 == len(held) || held[i+1].of != h.of) {
+			take(h.of, run)
+			run = nil
+		}
+	}
+}
+
+// finishMessages takes messages out of the resend buffer, and reports their outcomes.
+func (en *entry) finishMessages(p *publication, messages []Message, results []message.Outcome, counts *Counts) {
+	size := 0
 	for i := range messages {
-		ids[i], names[i] = messages[i].To.Partition(), messages[i].To
-		size += messages[i].size()
+		m := &messages[i]
+		size += m.size()
+		results[i] |= m.result
+		if en.isolation.lacksMembers() {
+			results[i] |= message.Unreachable
+		}
 	}
-	b := Batch{Patient: from.Patient, Messages: messages, origin: n.origin, sent: n.host.Stamp()}
-	b.Serial = n.ask(owner, ids, func(a *Answer) {
-		if n.unanswered[from.Receipt] -= size; n.unanswered[from.Receipt] == 0 {
-			delete(n.unanswered, from.Receipt)
+	en.ids.keepCopies(messages, results, counts, p.at)
+	for i := range messages {
+		if !messages[i].To.IsUser() { // only a user can be absent
+			results[i] |= message.Routed
 		}
-		if a == nil || len(a.Results) != len(names) {
-			a = &Answer{Results: slices.Repeat([]message.Outcome{message.Unreachable}, len(names))}
-			n.noteLost(ids)
-		}
-		for i, name := range names {
-			if !name.IsUser() { // only a user can be absent
-				a.Results[i] |= message.Routed
-			}
-		}
-		n.host.Finished(from.Receipt, a.Results, &a.Counts)
-	})
-	n.send(owner, b.record(kindPublish), true)
+	}
+	en.buffered -= size
+	en.unanswered[p.Receipt] -= size
+	if en.unanswered[p.Receipt] == 0 {
+		delete(en.unanswered, p.Receipt)
+	}
+	p.open -= len(messages)
+	if p.open == 0 {
+		en.publications.Remove(p.element)
+	}
+	en.host.Finished(p.Receipt, results, counts)
 }

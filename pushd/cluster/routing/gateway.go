@@ -11,11 +11,17 @@ import (
 
 // gateway is the role of the node that has a user's connections or a group's members.
 type gateway struct {
+	*peers
+	routes *routes
+	losses *losses
+
 	local   map[partition.ID]*subscriptions
 	unsent  []*peer   // owners with subscriptions to send
-	meeting []*waiter // until no member is unmet
+	meeting []*waiter // until no member is expected or unmet
+	repeats repeats
 
-	lastToGroup map[partition.ID]GroupMessage // as far as this node knows
+	lastToGroup map[partition.ID]GroupMessage  // as far as this node knows
+	troubleAt   map[partition.ID]time.Duration // a loss, or a message that went around the owner
 }
 
 // GroupMessage describes the last message to any group of a partition.
@@ -24,109 +30,167 @@ type GroupMessage struct {
 	Tag uint64        // the same on all nodes; 0 if the message is not known, or has no place in one order
 }
 
-func (n *Node) noteGroupMessage(origin uint64, m *Message, now time.Duration) {
+func (gw *gateway) noteGroupMessage(origin uint64, m *Message, now time.Duration) {
 	switch {
 	case m.To == 0:
-		n.lastToGroup[partition.Everyone] = GroupMessage{At: now}
+		gw.lastToGroup[partition.Everyone] = GroupMessage{At: now}
 	case !m.To.IsUser():
-		n.lastToGroup[m.To.Partition()] = GroupMessage{now, origin<<32 ^ m.number}
+		gw.lastToGroup[m.To.Partition()] = GroupMessage{now, origin<<32 ^ m.number}
 	}
 }
 
-func (g *gateway) init() {
-	g.local, g.lastToGroup = map[partition.ID]*subscriptions{}, map[partition.ID]GroupMessage{}
+func (gw *gateway) lastGroupMessage(id partition.ID) GroupMessage { return gw.lastToGroup[id] }
+
+func (gw *gateway) quietSince(group partition.Name, since time.Duration) bool {
+	id := group.Partition()
+	sameOwner := !gw.expecting && gw.routes.moveOf(id) == nil && gw.routes.ownerOf(id).followedAt < since
+	return sameOwner && max(gw.lastToGroup[id].At, gw.lastTrouble(id)) < since
+}
+
+func (gw *gateway) steadyFor(name partition.Name) time.Duration {
+	s := gw.local[name.Partition()]
+	if s == nil || gw.routes.moveOf(name.Partition()) != nil {
+		return 0
+	}
+	return gw.host.Now() - s.followedAt
+}
+
+// noteTrouble notes that this node may not know all messages of a partition.
+func (gw *gateway) noteTrouble(id partition.ID) {
+	now := gw.host.Now()
+	gw.troubleAt[id] = now
+	if id != partition.Everyone { // every gateway gets a broadcast, so a client's previous gateway knows of it
+		gw.lastToGroup[id] = GroupMessage{At: now}
+	}
+}
+
+func (gw *gateway) lastTrouble(id partition.ID) time.Duration {
+	return max(gw.troubleAt[id], gw.troubleAt[partition.Everyone])
+}
+
+func (gw *gateway) subscribed(name partition.Name) bool {
+	s := gw.local[name.Partition()]
+	return s != nil && slices.Contains(s.names, name)
+}
+
+// subscribedSince reports whether a partition has got a subscription from the given time on.
+func (gw *gateway) subscribedSince(id partition.ID, since time.Duration) bool {
+	s := gw.local[id]
+	return id == partition.Everyone || s != nil && s.addedAt >= since
+}
+
+// subscribedBefore reports whether all subscriptions of a partition are older than a serial.
+func (gw *gateway) subscribedBefore(id partition.ID, serial uint64) bool {
+	s := gw.local[id]
+	return s != nil && s.addedAfter < serial
 }
 
 // subscriptions is what a gateway has in one partition.
 type subscriptions struct {
-	names  []partition.Name
-	serial uint64 // the owner knows all names once it has confirmed this serial
-	rooms  map[string]*roomView
+	names      []partition.Name
+	serial     uint64        // the owner knows all names once it has confirmed this serial
+	addedAt    time.Duration // of the newest name
+	addedAfter uint64        // the last serial before that
+	followedAt time.Duration // when they were last sent as a whole
+	rooms      map[string]*roomView
 }
 
-func (n *Node) subscriptionsOf(id partition.ID) *subscriptions {
-	s := n.local[id]
+func (gw *gateway) subscriptionsOf(id partition.ID) *subscriptions {
+	s := gw.local[id]
 	if s == nil {
 		s = &subscriptions{}
-		n.local[id] = s
+		gw.local[id] = s
 	}
 	return s
 }
 
-func (n *Node) dropIfEmpty(id partition.ID) {
-	if s := n.local[id]; len(s.names) == 0 && len(s.rooms) == 0 {
-		delete(n.local, id)
+func (gw *gateway) dropIfEmpty(id partition.ID) {
+	if s := gw.local[id]; len(s.names) == 0 && len(s.rooms) == 0 {
+		delete(gw.local, id)
 	}
 }
 
-// Subscribe asks for the messages of a user or group.
-func (n *Node) Subscribe(name partition.Name) {
+func (gw *gateway) subscribe(name partition.Name) {
 	id := name.Partition()
-	s := n.subscriptionsOf(id)
+	s := gw.subscriptionsOf(id)
 	if slices.Contains(s.names, name) {
 		return
 	}
-	if s.names = append(s.names, name); n.moveOf(id) != nil {
+	s.names, s.addedAt, s.addedAfter = append(s.names, name), gw.host.Now(), gw.serial
+	if len(gw.byName) == 1 && !gw.expecting { // the receiver may be older than this state machine
+		gw.losses.beginServing(1)
+	}
+	if gw.routes.moveOf(id) != nil {
 		return
 	}
-	owner := n.ownerOf(id)
+	owner := gw.routes.ownerOf(id)
 	if len(owner.subscribe) == 0 {
-		n.unsent = append(n.unsent, owner)
+		gw.unsent = append(gw.unsent, owner)
 	}
 	owner.subscribe.hash(uint64(name))
-	if s.serial = n.serial + 1; len(owner.subscribe) >= batchBytes { // the record gets this serial or a later one
-		n.sendSubscriptions()
+	s.serial = gw.serial + 1 // the record gets this serial or a later one
+	if len(owner.subscribe) >= batchBytes {
+		gw.sendSubscriptions()
 	}
 }
 
-func (n *Node) sendSubscriptions() {
-	for _, owner := range n.unsent {
+func (gw *gateway) sendSubscriptions() {
+	for _, owner := range gw.unsent {
 		w := writer{kindSubscribe}
-		w.uint(n.nextSerial())
-		n.send(owner, append(w, owner.subscribe...), true)
+		w.uint(gw.nextSerial())
+		gw.send(owner, append(w, owner.subscribe...), true)
 		owner.subscribe = nil
 	}
-	n.unsent = n.unsent[:0]
+	gw.unsent = gw.unsent[:0]
 }
 
-// Unsubscribe ends a subscription.
-func (n *Node) Unsubscribe(name partition.Name) {
+// askToConfirm returns a serial that the member confirms when it has read all earlier records.
+func (gw *gateway) askToConfirm(p *peer) uint64 {
+	gw.sendSubscriptions()
+	w := writer{kindSubscribe}
+	w.uint(gw.nextSerial())
+	gw.send(p, w, true)
+	return gw.serial
+}
+
+func (gw *gateway) unsubscribe(name partition.Name) {
 	id := name.Partition()
-	s := n.local[id]
+	s := gw.local[id]
 	if s == nil || !slices.Contains(s.names, name) {
 		return
 	}
 	s.names = slices.DeleteFunc(s.names, func(other partition.Name) bool { return other == name })
-	n.dropIfEmpty(id)
-	if n.moveOf(id) == nil {
-		n.sendSubscriptions()
+	gw.dropIfEmpty(id)
+	if gw.routes.moveOf(id) == nil {
+		gw.sendSubscriptions()
 		w := writer{kindUnsubscribe}
 		w.hash(uint64(name))
-		n.send(n.ownerOf(id), w, false)
+		gw.send(gw.routes.ownerOf(id), w, false)
 	}
 }
 
 // follow sends an owner all that this gateway has in some partitions.
-func (n *Node) follow(owner *peer, ids []partition.ID) {
-	n.sendSubscriptions()
+func (gw *gateway) follow(owner *peer, ids []partition.ID) {
+	gw.sendSubscriptions()
 	for len(ids) > 0 {
 		w := writer{kindFollow}
-		owner.followed = n.nextSerial()
+		owner.followed = gw.nextSerial()
+		owner.followedAt = gw.host.Now()
 		w.uint(owner.followed)
 		for ; len(ids) > 0 && len(w) < batchBytes; ids = ids[1:] {
 			w.partition(ids[0])
-			n.local[ids[0]].write(&w)
+			gw.local[ids[0]].write(&w, owner.followedAt)
 		}
-		n.send(owner, w, true)
+		gw.send(owner, w, true)
 	}
 }
 
-func (s *subscriptions) write(w *writer) {
+func (s *subscriptions) write(w *writer, now time.Duration) {
 	if s == nil {
 		*w = append(*w, 0, 0)
 		return
 	}
-	s.serial = 0
+	s.serial, s.followedAt = 0, now
 	w.uint(uint64(len(s.names)))
 	for _, name := range s.names {
 		w.hash(uint64(name))
@@ -145,45 +209,48 @@ type waiter struct {
 	done  func(confirmed bool)
 }
 
-// Await calls done when all further messages to the subscribed names will come to this node, or with
-// false when an owner takes too long. If that is so already, it returns false and does not call done.
-func (n *Node) Await(names []partition.Name, done func(confirmed bool)) (waits bool) {
-	if n.expecting {
-		for _, name := range names {
-			n.unheard[name.Partition()] = true
-		}
+func (gw *gateway) await(names []partition.Name, done func(confirmed bool)) (waits bool) {
+	if gw.expecting && gw.host.Now() >= gw.expectedBy {
+		gw.serveUnheard(names)
 		return false
 	}
-	queue := n.blocking(names)
+	queue := gw.blocking(names)
 	if queue != nil {
-		*queue = append(*queue, &waiter{names, n.host.Now(), done})
+		*queue = append(*queue, &waiter{names, gw.host.Now(), done})
 	}
 	return queue != nil
 }
 
+// serveUnheard arranges a gap for receivers that cannot wait any longer for the expected members.
+func (gw *gateway) serveUnheard(names []partition.Name) {
+	for _, name := range names {
+		gw.losses.noteUnheard(name)
+	}
+}
+
 // blocking returns the queue in which to wait for some names, or nil.
-func (n *Node) blocking(names []partition.Name) *[]*waiter {
-	if n.unmet > 0 && len(names) > 0 {
-		return &n.meeting
+func (gw *gateway) blocking(names []partition.Name) *[]*waiter {
+	if (gw.expecting || gw.unmet > 0) && len(names) > 0 {
+		return &gw.meeting
 	}
 	for _, name := range names {
 		id := name.Partition()
-		if m := n.moveOf(id); m != nil {
+		if m := gw.routes.moveOf(id); m != nil {
 			return &m.waiters
 		}
-		owner := n.ownerOf(id)
-		if s := n.local[id]; owner.confirmed < owner.followed || s != nil && owner.confirmed < s.serial {
+		owner := gw.routes.ownerOf(id)
+		if s := gw.local[id]; owner.confirmed < owner.followed || s != nil && owner.confirmed < s.serial {
 			return &owner.waiters
 		}
 	}
 	return nil
 }
 
-func (n *Node) recheck(queue *[]*waiter) {
+func (gw *gateway) recheck(queue *[]*waiter) {
 	waiters := *queue
 	*queue = nil
 	for _, w := range waiters {
-		if next := n.blocking(w.names); next != nil {
+		if next := gw.blocking(w.names); next != nil {
 			*next = append(*next, w)
 		} else {
 			w.done(true)
@@ -191,72 +258,93 @@ func (n *Node) recheck(queue *[]*waiter) {
 	}
 }
 
-func (n *Node) expireWaiters(now, silence time.Duration) {
-	expire := func(queue *[]*waiter) {
-		for len(*queue) > 0 && now-(*queue)[0].since > 2*silence {
-			w := (*queue)[0]
-			*queue = (*queue)[1:]
-			w.done(false)
-		}
-	}
-	expire(&n.meeting)
-	for _, m := range n.moves {
-		expire(&m.waiters)
-	}
-	for _, p := range n.sorted {
-		expire(&p.waiters)
+func (gw *gateway) allMet() { gw.recheck(&gw.meeting) }
+
+func expireQueue(queue *[]*waiter, before time.Duration) {
+	for len(*queue) > 0 && (*queue)[0].since < before {
+		w := (*queue)[0]
+		*queue = (*queue)[1:]
+		w.done(false)
 	}
 }
 
-func (n *Node) onConfirm(from *peer, r *reader) {
-	serial := r.uint()
-	if serial > n.serial || serial < n.firstSerial { // meant for this node's previous process
-		return
+func (gw *gateway) expire(now, silence time.Duration) {
+	gw.repeats.expire(now)
+	switch {
+	case !gw.expecting:
+		expireQueue(&gw.meeting, now-2*silence)
+	case now >= gw.expectedBy:
+		waiters := gw.meeting
+		gw.meeting = nil
+		for _, w := range waiters {
+			gw.serveUnheard(w.names)
+			w.done(true)
+		}
 	}
+	for _, p := range gw.sorted {
+		expireQueue(&p.waiters, now-2*silence)
+	}
+}
+
+// noteConfirmed reads the rest of a confirm record.
+func (gw *gateway) noteConfirmed(from *peer, serial uint64, r *reader) {
 	from.confirmed = max(from.confirmed, serial)
-	for r.more() {
-		id, last := r.partition(), GroupMessage{At: max(1, n.host.Now()-r.age()), Tag: r.uint()}
-		if last.At > n.lastToGroup[id].At {
-			n.lastToGroup[id] = last
+	for r.More() {
+		id, last := r.partition(), GroupMessage{At: max(1, gw.host.Now()-r.age()), Tag: r.Uint()}
+		if last.At > gw.lastToGroup[id].At {
+			gw.lastToGroup[id] = last
 		}
 	}
-	n.setUnmet(from, false)
-	n.advanceMoves()
-	n.recheck(&from.waiters)
 }
 
-func (n *Node) onDeliver(from *peer, r *reader) {
+func (gw *gateway) onDeliver(from *peer, r *reader) {
 	b := readBatch(kindDeliver, r)
-	if r.bad {
+	if r.Failed() {
 		return
 	}
-	t, now := Ticket{Source: Source{b.origin == n.origin, b.sent, b.routed}, from: from, serial: b.Serial, patient: b.Patient}, n.host.Now()
-	messages := b.Messages[:0]
+	t, now := Ticket{Source: Source{b.origin == gw.origin, b.sent, b.routed}, from: from, serial: b.Serial, patient: b.Patient}, gw.host.Now()
+	messages, seen := b.Messages[:0], gw.repeats.of(b.origin, b.floor, now)
 	for i, m := range b.Messages {
-		if n.overtaken(from, b.origin, &m, now) {
-			t.late = append(t.late, i)
+		if seen.covers(&m) {
+			t.skipped = append(t.skipped, skipped{i, gw.resultOfRepeat(&m)})
 			continue
 		}
+		if b.floor != 0 || m.rerouted {
+			seen.add(&m)
+		}
+		if m.rerouted && from != gw.routes.ownerOf(m.To.Partition()) {
+			gw.troubleAt[m.To.Partition()] = now
+		}
 		messages = append(messages, m)
-		n.noteGroupMessage(b.origin, &m, now)
+		gw.noteGroupMessage(b.origin, &m, now)
 	}
-	n.host.Deliver(t, messages)
+	gw.host.Deliver(t, messages)
 }
 
-// Delivered answers a call of Host.Deliver, and takes over results.
-func (n *Node) Delivered(t Ticket, results []message.Outcome, counts *Counts) {
-	for _, i := range t.late {
-		results = slices.Insert(results, i, message.Unreachable)
+// resultOfRepeat cannot count connections: that answer went to the owner that has failed.
+func (gw *gateway) resultOfRepeat(m *Message) message.Outcome {
+	if m.To == 0 || gw.subscribed(m.To) {
+		return message.Duplicate
+	}
+	return message.Absent
+}
+
+func (gw *gateway) delivered(t Ticket, results []message.Outcome, counts *Counts) {
+	if t.singles != nil {
+		gw.send(t.from, outcomeRecord(t.singles, results, counts), true)
+		return
+	}
+	for _, s := range t.skipped {
+		results = slices.Insert(results, s.index, s.result)
 	}
 	a := Answer{Serial: t.serial, Results: results, Counts: *counts}
-	n.send(t.from, a.Record(), !t.patient)
+	gw.send(t.from, a.Record(), !t.patient)
 }
 
-// LastGroupMessages returns the last known broadcast, followed by the last message for each of some groups.
-func (n *Node) LastGroupMessages(groups []partition.Name) []GroupMessage {
-	all := []GroupMessage{n.lastToGroup[partition.Everyone]}
+func (gw *gateway) lastGroupMessages(groups []partition.Name) []GroupMessage {
+	all := []GroupMessage{gw.lastToGroup[partition.Everyone]}
 	for _, name := range groups {
-		all = append(all, n.lastToGroup[name.Partition()])
+		all = append(all, gw.lastToGroup[name.Partition()])
 	}
 	return all
 }

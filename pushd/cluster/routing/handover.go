@@ -1,28 +1,64 @@
 package routing
 
-import (
-	"maps"
-	"slices"
+import "slices"
 
-	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
-)
-
-// Export returns records with the state that a successor process cannot rebuild: the members that
-// have yet to be told of a loss, the gateway's copies of the rooms, and undecided changes of online users.
-func (n *Node) Export() (records [][]byte) {
-	absences := maps.Clone(n.absences)
-	for _, p := range n.sorted {
-		if p.failedAt != 0 && !p.left {
-			absences[p.Name] = absence{epoch: p.Epoch}
+// markEndangered marks the messages without an outcome that this process will hardly get to a gateway.
+func (en *entry) markEndangered(m *markers, gateway *peer) {
+	now := en.host.Now()
+	for i := range en.held {
+		m.addName(en.held[i].To, now)
+	}
+	for q := range en.requests.all() {
+		if q.flight != nil && (q.to.state.Unresponsive() || gateway.state.Unresponsive()) {
+			for i := range q.flight.messages {
+				m.addName(q.flight.messages[i].To, now)
+			}
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(absences)) {
-		w := writer{kindMissed}
-		w.text(name)
-		w.text(absences[name].epoch)
+}
+
+func (ls *losses) export() (records [][]byte) {
+	now := ls.host.Now()
+	for _, p := range ls.sorted {
+		m := ls.pending(p)
+		ls.entry.markEndangered(&m, p)
+		if p != ls.self && !p.state.Left() && (p.state.Down() || m.count() > 0) {
+			w := writer{kindMissed} // for release 0.3.0; the next record replaces it
+			w.text(p.Name)
+			w.text(p.Epoch)
+			records = append(records, w)
+		}
+		w := writer{kindMarkers}
+		w.text(p.Name)
+		w.time(p.outage.failedAt, now)
+		w.time(p.outage.downAt, now)
+		m.write(&w, now)
 		records = append(records, w)
 	}
-	for _, s := range n.local {
+	w := writer{kindStatus}
+	w.time(ls.routedAt, now)
+	w.bool(ls.wasAlone || ls.hadPeers && len(ls.sorted) == 1)
+	w.bool(ls.isolation.active())
+	return append(records, w)
+}
+
+func (all repeats) export() (records [][]byte) {
+	for origin, r := range all {
+		w := writer{kindDeliver}
+		w.uint(origin)
+		w.uint(r.floor)
+		for id, number := range r.newest {
+			w.partition(id)
+			w.uint(number)
+		}
+		records = append(records, w)
+	}
+	return records
+}
+
+func (gw *gateway) export() [][]byte {
+	records := gw.repeats.export()
+	for _, s := range gw.local {
 		for group, v := range s.rooms {
 			mode := uint64(rosterSilent)
 			if v.crowded {
@@ -31,7 +67,11 @@ func (n *Node) Export() (records [][]byte) {
 			records = append(records, rosterRecord(group, mode, v.all))
 		}
 	}
-	for user, t := range n.turns {
+	return records
+}
+
+func (ou *onlineUsers) export() (records [][]byte) {
+	for user, t := range ou.turns {
 		w := writer{kindTurn}
 		w.text(user)
 		w.bool(t.online)
@@ -40,32 +80,70 @@ func (n *Node) Export() (records [][]byte) {
 	return records
 }
 
+// Export returns records with the state that a successor process cannot rebuild: markers, the numbers of
+// received messages, the gateway's copies of the rooms, and undecided changes of online users.
+func (n *Node) Export() [][]byte {
+	return slices.Concat(n.losses.export(), n.gateway.export(), n.online.export())
+}
+
 // Import reads a record of Export. Call it before SetMembers.
 func (n *Node) Import(record []byte) error {
 	if len(record) == 0 {
 		return ErrRecord
 	}
-	r := &reader{b: record[1:]}
+	r := newReader(record[1:])
 	switch record[0] {
-	case kindMissed: // the partitions are not known any more, so all its clients get a gap
-		name := r.text()
-		n.absences[name] = absence{r.text(), n.host.Now()}
-		n.servedAt[partition.Everyone] = n.host.Now()
+	case kindMissed, kindMarkers, kindStatus:
+		n.losses.restore(record[0], r)
+	case kindDeliver:
+		n.gateway.importRepeats(r)
 	case kindTurn:
-		user := r.text()
-		n.SetOnline(user, r.bool())
-		n.turns[user].doubt = true
+		n.online.setInDoubt(r.Text(), r.Bool())
 	case kindRoster:
-		group, mode := r.text(), r.uint()
-		if mode == rosterCrowded {
-			n.view(group).crowded = true
-		}
-		for range r.count() {
-			n.Known(group, r.text(), r.text())
-		}
+		n.gateway.importRoom(r)
 	}
-	if r.bad {
+	if r.Failed() {
 		return ErrRecord
 	}
 	return nil
+}
+
+func (ls *losses) restore(kind byte, r *reader) {
+	switch now := ls.host.Now(); kind {
+	case kindMissed: // the names are not known, so all its clients get a gap
+		state := peerLosses{outage: outage{now, now}}
+		state.markers.addName(0, now)
+		ls.inherited[r.Text()] = state
+	case kindMarkers:
+		name, state := r.Text(), peerLosses{outage: outage{r.time(now), r.time(now)}, markers: readMarkers(r, now)}
+		if name == ls.self.Name {
+			ls.unheard = state.markers
+		} else {
+			ls.inherited[name] = state
+		}
+	case kindStatus:
+		ls.routedAt, ls.wasAlone = r.time(now), r.Bool()
+		isolated := r.Bool()
+		if isolated {
+			ls.isolation.inherit()
+		}
+	}
+}
+
+func (gw *gateway) importRepeats(r *reader) {
+	seen := gw.repeats.of(r.Uint(), r.Uint(), gw.host.Now())
+	for r.More() {
+		id := r.partition()
+		seen.newest[id] = r.Uint()
+	}
+}
+
+func (gw *gateway) importRoom(r *reader) {
+	group, mode := r.Text(), r.Uint()
+	if mode == rosterCrowded {
+		gw.room(group).crowded = true
+	}
+	for range r.Count() {
+		gw.known(group, r.Text(), r.Text())
+	}
 }

@@ -8,168 +8,254 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 )
 
-// losses finds the gateways that may lack a message. There are three ways to lose one:
-//
-//   - Between the entry node and the owner. The entry node reports the partition to all gateways.
-//   - Between the owner and a gateway, or because the gateway's subscription was lost. When their
-//     link works again, the owner reports the partitions that it has served since the link failed.
-//   - In the owner, because the link to a gateway is full. The owner reports that at once.
+// A message that cannot reach a gateway is replaced by a marker. The marker is kept and sent again
+// until the gateway has confirmed it, and becomes a gap there.
+
+// losses is the node's state for markers. The markers themselves belong to their gateway's peer.
 type losses struct {
-	servedAt map[partition.ID]time.Duration // the last message that this node has sent out or lost
-	lost     map[partition.ID]bool          // not reported yet
-	absences map[string]absence             // by the name of a former member
-	debts    map[*peer]*debt
-	heardOf  map[string]time.Duration // by name: the last record of reportCutOff
-	reported uint64
+	*peers
+	entry     *entry
+	gateway   *gateway
+	isolation *isolation
+	previous  *previousRelease
 
-	failed    map[partition.ID]time.Duration // when a publish request last failed
-	newest    map[stream]newest
-	troubleAt map[partition.ID]time.Duration // a loss, or a message that went around the owner
-	sweptAt   time.Duration
+	relied       map[partition.ID]*recentNames // messages that went only to the subscribed gateways
+	routedAt     time.Duration                 // the last message that this node has sent out or lost
+	servingSince time.Duration                 // no receiver on this node is older; 0 if there can be none yet
+	reported     uint64
+	hadPeers     bool
+	wasAlone     bool                  // since it last had members
+	inherited    map[string]peerLosses // by name, for members that get a new link
+
+	// From the time when this node expected members, but had none yet.
+	alone   markers // the messages that reached only this node
+	unheard markers // the receivers that no owner knew of
 }
 
-// absence lets a member that was removed, but kept its connections, learn what it has missed.
-type absence struct {
-	epoch string
-	since time.Duration
+// outage is a failure of a link. The zero value is none.
+type outage struct {
+	failedAt time.Duration // since when records may be lost
+	downAt   time.Duration // when the link was given up
 }
 
-// stream is the messages of one entry node in one partition.
-type stream struct {
-	origin    uint64
-	partition partition.ID
+func (o *outage) extend(other outage) {
+	o.failedAt, o.downAt = earliest(o.failedAt, other.failedAt), earliest(o.downAt, other.downAt)
 }
 
-type newest struct {
-	number uint64
-	at     time.Duration
+// peerLosses is what one gateway may have missed.
+type peerLosses struct {
+	markers     markers // not sent yet
+	sentMarkers []sentMarkers
+	outage      outage // of the link, until this node has sent its next hello
+	outdated    outage // the same, until the gateway has sent its next hello
 }
 
-const (
-	lateMax     = 10 * time.Minute // how long a message through a failed owner is recognized as late
-	absencesMax = 4096
-)
-
-func (l *losses) init() {
-	l.debts, l.heardOf = map[*peer]*debt{}, map[string]time.Duration{}
-	l.servedAt, l.lost, l.absences = map[partition.ID]time.Duration{}, map[partition.ID]bool{}, map[string]absence{}
-	l.failed, l.newest, l.troubleAt = map[partition.ID]time.Duration{}, map[stream]newest{}, map[partition.ID]time.Duration{}
+// sentMarkers is markers that count as delivered once the gateway has confirmed serial.
+type sentMarkers struct {
+	markers
+	serial uint64
 }
 
-func (n *Node) noteLost(ids []partition.ID) {
-	now := n.host.Now()
-	for _, id := range ids {
-		n.lost[id], n.failed[id], n.servedAt[id] = true, now, now
+// unconfirmed returns a copy of all markers for a gateway.
+func (p *peerLosses) unconfirmed() (all markers) {
+	all.merge(p.markers)
+	for _, sent := range p.sentMarkers {
+		all.merge(sent.markers)
+	}
+	return all
+}
+
+// requeueMarkers is called when the markers that were sent may not have been read.
+func (p *peerLosses) requeueMarkers() { p.markers, p.sentMarkers = p.unconfirmed(), nil }
+
+func (p *peerLosses) confirmMarkers(serial uint64) {
+	p.sentMarkers = slices.DeleteFunc(p.sentMarkers, func(sent sentMarkers) bool { return sent.serial <= serial })
+}
+
+func (p *peerLosses) noteOutage(o outage) {
+	p.outage.extend(o)
+	p.outdated.extend(o)
+	p.requeueMarkers()
+}
+
+// noteRouted is called for each message that this node sends out as the owner. relied says that it
+// goes only to the subscribed gateways.
+func (ls *losses) noteRouted(to partition.Name, relied bool, now time.Duration) {
+	if ls.expecting {
+		ls.alone.addName(to, now)
+	} else {
+		ls.routedAt = now
+	}
+	if !relied || to == 0 {
+		return
+	}
+	recent := ls.relied[to.Partition()]
+	if recent == nil {
+		recent = &recentNames{}
+		ls.relied[to.Partition()] = recent
+	}
+	recent.add(to, now)
+}
+
+func (ls *losses) noteUnheard(name partition.Name) { ls.unheard.addName(name, ls.host.Now()) }
+
+// reportUnheard gives the early receivers a gap, once the owners know of them.
+func (ls *losses) reportUnheard() {
+	if ls.unheard.count() > 0 && !ls.expecting && ls.unmet == 0 {
+		ls.beginServing(ls.unheard.newest)
+		ls.applyMarkers(ls.unheard)
+		ls.unheard = markers{}
 	}
 }
 
-func (n *Node) reportLost() {
-	if len(n.lost) > 0 {
-		record := missedRecord("", slices.Sorted(maps.Keys(n.lost)))
-		for _, p := range n.sorted {
-			if p != n.self && (p.down || p.Link.Waiting() >= suspectAfter) {
-				for id := range n.lost {
-					n.owe(p, id)
-				}
-			}
-		}
-		clear(n.lost)
-		n.sendToOthers(record)
-		n.send(n.self, record, true)
+// markLost replaces messages for a gateway with markers. A nil gateway is not a member, and is
+// covered by admit when it becomes one.
+func (ls *losses) markLost(gateway *peer, messages []Message) {
+	ls.routedAt = ls.host.Now()
+	if gateway == nil {
+		return
 	}
-}
-
-func (n *Node) reportServed(to *peer, epoch string, since time.Duration) {
-	var ids []partition.ID
-	for id, at := range n.servedAt {
-		if at >= since-time.Millisecond { // ages are rounded
-			ids = append(ids, id)
-		}
-	}
-	if slices.Sort(ids); len(ids) > 0 {
-		n.send(to, missedRecord(epoch, ids), true)
-	}
-}
-
-func (n *Node) reportDropped(to *peer, messages []Message) {
-	ids := make([]partition.ID, len(messages))
 	for i := range messages {
-		ids[i] = messages[i].To.Partition()
+		gateway.markers.addName(messages[i].To, ls.routedAt)
 	}
-	n.send(to, missedRecord("", ids), true)
+	ls.previous.noteLoss(gateway)
+	ls.sendMarkers(gateway)
 }
 
-// missedRecord is ignored by a gateway that has restarted since the epoch, unless that is empty.
-func missedRecord(epoch string, ids []partition.ID) []byte {
-	w := writer{kindMissed}
-	w.text(epoch)
-	for _, id := range ids {
-		w.partition(id)
-	}
-	return w
+// pending returns all markers that a gateway needs if it never sends another record.
+func (ls *losses) pending(gateway *peer) markers {
+	m := gateway.unconfirmed()
+	m.merge(ls.outdatedMarkers(gateway))
+	return m
 }
 
-func (n *Node) onMissed(r *reader) {
-	if epoch := r.text(); epoch != "" && epoch != n.self.Epoch {
+func (ls *losses) keepForNextLink(p *peer) {
+	ls.inherited[p.Name] = peerLosses{markers: ls.pending(p), outage: p.outage}
+}
+
+// noteAlone is called while this node neither has nor expects members. It then delivers without this package.
+func (ls *losses) noteAlone() {
+	if ls.hadPeers || len(ls.inherited) > 0 {
+		ls.wasAlone = true
+		clear(ls.inherited)
+	}
+}
+
+// admit marks all receivers of a new member, because earlier messages did not go there. A member that
+// has only just started ignores that marker.
+func (ls *losses) admit(p *peer) {
+	if ls.wasAlone {
+		ls.routedAt = ls.host.Now()
+	}
+	inherited, known := ls.inherited[p.Name]
+	delete(ls.inherited, p.Name)
+	p.peerLosses = inherited
+	if !known && ls.routedAt != 0 {
+		p.markers.addName(0, ls.routedAt)
+	}
+	p.markers.merge(ls.alone)
+	ls.sendMarkers(p)
+}
+
+// endAdmissions drops the markers for nodes that are not members. admit covers them.
+func (ls *losses) endAdmissions() {
+	for _, unused := range ls.inherited {
+		ls.routedAt = max(ls.routedAt, unused.markers.newest)
+	}
+	clear(ls.inherited)
+	ls.hadPeers, ls.wasAlone, ls.alone = true, false, markers{}
+}
+
+// markOutdated is called when a gateway reports an outage of its link.
+func (ls *losses) markOutdated(gateway *peer, o outage) {
+	gateway.outdated.extend(o)
+	gateway.markers.merge(ls.outdatedMarkers(gateway))
+}
+
+// outdatedMarkers covers the messages for which this owner has relied on a gateway's subscriptions
+// although their link was down. Only subscriptions from around the failure on can be unknown here.
+func (ls *losses) outdatedMarkers(gateway *peer) (m markers) {
+	o := gateway.outdated
+	if gateway.state.Left() && ls.routedAt != 0 { // it may have started again long ago
+		m.addName(0, ls.routedAt)
+	}
+	if o.downAt == 0 || !gateway.follows {
+		return m
+	}
+	// The records that carry these times may be delayed, and the gateway may have given up the link first.
+	now, silence := ls.host.Now(), ls.host.Limits().Silence
+	from := o.downAt - silence
+	if now-ls.view.SteadyFor(now) > from { // this owner has doubted itself, and so stopped relying early in the outage
+		from += silence / 2
+	}
+	for _, recent := range ls.relied {
+		recent.mark(&m, max(1, from), o.failedAt-silence)
+	}
+	return m
+}
+
+func (ls *losses) sendMarkers(to *peer) {
+	if to.state.Down() || to.markers.count() == 0 {
 		return
 	}
-	var ids []partition.ID
-	for now := n.host.Now(); r.more(); {
-		id := r.partition()
-		if n.troubleAt[id], n.lastToGroup[id] = now, (GroupMessage{At: now}); id == partition.Everyone || n.local[id] != nil {
-			ids = append(ids, id)
+	m := to.markers
+	to.markers = markers{}
+	if to.previous {
+		ls.send(to, appendMissed(writer{kindMissed}, &m), true)
+	} else {
+		w := writer{kindMarkers}
+		m.write(&w, ls.host.Now())
+		ls.send(to, w, true)
+	}
+	to.sentMarkers = append(to.sentMarkers, sentMarkers{m, ls.gateway.askToConfirm(to)})
+}
+
+// onMarkers spares the subscriptions that the sender knew before the outage. Its outdatedMarkers come
+// before it confirms the hello that ends the outage.
+func (ls *losses) onMarkers(from *peer, r *reader) {
+	m := readMarkers(r, ls.host.Now())
+	if from.firstHello != 0 && from.confirmed >= from.firstHello {
+		known := func(id partition.ID, since time.Duration) bool {
+			return since != always && ls.gateway.subscribedBefore(id, from.confirmed)
+		}
+		maps.DeleteFunc(m.partitions, known)
+		maps.DeleteFunc(m.names, func(name partition.Name, since time.Duration) bool { return known(name.Partition(), since) })
+	}
+	ls.applyMarkers(m)
+}
+
+// applyMarkers is the only source of gaps in this package.
+func (ls *losses) applyMarkers(m markers) {
+	if ls.servingSince == 0 || m.newest < ls.servingSince {
+		return
+	}
+	names, partitions := map[partition.Name]bool{}, map[partition.ID]bool{}
+	for name, since := range m.names {
+		if ls.gateway.subscribed(name) && ls.gateway.subscribedSince(name.Partition(), since) {
+			names[name] = true
 		}
 	}
-	if len(ids) > 0 {
-		n.reported++
-		n.host.Missed(ids)
-	}
-}
-
-// overtaken reports whether a message comes after a later one of its entry node. That happens when
-// an owner that the entry node has given up still passes a message on. The entry node has reported
-// that message as lost, so dropping it keeps the order.
-func (n *Node) overtaken(from *peer, origin uint64, m *Message, now time.Duration) bool {
-	s := stream{origin, m.To.Partition()}
-	last, tracked := n.newest[s]
-	if tracked && m.number < last.number {
-		return true
-	}
-	if m.rerouted && s.partition != partition.Everyone {
-		if n.newest[s] = (newest{m.number, now}); from != n.ownerOf(s.partition) {
-			n.troubleAt[s.partition] = now
+	for id, since := range m.partitions {
+		if ls.gateway.subscribedSince(id, since) {
+			partitions[id] = true
 		}
 	}
-	return false
+	for _, id := range m.allPartitions() {
+		ls.gateway.noteTrouble(id)
+	}
+	if len(names)+len(partitions) > 0 {
+		ls.reported++
+		ls.host.Missed(func(name partition.Name) bool { return names[name] || partitions[name.Partition()] })
+	}
 }
 
-func (n *Node) rememberAbsence(p *peer) {
-	if p.left {
-		return
-	}
-	if len(n.absences) >= absencesMax {
-		oldest := slices.MinFunc(slices.Collect(maps.Keys(n.absences)), func(a, b string) int { return int(n.absences[a].since - n.absences[b].since) })
-		delete(n.absences, oldest)
-	}
-	n.absences[p.Name] = absence{p.Epoch, p.failedAt}
-}
+// beginServing notes that this node may have receivers from the given time on.
+func (ls *losses) beginServing(at time.Duration) { ls.servingSince = earliest(ls.servingSince, at) }
 
-// recallAbsence returns since when a returning member has missed messages, or 0.
-func (n *Node) recallAbsence(m Member) time.Duration {
-	a := n.absences[m.Name]
-	delete(n.absences, m.Name)
-	if a.epoch != m.Epoch {
-		return 0
+// earliest returns the earlier of two times, of which 0 stands for never.
+func earliest(a, b time.Duration) time.Duration {
+	if a == 0 || b == 0 {
+		return max(a, b)
 	}
-	return a.since
-}
-
-func (n *Node) expireLosses(now time.Duration) {
-	if now-n.sweptAt < lateMax/10 {
-		return
-	}
-	n.sweptAt = now
-	maps.DeleteFunc(n.failed, func(_ partition.ID, at time.Duration) bool { return now-at > lateMax })
-	maps.DeleteFunc(n.heardOf, func(name string, _ time.Duration) bool { return !n.CutOff(name) })
-	maps.DeleteFunc(n.newest, func(_ stream, last newest) bool { return now-last.at > lateMax })
+	return min(a, b)
 }

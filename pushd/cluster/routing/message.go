@@ -14,13 +14,35 @@ type Message struct {
 
 	Everywhere bool // the owner also sends it to the reachable gateways without a receiver
 
-	number   uint64 // counts the messages of the entry node
-	rerouted bool   // an earlier message of the partition may still be under way through another owner
+	number   uint64          // counts the messages of the entry node
+	rerouted bool            // an earlier message of the partition may still be under way through another owner
+	result   message.Outcome // on the entry node: of the gateways for which an owner has bounced it
+}
+
+// pick returns the messages with the given indexes, which ascend.
+func pick(messages []Message, which []int) []Message {
+	if len(which) == len(messages) {
+		return messages
+	}
+	picked := make([]Message, len(which))
+	for k, i := range which {
+		picked[k] = messages[i]
+	}
+	return picked
 }
 
 // Counts is the number of connections by drop reason, for a batch of messages. push.DropNone counts
 // deliveries, and CountKept the connections that will get a message from the replay buffer.
 type Counts [CountKept + 1]uint64
+
+func (c *Counts) add(other *Counts) {
+	if other == nil {
+		return
+	}
+	for reason, count := range other {
+		c[reason] += count
+	}
+}
 
 // CountKept is described at Counts.
 const CountKept = int(push.DropReasonCount)
@@ -36,16 +58,35 @@ type Batch struct {
 
 	origin       uint64 // the process that accepted the messages
 	sent, routed uint64 // see Source; only a deliver record has routed
+
+	// Release 0.3.0 neither sets these nor passes them on. They travel in the flags of the first message.
+	floor   uint64 // the entry node has an outcome for all messages with a lower number
+	drained bool   // the entry node has no other flight at this owner
 }
 
 const (
 	flagID = 1 << iota
 	flagRerouted
 	flagEverywhere
+	flagDrained
+
+	floorShift = 5 // the bits from here on are 1 + the distance from the floor to the message's number
 )
 
+func (b *Batch) flags() (flags uint64) {
+	if b.floor != 0 {
+		flags = (1 + b.Messages[0].number - b.floor) << floorShift
+	}
+	if b.drained {
+		flags |= flagDrained
+	}
+	return flags
+}
+
+// record encodes the batch. A publish record serves as the resend buffer, so afterwards the messages
+// refer to its copy of their bodies.
 func (b *Batch) record(kind byte) []byte {
-	size := 48
+	size := 56
 	for i := range b.Messages {
 		size += 32 + len(b.Messages[i].Body)
 	}
@@ -58,6 +99,9 @@ func (b *Batch) record(kind byte) []byte {
 	}
 	for i := range b.Messages {
 		m, flags := &b.Messages[i], uint64(0)
+		if i == 0 {
+			flags = b.flags()
+		}
 		if m.ID != 0 && kind == kindPublish {
 			flags |= flagID
 		}
@@ -73,33 +117,31 @@ func (b *Batch) record(kind byte) []byte {
 			w.hash(m.ID)
 		}
 		w.bytes(m.Body)
+		if kind == kindPublish {
+			m.Body = w[len(w)-len(m.Body):]
+		}
 	}
 	return w
 }
 
 func readBatch(kind byte, r *reader) Batch {
-	b := Batch{Serial: r.uint(), Patient: r.bool(), origin: r.uint(), sent: r.hash()}
+	b := Batch{Serial: r.Uint(), Patient: r.Bool(), origin: r.Uint(), sent: r.Fixed64()}
 	if kind == kindDeliver {
-		b.routed = r.hash()
+		b.routed = r.Fixed64()
 	}
-	for r.more() {
-		flags := r.uint()
-		m := Message{number: r.uint(), To: r.name(), rerouted: flags&flagRerouted != 0, Everywhere: flags&flagEverywhere != 0}
+	for r.More() {
+		flags := r.Uint()
+		m := Message{number: r.Uint(), To: r.name(), rerouted: flags&flagRerouted != 0, Everywhere: flags&flagEverywhere != 0}
 		if flags&flagID != 0 {
-			m.ID = r.hash()
+			m.ID = r.Fixed64()
 		}
-		m.Body = r.bytes()
+		if distance := flags >> floorShift; distance != 0 {
+			b.floor, b.drained = m.number+1-distance, flags&flagDrained != 0
+		}
+		m.Body = r.Bytes()
 		b.Messages = append(b.Messages, m)
 	}
 	return b
-}
-
-// ReadDelivery returns the messages that a record asks a gateway to deliver, if it is such a record.
-func ReadDelivery(record []byte) (Batch, bool) {
-	if record[0] != kindDeliver {
-		return Batch{}, false
-	}
-	return readBatch(kindDeliver, &reader{b: record[1:]}), true
 }
 
 // Answer is the response to a request.
@@ -135,20 +177,20 @@ func (a *Answer) Record() []byte {
 }
 
 func readAnswer(r *reader) *Answer {
-	a := &Answer{Serial: r.uint()}
-	a.Results = make([]message.Outcome, r.count())
+	a := &Answer{Serial: r.Uint()}
+	a.Results = make([]message.Outcome, r.Count())
 	for i := range a.Results {
-		a.Results[i] = message.Outcome(r.uint())
+		a.Results[i] = message.Outcome(r.Uint())
 	}
-	for n := r.uint(); n > 0; n = r.uint() {
-		if reason := r.uint(); reason == keptOnWire {
+	for n := r.Uint(); n > 0; n = r.Uint() {
+		if reason := r.Uint(); reason == keptOnWire {
 			a.Counts[CountKept] += n
 		} else {
 			a.Counts[min(reason, uint64(CountKept-1))] += n
 		}
 	}
-	for r.more() {
-		a.payloads = append(a.payloads, r.bytes())
+	for r.More() {
+		a.payloads = append(a.payloads, r.Bytes())
 	}
 	return a
 }

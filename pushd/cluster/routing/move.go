@@ -7,6 +7,38 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 )
 
+// routes knows the owner of each partition, and moves partitions between owners.
+type routes struct {
+	*peers
+	entry    *entry
+	gateway  *gateway
+	requests *requests
+	statuses *statuses
+	ids      *recentIDs
+
+	table     partition.Table // refers to peers.sorted
+	regions   []string
+	residents residents
+	owners    []slot // by partition
+	stale     bool   // owners must be computed again
+	standby   int
+	moves     []*move
+	moving    []*move // by partition; nil while there are no moves
+	started   bool    // see followSelf
+
+	pacing
+}
+
+// assign takes the names of peers.sorted.
+func (rt *routes) assign(names []string) {
+	rt.table = partition.Assign(names)
+	rt.findResidents()
+	rt.markStale()
+}
+
+func (rt *routes) hasStarted() bool { return rt.started }
+func (rt *routes) isMoving() bool   { return len(rt.moves) > 0 }
+
 // move takes partitions away from one owner, as this node sees it. This node stops following them
 // there and holds back its new messages for them. Once the old owner has confirmed that, and has
 // answered for the earlier messages, this node follows at the new owners and sends the held
@@ -17,172 +49,168 @@ type move struct {
 	serial     uint64 // of the unfollow record
 	requests   int    // to the old owner, without an answer
 	began      time.Duration
-	held       []heldBatch
 	waiters    []*waiter
 }
 
 // reroute moves the partitions whose owner has changed.
-func (n *Node) reroute() {
-	if !n.stale || !n.rerouteDue() {
+func (rt *routes) reroute() {
+	if !rt.stale || !rt.rerouteDue() {
 		return
 	}
-	n.stale = false
-	eligible, alone := make([]bool, len(n.sorted)), true
-	for i, p := range n.sorted {
-		eligible[i] = n.eligible(p)
-		alone = alone && (p == n.self || !eligible[i])
+	rt.stale = false
+	eligible, alone := make([]bool, len(rt.sorted)), true
+	for i, p := range rt.sorted {
+		eligible[i] = rt.statuses.eligible(p)
+		alone = alone && (p == rt.self || !eligible[i])
 	}
 	var leaving grouping[partition.ID]
-	n.standby = 0
-	local := n.residentsAmong(eligible)
-	for id := range n.partitions {
-		from, to := n.ownerOf(id), n.self
+	rt.standby = 0
+	local := rt.residentsAmong(eligible)
+	for id := range rt.partitions {
+		from, to := rt.ownerOf(id), rt.self
 		if !alone {
-			to = n.sorted[local.owner(n.table, id, eligible)]
+			to = rt.sorted[local.owner(rt.table, id, eligible)]
 		}
-		if to == n.self && n.homeOf(id) != to {
-			n.standby++
+		if to == rt.self && rt.homeOf(id) != to {
+			rt.standby++
 		}
 		if from == to {
 			continue
 		}
-		n.owners[id] = to.slot
+		rt.owners[id] = to.slot
 		from.owned--
 		to.owned++
-		if n.moveOf(id) == nil {
+		if rt.moveOf(id) == nil {
 			leaving.add(from, id)
 		}
 	}
 	for _, g := range leaving.groups {
-		n.beginMove(g.peer, g.items)
+		rt.beginMove(g.peer, g.items)
 	}
 	if len(leaving.groups) > 0 {
-		n.awaitRequests()
-		n.handOverIDs()
-		n.advanceMoves()
+		for q := range rt.requests.all() {
+			rt.delayMoves(q)
+		}
+		rt.ids.handOver()
+		rt.advanceMoves()
 	}
 }
 
-func (n *Node) moveOf(id partition.ID) *move {
-	if int(id) >= len(n.moving) {
+func (rt *routes) moveOf(id partition.ID) *move {
+	if int(id) >= len(rt.moving) {
 		return nil
 	}
-	return n.moving[id]
+	return rt.moving[id]
 }
 
 // followSelf follows this node's own partitions. A new node waits with that until it has met the
 // members, because it would give most partitions away again.
-func (n *Node) followSelf() {
-	if !n.started && n.unmet == 0 {
-		n.started = true
-		n.follow(n.self, n.ownedBy(n.self))
+func (rt *routes) followSelf() {
+	if !rt.started && rt.unmet == 0 {
+		rt.started = true
+		rt.gateway.follow(rt.self, rt.ownedBy(rt.self))
 	}
 }
 
 // ownerOf takes this node for the owner in a region that only other nodes know yet.
-func (n *Node) ownerOf(id partition.ID) *peer {
-	if int(id) >= len(n.owners) {
-		return n.self
+func (rt *routes) ownerOf(id partition.ID) *peer {
+	if int(id) >= len(rt.owners) {
+		return rt.self
 	}
-	return n.bySlot[n.owners[id]]
+	return rt.bySlot[rt.owners[id]]
 }
 
-func (n *Node) homeOf(id partition.ID) *peer { return n.sorted[n.residents.owner(n.table, id, nil)] }
+func (rt *routes) homeOf(id partition.ID) *peer {
+	return rt.sorted[rt.residents.owner(rt.table, id, nil)]
+}
 
-// Homes returns a function that names the node which owns a user or group when all members work.
-// The function keeps the current list of members, and is safe for concurrent use.
-func (n *Node) Homes() func(partition.Name) string {
-	table, sorted, residents := n.table, n.sorted, n.residents
+func (rt *routes) homes() func(partition.Name) string {
+	table, sorted, residents := rt.table, rt.sorted, rt.residents
 	return func(name partition.Name) string { return sorted[residents.owner(table, name.Partition(), nil)].Name }
 }
 
 // ownedBy returns the partitions that this node follows at a member.
-func (n *Node) ownedBy(p *peer) (ids []partition.ID) {
+func (rt *routes) ownedBy(p *peer) (ids []partition.ID) {
 	if p.owned == 0 {
 		return nil
 	}
-	for id := range n.partitions {
-		if n.owners[id] == p.slot && n.moveOf(id) == nil {
+	for id := range rt.partitions {
+		if rt.owners[id] == p.slot && rt.moveOf(id) == nil {
 			ids = append(ids, id)
 		}
 	}
 	return ids
 }
 
-func (n *Node) beginMove(from *peer, ids []partition.ID) {
-	n.sendSubscriptions()
-	m := &move{from: from, partitions: ids, serial: n.nextSerial(), began: n.host.Now()}
-	if missing := len(n.owners) - len(n.moving); missing > 0 {
-		n.moving = append(n.moving, make([]*move, missing)...)
+func (rt *routes) beginMove(from *peer, ids []partition.ID) {
+	rt.gateway.sendSubscriptions()
+	m := &move{from: from, partitions: ids, serial: rt.nextSerial(), began: rt.host.Now()}
+	if missing := len(rt.owners) - len(rt.moving); missing > 0 {
+		rt.moving = append(rt.moving, make([]*move, missing)...)
 	}
 	w := writer{kindUnfollow}
 	w.uint(m.serial)
 	for _, id := range ids {
 		w.partition(id)
-		n.moving[id] = m
+		rt.moving[id] = m
 	}
-	n.send(from, w, true)
-	n.moves = append(n.moves, m)
+	rt.send(from, w, true)
+	rt.moves = append(rt.moves, m)
 }
 
-// awaitRequests makes the moves wait for the open requests that concern their partitions.
-func (n *Node) awaitRequests() {
-	for _, q := range n.open {
-		for _, id := range q.partitions {
-			if m := n.moveOf(id); m != nil && !slices.Contains(q.moves, m) {
-				q.moves = append(q.moves, m)
-				m.requests++
-			}
+// delayMoves makes the moves of a request's partitions wait for its answer.
+func (rt *routes) delayMoves(q *request) {
+	for _, id := range q.partitions {
+		if m := rt.moveOf(id); m != nil && !slices.Contains(q.moves, m) {
+			q.moves = append(q.moves, m)
+			m.requests++
 		}
 	}
 }
 
 // advanceMoves ends the moves that have nothing left to wait for.
-func (n *Node) advanceMoves() {
+func (rt *routes) advanceMoves() {
 	for {
-		i := slices.IndexFunc(n.moves, func(m *move) bool { return m.requests == 0 && (m.from.down || m.from.confirmed >= m.serial) })
+		i := slices.IndexFunc(rt.moves, func(m *move) bool { return m.requests == 0 && (m.from.state.Down() || m.from.confirmed >= m.serial) })
 		if i < 0 {
 			return
 		}
-		m := n.moves[i]
-		n.moves = slices.Delete(n.moves, i, i+1)
-		n.endMove(m)
+		m := rt.moves[i]
+		rt.moves = slices.Delete(rt.moves, i, i+1)
+		rt.endMove(m)
 	}
 }
 
-func (n *Node) endMove(m *move) {
+func (rt *routes) endMove(m *move) {
 	for _, id := range m.partitions {
-		n.moving[id] = nil
+		rt.moving[id] = nil
 	}
-	if len(n.moves) == 0 {
-		n.moving = nil
+	if len(rt.moves) == 0 {
+		rt.moving = nil
 	}
-	n.followSoon(m.partitions)
-	for _, h := range m.held {
-		n.forward(h.publisher, h.messages)
+	rt.entry.unblock()
+	if m.from.state.Down() { // a recall at the new owner waits for the follow record, and must come after the repeats
+		rt.entry.release()
 	}
-	n.recheck(&m.waiters)
+	rt.followSoon(m.partitions)
+	rt.gateway.recheck(&m.waiters)
 }
 
 // expireMoves stops waiting for answers that take much longer than a failing link would.
-func (n *Node) expireMoves(now, silence time.Duration) {
-	overdue := func(m *move) bool { return m.requests > 0 && now-m.began > 2*silence }
-	if slices.ContainsFunc(n.moves, overdue) {
-		n.failRequests(func(q *request) bool { return slices.ContainsFunc(q.moves, overdue) })
+func (rt *routes) expireMoves(now, silence time.Duration) {
+	for _, m := range slices.Clone(rt.moves) {
+		expireQueue(&m.waiters, now-2*silence)
+		if m.requests > 0 && now-m.began > 2*silence {
+			// The flights of an owner end together, or a later one could overtake the repeat of an earlier one.
+			m.began = now
+			rt.requests.fail(func(q *request) bool { return q.to == m.from && (q.flight != nil || slices.Contains(q.moves, m)) })
+		}
 	}
 }
 
 // Released reports whether a node that has given its partitions away has no more work as an owner.
 func (n *Node) Released() bool {
-	if n.self.owned > 0 { // no other node can take them
-		return true
-	}
-	for _, part := range n.parts {
-		if part.followers.intersects(n.live) {
-			return false
-		}
-	}
-	return len(n.moves) == 0 && n.serving == 0
+	return n.self.owned > 0 || !n.routes.isMoving() && n.owner.unused() // it keeps partitions that no other node can take
 }
 
 // grouping collects items by member, in the order of their first appearance.

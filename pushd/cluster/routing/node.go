@@ -8,8 +8,11 @@
 //   - A gateway follows a partition at one owner, by sending it all its subscriptions there. An owner
 //     sends each message to the subscribed gateways, and to all gateways that do not follow the
 //     partition at this owner. So any node can act as the owner at any time, at a higher cost.
-//   - If a request fails, the gateways that may lack a message are told its partition, and their
-//     clients get a gap.
+//   - The entry node keeps a message until the gateways have confirmed it (resend.go). If a gateway
+//     cannot be reached, a marker takes the place of the message, and becomes a gap (loss.go). A gateway
+//     that may have missed markers sends the gap itself (isolation.go).
+//
+// Package view decides which nodes are members, and which of them are reachable.
 //
 // The package is a state machine without goroutines, locks, clocks or I/O, so a simulation can run a
 // thousand nodes. A Node is not safe for concurrent use, and its Host must not call it back directly.
@@ -19,18 +22,16 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
+	"github.com/pushfleet/pushfleet/pushd/cluster/view"
 	"github.com/pushfleet/pushfleet/pushd/message"
 )
 
 // Link carries records to another node in order. A link that loses records reports Node.Down.
 type Link interface {
 	// Send does not keep the record. A record that is not urgent may wait for the next frame.
-	Send(record []byte, urgent bool)
+	Send(record []byte, urgent bool) error
 	Full() bool
-	// Probe makes the link check that the other node responds.
-	Probe()
-	// Waiting returns how long the link has been waiting for a response.
-	Waiting() time.Duration
+	view.Link
 }
 
 // Host is the rest of the process. It must do the work for Deliver, Missed, ReadReplay and the
@@ -47,8 +48,9 @@ type Host interface {
 	Deliver(t Ticket, messages []Message)
 	// Finished reports the outcome of messages that were given to Node.Publish.
 	Finished(receipt uint32, results []message.Outcome, counts *Counts)
-	// Missed reports that this node's receivers in some partitions may lack a message.
-	Missed(partitions []partition.ID)
+	// Missed reports that this node's receivers of some names may lack a message. The name 0 stands for
+	// all receivers. The function may be called later, from any goroutine.
+	Missed(names func(partition.Name) bool)
 	// Presence reports changes in the member list of a group that has members on this node.
 	Presence(*message.RosterUpdate)
 	// Online reports that a user has come online in the fleet, or gone offline. It may be repeated.
@@ -62,66 +64,69 @@ type Host interface {
 type Limits struct {
 	Silence     time.Duration // after which a link is given up
 	Window      int           // bytes of one publisher's messages without an outcome
+	Buffer      int           // the same for all publishers: the size of the resend buffer
 	DedupWindow time.Duration
 	DedupIDs    int
 	RoomUsers   int // a larger group has no presence
 }
 
 // TickEvery is how often Tick must be called.
-const TickEvery = 250 * time.Millisecond
+const TickEvery = view.TickEvery
 
-// Node is the routing state of one process.
+// Node is the routing state of one process. It passes records, ticks and changes of the members to its
+// parts. A part uses only the methods of the other parts.
 type Node struct {
-	host        Host
-	self        *peer
-	origin      uint64
-	serial      uint64 // of the last request or confirmed record
-	firstSerial uint64
-	inbox       [][]byte // records from this node to itself
-
-	membership
-	pacing
-	requests
-	entry
-	owner
-	gateway
-	losses
-	early
-	recalls
-	onlineUsers
-	backups
+	*peers
+	entry     entry
+	owner     owner
+	gateway   gateway
+	routes    routes
+	requests  requests
+	statuses  statuses
+	losses    losses
+	isolation isolation
+	ids       recentIDs
+	rooms     rooms
+	recalls   recalls
+	online    onlineUsers
+	backups   backups
+	previous  previousRelease
 }
 
-// New returns a node without peers. seed must be random: it keeps this process's serial numbers
-// apart from those of its predecessor.
-func New(name, epoch string, seed uint64, host Host) *Node {
-	n := &Node{host: host, origin: seed >> 36, serial: seed & (1<<27 - 1)}
-	n.firstSerial = n.serial
-	n.requests.init()
-	n.entry.init()
-	n.owner.init()
-	n.gateway.init()
-	n.losses.init()
-	n.recalls.init()
-	n.onlineUsers.init()
-	n.backups.init()
-	n.initMembership(name, epoch)
+// New returns a node without peers, which reports the events of its links to v. seed must be random: it
+// keeps this process's serial numbers apart from those of its predecessor.
+func New(name, epoch string, seed uint64, v *view.View, host Host) *Node {
+	serial := seed & (1<<27 - 1)
+	ps := &peers{host: host, view: v, origin: seed >> 8, serial: serial, firstSerial: serial, byName: map[string]*peer{}}
+	n := &Node{peers: ps}
+	n.entry = entry{peers: ps, routes: &n.routes, requests: &n.requests, losses: &n.losses, isolation: &n.isolation, ids: &n.ids, previous: &n.previous,
+		unanswered: map[uint32]int{}}
+	n.owner = owner{peers: ps, gateway: &n.gateway, routes: &n.routes, requests: &n.requests, losses: &n.losses, ids: &n.ids, rooms: &n.rooms, previous: &n.previous,
+		steadyFor: v.SteadyFor, parts: map[partition.ID]*part{}}
+	n.gateway = gateway{peers: ps, routes: &n.routes, losses: &n.losses,
+		repeats: repeats{}, local: map[partition.ID]*subscriptions{},
+		lastToGroup: map[partition.ID]GroupMessage{}, troubleAt: map[partition.ID]time.Duration{}}
+	n.routes = routes{peers: ps, entry: &n.entry, gateway: &n.gateway, requests: &n.requests, statuses: &n.statuses, ids: &n.ids,
+		owners: make([]slot, partition.Count)}
+	n.requests = requests{peers: ps, routes: &n.routes, open: map[uint64]*request{}}
+	n.statuses = statuses{peers: ps}
+	n.losses = losses{peers: ps, entry: &n.entry, gateway: &n.gateway, isolation: &n.isolation, previous: &n.previous,
+		relied: map[partition.ID]*recentNames{}, inherited: map[string]peerLosses{}}
+	n.isolation = isolation{peers: ps, gateway: &n.gateway, routes: &n.routes, losses: &n.losses, previous: &n.previous}
+	n.ids = recentIDs{peers: ps, entry: &n.entry, routes: &n.routes,
+		seen: map[uint64]struct{}{}}
+	n.rooms = rooms{peers: ps, owner: &n.owner, dirty: map[*room]bool{}}
+	n.recalls = recalls{peers: ps, gateway: &n.gateway, routes: &n.routes, requests: &n.requests, isolation: &n.isolation,
+		active: map[uint64]*Recall{}}
+	n.online = onlineUsers{peers: ps, owner: &n.owner, gateway: &n.gateway, routes: &n.routes, requests: &n.requests, backups: &n.backups,
+		online: map[string]struct{}{}, turns: map[string]*turn{}}
+	n.backups = backups{peers: ps, online: &n.online, copies: map[string]*userCopy{}}
+	n.previous = previousRelease{peers: ps, owner: &n.owner, losses: &n.losses,
+		abandonedAt: map[partition.ID]time.Duration{}}
+	n.self = n.addPeer(Member{Name: name, Epoch: epoch}, &view.Member{})
+	n.self.current, n.self.owning, n.self.owned = true, true, partition.Count
+	n.membersChanged()
 	return n
-}
-
-func (n *Node) nextSerial() uint64 {
-	n.serial++
-	return n.serial
-}
-
-// send takes over the record.
-func (n *Node) send(to *peer, record []byte, urgent bool) {
-	switch {
-	case to == n.self:
-		n.inbox = append(n.inbox, record)
-	case !to.down:
-		to.Link.Send(record, urgent)
-	}
 }
 
 // Receive handles a record from another node, and keeps it.
@@ -130,15 +135,29 @@ func (n *Node) Receive(from string, record []byte) error {
 	if p == nil || len(record) == 0 {
 		return nil
 	}
+	if record[0] != kindSingle {
+		n.previous.deliverSingles()
+	}
 	return n.handle(p, record)
 }
 
 // Flush does the work that earlier calls have collected. Call it after each series of calls.
 func (n *Node) Flush() {
-	defer n.tellWitnesses(false)
-	for n.sendSubscriptions(); len(n.inbox) > 0; n.sendSubscriptions() {
-		records := n.inbox
-		n.inbox = nil
+	n.previous.deliverSingles()
+	for {
+		n.entry.release()
+		n.gateway.sendSubscriptions()
+		if len(n.loopback) == 0 {
+			return
+		}
+		n.handleOwnRecords()
+	}
+}
+
+func (n *Node) handleOwnRecords() {
+	for len(n.loopback) > 0 {
+		records := n.loopback
+		n.loopback = nil
 		for _, record := range records {
 			_ = n.handle(n.self, record) // this node wrote it
 		}
@@ -146,54 +165,57 @@ func (n *Node) Flush() {
 }
 
 func (n *Node) handle(from *peer, record []byte) error {
-	r := &reader{b: record[1:]}
+	r := newReader(record[1:])
 	switch record[0] {
 	case kindHello:
 		n.onHello(from, r)
 	case kindStatus:
 		n.onStatus(from, r)
 	case kindSuspect:
-		n.onSuspect(r)
-	case kindMissed:
-		n.onMissed(r)
-	case kindOwed:
-		n.onOwed(r)
-	case kindCutOff:
-		n.onCutOff(from, r)
+		suspect := n.byName[r.Text()]
+		if suspect != nil && suspect != n.self {
+			suspect.Link.Probe()
+		}
+	case kindMarkers:
+		n.losses.onMarkers(from, r)
+	case kindBounce:
+		n.entry.onBounce(from, r)
 	case kindFollow:
-		n.onFollow(from, r)
+		n.owner.onFollow(from, r)
 	case kindUnfollow:
-		n.onUnfollow(from, r)
+		n.owner.onUnfollow(from, r)
 	case kindSubscribe:
-		n.onSubscribe(from, r)
+		n.owner.onSubscribe(from, r)
 	case kindUnsubscribe:
-		n.onUnsubscribe(from, r)
+		n.owner.onUnsubscribe(from, r)
 	case kindConfirm:
 		n.onConfirm(from, r)
 	case kindPublish:
-		n.onPublish(from, r)
+		n.owner.onPublish(from, r)
 	case kindDeliver:
-		n.onDeliver(from, r)
+		n.gateway.onDeliver(from, r)
 	case kindAnswer:
-		n.onAnswer(from, r)
+		n.requests.onAnswer(from, r)
 	case kindIDs:
-		n.onIDs(r)
+		n.ids.onIDs(r)
 	case kindAttend:
-		n.onAttend(from, r)
+		n.rooms.onAttend(from, r)
 	case kindRoster:
-		n.onRoster(from, r)
+		n.gateway.onRoster(from, r)
 	case kindRecall:
-		n.onRecall(from, r)
+		n.owner.onRecall(from, r)
 	case kindCut:
-		n.onCut(r)
+		n.recalls.onCut(r)
 	case kindTurn:
-		n.onTurn(from, r)
+		n.online.onTurn(from, r)
 	case kindBackup:
-		n.onBackup(from, r)
+		n.backups.onBackup(from, r)
 	case kindRead:
-		n.host.ReadReplay(Ticket{from: from, serial: r.uint()}, r.bytes())
+		n.host.ReadReplay(Ticket{from: from, serial: r.Uint()}, r.Bytes())
+	default:
+		n.previous.receive(record[0], from, r)
 	}
-	if r.bad {
+	if r.Failed() {
 		return ErrRecord
 	}
 	return nil
@@ -202,47 +224,29 @@ func (n *Node) handle(from *peer, record []byte) error {
 // Tick does the work that depends on time or that is worth collecting.
 func (n *Node) Tick() {
 	now, limits := n.host.Now(), n.host.Limits()
-	n.informed() // notices a stall only before watchPeers
-	n.sendDueStatus()
-	n.watchPeers(now)
-	n.reroute()
-	n.followSelf()
-	n.followArrived()
-	n.expireRequests(now, limits.Silence)
-	n.expireMoves(now, limits.Silence)
-	n.expireWaiters(now, limits.Silence)
-	n.expireLosses(now)
-	n.reportUnheard()
+	n.isolation.noticeAbsence()
+	for _, name := range n.view.Tick() {
+		w := writer{kindSuspect}
+		w.text(name)
+		n.sendToOthers(w)
+	}
+	n.isolation.check(now, limits.Silence)
+	n.statuses.sendDue(now)
+	n.routes.reroute()
+	n.routes.followSelf()
+	n.routes.followArrived()
+	n.entry.endStart(now)
+	n.owner.resumePostponed()
+	n.requests.expire(now, limits.Silence)
+	n.routes.expireMoves(now, limits.Silence)
+	n.gateway.expire(now, limits.Silence)
+	n.entry.expireDrains(now, limits.Silence)
+	n.previous.tick(now)
+	n.losses.reportUnheard()
 	n.ids.expire(now, limits)
-	n.reconcileRooms()
-	n.startRecalls()
-	n.sendBackup()
-	n.askTurns(now)
-	n.checkCopies(now)
-}
-
-// Stats describes a node's part in routing.
-type Stats struct {
-	Owned    int    // partitions that this node routes to itself
-	Standby  int    // of these, partitions whose home node is down or has given them away
-	Moving   int    // partitions for which this node holds messages back until their move ends
-	Flooded  int    // owned partitions whose messages also go to reachable gateways without a receiver
-	Names    int    // users and groups that this node owns
-	Messages uint64 // that this node has routed as the owner
-	Losses   uint64 // reports that receivers on this node may lack a message
-}
-
-// Stats returns the current values.
-func (n *Node) Stats() Stats {
-	s := Stats{Owned: n.self.owned, Standby: n.standby, Messages: n.routed, Losses: n.reported}
-	for _, m := range n.moves {
-		s.Moving += len(m.partitions)
-	}
-	for id, part := range n.parts {
-		s.Names += len(part.first)
-		if n.ownerOf(id) == n.self && (n.mixed() || !n.settled(part)) {
-			s.Flooded++
-		}
-	}
-	return s
+	n.rooms.reconcile()
+	n.recalls.start()
+	n.backups.sendBackup()
+	n.online.askTurns(now)
+	n.backups.checkCopies(now)
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
+	"github.com/pushfleet/pushfleet/pushd/cluster/view"
 	"github.com/pushfleet/pushfleet/pushd/message"
 )
 
@@ -16,6 +17,13 @@ import (
 
 // onlineUsers is the gateway's side.
 type onlineUsers struct {
+	*peers
+	owner    *owner
+	gateway  *gateway
+	routes   *routes
+	requests *requests
+	backups  *backups
+
 	online  map[string]struct{} // subscribed
 	turns   map[string]*turn    // changes without a decision
 	due     []*turn
@@ -24,8 +32,7 @@ type onlineUsers struct {
 	cutOff  bool
 	gone    [2][]string // the backup keeps these users for one or two more retries, until their webhook is sent
 
-	informedAt time.Duration
-	order      uint64 // of this node's last decision as an owner
+	order uint64 // of this node's last decision as an owner
 }
 
 type turn struct {
@@ -55,113 +62,124 @@ const (
 	turnRetry      = time.Second
 )
 
-func (o *onlineUsers) init() { o.online, o.turns = map[string]struct{}{}, map[string]*turn{} }
+// users returns the users who are online, or whose change is undecided.
+func (ou *onlineUsers) users() []string {
+	return slices.AppendSeq(slices.Collect(maps.Keys(ou.online)), maps.Keys(ou.turns))
+}
+
+func (ou *onlineUsers) empty() bool { return len(ou.online)+len(ou.turns) == 0 }
+
+func (ou *onlineUsers) includes(user string) bool {
+	_, online := ou.online[user]
+	return online || ou.turns[user] != nil
+}
+
+func (ou *onlineUsers) setInDoubt(user string, online bool) {
+	ou.setOnline(user, online)
+	ou.turns[user].doubt = true
+}
 
 // onlineName differs from the name of every user, because those have no zero byte.
 func onlineName(user string) partition.Name { return partition.NameOf(false, []byte("\x00"+user)) }
 
-// SetOnline says that a user has their first connection to this node, or has none any more. It
-// leads to Host.Online if that is news for the fleet.
-func (n *Node) SetOnline(user string, online bool) {
-	t := n.turns[user]
+func (ou *onlineUsers) setOnline(user string, online bool) {
+	t := ou.turns[user]
 	if t == nil {
 		t = &turn{user: user}
-		n.turns[user], n.due = t, append(n.due, t)
+		ou.turns[user], ou.due = t, append(ou.due, t)
 	}
 	t.online, t.again = online, true
-	n.backUp(user)
+	ou.backups.backUp(user)
 }
 
-// KnownOnline is SetOnline for a user who has been reported already.
-func (n *Node) KnownOnline(user string) {
-	n.online[user] = struct{}{}
-	n.Subscribe(onlineName(user))
-	n.backUp(user)
+func (ou *onlineUsers) knownOnline(user string) {
+	ou.online[user] = struct{}{}
+	ou.gateway.subscribe(onlineName(user))
+	ou.backups.backUp(user)
 }
 
 // announceAgain reports all users of this node after an absence, in which they may have been reported as offline.
-func (n *Node) announceAgain() {
-	for _, user := range slices.Sorted(maps.Keys(n.online)) {
-		online := n.turns[user] == nil || n.turns[user].online
-		n.SetOnline(user, online)
-		n.turns[user].doubt = true
+func (ou *onlineUsers) announceAgain() {
+	for _, user := range slices.Sorted(maps.Keys(ou.online)) {
+		ou.setInDoubt(user, ou.turns[user] == nil || ou.turns[user].online)
 	}
 }
 
-func (n *Node) askTurns(now time.Duration) {
-	was := n.cutOff
-	if n.cutOff = !n.reachesMajority(); was && !n.cutOff {
-		n.announceAgain()
+func (ou *onlineUsers) askTurns(now time.Duration) {
+	was := ou.cutOff
+	ou.cutOff = ou.view.Side() != view.Majority
+	if was && !ou.cutOff {
+		ou.announceAgain()
 	}
-	if now >= n.retryAt {
-		n.due, n.retries, n.retryAt = append(n.due, n.retries...), nil, now+turnRetry
-		for _, user := range n.gone[0] {
-			n.backUp(user)
+	if now >= ou.retryAt {
+		ou.due, ou.retries, ou.retryAt = append(ou.due, ou.retries...), nil, now+turnRetry
+		for _, user := range ou.gone[0] {
+			ou.backups.backUp(user)
 		}
-		n.gone = [2][]string{n.gone[1]}
+		ou.gone = [2][]string{ou.gone[1]}
 	}
 	var out grouping[*turn]
-	count := min(len(n.due), turnsPerTick)
-	for _, t := range n.due[:count] {
-		if owner := n.decider(t.user); owner != nil {
+	count := min(len(ou.due), turnsPerTick)
+	for _, t := range ou.due[:count] {
+		if owner := ou.decider(t.user); owner != nil {
 			out.add(owner, t)
 		} else {
-			n.retries = append(n.retries, t)
+			ou.retries = append(ou.retries, t)
 		}
 	}
-	if n.due = n.due[count:]; len(n.due) == 0 {
-		n.due = nil
+	if ou.due = ou.due[count:]; len(ou.due) == 0 {
+		ou.due = nil
 	}
 	for _, g := range out.groups {
 		for turns := range slices.Chunk(g.items, turnsPerRecord) {
-			n.askAbout(g.peer, turns)
+			ou.askAbout(g.peer, turns)
 		}
 	}
 }
 
 // decider returns the owner of a user's online name; nil if it cannot be asked now.
-func (n *Node) decider(user string) *peer {
+func (ou *onlineUsers) decider(user string) *peer {
 	id := onlineName(user).Partition()
-	if owner := n.ownerOf(id); n.moveOf(id) == nil && !owner.down && (owner == n.self || !owner.Link.Full()) {
+	if owner := ou.routes.ownerOf(id); ou.routes.moveOf(id) == nil && !owner.state.Down() && (owner == ou.self || !owner.Link.Full()) {
 		return owner
 	}
 	return nil
 }
 
-func (n *Node) askAbout(owner *peer, turns []*turn) {
+func (ou *onlineUsers) askAbout(owner *peer, turns []*turn) {
 	users, changes := make([]string, len(turns)), make([]uint64, len(turns))
 	for i, t := range turns {
 		if users[i], t.again = t.user, false; t.online {
 			changes[i] = turnJoin
 		}
 	}
-	n.sendTurns(owner, Member{}, users, changes, func(i int, result message.Outcome, order uint64) {
+	ou.sendTurns(owner, Member{}, users, changes, func(i int, result message.Outcome, order uint64) {
 		t, online := turns[i], changes[i] == turnJoin
 		if result != turnShared && result != turnSole {
-			t.doubt, n.retries = t.doubt || online && result == message.Unreachable, append(n.retries, t)
+			t.doubt, ou.retries = t.doubt || online && result == message.Unreachable, append(ou.retries, t)
 			return
 		}
 		if result == turnSole || t.doubt {
-			n.host.Online(t.user, online || result == turnShared, order)
+			ou.host.Online(t.user, online || result == turnShared, order)
 		}
 		if t.again {
-			n.due = append(n.due, t)
+			ou.due = append(ou.due, t)
 		} else {
-			delete(n.turns, t.user)
+			delete(ou.turns, t.user)
 		}
 		if online { // the owner may have forgotten this node meanwhile, so it is told again
-			n.online[t.user] = struct{}{}
-			n.Subscribe(onlineName(t.user))
+			ou.online[t.user] = struct{}{}
+			ou.gateway.subscribe(onlineName(t.user))
 		} else {
-			delete(n.online, t.user)
-			n.Unsubscribe(onlineName(t.user))
-			n.gone[1] = append(n.gone[1], t.user)
+			delete(ou.online, t.user)
+			ou.gateway.unsubscribe(onlineName(t.user))
+			ou.gone[1] = append(ou.gone[1], t.user)
 		}
 	})
 }
 
 // sendTurns asks for changes of this node's subscriptions, or checks the users of a failed gateway.
-func (n *Node) sendTurns(owner *peer, failed Member, users []string, changes []uint64, done func(i int, result message.Outcome, order uint64)) {
+func (ou *onlineUsers) sendTurns(owner *peer, failed Member, users []string, changes []uint64, done func(i int, result message.Outcome, order uint64)) {
 	ids, body := make([]partition.ID, len(users)), writer{}
 	body.text(failed.Name)
 	body.text(failed.Epoch)
@@ -171,58 +189,45 @@ func (n *Node) sendTurns(owner *peer, failed Member, users []string, changes []u
 		body.hash(uint64(name))
 		body.uint(changes[i])
 	}
-	n.sendSubscriptions()
+	ou.gateway.sendSubscriptions()
 	w := writer{kindTurn}
-	w.uint(n.ask(owner, ids, func(a *Answer) {
+	w.uint(ou.requests.ask(owner, ids, func(a *Answer) {
 		order := uint64(0)
 		if a != nil && len(a.payloads) > 0 {
-			order = (&reader{b: a.payloads[0]}).uint()
+			order = newReader(a.payloads[0]).Uint()
 		}
 		for i := range users {
 			done(i, a.result(i), order)
 		}
 	}))
-	n.send(owner, append(w, body...), true)
+	ou.send(owner, append(w, body...), true)
 }
 
-func (n *Node) onTurn(from *peer, r *reader) {
-	a, failed, epoch := Answer{Serial: r.uint()}, n.byName[r.text()], r.text()
+func (ou *onlineUsers) onTurn(from *peer, r *reader) {
+	a, failed, epoch := Answer{Serial: r.Uint()}, ou.byName[r.Text()], r.Text()
 	if failed != nil && failed.Epoch != epoch {
 		failed = nil
 	}
-	for informed := n.informed(); r.more(); {
-		name, change, result := r.name(), r.uint(), turnUndecided
+	// While this node was cut off or stalled, its peers used other owners. They do not all return at once.
+	informed := ou.view.SteadyFor(ou.host.Now()) >= reconnectGrace
+	for r.More() {
+		name, change, result := r.name(), r.Uint(), turnUndecided
 		if informed {
-			result = n.decide(name, change, from, failed)
+			result = ou.owner.decide(name, change, from, failed)
 		}
 		a.Results = append(a.Results, result)
 	}
-	n.order = max(n.order+1, uint64(n.host.Wall().UnixMicro()))
+	ou.order = max(ou.order+1, uint64(ou.host.Wall().UnixMicro()))
 	var order writer
-	order.uint(n.order)
+	order.uint(ou.order)
 	a.payloads = [][]byte{order}
-	n.send(from, a.Record(), true)
-}
-
-// informed is false while this node is cut off or stalled, and for a while afterwards. Its peers
-// have used other owners meanwhile, and do not all return at once.
-func (n *Node) informed() bool {
-	now := n.host.Now()
-	if !n.reachesMajority() || n.watchedAt != 0 && now-n.watchedAt > n.host.Limits().Silence/2 {
-		n.informedAt = now + reconnectGrace
-	}
-	return now >= n.informedAt
-}
-
-// reachesMajority is false for a node that is cut off, to which everybody else's users look offline.
-func (n *Node) reachesMajority() bool {
-	return 2*(n.live.count()+n.old.count()) > n.gateways.count()
+	ou.send(from, a.Record(), true)
 }
 
 // decide makes one change. An unreachable gateway keeps its users until its backup has lost it too.
-func (n *Node) decide(name partition.Name, change uint64, from, failed *peer) message.Outcome {
-	p := n.parts[name.Partition()]
-	if !n.settled(p) || !p.followers.has(from.slot) {
+func (ow *owner) decide(name partition.Name, change uint64, from, failed *peer) message.Outcome {
+	p := ow.parts[name.Partition()]
+	if !ow.settled(p) || !p.followers.has(from.slot) {
 		return turnUndecided
 	}
 	others := 0
@@ -231,7 +236,7 @@ func (n *Node) decide(name partition.Name, change uint64, from, failed *peer) me
 		case !p.followers.has(s), s == from.slot && change != turnCheck:
 		case failed == nil || s != failed.slot:
 			others++
-		case n.live.has(s):
+		case ow.live.has(s):
 			return turnUndecided
 		default:
 			p.unsubscribe(name, s)

@@ -28,7 +28,7 @@ func (n *simNode) setOnline(user string, online bool) { n.do(func() { n.SetOnlin
 // onlineOwnedBy returns a user whose online name a node owns.
 func onlineOwnedBy(n *simNode) string {
 	for i := 0; ; i++ {
-		if user := fmt.Sprint("u", i); n.decider(user) == n.self {
+		if user := fmt.Sprint("u", i); n.online.decider(user) == n.self {
 			return user
 		}
 	}
@@ -64,7 +64,7 @@ func TestOnlineEvents(t *testing.T) {
 	}, false)
 	f("a connection to the owner", func() { owner.setOnline(user, true) }, true)
 	f("a crash of the owner", func() { owner.dead = true }, false)
-	if a.decider(user) == a.self { // a crash of the owner would repeat the event
+	if a.online.decider(user) == a.self { // a crash of the owner would repeat the event
 		a, b = b, a
 	}
 	f("another connection", func() { a.setOnline(user, true) }, true)

@@ -2,6 +2,7 @@ package routing
 
 import (
 	"slices"
+	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
@@ -10,23 +11,41 @@ import (
 
 // owner is the role of the node that sends a name's messages to the gateways.
 type owner struct {
-	parts   map[partition.ID]*part // partitions that a gateway follows here
-	ids     recentIDs
-	dirty   map[*room]bool // rooms to reconcile
-	serving int            // requests that this role has not answered
-	routed  uint64
-	targets []slot // scratch
+	*peers
+	gateway   *gateway
+	routes    *routes
+	requests  *requests
+	losses    *losses
+	ids       *recentIDs
+	rooms     *rooms
+	previous  *previousRelease
+	steadyFor func(now time.Duration) time.Duration // see view.View
+
+	parts     map[partition.ID]*part // partitions that a gateway follows here
+	serving   int                    // requests that this role has not answered
+	postponed []*fanOut              // see order.go
+	routed    uint64
+	targets   []slot // scratch
 }
 
-func (o *owner) init() {
-	o.parts, o.dirty, o.ids.seen = map[partition.ID]*part{}, map[*room]bool{}, map[uint64]struct{}{}
+func (ow *owner) part(id partition.ID) *part { return ow.parts[id] }
+
+// unused reports whether no gateway follows here, and all requests are answered.
+func (ow *owner) unused() bool {
+	for _, p := range ow.parts {
+		if p.followers.intersects(ow.live) {
+			return false
+		}
+	}
+	return ow.serving == 0
 }
 
 // part is what an owner knows of one partition. Most names have a single gateway, and their map
 // holds no pointers, so the garbage collector does not scan it.
 type part struct {
-	followers set // gateways whose subscriptions are all here
-	outdated  set // former followers whose subscriptions are not deleted yet
+	followers set           // gateways whose subscriptions are all here
+	outdated  set           // former followers whose subscriptions are not deleted yet
+	openedAt  time.Duration // when the first gateway followed; 0 once the partition has been settled
 	first     map[partition.Name]slot
 	others    map[partition.Name][]slot
 	rooms     map[string]*room
@@ -78,117 +97,122 @@ func (p *part) purge(s slot) {
 
 // settled reports whether all reachable gateways follow the partition here. Then no message of the
 // partition is under way through another owner.
-func (n *Node) settled(p *part) bool { return p != nil && n.live.within(p.followers) }
+func (ow *owner) settled(p *part) bool { return p != nil && ow.live.within(p.followers) }
 
 // receivers returns the gateways that have or may have a receiver. The result is valid until the next call.
-func (n *Node) receivers(name partition.Name) []slot {
-	p := n.parts[name.Partition()]
+func (ow *owner) receivers(name partition.Name) []slot {
+	p := ow.parts[name.Partition()]
 	if p == nil {
-		n.targets = n.gateways.appendExcept(n.targets[:0], nil)
-		return n.targets
+		ow.targets = ow.gateways.appendExcept(ow.targets[:0], nil)
+		return ow.targets
 	}
-	n.targets = n.gateways.appendExcept(n.targets[:0], p.followers)
+	ow.targets = ow.gateways.appendExcept(ow.targets[:0], p.followers)
 	if first, ok := p.first[name]; ok && p.followers.has(first) {
-		n.targets = append(n.targets, first)
+		ow.targets = append(ow.targets, first)
 	}
 	for _, s := range p.others[name] {
 		if p.followers.has(s) {
-			n.targets = append(n.targets, s)
+			ow.targets = append(ow.targets, s)
 		}
 	}
-	return n.targets
+	return ow.targets
 }
 
 // withLive adds the reachable gateways that some targets lack.
-func (n *Node) withLive(targets []slot) []slot {
+func (ow *owner) withLive(targets []slot) []slot {
 	var has set
 	for _, s := range targets {
 		has.put(s, true)
 	}
-	return n.live.appendExcept(targets, has)
+	return ow.live.appendExcept(targets, has)
 }
 
-func (n *Node) onFollow(from *peer, r *reader) {
-	serial := r.uint()
+func (ow *owner) onFollow(from *peer, r *reader) {
+	serial := r.Uint()
+	now := ow.host.Now()
 	from.follows = true
-	for r.more() {
+	for r.More() {
 		id := r.partition()
 		if id == partition.Everyone {
-			r.fail()
+			r.Fail()
 			break
 		}
-		p := n.parts[id]
+		p := ow.parts[id]
 		if p == nil {
-			p = &part{}
-			n.parts[id] = p
+			p = &part{openedAt: now}
+			ow.parts[id] = p
 		}
 		p.purge(from.slot)
-		for range r.count() {
+		for range r.Count() {
 			p.subscribe(r.name(), from.slot)
 		}
-		for range r.count() {
-			group := r.text()
-			for range r.count() {
-				n.enterRoom(p, group, r.text(), r.text(), from)
+		for range r.Count() {
+			group := r.Text()
+			for range r.Count() {
+				ow.rooms.enterRoom(p, group, r.Text(), r.Text(), from)
 			}
 		}
 		p.followers.put(from.slot, true)
+		if ow.settled(p) {
+			p.openedAt = 0
+		}
 	}
-	n.confirm(from, serial, nil)
+	ow.resumePostponed()
+	ow.confirm(from, serial, nil)
 }
 
-func (n *Node) onUnfollow(from *peer, r *reader) {
-	serial := r.uint()
-	for r.more() {
-		n.unfollow(r.partition(), from)
+func (ow *owner) onUnfollow(from *peer, r *reader) {
+	serial := r.Uint()
+	for r.More() {
+		ow.unfollow(r.partition(), from)
 	}
-	n.confirm(from, serial, nil)
+	ow.confirm(from, serial, nil)
 }
 
-func (n *Node) unfollow(id partition.ID, gateway *peer) {
-	p := n.parts[id]
+func (ow *owner) unfollow(id partition.ID, gateway *peer) {
+	p := ow.parts[id]
 	if p == nil || !p.followers.has(gateway.slot) {
 		return
 	}
 	p.followers.put(gateway.slot, false)
 	p.outdated.put(gateway.slot, true)
-	n.leaveRoomsOf(p, gateway)
-	if !p.followers.intersects(n.live) {
-		delete(n.parts, id)
+	ow.rooms.leaveRoomsOf(p, gateway)
+	if !p.followers.intersects(ow.live) {
+		delete(ow.parts, id)
 	}
 }
 
 // forgetGateway drops all that a gateway has told this owner.
-func (n *Node) forgetGateway(gateway *peer) {
+func (ow *owner) forgetGateway(gateway *peer) {
 	if !gateway.follows {
 		return
 	}
 	gateway.follows = false
-	for id, p := range n.parts {
-		n.unfollow(id, gateway)
+	for id, p := range ow.parts {
+		ow.unfollow(id, gateway)
 		p.purge(gateway.slot)
 	}
 }
 
-func (n *Node) onSubscribe(from *peer, r *reader) {
-	serial := r.uint()
+func (ow *owner) onSubscribe(from *peer, r *reader) {
+	serial := r.Uint()
 	var groups []partition.ID
-	for r.more() {
+	for r.More() {
 		name := r.name()
-		if p := n.parts[name.Partition()]; p != nil && p.followers.has(from.slot) {
+		if p := ow.parts[name.Partition()]; p != nil && p.followers.has(from.slot) {
 			p.subscribe(name, from.slot)
 		}
 		if !name.IsUser() {
 			groups = append(groups, name.Partition())
 		}
 	}
-	n.confirm(from, serial, groups)
+	ow.confirm(from, serial, groups)
 }
 
-func (n *Node) onUnsubscribe(from *peer, r *reader) {
-	for r.more() {
+func (ow *owner) onUnsubscribe(from *peer, r *reader) {
+	for r.More() {
 		name := r.name()
-		if p := n.parts[name.Partition()]; p != nil {
+		if p := ow.parts[name.Partition()]; p != nil {
 			p.unsubscribe(name, from.slot)
 		}
 	}
@@ -196,17 +220,17 @@ func (n *Node) onUnsubscribe(from *peer, r *reader) {
 
 // confirm tells a gateway that its records up to serial are in effect, and when messages last went
 // to the groups of some partitions.
-func (n *Node) confirm(to *peer, serial uint64, groups []partition.ID) {
+func (ow *owner) confirm(to *peer, serial uint64, groups []partition.ID) {
 	w := writer{kindConfirm}
 	w.uint(serial)
 	for _, id := range groups {
-		if last := n.lastToGroup[id]; last.At != 0 {
+		if last := ow.gateway.lastGroupMessage(id); last.At != 0 {
 			w.partition(id)
-			w.age(n.host.Now() - last.At)
+			w.age(ow.host.Now() - last.At)
 			w.uint(last.Tag)
 		}
 	}
-	n.send(to, w, true)
+	ow.send(to, w, true)
 }
 
 // fanOut is a publish request while the gateways work on it.
@@ -217,83 +241,110 @@ type fanOut struct {
 	waiting int
 }
 
-func (n *Node) onPublish(from *peer, r *reader) {
+func (ow *owner) onPublish(from *peer, r *reader) {
 	f := &fanOut{from: from, batch: readBatch(kindPublish, r), waiting: 1}
-	if r.bad {
+	if r.Failed() {
+		return
+	}
+	// An earlier flight may have been lost with this node's previous process, and must not be overtaken.
+	// An answer without results makes the entry node send both again.
+	from.inOrder = from.inOrder || f.batch.drained || ow.previous.mixed()
+	if !from.inOrder && f.batch.floor != 0 {
+		ow.send(from, (&Answer{Serial: f.batch.Serial}).Record(), true)
 		return
 	}
 	f.answer = Answer{Serial: f.batch.Serial, Results: make([]message.Outcome, len(f.batch.Messages))}
-	f.batch.routed = n.host.Stamp()
-	n.serving++
-	now := n.host.Now()
+	ow.serving++
+	ow.fanOutInOrder(f)
+}
+
+func (ow *owner) fanOut(f *fanOut) {
+	f.batch.routed = ow.host.Stamp()
+	if f.batch.drained {
+		clear(f.from.bypassed)
+	}
+	now := ow.host.Now()
+	trusting := ow.steadyFor(now) >= ow.host.Limits().Silence // otherwise gateways may have subscribed elsewhere
 	var out grouping[int]
 	for i := range f.batch.Messages {
 		m := &f.batch.Messages[i]
-		if n.ids.has(m.ID) {
+		if ow.ids.has(m.ID) {
 			f.answer.Results[i] = message.Duplicate
 			continue
 		}
-		n.routed++
-		if n.servedAt[m.To.Partition()] = now; n.expecting {
-			n.alone[m.To.Partition()] = true
-		}
-		n.noteGroupMessage(f.batch.origin, m, now)
-		targets := n.receivers(m.To)
-		if m.Everywhere {
-			targets = n.withLive(targets)
-		}
-		for _, s := range targets {
-			out.add(n.bySlot[s], i)
+		ow.routed++
+		ow.gateway.noteGroupMessage(f.batch.origin, m, now)
+		for _, s := range ow.targetsOf(m, trusting, now) {
+			out.add(ow.bySlot[s], i)
 		}
 	}
 	for _, g := range out.groups {
-		n.deliverAt(g.peer, f, g.items)
+		ow.deliverAt(g.peer, f, g.items)
 	}
-	n.partDone(f)
+	ow.partDone(f)
+}
+
+// targetsOf returns the gateways for a message. The result is valid until the next call.
+func (ow *owner) targetsOf(m *Message, trusting bool, now time.Duration) []slot {
+	region := ow.routes.ownRegionOf(m.To.Partition())
+	ow.losses.noteRouted(m.To, trusting || region != nil, now)
+	if !trusting && region == nil {
+		return ow.gateways.appendExcept(ow.targets[:0], nil)
+	}
+	targets := ow.receivers(m.To)
+	if m.Everywhere {
+		targets = ow.withLive(targets)
+	}
+	if !trusting { // a region that is cut off keeps serving its pinned names
+		for i, p := range ow.sorted {
+			if region[i] && !p.state.Left() && !slices.Contains(targets, p.slot) {
+				targets = append(targets, p.slot)
+			}
+		}
+	}
+	return targets
 }
 
 // deliverAt sends some of the messages, given by their indexes, to one gateway.
-func (n *Node) deliverAt(gateway *peer, f *fanOut, which []int) {
+func (ow *owner) deliverAt(gateway *peer, f *fanOut, which []int) {
 	b := f.batch
-	if len(which) < len(b.Messages) {
-		b.Messages = make([]Message, len(which))
-		for k, i := range which {
-			b.Messages[k] = f.batch.Messages[i]
-		}
-	}
+	b.Messages = pick(b.Messages, which)
 	done := func(a *Answer) {
+		defer ow.partDone(f)
+		switch {
+		case a != nil:
+			f.answer.Counts.add(&a.Counts)
+		case f.batch.floor != 0:
+			ow.bounce(f, gateway, which)
+			return
+		default: // the entry node runs release 0.3.0
+			ow.losses.markLost(gateway, pick(f.batch.Messages, which))
+		}
 		for k, i := range which {
-			if a == nil {
-				n.owe(gateway, f.batch.Messages[i].To.Partition())
-			}
 			f.answer.Results[i] |= a.result(k)
 		}
-		if a != nil {
-			for reason, count := range a.Counts {
-				f.answer.Counts[reason] += count
-			}
-		}
-		n.partDone(f)
 	}
-	switch f.waiting++; {
-	case gateway.down: // it is told when it is up again
+	f.waiting++
+	switch {
+	case gateway.state.Down() || b.floor != 0 && f.from.bypassed.has(gateway.slot):
 		done(nil)
-	case gateway != n.self && gateway.Link.Full():
-		n.reportDropped(gateway, b.Messages)
+	case gateway != ow.self && gateway.Link.Full():
+		ow.losses.markLost(gateway, b.Messages)
 		a := &Answer{Results: slices.Repeat([]message.Outcome{message.Routed}, len(which))}
 		a.Counts[push.DropLinkFull] = uint64(len(which))
 		done(a)
 	default:
-		b.Serial = n.ask(gateway, nil, done)
-		n.send(gateway, b.record(kindDeliver), true)
+		b.Serial = ow.requests.ask(gateway, nil, done)
+		ow.send(gateway, b.record(kindDeliver), true)
 	}
 }
 
-func (n *Node) partDone(f *fanOut) {
-	if f.waiting--; f.waiting > 0 {
+func (ow *owner) partDone(f *fanOut) {
+	f.waiting--
+	if f.waiting > 0 {
 		return
 	}
-	n.serving--
-	n.rememberIDs(f)
-	n.send(f.from, f.answer.Record(), !f.batch.Patient)
+	ow.serving--
+	ow.ids.remember(f)
+	ow.send(f.from, f.answer.Record(), !f.batch.Patient)
 }

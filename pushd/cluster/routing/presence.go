@@ -16,7 +16,14 @@ import (
 // reports only real changes to its clients. So a new owner causes no joins, and the users of a
 // crashed node leave even if that node was the owner.
 
-// room is the owner's side.
+// rooms is the owner's side.
+type rooms struct {
+	*peers
+	owner *owner
+
+	dirty map[*room]bool // to reconcile
+}
+
 type room struct {
 	group     string
 	part      *part
@@ -29,9 +36,10 @@ type room struct {
 
 // roomView is a gateway's side.
 type roomView struct {
-	here, all map[string]string // info by user
-	crowded   bool
-	loaded    bool // all has had a list
+	here, all  map[string]string // info by user
+	unreported map[string]string // further users of this gateway, which move to here when the room shrinks
+	crowded    bool
+	loaded     bool // all has had a list
 }
 
 const reconnectGrace = 4 * time.Second
@@ -50,52 +58,76 @@ func groupPartition(group string) partition.ID {
 	return partition.NameOf(true, []byte(group)).Partition()
 }
 
-func (n *Node) view(group string) *roomView {
-	s := n.subscriptionsOf(groupPartition(group))
+func (gw *gateway) room(group string) *roomView {
+	s := gw.subscriptionsOf(groupPartition(group))
 	if s.rooms == nil {
 		s.rooms = map[string]*roomView{}
 	}
 	if s.rooms[group] == nil {
-		s.rooms[group] = &roomView{here: map[string]string{}, all: map[string]string{}}
+		s.rooms[group] = &roomView{here: map[string]string{}, all: map[string]string{}, unreported: map[string]string{}}
 	}
 	return s.rooms[group]
 }
 
-// Attend says that a user has their first connection to a room on this node, has new info, or has no
-// connection any more.
-func (n *Node) Attend(group, user, info string, present bool) {
-	id, v := groupPartition(group), n.view(group)
-	old, was := v.here[user]
-	changed := (was != present || present && old != info) && (was || len(v.here) <= 2*n.host.Limits().RoomUsers) // enough to tell that it is crowded
-	if delete(v.here, user); present && (was || changed) {
+func (gw *gateway) attend(group, user, info string, present bool) {
+	id, v := groupPartition(group), gw.room(group)
+	old, reported := v.here[user]
+	switch {
+	case !reported && present:
+		v.unreported[user] = info
+		gw.reportUsers(group, v)
+	case !reported:
+		delete(v.unreported, user)
+	case !present:
+		delete(v.here, user)
+		gw.reportUsers(group, v) // first, so that the room never looks smaller than it is
+		gw.sendAttend(group, user, info, false)
+	case info != old:
 		v.here[user] = info
+		gw.sendAttend(group, user, info, true)
 	}
 	if len(v.here) == 0 {
-		delete(n.local[id].rooms, group)
-		n.dropIfEmpty(id)
-		n.host.Presence(&message.RosterUpdate{Group: group, Closed: true})
-	}
-	if changed && n.moveOf(id) == nil {
-		w := writer{kindAttend}
-		w.text(group)
-		w.text(user)
-		w.bool(present)
-		w.text(info)
-		n.send(n.ownerOf(id), w, true)
+		delete(gw.local[id].rooms, group)
+		gw.dropIfEmpty(id)
+		gw.host.Presence(&message.RosterUpdate{Group: group, Closed: true})
 	}
 }
 
-// Known says that this node's clients have already been told of a user in a room.
-func (n *Node) Known(group, user, info string) {
-	v := n.view(group)
+// reportUsers sends unreported users to the owner, until it has enough of them to know that the room is crowded.
+func (gw *gateway) reportUsers(group string, v *roomView) {
+	for user, info := range v.unreported {
+		if len(v.here) > 2*gw.host.Limits().RoomUsers {
+			return
+		}
+		delete(v.unreported, user)
+		v.here[user] = info
+		gw.sendAttend(group, user, info, true)
+	}
+}
+
+func (gw *gateway) sendAttend(group, user, info string, present bool) {
+	id := groupPartition(group)
+	if gw.routes.moveOf(id) != nil { // the new owner gets the whole list
+		return
+	}
+	w := writer{kindAttend}
+	w.text(group)
+	w.text(user)
+	w.bool(present)
+	w.text(info)
+	gw.send(gw.routes.ownerOf(id), w, true)
+}
+
+func (gw *gateway) known(group, user, info string) {
+	v := gw.room(group)
 	v.all[user], v.loaded = info, true
 }
 
-func (n *Node) onRoster(from *peer, r *reader) {
-	group, mode := r.text(), r.uint()
+func (gw *gateway) onRoster(from *peer, r *reader) {
+	group, mode := r.Text(), r.Uint()
 	id := groupPartition(group)
-	s := n.local[id]
-	if s == nil || s.rooms[group] == nil || n.ownerOf(id) != from || n.moveOf(id) != nil {
+	s := gw.local[id]
+	if s == nil || s.rooms[group] == nil || gw.routes.ownerOf(id) != from || gw.routes.moveOf(id) != nil {
 		return
 	}
 	v, listed := s.rooms[group], map[string]bool{}
@@ -110,8 +142,8 @@ func (n *Node) onRoster(from *peer, r *reader) {
 		}
 		u.Changes = append(u.Changes, message.MemberChange{User: user, Info: info, Left: !present})
 	}
-	for range r.count() {
-		user, info := r.text(), r.text()
+	for range r.Count() {
+		user, info := r.Text(), r.Text()
 		listed[user] = true
 		set(user, info, mode != rosterLeft)
 	}
@@ -122,23 +154,24 @@ func (n *Node) onRoster(from *peer, r *reader) {
 	}
 	if len(u.Changes) > 0 || u.Crowded != v.crowded {
 		v.crowded = u.Crowded
-		n.host.Presence(u)
+		gw.host.Presence(u)
 	}
+	gw.reportUsers(group, v) // the limit may have been raised
 }
 
-func (n *Node) onAttend(from *peer, r *reader) {
-	group, user, present, info := r.text(), r.text(), r.bool(), r.text()
-	p := n.parts[groupPartition(group)]
+func (rs *rooms) onAttend(from *peer, r *reader) {
+	group, user, present, info := r.Text(), r.Text(), r.Bool(), r.Text()
+	p := rs.owner.part(groupPartition(group))
 	switch {
 	case p == nil || !p.followers.has(from.slot):
 	case present:
-		n.enterRoom(p, group, user, info, from)
+		rs.enterRoom(p, group, user, info, from)
 	case p.rooms[group] != nil:
-		n.exitRoom(p.rooms[group], user, from, false)
+		rs.exitRoom(p.rooms[group], user, from, false)
 	}
 }
 
-func (n *Node) enterRoom(p *part, group, user, info string, gateway *peer) {
+func (rs *rooms) enterRoom(p *part, group, user, info string, gateway *peer) {
 	rm := p.rooms[group]
 	if rm == nil {
 		if p.rooms == nil {
@@ -149,30 +182,30 @@ func (n *Node) enterRoom(p *part, group, user, info string, gateway *peer) {
 	}
 	at, known := rm.users[user]
 	if !slices.Contains(at, gateway.slot) {
-		n.enterGateway(rm, gateway)
+		rs.enterGateway(rm, gateway)
 		rm.users[user] = append(at, gateway.slot)
 	}
 	old := rm.info[user]
 	if rm.info[user] = cmp.Or(info, old); !known || rm.info[user] != old {
-		n.announce(rm, rosterJoined, user)
+		rs.announce(rm, rosterJoined, user)
 	}
 }
 
 // enterGateway counts a further user of a gateway, and sends the list with its first.
-func (n *Node) enterGateway(rm *room, gateway *peer) {
-	if !n.settled(rm.part) {
-		n.dirty[rm] = true
+func (rs *rooms) enterGateway(rm *room, gateway *peer) {
+	if !rs.owner.settled(rm.part) {
+		rs.dirty[rm] = true
 	}
 	switch rm.gateways[gateway.slot]++; {
 	case rm.gateways[gateway.slot] > 1:
 	case rm.crowded:
-		n.send(gateway, rosterRecord(rm.group, rosterCrowded, nil), true)
+		rs.send(gateway, rosterRecord(rm.group, rosterCrowded, nil), true)
 	default:
-		n.send(gateway, rosterRecord(rm.group, rosterPartial, rm.info), true)
+		rs.send(gateway, rosterRecord(rm.group, rosterPartial, rm.info), true)
 	}
 }
 
-func (n *Node) exitRoom(rm *room, user string, gateway *peer, hold bool) {
+func (rs *rooms) exitRoom(rm *room, user string, gateway *peer, hold bool) {
 	i := slices.Index(rm.users[user], gateway.slot)
 	if i < 0 {
 		return
@@ -184,77 +217,77 @@ func (n *Node) exitRoom(rm *room, user string, gateway *peer, hold bool) {
 	switch {
 	case len(rm.gateways) == 0:
 		delete(rm.part.rooms, rm.group)
-		delete(n.dirty, rm)
+		delete(rs.dirty, rm)
 	case len(rm.users[user]) > 0:
 	case hold:
-		n.dirty[rm], rm.holdUntil = true, n.host.Now()+reconnectGrace
-	case n.settled(rm.part):
+		rs.dirty[rm], rm.holdUntil = true, rs.host.Now()+reconnectGrace
+	case rs.owner.settled(rm.part):
 		delete(rm.users, user)
 		delete(rm.info, user)
-		n.announce(rm, rosterLeft, user)
+		rs.announce(rm, rosterLeft, user)
 	default:
-		n.dirty[rm] = true
+		rs.dirty[rm] = true
 	}
 }
 
 // leaveRooms takes a gateway's users out of all rooms.
-func (n *Node) leaveRooms(gateway *peer) {
-	for _, p := range n.parts {
-		n.leaveRoomsOf(p, gateway)
+func (ow *owner) leaveRooms(gateway *peer) {
+	for _, p := range ow.parts {
+		ow.rooms.leaveRoomsOf(p, gateway)
 	}
 }
 
-func (n *Node) leaveRoomsOf(p *part, gateway *peer) {
+func (rs *rooms) leaveRoomsOf(p *part, gateway *peer) {
 	for _, rm := range p.rooms {
 		if rm.gateways[gateway.slot] > 0 {
 			for user := range rm.users {
-				n.exitRoom(rm, user, gateway, true)
+				rs.exitRoom(rm, user, gateway, true)
 			}
 		}
 	}
 }
 
-func (n *Node) announce(rm *room, mode uint64, user string) {
-	if len(rm.users) > n.host.Limits().RoomUsers || rm.crowded {
-		n.sendList(rm)
+func (rs *rooms) announce(rm *room, mode uint64, user string) {
+	if len(rm.users) > rs.host.Limits().RoomUsers || rm.crowded {
+		rs.sendList(rm)
 		return
 	}
-	n.sendToRoom(rm, rosterRecord(rm.group, mode, map[string]string{user: rm.info[user]}))
+	rs.sendToRoom(rm, rosterRecord(rm.group, mode, map[string]string{user: rm.info[user]}))
 }
 
 // sendList brings the gateways' copies up to date, unless the room is too large.
-func (n *Node) sendList(rm *room) {
+func (rs *rooms) sendList(rm *room) {
 	mode := uint64(rosterComplete)
 	if rm.crowded {
 		mode = rosterSilent
 	}
-	if rm.crowded = len(rm.users) > n.host.Limits().RoomUsers; !rm.crowded {
-		n.sendToRoom(rm, rosterRecord(rm.group, mode, rm.info))
+	if rm.crowded = len(rm.users) > rs.host.Limits().RoomUsers; !rm.crowded {
+		rs.sendToRoom(rm, rosterRecord(rm.group, mode, rm.info))
 	} else if mode != rosterSilent {
-		n.sendToRoom(rm, rosterRecord(rm.group, rosterCrowded, nil))
+		rs.sendToRoom(rm, rosterRecord(rm.group, rosterCrowded, nil))
 	}
 }
 
-func (n *Node) sendToRoom(rm *room, record []byte) {
+func (rs *rooms) sendToRoom(rm *room, record []byte) {
 	for _, s := range slices.Sorted(maps.Keys(rm.gateways)) {
-		n.send(n.bySlot[s], record, true)
+		rs.send(rs.bySlot[s], record, true)
 	}
 }
 
-// reconcileRooms sends the complete list of each room that has changed while its partition was not settled.
-func (n *Node) reconcileRooms() {
+// reconcile sends the complete list of each room that has changed while its partition was not settled.
+func (rs *rooms) reconcile() {
 	var ready []*room
-	for rm := range n.dirty {
-		if n.settled(rm.part) && n.host.Now() >= rm.holdUntil {
+	for rm := range rs.dirty {
+		if rs.owner.settled(rm.part) && rs.host.Now() >= rm.holdUntil {
 			ready = append(ready, rm)
 		}
 	}
 	slices.SortFunc(ready, func(a, b *room) int { return strings.Compare(a.group, b.group) })
 	for _, rm := range ready {
-		delete(n.dirty, rm)
+		delete(rs.dirty, rm)
 		maps.DeleteFunc(rm.users, func(_ string, at []slot) bool { return len(at) == 0 })
 		maps.DeleteFunc(rm.info, func(user, _ string) bool { return len(rm.users[user]) == 0 })
-		n.sendList(rm)
+		rs.sendList(rm)
 	}
 }
 

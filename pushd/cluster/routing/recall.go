@@ -27,6 +27,12 @@ type Recall struct {
 }
 
 type recalls struct {
+	*peers
+	gateway   *gateway
+	routes    *routes
+	requests  *requests
+	isolation *isolation
+
 	queued []*Recall
 	active map[uint64]*Recall // by serial
 }
@@ -41,70 +47,67 @@ const (
 	recallRetry
 )
 
-func (r *recalls) init() { r.active = map[uint64]*Recall{} }
-
-// Recall starts a recall.
-func (n *Node) Recall(c *Recall) {
-	c.began = n.host.Now()
-	n.queued = append(n.queued, c)
-	n.startRecalls()
+func (rc *recalls) add(c *Recall) {
+	c.began = rc.host.Now()
+	rc.queued = append(rc.queued, c)
+	rc.start()
 }
 
-func (n *Node) startRecalls() {
-	for left := len(n.queued); left > 0 && len(n.active) < recallsMax; left-- {
-		c := n.queued[0]
-		if n.queued = n.queued[1:]; n.moveOf(c.Name.Partition()) != nil {
-			n.retryRecall(c)
+func (rc *recalls) start() {
+	for left := len(rc.queued); left > 0 && len(rc.active) < recallsMax; left-- {
+		c := rc.queued[0]
+		if rc.queued = rc.queued[1:]; rc.routes.moveOf(c.Name.Partition()) != nil {
+			rc.retryRecall(c)
 		} else {
-			n.sendRecall(c)
+			rc.sendRecall(c)
 		}
 	}
 }
 
-func (n *Node) retryRecall(c *Recall) {
-	if n.host.Now()-c.began > 2*n.host.Limits().Silence {
+func (rc *recalls) retryRecall(c *Recall) {
+	if rc.host.Now()-c.began > 2*rc.host.Limits().Silence {
 		c.Done(nil, false)
 		return
 	}
-	n.queued = append(n.queued, c)
-	n.host.Wake()
+	rc.queued = append(rc.queued, c)
+	rc.host.Wake()
 }
 
-func (n *Node) sendRecall(c *Recall) {
-	id, silence := c.Name.Partition(), n.host.Limits().Silence
-	owner := n.ownerOf(id)
+func (rc *recalls) sendRecall(c *Recall) {
+	id, silence := c.Name.Partition(), rc.host.Limits().Silence
+	owner := rc.routes.ownerOf(id)
 	var serial uint64
-	serial = n.ask(owner, nil, func(a *Answer) {
-		delete(n.active, serial)
+	serial = rc.requests.ask(owner, nil, func(a *Answer) {
+		delete(rc.active, serial)
 		if a == nil || a.result(0) == recallRetry {
-			n.retryRecall(c)
+			rc.retryRecall(c)
 			return
 		}
-		trouble := max(n.troubleAt[id], n.troubleAt[partition.Everyone])
+		trouble := rc.gateway.lastTrouble(id)
 		c.Done(a.payloads, a.result(0) == recallExact && (trouble == 0 || trouble < c.began-silence))
-		n.startRecalls()
+		rc.start()
 	})
-	n.active[serial] = c
+	rc.active[serial] = c
 	w := writer{kindRecall}
 	w.uint(serial)
 	w.hash(uint64(c.Name))
-	w.bool(n.host.Now()-c.began > silence) // the owner is to go ahead even if the result is not exact
+	w.bool(rc.host.Now()-c.began > silence) // the owner is to go ahead even if the result is not exact
 	w.text(c.Epoch)
 	w.bytes(c.Query)
-	n.sendSubscriptions()
-	n.send(owner, w, true)
+	rc.gateway.sendSubscriptions()
+	rc.send(owner, w, true)
 }
 
-func (n *Node) onCut(r *reader) {
-	if c := n.active[r.uint()]; c != nil {
+func (rc *recalls) onCut(r *reader) {
+	if c := rc.active[r.Uint()]; c != nil {
 		c.Cut()
 	}
 }
 
 // onRecall is the owner's part. The result is exact if the partition was settled here throughout.
-func (n *Node) onRecall(from *peer, r *reader) {
-	answer := Answer{Serial: r.uint(), Results: []message.Outcome{recallExact}}
-	name, forced, epoch, query := r.name(), r.bool(), r.text(), r.bytes()
+func (ow *owner) onRecall(from *peer, r *reader) {
+	answer := Answer{Serial: r.Uint(), Results: []message.Outcome{recallExact}}
+	name, forced, epoch, query := r.name(), r.Bool(), r.Text(), r.Bytes()
 	worsen := func(to message.Outcome) {
 		if to == recallRetry && forced {
 			to = recallInexact
@@ -112,21 +115,19 @@ func (n *Node) onRecall(from *peer, r *reader) {
 		answer.Results[0] = max(answer.Results[0], to)
 	}
 	check := func() {
-		if !n.settled(n.parts[name.Partition()]) || from != n.self && from.Link.Full() {
+		if !ow.settled(ow.parts[name.Partition()]) || from != ow.self && from.Link.Full() || ow.bypassesOwner(name) {
 			worsen(recallRetry)
-		} else if n.mixed() {
-			worsen(recallInexact)
 		}
 	}
 	waiting := 1
-	n.serving++
+	ow.serving++
 	finish := func() {
 		if waiting--; waiting == 0 {
 			if check(); answer.Results[0] == recallRetry {
 				answer.payloads = nil
 			}
-			n.serving--
-			n.send(from, answer.Record(), true)
+			ow.serving--
+			ow.send(from, answer.Record(), true)
 		}
 	}
 	defer finish()
@@ -135,11 +136,11 @@ func (n *Node) onRecall(from *peer, r *reader) {
 	}
 	cut := writer{kindCut}
 	cut.uint(answer.Serial)
-	n.send(from, cut, false)
-	for _, holder := range n.holders(name, epoch, from) {
+	ow.send(from, cut, false)
+	for _, holder := range ow.holders(name, epoch, from) {
 		waiting++
 		w := writer{kindRead}
-		w.uint(n.ask(holder, nil, func(a *Answer) {
+		w.uint(ow.requests.ask(holder, nil, func(a *Answer) {
 			if a == nil { // a gateway that has stopped has passed its buffers on
 				worsen(recallRetry)
 			} else {
@@ -149,14 +150,20 @@ func (n *Node) onRecall(from *peer, r *reader) {
 			finish()
 		}))
 		w.bytes(query)
-		n.send(holder, w, true)
+		ow.send(holder, w, true)
 	}
 }
 
+// bypassesOwner reports whether bounced messages or their markers may be on their way to a reachable gateway of a name.
+func (ow *owner) bypassesOwner(name partition.Name) bool {
+	since := ow.host.Now() - ow.orderWait()
+	return slices.ContainsFunc(ow.receivers(name), func(s slot) bool { return ow.live.has(s) && ow.bySlot[s].bouncedAt > since })
+}
+
 // holders returns the gateway that issued a position or, if that is gone, all other subscribers of the user.
-func (n *Node) holders(name partition.Name, epoch string, except *peer) (all []*peer) {
-	for _, s := range n.receivers(name) {
-		if p := n.bySlot[s]; p != except && n.live.has(s) {
+func (ow *owner) holders(name partition.Name, epoch string, except *peer) (all []*peer) {
+	for _, s := range ow.receivers(name) {
+		if p := ow.bySlot[s]; p != except && ow.live.has(s) {
 			all = append(all, p)
 		}
 	}
@@ -166,15 +173,14 @@ func (n *Node) holders(name partition.Name, epoch string, except *peer) (all []*
 	return all
 }
 
-// ReplayRead answers a call of Host.ReadReplay. buffer is nil if this node does not know the position.
-func (n *Node) ReplayRead(t Ticket, buffer []byte) {
+func (rc *recalls) replayRead(t Ticket, buffer []byte) {
 	a := Answer{Serial: t.serial, Results: []message.Outcome{recallExact}}
 	switch {
 	case buffer == nil:
-	case t.from != n.self && t.from.Link.Full():
+	case t.from != rc.self && t.from.Link.Full(), rc.isolation.awaitsMarkers():
 		a.Results[0] = recallRetry
 	default:
 		a.payloads = [][]byte{buffer}
 	}
-	n.send(t.from, a.Record(), true)
+	rc.send(t.from, a.Record(), true)
 }

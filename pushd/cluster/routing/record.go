@@ -1,22 +1,23 @@
 package routing
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/codec"
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 )
 
 // A record is its kind, followed by the listed values. Numbers are uvarints, names 8 bytes, and a
-// text has its length in front. A receiver skips unknown kinds. Release 0.2.0 uses lower-case kinds.
+// text has its length in front. A receiver skips unknown kinds. previous.go has further kinds.
 const (
-	kindHello       byte = 'H' // serial, how long ago the sender's previous stream failed, the receiver's epoch
+	kindHello       byte = 'H' // see hello
 	kindStatus      byte = 'S' // flags, digest of the member list, optionally the members' hashes
 	kindSuspect     byte = 'X' // a member that does not respond
-	kindMissed      byte = 'M' // the receiver's epoch, partitions
-	kindOwed        byte = 'G' // a gateway, and the values of a missed record for it
-	kindCutOff      byte = '1' // an owner, a gateway that cannot reach it, the gateway's epoch, the serial of its last hello
+	kindMarkers     byte = '2' // see markers.write
+	kindBounce      byte = '3' // serial of a publish record, a gateway, whether it is reachable again, indexes of messages
 	kindFollow      byte = 'F' // serial, then per partition: ID, names, rooms with their users and info
 	kindUnfollow    byte = 'U' // serial, partitions
 	kindSubscribe   byte = 'B' // serial, names
@@ -42,7 +43,7 @@ var ErrRecord = errors.New("malformed record from another node")
 // that has handed those to its successor must leave such a record to the successor.
 func NeedsGateway(record []byte) bool {
 	switch record[0] {
-	case kindHello, kindMissed, kindPublish, kindDeliver, kindRoster, kindRecall, kindRead:
+	case kindHello, kindMarkers, kindMissed, kindSingle, kindPublish, kindDeliver, kindRoster, kindRecall, kindRead:
 		return true
 	}
 	return false
@@ -53,77 +54,39 @@ type writer []byte
 func (w *writer) uint(v uint64)            { *w = binary.AppendUvarint(*w, v) }
 func (w *writer) hash(v uint64)            { *w = binary.LittleEndian.AppendUint64(*w, v) }
 func (w *writer) age(d time.Duration)      { w.uint(uint64(max(0, d) / time.Millisecond)) }
-func (w *writer) bytes(b []byte)           { w.uint(uint64(len(b))); *w = append(*w, b...) }
-func (w *writer) text(s string)            { w.uint(uint64(len(s))); *w = append(*w, s...) }
+func (w *writer) bytes(b []byte)           { *w = codec.AppendBytes(*w, b) }
+func (w *writer) text(s string)            { *w = codec.AppendBytes(*w, s) }
 func (w *writer) partition(p partition.ID) { w.uint(uint64(p)) }
 
+// time writes a time, or 0 for none, in a form that does not depend on this node's clock.
+func (w *writer) time(t, now time.Duration) {
+	w.bool(t != 0)
+	w.age(now - cmp.Or(t, now))
+}
+
 func (w *writer) bool(v bool) {
-	if v {
-		w.uint(1)
-	} else {
-		w.uint(0)
-	}
+	w.uint(codec.Bit(v))
 }
 
-// reader returns zero values once the record has turned out to be malformed.
-type reader struct {
-	b   []byte
-	bad bool
-}
+// reader adds the types of this package to codec.Reader.
+type reader struct{ codec.Reader }
 
-func (r *reader) more() bool { return len(r.b) > 0 }
-func (r *reader) fail()      { r.b, r.bad = nil, true }
-
-func (r *reader) uint() uint64 {
-	v, n := binary.Uvarint(r.b)
-	if n <= 0 {
-		r.fail()
-		return 0
-	}
-	r.b = r.b[n:]
-	return v
-}
-
-// count reads the length of a list, which cannot exceed the rest of the record.
-func (r *reader) count() int {
-	n := r.uint()
-	if n > uint64(len(r.b)) {
-		r.fail()
-		return 0
-	}
-	return int(n)
-}
-
-func (r *reader) hash() uint64 {
-	if len(r.b) < 8 {
-		r.fail()
-		return 0
-	}
-	v := binary.LittleEndian.Uint64(r.b)
-	r.b = r.b[8:]
-	return v
-}
-
-func (r *reader) bytes() []byte {
-	n := r.count()
-	b := r.b[:n:n]
-	r.b = r.b[n:]
-	return b
-}
+func newReader(b []byte) *reader { return &reader{codec.NewReader(b)} }
 
 func (r *reader) partition() partition.ID {
-	p := r.uint()
-	if p > uint64(partition.Last) {
-		r.fail()
-		return 0
-	}
-	return partition.ID(p)
+	return partition.ID(r.UintUpTo(uint64(partition.Last)))
 }
 
-func (r *reader) bool() bool           { return r.uint() != 0 }
-func (r *reader) text() string         { return string(r.bytes()) }
-func (r *reader) name() partition.Name { return partition.Name(r.hash()) }
+func (r *reader) name() partition.Name { return partition.Name(r.Fixed64()) }
 
 func (r *reader) age() time.Duration {
-	return time.Duration(min(r.uint(), 1<<40)) * time.Millisecond
+	return time.Duration(min(r.Uint(), 1<<40)) * time.Millisecond
+}
+
+func (r *reader) time(now time.Duration) time.Duration {
+	set, age := r.Bool(), r.age()
+	if !set {
+		return 0
+	}
+	return max(1, now-age)
 }

@@ -6,45 +6,44 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 )
 
-// SetRegions names this node's region, and all regions that have partitions, by number. The list only grows.
-// The members of a region own its partitions. While none of them can, any member does.
-func (n *Node) SetRegions(own string, regions []string) {
-	n.self.Region, n.regions = own, regions
+func (rt *routes) setRegions(own string, regions []string) {
+	rt.self.Region, rt.regions = own, regions
 	var added []partition.ID
-	for id := max(partition.ID(len(n.owners)), partition.Everyone+1); id < partition.Region(len(regions)).First(); id++ {
+	for id := max(partition.ID(len(rt.owners)), partition.Everyone+1); id < partition.Region(len(regions)).First(); id++ {
 		added = append(added, id)
 	}
 	if len(added) > 0 {
-		n.owners = append(n.owners, slices.Repeat([]slot{n.self.slot}, int(added[len(added)-1])+1-len(n.owners))...)
-		if n.self.owned += len(added); n.started {
-			n.follow(n.self, added)
+		rt.owners = append(rt.owners, slices.Repeat([]slot{rt.self.slot}, int(added[len(added)-1])+1-len(rt.owners))...)
+		rt.self.owned += len(added)
+		if rt.started {
+			rt.gateway.follow(rt.self, added)
 		}
 	}
-	n.findResidents()
-	n.markStale()
-	n.reroute()
+	rt.findResidents()
+	rt.markStale()
+	rt.reroute()
 }
 
 // PinChanged reports that messages have begun to use the partitions of a region for further names. What these
 // partitions know about earlier messages does not cover those names.
 func (n *Node) PinChanged(r partition.Region) {
-	for id, now := r.First(), n.host.Now(); id < (r + 1).First(); id++ {
-		n.troubleAt[id], n.lastToGroup[id] = now, GroupMessage{At: now}
+	for id := r.First(); id < (r + 1).First(); id++ {
+		n.gateway.noteTrouble(id)
 	}
 }
 
 // residents tells for each region which of the sorted members are in it. It is nil for a region without any.
 type residents [][]bool
 
-func (n *Node) findResidents() {
-	n.residents = n.residentsAmong(slices.Repeat([]bool{true}, len(n.sorted)))
+func (rt *routes) findResidents() {
+	rt.residents = rt.residentsAmong(slices.Repeat([]bool{true}, len(rt.sorted)))
 }
 
-func (n *Node) residentsAmong(members []bool) residents {
-	all := make(residents, len(n.regions))
-	for r, region := range n.regions {
+func (rt *routes) residentsAmong(members []bool) residents {
+	all := make(residents, len(rt.regions))
+	for r, region := range rt.regions {
 		in := make([]bool, len(members))
-		for i, p := range n.sorted {
+		for i, p := range rt.sorted {
 			in[i] = members[i] && p.Region == region
 		}
 		if slices.Contains(in, true) {
@@ -66,10 +65,28 @@ func (all residents) owner(t partition.Table, id partition.ID, fallback []bool) 
 }
 
 // partitions yields the partitions that have an owner.
-func (n *Node) partitions(yield func(partition.ID) bool) {
-	for id := range partition.ID(len(n.owners)) {
+func (rt *routes) partitions(yield func(partition.ID) bool) {
+	for id := range partition.ID(len(rt.owners)) {
 		if id != partition.Everyone && !yield(id) {
 			return
 		}
 	}
+}
+
+// ownRegionOf returns the residents of a partition's region, or nil if that is not this node's region.
+func (rt *routes) ownRegionOf(id partition.ID) []bool {
+	if r, pinned := id.Region(); pinned && int(r) < len(rt.regions) && rt.regions[r] == rt.self.Region {
+		return rt.residents[r]
+	}
+	return nil
+}
+
+// partitionsOf returns nil for a region without pinned names.
+func (rt *routes) partitionsOf(region string) (ids []partition.ID) {
+	if r := slices.Index(rt.regions, region); r >= 0 {
+		for i := range partition.ID(partition.PerRegion) {
+			ids = append(ids, partition.Region(r).First()+i)
+		}
+	}
+	return ids
 }

@@ -1,11 +1,13 @@
 package routing
 
 import (
+	"iter"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
+	"github.com/pushfleet/pushfleet/pushd/message"
 )
 
 // request is a record that awaits an answer.
@@ -13,11 +15,16 @@ type request struct {
 	to         *peer
 	at         time.Duration
 	partitions []partition.ID // of published messages; a move of these waits for the answer
+	flight     *flight        // of a publish record
 	moves      []*move
 	done       func(*Answer) // with nil if the request has failed
 }
 
+// requests matches answers to requests, and fails the requests that will get none.
 type requests struct {
+	*peers
+	routes *routes
+
 	open      map[uint64]*request // by serial
 	checkedAt time.Duration
 }
@@ -28,7 +35,8 @@ const (
 	requestCheckEvery = time.Second
 )
 
-func (r *requests) init() { r.open = map[uint64]*request{} }
+func (rq *requests) find(serial uint64) *request { return rq.open[serial] }
+func (rq *requests) all() iter.Seq[*request]     { return maps.Values(rq.open) }
 
 // Source says how the messages of a Deliver call have come to this node.
 type Source struct {
@@ -44,63 +52,82 @@ type Ticket struct {
 	from    *peer
 	serial  uint64
 	patient bool
-	late    []int // messages that were left out
+	skipped []skipped
+	singles []uint64 // the numbers of kindSingle records
+}
+
+// skipped is a message that was left out as a repeat.
+type skipped struct {
+	index  int
+	result message.Outcome
 }
 
 // ask registers a request and returns its serial. The member must not be down.
-func (n *Node) ask(to *peer, partitions []partition.ID, done func(*Answer)) uint64 {
-	serial := n.nextSerial()
-	n.open[serial] = &request{to: to, at: n.host.Now(), partitions: partitions, done: done}
+func (rq *requests) ask(to *peer, partitions []partition.ID, done func(*Answer)) uint64 {
+	return rq.register(&request{to: to, partitions: partitions, done: done})
+}
+
+func (rq *requests) register(q *request) uint64 {
+	serial := rq.nextSerial()
+	q.at = rq.host.Now()
+	rq.open[serial] = q
+	rq.routes.delayMoves(q)
 	return serial
 }
 
-func (n *Node) onAnswer(from *peer, r *reader) {
+func (rq *requests) onAnswer(from *peer, r *reader) {
 	a := readAnswer(r)
-	if q := n.open[a.Serial]; q != nil && q.to == from && !r.bad {
-		n.finish(a.Serial, q, a)
+	if q := rq.open[a.Serial]; q != nil && q.to == from && !r.Failed() {
+		rq.finish(a.Serial, q, a)
 		if len(q.moves) > 0 {
-			n.advanceMoves()
+			rq.routes.advanceMoves()
 		}
 	}
 }
 
-func (n *Node) finish(serial uint64, q *request, a *Answer) {
-	delete(n.open, serial)
+func (rq *requests) finish(serial uint64, q *request, a *Answer) {
+	delete(rq.open, serial)
 	for _, m := range q.moves {
 		m.requests--
 	}
 	q.done(a)
 }
 
-// failRequests ends the matching requests, and reports the loss before any later message is sent.
-func (n *Node) failRequests(match func(*request) bool) {
-	for _, serial := range slices.Sorted(maps.Keys(n.open)) {
-		if q := n.open[serial]; q != nil && match(q) {
-			n.finish(serial, q, nil)
-		}
-	}
-	n.reportLost()
-	n.advanceMoves()
+// fail ends the matching requests, and the moves that have waited for them.
+func (rq *requests) fail(match func(*request) bool) {
+	rq.end(match)
+	rq.routes.advanceMoves()
 }
 
-// expireRequests probes the members that owe an answer, because an idle link does not notice a crash.
-func (n *Node) expireRequests(now, silence time.Duration) {
-	if now-n.checkedAt < requestCheckEvery {
+// end keeps the order of the requests, so that messages bounce in order.
+func (rq *requests) end(match func(*request) bool) {
+	for _, serial := range slices.Sorted(maps.Keys(rq.open)) {
+		if q := rq.open[serial]; q != nil && match(q) {
+			rq.finish(serial, q, nil)
+		}
+	}
+}
+
+// expire probes the members that owe an answer, because an idle link does not notice a crash.
+func (rq *requests) expire(now, silence time.Duration) {
+	if now-rq.checkedAt < requestCheckEvery {
 		return
 	}
-	n.checkedAt = now
-	var slow set
-	expired := false
-	for _, q := range n.open {
-		if q.to != n.self && now-q.at > silence/3 {
+	rq.checkedAt = now
+	var slow, expired set
+	for _, q := range rq.open {
+		if q.to != rq.self && now-q.at > silence/3 {
 			slow.put(q.to.slot, true)
 		}
-		expired = expired || now-q.at > requestMax
+		// A process that was upgraded may have taken a request without answering it.
+		if now-q.at > requestMax || q.at < q.to.upgradedAt && now-q.to.upgradedAt > silence {
+			expired.put(q.to.slot, true)
+		}
 	}
 	for _, s := range slow.appendExcept(nil, nil) {
-		n.bySlot[s].Link.Probe()
+		rq.bySlot[s].Link.Probe()
 	}
-	if expired {
-		n.failRequests(func(q *request) bool { return now-q.at > requestMax })
+	if expired.count() > 0 { // a member's requests end together, which keeps the repeats in order
+		rq.fail(func(q *request) bool { return expired.has(q.to.slot) })
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 	"github.com/pushfleet/pushfleet/pushd/message"
 )
@@ -92,8 +93,8 @@ func (w *world) checkAtRest() {
 	total, mean := 0, float64(partition.Count)/float64(len(w.nodes))
 	for _, n := range w.nodes {
 		s := n.Stats()
-		if total += s.Owned; s.Moving+s.Flooded+s.Standby+len(n.open)+n.serving > 0 || float64(s.Owned) < 0.85*mean || float64(s.Owned) > 1.15*mean {
-			w.t.Errorf("%s: %+v with %d open requests; the mean is %.1f partitions", n.name, s, len(n.open), mean)
+		if total += s.Owned; s.Moving+s.Flooded+s.Standby+len(n.requests.open)+n.owner.serving > 0 || float64(s.Owned) < 0.85*mean || float64(s.Owned) > 1.15*mean {
+			w.t.Errorf("%s: %+v with %d open requests; the mean is %.1f partitions", n.name, s, len(n.requests.open), mean)
 		}
 	}
 	if total != partition.Count {
@@ -293,7 +294,7 @@ func TestPresence(t *testing.T) {
 	const room = "room"
 	var owner *simNode
 	others := slices.DeleteFunc(slices.Clone(w.nodes), func(n *simNode) bool {
-		if n.ownerOf(groupPartition(room)) == n.self {
+		if n.routes.ownerOf(groupPartition(room)) == n.self {
 			owner = n
 		}
 		return owner == n
@@ -344,7 +345,7 @@ func TestRoomsAgreeAfterFaults(t *testing.T) {
 		w.run(10 * time.Second)
 		truth, views := map[string]map[string]string{}, map[*roomView]string{}
 		for _, n := range w.nodes {
-			for _, s := range n.local {
+			for _, s := range n.gateway.local {
 				for group, v := range s.rooms {
 					if views[v] = group; truth[group] == nil {
 						truth[group] = map[string]string{}
@@ -363,7 +364,7 @@ func TestRoomsAgreeAfterFaults(t *testing.T) {
 
 func TestAnswerKeepsItsCounts(t *testing.T) {
 	want := Answer{Serial: 9, Results: []message.Outcome{message.Routed, 0}, Counts: Counts{0: 3, 2: 1, CountKept: 2}}
-	if got := readAnswer(&reader{b: want.Record()[1:]}); got.Counts != want.Counts || !slices.Equal(got.Results, want.Results) {
+	if got := readAnswer(newReader(want.Record()[1:])); got.Counts != want.Counts || !slices.Equal(got.Results, want.Results) {
 		t.Errorf("got %+v", got)
 	}
 }
@@ -394,7 +395,7 @@ func TestExport(t *testing.T) {
 }
 
 func FuzzReceive(f *testing.F) {
-	for _, kind := range "HSXMFUBNKPDAIJLRCWEYG1" {
+	for _, kind := range "HSXMFUBNKPDAIJLRCWEYG123m" {
 		f.Add([]byte{byte(kind), 1, 1, 1, 0, 1, 2, 3, 4, 5, 6, 7, 8, 0, 0})
 	}
 	f.Add((&Batch{Messages: []Message{{To: 1, ID: 2, Body: []byte("body")}}}).record(kindPublish))
@@ -402,7 +403,7 @@ func FuzzReceive(f *testing.F) {
 	f.Fuzz(func(t *testing.T, record []byte) {
 		w := &world{t: t, now: time.Hour, limits: Limits{Silence: silence}}
 		n := &simNode{w: w}
-		n.Node = New("a", "", 0, n)
+		n.Node = New("a", "", 0, newView("a", n), n)
 		n.SetMembers([]Member{{Name: "b", Link: &simLink{from: n, to: n}}})
 		_ = n.Receive("b", record)
 		_ = n.Import(record)
@@ -466,7 +467,7 @@ func TestLeavingNodeReportsMessagesWithoutOutcome(t *testing.T) {
 }
 
 // The node that has lost a message is gone before the gateway is back.
-func TestWitnessReportsALoss(t *testing.T) {
+func TestGatewayNoticesThatItsMarkersAreGone(t *testing.T) {
 	for _, ownedByGateway := range []bool{false, true} {
 		w := newWorld(t, 1, 3)
 		entry, gateway := w.nodes[0], w.nodes[2]
@@ -487,29 +488,39 @@ func TestWitnessReportsALoss(t *testing.T) {
 }
 
 // The owner must not report a user as absent who has connected to a gateway that only other nodes reach.
+// A node of release 0.3.0 carries no detour.
 func TestOwnerLearnsThatAGatewayIsCutOff(t *testing.T) {
 	for _, size := range []int{3, 12} { // in the larger fleet, the owner does not probe the gateway
 		w := newWorld(t, 1, size)
 		w.run(2 * time.Second)
 		entry, gateway, owner := w.nodes[0], w.nodes[1], w.nodes[2]
+		entry.passForPreviousRelease()
+		owner.view.Restore([]keeperapi.Peer{{ID: gateway.name}}, nil)
+		keeps := func() bool {
+			owner.view.SetList(keeperapi.Peers{})
+			return len(owner.view.Nodes()) == 1
+		}
 		w.cut(owner, gateway, true)
 		c := gateway.connect(ownedBy(owner))
 		for c.since == 0 || w.now-c.since < 5*time.Millisecond { // the record takes two hops
 			w.run(time.Millisecond)
 		}
 		m := entry.send(c.name, 0)
-		if w.run(2 * silence); m.result&message.Unreachable == 0 || c.gapAt < m.at {
+		if w.run(2 * silence); m.result != message.Routed || len(c.got) != 1 {
 			t.Errorf("%d nodes: result %b, %d gaps", size, m.result, gateway.gaps)
 		}
-		if !owner.CutOff(gateway.name) {
+		if !keeps() {
 			t.Errorf("%d nodes: the owner does not know that the gateway is running", size)
 		}
 		clear(w.cuts)
-		if w.run(3 * silence); owner.CutOff(gateway.name) {
-			t.Errorf("%d nodes: the gateway still counts as cut off", size)
-		}
+		w.run(3 * silence)
 		w.check()
 		w.checkAtRest()
+		gateway.dead = true
+		w.run(3 * silence)
+		if keeps() {
+			t.Errorf("%d nodes: the gateway still counts as running", size)
+		}
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
+	"github.com/pushfleet/pushfleet/pushd/cluster/view"
 	"github.com/pushfleet/pushfleet/pushd/message"
 )
 
@@ -56,7 +57,7 @@ func (h *eventHeap) Pop() any {
 
 func newWorld(t testing.TB, seed uint64, nodes int) *world {
 	w := &world{t: t, rand: rand.New(rand.NewPCG(seed, 0)), now: time.Hour, cuts: map[[2]*simNode]bool{},
-		limits: Limits{Silence: silence, Window: 1 << 20, DedupWindow: time.Minute, DedupIDs: 1000, RoomUsers: 1000}}
+		limits: Limits{Silence: silence, Window: 1 << 20, Buffer: 4 << 20, DedupWindow: time.Minute, DedupIDs: 1000, RoomUsers: 1000}}
 	for range nodes {
 		w.add()
 	}
@@ -90,15 +91,20 @@ func (w *world) tick() {
 		l.check()
 	}
 	for _, n := range w.nodes {
+		n.view.SetKeepers(!n.isolated && !n.keeperless)
 		n.do(n.Tick)
 	}
+}
+
+func newView(name string, h Host) *view.View {
+	return view.New(view.Config{Self: name, Now: h.Now, Silence: func() time.Duration { return h.Limits().Silence }})
 }
 
 func (w *world) add() *simNode {
 	w.started++
 	n := &simNode{w: w, name: fmt.Sprintf("n%04d", w.started), links: map[*simNode]*simLink{}, latency: time.Millisecond,
 		clients: map[partition.Name]*client{}, rooms: map[string]map[string]bool{}}
-	n.Node = New(n.name, "epoch-"+n.name, w.rand.Uint64(), n)
+	n.Node = New(n.name, "epoch-"+n.name, w.rand.Uint64(), newView(n.name, n), n)
 	w.nodes = append(w.nodes, n)
 	return n
 }
@@ -131,16 +137,17 @@ func (w *world) anyNode() *simNode {
 // simNode is a process, and implements Host.
 type simNode struct {
 	*Node
-	w        *world
-	name     string
-	links    map[*simNode]*simLink
-	latency  time.Duration
-	dead     bool
-	stalled  bool
-	isolated bool
-	full     bool // the links to it
-	waking   bool
-	deferred []func() // while it is stalled
+	w          *world
+	name       string
+	links      map[*simNode]*simLink
+	latency    time.Duration
+	dead       bool
+	stalled    bool
+	isolated   bool
+	keeperless bool
+	full       bool // the links to it
+	waking     bool
+	deferred   []func() // while it is stalled
 
 	clients map[partition.Name]*client
 	rooms   map[string]map[string]bool // as its clients were told
@@ -242,9 +249,9 @@ func (n *simNode) Finished(receipt uint32, results []message.Outcome, counts *Co
 	m.result, m.delivered, m.answerAt = results[0], counts[push.DropNone], n.w.now
 }
 
-func (n *simNode) Missed(partitions []partition.ID) {
+func (n *simNode) Missed(names func(partition.Name) bool) {
 	for _, c := range n.clients {
-		if slices.Contains(partitions, c.name.Partition()) || slices.Contains(partitions, partition.Everyone) {
+		if names(c.name) || names(0) {
 			c.gapAt = n.w.now
 			n.gaps++
 		}
@@ -313,7 +320,8 @@ type simLink struct {
 	flying   bool
 }
 
-func (l *simLink) Full() bool { return l.to.full }
+func (l *simLink) Full() bool              { return l.to.full }
+func (l *simLink) Detoured() time.Duration { return 0 }
 
 func (l *simLink) Waiting() time.Duration {
 	if l.waiting == 0 {
@@ -322,10 +330,11 @@ func (l *simLink) Waiting() time.Duration {
 	return l.from.w.now - l.waiting
 }
 
-func (l *simLink) Send(record []byte, _ bool) {
+func (l *simLink) Send(record []byte, _ bool) error {
 	l.from.w.records++
 	l.queue = append(l.queue, slices.Clone(record))
 	l.begin()
+	return nil
 }
 
 func (l *simLink) Probe() {
@@ -377,7 +386,7 @@ func (l *simLink) check() {
 	l.queue, l.waiting, l.back = nil, 0, b.links[a]
 	if !l.up {
 		l.up, l.lost = true, false
-		a.do(func() { a.Up(b.name, false) })
+		a.do(func() { a.Up(b.name) })
 	}
 	b.do(func() {
 		for _, record := range queue {
@@ -394,7 +403,7 @@ func channel(i int) partition.Name { return partition.NameOf(true, fmt.Append(ni
 // ownedBy returns a user whom a node owns.
 func ownedBy(n *simNode) partition.Name {
 	for i := 0; ; i++ {
-		if n.ownerOf(user(i).Partition()) == n.self {
+		if n.routes.ownerOf(user(i).Partition()) == n.self {
 			return user(i)
 		}
 	}

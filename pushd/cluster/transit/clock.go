@@ -8,7 +8,7 @@ import (
 )
 
 // Kind is the first byte of the records that compare two clocks. A question has the sender's time,
-// and the answer adds the time at which the question arrived. Release 0.2.0 is never asked.
+// and the answer adds the time at which the question arrived.
 const Kind = 'Z'
 
 const (

@@ -1,0 +1,89 @@
+package fleet
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/pushfleet/pushfleet/pushd/memory/handover"
+)
+
+// Fields of the records for a successor process.
+const (
+	fieldRouting = iota + 1
+	fieldEmptyGroup
+	fieldEmptyGroupEnded // since handover.FormatGroupRounds
+)
+
+// TrackEmptyGroups marks the groups that stay subscribed without members as unsent, and tracks
+// their changes for SendEmptyGroups until stop is called.
+func (f *Fleet) TrackEmptyGroups() (stop func()) {
+	f.lingering.changes.Start(func() []string {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		return slices.AppendSeq(make([]string, 0, len(f.lingering.since)), maps.Keys(f.lingering.since))
+	})
+	return f.lingering.changes.Stop
+}
+
+// SendEmptyGroups sends a successor process the changes since the last call. It calls spend without a lock.
+func (f *Fleet) SendEmptyGroups(l *handover.Link, spend func(handover.Work)) error {
+	const groupsPerRecord = 64
+	for groups := range slices.Chunk(f.lingering.changes.Take(), groupsPerRecord) {
+		if err := l.Put(handover.KindFleet, f.encodeEmptyGroups(groups)); err != nil {
+			return err
+		}
+		spend(handover.Work(len(groups)) * handover.WorkReference)
+	}
+	return nil
+}
+
+func (f *Fleet) encodeEmptyGroups(groups []string) (e handover.Enc) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, group := range groups {
+		if _, ok := f.lingering.since[group]; ok {
+			e.Text(fieldEmptyGroup, group)
+		} else {
+			e.Text(fieldEmptyGroupEnded, group)
+		}
+	}
+	return e
+}
+
+// HandOver sends a successor process the state that it cannot rebuild. Call TrackEmptyGroups before.
+func (f *Fleet) HandOver(l *handover.Link) error {
+	var records []handover.Enc
+	f.do(func() {
+		records = append(records, nil) // says that the empty groups are complete
+		for _, state := range f.core.Export() {
+			var e handover.Enc
+			e.Bytes(fieldRouting, state)
+			records = append(records, e)
+		}
+	})
+	for _, record := range records {
+		if err := l.Put(handover.KindFleet, record); err != nil {
+			return err
+		}
+	}
+	return f.SendEmptyGroups(l, handover.Unpaced)
+}
+
+// TakeOver reads a record of HandOver or SendEmptyGroups. It takes effect at the first call of SetPeers or SetApart.
+func (f *Fleet) TakeOver(record []byte) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.view.SetSuccessor()
+	var kept handover.Enc
+	for r := handover.Read(record); r.Next(); {
+		switch r.Num {
+		case fieldRouting:
+			kept.Bytes(fieldRouting, r.Raw)
+		case fieldEmptyGroup:
+			f.linger(r.Text())
+		case fieldEmptyGroupEnded:
+			f.lingering.remove(r.Text())
+		}
+	}
+	f.inherited = append(f.inherited, kept)
+}

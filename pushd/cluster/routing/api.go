@@ -1,0 +1,82 @@
+package routing
+
+import (
+	"time"
+
+	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
+	"github.com/pushfleet/pushfleet/pushd/message"
+)
+
+// Publish routes messages, and returns how many of them, from the first, it has taken. It stops when
+// the resend buffer or the link to an owner is full, or when too many of the publisher's messages have
+// no outcome yet. That passes the pressure of a slow gateway on to the publishers who send to it.
+func (n *Node) Publish(from Publisher, messages []Message) (taken int) {
+	return n.entry.publish(from, messages)
+}
+
+// Idle reports whether all published messages have an outcome.
+func (n *Node) Idle() bool { return n.entry.idle() }
+
+// Attend says that a user has their first connection to a room on this node, has new info, or has no
+// connection any more.
+func (n *Node) Attend(group, user, info string, present bool) {
+	n.gateway.attend(group, user, info, present)
+}
+
+// Known says that this node's clients have already been told of a user in a room.
+func (n *Node) Known(group, user, info string) { n.gateway.known(group, user, info) }
+
+// Subscribe asks for the messages of a user or group.
+func (n *Node) Subscribe(name partition.Name) { n.gateway.subscribe(name) }
+
+// Unsubscribe ends a subscription.
+func (n *Node) Unsubscribe(name partition.Name) { n.gateway.unsubscribe(name) }
+
+// Await calls done when all further messages to the subscribed names will come to this node, or with
+// false when an owner takes too long. If that is so already, it returns false and does not call done.
+func (n *Node) Await(names []partition.Name, done func(confirmed bool)) (waits bool) {
+	return n.gateway.await(names, done)
+}
+
+// Delivered answers a call of Host.Deliver, and takes over results.
+func (n *Node) Delivered(t Ticket, results []message.Outcome, counts *Counts) {
+	n.gateway.delivered(t, results, counts)
+}
+
+// SteadyFor returns the time since this node last had to repeat a subscription, to a new owner or over a new link.
+func (n *Node) SteadyFor(name partition.Name) time.Duration { return n.gateway.steadyFor(name) }
+
+// QuietSince reports whether a group is known to have had no message from a time on. Await must have confirmed the
+// subscription. A new or restarted owner does not know of earlier messages, so the result is then false.
+func (n *Node) QuietSince(group partition.Name, since time.Duration) bool {
+	return n.gateway.quietSince(group, since)
+}
+
+// LastGroupMessages returns the last known broadcast, followed by the last message for each of some groups.
+func (n *Node) LastGroupMessages(groups []partition.Name) []GroupMessage {
+	return n.gateway.lastGroupMessages(groups)
+}
+
+// SetRegions names this node's region, and all regions that have partitions, by number. The list only grows.
+// The members of a region own its partitions. While none of them can, any member does.
+func (n *Node) SetRegions(own string, regions []string) { n.routes.setRegions(own, regions) }
+
+// Homes returns a function that names the node which owns a user or group when all members work.
+// The function keeps the current list of members, and is safe for concurrent use.
+func (n *Node) Homes() func(partition.Name) string { return n.routes.homes() }
+
+// Agreed reports whether all reachable members have the same member list as this node.
+func (n *Node) Agreed() bool { return n.statuses.agreed() }
+
+// Recall starts a recall.
+func (n *Node) Recall(c *Recall) { n.recalls.add(c) }
+
+// ReplayRead answers a call of Host.ReadReplay. buffer is nil if this node does not know the position.
+func (n *Node) ReplayRead(t Ticket, buffer []byte) { n.recalls.replayRead(t, buffer) }
+
+// SetOnline says that a user has their first connection to this node, or has none any more. It
+// leads to Host.Online if that is news for the fleet.
+func (n *Node) SetOnline(user string, online bool) { n.online.setOnline(user, online) }
+
+// KnownOnline is SetOnline for a user who has been reported already.
+func (n *Node) KnownOnline(user string) { n.online.knownOnline(user) }

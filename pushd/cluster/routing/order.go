@@ -1,0 +1,56 @@
+package routing
+
+import "time"
+
+// Each entry node moves a partition at its own time. So that all members of a group still see one
+// order, the new owner holds the group's messages until the partition is settled: an entry node follows
+// at the new owner only after its messages through the old owner have arrived.
+
+// orderWait limits that wait, because nodes can disagree on the owner for long.
+func (ps *peers) orderWait() time.Duration { return ps.host.Limits().Silence / 3 }
+
+// needsOneOrder is false after an owner's failure, which has delayed the message enough.
+func (m *Message) needsOneOrder() bool { return m.To != 0 && !m.To.IsUser() && !m.rerouted }
+
+func (ow *owner) awaitsOldOwner(f *fanOut) bool {
+	for i := range f.batch.Messages {
+		if m := &f.batch.Messages[i]; m.needsOneOrder() {
+			p := ow.parts[m.To.Partition()]
+			if p != nil && p.openedAt != 0 && !ow.settled(p) && ow.host.Now()-p.openedAt < ow.orderWait() {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// fanOutInOrder sends a batch to the gateways, or queues it after the earlier batches of its entry node.
+func (ow *owner) fanOutInOrder(f *fanOut) {
+	if f.from.postponed || ow.awaitsOldOwner(f) {
+		f.from.postponed = true
+		ow.postponed = append(ow.postponed, f)
+		return
+	}
+	ow.fanOut(f)
+}
+
+func (ow *owner) resumePostponed() {
+	batches := ow.postponed
+	ow.postponed = nil
+	for _, f := range batches {
+		f.from.postponed = false
+	}
+	for _, f := range batches {
+		ow.fanOutInOrder(f)
+	}
+}
+
+func (en *entry) holdUntilStarted() { en.starting = en.starting || !en.routes.hasStarted() }
+
+// endStart releases the first messages of a new process. Until it has met the members, it takes
+// itself for the owner of all partitions.
+func (en *entry) endStart(now time.Duration) {
+	if en.starting && (en.routes.hasStarted() || now-en.listAt >= en.orderWait()) {
+		en.starting, en.releaseDue = false, true
+	}
+}

@@ -1,0 +1,112 @@
+package routing
+
+import (
+	"slices"
+	"time"
+
+	"github.com/pushfleet/pushfleet/pushd/cluster/view"
+)
+
+// Member is another node of the fleet.
+type Member struct {
+	Name   string
+	Epoch  string // differs after a restart, but not after a live upgrade; see peer.current
+	Region string // see SetRegions
+	Link   Link
+}
+
+// peer is a member, or this node. Each group of fields belongs to the part that its comment names.
+type peer struct {
+	Member
+	state *view.Member
+	slot  slot
+	hash  uint32 // of the name
+
+	greeting   // Node
+	peerStatus // statuses
+	peerLosses // losses
+
+	// isolation
+	awaited     uint64 // the serial that it must confirm
+	regionCut   regionCut
+	addedAt     time.Duration
+	outnumbered bool // while its link was down, this node has worked with a majority, but without keepers
+
+	// owner
+	follows   bool          // it has followed a partition here
+	bouncedAt time.Duration // the last message for it that was bounced
+	inOrder   bool          // this process has seen all its flights that are still open
+	bypassed  set           // gateways for which its messages bounce
+	postponed bool          // it has a batch in owner.postponed
+
+	// entry
+	flights       int
+	drainingSince time.Duration // see drain
+
+	// routes
+	owned int // partitions
+
+	// gateway
+	followed   uint64        // serial of the last follow record to it
+	followedAt time.Duration // when that record was sent
+	confirmed  uint64        // highest serial that it has confirmed
+	subscribe  writer        // names that are not sent yet
+	waiters    []*waiter
+}
+
+// peers is what all parts of a Node share: the members, and a way to send them records.
+type peers struct {
+	host        Host
+	view        *view.View
+	origin      uint64 // identifies this process
+	serial      uint64 // of the last request or confirmed record
+	firstSerial uint64
+	loopback    [][]byte // records from this node to itself
+
+	// Only the Node changes these.
+	self       *peer
+	byName     map[string]*peer
+	bySlot     []*peer       // nil: free
+	sorted     []*peer       // by name, with this node
+	listAt     time.Duration // the last change of sorted
+	gateways   set           // an index of the view: members that have not left
+	live       set           // of these, the members that are not down
+	unmet      int           // see greeting
+	expected   bool          // see ExpectMembers
+	expecting  bool          // members are expected, but there are none
+	expectedBy time.Duration // while expecting, logins wait for the members until then
+}
+
+func (ps *peers) nextSerial() uint64 {
+	ps.serial++
+	return ps.serial
+}
+
+// send takes over the record.
+func (ps *peers) send(to *peer, record []byte, urgent bool) {
+	switch {
+	case to == ps.self:
+		ps.loopback = append(ps.loopback, record)
+	case !to.state.Down():
+		_ = to.Link.Send(record, urgent) // Node.Down follows
+	}
+}
+
+func (ps *peers) sendToOthers(record []byte) {
+	for _, p := range ps.sorted {
+		if p != ps.self {
+			ps.send(p, record, true)
+		}
+	}
+}
+
+// nextLive returns the next live member by name that matches, or nil.
+func (ps *peers) nextLive(match func(*peer) bool) *peer {
+	at := slices.Index(ps.sorted, ps.self)
+	for i := 1; i < len(ps.sorted); i++ {
+		if p := ps.sorted[(at+i)%len(ps.sorted)]; ps.live.has(p.slot) && match(p) {
+			return p
+		}
+	}
+	return nil
+}

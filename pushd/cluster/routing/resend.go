@@ -1,0 +1,181 @@
+package routing
+
+import (
+	"slices"
+	"time"
+
+	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
+	"github.com/pushfleet/pushfleet/pushd/message"
+)
+
+// The entry node is responsible for a message until all gateways have confirmed it:
+//
+//   - If the owner fails, the entry node sends the message again through the next owner.
+//   - If the owner cannot reach a gateway, it bounces the message, and the entry node sends it to that
+//     gateway directly. The owner then bounces all later messages of that entry node for the gateway
+//     too, until the entry node has no flight left that they could overtake.
+//   - If the entry node cannot reach the gateway either, it tells the publisher, and keeps a marker.
+//
+// So on every path a partition's messages arrive in order, and a gateway knows repeats by their numbers.
+
+// flight is one attempt to send some messages through an owner.
+type flight struct {
+	of         *publication
+	owner      *peer
+	messages   []Message // the bodies are parts of the publish record
+	partitions []partition.ID
+	resendable bool // all gateways will recognize a repeat
+
+	requests int     // to the owner and to gateways, without an answer
+	answer   *Answer // of the owner; nil if that request has failed
+	direct   *Counts // of the gateways that got messages directly
+}
+
+// resendSilences is the age, in units of Limits.Silence, beyond which a message is not sent again.
+const resendSilences = 10
+
+func (en *entry) launch(owner *peer, p *publication, messages []Message) {
+	f := &flight{of: p, owner: owner, messages: messages, partitions: make([]partition.ID, len(messages)),
+		resendable: !en.previous.mixed(), requests: 1}
+	for i := range messages {
+		f.partitions[i] = messages[i].To.Partition()
+	}
+	b := en.batchOf(p, messages)
+	b.drained = owner.flights == 0
+	owner.flights++
+	b.Serial = en.requests.register(&request{to: owner, partitions: f.partitions, flight: f, done: func(a *Answer) {
+		if a != nil && len(a.Results) == len(messages) {
+			f.answer = a
+		} else {
+			en.drain(owner)
+		}
+		en.endRequestOf(f)
+	}})
+	en.send(owner, b.record(kindPublish), true)
+}
+
+func (en *entry) batchOf(p *publication, messages []Message) Batch {
+	return Batch{Patient: p.Patient, Messages: messages, origin: en.origin, floor: en.floor(), sent: en.host.Stamp()}
+}
+
+// drain holds further messages for an owner until its current flights have ended.
+func (en *entry) drain(owner *peer) {
+	if owner.drainingSince == 0 {
+		owner.drainingSince = en.host.Now()
+	}
+}
+
+func (en *entry) endRequestOf(f *flight) {
+	f.requests--
+	if f.requests > 0 {
+		return
+	}
+	f.owner.flights--
+	if f.owner.flights == 0 && f.owner.drainingSince != 0 {
+		f.owner.drainingSince, en.releaseDue = 0, true
+	}
+	switch {
+	case f.answer != nil:
+		f.answer.Counts.add(f.direct)
+		en.finishMessages(f.of, f.messages, f.answer.Results, &f.answer.Counts)
+	case f.resendable && !en.previous.mixed() && en.host.Now()-f.of.at < resendSilences*en.host.Limits().Silence:
+		en.resent += uint64(len(f.messages))
+		for _, m := range f.messages {
+			m.rerouted = true
+			en.held = append(en.held, heldMessage{m, f.of})
+		}
+		en.releaseDue = true
+	default:
+		en.abandon(f.of, f.messages)
+	}
+}
+
+// abandon gives up messages that any gateway may lack.
+func (en *entry) abandon(p *publication, messages []Message) {
+	for i := range messages {
+		en.previous.noteAbandoned(messages[i].To.Partition())
+	}
+	for _, gateway := range en.sorted {
+		en.losses.markLost(gateway, messages)
+	}
+	en.finishMessages(p, messages, slices.Repeat([]message.Outcome{message.Unreachable}, len(messages)), &Counts{})
+}
+
+func (en *entry) abandonHeld() { en.takeHeld(func(*Message) bool { return true }, en.abandon) }
+
+// bounce is the owner's part. It returns some messages of a batch, given by their indexes, to the entry node.
+func (ow *owner) bounce(f *fanOut, gateway *peer, which []int) {
+	if !gateway.previous { // release 0.3.0 gets nothing directly
+		f.from.bypassed.put(gateway.slot, true)
+	}
+	gateway.bouncedAt = ow.host.Now()
+	w := writer{kindBounce}
+	w.uint(f.batch.Serial)
+	w.text(gateway.Name)
+	w.bool(!gateway.state.Down())
+	for _, i := range which {
+		f.batch.Messages[i].ID = 0 // a retry by the publisher must go out again
+		w.uint(uint64(i))
+	}
+	ow.send(f.from, w, true)
+}
+
+func (en *entry) onBounce(from *peer, r *reader) {
+	q, gateway, reachable := en.requests.find(r.Uint()), en.byName[r.Text()], r.Bool()
+	if q == nil || q.to != from || q.flight == nil {
+		return
+	}
+	var which []int
+	for r.More() {
+		i := r.Uint()
+		if i >= uint64(len(q.flight.messages)) {
+			r.Fail()
+		}
+		which = append(which, int(i))
+	}
+	if r.Failed() {
+		return
+	}
+	if reachable {
+		en.drain(from)
+	}
+	en.sendDirectly(q.flight, gateway, which)
+}
+
+// sendDirectly sends bounced messages to their gateway, which is nil if it is not a member here.
+func (en *entry) sendDirectly(f *flight, gateway *peer, which []int) {
+	b := en.batchOf(f.of, pick(f.messages, which))
+	if f.direct == nil {
+		f.direct = &Counts{}
+	}
+	done := func(a *Answer) {
+		for k, i := range which {
+			f.messages[i].result |= a.result(k)
+		}
+		if a == nil {
+			en.losses.markLost(gateway, b.Messages)
+		} else {
+			f.direct.add(&a.Counts)
+		}
+		en.endRequestOf(f)
+	}
+	f.requests++
+	if gateway == nil || gateway.state.Down() || !gateway.current || gateway != en.self && gateway.Link.Full() {
+		done(nil)
+		return
+	}
+	en.resent += uint64(len(which))
+	b.routed = b.sent
+	b.Serial = en.requests.ask(gateway, f.partitions, done)
+	en.send(gateway, b.record(kindDeliver), true)
+}
+
+// expireDrains stops waiting for answers that take much longer than a failing link would.
+func (en *entry) expireDrains(now, silence time.Duration) {
+	for _, p := range en.sorted {
+		if p.drainingSince != 0 && now-p.drainingSince > 2*silence {
+			p.drainingSince = now
+			en.requests.fail(func(q *request) bool { return q.to == p && q.flight != nil })
+		}
+	}
+}

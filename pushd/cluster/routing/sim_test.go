@@ -1,0 +1,123 @@
+package routing
+
+import (
+	"flag"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+var (
+	simFirst = flag.Uint64("sim.first", 0, "the first seed of TestSimulatedSeeds")
+	simBug   = flag.String("sim.bug", "", "a bug to plant in TestSimulatedSeeds")
+	simSeeds = flag.Uint64("sim.seeds", 24, "the number of seeds of TestSimulatedSeeds")
+)
+
+func TestSimulatedSeeds(t *testing.T) {
+	seeds := *simSeeds
+	if testing.Short() {
+		seeds = 1
+	}
+	bug := plantedBugs()[*simBug]
+	reached, failures := map[string]int{}, 0
+	for seed := *simFirst; seed < *simFirst+seeds && failures < 10; seed++ {
+		c := drawScript(seed).simulate(bug)
+		for state := range c.reached {
+			reached[state]++
+		}
+		if len(c.problems) > 0 {
+			failures++
+			s := c.script.shrink(func(s script) bool { return len(s.simulate(bug).problems) > 0 })
+			t.Errorf("%s\n%v", s.simulate(bug).problems[0], s)
+		}
+	}
+	for _, state := range slices.Sorted(maps.Keys(reached)) {
+		t.Logf("%6d seeds: %s", reached[state], state)
+	}
+}
+
+func readScript(t *testing.T, file string) script {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, err := parseScript(string(text))
+	if err != nil {
+		t.Fatalf("%s: %v", file, err)
+	}
+	return s
+}
+
+func TestSimulatedScripts(t *testing.T) {
+	files, _ := filepath.Glob("testdata/*.txt")
+	if len(files) == 0 {
+		t.Fatal("no scripts")
+	}
+	if testing.Short() {
+		files = files[:1]
+	}
+	for _, file := range files {
+		t.Run(filepath.Base(file), func(t *testing.T) {
+			if c := readScript(t, file).simulate(nil); len(c.problems) > 0 {
+				t.Error(strings.Join(c.problems, "\n"))
+			}
+		})
+	}
+}
+
+// plantedBugs disable one mechanism each. The keys name the scripts that depend on the mechanism.
+func plantedBugs() map[string]func(*Node) {
+	eachPeer := func(corrupt func(*peer)) func(*Node) {
+		return func(n *Node) {
+			for _, p := range n.sorted {
+				corrupt(p)
+			}
+		}
+	}
+	return map[string]func(*Node){
+		"resend": func(n *Node) {
+			for _, q := range n.requests.open {
+				if q.flight != nil {
+					q.flight.resendable = false
+				}
+			}
+		},
+		"repeats": func(n *Node) { clear(n.gateway.repeats) },
+		"markers": eachPeer(func(p *peer) { p.markers = markers{} }),
+		"bypass":  eachPeer(func(p *peer) { clear(p.bypassed) }),
+		"flood":   func(n *Node) { n.owner.steadyFor = func(now time.Duration) time.Duration { return now } },
+		"isolation": func(n *Node) {
+			if i := n.isolation.episode; i != nil {
+				*i = episode{strangers: i.strangers, began: n.host.Now(), lastAt: i.lastAt}
+			}
+		},
+		"group-order": func(n *Node) {
+			for _, f := range n.owner.postponed {
+				f.from.postponed = false
+				n.owner.fanOut(f)
+			}
+			n.owner.postponed = nil
+		},
+	}
+}
+
+// The checker must find each bug, in the same way on each run.
+func TestSimulatorFindsPlantedBugs(t *testing.T) {
+	for name, bug := range plantedBugs() {
+		if testing.Short() && name != "resend" {
+			continue
+		}
+		s := readScript(t, "testdata/"+name+".txt")
+		found := s.simulate(bug).problems
+		if len(found) == 0 {
+			t.Errorf("the bug in %q was not found; if the timing of the protocol has changed, get a new script with -sim.bug", name)
+		}
+		if name == "resend" && !slices.Equal(found, s.simulate(bug).problems) {
+			t.Error("two runs of one script differ")
+		}
+	}
+}
