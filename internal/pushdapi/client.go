@@ -34,6 +34,9 @@ const (
 type Options struct {
 	// Timeout bounds one request that is not a stream or a profile; 0 is 5 s.
 	Timeout time.Duration
+	// AliveTimeout, if not 0, is for a node that may be dead. Before each request, the node must respond to a trivial
+	// one within this time. The request itself has the full Timeout, because the node may wait for its peers.
+	AliveTimeout time.Duration
 	// UserAgent names the program in the node's log; empty is "pushdapi".
 	UserAgent string
 	// Token is sent as bearer by TLS and to this machine, to nobody else.
@@ -51,6 +54,7 @@ type Client struct {
 	name    string
 	base    string
 	timeout time.Duration
+	alive   time.Duration
 	agent   string
 	token   string // "" where somebody could read it on the way
 	http    *http.Client
@@ -82,7 +86,7 @@ func New(addr string, o Options) *Client {
 		IdleConnTimeout:     90 * time.Second,
 		DisableCompression:  true,
 	}
-	c := &Client{addr: addr, name: o.Name, base: base, timeout: o.Timeout, agent: o.UserAgent, http: &http.Client{Transport: tr}}
+	c := &Client{addr: addr, name: o.Name, base: base, timeout: o.Timeout, alive: o.AliveTimeout, agent: o.UserAgent, http: &http.Client{Transport: tr}}
 	if host, _, _ := net.SplitHostPort(target); strings.HasPrefix(base, "https:") || host == "localhost" || net.ParseIP(host).IsLoopback() {
 		c.token = o.Token
 	}
@@ -161,6 +165,10 @@ func (c *Client) do(ctx context.Context, method, path string, query url.Values, 
 // open sends a request and returns the response with a 2xx status; any other
 // status becomes an *Error. The caller closes the body.
 func (c *Client) open(ctx context.Context, method, path string, query url.Values, body io.Reader) (*http.Response, error) {
+	err := c.checkAlive(ctx)
+	if err != nil {
+		return nil, err
+	}
 	u := c.base + path
 	if len(query) > 0 {
 		u += "?" + query.Encode()
@@ -185,6 +193,20 @@ func (c *Client) open(ctx context.Context, method, path string, query url.Values
 	}
 	defer resp.Body.Close()
 	return nil, errorOf(resp)
+}
+
+// checkAlive implements Options.AliveTimeout. A refusal counts as a response.
+func (c *Client) checkAlive(ctx context.Context) error {
+	if c.alive == 0 {
+		return nil
+	}
+	quick := *c
+	quick.timeout, quick.alive = c.alive, 0
+	err := quick.get(ctx, "/v1/version", nil, nil)
+	if _, refused := errors.AsType[*Error](err); refused {
+		return nil
+	}
+	return err
 }
 
 // errorOf reads the error body of a response; a body that is none of pushd's

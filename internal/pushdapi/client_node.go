@@ -16,10 +16,14 @@ type TopQuery struct {
 	Window int    // 1, 10 or 100 seconds
 	N      int    // rows
 	Where  string // filter expression, evaluated on the node
+
+	Select  Selection
+	GroupBy string // one of Groupings, or empty
 }
 
 func (q TopQuery) values() url.Values {
-	v := url.Values{}
+	v := q.Select.values()
+	put(v, "group_by", q.GroupBy)
 	put(v, "by", q.By)
 	putInt(v, "window", q.Window)
 	putInt(v, "n", q.N)
@@ -45,7 +49,12 @@ func (c *Client) Conn(ctx context.Context, id string) (*Conn, error) {
 // Closed returns connections that are gone, latest first. An empty reason asks
 // for all, n <= 0 for as many as the node likes.
 func (c *Client) Closed(ctx context.Context, reason string, n int) ([]ClosedRow, error) {
-	v := url.Values{}
+	return c.SelectClosed(ctx, Selection{}, reason, n)
+}
+
+// SelectClosed is like Closed, but returns only the selected connections.
+func (c *Client) SelectClosed(ctx context.Context, s Selection, reason string, n int) ([]ClosedRow, error) {
+	v := s.values()
 	put(v, "reason", reason)
 	putInt(v, "n", n)
 	return list[ClosedRow](ctx, c, "/v1/closed", v)
@@ -108,11 +117,6 @@ func (c *Client) Members(ctx context.Context, group, after string, n int) (*Memb
 // User returns a user's sessions.
 func (c *Client) User(ctx context.Context, user string) (*UserInfo, error) {
 	return fetch[UserInfo](ctx, c, userPath(user), nil)
-}
-
-// Inbox returns what is stored and not acknowledged, and the n users who have most of it.
-func (c *Client) Inbox(ctx context.Context, n int) (*Inboxes, error) {
-	return fetch[Inboxes](ctx, c, "/v1/inbox", url.Values{"n": {strconv.Itoa(n)}})
 }
 
 // Messages returns what is stored for a user and not acknowledged, the oldest first.

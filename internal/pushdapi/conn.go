@@ -38,7 +38,14 @@ type ConnRow struct {
 	// time that its answer to a ping took, or has been due. Wait is at least
 	// as long. 0 for clients that answer nothing (SSE, stream, poll).
 	LateSeconds float64 `json:"late_seconds,omitempty"`
+	// UnackedBytes have left the queue, and wait in the kernel or the network. UnackedSeconds is a lower limit for
+	// the age of the oldest, and for Wait. Both are 0 while the client's host acknowledges within a second.
+	UnackedBytes   int64   `json:"unacked_bytes,omitempty"`
+	UnackedSeconds float64 `json:"unacked_seconds,omitempty"`
 }
+
+// WaitingBytes returns the bytes in the queue, the kernel and the network.
+func (r *ConnRow) WaitingBytes() int64 { return r.Bytes + r.UnackedBytes }
 
 // UserConn is a connection of a user.
 type UserConn struct {
@@ -58,6 +65,9 @@ type Top struct {
 	TookSeconds float64   `json:"took_seconds"`
 	Rows        []ConnRow `json:"rows"`
 	Links       []Link    `json:"links,omitempty"` // to other nodes, for which messages wait too
+
+	Matched *int64   `json:"matched,omitempty"` // connections that pass all filters; only with a selection or grouping
+	Buckets []Bucket `json:"buckets,omitempty"` // instead of Rows, with TopQuery.GroupBy
 }
 
 // TCP is what the kernel says of one socket (TCP_INFO), shares over the
@@ -121,6 +131,7 @@ type Conn struct {
 	// did not run though it had to, and no connection got anything.
 	NodeStandstill float64 `json:"node_standstill_max_seconds"`
 	Cause          Cause   `json:"cause"`
+	Labels
 }
 
 // ConnTLS is what client and node have agreed on.
@@ -183,6 +194,8 @@ type ClosedRow struct {
 	Out10      float64   `json:"out_10s"`
 	Peak100    float64   `json:"peak_100s"`
 	RTTSeconds float64   `json:"rtt_seconds,omitempty"`
+	Labels
+	Groups []string `json:"groups,omitempty"` // at most 32
 }
 
 // TraceEvent is one line of trace.

@@ -115,3 +115,8 @@ func (c *Client) Follows(ctx context.Context, user string) (*Follows, error) {
 func (c *Client) MessagesAfter(ctx context.Context, user string, seq uint64) (*History, error) {
 	return fetch[History](ctx, c, userPath(user)+"/messages", url.Values{"after": {strconv.FormatUint(seq, 10)}})
 }
+
+// GroupMessagesAfter is like MessagesAfter for a group.
+func (c *Client) GroupMessagesAfter(ctx context.Context, group string, seq uint64) (*History, error) {
+	return fetch[History](ctx, c, "/v1/groups/"+escape(group)+"/messages", url.Values{"after": {strconv.FormatUint(seq, 10)}})
+}

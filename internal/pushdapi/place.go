@@ -4,7 +4,7 @@ import (
 	"os"
 	"strings"
 
-	"golang.org/x/sys/unix"
+	"github.com/pushfleet/pushfleet/internal/osfile"
 )
 
 // Place is where a process runs, so that somebody on the same host can find it
@@ -26,9 +26,9 @@ func Here() Place {
 	if b, err := os.ReadFile("/proc/sys/kernel/random/boot_id"); err == nil {
 		p.Boot = strings.TrimSpace(string(b))
 	}
-	var st unix.Stat_t
-	if unix.Stat("/proc/self/ns/pid", &st) == nil {
-		p.PIDs = st.Ino
+	if info, err := os.Stat("/proc/self/ns/pid"); err == nil {
+		inode, _ := osfile.InodeOf(info)
+		p.PIDs = inode.Number
 	}
 	return p
 }

@@ -35,6 +35,8 @@ const (
 	ProblemEraseFailed      = "erase_failed"      // the data of an erased user cannot be overwritten on the node's disk
 	ProblemNATSPayload      = "nats_payload"      // the external NATS cannot store the largest allowed message
 	ProblemRetention        = "retention_pending" // the store does not have the configured retention
+	ProblemStoreNotGrown    = "store_not_grown"   // three hosts have joined, but the store still has one replica
+	ProblemSettingsPending  = "settings_pending"  // the node cannot apply the item "settings"
 	ProblemConfigMissing    = "config_missing"    // the keepers have not given an item of --require-config
 	ProblemRecorderPaused   = "recorder_paused"   // the recorder cannot write
 )
@@ -51,3 +53,6 @@ func Unready(problems []Problem) *Problem {
 	}
 	return nil
 }
+
+// SettingTLS is in Stats.Settings if the node serves TLS to clients. Release 0.3.0 does not report it.
+const SettingTLS = "--listen-tls"

@@ -100,7 +100,9 @@ type Inboxes struct {
 	Waiting int64      `json:"waiting"` // messages
 	Bytes   int64      `json:"bytes"`
 	Parked  int64      `json:"parked"`
-	Top     []InboxRow `json:"top"` // who has most waiting
+	Top     []InboxRow `json:"top"` // the users with the most waiting messages
+	// Next is set if the store has further pages. The other fields cover only this page.
+	Next string `json:"next,omitempty"`
 }
 
 // InboxRow is one user of Inboxes.

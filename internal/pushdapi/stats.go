@@ -68,6 +68,14 @@ type Stats struct {
 	// Figures are the node's levels, and its rates over 1, 10 and 100 s, by the
 	// names that guards use; nil from a node of the first release.
 	Figures map[string]float64 `json:"figures,omitempty"`
+
+	Checks      []ListenerCheck `json:"checks,omitempty"`
+	Outcomes    []Outcome       `json:"outcomes,omitempty"`
+	Crashes     int             `json:"crashes,omitempty"` // starts after an unclean stop, in the last 15 minutes
+	MemoryLimit MemoryLimit     `json:"memory_limit,omitzero"`
+	HealthInput `json:"-"`
+
+	Backup BackupAge `json:"backup,omitzero"`
 }
 
 // Inbox is what a node does with stored messages; totals are since its start.
@@ -132,7 +140,8 @@ const (
 // Link is the queue of what goes to another node: messages, questions and answers.
 type Link struct {
 	Node        string  `json:"node"`
-	Silent      bool    `json:"silent,omitempty"` // it does not answer: nothing is queued for it
+	Silent      bool    `json:"silent,omitempty"` // it does not respond directly; without Via, nothing is queued for it
+	Via         string  `json:"via,omitempty"`    // the third node that carries the messages of a silent link
 	Queued      int64   `json:"queued"`           // what it has not acknowledged
 	Bytes       int64   `json:"bytes"`
 	WaitSeconds float64 `json:"wait_seconds"` // of the oldest
@@ -146,6 +155,9 @@ type Link struct {
 	Lost        uint64  `json:"lost"`  // given up, as the node was silent: it may have some of it
 }
 
+// Carries reports whether messages reach the node, directly or through a third node.
+func (l *Link) Carries() bool { return !l.Silent || l.Via != "" }
+
 // Partitions is a node's part in routing, as the owner of users and groups.
 type Partitions struct {
 	Total   int    `json:"total"`   // in the fleet
@@ -156,6 +168,11 @@ type Partitions struct {
 	Names   int    `json:"names"`   // users and groups with a subscriber that this node owns
 	Routed  uint64 `json:"routed"`  // messages that this node has sent out as their owner
 	Losses  uint64 `json:"losses"`  // times that this node's clients were sent gaps for a failure between nodes
+
+	ResendBytes    int    `json:"resend_bytes"`     // of messages that were published here and are not confirmed yet
+	ResendBytesMax int    `json:"resend_bytes_max"` // beyond this, publishers wait
+	Resent         uint64 `json:"resent"`           // messages that were sent again after a failure
+	Markers        int    `json:"markers"`          // users, groups and partitions whose gap waits for an unreachable node
 }
 
 // Events is the queue of what the back end is to be told; totals are since the start.
@@ -196,6 +213,8 @@ type Auth struct {
 	Issuer     string   `json:"issuer,omitempty"`      // that its iss must be
 	Keys       int      `json:"keys"`                  // in force
 	Failing    []string `json:"failing,omitempty"`     // files and URLs of keys that could not be read last, and why; their old keys stay in force
+	// ProxiedSeconds is the time since a client last came through a proxy; 0 if none has, or if the mode is not none.
+	ProxiedSeconds float64 `json:"proxied_seconds,omitempty"`
 }
 
 // TLS tells of handshakes with clients.
@@ -241,6 +260,8 @@ type Totals struct {
 
 	PingsSaved  uint64  `json:"pings_saved,omitempty"`  // not sent, since heartbeats have grown
 	DeadSeconds float64 `json:"dead_seconds,omitempty"` // silence of those closed by heartbeat, together
+
+	RetainedEvicted uint64 `json:"retained_evicted,omitempty"` // last values that retain.bytes_max discarded before they expired
 }
 
 // Quantiles are in seconds.
@@ -260,7 +281,17 @@ type Queued struct {
 	Conns         int64   `json:"conns"`     // with a queue
 	OverSoft      int64   `json:"over_soft"` // above queue.soft_percent of the limit
 	OverHard      int64   `json:"over_hard"` // at the limit
-	Late          int64   `json:"late"`      // whose client reads over 1 s late, with a queue or without
+	Late          int64   `json:"late"`      // whose client reads or acknowledges over 1 s late, with a queue or without
+
+	// Estimated connections in the last 10 to 20 s:
+	Dropping  int64 `json:"dropping,omitempty"`  // whose queue dropped messages
+	Abandoned int64 `json:"abandoned,omitempty"` // that closed with messages queued
+	Delayed   int64 `json:"delayed,omitempty"`   // that were written a message which had waited over 1 s on this node
+
+	// Of the Late connections:
+	LateSeconds  float64 `json:"late_seconds,omitempty"`  // the longest delay; unlike OldestSeconds, it includes hosts that acknowledge nothing
+	LateRate     float64 `json:"late_rate,omitempty"`     // messages written per second; their part of Stats.Delivered.S10
+	UnackedBytes int64   `json:"unacked_bytes,omitempty"` // in the kernel and the network
 }
 
 // Process is the node's own use of the machine.

@@ -37,6 +37,14 @@ type Watched struct {
 
 	Unreachable []string `json:"unreachable,omitempty"` // nodes that this node could not reach at the end
 	Owner       string   `json:"owner,omitempty"`       // of the user, when all nodes work
+
+	Store *WatchedStore `json:"store,omitempty"` // nil if the node has no position in a store
+}
+
+// WatchedStore is the node's progress, at the end, in the shard that stores the user's messages.
+type WatchedStore struct {
+	Position uint64   `json:"position"`          // later messages have not reached the node
+	Follows  []string `json:"follows,omitempty"` // groups that the user follows
 }
 
 // WatchedQueue is the outbound queue at the looks.

@@ -1,0 +1,13 @@
+package pushdapi
+
+// pushctl writes these files into a node's state directory. Only their modification times count.
+const (
+	BackupScheduledFile = "backup-scheduled"
+	BackupDoneFile      = "backup-done"
+)
+
+// BackupAge describes the backups that pushctl backup takes on a node's host. 0 means never.
+type BackupAge struct {
+	ScheduledSeconds float64 `json:"scheduled_seconds,omitempty"` // since the timer was set up
+	DoneSeconds      float64 `json:"done_seconds,omitempty"`      // since the last good backup
+}

@@ -1,0 +1,70 @@
+package pushdapi
+
+// The requests whose outcomes a node counts.
+const (
+	RequestConnect   = "connect"
+	RequestSubscribe = "subscribe"
+	RequestPublish   = "publish"
+	RequestDeliver   = "deliver"
+	RequestWebhook   = "webhook"
+	RequestTLS       = "tls"     // handshakes of clients
+	RequestAPITLS    = "api_tls" // handshakes of back ends
+	RequestCommand   = "command" // a client's up, publish, login and history
+
+	// These count only failures, so they have no success rate.
+	RequestInvalid = "invalid" // connections without a valid request, which mostly come from scanners
+	RequestBlocked = "blocked" // connections that an address list, a ban or a PROXY header kept out
+	RequestLoop    = "loop"    // short sessions of clients that keep reconnecting
+)
+
+// RatedRequests returns the requests that have a success rate, in the order of a client's life.
+func RatedRequests() []string {
+	return []string{RequestTLS, RequestConnect, RequestSubscribe, RequestCommand, RequestAPITLS, RequestPublish, RequestDeliver, RequestWebhook}
+}
+
+// Outcome counts one kind of request. Publishes, deliveries and webhooks have no Clients, and their
+// row without App is the total of the node. For other requests, that row has the clients without an application.
+type Outcome struct {
+	Request string `json:"request"`
+	App     string `json:"app,omitempty"`
+
+	// Since the node started. An upgrade resets some of the counts.
+	Total        uint64 `json:"total"`
+	RefusedTotal uint64 `json:"refused_total"`
+
+	// In the last 10 to 20 s.
+	Succeeded uint64 `json:"succeeded"`
+	Refused   uint64 `json:"refused"`
+	Clients   int64  `json:"refused_clients"`  // estimated number of different clients that were refused
+	Reason    string `json:"reason,omitempty"` // the most frequent error code
+	Source    string `json:"source,omitempty"` // a client address or API token name that was refused with that code
+
+	Rate        Windows `json:"rate"` // requests per second
+	RefusedRate Windows `json:"refused_rate"`
+}
+
+// InTotal reports whether the row without an application includes this row's counts.
+func (o *Outcome) InTotal() bool {
+	return o.App != "" && (o.Request == RequestPublish || o.Request == RequestDeliver || o.Request == RequestWebhook)
+}
+
+// Plus adds the rates of each window.
+func (w Windows) Plus(o Windows) Windows {
+	return Windows{S1: w.S1 + o.S1, S10: w.S10 + o.S10, S100: w.S100 + o.S100}
+}
+
+// HealthInput is what a node's health rules need beyond its public statistics.
+type HealthInput struct {
+	APIMessages, APIRefusals []TrafficRow                 // by token
+	TokenApps                map[string]string            // the application of each token that is limited to one
+	ExpiringTokens           []string                     // in use and near their end, each with its name and time
+	AppDrops                 map[string]map[string]uint64 // by application and reason
+	ConnectionsPeak          int64                        // in the last 2 to 4 minutes
+	LosingPeak               int64                        // of Queued.Dropping and Queued.Abandoned, over the time that the rules compare
+}
+
+// MemoryLimit is the memory of the machine or of a control group, whichever has the least left.
+type MemoryLimit struct {
+	UsedBytes int64 `json:"used_bytes"` // by all its processes, without the page cache
+	MaxBytes  int64 `json:"max_bytes"`
+}

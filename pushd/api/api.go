@@ -1,0 +1,30 @@
+// Package api is the HTTP server API of a node. It checks a request's rights, parses it, calls package broker,
+// repeats requests about users and groups on the other nodes, and writes the response.
+package api
+
+import (
+	"sync"
+
+	"github.com/pushfleet/pushfleet/pushd/broker"
+	"github.com/pushfleet/pushfleet/pushd/broker/jobs"
+	"github.com/pushfleet/pushfleet/pushd/gateway/dispatch"
+	"github.com/pushfleet/pushfleet/pushd/message"
+)
+
+// Server serves the API. Its exported fields may be set until the first request, and its methods may be called
+// from any goroutine.
+type Server struct {
+	Node     string               // the name of this node
+	Others   Others               // nil if the node stands alone
+	Dropped  func() []string      // former nodes that may still have clients; set with Others
+	Jobs     *jobs.Jobs           // set if the broker has a store
+	Dispatch *dispatch.Dispatcher // nil if no node is named to clients
+
+	broker   *broker.Broker
+	messages sync.Pool // of *message.Message
+}
+
+// New returns the API of a broker.
+func New(b *broker.Broker) *Server {
+	return &Server{broker: b, messages: sync.Pool{New: func() any { return new(message.Message) }}}
+}

@@ -1,0 +1,55 @@
+package api
+
+import (
+	"errors"
+	"net/http"
+	"path"
+	"slices"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushd/api/access"
+	"github.com/pushfleet/pushfleet/pushd/store"
+)
+
+// serveFollows lists the groups that a user follows. Another node sends this request after changing them, if it
+// does not know where the user is connected.
+func (p *Server) serveFollows(w http.ResponseWriter, r *http.Request, user string) {
+	if isFromNode(r) {
+		p.broker.RefreshFollows(r.Context(), user)
+	}
+	switch {
+	case !p.keeps(w):
+	case isFromNode(r): // the other node reads no more than the status
+		p.answerFollows(w, r, user, p.broker.Inbox.Follows(user))
+	default:
+		if groups, err := p.broker.Inbox.Following(r.Context(), user); err != nil {
+			refuseStore(w)
+		} else {
+			p.answerFollows(w, r, user, groups)
+		}
+	}
+}
+
+func (p *Server) answerFollows(w http.ResponseWriter, r *http.Request, user string, groups []string) {
+	groups = append([]string{}, groups...)
+	slices.Sort(groups)
+	answer(w, http.StatusOK, pushdapi.Follows{Groups: p.visibleGroups(access.From(r.Context()), groups, user)})
+}
+
+func (p *Server) follow(w http.ResponseWriter, r *http.Request, user, group string) {
+	if !p.keeps(w) {
+		return
+	}
+	groups, err := p.broker.Follow(r.Context(), user, group, r.Method == http.MethodPut)
+	switch {
+	case errors.Is(err, store.ErrFollows), errors.Is(err, store.ErrOtherShard):
+		refuse(w, http.StatusConflict, "follows", err.Error())
+	case err != nil:
+		refuseStore(w)
+	default:
+		if p.Others != nil && !p.broker.Inbox.Spread(r.Context(), user) {
+			p.Others.Ask(r.Context(), "GET "+path.Dir(r.URL.EscapedPath()))
+		}
+		p.answerFollows(w, r, user, groups)
+	}
+}

@@ -1,0 +1,138 @@
+package httpconn
+
+import (
+	"bytes"
+	"io"
+	"net/http"
+	"strconv"
+	"time"
+)
+
+// repeatFor is how long a function of Response.Repeat is used before the handler sees a request again.
+const repeatFor = time.Second
+
+// Response is the http.ResponseWriter of a request that is answered directly.
+type Response struct {
+	c      *conn
+	header http.Header
+	status int
+	body   []byte
+	json   bool   // see WriteJSON
+	back   bool   // see PutBack
+	more   bool   // bytes of a further request follow
+	later  func() // see Defer
+	now    time.Time
+	date   []byte
+	dated  int64 // the Unix time in date
+}
+
+// Header implements http.ResponseWriter.
+func (w *Response) Header() http.Header { return w.header }
+
+// WriteHeader implements http.ResponseWriter.
+func (w *Response) WriteHeader(status int) { w.status = status }
+
+func (w *Response) Write(b []byte) (int, error) {
+	w.body = append(w.body, b...)
+	return len(b), nil
+}
+
+// WriteJSON is a cheaper way to write a JSON body with Content-Type and Cache-Control.
+func (w *Response) WriteJSON(body string) { w.json, w.body = true, append(w.body, body...) }
+
+// Repeat has f answer the connection's next requests in place of the handler, for a second and while their head
+// differs only in Content-Length. f writes to w. If f returns false without writing, the handler gets the request.
+func (w *Response) Repeat(f func(body []byte) bool) {
+	w.c.head.repeat, w.c.head.repeatUntil = f, w.now.Add(repeatFor)
+}
+
+// deferredMax limits the pipelined requests of a connection that are in progress together.
+const deferredMax = 64
+
+// Pipelined reports whether the request has arrived together with others, so that Defer is useful.
+func (w *Response) Pipelined() bool { return w.more || len(w.c.deferred) > 0 }
+
+// Defer lets a function of Repeat postpone its response. The requests that have already arrived are started
+// first. Then f is called, in the order of the requests, and writes to w. The body stays valid until then.
+func (w *Response) Defer(f func()) { w.later = f }
+
+// FinishDeferred completes the earlier requests of the connection. Nothing may have been written to w yet.
+func (w *Response) FinishDeferred() { w.c.finishDeferred() }
+
+func (w *Response) reset() {
+	clear(w.header)
+	w.status, w.body, w.json, w.back, w.later = http.StatusOK, w.body[:0], false, false, nil
+}
+
+// answer handles the request of a size at the start of the buffer. It returns false if the connection must end.
+func (c *conn) answer(size int) bool {
+	h, w := &c.head, &c.response
+	if w.header == nil {
+		w.c, w.header = c, http.Header{}
+	}
+	w.reset()
+	w.now, w.more = time.Now(), len(c.unread) > size
+	body := c.unread[h.size:size:size]
+	if h.repeat == nil || w.now.After(h.repeatUntil) || c.server.give.Load() != nil || c.server.closing() || !h.repeat(body) {
+		h.repeat = nil
+		c.finishDeferred()
+		r := h.request.WithContext(c.ctx)
+		r.Header, r.URL = r.Header.Clone(), new(*r.URL) // the handler may change them
+		r.Header["Content-Length"] = []string{strconv.Itoa(len(body))}
+		r.RemoteAddr, r.ContentLength, r.Body = c.remote, int64(len(body)), io.NopCloser(bytes.NewReader(body))
+		c.server.serveRequest(w, r)
+	}
+	if w.back {
+		c.moved()
+		return false
+	}
+	c.unread, c.lineEnds = c.unread[size:], lineEndsMax
+	if w.later != nil {
+		c.deferred = append(c.deferred, w.later)
+		return len(c.deferred) < deferredMax && len(c.responses) < responsesMax || c.flush() == nil
+	}
+	if c.server.closing() {
+		w.header.Set("Connection", "close")
+	}
+	reusable := w.header["Connection"] == nil
+	if len(c.deferred) == 0 {
+		c.responses = w.appendTo(c.responses)
+	} else {
+		response := w.appendTo(nil)
+		c.finishDeferred()
+		c.responses = append(c.responses, response...)
+	}
+	return reusable && (len(c.responses) < responsesMax || c.flush() == nil)
+}
+
+// finishDeferred appends the postponed responses to those that wait to be written.
+func (c *conn) finishDeferred() {
+	w := &c.response
+	for _, f := range c.deferred {
+		w.reset()
+		f()
+		c.responses = w.appendTo(c.responses)
+	}
+	w.reset()
+	clear(c.deferred)
+	c.deferred = c.deferred[:0]
+}
+
+func (w *Response) appendTo(b []byte) []byte {
+	b = strconv.AppendInt(append(b, "HTTP/1.1 "...), int64(w.status), 10)
+	b = append(append(append(b, ' '), http.StatusText(w.status)...), "\r\n"...)
+	if w.json {
+		b = append(b, "Cache-Control: no-store\r\nContent-Type: application/json\r\n"...)
+	}
+	if len(w.header) > 0 {
+		lines := bytes.NewBuffer(b)
+		_ = w.header.Write(lines) // a bytes.Buffer does not fail
+		b = lines.Bytes()
+	}
+	if second := w.now.Unix(); second != w.dated {
+		w.dated, w.date = second, w.now.UTC().AppendFormat(w.date[:0], http.TimeFormat)
+	}
+	b = append(append(b, "Date: "...), w.date...)
+	b = strconv.AppendInt(append(b, "\r\nContent-Length: "...), int64(len(w.body)), 10)
+	return append(append(b, headEnd...), w.body...)
+}

@@ -1,0 +1,154 @@
+package api
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"hash/fnv"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+)
+
+// Others sends requests to the other nodes of the fleet.
+type Others interface {
+	// Ask sends a request to all of them. silent lists the nodes that did not respond in time.
+	Ask(ctx context.Context, question string) (answers map[string][]byte, silent []string)
+	// AskOne sends a request to one node. It returns nil if there is no response.
+	AskOne(ctx context.Context, node, question string) []byte
+}
+
+// fromNode is the context key of a request from another node, which is about this node only.
+type fromNode struct{}
+
+func isFromNode(r *http.Request) bool { return r.Context().Value(fromNode{}) != nil }
+
+// everywhere repeats a request on all other nodes and calls add with each response. It returns the nodes that did
+// not respond. For a kick, ban or removal, these include the dropped nodes that may still have clients.
+func everywhere[T any](p *Server, r *http.Request, add func(*T)) (silent []string) {
+	if p.Others == nil || isFromNode(r) {
+		return nil
+	}
+	answers, silent := p.Others.Ask(r.Context(), r.Method+" "+r.URL.RequestURI())
+	for _, node := range slices.Sorted(maps.Keys(answers)) {
+		a := new(T)
+		if json.Unmarshal(answers[node], a) != nil {
+			silent = append(silent, node)
+			continue
+		}
+		add(a)
+	}
+	if r.Method == http.MethodDelete {
+		silent = append(silent, p.Dropped()...)
+	}
+	slices.Sort(silent)
+	return slices.Compact(silent)
+}
+
+// Answer returns the response to a request from another node, or nil if the request fails.
+func (p *Server) Answer(ctx context.Context, question string) []byte {
+	method, uri, _ := strings.Cut(question, " ")
+	if method == questionRoll {
+		return p.rollPage(uri)
+	}
+	response := p.serveItself(context.WithValue(ctx, fromNode{}, true), method, uri)
+	if method != http.MethodGet && !p.broker.StillServes(ctx) { // the caller reports this node as unanswered
+		return nil
+	}
+	return response
+}
+
+// serveItself serves a request without a body, and returns the response if its status is 200.
+func (p *Server) serveItself(ctx context.Context, method, uri string) []byte {
+	r, err := http.NewRequestWithContext(ctx, method, uri, http.NoBody)
+	if err != nil {
+		return nil
+	}
+	a := &memoryResponse{header: http.Header{}}
+	// Only routes with a name in their path are repeated on other nodes.
+	serveOne(a, r, slices.DeleteFunc(p.routes(), func(t route) bool { return !strings.Contains(t.path, "{") }))
+	if a.status != http.StatusOK {
+		return nil
+	}
+	return a.body.Bytes()
+}
+
+// memoryResponse is an http.ResponseWriter in memory.
+type memoryResponse struct {
+	header http.Header
+	status int
+	body   bytes.Buffer
+}
+
+func (s *memoryResponse) Header() http.Header         { return s.header }
+func (s *memoryResponse) WriteHeader(status int)      { s.status = status }
+func (s *memoryResponse) Write(b []byte) (int, error) { return s.body.Write(b) }
+
+// roll is the members of a group as one node reports them to another. It has the hashes of all members, because a
+// user may be connected to several nodes.
+type roll struct {
+	pushdapi.Members
+	Hashes []uint64 `json:"hashes,omitempty"`
+}
+
+// hashesMax limits the hashes of one node. Beyond it, a user on several nodes is counted once for each.
+const hashesMax = 150_000
+
+func hashesOf(users map[string]int) []uint64 {
+	if len(users) > hashesMax {
+		return nil
+	}
+	all := make([]uint64, 0, len(users))
+	for user := range users {
+		h := fnv.New64a()
+		_, _ = h.Write([]byte(user)) // never fails
+		all = append(all, h.Sum64())
+	}
+	return all
+}
+
+// addMembers adds a group's members on the other nodes to those on this node.
+func (p *Server) addMembers(r *http.Request, m *pushdapi.Members, users map[string]int, n int) {
+	page := map[string]int{}
+	for _, u := range m.Members {
+		page[u.User] = u.Connections
+	}
+	all, exact := map[uint64]struct{}{}, true
+	count := func(hashes []uint64, of int) {
+		exact = exact && len(hashes) == of
+		for _, h := range hashes {
+			all[h] = struct{}{}
+		}
+	}
+	elsewhere := 0
+	m.UnansweredNodes = everywhere(p, r, func(o *roll) {
+		if o.Count == 0 {
+			return
+		}
+		if elsewhere == 0 {
+			count(hashesOf(users), len(users))
+		}
+		elsewhere += o.Count
+		count(o.Hashes, o.Count)
+		m.Connections += o.Connections
+		m.More = m.More || o.More
+		for _, u := range o.Members.Members {
+			page[u.User] += u.Connections
+		}
+	})
+	if elsewhere == 0 {
+		return
+	}
+	if m.Count += elsewhere; exact {
+		m.Count = len(all)
+	}
+	names := slices.Sorted(maps.Keys(page))
+	m.More = m.More || len(names) > n
+	m.Members = m.Members[:0]
+	for _, user := range names[:min(n, len(names))] {
+		m.Members = append(m.Members, pushdapi.Member{User: user, Connections: page[user]})
+	}
+}

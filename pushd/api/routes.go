@@ -1,0 +1,186 @@
+package api
+
+import (
+	_ "embed"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/api/access"
+)
+
+// described is the OpenAPI document.
+//
+//go:embed openapi.json
+var described []byte
+
+// route is an operation of the server API, with its path as in openapi.json.
+type route struct {
+	method, path string
+	call         string // that a token must allow; "" for anybody
+	serve        func(http.ResponseWriter, *http.Request, names)
+}
+
+// names are the parameters in a path; absent ones are "".
+type names struct{ user, group, job, id string }
+
+func (p *Server) routes() []route {
+	send := func(all bool) func(http.ResponseWriter, *http.Request, names) {
+		return func(w http.ResponseWriter, r *http.Request, _ names) { p.serveSend(w, r, all) }
+	}
+	return []route{
+		{"POST", "/v1/send", keeperapi.CallSend, send(false)},
+		{"POST", "/v1/broadcast", keeperapi.CallBroadcast, send(true)},
+		{"POST", "/v1/publish", keeperapi.CallPublish, func(w http.ResponseWriter, r *http.Request, _ names) { p.servePublish(w, r) }},
+		{"GET", "/v1/openapi.json", "", func(w http.ResponseWriter, _ *http.Request, _ names) {
+			w.Header()["Content-Type"] = asJSON
+			_, _ = w.Write(described) // a failure means that the client is gone
+		}},
+		{"POST", "/v1/jobs", keeperapi.CallBroadcast, p.ofJobs(p.startJob)},
+		{"GET", "/v1/jobs", keeperapi.CallBroadcast, p.ofJobs(p.listJobs)},
+		{"GET", "/v1/jobs/{job}", keeperapi.CallBroadcast, p.ofJobs(p.showJob)},
+		{"PATCH", "/v1/jobs/{job}", keeperapi.CallBroadcast, p.ofJobs(p.changeJob)},
+		{"GET", "/v1/dispatch", keeperapi.CallUsers, p.serveDispatch},
+		{"GET", "/v1/inbox", keeperapi.CallUsers, func(w http.ResponseWriter, r *http.Request, _ names) { p.serveInbox(w, r) }},
+		{"GET", "/v1/users/{user}", keeperapi.CallUsers, func(w http.ResponseWriter, r *http.Request, n names) { p.serveUser(w, r, n.user) }},
+		{"GET", "/v1/messages/{id}", keeperapi.CallUsers, p.serveEvents},
+		{"GET", "/v1/users/{user}/history", keeperapi.CallUsers, p.serveEvents},
+		{"GET", "/v1/users/{user}/messages", keeperapi.CallUsers, func(w http.ResponseWriter, r *http.Request, n names) { p.serveHistory(w, r, n.user, false) }},
+		{"DELETE", "/v1/users/{user}/sessions", keeperapi.CallKick, func(w http.ResponseWriter, r *http.Request, n names) {
+			if r.URL.Query().Get("bar") != "" {
+				p.serveBan(w, r, n.user)
+			} else {
+				p.serveKick(w, r, n.user)
+			}
+		}},
+		{"GET", "/v1/users/{user}/groups", keeperapi.CallUsers, func(w http.ResponseWriter, r *http.Request, n names) { p.serveFollows(w, r, n.user) }},
+		{"PUT", "/v1/users/{user}/groups/{group}", keeperapi.CallGroups, func(w http.ResponseWriter, r *http.Request, n names) { p.follow(w, r, n.user, n.group) }},
+		{"DELETE", "/v1/users/{user}/groups/{group}", keeperapi.CallGroups, func(w http.ResponseWriter, r *http.Request, n names) { p.follow(w, r, n.user, n.group) }},
+		{"GET", "/v1/groups/{group}/messages", keeperapi.CallGroups, func(w http.ResponseWriter, r *http.Request, n names) { p.serveHistory(w, r, n.group, true) }},
+		{"GET", "/v1/groups/{group}/members", keeperapi.CallGroups, func(w http.ResponseWriter, r *http.Request, n names) { p.serveMembers(w, r, n.group) }},
+		{"PUT", "/v1/groups/{group}/members/{user}", keeperapi.CallGroups, func(w http.ResponseWriter, r *http.Request, n names) { p.move(w, r, n.group, n.user, true) }},
+		{"DELETE", "/v1/groups/{group}/members/{user}", keeperapi.CallGroups, func(w http.ResponseWriter, r *http.Request, n names) { p.move(w, r, n.group, n.user, false) }},
+	}
+}
+
+// Handle adds the server API to a mux. On its paths every other method is
+// answered with 405.
+func (p *Server) Handle(mux *http.ServeMux) {
+	under := map[string][]route{}
+	for _, r := range p.routes() {
+		fixed, _, _ := strings.Cut(r.path, "{")
+		under[fixed] = append(under[fixed], r)
+	}
+	for path, routes := range under {
+		mux.HandleFunc(path, func(w http.ResponseWriter, r *http.Request) {
+			serveOne(w, r, routes)
+			countRefusal(r.Context(), w)
+		})
+	}
+}
+
+// serveOne serves the route that matches a request. It splits the path itself, because a ServeMux pattern does not
+// match a name with an encoded slash.
+func serveOne(w http.ResponseWriter, r *http.Request, routes []route) {
+	var others []string
+	for i := range routes {
+		names, ok := routes[i].match(r.URL)
+		switch {
+		case !ok:
+		case r.Method == routes[i].method || r.Method == http.MethodHead && routes[i].method == http.MethodGet:
+			routes[i].allowed(w, r, names)
+			return
+		default:
+			others = append(others, routes[i].method)
+		}
+	}
+	if len(others) == 0 {
+		refuse(w, http.StatusNotFound, "not_found", "unknown endpoint; GET /v1/openapi.json lists all endpoints. Names in paths must be percent-encoded")
+		return
+	}
+	w.Header().Set("Allow", strings.Join(others, ", "))
+	refuse(w, http.StatusMethodNotAllowed, "method", r.Method+" is not allowed here; use "+strings.Join(others, " or "))
+}
+
+// match reads the names in a path.
+func (t *route) match(u *url.URL) (n names, ok bool) {
+	if !strings.Contains(t.path, "{") {
+		return n, true // the mux has compared it
+	}
+	want, path := strings.Split(t.path, "/"), strings.Split(u.EscapedPath(), "/")
+	if len(want) != len(path) {
+		return n, false
+	}
+	for i, part := range path {
+		name, err := url.PathUnescape(part)
+		switch {
+		case err != nil:
+			return n, false
+		case want[i] == "{job}":
+			n.job = name
+		case want[i] == "{id}" && name != "":
+			n.id = name
+		case want[i] == "{group}":
+			n.group = name
+		case want[i] == "{user}" && (name != "" || n.group != ""):
+			n.user = name
+		case want[i] != part:
+			return n, false
+		}
+	}
+	return n, true
+}
+
+// allowed serves a request if its token may use the route and the names in the path.
+func (t *route) allowed(w http.ResponseWriter, r *http.Request, n names) {
+	ofGroup, ofUser := strings.Contains(t.path, "{group}"), strings.Contains(t.path, "{user}")
+	if ofGroup && (!push.GoodName(n.group, push.GroupIDMax) || ofUser && !push.GoodName(n.user, push.UserIDMax)) {
+		refuse(w, http.StatusBadRequest, "bad_field", fmt.Sprintf("group and user names must have 1 to %d bytes of UTF-8 without control characters", push.GroupIDMax))
+		return
+	}
+	if name := targetIn(r.URL); name != "" && t.call == keeperapi.CallBroadcast && t.method == http.MethodPost {
+		refuse(w, http.StatusBadRequest, "bad_target", "the query has "+name+", but the target must be in the request body: move it there")
+		return
+	}
+	grant := access.From(r.Context())
+	var err error
+	if t.call != "" {
+		err = grant.NeedCall(t.call)
+	}
+	if err == nil && strings.HasSuffix(t.path, "/messages") { // payloads are not for the role read
+		err = grant.NeedRole(keeperapi.RolePublish)
+	}
+	if err == nil && ofGroup {
+		err = grant.NeedGroup(n.group)
+	}
+	if err == nil && ofUser {
+		err = grant.NeedUser(n.user)
+	}
+	if err != nil {
+		access.Refuse(w, err)
+		return
+	}
+	t.serve(w, r, n)
+}
+
+// targetIn returns a parameter of the query that is named like a target, or "".
+func targetIn(u *url.URL) string {
+	if u.RawQuery == "" {
+		return ""
+	}
+	for name := range u.Query() {
+		if isTarget(name) {
+			return name
+		}
+	}
+	return ""
+}
+
+// isTarget ignores case, as encoding/json does.
+func isTarget(name string) bool {
+	return slices.ContainsFunc([]string{"user", "users", "group", "groups", "app"}, func(field string) bool { return strings.EqualFold(name, field) })
+}

@@ -1,0 +1,27 @@
+package api
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/pushfleet/pushfleet/pushd/api/access"
+	"github.com/pushfleet/pushfleet/pushd/meter/traffic"
+)
+
+// jobToken stands for the token of a job in the history.
+const jobToken = "(job)"
+
+// tokenName is the name under which a caller's traffic is counted.
+func tokenName(g *access.Grant) string {
+	if g == nil || g.Name == "" {
+		return traffic.NoToken
+	}
+	return g.Name
+}
+
+// countRefusal counts a call that has been answered, if the answer was a refusal.
+func countRefusal(ctx context.Context, w http.ResponseWriter) {
+	if code := w.Header()[access.CodeHeader]; len(code) > 0 {
+		traffic.From(ctx).Refused(tokenName(access.From(ctx)), code[0])
+	}
+}
