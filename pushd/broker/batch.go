@@ -5,16 +5,17 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/backoff"
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/teewire"
-	"github.com/pushfleet/pushfleet/pushd/broker/receipt"
 	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 	"github.com/pushfleet/pushfleet/pushd/message"
-	"github.com/pushfleet/pushfleet/pushd/observe/history"
-	"github.com/pushfleet/pushfleet/pushd/observe/traffic"
+	"github.com/pushfleet/pushfleet/pushd/message/receipt"
+	"github.com/pushfleet/pushfleet/pushd/meter/history"
+	"github.com/pushfleet/pushfleet/pushd/meter/traffic"
 )
 
 // batch collects the items of some messages by loop, so that each loop is posted to and woken only once. It
@@ -186,7 +187,7 @@ func (b *batch) toGroup(route router.Route, msg slab.Ref) int {
 // gapToGroup adds a gap for a group's members, or for everybody if the name is empty.
 func (b *batch) gapToGroup(group []byte) {
 	b.p.Router.Logs.Interrupt(group)
-	b.toLoops(b.p.Router.Send(group), 0)
+	b.toLoops(b.p.Router.SendGap(group), 0)
 }
 
 func (b *batch) toLoops(route router.Route, msg slab.Ref) (n int) {
@@ -240,14 +241,14 @@ func (b *batch) encode(s *message.Message, user *message.Text) (slab.Ref, bool) 
 	if b.mirrors() {
 		b.mirror(s, user)
 	}
-	to := user
+	to, kind := user, targetUser
 	if to == nil {
-		to = &s.Group
+		to, kind = &s.Group, targetGroup
 	}
 	meta := slab.Meta{At: b.at, Transit: b.transit, Class: s.Class}
 	now := reactor.MS(b.at)
 	if window := b.p.Knobs.DedupWindow.Get(); window > 0 && s.ID.Given() {
-		place, seen := b.p.dedup.remember(max(1, b.sum(to.Val, s.ID.Val)), now, uint32(window/time.Millisecond))
+		place, seen := b.p.dedup.remember(max(1, b.sum(to.Val, s.ID.Val)), kind, now, uint32(window/time.Millisecond))
 		if seen {
 			b.drop(s, user, push.DropDuplicate)
 			return 0, false
@@ -258,7 +259,7 @@ func (b *batch) encode(s *message.Message, user *message.Text) (slab.Ref, bool) 
 		meta.Deadline = max(1, reactor.MS(b.at+int64(s.TTL))) // 0 would be none
 	}
 	if s.Key.Given() {
-		meta.Key = max(1, uint32(b.sum(to.Val, s.Key.Val))) // replaces a queued message with the same key and receiver
+		meta.Key = b.coalescingKey(kind, to.Val, s.Key.Val)
 	}
 	msg, tail, ok := b.p.Messages.New(s.TailLen(user), meta)
 	if !ok {
@@ -270,6 +271,15 @@ func (b *batch) encode(s *message.Message, user *message.Text) (slab.Ref, bool) 
 	}
 	s.AppendTail(tail[:0], user)
 	return msg, true
+}
+
+// coalescingKey is equal for messages with the same key and target, which replace each other in a queue. It is never 0.
+func (b *batch) coalescingKey(kind targetKind, to, key []byte) uint32 {
+	hash := b.sum(to, key)
+	if kind == targetGroup {
+		hash = ^hash
+	}
+	return max(1, uint32(hash))
 }
 
 // sum hashes two names. The length prefix keeps ("ab","c") apart from ("a","bc").
@@ -335,7 +345,7 @@ func (o *offer) again() bool {
 	if !time.Now().Before(o.until) || p.draining.Load() {
 		return false
 	}
-	o.pause = min(2*o.pause+pauseMin, pauseMax)
+	o.pause = backoff.Next(o.pause, pauseMin, pauseMax)
 	p.rest(o.pause)
 	return true
 }
@@ -359,7 +369,7 @@ func (b *batch) refuse(loop int, items []reactor.Item) {
 		}
 		b.p.Messages.Release(items[i].Msg)
 		if items[i].Kind != reactor.KindSend {
-			b.p.Router.Taken(loop, items[i].Pos)
+			b.p.Router.Activity.Dequeued(loop, items[i].Pos)
 		}
 	}
 	b.receipt.Settle(push.DropInboxFull, uint32(len(items)))

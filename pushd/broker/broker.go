@@ -16,15 +16,15 @@ import (
 	"github.com/pushfleet/pushfleet/internal/keyed"
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/pushd/broker/apps"
-	"github.com/pushfleet/pushfleet/pushd/broker/receipt"
 	"github.com/pushfleet/pushfleet/pushd/cluster/transit"
+	"github.com/pushfleet/pushfleet/pushd/gateway/apps"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
+	"github.com/pushfleet/pushfleet/pushd/gateway/tap"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 	"github.com/pushfleet/pushfleet/pushd/message"
-	"github.com/pushfleet/pushfleet/pushd/observe/history"
-	"github.com/pushfleet/pushfleet/pushd/observe/tap"
+	"github.com/pushfleet/pushfleet/pushd/message/receipt"
+	"github.com/pushfleet/pushfleet/pushd/meter/history"
 )
 
 // Loops are the event loops of the node. Post copies items into the queue of a loop, and returns how many of them,
@@ -122,6 +122,7 @@ func New(c Config) *Broker {
 	p := &Broker{Config: c, secret: keyed.New(), streams: map[*Stream]struct{}{}, slots: make(chan struct{}, n),
 		dedup: newDedup(int(c.Knobs.DedupEntries.Get()))}
 	c.Messages.Unheard = func(m *slab.Meta) { p.dedup.forget(m.ID, reactor.MS(m.At)) }
+	c.Router.Logs.Copied = p.rememberCopied
 	p.clients.added = make(chan struct{}, 1)
 	p.pool.New = func() any { return p.newBatch() }
 	return p

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/pushd/broker/receipt"
 	"github.com/pushfleet/pushfleet/pushd/message"
-	"github.com/pushfleet/pushfleet/pushd/observe/traffic"
+	"github.com/pushfleet/pushfleet/pushd/message/receipt"
+	"github.com/pushfleet/pushfleet/pushd/meter/traffic"
 )
 
 // Options are the settings of one Publish or Start.
@@ -18,8 +18,8 @@ type Options struct {
 	Here bool          // deliver only to this node's connections
 }
 
-// Publish sends messages in order as one batch, and returns the sum of their outcomes. The caller has passed each
-// to Check and Admit, and may reuse them afterwards. A user without a connection is not an error.
+// Publish sends messages as one batch, in order for each target, and returns the sum of their outcomes. The caller has
+// passed each to Check and Admit, and may reuse them afterwards. A user without a connection is not an error.
 // The error is ErrDraining, ErrMoved, ErrBusy, ErrNoMemory, ErrNotStored or that of ctx.
 func (p *Broker) Publish(ctx context.Context, o Options, messages ...*message.Message) (receipt.Counts, error) {
 	c, err := p.start(ctx, o, false, messages)
@@ -42,7 +42,8 @@ type Call struct {
 
 // Start is the first half of Publish, for a caller that has several calls ready. The loops are not woken before
 // the first Finish, so a connection gets the messages of all these calls in one write. Unless Start returns an
-// error, the caller must call Finish, and must not wait for anything but the broker before that.
+// error, the caller must call Finish, and must not wait for anything but the broker before that. MayOvertake tells
+// which calls keep their order.
 func (p *Broker) Start(ctx context.Context, o Options, messages ...*message.Message) (Call, error) {
 	return p.start(ctx, o, true, messages)
 }

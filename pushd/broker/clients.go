@@ -3,7 +3,9 @@ package broker
 import (
 	"errors"
 	"sync"
+	"time"
 
+	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/message"
 )
@@ -11,41 +13,72 @@ import (
 // clientToken stands for the API token in the history of a message that a client has published.
 const clientToken = "(client)"
 
-// clientBytesMax limits the messages of clients that wait for a slot of publish.concurrency.
+// clientBytesMax limits the messages of clients that wait for a slot of publish.concurrency, or for an earlier message.
 const clientBytesMax = 8 << 20
+
+// clientMessage is a message that a client has published.
+type clientMessage struct {
+	tail   []byte
+	sender push.Handle // 0 if the predecessor process did not name it
+	queued int64       // on the node's clock
+}
 
 // clientQueue takes messages from the event loops, which must not wait.
 type clientQueue struct {
-	mu    sync.Mutex
-	tails [][]byte
-	bytes int
-	added chan struct{} // holds one while there may be tails
+	mu       sync.Mutex
+	messages []clientMessage
+	bytes    int
+	added    chan struct{} // holds one while there may be work
 }
 
-func (q *clientQueue) add(tail []byte) bool {
+func (q *clientQueue) add(m clientMessage) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.bytes >= clientBytesMax {
 		return false
 	}
-	q.tails, q.bytes = append(q.tails, tail), q.bytes+len(tail)
+	q.messages, q.bytes = append(q.messages, m), q.bytes+len(m.tail)
+	q.wake()
+	return true
+}
+
+func (q *clientQueue) wake() {
 	select {
 	case q.added <- struct{}{}:
 	default:
 	}
-	return true
 }
 
-func (q *clientQueue) take() (tails [][]byte) {
+func (q *clientQueue) empty() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	tails, q.tails, q.bytes = q.tails, nil, 0
-	return tails
+	return q.bytes == 0
+}
+
+// offer calls take for each message in order, without holding the lock, and keeps the messages that it declines.
+func (q *clientQueue) offer(take func(clientMessage) bool) {
+	q.mu.Lock()
+	all := q.messages
+	q.messages = nil
+	q.mu.Unlock()
+	var declined []clientMessage
+	freed := 0
+	for _, m := range all {
+		taken := take(m)
+		if taken {
+			freed += len(m.tail)
+		} else {
+			declined = append(declined, m)
+		}
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.messages, q.bytes = append(declined, q.messages...), q.bytes-freed
 }
 
 // FromClient queues a copy of a client's message to a group, and does not wait. The caller has checked the client's
 // rights. The code of an error is for the client.
-func (p *Broker) FromClient(m *message.Message) (code string, err error) {
+func (p *Broker) FromClient(sender push.Handle, m *message.Message) (code string, err error) {
 	if p.draining.Load() {
 		return "busy", ErrDraining
 	}
@@ -55,17 +88,22 @@ func (p *Broker) FromClient(m *message.Message) (code string, err error) {
 	if err := p.Admit(m); err != nil {
 		return "busy", err
 	}
-	if !p.clients.add(m.AppendTail(make([]byte, 0, m.TailLen(nil)), nil)) {
+	added := p.clients.add(clientMessage{m.AppendTail(make([]byte, 0, m.TailLen(nil)), nil), sender, p.Clock()})
+	if !added {
 		return "busy", errors.New("too many client messages are queued on this node; try again later")
 	}
 	return "", nil
 }
 
-// PublishForClients publishes the messages of FromClient in order, until stop is closed. During an upgrade they
-// wait, and the successor process publishes them.
+// PublishForClients publishes the messages of FromClient in each sender's order, until stop is closed. During an
+// upgrade they wait, and the successor process publishes them.
 func (p *Broker) PublishForClients(stop <-chan struct{}) {
 	b, m := p.newBatch(), new(message.Message)
 	b.token = clientToken
+	order := newClientOrder()
+	defer order.close()
+	timeout := time.AfterFunc(0, p.clients.wake)
+	defer timeout.Stop()
 	for {
 		select {
 		case <-stop:
@@ -79,26 +117,56 @@ func (p *Broker) PublishForClients(stop <-chan struct{}) {
 			p.release()
 			return
 		}
-		b.begin(nil)
-		for _, tail := range p.clients.take() {
-			if message.ParseTail(tail, m) == nil { // FromClient has written it
-				b.add(m)
-			}
-		}
+		wait := int64(p.Knobs.Wait.Get())
+		b.begin(order.begin(p.Receipts, p.Clock()))
+		due := b.addFromClients(order, m, wait)
 		b.post(p.Knobs.InboxWait.Get())
 		p.release()
+		order.seal(b.at+wait, p.clients.wake)
+		if order.sealed.receipt != nil {
+			timeout.Reset(time.Duration(min(due, order.until) - p.Clock()))
+		}
 	}
 }
 
-// fieldFromClient is a field of a KindSeen record. Release 0.2.0 skips it.
-const fieldFromClient = 3
+// addFromClients adds the queued messages that cannot overtake an earlier message of their sender, or have waited
+// for wait nanoseconds. It returns when the next of the other messages is due. m is scratch space.
+func (b *batch) addFromClients(order *clientOrder, m *message.Message, wait int64) (due int64) {
+	due = b.at + wait
+	waiting := map[push.Handle]bool{}
+	b.p.clients.offer(func(c clientMessage) bool {
+		if waiting[c.sender] {
+			return false
+		}
+		err := message.ParseTail(c.tail, m)
+		if err != nil { // FromClient has written it
+			return true
+		}
+		if c.sender != 0 && b.at < c.queued+wait && order.mayOvertake(c.sender, m.Group.Val) {
+			waiting[c.sender] = true
+			due = min(due, c.queued+wait)
+			return false
+		}
+		order.open.groups[c.sender] = string(m.Group.Val)
+		b.add(m)
+		return true
+	})
+	return due
+}
+
+// Fields of a KindSeen record.
+const (
+	fieldFromClient = 3  // release 0.2.0 skips it
+	fieldSender     = 10 // of the message that follows; release 0.3.0 skips it
+)
 
 func (q *clientQueue) handOver(link *handover.Link) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for _, tail := range q.tails {
+	for _, m := range q.messages {
 		var e handover.Enc
-		e.Bytes(fieldFromClient, tail)
+		e.Uint(fieldSender, uint64(m.sender))
+		e.Bytes(fieldFromClient, m.tail)
 		if err := link.Put(handover.KindSeen, e); err != nil {
 			return err
 		}

@@ -5,7 +5,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/pushd/broker/receipt"
+	"github.com/pushfleet/pushfleet/pushd/message/receipt"
 )
 
 // Counts are totals since the node started, or those of one batch. Dropped has only the drops before a message

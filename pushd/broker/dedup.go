@@ -3,6 +3,8 @@ package broker
 import (
 	"math/bits"
 	"sync"
+
+	"github.com/pushfleet/pushfleet/internal/msclock"
 )
 
 // dedup remembers hashes for a window of time in a fixed table. Each hash belongs to one bucket of eight slots. A
@@ -19,8 +21,18 @@ const bucketSize = 8
 type bucket [bucketSize]struct {
 	hash uint64 // 0 is free
 	at   uint32 // ms clock
-	_    uint32
+	kind targetKind
 }
+
+// targetKind separates a user from a group of the same name. It is not part of the hash, so that the hashes stay
+// valid across an upgrade from release 0.3.0 and a downgrade to it.
+type targetKind uint32
+
+const (
+	targetUnknown targetKind = iota // inherited from a release that records no kind; matches both kinds
+	targetUser
+	targetGroup // or everybody
+)
 
 func newDedup(entries int) *dedup {
 	n := max(1, entries/bucketSize)
@@ -34,24 +46,25 @@ func (d *dedup) bucket(hash uint64) (*bucket, *sync.Mutex) {
 }
 
 // remember records a hash, which must not be 0, and returns its slot, which is never 0. seen reports that the hash
-// was recorded less than window ms ago.
-func (d *dedup) remember(hash uint64, now, window uint32) (place uint32, seen bool) {
+// was recorded for this kind of target less than window ms ago.
+func (d *dedup) remember(hash uint64, kind targetKind, now, window uint32) (place uint32, seen bool) {
 	b, mu := d.bucket(hash)
 	mu.Lock()
 	defer mu.Unlock()
 	old, age := 0, uint32(0)
 	for i := range b {
 		e := &b[i]
+		same := e.hash == hash && (e.kind == kind || e.kind == targetUnknown)
 		switch {
-		case e.hash == hash && now-e.at < window:
+		case same && msclock.Since(now, e.at) < window:
 			return 0, true
-		case e.hash == hash || e.hash == 0: // expired or free
+		case same || e.hash == 0: // expired or free
 			old, age = i, ^uint32(0)
-		case now-e.at > age:
-			old, age = i, now-e.at
+		case msclock.Since(now, e.at) > age:
+			old, age = i, msclock.Since(now, e.at)
 		}
 	}
-	b[old].hash, b[old].at = hash, now
+	b[old].hash, b[old].at, b[old].kind = hash, now, kind
 	return uint32(hash&d.mask)*bucketSize + uint32(old) + 1, false
 }
 

@@ -6,7 +6,7 @@ func TestDedup(t *testing.T) {
 	d, last := newDedup(8), uint32(0)
 	f := func(hash uint64, now uint32, want bool) {
 		t.Helper()
-		place, got := d.remember(hash, now, 100)
+		place, got := d.remember(hash, targetUser, now, 100)
 		if got != want || got != (place == 0) {
 			t.Errorf("remember(%d) at %d = %d, %v; want %v", hash, now, place, got, want)
 		}
@@ -29,4 +29,13 @@ func TestDedup(t *testing.T) {
 	f(9, start+160, false) // a ninth: the oldest gives way
 	f(1, start+161, false)
 	f(8, start+162, true)
+}
+
+// Two publishers can reach the table in the opposite order of their clock readings.
+func TestDedupWithAnEarlierClockReading(t *testing.T) {
+	d := newDedup(8)
+	d.remember(1, targetUser, 1001, 100)
+	if _, seen := d.remember(1, targetUser, 1000, 100); !seen {
+		t.Error("the duplicate was accepted")
+	}
 }

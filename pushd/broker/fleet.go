@@ -10,7 +10,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/message"
-	"github.com/pushfleet/pushfleet/pushd/observe/history"
+	"github.com/pushfleet/pushfleet/pushd/meter/history"
 )
 
 // Fleet is the other nodes.
@@ -29,6 +29,8 @@ type Fleet interface {
 	Announce(users, groups []string, done func(confirmed bool)) (waits bool)
 	// Attend reports joins and leaves to the groups' owners; false if this node has never had a peer.
 	Attend([]router.Arrival) bool
+	// SendOrder queues an order on the links to some nodes. A node whose link fails gets it when the link returns.
+	SendOrder(o router.Order, nodes []string)
 }
 
 // announceMax is shorter than the time that other nodes wait for a response of this node.
@@ -49,7 +51,7 @@ func (p *Broker) announce(groups ...string) bool {
 	}
 }
 
-// Fields of a message between nodes. Lower numbers are those of pushd/cluster/legacy.
+// Fields of a message between nodes. Lower numbers are those of pushd/cluster/routing/previous.go.
 const (
 	fieldUser = iota + 16
 	fieldGroup

@@ -10,7 +10,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
-	"github.com/pushfleet/pushfleet/pushd/observe/stats"
+	"github.com/pushfleet/pushfleet/pushd/meter/stats"
 )
 
 // pause is a Hold in progress. New batches wait for its end, so that the batches under
@@ -26,9 +26,9 @@ const storeGrace = 2 * time.Second
 
 // Hold pauses all publishers, none of them between routing a message and leaving it
 // with a loop. Release resumes them in this process, Leave in the successor. Hold fails,
-// and resumes them, if ctx ends first. After Drain, it first lets the streams publish what they have read.
+// and resumes them, if ctx ends first. After Drain, it first lets streams and clients publish what was read from them.
 func (p *Broker) Hold(ctx context.Context) error {
-	for p.draining.Load() && p.hasStreams() && ctx.Err() == nil {
+	for p.draining.Load() && (p.hasStreams() || !p.clients.empty()) && ctx.Err() == nil {
 		time.Sleep(time.Millisecond)
 	}
 	p.paused.Store(&pause{begun: time.Now(), ended: make(chan struct{})})
@@ -136,6 +136,12 @@ func (c *Counts) each(f func(name string, v *uint64)) {
 // seenPerRecord limits the size of a record of recent IDs.
 const seenPerRecord = 4096
 
+// Fields of a KindSeen record that hold recent message IDs.
+const (
+	fieldSeenSecret = 1
+	fieldSeenIDs    = 2
+)
+
 // HandOver sends the totals, the recent IDs and the clients' waiting messages to a successor. The caller has called
 // Hold, and stopped the loops.
 func (p *Broker) HandOver(link *handover.Link) error {
@@ -155,8 +161,8 @@ func (p *Broker) HandOver(link *handover.Link) error {
 	list := []uint64{}
 	flush := func() error {
 		e = e[:0]
-		e.List(1, p.secret[:]...)
-		e.List(2, list...)
+		e.List(fieldSeenSecret, p.secret[:]...)
+		e.List(fieldSeenIDs, list...)
 		list = list[:0]
 		return link.Put(handover.KindSeen, e)
 	}
@@ -165,7 +171,9 @@ func (p *Broker) HandOver(link *handover.Link) error {
 			if s.hash == 0 || now-s.at >= window {
 				continue
 			}
-			if list = append(list, uint64(i*bucketSize+k+1), s.hash, uint64(s.at)); len(list) >= seenPerRecord {
+			// Release 0.3.0 reads only the lower half of the third number.
+			list = append(list, uint64(i*bucketSize+k+1), s.hash, uint64(s.kind)<<32|uint64(s.at))
+			if len(list) >= seenPerRecord {
 				if err := flush(); err != nil {
 					return err
 				}
@@ -181,17 +189,20 @@ func (p *Broker) TakeOver(k handover.Kind, record []byte) error {
 		defer p.rates.startAt(&p.total) // also after a predecessor that sends no rates
 		return errors.Join(stats.ReadCounts(record, p.total.each), stats.ReadCounts(record, p.rates.each))
 	}
+	var sender push.Handle
 	f := handover.Read(record)
 	for f.Next() {
 		switch f.Num {
-		case 1:
+		case fieldSeenSecret:
 			copy(p.secret[:], f.List(nil))
-		case 2:
+		case fieldSeenIDs:
 			for list := f.List(nil); len(list) >= 3; list = list[3:] {
-				p.dedup.restore(uint32(list[0]), list[1], uint32(list[2]))
+				p.dedup.restore(uint32(list[0]), list[1], targetKind(list[2]>>32), uint32(list[2]))
 			}
+		case fieldSender:
+			sender = push.Handle(f.Uint)
 		case fieldFromClient:
-			p.clients.add(bytes.Clone(f.Raw)) // they fitted before
+			p.clients.add(clientMessage{bytes.Clone(f.Raw), sender, p.Clock()}) // they fitted before
 		default:
 			f.Skip()
 		}
@@ -200,14 +211,14 @@ func (p *Broker) TakeOver(k handover.Kind, record []byte) error {
 }
 
 // restore puts a hash into its old slot, because a queued message refers to that slot.
-func (d *dedup) restore(place uint32, hash uint64, at uint32) {
+func (d *dedup) restore(place uint32, hash uint64, kind targetKind, at uint32) {
 	b, mu := d.bucket(hash)
 	if uint64(place-1)/bucketSize != hash&d.mask { // the table has another size
-		d.remember(hash, at, ^uint32(0))
+		d.remember(hash, kind, at, ^uint32(0))
 		return
 	}
 	mu.Lock()
 	defer mu.Unlock()
 	e := &b[(place-1)%bucketSize]
-	e.hash, e.at = hash, at
+	e.hash, e.at, e.kind = hash, at, kind
 }

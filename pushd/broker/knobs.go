@@ -42,7 +42,7 @@ func NewKnobs(r *knob.Registry) Knobs {
 			Help: `How long a publisher waits when an event loop's queue is full. After this time, the publisher's messages are dropped with the reason "inbox_full". The former name of this setting, "publish.inbox_wait", is also accepted.`},
 			time.Second, 0, WaitMax),
 		DedupWindow: r.Duration(knob.Spec{Name: "dedup.window", Risk: knob.Low,
-			Help: `How long a message ID is remembered per user. A message that repeats a remembered ID is dropped with the reason "duplicate". A value of 0 turns deduplication off.`},
+			Help: `How long a message ID is remembered per user or group. A message that repeats a remembered ID is dropped with the reason "duplicate". A value of 0 turns deduplication off.`},
 			time.Minute, 0, time.Hour),
 		DedupEntries: r.Int(knob.Spec{Name: "dedup.entries_max", Unit: "ids", Risk: knob.Low, Acts: knob.Restart,
 			Help: "Maximum number of message IDs that are remembered for deduplication. Each ID takes 16 bytes. Beyond this limit, the oldest IDs are forgotten early."},

@@ -5,8 +5,9 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
-	"github.com/pushfleet/pushfleet/internal/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 )
 
 // The members of a group that asks for it are told who comes and who goes.
@@ -23,6 +24,9 @@ func TestGroupIsToldWhoIsThere(t *testing.T) {
 		next = func(want string) {
 			t.Helper()
 			line, err := lines.ReadString('\n')
+			if strings.Contains(line, `"position"`) {
+				line, err = lines.ReadString('\n')
+			}
 			if err != nil || !strings.Contains(line, want) {
 				t.Fatalf("%s is told %q, %v; want %s", query, line, err, want)
 			}
@@ -41,5 +45,15 @@ func TestGroupIsToldWhoIsThere(t *testing.T) {
 	ann(`{"seq":3,"type":"join","group":"room:1","user":"carl"}`)
 	carl(`{"seq":1,"type":"join","group":"room:1","user":"carl"}`)
 	leave()
+	for listed, end := 3, time.Now().Add(time.Minute); listed == 3 && time.Now().Before(end); <-time.After(20 * time.Millisecond) {
+		list, err := n.API.Members(t.Context(), "room:1", "", 10)
+		if err != nil {
+			t.Fatal(err)
+		}
+		listed = list.Count
+	}
+	// The API no longer lists the member, so a new client's list must not either.
+	again, _ := connect("user=ann&subscribe=room:1&members=room:1")
+	again(`"members":[{"user":"ann"},{"user":"carl"}]`)
 	ann(`{"seq":4,"type":"leave","group":"room:1","user":"b\"ob"}`)
 }

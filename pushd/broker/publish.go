@@ -6,7 +6,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/message"
-	"github.com/pushfleet/pushfleet/pushd/observe/traffic"
+	"github.com/pushfleet/pushfleet/pushd/meter/traffic"
 )
 
 // Errors of Publish and OpenStream.

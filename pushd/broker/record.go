@@ -2,12 +2,12 @@ package broker
 
 import (
 	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/pushd/broker/receipt"
 	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 	"github.com/pushfleet/pushfleet/pushd/message"
-	"github.com/pushfleet/pushfleet/pushd/observe/history"
+	"github.com/pushfleet/pushfleet/pushd/message/receipt"
+	"github.com/pushfleet/pushfleet/pushd/meter/history"
 )
 
 // record adds a step of a message to the history. user is nil for a message to a group or to everybody.

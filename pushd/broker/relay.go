@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/pushd/broker/receipt"
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
 	"github.com/pushfleet/pushfleet/pushd/cluster/transit"
@@ -15,6 +14,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 	"github.com/pushfleet/pushfleet/pushd/message"
+	"github.com/pushfleet/pushfleet/pushd/message/receipt"
 )
 
 // Relay does the fleet's work on this node's connections. It runs tasks one at a time, in the order

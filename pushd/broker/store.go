@@ -5,15 +5,16 @@ import (
 	"sync"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/backoff"
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/teewire"
-	"github.com/pushfleet/pushfleet/pushd/broker/receipt"
 	"github.com/pushfleet/pushfleet/pushd/cluster/transit"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 	"github.com/pushfleet/pushfleet/pushd/message"
-	"github.com/pushfleet/pushfleet/pushd/observe/history"
+	"github.com/pushfleet/pushfleet/pushd/message/receipt"
+	"github.com/pushfleet/pushfleet/pushd/meter/history"
 	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
@@ -27,7 +28,7 @@ type Inbox interface {
 	Spread(ctx context.Context, user string) bool
 	Prepare(users, groups []string, ready func()) (waits bool)
 	Look(context.Context, store.Ask) (*store.Batch, error)
-	Survey(ctx context.Context, n int) (*pushdapi.Inboxes, error)
+	Survey(ctx context.Context, after string, n int) (*pushdapi.Inboxes, error)
 }
 
 // storeSlack is how much longer than its timeout the store may take to report a failure.
@@ -75,7 +76,7 @@ func (b *batch) store(s *message.Message, user *message.Text) {
 			b.receipt.Settle(push.DropStore, 1)
 			return
 		}
-		pause = min(2*pause+pauseMin, pauseMax)
+		pause = backoff.Next(pause, pauseMin, pauseMax)
 		b.p.rest(pause)
 	}
 	b.record(s, user, history.Accepted, push.DropNone)
@@ -199,6 +200,6 @@ func (p *Broker) hand(loop int, it reactor.Item) {
 			}
 			return
 		}
-		pause = min(2*pause+pauseMin, pauseMax)
+		pause = backoff.Next(pause, pauseMin, pauseMax)
 	}
 }

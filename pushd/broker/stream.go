@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/pushd/broker/receipt"
 	"github.com/pushfleet/pushfleet/pushd/message"
+	"github.com/pushfleet/pushfleet/pushd/message/receipt"
 )
 
 // Stream publishes many messages in batches, and collects all outcomes in one receipt. Each batch is a Begin, any

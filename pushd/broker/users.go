@@ -5,10 +5,10 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 )
 
 // The methods in this file see and change only this node's connections, apart from Follow, which writes to the
@@ -18,7 +18,7 @@ import (
 func (p *Broker) User(u string) pushdapi.UserInfo {
 	info := pushdapi.UserInfo{User: u, Replay: p.Router.Held(u), Sessions: []pushdapi.UserConn{}, DroppedBy: p.Refused(u),
 		BarredSeconds: p.Router.Orders.BarredFor(u).Seconds()}
-	for _, h := range p.Router.Sessions(u) {
+	for _, h := range p.Router.Connections(u) {
 		row, err := pushdapi.UserConn{ConnRow: pushdapi.ConnRow{Conn: h.String(), User: u}}, error(nil)
 		if p.Sessions != nil {
 			row, err = p.Sessions.Describe(h)
@@ -44,7 +44,7 @@ func (p *Broker) Users(prefix string, cursor uint64) (users []string, next uint6
 // Kick closes a user's connections.
 func (p *Broker) Kick(user string) pushdapi.Kicked {
 	var k pushdapi.Kicked
-	for _, h := range p.Router.Sessions(user) {
+	for _, h := range p.Router.Connections(user) {
 		err := ErrGone
 		if p.Sessions != nil {
 			err = p.Sessions.Kick(h, push.CloseKicked)
@@ -59,19 +59,32 @@ func (p *Broker) Kick(user string) pushdapi.Kicked {
 	return k
 }
 
-// Ban refuses a user's logins for a while. It fails if the table of overrides and bans is full.
-func (p *Broker) Ban(user string, length time.Duration) error {
-	return p.Router.Orders.Bar(user, length)
+// SendOrder makes sure that an order reaches the nodes that have not responded to the back end's request.
+func (p *Broker) SendOrder(o router.Order, unanswered []string) {
+	if p.Fleet != nil && len(unanswered) > 0 {
+		p.Fleet.SendOrder(o, unanswered)
+	}
 }
 
-// SetMember adds a user's present and future connections to a group, or removes them. It fails if the table of
-// overrides and bans is full.
-func (p *Broker) SetMember(group, user string, in bool) (pushdapi.Moved, error) {
-	if err := p.Router.Orders.Member(user, group, in); err != nil {
-		return pushdapi.Moved{}, err
+// ApplyBan closes the connections of a ban's user, unless a later order has replaced the ban.
+func (p *Broker) ApplyBan(o router.Order) pushdapi.Kicked {
+	if p.Router.Orders.Superseded(o) {
+		return pushdapi.Kicked{}
 	}
-	var m pushdapi.Moved
-	for _, h := range p.Router.Sessions(user) {
+	return p.Kick(o.User)
+}
+
+// ApplyOverride adds a user's connections to a group or removes them, unless a later order has replaced the override.
+func (p *Broker) ApplyOverride(o router.Order) (m pushdapi.Moved) {
+	if p.Router.Orders.Superseded(o) {
+		return m
+	}
+	user, group, in := o.User, o.Group, o.In
+	find := p.Router.Connections
+	if in { // an alias gives no rights
+		find = p.Router.Sessions
+	}
+	for _, h := range find(user) {
 		refused, err := error(nil), ErrGone
 		if p.Sessions != nil {
 			refused, err = p.Sessions.Move(h, group, in)
@@ -92,7 +105,7 @@ func (p *Broker) SetMember(group, user string, in bool) (pushdapi.Moved, error) 
 	if in && m.Connections > 0 && !p.announce(group) {
 		m.Connections, m.Unanswered = 0, m.Unanswered+m.Connections
 	}
-	return m, nil
+	return m
 }
 
 // Members returns the number of connections of each user in a group. The error is that of ctx.

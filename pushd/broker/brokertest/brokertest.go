@@ -12,13 +12,14 @@ import (
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/broker"
-	"github.com/pushfleet/pushfleet/pushd/broker/receipt"
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
+	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
-	"github.com/pushfleet/pushfleet/pushd/observe/history"
+	"github.com/pushfleet/pushfleet/pushd/message/receipt"
+	"github.com/pushfleet/pushfleet/pushd/meter/history"
 )
 
 // Loops takes items and, unless it holds them, settles them at once.
@@ -188,9 +189,9 @@ func New(t testing.TB, set ...string) *Rig {
 	t.Cleanup(func() { past.Close() })
 	r.Broker = broker.New(broker.Config{History: past, Loops: r.FakeLoops, Router: rt, Messages: msgs, Receipts: tab, Sessions: r.FakeSessions, Knobs: k, Clock: clock.Now})
 	for i, u := range []string{"ann", "bob", "carl", "ann"} {
-		var q *router.Resume
+		var q *replay.Resume
 		if u == "carl" {
-			q = &router.Resume{}
+			q = &replay.Resume{}
 		}
 		if _, err := rt.Login(u, push.MakeHandle(0, uint8(i/3), uint32(i), 1), 0, q); err != nil {
 			t.Fatal(err)
@@ -223,6 +224,9 @@ func (*Fleet) Any() bool { return true }
 func (*Fleet) Idle() bool { return true }
 
 func (*Fleet) Attend([]router.Arrival) bool { return true }
+
+// SendOrder implements broker.Fleet.
+func (*Fleet) SendOrder(router.Order, []string) {}
 
 // NameOf implements broker.Fleet.
 func (*Fleet) NameOf(group bool, name []byte) partition.Name { return partition.NameOf(group, name) }

@@ -15,8 +15,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/decay"
 	"github.com/pushfleet/pushfleet/internal/redact"
+	"github.com/pushfleet/pushfleet/internal/webhook"
 )
 
 // Why a client's message is refused.
@@ -60,8 +60,7 @@ type Config struct {
 type Feed struct {
 	Config
 	to      string // URL for people, without its password
-	client  *http.Client
-	dialed  time.Time // when the sender last dropped its connection
+	sender  *webhook.Sender
 	wake    chan struct{}
 	left    chan struct{} // holds one when somebody has left
 	running sync.WaitGroup
@@ -78,8 +77,7 @@ type Feed struct {
 	waiting []*request
 	aside   aside
 	away    away
-	stats   Stats
-	begin   time.Time
+	stats   webhook.Stats
 
 	wanted     Target // see retarget
 	retargeted bool   // the sender has yet to adopt wanted
@@ -97,26 +95,11 @@ type request struct {
 	refused, retry time.Time // when it was set aside, and its next try; zero if it was not
 }
 
-// Stats is what became of events since the node started.
-type Stats struct {
-	decay.Windows        // of those that wait
-	Events        uint32 // that wait
-	Bytes         int64
-	Oldest        time.Duration
-	Sent          uint64
-	Retries       uint64            // requests that were sent again
-	Busy          uint64            // messages of clients that were refused
-	Dropped       map[string]uint64 // by reason
-	Failing       string            // why the back end has not taken the last request
-	Gone          bool
-}
-
 // New makes a feed; Start starts it. The target must have been loaded.
 func New(c Config) *Feed {
-	f := &Feed{Config: c, wanted: c.Target, wake: make(chan struct{}, 1), left: make(chan struct{}, 1), begin: time.Now()}
+	f := &Feed{Config: c, wanted: c.Target, wake: make(chan struct{}, 1), left: make(chan struct{}, 1), stats: webhook.NewStats()}
 	f.useTarget(c.Target)
 	f.ctx, f.end = context.WithCancel(context.Background())
-	f.stats.Dropped = map[string]uint64{}
 	f.away.since = map[name]time.Time{}
 	return f
 }
@@ -216,20 +199,11 @@ func (f *Feed) add(kind string, at time.Time, more []byte) {
 	r.text = append(append(r.text, more...), '}')
 	r.events++
 	f.stats.Bytes += int64(len(r.text) - before)
-	f.count(1, 0)
+	f.stats.Count(1, 0)
 	if r.events == 1 || len(r.text) >= bodySize {
 		rouse(f.wake)
 	}
 }
-
-// count keeps the windows of what waits.
-func (f *Feed) count(in, out uint32) {
-	before := f.stats.Events
-	f.stats.Events += in - out
-	f.stats.Windows.Add(f.clock(), in, out, 0, before, f.stats.Events)
-}
-
-func (f *Feed) clock() uint32 { return uint32(time.Since(f.begin)/time.Millisecond) + 1 }
 
 func rouse(c chan struct{}) {
 	select {
@@ -270,13 +244,7 @@ func (f *Feed) settle(r *request, dropped string) {
 
 // account counts a request that waits no longer: sent, or dropped for a reason.
 func (f *Feed) account(r *request, dropped string) {
-	f.stats.Bytes -= int64(len(r.text))
-	f.count(0, r.events)
-	if dropped != "" {
-		f.stats.Dropped[dropped] += uint64(r.events)
-	} else {
-		f.stats.Sent += uint64(r.events)
-	}
+	f.stats.Settle(r.events, len(r.text), dropped)
 }
 
 // To is where events go, without a password.
@@ -287,16 +255,11 @@ func (f *Feed) To() string {
 }
 
 // Stats tells what became of events.
-func (f *Feed) Stats() Stats {
+func (f *Feed) Stats() webhook.Stats {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	s := f.stats
-	s.Windows.Add(f.clock(), 0, 0, 0, s.Events, s.Events)
+	s := f.stats.Snapshot()
 	s.Gone = f.gone
-	s.Dropped = map[string]uint64{}
-	for k, v := range f.stats.Dropped {
-		s.Dropped[k] = v
-	}
 	if len(f.waiting) > 0 {
 		s.Oldest = time.Since(f.waiting[0].at)
 	}

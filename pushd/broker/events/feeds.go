@@ -186,11 +186,5 @@ func (s *Feeds) Figures(app string) *pushdapi.Events {
 		return nil
 	}
 	q := f.Stats()
-	return &pushdapi.Events{To: f.To(), Queued: int64(q.Events), Bytes: q.Bytes, WaitSeconds: q.Oldest.Seconds(),
-		In: windowsOf(q.Windows.In), Out: windowsOf(q.Windows.Out), Level: windowsOf(q.Windows.Level), Peak: windowsOf(q.Windows.Peak),
-		Sent: q.Sent, Retries: q.Retries, Busy: q.Busy, DroppedBy: q.Dropped, Failing: q.Failing, Gone: q.Gone}
-}
-
-func windowsOf(v [3]float32) pushdapi.Windows {
-	return pushdapi.Windows{S1: float64(v[0]), S10: float64(v[1]), S100: float64(v[2])}
+	return q.Figures(f.To())
 }

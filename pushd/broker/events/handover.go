@@ -8,6 +8,29 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 )
 
+// Fields of a count of dropped events.
+const (
+	fieldDropReason = 1
+	fieldDropCount  = 2
+)
+
+// Fields of a KindEvents record.
+const (
+	fieldSeq            = 1
+	fieldSent           = 2
+	fieldRetries        = 3
+	fieldBusy           = 4
+	fieldDropped        = 5
+	fieldRequestID      = 10
+	fieldRequestEvents  = 11
+	fieldRequestAt      = 12
+	fieldRequestText    = 13
+	fieldRequestRefused = 14
+	fieldEventText      = 20
+	fieldEventAt        = 21
+	fieldEventGroup     = 22
+)
+
 // HandOver tells a successor all that waits. Until Release nothing is sent that is not on
 // its way already; such a request the successor sends again, with the same id.
 func (f *Feed) HandOver(l *handover.Link) error {
@@ -15,27 +38,27 @@ func (f *Feed) HandOver(l *handover.Link) error {
 	defer f.mu.Unlock()
 	f.held = true
 	var e handover.Enc
-	e.Uint(1, f.seq)
-	e.Uint(2, f.stats.Sent)
-	e.Uint(3, f.stats.Retries)
-	e.Uint(4, f.stats.Busy)
+	e.Uint(fieldSeq, f.seq)
+	e.Uint(fieldSent, f.stats.Sent)
+	e.Uint(fieldRetries, f.stats.Retries)
+	e.Uint(fieldBusy, f.stats.Busy)
 	for reason, n := range f.stats.Dropped {
 		var d handover.Enc
-		d.Text(1, reason)
-		d.Uint(2, n)
-		e.Bytes(5, d)
+		d.Text(fieldDropReason, reason)
+		d.Uint(fieldDropCount, n)
+		e.Bytes(fieldDropped, d)
 	}
 	if err := f.put(l, e); err != nil {
 		return err
 	}
 	for _, r := range slices.Concat(f.waiting, f.aside.requests) {
 		var e handover.Enc
-		e.Text(10, r.id)
-		e.Uint(11, uint64(r.events))
-		e.Int(12, r.at.UnixMilli())
-		e.Bytes(13, r.text)
+		e.Text(fieldRequestID, r.id)
+		e.Uint(fieldRequestEvents, uint64(r.events))
+		e.Int(fieldRequestAt, r.at.UnixMilli())
+		e.Bytes(fieldRequestText, r.text)
 		if !r.refused.IsZero() {
-			e.Int(14, r.refused.UnixMilli())
+			e.Int(fieldRequestRefused, r.refused.UnixMilli())
 		}
 		if err := f.put(l, e); err != nil {
 			return err
@@ -46,10 +69,10 @@ func (f *Feed) HandOver(l *handover.Link) error {
 			continue
 		}
 		var e handover.Enc
-		e.Text(20, w.text)
-		e.Int(21, w.at.UnixMilli())
+		e.Text(fieldEventText, w.text)
+		e.Int(fieldEventAt, w.at.UnixMilli())
 		if w.group {
-			e.Uint(22, 1)
+			e.Uint(fieldEventGroup, 1)
 		}
 		if err := f.put(l, e); err != nil {
 			return err
@@ -103,33 +126,33 @@ func (f *Feed) TakeOver(record []byte) error {
 	v := handover.Read(record)
 	for v.Next() {
 		switch v.Num {
-		case 1:
+		case fieldSeq:
 			f.seq = v.Uint
-		case 2:
+		case fieldSent:
 			f.stats.Sent = v.Uint
-		case 3:
+		case fieldRetries:
 			f.stats.Retries = v.Uint
-		case 4:
+		case fieldBusy:
 			f.stats.Busy = v.Uint
-		case 5:
+		case fieldDropped:
 			if err := f.takeDropped(v.Raw); err != nil {
 				return err
 			}
-		case 10:
+		case fieldRequestID:
 			r.id = v.Text()
-		case 11:
+		case fieldRequestEvents:
 			r.events = uint32(v.Uint)
-		case 12:
+		case fieldRequestAt:
 			r.at = time.UnixMilli(v.Int())
-		case 13:
+		case fieldRequestText:
 			r.text = bytes.Clone(v.Raw)
-		case 14:
+		case fieldRequestRefused:
 			r.refused = time.UnixMilli(v.Int())
-		case 20:
+		case fieldEventText:
 			w.text = v.Text()
-		case 21:
+		case fieldEventAt:
 			w.at = time.UnixMilli(v.Int())
-		case 22:
+		case fieldEventGroup:
 			w.group = true
 		default:
 			v.Skip()
@@ -144,7 +167,7 @@ func (f *Feed) TakeOver(record []byte) error {
 			f.aside.push(&r)
 		}
 		f.stats.Bytes += int64(len(r.text))
-		f.count(r.events, 0)
+		f.stats.Count(r.events, 0)
 	case w.text != "":
 		f.away.since[w.name] = w.at
 		f.away.order = append(f.away.order, w)
@@ -157,9 +180,9 @@ func (f *Feed) takeDropped(record []byte) error {
 	d := handover.Read(record)
 	for d.Next() {
 		switch d.Num {
-		case 1:
+		case fieldDropReason:
 			reason = d.Text()
-		case 2:
+		case fieldDropCount:
 			f.stats.Dropped[reason] += d.Uint
 		default:
 			d.Skip()

@@ -6,6 +6,8 @@ import (
 	"encoding/json"
 	"slices"
 	"time"
+
+	"github.com/pushfleet/pushfleet/internal/webhook"
 )
 
 // One event that the back end cannot handle must not hold up the others. When the back end
@@ -34,7 +36,7 @@ type aside struct {
 
 // isolate splits the first request, or sets it aside, if the back end is working. It
 // reports whether it did. refusals is how often in a row the request was refused.
-func (f *Feed) isolate(r *request, refusals int, why *failure) bool {
+func (f *Feed) isolate(r *request, refusals int, why *webhook.Failure) bool {
 	f.mu.Lock()
 	known := len(f.aside.requests) > 0 && refusals == 1
 	f.mu.Unlock()
@@ -49,7 +51,7 @@ func (f *Feed) isolate(r *request, refusals int, why *failure) bool {
 			f.tell(nil)
 			f.settle(r, "")
 			return true
-		} else if !again.lasts {
+		} else if !again.Refused || again.Gone {
 			return false
 		}
 	}
@@ -84,7 +86,7 @@ func (f *Feed) split(r *request) bool {
 }
 
 // setAside moves the first request, of one event, out of the way of the others.
-func (f *Feed) setAside(r *request, why *failure) bool {
+func (f *Feed) setAside(r *request, why *webhook.Failure) bool {
 	var event struct {
 		Seq               uint64
 		Type, User, Group string
@@ -97,7 +99,7 @@ func (f *Feed) setAside(r *request, why *failure) bool {
 		}
 		a.suspects = append(a.suspects, suspect)
 	}
-	f.Log.Warn("the back end rejected an event; retrying it separately", "to", f.to, "seq", event.Seq, "type", event.Type, "user", event.User, "answer", why.text)
+	f.Log.Warn("the back end rejected an event; retrying it separately", "to", f.to, "seq", event.Seq, "type", event.Type, "user", event.User, "answer", why.Text)
 	f.waiting[0], f.waiting = nil, f.waiting[1:]
 	r.refused = time.Now()
 	a.push(r)
@@ -109,7 +111,7 @@ func (f *Feed) setAside(r *request, why *failure) bool {
 }
 
 func (a *aside) push(r *request) {
-	r.retry = time.Now().Add(pauseMax)
+	r.retry = time.Now().Add(webhook.PauseMax)
 	a.requests = append(a.requests, r)
 	a.bytes += int64(len(r.text))
 }
@@ -147,7 +149,7 @@ func (a *aside) due() (*request, time.Duration) {
 // retryAside sends the first event that was set aside once.
 func (f *Feed) retryAside(r *request) {
 	why := f.attempt(r)
-	if why != nil && why.gone {
+	if why != nil && why.Gone {
 		f.stop()
 		return
 	}
@@ -164,12 +166,12 @@ func (f *Feed) retryAside(r *request) {
 	case why == nil:
 		a.accepted()
 		f.account(r, "")
-	case why.lasts && time.Since(r.refused) >= f.Knobs.Retry.Get():
-		f.Log.Error("dropped an event that the back end keeps rejecting", "to", f.to, "webhook_id", r.id, "answer", why.text)
+	case why.Refused && time.Since(r.refused) >= f.Knobs.Retry.Get():
+		f.Log.Error("dropped an event that the back end keeps rejecting", "to", f.to, "webhook_id", r.id, "answer", why.Text)
 		f.account(r, DropRefused)
 	default:
-		if !why.lasts { // the back end is down or overloaded
-			a.urgent, a.tried = 0, a.tried.Add(max(pauseMax, min(why.after, obeyMax)))
+		if !why.Refused { // the back end is down or overloaded
+			a.urgent, a.tried = 0, a.tried.Add(max(webhook.PauseMax, why.After))
 		}
 		a.push(r)
 		if a.unproven > 0 {

@@ -7,8 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"strings"
+
+	"github.com/pushfleet/pushfleet/internal/textfile"
 )
 
 const secretPrefix = "whsec_"
@@ -25,7 +26,7 @@ const (
 // ReadSecrets reads a file with a secret a line, of which each signs: so a back end can
 // change to another one. A secret is whsec_ and the base64 of 24 to 64 bytes.
 func ReadSecrets(path string) ([][]byte, error) {
-	data, err := os.ReadFile(path)
+	data, err := textfile.Read(path)
 	if err != nil {
 		return nil, fmt.Errorf("%w; %s", err, SecretAdvice)
 	}

@@ -6,6 +6,8 @@ import (
 	"reflect"
 
 	"github.com/pushfleet/pushfleet/internal/redact"
+	"github.com/pushfleet/pushfleet/internal/textfile"
+	"github.com/pushfleet/pushfleet/internal/webhook"
 )
 
 // Target is a back end, and the secrets with which its requests are signed.
@@ -13,15 +15,25 @@ type Target struct {
 	URL        string   // see GoodURL
 	SecretFile string   // see ReadSecrets; it is read again for each request
 	Secrets    [][]byte // used if there is no SecretFile
+
+	HeadersFile string          // see webhook.ParseHeaders; it is read again for each request
+	Headers     webhook.Headers // used if there is no HeadersFile
 }
 
-// Load checks the URL and reads the secrets of SecretFile.
+// Load checks the URL and reads SecretFile and HeadersFile.
 func (t Target) Load() (_ Target, err error) {
 	if _, err := url.Parse(t.URL); err != nil {
 		return t, errors.New("cannot parse the events URL: " + redact.URL(t.URL))
 	}
 	if t.SecretFile != "" || t.Secrets == nil {
 		t.Secrets, err = ReadSecrets(t.SecretFile)
+	}
+	if err != nil || t.HeadersFile == "" {
+		return t, err
+	}
+	text, err := textfile.Read(t.HeadersFile)
+	if err == nil {
+		t.Headers, err = webhook.ParseHeaders(text)
 	}
 	return t, err
 }
@@ -46,7 +58,7 @@ func (f *Feed) adoptTarget() {
 	f.retargeted = false
 	f.mu.Unlock()
 	if changed {
-		f.client.CloseIdleConnections()
+		f.sender.Disconnect()
 		f.useTarget(t)
 	}
 }
@@ -57,5 +69,5 @@ func (f *Feed) useTarget(t Target) {
 	if u, _ := url.Parse(t.URL); isSubject(u) { // Load has parsed it
 		transport = &subject{}
 	}
-	f.client = newClient(transport)
+	f.sender = webhook.NewSender(transport, 1)
 }

@@ -22,7 +22,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 )
 
-// Store holds records; see inbox.Inbox.
+// Store holds records; see streams.Client.
 type Store interface {
 	Get(ctx context.Context, key string) (value []byte, revision uint64, err error)
 	Put(ctx context.Context, key string, value []byte, revision uint64) (bool, error)
