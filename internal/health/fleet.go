@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/build"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/units"
@@ -129,6 +130,9 @@ func asksOneNode(command string) bool {
 }
 
 func nodesDown(v *View) []Finding {
+	if len(v.Nodes) == 0 && len(v.Keepers) > 0 && len(v.Unseen) == 0 {
+		return []Finding{finding("the keepers list no node, so clients cannot connect; start pushd, or see journalctl -u pushd")}
+	}
 	var f Finding
 	for i := range v.Nodes {
 		n := &v.Nodes[i]
@@ -278,6 +282,9 @@ func differences(v *View) (all []Difference) {
 	for _, s := range nodes {
 		maps.Copy(names, s.Settings)
 	}
+	if byVersion, _ := versions(v); len(byVersion) > 1 {
+		delete(names, pushdapi.SettingTLS)
+	}
 	for _, name := range slices.Sorted(maps.Keys(names)) {
 		d := Difference{name, map[string][]string{}}
 		for _, s := range nodes {
@@ -326,14 +333,26 @@ func versions(v *View) (nodes map[string][]string, text string) {
 	return nodes, Names(parts)
 }
 
-// mixedVersions stays silent while an upgrade makes progress.
+// sinceLastStart is the time since any node was started or upgraded. At least one node must have responded.
+func sinceLastStart(v *View) time.Duration {
+	age := func(s *pushdapi.Stats) float64 { return cmp.Or(s.ProcessSeconds, s.UptimeSeconds) }
+	return time.Duration(age(slices.MinFunc(v.answered(), func(a, b *pushdapi.Stats) int { return cmp.Compare(age(a), age(b)) })) * 1e9)
+}
+
+// mixedVersions stays silent while an upgrade makes progress, unless the versions cannot link.
 func mixedVersions(v *View) []Finding {
 	nodes, text := versions(v)
 	if len(nodes) < 2 {
 		return nil
 	}
-	age := func(s *pushdapi.Stats) float64 { return cmp.Or(s.ProcessSeconds, s.UptimeSeconds) }
-	idle := time.Duration(age(slices.MinFunc(v.answered(), func(a, b *pushdapi.Stats) int { return cmp.Compare(age(a), age(b)) })) * 1e9)
+	for a := range nodes {
+		for b := range nodes {
+			if !build.CanLink(a, b) {
+				return []Finding{finding("these versions cannot exchange messages (" + text + "): switch all nodes to release 0.3.0 first")}
+			}
+		}
+	}
+	idle := sinceLastStart(v)
 	if idle <= MixedMax {
 		return nil
 	}

@@ -77,9 +77,23 @@ func TestFleetRules(t *testing.T) {
 		}
 	})
 
+	f("warning renewal_failing[k2]", "push.test: port closed", func(v *View) {
+		v.Keepers[0].Status.ACME = &keeperapi.ACMEStatus{Domains: []string{"push.test"}, Error: "port closed"}
+	})
+	f("warning settings_differ[gw-2]", "--listen-tls", func(v *View) { v.Nodes[1].Stats.Settings[pushdapi.SettingTLS] = "on" })
 	f("warning settings_differ[gw-3]", "--events-url", func(v *View) { v.Nodes[2].Stats.Settings["--events-url"] = "https://shop" })
 	f("warning settings_differ[gw-1]", "--auth", func(v *View) { delete(v.Nodes[0].Stats.Settings, "--auth") })
 	f("ok", "", func(v *View) { v.Nodes[0].Stats.Settings = nil })
+	f("warning mixed_versions[]", "release 0.3.0 first", func(v *View) {
+		v.Nodes[0].Stats.Version, v.Nodes[1].Stats.Version, v.Nodes[1].Stats.ProcessSeconds = "0.2.0-dev", "v0.4.0", 60
+	})
+	f("warning keeper_version[k2]", "the keeper runs 0.2.0", func(v *View) { v.Keepers[1].Status.Version, v.Keepers[1].Status.UptimeMS = "0.2.0", 1e9 })
+	f("ok", "", func(v *View) {
+		v.Keepers[1].Status.Version, v.Keepers[1].Status.UptimeMS, v.Nodes[1].Stats.ProcessSeconds = "0.2.0", 1e9, 60
+		if got := sumConfig(v); !strings.Contains(got, "keeper k2 runs 0.2.0") {
+			t.Errorf("the summary hides the keeper's version: %s", got)
+		}
+	})
 	f("warning mixed_versions[]", "0.3.0 on 2, 0.2.0 on 1", func(v *View) { v.Nodes[0].Stats.Version = "0.2.0" })
 	f("ok", "", func(v *View) { v.Nodes[0].Stats.Version, v.Nodes[1].Stats.ProcessSeconds = "0.2.0", 60 })
 	for _, r := range Rules() {

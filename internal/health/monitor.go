@@ -16,10 +16,42 @@ type Monitor struct {
 	rules      []Rule
 	since      map[string]time.Time
 	older, old *pushdapi.Stats
+	trend      trend
+	rates      outcomeRates
+	peaks      [2]int64 // of the connections, in the previous and the current peakPeriod
+	losing     [2]int64 // see LosingPeak; since older, and since old
+	peakSince  time.Time
+	restored   bool // the trend began before this process, which has had no clients yet
+}
+
+const peakPeriod = 2 * time.Minute
+
+func (m *Monitor) connectionsPeak(s *pushdapi.Stats) int64 {
+	if s.At.Sub(m.peakSince) >= peakPeriod || s.State == "draining" {
+		m.peaks, m.peakSince = [2]int64{m.peaks[1], 0}, s.At
+	}
+	m.peaks[1] = max(m.peaks[1], s.Connections.Total-s.Connections.Handshaking)
+	return max(m.peaks[0], m.peaks[1])
+}
+
+// Restore takes the usual traffic from recorded samples, which are 10 s apart and the oldest first.
+// It ignores a recording that ended long ago. Call it before Check.
+func (m *Monitor) Restore(past []*pushdapi.Stats, now time.Time) {
+	if len(past) == 0 || now.Sub(past[len(past)-1].At) > peakPeriod {
+		return
+	}
+	for i, s := range past[1:] {
+		// A restart resets the counters, and the last record of a process covers less than a window.
+		if s.Totals.Published >= past[i].Totals.Published && s.At.Sub(past[i].At) > window*8/10 {
+			m.trend.add(s, past[i])
+		}
+	}
+	m.restored = true
 }
 
 // Check replaces s.Problems, which holds the problems that the node detected by itself, with all
-// its problems, the most serious first. It keeps s, which must not change afterwards.
+// its problems, the most serious first. It also completes s.Outcomes. It keeps s, which must
+// not change afterwards.
 func (m *Monitor) Check(s *pushdapi.Stats) {
 	if s.ClosingSeconds > 0 && s.ClosingSeconds < closingMax.Seconds() { // its parts are missing on purpose
 		s.Problems, s.Checked = nil, true
@@ -29,11 +61,26 @@ func (m *Monitor) Check(s *pushdapi.Stats) {
 		m.rules = Rules()
 	}
 	if len(s.SilentLoop) == 0 && (m.old == nil || s.At.Sub(m.old.At) >= window) { // a silent loop's counters are missing
+		if m.old != nil {
+			m.trend.add(s, m.old)
+		}
 		m.older, m.old = m.old, s
+		m.losing = [2]int64{m.losing[1], 0}
 	}
+	m.losing[1] = max(m.losing[1], s.Queued.Dropping, s.Queued.Abandoned)
+	s.LosingPeak = max(m.losing[0], m.losing[1])
 	before := m.older
 	if before == nil {
 		before = m.old
+	}
+	if before != nil && len(s.SilentLoop) == 0 {
+		s.Outcomes = append(s.Outcomes, countedOutcomes(s, before)...)
+		m.rates.fill(s)
+	}
+	s.ConnectionsPeak = m.connectionsPeak(s)
+	m.restored = m.restored && s.ConnectionsPeak == 0 // a restart has moved the traffic to other nodes
+	if change := m.trend.change(); change != "" && s.State == "serving" && !s.Shadow && !m.restored {
+		s.Problems = append(s.Problems, pushdapi.Problem{Code: problemTrafficChanged, Message: change})
 	}
 	since := map[string]time.Time{}
 	s.Problems, s.Checked = evaluate(m.rules, s, before, func(r *Rule, p *pushdapi.Problem) bool {

@@ -78,13 +78,18 @@ func handshakeBacklog(s, _ *pushdapi.Stats) string {
 }
 
 func linkDown(s, _ *pushdapi.Stats) string {
-	var peers []string
+	var down, indirect []string
 	for i := range s.Links {
-		if s.Links[i].Silent {
-			peers = append(peers, s.Links[i].Node)
+		if l := &s.Links[i]; !l.Carries() {
+			down = append(down, l.Node)
+		} else if l.Silent {
+			indirect = append(indirect, l.Node)
 		}
 	}
-	return when(len(peers) > 0, "cannot reach %s, so clients there miss the messages that pass through this node", Names(peers))
+	if len(down) == 0 {
+		return when(len(indirect) > 0, "cannot reach %s directly, so messages take a detour through another node, and fleet-wide requests are incomplete", Names(indirect))
+	}
+	return "cannot reach " + Names(down) + ", so clients there miss the messages that pass through this node"
 }
 
 func linkSlow(s, _ *pushdapi.Stats) string {
@@ -102,12 +107,15 @@ func flooding(s, _ *pushdapi.Stats) string {
 	if s.Partitions == nil {
 		return ""
 	}
-	return when(s.Partitions.Flooded > 0, "sends the messages of %s to nodes that have no recipient, because the nodes disagree on the member list or some run release 0.2.0",
+	return when(s.Partitions.Flooded > 0, "sends the messages of %s to nodes that have no recipient, because the nodes disagree on the member list",
 		units.Plural(s.Partitions.Flooded, "partition"))
 }
 
 // IntendedDrops are the reasons for a drop that indicate no fault.
 func IntendedDrops() []string { return []string{"coalesced", "duplicate", "gone", "draining"} }
+
+// QueueDrops are the reasons for a drop that a slow client causes while it is connected.
+func QueueDrops() []string { return []string{"overflow", "ttl", "disconnect"} }
 
 func dropping(s, before *pushdapi.Stats) string {
 	if before == nil {
@@ -115,6 +123,9 @@ func dropping(s, before *pushdapi.Stats) string {
 	}
 	var rates []string
 	for _, reason := range slices.Sorted(maps.Keys(s.DroppedBy)) {
+		if (reason == "closed" || slices.Contains(QueueDrops(), reason)) && dropsAreIsolated(s) {
+			continue
+		}
 		if r := rate(s.DroppedBy[reason], before.DroppedBy[reason], s, before); r > DropRateMax && !slices.Contains(IntendedDrops(), reason) {
 			rates = append(rates, reason+" "+units.Rate(r))
 		}
@@ -155,6 +166,9 @@ func DropsCommand(byReason map[string]uint64) string {
 }
 
 func deliverySlow(s, _ *pushdapi.Stats) string {
+	if onlyAFew(s.Queued.Delayed, s) && s.OwnLatency().P50 < LatencyMax.Seconds() {
+		return "" // a few slow readers account for the slowest percent
+	}
 	p99 := s.OwnLatency().P99
 	return when(p99 > LatencyMax.Seconds(), "messages take up to %s (p99) to reach their socket", units.Seconds(p99))
 }
@@ -208,6 +222,11 @@ func tokenKeysFailing(s, _ *pushdapi.Stats) string {
 	return when(len(s.Auth.Failing) > 0, "cannot load the keys for client tokens, so the old keys stay in use: %s", strings.Join(s.Auth.Failing, "; "))
 }
 
+func proxiedWithoutAuth(s, _ *pushdapi.Stats) string {
+	age := s.Auth.ProxiedSeconds
+	return when(age > 0 && age < proxiedFor.Seconds(), "clients come through a proxy, but the node runs with --auth none, so anyone who reaches the proxy can connect under a user name of their choice; set --auth jwt")
+}
+
 // CertificatesOf returns all certificates that a node serves.
 func CertificatesOf(s *pushdapi.Stats) []tlsfile.Certificate {
 	if s.TLS == nil || s.TLS.Expires.IsZero() { // without a certificate, the node reports config_missing
@@ -220,12 +239,19 @@ func CertificatesOf(s *pushdapi.Stats) []tlsfile.Certificate {
 type certificateCheck func(c *tlsfile.Certificate, now time.Time) string
 
 func expired(c *tlsfile.Certificate, now time.Time) string {
-	return when(!c.Expires.After(now), "the certificate of %s expired at %s, so new connections fail; replace the file", c.Flag, c.Expires.UTC().Format("2006-01-02 15:04 MST"))
+	return when(!c.Expires.After(now), "the certificate of %s expired at %s, so new connections fail; %s", c.Flag, c.Expires.UTC().Format("2006-01-02 15:04 MST"), renewalAdvice(c))
 }
 
 func expiring(c *tlsfile.Certificate, now time.Time) string {
 	left := c.Expires.Sub(now)
-	return when(left > 0 && left < CertificateDays*24*time.Hour, "the certificate of %s expires on %s; replace the file", c.Flag, c.Expires.UTC().Format(time.DateOnly))
+	return when(left > 0 && left < CertificateDays*24*time.Hour, "the certificate of %s expires on %s; %s", c.Flag, c.Expires.UTC().Format(time.DateOnly), renewalAdvice(c))
+}
+
+func renewalAdvice(c *tlsfile.Certificate) string {
+	if c.EndsWithCA {
+		return "the fleet's CA ends at the same time: run pushctl rotate ca --ca-cert FILE --ca-key FILE"
+	}
+	return "replace the file"
 }
 
 func refused(c *tlsfile.Certificate, _ time.Time) string {

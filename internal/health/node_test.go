@@ -68,6 +68,67 @@ func TestNodeRules(t *testing.T) {
 	}
 	f("", "", func(*stats) {})
 	f("loop_silent", "1 event loop", func(s *stats) { s.SilentLoop = []int{0} })
+	f("", "", func(s *stats) { s.Crashes = 2 })
+	f("crash_loop", "3 times", func(s *stats) { s.Crashes = 3 })
+	f("", "", func(s *stats) {
+		s.MemoryLimit, s.Memory.RSSBytes = pushdapi.MemoryLimit{UsedBytes: 95, MaxBytes: 100}, 5
+	})
+	f("memory_low", "95 B of 100 B", func(s *stats) {
+		s.MemoryLimit, s.Memory.RSSBytes = pushdapi.MemoryLimit{UsedBytes: 95, MaxBytes: 100}, 80
+	})
+	f("", "", func(s *stats) { s.Queued.Late = 20 })
+	f("clients_late", "500 of 999", func(s *stats) { s.Queued.Late = 500 })
+	f("connects_refused", `"signature", last from 192.0.2.1`, func(s *stats) {
+		s.Outcomes = []pushdapi.Outcome{{Request: "connect", Refused: 90, Clients: 60, Reason: "signature", Source: "192.0.2.1"}}
+	})
+	f("subscribes_refused", "shop: 50", func(s *stats) { // a small application on a large node
+		s.Apps = []pushdapi.App{{Name: "shop", Connections: 12}}
+		s.Outcomes = []pushdapi.Outcome{{Request: "subscribe", App: "shop", Succeeded: 12, Refused: 12, Clients: 12}}
+	})
+	f("publishes_refused", "50 requests", func(s *stats) { s.APIRefusals = []pushdapi.TrafficRow{{Name: "shop", Code: "scope", Total: 50}} })
+	f("listener_failing", "to gw-1: timeout", func(s *stats) {
+		s.Checks = []pushdapi.ListenerCheck{{By: "gw-1", Verified: noon(), Failures: 3, Error: "timeout"}}
+	})
+	f("", "", func(s *stats) { s.Checks = []pushdapi.ListenerCheck{{Verified: noon(), Failures: 2}, {Failures: 9}} })
+	failing := func(request, reason string, clients int64) func(*stats) {
+		return func(s *stats) {
+			s.Totals.Published = 1
+			s.Outcomes = []pushdapi.Outcome{{Request: request, Refused: 900, Clients: clients, Reason: reason}}
+		}
+	}
+	for request, code := range map[string]string{"tls": "handshakes_failing", "blocked": "clients_blocked", "loop": "reconnect_loop", "command": "commands_refused"} {
+		f(code, "300 clients", failing(request, "refused", 300))
+		f("", "", failing(request, "refused", 20))
+	}
+	f("", "", failing("tls", "left", 5000))                 // scanners
+	f("handshakes_failing", "990 clients", func(s *stats) { // behind one proxy
+		failing("tls", "refused", 1)(s)
+		s.Connections.Total = 9
+	})
+	f("", "", failing("invalid", "bad_request", 900))
+	f("requests_invalid", "990 clients", func(s *stats) {
+		failing("invalid", "bad_request", 1)(s)
+		s.Connections.Total = 9
+	})
+	f("dropping", "overflow", func(s *stats) { // all clients of a small application
+		s.DroppedBy["overflow"], s.Queued.Dropping = 9000, 20
+		s.Apps, s.AppDrops = []pushdapi.App{{Name: "shop", Connections: 20}}, map[string]map[string]uint64{"shop": {"overflow": 4000}}
+	})
+	f("api_handshakes_failing", "--api-tls-cert", failing("api_tls", "refused", 1))
+	f("", "", failing("api_tls", "no_match", 1))
+	f("webhooks_lost", "https://shop/events", func(s *stats) { s.Events.DroppedBy = map[string]uint64{"refused": 50} })
+	f("backup_overdue", "no backup", func(s *stats) { s.Backup.ScheduledSeconds = 2e5 })
+	f("token_expiring", "shop at noon", func(s *stats) { s.ExpiringTokens = []string{"shop at noon"} })
+	f("publishes_refused", "token small", func(s *stats) {
+		s.Totals.Published = 1e6
+		s.APIMessages = []pushdapi.TrafficRow{{Name: "small", Total: 1}}
+		s.APIRefusals = []pushdapi.TrafficRow{{Name: "small", Code: "token", Total: 50}}
+	})
+	f("", "", func(s *stats) { s.DroppedBy["overflow"], s.Queued.Dropping = 9000, 20 })
+	f("dropping", "overflow", func(s *stats) { s.DroppedBy["overflow"], s.Queued.Dropping = 9000, 60 })
+	f("dropping", "memory", func(s *stats) { s.DroppedBy["memory"], s.Queued.Dropping = 9000, 20 })
+	f("", "", func(s *stats) { s.Latency.P99, s.Queued.Delayed = 3, 20 })
+	f("delivery_slow", "3 s", func(s *stats) { s.Latency.P99, s.Queued.Delayed = 3, 60 })
 	f("descriptors_low", "901 of 1,000", func(s *stats) { s.Process.FDs++ })
 	f("connections_full", "1,000 connections", func(s *stats) { s.Connections.Total++ })
 	f("message_memory_low", "91 B of 100 B", func(s *stats) { s.Memory.MessageBytes++ })
@@ -102,6 +163,7 @@ func TestNodeRules(t *testing.T) {
 	f("certificate_expired", "--api-tls-cert expired", func(s *stats) { s.Certificates[0].Expires = noon() })
 	f("certificate_refused", "no key", func(s *stats) { s.Certificates[0].Failing = "no key" })
 	f("token_keys_failing", "404", func(s *stats) { s.Auth.Failing = []string{"jwks: 404"} })
+	f("proxied_without_auth", "--auth jwt", func(s *stats) { s.Auth.ProxiedSeconds = 5 })
 	f("keeper_lost", "no session", func(s *stats) { s.Follow.Connected, s.Follow.Since = false, 11 })
 	f("", "", func(s *stats) { s.Follow.Connected, s.Follow.Since = false, 9 })
 	f("", "", func(s *stats) { s.Follow = pushdapi.Follow{Mode: pushdapi.FollowOff, Since: 99} })

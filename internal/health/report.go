@@ -29,6 +29,8 @@ type Report struct {
 	Unseen      []string     `json:"unseen"`         // what could not be checked, and why
 	Components  []Component  `json:"components"`     // those that the fleet has
 	Differences []Difference `json:"differences,omitempty"`
+
+	SuccessRates []SuccessRate `json:"success_rates,omitempty"`
 }
 
 // Component sums up one part of the fleet.
@@ -41,6 +43,7 @@ type Component struct {
 // Judge evaluates all rules on a view.
 func Judge(v *View) *Report {
 	r := &Report{At: v.Now, State: StateOK, Nodes: len(v.Nodes), Problems: append([]Finding{}, findings(v)...), Unseen: unseen(v), Differences: differences(v)}
+	r.SuccessRates = successRates(v)
 	if k := v.BestKeeper(); k != nil {
 		r.Fleet = k.Cluster
 	}
@@ -56,7 +59,7 @@ func Judge(v *View) *Report {
 	for _, c := range []struct {
 		name      string
 		summarize func(*View) string
-	}{{Nodes, sumNodes}, {Keepers, sumKeepers}, {Links, sumLinks}, {Partitions, sumPartitions}, {Store, sumStore}, {Delivery, sumDelivery}, {BackEnds, sumBackEnds},
+	}{{Nodes, sumNodes}, {Check, sumChecks}, {Keepers, sumKeepers}, {Links, sumLinks}, {Partitions, sumPartitions}, {Store, sumStore}, {Delivery, sumDelivery}, {BackEnds, sumBackEnds},
 		{TokenKeys, sumTokenKeys}, {Certificates, sumCertificates}, {Config, sumConfig}, {Clocks, sumClocks}} {
 		summary, state := c.summarize(v), StateOK
 		if i := slices.IndexFunc(r.Problems, func(f Finding) bool { return f.Component == c.name }); i >= 0 {
@@ -64,6 +67,8 @@ func Judge(v *View) *Report {
 		} else if c.name == Nodes && (len(v.answered()) < max(1, len(v.Nodes)) || slices.ContainsFunc(v.answered(), notYetReady)) {
 			state = StateUnknown
 		} else if c.name == Store && slices.ContainsFunc(v.answered(), opensStore) {
+			state = StateUnknown
+		} else if c.name == Check && unverified(v) != nil {
 			state = StateUnknown
 		} else if c.name == Partitions {
 			state = partitionsState(v, r.Problems)
@@ -191,7 +196,9 @@ func sumLinks(v *View) string {
 	return when(links > 0, "%s of %s up", units.Count(up), units.Count(links)) + when(oldest > 0, ", oldest message %s", units.Seconds(oldest))
 }
 
-func sumStore(v *View) string { return when(v.answered() != nil, "%s", storeOf(v).summary()) }
+func sumStore(v *View) string {
+	return when(v.answered() != nil, "%s", storeOf(v).summary()+lastBackup(v))
+}
 
 func sumDelivery(v *View) string {
 	var p50, p99, dropped float64
@@ -263,11 +270,12 @@ func sumConfig(v *View) string {
 	case 0:
 		return ""
 	case 1:
-		return all[0].Version
+		return all[0].Version + sumKeeperVersions(v)
 	}
 	if len(nodes) == 1 {
 		text = "all " + all[0].Version
 	}
+	text += sumKeeperVersions(v)
 	switch n := len(differences(v)); {
 	case n > 0:
 		return fmt.Sprintf("%s; nodes differ in %s", text, units.Plural(n, "start setting"))

@@ -15,6 +15,8 @@ import (
 // The components that a problem can belong to.
 const (
 	Nodes        = "nodes"
+	Clients      = "clients"
+	Check        = "check"
 	Keepers      = "keepers"
 	Links        = "links"
 	Partitions   = "partitions"
@@ -52,6 +54,7 @@ const (
 	staleMax          = 3 * time.Second
 	diskLow           = 1 << 30 // or a tenth of a smaller disk
 	drainMax          = 15 * time.Minute
+	proxiedFor        = time.Hour
 )
 
 // Rule describes one kind of problem.
@@ -95,6 +98,17 @@ func Rules() []Rule {
 		rule("descriptors_low", Nodes, critical, "few fds left", "pushctl doctor", "Descriptors").onNode(0, descriptorsLow),
 		rule("connections_full", Nodes, critical, "full", "pushctl knob explain conns.max", "NodeProblem").onNode(0, connectionsFull),
 		rule("message_memory_low", Nodes, critical, "message memory low", "pushctl top --by bytes", "NodeProblem").onNode(0, messageMemoryLow),
+		rule("memory_low", Nodes, critical, "memory low", "pushctl stats", "NodeProblem").onNode(0, memoryLow),
+		rule("crash_loop", Nodes, critical, "crash loop", "pushctl timeline --kind node", "NodeRestarts").onNode(0, crashLoop),
+		rule("listener_failing", Check, critical, "client port fails", "pushctl check", "NodeProblem").onNode(0, listenerFailing),
+		rule("connects_refused", Clients, critical, "refuses clients", "pushctl closed", "NodeProblem").onNode(long, refusing(pushdapi.RequestConnect, connectRefusedMax)),
+		rule("subscribes_refused", Clients, critical, "refuses subscriptions", "pushctl timeline", "NodeProblem").onNode(long, refusing(pushdapi.RequestSubscribe, requestsRefusedMax)),
+		rule("handshakes_failing", Clients, critical, "TLS fails", "pushctl closed --reason tls", "NodeProblem").onNode(long, handshakesFailing),
+		rule("api_handshakes_failing", BackEnds, critical, "API TLS fails", "pushctl timeline", "NodeProblem").onNode(long, apiHandshakesFailing),
+		rule("clients_blocked", Clients, warning, "blocks clients", "pushctl closed", "NodeWarning").onNode(long, clientsBlocked),
+		rule("requests_invalid", Clients, warning, "invalid requests", "pushctl closed", "NodeWarning").onNode(long, requestsInvalid),
+		rule("reconnect_loop", Clients, warning, "clients reconnect", "pushctl closed", "NodeWarning").onNode(short, reconnectLoop),
+		rule("commands_refused", Clients, warning, "refuses commands", "pushctl timeline", "NodeWarning").onNode(long, refusing(pushdapi.RequestCommand, requestsRefusedMax)),
 		rule("stalled", Nodes, critical, "stands still", "pushctl rec show --fields process.standstill,cpu.steal", "Standstill").onNode(0, stalled),
 		rule("handshake_backlog", Nodes, critical, "handshakes wait", "pushctl knob list tls", "NodeProblem").onNode(short, handshakeBacklog),
 		rule("cpu_short", Nodes, warning, "short of cpu", "pushctl pprof profile", "SchedulerLatency").onNode(0, cpuShort),
@@ -103,6 +117,7 @@ func Rules() []Rule {
 		rule(pushdapi.ProblemStoreUnavailable, Store, critical, "no store", "pushctl store", "StoreUnavailable").onNode(0, storeNotReady),
 		rule("store_full", Store, critical, "store full", "pushctl inbox", "InboxFull").onNode(0, storeFull),
 		rule("store_disk_failed", Store, critical, "store disk full", "pushctl store", "StoreDiskFull").onNode(short, storeDiskFailed),
+		rule(pushdapi.ProblemStoreNotGrown, Store, warning, "one replica", "pushctl store", "NodeWarning"),
 		rule("store_degraded", Store, warning, "no spare replica", "pushctl store", "StoreNoSpareReplica").onNode(long, storeDegraded),
 		rule("store_slow", Store, warning, "store slow", "pushctl store", "StoreNeedsAttention").onNode(short, storeSlow),
 		rule("store_delays", Store, warning, "stored messages late", "pushctl store", "SlowDelivery").onNode(0, arrivesLate(true)),
@@ -112,6 +127,7 @@ func Rules() []Rule {
 		rule(pushdapi.ProblemStoreDamaged, Store, warning, "store damaged", "pushctl store", "StoreNeedsAttention"),
 		rule(pushdapi.ProblemEraseFailed, Store, warning, "erase failed", "pushctl store", "StoreNeedsAttention"),
 		rule(pushdapi.ProblemNATSPayload, Store, warning, "small max_payload", "pushctl knob explain message.bytes_max", "StoreNeedsAttention"),
+		rule("backup_overdue", Store, warning, "backup overdue", "", "NodeWarning").onNode(0, backupOverdue),
 		rule(pushdapi.ProblemRetention, Store, warning, "old retention", "pushctl knob list inbox", "StoreNeedsAttention"),
 
 		rule("link_down", Links, critical, "link silent", "pushctl stats", "LinkSilent").onNode(short, linkDown),
@@ -120,11 +136,17 @@ func Rules() []Rule {
 		rule("flooding", Partitions, warning, "floods messages", "pushctl nodes", "NodeWarning").onNode(floodingMax, flooding),
 		rule("dropping", Delivery, warning, "drops messages", "pushctl top --by drops", "Drops").onNode(short, dropping).withNext(droppingNext),
 		rule("delivery_slow", Delivery, warning, "delivers late", "pushctl top --by wait", "SlowDelivery").onNode(short, deliverySlow),
+		rule("clients_late", Delivery, warning, "clients are behind", "pushctl top --by wait", "NodeWarning").onNode(long, clientsLate),
+		rule(problemTrafficChanged, Delivery, warning, "traffic changed", "pushctl top tokens", "NodeWarning"),
+		rule("publishes_refused", Delivery, warning, "refuses publishes", "pushctl top refusals", "NodeWarning").onNode(long, publishesRefused),
 		rule("backend_failing", BackEnds, warning, "back end fails", "pushctl stats", "BackEndFails").onNode(short, backEndFailing),
 		rule("backend_slow", BackEnds, warning, "back end slow", "pushctl stats", "NodeWarning").onNode(0, backEndSlow),
+		rule("webhooks_lost", BackEnds, warning, "events are lost", "pushctl stats", "NodeWarning").onNode(long, webhooksLost),
+		rule("token_expiring", BackEnds, warning, "token expires", "pushctl keeper tokens", "NodeWarning").onNode(0, tokensExpiring),
 
 		rule("certificate_expired", Certificates, critical, "certificate expired", "", "NodeProblem").onNode(0, onCertificates(expired)),
 		rule("certificate_refused", Certificates, warning, "certificate refused", "", "CertificateRefused").onNode(0, onCertificates(refused)),
+		rule("renewal_failing", Certificates, warning, "renewal failing", "pushctl rotate certificate", "").onFleet(renewalFailing),
 		rule("certificate_expiring", Certificates, warning, "certificate expires", "", "CertificateEnds").onNode(0, onCertificates(expiring)),
 		rule("token_keys_failing", TokenKeys, warning, "old token keys", "", "TokenKeysFailing").onNode(0, tokenKeysFailing),
 
@@ -137,9 +159,12 @@ func Rules() []Rule {
 		rule("keeper_lost", Keepers, warning, "keepers silent", "pushctl keeper status", "KeeperLost").onNode(0, keeperLost),
 
 		rule("clock_skew", Clocks, warning, "clock skew", "", "ClockSkew").onFleet(clockSkew),
+		rule(pushdapi.ProblemSettingsPending, Config, warning, "settings not applied", "pushctl config get settings", "NodeWarning"),
 		rule("settings_differ", Config, warning, "settings differ", "pushctl status -o wide", "SettingsDiffer").onFleet(settingsDiffer),
 		rule("mixed_versions", Config, warning, "mixed versions", "pushctl upgrade --all", "MixedVersions").onFleet(mixedVersions),
+		rule("keeper_version", Config, warning, "keeper on another version", "pushctl keeper status", "").onFleet(keeperVersion),
 		rule("knob_drift", Config, warning, "knobs differ", "pushctl knob drift", "KnobDrift").onNode(long, knobDrift),
+		rule("proxied_without_auth", Config, warning, "no authentication", "", "NodeWarning").onNode(0, proxiedWithoutAuth),
 		rule("drain_forgotten", Operations, warning, "still drained", "pushctl undrain", "NodeWarning").onNode(0, drainForgotten),
 		rule("tee_forgotten", Operations, warning, "still mirrored", "pushctl tee status", "TeeForgotten").onNode(0, teeForgotten),
 		rule(pushdapi.ProblemRecorderPaused, Operations, warning, "recorder paused", "pushctl rec status", "RecorderPaused"),

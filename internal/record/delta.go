@@ -1,6 +1,10 @@
 package record
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"github.com/pushfleet/pushfleet/internal/codec"
+)
 
 // The numbers of a record are stored as what they differ from those before,
 // field by field, in these tokens:
@@ -59,7 +63,7 @@ func (s *state) put(b []byte, r *Record) []byte {
 			b = append(b, tokenMissing)
 			continue
 		}
-		b = binary.AppendUvarint(b, tokenChange+zigzag(v-s.base[i]))
+		b = binary.AppendUvarint(b, tokenChange+codec.Zigzag(v-s.base[i]))
 		s.base[i] = v
 	}
 	return appendSame(b, same)
@@ -74,14 +78,13 @@ func appendSame(b []byte, n uint64) []byte {
 
 // take reads a record and makes it the one before.
 func (s *state) take(b []byte) error {
-	for _, to := range []*int64{&s.at, &s.mono} {
-		d, n := binary.Varint(b)
-		if n <= 0 {
-			return errFrame
-		}
-		*to += d
-		b = b[n:]
+	r := codec.NewReader(b)
+	s.at += r.Int()
+	s.mono += r.Int()
+	if r.Failed() {
+		return errFrame
 	}
+	b = r.Rest()
 	p := 0
 	for i := 0; i < len(s.now); i++ {
 		token, n := uvarint(b, p)
@@ -100,7 +103,7 @@ func (s *state) take(b []byte) error {
 		case tokenMissing:
 			s.now[i] = Missing
 		default:
-			s.base[i] += unzigzag(token - tokenChange)
+			s.base[i] += codec.Unzigzag(token - tokenChange)
 			s.now[i] = s.base[i]
 		}
 	}
@@ -120,6 +123,3 @@ func uvarint(b []byte, p int) (uint64, int) {
 	}
 	return binary.Uvarint(b[min(p, len(b)):])
 }
-
-func zigzag(v int64) uint64   { return uint64(v<<1) ^ uint64(v>>63) }
-func unzigzag(u uint64) int64 { return int64(u>>1) ^ -int64(u&1) }

@@ -22,11 +22,12 @@ const (
 	KindPartitions  = "partitions"
 	KindCertificate = "certificate"
 	KindClock       = "clock"
+	KindProbe       = "probe"
 )
 
 // Kinds lists all kinds of events.
 func Kinds() []string {
-	return []string{KindNode, KindUpgrade, KindDrain, KindKnob, KindToken, KindKeeper, KindStore, KindLink, KindPartitions, KindCertificate, KindClock}
+	return []string{KindNode, KindUpgrade, KindDrain, KindKnob, KindToken, KindKeeper, KindStore, KindLink, KindPartitions, KindCertificate, KindClock, KindProbe}
 }
 
 // Event is one change.

@@ -44,6 +44,9 @@ func read(e *Evidence) *facts {
 	if f.w.Socket != nil {
 		f.s, f.socket = *f.w.Socket, true
 	}
+	if c := &f.w.Conn; f.socket && c.TCP != nil && c.TCP.UnackedSegments > 0 && f.s.RwndLimited == 0 { // the silence may be older than the watch
+		f.s.SilentMax = max(f.s.SilentMax, min(c.TCP.LastAckAgo, c.UnackedSeconds))
+	}
 	// What arrived twice was not lost: a client that reads in bursts
 	// acknowledges late, and then TCP sends once more to find out.
 	f.lost = f.s.Resent - min(f.s.Needless, f.s.Resent)
@@ -63,11 +66,14 @@ func (f *facts) held() float64 {
 	if f.drops > 0 {
 		return 1
 	}
-	return max(f.waits(), f.late(), f.justLate(), f.arrivesLate(), f.cutOff(), f.loss(), f.silent(), f.behind(), min(f.closed(), ramp(f.s.Unsent, 0, 0.3)))
+	return max(f.waits(), f.late(), f.justLate(), f.arrivesLate(), f.cutOff(), f.inStore(), f.unacked(), f.loss(), f.silent(), f.behind(), min(f.closed(), ramp(f.s.Unsent, 0, 0.3)))
 }
 
 // waits: messages are in the queue for long.
 func (f *facts) waits() float64 { return ramp(f.w.Queue.OldestSeconds, 0.05, 0.5) }
+
+// unacked: written data waits in the kernel or the network.
+func (f *facts) unacked() float64 { return ramp(f.w.Conn.UnackedSeconds, 0.5, 1.5) }
 
 // late: the loop took long to take up work, all the time or now and then.
 func (f *facts) late() float64 {
@@ -113,9 +119,10 @@ func (f *facts) loss() float64 {
 // silent: data is on its way and nothing comes back.
 func (f *facts) silent() float64 { return ramp(f.s.SilentMax, 0.8, 3) }
 
-// full: data waits in the kernel although neither window nor buffer is full.
+// full: data waits in the kernel or the network although neither window nor buffer is full.
 func (f *facts) full() float64 {
-	return ramp(f.s.Busy-f.s.RwndLimited-f.s.SndbufLimited, 0.5, 0.9) * ramp(f.s.Unsent, 0.3, 0.8)
+	inFlight := f.unacked() * (1 - max(f.loss(), f.silent()))
+	return ramp(f.s.Busy-f.s.RwndLimited-f.s.SndbufLimited, 0.5, 0.9) * max(ramp(f.s.Unsent, 0.3, 0.8), inFlight)
 }
 
 // burst: more is published to it than usual.
@@ -235,10 +242,17 @@ func (f *facts) waiting() string {
 	if q.Max > 0 {
 		text = fmt.Sprintf("%s → %s queued, oldest %s", units.Count(q.First), units.Count(q.Last), units.Seconds(q.OldestSeconds))
 	}
+	if f.w.Conn.UnackedBytes > 0 && q.Max == 0 {
+		text = f.unackedText()
+	}
 	if f.w.Dropped > 0 {
 		text += ", dropped " + f.dropped()
 	}
 	return text
+}
+
+func (f *facts) unackedText() string {
+	return fmt.Sprintf("%s unacknowledged for %s", units.Bytes(f.w.Conn.UnackedBytes), units.Seconds(math.Round(f.w.Conn.UnackedSeconds)))
 }
 
 func (f *facts) time() string { return units.Seconds(math.Round(f.over*10) / 10) }

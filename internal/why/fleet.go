@@ -26,6 +26,13 @@ func (f *facts) cutOff() float64 {
 	return 0
 }
 
+// inStore: stored messages do not reach the node.
+func (f *facts) inStore() float64 { return ramp(float64(f.e.Stored), 0, 1) }
+
+func (f *facts) storedText() string {
+	return "this node has not received " + units.Plural(f.e.Stored, "stored message") + " for this user"
+}
+
 func (f *facts) delay() *pushdapi.Delay {
 	if t := f.w.Transit; t != nil && t.Delay != nil {
 		return t.Delay
@@ -36,6 +43,9 @@ func (f *facts) delay() *pushdapi.Delay {
 // fleet judges the way to this node. A node that is late itself also takes messages from its
 // links late, so that counts against the fleet.
 func (f *facts) fleet() Candidate {
+	if f.inStore() > 0 {
+		return Candidate{Kind: Fleet, Cause: pushdapi.StageStore, Score: 1 - 0.5*f.late(), Evidence: []string{f.storedText()}}
+	}
 	if f.cutOff() > 0 {
 		return Candidate{Kind: Fleet, Cause: Unreachable, Score: f.cutOff(), Evidence: []string{"no response from " + f.w.Owner + ", the node that routes this user's messages"}}
 	}
@@ -48,6 +58,9 @@ func (f *facts) fleet() Candidate {
 }
 
 func (f *facts) fleetSentence() string {
+	if f.inStore() > 0 {
+		return "Messages wait in the message store: " + f.storedText() + "."
+	}
 	if f.cutOff() > 0 {
 		return fmt.Sprintf("No message arrived in %s, and this node cannot reach %s, which routes this user's messages. Messages are lost as long as other nodes can still reach that node.", f.time(), f.w.Owner)
 	}
@@ -68,7 +81,7 @@ func (f *facts) unreachableNote() string {
 }
 
 func (f *facts) fleetHints() []pushdapi.Hint {
-	if f.delay().Stage == pushdapi.StageStore {
+	if f.inStore() > 0 || f.delay().Stage == pushdapi.StageStore {
 		return []pushdapi.Hint{{What: "see the store", Command: "pushctl store"}}
 	}
 	return []pushdapi.Hint{{What: "see nodes and links", Command: "pushctl status"}}

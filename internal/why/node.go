@@ -11,7 +11,7 @@ import (
 func (f *facts) node(others float64) Candidate {
 	buffer, held := ramp(f.s.SndbufLimited, 0.3, 0.8), f.heldHere()*(1-0.7*others)
 	late := f.late()
-	if waited := max(f.w.Queue.OldestSeconds, f.w.Conn.LateSeconds); waited > 5*f.w.Loop.Late.P99 || f.brief() {
+	if waited := max(f.w.Queue.OldestSeconds, f.w.Conn.LateSeconds, f.w.Conn.UnackedSeconds); waited > 5*f.w.Loop.Late.P99 || f.brief() {
 		late *= 1 - 0.7*others
 	}
 	late = max(late, f.justLate()*(1-others)) // a little excuses nobody

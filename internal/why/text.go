@@ -62,6 +62,9 @@ func (f *facts) networkSentence(cause string) string {
 	case Silent:
 		return fmt.Sprintf("The client's host is unreachable, asleep or down: it acknowledged nothing for %s while data was in flight.", units.Seconds(f.s.SilentMax))
 	}
+	if f.w.Conn.UnackedBytes > 0 {
+		return fmt.Sprintf("The network is congested: %s, although the client's receive window is open (round trip up to %s).", f.unackedText(), units.Seconds(f.s.RTTMax))
+	}
 	return fmt.Sprintf("The network is congested: up to %s is queued in the kernel although the client's receive window is open (round trip up to %s).",
 		units.Bytes(f.s.UnsentMax), units.Seconds(f.s.RTTMax))
 }

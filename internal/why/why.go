@@ -18,6 +18,8 @@ type Evidence struct {
 	Locks *Locks // seen by a probe of the node's process
 	Sched *Sched
 	GC    *GC
+	// Stored counts the messages for the user that have been in the store for a second without reaching the node.
+	Stored int64
 	// Missing is evidence that could not be had.
 	Missing []Missing
 }
@@ -168,7 +170,7 @@ func (f *facts) candidates() []Candidate {
 	client, network := f.client(), f.network()
 	publisher := f.publisher(max(client.Score, network.Score))
 	all := []Candidate{client, network, publisher, f.node(max(client.Score, network.Score, publisher.Score))}
-	if f.arrivesLate()+f.cutOff() > 0 {
+	if f.arrivesLate()+f.cutOff()+f.inStore() > 0 {
 		all = append(all, f.fleet())
 	}
 	for i := range all {

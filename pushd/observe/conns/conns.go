@@ -13,8 +13,8 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/broker"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session"
+	"github.com/pushfleet/pushfleet/pushd/meter/stats"
 	"github.com/pushfleet/pushfleet/pushd/observe/figures"
-	"github.com/pushfleet/pushfleet/pushd/observe/stats"
 )
 
 // ErrNotFound is the answer for a connection that does not exist any more.
@@ -48,20 +48,25 @@ func (c *Conns) on(ctx context.Context, h push.Handle, f func(*session.Table)) e
 }
 
 // Top returns the worst connections.
-func (c *Conns) Top(_ context.Context, q stats.Query) (pushdapi.Top, error) {
+func (c *Conns) Top(ctx context.Context, q stats.Query) (pushdapi.Top, error) {
 	q.Node = c.Node
 	knobs := &c.Loops.Shared.QueueKnobs
 	var srcs []stats.Source
 	for _, l := range c.Loops.All {
-		srcs = append(srcs, stats.Source{Cols: l.Table.Cols, QueueMax: knobs.MessagesMax.Get(), QueueBytes: knobs.BytesMax.Get(),
+		srcs = append(srcs, stats.Source{Cols: l.Table.Columns(), QueueMax: knobs.MessagesMax.Get(), QueueBytes: knobs.BytesMax.Get(),
 			Age: l.Table.Age, Fill: l.Table.Fill, Late: l.Table.Late()})
+	}
+	if !q.Select.All() || q.GroupBy != "" {
+		return c.census(ctx, q, srcs)
 	}
 	// One query at a time, so that its buffers are used again; each takes
 	// about a millisecond per million connections.
 	c.topMu.Lock()
 	defer c.topMu.Unlock()
-	return c.top.Top(q, uint64(c.Loops.Shared.Clock.Now())/1e6, srcs), nil
+	return c.top.Top(q, c.nowMS(), srcs), nil
 }
+
+func (c *Conns) nowMS() uint64 { return uint64(c.Loops.Shared.Clock.Now()) / 1e6 }
 
 // explainFor is how long a connection is watched to be explained in short.
 const explainFor = 500 * time.Millisecond

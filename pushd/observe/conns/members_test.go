@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 )
 
 // A back end puts users into a group and sees who is there, over all loops.

@@ -62,7 +62,7 @@ func (c *Conns) Trace(ctx context.Context, user string, emit func(pushdapi.Trace
 	defer sub.Close()
 	c.watchPublishers(1)
 	defer c.watchPublishers(-1)
-	for _, h := range c.Loops.Shared.Router.Sessions(user) {
+	for _, h := range c.Loops.Shared.Router.Connections(user) {
 		if err := c.on(ctx, h, func(t *session.Table) { t.SetTraced(h, true) }); err != nil && !errors.Is(err, ErrNotFound) {
 			return err
 		}

@@ -83,7 +83,7 @@ func (w *watcher) edge(ctx context.Context) (*edge, error) {
 		return nil, err
 	}
 	turns := new(hist.Log) // a loop that is late may still write to it
-	if err := w.c.on(ctx, w.h, func(t *session.Table) { t.Turns(turns) }); err != nil {
+	if err := w.c.on(ctx, w.h, func(t *session.Table) { t.Meter().Turns(turns) }); err != nil {
 		return nil, err
 	}
 	e.turns, e.process = *turns, lookAtProcess()
@@ -235,7 +235,24 @@ func (w *watcher) sum(first, last *edge) {
 	o.Process.StandstillSeconds = last.still - first.still
 	o.Process.HandshakeSeconds = (last.shaken - first.shaken).Seconds()
 	o.Unreachable, o.Owner = w.c.Unreachable(c.User)
+	o.Store = w.c.storeProgress(c.User)
 	o.Conn.Cause = why.Cause(o)
+}
+
+func (c *Conns) storeProgress(user string) *pushdapi.WatchedStore {
+	node := c.Loops.Shared
+	if user == "" || node.Inbox == nil || !node.Inbox.Keeps() {
+		return nil
+	}
+	position := node.Inbox.Last()
+	if node.Layout != nil {
+		layout := node.Layout()
+		position = layout.Reader(layout.ShardOf(user)).Last()
+	}
+	if position == 0 {
+		return nil
+	}
+	return &pushdapi.WatchedStore{Position: position, Follows: node.Inbox.Follows(user)}
 }
 
 func count(by *map[string]uint64, r push.DropReason, n uint64) {

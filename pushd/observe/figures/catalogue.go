@@ -25,7 +25,7 @@ func node() []Figure {
 		loops[i].ofLoops = true
 	}
 	silent := peak(level("loops.silent", "pushd_loops_silent", "", "Event loops that did not respond in time; their metrics are missing.", func(s *Sample) int { return len(s.SilentLoop) }))
-	return slices.Concat(loops, []Figure{silent}, state(), process(), goRuntime(), recorder(), tee(), engine(), inbox(), store(), links(), partitions(), backEnd(), problems(), fleetWide())
+	return slices.Concat(loops, []Figure{silent}, state(), process(), goRuntime(), recorder(), tee(), engine(), inbox(), store(), links(), partitions(), lastValues(), backEnd(), outcomes(), problems(), fleetWide())
 }
 
 func conns() []Figure {
@@ -86,6 +86,17 @@ func messages() []Figure {
 		each("drops", "pushd_dropped_total", "reason", "Messages that did not reach a connection, by reason.", reasons, func(s *Sample) map[string]uint64 { return s.DroppedBy }))
 }
 
+// lastValues adds no series to a node that has never evicted a last value.
+func lastValues() []Figure {
+	const help = "Last values that were discarded before they expired, because of retain.bytes_max; absent until the first eviction."
+	return live(total("", "pushd_retained_evicted_total", "", help, func(s *Sample) float64 {
+		if s.Totals.RetainedEvicted == 0 {
+			return math.NaN()
+		}
+		return float64(s.Totals.RetainedEvicted)
+	}))
+}
+
 func queues() []Figure {
 	mean := windows("queued", "pushd_queued_level_messages", "Average number of queued messages, decayed over the window.", func(s *Sample) pushdapi.Windows { return s.Queued.Level })
 	for i := range mean {
@@ -98,6 +109,8 @@ func queues() []Figure {
 		level("queued.over_soft", "pushd_queued_over_soft_connections", "", "Connections above queue.soft_percent of a limit.", func(s *Sample) int64 { return s.Queued.OverSoft }),
 		level("queued.over_hard", "pushd_queued_over_hard_connections", "", "Connections at a limit of their queue.", func(s *Sample) int64 { return s.Queued.OverHard }),
 		level("queued.late", "pushd_queued_late_connections", "", "Connections whose client is more than 1 s behind, with or without a queue.", func(s *Sample) int64 { return s.Queued.Late }),
+		level("queued.unacked_bytes", "pushd_queued_unacked_bytes", "B", "Bytes in the kernel and the network for clients that are more than 1 s behind.", func(s *Sample) int64 { return s.Queued.UnackedBytes }),
+		level("queued.dropping", "pushd_queued_dropping_connections", "", "Estimated connections whose queue lost messages in the last 10 to 20 s.", func(s *Sample) int64 { return max(s.Queued.Dropping, s.Queued.Abandoned) }),
 		scaled(1e-3, peak(level("oldest", "pushd_queued_oldest_seconds", "s", "Age of the oldest message waiting.", func(s *Sample) float64 { return s.Queued.OldestSeconds }))),
 		level("inbox", "", "", "Deliveries in the event loops' queues.", func(s *Sample) (n int64) {
 			for i := range s.Loops {

@@ -8,14 +8,13 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/decay"
 	"github.com/pushfleet/pushfleet/internal/hist"
-	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/broker"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/instrument"
-	"github.com/pushfleet/pushfleet/pushd/observe/stats"
+	"github.com/pushfleet/pushfleet/pushd/meter/stats"
 )
 
 // Loop is one loop and the connections on it.
@@ -31,8 +30,9 @@ type Loops struct {
 	Publisher *broker.Broker
 
 	// Owned by who gathers.
-	shaken, tlsRejected, authRejected counterRate // shaken is of TLS handshakes
-	spare                             sync.Pool   // *instrument.Snapshot, 40 KB each
+	shaken counterRate // TLS handshakes
+	guards guardRates
+	spare  sync.Pool // *instrument.Snapshot, 40 KB each
 }
 
 // ask asks all loops at once; nil stands for one that is silent, which may still
@@ -47,7 +47,7 @@ func (l *Loops) ask(ctx context.Context) (all []*instrument.Snapshot, ended bool
 			if a == nil {
 				a = new(instrument.Snapshot)
 			}
-			if errs[i] = l.All[i].Do(ctx, func() { l.All[i].Table.Snapshot(a) }); errs[i] == nil {
+			if errs[i] = l.All[i].Do(ctx, func() { l.All[i].Table.Meter().Snapshot(a) }); errs[i] == nil {
 				all[i] = a
 			}
 		})
@@ -80,6 +80,9 @@ func (l *Loops) Gather(ctx context.Context, s *Sample) {
 		level.Add(&a.Windows, now, uint32(min(a.Totals.Queued, math.MaxUint32)))
 		addRates(&s.Stats, &a.Rates, now)
 		s.Memory.SlabBytes += a.SlabBytes + a.BufferBytes
+		s.Queued.Dropping += a.Dropping
+		s.Queued.Delayed += a.Delayed
+		s.Queued.Abandoned += a.Abandoned
 		s.Totals.AcceptErrors += a.AcceptErrors
 		s.Process.ListenOverflows += a.ListenDrops
 		s.Loops = append(s.Loops, pushdapi.Loop{Loop: i, Conns: a.Live, Delivered: stats.Windows(a.Rates.Delivered.Read(now)),
@@ -90,10 +93,11 @@ func (l *Loops) Gather(ctx context.Context, s *Sample) {
 	s.Latency, s.LocalLatency = Quantiles(&recent), new(Quantiles(&local))
 	l.total(s, &t)
 	l.tls(s, now)
-	s.authRejected = l.authRejected.update(now, s.ClosedBy[push.CloseAuth.String()])
+	l.guards.update(s, now)
 	l.backlog(s)
 	counts := l.Shared.Router.Counts()
 	s.Users, s.Groups = counts.Users, counts.Groups
+	s.Totals.RetainedEvicted = l.Shared.Router.Retained.Evicted()
 	s.Memory.SlabBytes += l.Shared.Router.MemoryBytes()
 	s.Memory.MessageBytes, s.Memory.MessageBytesMax = l.Shared.Messages.Bytes(), l.Shared.Messages.Max()
 }
@@ -142,7 +146,7 @@ func (l *Loops) tls(s *Sample, now uint32) {
 	}
 	t := &s.Handshakes
 	s.TLS = &pushdapi.TLS{ByVersion: t.Handshakes(), Resumed: t.Resumed, FailedBy: t.FailedBy(), Waiting: t.Waiting, Wait: Quantiles(&t.Waits)}
-	s.TLS.Handshakes, s.tlsRejected = l.shaken.update(now, sum(s.TLS.ByVersion)), l.tlsRejected.update(now, t.Rejected())
+	s.TLS.Handshakes = l.shaken.update(now, sum(s.TLS.ByVersion))
 	expires, failing := l.Shared.TLS.State()
 	if s.TLS.Expires = expires; failing != nil {
 		s.TLS.Failing = failing.Error()
@@ -157,6 +161,9 @@ func (l *Loops) backlog(s *Sample) {
 		s.Queued.OverSoft += b.OverSoft
 		s.Queued.OverHard += b.OverHard
 		s.Queued.Late += b.Late
+		s.Queued.LateRate += b.LateRate
+		s.Queued.LateSeconds = max(s.Queued.LateSeconds, b.LateSeconds)
+		s.Queued.UnackedBytes += b.UnackedBytes
 		s.Queued.OldestSeconds = max(s.Queued.OldestSeconds, b.OldestSeconds)
 	}
 }

@@ -74,9 +74,6 @@ func (u *usage) recent(s *Sample) {
 	}
 	then, p := u.older.Go, &s.Process
 	cpu := func(p *pushdapi.Process) float64 { return p.CPUUserSeconds + p.CPUSystemSeconds }
-	// Of 10 s at least: one pause in its first second makes no node ill.
-	over := max(s.Mono-u.older.Mono, recentSpan).Seconds()
-	p.StandstillPercent = 100 * (p.StandstillSeconds - u.older.Process.StandstillSeconds) / over
 	ever, _ := s.Go.Collected(&prom.Go{}, cpu(p))
 	lately, _ := s.Go.Collected(then, cpu(p)-cpu(&u.older.Process))
 	p.GCPercent, p.GCPercent10 = 100*ever, 100*lately

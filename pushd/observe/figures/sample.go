@@ -34,6 +34,7 @@ type Sample struct {
 	TLSOwnFailed  uint64       // and those since the start that should have had them
 
 	tlsRejected, authRejected pushdapi.Windows // see rejections
+	guardDrops                pushdapi.Windows // see GuardFigures
 
 	kernel []int64 // as the sources read them
 	ended  bool    // loops have, with the node: what they knew before is the last to be known
@@ -138,7 +139,7 @@ func (t *Taker) take(ctx context.Context, weigh bool) *Sample {
 	s.At = now
 	t.readKernel(s)
 	t.c.Node(ctx, s)
-	s.Process.StandstillSeconds, s.Process.StandstillMax = t.Standstill()
+	s.Process.StandstillSeconds, s.Process.StandstillMax, s.Process.StandstillPercent = t.still.read()
 	t.process.fill(s, weigh)
 	if t.c.Check != nil {
 		t.c.Check(&s.Stats)

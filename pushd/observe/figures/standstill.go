@@ -12,8 +12,15 @@ import (
 type standstill struct {
 	mu     sync.Mutex
 	total  time.Duration
-	recent [2]time.Duration // the longest of this span, and of the one before
-	begun  time.Time        // of this span
+	recent [2]stalls // of this span, and of the one before
+	begun  time.Time // of this span
+	noted  time.Time // the last call of note
+}
+
+// stalls describes the stalls that have ended in one span.
+type stalls struct {
+	sum, longest time.Duration
+	observed     time.Duration // includes the part of a stall that lies before the span
 }
 
 const (
@@ -43,24 +50,38 @@ func (s *standstill) note(now time.Time, late time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.turn(now)
+	span := &s.recent[0]
+	if !s.noted.IsZero() {
+		span.observed += now.Sub(s.noted)
+	}
+	s.noted = now
 	if late >= wakeLate {
 		s.total += late
-		s.recent[0] = max(s.recent[0], late)
+		span.sum += late
+		span.longest = max(span.longest, late)
 	}
 }
 
 // turn begins another span when this one is over.
 func (s *standstill) turn(now time.Time) {
 	if now.Sub(s.begun) >= recentSpan {
-		s.recent, s.begun = [2]time.Duration{0, s.recent[0]}, now
+		s.recent, s.begun = [2]stalls{{}, s.recent[0]}, now
 	}
 }
 
 // Standstill returns seconds: all since the start, and the longest of the last 10
 // to 20 s.
 func (t *Taker) Standstill() (total, longest float64) {
-	s := &t.still
+	total, longest, _ = t.still.read()
+	return total, longest
+}
+
+// read is Standstill with the stalled share of the time. The share and the longest stall cover the same period.
+func (s *standstill) read() (total, longest, percent float64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.total.Seconds(), max(s.recent[0], s.recent[1]).Seconds()
+	newer, older := s.recent[0], s.recent[1]
+	sum := newer.sum + older.sum
+	period := max(newer.observed+older.observed, sum, recentSpan) // one pause just after the start is no large share
+	return s.total.Seconds(), max(newer.longest, older.longest).Seconds(), 100 * sum.Seconds() / period.Seconds()
 }

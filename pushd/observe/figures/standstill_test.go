@@ -7,8 +7,6 @@ import (
 	"syscall"
 	"testing"
 	"time"
-
-	"github.com/pushfleet/pushfleet/internal/prom"
 )
 
 // stoppedTest is the environment variable that makes the test binary a process
@@ -78,18 +76,21 @@ func TestStandstillIsForgotten(t *testing.T) {
 }
 
 func TestStandstillPercent(t *testing.T) {
-	var u usage
-	f := func(at time.Duration, seconds, want float64) {
+	var s standstill
+	f := func(at, late time.Duration, wantLongest, want float64) {
 		t.Helper()
-		s := &Sample{Mono: at, Go: &prom.Go{}}
-		s.Process.StandstillSeconds = seconds
-		if u.recent(s); math.Abs(s.Process.StandstillPercent-want) > 1e-9 {
-			t.Errorf("after %s: %v %%, want %v", at, s.Process.StandstillPercent, want)
+		s.note(time.Unix(1000, 0).Add(at), late)
+		_, longest, percent := s.read()
+		if longest != wantLongest || math.Abs(percent-want) > 1e-9 {
+			t.Errorf("after %s: %v %% and up to %v s, want %v and %v", at, percent, longest, want, wantLongest)
 		}
 	}
-	f(0, 0, 0)
-	f(time.Second, 0.08, 0.8) // of a span that it has not lived through yet
-	f(10*time.Second, 1, 10)
-	f(15*time.Second, 3, 20)
-	f(25*time.Second, 3, 2./15*100) // without the first ten
+	f(0, 0, 0, 0)
+	f(time.Second, 80*time.Millisecond, 0.08, 0.8) // of a span that it has not lived through yet
+	f(10*time.Second, 920*time.Millisecond, 0.92, 10)
+	f(15*time.Second, 2*time.Second, 2, 20)
+	f(25*time.Second, 0, 2, 2.92/24*100) // without the first span
+	f(68*time.Second, 43*time.Second, 43, 43./53*100)
+	f(81*time.Second, 0, 43, 43./56*100) // a stall counts for as long as it is the longest
+	f(91*time.Second, 0, 0, 0)
 }

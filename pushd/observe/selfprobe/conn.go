@@ -7,7 +7,6 @@ import (
 	"context"
 	"crypto/tls"
 	"encoding/json"
-	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -15,16 +14,17 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
-	"time"
 
+	"github.com/pushfleet/pushfleet/client"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 )
 
 // dialer reaches the node as a client does.
 type dialer struct {
-	addr  string
-	proxy bool // the connection begins with a PROXY header
-	tls   bool // and then speaks TLS
+	addr   string
+	proxy  bool // the connection begins with a PROXY header
+	tls    bool // and then speaks TLS
+	socket net.Dialer
 }
 
 // dialer chooses a client address; false: this process is trusted by none.
@@ -50,81 +50,72 @@ func (p *Probe) dialer() (*dialer, bool) {
 	if l.Proxy && !slices.ContainsFunc(p.Trusted, func(t netip.Prefix) bool { return t.Contains(a.Addr()) }) {
 		return nil, false
 	}
-	return &dialer{a.String(), l.Proxy, l.TLS}, true
+	return &dialer{addr: a.String(), proxy: l.Proxy, tls: l.TLS}, true
 }
-
-// answer is a refusal: the node serves, but not this.
-type answer struct{ status int }
-
-func (a *answer) Error() string { return fmt.Sprintf("responded with status %d", a.status) }
 
 // conn is an open stream. It is read all the time: broadcasts come by it,
 // too, and a probe must not be the slowest client of its node.
 type conn struct {
-	net.Conn
-	lines *bufio.Scanner
+	close context.CancelFunc
 	got   chan uint64 // the last message to the probe; closed when the stream ends
 }
 
-// lineMax bounds a frame in bytes.
-const lineMax = 4 << 20
+// dial opens a stream and waits for its first frame, after which messages reach it.
+// ctx limits only this wait. A refusal is a *client.StatusError.
+func (d *dialer) dial(ctx context.Context, user, token string) (*conn, error) {
+	lifetime, cancel := context.WithCancel(context.Background())
+	stop := context.AfterFunc(ctx, cancel)
+	defer stop()
+	address := url.URL{Scheme: "http", Host: d.addr, Path: "/connect", RawQuery: "user=" + url.QueryEscape(user)}
+	stream, err := client.Dial(lifetime, address.String(), client.DialOptions{Protocol: "stream", Token: token, Transport: d})
+	if err == nil {
+		_, err = stream.Next(0)
+	}
+	if err != nil {
+		cancel()
+		return nil, cmp.Or(ctx.Err(), err)
+	}
+	c := &conn{cancel, make(chan uint64, 1)}
+	go c.read(stream, user) // ends with the connection
+	return c, nil
+}
 
-// dial opens a stream and waits for its first frame: who has seen it can be
-// reached.
-func (d *dialer) dial(ctx context.Context, user, token string) (c *conn, err error) {
-	raw, err := new(net.Dialer).DialContext(ctx, "tcp", d.addr)
+// RoundTrip sends a request on a connection of its own, which ends with the request's context.
+// Unlike http.Transport, it also accepts a refusal that arrives before the request was sent.
+func (d *dialer) RoundTrip(r *http.Request) (*http.Response, error) {
+	raw, err := d.socket.DialContext(r.Context(), "tcp", d.addr)
 	if err != nil {
 		return nil, err
 	}
-	defer func() {
-		if err != nil {
-			raw.Close()
-		}
-	}()
-	defer bound(ctx, raw)()
+	context.AfterFunc(r.Context(), func() { raw.Close() })
 	if d.proxy {
 		if _, err := io.WriteString(raw, "PROXY UNKNOWN\r\n"); err != nil {
 			return nil, err
 		}
 	}
+	socket := raw
 	if d.tls {
-		// Of itself the node has nothing to fear, whatever names its certificates have.
-		raw = tls.Client(raw, &tls.Config{InsecureSkipVerify: true})
+		// The node connects to itself or sends no secret, so the names in the certificates do not matter.
+		socket = tls.Client(raw, &tls.Config{InsecureSkipVerify: true})
 	}
-	if _, err := raw.Write(d.request(user, token)); err != nil {
+	r = r.Clone(r.Context())
+	r.Header.Set("Push-Tee", "1") // a shadow node refuses all other clients
+	if err := r.Write(socket); err != nil {
 		return nil, err
 	}
-	r := bufio.NewReader(raw)
-	res, err := http.ReadResponse(r, nil)
-	if err != nil {
-		return nil, err
-	}
-	if res.StatusCode != http.StatusOK {
-		res.Body.Close()
-		return nil, &answer{res.StatusCode}
-	}
-	c = &conn{raw, bufio.NewScanner(res.Body), make(chan uint64, 1)}
-	c.lines.Buffer(nil, lineMax)
-	if !c.lines.Scan() {
-		return nil, cmp.Or(c.lines.Err(), net.ErrClosed)
-	}
-	go c.read([]byte(user)) // ends with the connection
-	return c, nil
-}
-
-func (d *dialer) request(user, token string) []byte {
-	var b bytes.Buffer
-	// A shadow would not take it without the mark of a tee.
-	fmt.Fprintf(&b, "GET /connect?user=%s HTTP/1.1\r\nHost: %s\r\nPush-Tee: 1\r\nAuthorization: Bearer %s\r\n\r\n", url.QueryEscape(user), d.addr, token)
-	return b.Bytes()
+	return http.ReadResponse(bufio.NewReader(socket), r)
 }
 
 // read keeps the newest message of the user in got.
-func (c *conn) read(user []byte) {
+func (c *conn) read(stream *client.Conn, user string) {
 	defer close(c.got)
-	for c.lines.Scan() {
-		var m struct{ Data json.RawMessage }
-		if !bytes.Contains(c.lines.Bytes(), user) || json.Unmarshal(c.lines.Bytes(), &m) != nil {
+	for {
+		frame, err := stream.Next(0)
+		if err != nil {
+			return
+		}
+		var m client.Message
+		if !bytes.Contains(frame, []byte(user)) || json.Unmarshal(frame, &m) != nil || m.User != user {
 			continue
 		}
 		if n, err := strconv.ParseUint(string(m.Data), 10, 64); err == nil {
@@ -152,9 +143,4 @@ func (c *conn) await(ctx context.Context, n uint64) error {
 			return ctx.Err()
 		}
 	}
-}
-
-// bound ends what the connection waits for when ctx is done, until end.
-func bound(ctx context.Context, c net.Conn) (end func() bool) {
-	return context.AfterFunc(ctx, func() { _ = c.SetDeadline(time.Unix(1, 0)) })
 }

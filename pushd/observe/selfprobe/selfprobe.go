@@ -1,5 +1,6 @@
 // Package selfprobe is a client of the node inside the node, which a watchdog
-// asks whether the node still serves.
+// asks whether the node still serves. It also has the checks that nodes make of each
+// other's client listeners.
 package selfprobe
 
 import (
@@ -14,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/pushfleet/pushfleet/client"
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
@@ -130,7 +132,7 @@ func (p *Probe) Close(context.Context) error {
 
 func (p *Probe) drop() {
 	if p.conn != nil {
-		p.conn.Close()
+		p.conn.close()
 		p.conn = nil
 	}
 }
@@ -160,8 +162,8 @@ func (p *Probe) connect(ctx context.Context) error {
 		if p.conn != nil {
 			return nil
 		}
-		if answered, ok := errors.AsType[*answer](err); ok {
-			p.Log.Debug("the self-probe's connection was rejected", "status", answered.status)
+		if answered, ok := errors.AsType[*client.StatusError](err); ok {
+			p.Log.Debug("the self-probe's connection was rejected", "status", answered.Code)
 			return nil
 		}
 		if err != nil && tries == 1 {
@@ -181,7 +183,7 @@ func (p *Probe) try(ctx context.Context, d *dialer, wait time.Duration) error {
 		return err
 	}
 	if len(p.Sessions(p.user)) == 0 {
-		c.Close()
+		c.close()
 		return nil
 	}
 	p.conn = c

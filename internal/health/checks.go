@@ -1,0 +1,59 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/units"
+)
+
+// listenerFailing needs an earlier success, because a firewall may admit only a load balancer to a client port.
+func listenerFailing(s, _ *pushdapi.Stats) string {
+	for _, c := range s.Checks {
+		if c.Failures > pushdapi.CheckFailuresMax && !c.Verified.IsZero() {
+			return fmt.Sprintf("the client address %s no longer delivers test messages to %s: %s", c.Listener, c.By, c.Error)
+		}
+	}
+	return ""
+}
+
+// verified reports whether each checked listener has delivered its last test message, to the node itself if no
+// other node has ever reached it.
+func verified(s *pushdapi.Stats) bool {
+	for _, c := range s.Checks {
+		delivers := func(o pushdapi.ListenerCheck) bool { return o.Listener == c.Listener && o.Failures == 0 }
+		if c.Failures > 0 && (!c.Verified.IsZero() || !slices.ContainsFunc(s.Checks, delivers)) {
+			return false
+		}
+	}
+	return len(s.Checks) > 0
+}
+
+// checkedNodes returns the nodes that are meant to accept clients.
+func checkedNodes(v *View) []*pushdapi.Stats {
+	return slices.DeleteFunc(slices.Clone(v.answered()), func(s *pushdapi.Stats) bool { return s.Shadow || s.State == "draining" || len(s.Clients) == 0 })
+}
+
+func unverified(v *View) (nodes []string) {
+	for _, s := range checkedNodes(v) {
+		if !verified(s) {
+			nodes = append(nodes, s.Node)
+		}
+	}
+	return nodes
+}
+
+func sumChecks(v *View) string {
+	nodes, missing := checkedNodes(v), unverified(v)
+	var local []string
+	for _, s := range nodes {
+		byPeer := func(c pushdapi.ListenerCheck) bool { return c.By != s.Node && c.Failures == 0 }
+		if len(s.Links) > 0 && verified(s) && !slices.ContainsFunc(s.Checks, byPeer) {
+			local = append(local, s.Node)
+		}
+	}
+	return when(len(nodes) > 0, "%d of %s delivered a test message", len(nodes)-len(missing), units.Plural(len(nodes), "node")) +
+		when(local != nil, "; not reached from another node: %s", Names(local)) +
+		when(missing != nil, "; delivery is unverified on %s: run pushctl check", Names(missing))
+}

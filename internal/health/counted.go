@@ -1,0 +1,161 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/units"
+)
+
+// failure is an error code, and the API token that got it, if any.
+type failure struct{ reason, source string }
+
+// tally counts one kind of request since the node started.
+type tally struct {
+	succeeded uint64
+	failed    map[failure]uint64
+}
+
+// row identifies an outcome.
+type row struct{ request, app string }
+
+// tallies reads the outcomes that the node counts anyway, so that they cost nothing per message.
+func tallies(s *pushdapi.Stats) map[row]tally {
+	all := map[row]tally{
+		{pushdapi.RequestPublish, ""}: publishes(s, s.Totals.Published, func(pushdapi.TrafficRow) bool { return true }),
+		{pushdapi.RequestDeliver, ""}: deliveries(s.Totals.Delivered, s.DroppedBy),
+		{pushdapi.RequestWebhook, ""}: webhooks(backEnds(s)...),
+	}
+	const overRate = "app_rate" // the application counts these itself, whatever the token
+	for _, a := range s.Apps {
+		publish := publishes(s, a.Published, func(r pushdapi.TrafficRow) bool {
+			return r.Code != overRate && s.TokenApps[r.Name] == a.Name
+		})
+		publish.failed[failure{reason: overRate}] = a.RefusedBy["publish_rate_max"]
+		all[row{pushdapi.RequestPublish, a.Name}] = publish
+		all[row{pushdapi.RequestDeliver, a.Name}] = deliveries(a.Delivered, s.AppDrops[a.Name])
+		all[row{pushdapi.RequestWebhook, a.Name}] = webhooks(a.Events, a.Webhooks)
+	}
+	return all
+}
+
+func publishes(s *pushdapi.Stats, accepted uint64, include func(pushdapi.TrafficRow) bool) tally {
+	t := tally{accepted, map[failure]uint64{}}
+	for _, r := range s.APIRefusals {
+		if include(r) {
+			t.failed[failure{r.Code, r.Name}] = r.Total
+		}
+	}
+	return t
+}
+
+func deliveries(delivered uint64, dropped map[string]uint64) tally {
+	t := tally{delivered, map[failure]uint64{}}
+	for reason, n := range dropped {
+		if !slices.Contains(IntendedDrops(), reason) {
+			t.failed[failure{reason: reason}] = n
+		}
+	}
+	return t
+}
+
+func webhooks(queues ...*pushdapi.Events) tally {
+	t := tally{0, map[failure]uint64{}}
+	for _, e := range queues {
+		if e == nil {
+			continue
+		}
+		t.succeeded += e.Sent
+		t.failed[failure{"retried", e.To}] += e.Retries
+		for reason, n := range e.DroppedBy {
+			t.failed[failure{reason, e.To}] += n
+		}
+	}
+	return t
+}
+
+// countedOutcomes returns the outcomes of publishes, deliveries and webhooks between two samples.
+func countedOutcomes(s, before *pushdapi.Stats) (all []pushdapi.Outcome) {
+	then := tallies(before)
+	for r, now := range tallies(s) {
+		o := now.since(then[r])
+		o.Request, o.App = r.request, r.app
+		if o.Total > 0 {
+			all = append(all, o)
+		}
+	}
+	slices.SortFunc(all, func(a, b pushdapi.Outcome) int {
+		return cmp.Or(cmp.Compare(a.Request, b.Request), cmp.Compare(a.App, b.App))
+	})
+	return all
+}
+
+func (t tally) since(before tally) pushdapi.Outcome {
+	o := pushdapi.Outcome{Succeeded: t.succeeded - min(t.succeeded, before.succeeded)}
+	var most uint64
+	for f, total := range t.failed {
+		recent := total - min(total, before.failed[f])
+		o.RefusedTotal += total
+		o.Refused += recent
+		if recent > most {
+			most, o.Reason, o.Source = recent, f.reason, f.source
+		}
+	}
+	o.Total = t.succeeded + o.RefusedTotal
+	return o
+}
+
+// byToken tallies the publishes of each token that has published before, which excludes scanners.
+func byToken(s *pushdapi.Stats) map[string]tally {
+	all := map[string]tally{}
+	for _, r := range s.APIMessages {
+		all[r.Name] = tally{r.Total, map[failure]uint64{}}
+	}
+	for _, r := range s.APIRefusals {
+		if t, ok := all[r.Name]; ok {
+			t.failed[failure{r.Code, r.Name}] = r.Total
+		}
+	}
+	return all
+}
+
+func oftenRefused(o *pushdapi.Outcome) bool {
+	return o.Refused >= affectedMin && refusedShare(o) > requestsRefusedMax
+}
+
+// publishesRefused also looks at each application and token, so that a busy back end cannot hide a failing one.
+func publishesRefused(s, before *pushdapi.Stats) string {
+	if before == nil || !representative(s) {
+		return ""
+	}
+	all := slices.DeleteFunc(slices.Clone(s.Outcomes), func(o pushdapi.Outcome) bool { return o.Request != pushdapi.RequestPublish })
+	slices.Reverse(all) // applications before the total
+	now, then := byToken(s), byToken(before)
+	for _, token := range slices.Sorted(maps.Keys(now)) {
+		all = append(all, now[token].since(then[token]))
+	}
+	for _, o := range all {
+		if oftenRefused(&o) {
+			return fmt.Sprintf("%sthe server API recently refused %s and accepted %s (mostly %q%s)", when(o.App != "", "%s: ", o.App),
+				units.Plural(o.Refused, "request"), units.Plural(o.Succeeded, "message"), o.Reason, when(o.Source != "", ", for the token %s", o.Source))
+		}
+	}
+	return ""
+}
+
+// webhooksLost finds a back end that responds, but rejects its events or cannot keep up with them.
+func webhooksLost(s, _ *pushdapi.Stats) string {
+	for _, o := range s.Outcomes {
+		if o.Request == pushdapi.RequestWebhook && o.Reason != "retried" && oftenRefused(&o) {
+			return fmt.Sprintf("%s of the events for %s are lost (mostly %q)", units.Percent(100*refusedShare(&o)), o.Source, o.Reason)
+		}
+	}
+	return ""
+}
+
+func tokensExpiring(s, _ *pushdapi.Stats) string {
+	return when(len(s.ExpiringTokens) > 0, "API tokens that are in use will expire (%s); give their users new tokens", Names(s.ExpiringTokens))
+}

@@ -1,0 +1,70 @@
+package selfprobe
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
+	"sync"
+	"testing"
+	"time"
+)
+
+func checkerOf(node string, addr netip.AddrPort, expect func(netip.AddrPort, string)) *Checker {
+	c := NewChecker(CheckerConfig{Node: node, Interval: func() time.Duration { return time.Hour }, Expect: expect,
+		Listeners: func() []Listener { return []Listener{{Addr: addr}} }})
+	c.timeout = time.Minute
+	return c
+}
+
+func TestCheckResults(t *testing.T) {
+	var expected sync.Map
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		message, _ := expected.LoadAndDelete(r.RemoteAddr)
+		fmt.Fprint(w, message)
+	}))
+	defer server.Close()
+	works := true
+	b := checkerOf("b", netip.MustParseAddrPort(server.Listener.Addr().String()), func(from netip.AddrPort, message string) {
+		if works {
+			expected.Store(from.String(), message)
+		}
+	})
+	target, _ := b.self()
+	f := func(by string, target Target, want string) {
+		t.Helper()
+		for range 4 {
+			checkerOf(by, netip.AddrPort{}, nil).check(t.Context(), target)
+		}
+		got := ""
+		for _, r := range b.Results() {
+			got += fmt.Sprintf("%s %v %d;", r.By, !r.Verified.IsZero(), r.Failures)
+		}
+		if got != want {
+			t.Errorf("results %q, want %q", got, want)
+		}
+	}
+	f("a", Target{target.Host, func(context.Context, string) []byte { return nil }}, "") // an earlier release
+	f("a", Target{"another-host.invalid", target.Ask}, "")                               // its loopback address is not dialed
+	f("a", target, "a true 0;")
+	f("b", target, "a true 0;") // no need to check itself
+	works = false
+	b.Pause(true)
+	f("a", target, "")
+	b.Pause(false)
+	f("a", target, "a true 4;")
+	f("c", target, "c false 3;") // it gives up on a port that was never open
+	works = true
+	f("b", target, "c false 3;b true 0;")
+}
+
+func FuzzAnswer(f *testing.F) {
+	f.Add(`{"Step":"report","By":"a","Addr":"127.0.0.1:1","Text":"x"}`)
+	c := checkerOf("b", netip.MustParseAddrPort("127.0.0.1:1"), func(netip.AddrPort, string) {})
+	f.Fuzz(func(t *testing.T, text string) {
+		if c.Answer(Question+text) == nil || len(c.results) > 2 {
+			t.Errorf("no answer, or too many results: %v", c.results)
+		}
+	})
+}
