@@ -70,6 +70,8 @@ type Config struct {
 	OnStart  func()
 	OnStop   func()
 	OnChange func([]knob.Change)
+	// OnRevert is called when the node reverts knobs after a failed guard, a crash or the loss of its keepers. It must not block.
+	OnRevert func(knobs, why string)
 }
 
 // Tokens is who keeps the tokens that keepers send, over restarts too. Its
@@ -100,6 +102,9 @@ func (c *Config) complete() error {
 	}
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)
+	}
+	if c.OnRevert == nil {
+		c.OnRevert = func(string, string) {}
 	}
 	for d, def := range map[*time.Duration]time.Duration{
 		&c.GuardEvery: guardEvery, &c.Probation: probation, &c.CanaryPatience: canaryPatience,
@@ -342,6 +347,9 @@ func (a *Agent) drift(now time.Time) (list []keeperapi.Drift) {
 		d := keeperapi.Drift{Node: a.cfg.ID, Knob: name, Want: want, Have: a.seen[name], Reason: it.reason}
 		if it.local {
 			d.Reason = keeperapi.DriftLocal
+		}
+		if d.Reason == "" && a.book.orphan(name, now) != "" {
+			d.Reason = keeperapi.DriftOrphaned
 		}
 		if d.Reason == "" { // it could not be put
 			d.Reason = keeperapi.DriftNacked

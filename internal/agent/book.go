@@ -18,6 +18,7 @@ type book struct {
 	position uint64 // of the last update; 0 asks for everything
 	ack      keeperapi.Ack
 	items    map[string]item
+	orphans  map[string]string // document IDs by knob; see items.go
 }
 
 // item is one knob that keepers have spoken about.
@@ -42,6 +43,7 @@ func (b book) clone() book {
 	if b.items == nil {
 		b.items = map[string]item{}
 	}
+	b.orphans = maps.Collect(maps.All(b.orphans))
 	return b
 }
 
@@ -50,6 +52,7 @@ func (b book) clone() book {
 func (b book) merge(u keeperapi.Update, at time.Time) book {
 	next := b.clone()
 	if b.foreign(u) { // all that was counted is void
+		next.orphanItems(at)
 		for name := range b.items {
 			next.items[name] = item{}
 		}
@@ -126,6 +129,9 @@ func (b *book) giveUp(name, reason, why string) {
 // was one.
 func (b *book) advance(now time.Time) (moved bool) {
 	for name, it := range b.items {
+		if it.reason == keeperapi.DriftNacked && keeperapi.IsDocument(name, it.force.at(now).text) {
+			continue // the refused version may be the one after the deadline
+		}
 		if it.reason != "" && len(it.want.ends) > 0 && !now.Before(it.want.ends[0]) {
 			b.items[name] = item{want: it.want, force: it.want, local: it.local, young: it.young}
 			moved = true

@@ -3,6 +3,7 @@ package agent
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 )
@@ -20,6 +21,8 @@ type Documents interface {
 	Prune(ids []string)
 	// Has reports whether a document is on disk and intact.
 	Has(id string) bool
+	// CheckChange returns why the running program must not change a knob.Document to this value.
+	CheckChange(knob, value string, now time.Time) error
 }
 
 // Document implements keeperapi.DocumentHandler.
@@ -34,7 +37,7 @@ func (b *book) documents() (ids []string) {
 	for name, it := range b.items {
 		ids = slices.Concat(ids, it.want.held.Documents(name), it.force.held.Documents(name))
 	}
-	return ids
+	return slices.AppendSeq(ids, maps.Values(b.orphans))
 }
 
 // saveDocuments comes before the book is written, so that a book on disk never refers to a missing document.

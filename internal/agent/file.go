@@ -37,6 +37,7 @@ type content struct {
 	Ack      keeperapi.Ack       `json:"ack"`
 	Saved    keeperapi.Time      `json:"saved_ms"`
 	Knobs    map[string]fileKnob `json:"knobs"`
+	Orphans  map[string]string   `json:"orphans,omitempty"`
 }
 
 type fileKnob struct {
@@ -60,7 +61,7 @@ type fileChain struct {
 func encode(b *book, node string, now time.Time) ([]byte, error) {
 	w := wall{now, keeperapi.TimeOf(now)}
 	c := content{Version: fileVersion, Node: node, Cluster: b.cluster, Revision: b.revision, Position: b.position, Ack: b.ack,
-		Saved: w.ms, Knobs: map[string]fileKnob{}}
+		Saved: w.ms, Knobs: map[string]fileKnob{}, Orphans: b.orphans}
 	for name, it := range b.items {
 		k := fileKnob{Want: w.chain(&it.want), Reason: it.reason, Why: it.why, Young: w.show(it.young)}
 		if it.reason != "" {
@@ -106,7 +107,7 @@ func (c *content) book(now time.Time) book {
 	// A clock that stands before the moment of writing was set back: what was
 	// left then is all that can be left.
 	w := wall{now, max(keeperapi.TimeOf(now), c.Saved)}
-	b := book{cluster: c.Cluster, revision: c.Revision, position: c.Position, ack: c.Ack}.clone()
+	b := book{cluster: c.Cluster, revision: c.Revision, position: c.Position, ack: c.Ack, orphans: c.Orphans}.clone()
 	for name, k := range c.Knobs {
 		it := item{want: w.back(&k.Want), reason: k.Reason, why: k.Why}
 		it.force = it.want

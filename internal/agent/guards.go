@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -21,7 +22,7 @@ type promise struct {
 func (a *Agent) watchGuards(now time.Time) {
 	guarded := map[promise][]string{}
 	for name, it := range a.book.items {
-		if it.force.guard != nil && !it.local && it.force.at(now).first && a.own.declares(name) {
+		if it.force.guard != nil && !it.force.held.RolloutDone() && !it.local && it.force.at(now).first && a.own.declares(name) {
 			p := promise{it.force.revision, it.force.held.Guard}
 			guarded[p] = append(guarded[p], name)
 		}
@@ -45,6 +46,7 @@ func (a *Agent) broken(p promise, names []string, rollout, figures string) {
 	a.unsaved = true
 	a.cfg.Log.Warn("a knob change failed its guard condition; the node is reverting the change", "revision", p.revision, "guard", p.guard,
 		"figures", figures, "knobs", shortList(names))
+	a.cfg.OnRevert(shortList(names), fmt.Sprintf("the guard of r%d failed: %s", p.revision, figures))
 	a.say(keeperapi.NodeFrame{Broke: &keeperapi.Broke{Knobs: names, Revision: p.revision, Rollout: rollout, Guard: p.guard, Figures: figures}})
 }
 
@@ -97,6 +99,7 @@ func (a *Agent) watchSilence(now time.Time) {
 		a.book.giveUp(name, keeperapi.DriftSilent, why)
 	}
 	a.unsaved = true
+	a.cfg.OnRevert(shortList(names), why)
 	a.cfg.Log.Warn("reverting the canary knob values; they will be applied again when a keeper confirms them", "why", why, "knobs", shortList(names))
 }
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
@@ -130,6 +131,7 @@ func (b book) survived(before book) book {
 			continue
 		}
 		delete(out.items, name)
+		out.copyOrphan(name, &before)
 		if old, ok := before.items[name]; ok {
 			out.items[name] = old
 		}
@@ -178,7 +180,12 @@ func (a *Agent) afterCrash(newest, before *book, touched time.Time) book {
 	why := fmt.Sprintf("crashed %s applying r%d, restarted with %s", lifeAfter(at, touched), last, before.name(below))
 	next := newest.clone()
 	next.position = 0
+	var reverted []string
 	for name, it := range newest.items {
+		if !it.young.IsZero() {
+			reverted = append(reverted, name)
+			next.copyOrphan(name, before)
+		}
 		switch {
 		case it.young.IsZero():
 		case it.reason == keeperapi.DriftNacked: // the young one was the one before
@@ -188,6 +195,8 @@ func (a *Agent) afterCrash(newest, before *book, touched time.Time) book {
 		}
 	}
 	next.ack = keeperapi.Ack{Offered: newest.revision, Applied: below, Nacked: last, Reason: why}
+	slices.Sort(reverted)
+	a.cfg.OnRevert(shortList(reverted), why)
 	a.cfg.Log.Error("the process crashed soon after a knob change; starting without that change", "reason", why)
 	return next
 }

@@ -16,7 +16,11 @@ import (
 func (a *Agent) take(next book, now time.Time) {
 	old := a.book
 	targets := a.candidates(&next, now)
+	a.retryAt = time.Time{}
+	a.checkItems(&next, targets, now)
 	taken := a.judge(&next, old, targets)
+	unreleased := maps.Clone(next.orphans)
+	next.releaseOrphans()
 	for name, t := range taken {
 		if it := next.items[name]; a.seen[name] != t.text && a.cfg.Dir != "" {
 			it.young = now
@@ -26,7 +30,6 @@ func (a *Agent) take(next book, now time.Time) {
 	next.welcomeBack(a.proven)
 	next.acknowledge(old)
 	a.book = next
-	a.retryAt = time.Time{}
 	if len(taken) == 0 { // nothing comes into force, so it may be written later
 		a.unsaved = true
 		return
@@ -36,6 +39,7 @@ func (a *Agent) take(next book, now time.Time) {
 		err = a.apply(taken)
 	}
 	if err != nil {
+		a.book.orphans = unreleased
 		a.takeBack(old, slices.Sorted(maps.Keys(taken)), err, now)
 	}
 }
@@ -199,6 +203,9 @@ func (a *Agent) candidates(b *book, now time.Time) map[string]target {
 		}
 		var t target
 		t.text, t.from = a.own.text(name, &it.force, it.force.at(now))
+		if id := b.orphan(name, now); id != "" {
+			t = target{id, knob.Origin{Source: "earlier keepers"}}
+		}
 		put, ours := a.put[name]
 		away := !ours && it.force.held == nil // and never was put
 		if a.seen[name] != t.text || put != t && !away {
@@ -246,6 +253,7 @@ func (a *Agent) forget() {
 		if it.itsOwn() && it.young.IsZero() && (it.local || !a.own.declares(name) || a.seen[name] == a.own.base[name].Value) {
 			delete(a.book.items, name)
 			delete(a.put, name)
+			delete(a.book.orphans, name)
 		}
 	}
 }
@@ -255,6 +263,7 @@ func (a *Agent) forget() {
 // guard broke, must not stay. It is tried again, and logged once.
 func (a *Agent) settle(now time.Time) {
 	targets := a.candidates(&a.book, now)
+	a.checkItems(&a.book, targets, now)
 	if a.apply(targets) == nil {
 		return
 	}
@@ -276,7 +285,9 @@ func (a *Agent) standIn(names []string, group map[string]target, err error) {
 	for _, name := range names {
 		var t target
 		t.text, t.from = a.own.text(name, &chain{}, stand{layer: keeperapi.LayerDefault})
-		base[name] = t
+		if !a.isItem(name) { // an unusable earlier version is no reason to remove an item
+			base[name] = t
+		}
 	}
 	err2 := a.apply(base)
 	for _, name := range names {

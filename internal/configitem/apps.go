@@ -13,8 +13,9 @@ import (
 
 // BackEnd is the document of the item Webhook, and an application's table in the item Apps.
 type BackEnd struct {
-	URL     string   `toml:"url"`
-	Secrets []string `toml:"secrets"` // each signs, so that a back end can change to another
+	URL     string            `toml:"url"`
+	Secrets []string          `toml:"secrets"` // each signs, so that a back end can change to another
+	Headers map[string]string `toml:"headers"`
 }
 
 // ParseWebhook reads the document of the item Webhook.
@@ -43,7 +44,7 @@ func decodeTOML(content []byte, into any) error {
 		return fmt.Errorf("line %d is not valid TOML: write NAME = \"TEXT\", NAME = [\"TEXT\"] or [APPLICATION]", syntax.Position.Line)
 	}
 	if err != nil {
-		return errors.New("a field has the wrong type: secrets must be a list of strings, the other fields must be strings, and each application must be a table")
+		return errors.New("a field has the wrong type: secrets must be a list of strings, headers must be a table of strings, the other fields must be strings, and each application must be a table")
 	}
 	if _, generic := into.(*map[string]any); !generic && len(meta.Undecoded()) > 0 {
 		return fmt.Errorf("unknown field %.80q: check its spelling, or upgrade the node", meta.Undecoded()[0].String())

@@ -12,19 +12,23 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/netlist"
+	"github.com/pushfleet/pushfleet/internal/textfile"
 )
 
 // The names of the items.
 const (
-	Certificates = "certificates"
-	ClientCA     = "client_ca"
-	TokenKeys    = "token_keys"
-	TokenSecret  = "token_secret"
-	Webhook      = "webhook"
-	Apps         = "apps"
-	Pusher       = "pusher"
-	Allow        = "allow"
-	Deny         = "deny"
+	Certificates  = "certificates"
+	ClientCA      = "client_ca"
+	TokenKeys     = "token_keys"
+	TokenSecret   = "token_secret"
+	Webhook       = "webhook"
+	Apps          = "apps"
+	Pusher        = "pusher"
+	Allow         = "allow"
+	Deny          = "deny"
+	Settings      = "settings"
+	ACME          = "acme"
+	ACMEChallenge = "acme_proof"
 )
 
 // Item is one part of a node's configuration.
@@ -48,6 +52,9 @@ func All() []Item {
 		{Pusher, "applications of the Pusher protocol, with their keys (TOML)", false, describeTOML},
 		{Allow, "the only networks from which clients may connect", false, describeNetworks},
 		{Deny, "networks from which clients are refused", false, describeNetworks},
+		{Settings, "listeners, CORS, presence and other start settings (TOML)", false, describeSettings},
+		{ACME, "domains whose certificate the keepers renew (TOML)", false, describeACME},
+		{ACMEChallenge, "response to an ACME challenge, which the keepers set", true, describeCertificates},
 	}
 }
 
@@ -84,6 +91,41 @@ type Line struct {
 	hidden string // the part of the fact that Text omits, for comparisons
 }
 
+// Decode converts a file of an item from the encoding in which it was saved; see package textfile.
+func Decode(name string, content []byte) ([]byte, error) {
+	if len(content) > keeperapi.DocumentBytesMax { // before decoding, because the reader may have cut the file off
+		return nil, fmt.Errorf("the document is larger than %d bytes: shorten it", keeperapi.DocumentBytesMax)
+	}
+	if name == TokenSecret {
+		return textfile.DecodeSecret(content), nil
+	}
+	text, err := textfile.Decode(content)
+	if err != nil {
+		return nil, fmt.Errorf("the document %w", err)
+	}
+	return text, nil
+}
+
+// Check decodes a document that is about to take effect. It is stricter than Describe, which must also
+// show the documents that earlier releases have stored.
+func Check(name string, content []byte) ([]byte, error) {
+	if _, err := Describe(name, content); err != nil {
+		return nil, err
+	}
+	text, err := Decode(name, content)
+	switch {
+	case err != nil:
+	case name == TokenSecret:
+		err = textfile.CheckNewSecret(text)
+	case name == Allow, name == Deny:
+		err = netlist.CheckSemicolons(text)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	return text, nil
+}
+
 // Describe checks the form of a document, and returns its lines. Only a node can tell whether the document is usable.
 func Describe(name string, content []byte) ([]Line, error) {
 	item, err := Find(name)
@@ -91,9 +133,9 @@ func Describe(name string, content []byte) ([]Line, error) {
 		return nil, err
 	}
 	var lines []Line
+	content, err = Decode(name, content)
 	switch {
-	case len(content) > keeperapi.DocumentBytesMax:
-		err = fmt.Errorf("the document is larger than %d bytes: shorten it", keeperapi.DocumentBytesMax)
+	case err != nil:
 	case len(bytes.TrimSpace(content)) == 0:
 		err = errors.New("the document is empty: to remove the item, use pushctl config unset")
 	default:

@@ -6,8 +6,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
+	"strings"
+	"time"
 
 	"github.com/pushfleet/pushfleet/internal/durable"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
@@ -17,12 +20,15 @@ import (
 
 // The files in a Dir.
 const (
-	KeyFile   = "key.pem"
-	CertFile  = "cert.pem"
-	CAFile    = "ca.pem"
-	TokenFile = "token"
-	SeedFile  = "seed.json" // of the first keeper, until it has created the fleet
-	stateFile = "identity.json"
+	KeyFile      = "key.pem"
+	CertFile     = "cert.pem"
+	CAFile       = "ca.pem"
+	TokenFile    = "token"
+	SeedFile     = "seed.json"     // of the first keeper, until it has created the fleet
+	ItemsFile    = "items.json"    // of the first keeper, until it has set these configuration items
+	SettingsFile = "settings.toml" // of a new node, until the keepers have sent the item "settings"
+	AdoptFile    = "adopt"         // of the first keeper, until it has made a copied Raft log its own
+	stateFile    = "identity.json"
 )
 
 const format = 1
@@ -58,6 +64,22 @@ func (d Dir) State() (s State, err error) {
 	return s, nil
 }
 
+// Covers reports whether the installed certificate is for an IP address or DNS name.
+func (d Dir) Covers(host string) bool {
+	text, _ := os.ReadFile(d.Path(CertFile))
+	certs, err := pki.Parse(string(text))
+	return err == nil && certs[0].VerifyHostname(host) == nil
+}
+
+// Advertised returns the host of an address at which a program serves certFile; "" if that is another certificate.
+func (d Dir) Advertised(address, certFile string) string {
+	host, _, _ := net.SplitHostPort(address)
+	if filepath.Clean(certFile) != d.Path(CertFile) {
+		return ""
+	}
+	return strings.ToLower(host)
+}
+
 // Install writes a bundle whose certificate matches the directory's key. The state is written last,
 // so an interrupted installation is repeated.
 func (d Dir) Install(b *keeperapi.Bundle) error {
@@ -67,6 +89,9 @@ func (d Dir) Install(b *keeperapi.Bundle) error {
 	}
 	if _, err := tlsfile.ParsePair(tlsfile.Pair{Cert: "the new certificate", Key: d.Path(KeyFile)}, []byte(b.Cert), key); err != nil {
 		return err
+	}
+	if err := pki.CheckTime(b.Cert, time.Now()); err != nil {
+		return fmt.Errorf("the new certificate %w, so it was not installed: correct the clock of this host or of the keepers", err)
 	}
 	if _, err := pki.Parse(b.Roots); err != nil || len(b.Keepers) == 0 {
 		return errors.Join(errors.New("the keepers' response has no CA certificate or no addresses"), err)

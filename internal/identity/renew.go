@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/backoff"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pki"
 	"github.com/pushfleet/pushfleet/internal/tlsfile"
@@ -28,10 +30,15 @@ const (
 type Config struct {
 	Dir  Dir
 	Part string // keeperapi.PartNode or PartKeeper
+	// Address is the result of Dir.Advertised. If the certificate lacks it at the start, the host has moved.
+	Address string
 	// Announced returns the revision that the keepers are at. While it is 0, for unknown, they are asked every few seconds.
 	Announced func() uint64
 	// Installed is called with the keepers' addresses after each new bundle; it may be nil.
 	Installed func(keepers []string)
+	// Tokens is for a shadow. It is called with the operators' tokens after each response of the leader, and with
+	// none after the host was removed. It may be nil.
+	Tokens func([]keeperapi.Token)
 	// Self and Local are for a keeper: its own address, which it does not ask, and the function that
 	// it uses instead if no other keeper responds.
 	Self  string
@@ -45,8 +52,10 @@ type Renewer struct {
 	failing atomic.Pointer[string]
 
 	// of Run
-	state   State
-	renewAt time.Time
+	state     State
+	renewAt   time.Time
+	validFrom time.Time // in the future after a fast clock was corrected
+	moveTo    string    // Config.Address, until the certificate has it
 }
 
 // NewRenewer reads the directory.
@@ -55,21 +64,24 @@ func NewRenewer(cfg Config) (r *Renewer, err error) {
 	if r.state, err = cfg.Dir.State(); err != nil {
 		return nil, err
 	}
-	r.renewAt = r.halfLife()
+	r.validFrom, r.renewAt = r.schedule()
+	if !cfg.Dir.Covers(cfg.Address) {
+		r.moveTo = cfg.Address
+	}
 	return r, nil
 }
 
 // Keepers returns the addresses of the keepers. Call it before Run.
 func (r *Renewer) Keepers() []string { return r.state.Keepers }
 
-// halfLife returns when the installed certificate is due; the zero time if it cannot be read.
-func (r *Renewer) halfLife() time.Time {
+// schedule returns when the installed certificate becomes valid and when it is due; zero times if it cannot be read.
+func (r *Renewer) schedule() (validFrom, renewAt time.Time) {
 	text, _ := os.ReadFile(r.cfg.Dir.Path(CertFile))
 	certs, err := pki.Parse(string(text))
 	if err != nil {
-		return time.Time{}
+		return time.Time{}, time.Time{}
 	}
-	return certs[0].NotBefore.Add(certs[0].NotAfter.Sub(certs[0].NotBefore) / 2)
+	return certs[0].NotBefore, certs[0].NotBefore.Add(certs[0].NotAfter.Sub(certs[0].NotBefore) / 2)
 }
 
 // Describe adds a failing renewal to the state of the renewed certificate. r may be nil.
@@ -79,7 +91,15 @@ func (r *Renewer) Describe(c tlsfile.Certificate) tlsfile.Certificate {
 			c.Failing = *why
 		}
 	}
+	c.EndsWithCA = r != nil && r.endsWithCA(c.Expires)
 	return c
+}
+
+// endsWithCA reports whether the installed certificate and its CA both expire at end.
+func (r *Renewer) endsWithCA(end time.Time) bool {
+	text, _ := os.ReadFile(r.cfg.Dir.Path(CertFile))
+	certs, _ := pki.Parse(string(text))
+	return len(certs) > 1 && certs[0].NotAfter.Equal(end) && certs[1].NotAfter.Equal(end)
 }
 
 // Run renews until ctx ends.
@@ -90,13 +110,14 @@ func (r *Renewer) Run(ctx context.Context) {
 	var seen uint64
 	for failures := 0; ; {
 		announced, since := r.cfg.Announced(), time.Since(asked)
-		due, behind := time.Now().After(r.renewAt), announced != 0 && announced != r.state.Revision
+		due := time.Now().After(r.renewAt) || time.Now().Before(r.validFrom)
+		behind := announced != 0 && announced != r.state.Revision || r.moveTo != ""
 		wait := askEvery
 		switch {
 		case behind && announced != seen || due && failures == 0:
 			wait = 0
 		case failures > 0:
-			wait = min(checkEvery<<min(failures, 8), retryMax)
+			wait = backoff.Delay(failures, checkEvery, retryMax)
 		case behind || announced == 0 || seen == 0:
 			wait = retryMax
 		}
@@ -127,12 +148,15 @@ func (r *Renewer) renew(ctx context.Context, due bool) error {
 		return err
 	}
 	for range rotationsMax {
-		b, err := r.ask(ctx, &keeperapi.RenewRequest{Token: strings.TrimSpace(string(token)), Part: r.cfg.Part, Have: r.state.Revision, Due: due})
+		b, err := r.ask(ctx, &keeperapi.RenewRequest{Token: strings.TrimSpace(string(token)), Part: r.cfg.Part, Have: r.state.Revision, Due: due, Address: r.moveTo})
+		r.passTokens(b, err)
 		switch {
 		case err != nil:
 			return err
 		case b.Stale && (b.Cert == "" || b.Revision < r.state.Revision):
 			return errors.New("the keepers have no leader")
+		case b.Cert == "" && r.moveTo != "":
+			return fmt.Errorf("the keepers know this host by another address than %s: run pushctl readdress on it", r.moveTo)
 		case b.Cert == "":
 			return nil
 		}
@@ -140,8 +164,12 @@ func (r *Renewer) renew(ctx context.Context, due bool) error {
 			return err
 		}
 		r.state.Revision, r.state.Keepers, due = b.Revision, b.Keepers, false
-		if r.renewAt = r.halfLife(); time.Now().After(r.renewAt) {
+		r.validFrom, r.renewAt = r.schedule()
+		if time.Now().After(r.renewAt) {
 			r.renewAt = time.Now().Add(askEvery)
+		}
+		if r.cfg.Dir.Covers(r.moveTo) {
+			r.moveTo = ""
 		}
 		if r.cfg.Installed != nil {
 			r.cfg.Installed(b.Keepers)
@@ -151,6 +179,17 @@ func (r *Renewer) renew(ctx context.Context, due bool) error {
 	return errors.New("the keepers have not yet confirmed the newly installed certificate")
 }
 
+func (r *Renewer) passTokens(b *keeperapi.Bundle, err error) {
+	refusal, refused := errors.AsType[*keeperapi.Error](err)
+	switch {
+	case r.cfg.Tokens == nil:
+	case refused && refusal.Code == keeperapi.CodeRemoved: // the host would not learn of revocations
+		r.cfg.Tokens(nil)
+	case err == nil && !b.Stale:
+		r.cfg.Tokens(b.Tokens)
+	}
+}
+
 func (r *Renewer) ask(ctx context.Context, request *keeperapi.RenewRequest) (*keeperapi.Bundle, error) {
 	secure, err := tlsfile.Client(r.cfg.Dir.Path(CAFile))
 	if err != nil {
@@ -158,6 +197,15 @@ func (r *Renewer) ask(ctx context.Context, request *keeperapi.RenewRequest) (*ke
 	}
 	secure.ServerName = pki.KeeperName
 	others := slices.DeleteFunc(slices.Clone(r.state.Keepers), func(a string) bool { return a == r.cfg.Self })
+	if r.moveTo != "" { // the host's own keeper has moved too
+		others = slices.DeleteFunc(others, func(a string) bool {
+			host, _, _ := net.SplitHostPort(a)
+			return r.cfg.Dir.Covers(host)
+		})
+		if r.cfg.Local == nil {
+			others = append(others, net.JoinHostPort(r.moveTo, keeperapi.Port))
+		}
+	}
 	c := keeperapi.NewClient(others, keeperapi.ClientOptions{TLS: secure})
 	defer c.Close()
 	b, err := c.Renew(ctx, *request)

@@ -16,6 +16,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/pushfleet/pushfleet/internal/backoff"
 )
 
 // Port is the port of a keeper's API when an address names none.
@@ -277,11 +279,11 @@ func (c *Client) call(ctx context.Context, r request) error {
 			return fmt.Errorf("encode request: %w", err)
 		}
 	}
-	for pause := 20 * time.Millisecond; ; pause = min(2*pause, 500*time.Millisecond) {
+	for retries := 0; ; retries++ {
 		if done, err := x.round(ctx); done {
 			return err
 		}
-		if !sleep(ctx, pause) {
+		if !sleep(ctx, backoff.Delay(retries, 20*time.Millisecond, 500*time.Millisecond)) {
 			return x.giveUp(ctx)
 		}
 	}

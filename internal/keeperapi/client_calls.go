@@ -12,6 +12,8 @@ import (
 	"net/url"
 	"strconv"
 	"time"
+
+	"github.com/pushfleet/pushfleet/internal/backoff"
 )
 
 // Read says how a call reads.
@@ -210,7 +212,7 @@ func (c *Client) Watch(ctx context.Context, from uint64, f func(*WatchFrame) err
 	if len(c.sites()) == 0 {
 		return errors.New("no keeper address is configured")
 	}
-	for turn, pause := 0, 50*time.Millisecond; ; turn++ {
+	for turn, retries := 0, 0; ; turn++ {
 		began := from
 		sites := c.sites()
 		err := c.watchOnce(ctx, sites[turn%len(sites)], &from, f)
@@ -224,12 +226,12 @@ func (c *Client) Watch(ctx context.Context, from uint64, f func(*WatchFrame) err
 			return err
 		}
 		if from != began {
-			pause = 50 * time.Millisecond
+			retries = 0
 		}
-		if !sleep(ctx, pause) {
+		if !sleep(ctx, backoff.Delay(retries, 50*time.Millisecond, 2*time.Second)) {
 			return ctx.Err()
 		}
-		pause = min(2*pause, 2*time.Second)
+		retries++
 	}
 }
 

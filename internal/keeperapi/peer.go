@@ -25,6 +25,11 @@ type Peer struct {
 	// Placed is one more than the Placement.Revision that the node has applied; 0 from a release without shards.
 	// Keepers do not pass it on.
 	Placed uint64 `json:"placed,omitempty"`
+	// Settings has the host's own values for the keys of the item "settings". Keepers pass it only to joining hosts.
+	Settings string `json:"settings,omitempty"`
+	// Returned is when this leader admitted the node after other nodes had run without it, or 0.
+	// A change tells a running node that other nodes may have dropped it.
+	Returned Time `json:"returned_ms,omitempty"`
 }
 
 // PeerElsewhere is the address of a node whose messages go through a NATS that runs

@@ -1,5 +1,7 @@
 package keeperapi
 
+import ()
+
 import "github.com/pushfleet/pushfleet/internal/tlsfile"
 
 // TxnRequest is the body of POST /v1/txn.
@@ -88,6 +90,8 @@ type Answer struct {
 	Applied *Applied `json:"applied,omitempty"`
 	// Tokens is set for a restore.
 	Tokens *RestoredTokens `json:"tokens,omitempty"`
+	// SkippedItems are the configuration items that a restore left unchanged, because a node refused the backup's version.
+	SkippedItems []Refusal `json:"skipped_items,omitempty"`
 }
 
 // RestoredTokens names the API tokens in which the keepers differ from a backup that is restored.
@@ -95,6 +99,7 @@ type RestoredTokens struct {
 	Deleted []string `json:"deleted,omitempty"` // current tokens whose secrets stop working
 	Kept    []string `json:"kept,omitempty"`    // current tokens that stay, so that the operator keeps access
 	Skipped []string `json:"skipped,omitempty"` // tokens of the backup with the name or secret of a kept token
+	Revived []string `json:"revived,omitempty"` // tokens of the backup that are not valid now, such as revoked tokens
 }
 
 // Delta is one place that changes. Empty texts mean that the scope says
@@ -205,6 +210,8 @@ const (
 	DriftRestart = "restart" // acts only after a restart
 	DriftCrash   = "crash"   // the node died soon after applying it, and came back on the one before
 	DriftSilent  = "silent"  // a canary value taken back because no keeper answered for too long
+
+	DriftOrphaned = "orphaned" // the node still uses a configuration item that the keepers have lost
 )
 
 // RolloutInfo is a rollout with how its nodes do.
@@ -248,6 +255,7 @@ type Status struct {
 	DiskFree       uint64   `json:"disk_free_bytes,omitempty"` // of this member; absent where that cannot be told
 
 	Certificates []tlsfile.Certificate `json:"certificates,omitempty"` // of this member
+	ACME         *ACMEStatus           `json:"acme,omitempty"`         // from the leader; nil without a domain
 }
 
 // DiskLow is the room in bytes below which a keeper may soon take no change: a

@@ -13,6 +13,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/pushfleet/pushfleet/internal/testsupport/testwait"
 )
 
 // patience bounds waits of tests: nothing takes so long.
@@ -220,14 +222,6 @@ func runWith(t *testing.T, c *Client, h Handler, log *slog.Logger) (s *Session, 
 	return s, stop
 }
 
-// until waits for a condition.
-func until(t *testing.T, what string, f func() bool) {
-	t.Helper()
-	for end := time.Now().Add(patience); !f(); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("never: " + what)
-		}
-	}
-}
+var until = testwait.For(patience).Until
 
 func contains(err error, part string) bool { return err != nil && strings.Contains(err.Error(), part) }

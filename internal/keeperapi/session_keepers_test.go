@@ -8,7 +8,8 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
-	"github.com/pushfleet/pushfleet/internal/testkeeper"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testkeeper"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testwait"
 )
 
 // holder is a node that takes everything.
@@ -72,10 +73,8 @@ func TestSessionOutlivesItsLeader(t *testing.T) {
 	defer cancel()
 	wait := func(what string, f func() bool) {
 		t.Helper()
-		for end := time.Now().Add(20 * time.Second); !f(); time.Sleep(time.Millisecond) {
-			if time.Now().After(end) {
-				t.Fatalf("never: %s (%v)", what, s.Err())
-			}
+		if !testwait.For(20 * time.Second).Reached(f) {
+			t.Fatalf("never: %s (%v)", what, s.Err())
 		}
 	}
 	set := func(value string) {

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/pushfleet/pushfleet/internal/backoff"
 )
 
 // handshakeMax bounds what a keeper may say before the session, in bytes.
@@ -346,7 +348,7 @@ func (t *talk) welcome(w *Welcome) error {
 // sendBeat gives a sign of life, and plans the next: a little early at random,
 // so that nodes that came together do not beat together for long.
 func (t *talk) sendBeat() error {
-	t.next.Reset(spread(t.beat*8/10, t.beat))
+	t.next.Reset(backoff.Between(t.beat*8/10, t.beat))
 	return t.write(NodeFrame{Beat: new(t.h.Beat())})
 }
 

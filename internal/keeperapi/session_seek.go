@@ -6,6 +6,8 @@ import (
 	"net"
 	"strings"
 	"time"
+
+	"github.com/pushfleet/pushfleet/internal/backoff"
 )
 
 // How a node looks for the leader. An election takes half a second, so it asks
@@ -87,14 +89,14 @@ func (k *seeker) failed(from *site, err error, lived time.Duration) time.Duratio
 	if to := k.follow(from, leader); to != nil && k.hops < hopsMax {
 		k.hint = to
 		k.hops++
-		return spread(0, within)
+		return backoff.Between(0, within)
 	}
 	k.hops = 0
 	if within > 0 {
-		return spread(0, within)
+		return backoff.Between(0, within)
 	}
 	if lived >= settled { // the leader is gone, another may lead already
-		return spread(0, pauseFirst)
+		return backoff.Between(0, pauseFirst)
 	}
 	if dialError(err) {
 		if k.deaf++; k.deaf%len(k.sites) != 0 {
@@ -113,9 +115,9 @@ func (k *seeker) wait() time.Duration {
 		limit = pauseSoon
 	}
 	d := min(k.pause, limit)
-	k.pause = min(2*d, pauseLate)
+	k.pause = backoff.Next(d, pauseFirst, pauseLate)
 	k.spent += d
-	return spread(d/2, d+d/2)
+	return backoff.Between(d/2, d+d/2)
 }
 
 // follow returns the site that a keeper names as leader, nil if there is none
@@ -147,12 +149,4 @@ func directions(err error) (leader string, within time.Duration) {
 		return e.Leader, min(time.Duration(max(e.WithinMS, 0))*time.Millisecond, byeMax)
 	}
 	return "", 0
-}
-
-// spread returns a time between both at random.
-func spread(from, to time.Duration) time.Duration {
-	if to <= from {
-		return from
-	}
-	return from + rand.N(to-from)
 }

@@ -11,6 +11,9 @@ import (
 // RaftPort is the port between the keepers of a fleet that was made with pushctl init.
 const RaftPort = "7411"
 
+// NodeAPIPort is the port of the API of a node that was set up with pushctl init or pushctl join.
+const NodeAPIPort = "7403"
+
 // FleetKeepers is how many hosts of such a fleet run a keeper and a store replica.
 const FleetKeepers = 3
 
@@ -52,6 +55,29 @@ type Invitation struct {
 	Hash    string `json:"hash"`           // of its secret
 	Role    Role   `json:"role,omitempty"` // of the API token that an operator gets for it; empty for a host
 	Expires Time   `json:"expires_ms"`
+	// Shadow invites a host that runs only a shadow node; see HostInfo.Shadow.
+	Shadow bool `json:"shadow,omitempty"`
+	// Creator is set by the keepers. It is nil if not all of them supported command version 6 at the time.
+	Creator *Creator `json:"creator,omitempty"`
+}
+
+// ID names a join token in lists. It reveals nothing of the secret.
+func (i Invitation) ID() string { return i.Hash[:min(len(i.Hash), 12)] }
+
+// Creator is the admin who created a join token.
+type Creator struct {
+	Who string `json:"who"`
+	// Token names the API token whose end revokes the join token. It is empty for a user of a keeper's socket.
+	Token string `json:"token,omitempty"`
+}
+
+// JoinToken describes an Invitation that can still be used.
+type JoinToken struct {
+	ID      string   `json:"id"`
+	Role    Role     `json:"role,omitempty"`
+	Shadow  bool     `json:"shadow,omitempty"`
+	Expires Time     `json:"expires_ms"`
+	Creator *Creator `json:"creator,omitempty"`
 }
 
 // Founding creates a fleet with its first host.
@@ -71,6 +97,7 @@ func HostAdmin(host string) string { return "init@" + host }
 type EnrollRequest struct {
 	Applicant
 	Secret string `json:"secret"`
+	Adopt  bool   `json:"adopt,omitempty"` // the host takes the name of a stopped node that was set up by hand
 }
 
 // Enrolled is the response to an EnrollRequest. An operator gets only the CA and the keepers, in Node.
@@ -78,6 +105,11 @@ type Enrolled struct {
 	Settings FleetSettings `json:"settings"`
 	Node     Bundle        `json:"node"`
 	Keeper   *Bundle       `json:"keeper,omitempty"` // nil if the host runs no keeper
+	Shadow   bool          `json:"shadow,omitempty"` // see HostInfo.Shadow
+	// NodeSettings is the item "settings", with which the node starts.
+	NodeSettings string `json:"node_settings,omitempty"`
+	// HostSettings is the Peer.Settings of the oldest running host, for the new host's file.
+	HostSettings string `json:"host_settings,omitempty"`
 }
 
 // The programs of a host that have a certificate.
@@ -93,6 +125,8 @@ type Bundle struct {
 	Roots    string   `json:"roots"`
 	Keepers  []string `json:"keepers"`         // HOST:PORT of their APIs
 	Stale    bool     `json:"stale,omitempty"` // from a keeper without a leader, which may be behind
+	// Tokens are the operators' tokens, without their secrets. Only a shadow gets them this way, because it has no session.
+	Tokens []Token `json:"tokens,omitempty"`
 }
 
 // RenewRequest asks for a Bundle, and confirms the installed one.
@@ -101,6 +135,8 @@ type RenewRequest struct {
 	Part  string `json:"part"`
 	Have  uint64 `json:"have"`          // the installed Bundle.Revision
 	Due   bool   `json:"due,omitempty"` // the certificate is old
+	// Address is set if the program has started with an address that its certificate lacks.
+	Address string `json:"address,omitempty"`
 }
 
 // What can be rotated.
@@ -153,6 +189,8 @@ type HostInfo struct {
 	Keeper   bool   `json:"keeper"`
 	Joined   Time   `json:"joined_ms"`
 	UpToDate bool   `json:"up_to_date"` // it has confirmed the current Bundle.Revision
+	// Shadow marks a host for mirrored traffic. It has a certificate, but gets neither a session nor the fleet secret.
+	Shadow bool `json:"shadow,omitempty"`
 }
 
 // Trust describes a fleet's CA, hosts and rotations. It holds no secret. A fleet that was not made
@@ -160,13 +198,16 @@ type HostInfo struct {
 type Trust struct {
 	Name      string     `json:"name,omitempty"`
 	Roots     string     `json:"roots,omitempty"`
-	Pin       string     `json:"pin,omitempty"` // SHA-256 of the signing CA's public key, hexadecimal
+	Issuers   string     `json:"issuers,omitempty"` // above an imported CA; for back ends only
+	Pin       string     `json:"pin,omitempty"`     // SHA-256 of the signing CA's public key, hexadecimal
 	CAExpires Time       `json:"ca_expires_ms,omitempty"`
 	Keepers   []string   `json:"keepers,omitempty"`
 	Hosts     []HostInfo `json:"hosts,omitempty"`
 	Removed   []string   `json:"removed,omitempty"`
 	CA        Rotation   `json:"ca"`
 	Secret    Rotation   `json:"secret"`
+	// JoinTokens counts the join tokens that can still be used.
+	JoinTokens int `json:"join_tokens,omitempty"`
 }
 
 // Trust returns the fleet's CA, hosts and rotations.
@@ -177,6 +218,16 @@ func (c *Client) Trust(ctx context.Context) (*Trust, error) {
 // Invite registers a join token.
 func (c *Client) Invite(ctx context.Context, i Invitation) error {
 	return c.change(ctx, http.MethodPost, "/v1/invitations", i, nil, 0)
+}
+
+// JoinTokens lists the join tokens that can still be used.
+func (c *Client) JoinTokens(ctx context.Context) ([]JoinToken, error) {
+	return read[[]JoinToken](ctx, c, "/v1/invitations", nil)
+}
+
+// RevokeJoinToken revokes an unused join token.
+func (c *Client) RevokeJoinToken(ctx context.Context, id string) error {
+	return c.change(ctx, http.MethodDelete, "/v1/invitations/"+url.PathEscape(id), nil, nil, 0)
 }
 
 // Enroll redeems a join token. The same request may be repeated.

@@ -45,6 +45,9 @@ type Held struct {
 	ElseThen []Later `json:"else_then,omitempty"`
 }
 
+// RolloutDone reports whether the value comes from a rollout that has finished. The rollout's guard no longer applies.
+func (h *Held) RolloutDone() bool { return h.Rollout != "" && h.Layer != LayerCanary }
+
 // Later is what a knob will hold once something has expired. With the layer
 // default Value is empty: the node knows its own.
 type Later struct {

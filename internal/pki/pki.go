@@ -28,7 +28,7 @@ const (
 	certLife = 90 * 24 * time.Hour
 	caLife   = 10 * 365 * 24 * time.Hour
 	backdate = time.Hour // for clocks that are behind
-	chainMax = 16        // certificates; a client that has missed more rotations must get the CA again
+	chainMax = 9         // certificates after the leaf, because Java accepts 10 in all
 )
 
 // NewKey returns a private key in PEM.
@@ -204,8 +204,18 @@ func Issue(ca keeperapi.CA, host keeperapi.Applicant, part string, now time.Time
 	if err != nil {
 		return "", fmt.Errorf("cannot parse the public key of the %s: %w", part, err)
 	}
+	if err := CheckTime(ca.Cert, now); err != nil {
+		return "", fmt.Errorf("the CA %w: correct this host's clock, or replace the CA with pushctl rotate ca", err)
+	}
+	chain, err := Parse(ca.Chain)
+	if err != nil {
+		return "", err
+	}
 	cert, err := sign(ca, t, public)
-	return cert + ca.Chain, err
+	for _, c := range chain[:min(len(chain), chainMax)] { // an earlier release may have stored more
+		cert += encode("CERTIFICATE", c.Raw)
+	}
+	return cert, err
 }
 
 // sign issues a certificate that does not outlive its CA.

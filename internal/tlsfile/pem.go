@@ -9,11 +9,18 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/textfile"
 )
 
 // Tidy repairs what editors and cat do to PEM files, and what encoding/pem would skip
 // without an error: a byte order mark or the end of another block in front of a block.
+// It also applies textfile.Decode, if that succeeds.
 func Tidy(text []byte) []byte {
+	if decoded, err := textfile.Decode(text); err == nil {
+		text = decoded
+	}
 	text = bytes.ReplaceAll(text, []byte("\ufeff"), nil)
 	return bytes.ReplaceAll(text, []byte(blockStart), []byte("\n"+blockStart))
 }
@@ -22,8 +29,9 @@ const blockStart = "-----BEGIN "
 
 // blocks decodes all PEM blocks of a file, and fails if one is damaged.
 func blocks(text []byte) (all []*pem.Block, err error) {
-	if bytes.HasPrefix(text, []byte("\xff\xfe")) || bytes.HasPrefix(text, []byte("\xfe\xff")) {
-		return nil, errors.New("is encoded as UTF-16: save it as ASCII or UTF-8")
+	text, err = textfile.Decode(text)
+	if err != nil {
+		return nil, err
 	}
 	for b, rest := pem.Decode(Tidy(text)); b != nil; b, rest = pem.Decode(rest) {
 		all = append(all, b)
@@ -100,4 +108,15 @@ func order(leaf *x509.Certificate, rest []*x509.Certificate) [][]byte {
 		chain, rest = append(chain, last.Raw), slices.Delete(rest, i, i+1)
 	}
 	return chain
+}
+
+// lastExpiry returns when the last certificate of a PEM text expires. Like Roots, it skips damaged blocks.
+func lastExpiry(text []byte) (last time.Time) {
+	for b, rest := pem.Decode(Tidy(text)); b != nil; b, rest = pem.Decode(rest) {
+		c, err := x509.ParseCertificate(b.Bytes)
+		if err == nil && c.NotAfter.After(last) {
+			last = c.NotAfter
+		}
+	}
+	return last
 }

@@ -15,8 +15,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/testsupport/tlstest"
 	"github.com/pushfleet/pushfleet/internal/tlsfile"
-	"github.com/pushfleet/pushfleet/internal/tlsfile/tlstest"
 )
 
 // chain returns a root, an intermediate, a leaf and the leaf's key as PEM.
@@ -79,7 +79,8 @@ func TestFilesAsPeopleBringThem(t *testing.T) {
 	f(leaf+middle[:100], key, "corrupt or truncated")
 	f(leaf, strings.ReplaceAll(key, "PRIVATE", "ENCRYPTED PRIVATE"), "passphrase")
 	f(leaf, strings.Replace(key, "\n", "\nProc-Type: 4,ENCRYPTED\nDEK-Info: AES-128-CBC,00\n\n", 1), "passphrase")
-	f("\xff\xfe-\x00", key, "UTF-16")
+	f("\xff\xfe-\x00-", key, "UTF-16")
+	f("\xfe\xff\x00"+strings.Join(strings.Split(leaf, ""), "\x00"), strings.ReplaceAll(key, "\n", "\r"), "chain: leaf")
 	f(root+middle, key, "does not match")
 	if _, err := tlsfile.Roots("ca", []byte(bom+root)); err != nil {
 		t.Error(err)

@@ -10,6 +10,8 @@ import (
 	"os"
 	"sync"
 	"time"
+
+	"github.com/pushfleet/pushfleet/internal/textfile"
 )
 
 // ticketPeriod is how long new tickets are made with one key.
@@ -65,7 +67,7 @@ func (t *Tickets) read() error {
 	if err := CheckSecret(text); err != nil {
 		return fmt.Errorf("%s: %w", t.path, err)
 	}
-	t.secret = sha256.Sum256(bytes.TrimSpace(text))
+	t.secret = sha256.Sum256(bytes.TrimSpace(textfile.DecodeSecret(text)))
 	return nil
 }
 

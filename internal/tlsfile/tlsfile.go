@@ -1,7 +1,7 @@
 // Package tlsfile makes TLS configurations from PEM files, and keys of session
 // tickets from a secret. Those of servers are
 // read again when they change, at the next handshake; connections that exist
-// stay. While new files do not fit together the old ones stay in use.
+// stay. While new files do not fit together or fail CheckReplacement, the old ones stay in use.
 package tlsfile
 
 import (
@@ -12,8 +12,9 @@ import (
 	"log/slog"
 	"os"
 	"sync"
-	"syscall"
 	"time"
+
+	"github.com/pushfleet/pushfleet/internal/osfile"
 )
 
 // Files name PEM files; an empty CA means that nobody's certificate is asked
@@ -21,7 +22,9 @@ import (
 type Files struct {
 	CA, Cert, Key string
 	More          []Pair
-	NoPair        bool // the certificates come from elsewhere, so only CA is read
+	NoPair        bool     // the certificates come from elsewhere, so only CA is read
+	Hosts         []string // names that new certificates must cover if the old ones did
+	Client        bool     // the certificates are not used by a server
 }
 
 // Pair is a certificate and its key.
@@ -34,17 +37,27 @@ func (f *Files) pairs() []Pair {
 	return append([]Pair{{f.Cert, f.Key}}, f.More...)
 }
 
+// CheckReplacement applies the function of that name to certificates for the purpose of these files.
+func (f Files) CheckReplacement(inUse, next []tls.Certificate) error {
+	err := CheckReplacement(inUse, next, f.Hosts, time.Now())
+	if f.Client && errors.Is(err, errUsage) {
+		return nil
+	}
+	return err
+}
+
 // Source holds what was last read.
 type Source struct {
 	files Files
 	log   *slog.Logger
 
-	mu    sync.Mutex
-	stamp string // of the files when they were last tried
-	tried time.Time
-	certs []tls.Certificate
-	roots *x509.CertPool
-	bad   error // of the files as they are now
+	mu     sync.Mutex
+	stamp  string // of the files when they were last tried
+	tried  time.Time
+	certs  []tls.Certificate
+	roots  *x509.CertPool
+	caText []byte // that roots was made from
+	bad    error  // of the files as they are now
 }
 
 // Open reads the files for the first time; then they must be good.
@@ -85,8 +98,8 @@ func stamp(names ...string) (all string) {
 
 // identity tells a file from one that was renamed over it, and from itself before a chown.
 func identity(i os.FileInfo) [3]uint64 {
-	if st, ok := i.Sys().(*syscall.Stat_t); ok {
-		return [3]uint64{st.Ino, uint64(st.Uid), uint64(st.Gid)}
+	if st, ok := osfile.InodeOf(i); ok {
+		return [3]uint64{st.Number, uint64(st.UID), uint64(st.GID)}
 	}
 	return [3]uint64{}
 }
@@ -109,10 +122,15 @@ func (p Pair) load() (tls.Certificate, error) {
 
 func (s *Source) read() error {
 	var roots *x509.CertPool
+	var caText []byte
 	if s.files.CA != "" {
 		var err error
-		if roots, err = pool(s.files.CA); err != nil {
+		roots, caText, err = pool(s.files.CA)
+		if err != nil {
 			return err
+		}
+		if err := CheckRootsReplacement(s.caText, caText, time.Now()); err != nil {
+			return fmt.Errorf("%s: %w", s.files.CA, err)
 		}
 	}
 	var certs []tls.Certificate
@@ -123,16 +141,20 @@ func (s *Source) read() error {
 		}
 		certs = append(certs, cert)
 	}
-	s.certs, s.roots = certs, roots
+	if err := s.files.CheckReplacement(s.certs, certs); err != nil {
+		return err
+	}
+	s.certs, s.roots, s.caText = certs, roots, caText
 	return nil
 }
 
-func pool(file string) (*x509.CertPool, error) {
+func pool(file string) (*x509.CertPool, []byte, error) {
 	pem, err := os.ReadFile(file)
 	if err != nil {
-		return nil, fmt.Errorf("CA: %w", err)
+		return nil, nil, fmt.Errorf("CA: %w", err)
 	}
-	return Roots(file, pem)
+	roots, err := Roots(file, pem)
+	return roots, pem, err
 }
 
 // Roots are the certificates in the text of a file.
@@ -161,6 +183,14 @@ func (s *Source) Current() ([]tls.Certificate, *x509.CertPool) {
 	return s.certs, s.roots
 }
 
+// Loaded is Current with the CA as PEM text.
+func (s *Source) Loaded() ([]tls.Certificate, []byte) {
+	s.Current()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.certs, s.caText
+}
+
 // Failing tells why the files as they were last seen are not in use; nil: they are.
 func (s *Source) Failing() error {
 	s.mu.Lock()
@@ -173,12 +203,20 @@ type Certificate struct {
 	Flag    string    `json:"flag"` // that names its file
 	Expires time.Time `json:"expires"`
 	Failing string    `json:"failing,omitempty"` // why newer files are not in use
+	// EndsWithCA is set if the keepers cannot extend the certificate, because their CA expires too.
+	EndsWithCA bool `json:"ends_with_ca,omitempty"`
 }
 
-// Describe reloads changed files and returns the state of the first certificate.
+// Describe reloads changed files and returns the state of the first certificate. With NoPair, it describes the CA that
+// expires last.
 func (s *Source) Describe(flag string) Certificate {
-	certs, _ := s.Current()
-	c := Certificate{Flag: flag, Expires: certs[0].Leaf.NotAfter}
+	certs, caText := s.Loaded()
+	c := Certificate{Flag: flag}
+	if s.files.NoPair {
+		c.Expires = lastExpiry(caText)
+	} else {
+		c.Expires = certs[0].Leaf.NotAfter
+	}
 	if err := s.Failing(); err != nil {
 		c.Failing = err.Error()
 	}
@@ -217,6 +255,6 @@ func Client(caFile string) (*tls.Config, error) {
 		return c, nil
 	}
 	var err error
-	c.RootCAs, err = pool(caFile)
+	c.RootCAs, _, err = pool(caFile)
 	return c, err
 }

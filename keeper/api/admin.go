@@ -40,7 +40,7 @@ func (s *Server) status(w http.ResponseWriter, r *http.Request, _ identity) erro
 		st.LeaderAPI = s.LeaderAPI(ctx)
 		var theirs keeperapi.Status
 		if !s.cfg.Member.Leads() && s.ask(ctx, "/v1/status?stale=1", &theirs) == nil {
-			st.Members, st.Nodes = theirs.Members, theirs.Nodes
+			st.Members, st.Nodes, st.ACME = theirs.Members, theirs.Nodes, theirs.ACME
 		}
 	}
 	return writeJSON(w, st)
@@ -101,9 +101,13 @@ func (s *Server) restore(ctx context.Context, r *http.Request, who identity, b *
 	}
 	c := newChange(r, who, state.OpRestore, b.Ask, body)
 	c.all = true
+	skipped, err := s.protectItems(ctx, c, body)
+	if err != nil {
+		return nil, err
+	}
 	answer, err := s.commit(ctx, c, "")
 	if err == nil {
-		answer.Tokens = tokens
+		answer.Tokens, answer.SkippedItems = tokens, skipped
 	}
 	return answer, err
 }

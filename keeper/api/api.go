@@ -15,6 +15,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -22,6 +23,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/prom"
 	"github.com/pushfleet/pushfleet/internal/timeline"
+	"github.com/pushfleet/pushfleet/keeper/acme"
 	"github.com/pushfleet/pushfleet/keeper/nodes"
 	"github.com/pushfleet/pushfleet/keeper/state"
 	"github.com/pushfleet/pushfleet/keeper/store"
@@ -50,10 +52,12 @@ type Member interface {
 type Config struct {
 	Member    Member
 	Advertise string // where nodes reach this member's API
+	Embedded  bool   // the keeper runs inside a node; see limitLocalUser
 	State     *state.State
 	Hub       *watch.Hub
 	Sessions  *nodes.Sessions
 	Trust     *trust.Service
+	ACME      *acme.Manager
 	Now       func() keeperapi.Time
 	// Stats and Proposals, the time from proposing a command to its answer, are of
 	// the member, for metrics.
@@ -76,6 +80,8 @@ type Server struct {
 	began    time.Time       // a start that trembles looks like restarts
 	ctx      context.Context // ends streams
 	end      context.CancelFunc
+
+	proposing sync.RWMutex // see propose
 }
 
 // Bounds of one member.
@@ -157,6 +163,8 @@ func (s *Server) routes() []route {
 		{"POST", "/v1/nodes/{id}/remove", admin, taking(s, s.removeNode)},
 		{"GET", "/v1/trust", read, s.linear(s.trust)},
 		{"POST", "/v1/invitations", admin, taking(s, s.invite)},
+		{"GET", "/v1/invitations", admin, s.linear(s.joinTokens)},
+		{"DELETE", "/v1/invitations/{id}", admin, s.leader(s.revokeJoinToken)},
 		{"POST", "/v1/rotate", admin, taking(s, s.rotate)},
 		{"GET", "/v1/placement", read, s.linear(s.placement)},
 		{"POST", "/v1/placement", admin, taking(s, s.changePlacement)},
@@ -164,6 +172,7 @@ func (s *Server) routes() []route {
 		{"POST", "/v1/renew", "", s.renew},   // a host's token is in the body
 		{"POST", "/v1/tokens", admin, taking(s, s.setToken)},
 		{"PUT", "/v1/limits", admin, taking(s, s.setLimits)},
+		{"GET", "/v1/export", admin, s.export},
 		{"GET", "/v1/backup", admin, s.linear(s.backup)},
 		{"POST", "/v1/restore", admin, taking(s, s.restore)},
 		{"DELETE", "/v1/members/{id}", admin, s.leader(s.removeMember)},

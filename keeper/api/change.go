@@ -23,6 +23,8 @@ type change struct {
 	ask  keeperapi.Ask
 	want []keeperapi.Assign // of transactions and rollouts
 	all  bool               // break-glass: no node is asked
+	// refresh updates a Body that depends on the current values; it may be nil.
+	refresh func() error
 }
 
 // limited names the knobs that the change sets for some nodes only, or that may be taken back automatically.
@@ -54,6 +56,9 @@ func (s *Server) txn(ctx context.Context, r *http.Request, who identity, b *keep
 	}
 	c := newChange(r, who, state.OpTxn, b.Ask, b.Txn)
 	c.want, c.all = b.Changes, b.NowAll
+	if none := s.orphansOf(b.Changes); len(none) > 0 && !s.cfg.State.Answered(c.ID) {
+		return s.unsetOrphans(ctx, c, b.Txn, none)
+	}
 	return s.commit(ctx, c, b.Guard)
 }
 
@@ -147,7 +152,7 @@ func (s *Server) commit(ctx context.Context, c *change, guarded string) (*keeper
 			return out, err
 		}
 	}
-	r, err := s.cfg.Member.Propose(ctx, c.Command)
+	r, err := s.propose(ctx, c)
 	if err != nil {
 		return nil, err
 	}
@@ -167,6 +172,21 @@ func (s *Server) commit(ctx context.Context, c *change, guarded string) (*keeper
 		out.Applied.Away = s.away(touched)
 	}
 	return out, nil
+}
+
+// propose commits a change. No other request changes a value between its refresh and its commit.
+func (s *Server) propose(ctx context.Context, c *change) (keeperapi.Result, error) {
+	if c.refresh == nil {
+		s.proposing.RLock()
+		defer s.proposing.RUnlock()
+		return s.cfg.Member.Propose(ctx, c.Command)
+	}
+	s.proposing.Lock()
+	defer s.proposing.Unlock()
+	if err := c.refresh(); err != nil {
+		return keeperapi.Result{}, err
+	}
+	return s.cfg.Member.Propose(ctx, c.Command)
 }
 
 // away names nodes that f wants and that have no session, in order.

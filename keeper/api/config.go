@@ -66,6 +66,13 @@ func (s *Server) describe(d *keeperapi.Document, against string) (*keeperapi.Doc
 }
 
 func (s *Server) putDocument(ctx context.Context, _ *http.Request, who identity, b *keeperapi.DocumentRequest) (any, error) {
+	if b.ID == "" { // a document from a backup must keep its bytes
+		text, err := configitem.Check(b.Item, b.Content)
+		if err != nil {
+			return nil, refuse(keeperapi.CodeSyntax, "%s", err)
+		}
+		b.Content = text
+	}
 	info, err := s.describe(&b.Document, b.Against)
 	if err != nil || b.DryRun {
 		return info, err

@@ -105,6 +105,10 @@ func (s *Server) fleetMetrics(p *prom.Page) {
 		drift += len(n.Drift)
 	}
 	p.Gauge("keeper_drift_knobs", "Knobs that differ from their intended value, summed over the connected nodes.", float64(drift))
+	renewal := s.cfg.Member.Status().ACME
+	if renewal != nil {
+		p.Flag("keeper_acme_failing", "1 if the last order of a certificate for the fleet's domain failed.", renewal.Error != "")
+	}
 	p.Gauge("keeper_sessions", "Nodes with a session on this keeper.", float64(s.cfg.Sessions.Len()))
 	p.Gauge("keeper_watchers", "Open watch streams on this keeper, not counting node sessions.", float64(s.Watchers()))
 }

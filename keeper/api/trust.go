@@ -3,6 +3,7 @@ package api
 import (
 	"bytes"
 	"context"
+	"errors"
 	"io"
 	"net/http"
 	"slices"
@@ -78,10 +79,28 @@ func (s *Server) renew(w http.ResponseWriter, r *http.Request, who identity) err
 func (s *Server) trust(*http.Request) (any, error) { return s.cfg.Trust.Status() }
 
 func (s *Server) invite(ctx context.Context, r *http.Request, who identity, b *keeperapi.Invitation) (any, error) {
-	return nil, s.simple(ctx, r, who, state.OpInvite, *b)
+	b.Creator = &keeperapi.Creator{Who: who.Who, Token: who.Token}
+	err := s.simple(ctx, r, who, state.OpInvite, *b)
+	if no, ok := errors.AsType[*keeperapi.Error](err); ok && no.Code == keeperapi.CodeVersion && !b.Shadow { // hosts must be able to join during an upgrade
+		s.cfg.Log.Warn("cannot record the creator of a join token, so removing the creator's token will not revoke it", "id", b.ID(), "who", who.Who, "err", err)
+		b.Creator = nil
+		err = s.simple(ctx, r, who, state.OpInvite, *b)
+	}
+	return nil, err
+}
+
+func (s *Server) joinTokens(*http.Request) (any, error) {
+	return s.cfg.State.Trust().JoinTokens(s.cfg.Now()), nil
+}
+
+func (s *Server) revokeJoinToken(ctx context.Context, r *http.Request, who identity) (any, error) {
+	return nil, s.simple(ctx, r, who, state.OpRevoke, state.Revocation{ID: r.PathValue("id")})
 }
 
 func (s *Server) rotate(ctx context.Context, _ *http.Request, who identity, b *keeperapi.RotateRequest) (any, error) {
+	if b.What == keeperapi.RotateCertificate {
+		return nil, s.cfg.ACME.Renew()
+	}
 	return nil, s.cfg.Trust.Rotate(ctx, trust.Caller{Who: who.Who, From: who.From, Why: b.Why}, b)
 }
 

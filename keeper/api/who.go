@@ -16,6 +16,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/browser"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/localuser"
 )
 
 // identity is who asks, from where, and what he may.
@@ -36,7 +37,7 @@ type Via int
 // The ways in.
 const (
 	ViaTCP      Via = iota // a token says who, see identify
-	ViaLoopback            // TCP on loopback: open to all until the first token is made
+	ViaLoopback            // TCP on loopback: needs no token until the first token is made
 	ViaSocket              // the kernel says who
 	ViaMember              // another member, which has let its asker in
 )
@@ -45,14 +46,15 @@ type entryKey struct{}
 
 // entry is what is known of a connection.
 type entry struct {
-	via Via
-	uid int // of ViaSocket, -1 if not known
+	via  Via
+	conn net.Conn
+	uid  int // of ViaSocket, -1 if not known
 }
 
 // ConnContext returns an http.Server's ConnContext for one way in.
 func ConnContext(v Via) func(context.Context, net.Conn) context.Context {
 	return func(ctx context.Context, c net.Conn) context.Context {
-		e := entry{via: v, uid: -1}
+		e := entry{via: v, conn: c, uid: -1}
 		if u, ok := c.(*net.UnixConn); ok && v == ViaSocket {
 			e.uid = peerUID(u)
 		}
@@ -81,7 +83,7 @@ const identityHeader = "X-Keeper-Identity"
 // identify says who asks. The socket's own user and root may do everything,
 // others that its mode lets open it may operate. By TCP a token decides; on
 // loopback everybody may do everything as long as no token exists, but not a web
-// page that has pointed its own name here.
+// page that has pointed its own name here. An embedded keeper adds limitLocalUser.
 func (s *Server) identify(r *http.Request, need keeperapi.Role) (identity, error) {
 	e, _ := r.Context().Value(entryKey{}).(entry)
 	claimed := clip(r.Header.Get("X-Who"), 60)
@@ -107,7 +109,24 @@ func (s *Server) identify(r *http.Request, need keeperapi.Role) (identity, error
 	if who.Token != "" {
 		who.hash = keeperapi.HashToken(t.secret)
 	}
+	if err == nil && s.cfg.Embedded && e.via == ViaLoopback && t.secret == "" {
+		return limitLocalUser(who, e.conn, need)
+	}
 	return who, err
+}
+
+// limitLocalUser applies the rule of a node's private listener to a caller without a token: every local user may
+// read, but only root and the node's own user may change anything.
+func limitLocalUser(who identity, c net.Conn, need keeperapi.Role) (identity, error) {
+	err := localuser.CheckPrivileged(c)
+	if err == nil {
+		return who, nil
+	}
+	who.Role = keeperapi.RoleRead
+	if !who.Role.Allows(need) {
+		return who, refuse(keeperapi.CodeRole, "%s: use the keeper's socket, as pushctl does without --keeper, or pass a token", err)
+	}
+	return who, nil
 }
 
 func fromSocket(uid int, claimed string) identity {
@@ -203,7 +222,7 @@ func (s *Server) bearer(t ticket) (identity, bool) {
 	tok, ok := s.cfg.State.TokenByHash(hash)
 	if !ok {
 		host, ok := s.cfg.State.Trust().HostByHash(hash)
-		return identity{Who: host.Name, From: t.from, Host: host.Name}, ok
+		return identity{Who: host.Name, From: t.from, Host: host.Name}, ok && !host.Shadow // a session would give a shadow the fleet secret
 	}
 	if tok.Expires != 0 && tok.Expires <= s.cfg.Now() {
 		return identity{}, false

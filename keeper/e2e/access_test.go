@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
-	"github.com/pushfleet/pushfleet/internal/testlan"
-	"github.com/pushfleet/pushfleet/internal/tlsfile/tlstest"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
+	"github.com/pushfleet/pushfleet/internal/testsupport/tlstest"
 )
 
 const revokedWithin = time.Second
@@ -160,10 +160,10 @@ func hidesTokens(t *testing.T, k *keepers, nodes []*node) {
 		}
 	}
 	dirs := []string{filepath.Join(k.all[0].dir, "state")}
-	said["the keeper's log"] = k.all[0].proc.Tail(testlan.LogLines)
+	said["the keeper's log"] = k.all[0].proc.Log.String()
 	for _, n := range nodes {
 		dirs = append(dirs, n.dir)
-		said["the log of "+n.id] = n.proc.Tail(testlan.LogLines)
+		said["the log of "+n.id] = n.proc.Log.String()
 	}
 	for _, dir := range dirs {
 		err := filepath.WalkDir(dir, func(path string, d os.DirEntry, err error) error {

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/testmachine"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testmachine"
 )
 
 // lateness watches how late this process comes to run, until the test ends: what

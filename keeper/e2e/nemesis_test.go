@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/testlan"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
 )
 
 // nemesis does evil to keepers, one thing at a time, and undoes it.
@@ -56,7 +56,7 @@ func newNemesis(t testing.TB, k *keepers, r *rand.Rand) *nemesis {
 
 // run does every evil until ctx ends, and returns how often each was done.
 func (n *nemesis) run(ctx context.Context) map[string]int {
-	return testlan.Rage(ctx, n.rand, n.evils, n.k.healthy)
+	return testlan.Rage(ctx, n.rand, n.evils, testlan.Briefly, n.k.healthy)
 }
 
 func (n *nemesis) follower() int {

@@ -8,8 +8,8 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/testlan"
-	"github.com/pushfleet/pushfleet/internal/testrelease"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testrelease"
 )
 
 const (
@@ -27,7 +27,7 @@ func mixedFleet(t *testing.T, program string) (*keepers, []*node) {
 	current, old := newNode(t, k, "n1"), newNode(t, k, "n2")
 	current.args = append(current.args, "--knob", waitKnob+"=3s")
 	current.run()
-	old.proc = testlan.Launch(t, old.id, append([]string{filepath.Join(testrelease.Programs(t, testrelease.Last), "pushd")}, old.args...)...)
+	old.proc = testlan.Launch(t, old.id, append([]string{filepath.Join(testrelease.Programs(t, testrelease.V020), "pushd")}, old.args...)...)
 	follow(t, k.client(testlan.Patience), 2)
 	return k, []*node{current, old}
 }
@@ -38,7 +38,7 @@ func allHold(t *testing.T, nodes []*node, name, value string) {
 }
 
 func TestRenamedKnobsInPushctl(t *testing.T) {
-	for name, program := range map[string]string{"current keeper": "", "released keeper": filepath.Join(testrelease.Programs(t, testrelease.Last), "keeper")} {
+	for name, program := range map[string]string{"current keeper": "", "released keeper": filepath.Join(testrelease.Programs(t, testrelease.V020), "keeper")} {
 		t.Run(name, func(t *testing.T) {
 			k, nodes := mixedFleet(t, program)
 			f := func(args, want string) {

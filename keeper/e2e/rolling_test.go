@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
-	"github.com/pushfleet/pushfleet/internal/testlan"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
 )
 
 // TestRollingRestart stops and starts one member after the other, as an upgrade

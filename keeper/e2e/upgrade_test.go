@@ -9,11 +9,11 @@ import (
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
-	"github.com/pushfleet/pushfleet/internal/testlan"
-	"github.com/pushfleet/pushfleet/internal/testrelease"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testrelease"
 )
 
-const release = testrelease.First
+const release = testrelease.V010
 
 // released returns the keeper of the first release.
 func released(t testing.TB) string {

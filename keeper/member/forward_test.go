@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/testkeeper"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testkeeper"
 )
 
 // The requests follow each other so closely that the connection to the former leader never idles out.

@@ -3,11 +3,17 @@ package member
 import (
 	"bytes"
 	"context"
+	"errors"
+	"fmt"
 	"net"
+	"os"
 	"slices"
 
+	"github.com/pushfleet/pushfleet/internal/durable"
 	"github.com/pushfleet/pushfleet/internal/identity"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/keeper/state"
+	"github.com/pushfleet/pushfleet/keeper/store"
 )
 
 // openIdentity prepares the renewal of the member's certificate. Unless other keepers are configured,
@@ -18,7 +24,10 @@ func (m *Member) openIdentity() (err error) {
 	if c.Identity == "" {
 		return nil
 	}
-	m.renewer, err = identity.NewRenewer(identity.Config{Dir: c.Identity, Part: keeperapi.PartKeeper, Self: c.APIAdvertise, Log: m.log,
+	if err := m.adoptState(); err != nil {
+		return err
+	}
+	m.renewer, err = identity.NewRenewer(identity.Config{Dir: c.Identity, Part: keeperapi.PartKeeper, Self: c.APIAdvertise, Address: c.Address, Log: m.log,
 		Announced: func() uint64 {
 			if l, _ := m.store.Leadership(); l.ID == "" {
 				return 0
@@ -32,11 +41,25 @@ func (m *Member) openIdentity() (err error) {
 		return err
 	}
 	for _, address := range m.renewer.Keepers() {
-		if host, _, err := net.SplitHostPort(address); err == nil && address != c.APIAdvertise {
+		if host, _, err := net.SplitHostPort(address); err == nil && address != c.APIAdvertise && !c.Identity.Covers(host) {
 			c.Store.Join, c.Store.Expect = append(c.Store.Join, net.JoinHostPort(host, keeperapi.RaftPort)), 0
 		}
 	}
 	return nil
+}
+
+// adoptState takes over the Raft log that pushctl init --adopt has copied from another keeper.
+func (m *Member) adoptState() error {
+	marker := m.cfg.Identity.Path(identity.AdoptFile)
+	if _, err := os.Stat(marker); err != nil {
+		return nil
+	}
+	cfg := m.cfg.Store
+	cfg.Machine, cfg.Log = state.New(), m.log
+	if err := store.Adopt(cfg); err != nil {
+		return fmt.Errorf("adopt the state in %s: %w", cfg.Dir, err)
+	}
+	return errors.Join(os.Remove(marker), durable.SyncDir(string(m.cfg.Identity)))
 }
 
 func (m *Member) seedFile() string {

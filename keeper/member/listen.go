@@ -7,9 +7,9 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"time"
 
 	"github.com/pushfleet/pushfleet/internal/daemon"
+	"github.com/pushfleet/pushfleet/internal/httplimit"
 	"github.com/pushfleet/pushfleet/keeper/api"
 )
 
@@ -68,13 +68,27 @@ func viaOf(l net.Listener, secure *tls.Config) (api.Via, error) {
 	return api.ViaTCP, nil
 }
 
+// newServer returns the HTTP server of one listener.
+func newServer(handler http.Handler, via api.Via, log *slog.Logger) *http.Server {
+	s := &http.Server{ConnContext: api.ConnContext(via), ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug)}
+	s.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		// net/http hides whether such a request had conflicting framing headers, after which the connection must
+		// end (RFC 9112 section 6.1).
+		if r.TransferEncoding != nil || !r.ProtoAtLeast(1, 1) {
+			w.Header().Set("Connection", "close")
+		}
+		handler.ServeHTTP(w, r)
+	})
+	httplimit.Apply(s)
+	s.Protocols = new(http.Protocols)
+	s.Protocols.SetHTTP1(true) // a session takes the connection over, which HTTP/2 cannot give away
+	return s
+}
+
 func (m *Member) serve(listeners []listener) {
 	handler := m.api.Handler()
 	for _, d := range listeners {
-		s := &http.Server{Handler: handler, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute,
-			ConnContext: api.ConnContext(d.via), ErrorLog: slog.NewLogLogger(m.log.Handler(), slog.LevelDebug)}
-		s.Protocols = new(http.Protocols)
-		s.Protocols.SetHTTP1(true) // a session takes the connection over, which HTTP/2 cannot give away
+		s := newServer(handler, d.via, m.log)
 		m.servers = append(m.servers, s)
 		m.serving.Go(func() { // ended by Stop
 			if err := s.Serve(d.Listener); !errors.Is(err, http.ErrServerClosed) && !errors.Is(err, net.ErrClosed) {

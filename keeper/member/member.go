@@ -19,9 +19,11 @@ import (
 	"github.com/pushfleet/pushfleet/internal/hist"
 	"github.com/pushfleet/pushfleet/internal/identity"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/localuser"
 	"github.com/pushfleet/pushfleet/internal/prom"
 	"github.com/pushfleet/pushfleet/internal/timeline"
 	"github.com/pushfleet/pushfleet/internal/tlsfile"
+	"github.com/pushfleet/pushfleet/keeper/acme"
 	"github.com/pushfleet/pushfleet/keeper/api"
 	"github.com/pushfleet/pushfleet/keeper/nodes"
 	"github.com/pushfleet/pushfleet/keeper/state"
@@ -44,6 +46,7 @@ type Config struct {
 
 	Certificates map[string]*tlsfile.Source // that Status reports, by flag
 	Identity     identity.Dir               // of a keeper from pushctl init or join; "" = its certificates are not renewed
+	Address      string                     // see identity.Config
 }
 
 // Member is one running keeper.
@@ -57,6 +60,7 @@ type Member struct {
 	store   *store.Store
 	nodes   *nodes.Sessions
 	trust   *trust.Service
+	acme    *acme.Manager
 	renewer *identity.Renewer // nil without an identity
 	clock   *Clock
 	propose hist.Shared // from proposing a command to its answer
@@ -89,6 +93,9 @@ func Open(cfg Config) (*Member, error) {
 	}
 	cfg.Store = m.cfg.Store
 	cfg.Store.Revoked = m.revoked
+	if cfg.Inside != "" { // the Raft port carries API requests too, and trusts their identity
+		cfg.Store.CheckCaller = localuser.CheckPrivileged
+	}
 	listeners, err := m.listen()
 	if err != nil {
 		return nil, err
@@ -122,7 +129,8 @@ func (m *Member) build() {
 		Cluster: func() string { return m.store.Stats().Cluster }, Log: m.log, Timing: m.cfg.Timing, Inside: m.cfg.Inside})
 	m.trust = trust.New(trust.Config{Member: m, State: m.state, Hub: m.hub, Sessions: m.nodes, Now: m.clock.Now, Log: m.log,
 		Seed: m.seedFile(), DropRevoked: m.store.DropRevoked})
-	m.api = api.New(api.Config{Member: m, Trust: m.trust, Advertise: m.APIAddr(), State: m.state, Hub: m.hub, Sessions: m.nodes,
+	m.acme = m.newACME()
+	m.api = api.New(api.Config{Member: m, ACME: m.acme, Embedded: m.cfg.Inside != "", Trust: m.trust, Advertise: m.APIAddr(), State: m.state, Hub: m.hub, Sessions: m.nodes,
 		Now: m.clock.Now, Stats: m.store.Stats, Proposals: m.propose.Copy, Timeline: m.timeline, Log: m.log})
 }
 
@@ -249,6 +257,8 @@ func (m *Member) leadTerm(ctx context.Context, term uint64) {
 		pause(reign, time.Second)
 	} else {
 		work.Go(func() { m.trust.Run(reign) })
+		work.Go(func() { m.seedItems(reign) })
+		work.Go(func() { m.acme.Run(reign) })
 		m.nodes.Open(reign, func() string { return m.successor(ctx) })
 	}
 	end()
@@ -355,6 +365,9 @@ func (m *Member) Status() keeperapi.Status {
 		LeaderID: s.LeaderID, Term: s.Term, Revision: revision, ValuesRevision: values, LogIndex: s.LastIndex,
 		Committed: s.Committed, SnapshotIndex: s.SnapshotIndex, LogKind: "wal",
 		UptimeMS: time.Since(m.began).Milliseconds(), Members: []keeperapi.Member{}, DiskFree: s.DiskFree, Certificates: m.certificates()}
+	if m.Leads() {
+		out.ACME = m.acme.Status()
+	}
 	for _, o := range m.store.Members() {
 		one := keeperapi.Member{ID: o.ID, Address: o.Address, Voter: o.Voter, Leader: o.Leader, Known: o.Health.Known,
 			OK: o.Health.OK, Lag: o.Health.Lag, Reason: o.Health.Reason, DiskFree: o.Health.DiskFree}

@@ -14,7 +14,8 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
-	"github.com/pushfleet/pushfleet/internal/testkeeper"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testkeeper"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testwait"
 )
 
 // schema is what the tests' nodes declare.
@@ -117,15 +118,7 @@ func (n *node) value(knob string) string {
 	return n.held[knob]
 }
 
-// eventually waits for a condition.
-func eventually(t testing.TB, what string, f func() bool) {
-	t.Helper()
-	for end := time.Now().Add(time.Minute); !f(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("did not happen: %s", what)
-		}
-	}
-}
+var eventually = testwait.For(time.Minute).Every(5 * time.Millisecond).Until
 
 func set(scope keeperapi.Scope, pairs ...string) keeperapi.TxnRequest {
 	r := keeperapi.TxnRequest{Ask: keeperapi.Ask{WaitMS: 5000, Why: "test"}}
@@ -462,7 +455,7 @@ func TestRestoreKeepsTheCallersToken(t *testing.T) {
 	add(caller, "ci")
 	for _, dryRun := range []bool{true, false} {
 		a, err := caller.Restore(t.Context(), keeperapi.RestoreRequest{Backup: *b, Ask: keeperapi.Ask{DryRun: dryRun}})
-		if err != nil || fmt.Sprint(a.Tokens) != "&{[ci] [maria] []}" {
+		if err != nil || fmt.Sprint(a.Tokens) != "&{[ci] [maria] [] []}" {
 			t.Fatalf("dry run %t: %+v, %v", dryRun, a, err)
 		}
 	}

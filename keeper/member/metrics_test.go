@@ -6,7 +6,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/prom"
-	"github.com/pushfleet/pushfleet/internal/prom/promtest"
+	"github.com/pushfleet/pushfleet/internal/testsupport/promtest"
 )
 
 // Each keeper tells of itself; the leader of the nodes too.

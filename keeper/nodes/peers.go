@@ -29,6 +29,8 @@ type peers struct {
 	partial bool                 // in what was told
 	changed bool                 // since then
 	next    time.Time
+	returns returns
+	ledAt   time.Time
 
 	placement *keeperapi.Placement // from the replicated state
 	replicas  map[string]string    // the shard of each store node that this leader has met, even if it is gone
@@ -45,6 +47,7 @@ func (p *peers) lead() {
 	defer p.mu.Unlock()
 	p.all, p.gone, p.brought = map[string]keeperapi.Peer{}, map[string]time.Time{}, false
 	p.steps, p.replicas = map[string]uint64{}, map[string]string{}
+	p.returns, p.ledAt = newReturns(), time.Now()
 	p.told.Set(nil)
 }
 
@@ -61,15 +64,32 @@ func (p *peers) met(peer *keeperapi.Peer, id, epoch, secret string) {
 	}
 	now := *peer
 	now.ID, now.Epoch, now.SecretStep = id, epoch, 0
+	if len(now.Settings) > settingsMax {
+		now.Settings = ""
+	}
 	if old := p.all[id]; now.Address == "" && old.Epoch == epoch { // its next program opens in the same place
 		now.Address = old.Address
 	}
 	if old, known := p.all[id]; known || len(p.all) < keeperapi.PeersMax {
+		now.Returned = old.Returned
+		if !known {
+			now.Returned = p.returns.admit(id, secret != "", time.Now())
+		}
 		p.all[id], p.steps[id], p.changed = now, peer.SecretStep, p.changed || old != now
 	}
 	if delete(p.replicas, id); now.SeenFrom(now.Shard).Inbox > 0 && len(p.replicas) < keeperapi.PeersMax {
 		p.replicas[id] = now.Shard
 	}
+}
+
+// settingsMax limits keeperapi.Peer.Settings, in bytes.
+const settingsMax = 64 << 10
+
+// SettingsOf returns the keeperapi.Peer.Settings of a listed node.
+func (d *Sessions) SettingsOf(id string) string {
+	d.peers.mu.Lock()
+	defer d.peers.mu.Unlock()
+	return d.peers.all[id].Settings
 }
 
 // removedFor is how long the peers are told to drop a removed node, in ms. Later it has no secret to respond with.
@@ -96,6 +116,7 @@ func (p *peers) drop(id string) {
 	delete(p.all, id)
 	delete(p.gone, id)
 	delete(p.steps, id)
+	p.returns.drop(id)
 	p.changed = true
 }
 
@@ -122,6 +143,7 @@ func (p *peers) look(alive map[string]bool, trusted func(id string) bool, now ti
 			p.drop(id)
 		}
 	}
+	p.returns.observe(alive, now)
 	p.secret = cmp.Or(p.keys.Secret, p.secret)
 	if p.secret == "" && len(p.all) > 0 && !partial { // nobody is left who could bring one
 		p.secret, p.changed = rand.Text(), true
@@ -137,7 +159,7 @@ func (p *peers) look(alive map[string]bool, trusted func(id string) bool, now ti
 		if peer.Key != "" && !trusted(id) { // its connections must not outlive a rotation
 			peer.Key = ""
 		}
-		peer.Placed = 0
+		peer.Placed, peer.Settings = 0, ""
 		f.List = append(f.List, peer)
 	}
 	p.partial, p.changed = partial, false
@@ -149,14 +171,17 @@ func (p *peers) look(alive map[string]bool, trusted func(id string) bool, now ti
 func (d *Sessions) lookAtPeers(now time.Time) {
 	d.peers.mu.Lock()
 	none := len(d.peers.all) == 0
+	// No node could renew its lease without a leader. A list without those nodes would make a starting node drop them.
+	grace := d.peers.secret != "" && now.Sub(d.peers.ledAt) < d.cfg.Timing.Lease/2
 	d.peers.mu.Unlock()
 	if none {
 		return
 	}
 	alive, at := map[string]bool{}, d.cfg.Now()
 	for _, n := range d.cfg.State.Nodes() {
-		if n.DeadFor(at) <= 0 {
-			alive[n.ID] = d.session(n.ID) != nil
+		if n.DeadFor(at) <= 0 || grace {
+			s := d.session(n.ID)
+			alive[n.ID] = s != nil && s.met.Load()
 		}
 	}
 	if _, here := alive[d.cfg.Inside]; !here && d.cfg.Inside != "" {

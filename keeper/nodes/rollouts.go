@@ -163,16 +163,34 @@ func (d *Sessions) stepRevision(r *keeperapi.Rollout) uint64 {
 	return step
 }
 
+// doneRevision is the revision at which a rollout finished, or 0 if it did not.
+func (d *Sessions) doneRevision(r *keeperapi.Rollout) uint64 {
+	for knob := range r.Values {
+		changes, _, _ := d.cfg.State.History(knob)
+		for _, c := range changes {
+			if c.Kind == keeperapi.KindRolloutDone && c.New != nil && c.New.Rollout == r.ID {
+				return c.Revision
+			}
+		}
+	}
+	return 0
+}
+
 // takeBack ends for all what broke a guard on one node: the rollout, or the
 // values of that revision if nobody has changed them since.
 func (d *Sessions) takeBack(ctx context.Context, b broken) {
 	if b.Rollout != "" {
 		r, ok := d.cfg.State.Rollout(b.Rollout)
-		if !ok || r.Phase != keeperapi.PhaseRunning {
+		switch {
+		case !ok:
+			return
+		case r.Phase == keeperapi.PhaseRunning:
+			d.act(ctx, &r, verdict{-1, b.node, b.Figures})
+			return
+		case b.Revision != r.Revision: // a node of release 0.3.0 still checked the guard after the rollout
 			return
 		}
-		d.act(ctx, &r, verdict{-1, b.node, b.Figures})
-		return
+		b.Revision = d.doneRevision(&r) // the guard failed during the rollout, but the report is late
 	}
 	if !d.stands(b) {
 		return

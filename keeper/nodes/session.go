@@ -11,6 +11,7 @@ import (
 	"maps"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
@@ -28,6 +29,8 @@ type session struct {
 
 	labels string // of join, in one form
 	social bool   // it wants to know of others
+
+	met atomic.Bool // its hello is part of the list of peers
 
 	writing sync.Mutex // of conn; taken before mu
 	conn    net.Conn
@@ -126,6 +129,7 @@ func (s *session) admit(ctx context.Context, in *bufio.Reader, h *keeperapi.Hell
 		s.all.informed.Store(s.by, true)
 	}
 	s.all.peers.met(h.Peer, h.ID, h.Epoch, h.Secret)
+	s.met.Store(true)
 	s.all.wake()
 	return s.send(&keeperapi.KeeperFrame{NowMS: s.all.cfg.Now(), Welcome: &keeperapi.Welcome{
 		Member: s.all.cfg.Member, Cluster: s.all.cfg.Cluster(), BeatMS: t.Beat.Milliseconds(), LeaseMS: t.Lease.Milliseconds()}})

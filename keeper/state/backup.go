@@ -91,7 +91,23 @@ func (s *State) PlanRestore(b keeperapi.Backup, callerToken string) (Restoration
 		}
 	}
 	effect.Kept, effect.Skipped = r.Keep, s.keepTokens(old, r.Keep)
+	s.omitRemovedHosts(old)
+	for _, name := range slices.Sorted(maps.Keys(old.tokens)) {
+		if s.hashes[old.tokens[name].Hash] == nil {
+			effect.Revived = append(effect.Revived, name)
+		}
+	}
 	return r, effect, nil
+}
+
+// omitRemovedHosts deletes from a backup's state the tokens that pushctl init saved on hosts that were removed since.
+func (s *State) omitRemovedHosts(old *State) {
+	for name := range s.currentTrust().Removed {
+		if token := old.tokens[keeperapi.HostAdmin(name)]; token != nil {
+			delete(old.tokens, token.Name)
+			delete(old.hashes, token.Hash)
+		}
+	}
 }
 
 // keepTokens copies the named tokens into a backup's state, and returns the names of the tokens that they displace.
@@ -130,13 +146,9 @@ func (s *State) judgeBackup(c *command, b *Restoration) (commit, *keeperapi.Erro
 			s.endRollout(t, r, keeperapi.PhaseAborted, t.Who, "a backup was restored")
 		}
 		r := keeperapi.Result{Changed: s.takeValues(t, old)}
-		for name := range s.currentTrust().Removed { // a removed host still has the token that pushctl init saved on it
-			if token := old.tokens[keeperapi.HostAdmin(name)]; token != nil {
-				delete(old.tokens, token.Name)
-				delete(old.hashes, token.Hash)
-			}
-		}
+		s.omitRemovedHosts(old)
 		s.keepTokens(old, b.Keep)
+		s.revokeDisplaced(t, old.tokens)
 		s.freezes, s.tokens, s.hashes, s.limits = old.freezes, old.tokens, old.hashes, old.limits
 		s.rollouts, s.started, s.running = old.rollouts, old.started, old.running
 		for _, ro := range s.running { // its nodes begin anew

@@ -14,7 +14,7 @@ import (
 // reads. Each command carries the lowest that understands all of it, see Needs,
 // and a leader writes none that one of the members cannot read: so releases mix
 // during an upgrade, and can be taken back until something new is used.
-const Version = 5
+const Version = 6
 
 // versionLists is the one from which on knobs take lists.
 const versionLists = 4
@@ -54,6 +54,9 @@ const (
 	OpDocument Op = "document" // since version 5
 
 	OpPlace Op = "place" // since version 5
+
+	OpRevoke    Op = "revoke"    // since version 6
+	OpReaddress Op = "readdress" // since version 6
 )
 
 // judge checks a command and returns how to carry it out.
@@ -84,6 +87,8 @@ var judges = map[Op]judge{
 	OpRotate:         with((*State).judgeRotation),
 	OpDocument:       with((*State).judgeDocument),
 	OpPlace:          with((*State).judgePlacement),
+	OpRevoke:         with((*State).judgeRevocation),
+	OpReaddress:      with((*State).judgeReaddress),
 }
 
 // with reads the body first.
@@ -128,7 +133,13 @@ func (c *Command) Needs() int {
 		if b.Stopped {
 			return 5
 		}
-	case keeperapi.Founding, keeperapi.Invitation, Enrollment, Installed, Removal, Rotation, keeperapi.Document:
+	case Revocation, Readdress:
+		return 6
+	case keeperapi.Founding:
+		return invitationsNeed(b.Invitations...)
+	case keeperapi.Invitation:
+		return invitationsNeed(b)
+	case Enrollment, Installed, Removal, Rotation, keeperapi.Document:
 		return 5
 	case keeperapi.PlacementChange:
 		return 5
@@ -140,6 +151,13 @@ func (c *Command) Needs() int {
 		}
 	}
 	return 1
+}
+
+func invitationsNeed(all ...keeperapi.Invitation) int {
+	if slices.ContainsFunc(all, func(i keeperapi.Invitation) bool { return i.Creator != nil || i.Shadow }) {
+		return 6
+	}
+	return 5
 }
 
 func needs(changes []keeperapi.Assign) int {

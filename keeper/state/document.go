@@ -118,6 +118,12 @@ func (s *State) Document(id string) (d keeperapi.Document, ok bool) {
 	return d, false
 }
 
+// Item returns the content that a configuration item has for the whole fleet, or nil. It must not be changed.
+func (s *State) Item(name string) []byte {
+	d, _ := s.Document(s.Says(keeperapi.Fleet, keeperapi.ConfigPrefix+name))
+	return d.Content
+}
+
 // Documents returns all documents by ID. Their contents must not be changed.
 func (s *State) Documents() (all []keeperapi.Document) {
 	s.mu.RLock()

@@ -41,7 +41,7 @@ type Removal struct {
 
 // ErrNoCA refuses what only a fleet from pushctl init can do.
 func ErrNoCA() *keeperapi.Error {
-	return refuse(keeperapi.CodeNoCA, "these keepers have no CA, because the fleet was not created with pushctl init: manage its certificates and tokens by hand")
+	return refuse(keeperapi.CodeNoCA, "these keepers have no CA, because the fleet was not created with pushctl init: manage its certificates and tokens by hand, or see pushctl init --adopt")
 }
 
 func isHash(text string) bool { return len(text) == 64 && strings.Trim(text, "0123456789abcdef") == "" }
@@ -60,7 +60,9 @@ func (s *State) judgeFounding(_ *command, b *keeperapi.Founding) (commit, *keepe
 	return func(t *turn) keeperapi.Result {
 		trust := s.editTrust()
 		trust.Settings, trust.CA.Current, trust.Revision = &b.Settings, b.CA, 1
-		trust.Secret.Current, trust.Origin = b.Secret, b.Secret
+		if trust.Secret.Current == "" { // adopted keepers may have one
+			trust.Secret.Current, trust.Origin = b.Secret, b.Secret
+		}
 		trust.Hosts[b.Host.Name] = Host{Applicant: b.Host, Keeper: true, Joined: t.At}
 		for _, i := range b.Invitations {
 			trust.Invitations[i.Hash] = Invitation{Invitation: i}
@@ -75,7 +77,7 @@ func (s *State) judgeInvitation(c *command, b *keeperapi.Invitation) (commit, *k
 	trust := s.currentTrust()
 	kept := cloneMap(trust.Invitations)
 	maps.DeleteFunc(kept, func(_ string, i Invitation) bool {
-		return i.Expires+invitationKept < c.At || len(trust.Invitations) >= invitationsMax && (i.Expires <= c.At || i.UsedAt != 0)
+		return i.Expires+invitationKept < c.At || len(trust.Invitations) >= invitationsMax && !i.usable(c.At)
 	})
 	_, exists := kept[b.Hash]
 	switch {
@@ -83,17 +85,25 @@ func (s *State) judgeInvitation(c *command, b *keeperapi.Invitation) (commit, *k
 		return nil, ErrNoCA()
 	case !isHash(b.Hash) || b.Role != "" && !b.Role.Known():
 		return nil, refuse(keeperapi.CodeMalformed, "cannot create the join token: its hash must be a hexadecimal SHA-256, and its role, if given, must be valid")
+	case b.Shadow && b.Role != "":
+		return nil, refuse(keeperapi.CodeMalformed, "a join token is for either a shadow or an operator: leave out the role")
 	case b.Expires <= c.At || b.Expires > c.At+keeperapi.Time(keeperapi.InvitationMax.Milliseconds()+60_000):
 		return nil, refuse(keeperapi.CodeRange, "a join token must expire within the next 7 days: check the time, and this machine's clock")
+	case b.Creator != nil && b.Creator.Token != "" && s.tokens[b.Creator.Token] == nil:
+		return nil, refuse(keeperapi.CodeToken, "cannot create the join token, because your token was just removed: use another admin token")
 	case exists:
 		return nil, refuse(keeperapi.CodeExists, "this join token already exists: create another")
 	case len(kept) >= invitationsMax:
-		return nil, refuse(keeperapi.CodeTooMany, "the limit of %d unused join tokens is reached: wait until some expire", len(kept))
+		return nil, refuse(keeperapi.CodeTooMany, "the limit of %d unused join tokens is reached: revoke some with pushctl invite revoke", len(kept))
 	}
 	return func(t *turn) keeperapi.Result {
 		kept[b.Hash] = Invitation{Invitation: *b}
 		s.editTrust().Invitations = kept
-		t.audited("create a join token for " + cmp.Or(string(b.Role), "a host"))
+		invited := cmp.Or(string(b.Role), "a host")
+		if b.Shadow {
+			invited = "a shadow"
+		}
+		t.audited("create a join token for " + invited)
 		return keeperapi.Result{}
 	}, nil
 }
@@ -109,6 +119,8 @@ func (s *State) judgeEnrollment(c *command, b *Enrollment) (commit, *keeperapi.E
 		return func(*turn) keeperapi.Result { return keeperapi.Result{} }, nil // the same machine has lost the response
 	case i.UsedAt != 0:
 		return nil, refuse(keeperapi.CodeInvitation, "the join token was already used by %s at %s, and works only once: %s", i.UsedBy, clockText(i.UsedAt), another)
+	case i.RevokedAt != 0:
+		return nil, refuse(keeperapi.CodeInvitation, "the join token, or the admin token that created it, was revoked at %s: %s", clockText(i.RevokedAt), another)
 	case i.Expires <= c.At:
 		return nil, refuse(keeperapi.CodeInvitation, "the join token expired at %s: %s", clockText(i.Expires), another)
 	}
@@ -127,9 +139,12 @@ func (s *State) judgeEnrollment(c *command, b *Enrollment) (commit, *keeperapi.E
 		if i.Role != "" {
 			t.what = "add token " + b.Name + " for " + string(i.Role) + " with a join token"
 			s.addToken(t, token)
+			if i.Creator != nil { // so that the list of tokens shows who invited the operator
+				s.tokens[b.Name].Who = i.Creator.Who
+			}
 			return keeperapi.Result{}
 		}
-		h := Host{Applicant: b.Applicant, Keeper: len(trust.Keepers()) < keeperapi.FleetKeepers, Joined: t.At}
+		h := Host{Applicant: b.Applicant, Shadow: i.Shadow, Keeper: !i.Shadow && len(trust.Keepers()) < keeperapi.FleetKeepers, Joined: t.At}
 		if h.Keeper {
 			trust.Revision++
 		}
@@ -212,7 +227,9 @@ func (t *Trust) remove(name string, at keeperapi.Time) {
 	if len(t.Removed) > removedMax {
 		delete(t.Removed, slices.MinFunc(slices.Sorted(maps.Keys(t.Removed)), func(a, b string) int { return cmp.Compare(t.Removed[a].At, t.Removed[b].At) }))
 	}
-	t.Secret.Due = true
+	if !h.Shadow { // a shadow never had the secret
+		t.Secret.Due = true
+	}
 	if h.Keeper { // its disk has the CA's key
 		t.RevokedKeys = keepLast(append(slices.Clone(t.RevokedKeys), h.KeeperKey), revokedKeysMax)
 		t.CA.Due = !t.CA.Current.Imported && (t.CA.Next == nil || !t.CA.Next.Imported)

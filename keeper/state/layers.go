@@ -114,6 +114,10 @@ func (v *view) held(knob string) (h keeperapi.Held, ok bool) {
 	if h.Guard != "" || h.Layer == keeperapi.LayerCanary {
 		h.Else, h.ElseThen = without(layers, w)
 	}
+	// The stored value keeps its guard, so that all releases compute the same state. Else stays for a node that has already reverted.
+	if h.RolloutDone() {
+		h.Guard = ""
+	}
 	return h, true
 }
 

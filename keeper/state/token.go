@@ -73,6 +73,7 @@ func (s *State) dropToken(t *turn, tok *keeperapi.Token) {
 	delete(s.tokens, tok.Name)
 	delete(s.hashes, tok.Hash)
 	t.tell(keeperapi.Event{Kind: keeperapi.KindTokenRemoved, Value: tok.Name})
+	s.revokeCreatedWith(t, tok.Name)
 }
 
 // judgeUsed notes when tokens were last used. Nobody watches for it: it makes no

@@ -47,6 +47,7 @@ func (r *Ring[T]) Others() []T {
 type Host struct {
 	keeperapi.Applicant
 	Keeper bool           `json:"keeper,omitempty"`
+	Shadow bool           `json:"shadow,omitempty"`
 	Joined keeperapi.Time `json:"joined_ms"`
 	// The revisions that its programs have installed.
 	NodeHas   uint64 `json:"node_has,omitempty"`
@@ -56,9 +57,10 @@ type Host struct {
 // Invitation is a join token. It is remembered for a while after it was used or has expired, so that the refusal can say why.
 type Invitation struct {
 	keeperapi.Invitation
-	UsedBy   string         `json:"used_by,omitempty"`
-	UsedHash string         `json:"used_hash,omitempty"` // of the token that it was exchanged for
-	UsedAt   keeperapi.Time `json:"used_ms,omitempty"`
+	UsedBy    string         `json:"used_by,omitempty"`
+	UsedHash  string         `json:"used_hash,omitempty"` // of the token that it was exchanged for
+	UsedAt    keeperapi.Time `json:"used_ms,omitempty"`
+	RevokedAt keeperapi.Time `json:"revoked_ms,omitempty"`
 }
 
 // Removed is a node whose name is refused.

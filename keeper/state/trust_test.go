@@ -124,7 +124,7 @@ func TestRestoreKeepsTheOperatorsTokens(t *testing.T) {
 	add(s, "maria", "maria")
 	add(s, "ci", "new ci")
 	body, effect, err := s.PlanRestore(backup, "maria")
-	if got := fmt.Sprintf("%+v", effect); err != nil || got != "&{Deleted:[ci] Kept:[init@a maria] Skipped:[init@a]}" {
+	if got := fmt.Sprintf("%+v", effect); err != nil || got != "&{Deleted:[ci] Kept:[init@a maria] Skipped:[init@a] Revived:[ci]}" {
 		t.Fatalf("%s, %v", got, err)
 	}
 	c := Command{Op: OpRestore, At: start, Body: body}

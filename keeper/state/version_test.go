@@ -52,8 +52,10 @@ var bodies = map[Op]any{
 	OpRolloutAdvance: keeperapi.RolloutMove{}, OpJoin: keeperapi.Join{}, OpReport: keeperapi.Report{}, OpLeave: keeperapi.Leave{},
 	OpToken: keeperapi.TokenSet{}, OpLimits: keeperapi.Limits{}, OpRestore: Restoration{}, OpUsed: keeperapi.TokenUses{},
 	OpFound: keeperapi.Founding{}, OpInvite: keeperapi.Invitation{}, OpEnroll: Enrollment{}, OpInstalled: Installed{}, OpRemove: Removal{}, OpRotate: Rotation{},
-	OpPlace:    keeperapi.PlacementChange{},
-	OpDocument: keeperapi.Document{},
+	OpPlace:     keeperapi.PlacementChange{},
+	OpDocument:  keeperapi.Document{},
+	OpRevoke:    Revocation{},
+	OpReaddress: Readdress{},
 }
 
 // TestFieldsHaveAVersion: releases from that version on understand a field. One

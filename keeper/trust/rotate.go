@@ -106,6 +106,13 @@ func (s *Service) found(ctx context.Context) error {
 	if err == nil && s.cfg.State.Trust().Settings == nil {
 		var f keeperapi.Founding
 		if err = json.Unmarshal(text, &f); err == nil {
+			admin := keeperapi.HostAdmin(f.Host.Name)
+			for i := range f.Invitations {
+				f.Invitations[i].Creator = &keeperapi.Creator{Who: admin, Token: admin}
+			}
+			err = s.releaseName(ctx, f.Host.Name)
+		}
+		if err == nil {
 			err = s.commit(ctx, Caller{Who: "pushctl init"}, state.OpFound, f)
 		}
 	}
@@ -140,6 +147,9 @@ func (s *Service) advanceCA(ctx context.Context, t *state.Trust, p *phase) error
 			return err
 		}
 		return s.Rotate(ctx, Caller{Why: "the CA expires within a year"}, &keeperapi.RotateRequest{What: keeperapi.RotateCA})
+	case r.Next != nil && r.Current.Imported && pki.CheckTime(r.Current.Cert, s.cfg.Now().Go()) != nil:
+		// No host can confirm this phase, because the old CA can issue no certificate.
+		return s.commit(ctx, Caller{}, state.OpRotate, state.Rotation{What: keeperapi.RotateCA, Step: r.Step})
 	}
 	keepers, nodes := s.behindCA(t)
 	if overdue := p.overdue(r.Step); len(keepers) > 0 || len(nodes) > 0 && (!overdue || strands(t)) {

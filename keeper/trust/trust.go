@@ -12,6 +12,7 @@ import (
 	"regexp"
 	"slices"
 
+	"github.com/pushfleet/pushfleet/internal/configitem"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pki"
 	"github.com/pushfleet/pushfleet/keeper/nodes"
@@ -90,6 +91,12 @@ func (s *Service) Enroll(ctx context.Context, from string, r *keeperapi.EnrollRe
 			return nil, refuse(keeperapi.CodeMalformed, "%s", err)
 		}
 	}
+	usable := func(t keeperapi.JoinToken) bool { return t.ID == invitation.ID() && t.Role == "" && !t.Shadow }
+	if r.Adopt && known && slices.ContainsFunc(s.cfg.State.Trust().JoinTokens(s.cfg.Now()), usable) {
+		if err := s.releaseName(ctx, r.Name); err != nil {
+			return nil, err
+		}
+	}
 	if err := s.commit(ctx, Caller{Who: r.Name, From: from}, state.OpEnroll, state.Enrollment{Applicant: r.Applicant, Invitation: hash}); err != nil {
 		return nil, err
 	}
@@ -98,6 +105,13 @@ func (s *Service) Enroll(ctx context.Context, from string, r *keeperapi.EnrollRe
 	host, isHost := t.HostByHash(r.Hash)
 	if !isHost || invitation.Role != "" {
 		return out, nil
+	}
+	if host.Shadow {
+		out.Shadow = true
+		out.Settings = keeperapi.FleetSettings{Name: t.Settings.Name} // without the keys of real clients' tokens
+	} else {
+		out.NodeSettings = string(s.cfg.State.Item(configitem.Settings))
+		out.HostSettings = s.oldestSettings(t)
 	}
 	var err error
 	if out.Node.Cert, err = pki.Issue(t.CA.Current, host.Applicant, keeperapi.PartNode, s.cfg.Now().Go()); err == nil && host.Keeper {
@@ -128,6 +142,11 @@ func bundle(t *state.Trust) keeperapi.Bundle {
 // A keeper that does not lead responds from its own state: otherwise keepers whose certificates have
 // expired could never elect a leader.
 func (s *Service) Renew(ctx context.Context, r *keeperapi.RenewRequest, leads bool) (*keeperapi.Bundle, error) {
+	if leads {
+		if err := s.readdress(ctx, r); err != nil {
+			return nil, err
+		}
+	}
 	t, hash := s.cfg.State.Trust(), keeperapi.HashToken(r.Token)
 	host, known := t.HostByHash(hash)
 	if no := t.RemovedByHash(hash); no != nil {
@@ -146,6 +165,10 @@ func (s *Service) Renew(ctx context.Context, r *keeperapi.RenewRequest, leads bo
 	}
 	out := bundle(t)
 	out.Stale = !leads
+	if host.Shadow {
+		tokens, _ := s.cfg.State.NodeTokens()
+		out.Tokens = slices.DeleteFunc(tokens, func(t keeperapi.Token) bool { return t.Role == keeperapi.RolePublish })
+	}
 	var err error
 	switch {
 	case r.Due || r.Have != t.Revision:
@@ -170,10 +193,12 @@ func (s *Service) Status() (*keeperapi.Trust, error) {
 		return nil, err
 	}
 	out.Name, out.Roots, out.Keepers = t.Settings.Name, t.Roots(), t.Keepers()
+	out.Issuers = pki.Issuers(t.CA.Current)
+	out.JoinTokens = len(t.JoinTokens(s.cfg.Now()))
 	out.Pin, out.CAExpires = pki.Pin(ca[0]), keeperapi.TimeOf(ca[0].NotAfter)
 	for _, name := range slices.Sorted(maps.Keys(t.Hosts)) {
 		h := t.Hosts[name]
-		out.Hosts = append(out.Hosts, keeperapi.HostInfo{Name: name, Address: h.Address, Keeper: h.Keeper, Joined: h.Joined,
+		out.Hosts = append(out.Hosts, keeperapi.HostInfo{Name: name, Address: h.Address, Keeper: h.Keeper, Shadow: h.Shadow, Joined: h.Joined,
 			UpToDate: h.NodeHas == t.Revision && (!h.Keeper || h.KeeperHas == t.Revision)})
 	}
 	return out, nil

@@ -1,0 +1,51 @@
+package trust
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/pushfleet/pushfleet/internal/configitem"
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/pki"
+	"github.com/pushfleet/pushfleet/keeper/state"
+)
+
+// readdress records the new address in a request, if it has one. On a host with two programs, only the keeper
+// decides, so that they cannot undo each other's change.
+func (s *Service) readdress(ctx context.Context, r *keeperapi.RenewRequest) error {
+	host, known := s.cfg.State.Trust().HostByHash(keeperapi.HashToken(r.Token))
+	if !known || r.Address == "" || r.Address == host.Address || host.Keeper != (r.Part == keeperapi.PartKeeper) {
+		return nil
+	}
+	if host.Shadow { // it could obtain a certificate for a name that back ends trust
+		return refuse(keeperapi.CodeRole, "a shadow cannot change its address: remove it, and invite a new shadow")
+	}
+	if err := pki.CheckAddress(r.Address); err != nil {
+		return refuse(keeperapi.CodeMalformed, "%s", err)
+	}
+	return s.commit(ctx, Caller{Who: host.Name}, state.OpReaddress, state.Readdress{Host: host.Name, Address: r.Address})
+}
+
+// releaseName forgets a stopped node that was set up by hand, so that it can become a host under its name.
+func (s *Service) releaseName(ctx context.Context, name string) error {
+	_, isNode := s.cfg.State.Node(name)
+	_, isHost := s.cfg.State.Trust().Hosts[name]
+	_, connected := s.cfg.Sessions.Seen()[name]
+	if !isNode || isHost || connected {
+		return nil
+	}
+	return s.commit(ctx, Caller{}, state.OpLeave, keeperapi.Leave{ID: name})
+}
+
+// oldestSettings returns the own settings of the running host that joined first.
+func (s *Service) oldestSettings(t *state.Trust) string {
+	for _, h := range slices.SortedFunc(maps.Values(t.Hosts), func(a, b state.Host) int { return cmp.Compare(a.Joined, b.Joined) }) {
+		text := s.cfg.Sessions.SettingsOf(h.Name)
+		if _, err := configitem.Check(configitem.Settings, []byte(text)); err == nil {
+			return text
+		}
+	}
+	return ""
+}
