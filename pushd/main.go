@@ -25,10 +25,16 @@ import (
 func main() { os.Exit(run(os.Args[1:])) }
 
 func run(args []string) int {
+	if daemon.IsAdoptionHelper() {
+		return daemon.RunAdoptionHelper()
+	}
 	if handover.Supervising() {
 		return handover.Supervise()
 	}
 	daemon.HonourCoreLimit()
+	if len(args) == 3 && args[0] == "extract-replica" {
+		return extractReplica(args[1], args[2])
+	}
 	handover.PinProgram()
 	links, err := handover.Inherited()
 	if err != nil {
@@ -58,7 +64,7 @@ func run(args []string) int {
 	defer stop(nil)
 	forGood := make(chan os.Signal, 1)
 	go obey(ctx, stop, n, forGood)
-	err = serve(ctx, n, log)
+	err = serve(ctx, n, log, links != nil)
 	if program, ok := context.Cause(ctx).(restart); ok && len(forGood) == 0 {
 		if os.Getenv("NOTIFY_SOCKET") != "" { // systemd was told of the end, and has the sockets
 			return exitRestart
@@ -99,7 +105,7 @@ func newNode(cfg config.Config, log *slog.Logger, links []*handover.Link) (*node
 
 // serve runs the node until it is told to end, or another process has taken over,
 // with what systemd offers.
-func serve(ctx context.Context, n *node.Node, log *slog.Logger) error {
+func serve(ctx context.Context, n *node.Node, log *slog.Logger, successor bool) error {
 	sockets, err := daemon.InheritedSockets(os.Getenv)
 	if err != nil {
 		return err
@@ -108,6 +114,13 @@ func serve(ctx context.Context, n *node.Node, log *slog.Logger) error {
 	notify, err := daemon.NewNotifier(os.Getenv)
 	if err != nil {
 		log.Warn("cannot notify systemd", "err", err)
+	}
+	if successor && notify != nil {
+		adoption, err := daemon.StartAdoption(notify)
+		if err != nil { // the old process keeps serving
+			return fmt.Errorf("cannot register the new process with systemd: %w; check the unit's limits, or restart the node instead", err)
+		}
+		go adoption.Run(ctx) // ends with the old process, or with ctx
 	}
 	o := daemon.Options{Log: log, Notify: notify, Status: n.StatusLine}
 	parts := []daemon.Part{{Name: "node", Start: n.Start, Stop: n.Stop}, {Name: "knobs", Start: n.AwaitKeepers}}

@@ -6,7 +6,7 @@ import (
 	"os"
 	"strconv"
 	"strings"
-	"sync/atomic"
+	"sync"
 	"time"
 )
 
@@ -16,7 +16,9 @@ import (
 type Notifier struct {
 	conn     *net.UnixConn
 	watchdog time.Duration
-	quiet    atomic.Bool // another process is the main one
+
+	mu    sync.Mutex
+	quiet bool // another process is the main one
 }
 
 // NewNotifier returns nil when the process was not started by systemd with
@@ -68,19 +70,33 @@ func (n *Notifier) Status(line string) {
 }
 
 // Successor says that another process is the main one from now on. This one says no
-// more, as if there were no systemd.
+// more, as if there were no systemd. The watchdog's interval starts again, because systemd
+// has ignored all earlier messages of the other process.
 func (n *Notifier) Successor(pid int) {
-	n.send(fmt.Sprintf("MAINPID=%d", pid))
-	if n != nil {
-		n.quiet.Store(true)
+	if n == nil {
+		return
 	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.write(fmt.Sprintf("MAINPID=%d\nWATCHDOG=1", pid))
+	n.quiet = true
 }
 
 // Watchdog says that the process is well.
 func (n *Notifier) Watchdog() { n.send("WATCHDOG=1") }
 
 func (n *Notifier) send(message string) {
-	if n != nil && !n.quiet.Load() {
+	if n == nil {
+		return
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.write(message)
+}
+
+// write needs mu.
+func (n *Notifier) write(message string) {
+	if !n.quiet {
 		_, _ = n.conn.Write([]byte(message)) // the poller waits when the socket is full
 	}
 }

@@ -1,7 +1,6 @@
 // Package decay keeps rates, levels and peaks that fade exponentially over 1,
 // 10 and 100 s. Nothing ticks: a record is brought up to date when it is
-// touched, and read as of any instant. Time is always passed in. Room of
-// docs/internals/packages.md: imports nothing of the project.
+// touched, and read as of any instant. Time is always passed in.
 package decay
 
 import (

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 )
 
 // WriteFile replaces a file: after a crash either the old or the new content is
@@ -27,6 +28,9 @@ func WriteFile(path string, data []byte, perm fs.FileMode) error {
 
 // SyncDir makes the names in a folder last.
 func SyncDir(dir string) error {
+	if runtime.GOOS == "windows" { // which cannot sync a directory
+		return nil
+	}
 	d, err := os.Open(dir)
 	if err != nil {
 		return err

@@ -1,6 +1,5 @@
 // Package hist holds latency histograms: Log, owned by one loop and cheap
-// enough for every message, and the le histograms of Prometheus. Room of
-// docs/internals/packages.md: imports nothing of the project.
+// enough for every message, and the le histograms of Prometheus.
 package hist
 
 import (

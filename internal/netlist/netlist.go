@@ -40,7 +40,7 @@ func Parse(text []byte) (List, error) {
 		if comment := strings.IndexAny(line, "#;"); comment >= 0 {
 			line = line[:comment]
 		}
-		for word := range strings.FieldsFuncSeq(line, func(c rune) bool { return c == ',' || unicode.IsSpace(c) }) {
+		for word := range strings.FieldsFuncSeq(line, isSeparator) {
 			p, err := ParseNetwork(word)
 			if err != nil {
 				return nil, fmt.Errorf("the entry on line %d %w", number, err)
@@ -56,6 +56,24 @@ func Parse(text []byte) (List, error) {
 		}
 	}
 	return l, nil
+}
+
+func isSeparator(c rune) bool { return c == ',' || c == ';' || unicode.IsSpace(c) }
+
+// CheckSemicolons refuses a semicolon between two networks, after which Parse ignores the second network.
+func CheckSemicolons(text []byte) error {
+	for i, line := range strings.Split(string(text), "\n") {
+		line, _, _ = strings.Cut(line, "#")
+		entries, comment, _ := strings.Cut(line, ";")
+		words := strings.FieldsFunc(comment, isSeparator)
+		if strings.TrimSpace(entries) == "" || len(words) == 0 {
+			continue
+		}
+		if _, err := ParseNetwork(words[0]); err == nil {
+			return fmt.Errorf("line %d has an address after a semicolon, which begins a comment: separate addresses with commas, or begin the comment with #", i+1)
+		}
+	}
+	return nil
 }
 
 // Contains reports whether an address is in one of the networks.

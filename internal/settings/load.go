@@ -17,6 +17,7 @@ import (
 	"github.com/BurntSushi/toml"
 
 	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/textfile"
 )
 
 // ErrHelp is returned by Load when --help was given; print Help.
@@ -41,6 +42,7 @@ func (p *Program[C]) Load(args []string, getenv func(string) string, readFile fu
 	l.file(path, optional)
 	l.environment()
 	l.flags(flags)
+	l.overlay()
 	l.check()
 	if len(l.problems) > 0 {
 		return l.cfg, l.problems
@@ -224,19 +226,9 @@ func (p *Program[C]) unknownFlag(name string, names []string) error {
 	return fmt.Errorf("%s; %s lists all flags", msg, p.hint())
 }
 
-// ReadText reads a file that people write. What Windows puts before its text is
-// left out, and text that it wrote in two bytes per letter is refused.
-func ReadText(readFile func(string) ([]byte, error), path string) ([]byte, error) {
-	data, err := readFile(path)
-	if len(data) > 3 && (bytes.HasPrefix(data, []byte("\xff\xfe")) && data[3] == 0 || bytes.HasPrefix(data, []byte("\xfe\xff\x00"))) {
-		return nil, fmt.Errorf("%s is encoded as UTF-16: save it as UTF-8", path)
-	}
-	return bytes.TrimPrefix(data, []byte("\ufeff")), err
-}
-
 // file reads the TOML file. Only the default file may be absent.
 func (l *loader[C]) file(path string, optional bool) {
-	data, err := ReadText(l.readFile, path)
+	data, err := textfile.ReadWith(l.readFile, path)
 	if err != nil {
 		if !optional || !errors.Is(err, fs.ErrNotExist) {
 			l.problem(flagConfig, err.Error(), l.sources.Source(flagConfig))
@@ -261,6 +253,26 @@ func (l *loader[C]) file(path string, optional bool) {
 			v = written(data, name, number)
 		}
 		l.leaf(name, v, fmt.Sprintf("%s:%d", path, lineOf(data, name)))
+	}
+}
+
+// overlay applies Program.Overlay to the keys that no variable or flag has set.
+func (l *loader[C]) overlay() {
+	if l.Overlay == nil {
+		return
+	}
+	text, source := l.Overlay(&l.cfg, l.readFile)
+	var tree map[string]any
+	if err := toml.Unmarshal(text, &tree); err != nil {
+		l.problem("", tomlError(err), source)
+		return
+	}
+	leaves := map[string]any{}
+	flatten(leaves, "", tree)
+	for _, name := range slices.Sorted(maps.Keys(leaves)) {
+		if given := l.sources[name]; !strings.HasPrefix(given, "flag ") && !strings.HasPrefix(given, "env ") {
+			l.leaf(name, leaves[name], source)
+		}
 	}
 }
 

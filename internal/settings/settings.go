@@ -37,6 +37,8 @@ type Program[C any] struct {
 	// Check returns what is wrong with the whole. Keys whose text could not be
 	// read are not complained about twice.
 	Check func(c *C, readFile func(string) ([]byte, error)) Problems
+	// Overlay returns TOML that overrides the file, and the name of its source. c has all other sources. It may be nil.
+	Overlay func(c *C, readFile func(string) ([]byte, error)) (text []byte, source string)
 	// Also is a further check by Command, for what only it knows; may be nil.
 	Also func(*C) Problems
 }

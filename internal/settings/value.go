@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"net/url"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -14,6 +13,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/origin"
 )
 
 // Value moves texts into a C and out.
@@ -28,6 +28,21 @@ type Value[C any] struct {
 func (v Value[C]) Shown(get func(*C) string) Value[C] {
 	v.get = get
 	return v
+}
+
+// Text returns the value as it is printed.
+func (v Value[C]) Text(c *C) string { return v.get(c) }
+
+// Typed returns the value as a list of texts, a bool or a text, for encoding it as TOML.
+func (v Value[C]) Typed(c *C) any {
+	text := v.get(c)
+	switch {
+	case v.toggle:
+		return text == "true"
+	case v.list:
+		return append([]string{}, v.split(text)...)
+	}
+	return text
 }
 
 // single is a value of one text.
@@ -138,22 +153,7 @@ func Prefixes[C any](field func(*C) *[]netip.Prefix) Value[C] {
 
 // Origins is any number of origins of web pages, as browsers write them, or *.
 func Origins[C any](field func(*C) *[]string) Value[C] {
-	return many(field, parseOrigin, func(s string) string { return s })
-}
-
-func parseOrigin(s string) (string, error) {
-	if s == "*" {
-		return s, nil
-	}
-	u, err := url.Parse(s)
-	if err != nil || u.Host == "" || u.User != nil || strings.Trim(u.Path, "/")+u.RawQuery+u.Fragment != "" || strings.Contains(u.Host, "*") {
-		return "", fmt.Errorf("%q is not an origin: write https://shop.example without a path, or * for any origin", s)
-	}
-	host := strings.ToLower(u.Host)
-	if port := map[string]string{"https": ":443", "http": ":80"}[u.Scheme]; port != "" {
-		host = strings.TrimSuffix(host, port) // browsers leave it out
-	}
-	return u.Scheme + "://" + host, nil
+	return many(field, origin.Parse, func(s string) string { return s })
 }
 
 func parsePrefix(s string) (netip.Prefix, error) {

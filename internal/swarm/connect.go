@@ -5,6 +5,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/pushfleet/pushfleet/internal/backoff"
 	"github.com/pushfleet/pushfleet/internal/push"
 )
 
@@ -229,7 +230,7 @@ func (w *worker) later(slot uint32, c *record, d time.Duration) {
 // backOff doubles from 100 ms to 5 s, half of it random, so that many that
 // were refused together do not return together.
 func (w *worker) backOff(tries int) time.Duration {
-	d := min(100*time.Millisecond<<min(tries-1, 10), 5*time.Second)
+	d := backoff.Delay(tries-1, 100*time.Millisecond, 5*time.Second)
 	return d/2 + w.jitter(d/2)
 }
 

@@ -15,8 +15,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/push"
 	"golang.org/x/sys/unix"
+
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testwait"
 )
 
 // fakeGateway speaks just enough of the client protocol, one goroutine per
@@ -193,17 +195,12 @@ func (c *fakeConn) wait() { io.Copy(io.Discard, c.r) }
 // eventually waits for a condition on the counts, with a deadline.
 func eventually(t testing.TB, s *Swarm, what string, ok func(Counts) bool) Counts {
 	t.Helper()
-	deadline := time.Now().Add(time.Minute)
-	for {
-		c := s.Snapshot()
-		if ok(c) {
-			return c
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("never saw %s; counts %+v", what, c)
-		}
-		time.Sleep(time.Millisecond) // between looks at a condition
-	}
+	var c Counts
+	testwait.For(time.Minute).Until(t, what, func() bool {
+		c = s.Snapshot()
+		return ok(c)
+	}, func() string { return fmt.Sprintf("%+v", c) })
+	return c
 }
 
 func start(t testing.TB, g *fakeGateway, o Options) *Swarm {

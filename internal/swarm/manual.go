@@ -14,15 +14,16 @@ import (
 
 // Request is a connection that a manual swarm is asked to open.
 type Request struct {
-	Users  []string      // at least one, unless there is a Token
-	Groups []string      // left out if there is a Token: it names them
-	Token  string        // JWT
-	Proto  push.Proto    // none: stream
-	Poll   time.Duration // wait of a long poll; 0: 25 s
-	Query  string        // put behind the request's query, for example "resume=1"
-	Last   bool          // go on behind the last position seen on a connection of this number
-	Window int           // bytes that the kernel may hold unread; 0: as it likes
-	Held   bool          // hold it from the start, see Swarm.Hold
+	Users   []string      // at least one, unless there is a Token
+	Groups  []string      // left out if there is a Token: it names them
+	Token   string        // JWT
+	Proto   push.Proto    // none: stream
+	Poll    time.Duration // wait of a long poll; 0: 25 s
+	Query   string        // put behind the request's query, for example "resume=1"
+	Last    bool          // go on behind the last position seen on a connection of this number
+	Window  int           // bytes that the kernel may hold unread; 0: as it likes
+	Deflate bool          // offer permessage-deflate on a WebSocket
+	Held    bool          // hold it from the start, see Swarm.Hold
 }
 
 // requestMax bounds what Request makes of a request head, in bytes; servers
@@ -43,7 +44,7 @@ func (s *Swarm) Dial(conn int, r Request) error {
 	if n := len(r.appendQuery(nil)); n > requestMax {
 		return fmt.Errorf("connection %d: the request has %d bytes, but servers accept at most %d; join fewer groups", conn, n, requestMax)
 	}
-	return s.tell(conn, false, func(w *worker, slot uint32, c *record) { w.queueDial(slot, c, &r) })
+	return s.tell(conn, true, func(w *worker, slot uint32, c *record) { w.queueDial(slot, c, &r) })
 }
 
 // Hang ends a connection, or an attempt under way: Hooks.Closed or Failed is
@@ -59,7 +60,7 @@ const HungUp = "hung up"
 // Hold stops reading an open connection, so that its server is held up once
 // the buffers between them are full.
 func (s *Swarm) Hold(conn int) error {
-	return s.pace(conn, true, func(c *record) { c.flags |= flagHeld })
+	return s.pace(conn, true, func(c *record) { c.flags |= flagHeld | flagWasHeld })
 }
 
 // Grant lets so many more bytes be read from a held connection.

@@ -89,7 +89,8 @@ func (w *worker) stamp(c *record, b []byte) {
 		k, _ := number(rest)
 		kind = int(min(k, SlowKind-1))
 	}
-	if c.profile == Slow {
+	missedWhileAway := w.swarm.opts.Manual && int64(t) < c.since
+	if c.profile == Slow || c.flags&flagWasHeld != 0 || missedWhileAway {
 		kind = SlowKind
 	}
 	w.counts.Stamped++
@@ -160,6 +161,9 @@ func (w *worker) hello(c *record, msg []byte) {
 
 // gap counts messages that the server announces as dropped.
 func (w *worker) gap(c *record, msg []byte) {
+	if field(msg, `"group":"`) != nil { // says nothing about the user's messages
+		return
+	}
 	n, _ := number(field(msg, `"count":`))
 	if n == 0 { // of a replay: how many is not known
 		c.flags |= flagReplayGap

@@ -34,13 +34,13 @@ func (w *worker) feed(slot uint32, c *record, in []byte) {
 
 // frameHeader reads a server frame's header; size is 0 while b is too short
 // and negative when it is not one that a server may send here: masked,
-// fragmented or with reserved bits.
+// fragmented or with reserved bits. op includes compressedBit.
 func frameHeader(b []byte) (op byte, n uint64, size int) {
 	if len(b) < 2 {
 		return 0, 0, 0
 	}
-	op = b[0] & 0x0f
-	if b[0]&0xf0 != 0x80 || b[1]&0x80 != 0 || op == opContinuation {
+	op = b[0] & (compressedBit | 0x0f)
+	if b[0]&0xb0 != 0x80 || b[1]&0x80 != 0 || op == opContinuation {
 		return 0, 0, -1
 	}
 	switch n = uint64(b[1]); n {
@@ -77,7 +77,7 @@ func (w *worker) feedFrame(slot uint32, c *record, in []byte) []byte {
 		return nil
 	}
 	c.hlen = 0
-	if size < 0 {
+	if size < 0 || op&compressedBit != 0 && c.flags&flagDeflate == 0 {
 		w.malformed(slot, c, "bad frame")
 		return nil
 	}
@@ -108,18 +108,29 @@ func (w *worker) keep(c *record, b []byte) {
 	if c.part == 0 {
 		c.part = w.parts.take()
 	}
-	limit := partMax
-	if w.swarm.opts.Hooks.Message != nil {
-		limit = messageMax
-	}
 	p := w.parts.at(c.part)
-	*p = append(*p, b[:min(len(b), max(0, limit-len(*p)))]...)
+	*p = append(*p, b[:min(len(b), max(0, w.keptBytes()-len(*p)))]...)
+}
+
+// keptBytes is how much of a message the worker needs.
+func (w *worker) keptBytes() int {
+	if w.swarm.opts.Hooks.Message != nil {
+		return messageMax
+	}
+	return partMax
 }
 
 func (w *worker) wsMessage(slot uint32, c *record, op byte, b []byte) {
 	switch op {
 	case opText, opBinary:
 		w.message(slot, c, b)
+	case opText | compressedBit, opBinary | compressedBit:
+		plain, ok := w.inflater.inflate(b, w.keptBytes())
+		if !ok {
+			w.malformed(slot, c, "bad compressed message")
+			return
+		}
+		w.message(slot, c, plain)
 	case opPing:
 		w.counts.Pings++
 		if c.profile != Silent && w.frame(slot, c, opPong, b[:min(len(b), 125)]) {

@@ -61,6 +61,8 @@ const (
 	flagReplayGap                       // positions before this session are lost, announced
 	flagHeld                            // reads credit bytes only
 	flagQueued                          // has a place in worker.dials, which may be void
+	flagWasHeld                         // its latency is that of a slow reader
+	flagDeflate                         // it has offered permessage-deflate
 )
 
 type parseState uint8

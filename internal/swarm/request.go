@@ -41,6 +41,10 @@ func (w *worker) appendRequest(b []byte, slot uint32, c *record) []byte {
 		b = append(b, "\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Version: 13\r\n"+
 			"Sec-WebSocket-Key: "...)
 		b = append(b, w.wsKey...)
+		if r := w.requests[slot]; r != nil && r.Deflate {
+			c.flags |= flagDeflate
+			b = append(b, "\r\nSec-WebSocket-Extensions: permessage-deflate; server_no_context_takeover"...)
+		}
 	case push.ProtoSSE:
 		b = append(b, "\r\nAccept: text/event-stream"...)
 	default:

@@ -53,6 +53,7 @@ type worker struct {
 	dialAt   int64 // ns, when it is due
 	interval float64
 	rng      *rand.Rand
+	inflater inflater
 	wsKey    string
 	wsAccept string
 	request  []byte // scratch
@@ -223,8 +224,14 @@ func (w *worker) event(slot uint32, c *record, ev uint32) {
 		}
 		return
 	}
-	if ev&(unix.EPOLLIN|unix.EPOLLRDHUP|unix.EPOLLERR|unix.EPOLLHUP) != 0 {
+	const ended = unix.EPOLLRDHUP | unix.EPOLLERR | unix.EPOLLHUP
+	gen := c.gen
+	if ev&(unix.EPOLLIN|ended) != 0 {
 		w.read(slot, c, readsPerEvent*readBufferBytes)
+	}
+	// A close that has arrived together with the last data brings no further edge.
+	if ev&ended != 0 && c.gen == gen && c.fd >= 0 && c.state == connOpen && c.flags&flagHeld == 0 && c.reading() {
+		w.read(slot, c, readBufferBytes)
 	}
 }
 

@@ -5,6 +5,8 @@ import (
 	"hash/crc32"
 	"slices"
 	"time"
+
+	"github.com/pushfleet/pushfleet/internal/codec"
 )
 
 // HeadBytes is the size of a batch's head:
@@ -87,8 +89,7 @@ func (b *Batch) byte(v byte)          { b.buf = append(b.buf, v) }
 func (b *Batch) time(d time.Duration) { b.uint(uint64(max(0, d))) }
 
 func text[T string | []byte](b *Batch, s T) {
-	b.uint(uint64(len(s)))
-	b.buf = append(b.buf, s...)
+	b.buf = codec.AppendBytes(b.buf, s)
 }
 
 func (b *Batch) texts(list []string) {
@@ -127,7 +128,7 @@ func (b *Batch) Open(o *Open) {
 	at := b.begin(KindOpen, o.At)
 	b.conn(o.Conn)
 	b.byte(byte(o.Proto))
-	b.byte(flags(o.Resume, o.Joined, o.Blocked))
+	b.byte(flags(o.Resume, o.Joined, o.Blocked, o.Deflate))
 	b.time(o.Poll)
 	b.time(o.Age)
 	b.time(o.RTT)

@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"math"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/codec"
 	"github.com/pushfleet/pushfleet/internal/push"
 )
 
@@ -184,15 +186,15 @@ func (r *Reader) record() (Kind, int64, error) {
 		return 0, 0, bad("a record of type %s is truncated", k)
 	}
 	d := &r.d
-	*d = decoder{b: r.rest[recordHead : recordHead+n]}
+	d.Reader = codec.NewReader(r.rest[recordHead : recordHead+n])
 	r.rest = r.rest[recordHead+n:]
 	r.left--
-	at := r.base + d.int()
+	at := r.base + d.Int()
 	if k == 0 || k >= KindLimit || r.skip>>k&1 != 0 {
 		return 0, at, nil
 	}
 	r.decode(k, at, d)
-	if d.failed {
+	if d.Failed() {
 		return 0, 0, bad("a record of type %s is malformed", k)
 	}
 	if k == KindHead && r.Head.Version > Version {
@@ -204,145 +206,80 @@ func (r *Reader) record() (Kind, int64, error) {
 func (r *Reader) decode(k Kind, at int64, d *decoder) {
 	switch k {
 	case KindHead:
-		r.Head = Head{Version: int(d.uint()), Mono: at, Wall: time.Unix(0, d.int()), Sample: d.percent(),
-			Redact: Redact(d.byte()), Node: d.text(), Build: d.text()}
-		d.failed = d.failed || r.Head.Version < 1 || r.Head.Redact >= redactLimit
+		r.Head = Head{Version: int(d.Uint()), Mono: at, Wall: time.Unix(0, d.Int()), Sample: d.percent(),
+			Redact: Redact(d.Byte()), Node: d.Text(), Build: d.Text()}
+		if r.Head.Version < 1 || r.Head.Redact >= redactLimit {
+			d.Fail()
+		}
 	case KindOpen:
 		o := &r.Open
-		*o = Open{At: at, Conn: d.conn(), Proto: push.Proto(d.byte())}
-		f := d.byte()
-		o.Resume, o.Joined, o.Blocked = f&1 != 0, f&2 != 0, f&4 != 0
+		*o = Open{At: at, Conn: d.Fixed64(), Proto: push.Proto(d.Byte())}
+		f := d.Byte()
+		o.Resume, o.Joined, o.Blocked, o.Deflate = f&1 != 0, f&2 != 0, f&4 != 0, f&8 != 0
 		o.Poll, o.Age, o.RTT, o.Queued = d.time(), d.time(), d.time(), d.uint32()
 		o.Users, o.Groups = d.texts(), d.texts()
-		d.failed = d.failed || o.Proto >= push.ProtoCount || len(o.Users) == 0
+		if o.Proto >= push.ProtoCount || len(o.Users) == 0 {
+			d.Fail()
+		}
 	case KindIn:
-		r.In = In{At: at, Conn: d.conn(), Data: d.bytes()}
+		r.In = In{At: at, Conn: d.Fixed64(), Data: d.Bytes()}
 	case KindOut:
-		r.Out = Out{At: at, Conn: d.conn(), Blocked: d.byte()&1 != 0, Frames: d.uint32(), Bytes: d.uint32(), Queued: d.uint32()}
+		r.Out = Out{At: at, Conn: d.Fixed64(), Blocked: d.Byte()&1 != 0, Frames: d.uint32(), Bytes: d.uint32(), Queued: d.uint32()}
 	case KindPublish:
 		p := &r.Publish
-		*p = Publish{At: at, Class: push.Class(d.byte()), TTL: d.time(), User: d.text(), Group: d.text(), ID: d.text(), Key: d.text(), Data: d.bytes()}
-		d.failed = d.failed || p.Class >= push.ClassCount
+		*p = Publish{At: at, Class: push.Class(d.Byte()), TTL: d.time(), User: d.Text(), Group: d.Text(), ID: d.Text(), Key: d.Text(), Data: d.Bytes()}
+		if p.Class >= push.ClassCount {
+			d.Fail()
+		}
 	case KindClose:
-		r.Close = Close{At: at, Conn: d.conn(), Reason: push.CloseReason(d.byte())}
+		r.Close = Close{At: at, Conn: d.Fixed64(), Reason: push.CloseReason(d.Byte())}
 	case KindTorn:
-		r.Torn = Torn{At: at, Conn: d.conn(), Why: Drop(d.byte()), User: d.text()}
+		r.Torn = Torn{At: at, Conn: d.Fixed64(), Why: Drop(d.Byte()), User: d.Text()}
 	case KindCount:
 		r.count(at, d)
 	case KindEnd:
-		r.End = End{At: at, Reason: d.text(), Detail: d.text()}
+		r.End = End{At: at, Reason: d.Text(), Detail: d.Text()}
 	}
 }
 
 func (r *Reader) count(at int64, d *decoder) {
 	c := &r.Count
-	*c = Count{At: at, Sample: d.percent(), Torn: d.uint(), Bytes: d.uint()}
-	kinds, drops := Kind(d.byte()), Drop(d.byte())
+	*c = Count{At: at, Sample: d.percent(), Torn: d.Uint(), Bytes: d.Uint()}
+	kinds, drops := Kind(d.Byte()), Drop(d.Byte())
 	for k := range kinds {
-		seen, sent := d.uint(), d.uint()
+		seen, sent := d.Uint(), d.Uint()
 		if k < KindLimit {
 			c.Seen[k], c.Sent[k] = seen, sent
 		}
 		for why := range drops {
-			if n := d.uint(); k < KindLimit && why < DropLimit {
+			if n := d.Uint(); k < KindLimit && why < DropLimit {
 				c.Dropped[k][why] = n
 			}
 		}
 	}
 }
 
-// decoder reads the fields of one record. After the first that is not there
-// all are zero and failed is set.
-type decoder struct {
-	b      []byte
-	failed bool
-}
-
-func (d *decoder) fail() {
-	d.b, d.failed = nil, true
-}
-
-func (d *decoder) uint() uint64 {
-	v, n := binary.Uvarint(d.b)
-	if n <= 0 {
-		d.fail()
-		return 0
-	}
-	d.b = d.b[n:]
-	return v
-}
-
-func (d *decoder) int() int64 {
-	v, n := binary.Varint(d.b)
-	if n <= 0 {
-		d.fail()
-		return 0
-	}
-	d.b = d.b[n:]
-	return v
-}
+// decoder reads the fields of one record.
+type decoder struct{ codec.Reader }
 
 func (d *decoder) uint32() uint32 {
-	v := d.uint()
-	if v > 1<<32-1 {
-		d.fail()
-		return 0
-	}
-	return uint32(v)
+	return uint32(d.UintUpTo(math.MaxUint32))
 }
 
 func (d *decoder) time() time.Duration {
-	v := d.uint()
-	if v > 1<<63-1 {
-		d.fail()
-		return 0
-	}
-	return time.Duration(v)
+	return time.Duration(d.UintUpTo(math.MaxInt64))
 }
 
-func (d *decoder) percent() float64 { return float64(d.uint()) / percentSteps }
-
-func (d *decoder) byte() byte {
-	if len(d.b) == 0 {
-		d.fail()
-		return 0
-	}
-	v := d.b[0]
-	d.b = d.b[1:]
-	return v
-}
-
-func (d *decoder) conn() uint64 {
-	if len(d.b) < 8 {
-		d.fail()
-		return 0
-	}
-	v := binary.LittleEndian.Uint64(d.b)
-	d.b = d.b[8:]
-	return v
-}
-
-func (d *decoder) bytes() []byte {
-	n := d.uint()
-	if n > uint64(len(d.b)) {
-		d.fail()
-		return nil
-	}
-	v := d.b[:n:n]
-	d.b = d.b[n:]
-	return v
-}
-
-func (d *decoder) text() string { return string(d.bytes()) }
+func (d *decoder) percent() float64 { return float64(d.Uint()) / percentSteps }
 
 func (d *decoder) texts() (list []string) {
-	n := d.uint()
-	if n > NamesMax || n > uint64(len(d.b)) { // each takes a byte at least
-		d.fail()
+	n := d.Count()
+	if n > NamesMax {
+		d.Fail()
 		return nil
 	}
 	for range n {
-		list = append(list, d.text())
+		list = append(list, d.Text())
 	}
 	return list
 }

@@ -1,6 +1,5 @@
 // Package teewire is the form of mirrored traffic: what a tap in a node sends
-// and what is kept in files. FORMAT.md describes every byte. Room of
-// docs/internals/packages.md: imports internal/push.
+// and what is kept in files. FORMAT.md describes every byte.
 package teewire
 
 import (
@@ -119,6 +118,7 @@ type Open struct {
 	Resume  bool          // it asks for positions
 	Joined  bool          // it was open before the tee began; Groups and what follows are of now
 	Blocked bool          // its socket takes no more
+	Deflate bool          // its client offers permessage-deflate
 	Age     time.Duration
 	RTT     time.Duration // 0: not known
 	Queued  uint32        // messages

@@ -8,9 +8,9 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 
 	"github.com/klauspost/compress/zstd"
-	"golang.org/x/sys/unix"
 )
 
 // SegmentBytes is how large one file of a recording becomes if nothing is said.
@@ -222,15 +222,15 @@ func (w *Writer) Room() error { return w.disk(0) }
 
 // disk tells whether so many bytes leave enough of the disk free.
 func (w *Writer) disk(need int64) error {
-	var st unix.Statfs_t
 	dir := w.path
 	if w.single {
 		dir = filepath.Dir(dir)
 	}
-	if err := unix.Statfs(dir, &st); err != nil {
+	free, err := freeBytes(dir)
+	if err != nil {
 		return fmt.Errorf("check free disk space for %s: %w", w.path, err)
 	}
-	if free := int64(st.Bavail) * st.Bsize; free < w.o.FreeMin+need {
+	if free < w.o.FreeMin+need {
 		return w.full("the disk has %d MiB left, and %d MiB must stay free", free>>20, w.o.FreeMin>>20)
 	}
 	return nil
@@ -252,7 +252,7 @@ func (w *Writer) append(b []byte) error {
 	if terr := w.file.Truncate(w.at); terr != nil {
 		err = errors.Join(err, terr)
 	}
-	if errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) {
+	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
 		return fmt.Errorf("%w: %w; the %d bytes already recorded in %s are intact: free some space and record again", ErrFull, err, w.Bytes(), w.path)
 	}
 	return fmt.Errorf("write the recording: %w; the %d bytes already written are intact", err, w.Bytes())

@@ -13,9 +13,9 @@ import (
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
-	"github.com/pushfleet/pushfleet/internal/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/tlstest"
 	"github.com/pushfleet/pushfleet/internal/tlsfile"
-	"github.com/pushfleet/pushfleet/internal/tlsfile/tlstest"
 )
 
 // back is a back end with a token.

@@ -5,9 +5,10 @@ import (
 	"strings"
 
 	"github.com/pushfleet/pushfleet/pushd/cluster/ask"
-	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
-	"github.com/pushfleet/pushfleet/pushd/store/erase"
-	"github.com/pushfleet/pushfleet/pushd/store/maintain"
+	"github.com/pushfleet/pushfleet/pushd/control/storage/erase"
+	"github.com/pushfleet/pushfleet/pushd/control/storage/maintain"
+	"github.com/pushfleet/pushfleet/pushd/engine"
+	"github.com/pushfleet/pushfleet/pushd/observe/selfprobe"
 )
 
 // askOthers has the server API answer for all nodes.
@@ -18,7 +19,7 @@ func (n *Node) askOthers() {
 	if n.cfg.StandsAlone() {
 		return
 	}
-	n.api.Others, a.Expected = a, n.member.Expected
+	n.api.Others, n.api.Dropped, a.Expected = a, n.member.Dropped, n.member.Expected
 	n.member.Use(func(e *engine.Engine) func(context.Context) {
 		end, err := a.Join(e)
 		if err != nil {
@@ -34,11 +35,17 @@ func (n *Node) answer(ctx context.Context, question string) []byte {
 	if text, ok := n.nodeInfo.Answer(question); ok {
 		return text
 	}
-	if text, ok := n.pusher.api.Answer(question); ok {
+	if text, ok := n.pusher.api.Answer(ctx, question); ok {
+		return text
+	}
+	if text, ok := n.pusher.counts.Answer(question); ok {
 		return text
 	}
 	if question == maintain.QuestionSoleReplica {
 		return maintain.AnswerSoleReplica(n.member.Engine())
+	}
+	if strings.HasPrefix(question, selfprobe.Question) {
+		return n.checker.Answer(question)
 	}
 	if strings.HasPrefix(question, erase.Question) {
 		return n.eraser.Answer(question)

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 )
 
 func TestAwaitKeepersReturnsWhenTheyHaveAnsweredOrAreSilent(t *testing.T) {

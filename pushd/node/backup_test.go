@@ -12,7 +12,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/storebackup"
-	"github.com/pushfleet/pushfleet/internal/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 )
 
 func backUp(t *testing.T, n *testnode.Node) []byte {

@@ -7,14 +7,12 @@ import (
 	"slices"
 
 	"github.com/pushfleet/pushfleet/internal/build"
-	"github.com/pushfleet/pushfleet/internal/health"
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/api"
+	"github.com/pushfleet/pushfleet/pushd/api/private"
 	"github.com/pushfleet/pushfleet/pushd/broker"
-	"github.com/pushfleet/pushfleet/pushd/broker/api"
-	"github.com/pushfleet/pushfleet/pushd/broker/receipt"
 	"github.com/pushfleet/pushfleet/pushd/cluster/transit"
 	"github.com/pushfleet/pushfleet/pushd/control/config"
-	"github.com/pushfleet/pushfleet/pushd/control/private"
 	"github.com/pushfleet/pushfleet/pushd/control/tune"
 	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
@@ -22,12 +20,13 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/tlsconn"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
+	"github.com/pushfleet/pushfleet/pushd/message/receipt"
+	"github.com/pushfleet/pushfleet/pushd/meter/stats"
+	"github.com/pushfleet/pushfleet/pushd/meter/trace"
+	"github.com/pushfleet/pushfleet/pushd/meter/traffic"
 	"github.com/pushfleet/pushfleet/pushd/observe/conns"
 	"github.com/pushfleet/pushfleet/pushd/observe/figures"
 	"github.com/pushfleet/pushfleet/pushd/observe/recorder"
-	"github.com/pushfleet/pushfleet/pushd/observe/stats"
-	"github.com/pushfleet/pushfleet/pushd/observe/trace"
-	"github.com/pushfleet/pushfleet/pushd/observe/traffic"
 )
 
 func (n *Node) build() error {
@@ -42,7 +41,7 @@ func (n *Node) build() error {
 	if err := n.buildEvents(); err != nil {
 		return err
 	}
-	users := router.Config{Turn: n.events.Turn, Loops: n.loops, Messages: msgs, Knobs: n.knobs.router, Presence: n.cfg.Presence,
+	users := router.Config{Turn: n.reportPresence, Loops: n.loops, Messages: msgs, Knobs: n.knobs.router, Presence: n.cfg.Presence,
 		UsersMax: 8 << 20, Nanos: clock.Now, Clock: func() uint32 { return reactor.MS(clock.Now()) }}
 	if n.fleet != nil {
 		users.Epoch = n.epoch
@@ -74,6 +73,7 @@ func (n *Node) build() error {
 		Traffic:      traffic.New(),
 		ProxyTrusted: n.cfg.ProxyTrusted,
 		AllowOrigins: n.cfg.CORSOrigins,
+		TokenCookie:  n.cfg.JWT.Cookie,
 		Shadow:       n.cfg.Shadow,
 		Knobs:        n.knobs.session,
 		QueueKnobs:   n.knobs.queue,
@@ -91,17 +91,20 @@ func (n *Node) build() error {
 	}
 	switch {
 	case n.tokens != nil:
-		n.shared.Verifier = n.tokens
+		n.shared.Verifier = n.private.checks.Verifier(n.tokens)
 	case n.cfg.Auth == config.AuthCert:
-		n.shared.Verifier = auth.Certificates{}
+		n.shared.Verifier = n.private.checks.Verifier(auth.Certificates{})
+	case n.cfg.Auth == config.AuthPusher:
+		n.shared.Verifier = n.private.checks.Verifier(auth.Nobody{})
 	}
 	n.private.Servers = private.New(n.shared.Traffic, n.log)
+	n.private.OnHandshake = n.countAPIHandshake
 	n.tap = n.newTap()
 	n.shared.Tap = n.tap
-	n.listen = n.listeners()
+	n.listen = listeners(&n.cfg)
 	if slices.ContainsFunc(n.listen, func(l *reactor.Listener) bool { return l.TLS }) {
 		f := &n.cfg.TLS
-		if n.shared.TLS, err = tlsconn.NewServer(tlsconn.Files{Pairs: f.Pairs(), ClientCA: f.ClientCA, TicketSecret: f.TicketSecret}, n.knobs.tls, n.log); err != nil {
+		if n.shared.TLS, err = tlsconn.NewServer(tlsconn.Files{Pairs: f.Pairs(), ClientCA: f.ClientCA, TicketSecret: f.TicketSecret, Hosts: n.cfg.TLSHosts()}, n.knobs.tls, n.log); err != nil {
 			return err
 		}
 	}
@@ -127,9 +130,11 @@ func (n *Node) build() error {
 	n.eraser = n.newEraser()
 	n.buildDispatch()
 	n.buildDrainer()
+	n.checker = n.newChecker()
+	n.buildPublicAPI()
 	n.tuner = tune.New(tune.Config{Knobs: n.knobs.tune, Registry: n.knobs.registry, Backlog: n.backlog})
 	n.workers.Shared, n.workers.Publisher = n.shared, n.publish
-	n.figures = figures.New(figures.Config{Node: n.tell, Check: new(health.Monitor).Check})
+	n.figures = figures.New(figures.Config{Node: n.tell, Check: n.newMonitor().Check})
 	n.conns.Node, n.conns.Loops, n.conns.Standstill = n.cfg.NodeName, &n.workers, n.figures.Standstill
 	n.recorder = recorder.New(recorder.Config{
 		Dir: filepath.Join(n.cfg.StateDir, "recorder"), Node: n.cfg.NodeName, Version: build.Version,

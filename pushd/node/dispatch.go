@@ -1,13 +1,13 @@
 package node
 
 import (
-	"github.com/pushfleet/pushfleet/pushd/cluster/dispatch"
 	"github.com/pushfleet/pushfleet/pushd/cluster/nodeinfo"
+	"github.com/pushfleet/pushfleet/pushd/gateway/dispatch"
 )
 
 // buildDispatch lets the node direct clients to nodes, if it knows its own address.
 func (n *Node) buildDispatch() {
-	c := nodeinfo.Config{Others: n.asker, Self: n.card, Links: n.member.Links}
+	c := nodeinfo.Config{Others: n.asker, Self: n.card, Members: n.member.Members}
 	if len(n.cfg.Advertise) > 0 {
 		d := &dispatch.Dispatcher{Knobs: n.knobs.dispatch, RetryMS: n.knobs.session.RetryMS}
 		if n.fleet != nil {

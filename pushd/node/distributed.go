@@ -1,6 +1,8 @@
 package node
 
 import (
+	"cmp"
+	"crypto/tls"
 	"fmt"
 	"maps"
 	"path/filepath"
@@ -9,6 +11,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/agent"
+	"github.com/pushfleet/pushfleet/internal/configitem"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/broker/events"
 	"github.com/pushfleet/pushfleet/pushd/control/config"
@@ -19,10 +22,17 @@ import (
 // rest of the node is built, because the last known good values may include their knobs.
 func (n *Node) declareConfig() agent.Documents {
 	n.config = distributed.New(distributed.Config{Registry: n.knobs.registry, Dir: filepath.Join(n.cfg.StateDir, "config"),
-		Required: n.cfg.Keeper.Require, TLSHosts: n.cfg.TLSHosts(),
+		Required: n.cfg.RequiredItems(), TLSHosts: n.cfg.TLSHosts(), LocalTLS: n.localTLS,
 		CheckApps: func(names []string) error { return n.knobs.queue.Apps.Fits(n.withOwnApps(names)) }})
 	n.config.OnChange(n.applyConfig)
-	return n.config.Disk
+	return n.config
+}
+
+func (n *Node) localTLS() ([]tls.Certificate, []byte) {
+	if n.shared == nil || n.shared.TLS == nil {
+		return nil, nil
+	}
+	return n.shared.TLS.Local()
 }
 
 func (n *Node) withOwnApps(names []string) []string {
@@ -51,10 +61,11 @@ func (n *Node) applyConfig() {
 	}
 	if n.shared.TLS != nil {
 		roots := c.ClientCA.Get()
-		if n.cfg.Auth == config.AuthNone {
+		if n.cfg.Auth == config.AuthNone || n.cfg.Auth == config.AuthPusher {
 			roots = nil
 		}
 		n.shared.TLS.Replace(c.Certificates.Get(), roots)
+		n.shared.TLS.SetChallenges(c.Challenges.Get())
 	}
 }
 
@@ -73,6 +84,9 @@ func (n *Node) preflight(values map[string]string, limited []string) error {
 	if err := n.config.Preflight(values, time.Now()); err != nil {
 		return err
 	}
+	if err := cmp.Or(n.vetSettings(values), n.vetChallenge(values)); err != nil {
+		return err
+	}
 	return n.vetKnobs(values, limited)
 }
 
@@ -85,6 +99,12 @@ func (n *Node) configProblem() *pushdapi.Problem {
 	if len(missing) == 0 {
 		return nil
 	}
-	return &pushdapi.Problem{Code: pushdapi.ProblemConfigMissing, NotReady: true,
-		Message: fmt.Sprintf("the node has not received %s from the keepers: run pushctl config set %s FILE", strings.Join(missing, " and "), missing[0])}
+	action := "run pushctl config set " + missing[0] + " FILE"
+	if acme, _ := n.config.After(configitem.ACME, nil); acme != nil && missing[0] == configitem.Certificates {
+		action = "wait until they have obtained a certificate, or see renewal_failing in pushctl status"
+	}
+	// A fleet that is adding TLS must stay ready for its present clients.
+	usable := !slices.Contains(n.cfg.Keeper.Require, missing[0]) && n.cfg.ServesPlaintext()
+	return &pushdapi.Problem{Code: pushdapi.ProblemConfigMissing, NotReady: !usable,
+		Message: fmt.Sprintf("the node has not received %s from the keepers: %s", strings.Join(missing, " and "), action)}
 }

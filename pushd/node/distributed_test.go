@@ -24,10 +24,10 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/testkeeper"
-	"github.com/pushfleet/pushfleet/internal/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testkeeper"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/tlstest"
 	"github.com/pushfleet/pushfleet/internal/tlsfile"
-	"github.com/pushfleet/pushfleet/internal/tlsfile/tlstest"
 )
 
 // configured is a node with a keeper in a process of its own, as far as the node can tell.
@@ -102,6 +102,7 @@ func (c *configured) status(query string, header ...string) int {
 }
 
 func TestTokenKeysFromTheKeepers(t *testing.T) {
+	t.Parallel()
 	own, secret, inSet := strings.Repeat("a", 32), strings.Repeat("b", 32), strings.Repeat("c", 32)
 	file := filepath.Join(t.TempDir(), "secret")
 	if err := os.WriteFile(file, []byte(own), 0o600); err != nil {
@@ -238,6 +239,7 @@ func (h *hooks) await(t *testing.T, part string) {
 }
 
 func TestWebhooksAndApplicationsFromTheKeepers(t *testing.T) {
+	t.Parallel()
 	general, shop := startHooks(t, "a"), startHooks(t, "b")
 	c := startConfigured(t, func(cfg *testnode.Config) { cfg.Apps = []string{"chat"} })
 	fields := func(url, secret string) string { return fmt.Sprintf("url = %q\nsecrets = [%q]\n", url, secret) }

@@ -32,9 +32,9 @@ func (d guardedDrainer) Drain(by string, o pushdapi.DrainOrder) (pushdapi.Drain,
 	return d.Start(by, o), nil
 }
 
-// clients is the number of connections, without the node's own probe.
+// clients is the number of connections, without back ends and the node's own probe.
 func (n *Node) clients() int64 {
-	open := n.shared.Open.Load()
+	open := n.shared.Open.Load() - n.shared.BackEnds.Load()
 	if n.probeUser != "" && n.shared.Router.Knows([]byte(n.probeUser)) {
 		open--
 	}

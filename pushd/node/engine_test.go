@@ -15,8 +15,8 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/testkeeper"
-	"github.com/pushfleet/pushfleet/internal/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testkeeper"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 )
 
 // reach waits until each node reaches all others, by its engine.
@@ -102,6 +102,7 @@ func TestNodesFindEachOther(t *testing.T) {
 // TestThreeNodesKeepMessages together, also those that one of them has kept alone;
 // others reach them.
 func TestThreeNodesKeepMessages(t *testing.T) {
+	t.Parallel()
 	keepers := testkeeper.Start(t, 1, nil)
 	dir := t.TempDir()
 	start := func(name string, inbox int) *testnode.Node {

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
-	"github.com/pushfleet/pushfleet/pushd/cluster/membership"
+	"github.com/pushfleet/pushfleet/pushd/control/membership"
+	"github.com/pushfleet/pushfleet/pushd/control/storage/erase"
+	"github.com/pushfleet/pushfleet/pushd/engine"
 	"github.com/pushfleet/pushfleet/pushd/observe/conns"
-	"github.com/pushfleet/pushfleet/pushd/store/erase"
 )
 
 // newEraser is called after the node has its asker and its inbox.
@@ -45,7 +45,7 @@ func (n *Node) peerNames() (names []string) {
 
 // forgetUser closes a user's connections, and drops the user from the node's memory.
 func (n *Node) forgetUser(ctx context.Context, user string) error {
-	open := n.shared.Router.Sessions(user)
+	open := n.shared.Router.Connections(user)
 	for _, h := range open {
 		if err := n.conns.Kick(ctx, h, push.CloseKicked); err != nil && !errors.Is(err, conns.ErrNotFound) {
 			return err

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 )
 
 func filesWith(t *testing.T, dir, text string) (found []string) {

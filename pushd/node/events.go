@@ -13,7 +13,7 @@ func (n *Node) buildEvents() (err error) {
 	}
 	n.backEnds = map[string]events.Target{}
 	for app, c := range n.cfg.BackEnds() {
-		if n.backEnds[app], err = (events.Target{URL: c.URL, SecretFile: c.SecretFile}).Load(); err != nil {
+		if n.backEnds[app], err = (events.Target{URL: c.URL, SecretFile: c.SecretFile, HeadersFile: c.HeadersFile}).Load(); err != nil {
 			return err
 		}
 	}

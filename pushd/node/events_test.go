@@ -17,7 +17,7 @@ import (
 	"github.com/gobwas/ws/wsutil"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 )
 
 // A back end is told of users, groups and what clients send; openssl, which knows

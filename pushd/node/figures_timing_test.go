@@ -45,10 +45,10 @@ func benchNode(b *testing.B) *Node {
 	for _, w := range n.workers.All {
 		for slot := range uint32(50_000) {
 			if slot%100 == 99 {
-				w.Table.Cols.Queued[slot] = 3
+				w.Table.Columns().Queued[slot] = 3
 			}
 		}
-		w.Table.Cols.Used.Store(50_001)
+		w.Table.Columns().Used.Store(50_001)
 	}
 	return n
 }

@@ -3,10 +3,11 @@ package node
 import (
 	"context"
 	"errors"
+	"fmt"
 
-	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
 	"github.com/pushfleet/pushfleet/pushd/cluster/fleet"
-	"github.com/pushfleet/pushfleet/pushd/cluster/membership"
+	"github.com/pushfleet/pushfleet/pushd/control/membership"
+	"github.com/pushfleet/pushfleet/pushd/engine"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 )
 
@@ -18,14 +19,14 @@ func (n *Node) buildFleet() {
 	k := n.knobs.fleet
 	k.DedupWindow, k.DedupIDs = n.knobs.publish.DedupWindow, n.knobs.publish.DedupEntries
 	k.ReplayTTL, k.RoomUsers = n.knobs.router.ReplayTTL, n.knobs.router.PresenceMax
-	n.fleet = fleet.New(fleet.Config{Node: n.cfg.NodeName, Epoch: n.epoch, Knobs: k, Online: fleetPresence{n}, Adopted: n.applyOrder})
+	n.fleet = fleet.New(fleet.Config{Node: n.cfg.NodeName, Epoch: n.epoch, Knobs: k, Online: fleetPresence{n}, Adopted: n.applyOrder, LacksFollow: n.lacksFollow})
 }
 
 func (n *Node) applyOrder(o router.Order) {
 	if o.Group == "" {
-		n.publish.Kick(o.User)
+		n.publish.ApplyBan(o)
 	} else {
-		_, _ = n.publish.SetMember(o.Group, o.User, o.In) // the order has its place already
+		n.publish.ApplyOverride(o)
 	}
 }
 
@@ -41,25 +42,23 @@ func (n *Node) attachFleet() {
 	}
 }
 
-// letIn has the loops listen.
-func (n *Node) letIn() {
+// listenForClients replaces the reservation of the client addresses with a listener on each loop.
+func (n *Node) listenForClients() error {
+	defer n.release()
+	n.release = nil
 	for _, w := range n.workers.All {
 		var err error
-		if lost := w.Do(context.Background(), func() { err = w.Loop.Listen(nil, 0) }); lost != nil || err != nil {
-			n.log.Error("an event loop cannot listen for clients", "err", errors.Join(lost, err))
+		lost := w.Do(context.Background(), func() { err = w.Loop.Listen(nil, 0) })
+		if lost != nil || err != nil {
+			return fmt.Errorf("cannot listen for clients: %w; check that no other flag or program uses the port of --listen", errors.Join(lost, err))
 		}
 	}
-	n.release()
-	n.release = nil
+	return nil
 }
 
 // unreachable is described at conns.Conns.
 func (n *Node) unreachable(user string) (nodes []string, owner string) {
-	for _, l := range n.member.Links() {
-		if l.Silent {
-			nodes = append(nodes, l.Node)
-		}
-	}
+	_, nodes = n.member.Members()
 	if n.fleet != nil && user != "" {
 		owner = n.fleet.Owner(user)
 	}
@@ -79,7 +78,7 @@ func (n *Node) releasePartitions(ctx context.Context) (reclaim func()) {
 // handOn gives the replay buffers of absent users to the other nodes.
 func (n *Node) handOn(ctx context.Context) {
 	if n.fleet != nil {
-		if given, left := n.fleet.HandOn(ctx, n.shared.Router.Gone); given+left > 0 {
+		if given, left := n.fleet.HandOn(ctx, n.shared.Router.IdleUsers); given+left > 0 {
 			n.log.Info("offered the replay buffers of absent users to the other nodes", "users", given, "lost", left)
 		}
 	}

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/testkeeper"
-	"github.com/pushfleet/pushfleet/internal/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testkeeper"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 )
 
 // fleetOf starts nodes that follow one keeper, and returns when they are linked.
@@ -109,11 +109,12 @@ func TestWhoMissesARoomIsToldByAllNodes(t *testing.T) {
 
 // A node that has lost its keepers, and nothing else, still gets what is for its users.
 func TestWhoAnswersStaysInTheFleet(t *testing.T) {
+	t.Parallel()
 	keeper := testkeeper.Start(t, 1, func(_ int, c *testkeeper.Config) { c.Timing.Lease = 2 * time.Second }).Addresses()[0]
 	wire := testnode.NewWire(t, strings.TrimPrefix(keeper, "http://"), nil)
 	start := func(name, keeper string) *testnode.Node {
 		return testnode.Start(t, func(c *testnode.Config) {
-			c.NodeName, c.Keeper.Addresses, c.Fleet.Listen, c.Knobs["link.silence_max"] = name, []string{keeper}, "127.0.0.1:0", "30s"
+			c.NodeName, c.Keeper.Addresses, c.Fleet.Listen = name, []string{keeper}, "127.0.0.1:0"
 		})
 	}
 	a, b, c := start("a", keeper), start("b", wire.Addr().String()), start("c", wire.Addr().String())
@@ -132,6 +133,7 @@ func TestWhoAnswersStaysInTheFleet(t *testing.T) {
 }
 
 func TestPresenceCoversTheFleet(t *testing.T) {
+	t.Parallel()
 	nodes := fleetOf(t, "a", "b", "c")
 	enter := func(node int, user string) *reader { return read(t, nodes[node], "user="+user+"&group=presence:1", 0) }
 	const join, leave = `"type":"join","group":"presence:1","user":`, `"type":"leave","group":"presence:1","user":`

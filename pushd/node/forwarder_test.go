@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/testkeeper"
-	"github.com/pushfleet/pushfleet/internal/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testkeeper"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 )
 
 // A gateway gets stored messages from a forwarder, also those that are stored right after a
@@ -65,7 +65,7 @@ func TestGatewayIsFedByAStoreNode(t *testing.T) {
 // nextMessage is next without the gaps, which a busy machine may cause by delaying a follow.
 func (r *reader) nextMessage(want string) {
 	r.t.Helper()
-	for r.next("{"); strings.Contains(r.body.Text(), `"type":"gap"`); {
+	for r.next("{"); strings.Contains(r.body.Text(), `"type":"gap"`) || r.body.Text() == `{"type":"ping"}`; {
 		r.next("{")
 	}
 	if !strings.Contains(r.body.Text(), want) {

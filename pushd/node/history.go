@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/knob"
-	"github.com/pushfleet/pushfleet/pushd/broker/receipt"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
-	"github.com/pushfleet/pushfleet/pushd/observe/history"
+	"github.com/pushfleet/pushfleet/pushd/message/receipt"
+	"github.com/pushfleet/pushfleet/pushd/meter/history"
 	"github.com/pushfleet/pushfleet/pushd/store"
 )
 

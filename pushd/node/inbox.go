@@ -6,10 +6,11 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/pushd/broker/jobs"
+	"github.com/pushfleet/pushfleet/pushd/control/storage/manager"
+	"github.com/pushfleet/pushfleet/pushd/control/storage/shards"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/position"
 	"github.com/pushfleet/pushfleet/pushd/store"
-	"github.com/pushfleet/pushfleet/pushd/store/manager"
-	"github.com/pushfleet/pushfleet/pushd/store/shards"
 )
 
 // joinInbox must be called before the loops are made. A node that stands alone and stores nothing has no store.
@@ -50,8 +51,13 @@ func (n *Node) onAllLoops(f func(*session.Table)) func() {
 	}
 }
 
+func (n *Node) lacksFollow(user string, groups []string) bool {
+	return position.LacksFollow(n.shared, user, groups)
+}
+
 // followsChanged updates the groups of a user's connections.
 func (n *Node) followsChanged(change store.FollowChange) {
+	position.CheckNewFollow(n.shared, change)
 	for _, h := range n.shared.Router.Sessions(change.User) {
 		w := n.workers.All[h.Loop()]
 		w.Call(func() { w.Table.Follow(h, change) })
@@ -64,7 +70,7 @@ func (n *Node) followsChanged(change store.FollowChange) {
 func (n *Node) vetKnobs(values map[string]string, limited []string) error {
 	for _, name := range limited {
 		if n.knobs.inbox.IsRetention(name) {
-			return fmt.Errorf("%s can only be set permanently and for all nodes at once, because it can irreversibly delete messages from the shared store: omit --on, --for, --guard, --plan and --local", name)
+			return fmt.Errorf("%s can only be set permanently and for all nodes at once, because it can irreversibly delete messages from the shared store: run pushctl knob set %[1]s VALUE without flags", name)
 		}
 	}
 	if n.inbox == nil {

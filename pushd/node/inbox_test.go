@@ -14,8 +14,8 @@ import (
 	"github.com/gobwas/ws/wsutil"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/testkeeper"
-	"github.com/pushfleet/pushfleet/internal/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testkeeper"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 )
 
 func withInbox(c *testnode.Config) { c.Fleet.Inbox = 1 }
@@ -52,6 +52,7 @@ func TestStoredMessagesWaitForTheirUser(t *testing.T) {
 // What is stored on one node of a fleet comes to the user on another, who goes on there
 // behind its position.
 func TestStoredMessagesInAFleet(t *testing.T) {
+	t.Parallel()
 	for _, copies := range []int{1, 3} {
 		t.Run(fmt.Sprint(copies, " copies"), func(t *testing.T) { testFleetInbox(t, copies, &testnode.NATS{}) })
 	}

@@ -12,17 +12,17 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 )
 
-// listeners are those of the configuration.
-func (n *Node) listeners() (all []*reactor.Listener) {
+// listeners are those of a configuration.
+func listeners(cfg *config.Config) (all []*reactor.Listener) {
 	add := func(addrs []string, proxy, tls bool) {
 		for _, a := range config.AddrPorts(addrs) {
 			all = append(all, &reactor.Listener{Addr: a, Proxy: proxy, TLS: tls})
 		}
 	}
-	add(n.cfg.Listen, false, false)
-	add(n.cfg.ListenProxy, true, false)
-	add(n.cfg.ListenTLS, false, true)
-	add(n.cfg.ListenBoth, true, true)
+	add(cfg.Listen, false, false)
+	add(cfg.ListenProxy, true, false)
+	add(cfg.ListenTLS, false, true)
+	add(cfg.ListenBoth, true, true)
 	return all
 }
 
@@ -68,6 +68,8 @@ func (n *Node) resolve() (release func(), err error) {
 		f, err := l.Resolve()
 		if err == nil {
 			all = append(all, f)
+		} else if n.converge != nil && n.heir == nil {
+			n.converge.PostponeListener(l.Addr)
 		}
 		if err = n.explain(l, err); err == nil {
 			err = l.Claim()

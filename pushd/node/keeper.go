@@ -35,6 +35,9 @@ type following struct {
 // when it returns, before anything else reads a knob.
 func (n *Node) buildKeeper() error {
 	k := &n.cfg.Keeper
+	if n.cfg.JoinedShadow() {
+		return n.buildShadowRenewer()
+	}
 	if k.Off() {
 		return nil
 	}
@@ -51,6 +54,7 @@ func (n *Node) buildKeeper() error {
 	client := keeperapi.NewClient(addresses, o)
 	if k.IdentityDir != "" {
 		n.keeper.renewer, err = identity.NewRenewer(identity.Config{Dir: identity.Dir(k.IdentityDir), Part: keeperapi.PartNode,
+			Address:   identity.Dir(k.IdentityDir).Advertised(n.cfg.API.Advertise, n.cfg.API.Cert),
 			Announced: n.trustRevision, Installed: client.SetAddresses, Log: n.log})
 		if err != nil {
 			return err
@@ -68,6 +72,13 @@ func (n *Node) buildKeeper() error {
 	n.keeper.follower, err = follow.New(follow.Config{
 		Client: client, Mode: mode, Registry: n.knobs.registry, Dir: n.cfg.StateDir, Log: n.log,
 		ID: n.cfg.NodeName, Epoch: n.epoch, Address: address, Version: build.Version, Labels: k.LabelMap(), Tokens: tokens, Peers: n.member.Peers(),
+		OnRevert: n.noteRevert,
+		GuardFigures: func() map[string]float64 {
+			if s := n.figures.Last(); s != nil {
+				return s.GuardFigures()
+			}
+			return nil
+		},
 		Figures: func() map[string]float64 {
 			if s := n.figures.Last(); s != nil {
 				return s.Figures
@@ -130,7 +141,7 @@ func (n *Node) startKeeper() error {
 
 // follow begins to obey keepers.
 func (n *Node) follow() {
-	if n.keeper.follower == nil {
+	if n.keeper.follower == nil && n.keeper.renewer == nil {
 		return
 	}
 	ctx, cancel := context.WithCancel(context.Background())
@@ -142,7 +153,9 @@ func (n *Node) follow() {
 		if n.keeper.renewer != nil {
 			renewing.Go(func() { n.keeper.renewer.Run(ctx) })
 		}
-		n.keeper.follower.Run(ctx)
+		if n.keeper.follower != nil {
+			n.keeper.follower.Run(ctx)
+		}
 	}()
 }
 

@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"io/fs"
 	"net/http"
@@ -13,8 +14,9 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/testkeeper"
-	"github.com/pushfleet/pushfleet/internal/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testkeeper"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testwait"
 )
 
 const knobName = "queue.messages_max"
@@ -46,14 +48,7 @@ func connected(t *testing.T, n *testnode.Node, c *keeperapi.Client) {
 	})
 }
 
-func waitFor(t *testing.T, what string, f func() bool) {
-	t.Helper()
-	for end := time.Now().Add(time.Minute); !f(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("never: " + what)
-		}
-	}
-}
+var waitFor = testwait.For(time.Minute).Every(5 * time.Millisecond).Until
 
 func value(t *testing.T, n *testnode.Node, name string) *pushdapi.Knob {
 	t.Helper()
@@ -199,6 +194,10 @@ func TestGuardIsKeptWithoutKeepers(t *testing.T) {
 		return len(s.Follow.Drift) == 1 && s.Follow.Drift[0].Reason == keeperapi.DriftGuard && s.Follow.Drift[0].Knob == knobName
 	})
 	wantMetrics(t, n, "pushd_keeper_connected 0", "pushd_knob_drift 1")
+	history, err := n.API.Timeline(t.Context(), time.Hour)
+	if err != nil || !strings.Contains(fmt.Sprint(history.Events), "reverted "+knobName+", the guard of") {
+		t.Errorf("the timeline lacks the revert: %v, %v", history.Events, err)
+	}
 }
 
 // listen is a client until the test ends.

@@ -4,22 +4,23 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/pushd/api/admin"
 	"github.com/pushfleet/pushfleet/pushd/broker"
 	"github.com/pushfleet/pushfleet/pushd/broker/events"
 	"github.com/pushfleet/pushfleet/pushd/broker/jobs"
-	"github.com/pushfleet/pushfleet/pushd/cluster/dispatch"
 	"github.com/pushfleet/pushfleet/pushd/cluster/fleet"
-	"github.com/pushfleet/pushfleet/pushd/control/admin"
 	"github.com/pushfleet/pushfleet/pushd/control/tune"
+	"github.com/pushfleet/pushfleet/pushd/gateway/dispatch"
 	"github.com/pushfleet/pushfleet/pushd/gateway/queue"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+	"github.com/pushfleet/pushfleet/pushd/gateway/tap"
 	"github.com/pushfleet/pushfleet/pushd/gateway/tlsconn"
-	"github.com/pushfleet/pushfleet/pushd/observe/history"
+	"github.com/pushfleet/pushfleet/pushd/meter/history"
 	"github.com/pushfleet/pushfleet/pushd/observe/recorder"
-	"github.com/pushfleet/pushfleet/pushd/observe/tap"
-	"github.com/pushfleet/pushfleet/pushd/store/inbox"
+	"github.com/pushfleet/pushfleet/pushd/observe/selfprobe"
+	"github.com/pushfleet/pushfleet/pushd/store/streams"
 )
 
 // knobs are all knobs of a node, declared by the rooms that obey them.
@@ -36,13 +37,14 @@ type knobs struct {
 	tls      tlsconn.Knobs
 	tune     tune.Knobs
 	recorder recorder.Knobs
-	inbox    inbox.Knobs
+	inbox    streams.Knobs
 	events   events.Knobs
 	dispatch dispatch.Knobs
 	jobs     jobs.Knobs
 	messages *knob.Int
 	history  *knob.Int
 	closed   *knob.Int
+	check    *knob.Duration
 	drain    *knob.Duration
 }
 
@@ -65,9 +67,10 @@ func newKnobs(connsMax int64) knobs {
 		tls:      tlsconn.NewKnobs(r),
 		tune:     tune.NewKnobs(r),
 		recorder: recorder.NewKnobs(r),
-		inbox:    inbox.NewKnobs(r),
+		inbox:    streams.NewKnobs(r),
 		events:   events.NewKnobs(r),
 		dispatch: dispatch.NewKnobs(r),
+		check:    selfprobe.NewInterval(r),
 		jobs:     jobs.NewKnobs(r),
 		messages: r.Bytes(knob.Spec{Name: "memory.message_bytes_max", Risk: knob.High,
 			Help: `Memory limit for the messages in all queues and replay buffers of this node. Beyond this limit, new messages are dropped with the reason "memory".`},

@@ -4,9 +4,11 @@ import (
 	"context"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/members"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/rooms"
 	"github.com/pushfleet/pushfleet/pushd/observe/figures"
 )
@@ -31,8 +33,9 @@ func (n *Node) startLoops() error {
 	if n.inbox != nil {
 		forRooms.Look = rooms.Limited(n.inbox.Look)
 	}
+	var verify members.SubscriptionVerifier
 	if n.tokens != nil {
-		forRooms.VerifySubscription = n.tokens.VerifySubscription
+		verify = n.tokens.VerifySubscription
 	}
 	for i := range n.loops {
 		loop, err := reactor.New(reactor.Config{Index: i, Loops: n.loops, Listeners: n.listen, Clock: n.shared.Clock, Log: n.log,
@@ -44,7 +47,7 @@ func (n *Node) startLoops() error {
 		if err != nil {
 			return err
 		}
-		table.Attach(forRooms)
+		table.Attach(forRooms, verify)
 		n.workers.All = append(n.workers.All, figures.Loop{Loop: loop, Table: table})
 	}
 	for _, w := range n.workers.All {
@@ -58,6 +61,7 @@ func (n *Node) startLoops() error {
 			return err
 		}
 	}
+	n.knobs.registry.OnChange(n.knobs.session.PublicGroups.Name(), func(knob.State) { n.onAllLoops((*session.Table).CloseUnauthorized)() })
 	return nil
 }
 
@@ -78,7 +82,7 @@ func (n *Node) Flush(loop int) { n.workers.All[loop].Flush() }
 // goroutine while the loops run.
 func (n *Node) backlog() (messages int64) {
 	for _, w := range n.workers.All {
-		messages += w.Table.Queued() + w.Inbox()
+		messages += w.Table.Meter().Queued() + w.Inbox()
 	}
 	return messages
 }

@@ -22,29 +22,32 @@ import (
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/timeline"
 	"github.com/pushfleet/pushfleet/internal/units"
+	"github.com/pushfleet/pushfleet/pushd/api"
+	"github.com/pushfleet/pushfleet/pushd/api/access"
+	"github.com/pushfleet/pushfleet/pushd/api/public"
 	"github.com/pushfleet/pushfleet/pushd/broker"
-	"github.com/pushfleet/pushfleet/pushd/broker/api"
-	"github.com/pushfleet/pushfleet/pushd/broker/apps"
 	"github.com/pushfleet/pushfleet/pushd/broker/events"
 	"github.com/pushfleet/pushfleet/pushd/cluster/ask"
 	"github.com/pushfleet/pushfleet/pushd/cluster/fleet"
-	"github.com/pushfleet/pushfleet/pushd/cluster/membership"
 	"github.com/pushfleet/pushfleet/pushd/cluster/nodeinfo"
-	"github.com/pushfleet/pushfleet/pushd/control/access"
 	"github.com/pushfleet/pushfleet/pushd/control/config"
+	"github.com/pushfleet/pushfleet/pushd/control/converge"
 	"github.com/pushfleet/pushfleet/pushd/control/distributed"
 	"github.com/pushfleet/pushfleet/pushd/control/drain"
+	"github.com/pushfleet/pushfleet/pushd/control/membership"
+	"github.com/pushfleet/pushfleet/pushd/control/storage/erase"
+	"github.com/pushfleet/pushfleet/pushd/control/storage/shards"
 	"github.com/pushfleet/pushfleet/pushd/control/tune"
+	"github.com/pushfleet/pushfleet/pushd/gateway/apps"
 	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/handshake"
+	"github.com/pushfleet/pushfleet/pushd/gateway/tap"
 	"github.com/pushfleet/pushfleet/pushd/observe/conns"
 	"github.com/pushfleet/pushfleet/pushd/observe/figures"
 	"github.com/pushfleet/pushfleet/pushd/observe/recorder"
-	"github.com/pushfleet/pushfleet/pushd/observe/tap"
-	"github.com/pushfleet/pushfleet/pushd/store/erase"
-	"github.com/pushfleet/pushfleet/pushd/store/shards"
+	"github.com/pushfleet/pushfleet/pushd/observe/selfprobe"
 	"github.com/pushfleet/pushfleet/pushd/upgrade"
 )
 
@@ -69,11 +72,14 @@ type Node struct {
 	conns    conns.Conns
 	running  sync.WaitGroup
 	private  privateSide
+	public   *public.Server // nil without --api-on-client-port
+	tlsFiles tlsFiles
 	tap      *tap.Tap
 	publish  *broker.Broker
 	api      *api.Server
 	tuner    *tune.Tuner
 	recorder *recorder.Recorder
+	memory   conns.MemoryGauge // used only while a sample is taken
 	timeline *timeline.Log
 	epoch    string // of this start
 	keeper   following
@@ -83,6 +89,7 @@ type Node struct {
 	events   *events.Feeds
 	backEnds map[string]events.Target // of the node's own configuration, by application
 	config   *distributed.Items       // nil without keepers, and on a shadow
+	converge *converge.Settings       // see buildSettings
 	pusher   pusherSide
 	eraser   *erase.Eraser
 	asker    *ask.Asker
@@ -99,6 +106,7 @@ type Node struct {
 	left      chan struct{} // closed when a successor has taken over
 	farewell  chan struct{} // closed when this process is of no more use
 	drainer   *drain.Drainer
+	checker   *selfprobe.Checker
 	nodeInfo  *nodeinfo.Exchange
 	restart   chan string
 	probeUser string // as whom the node connects to itself; "" if it does not
@@ -156,8 +164,11 @@ func newNode(cfg config.Config, log *slog.Logger, h *upgrade.Predecessor) (*Node
 		return nil, err
 	}
 	n.settings = cfg.Shared(n.knobs.registry)
-	if cfg.API.On() {
+	if cfg.API.On() || cfg.API.OnClientPort {
 		n.bearers = access.NewBook(cfg.TokensPath(), log)
+	}
+	if err := n.openTLSFiles(); err != nil {
+		return nil, err
 	}
 	n.buildFleet()
 	if err := n.buildMember(); err != nil {
@@ -166,6 +177,7 @@ func newNode(cfg config.Config, log *slog.Logger, h *upgrade.Predecessor) (*Node
 	if err := n.buildKeeper(); err != nil {
 		return nil, err
 	}
+	n.buildSettings()
 	n.changed = knob.NewChanged(n.knobs.registry)
 	if err := n.build(); err != nil {
 		return n, err
@@ -195,20 +207,21 @@ func (n *Node) Start(ctx context.Context) error {
 	n.tuner.Start()
 	if n.heir != nil {
 		first := n.workers.All[0]
-		_ = first.Do(ctx, first.Table.Upgraded) // who is stopped already need not count
+		_ = first.Do(ctx, first.Table.Meter().Upgraded) // who is stopped already need not count
 	}
 	n.running.Add(1)
 	go n.housekeep()                                 // ended by Stop
 	n.running.Go(func() { n.figures.Watch(n.stop) }) // likewise
 	n.running.Go(func() { n.publish.TellPresence(n.stop) })
 	n.running.Go(func() { n.publish.PublishForClients(n.stop) })
+	n.running.Go(func() { n.pusher.counts.Run(n.stop) })
 	if n.tokens != nil {
 		n.running.Go(func() { n.tokens.Watch(n.stop) }) // likewise
 	}
 	if n.pusher.file != nil {
 		n.running.Go(func() { n.pusher.file.Watch(n.stop, n.log) }) // likewise
 	}
-	if n.bearers != nil && n.cfg.Keeper.Off() {
+	if n.bearers != nil && n.cfg.TokensFromFile() && n.cfg.TokensPath() != "" {
 		n.running.Go(func() { n.bearers.Follow(n.stop) })
 	}
 	if n.heir != nil {
@@ -218,11 +231,18 @@ func (n *Node) Start(ctx context.Context) error {
 		if n.release != nil {
 			n.member.Await(ctx, n.inbox.Keeps)
 			n.member.StopExpecting(ctx)
-			n.letIn()
+			if err := n.listenForClients(); err != nil {
+				n.state.Store(stateDraining)
+				return errors.Join(err, n.shutDown(ctx))
+			}
 		}
 	}
 	n.state.Store(stateServing)
+	n.running.Go(func() { n.checker.Run(n.stop) })
 	n.running.Go(n.nodeInfo.Start(n.stop))
+	if n.converge != nil {
+		n.running.Go(func() { n.converge.Run(n.stop) })
+	}
 	n.log.Info("serving", "node", n.cfg.NodeName, "clients", n.ClientAddrs(), "private", n.PrivateAddr(), "api", n.private.api, "health", n.private.health,
 		"admin", n.cfg.AdminSocket, "loops", n.loops, "conns_max", n.knobs.session.ConnsMax.Get(), "auth", n.cfg.Auth,
 		"keeper", n.keepers(), "shadow", n.cfg.Shadow)
@@ -350,6 +370,11 @@ func (n *Node) Stop(ctx context.Context) error {
 	if !n.state.CompareAndSwap(stateServing, stateDraining) {
 		return nil
 	}
+	return n.shutDown(ctx)
+}
+
+// shutDown drains the clients and stops all parts of a node that has started them.
+func (n *Node) shutDown(ctx context.Context) error {
 	n.drainer.Stop()
 	begin := time.Now()
 	conns := n.shared.Open.Load()
@@ -374,6 +399,9 @@ func (n *Node) Stop(ctx context.Context) error {
 	n.closing.Store(new(time.Now()))
 	n.endLoops()
 	n.tap.Stop(tap.EndDrain) // after the goodbyes, which it mirrors
+	if n.inbox != nil {
+		n.inbox.FlushAcks(ctx) // while their events can still be sent
+	}
 	n.events.Close(ctx, n.log)
 	n.pusher.hooks.Close(ctx)
 	n.member.Close()

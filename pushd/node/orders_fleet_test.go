@@ -4,8 +4,8 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/testkeeper"
-	"github.com/pushfleet/pushfleet/internal/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testkeeper"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 )
 
 func TestNewNodeGetsBansAndOverrides(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"sync"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
-	"github.com/pushfleet/pushfleet/pushd/cluster/engine"
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
+	"github.com/pushfleet/pushfleet/pushd/engine"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session"
 )
 

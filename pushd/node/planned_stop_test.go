@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/testkeeper"
-	"github.com/pushfleet/pushfleet/internal/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testkeeper"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 )
 
 // inThreeTries fails if scenario reports a fault three times. A machine that stands still for seconds

@@ -18,7 +18,7 @@ import (
 
 // Trouble on demand, to see that probes and pushctl why find it. Only builds
 // with the tag plant hold this file; PUSHD_PLANT names the trouble: lock, gc,
-// handicap.
+// handicap, bottleneck.
 
 // plant makes the trouble that the environment names. The first loop brings
 // what is there once for the node.
@@ -40,8 +40,10 @@ func (n *Node) plant(loop int, h reactor.Handler) reactor.Handler {
 				n.planted.handicap = &plantedHandicap{}
 			}
 			h = &handicappedHandler{Handler: h, handicap: n.planted.handicap}
+		case name == "bottleneck":
+			h = &bottleneckHandler{Handler: h}
 		case name != "gc" && name != "":
-			panic(fmt.Sprintf("PUSHD_PLANT: unknown fault %q; use lock, gc or handicap", name))
+			panic(fmt.Sprintf("PUSHD_PLANT: unknown fault %q; use lock, gc, handicap or bottleneck", name))
 		}
 	}
 	return h
@@ -184,4 +186,26 @@ func (h *handicappedHandler) Turn() bool {
 		h.handicap.burn()
 	}
 	return h.Handler.Turn()
+}
+
+// bottleneckHold is how long each message holds the lock, which limits a loop to 250 messages per second.
+const bottleneckHold = 4 * time.Millisecond
+
+// bottleneckHandler has a lock whose contention grows with the load, and which costs hardly any CPU time.
+type bottleneckHandler struct {
+	reactor.Handler
+	mu    sync.Mutex
+	until time.Time // when the lock is due to be released
+}
+
+// Item implements reactor.Handler.
+func (h *bottleneckHandler) Item(it *reactor.Item) {
+	h.mu.Lock()
+	// Timers fire late on a busy machine, so the next messages make up for the delay.
+	if earliest := time.Now().Add(-10 * bottleneckHold); h.until.Before(earliest) {
+		h.until = earliest
+	}
+	h.until = h.until.Add(bottleneckHold)
+	time.AfterFunc(time.Until(h.until), h.mu.Unlock)
+	h.Handler.Item(it)
 }

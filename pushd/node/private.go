@@ -3,34 +3,39 @@ package node
 import (
 	"context"
 	"crypto/tls"
-	"fmt"
 	"net/http"
-	"sync/atomic"
 
 	"github.com/pushfleet/pushfleet/internal/browser"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/tlsfile"
-	"github.com/pushfleet/pushfleet/pushd/broker/pusher"
-	"github.com/pushfleet/pushfleet/pushd/control/access"
-	"github.com/pushfleet/pushfleet/pushd/control/admin"
-	"github.com/pushfleet/pushfleet/pushd/control/private"
+	"github.com/pushfleet/pushfleet/pushd/api/access"
+	"github.com/pushfleet/pushfleet/pushd/api/admin"
+	"github.com/pushfleet/pushfleet/pushd/api/private"
+	"github.com/pushfleet/pushfleet/pushd/api/pusher"
+	"github.com/pushfleet/pushfleet/pushd/observe/conns"
+	"github.com/pushfleet/pushfleet/pushd/observe/selfprobe"
 )
 
 // privateSide is the server API, the admin API and the metrics, which clients do not reach.
 type privateSide struct {
 	*private.Servers
 	addr, api, health string
-	apiFiles          atomic.Pointer[tlsfile.Source] // nil unless the API uses TLS
+	admin             *admin.API // nil before startPrivate
+	checks            selfprobe.Grants
 }
 
 func (n *Node) startPrivate() error {
 	mux, health := http.NewServeMux(), http.NewServeMux()
 	a := admin.New(admin.Config{Traffic: n.shared.Traffic, GroupSizes: n.shared.Router.GroupSizes, Source: source{&n.conns, n}, Figures: n.figures, Knobs: n.knobs.registry, Closed: n.shared.Closed, Version: n.version(),
-		Ready: n.readiness, VetKnob: n.vetLocalKnob, Recorder: n.recorder, Tap: mirror{n.tap}, Watcher: &n.conns, Keeper: n.keeperMetrics(), Upgrade: n.Upgrade, Drainer: guardedDrainer{n.drainer, n}, Timeline: n.timeline, Restart: n.Restart, Store: n.storeMaintenance(), Erase: n.eraser.Erase, Log: n.log, Limits: n.knobs.admin})
+		Ready: n.readiness, VetKnob: n.vetLocalKnob, Recorder: n.recorder, Tap: mirror{n.tap}, TeeSecretFile: n.teeSecretFile(), Resources: conns.Resources, GrantCheck: n.private.checks.Add,
+		BySocketID: n.conns.BySocketID, Watcher: &n.conns, Keeper: n.keeperMetrics(), Upgrade: n.Upgrade, Drainer: guardedDrainer{n.drainer, n}, Timeline: n.timeline, Restart: n.Restart, Store: n.storeMaintenance(), Erase: n.eraser.Erase, ProbeSocket: n.cfg.ProbeSocket, Log: n.log, Limits: n.knobs.admin})
+	n.private.admin = a
 	a.Register(mux)
 	a.RegisterHealth(health)
 	n.api.Handle(mux)
 	n.private.Direct = func(path string) bool { return path == "/v1/send" || path == "/v1/broadcast" || pusher.IsTrigger(path) }
+	if n.public != nil {
+		n.shared.Bridge.Resume()
+	}
 
 	var err error
 	here := http.Server{Handler: n.withPusher(keepPages(mux, n.cfg.Hosts)), ConnContext: access.Loopback}
@@ -54,13 +59,8 @@ func (n *Node) startAPI(mux http.Handler) (err error) {
 		return nil
 	}
 	var secure *tls.Config
-	if n.cfg.API.TLS() {
-		files, err := tlsfile.Open(tlsfile.Files{Cert: n.cfg.API.Cert, Key: n.cfg.API.Key}, n.log)
-		if err != nil {
-			return fmt.Errorf("api: %w", err)
-		}
+	if files := n.tlsFiles.api; files != nil {
 		secure = files.Server(nil)
-		n.private.apiFiles.Store(files)
 	}
 	n.private.api, err = n.private.ListenTCP(n.cfg.API.Listen, "api", secure, &http.Server{Handler: n.withPusher(keepPages(n.bearers.Bearers(mux), anyName))})
 	return err
@@ -91,6 +91,12 @@ func (n *Node) privateAddresses() map[string]string {
 
 // closePrivate ends the publish streams and the private listeners. Running requests have until ctx is done.
 func (n *Node) closePrivate(ctx context.Context) {
+	if n.private.admin != nil {
+		n.private.admin.EndProbes()
+	}
 	_ = n.publish.Close(ctx)
 	n.private.Close(ctx)
+	if n.public != nil {
+		n.public.Close(ctx)
+	}
 }

@@ -17,7 +17,8 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/daemon"
 	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/internal/tlsfile/tlstest"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testwait"
+	"github.com/pushfleet/pushfleet/internal/testsupport/tlstest"
 	"github.com/pushfleet/pushfleet/pushd/control/config"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/observe/selfprobe"
@@ -216,10 +217,8 @@ func TestAFullNodeIsAlive(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer other.Close()
-	for end := time.Now().Add(time.Minute); p.shared.Open.Load() == 0; {
-		if time.Now().After(end) {
-			t.Fatal("not accepted")
-		}
+	if !testwait.For(time.Minute).Every(0).Reached(func() bool { return p.shared.Open.Load() != 0 }) {
+		t.Fatal("not accepted")
 	}
 	if err := p.check(20 * time.Second); err != nil || p.probe.Connected() {
 		t.Errorf("check: %v, connected %v", err, p.probe.Connected())

@@ -16,6 +16,9 @@ func (n *Node) problems() (all []pushdapi.Problem) {
 	if p := n.configProblem(); p != nil {
 		all = append(all, *p)
 	}
+	if p := n.converge.Problem(); p != nil {
+		all = append(all, *p)
+	}
 	if p := n.eraser.Problem(); p != nil {
 		all = append(all, *p)
 	}
@@ -33,7 +36,7 @@ func (n *Node) readiness() error {
 	if p := n.member.Problem(); p != nil && p.NotReady {
 		return errors.New(p.Message)
 	}
-	if p := n.configProblem(); p != nil {
+	if p := n.configProblem(); p != nil && p.NotReady {
 		return errors.New(p.Message)
 	}
 	return nil

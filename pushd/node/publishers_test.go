@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/testkeeper"
-	"github.com/pushfleet/pushfleet/internal/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testkeeper"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 )
 
 // startNarrow starts a node on which all publishers share one loop and one slot of publish.concurrency.

@@ -4,23 +4,25 @@ import (
 	"net/http"
 	"slices"
 
-	backend "github.com/pushfleet/pushfleet/pushd/broker/pusher"
+	backend "github.com/pushfleet/pushfleet/pushd/api/pusher"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol/pusher"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session"
 )
 
 // pusherSide is the parts that speak the Pusher protocol. They do nothing while apps is empty.
 type pusherSide struct {
-	apps  pusher.Apps
-	file  *backend.File // nil without --pusher-apps
-	hooks *backend.Webhooks
-	api   backend.API
+	apps   pusher.Apps
+	file   *backend.File // nil without --pusher-apps
+	hooks  *backend.Webhooks
+	counts *backend.Counts
+	api    backend.API
 }
 
 // buildPusher reads the applications, and adds their presence channels and webhooks to the router's configuration.
 func (n *Node) buildPusher(routes *router.Config) error {
 	p := &n.pusher
-	p.hooks = backend.NewWebhooks(backend.WebhookConfig{Apps: &p.apps, BytesMax: n.knobs.events.Bytes.Get, Log: n.log,
+	p.hooks = backend.NewWebhooks(backend.WebhookConfig{Apps: &p.apps, BytesMax: n.knobs.events.Bytes.Get, RetryMax: n.knobs.events.Retry.Get, Log: n.log,
 		Fleet: func(subject string, present bool) bool { return n.fleet != nil && n.fleet.SetOnline(subject, present) }})
 	if n.cfg.Shadow { // which lets nothing out
 		return nil
@@ -52,18 +54,24 @@ func (n *Node) replacePusherApps(given []*pusher.App) {
 	for _, a := range given {
 		n.shared.Router.Presence.Watch(a.PresencePattern())
 	}
+	before := n.pusher.apps.All()
 	if n.pusher.file != nil {
 		n.pusher.file.Replace(given)
 	} else {
 		n.pusher.apps.Set(given)
+	}
+	if !slices.EqualFunc(before, n.pusher.apps.All(), func(a, b *pusher.App) bool { return a.Name == b.Name }) {
+		n.onAllLoops((*session.Table).CloseUnauthorized)()
 	}
 }
 
 // attachPusher needs the broker and the asker.
 func (n *Node) attachPusher() {
 	p := &n.pusher
-	n.shared.Dialect = &pusher.Dialect{Apps: &p.apps, Hook: p.hooks.Add}
-	p.api = backend.API{Apps: &p.apps, Broker: n.publish, Others: n.api.Others}
+	p.counts = backend.NewCounts(backend.CountsConfig{Node: n.cfg.NodeName, Apps: &p.apps, Others: n.api.Others,
+		Sizes: n.shared.Router.GroupSizes, Notify: n.publish.CountSender(), Hook: p.hooks.Add})
+	n.shared.Dialect = &pusher.Dialect{Apps: &p.apps, Hook: p.hooks.Add, Joined: p.counts.Joined}
+	p.api = backend.API{Apps: &p.apps, Broker: n.publish, Others: n.api.Others, Dropped: n.api.Dropped}
 }
 
 // withPusher adds the HTTP API to a listener's handler.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/record"
-	"github.com/pushfleet/pushfleet/internal/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 )
 
 // TestANodeRemembers asks a running node for what it recorded of itself, and

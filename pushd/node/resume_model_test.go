@@ -19,8 +19,8 @@ import (
 	"github.com/gobwas/ws/wsutil"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/testkeeper"
-	"github.com/pushfleet/pushfleet/internal/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testkeeper"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 )
 
 // traveller is one client that changes its node and its transport all the time. It has a user and two
@@ -33,6 +33,7 @@ type traveller struct {
 	told  map[string]bool // by stream: a gap has come since it last skipped a message
 	exact bool            // no message may be lost, so a gap is a fault
 	gaps  int
+	trace []string // connects and frames, for the report of a failure
 }
 
 type travellerFrame struct {
@@ -44,6 +45,7 @@ type travellerFrame struct {
 }
 
 func (c *traveller) take(line []byte) {
+	c.trace = append(c.trace, string(line))
 	var f travellerFrame
 	if err := json.Unmarshal(line, &f); err != nil || f.Code != "" {
 		c.t.Fatalf("frame %s: %v", line, err)
@@ -74,6 +76,7 @@ func (c *traveller) take(line []byte) {
 // connect returns a function that reads the next frame, or nil at the end of a poll.
 func (c *traveller) connect(n *testnode.Node, transport string) (next func() []byte, _ io.Closer) {
 	q := url.Values{"user": {"u"}, "resume": {"1"}, "last": {c.pos}, "subscribe": {"room@" + c.gpos["room"], "hall@" + c.gpos["hall"]}}
+	c.trace = append(c.trace, fmt.Sprint("connect ", n.Name(), " ", transport, " ", q))
 	conn, err := net.Dial("tcp", n.Client())
 	if err != nil {
 		c.t.Fatal(err)
@@ -144,7 +147,7 @@ func testEveryLoss(t *testing.T, count, buffer int) {
 			c.NodeName, c.Keeper.Addresses, c.Fleet.Listen = fmt.Sprint("n", i), keepers.Addresses(), "127.0.0.1:0"
 			c.Fleet.Inbox = max(0, 1-i)
 			for name, value := range map[string]any{"replay.messages_max": buffer, "replay.group_messages_max": buffer, "replay.ttl": "10m",
-				"inbox.messages_max": 4096, "inbox.tries_max": 100000, "publish.wait": "10s", "link.silence_max": "30s", "queue.messages_max": 65536} {
+				"inbox.messages_max": 4096, "inbox.tries_max": 100000, "publish.wait": "10s", "queue.messages_max": 65536} {
 				c.Knobs[name] = fmt.Sprint(value)
 			}
 		}))
@@ -157,6 +160,11 @@ func testEveryLoss(t *testing.T, count, buffer int) {
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	t.Log("seed", seed)
 	client := &traveller{t: t, gpos: map[string]string{}, next: map[string]int{}, told: map[string]bool{}, exact: buffer > each}
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Log("the client's last frames:\n" + strings.Join(client.trace[max(0, len(client.trace)-80):], "\n"))
+		}
+	})
 	next, conn := client.connect(nodes[0], "stream")
 	for len(client.gpos) < 2 {
 		client.take(next())

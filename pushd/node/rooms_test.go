@@ -17,7 +17,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 )
 
 const roomSecret = "a secret of the tests of rooms, long enough"
@@ -144,6 +144,7 @@ func TestClientsPublishWithinLimits(t *testing.T) {
 
 // A client gets its list again when the join and leave frames do not add up to it.
 func TestMemberListsRecover(t *testing.T) {
+	t.Parallel()
 	n := roomNode(t, "presence.users_max", "2")
 	ann := visit(t, n, claims{"sub": "ann"})
 	ann.ask("no_presence", `"type":"bind","group":"hall","members":true`)

@@ -10,7 +10,7 @@ import (
 	"github.com/gobwas/ws/wsutil"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 )
 
 // A shadow refuses clients of its own, serves those of a tee, and counts what

@@ -10,8 +10,8 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/testkeeper"
-	"github.com/pushfleet/pushfleet/internal/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testkeeper"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 )
 
 // sharded is a fleet with a node for the main shard, one for the shard eu, and a gateway.
@@ -96,6 +96,7 @@ func storeSoon(t *testing.T, n *testnode.Node, m pushdapi.Send, text string) {
 }
 
 func TestMoveToAShard(t *testing.T) {
+	t.Parallel()
 	f := startSharded(t)
 	ann, room := pushdapi.Send{User: "eu:ann"}, pushdapi.Send{Group: "eu:room"}
 	for _, path := range []string{"eu:ann/groups/eu:room", "bob/groups/eu:room"} {
@@ -161,6 +162,7 @@ func TestMoveToAShard(t *testing.T) {
 }
 
 func TestBackupRestoreAndEraseCoverAllShards(t *testing.T) {
+	t.Parallel()
 	old := startSharded(t)
 	storeSoon(t, old.main, pushdapi.Send{User: "eu:PLANTED"}, "PLANTED-before")
 	storeSoon(t, old.main, pushdapi.Send{User: "eu:ann"}, "first")
@@ -202,6 +204,7 @@ func TestBackupRestoreAndEraseCoverAllShards(t *testing.T) {
 }
 
 func TestBackupNamesAShardThatIsDown(t *testing.T) {
+	t.Parallel()
 	f := startSharded(t)
 	storeSoon(t, f.main, pushdapi.Send{User: "bob"}, "of-main")
 	f.eu.Stop()

@@ -9,9 +9,9 @@ import (
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/redact"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
+	"github.com/pushfleet/pushfleet/pushd/meter/stats"
 	"github.com/pushfleet/pushfleet/pushd/observe/conns"
 	"github.com/pushfleet/pushfleet/pushd/observe/figures"
-	"github.com/pushfleet/pushfleet/pushd/observe/stats"
 )
 
 // tell fills in what the node knows of itself.
@@ -28,12 +28,16 @@ func (n *Node) tell(ctx context.Context, s *figures.Sample) {
 	if n.drainer.All() {
 		s.DrainedSeconds = n.drainer.Draining().Seconds
 	}
-	if files := n.private.apiFiles.Load(); files != nil {
-		s.Certificates = append(s.Certificates, n.keeper.renewer.Describe(files.Describe("--api-tls-cert")))
-	}
+	s.Backup = n.backupAge()
+	s.Certificates = n.describeTLSFiles()
 	s.TLSOwn, s.TLSOwnFailed = n.shared.TLS.OwnRecords()
 	s.Process.GCHeld = n.tuner.Held()
 	s.Recorder = n.recorder.Summary()
+	s.Outcomes = n.shared.Outcomes.Sample(s.Mono)
+	s.HealthInput = n.healthInput(s.At)
+	s.Checks = n.checker.Results()
+	s.Crashes = n.recentCrashes()
+	s.MemoryLimit = n.memory.Read()
 	s.Links = n.member.Links()
 	s.Delay = n.publish.Transit.Delay()
 	if n.fleet != nil {
@@ -41,6 +45,7 @@ func (n *Node) tell(ctx context.Context, s *figures.Sample) {
 	}
 	addStore(ctx, s)
 	tee := n.tap.Status()
+	tee.MirrorsFollows = true
 	s.Events = n.events.Figures("")
 	for _, a := range n.shared.Apps.All() {
 		f := a.Figures(reactor.MS(n.shared.Clock.Now()))
@@ -60,6 +65,9 @@ func (n *Node) tell(ctx context.Context, s *figures.Sample) {
 
 func (n *Node) auth() pushdapi.Auth {
 	a := pushdapi.Auth{Mode: n.cfg.Auth}
+	if at := n.shared.ProxiedAt.Load(); at != 0 {
+		a.ProxiedSeconds = time.Duration(n.shared.Clock.Now() - at).Seconds()
+	}
 	if n.tokens == nil {
 		return a
 	}

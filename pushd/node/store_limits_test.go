@@ -10,7 +10,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/storebackup"
-	"github.com/pushfleet/pushfleet/internal/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 )
 
 func TestRestoreLimitsItsUpload(t *testing.T) {
@@ -33,6 +33,7 @@ func TestRestoreLimitsItsUpload(t *testing.T) {
 }
 
 func TestFailedWipeIsAProblem(t *testing.T) {
+	t.Parallel()
 	n := testnode.Start(t, withInbox)
 	store(t, n, "ann", "private")
 	obstacle := filepath.Join(n.StateDir(), "inbox", "alone", "wipe.json")

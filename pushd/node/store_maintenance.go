@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"github.com/pushfleet/pushfleet/pushd/control/admin"
-	"github.com/pushfleet/pushfleet/pushd/store/maintain"
+	"github.com/pushfleet/pushfleet/pushd/api/admin"
+	"github.com/pushfleet/pushfleet/pushd/control/storage/maintain"
 )
 
 // storeMaintenance is nil on a node that can have no store.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/testkeeper"
-	"github.com/pushfleet/pushfleet/internal/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testkeeper"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 )
 
 func TestRetentionIsFleetWide(t *testing.T) {

@@ -1,8 +1,10 @@
 package node
 
 import (
+	"fmt"
 	"log/slog"
 	"net/netip"
+	"os"
 
 	"github.com/pushfleet/pushfleet/pushd/control/config"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
@@ -19,6 +21,9 @@ func NewSuccessor(cfg config.Config, log *slog.Logger, links []*handover.Link) (
 	}
 	cfg.Loops = h.Loops
 	n, err := newNode(cfg, log, h)
+	if err == nil {
+		err = n.checkSuccessorTLS()
+	}
 	if err != nil {
 		h.Fail(err)
 	}
@@ -48,6 +53,9 @@ func (n *Node) addresses(h *upgrade.Predecessor) {
 // succeed takes over from the predecessor. If it fails, the predecessor continues unchanged.
 func (n *Node) succeed() error {
 	prepare := func() error {
+		if err := n.checkUpgradePath(fmt.Sprintf("/proc/%d/exe", os.Getppid())); err != nil {
+			return err
+		}
 		wanted := n.privateAddresses()
 		n.private.Inherit(n.heir.Sockets, wanted) // first: loops with descriptor tables of their own would keep copies
 		if err := n.startLoops(); err != nil {

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/pushfleet/pushfleet/pushd/control/admin"
-	"github.com/pushfleet/pushfleet/pushd/observe/tap"
+	"github.com/pushfleet/pushfleet/pushd/api/admin"
+	"github.com/pushfleet/pushfleet/pushd/gateway/tap"
 )
 
 // mirror is the node's tap as its API serves it.

@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"net"
@@ -21,7 +22,8 @@ import (
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/teewire"
-	"github.com/pushfleet/pushfleet/internal/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testwait"
 )
 
 // mirrored is what a tee brought.
@@ -141,23 +143,16 @@ func (m *mirrored) balanced(t *testing.T, tap *pushdapi.Tap) {
 // tapIs waits until the tap fulfils a condition.
 func tapIs(t *testing.T, n *testnode.Node, what string, f func(*pushdapi.Tap) bool) *pushdapi.Tap {
 	t.Helper()
-	deadline := time.After(15 * time.Second)
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		s, err := n.API.Tap(context.Background())
+	var s *pushdapi.Tap
+	testwait.For(15*time.Second).Every(5*time.Millisecond).Until(t, what, func() bool {
+		var err error
+		s, err = n.API.Tap(context.Background())
 		if err != nil {
 			t.Fatal(err)
 		}
-		if f(s) {
-			return s
-		}
-		select {
-		case <-deadline:
-			t.Fatalf("did not happen: %s; the tap says %+v", what, *s)
-		case <-tick.C:
-		}
-	}
+		return f(s)
+	}, func() string { return fmt.Sprintf("%+v", *s) })
+	return s
 }
 
 // stream connects a user, until ctx ends, and returns what it gets line by line.

@@ -2,6 +2,7 @@ package node
 
 import (
 	"github.com/pushfleet/pushfleet/internal/build"
+	"github.com/pushfleet/pushfleet/internal/health"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/record"
 	"github.com/pushfleet/pushfleet/internal/timeline"
@@ -21,6 +22,11 @@ func (n *Node) note(e timeline.Event) {
 	}
 }
 
+// noteRevert records that the node has reverted knobs on its own, which it also does without keepers.
+func (n *Node) noteRevert(knobs, why string) {
+	n.note(timeline.Event{Kind: timeline.KindKnob, Text: "reverted " + knobs, Detail: why})
+}
+
 // openTimeline continues the history of the previous process, which must have closed it.
 func (n *Node) openTimeline() {
 	n.timeline.Open(n.cfg.StateDir)
@@ -30,9 +36,21 @@ func (n *Node) openTimeline() {
 	}
 	e := timeline.Event{Kind: timeline.KindNode, Text: "started " + build.Version}
 	if last := n.timeline.Last(timeline.KindNode, timeline.KindUpgrade); last.Kind != "" && last.Text != textStopped {
-		e.Detail = "the previous process did not shut down cleanly"
+		e.Detail = detailCrashed
 	}
 	n.note(e)
+}
+
+const detailCrashed = "the previous process did not shut down cleanly"
+
+// recentCrashes counts the starts after a crash within health.CrashWindow.
+func (n *Node) recentCrashes() (count int) {
+	for _, e := range n.timeline.History(health.CrashWindow).Events {
+		if e.Detail == detailCrashed {
+			count++
+		}
+	}
+	return count
 }
 
 // watchChanges returns a function that turns the node's samples into events.

@@ -21,9 +21,9 @@ import (
 	"github.com/gobwas/ws/wsutil"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/tlstest"
 	"github.com/pushfleet/pushfleet/internal/tlsfile"
-	"github.com/pushfleet/pushfleet/internal/tlsfile/tlstest"
 	"github.com/pushfleet/pushfleet/pushd/control/config"
 )
 

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
-	"github.com/pushfleet/pushfleet/internal/testkeeper"
-	"github.com/pushfleet/pushfleet/internal/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testkeeper"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 )
 
 // TestTokensOutliveKeepers: a node takes the keepers' tokens, goes on with them

@@ -17,7 +17,8 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testwait"
 )
 
 // Knobs turned over the API of a node that serves. Those of connections are
@@ -73,14 +74,7 @@ func (r *reader) next(want string) {
 	}
 }
 
-func until(t *testing.T, what string, f func() bool) {
-	t.Helper()
-	for end := time.Now().Add(time.Minute); !f(); runtime.Gosched() {
-		if time.Now().After(end) {
-			t.Fatalf("did not happen: %s", what)
-		}
-	}
-}
+var until = testwait.For(time.Minute).Every(0).Until
 
 func send(t *testing.T, n *testnode.Node, user, data string) {
 	t.Helper()

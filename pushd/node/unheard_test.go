@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 )
 
 // Of two messages in a row a poll often ends with the first. Then the next one has the second or a gap,

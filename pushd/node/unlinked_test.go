@@ -8,8 +8,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/testkeeper"
-	"github.com/pushfleet/pushfleet/internal/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testkeeper"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 )
 
 // expectResponse checks that the response to a request of the server API contains a text.

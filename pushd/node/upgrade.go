@@ -10,8 +10,8 @@ import (
 	"github.com/pushfleet/pushfleet/internal/build"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/timeline"
+	"github.com/pushfleet/pushfleet/pushd/gateway/tap"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
-	"github.com/pushfleet/pushfleet/pushd/observe/tap"
 	"github.com/pushfleet/pushfleet/pushd/upgrade"
 )
 
@@ -29,6 +29,12 @@ func (n *Node) Upgrade(by string, tell func(step string)) (u pushdapi.UpgradeSte
 	if os.Getpid() == 1 {
 		return u, errors.New("pushd is the container's first process, so an upgrade would stop the container: start pushd under an init (docker run --init), or replace the container")
 	}
+	binary, _ := handover.Program() // HandOver reports the error
+	if err := n.checkUpgradePath(binary); err != nil {
+		return u, err
+	}
+	n.checker.Pause(true) // a successor would take a check for a client
+	defer n.checker.Pause(false)
 	n.drainer.Stop() // a successor would not continue a rebalance
 	n.note(timeline.Event{Kind: timeline.KindUpgrade, Text: "upgrade from " + build.Version + " started", By: by})
 	begin := time.Now()
@@ -40,6 +46,7 @@ func (n *Node) Upgrade(by string, tell func(step string)) (u pushdapi.UpgradeSte
 		n.note(timeline.Event{Kind: timeline.KindUpgrade, Text: "upgrade failed", Detail: err.Error()})
 		return u, fmt.Errorf("%w; the node keeps running unchanged", err)
 	}
+	n.private.admin.EndProbes()
 	close(n.left)
 	u.Seconds = time.Since(begin).Seconds()
 	n.log.Info("handed over to the new process", "pid", u.PID, "connections", u.Connections, "silence_s", u.SilenceSeconds, "took_s", u.Seconds)
@@ -77,7 +84,7 @@ func (n *Node) UpgradeConfig() upgrade.Config {
 // intro describes the clock, loops and client listeners that a successor must adopt.
 func (n *Node) intro() handover.Intro {
 	r := n.shared.Clock.Read()
-	in := handover.Intro{Epoch: n.epoch, Started: n.started, Clock: [2]int64{r.Now, r.Mono}, Loops: n.loops}
+	in := handover.Intro{Epoch: n.epoch, Started: n.started, Clock: [2]int64{r.Now, r.Mono}, Loops: n.loops, TLS: n.introduceTLS()}
 	for _, c := range n.listen {
 		in.Listeners = append(in.Listeners, handover.Listener{Asked: n.asked[c], Addr: c.Addr.String(), Proxy: c.Proxy, TLS: c.TLS, Inherited: c.Inherited > 0, FD: c.Inherited})
 	}

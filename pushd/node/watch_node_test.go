@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 )
 
 // TestWatch watches a client that has stopped to read beside one that reads.

@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"os/exec"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -57,9 +59,11 @@ type successor struct {
 	messages *handover.Link
 	loops    []*handover.Link
 	out      *slab.Outgoing  // sends messages; set by precopy
-	rings    *router.Telling // likewise
+	rings    *router.Precopy // likewise
+	untrack  func()          // ends the fleet's tracking of changes; nil without a fleet
 	took     bool            // it has written KindTook
 	reads    int             // the handover format that it reads
+	left     atomic.Bool     // the switch is complete
 }
 
 // start starts the new process and waits until it is ready.
@@ -95,10 +99,7 @@ func (s *successor) start(in handover.Intro) error {
 		s.close()
 		return err
 	}
-	go func() { // ends with the process
-		_ = s.cmd.Wait()
-		close(s.ended)
-	}()
+	go s.reap() // ends with the process
 	passes("old-starts")
 	s.talk.Patience(readyTimeout)
 	if err = s.introduce(in); err == nil {
@@ -112,6 +113,19 @@ func (s *successor) start(in handover.Intro) error {
 	return nil
 }
 
+// reap waits until the successor exits. After the switch it leaves the exit status to systemd, which gets it when
+// this process exits. Without the status, systemd would take a crash for a clean stop, and not restart the node.
+func (s *successor) reap() {
+	defer close(s.ended)
+	var err error = unix.EINTR
+	for errors.Is(err, unix.EINTR) {
+		err = unix.Waitid(unix.P_PID, s.cmd.Process.Pid, new(unix.Siginfo), unix.WEXITED|unix.WNOWAIT, nil)
+	}
+	if !s.left.Load() || os.Getenv("NOTIFY_SOCKET") == "" {
+		_ = s.cmd.Wait()
+	}
+}
+
 // await waits for a record of the given kind from the successor.
 func (s *successor) await(want handover.Kind) error {
 	k, record, err := s.talk.Next()
@@ -119,7 +133,7 @@ func (s *successor) await(want handover.Kind) error {
 	switch {
 	case err == nil && k == want:
 		for f := handover.Read(record); k == handover.KindReady && f.Next(); {
-			if f.Num == 1 {
+			if f.Num == fieldReadyFormat {
 				s.reads = int(f.Uint)
 			}
 		}
@@ -154,6 +168,9 @@ func (s *successor) kill() (took bool) {
 func (s *successor) forget() {
 	s.out.Close()
 	s.rings.End()
+	if s.untrack != nil {
+		s.untrack()
+	}
 	s.close()
 }
 
@@ -191,6 +208,16 @@ func (s *successor) switchOver() (u pushdapi.UpgradeStep, err error) {
 			reclaim()
 		}
 	}()
+	if bridge := s.Shared.Bridge; bridge != nil {
+		ctx, cancel := context.WithTimeout(context.Background(), holdTimeout)
+		defer cancel()
+		bridge.Pause(ctx)
+		defer bridge.Resume() // after the switch, the loops of this process start no request
+	}
+	if err := s.catchUp(); err != nil { // Release can take seconds
+		s.abort()
+		return u, err
+	}
 	s.Private.Pause()
 	defer s.Private.Resume()
 	ctx, cancel := context.WithTimeout(context.Background(), holdTimeout)
@@ -248,13 +275,19 @@ func (s *successor) handOverRest() (*frozen, error) {
 	return f, errors.Join(s.handOver(), f.wait())
 }
 
-// precopy sends all connections and replay buffers while they are being served, so that only their later changes
-// have to be sent during the switch.
+// precopy sends all connections, replay buffers, group logs and last values while they are in use, so that only
+// their later changes have to be sent during the switch.
 func (s *successor) precopy() error {
 	s.out = slab.NewOutgoing(s.Shared.Messages, s.messages, s.reads)
 	s.talk.Before = s.out.Flush
-	s.rings = s.Shared.Router.Tell(s.talk, s.out)
+	s.rings = s.Shared.Router.NewPrecopy(s.talk, s.out)
+	if s.Fleet != nil {
+		s.untrack = s.Fleet.TrackEmptyGroups()
+	}
 	var pace handover.Pace
+	if err := s.precopyEmptyGroups(pace.Spend); err != nil {
+		return err
+	}
 	if _, _, err := s.rings.Rings(pace.Spend); err != nil {
 		return err
 	}
@@ -304,6 +337,32 @@ func (s *successor) precopy() error {
 	}
 }
 
+func (s *successor) precopyEmptyGroups(spend func(handover.Work)) error {
+	if s.Fleet == nil || s.reads < handover.FormatGroupRounds {
+		return nil
+	}
+	return s.Fleet.SendEmptyGroups(s.talk, spend)
+}
+
+// catchUp sends the latest changes of groups, and waits until the successor has applied all records so far.
+// Otherwise clients would wait for that backlog during the switch.
+func (s *successor) catchUp() error {
+	if s.reads < handover.FormatGroupRounds {
+		return nil
+	}
+	s.talk.Patience(switchTimeout)
+	if err := s.precopyEmptyGroups(handover.Unpaced); err != nil {
+		return err
+	}
+	if _, err := s.rings.Groups(handover.Unpaced); err != nil {
+		return err
+	}
+	if err := s.talk.Say(handover.KindStep, nil); err != nil {
+		return err
+	}
+	return s.await(handover.KindStep)
+}
+
 // abort kills the successor before the switch, and discards the pre-copy.
 func (s *successor) abort() {
 	s.kill()
@@ -322,9 +381,9 @@ func (s *successor) handOver() error {
 			continue // the successor reads the other sources itself
 		}
 		var e handover.Enc
-		e.Text(1, k.Name)
-		e.Text(2, k.Value)
-		e.Text(3, k.Why)
+		e.Text(fieldKnobName, k.Name)
+		e.Text(fieldKnobValue, k.Value)
+		e.Text(fieldKnobWhy, k.Why)
 		if err := l.Put(handover.KindKnob, e); err != nil {
 			return err
 		}
@@ -344,6 +403,7 @@ func (s *successor) handOver() error {
 // leave passes on the private connections one by one, closes the state on disk and sends the history. The slow
 // steps run in the background.
 func (s *successor) leave(loops func()) {
+	s.left.Store(true)
 	s.hooks.Leaving()
 	var talking sync.Mutex
 	s.Private.Leave(func(name string, c net.Conn, early []byte) error {
@@ -358,8 +418,8 @@ func (s *successor) leave(loops func()) {
 		talking.Lock()
 		defer talking.Unlock()
 		var e handover.Enc
-		e.Text(1, name)
-		e.Bytes(2, early)
+		e.Text(fieldCallerSocket, name)
+		e.Bytes(fieldCallerInput, early)
 		var said error
 		return errors.Join(raw.Control(func(fd uintptr) { said = s.talk.Say(handover.KindCaller, e, int(fd)) }), said)
 	})

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/internal/testnode"
-	"github.com/pushfleet/pushfleet/pushd/gateway/router"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
+	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/upgrade"
 )
@@ -51,7 +51,7 @@ func TestSwitchSendsRingsAfterLoopsHaveStopped(t *testing.T) {
 		close(busy)
 		time.Sleep(100 * time.Millisecond) // the lateness under test; the result does not depend on its length
 		h := push.MakeHandle(0, 0, 1, 1)
-		head, err := c.Shared.Router.Login("late", h, 0, &router.Resume{})
+		head, err := c.Shared.Router.Login("late", h, 0, &replay.Resume{})
 		if err != nil {
 			t.Error(err)
 		}

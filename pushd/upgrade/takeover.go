@@ -62,7 +62,7 @@ func (p *Predecessor) TakeOver(c Config, steps Steps) (err error) {
 		}
 	}
 	var reads handover.Enc
-	reads.Uint(1, handover.Format)
+	reads.Uint(fieldReadyFormat, handover.Format)
 	if err := p.talk.Say(handover.KindReady, reads); err != nil {
 		return err
 	}
@@ -142,7 +142,10 @@ func (p *Predecessor) readState(l *handover.Link, in *slab.Incoming) error {
 		}
 		switch k {
 		case handover.KindEnd:
+			p.c.Shared.Router.Retained.Trim()
 			return nil
+		case handover.KindStep:
+			err = l.Say(handover.KindStep, nil)
 		case handover.KindKnob:
 			err = p.takeKnob(record)
 		case handover.KindCounts, handover.KindSeen:
@@ -173,7 +176,7 @@ func (p *Predecessor) readState(l *handover.Link, in *slab.Incoming) error {
 // takeKnob restores a knob that was set on this node only. It skips a knob that this build lacks or whose value it
 // refuses.
 func (p *Predecessor) takeKnob(record []byte) error {
-	var v [4]string
+	var v [fieldKnobWhy + 1]string
 	f := handover.Read(record)
 	for f.Next() {
 		if f.Num < len(v) {
@@ -182,8 +185,8 @@ func (p *Predecessor) takeKnob(record []byte) error {
 			f.Skip()
 		}
 	}
-	if _, err := p.c.Knobs.Set(v[1], v[2], sourceAdmin, v[3]); err != nil {
-		p.c.Log.Warn("cannot restore a knob after the upgrade", "knob", v[1], "was", v[2], "err", err)
+	if _, err := p.c.Knobs.Set(v[fieldKnobName], v[fieldKnobValue], sourceAdmin, v[fieldKnobWhy]); err != nil {
+		p.c.Log.Warn("cannot restore a knob after the upgrade", "knob", v[fieldKnobName], "was", v[fieldKnobValue], "err", err)
 	}
 	return f.Err
 }
@@ -222,9 +225,9 @@ func (p *Predecessor) takeCaller(l *handover.Link, record []byte) {
 	var early []byte
 	for f := handover.Read(record); f.Next(); {
 		switch f.Num {
-		case 1:
+		case fieldCallerSocket:
 			name = f.Text()
-		case 2:
+		case fieldCallerInput:
 			early = slices.Clone(f.Raw)
 		}
 	}

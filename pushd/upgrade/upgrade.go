@@ -10,10 +10,10 @@ import (
 	"log/slog"
 
 	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/pushd/api/private"
 	"github.com/pushfleet/pushfleet/pushd/broker"
 	"github.com/pushfleet/pushfleet/pushd/broker/events"
 	"github.com/pushfleet/pushfleet/pushd/cluster/fleet"
-	"github.com/pushfleet/pushfleet/pushd/control/private"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/observe/figures"

@@ -16,6 +16,8 @@ type API struct {
 	Advertise  string // HOST:PORT where they reach it; "" = Listen
 	Cert, Key  string // PEM files; both empty = plain, on loopback only
 	TokensFile string // of a node without keepers
+
+	OnClientPort bool // the client listeners also serve the routes for back ends; independent of Listen
 }
 
 // On tells whether there is such a side.
@@ -39,11 +41,14 @@ func (a *API) URL() string {
 // TokensPath is the file of the tokens that open the API: what the keepers said
 // last, or what people write.
 func (c *Config) TokensPath() string {
-	if c.Keeper.Off() {
+	if c.TokensFromFile() {
 		return c.API.TokensFile
 	}
 	return filepath.Join(c.StateDir, "tokens.json")
 }
+
+// TokensFromFile reports whether the API tokens come from the operator's file instead of the keepers.
+func (c *Config) TokensFromFile() bool { return c.Keeper.Off() && !c.JoinedShadow() }
 
 func apiKeys() []key {
 	return []key{
@@ -57,6 +62,8 @@ func apiKeys() []key {
 			Value: settings.Text(func(c *Config) *string { return &c.API.Key })},
 		{Name: "api.tokens_file", Flag: "api-tokens-file", Group: groupAPI, Arg: "FILE", Help: `file of API tokens for a node that runs with "--keeper off", reloaded when it changes. Nodes that have keepers get their tokens from the keepers`,
 			Value: settings.Text(func(c *Config) *string { return &c.API.TokensFile })},
+		{Name: "api.on_client_port", Flag: "api-on-client-port", Group: groupAPI, Help: "also serve the API for back ends on the client addresses. Every request needs an API token or a Pusher signature, except /up and /ready. Routes for operators are not served there. Without TLS, use it only on a private network or behind a proxy",
+			Value: settings.Toggle(func(c *Config) *bool { return &c.API.OnClientPort })},
 		{Name: "health", Flag: "health", Group: groupAPI, Arg: "IP:PORT", Help: "address for /healthz, /readyz and /metrics, without authentication; off by default",
 			Value: settings.Addr(func(c *Config) *string { return &c.Health })},
 		{Name: "hosts", Flag: "host", Group: groupAPI, Arg: "NAME", Help: "additional DNS name that --private and --health accept, besides IP addresses and local names; repeatable",
@@ -70,7 +77,10 @@ func (c *Config) checkAPI(add settings.Adder, ports *settings.Ports, readFile fu
 	}
 	a := &c.API
 	if !a.On() {
-		if *a != (API{}) {
+		if a.OnClientPort && a.TokensFile != "" { // Pusher's signatures need no file
+			c.checkTokens(add, readFile)
+		}
+		if a.Advertise+a.Cert+a.Key != "" || a.TokensFile != "" && !a.OnClientPort {
 			add("api.listen", "the other API settings have no effect without an address: add --api IP:PORT")
 		}
 		return
@@ -95,9 +105,9 @@ func (c *Config) checkAPI(add settings.Adder, ports *settings.Ports, readFile fu
 func (c *Config) checkTokens(add settings.Adder, readFile func(string) ([]byte, error)) {
 	file := c.API.TokensFile
 	switch {
-	case !c.Keeper.Off() && file != "":
+	case !c.TokensFromFile() && file != "":
 		add("api.tokens_file", "this node gets its tokens from the keepers (pushctl keeper tokens): remove the file setting, or run with --keeper off")
-	case !c.Keeper.Off():
+	case !c.TokensFromFile():
 	case file == "":
 		add("api.tokens_file", "a node without keepers needs a token file: create it with pushctl keeper tokens add NAME --role ROLE --to FILE, and pass it with --api-tokens-file")
 	default:

@@ -3,16 +3,19 @@ package config
 import (
 	"fmt"
 	"log/slog"
+	"net/http"
 	"net/netip"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/configitem"
 	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/origin"
 	"github.com/pushfleet/pushfleet/internal/settings"
-	"github.com/pushfleet/pushfleet/pushd/cluster/dispatch"
 	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
+	"github.com/pushfleet/pushfleet/pushd/gateway/dispatch"
 )
 
 const (
@@ -35,6 +38,7 @@ func (c *Config) Check(readFile func(string) ([]byte, error)) settings.Problems 
 		c.checkEvents(add, readFile)
 		c.checkPusher(add, readFile)
 		c.checkNode(add)
+		c.checkCookie(add)
 		c.checkRequired(add)
 		if _, err := c.Verifier(readFile, nil); err != nil {
 			for line := range strings.SplitSeq(err.Error(), "\n") {
@@ -96,6 +100,18 @@ func (c *Config) checkNode(add settings.Adder) {
 	}
 }
 
+func (c *Config) checkCookie(add settings.Adder) {
+	switch {
+	case c.JWT.Cookie == "":
+	case (&http.Cookie{Name: c.JWT.Cookie}).Valid() != nil:
+		add("auth.jwt.cookie", "%q is not a cookie name: use letters, digits, hyphens and underscores", c.JWT.Cookie)
+	case c.Auth != AuthJWT:
+		add("auth.jwt.cookie", "the node verifies no tokens: set --auth jwt")
+	case !slices.ContainsFunc(c.CORSOrigins, func(entry string) bool { return entry != origin.Any }):
+		add("auth.jwt.cookie", "no page may use the cookie: list your pages' origins in --cors-allow-origins (* does not count)")
+	}
+}
+
 // Verifier reads the key files and returns what verifies tokens, which tells log
 // of keys that change; nil with auth none.
 func (c *Config) Verifier(readFile func(string) ([]byte, error), log *slog.Logger) (*auth.JWT, error) {
@@ -111,7 +127,7 @@ func (c *Config) Verifier(readFile func(string) ([]byte, error), log *slog.Logge
 		Audience: c.JWT.Audience, Audiences: c.JWT.Audiences, Claims: c.JWT.Claims, Issuer: c.JWT.Issuer, Leeway: c.JWT.Leeway, Log: log,
 		KeysLater: c.requires(configitem.TokenKeys, configitem.TokenSecret),
 		ReadFile: func(path string) ([]byte, error) {
-			data, err := settings.ReadText(readFile, path)
+			data, err := readFile(path)
 			if err != nil {
 				err = fmt.Errorf("key file: %w", err)
 			}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/internal/settings"
-	"github.com/pushfleet/pushfleet/pushd/broker/apps"
+	"github.com/pushfleet/pushfleet/pushd/gateway/apps"
 )
 
 // FileDefault is read when --config is not given; it may be absent.
@@ -40,6 +40,7 @@ type Config struct {
 	Health      string   // health and /metrics, for all who reach it; IP:PORT, "" = none
 	Hosts       []string // DNS names by which Private and Health may be asked
 	AdminSocket string   // path of the unix socket
+	ProbeSocket string   // path of the probe service
 	StateDir    string
 	NodeName    string
 
@@ -59,7 +60,7 @@ type Config struct {
 	// the keepers of a fleet.
 	Shadow bool
 
-	Auth string // AuthNone, AuthJWT or AuthCert
+	Auth string // AuthNone, AuthJWT, AuthCert or AuthPusher
 	JWT  JWT
 
 	LogLevel  string // debug, info, warn, error
@@ -67,14 +68,17 @@ type Config struct {
 
 	Knobs map[string]string // start values of knobs by name
 
+	FleetSettings FleetSettings
+
 	settings.Sources // of the values, by key; knobs are keys of the form knobs.NAME
 }
 
 // The values of Config.Auth.
 const (
-	AuthNone = "none" // clients name themselves; loopback only
-	AuthJWT  = "jwt"
-	AuthCert = "cert" // clients need a TLS certificate
+	AuthNone   = "none" // clients name themselves; loopback only
+	AuthJWT    = "jwt"
+	AuthCert   = "cert"   // clients need a TLS certificate
+	AuthPusher = "pusher" // no native client can log in
 )
 
 // JWT names the keys and the claims of tokens.
@@ -86,6 +90,7 @@ type JWT struct {
 	Audiences, Claims    []string
 	Audience             string
 	Issuer               string
+	Cookie               string // name; "" = none
 	Leeway               time.Duration
 }
 
@@ -116,6 +121,7 @@ func Default(getenv func(string) string) Config {
 		Presence:     []string{},
 		Private:      "127.0.0.1:7401",
 		AdminSocket:  filepath.Join(settings.RuntimeDir(getenv, os.Geteuid(), "pushd"), "admin.sock"),
+		ProbeSocket:  "/run/pushctl-probe.sock",
 		StateDir:     settings.StateDir(getenv, os.Geteuid(), "pushd"),
 		Apps:         []string{},
 		Hosts:        []string{},
@@ -138,6 +144,7 @@ func Default(getenv func(string) string) Config {
 // against the registry, which gets those of applications; nil = they are not.
 func Command(args []string, w settings.World, knobs *knob.Registry) (cfg Config, serve bool, exit int) {
 	p := program()
+	p.Overlay = (*Config).readFleetSettings
 	if knobs != nil {
 		p.Also = func(c *Config) settings.Problems {
 			if apps.Check(c.AppNames()) == nil {
@@ -148,6 +155,7 @@ func Command(args []string, w settings.World, knobs *knob.Registry) (cfg Config,
 	}
 	cfg, serve, exit = p.Command(args, w)
 	cfg.applyInboxNodes()
+	cfg.FleetSettings.Reload = reloader(args, w)
 	return cfg, serve, exit
 }
 

@@ -8,16 +8,19 @@ import (
 	"github.com/pushfleet/pushfleet/internal/configitem"
 	"github.com/pushfleet/pushfleet/internal/redact"
 	"github.com/pushfleet/pushfleet/internal/settings"
-	"github.com/pushfleet/pushfleet/pushd/broker/apps"
+	"github.com/pushfleet/pushfleet/internal/textfile"
+	"github.com/pushfleet/pushfleet/internal/webhook"
 	"github.com/pushfleet/pushfleet/pushd/broker/events"
+	"github.com/pushfleet/pushfleet/pushd/gateway/apps"
 )
 
 // Events is the back end that is told what happens on the node, and gets what clients
 // send.
 type Events struct {
-	URL        string // "" = none
-	SecretFile string // see events.ReadSecrets
-	Fleet      bool   // also report who is online in the whole fleet
+	URL         string // "" = none
+	SecretFile  string // see events.ReadSecrets
+	HeadersFile string // see webhook.ParseHeaders
+	Fleet       bool   // also report who is online in the whole fleet
 }
 
 func eventsKeys() []key {
@@ -26,6 +29,8 @@ func eventsKeys() []key {
 			Value: settings.Text(func(c *Config) *string { return &c.Events.URL })},
 		{Name: "events.secret_file", Flag: "events-secret-file", Group: groupEvents, Arg: "FILE", Help: "file with the secret (whsec_…) for signing webhooks, reloaded when it changes. During a rotation, put each secret on its own line",
 			Value: settings.Text(func(c *Config) *string { return &c.Events.SecretFile })},
+		{Name: "events.headers_file", Flag: "events-headers-file", Group: groupEvents, Arg: "FILE", Help: `file with further HTTP headers for --events-url, one "Name: value" on each line, reloaded when it changes`,
+			Value: settings.Text(func(c *Config) *string { return &c.Events.HeadersFile })},
 		{Name: "events.fleet", Flag: "events-fleet", Group: groupEvents, Help: `also send the events "fleet.user.online" and "fleet.user.offline", which report a user's presence across all nodes. Set this flag on every node`,
 			Value: settings.Toggle(func(c *Config) *bool { return &c.Events.Fleet })},
 	}
@@ -58,6 +63,7 @@ func (c *Config) checkEvents(add settings.Adder, readFile func(string) ([]byte, 
 	if err := apps.Check(c.AppNames()); err != nil {
 		add("apps", "%s", err)
 	}
+	c.checkEventHeaders(add, readFile)
 	all := c.BackEnds()
 	if len(all) == 0 && c.Events.SecretFile != "" {
 		add("events.url", "a webhook secret is set without a URL: add --events-url https://HOST/PATH, or remove --events-secret-file")
@@ -77,12 +83,28 @@ func (c *Config) checkEvents(add settings.Adder, readFile func(string) ([]byte, 
 			add("events.secret_file", "webhooks need a signing secret: %s, and pass it with --events-secret-file", events.SecretAdvice)
 			return
 		}
-		data, err := settings.ReadText(readFile, e.SecretFile)
+		data, err := textfile.ReadWith(readFile, e.SecretFile)
 		if err == nil {
 			_, err = events.ParseSecrets(data)
 		}
 		if err != nil {
 			add("events.secret_file", "%s: %s", e.SecretFile, err)
 		}
+	}
+}
+
+func (c *Config) checkEventHeaders(add settings.Adder, readFile func(string) ([]byte, error)) {
+	if c.Events.HeadersFile == "" {
+		return
+	}
+	if !strings.HasPrefix(c.Events.URL, "http") {
+		add("events.headers_file", "headers need an HTTP webhook: add --events-url https://HOST/PATH, or remove --events-headers-file")
+	}
+	text, err := textfile.ReadWith(readFile, c.Events.HeadersFile)
+	if err == nil {
+		_, err = webhook.ParseHeaders(text)
+	}
+	if err != nil {
+		add("events.headers_file", "%s: %s", c.Events.HeadersFile, err)
 	}
 }

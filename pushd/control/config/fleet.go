@@ -12,6 +12,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/redact"
 	"github.com/pushfleet/pushfleet/internal/settings"
+	"github.com/pushfleet/pushfleet/internal/textfile"
 	"github.com/pushfleet/pushfleet/internal/tlsfile"
 )
 
@@ -151,7 +152,7 @@ func (f *Fleet) checkNATSLogin(add settings.Adder, readFile func(string) ([]byte
 		add("nats", "the credentials and certificates for NATS apply only to an external NATS: add --nats URL")
 	}
 	if f.NATSCredentials != "" {
-		if text, err := readFile(f.NATSCredentials); err != nil {
+		if text, err := textfile.ReadWith(readFile, f.NATSCredentials); err != nil {
 			add("nats_creds", "%s", err)
 		} else if !bytes.Contains(text, []byte("NATS USER JWT")) || !bytes.Contains(text, []byte("USER NKEY SEED")) {
 			add("nats_creds", "%s does not contain a user's JWT and seed: provide the file that nsc generate creds writes", f.NATSCredentials)

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"bytes"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/settings"
+	"github.com/pushfleet/pushfleet/internal/textfile"
 	"github.com/pushfleet/pushfleet/internal/tlsfile"
 )
 
@@ -86,16 +86,17 @@ func (c *Config) KeeperClient(readFile func(string) ([]byte, error)) (keeperapi.
 func (c *Config) readKeeperFiles(readFile func(string) ([]byte, error)) (keeperapi.ClientOptions, error) {
 	var o keeperapi.ClientOptions
 	if c.Keeper.TokenFile != "" {
-		b, err := settings.ReadText(readFile, c.Keeper.TokenFile)
+		token, err := textfile.ReadToken(readFile, c.Keeper.TokenFile)
 		if err != nil {
 			return o, fmt.Errorf("keeper_token_file: %w", err)
 		}
-		if o.Token = string(bytes.TrimSpace(b)); o.Token == "" || strings.ContainsAny(o.Token, "\r\n") {
+		o.Token = token
+		if token == "" {
 			return o, fmt.Errorf("keeper_token_file: %s must contain exactly one token: save the token printed by pushctl keeper tokens add in it", c.Keeper.TokenFile)
 		}
 	}
 	if c.Keeper.CA != "" {
-		b, err := settings.ReadText(readFile, c.Keeper.CA)
+		b, err := textfile.ReadWith(readFile, c.Keeper.CA)
 		if err != nil {
 			return o, fmt.Errorf("keeper_ca: %w", err)
 		}
@@ -148,12 +149,12 @@ func (c *Config) checkKeeper(add settings.Adder, ports *settings.Ports, readFile
 	} else if !k.Off() {
 		checkFollowed(add, k.Addresses)
 		if c.Shadow {
-			add("shadow", "a shadow cannot use a fleet's keepers, because its knobs could change during an experiment: remove --keeper to use the embedded keeper, or use --keeper off")
+			add("shadow", "a shadow cannot use a fleet's keepers, because its knobs could change during an experiment: remove --keeper to use the embedded keeper, or use --keeper off; pushctl invite --shadow sets up a shadow on another machine")
 		}
 	}
 	if k.Embedded() || k.Off() {
 		for _, f := range []struct{ key, path string }{{"keeper_token_file", k.TokenFile}, {"keeper_ca", k.CA}, {"identity_dir", k.IdentityDir}} {
-			if f.path != "" {
+			if f.path != "" && (f.key != "identity_dir" || !c.JoinedShadow()) {
 				add(f.key, "this setting applies only to external keepers: add --keeper HOST:PORT, or remove the setting")
 			}
 		}
@@ -164,6 +165,10 @@ func (c *Config) checkKeeper(add settings.Adder, ports *settings.Ports, readFile
 		add(key, "%s", text)
 	}
 }
+
+// JoinedShadow reports whether the node is a shadow that was set up with pushctl join. It gets only its
+// certificate and the operators' tokens from the fleet's keepers.
+func (c *Config) JoinedShadow() bool { return c.Shadow && c.Keeper.Off() && c.Keeper.IdentityDir != "" }
 
 func checkFollowed(add settings.Adder, addresses []string) {
 	for i, a := range addresses {

@@ -114,7 +114,7 @@ func TestProblemsAreFoundAndSaidWell(t *testing.T) {
 		"/auth.toml":   "auth = \"jwt\"\n",
 		"/empty":       "",
 		"/short":       "abc",
-		"/utf16.toml":  "\xff\xfel\x00o\x00o\x00p\x00s\x00",
+		"/utf16.toml":  "\xff\xfel\x00o\x00o\x00p\x00s",
 	}}
 	f := func(args string, parts ...string) {
 		t.Helper()
@@ -136,7 +136,7 @@ func TestProblemsAreFoundAndSaidWell(t *testing.T) {
 	f("--config /typo.toml", `there is no key "auth.jwt.audiense"; did you mean auth.jwt.audience?`, "/typo.toml:4")
 	f("--config /auth.toml", "did you mean auth.mode?", "/auth.toml:1")
 	f("--config /broken.toml", "line 1")
-	f("--config /utf16.toml", "/utf16.toml is encoded as UTF-16: save it as UTF-8")
+	f("--config /utf16.toml", "/utf16.toml begins as UTF-16, but is truncated or continues in another encoding: save it as UTF-8")
 	f("--config /types.toml", "listen: expected a list of strings", "/types.toml:1", "node_name", "/types.toml:2")
 	f("--config /absent.toml", "config: open /absent.toml", "flag --config")
 	f("--listen :7400", "can be reached from other machines while auth is none", "--auth jwt", "flag --listen")
@@ -151,6 +151,11 @@ func TestProblemsAreFoundAndSaidWell(t *testing.T) {
 	f("--auth jwt --auth-jwt-hs256-secret-file /none", "key file", "/none")
 	f("--auth jwt --auth-jwt-hs256-secret-file /empty", "is empty")
 	f("--auth jwt --auth-jwt-hs256-secret-file /short", "at least 32", "openssl rand")
+	f("--auth-jwt-cookie a=b", "not a cookie name")
+	f("--auth-jwt-cookie push", "set --auth jwt")
+	f("--auth jwt --auth-jwt-cookie push --cors-allow-origins *", "* does not count")
+	f("--auth pusher", "add --pusher-apps")
+	f("--events-headers-file headers", "add --events-url")
 	f("--auth-jwt-leeway 1h", "outside the range 0s to 5m")
 	f("--auth-jwt-leeway 5", "has no unit")
 	f("--loops 300", "outside the range 0 to 256")

@@ -1,7 +1,9 @@
 package config
 
 import (
+	"github.com/pushfleet/pushfleet/internal/configitem"
 	"github.com/pushfleet/pushfleet/internal/settings"
+	"github.com/pushfleet/pushfleet/internal/textfile"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol/pusher"
 )
 
@@ -13,10 +15,16 @@ func pusherKeys() []key {
 }
 
 func (c *Config) checkPusher(add settings.Adder, readFile func(string) ([]byte, error)) {
+	if c.Auth == AuthPusher && c.PusherApps == "" && !c.requires(configitem.Pusher) {
+		add("pusher_apps", "with --auth pusher, no client can connect without an application: add --pusher-apps FILE, or --require-config pusher")
+	}
+	if c.Auth == AuthPusher && c.TLS.ClientCA != "" {
+		add("auth.mode", "Pusher clients use no certificates: remove --tls-client-ca, or set --auth cert")
+	}
 	if c.PusherApps == "" {
 		return
 	}
-	text, err := settings.ReadText(readFile, c.PusherApps)
+	text, err := textfile.ReadWith(readFile, c.PusherApps)
 	if err == nil {
 		_, err = pusher.ParseApps(text, c.AppNames())
 	}

@@ -8,9 +8,17 @@ import (
 	"github.com/pushfleet/pushfleet/internal/settings"
 )
 
+// RequiredItems returns the items that the keepers must supply.
+func (c *Config) RequiredItems() []string {
+	if c.FleetTLS() && !slices.Contains(c.Keeper.Require, configitem.Certificates) {
+		return append(slices.Clone(c.Keeper.Require), configitem.Certificates)
+	}
+	return c.Keeper.Require
+}
+
 // requires reports whether the keepers must give one of the items, so that the node needs no file for it.
 func (c *Config) requires(items ...string) bool {
-	return slices.ContainsFunc(items, func(item string) bool { return slices.Contains(c.Keeper.Require, item) })
+	return slices.ContainsFunc(items, func(item string) bool { return slices.Contains(c.RequiredItems(), item) })
 }
 
 func (c *Config) checkRequired(add settings.Adder) {

@@ -11,9 +11,9 @@ import (
 
 // The file that comes with the package says what is in force without it.
 func TestSampleFileSaysTheDefaults(t *testing.T) {
-	noEnv := func(string) string { return "" }
+	env := func(name string) string { return map[string]string{"HOME": "/home/ann"}[name] }
 	var file bytes.Buffer
-	program().Sample(&file, noEnv, false)
+	program().Sample(&file, env, false)
 	var text strings.Builder
 	for line := range strings.SplitSeq(file.String(), "\n") {
 		if rest, ok := strings.CutPrefix(line, "#"); ok && !strings.HasPrefix(line, "# ") && !strings.Contains(line, ".NAME = ") {
@@ -21,11 +21,11 @@ func TestSampleFileSaysTheDefaults(t *testing.T) {
 		}
 		text.WriteString(line + "\n")
 	}
-	got, err := program().Load(nil, noEnv, func(string) ([]byte, error) { return []byte(text.String()), nil })
+	got, err := program().Load(nil, env, func(string) ([]byte, error) { return []byte(text.String()), nil })
 	if err != nil {
 		t.Fatalf("%v\n%s", err, text.String())
 	}
-	want := Default(noEnv)
+	want := Default(env)
 	got.NodeName, got.Sources = want.NodeName, settings.Sources{} // the machine's name, and the lines
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("the file says\n%+v\nthe defaults are\n%+v", got, want)

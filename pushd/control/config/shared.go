@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/redact"
 )
 
@@ -23,11 +24,18 @@ func (c *Config) Shared(knobs *knob.Registry) map[string]string {
 		"--auth-jwt-issuer":    c.JWT.Issuer,
 		"--auth-jwt-audience":  set(append(strings.Fields(c.JWT.Audience), c.JWT.Audiences...)),
 		"--auth-jwt-claims":    set(c.JWT.Claims),
+		"--auth-jwt-cookie":    c.JWT.Cookie,
 		"--events-url":         redact.URL(c.Events.URL),
 		"--app":                set(apps),
 		"--presence-groups":    set(c.Presence),
 		"--cors-allow-origins": set(c.CORSOrigins),
 		"--fleet-name":         c.Fleet.Name,
+	}
+	if c.API.OnClientPort {
+		all["--api-on-client-port"] = "true"
+	}
+	if c.TLSOn() {
+		all[pushdapi.SettingTLS] = "on"
 	}
 	if c.Fleet.NATS != "" {
 		all["--nats"] = "external" // each node may list the servers in its own way

@@ -21,7 +21,7 @@ var idForm = regexp.MustCompile(`^` + keeperapi.DocumentPrefix + `[a-z0-9]{1,60}
 // offersMax limits the documents in memory. One update refers to far fewer.
 const offersMax = 256
 
-// Disk implements agent.Documents with a file for each document, which only the node's user can read.
+// Disk stores the documents of agent.Documents, with a file for each document, which only the node's user can read.
 type Disk struct {
 	dir string
 

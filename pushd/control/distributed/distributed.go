@@ -10,15 +10,14 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/pushfleet/pushfleet/internal/configitem"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/internal/netlist"
 	"github.com/pushfleet/pushfleet/internal/tlsfile"
-	"github.com/pushfleet/pushfleet/pushd/broker/apps"
 	"github.com/pushfleet/pushfleet/pushd/broker/events"
+	"github.com/pushfleet/pushfleet/pushd/gateway/apps"
 	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol/pusher"
 )
@@ -29,6 +28,8 @@ type Config struct {
 	Dir      string   // for the documents
 	Required []string // items without which the node cannot serve
 	TLSHosts []string // names by which clients reach the node's own TLS listeners
+	// LocalTLS returns the certificates and client CAs from the node's own files, if it has any.
+	LocalTLS func() (certs []tls.Certificate, clientCA []byte)
 	// CheckApps returns why the node cannot have these applications besides those of its own configuration.
 	CheckApps func(names []string) error
 }
@@ -43,9 +44,11 @@ type Items struct {
 	Apps         *knob.Document[map[string]events.Target] // the target is zero without a webhook
 	Pusher       *knob.Document[[]*pusher.App]
 	Allow, Deny  *knob.Document[netlist.List]
+	Settings     *knob.Document[[]byte]
+	Challenges   *knob.Document[[]tls.Certificate]
 
-	Disk *Disk
-	c    Config
+	*Disk // with CheckChange, it implements agent.Documents
+	c     Config
 }
 
 // New declares the knobs of all items.
@@ -60,6 +63,9 @@ func New(c Config) *Items {
 	i.Pusher = declare(i, configitem.Pusher, i.parsePusher)
 	i.Allow = declare(i, configitem.Allow, netlist.Parse)
 	i.Deny = declare(i, configitem.Deny, netlist.Parse)
+	i.Settings = declare(i, configitem.Settings, func(text []byte) ([]byte, error) { return configitem.Check(configitem.Settings, text) })
+	i.Challenges = declare(i, configitem.ACMEChallenge, tlsfile.ParseBundle)
+	declare(i, configitem.ACME, configitem.ParseACME) // only the keepers use it
 	return i
 }
 
@@ -68,6 +74,9 @@ func declare[T any](i *Items, name string, parse func([]byte) (T, error)) *knob.
 	spec := knob.Spec{Name: item.Knob(), Risk: knob.High, Help: "The document with the " + item.Help + "; see pushctl config."}
 	return knob.NewDocument(i.c.Registry, spec, func(id string) (parsed T, err error) {
 		content, err := i.Disk.read(id)
+		if err == nil && name != configitem.TokenSecret { // whose parser also needs the original bytes
+			content, err = configitem.Decode(name, content)
+		}
 		if err != nil {
 			return parsed, err
 		}
@@ -95,6 +104,13 @@ func target(b configitem.BackEnd) (t events.Target, err error) {
 		return t, errors.New("url is missing or not valid: use https://HOST/PATH; in a private network, http://HOST/PATH and nats://HOST/SUBJECT also work")
 	}
 	t.URL = b.URL
+	t.Headers = b.Headers
+	if len(t.Headers) > 0 && !strings.HasPrefix(t.URL, "http") {
+		return t, errors.New("headers need an HTTP url: remove them")
+	}
+	if err := t.Headers.Check(); err != nil {
+		return t, fmt.Errorf("headers: %w", err)
+	}
 	if t.Secrets, err = events.ParseSecrets([]byte(strings.Join(b.Secrets, "\n"))); err != nil {
 		return t, fmt.Errorf("secrets: %w", err)
 	}
@@ -112,7 +128,7 @@ func (i *Items) parseApps(content []byte) (map[string]events.Target, error) {
 	}
 	for _, name := range names {
 		all[name] = events.Target{}
-		if b := tables[name]; b.URL != "" || len(b.Secrets) > 0 {
+		if b := tables[name]; b.URL != "" || len(b.Secrets)+len(b.Headers) > 0 {
 			if all[name], err = target(b); err != nil {
 				return nil, fmt.Errorf("application %s: %w", name, err)
 			}
@@ -152,47 +168,4 @@ func (i *Items) Missing() (names []string) {
 		}
 	}
 	return names
-}
-
-// Preflight makes the checks that apply to a change, but not to a restart: a certificate that has
-// expired while in use is still better than none.
-func (i *Items) Preflight(values map[string]string, now time.Time) error {
-	for _, name := range i.c.Required {
-		if values[keeperapi.ConfigPrefix+name] == knob.NoDocument {
-			return fmt.Errorf("cannot unset the item, because this node was started with --require-config %s: replace the item with another version instead", name)
-		}
-	}
-	id := values[i.Certificates.Name()]
-	if !keeperapi.IsDocument(i.Certificates.Name(), id) {
-		return nil
-	}
-	content, err := i.Disk.read(id)
-	if err != nil {
-		return err
-	}
-	pairs, err := tlsfile.ParseBundle(content)
-	if err != nil {
-		return err
-	}
-	return checkCertificates(pairs, i.c.TLSHosts, now)
-}
-
-func checkCertificates(pairs []tls.Certificate, hosts []string, now time.Time) error {
-	for _, p := range pairs {
-		c := p.Leaf
-		switch {
-		case now.After(c.NotAfter):
-			return fmt.Errorf("the certificate %s expired at %s: provide a valid certificate", c.Subject, c.NotAfter.UTC().Format(time.RFC3339))
-		case now.Before(c.NotBefore):
-			return fmt.Errorf("the certificate %s is not valid before %s: wait, or check the node's clock", c.Subject, c.NotBefore.UTC().Format(time.RFC3339))
-		case len(c.ExtKeyUsage) > 0 && !slices.Contains(c.ExtKeyUsage, x509.ExtKeyUsageServerAuth) && !slices.Contains(c.ExtKeyUsage, x509.ExtKeyUsageAny):
-			return fmt.Errorf("the certificate %s is not a server certificate: provide a certificate with the extended key usage serverAuth", c.Subject)
-		}
-	}
-	for _, host := range hosts {
-		if !slices.ContainsFunc(pairs, func(p tls.Certificate) bool { return p.Leaf.VerifyHostname(host) == nil }) {
-			return fmt.Errorf("no certificate is valid for %s, which the node advertises to clients: add one, or change --advertise", host)
-		}
-	}
-	return nil
 }

@@ -1,6 +1,5 @@
 // Package tune turns what belongs to the process as a whole: the garbage
-// collector and the level of the log. Room of docs/internals/packages.md: imports
-// internal/knob.
+// collector and the level of the log.
 //
 // Of the collector there is one per process. Two nodes in one process each set
 // it when they start and when one of their knobs changes: the last one wins.

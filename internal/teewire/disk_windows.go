@@ -1,0 +1,15 @@
+package teewire
+
+import (
+	"golang.org/x/sys/windows"
+)
+
+// freeBytes returns the available bytes on the disk of dir.
+func freeBytes(dir string) (int64, error) {
+	var free uint64
+	name, err := windows.UTF16PtrFromString(dir)
+	if err == nil {
+		err = windows.GetDiskFreeSpaceEx(name, &free, nil, nil)
+	}
+	return int64(free), err
+}

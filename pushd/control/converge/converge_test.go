@@ -1,0 +1,67 @@
+package converge
+
+import (
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/settings"
+	"github.com/pushfleet/pushfleet/pushd/control/config"
+)
+
+func TestOnlyWorkingSettingsBecomePermanent(t *testing.T) {
+	dir := t.TempDir()
+	file := filepath.Join(dir, "pushd.toml")
+	if err := os.WriteFile(file, []byte("presence.groups = ['file']"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	var item []byte
+	var failure error
+	upgrades := 0
+	start := func(want string) *Settings {
+		t.Helper()
+		cfg, ok, _ := config.Command([]string{"--config", file, "--state-dir", dir, "--cors-allow-origins", "*"},
+			settings.World{Getenv: func(string) string { return "" }, ReadFile: os.ReadFile, Stderr: t.Output()}, nil)
+		if !ok || !slices.Equal(cfg.Presence, []string{want}) {
+			t.Fatalf("the node starts with %v, want %s", cfg.Presence, want)
+		}
+		return New(Config{Node: &cfg, Log: slog.New(slog.DiscardHandler), Delay: func() time.Duration { return 0 },
+			CheckListeners: func(*config.Config) error { return nil },
+			Item:           func() ([]byte, bool) { return item, true },
+			Upgrade: func() error {
+				upgrades++
+				return failure
+			}})
+	}
+	f := func(s *Settings, text string, wantUpgrades int, problem bool) {
+		t.Helper()
+		item = []byte(text)
+		s.check()
+		if upgrades != wantUpgrades || (s.Problem() != nil) != problem {
+			t.Fatalf("%s: %d upgrades, problem %v", text, upgrades, s.Problem())
+		}
+	}
+	stopped := make(chan struct{})
+	close(stopped)
+
+	s := start("file")
+	f(s, "cors.allow_origins = ['https://a.test']", 0, false) // the flag wins
+	f(s, "listen = ['nonsense']", 0, true)
+	f(s, "presence.groups = ['good']", 1, false)
+	start("good").Run(stopped)
+
+	s = start("good")
+	failure = errors.New("the port is taken")
+	f(s, "presence.groups = ['bad']", 2, true)
+	f(s, "presence.groups = ['bad']", 2, true)
+	start("good") // after a crash
+	s.leaveForRestart()
+	start("bad") // and never serves
+	failure = nil
+	f(start("good"), "", 3, false)
+	start("file")
+}

@@ -1,0 +1,24 @@
+package node
+
+import (
+	"github.com/pushfleet/pushfleet/pushd/memory/handover"
+)
+
+// BuildSuccessor does the first step of an upgrade within this process.
+func (n *Node) BuildSuccessor() error {
+	out, in, err := handover.Pair()
+	if err != nil {
+		return err
+	}
+	defer out.Close()
+	defer in.Close()
+	intro := n.intro()
+	if err := intro.Say(out); err != nil {
+		return err
+	}
+	next, err := NewSuccessor(n.cfg, n.log, []*handover.Link{in, nil})
+	if next != nil {
+		next.abort()
+	}
+	return err
+}

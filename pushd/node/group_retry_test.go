@@ -1,0 +1,36 @@
+package node_test
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
+)
+
+// The owner does not know the first attempt, as when that attempt has missed a failed gateway. A client then moves
+// to node b, which copies the message from the log of node a.
+func TestRetryIsDroppedAfterAMemberHasMoved(t *testing.T) {
+	nodes := fleetOf(t, "a", "b")
+	a, b := nodes[0], nodes[1]
+	waitFor(t, "the nodes agree on the owners", func() bool {
+		return !slices.ContainsFunc(nodes, func(n *testnode.Node) bool {
+			p := n.Stats().Partitions
+			return p.Flooded+p.Moving > 0 || p.Owned > p.Total*3/4
+		})
+	})
+	first := read(t, a, "user=u&subscribe=room", 0)
+	first.next(`"position"`)
+	attempt := pushdapi.Send{Group: "room", ID: "m1", Data: []byte(`"retried"`)}
+	if _, err := a.API.SendHere(t.Context(), attempt); err != nil {
+		t.Fatal(err)
+	}
+	moved := read(t, b, "user=u&subscribe=room@"+first.gpos(), 0)
+	moved.next(`"retried"`)
+
+	if _, err := b.API.Send(t.Context(), attempt); err != nil {
+		t.Fatal(err)
+	}
+	toRoom(t, b, "next")
+	moved.next(`"next"`)
+}
