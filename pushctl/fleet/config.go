@@ -2,19 +2,22 @@ package fleet
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/urfave/cli/v2"
+
 	"github.com/pushfleet/pushfleet/internal/configitem"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/table"
-	"github.com/urfave/cli/v2"
 )
 
 // Config reads and changes the configuration that the keepers distribute.
@@ -51,6 +54,9 @@ func readDocument(f *app.Fleet, item configitem.Item, files []string) (keeperapi
 	}
 	for i, name := range files {
 		content, err := readLimited(f.In, name, keeperapi.DocumentBytesMax+1)
+		if err == nil {
+			content, err = configitem.Decode(item.Name, content)
+		}
 		if err != nil {
 			return d, fmt.Errorf("cannot read file %d of %s: %w", i+1, item.Name, err)
 		}
@@ -59,7 +65,7 @@ func readDocument(f *app.Fleet, item configitem.Item, files []string) (keeperapi
 		}
 		d.Content = append(d.Content, content...)
 	}
-	_, err := configitem.Describe(item.Name, d.Content) // so that a wrong file does not leave this machine
+	_, err := configitem.Check(item.Name, d.Content) // so that a wrong file does not leave this machine
 	return d, err
 }
 
@@ -89,6 +95,7 @@ func configSetCommand(e *app.Env) *cli.Command {
 A guard is a health condition that you give with --guard. It is checked until the waiting time (--soak) of the last step ends. If the condition becomes false, the change is rolled back on all nodes. If you use --guard without --plan, all nodes are changed in one step. A guard can use the metrics listed in "pushctl knob set --help". It can also use "tls.rejected.10s", "auth.rejected.10s" and "webhooks.failing".`,
 		Flags: append([]cli.Flag{
 			onFlag(),
+			&cli.BoolFlag{Name: "merge", Usage: "for the item \"settings\": keep the fleet's values of the keys that FILE does not have"},
 			&cli.StringFlag{Name: "guard", Usage: "roll back if `EXPR` becomes false on a node"},
 			&cli.GenericFlag{Name: "plan", Usage: "roll out the change in `STEPS`, each a number or percentage of nodes, such as \"1,5%,25%,all\"", Value: &app.Choice{Of: []string{"1,5%,25%,all", "1,all"}, Free: true}},
 			&cli.DurationFlag{Name: "soak", Usage: "wait `TIME` after each step of the plan (default: 1m)", Value: time.Minute},
@@ -116,6 +123,14 @@ func configSet(f *app.Fleet, c *cli.Context) error {
 	if err != nil {
 		return err
 	}
+	revision := ifRev(c)
+	if c.Bool("merge") {
+		last, err := mergeSettings(c.Context, f, &d)
+		if err != nil {
+			return err
+		}
+		revision = cmp.Or(revision, &last)
+	}
 	where, err := scopes(f, c)
 	if err != nil {
 		return err
@@ -133,10 +148,25 @@ func configSet(f *app.Fleet, c *cli.Context) error {
 	}
 	if plan != "" {
 		return startRollout(f, c.Context, keeperapi.RolloutStart{Changes: changes, Steps: app.SplitList(plan), SoakMS: c.Duration("soak").Milliseconds(),
-			Guard: guard, IfRev: ifRev(c)}, ask, c.Bool("no-wait"))
+			Guard: guard, IfRev: revision}, ask, c.Bool("no-wait"))
 	}
-	a, err := f.Txn(c.Context, keeperapi.TxnRequest{Txn: keeperapi.Txn{Changes: changes, IfRev: ifRev(c), NowAll: c.Bool("now")}, Ask: ask})
+	a, err := f.Txn(c.Context, keeperapi.TxnRequest{Txn: keeperapi.Txn{Changes: changes, IfRev: revision, NowAll: c.Bool("now")}, Ask: ask})
 	return answer(f, a, err, "")
+}
+
+// mergeSettings adds the fleet's other settings to d, and returns the revision of their last change.
+func mergeSettings(ctx context.Context, f *app.Fleet, d *keeperapi.Document) (uint64, error) {
+	if d.Item != configitem.Settings {
+		return 0, app.Usagef("--merge applies only to the item settings: leave it out")
+	}
+	values, last, err := f.Settings(ctx)
+	if err != nil {
+		return 0, err
+	}
+	changes, err := configitem.ParseValues(d.Content)
+	maps.Copy(values, changes)
+	d.Content = values.TOML()
+	return last, err
 }
 
 // lacksConfig reports whether the error comes from keepers of a release without the routes for configuration.
@@ -163,7 +193,7 @@ func configUnsetCommand(e *app.Env) *cli.Command {
 				return err
 			}
 			a, err := unset(f, c, []string{item.Knob()})
-			return answer(f, a, err, "")
+			return unsetAnswer(c.Context, f, a, err, []string{item.Knob()})
 		}),
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 )
 
@@ -71,10 +71,21 @@ func TestConfigCommands(t *testing.T) {
 	passphrase := " --passphrase-file " + file("passphrase", "a passphrase for the test\n")
 	f("keeper backup "+plain, 0, "omits the items")
 	f("keeper backup "+sealed+passphrase, 0, "written")
+	binary, binaryPassphrase := filepath.Join(dir, "binary"), " --passphrase-file "+file("random", "\xff\xfe\x81a binary\x00\x93\x94 passphrase\xc3")
+	f("keeper backup "+binary+binaryPassphrase, 0, "written")
+	f("--node "+n.PrivateAddr()+" config unset apps", 0, "config.apps is still set for fleet: unset it with --on fleet")
+	f("knob unset conns.max", 0, "nothing changed: no value was set in this scope")
+	f("config unset apps", 0, "config.apps")
+	f("keeper restore "+binary+binaryPassphrase, 0, "config.apps")
 	f("config unset apps", 0, "config.apps")
 	f("config diff apps", 0, "- [shop]")
 	startNode()
 	f("keeper tokens add ci --role read", 0, "")
+	withToken := filepath.Join(dir, "token")
+	f("keeper backup "+withToken, 0, "written")
+	f("keeper tokens remove ci", 0, "token ci removed")
+	f("keeper restore --dry-run "+withToken, 0, "ci would be made valid again")
+	f("keeper restore "+withToken, 0, "ci was made valid again")
 	f("keeper restore --dry-run "+plain, 0, "ci would be deleted")
 	f("keeper restore "+plain, 0, "set the missing items again")
 	f("config get apps", 0, "not set")

@@ -4,11 +4,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"os"
-	"path/filepath"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/textfile"
 	"github.com/pushfleet/pushfleet/internal/units"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/table"
@@ -43,29 +41,13 @@ func keeperBackup(f *app.Fleet, c *cli.Context) error {
 	}
 	name := c.Args().First()
 	if name == "-" {
-		_, err := f.Out.Write(append(text, '\n'))
+		_, err := f.Data().Write(append(text, '\n'))
 		return err
 	}
-	if err := writePrivate(name, append(text, '\n')); err != nil {
-		return fmt.Errorf("keeper backup: %w: choose a file in a writable directory", err)
+	if err := f.WriteFile(name, app.Private, app.Content(append(text, '\n'))); err != nil {
+		return fmt.Errorf("keeper backup: %w", err)
 	}
 	return did(f, table.Rev(b.Revision)+"  "+table.Safe(name)+" written, "+units.Bytes(len(text)), map[string]any{"file": name, "revision": b.Revision})
-}
-
-// writePrivate replaces a file by one that only its owner reads, at once.
-func writePrivate(name string, text []byte) error {
-	w, err := os.CreateTemp(filepath.Dir(name), ".backup-*") // of mode 0600
-	if err != nil {
-		return err
-	}
-	_, err = w.Write(text)
-	if err = errors.Join(err, w.Sync(), w.Close()); err == nil {
-		err = os.Rename(w.Name(), name)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(w.Name()))
-	}
-	return nil
 }
 
 func keeperRestoreCommand(e *app.Env) *cli.Command {
@@ -94,9 +76,9 @@ func keeperRestore(f *app.Fleet, c *cli.Context) error {
 	}
 	var text []byte
 	if name := c.Args().First(); name == "-" {
-		text, err = io.ReadAll(f.In)
+		text, err = textfile.ReadAll(f.In)
 	} else {
-		text, err = os.ReadFile(name)
+		text, err = textfile.Read(name)
 	}
 	var file backupFile
 	if err == nil {
@@ -112,5 +94,13 @@ func keeperRestore(f *app.Fleet, c *cli.Context) error {
 		return err
 	}
 	a, err := f.Restore(c.Context, keeperapi.RestoreRequest{Backup: file.Backup, Ask: ask})
+	if err == nil {
+		if s, err := f.Status(c.Context); err == nil && file.Cluster != "" && s.Cluster != file.Cluster {
+			fmt.Fprintln(f.Err, "pushctl: this backup is from other keepers, and lacks the CA and the client token keys of pushctl init. If they have changed, give back ends the new ca.pem and client-tokens.key. To keep both, use pushctl backup and pushctl init --restore")
+		}
+		for _, r := range a.SkippedItems {
+			fmt.Fprintln(f.Err, table.Safe(fmt.Sprintf("pushctl: %s is not restored, because %s refuses the backup's version: %s", r.Knob, r.Node, r.Reason)))
+		}
+	}
 	return answer(f, a, err, "")
 }

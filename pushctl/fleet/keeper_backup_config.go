@@ -9,6 +9,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/configitem"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/textfile"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/urfave/cli/v2"
 )
@@ -20,18 +21,19 @@ type backupFile struct {
 	ConfigOmitted bool                       `json:"config_omitted,omitempty"` // items were set, and there was no passphrase
 }
 
-func readPassphrase(c *cli.Context) (string, error) {
+// readPassphrase also returns the passphrase without decoding, as release 0.3.0 used it.
+func readPassphrase(c *cli.Context) (passphrase, raw string, err error) {
 	text, err := os.ReadFile(c.String("passphrase-file"))
 	if err != nil {
-		return "", fmt.Errorf("--passphrase-file: %w", err)
+		return "", "", fmt.Errorf("--passphrase-file: %w", err)
 	}
-	return strings.TrimSpace(string(text)), nil
+	return strings.TrimSpace(string(textfile.DecodeSecret(text))), strings.TrimSpace(string(text)), nil
 }
 
 // addConfig adds the encrypted documents to a backup, or warns that they are missing.
 func (b *backupFile) addConfig(f *app.Fleet, c *cli.Context) error {
 	if c.IsSet("passphrase-file") {
-		passphrase, err := readPassphrase(c)
+		passphrase, _, err := readPassphrase(c)
 		if err == nil {
 			b.Config, err = f.ExportDocuments(c.Context, passphrase)
 		}
@@ -58,11 +60,15 @@ func (b *backupFile) uploadConfig(f *app.Fleet, c *cli.Context) error {
 	case b.Config == nil:
 		return nil
 	}
-	passphrase, err := readPassphrase(c)
+	passphrase, raw, err := readPassphrase(c)
 	if err != nil {
 		return err
 	}
 	documents, err := configitem.Open(b.Config, passphrase)
+	if err != nil {
+		// The passphrase reached the keepers as JSON, which replaces each byte that is not UTF-8.
+		documents, err = configitem.Open(b.Config, string([]rune(raw)))
+	}
 	for _, d := range documents {
 		if err == nil {
 			_, err = f.PutDocument(c.Context, keeperapi.DocumentRequest{Document: d})

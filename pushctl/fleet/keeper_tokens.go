@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"bytes"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/textfile"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/table"
 )
@@ -115,9 +117,13 @@ func tokensAddTo(e *app.Env, c *cli.Context) error {
 // addToFile adds a line to a file of tokens. One that cannot be read as such is
 // left alone.
 func addToFile(path string, tok *keeperapi.Token) error {
-	text, err := os.ReadFile(path)
+	saved, err := os.ReadFile(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
+	}
+	text, err := textfile.Decode(saved)
+	if err != nil {
+		return fmt.Errorf("the file %w", err)
 	}
 	line := keeperapi.FormatTokens([]keeperapi.Token{*tok})
 	if len(text) > 0 && text[len(text)-1] != '\n' {
@@ -125,6 +131,9 @@ func addToFile(path string, tok *keeperapi.Token) error {
 	}
 	if _, err := keeperapi.ParseTokens(slices.Concat(text, line)); err != nil {
 		return err
+	}
+	if !bytes.Equal(saved, text) { // appending would mix two encodings
+		return app.WriteFile(path, app.Shared, app.Content(slices.Concat(text, line)))
 	}
 	f, err := os.OpenFile(path, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o640)
 	if err != nil {
@@ -185,14 +194,40 @@ func tokenNote(t *newToken, now time.Time) []string {
 
 func tokensRemove(f *app.Fleet, c *cli.Context) error {
 	name := c.Args().First()
+	tokens, err := f.Tokens(c.Context, keeperapi.Read{}) // first, because callers may remove their own token
+	if err != nil {
+		return err
+	}
+	joins, _ := f.JoinTokens(c.Context) // keepers up to 0.3.0 have no such list, which must not prevent the removal
+	notes := removalNotes(name, tokens, joins)
 	r := keeperapi.TokenRequest{TokenSet: keeperapi.TokenSet{Name: name, Remove: true}, Ask: keeperapi.Ask{Why: c.String("why")}}
 	a, err := f.SetToken(c.Context, r)
 	if err != nil {
 		return err
 	}
 	return f.Print(app.One(a, func() []string {
-		return []string{table.Rev(a.Revision) + "  token " + table.Safe(name) + " removed"}
+		return append([]string{table.Rev(a.Revision) + "  token " + table.Safe(name) + " removed"}, notes...)
 	}))
+}
+
+// removalNotes describes what the removal of an admin token does to the credentials that were created with it.
+func removalNotes(name string, tokens []keeperapi.Token, joins []keeperapi.JoinToken) (notes []string) {
+	if !slices.ContainsFunc(tokens, func(t keeperapi.Token) bool { return t.Name == name && t.Role == keeperapi.RoleAdmin }) {
+		return nil
+	}
+	for _, j := range joins {
+		if j.Creator == nil {
+			notes = append(notes, "still valid: join token "+table.Safe(j.ID)+" of an unknown creator; see pushctl invite list")
+		} else if j.Creator.Token == name {
+			notes = append(notes, "join token "+table.Safe(j.ID)+" revoked")
+		}
+	}
+	for _, t := range tokens {
+		if t.Who == name && t.Name != name {
+			notes = append(notes, fmt.Sprintf("still valid: token %s (%s), created by %s", table.Safe(t.Name), t.Role, table.Safe(name)))
+		}
+	}
+	return notes
 }
 
 func keeperLimitsCommand(e *app.Env) *cli.Command {

@@ -20,7 +20,7 @@ import (
 // Knob reads and turns knobs.
 func Knob(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "knob", Category: "change", Usage: "read and change the fleet's runtime settings (knobs)",
+		Name: "knob", Category: "everyday", Usage: "read and change the fleet's runtime settings (knobs)",
 		UsageText: "pushctl knob list|get|set|…",
 		Description: `A knob is a setting that you can change while the nodes are running. Each knob has an allowed range and a risk level. The keepers (the fleet's control plane) store the values. A value can apply to the whole fleet, to all nodes with a certain label, or to a single node.
 

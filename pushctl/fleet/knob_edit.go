@@ -15,6 +15,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/textfile"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/table"
 	"github.com/urfave/cli/v2"
@@ -91,7 +92,7 @@ func (d *draft) open(ctx context.Context) error {
 	if err := d.runEditor(); err != nil {
 		return d.kept(ctx, err)
 	}
-	b, err := os.ReadFile(d.path())
+	b, err := textfile.Read(d.path())
 	d.text = string(b)
 	return err
 }

@@ -34,7 +34,7 @@ func knobSetCommand(e *app.Env) *cli.Command {
 
 With the --plan above, one node gets the value first, then 5 % of the nodes, and so on. After each step, the rollout waits for the time given with --soak. If the --guard condition becomes false, the change is rolled back on all nodes. In an emergency, use "--now --all" to change a setting even if it is frozen or is being rolled out.
 
-A guard is a health condition that each node checks against its own metrics. It can use these metrics: conns, queued, queued.bytes, oldest, wait.p50, wait.p99, wait.p999, loops.silent, memory.bytes, memory.heap_bytes, gc, sched.p99, cpu.10s. It can also use accepts, published, delivered, received, drops, closed and queued with a time window. The window is a suffix of 1s, 10s or 100s, as in "drops.10s".`,
+A guard is a health condition that each node checks against its own metrics. It can use these metrics: conns, queued, queued.bytes, oldest, wait.p50, wait.p99, wait.p999, loops.silent, memory.bytes, memory.heap_bytes, gc, sched.p99, cpu.10s. It can also use accepts, published, delivered, received, drops, closed and queued with a time window. The window is a suffix of 1s, 10s or 100s, as in "drops.10s". The percentage of failed requests is tls.failing, connect.failing, subscribe.failing, command.failing, publish.failing or webhook.failing, also with a window. These and drops ignore a single failing client, and drops omit the messages for connections that have closed. With --plan, the guard ends with the rollout.`,
 		Flags: append([]cli.Flag{
 			onFlag(),
 			&cli.GenericFlag{Name: "for", Usage: "revert after `TIME`, even if all keepers are down", Value: &app.Span{}},
@@ -250,7 +250,25 @@ func knobUnset(f *app.Fleet, c *cli.Context) error {
 	if err == nil && a.Error == nil && len(a.Changes) == 0 {
 		err = misnamed(f, c.Context, names)
 	}
-	return answer(f, a, err, "")
+	return unsetAnswer(c.Context, f, a, err, names)
+}
+
+// unsetAnswer is answer for an unset. If there was nothing to remove, it names the scopes that do have a value.
+func unsetAnswer(ctx context.Context, f *app.Fleet, a *keeperapi.Answer, err error, names []string) error {
+	if err != nil || a.Error != nil || a.DryRun || len(a.Changes) > 0 {
+		return answer(f, a, err, "")
+	}
+	lines := []string{table.Rev(a.Revision) + "  nothing changed: no value was set in this scope"}
+	for _, name := range names {
+		k, err := f.Knob(ctx, name, f.Read)
+		if err != nil {
+			continue // the unset has succeeded, and only the hint is missing
+		}
+		for _, v := range k.Values {
+			lines = append(lines, table.Safe(fmt.Sprintf("%s is still set for %s: unset it with --on %[2]s", name, v.Scope)))
+		}
+	}
+	return f.Print(app.One(a, func() []string { return lines }))
 }
 
 func unset(f *app.Fleet, c *cli.Context, names []string) (*keeperapi.Answer, error) {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,6 +14,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/internal/settings"
+	"github.com/pushfleet/pushfleet/internal/textfile"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/urfave/cli/v2"
 )
@@ -266,7 +266,7 @@ func knobExport(f *app.Fleet, c *cli.Context) error {
 		rows := setRows(ks)
 		return f.Print(&app.View{Docs: []any{file}, Rows: app.Anys(rows)})
 	}
-	_, err = io.WriteString(f.Out, "# Values of knobs by scope. Put in force: pushctl knob import FILE --why TEXT\n\n"+cmp.Or(file.encode(), "[fleet]\n"))
+	_, err = io.WriteString(f.Data(), "# Values of knobs by scope. Put in force: pushctl knob import FILE --why TEXT\n\n"+cmp.Or(file.encode(), "[fleet]\n"))
 	return err
 }
 
@@ -323,9 +323,9 @@ func readKnobs(f *app.Fleet, name string) (knobFile, error) {
 	var b []byte
 	var err error
 	if name == "-" {
-		b, err = io.ReadAll(f.In)
+		b, err = textfile.ReadAll(f.In)
 	} else {
-		b, err = os.ReadFile(name)
+		b, err = textfile.Read(name)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("knob import: %w: use a file written by pushctl knob export", err)

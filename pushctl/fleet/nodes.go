@@ -25,7 +25,7 @@ func Nodes(e *app.Env) *cli.Command {
   pushctl nodes remove gw-9           revoke its access permanently`,
 		Subcommands: []*cli.Command{{
 			Name: "forget", Usage: "remove a dead or stopped node from the list of nodes",
-			UsageText: "pushctl nodes forget NAME", Description: "The node can rejoin later, and its runtime settings (knobs) are kept. If you revoked the node's access with \"pushctl nodes remove\", this command makes its name available again. After a stopped node has been forgotten, the keepers cannot be downgraded to release 0.2.0.\n\n  pushctl nodes forget gw-9",
+			UsageText: "pushctl nodes forget NAME", Description: "The node can rejoin later, and its runtime settings (knobs) are kept. If you revoked the node's access with \"pushctl nodes remove\", this command makes its name available again. Forgetting a stopped node can rule out a downgrade of the keepers; see docs/guides/upgrades.md.\n\n  pushctl nodes forget gw-9",
 			BashComplete: app.FirstWord(nodesInReach),
 			Action:       e.OnFleet(1, 1, keeperapi.RoleOperate, nodesForget),
 		}, nodesRemoveCommand(e)},

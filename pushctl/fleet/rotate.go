@@ -43,7 +43,7 @@ func Rotate(e *app.Env) *cli.Command {
 	}
 	return &cli.Command{
 		Name: "rotate", Category: "fleet", Usage: "replace the fleet's CA or secret without downtime",
-		UsageText: "pushctl rotate ca|secret",
+		UsageText: "pushctl rotate ca|secret|certificate",
 		Description: `A rotation has three steps: all hosts receive the new key, they start using it, and they stop accepting the old key. Clients stay connected. A host that is down catches up when it returns.
 
   pushctl rotate secret
@@ -54,6 +54,7 @@ func Rotate(e *app.Env) *cli.Command {
 				Flags:       append(app.CAFlags(), rotationFlags()...), Action: action(keeperapi.RotateCA)},
 			{Name: "secret", Usage: "replace the secret that authenticates nodes to each other", UsageText: "pushctl rotate secret",
 				Description: "  pushctl rotate secret", Flags: rotationFlags(), Action: action(keeperapi.RotateSecret)},
+			rotateCertificateCommand(e),
 		},
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/units"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/table"
 )
@@ -34,10 +35,11 @@ func Trust(e *app.Env) *cli.Command {
 					if t.Roots == "" {
 						return errors.New("the keepers have no CA, because the fleet was not created with pushctl init")
 					}
-					return f.Print(app.One(map[string]string{"roots": t.Roots}, func() []string { return strings.Split(strings.TrimSpace(t.Roots), "\n") }))
+					roots := t.Roots + t.Issuers
+					return f.Print(app.One(map[string]string{"roots": roots}, func() []string { return strings.Split(strings.TrimSpace(roots), "\n") }))
 				})},
 			{Name: "update", Usage: "refresh the CA and keeper addresses that pushctl has saved", UsageText: "pushctl trust update",
-				Description: "Run this command after another operator has rotated the CA or replaced a keeper.\n\n  pushctl trust update",
+				Description: "\"pushctl status\" and the commands for the keepers do this automatically. This command also reports why it fails.\n\n  pushctl trust update",
 				Action: withTrust(func(f *app.Fleet, t *keeperapi.Trust) error {
 					name, err := f.UpdateContext(t)
 					if err != nil {
@@ -61,6 +63,9 @@ func trustLines(f *app.Fleet, t *keeperapi.Trust) []string {
 		lines = append([]string{"fleet    " + table.Safe(t.Name),
 			fmt.Sprintf("CA       %.16s, expires %s; %s", t.Pin, t.CAExpires.Go().Format(time.DateOnly), rotationText(t.CA))}, lines...)
 	}
+	if t.JoinTokens > 0 {
+		lines = append(lines, "unused   "+units.Plural(t.JoinTokens, "join token")+"; see pushctl invite list")
+	}
 	if len(t.Removed) > 0 {
 		lines = append(lines, "removed  "+someNames(t.Removed))
 	}
@@ -72,6 +77,9 @@ func trustLines(f *app.Fleet, t *keeperapi.Trust) []string {
 		runs, certificates := "node", table.Text{S: "current"}
 		if h.Keeper {
 			runs = "node, keeper"
+		}
+		if h.Shadow {
+			runs = "shadow"
 		}
 		if !h.UpToDate {
 			certificates = table.Text{S: "behind", Mark: table.Bad}

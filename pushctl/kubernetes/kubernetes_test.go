@@ -19,7 +19,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/testkeeper"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testkeeper"
 )
 
 func write(t *testing.T, dir, name, text string) {

@@ -9,10 +9,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/textfile"
 )
 
 const (
@@ -75,13 +75,12 @@ func (r *reconciler) addTokens(ctx context.Context) error {
 }
 
 func (r *reconciler) addToken(ctx context.Context, file string, role keeperapi.Role, known []keeperapi.Token) error {
-	text, err := os.ReadFile(filepath.Join(r.tokens, file))
+	secret, err := textfile.ReadToken(os.ReadFile, filepath.Join(r.tokens, file))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	} else if err != nil {
 		return err
 	}
-	secret := strings.TrimSpace(string(text))
 	if len(secret) < tokenBytesMin {
 		return fmt.Errorf("the token %q has %d bytes: use at least %d random characters", file, len(secret), tokenBytesMin)
 	}

@@ -14,6 +14,8 @@ import (
 
 const configHead = "# Written by pushctl init or pushctl join. You can edit this file.\n"
 
+const settingsNote = "# The values in \"pushctl config get settings\" override this file on all hosts.\n"
+
 // toml builds a configuration file.
 type toml struct{ strings.Builder }
 
@@ -47,23 +49,35 @@ func (h *host) keeperConfig() string {
 
 func (h *host) nodeConfig(e *keeperapi.Enrolled) string {
 	id, t := h.identity(pushd), &toml{}
-	t.WriteString(configHead)
+	t.WriteString(configHead + settingsNote)
 	t.set("node_name", h.Name, "identity_dir", string(id))
 	if h.root != "" {
 		t.set("state_dir", h.stateDir(pushd), "admin_socket", h.adminSocket())
 	}
-	fmt.Fprintf(t, "listen = [\":7400\"]\nhealth = \":7404\"\nkeeper = %s # replaced by the list in identity_dir\n", app.TOMLList(e.Node.Keepers))
-	t.set("keeper_ca", id.Path(identity.CAFile), "keeper_token_file", id.Path(identity.TokenFile), "fleet", ":7405", "fleet_advertise", h.Address)
-	if e.Keeper != nil {
-		fmt.Fprintf(t, "fleet_replica = \":7406\"\ninbox = %d\n", keeperapi.FleetKeepers)
+	if e.Shadow {
+		t.WriteString("shadow = true\nlisten = [\":7400\"]\nhealth = \":7404\"\nkeeper = [\"off\"]\ninbox = 1\n")
+		h.accessTables(t)
+		t.set("hs256_secret_file", id.Path(identity.TeeSecretFile))
+		return t.String()
 	}
-	t.table("api")
-	t.set("listen", ":7403", "advertise", h.at("7403"), "tls_cert", id.Path(identity.CertFile), "tls_key", id.Path(identity.KeyFile))
-	t.table("auth")
-	t.set("mode", "jwt")
-	t.table("auth.jwt")
+	fmt.Fprintf(t, "listen = [\":7400\"]\nhealth = \":7404\"\nkeeper = %s # replaced by the list in identity_dir\n", app.TOMLList(e.Node.Keepers))
+	t.set("keeper_ca", id.Path(identity.CAFile), "keeper_token_file", id.Path(identity.TokenFile), "fleet", ":"+linkPort, "fleet_advertise", h.Address)
+	if e.Keeper != nil {
+		fmt.Fprintf(t, "fleet_replica = \":%s\"\ninbox = %d\n", replicaPort, keeperapi.FleetKeepers)
+	}
+	h.accessTables(t)
 	t.set("keys", cmp.Or(e.Settings.JWTKeysURL, h.jwtKeysFile()), "audience", e.Settings.JWTAudience, "issuer", e.Settings.JWTIssuer)
 	t.table("knobs")
 	t.set(`"groups.open"`, "off")
 	return t.String()
+}
+
+// accessTables writes the tables api and auth, and opens the table auth.jwt.
+func (h *host) accessTables(t *toml) {
+	id := h.identity(pushd)
+	t.table("api")
+	t.set("listen", ":"+keeperapi.NodeAPIPort, "advertise", h.at(keeperapi.NodeAPIPort), "tls_cert", id.Path(identity.CertFile), "tls_key", id.Path(identity.KeyFile))
+	t.table("auth")
+	t.set("mode", "jwt")
+	t.table("auth.jwt")
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/identity"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pki"
+	"github.com/pushfleet/pushfleet/internal/textfile"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 )
 
@@ -30,27 +31,74 @@ const (
 // attemptFile has the hash of the join token for which the keys beside it were made.
 const attemptFile = "attempt"
 
+// fleetNameFile has the name of the fleet, beside the node's keys.
+const fleetNameFile = "fleet"
+
 // host is the machine that is being set up.
 type host struct {
 	keeperapi.Applicant
 	root   string           // prefix of all paths; "" for the machine itself
 	owners map[string]owner // by program; empty with a root
+
+	installed *installation // nil until init or join has written all files
+	acme      []byte        // see readDomain
+	adopted   *adoption     // nil unless a node that was set up by hand is being adopted
+	adopting  bool          // --adopt, also when the command is repeated
+	emptied   bool          // only the configuration of an earlier installation is left
+	moving    bool          // the address has just changed
+
+	backup     *manifest // nil unless it is being restored
+	passphrase string    // of --restore
 }
 
 func hostFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Name: "name", Usage: "use `NAME` for this machine (default: its host name)"},
 		&cli.StringFlag{Name: "address", Usage: "use `HOST`, an IP address or DNS name, as the address at which other machines reach this host (default: detected automatically)"},
+		&cli.BoolFlag{Name: "adopt", Usage: "keep the settings and data of this machine's stopped node and keeper, which were set up by hand"},
 		&cli.StringFlag{Name: "root", Usage: "keep all files under `DIR`, and print the start commands instead of using systemd"},
 	}
 }
 
 var hostName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
 
-// newHost checks the flags, and that the machine is unused. detect returns the default address.
-func newHost(o *app.Options, c *cli.Context, detect func() (string, error)) (h *host, err error) {
+// openHost finds the machine's files, and reads what an earlier init or join has written.
+func openHost(c *cli.Context) (h *host, err error) {
+	if c.IsSet("root") && c.String("root") == "" {
+		return nil, app.Usagef("--root is empty: give a directory, or leave the flag out")
+	}
+	h = &host{adopting: c.Bool("adopt")}
+	if c.IsSet("root") {
+		h.root, err = filepath.Abs(c.String("root"))
+	} else {
+		h.owners, err = serviceUsers()
+	}
+	if err != nil {
+		return nil, err
+	}
+	return h, h.readInstallation()
+}
+
+// newHost checks the flags, and that the machine is either unused or installed. detect returns the default address.
+func newHost(o *app.Options, c *cli.Context, detect func() (string, error)) (*host, error) {
+	h, err := openHost(c)
+	if err != nil {
+		return nil, err
+	}
+	if h.installed != nil {
+		return h, h.checkSame(c)
+	}
 	short, _, _ := strings.Cut(o.Hostname, ".")
-	h = &host{Applicant: keeperapi.Applicant{Name: cmp.Or(c.String("name"), short), Address: strings.ToLower(c.String("address"))}}
+	if h.adopting {
+		if err := h.readAdoption(); err != nil {
+			return nil, err
+		}
+		short = cmp.Or(h.adopted.text("node_name"), short)
+		if c.IsSet("name") && c.String("name") != short {
+			return nil, app.Usagef("an adopted node keeps its name, %s: leave out --name", short)
+		}
+	}
+	h.Name, h.Address = cmp.Or(c.String("name"), short), strings.ToLower(c.String("address"))
 	if !hostName.MatchString(h.Name) {
 		return nil, app.Usagef("%q is not a valid name: set --name to at most 63 characters (letters, digits, dots, underscores or hyphens)", h.Name)
 	}
@@ -62,16 +110,8 @@ func newHost(o *app.Options, c *cli.Context, detect func() (string, error)) (h *
 	if err := pki.CheckAddress(h.Address); err != nil {
 		return nil, app.Usagef("--address: %w", err)
 	}
-	if c.IsSet("root") && c.String("root") == "" {
-		return nil, app.Usagef("--root is empty: give a directory, or leave the flag out")
-	}
-	if c.IsSet("root") {
-		h.root, err = filepath.Abs(c.String("root"))
-	} else {
-		h.owners, err = serviceUsers()
-	}
-	if err != nil {
-		return nil, err
+	if h.adopted != nil {
+		return h, nil
 	}
 	return h, h.checkUnused()
 }
@@ -95,11 +135,11 @@ var setting = regexp.MustCompile(`(?m)^\s*[^#\s]`)
 func (h *host) checkUnused() error {
 	var found []string
 	for _, program := range []string{pushd, keeper} {
-		text, err := os.ReadFile(h.config(program))
+		text, err := textfile.Read(h.config(program))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
-		interrupted := program == keeper && strings.HasPrefix(string(text), configHead) // pushd.toml is written last
+		interrupted := (program == keeper || h.emptied) && strings.HasPrefix(string(text), configHead) // pushd.toml is written last
 		if setting.Match(text) && !interrupted {
 			found = append(found, h.config(program))
 		}
@@ -111,7 +151,7 @@ func (h *host) checkUnused() error {
 		found = append(found, h.stateDir(keeper))
 	}
 	if len(found) > 0 {
-		return fmt.Errorf("this host is already set up, so nothing was changed: to start over, stop pushd and keeper, and move or delete %s", app.List(found, "and"))
+		return fmt.Errorf("this host was set up by hand (%s), so nothing was changed: to keep its settings and data, stop pushd and keeper, and add --adopt", app.List(found, "and"))
 	}
 	if c, err := net.Dial("unix", h.adminSocket()); err == nil {
 		c.Close()
@@ -123,6 +163,11 @@ func (h *host) checkUnused() error {
 // makeKeys makes the host's token and private keys. It keeps those of an earlier attempt with the
 // same join token, which the keepers may have enrolled already.
 func (h *host) makeKeys(attempt string) error {
+	if h.emptied && h.adopted == nil { // with new keys, the old file would look like a finished installation
+		if err := os.Rename(h.config(pushd), h.config(pushd)+".old"); err != nil {
+			return err
+		}
+	}
 	node, member := h.identity(pushd), h.identity(keeper)
 	if last, _ := os.ReadFile(node.Path(attemptFile)); string(last) != attempt {
 		token := rand.Text()
@@ -164,9 +209,27 @@ func publicKey(d identity.Dir) ([]byte, error) {
 
 // install writes the certificates and the configuration, and returns the programs to start, in order.
 func (h *host) install(e *keeperapi.Enrolled) (programs []string, err error) {
+	config := inherit(h.nodeConfig(e), e.HostSettings)
+	if h.adopted != nil {
+		config = h.adoptedConfig(h.nodeConfig(e))
+		if err := h.keepOriginals(); err != nil {
+			return nil, err
+		}
+	}
 	if e.Keeper != nil {
 		programs = append(programs, keeper)
 		if err := h.installProgram(keeper, e.Keeper, h.keeperConfig()); err != nil {
+			return nil, err
+		}
+	}
+	if e.Shadow {
+		err := durable.WriteFile(h.identity(pushd).Path(identity.TeeSecretFile), []byte(rand.Text()+rand.Text()), 0o600)
+		if err != nil {
+			return nil, err
+		}
+	}
+	if e.NodeSettings != "" {
+		if err := durable.WriteFile(h.identity(pushd).Path(identity.SettingsFile), []byte(e.NodeSettings), 0o600); err != nil {
 			return nil, err
 		}
 	}
@@ -175,13 +238,16 @@ func (h *host) install(e *keeperapi.Enrolled) (programs []string, err error) {
 			return nil, err
 		}
 	}
-	if err := h.installProgram(pushd, &e.Node, h.nodeConfig(e)); err != nil {
+	if err := durable.WriteFile(h.identity(pushd).Path(fleetNameFile), []byte(e.Settings.Name), 0o600); err != nil {
+		return nil, err
+	}
+	if err := h.installProgram(pushd, &e.Node, config); err != nil {
 		return nil, err
 	}
 	if e.Keeper == nil {
 		err = os.RemoveAll(string(h.identity(keeper)))
 	}
-	return append(programs, pushd), errors.Join(err, os.Remove(h.identity(pushd).Path(attemptFile)))
+	return append(programs, pushd), errors.Join(err, h.readInstallation())
 }
 
 func (h *host) installProgram(program string, b *keeperapi.Bundle, config string) error {
@@ -199,8 +265,18 @@ func writeConfig(path, text string) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
-	if err := durable.WriteFile(path, []byte(text), 0o644); err != nil {
+	if old, err := os.Stat(path); err == nil && old.Mode()&0o004 == 0 { // the operator may have put a secret into it
+		return app.WriteFile(path, app.Shared, app.Content([]byte(text)))
+	}
+	staged := path + ".staged" // the file must not appear before it is readable
+	if err := durable.WriteFile(staged, []byte(text), 0o644); err != nil {
 		return err
 	}
-	return os.Chmod(path, 0o644)
+	if err := os.Chmod(staged, 0o644); err != nil {
+		return err
+	}
+	if err := os.Rename(staged, path); err != nil {
+		return err
+	}
+	return durable.SyncDir(filepath.Dir(path))
 }

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -20,6 +19,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/identity"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pki"
+	"github.com/pushfleet/pushfleet/internal/textfile"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 )
 
@@ -30,8 +30,10 @@ const jwtKeysMax = 1 << 20
 func Init(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "init", Category: "fleet", Usage: "create a fleet, with this machine as its first host",
-		UsageText: "pushctl init [--fleet NAME] [--name NAME] [--address HOST] [--root DIR]",
-		Description: `This command creates the fleet's certificate authority (CA). It configures and starts a keeper (a control plane server) and a node. It also saves the fleet's address and admin credentials as a pushctl context for the current user. It then prints join tokens for two more hosts and for an operator's machine. Each token can be used once, and expires after an hour.
+		UsageText: "pushctl init [--domain NAMES] [--name NAME] [--address HOST] …",
+		Description: `This command creates the fleet's certificate authority (CA). It configures and starts a keeper (a control plane server) and a node with a message store. It also saves the fleet's address and admin credentials as a pushctl context for the current user. It then prints join tokens for two more hosts and for an operator's machine. Each token can be used once, and expires after an hour. If the command is interrupted, run it again.
+
+With --domain, clients and back ends use HTTPS on port 443. The domain must already resolve to this host. To add or change the domain of a running fleet, repeat the command with that flag. Repeating it with --adopt makes the listeners, CORS and presence settings in this host's file those of the fleet.
 
 Without --auth-jwt-keys, it also creates a key for signing client tokens. The hosts get only the public key.
 
@@ -39,7 +41,9 @@ Without --auth-jwt-keys, it also creates a key for signing client tokens. The ho
   pushctl init --fleet prod --address gw-1.example
   pushctl init --auth-jwt-keys keys.json --auth-jwt-audience push
   pushctl init --ca-cert ca.pem --ca-key ca.key`,
-		Flags: slices.Concat(hostFlags(), app.CAFlags(), []cli.Flag{
+		Flags: slices.Concat(domainFlags(), hostFlags(), app.CAFlags(), []cli.Flag{
+			&cli.StringFlag{Name: "restore", Usage: "continue the fleet that pushctl backup saved in `FILE`"},
+			passphraseFlag(),
 			&cli.StringFlag{Name: "fleet", Value: "fleet", Usage: "use `NAME` for the fleet and its contexts (default: fleet)"},
 			&cli.StringFlag{Name: "auth-jwt-keys", Usage: "verify client tokens with the public keys in `FILE`, or at an https:// URL"},
 			&cli.StringFlag{Name: "auth-jwt-audience", Usage: "require the \"aud\" claim of client tokens to be `NAME`"},
@@ -57,15 +61,42 @@ type initResult struct {
 	HostTokens    []string          `json:"host_tokens"`
 	OperatorToken string            `json:"operator_token"`
 	Expires       time.Time         `json:"expires"`
+	Domains       []string          `json:"domains,omitempty"`
+	Snippet       []string          `json:"snippet,omitempty"` // shell commands that test the fleet
+	Backups       string            `json:"backups,omitempty"` // the timer's directory
+	Passphrase    string            `json:"passphrase_file,omitempty"`
 }
 
 func (r *initResult) lines() []string {
-	lines := append(r.hostResult.lines(), "", contextLine(r.Context))
+	lines := r.hostResult.lines()
+	if len(r.Domains) > 0 {
+		lines = append(lines, "", "Clients and back ends use https://"+r.Domains[0]+".")
+	}
+	if r.Context != nil {
+		lines = append(lines, "", contextLine(r.Context))
+	}
 	if r.SigningKey != "" {
 		lines = append(lines, "Move "+r.SigningKey+" to your back end, which signs client tokens with it.")
 	}
-	return append(lines, "", "On the second host:", "  pushctl join "+r.HostTokens[0], "On the third host:", "  pushctl join "+r.HostTokens[1],
-		"On your own machine:", "  pushctl join "+r.OperatorToken, "", expiryLine("Each token", r.Expires)+" For more tokens, run pushctl invite.")
+	if r.Backups != "" {
+		lines = append(lines, backupsLine(r.Backups, r.Passphrase))
+	}
+	lines = append(lines, r.joinLines()...)
+	if len(r.Snippet) > 0 {
+		lines = append(lines, "", "Try it:")
+	}
+	for _, command := range r.Snippet {
+		lines = append(lines, "  "+command)
+	}
+	return lines
+}
+
+func (r *initResult) joinLines() []string {
+	if len(r.HostTokens) < 2 {
+		return []string{"", "For a join token, run pushctl invite."}
+	}
+	return []string{"", "On the second host:", "  pushctl join " + r.HostTokens[0], "On the third host:", "  pushctl join " + r.HostTokens[1],
+		"On your own machine:", "  pushctl join " + r.OperatorToken, "", expiryLine("Each token", r.Expires) + " For more tokens, run pushctl invite."}
 }
 
 func contextLine(c *app.SavedContext) string {
@@ -84,6 +115,38 @@ func initFleet(o *app.Options, c *cli.Context) error {
 	if err != nil {
 		return err
 	}
+	h.acme, err = readDomain(c)
+	if err != nil {
+		return err
+	}
+	if err := h.openBackup(o, c); err != nil {
+		return err
+	}
+	if err := o.PrepareContext(); err != nil {
+		return err
+	}
+	if h.installed == nil {
+		err = h.found(o, c)
+	} else if !exists(h.pendingFile()) {
+		warnOfFoundingFlags(o, c)
+	}
+	if err != nil {
+		return err
+	}
+	return h.finishInit(o, c)
+}
+
+// warnOfFoundingFlags names the flags that cannot change an existing fleet.
+func warnOfFoundingFlags(o *app.Options, c *cli.Context) {
+	for _, flag := range []string{"fleet", "ca-cert", "auth-jwt-keys", "auth-jwt-audience", "auth-jwt-issuer"} {
+		if c.IsSet(flag) {
+			fmt.Fprintf(o.Err, "--%s has no effect, because the fleet already exists: see pushctl config and pushctl rotate\n", flag)
+		}
+	}
+}
+
+// found writes the files of a new fleet. Nothing uses them until the last one exists, so it can start over.
+func (h *host) found(o *app.Options, c *cli.Context) error {
 	f := &keeperapi.Founding{Secret: rand.Text()}
 	signingKey, err := readSettings(c, &f.Settings)
 	if err != nil {
@@ -92,37 +155,67 @@ func initFleet(o *app.Options, c *cli.Context) error {
 	if f.CA, err = chooseCA(c, f.Settings.Name, o.Now()); err != nil {
 		return err
 	}
-	if err := o.PrepareContext(); err != nil {
-		return err
+	if h.backup != nil {
+		if err := h.foundFromBackup(c, f); err != nil {
+			return err
+		}
 	}
 	if err := h.makeKeys(rand.Text()); err != nil {
 		return err
 	}
 	admin, r := rand.Text(), &initResult{Expires: o.Now().Add(tokenLife)}
 	f.Host, f.Settings.Founder, f.AdminHash = h.Applicant, h.Name, keeperapi.HashToken(admin)
+	settings, err := h.seedItems(f)
+	if err != nil {
+		return err
+	}
 	enrolled, err := h.seed(f, r, o.Now())
 	if err != nil {
 		return err
 	}
-	if r.Context, err = o.SaveContext(f.Settings.Name, enrolled.Node.Keepers, f.CA.Cert, admin); err != nil {
+	enrolled.NodeSettings = string(settings)
+	if h.backup != nil {
+		enrolled.NodeSettings, enrolled.HostSettings = h.backup.Fleet.NodeSettings, string(h.backup.Files["pushd.toml"])
+	}
+	if h.keepsAuth() || h.backup != nil {
+		signingKey = ""
+	}
+	if err := h.savePending(pendingInit{AdminToken: admin, SigningKey: signingKey, Result: *r}); err != nil {
 		return err
 	}
-	if signingKey != "" {
-		r.SigningKey = filepath.Join(r.Context.Dir, "client-tokens.key")
-		if err := durable.WriteFile(r.SigningKey, []byte(signingKey), 0o600); err != nil {
-			return err
-		}
+	_, err = h.install(enrolled)
+	return err
+}
+
+// finishInit does the steps after the files are written. Each step can be repeated.
+func (h *host) finishInit(o *app.Options, c *cli.Context) error {
+	r, err := h.deliverPending(o)
+	if err == nil && h.backup != nil {
+		err = h.restore(o, c)
 	}
-	programs, err := h.install(enrolled)
 	if err != nil {
 		return err
 	}
-	started, err := h.start(c.Context, o, enrolled, programs)
+	started, err := h.resume(c.Context, o)
 	if err != nil {
-		return app.Advise(err, "  get join tokens   pushctl invite")
+		return err
 	}
-	r.hostResult = *started
-	return o.Print(app.One(r, r.lines))
+	if err := h.configureFleet(c.Context, o); err != nil {
+		return err
+	}
+	r.hostResult, r.Domains = *started, domainsOf(c)
+	if err := h.scheduleBackups(c.Context, r); err != nil {
+		return err
+	}
+	if c.IsSet("restore") {
+		r.Start = nil // the programs already run
+	} else {
+		r.Snippet = h.snippet(c, r)
+	}
+	if err := o.Print(app.One(r, r.lines)); err != nil {
+		return err
+	}
+	return os.RemoveAll(h.pendingFile())
 }
 
 // seed makes the join tokens, leaves the fleet for the keeper to commit, and issues the host's certificates.
@@ -185,7 +278,7 @@ func readSettings(c *cli.Context, s *keeperapi.FleetSettings) (private string, e
 	case strings.HasPrefix(keys, "https://") && printable.MatchString(keys):
 		s.JWTKeysURL = keys
 	case keys != "":
-		text, err := os.ReadFile(keys)
+		text, err := textfile.Read(keys)
 		if err != nil {
 			return "", fmt.Errorf("--auth-jwt-keys: %w: give a file or an https:// URL", err)
 		}

@@ -16,19 +16,27 @@ func Invite(e *app.Env) *cli.Command {
 	life := &app.Span{}
 	roles := []string{string(keeperapi.RoleRead), string(keeperapi.RoleOperate), string(keeperapi.RoleAdmin)}
 	return &cli.Command{
-		Name: "invite", Category: "fleet", Usage: "print a join token for a host or an operator",
-		UsageText: "pushctl invite [--operator ROLE] [--for TIME]",
-		Description: `This command prints a token that you pass to "pushctl join". The token can be used once. Anyone who has a host token can add a machine that sees all traffic, so treat it like a password.
+		Name: "invite", Category: "fleet", Usage: "print a join token for a host, a shadow or an operator",
+		UsageText: "pushctl invite [--shadow | --operator ROLE] [--for TIME]\npushctl invite list|revoke",
+		Description: `This command prints a token that you pass to "pushctl join". The token can be used once. Anyone who has a host token can add a machine that sees all traffic, so treat it like a password. An unused join token is revoked when the admin token that created it is removed or expires.
+
+A shadow is a test node for "pushctl tee". It accepts the operators' tokens, but it cannot reach real users and does not count in the fleet's totals.
 
   pushctl invite
+  pushctl invite --shadow
   pushctl invite --operator read --for 10m`,
 		Flags: []cli.Flag{
+			&cli.BoolFlag{Name: "shadow", Usage: "invite a host that receives only mirrored traffic"},
 			app.ChoiceFlag("operator", "invite an operator instead of a host; `ROLE` is \"read\", \"operate\" or \"admin\"", "", roles),
 			&cli.GenericFlag{Name: "for", Usage: "make the token expire after `TIME`, which can be at most 7d (default: 1h)", Value: life},
 		},
+		Subcommands: []*cli.Command{listCommand(e), revokeCommand(e)},
 		Action: e.OnFleet(0, 0, keeperapi.RoleAdmin, func(f *app.Fleet, c *cli.Context) error {
 			if life.D > keeperapi.InvitationMax {
 				return app.Usagef("--for %s: a join token can be valid for at most 7d", life.D)
+			}
+			if c.Bool("shadow") && c.String("operator") != "" {
+				return app.Usagef("--shadow cannot be combined with --operator: remove one of them")
 			}
 			t, err := f.Trust(c.Context)
 			if err != nil {
@@ -38,13 +46,15 @@ func Invite(e *app.Env) *cli.Command {
 				return errors.New("this fleet was not created with pushctl init, so it has no join tokens: add hosts manually, and add operators with pushctl keeper tokens add")
 			}
 			token, record := newToken(keeperapi.Role(c.String("operator")), t.Pin, t.Keepers, f.Now().Add(cmp.Or(life.D, tokenLife)))
+			token.shadow = c.Bool("shadow")
+			record.Shadow = token.shadow
 			if err := f.Invite(c.Context, record); err != nil {
 				return err
 			}
 			if f.ForPeople() {
 				fmt.Fprintln(f.Err, expiryLine("Pass this token to pushctl join. It", record.Expires.Go()))
 			}
-			return f.Print(app.One(map[string]any{"token": token.String(), "expires": record.Expires.Go()}, func() []string { return []string{token.String()} }))
+			return f.Print(app.One(map[string]any{"id": record.ID(), "token": token.String(), "expires": record.Expires.Go()}, func() []string { return []string{token.String()} }))
 		}),
 	}
 }

@@ -3,7 +3,6 @@ package setup
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pki"
+	"github.com/pushfleet/pushfleet/internal/textfile"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 )
 
@@ -24,11 +24,11 @@ const enrollMax = 20 * time.Second
 // Join adds this machine to a fleet.
 func Join(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "join", Category: "fleet", Usage: "join a fleet as a host or as an operator",
+		Name: "join", Category: "fleet", Usage: "join a fleet as a host, a shadow or an operator",
 		UsageText: "pushctl join TOKEN [--name NAME] [--address HOST] [--root DIR]",
-		Description: `With a host token, the command generates this host's private keys, gets its certificates, and configures and starts a node. While the fleet has fewer than three keepers, the host also runs a keeper and a store replica. With an operator token, the command only saves the fleet's address and credentials as a pushctl context for the current user.
+		Description: `With a host token, the command generates this host's private keys, gets its certificates, and configures and starts a node. While the fleet has fewer than three keepers, the host also runs a keeper and a store replica. With a shadow token, the host runs only a shadow node for "pushctl tee". With an operator token, the command only saves the fleet's address and credentials as a pushctl context for the current user.
 
-The token contains the addresses of the keepers and identifies their CA. If TOKEN is "-", the token is read from standard input, which keeps it out of the process list. If the command is interrupted on a host, run it again with the same token.
+The token contains the addresses of the keepers and identifies their CA. If TOKEN is "-", the token is read from standard input, which keeps it out of the process list. If the command is interrupted, run it again with the same token.
 
   pushctl join pf1.host.…
   pushctl join - --name gw-4 --address gw-4.example`,
@@ -36,7 +36,7 @@ The token contains the addresses of the keepers and identifies their CA. If TOKE
 		Action: e.Here(1, 1, func(o *app.Options, c *cli.Context) error {
 			text := c.Args().First()
 			if text == "-" {
-				b, err := io.ReadAll(io.LimitReader(o.In, 4096))
+				b, err := textfile.ReadAll(io.LimitReader(o.In, 4096))
 				if err != nil {
 					return err
 				}
@@ -45,6 +45,9 @@ The token contains the addresses of the keepers and identifies their CA. If TOKE
 			t, err := parseToken(text)
 			if err != nil {
 				return app.Misuse(err)
+			}
+			if c.Bool("adopt") && (t.operator || t.shadow) {
+				return app.Usagef("--adopt needs a host token: create one with pushctl invite")
 			}
 			if t.operator {
 				return joinOperator(o, c, t)
@@ -55,10 +58,11 @@ The token contains the addresses of the keepers and identifies their CA. If TOKE
 }
 
 // enroll sends the token's secret only to a keeper with the pinned CA.
-func enroll(ctx context.Context, o *app.Options, t joinToken, a keeperapi.Applicant) (*keeperapi.Enrolled, error) {
+func enroll(ctx context.Context, o *app.Options, t joinToken, r keeperapi.EnrollRequest) (*keeperapi.Enrolled, error) {
 	client := keeperapi.NewClient(t.keepers, keeperapi.ClientOptions{TLS: pki.Pinned(t.pin), Timeout: max(o.Timeout, enrollMax), UserAgent: "pushctl"})
 	defer client.Close()
-	e, err := client.Enroll(ctx, keeperapi.EnrollRequest{Applicant: a, Secret: t.secret})
+	r.Secret = t.secret
+	e, err := client.Enroll(ctx, r)
 	switch at := app.List(t.keepers, "or"); {
 	case errors.Is(err, pki.ErrForeign):
 		return nil, fmt.Errorf("the join token does not belong to the fleet at %s, or that fleet's CA has been replaced: create a new token with pushctl invite", at)
@@ -73,22 +77,40 @@ func joinHost(o *app.Options, c *cli.Context, t joinToken) error {
 	if err != nil {
 		return err
 	}
-	if err := h.makeKeys(keeperapi.HashToken(t.secret)); err != nil {
-		return err
+	if h.installed == nil {
+		err = h.join(c.Context, o, t)
+	} else if !h.belongsTo(t) {
+		err = fmt.Errorf("this host is already set up as %s, for another fleet or role, so nothing was changed: use the token on another host", h.Name)
 	}
-	enrolled, err := enroll(c.Context, o, t, h.Applicant)
 	if err != nil {
 		return err
 	}
-	programs, err := h.install(enrolled)
-	if err != nil {
-		return fmt.Errorf("%w; fix the problem, then repeat the command with the same token", err)
-	}
-	r, err := h.start(c.Context, o, enrolled, programs)
+	r, err := h.resume(c.Context, o)
 	if err != nil {
 		return err
 	}
 	return o.Print(app.One(r, r.lines))
+}
+
+// join enrolls the host and writes its files.
+func (h *host) join(ctx context.Context, o *app.Options, t joinToken) error {
+	if a := h.adopted; a != nil && a.hasStore() && a.text("shard") == "" && fmt.Sprint(a.values["inbox"]) == "1" {
+		return errors.New("this node has a store of its own, which cannot be merged into another: run pushctl init --adopt here, and join the other hosts")
+	}
+	if err := checkFirewall(ctx, t); err != nil {
+		return err
+	}
+	if err := h.makeKeys(keeperapi.HashToken(t.secret)); err != nil {
+		return err
+	}
+	enrolled, err := enroll(ctx, o, t, keeperapi.EnrollRequest{Applicant: h.Applicant, Adopt: h.adopting})
+	if err != nil {
+		return err
+	}
+	if _, err := h.install(enrolled); err != nil {
+		return fmt.Errorf("%w; fix the problem, then repeat the command with the same token", err)
+	}
+	return nil
 }
 
 // addressTowards returns this machine's IP address that leads to the keepers.
@@ -111,8 +133,12 @@ func joinOperator(o *app.Options, c *cli.Context, t joinToken) error {
 		return err
 	}
 	short, _, _ := strings.Cut(o.Hostname, ".")
-	name, token := cmp.Or(c.String("name"), cmp.Or(o.Getenv("USER"), "operator")+"@"+short), rand.Text()
-	e, err := enroll(c.Context, o, t, keeperapi.Applicant{Name: name, Hash: keeperapi.HashToken(token)})
+	name := cmp.Or(c.String("name"), cmp.Or(o.Getenv("USER"), "operator")+"@"+short)
+	token, err := o.TokenFor(t.secret)
+	if err != nil {
+		return err
+	}
+	e, err := enroll(c.Context, o, t, keeperapi.EnrollRequest{Applicant: keeperapi.Applicant{Name: name, Hash: keeperapi.HashToken(token)}})
 	if no, ok := errors.AsType[*keeperapi.Error](err); ok && no.Code == keeperapi.CodeExists {
 		return fmt.Errorf("the fleet already has an API token called %s: repeat the command with another --name", name)
 	} else if err != nil {

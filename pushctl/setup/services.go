@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,11 +10,13 @@ import (
 	"os/exec"
 	"os/user"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/identity"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushctl/app"
@@ -26,6 +29,9 @@ type owner struct{ uid, gid int }
 
 // serviceUsers checks that this process can set up the package's services.
 func serviceUsers() (map[string]owner, error) {
+	if runtime.GOOS != "linux" {
+		return nil, errors.New("a host needs Linux: to use this machine as an operator, get a token with pushctl invite --operator")
+	}
 	if os.Geteuid() != 0 {
 		return nil, errors.New("setting up a host needs root: use sudo, or keep all files in one directory with --root DIR")
 	}
@@ -51,8 +57,12 @@ func (h *host) handOver(program string) error {
 	if !ok {
 		return nil
 	}
+	tree := string(h.identity(program))
+	if program == keeper { // which may have an adopted state
+		tree = h.stateDir(keeper)
+	}
 	return errors.Join(os.Lchown(h.stateDir(program), o.uid, o.gid),
-		filepath.WalkDir(string(h.identity(program)), func(path string, _ fs.DirEntry, err error) error {
+		filepath.WalkDir(tree, func(path string, _ fs.DirEntry, err error) error {
 			return errors.Join(err, os.Lchown(path, o.uid, o.gid))
 		}))
 }
@@ -62,7 +72,8 @@ type hostResult struct {
 	Fleet   string   `json:"fleet"`
 	Name    string   `json:"name"`
 	Address string   `json:"address"`
-	Keeper  bool     `json:"keeper"`          // it runs a keeper and a store replica
+	Keeper  bool     `json:"keeper"` // it runs a keeper and a store replica
+	Shadow  bool     `json:"shadow,omitempty"`
 	Keepers int      `json:"keepers"`         // of the fleet
 	Start   []string `json:"start,omitempty"` // the commands that are left to run, with --root
 }
@@ -72,9 +83,13 @@ func (r *hostResult) lines() []string {
 	if r.Keeper {
 		runs = "a node, a keeper and a store replica"
 	}
-	lines := []string{fmt.Sprintf("%s (%s) is in the fleet %s, with %s", r.Name, r.Address, r.Fleet, runs)}
+	lines := []string{fmt.Sprintf("%s (%s) is in the %s, with %s", r.Name, r.Address, strings.TrimSpace("fleet "+r.Fleet), runs)}
 	if r.Keepers < keeperapi.FleetKeepers {
-		lines = append(lines, fmt.Sprintf("the message store needs %d hosts to start; the fleet has %d", keeperapi.FleetKeepers, r.Keepers))
+		lines = append(lines, fmt.Sprintf("stored messages have one copy until the fleet has %d hosts; it has %d", keeperapi.FleetKeepers, r.Keepers))
+	}
+	if r.Shadow {
+		lines = []string{fmt.Sprintf("%s (%s) is a shadow of the fleet %s; it cannot reach real users", r.Name, r.Address, r.Fleet),
+			"Mirror traffic to it: pushctl tee start --from NODE --to " + r.Name}
 	}
 	if len(r.Start) > 0 {
 		lines = append(lines, "", "Nothing was started. Run:")
@@ -87,17 +102,16 @@ func (r *hostResult) lines() []string {
 
 // start starts the programs with systemd, and waits until they work. With a root it only lists the commands.
 func (h *host) start(ctx context.Context, o *app.Options, e *keeperapi.Enrolled, programs []string) (*hostResult, error) {
-	r := &hostResult{Fleet: e.Settings.Name, Name: h.Name, Address: h.Address, Keeper: e.Keeper != nil, Keepers: len(e.Node.Keepers)}
+	r := &hostResult{Fleet: e.Settings.Name, Name: h.Name, Address: h.Address, Keeper: e.Keeper != nil, Shadow: e.Shadow, Keepers: len(e.Node.Keepers)}
 	progress := app.Progress{Options: o}
 	for _, program := range programs {
 		if h.root != "" {
-			r.Start = append(r.Start, "env "+program+" --config "+pushdapi.Quote(h.config(program)))
+			r.Start = append(r.Start, h.startCommand(program))
 			continue
 		}
 		progress.Tell("starting " + program)
-		if out, err := exec.CommandContext(ctx, "systemctl", "enable", "--now", program+".service").CombinedOutput(); err != nil {
-			return r, fmt.Errorf("the host is set up, but %s did not start: %w: %s; see journalctl -u %[1]s, then run systemctl enable --now %[4]s",
-				program, err, strings.TrimSpace(string(out)), strings.Join(programs, " "))
+		if err := enable(ctx, program); err != nil {
+			return r, err
 		}
 	}
 	if h.root != "" {
@@ -109,7 +123,7 @@ func (h *host) start(ctx context.Context, o *app.Options, e *keeperapi.Enrolled,
 			return r, nil
 		}
 		if time.Now().After(end) {
-			return r, app.Partial(fmt.Errorf("the host is set up, but is still waiting for %s: check the firewall, pushctl status, and journalctl -u pushd -u keeper", waiting))
+			return r, app.Partial(fmt.Errorf("the host is set up, but is still waiting for %s: see pushctl status and journalctl -u pushd -u keeper, then repeat this command", waiting))
 		}
 		progress.Tell("waiting for " + waiting)
 		select {
@@ -120,20 +134,43 @@ func (h *host) start(ctx context.Context, o *app.Options, e *keeperapi.Enrolled,
 	}
 }
 
+func (h *host) startCommand(program string) string {
+	return "env " + program + " --config " + pushdapi.Quote(h.config(program))
+}
+
+func enable(ctx context.Context, program string) error {
+	if out, err := exec.CommandContext(ctx, "systemctl", "enable", "--now", program+".service").CombinedOutput(); err != nil {
+		return fmt.Errorf("the host is set up, but %s did not start: %w: %s; see journalctl -u %[1]s, then repeat this command",
+			program, err, strings.TrimSpace(string(out)))
+	}
+	return nil
+}
+
 // waitsFor returns what the host lacks; "" if it works.
 func (h *host) waitsFor(ctx context.Context, r *hostResult) string {
-	node := pushdapi.New(h.adminSocket(), pushdapi.Options{})
+	node := pushdapi.New(cmp.Or(h.installed.Socket, h.adminSocket()), pushdapi.Options{})
 	defer node.Close()
 	s, err := node.Stats(ctx)
 	switch {
 	case err != nil:
 		return "pushd: " + app.Cause(err)
-	case !s.Follow.Connected:
-		return "a session with the keepers"
-	case !s.Ready():
-		return "pushd to be ready"
-	case r.Keepers >= keeperapi.FleetKeepers && (s.Inbox == nil || !s.Inbox.Ready):
-		return "the store"
+	case h.moving && !h.identity(pushd).Covers(h.Address):
+		return "a certificate for " + h.Address + firstProblem(s)
+	case !s.Follow.Connected && !r.Shadow:
+		return "a session with the keepers (port " + keeperapi.Port + ")"
+	case exists(h.identity(keeper).Path(identity.ItemsFile)):
+		return "the keeper to distribute the settings"
+	case !s.Ready() && (h.acme == nil || !hasProblem(s, pushdapi.ProblemConfigMissing)): // configureFleet waits for the certificate
+		return "pushd to be ready" + firstProblem(s)
+	case r.Shadow:
+		return ""
+	case hasProblem(s, "link_down") && !h.adopting:
+		return "links to the other nodes" + needsPort(linkPort)
+	case h.adopting && s.Inbox != nil && !hasSingleStore(s.Inbox): // the other replicas may not be adopted yet
+	case r.Keepers >= keeperapi.FleetKeepers && awaitsReplicas(s.Inbox):
+		return "three replicas of the store" + needsPort(replicaPort)
+	case s.Inbox != nil && !s.Inbox.Ready && (len(s.Inbox.Stores) != 2 || hasSingleStore(s.Inbox)): // two new replicas need a third
+		return "the store" + firstProblem(s)
 	case !r.Keeper:
 		return ""
 	}
@@ -141,7 +178,32 @@ func (h *host) waitsFor(ctx context.Context, r *hostResult) string {
 	defer member.Close()
 	status, err := member.Status(ctx)
 	if err != nil || !slices.ContainsFunc(status.Members, func(m keeperapi.Member) bool { return m.ID == h.Name && m.Voter }) {
-		return "the keeper to become a voting member"
+		return "the keeper to become a voting member" + needsPort(keeperapi.RaftPort)
 	}
 	return ""
+}
+
+func needsPort(port string) string {
+	return " (port " + port + " must be open between the hosts, in both directions)"
+}
+
+func hasSingleStore(b *pushdapi.Inbox) bool {
+	return slices.ContainsFunc(b.Stores, func(s pushdapi.Store) bool { return s.Copies == 1 })
+}
+
+// awaitsReplicas reports whether the store is not open, or is about to grow.
+func awaitsReplicas(b *pushdapi.Inbox) bool {
+	return b == nil || !b.Ready || len(b.Stores) >= keeperapi.FleetKeepers && hasSingleStore(b) ||
+		slices.ContainsFunc(b.Stores, func(s pushdapi.Store) bool { return s.Brings })
+}
+
+func hasProblem(s *pushdapi.Stats, code string) bool {
+	return slices.ContainsFunc(s.Problems, func(p pushdapi.Problem) bool { return p.Code == code })
+}
+
+func firstProblem(s *pushdapi.Stats) string {
+	if len(s.Problems) == 0 {
+		return ""
+	}
+	return " (" + s.Problems[0].Message + ")"
 }

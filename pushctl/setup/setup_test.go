@@ -62,7 +62,8 @@ func TestInit(t *testing.T) {
 		t.Errorf("a refused command has left %v", entries)
 	}
 	f("Saved the context fleet-2", 0)
-	f("already set up", 1)
+	f("run pushctl invite", 0)
+	f("already set up", 1, "--name", "gw-2")
 	if text, _ := os.ReadFile(contexts); !strings.HasPrefix(string(text), strings.Replace(mine, "\n", "\ncurrent = \"fleet-2\"\n", 1)) {
 		t.Errorf("the contexts are\n%s", text)
 	}

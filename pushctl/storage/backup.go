@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -97,9 +95,9 @@ func backupCommand(e *app.Env) *cli.Command {
 				return err
 			}
 			if f.File == "-" {
-				return download(o.Out)
+				return download(o.Data())
 			}
-			if err := replaceFile(f.File, download); err != nil {
+			if err := o.WriteFile(f.File, app.Private, download); err != nil {
 				return err
 			}
 			return o.Print(app.One(f, func() []string {
@@ -107,24 +105,4 @@ func backupCommand(e *app.Env) *cli.Command {
 			}))
 		}),
 	}
-}
-
-// replaceFile replaces a file by one that only its owner can read, if write succeeds.
-func replaceFile(name string, write func(io.Writer) error) error {
-	if st, err := os.Stat(name); err == nil && !st.Mode().IsRegular() {
-		return app.Usagef("%s is not a regular file: give a file name, or - for standard output", table.Safe(name))
-	}
-	f, err := os.CreateTemp(filepath.Dir(name), ".backup-*")
-	if err != nil {
-		return fmt.Errorf("%w: choose a file in a writable directory", err)
-	}
-	defer os.Remove(f.Name())
-	defer f.Close()
-	if err := write(f); err != nil {
-		return err
-	}
-	if err := f.Sync(); err != nil {
-		return err
-	}
-	return os.Rename(f.Name(), name)
 }

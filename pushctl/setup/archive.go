@@ -1,0 +1,111 @@
+package setup
+
+import (
+	"bufio"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"filippo.io/age"
+
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/storebackup"
+	"github.com/pushfleet/pushfleet/internal/textfile"
+)
+
+const (
+	archiveFormat = 1
+	passphraseMin = 16        // bytes
+	scryptCost    = 16        // 64 MiB, which a small host can spare
+	manifestMax   = 512 << 20 // bytes
+)
+
+// manifest starts a fleet's backup, which is an age file. The store's backup follows its JSON directly.
+type manifest struct {
+	Format   int                   `json:"format"`
+	Fleet    keeperapi.FleetExport `json:"fleet"`
+	Files    map[string][]byte     `json:"files"` // of /etc/pushd
+	HasStore bool                  `json:"has_store"`
+}
+
+func readPassphrase(file string) (string, error) {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return "", fmt.Errorf("cannot read the passphrase: %w: give --passphrase-file FILE; for the first backup of a joined or upgraded host, run pushctl init there to create a passphrase", err)
+	}
+	passphrase := strings.TrimSpace(string(textfile.DecodeSecret(text)))
+	if len(passphrase) < passphraseMin {
+		return "", fmt.Errorf("the passphrase in %s is too short: use at least %d bytes", file, passphraseMin)
+	}
+	return passphrase, nil
+}
+
+// writeArchive verifies the store's backup while it copies it.
+func writeArchive(to io.Writer, passphrase string, m *manifest, store io.Reader) error {
+	recipient, err := age.NewScryptRecipient(passphrase)
+	if err != nil {
+		return err
+	}
+	recipient.SetWorkFactor(scryptCost)
+	w, err := age.Encrypt(to, recipient)
+	if err != nil {
+		return err
+	}
+	text, err := json.Marshal(m)
+	if err == nil {
+		_, err = w.Write(text)
+	}
+	if err == nil {
+		err = m.verify(io.TeeReader(store, w))
+	}
+	if err != nil {
+		return err
+	}
+	return w.Close()
+}
+
+// verify reads all that follows the manifest.
+func (m *manifest) verify(store io.Reader) (err error) {
+	if m.HasStore {
+		_, _, err = storebackup.Read(store, func(*storebackup.Header, *storebackup.Record) error { return nil })
+	}
+	if err == nil {
+		_, err = io.Copy(io.Discard, store)
+	}
+	return err
+}
+
+// readArchive calls use with the manifest and the store's backup.
+func readArchive(file, passphrase string, use func(*manifest, io.Reader) error) (*manifest, error) {
+	f, err := os.Open(file)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	key, err := age.NewScryptIdentity(passphrase)
+	if err != nil {
+		return nil, err
+	}
+	r, err := age.Decrypt(bufio.NewReader(f), key)
+	if _, wrong := errors.AsType[*age.NoIdentityMatchError](err); wrong {
+		return nil, errors.New("the passphrase is wrong")
+	}
+	if err != nil {
+		return nil, errors.New("the file is truncated, or was not written by pushctl backup")
+	}
+	return readDecrypted(r, use)
+}
+
+func readDecrypted(r io.Reader, use func(*manifest, io.Reader) error) (*manifest, error) {
+	m, decoder := &manifest{}, json.NewDecoder(io.LimitReader(r, manifestMax))
+	if err := decoder.Decode(m); err != nil {
+		return nil, fmt.Errorf("the file is truncated or damaged: %w", err)
+	}
+	if m.Format != archiveFormat {
+		return nil, fmt.Errorf("the file has format version %d, but this pushctl reads version %d", m.Format, archiveFormat)
+	}
+	return m, use(m, io.MultiReader(decoder.Buffered(), r))
+}

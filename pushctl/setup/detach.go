@@ -1,0 +1,108 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"sync"
+
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/pushctl/app"
+)
+
+func (h *host) nodeState() string { return cmp.Or(h.installed.State, h.stateDir(pushd)) }
+
+// detach stops the host's programs, and changes their state so that they start without the lost hosts.
+func (h *host) detach(ctx context.Context, o *app.Options, r *recovery) error {
+	if address := firstResponding(ctx, r.Lost); address != "" {
+		return fmt.Errorf("the host at %s still responds, so nothing was changed: if only one host is lost, run pushctl nodes remove; otherwise stop that host first", address)
+	}
+	if h.root == "" {
+		if exec.CommandContext(ctx, "systemctl", "is-active", "--quiet", "pushd.socket").Run() == nil {
+			return errors.New("pushd.socket would start the node too early, so nothing was changed: stop that unit, and repeat this command")
+		}
+		fmt.Fprintln(o.Err, "stopping pushd and keeper")
+		if err := runProgram(ctx, o, "systemctl", "stop", pushd, keeper); err != nil {
+			return err
+		}
+	}
+	if listens(h.keeperSocket()) || listens(cmp.Or(h.installed.Socket, h.adminSocket())) {
+		return errors.New("this host's programs are running, so nothing was changed: stop pushd and keeper, and repeat this command")
+	}
+	err := h.rewriteState(ctx, o, r)
+	if err == nil {
+		r.Detached = true
+		return h.saveRecovery(r)
+	}
+	if ctx.Err() != nil || exists(filepath.Join(h.nodeState(), r.Dir, "inbox")) {
+		return fmt.Errorf("the recovery has not finished: %w; correct that, and repeat this command", err)
+	}
+	err = errors.Join(err, os.RemoveAll(h.recoveryFile()))
+	return fmt.Errorf("%w; no data was changed, but pushd and keeper are stopped: correct that and repeat this command, or restore a backup", err)
+}
+
+// rewriteState changes nothing before it knows that the keeper's state and the replica are readable.
+func (h *host) rewriteState(ctx context.Context, o *app.Options, r *recovery) error {
+	recoverKeeper := []string{"recover", "--config", h.config(keeper), "--peer", h.Name + "=" + h.at(keeperapi.RaftPort)}
+	if err := runProgram(ctx, o, sibling(keeper), append(recoverKeeper, "--dry-run")...); err != nil {
+		return err
+	}
+	if err := h.saveRecovery(r); err != nil {
+		return err
+	}
+	fmt.Fprintln(o.Err, "reading this host's replica")
+	if err := runProgram(ctx, o, sibling(pushd), "extract-replica", h.nodeState(), r.Dir); err != nil {
+		return err
+	}
+	return runProgram(ctx, o, sibling(keeper), recoverKeeper...)
+}
+
+// firstResponding returns an address at which a keeper or node on one of the keepers' hosts accepts connections, or "".
+func firstResponding(ctx context.Context, keepers []string) string {
+	ports := []string{keeperapi.Port, keeperapi.RaftPort, linkPort, replicaPort}
+	responding := make([]string, len(keepers)*len(ports))
+	var tests sync.WaitGroup
+	for i := range responding {
+		host, _, _ := net.SplitHostPort(keepers[i/len(ports)])
+		address := net.JoinHostPort(host, ports[i%len(ports)])
+		tests.Go(func() { // ends after one dial
+			if dial(ctx, address) == nil {
+				responding[i] = address
+			}
+		})
+	}
+	tests.Wait()
+	return cmp.Or(responding...)
+}
+
+func listens(socket string) bool {
+	c, err := net.Dial("unix", socket)
+	if err == nil {
+		c.Close()
+	}
+	return err == nil
+}
+
+// sibling prefers the program beside pushctl, which is of the same release, to one in PATH.
+func sibling(program string) string {
+	self, err := os.Executable()
+	path := filepath.Join(filepath.Dir(self), program)
+	if err == nil && exists(path) {
+		return path
+	}
+	return program
+}
+
+func runProgram(ctx context.Context, o *app.Options, program string, args ...string) error {
+	cmd := exec.CommandContext(ctx, program, args...)
+	cmd.Stderr = o.Err
+	if err := cmd.Run(); err != nil {
+		return fmt.Errorf("%s %s failed: %s", program, args[0], err.Error()) // its exit code is not that of pushctl
+	}
+	return nil
+}

@@ -1,0 +1,103 @@
+package setup
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os/exec"
+	"slices"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/pki"
+	"github.com/pushfleet/pushfleet/internal/textfile"
+	"github.com/pushfleet/pushfleet/pushctl/app"
+)
+
+// Readdress changes the address of this host.
+func Readdress(e *app.Env) *cli.Command {
+	return &cli.Command{
+		Name: "readdress", Category: "fleet", Usage: "change the address at which the fleet reaches this host",
+		UsageText: "pushctl readdress HOST [--root DIR]",
+		Description: `Run this command on a host that has a new IP address or DNS name. It updates the host's configuration and your contexts, and restarts the host's services, which then get certificates for the new address. The host keeps its name and its data. Move one host at a time.
+
+  pushctl readdress 10.0.0.51`,
+		Flags:  []cli.Flag{&cli.StringFlag{Name: "root", Usage: "change the files under `DIR`, and print the start commands instead of using systemd"}},
+		Action: e.Here(1, 1, readdress),
+	}
+}
+
+func readdress(o *app.Options, c *cli.Context) error {
+	address := strings.ToLower(c.Args().First())
+	if err := pki.CheckAddress(address); err != nil {
+		return app.Misuse(err)
+	}
+	h, err := openHost(c)
+	switch {
+	case err != nil:
+		return err
+	case h.installed == nil:
+		return errors.New("this host was not set up with pushctl init or pushctl join: change its addresses and certificates by hand")
+	case h.installed.Shadow:
+		return errors.New("a shadow cannot change its address: remove it, and invite a new shadow")
+	}
+	e, programs, err := h.enrollment()
+	if err != nil {
+		return err
+	}
+	old, api := h.at(keeperapi.Port), net.JoinHostPort(address, keeperapi.Port)
+	if slices.Contains(e.Node.Keepers, api) && !h.identity(pushd).Covers(address) && api != old {
+		return fmt.Errorf("another host of the fleet has the address %s: choose another address, or move or remove that host first", address)
+	}
+	if err := o.MoveKeeper(old, api); err != nil {
+		return err
+	}
+	for _, program := range programs { // pushd.toml comes last, because a repetition reads the old address from it
+		if err := h.replaceAddress(program, address); err != nil {
+			return err
+		}
+	}
+	h.Address, h.moving = address, true
+	if err := h.restart(c.Context, o, programs); err != nil {
+		return err
+	}
+	r, err := h.start(c.Context, o, e, programs)
+	if err != nil {
+		return err
+	}
+	return o.Print(app.One(r, r.lines))
+}
+
+// replaceAddress keeps the rest of a configuration file as it is.
+func (h *host) replaceAddress(program, address string) error {
+	text, err := textfile.Read(h.config(program))
+	if err != nil {
+		return err
+	}
+	replacer := strings.NewReplacer(`"`+h.Address+`"`, `"`+address+`"`, `"`+h.at(""), `"`+net.JoinHostPort(address, ""))
+	var out strings.Builder
+	for line := range strings.Lines(string(text)) {
+		key, _, _ := strings.Cut(line, "=")
+		if !slices.Contains([]string{"id", "node_name"}, strings.TrimSpace(key)) { // a name can equal the address
+			line = replacer.Replace(line)
+		}
+		out.WriteString(line)
+	}
+	return writeConfig(h.config(program), out.String())
+}
+
+func (h *host) restart(ctx context.Context, o *app.Options, programs []string) error {
+	if h.root != "" {
+		fmt.Fprintln(o.Err, "The new address takes effect when you restart "+app.List(programs, "and")+".")
+		return nil
+	}
+	out, err := exec.CommandContext(ctx, "systemctl", append([]string{"restart"}, programs...)...).CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("cannot restart the services: %w: %s; see journalctl -u pushd -u keeper, then repeat this command", err, bytes.TrimSpace(out))
+	}
+	return nil
+}

@@ -1,0 +1,233 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/pushfleet/pushfleet/internal/durable"
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/storebackup"
+	"github.com/pushfleet/pushfleet/pushctl/app"
+	"github.com/pushfleet/pushfleet/pushctl/table"
+)
+
+// Recover continues a fleet from its last host with a keeper.
+func Recover(e *app.Env) *cli.Command {
+	return &cli.Command{
+		Name: "recover", Category: "fleet", Usage: "continue from this host after the other two are lost",
+		UsageText: "pushctl recover [--root DIR]",
+		Description: `Run this command as root on the last host with a keeper, and only if the others are permanently lost. It refuses while one of them responds, but it cannot tell a lost host from a network failure. It restarts this host's services with one keeper and one store replica, removes the lost hosts, and says what may be missing. The old replica is kept. If the command is interrupted, run it again.
+
+  pushctl recover`,
+		Flags:  []cli.Flag{&cli.StringFlag{Name: "root", Usage: "change the files under `DIR`, and print the start commands instead of using systemd"}},
+		Action: e.Here(0, 0, recoverFleet),
+	}
+}
+
+// recovery is the progress of pushctl recover. Each step can be repeated until it is recorded here.
+type recovery struct {
+	Format    int      `json:"format"`
+	Lost      []string `json:"lost"` // addresses of keepers
+	Dir       string   `json:"dir"`  // in the node's state directory; has inbox and store.backup
+	Detached  bool     `json:"detached"`
+	Uploading bool     `json:"uploading"`
+}
+
+const recoveryFormat = 1
+
+func (h *host) recoveryFile() string { return h.path("etc/pushd/recover-pending.json") }
+
+func (h *host) saveRecovery(r *recovery) error {
+	text, err := json.Marshal(r)
+	if err != nil {
+		return err
+	}
+	return durable.WriteFile(h.recoveryFile(), text, 0o600)
+}
+
+// loadRecovery returns the unfinished recovery, or plans a new one.
+func (h *host) loadRecovery(now time.Time) (*recovery, error) {
+	text, err := os.ReadFile(h.recoveryFile())
+	if errors.Is(err, fs.ErrNotExist) {
+		return h.planRecovery(now)
+	}
+	if err != nil {
+		return nil, err
+	}
+	r := &recovery{}
+	if json.Unmarshal(text, r) != nil || r.Format != recoveryFormat {
+		return nil, fmt.Errorf("%s is damaged or has another format: repeat recover with the release that began it", h.recoveryFile())
+	}
+	return r, nil
+}
+
+func (h *host) planRecovery(now time.Time) (*recovery, error) {
+	state, err := h.identity(pushd).State()
+	if err != nil {
+		return nil, err
+	}
+	lost := slices.DeleteFunc(state.Keepers, func(address string) bool { return address == h.at(keeperapi.Port) })
+	return &recovery{Format: recoveryFormat, Lost: lost, Dir: now.UTC().Format("recovered-20060102T150405Z")}, nil
+}
+
+type recoverResult struct {
+	Messages   uint64    `json:"messages"`
+	Newest     time.Time `json:"newest_message,omitzero"`
+	Kept       string    `json:"old_replica"`
+	Backups    string    `json:"backups,omitempty"`
+	Passphrase string    `json:"passphrase_file,omitempty"`
+}
+
+func (r *recoverResult) lines() []string {
+	missing := "Messages that had not reached this host may be missing."
+	if !r.Newest.IsZero() {
+		missing = "Messages after " + r.Newest.Format(time.RFC3339) + " may be missing."
+	}
+	lines := []string{fmt.Sprintf("The fleet continues from this host. Stored messages recovered: %d.", r.Messages),
+		missing + " Clients get a gap, and may get acknowledged messages again.",
+		"Changes that had not reached this host are lost: repeat recent revocations, erasures and changes of settings.",
+		"If pushctl init ran on a lost host, the admin token that it saved there is revoked. For a new one, run pushctl invite --operator admin here.",
+		"The old replica is in " + r.Kept + ". Delete it after the next backup."}
+	if r.Backups != "" {
+		lines = append(lines, backupsLine(r.Backups, r.Passphrase))
+	}
+	return append(lines, "Messages have one copy until two more hosts join. When pushctl trust shows no rotation in progress, run pushctl invite.")
+}
+
+func recoverFleet(o *app.Options, c *cli.Context) error {
+	h, err := openHost(c)
+	if err != nil {
+		return err
+	}
+	if h.installed == nil || !exists(string(h.identity(keeper))) {
+		return errors.New("this host has no keeper from pushctl init or join: use one that has, or restore a backup")
+	}
+	if cmp.Or(h.installed.Shard, keeperapi.MainShard) != keeperapi.MainShard {
+		return errors.New("this host has no replica of the main shard: run keeper recover, and restore a backup of the store")
+	}
+	r, err := h.loadRecovery(o.Now())
+	if err != nil {
+		return err
+	}
+	if len(r.Lost) == 0 {
+		fmt.Fprintln(o.Err, "this host has the fleet's only keeper, so there is nothing to recover")
+		return nil
+	}
+	if !r.Detached {
+		if err := h.detach(c.Context, o, r); err != nil {
+			return err
+		}
+	}
+	if h.root != "" && !listens(h.keeperSocket()) {
+		return app.Partial(fmt.Errorf("the recovery has not finished: start these programs, and repeat this command:\n  %s\n  %s", h.startCommand(keeper), h.startCommand(pushd)))
+	}
+	result := &recoverResult{Kept: filepath.Join(h.nodeState(), r.Dir)}
+	err = h.removeLostHosts(c.Context, o)
+	if err == nil {
+		err = h.restoreReplica(c.Context, o, r, result)
+	}
+	if err != nil {
+		return fmt.Errorf("the recovery has not finished: %w; correct that, and repeat this command", err)
+	}
+	timer := &initResult{hostResult: hostResult{Keeper: true}} // it may have run only on a lost host
+	if err := h.scheduleBackups(c.Context, timer); err != nil {
+		return err
+	}
+	result.Backups, result.Passphrase = timer.Backups, timer.Passphrase
+	if err := o.Print(app.One(result, result.lines)); err != nil {
+		return err
+	}
+	return errors.Join(os.Remove(h.recoveryFile()), durable.SyncDir(filepath.Dir(h.recoveryFile())))
+}
+
+// removeLostHosts locks out the hosts whose keepers are no longer members.
+func (h *host) removeLostHosts(ctx context.Context, o *app.Options) error {
+	f := h.localFleet(o)
+	defer f.Close()
+	var trust *keeperapi.Trust
+	err := h.startAndAwait(ctx, keeper, func() bool {
+		_, err := f.Backup(ctx) // which only a leader serves
+		if err == nil {
+			trust, err = f.Client.Trust(ctx)
+		}
+		return err == nil
+	})
+	if err != nil {
+		return err
+	}
+	status, err := f.Client.Status(ctx)
+	if err != nil {
+		return err
+	}
+	for _, other := range trust.Hosts {
+		if !other.Keeper || slices.ContainsFunc(status.Members, func(m keeperapi.Member) bool { return m.ID == other.Name }) {
+			continue
+		}
+		removal, err := f.RemoveNode(ctx, other.Name, keeperapi.RemoveRequest{Why: "pushctl recover", Force: true})
+		if err != nil {
+			return err
+		}
+		fmt.Fprintln(o.Err, "removed the host "+other.Name)
+		for _, warning := range removal.Warnings {
+			fmt.Fprintln(o.Err, table.Safe(warning))
+		}
+	}
+	return nil
+}
+
+// restoreReplica puts the old replica's messages into the new store, where they get positions that no client has seen.
+func (h *host) restoreReplica(ctx context.Context, o *app.Options, r *recovery, result *recoverResult) error {
+	file, err := os.OpenInRoot(h.nodeState(), filepath.Join(r.Dir, "store.backup"))
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	_, _, err = storebackup.Read(file, func(_ *storebackup.Header, record *storebackup.Record) error {
+		if record.Kind.IsMessage() {
+			result.Newest = time.Unix(0, record.Time).UTC()
+		}
+		return nil
+	})
+	if err == nil {
+		_, err = file.Seek(0, io.SeekStart)
+	}
+	if err != nil {
+		return err
+	}
+	node, progress := h.localNode(o), app.Progress{Options: o}
+	defer node.Close()
+	err = h.startAndAwait(ctx, pushd, func() bool {
+		s, err := node.Stats(ctx)
+		if err != nil || !s.Follow.Connected || s.Inbox == nil {
+			return false
+		}
+		// An interrupted upload leaves the store paused. A node that still listed the lost keepers would be recovered again.
+		state, err := h.identity(pushd).State()
+		return r.Uploading || s.Inbox.Ready && err == nil && len(state.Keepers) == 1
+	})
+	if err != nil {
+		return err
+	}
+	r.Uploading = true
+	if err := h.saveRecovery(r); err != nil {
+		return err
+	}
+	restored, err := node.RestoreStore(ctx, keeperapi.MainShard, io.NopCloser(file), func(s pushdapi.RestoreStep) { progress.Tell(table.RestoreStep(s)) })
+	if err != nil {
+		return err
+	}
+	result.Messages = restored.Messages - restored.Expired
+	return nil
+}

@@ -1,0 +1,40 @@
+package setup
+
+import (
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pushfleet/pushfleet/pushctl/app"
+)
+
+func TestRepeatOnAUsedHost(t *testing.T) {
+	home, root := t.TempDir(), t.TempDir()
+	f := func(says string, exit int, args ...string) {
+		t.Helper()
+		var out strings.Builder
+		e := app.Blank()
+		e.Out, e.Err, e.Hostname = &out, &out, "gw-1"
+		e.Getenv = func(name string) string { return map[string]string{"XDG_CONFIG_HOME": home}[name] }
+		code := app.Run(append(args, "--root", root), e, Init, Join, Readdress)
+		if code != exit || !strings.Contains(out.String(), says) || strings.Contains(out.String(), "delete") {
+			t.Errorf("%v: exit %d\n%s", args, code, out.String())
+		}
+	}
+	f("was not set up", 1, "readdress", "gw.test")
+	f("no node to adopt", 1, "init", "--adopt")
+	f("pushctl join pf1.", 0, "init", "--address", "gw-1")
+	f("pushctl readdress", 1, "init", "--address", "gw.test")
+	f("loopback", 2, "readdress", "127.0.0.1")
+	for _, address := range []string{"fd00::1", "gw.test", "gw.test"} {
+		f("when you restart", 0, "readdress", address)
+		f("gw-1 ("+address+")", 0, "init")
+	}
+	foreign, _ := newToken("", strings.Repeat("0", 64), []string{"other.test:7410"}, time.Time{})
+	f("another fleet", 1, "join", foreign.String())
+	if err := os.RemoveAll(root + "/var"); err != nil { // as for a host that was removed from its fleet
+		t.Fatal(err)
+	}
+	f("pushctl join pf1.", 0, "init", "--address", "gw-1")
+}

@@ -1,0 +1,189 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/pushfleet/pushfleet/internal/configitem"
+	"github.com/pushfleet/pushfleet/internal/durable"
+	"github.com/pushfleet/pushfleet/internal/identity"
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/pki"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushctl/app"
+	"github.com/pushfleet/pushfleet/pushctl/table"
+)
+
+// restoreFile names the backup that is being restored. It is renamed to restoredFile at the end.
+func (h *host) restoreFile() string  { return h.path("etc/pushd/restored/.pending") }
+func (h *host) restoredFile() string { return h.path("etc/pushd/restored/.done") }
+
+func (m *manifest) id() string {
+	return fmt.Sprint(m.Fleet.Backup.Cluster, " ", int64(m.Fleet.Backup.At))
+}
+
+func (m *manifest) isNamedIn(file string) bool {
+	text, _ := os.ReadFile(file)
+	return string(text) == m.id()
+}
+
+// openBackup verifies the whole file of --restore, and sets h.backup if any of the restore is left to do.
+func (h *host) openBackup(o *app.Options, c *cli.Context) (err error) {
+	if !c.IsSet("restore") {
+		if c.IsSet("passphrase-file") {
+			return app.Usagef("--passphrase-file is for a restore: add --restore FILE")
+		}
+		if exists(h.restoreFile()) {
+			return errors.New("a restore has not finished: repeat it with --restore FILE")
+		}
+		return nil
+	}
+	for _, flag := range []string{"adopt", "domain", "fleet", "auth-jwt-keys", "auth-jwt-audience", "auth-jwt-issuer"} {
+		if c.IsSet(flag) {
+			return app.Usagef("--restore takes the fleet's settings from the backup: leave out --%s", flag)
+		}
+	}
+	h.passphrase, err = readPassphrase(cmp.Or(c.String("passphrase-file"), h.passphraseFile()))
+	if err != nil {
+		return err
+	}
+	m, err := readArchive(c.String("restore"), h.passphrase, (*manifest).verify)
+	switch {
+	case err != nil:
+		return fmt.Errorf("cannot restore %s: %w; nothing was changed: use a complete backup and its passphrase", c.String("restore"), err)
+	case h.installed == nil && !c.IsSet("ca-cert"):
+		if err := pki.CheckTime(m.Fleet.CA.Cert, o.Now()); err != nil {
+			return fmt.Errorf("the backup's CA %w: correct the clock, or add --ca-cert and --ca-key", err)
+		}
+	case h.installed == nil, m.isNamedIn(h.restoreFile()):
+	case m.isNamedIn(h.restoredFile()):
+		fmt.Fprintln(o.Err, "this backup was already restored here")
+		return nil
+	default:
+		return errors.New("this host already belongs to a fleet, so nothing was changed: restore on a new host")
+	}
+	h.backup = m
+	return nil
+}
+
+// foundFromBackup gives a new fleet the identity of the old one, and unpacks the old host's files.
+func (h *host) foundFromBackup(c *cli.Context, f *keeperapi.Founding) error {
+	f.Settings = h.backup.Fleet.Settings
+	if keys := h.backup.Files[filepath.Base(h.jwtKeysFile())]; keys != nil { // the operator may have edited them
+		f.Settings.JWTKeys = string(keys)
+	}
+	if !c.IsSet("ca-cert") {
+		f.CA = h.backup.Fleet.CA
+	}
+	dir := filepath.Dir(h.restoreFile())
+	if err := errors.Join(os.MkdirAll(filepath.Dir(dir), 0o755), os.MkdirAll(dir, 0o700)); err != nil {
+		return err
+	}
+	for name, text := range h.backup.Files {
+		if err := durable.WriteFile(filepath.Join(dir, filepath.Base(name)), text, 0o600); err != nil {
+			return err
+		}
+	}
+	return durable.WriteFile(h.restoreFile(), []byte(h.backup.id()), 0o600)
+}
+
+// restore loads the backup into the host's programs. Each step can be repeated.
+func (h *host) restore(o *app.Options, c *cli.Context) error {
+	if h.root != "" && !exists(h.keeperSocket()) {
+		return app.Partial(fmt.Errorf("the restore has not finished: start these programs, and repeat this command:\n  %s\n  %s", h.startCommand(keeper), h.startCommand(pushd)))
+	}
+	// The keeper comes first, so that the node never runs without the fleet's settings.
+	err := h.startAndAwait(c.Context, keeper, func() bool { return !exists(h.identity(keeper).Path(identity.SeedFile)) })
+	if err == nil {
+		err = h.restoreKeepers(c.Context, o)
+	}
+	if err == nil && h.backup.HasStore {
+		err = h.restoreStore(c.Context, o, c.String("restore"))
+	}
+	if err != nil {
+		return fmt.Errorf("the restore has not finished: %w; correct that, and repeat this command", err)
+	}
+	fmt.Fprintf(o.Err, "restored the backup of %s; later messages and changes are missing\n", h.backup.Fleet.Backup.At.Go().UTC().Format(time.RFC3339))
+	old, _ := configitem.ParseValues(h.backup.Files["pushd.toml"]) // pushctl backup has parsed it
+	now, _ := h.readValues(pushd)
+	maps.DeleteFunc(old, func(key string, _ any) bool { return now[key] != nil })
+	if len(old) > 0 {
+		fmt.Fprintf(o.Err, "the old host also set %s: copy what you need from %s\n", strings.Join(slices.Sorted(maps.Keys(old)), ", "), filepath.Dir(h.restoreFile()))
+	}
+	return errors.Join(os.Rename(h.restoreFile(), h.restoredFile()), durable.SyncDir(filepath.Dir(h.restoreFile())))
+}
+
+func (h *host) startAndAwait(ctx context.Context, program string, ready func() bool) error {
+	if h.root == "" {
+		if err := enable(ctx, program); err != nil {
+			return err
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, readyMax)
+	defer cancel()
+	for !ready() {
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("%s is not ready (see its log)", program)
+		case <-time.After(200 * time.Millisecond):
+		}
+	}
+	return nil
+}
+
+func (h *host) restoreKeepers(ctx context.Context, o *app.Options) error {
+	f, old := h.localFleet(o), &h.backup.Fleet
+	defer f.Close()
+	for _, d := range old.Documents {
+		if _, err := f.PutDocument(ctx, keeperapi.DocumentRequest{Document: d}); err != nil {
+			return err
+		}
+	}
+	answer, err := f.Restore(ctx, keeperapi.RestoreRequest{Backup: old.Backup, Ask: keeperapi.Ask{Why: "pushctl init --restore", WaitMS: keeperapi.WaitMaxMS}})
+	if err != nil {
+		return err
+	}
+	for _, r := range answer.SkippedItems {
+		fmt.Fprintln(o.Err, table.Safe(r.Knob+" is not restored: "+r.Reason))
+	}
+	for _, t := range old.Tokens {
+		if t.Name == keeperapi.HostAdmin(h.Name) { // the new context's token has taken this name
+			set := keeperapi.TokenSet{Name: fmt.Sprint("init-restored-r", old.Backup.Revision), Role: t.Role, Hash: t.Hash, Expires: t.Expires}
+			_, err = f.SetToken(ctx, keeperapi.TokenRequest{TokenSet: set})
+		}
+	}
+	return err
+}
+
+func (h *host) restoreStore(ctx context.Context, o *app.Options, file string) error {
+	node, progress := h.localNode(o), app.Progress{Options: o}
+	defer node.Close()
+	// An interrupted upload leaves the store paused, and so never ready.
+	uploading := h.path("etc/pushd/restored/.uploading")
+	err := h.startAndAwait(ctx, pushd, func() bool {
+		s, err := node.Stats(ctx)
+		return err == nil && s.Follow.Connected && s.Inbox != nil && (s.Inbox.Ready || h.backup.isNamedIn(uploading))
+	})
+	if err == nil {
+		err = durable.WriteFile(uploading, []byte(h.backup.id()), 0o600)
+	}
+	if err != nil {
+		return err
+	}
+	_, err = readArchive(file, h.passphrase, func(_ *manifest, store io.Reader) error {
+		_, err := node.RestoreStore(ctx, "", io.NopCloser(store), func(s pushdapi.RestoreStep) { progress.Tell(table.RestoreStep(s)) })
+		return err
+	})
+	return err
+}

@@ -1,0 +1,80 @@
+package setup
+
+import (
+	"cmp"
+	"regexp"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/pushctl/app"
+	"github.com/pushfleet/pushfleet/pushctl/table"
+)
+
+func listCommand(e *app.Env) *cli.Command {
+	return &cli.Command{
+		Name: "list", Usage: "list the join tokens that can still be used", UsageText: "pushctl invite list",
+		Description: "  pushctl invite list",
+		Action: e.OnFleet(0, 0, keeperapi.RoleAdmin, func(f *app.Fleet, c *cli.Context) error {
+			tokens, err := f.JoinTokens(c.Context)
+			if err != nil {
+				return err
+			}
+			return f.Print(app.Rows(tokens, func() []string { return joinTokenLines(f, tokens) }))
+		}),
+	}
+}
+
+func joinTokenLines(f *app.Fleet, tokens []keeperapi.JoinToken) []string {
+	if len(tokens) == 0 {
+		return []string{"no usable join tokens exist"}
+	}
+	g := &table.Grid{Columns: []table.Column{{Head: "ID"}, {Head: "FOR"}, {Head: "EXPIRES"}, {Head: "CREATED BY", Flex: true}}}
+	for _, t := range tokens {
+		creator := "unknown"
+		if t.Creator != nil {
+			creator = t.Creator.Who
+		}
+		invited := cmp.Or(string(t.Role), "host")
+		if t.Shadow {
+			invited = "shadow"
+		}
+		g.Rows = append(g.Rows, []table.Text{{S: table.Safe(t.ID)}, {S: table.Safe(invited)},
+			{S: t.Expires.Go().Local().Format(time.DateTime)}, {S: table.Safe(creator)}})
+	}
+	return g.Lines(f.Style.Columns(f.Wide()), f.Style)
+}
+
+func revokeCommand(e *app.Env) *cli.Command {
+	return &cli.Command{
+		Name: "revoke", Usage: "revoke an unused join token", UsageText: "pushctl invite revoke ID|TOKEN",
+		Description: `Pass an ID from "pushctl invite list", or the join token itself.
+
+  pushctl invite revoke 3f9a1c07be52`,
+		Action: e.OnFleet(1, 1, keeperapi.RoleAdmin, func(f *app.Fleet, c *cli.Context) error {
+			id, err := joinTokenID(c.Args().First())
+			if err != nil {
+				return err
+			}
+			if err := f.RevokeJoinToken(c.Context, id); err != nil {
+				return err
+			}
+			return f.Print(app.One(map[string]string{"revoked": id}, func() []string { return []string{"join token " + id + " revoked"} }))
+		}),
+	}
+}
+
+var idForm = regexp.MustCompile(`^[0-9a-f]{12}$`)
+
+// joinTokenID accepts an ID or a whole token. It refuses other text, which could put a secret into a URL.
+func joinTokenID(text string) (string, error) {
+	if idForm.MatchString(text) {
+		return text, nil
+	}
+	token, err := parseToken(text)
+	if err != nil {
+		return "", app.Usagef("invite revoke: expected an ID from pushctl invite list, or a whole join token")
+	}
+	return keeperapi.Invitation{Hash: keeperapi.HashToken(token.secret)}.ID(), nil
+}

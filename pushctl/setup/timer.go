@@ -1,0 +1,77 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/durable"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+)
+
+const (
+	backupTimer = "pushfleet-backup.timer"
+	backupName  = "fleet-20060102T150405Z.age" // a time layout
+)
+
+func (h *host) backupDir() string      { return h.path("var/backups/pushfleet") }
+func (h *host) passphraseFile() string { return h.path("etc/pushd/backup-passphrase") }
+
+func backupsLine(dir, passphraseFile string) string {
+	return "Daily backups go to " + dir + ". Copy them and " + passphraseFile + " off this host."
+}
+
+// scheduleBackups creates a passphrase unless the host has one, and starts the package's timer.
+func (h *host) scheduleBackups(ctx context.Context, r *initResult) error {
+	if !r.Keeper {
+		return nil
+	}
+	if !exists(h.passphraseFile()) {
+		if err := durable.WriteFile(h.passphraseFile(), []byte(cmp.Or(h.passphrase, rand.Text())+"\n"), 0o600); err != nil {
+			return err
+		}
+	}
+	if h.root != "" || !exists("/lib/systemd/system/"+backupTimer) {
+		return nil
+	}
+	out, err := exec.CommandContext(ctx, "systemctl", "enable", "--now", backupTimer).CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("cannot start %s: %w: %s; correct that, and repeat this command", backupTimer, err, out)
+	}
+	r.Backups, r.Passphrase = h.backupDir(), h.passphraseFile()
+	if exists(filepath.Join(h.stateDir(pushd), pushdapi.BackupScheduledFile)) {
+		return nil
+	}
+	return h.mark(pushdapi.BackupScheduledFile)
+}
+
+// mark sets the time of a file for the node. The node's user owns the directory, so no link may lead out of it.
+func (h *host) mark(name string) error {
+	dir, err := os.OpenRoot(h.stateDir(pushd))
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	return dir.WriteFile(name, []byte("\n"), 0o644)
+}
+
+// pruneBackups keeps latest, even if the clock went back, and the keep-1 newest other backups beside it.
+func pruneBackups(latest string, keep int) error {
+	dir, name := filepath.Split(latest)
+	entries, err := os.ReadDir(dir)
+	entries = slices.DeleteFunc(entries, func(e os.DirEntry) bool {
+		_, foreign := time.Parse(backupName, e.Name())
+		return foreign != nil || e.Name() == name
+	})
+	for _, e := range entries[:max(0, len(entries)-keep+1)] {
+		err = errors.Join(err, os.Remove(dir+e.Name()))
+	}
+	return err
+}
