@@ -13,14 +13,6 @@ import (
 	"github.com/pushfleet/pushfleet/pushctl/probe/gobin"
 )
 
-// Offsets in runtime.gcControllerState of Go 1.26.
-const (
-	offHeapLive   = 104
-	offHeapMarked = 152
-	offLastGoal   = 96
-	offAssistTime = 192
-)
-
 // GCOptions are those of a probe of the collector.
 type GCOptions struct {
 	Options
@@ -62,7 +54,11 @@ func GC(ctx context.Context, t *Target, o GCOptions) (*GCReport, error) {
 	if err != nil {
 		return nil, err
 	}
-	objs, err := t.load("gc", map[string]any{"off_heap_live": uint32(offHeapLive), "off_heap_marked": uint32(offHeapMarked), "off_last_goal": uint32(offLastGoal), "off_assist_time": uint32(offAssistTime)})
+	off, err := t.Bin.Offsets()
+	if err != nil {
+		return nil, err
+	}
+	objs, err := t.load("gc", map[string]any{"off_heap_live": off.HeapLive, "off_heap_marked": off.HeapMarked, "off_last_goal": off.LastHeapGoal, "off_assist_time": off.AssistTime})
 	if err != nil {
 		return nil, err
 	}
@@ -200,7 +196,7 @@ const (
 	eventPause = 3
 )
 
-// Reasons to stop the world, as in runtime.stwReason of Go 1.26.
+// Reasons to stop the world, as in runtime.stwReason.
 const (
 	stopMark  = 1
 	stopSweep = 2

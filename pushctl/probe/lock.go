@@ -11,10 +11,7 @@ import (
 	"github.com/cilium/ebpf"
 )
 
-// offGoid is the offset of goid in runtime.g of Go 1.26.
-const offGoid = 152
-
-// Offsets of the semaphores in sync.RWMutex of Go 1.26, at which writers and
+// Offsets of the semaphores in sync.RWMutex, at which writers and
 // readers wait.
 const (
 	offWriterSem = 8
@@ -66,8 +63,10 @@ type LockReport struct {
 	Sites   []Site  `json:"sites"` // largest total first
 	Waiting []Still `json:"still_waiting"`
 	Hist    []Bar   `json:"hist"`
+	// RuntimeUnseen is set for Go 1.23, whose runtime locks sleep in the same function as idle threads.
+	RuntimeUnseen bool `json:"runtime_unseen,omitempty"`
 
-	counted []counted
+	stacks []Weighted
 }
 
 // Site is contended waits of one place.
@@ -195,7 +194,11 @@ func (t *Target) loadLock(o *LockOptions) (*ebpf.Collection, error) {
 	if !o.Kernel { // older kernels have no such tracepoints
 		without = []string{"kernel_begin", "kernel_end"}
 	}
-	return t.load("lock", map[string]any{"tgid": uint32(t.PID), "split": split, "holders": holders, "min_ns": uint64(o.Min), "off_goid": uint32(offGoid)}, without...)
+	off, err := t.Bin.Offsets()
+	if err != nil {
+		return nil, err
+	}
+	return t.load("lock", map[string]any{"tgid": uint32(t.PID), "split": split, "holders": holders, "min_ns": uint64(o.Min), "off_goid": off.Goid}, without...)
 }
 
 // lockPoints are where goroutines wait, by kind, and where those are let on. Each
@@ -212,10 +215,12 @@ func (t *Target) lockPoints(objs *ebpf.Collection, holders bool) ([]point, error
 		offset uint64 // in the lock, of where those waited
 	}{
 		{"internal/sync.(*Mutex).lockSlow", kindMutex, 0},
+		{"sync.(*Mutex).lockSlow", kindMutex, 0}, // Go 1.23
 		{"sync.runtime_SemacquireRWMutexR", kindRLock, 0},
 		{"sync.runtime_SemacquireRWMutex", kindLock, 0},
 		{"runtime.semasleep", kindRuntime, 0},
 		{"internal/sync.(*Mutex).unlockSlow", 0, 0},
+		{"sync.(*Mutex).unlockSlow", 0, 0}, // Go 1.23
 		{"sync.(*RWMutex).Unlock", 0, offReaderSem},
 		{"sync.(*RWMutex).rUnlockSlow", 0, offWriterSem},
 	} {
@@ -259,13 +264,14 @@ func (rd *lockReader) report(s *session, end End) (*LockReport, error) {
 	stack := rd.t.stacks(rd.objs)
 	var all []counted
 	err := each(rd.objs.Maps["sites"], func(k lockSite, w *Waits) {
-		all = append(all, counted{k.Kind, k.Part, stack(k.Stack), rd.kernel.stack(rd.objs, k.KernelStack), *w})
+		all = append(all, counted{k.Kind, k.Part, stack(k.Stack), withoutProbe(rd.kernel.stack(rd.objs, k.KernelStack)), *w})
 	})
 	if err != nil {
 		return nil, err
 	}
 	r := &LockReport{By: rd.o.By, Sites: []Site{}, Waiting: []Still{}}
-	r.Sites, r.counted = group(all, rd.o), all
+	r.Sites, r.stacks = group(all, rd.o), lockStacks(all)
+	r.RuntimeUnseen = rd.o.Go && !rd.t.Bin.Has("runtime.semasleep")
 	var inGo, inRuntime, inKernel, every Waits
 	for i := range r.Sites {
 		s := &r.Sites[i]
@@ -403,9 +409,11 @@ func kindName(kind uint32) string {
 }
 
 // Stacks returns the waits of a report by their whole stacks.
-func (r *LockReport) Stacks() []Weighted {
+func (r *LockReport) Stacks() []Weighted { return r.stacks }
+
+func lockStacks(all []counted) []Weighted {
 	var out []Weighted
-	for _, c := range r.counted {
+	for _, c := range all {
 		if c.kind == kindHolder {
 			continue
 		}

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/testsupport/testwait"
 	"github.com/pushfleet/pushfleet/pushctl/probe/gobin"
 )
 
@@ -80,6 +81,7 @@ func TestLocksFindsKnownSites(t *testing.T) {
 	f("normal", "0")
 	f("stripped", "0", "-ldflags=-s -w")
 	f("pie", "0", "-buildmode=pie")
+	f("external pie", "1", "-buildmode=pie", "-ldflags=-linkmode=external")
 	f("external", "1", "-ldflags=-linkmode=external -s -w")
 }
 
@@ -175,6 +177,9 @@ func TestKernelLocks(t *testing.T) {
 		if !s.InKernel || len(s.Frames) == 0 && r.Lost.Stacks == 0 { // two stacks may want one place in the map
 			t.Errorf("%+v", s)
 			continue
+		}
+		if site := strings.Join(s.KernelSite(), " "); strings.Contains(site, "bpf_trace") {
+			t.Errorf("a site is named after the probe: %s", site)
 		}
 		all = append(all, s.Kind+" "+strings.Join(s.Frames, "<")+" "+s.Stack.Site().Func)
 	}
@@ -343,10 +348,8 @@ func TestProbeKilled(t *testing.T) {
 		t.Fatal(err)
 	}
 	prober.Wait()
-	for end := time.Now().Add(20 * time.Second); byteAt(t, target, site) != bytePush; time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("the code holds %#x after the probe was killed", byteAt(t, target, site))
-		}
+	if !testwait.For(20 * time.Second).Every(5 * time.Millisecond).Reached(func() bool { return byteAt(t, target, site) == bytePush }) {
+		t.Fatalf("the code holds %#x after the probe was killed", byteAt(t, target, site))
 	}
 	c.work()
 }
@@ -412,7 +415,7 @@ func TestKernelNames(t *testing.T) {
 	f(0xffffffff81000000, "first")
 	f(0xffffffff810000ff, "first")
 	f(0xffffffff810001ff, "second")
-	f(0x10, "0x10")
+	f(0x10, "unknown")
 	if _, err := readSymbols(strings.NewReader("0000000000000000 T hidden\n")); err == nil || !strings.Contains(err.Error(), "CAP_SYSLOG") {
 		t.Errorf("hidden names: %v", err)
 	}

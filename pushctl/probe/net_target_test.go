@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/pushfleet/pushfleet/internal/testsupport/testwait"
 )
 
 // TestHelperServer is a server in a process of its own, which does what it is
@@ -265,14 +267,4 @@ func netstat(t *testing.T, name string) uint64 {
 	return n
 }
 
-// until waits for a condition, at most 20 s.
-func until(t *testing.T, what string, f func() bool) {
-	t.Helper()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for end := time.Now().Add(20 * time.Second); !f(); <-tick.C {
-		if time.Now().After(end) {
-			t.Fatalf("waited in vain: %s", what)
-		}
-	}
-}
+var until = testwait.For(20 * time.Second).Every(5 * time.Millisecond).Until

@@ -16,10 +16,10 @@ import (
 
 // Weighted is a stack with what was spent there.
 type Weighted struct {
-	Stack Stack // innermost first, the kernel's frames before the program's
-	Kind  string
-	Count uint64
-	Total uint64 // ns
+	Stack Stack  `json:"stack"` // innermost first, the kernel's frames before the program's
+	Kind  string `json:"kind"`
+	Count uint64 `json:"count"`
+	Total uint64 `json:"total_ns"`
 }
 
 // WriteProfile writes stacks as go tool pprof reads them: the number as unit

@@ -171,30 +171,34 @@ func (ks kernelSymbols) name(addr uint64) string {
 		i--
 	}
 	if i < 0 {
-		return fmt.Sprintf("%#x", addr)
+		return "unknown" // the address itself must not leave the probe service
 	}
 	return ks[i].name
 }
 
-// stack names a stack of the kernel, without the frames of the probe itself.
+// stack names a stack of the kernel.
 func (ks kernelSymbols) stack(objs *ebpf.Collection, id int32) []string {
 	if ks == nil {
 		return nil
 	}
 	var out []string
 	for _, pc := range addresses(objs, id) {
-		if n := ks.name(pc); out != nil || !probeFrame(n) {
-			out = append(out, n)
-		}
+		out = append(out, ks.name(pc))
 	}
 	return out
 }
 
-// probeFrame tells the frames between a tracepoint and the probe. Programs are
-// named bpf_prog_… where the kernel shows them, and are otherwise attributed to
-// the last function before them.
-func probeFrame(name string) bool {
-	return begins(name, "bpf_", "__bpf_", "__traceiter_", "__probestub_")
+// withoutProbe removes the frames from a tracepoint to the probe. The probe's own frame cannot be recognized
+// by name: unless the kernel lists eBPF programs, that frame gets the name of an unrelated function.
+func withoutProbe(frames []string) []string {
+	isProbe := func(name string) bool {
+		return begins(name, "bpf_", "__bpf_", "__traceiter_", "__probestub_", "trace_contention_")
+	}
+	i := max(0, slices.IndexFunc(frames, func(name string) bool { return begins(name, "bpf_trace_run", "__bpf_trace_") }))
+	for i < len(frames) && isProbe(frames[i]) {
+		i++
+	}
+	return frames[i:]
 }
 
 // KernelSite is the functions that name a site in the kernel, innermost first:
@@ -211,7 +215,7 @@ func kernelSite(frames []string) []string {
 
 // lockFrame tells functions that only take a lock.
 func lockFrame(name string) bool {
-	return begins(name, "__pv_queued", "native_queued", "queued_", "_raw_", "do_raw_", "rwsem_", "down_", "__down", "up_", "mutex_lock", "__mutex_lock", "rt_mutex", "__rt_mutex", "percpu_down", "__percpu_down")
+	return begins(name, "__pv_queued", "pv_queued", "native_queued", "queued_", "_raw_", "do_raw_", "rwsem_", "down_", "__down", "up_", "mutex_lock", "__mutex_lock", "rt_mutex", "__rt_mutex", "percpu_down", "__percpu_down")
 }
 
 // begins tells whether a name has one of some beginnings.

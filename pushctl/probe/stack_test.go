@@ -24,3 +24,16 @@ func TestSite(t *testing.T) {
 	f("syncer.run", "syncer.run")
 	f("", "unknown")
 }
+
+func TestWithoutProbe(t *testing.T) {
+	f := func(stack, want string) {
+		t.Helper()
+		if got := strings.Join(withoutProbe(strings.Fields(stack)), " "); got != want {
+			t.Errorf("%s: %s, want %s", stack, got, want)
+		}
+	}
+	f("bpf_prog_1_kernel_begin bpf_trace_run2 __bpf_trace_contention_begin down_read", "down_read")
+	f("_einittext _einittext bpf_trace_run2 __bpf_trace_contention_begin __traceiter_contention_begin down_read", "down_read")
+	f("mutex_lock bpf_map_put", "mutex_lock bpf_map_put")
+	f("", "")
+}

@@ -25,7 +25,8 @@ type Target struct {
 	Name string        // of its command
 	Bin  *gobin.Binary // nil if only FindAny looked
 
-	base  uint64 // what the kernel added to the addresses of the file
+	base  uint64   // what the kernel added to the addresses of the file
+	file  *os.File // stays open, so that breakpoints go into this file even if the process executes another
 	exe   *link.Executable
 	perf  bool // breakpoints are perf events
 	pidfd int
@@ -33,11 +34,16 @@ type Target struct {
 
 // Find looks at a Go program. Every error says why it cannot be probed.
 func Find(pid int) (*Target, error) {
+	return find(pid, func(string) error { return nil })
+}
+
+// find calls accept with a link to the program's open file, before it parses the file.
+func find(pid int, accept func(link string) error) (*Target, error) {
 	t, err := FindAny(pid)
 	if err != nil {
 		return nil, err
 	}
-	if err := t.read(); err != nil {
+	if err := t.read(accept); err != nil {
 		t.Close()
 		return nil, fmt.Errorf("process %d: %w", pid, err)
 	}
@@ -68,13 +74,16 @@ func comm(dir string) (string, error) {
 	return strings.TrimSpace(string(b)), err
 }
 
-func (t *Target) read() error {
-	path := fmt.Sprintf("/proc/%d/exe", t.PID)
-	f, err := os.Open(path)
+func (t *Target) read(accept func(link string) error) error {
+	f, err := os.Open(fmt.Sprintf("/proc/%d/exe", t.PID))
 	if err != nil {
 		return needs(err)
 	}
-	defer f.Close()
+	t.file = f
+	path := fmt.Sprintf("/proc/self/fd/%d", f.Fd())
+	if err := accept(path); err != nil {
+		return err
+	}
 	if t.Bin, err = gobin.Open(f); err != nil {
 		return fmt.Errorf("%w; probe sched and probe net work on any program", err)
 	}
@@ -124,7 +133,12 @@ func mapping(line string) (start, off, inode uint64, ok bool) {
 }
 
 // Close forgets the process; it must not be probed any more.
-func (t *Target) Close() { unix.Close(t.pidfd) }
+func (t *Target) Close() {
+	unix.Close(t.pidfd)
+	if t.file != nil {
+		t.file.Close()
+	}
+}
 
 // exited tells whether the process has ended.
 func (t *Target) exited() bool {

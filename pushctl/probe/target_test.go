@@ -44,8 +44,9 @@ func build(t *testing.T, cgo string, args ...string) string {
 		}
 	}
 	out := filepath.Join(t.TempDir(), "target")
-	c := exec.Command("go", append(append([]string{"build", "-o", out}, args...), "./testdata/target")...)
-	c.Env = append(os.Environ(), "CGO_ENABLED="+cgo)
+	c := exec.Command("go", append(append([]string{"build", "-o", out}, args...), "main.go")...)
+	c.Dir = "testdata/target"
+	c.Env = append(os.Environ(), "CGO_ENABLED="+cgo, "GO111MODULE=off") // older Go releases refuse the module
 	if msg, err := c.CombinedOutput(); err != nil {
 		t.Fatalf("go build %q: %v\n%s", args, err, msg)
 	}

@@ -1,21 +1,19 @@
 // Package gobin reads what a probe needs from a Go executable: the tables that
 // the runtime itself uses to print stacks, which strip cannot remove, and the
-// bytes at which a breakpoint may be placed. It knows linux/amd64 and Go 1.26
+// bytes at which a breakpoint may be placed. It knows linux/amd64 and the releases in Tested,
 // and refuses everything else. It reads a file and touches no process.
 package gobin
 
 import (
+	"bytes"
 	"debug/buildinfo"
 	"debug/elf"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
-	"strings"
+	"sync"
 )
-
-// Tested is the Go release whose tables and calling convention this package
-// knows.
-const Tested = "go1.26"
 
 // sectionMax bounds what is read of one section, in bytes.
 const sectionMax = 1 << 30
@@ -31,6 +29,7 @@ type Binary struct {
 	code        section   // holds text
 	loads       []segment // executable ones
 	byName      map[string]int
+	offsets     func() (Offsets, error)
 }
 
 type section struct {
@@ -55,8 +54,8 @@ func Open(r io.ReaderAt) (*Binary, error) {
 		return nil, fmt.Errorf("not a Go program: %w", err)
 	}
 	if !known(info.GoVersion) {
-		return nil, fmt.Errorf("the program was built with %s, but only %s is supported, because calling conventions and tables may differ; rebuild the program with %s",
-			info.GoVersion, Tested, Tested)
+		return nil, fmt.Errorf("the program was built with %s, but only %s are supported, because calling conventions and tables may differ; rebuild the program with one of them",
+			info.GoVersion, Tested)
 	}
 	f, err := elf.NewFile(r)
 	if err != nil {
@@ -66,14 +65,8 @@ func Open(r io.ReaderAt) (*Binary, error) {
 		return nil, fmt.Errorf("the program was built for %v, but only EM_X86_64 is supported", f.Machine)
 	}
 	b := &Binary{Version: info.GoVersion, Path: info.Path, PIE: f.Type == elf.ET_DYN}
+	b.offsets = sync.OnceValues(func() (Offsets, error) { return readOffsets(f, releaseOffsets(b.Version)) })
 	return b, b.read(f)
-}
-
-// known tells whether a version is a release of the tested minor: go1.26,
-// go1.26.8, go1.26.8 X:experiment.
-func known(version string) bool {
-	rest, ok := strings.CutPrefix(version, Tested)
-	return ok && (rest == "" || rest[0] == '.' || rest[0] == ' ')
 }
 
 func (b *Binary) read(f *elf.File) error {
@@ -82,7 +75,11 @@ func (b *Binary) read(f *elf.File) error {
 			b.loads = append(b.loads, segment{p.Vaddr, p.Off, p.Filesz})
 		}
 	}
-	mod, err := readModule(f)
+	raw, err := findLineTable(f)
+	if err != nil {
+		return err
+	}
+	mod, err := readModule(f, raw.addr)
 	if err != nil {
 		return err
 	}
@@ -91,10 +88,6 @@ func (b *Binary) read(f *elf.File) error {
 		return err
 	}
 	funcdata, err := holding(f, mod.gofunc)
-	if err != nil {
-		return err
-	}
-	raw, err := named(f, ".gopclntab", ".data.rel.ro.gopclntab")
 	if err != nil {
 		return err
 	}
@@ -111,7 +104,7 @@ func (b *Binary) read(f *elf.File) error {
 // module is what is taken of runtime.firstmoduledata.
 type module struct{ text, etext, gofunc uint64 }
 
-// Offsets in runtime.moduledata of Go 1.26. The start of the code is taken from
+// Offsets in runtime.moduledata of all supported releases. The start of the code is taken from
 // here because section .text begins elsewhere in externally linked programs.
 const (
 	moduleMinPC  = 160
@@ -122,27 +115,51 @@ const (
 	moduleSize   = 328
 )
 
-func readModule(f *elf.File) (module, error) {
-	s, err := named(f, ".go.module")
+// findLineTable returns .gopclntab. Before Go 1.26, an external linker merges it into .data.rel.ro of a position-independent program.
+func findLineTable(f *elf.File) (section, error) {
+	s, err := named(f, ".gopclntab", ".data.rel.ro.gopclntab", ".data.rel.ro")
+	if err != nil {
+		return section{}, err
+	}
+	header := append(binary.LittleEndian.AppendUint32(nil, lineMagic), 0, 0, 1, 8)
+	start := bytes.Index(s.data, header)
+	if start < 0 {
+		return section{}, errLines
+	}
+	return section{s.addr + uint64(start), s.data[start:]}, nil
+}
+
+// readModule finds the module data, which has its own section since Go 1.26.
+func readModule(f *elf.File, lineTable uint64) (module, error) {
+	s, err := named(f, ".go.module", ".noptrdata")
 	if err != nil {
 		return module{}, err
 	}
-	if len(s.data) < moduleSize {
-		return module{}, fmt.Errorf("section .go.module has an unknown layout: it has %d bytes, expected at least %d", len(s.data), moduleSize)
-	}
-	relocated := relative(f)
-	at := func(off uint64) uint64 {
-		if v := binary.LittleEndian.Uint64(s.data[off:]); v != 0 {
-			return v
-		}
-		return relocated[s.addr+off]
-	}
-	m := module{at(moduleText), at(moduleEText), at(moduleGofunc)}
-	if low, high := at(moduleMinPC), at(moduleMaxPC); m.text == 0 || low < m.text || high <= low || m.etext < high {
-		return module{}, fmt.Errorf("section .go.module does not have the layout that %s generates (text at %#x-%#x, functions at %#x-%#x)",
-			Tested, m.text, m.etext, low, high)
+	m, ok := findModule(s, relative(f), lineTable)
+	if !ok {
+		return module{}, errors.New("the runtime's module data has an unknown layout: build the program with an unmodified Go release")
 	}
 	return m, nil
+}
+
+// findModule recognizes the module data by its first field, the address of the line table.
+func findModule(s section, relocated map[uint64]uint64, lineTable uint64) (module, bool) {
+	for start := uint64(0); start+moduleSize <= uint64(len(s.data)); start += 8 {
+		at := func(off uint64) uint64 {
+			if v := binary.LittleEndian.Uint64(s.data[start+off:]); v != 0 {
+				return v
+			}
+			return relocated[s.addr+start+off]
+		}
+		if at(0) != lineTable {
+			continue
+		}
+		m := module{at(moduleText), at(moduleEText), at(moduleGofunc)}
+		if low, high := at(moduleMinPC), at(moduleMaxPC); m.text != 0 && m.text <= low && low < high && high <= m.etext {
+			return m, true
+		}
+	}
+	return module{}, false
 }
 
 // relative returns the addends of relative relocations by address: some linkers
@@ -168,7 +185,7 @@ func named(f *elf.File, names ...string) (section, error) {
 			return load(s)
 		}
 	}
-	return section{}, fmt.Errorf("section %s is missing, although every %s program has it: a tool may have packed the binary or removed the section", names[0], Tested)
+	return section{}, fmt.Errorf("section %s is missing, although every Go program has it: a tool may have packed the binary or removed the section", names[0])
 }
 
 func holding(f *elf.File, addr uint64) (section, error) {

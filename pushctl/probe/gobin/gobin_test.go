@@ -50,6 +50,7 @@ func build(t *testing.T, env string, strip bool, args ...string) string {
 		t.Fatal(err)
 	}
 	c := exec.Command("go", append(append([]string{"build", "-o", out}, args...), src)...)
+	c.Dir = dir // outside the module, which older Go releases refuse
 	c.Env = append(os.Environ(), env)
 	if msg, err := c.CombinedOutput(); err != nil {
 		t.Fatalf("go build %q: %v\n%s", args, err, msg)
@@ -202,7 +203,9 @@ func TestKnownVersions(t *testing.T) {
 	f("go1.26", true)
 	f("go1.26.8", true)
 	f("go1.26.8 X:nodwarf5", true)
-	f("go1.25.1", false)
+	f("go1.26.8-X:nodwarf5", true)
+	f("go1.23.0", true)
+	f("go1.22.9", false)
 	f("go1.260", false)
 	f("devel go1.27-abc", false)
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"net/url"
 	"sort"
 )
 
@@ -31,7 +32,7 @@ var errLines = errors.New("section .gopclntab is damaged")
 
 func newLineTable(raw, data []byte) (*lineTable, error) {
 	if len(raw) < lineHeader || binary.LittleEndian.Uint32(raw) != lineMagic || raw[6] != 1 || raw[7] != 8 {
-		return nil, fmt.Errorf("section .gopclntab does not have the format that %s generates", Tested)
+		return nil, fmt.Errorf("section .gopclntab does not have the format of %s", Tested)
 	}
 	word := func(i int) uint64 { return binary.LittleEndian.Uint64(raw[8+8*i:]) }
 	part := func(i int) []byte {
@@ -137,14 +138,23 @@ func (t *lineTable) frames(off uint32) []Frame {
 		f := t.place(h, in)
 		call := t.inlined(h, in)
 		if call == nil {
-			f.Func = t.name(i)
+			f.Func = unescape(t.name(i))
 			return append(out, f)
 		}
-		f.Func = text(t.names, u32(call, 4))
+		f.Func = unescape(text(t.names, u32(call, 4)))
 		out = append(out, f)
 		in = u32(call, 8) // the call's own position
 	}
 	return out
+}
+
+// unescape undoes the linker's escaping of import paths, as in nats%2ego.
+func unescape(symbol string) string {
+	name, err := url.PathUnescape(symbol)
+	if err != nil {
+		return symbol
+	}
+	return name
 }
 
 // place is file and line of an offset into a function.

@@ -71,7 +71,7 @@ func scan(start uint64, code []byte) (Site, error) {
 	}
 	switch {
 	case s.Entry == 0:
-		return Site{}, fmt.Errorf("the function does not begin with the instruction push %%rbp, which %s normally generates", Tested)
+		return Site{}, fmt.Errorf("the function does not begin with the instruction push %%rbp, which Go normally generates")
 	case len(s.Returns) == 0:
 		return Site{}, fmt.Errorf("the function has no return instruction")
 	}

@@ -16,8 +16,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
-
-	"golang.org/x/sys/unix"
+	"unsafe"
 )
 
 type result struct {
@@ -165,13 +164,15 @@ func times(n, k int, f func()) func() {
 	there.Add(n)
 	all := make(chan struct{})
 	for range n {
-		over.Go(func() {
+		over.Add(1) // Go 1.23 must be able to build this file
+		go func() {
+			defer over.Done()
 			there.Done()
 			<-all
 			for range k {
 				f()
 			}
-		})
+		}()
 	}
 	there.Wait()
 	close(all)
@@ -277,33 +278,40 @@ func say() {
 // burnBoth has two threads compute for burnTime each on one processor, so that
 // together they wait for it at least as long as one of them computes.
 func burnBoth(*result) {
-	var have, one unix.CPUSet
-	if err := unix.SchedGetaffinity(0, &have); err != nil {
-		panic(err)
+	var have, one cpuSet
+	affinity(syscall.SYS_SCHED_GETAFFINITY, &have)
+	word := 0
+	for have[word] == 0 {
+		word++
 	}
-	cpu := 0
-	for !have.IsSet(cpu) {
-		cpu++
-	}
-	one.Set(cpu)
+	one[word] = have[word] & -have[word]
 	times(2, 1, func() {
 		runtime.LockOSThread() // and never unlock: the thread ends with its affinity
-		if err := unix.SchedSetaffinity(0, &one); err != nil {
-			panic(err)
-		}
+		affinity(syscall.SYS_SCHED_SETAFFINITY, &one)
 		for end := cpuTime() + burnTime; cpuTime() < end; {
 			burn(1 << 20)
 		}
 	})()
 }
 
+type cpuSet [16]uint64
+
+func affinity(call uintptr, set *cpuSet) {
+	_, _, errno := syscall.Syscall(call, 0, unsafe.Sizeof(*set), uintptr(unsafe.Pointer(set)))
+	if errno != 0 {
+		panic(errno)
+	}
+}
+
 const burnTime = 150 * time.Millisecond
 
 // cpuTime is what the calling thread has computed so far.
 func cpuTime() time.Duration {
-	var ts unix.Timespec
-	if err := unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &ts); err != nil {
-		panic(err)
+	const threadClock = 3 // CLOCK_THREAD_CPUTIME_ID
+	var ts syscall.Timespec
+	_, _, errno := syscall.Syscall(syscall.SYS_CLOCK_GETTIME, threadClock, uintptr(unsafe.Pointer(&ts)), 0)
+	if errno != 0 {
+		panic(errno)
 	}
 	return time.Duration(ts.Nano())
 }
