@@ -1,7 +1,6 @@
 // Package bench puts load on a node and measures what it does: many clients
 // (internal/swarm), an open-loop publisher, a bare server to compare with, and
-// reports as text, JSON, HTML and PNG. Room of docs/internals/packages.md: may import
-// internal/*.
+// reports as text, JSON, HTML and PNG.
 //
 // Latency is counted from the time a message was meant to be sent, which is
 // stamped into its payload and never moved, so a node or generator that stalls
@@ -16,7 +15,6 @@ import (
 	"io"
 	"net"
 	"net/netip"
-	"os"
 	"strings"
 	"time"
 
@@ -101,25 +99,3 @@ var ErrInvalid = errors.New("the run is not valid")
 
 // ErrLost is wrapped when messages were lost, doubled or reordered.
 var ErrLost = errors.New("the run had delivery errors")
-
-// writeFile writes a report beside others, whole or not at all.
-func writeFile(path string, write func(io.Writer) error) (err error) {
-	tmp := path + ".tmp"
-	f, err := os.Create(tmp)
-	if err != nil {
-		return err
-	}
-	defer func() {
-		if err != nil {
-			f.Close()
-			os.Remove(tmp)
-		}
-	}()
-	if err = write(f); err != nil {
-		return err
-	}
-	if err = f.Close(); err != nil {
-		return err
-	}
-	return os.Rename(tmp, path)
-}

@@ -4,12 +4,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"os"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/hist"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/swarm"
+	"github.com/pushfleet/pushfleet/internal/textfile"
+	"github.com/pushfleet/pushfleet/pushctl/app"
 )
 
 // Report is what a run found. Times are in seconds, sizes in bytes.
@@ -152,7 +153,7 @@ func (r *Report) WriteJSON(w io.Writer) error {
 
 // ReadReport reads a report from a file.
 func ReadReport(path string) (*Report, error) {
-	b, err := os.ReadFile(path)
+	b, err := textfile.Read(path)
 	if err != nil {
 		return nil, err
 	}
@@ -177,7 +178,7 @@ func (r *Report) Write(base string) (names []string, err error) {
 		if f.ext != ".json" && len(r.Samples) < 2 {
 			continue
 		}
-		if err := writeFile(base+f.ext, f.write); err != nil {
+		if err := app.WriteFile(base+f.ext, app.Shared, f.write); err != nil {
 			return names, fmt.Errorf("write report: %w; choose another path with --report", err)
 		}
 		names = append(names, base+f.ext)

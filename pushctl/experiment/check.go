@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/teewire"
 	"github.com/pushfleet/pushfleet/pushctl/experiment/report"
 )
 
@@ -39,7 +41,9 @@ func (e *experiment) check(ctx context.Context) error {
 	if e.r.Unmirrored = unmirrored(e.production.state().last); e.r.Unmirrored != nil {
 		e.note("not mirrored and not counted: %s", strings.Join(e.r.Unmirrored, "; "))
 	}
-	if e.describe(); e.o.listens() {
+	e.noteCompression(ctx)
+	e.describe()
+	if e.o.listens() {
 		return nil
 	}
 	to := e.to.state().last
@@ -68,7 +72,31 @@ func unmirrored(production *pushdapi.Stats) (kinds []string) {
 	if len(production.Links) > 0 && production.LocalLatency == nil { // release 0.2.0, whose stored messages do not name their entry node
 		kinds = append(kinds, "stored messages that other nodes accepted")
 	}
-	return append(kinds, "messages stored before the tee started", "durable group subscriptions (follows)")
+	kinds = append(kinds, "messages stored before the tee started")
+	if hasOldTap(production) {
+		return append(kinds, "durable group subscriptions (follows)")
+	}
+	return append(kinds, "group messages that a follower missed while offline")
+}
+
+// hasOldTap reports whether a node mirrors neither followed groups nor compression.
+func hasOldTap(s *pushdapi.Stats) bool { return s.Tap == nil || !s.Tap.MirrorsFollows }
+
+// noteCompression warns if compression is on or is being tried, and the mirrored traffic distorts its effect.
+func (e *experiment) noteCompression(ctx context.Context) {
+	const name = "websocket.deflate"
+	used := slices.ContainsFunc(slices.Concat(e.o.Set, e.o.Sweep), func(s Setting) bool { return s.Name == name })
+	for _, s := range e.sides() {
+		k, err := s.node.Knob(ctx, name)
+		used = used || err == nil && k.Value == "on"
+	}
+	switch {
+	case !used:
+	case hasOldTap(e.production.state().last):
+		e.note("the mirrored clients do not offer compression: upgrade the production node to release 0.4.0 or later")
+	case e.o.Query.Redact != teewire.RedactOff:
+		e.note("redacted payloads compress better and faster than real payloads: use --redact off to measure compression")
+	}
 }
 
 // alikeText says that there is nothing to be found out by a trial but noise:

@@ -1,7 +1,6 @@
 // Package experiment tries something on a shadow that is fed with the live
 // traffic of a node: it mirrors, takes turns between two settings, watches that
-// production is not harmed, puts the shadow back and judges. Room of
-// docs/internals/packages.md: imports internal/* and its own rooms.
+// production is not harmed, puts the shadow back and judges.
 package experiment
 
 import (

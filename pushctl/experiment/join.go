@@ -79,7 +79,7 @@ func (e *experiment) join(ctx context.Context) error {
 	}
 	c := e.o.To.Counts()
 	switch {
-	case c.Open > 0 || c.Failed > 0:
+	case c.Open+c.Ahead > 0 || c.Failed > 0:
 	case e.tapConns() > 0:
 		return e.lacking("to", &e.o.To, time.Since(begun))
 	default:
@@ -100,7 +100,7 @@ func (e *experiment) hasJoined() bool {
 // refused or its driver has torn do not; what the tap has torn it counts no more.
 func (e *experiment) lacks(s *Shadow) bool {
 	c, all := s.Counts(), float64(e.tap.Connections)
-	settled := float64(c.Open) + float64(c.Failed) + max(float64(c.Torn)-float64(e.tap.Torn), 0)
+	settled := float64(c.Open+c.Ahead) + float64(c.Failed) + max(float64(c.Torn)-float64(e.tap.Torn), 0)
 	return all-settled > max((1-joinedShare)*all, min(joinedFew, all/10))
 }
 

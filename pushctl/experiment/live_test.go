@@ -14,7 +14,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/swarm"
 	"github.com/pushfleet/pushfleet/internal/teewire"
-	"github.com/pushfleet/pushfleet/internal/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 	"github.com/pushfleet/pushfleet/pushctl/experiment/drive"
 	"github.com/pushfleet/pushfleet/pushctl/experiment/verdict"
 )

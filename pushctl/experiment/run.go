@@ -44,6 +44,7 @@ type Progress struct {
 	Left     time.Duration // of all
 	Open     int64         // connections that the shadow holds
 	Total    int64         // that production has
+	Sampled  int64         // of Total, that are mirrored
 	Torn     uint64
 	Read     uint64 // records
 	Dropped  uint64 // of them, not replayed

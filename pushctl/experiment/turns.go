@@ -100,7 +100,7 @@ func (e *experiment) tellSlot(s Slot) {
 func (e *experiment) tell(stage string, arm verdict.Arm, trial string, since, of, left time.Duration) {
 	c := e.o.To.Counts()
 	p := Progress{Stage: stage, Arm: arm, Trial: trial, Since: since, Of: of, Left: max(left, 0),
-		Open: c.Open, Torn: c.Torn, Late: c.LateP99}
+		Open: c.Open, Sampled: e.tapConns(), Torn: c.Torn, Late: c.LateP99}
 	p.Read, p.Dropped = drive.Sum(c.Read), c.LeftOut()
 	if s := e.production.state().last; s != nil {
 		p.Total = s.Connections.Total

@@ -13,7 +13,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/teewire"
-	"github.com/pushfleet/pushfleet/internal/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 
 	tee "github.com/pushfleet/pushfleet/pushctl/experiment/report"

@@ -46,20 +46,11 @@ func teeReplay(t *teeing) error {
 		return err
 	}
 	path := c.Args().First()
-	files, err := openRecording(path)
+	files, length, err := t.openAtSkip(path)
 	if err != nil {
 		return err
 	}
 	defer files.Close()
-	from, to := files.Span()
-	if skip := t.span("skip", 0); skip > 0 {
-		if from += int64(skip); from >= to {
-			return app.Usagef("--skip %s would skip the whole recording, which is %s long", skip, teeTime(time.Duration(to-from+int64(skip))))
-		}
-		if err := files.SeekTo(c.Context, from); err != nil {
-			return err
-		}
-	}
 	shadow, d, err := t.shadow("to", "clients", nil, drive.Options{Speed: speed, FreshIDs: true})
 	if err != nil {
 		return err
@@ -67,7 +58,7 @@ func teeReplay(t *teeing) error {
 	defer d.Close()
 	show := newTeeScreen(t.Options)
 	r, err := experiment.Replay(c.Context, experiment.ReplayOptions{To: shadow, From: files, Allow: allow, Tell: show.tell,
-		Takes: time.Duration(float64(to-from) / speed)})
+		Takes: time.Duration(float64(length) / speed)})
 	show.close()
 	if err != nil {
 		return err
@@ -84,6 +75,28 @@ func teeReplay(t *teeing) error {
 		return stopped
 	}
 	return unwhole(path, out.State, out.Damage, "replayed", "  show contents     pushctl tee inspect "+app.Quoted(path))
+}
+
+// openAtSkip opens a recording at the position of --skip, and returns the length of the rest.
+func (t *teeing) openAtSkip(path string) (*teewire.Files, time.Duration, error) {
+	files, err := openRecording(path)
+	if err != nil {
+		return nil, 0, err
+	}
+	from, to := files.Span()
+	length, skip := time.Duration(to-from), t.span("skip", 0)
+	switch {
+	case skip == 0:
+	case skip >= length:
+		err = app.Usagef("--skip %s would skip the whole recording, which is %s long", skip, teeTime(length))
+	default:
+		err = files.SeekTo(t.c.Context, from+int64(skip))
+	}
+	if err != nil {
+		files.Close()
+		return nil, 0, err
+	}
+	return files, length - skip, nil
 }
 
 // replayed is what came of a recording, and how much of it was there.

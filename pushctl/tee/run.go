@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/teewire"
+	"github.com/pushfleet/pushfleet/internal/textfile"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/experiment"
 	tee "github.com/pushfleet/pushfleet/pushctl/experiment/report"
@@ -219,7 +220,7 @@ func teeReportCommand(e *app.Env) *cli.Command {
 			name := c.String("report")
 			if name != "" {
 				name = strings.TrimSuffix(name, ".html") + ".html"
-				if err := app.WriteFile(name, r.WriteHTML); err != nil {
+				if err := app.WriteFile(name, app.Shared, r.WriteHTML); err != nil {
 					return err
 				}
 			}
@@ -241,6 +242,9 @@ func readReport(path string) (r *tee.Report, damage, err error) {
 		return nil, nil, app.Advise(fmt.Errorf("%s: not an experiment report: the details of the mirrored traffic and its time are missing", table.Safe(path)), reportHint(path, nil))
 	}
 	b, err := os.ReadFile(path)
+	if err == nil {
+		b, err = textfile.ToUTF8(b)
+	}
 	if err != nil {
 		return nil, nil, err
 	}
@@ -274,10 +278,10 @@ func reportHint(path string, err error) string {
 
 // writeReport writes the page, and the data beside it.
 func writeReport(r *tee.Report, name string) error {
-	if err := app.WriteFile(strings.TrimSuffix(name, ".html")+".json", r.WriteJSON); err != nil {
+	if err := app.WriteFile(strings.TrimSuffix(name, ".html")+".json", app.Shared, r.WriteJSON); err != nil {
 		return err
 	}
-	return app.WriteFile(name, r.WriteHTML)
+	return app.WriteFile(name, app.Shared, r.WriteHTML)
 }
 
 // printTee shows a report; name is where its page is, "" for nowhere.

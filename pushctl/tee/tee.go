@@ -19,15 +19,16 @@ import (
 func Tee(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "tee", Category: "experiment", Usage: "try out changes by mirroring live traffic to a test node",
-		UsageText: "pushctl tee run|start|stop|status|record|replay|inspect|report",
-		Description: `A tee is a traffic mirror. It selects a share of a production node's users and copies everything that their connections send and receive to a shadow node. A shadow node is a test node without real clients, preferably started with "pushd --shadow". The production node never waits for the shadow node.
+		UsageText: "pushctl tee run|capacity|start|stop|status|record|replay|inspect|report",
+		Description: `A tee is a traffic mirror. It selects a share of a production node's users and copies everything that their connections send and receive to a shadow node. A shadow node is a test node without real clients, set up with "pushctl invite --shadow" or started with "pushd --shadow". The production node never waits for the shadow node.
 
   pushctl tee run --from gw-1 --to gw-shadow --sample 5% --set gc.percent=400
+  pushctl tee capacity --from gw-1 --to gw-shadow
   pushctl tee status
   pushctl tee stop`,
 		BashComplete: app.Completes(typedTee),
 		Subcommands: []*cli.Command{
-			teeRunCommand(e), teeStartCommand(e), teeStopCommand(e), teeStatusCommand(e), teeRecordCommand(e),
+			teeRunCommand(e), teeCapacityCommand(e), teeStartCommand(e), teeStopCommand(e), teeStatusCommand(e), teeRecordCommand(e),
 			teeReplayCommand(e), teeInspectCommand(e), teeReportCommand(e),
 		},
 	}
@@ -36,7 +37,7 @@ func Tee(e *app.Env) *cli.Command {
 // mirrorFlags are those of commands that mirror a node.
 func mirrorFlags() []cli.Flag {
 	return []cli.Flag{
-		&cli.StringFlag{Name: "from", Usage: "mirror the traffic of the node at `ADDR` (a socket path or host:port)"},
+		&cli.StringFlag{Name: "from", Usage: "mirror the traffic of the node at `ADDR` (a name, a socket path or host:port)"},
 		&cli.StringFlag{Name: "sample", Usage: "mirror this `SHARE` of the node's users, from 0.01% to 100%", Value: "5%"},
 		&cli.StringFlag{Name: "redact", Usage: "choose which `DATA` is redacted before it leaves the node: \"payload\", \"names\" (both names and payloads) or \"off\"", Value: "payload"},
 	}
@@ -55,10 +56,10 @@ func allowFlag(words string) cli.Flag {
 // shadowFlags are those of commands that drive a shadow.
 func shadowFlags() []cli.Flag {
 	return []cli.Flag{
-		&cli.StringFlag{Name: "to", Usage: "send the traffic to the shadow (test) node at `ADDR` (a socket path or host:port)"},
+		&cli.StringFlag{Name: "to", Usage: "send the traffic to the shadow (test) node at `ADDR` (a name, a socket path or host:port)"},
 		&cli.StringFlag{Name: "clients", Usage: "connect clients to the shadow node at `ADDR`; use this if that node reports the wrong client address"},
 		&cli.IntFlag{Name: "amplify", Usage: "open `N` connections for each mirrored connection; the copies of user \"u\" are named \"u~2\", \"u~3\" and so on", Value: 1},
-		&cli.StringFlag{Name: "secret-file", Usage: "sign tokens with the HS256 secret in `FILE`, if the shadow node requires tokens"},
+		&cli.StringFlag{Name: "secret-file", Usage: "sign tokens with the HS256 secret in `FILE`, if a shadow node that you started by hand requires tokens"},
 		&cli.StringFlag{Name: "audience", Usage: "use `NAME` as the audience of the tokens signed with --secret-file"},
 		&cli.StringFlag{Name: "issuer", Usage: "use `NAME` as the issuer of the tokens signed with --secret-file"},
 	}

@@ -1,7 +1,6 @@
 package tee
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +15,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/teewire"
+	"github.com/pushfleet/pushfleet/internal/textfile"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/experiment"
 	"github.com/pushfleet/pushfleet/pushctl/experiment/drive"
@@ -115,10 +115,13 @@ func (t *teeing) shadow(flag, clients string, production *pushdapi.Client, o dri
 			return experiment.Shadow{}, nil, app.Usagef("--%s %s: expected an IPv4 address and port such as 127.0.0.1:7400", clients, text)
 		}
 	}
-	if o.Amplify = t.c.Int("amplify"); o.Amplify < 1 || o.Amplify > amplifyMax {
-		return experiment.Shadow{}, nil, app.Usagef("--amplify %d: expected 1 to %d", o.Amplify, amplifyMax)
+	if o.Amplify == 0 {
+		o.Amplify = t.c.Int("amplify")
+		if o.Amplify < 1 || o.Amplify > amplifyMax {
+			return experiment.Shadow{}, nil, app.Usagef("--amplify %d: expected 1 to %d", o.Amplify, amplifyMax)
+		}
 	}
-	if o.Token, err = t.tokens(); err != nil {
+	if o.Token, err = t.tokens(n); err != nil {
 		return experiment.Shadow{}, nil, err
 	}
 	d, err := drive.New(o)
@@ -227,26 +230,52 @@ const secretMin = 32
 // teeClaims are what a node reads in a token.
 type teeClaims struct {
 	jwt.RegisteredClaims
-	Groups []string `json:"groups,omitempty"`
-	Logins []string `json:"logins,omitempty"`
+	Groups    []string `json:"groups,omitempty"`
+	Logins    []string `json:"logins,omitempty"`
+	Publishes []string `json:"publishes"`
 }
 
-// tokens makes tokens for mirrored users; nil without a secret.
-func (t *teeing) tokens() (func(users, groups []string) string, error) {
+// joinedSecret fetches the secret of a shadow that was set up with pushctl join. It returns nil for other nodes.
+func joinedSecret(ctx context.Context, shadow *pushdapi.Client) ([]byte, error) {
+	got, err := shadow.TeeSecret(ctx)
+	refusal, refused := errors.AsType[*pushdapi.Error](err)
+	switch {
+	case refused && refusal.Status == 404:
+		return nil, nil
+	case err != nil:
+		return nil, fmt.Errorf("get the secret for mirrored clients from %s: %w", shadow.Addr(), err)
+	}
+	return textfile.SharedSecret([]byte(got.Secret))
+}
+
+// secret returns the secret of --secret-file, or else the shadow's own secret, or nil.
+func (t *teeing) secret(shadow *pushdapi.Client) ([]byte, error) {
 	name := t.c.String("secret-file")
 	if name == "" {
-		return nil, nil
+		return joinedSecret(t.c.Context, shadow)
 	}
 	secret, err := os.ReadFile(name)
+	if err == nil {
+		secret, err = textfile.SharedSecret(secret)
+	}
 	if err != nil {
 		return nil, app.Usagef("--secret-file: %w", err)
 	}
-	if secret = bytes.TrimRight(secret, "\r\n"); len(secret) < secretMin {
+	if len(secret) < secretMin {
 		return nil, app.Usagef("--secret-file %s: the secret has %d bytes, but a node needs at least %d", name, len(secret), secretMin)
+	}
+	return secret, nil
+}
+
+// tokens makes tokens for mirrored users; nil without a secret.
+func (t *teeing) tokens(shadow *pushdapi.Client) (func(users, groups []string) string, error) {
+	secret, err := t.secret(shadow)
+	if secret == nil || err != nil {
+		return nil, err
 	}
 	audience, issuer, expires := t.c.String("audience"), t.c.String("issuer"), t.Now().Add(teeTokenLasts)
 	return func(users, groups []string) string {
-		c := teeClaims{Groups: groups, Logins: users[1:]}
+		c := teeClaims{Groups: groups, Logins: users[1:], Publishes: []string{"*"}} // as with --auth none
 		c.Subject, c.Issuer, c.ExpiresAt = users[0], issuer, jwt.NewNumericDate(expires)
 		if audience != "" {
 			c.Audience = jwt.ClaimStrings{audience}

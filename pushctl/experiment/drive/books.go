@@ -20,11 +20,12 @@ const (
 	dropLate
 	dropFull
 	dropEnded
+	dropEarly
 	whyCount
 )
 
 func (w why) String() string {
-	return [whyCount]string{"", DropTorn, DropUnknown, DropRefused, DropLost, DropLate, DropFull, DropEnded}[w]
+	return [whyCount]string{"", DropTorn, DropUnknown, DropRefused, DropLost, DropLate, DropFull, DropEnded, DropEarly}[w]
 }
 
 // books is what became of all records. Guarded by Driver.mu.
@@ -34,7 +35,7 @@ type books struct {
 	dropped  [teewire.KindLimit][whyCount]uint64
 	waiting  [teewire.KindLimit]uint64 // replayed, and the shadow has not answered
 
-	open, held, sockets        int64
+	open, ahead, held, sockets int64
 	joined, torn, failed, lost uint64
 	published                  uint64
 	ended                      [push.CloseReasonCount]uint64
@@ -65,7 +66,7 @@ func (d *Driver) Counts() Counts {
 	c := Counts{
 		Read: map[string]uint64{}, Replayed: map[string]uint64{}, Pending: map[string]uint64{},
 		Dropped: map[string]map[string]uint64{}, EndedThere: map[string]uint64{},
-		Open: b.open, Held: b.held, Sockets: b.sockets,
+		Open: b.open, Ahead: b.ahead, Held: b.held, Sockets: b.sockets,
 		Joined: b.joined, Torn: b.torn, Failed: b.failed, Lost: b.lost, Published: b.published,
 		LateP50: seconds(b.late.Quantile(0.5)), LateP99: seconds(b.late.Quantile(0.99)),
 		Excluded: append([]Span(nil), b.spans.list...), Tap: b.tap, End: b.end,

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
+	"net"
 	"net/netip"
 	"slices"
 	"sort"
@@ -146,17 +147,18 @@ func hostOf(api string) netip.Addr {
 	if network == "unix" {
 		return netip.AddrFrom4([4]byte{127, 0, 0, 1})
 	}
-	a, err := netip.ParseAddrPort(target)
+	a, err := net.ResolveTCPAddr("tcp4", target)
 	if err != nil {
 		return netip.Addr{}
 	}
-	return a.Addr().Unmap()
+	return a.AddrPort().Addr().Unmap()
 }
 
 // connsDefault and connsLeast bound Options.ConnsMax if it is not given.
 const (
-	connsDefault = 100_000
-	connsLeast   = 100
+	connsDefault  = 100_000
+	connsMeasured = 1_000_000
+	connsLeast    = 100
 )
 
 // makeSwarm prepares the connections: as many as asked for, or as this machine
@@ -170,11 +172,19 @@ func (d *Driver) makeSwarm() (err error) {
 		o.TLS = &tls.Config{InsecureSkipVerify: true}
 	}
 	if o.Conns <= 0 {
-		o.Conns = connsLeast + sort.Search(connsDefault-connsLeast, func(n int) bool {
+		most := connsDefault
+		if d.opts.Measure {
+			most = connsMeasured
+		}
+		o.Conns = connsLeast + sort.Search(most-connsLeast, func(n int) bool {
 			o.Conns = connsLeast + n + 1
 			_, err := swarm.MakePlan(o)
 			return err != nil
 		})
+		// The free descriptors and memory can shrink before swarm.New checks them again.
+		if o.Conns < most {
+			o.Conns = max(connsLeast, o.Conns-o.Conns/20)
+		}
 	}
 	if d.swarm, err = swarm.New(o); err != nil {
 		return fmt.Errorf("start the shadow's simulated clients: %w", err)

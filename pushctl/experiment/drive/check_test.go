@@ -6,8 +6,8 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/teewire"
-	"github.com/pushfleet/pushfleet/internal/testnode"
-	"github.com/pushfleet/pushfleet/internal/tlsfile/tlstest"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/tlstest"
 )
 
 func TestClientAddr(t *testing.T) {

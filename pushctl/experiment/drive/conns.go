@@ -23,6 +23,7 @@ type mirrored struct {
 	proto   push.Proto
 	joined  bool
 	resumes bool
+	ahead   bool // see Counts.Ahead
 	users   []string
 	state   state
 	why     why     // stateOver: why its records are dropped; notDropped: it ended as in production
@@ -70,6 +71,8 @@ func (d *Driver) open(rec *record) {
 	if old := d.conns[o.Conn]; old != nil && old.live() {
 		d.hang(old, false) // its end was not told
 		d.leave(old, notDropped)
+	} else if old != nil {
+		d.forget(old)
 	}
 	c := &mirrored{id: o.Conn, proto: o.Proto, users: o.Users, joined: o.Joined, resumes: o.Resume, held: o.Blocked, asked: o.Blocked}
 	if o.Blocked {
@@ -111,7 +114,7 @@ func (d *Driver) refuse(c *mirrored, w why) {
 func (d *Driver) dial(c *mirrored, o *teewire.Open, number int) error {
 	users := deriveAll(o.Users, number)
 	used := 0
-	r := swarm.Request{Proto: o.Proto, Poll: o.Poll, Query: "tee=1", Held: o.Blocked, Window: d.opts.Window}
+	r := swarm.Request{Proto: o.Proto, Poll: o.Poll, Query: "tee=1", Held: o.Blocked, Deflate: o.Deflate, Window: d.opts.Window}
 	var restUsers, restGroups []string
 	if d.opts.Token != nil {
 		restUsers = o.Users[1:] // a token logs one in
@@ -243,6 +246,10 @@ func (d *Driver) closed(n int, reason string) {
 	}
 	if reason == swarm.PollDone {
 		d.leave(c, notDropped) // the copies are answered by themselves
+		if d.conns[c.id] == c {
+			c.ahead = true
+			d.books.ahead++
+		}
 		return
 	}
 	d.hang(c, false)
@@ -296,6 +303,10 @@ func (d *Driver) leave(c *mirrored, w why) {
 
 // forget ends that a connection is known by its number.
 func (d *Driver) forget(c *mirrored) {
+	if c.ahead {
+		c.ahead = false
+		d.books.ahead--
+	}
 	if d.conns[c.id] == c {
 		delete(d.conns, c.id)
 	}

@@ -32,6 +32,10 @@ type Options struct {
 	// as duplicates of an earlier run. Duplicates within the run stay duplicates.
 	FreshIDs bool
 
+	// Measure prepares a load test: messages carry the time at which they were published, the copies of a
+	// message are spread over time, and ConnsMax defaults to a million. See Driver.StartMessages and Driver.Timing.
+	Measure bool
+
 	// Token makes a JWT with the first user as its subject, the others as its
 	// logins, and the groups; nil: the shadow asks for none.
 	Token func(users, groups []string) string
@@ -48,6 +52,7 @@ const (
 	DropLate    = "late"           // this machine could not keep up
 	DropFull    = "full"           // a bound of the driver's was reached
 	DropEnded   = "ended"          // the driver was ended before the shadow had answered
+	DropEarly   = "early"          // a message before Driver.StartMessages
 )
 
 // Counts are the driver's books. For each kind Read = Replayed + the sum of
@@ -59,6 +64,7 @@ type Counts struct {
 	Pending  map[string]uint64            `json:"pending"` // waits for its time, or for the shadow's answer
 
 	Open      int64  `json:"open"`   // mirrored connections that the shadow holds, without amplified ones
+	Ahead     int64  `json:"-"`      // polls that the shadow has answered, and that are still open in production
 	Joined    uint64 `json:"joined"` // of those that were open before the tee
 	Torn      uint64 `json:"torn"`   // connections that left with a hole, here or at the tap
 	Failed    uint64 `json:"failed"` // sockets that the shadow did not take, amplified ones included

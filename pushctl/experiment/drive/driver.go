@@ -68,6 +68,7 @@ type Driver struct {
 	resting  resting
 	opening  int // connections whose Open has not been answered
 	parting  []parting
+	spreader spreader
 	books    books
 }
 
@@ -102,6 +103,7 @@ func New(o Options) (*Driver, error) {
 		queue: newQueue(), conns: map[uint64]*mirrored{}, users: map[string]bool{}, resting: resting{of: map[string]int32{}},
 		clock: clock{delay: o.Delay, speed: o.Speed}}
 	d.messages = newSender(d)
+	d.spreader.clock = swarm.NewClock()
 	if o.FreshIDs {
 		d.idSuffix = "~" + rand.Text()[:5]
 	}
@@ -338,9 +340,10 @@ func (d *Driver) turn() (wait time.Duration, done bool) {
 	for more := true; more; {
 		more = d.some()
 	}
-	d.messages.poke()
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	nextCopy := d.publishDue()
+	d.messages.poke()
 	d.tearUsers()
 	wait = time.Second
 	if first, ok := d.queue.first(); ok {
@@ -350,7 +353,7 @@ func (d *Driver) turn() (wait time.Duration, done bool) {
 			d.emptied = d.now()
 		}
 		left := time.Duration(d.emptied-d.now()) + d.settle
-		if left <= 0 || d.opening == 0 && len(d.parting) == 0 {
+		if left <= 0 || d.opening == 0 && len(d.parting) == 0 && len(d.spreader.waiting) == 0 {
 			return 0, true
 		}
 		wait = min(wait, left)
@@ -358,7 +361,7 @@ func (d *Driver) turn() (wait time.Duration, done bool) {
 	if len(d.parting) > 0 {
 		wait = min(wait, time.Duration(d.parting[0].due-d.now()))
 	}
-	return wait, false
+	return min(wait, nextCopy), false
 }
 
 // some replays up to turnRecords records and reports whether there may be more.

@@ -12,7 +12,8 @@ import (
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/swarm"
 	"github.com/pushfleet/pushfleet/internal/teewire"
-	"github.com/pushfleet/pushfleet/internal/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testwait"
 )
 
 // follow drives a shadow with the traffic of a node.
@@ -88,20 +89,13 @@ func production(t *testing.T) *testnode.Node {
 
 func wait(t *testing.T, what string, ok func() bool, show ...func() any) {
 	t.Helper()
-	deadline := time.NewTimer(90 * time.Second)
-	defer deadline.Stop()
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for !ok() {
-		select {
-		case <-deadline.C:
-			for _, f := range show {
-				t.Logf("%+v", f())
-			}
-			t.Fatalf("did not happen: %s", what)
-		case <-tick.C:
-		}
+	if testwait.For(90 * time.Second).Every(20 * time.Millisecond).Reached(ok) {
+		return
 	}
+	for _, f := range show {
+		t.Logf("%+v", f())
+	}
+	t.Fatalf("did not happen: %s", what)
 }
 
 // stuck tells whether messages wait for each of so many users.

@@ -62,14 +62,21 @@ func (d *Driver) publish(rec *record) {
 	p.ID = freshID(p.ID, d.idSuffix)
 	s := d.messages
 	switch {
+	case d.opts.Measure && !d.spreader.started:
+		d.books.drop(rec.kind, dropEarly)
 	case d.users[p.User]:
 		d.books.drop(rec.kind, dropTorn)
 	case d.now() < s.downTo:
 		d.leaveOut(rec, dropLost)
 	case p.User == "" && p.Group == "":
+		if d.opts.Measure {
+			p.Data = appendStamped(nil, p.Data, d.spreader.clock.Now())
+		}
 		s.everybody(rec, p)
 	case len(s.out) > outBytes || len(s.sent) >= outRecords:
 		d.leaveOut(rec, dropFull)
+	case d.opts.Measure:
+		d.spread(rec, p)
 	default:
 		s.add(rec, p)
 	}

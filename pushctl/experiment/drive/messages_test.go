@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/teewire"
-	"github.com/pushfleet/pushfleet/internal/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 )
 
 // Each message that the shadow refuses is booked as refused, however many they

@@ -23,7 +23,7 @@ func TestPollsResume(t *testing.T) {
 			n.Eventually("both polls", func(s *pushdapi.Stats) bool { return s.Connections.ByProto["poll"] == 2 })
 			f.to("a", `1`)
 		}
-		d.eventually("answered", func(c *Counts) bool { return c.Frames == uint64(2*i+2) && c.Sockets == 0 })
+		d.eventually("answered", func(c *Counts) bool { return c.Frames == uint64(2*i+2) && c.Sockets == 0 && c.Ahead == 1 })
 		f.close(uint64(i), push.ClosePollDone)
 		f.to("a", `1`)
 		d.eventually("sent to nobody", func(c *Counts) bool { return c.Replayed["publish"] == uint64(i+2) })
@@ -35,7 +35,7 @@ func TestPollsResume(t *testing.T) {
 	f.close(7, push.CloseGone)
 	f.close(8, push.CloseGone)
 	c = d.finish()
-	if c.EndedThere["poll_done"] != 3 || dropped(&c) != 0 {
+	if c.EndedThere["poll_done"] != 3 || c.Ahead != 0 || dropped(&c) != 0 {
 		t.Errorf("counts %+v", c)
 	}
 }

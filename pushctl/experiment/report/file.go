@@ -1,10 +1,13 @@
 package report
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"io"
 	"os"
+
+	"github.com/pushfleet/pushfleet/internal/textfile"
 )
 
 // WriteJSON writes the report.
@@ -28,7 +31,15 @@ func Read(path string) (*Report, error) {
 		return nil, fmt.Errorf("read report: %w", err)
 	}
 	defer f.Close()
-	r, err := Decode(io.LimitReader(f, reportMax))
+	data, err := io.ReadAll(io.LimitReader(f, reportMax))
+	if err != nil {
+		return nil, fmt.Errorf("read report: %w", err)
+	}
+	data, err = textfile.ToUTF8(data)
+	if err != nil {
+		return nil, fmt.Errorf("%s %w", path, err)
+	}
+	r, err := Decode(bytes.NewReader(data))
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}

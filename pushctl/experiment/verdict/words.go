@@ -10,16 +10,27 @@ import (
 const Minus = "−"
 
 // Signed writes a change of the effect's metric with its sign: +3.1 %, −0.03 ms.
-func (e *Effect) Signed(v float64) string { return e.scale(v).signed(v) }
+func (e *Effect) Signed(v float64) string { return e.bound(v) + e.scale(v).signed(v) }
 
 // Size writes how large a change is: 3.1 %, 0.03 ms.
-func (e *Effect) Size(v float64) string { return e.scale(v).write(math.Abs(v)) }
+func (e *Effect) Size(v float64) string { return e.bound(v) + e.scale(v).write(math.Abs(v)) }
 
 // Interval writes the 95 % interval of the change in one unit: −11.0…−7.4 %.
 func (e *Effect) Interval() string {
 	s := e.scale(max(math.Abs(e.Low), math.Abs(e.High)))
-	low, high := s.signed(e.Low), s.signed(e.High)
+	low, high := s.signed(e.Low), e.bound(e.High)+s.signed(e.High)
+	if e.bound(e.Low) != "" {
+		return high
+	}
 	return strings.TrimSuffix(low, s.suffix) + "…" + high
+}
+
+// bound returns the mark for a change that was capped at mostChange.
+func (e *Effect) bound(v float64) string {
+	if !e.Metric.Absolute && v == mostChange {
+		return ">"
+	}
+	return ""
 }
 
 // scale is what changes of the metric are written in. Differences of shares

@@ -1,0 +1,61 @@
+package capacity
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/pushfleet/pushfleet/internal/guard"
+	"github.com/pushfleet/pushfleet/internal/units"
+)
+
+// A step misses every goal beyond these limits.
+const (
+	memoryFull = 0.98 // of the limit, shortly before the kernel kills the shadow
+	refusedMax = 1.0  // percent
+	skippedMax = 1.0  // percent
+)
+
+// ParseGoal reads a condition on latency.p50, latency.p99, latency.p999 and drops. It adds a limit for drops if
+// there is none, because a node could otherwise meet the goal by dropping its late messages.
+func ParseGoal(text string) (*guard.Expr, error) {
+	goal, err := guard.Parse(text)
+	if err != nil {
+		return nil, err
+	}
+	names := slices.Sorted(maps.Keys(new(Step).metrics()))
+	for _, name := range goal.Names() {
+		if !slices.Contains(names, name) {
+			return nil, fmt.Errorf("unknown metric %q: use one of %s", name, strings.Join(names, ", "))
+		}
+	}
+	if slices.Contains(goal.Names(), "drops") {
+		return goal, nil
+	}
+	return guard.Parse("(" + text + ") && drops < 0.1%")
+}
+
+func (s *Step) metrics() map[string]float64 {
+	return map[string]float64{"latency.p50": s.P50, "latency.p99": s.P99, "latency.p999": s.P999, "drops": s.DropPercent}
+}
+
+// missed says how a step misses the goal, or returns "".
+func missed(s *Step, goal *guard.Expr) string {
+	outcome := goal.Eval(s.metrics())
+	switch {
+	case s.Failure != "":
+		return s.Failure
+	case s.Generator.Full || s.Generator.SkippedPercent > skippedMax:
+		return "the load was not reached"
+	case s.memoryShare() >= memoryFull:
+		return "memory is nearly full"
+	case s.RefusedPercent > refusedMax:
+		return units.Percent(s.RefusedPercent) + " of the connections failed"
+	case !outcome.Holds:
+		return outcome.Figures
+	case s.Timed == 0:
+		return "no message arrived"
+	}
+	return ""
+}

@@ -1,0 +1,132 @@
+package capacity
+
+import (
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+
+	"github.com/pushfleet/pushfleet/internal/units"
+	"github.com/pushfleet/pushfleet/pushctl/table"
+)
+
+// Lines renders the report for a terminal.
+func (r *Report) Lines(style table.Style) []string {
+	g := &table.Grid{Columns: []table.Column{{Head: "LOAD"}}}
+	for _, head := range []string{"CONNS", "MESSAGES/s", "P99", "CPU", "GC", "LOCK WAIT", "MEMORY"} {
+		g.Columns = append(g.Columns, table.Column{Head: head, Right: true})
+	}
+	g.Columns = append(g.Columns, table.Column{Head: "GOAL"})
+	for i := range r.Steps {
+		g.Rows = append(g.Rows, r.Steps[i].row())
+	}
+	lines := g.Lines(style.Columns(false), style)
+	for _, sentence := range append(r.conclusion(), r.details()...) {
+		lines = append(lines, table.Wrap(table.Safe(sentence), "  ", table.Columns)...)
+	}
+	return lines
+}
+
+func (s *Step) row() []table.Text {
+	whole := func(share float64) string { return fmt.Sprintf("%.0f %%", 100*share) }
+	row := []table.Text{{S: loadText(s.Load)}}
+	for _, cell := range []string{units.Count(s.Connections), units.Count(int64(math.Round(s.Messages))), units.Seconds(s.P99),
+		whole(ratio(s.CPU, s.CPULimit)), whole(s.GCPercent / 100), whole(s.LockWait), whole(s.memoryShare())} {
+		if s.Failure != "" {
+			cell = units.Dash
+		}
+		row = append(row, table.Text{S: cell})
+	}
+	if s.Missed != "" {
+		return append(row, table.Text{S: "missed", Mark: table.Bad})
+	}
+	return append(row, table.Text{S: "met"})
+}
+
+// conclusion states the headroom and the limit.
+func (r *Report) conclusion() []string {
+	traffic := "the current traffic of " + r.Source
+	if r.Recorded {
+		traffic = "the recorded traffic of " + r.Source
+	}
+	headroom := fmt.Sprintf("%s holds %s to %s times %s.", r.Shadow, multiple(r.Holds), multiple(r.Misses), traffic)
+	switch {
+	case r.Holds == 0:
+		headroom = fmt.Sprintf("The goal was missed on %s even at %s %s.", r.Shadow, loadText(r.Misses), traffic)
+	case r.Limit == LimitNone || r.Limit.OfSetup():
+		headroom = fmt.Sprintf("%s holds at least %s times %s.", r.Shadow, multiple(r.Holds), traffic)
+	}
+	switch {
+	case r.Limit != LimitNone:
+		return []string{headroom, r.Reason}
+	case r.Stopped == "":
+		return []string{headroom, "No limit was reached. To find it, raise --max."}
+	}
+	return []string{headroom}
+}
+
+// details gives the evidence of the deciding step, and the caveats.
+func (r *Report) details() (out []string) {
+	if r.Stopped != "" {
+		out = append(out, "The search ended early: "+r.Stopped+".")
+	}
+	s, failed := bracket(r.Steps)
+	if failed != nil {
+		s = failed
+		out = append(out, fmt.Sprintf("At %s: %s.", loadText(s.Load), s.Missed))
+	}
+	if s.DropReason != "" {
+		out = append(out, fmt.Sprintf("Dropped: %s of the messages, mostly with the reason %s.", units.Percent(s.DropPercent), s.DropReason))
+	}
+	if s.Probes != nil {
+		out = append(out, s.Probes.sentences()...)
+	}
+	if s.Failure == "" {
+		machine := "its machine"
+		if s.Generator.SameHost {
+			machine = "the machine, which it shares with the shadow"
+		}
+		out = append(out, fmt.Sprintf("The generator used %s of %s.", percent(s.Generator.CPU/float64(s.Generator.Cores)), machine))
+	}
+	for _, note := range r.Notes {
+		out = append(out, "Note: "+note+".")
+	}
+	return out
+}
+
+func (p *Probes) sentences() (out []string) {
+	add := func(probe, none string, sites []Site) {
+		var parts []string
+		for _, site := range sites[:min(len(sites), 3)] {
+			parts = append(parts, units.Percent(site.Percent)+" "+site.Function)
+		}
+		switch {
+		case len(parts) > 0:
+			out = append(out, probe+strings.Join(parts, ", ")+".")
+		case sites != nil:
+			out = append(out, probe+none)
+		}
+	}
+	add("Lock probe: ", "no waits.", p.Locks)
+	add("CPU probe: ", "idle in every sample.", p.CPU)
+	switch {
+	case p.GC == nil:
+	case p.GC.Cycles == 0:
+		out = append(out, fmt.Sprintf("GC probe: no cycle in %s.", units.Seconds(p.GC.Seconds)))
+	default:
+		out = append(out, fmt.Sprintf("GC probe: %s in %s, longest pause %s.", units.Plural(p.GC.Cycles, "cycle"), units.Seconds(p.GC.Seconds), units.Seconds(p.GC.PauseMax)))
+	}
+	for _, why := range p.Missing {
+		out = append(out, "Not probed: "+why)
+	}
+	return out
+}
+
+func multiple(load float64) string {
+	if load >= 100 {
+		return units.Count(int64(math.Round(load)))
+	}
+	return strconv.FormatFloat(load, 'g', 3, 64)
+}
+
+func loadText(load float64) string { return multiple(load) + "x" }

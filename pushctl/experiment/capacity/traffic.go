@@ -1,0 +1,91 @@
+package capacity
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/pushfleet/pushfleet/internal/teewire"
+	"github.com/pushfleet/pushfleet/pushctl/experiment"
+)
+
+// Traffic is the source of the load.
+type Traffic interface {
+	// Play drives the shadow until ctx ends, and returns an error if it has to stop earlier.
+	Play(ctx context.Context, to experiment.Shadow) (Played, error)
+	// Share is the expected Played.Share.
+	Share() float64
+}
+
+// Played describes the traffic of one step.
+type Played struct {
+	Share float64 // of the source node's traffic, from 0 to 1
+	Notes []string
+}
+
+// shadowError is a failure of the shadow, which the load may have caused.
+type shadowError struct{ error }
+
+// Live mirrors a production node, with the safeguards of an experiment.
+type Live struct{ Options experiment.Options }
+
+// Share implements Traffic.
+func (l Live) Share() float64 { return l.Options.Query.Sample / 100 }
+
+// Play implements Traffic.
+func (l Live) Play(ctx context.Context, to experiment.Shadow) (Played, error) {
+	played := Played{Share: l.Share()}
+	o := l.Options
+	o.To = to
+	o.Allow = append([]string{experiment.StopDriver}, o.Allow...) // the verdict reports a slow generator
+	o.Tell = func(p experiment.Progress) {
+		if p.Stage == "mirror" && p.Sampled > 0 && p.Total > 0 {
+			played.Share = min(ratio(p.Sampled, p.Total), 1)
+		}
+	}
+	r, err := experiment.Run(ctx, o)
+	if err != nil {
+		return played, err
+	}
+	played.Notes = r.Notes
+	switch {
+	case r.Stopped == nil || r.Stopped.Reason == experiment.StopInterrupted:
+		return played, nil
+	case r.Stopped.Reason == experiment.StopShadow:
+		return played, shadowError{errors.New(r.Stopped.Detail)}
+	}
+	return played, errors.New(r.Stopped.Detail)
+}
+
+// Recording replays the same part of a recording in every step.
+type Recording struct {
+	Open    func() (*teewire.Files, error)
+	Percent float64 // of users that were recorded
+}
+
+// Share implements Traffic.
+func (r Recording) Share() float64 { return r.Percent / 100 }
+
+// Play implements Traffic.
+func (r Recording) Play(ctx context.Context, to experiment.Shadow) (Played, error) {
+	files, err := r.Open()
+	if err != nil {
+		return Played{}, err
+	}
+	defer files.Close()
+	err = to.Run(ctx, teewire.NewReader(files))
+	counts := to.Counts()
+	played := Played{Share: cmp.Or(counts.Tap.Sample, r.Percent) / 100}
+	if counts.Torn > 0 {
+		played.Notes = []string{"some connections are incomplete and were left out, so the load is lower than shown"}
+	}
+	switch {
+	case ctx.Err() != nil:
+		return played, nil
+	case err != nil && !errors.Is(err, io.ErrUnexpectedEOF):
+		return played, fmt.Errorf("replay the recording: %w", err)
+	}
+	return played, errors.New("the recording ended before the step did: use a longer recording or a shorter --step")
+}
