@@ -37,6 +37,8 @@ func arrange(app *cli.App, args []string) (*line, error) {
 		case arg == "--":
 			l.Words = append(l.Words, args[i+1:]...)
 			return l, nil
+		case l.leaf() != nil && l.leaf().SkipFlagParsing && arg != "--help" && arg != "-h":
+			l.Words = append(l.Words, arg)
 		case isFlag(arg):
 			used, err := l.flag(app, arg, args[i+1:])
 			if err != nil {

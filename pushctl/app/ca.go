@@ -1,9 +1,9 @@
 package app
 
 import (
-	"os"
-
 	"github.com/urfave/cli/v2"
+
+	"github.com/pushfleet/pushfleet/internal/textfile"
 )
 
 // CAFlags are the flags that name an operator's own CA.
@@ -21,7 +21,7 @@ func ReadCA(c *cli.Context) (cert, key string, err error) {
 	}
 	var texts [2]string
 	for i, flag := range []string{"ca-cert", "ca-key"} {
-		text, err := os.ReadFile(c.String(flag))
+		text, err := textfile.Read(c.String(flag))
 		if c.String(flag) == "" || err == nil && len(text) == 0 {
 			return "", "", Usagef("--%s is missing or empty: give both --ca-cert and --ca-key", flag)
 		} else if err != nil {

@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/BurntSushi/toml"
 	"github.com/pushfleet/pushfleet/internal/settings"
+	"github.com/pushfleet/pushfleet/internal/textfile"
 )
 
 // config is ~/.config/pushctl/config.toml.
@@ -42,7 +42,7 @@ func configPath(getenv func(string) string) string {
 // readConfig reads the file; a missing one is empty.
 func readConfig(path string) (*config, error) {
 	c := &config{path: path}
-	b, err := os.ReadFile(path)
+	b, err := textfile.Read(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return c, nil
 	}

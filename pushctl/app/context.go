@@ -1,6 +1,7 @@
 package app
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/durable"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/textfile"
 )
 
 // SavedContext describes a context that pushctl has written.
@@ -37,7 +39,7 @@ func (e *Env) PrepareContext() error {
 }
 
 // SaveContext adds a context, and makes it the current one if there is none. If the name is taken,
-// a number is appended. The rest of the file stays as it is.
+// a number is appended. A context that already has the token is kept. The rest of the file stays as it is.
 func (e *Env) SaveContext(name string, keepers []string, roots, token string) (*SavedContext, error) {
 	c, err := e.config()
 	if err != nil {
@@ -49,21 +51,30 @@ func (e *Env) SaveContext(name string, keepers []string, roots, token string) (*
 	saved := &SavedContext{Name: name, Current: c.Current == ""}
 	for n := 2; ; n++ {
 		saved.Dir = filepath.Join(filepath.Dir(c.path), saved.Name)
-		if _, taken := c.Contexts[saved.Name]; !taken {
-			if err = os.Mkdir(saved.Dir, 0o700); !errors.Is(err, fs.ErrExist) {
-				break
-			}
+		_, taken := c.Contexts[saved.Name]
+		has, _ := os.ReadFile(filepath.Join(saved.Dir, "token"))
+		same := string(has) == token+"\n"
+		if taken && same {
+			saved.Current = c.Current == saved.Name
+			return saved, nil
+		}
+		if !taken && (same || isUnusedContextDir(saved.Dir)) {
+			break
 		}
 		saved.Name = name + "-" + strconv.Itoa(n)
 	}
 	caFile, tokenFile := filepath.Join(saved.Dir, "ca.pem"), filepath.Join(saved.Dir, "token")
+	err = os.MkdirAll(saved.Dir, 0o700)
 	if err == nil {
-		err = errors.Join(durable.WriteFile(caFile, []byte(roots), 0o644), durable.WriteFile(tokenFile, []byte(token+"\n"), 0o600))
+		err = durable.WriteFile(tokenFile, []byte(token+"\n"), 0o600)
+	}
+	if err == nil {
+		err = durable.WriteFile(caFile, []byte(roots), 0o644)
 	}
 	if err != nil {
 		return nil, err
 	}
-	old, err := os.ReadFile(c.path)
+	old, err := textfile.Read(c.path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
@@ -72,7 +83,25 @@ func (e *Env) SaveContext(name string, keepers []string, roots, token string) (*
 		format := regexp.MustCompile(`^format\s*=.*\n`).FindString(text)
 		text = fmt.Sprintf("%scurrent = %q\n%s", format, saved.Name, text[len(format):])
 	}
-	return saved, durable.WriteFile(c.path, []byte(text), 0o600)
+	return saved, WriteFile(c.path, Private, Content([]byte(text)))
+}
+
+// isUnusedContextDir reports whether a directory has at most the temporary file of an interrupted SaveContext.
+func isUnusedContextDir(dir string) bool {
+	entries, _ := os.ReadDir(dir)
+	return len(entries) == 0 || len(entries) == 1 && entries[0].Name() == "token.new"
+}
+
+// TokenFor returns the API token that this user registers for the secret of a join token. The result is the same in
+// each call, so an interrupted join can be repeated. It also depends on a random key that stays on this machine.
+func (e *Env) TokenFor(secret string) (string, error) {
+	path := filepath.Join(filepath.Dir(configPath(e.Getenv)), "join.key")
+	key, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) || err == nil && len(key) == 0 {
+		key = []byte(rand.Text())
+		err = durable.WriteFile(path, key, 0o600)
+	}
+	return keeperapi.HashToken(string(key) + secret), err
 }
 
 func contextHead(name string) string { return "[contexts." + name + "]\nkeepers = " }
@@ -84,27 +113,4 @@ func TOMLList(texts []string) string {
 		quoted[i] = strconv.Quote(t)
 	}
 	return "[" + strings.Join(quoted, ", ") + "]"
-}
-
-// UpdateContext writes the fleet's CA and keepers into the context in use, and returns its name. It
-// returns "" and changes nothing unless SaveContext has made that context and f talks to its keepers.
-func (f *Fleet) UpdateContext(t *keeperapi.Trust) (string, error) {
-	c, err := f.config()
-	if err != nil {
-		return "", err
-	}
-	name := f.find.context
-	if name == "" {
-		name = c.Current
-	}
-	set := c.Contexts[name]
-	old := contextHead(name) + TOMLList(f.Addresses()) + "\n"
-	text, err := os.ReadFile(c.path)
-	if err != nil || t.Roots == "" || set.KeeperCA != filepath.Join(filepath.Dir(c.path), name, "ca.pem") || !strings.Contains(string(text), old) {
-		return "", nil
-	}
-	if err := durable.WriteFile(set.KeeperCA, []byte(t.Roots), 0o644); err != nil {
-		return "", err
-	}
-	return name, durable.WriteFile(c.path, []byte(strings.Replace(string(text), old, contextHead(name)+TOMLList(t.Keepers)+"\n", 1)), 0o600)
 }

@@ -232,6 +232,7 @@ func report(w io.Writer, err error) {
 	if _, ok := errors.AsType[*shownError](err); ok {
 		return
 	}
+	w = escapingWriter{w}
 	fmt.Fprintf(w, "pushctl: %v\n", err)
 	if hint := Next(err); hint != "" {
 		fmt.Fprintln(w, hint)

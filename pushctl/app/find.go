@@ -39,6 +39,9 @@ type finder struct {
 	all  []keeperapi.NodeInfo
 	show pushdapi.Options // to them
 	err  error            // why they are not known
+
+	askHosts sync.Once
+	hosts    []keeperapi.HostInfo
 }
 
 // deadPatience is how long a node may take that keepers have not heard of: it may
@@ -89,7 +92,7 @@ func (o *Options) found(n *keeperapi.NodeInfo) *pushdapi.Client {
 	show := o.find.show
 	show.Name = n.ID
 	if n.DeadForMS > 0 {
-		show.Timeout = min(show.Timeout, deadPatience)
+		show.AliveTimeout = min(show.Timeout, deadPatience)
 	}
 	if !strings.Contains(n.Address, "://") {
 		show.Closed = errNoAPI
@@ -150,10 +153,36 @@ func (o *Options) known(addr string) (*keeperapi.NodeInfo, error) {
 	i := slices.IndexFunc(all, func(n keeperapi.NodeInfo) bool {
 		return strings.Contains(n.Address, "://") && (n.ID == addr || n.Address == addr)
 	})
-	if i < 0 {
+	switch {
+	case i >= 0:
+		return &all[i], nil
+	case err != nil:
 		return nil, err
 	}
-	return &all[i], nil
+	return o.knownShadow(k, addr), nil
+}
+
+// knownShadow is like known for a joined shadow, which is a host of the fleet but not one of its nodes.
+func (o *Options) knownShadow(k keepers, addr string) *keeperapi.NodeInfo {
+	f := o.find
+	f.askHosts.Do(func() {
+		fleet, err := o.fleet(f.ctx, k)
+		if err != nil {
+			return
+		}
+		defer fleet.Close()
+		trust, err := fleet.Trust(f.ctx)
+		if err == nil { // older keepers have no hosts
+			f.hosts = trust.Hosts
+		}
+	})
+	for _, h := range f.hosts {
+		url := "https://" + net.JoinHostPort(h.Address, keeperapi.NodeAPIPort)
+		if h.Shadow && (h.Name == addr || url == addr) {
+			return &keeperapi.NodeInfo{Node: keeperapi.Node{ID: h.Name, Address: url}}
+		}
+	}
+	return nil
 }
 
 // closed is a node that cannot be asked, for a reason that is not its own.

@@ -10,10 +10,10 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/textfile"
 	"github.com/pushfleet/pushfleet/internal/tlsfile"
 	"github.com/pushfleet/pushfleet/pushctl/table"
 	"github.com/urfave/cli/v2"
@@ -99,11 +99,10 @@ func (k keepers) secret() (string, error) {
 	if k.token != "" || k.tokenFile == "" {
 		return k.token, nil
 	}
-	b, err := os.ReadFile(k.tokenFile)
+	token, err := textfile.ReadToken(os.ReadFile, k.tokenFile)
 	if err != nil {
 		return "", fmt.Errorf("cannot read the token: %w: give another file with --token-file", err)
 	}
-	token := strings.TrimSpace(string(b))
 	if token == "" {
 		return "", fmt.Errorf("the token file %s is empty: an admin can create a token with pushctl keeper tokens add", k.tokenFile)
 	}
@@ -137,6 +136,7 @@ type Fleet struct {
 	Read keeperapi.Read
 	Need keeperapi.Role // that the command takes
 	name string         // of the command
+	ca   string         // the only CA file that verifies the keepers, if any
 }
 
 // Fleet makes ready to ask the keepers that the flags name.
@@ -176,7 +176,11 @@ func (o *Options) fleet(ctx context.Context, k keepers) (*Fleet, error) {
 	}
 	client := keeperapi.NewClient(k.addrs, keeperapi.ClientOptions{
 		Timeout: o.Timeout, Token: token, TLS: tls, Who: o.who(), UserAgent: "pushctl"})
-	return &Fleet{Options: o, Client: client}, nil
+	f := &Fleet{Options: o, Client: client}
+	if !k.also {
+		f.ca = k.ca
+	}
+	return f, nil
 }
 
 // who is the person at the keyboard, for the audit: behind sudo the one who
@@ -215,7 +219,11 @@ func (e *Env) OnFleet(least, most int, need keeperapi.Role, f func(*Fleet, *cli.
 		if fl.Read.Stale {
 			fl.sayHowOld(c.Context)
 		}
-		return fl.Advised(c.Context, f(fl, c))
+		err = f(fl, c)
+		if err == nil {
+			fl.followKeepers(c.Context)
+		}
+		return fl.Advised(c.Context, err)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -15,8 +16,7 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sys/unix"
-
+	"github.com/pushfleet/pushfleet/internal/osfile"
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/settings"
@@ -40,8 +40,12 @@ func sockets(getenv func(string) string, uid int, program string) []string {
 
 // isOthers tells a folder that somebody else has put where anybody may.
 func isOthers(dir string, uid int) bool {
-	var st unix.Stat_t
-	return unix.Lstat(dir, &st) == nil && int(st.Uid) != uid
+	info, err := os.Lstat(dir)
+	if err != nil {
+		return false
+	}
+	inode, ok := osfile.InodeOf(info)
+	return ok && inode.UID != uid
 }
 
 // defaultNodes are the places where a node of this machine answers.
@@ -113,6 +117,11 @@ func GateOf(ctx context.Context, node *pushdapi.Client, needTLS bool) (addr stri
 	if err != nil || len(s.Clients) == 0 {
 		return GateDefault, false, nil
 	}
+	return GateOfStats(node, s, needTLS)
+}
+
+// GateOfStats is GateOf for a caller that already has the node's stats.
+func GateOfStats(node *pushdapi.Client, s *pushdapi.Stats, needTLS bool) (addr string, byTLS bool, err error) {
 	var plain, secure []netip.AddrPort
 	for _, text := range s.Clients {
 		a, err := netip.ParseAddrPort(text)
@@ -159,12 +168,15 @@ func hostOf(addr string) string {
 // alike.
 type ConnRef struct{ node, Id string }
 
-// ParseConn reads ID or NODE/ID.
+// ParseConn reads ID or NODE/ID. ID may be a socket ID.
 func ParseConn(text string) (ConnRef, error) {
 	i := strings.LastIndexByte(text, '/')
 	r := ConnRef{text[:max(0, i)], text[i+1:]}
 	if i == 0 {
 		return r, fmt.Errorf("invalid connection %q: the node name before the slash is missing", text)
+	}
+	if pushdapi.IsSocketID(r.Id) {
+		return r, nil
 	}
 	_, err := push.ParseHandle(r.Id)
 	return r, err
@@ -309,9 +321,10 @@ func (a *Answers[T]) Known() error {
 	}
 	known := a.Silent
 	a.Silent = rest
-	s, _ := a.Err().(*SilentError)
+	err := a.Err()
+	s, _ := err.(*SilentError)
 	if s == nil {
-		return nil
+		return err
 	}
 	if len(a.Vals) == 0 && len(known) > len(rest) {
 		i := slices.IndexFunc(known, func(n SilentNode) bool { return IsNotFound(n.Err) })

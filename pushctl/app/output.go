@@ -3,12 +3,9 @@ package app
 import (
 	"encoding/csv"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"maps"
-	"os"
 	"reflect"
 	"slices"
 	"strings"
@@ -62,14 +59,18 @@ func (o *Options) Print(v *View) error {
 	case "csv":
 		return (&csvWriter{w: csv.NewWriter(o.Out)}).write(v.Rows)
 	}
-	_, err := io.WriteString(o.Out, strings.Join(v.Lines(), "\n")+"\n")
+	escape := escapeControls
+	if o.Style.Color {
+		escape = escapeScreen
+	}
+	_, err := io.WriteString(o.Out, escape(strings.Join(v.Lines(), "\n"))+"\n")
 	return err
 }
 
 // Printer returns a function that prints views one after another: screens with
-// an empty line between, one CSV heading for all.
-func (o *Options) Printer() func(*View) error {
-	head := &csvWriter{w: csv.NewWriter(o.Out)}
+// an empty line between, one CSV heading for all. The heading has the columns of the first view, and laterColumns.
+func (o *Options) Printer(laterColumns ...string) func(*View) error {
+	head := &csvWriter{w: csv.NewWriter(o.Out), later: laterColumns}
 	first := true
 	return func(v *View) error {
 		switch {
@@ -87,7 +88,7 @@ func (o *Options) Printer() func(*View) error {
 
 // WriteJSON writes one document: the only one, or an array of them.
 func WriteJSON(w io.Writer, docs []any) error {
-	enc := json.NewEncoder(w)
+	enc := json.NewEncoder(escapingWriter{w})
 	enc.SetEscapeHTML(false)
 	enc.SetIndent("", "  ")
 	if len(docs) == 1 {
@@ -101,7 +102,7 @@ func WriteJSON(w io.Writer, docs []any) error {
 
 // WriteNDJSON writes a line for each row.
 func WriteNDJSON(w io.Writer, rows []any) error {
-	enc := json.NewEncoder(w)
+	enc := json.NewEncoder(escapingWriter{w})
 	enc.SetEscapeHTML(false)
 	for _, r := range rows {
 		if err := enc.Encode(r); err != nil {
@@ -113,8 +114,9 @@ func WriteNDJSON(w io.Writer, rows []any) error {
 
 // csvWriter writes rows under one heading, made from the first rows it gets.
 type csvWriter struct {
-	w    *csv.Writer
-	head []string
+	w     *csv.Writer
+	head  []string
+	later []string // columns that the first rows may lack
 }
 
 func (c *csvWriter) write(rows []any) error {
@@ -131,8 +133,13 @@ func (c *csvWriter) write(rows []any) error {
 		}
 	}
 	if c.head == nil && len(keys) > 0 {
+		for _, k := range c.later {
+			if !slices.Contains(keys, k) {
+				keys = append(keys, k)
+			}
+		}
 		c.head = keys
-		if err := c.w.Write(keys); err != nil {
+		if err := WriteCSVRow(c.w, keys); err != nil {
 			return err
 		}
 	}
@@ -141,7 +148,7 @@ func (c *csvWriter) write(rows []any) error {
 		for i, k := range c.head {
 			rec[i] = m[k]
 		}
-		if err := c.w.Write(rec); err != nil {
+		if err := WriteCSVRow(c.w, rec); err != nil {
 			return err
 		}
 	}
@@ -156,41 +163,6 @@ func Anys[T any](list []T) []any {
 		rows[i] = list[i]
 	}
 	return rows
-}
-
-// Writable tells whether a file can be written, before what is to be written
-// takes its time. It leaves things as they are; pipes and devices are not tried.
-func Writable(name string) error {
-	if st, err := os.Stat(name); name == "" || err == nil && !st.Mode().IsRegular() && !st.IsDir() {
-		return nil
-	}
-	f, err := os.OpenFile(name, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o666)
-	if errors.Is(err, fs.ErrExist) {
-		if f, err = os.OpenFile(name, os.O_WRONLY, 0); err == nil {
-			err = f.Close()
-		}
-		return err
-	}
-	if err != nil {
-		return err
-	}
-	return errors.Join(f.Close(), os.Remove(name))
-}
-
-// WriteFile fills a file, or does nothing without a name.
-func WriteFile(name string, write func(io.Writer) error) error {
-	if name == "" {
-		return nil
-	}
-	f, err := os.Create(name)
-	if err != nil {
-		return err
-	}
-	err = write(f)
-	if cerr := f.Close(); err == nil {
-		err = cerr
-	}
-	return err
 }
 
 // Quoted makes a text one word of a shell.

@@ -16,6 +16,7 @@ type Progress struct {
 
 // Tell shows how far it is.
 func (p *Progress) Tell(line string) {
+	line = escapeScreen(line)
 	switch {
 	case p.Terminal && p.ForPeople():
 		if !p.said.IsZero() {

@@ -37,7 +37,7 @@ func New(e *Env, commands ...Command) *cli.App {
 	app := &cli.App{
 		Name: "pushctl", Usage: "inspect and control pushfleet nodes and keepers",
 		UsageText:   "pushctl [--node ADDR]… [--keeper ADDR] [-o FORMAT] COMMAND [ARGUMENT]… [FLAG]…",
-		Description: "The exit status is 0 on success, 1 on failure, 2 for invalid usage, and 3 for a partial result. A result is partial if some nodes did not respond or have not applied a change, or if a recording is truncated.\n\n  pushctl top --by wait      the slowest connections\n  pushctl help top           help for one command",
+		Description: "The exit status is 0 on success, 1 on failure, 2 for invalid usage, and 3 for a partial result. A result is partial if some nodes did not respond or have not applied a change, or if a recording is truncated.\n\n  pushctl status             start here: the fleet's problems\n  pushctl top --by wait      the slowest connections\n  pushctl help top           help for one command",
 		Commands:    cs, Flags: globalFlags(),
 		Writer: e.Out, ErrWriter: e.Err, Reader: e.In,
 		HideHelp: true, HideVersion: true, DisableSliceFlagSeparator: true, // see Several
@@ -79,6 +79,10 @@ func Run(args []string, e *Env, commands ...Command) int {
 }
 
 func obey(ctx context.Context, e *Env, app *cli.App, args []string) error {
+	if slices.Equal(args, []string{"--version"}) {
+		_, err := fmt.Fprintln(e.Out, versionLine("pushctl", e.ownVersion()))
+		return err
+	}
 	l, err := arrange(app, args)
 	if err != nil {
 		return err
@@ -147,6 +151,14 @@ func (e *Env) forPeople() *Env {
 	plain := *e
 	plain.Out, plain.Err = ASCII{e.Out}, ASCII{e.Err}
 	return &plain
+}
+
+// Data returns the standard output for a backup or an export, which must not be adapted to the terminal's locale.
+func (e *Env) Data() io.Writer {
+	if a, ok := e.Out.(ASCII); ok {
+		return a.Writer
+	}
+	return e.Out
 }
 
 // Blank is an environment that touches nothing.

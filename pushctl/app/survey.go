@@ -20,6 +20,7 @@ import (
 // Survey asks the keepers and nodes of a fleet for their state, as often as needed. Unlike other
 // commands it carries on with whatever answers.
 type Survey struct {
+	follow  sync.Once
 	o       *Options
 	named   []string // the keepers that flags, environment or context name
 	keepers []*Fleet // one client for each address
@@ -105,6 +106,18 @@ func (s *Survey) Close() {
 	}
 }
 
+// followKeepers updates the context through a keeper that has a leader. The cache of nodes is indexed by the keepers.
+func (s *Survey) followKeepers(ctx context.Context, v *health.View, known []keeperapi.NodeInfo) {
+	i := slices.IndexFunc(v.Keepers, func(k health.Keeper) bool { return k.Status.LeaderID != "" })
+	if i < 0 {
+		return
+	}
+	keepers := s.keepersUp[v.Keepers[i].Status.ID].followKeepers(ctx)
+	if keepers != nil {
+		s.o.rememberNodes(keepers, known)
+	}
+}
+
 // Look asks everybody once. It fails only if there is nobody to ask, or the token is refused.
 func (s *Survey) Look(ctx context.Context) (*health.View, error) {
 	v := &health.View{}
@@ -126,6 +139,7 @@ func (s *Survey) Look(ctx context.Context) (*health.View, error) {
 		}
 	case s.named != nil:
 		s.o.rememberNodes(s.named, known)
+		s.follow.Do(func() { s.followKeepers(ctx, v, known) })
 	}
 	if s.o.Named == nil && s.named == nil { // the node of this machine may have no address that the keepers know
 		addr, err := findNode(ctx, defaultNodes(s.o.Getenv, os.Geteuid()))

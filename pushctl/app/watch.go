@@ -123,6 +123,7 @@ func (s *Screen) Draw(lines []string) error {
 	}
 	b.WriteString("\x1b[H")
 	for _, l := range lines {
+		l = escapeScreen(l)
 		if w > 0 {
 			l = ansi.Truncate(l, w, "…")
 		}

@@ -16,10 +16,12 @@ type Sheet struct {
 	Title   string
 	Texts   []Text // a picture has room for one: the first that is bad, or else the first
 	Seconds float64
-	Marks   []Mark // moments with names
-	Areas   []Area // behind the lines
-	Charts  []Chart
-	Facts   []Fact // below the charts of a page
+	// XUnit is set if the horizontal axis is not time. Seconds and all positions are then in this unit.
+	XUnit  string
+	Marks  []Mark // moments with names
+	Areas  []Area // behind the lines
+	Charts []Chart
+	Facts  []Fact // below the charts of a page
 }
 
 // Text is a sentence about the sheet.
@@ -57,6 +59,7 @@ type Line struct {
 	X, Y   []float64
 	Colour color.Color // nil: one by its place
 	Width  float64     // points; 0 is 1.2
+	Dots   bool        // mark each point
 }
 
 // ticksMax bounds the numbers at an axis, whatever the figures of a file are.
@@ -113,6 +116,9 @@ func (s *Sheet) seconds() (ticks []float64) {
 		if nice >= s.Seconds/8 {
 			step = nice
 		}
+	}
+	if s.XUnit != "" {
+		step = round(s.Seconds / 8)
 	}
 	for i := range ticksMax {
 		if v := float64(i) * step; v <= s.Seconds {

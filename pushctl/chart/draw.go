@@ -95,7 +95,11 @@ func (s *Sheet) draw(c *Chart, on draw.Canvas) {
 		d.write(d.Min.X-5, d.y(v)-3, value(v), 8.5, dim, text.XRight)
 	}
 	for _, v := range s.seconds() {
-		d.write(d.x(v), on.Min.Y+5, knob.FormatDuration(time.Duration(v)*time.Second), 8.5, dim, text.XCenter)
+		label := knob.FormatDuration(time.Duration(v) * time.Second)
+		if s.XUnit != "" {
+			label = number(v) + s.XUnit
+		}
+		d.write(d.x(v), on.Min.Y+5, label, 8.5, dim, text.XCenter)
 	}
 	d.marks()
 	d.FillText(styled(10, font.WeightBold, black), vg.Point{X: d.Min.X, Y: d.Max.Y + 19}, c.Title)
@@ -135,6 +139,9 @@ func (d *drawing) line(l *Line) {
 			continue
 		}
 		piece = append(piece, vg.Point{X: d.x(l.X[i]), Y: d.y(l.Y[i])})
+		if l.Dots {
+			d.DrawGlyphNoClip(draw.GlyphStyle{Color: l.Colour, Radius: 2, Shape: draw.CircleGlyph{}}, piece[len(piece)-1])
+		}
 	}
 	flush()
 }
@@ -163,8 +170,12 @@ func (s *Sheet) SVG() (out []template.HTML) {
 		_, _ = canvas.WriteTo(&b) // a builder takes all
 		_, body, _ := strings.Cut(b.String(), "<svg")
 		_, body, _ = strings.Cut(body, ">") // the page says how large it is, and needs no names of elsewhere
-		out = append(out, template.HTML(fmt.Sprintf(`<svg viewBox="0 0 %d %d" role="img" aria-label="%s over time">`,
-			width, height, template.HTMLEscapeString(s.Charts[i].Title))+body))
+		label := s.Charts[i].Title
+		if s.XUnit == "" {
+			label += " over time"
+		}
+		out = append(out, template.HTML(fmt.Sprintf(`<svg viewBox="0 0 %d %d" role="img" aria-label="%s">`,
+			width, height, template.HTMLEscapeString(label))+body))
 	}
 	return out
 }

@@ -15,7 +15,7 @@ func Conn(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "conn", Category: "inspect", Usage: "show a connection's details and diagnose its delays",
 		UsageText: "pushctl conn ID [-w [SECONDS]]",
-		Description: `ID is a connection ID as printed by "pushctl top". If there are several nodes, write it as NODE/ID. The node reads the TCP statistics of the connection's socket. If the connection is slow, the last sentence of the output names the cause. The cause can be the network, the publisher, the node, or a client that is not reading.
+		Description: `ID is a connection ID as printed by "pushctl top", or a client's socket ID. If there are several nodes, write a connection ID as NODE/ID. The node reads the TCP statistics of the connection's socket. If the connection is slow, the last sentence of the output names the cause. The cause can be the network, the publisher, the node, or a client that is not reading.
 
   pushctl conn 3.1f20.2
   pushctl conn 3.1f20.2 -o json`,

@@ -56,6 +56,8 @@ The exit status is 1 if no node has a record of the message. It is 3 if a node d
 				err = app.Told(errors.New("no node has a record of the message"))
 			case len(report.LateNodes) > 0:
 				err = app.Told(app.Partial(fmt.Errorf("the result may be incomplete: the history on %s does not go back to when the message was sent", strings.Join(report.LateNodes, ", "))))
+			case report.UserUnknown():
+				err = app.Told(errors.New("no node has a record of the message for this user"))
 			}
 			return cmp.Or(o.Print(&app.View{Docs: []any{report}, Rows: app.Anys(trail.Events),
 				Lines: func() []string { return table.Message(report, o.Now(), o.Wide(), o.Style) }}), err)

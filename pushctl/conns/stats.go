@@ -17,7 +17,7 @@ import (
 func Stats(e *app.Env) *cli.Command {
 	every := &app.Seconds{}
 	return &cli.Command{
-		Name: "stats", Category: "inspect", Usage: "show a node's key metrics over 1, 10 and 100 s",
+		Name: "stats", Category: "everyday", Usage: "show a node's key metrics over 1, 10 and 100 s",
 		UsageText: "pushctl stats [-w [SECONDS]]",
 		Description: `Rates are moving averages over 1, 10 and 100 s. The rates marked "+" are the rates of newly accepted connections. The line labelled "closed" shows the rates of closed connections. With several nodes, the output has one section per node and one line with the totals for the fleet. If something is wrong, the last line suggests what to check next.
 

@@ -14,12 +14,13 @@ import (
 // Top shows the worst connections.
 func Top(e *app.Env) *cli.Command {
 	every := &app.Seconds{}
+	selection := selectionFlags(pushdapi.Groupings())
 	return &cli.Command{
-		Name: "top", Category: "inspect", Usage: "list the slowest connections",
+		Name: "top", Category: "everyday", Usage: "list the slowest connections",
 		UsageText: "pushctl top [--by COLUMN] [--window S] [--where EXPR] [-n N] [-w [SECONDS]]\n" +
 			"pushctl top --pid P|--unit NAME [--port N,…] [--by COLUMN] [-n N] [-w]\n" +
 			"pushctl top tokens|groups|users|apps|addresses|refusals",
-		Description: `The WAIT column shows how long a message would be queued if it were sent now. The DRAIN column estimates the time until the queue is empty. It shows "never" if the queue is growing, and "unsure" if the data is inconclusive.
+		Description: `The WAIT column shows how long a message would wait if it were sent now. WAIT and BYTES include data that the client has not acknowledged. The DRAIN column estimates the time until the queue is empty. It shows "never" if the queue is growing, and "unsure" if the data is inconclusive.
 
 The filter expression EXPR can use these fields: conn, user, proto, age, queued, bytes, in, out, wait, drain, drops, rtt and peak. Numbers in the expression may have a unit, as in "5s".
 
@@ -27,8 +28,9 @@ With --pid or --unit, the command inspects any server on this host by reading th
 
   pushctl top --by wait -n 4
   pushctl top groups
+  pushctl top --app shop --group-by client
   pushctl top --where 'proto == "sse" and wait > 5s'
-  pushctl top -w                live view; keys: s (sort), / (filter), Enter
+  pushctl top -w                live view; keys: v (view), s (sort), / (filter)
   pushctl top --pid 4711 -w     nginx, mosquitto or any other server`,
 		Flags: app.Flags([]cli.Flag{
 			app.ChoiceFlag("by", "sort by `COLUMN`, worst first: "+strings.Join(table.TopKeys(), ", "), "wait", table.TopKeys()),
@@ -36,15 +38,25 @@ With --pid or --unit, the command inspects any server on this host by reading th
 			&cli.StringFlag{Name: "where", Usage: "show only connections for which `EXPR` is true"},
 			&cli.IntFlag{Name: "n", Usage: "show at most `N` rows", Value: 20},
 			app.WatchFlag(every),
-		}, outside.Flags(), outside.MaxCPUFlag()),
+		}, selection, outside.Flags(), outside.MaxCPUFlag()),
 		Subcommands: trafficCommands(e), HideHelpCommand: true,
 		Action: outside.Or(e.Here(0, 0, func(o *app.Options, c *cli.Context) error {
+			for _, flag := range selection {
+				if name := flag.Names()[0]; c.IsSet(name) {
+					return app.Usagef("--%s needs a pushd node; it cannot be used with --pid or --unit", name)
+				}
+			}
 			return outside.Top(o, c, every.D)
 		}), e.On(0, 0, func(o *app.Options, c *cli.Context) error {
 			q := pushdapi.TopQuery{By: c.String("by"), Window: c.Int("window"), N: c.Int("n"), Where: c.String("where")}
 			if q.N < 1 {
 				return app.Usagef("-n %d: expected at least 1", q.N)
 			}
+			selected, err := pushdapi.ParseSelection(c.String)
+			if err != nil {
+				return app.Misuse(err)
+			}
+			q.Select, q.GroupBy = selected, c.String("group-by")
 			nodes, err := o.Clients(c.Context)
 			if err != nil {
 				return err
@@ -58,9 +70,18 @@ With --pid or --unit, the command inspects any server on this host by reading th
 	}
 }
 
+// bucketsPerNode is the number of buckets from each node that add up to the totals of a fleet.
+const bucketsPerNode = 1000
+
 // gatherTop asks all nodes for their worst connections.
 func gatherTop(ctx context.Context, nodes []*pushdapi.Client, q pushdapi.TopQuery) *app.Answers[*pushdapi.Top] {
-	return app.Ask(ctx, nodes, func(ctx context.Context, c *pushdapi.Client) (*pushdapi.Top, error) { return c.Top(ctx, q) })
+	if q.GroupBy != "" && len(nodes) > 1 {
+		q.N = bucketsPerNode
+	}
+	return app.Ask(ctx, nodes, func(ctx context.Context, c *pushdapi.Client) (*pushdapi.Top, error) {
+		top, err := c.Top(ctx, q)
+		return top, explainOldNode(err)
+	})
 }
 
 func topLook(ctx context.Context, o *app.Options, nodes []*pushdapi.Client, q pushdapi.TopQuery) (*app.View, error) {
@@ -69,6 +90,9 @@ func topLook(ctx context.Context, o *app.Options, nodes []*pushdapi.Client, q pu
 		return nil, a.Err()
 	}
 	merged := table.Merge(a.Vals, q.N)
+	if q.GroupBy != "" {
+		return app.Rows(merged.Buckets, func() []string { return table.TopBuckets(merged, q.GroupBy, o.Wide(), o.Style) }), a.Err()
+	}
 	return &app.View{Docs: app.Anys(a.Vals), Rows: app.Anys(merged.Rows),
 		Lines: func() []string { return table.Top(merged, o.Wide(), o.Style) }}, a.Err()
 }

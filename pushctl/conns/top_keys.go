@@ -39,11 +39,17 @@ func (m *topModel) listKey(k tea.KeyPressMsg) tea.Cmd {
 		m.query.By = after(table.TopKeys(), m.query.By)
 		m.chosen = ""
 		return m.changed()
+	case "v", "tab":
+		m.pane = (m.pane + 1) % paneCount
+		m.other = nil
+		return m.changed()
 	case "t":
 		m.query.Window = after([]int{1, 10, 100}, m.query.Window)
 		return m.changed()
 	case "/":
-		m.mode, m.edit = modeFilter, typed
+		if m.filters() {
+			m.mode, m.edit = modeFilter, typed
+		}
 	case "p", "space":
 		if m.paused = !m.paused; !m.paused {
 			return m.ask()
@@ -62,6 +68,9 @@ func (m *topModel) listKey(k tea.KeyPressMsg) tea.Cmd {
 	}
 	return nil
 }
+
+// filters reports whether the expression applies to the current pane.
+func (m *topModel) filters() bool { return m.pane == paneConns || m.pane == paneGroups }
 
 // after returns the value behind v, the first one behind the last.
 func after[T comparable](of []T, v T) T { return of[(slices.Index(of, v)+1)%len(of)] }

@@ -18,6 +18,7 @@ type topSource struct {
 	top  func(pushdapi.TopQuery) (*table.TopView, error) // view and error: some nodes are silent
 	conn func(id string) (*pushdapi.Conn, error)         // id as TopView.ID writes it
 	kick func(id string) error
+	pane func(pane, pushdapi.TopQuery) (*app.View, error)
 }
 
 // topLive runs the live view until q or ctx ends it.
@@ -30,6 +31,7 @@ func topLive(ctx context.Context, o *app.Options, nodes []*pushdapi.Client, q pu
 			}
 			return table.Merge(a.Vals, q.N), a.Err()
 		},
+		pane: func(p pane, q pushdapi.TopQuery) (*app.View, error) { return paneLook(ctx, o, nodes, p, q) },
 		conn: func(id string) (*pushdapi.Conn, error) {
 			ref, err := app.ParseConn(id)
 			if err != nil {
@@ -58,13 +60,17 @@ func topLive(ctx context.Context, o *app.Options, nodes []*pushdapi.Client, q pu
 	}
 	// A first look before the screen is taken: a node that does not run or an
 	// expression that it refuses is an ordinary error.
-	first, err := src.top(q)
+	first, err := src.slowOrBusy(q)
 	if first == nil {
 		return err
 	}
 	m := newTopModel(src, q, every, o.Style)
 	m.wide = o.Wide()
 	m.take(topMsg{view: first, err: err, at: o.Now()})
+	if q.GroupBy != "" {
+		m.pane = paneGroups
+		m.Update(m.ask()())
+	}
 	out := o.Out
 	if a, ok := out.(app.ASCII); ok { // it wants the terminal itself
 		out, m.ascii = a.Writer, true
@@ -80,10 +86,11 @@ func topLive(ctx context.Context, o *app.Options, nodes []*pushdapi.Client, q pu
 type (
 	tickMsg struct{} // time to look
 	topMsg  struct {
-		view *table.TopView
-		err  error
-		at   time.Time
-		gen  int // of the query asked
+		view  *table.TopView
+		other *app.View // instead of view, for the other panes
+		err   error
+		at    time.Time
+		gen   int // of the query asked
 	}
 	connMsg struct {
 		id   string
@@ -114,7 +121,9 @@ type topModel struct {
 	style table.Style
 
 	view   *table.TopView
-	silent error // of nodes that did not answer
+	pane   pane
+	other  *app.View // of a pane other than paneConns
+	silent error     // of nodes that did not answer
 	since  time.Time
 	now    time.Time
 
@@ -151,9 +160,13 @@ func (m *topModel) tick() tea.Cmd {
 // ask fetches the table, once at a time unless the query has changed.
 func (m *topModel) ask() tea.Cmd {
 	m.asking = true
-	q, gen, src := m.query, m.gen, m.src
+	q, gen, src, shown := m.query, m.gen, m.src, m.pane
 	return func() tea.Msg {
-		v, err := src.top(q)
+		if shown != paneConns {
+			v, err := src.pane(shown, q)
+			return topMsg{other: v, err: err, at: time.Now(), gen: gen}
+		}
+		v, err := src.slowOrBusy(q)
 		return topMsg{view: v, err: err, at: time.Now(), gen: gen}
 	}
 }
@@ -218,7 +231,7 @@ func (m *topModel) take(msg topMsg) {
 	}
 	m.asking = false
 	m.now = msg.at
-	if e, ok := errors.AsType[*pushdapi.Error](msg.err); ok && msg.view == nil && e.Status >= 400 && e.Status < 500 {
+	if e, ok := errors.AsType[*pushdapi.Error](msg.err); ok && msg.view == nil && (m.pane == paneConns || msg.other == nil && m.query.Where != m.accepted) && e.Status >= 400 && e.Status < 500 {
 		// The filter is not taken: on with the one before.
 		m.refuse, m.query.Where = e.Message, m.accepted
 		return
@@ -228,6 +241,9 @@ func (m *topModel) take(msg topMsg) {
 		m.since = msg.at
 	}
 	m.silent = msg.err
+	if msg.other != nil {
+		m.other = msg.other
+	}
 	if msg.view != nil {
 		m.view = msg.view
 		m.mins = table.TopGrid(m.view, m.mins).Reached()
@@ -248,7 +264,7 @@ func (m *topModel) takeConn(msg connMsg) {
 
 // cursor is the index of the chosen row.
 func (m *topModel) cursor() int {
-	if m.view == nil {
+	if m.view == nil || m.pane != paneConns {
 		return -1
 	}
 	i := slices.IndexFunc(m.view.Rows, func(r table.TopRow) bool { return m.view.ID(&r) == m.chosen })

@@ -55,7 +55,10 @@ func (m *topModel) screen() string {
 }
 
 func (m *topModel) listLines() []string {
-	if m.view == nil {
+	if m.other != nil {
+		return m.other.Lines()
+	}
+	if m.view == nil || m.pane != paneConns {
 		return []string{"loading …"}
 	}
 	lines := []string{m.style.Apply(table.Strong, table.TopTitle(m.view))}
@@ -105,8 +108,10 @@ func (m *topModel) status() string {
 		return cut(table.Warn, m.view.Links[0])
 	case m.paused:
 		return cut(table.Warn, "paused: showing data from "+table.Clock(m.view.At))
-	case m.query.Where != "":
+	case m.query.Where != "" && m.filters():
 		return cut(table.Faint, "where "+m.query.Where)
+	case m.pane == paneConns && m.view != nil && m.view.Busiest:
+		return cut(table.Faint, "no connection is slow; these are the busiest")
 	}
 	return ""
 }
@@ -147,7 +152,10 @@ func (m *topModel) keys() string {
 	case modeConn:
 		text = "esc back · ↑↓ scroll · k kick · p pause"
 	default:
-		text = "t window · s sort · / filter · ↑↓ enter explain · k kick · p pause · q quit"
+		text = "v view · t window · s sort · / filter · ↑↓ enter · k kick · p pause · q quit"
+		if m.pane != paneConns {
+			text = "v view (connections, nodes, groups, closes) · p pause · q quit"
+		}
 	}
 	return m.style.Apply(table.Faint, table.Cut(text, m.width))
 }

@@ -14,7 +14,7 @@ import (
 func User(e *app.Env) *cli.Command {
 	every, since := &app.Seconds{}, &app.Span{}
 	return &cli.Command{
-		Name: "user", Category: "inspect", Usage: "show a user's connections, backlog and history",
+		Name: "user", Category: "everyday", Usage: "show a user's connections, backlog and history",
 		UsageText: "pushctl user USER [--since TIME [-n N]] [-w [SECONDS]]",
 		Description: `The output covers the whole fleet, whichever node you query. The SINCE column shows how long a connection has been open. The WAIT column shows how long a message would be queued if it were sent now. If the user is not connected, the command shows the number of stored messages and the user's durable group subscriptions.
 

@@ -1,10 +1,8 @@
 package diagnose
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
-	"os"
+	"io"
 	"regexp"
 	"strings"
 	"time"
@@ -74,22 +72,15 @@ func fetchProfile(c *cli.Context, o *app.Options, kind string) error {
 	if file == "" {
 		file = profileFile(app.NodeName(c.Context, node), kind, o.Now())
 	}
-	f, err := os.CreateTemp(dirOf(file), ".pushctl-*")
-	if failed, ok := errors.AsType[*fs.PathError](err); ok { // whose path is one that nobody named
-		return fmt.Errorf("-f %s: %w", file, failed.Err)
-	}
+	var size int64
+	err = o.WriteFile(file, app.Private, func(w io.Writer) (err error) {
+		size, err = node.Profile(c.Context, kind, time.Duration(n)*time.Second, w)
+		if err != nil {
+			return app.Silence(node.Addr(), err)
+		}
+		return nil
+	})
 	if err != nil {
-		return err
-	}
-	defer os.Remove(f.Name()) // gone already when all went well
-	size, err := node.Profile(c.Context, kind, time.Duration(n)*time.Second, f)
-	if cerr := f.Close(); err == nil && cerr != nil {
-		return cerr
-	}
-	if err != nil {
-		return app.Silence(node.Addr(), err)
-	}
-	if err := os.Rename(f.Name(), file); err != nil {
 		return err
 	}
 	tool := "go tool pprof "
@@ -115,13 +106,6 @@ func defaultSeconds(kind string) int {
 		return 1 // one second of events is megabytes
 	}
 	return 0
-}
-
-func dirOf(file string) string {
-	if i := strings.LastIndexByte(file, '/'); i >= 0 {
-		return file[:i+1]
-	}
-	return "."
 }
 
 // profileFile names a profile after its node, kind and time, in letters that

@@ -1,3 +1,5 @@
+//go:build linux
+
 package diagnose
 
 import (
@@ -20,9 +22,17 @@ import (
 func Probe(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "probe", Category: "profile", Usage: "inspect a running Go process with eBPF",
-		UsageText:   "pushctl probe COMMAND",
-		Description: "Probes require root, or the Linux capabilities listed by \"pushctl probe check\". They work on any program on this host that was built with " + probe.Releases() + ", even if its binary is stripped. The program does not need to be restarted. All breakpoints are removed when the probe ends, even if pushctl is killed. With --node, pushctl probes that node's process. If the node is on another host, pushctl prints the command to run there.\n\n  pushctl probe check\n  pushctl probe lock --pid 4711\n  pushctl probe gc --node /run/pushd/admin.sock",
-		Subcommands: []*cli.Command{probeLockCommand(e), probeGCCommand(e), probeCPUCommand(e), probeSchedCommand(e), probeNetCommand(e), probeCheckCommand(e)},
+		UsageText: "pushctl probe COMMAND",
+		Description: `With --node, a probe runs on any node of the fleet, for up to 5 minutes. This needs the role admin, and "systemctl enable --now pushctl-probe.socket" on the node's host. Root on that host needs neither.
+
+With --pid, a probe inspects any program on this host that was built with ` + probe.Releases() + `, even if its binary is stripped. This needs root, or the capabilities listed by "pushctl probe check".
+
+The program keeps running. All breakpoints are removed when the probe ends, even if pushctl is killed.
+
+  pushctl probe gc --node gw-2
+  pushctl probe cpu --node gw-2 --process keeper
+  pushctl probe lock --pid 4711`,
+		Subcommands: []*cli.Command{probeLockCommand(e), probeGCCommand(e), probeCPUCommand(e), probeSchedCommand(e), probeNetCommand(e), probeCheckCommand(e), probeServeCommand(e)},
 	}
 }
 
@@ -30,7 +40,7 @@ func Probe(e *app.Env) *cli.Command {
 const (
 	probeDuration    = 10 * time.Second
 	probeDurationMax = time.Hour
-	probeIntervalMin = 100 * time.Millisecond
+	probeIntervalMin = pushdapi.ProbeIntervalMin
 )
 
 // probeFlags are those of every probe of a process, and those of where stacks
@@ -38,9 +48,10 @@ const (
 func probeFlags(hist bool, more ...cli.Flag) []cli.Flag {
 	flags := []cli.Flag{
 		&cli.IntFlag{Name: "pid", Usage: "probe process `N`; or use --node ADDR to probe a node"},
+		app.ChoiceFlag("process", "with --node, probe `PROGRAM` on the node's host: pushd or keeper (default: pushd)", "pushd", []string{"pushd", "keeper"}),
 		&cli.DurationFlag{Name: "duration", Aliases: []string{"d"}, Value: probeDuration, Usage: "watch for `TIME` (default: 10s)"},
 		&cli.StringFlag{Name: "max-cpu", Value: "2%", Usage: "limit the overhead to `SHARE` of a core (default: 2%; 0 means no limit). At the limit, \"probe lock\" and \"probe gc --assist\" switch to sampling, and the other probes detach"},
-		&cli.BoolFlag{Name: "follow", Usage: "after a live upgrade of the node, probe its new process and print another report (on by default if the output is a table)"},
+		&cli.BoolFlag{Name: "follow", Usage: "after a live upgrade of the node, probe its new process and print another report (on by default if the output is a table; not through the probe service)"},
 	}
 	if hist {
 		flags = append(flags, &cli.BoolFlag{Name: "hist", Usage: "also show a histogram"})
@@ -60,7 +71,9 @@ func stackFlags() []cli.Flag {
 type probing struct {
 	*app.Options
 	how          probe.Options
-	target       *probe.Target
+	target       *probe.Target // nil if remote is set
+	remote       *probe.Remote
+	noService    error // explains probe.ErrNoService
 	find         func(pid int) (*probe.Target, error)
 	node         *pushdapi.Client // the process is this node's; nil if only its number was given
 	hist         bool
@@ -98,11 +111,19 @@ func newProbing(e *app.Env, c *cli.Context, find func(pid int) (*probe.Target, e
 		}
 	}
 	pid, err := p.which(c)
-	if err != nil {
-		return nil, err
+	if err != nil || p.remote != nil {
+		return p, err
 	}
 	p.target, err = find(pid)
 	return p, err
+}
+
+// source runs the probes.
+func (p *probing) source() probe.Source {
+	if p.remote != nil {
+		return p.remote
+	}
+	return probe.Local{Target: p.target}
 }
 
 // which process to probe: the one given, or that of the node given.
@@ -115,7 +136,9 @@ func (p *probing) which(c *cli.Context) (int, error) {
 		return 0, app.Usagef("%s: a probe reads one process, so use one --node at a time", app.Short(c.Command))
 	case len(nodes) == 1:
 		p.node = p.Client(nodes[0])
-		return processOf(c, p.node)
+		return p.locate(c)
+	case c.IsSet("process"):
+		return 0, app.Usagef("%s: --process needs --node", app.Short(c.Command))
 	case pid <= 0:
 		return 0, app.Usagef("%s: no process given: add --pid $(pidof pushd) or --node ADDR", app.Short(c.Command))
 	}
@@ -125,11 +148,11 @@ func (p *probing) which(c *cli.Context) (int, error) {
 // files writes the profile and the flame graph, if they are wanted.
 func (p *probing) files(ws []probe.Weighted, number, title string, r *probe.Run) error {
 	d := time.Duration(r.Seconds * float64(time.Second))
-	err := app.WriteFile(p.pprof, func(w io.Writer) error { return probe.WriteProfile(w, ws, number, p.Now().Add(-d), d) })
+	err := p.WriteFile(p.pprof, app.Shared, func(w io.Writer) error { return probe.WriteProfile(w, ws, number, p.Now().Add(-d), d) })
 	if err != nil {
 		return err
 	}
-	return app.WriteFile(p.flame, func(w io.Writer) error { return probe.WriteFlame(w, ws, title) })
+	return p.WriteFile(p.flame, app.Shared, func(w io.Writer) error { return probe.WriteFlame(w, ws, title) })
 }
 
 // live returns what shows looks in between, drawn over on a screen, and what ends

@@ -1,7 +1,10 @@
+//go:build linux
+
 package diagnose
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/pushfleet/pushfleet/internal/units"
 	"github.com/pushfleet/pushfleet/pushctl/app"
@@ -21,9 +24,9 @@ func probeCPUCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "cpu", Usage: "show where a process spends CPU time",
 		UsageText: "pushctl probe cpu --pid N [--hertz N] [--top N] [--flame F] [--pprof F]",
-		Description: `This probe samples the process many times per second, in both user and kernel mode. The column "own" is the time spent in a function itself, and the column "all" includes the functions that it calls.
+		Description: `This probe samples the process many times per second, in both user and kernel mode. The column "own" is the time spent in a function itself, and the column "all" includes the functions that it calls. If the machine has hardware counters, the report also shows cycles, instructions and cache misses.
 
-  pushctl probe cpu --pid 4711 --flame cpu.svg
+  pushctl probe cpu --node gw-2 --flame cpu.svg
   pushctl probe cpu --pid 4711 --pprof cpu.pb.gz --duration 30s`,
 		Flags: probeFlags(false, append(stackFlags(),
 			&cli.IntFlag{Name: "hertz", Value: probeHertz, Usage: "take `N` samples per second (default: 99)"},
@@ -42,7 +45,7 @@ func probeCPUCommand(e *app.Env) *cli.Command {
 }
 
 func (p *probing) cpu(c *cli.Context, hertz int) error {
-	r, err := probe.CPU(c.Context, p.target, probe.CPUOptions{Options: p.how, Hertz: hertz})
+	r, err := p.source().CPU(c.Context, probe.CPUOptions{Options: p.how, Hertz: hertz})
 	if err != nil {
 		return err
 	}
@@ -56,6 +59,7 @@ func (p *probing) cpu(c *cli.Context, hertz int) error {
 func cpuLines(r *probe.CPUReport, top int, st table.Style) []string {
 	seen := fmt.Sprintf("%s of CPU time in %s", units.Seconds(r.CPU), units.Plural(int64(r.Samples), "sample"))
 	lines := append([]string{runLine(&r.Run, seen)}, endLines(&r.Run)...)
+	lines = append(lines, hardwareLines(r.Hardware)...)
 	if r.Samples == 0 {
 		return append(lines, "the process was idle in every sample")
 	}
@@ -67,4 +71,29 @@ func cpuLines(r *probe.CPUReport, top int, st table.Style) []string {
 		g.Rows = append(g.Rows, []table.Text{share(f.Own), share(f.All), {S: shortFunc(f.Func)}})
 	}
 	return append(append(lines, ""), g.Lines(st.Columns(false), st)...)
+}
+
+func hardwareLines(h probe.Hardware) []string {
+	var counts []string
+	if h.Cycles != nil {
+		counts = append(counts, units.Count(*h.Cycles)+" cycles")
+	}
+	if h.Instructions != nil {
+		text := units.Count(*h.Instructions) + " instructions"
+		if h.Cycles != nil && *h.Cycles > 0 {
+			text += fmt.Sprintf(" (%.2f per cycle)", float64(*h.Instructions)/float64(*h.Cycles))
+		}
+		counts = append(counts, text)
+	}
+	if h.CacheMisses != nil {
+		counts = append(counts, units.Count(*h.CacheMisses)+" cache misses")
+	}
+	text := strings.Join(counts, ", ")
+	switch {
+	case text == "":
+		text = "no hardware counters: " + h.Unavailable
+	case h.Unavailable != "":
+		text += "; no other counters: " + h.Unavailable
+	}
+	return table.Wrap(table.Safe(text), "", table.Columns)
 }

@@ -1,7 +1,10 @@
+//go:build linux
+
 package diagnose
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"strings"
@@ -11,6 +14,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/probe"
 )
 
@@ -23,6 +27,9 @@ const followEvery = time.Second
 // report, because addresses and stacks of two binaries cannot be added up.
 // follow closes the target.
 func (p *probing) follow(c *cli.Context, run func() error) error {
+	if p.remote != nil {
+		return p.runRemote(c, run)
+	}
 	defer func() { p.target.Close() }()
 	following := p.ForPeople() // programs that read JSON expect one document
 	if c.IsSet("follow") {
@@ -71,6 +78,18 @@ func (p *probing) follow(c *cli.Context, run func() error) error {
 		p.pprof, p.flame = withPID(pprof, next), withPID(flame, next)
 		fmt.Fprintf(p.Err, "\nthe node continues as process %d; probing it for the remaining %s\n\n", next, p.how.Duration.Round(time.Second))
 	}
+}
+
+// runRemote calls run once, because the results pass through the process that an upgrade replaces.
+func (p *probing) runRemote(c *cli.Context, run func() error) error {
+	if c.Bool("follow") {
+		return app.Usagef("--follow does not work through the probe service: remove it, or run pushctl as root on the node's host")
+	}
+	err := run()
+	if errors.Is(err, probe.ErrNoService) {
+		return p.noService
+	}
+	return err
 }
 
 // apiOf returns the API of a process, or nil if the process is not a node.

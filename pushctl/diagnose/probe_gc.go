@@ -1,3 +1,5 @@
+//go:build linux
+
 package diagnose
 
 import (
@@ -17,11 +19,11 @@ func probeGCCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "gc", Usage: "show the pauses and heap size of each GC cycle",
 		UsageText: "pushctl probe gc --pid N [--duration TIME] [--assist] [--hist]",
-		Description: `Pauses are measured with the runtime's own timestamps, so they match the process's own statistics. If the process is a pushd node, the last line compares the probe's results with those statistics. Each cycle is then also shown with the message latency and scheduler latency that the node recorded in the same second.
+		Description: `Pauses are measured with the runtime's own timestamps, so they match the process's own statistics. If you probe a node as root on its host, the report compares the two. Each cycle of a node is shown with the message latency and scheduler latency that the node recorded in the same second.
 
 The --assist flag shows where goroutines had to help the garbage collector before they could allocate memory. The flags --pprof and --flame require --assist, because stack traces are recorded only for these assists.
 
-  pushctl probe gc --pid 4711 --duration 30s
+  pushctl probe gc --node gw-2 --duration 30s
   pushctl probe gc --pid 4711 --assist --flame assist.svg
   pushctl probe gc --pid 4711 -o ndjson | jq .stop_mark_seconds`,
 		Flags: probeFlags(true, append(stackFlags(), &cli.BoolFlag{Name: "assist", Usage: "also show where goroutines had to assist the garbage collector"})...),
@@ -79,7 +81,8 @@ func (p *probing) watchGC(ctx context.Context, o probe.GCOptions, by *beside, be
 	var before, after probe.Said
 	failed := errors.New("the node was not queried")
 	o.Began = began
-	if p.node != nil {
+	compare := p.node != nil && p.remote == nil // the comparison needs the node's monotonic clock
+	if compare {
 		o.Began = func() {
 			began()
 			before, failed = said(ctx, p.node)
@@ -93,7 +96,7 @@ func (p *probing) watchGC(ctx context.Context, o probe.GCOptions, by *beside, be
 	following, stop := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	wg.Go(func() { by.follow(following) }) // ended by stop
-	r, err := probe.GC(ctx, p.target, o)
+	r, err := p.source().GC(ctx, o)
 	stop()
 	wg.Wait()
 	if err != nil {
@@ -101,7 +104,7 @@ func (p *probing) watchGC(ctx context.Context, o probe.GCOptions, by *beside, be
 	}
 	by.finish(context.WithoutCancel(ctx))
 	switch {
-	case p.node == nil:
+	case !compare:
 	case r.End == probe.EndExited:
 		by.unknown = "the process has exited"
 	case failed != nil:

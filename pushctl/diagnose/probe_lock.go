@@ -1,3 +1,5 @@
+//go:build linux
+
 package diagnose
 
 import (
@@ -27,7 +29,7 @@ func probeLockCommand(e *app.Env) *cli.Command {
 		UsageText: "pushctl probe lock --pid N [--go|--kernel] [--min TIME] [--by KEY]",
 		Description: `This probe shows each source line that waits for a sync.Mutex or sync.RWMutex, and for how long. It also shows waits for locks in the Go runtime (channels, timers, the scheduler, the heap) and in the kernel. A wait lasts until the goroutine runs again, so it includes time in the run queue. Short waits in which the goroutine only spins are also counted. Use --min to exclude short waits. Probing adds a few µs to each wait for a contended lock.
 
-  pushctl probe lock --pid 4711 --holders
+  pushctl probe lock --node gw-2 --holders
   pushctl probe lock --pid 4711 --go --by lock --min 100us
   pushctl probe lock --pid 4711 --flame lock.svg --pprof lock.pb.gz
   pushctl probe lock --pid 4711 --interval 1s --duration 1m`,
@@ -102,7 +104,7 @@ func (p *probing) locks(c *cli.Context, o probe.LockOptions, key func(*probe.Sit
 	}
 	live, end := p.live(show)
 	o.Look = func(r *probe.LockReport) { live(look(r)) }
-	r, err := probe.Locks(c.Context, p.target, o)
+	r, err := p.source().Locks(c.Context, o)
 	if err = cmp.Or(err, end()); err != nil {
 		return err
 	}
@@ -128,6 +130,9 @@ func lockLines(r *probe.LockReport, top int, hist bool) []string {
 	}
 	if len(r.Sites) == 0 {
 		lines = append(lines, "no lock contention was seen")
+	}
+	if r.RuntimeUnseen {
+		lines = append(lines, "runtime locks are not measured: that needs Go 1.24 or later")
 	}
 	for _, w := range r.Waiting {
 		lines = append(lines, fmt.Sprintf("%s still waiting at the end, oldest %s: %s", units.Plural(int64(len(w.Goroutines)), "goroutine"),

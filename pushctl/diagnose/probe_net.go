@@ -1,3 +1,5 @@
+//go:build linux
+
 package diagnose
 
 import (
@@ -29,7 +31,7 @@ func probeNetCommand(e *app.Env) *cli.Command {
 
 The WINDOW column shows the share of time in which the peer's receive window blocked sending. The NOW column shows the current state of the connection. The state "full" means that data is waiting for space in the window, and "shut" means that the window is zero. The state "no answer" means that retransmissions are not acknowledged, and "closed" means that the connection has ended.
 
-  pushctl probe net --pid 4711
+  pushctl probe net --node gw-2
   pushctl probe net --pid 4711 --interval 1s --duration 1m
   pushctl probe net --pid 4711 --peer 203.0.113.7:51234 -o json`,
 		Flags: probeFlags(false,
@@ -84,7 +86,7 @@ func (p *probing) net(c *cli.Context, o probe.NetOptions) error {
 	if o.Interval > 0 {
 		o.Look = func(r *probe.NetReport) { live(look(r)) }
 	}
-	r, err := probe.Net(c.Context, p.target, o)
+	r, err := p.source().Net(c.Context, o)
 	if err = cmp.Or(err, end()); err != nil {
 		return err
 	}

@@ -1,3 +1,5 @@
+//go:build linux
+
 package diagnose
 
 import (
@@ -15,10 +17,9 @@ import (
 	"github.com/urfave/cli/v2"
 )
 
-// processOf asks a node where it runs and finds its process here. A node of
-// another host is refused with what to run there: probes need root, and no root
-// is lent through a node.
-func processOf(c *cli.Context, node *pushdapi.Client) (int, error) {
+// locate returns the ID of the node's process if pushctl can probe that process itself. Otherwise it sets p.remote.
+func (p *probing) locate(c *cli.Context) (int, error) {
+	node := p.node
 	v, err := node.Version(c.Context)
 	if err != nil {
 		return 0, noPlace(c, app.Silence(node.Addr(), err))
@@ -28,10 +29,17 @@ func processOf(c *cli.Context, node *pushdapi.Client) (int, error) {
 			"  run on its host   sudo pushctl "+again(c)+" --pid $(pidof pushd)")
 	}
 	here := pushdapi.Here()
-	if !v.Place.SameHost(here) {
-		return 0, elsewhere(c, v)
+	keeper := c.String("process") == "keeper"
+	if v.Place.SameHost(here) && probe.Privileged() && !keeper {
+		if pid, err := numberHere(v.Place, here); err == nil {
+			return pid, nil
+		}
 	}
-	return numberHere(v.Place, here)
+	p.remote, p.noService = &probe.Remote{Node: node, Keeper: keeper}, noService(c, v, keeper)
+	if keeper {
+		p.node = nil // its statistics describe another process
+	}
+	return 0, nil
 }
 
 // noPlace adds to an error that a node which hangs can be probed all the same.
@@ -50,15 +58,18 @@ func numberHere(p *pushdapi.Place, here pushdapi.Place) (int, error) {
 	return p.PID, nil
 }
 
-// elsewhere says how to probe a node on its own host.
-func elsewhere(c *cli.Context, v *pushdapi.Version) error {
+// noService says how to probe a node whose host has no probe service.
+func noService(c *cli.Context, v *pushdapi.Version, keeper bool) error {
 	pid := fmt.Sprint(v.Place.PID)
-	if v.Place.PIDs != probe.HostPIDs { // the number in a container is not the host's
-		pid = "$(pidof pushd)"
+	if keeper || v.Place.PIDs != probe.HostPIDs { // the number in a container is not the host's
+		pid = "$(pidof " + c.String("process") + ")"
 	}
-	host := cmp.Or(v.Place.Hostname, "HOST")
-	return app.Advise(fmt.Errorf("%s runs on host %s, and a probe can only inspect processes on the local host", table.Safe(v.Node), table.Safe(host)),
-		fmt.Sprintf("  run on that host  ssh %s sudo pushctl %s --pid %s", app.Quoted(host), again(c), shielded(pid)))
+	host, sudo := cmp.Or(v.Place.Hostname, "HOST"), "sudo"
+	if !v.Place.SameHost(pushdapi.Here()) {
+		sudo, pid = "ssh "+app.Quoted(host)+" sudo", shielded(pid)
+	}
+	err := fmt.Errorf("%s runs on host %s without a probe service; enable the service (pushd 0.4.0 or later), or run pushctl on the host as root", table.Safe(v.Node), table.Safe(host))
+	return app.Advise(err, fmt.Sprintf("  enable it         %s systemctl enable --now pushctl-probe.socket\n  or probe as root  %[1]s pushctl %s --pid %s", sudo, again(c), pid))
 }
 
 // again is the command line that was given, without --node, for another shell.
@@ -66,7 +77,7 @@ func again(c *cli.Context) string {
 	words := []string{app.Short(c.Command)}
 	for _, f := range c.Command.Flags {
 		name := f.Names()[0]
-		if !c.IsSet(name) || name == "node" || name == "pid" {
+		if !c.IsSet(name) || name == "node" || name == "pid" || name == "process" {
 			continue
 		}
 		if on, ok := c.Value(name).(bool); ok {
@@ -96,7 +107,7 @@ const askMax = time.Second
 // place where it listens and that says that it is this process. nil for a
 // program that is no node.
 func (p *probing) findAPI(ctx context.Context) (*pushdapi.Client, error) {
-	if p.target.Bin == nil || !strings.HasSuffix(p.target.Bin.Path, pushdPath) {
+	if p.target == nil || p.target.Bin == nil || !strings.HasSuffix(p.target.Bin.Path, pushdPath) {
 		return nil, nil
 	}
 	places, err := p.target.Listens()

@@ -42,6 +42,8 @@ func TestProbeOfAnotherHost(t *testing.T) {
 	f(&far, "probe gc -d 30s", "gw-7 runs on host gw-7.example")
 	f(&far, "probe gc -d 30s --assist", "ssh gw-7.example sudo pushctl probe gc --duration 30s --assist --pid 4711\n")
 	f(&far, "probe lock --flame a;b.svg --max-cpu 5% --top 3", "sudo pushctl probe lock --max-cpu 5% --flame 'a;b.svg' --top 3 --pid 4711\n")
+	f(&far, "probe net", "ssh gw-7.example sudo systemctl enable --now pushctl-probe.socket")
+	f(&far, "probe cpu --process keeper", "sudo pushctl probe cpu --pid '$(pidof keeper)'\n")
 	inside := far
 	inside.PIDs = 77
 	f(&inside, "probe cpu", "sudo pushctl probe cpu --pid '$(pidof pushd)'\n")
@@ -65,8 +67,12 @@ func TestProbeOfThisHost(t *testing.T) {
 		got, err = (&probing{Options: &app.Options{Env: app.Blank(), Timeout: 5e9}}).which(c)
 		return err
 	}}}
-	if err := program.Run([]string{"pushctl", "--node", addr, "x"}); err != nil || got != os.Getpid() {
-		t.Errorf("%d, %v, want %d", got, err, os.Getpid())
+	want := 0 // without privileges, the probe service finds the process
+	if probe.Privileged() {
+		want = os.Getpid()
+	}
+	if err := program.Run([]string{"pushctl", "--node", addr, "x"}); err != nil || got != want {
+		t.Errorf("%d, %v, want %d", got, err, want)
 	}
 }
 

@@ -1,3 +1,5 @@
+//go:build linux
+
 package diagnose
 
 import (
@@ -19,7 +21,7 @@ func probeSchedCommand(e *app.Env) *cli.Command {
 		UsageText: "pushctl probe sched --pid N [--duration TIME] [--top N] [--hist]",
 		Description: `This probe measures how long a thread waits for a CPU after it becomes runnable or is preempted. Long waits mean that the machine has too few cores for its load. The probe works on any process.
 
-  pushctl probe sched --pid 4711 --hist`,
+  pushctl probe sched --node gw-2 --hist`,
 		Flags: probeFlags(true, &cli.IntFlag{Name: "top", Value: schedTop, Usage: "show `N` threads (default: 20)"}),
 		Action: func(c *cli.Context) error {
 			p, err := newProbing(e, c, probe.FindAny)
@@ -27,7 +29,7 @@ func probeSchedCommand(e *app.Env) *cli.Command {
 				return err
 			}
 			return p.follow(c, func() error {
-				r, err := probe.Sched(c.Context, p.target, p.how)
+				r, err := p.source().Sched(c.Context, p.how)
 				if err != nil {
 					return err
 				}

@@ -168,12 +168,18 @@ func TestCheckScreen(t *testing.T) {
 
 func TestCPUScreen(t *testing.T) {
 	r := &probe.CPUReport{Run: someRun(), Samples: 200, CPU: 2.02, Functions: []probe.Function{{Func: "github.com/pushfleet/pushfleet/pushd/wire.Encode", Own: 150, All: 180}, {Func: "tcp_sendmsg", Own: 50, All: 50}}}
+	r.Hardware = probe.Hardware{Cycles: new(uint64(4000)), Instructions: new(uint64(5000)), CacheMisses: new(uint64(7))}
 	const want = `pushd[4711] go1.26.8, 10.0 s, 2 s of CPU time in 200 samples, cost 0.3 % cpu, lost 0
+4,000 cycles, 5,000 instructions (1.25 per cycle), 7 cache misses
 
  OWN   ALL  FUNCTION
 75 %  90 %  wire.Encode`
 	if got := strings.Join(cpuLines(r, 1, table.Style{}), "\n"); got != want {
 		t.Errorf("%s\nwant\n%s", got, want)
+	}
+	r.Hardware = probe.Hardware{Unavailable: "in use"}
+	if got := cpuLines(r, 1, table.Style{}); got[1] != "no hardware counters: in use" {
+		t.Errorf("%q", got)
 	}
 	r.Samples = 0
 	if got := cpuLines(r, 1, table.Style{}); got[len(got)-1] != "the process was idle in every sample" {

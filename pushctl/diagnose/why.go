@@ -35,7 +35,7 @@ const whyMax = 32
 // Why says who holds a connection back.
 func Why(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "why", Category: "inspect", Usage: "find the cause of a slow connection",
+		Name: "why", Category: "everyday", Usage: "find the cause of a slow connection",
 		UsageText: "pushctl why ID|USER [--for TIME] [--no-probe]\npushctl why --pid P|--unit NAME [PEER] [--port N,…] [--for TIME]",
 		Description: `The node watches the connection for a few seconds. If the node runs on this host and pushctl has permission, pushctl also probes the node's locks, garbage collector and run queue. The result ranks the possible causes with their evidence, or says that the evidence is inconclusive. If you name a user, the command analyses all of that user's connections, starting with the slowest.
 
@@ -105,6 +105,8 @@ type whyAnswer struct {
 	Sched *why.Sched        `json:"sched,omitempty"`
 	GC    *why.GC           `json:"gc,omitempty"`
 	Ended int               `json:"ended,omitempty"` // connections of the user on the node, within the last minute
+
+	Stored int64 `json:"stored_not_arrived,omitempty"` // see why.Evidence
 }
 
 // whyRow is the same as a row.
@@ -172,8 +174,10 @@ func (w *whying) user(ctx context.Context) error {
 	var online []*pushdapi.Client
 	ids := map[*pushdapi.Client][]string{}
 	unanswered := 0
+	var elsewhere []pushdapi.UserInfo
 	for _, f := range found.Vals {
 		unanswered += f.info.Unanswered
+		elsewhere = append(elsewhere, f.info.Elsewhere...)
 		s := f.info.Sessions
 		if len(s) == 0 {
 			continue
@@ -190,7 +194,7 @@ func (w *whying) user(ctx context.Context) error {
 		return app.Advise(fmt.Errorf("cannot inspect %s of %s: the event loop is too busy to respond", units.Plural(int64(unanswered), "connection"), table.Safe(w.arg)),
 			"  find the load     pushctl stats, pushctl probe cpu")
 	}
-	for _, there := range found.Vals[0].info.Elsewhere {
+	for _, there := range elsewhere {
 		if len(online) == 0 && there.Online {
 			return app.Advise(fmt.Errorf("%s is connected to %s, which was not queried or did not respond", table.Safe(w.arg), table.Safe(there.Node)),
 				"  query all nodes   pushctl --context NAME why "+table.Safe(w.arg))
@@ -254,10 +258,18 @@ func (w *whying) explain(ctx context.Context, c *pushdapi.Client, ids []string) 
 		cancel() // nothing to explain
 	}
 	wg.Wait()
+	var stored int64 // the connections have one user
+	if i := slices.Index(errs, nil); i >= 0 {
+		var unread error
+		stored, unread = w.notArrived(ctx, c, seen[i])
+		if unread != nil {
+			probed.missing = append(probed.missing, why.Missing{What: "stored messages", Why: app.Cause(unread)})
+		}
+	}
 	for i, s := range seen {
 		switch {
 		case errs[i] == nil:
-			answer := answerOf(s, &probed)
+			answer := answerOf(s, &probed, stored)
 			app.Located(answer.Try, &s.Conn, len(w.nodes))
 			all = append(all, answer)
 		case app.IsNotFound(errs[i]):
@@ -269,9 +281,9 @@ func (w *whying) explain(ctx context.Context, c *pushdapi.Client, ids []string) 
 	return all, gone, err
 }
 
-func answerOf(s *pushdapi.Watched, p *probed) *whyAnswer {
-	a := &whyAnswer{Node: s.Conn.Node, Conn: s.Conn.Conn, User: s.Conn.User, Seen: s, Locks: p.locks, Sched: p.sched, GC: p.gc}
-	a.Verdict = why.Judge(why.Evidence{Seen: s, Locks: p.locks, Sched: p.sched, GC: p.gc, Missing: p.missing})
+func answerOf(s *pushdapi.Watched, p *probed, stored int64) *whyAnswer {
+	a := &whyAnswer{Node: s.Conn.Node, Conn: s.Conn.Conn, User: s.Conn.User, Seen: s, Locks: p.locks, Sched: p.sched, GC: p.gc, Stored: stored}
+	a.Verdict = why.Judge(why.Evidence{Seen: s, Locks: p.locks, Sched: p.sched, GC: p.gc, Stored: stored, Missing: p.missing})
 	return a
 }
 
@@ -320,3 +332,14 @@ func connsInReach(t *app.Typing) (out []app.Candidate) {
 	}
 	return out
 }
+
+// probed is what probes of a node's process saw.
+type probed struct {
+	locks   *why.Locks
+	sched   *why.Sched
+	gc      *why.GC
+	missing []why.Missing
+}
+
+// withoutProbes is what is missed when nothing can be probed.
+const withoutProbes = "lock, run queue and GC probes"

@@ -84,16 +84,29 @@ func (w *whying) absent(ctx context.Context, found *app.Answers[whyFound]) error
 			x.Kind = "reconnecting"
 		}
 	}
-	err := w.Print(app.Each(a.Vals, func() []string { return absentLines(a.Vals, ended) }))
+	unseen := unseenNodes(found)
+	err := w.Print(app.Each(a.Vals, func() []string { return absentLines(a.Vals, ended, unseen) }))
 	// One of the silent ones may have it.
 	return cmp.Or(err, a.Err(), found.Err(), app.Told(&absentError{w.arg}))
 }
 
-func absentLines(all []*whyAbsent, ended int) []string {
+// unseenNodes returns the number of nodes that did not respond to pushctl, or to any node that was asked.
+func unseenNodes(found *app.Answers[whyFound]) int {
+	unseen := slices.Clone(found.Vals[0].info.UnansweredNodes)
+	for _, f := range found.Vals {
+		unseen = slices.DeleteFunc(unseen, func(node string) bool { return !slices.Contains(f.info.UnansweredNodes, node) })
+	}
+	return max(len(unseen), len(found.Silent))
+}
+
+func absentLines(all []*whyAbsent, ended, unseen int) []string {
 	user := table.Safe(all[0].User)
 	lines := []string{user + " has no connection."}
 	if len(all) > 1 {
 		lines = []string{fmt.Sprintf("%s has no connection on any of %d nodes.", user, len(all))}
+	}
+	if unseen > 0 {
+		lines = []string{fmt.Sprintf("%s was not found, but may be on %s that did not respond.", user, units.Plural(int64(unseen), "node"))}
 	}
 	if ended >= restless {
 		lines = []string{fmt.Sprintf("%s reconnects often: %s closed within the last minute.", user, units.Plural(int64(ended), "connection"))}

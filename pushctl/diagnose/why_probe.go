@@ -1,3 +1,5 @@
+//go:build linux
+
 package diagnose
 
 import (
@@ -21,17 +23,6 @@ import (
 
 // whyMaxCPU is the share of a processor that each probe of why may take.
 const whyMaxCPU = 0.05
-
-// probed is what probes of a node's process saw.
-type probed struct {
-	locks   *why.Locks
-	sched   *why.Sched
-	gc      *why.GC
-	missing []why.Missing
-}
-
-// withoutProbes is what is missed when nothing can be probed.
-const withoutProbes = "lock, run queue and GC probes"
 
 // look probes the process of a node for as long as its connections are watched,
 // if that may be done from here. What cannot be had is named.

@@ -222,7 +222,7 @@ func ports(l *look, _ plan) (found []Finding) {
 			owner := l.owner(inode)
 			f.Have = owner
 			switch name, _, _ := strings.Cut(owner, "["); name {
-			case "pushd", "keeper", "systemd":
+			case "pushd", "pushfleetd", "keeper", "systemd":
 			case "":
 				f.Have, f.State, f.Why = "taken", Unknown, "the port is used by a process that only root can identify: run sudo pushctl doctor"
 			default:

@@ -3,6 +3,7 @@ package doctor
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"io/fs"
 	"path"
 	"strconv"
@@ -17,7 +18,7 @@ type look struct {
 
 func newLook(s System) *look {
 	l := &look{System: s}
-	l.pushd = l.process("pushd")
+	l.pushd = cmp.Or(l.process("pushd"), l.process("pushfleetd"))
 	return l
 }
 

@@ -10,12 +10,13 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testprogram"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testwait"
 )
 
 // node is a pushd that runs as a program.
@@ -24,7 +25,7 @@ type node struct {
 	pid    int
 	admin  string // path of its socket
 	client netip.AddrPort
-	log    *logged
+	log    *testprogram.Log
 	alone  bool // in a network of its own
 }
 
@@ -43,11 +44,7 @@ type nodeOptions struct {
 // startNode runs a node until the test ends and returns when it answers.
 func startNode(t *testing.T, o nodeOptions) *node {
 	t.Helper()
-	dir, err := os.MkdirTemp("", "why") // short: the path of a socket has 107 bytes at most
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { os.RemoveAll(dir) })
+	dir := testprogram.ShortDir(t)
 	if o.pushd == "" {
 		o.pushd = filepath.Join(bin, "pushd")
 	}
@@ -57,8 +54,7 @@ func startNode(t *testing.T, o nodeOptions) *node {
 	if o.name == "" {
 		o.name = "e2e"
 	}
-	log := new(logged)
-	n := &node{admin: filepath.Join(dir, "admin.sock"), log: log, alone: o.alone}
+	n := &node{admin: filepath.Join(dir, "admin.sock"), alone: o.alone}
 	args := append(o.before, o.pushd, "--listen", "127.0.0.1:"+o.port, "--private", "127.0.0.1:0", "--admin-socket", n.admin, "--state-dir", dir,
 		"--node-name", o.name, "--log-format", "json", "--keeper", "off", "--knob", "drain.window=0s",
 		"--knob", "publish.inbox_wait=30s") // loops may be slow, and what is delivered is counted
@@ -68,35 +64,23 @@ func startNode(t *testing.T, o nodeOptions) *node {
 	}
 	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Env = append(os.Environ(), "PUSHD_CONFIG=/dev/null", "PUSHD_PLANT="+o.plant)
-	cmd.Stderr = log
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if o.alone {
-		cmd.SysProcAttr.Unshareflags = syscall.CLONE_NEWNET
+		cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNET}
 	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	ended := make(chan struct{})
-	go func() { // ended by the Kill below
-		defer close(ended)
-		_ = cmd.Wait()
-	}()
+	p := testprogram.Run(t, cmd)
+	n.log = &p.Log
 	t.Cleanup(func() {
-		_ = cmd.Process.Kill() // of a node in trouble nobody waits for an orderly end
-		<-ended
 		if t.Failed() {
-			t.Logf("log of the node:\n%s", log.text())
+			t.Logf("log of the node:\n%s", n.log.String())
 		}
 	})
 	n.API = pushdapi.New(n.admin, pushdapi.Options{Timeout: patience})
 	t.Cleanup(n.API.Close)
 	eventually(t, "the node serves", func() bool {
-		select {
-		case <-ended:
-			t.Fatalf("pushd ended at once:\n%s", log.text())
-		default:
+		if !p.Running() {
+			t.Fatalf("pushd ended at once:\n%s", n.log.String())
 		}
-		n.client = log.serving()
+		n.client = clientAddress(n.log)
 		return n.client.IsValid()
 	})
 	eventually(t, "the node answers", func() bool {
@@ -110,29 +94,9 @@ func startNode(t *testing.T, o nodeOptions) *node {
 	return n
 }
 
-// logged is what a node has written.
-type logged struct {
-	mu sync.Mutex
-	b  []byte
-}
-
-// Write implements io.Writer.
-func (l *logged) Write(b []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.b = append(l.b, b...)
-	return len(b), nil
-}
-
-func (l *logged) text() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return string(l.b)
-}
-
-// serving is the address of clients that the node names once it serves.
-func (l *logged) serving() netip.AddrPort {
-	for line := range strings.Lines(l.text()) {
+// clientAddress is the address of clients that the node names once it serves.
+func clientAddress(l *testprogram.Log) netip.AddrPort {
+	for line := range strings.Lines(l.String()) {
 		var s struct{ Clients []string }
 		if json.Unmarshal([]byte(line), &s) == nil && len(s.Clients) > 0 {
 			return netip.MustParseAddrPort(s.Clients[0])
@@ -141,33 +105,9 @@ func (l *logged) serving() netip.AddrPort {
 	return netip.AddrPort{}
 }
 
-// eventually waits for a condition; show tells what is in its way.
-func eventually(t *testing.T, what string, f func() bool, show ...func() string) {
-	t.Helper()
-	if happens(f) {
-		return
-	}
-	for _, f := range show {
-		t.Log(f())
-	}
-	t.Fatalf("did not happen: %s", what)
-}
+var eventually = testwait.For(patience).Every(20 * time.Millisecond).Until
 
-// happens waits for a condition and tells whether it came.
-func happens(f func() bool) bool {
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	deadline := time.NewTimer(patience)
-	defer deadline.Stop()
-	for !f() {
-		select {
-		case <-deadline.C:
-			return f() // the machine may have stood still
-		case <-tick.C:
-		}
-	}
-	return true
-}
+var happens = testwait.For(patience).Every(20 * time.Millisecond).Reached
 
 // pushctl runs pushctl, which sees nothing of this machine's configuration, to
 // its end and returns both streams and the exit code.

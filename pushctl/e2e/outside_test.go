@@ -19,6 +19,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/pushfleet/pushfleet/internal/testsupport/testprogram"
 )
 
 // foreignPort is free in the network namespace that each server gets.
@@ -113,18 +115,15 @@ type running struct {
 func (f foreign) start(t *testing.T) *running {
 	t.Helper()
 	args := append(ownNetwork(t, "ip link set lo mtu 1500"), f.command(t)...)
-	r := &running{f, &node{alone: true, log: new(logged), client: netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), foreignPort)}, t}
+	r := &running{f, &node{alone: true, log: new(testprogram.Log), client: netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), foreignPort)}, t}
 	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Stdout, cmd.Stderr = r.log, r.log
-	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWPID, Setpgid: true, Pdeathsig: syscall.SIGKILL}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWPID, Setpgid: true}
+	p := testprogram.Spawn(t, cmd)
 	r.pid = cmd.Process.Pid
 	var publishing sync.WaitGroup
 	t.Cleanup(func() {
-		_ = cmd.Process.Kill() // the workers end with their PID namespace
-		_ = cmd.Wait()
+		p.Kill() // the workers end with their PID namespace
 		publishing.Wait()
 	})
 	publisher := r.open(f.greet, true)
@@ -150,7 +149,7 @@ func (r *running) open(text string, reads bool) (c net.Conn) {
 		var err error
 		c, err = r.dial(r.client, buffer)
 		return err == nil
-	}, r.log.text)
+	}, r.log.String)
 	r.t.Cleanup(func() { c.Close() })
 	if _, err := io.WriteString(c, text); err != nil {
 		r.t.Fatal(err)
@@ -200,7 +199,7 @@ func (r *running) verdict(what string, wanted func(*outsideVerdict) bool, args .
 			r.t.Fatalf("pushctl why: exit %d: %v\n%s%s", code, err, out, errs)
 		}
 		return wanted(&v)
-	}, func() string { return out }, r.log.text)
+	}, func() string { return out }, r.log.String)
 	return v
 }
 

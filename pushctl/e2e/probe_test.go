@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/pushfleet/pushfleet/internal/testsupport/testprogram"
 )
 
 // probe runs a probe of a node and reads its report; it skips where the host
@@ -81,7 +83,7 @@ func TestProbeFollowsALiveUpgrade(t *testing.T) {
 	n := startNode(t, nodeOptions{})
 	profile := filepath.Join(t.TempDir(), "cpu.pprof")
 	cmd := exec.Command(filepath.Join(bin, "pushctl"), "probe", "cpu", "--node", n.admin, "--duration", "10m", "--max-cpu", "0", "--pprof", profile)
-	out := new(logged)
+	out := new(testprogram.Log)
 	cmd.Stdout, cmd.Stderr = out, out
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -94,7 +96,7 @@ func TestProbeFollowsALiveUpgrade(t *testing.T) {
 			return strings.Contains(link, "perf_event")
 		})
 	}
-	eventually(t, "the probe attaches", attached, out.text)
+	eventually(t, "the probe attaches", attached, out.String)
 
 	if _, errs, code := pushctl(t, "--node", n.admin, "--timeout", patience.String(), "upgrade"); code != 0 {
 		t.Fatalf("pushctl upgrade: exit %d: %s", code, errs)
@@ -106,15 +108,15 @@ func TestProbeFollowsALiveUpgrade(t *testing.T) {
 	next := v.Place.PID
 	defer syscall.Kill(next, syscall.SIGKILL)
 	eventually(t, "the probe follows", func() bool {
-		return strings.Contains(out.text(), fmt.Sprintf("continues as process %d", next)) && attached()
-	}, out.text)
+		return strings.Contains(out.String(), fmt.Sprintf("continues as process %d", next)) && attached()
+	}, out.String)
 
 	if err := errors.Join(cmd.Process.Signal(os.Interrupt), cmd.Wait()); err != nil {
-		t.Fatalf("%v\n%s", err, out.text())
+		t.Fatalf("%v\n%s", err, out.String())
 	}
 	for pid, file := range map[int]string{n.pid: profile, next: strings.Replace(profile, ".pprof", fmt.Sprintf(".%d.pprof", next), 1)} {
-		if _, err := os.Stat(file); err != nil || !strings.Contains(out.text(), fmt.Sprintf("pushd[%d]", pid)) {
-			t.Errorf("want a report and a profile for process %d: %v\n%s", pid, err, out.text())
+		if _, err := os.Stat(file); err != nil || !strings.Contains(out.String(), fmt.Sprintf("pushd[%d]", pid)) {
+			t.Errorf("want a report and a profile for process %d: %v\n%s", pid, err, out.String())
 		}
 	}
 }

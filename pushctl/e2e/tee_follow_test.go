@@ -76,8 +76,8 @@ func TestTeeFollowsProduction(t *testing.T) {
 		t.Errorf("a tee that was ended by somebody else: exit %d", code)
 	}
 	var r report
-	if err := json.Unmarshal([]byte(tee.out.text()), &r); err != nil {
-		t.Fatalf("%v in\n%s%s", err, tee.out.text(), tee.err.text())
+	if err := json.Unmarshal([]byte(tee.out.String()), &r); err != nil {
+		t.Fatalf("%v in\n%s%s", err, tee.out.String(), tee.err.String())
 	}
 	tap, d := from.tap(t), r.Driver
 	d.exact(t)

@@ -98,7 +98,7 @@ func (h *harmed) ends(t *testing.T, reason string) *pushdapi.Tap {
 
 // reasons are those that the node has logged something with.
 func (h *harmed) reasons(msg string) (out []string) {
-	for line := range strings.Lines(h.log.text()) {
+	for line := range strings.Lines(h.log.String()) {
 		var l struct{ Msg, Reason string }
 		if json.Unmarshal([]byte(line), &l) == nil && l.Msg == msg {
 			out = append(out, l.Reason)
@@ -190,7 +190,7 @@ func TestTeeHarmsNobody(t *testing.T) {
 		c := begin(t, "tee", "start", "--from", h.admin, "--to", to.admin, "--sample", "100%", "--allow", "driver", "--allow", "cpu", "--allow", "p99")
 		h.tapIs(t, "the tee is under way", active)
 		eventually(t, "the shadow delivers", func() bool { return to.stats(t).Totals.Delivered > 0 })
-		if err := c.cmd.Process.Signal(unix.SIGKILL); err != nil {
+		if err := c.Cmd.Process.Signal(unix.SIGKILL); err != nil {
 			t.Fatal(err)
 		}
 		c.wait(t, patience)
@@ -230,17 +230,17 @@ func (h *harmed) diskFull(t *testing.T) {
 	eventually(t, "the recording ends", func() bool {
 		s := h.tap(t)
 		slow = s.Active && s.Torn >= uint64(h.clients.Snapshot().Target)
-		return slow || c.hasEnded()
+		return slow || !c.Running()
 	})
 	if slow {
-		_ = c.cmd.Process.Kill()
+		_ = c.Cmd.Process.Kill()
 		h.ends(t, "gone")
 		t.Skip("this machine is too slow to record all this")
 	}
 	code := c.wait(t, patience)
 	var r struct{ Ended, Detail string }
-	if err := json.Unmarshal([]byte(c.out.text()), &r); err != nil || code != 1 || r.Ended != "disk" || !strings.Contains(r.Detail, "MiB left") {
-		t.Fatalf("exit %d, %v in\n%s%s", code, err, c.out.text(), c.err.text())
+	if err := json.Unmarshal([]byte(c.out.String()), &r); err != nil || code != 1 || r.Ended != "disk" || !strings.Contains(r.Detail, "MiB left") {
+		t.Fatalf("exit %d, %v in\n%s%s", code, err, c.out.String(), c.err.String())
 	}
 	tidy(t, h.ends(t, "gone"))
 	out, errs, code := pushctl(t, "tee", "inspect", path, "-o", "json")

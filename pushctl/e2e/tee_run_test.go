@@ -6,19 +6,18 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/testrelease"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testprogram"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testrelease"
 )
 
 // command is a pushctl under way.
 type command struct {
-	cmd      *exec.Cmd
-	out, err logged
-	ended    chan struct{}
+	*testprogram.Process
+	out, err testprogram.Log
 	state    string // folder of its journals
 }
 
@@ -26,44 +25,21 @@ type command struct {
 // is killed with the test.
 func begin(t *testing.T, args ...string) *command {
 	t.Helper()
-	c := &command{ended: make(chan struct{}), state: t.TempDir()}
-	c.cmd = exec.Command(filepath.Join(bin, "pushctl"), args...)
-	c.cmd.Env = append(os.Environ(), "HOME=/nonexistent", "XDG_CONFIG_HOME=/nonexistent", "XDG_STATE_HOME="+c.state, "PUSHCTL_NODE=", "NO_COLOR=1")
-	c.cmd.Stdout, c.cmd.Stderr = &c.out, &c.err
-	c.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := c.cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	go func() { // ended by the Kill below
-		defer close(c.ended)
-		_ = c.cmd.Wait()
-	}()
-	t.Cleanup(func() {
-		_ = c.cmd.Process.Kill()
-		<-c.ended
-	})
+	c := &command{state: t.TempDir()}
+	cmd := exec.Command(filepath.Join(bin, "pushctl"), args...)
+	cmd.Env = append(os.Environ(), "HOME=/nonexistent", "XDG_CONFIG_HOME=/nonexistent", "XDG_STATE_HOME="+c.state, "PUSHCTL_NODE=", "NO_COLOR=1")
+	cmd.Stdout, cmd.Stderr = &c.out, &c.err
+	c.Process = testprogram.Run(t, cmd)
 	return c
-}
-
-// hasEnded tells whether it is over.
-func (c *command) hasEnded() bool {
-	select {
-	case <-c.ended:
-		return true
-	default:
-		return false
-	}
 }
 
 // wait returns the exit code; of what was killed it is -1.
 func (c *command) wait(t *testing.T, most time.Duration) int {
 	t.Helper()
-	select {
-	case <-c.ended:
-	case <-time.After(most):
-		t.Fatalf("pushctl %v does not end:\n%s%s", c.cmd.Args[1:], c.out.text(), c.err.text())
+	if !c.EndsWithin(most) {
+		t.Fatalf("pushctl %v does not end:\n%s%s", c.Cmd.Args[1:], c.out.String(), c.err.String())
 	}
-	return c.cmd.ProcessState.ExitCode()
+	return c.Cmd.ProcessState.ExitCode()
 }
 
 // report is what an experiment found, as far as tests look at it.
@@ -137,11 +113,11 @@ func tries(t *testing.T, from, to, control *node, takes time.Duration) *report {
 		"--allow", "cpu", "--allow", "p99", "--allow", "drops", "--allow", "driver")
 	code := c.wait(t, takes+2*patience)
 	var r report
-	if err := json.Unmarshal([]byte(c.out.text()), &r); err != nil {
-		t.Fatalf("exit %d, %v in\n%s%s", code, err, c.out.text(), c.err.text())
+	if err := json.Unmarshal([]byte(c.out.String()), &r); err != nil {
+		t.Fatalf("exit %d, %v in\n%s%s", code, err, c.out.String(), c.err.String())
 	}
 	if want, known := map[string]int{"pass": 0, "fail": 1, "inconclusive": 3}[r.Result]; !known || code != want || r.Stopped != nil {
-		t.Fatalf("result %q (%s) with exit %d, stopped %+v\ntap %+v\ndriver %+v\nand beside %+v\n%s", r.Result, r.Why, code, r.Stopped, r.Tap, r.Driver, r.Beside, c.err.text())
+		t.Fatalf("result %q (%s) with exit %d, stopped %+v\ntap %+v\ndriver %+v\nand beside %+v\n%s", r.Result, r.Why, code, r.Stopped, r.Tap, r.Driver, r.Beside, c.err.String())
 	}
 	r.Driver.exact(t)
 	r.Beside.exact(t)
@@ -227,7 +203,7 @@ func differ(t *testing.T, from *node) map[string]string {
 // Production and control run the last release, and the shadow
 // this one.
 func TestTeeOldAndNew(t *testing.T) {
-	old := filepath.Join(testrelease.Programs(t, testrelease.Last), "pushd")
+	old := filepath.Join(testrelease.Programs(t, testrelease.V020), "pushd")
 	// A file of its own: processes that share one keep it warm in the caches of
 	// the machine for each other.
 	own := filepath.Join(t.TempDir(), "pushd")

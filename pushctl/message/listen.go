@@ -7,16 +7,17 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"strings"
 	"time"
 
+	"github.com/urfave/cli/v2"
+
+	"github.com/pushfleet/pushfleet/internal/backoff"
 	"github.com/pushfleet/pushfleet/internal/units"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/table"
-	"github.com/urfave/cli/v2"
 )
 
 // Listen connects as a client.
@@ -52,7 +53,7 @@ func Listen(e *app.Env) *cli.Command {
 			if c.Int("count") < 0 {
 				return app.Usagef("--count %d: expected at least 1", c.Int("count"))
 			}
-			l := &listener{Options: o, print: o.Printer(), user: c.Args().First(), token: c.String("token"),
+			l := &listener{Options: o, print: o.Printer(frameColumns()...), user: c.Args().First(), token: c.String("token"),
 				groups: app.Several(c, "group"), last: c.String("last"), proto: c.String("proto"), count: c.Int("count")}
 			if l.base, l.secure, err = clientAddr(c.String("addr")); err != nil {
 				return err
@@ -68,6 +69,11 @@ func Listen(e *app.Env) *cli.Command {
 			return l.run(c.Context)
 		},
 	}
+}
+
+// frameColumns returns the CSV columns for the frames that follow hello.
+func frameColumns() []string {
+	return strings.Fields("type seq pos gpos id user group event from except retained data to count reason after after_ms url members code message")
 }
 
 // clientAddr takes a scheme off an address.
@@ -101,7 +107,7 @@ type listener struct {
 	draining            bool
 	ping                time.Duration // heartbeat that the node announced
 	connected, everBeen bool
-	transport           *http.Transport // of sse, stream and poll
+	transport           *http.Transport
 }
 
 // errEnough ends a listener that has seen all it was asked to.
@@ -164,12 +170,8 @@ func (l *listener) run(ctx context.Context) error {
 }
 
 // connect runs one connection to its end.
-func (l *listener) connect(ctx context.Context) (e ending) {
-	if l.proto == "ws" {
-		e = l.connectWS(ctx)
-	} else {
-		e = l.connectHTTP(ctx)
-	}
+func (l *listener) connect(ctx context.Context) ending {
+	e := l.receive(ctx)
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](e.err); ok {
 		e.err = errors.New(l.distrust(e.err))
 	}
@@ -192,13 +194,13 @@ func (l *listener) distrust(err error) string {
 // verdict says whether to come back, and after which wait. tries counts
 // connections that did not last.
 func (l *listener) verdict(e ending, tries int) (again bool, wait time.Duration) {
-	backOff := min(30*time.Second, 500*time.Millisecond<<min(tries, 10))
-	backOff = backOff/2 + rand.N(backOff/2+1)
+	delay := backoff.Delay(tries, 500*time.Millisecond, 30*time.Second)
+	delay = backoff.Between(delay/2, delay)
 	if r, ok := errors.AsType[*refusal](e.err); ok {
 		if r.retryAfter > 0 {
 			return true, r.retryAfter
 		}
-		return r.status == 429 || r.status >= 500, backOff
+		return r.status == 429 || r.status >= 500, delay
 	}
 	switch {
 	case !l.everBeen && e.code == 0:
@@ -214,7 +216,7 @@ func (l *listener) verdict(e ending, tries int) (again bool, wait time.Duration)
 	case l.draining:
 		return true, l.drainAfter
 	}
-	return true, backOff
+	return true, delay
 }
 
 // final is the error that a listener ends with.

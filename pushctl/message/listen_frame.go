@@ -13,9 +13,6 @@ import (
 	"github.com/pushfleet/pushfleet/pushctl/table"
 )
 
-// frameMax bounds one frame from the node, in bytes.
-const frameMax = 16 << 20
-
 // frame is what a listener looks at in a data or control frame.
 type frame struct {
 	Type    string          `json:"type"`
@@ -26,7 +23,7 @@ type frame struct {
 	Data    json.RawMessage `json:"data"`
 	Conn    string          `json:"conn"`
 	PingMS  int64           `json:"ping_ms"`
-	From    uint32          `json:"from"`
+	From    json.RawMessage `json:"from"` // a number in gap, the author in a message
 	To      uint32          `json:"to"`
 	Count   uint32          `json:"count"`
 	Reason  string          `json:"reason"`
@@ -106,10 +103,7 @@ func frameText(f *frame) (string, table.Mark) {
 	case "hello":
 		return "hello  conn " + f.Conn + "  ping every " + units.Seconds(float64(f.PingMS)/1000), table.Faint
 	case "gap":
-		if f.After != "" {
-			return "gap  messages after " + f.After + " are lost (" + f.Reason + ")", table.Bad
-		}
-		return fmt.Sprintf("gap  %d to %d, %s lost (%s)", f.From, f.To, units.Plural(int64(f.Count), "message"), f.Reason), table.Bad
+		return "gap  " + gapText(f) + " (" + f.Reason + ")", table.Bad
 	case "drain":
 		return "drain  the node asks the client to reconnect after " + units.Seconds(float64(f.AfterMS)/1000), table.Warn
 	case "close":
@@ -118,6 +112,18 @@ func frameText(f *frame) (string, table.Mark) {
 		return "error  " + string(f.Code) + " " + f.Message, table.Bad
 	}
 	return f.Type, table.Faint
+}
+
+func gapText(f *frame) string {
+	switch {
+	case f.Count > 0:
+		return fmt.Sprintf("%s to %d, %s lost", f.From, f.To, units.Plural(int64(f.Count), "message"))
+	case f.Group != "":
+		return "messages to group " + f.Group + " may be missing"
+	case f.After != "":
+		return "messages after " + f.After + " are lost"
+	}
+	return "messages may be missing"
 }
 
 // path is the request of the next connection.

@@ -12,11 +12,13 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/textfile"
 	"github.com/pushfleet/pushfleet/internal/units"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/table"
@@ -152,6 +154,12 @@ func publish(e *app.Env, c *cli.Context, s pushdapi.Send, data string,
 			sum.Add(r)
 		}
 	}
+	if s.Class == push.ClassStored.String() && sum.Stored == 0 {
+		stats, err := nodes[0].Stats(c.Context)
+		if err == nil && stats.Inbox == nil {
+			fmt.Fprintln(o.Err, "pushctl: the message was not stored, because the node has no store: start it with --inbox 1")
+		}
+	}
 	v := app.One(sum, func() []string { return []string{table.Result(sum)} })
 	return cmp.Or(o.Print(v), a.Err())
 }
@@ -194,5 +202,15 @@ func readBounded(r io.Reader) ([]byte, error) {
 	if err == nil && len(b) > dataMax {
 		return nil, fmt.Errorf("DATA is larger than %s", units.Bytes(dataMax))
 	}
-	return b, err
+	if err != nil {
+		return nil, err
+	}
+	b, err = textfile.ToUTF8(b)
+	if err != nil {
+		return nil, fmt.Errorf("DATA %w", err)
+	}
+	if !utf8.Valid(b) {
+		return nil, errors.New("DATA is not valid UTF-8: save it as UTF-8, or encode binary data as base64")
+	}
+	return b, nil
 }

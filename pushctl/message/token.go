@@ -1,7 +1,6 @@
 package message
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto"
@@ -19,6 +18,8 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/textfile"
+	"github.com/pushfleet/pushfleet/internal/tlsfile"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/urfave/cli/v2"
 )
@@ -120,7 +121,9 @@ func secretOfNode(ctx context.Context, o *app.Options, claims jwt.MapClaims) (fi
 	switch a := s.Auth; {
 	case a.Mode == "":
 		return "", fmt.Errorf("node %s runs an older release that does not report the path of its secret: use --key", s.Node)
-	case a.Mode != "jwt":
+	case a.Mode != "jwt" && a.Mode != "none":
+		return "", fmt.Errorf("node %s accepts no tokens (auth %s): run it with --auth jwt", s.Node, a.Mode)
+	case a.Mode == "none":
 		return "", fmt.Errorf("node %s does not require tokens (auth none): connect with pushctl listen %s", s.Node, pushdapi.Quote(fmt.Sprint(cmp.Or(claims["sub"], claims["for"]))))
 	case a.SecretFile == "":
 		return "", fmt.Errorf("node %s has only public keys, or gets its secret from the keepers: sign with --key FILE", s.Node)
@@ -140,12 +143,15 @@ func readKey(file string) (jwt.SigningMethod, any, error) {
 	if err != nil {
 		return nil, nil, fmt.Errorf("key: %w", err)
 	}
-	block, rest := pem.Decode(data)
+	block, rest := pem.Decode(tlsfile.Tidy(data))
 	if block != nil && block.Type == "EC PARAMETERS" { // openssl ecparam writes them first
 		block, _ = pem.Decode(rest)
 	}
 	if block == nil {
-		secret := bytes.TrimRight(data, "\r\n") // as the node reads it
+		secret, err := textfile.SharedSecret(data)
+		if err != nil {
+			return nil, nil, fmt.Errorf("key: %s: %w", file, err)
+		}
 		if len(secret) == 0 {
 			return nil, nil, fmt.Errorf("key: %s is empty", file)
 		}

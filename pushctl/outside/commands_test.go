@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/prom/promtest"
+	"github.com/pushfleet/pushfleet/internal/testsupport/promtest"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/outside/sockets"
 )

@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package outside runs top, why and export against any push server. It knows
 // only what the kernel reports about the server's sockets and processes.
 package outside
@@ -17,31 +19,6 @@ import (
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/outside/sockets"
 )
-
-// Flags select a server.
-func Flags() []cli.Flag {
-	return []cli.Flag{
-		&cli.IntFlag{Name: "pid", Usage: "inspect the sockets of the process with the ID `P` and of its workers; this works for any server on this host"},
-		&cli.StringFlag{Name: "unit", Usage: "like --pid, for the processes of the systemd unit `NAME`"},
-		&cli.StringFlag{Name: "port", Usage: "with --pid or --unit: include only the listening port `N`; separate several ports with commas"},
-	}
-}
-
-// MaxCPUFlag limits the cost of a command that samples continuously.
-func MaxCPUFlag() cli.Flag {
-	return &cli.StringFlag{Name: "max-cpu", Value: "2%", Usage: "with --pid or --unit: limit CPU use to `SHARE` of a core (default: 2%) by sampling less often; 0 means no limit"}
-}
-
-// Or returns an action that runs server if the command line has one of these
-// flags, and node otherwise.
-func Or(server, node cli.ActionFunc) cli.ActionFunc {
-	return func(c *cli.Context) error {
-		if c.IsSet("pid") || c.IsSet("unit") || c.IsSet("port") || c.IsSet("max-cpu") {
-			return server(c)
-		}
-		return node(c)
-	}
-}
 
 func selector(c *cli.Context) (sel sockets.Selector, err error) {
 	sel.PID, sel.Unit = c.Int("pid"), c.String("unit")

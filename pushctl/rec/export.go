@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"os"
 	"strconv"
 	"strings"
 
@@ -46,18 +45,18 @@ func recExport(o *app.Options, c *cli.Context, ms []memory) error {
 	if err != nil {
 		return err
 	}
-	write := func(o *app.Options) error {
+	write := func(w io.Writer) error {
 		switch {
 		case metrics:
-			return writeOpenMetrics(o.Out, r.Vals)
+			return writeOpenMetrics(w, r.Vals)
 		case rows:
-			return writeSeriesCSV(o, r.Vals)
+			return writeSeriesCSV(w, r.Vals)
 		}
 		var docs []any
 		for _, series := range r.Vals {
 			docs = append(docs, seriesDoc(series))
 		}
-		return app.WriteJSON(o.Out, docs)
+		return app.WriteJSON(w, docs)
 	}
 	return errors.Join(toFile(o, c.String("out"), write), unread(r))
 }
@@ -72,19 +71,11 @@ func count(all ...bool) (n int) {
 }
 
 // toFile has f write to a file, or to the output for "".
-func toFile(o *app.Options, path string, f func(*app.Options) error) error {
+func toFile(o *app.Options, path string, f func(io.Writer) error) error {
 	if path == "" {
-		return f(o)
+		return f(o.Data())
 	}
-	file, err := os.Create(path)
-	if err != nil {
-		return err
-	}
-	to := *o
-	e := *o.Env
-	e.Out = file
-	to.Env = &e
-	return errors.Join(f(&to), file.Close())
+	return o.WriteFile(path, app.Shared, f)
 }
 
 // openMetric is how a field is called there.

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 	"time"
 
@@ -54,7 +53,7 @@ func recPlot(o *app.Options, c *cli.Context, ms []memory) error {
 	if err := write(&b); err != nil {
 		return err
 	}
-	if err := os.WriteFile(path, b.Bytes(), 0o666); err != nil {
+	if err := o.WriteFile(path, app.Shared, app.Content(b.Bytes())); err != nil {
 		return err
 	}
 	d := plotted{path, int64(b.Len()), len(sheet.Charts)}

@@ -3,6 +3,7 @@ package rec
 import (
 	"encoding/csv"
 	"errors"
+	"io"
 	"slices"
 	"strconv"
 	"time"
@@ -38,7 +39,7 @@ func recShow(o *app.Options, c *cli.Context, ms []memory) error {
 		return err
 	}
 	if o.Format == "csv" {
-		return errors.Join(writeSeriesCSV(o, r.Vals), unread(r))
+		return errors.Join(writeSeriesCSV(o.Out, r.Vals), unread(r))
 	}
 	v := &app.View{Lines: func() []string {
 		return table.RecShow(r.Vals, s.from.UnixMilli(), s.to.UnixMilli(), o.Wide(), o.Style)
@@ -96,8 +97,8 @@ func seriesRows(s *table.RecSeries) (rows []any) {
 
 // writeSeriesCSV writes a row for each record, with the same columns for all
 // nodes.
-func writeSeriesCSV(o *app.Options, all []*table.RecSeries) error {
-	w := csv.NewWriter(o.Out)
+func writeSeriesCSV(out io.Writer, all []*table.RecSeries) error {
+	w := csv.NewWriter(out)
 	var names []string
 	for _, s := range all {
 		for _, f := range s.Fields {
@@ -106,7 +107,7 @@ func writeSeriesCSV(o *app.Options, all []*table.RecSeries) error {
 			}
 		}
 	}
-	if err := w.Write(append([]string{"time", "node"}, names...)); err != nil {
+	if err := app.WriteCSVRow(w, append([]string{"time", "node"}, names...)); err != nil {
 		return err
 	}
 	for _, s := range all {
@@ -124,7 +125,7 @@ func writeSeriesCSV(o *app.Options, all []*table.RecSeries) error {
 				}
 				row = append(row, text)
 			}
-			if err := w.Write(row); err != nil {
+			if err := app.WriteCSVRow(w, row); err != nil {
 				return err
 			}
 		}

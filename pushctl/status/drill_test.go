@@ -18,10 +18,10 @@ import (
 	"github.com/pushfleet/pushfleet/internal/health"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/testkeeper"
-	"github.com/pushfleet/pushfleet/internal/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testkeeper"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/tlstest"
 	"github.com/pushfleet/pushfleet/internal/tlsfile"
-	"github.com/pushfleet/pushfleet/internal/tlsfile/tlstest"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 )
 
@@ -172,8 +172,11 @@ func drillKeeperHost(d *drill) {
 	d.node("a", k, nil)
 	d.names(health.Clocks, "clock_skew", "k1")
 	d.names(health.Certificates, "keeper_certificate", "k1")
-	ca.Ago = 2 * time.Hour
-	ca.Issue(dir, "k1")
+	// The certificate has to expire while in use, because an expired file is not loaded.
+	ca.Ago, ca.Longer = time.Hour-time.Second, 0
+	for tries := 0; tries < 100 && time.Until(source.Describe("").Expires) > time.Second; tries++ {
+		ca.Issue(dir, "k1")
+	}
 	d.names(health.Certificates, "keeper_certificate_expired", "k1")
 }
 

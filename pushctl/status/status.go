@@ -17,7 +17,7 @@ import (
 func Status(e *app.Env) *cli.Command {
 	every := &app.Seconds{}
 	return &cli.Command{
-		Name: "status", Category: "inspect", Usage: "show the fleet's problems and suggest commands to run",
+		Name: "status", Category: "everyday", Usage: "show the fleet's problems and suggest commands to run",
 		UsageText: "pushctl status [-w [SECONDS]]",
 		Description: `This command queries the keepers (the control plane) and all registered nodes. With --node, it queries only the given nodes. Problems are listed first, each with its start time, its effect and a command to run next. If the keepers are unreachable, pushctl uses the last cached node list.
 

@@ -20,7 +20,7 @@ const aroundSpan = 5 * time.Minute
 // Timeline lists the changes in a fleet in time order.
 func Timeline(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "timeline", Category: "inspect", Usage: "list changes in the fleet, with their time and author",
+		Name: "timeline", Category: "everyday", Usage: "list changes in the fleet, with their time and author",
 		UsageText: "pushctl timeline [--since TIME] [--until TIME | --around TIME] [--kind KIND,…]",
 		Description: `This command merges the event histories of all nodes and keepers with the audit log. The events include starts, stops, upgrades and drains of nodes, and changes to runtime settings (knobs), tokens and certificates. They also include leader elections, outages of links between nodes, and partition moves. Times are converted to this machine's clock.
 

@@ -13,8 +13,9 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/testkeeper"
-	"github.com/pushfleet/pushfleet/internal/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testkeeper"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testwait"
 	"github.com/pushfleet/pushfleet/internal/timeline"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/app/apptest"
@@ -33,15 +34,11 @@ func run(t *testing.T, now func() time.Time, args ...string) (out, errs string, 
 // eventually repeats a check until it returns "", and otherwise fails with its last result.
 func eventually(t *testing.T, check func() string) {
 	t.Helper()
-	for begin := time.Now(); ; <-time.After(100 * time.Millisecond) {
-		failure := check()
-		if failure == "" {
-			return
-		}
-		if time.Since(begin) > 2*time.Minute {
-			t.Fatal(failure)
-		}
-	}
+	var failure string
+	testwait.For(2*time.Minute).Every(100*time.Millisecond).Until(t, "the check passes", func() bool {
+		failure = check()
+		return failure == ""
+	}, func() string { return failure })
 }
 
 func TestTimelineOfAFleet(t *testing.T) {

@@ -34,7 +34,7 @@ func Advice(s *pushdapi.Stats, drain []TopRow) []string {
 		add("%s %s: pushctl top --by queued", units.Plural(n, "connection"), is)
 	}
 	if n := s.Queued.Late; n > 0 && len(lines) == 0 {
-		add("%s behind, by up to %s: pushctl top", map[bool]string{true: "1 client is", false: units.Count(n) + " clients are"}[n == 1], units.Seconds(round(s.Queued.OldestSeconds)))
+		add("%s behind, by up to %s: pushctl top", map[bool]string{true: "1 client is", false: units.Count(n) + " clients are"}[n == 1], units.Seconds(round(max(s.Queued.OldestSeconds, s.Queued.LateSeconds))))
 	}
 	if len(lines) == 0 && s.Dropped.S10 >= 0.05 {
 		lines = append(lines, ProblemAdvice(&pushdapi.Problem{Message: "messages are being dropped at " + units.Rate(s.Dropped.S10), Next: health.DropsCommand(s.DroppedBy)}))

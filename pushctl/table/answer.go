@@ -270,7 +270,7 @@ func clock(t, now time.Time) string {
 	return t.Local().Format("15:04:05")
 }
 
-// restoredTokens has a line for each token that a restore deletes, keeps or skips.
+// restoredTokens has a line for each token that a restore deletes, keeps, skips or revives.
 func restoredTokens(t *keeperapi.RestoredTokens, dryRun bool) (lines []string) {
 	verb := " was "
 	if dryRun {
@@ -284,5 +284,6 @@ func restoredTokens(t *keeperapi.RestoredTokens, dryRun bool) (lines []string) {
 	add(t.Deleted, verb+"deleted")
 	add(t.Kept, verb+"kept, so that you keep access")
 	add(t.Skipped, " of the backup"+verb+"skipped in favour of the kept token")
+	add(t.Revived, verb+"made valid again")
 	return lines
 }

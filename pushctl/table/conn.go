@@ -45,6 +45,11 @@ func connTitle(c *pushdapi.Conn, wide bool) string {
 	case len(c.Groups) > 0:
 		parts = append(parts, units.Plural(int64(len(c.Groups)), "group"))
 	}
+	for _, label := range [][2]string{{"client ", c.Client}, {"network ", c.Network}, {"socket ID ", c.SocketID}} {
+		if label[1] != "" {
+			parts = append(parts, label[0]+Safe(label[1]))
+		}
+	}
 	if c.State != "" && c.State != "open" {
 		parts = append(parts, Safe(c.State))
 	}
@@ -129,6 +134,9 @@ func connDrops(c *pushdapi.Conn) string {
 		}
 	case "unsure":
 		parts = append(parts, "too few messages to estimate the drain time")
+	}
+	if c.UnackedBytes > 0 {
+		parts = append(parts, fmt.Sprintf("%s unacknowledged for %s", units.Bytes(c.UnackedBytes), units.Seconds(round(c.UnackedSeconds))))
 	}
 	if items := counts(c.DroppedBy, " "); len(items) > 0 {
 		parts = append(parts, "dropped: "+strings.Join(items, ", "))

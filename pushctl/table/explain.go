@@ -176,6 +176,8 @@ func driftText(reason string) string {
 		return "it takes effect after a node restart"
 	case keeperapi.DriftCrash:
 		return "the node crashed after applying it"
+	case keeperapi.DriftOrphaned:
+		return "the keepers lost it: set or unset it"
 	case keeperapi.DriftSilent:
 		return "the node lost its keepers for too long"
 	}

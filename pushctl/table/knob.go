@@ -174,7 +174,7 @@ func ValueFrom(v *keeperapi.ScopedValue, now time.Time) string {
 
 // until says when a temporary value ends, and what comes then.
 func until(v *keeperapi.Value, now time.Time) string {
-	s := orNone(v.Guard != "", "; guard "+Safe(v.Guard))
+	s := orNone(v.Guard != "", "; guard "+Safe(v.Guard)+orNone(v.Rollout != "", " during the rollout"))
 	if v.Deadline == 0 {
 		return s
 	}

@@ -33,6 +33,10 @@ func Message(r *MessageReport, now time.Time, wide bool, st Style) []string {
 	for i := range r.Outcomes {
 		lines = append(lines, Wrap(r.Outcomes[i].sentence(r.Trail), "  ", Columns)...)
 	}
+	if r.UserUnknown() {
+		lines = append(lines, Wrap("To "+Safe(r.User)+": unknown. No drop is on record for this user, but the history does not list the receivers of a group message or broadcast.", "  ", Columns)...)
+		lines = append(lines, Next("connections and groups: pushctl user "+Safe(pushdapi.Quote(r.User))+" --since 1h")...)
+	}
 	lines = append(lines, r.notes(now)...)
 	if len(r.LateNodes) > 0 {
 		lines = append(lines, Wrap("NOT SEEN: "+Safe(strings.Join(r.LateNodes, ", "))+": the history starts after the message was sent, because of a restart or eviction.", "  ", Columns)...)

@@ -89,6 +89,11 @@ func Conclude(id, user string, t *Trail) *MessageReport {
 	return r
 }
 
+// UserUnknown reports whether the search was for a user whom no event names.
+func (r *MessageReport) UserUnknown() bool {
+	return r.User != "" && !slices.ContainsFunc(r.Events, func(e pushdapi.HistoryEvent) bool { return e.User == r.User })
+}
+
 func (t *Trail) broadcast() bool {
 	return len(t.Events) > 0 && t.Events[0].User+t.Events[0].Group == ""
 }

@@ -25,6 +25,7 @@ func Stats(s *pushdapi.Stats, wide bool, st Style) []string {
 	lines := []string{statsTitle(s, st), statsHead(st)}
 	lines = append(lines, statsRates(s, wide)...)
 	lines = append(lines, statsHeartbeat(s)...)
+	lines = append(lines, statsRetained(s)...)
 	lines = append(lines, statsLinks(s)...)
 	lines = append(lines, statsInbox(s.Inbox)...)
 	lines = append(lines, statsEvents("events", s.Events)...)
@@ -94,17 +95,31 @@ func statsHeartbeat(s *pushdapi.Stats) []string {
 		orNone(dead > 0, units.Count(dead)+" timed out after "+units.Seconds(t.DeadSeconds/float64(max(1, dead))))})}
 }
 
+// statsRetained reports the last values that were evicted since the start.
+func statsRetained(s *pushdapi.Stats) []string {
+	if s.Totals.RetainedEvicted == 0 {
+		return nil
+	}
+	return []string{join("retained", []string{units.Plural(int64(s.Totals.RetainedEvicted), "last value") + " evicted: raise retain.bytes_max"})}
+}
+
 // statsLinks tells of the queues to other nodes.
 func statsLinks(s *pushdapi.Stats) (lines []string) {
 	for _, l := range s.Links {
 		text := ""
 		switch {
+		case l.Via != "":
+			text = "through " + Safe(l.Via)
 		case l.Silent:
 			text = "not responding"
 		case l.WaitSeconds >= 0.1:
 			text = "oldest " + units.Seconds(l.WaitSeconds)
 		}
 		lines = append(lines, windows("to "+Safe(l.Node), units.Count(l.Queued), l.Out, units.Rate, text))
+	}
+	if p := s.Partitions; p != nil && p.ResendBytesMax > 0 && (len(s.Links) > 0 || p.Resent > 0) {
+		lines = append(lines, join("resend", []string{units.Bytes(int64(p.ResendBytes)) + " of " + units.Bytes(int64(p.ResendBytesMax)) + " buffered",
+			units.Count(p.Resent) + " sent again"}))
 	}
 	return lines
 }
@@ -222,6 +237,10 @@ func statsRates(s *pushdapi.Stats, wide bool) []string {
 		windows("received", "", s.Received, units.Rate, ""),
 		windows("queued", units.Count(q.Messages), q.Level, level, orNone(q.OldestSeconds > 0, "oldest "+units.Seconds(q.OldestSeconds))),
 	)
+	if q.LateSeconds > 0 {
+		lines = append(lines, join("  late", []string{units.Plural(q.Late, "connection"), "up to " + units.Seconds(round(q.LateSeconds)),
+			orNone(q.LateRate >= 0.05, units.Rate(q.LateRate)), orNone(q.UnackedBytes > 0, units.Bytes(q.UnackedBytes)+" unacknowledged")}))
+	}
 	if q.Conns > 0 {
 		lines = append(lines, join("  by connection", []string{
 			units.Count(q.Conns) + " queued", orNone(q.OverSoft > 0, units.Count(q.OverSoft)+" over soft limit"),
@@ -374,68 +393,4 @@ func sign(d float64) int {
 		return 1
 	}
 	return 0
-}
-
-// Fleet renders the sum of several nodes: rates add up, the worst time counts.
-// silent is the number of nodes that did not answer, and between is the result of health.Compare.
-func Fleet(nodes []*pushdapi.Stats, silent int, between []health.Finding, st Style) []string {
-	sum := Sum(nodes)
-	left := fmt.Sprintf("fleet  %s", units.Plural(int64(len(nodes)), "node"))
-	word, mark := "healthy", Good
-	if len(between) > 0 {
-		word, mark = between[0].Summary, stateMark(between[0].Severity)
-	}
-	for _, n := range nodes {
-		if w, m := standing(n); m > mark {
-			word, mark = Safe(name(n.Node))+": "+w, m
-		}
-	}
-	if silent > 0 {
-		word, mark = units.Plural(int64(silent), "node")+" unreachable", Bad
-	}
-	head := Sides(left, word)
-	head = st.Apply(Strong, left) + head[len(left):len(head)-len(word)] + st.Apply(mark, word)
-	return append([]string{head, statsHead(st)}, statsRates(sum, false)...)
-}
-
-// Sum adds what can be added of several nodes, and takes the worst of the
-// rest: the quantiles and the oldest age.
-func Sum(nodes []*pushdapi.Stats) *pushdapi.Stats {
-	t := &pushdapi.Stats{DroppedBy: map[string]uint64{}, ClosedBy: map[string]uint64{}}
-	t.Connections.ByProto = map[string]int64{}
-	for _, n := range nodes {
-		c, q := &t.Connections, &t.Queued
-		c.Total += n.Connections.Total
-		c.Handshaking += n.Connections.Handshaking
-		c.Sampled += n.Connections.Sampled
-		c.Max += n.Connections.Max
-		t.Users += n.Users
-		t.Groups = max(t.Groups, n.Groups) // the same group may be on every node
-		q.Messages += n.Queued.Messages
-		q.Bytes += n.Queued.Bytes
-		q.Conns += n.Queued.Conns
-		q.OverSoft += n.Queued.OverSoft
-		q.OverHard += n.Queued.OverHard
-		q.OldestSeconds = max(q.OldestSeconds, n.Queued.OldestSeconds)
-		t.Latency.P50 = max(t.Latency.P50, n.Latency.P50)
-		t.Latency.P99 = max(t.Latency.P99, n.Latency.P99)
-		for _, w := range []struct{ to, from *pushdapi.Windows }{
-			{&c.Accepted, &n.Connections.Accepted}, {&t.Published, &n.Published}, {&t.Delivered, &n.Delivered},
-			{&t.BytesOut, &n.BytesOut}, {&t.Received, &n.Received}, {&q.Level, &n.Queued.Level},
-			{&t.Dropped, &n.Dropped}, {&t.Closed, &n.Closed}} {
-			w.to.S1 += w.from.S1
-			w.to.S10 += w.from.S10
-			w.to.S100 += w.from.S100
-		}
-		addTo(c.ByProto, n.Connections.ByProto)
-		addTo(t.DroppedBy, n.DroppedBy)
-		addTo(t.ClosedBy, n.ClosedBy)
-	}
-	return t
-}
-
-func addTo[T int64 | uint64](to, from map[string]T) {
-	for k, v := range from {
-		to[k] += v
-	}
 }

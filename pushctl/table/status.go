@@ -3,6 +3,7 @@ package table
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"strings"
 	"time"
 
@@ -43,6 +44,7 @@ func Status(r *health.Report, wide bool, st Style) []string {
 	if len(r.Problems)+len(r.Unseen) > 0 {
 		lines = append(lines, "")
 	}
+	lines = append(lines, statusRates(r.SuccessRates, wide)...)
 	for _, c := range r.Components {
 		word := cmp.Or(map[string]string{health.StateOK: "ok", health.StateUnknown: "??"}[c.State], "!!")
 		block := hang("    "+c.Name, Safe(c.Summary), 4+statusComponent)
@@ -52,6 +54,45 @@ func Status(r *health.Report, wide bool, st Style) []string {
 		lines = append(lines, statusDifferences(r.Differences, st)...)
 	}
 	return lines
+}
+
+// statusRatesMax limits the success rates without -o wide.
+const statusRatesMax = 8
+
+func statusRates(rates []health.SuccessRate, wide bool) (lines []string) {
+	if len(rates) == 0 {
+		return nil
+	}
+	width := statusComponent
+	for _, r := range rates {
+		width = max(width, len(r.Request)+1+len(r.App))
+	}
+	const layout = "    %-*s %7s %7s %7s %9s  %s"
+	lines = []string{strings.TrimRight(fmt.Sprintf(layout, width, "succeeded", "1 s", "10 s", "100 s", "", ""), " ")}
+	for i, r := range rates {
+		if i == statusRatesMax && !wide {
+			lines = append(lines, fmt.Sprintf("    and %d more: pushctl status -o wide", len(rates)-i))
+			break
+		}
+		cause := r.Reason
+		if r.Source != "" {
+			cause += ": " + r.Source
+		}
+		line := fmt.Sprintf(layout, width, Safe(r.Request+" "+r.App), successShare(&r, 1), successShare(&r, 10), successShare(&r, 100), units.Rate(r.Rate.S10), Safe(cause))
+		lines = append(lines, strings.TrimRight(line, " "))
+	}
+	return append(lines, "")
+}
+
+func successShare(r *health.SuccessRate, seconds int) string {
+	share, ok := r.Share(seconds)
+	switch {
+	case !ok:
+		return "-"
+	case share > 0.99:
+		return fmt.Sprintf("%g %%", math.Round(1000*share)/10)
+	}
+	return fmt.Sprintf("%.0f %%", 100*share)
 }
 
 func stateMark(state string) Mark {

@@ -28,6 +28,9 @@ type TopView struct {
 	WithQueue   int64
 	Rows        []TopRow
 	Links       []string // see SlowLinks
+	Matched     *int64   // see pushdapi.Top
+	Buckets     []pushdapi.Bucket
+	Busiest     bool // no connection is slow, so Rows are the busiest
 }
 
 // Columns to sort by, in the order the live view cycles through them.
@@ -39,7 +42,16 @@ func TopKeys() []string { return slices.Clone(topKeys) }
 // Merge puts the answers of several nodes into one, the n worst rows first.
 func Merge(tops []*pushdapi.Top, n int) *TopView {
 	v := &TopView{}
+	buckets := pushdapi.Buckets{}
+	var matched int64
 	for _, t := range tops {
+		if t.Matched != nil {
+			matched += *t.Matched
+			v.Matched = &matched
+		}
+		for i := range t.Buckets {
+			buckets.Add(t.Buckets[i].Key, &t.Buckets[i])
+		}
 		v.Nodes = append(v.Nodes, name(t.Node))
 		v.By, v.Window = t.By, t.Window
 		v.Connections += t.Connections
@@ -52,6 +64,7 @@ func Merge(tops []*pushdapi.Top, n int) *TopView {
 			v.Rows = append(v.Rows, TopRow{t.Node, r})
 		}
 	}
+	v.Buckets = buckets.Worst(v.By, n)
 	if len(tops) > 1 {
 		slices.SortStableFunc(v.Rows, func(a, b TopRow) int {
 			return cmp.Compare(worth(&b.ConnRow, v.By), worth(&a.ConnRow, v.By))
@@ -93,7 +106,7 @@ func (v *TopView) ID(r *TopRow) string {
 func worth(r *pushdapi.ConnRow, by string) float64 {
 	switch by {
 	case "bytes":
-		return float64(r.Bytes)
+		return float64(r.WaitingBytes())
 	case "wait":
 		return timeWorth(r.Wait, r.Queued)
 	case "drain":
@@ -160,6 +173,9 @@ func TopTitle(v *TopView) string {
 		who = units.Plural(int64(len(v.Nodes)), "node")
 	}
 	left := fmt.Sprintf("%s  %s, %s queued, by %s", who, units.Plural(v.Connections, "connection"), units.Count(v.WithQueue), v.By)
+	if v.Matched != nil {
+		left = fmt.Sprintf("%s  %s of %s, by %s", who, units.Count(*v.Matched), units.Plural(v.Connections, "connection"), v.By)
+	}
 	clock := ""
 	if !v.At.IsZero() {
 		clock = Clock(v.At)
@@ -204,7 +220,7 @@ func TopGrid(v *TopView, mins []int) *Grid {
 func topCells(r *TopRow, id string) []Text {
 	return []Text{
 		{S: Safe(name(r.Node))}, {S: Safe(id)}, {S: Safe(or(r.User))}, {S: r.Proto},
-		{S: units.Cell(r.AgeSeconds)}, {S: countCell(r.Queued)}, {S: bytesCell(r.Bytes)},
+		{S: units.Cell(r.AgeSeconds)}, {S: countCell(r.Queued)}, {S: bytesCell(r.WaitingBytes())},
 		{S: level(r.Peak)}, {S: units.Figure(r.In)}, {S: units.Figure(r.Out)},
 		{S: units.ByteRate(r.BytesOut)}, {Estimate(r.Wait), estimateMark(r.Wait)}, {Estimate(r.Drain), estimateMark(r.Drain)},
 		{S: limitIn(r.Drain)}, dropCell(r.Drops), {S: rttCell(r.RTTSeconds)}}
@@ -270,8 +286,17 @@ func NoRows(v *TopView) string {
 	switch {
 	case v.Connections == 0:
 		return "no connections"
+	case v.Matched != nil && *v.Matched == 0:
+		return "no connection matches"
+	case v.Matched != nil && v.By == "wait":
+		return "none of them is waiting. To list the busiest, add --by out"
+	case v.Matched != nil:
+		return "none of them has a value for " + v.By
 	case v.WithQueue == 0 && slices.Contains([]string{"queued", "bytes", "wait", "drain"}, v.By):
 		return "nothing is queued. To list the busiest connections: pushctl top --by out"
+	}
+	if v.By == "queued" || v.By == "drain" {
+		return "no connection matches. To include delays in the network: pushctl top --by wait"
 	}
 	if v.By == "drops" || v.By == "rtt" {
 		return "no connection matches, or none has data for " + v.By

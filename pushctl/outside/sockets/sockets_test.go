@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"net"
 	"net/netip"
 	"os"
@@ -15,6 +16,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/pushfleet/pushfleet/internal/testsupport/testwait"
 )
 
 func listen(t *testing.T, addr string) *net.TCPListener {
@@ -72,19 +75,18 @@ func open(t *testing.T, pid int) *Server {
 // until samples until the connections, by peer, are as wanted.
 func until(t *testing.T, s *Server, what string, wanted func(map[string]Socket) bool) *State {
 	t.Helper()
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(5 * time.Millisecond) {
-		conns := map[string]Socket{}
-		state, err := s.Sample(func(c *Socket) { conns[c.Peer.String()] = *c })
+	var state *State
+	var conns map[string]Socket
+	testwait.For(time.Minute).Every(5*time.Millisecond).Until(t, what, func() bool {
+		conns = map[string]Socket{}
+		var err error
+		state, err = s.Sample(func(c *Socket) { conns[c.Peer.String()] = *c })
 		if err != nil {
 			t.Fatal(err)
 		}
-		if wanted(conns) {
-			return state
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("want %s, got %+v", what, conns)
-		}
-	}
+		return wanted(conns)
+	}, func() string { return fmt.Sprintf("%+v", conns) })
+	return state
 }
 
 func TestSampleSeesOnlyTheServersConnections(t *testing.T) {

@@ -1,0 +1,154 @@
+// Package check tests a fleet from outside, as its clients use it.
+package check
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushctl/app"
+)
+
+const (
+	idleMax     = 10 * time.Minute // less than pushdapi.CheckLifetime
+	parallelMax = 16               // addresses that are tested at once
+)
+
+// Check tests the path that clients take.
+func Check(e *app.Env) *cli.Command {
+	return &cli.Command{
+		Name: "check", Category: "inspect", Usage: "test from outside that clients receive messages",
+		UsageText: "pushctl check [URL] [--idle TIME]",
+		Description: `This command connects to each node, and through the public URL if you give one. On every transport it receives a message, resumes, and receives a 60 KB message. Each step may take as long as --timeout. For a failed step, it names the likely cause, such as a firewall, a certificate or a proxy. It needs the right to operate and to publish, but no client token.
+
+The exit code is 0 if all tests pass, 1 if a test fails, and 3 if no test fails but some could not run.
+
+  pushctl check
+  pushctl check http://127.0.0.1:7400 --idle 1s
+  pushctl check -o json`,
+		Flags: []cli.Flag{
+			&cli.DurationFlag{Name: "idle", Usage: "leave a connection to URL idle for `TIME`; 0 skips this test", Value: 30 * time.Second},
+		},
+		Action: e.On(0, 1, run),
+	}
+}
+
+func run(o *app.Options, c *cli.Context) error {
+	idle := c.Duration("idle")
+	if idle < 0 || idle > idleMax {
+		return app.Usagef("--idle %s: expected 0 to 10m", idle)
+	}
+	public, err := parseURL(c.Args().First())
+	if err != nil {
+		return err
+	}
+	nodes, err := o.FleetClients(c.Context)
+	if err != nil {
+		return err
+	}
+	grant := pushdapi.CheckGrant{Secret: rand.Text()}
+	answers := app.Ask(c.Context, nodes, func(ctx context.Context, node *pushdapi.Client) (*target, error) {
+		return nodeTarget(ctx, node, grant, o.Timeout)
+	})
+	targets := answers.Vals
+	if len(targets) == 0 {
+		return answers.Err()
+	}
+	if public != nil {
+		targets = append([]*target{{url: public, api: targets[0].api, grant: grant, timeout: o.Timeout, idle: idle}}, targets...)
+		if idle > 0 && o.Terminal {
+			fmt.Fprintf(o.Err, "The test of an idle connection takes %s. Skip it with --idle 0.\n", idle)
+		}
+	}
+	addresses := testAll(c.Context, targets)
+	if c.Context.Err() != nil {
+		return errors.New("the check was interrupted")
+	}
+	for _, silent := range answers.Silent {
+		addresses = append(addresses, address{Node: silent.Addr, Tests: []result{skipped(app.Cause(silent.Err))}})
+	}
+	r := newReport(addresses)
+	if err := o.Print(app.One(r, r.lines)); err != nil {
+		return err
+	}
+	return r.outcome()
+}
+
+func testAll(ctx context.Context, targets []*target) []address {
+	addresses := make([]address, len(targets))
+	slots := make(chan struct{}, parallelMax)
+	var running sync.WaitGroup
+	for i, t := range targets {
+		slots <- struct{}{}
+		running.Go(func() {
+			addresses[i] = t.test(ctx)
+			<-slots
+		})
+	}
+	running.Wait()
+	return addresses
+}
+
+// parseURL returns the URL of /connect at a public address, or nil for an empty text.
+func parseURL(text string) (*url.URL, error) {
+	if text == "" {
+		return nil, nil
+	}
+	schemes := map[string]string{"http": "http", "ws": "http", "https": "https", "wss": "https"}
+	u, err := url.Parse(text)
+	if err != nil || u.Hostname() == "" || schemes[u.Scheme] == "" {
+		return nil, app.Usagef("%s: expected a URL such as https://push.example.com", text)
+	}
+	path := strings.TrimSuffix(strings.TrimRight(u.Path, "/"), "/connect") + "/connect"
+	return &url.URL{Scheme: schemes[u.Scheme], Host: u.Host, Path: path}, nil
+}
+
+// nodeTarget registers the check's credential with a node, and finds the node's client address.
+func nodeTarget(ctx context.Context, node *pushdapi.Client, grant pushdapi.CheckGrant, timeout time.Duration) (*target, error) {
+	stats, err := node.Stats(ctx)
+	if err != nil {
+		return nil, err
+	}
+	// A node is dialed by an address that its certificate need not name.
+	t := &target{node: stats.Node, api: node, grant: grant, timeout: timeout, tls: &tls.Config{InsecureSkipVerify: true}}
+	if stats.Auth.Mode != "none" {
+		err = node.GrantCheck(ctx, grant)
+	}
+	if app.IsNotFound(err) {
+		t.skip = "this node's release has no credential for checks; upgrade the node"
+		return t, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	addr, secure, err := app.GateOfStats(node, stats, false)
+	network, apiAddr, _ := pushdapi.Target(node.Addr())
+	switch {
+	case len(stats.Clients) == 0:
+		t.skip = "the node reports no client address"
+	case err != nil:
+		t.skip = "the node accepts only the PROXY protocol, so only the proxy's URL can be tested"
+	case network == "tcp" && isLoopback(addr) && !isLoopback(apiAddr):
+		t.skip = "the node accepts clients only on loopback; run pushctl check on its host"
+	case secure:
+		t.url = &url.URL{Scheme: "https", Host: addr, Path: "/connect"}
+	default:
+		t.url = &url.URL{Scheme: "http", Host: addr, Path: "/connect"}
+	}
+	return t, nil
+}
+
+func isLoopback(addr string) bool {
+	host, _, _ := net.SplitHostPort(addr)
+	return host == "localhost" || net.ParseIP(host).IsLoopback()
+}

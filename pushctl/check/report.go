@@ -1,0 +1,127 @@
+package check
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/units"
+	"github.com/pushfleet/pushfleet/pushctl/app"
+	"github.com/pushfleet/pushfleet/pushctl/table"
+)
+
+const (
+	stateFailed = "failed"
+	stateUnsure = "unsure"
+	stateOK     = "ok"
+)
+
+// states is ordered from worst to best.
+var states = []string{stateFailed, stateUnsure, stateOK}
+
+type report struct {
+	State     string    `json:"state"`
+	Addresses []address `json:"addresses"` // the worst first
+}
+
+type address struct {
+	Node  string   `json:"node,omitempty"` // empty for the public address
+	URL   string   `json:"url,omitempty"`
+	Tests []result `json:"tests"`
+}
+
+type result struct {
+	Name   string   `json:"name"`
+	State  string   `json:"state"`
+	Steps  []timing `json:"steps,omitempty"` // those that succeeded
+	Detail string   `json:"detail,omitempty"`
+	Cause  string   `json:"cause,omitempty"`
+	Advice string   `json:"advice,omitempty"`
+	Server string   `json:"server,omitempty"`
+}
+
+type timing struct {
+	Name    string  `json:"name"`
+	Seconds float64 `json:"seconds"`
+}
+
+func since(name string, start time.Time) timing { return timing{name, time.Since(start).Seconds()} }
+
+func (t timing) String() string { return t.Name + " " + units.Seconds(t.Seconds) }
+
+func skipped(why string) result { return result{Name: "node", State: stateUnsure, Detail: why} }
+
+func (r result) failed(cause, detail string) result {
+	r.State, r.Cause, r.Detail, r.Advice = stateFailed, cause, detail, causes[cause].advice
+	if causes[cause].unsure {
+		r.State = stateUnsure
+	}
+	return r
+}
+
+// rank is the index in states of the worst result.
+func (a address) rank() int {
+	rank := len(states) - 1
+	for _, r := range a.Tests {
+		rank = min(rank, slices.Index(states, r.State))
+	}
+	return rank
+}
+
+// dropGuesses withdraws the causes that blame a proxy for one transport, if no transport delivers at all.
+func (a address) dropGuesses() {
+	if slices.ContainsFunc(a.Tests, func(r result) bool { return len(r.Steps) > 1 }) {
+		return
+	}
+	for i, r := range a.Tests {
+		if slices.Contains([]string{"buffering", "upgrade_stripped", "idle_closed"}, r.Cause) {
+			a.Tests[i] = r.failed("no_delivery", r.Detail)
+		}
+	}
+}
+
+func newReport(addresses []address) report {
+	for _, a := range addresses {
+		a.dropGuesses()
+	}
+	slices.SortStableFunc(addresses, func(a, b address) int { return a.rank() - b.rank() })
+	return report{State: states[addresses[0].rank()], Addresses: addresses}
+}
+
+func (r report) lines() []string { return app.Blocks(r.Addresses, address.lines) }
+
+func (a address) lines() []string {
+	lines := []string{table.Safe(strings.TrimSpace(a.Node + "  " + a.URL))}
+	var advice []string
+	for _, r := range a.Tests {
+		var parts []string
+		for _, step := range r.Steps {
+			parts = append(parts, step.String())
+		}
+		if r.Detail != "" {
+			parts = append(parts, r.Detail)
+		}
+		if r.State != stateOK && r.Server != "" {
+			parts = append(parts, "Server: "+r.Server)
+		}
+		state := strings.Replace(r.State, stateFailed, "FAIL", 1)
+		lines = append(lines, fmt.Sprintf("%-6s  %-11s  %s", state, r.Name, table.Safe(strings.Join(parts, ", "))))
+		if r.Advice != "" && !slices.Contains(advice, r.Advice) {
+			advice = append(advice, r.Advice)
+		}
+	}
+	return append(lines, advice...)
+}
+
+// outcome gives the exit code.
+func (r report) outcome() error {
+	switch r.State {
+	case stateFailed:
+		return app.Told(errors.New("a test failed"))
+	case stateUnsure:
+		return app.Told(app.Partial(errors.New("some tests could not run")))
+	}
+	return nil
+}

@@ -1,0 +1,14 @@
+//go:build !linux
+
+package diagnose
+
+import (
+	"context"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/why"
+)
+
+func (w *whying) look(context.Context, *pushdapi.Client) probed {
+	return probed{missing: []why.Missing{{What: withoutProbes, Why: "probes need Linux"}}}
+}
