@@ -33,6 +33,11 @@ type Message struct {
 	Event    string `json:"event"`    // the event name, if the publisher gave one
 	From     string `json:"from"`     // the user whose client published it, or an author that the back end named
 	Retained bool   `json:"retained"` // it is the group's last value, sent because the client has joined
+
+	// StoreSeq is the position of a stored group message, as in History. It is 0 for other messages, or if it is unknown.
+	StoreSeq uint64 `json:"-"`
+	// Time is when a message from the history was stored, in milliseconds since 1970. It is 0 for other messages.
+	Time int64 `json:"time,omitempty"`
 }
 
 // Gap tells that messages are missing: fetch anew what they would have told.
@@ -73,7 +78,7 @@ func (e *Error) Error() string { return e.Code + ": " + e.Message }
 // the frames that subscriptions get. They are called one after the
 // other. While one runs up to 1,000 others wait; then the node has to wait, and tells with a Gap what
 // it could not keep. Their context ends with Run's. If one returns an error, Run ends with it, and the
-// message counts as not handled.
+// message counts as not handled. The same holds for a message that no OnMessage receives, except that Run continues.
 type Options struct {
 	OnMessage  func(context.Context, Message) error
 	OnGap      func(context.Context, Gap) error
@@ -93,6 +98,11 @@ type Options struct {
 	// An error is tried again later; an empty token means that the user has left: Run returns nil.
 	Token func(context.Context) (string, error)
 
+	// Jar supplies the cookies of each request, for a node with --auth-jwt-cookie. Origin is sent as the Origin header.
+	// The node accepts a cookie only if its --cors-allow-origins lists that origin.
+	Jar    http.CookieJar
+	Origin string
+
 	// Pos is where to go on: what Pos returned to an earlier client of the same user.
 	Pos string
 
@@ -108,28 +118,32 @@ type Client struct {
 	random  func(most time.Duration) time.Duration
 
 	// Of Run alone.
-	token  string
-	fresh  bool // the token has not served yet
-	tries  int  // since a connection was good
-	route  route
-	advice time.Duration // how long to wait if the line breaks
+	token   string
+	subject string // of the first token
+	fresh   bool   // the token has not served yet
+	tries   int    // since a connection was good
+	route   route
+	advice  time.Duration // how long to wait if the line breaks
 
-	mu      sync.Mutex
-	changed sync.Cond // anything below has
-	inbox   []frame   // waits for its handler
-	last    bool      // nothing will be added to it
-	newest  string    // position behind all that was added
-	handled string    // and behind what was handled
-	acked   string    // position up to which the node knows that messages were handled
-	groups  map[string]*group
-	ids     []string // of the latest connections, the newest last
-	line    *line    // nil while there is none
+	mu        sync.Mutex
+	changed   sync.Cond // anything below has
+	inbox     []frame   // waits for its handler
+	last      bool      // nothing will be added to it
+	newest    string    // position behind all that was added
+	handled   string    // and behind what was handled
+	passed    string    // position of the last frame that has left the inbox, with or without a handler
+	skipped   bool      // a message has reached no handler, so handled stays before it
+	recipient string    // the user of the messages so far
+	acked     string    // position up to which the node knows that messages were handled
+	groups    map[string]*group
+	ids       []string // of the latest connections, the newest last
+	line      *line    // nil while there is none
 }
 
 // New returns a client of the node or balancer at url, such as https://push.example/connect.
 // With https://push.example/v1/dispatch the fleet is asked where to connect.
 func New(url string, o Options) *Client {
-	c := &Client{url: url, options: o, random: rand.N[time.Duration], handled: o.Pos, acked: o.Pos, groups: map[string]*group{}}
+	c := &Client{url: url, options: o, random: rand.N[time.Duration], newest: o.Pos, passed: o.Pos, handled: o.Pos, acked: o.Pos, groups: map[string]*group{}}
 	c.changed.L = &c.mu
 	return c
 }
@@ -147,6 +161,7 @@ func (c *Client) Pos() string {
 func (c *Client) Run(ctx context.Context) error {
 	c.update(func() {
 		c.inbox, c.last, c.newest = nil, false, c.handled
+		c.passed, c.skipped = c.handled, false
 		for _, g := range c.groups {
 			g.received, g.handed = g.handled, g.handled
 		}
@@ -161,6 +176,9 @@ func (c *Client) Run(ctx context.Context) error {
 		}
 	}()
 	err := c.stay(ctx, handled)
+	if errors.Is(err, ErrUserChanged) {
+		fail(err) // a slow handler must not keep the previous user's client running
+	}
 	c.update(func() { c.last = true })
 	<-handled
 	if ctx.Err() != nil {

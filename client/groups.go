@@ -67,7 +67,7 @@ func (c *Client) Bind(ctx context.Context, name string) error {
 	return g.wait(ctx)
 }
 
-// Unbind undoes Bind. Subscriptions to the group continue.
+// Unbind undoes Bind. Subscriptions to the group continue, and the connection stays in a group that its user follows.
 func (c *Client) Unbind(name string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -107,7 +107,7 @@ func (c *Client) leave(l *line, name string) {
 	l.membership.Lock()
 	defer l.membership.Unlock()
 	if c.group(name) == nil {
-		l.send(command{Type: "unbind", Group: name})
+		l.send(command{Type: "unbind", Group: name, KeepFollowed: true})
 	}
 }
 
@@ -174,10 +174,25 @@ func (c *Client) rejoin(l *line, subscribed []int) {
 // state that the gap's handler fetches is therefore not older than the joins.
 func (c *Client) joinAndReport(l *line, joins, candidates []*group) {
 	var joining sync.WaitGroup
+	candidates = slices.Clone(candidates)
 	for _, g := range joins {
-		joining.Go(func() { c.join(l, g) })
+		if token, _ := c.wants(g); token == nil {
+			joining.Go(func() { c.join(l, g) })
+			continue
+		}
+		// A subscription token can take any time, so this group gets a gap of its own.
+		candidates = slices.DeleteFunc(candidates, func(other *group) bool { return other == g })
+		l.tasks.Go(func() { // ends with the line
+			c.join(l, g)
+			c.reportMissed(l, []*group{g})
+		})
 	}
 	joining.Wait()
+	c.reportMissed(l, candidates)
+}
+
+// reportMissed queues one gap for the candidates that have missed messages.
+func (c *Client) reportMissed(l *line, candidates []*group) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	missed := slices.DeleteFunc(slices.Clone(candidates), func(g *group) bool { return !g.missed || c.groups[g.name] != g })
@@ -262,6 +277,13 @@ func (c *Client) address(f *frame) bool {
 	switch {
 	case gap && f.Group == "":
 		f.to = c.sortedGroups()
+	case gap && f.Reason == "removed":
+		f.Groups = []string{f.Group}
+		if g := c.groups[f.Group]; g != nil && g.known {
+			f.to = []*group{g}
+			delete(c.groups, g.name)
+		}
+		return true
 	case gap && f.Reason != "replay":
 		return false // a refusal, which the hello has reported
 	case gap:

@@ -18,10 +18,21 @@ func (c *Client) add(l *line, f frame) {
 	if l.ctx.Err() != nil {
 		return // it comes again on the next line
 	}
+	if f.Type == "" && f.Pos != "" && !c.keepsUser(f.User) { // the hello does not name the user of a certificate
+		l.end(ErrUserChanged)
+		return
+	}
+	f.StoreSeq = storeSeq(&f)
 	c.newest = cmp.Or(f.Pos, c.newest)
 	if c.hideOwn(&f); c.address(&f) {
 		c.enqueue(f)
 	}
+}
+
+// keepsUser notes the user that a frame names, if any, and reports whether it is still the same. The caller holds c.mu.
+func (c *Client) keepsUser(user string) bool {
+	c.recipient = cmp.Or(c.recipient, user)
+	return user == "" || user == c.recipient
 }
 
 // enqueue adds a frame, however many wait. The caller holds c.mu.
@@ -52,16 +63,24 @@ func (c *Client) handle(ctx context.Context) error {
 		if err := own.call(ctx, f); err != nil {
 			return err
 		}
+		seen := f.Type != "" || own.OnMessage != nil
 		for _, s := range subscriptions {
-			if err := s.handle(ctx, f); err != nil {
+			called, err := s.handle(ctx, f)
+			if err != nil {
 				return err
 			}
+			seen = seen || called && s.options.OnMessage != nil
 		}
 		c.update(func() {
 			if l := c.line; l != nil && f.AckTimeout > 0 {
 				l.tasks.Go(func() { c.acknowledge(l) }) // it waits for the lock, so it sees the new position
 			}
-			c.handled = cmp.Or(f.Pos, c.handled)
+			c.passed = cmp.Or(f.Pos, c.passed)
+			c.skipped = c.skipped || !seen && f.Pos != ""
+			if !c.skipped {
+				c.handled = c.passed
+				c.acknowledgeSoon()
+			}
 			for _, g := range f.to {
 				g.handled = g.handed
 			}

@@ -42,6 +42,8 @@ type frame struct {
 	Left    []string `json:"left"`
 	More    bool     `json:"more"` // Left or Members is incomplete
 
+	From any `json:"from"` // a string in a message, which read copies to Message.From; a number in a gap
+
 	AckTimeout float64         `json:"ack_timeout"`
 	Messages   []StoredMessage `json:"messages"`
 	Missed     bool            `json:"missed"`
@@ -79,6 +81,9 @@ type command struct {
 	Pos     string          `json:"pos,omitempty"`
 	After   uint64          `json:"after,omitempty"`
 	Data    json.RawMessage `json:"data,omitempty"`
+
+	KeepFollowed bool `json:"keep_followed,omitempty"`
+	Times        bool `json:"times,omitempty"`
 }
 
 // line is a WebSocket to a node. It lives as long as its context, whose cause says why it ended.
@@ -104,10 +109,17 @@ type line struct {
 	pingMS  atomic.Int64       // the longest silence, as last told
 	answers map[int]chan frame // to commands under way; guarded by Client.mu
 	asked   int
+	ackDue  bool // an acknowledgement is scheduled; guarded by Client.mu
 }
 
 // get returns an answer of the status that is wanted. A refusal by the node is a *CloseError.
 func get(ctx context.Context, transport http.RoundTripper, url, token string, headers map[string]string, want int) (*http.Response, error) {
+	response, err := send(ctx, transport, url, token, headers, want)
+	return response, refusal(err)
+}
+
+// send is like get, but a refusal is a *StatusError.
+func send(ctx context.Context, transport http.RoundTripper, url, token string, headers map[string]string, want int) (*http.Response, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
 		return nil, err
@@ -121,17 +133,24 @@ func get(ctx context.Context, transport http.RoundTripper, url, token string, he
 	response, err := transport.RoundTrip(request)
 	if err == nil && response.StatusCode != want {
 		defer response.Body.Close()
-		return nil, refusal(response)
+		body, _ := io.ReadAll(io.LimitReader(response.Body, 64<<10))
+		return nil, &StatusError{Code: response.StatusCode, Header: response.Header, Body: body, status: response.Status}
 	}
 	return response, err
 }
 
 // dial opens a line.
 func dial(ctx context.Context, transport http.RoundTripper, url, token string) (*line, error) {
+	l, err := dialWebSocket(ctx, transport, url, token)
+	return l, refusal(err)
+}
+
+// dialWebSocket is like dial, but a refusal is a *StatusError.
+func dialWebSocket(ctx context.Context, transport http.RoundTripper, url, token string) (*line, error) {
 	nonce := make([]byte, 16)
 	rand.Read(nonce) // never fails
 	key := base64.StdEncoding.EncodeToString(nonce)
-	response, err := get(ctx, transport, url, token, map[string]string{
+	response, err := send(ctx, transport, url, token, map[string]string{
 		"Connection": "Upgrade", "Upgrade": "websocket", "Sec-WebSocket-Version": "13", "Sec-WebSocket-Key": key,
 	}, http.StatusSwitchingProtocols)
 	if err != nil {
@@ -154,23 +173,26 @@ func accept(key string) string {
 	return base64.StdEncoding.EncodeToString(sum[:])
 }
 
-// refusal has the code with which a WebSocket would have been closed.
-func refusal(response *http.Response) error {
+// refusal gives a *StatusError the code with which a WebSocket would have been closed. Other errors stay.
+func refusal(err error) error {
+	response, ok := errors.AsType[*StatusError](err)
+	if !ok {
+		return err
+	}
 	var body struct{ Code, Error string }
-	text, _ := io.ReadAll(io.LimitReader(response.Body, 64<<10))
-	if json.Unmarshal(text, &body) != nil || body.Code == "" || body.Error == "" || strings.Trim(body.Code, "abcdefghijklmnopqrstuvwxyz_") != "" {
-		if response.StatusCode == http.StatusUnauthorized { // a proxy may check tokens too
+	if json.Unmarshal(response.Body, &body) != nil || body.Code == "" || body.Error == "" || strings.Trim(body.Code, "abcdefghijklmnopqrstuvwxyz_") != "" {
+		if response.Code == http.StatusUnauthorized { // a proxy may check tokens too
 			return &CloseError{Code: 4201, Reason: "a proxy rejected the token"}
 		}
-		return fmt.Errorf("unexpected response %s: not from pushd; check the URL and any proxy", response.Status)
+		return fmt.Errorf("unexpected response %s: not from pushd; check the URL and any proxy", response.status)
 	}
 	code := map[string]int{"expired": 4201, "shadow": 4004, "barred": 4001, "max_conns": 4104, "keys": 4105,
 		"address": 4109, "denied": 4110, "app_full": 4111}[body.Code]
 	switch {
 	case code != 0:
-	case response.StatusCode >= 500:
+	case response.Code >= 500:
 		return fmt.Errorf("%s: %s", body.Code, body.Error)
-	case response.StatusCode == http.StatusUnauthorized:
+	case response.Code == http.StatusUnauthorized:
 		code = 4000
 	default:
 		code = 4002
@@ -185,18 +207,31 @@ func (l *line) read() (f frame, err error) {
 			l.end(err)
 		}
 	}()
+	text, err := l.readMessage()
+	if err != nil {
+		return f, err
+	}
+	if err := json.Unmarshal(text, &f); err != nil {
+		return f, fmt.Errorf("received an invalid frame: %w", err)
+	}
+	f.Message.From, _ = f.From.(string)
+	return f, nil
+}
+
+// readMessage returns the next WebSocket text message, and answers the Pings before it.
+func (l *line) readMessage() ([]byte, error) {
 	var text []byte
 	for {
 		h, err := ws.ReadHeader(l.in)
 		if err != nil {
-			return f, fmt.Errorf("connection lost: %w", err)
+			return nil, fmt.Errorf("connection lost: %w", err)
 		}
 		if h.Length > messageMax-int64(len(text)) {
-			return f, fmt.Errorf("received a message larger than the limit of %d bytes", messageMax)
+			return nil, fmt.Errorf("received a message larger than the limit of %d bytes", messageMax)
 		}
 		part := make([]byte, h.Length)
 		if _, err := io.ReadFull(l.in, part); err != nil {
-			return f, fmt.Errorf("connection lost: %w", err)
+			return nil, fmt.Errorf("connection lost: %w", err)
 		}
 		l.heard.Store(true)
 		switch h.OpCode {
@@ -204,15 +239,12 @@ func (l *line) read() (f frame, err error) {
 			l.tell(ws.NewPongFrame(part))
 		case ws.OpClose:
 			code, reason := ws.ParseCloseFrameData(part)
-			return f, &CloseError{Code: int(code), Reason: reason}
+			return nil, &CloseError{Code: int(code), Reason: reason}
 		case ws.OpText, ws.OpContinuation: // proxies may split what the node has not
-			if text = append(text, part...); !h.Fin {
-				continue
+			text = append(text, part...)
+			if h.Fin {
+				return text, nil
 			}
-			if err := json.Unmarshal(text, &f); err != nil {
-				return f, fmt.Errorf("received an invalid frame: %w", err)
-			}
-			return f, nil
 		}
 	}
 }
@@ -241,9 +273,13 @@ func (l *line) tell(f ws.Frame) {
 	}
 }
 
+func (l *line) sendClose() {
+	l.tell(ws.NewCloseFrame(ws.NewCloseFrameBody(ws.StatusNormalClosure, "")))
+}
+
 // leave says goodbye, and waits a moment for the answer: what was said before has arrived then.
 func (l *line) leave() {
-	l.tell(ws.NewCloseFrame(ws.NewCloseFrameBody(ws.StatusNormalClosure, "")))
+	l.sendClose()
 	l.wait(time.Second)
 }
 

@@ -8,7 +8,10 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 	"time"
+
+	"github.com/pushfleet/pushfleet/internal/backoff"
 )
 
 // Member is a user in a presence group.
@@ -64,7 +67,7 @@ func (s *Subscription) History(ctx context.Context, after uint64) (HistoryPage, 
 	if err := s.Ready(ctx); err != nil {
 		return HistoryPage{}, err
 	}
-	f, err := s.client.request(ctx, command{Type: "history", Group: s.group.name, After: after})
+	f, err := s.client.request(ctx, command{Type: "history", Group: s.group.name, After: after, Times: true})
 	return HistoryPage{f.Messages, f.More, f.Missed}, err
 }
 
@@ -82,20 +85,21 @@ func (c *Client) wants(g *group) (token func(context.Context) (string, error), m
 
 // bindCommand returns the command that joins a group, or false if the line ends before there is a token.
 func (c *Client) bindCommand(l *line, g *group) (command, bool) {
-	for pause := time.Second; ; pause = min(2*pause, 10*time.Second) {
+	for retries := 0; ; retries++ {
 		token, members := c.wants(g)
 		bind := command{Type: "bind", Group: g.name, Resume: true, Members: members}
 		if token == nil {
 			return bind, true
 		}
 		var err error
-		if bind.Token, err = token(l.ctx); err == nil {
+		bind.Token, err = fetchToken(l.ctx, token, helloWait)
+		if err == nil {
 			return bind, true
 		}
 		if l.ctx.Err() == nil {
 			c.report(fmt.Errorf("%s: cannot get a subscription token: %w", g.name, err))
 		}
-		if !l.wait(c.random(pause)) {
+		if !l.wait(c.random(backoff.Delay(retries, time.Second, 10*time.Second))) {
 			return bind, false
 		}
 	}
@@ -111,17 +115,44 @@ func (c *Client) bindAgain(l *line, g *group) {
 // addRooms adds tokens and requests for lists to a request that resumes groups. A group that lacks its token
 // is refused, and then joined by a command.
 func (c *Client) addRooms(ctx context.Context, query url.Values, groups []*group) {
-	for _, g := range groups {
+	tokens := make([]string, len(groups))
+	var fetching sync.WaitGroup
+	for i, g := range groups {
 		token, members := c.wants(g)
 		if members {
 			query.Add("members", g.name)
 		}
-		if token == nil {
-			continue
+		if token != nil {
+			fetching.Go(func() { tokens[i], _ = fetchToken(ctx, token, roomWait) }) // the bind command reports errors
 		}
-		if text, err := token(ctx); err == nil && text != "" && len(query.Encode())+len(text) < tokensBytesMax {
-			query.Add("subscription_token", g.name+"@"+text)
+	}
+	fetching.Wait()
+	for i, text := range tokens {
+		if text != "" && len(query.Encode())+len(text) < tokensBytesMax {
+			query.Add("subscription_token", groups[i].name+"@"+text)
 		}
+	}
+}
+
+// fetchToken waits for a subscription token for a limited time, even if the function ignores its context.
+func fetchToken(ctx context.Context, token func(context.Context) (string, error), limit time.Duration) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	var text string
+	done := make(chan error, 1)
+	go func() { // ends when the application's function returns
+		var err error
+		text, err = token(ctx)
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		if err != nil {
+			return "", err
+		}
+		return text, nil
+	case <-ctx.Done():
+		return "", ctx.Err()
 	}
 }
 

@@ -9,12 +9,16 @@ import (
 	"net/url"
 	"strings"
 	"time"
+
+	"github.com/pushfleet/pushfleet/internal/backoff"
 )
 
 const (
 	steady     = 5 * time.Second // open for so long, a connection counts as good
 	answerWait = 5 * time.Second // for a line to show that it is alive
 	helloWait  = 10 * time.Second
+	ackDelay   = time.Second     // for further messages to share an acknowledgement
+	roomWait   = 2 * time.Second // for the token of one group, before the others continue without it
 	backoffMax = 30 * time.Second
 )
 
@@ -75,7 +79,7 @@ func (c *Client) judge(opened time.Duration, why error) (retry time.Duration, fi
 			return 0, false // with a new one
 		}
 	}
-	if errors.Is(why, errNoToken) || code >= 4000 && code < 4100 {
+	if errors.Is(why, errNoToken) || errors.Is(why, ErrUserChanged) || code >= 4000 && code < 4100 {
 		return 0, true
 	}
 	if code >= 4100 && code < 4200 {
@@ -85,18 +89,18 @@ func (c *Client) judge(opened time.Duration, why error) (retry time.Duration, fi
 	if opened > steady && code == 0 && c.advice > 0 && !errors.Is(why, errSilence) {
 		return c.advice, false
 	}
-	return c.random(backoff(c.tries)), false // others have lost the same node
+	return c.random(retryLimit(c.tries)), false // others have lost the same node
 }
 
-// backoff is the longest wait after so many attempts in a row.
-func backoff(tries int) time.Duration {
-	return min(backoffMax, 500*time.Millisecond<<min(tries, 10))
+// retryLimit is the longest wait after so many attempts in a row.
+func retryLimit(tries int) time.Duration {
+	return backoff.Delay(tries, 500*time.Millisecond, backoffMax)
 }
 
 // attempt connects, and returns when that is over: how long the connection was open, and why it ended.
 func (c *Client) attempt(ctx context.Context, handled <-chan struct{}) (time.Duration, error) {
 	// The longer it has failed, the more others wait for the same node.
-	soon, cancel := context.WithTimeoutCause(ctx, helloWait+backoff(c.tries), errors.New("timed out waiting for the server"))
+	soon, cancel := context.WithTimeoutCause(ctx, helloWait+retryLimit(c.tries), errors.New("timed out waiting for the server"))
 	defer cancel()
 	c.fresh = false
 	if c.options.Token != nil && c.token == "" {
@@ -108,6 +112,7 @@ func (c *Client) attempt(ctx context.Context, handled <-chan struct{}) (time.Dur
 	if transport == nil {
 		transport = http.DefaultTransport
 	}
+	transport = cookieTransport{next: transport, jar: c.options.Jar, origin: c.options.Origin}
 	u, err := c.route.next(soon, transport, c.token)
 	if err != nil {
 		return 0, err
@@ -119,6 +124,9 @@ func (c *Client) attempt(ctx context.Context, handled <-chan struct{}) (time.Dur
 	unacked := c.Pos() != c.newest
 	if unacked {
 		query.Set("ack", "0") // a position acknowledges the messages before it, but handlers have not finished them
+	}
+	if c.options.OnMessage == nil {
+		query.Set("tries", "0") // messages that reach no handler must not be parked
 	}
 	var requested []*group
 	query["subscribe"], requested = c.resumable()
@@ -139,6 +147,11 @@ func (c *Client) attempt(ctx context.Context, handled <-chan struct{}) (time.Dur
 	if err == nil && hello.Type != "hello" {
 		err = errors.New("the server is not a pushd node: check that the URL ends in /connect")
 	}
+	c.update(func() {
+		if err == nil && !c.keepsUser(hello.User) {
+			err = ErrUserChanged
+		}
+	})
 	if !stop() || err != nil {
 		l.end(err)
 		return 0, context.Cause(l.ctx)
@@ -211,4 +224,19 @@ func (c *Client) acknowledge(l *line) {
 	if news {
 		l.send(command{Type: "ack", Pos: pos})
 	}
+}
+
+// acknowledgeSoon schedules the acknowledgement of stored messages. The caller holds c.mu.
+func (c *Client) acknowledgeSoon() {
+	l := c.line
+	if l == nil || l.ackDue || c.handled == c.acked || !coversStore(c.handled) {
+		return
+	}
+	l.ackDue = true
+	l.tasks.Go(func() { // ends with the line
+		if l.wait(ackDelay) {
+			c.update(func() { l.ackDue = false })
+			c.acknowledge(l)
+		}
+	})
 }

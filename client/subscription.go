@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 )
 
 // SubscriptionOptions are the handlers of a subscription. They run one at a time with the handlers in
@@ -21,7 +22,12 @@ type SubscriptionOptions struct {
 
 	// Pos is where to resume: the Pos of an earlier subscription to the same group. An open connection
 	// reconnects for it. If the client has the group already at another position, OnGap is called instead.
+	// OnGap is also called if stored messages may be missing, because the client is at another position than it was then.
 	Pos string
+
+	// History gives OnMessage the group's stored messages before the live messages, and the missed ones after a gap.
+	// OnGap is then called only if the history cannot fill the gap. The knob groups.history must include the group.
+	History bool
 }
 
 // Subscription is one subscriber's share of a group. Its methods may be called at any time, from handlers too.
@@ -32,13 +38,19 @@ type Subscription struct {
 
 	// Guarded by Client.mu.
 	pos    string
-	behind bool // it could not be resumed from options.Pos, and has not had its gap yet
+	stored string // the connection's position, while the subscription is behind or closed
+	behind bool   // it could not be resumed from options.Pos, and has not had its gap yet
 	closed bool
 }
 
 // Subscribe joins a group like Bind, with handlers of its own. Any number of subscriptions can share a
 // group. Subscribe does not wait: call Ready to learn whether the node allows the group.
 func (c *Client) Subscribe(name string, o SubscriptionOptions) *Subscription {
+	return c.subscribe(name, o, false)
+}
+
+// subscribe implements Subscribe. With gapFirst, OnGap is called after the join and before any message.
+func (c *Client) subscribe(name string, o SubscriptionOptions, gapFirst bool) *Subscription {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	l, held := c.line, c.groups[name] != nil
@@ -46,14 +58,19 @@ func (c *Client) Subscribe(name string, o SubscriptionOptions) *Subscription {
 	if held && l != nil && (o.Token != nil || o.OnMembers != nil) {
 		l.tasks.Go(func() { c.bindAgain(l, g) }) // ends with the line
 	}
-	if o.Pos != "" && !g.known && g.received == "" {
-		g.received, g.handed, g.handled, g.offered = o.Pos, o.Pos, o.Pos, false
+	pos, stored, _ := strings.Cut(o.Pos, "~")
+	if pos != "" && !g.known && g.received == "" {
+		g.received, g.handed, g.handled, g.offered = pos, pos, pos, false
 		if c.line != nil {
 			c.line.end(errResume)
 		}
 	}
 	// Positions have no order, so a group cannot be resumed from two of them.
-	s := &Subscription{client: c, group: g, options: o, pos: cmp.Or(o.Pos, g.handed), behind: o.Pos != "" && o.Pos != g.handed}
+	s := &Subscription{client: c, group: g, options: o, pos: cmp.Or(pos, g.handed), stored: stored}
+	s.behind = gapFirst || pos != "" && pos != g.handed || stored != "" && stored != c.newest
+	if o.History && o.OnMessage != nil {
+		s.mergeHistory()
+	}
 	g.subscriptions = append(g.subscriptions, s)
 	if g.known {
 		c.wakeBehind(g)
@@ -69,13 +86,22 @@ func (s *Subscription) Ready(ctx context.Context) error { return s.group.wait(ct
 func (s *Subscription) Pos() string {
 	s.client.mu.Lock()
 	defer s.client.mu.Unlock()
-	return s.pos
+	return joinPosition(s.pos, s.storedPosition())
+}
+
+// storedPosition returns the connection's position up to which the subscription is complete. The caller holds Client.mu.
+func (s *Subscription) storedPosition() string {
+	if s.behind || s.closed {
+		return s.stored
+	}
+	return s.client.passed
 }
 
 // Close stops the handlers, but does not wait for a handler that is running. The client leaves the
-// group when no subscription and no Bind holds it any more.
+// group when no subscription and no Bind holds it any more, unless its user follows the group.
 func (s *Subscription) Close() {
 	s.client.update(func() {
+		s.stored = s.storedPosition()
 		s.closed = true
 		s.group.subscriptions = slices.DeleteFunc(s.group.subscriptions, func(o *Subscription) bool { return o == s })
 		s.client.release(s.group)
@@ -90,25 +116,26 @@ func (c *Client) wakeBehind(g *group) {
 }
 
 // handle calls the subscription's handler for a frame, and then advances its position.
-func (s *Subscription) handle(ctx context.Context, f frame) error {
+func (s *Subscription) handle(ctx context.Context, f frame) (called bool, _ error) {
 	c := s.client
 	c.mu.Lock()
 	closed, behind, known := s.closed, s.behind, s.group.known
 	c.mu.Unlock()
-	// A gap after the connection's position concerns no ordinary group messages, but may concern presence.
-	if closed || behind && !known || f.After != "" && s.options.OnPresence == nil {
-		return nil
+	// A gap after the connection's position concerns no ordinary group messages, but may concern presence
+	// and stored messages.
+	if closed || behind && !known && f.Type != "" || f.After != "" && s.options.OnPresence == nil && !coversStore(f.After) {
+		return false, nil
 	}
 	if behind {
 		if err := s.options.call(ctx, groupGap("groups", s.group)); err != nil {
-			return err
+			return false, err
 		}
 		c.update(func() { s.behind = false })
 		return s.handle(ctx, f)
 	}
 	if err := s.options.call(ctx, f); err != nil {
-		return err
+		return false, err
 	}
 	c.update(func() { s.pos = s.group.handed })
-	return nil
+	return true, nil
 }

@@ -1,12 +1,28 @@
 package client
 
 import (
+	"cmp"
 	"context"
+	"encoding/base64"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
 	"time"
 )
+
+// ErrUserChanged ends Run when a token, a cookie or a message belongs to another user than the earlier ones.
+var ErrUserChanged = errors.New("the user has changed: create a new client for the new user")
+
+// subjectOf returns the sub claim of a JWT without verifying it, or "".
+func subjectOf(token string) string {
+	_, rest, _ := strings.Cut(token, ".")
+	part, _, _ := strings.Cut(rest, ".")
+	payload, _ := base64.RawURLEncoding.DecodeString(part)
+	var claims struct{ Sub json.RawMessage }
+	_ = json.Unmarshal(payload, &claims) // the node reports a malformed token
+	return string(claims.Sub)
+}
 
 // tooEarly reports whether the node refused a token because its nbf claim is still ahead. Such a
 // token will work later, while a new token would be just as early.
@@ -18,10 +34,16 @@ func (c *Client) renew(ctx context.Context) error {
 	if err == nil && token == "" {
 		return errNoToken
 	}
-	if err == nil {
-		c.token, c.fresh = token, true
+	if err != nil {
+		return err
 	}
-	return err
+	subject := subjectOf(token)
+	c.subject = cmp.Or(c.subject, subject)
+	if subject != "" && subject != c.subject {
+		return ErrUserChanged
+	}
+	c.token, c.fresh = token, true
+	return nil
 }
 
 // keepToken logs in with a new token before the present one expires.
@@ -54,7 +76,7 @@ func (c *Client) login(l *line) time.Duration {
 	defer cancel()
 	if !l.early {
 		switch err := c.renew(ctx); {
-		case errors.Is(err, errNoToken):
+		case errors.Is(err, errNoToken), errors.Is(err, ErrUserChanged):
 			l.end(err)
 			return 0
 		case err != nil:

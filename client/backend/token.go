@@ -27,8 +27,8 @@ type Claims struct {
 	Info      any      // at most 1 KiB of JSON that the members of presence groups see
 }
 
-// SignToken returns an HS256 token for a client. The secret is the content of the node's
-// --auth-jwt-hs256-secret-file; as on the node, a trailing newline is not part of it.
+// SignToken returns a token for a client. The secret is a P-256 private key in PKCS #8 PEM, as pushctl init creates it
+// (ES256), or the content of the node's --auth-jwt-hs256-secret-file (HS256), whose trailing newline is ignored.
 func SignToken(secret []byte, c Claims) (string, error) {
 	if c.User == "" || c.TTL <= 0 {
 		return "", errors.New("a token needs a User and a positive TTL")
@@ -85,6 +85,9 @@ func sign(secret []byte, claims any) (string, error) {
 	payload, err := json.Marshal(claims)
 	if err != nil {
 		return "", err
+	}
+	if bytes.Contains(secret, []byte("-----BEGIN ")) {
+		return signES256(secret, payload)
 	}
 	encode := base64.RawURLEncoding.EncodeToString
 	text := encode([]byte(`{"alg":"HS256","typ":"JWT"}`)) + "." + encode(payload)

@@ -18,7 +18,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/client"
 	"github.com/pushfleet/pushfleet/client/publish"
-	"github.com/pushfleet/pushfleet/internal/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 )
 
 const (

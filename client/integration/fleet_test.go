@@ -10,8 +10,8 @@ import (
 	"github.com/pushfleet/pushfleet/client"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/testkeeper"
-	"github.com/pushfleet/pushfleet/internal/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testkeeper"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 )
 
 // Clients that ask where to connect follow weights, and a drain, and miss nothing by it.
@@ -21,7 +21,7 @@ func TestDispatch(t *testing.T) {
 		door := testnode.NewWire(t, "", nil)
 		n := testnode.Start(t, func(c *testnode.Config) {
 			c.NodeName, c.Keeper.Addresses, c.Fleet.Listen = name, keepers.Addresses(), "127.0.0.1:0"
-			c.Advertise, c.Knobs["dispatch.weight"], c.Knobs["link.silence_max"] = []string{"ws://" + door.Addr().String()}, weight, "30s"
+			c.Advertise, c.Knobs["dispatch.weight"] = []string{"ws://" + door.Addr().String()}, weight
 		})
 		door.Lead(n.Client())
 		return n

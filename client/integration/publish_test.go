@@ -17,7 +17,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/client/publish"
 
-	"github.com/pushfleet/pushfleet/internal/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 )
 
 // listen has ann connect, and returns what she hears.

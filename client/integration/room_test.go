@@ -12,7 +12,7 @@ import (
 	"github.com/pushfleet/pushfleet/client"
 	"github.com/pushfleet/pushfleet/client/backend"
 	"github.com/pushfleet/pushfleet/client/publish"
-	"github.com/pushfleet/pushfleet/internal/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 )
 
 // A private room keeps its members and its messages across a cut connection.

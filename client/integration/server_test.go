@@ -14,23 +14,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushfleet/pushfleet/client"
-
 	"github.com/golang-jwt/jwt/v5"
 
+	"github.com/pushfleet/pushfleet/client"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testwait"
 )
 
-// until waits for what must happen.
-func until(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	for end := time.Now().Add(time.Minute); !done(); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("did not happen within a minute: %s", what)
-		}
-	}
-}
+var until = testwait.For(time.Minute).Until
 
 // hurried has a client come back sooner than is good, for the time between attempts is tested elsewhere.
 func hurried(c *client.Client) *client.Client {

@@ -12,8 +12,8 @@ import (
 	"github.com/pushfleet/pushfleet/client"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/testkeeper"
-	"github.com/pushfleet/pushfleet/internal/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testkeeper"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 )
 
 // recorder notes the messages and gaps of a subscription.
@@ -55,7 +55,6 @@ func TestSubscriptionAcrossCutsAndNodes(t *testing.T) {
 	start := func(name string) *testnode.Node {
 		return testnode.Start(t, func(c *testnode.Config) {
 			c.NodeName, c.Keeper.Addresses, c.Fleet.Listen = name, keepers.Addresses(), "127.0.0.1:0"
-			c.Knobs["link.silence_max"] = "30s"
 		})
 	}
 	a, b := start("a"), start("b")

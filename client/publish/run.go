@@ -8,11 +8,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net/http"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/pushfleet/pushfleet/internal/backoff"
 )
 
 // run makes one request after the other, which keeps the order; what comes meanwhile goes with the next.
@@ -35,7 +36,7 @@ func (p *Publisher) run() {
 		}
 		p.giveUp(err)
 		p.node = (p.node + 1) % len(p.nodes)
-		time.Sleep(rand.N(min(5*time.Second, 200*time.Millisecond<<min(tries, 10))))
+		time.Sleep(backoff.Between(0, backoff.Delay(tries, 200*time.Millisecond, 5*time.Second)))
 	}
 }
 

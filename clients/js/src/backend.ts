@@ -35,7 +35,7 @@ export interface Claims {
   issuer?: string;
 }
 
-/** Returns an HS256 token for a client. `secret` is the content of `--auth-jwt-hs256-secret-file`; a trailing newline is ignored. */
+/** Returns a token for a client. `secret` is the private key from `pushctl init` (ES256), or the content of `--auth-jwt-hs256-secret-file` (HS256). */
 export function signToken(secret: string, { groups, binds, logins, publishes, ...common }: Claims): Promise<string> {
   return sign(secret, common, { sub: common.user, groups, binds: binds ?? [], logins, publishes });
 }
@@ -62,8 +62,21 @@ async function sign(secret: string, { user, ttl, info, audience, issuer }: Claim
   if (key.length < 32) throw failure("bad_secret", "the token secret needs at least 32 bytes: create it with openssl rand -hex 32");
   if (!user || typeof user !== "string" || !Number.isFinite(ttl) || ttl <= 0) throw failure("bad_claims", "a token needs a user name and a positive ttl in seconds");
   const payload = { ...claims, exp: Math.ceil(Date.now() / 1000 + ttl), member_info: info, aud: audience, iss: issuer };
-  const text = [{ alg: "HS256", typ: "JWT" }, payload].map(part => base64url(utf8(JSON.stringify(part)))).join(".");
-  return `${text}.${base64url(new Uint8Array(await crypto.subtle.sign("HMAC", await hmacKey(key), utf8(text))))}`;
+  const pem = secret.includes("-----BEGIN ");
+  const text = [{ alg: pem ? "ES256" : "HS256", typ: "JWT" }, payload].map(part => base64url(utf8(JSON.stringify(part)))).join(".");
+  const signature = pem
+    ? await crypto.subtle.sign({ name: "ECDSA", hash: "SHA-256" }, await privateKey(secret), utf8(text))
+    : await crypto.subtle.sign("HMAC", await hmacKey(key), utf8(text));
+  return `${text}.${base64url(new Uint8Array(signature))}`;
+}
+
+async function privateKey(pem: string): Promise<CryptoKey> {
+  const der = fromBase64(/-----BEGIN PRIVATE KEY-----([^-]*)/.exec(pem)?.[1] ?? "");
+  try {
+    return await crypto.subtle.importKey("pkcs8", der, { name: "ECDSA", namedCurve: "P-256" }, false, ["sign"]);
+  } catch (error) {
+    throw failure("bad_secret", `cannot read the token key (${error}): use a P-256 private key in PKCS #8, as pushctl init creates it`);
+  }
 }
 
 /** An event of docs/protocol/events.md. Its `type` decides which fields it has. */
@@ -135,7 +148,7 @@ export interface Moved extends Coverage { connections: number; refused?: string 
 export interface Kicked extends Coverage { kicked: number }
 export interface Messages { count: number; messages: { seq: number; id?: string; user?: string; group?: string; event?: string; from?: string; data: unknown }[]; more?: boolean; missed?: boolean }
 export interface Backlog { users: number; waiting: number; bytes: number; parked: number; top: { user: string; waiting: number; bytes: number; oldest?: string; tries: number; parked: number }[] }
-/** One thing that happened to a message or a connection; see docs/guides/history.md. */
+/** One thing that happened to a message or a connection; see docs/reference/history.md. */
 export interface Step { at: string; event: string; id?: string; user?: string; group?: string; token?: string; class?: string; conn?: string; reason?: string; seq?: number; count?: number; age_seconds?: number }
 export interface History extends Coverage { nodes: { node: string; off?: boolean; since?: string; drops_since?: string; more?: boolean; events: Step[] }[] }
 export interface Job { id: string; state: "running" | "paused" | "done" | "cancelled" | "failed"; rate: number; users: number; sent: number; result: Result; created: string; error?: string }

@@ -1,7 +1,7 @@
 import { failure, rethrow } from "./errors.js";
 import { Groups } from "./groups.js";
-import { Inbox } from "./inbox.js";
-import type { Connection, Options, State, Subscription, SubscriptionOptions, Why } from "./index.js";
+import { coversStore, Inbox } from "./inbox.js";
+import type { Connection, Options, State, Subscription, SubscriptionOptions, Why } from "./api.js";
 import { openSocket, request, type Ask, type Events, type Extension, type Frame } from "./lines.js";
 
 const steadyMs = 5000; // open for so long, a connection counts as good
@@ -9,6 +9,7 @@ const answerMs = 5000; // for a line to show that it is alive
 const refreshMs = 10_000; // for a new token that a refused bind waits for
 const offlineMs = 60_000; // between attempts of a machine that says it is offline: it errs
 const drainMs = 900_000; // for which the addresses of a drain are good
+const ackMs = 1000; // for further messages to share an acknowledgement
 const foreverMs = 2 ** 31 - 1; // the longest timer
 
 /** The longest wait after so many attempts in a row. */
@@ -16,6 +17,15 @@ const backoffMs = (tries: number): number => Math.min(30_000, 500 * 2 ** tries);
 
 /** A token whose `nbf` is still ahead will work later, while a new token would be just as early. */
 const early = (reason = ""): boolean => /\bnbf\b/.test(reason);
+
+/** Returns the `sub` claim of a JWT without verifying it. */
+function subjectOf(token: string): unknown {
+  try {
+    return (JSON.parse(atob((token.split(".")[1] ?? "").replace(/-/g, "+").replace(/_/g, "/"))) as { sub?: unknown }).sub;
+  } catch {
+    return undefined; // the node reports a malformed token
+  }
+}
 
 /** The answer to a command that could not be sent, or whose connection ended first. */
 const unsent = (code: string): Frame => ({ code, message: code.replace("_", " ") });
@@ -31,7 +41,7 @@ type Window = Partial<Pick<EventTarget, "addEventListener">> & {
 };
 const page = globalThis as Window;
 
-type Timer = "attempt" | "silence" | "answer" | "token" | "refresh";
+type Timer = "attempt" | "silence" | "answer" | "token" | "refresh" | "ack";
 
 export class Client implements Connection {
   state: State = "connecting";
@@ -61,6 +71,8 @@ export class Client implements Connection {
   #pos: string; // of the newest frame
   #acked: string; // position up to which the node knows that messages were handled
   #token = "";
+  #subject: unknown; // of the first token
+  #recipient?: string; // the user of the messages so far
   #fresh = false; // the token has not served yet
   #early = false; // a login with the token was refused as too early
   #refreshing?: Promise<unknown>;
@@ -81,9 +93,10 @@ export class Client implements Connection {
     this.#options = options;
     this.#socket = options.WebSocket ?? page.WebSocket;
     this.#acked = this.#pos = options.pos ?? "";
-    this.#inbox = new Inbox(this.#pos, () => { this.#ack(); });
+    this.#inbox = new Inbox(this.#pos, urgent => { this.#ackSoon(urgent); });
     const ask: Ask = command => this.#ask(command);
-    this.#groups = new Groups(this.#inbox, options, options.extend?.(ask) ?? ask, () => this.#refresh(), newToken => { this.#reconnect(newToken); });
+    const membership = options.extend?.(ask, () => { this.#reconnect(); }) ?? ask;
+    this.#groups = new Groups(this.#inbox, options, membership, () => this.#refresh(), newToken => { this.#reconnect(newToken); });
     for (const sign of signs) page.addEventListener?.(sign, this.#sign, { signal: this.#life.signal });
     this.#after("attempt", 0, () => this.#attempt()); // the caller has no connection yet
   }
@@ -111,6 +124,11 @@ export class Client implements Connection {
     this.state = "closed";
     this.#end();
     this.#inbox.clear();
+  };
+
+  readonly #fetch: typeof fetch = (url, init) => {
+    const { credentials } = this.#options;
+    return (this.#options.fetch ?? fetch)(url, { ...init, ...credentials && { credentials } });
   };
 
   // A page was woken, or its network has changed.
@@ -203,6 +221,12 @@ export class Client implements Connection {
       this.#end({ reason: "no token" });
       return false;
     }
+    const subject = subjectOf(token);
+    this.#subject ??= subject;
+    if (subject && subject !== this.#subject) {
+      this.#end({ reason: "user changed" });
+      return false;
+    }
     this.#token = token;
     return this.#fresh = true;
   }
@@ -224,7 +248,7 @@ export class Client implements Connection {
   /** Asks where to connect, and does. */
   async #dispatch(signal: AbortSignal, on: Events): Promise<void> {
     const frame = (answer: Frame): void => { this.#steer(answer); };
-    await request(this.#options.fetch ?? fetch, this.#address(), this.#token, signal, { ...on, frame });
+    await request(this.#fetch, this.#address(), this.#token, signal, { ...on, frame });
     try {
       if (this.#urls.length && !signal.aborted) this.#open(signal);
       else on.end(1006, "no address");
@@ -242,7 +266,7 @@ export class Client implements Connection {
   async #request(signal: AbortSignal, on: Events): Promise<void> {
     let poll = this.#buffered ? 1 : 0; // seconds; the first one shows whether it gets through
     do {
-      await request(this.#options.fetch ?? fetch, this.#address(poll), this.#token, signal, on);
+      await request(this.#fetch, this.#address(poll), this.#token, signal, on);
       poll &&= Math.ceil(this.#pingMs / 1000);
     } while (poll && this.#opened && !signal.aborted);
     on.end(1006, "the response ended");
@@ -252,10 +276,17 @@ export class Client implements Connection {
     const network = page.navigator?.connection?.type ?? "other";
     // A position acknowledges the messages before it, so say when handlers have not finished them.
     const own = { resume: 1, ping: "text", network, last: this.#pos, ...this.pos !== this.#pos && { ack: 0 }, ...poll && { poll } };
+    const more = this.#groups.parameters(this.#byRequest, name => this.#options.defers?.(name));
+    if (this.#byRequest && more.length) more.push("reasons=1");
+    if (!this.#options.onMessage) more.push("tries=0"); // messages that reach no handler must not be parked
+    return this.#url(own, more);
+  }
+
+  #url(own: Record<string, string | number>, more: string[] = []): string {
     return `${this.#at}?${[
       ...this.#query.filter(parameter => !(parameter.replace(/=.*/, "") in own)),
       ...Object.entries(own).map(([name, value]) => `${name}=${encodeURIComponent(value)}`),
-      ...this.#groups.parameters(this.#byRequest),
+      ...more,
     ].join("&")}`;
   }
 
@@ -263,6 +294,13 @@ export class Client implements Connection {
     if (!this.#opened && !frame.type) { // a node starts with a hello or an error
       this.#lost(1006, "the response is not from a node");
       return;
+    }
+    if (frame.user && (frame.type === "hello" || !frame.type && frame.pos)) { // a cookie does not show its user
+      this.#recipient ??= frame.user;
+      if (frame.user !== this.#recipient) {
+        this.#end({ reason: "user changed" });
+        return;
+      }
     }
     this.#options.onFrame?.(frame);
     this.#quiet = false;
@@ -279,7 +317,7 @@ export class Client implements Connection {
     else if (frame.ping_ms) this.#listen();
   }
 
-  #hello({ ping_ms, ttl_ms, retry_ms, pos, subscribed }: Frame): void {
+  #hello({ ping_ms, ttl_ms, retry_ms, pos, subscribed, refused }: Frame): void {
     if (this.#byRequest && this.#socket && !this.#blocked) {
       this.#blocked = true; // unless the next WebSocket opens
       this.#shut = 0;
@@ -289,7 +327,7 @@ export class Client implements Connection {
     this.#pingMs = ping_ms ?? 25_000;
     if (!this.#opened && this.pos === pos) this.#acked = pos; // the node knows its own position
     if (this.#opened) { // the next poll
-      this.#groups.connected(subscribed, true);
+      this.#groups.connected(subscribed, refused, true);
       return;
     }
     this.#opened = Date.now();
@@ -298,7 +336,7 @@ export class Client implements Connection {
     this.#blocked &&= this.#byRequest;
     this.#listen();
     this.#renewIn(ttl_ms);
-    this.#groups.connected(subscribed);
+    this.#groups.connected(subscribed, refused);
     if (this.#opened) this.#set("open"); // unless a handler has ended the connection
   }
 
@@ -317,7 +355,26 @@ export class Client implements Connection {
   #ack(): void {
     if (!this.#opened || this.pos === this.#acked) return;
     this.#acked = this.pos;
-    this.#send?.({ type: "ack", pos: this.pos });
+    if (this.#send) this.#send({ type: "ack", pos: this.pos });
+    else if (coversStore(this.pos)) void this.#ackByRequest();
+  }
+
+  #ackSoon(urgent: boolean): void {
+    if (urgent && this.#send) this.#ack();
+    if (!this.#opened || this.pos === this.#acked || !coversStore(this.pos) || this.#timers.has("ack")) return;
+    this.#after("ack", ackMs, () => {
+      this.#stop("ack");
+      this.#ack();
+    });
+  }
+
+  /** A stream takes no commands, but the position of a short poll is an acknowledgement. The poll outlives the page. */
+  async #ackByRequest(): Promise<void> {
+    const url = this.#url({ last: this.pos, poll: 1, tries: 0 });
+    await request((address, init) => this.#fetch(address, { ...init, keepalive: true }), url, this.#token, new AbortController().signal, {
+      frame: () => undefined,
+      end: () => { this.#acked = ""; }, // the next heartbeat tries again
+    });
   }
 
   /** Ends the connection unless the node answers a ping. */

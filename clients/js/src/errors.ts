@@ -17,3 +17,9 @@ export async function refusal(response: Response): Promise<Refusal | undefined> 
   const body = await response.json().catch(() => undefined) as Partial<Record<keyof Refusal, unknown>> | null | undefined;
   return typeof body?.code === "string" && /^[a-z_]+$/.test(body.code) && typeof body.error === "string" ? body as Refusal : undefined;
 }
+
+/** Returns the text of an error with its cause. Node's `fetch` says only "fetch failed" without it. */
+export function describe(error: unknown): string {
+  const cause = (error as { cause?: Partial<Error> } | null | undefined)?.cause?.message;
+  return cause ? `${String(error)}: ${cause}` : String(error);
+}

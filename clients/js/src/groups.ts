@@ -1,6 +1,6 @@
 import { failure } from "./errors.js";
-import type { Audience, Inbox, Listener } from "./inbox.js";
-import type { Subscription, SubscriptionOptions } from "./index.js";
+import { coversStore, type Audience, type Inbox, type Listener } from "./inbox.js";
+import type { Subscription, SubscriptionOptions } from "./api.js";
 import type { Frame } from "./lines.js";
 
 const groupsMax = 64; // in one request
@@ -25,6 +25,8 @@ interface Group {
   missed: boolean;
   /** A request without WebSocket has had the chance to join the group. */
   offered?: boolean;
+  /** The current request leaves the group out, because its subscription token is not available. */
+  deferred?: boolean;
 }
 
 /** The groups that the application wants to be in, whatever happens to the connection, and their listeners. */
@@ -60,13 +62,16 @@ export class Groups {
   }
 
   subscribe(name: string, handlers: SubscriptionOptions): Subscription {
-    const group = this.#group(name), { pos } = handlers;
+    // A group's position covers only ordinary messages, so the connection's position follows it for stored messages.
+    const group = this.#group(name), [pos, stored] = (handlers.pos ?? "").split("~");
     if (pos && !group.joined && !group.received) {
       group.received = group.handed = pos;
       this.#reconnect(); // only a request resumes
     }
     // Positions have no order, so a group cannot be resumed from two of them.
-    const listener: Listener = { handlers, gpos: pos || group.handed, behind: !!pos && pos !== group.handed }; // eslint-disable-line @typescript-eslint/prefer-nullish-coalescing -- "" is no position
+    const behind = !!pos && pos !== group.handed || !!stored && stored !== this.#inbox.newest;
+    const listener: Listener = { handlers, gpos: pos || group.handed, behind, stored }; // eslint-disable-line @typescript-eslint/prefer-nullish-coalescing -- "" is no position
+    const storedPos = (): string => listener.handlers && !listener.behind ? this.#inbox.passed : listener.stored ?? "";
     const ready = this.#hold(group, listener);
     if (listener.behind) ready.then(() => {
       this.#add({ type: "gap", reason: "groups", groups: [name], gpos: group.received }, () => {
@@ -76,8 +81,9 @@ export class Groups {
     }, () => undefined);
     return {
       ready,
-      get pos() { return listener.gpos ?? ""; },
+      get pos() { return listener.gpos && coversStore(storedPos()) ? `${listener.gpos}~${storedPos()}` : listener.gpos ?? ""; },
       close: () => {
+        listener.stored = storedPos();
         listener.handlers = undefined;
         this.#release(group, listener);
       },
@@ -85,11 +91,16 @@ export class Groups {
   }
 
   /** Returns the `subscribe` parameters of a new request. A WebSocket joins groups without a position by `bind`. */
-  parameters(byRequest: boolean): string[] {
+  parameters(byRequest: boolean, defers: (name: string) => boolean | undefined): string[] {
     const list: string[] = [];
     this.#requested = [];
     for (const group of this.#groups.values()) {
       group.offered = byRequest;
+      group.deferred = byRequest && defers(group.name);
+      if (group.deferred) {
+        group.missed ||= group.joined ?? !!group.received; // the connection's position passes its stored messages
+        continue;
+      }
       const value = `${group.name}@${group.received}`;
       if (!byRequest && !group.received || list.length === groupsMax || !wellFormed.test(value)) continue;
       const parameter = "subscribe=" + encodeURIComponent(value);
@@ -102,27 +113,37 @@ export class Groups {
   }
 
   /** Acts on a `hello`: joins the groups that the request has not joined, and reports those that it has not resumed. */
-  connected(subscribed?: number[], nextPoll?: boolean): void {
+  connected(subscribed?: number[], refused: Frame["refused"] = {}, nextPoll?: boolean): void {
     if (subscribed?.length === 0) return; // the node is about to refuse the login
-    const joins = [];
-    for (const group of this.#groups.values()) {
-      const joined = subscribed?.[this.#requested.indexOf(group)];
+    const joins = [], together = new Set([...this.#groups.values()].filter(group => !group.deferred));
+    for (const group of together) {
+      const index = this.#requested.indexOf(group), joined = subscribed?.[index];
+      const code = Object.keys(refused).find(each => refused[each]?.includes(index)) ?? "group";
       if (nextPoll && joined === undefined && !group.received) continue; // reported at an earlier poll
       if (!joined || !group.received) {
         group.missed ||= group.joined ?? !!group.received;
         group.received = "";
       }
       if (joined) this.#settle(group, {});
-      else if (joined === 0 && group.offered) this.#settle(group, { code: "group", message: "the node refused the group" });
-      else joins.push(this.#join(group));
+      else if (joined === 0 && group.offered) this.#settle(group, { code, message: `the node refused the group (${code})` });
+      else if (!this.#needsToken(group)) joins.push(this.#join(group));
+      else { // a subscription token can take any time, so this group gets a gap of its own
+        together.delete(group);
+        void this.#reportMissed([this.#join(group)], [group]);
+      }
     }
-    void this.#reportMissed(joins);
+    void this.#reportMissed(joins, [...together]);
   }
 
   /** Notes the group position of a frame, and queues the frame for its listeners. */
   receive(frame: Frame): void {
     const name = frame.group, group = this.#groups.get(name ?? "");
     if (frame.type === "gap" && name) {
+      if (frame.reason === "removed") {
+        if (group?.joined) this.#settle(group, { code: "removed" });
+        else this.#addTo([], { ...frame, groups: [name] });
+        return;
+      }
       if (frame.reason !== "replay") return; // a refusal, which the hello has reported
       frame = { ...frame, groups: [name], gpos: frame.gpos ?? "" };
     }
@@ -131,8 +152,8 @@ export class Groups {
       if (group.missed) delete frame.gpos; // a stored position must not pass the gap
       this.#addTo([group], frame);
     } else if (frame.type === "gap" && !name) {
-      // A gap after the connection's position concerns no ordinary group messages, but may concern presence.
-      this.#add(frame, () => this.#everybody().filter(listener => !frame.after || listener === this.#own || listener.handlers?.onPresence));
+      // A gap after the connection's position concerns no ordinary group messages, but may concern presence and stored messages.
+      this.#add(frame, () => this.#everybody().filter(listener => !frame.after || coversStore(frame.after) || listener === this.#own || listener.handlers?.onPresence));
     } else {
       this.#addTo([], frame);
     }
@@ -152,6 +173,10 @@ export class Groups {
 
   #group(name: string): Group {
     return this.#groups.get(name) ?? { name, holders: new Set(), waiting: [], received: "", handed: "", missed: false };
+  }
+
+  #needsToken(group: Group): boolean {
+    return [...group.holders].some(holder => holder !== this.#own && (holder.handlers as { token?: unknown } | undefined)?.token);
   }
 
   #wanted(group: Group): boolean {
@@ -178,7 +203,7 @@ export class Groups {
     if (group.holders.size || !this.#wanted(group)) return;
     finish(group);
     this.#groups.delete(group.name);
-    void this.#ask({ type: "unbind", group: group.name }).then(({ code }) => {
+    void this.#ask({ type: "unbind", group: group.name, keep_followed: true }).then(({ code }) => {
       if (String(code).startsWith("no_") && this.#requested.includes(group)) this.#reconnect(); // the request holds the group
     });
   }
@@ -211,7 +236,7 @@ export class Groups {
   }
 
   /** Reports one gap after the joins, so that a state that its handler fetches is not older than they are. */
-  async #reportMissed(joins: Promise<Frame["code"]>[], groups = [...this.#groups.values()]): Promise<void> {
+  async #reportMissed(joins: Promise<Frame["code"]>[], groups: Group[]): Promise<void> {
     const codes = await Promise.all(joins);
     const missed = groups.filter(group => group.missed && this.#wanted(group));
     // After "no_connection" the next connection reports the gap.

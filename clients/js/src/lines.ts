@@ -1,14 +1,16 @@
 // A line brings frames from the node and ends once: a WebSocket, or the answer to a request.
-import { refusal } from "./errors.js";
-import type { SocketClass } from "./index.js";
+import { describe, refusal } from "./errors.js";
+import type { SocketClass } from "./api.js";
 
 /** What a node sends, with the fields of all frames. */
 export interface Frame {
   type?: string;
   pos?: string;
   gpos?: string;
+  storeSeq?: number;
   after?: string;
   subscribed?: number[];
+  refused?: Record<string, number[]>;
   id?: string;
   user?: string;
   group?: string;
@@ -45,7 +47,9 @@ export interface Extension {
   /** Sees each frame first, and may change it. */
   onFrame?(frame: Frame): void;
   /** Returns the function that sends binds and unbinds. */
-  extend?(ask: Ask): Ask;
+  extend?(ask: Ask, reconnect: () => void): Ask;
+  /** Reports whether a request without WebSocket must leave a group out for now. */
+  defers?(group: string): boolean;
 }
 
 export interface Events {
@@ -81,7 +85,7 @@ export async function request(fetch: typeof globalThis.fetch, url: string, token
     if (refused) on.end(closeCode(answer.status, refused.code), `${refused.code}: ${refused.error}`);
     else on.end(answer.status === 401 ? 4201 : 1006, `HTTP ${answer.status} from a proxy`); // a proxy may check tokens too
   } catch (error) { // also an answer that is no node's
-    on.end(1006, String(error));
+    on.end(1006, describe(error));
   }
 }
 

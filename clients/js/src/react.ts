@@ -24,16 +24,32 @@ export interface ConnectionStatus {
 export function useConnection(url: string | null, options: Partial<Options> = {}): ConnectionStatus {
   const latest = useLatest(options);
   const [status, setStatus] = useState<ConnectionStatus & { url: string }>();
+  const [logins, setLogins] = useState(0);
+  const opened = useRef(false);
+  const hasToken = !!options.token;
+  // Before the first login, each render asks whether there is a token now.
+  useEffect(() => {
+    if (opened.current || status?.why?.reason !== "no token") return undefined;
+    const render = new AbortController();
+    Promise.resolve().then(() => latest.current.token?.(render.signal)).then(token => {
+      if (token && !render.signal.aborted) setLogins(logins + 1);
+    }, () => {
+      if (!render.signal.aborted) setLogins(logins + 1); // the connection retries, and reports the cause
+    });
+    return () => { render.abort(); };
+  });
   useEffect(() => {
     if (url === null) return undefined;
+    opened.current = false;
     const connection = connect(url, {
       ...latest.current,
       token: latest.current.token && (signal => latest.current.token?.(signal) ?? null),
-      onMessage: message => latest.current.onMessage?.(message),
+      get onMessage() { return latest.current.onMessage; }, // without a handler, messages are not acknowledged
       onGap: gap => latest.current.onGap?.(gap),
       onPresence: presence => latest.current.onPresence?.(presence),
       onError: error => { (latest.current.onError ?? console.error)(error); },
       onState(state, why) {
+        opened.current ||= state === "open";
         setStatus({ url, connection, state, why });
         latest.current.onState?.(state, why);
       },
@@ -43,7 +59,7 @@ export function useConnection(url: string | null, options: Partial<Options> = {}
       connection.close();
       setStatus(undefined);
     };
-  }, [url, latest]);
+  }, [url, latest, hasToken, logins]);
   return status?.url === url ? status : { state: url === null ? "closed" : "connecting" };
 }
 
@@ -69,7 +85,8 @@ export function useSubscription(connection: RoomConnection | undefined, group: s
     if (!connection || group === null) return undefined;
     const subscription = connection.subscribe(group, {
       pos: previous.current?.pos ?? latest.current.pos,
-      onMessage: message => latest.current.onMessage?.(message),
+      history: latest.current.history,
+      get onMessage() { return latest.current.onMessage; }, // without a handler, messages are not acknowledged
       onGap: gap => latest.current.onGap?.(gap),
       token: latest.current.token && (() => latest.current.token?.() ?? null),
       onMembers: latest.current.onMembers && ((members, crowded) => latest.current.onMembers?.(members, crowded)),

@@ -2,8 +2,13 @@
 import { failure, rethrow } from "./errors.js";
 import { connect as connectCore, type Connection, type Message, type Options, type SocketClass, type Subscription, type SubscriptionOptions } from "./index.js";
 import type { Ask, Extension, Frame } from "./lines.js";
+import { withHistory } from "./views.js";
+
+export { streamText, type SavedText, type TextOptions, type TextStream } from "./views.js";
 
 const reuseMs = 10_000; // of a subscription token; each long poll needs one
+const connectWaitMs = 2000; // for a subscription token, before the connection opens without its group
+const tokenWaitMs = 10_000; // for a subscription token, before it is requested again
 const urlMax = 7500; // proxies often read 8 KiB
 const idsMax = 32; // of earlier connections, whose own messages may still be replayed
 
@@ -24,6 +29,11 @@ export interface RoomOptions extends SubscriptionOptions {
    * at once, even while another handler runs. While the group is `crowded`, the list is empty.
    */
   onMembers?(members: Member[], crowded: boolean): void;
+  /**
+   * Gives `onMessage` the group's stored messages before the live messages, and the missed ones after a gap. `onGap` is
+   * then called only if the history cannot fill the gap. `ready` waits for the history, and rejects like `history`.
+   */
+  history?: boolean;
 }
 
 /** Stored messages of a group, oldest first. */
@@ -61,6 +71,8 @@ interface Group {
   /** The list is whole, and no join or leave has been missed. */
   complete?: boolean;
   crowded?: boolean;
+  /** Requests without WebSocket leave the group out until its token is available. */
+  deferred?: boolean;
 }
 
 const wantsList = (group: Group): boolean => [...group.subscribers].some(({ options }) => !!options.onMembers);
@@ -81,6 +93,13 @@ async function tokenOf(group: Group): Promise<string | null | undefined> {
   const source = [...group.subscribers].find(({ options }) => !!options.token);
   if (source && !(group.token && Math.abs(Date.now() - group.token.at) < reuseMs)) group.token = { text: await source.options.token?.() ?? null, at: Date.now() };
   return group.token?.text;
+}
+
+function tokenWithin(group: Group, ms: number): Promise<string | null | undefined> {
+  return new Promise((resolve, reject) => {
+    const timer = setTimeout(() => { reject(new Error(`no response within ${ms} ms`)); }, ms);
+    void tokenOf(group).then(resolve, reject).finally(() => { clearTimeout(timer); });
+  });
 }
 
 /** A WebSocket whose URL takes time to complete. Nothing is sent before the node's first frame. */
@@ -113,6 +132,7 @@ class Rooms {
   readonly groups = new Map<string, Group>();
   readonly ids: string[] = []; // the newest first
   ask!: Ask;
+  reconnect!: () => void;
   /** Stands for the open WebSocket; undefined without one. */
   socket?: object;
   #byRequest = false;
@@ -130,10 +150,24 @@ class Rooms {
       const group = this.groups.get(decodeURIComponent(name));
       if (!group) return "";
       // A WebSocket can still join by a command. A poll would end at once with each list.
-      const token = await tokenOf(group).catch((error: unknown) => { if (byRequest) throw error; });
+      const token = await tokenWithin(group, connectWaitMs).catch((error: unknown) => {
+        if (!byRequest) return;
+        void this.#defer(decodeURIComponent(name), group);
+        throw error;
+      });
       return (token ? `&subscription_token=${name}%40${encodeURIComponent(token)}` : "") + (wantsList(group) && !(poll && group.complete) ? `&members=${name}` : "");
     }));
     return additions.reduce((whole, more) => whole.length + more.length > urlMax ? whole : whole + more, url);
+  }
+
+  /** Keeps a group out of requests until its token is available, and then reconnects. */
+  async #defer(name: string, group: Group): Promise<void> {
+    if (group.deferred) return;
+    const wanted = (): boolean => this.groups.get(name) === group;
+    group.deferred = true;
+    await this.#extras(name, wanted);
+    group.deferred = false;
+    if (wanted() && this.#byRequest) this.reconnect();
   }
 
   /** Returns a value that changes when a bind or unbind of a group starts. */
@@ -147,7 +181,7 @@ class Rooms {
     const { socket } = this;
     if (!socket) return this.ask(command);
     const turn = Promise.resolve(this.#turns.get(name)).then(async () => {
-      const more = type === "bind" ? await this.#extras(name, socket) : {};
+      const more = type === "bind" ? await this.#extras(name, () => socket === this.socket) : {};
       return { answer: socket === this.socket ? this.ask({ ...command, ...more }) : { code: "no_connection" } };
     });
     this.#turns.set(name, turn);
@@ -158,11 +192,12 @@ class Rooms {
     return frame;
   };
 
-  async #extras(name: string, socket: object): Promise<object> {
-    for (let tries = 0, group; (group = this.groups.get(name)) && socket === this.socket; tries++) {
+  async #extras(name: string, wanted: () => boolean): Promise<object> {
+    for (let tries = 0, group; (group = this.groups.get(name)) && wanted(); tries++) {
       try {
-        return { token: await tokenOf(group), members: wantsList(group) };
+        return { token: await tokenWithin(group, tokenWaitMs), members: wantsList(group) };
       } catch (error) {
+        if (!wanted()) break;
         this.report(failure("token", `${name}: cannot get a subscription token: ${error}`));
         await new Promise(resolve => setTimeout(resolve, Math.random() * Math.min(10_000, 1000 * 2 ** tries)));
       }
@@ -172,6 +207,9 @@ class Rooms {
 
   readonly frame = (frame: Frame): void => {
     const { type, user = "", info } = frame, group = this.groups.get(frame.group ?? "");
+    // Of a group's messages, only the stored ones have a position, which has the form EPOCH-N-USER-GROUPS.
+    const storeSeq = Number(frame.pos?.split("-")[3]);
+    if (!type && frame.group && storeSeq && !this.#polls) frame.storeSeq = storeSeq;
     if (type === "hello") {
       this.ids.unshift(`${frame.epoch}/${frame.conn}`);
       this.ids.splice(idsMax);
@@ -206,14 +244,18 @@ export function connect(url: string, options: Partial<Options> = {}): RoomConnec
   const Socket = options.WebSocket ?? (globalThis as { WebSocket?: SocketClass }).WebSocket;
   const extended: Partial<Options> & Extension = {
     ...options,
+    get onMessage() { return options.onMessage; }, // a hook's handler can come and go
     WebSocket: Socket && delayed(Socket, address => rooms.complete(address, false)),
-    fetch: async (address, init) => (options.fetch ?? fetch)(await rooms.complete(address as string, true), init),
+    fetch: async (address, init) => (options.fetch ?? fetch)(init?.keepalive ? address : await rooms.complete(address as string, true), init),
     onState(state, why) {
       if (state !== "open") rooms.socket = undefined;
+      if (state === "closed") rooms.groups.clear();
       options.onState?.(state, why);
     },
     onFrame: rooms.frame,
-    extend(ask) {
+    defers: name => !!rooms.groups.get(name)?.deferred,
+    extend(ask, reconnect) {
+      rooms.reconnect = reconnect;
       rooms.ask = ask;
       return rooms.membership;
     },
@@ -221,6 +263,7 @@ export function connect(url: string, options: Partial<Options> = {}): RoomConnec
   const core = connectCore(url, extended);
 
   function subscribe(name: string, handlers: RoomOptions): Room {
+    if (handlers.history && handlers.onMessage) return withHistory(merged => subscribe(name, { ...handlers, ...merged, history: false }), handlers);
     const group = rooms.groups.get(name) ?? { subscribers: new Set() }, subscriber = { options: handlers };
     rooms.groups.set(name, group);
     group.subscribers.add(subscriber);
@@ -241,7 +284,8 @@ export function connect(url: string, options: Partial<Options> = {}): RoomConnec
       close,
       async history(after) {
         await subscription.ready;
-        const { code, message, messages, more, missed } = await rooms.ask({ type: "history", group: name, after });
+        if (core.state === "closed") throw failure("closed", `${name}: the connection is closed`);
+        const { code, message, messages, more, missed } = await rooms.ask({ type: "history", group: name, after, times: true });
         if (code) throw failure(String(code), String(message));
         return { messages, more, missed } as HistoryPage;
       },

@@ -29,7 +29,12 @@ class Shop {
     let said = "";
     for (const output of [backEnd.stdout, backEnd.stderr]) output.on("data", text => { said += String(text); });
     const browser = await openBrowser();
-    t.after(async () => { backEnd.kill(); await browser.close(); rmSync(dir, { recursive: true, force: true }); });
+    t.after(async () => {
+      backEnd.kill();
+      await browser.close();
+      await node.stop(); // the hook of a restarted node runs after this one
+      rmSync(dir, { recursive: true, force: true });
+    });
     await until("the page is served", () => {
       assert.equal(backEnd.exitCode, null, said);
       return /http:.*user=/.test(said);

@@ -64,7 +64,7 @@ export class Pushd {
   /** Runs two linked nodes. The first one runs the keeper. */
   static async pair(t: TestContext): Promise<[Pushd, Pushd]> {
     const [keeper, raft] = await Promise.all([freeAddress(), freeAddress()]);
-    const flags = ["--fleet", "127.0.0.1:0", "--knob", "link.silence_max=30s"];
+    const flags = ["--fleet", "127.0.0.1:0"];
     const a = await Pushd.start(t, ...flags, "--node-name", "a", "--keeper-api", keeper, "--keeper-raft", raft);
     const b = await Pushd.start(t, ...flags, "--node-name", "b", "--keeper", keeper);
     const listener = await fetch(`http://${a.clients}/connect?user=probe`);

@@ -9,7 +9,7 @@ import type { Browser, Page } from "puppeteer-core";
 import { WebSocket } from "ws";
 import { connect } from "../src/index.js";
 import { needsBrowser, openBrowser } from "./chromium.js";
-import { needsNode, Pushd, until, Wire } from "./pushd.js";
+import { needsNode, Pushd, sign, until, Wire } from "./pushd.js";
 
 /** Opens a page that runs a script. `answer` serves all other paths. */
 async function open(t: TestContext, browser: Browser, script: string, answer: (path: string) => Promise<string> | string): Promise<Page> {
@@ -65,6 +65,23 @@ test("subscriptions in a browser", { ...needsNode, ...needsBrowser }, async t =>
       await shows(tab, text);
     }
     assert.equal(fetches, 1, "only the first load may fetch the text");
+  });
+
+  await t.test("a hook that mounts before the login connects afterwards", async t => {
+    const guarded = await Pushd.start(t, "--auth", "jwt", "--auth-jwt-hs256-secret-file", "SECRET");
+    const tab = await open(t, browser, `
+      import { useState } from "react";
+      import { createRoot } from "react-dom/client";
+      import { useConnection } from "pushfleet/react";
+      function App() {
+        const [token, login] = useState(null);
+        window.login = login;
+        return useConnection("http://${guarded.clients}/connect", { token: () => token }).state;
+      }
+      createRoot(document.querySelector("main")).render(<App />);`, () => "");
+    await shows(tab, "closed");
+    await tab.evaluate(`login("${sign("ann", 600)}")`);
+    await shows(tab, "open");
   });
 
   await t.test("hooks under StrictMode", async t => {

@@ -7,7 +7,7 @@ import type * as oldPublish from "./publish-0.2.0.js";
 export const modules: [typeof oldClient, typeof oldPublish] = [client, publish];
 
 /** New has every field of Old, optional ones too. */
-type Keeps<Old, New extends Record<keyof Old, unknown>> = [Old, New];
+export type Keeps<Old, New extends Record<keyof Old, unknown>> = [Old, New];
 
 export type Names = [
   Keeps<oldClient.Why, Required<client.Why>>,

@@ -1,0 +1,68 @@
+package integration
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/golang-jwt/jwt/v5"
+
+	"github.com/pushfleet/pushfleet/client"
+	"github.com/pushfleet/pushfleet/client/backend"
+	"github.com/pushfleet/pushfleet/client/publish"
+	"github.com/pushfleet/pushfleet/internal/pki"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
+)
+
+func TestSignWithFleetKey(t *testing.T) {
+	private, _ := pki.NewKey()
+	key, err := jwt.ParseECPrivateKeyFromPEM([]byte(private))
+	if err != nil {
+		t.Fatal(err)
+	}
+	token, _ := backend.SignToken([]byte(private), backend.Claims{User: "ann", TTL: time.Hour})
+	if _, err := jwt.Parse(token, func(*jwt.Token) (any, error) { return key.Public(), nil }); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestViewsBesideAHangingToken(t *testing.T) {
+	n := testnode.Start(t, func(c *testnode.Config) { c.Fleet.Inbox, c.Knobs["groups.history"] = 1, "room" })
+	send := func(group, class, data string) {
+		if _, err := n.API.Send(t.Context(), pushdapi.Send{Group: group, Class: class, Data: []byte(data)}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	send("room", "stored", "1")
+	c := client.New("http://"+n.Client()+"/connect?user=ann", client.Options{})
+	c.Subscribe("slow", client.SubscriptionOptions{Pos: "0123456789abcdef", Token: func(context.Context) (string, error) {
+		<-t.Context().Done()
+		return "", nil
+	}})
+	var r recorder
+	options := r.options("")
+	options.History = true
+	room := c.Subscribe("room", options)
+	var text atomic.Value
+	c.StreamText("answer", client.TextOptions{
+		Load:   func(context.Context) (string, error) { return "é", nil },
+		OnText: func(_ context.Context, s string) error { text.Store(s); return nil },
+	})
+	run(t, c)
+	until(t, "the earlier state", func() bool { return text.Load() == "é" && len(r.all()) > 0 })
+	send("answer", "normal", `{"at":1,"text":"!"}`)
+	send("room", "stored", "2")
+	until(t, "the live messages", func() bool { return text.Load() == "é!" && len(r.all()) > 1 })
+	page, err := room.History(t.Context(), 0)
+	if err != nil || len(page.Messages) == 0 || page.Messages[0].Time == 0 {
+		t.Fatalf("got %+v, %v, want messages with a time", page, err)
+	}
+	if _, err := backend.NewAPI("http://"+n.PrivateAddr(), publish.Options{}).RemoveMember(t.Context(), "room", "ann"); err != nil {
+		t.Fatal(err)
+	}
+	until(t, "the removal", func() bool { return slices.Contains(r.all(), "removed") })
+	same(t, r.all(), "1", "2", "removed")
+}

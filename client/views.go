@@ -1,0 +1,151 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+	"strconv"
+	"time"
+	"unicode/utf16"
+)
+
+const seenMax = 1000 // messages that a merger remembers to drop duplicates
+
+// merger gives a subscription its group's history before the live messages. Only the handlers' goroutine uses it.
+type merger struct {
+	subscription *Subscription
+	options      SubscriptionOptions // the application's
+	after        uint64
+	started      bool
+	seen         []string
+}
+
+// mergeHistory wraps the handlers of a new subscription, and schedules a gap, which starts the first read.
+func (s *Subscription) mergeHistory() {
+	m := &merger{subscription: s, options: s.options}
+	s.options.OnMessage, s.options.OnGap = m.deliver, m.catchUp
+	s.behind = true
+}
+
+func (m *merger) deliver(ctx context.Context, message Message) error {
+	key := message.ID
+	if key == "" && message.StoreSeq != 0 {
+		key = "\n" + strconv.FormatUint(message.StoreSeq, 10)
+	}
+	if slices.Contains(m.seen, key) {
+		return nil
+	}
+	err := m.options.OnMessage(ctx, message)
+	if err == nil && key != "" {
+		m.seen = append(m.seen[max(0, len(m.seen)-seenMax+1):], key)
+	}
+	return err
+}
+
+// catchUp delivers the history that is new, and passes the gap on if the history cannot fill it.
+func (m *merger) catchUp(ctx context.Context, gap Gap) error {
+	missed := false
+	for more := true; more; {
+		page, err := m.read(ctx)
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		if err != nil {
+			m.subscription.client.report(err)
+		}
+		missed = missed || err != nil || page.Missed && m.started
+		for _, stored := range page.Messages {
+			if m.stopped() {
+				break
+			}
+			stored.StoreSeq = stored.Seq
+			if err := m.deliver(ctx, stored.Message); err != nil {
+				return err
+			}
+			m.after = stored.Seq
+		}
+		more = page.More && !m.stopped()
+	}
+	m.started = true
+	if missed && m.options.OnGap != nil {
+		return m.options.OnGap(ctx, gap)
+	}
+	return nil
+}
+
+// read returns the next page. It retries while the node is busy or the client reconnects.
+func (m *merger) read(ctx context.Context) (HistoryPage, error) {
+	for {
+		page, err := m.subscription.History(ctx, m.after)
+		refusal, refused := errors.AsType[*Error](err)
+		if err == nil || refused && refusal.Code != "busy" || m.stopped() {
+			return page, err
+		}
+		select {
+		case <-time.After(time.Second):
+		case <-ctx.Done():
+			return page, ctx.Err()
+		}
+	}
+}
+
+func (m *merger) stopped() bool {
+	c := m.subscription.client
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.last || m.subscription.closed
+}
+
+// TextOptions are the functions of StreamText. They run like the other handlers.
+type TextOptions struct {
+	// Load fetches the text so far from your back end: after the join, and whenever chunks are missing.
+	Load func(context.Context) (string, error)
+	// OnText gets the whole text each time it has grown.
+	OnText func(context.Context, string) error
+}
+
+// StreamText follows a text that is published to a group in chunks {"at":5,"text":"…"}, where at counts UTF-16 code units.
+func (c *Client) StreamText(group string, o TextOptions) *Subscription {
+	t := &textStream{options: o}
+	return c.subscribe(group, SubscriptionOptions{OnMessage: t.add, OnGap: t.load}, true)
+}
+
+type textStream struct {
+	options TextOptions
+	text    []uint16
+}
+
+func (t *textStream) add(ctx context.Context, m Message) error {
+	var chunk struct {
+		At   *uint32
+		Text string
+	}
+	if json.Unmarshal(m.Data, &chunk) != nil || chunk.At == nil {
+		return nil // another kind of message
+	}
+	if int64(*chunk.At) > int64(len(t.text)) {
+		return t.load(ctx, Gap{})
+	}
+	return t.extend(ctx, int(*chunk.At), chunk.Text)
+}
+
+func (t *textStream) load(ctx context.Context, _ Gap) error {
+	text, err := t.options.Load(ctx)
+	if err != nil {
+		return err
+	}
+	return t.extend(ctx, 0, text)
+}
+
+func (t *textStream) extend(ctx context.Context, at int, part string) error {
+	longer := slices.Concat(t.text[:at], utf16.Encode([]rune(part)))
+	if len(longer) <= len(t.text) {
+		return nil
+	}
+	err := t.options.OnText(ctx, string(utf16.Decode(longer)))
+	if err == nil {
+		t.text = longer
+	}
+	return err
+}

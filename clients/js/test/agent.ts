@@ -1,0 +1,72 @@
+// Lets model.test.ts drive the JavaScript client. It reads commands and writes events, each as a line of JSON.
+import { createInterface } from "node:readline";
+import { WebSocket } from "ws";
+import type * as Core from "../src/index.js";
+
+interface Command { op: string; url: string; token: string; group: string; pos?: string; handler: boolean }
+
+const { connect } = await import(process.env["MODEL_JS"] ?? "../src/index.js") as typeof Core;
+const views = new Map<string, Core.Subscription>(), planned = new Error("the handler failed");
+let push: Core.Connection, token = "", failing = false, hanging = false;
+const transport = process.argv[2];
+
+const emit = (event: object): void => { console.log(JSON.stringify(event)); };
+const handler = (view?: string) => (m: Core.Message): unknown => {
+  if (m.group !== view && !m.group?.startsWith("feed:")) return;
+  if (hanging) return new Promise(() => undefined);
+  if (failing) throw planned;
+  emit({ handled: m.id, user: m.user });
+  return undefined;
+};
+
+/** Returns a fetch on which each stream times out at once, so that the client changes to long polls. */
+function withoutStreams(): typeof fetch {
+  const start = setTimeout;
+  let timeOut: () => void = () => undefined;
+  globalThis.setTimeout = ((then: (...args: unknown[]) => void, ms: number, ...args: unknown[]) => {
+    if (ms > 10_000) timeOut = then; // the last one before a request is the limit of its attempt
+    return start(then, ms, ...args);
+  }) as typeof setTimeout;
+  return (url, init) => {
+    if (!(url as string).includes("poll=")) timeOut();
+    return fetch(url, init);
+  };
+}
+
+const network = { WebSocket: transport ? false as unknown as Core.SocketClass : WebSocket, fetch: transport === "poll" ? withoutStreams() : fetch };
+Math.random = () => 0.02; // shortens the waits between attempts
+
+async function execute(c: Command): Promise<string> {
+  switch (c.op) {
+    case "open":
+      token = c.token;
+      failing = hanging = false;
+      push = connect(c.url, { ...network, pos: c.pos, token: () => token, onMessage: c.handler ? handler() : undefined });
+      break;
+    case "stop":
+      push.close();
+      return push.pos;
+    case "subscribe":
+      views.set(c.group, push.subscribe(c.group, { pos: c.pos, onMessage: handler(c.group), onGap: () => { emit({ gap: c.group }); } }));
+      await views.get(c.group)!.ready.catch(() => undefined);
+      break;
+    case "close":
+      views.get(c.group)!.close();
+      return views.get(c.group)!.pos;
+    case "position":
+      return views.get(c.group)!.pos;
+    case "token":
+      token = c.token;
+      break;
+    case "hang":
+      hanging = true;
+      break;
+    case "fail":
+      failing = true;
+  }
+  return "";
+}
+
+process.on("uncaughtException", error => { if (error !== planned) throw error; });
+for await (const line of createInterface({ input: process.stdin })) emit({ done: await execute(JSON.parse(line) as Command) });
+process.exit();
