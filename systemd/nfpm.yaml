@@ -32,6 +32,8 @@ scripts:
   postremove: systemd/scripts/postrm
 contents:
   - {src: "${STAGE}/bin/pushd", dst: /usr/bin/pushd, expand: true, file_info: {mode: 0755}}
+  - {src: pushd, dst: /usr/bin/pushfleetd, type: symlink, file_info: {mode: 0777}}
+  - {src: pushd.8.gz, dst: /usr/share/man/man8/pushfleetd.8.gz, type: symlink}
   - {src: "${STAGE}/bin/keeper", dst: /usr/bin/keeper, expand: true, file_info: {mode: 0755}}
   - {src: "${STAGE}/bin/pushctl", dst: /usr/bin/pushctl, expand: true, file_info: {mode: 0755}}
 
@@ -40,16 +42,20 @@ contents:
   - {src: systemd/units/pushd.socket, dst: /lib/systemd/system/pushd.socket, file_info: {mode: 0644}}
   - {src: systemd/units/keeper.service, dst: /lib/systemd/system/keeper.service, file_info: {mode: 0644}}
   - {src: systemd/units/pushctl-export@.service, dst: /lib/systemd/system/pushctl-export@.service, file_info: {mode: 0644}}
+  - {src: systemd/units/pushctl-probe.socket, dst: /lib/systemd/system/pushctl-probe.socket, file_info: {mode: 0644}}
+  - {src: systemd/units/pushctl-probe@.service, dst: /lib/systemd/system/pushctl-probe@.service, file_info: {mode: 0644}}
   - {src: systemd/units/pushfleet.target, dst: /lib/systemd/system/pushfleet.target, file_info: {mode: 0644}}
+  - {src: systemd/units/pushfleet-backup.service, dst: /lib/systemd/system/pushfleet-backup.service, file_info: {mode: 0644}}
+  - {src: systemd/units/pushfleet-backup.timer, dst: /lib/systemd/system/pushfleet-backup.timer, file_info: {mode: 0644}}
   - {src: systemd/sysusers.conf, dst: /usr/lib/sysusers.d/pushfleet.conf, file_info: {mode: 0644}}
   - {src: systemd/tmpfiles.conf, dst: /usr/lib/tmpfiles.d/pushfleet.conf, file_info: {mode: 0644}}
   - {src: systemd/sysctl.conf, dst: /usr/lib/sysctl.d/50-pushfleet.conf, file_info: {mode: 0644}}
 
-  - {src: "${STAGE}/pushd.toml", dst: /etc/pushd/pushd.toml, type: config|noreplace, expand: true, file_info: {mode: 0644}}
-  - {src: "${STAGE}/keeper.toml", dst: /etc/keeper/keeper.toml, type: config|noreplace, expand: true, file_info: {mode: 0644}}
-  - {src: systemd/upgrade.env, dst: /etc/default/pushfleet, type: config|noreplace, file_info: {mode: 0644}}
-  - {src: "${STAGE}/pushd.env", dst: /etc/default/pushd, type: config|noreplace, expand: true, file_info: {mode: 0644}}
-  - {src: "${STAGE}/keeper.env", dst: /etc/default/keeper, type: config|noreplace, expand: true, file_info: {mode: 0644}}
+  - {src: "${STAGE}/pushd.toml", dst: /usr/lib/pushfleet/etc/pushd/pushd.toml, expand: true, file_info: {mode: 0644}}
+  - {src: "${STAGE}/keeper.toml", dst: /usr/lib/pushfleet/etc/keeper/keeper.toml, expand: true, file_info: {mode: 0644}}
+  - {src: systemd/upgrade.env, dst: /usr/lib/pushfleet/etc/default/pushfleet, file_info: {mode: 0644}}
+  - {src: "${STAGE}/pushd.env", dst: /usr/lib/pushfleet/etc/default/pushd, expand: true, file_info: {mode: 0644}}
+  - {src: "${STAGE}/keeper.env", dst: /usr/lib/pushfleet/etc/default/keeper, expand: true, file_info: {mode: 0644}}
 
   - {src: "${STAGE}/pushd.8.gz", dst: /usr/share/man/man8/pushd.8.gz, expand: true, file_info: {mode: 0644}}
   - {src: "${STAGE}/keeper.8.gz", dst: /usr/share/man/man8/keeper.8.gz, expand: true, file_info: {mode: 0644}}
@@ -67,3 +73,6 @@ contents:
   - {src: systemd/lintian-overrides, dst: /usr/share/lintian/overrides/pushfleet, file_info: {mode: 0644}}
 deb:
   compression: gzip
+overrides:
+  rpm:
+    depends: [systemd]

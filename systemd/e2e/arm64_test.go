@@ -22,8 +22,18 @@ func (f importerFunc) Import(path string) (*types.Package, error) { return f(pat
 // TestProgramsTypeCheckForArm64 finds what would break ARCH=arm64, such as a system call that only
 // amd64 has. It skips the function bodies of libraries, and takes seconds where a cross build takes minutes.
 func TestProgramsTypeCheckForArm64(t *testing.T) {
-	list := exec.Command("go", "list", "-deps", "-json=ImportPath,Dir,GoFiles,ImportMap,Module", "./pushd", "./keeper", "./pushctl")
-	list.Dir, list.Env, list.Stderr = "../..", append(os.Environ(), "GOARCH=arm64", "CGO_ENABLED=0"), os.Stderr
+	typeCheck(t, "linux", "internal/rawsys", "./pushd", "./keeper", "./pushctl")
+}
+
+func TestPushctlTypeChecksForLaptops(t *testing.T) {
+	typeCheck(t, "darwin", "internal/osfile", "./pushctl")
+	typeCheck(t, "windows", "internal/osfile", "./pushctl")
+}
+
+// typeCheck checks programs for arm64. They must import the package systemCalls.
+func typeCheck(t *testing.T, system, systemCalls string, programs ...string) {
+	list := exec.Command("go", append([]string{"list", "-deps", "-json=ImportPath,Dir,GoFiles,ImportMap,Module"}, programs...)...)
+	list.Dir, list.Env, list.Stderr = "../..", append(os.Environ(), "GOOS="+system, "GOARCH=arm64", "CGO_ENABLED=0"), os.Stderr
 	out, err := list.Output()
 	if err != nil {
 		t.Fatal(err)
@@ -61,7 +71,7 @@ func TestProgramsTypeCheckForArm64(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if checked["github.com/pushfleet/pushfleet/internal/rawsys"] == nil {
+	if checked["github.com/pushfleet/pushfleet/"+systemCalls] == nil {
 		t.Error("the system calls were not checked")
 	}
 }

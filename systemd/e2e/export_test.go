@@ -7,8 +7,7 @@ import (
 	"testing"
 )
 
-func TestExporterFollowsAUnitAcrossRestarts(t *testing.T) {
-	m := install(t)
+func testExporterFollowsAUnitAcrossRestarts(t *testing.T, m *machine) {
 	if out, err := m.try("systemd-analyze verify --man=no pushctl-export@pushd.service"); err != nil || out != "" {
 		t.Errorf("verify: %v\n%s", err, out)
 	}

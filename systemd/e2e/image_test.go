@@ -14,17 +14,15 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/pushfleet/pushfleet/internal/testsupport/testwait"
 )
 
-// imageScript builds the image twice at once, under different circumstances, and
-// prints the path of the second when they are the same.
-const imageScript = `
-cd ../..
-(umask 077; TZ=Asia/Tokyo VERSION=0.1.0 DIST="$1/a" scripts/image.sh >"$1/a.log" 2>&1) &
-VERSION=0.1.0 DIST="$1/b" scripts/image.sh 2>"$1/b.log" || { cat "$1/b.log"; exit 1; }
-wait $! || { cat "$1/a.log"; exit 1; }
-cmp "$1"/a/*.tar "$1"/b/*.tar
-`
+func TestImageIsReproducible(t *testing.T) {
+	if _, err := sh(`cmp "$1" "$2"`, built(t, "image.tar"), built(t, "image-again.tar")); err != nil {
+		t.Error(err)
+	}
+}
 
 // TestImage starts the image as a careful cluster does: as nobody, without any
 // capability, on a root that cannot be written. runsc brings a kernel of its own.
@@ -39,11 +37,7 @@ func TestImage(t *testing.T) {
 	}
 	dir := t.TempDir()
 	t.Cleanup(func() { releaseStore(t, dir) })
-	out, err := sh(imageScript, dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	(&engine{t: t, dir: dir}).podman("load", "--input="+strings.TrimSpace(out))
+	(&engine{t: t, dir: dir}).podman("load", "--input="+built(t, "image.tar"))
 	if err := os.WriteFile(filepath.Join(dir, "secret"), bytes.Repeat([]byte("s"), 32), 0o644); err != nil {
 		t.Fatal(err)
 	}
@@ -99,10 +93,8 @@ func (e *engine) serve() {
 		"--cap-drop=all", "--security-opt=no-new-privileges", "--volume="+e.dir+"/secret:/secret:ro",
 		"--ulimit=nofile=4096:4096", "--ulimit=nproc=1024:1024", // podman's own are more than every root may
 		"localhost/pushfleet:0.1.0", "pushd", "--auth=jwt", "--auth-jwt-hs256-secret-file=/secret")
-	for end := time.Now().Add(patience); e.command("exec", "node", "pushctl", "stats").Run() != nil; time.Sleep(100 * time.Millisecond) {
-		if time.Now().After(end) {
-			e.t.Fatalf("the node never answers:\n%s", e.podman("logs", "node"))
-		}
+	if !testwait.For(patience).Every(100 * time.Millisecond).Reached(func() bool { return e.command("exec", "node", "pushctl", "stats").Run() == nil }) {
+		e.t.Fatalf("the node never answers:\n%s", e.podman("logs", "node"))
 	}
 	if out, err := e.command("exec", "node", "pushctl", "upgrade").CombinedOutput(); err == nil || !strings.Contains(string(out), "replace the container") {
 		e.t.Errorf("an upgrade of process 1: %v, %s", err, out)

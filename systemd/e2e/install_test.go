@@ -29,8 +29,7 @@ func TestInstalledPackageStartsWhenAsked(t *testing.T) {
 	m.says("pushctl knob list --local", "256")
 }
 
-func TestJournalHasFieldsAndPriorities(t *testing.T) {
-	m := install(t)
+func testJournalHasFieldsAndPriorities(t *testing.T, m *machine) {
 	m.run("systemctl start pushd")
 	const filters = "-o json PUSHD_INSTANCE=main SYSLOG_IDENTIFIER=pushd PUSHFLEET_PART=pushd"
 	m.logs(filters, "serving")
@@ -109,10 +108,9 @@ sed -i 's/^#node_name = .*/node_name = "mine"/' /etc/pushd/pushd.toml`)
 // TestUpgradeOfAReleaseThatCannotHandOver upgrades with a client connected, first
 // as an administrator who has set nothing and then as one who wants restarts.
 func TestUpgradeOfAReleaseThatCannotHandOver(t *testing.T) {
-	needs(t)
-	buildRelease(t)
+	needsRelease(t, "0.1.0")
 	m := boot(t)
-	m.says(`dpkg -i /mnt/released.deb
+	m.says(shortDrain+`dpkg -i /srv/0.1.0.deb
 systemctl enable --now pushd
 systemd-run --unit=ann pushctl listen ann`, "nothing is started") // the text of that release
 	heard := func() string { return m.run("journalctl --sync; journalctl --no-pager -o cat -u ann") }
@@ -134,8 +132,7 @@ systemd-run --unit=ann pushctl listen ann`, "nothing is started") // the text of
 	m.logs("-u pushd", "msg=draining", "cut_off=0")
 }
 
-func TestDoctorKnowsTheRunningUnit(t *testing.T) {
-	m := install(t)
+func testDoctorKnowsTheRunningUnit(t *testing.T, m *machine) {
 	m.run("systemctl start pushd")
 	m.says("pushctl doctor --conns 10", "in the running pushd", "pushd[")
 	// The container's own limit is below what the unit asks for, so that it was

@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/pushfleet/pushfleet/internal/testsupport/testwait"
 )
 
 // patience bounds every wait for something that must happen. It is far above
@@ -30,12 +32,12 @@ type machine struct {
 	groups  []string // control groups of its own, one per hierarchy
 }
 
-// boot starts a container that can see the packages in /mnt, and returns when
+// boot starts a container that can see the packages in /mnt and earlier releases in /srv, and returns when
 // its systemd is up. Its changes and its network are its own and go with it.
-func boot(t testing.TB) *machine {
+func boot(t testing.TB, nspawnFlags ...string) *machine {
 	t.Helper()
 	needs(t)
-	root, mnt := rootfs(t), packageFolder(t)
+	root, mnt, releases := cached(t, "bookworm"), filepath.Dir(built(t, "new.deb")), cached(t, "packages")
 	m := &machine{t: t, name: "pf" + strconv.Itoa(os.Getpid()) + "-" + strconv.FormatInt(time.Now().UnixNano()%1e6, 36), ended: make(chan struct{})}
 	m.makeGroups()
 	// The shell enters the groups and becomes nspawn. Without groups of their
@@ -45,8 +47,8 @@ func boot(t testing.TB) *machine {
 		args = append(args, filepath.Join(g, "cgroup.procs"))
 	}
 	args = append(args, "--quiet", "--register=no", "--keep-unit", "--boot", "--private-network", "--volatile=overlay",
-		"-D", root, "-M", m.name, "--bind-ro="+mnt+":/mnt")
-	m.nspawn = exec.Command("sh", args...)
+		"-D", root, "-M", m.name, "--bind-ro="+mnt+":/mnt", "--bind-ro="+releases+":/srv")
+	m.nspawn = exec.Command("sh", append(args, nspawnFlags...)...)
 	// Should the tests be killed the container goes with them.
 	m.nspawn.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
 	m.nspawn.Stdout, m.nspawn.Stderr = &m.console, &m.console
@@ -191,13 +193,8 @@ func (m *machine) show(unit, property string) string {
 // until waits for a condition.
 func (m *machine) until(what string, f func() bool) {
 	m.t.Helper()
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
-	for end := time.Now().Add(patience); !f(); <-tick.C {
-		if time.Now().After(end) {
-			m.t.Fatalf("never: %s\n%s", what, m.journal())
-		}
-	}
+	// Each check starts several processes.
+	testwait.For(patience).Every(20*time.Millisecond).SlowingTo(500*time.Millisecond).Until(m.t, what, f, m.journal)
 }
 
 // journal is the end of the journal inside.

@@ -11,8 +11,25 @@ import (
 
 const exposureMax = 1.6
 
-func TestUnitsAreWellFormedAndLockedUp(t *testing.T) {
+// TestUnits runs the tests that can share one container. Only the last one changes the configuration of pushd.
+func TestUnits(t *testing.T) {
 	m := install(t)
+	f := func(name string, test func(*testing.T, *machine)) {
+		t.Run(name, func(sub *testing.T) {
+			m.t = sub
+			defer func() { m.t = t }()
+			test(sub, m)
+		})
+	}
+	f("well formed", testUnitsAreWellFormedAndLockedUp)
+	f("nothing ignored", testNothingOfTheUnitsIsIgnored)
+	f("journal", testJournalHasFieldsAndPriorities)
+	f("doctor", testDoctorKnowsTheRunningUnit)
+	f("exporter", testExporterFollowsAUnitAcrossRestarts)
+	f("sandbox", testLockedUpPushdSeesTheMachineAndMayUnshareItsFiles)
+}
+
+func testUnitsAreWellFormedAndLockedUp(t *testing.T, m *machine) {
 	for _, unit := range []string{"pushd.service", "pushd@1.service", "pushd.socket", "keeper.service", "pushfleet.target"} {
 		// It prints what it does not understand and yet succeeds.
 		if out, err := m.try("systemd-analyze verify --man=no " + unit); err != nil || out != "" {
@@ -34,8 +51,7 @@ func TestUnitsAreWellFormedAndLockedUp(t *testing.T) {
 	}
 }
 
-func TestNothingOfTheUnitsIsIgnored(t *testing.T) {
-	m := install(t)
+func testNothingOfTheUnitsIsIgnored(t *testing.T, m *machine) {
 	m.run("systemctl start keeper pushd@1 && systemctl stop keeper pushd@1 && systemctl start pushd")
 	out := m.run("journalctl --sync; journalctl --no-pager -o cat _PID=1")
 	for line := range strings.SplitSeq(out, "\n") {
@@ -45,8 +61,7 @@ func TestNothingOfTheUnitsIsIgnored(t *testing.T) {
 	}
 }
 
-func TestLockedUpPushdSeesTheMachineAndMayUnshareItsFiles(t *testing.T) {
-	m := install(t)
+func testLockedUpPushdSeesTheMachineAndMayUnshareItsFiles(t *testing.T, m *machine) {
 	m.run("systemctl start pushd")
 	// What the recorder reads, from inside the unit's mounts and as its user.
 	m.says(`nsenter -t $(systemctl show -P MainPID pushd) -m -- runuser -u pushd -- cat /proc/stat /proc/net/netstat /proc/meminfo /proc/loadavg`,

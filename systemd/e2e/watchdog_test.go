@@ -13,37 +13,52 @@ printf '[Service]\nWatchdogSec=10\nTimeoutAbortSec=30\n' >/etc/systemd/system/$U
 systemctl daemon-reload
 `
 
+// hangAndRestart suspends a unit's process, and expects its goroutines in the journal and a new process.
+func (m *machine) hangAndRestart(unit string) {
+	m.t.Helper()
+	before := m.show(unit, "MainPID")
+	m.run("kill -STOP " + before)
+	m.until("restarted", func() bool {
+		return m.show(unit, "NRestarts") != "0" && m.show(unit, "ActiveState") == "active"
+	})
+	if after := m.show(unit, "MainPID"); after == before || after == "0" {
+		m.t.Errorf("process %s before, %s after", before, after)
+	}
+	m.logs("-u "+unit, "Watchdog timeout", "SIGABRT: abort", "goroutine 1 ")
+}
+
+// feedsWatchdog waits until pushd has notified the watchdog once more.
+func (m *machine) feedsWatchdog() {
+	m.t.Helper()
+	began := m.show("pushd", "WatchdogTimestampMonotonic")
+	m.until("the watchdog is notified", func() bool { return m.show("pushd", "WatchdogTimestampMonotonic") != began })
+	if n := m.show("pushd", "NRestarts"); n != "0" {
+		m.t.Errorf("%s restarts\n%s", n, m.journal())
+	}
+}
+
 func TestWatchdogRestartsAHungProcess(t *testing.T) {
+	t.Parallel()
 	f := func(unit, client string) {
-		t.Helper()
-		m := install(t)
-		m.run("U=" + unit + "\n" + quick + "systemctl start " + unit)
-		before := m.show(unit, "MainPID")
-		m.run("kill -STOP " + before)
-		m.until("restarted", func() bool {
-			return m.show(unit, "NRestarts") != "0" && m.show(unit, "ActiveState") == "active"
+		t.Run(unit, func(t *testing.T) {
+			t.Parallel()
+			m := install(t)
+			m.run("U=" + unit + "\n" + quick + "systemctl start " + unit)
+			m.hangAndRestart(unit)
+			m.works(client)
 		})
-		if after := m.show(unit, "MainPID"); after == before || after == "0" {
-			t.Errorf("process %s before, %s after", before, after)
-		}
-		m.logs("-u "+unit, "Watchdog timeout", "SIGABRT: abort", "goroutine 1 ")
-		m.works(client)
 	}
 	f("pushd.service", "pushctl stats")
 	f("keeper.service", "pushctl keeper status")
 }
 
 func TestProcessThatServesIsLeftAlone(t *testing.T) {
+	t.Parallel()
 	m := install(t)
 	m.run("U=pushd.service\n" + quick + "systemctl start pushd")
 	// Full, and throttled: alive all the same.
 	m.works("pushctl knob get conns.max")
 	m.run("pushctl knob set conns.max 1 --why test && pushctl knob set accept.rate_max 1 --why test")
-	began := m.show("pushd", "WatchdogTimestampMonotonic")
-	m.until("the watchdog was fed since", func() bool { return m.show("pushd", "WatchdogTimestampMonotonic") != began })
-	began = m.show("pushd", "WatchdogTimestampMonotonic")
-	m.until("and again", func() bool { return m.show("pushd", "WatchdogTimestampMonotonic") != began })
-	if n := m.show("pushd", "NRestarts"); n != "0" {
-		t.Errorf("%s restarts\n%s", n, m.journal())
-	}
+	m.feedsWatchdog()
+	m.feedsWatchdog()
 }
