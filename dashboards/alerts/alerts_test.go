@@ -90,7 +90,7 @@ func TestEveryAlertIsTested(t *testing.T) {
 // Every metric is one that pushd, the keeper or the scrape itself shows.
 func TestMetricsExist(t *testing.T) {
 	known := map[string]bool{}
-	for _, file := range []string{"../../pushd/control/admin/testdata/metrics.txt", "../../keeper/api/testdata/metrics.txt"} {
+	for _, file := range []string{"../../pushd/api/admin/testdata/metrics.txt", "../../keeper/api/testdata/metrics.txt"} {
 		for line := range strings.Lines(read(t, file)) {
 			name, _, _ := strings.Cut(strings.TrimSpace(line), "{")
 			known[name] = true

@@ -83,6 +83,7 @@ tests:
     input_series:
       - {series: 'pushd_settings_hash{job="pushd", instance="gw-1:7401"}', values: '7x220'}
       - {series: 'pushd_settings_hash{job="pushd", instance="gw-2:7401"}', values: '8x100 7x120'}
+      - {series: 'pushd_settings_hash{job="pushd", group="other", instance="gw-3:7401"}', values: '9x220'}
     alert_rule_test:
       - alertname: PushfleetSettingsDiffer
         eval_time: 35m

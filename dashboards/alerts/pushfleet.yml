@@ -32,7 +32,7 @@ groups:
           runbook: "pushctl stats --node ADDR shows the reason"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
       - alert: PushfleetNodeProblem
-        expr: pushd_problem{reason=~"connections_full|message_memory_low|handshake_backlog|nats_unreachable|certificate_expired"} > 0
+        expr: pushd_problem{reason=~"connections_full|message_memory_low|handshake_backlog|nats_unreachable|certificate_expired|memory_low|listener_failing|connects_refused|subscribes_refused|handshakes_failing|api_handshakes_failing"} > 0
         for: 1m
         labels: {severity: page}
         annotations:
@@ -40,7 +40,7 @@ groups:
           runbook: "pushctl status describes the problem and suggests the next command"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
       - alert: PushfleetNodeWarning
-        expr: pushd_problem{reason=~"link_slow|flooding|backend_slow|drain_forgotten"} > 0
+        expr: pushd_problem{reason=~"link_slow|flooding|backend_slow|proxied_without_auth|drain_forgotten|clients_late|traffic_changed|publishes_refused|clients_blocked|requests_invalid|reconnect_loop|commands_refused|webhooks_lost|token_expiring|backup_overdue|store_not_grown|settings_pending"} > 0
         for: 2m
         labels: {severity: ticket}
         annotations:
@@ -156,7 +156,7 @@ groups:
           runbook: "pushctl status shows the offset; check NTP on the node, and on Prometheus if all nodes are affected"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
       - alert: PushfleetSettingsDiffer
-        expr: count by (job) (count_values by (job) ("hash", pushd_settings_hash)) > 1
+        expr: count by (job, group) (count_values by (job, group) ("hash", pushd_settings_hash)) > 1
         for: 30m
         labels: {severity: ticket}
         annotations:
@@ -164,7 +164,7 @@ groups:
           runbook: "pushctl status -o wide lists the settings and the nodes"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#knobs-and-experiments"
       - alert: PushfleetMixedVersions
-        expr: count by (job) (count by (job, version) (pushd_build_info)) > 1
+        expr: count by (job, group) (count by (job, group, version) (pushd_build_info)) > 1
         for: 30m
         labels: {severity: ticket}
         annotations:
@@ -226,6 +226,8 @@ groups:
       - alert: PushfleetDrops
         expr: >
           sum by (job, instance, reason) (rate(pushd_dropped_total{reason!~"coalesced|duplicate|gone|draining"}[1m])) > 1
+          unless on (job, instance, reason) (pushd_dropped_total{reason=~"overflow|ttl|disconnect|closed"} and on (job, instance)
+          (max_over_time(pushd_queued_dropping_connections[1m]) > 0) <= on (job, instance) 0.05 * sum by (job, instance) (pushd_connections))
         for: 1m
         labels: {severity: ticket}
         annotations:

@@ -138,6 +138,16 @@ tests:
       - alertname: PushfleetDrops
         eval_time: 4m
         exp_alerts: []
+  - name: PushfleetDrops ignores the queues of a few clients
+    interval: 10s
+    input_series:
+      - {series: 'pushd_dropped_total{job="pushd", instance="gw-1:7401", reason="overflow"}', values: '0+500x60'}
+      - {series: 'pushd_queued_dropping_connections{job="pushd", instance="gw-1:7401"}', values: '20x60'}
+      - {series: 'pushd_connections{job="pushd", instance="gw-1:7401", proto="ws"}', values: '1000x60'}
+    alert_rule_test:
+      - alertname: PushfleetDrops
+        eval_time: 4m
+        exp_alerts: []
   - name: PushfleetSlowCloses fires
     interval: 10s
     input_series:

@@ -20,7 +20,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/tlsfile/tlstest"
+	"github.com/pushfleet/pushfleet/internal/testsupport/tlstest"
 )
 
 // calmFor is how long the fleet is watched with nothing wrong.
@@ -53,7 +53,7 @@ func TestDashboardsAndAlerts(t *testing.T) {
 	f := newFleet(t)
 	f.node("a", slices.Concat(following(), f.encrypted("a"), []string{"--label", "app=shop"})...)
 	f.node("b")
-	f.node("c", following()...)
+	f.node("c", slices.Concat(following(), f.encrypted("c"))...)
 	for _, n := range []string{"a", "b", "c"} {
 		f.load(n, "soak", "--conns", "120", "--ramp", "200/s", "--rate", "60/s", "--for", "10m", "--allow-loss", "--allow-invalid")
 	}
@@ -174,7 +174,7 @@ func (f *fleet) trouble(prom server, names []string, change func(...string), alo
 	var wave *process
 	until("a wave of connections", func() {
 		if wave != nil {
-			wave.kill()
+			wave.Kill()
 		}
 		wave = f.load("c", "flood", "--conns", "900", "--ramp", "200/s", "--for", "10m")
 	}, "PushfleetReconnectStorm")
@@ -209,9 +209,9 @@ func (f *fleet) trouble(prom server, names []string, change func(...string), alo
 	}, "PushfleetElections")
 	f.spoilKeys("c")
 	watch("keys and certificates that cannot be read", "PushfleetTokenKeysFailing", "PushfleetCertificateRefused", "PushfleetCertificateEnds")
-	f.nodes["c"].kill()
+	f.nodes["c"].Kill()
 	watch("a node that is killed", "PushfleetNodeDown", "PushfleetNodeDead")
-	f.keepers[1].kill()
+	f.keepers[1].Kill()
 	watch("a majority that is lost", "PushfleetNoLeader", "PushfleetKeeperDown", "PushfleetKeeperLost")
 	if len(want) > 0 {
 		f.t.Errorf("never fired: %v", slices.Sorted(maps.Keys(want)))
@@ -247,7 +247,7 @@ func (f *fleet) smallNode() {
 		f.t.Fatal(err)
 	}
 	f.t.Cleanup(func() {
-		f.nodes["d"].kill()
+		f.nodes["d"].Kill()
 		if err := syscall.Unmount(dir, 0); err != nil {
 			f.t.Error(err)
 		}
@@ -289,7 +289,7 @@ func (f *fleet) forsaken(node string) {
 
 // overflow dials a node that stands still until its listen queue is full.
 func (f *fleet) overflow(node string) {
-	p := f.nodes[node].cmd.Process
+	p := f.nodes[node].Cmd.Process
 	if err := p.Signal(syscall.SIGSTOP); err != nil {
 		f.t.Fatal(err)
 	}
@@ -327,7 +327,7 @@ func (f *fleet) allocate(node string) (rest func()) {
 // seen it.
 func (f *fleet) restarts(node string, times int) {
 	for range times {
-		f.nodes[node].kill()
+		f.nodes[node].Kill()
 		p := f.launch(node, following()...)
 		p.answers(f.t, "http://"+private(node)+"/readyz")
 		eventually(f.t, "Prometheus has seen the new start", func() bool {
@@ -358,7 +358,7 @@ func (f *fleet) spoilKeys(node string) {
 	}
 	write(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der}))
 	pair := tlstest.New(f.t).Issue(f.t.TempDir(), "push.example")
-	f.nodes[node].kill()
+	f.nodes[node].Kill()
 	f.node(node, append(following(), "--auth", "jwt", "--auth-jwt-keys", file,
 		"--listen-tls", "127.0.0.1:0", "--tls-cert", pair.Cert, "--tls-key", pair.Key)...)
 	write([]byte("none"))

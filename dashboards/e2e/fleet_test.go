@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/tlsfile/tlstest"
+	"github.com/pushfleet/pushfleet/internal/testsupport/tlstest"
 )
 
 // fleet is two keepers and some nodes. Names are letters and digits: node a has
@@ -128,8 +128,8 @@ func (f *fleet) load(node, command string, flags ...string) *process {
 		"--addr", client(node), "--report", ""}, flags...)...)
 	f.t.Cleanup(func() {
 		select {
-		case <-p.ended:
-			f.t.Logf("load %s on %s ended early:\n%s", command, node, p.log.String())
+		case <-p.Ended:
+			f.t.Logf("load %s on %s ended early:\n%s", command, node, p.Log.Tail(40))
 		default:
 		}
 	})

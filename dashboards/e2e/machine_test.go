@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/testmachine"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testmachine"
 )
 
 // From these on alerts may fire though nothing is wrong with the fleet: shares

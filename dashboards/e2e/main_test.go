@@ -15,6 +15,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/pushfleet/pushfleet/internal/testsupport/testwait"
 )
 
 // patience bounds every wait for something that must happen.
@@ -110,25 +112,9 @@ func find(name string) string {
 	return path
 }
 
-// eventually waits for a condition.
-func eventually(t *testing.T, what string, f func() bool) {
-	t.Helper()
-	if !within(patience, f) {
-		t.Fatalf("did not happen within %s: %s", patience, what)
-	}
-}
+var eventually = testwait.For(patience).Every(200 * time.Millisecond).Until
 
 // within waits for a condition and tells whether it came in time.
 func within(d time.Duration, f func() bool) bool {
-	tick := time.NewTicker(200 * time.Millisecond)
-	defer tick.Stop()
-	end := time.After(d)
-	for !f() {
-		select {
-		case <-tick.C:
-		case <-end:
-			return false
-		}
-	}
-	return true
+	return testwait.For(d).Every(200 * time.Millisecond).Reached(f)
 }

@@ -35,7 +35,8 @@ func TestPictures(t *testing.T) {
 	}
 	f := newFleet(t)
 	for _, n := range []string{"a", "b", "c"} {
-		f.node(n, slices.Concat(following(), f.encrypted(n), []string{"--inbox", "3", "--knob", "inbox.bytes_max=64MB", "--app", "shop", "--app", "chat"})...)
+		links := []string{"--fleet", fmt.Sprintf("127.0.0.1:%d", port(n)+5)} // the first spare port is the client port of b
+		f.node(n, slices.Concat(following(), links, f.encrypted(n), []string{"--inbox", "3", "--knob", "inbox.bytes_max=64MB", "--app", "shop", "--app", "chat"})...)
 		f.handshakes(n)
 	}
 	f.node("s", "--shadow", "--keeper", "off")
@@ -116,7 +117,6 @@ func shrink(file string) error {
 func (f *fleet) life(end <-chan time.Time) {
 	events := []func(){
 		func() { f.ctl("knob", "set", "queue.messages_max", "2048", "--why", "picture") },
-		func() { f.stall("b") },
 		func() {
 			f.ctl("knob", "set", "heartbeat.ws.interval", "20s", "--plan", "1,all", "--soak", "30s", "--no-wait", "--why", "picture")
 		},
@@ -124,6 +124,7 @@ func (f *fleet) life(end <-chan time.Time) {
 			f.ctl("knob", "set", "queue.soft_percent", "40", "--on", "node=a", "--for", "30s", "--why", "picture")
 		},
 		func() { f.ctl("keeper", "transfer") },
+		func() { f.stall("b") }, // last, because the figures at the top of a page show the final values
 	}
 	tick := time.NewTicker(picturesFor / time.Duration(len(events)+1))
 	defer tick.Stop()
@@ -171,5 +172,5 @@ func (f *fleet) applications() {
 // stall has some readers of a node stand still.
 func (f *fleet) stall(node string) {
 	f.ctl("knob", "set", "queue.bytes_max", "64KiB", "--on", "node="+node, "--why", "picture")
-	f.load(node, "soak", "--conns", "25", "--profile", "stalled", "--rate", "150/s", "--size", "2000", "--for", "35s", "--allow-loss", "--allow-invalid")
+	f.load(node, "soak", "--conns", "25", "--profile", "stalled", "--rate", "150/s", "--size", "2000", "--for", "2m", "--allow-loss", "--allow-invalid")
 }

@@ -3,72 +3,35 @@
 package e2e
 
 import (
-	"bytes"
 	"net/http"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/pushfleet/pushfleet/internal/testsupport/testprogram"
 )
 
 // process is a program that runs until the test ends.
 type process struct {
-	cmd   *exec.Cmd
-	ended chan struct{}
-	log   logbook
-}
-
-// logbook takes what a program says.
-type logbook struct {
-	mu sync.Mutex
-	b  bytes.Buffer
-}
-
-func (l *logbook) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.Write(p)
-}
-
-func (l *logbook) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	s := l.b.String()
-	return s[max(0, len(s)-4000):]
+	*testprogram.Process
 }
 
 // start runs a program until the test ends.
 func start(t *testing.T, env []string, program string, args ...string) *process {
 	t.Helper()
-	p := &process{cmd: exec.Command(program, args...), ended: make(chan struct{})}
-	p.cmd.Env = append(p.cmd.Environ(), env...)
-	p.cmd.Stdout, p.cmd.Stderr = &p.log, &p.log
-	p.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := p.cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	go func() { // ends with the program
-		_ = p.cmd.Wait() // most are killed
-		close(p.ended)
-	}()
-	t.Cleanup(p.kill)
-	return p
-}
-
-// kill ends the program at once and waits for it.
-func (p *process) kill() {
-	_ = p.cmd.Process.Kill() // it may have ended
-	<-p.ended
+	cmd := exec.Command(program, args...)
+	cmd.Env = append(cmd.Environ(), env...)
+	return &process{testprogram.Run(t, cmd)}
 }
 
 // freeze stops the program for a while.
 func (p *process) freeze(t *testing.T, d time.Duration) {
 	t.Helper()
 	for _, s := range []syscall.Signal{syscall.SIGSTOP, syscall.SIGCONT} {
-		if err := p.cmd.Process.Signal(s); err != nil {
+		if err := p.Cmd.Process.Signal(s); err != nil {
 			t.Fatal(err)
 		}
 		if s == syscall.SIGSTOP {
@@ -82,8 +45,8 @@ func (p *process) answers(t *testing.T, url string) {
 	t.Helper()
 	eventually(t, url+" answers", func() bool {
 		select {
-		case <-p.ended:
-			t.Fatalf("%s ended:\n%s", filepath.Base(p.cmd.Path), p.log.String())
+		case <-p.Ended:
+			t.Fatalf("%s ended:\n%s", filepath.Base(p.Cmd.Path), p.Log.Tail(40))
 		default:
 		}
 		resp, err := http.Get(url)

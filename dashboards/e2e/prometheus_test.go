@@ -25,7 +25,7 @@ type server struct{ name, url string }
 // their own, which they look at again.
 func (f *fleet) scraping(nodes ...string) (config string, change func(nodes ...string)) {
 	f.t.Helper()
-	start(f.t, nil, f.program("pushctl"), "export", "--pid", strconv.Itoa(f.nodes[nodes[0]].cmd.Process.Pid), "--listen", exporterAddr)
+	start(f.t, nil, f.program("pushctl"), "export", "--pid", strconv.Itoa(f.nodes[nodes[0]].Cmd.Process.Pid), "--listen", exporterAddr)
 	config = filepath.Join(f.dir, "scrape.yml")
 	list := filepath.Join(f.dir, "targets.json")
 	change = func(nodes ...string) {

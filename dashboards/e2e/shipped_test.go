@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
-	"github.com/pushfleet/pushfleet/internal/tlsfile/tlstest"
+	"github.com/pushfleet/pushfleet/internal/testsupport/tlstest"
 )
 
 // TestShippedConfiguration has Prometheus scrape nodes and keepers by the files

@@ -61,7 +61,7 @@ func named(expr, legend string) string {
 // scrape configuration gives) and the node. All jobs and nodes are those that
 // have the anchor, so that other programs stay out; all groups are everything,
 // targets without the label too.
-func variables(anchor string) []object {
+func variables(anchor string, withoutShadows bool) []object {
 	values := func(name, label, query, all string) object {
 		v := object{"name": name, "label": label, "type": "query", "query": object{"qryType": 1, "query": query, "refId": "values"},
 			"definition": query, "datasource": prometheus(), "refresh": 2, "includeAll": true, "multi": true, "sort": 1,
@@ -71,12 +71,19 @@ func variables(anchor string) []object {
 		}
 		return v
 	}
+	targets := anchor + `{job=~"$job",group=~"$group"}`
+	node := values("node", "instance", "label_values("+targets+", instance)", "")
+	if withoutShadows { // label_values takes only a selector
+		node = values("node", "instance", "query_result(last_over_time("+targets+"[$__range]) unless on (job, instance) last_over_time(pushd_shadow[$__range]) == 1)", "")
+		node["query"].(object)["qryType"] = 3
+		node["regex"] = `/\binstance="([^"]+)"/`
+	}
 	return []object{
 		{"name": "datasource", "label": "data source", "type": "datasource", "query": "prometheus", "refresh": 1,
 			"includeAll": false, "multi": false, "sort": 0, "current": object{"text": "default", "value": "default"}},
 		values("job", "job", "label_values("+anchor+", job)", ""),
 		values("group", "group", fmt.Sprintf(`label_values(%s{job=~"$job"}, group)`, anchor), ".*"),
-		values("node", "instance", fmt.Sprintf(`label_values(%s{job=~"$job",group=~"$group"}, instance)`, anchor), ""),
+		node,
 	}
 }
 
@@ -125,7 +132,7 @@ func (b *board) JSON() ([]byte, error) {
 		"tags": []string{"pushfleet"}, "timezone": "browser", "editable": true, "refresh": "10s",
 		"graphTooltip":  1, // one crosshair for all panels
 		"schemaVersion": 42, "version": 1, "time": object{"from": "now-1h", "to": "now"},
-		"annotations": object{"list": b.marks}, "templating": object{"list": variables(b.anchor)},
+		"annotations": object{"list": b.marks}, "templating": object{"list": variables(b.anchor, b.name == "fleet")},
 		"links": []object{{"title": "pushfleet", "type": "dashboards", "tags": []string{"pushfleet"}, "asDropdown": true,
 			"keepTime": true, "includeVars": true}},
 		"panels": b.panels})

@@ -6,6 +6,12 @@ func fleetBoard() *board {
 	nodeChanges(b)
 	// A node that is down has no metrics, so the total counts the scrape targets of the jobs that have nodes.
 	const ready, total = `(sum(pushd_ready$S) or vector(0))`, `count(up$S and on (job) last_over_time(pushd_build_info$G[1h]))`
+	const requests = `sum by (kind) (rate(pushd_requests_total$S[$__rate_interval]))`
+	const refused = `sum by (kind) (rate(pushd_requests_failed_total$S[$__rate_interval]))`
+	b.add(12, height, graph("Success rates", look{unit: "percentunit", percent: true, about: "Includes retries, and is 100 % without requests. pushctl status shows each application and its top error."},
+		line{`1 - ` + refused + ` / clamp_min(` + requests + `, 1e-9)`, "{{kind}}"}))
+	b.add(12, height, graph("Nodes with each problem", look{unit: "short", soft: 1, stack: true, about: "pushctl status describes the problems."},
+		line{`sum by (reason) (pushd_problem$S) or on () label_replace(vector(0), "reason", "no problem", "", "")`, "{{reason}}"}))
 	b.add(6, statHeight, figure("Nodes ready", look{about: "Nodes that accept new connections."}, ready))
 	b.add(6, statHeight, figure("Nodes in total", look{about: "Scrape targets, including those that are down."}, total))
 	b.add(6, statHeight, figure("Nodes not ready", look{warn: []float64{1, 2}, about: "Down, starting or draining. pushctl status lists them."}, total+` - `+ready))

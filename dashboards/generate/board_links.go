@@ -25,6 +25,10 @@ func linksBoard() *board {
 		line{`rate(pushd_partitions_routed_total$S[$__rate_interval])`, nodeName}))
 	b.add(8, height, graph("Failures that caused gaps, per minute", look{unit: "short", soft: 1, about: "Times that a node sent its clients gaps because of a failure between nodes."},
 		line{`60 * rate(pushd_partitions_losses_total$S[$__rate_interval])`, nodeName}))
+	b.add(12, height, graph("Resend buffer", look{unit: "bytes", about: "Published messages that the other nodes have not confirmed yet. The limit is four times link.bytes_max."},
+		line{`pushd_partitions_resend_bytes$S`, nodeName}))
+	b.add(12, height, graph("Messages sent again per second", look{unit: "short", soft: 1, about: "Messages that took another path because a node failed."},
+		line{`rate(pushd_partitions_resent_total$S[$__rate_interval])`, nodeName}))
 	return b
 }
 

@@ -7,14 +7,14 @@ func queuesBoard() *board {
 	const hour = "3600"
 	wait := `pushd_queued_messages$S / ignoring (window) clamp_min(pushd_delivered_rate{$s,window="10s"}, 1)`
 	drain := `clamp_max(pushd_queued_messages$S / clamp_min(-deriv(pushd_queued_messages$S[1m]), 0.001), ` + hour + `)`
-	full := `clamp_max((pushd_memory_message_max_bytes$S - pushd_memory_message_bytes$S) / clamp_min(deriv(pushd_memory_message_bytes$S[1m]), 1), ` + hour + `)`
+	used := `pushd_memory_message_bytes$S / pushd_memory_message_max_bytes$S`
 
 	b.add(4, statHeight, figure("Queued messages", look{unit: "short"}, `sum(pushd_queued_messages$S)`))
 	b.add(4, statHeight, figure("Queued bytes", look{unit: "bytes"}, `sum(pushd_queued_bytes$S)`))
 	b.add(4, statHeight, figure("Connections with a queue", look{unit: "short", about: "pushctl top --by queued lists them."}, `sum(pushd_queued_connections$S)`))
 	b.add(4, statHeight, figure("Oldest queued message", look{unit: "s", warn: []float64{1, 5}, decimals: 3}, `max(pushd_queued_oldest_seconds$S)`))
-	b.add(4, statHeight, figure("Time to empty queues", look{unit: "s", decimals: 2, about: "Estimated from the rate of the last minute; one hour means never."}, `max(`+drain+`)`))
-	b.add(4, statHeight, figure("Time until memory is full", look{unit: "s", decimals: 2, warn: []float64{300, 900}, less: true, about: "Time until messages reach memory.message_bytes_max; one hour means never."}, `min(`+full+`)`))
+	b.add(4, statHeight, figure("Time to empty queues", look{unit: "s", decimals: 2, words: map[string]string{hour: "not emptying"}, about: "Estimated from the rate of the last minute, up to one hour."}, `max(`+drain+`)`))
+	b.add(4, statHeight, figure("Message memory used", look{unit: "percentunit", decimals: 2, warn: []float64{0.7, 0.9}, about: "Share of memory.message_bytes_max, on the worst node."}, `max(`+used+`)`))
 
 	b.head("Queue length over 1, 10 and 100 s")
 	for _, w := range []string{"1s", "10s", "100s"} {
@@ -24,12 +24,12 @@ func queuesBoard() *board {
 	b.head("Wait times")
 	b.add(8, height, graph("Expected wait of a new message", look{unit: "s", soft: 1, about: "Queued messages divided by the delivery rate: how long a new message waits, averaged over the node."}, line{wait, nodeName}))
 	b.add(8, height, graph("Oldest queued message", look{unit: "s", soft: 1}, line{`pushd_queued_oldest_seconds$S`, nodeName}))
-	b.add(8, height, graph("Time until queues are empty", look{unit: "s", soft: 1, about: "Estimated from the rate of the last minute; one hour means never."}, line{drain, nodeName}))
+	b.add(8, height, graph("Unacknowledged bytes", look{unit: "bytes", soft: 1, about: "In the kernel and the network, for clients that are more than 1 s behind."}, line{`pushd_queued_unacked_bytes$S`, nodeName}))
 
-	b.head("Affected connections and forecast")
+	b.head("Affected connections and memory")
 	b.add(8, height, graph("Connections near or at their limit", look{unit: "short", soft: 1, about: "The soft limit is queue.soft_percent of a queue limit. pushctl top --by queued lists the connections."},
 		line{`sum(pushd_queued_connections$S)`, "waiting"}, line{`sum(pushd_queued_over_soft_connections$S)`, "above the soft limit"}, line{`sum(pushd_queued_over_hard_connections$S)`, "at the limit"}))
-	b.add(8, height, graph("Time until memory is full", look{unit: "s", about: "Time until messages reach memory.message_bytes_max, at the rate of the last minute; one hour means never."}, line{full, nodeName}))
+	b.add(8, height, graph("Message memory used by node", look{unit: "percentunit", percent: true, about: "Share of memory.message_bytes_max. Messages are dropped at 100 %."}, line{used, nodeName}))
 	b.add(8, height, graph("Dropped per second: 1, 10 and 100 s", look{unit: "short", soft: 1}, line{`sum by (window) (pushd_dropped_rate$S)`, "{{window}}"}))
 
 	b.head("Latency and drops")

@@ -128,7 +128,7 @@ func metricNames(expr string) []string {
 // golden are the names of the golden lists, without labels.
 func golden(t *testing.T) (names []string) {
 	t.Helper()
-	for _, file := range []string{"../../pushd/control/admin/testdata/metrics.txt", "../../keeper/api/testdata/metrics.txt", "../../pushctl/outside/testdata/metrics.txt"} {
+	for _, file := range []string{"../../pushd/api/admin/testdata/metrics.txt", "../../keeper/api/testdata/metrics.txt", "../../pushctl/outside/testdata/metrics.txt"} {
 		b, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)

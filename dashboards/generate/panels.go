@@ -15,6 +15,8 @@ type look struct {
 	bare     bool      // a figure without its course, which would mislead
 	soft     float64   // top of the axis while all values are below
 	decimals int       // digits behind the point + 1; 0: as needed
+
+	words map[string]string // that a figure shows in place of these values
 }
 
 // panel is what all of them have.
@@ -61,6 +63,13 @@ func figure(title string, l look, expr string) object {
 	defaults := object{"color": object{"mode": "thresholds"}, "thresholds": object{"mode": "absolute", "steps": colours(l)}}
 	if l.decimals > 0 {
 		defaults["decimals"] = l.decimals - 1
+	}
+	if l.words != nil {
+		options := object{}
+		for value, text := range l.words {
+			options[value] = object{"text": text}
+		}
+		defaults["mappings"] = []object{{"type": "value", "options": options}}
 	}
 	course := "area"
 	if l.bare {

@@ -1,6 +1,6 @@
 # An example for Prometheus: which targets there are, and the rules. The jobs'
 # names stand in the alerts. "group" is a label of yours by which the dashboards
-# choose nodes, such as the application or the site; leave it out if you have none.
+# choose nodes. Give each fleet its own value, or leave it out if you have one fleet.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s
