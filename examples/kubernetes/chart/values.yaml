@@ -47,6 +47,7 @@ clients:
   tlsSecret: "" # a kubernetes.io/tls Secret; opens port 7443
   service:
     type: ClusterIP
+    externalTrafficPolicy: "" # Local preserves the clients' addresses; not for ClusterIP
     annotations: {}
 
 secrets:

@@ -28,6 +28,8 @@ func TestBadValues(t *testing.T) {
 			t.Errorf("%s: %v, want %q in\n%.500s", values, err, want, out)
 		}
 	}
+	f("image.repository=r,store.replicas=null", "replicas")
+	f("image.repository=r,clients.service.externalTrafficPolicy=Local", "set clients.service.type")
 	f("image.tag=a", "set image.repository")
 	f("image.repository=r,keeper.replicas=2", "replicas")
 	f("image.repository=r,pushd.memory=1Gi", "memory")

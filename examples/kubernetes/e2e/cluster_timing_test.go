@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/pushfleet/pushfleet/internal/testsupport/testwait"
 )
 
 // clusterEnv is set by scripts/kube-cluster.sh. Without it, kubectl could reach a real cluster.
@@ -106,13 +108,13 @@ func (r release) sh(script string) string {
 
 func (r release) until(f func() error) {
 	r.Helper()
-	deadline := time.Now().Add(stepMax)
-	for err := f(); err != nil; err = f() {
-		if time.Now().After(deadline) {
-			r.Fatalf("%v\n%s", err, r.sh("kubectl -n push get pods; kubectl -n push get events --field-selector type=Warning | tail"))
-		}
-		<-time.After(2 * time.Second)
-	}
+	var err error
+	testwait.For(stepMax).Every(2*time.Second).Until(r, "the step succeeds", func() bool {
+		err = f()
+		return err == nil
+	}, func() string {
+		return fmt.Sprintf("%v\n%s", err, r.sh("kubectl -n push get pods; kubectl -n push get events --field-selector type=Warning | tail"))
+	})
 }
 
 func (r release) upgrade() {

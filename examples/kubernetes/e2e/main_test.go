@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/testlan"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
 )
 
 // builtEnv names the directory with the chart and the program "check". Both are built before

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/testlan"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
 )
 
 // kubelet runs each pod's commands on a host of its own, with the volumes below a directory.

@@ -6,6 +6,10 @@ metadata:
   annotations: {{ toJson .Values.clients.service.annotations }}
 spec:
   type: {{ .Values.clients.service.type }}
+  {{- with .Values.clients.service.externalTrafficPolicy }}
+  {{- if eq $.Values.clients.service.type "ClusterIP" }}{{ fail "externalTrafficPolicy needs an external Service: set clients.service.type" }}{{ end }}
+  externalTrafficPolicy: {{ . }}
+  {{- end }}
   selector: {{- include "pushfleet.selector" (list . "pushd") | nindent 4 }}
   ports:
     {{- if .Values.clients.tlsSecret }}
