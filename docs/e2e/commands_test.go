@@ -9,6 +9,7 @@ import (
 	"bufio"
 	"cmp"
 	"encoding/json"
+	"io"
 	"maps"
 	"os"
 	"os/exec"
@@ -20,7 +21,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/testlan"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
 )
 
 func TestMain(m *testing.M) { os.Exit(testlan.Main(m)) }
@@ -31,6 +32,9 @@ func TestCommands(t *testing.T) {
 	ran := 0
 	for _, path := range manualPages(t) {
 		name := filepath.Base(path)
+		if name == "README.md" { // several folders have one
+			name = strings.TrimPrefix(path, "../../")
+		}
 		steps := readSteps(t, path)
 		if len(steps) == 0 || isSequel(name) {
 			continue
@@ -73,7 +77,7 @@ func readSteps(t *testing.T, path string) (steps []step) {
 			case strings.HasPrefix(line, "{"):
 				steps[last].answer = line
 			case strings.TrimSpace(line) != "":
-				steps = append(steps, step{command: strings.TrimPrefix(line, "env "), hosts: hosts}) // for shells in which pushd is a builtin
+				steps = append(steps, step{command: strings.Replace(line, "pushfleetd ", "pushd ", 1), hosts: hosts}) // a link to the same program
 			}
 			continued = strings.HasSuffix(line, "\\\n")
 		}
@@ -102,7 +106,7 @@ func newTerminal(t *testing.T) *terminal {
 }
 
 // stays matches the commands that keep running while the reader continues in another terminal.
-var stays = regexp.MustCompile(`^(pushd --|haproxy |keeper --|pushctl listen |pushctl tee run |curl .*/connect)`)
+var stays = regexp.MustCompile(`^(pushd --|haproxy |keeper --|pushctl listen |curl .*/connect)`)
 
 func (x *terminal) follow(page assumed, steps []step) {
 	x.packaged = strings.HasPrefix(steps[0].command, "pushctl init")
@@ -120,6 +124,13 @@ func (x *terminal) follow(page assumed, steps []step) {
 	}
 	for _, s := range steps {
 		s.command = strings.NewReplacer(page.replace...).Replace(s.command)
+		if strings.HasPrefix(s.command, "pushctl probe gc ") {
+			x.skipWithoutProbes()
+		}
+		if strings.HasPrefix(s.command, "pushctl tee run ") {
+			x.tryExperiment(s.command)
+			continue
+		}
 		if !stays.MatchString(s.command) {
 			if settles.MatchString(s.command) {
 				x.await(s.command)
@@ -140,6 +151,43 @@ func (x *terminal) follow(page assumed, steps []step) {
 		for _, wait := range waits {
 			wait()
 		}
+	}
+	for _, check := range page.outcome {
+		x.await(check)
+	}
+}
+
+// skipWithoutProbes skips the rest of a page on a machine that cannot run eBPF probes.
+func (x *terminal) skipWithoutProbes() {
+	out, err := x.command("", "pushctl probe check").CombinedOutput()
+	if err != nil {
+		x.t.Skipf("probes do not work on this machine: %v\n%s", err, out)
+	}
+}
+
+// tryExperiment runs an experiment until it starts to measure, and then interrupts it.
+// A verdict takes about a minute or more; pushctl/e2e tests the verdicts.
+func (x *terminal) tryExperiment(command string) {
+	cmd := x.command("", "exec 2>&1 "+command)
+	out, err := cmd.StdoutPipe()
+	if err != nil {
+		x.t.Fatal(err)
+	}
+	if err := cmd.Start(); err != nil {
+		x.t.Fatal(err)
+	}
+	var log strings.Builder
+	measured := false
+	lines := bufio.NewScanner(io.TeeReader(out, &log))
+	for lines.Scan() {
+		if !measured && strings.HasPrefix(lines.Text(), "A/A ") {
+			measured = true
+			_ = cmd.Process.Signal(os.Interrupt)
+		}
+	}
+	err = cmd.Wait()
+	if !measured {
+		x.t.Fatalf("%sended before it measured anything: %v\n%s", command, err, log.String())
 	}
 }
 

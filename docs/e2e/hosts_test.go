@@ -9,7 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/pushfleet/pushfleet/internal/testlan"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testacme"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
 )
 
 // addHosts creates the hosts that the steps name. The page calls the Nth host
@@ -51,4 +52,12 @@ func (x *terminal) onHost(host, text string) *exec.Cmd {
 		setup += x.packageSetup(host)
 	}
 	return exec.Command("ip", "netns", "exec", host, "unshare", "--uts", "sh", "-c", setup+text)
+}
+
+// startPebble gives the page an ACME server, and a domain that leads to the first host.
+func startPebble(x *terminal) {
+	pebble := testacme.Start(x.t, "10.77.0.1", 443)
+	pebble.Resolve(x.lan.Addr("gw-1"))
+	x.t.Setenv("PEBBLE_FLAGS", strings.Join(pebble.Flags(), " "))
+	x.t.Setenv("CURL_FLAGS", fmt.Sprintf("--noproxy %[1]s --resolve %[1]s:443:%s --cacert %s", testacme.Domain, x.lan.Addr("gw-1"), pebble.RootFile))
 }

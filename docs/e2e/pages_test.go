@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/pushfleet/pushfleet/internal/testsupport/testacme"
 )
 
 // assumed describes the situation that a page takes for granted.
@@ -15,29 +17,57 @@ type assumed struct {
 	node    string          // starts the node that is already running
 	prepare func(*terminal) // creates the files, clients and messages that the commands refer to
 	replace []string        // pairs of a placeholder or long duration on the page, and its value in the test
+	outcome []string        // commands that succeed if the page has had the effect that it describes
 	sequel  string          // a page whose commands run afterwards, on the same fleet
 }
 
 const (
-	gw1 = "pushd --inbox 1 --node-name gw-1"
+	demoNode = "pushd --auth none --node-name demo --inbox 1" // as in scripts/run.sh
+	gw1      = "pushd --inbox 1 --node-name gw-1"
 	// newCertificate is followed by the files for the key and the self-signed certificate.
 	newCertificate = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=test " +
 		"-addext subjectAltName=DNS:localhost,DNS:gw-1.example "
 	newTokenKey = "openssl genpkey -algorithm ed25519 -out token.key && openssl pkey -in token.key -pubout -out keys.json"
 )
 
-// assumptions is indexed by the file name of a page.
+// shortDemo shortens the rollouts and probes of the pages that use "make run".
+var shortDemo = []string{"sudo bin/", "", "--soak 10s", "--soak 1s", "--node 127.0.0.1:7401", "--node 127.0.0.1:7401 --duration 1s"}
+
+// assumptions is indexed by the file name of a page, or by the path of a README.
 var assumptions = map[string]assumed{
 	"start.md":      {node: gw1},
 	"keeper-api.md": {node: gw1 + " --label app=shop"},
-	"fleet.md":      {sequel: "rotation.md"},
-	"backup.md":     {replace: []string{"/run/keeper/keeper.sock", "/run/pushd/keeper.sock"}},
-	"load.md":       {replace: []string{"pushd --advertise", "pushd --node-name gw-1 --advertise"}},
-	"upgrades.md":   {node: gw1, prepare: connect("user=alice")},
+	"fleet.md": {sequel: "rotation.md", prepare: startPebble, replace: []string{
+		"--domain push.example.com", "${PEBBLE_FLAGS:?}", "push.example.com", testacme.Domain, "curl ", "curl $CURL_FLAGS ",
+	}},
+	"recovery.md": {replace: []string{"/run/keeper/keeper.sock", "/run/pushd/keeper.sock"}},
+	"load.md":     {replace: []string{"pushd --advertise", "pushd --node-name gw-1 --advertise"}},
+	"upgrades.md": {node: gw1, prepare: connect("user=alice")},
 	"sizing.md": {replace: []string{
 		"--conns 200k", "--conns 100",
 		"--conns 10000 --rate 1000/s --for 60s", "--conns 100 --rate 100/s --for 1s --allow-invalid",
 	}},
+	"README.md": {
+		node: demoNode,
+		prepare: func(x *terminal) {
+			x.leave("", "pushd --shadow --node-name shadow --keeper off --listen 127.0.0.1:7600 --private 127.0.0.1:7601 "+
+				"--admin-socket $PWD/shadow.sock --state-dir $PWD/shadow\n")()
+		},
+		replace: shortDemo,
+	},
+	"ten-minutes.md": {
+		node: demoNode,
+		prepare: func(x *terminal) {
+			x.t.Setenv("TMPDIR", "/run") // for mktemp; the test has its own /run
+			x.leave("", "pushctl bench demo\n")()
+			x.await("pushctl top --by wait | grep -q ' u-1 '")
+		},
+		replace: shortDemo,
+		outcome: []string{
+			"pushctl why u-1 --for 2s | grep -q '^The client '",
+			"pushctl top --by wait | grep -Eq ' u-1 +ws +64 '",
+		},
+	},
 	"history.md": {prepare: shell(`curl -f 127.0.0.1:7401/v1/send -d '{"user":"u-1042","class":"stored","id":"bill-1","data":1}'`)},
 	"slow-clients.md": {
 		prepare: connect("user=u1"),
@@ -50,10 +80,15 @@ var assumptions = map[string]assumed{
 		replace: []string{"sudo ", "", "$(pidof -s mosquitto)", `$(ss -Hltnp src :7400 | sed -n '1s/.*pid=\([0-9]*\).*/\1/p')`, ":46806", ":20000 --for 1s"},
 	},
 	"experiments.md": {
-		node:    gw1,
-		prepare: connect("user=u1"),
-		// The test waits only until the experiment has started; pushctl/e2e tests the verdicts.
-		replace: []string{"--sample 50%", "--sample 100%"},
+		node: gw1,
+		prepare: func(x *terminal) {
+			x.leave("", "pushctl bench demo\n")()
+			x.await("pushctl top --by wait | grep -q ' u-1 '")
+		},
+		replace: []string{
+			"--from gw-1 --to lab-1", "--from 127.0.0.1:7401 --to 127.0.0.1:7601 --sample 100%",
+			"< 250ms'", "< 1h && drops <= 100%' --max 1x --step 200ms",
+		},
 	},
 	"network.md": {
 		prepare: shell(newCertificate + "-keyout key -out cert"),
@@ -96,15 +131,17 @@ var assumptions = map[string]assumed{
 
 // notRun lists the shell blocks that TestCommands cannot run, by their first words, and says why.
 var notRun = map[string]string{
-	"make run":               "builds the programs; the other blocks run against the same kind of node",
-	"make package":           "installs into the system; systemd/e2e does that in a container",
-	"make image  ":           "needs podman and the image; systemd/e2e runs the image",
-	"make image chart":       "needs a registry and a cluster; scripts/bench-kubernetes.sh installs the chart",
-	"kubectl scale":          "needs a cluster; scripts/bench-kubernetes.sh scales the fleet",
-	"echo 'OPTIONS=":         "needs systemd; systemd/e2e runs the exporter's unit in a container",
-	"python3 -m http.server": "only serves the page, which clients/js opens in a browser",
-	"make js":                "builds the npm package, as scripts/test.sh does",
-	"make bench-peers":       "is a benchmark",
+	"make run":                "builds the programs; the other blocks run against the same kind of node",
+	"pushctl invite --shadow": "needs a fleet and a further host; pushd/cluster/e2e sets up a shadow this way",
+	"make package":            "installs into the system; systemd/e2e does that in a container",
+	"make image  ":            "needs podman and the image; systemd/e2e runs the image",
+	"make image chart":        "needs a registry and a cluster; scripts/bench-kubernetes.sh installs the chart",
+	"kubectl scale":           "needs a cluster; scripts/bench-kubernetes.sh scales the fleet",
+	"echo 'OPTIONS=":          "needs systemd; systemd/e2e runs the exporter's unit in a container",
+	"python3 -m http.server":  "only serves the page, which clients/js opens in a browser",
+	"$ systemctl start":       "needs systemd; systemd/e2e starts the unit in a container",
+	"make js":                 "builds the npm package, as scripts/test.sh does",
+	"make bench-peers":        "is a benchmark",
 }
 
 // TestEveryShellBlockRunsOrSaysWhyNot keeps a new block of commands from going untested unnoticed.
@@ -112,7 +149,7 @@ func TestEveryShellBlockRunsOrSaysWhyNot(t *testing.T) {
 	used := map[string]bool{}
 	for _, path := range manualPages(t) {
 		for _, block := range readBlocks(t, path) {
-			if block.language != "sh" {
+			if block.language != "sh" && block.language != "console" {
 				continue
 			}
 			excused := false
@@ -154,7 +191,7 @@ func isSequel(name string) bool {
 
 // manualPages returns the paths of the pages with commands for users, without the generated reference.
 func manualPages(t *testing.T) []string {
-	pages := []string{"../../README.md", "../../clients/js/README.md"}
+	pages := []string{"../../README.md", "../../clients/js/README.md", "../reference/recovery.md"}
 	for _, folder := range []string{".", "concepts", "guides", "internals", "protocol"} {
 		found, err := filepath.Glob(filepath.Join("..", folder, "*.md"))
 		if err != nil || len(found) == 0 {

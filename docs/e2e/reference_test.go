@@ -74,7 +74,7 @@ func (x *terminal) knobsPage() string {
 		x.t.Fatalf("%d knobs: %v", len(knobs), err)
 	}
 	page := "# Knobs\n\nChange these settings with [`pushctl knob set`](../guides/knobs.md), or give a start value with `pushd --knob`.\n" +
-		"Each [application](../guides/applications.md) has its own `app.NAME.*` knobs.\n\n" +
+		"Each [application](../guides/config.md#webhooks-and-applications) has its own `app.NAME.*` knobs.\n\n" +
 		"| Knob | Default | Allowed | Takes effect | Risk | Description |\n|---|---|---|---|---|---|\n"
 	var rows []string
 	for _, k := range knobs {
@@ -93,8 +93,12 @@ func (x *terminal) knobsPage() string {
 }
 
 func (x *terminal) metricsPage() string {
+	// Some series appear only after a message, a refusal or a problem. Here, a proxied client causes the problem.
+	x.output(`for body in '{"user":"shop:u","data":1}' '{}'; do curl -s 127.0.0.1:7401/v1/send -d "$body"; done; ` +
+		`curl -s -H 'X-Forwarded-For: 192.0.2.1' 127.0.0.1:7400/connect`)
 	// The store's gauges appear only after its state and its disk were first sampled.
 	scrape := x.output("for i in $(seq 600); do curl -fs 127.0.0.1:7401/metrics > scrape; " +
+		"grep -q '^pushd_problem' scrape && grep -q '^pushd_app_requests' scrape && grep -q '^pushd_api_refused' scrape && " +
 		"grep -q '^pushd_store_replicas' scrape && grep -q '^pushd_store_fsync_seconds' scrape && break; sleep 0.2; done; cat scrape")
 	rows := map[string]string{}
 	for _, m := range regexp.MustCompile(`(?m)^# HELP (\S+) (.*)\n# TYPE \S+ (\S+)$`).FindAllStringSubmatch(scrape, -1) {

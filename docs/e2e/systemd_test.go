@@ -11,7 +11,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/pushfleet/pushfleet/internal/testlan"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
 )
 
 // systemctl stands in for systemd on a host: it runs a unit's program as the unit's user.
@@ -20,6 +20,7 @@ const systemctl = `#!/bin/sh
 name=${3%.service}
 install -d -o $name -g $name /run/$name
 timeout -s KILL 1800 setpriv --reuid $name --regid $name --init-groups --pdeathsig KILL \
+	--inh-caps +net_bind_service --ambient-caps +net_bind_service \
 	env -i RUNTIME_DIRECTORY=/run/$name STATE_DIRECTORY=/var/lib/$name /run/bin/$name >/run/$name.log 2>&1 </dev/null &
 echo $! >/run/$name.pid
 `

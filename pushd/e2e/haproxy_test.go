@@ -19,11 +19,11 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testprogram"
 )
 
 // haproxy is HAProxy with examples/haproxy.cfg in front of a node.
@@ -71,14 +71,7 @@ func startHAProxy(t *testing.T) *haproxy {
 	}
 	cmd := start("-db", "-f", file)
 	cmd.Stderr = os.Stderr
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
-	})
+	testprogram.Run(t, cmd)
 	tcp.Close() // or clients would wait for ever for one that has ended
 	http.Close()
 	return h

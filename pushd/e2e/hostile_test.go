@@ -128,7 +128,7 @@ func (a *arena) round(t *testing.T, at attack, before *pushdapi.Stats) time.Dura
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
 	for begin := time.Now(); ; <-tick.C {
-		a.pss.Store(max(a.pss.Load(), pss(t, a.node.cmd.Process.Pid)))
+		a.pss.Store(max(a.pss.Load(), pss(t, a.node.Cmd.Process.Pid)))
 		if took := time.Since(begin); took > patience || took > attackTime && at.counted(before, stats(t, a.node)) {
 			break
 		}

@@ -136,17 +136,17 @@ describe("three nodes", { concurrency: true }, () => {
   });
 
   test("a signed-in user gets their events on all nodes, and can be terminated", async () => {
-    const [one, two, other] = await Promise.all([connect(0, "ann"), connect(1, "ann"), connect(1, "bob")]);
+    const [one, two, other] = await Promise.all([connect(0, "tess"), connect(1, "tess"), connect(1, "bob")]);
     const got = [[], [], []];
     for (const [i, client] of [one, two, other].entries()) {
       client.user.bind("note", (data) => got[i].push(data));
       client.signin();
       await until(() => client.user.serverToUserChannel?.subscribed);
     }
-    await api[2].sendToUser("ann", "note", { n: 1 });
+    await api[2].sendToUser("tess", "note", { n: 1 });
     await api[2].sendToUser("bob", "note", { n: 2 });
     await until(() => got, [[{ n: 1 }], [{ n: 1 }], [{ n: 2 }]]);
-    await until(() => api[2].terminateUserConnections("ann").then(() => true, (e) => e.body));
+    await until(() => api[2].terminateUserConnections("tess").then(() => true, (e) => e.body));
     await until(() => [one, two, other].map((c) => c.connection.state), ["disconnected", "disconnected", "connected"]);
   });
 
@@ -154,7 +154,7 @@ describe("three nodes", { concurrency: true }, () => {
     const channel = await join(await connect(0), "mixed");
     const abort = new AbortController();
     cleanups.push(() => abort.abort());
-    const stream = (await fetch(`http://${nodes[1].clients}/connect?user=shop:cy&group=shop:mixed`, { signal: abort.signal })).body.getReader();
+    const stream = (await fetch(`http://${nodes[1].clients}/connect?user=cy&group=shop:mixed`, { signal: abort.signal })).body.getReader();
     let text = "";
     const read = async (word) => {
       while (!text.includes(word)) text += Buffer.from((await stream.read()).value);
@@ -170,15 +170,15 @@ describe("three nodes", { concurrency: true }, () => {
     const clients = await Promise.all(nodes.map((_, i) => connect(i)));
     await Promise.all(clients.map((c) => join(c, "lobby;1")));
     await until(() => hookNames("lobby;1"), ["channel_occupied"]);
-    await until(() => get(1, "/channels", { filter_by_prefix: "lobby;" }), { channels: { "lobby;1": {} } });
+    await until(() => get(1, "/channels", { filter_by_prefix: "lobby;" }), { channels: { "lobby;1": { occupied: true, subscription_count: 3 } } });
     await join(clients[0], "clock");
     clients[0].disconnect(); // the second channel shows when this node has reported its departures
     await until(() => hookNames("clock"), ["channel_occupied", "channel_vacated"]);
-    await until(() => get(0, "/channels/lobby;1"), { occupied: true });
+    await until(() => get(0, "/channels/lobby;1"), { occupied: true, subscription_count: 2 });
     assert.deepEqual(await hookNames("lobby;1"), ["channel_occupied"]);
     clients.forEach((c) => c.disconnect());
     await until(() => hookNames("lobby;1"), ["channel_occupied", "channel_vacated"]);
-    await until(() => get(2, "/channels/lobby;1"), { occupied: false });
+    await until(() => get(2, "/channels/lobby;1"), { occupied: false, subscription_count: 0 });
   });
 
   test("a presence channel lists users, not tabs, of all nodes", async () => {

@@ -16,7 +16,7 @@ import (
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/testkeeper"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testkeeper"
 )
 
 // pusherApps returns the flags for the application of the Pusher tests. more is further lines of its table.
@@ -61,7 +61,7 @@ func TestPusherSDKs(t *testing.T) {
 		mu.Unlock()
 		var err error
 		if r.PathValue("action") == "kill" {
-			p.killed, err = true, p.cmd.Process.Kill()
+			p.killed, err = true, p.Cmd.Process.Kill()
 		} else if _, err = p.upgrade(); err == nil {
 			eventually(t, "the fleet is whole after the upgrade", func() bool { return allAnswer(t, nodes) })
 		}

@@ -35,8 +35,12 @@ type pusherTarget struct {
 func BenchmarkPusher(b *testing.B) {
 	for _, native := range []bool{true, false} {
 		b.Run(map[bool]string{true: "native", false: "pusher"}[native], func(b *testing.B) {
-			p := startPushd(b, append(pusherApps(b, ""), "--loops", "1", "--knob", "heartbeat.ws.interval=70s")...)
-			(&pusherTarget{pid: p.cmd.Process.Pid, clients: p.client[0], api: p.private, native: native}).measure(b)
+			apps := pusherApps(b, "")
+			if native { // which have no token, and so cannot use the names of a Pusher application
+				apps = []string{"--app", "shop"}
+			}
+			p := startPushd(b, append(apps, "--loops", "1", "--knob", "heartbeat.ws.interval=70s")...)
+			(&pusherTarget{pid: p.Cmd.Process.Pid, clients: p.client[0], api: p.private, native: native}).measure(b)
 		})
 	}
 	b.Run("baseline", func(b *testing.B) {

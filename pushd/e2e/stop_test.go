@@ -136,8 +136,8 @@ func TestSecondSignalEndsAtOnce(t *testing.T) {
 	n.signal(syscall.SIGTERM)
 	eventually(t, "it drains", func() bool { return n.logged("draining") != nil })
 	eventually(t, "it ends", func() bool { // the first 0.3 s count as one signal
-		_ = n.cmd.Process.Signal(syscall.SIGTERM)
-		return n.hasEnded()
+		_ = n.Cmd.Process.Signal(syscall.SIGTERM)
+		return !n.Running()
 	})
 	if code := n.exit(); code != 1 {
 		t.Errorf("exit code %d, want 1", code)

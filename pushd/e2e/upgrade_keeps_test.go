@@ -22,7 +22,7 @@ import (
 	"github.com/gobwas/ws/wsutil"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/testrelease"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testrelease"
 )
 
 // client is one connection that a test looks at closely.
@@ -114,9 +114,6 @@ func (p *process) send(user, id, data string) *pushdapi.Result {
 	return r
 }
 
-// handsOver is the first release that goes on as another program.
-const handsOver = "862e398"
-
 // TestUpgradeKeeps looks at what is in an odd state when the program changes, to another
 // build, from an earlier release, and back to it.
 func TestUpgradeKeeps(t *testing.T) {
@@ -124,7 +121,7 @@ func TestUpgradeKeeps(t *testing.T) {
 	t.Run("build", func(t *testing.T) { upgradeKeeps(t, b, b.versions[0], b.versions[1]) })
 	t.Run("group log", func(t *testing.T) { upgradeKeepsGroupLog(t, b) })
 	t.Run("events", func(t *testing.T) { upgradeKeepsEvents(t, b) })
-	for _, commit := range []string{handsOver, testrelease.Last} {
+	for _, commit := range []string{testrelease.FirstHandover, testrelease.V020, testrelease.V030} {
 		// A copy, because the cache may be on another file system than the hard links to it.
 		old := filepath.Join(t.TempDir(), "released")
 		if out, err := exec.Command("cp", filepath.Join(testrelease.Programs(t, commit), "pushd"), old).CombinedOutput(); err != nil {

@@ -41,7 +41,7 @@ func TestUpgradeUnderInit(t *testing.T) {
 	t.Parallel()
 	p := serving(t, launchAt(t, script(t, fmt.Sprintf(`exec %s --map-root-user --pid --fork --kill-child --mount-proc sh -c '"$0" "$@"; exit $?' %s "$@"`,
 		tool(t, "unshare"), filepath.Join(bin, "pushd"))), "--loops", "1"))
-	first := firstChild(t, firstChild(t, p.cmd.Process.Pid))
+	first := firstChild(t, firstChild(t, p.Cmd.Process.Pid))
 	p.heir = first // where an init sends its signals
 	f := startTraffic(t, p, 10, 100)
 	for range 2 {
@@ -50,7 +50,7 @@ func TestUpgradeUnderInit(t *testing.T) {
 		}
 		eventually(t, "the first process becomes the supervisor", func() bool {
 			env, _ := os.ReadFile(fmt.Sprintf("/proc/%d/environ", first))
-			return strings.Contains(string(env), "PUSHD_SUPERVISOR=") || p.hasEnded()
+			return strings.Contains(string(env), "PUSHD_SUPERVISOR=") || !p.Running()
 		}, p.text)
 	}
 	before := f.delivered.Load()

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -17,6 +18,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/swarm"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testprogram"
 )
 
 // builds are two programs that differ, and the path where the node finds the one
@@ -28,17 +30,17 @@ type builds struct {
 	next      int
 }
 
-func newBuilds(t testing.TB, flags ...string) *builds {
+func newBuilds(t testing.TB, tags ...string) *builds {
 	t.Helper()
 	dir := t.TempDir()
 	b := &builds{t: t, installed: filepath.Join(dir, "pushd")}
 	for i := range b.versions {
 		b.versions[i] = filepath.Join(dir, fmt.Sprint("build-", i))
-		args := append([]string{"build", "-trimpath", "-ldflags", fmt.Sprintf("-X github.com/pushfleet/pushfleet/internal/build.Version=9.%d.0", i),
-			"-o", b.versions[i]}, flags...)
-		cmd := exec.Command("go", append(args, "github.com/pushfleet/pushfleet/pushd")...)
-		cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
-		if out, err := cmd.CombinedOutput(); err != nil {
+		version := fmt.Sprintf("9.%d.0", i)
+		built := testprogram.Build(t, "pushd-"+version+strings.Join(tags, "-"), "-tags", strings.Join(tags, ","),
+			"-ldflags", "-w -X github.com/pushfleet/pushfleet/internal/build.Version="+version, "github.com/pushfleet/pushfleet/pushd")
+		// A copy, because put makes hard links, which cannot cross file systems.
+		if out, err := exec.Command("cp", built, b.versions[i]).CombinedOutput(); err != nil {
 			t.Fatalf("%v\n%s", err, out)
 		}
 	}
@@ -242,7 +244,7 @@ func wantUpgradeInTimeline(t *testing.T, p *process) {
 // stay with one that lives, or are told that it is over; nothing comes twice, and
 // whoever lives serves.
 func TestUpgradeKilled(t *testing.T) {
-	b := newBuilds(t, "-tags", "plant")
+	b := newBuilds(t, "plant")
 	for _, c := range []struct {
 		die   string
 		stay  bool // the clients

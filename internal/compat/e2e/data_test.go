@@ -8,12 +8,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/testrelease"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testprogram"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testrelease"
 )
 
 // TestStoredData starts today's node on what a node of the first release left behind.
 func TestStoredData(t *testing.T) {
-	data, err := filepath.Abs("../testdata/" + testrelease.First)
+	data, err := filepath.Abs("../testdata/" + testrelease.V010)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -21,18 +22,18 @@ func TestStoredData(t *testing.T) {
 	if err := command(dir, "tar", "-xJf", filepath.Join(data, "pushd-state.tar.xz"), "--no-same-owner"); err != nil {
 		t.Fatal(err)
 	}
-	n := start(t, bin, filepath.Join(dir, "pushd-state"))
+	n := testprogram.Start(t, bin, filepath.Join(dir, "pushd-state"))
 	says := func(want string, args ...string) {
 		t.Helper()
-		out, err := n.ctl(bin, args...)
+		out, err := n.Ctl(bin, args...)
 		for w := range strings.SplitSeq(want, "|") {
 			if err != nil || !strings.Contains(out, w) {
 				t.Errorf("pushctl %s: %v, not %q in\n%s", strings.Join(args, " "), err, w, out)
 			}
 		}
 	}
-	n.eventually("its keeper leads and knows it", func() bool {
-		out, err := n.ctl(bin, "nodes", "-o", "json")
+	n.Eventually("its keeper leads and knows it", func() bool {
+		out, err := n.Ctl(bin, "nodes", "-o", "json")
 		return err == nil && strings.Contains(out, `"gw-1"`)
 	})
 	knobs, err := os.ReadFile(filepath.Join(data, "knobs.toml"))
@@ -51,9 +52,9 @@ func TestStoredData(t *testing.T) {
 	says("nothing to change", "knob", "import", filepath.Join(data, "knobs.toml"))
 
 	contexts, err := os.ReadFile(filepath.Join(data, "contexts.toml"))
-	config := filepath.Join(n.dir, ".config/pushctl")
+	config := filepath.Join(n.Dir, ".config/pushctl")
 	if err := errors.Join(err, os.MkdirAll(config, 0o700),
-		os.WriteFile(filepath.Join(config, "config.toml"), bytes.ReplaceAll(contexts, []byte("SOCKET"), []byte(n.socket())), 0o600)); err != nil {
+		os.WriteFile(filepath.Join(config, "config.toml"), bytes.ReplaceAll(contexts, []byte("SOCKET"), []byte(n.AdminSocket())), 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	says("gw-1", "stats", "--context", "shop")

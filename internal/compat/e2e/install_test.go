@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/pushfleet/pushfleet/internal/testsupport/testprogram"
 )
 
 // TestGoInstall installs the programs as people do who have only their address,
@@ -36,8 +38,8 @@ func TestGoInstall(t *testing.T) {
 	if err := command(dir, "go", "install", module+"/pushd"+at, module+"/pushctl"+at); err != nil {
 		t.Fatal(err)
 	}
-	n := start(t, programs, "")
-	if out, err := n.ctl(programs, "stats"); err != nil || !strings.Contains(out, "gw-1") {
+	n := testprogram.Start(t, programs, "")
+	if out, err := n.Ctl(programs, "stats"); err != nil || !strings.Contains(out, "gw-1") {
 		t.Errorf("pushctl stats: %v\n%s", err, out)
 	}
 }

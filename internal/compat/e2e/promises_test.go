@@ -14,7 +14,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/testrelease"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testprogram"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testrelease"
 )
 
 // list is a set of promises, a line each.
@@ -114,20 +115,20 @@ func (l list) metrics(page string) {
 	}
 }
 
-// clients connects one that reads and one that has stopped, and lets messages
+// connectClients connects a client that reads and one that has stopped, and lets messages
 // wait for the latter.
-func (n *node) clients() {
-	n.t.Helper()
+func connectClients(n *testprogram.Node) {
+	n.T.Helper()
 	var stats struct{ Clients []string }
-	if err := json.Unmarshal([]byte(n.get("/v1/stats")), &stats); err != nil || len(stats.Clients) == 0 {
-		n.t.Fatal("where clients connect to: ", err)
+	if err := json.Unmarshal([]byte(n.Get("/v1/stats")), &stats); err != nil || len(stats.Clients) == 0 {
+		n.T.Fatal("where clients connect to: ", err)
 	}
 	for _, user := range []string{"reads", "stopped"} {
 		c, err := net.Dial("tcp", stats.Clients[0])
 		if err != nil {
-			n.t.Fatal(err)
+			n.T.Fatal(err)
 		}
-		n.t.Cleanup(func() { c.Close() })
+		n.T.Cleanup(func() { c.Close() })
 		fmt.Fprintf(c, "GET /connect?user=%s&stream=1 HTTP/1.1\r\nHost: x\r\nAccept: application/x-ndjson\r\n\r\n", user)
 		if user == "reads" {
 			go func() { // ends with the connection
@@ -138,50 +139,59 @@ func (n *node) clients() {
 		}
 	}
 	body, _ := json.Marshal(map[string]any{"users": []string{"reads", "stopped"}, "data": strings.Repeat("x", 60_000)})
-	n.eventually("messages wait", func() bool {
-		res, err := n.client.Post("http://node/v1/send", "application/json", bytes.NewReader(body))
+	n.Eventually("messages wait", func() bool {
+		res, err := n.HTTP.Post("http://node/v1/send", "application/json", bytes.NewReader(body))
 		if err == nil {
 			res.Body.Close()
 		}
-		return strings.Contains(n.get("/v1/top"), `"user":"stopped"`) && strings.Contains(n.get("/v1/conns/"+n.id("stopped")), `"queued":`)
+		return strings.Contains(n.Get("/v1/top"), `"user":"stopped"`) && strings.Contains(n.Get("/v1/conns/"+connID(n, "stopped")), `"queued":`)
 	})
 }
 
-// id is the number of a user's connection.
-func (n *node) id(user string) string {
-	n.t.Helper()
+// connID is the number of a user's connection.
+func connID(n *testprogram.Node, user string) string {
+	n.T.Helper()
 	var top struct {
 		Rows []struct{ Conn, User string }
 	}
-	text := n.get("/v1/top")
+	text := n.Get("/v1/top")
 	if err := json.Unmarshal([]byte(text), &top); err != nil {
-		n.t.Fatal(err)
+		n.T.Fatal(err)
 	}
 	for _, r := range top.Rows {
 		if r.User == user {
 			return r.Conn
 		}
 	}
-	n.t.Fatalf("no connection of %s: %s", user, text)
+	n.T.Fatalf("no connection of %s: %s", user, text)
 	return ""
 }
 
 // use drives a node with pushctl and collects what both say.
 func (l list) use(t *testing.T, pushctl, pushd string) {
 	t.Helper()
-	n := start(t, pushd, "")
-	n.eventually("it follows its keeper", func() bool {
-		out, err := n.ctl(pushctl, "nodes", "-o", "json")
+	n := testprogram.Start(t, pushd, "")
+	n.Eventually("it follows its keeper", func() bool {
+		out, err := n.Ctl(pushctl, "nodes", "-o", "json")
 		return err == nil && strings.Contains(out, "gw-1")
 	})
-	n.clients()
-	id := n.id("stopped")
+	n.Eventually("the recorder has the two samples that a rate needs", func() bool {
+		out, err := n.Ctl(pushctl, "rec", "show", "--from", "-5m", "-o", "json")
+		if err != nil {
+			return false
+		}
+		seen := list{}
+		seen.fields(t, "rec", out)
+		return seen["field rec values.delivered[] number"]
+	})
+	connectClients(n)
+	id := connID(n, "stopped")
 	for _, path := range []string{"/v1/stats", "/v1/top", "/v1/closed", "/v1/knobs", "/v1/version"} {
-		l.fields(t, path, n.get(path))
+		l.fields(t, path, n.Get(path))
 	}
-	l.fields(t, "/v1/conns/{id}", n.get("/v1/conns/"+id))
-	l.fields(t, "/v1/users/{user}", n.get("/v1/users/reads"))
-	l.metrics(n.get("/metrics"))
+	l.fields(t, "/v1/conns/{id}", n.Get("/v1/conns/"+id))
+	l.fields(t, "/v1/users/{user}", n.Get("/v1/users/reads"))
+	l.metrics(n.Get("/metrics"))
 	for _, args := range [][]string{
 		{"knob", "set", "queue.messages_max", "512", "--why", "memory"},
 		{"knob", "set", "heartbeat.ws.interval", "20s", "--on", "app=shop", "--for", "1h"},
@@ -193,7 +203,7 @@ func (l list) use(t *testing.T, pushctl, pushd string) {
 		{"rec", "status"}, {"rec", "fields"}, {"rec", "show", "--from", "-5m"}, {"tee", "status"},
 		{"send", "reads", `{"hello":1}`}, {"broadcast", `{"hello":2}`}, {"kick", id},
 	} {
-		out, err := n.ctl(pushctl, append(args, "-o", "json")...)
+		out, err := n.Ctl(pushctl, append(args, "-o", "json")...)
 		if err != nil {
 			t.Errorf("pushctl %v: %v", args, err)
 		}
@@ -226,7 +236,7 @@ func TestPromises(t *testing.T) {
 
 // TestOldAndNew lets the programs of each release work together with today's.
 func TestOldAndNew(t *testing.T) {
-	for _, release := range []string{testrelease.First, testrelease.Last} {
+	for _, release := range []string{testrelease.V010, testrelease.V020, testrelease.V030} {
 		old := testrelease.Programs(t, release)
 		promised := read(t, "../testdata/"+release+"/promises.txt")
 		for name, programs := range map[string][2]string{"old pushctl, new node": {old, bin}, "new pushctl, old node": {bin, old}} {

@@ -18,7 +18,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/swarm"
-	"github.com/pushfleet/pushfleet/internal/testlan"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
 )
 
 // crowd is the clients of all users. Each does what docs/protocol.md asks of a
@@ -29,6 +29,7 @@ type crowd struct {
 
 	h       *history
 	fleet   *fleet
+	monitor *monitor
 	swarms  []*swarm.Swarm // one per node; a client has the same number in each
 	devices []device       // by number of the client
 	open    atomic.Int64
@@ -78,7 +79,7 @@ type frame struct {
 // a group with some others, and waits until all are connected.
 func newCrowd(t testing.TB, f *fleet, h *history, n int, silence time.Duration, together bool) *crowd {
 	t.Helper()
-	c := &crowd{h: h, fleet: f, devices: make([]device, n), over: make(chan struct{}), dead: silence}
+	c := &crowd{h: h, fleet: f, monitor: newMonitor(f, h.began), devices: make([]device, n), over: make(chan struct{}), dead: silence}
 	for i := range c.devices {
 		user := i
 		if i%20 == 10 {
@@ -206,6 +207,7 @@ func (c *crowd) closed(i int, reason string) {
 	if d.open {
 		d.open = false
 		c.open.Add(-1)
+		c.h.clients[i].notes = append(c.h.clients[i].notes, note{at: c.h.now(), what: disconnected})
 	}
 	if n, err := strconv.Atoi(strings.SplitN(reason, " ", 2)[0]); err == nil {
 		d.code = n

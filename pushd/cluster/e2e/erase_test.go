@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/testlan"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
 )
 
 // filesWith returns the files on a node's disk that contain a text.

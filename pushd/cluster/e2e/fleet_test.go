@@ -14,19 +14,20 @@ import (
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/testkeeper"
-	"github.com/pushfleet/pushfleet/internal/testlan"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testkeeper"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
+	"github.com/pushfleet/pushfleet/internal/testsupport/tlstest"
 	"github.com/pushfleet/pushfleet/internal/tlsfile"
-	"github.com/pushfleet/pushfleet/internal/tlsfile/tlstest"
 	"github.com/pushfleet/pushfleet/keeper/nodes"
 )
 
 // fleet is some nodes on hosts of their own, and a keeper on that of the test.
 type fleet struct {
-	t     testing.TB
-	lan   *testlan.LAN
-	nodes []*node
-	key   []byte // of the clients' tokens
+	t       testing.TB
+	lan     *testlan.LAN
+	nodes   []*node
+	keepers *testkeeper.Cluster
+	key     []byte // of the clients' tokens
 }
 
 // node is one of them.
@@ -52,6 +53,12 @@ func startFleet(t testing.TB, n int, flags ...string) *fleet {
 // startFleetOn has each node prepared before it runs.
 func startFleetOn(t testing.TB, n int, prepare func(*node), flags ...string) *fleet {
 	t.Helper()
+	return startFleetWith(t, testkeeper.Timing(), n, prepare, flags...)
+}
+
+// startFleetWith also sets the timing of the keeper.
+func startFleetWith(t testing.TB, timing nodes.Timing, n int, prepare func(*node), flags ...string) *fleet {
+	t.Helper()
 	f := &fleet{t: t, lan: testlan.New(t), key: []byte(tokenKey)}
 	home := testlan.ShortDir(t)
 	key, bearer := filepath.Join(home, "key"), filepath.Join(home, "bearer")
@@ -60,7 +67,9 @@ func startFleetOn(t testing.TB, n int, prepare func(*node), flags ...string) *fl
 			t.Fatal(err)
 		}
 	}
-	keeper, ca := startKeeper(t, home)
+	keepers, ca := startKeeper(t, home, timing)
+	f.keepers = keepers
+	keeper := keepers.Configs[0].API[0]
 	for i := range n {
 		x := &node{t: t, lan: f.lan, id: fmt.Sprint("n", i+1), program: testlan.Program("pushd")}
 		x.addr = net.JoinHostPort(f.lan.Host(x.id), "7400")
@@ -92,11 +101,7 @@ const secret = "secret of the tests"
 const tokenKey = "the key of the tokens in these tests"
 
 // startKeeper runs a keeper in the test's own process.
-func startKeeper(t testing.TB, home string) (addr, ca string) {
-	return startKeeperWith(t, home, testkeeper.Timing())
-}
-
-func startKeeperWith(t testing.TB, home string, timing nodes.Timing) (addr, ca string) {
+func startKeeper(t testing.TB, home string, timing nodes.Timing) (_ *testkeeper.Cluster, ca string) {
 	t.Helper()
 	const ip = "10.77.0.1"
 	files := tlstest.New(t).Issue(home, ip)
@@ -114,7 +119,7 @@ func startKeeperWith(t testing.TB, home string, timing nodes.Timing) (addr, ca s
 	if _, err := root.SetToken(t.Context(), r); err != nil {
 		t.Fatal(err)
 	}
-	return c.Configs[0].API[0], files.CA
+	return c, files.CA
 }
 
 // run starts a node that is not running.

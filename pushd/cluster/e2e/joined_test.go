@@ -19,7 +19,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pki"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/testlan"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
 )
 
 // joined is a fleet that was made with pushctl init and pushctl join.
@@ -28,12 +28,21 @@ type joined struct {
 	home    string
 	config  string   // the directory in home that has the context
 	flags   []string // of all nodes
+	wrapper []string // the command that runs pushctl, if any
+	release string   // the directory of the programs; "" for this build
 	keepers map[*node]*testlan.Process
+}
+
+func (j *joined) program(name string) string {
+	if j.release == "" {
+		return testlan.Program(name)
+	}
+	return filepath.Join(j.release, name)
 }
 
 // try runs pushctl on a host, or with "" on the test's own, and returns its output.
 func (j *joined) try(host string, args ...string) (string, error) {
-	args = append([]string{testlan.Program("pushctl"), "--timeout", "30s"}, args...)
+	args = slices.Concat(j.wrapper, []string{j.program("pushctl"), "--timeout", "30s"}, args)
 	if host != "" {
 		args = append([]string{"ip", "netns", "exec", host}, args...)
 	}
@@ -79,7 +88,12 @@ func (j *joined) setUp(host string, args ...string) *node {
 		args = append(args, "--name", host)
 	}
 	j.do(host, append(args, "--root", root)...)
-	n := &node{t: j.t, lan: j.lan, id: host, addr: net.JoinHostPort(j.lan.Addr(host), "7400"), state: root, program: testlan.Program("pushd"),
+	return j.bootRoot(host, root)
+}
+
+// bootRoot starts the programs that init or join has set up below root.
+func (j *joined) bootRoot(host, root string) *node {
+	n := &node{t: j.t, lan: j.lan, id: host, addr: net.JoinHostPort(j.lan.Addr(host), "7400"), state: root, program: j.program("pushd"),
 		socket: root + "/run/pushd/admin.sock", args: append([]string{"--config", root + "/etc/pushd/pushd.toml"}, j.flags...)}
 	n.api = pushdapi.New(n.socket, pushdapi.Options{Timeout: askMax})
 	j.t.Cleanup(n.end)
@@ -90,7 +104,7 @@ func (j *joined) setUp(host string, args ...string) *node {
 // boot starts the programs of a node's disk on a host.
 func (j *joined) boot(n *node, host string) {
 	if config := n.state + "/etc/keeper/keeper.toml"; exists(config) {
-		k := testlan.Spawn(j.t, host, "keeper", "--config", config)
+		k := testlan.Launch(j.t, host, j.program("keeper"), "--config", config)
 		j.keepers[n] = k
 		j.t.Cleanup(func() {
 			if k.Kill(); j.t.Failed() {
@@ -335,6 +349,11 @@ func TestJoinTokens(t *testing.T) {
 	token := j.invite()
 	if got := j.do("", "trust", "ca"); got != cert {
 		t.Errorf("the fleet's CA is %s", got)
+	}
+	revoked := strings.Fields(j.do("", "invite", "revoke", j.do("", "invite", "--operator", "read")))[2]
+	j.refused("no usable join token", "", "invite", "revoke", revoked)
+	if list := j.do("", "invite", "list"); strings.Count(list, "init@n1") != 4 || strings.Contains(list, revoked) {
+		t.Errorf("want the three join tokens of init and one more:\n%s", list)
 	}
 	var brief struct {
 		Token   string

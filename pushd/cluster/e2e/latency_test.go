@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/testlan"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
 )
 
 // startForLatency runs three nodes, the last with the store, and connects a user to the second
@@ -15,7 +15,7 @@ func startForLatency(t testing.TB) (f *fleet, user string, client *stream) {
 		if n.id == "n3" {
 			n.args = append(n.args, "--inbox", "1", "--knob", "inbox.bytes_max=64MB")
 		}
-	}, "--knob", "link.silence_max=1m")
+	})
 	i := f.userOwnedByN2()
 	return f, userName(i), f.nodes[1].connect(i, "")
 }
@@ -23,34 +23,29 @@ func startForLatency(t testing.TB) (f *fleet, user string, client *stream) {
 // The nodes' clocks count from their starts, so no two of them agree.
 func TestLatencyIncludesTheLink(t *testing.T) {
 	f, user, client := startForLatency(t)
+	f.assumeNoStalls()
 	entry, gateway := f.nodes[0], f.nodes[1]
-	published := func() uint64 {
-		var s *pushdapi.Stats
-		testlan.Eventually(t, "the entry node answers", func() bool { s = entry.stats(); return s != nil })
-		return s.Totals.Published
+	const held = 700 * time.Millisecond // the link must not fail
+	if _, err := entry.api.SetKnob(t.Context(), "publish.wait", pushdapi.KnobSet{Value: held.String()}); err != nil {
+		t.Fatal(err)
 	}
-	before := published()
 	f.lan.Cut("n1", "n2")
+	f.lan.Cut("n1", "n3") // or the message would take a detour
 	sent := time.Now()
-	answered := make(chan struct{})
-	go func() { // ends with the call, whose outcome may still be pending
-		defer close(answered)
-		_, _ = entry.api.Send(t.Context(), pushdapi.Send{User: user, Data: []byte("1")})
-	}()
-	testlan.Eventually(t, "the message is accepted", func() bool { return published() > before })
-	const held = 2500 * time.Millisecond
-	<-time.After(held)
+	if r, err := entry.api.Send(t.Context(), pushdapi.Send{User: user, Data: []byte("1")}); err != nil || r.Pending != 1 {
+		f.t.Fatalf("%+v, %v; want a pending result", r, err)
+	}
 	f.lan.Join("n1", "n2")
-	client.next(t, "")
+	f.lan.Join("n1", "n3")
+	client.next(f.t, "")
 	took := time.Since(sent)
-	<-answered
 
 	var s *pushdapi.Stats
 	testlan.Eventually(t, "the message is counted", func() bool { s = gateway.stats(); return s != nil && s.Totals.Delivered > 0 })
 	if got := s.Latency.Max; got < held.Seconds()/2 || got > 1.5*took.Seconds() || s.OwnLatency().Max >= got {
-		t.Errorf("latency %+v, on the node itself %+v; the message took %s to %s", s.Latency, s.OwnLatency(), held, took)
+		f.t.Errorf("latency %+v, on the node itself %+v; the message took %s to %s", s.Latency, s.OwnLatency(), held, took)
 	}
 	if d := s.Delay; d == nil || d.Stage != pushdapi.StageLink || d.From != "n1" || d.To != "n2" {
-		t.Errorf("delay %+v, want the link from n1 to n2", d)
+		f.t.Errorf("delay %+v, want the link from n1 to n2", d)
 	}
 }

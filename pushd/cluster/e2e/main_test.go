@@ -8,7 +8,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/testlan"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
 )
 
 func TestMain(m *testing.M) { os.Exit(testlan.Main(m)) }

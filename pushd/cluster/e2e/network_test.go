@@ -6,13 +6,11 @@ import (
 	"net"
 	"path/filepath"
 	"slices"
-	"strings"
-	"sync/atomic"
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/testlan"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 )
 
@@ -39,11 +37,24 @@ func mapPort(t testing.TB, target string) string {
 
 func (f *fleet) linked() {
 	f.t.Helper()
+	defer f.logLinks()
 	for _, n := range f.nodes {
 		testlan.Eventually(f.t, n.id+" has links to all other nodes", func() bool {
 			s := n.stats()
 			return s != nil && len(s.Links) == len(f.nodes)-1 && !slices.ContainsFunc(s.Links, func(l pushdapi.Link) bool { return l.Silent })
 		})
+	}
+}
+
+// logLinks shows the links of each node if the test has failed.
+func (f *fleet) logLinks() {
+	if !f.t.Failed() {
+		return
+	}
+	for _, n := range f.nodes {
+		if s := n.stats(); s != nil {
+			f.t.Logf("links of %s: %+v", n.id, s.Links)
+		}
 	}
 }
 
@@ -62,42 +73,36 @@ func (f *fleet) userOwnedByN2() int {
 	return i
 }
 
-// TestUserOnCutOffNode connects a user to a node that has lost its link to the user's owner, and then
-// loses the keepers too. A third node reaches both nodes throughout.
+// TestUserOnCutOffNode connects a user to a node that has lost its link to the user's owner, and the
+// keepers too. A third node reaches both nodes throughout, and carries their frames.
 func TestUserOnCutOffNode(t *testing.T) {
-	f := startFleet(t, 3)
-	owner, gateway, user := f.nodes[1], f.nodes[2], f.userOwnedByN2()
+	f := startFleet(t, 3, "--knob", "publish.wait=30s")
+	owner, user := f.nodes[1], f.userOwnedByN2()
 	f.lan.Cut("n2", "n3")
 	f.lan.Cut("n3", "n2")
-	client := gateway.connect(user, "")
-	var gaps atomic.Int64
-	go func() { // ends with the client
-		for client.lines.Scan() {
-			if strings.Contains(client.lines.Text(), `"gap"`) {
-				gaps.Add(1)
-			}
-		}
-	}()
-	bothAreTold := func(when string, entry *node) {
-		t.Helper()
-		before := gaps.Load()
-		testlan.Eventually(t, when+", the publisher and the client learn of a loss", func() bool {
-			r, err := entry.api.Send(t.Context(), pushdapi.Send{User: userName(user), Data: []byte("1")})
-			return err == nil && r.Dropped["unreachable"] == 1 && gaps.Load() > before+3 // gaps come once a second, so the state has lasted
-		})
-	}
-	bothAreTold("after the cut", f.nodes[0])
-
 	f.lan.IP("-n", "n3", "rule", "add", "ipproto", "tcp", "dport", keeperapi.Port, "blackhole")
+	client := f.open(2, claims{"sub": userName(user)}, "")
+	send := pushdapi.Send{User: userName(user), Data: []byte("1")}
+	f.deliver(0, send, 1)
+	client.next(`"data":1`)
+	testlan.Eventually(t, "the owner reports the detour", func() bool {
+		s := owner.stats()
+		return s != nil && slices.ContainsFunc(s.Links, func(l pushdapi.Link) bool { return l.Node == "n3" && l.Silent && l.Via == "n1" })
+	})
+
 	keeper := keeperapi.NewClient([]string{filepath.Join(filepath.Dir(owner.socket), "keeper.sock")}, keeperapi.ClientOptions{Timeout: askMax})
 	defer keeper.Close()
 	testlan.Eventually(t, "the lease of n3 ends", func() bool {
 		list, err := keeper.Nodes(t.Context(), keeperapi.Read{})
 		return err == nil && slices.ContainsFunc(list, func(n keeperapi.NodeInfo) bool { return n.ID == "n3" && n.Dead })
 	})
-	bothAreTold("without a lease", owner)
+	f.deliver(1, send, 1)
+	client.next(`"data":1`)
 	owner.upgrade() // the successor drops n3 at first
-	bothAreTold("after an upgrade", owner)
+	testlan.Eventually(t, "the successor reaches the user", func() bool {
+		r, err := owner.api.Send(t.Context(), send)
+		return err == nil && r.Delivered == 1
+	})
 }
 
 // TestMappedPorts runs links and replicas between hosts that have no route to each other.

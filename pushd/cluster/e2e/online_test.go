@@ -12,7 +12,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/testlan"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
 )
 
 // presenceBackEnd keeps the fleet-wide event with the highest order for each user, as the manual advises.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/testlan"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
 )
 
 // command is pushctl for all nodes.
@@ -161,6 +161,7 @@ func (c *crowd) job(t *testing.T, p *publisher) {
 	if j.Sent != len(users) || j.Result.Stored != uint64(len(users)) {
 		t.Errorf("%+v, want %d users", j, len(users))
 	}
-	c.h.answered(n, 1, j.Node, true, j.Result)
+	c.h.attempt(n, slices.IndexFunc(c.fleet.nodes, func(x *node) bool { return x.id == j.Node }))
+	c.h.answered(n, true, j.Result)
 	f.nodes[0].run()
 }

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/testlan"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
 )
 
 // TestPowerCut has file systems forget all that is not on their devices, while nodes store messages on
@@ -23,7 +23,7 @@ func TestPowerCut(t *testing.T) {
 	}{{1, 1, "0s"}, {1, 1, "1s"}, {1, 3, "default"}, {1, 3, "1s"}, {3, 3, "default"}, {3, 3, "1s"}} {
 		t.Run(fmt.Sprint(c.cut, " of ", c.of, " with ", c.sync), func(t *testing.T) {
 			if c.of > 1 && c.sync == "1s" && os.Getenv("E2E_NEMESIS") == "" {
-				t.Skip("only with E2E_NEMESIS: the copies may never agree again, as docs/guides/storage.md says")
+				t.Skip("only with E2E_NEMESIS: the copies may never agree again, as docs/reference/store.md says")
 			}
 			f := startFleetOn(t, c.of, func(n *node) {
 				if c.sync != "default" {

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
+	"syscall"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
@@ -50,7 +52,7 @@ func (p *publisher) run(ctx context.Context) {
 func (p *publisher) node() *node { return p.fleet.nodes[p.rand.IntN(len(p.fleet.nodes))] }
 
 // user is any of them.
-func (p *publisher) user() int { return p.h.clients[p.rand.IntN(len(p.h.clients))].user }
+func (p *publisher) user() int { return p.h.clients[p.rand.IntN(p.users)].user }
 
 // draw makes up a message.
 func (p *publisher) draw() (to address, class push.Class) {
@@ -63,7 +65,7 @@ func (p *publisher) draw() (to address, class push.Class) {
 			to.users = append(to.users, p.user())
 		}
 		to.users = distinct(to.users)
-	case p.rand.IntN(p.users) < 3: // each costs as much as there are clients
+	case p.rand.IntN(p.users) < 3 && !p.h.noBroadcasts.Load(): // each costs as much as there are clients
 	default:
 		to.users = []int{p.user()}
 	}
@@ -112,8 +114,9 @@ func (p *publisher) insist(n, asked int, s pushdapi.Send) pushdapi.Result {
 		}
 		asked++
 		r, err := call(context.Background(), s)
+		p.attempted(n, node, err)
 		if err == nil && r.Dropped["store"] == 0 && r.Pending == 0 {
-			p.h.answered(n, asked, node.id, true, *r)
+			p.h.answered(n, true, *r)
 			return *r
 		}
 		why := "store or pending"
@@ -129,8 +132,15 @@ func (p *publisher) insist(n, asked int, s pushdapi.Send) pushdapi.Result {
 			break
 		}
 	}
-	p.h.answered(n, asked, "", false, pushdapi.Result{})
+	p.h.answered(n, false, pushdapi.Result{})
 	return pushdapi.Result{}
+}
+
+// attempted records an attempt, unless the node was not running. Such a node is only a bystander.
+func (p *publisher) attempted(n int, to *node, err error) {
+	if !errors.Is(err, syscall.ECONNREFUSED) && !errors.Is(err, syscall.ENOENT) {
+		p.h.attempt(n, slices.Index(p.fleet.nodes, to))
+	}
 }
 
 // stream publishes some messages in one request. Lines that are not answered are sent
@@ -161,13 +171,14 @@ func (p *publisher) stream(lines int) {
 	for i := range sent {
 		_ = w.Send(&sent[i].s) // Close tells
 	}
-	_, _ = w.Close() // what is not answered is sent again
-	late := false    // a line is answered with what was settled since the one before, of whichever
+	_, err := w.Close() // what is not answered is sent again
+	late := false       // a line is answered with what was settled since the one before, of whichever
 	for i, l := range sent {
+		p.attempted(l.n, node, err)
 		r, ok := answers[uint64(i+1)]
 		late = late || ok && r.Pending > 0
 		if ok && r.Code == "" && !late && r.Dropped["store"] == 0 {
-			p.h.answered(l.n, 1, node.id, true, r.Result)
+			p.h.answered(l.n, true, r.Result)
 			continue
 		}
 		p.insist(l.n, 1, l.s)

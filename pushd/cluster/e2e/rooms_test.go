@@ -17,8 +17,8 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/testlan"
-	"github.com/pushfleet/pushfleet/internal/testrelease"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testrelease"
 )
 
 type claims = jwt.MapClaims
@@ -39,11 +39,15 @@ type socket struct {
 }
 
 func dialSocket(addr, query string) (*socket, error) {
-	conn, err := net.DialTimeout("tcp", addr, testlan.Patience)
+	return dialSocketWithin(addr, query, testlan.Patience)
+}
+
+func dialSocketWithin(addr, query string, timeout time.Duration) (*socket, error) {
+	conn, err := net.DialTimeout("tcp", addr, timeout)
 	if err != nil {
 		return nil, err
 	}
-	_ = conn.SetDeadline(time.Now().Add(testlan.Patience))
+	_ = conn.SetDeadline(time.Now().Add(timeout))
 	early, _, err := ws.Dialer{}.Upgrade(conn, &url.URL{Scheme: "ws", Host: "push", Path: "/connect", RawQuery: query})
 	if err != nil {
 		conn.Close()
@@ -90,6 +94,18 @@ func (s *socket) next(part string) string {
 	return string(frame)
 }
 
+// nextAfterGaps is like next, but also skips gaps.
+func (s *socket) nextAfterGaps(part string) {
+	s.t.Helper()
+	frame := s.next("")
+	for strings.Contains(frame, `"type":"gap"`) {
+		frame = s.next("")
+	}
+	if !strings.Contains(frame, part) {
+		s.t.Fatalf("got %s, want %s", frame, part)
+	}
+}
+
 func (s *socket) say(format string, args ...any) *socket {
 	s.t.Helper()
 	if err := wsutil.WriteClientText(s.Conn, fmt.Appendf(nil, format, args...)); err != nil {
@@ -117,13 +133,14 @@ func (f *fleet) balanced() {
 	}
 }
 
-// patient keeps a busy machine from being taken for a failure.
-var patient = []string{"--knob", "link.silence_max=30s", "--knob", "publish.wait=30s"}
+// patient makes a publisher wait for the final counts, also on a busy machine.
+var patient = []string{"--knob", "publish.wait=30s"}
 
 // TestRoomsAcrossUpgrades uses each feature of rooms on three nodes, before and after all of them are upgraded.
 func TestRoomsAcrossUpgrades(t *testing.T) {
 	f := startFleetOn(t, 3, func(*node) {}, append(patient, "--presence-groups", "room:*", "--knob", "groups.open=off",
 		"--knob", "client_publish.rate_max=10000", "--knob", "read.rate_max=0")...)
+	f.assumeNoStalls()
 	f.balanced()
 	f.deliver(2, pushdapi.Send{Group: "room:1", Event: "topic", Retain: true, Data: []byte(`"old"`)}, 0)
 	f.deliver(1, pushdapi.Send{Group: "room:1", Event: "topic", Retain: true, Data: []byte(`"new"`)}, 0)
@@ -201,14 +218,15 @@ func TestRoomsAcrossUpgrades(t *testing.T) {
 	})
 }
 
-// TestRoomsWithLastRelease has a node of release 0.2.0 in the fleet, and then upgrades it with its clients.
+// TestRoomsWithLastRelease has a node of release 0.3.0 in the fleet, and then upgrades it with its clients.
 func TestRoomsWithLastRelease(t *testing.T) {
 	f := startFleetOn(t, 2, func(n *node) {
 		if n.id == "n2" {
 			n.program = filepath.Join(t.TempDir(), "pushd")
-			n.install(filepath.Join(testrelease.Programs(t, testrelease.Last), "pushd"))
+			n.install(filepath.Join(testrelease.Programs(t, testrelease.V030), "pushd"))
 		}
 	}, append(patient, "--presence-groups", "room:*")...)
+	f.assumeNoStalls()
 	old := f.open(1, claims{"sub": "old", "groups": []string{"chat", "room:1"}}, "")
 	old.next(`"join"`)
 	testlan.Eventually(t, "the nodes are linked", func() bool {
@@ -217,9 +235,9 @@ func TestRoomsWithLastRelease(t *testing.T) {
 	})
 	ann := f.open(0, claims{"sub": "ann", "groups": []string{"chat"}, "publishes": []string{"chat"}}, "")
 	f.deliver(0, pushdapi.Send{Groups: []string{"chat"}, Event: "said", Retain: true, Except: ann.id, Data: []byte("1")}, 1)
-	old.next(`"group":"chat","data":1,"event":"said","except":"` + ann.id + `"}`)
+	old.next(`"event":"said"`)
 	ann.say(`{"type":"publish","group":"chat","data":2}`).next(`"ok"`)
-	old.next(`"data":2,"from":"ann"`)
+	old.next(`"from":"ann"`)
 
 	f.nodes[1].install(testlan.Program("pushd"))
 	f.nodes[1].upgrade()

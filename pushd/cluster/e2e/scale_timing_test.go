@@ -20,7 +20,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/testlan"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
 	"github.com/pushfleet/pushfleet/keeper/nodes"
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 )
@@ -35,7 +35,8 @@ func startOnOneHost(b *testing.B, size int, apart bool) *fleet {
 	if size > 50 { // a node may wait longer than a lease for its turn at a processor
 		timing.Beat, timing.Lease, timing.Renew, timing.Write = 20*time.Second, 5*time.Minute, time.Minute, time.Minute
 	}
-	keeper, ca := startKeeperWith(b, home, timing)
+	keepers, ca := startKeeper(b, home, timing)
+	keeper := keepers.Configs[0].API[0]
 	on, host, bearer, key := "all", f.lan.Host("all"), filepath.Join(home, "bearer"), filepath.Join(home, "key")
 	if err := errors.Join(os.WriteFile(bearer, []byte(secret), 0o600), os.WriteFile(key, []byte(tokenKey), 0o600)); err != nil {
 		b.Fatal(err)
@@ -52,7 +53,7 @@ func startOnOneHost(b *testing.B, size int, apart bool) *fleet {
 			"--auth", "jwt", "--auth-jwt-hs256-secret-file", key,
 			"--knob", "recorder.trigger_sched=0"} // so many starts on one machine would make every node record in detail
 		if size > 50 { // these nodes must take turns at two processors
-			n.args = append(n.args, "--knob", "link.silence_max=1m", "--knob", "recorder.before=0s")
+			n.args = append(n.args, "--knob", "recorder.before=0s")
 		}
 		if i == 0 {
 			n.args = append(n.args, "--inbox", "1")
@@ -183,6 +184,15 @@ func BenchmarkScale(b *testing.B) {
 			measure("resume", func(i int, _ *node) {
 				clients[i].Close()
 				f.nodes[(i+1)%size].connect(i, clients[i].pos).next(b, "ping")
+			})
+			const groups, members = 48, 3 // the members of a group are on different nodes
+			for i := range groups * members {
+				if _, err := f.nodes[0].api.AddMember(b.Context(), groupName(times+i/members), userName(i)); err != nil {
+					b.Fatal(err)
+				}
+			}
+			measure("group", func(i int, at *node) {
+				send(at, pushdapi.Send{Group: groupName(times + i%groups)}, func(r pushdapi.Result) bool { return r.Delivered == members })
 			})
 			b.ReportMetric(0, "ns/op")
 		})

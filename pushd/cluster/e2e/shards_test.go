@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/testlan"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
 )
 
 // shards runs pushctl shards with the fleet's keeper.
@@ -47,6 +47,7 @@ func TestAddShard(t *testing.T) {
 		c.whole(t)
 		dropped := c.dropped.Load()
 		f.shards("s1, s2, s3", "add", "two")
+		c.h.movedPrefix = "u1"
 		f.shards(`"u1" is in the shard two`, "place", "u1", "--shard", "two")
 		if now := c.dropped.Load(); now != dropped {
 			t.Errorf("%d connections were dropped", now-dropped)

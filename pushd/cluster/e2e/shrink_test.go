@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/testlan"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
 )
 
 // TestShrink goes from three replicas to one and back. Devices that were away resume at their

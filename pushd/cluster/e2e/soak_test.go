@@ -3,7 +3,6 @@ package e2e
 import (
 	"cmp"
 	"context"
-	"maps"
 	"math/rand/v2"
 	"os"
 	"slices"
@@ -13,22 +12,39 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/internal/testlan"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
+	"github.com/pushfleet/pushfleet/keeper/nodes"
 )
 
-// TestFleet has back ends publish to all clients while one evil after the other
-// befalls the nodes, and judges what became of every message. E2E_CLIENTS and
-// E2E_NEMESIS make it large and long, as "make soak-fleet" does.
+// TestFleet publishes and changes shared state during random faults, with the default timeouts of nodes and keepers.
+// E2E_SEED repeats the faults of a run. E2E_CLIENTS and E2E_NEMESIS make it large and long, as "make soak-fleet" does.
 func TestFleet(t *testing.T) {
-	underTraffic(t, false, func(c *crowd, check *publisher) {
-		ctx, cancel := context.WithTimeout(t.Context(), testlan.RageFor(t, 20*time.Second))
-		defer cancel()
-		done := testlan.Rage(ctx, check.rand, c.fleet.evils(check.rand), func() {
+	underTrafficOf(t, false, func(flags []string) *fleet {
+		return startFleetWith(t, nodes.DefaultTiming(), 3, func(n *node) { testlan.NewDisk(t, n.state, "512m") },
+			append(flags, "--inbox", "3", "--presence-groups", "room:*")...)
+	}, func(c *crowd, check *publisher) {
+		length := testlan.RageFor(t, 15*time.Second)
+		c.monitor.strict = true
+		dice := rand.New(rand.NewPCG(check.rand.Uint64(), 0)) // used for nothing that depends on timing
+		for i, end := 0, time.Now().Add(length); time.Now().Before(end) && !t.Failed(); i++ {
+			r := drawRound(dice, len(c.fleet.nodes), length)
+			for i == 0 && !r.failsOver() {
+				r = drawRound(dice, len(c.fleet.nodes), max(length, 5*time.Second))
+			}
+			if i > 0 && r.length() > time.Until(end)+length/4 {
+				break
+			}
+			c.h.noBroadcasts.Store(!r.broadcasts)
+			state := newSharedState(c, i)
+			c.inject(r, state.change)
 			c.fleet.healthy()
+			c.fleet.linked()
 			c.whole(t)
+			state.converge()
+			state.end()
 			c.census(t, check)
-		})
-		t.Logf("users were found after %s at most; the nemesis: %v", c.foundAfter.Round(time.Millisecond), done)
+		}
+		t.Logf("users were found after %s at most", c.foundAfter.Round(time.Millisecond))
 	})
 }
 
@@ -62,6 +78,7 @@ func underTrafficOf(t testing.TB, together bool, start func(flags []string) *fle
 	seed, clients := testlan.Seed(t), crowdSize(t, 200)
 	beat := time.Duration(2+clients/2000) * time.Second
 	f := start(slices.Concat(beats(beat), roomFor(clients), []string{"--knob", "inbox.bytes_max=64MB",
+		"--knob", "inbox.messages_max=100000", "--knob", "inbox.tries_max=1000000", // so that retention explains no loss
 		"--knob", "send.users_max=1M", "--knob", "drain.window=" + (beat / 2).String()}))
 	h := &history{began: time.Now()}
 	c := newCrowd(t, f, h, clients, 3*beat, together)
@@ -70,9 +87,11 @@ func underTrafficOf(t testing.TB, together bool, start func(flags []string) *fle
 	var work sync.WaitGroup
 	defer work.Wait()
 	defer cancel()
+	quiet := clients / 100 * 20 // whole groups get no messages of their own, so they need no gaps
 	var all []*publisher
 	for i := range 8 {
-		p := newPublisher(f, h, 1+i, clients, rand.New(rand.NewPCG(seed, uint64(i))))
+		p := newPublisher(f, h, 1+i, clients-quiet, rand.New(rand.NewPCG(seed, uint64(i))))
+		p.pace = p.pace * 200 / time.Duration(min(clients, 200)) // a small crowd gets no more messages per client
 		all = append(all, p)
 		work.Go(func() { p.run(ctx) }) // ends with ctx
 	}
@@ -81,16 +100,14 @@ func underTrafficOf(t testing.TB, together bool, start func(flags []string) *fle
 	cancel()
 	work.Wait()
 	c.settle(t, check)
-	v := judge(h)
+	retries := map[string]int{}
 	for _, p := range all {
 		for why, n := range p.again {
-			v.counts["again: "+why] += n
+			retries[why] += n
 		}
 	}
-	t.Logf("%d messages to %d clients, %v", len(h.sent), clients, v.counts)
-	for _, text := range append(v.faults, c.wrong...) {
-		t.Error(text)
-	}
+	t.Logf("retries: %v", retries)
+	c.check(f.t)
 	for i, s := range c.swarms {
 		if n := s.Snapshot(); n.Lost+n.OutOfOrder+n.Malformed > 0 {
 			t.Errorf("%s counts wrongly on single connections: %+v", f.nodes[i].id, n)
@@ -104,43 +121,6 @@ func beats(every time.Duration) (flags []string) {
 		flags = append(flags, "--knob", "heartbeat."+p.String()+".interval="+every.String(), "--knob", "heartbeat."+p.String()+".timeout="+(3*every).String())
 	}
 	return flags
-}
-
-// mishaps are what can befall a node.
-func (f *fleet) mishaps() map[string]func(*node) (undo func()) {
-	return map[string]func(*node) (undo func()){
-		"kill":      func(n *node) func() { n.proc.Kill(); return n.run },
-		"pause":     func(n *node) func() { n.proc.Pause(); return n.proc.Resume },
-		"restart":   func(n *node) func() { n.proc.Term(n.t); return n.run },
-		"upgrade":   func(n *node) func() { n.upgrade(); return func() {} },
-		"fill disk": func(n *node) func() { return testlan.Fill(n.t, n.state) },
-		"unplug":    func(n *node) func() { f.lan.Unplug(n.id); return func() { f.lan.Plug(n.id) } },
-		"part": func(n *node) func() { // from the next
-			other := f.nodes[(slices.Index(f.nodes, n)+1)%len(f.nodes)]
-			f.lan.Cut(n.id, other.id)
-			f.lan.Cut(other.id, n.id)
-			return func() { f.lan.Join(n.id, other.id); f.lan.Join(other.id, n.id) }
-		},
-	}
-}
-
-// evils are a mishap of any node, and two of them at once.
-func (f *fleet) evils(r *rand.Rand) testlan.Evils {
-	of := f.mishaps()
-	names := slices.Sorted(maps.Keys(of))
-	do := func(name string, n *node) func() {
-		f.t.Logf("%s %s %s", time.Now().UTC().Format("15:04:05.000"), name, n.id)
-		return of[name](n)
-	}
-	all := testlan.Evils{"two at once": func() func() {
-		nodes, evils := r.Perm(len(f.nodes)), r.Perm(len(names))
-		first, second := do(names[evils[0]], f.nodes[nodes[0]]), do(names[evils[1]], f.nodes[nodes[1]])
-		return func() { first(); second() }
-	}}
-	for _, name := range names {
-		all[name] = func() func() { return do(name, f.nodes[r.IntN(len(f.nodes))]) }
-	}
-	return all
 }
 
 // upgrade has a node go on with a new process.
@@ -215,7 +195,7 @@ func (c *crowd) settle(t testing.TB, p *publisher) {
 	c.whole(t)
 	await := func(n int) {
 		for end := time.Now().Add(testlan.Patience); !t.Failed() && c.lacks(n) > 0; <-time.After(20 * time.Millisecond) {
-			if time.Now().After(end) { // the judge says who
+			if time.Now().After(end) { // the checker names them
 				t.Errorf("%d clients lack message %d", c.lacks(n), n)
 			}
 		}
@@ -247,13 +227,14 @@ func (c *crowd) lacks(n int) (count int) {
 		if m.to.group != 0 && m.to.group != c.h.clients[i].group {
 			continue
 		}
+		ordinary := !m.stored || m.to.toAll() || m.to.group != 0 && c.h.moved(i)
 		d := &c.devices[i]
 		d.mu.Lock()
 		notes, found := c.h.clients[i].notes, false
 		for k := len(notes) - 1; k >= 0 && notes[k].at >= m.at; k-- {
 			if s := notes[k]; s.what == got && int(s.msg) == n {
 				found, has[c.h.clients[i].user] = true, true
-			} else if s.what == cameNew || s.what == gap || s.what == groupGap && m.to.group != 0 && !m.stored {
+			} else if s.what == cameNew || ordinary && (s.what == gap || s.what == groupGap && m.to.group != 0) {
 				found = true
 			}
 		}

@@ -13,9 +13,10 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/health"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/testlan"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testwait"
+	"github.com/pushfleet/pushfleet/internal/testsupport/tlstest"
 	"github.com/pushfleet/pushfleet/internal/timeline"
-	"github.com/pushfleet/pushfleet/internal/tlsfile/tlstest"
 )
 
 // operator runs pushctl as from an operator's machine: it knows the keeper, and no node.
@@ -40,21 +41,17 @@ func (o *operator) run(doc any, args ...string) (exit int) {
 func (o *operator) await(what string, meanwhile func(), ok func(*health.Report) bool) {
 	o.t.Helper()
 	var r health.Report
-	for begin := time.Now(); ; <-time.After(300 * time.Millisecond) {
+	begin := time.Now()
+	testwait.For(testlan.Patience).Every(300*time.Millisecond).Until(o.t, "status shows "+what, func() bool {
 		meanwhile()
 		r = health.Report{}
 		exit := o.run(&r, "status")
 		if (exit == 1) != (len(r.Problems) > 0) {
 			o.t.Fatalf("exit code %d for %+v", exit, r)
 		}
-		if ok(&r) {
-			o.t.Logf("%s after %.0f s", what, time.Since(begin).Seconds())
-			return
-		}
-		if time.Since(begin) > testlan.Patience {
-			o.t.Fatalf("status never showed %s: %+v", what, r)
-		}
-	}
+		return ok(&r)
+	}, func() string { return fmt.Sprintf("%+v", r) })
+	o.t.Logf("%s after %.0f s", what, time.Since(begin).Seconds())
 }
 
 // names waits for a problem of the component that names the node.
@@ -99,8 +96,12 @@ func TestStatusDrill(t *testing.T) {
 			!slices.ContainsFunc(r.Problems, func(f health.Finding) bool { return f.Code != "stalled" && f.Code != "cpu_short" })
 	})
 
-	ca.Ago, ca.Longer = 2*time.Hour, 0
-	ca.Issue(dirs["n2"], "expired.example")
+	ca.Ago, ca.Longer = time.Hour-3*time.Second, 0
+	testlan.Eventually(t, "n2 loads a certificate that is about to expire", func() bool {
+		ca.Issue(dirs["n2"], "expired.example")
+		s := n2.stats()
+		return s != nil && s.TLS != nil && time.Until(s.TLS.Expires) < time.Minute
+	})
 	o.names(health.Certificates, "certificate_expired", "n2", idle)
 
 	if err := os.WriteFile(flagOf(n1, "--auth-jwt-hs256-secret-file"), nil, 0o600); err != nil {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/health"
-	"github.com/pushfleet/pushfleet/internal/testlan"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
 )
 
 // status runs pushctl status on the keeper and the admin sockets of all nodes.

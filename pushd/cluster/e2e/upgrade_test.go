@@ -12,8 +12,8 @@ import (
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/testlan"
-	"github.com/pushfleet/pushfleet/internal/testrelease"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testrelease"
 )
 
 // install replaces the node's program file.
@@ -26,29 +26,32 @@ func (n *node) install(program string) {
 	}
 }
 
-// TestUpgradeFromLastRelease upgrades one node after the other under traffic, with one rollback, and
-// judges every message.
 func TestUpgradeFromLastRelease(t *testing.T) {
-	old := filepath.Join(testrelease.Programs(t, testrelease.Last), "pushd")
+	rollFleet(t, testrelease.V030, []int{0, 1, 0, 0, 2})
+}
+
+// rollFleet starts three nodes of a release, and checks every message while it switches the nodes in the
+// given order. Each switch upgrades a node to this build, or rolls an upgraded node back.
+func rollFleet(t *testing.T, release string, order []int) {
+	old := filepath.Join(testrelease.Programs(t, release), "pushd")
 	underTrafficOf(t, false, func(flags []string) *fleet {
-		// On an overloaded machine a switch can outlast the default of 3 s. The node then counts as failed, and
-		// release 0.2.0 cannot give its clients a gap.
 		return startFleetOn(t, 3, func(n *node) {
 			testlan.NewDisk(t, n.state, "512m")
 			n.program = filepath.Join(t.TempDir(), "pushd")
 			n.install(old)
-		}, append(flags, "--inbox", "3", "--knob", "link.silence_max=30s")...)
+		}, slices.Concat(flags, []string{"--inbox", "3"})...)
 	}, func(c *crowd, check *publisher) {
-		for step, i := range []int{0, 1, 0, 0, 2} {
+		c.h.oldRelease = true
+		c.fleet.assumeNoStalls() // the earlier releases do not report every loss of a failed node
+		var upgraded [3]bool
+		for _, i := range order {
 			program := testlan.Program("pushd")
-			if step == 2 {
+			if upgraded[i] {
 				program = old
 			}
 			c.fleet.nodes[i].install(program)
-			began := c.h.now()
-			if c.fleet.nodes[i].upgrade(); program != old { // only release 0.2.0 is replaced by this build
-				c.h.oldHandovers = append(c.h.oldHandovers, handover{c.fleet.nodes[i].id, began, c.h.now()})
-			}
+			c.fleet.nodes[i].upgrade()
+			upgraded[i] = !upgraded[i]
 			c.fleet.healthy()
 			c.whole(t)
 			c.census(t, check)
@@ -72,7 +75,8 @@ func (h *history) count() int {
 
 // TestUpgradeCostsNoGap publishes through each node to a client on each node while all are upgraded.
 func TestUpgradeCostsNoGap(t *testing.T) {
-	f := startFleet(t, 3, "--knob", "link.silence_max=30s", "--knob", "publish.wait=30s")
+	f := startFleet(t, 3, patient...)
+	f.assumeNoStalls()
 	ctx, stop := context.WithCancel(t.Context())
 	var work sync.WaitGroup
 	defer work.Wait()
@@ -92,12 +96,13 @@ func TestUpgradeCostsNoGap(t *testing.T) {
 					continue
 				}
 				if r.Delivered != 1 {
-					t.Errorf("message %d to %s: %+v", k, n.id, r)
+					f.t.Errorf("message %d to %s: %+v", k, n.id, r)
 					return
 				}
 				for client.lines.Scan() && !strings.Contains(client.lines.Text(), fmt.Sprintf(`"id":"%d"`, k)) {
 					if strings.Contains(client.lines.Text(), `"gap"`) {
-						t.Errorf("the client of %s gets %s", n.id, client.lines.Text())
+						f.t.Errorf("the client of %s gets %s", n.id, client.lines.Text())
+						return
 					}
 				}
 			}

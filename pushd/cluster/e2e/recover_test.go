@@ -1,0 +1,95 @@
+package e2e
+
+import (
+	"encoding/json"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
+)
+
+// TestRecoverFromSurvivor continues from a host that has missed the last confirmed message.
+func TestRecoverFromSurvivor(t *testing.T) {
+	j := startJoined(t, []string{"--knob", "inbox.bytes_max=64MB", "--knob", "drain.window=0s"})
+	survivor, saved := j.nodes[1], j.home+"/pushctl/fleet/"
+	client := j.do("", "token", "--sub", "erin", "--key", saved+"client-tokens.key")
+	backEnd := j.do("", "keeper", "tokens", "add", "shop", "--role", "publish")
+	operator := j.do("", "invite", "--operator", "admin")
+	j.config = "laptop" // the context of init is lost with its host
+	j.do("", "join", operator)
+	oldCA := j.home + "/old-ca.pem"
+	if err := os.WriteFile(oldCA, []byte(survivor.read(saved+"ca.pem")), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	curl := func(want string, args ...string) (body string) {
+		t.Helper()
+		testlan.Eventually(t, "the response has "+want, func() bool {
+			out, _ := exec.Command("curl", append([]string{"-fs", "--noproxy", "*", "--cacert", oldCA}, args...)...).Output()
+			body = string(out)
+			return strings.Contains(body, want)
+		})
+		return body
+	}
+	publish := func() {
+		curl("delivered", "-H", "Authorization: Bearer "+backEnd, "https://"+j.lan.Addr("n2")+":7403/v1/send", "-d", `{"user":"bob","data":1}`)
+	}
+	onDisk := func(dir string) bool { // in a stream, not only in a Raft log
+		return exec.Command("grep", "-rq", "--exclude-dir=$SYS", "replicated-message", dir).Run() == nil
+	}
+	testlan.Eventually(t, "the survivor's keeper has the tokens", func() bool {
+		out, _ := j.try("n2", "backup", "--root", survivor.state, "--passphrase-file", j.home+"/key") // it refuses a keeper that is behind
+		return strings.Contains(out, " written")
+	})
+	testlan.Eventually(t, "three hosts store a message", func() bool { return stores(t, survivor, "replicated-message") })
+	testlan.Eventually(t, "the survivor has it", func() bool { return onDisk(survivor.state + "/var/lib/pushd/inbox") })
+	args := []string{"recover", "--root", survivor.state}
+	j.refused("still responds", "n2", args...)
+	j.powerOff(survivor)
+	testlan.Eventually(t, "two hosts store a message", func() bool { return stores(t, j.nodes[0], "missed") })
+	j.powerOff(j.nodes[0])
+	j.refused("still responds", "n2", args...)
+	j.powerOff(j.nodes[2])
+
+	pending := survivor.state + "/etc/pushd/recover-pending.json"
+	j.killAt(pending+".new", "n2", args...)
+	traced := *j
+	traced.wrapper = []string{"strace", "-f", "-o", "/dev/null", "-P", survivor.state + "/var/lib/pushd/inbox", "-e", "inject=mkdirat:signal=KILL"}
+	traced.refused("extract-replica failed", "n2", args...) // just after the replica was moved
+	j.refused("start these programs", "n2", args...)
+	j.refused("recovery has not finished", "n2", "backup", "--root", survivor.state)
+	j.boot(survivor, "n2")
+	j.says("n2", "nodes")
+	j.killAt(survivor.state+"/etc/pushd/backup-passphrase.new", "n2", args...) // after the restore
+	if out := j.do("n2", args...); !strings.Contains(out, "Messages after ") {
+		t.Errorf("the output does not say what may be missing:\n%s", out)
+	}
+	j.do("n2", args...)
+	kept, _ := filepath.Glob(survivor.state + "/var/lib/pushd/recovered-*/inbox")
+	if len(kept) != 1 || !onDisk(kept[0]) {
+		t.Errorf("the old replica was not kept: %v", kept)
+	}
+	testlan.Eventually(t, "the lost hosts are locked out", func() bool {
+		var trust keeperapi.Trust
+		out, _ := j.try("", "trust", "-o", "json")
+		return json.Unmarshal([]byte(out), &trust) == nil && len(trust.Removed) == 2 &&
+			trust.CA.Phase == keeperapi.RotationDone && trust.Secret.Phase == keeperapi.RotationDone
+	})
+	publish()
+	receives := func(n *node) {
+		t.Helper()
+		if body := curl("replicated-message", n.addr+"/connect?poll=5&token="+client); !strings.Contains(body, `"gap"`) {
+			t.Errorf("%s gives no gap for the missed message: %s", n.id, body)
+		}
+	}
+	receives(survivor)
+
+	j.setUp("n3", "join", j.invite(), "--name", "n5")
+	fresh := j.setUp("n4", "join", j.invite())
+	j.voters()
+	receives(fresh)
+	testlan.Eventually(t, "a new host stores a message", func() bool { return stores(t, fresh, "later") })
+}

@@ -1,0 +1,76 @@
+package e2e
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
+)
+
+func TestRestoreOnNewHost(t *testing.T) {
+	j := newJoined(t, nil)
+	write := func(file, text string) string {
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return file
+	}
+	j.config = "old"
+	old, saved := j.setUp("n1", "init"), j.home+"/old/pushctl/fleet/"
+	testlan.Eventually(t, "n1 stores messages", func() bool { return stores(t, old, "kept") })
+	j.says("n1", "nodes")
+	client := j.do("", "token", "--sub", "erin", "--key", saved+"client-tokens.key")
+	backEnd := j.do("", "keeper", "tokens", "add", "shop", "--role", "publish")
+	j.do("n1", "backup", "--root", old.state)
+	write(old.state+"/var/backups/pushfleet/fleet-20200101T000000Z.age", "")
+	j.do("n1", "backup", "--root", old.state, "--keep", "1")
+	files, _ := filepath.Glob(old.state + "/var/backups/pushfleet/*")
+	if len(files) != 1 {
+		t.Fatalf("kept %v", files)
+	}
+	testlan.Eventually(t, "status shows the backup", func() bool {
+		out, _ := j.try("", "status", "-o", "json")
+		return strings.Contains(out, "; backup ")
+	})
+	j.powerOff(old)
+
+	j.config = "new"
+	root, passphrase, whole := j.home+"/second", old.state+"/etc/pushd/backup-passphrase", old.read(files[0])
+	restore := func(file, passphrase string) []string {
+		return []string{"init", "--name", "n1", "--root", root, "--restore", file, "--passphrase-file", passphrase}
+	}
+	j.refused("passphrase is wrong", "n2", restore(files[0], write(j.home+"/wrong", "another long passphrase"))...)
+	j.refused("truncated", "n2", restore(write(j.home+"/cut", whole[:len(whole)-1]), passphrase)...)
+	if exists(root) {
+		t.Fatal("a refused restore wrote files")
+	}
+	args := restore(files[0], passphrase)
+	for _, step := range []string{"restored/.pending.new", "init-pending.json.new", "pushd.toml.staged"} {
+		j.killAt(root+"/etc/pushd/"+step, "n2", args...)
+	}
+	j.refused("start these programs", "n2", args...)
+	n := j.bootRoot("n2", root)
+	j.says("n1", "nodes")
+	for _, step := range []string{"restored/.uploading.new", "restored/.pending", "backup-passphrase.new", "init-pending.json"} {
+		j.killAt(root+"/etc/pushd/"+step, "n2", args...)
+	}
+	j.do("n2", args...)
+
+	curl := func(want string, args ...string) {
+		t.Helper()
+		testlan.Eventually(t, "the response has "+want, func() bool {
+			body, _ := exec.Command("curl", append([]string{"-fs", "--noproxy", "*", "--cacert", saved + "ca.pem"}, args...)...).Output()
+			return strings.Contains(string(body), want)
+		})
+	}
+	curl("kept", n.addr+"/connect?poll=5&token="+client)
+	for _, token := range []string{backEnd, strings.TrimSpace(old.read(saved + "token"))} {
+		curl("delivered", "-H", "Authorization: Bearer "+token, "https://"+j.lan.Addr("n2")+":7403/v1/send", "-d", `{"user":"bob","data":1}`)
+	}
+	j.setUp("n3", "join", j.invite())
+	j.setUp("n4", "join", j.invite())
+	j.voters()
+}
