@@ -22,17 +22,18 @@ JS = clients/js
 # The browser and proxy tests have a target of their own.
 packages = $(shell $(GO) list ./... | grep -v '/e2e')
 
-gofmt = files=$$(gofmt -l $$(git ls-files -co --exclude-standard '*.go')); if [ -n "$$files" ]; then echo "gofmt -w $$files"; exit 1; fi
+gofmt = files=$$(gofmt -l $$(find . -name '*.go' -not -path '*/node_modules/*' -not -path './.*')); if [ -n "$$files" ]; then echo "gofmt -w $$files"; exit 1; fi
 
-.PHONY: modules warm quick all help build check lint test test-kernels unit race js bench bench-million bench-peers bench-keeper fuzz e2e soak soak-keeper soak-fleet run chat orders package image chart install clean deps gen gen-docs dashboards-png
+.PHONY: release modules releases prepare quick all help build check lint test test-all test-rest test-kernels race js bench bench-million bench-peers bench-keeper fuzz e2e soak soak-keeper soak-fleet soak-health simulate run chat orders package image chart install clean deps gen gen-docs dashboards-png
 
-all: check build unit ## format check, vet, build and tests without a browser
+all: check test ## format check, vet, build and "make test"
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9.\/-]+:.*## / { printf "  make %-17s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 build: ## bin/pushd, bin/keeper and bin/pushctl
 	$(GO) build -trimpath -ldflags '$(LDFLAGS)' -o bin/ ./pushd ./keeper ./pushctl
+	@ln -sf pushd bin/pushfleetd
 
 run: build ## a node on loopback with a little traffic, until ctrl-C
 	@scripts/run.sh
@@ -70,39 +71,53 @@ lint: modules ## staticcheck, deadcode, tsc and eslint on all code, including te
 %/node_modules/.package-lock.json: %/package-lock.json
 	cd $* && npm ci --ignore-scripts --legacy-peer-deps --no-audit --no-fund
 
-deps: ## install the system packages and tools that the tests need
+deps: ## install the system packages and tools that "make test-all" needs
 	@scripts/test-deps.sh
 
 modules: $(RENDER)/node_modules/.package-lock.json $(JS)/node_modules/.package-lock.json
 
-# Compiles the tests for the race detector ahead of time, without linking them.
-warm:
-	@CGO_ENABLED=1 $(GO) list -trimpath -race -export -test -deps $(packages) >/dev/null
+releases: ## build the earlier releases that tests compare with
+	@scripts/build-release.sh
+
+prepare: deps modules build releases ## fetch and build everything that "make test-all" needs
+	@scripts/test-prepare.sh
 
 quick: ## for quick iteration: format check and the fast Go tests, cached where nothing has changed
 	@$(gofmt)
 	@scripts/test.sh quick
 
-test: deps build $(JS)/node_modules/.package-lock.json ## all tests and the race detector, after installing what they need
-	@scripts/test.sh e2e js rest race
-
-unit: ## Go tests without browser and proxy
+test: build ## unit tests and a short run on three nodes; needs only Go, and no root
 	@scripts/test.sh unit
+	@echo '"make test-all" adds the race detector, the JavaScript client, browsers, systemd, containers, kernels and earlier releases.'
+	@echo 'It also runs the skipped tests that need root or another program, and it installs Debian packages.'
+
+test-all: prepare ## all tests; needs root on Debian, and installs what the tests need
+	@$(MAKE) --no-print-directory -k -j1 test test-rest
+
+# The second half of test-all. Its summary includes the results of the preceding "make test".
+test-rest:
+	@scripts/test.sh --continue e2e js race kernels
 
 race: ## Go tests under the race detector
 	@scripts/test.sh race
 
-e2e: build ## tests of the built programs with real browsers, proxies and kernels
+e2e: prepare ## tests of the built programs with real browsers, proxies and kernels
 	@scripts/test.sh e2e
 
 js: build $(JS)/node_modules/.package-lock.json ## dist/pushfleet-VERSION.tgz, the JavaScript client, and its tests
 	@scripts/test.sh js
 
-soak-keeper: build ## inject faults into keepers of two releases for NEMESIS (3m), and check linearizability with Porcupine
+soak-keeper: build releases ## inject faults into keepers of two releases for NEMESIS (3m), and check linearizability with Porcupine
 	E2E_NEMESIS=$(NEMESIS) BIN=$(CURDIR)/bin $(GO) test -tags e2e -count=1 -timeout 0 -run Linearizable -v ./keeper/e2e
 
 soak-fleet: build ## inject faults for NEMESIS (3m), then drain, restart and run a job with CLIENTS (30000); verifies every message
 	E2E_CLIENTS=$(CLIENTS) E2E_NEMESIS=$(NEMESIS) BIN=$(CURDIR)/bin $(GO) test -tags e2e -count=1 -timeout 0 -run 'TestFleet|TestOperator|TestRestless' -v ./pushd/cluster/e2e
+
+soak-health: build ## 10 minutes of bad clients, a port scanner and an upgrade; fails if pushctl status reports a problem
+	scripts/soak-health.py bin
+
+simulate: ## check delivery under random faults on a simulated network, with SEEDS (100000) seeds
+	$(GO) test -tags fewpartitions -count=1 -timeout 0 -run TestSimulatedSeeds -v ./pushd/cluster/routing -sim.seeds $(or $(SEEDS),100000)
 
 bench: build ## Go benchmarks, then 200,000 connections to one node
 	$(GO) test -run '^$$' -bench . -benchmem $(packages)
@@ -131,6 +146,9 @@ soak: build ## steady load for SOAK (30m); fails when a message is lost
 package: ## dist/pushfleet_VERSION_ARCH.deb; ARCH=arm64 to cross-compile
 	@scripts/package.sh
 
+release: ## dist/release: archives, .deb, .rpm and checksums for amd64 and arm64
+	@scripts/release.sh
+
 image: ## dist/pushfleet_VERSION_ARCH.oci.tar, a container image
 	@scripts/image.sh
 
@@ -139,6 +157,7 @@ chart: ## dist/pushfleet-VERSION.chart.tgz, the Helm chart
 
 install: build ## install into PREFIX (/usr/local), with shell completions
 	install -D -m 755 bin/pushd $(DESTDIR)$(PREFIX)/bin/pushd
+	ln -sf pushd $(DESTDIR)$(PREFIX)/bin/pushfleetd
 	install -D -m 755 bin/keeper $(DESTDIR)$(PREFIX)/bin/keeper
 	install -D -m 755 bin/pushctl $(DESTDIR)$(PREFIX)/bin/pushctl
 	install -d $(DESTDIR)$(PREFIX)/share/bash-completion/completions \

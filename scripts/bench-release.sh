@@ -15,13 +15,13 @@ cd "$(dirname "$0")/.."
 name=bench-release
 . scripts/bench-lib.sh
 
-# node PROGRAM N FLAG...: a node whose ports end in N.
+# node PROGRAM N FLAG...: a node whose ports end in N. Both fleets have the same node names, and so the same owners.
 node() {
 	program=$1 n=$2
 	shift 2
 	mkdir "$dir/$n"
 	"$program" --auth none --listen "127.0.0.1:175$n" --private "127.0.0.1:176$n" --admin-socket "$dir/$n/admin.sock" \
-		--state-dir "$dir/$n" --node-name "n$n" --advertise "http://127.0.0.1:175$n" --log-level error "$@" &
+		--state-dir "$dir/$n" --node-name "n${n#?}" --advertise "http://127.0.0.1:175$n" --log-level error "$@" &
 	pids="$pids $!"
 }
 build=1

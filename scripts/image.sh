@@ -20,6 +20,7 @@ pack() {
 root=$STAGE/root
 mkdir -p "$root/etc/ssl/certs" "$root/usr/share/doc/pushfleet" "$root/usr/share/common-licenses" "$root/var/lib"
 mv "$STAGE/bin" "$root/usr/bin"
+ln -s pushd "$root/usr/bin/pushfleetd"
 cp "$CA" "$root/etc/ssl/certs/ca-certificates.crt"
 cp LICENSE "$root/usr/share/common-licenses/Apache-2.0"
 GOARCH=$ARCH GO=$GO scripts/copyright.sh >"$root/usr/share/doc/pushfleet/copyright"

@@ -1,7 +1,8 @@
 #!/bin/sh
 # Builds DIST/pushfleet_VERSION_ARCH.deb and prints its path. DIST is dist;
-# VERSION is what git describes, or 0.3.0~dev with the commit; set them to choose
+# VERSION is what git describes, or 0.4.0~dev with the commit; set them to choose
 # others. ARCH is amd64 or arm64; the default is this machine's.
+# With --all, it also builds an .rpm and a .tar.gz.
 set -eu
 cd "$(dirname "$0")/.."
 . scripts/release-lib.sh
@@ -53,3 +54,9 @@ find "$STAGE/manual" "$STAGE/share" -exec touch -d "@$SOURCE_DATE_EPOCH" {} +
 deb=$DIST/pushfleet_${VERSION}_$ARCH.deb
 CGO_ENABLED=0 GOARCH= $GO run "$nfpm" package --config systemd/nfpm.yaml --packager deb --target "$deb" >&2
 echo "$deb"
+[ "${1:-}" = --all ] || exit 0
+
+CGO_ENABLED=0 GOARCH= $GO run "$nfpm" package --config systemd/nfpm.yaml --packager rpm --target "${deb%.deb}.rpm" >&2
+ln -s pushd "$STAGE/bin/pushfleetd"
+cp LICENSE "$STAGE/copyright" "$STAGE/bin"
+archive "$STAGE/bin" "pushfleet_${VERSION}_linux_$ARCH"

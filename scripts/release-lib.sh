@@ -1,10 +1,10 @@
 # Read by package.sh, image.sh and chart.sh: names a release, and builds its
-# programs. VERSION is what git describes, or 0.3.0~dev with the commit; set it
+# programs. VERSION is what git describes, or 0.4.0~dev with the commit; set it
 # to choose another.
 : "${GO:=go}"
 if [ -z "${VERSION:-}" ]; then
 	VERSION=$(git describe --tags 2>/dev/null | sed 's/^v//; s/-/+/; s/-/./g') || true
-	[ -n "$VERSION" ] || VERSION=0.3.0~dev+$(git rev-list --count HEAD).$(git rev-parse --short HEAD)
+	[ -n "$VERSION" ] || VERSION=0.4.0~dev+$(git rev-list --count HEAD).$(git rev-parse --short HEAD)
 fi
 TAG=$(printf %s "$VERSION" | tr -c 'A-Za-z0-9_.-' -) # of the image
 : "${ARCH:=$($GO env GOARCH)}"
@@ -24,4 +24,15 @@ build_for() {
 	CGO_ENABLED=0 GOARCH=$1 $GO build -trimpath -ldflags "-s -w -X github.com/pushfleet/pushfleet/internal/build.Version=$VERSION" \
 		-o "$2/" ./pushd ./keeper ./pushctl
 }
-build_programs() { build_for "$ARCH" "$STAGE/bin"; }
+
+# build_programs fills STAGE/bin. If PROGRAMS names a folder, the programs are kept there, and are linked again
+# only after a change.
+build_programs() {
+	build_for "$ARCH" "${PROGRAMS:-$STAGE/bin}"
+	[ -z "${PROGRAMS:-}" ] || install -D -t "$STAGE/bin" "$PROGRAMS/pushd" "$PROGRAMS/keeper" "$PROGRAMS/pushctl"
+}
+
+# archive DIR NAME writes DIST/NAME.tar.gz.
+archive() {
+	tar -czf "$DIST/$2.tar.gz" --sort=name --mtime="@$SOURCE_DATE_EPOCH" --numeric-owner --owner=0 --group=0 -C "$1" $(ls "$1")
+}

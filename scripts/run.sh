@@ -35,25 +35,21 @@ pids="$pids $!"
 
 cat <<'HINTS'
 
-A node serves on 127.0.0.1:7400 (clients) and 127.0.0.1:7401 (server API); a
-keeper inside it on 127.0.0.1:7410. In another terminal:
+A node serves clients on 127.0.0.1:7400 and the server API on 127.0.0.1:7401.
+Its embedded keeper (the control plane) listens on 127.0.0.1:7410.
+Some of the demo clients are slow. Try these commands in another terminal:
 
-  bin/pushctl stats -w                  the node at a glance
-  bin/pushctl top --by wait             who is slow
-  bin/pushctl conn ID                   one of them (ID from top)
-  sudo bin/pushctl why ID               who holds it back, with evidence
-  bin/pushctl knob set queue.messages_max 256 --for 1m
-                                        turn a knob; it goes back by itself
-  bin/pushctl knob explain queue.messages_max
-                                        who set it, and until when
-  bin/pushctl keeper status             the keeper inside, which keeps knobs
-  bin/pushctl rec show --from -1m       what happened, second by second
-  bin/pushctl listen alice              be a client, and in a third terminal:
-  bin/pushctl send alice '{"hello":1}'  push to it
+  bin/pushctl stats -w         watch the node's metrics over 1, 10 and 100 s
+  bin/pushctl top --by wait    list the slowest connections
+  bin/pushctl why u-1          find out why the user u-1 is slow
+  bin/pushctl --help           list all commands
+
+Subscribe in one terminal, and publish from another:
 
   curl -N '127.0.0.1:7400/connect?user=alice'
   curl 127.0.0.1:7401/v1/send -d '{"user":"alice","data":{"hello":1}}'
 
-A page of your own: docs/start.md. ctrl-C stops everything.
+For a tour of the operator's tools, follow docs/ten-minutes.md.
+To connect a web page, follow docs/start.md. Press Ctrl-C to stop the demo.
 HINTS
 wait $node

@@ -119,7 +119,12 @@ conda() {
 	return 1
 }
 if ! command -v helm >/dev/null 2>&1 && [ ! -x $tools/usr/bin/helm ]; then
-	conda $tools/helm kubernetes-helm && mkdir -p $tools/usr/bin && ln -sf ../../helm/bin/helm $tools/usr/bin/helm
+	if command -v micromamba >/dev/null 2>&1; then
+		conda $tools/helm kubernetes-helm && mkdir -p $tools/usr/bin && ln -sf ../../helm/bin/helm $tools/usr/bin/helm
+	else
+		say "building Helm from source, which takes a few minutes"
+		CGO_ENABLED=0 GOBIN=$PWD/$tools/usr/bin go install -trimpath helm.sh/helm/v4/cmd/helm@v4.3.2 || lack "could not build Helm; tests that need it skip"
+	fi
 fi
 # containerd is unpacked, because its package would start a service.
 if [ "${1:-}" = cluster ] && [ ! -x $tools/cluster/bin/containerd ]; then
@@ -133,7 +138,7 @@ fi
 
 # Node modules of the browser tests. The lock file's checksum tells whether they
 # are current.
-for manifest in $(git ls-files '*/e2e/package.json'); do
+for manifest in */e2e/package.json examples/wake/package.json; do
 	dir=$(dirname "$manifest")
 	stamp=$dir/node_modules/.installed
 	lock=$dir/package-lock.json

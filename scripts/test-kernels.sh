@@ -3,10 +3,23 @@
 # its own, and prints a table. Fails when a probe does not work that should. About
 # a minute for each kernel. Installs what it needs where it may (Debian only).
 #
-#   scripts/test-kernels.sh [SERIES...]     such as 6.1 6.12; newest is the newest
+#   scripts/test-kernels.sh [--fetch] [SERIES...]
+#
+# A series is a number such as 6.1, "newest", or "stable" for the two series of Debian 12. --fetch only
+# downloads. Kernels are kept in the user's cache folder, in pushfleet/kernels; delete it to get newer ones.
 set -eu
 cd "$(dirname "$0")/.."
+fetch_only=
+if [ "${1:-}" = --fetch ]; then
+	fetch_only=yes
+	shift
+fi
 [ $# -gt 0 ] || set -- 6.1 6.12 6.18 newest
+suites="bookworm bookworm-backports trixie-backports sid"
+if [ "$*" = stable ]; then
+	suites="bookworm bookworm-backports"
+	set -- 6.1 6.12
+fi
 say() { echo "test-kernels: $*" >&2; }
 
 missing=
@@ -21,15 +34,14 @@ fi
 
 # Kernels of later releases are known to lists of our own: the machine's stay as
 # they are.
-store=$PWD/.tools/kernels
+store=${XDG_CACHE_HOME:-$HOME/.cache}/pushfleet/kernels
 mkdir -p "$store/lists" "$store/cache"
 mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' 'Origin: Debian' | grep -v security | head -n 1)
 [ -n "$mirror" ] || { say "this machine has no mirror of Debian in its apt sources"; exit 1; }
-for suite in bookworm bookworm-backports trixie-backports sid; do
+for suite in $suites; do
 	echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror $suite main"
 done >"$store/sources.list"
 options="-o Dir::Etc::sourcelist=$store/sources.list -o Dir::Etc::sourceparts=- -o Dir::State::lists=$store/lists -o Dir::Cache=$store/cache -o APT::Sandbox::User=root"
-find "$store/lists" -name '*_Packages*' -mtime -1 | grep -q . || apt-get $options -qq update
 
 # package SERIES: the newest kernel of it.
 package() {
@@ -43,12 +55,32 @@ package() {
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 trap 'exit 1' INT TERM
+
+# extract PACKAGE PATTERN NAME downloads a package, and keeps its matching file as NAME.
+extract() {
+	(cd "$work" && apt-get $options download -qq "$1" >/dev/null && dpkg-deb --fsys-tarfile "$1"_*.deb | tar -xO --wildcards "$2") >"$work/$3"
+	mv "$work/$3" "$store/$3"
+}
+
+for series; do
+	[ ! -e "$store/vmlinuz-$series" ] || continue
+	say "downloading kernel $series"
+	apt-get $options -qq update
+	[ -e "$store/busybox" ] || extract busybox-static '*/bin/busybox' busybox
+	name=$(package "$series")
+	[ -n "$name" ] || { say "Debian offers no kernel $series"; exit 1; }
+	# From 7.3 on the kernel itself is in a package of its own.
+	binary=$(echo "$name" | sed 's/-image-/-binary-/')
+	apt-cache $options show "$binary" >/dev/null 2>&1 || binary=$name
+	extract "$binary" '*/vmlinuz*' "vmlinuz-$series"
+done
+[ -z "$fetch_only" ] || exit 0
+
 export CGO_ENABLED=0
 root=$work/root
 mkdir -p "$root/bin" "$root/proc" "$root/sys" "$root/dev" "$root/tmp" "$root/run"
 go build -trimpath -ldflags='-s -w' -o "$root/bin/" ./pushd ./pushctl ./pushctl/probe/testdata/target
-(cd "$work" && apt-get $options download -qq busybox-static >/dev/null && dpkg -x busybox-static_*.deb busybox)
-cp "$(find "$work/busybox" -name busybox -type f -perm -100 | head -n 1)" "$root/bin/busybox"
+install -m 755 "$store/busybox" "$root/bin/"
 ln -s busybox "$root/bin/sh"
 
 # What happens inside: a line for each probe, with the first line of its error.
@@ -106,24 +138,15 @@ chmod 755 "$root/init" "$root"
 
 failed=0
 for series; do
-	name=$(package "$series")
-	[ -n "$name" ] || { say "no kernel $series is offered"; failed=1; continue; }
-	if [ ! -e "$store/$name" ]; then
-		# From 7.3 on the kernel itself is in a package of its own.
-		binary=$(echo "$name" | sed 's/-image-/-binary-/')
-		apt-cache $options show "$binary" >/dev/null 2>&1 || binary=$name
-		(cd "$work" && apt-get $options download -qq "$binary" >/dev/null && dpkg-deb --fsys-tarfile "$binary"_*.deb |
-			tar -xO --wildcards '*/vmlinuz*') >"$work/vmlinuz"
-		mv "$work/vmlinuz" "$store/$name"
-		rm "$work/$binary"_*.deb
-	fi
 	# One thread for all processors: with more, QEMU loses breakpoints and hangs. Some
 	# kernels panic over cmpxchg16b, whose flags QEMU 7.2 gets wrong, and later ones
 	# have no socket storage for eBPF without it.
 	cpu=max
+	# On 6.12 that fault can also corrupt memory without a panic, so the known series never use the instruction.
+	case $series in 6.1 | 6.12) cpu=max,-cx16 ;; esac
 	for attempt in 1 2 3; do
 		timeout "${LIMIT:-600}" qemu-system-x86_64 -accel tcg,thread=single -cpu $cpu -smp 2 -m 2048 -nic none -nodefaults -display none \
-			-no-reboot -serial stdio -kernel "$store/$name" -initrd "$work/initrd" \
+			-no-reboot -serial stdio -kernel "$store/vmlinuz-$series" -initrd "$work/initrd" \
 			-append "console=ttyS0 quiet panic=-1 no_timer_check rcupdate.rcu_cpu_stall_suppress=1" </dev/null >"$work/out" || true
 		grep -aq '^kernel|' "$work/out" && ! grep -aq 'Kernel panic' "$work/out" && break
 		cpu=max,-cx16

@@ -4,6 +4,8 @@ on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: "17 5 * * 1" # finds new vulnerabilities in unchanged code
 
 permissions:
   contents: read
@@ -26,3 +28,12 @@ jobs:
           node-version: 22
       - run: git config --global --add safe.directory "$PWD"
       - run: .ci/run
+
+  vulnerabilities:
+    runs-on: ubuntu-latest
+    timeout-minutes: 15
+    container: golang:1.26-bookworm
+    steps:
+      - uses: actions/checkout@v4
+      - run: git config --global --add safe.directory "$PWD"
+      - run: go run golang.org/x/vuln/cmd/govulncheck@v1.10.0 ./...
