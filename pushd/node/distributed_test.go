@@ -282,8 +282,8 @@ func TestWebhooksAndApplicationsFromTheKeepers(t *testing.T) {
 func TestPusherApplicationsFromTheKeepers(t *testing.T) {
 	c := startConfigured(t, func(*testnode.Config) {})
 	document := func(secret string) string { return fmt.Sprintf("[shop]\nid = '1'\nkey = 'k'\nsecrets = [%q]", secret) }
-	if err := c.try("pusher", document("hunter2")); err == nil || !strings.Contains(err.Error(), "16 characters") {
-		t.Errorf("a short secret: %v", err)
+	if err := c.try("pusher", document("")); err == nil || !strings.Contains(err.Error(), "must not be empty") {
+		t.Errorf("an empty secret: %v", err)
 	}
 	// join subscribes a new connection to a presence channel, and returns the answer.
 	join := func(user, secret string) (answer string, next func() string) {

@@ -22,6 +22,9 @@ func (n *Node) problems() (all []pushdapi.Problem) {
 	if p := n.eraser.Problem(); p != nil {
 		all = append(all, *p)
 	}
+	if p := n.pusher.problem(); p != nil {
+		all = append(all, *p)
+	}
 	if why := n.recorder.Summary().Paused; why != "" {
 		all = append(all, pushdapi.Problem{Code: pushdapi.ProblemRecorderPaused, Message: "the recorder cannot write: " + why})
 	}

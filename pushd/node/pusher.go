@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	backend "github.com/pushfleet/pushfleet/pushd/api/pusher"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol/pusher"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
@@ -63,6 +64,17 @@ func (n *Node) replacePusherApps(given []*pusher.App) {
 	if !slices.EqualFunc(before, n.pusher.apps.All(), func(a, b *pusher.App) bool { return a.Name == b.Name }) {
 		n.onAllLoops((*session.Table).CloseUnauthorized)()
 	}
+}
+
+// problem reports the first application that has a weak secret.
+func (p *pusherSide) problem() *pushdapi.Problem {
+	for _, a := range p.apps.All() {
+		if a.HasWeakSecret() {
+			return &pushdapi.Problem{Code: pushdapi.ProblemWeakSecret, Message: "the Pusher application " + a.Name +
+				" has a short secret, and anyone who guesses it can publish and join private channels; add a secret from openssl rand -hex 20, switch the back end to it, and remove the short one"}
+		}
+	}
+	return nil
 }
 
 // attachPusher needs the broker and the asker.

@@ -112,3 +112,14 @@ func TestProxyWithoutAuthenticationIsAProblem(t *testing.T) {
 	dial(t, ws.Dialer{Header: ws.HandshakeHeaderString("x-forwarded-for: 203.0.113.9\r\n")}, "ws://"+r.Client()+"/app/k?protocol=7")
 	r.Eventually("the node warns", warns)
 }
+
+func TestShortSecretWorksAndWarnsUntilItIsRotated(t *testing.T) {
+	r := start(t, strings.Replace(shop, secret, "app-secret", 1), nil)
+	warns := func(s *pushdapi.Stats) bool {
+		return slices.ContainsFunc(s.Problems, func(p pushdapi.Problem) bool { return p.Code == pushdapi.ProblemWeakSecret })
+	}
+	r.connect()
+	r.Eventually("the node warns, and is ready", func(s *pushdapi.Stats) bool { return warns(s) && s.Ready() })
+	r.write(shop)
+	r.Eventually("the warning ends", func(s *pushdapi.Stats) bool { return !warns(s) })
+}

@@ -65,8 +65,14 @@ func (a *App) Counts(c Channel) bool { return a.SubscriptionCount && !c.Presence
 // Qualify returns the node's name for a channel or a user of the application.
 func (a *App) Qualify(name string) string { return a.Name + ":" + name }
 
-// secretMin is the length of the shortest secret. Those of Pusher and Reverb have 20 characters.
+// secretMin is the length of the shortest secret that causes no warning. Those of Pusher and Reverb have 20 characters.
 const secretMin = 16
+
+// HasWeakSecret reports whether a secret is short enough to be guessed. Such a secret is accepted, so that an
+// application can move here first and rotate its secret afterwards.
+func (a *App) HasWeakSecret() bool {
+	return slices.ContainsFunc(a.Secrets, func(s string) bool { return len(s) < secretMin })
+}
 
 var idForm = regexp.MustCompile(`^[A-Za-z0-9_.-]{1,128}$`)
 
@@ -108,8 +114,8 @@ func (a *App) check(others []*App) error {
 		return errors.New("id and key must each have 1 to 128 characters (letters, digits, dots, hyphens or underscores)")
 	case slices.ContainsFunc(others, func(o *App) bool { return o.ID == a.ID || o.Key == a.Key }):
 		return errors.New("another application has the same id or key")
-	case len(a.Secrets) == 0 || slices.ContainsFunc(a.Secrets, func(s string) bool { return len(s) < secretMin }):
-		return fmt.Errorf("the secrets list must not be empty, and each secret needs at least %d characters: create one with openssl rand -hex 20", secretMin)
+	case len(a.Secrets) == 0 || slices.Contains(a.Secrets, ""):
+		return errors.New("the secrets list and each secret must not be empty: create a secret with openssl rand -hex 20")
 	case a.AuthTimeout != 0 && a.AuthTimeout < time.Second:
 		return errors.New(`auth_timeout must be a duration of at least a second, such as "30s"`)
 	case a.WebhookURL != "" && !webURL(a.WebhookURL):

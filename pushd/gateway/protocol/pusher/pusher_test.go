@@ -71,7 +71,7 @@ func TestParseApps(t *testing.T) {
 	f(strings.Replace(shopApp, "shop", "other", 1), "add --app other")
 	f(shopApp+strings.Replace(shopApp, "shop", "chat", 1), "same id or key")
 	f(strings.Replace(shopApp, "'k'", "'a/b'", 1), "id and key")
-	f(strings.Replace(shopApp, secret, "short", 1), "16 characters")
+	f(strings.Replace(shopApp, secret, "", 1), "must not be empty")
 	f(shopApp+"webhook_url = 'a.example'", "webhook_url")
 	f(shopApp+"auth_timeout = 30", "auth_timeout")
 	f(shopApp+"webhook_batch = true", "need a webhook_url")
@@ -85,7 +85,7 @@ func FuzzParseApps(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		apps, _ := ParseApps([]byte(text), []string{"shop"})
 		for _, a := range apps {
-			if a.Name != "shop" || a.Key == "" || len(a.Secrets[0]) < secretMin {
+			if a.Name != "shop" || a.Key == "" || a.Secrets[0] == "" {
 				t.Errorf("%q gives %+v", text, a)
 			}
 		}
