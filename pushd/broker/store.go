@@ -115,6 +115,7 @@ func (p *Broker) Stored(ticket uint32, o store.WriteResult) {
 type arrival struct {
 	sync.Mutex // Hold takes it too
 	to         []push.Handle
+	tail       []byte
 	dropped    bool // a message was not handed over; a later one would move positions past it
 }
 
@@ -165,7 +166,8 @@ func (p *Broker) arrivedMessage(m *store.Message, o slab.Origin, n int) slab.Ref
 	if p.Tap != nil && p.Tap.Active() && !p.Transit.Own(m.Stamp) {
 		p.mirrorArrived(m, now)
 	}
-	msg, ok := p.Messages.NewStored(m.Data, now, slab.AgeOf(age), o)
+	p.arrival.tail = m.AppendTail(p.arrival.tail[:0])
+	msg, ok := p.Messages.NewStored(p.arrival.tail, now, slab.AgeOf(age), o)
 	if !ok {
 		return 0
 	}

@@ -19,7 +19,7 @@ func TestServerFrames(t *testing.T) {
 		if Typed(tail) != (got.Type != "") || string(ExceptOf(tail)) != f.Text("except") {
 			t.Errorf("Typed returns %v, and ExceptOf %q", Typed(tail), ExceptOf(tail))
 		}
-		if got.Type != "" || got.Retained || f.Text("gpos") != "" {
+		if got.Type != "" || got.Retained || f.Text("gpos") != "" || f.Raw("time") != "" {
 			return // AppendTail has not written it
 		}
 		var m Message

@@ -109,10 +109,11 @@ func TestAGroupRemembers(t *testing.T) {
 	c := read(t, n, "user=u&group=room", 0)
 	for i := range 3 {
 		m := pushdapi.Send{Group: "room", Class: "stored", ID: fmt.Sprint(i), Data: []byte(fmt.Sprint(`"m`, i, `"`))}
-		if got, err := n.API.Send(t.Context(), m); err != nil || got.Stored != 1 {
+		got, err := n.API.Send(t.Context(), m)
+		if err != nil || got.Stored != 1 {
 			t.Fatalf("store: %+v, %v", got, err)
 		}
-		c.next(fmt.Sprint(`"group":"room","data":"m`, i))
+		c.next(fmt.Sprint(`"store_seq":`, got.Seq, `,"data":"m`, i))
 	}
 	store(t, n, "u", "mine")
 	ask := func(path string) (h pushdapi.History) {

@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -38,7 +39,7 @@ func TestWhoComesBackGetsWhatItsGroupsWereSent(t *testing.T) {
 	var want []string
 	for i := range 80 { // more than one answer holds
 		group := string("ab"[i%2])
-		want = append(want, fmt.Sprintf(`"group":"%s","data":"m%d"`, group, i))
+		want = append(want, fmt.Sprintf(`"group":"%s","time":\d{13},"store_seq":\d+,"data":"m%d"`, group, i))
 		storeToGroup(t, n, group, fmt.Sprint("m", i))
 	}
 	store(t, n, "u", "mine too")
@@ -50,7 +51,7 @@ func TestWhoComesBackGetsWhatItsGroupsWereSent(t *testing.T) {
 		if strings.Contains(c.body.Text(), "mine too") {
 			continue
 		}
-		if !strings.Contains(c.body.Text(), want[0]) {
+		if !regexp.MustCompile(want[0]).MatchString(c.body.Text()) {
 			t.Fatalf("%s; want %s", c.body.Text(), want[0])
 		}
 		want, pos = want[1:], c.pos()

@@ -75,7 +75,7 @@ type Message struct {
 	Seq   uint64 // position among all stored messages
 	Until int64  // ms since 1970 after which it is not sent; 0 means never
 	Stamp uint64 // see Write
-	Time  int64  // ms since 1970 at which it was stored; set only by reads
+	Time  int64  // ms since 1970 at which it was stored
 	Data  []byte
 }
 

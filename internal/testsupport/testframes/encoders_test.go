@@ -110,6 +110,8 @@ func writeMessages(t *testing.T, out *bytes.Buffer) {
 	f("labels", wire.Frame{}, tailOf(t, labelled))
 	f("logged", wire.Frame{}, logged(t, tailOf(t, labelled)))
 	f("stored", wire.Frame{Pos: 4, Stored: 1 << 52, Groups: 70, Came: 60, Owner: 12345}, tailOf(t, `{"user":"ann","class":"stored","ack_timeout":"1500ms","data":"text"}`))
+	line := store.Message{Group: true, Seq: 70, Time: 1798000000000, Data: tailOf(t, `{"group":"news","class":"stored","data":1}`)}
+	f("stored-group", wire.Frame{Pos: 4, Stored: 60, Groups: 70}, line.AppendTail(nil))
 	f("last-value", wire.Frame{}, parse(t, `{"group":"news","id":"m2","data":true}`).RetainedTail())
 	f("last-value-labels", wire.Frame{}, parse(t, labelled).RetainedTail())
 }

@@ -52,7 +52,7 @@ type Command struct {
 	Type   string
 	Ref    json.RawMessage // echoed in the response; nil: none
 	Group  string          // bind, unbind, publish
-	Resume bool            // bind: the client wants the group's positions
+	Resume bool            // bind: the client wants the group's positions; history: the client wants only its missed messages
 	User   string          // login, logout, up
 	Token  string          // login; for bind, a subscription token
 	Seq    uint32          // ack

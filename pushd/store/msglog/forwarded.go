@@ -36,7 +36,7 @@ func (l *Log) DeliverFrame(f *forward.Frame) {
 		return
 	}
 	if m := f.Message; m != nil {
-		l.config.Arrived(&store.Message{Group: m.Group, To: m.To, Seq: seq, Until: m.Until, Stamp: m.Stamp, Data: m.Data})
+		l.config.Arrived(&store.Message{Group: m.Group, To: m.To, Seq: seq, Time: f.At.StoredAt / 1e6, Until: m.Until, Stamp: m.Stamp, Data: m.Data})
 	}
 	l.last.Store(seq)
 }

@@ -211,6 +211,7 @@ func (l *Log) deliver(msg jetstream.Msg, meta *jetstream.MsgMetadata) {
 	raise(&l.storedAt, meta.Timestamp.UnixNano())
 	m := &l.message
 	m.Seq = meta.Sequence.Stream
+	m.Time = meta.Timestamp.UnixMilli()
 	if streams.ReadMessage(m, msg.Subject(), msg.Headers(), msg.Data()) {
 		if m.Group {
 			l.groups.note(forward.KeyOf(true, m.To), m.Seq, l.storedAt.Load())

@@ -78,7 +78,8 @@ func (c *command) readFields(f *fields) *protocol.CommandError {
 		return cmp.Or(readString(&c.Group, "group", f.group, push.GroupIDMax, true), readString(&c.Event, "event", f.event, push.IDMax, false),
 			readBool(&c.Echo, "echo", f.echo), c.readData(f))
 	case protocol.CmdHistory:
-		return cmp.Or(readString(&c.Group, "group", f.group, push.GroupIDMax, true), c.readAfter(f.after), readBool(&c.Times, "times", f.times))
+		return cmp.Or(readString(&c.Group, "group", f.group, push.GroupIDMax, true), c.readAfter(f.after), readBool(&c.Times, "times", f.times),
+			readBool(&c.Resume, "resume", f.resume))
 	case protocol.CmdLogin:
 		return c.readLogin(f)
 	case protocol.CmdLogout:

@@ -242,7 +242,7 @@ func (o *Writer) gather(slot uint32, c *conn.Conn) (ctl int) {
 }
 
 func (o *Writer) beginFrames(slot uint32, c *conn.Conn) bool {
-	return c.Is(conn.FlagResume) && o.positions != nil && o.positions.BeginFrames(slot, c)
+	return c.Is(conn.FlagResume|conn.FlagGuest) && o.positions != nil && o.positions.BeginFrames(slot, c)
 }
 
 func (o *Writer) gatherFrame(slot uint32, c *conn.Conn, n *queue.Node, skip int) {

@@ -34,6 +34,9 @@ func (t *Tracker) checkReplay(slot uint32, c *conn.Conn, lacks bool, last, start
 		last = t.bufferPosition(slot)
 	}
 	t.sendGap(slot, c, protocol.Gap{After: last, Pos: start})
+	if c.Protocol().Polled { // other transports get the last values when they join
+		c.Set(conn.FlagMissed)
+	}
 }
 
 // jump calls move, which reports whether it has moved mailboxes past messages that the store has lost or deleted.

@@ -16,7 +16,7 @@ func (t *Tracker) resendLast(slot uint32, c *conn.Conn) (more bool) {
 	}
 	r := t.resends[slot]
 	delete(t.resends, slot)
-	if r.dropped || !c.Is(conn.FlagResume) || c.Protocol().Polled {
+	if r.dropped || !c.Is(conn.FlagResume|conn.FlagGuest) {
 		c.Clear(conn.FlagMissed)
 	}
 	for c.Receiving() && (len(r.groups) > 0 || c.Is(conn.FlagMissed)) {

@@ -33,3 +33,24 @@ func TestLastValuesFollowAGap(t *testing.T) {
 		c.ExpectType("pong")
 	}
 }
+
+func TestLastValuesFollowAGapInAPoll(t *testing.T) {
+	r := sessiontest.New(t)
+	for _, group := range []string{"a", "b"} {
+		r.Conns.Node().Router.Retained.Set(retained.Value{Group: group, Tail: []byte(`"data":7}`), Expires: time.Now().Add(time.Hour)})
+	}
+	c := r.Raw()
+	expect := func() {
+		t.Helper()
+		frames, _ := c.Answer()
+		if len(frames) != 3 || frames[0].Str("type") != "gap" || frames[1].Num("data") != 7 || frames[2].Num("data") != 7 {
+			t.Fatalf("got %v, want a gap and both values", frames)
+		}
+	}
+	c.Ask("user=u&group=a&group=b")
+	r.Eventually("the poll waits", r.Waiting(1))
+	r.Do(func() { r.Positions.Lost(r.Conns.Handle(1)) })
+	expect()
+	c.Ask("user=u&group=a&group=b&last=earlier-1")
+	expect()
+}

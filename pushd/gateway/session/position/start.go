@@ -78,6 +78,8 @@ func (s *Start) Finish(timeoutMS uint32, greet func(pos string)) {
 	t := s.tracker
 	p := s.position
 	switch {
+	case s.conn.Is(conn.FlagGuest):
+		s.finishGuest(greet)
 	case s.resume == nil:
 		greet("")
 		t.replay(s.slot, s.conn, &replay.Resume{Gap: s.request.Last != ""}, s.request.Last, "")

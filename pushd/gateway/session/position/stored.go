@@ -62,6 +62,7 @@ type Mailboxes struct {
 	pending pendingReads
 	retries [store.ShardCount]retryQueue
 	frame   framePosition // see BeginFrames
+	tail    []byte        // scratch buffer of offer
 
 	layout   store.Layout // nil without Shared.Layout; see Relayout
 	tracking bool         // the loop reports its names to layout

@@ -29,6 +29,9 @@ func (p *framePosition) trim() {
 // lastWritten sets p to the position after the last written frame. It returns false if the connection's position
 // has no part for the store.
 func (m *Mailboxes) lastWritten(slot uint32, c *conn.Conn, p *framePosition) bool {
+	if c.Is(conn.FlagGuest) {
+		return m.guestPosition(slot, c, p)
+	}
 	b := m.sole(slot, c)
 	if b == nil {
 		return false

@@ -161,10 +161,11 @@ func (m *Mailboxes) offerAll(slot uint32, c *conn.Conn, b *mailbox, got *store.B
 
 // offer queues a message from the store. It returns false if the queue or the memory is full.
 func (m *Mailboxes) offer(slot uint32, c *conn.Conn, b *mailbox, one *store.Message) bool {
-	if !m.queues.Room(&c.Queue, len(one.Data)) {
+	m.tail = one.AppendTail(m.tail[:0])
+	if !m.queues.Room(&c.Queue, len(m.tail)) {
 		return false
 	}
-	msg, ok := m.node.Messages.NewStored(one.Data, m.loop.Now(), 0, slab.Origin{Seq: one.Seq, User: b.user})
+	msg, ok := m.node.Messages.NewStored(m.tail, m.loop.Now(), 0, slab.Origin{Seq: one.Seq, User: b.user})
 	if !ok {
 		m.scheduleAfter(slot, retryDelay)
 		return false

@@ -60,8 +60,10 @@ func (s *Set) History(slot uint32, cmd *protocol.Command) (code string, err erro
 			own++
 		}
 	}
+	allowed := auth.MayBind(slices.Values(s.node.Knobs.HistoryGroups.Get()), r.group)
+	resume := cmd.Resume
 	switch {
-	case !auth.MayBind(slices.Values(s.node.Knobs.HistoryGroups.Get()), r.group):
+	case !allowed && !resume:
 		return "forbidden", fmt.Errorf("clients may not fetch the history of group %q: add it to the knob groups.history", r.group)
 	case s.backend.Look == nil || !s.node.Inbox.Keeps():
 		return "no_inbox", errors.New("the fleet has no message store; start a node with --inbox 1")
@@ -77,9 +79,24 @@ func (s *Set) History(slot uint32, cmd *protocol.Command) (code string, err erro
 		if err != nil || got.More && len(got.Messages) == 0 { // the client could not continue from an empty page
 			got = nil
 		}
+		if got != nil && resume {
+			got = forResume(got, ask.After, allowed)
+		}
 		s.loop.Call(func() { s.answer(r, got) })
 	}()
 	return "", nil
+}
+
+// forResume reduces a batch to the messages that a returning member may get, and reports the others as missed.
+func forResume(got *store.Batch, after uint64, allowed bool) *store.Batch {
+	now := time.Now().UnixMilli()
+	page := *got
+	page.Messages = slices.DeleteFunc(slices.Clone(got.Messages), func(m store.Message) bool {
+		return !allowed || m.Until != 0 && now > m.Until || store.ShardOf(m.Seq) != store.ShardOf(after)
+	})
+	page.Missed = got.Missed || len(page.Messages) < len(got.Messages)
+	page.More = got.More && len(page.Messages) > 0
+	return &page
 }
 
 // StopHistory refuses the requests that are under way, because the successor of an upgrade would not answer them.

@@ -1,0 +1,63 @@
+package position
+
+import (
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
+	"github.com/pushfleet/pushfleet/pushd/store"
+)
+
+// A guest has no replay buffer and no acknowledgements. Its position covers only the stored messages of its groups.
+
+// guestPosition is lastWritten for a guest.
+func (m *Mailboxes) guestPosition(slot uint32, c *conn.Conn, p *framePosition) bool {
+	*p = framePosition{user: store.Hash(nil)}
+	g := m.box(slot, toGroups)
+	if g == nil { // the position covers the groups that the guest joins later
+		if m.first != nil && c.Groups == 0 && m.node.Inbox.Keeps() {
+			p.groups = m.reader(0).Last()
+		}
+		return p.groups != 0
+	}
+	g.settle(c)
+	p.groups = g.sent
+	p.shard = g.shard
+	if g.sent == 0 {
+		p.came = store.CameOnce
+	}
+	return true
+}
+
+// resumeGuest continues after a guest's position. It returns false if stored messages may be missing.
+func (m *Mailboxes) resumeGuest(slot uint32, c *conn.Conn, p wire.Pos) bool {
+	if c.Groups == 0 || p.Epoch != "" && !coversStore(p) {
+		return true
+	}
+	if m.first == nil || !coversStore(p) {
+		return false
+	}
+	g := m.box(slot, toGroups)
+	if g == nil { // the position proves that there is a store
+		g = m.add(slot, toGroups)
+	}
+	m.schedule(slot)
+	if g == nil || p.Groups == 0 || store.ShardOf(p.Groups) != g.shard {
+		return false
+	}
+	m.resumeAt(slot, g, "", p.Groups, p.Epoch != m.node.Epoch && m.node.Inbox.Alone(), false)
+	return true
+}
+
+func (s *Start) finishGuest(greet func(pos string)) {
+	t := s.tracker
+	complete := s.request.Last == "" || t.stored.resumeGuest(s.slot, s.conn, s.position)
+	start := t.stored.position(s.slot, s.conn)
+	if complete {
+		greet(start)
+		return
+	}
+	if start == "" { // a position without a store replaces the client's, so that the gap does not repeat
+		start = string(wire.Pos{Epoch: t.node.Epoch}.Append(nil))
+	}
+	greet("") // the gap has the position
+	t.checkReplay(s.slot, s.conn, true, s.request.Last, start)
+}

@@ -1,0 +1,21 @@
+package store
+
+import (
+	"bytes"
+	"strconv"
+)
+
+// AppendTail appends the tail of the message's frame: Data, with the fields time and, for a group, store_seq before
+// the field data. The store assigns both values, so they cannot be part of the stored bytes.
+func (m *Message) AppendTail(dst []byte) []byte {
+	at := bytes.Index(m.Data, []byte(`,"data":`)) // no earlier string can contain this, because its quotes are escaped
+	if at < 0 || m.Time == 0 {
+		return append(dst, m.Data...)
+	}
+	dst = append(dst, m.Data[:at]...)
+	dst = strconv.AppendInt(append(dst, `,"time":`...), m.Time, 10)
+	if m.Group {
+		dst = strconv.AppendUint(append(dst, `,"store_seq":`...), m.Seq, 10)
+	}
+	return append(dst, m.Data[at:]...)
+}
