@@ -12,6 +12,7 @@
 package client
 
 import (
+	"container/list"
 	"context"
 	"encoding/json"
 	"errors"
@@ -35,8 +36,8 @@ type Message struct {
 	Retained bool   `json:"retained"` // it is the group's last value, sent because the client has joined
 
 	// StoreSeq is the position of a stored group message, as in History. It is 0 for other messages, or if it is unknown.
-	StoreSeq uint64 `json:"-"`
-	// Time is when a message from the history was stored, in milliseconds since 1970. It is 0 for other messages.
+	StoreSeq uint64 `json:"store_seq,omitempty"`
+	// Time is when the store accepted a stored message, in milliseconds since 1970. It is 0 for other messages.
 	Time int64 `json:"time,omitempty"`
 }
 
@@ -83,6 +84,11 @@ type Options struct {
 	OnMessage  func(context.Context, Message) error
 	OnGap      func(context.Context, Gap) error
 	OnPresence func(context.Context, Presence) error
+
+	// Concurrent gives each subscription, and the three handlers above, a goroutine and a queue of their own. A hanging
+	// handler then holds up only its own later messages, and the acknowledgements. If 1,000 frames wait for a handler that
+	// has run for a second, a Gap replaces them. Handlers that share state need a lock.
+	Concurrent bool
 
 	// OnOpen and OnLost are called at once, beside the others. OnLost is told why, a *CloseError if the
 	// node has said so, and when the next attempt comes.
@@ -132,7 +138,8 @@ type Client struct {
 	newest    string    // position behind all that was added
 	handled   string    // and behind what was handled
 	passed    string    // position of the last frame that has left the inbox, with or without a handler
-	skipped   bool      // a message has reached no handler, so handled stays before it
+	open      list.List // of *turn: the frames that handled must not pass, oldest first
+	skipped   bool      // one of them has reached no handler, and stays
 	recipient string    // the user of the messages so far
 	acked     string    // position up to which the node knows that messages were handled
 	groups    map[string]*group
@@ -159,21 +166,13 @@ func (c *Client) Pos() string {
 // come back, which is a *CloseError with a code of 4000 to 4099. No handler runs any more when it returns. It may
 // then be called again, and goes on behind the last message that was handled.
 func (c *Client) Run(ctx context.Context) error {
-	c.update(func() {
-		c.inbox, c.last, c.newest = nil, false, c.handled
-		c.passed, c.skipped = c.handled, false
-		for _, g := range c.groups {
-			g.received, g.handed = g.handled, g.handled
-		}
-	})
+	c.update(c.rewind)
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	handled := make(chan struct{})
 	go func() { // ends with ctx, or when all is handled that came before the end
 		defer close(handled)
-		if err := c.handle(ctx); err != nil {
-			fail(err)
-		}
+		c.handle(ctx, fail)
 	}()
 	err := c.stay(ctx, handled)
 	if errors.Is(err, ErrUserChanged) {

@@ -15,7 +15,8 @@ func TestServerFrames(t *testing.T) {
 		switch kind := f.Text("type"); {
 		case kind == "":
 			want = append(want, Message{Data: []byte(f.Raw("data")), User: f.Text("user"), Group: f.Text("group"), ID: f.Text("id"),
-				Event: f.Text("event"), From: f.Text("from"), Retained: f.Raw("retained") == "true"})
+				Event: f.Text("event"), From: f.Text("from"), Retained: f.Raw("retained") == "true",
+				StoreSeq: uint64(f.Int("store_seq")), Time: int64(f.Int("time"))})
 		case kind == "gap" && f.Text("group") == "":
 			want = append(want, Gap{Reason: f.Text("reason"), Count: f.Int("count")})
 		case kind == "gap" && f.Text("reason") == "replay":

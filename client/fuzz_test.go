@@ -30,7 +30,7 @@ func FuzzPosition(f *testing.F) {
 		if group != "0f" || coversStore(pos) && stored != pos {
 			t.Errorf("split into %q and %q", group, stored)
 		}
-		if storeSeq(&frame{Pos: pos, Message: Message{Group: "g"}}) != 0 && !coversStore(pos) {
+		if groupsSeq(pos) != 0 && !coversStore(pos) {
 			t.Error("a position without a stored part has a sequence number")
 		}
 	})

@@ -31,7 +31,6 @@ type group struct {
 
 	received string // position of the newest frame; the next request resumes from here
 	handed   string // of the last frame that was given to handlers; a new subscription starts here
-	handled  string // of the last frame that all handlers have finished; the next Run resumes from here
 	offered  bool   // a request has had the chance to resume the group
 	missed   bool   // messages are missing, and the gap is still to be queued
 

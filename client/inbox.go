@@ -3,6 +3,9 @@ package client
 import (
 	"cmp"
 	"context"
+	"slices"
+	"sync"
+	"time"
 )
 
 const inboxMax = 1000 // frames that wait for a handler
@@ -22,7 +25,9 @@ func (c *Client) add(l *line, f frame) {
 		l.end(ErrUserChanged)
 		return
 	}
-	f.StoreSeq = storeSeq(&f)
+	if f.StoreSeq == 0 && f.Group != "" { // older nodes send only the position
+		f.StoreSeq = groupsSeq(f.Pos)
+	}
 	c.newest = cmp.Or(f.Pos, c.newest)
 	if c.hideOwn(&f); c.address(&f) {
 		c.enqueue(f)
@@ -48,65 +53,70 @@ func (c *Client) full() bool {
 	return len(c.inbox) >= inboxMax
 }
 
-// handle gives frames to their handlers until ctx ends, the last one was handled, or a handler fails.
-func (c *Client) handle(ctx context.Context) error {
+// handle gives frames to their handlers until ctx ends or the last one was handled. fail gets a handler's error, and
+// ends ctx.
+func (c *Client) handle(ctx context.Context, fail context.CancelCauseFunc) {
 	defer context.AfterFunc(ctx, func() { c.update(func() {}) })()
+	var running sync.WaitGroup
+	defer running.Wait()
+	handlers := &SubscriptionOptions{OnMessage: c.options.OnMessage, OnGap: c.options.OnGap, OnPresence: c.options.OnPresence}
+	own := &listener{handlers: handlers, call: func(ctx context.Context, j *job) (bool, error) { return true, handlers.call(ctx, j.frame) }}
 	for {
-		f, subscriptions, ok := c.next(ctx)
+		idle, ok := c.handOut(ctx, own)
 		if !ok {
-			return nil
+			return
 		}
-		if len(f.to) == 1 {
-			f.list = f.to[0].roster.apply(&f)
+		for _, l := range idle {
+			if c.options.Concurrent {
+				running.Go(func() { c.drain(ctx, l, fail) }) // ends with ctx, or when the listener's queue is empty
+			} else {
+				c.drain(ctx, l, fail)
+			}
 		}
-		own := SubscriptionOptions{OnMessage: c.options.OnMessage, OnGap: c.options.OnGap, OnPresence: c.options.OnPresence}
-		if err := own.call(ctx, f); err != nil {
-			return err
-		}
-		seen := f.Type != "" || own.OnMessage != nil
-		for _, s := range subscriptions {
-			called, err := s.handle(ctx, f)
-			if err != nil {
-				return err
-			}
-			seen = seen || called && s.options.OnMessage != nil
-		}
-		c.update(func() {
-			if l := c.line; l != nil && f.AckTimeout > 0 {
-				l.tasks.Go(func() { c.acknowledge(l) }) // it waits for the lock, so it sees the new position
-			}
-			c.passed = cmp.Or(f.Pos, c.passed)
-			c.skipped = c.skipped || !seen && f.Pos != ""
-			if !c.skipped {
-				c.handled = c.passed
-				c.acknowledgeSoon()
-			}
-			for _, g := range f.to {
-				g.handled = g.handed
-			}
-		})
 	}
 }
 
-// next waits for a frame, and returns it with the subscriptions that get it.
-func (c *Client) next(ctx context.Context) (f frame, subscriptions []*Subscription, ok bool) {
+// handOut waits for a frame, and queues it for its listeners. It returns the listeners whose queues were empty.
+func (c *Client) handOut(ctx context.Context, own *listener) (idle []*listener, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for len(c.inbox) == 0 && !c.last && ctx.Err() == nil {
 		c.changed.Wait()
 	}
-	if len(c.inbox) == 0 || ctx.Err() != nil {
-		return f, nil, false
+	if len(c.inbox) == 0 {
+		return nil, false
 	}
-	f, c.inbox = c.inbox[0], c.inbox[1:]
+	f := c.inbox[0]
+	c.makeRoom(ctx, own)
 	for _, g := range f.to {
-		if f.moves {
-			g.handed = f.GPos
+		for _, s := range slices.Clone(g.subscriptions) {
+			c.makeRoom(ctx, &s.listener)
 		}
-		subscriptions = append(subscriptions, g.subscriptions...)
+	}
+	if ctx.Err() != nil {
+		return nil, false
+	}
+	c.inbox = c.inbox[1:]
+	if len(f.to) == 1 {
+		f.list = f.to[0].roster.apply(&f)
+	}
+	t := c.begin(&f)
+	add := func(l *listener, gpos string) {
+		if len(l.jobs) == 0 {
+			idle = append(idle, l)
+			l.started = time.Now()
+		}
+		t.pending++
+		l.jobs = append(l.jobs, &job{frame: f, turn: t, gpos: gpos})
+	}
+	add(own, "")
+	for _, g := range f.to {
+		for _, s := range g.subscriptions {
+			add(&s.listener, g.handed)
+		}
 	}
 	c.changed.Broadcast()
-	return f, subscriptions, true
+	return idle, true
 }
 
 func (o *SubscriptionOptions) call(ctx context.Context, f frame) error {

@@ -44,9 +44,9 @@ type frame struct {
 
 	From any `json:"from"` // a string in a message, which read copies to Message.From; a number in a gap
 
-	AckTimeout float64         `json:"ack_timeout"`
-	Messages   []StoredMessage `json:"messages"`
-	Missed     bool            `json:"missed"`
+	AckTimeout float64     `json:"ack_timeout"`
+	Messages   []pageEntry `json:"messages"`
+	Missed     bool        `json:"missed"`
 
 	Epoch   string          `json:"epoch"`
 	Conn    string          `json:"conn"`

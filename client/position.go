@@ -20,11 +20,10 @@ func joinPosition(group, connection string) string {
 	return group + "~" + connection
 }
 
-// storeSeq returns the position in the store of a group message, or 0. Of a group's messages on a WebSocket, only
-// the stored ones have a position, which has the form EPOCH-N-USER-GROUPS.
-func storeSeq(f *frame) uint64 {
-	parts := strings.Split(f.Pos, "-")
-	if f.Group == "" || len(parts) < 4 {
+// groupsSeq returns the part for stored group messages of a position EPOCH-N-USER-GROUPS, or 0.
+func groupsSeq(pos string) uint64 {
+	parts := strings.Split(pos, "-")
+	if len(parts) < 4 {
 		return 0
 	}
 	seq, _ := strconv.ParseUint(parts[3], 10, 64)

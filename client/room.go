@@ -54,6 +54,12 @@ type StoredMessage struct {
 	Seq uint64 `json:"seq"`
 }
 
+// pageEntry is a StoredMessage as the node sends it.
+type pageEntry struct {
+	StoredMessage
+	Except string `json:"except"`
+}
+
 // HistoryPage has stored messages of a group, oldest first.
 type HistoryPage struct {
 	Messages []StoredMessage
@@ -64,11 +70,27 @@ type HistoryPage struct {
 // History fetches the group's stored messages after a Seq, or from the oldest if after is 0. The knob
 // groups.history must include the group.
 func (s *Subscription) History(ctx context.Context, after uint64) (HistoryPage, error) {
-	if err := s.Ready(ctx); err != nil {
-		return HistoryPage{}, err
+	f, err := s.history(ctx, command{After: after})
+	page := HistoryPage{More: f.More, Missed: f.Missed}
+	if err == nil {
+		page.Messages = make([]StoredMessage, 0, len(f.Messages))
 	}
-	f, err := s.client.request(ctx, command{Type: "history", Group: s.group.name, After: after, Times: true})
-	return HistoryPage{f.Messages, f.More, f.Missed}, err
+	for _, entry := range f.Messages {
+		page.Messages = append(page.Messages, entry.StoredMessage)
+	}
+	return page, err
+}
+
+func (s *Subscription) history(ctx context.Context, request command) (frame, error) {
+	if err := s.Ready(ctx); err != nil {
+		return frame{}, err
+	}
+	request.Type, request.Group, request.Times = "history", s.group.name, true
+	f, err := s.client.request(ctx, request)
+	for i := range f.Messages {
+		f.Messages[i].StoreSeq = f.Messages[i].Seq
+	}
+	return f, err
 }
 
 // wants returns what the subscriptions of a group need for a join.
@@ -168,7 +190,7 @@ func (c *Client) hideOwn(f *frame) {
 	}
 }
 
-// roster is the member list of a group. Only the goroutine of the handlers uses it.
+// roster is the member list of a group. Client.mu guards it.
 type roster struct {
 	members  map[string]Member // nil until a list has come
 	complete bool

@@ -218,7 +218,7 @@ func (l *line) alive() bool {
 // acknowledge tells what was handled, so that stored messages do not come again to a client without a position.
 func (c *Client) acknowledge(l *line) {
 	c.mu.Lock()
-	pos, news := c.handled, c.handled != c.acked
+	pos, news := c.handled, c.handled != c.acked && c.handled != ""
 	c.acked = pos
 	c.mu.Unlock()
 	if news {

@@ -8,7 +8,7 @@ import (
 )
 
 // SubscriptionOptions are the handlers of a subscription. They run one at a time with the handlers in
-// Options, and an error ends Run in the same way.
+// Options, unless Options.Concurrent is set. An error ends Run in the same way.
 type SubscriptionOptions struct {
 	OnMessage  func(context.Context, Message) error
 	OnGap      func(context.Context, Gap) error
@@ -22,7 +22,7 @@ type SubscriptionOptions struct {
 
 	// Pos is where to resume: the Pos of an earlier subscription to the same group. An open connection
 	// reconnects for it. If the client has the group already at another position, OnGap is called instead.
-	// OnGap is also called if stored messages may be missing, because the client is at another position than it was then.
+	// Missed stored messages come first, from the history. If the knob groups.history lacks the group, they cause a gap.
 	Pos string
 
 	// History gives OnMessage the group's stored messages before the live messages, and the missed ones after a gap.
@@ -37,10 +37,11 @@ type Subscription struct {
 	options SubscriptionOptions
 
 	// Guarded by Client.mu.
-	pos    string
-	stored string // the connection's position, while the subscription is behind or closed
-	behind bool   // it could not be resumed from options.Pos, and has not had its gap yet
-	closed bool
+	listener listener
+	pos      string
+	stored   string // the connection's position, while the subscription is behind or closed
+	behind   bool   // it could not be resumed from options.Pos, and has not had its gap yet
+	closed   bool
 }
 
 // Subscribe joins a group like Bind, with handlers of its own. Any number of subscriptions can share a
@@ -60,16 +61,22 @@ func (c *Client) subscribe(name string, o SubscriptionOptions, gapFirst bool) *S
 	}
 	pos, stored, _ := strings.Cut(o.Pos, "~")
 	if pos != "" && !g.known && g.received == "" {
-		g.received, g.handed, g.handled, g.offered = pos, pos, pos, false
+		g.received, g.handed, g.offered = pos, pos, false
 		if c.line != nil {
 			c.line.end(errResume)
 		}
 	}
 	// Positions have no order, so a group cannot be resumed from two of them.
 	s := &Subscription{client: c, group: g, options: o, pos: cmp.Or(pos, g.handed), stored: stored}
-	s.behind = gapFirst || pos != "" && pos != g.handed || stored != "" && stored != c.newest
-	if o.History && o.OnMessage != nil {
+	s.listener = listener{handlers: &o, call: s.handle}
+	needsGap := gapFirst || pos != "" && pos != g.handed
+	s.behind = needsGap || stored != "" && stored != c.newest
+	switch {
+	case o.OnMessage == nil:
+	case o.History:
 		s.mergeHistory()
+	case s.behind && groupsSeq(stored) != 0:
+		s.fillMissed(groupsSeq(stored), needsGap)
 	}
 	g.subscriptions = append(g.subscriptions, s)
 	if g.known {
@@ -94,6 +101,9 @@ func (s *Subscription) storedPosition() string {
 	if s.behind || s.closed {
 		return s.stored
 	}
+	if jobs := s.listener.jobs; len(jobs) > 0 {
+		return jobs[0].turn.before
+	}
 	return s.client.passed
 }
 
@@ -116,8 +126,8 @@ func (c *Client) wakeBehind(g *group) {
 }
 
 // handle calls the subscription's handler for a frame, and then advances its position.
-func (s *Subscription) handle(ctx context.Context, f frame) (called bool, _ error) {
-	c := s.client
+func (s *Subscription) handle(ctx context.Context, j *job) (called bool, _ error) {
+	c, f := s.client, j.frame
 	c.mu.Lock()
 	closed, behind, known := s.closed, s.behind, s.group.known
 	c.mu.Unlock()
@@ -131,11 +141,11 @@ func (s *Subscription) handle(ctx context.Context, f frame) (called bool, _ erro
 			return false, err
 		}
 		c.update(func() { s.behind = false })
-		return s.handle(ctx, f)
+		return s.handle(ctx, j)
 	}
 	if err := s.options.call(ctx, f); err != nil {
 		return false, err
 	}
-	c.update(func() { s.pos = s.group.handed })
+	c.update(func() { s.pos = j.gpos })
 	return true, nil
 }

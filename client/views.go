@@ -47,7 +47,7 @@ func (m *merger) deliver(ctx context.Context, message Message) error {
 func (m *merger) catchUp(ctx context.Context, gap Gap) error {
 	missed := false
 	for more := true; more; {
-		page, err := m.read(ctx)
+		page, err := m.subscription.readPage(ctx, command{After: m.after})
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
@@ -56,16 +56,15 @@ func (m *merger) catchUp(ctx context.Context, gap Gap) error {
 		}
 		missed = missed || err != nil || page.Missed && m.started
 		for _, stored := range page.Messages {
-			if m.stopped() {
+			if m.subscription.stopped() {
 				break
 			}
-			stored.StoreSeq = stored.Seq
 			if err := m.deliver(ctx, stored.Message); err != nil {
 				return err
 			}
 			m.after = stored.Seq
 		}
-		more = page.More && !m.stopped()
+		more = page.More && !m.subscription.stopped()
 	}
 	m.started = true
 	if missed && m.options.OnGap != nil {
@@ -74,12 +73,12 @@ func (m *merger) catchUp(ctx context.Context, gap Gap) error {
 	return nil
 }
 
-// read returns the next page. It retries while the node is busy or the client reconnects.
-func (m *merger) read(ctx context.Context) (HistoryPage, error) {
+// readPage returns a page of the history. It retries while the node is busy or the client reconnects.
+func (s *Subscription) readPage(ctx context.Context, request command) (frame, error) {
 	for {
-		page, err := m.subscription.History(ctx, m.after)
+		page, err := s.history(ctx, request)
 		refusal, refused := errors.AsType[*Error](err)
-		if err == nil || refused && refusal.Code != "busy" || m.stopped() {
+		if err == nil || refused && refusal.Code != "busy" || s.stopped() {
 			return page, err
 		}
 		select {
@@ -90,11 +89,11 @@ func (m *merger) read(ctx context.Context) (HistoryPage, error) {
 	}
 }
 
-func (m *merger) stopped() bool {
-	c := m.subscription.client
+func (s *Subscription) stopped() bool {
+	c := s.client
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.last || m.subscription.closed
+	return c.last || s.closed
 }
 
 // TextOptions are the functions of StreamText. They run like the other handlers.

@@ -66,3 +66,36 @@ func TestViewsBesideAHangingToken(t *testing.T) {
 	until(t, "the removal", func() bool { return slices.Contains(r.all(), "removed") })
 	same(t, r.all(), "1", "2", "removed")
 }
+
+func TestResumedRoomGetsItsStoredMessages(t *testing.T) {
+	n := testnode.Start(t, func(c *testnode.Config) {
+		c.Fleet.Inbox, c.Knobs["groups.history"], c.Knobs["groups.public"] = 1, "room:*", "room:*"
+	})
+	f := func(query, group string, want ...string) {
+		t.Helper()
+		store := func(data string) {
+			if _, err := n.API.Send(t.Context(), pushdapi.Send{Group: group, Class: "stored", Data: []byte(data)}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		var r recorder
+		visit := func(pos, data string) string {
+			c := client.New("http://"+n.Client()+"/connect?"+query, client.Options{})
+			room := c.Subscribe(group, r.options(pos))
+			stop, _ := run(t, c)
+			if err := room.Ready(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			store(data)
+			until(t, "the live message", func() bool { return slices.Contains(r.all(), data) && room.Pos() != "" })
+			stop()
+			return room.Pos()
+		}
+		pos := visit("", "1")
+		store("2")
+		visit(pos, "3")
+		same(t, r.all(), want...)
+	}
+	f("user=ann", "room:1", "1", "2", "3")
+	f("guest=1", "room:2", "1", "2", "3")
+}

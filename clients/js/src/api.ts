@@ -31,9 +31,9 @@ export interface Message {
   from?: string;
   /** This is the group's last value, sent because the client has joined. */
   retained?: boolean;
-  /** The position of a stored group message, as in its history. `pushfleet/rooms` sets it, except on long polls. */
+  /** The position of a stored group message, as in its history. */
   storeSeq?: number;
-  /** When a message from the history was stored, in milliseconds since 1970. Other messages have no time. */
+  /** When the store accepted a stored message, in milliseconds since 1970. Other messages have no time. */
   time?: number;
 }
 
@@ -89,6 +89,11 @@ export interface Options {
   onError?(error: PushError): void;
   /** Called at once when the state changes; not for `close()`. */
   onState?(state: State, why?: Why): void;
+  /**
+   * Gives each subscription, and the connection's own handlers, a queue of their own. A slow or hanging handler then
+   * holds up only its own later messages, and the acknowledgements.
+   */
+  concurrent?: boolean;
   /** Where to go on: the `pos` of an earlier connection of the same user. */
   pos?: string;
   /** Where there is no global one, as in Node 20: that of the module `ws`. Without any, requests do. */
@@ -98,7 +103,7 @@ export interface Options {
   credentials?: "include" | "same-origin" | "omit";
 }
 
-/** The handlers of a subscription. They run one at a time with the connection's handlers. */
+/** The handlers of a subscription. They run one at a time with the connection's handlers, unless it is `concurrent`. */
 export interface SubscriptionOptions extends Partial<Pick<Options, "onMessage" | "onGap" | "onPresence">> {
   /** Where to resume: the `pos` of an earlier subscription to the same group. An open connection reconnects for it. */
   pos?: string;

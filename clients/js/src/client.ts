@@ -93,7 +93,7 @@ export class Client implements Connection {
     this.#options = options;
     this.#socket = options.WebSocket ?? page.WebSocket;
     this.#acked = this.#pos = options.pos ?? "";
-    this.#inbox = new Inbox(this.#pos, urgent => { this.#ackSoon(urgent); });
+    this.#inbox = new Inbox(this.#pos, !!options.concurrent, urgent => { this.#ackSoon(urgent); });
     const ask: Ask = command => this.#ask(command);
     const membership = options.extend?.(ask, () => { this.#reconnect(); }) ?? ask;
     this.#groups = new Groups(this.#inbox, options, membership, () => this.#refresh(), newToken => { this.#reconnect(newToken); });
@@ -302,6 +302,7 @@ export class Client implements Connection {
         return;
       }
     }
+    if (frame.store_seq) frame.storeSeq = frame.store_seq;
     this.#options.onFrame?.(frame);
     this.#quiet = false;
     this.#stop("answer");
@@ -355,6 +356,7 @@ export class Client implements Connection {
   #ack(): void {
     if (!this.#opened || this.pos === this.#acked) return;
     this.#acked = this.pos;
+    if (!this.#token && this.#query.includes("guest=1")) return; // the node keeps nothing for a guest
     if (this.#send) this.#send({ type: "ack", pos: this.pos });
     else if (coversStore(this.pos)) void this.#ackByRequest();
   }

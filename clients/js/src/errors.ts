@@ -23,3 +23,6 @@ export function describe(error: unknown): string {
   const cause = (error as { cause?: Partial<Error> } | null | undefined)?.cause?.message;
   return cause ? `${String(error)}: ${cause}` : String(error);
 }
+
+/** The result of a wrapping handler whose subscription was closed before it could pass a frame on. */
+export const unhandled = Symbol.for("pushfleet.unhandled");

@@ -47,7 +47,7 @@ export class Groups {
    */
   constructor(inbox: Inbox, handlers: SubscriptionOptions, ask: (command: object) => Promise<Frame>, refresh: () => Promise<boolean>, reconnect: (newToken?: boolean) => void) {
     this.#inbox = inbox;
-    this.#own = { handlers };
+    this.#own = { handlers, jobs: [] };
     this.#ask = ask;
     this.#refresh = refresh;
     this.#reconnect = reconnect;
@@ -69,15 +69,14 @@ export class Groups {
       this.#reconnect(); // only a request resumes
     }
     // Positions have no order, so a group cannot be resumed from two of them.
-    const behind = !!pos && pos !== group.handed || !!stored && stored !== this.#inbox.newest;
-    const listener: Listener = { handlers, gpos: pos || group.handed, behind, stored }; // eslint-disable-line @typescript-eslint/prefer-nullish-coalescing -- "" is no position
-    const storedPos = (): string => listener.handlers && !listener.behind ? this.#inbox.passed : listener.stored ?? "";
+    const elsewhere = !!pos && pos !== group.handed;
+    const behind = elsewhere || !!stored && stored !== this.#inbox.newest;
+    const gap: Frame = { type: "gap", reason: "groups", groups: [name], ...!elsewhere && { onlyStored: true } };
+    const listener: Listener = { handlers, gap, gpos: pos || group.handed, behind, stored, jobs: [] }; // eslint-disable-line @typescript-eslint/prefer-nullish-coalescing -- "" is no position
+    const storedPos = (): string => listener.handlers && !listener.behind ? listener.jobs[0]?.turn.before ?? this.#inbox.passed : listener.stored ?? "";
     const ready = this.#hold(group, listener);
     if (listener.behind) ready.then(() => {
-      this.#add({ type: "gap", reason: "groups", groups: [name], gpos: group.received }, () => {
-        listener.behind = false;
-        return [listener];
-      });
+      this.#add(Object.assign(gap, { gpos: group.received }), () => [listener]);
     }, () => undefined);
     return {
       ready,

@@ -7,7 +7,10 @@ export interface Frame {
   type?: string;
   pos?: string;
   gpos?: string;
+  store_seq?: number;
   storeSeq?: number;
+  /** Marks a gap of the client that concerns only stored messages, so that the history can fill it. */
+  onlyStored?: boolean;
   after?: string;
   subscribed?: number[];
   refused?: Record<string, number[]>;

@@ -2,7 +2,7 @@
 import { failure, rethrow } from "./errors.js";
 import { connect as connectCore, type Connection, type Message, type Options, type SocketClass, type Subscription, type SubscriptionOptions } from "./index.js";
 import type { Ask, Extension, Frame } from "./lines.js";
-import { withHistory } from "./views.js";
+import { withHistory, withMissed } from "./views.js";
 
 export { streamText, type SavedText, type TextOptions, type TextStream } from "./views.js";
 
@@ -207,9 +207,9 @@ class Rooms {
 
   readonly frame = (frame: Frame): void => {
     const { type, user = "", info } = frame, group = this.groups.get(frame.group ?? "");
-    // Of a group's messages, only the stored ones have a position, which has the form EPOCH-N-USER-GROUPS.
+    // Older nodes send no store_seq. Only a group's stored messages have a position, which has the form EPOCH-N-USER-GROUPS.
     const storeSeq = Number(frame.pos?.split("-")[3]);
-    if (!type && frame.group && storeSeq && !this.#polls) frame.storeSeq = storeSeq;
+    if (!type && frame.group && storeSeq && !this.#polls) frame.storeSeq ??= storeSeq;
     if (type === "hello") {
       this.ids.unshift(`${frame.epoch}/${frame.conn}`);
       this.ids.splice(idsMax);
@@ -261,9 +261,30 @@ export function connect(url: string, options: Partial<Options> = {}): RoomConnec
     },
   };
   const core = connectCore(url, extended);
+  let closed = false;
 
   function subscribe(name: string, handlers: RoomOptions): Room {
-    if (handlers.history && handlers.onMessage) return withHistory(merged => subscribe(name, { ...handlers, ...merged, history: false }), handlers);
+    if (!handlers.onMessage) return join(name, handlers);
+    const wrapped = (wrappers: SubscriptionOptions): Room => join(name, { ...handlers, ...wrappers });
+    if (handlers.history) return withHistory(wrapped, handlers, () => closed);
+    // The part after "~" is the connection's position, EPOCH-N-USER-GROUPS.
+    const storeSeq = Number(handlers.pos?.split("~")[1]?.split("-")[3]);
+    if (!storeSeq) return join(name, handlers);
+    return withMissed(wrapped, handlers, () => closed, {
+      after: storeSeq,
+      read: after => read(name, { after, resume: true }),
+      isOwn: (message: Frame) => rooms.ids.includes(message.except ?? ""),
+    });
+  }
+
+  async function read(name: string, request: { after?: number; resume?: boolean }): Promise<HistoryPage> {
+    if (core.state === "closed") throw failure("closed", `${name}: the connection is closed`);
+    const { code, message, messages, more, missed } = await rooms.ask({ type: "history", group: name, ...request, times: true });
+    if (code) throw failure(String(code), String(message));
+    return { messages, more, missed } as HistoryPage;
+  }
+
+  function join(name: string, handlers: RoomOptions): Room {
     const group = rooms.groups.get(name) ?? { subscribers: new Set() }, subscriber = { options: handlers };
     rooms.groups.set(name, group);
     group.subscribers.add(subscriber);
@@ -284,10 +305,7 @@ export function connect(url: string, options: Partial<Options> = {}): RoomConnec
       close,
       async history(after) {
         await subscription.ready;
-        if (core.state === "closed") throw failure("closed", `${name}: the connection is closed`);
-        const { code, message, messages, more, missed } = await rooms.ask({ type: "history", group: name, after, times: true });
-        if (code) throw failure(String(code), String(message));
-        return { messages, more, missed } as HistoryPage;
+        return read(name, { after });
       },
       async publish(event, data, { echo } = {}) {
         const { code, message } = await rooms.ask({ type: "publish", group: name, event, data: data ?? null, echo });
@@ -302,6 +320,7 @@ export function connect(url: string, options: Partial<Options> = {}): RoomConnec
     get pos() { return core.pos; },
     get id() { return rooms.ids[0]; },
     close() {
+      closed = true;
       rooms.socket = undefined;
       rooms.groups.clear();
       core.close();

@@ -1,11 +1,21 @@
 // Subscriptions that combine live messages with earlier state.
+import { unhandled } from "./errors.js";
+import type { Frame } from "./lines.js";
 import type { Gap, Message, PushError, Subscription, SubscriptionOptions } from "./api.js";
 
 const seenMax = 1000; // messages that are remembered to drop duplicates
 const retryMs = 1000;
+const fillMs = 10_000; // for a page of missed messages, before they are reported as a gap
 
 type Stored = Message & { seq: number };
-type WithHistory = Subscription & { history(after?: number): Promise<{ messages: Stored[]; more: boolean; missed: boolean }> };
+interface Page { messages: Stored[]; more: boolean; missed: boolean }
+type WithHistory = Subscription & { history(after?: number): Promise<Page> };
+
+/** Waits before the next attempt to read a page, or rejects if the error is permanent. */
+async function awaitRetry(error: unknown): Promise<undefined> {
+  if ((error as PushError).code !== "busy" && (error as PushError).code !== "no_connection") throw error;
+  await new Promise(resolve => setTimeout(resolve, retryMs));
+}
 
 /** Returns a function that runs tasks one after another. */
 function inTurn(): (task: () => Promise<void>) => Promise<void> {
@@ -14,13 +24,14 @@ function inTurn(): (task: () => Promise<void>) => Promise<void> {
 }
 
 /** Subscribes with handlers that get the group's history first, and the missed part of it after each gap. */
-export function withHistory<T extends WithHistory>(subscribe: (handlers: SubscriptionOptions) => T, options: SubscriptionOptions): T {
+export function withHistory<T extends WithHistory>(subscribe: (handlers: SubscriptionOptions) => T, options: SubscriptionOptions, disconnected: () => boolean): T {
   const turn = inTurn(), seen = new Set<number | string>();
   let after = 0, current = false, closed = false;
+  const stopped = (): boolean => closed || disconnected();
 
   async function deliver(message: Message): Promise<void> {
     const key = message.id ?? message.storeSeq;
-    if (closed || key && seen.has(key)) return;
+    if (stopped() || key && seen.has(key)) return;
     await options.onMessage?.(message);
     if (key) seen.add(key);
     for (const oldest of seen) {
@@ -31,13 +42,10 @@ export function withHistory<T extends WithHistory>(subscribe: (handlers: Subscri
 
   async function catchUp(gap?: Gap): Promise<void> {
     if (gap) current = false;
-    while (!current && !closed) {
-      const page = await room.history(after).catch(async (error: unknown) => {
-        if ((error as PushError).code !== "busy" && (error as PushError).code !== "no_connection") throw error;
-        await new Promise(resolve => setTimeout(resolve, retryMs));
-      });
+    while (!current && !stopped()) {
+      const page = await room.history(after).catch(awaitRetry);
       if (!page) continue;
-      if (page.missed && gap) await options.onGap?.(gap);
+      if (page.missed && gap && !stopped()) await options.onGap?.(gap);
       for (const message of page.messages) {
         await deliver({ ...message, storeSeq: message.seq });
         after = message.seq;
@@ -49,13 +57,78 @@ export function withHistory<T extends WithHistory>(subscribe: (handlers: Subscri
   const room: T = subscribe({
     async onMessage(message) {
       await room.ready.catch(() => undefined); // the history comes first
-      await deliver(message);
+      return stopped() ? unhandled : deliver(message);
     },
-    onGap: gap => turn(() => catchUp(gap)).catch(() => options.onGap?.(gap)),
+    onGap: gap => turn(() => catchUp(gap)).catch(() => stopped() ? unhandled : options.onGap?.(gap)),
   });
   const { close } = room;
   return Object.assign(room, {
     ready: room.ready.then(() => turn(() => catchUp())),
+    close() {
+      closed = true;
+      close();
+    },
+  });
+}
+
+/** The stored messages that a subscription has missed. */
+interface Missed {
+  /** The position in the store up to which the subscription is complete. */
+  after: number;
+  read(after: number): Promise<Page>;
+  /** Reports whether the publisher has left this client out. */
+  isOwn(message: Message): boolean;
+}
+
+/** Resolves with a page, or with undefined if the node refuses it or takes too long. */
+function readInTime(read: () => Promise<Page>): Promise<Page | undefined> {
+  return new Promise(resolve => {
+    let over = false;
+    const finish = (page?: Page): void => {
+      over = true;
+      clearTimeout(timer);
+      resolve(page);
+    };
+    const timer = setTimeout(finish, fillMs);
+    const attempt = (): void => {
+      if (!over) read().then(finish, (error: unknown) => awaitRetry(error).then(attempt, () => { finish(); }));
+    };
+    attempt();
+  });
+}
+
+/** Subscribes with handlers that first get the missed stored messages, or a gap if the history cannot supply them. */
+export function withMissed<T extends Subscription>(subscribe: (handlers: SubscriptionOptions) => T, options: SubscriptionOptions, disconnected: () => boolean, missed: Missed): T {
+  let started = false, complete = false, closed = false, last: Stored | undefined;
+  const stopped = (): boolean => closed || disconnected();
+
+  async function fill(): Promise<void> {
+    started = true;
+    await room.ready.catch(() => undefined);
+    let whole = true;
+    for (let more = true; more;) {
+      const page = await readInTime(() => missed.read(last?.seq ?? missed.after));
+      if (!page) return;
+      for (const message of page.messages) {
+        if (stopped()) return;
+        if (!missed.isOwn(message)) await options.onMessage?.({ ...message, storeSeq: message.seq });
+        last = message;
+      }
+      whole &&= !page.missed;
+      more = page.more;
+    }
+    complete = whole;
+  }
+
+  const afterFill = (then: () => unknown): unknown => started ? then() : fill().then(() => stopped() ? unhandled : then());
+  // The time tells a duplicate from a new message in a store that was set back.
+  const isRepeat = ({ storeSeq, time = 0 }: Message): boolean => !!last && !!storeSeq && storeSeq <= last.seq && time <= (last.time ?? 0);
+  const room = subscribe({
+    onMessage: message => afterFill(() => isRepeat(message) || (options.onMessage ? options.onMessage(message) : unhandled)),
+    onGap: gap => afterFill(() => complete && (gap as Frame).onlyStored ? undefined : options.onGap?.(gap)),
+  });
+  const { close } = room;
+  return Object.assign(room, {
     close() {
       closed = true;
       close();

@@ -3,9 +3,9 @@ import { createInterface } from "node:readline";
 import { WebSocket } from "ws";
 import type * as Core from "../src/index.js";
 
-interface Command { op: string; url: string; token: string; group: string; pos?: string; handler: boolean }
+interface Command { op: string; url: string; token: string; group: string; pos?: string; handler: boolean; concurrent: boolean }
 
-const { connect } = await import(process.env["MODEL_JS"] ?? "../src/index.js") as typeof Core;
+const { connect } = await import(process.env["MODEL_JS"] ?? "../src/rooms.js") as typeof Core;
 const views = new Map<string, Core.Subscription>(), planned = new Error("the handler failed");
 let push: Core.Connection, token = "", failing = false, hanging = false;
 const transport = process.argv[2];
@@ -13,8 +13,14 @@ const transport = process.argv[2];
 const emit = (event: object): void => { console.log(JSON.stringify(event)); };
 const handler = (view?: string) => (m: Core.Message): unknown => {
   if (m.group !== view && !m.group?.startsWith("feed:")) return;
-  if (hanging) return new Promise(() => undefined);
-  if (failing) throw planned;
+  if (hanging) {
+    hanging = false; // other subscriptions may pass this one
+    return new Promise(() => undefined);
+  }
+  if (failing) {
+    failing = false; // later messages succeed
+    throw planned;
+  }
   emit({ handled: m.id, user: m.user });
   return undefined;
 };
@@ -41,7 +47,7 @@ async function execute(c: Command): Promise<string> {
     case "open":
       token = c.token;
       failing = hanging = false;
-      push = connect(c.url, { ...network, pos: c.pos, token: () => token, onMessage: c.handler ? handler() : undefined });
+      push = connect(c.url, { ...network, pos: c.pos, concurrent: c.concurrent, token: () => token, onMessage: c.handler ? handler() : undefined });
       break;
     case "stop":
       push.close();

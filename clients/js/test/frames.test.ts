@@ -9,7 +9,7 @@ const file = new URL("../../../../internal/testsupport/testframes/frames.txt", i
 
 /** The calls of the handlers that a frame must cause. */
 function expected(frame: Frame): unknown[] {
-  if (!frame.type) return [["message", frame]];
+  if (!frame.type) return [["message", frame.store_seq ? { ...frame, storeSeq: frame.store_seq } : frame]];
   if (frame.type === "join" || frame.type === "leave") return [["presence", frame]];
   if (frame.type !== "gap") return [];
   if (!frame.group) return [["gap", frame]];

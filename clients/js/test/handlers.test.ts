@@ -96,3 +96,25 @@ test("who comes and goes is told in order with messages", inWorld(async w => {
   w.socket.say(message(1), { seq: 2, type: "join", group: "g", user: "u" }, message(3), { seq: 4, type: "leave", group: "g", user: "u" }, { type: "news of a later release" });
   assert.deepEqual(w.seen, [1, "u join g", 3, "u leave g"]);
 }));
+
+test("on a concurrent connection, a hanging handler holds up only itself and the position", inWorld(async w => {
+  let done: () => void = () => undefined;
+  const hanging = new Promise<void>(resolve => { done = resolve; }), slow: unknown[] = [], fast: unknown[] = [];
+  const pos = "0123456789abcdef", stored = (group: string, n: number): object => ({ group, pos: `e-0-1-${n}`, data: n });
+  w.connect({ concurrent: true, onMessage: undefined });
+  const room = w.push.subscribe("slow", { pos, onMessage: m => { slow.push(m.data); return hanging; }, onGap: gap => slow.push(gap.reason) });
+  w.push.subscribe("fast", { pos, onMessage: m => fast.push(m.data), onGap: gap => fast.push(gap.reason) });
+  await w.clock.pass(0);
+  w.socket.hello({ pos: "e-0-1-1", subscribed: [1, 1] });
+  for (let n = 2; n <= 1003; n++) w.socket.say(stored("slow", n));
+  w.socket.say(stored("fast", 2000));
+  assert.deepEqual([slow, fast, w.push.pos, room.pos], [[2], [2000], "e-0-1-1", pos + "~e-0-1-1"]);
+  done();
+  await settle();
+  assert.deepEqual([slow, fast, w.push.pos], [[2, "overflow", 1003], [2000], "e-0-1-2000"]);
+
+  w.socket.say(stored("slow", 2001), stored("slow", 2002), stored("fast", 2003));
+  room.close(); // 2002 reaches no handler
+  await settle();
+  assert.equal(w.push.pos, "e-0-1-2001");
+}));

@@ -4,7 +4,7 @@ import { generateKeyPairSync, verify } from "node:crypto";
 import { test } from "node:test";
 import { WebSocket } from "ws";
 import { signToken } from "../src/backend.js";
-import { connect as connectCore, type SocketClass } from "../src/index.js";
+import { connect as connectCore, type Message, type SocketClass } from "../src/index.js";
 import { connect } from "../src/rooms.js";
 import { needsNode, Pushd, sign, until } from "./pushd.js";
 
@@ -72,6 +72,23 @@ test("independent subscriptions", { ...needsNode, concurrency: true }, async t =
       await until("the value", () => seen.includes(1));
       assert.equal(seen[0], "gap");
     }),
+    t.test(`${name}: a guest resumes stored messages, which keep their time`, async t => {
+      const group = "news:stored-" + name, live: Message[] = [], replayed: Message[] = [];
+      const first = connectCore(url + "?guest=1", { WebSocket: Socket });
+      t.after(first.close);
+      const view = first.subscribe(group, { onMessage: m => live.push(m) });
+      await view.ready;
+      await store({ group }, 1);
+      await until("a position", () => live.length && view.pos);
+      const saved = { push: first.pos, view: view.pos };
+      await store({ group }, 2);
+      const second = connectCore(url + "?guest=1", { WebSocket: Socket, pos: saved.push });
+      t.after(second.close);
+      second.subscribe(group, { pos: saved.view, onMessage: m => replayed.push(m), onGap: () => replayed.push({ data: "gap" }) });
+      await until("both copies", () => live.length > 1 && replayed.length);
+      assert.ok(live[1]!.time! > 1e12 && live[1]!.storeSeq! > live[0]!.storeSeq!);
+      assert.deepEqual(replayed.map(m => [m.data, m.time, m.storeSeq]), [[2, live[1]!.time, live[1]!.storeSeq]]);
+    }),
     t.test(`${name}: a hanging token holds up only its room`, async t => {
       const user = "hang-" + name;
       const push = connect(url, { WebSocket: Socket, token: () => sign(user, 600), onError: () => undefined });
@@ -99,6 +116,27 @@ test("independent subscriptions", { ...needsNode, concurrency: true }, async t =
     await until("the removal", () => seen.includes("removed"));
     assert.deepEqual(seen, [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, "removed"]);
   });
+
+  for (const [group, missed] of [["room:resumed", 2], ["no-history", "groups"]] as const) {
+    await t.test(`${group}: a resumed room gets its stored messages if the history allows it`, async t => {
+      const push = connect(url, { WebSocket, token: () => sign(group, 600) }), seen: unknown[] = [];
+      t.after(push.close);
+      const visit = async (name: string, data: unknown, pos?: string): Promise<string> => {
+        const room = push.subscribe(name, { pos, onMessage: m => seen.push(m.data), onGap: gap => seen.push(gap.reason) });
+        await room.ready;
+        if (data === "other") await store({ group }, 2); // the node has the unbind now
+        if (pos) await until("the missed message or its gap", () => seen.includes(missed));
+        await store({ group: name }, data);
+        await until("the live message", () => seen.includes(data) && room.pos);
+        room.close();
+        return room.pos;
+      };
+      const pos = await visit(group, 1);
+      await visit(group + "-other", "other");
+      await visit(group, 3, pos);
+      assert.deepEqual(seen, [1, "other", missed, 3]);
+    });
+  }
 
   await t.test("an assigned group can be joined again", async t => {
     await node.api("PUT", "users/ben/groups/followed");

@@ -20,7 +20,7 @@ async function run(t: TestContext, node: Pushd, [program, ...args]: string[], pr
   const users = ["ann", "ben"].map((name): User => ({
     name: prefix + name, pos: "", owed: new Set(),
     feed: { group: `feed:${prefix}${name}`, open: false, pos: "", owed: new Set() },
-    views: [1, 2].map(n => ({ group: `room:${prefix}${name}${n}`, open: false, pos: "", owed: new Set() })),
+    views: [1, 2].map(n => ({ group: `room:${n}:${prefix}${name}`, open: false, pos: "", owed: new Set() })),
   }));
   const answers: string[] = [], leaked: string[] = [];
   let user = users[0]!, count = 0;
@@ -55,7 +55,7 @@ async function run(t: TestContext, node: Pushd, [program, ...args]: string[], pr
   }
   async function open(next: User, handler = random() < 0.6): Promise<void> {
     user = next;
-    await ask("open", { url: `http://${wire.address}/connect`, token: tokenOf(user), pos: pick([user.pos, ""]), handler });
+    await ask("open", { url: `http://${wire.address}/connect`, token: tokenOf(user), pos: pick([user.pos, ""]), handler, concurrent: random() < 0.5 });
   }
   /** Opens every view of every user, and waits until each has all its messages or a gap. */
   async function visitAll(): Promise<void> {
@@ -140,7 +140,8 @@ test("the model", { ...needsNode, concurrency: 6 }, async t => {
   if (!process.env["MODEL_GO"]) execFileSync("go", ["build", "-o", built, "./client/integration/testdata/agent"], { cwd: "../.." });
   const js = [process.execPath, "build/test/agent.js"];
   const agents = { js, stream: [...js, "stream"], poll: [...js, "poll"], go: [process.env["MODEL_GO"] ?? built] };
-  const node = await Pushd.start(t, "--inbox", "1", "--auth", "jwt", "--auth-jwt-hs256-secret-file", "SECRET", "--knob", "inbox.tries_max=100");
+  const node = await Pushd.start(t, "--inbox", "1", "--auth", "jwt", "--auth-jwt-hs256-secret-file", "SECRET", "--knob", "inbox.tries_max=100",
+    "--knob", "groups.history=room:1:*");
   const seeds = Array.from({ length: Number(process.env["MODEL_SEEDS"] ?? 3) }, (_, i) => i + 1);
   await Promise.all(seeds.flatMap(seed => Object.entries(agents).map(([name, command]) =>
     t.test(`${name}, seed ${seed}`, each => run(each, node, command, `${name}${seed}-`, seed)))));

@@ -15,7 +15,7 @@ import (
 
 type command struct {
 	Op, URL, Token, Group, Pos string
-	Handler                    bool
+	Handler, Concurrent        bool
 }
 
 type event map[string]any
@@ -37,7 +37,7 @@ func (a *agent) handler(view string) func(context.Context, client.Message) error
 		if m.Group != view && !strings.HasPrefix(m.Group, "feed:") {
 			return nil
 		}
-		if a.hanging.Load() {
+		if a.hanging.Swap(false) { // other subscriptions may pass this one
 			<-ctx.Done()
 			return ctx.Err()
 		}
@@ -53,7 +53,7 @@ func (a *agent) open(c command) {
 	a.token.Store(c.Token)
 	a.failing.Store(false)
 	a.hanging.Store(false)
-	o := client.Options{Pos: c.Pos, Token: func(context.Context) (string, error) { return a.token.Load().(string), nil }}
+	o := client.Options{Pos: c.Pos, Concurrent: c.Concurrent, Token: func(context.Context) (string, error) { return a.token.Load().(string), nil }}
 	if c.Handler {
 		o.OnMessage = a.handler("")
 	}

@@ -1,0 +1,87 @@
+package client
+
+import (
+	"cmp"
+	"container/list"
+	"slices"
+)
+
+// turn is a frame on its way through its listeners. Client.mu guards it, and all functions in this file need that lock.
+type turn struct {
+	element *list.Element   // in Client.open
+	before  string          // the connection's position before the frame
+	groups  []groupPosition // before the frame, of the groups that it moves
+	pending int             // listeners that have not finished the frame
+	hasPos  bool
+	seen    bool // a handler has completed the frame, or the frame needs none
+	lost    bool // a listener without OnGap has dropped the frame
+	urgent  bool // the back end waits for the acknowledgement
+	counts  bool // no earlier frame was known to be skipped when the turn began
+}
+
+type groupPosition struct {
+	group *group
+	pos   string
+}
+
+// begin opens the turn of a frame that has left the inbox.
+func (c *Client) begin(f *frame) *turn {
+	t := &turn{before: c.passed, hasPos: f.Pos != "", seen: f.Type != "", urgent: f.AckTimeout > 0, counts: !c.skipped}
+	t.element = c.open.PushBack(t)
+	c.passed = cmp.Or(f.Pos, c.passed)
+	for _, g := range f.to {
+		if f.moves {
+			t.groups = append(t.groups, groupPosition{g, g.handed})
+			g.handed = f.GPos
+		}
+	}
+	return t
+}
+
+// cover makes a rewind to t repeat a later frame too.
+func (t *turn) cover(later *turn) {
+	for _, p := range later.groups {
+		if !slices.ContainsFunc(t.groups, func(own groupPosition) bool { return own.group == p.group }) {
+			t.groups = append(t.groups, p)
+		}
+	}
+}
+
+// finish notes that a listener is done with a frame, and moves the position up to the oldest open turn.
+func (c *Client) finish(t *turn) {
+	t.pending--
+	if t.pending > 0 {
+		return
+	}
+	if t.counts && t.hasPos && (t.lost || !t.seen) {
+		c.skipped = true
+		t.groups = nil
+	} else {
+		c.open.Remove(t.element)
+	}
+	c.handled = c.passed
+	if oldest := c.open.Front(); oldest != nil {
+		c.handled = oldest.Value.(*turn).before
+	}
+	c.acknowledgeSoon()
+	if l := c.line; l != nil && t.urgent {
+		l.tasks.Go(func() { c.acknowledge(l) }) // ends with the write
+	}
+}
+
+// rewind makes the next connection repeat the frames that the previous Run has not finished.
+func (c *Client) rewind() {
+	for c.open.Len() > 0 {
+		for _, p := range c.open.Remove(c.open.Back()).(*turn).groups {
+			p.group.handed = p.pos
+		}
+	}
+	c.inbox, c.last, c.skipped = nil, false, false
+	c.newest, c.passed = c.handled, c.handled
+	for _, g := range c.groups {
+		g.received = g.handed
+		for _, s := range g.subscriptions {
+			s.listener.jobs = nil
+		}
+	}
+}
