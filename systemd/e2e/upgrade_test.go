@@ -80,6 +80,15 @@ while ps -Lo state= -p $new | grep -v Z; do :; done`)
 	m.works("pushctl stats")
 }
 
+func TestPackageUpgradesANodeThatIsStillStarting(t *testing.T) {
+	m := install(t)
+	m.run(`mkdir /etc/systemd/system/pushd.service.d
+printf '[Service]\nExecStartPost=+/bin/sh -c "until test -e /run/proceed; do sleep 0.1; done"\n' >/etc/systemd/system/pushd.service.d/slow.conf
+systemctl daemon-reload; systemctl start --no-block pushd`)
+	m.until("the old program runs", func() bool { return m.show("pushd", "SubState") == "start-post" })
+	m.upgrade(`dpkg -i /mnt/new.deb | while read -r line; do case $line in *"waiting for pushd"*) touch /run/proceed ;; esac; done`)
+}
+
 func TestUpgradeClosesAnonymousClientsOfAPusherApplication(t *testing.T) {
 	needsRelease(t, "0.3.0")
 	m := boot(t)
