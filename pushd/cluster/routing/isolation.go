@@ -30,11 +30,13 @@ type isolation struct {
 
 type episode struct {
 	began, lastAt time.Duration
-	gapAt         time.Duration   // the last gap; 0 if there was none
-	outnumbered   bool            // the unreachable members may be a majority, which relies on old subscriptions
-	ownFault      bool            // there is a sign that this node has failed rather than the others
-	unconfirmed   bool            // a member is gone, and with it any markers
-	strangers     map[uint32]bool // unknown nodes that must become members and confirm
+	gapAt         time.Duration // the last gap; 0 if there was none
+	outnumbered   bool          // the unreachable members may be a majority, which relies on old subscriptions
+	ownFault      bool          // there is a sign that this node has failed rather than the others
+	unconfirmed   bool          // a member is gone, and with it any markers
+
+	// Unknown nodes that must become members and confirm, with their reported epoch, or 0 if there were several.
+	strangers map[uint32]uint32
 }
 
 // isolationMax is how long an isolated node waits before it sends a gap. By then the keepers have
@@ -44,7 +46,7 @@ func isolationMax(silence time.Duration) time.Duration { return max(15*time.Seco
 func (is *isolation) extend() *episode {
 	now := is.host.Now()
 	if is.episode == nil {
-		is.episode = &episode{began: now, strangers: map[uint32]bool{}}
+		is.episode = &episode{began: now, strangers: map[uint32]uint32{}}
 	}
 	is.episode.lastAt = now
 	return is.episode
@@ -75,7 +77,7 @@ func (is *isolation) noticeAbsence() {
 
 // noticeStrangers allows a node that has keepers some time to get their latest list.
 func (is *isolation) noticeStrangers(now, silence time.Duration) {
-	var strangers []uint32
+	var strangers []stranger
 	for _, p := range is.sorted {
 		if is.live.has(p.slot) {
 			strangers = append(strangers, p.strangers...)
@@ -88,8 +90,12 @@ func (is *isolation) noticeStrangers(now, silence time.Duration) {
 	is.strangersAt = cmp.Or(is.strangersAt, now)
 	is.incomplete = !is.view.HasKeepers() || now-is.strangersAt >= silence
 	if is.incomplete {
-		for _, hash := range strangers {
-			is.extend().strangers[hash] = true
+		epochs := is.extend().strangers
+		for _, s := range strangers {
+			if earlier, ok := epochs[s.hash]; ok && earlier != s.epoch {
+				s.epoch = 0
+			}
+			epochs[s.hash] = s.epoch
 		}
 	}
 }
@@ -158,9 +164,20 @@ func (is *isolation) awaitsMarkers() bool {
 // noteNew is called for a new member.
 func (is *isolation) noteNew(p *peer) {
 	p.addedAt = is.host.Now()
-	if e := is.episode; e != nil && e.strangers[p.hash] {
-		delete(e.strangers, p.hash)
-		p.awaited = is.serial + 1
+	if is.episode == nil {
+		return
+	}
+	if epoch, ok := is.episode.strangers[p.hash]; ok {
+		delete(is.episode.strangers, p.hash)
+		p.awaited, p.reportedEpoch = is.serial+1, epoch
+	}
+}
+
+// noteEpoch is called when a member's epoch changes. Without keepers, a node that was dropped returns with the
+// epoch of its saved entry. If the members had reported only the new epoch, the awaited run has not ended.
+func (is *isolation) noteEpoch(p *peer) {
+	if p.current || p.reportedEpoch != hashEpoch(p.Epoch) {
+		is.noteGone(p)
 	}
 }
 

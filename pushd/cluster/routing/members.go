@@ -86,7 +86,7 @@ func (n *Node) SetMembers(members []Member) {
 func (n *Node) setEpoch(p *peer, epoch string) {
 	if p.Epoch != epoch {
 		p.Epoch = epoch
-		n.isolation.noteGone(p)
+		n.isolation.noteEpoch(p)
 	}
 }
 

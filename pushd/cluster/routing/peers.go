@@ -27,10 +27,11 @@ type peer struct {
 	peerLosses // losses
 
 	// isolation
-	awaited     uint64 // the serial that it must confirm
-	regionCut   regionCut
-	addedAt     time.Duration
-	outnumbered bool // while its link was down, this node has worked with a majority, but without keepers
+	awaited       uint64 // the serial that it must confirm
+	reportedEpoch uint32 // see episode.strangers
+	regionCut     regionCut
+	addedAt       time.Duration
+	outnumbered   bool // while its link was down, this node has worked with a majority, but without keepers
 
 	// owner
 	follows   bool          // it has followed a partition here

@@ -3,6 +3,7 @@ package routing
 import (
 	"bytes"
 	"cmp"
+	"hash/crc32"
 	"slices"
 	"time"
 )
@@ -20,16 +21,26 @@ type peerStatus struct {
 	owning    bool          // it accepts partitions
 	digest    uint32        // 0 until its first status
 	members   []uint32      // its member list, sorted; known only while the digests differ
-	strangers []uint32      // the working nodes in that list that this node does not know
+	strangers []stranger    // the working nodes in that list that this node does not know
 	differs   time.Duration // since when the digests differ
 	listSent  []byte        // the last record with this node's list
 }
+
+// stranger is a node in a member's list.
+type stranger struct {
+	hash  uint32 // of its name
+	epoch uint32 // see hashEpoch
+}
+
+// hashEpoch returns 31 bits, and never 0.
+func hashEpoch(epoch string) uint32 { return max(1, crc32.ChecksumIEEE([]byte(epoch))>>1) }
 
 const (
 	flagOwning = 1 << iota
 	flagLeft
 
 	flagInactive = 1 << 32 // beside a member's hash: it does not respond, or the keepers do not list it
+	epochShift   = 33      // beside the hash of an active member: the hash of its epoch
 
 	compareAfter = time.Second // member lists differ briefly after each change
 )
@@ -53,7 +64,7 @@ func (st *statuses) recordWithList() writer {
 		if p.state.Left() || p.state.Unresponsive() || st.view.Unlisted(p.Name) {
 			w.uint(uint64(p.hash) | flagInactive)
 		} else {
-			w.uint(uint64(p.hash))
+			w.uint(uint64(p.hash) | uint64(hashEpoch(p.Epoch))<<epochShift)
 		}
 	}
 	return w
@@ -78,16 +89,16 @@ func (st *statuses) listChanged() {
 	}
 }
 
-// unknown removes the hashes of members.
-func (st *statuses) unknown(hashes []uint32) []uint32 {
-	if len(hashes) == 0 {
+// unknown removes the members of this node.
+func (st *statuses) unknown(nodes []stranger) []stranger {
+	if len(nodes) == 0 {
 		return nil
 	}
 	known := make(map[uint32]bool, len(st.sorted))
 	for _, p := range st.sorted {
 		known[p.hash] = true
 	}
-	return slices.DeleteFunc(hashes, func(hash uint32) bool { return known[hash] })
+	return slices.DeleteFunc(nodes, func(s stranger) bool { return known[s.hash] })
 }
 
 // sendDue sends a changed digest at most once in two paces, and the whole list to the members that still
@@ -119,12 +130,13 @@ func (st *statuses) sendDue(now time.Duration) {
 // read applies a status record, and reports whether the member's role may have changed.
 func (st *statuses) read(from *peer, r *reader) (changed bool) {
 	flags, digest := r.Uint(), uint32(r.Uint())
-	var members, active []uint32
+	var members []uint32
+	var active []stranger
 	for r.More() {
 		hash := r.Uint()
 		members = append(members, uint32(hash))
 		if hash&flagInactive == 0 && from.current {
-			active = append(active, uint32(hash))
+			active = append(active, stranger{uint32(hash), uint32(hash >> epochShift)})
 		}
 	}
 	slices.Sort(members)
