@@ -2,6 +2,7 @@ package testdelivery
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 )
 
@@ -16,6 +17,10 @@ type sequence struct {
 func (c *clientCheck) checkArrivals() {
 	newest, previous := map[sequence]int{}, map[int]int{}
 	for i, e := range c.events {
+		if e.start && !c.Connections[e.connection].Resumed {
+			// Without a position this is a new client, which starts at its node's place in the store.
+			maps.DeleteFunc(newest, func(s sequence, _ int) bool { return s.stored && !s.name.isUser() })
+		}
 		if !e.isMessage() {
 			continue
 		}

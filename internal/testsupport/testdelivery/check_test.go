@@ -162,6 +162,11 @@ func TestOrderAndDuplicates(t *testing.T) {
 	f("1 0 2 3 4 5", "order")
 	f("0 1 3 2 4 5", "order")
 	f("0 1 2 3 5 4", "order")
+	storedGroup := func(h *History) { h.Messages[4].Stored, h.Messages[5].Stored = true, true }
+	f("0 1 2 3 5 resume 4", "order", storedGroup)
+	f("0 1 2 3 5 new 4", "", storedGroup)
+	f("0 1 2 3 new 5 4", "order", storedGroup)
+	f("1 new 0 2 3 4 5", "order")
 	f("4 2 0 5 3 1", "")
 	f("0 1 3 2 4 5", "", func(h *History) { h.Messages[2].Publisher = 1 })
 	f("0 1 3 2 4 5", "", func(h *History) { h.Messages[2].Unordered = true })
