@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
@@ -23,10 +24,18 @@ var causes = map[string]struct {
 }{
 	"dns":                {advice: "The name does not resolve. Check its DNS record."},
 	"port_closed":        {advice: "Nothing listens on this port, or a firewall rejects it. Check the address and the firewall."},
-	"firewall":           {advice: "A firewall drops the port, or the host is unreachable. Allow the port from this machine."},
+	"firewall":           {advice: "A firewall drops the port, or the host is unreachable. Allow the port from this machine. A proxy at its connection limit can look the same."},
 	"intermediate":       {advice: "The server sends no intermediate certificate. Serve the full chain (fullchain.pem), or set SSL_CERT_FILE for a private CA."},
 	"certificate":        {advice: "Serve a valid certificate for this name, or set SSL_CERT_FILE for a private CA."},
-	"tls":                {advice: "The TLS handshake fails. Check that the port serves TLS and, after a timeout, the path's MTU."},
+	"tls":                {advice: "The TLS handshake fails. Check that the port serves TLS."},
+	"tls_stalled":        {advice: "The server answers small packets, but the TLS handshake stalls. Check for an MTU hole, or a queue of handshakes."},
+	"proxy_limit":        {advice: "The proxy takes TCP connections but does not serve them. Check its connection limit (maxconn, worker_connections), and that it reaches the nodes."},
+	"proxy_upstream":     {advice: "The proxy has no node for the request. Check its node addresses, its health checks and its limit for each server (maxconn)."},
+	"rate_limit":         {advice: "A proxy limits the rate of requests or the connections of an address. Raise that limit."},
+	"not_accepting":      {advice: "The node does not answer new connections. Check its file descriptor limit, its load and the accept.* knobs in pushctl status."},
+	"node":               {advice: "A node fails this check too, and the address may lead to it. Repair that node first."},
+	"unreliable":         {advice: "Some connections stall while others work. Check for packet loss, or one bad server behind the address."},
+	"cors":               {advice: "Browsers will not accept the response. Add the origin to pushd --cors-allow-origins, and let proxies forward the CORS headers."},
 	"upgrade_stripped":   {advice: `A proxy removes the Upgrade header. Forward "Upgrade" and "Connection" over HTTP/1.1.`},
 	"buffering":          {advice: `A proxy probably buffers the response. In nginx, set "proxy_buffering off" for /connect.`},
 	"idle_closed":        {advice: "A proxy or NAT closes idle connections. Raise its timeout above heartbeat.ws.interval."},
@@ -76,6 +85,10 @@ func (s *session) cause(step string, err error) string {
 		return "not_allowed"
 	case errors.Is(err, errNotUpgraded):
 		return "upgrade_stripped"
+	case errors.Is(err, errOrigin):
+		return "cors"
+	case app.IsTimeout(err) && step == "60 KB message": // the hole may also be on the way to the server API
+		return "mtu"
 	case errors.Is(err, errPublish):
 		return "publish"
 	case strings.Contains(err.Error(), "tls: certificate required"): // crypto/tls does not export received alerts
@@ -86,18 +99,28 @@ func (s *session) cause(step string, err error) string {
 		return "refused"
 	case step == "idle":
 		return "idle_closed"
+	case step == "resume" && !s.responded:
+		return s.unanswered()
 	case step == "resume":
 		return "resume"
-	case app.IsTimeout(err) && step == "60 KB message":
-		return "mtu"
 	case app.IsTimeout(err) && s.node == "" && (s.name == "sse" || s.name == "stream"):
 		return "buffering"
+	case step == "connect" && !s.responded:
+		return s.unanswered()
 	}
 	return "no_delivery"
 }
 
 func (s *session) refusalCause(refusal *client.StatusError) string {
+	var body struct{ Code string }
+	byProxy := json.Unmarshal(refusal.Body, &body) != nil && s.node == ""
 	switch {
+	case body.Code == "cross_origin":
+		return "cors"
+	case byProxy && refusal.Code >= http.StatusBadGateway:
+		return "proxy_upstream"
+	case byProxy && refusal.Code == http.StatusTooManyRequests:
+		return "rate_limit"
 	case refusal.Code == http.StatusUnauthorized:
 		return "credential"
 	case s.protocol() == "ws" && (refusal.Code == http.StatusBadRequest || refusal.Code == http.StatusUpgradeRequired):

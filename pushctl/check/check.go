@@ -2,6 +2,7 @@
 package check
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/tls"
@@ -28,7 +29,7 @@ const (
 func Check(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "check", Category: "inspect", Usage: "test from outside that clients receive messages",
-		UsageText: "pushctl check [URL] [--idle TIME]",
+		UsageText: "pushctl check [URL] [--idle TIME] [--origin ORIGIN]",
 		Description: `This command connects to each node, and through the public URL if you give one. On every transport it receives a message, resumes, and receives a 60 KB message. Each step may take as long as --timeout. For a failed step, it names the likely cause, such as a firewall, a certificate or a proxy. It needs the right to operate and to publish, but no client token.
 
 The exit code is 0 if all tests pass, 1 if a test fails, and 3 if no test fails but some could not run.
@@ -38,6 +39,7 @@ The exit code is 0 if all tests pass, 1 if a test fails, and 3 if no test fails 
   pushctl check -o json`,
 		Flags: []cli.Flag{
 			&cli.DurationFlag{Name: "idle", Usage: "leave a connection to URL idle for `TIME`; 0 skips this test", Value: 30 * time.Second},
+			&cli.StringFlag{Name: "origin", Usage: "connect as a web page on `ORIGIN`, such as https://app.example.com, and test CORS"},
 		},
 		Action: e.On(0, 1, run),
 	}
@@ -66,22 +68,44 @@ func run(o *app.Options, c *cli.Context) error {
 	}
 	if public != nil {
 		targets = append([]*target{{url: public, api: targets[0].api, grant: grant, timeout: o.Timeout, idle: idle}}, targets...)
-		if idle > 0 && o.Terminal {
-			fmt.Fprintf(o.Err, "The test of an idle connection takes %s. Skip it with --idle 0.\n", idle)
-		}
+	}
+	for _, t := range targets {
+		t.origin = strings.TrimSuffix(c.String("origin"), "/")
 	}
 	addresses := testAll(c.Context, targets)
 	if c.Context.Err() != nil {
-		return errors.New("the check was interrupted")
+		return errInterrupted
 	}
 	for _, silent := range answers.Silent {
-		addresses = append(addresses, address{Node: silent.Addr, Tests: []result{skipped(app.Cause(silent.Err))}})
+		addresses = append(addresses, address{Node: silent.Addr, Tests: []result{skipped(app.Cause(silent.Err))}, silent: true})
 	}
 	r := newReport(addresses)
-	if err := o.Print(app.One(r, r.lines)); err != nil {
-		return err
+	// A failure is reported at once, unless it only shows that this machine has no direct way to the nodes.
+	if targets[0].idle > 0 && states[addresses[0].rank()] == stateOK && !hasBadNode(addresses) {
+		return testIdle(c.Context, o, targets[0], addresses)
 	}
-	return r.outcome()
+	return cmp.Or(o.Print(app.One(r, r.lines)), r.outcome())
+}
+
+var errInterrupted = errors.New("the check was interrupted")
+
+// testIdle adds the slow test to the first address. People get the other results before it begins.
+func testIdle(ctx context.Context, o *app.Options, public *target, addresses []address) error {
+	if o.ForPeople() {
+		r := newReport(addresses)
+		note := fmt.Sprintf("The test of an idle connection takes %s. Skip it with --idle 0.", public.idle)
+		err := o.Print(app.One(r, func() []string { return append(r.lines(), "", note) }))
+		if err != nil {
+			return err
+		}
+	}
+	idle := public.exercise(ctx, "idle")
+	if ctx.Err() != nil {
+		return errInterrupted
+	}
+	addresses[0].Tests = append(addresses[0].Tests, idle)
+	r := newReport(addresses)
+	return cmp.Or(o.Print(app.One(r, address{URL: addresses[0].URL, Tests: []result{idle}}.lines)), r.outcome())
 }
 
 func testAll(ctx context.Context, targets []*target) []address {

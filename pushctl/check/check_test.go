@@ -62,6 +62,9 @@ func TestCommand(t *testing.T) {
 			t.Errorf("unexpected report: %s", out)
 		}
 		f(app.ExitFailed, other.URL)
+		if out := f(app.ExitFailed, "--origin", "https://app.test"); !bytes.Contains(out, []byte("--cors-allow-origins")) {
+			t.Errorf("the origin is not blamed: %s", out)
+		}
 		f(app.ExitUsage, "no-scheme")
 	}
 }
@@ -126,6 +129,15 @@ func TestProxyFaults(t *testing.T) {
 			return nil
 		}
 	})
+	f("websocket", "proxy_limit", func(p *httputil.ReverseProxy, timeOut func()) {
+		p.Rewrite = func(r *httputil.ProxyRequest) {
+			timeOut()
+			<-r.In.Context().Done()
+		}
+	})
+	f("poll", "proxy_upstream", func(p *httputil.ReverseProxy, _ func()) {
+		p.ModifyResponse = func(*http.Response) error { return io.EOF }
+	})
 	f("idle", "idle_closed", func(p *httputil.ReverseProxy, _ func()) {
 		p.ModifyResponse = func(r *http.Response) error {
 			r.Body = closeAfterHello{r.Body.(io.ReadWriteCloser)}
@@ -152,6 +164,48 @@ func TestSilenceIsNotBlamedOnBuffering(t *testing.T) {
 	r := newReport([]address{{Tests: []result{result{Name: "sse"}.failed("buffering", "")}}})
 	if got := r.Addresses[0].Tests[0].Cause; got != "no_delivery" {
 		t.Errorf("cause %q, although no transport works", got)
+	}
+}
+
+func TestBadNodeIsNotBlamedOnTheProxy(t *testing.T) {
+	works := result{State: stateOK, Steps: []timing{{Name: "deliver"}}}
+	f := func(want string, nodes ...result) {
+		t.Helper()
+		all := []address{{Tests: []result{result{}.failed("buffering", ""), works}}}
+		for _, r := range nodes {
+			all = append(all, address{Node: "gw", URL: "http://gw", Tests: []result{r}})
+		}
+		if got := newReport(all).Addresses[0].Tests[0].Cause; got != want {
+			t.Errorf("cause %q, want %q", got, want)
+		}
+	}
+	closed := result{}.failed("firewall", "")
+	f("buffering", works, works)
+	f("buffering", closed, closed)
+	f("node", works, closed)
+	f("node", works, result{}.failed("no_delivery", ""))
+}
+
+type writerFunc func([]byte)
+
+func (f writerFunc) Write(b []byte) (int, error) {
+	f(b)
+	return len(b), nil
+}
+
+func TestResultsArePrintedBeforeTheIdleTest(t *testing.T) {
+	n := testnode.Start(t, nil)
+	proxy := httptest.NewServer(httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: n.Client()}))
+	defer proxy.Close()
+	var out []byte
+	e := app.Blank()
+	e.Out = writerFunc(func(b []byte) {
+		out = append(out, b...)
+		proxy.Listener.Close() // fails the idle test at once
+	})
+	code := app.Run([]string{"--node", n.API.Addr(), "--timeout", "30s", "check", proxy.URL}, e, Check)
+	if code != app.ExitFailed || bytes.Count(out, []byte("FAIL")) != 1 {
+		t.Errorf("exit %d:\n%s", code, out)
 	}
 }
 

@@ -30,6 +30,8 @@ type address struct {
 	Node  string   `json:"node,omitempty"` // empty for the public address
 	URL   string   `json:"url,omitempty"`
 	Tests []result `json:"tests"`
+
+	silent bool // the node's API did not respond
 }
 
 type result struct {
@@ -70,21 +72,63 @@ func (a address) rank() int {
 	return rank
 }
 
-// dropGuesses withdraws the causes that blame a proxy for one transport, if no transport delivers at all.
-func (a address) dropGuesses() {
-	if slices.ContainsFunc(a.Tests, func(r result) bool { return len(r.Steps) > 1 }) {
-		return
-	}
+func (a address) has(causes ...string) bool {
+	return slices.ContainsFunc(a.Tests, func(r result) bool { return slices.Contains(causes, r.Cause) })
+}
+
+// passed reports whether a transport has completed a step.
+func (a address) passed(step string) bool {
+	return slices.ContainsFunc(a.Tests, func(r result) bool {
+		return slices.ContainsFunc(r.Steps, func(t timing) bool { return t.Name == step })
+	})
+}
+
+func (a address) replace(with string, guesses ...string) {
 	for i, r := range a.Tests {
-		if slices.Contains([]string{"buffering", "upgrade_stripped", "idle_closed"}, r.Cause) {
-			a.Tests[i] = r.failed("no_delivery", r.Detail)
+		if slices.Contains(guesses, r.Cause) {
+			a.Tests[i] = r.failed(with, r.Detail)
 		}
 	}
 }
 
+// dropGuesses withdraws the causes that the results of the other transports contradict.
+func (a address) dropGuesses() {
+	if a.has("proxy_limit") {
+		a.replace("proxy_limit", "buffering")
+	}
+	if !a.passed("deliver") {
+		a.replace("no_delivery", "buffering", "upgrade_stripped", "idle_closed")
+	}
+	if a.passed("60 KB message") {
+		a.replace("unreliable", "mtu")
+	}
+}
+
+// hasBadNode ignores nodes that cannot be reached if no node can, because a firewall may admit only the proxy.
+func hasBadNode(addresses []address) bool {
+	var reached, unreached bool
+	for _, a := range addresses {
+		switch {
+		case a.Node == "":
+		case a.silent || a.has("dns", "port_closed", "firewall"):
+			unreached = true
+		case states[a.rank()] == stateFailed:
+			return true
+		case a.URL != "":
+			reached = true
+		}
+	}
+	return reached && unreached
+}
+
 func newReport(addresses []address) report {
+	addresses = slices.Clone(addresses)
+	badNode := hasBadNode(addresses)
 	for _, a := range addresses {
 		a.dropGuesses()
+		if a.Node == "" && badNode {
+			a.replace("node", "buffering", "idle_closed", "proxy_limit", "proxy_upstream", "unreliable", "no_delivery", "resume", "refused")
+		}
 	}
 	slices.SortStableFunc(addresses, func(a, b address) int { return a.rank() - b.rank() })
 	return report{State: states[addresses[0].rank()], Addresses: addresses}

@@ -22,6 +22,7 @@ const largeBytes = 60_000
 
 var (
 	errPublish     = errors.New("cannot publish")
+	errOrigin      = errors.New("the origin is not allowed")
 	errNotUpgraded = errors.New("the WebSocket request got an ordinary HTTP response")
 )
 
@@ -34,6 +35,7 @@ type session struct {
 	conn      *client.Conn
 	pos       string
 	server    string // the Server header of the last response
+	responded bool   // to the last request
 }
 
 type step struct {
@@ -77,9 +79,14 @@ func (s *session) steps() []step {
 	return []step{connect, deliver, {name: "resume", run: s.resume}, large}
 }
 
-// RoundTrip notes which server responds.
+// RoundTrip notes which server responds, and applies CORS as a browser does.
 func (s *session) RoundTrip(r *http.Request) (*http.Response, error) {
+	if s.origin != "" {
+		r = r.Clone(r.Context())
+		r.Header.Set("Origin", s.origin)
+	}
 	response, err := s.transport.RoundTrip(r)
+	s.responded = err == nil
 	if err != nil {
 		return nil, err
 	}
@@ -87,6 +94,11 @@ func (s *session) RoundTrip(r *http.Request) (*http.Response, error) {
 	if s.protocol() == "ws" && response.StatusCode == http.StatusOK {
 		response.Body.Close() // a stream, which would never end
 		return nil, errNotUpgraded
+	}
+	allowed := strings.Join(response.Header.Values("Access-Control-Allow-Origin"), ", ")
+	if s.origin != "" && response.StatusCode == http.StatusOK && allowed != s.origin && allowed != "*" {
+		response.Body.Close()
+		return nil, fmt.Errorf("%w: Access-Control-Allow-Origin is %q", errOrigin, allowed)
 	}
 	return response, nil
 }
@@ -207,6 +219,9 @@ func (s *session) await(wanted func(frame) bool) error {
 		s.pos = cmp.Or(f.Pos, s.pos)
 		if wanted(f) {
 			return nil
+		}
+		if string(f.Code) == `"cross_origin"` {
+			return errOrigin
 		}
 		if f.Type == "close" {
 			closed := &client.CloseError{Reason: f.Reason}

@@ -5,12 +5,14 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
+	"io"
 	"net"
 	"net/url"
 	"sync"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushctl/app"
 )
 
 // target is one address at which clients connect.
@@ -23,6 +25,7 @@ type target struct {
 	tls     *tls.Config   // nil verifies with the system's authorities
 	timeout time.Duration // of each step
 	idle    time.Duration
+	origin  string // of the web page that the test acts as; may be empty
 }
 
 func (t *target) test(ctx context.Context) address {
@@ -34,9 +37,6 @@ func (t *target) test(ctx context.Context) address {
 		return a
 	}
 	names := []string{"websocket", "sse", "stream", "poll"}
-	if t.idle > 0 {
-		names = append(names, "idle")
-	}
 	results := make([]result, len(names))
 	var running sync.WaitGroup
 	for i, name := range names {
@@ -64,7 +64,11 @@ func (t *target) reach(ctx context.Context) result {
 	config.ServerName = t.url.Hostname()
 	secure := tls.Client(socket, config)
 	if err := secure.HandshakeContext(ctx); err != nil {
-		return result{Name: "certificate"}.failed(tlsCause(err), err.Error())
+		cause := tlsCause(err)
+		if app.IsTimeout(err) {
+			cause = t.silenceCause(socket.RemoteAddr())
+		}
+		return result{Name: "certificate"}.failed(cause, err.Error())
 	}
 	left := time.Until(secure.ConnectionState().PeerCertificates[0].NotAfter)
 	if left < 0 {
@@ -75,4 +79,33 @@ func (t *target) reach(ctx context.Context) result {
 		chain = "name and chain not verified"
 	}
 	return result{Name: "certificate", State: stateOK, Detail: fmt.Sprintf("%s, %d days left", chain, int(left.Hours()/24))}
+}
+
+// silenceCause explains a TLS handshake that timed out. A handshake needs large packets, but a server that accepts
+// connections rejects plain HTTP with a small one.
+func (t *target) silenceCause(addr net.Addr) string {
+	socket, err := net.DialTimeout("tcp", addr.String(), t.timeout)
+	if err != nil {
+		return "tls"
+	}
+	defer socket.Close()
+	err = socket.SetDeadline(time.Now().Add(t.timeout))
+	if err == nil {
+		_, err = io.WriteString(socket, "GET / HTTP/1.0\r\n\r\n")
+	}
+	if err == nil {
+		_, err = socket.Read(make([]byte, 1))
+	}
+	if app.IsTimeout(err) {
+		return t.unanswered()
+	}
+	return "tls_stalled"
+}
+
+// unanswered is the cause of a TCP connection that gets no response.
+func (t *target) unanswered() string {
+	if t.node == "" {
+		return "proxy_limit"
+	}
+	return "not_accepting"
 }
