@@ -2,6 +2,7 @@ package table
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -21,7 +22,7 @@ func Closed(rows []ClosedRow, several bool, reason string, now time.Time, wide b
 	if len(rows) == 0 {
 		return []string{"no connection closed" + orNone(reason != "", " with reason "+reason)}
 	}
-	g := closedGrid()
+	g := closedGrid(slices.ContainsFunc(rows, func(r ClosedRow) bool { return r.Client != "" }))
 	by := map[string]uint64{}
 	for i := range rows {
 		id := rows[i].Conn
@@ -40,13 +41,13 @@ func Closed(rows []ClosedRow, several bool, reason string, now time.Time, wide b
 	return lines
 }
 
-func closedGrid() *Grid {
+func closedGrid(showClient bool) *Grid {
 	return &Grid{Columns: []Column{
 		{Head: "NODE", Wide: true}, {Head: "CLOSED", Right: true}, {Head: "CONN"}, {Head: "USER", Flex: true}, {Head: "PROTO"},
 		{Head: "REASON", Flex: true}, {Head: "OPEN", Right: true}, {Head: "OUT", Right: true, Wide: true}, {Head: "LEFT", Right: true},
 		{Head: "DROPS", Right: true}, {Head: "BYTES LEFT", Right: true, Wide: true}, {Head: "IN/s", Right: true, Wide: true},
 		{Head: "OUT/s", Right: true, Wide: true}, {Head: "PEAK", Right: true, Wide: true}, {Head: "RTT", Right: true, Wide: true},
-		{Head: "UP", Right: true, Wide: true}, {Head: "PEER", Wide: true}, {Head: "DETAIL", Flex: true}}}
+		{Head: "UP", Right: true, Wide: true}, {Head: "PEER", Wide: true}, {Head: "CLIENT", Wide: !showClient}, {Head: "DETAIL", Flex: true}}}
 }
 
 func closedCells(r *ClosedRow, id string, now time.Time) []Text {
@@ -59,7 +60,7 @@ func closedCells(r *ClosedRow, id string, now time.Time) []Text {
 		{Safe(r.Reason), mark}, {S: units.Cell(r.AgeSeconds)}, {S: countCell(int64(r.Delivered))}, {S: countCell(r.Queued)},
 		dropCell(r.Drops), {S: bytesCell(r.QueuedB)}, {S: units.Figure(r.In10)},
 		{S: units.Figure(r.Out10)}, {S: level(r.Peak100)}, {S: rttCell(r.RTTSeconds)},
-		{S: countCell(int64(r.Received))}, {S: Safe(or(r.Peer))}, {S: Safe(r.Detail)}}
+		{S: countCell(int64(r.Received))}, {S: Safe(or(r.Peer))}, {S: Safe(or(r.Client))}, {S: Safe(r.Detail)}}
 }
 
 // when is a time of day, with the date when that is not clear by itself.
