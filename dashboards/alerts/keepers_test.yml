@@ -263,3 +263,24 @@ tests:
       - alertname: PushfleetSnapshotsFail
         eval_time: 8m
         exp_alerts: []
+  - name: PushfleetRenewalFailing fires
+    interval: 1m
+    input_series:
+      - {series: 'keeper_acme_failing{job="keeper", instance="k1:7410"}', values: '1x15'}
+    alert_rule_test:
+      - alertname: PushfleetRenewalFailing
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: keeper, instance: "k1:7410"}
+            exp_annotations:
+              summary: "the keeper on k1:7410 cannot obtain the certificate for clients"
+              runbook: "pushctl status shows the error; correct it, and run pushctl rotate certificate"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#keepers"
+  - name: PushfleetRenewalFailing is silent
+    interval: 1m
+    input_series:
+      - {series: 'keeper_acme_failing{job="keeper", instance="k1:7410"}', values: '0x7 1x4'}
+    alert_rule_test:
+      - alertname: PushfleetRenewalFailing
+        eval_time: 12m
+        exp_alerts: []

@@ -40,7 +40,7 @@ groups:
           runbook: "pushctl status describes the problem and suggests the next command"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
       - alert: PushfleetNodeWarning
-        expr: pushd_problem{reason=~"link_slow|flooding|backend_slow|proxied_without_auth|weak_secret|drain_forgotten|clients_late|traffic_changed|publishes_refused|clients_blocked|requests_invalid|reconnect_loop|commands_refused|webhooks_lost|token_expiring|backup_overdue|store_not_grown|settings_pending"} > 0
+        expr: pushd_problem{reason=~"link_slow|flooding|backend_slow|proxied_without_auth|weak_secret|drain_forgotten|clients_late|traffic_changed|publishes_refused|clients_blocked|clients_gone|origin_refused|packet_loss|requests_invalid|reconnect_loop|commands_refused|webhooks_lost|token_expiring|backup_overdue|store_not_grown|settings_pending"} > 0
         for: 2m
         labels: {severity: ticket}
         annotations:
@@ -245,12 +245,14 @@ groups:
       - alert: PushfleetSlowDelivery
         # Prometheus 3 stores the bound 1 as 1.0.
         # 14.4 times the errors that 99.9 % in 1 s allow: a month's worth in two days.
+        # Only the nodes can tell whether a few slow readers account for the late messages.
         expr: >
           1 - sum by (job) (rate(pushd_deliver_latency_seconds_bucket{le=~"1|1.0"}[1h]))
               / sum by (job) (rate(pushd_deliver_latency_seconds_count[1h])) > 14.4 * 0.001
           and
           1 - sum by (job) (rate(pushd_deliver_latency_seconds_bucket{le=~"1|1.0"}[5m]))
               / sum by (job) (rate(pushd_deliver_latency_seconds_count[5m])) > 14.4 * 0.001
+          and on (job) max_over_time(pushd_problem{reason=~"delivery_slow|link_delays|store_delays|clients_late"}[5m])
         for: 2m
         labels: {severity: page}
         annotations:
@@ -435,6 +437,14 @@ groups:
         annotations:
           summary: "the keeper on {{ $labels.instance }} cannot write to its disk, or the disk is nearly full"
           runbook: "pushctl keeper status shows the disk; free space in the state directory, and the keeper resumes by itself"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#keepers"
+      - alert: PushfleetRenewalFailing
+        expr: keeper_acme_failing == 1
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "the keeper on {{ $labels.instance }} cannot obtain the certificate for clients"
+          runbook: "pushctl status shows the error; correct it, and run pushctl rotate certificate"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#keepers"
       - alert: PushfleetKeeperDiskSlow
         expr: rate(keeper_log_append_seconds_total[2m]) / (rate(keeper_log_appends_total[2m]) > 0) > 0.1

@@ -175,6 +175,7 @@ tests:
     interval: 10s
     input_series:
       - {series: 'pushd_deliver_latency_seconds_bucket{job="pushd", group="shop", instance="gw-1:7401", le="1"}', values: '0+970x80'}
+      - {series: 'pushd_problem{job="pushd", instance="gw-1:7401", reason="delivery_slow"}', values: '1x80'}
       - {series: 'pushd_deliver_latency_seconds_count{job="pushd", group="shop", instance="gw-1:7401"}', values: '0+1000x80'}
     alert_rule_test:
       - alertname: PushfleetSlowDelivery
@@ -189,6 +190,9 @@ tests:
     interval: 10s
     input_series:
       - {series: 'pushd_deliver_latency_seconds_bucket{job="pushd", group="shop", instance="gw-1:7401", le="1"}', values: '0+995x80'}
+      - {series: 'pushd_problem{job="pushd", instance="gw-1:7401", reason="delivery_slow"}', values: '1x80'}
+      - {series: 'pushd_deliver_latency_seconds_bucket{job="few slow readers", le="1"}', values: '0+900x80'}
+      - {series: 'pushd_deliver_latency_seconds_count{job="few slow readers"}', values: '0+1000x80'}
       - {series: 'pushd_deliver_latency_seconds_count{job="pushd", group="shop", instance="gw-1:7401"}', values: '0+1000x80'}
     alert_rule_test:
       - alertname: PushfleetSlowDelivery

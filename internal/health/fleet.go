@@ -67,6 +67,21 @@ func (v *View) answered() (all []*pushdapi.Stats) {
 	return all
 }
 
+// relayed returns the problems of the nodes that did not answer, as far as other nodes know them.
+func (v *View) relayed() (all []*pushdapi.Stats) {
+	silent := map[string]bool{}
+	for i := range v.Nodes {
+		silent[v.Nodes[i].Name] = v.Nodes[i].Stats == nil
+	}
+	for _, s := range v.answered() {
+		if n := s.Neighbor; n != nil && silent[n.Node] {
+			delete(silent, n.Node)
+			all = append(all, &pushdapi.Stats{Node: n.Node, At: n.At, Problems: n.Problems, Checked: true})
+		}
+	}
+	return all
+}
+
 // BestKeeper returns the best-informed keeper's status, or nil.
 func (v *View) BestKeeper() (best *keeperapi.Status) {
 	for _, k := range v.Keepers {
@@ -97,7 +112,7 @@ func Compare(v *View) (all []Finding) {
 func findings(v *View) []Finding {
 	all := Compare(v)
 	at := map[string]int{}
-	for _, s := range v.answered() {
+	for _, s := range append(v.answered(), v.relayed()...) {
 		for _, p := range Problems(s) {
 			if !p.Since.IsZero() {
 				p.Since = v.Now.Add(p.Since.Sub(s.At))

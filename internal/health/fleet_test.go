@@ -50,6 +50,12 @@ func TestFleetRules(t *testing.T) {
 	f("ok", "", func(*View) {})
 	f("critical node_down[gw-2]", "refused", func(v *View) { v.Nodes[1] = Node{Name: "gw-2", Err: "refused"} })
 	f("unknown", "gw-2: no route", func(v *View) { v.Nodes[1] = Node{Name: "gw-2", Err: "no route", Alive: true} })
+	f("critical descriptors_low[gw-2]", "relayed", func(v *View) {
+		v.Nodes[1] = Node{Name: "gw-2", Err: "timeout", Alive: true}
+		problems := []pushdapi.Problem{{Code: "descriptors_low", Severity: "critical", Message: "relayed"}}
+		v.Nodes[0].Stats.Neighbor = &pushdapi.Neighbor{Node: "gw-2", Problems: problems}
+		v.Nodes[2].Stats.Neighbor = &pushdapi.Neighbor{Node: "gw-1", Problems: problems} // gw-1 knows better
+	})
 	f("unknown", "gw-1: in the fleet, but not queried", func(v *View) { v.Nodes = v.Nodes[1:] })
 
 	f("unknown", "this machine does not (timeout)", func(v *View) { v.Keepers, v.KeepersErr = nil, "timeout" })

@@ -16,7 +16,7 @@ type Monitor struct {
 	rules      []Rule
 	since      map[string]time.Time
 	older, old *pushdapi.Stats
-	trend      trend
+	trends     trends
 	rates      outcomeRates
 	peaks      [2]int64 // of the connections, in the previous and the current peakPeriod
 	losing     [2]int64 // see LosingPeak; since older, and since old
@@ -43,7 +43,7 @@ func (m *Monitor) Restore(past []*pushdapi.Stats, now time.Time) {
 	for i, s := range past[1:] {
 		// A restart resets the counters, and the last record of a process covers less than a window.
 		if s.Totals.Published >= past[i].Totals.Published && s.At.Sub(past[i].At) > window*8/10 {
-			m.trend.add(s, past[i])
+			m.trends = m.trends.with(trafficBetween(past[i], s))
 		}
 	}
 	m.restored = true
@@ -62,7 +62,7 @@ func (m *Monitor) Check(s *pushdapi.Stats) {
 	}
 	if len(s.SilentLoop) == 0 && (m.old == nil || s.At.Sub(m.old.At) >= window) { // a silent loop's counters are missing
 		if m.old != nil {
-			m.trend.add(s, m.old)
+			m.trends = m.trends.with(trafficBetween(m.old, s))
 		}
 		m.older, m.old = m.old, s
 		m.losing = [2]int64{m.losing[1], 0}
@@ -79,8 +79,8 @@ func (m *Monitor) Check(s *pushdapi.Stats) {
 	}
 	s.ConnectionsPeak = m.connectionsPeak(s)
 	m.restored = m.restored && s.ConnectionsPeak == 0 // a restart has moved the traffic to other nodes
-	if change := m.trend.change(); change != "" && s.State == "serving" && !s.Shadow && !m.restored {
-		s.Problems = append(s.Problems, pushdapi.Problem{Code: problemTrafficChanged, Message: change})
+	if s.State == "serving" && representative(s) && !m.restored {
+		s.Problems = append(s.Problems, m.trends.problems(trafficBetween(m.old, s), nodeMin(s))...)
 	}
 	since := map[string]time.Time{}
 	s.Problems, s.Checked = evaluate(m.rules, s, before, func(r *Rule, p *pushdapi.Problem) bool {

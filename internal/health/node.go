@@ -27,7 +27,7 @@ func nearlyAll(used, limit int64) bool {
 // rate is the growth of a counter per second. It counts at least one window, so that a single
 // event just after a start is not a high rate.
 func rate(now, then uint64, s, before *pushdapi.Stats) float64 {
-	return float64(now-min(now, then)) / max(window, s.At.Sub(before.At)).Seconds()
+	return growth(now, then) / max(window, s.At.Sub(before.At)).Seconds()
 }
 
 // Names lists up to three names, and counts the rest.
@@ -45,14 +45,21 @@ func loopSilent(s, _ *pushdapi.Stats) string {
 	return when(len(s.SilentLoop) > 0, "%s did not respond, so its clients get nothing and its metrics are missing", units.Plural(len(s.SilentLoop), "event loop"))
 }
 
-func descriptorsLow(s, _ *pushdapi.Stats) string {
+func descriptorsLow(s, before *pushdapi.Stats) string {
 	p := &s.Process
+	if before != nil && s.Totals.AcceptErrors >= before.Totals.AcceptErrors+affectedMin {
+		return fmt.Sprintf("cannot accept connections for lack of file descriptors (the limit is %s) or kernel memory; raise LimitNOFILE", units.Count(p.FDMax))
+	}
 	return when(nearlyAll(p.FDs, p.FDMax), "%s of %s file descriptors are used; raise LimitNOFILE before new clients are refused", units.Count(p.FDs), units.Count(p.FDMax))
 }
 
 func connectionsFull(s, _ *pushdapi.Stats) string {
 	c := &s.Connections
-	return when(c.Max > 0 && c.Total >= c.Max, "the limit of %s is reached, so new clients are refused", units.Plural(c.Max, "connection"))
+	advice := "raise conns.max or add a node"
+	if fds := s.Process.FDMax; fds > 0 && c.Max >= fds*3/4 { // a node keeps up to a quarter for itself
+		advice = fmt.Sprintf("the cause is the limit of %s file descriptors: raise LimitNOFILE", units.Count(fds))
+	}
+	return when(c.Max > 0 && c.Total >= c.Max, "the limit of %s is reached, so new clients are refused; %s", units.Plural(c.Max, "connection"), advice)
 }
 
 func messageMemoryLow(s, _ *pushdapi.Stats) string {

@@ -96,7 +96,7 @@ func TestNodeRules(t *testing.T) {
 			s.Outcomes = []pushdapi.Outcome{{Request: request, Refused: 900, Clients: clients, Reason: reason}}
 		}
 	}
-	for request, code := range map[string]string{"tls": "handshakes_failing", "blocked": "clients_blocked", "loop": "reconnect_loop", "command": "commands_refused"} {
+	for request, code := range map[string]string{"tls": "handshakes_failing", "blocked": "clients_blocked", "loop": "reconnect_loop", "command": "commands_refused", "cors": "origin_refused"} {
 		f(code, "300 clients", failing(request, "refused", 300))
 		f("", "", failing(request, "refused", 20))
 	}
@@ -105,6 +105,30 @@ func TestNodeRules(t *testing.T) {
 		failing("tls", "refused", 1)(s)
 		s.Connections.Total = 9
 	})
+	small := func(fault func(*stats)) func(*stats) { // one of three nodes
+		return func(s *stats) {
+			s.Links = make([]pushdapi.Link, 2)
+			s.Connections.Total = 15
+			fault(s)
+		}
+	}
+	few := func(request string, refused uint64, clients, users int64) func(*stats) {
+		return small(func(s *stats) {
+			s.Outcomes = []pushdapi.Outcome{{Request: request, Refused: refused, Clients: clients, Users: users}}
+		})
+	}
+	f("subscribes_refused", "4 clients", few("subscribe", 4, 4, 4))
+	f("", "", few("subscribe", 90, 2, 2))
+	f("", "", few("connect", 90, 9, 1)) // scanners
+	f("reconnect_loop", "3 clients", few("loop", 90, 3, 3))
+	f("", "", few("loop", 3, 3, 3))
+	f("", "", small(func(s *stats) { s.DroppedBy["overflow"], s.Queued.Dropping = 9000, 1 }))
+	f("packet_loss", "5 of 15", small(func(s *stats) { s.PacketLoss = pushdapi.PacketLoss{Sampled: 15, Lossy: 5} }))
+	f("packet_loss", "MTU", func(s *stats) { s.PacketLoss = pushdapi.PacketLoss{Sampled: 64, Lossy: 40, Stuck: 30} })
+	f("", "", func(s *stats) { s.PacketLoss = pushdapi.PacketLoss{Sampled: 64, Lossy: 12} })
+	f("descriptors_low", "cannot accept", func(s *stats) { s.Totals.AcceptErrors = 50 })
+	f("connections_full", "1,000 file descriptors", func(s *stats) { s.Connections.Max = 750 })
+	f("connections_full", "raise conns.max", func(s *stats) { s.Connections.Max = 100 })
 	f("", "", failing("invalid", "bad_request", 900))
 	f("requests_invalid", "990 clients", func(s *stats) {
 		failing("invalid", "bad_request", 1)(s)

@@ -20,10 +20,14 @@ const (
 	// node. A problem must therefore also affect this many clients, and this share of the connections.
 	affectedMin      = 10
 	affectedShareMin = 0.05
+	// A fleet spreads the affected clients over its nodes, so fewer suffice on each, if they are a larger share.
+	spreadMin      = 3
+	spreadShareMin = 0.1
 
 	connectRefusedMax  = 2.0 / 3 // a client that renews its expired token fails half of its requests
 	requestsRefusedMax = 0.25
 	loopingShareMax    = 0.25
+	fastLoopSessions   = 5 // for each client in 10 to 20 s, which no change of pages or networks explains
 	lateShareMax       = 0.25
 )
 
@@ -55,7 +59,7 @@ func refusing(request string, shareMax float64) func(s, _ *pushdapi.Stats) strin
 	return func(s, _ *pushdapi.Stats) string {
 		return describeOutcomes(s, request, func(o *pushdapi.Outcome) string {
 			clients := affected(s, o)
-			return when(refusedShare(o) > shareMax && affectsMany(clients, connectionsOf(s, o.App), affectedShareMin),
+			return when(refusedShare(o) > shareMax && refusesMany(s, o, affectedShareMin),
 				"%s of %s requests are refused for about %s", units.Percent(100*refusedShare(o)), request, units.Plural(clients, "client"))
 		})
 	}
@@ -79,7 +83,7 @@ func lockedOut(s *pushdapi.Stats, o *pushdapi.Outcome) int64 {
 func requestsInvalid(s, _ *pushdapi.Stats) string {
 	return describeOutcomes(s, pushdapi.RequestInvalid, func(o *pushdapi.Outcome) string {
 		lost := lockedOut(s, o)
-		return when(lost >= affectedMin && handshakesFailing(s, nil) == "",
+		return when(lost >= nodeMin(s) && handshakesFailing(s, nil) == "",
 			"%s have left, and new connections bring no valid request; check the clients' URL and the proxy", units.Plural(lost, "client"))
 	})
 }
@@ -96,7 +100,7 @@ func handshakesFailing(s, _ *pushdapi.Stats) string {
 		// Scanners try odd algorithms and hang up, so that alone means nothing on a node that has never had clients.
 		plausible := o.Reason != "left" && o.Reason != "no_match" || s.ConnectionsPeak >= o.Clients
 		clients := affected(s, o)
-		return when(plausible && refusedShare(o) > connectRefusedMax && affectsMany(clients, s.Connections.Total, affectedShareMin),
+		return when(plausible && refusedShare(o) > connectRefusedMax && refusesMany(s, o, affectedShareMin),
 			"%s of TLS handshakes fail for about %s; check the certificates and their chain", units.Percent(100*refusedShare(o)), units.Plural(clients, "client"))
 	})
 }
@@ -113,32 +117,73 @@ func apiHandshakesFailing(s, _ *pushdapi.Stats) string {
 func clientsBlocked(s, _ *pushdapi.Stats) string {
 	return describeOutcomes(s, pushdapi.RequestBlocked, func(o *pushdapi.Outcome) string {
 		clients := affected(s, o)
-		return when(!admitsClients(s) && affectsMany(clients, connectionsOf(s, o.App), requestsRefusedMax),
+		return when(!admitsClients(s) && refusesMany(s, o, requestsRefusedMax),
 			"about %s are blocked and none gets in; check conns.allow, conns.deny, bans and the PROXY settings", units.Plural(clients, "client"))
 	})
 }
 
 func reconnectLoop(s, _ *pushdapi.Stats) string {
 	return describeOutcomes(s, pushdapi.RequestLoop, func(o *pushdapi.Outcome) string {
-		return when(affectsMany(o.Clients, connectionsOf(s, o.App), loopingShareMax), "about %s keep reconnecting, because their connections close within seconds", units.Plural(o.Clients, "client"))
+		share := loopingShareMax
+		if int64(o.Refused) >= fastLoopSessions*o.Clients {
+			share = affectedShareMin
+		}
+		return when(affectsMany(s, o.Clients, connectionsOf(s, o.App), share), "about %s keep reconnecting, because their connections close within seconds", units.Plural(o.Clients, "client"))
 	})
 }
 
 // onlyAFew reports whether some clients are affected, but too small a share to blame the node.
 func onlyAFew(clients int64, s *pushdapi.Stats) bool {
-	return clients > 0 && float64(clients) <= affectedShareMin*float64(s.Connections.Total)
+	share := affectedShareMin
+	if clients < spreadMin {
+		share = lateShareMax
+	}
+	return clients > 0 && float64(clients) <= share*float64(s.Connections.Total)
 }
 
 // dropsAreIsolated reports whether queues drop for a few clients only, which are not much of any application either.
 func dropsAreIsolated(s *pushdapi.Stats) bool {
 	clients := s.LosingPeak
 	return onlyAFew(clients, s) && !slices.ContainsFunc(s.Outcomes, func(o pushdapi.Outcome) bool {
-		return o.Request == pushdapi.RequestDeliver && oftenRefused(&o) && affectsMany(clients, connectionsOf(s, o.App), lateShareMax)
+		return o.Request == pushdapi.RequestDeliver && oftenRefused(&o) && affectsMany(s, clients, connectionsOf(s, o.App), lateShareMax)
 	})
 }
 
-func affectsMany(clients, connections int64, share float64) bool {
-	return clients >= affectedMin && float64(clients) > share*float64(connections)
+// nodeMin is one node's part of affectedMin.
+func nodeMin(s *pushdapi.Stats) int64 { return int64(max(spreadMin, affectedMin/(len(s.Links)+1))) }
+
+func affectsMany(s *pushdapi.Stats, clients, connections int64, share float64) bool {
+	if clients < affectedMin {
+		share = max(share, spreadShareMin)
+	}
+	return clients >= nodeMin(s) && float64(clients) > share*float64(connections)
+}
+
+// refusesMany does not count a few bare addresses, because a scanner visits every node.
+func refusesMany(s *pushdapi.Stats, o *pushdapi.Outcome, share float64) bool {
+	clients := affected(s, o)
+	if clients < affectedMin {
+		clients = max(o.Users, lockedOut(s, o))
+	}
+	return affectsMany(s, clients, connectionsOf(s, o.App), share)
+}
+
+func originRefused(s, _ *pushdapi.Stats) string {
+	return describeOutcomes(s, pushdapi.RequestCORS, func(o *pushdapi.Outcome) string {
+		return when(refusesMany(s, o, affectedShareMin), "browsers discard the responses for about %s, because --cors-allow-origins lacks the origin of their page", units.Plural(affected(s, o), "client"))
+	})
+}
+
+// packetLoss also looks at all connections, because a few clients on bad networks may be the only busy ones.
+func packetLoss(s, _ *pushdapi.Stats) string {
+	p := s.PacketLoss
+	if !representative(s) || !affectsMany(s, p.Lossy, max(p.Sampled, min(s.Connections.Total, 4*affectedMin)), lateShareMax) {
+		return ""
+	}
+	if 2*p.Stuck > p.Lossy {
+		return fmt.Sprintf("full-size packets do not reach %d of %d sampled clients, which suggests an MTU hole; allow ICMP or clamp the TCP MSS", p.Stuck, p.Sampled)
+	}
+	return fmt.Sprintf("packet loss delays the messages of %d of %d sampled clients; check the network and firewalls between them and the node", p.Lossy, p.Sampled)
 }
 
 // connectionsOf returns the connections of an application, or all of them for an unknown application.
@@ -153,7 +198,7 @@ func connectionsOf(s *pushdapi.Stats, app string) int64 {
 
 func clientsLate(s, _ *pushdapi.Stats) string {
 	late, all := s.Queued.Late, s.Connections.Total
-	return when(affectsMany(late, all, lateShareMax), "%s of %s are more than 1 s behind", units.Count(late), units.Plural(all, "client"))
+	return when(affectsMany(s, late, all, lateShareMax), "%s of %s are more than 1 s behind", units.Count(late), units.Plural(all, "client"))
 }
 
 func crashLoop(s, _ *pushdapi.Stats) string {

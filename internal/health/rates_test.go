@@ -63,8 +63,8 @@ func TestTrafficIsComparedWithTheRecording(t *testing.T) {
 }
 
 func TestClientsThatLeaveAreNotBlamedOnTheBackEnd(t *testing.T) {
-	usual, left := traffic{published: 50, delivered: 50, connections: 40}, traffic{published: 50, absent: 50}
-	if got := (trend{usual, usual, usual, left, left}).change(); !strings.Contains(got, "fell from 40 to 0") {
+	usual, left := traffic{seconds: 10, published: 50, delivered: 50, connections: 40}, traffic{seconds: 10, published: 50, absent: 50}
+	if got := (trend{usual, usual, usual, left, left}).change(affectedMin); !strings.Contains(got, "fell from 40 to 0") {
 		t.Errorf("got %q", got)
 	}
 }

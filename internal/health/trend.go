@@ -1,7 +1,10 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
+	"math"
 	"slices"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
@@ -10,77 +13,175 @@ import (
 
 const (
 	problemTrafficChanged = "traffic_changed"
+	problemClientsGone    = "clients_gone"
 
-	usualPeriods   = 60 // of one window each, which must all be normal before a change counts
-	changedPeriods = 2
-	steadyRateMin  = 5 // published messages per second
-	briefPeriods   = 2 // of normal traffic, which suffice if clients no longer get the published messages
+	// The numbers of steady windows that must precede a change.
+	usualPeriods = 60 // on a node without clients; also the longest time that a change is reported
+	stopPeriods  = 5  // before publishing stops, so that the end of a short batch does not count
+	briefPeriods = 2
+
+	gonePeriods = 18 // for which lost clients are reported, since they may have moved to other nodes
+	steadyMin   = 5  // messages in each window
 
 	// TrendLength is the history that Monitor.Restore can use.
 	TrendLength = 2 * usualPeriods * window
 )
 
-// traffic holds the message rates of one window.
+// traffic holds the counts of one window, without test messages.
 type traffic struct {
-	published, delivered, absent, duplicate float64
-	connections                             int64 // at its end
+	seconds, published, delivered, absent, duplicate float64
+
+	connections int64 // at its end
+	moved       bool  // clients may have gone to other nodes: by a drain, or by the restart after a recorded window
 }
 
-func (t traffic) normal() bool {
-	return t.published >= steadyRateMin && t.absent+t.duplicate < t.published/2
+func growth(now, then uint64) float64 { return float64(now - min(now, then)) }
+
+// trafficBetween returns the traffic of each application, and that of the node under "".
+func trafficBetween(before, s *pushdapi.Stats) map[string]traffic {
+	node := traffic{
+		seconds:     s.At.Sub(before.At).Seconds(),
+		published:   growth(s.Totals.Published+before.CheckPublished, before.Totals.Published+s.CheckPublished),
+		delivered:   growth(s.Totals.Delivered+before.CheckDelivered, before.Totals.Delivered+s.CheckDelivered),
+		absent:      growth(s.Totals.Absent+before.Totals.Kept, before.Totals.Absent+s.Totals.Kept),
+		duplicate:   growth(s.DroppedBy["duplicate"], before.DroppedBy["duplicate"]),
+		connections: s.Connections.Total - s.Connections.Handshaking,
+		moved:       s.State != "serving" || s.ClosedBy["drain"] > before.ClosedBy["drain"],
+	}
+	all := map[string]traffic{"": node}
+	for i := range min(len(s.Apps), len(before.Apps)) {
+		if now, then := &s.Apps[i], &before.Apps[i]; now.Name == then.Name {
+			all[now.Name] = traffic{seconds: node.seconds, moved: node.moved, connections: now.Connections,
+				published: growth(now.Published, then.Published), delivered: growth(now.Delivered, then.Delivered)}
+		}
+	}
+	return all
 }
 
-// fault describes traffic that serves almost nobody. A node that still delivers has not stopped:
-// its publishers may have moved to another node.
-func (t traffic) fault() string {
-	switch {
-	case t.published == 0:
-		return when(t.delivered == 0, "no messages are published or delivered; check the back end")
-	case t.absent > 0.95*t.published:
-		return "nearly all messages are for absent users; check the user names that the back end sends"
-	case t.duplicate > 0.95*t.published:
-		return "nearly all messages are duplicates; check the message IDs that the back end sends"
+// useful counts the messages that had a recipient or a replay buffer.
+func (t traffic) useful() float64 { return max(0, t.published-t.absent-t.duplicate) }
+
+// stopped is false on a node that still delivers, because its publishers may have moved to another node.
+func (t traffic) stopped(usual traffic) bool {
+	tenth := t.seconds / usual.seconds / 10
+	return t.published <= tenth*usual.published && t.delivered <= tenth*usual.delivered
+}
+
+// misdirected requires that both the rate and the share of useful messages fall. A campaign to offline users lowers
+// only the share.
+func (t traffic) misdirected(usual traffic) bool {
+	return t.useful() < 0.6*usual.useful()*min(t.seconds/usual.seconds, t.published/usual.published)
+}
+
+// trend is recent traffic, the oldest window first.
+type trend []traffic
+
+func (t trend) with(next traffic) trend { return append(t[max(0, len(t)-2*usualPeriods):], next) }
+
+func (t trend) every(holds func(traffic) bool) bool {
+	return !slices.ContainsFunc(t, func(p traffic) bool { return !holds(p) })
+}
+
+// extendLast adds the unfinished window to the last one, because it is too short to be judged alone.
+func (t trend) extendLast(current traffic) trend {
+	if len(t) == 0 {
+		return nil
+	}
+	last := len(t) - 1
+	return append(t[:last:last], trend{t[last], current}.sum())
+}
+
+func (t trend) sum() (sum traffic) {
+	for _, p := range t {
+		sum = traffic{sum.seconds + p.seconds, sum.published + p.published, sum.delivered + p.delivered,
+			sum.absent + p.absent, sum.duplicate + p.duplicate, p.connections, sum.moved || p.moved}
+	}
+	return sum
+}
+
+// change returns a message if steady traffic has turned faulty. A fault that outlasts the steady time is the new normal.
+func (t trend) change(clientsMin int64) string {
+	steady := 0
+	for i := 0; i < len(t)-2; i++ {
+		steady++
+		if t[i].useful() < steadyMin {
+			steady = 0
+		}
+		after := t[i+2:] // the window in which the change began is mixed
+		hasClients := max(t[i].connections, t[len(t)-1].connections) >= clientsMin
+		if steady < briefPeriods || steady < usualPeriods && !hasClients || len(after) > min(max(steady, stopPeriods), usualPeriods) {
+			continue
+		}
+		if fault := after.faultAfter(t[i+1-min(steady, stopPeriods) : i+1]); fault != "" {
+			return fault
+		}
 	}
 	return ""
 }
 
-// missesClientsOf reports whether publishing continues, but deliveries to many clients have stopped.
-func (t traffic) missesClientsOf(usual traffic) bool {
-	return t.published >= steadyRateMin && max(t.connections, usual.connections) >= affectedMin && t.delivered < usual.delivered/10
-}
-
-// trend is the recent traffic of a node, the oldest first. A change that outlasts it is the new normal.
-type trend []traffic
-
-func (t *trend) add(s, before *pushdapi.Stats) {
-	*t = append((*t)[max(0, len(*t)-2*usualPeriods):], traffic{
-		connections: s.Connections.Total,
-		published:   rate(s.Totals.Published, before.Totals.Published, s, before),
-		delivered:   rate(s.Totals.Delivered, before.Totals.Delivered, s, before),
-		absent:      rate(s.Totals.Absent, before.Totals.Absent, s, before),
-		duplicate:   rate(s.DroppedBy["duplicate"], before.DroppedBy["duplicate"], s, before),
-	})
-}
-
-// change returns a message if steady traffic has turned faulty.
-func (t trend) change() string {
-	start := len(t)
-	for start > 0 && t[start-1].fault() != "" {
-		start--
-	}
-	end := start - 1 // the window in which the change began is mixed
-	if len(t)-start < changedPeriods || end < briefPeriods {
+// faultAfter compares with the weakest of the steady windows, so that the end of a burst is no fault.
+func (t trend) faultAfter(steady trend) string {
+	usual := slices.MinFunc(steady, func(a, b traffic) int { return cmp.Compare(a.useful(), b.useful()) })
+	stopped := len(steady) >= stopPeriods && t.every(func(p traffic) bool { return p.stopped(usual) })
+	if !stopped && !t.every(func(p traffic) bool { return p.misdirected(usual) }) {
 		return ""
 	}
-	needed := usualPeriods
-	if len(t)-start < usualPeriods && t[len(t)-1].missesClientsOf(t[end-1]) {
-		needed = briefPeriods
-	}
-	if end < needed || slices.ContainsFunc(t[end-needed:end], func(p traffic) bool { return !p.normal() }) {
+	now := t.sum()
+	expected := usual.useful() * now.seconds / usual.seconds
+	if expected-now.useful() < 4*math.Sqrt(expected) { // within four standard deviations of random arrivals
 		return ""
 	}
-	if usual, now := t[end-1].connections, t[len(t)-1].connections; usual >= affectedMin && now < usual/2 {
-		return fmt.Sprintf("connections fell from %s to %s, and messages no longer reach anybody; check the way to the node with pushctl check URL", units.Count(usual), units.Count(now))
+	var fault string
+	switch {
+	case now.moved && now.connections < spreadMin: // the publishers have left a drained node too
+		return ""
+	case stopped:
+		fault = "almost no messages are published or delivered; check the back end and its way to the server API"
+	case now.duplicate > now.absent:
+		fault = units.Percent(100*min(1, now.duplicate/now.published)) + " of the messages are duplicates; check the message IDs that the back end sends"
+	case 3*now.connections < 2*usual.connections:
+		fault = fmt.Sprintf("connections fell from %s to %s, and messages miss their users; run pushctl check URL", units.Count(usual.connections), units.Count(now.connections))
+	default:
+		fault = units.Percent(100*min(1, now.absent/now.published)) + " of the messages are for absent users; check the user and group names that the back end sends"
 	}
-	return fmt.Sprintf("after steady traffic of %s, %s", units.Rate(t[end-1].published), t[len(t)-1].fault())
+	return fmt.Sprintf("after steady traffic of %s, %s", units.Rate(usual.published/usual.seconds), fault)
+}
+
+// clientsGone returns a message if at least half of the steady connections have closed within 20 s, and stay away.
+func (t trend) clientsGone(clientsMin int64) string {
+	for i := len(t) - 3; i >= max(briefPeriods, len(t)-gonePeriods); i-- {
+		usual := min(t[i].connections, t[i-1].connections, t[i-2].connections)
+		gone := func(p traffic) bool { return usual-p.connections >= max(clientsMin, p.connections) }
+		if t[i+2:].every(gone) && gone(t[len(t)-2]) && !t[i:].sum().moved {
+			return fmt.Sprintf("connections fell from %s to %s, and the clients have not returned; check the load balancer, DNS and firewall with pushctl check URL",
+				units.Count(usual), units.Count(t[len(t)-1].connections))
+		}
+	}
+	return ""
+}
+
+// trends holds the trend of each application, and that of the node under "".
+type trends map[string]trend
+
+func (all trends) with(window map[string]traffic) trends {
+	next := trends{}
+	for app, t := range window {
+		next[app] = all[app].with(t)
+	}
+	return next
+}
+
+// problems returns the problems of the node before those of its applications.
+func (all trends) problems(current map[string]traffic, clientsMin int64) (found []pushdapi.Problem) {
+	for _, app := range slices.Sorted(maps.Keys(current)) {
+		add := func(code, message string) {
+			if message != "" {
+				found = append(found, pushdapi.Problem{Code: code, Message: when(app != "", "%s: ", app) + message})
+			}
+		}
+		t := all[app].extendLast(current[app])
+		add(problemTrafficChanged, t.change(clientsMin))
+		add(problemClientsGone, t.clientsGone(clientsMin))
+	}
+	return found
 }

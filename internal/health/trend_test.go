@@ -1,6 +1,7 @@
 package health
 
 import (
+	"math/rand/v2"
 	"strings"
 	"testing"
 	"time"
@@ -35,4 +36,83 @@ func TestChangesOfTraffic(t *testing.T) {
 	f(120, 30, counts{}, "") // a batch has ended
 	f(65, 30, counts{refused: 100}, `"scope", for the token shop`)
 	f(65, 60, counts{published: 98, refused: 2}, "")
+}
+
+// smallNode returns a function that runs one of three nodes for a second, and returns its problems.
+func smallNode() func(second func(*stats)) []pushdapi.Problem {
+	var m Monitor
+	totals := stats{State: "serving", At: noon(), Links: make([]pushdapi.Link, 2), Connections: pushdapi.Connections{Total: 8}}
+	return func(second func(*stats)) []pushdapi.Problem {
+		totals.At = totals.At.Add(time.Second)
+		second(&totals)
+		s := totals
+		m.Check(&s)
+		return s.Problems
+	}
+}
+
+func send(s *stats, delivered, absent uint64) {
+	s.Totals.Published += delivered + absent
+	s.Totals.Delivered += delivered
+	s.Totals.Absent += absent
+}
+
+func TestSmallNodeWithAMinuteOfHistory(t *testing.T) {
+	steady := func(s *stats) {
+		send(s, 4, 0)
+		s.Apps = []pushdapi.App{{Name: "shop", Connections: 4, Published: uint64(s.At.Unix()) * 2}}
+	}
+	f := func(want string, fault func(*stats)) {
+		t.Helper()
+		for _, phase := range []int{0, 1, 2, 9} {
+			run := smallNode()
+			for range 60 + phase {
+				run(steady)
+			}
+			for second := range 40 {
+				got := run(fault)
+				if want == "" && got != nil || want != "" && second >= 25 && (len(got) != 1 || !strings.Contains(got[0].Message, want)) {
+					t.Fatalf("phase %d, second %d: got %+v, want %q", phase, second, got, want)
+				}
+			}
+			for range 200 {
+				run(fault)
+			}
+			if got := run(fault); got != nil {
+				t.Errorf("the problem does not end: %+v", got)
+			}
+		}
+	}
+	f("no messages", func(*stats) {})
+	f("of 4/s, almost no messages", func(s *stats) { // pushctl check does not hide it
+		send(s, 6, 3)
+		s.Totals.Kept += 3
+		s.CheckPublished += 9
+		s.CheckDelivered += 6
+	})
+	f("shop: ", func(s *stats) { send(s, 2, 0) })
+	f("absent users", func(s *stats) { send(s, 0, 4) })
+	f("absent users", func(s *stats) { send(s, 1, 3) })
+	f("", func(s *stats) { steady(s); send(s, 0, 500) }) // a campaign
+	f("from 8 to 0", func(s *stats) { steady(s); s.Connections.Total = 0 })
+	f("", func(s *stats) { steady(s); s.Connections.Total = 6 })
+	f("", func(s *stats) { steady(s); s.Connections.Total, s.ClosedBy = 0, map[string]uint64{"drain": 8} })
+}
+
+func TestRandomTrafficRaisesNothing(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	for _, rate := range []float64{0.3, 1, 2, 5, 20} {
+		arrivals := func() (n uint64) {
+			for at := random.ExpFloat64(); at < rate; at += random.ExpFloat64() {
+				n++
+			}
+			return n
+		}
+		run := smallNode()
+		for second := range 1800 {
+			if got := run(func(s *stats) { send(s, arrivals(), arrivals()) }); got != nil {
+				t.Fatalf("%v/s, second %d: %+v", rate, second, got)
+			}
+		}
+	}
 }

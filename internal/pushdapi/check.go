@@ -50,3 +50,10 @@ type ListenerCheck struct {
 	Failures int       `json:"failures,omitempty"` // since then
 	Error    string    `json:"error,omitempty"`
 }
+
+// Neighbor holds the problems of the node that this node checks. They matter if that node's API does not respond.
+type Neighbor struct {
+	Node     string    `json:"node"`
+	At       time.Time `json:"at"` // by the neighbor's clock
+	Problems []Problem `json:"problems"`
+}

@@ -81,7 +81,9 @@ type TCP struct {
 	SegmentsOut       uint32  `json:"segments_out"`
 	Lost              uint32  `json:"lost"`
 	CongestionWindow  uint32  `json:"congestion_window"`
-	UnsentBytes       uint32  `json:"unsent_bytes"` // in the socket, not yet on the wire
+	UnsentBytes       uint32  `json:"unsent_bytes"`              // in the socket, not yet on the wire
+	RecentSegments    uint32  `json:"recent_segments,omitempty"` // in about the last 20 s, if PacketLoss counts the socket as lossy
+	RecentLost        uint32  `json:"recent_lost,omitempty"`
 	UnackedSegments   uint32  `json:"unacked_segments"`
 	BusySeconds       float64 `json:"busy_seconds"`
 	RwndLimited       float64 `json:"rwnd_limited_seconds"`

@@ -10,6 +10,7 @@ const (
 	RequestTLS       = "tls"     // handshakes of clients
 	RequestAPITLS    = "api_tls" // handshakes of back ends
 	RequestCommand   = "command" // a client's up, publish, login and history
+	RequestCORS      = "cors"    // HTTP requests of web pages on another origin; a browser discards the response to a failed one
 
 	// These count only failures, so they have no success rate.
 	RequestInvalid = "invalid" // connections without a valid request, which mostly come from scanners
@@ -19,7 +20,7 @@ const (
 
 // RatedRequests returns the requests that have a success rate, in the order of a client's life.
 func RatedRequests() []string {
-	return []string{RequestTLS, RequestConnect, RequestSubscribe, RequestCommand, RequestAPITLS, RequestPublish, RequestDeliver, RequestWebhook}
+	return []string{RequestTLS, RequestCORS, RequestConnect, RequestSubscribe, RequestCommand, RequestAPITLS, RequestPublish, RequestDeliver, RequestWebhook}
 }
 
 // Outcome counts one kind of request. Publishes, deliveries and webhooks have no Clients, and their
@@ -35,9 +36,10 @@ type Outcome struct {
 	// In the last 10 to 20 s.
 	Succeeded uint64 `json:"succeeded"`
 	Refused   uint64 `json:"refused"`
-	Clients   int64  `json:"refused_clients"`  // estimated number of different clients that were refused
-	Reason    string `json:"reason,omitempty"` // the most frequent error code
-	Source    string `json:"source,omitempty"` // a client address or API token name that was refused with that code
+	Clients   int64  `json:"refused_clients"`         // estimated number of different clients that were refused
+	Users     int64  `json:"refused_users,omitempty"` // the part of Clients that has a session or names a user, unlike scanners
+	Reason    string `json:"reason,omitempty"`        // the most frequent error code
+	Source    string `json:"source,omitempty"`        // a client address, page origin or API token name that was refused with that code
 
 	Rate        Windows `json:"rate"` // requests per second
 	RefusedRate Windows `json:"refused_rate"`
@@ -55,16 +57,31 @@ func (w Windows) Plus(o Windows) Windows {
 
 // HealthInput is what a node's health rules need beyond its public statistics.
 type HealthInput struct {
-	APIMessages, APIRefusals []TrafficRow                 // by token
-	TokenApps                map[string]string            // the application of each token that is limited to one
-	ExpiringTokens           []string                     // in use and near their end, each with its name and time
-	AppDrops                 map[string]map[string]uint64 // by application and reason
-	ConnectionsPeak          int64                        // in the last 2 to 4 minutes
-	LosingPeak               int64                        // of Queued.Dropping and Queued.Abandoned, over the time that the rules compare
+	APIMessages, APIRefusals       []TrafficRow                 // by token
+	TokenApps                      map[string]string            // the application of each token that is limited to one
+	ExpiringTokens                 []string                     // in use and near their end, each with its name and time
+	AppDrops                       map[string]map[string]uint64 // by application and reason
+	CheckPublished, CheckDelivered uint64                       // this process's test messages, which Totals includes
+	ConnectionsPeak                int64                        // in the last 2 to 4 minutes
+	LosingPeak                     int64                        // of Queued.Dropping and Queued.Abandoned, over the time that the rules compare
 }
 
 // MemoryLimit is the memory of the machine or of a control group, whichever has the least left.
 type MemoryLimit struct {
 	UsedBytes int64 `json:"used_bytes"` // by all its processes, without the page cache
 	MaxBytes  int64 `json:"max_bytes"`
+}
+
+// PacketLoss describes a sample of the connections that were sent data in about the last 20 s.
+type PacketLoss struct {
+	Sampled int64 `json:"sampled"`
+	Lossy   int64 `json:"lossy"` // that lose at least 4 % of their segments
+	Stuck   int64 `json:"stuck"` // the part of Lossy that retransmits full-size segments without success
+}
+
+// Add adds another sample.
+func (p *PacketLoss) Add(o PacketLoss) {
+	p.Sampled += o.Sampled
+	p.Lossy += o.Lossy
+	p.Stuck += o.Stuck
 }

@@ -70,6 +70,8 @@ type Stats struct {
 	Figures map[string]float64 `json:"figures,omitempty"`
 
 	Checks      []ListenerCheck `json:"checks,omitempty"`
+	Neighbor    *Neighbor       `json:"neighbor,omitempty"` // nil unless it has problems
+	PacketLoss  PacketLoss      `json:"packet_loss,omitzero"`
 	Outcomes    []Outcome       `json:"outcomes,omitempty"`
 	Crashes     int             `json:"crashes,omitempty"` // starts after an unclean stop, in the last 15 minutes
 	MemoryLimit MemoryLimit     `json:"memory_limit,omitzero"`

@@ -109,11 +109,23 @@ func (f *facts) behind() float64 {
 }
 
 // loss: segments were lost.
-func (f *facts) loss() float64 {
-	if f.s.Segments == 0 {
+func (f *facts) loss() float64 { return max(lossScore(f.lost, f.s.Segments), f.recentLoss()) }
+
+// recentLoss looks further back, because a connection with little traffic may lose nothing while it is watched.
+func (f *facts) recentLoss() float64 {
+	if tcp := f.w.Conn.TCP; tcp != nil && f.socket && f.s.Segments < 100 && f.silent() == 0 {
+		return lossScore(tcp.RecentLost, tcp.RecentSegments)
+	}
+	return 0
+}
+
+// lossScore needs fewer losses if they are a large share.
+func lossScore(lost, segments uint32) float64 {
+	if segments == 0 {
 		return 0
 	}
-	return ramp(float64(f.lost)/float64(f.s.Segments), 0.005, 0.04) * ramp(float64(f.lost), 1, 6)
+	n, share := float64(lost), float64(lost)/float64(segments)
+	return max(ramp(share, 0.005, 0.04)*ramp(n, 1, 6), 0.5*ramp(share, 0.02, 0.06)*ramp(n, 1, 2))
 }
 
 // silent: data is on its way and nothing comes back.

@@ -57,6 +57,10 @@ func (f *facts) lossText() string {
 func (f *facts) networkSentence(cause string) string {
 	switch cause {
 	case Loss:
+		if f.recentLoss() > lossScore(f.lost, f.s.Segments) {
+			tcp := f.w.Conn.TCP
+			return fmt.Sprintf("The network is losing packets: about %s of the last %s segments.", units.Count(tcp.RecentLost), units.Count(tcp.RecentSegments))
+		}
 		return fmt.Sprintf("The network is losing packets: %s of %s segments in %s, at a round trip of up to %s.",
 			units.Count(f.lost), units.Count(f.s.Segments), f.time(), units.Seconds(f.s.RTTMax))
 	case Silent:

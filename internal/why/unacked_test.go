@@ -21,3 +21,17 @@ func TestDelayOutsideTheQueue(t *testing.T) {
 	f(pushdapi.WatchedSocket{Busy: 1}, 30, Silent, "nothing for 19")
 	f(pushdapi.WatchedSocket{Busy: 1, RwndLimited: 1}, 10, Stalled, "stopped reading")
 }
+
+func TestLossOnAQuietConnection(t *testing.T) {
+	f := func(resent uint32, tcp pushdapi.TCP, cause string) {
+		t.Helper()
+		w := &pushdapi.Watched{OverSeconds: 5, Offered: 5, Delivered: 5, Socket: &pushdapi.WatchedSocket{Segments: 5 + resent, Resent: resent}}
+		w.Conn.TCP = &tcp
+		if v := Judge(Evidence{Seen: w}); v.Cause != cause {
+			t.Errorf("%s: %s; want %q", v.Cause, v.Sentence, cause)
+		}
+	}
+	f(1, pushdapi.TCP{}, "")
+	f(2, pushdapi.TCP{}, Loss)
+	f(0, pushdapi.TCP{RecentSegments: 25, RecentLost: 3}, Loss)
+}

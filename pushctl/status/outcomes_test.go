@@ -146,3 +146,22 @@ func TestOutcomesWithLimitedTokens(t *testing.T) {
 		t.Error("a token for publishing got the credential of a check")
 	}
 }
+
+func TestOriginThatBrowsersRejectIsNamed(t *testing.T) {
+	d := &drill{T: t}
+	n := d.node("a", nil, nil)
+	n.Stats() // the baseline of the rates
+	for _, origin := range []string{"", "http://" + n.Client(), "https://app.test"} {
+		for _, method := range []string{http.MethodOptions, http.MethodGet} {
+			r, err := http.NewRequest(method, "http://"+n.Client()+"/connect?user=ann", nil)
+			d.must(err)
+			r.Header.Set("Origin", origin)
+			r.Header.Set("Access-Control-Request-Method", "GET")
+			response, err := http.DefaultClient.Do(r)
+			d.must(err)
+			response.Body.Close()
+		}
+	}
+	counts(n, "cors() 2/2")
+	d.shows(append(d.flags, "status"), "cors", "https://app.test")
+}

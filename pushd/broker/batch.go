@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"bytes"
 	"cmp"
 	"math/rand/v2"
 	"time"
@@ -78,6 +79,9 @@ func (b *batch) add(s *message.Message) {
 
 func (b *batch) toUser(s *message.Message, user *message.Text) {
 	b.measure(user, &message.Text{})
+	if b.relay == nil && bytes.HasPrefix(user.Val, []byte(push.ProbeUser)) {
+		b.tally.Probes++
+	}
 	if b.p.stores(s) {
 		b.store(s, user)
 		return

@@ -12,6 +12,7 @@ import (
 // reached a loop; the loops count the rest.
 type Counts struct {
 	Published uint64 // messages accepted: one per user, group or broadcast
+	Probes    uint64 // test messages of the watchdog and of pushctl check
 	Lines     uint64 // of publish streams
 	BadLines  uint64 // lines and bodies without a valid message
 	Absent    uint64 // users without a connection
@@ -84,6 +85,7 @@ func (p *Broker) count(c *Counts) {
 	defer p.mu.Unlock()
 	t := &p.total
 	t.Published += c.Published
+	t.Probes += c.Probes
 	t.Lines += c.Lines
 	t.BadLines += c.BadLines
 	t.Absent += c.Absent

@@ -12,7 +12,15 @@ import (
 
 func (n *Node) newChecker() *selfprobe.Checker {
 	return selfprobe.NewChecker(selfprobe.CheckerConfig{Node: n.cfg.NodeName, Interval: n.knobs.check.Get,
-		Listeners: n.checkedListeners, Expect: n.shared.Checks.Expect, Next: n.nextToCheck})
+		Listeners: n.checkedListeners, Expect: n.shared.Checks.Expect, Next: n.nextToCheck, Stats: n.currentStats})
+}
+
+func (n *Node) currentStats() *pushdapi.Stats {
+	s := n.figures.Last()
+	if s == nil {
+		return nil
+	}
+	return &s.Stats
 }
 
 // checkedListeners omits shared ports, on which a check may reach another process.

@@ -17,6 +17,7 @@ import (
 // tell fills in what the node knows of itself.
 func (n *Node) tell(ctx context.Context, s *figures.Sample) {
 	addStore := n.sampleStore()
+	s.HealthInput = n.healthInput(s.At)
 	n.workers.Gather(ctx, s)
 	s.Node, s.Version, s.State = n.cfg.NodeName, build.Version, n.word()
 	s.Started, s.UptimeSeconds, s.Clients = n.started, time.Since(n.started).Seconds(), n.ClientAddrs()
@@ -34,8 +35,7 @@ func (n *Node) tell(ctx context.Context, s *figures.Sample) {
 	s.Process.GCHeld = n.tuner.Held()
 	s.Recorder = n.recorder.Summary()
 	s.Outcomes = n.shared.Outcomes.Sample(s.Mono)
-	s.HealthInput = n.healthInput(s.At)
-	s.Checks = n.checker.Results()
+	s.Checks, s.Neighbor = n.checker.Results(), n.checker.Neighbor()
 	s.Crashes = n.recentCrashes()
 	s.MemoryLimit = n.memory.Read()
 	s.Links = n.member.Links()

@@ -76,7 +76,7 @@ func (t *Table) Describe(h push.Handle) (d pushdapi.Conn, ok bool) {
 	unacked := t.conns.Cols.Unacked(slot)
 	d.UnackedBytes, d.UnackedSeconds = int64(unacked.Bytes), unacked.Seconds()
 	d.Wait = stats.AtLeast(d.Wait, max(d.LateSeconds, d.UnackedSeconds))
-	d.TCP = t.describeTCP(c)
+	d.TCP = t.describeTCP(h, c)
 	if a, ok := t.conns.TLSConns.About(slot); ok {
 		d.TLS = &pushdapi.ConnTLS{Version: a.Version, Suite: a.Suite, Resumed: a.Resumed}
 	}
@@ -98,7 +98,7 @@ func (t *Table) describeRates(c *conn.Conn, d *pushdapi.Conn) {
 	d.Wait, d.Drain = d.WaitBy["10s"], d.DrainBy["10s"]
 }
 
-func (t *Table) describeTCP(c *conn.Conn) *pushdapi.TCP {
+func (t *Table) describeTCP(h push.Handle, c *conn.Conn) *pushdapi.TCP {
 	info, ok := t.conns.TCPInfo(c.FD())
 	if !ok {
 		return nil
@@ -107,7 +107,15 @@ func (t *Table) describeTCP(c *conn.Conn) *pushdapi.TCP {
 	if err != nil {
 		outq = 0
 	}
-	return tcpOf(info, outq)
+	tcp := tcpOf(info, outq)
+	tcp.RecentSegments, tcp.RecentLost = t.heartbeat.RecentLoss(h)
+	return tcp
+}
+
+// Snapshot copies the loop's metrics. Call it on the loop.
+func (t *Table) Snapshot(s *instrument.Snapshot) {
+	t.Meter().Snapshot(s)
+	s.PacketLoss = t.heartbeat.PacketLoss()
 }
 
 // epitaph is what the ring of closed connections keeps.
@@ -205,7 +213,7 @@ func (t *Table) Glance(h push.Handle) (g Glance, ok bool) {
 	if c == nil {
 		return g, false
 	}
-	g = Glance{Queued: int64(c.Queue.Count), TCP: t.describeTCP(c), Walking: t.delivery.Active(), Thread: unix.Gettid(),
+	g = Glance{Queued: int64(c.Queue.Count), TCP: t.describeTCP(h, c), Walking: t.delivery.Active(), Thread: unix.Gettid(),
 		Drops: t.conns.Cols.Drops[h.Slot()], Why: c.Queue.Why(), Late: float64(t.heartbeat.LateBy(h.Slot())) / 1000}
 	g.Transit = t.instruments.Meter.TransitOf(h.Slot())
 	if at, waits := t.conns.Queues.Oldest(&c.Queue); waits {

@@ -3,6 +3,7 @@ package outcome
 import (
 	"crypto/sha256"
 	"encoding/binary"
+	"fmt"
 	"math"
 	"math/bits"
 	"net/netip"
@@ -10,8 +11,17 @@ import (
 
 // Client identifies a client across its connections. User is empty if it is not known.
 type Client struct {
-	Addr netip.Addr
-	User string
+	Addr   netip.Addr
+	User   string
+	Origin string // of its web page, if that is the cause of a refusal; not part of the identity
+}
+
+// source tells an operator where a refused request came from.
+func (c Client) source() string {
+	if c.Origin != "" {
+		return fmt.Sprintf("%.100q", c.Origin)
+	}
+	return c.Addr.Unmap().String()
 }
 
 func (c Client) bit() uint16 {

@@ -5,7 +5,6 @@ package outcome
 import (
 	"cmp"
 	"maps"
-	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -33,14 +32,14 @@ type row struct {
 }
 
 type period struct {
-	succeeded uint64
-	refused   map[string]refusals // by reason
-	clients   *clientSet          // nil without refusals
+	succeeded      uint64
+	refused        map[string]refusals // by reason
+	clients, users *clientSet          // nil without refusals
 }
 
 type refusals struct {
 	count uint64
-	last  netip.Addr
+	last  Client
 }
 
 // count adds a request to the total of its row, and returns the row.
@@ -66,17 +65,20 @@ func (m *Meter) Succeeded(request, app string) {
 
 // Refused counts a refused request.
 func (m *Meter) Refused(request, app, reason string, c Client) {
-	bit := c.bit()
+	bit, userBit := c.bit(), Client{User: c.User}.bit()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	r := m.count(key{request, app})
 	r.refused++
 	p := &r.current
 	if p.clients == nil {
-		p.clients, p.refused = &clientSet{}, map[string]refusals{}
+		p.clients, p.users, p.refused = &clientSet{}, &clientSet{}, map[string]refusals{}
 	}
 	p.clients.add(bit)
-	p.refused[reason] = refusals{p.refused[reason].count + 1, c.Addr}
+	if c.User != "" {
+		p.users.add(userBit)
+	}
+	p.refused[reason] = refusals{p.refused[reason].count + 1, Client{Addr: c.Addr, Origin: c.Origin}}
 }
 
 // Sample returns the counts, sorted by request and application. It also expires old counts, so
@@ -116,7 +118,8 @@ func (r *row) describe(k key) pushdapi.Outcome {
 	o.Reason = slices.MaxFunc(slices.Sorted(maps.Keys(byReason)), func(a, b string) int {
 		return cmp.Compare(byReason[a].count, byReason[b].count)
 	})
-	o.Source = byReason[o.Reason].last.Unmap().String()
+	o.Source = byReason[o.Reason].last.source()
 	o.Clients = min(unionSize(r.previous.clients, r.current.clients), int64(o.Refused))
+	o.Users = min(unionSize(r.previous.users, r.current.users), o.Clients)
 	return o
 }

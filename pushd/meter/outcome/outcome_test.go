@@ -10,7 +10,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 )
 
-func user(i int) Client { return Client{netip.MustParseAddr("192.0.2.1"), strconv.Itoa(i)} }
+func user(i int) Client { return Client{Addr: netip.MustParseAddr("192.0.2.1"), User: strconv.Itoa(i)} }
 
 func TestCountsExpire(t *testing.T) {
 	var m Meter
@@ -19,7 +19,7 @@ func TestCountsExpire(t *testing.T) {
 	m.Refused("connect", "shop", "signature", user(2))
 	m.Sample(periodLength)
 	m.Refused("connect", "shop", "signature", user(2))
-	want := pushdapi.Outcome{Request: "connect", App: "shop", Total: 4, RefusedTotal: 3, Succeeded: 1, Refused: 3, Clients: 2, Reason: "signature", Source: "192.0.2.1"}
+	want := pushdapi.Outcome{Request: "connect", App: "shop", Total: 4, RefusedTotal: 3, Succeeded: 1, Refused: 3, Clients: 2, Users: 2, Reason: "signature", Source: "192.0.2.1"}
 	if got := m.Sample(periodLength)[0]; got != want {
 		t.Errorf("got %+v", got)
 	}

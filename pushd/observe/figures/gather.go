@@ -47,7 +47,7 @@ func (l *Loops) ask(ctx context.Context) (all []*instrument.Snapshot, ended bool
 			if a == nil {
 				a = new(instrument.Snapshot)
 			}
-			if errs[i] = l.All[i].Do(ctx, func() { l.All[i].Table.Meter().Snapshot(a) }); errs[i] == nil {
+			if errs[i] = l.All[i].Do(ctx, func() { l.All[i].Table.Snapshot(a) }); errs[i] == nil {
 				all[i] = a
 			}
 		})
@@ -81,6 +81,7 @@ func (l *Loops) Gather(ctx context.Context, s *Sample) {
 		addRates(&s.Stats, &a.Rates, now)
 		s.Memory.SlabBytes += a.SlabBytes + a.BufferBytes
 		s.Queued.Dropping += a.Dropping
+		s.PacketLoss.Add(a.PacketLoss)
 		s.Queued.Delayed += a.Delayed
 		s.Queued.Abandoned += a.Abandoned
 		s.Totals.AcceptErrors += a.AcceptErrors
@@ -133,6 +134,7 @@ func (l *Loops) total(s *Sample, t *stats.Totals) {
 		Delivered: t.Delivered, BytesOut: t.BytesOut, Received: t.Received, Pings: t.Pings, Writes: t.Writes, WouldWait: t.WouldWait,
 		PingsSaved: t.PingsSaved, DeadSeconds: float64(t.DeadMS) / 1e3,
 		UplinkNo: t.UplinkNone, Upgrades: t.Upgrades, Offered: t.Offered, BytesIn: t.BytesIn, AcceptErrors: s.Totals.AcceptErrors}
+	s.CheckPublished, s.CheckDelivered = c.Probes, l.Shared.CheckDelivered.Load()
 	s.DroppedBy, s.ClosedBy = t.DroppedBy(), t.ClosedBy()
 	s.Queued.Messages, s.Queued.Bytes = t.Queued, t.QueuedBytes
 	published, dropped := l.Publisher.Rates()

@@ -15,6 +15,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
 )
 
 const (
@@ -42,14 +44,16 @@ type CheckerConfig struct {
 	Listeners func() []Listener                         // none while the node is not meant to accept clients
 	Expect    func(from netip.AddrPort, message string) // see conn.ExpectedChecks
 	Next      func() (Target, bool)                     // the one other node that this node checks
+	Stats     func() *pushdapi.Stats                    // the last sample, or nil
 }
 
 // Checker fetches test messages through the client listeners of the next node, and through those of its own node that
 // no other node verifies. The checked node keeps the results, because only it knows when a failure is expected.
 type Checker struct {
-	c       CheckerConfig
-	timeout time.Duration
-	paused  atomic.Bool
+	c        CheckerConfig
+	timeout  time.Duration
+	paused   atomic.Bool
+	neighbor atomic.Pointer[neighbor]
 
 	mu      sync.Mutex
 	results map[resultKey]result
@@ -67,8 +71,9 @@ func (c *Checker) Pause(on bool) { c.paused.Store(on) }
 func (c *Checker) Run(stop <-chan struct{}) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
-	running.Go(func() { c.repeat(ctx, c.c.Next) })
-	running.Go(func() { c.repeat(ctx, c.self) })
+	running.Go(func() { c.repeat(ctx, c.c.Next, c.check) })
+	running.Go(func() { c.repeat(ctx, c.c.Next, c.askForProblems) })
+	running.Go(func() { c.repeat(ctx, c.self, c.check) })
 	<-stop
 	cancel()
 	running.Wait()
@@ -78,7 +83,7 @@ func (c *Checker) self() (Target, bool) {
 	return Target{"127.0.0.1", func(_ context.Context, question string) []byte { return c.Answer(question) }}, true
 }
 
-func (c *Checker) repeat(ctx context.Context, choose func() (Target, bool)) {
+func (c *Checker) repeat(ctx context.Context, choose func() (Target, bool), visit func(context.Context, Target)) {
 	timer := time.NewTimer(c.c.Interval() / 2)
 	defer timer.Stop()
 	for {
@@ -94,7 +99,7 @@ func (c *Checker) repeat(ctx context.Context, choose func() (Target, bool)) {
 		}
 		timer.Reset(max(interval, intervalMin))
 		if t, ok := choose(); ok {
-			c.check(ctx, t)
+			visit(ctx, t)
 		}
 	}
 }
@@ -114,7 +119,10 @@ func (c *Checker) check(ctx context.Context, t Target) {
 	var running sync.WaitGroup
 	for _, l := range listeners {
 		running.Go(func() {
-			err := c.fetch(ctx, t, l)
+			err := c.fetch(ctx, t, l, false)
+			if errors.Is(err, errNoMessage) && c.fetch(ctx, t, l, true) == nil {
+				err = errors.New("small messages arrive but large ones do not; check for an MTU hole or packet loss")
+			}
 			if !errors.Is(err, errNotTried) && ctx.Err() == nil {
 				c.ask(ctx, t, request{Step: stepReport, Addr: l.Addr, Text: describe(err)})
 			}
@@ -126,8 +134,10 @@ func (c *Checker) check(ctx context.Context, t Target) {
 // errNotTried is a failure that says nothing about the listener.
 var errNotTried = errors.New("the check could not start")
 
+var errNoMessage = errors.New("connected, but no message arrived")
+
 // fetch gives the target a message, and expects it back through the listener.
-func (c *Checker) fetch(ctx context.Context, t Target, l Listener) error {
+func (c *Checker) fetch(ctx context.Context, t Target, l Listener, small bool) error {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	from, to, ok := route(ctx, t.Host, l.Addr)
@@ -138,7 +148,7 @@ func (c *Checker) fetch(ctx context.Context, t Target, l Listener) error {
 	d := &dialer{addr: to.String(), proxy: l.Proxy, tls: l.TLS}
 	d.socket.Control = func(_, _ string, socket syscall.RawConn) error {
 		source, err := bind(socket, from)
-		announced = err == nil && string(c.ask(ctx, t, request{Step: stepExpect, Addr: source, Text: nonce})) == accepted
+		announced = err == nil && string(c.ask(ctx, t, request{Step: stepExpect, Addr: source, Text: nonce, Small: small})) == accepted
 		if !announced {
 			return errNotTried
 		}
@@ -148,15 +158,20 @@ func (c *Checker) fetch(ctx context.Context, t Target, l Listener) error {
 	switch {
 	case !announced:
 		return errNotTried
-	case err == nil && body != testMessage(nonce):
+	case err == nil && body != testMessage(nonce, small):
 		return errors.New("the response is not the test message; check for address translation or another program on the port")
 	case errors.Is(err, net.ErrClosed): // by ctx
-		return fmt.Errorf("connected, but no message arrived within %v; check the node's load, accept.* and tls.* knobs, and the MTU", c.timeout)
+		return fmt.Errorf("%w within %v; check the node's load, accept.* and tls.* knobs, and the MTU", errNoMessage, c.timeout)
 	}
 	return err
 }
 
-func testMessage(nonce string) string { return `"` + nonce + strings.Repeat(" ", checkBytes) + `"` }
+func testMessage(nonce string, small bool) string {
+	if small {
+		return `"` + nonce + `"`
+	}
+	return `"` + nonce + strings.Repeat(" ", checkBytes) + `"`
+}
 
 func (d *dialer) get(ctx context.Context) (string, error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+d.addr+"/connect", nil)

@@ -8,11 +8,17 @@ import (
 	"net/netip"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
 )
 
 func checkerOf(node string, addr netip.AddrPort, expect func(netip.AddrPort, string)) *Checker {
 	c := NewChecker(CheckerConfig{Node: node, Interval: func() time.Duration { return time.Hour }, Expect: expect,
+		Stats: func() *pushdapi.Stats {
+			return &pushdapi.Stats{At: time.Now(), Problems: []pushdapi.Problem{{Code: "descriptors_low"}}}
+		},
 		Listeners: func() []Listener { return []Listener{{Addr: addr}} }})
 	c.timeout = time.Minute
 	return c
@@ -65,6 +71,21 @@ func FuzzAnswer(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		if c.Answer(Question+text) == nil || len(c.results) > 2 {
 			t.Errorf("no answer, or too many results: %v", c.results)
+		}
+	})
+}
+
+func TestProblemsOfTheNeighborExpire(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := checkerOf("a", netip.AddrPort{}, nil)
+		b, _ := checkerOf("b", netip.AddrPort{}, nil).self()
+		a.askForProblems(t.Context(), b)
+		if n := a.Neighbor(); n == nil || n.Node != "b" {
+			t.Errorf("got %+v", n)
+		}
+		time.Sleep(3 * time.Hour)
+		if n := a.Neighbor(); n != nil {
+			t.Errorf("got the old report %+v", n)
 		}
 	})
 }

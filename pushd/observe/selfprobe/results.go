@@ -15,9 +15,10 @@ const Question = "listener-check="
 
 // The steps of a check, in order.
 const (
-	stepOffer  = "offer"  // returns the listeners to check
-	stepExpect = "expect" // a connection from Addr, and send it a message with Text
-	stepReport = "report" // the error for the listener Addr in Text, which is empty for a success
+	stepOffer    = "offer"    // returns the listeners to check
+	stepExpect   = "expect"   // a connection from Addr, and send it a message with Text
+	stepReport   = "report"   // the error for the listener Addr in Text, which is empty for a success
+	stepProblems = "problems" // returns a pushdapi.Neighbor
 
 	accepted = "true"
 )
@@ -29,6 +30,7 @@ type request struct {
 	Step, By string
 	Addr     netip.AddrPort
 	Text     string
+	Small    bool `json:",omitempty"` // the message of stepExpect has no padding
 }
 
 type resultKey struct {
@@ -49,8 +51,10 @@ func (c *Checker) current(r result) bool {
 	if r.closed() && r.By != c.c.Node {
 		return time.Since(r.at) < closedRetry
 	}
-	return time.Since(r.at) < 2*(c.c.Interval()+c.timeout)
+	return time.Since(r.at) < c.resultLifetime()
 }
+
+func (c *Checker) resultLifetime() time.Duration { return 2 * (c.c.Interval() + c.timeout) }
 
 func (c *Checker) listeners() []Listener {
 	if c.paused.Load() || c.c.Interval() == 0 {
@@ -62,8 +66,12 @@ func (c *Checker) listeners() []Listener {
 // Answer responds to a Question of this or another node.
 func (c *Checker) Answer(question string) []byte {
 	var r request
+	err := json.Unmarshal([]byte(strings.TrimPrefix(question, Question)), &r)
+	if r.Step == stepProblems {
+		return c.ownProblems()
+	}
 	listeners := c.listeners()
-	if len(listeners) == 0 || json.Unmarshal([]byte(strings.TrimPrefix(question, Question)), &r) != nil {
+	if len(listeners) == 0 || err != nil {
 		return []byte("null")
 	}
 	c.mu.Lock()
@@ -73,7 +81,7 @@ func (c *Checker) Answer(question string) []byte {
 		text, _ := json.Marshal(slices.DeleteFunc(listeners, func(l Listener) bool { return !c.due(l, r.By) })) // addresses always encode
 		return text
 	case stepExpect:
-		c.c.Expect(r.Addr, testMessage(r.Text))
+		c.c.Expect(r.Addr, testMessage(r.Text, r.Small))
 	case stepReport:
 		if slices.ContainsFunc(listeners, func(l Listener) bool { return l.Addr == r.Addr }) {
 			c.record(r)

@@ -1,6 +1,7 @@
 package conn
 
 import (
+	"strconv"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
@@ -9,13 +10,23 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/meter/stats"
 )
 
+// anonymousMax is how many sessions without a user can count as different clients at one address, such as a proxy's.
+// Their slots tell them apart, because a client that reconnects mostly gets its slot again.
+const anonymousMax = 16
+
 // CountOutcome counts a request of an open connection. refusal is the error code, or "" for a success.
 func (r *Records) CountOutcome(slot uint32, c *Conn, request, refusal string) {
+	if c.Is(FlagCheckUser) { // its successes would hide that real clients fail
+		return
+	}
 	if refusal == "" {
 		r.node.Outcomes.Succeeded(request, r.AppName(c))
 		return
 	}
 	client := outcome.Client{Addr: r.PeerOf(c).Addr(), User: r.node.Router.First(r.Handle(slot), c.Users)}
+	if client.User == "" && c.State() == StateOpen {
+		client.User = strconv.Itoa(int(slot % anonymousMax))
+	}
 	r.node.Outcomes.Refused(request, r.AppName(c), refusal, client)
 }
 

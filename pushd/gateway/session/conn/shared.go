@@ -32,37 +32,38 @@ import (
 // Shared is what the tables of a node have in common. All of it is static
 // after construction or safe for concurrent use.
 type Shared struct {
-	Node         push.NodeID
-	Epoch        string
-	Clock        *reactor.Clock
-	Router       *router.Router
-	Messages     *slab.Messages
-	Receipts     *receipt.Table
-	Closed       *stats.Closed
-	Tracer       *trace.Tracer
-	Checks       ExpectedChecks
-	Outcomes     outcome.Meter
-	History      *history.Log   // nil: none is kept
-	Traffic      *traffic.Meter // nil: closed connections are not ranked
-	Verifier     auth.Verifier  // nil: clients name themselves
-	TokenCookie  string         // the cookie that may hold a token; "" for none
-	ProxyTrusted []netip.Prefix
-	AllowOrigins origin.List
-	Shadow       bool // only clients of a tee come in
-	Knobs        Knobs
-	QueueKnobs   queue.Knobs
-	RouterKnobs  router.Knobs
-	Tap          *tap.Tap             // nil: nothing is mirrored
-	TLS          *tlsconn.Server      // nil: no client speaks it
-	Open         atomic.Int64         // connections of the node, handshakes included
-	BackEnds     atomic.Int64         // the part of Open that uses the API, which a drain does not wait for
-	Others       Others               // nil: there are no other nodes
-	Inbox        Inbox                // nil: class stored is a policy of queues only
-	Layout       func() store.Layout  // of the store's shards, as of now; nil stands for one shard with all messages
-	Dispatch     *dispatch.Dispatcher // nil: no node is named to clients
-	Apps         apps.Set
-	Dialect      protocol.Dialect // nil: clients speak only the native protocol
-	Bridge       *bridge.Bridge   // nil: the client listeners serve no API
+	Node           push.NodeID
+	Epoch          string
+	Clock          *reactor.Clock
+	Router         *router.Router
+	Messages       *slab.Messages
+	Receipts       *receipt.Table
+	Closed         *stats.Closed
+	Tracer         *trace.Tracer
+	Checks         ExpectedChecks
+	CheckDelivered atomic.Uint64 // messages written to the connections of pushctl check
+	Outcomes       outcome.Meter
+	History        *history.Log   // nil: none is kept
+	Traffic        *traffic.Meter // nil: closed connections are not ranked
+	Verifier       auth.Verifier  // nil: clients name themselves
+	TokenCookie    string         // the cookie that may hold a token; "" for none
+	ProxyTrusted   []netip.Prefix
+	AllowOrigins   origin.List
+	Shadow         bool // only clients of a tee come in
+	Knobs          Knobs
+	QueueKnobs     queue.Knobs
+	RouterKnobs    router.Knobs
+	Tap            *tap.Tap             // nil: nothing is mirrored
+	TLS            *tlsconn.Server      // nil: no client speaks it
+	Open           atomic.Int64         // connections of the node, handshakes included
+	BackEnds       atomic.Int64         // the part of Open that uses the API, which a drain does not wait for
+	Others         Others               // nil: there are no other nodes
+	Inbox          Inbox                // nil: class stored is a policy of queues only
+	Layout         func() store.Layout  // of the store's shards, as of now; nil stands for one shard with all messages
+	Dispatch       *dispatch.Dispatcher // nil: no node is named to clients
+	Apps           apps.Set
+	Dialect        protocol.Dialect // nil: clients speak only the native protocol
+	Bridge         *bridge.Bridge   // nil: the client listeners serve no API
 	// ProxiedAt is when the last client came through a proxy while Verifier is nil, in ns of Clock; 0 for never.
 	ProxiedAt atomic.Int64
 	// Doubt has Table.Doubt called for a connection of any loop, and does not wait; or nil.

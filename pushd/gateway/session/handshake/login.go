@@ -106,6 +106,7 @@ func (h *Handshakes) screen(slot uint32, c *conn.Conn, r *wire.Request, head []b
 	}
 	h.conns.SetBackEnd(c, false)
 	h.forwarded(slot, head)
+	h.countCORS(slot, r)
 	if r.WSKey != "" && wire.OffersDeflate(head) {
 		c.Set(conn.FlagOffersDeflate)
 		if h.node.Knobs.Deflate.Get() {

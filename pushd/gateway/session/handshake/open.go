@@ -216,6 +216,8 @@ func (h *Handshakes) parse(slot uint32, b []byte) (n int) {
 		return 0
 	}
 	if req.Preflight {
+		h.forwarded(slot, b[:n])
+		h.countCORS(slot, req)
 		h.out.Control(slot, h.conns.Conn(slot), wire.AppendPreflight(h.conns.Scratch(), req))
 		h.out.End(slot, output.Answered, push.CloseClient, "preflight")
 		return 0

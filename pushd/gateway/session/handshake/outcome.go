@@ -1,6 +1,8 @@
 package handshake
 
 import (
+	"strings"
+
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
@@ -14,11 +16,9 @@ func (h *Handshakes) countRefusal(slot uint32, why push.CloseReason, code string
 	if r == nil || why == push.CloseBadRequest || why == push.CloseShadow {
 		return
 	}
-	client := outcome.Client{Addr: h.conns.PeerOf(h.conns.Conn(slot)).Addr()}
-	if r.Token != "" {
-		client.User = auth.ClaimedUser(r.Token)
-	} else if len(r.Users) > 0 {
-		client.User = r.Users[0]
+	client := h.claimedClient(slot, r)
+	if code == foreignPage.Code {
+		client.Origin = r.Origin
 	}
 	if a := h.node.Apps.Of(client.User); a != nil {
 		h.out.SetRefusedApp(slot, a.Name)
@@ -32,4 +32,28 @@ func refusedRequest(why push.CloseReason) string {
 		return pushdapi.RequestBlocked
 	}
 	return pushdapi.RequestConnect
+}
+
+func (h *Handshakes) claimedClient(slot uint32, r *wire.Request) outcome.Client {
+	client := outcome.Client{Addr: h.conns.PeerOf(h.conns.Conn(slot)).Addr()}
+	if r.Token != "" {
+		client.User = auth.ClaimedUser(r.Token)
+	} else if len(r.Users) > 0 {
+		client.User = r.Users[0]
+	}
+	return client
+}
+
+// countCORS counts whether a browser will let its page read the response. WebSockets are exempt from CORS.
+func (h *Handshakes) countCORS(slot uint32, r *wire.Request) {
+	_, host, _ := strings.Cut(r.Origin, "://")
+	switch {
+	case r.Origin == "" || r.WSKey != "" || strings.EqualFold(host, r.Host):
+	case r.AllowOrigin != "":
+		h.node.Outcomes.Succeeded(pushdapi.RequestCORS, "")
+	default:
+		client := h.claimedClient(slot, r)
+		client.Origin = r.Origin
+		h.node.Outcomes.Refused(pushdapi.RequestCORS, "", foreignPage.Code, client)
+	}
 }

@@ -29,6 +29,7 @@ type Heartbeat struct {
 	states []state // by slot
 	lateReaders
 	sockets lateSockets
+	loss    lossSample
 
 	cursor     uint32 // of the sweep
 	sweeps     uint32
@@ -57,6 +58,7 @@ func (h *Heartbeat) Tick() {
 	h.closeSlow()
 	h.checkSockets()
 	h.searchSockets()
+	h.readLoss()
 	h.pingBusy()
 	h.publishLate()
 }

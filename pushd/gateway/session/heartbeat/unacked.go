@@ -106,6 +106,7 @@ func (h *Heartbeat) searchSockets() {
 func (h *Heartbeat) sampleSocket(slot uint32, c *conn.Conn) {
 	if info, ok := h.conns.TCPInfo(c.FD()); ok {
 		h.watchSocket(slot, c, info)
+		h.loss.offer(h.conns.Handle(slot), info)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/decay"
 	"github.com/pushfleet/pushfleet/internal/hist"
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/gateway/queue"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
@@ -104,6 +105,7 @@ type Snapshot struct {
 	SlabBytes    int64
 	AcceptErrors uint64
 	ListenDrops  uint64
+	PacketLoss   pushdapi.PacketLoss
 
 	Dropping, Abandoned, Delayed int64 // see pushdapi.Queued
 }

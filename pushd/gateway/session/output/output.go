@@ -203,6 +203,9 @@ func (o *Writer) account(slot uint32, c *conn.Conn, out, bytes uint32) {
 	s.delivered += out
 	s.setBytesOut(s.bytesOut() + uint64(bytes))
 	o.conns.Totals.Delivered += uint64(out)
+	if c.Is(conn.FlagCheckUser) {
+		o.node.CheckDelivered.Add(uint64(out))
+	}
 	if a := o.node.Apps.At(c.Queue.App); a != nil {
 		a.Delivered.Add(uint64(out))
 	}
