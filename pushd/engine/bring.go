@@ -46,10 +46,6 @@ func brings(peers []keeperapi.Peer) bool {
 	return false
 }
 
-// lookAgain is after how long copies are looked at once more. One counts as current until its
-// leader hears it ask for the stream, which it repeats after 5 s.
-const lookAgain = 6 * time.Second
-
 // bring has the three keep what this node kept alone, with its positions, and tries
 // until it has.
 func (e *Engine) bring(brought func()) {
@@ -63,16 +59,9 @@ func (e *Engine) bring(brought func()) {
 		}
 	}()
 	dir := filepath.Join(e.cfg.Store.Dir, dirAlone)
+	began := time.Now()
 	for told := false; ; told = true {
-		hasData, err := e.bringOnce(ctx, dir)
-		if err == nil && hasData {
-			select {
-			case <-ctx.Done():
-				return
-			case <-time.After(lookAgain):
-			}
-			_, err = e.bringOnce(ctx, dir)
-		}
+		err := e.bringOnce(ctx, dir)
 		if err == nil {
 			err = os.Rename(dir, fmt.Sprintf("%s.%d", dir, time.Now().Unix()))
 		}
@@ -88,7 +77,7 @@ func (e *Engine) bring(brought func()) {
 		case <-time.After(time.Second):
 		}
 	}
-	e.cfg.Log.Info("this node's stored messages were migrated to three replicas; the old directory can be deleted", "folder", dir+".*")
+	e.cfg.Log.Info("this node's stored messages were migrated to three replicas; the old directory can be deleted", "folder", dir+".*", "took", time.Since(began).Round(time.Millisecond))
 	e.bringing.Store(false)
 	if brought != nil {
 		brought()
@@ -96,46 +85,48 @@ func (e *Engine) bring(brought func()) {
 	e.wake()
 }
 
-func (e *Engine) bringOnce(ctx context.Context, dir string) (hasData bool, err error) {
+func (e *Engine) bringOnce(ctx context.Context, dir string) error {
 	from, end, err := e.private(dir)
 	if err != nil {
-		return false, err
+		return err
 	}
 	defer end()
 	to, err := nats.Connect("", nats.InProcessServer(e.server))
 	if err != nil {
-		return false, err
+		return err
 	}
 	defer to.Close()
 	old, err := jetstream.New(from)
 	if err != nil {
-		return false, err
+		return err
 	}
 	now, err := jetstream.New(to)
 	if err != nil {
-		return false, err
+		return err
 	}
+	if err := awaitCluster(ctx, now); err != nil {
+		return err
+	}
+	positions := map[string]uint64{}
 	streams := old.ListStreams(ctx)
 	for s := range streams.Info() {
-		if s.State.LastSeq == 0 {
-			continue // it is made anew; of a copy nobody could tell whether it was cut short
-		}
-		hasData = true
-		name := s.Config.Name
-		has, err := reaches(ctx, now, name, s.State.LastSeq)
-		if err == nil && !has {
-			if err = carry(ctx, from, to, name); err == nil {
-				has, err = reaches(ctx, now, name, s.State.LastSeq)
-			}
-		}
-		if err == nil && !has {
-			err = errors.New("the copy of the stream is incomplete")
-		}
-		if err != nil {
-			return true, fmt.Errorf("%s: %w", name, err)
+		if s.State.LastSeq > 0 { // an empty stream is created again, because a partial copy would look the same
+			positions[s.Config.Name] = s.State.LastSeq
 		}
 	}
-	return hasData, streams.Err()
+	if err := streams.Err(); err != nil {
+		return err
+	}
+	for name, last := range positions {
+		has, err := reaches(ctx, now, name, last)
+		if err == nil && !has {
+			err = carry(ctx, from, to, name)
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+	}
+	return awaitCopies(ctx, now, positions)
 }
 
 // reaches tells whether the three have a stream up to a message. One that they have only
@@ -150,13 +141,6 @@ func reaches(ctx context.Context, js jetstream.JetStream, name string, last uint
 		return false, err
 	case s.CachedInfo().State.LastSeq < last:
 		return false, js.DeleteStream(ctx, name)
-	}
-	if c := s.CachedInfo().Cluster; c != nil {
-		for _, r := range c.Replicas {
-			if !r.Current {
-				return false, fmt.Errorf("replica %s has not caught up yet", r.Name)
-			}
-		}
 	}
 	return true, nil
 }

@@ -56,8 +56,8 @@ func (e *Engine) serve() error {
 					if err := e.watchPurges(); err != nil {
 						e.cfg.Log.Warn("cannot watch for purges; a crash during an erasure or restore may be reported as damage", "err", err)
 					}
-				} else if err := e.answerDamage(); err != nil {
-					e.cfg.Log.Warn("cannot respond when other replicas ask whether this replica is damaged", "err", err)
+				} else if err := errors.Join(e.answerDamage(), e.answerPosition()); err != nil {
+					e.cfg.Log.Warn("cannot respond when other replicas ask whether this replica is damaged or complete", "err", err)
 				}
 				if e.cfg.Store.Brings() {
 					e.bringing.Store(true)

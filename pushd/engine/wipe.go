@@ -103,15 +103,9 @@ func poll(ctx context.Context, check func() error) error {
 // hasApplied returns nil if this node's copies of the streams have reached the positions. A stream
 // of which the node has no copy has nothing to reach.
 func (e *Engine) hasApplied(positions map[string]uint64) error {
-	info, err := e.report(&server.JSzOptions{Account: globalAccount, Streams: true})
+	have, err := e.positions()
 	if err != nil {
 		return err
-	}
-	have := map[string]uint64{}
-	for _, account := range info.AccountDetails {
-		for _, s := range account.Streams {
-			have[s.Name] = s.State.LastSeq
-		}
 	}
 	for stream, seq := range positions {
 		if have[stream] < seq && exists(filepath.Join(e.cfg.Store.Format.StreamsDir(e.streamsRoot()), stream)) {

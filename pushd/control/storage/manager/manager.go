@@ -68,6 +68,7 @@ type Manager struct {
 	known       atomic.Bool           // the fleet has a store
 	refused     atomic.Uint64         // writes while the external NATS could not be the store
 	refusal     atomic.Pointer[error] // why the external NATS cannot be the store; or nil
+	closedAt    atomic.Int64          // Uptime when a store was last closed, to be opened again
 	slowFigures slowRead[Figures]     // belongs to the goroutine that takes a sample
 	inherited   inheritedAcks
 }
@@ -108,6 +109,7 @@ func (r *Manager) Use(replica *engine.Engine) (end func(context.Context)) {
 			r.c.Hooks.WhileOpen(same)
 			reminders.Wait()
 			r.last.Store(b.Last())
+			r.closedAt.Store(int64(r.c.Uptime()))
 			r.now.Store(nil)
 			b.Close()
 			b.Client.Conn.Close()

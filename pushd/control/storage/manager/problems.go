@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
@@ -28,7 +29,11 @@ func (r *Manager) storeProblems() (all []pushdapi.Problem) {
 	if !r.Keeps() {
 		return all
 	}
-	if err := r.storeFault(); err != nil && !r.openingStore() {
+	switch err := r.storeFault(); {
+	case err == nil || r.openingStore():
+	case errors.Is(err, errGrowing) && r.closedFor() < growthMax:
+		add(pushdapi.ProblemStoreNotGrown, "stored messages wait or are refused: %s", err)
+	default:
 		add(pushdapi.ProblemStoreUnavailable, "stored messages are refused: %s", err)
 	}
 	if text := r.damage(e); text != "" {
@@ -60,13 +65,21 @@ func (r *Manager) damage(e *engine.Engine) string {
 	return ""
 }
 
+var errGrowing = errors.New("the store is copying its messages to three replicas; keep their nodes running until it has finished")
+
+// growthMax is how long the planned pause of a growing store is only a warning.
+const growthMax = 30 * time.Second
+
+// closedFor returns the time since the store was last closed, or since the process started.
+func (r *Manager) closedFor() time.Duration { return r.c.Uptime() - time.Duration(r.closedAt.Load()) }
+
 // addedMax is how long a shard that was just added may take to create its streams.
 const addedMax = 10 * time.Second
 
-// openingStore reports whether the node was started or upgraded so recently that writes still wait
-// for the store instead of failing.
+// openingStore reports whether the node was started or upgraded, or began to reopen the store, so recently
+// that writes still wait for the store instead of failing.
 func (r *Manager) openingStore() bool {
-	return r.refusal.Load() == nil && (r.c.Uptime() < r.Patience() || r.c.Number > 0 && time.Since(r.since) < addedMax)
+	return r.refusal.Load() == nil && (r.closedFor() < r.Patience() || r.c.Number > 0 && time.Since(r.since) < addedMax)
 }
 
 // storeFault returns why the node cannot use the store, or nil.
@@ -76,6 +89,9 @@ func (r *Manager) storeFault() error {
 			return fmt.Errorf("%w; check the nodes with --inbox, or the NATS servers, and their disks", err)
 		}
 		return nil
+	}
+	if f := r.figures(); f != nil && slices.ContainsFunc(f.Stores, func(s pushdapi.Store) bool { return s.Brings }) {
+		return errGrowing
 	}
 	return *cmp.Or(r.refusal.Load(), new(errors.New("the store is not open; check that the nodes with --inbox are running")))
 }

@@ -1,0 +1,109 @@
+package engine
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+)
+
+// catchUpBegins is how long a replica may take to request a restored stream; it repeats a lost request after 5 s.
+// Until then, its leader reports it as current.
+const catchUpBegins = 6 * time.Second
+
+func positionSubject(node string) string { return "push.position." + hex.EncodeToString([]byte(node)) }
+
+// answerPosition reports to other nodes the last sequence number that this replica has of a stream.
+func (e *Engine) answerPosition() error {
+	c, err := e.Local()
+	if err != nil {
+		return err
+	}
+	_, err = c.Subscribe(positionSubject(e.cfg.Node), func(m *nats.Msg) {
+		have, _ := e.positions()                                         // 0 after an error
+		_ = m.Respond(strconv.AppendUint(nil, have[string(m.Data)], 10)) // the other node asks again
+	})
+	return err
+}
+
+// positions returns the last sequence number of each stream on this node.
+func (e *Engine) positions() (map[string]uint64, error) {
+	info, err := e.report(&server.JSzOptions{Account: globalAccount, Streams: true})
+	if err != nil {
+		return nil, err
+	}
+	have := map[string]uint64{}
+	for _, account := range info.AccountDetails {
+		for _, s := range account.Streams {
+			have[s.Name] = s.State.LastSeq
+		}
+	}
+	return have, nil
+}
+
+// awaitCluster waits until the replicas have a leader. They never respond to an earlier request, so the
+// timeout starts short.
+func awaitCluster(ctx context.Context, js jetstream.JetStream) error {
+	ctx, cancel := context.WithTimeout(ctx, askMax)
+	defer cancel()
+	var timeout time.Duration
+	return poll(ctx, func() error {
+		timeout += pollEvery / 2
+		soon, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		if _, err := js.AccountInfo(soon); err != nil {
+			return fmt.Errorf("the replicas have no leader: %w", err)
+		}
+		return nil
+	})
+}
+
+// awaitCopies waits until all replicas have the streams up to the positions.
+func awaitCopies(ctx context.Context, js jetstream.JetStream, positions map[string]uint64) error {
+	ctx, cancel := context.WithTimeout(ctx, askMax)
+	defer cancel()
+	began := time.Now()
+	return poll(ctx, func() error {
+		for stream, last := range positions {
+			if err := checkCopies(ctx, js, stream, last, time.Since(began) > catchUpBegins); err != nil {
+				return fmt.Errorf("%s: %w", stream, err)
+			}
+		}
+		return nil
+	})
+}
+
+// checkCopies requests each follower's own position. A follower of release 0.3.0 does not respond, and passes only
+// with trustLeader.
+func checkCopies(ctx context.Context, js jetstream.JetStream, stream string, last uint64, trustLeader bool) error {
+	ctx, cancel := context.WithTimeout(ctx, askMax/5)
+	defer cancel()
+	s, err := js.Stream(ctx, stream)
+	if err != nil {
+		return err
+	}
+	info := s.CachedInfo()
+	if info.State.LastSeq < last || info.Cluster == nil || len(info.Cluster.Replicas) < copies-1 {
+		return errors.New("the copy of the stream is incomplete")
+	}
+	for _, r := range info.Cluster.Replicas {
+		reply, err := js.Conn().RequestWithContext(ctx, positionSubject(r.Name), []byte(stream))
+		if errors.Is(err, nats.ErrNoResponders) && trustLeader && r.Current {
+			continue
+		}
+		if err != nil {
+			return fmt.Errorf("replica %s: %w", r.Name, err)
+		}
+		have, _ := strconv.ParseUint(string(reply.Data), 10, 64)
+		if have < last || !r.Current {
+			return fmt.Errorf("replica %s has not caught up yet", r.Name)
+		}
+	}
+	return nil
+}
