@@ -38,6 +38,17 @@ func (c *change) limited(guarded string) (names []string) {
 	return names
 }
 
+// checkScopes refuses a limit of the shared store for only some nodes, where it would have no effect. Nodes refuse
+// it too, but a node is not asked if it is away or the change is an emergency.
+func (c *change) checkScopes() error {
+	for _, a := range c.want {
+		if !a.Unset && a.Scope != keeperapi.Fleet && slices.Contains([]string{"inbox.messages_max", "inbox.age_max", "inbox.bytes_max"}, a.Knob) {
+			return refuse(keeperapi.CodeMalformed, "%s limits the shared store, so it can only be set permanently and for all nodes at once: set it for the fleet instead of %s", a.Knob, a.Scope)
+		}
+	}
+	return nil
+}
+
 func newChange(r *http.Request, who identity, op state.Op, ask keeperapi.Ask, b any) *change {
 	return &change{Command: state.Command{Op: op, ID: r.Header.Get("Idempotency-Key"), Who: who.Who, From: who.From,
 		Why: ask.Why, Body: b}, ask: ask}
@@ -211,6 +222,9 @@ func (s *Server) foresee(ctx context.Context, c *change, guarded string, out *ke
 	}
 	if r := s.cfg.State.Check(text); r.Error != nil {
 		return r.Error
+	}
+	if err := c.checkScopes(); err != nil {
+		return err
 	}
 	ask, err := s.questions(c, text, guarded, out)
 	if err != nil || c.all {

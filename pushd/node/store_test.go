@@ -37,6 +37,10 @@ func TestRetentionIsFleetWide(t *testing.T) {
 	refused(lower, "up to 3 of the fleet's 5")
 	refused(keeperapi.Txn{Changes: lower.Changes, ForMS: 6000}, "permanently and for all nodes at once")
 	refused(keeperapi.Txn{Changes: []keeperapi.Assign{{Knob: "inbox.messages_max", Scope: "node=b", Value: "50"}}}, "permanently and for all nodes at once")
+	for _, a := range []keeperapi.Assign{{Knob: "inbox.messages_max", Value: "50"}, {Knob: "inbox.age_max", Value: "1h"}, {Knob: "inbox.bytes_max", Value: "1GiB"}} {
+		a.Scope = "node=away"
+		refused(keeperapi.Txn{Changes: []keeperapi.Assign{a}}, "for the fleet instead of node=away")
+	}
 	set(t, keepers.Client(), fleet("inbox.trim_max", "3"))
 	set(t, keepers.Client(), lower)
 	limit(2)
