@@ -40,8 +40,8 @@ func TestCommands(t *testing.T) {
 			continue
 		}
 		page := assumptions[name]
-		if page.sequel != "" {
-			steps = append(steps, readSteps(t, filepath.Join(filepath.Dir(path), page.sequel))...)
+		for _, sequel := range page.sequels {
+			steps = append(steps, readSteps(t, filepath.Join(filepath.Dir(path), sequel))...)
 		}
 		ran += len(steps)
 		t.Run(name, func(t *testing.T) { newTerminal(t).follow(page, steps) })

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -18,7 +19,7 @@ type assumed struct {
 	prepare func(*terminal) // creates the files, clients and messages that the commands refer to
 	replace []string        // pairs of a placeholder or long duration on the page, and its value in the test
 	outcome []string        // commands that succeed if the page has had the effect that it describes
-	sequel  string          // a page whose commands run afterwards, on the same fleet
+	sequels []string        // pages whose commands run afterwards, on the same fleet
 }
 
 const (
@@ -37,7 +38,7 @@ var shortDemo = []string{"sudo bin/", "", "--soak 10s", "--soak 1s", "--node 127
 var assumptions = map[string]assumed{
 	"start.md":      {node: gw1},
 	"keeper-api.md": {node: gw1 + " --label app=shop"},
-	"fleet.md": {sequel: "rotation.md", prepare: startPebble, replace: []string{
+	"fleet.md": {sequels: []string{"backup.md", "rotation.md"}, prepare: startPebble, replace: []string{
 		"--domain push.example.com", "${PEBBLE_FLAGS:?}", "push.example.com", testacme.Domain, "curl ", "curl $CURL_FLAGS ",
 	}},
 	"recovery.md": {replace: []string{"/run/keeper/keeper.sock", "/run/pushd/keeper.sock"}},
@@ -182,7 +183,7 @@ func connect(query string, curlFlags ...string) func(*terminal) {
 
 func isSequel(name string) bool {
 	for _, page := range assumptions {
-		if page.sequel == name {
+		if slices.Contains(page.sequels, name) {
 			return true
 		}
 	}

@@ -18,6 +18,7 @@ import (
 const systemctl = `#!/bin/sh
 [ "$1 $2" = "enable --now" ] || exit 1
 name=${3%.service}
+[ ! -e /run/$name.pid ] || exit 0
 install -d -o $name -g $name /run/$name
 timeout -s KILL 1800 setpriv --reuid $name --regid $name --init-groups --pdeathsig KILL \
 	--inh-caps +net_bind_service --ambient-caps +net_bind_service \

@@ -6,6 +6,9 @@ const (
 	BackupDoneFile      = "backup-done"
 )
 
+// RestoringFile is in a node's state directory until pushctl init --restore or pushctl recover has finished.
+const RestoringFile = "restoring"
+
 // BackupAge describes the backups that pushctl backup takes on a node's host. 0 means never.
 type BackupAge struct {
 	ScheduledSeconds float64 `json:"scheduled_seconds,omitempty"` // since the timer was set up

@@ -20,13 +20,14 @@ import (
 func Backup(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "backup", Category: "fleet", Usage: "back up the whole fleet to one encrypted file",
-		UsageText: "pushctl backup [FILE] [--passphrase-file FILE] [--keep N]",
+		UsageText: "pushctl backup [FILE] [--passphrase-file FILE] [--keep N] [--force] …",
 		Description: `Run this command as root on a host with a keeper. The file has the keepers' state, the CA, the configuration and the stored messages. Without FILE, it is written to /var/backups/pushfleet, and the oldest backups there are deleted. Restore it with "pushctl init --restore".
 
   pushctl backup
   pushctl backup fleet.age`,
 		Flags: []cli.Flag{passphraseFlag(),
 			&cli.IntFlag{Name: "keep", Value: 7, Usage: "without FILE: keep the newest `N` backups (default: 7)"},
+			&cli.BoolFlag{Name: "force", Usage: "replace FILE if it exists"},
 			&cli.StringFlag{Name: "root", Usage: "use the host that was set up with --root `DIR`"}},
 		Action: e.Here(0, 1, backUp),
 	}
@@ -42,6 +43,10 @@ func backUp(o *app.Options, c *cli.Context) error {
 	}
 	if c.Args().First() == "-" {
 		return app.Usagef("backup: to write to the standard output, give /dev/stdout")
+	}
+	old, err := os.Stat(c.Args().First())
+	if err == nil && old.Mode().IsRegular() && old.Size() > 0 && !c.Bool("force") { // mktemp and shell redirections make empty files
+		return fmt.Errorf("%s already exists: choose another name, or add --force to replace it", c.Args().First())
 	}
 	h, err := openHost(c)
 	if err != nil {

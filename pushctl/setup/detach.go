@@ -15,7 +15,12 @@ import (
 	"github.com/pushfleet/pushfleet/pushctl/app"
 )
 
-func (h *host) nodeState() string { return cmp.Or(h.installed.State, h.stateDir(pushd)) }
+func (h *host) nodeState() string {
+	if h.installed == nil {
+		return h.stateDir(pushd)
+	}
+	return cmp.Or(h.installed.State, h.stateDir(pushd))
+}
 
 // detach stops the host's programs, and changes their state so that they start without the lost hosts.
 func (h *host) detach(ctx context.Context, o *app.Options, r *recovery) error {
@@ -35,6 +40,9 @@ func (h *host) detach(ctx context.Context, o *app.Options, r *recovery) error {
 		return errors.New("this host's programs are running, so nothing was changed: stop pushd and keeper, and repeat this command")
 	}
 	err := h.rewriteState(ctx, o, r)
+	if err == nil {
+		err = h.beginRestoring()
+	}
 	if err == nil {
 		r.Detached = true
 		return h.saveRecovery(r)

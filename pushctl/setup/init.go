@@ -63,8 +63,6 @@ type initResult struct {
 	Expires       time.Time         `json:"expires"`
 	Domains       []string          `json:"domains,omitempty"`
 	Snippet       []string          `json:"snippet,omitempty"` // shell commands that test the fleet
-	Backups       string            `json:"backups,omitempty"` // the timer's directory
-	Passphrase    string            `json:"passphrase_file,omitempty"`
 }
 
 func (r *initResult) lines() []string {
@@ -77,9 +75,6 @@ func (r *initResult) lines() []string {
 	}
 	if r.SigningKey != "" {
 		lines = append(lines, "Move "+r.SigningKey+" to your back end, which signs client tokens with it.")
-	}
-	if r.Backups != "" {
-		lines = append(lines, backupsLine(r.Backups, r.Passphrase))
 	}
 	lines = append(lines, r.joinLines()...)
 	if len(r.Snippet) > 0 {
@@ -163,6 +158,11 @@ func (h *host) found(o *app.Options, c *cli.Context) error {
 	if err := h.makeKeys(rand.Text()); err != nil {
 		return err
 	}
+	if h.backup != nil {
+		if err := h.beginRestoring(); err != nil {
+			return err
+		}
+	}
 	admin, r := rand.Text(), &initResult{Expires: o.Now().Add(tokenLife)}
 	f.Host, f.Settings.Founder, f.AdminHash = h.Applicant, h.Name, keeperapi.HashToken(admin)
 	settings, err := h.seedItems(f)
@@ -204,7 +204,7 @@ func (h *host) finishInit(o *app.Options, c *cli.Context) error {
 		return err
 	}
 	r.hostResult, r.Domains = *started, domainsOf(c)
-	if err := h.scheduleBackups(c.Context, r); err != nil {
+	if err := h.scheduleBackups(c.Context, &r.hostResult); err != nil {
 		return err
 	}
 	if c.IsSet("restore") {

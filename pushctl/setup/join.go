@@ -26,7 +26,7 @@ func Join(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "join", Category: "fleet", Usage: "join a fleet as a host, a shadow or an operator",
 		UsageText: "pushctl join TOKEN [--name NAME] [--address HOST] [--root DIR]",
-		Description: `With a host token, the command generates this host's private keys, gets its certificates, and configures and starts a node. While the fleet has fewer than three keepers, the host also runs a keeper and a store replica. With a shadow token, the host runs only a shadow node for "pushctl tee". With an operator token, the command only saves the fleet's address and credentials as a pushctl context for the current user.
+		Description: `With a host token, the command generates this host's private keys, gets its certificates, and configures and starts a node. While the fleet has fewer than three keepers, the host also runs a keeper, a store replica and daily backups. With a shadow token, the host runs only a shadow node for "pushctl tee". With an operator token, the command only saves the fleet's address and credentials as a pushctl context for the current user.
 
 The token contains the addresses of the keepers and identifies their CA. If TOKEN is "-", the token is read from standard input, which keeps it out of the process list. If the command is interrupted, run it again with the same token.
 
@@ -77,6 +77,9 @@ func joinHost(o *app.Options, c *cli.Context, t joinToken) error {
 	if err != nil {
 		return err
 	}
+	if exists(h.restoreFile()) {
+		return errors.New("a restore has not finished on this host: repeat pushctl init --restore, and use the token on another host")
+	}
 	if h.installed == nil {
 		err = h.join(c.Context, o, t)
 	} else if !h.belongsTo(t) {
@@ -87,6 +90,9 @@ func joinHost(o *app.Options, c *cli.Context, t joinToken) error {
 	}
 	r, err := h.resume(c.Context, o)
 	if err != nil {
+		return err
+	}
+	if err := h.scheduleBackups(c.Context, r); err != nil {
 		return err
 	}
 	return o.Print(app.One(r, r.lines))

@@ -22,11 +22,13 @@ import (
 func Readdress(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "readdress", Category: "fleet", Usage: "change the address at which the fleet reaches this host",
-		UsageText: "pushctl readdress HOST [--root DIR]",
+		UsageText: "pushctl readdress HOST [--force] [--root DIR]",
 		Description: `Run this command on a host that has a new IP address or DNS name. It updates the host's configuration and your contexts, and restarts the host's services, which then get certificates for the new address. The host keeps its name and its data. Move one host at a time.
 
   pushctl readdress 10.0.0.51`,
-		Flags:  []cli.Flag{&cli.StringFlag{Name: "root", Usage: "change the files under `DIR`, and print the start commands instead of using systemd"}},
+		Flags: []cli.Flag{
+			&cli.BoolFlag{Name: "force", Usage: "accept an IP address that no interface of this host has, as behind NAT"},
+			&cli.StringFlag{Name: "root", Usage: "change the files under `DIR`, and print the start commands instead of using systemd"}},
 		Action: e.Here(1, 1, readdress),
 	}
 }
@@ -53,6 +55,11 @@ func readdress(o *app.Options, c *cli.Context) error {
 	if slices.Contains(e.Node.Keepers, api) && !h.identity(pushd).Covers(address) && api != old {
 		return fmt.Errorf("another host of the fleet has the address %s: choose another address, or move or remove that host first", address)
 	}
+	if !c.Bool("force") {
+		if err := checkOwnAddress(address); err != nil {
+			return err
+		}
+	}
 	if err := o.MoveKeeper(old, api); err != nil {
 		return err
 	}
@@ -70,6 +77,25 @@ func readdress(o *app.Options, c *cli.Context) error {
 		return err
 	}
 	return o.Print(app.One(r, r.lines))
+}
+
+// checkOwnAddress refuses an IP address that this machine lacks. A DNS name passes, because other hosts may
+// resolve it differently.
+func checkOwnAddress(address string) error {
+	ip := net.ParseIP(address)
+	if ip == nil {
+		return nil
+	}
+	all, err := net.InterfaceAddrs()
+	if err != nil {
+		return fmt.Errorf("cannot list this host's addresses: %w; add --force to skip the check", err)
+	}
+	for _, a := range all {
+		if n, ok := a.(*net.IPNet); ok && n.IP.Equal(ip) {
+			return nil
+		}
+	}
+	return fmt.Errorf("this host does not have the address %s, so nothing was changed: assign the address first, or add --force if NAT forwards it to this host", address)
 }
 
 // replaceAddress keeps the rest of a configuration file as it is.

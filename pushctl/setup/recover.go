@@ -43,6 +43,8 @@ type recovery struct {
 	Dir       string   `json:"dir"`  // in the node's state directory; has inbox and store.backup
 	Detached  bool     `json:"detached"`
 	Uploading bool     `json:"uploading"`
+	// Admin is the token that init saved on a lost host. Operators may have copies, so it outlives that host.
+	Admin *keeperapi.TokenSet `json:"admin,omitempty"`
 }
 
 const recoveryFormat = 1
@@ -86,6 +88,7 @@ type recoverResult struct {
 	Messages   uint64    `json:"messages"`
 	Newest     time.Time `json:"newest_message,omitzero"`
 	Kept       string    `json:"old_replica"`
+	AdminToken string    `json:"admin_token_name,omitempty"`
 	Backups    string    `json:"backups,omitempty"`
 	Passphrase string    `json:"passphrase_file,omitempty"`
 }
@@ -98,8 +101,10 @@ func (r *recoverResult) lines() []string {
 	lines := []string{fmt.Sprintf("The fleet continues from this host. Stored messages recovered: %d.", r.Messages),
 		missing + " Clients get a gap, and may get acknowledged messages again.",
 		"Changes that had not reached this host are lost: repeat recent revocations, erasures and changes of settings.",
-		"If pushctl init ran on a lost host, the admin token that it saved there is revoked. For a new one, run pushctl invite --operator admin here.",
 		"The old replica is in " + r.Kept + ". Delete it after the next backup."}
+	if r.AdminToken != "" {
+		lines = append(lines, "The admin token that pushctl init saved on a lost host still works. If others can read that disk, run pushctl keeper tokens remove "+r.AdminToken+".")
+	}
 	if r.Backups != "" {
 		lines = append(lines, backupsLine(r.Backups, r.Passphrase))
 	}
@@ -134,14 +139,20 @@ func recoverFleet(o *app.Options, c *cli.Context) error {
 		return app.Partial(fmt.Errorf("the recovery has not finished: start these programs, and repeat this command:\n  %s\n  %s", h.startCommand(keeper), h.startCommand(pushd)))
 	}
 	result := &recoverResult{Kept: filepath.Join(h.nodeState(), r.Dir)}
-	err = h.removeLostHosts(c.Context, o)
+	err = h.removeLostHosts(c.Context, o, r)
 	if err == nil {
 		err = h.restoreReplica(c.Context, o, r, result)
+	}
+	if err == nil {
+		err = h.endRestoring()
 	}
 	if err != nil {
 		return fmt.Errorf("the recovery has not finished: %w; correct that, and repeat this command", err)
 	}
-	timer := &initResult{hostResult: hostResult{Keeper: true}} // it may have run only on a lost host
+	if r.Admin != nil {
+		result.AdminToken = r.Admin.Name
+	}
+	timer := &hostResult{Keeper: true} // it may have run only on a lost host
 	if err := h.scheduleBackups(c.Context, timer); err != nil {
 		return err
 	}
@@ -153,7 +164,7 @@ func recoverFleet(o *app.Options, c *cli.Context) error {
 }
 
 // removeLostHosts locks out the hosts whose keepers are no longer members.
-func (h *host) removeLostHosts(ctx context.Context, o *app.Options) error {
+func (h *host) removeLostHosts(ctx context.Context, o *app.Options, r *recovery) error {
 	f := h.localFleet(o)
 	defer f.Close()
 	var trust *keeperapi.Trust
@@ -175,6 +186,9 @@ func (h *host) removeLostHosts(ctx context.Context, o *app.Options) error {
 		if !other.Keeper || slices.ContainsFunc(status.Members, func(m keeperapi.Member) bool { return m.ID == other.Name }) {
 			continue
 		}
+		if err := h.saveAdminToken(ctx, f, other.Name, r); err != nil {
+			return err
+		}
 		removal, err := f.RemoveNode(ctx, other.Name, keeperapi.RemoveRequest{Why: "pushctl recover", Force: true})
 		if err != nil {
 			return err
@@ -184,7 +198,33 @@ func (h *host) removeLostHosts(ctx context.Context, o *app.Options) error {
 			fmt.Fprintln(o.Err, table.Safe(warning))
 		}
 	}
+	return restoreAdminToken(ctx, f, r)
+}
+
+// saveAdminToken records the token that the removal of a host revokes, if the host has one.
+func (h *host) saveAdminToken(ctx context.Context, f *app.Fleet, lost string, r *recovery) error {
+	export, err := f.Export(ctx)
+	if err != nil {
+		return err
+	}
+	for _, t := range export.Tokens {
+		if t.Name == keeperapi.HostAdmin(lost) {
+			r.Admin = &keeperapi.TokenSet{Name: fmt.Sprint("init-recovered-r", export.Backup.Revision), Role: t.Role, Rights: t.Rights, Hash: t.Hash, Expires: t.Expires}
+			return h.saveRecovery(r)
+		}
+	}
 	return nil
+}
+
+func restoreAdminToken(ctx context.Context, f *app.Fleet, r *recovery) error {
+	if r.Admin == nil {
+		return nil
+	}
+	_, err := f.SetToken(ctx, keeperapi.TokenRequest{TokenSet: *r.Admin, Ask: keeperapi.Ask{Why: "pushctl recover"}})
+	if refusal, ok := errors.AsType[*keeperapi.Error](err); ok && refusal.Code == keeperapi.CodeExists { // from an interrupted run
+		return nil
+	}
+	return err
 }
 
 // restoreReplica puts the old replica's messages into the new store, where they get positions that no client has seen.

@@ -17,7 +17,7 @@ func TestRepeatOnAUsedHost(t *testing.T) {
 		e := app.Blank()
 		e.Out, e.Err, e.Hostname = &out, &out, "gw-1"
 		e.Getenv = func(name string) string { return map[string]string{"XDG_CONFIG_HOME": home}[name] }
-		code := app.Run(append(args, "--root", root), e, Init, Join, Readdress)
+		code := app.Run(append(args, "--root", root), e, Init, Join, Readdress, Backup)
 		if code != exit || !strings.Contains(out.String(), says) || strings.Contains(out.String(), "delete") {
 			t.Errorf("%v: exit %d\n%s", args, code, out.String())
 		}
@@ -27,8 +27,10 @@ func TestRepeatOnAUsedHost(t *testing.T) {
 	f("pushctl join pf1.", 0, "init", "--address", "gw-1")
 	f("pushctl readdress", 1, "init", "--address", "gw.test")
 	f("loopback", 2, "readdress", "127.0.0.1")
+	f("does not have the address", 1, "readdress", "2001:db8::51")
+	f("already exists", 1, "backup", root+"/etc/pushd/pushd.toml")
 	for _, address := range []string{"fd00::1", "gw.test", "gw.test"} {
-		f("when you restart", 0, "readdress", address)
+		f("when you restart", 0, "readdress", address, "--force")
 		f("gw-1 ("+address+")", 0, "init")
 	}
 	foreign, _ := newToken("", strings.Repeat("0", 64), []string{"other.test:7410"}, time.Time{})

@@ -29,6 +29,15 @@ import (
 func (h *host) restoreFile() string  { return h.path("etc/pushd/restored/.pending") }
 func (h *host) restoredFile() string { return h.path("etc/pushd/restored/.done") }
 
+// beginRestoring keeps the node from being ready until endRestoring. The node must not be running yet.
+func (h *host) beginRestoring() error {
+	return errors.Join(h.mark(pushdapi.RestoringFile), durable.SyncDir(h.nodeState()))
+}
+
+func (h *host) endRestoring() error {
+	return errors.Join(os.RemoveAll(filepath.Join(h.nodeState(), pushdapi.RestoringFile)), durable.SyncDir(h.nodeState()))
+}
+
 func (m *manifest) id() string {
 	return fmt.Sprint(m.Fleet.Backup.Cluster, " ", int64(m.Fleet.Backup.At))
 }
@@ -110,6 +119,9 @@ func (h *host) restore(o *app.Options, c *cli.Context) error {
 	}
 	if err == nil && h.backup.HasStore {
 		err = h.restoreStore(c.Context, o, c.String("restore"))
+	}
+	if err == nil {
+		err = h.endRestoring()
 	}
 	if err != nil {
 		return fmt.Errorf("the restore has not finished: %w; correct that, and repeat this command", err)

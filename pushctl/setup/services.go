@@ -76,6 +76,9 @@ type hostResult struct {
 	Shadow  bool     `json:"shadow,omitempty"`
 	Keepers int      `json:"keepers"`         // of the fleet
 	Start   []string `json:"start,omitempty"` // the commands that are left to run, with --root
+
+	Backups    string `json:"backups,omitempty"` // the timer's directory
+	Passphrase string `json:"passphrase_file,omitempty"`
 }
 
 func (r *hostResult) lines() []string {
@@ -90,6 +93,9 @@ func (r *hostResult) lines() []string {
 	if r.Shadow {
 		lines = []string{fmt.Sprintf("%s (%s) is a shadow of the fleet %s; it cannot reach real users", r.Name, r.Address, r.Fleet),
 			"Mirror traffic to it: pushctl tee start --from NODE --to " + r.Name}
+	}
+	if r.Backups != "" {
+		lines = append(lines, backupsLine(r.Backups, r.Passphrase))
 	}
 	if len(r.Start) > 0 {
 		lines = append(lines, "", "Nothing was started. Run:")

@@ -21,7 +21,7 @@ func (h *host) snippet(c *cli.Context, r *initResult) []string {
 		api = clients
 	}
 	lines := []string{
-		"API_TOKEN=$(pushctl --context " + r.Context.Name + " keeper tokens add first-try --role publish --for 1h)",
+		"API_TOKEN=$(pushctl --context " + r.Context.Name + " keeper tokens add try-$(date +%s%N) --role publish --for 1h)",
 		`curl -fsS --retry 5 --retry-all-errors -H "Authorization: Bearer $API_TOKEN" ` + api + `/v1/send -d '{"user":"alice","class":"stored","id":"first","data":"hello"}'`,
 	}
 	if r.SigningKey == "" { // the operator's own service signs client tokens

@@ -29,7 +29,7 @@ func backupsLine(dir, passphraseFile string) string {
 }
 
 // scheduleBackups creates a passphrase unless the host has one, and starts the package's timer.
-func (h *host) scheduleBackups(ctx context.Context, r *initResult) error {
+func (h *host) scheduleBackups(ctx context.Context, r *hostResult) error {
 	if !r.Keeper {
 		return nil
 	}
@@ -46,7 +46,7 @@ func (h *host) scheduleBackups(ctx context.Context, r *initResult) error {
 		return fmt.Errorf("cannot start %s: %w: %s; correct that, and repeat this command", backupTimer, err, out)
 	}
 	r.Backups, r.Passphrase = h.backupDir(), h.passphraseFile()
-	if exists(filepath.Join(h.stateDir(pushd), pushdapi.BackupScheduledFile)) {
+	if exists(filepath.Join(h.nodeState(), pushdapi.BackupScheduledFile)) {
 		return nil
 	}
 	return h.mark(pushdapi.BackupScheduledFile)
@@ -54,7 +54,7 @@ func (h *host) scheduleBackups(ctx context.Context, r *initResult) error {
 
 // mark sets the time of a file for the node. The node's user owns the directory, so no link may lead out of it.
 func (h *host) mark(name string) error {
-	dir, err := os.OpenRoot(h.stateDir(pushd))
+	dir, err := os.OpenRoot(h.nodeState())
 	if err != nil {
 		return err
 	}

@@ -21,7 +21,7 @@ func shrinkCommand(e *app.Env) *cli.Command {
 		Name: "shrink", Usage: "reduce the store from three replicas to one", UsageText: "pushctl store shrink NODE",
 		Description: `This command pauses the store and waits until the replica on NODE has all messages. It then prints which nodes you need to restart. Once NODE runs with "--inbox 1", the store resumes with all of its messages. Clients can still resume from their saved positions.
 
-Until you restart NODE, you can cancel the operation with "pushctl store resume". To return to three replicas later, use "pushctl inbox migrate". This command requires the admin role.
+Until you restart NODE, you can cancel the operation with "pushctl store resume". To return to three replicas later, use "pushctl inbox migrate". This command requires the admin role and a working store. If two of three hosts are lost, use "pushctl recover" instead.
 
   pushctl store shrink gw-1`,
 		Action: e.On(1, 1, func(o *app.Options, c *cli.Context) error {

@@ -90,6 +90,7 @@ type Node struct {
 	backEnds map[string]events.Target // of the node's own configuration, by application
 	config   *distributed.Items       // nil without keepers, and on a shadow
 	converge *converge.Settings       // see buildSettings
+	restored atomic.Bool              // see restoreProblem
 	pusher   pusherSide
 	eraser   *erase.Eraser
 	asker    *ask.Asker

@@ -13,6 +13,9 @@ func (n *Node) problems() (all []pushdapi.Problem) {
 	if p := n.member.Problem(); p != nil {
 		all = append(all, *p)
 	}
+	if p := n.restoreProblem(); p != nil {
+		all = append(all, *p)
+	}
 	if p := n.configProblem(); p != nil {
 		all = append(all, *p)
 	}
@@ -37,6 +40,9 @@ func (n *Node) readiness() error {
 		return err
 	}
 	if p := n.member.Problem(); p != nil && p.NotReady {
+		return errors.New(p.Message)
+	}
+	if p := n.restoreProblem(); p != nil {
 		return errors.New(p.Message)
 	}
 	if p := n.configProblem(); p != nil && p.NotReady {

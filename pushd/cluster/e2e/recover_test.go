@@ -18,9 +18,6 @@ func TestRecoverFromSurvivor(t *testing.T) {
 	survivor, saved := j.nodes[1], j.home+"/pushctl/fleet/"
 	client := j.do("", "token", "--sub", "erin", "--key", saved+"client-tokens.key")
 	backEnd := j.do("", "keeper", "tokens", "add", "shop", "--role", "publish")
-	operator := j.do("", "invite", "--operator", "admin")
-	j.config = "laptop" // the context of init is lost with its host
-	j.do("", "join", operator)
 	oldCA := j.home + "/old-ca.pem"
 	if err := os.WriteFile(oldCA, []byte(survivor.read(saved+"ca.pem")), 0o600); err != nil {
 		t.Fatal(err)
@@ -41,7 +38,7 @@ func TestRecoverFromSurvivor(t *testing.T) {
 		return exec.Command("grep", "-rq", "--exclude-dir=$SYS", "replicated-message", dir).Run() == nil
 	}
 	testlan.Eventually(t, "the survivor's keeper has the tokens", func() bool {
-		out, _ := j.try("n2", "backup", "--root", survivor.state, "--passphrase-file", j.home+"/key") // it refuses a keeper that is behind
+		out, _ := j.try("n2", "backup", "--root", survivor.state) // it refuses a keeper that is behind
 		return strings.Contains(out, " written")
 	})
 	testlan.Eventually(t, "three hosts store a message", func() bool { return stores(t, survivor, "replicated-message") })
@@ -62,7 +59,11 @@ func TestRecoverFromSurvivor(t *testing.T) {
 	j.refused("start these programs", "n2", args...)
 	j.refused("recovery has not finished", "n2", "backup", "--root", survivor.state)
 	j.boot(survivor, "n2")
+	j.says("restore has not finished", "--node", survivor.socket, "status", "-o", "json")
 	j.says("n2", "nodes")
+	if err := os.Remove(survivor.state + "/etc/pushd/backup-passphrase"); err != nil { // as on a host of release 0.3.0
+		t.Fatal(err)
+	}
 	j.killAt(survivor.state+"/etc/pushd/backup-passphrase.new", "n2", args...) // after the restore
 	if out := j.do("n2", args...); !strings.Contains(out, "Messages after ") {
 		t.Errorf("the output does not say what may be missing:\n%s", out)

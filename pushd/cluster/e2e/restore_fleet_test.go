@@ -54,10 +54,18 @@ func TestRestoreOnNewHost(t *testing.T) {
 	j.refused("start these programs", "n2", args...)
 	n := j.bootRoot("n2", root)
 	j.says("n1", "nodes")
+	j.says("restore has not finished", "status", "-o", "json")
+	ready := func() bool {
+		return exec.Command("curl", "-fs", "--noproxy", "*", j.lan.Addr("n2")+":7404/readyz").Run() == nil
+	}
+	if ready() {
+		t.Error("a half-restored host is ready")
+	}
 	for _, step := range []string{"restored/.uploading.new", "restored/.pending", "backup-passphrase.new", "init-pending.json"} {
 		j.killAt(root+"/etc/pushd/"+step, "n2", args...)
 	}
 	j.do("n2", args...)
+	testlan.Eventually(t, "the restored host is ready", ready)
 
 	curl := func(want string, args ...string) {
 		t.Helper()

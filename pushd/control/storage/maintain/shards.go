@@ -58,10 +58,13 @@ func (t target) probe(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, probeMax)
 	defer cancel()
 	_, err := t.Maintenance.Paused(ctx)
-	if err != nil && ctx.Err() != nil {
+	switch {
+	case err == nil:
+		return nil
+	case ctx.Err() != nil:
 		return refuse(http.StatusServiceUnavailable, "store_failed", "the store is not responding: check its nodes with pushctl store, and try again"+recoverHint)
 	}
-	return storeError(err)
+	return refuse(http.StatusServiceUnavailable, "store_failed", "the store failed: %s; check it with pushctl store, and try again"+recoverHint, err)
 }
 
 // open returns the shard with a name, or all shards for "".

@@ -16,13 +16,16 @@ const shrinkMax = 2 * time.Minute
 func (s *Service) Shrink(ctx context.Context) error {
 	replica := s.Engine()
 	if replica == nil || !replica.HasReplica() {
-		return refuse(http.StatusConflict, "no_replica", "this node does not hold one of the store's three replicas: choose a node that pushctl store lists. With an external NATS, change the replicas in NATS itself")
+		return refuse(http.StatusConflict, "no_replica", "this node does not hold one of the store's three replicas: choose a node that pushctl store lists. With an external NATS, change the replicas in NATS itself"+recoverHint)
 	}
 	own, err := s.begin(ctx, cmp.Or(s.Shard, keeperapi.MainShard))
 	if err != nil {
 		return err
 	}
 	defer s.busy.Unlock()
+	if err := own[0].probe(ctx); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithTimeout(ctx, shrinkMax)
 	defer cancel()
 	return storeError(own[0].Maintenance.Shrink(ctx, replica))
