@@ -214,6 +214,9 @@ func (s *Server) away(f func(id string, labels map[string]string) bool) (names [
 
 // foresee judges a change before it is one: by the state, then by the nodes.
 func (s *Server) foresee(ctx context.Context, c *change, guarded string, out *keeperapi.Answer) error {
+	if err := c.checkScopes(); err != nil {
+		return err
+	}
 	stamped := c.Command
 	stamped.At = s.cfg.Now()
 	text, err := state.Encode(stamped)
@@ -222,9 +225,6 @@ func (s *Server) foresee(ctx context.Context, c *change, guarded string, out *ke
 	}
 	if r := s.cfg.State.Check(text); r.Error != nil {
 		return r.Error
-	}
-	if err := c.checkScopes(); err != nil {
-		return err
 	}
 	ask, err := s.questions(c, text, guarded, out)
 	if err != nil || c.all {
