@@ -61,9 +61,11 @@ export interface Presence {
   update?: boolean;
 }
 
-/** An error from the client or the node. README.md lists the codes. */
+/** An error from the client or the node. docs/reference/clients.md lists the codes. */
 export interface PushError extends Error {
   code: string;
+  /** Why the node refused a group, such as `forbidden`. Without a WebSocket, `code` is `group` for every refusal. */
+  reason?: string;
 }
 
 /**

@@ -117,14 +117,14 @@ export class Groups {
     const joins = [], together = new Set([...this.#groups.values()].filter(group => !group.deferred));
     for (const group of together) {
       const index = this.#requested.indexOf(group), joined = subscribed?.[index];
-      const code = Object.keys(refused).find(each => refused[each]?.includes(index)) ?? "group";
+      const reason = Object.keys(refused).find(each => refused[each]?.includes(index)) ?? "group";
       if (nextPoll && joined === undefined && !group.received) continue; // reported at an earlier poll
       if (!joined || !group.received) {
         group.missed ||= group.joined ?? !!group.received;
         group.received = "";
       }
       if (joined) this.#settle(group, {});
-      else if (joined === 0 && group.offered) this.#settle(group, { code, message: `the node refused the group (${code})` });
+      else if (joined === 0 && group.offered) this.#settle(group, { code: "group", reason, message: `the node refused the group (${reason})` });
       else if (!this.#needsToken(group)) joins.push(this.#join(group));
       else { // a subscription token can take any time, so this group gets a gap of its own
         together.delete(group);
@@ -224,14 +224,14 @@ export class Groups {
     return answer.code;
   }
 
-  #settle(group: Group, { code, message }: Frame): void {
+  #settle(group: Group, { code, reason, message }: Frame): void {
     if (!code) {
       group.joined = true;
     } else if (code !== "no_websocket") { // without a WebSocket, a later connection may still join it
       this.#groups.delete(group.name);
       if (group.joined) this.#gap(String(code), [group]);
     }
-    finish(group, code ? failure(String(code), `${group.name}: ${message}`) : undefined);
+    finish(group, code ? Object.assign(failure(String(code), `${group.name}: ${message}`), { reason: reason ?? code }) : undefined);
   }
 
   /** Reports one gap after the joins, so that a state that its handler fetches is not older than they are. */

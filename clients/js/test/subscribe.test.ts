@@ -136,7 +136,7 @@ for (const [way, options] of Object.entries(ways)) {
     const allowed = record(push);
     await allowed.ready;
     await until("a position", () => allowed.pos);
-    await assert.rejects(record(push, gpos(1), "secret").ready, { code: "forbidden" });
+    await assert.rejects(record(push, gpos(1), "secret").ready, { code: options.WebSocket ? "forbidden" : "group", reason: "forbidden" });
     await node.api("POST", "broadcast", { group: "g", data: 1 });
     await until("the message", () => allowed.seen.length);
     assert.deepEqual(allowed.seen, [1]);
