@@ -20,6 +20,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/control/tune"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/node"
+	"github.com/pushfleet/pushfleet/pushd/observe/conns"
 )
 
 func main() { os.Exit(run(os.Args[1:])) }
@@ -51,6 +52,7 @@ func run(args []string) int {
 	if os.Getenv("GOMAXPROCS") == "" {
 		runtime.GOMAXPROCS(tune.Processors(cfg.Loops, runtime.NumCPU(), runtime.GOMAXPROCS(0)))
 	}
+	cfg.MemoryLimit = conns.GroupMemoryLimit(os.DirFS("/"))
 	level := new(slog.LevelVar) // turned by the knob log.level
 	log := daemon.Log(os.Stderr, level, cfg.LogFormat, os.Getenv)
 	stays := links == nil && handover.MustStay()

@@ -158,6 +158,9 @@ func newNode(cfg config.Config, log *slog.Logger, h *upgrade.Predecessor) (*Node
 	n.slots = int(min(room+min(handshake.RefusedMax, fds/16), push.SlotMax-1))
 	n.knobs = newKnobs(min(connsMax, 1<<24))
 	n.knobs.queue.Apps = apps.New(n.knobs.registry, cfg.AppNames())
+	if err := tune.FitMemory(n.knobs.registry, cfg.MemoryLimit); err != nil {
+		return nil, err
+	}
 	if err := tune.SetStart(n.knobs.registry, os.Getenv, cfg.LogLevel); err != nil {
 		return nil, err
 	}

@@ -68,6 +68,8 @@ type Config struct {
 
 	Knobs map[string]string // start values of knobs by name
 
+	MemoryLimit int64 // bytes that the control group allows, 0 = no limit; measured, not a setting
+
 	FleetSettings FleetSettings
 
 	settings.Sources // of the values, by key; knobs are keys of the form knobs.NAME

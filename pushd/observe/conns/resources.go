@@ -1,6 +1,7 @@
 package conns
 
 import (
+	"cmp"
 	"io/fs"
 	"os"
 	"path"
@@ -76,7 +77,7 @@ func tightestMemory(root fs.FS) (used, limit int64) {
 		cache := max(sumOf(stat, "active_file", "inactive_file"), sumOf(stat, "total_active_file", "total_inactive_file"))
 		groupUsed := numberAt(words(root, dir+"/memory.current", dir+"/memory.usage_in_bytes"), 0) - cache
 		groupUsed = max(groupUsed, 0)
-		limits := words(root, dir+"/memory.max", dir+"/memory.high", dir+"/memory.limit_in_bytes")
+		limits := memoryLimits(root, dir)
 		for i := range limits {
 			groupLimit := numberAt(limits, i)
 			if groupLimit > 0 && (limit == 0 || groupLimit-groupUsed < limit-used) {
@@ -85,6 +86,28 @@ func tightestMemory(root fs.FS) (used, limit int64) {
 		}
 	}
 	return used, limit
+}
+
+// GroupMemoryLimit returns the lowest memory limit of the process's control groups in bytes. It is 0 if no limit
+// is below the machine's memory. root is the root of the file system.
+func GroupMemoryLimit(root fs.FS) (lowest int64) {
+	machine := 1024 * sumOf(words(root, "proc/meminfo"), "MemTotal:")
+	if machine == 0 { // systemd's ProcSubset hides the file
+		machine = 1 << 50
+	}
+	for _, dir := range controlGroups(root, "memory") {
+		limits := memoryLimits(root, dir)
+		for i := range limits {
+			if limit := numberAt(limits, i); limit > 0 && limit < cmp.Or(lowest, machine) {
+				lowest = limit
+			}
+		}
+	}
+	return lowest
+}
+
+func memoryLimits(root fs.FS, dir string) []string {
+	return words(root, dir+"/memory.max", dir+"/memory.high", dir+"/memory.limit_in_bytes")
 }
 
 // words returns the words of those files that exist.
