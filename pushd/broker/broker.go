@@ -104,6 +104,8 @@ type Broker struct {
 	arrival arrival
 	clients clientQueue
 
+	relayWait *sync.Cond // see wakeRelay
+
 	draining atomic.Bool
 	mu       sync.Mutex
 	total    Counts
@@ -120,7 +122,7 @@ func New(c Config) *Broker {
 		n = max(1, runtime.GOMAXPROCS(0)-c.Loops.Count()-1)
 	}
 	p := &Broker{Config: c, secret: keyed.New(), streams: map[*Stream]struct{}{}, slots: make(chan struct{}, n),
-		dedup: newDedup(int(c.Knobs.DedupEntries.Get()))}
+		dedup: newDedup(int(c.Knobs.DedupEntries.Get())), relayWait: sync.NewCond(new(sync.Mutex))}
 	c.Messages.Unheard = func(m *slab.Meta) { p.dedup.forget(m.ID, reactor.MS(m.At)) }
 	c.Router.Logs.Copied = p.rememberCopied
 	p.clients.added = make(chan struct{}, 1)

@@ -38,6 +38,7 @@ func (p *Broker) Hold(ctx context.Context) error {
 			p.resume()
 			return fmt.Errorf("timed out pausing publishers (%d are waiting for space in an event loop's queue or on a link to another node; see pushctl stats): %w", waiting, ctx.Err())
 		}
+		p.wakeRelay() // a batch that was under way may have made the fleet busy
 		time.Sleep(time.Millisecond)
 	}
 	p.arrival.Lock()
@@ -70,7 +71,10 @@ func (p *Broker) takeAllIfIdle(ctx context.Context) bool {
 	return true
 }
 
-func (p *Broker) resume() { close(p.paused.Swap(nil).ended) }
+func (p *Broker) resume() {
+	close(p.paused.Swap(nil).ended)
+	p.wakeRelay()
+}
 
 // holdOverdue reports whether a Hold has waited for storeGrace.
 func (p *Broker) holdOverdue() bool {

@@ -56,13 +56,30 @@ func (r *Relay) Begin() bool {
 			p.release()
 			return false
 		}
-		// A pause waits for the outcomes of this node's messages, and some of these come back here.
-		if !r.Full() && (p.paused.Load() == nil || p.awaitsFleet()) {
+		if r.admits() {
 			return true
 		}
 		p.release()
-		time.Sleep(time.Millisecond)
+		p.relayWait.L.Lock()
+		for !r.admits() && !p.moved.Load() {
+			p.relayWait.Wait()
+		}
+		p.relayWait.L.Unlock()
 	}
+}
+
+// admits reports whether the relay takes new work. A pause waits for the outcomes of this node's messages, and
+// some of these come back here.
+func (r *Relay) admits() bool {
+	p := r.b.p
+	return !r.Full() && (p.paused.Load() == nil || p.awaitsFleet())
+}
+
+// wakeRelay must follow every change that can make Relay.admits true. The caller must not hold Relay.mu.
+func (p *Broker) wakeRelay() {
+	p.relayWait.L.Lock()
+	defer p.relayWait.L.Unlock()
+	p.relayWait.Broadcast()
 }
 
 // End is described at Begin.
@@ -95,6 +112,9 @@ func (r *Relay) Run() {
 	}
 	r.running, r.tasks = true, nil
 	r.mu.Unlock()
+	if len(tasks) >= relayTasks {
+		r.b.p.wakeRelay()
+	}
 	for _, task := range tasks {
 		if !r.b.p.moved.Load() {
 			task()
@@ -128,6 +148,7 @@ func (r *Relay) Start() {
 
 // Close drops the queued tasks, and returns when none is running.
 func (r *Relay) Close() {
+	defer r.b.p.wakeRelay()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for r.closed = true; r.running; {
@@ -145,7 +166,7 @@ func (r *Relay) isClosed() bool {
 // when all outcomes are known, possibly by a loop, so it must not wait.
 func (r *Relay) Deliver(bodies [][]byte, from routing.Source, done func([]message.Outcome, *routing.Counts)) {
 	b := r.b
-	rcpt := b.p.Receipts.Open()
+	rcpt := b.p.Receipts.OpenReserved()
 	b.begin(rcpt)
 	r.results, r.from = make([]message.Outcome, 0, len(bodies)), from
 	for _, body := range bodies {

@@ -82,11 +82,17 @@ func NewTable(open int) *Table { return &Table{max: open, open: map[uint32]*Rece
 
 // Open returns a new receipt with nothing pending, or nil when as many as the
 // table holds are open.
-func (t *Table) Open() *Receipt {
+func (t *Table) Open() *Receipt { return t.openBelow(t.max) }
+
+// OpenReserved is Open for messages that a node has already accepted. It may fill the table to twice its size, so
+// that new publishers cannot keep these messages from being counted.
+func (t *Table) OpenReserved() *Receipt { return t.openBelow(2 * t.max) }
+
+func (t *Table) openBelow(limit int) *Receipt {
 	r := &Receipt{t: t, zero: make(chan struct{}, 1)}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if len(t.open) >= t.max {
+	if len(t.open) >= limit {
 		return nil
 	}
 	// Not used again before all others were: what is settled late hits nothing.

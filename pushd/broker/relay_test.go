@@ -1,0 +1,113 @@
+package broker_test
+
+import (
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/pushfleet/pushfleet/pushd/broker"
+	"github.com/pushfleet/pushfleet/pushd/broker/brokertest"
+	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
+	"github.com/pushfleet/pushfleet/pushd/message"
+)
+
+// blockedBegin starts a Begin that must wait, and returns the channel for its result.
+func blockedBegin(t *testing.T, relay *broker.Relay) <-chan bool {
+	t.Helper()
+	began := make(chan bool, 1)
+	go func() {
+		ok := relay.Begin()
+		if ok {
+			relay.End()
+		}
+		began <- ok
+	}()
+	synctest.Wait()
+	if len(began) > 0 {
+		t.Fatal("Begin did not wait")
+	}
+	return began
+}
+
+func TestBeginContinuesAsSoonAsTheQueueHasRoom(t *testing.T) {
+	f := func(makeRoom func(*broker.Relay)) {
+		t.Helper()
+		synctest.Test(t, func(t *testing.T) {
+			relay := brokertest.New(t).NewRelay()
+			for !relay.Full() {
+				relay.Add(func() {})
+			}
+			began, before := blockedBegin(t, relay), time.Now()
+			makeRoom(relay)
+			if !<-began || time.Since(before) > 0 {
+				t.Errorf("Begin failed, or took %v", time.Since(before))
+			}
+		})
+	}
+	f((*broker.Relay).Start)
+	f((*broker.Relay).Close)
+}
+
+type busyFleet struct {
+	brokertest.Fleet
+	busy atomic.Bool
+}
+
+func (f *busyFleet) Idle() bool { return !f.busy.Load() }
+
+func TestBeginDuringHold(t *testing.T) {
+	f := func(end func(*broker.Broker), want bool) {
+		t.Helper()
+		synctest.Test(t, func(t *testing.T) {
+			r, fleet := brokertest.New(t), &busyFleet{}
+			r.Fleet = fleet
+			relay, held := r.NewRelay(), make(chan error)
+			relay.Add(func() {}) // the Hold waits for it
+			go func() { held <- r.Hold(t.Context()) }()
+			synctest.Wait()
+
+			began := blockedBegin(t, relay)
+			fleet.busy.Store(true)
+			time.Sleep(10 * time.Millisecond)
+			if len(began) == 0 {
+				t.Error("the relay refuses the outcomes that the Hold waits for")
+			}
+			fleet.busy.Store(false)
+
+			began = blockedBegin(t, relay)
+			relay.Start()
+			if err := <-held; err != nil {
+				t.Fatal(err)
+			}
+			end(r.Broker)
+			if got := <-began; got != want {
+				t.Errorf("Begin returned %v", got)
+			}
+		})
+	}
+	f((*broker.Broker).Release, true)
+	f((*broker.Broker).Leave, false)
+}
+
+// Publishers that have taken all receipts wait for the relay's outcomes, so the relay must not compete with them.
+func TestRelayReportsOutcomesWhilePublishersAreRefused(t *testing.T) {
+	r, fleet := brokertest.New(t), &brokertest.Fleet{Room: 1 << 20}
+	r.Fleet = fleet
+	var err error
+	for err == nil {
+		var call broker.Call
+		call, err = r.Start(t.Context(), broker.Options{}, parse(t, `{"user":"bob","data":1}`))
+		if err == nil {
+			t.Cleanup(func() { _, _ = call.Finish(t.Context()) })
+		}
+	}
+	relay := r.NewRelay()
+	relay.Begin()
+	defer relay.End()
+	var got []message.Outcome
+	relay.Deliver([][]byte{fleet.Got[0].Body}, routing.Source{}, func(o []message.Outcome, _ *routing.Counts) { got = o })
+	if err != broker.ErrBusy || len(got) != 1 || got[0] != message.Routed {
+		t.Errorf("publishers get %v, and the relay reports %v", err, got)
+	}
+}
