@@ -78,9 +78,9 @@ func (p *Server) takeSend(ctx context.Context, w http.ResponseWriter, body []byt
 	if !p.acceptSend(ctx, w, body, m, all) {
 		return false
 	}
-	o := broker.Options{Caller: callerOf(ctx), Wait: wait, Here: here}
+	o := broker.Options{Caller: callerOf(ctx), Wait: wait, Here: here, MayRefuse: true}
 	if _, internal := w.(*memoryResponse); internal {
-		o.Token = jobToken
+		o.Token, o.MayRefuse = jobToken, false
 	}
 	counts, err := p.broker.Publish(ctx, o, m)
 	return answerSend(ctx, w, counts, err)
@@ -97,7 +97,7 @@ func (p *Server) startSend(ctx context.Context, w *httpconn.Response, sequence *
 	if p.broker.MayOvertake(sequence, m) {
 		w.FinishDeferred()
 	}
-	call, err := p.broker.Start(ctx, broker.Options{Caller: callerOf(ctx), Wait: wait}, m)
+	call, err := p.broker.Start(ctx, broker.Options{Caller: callerOf(ctx), Wait: wait, MayRefuse: true}, m)
 	if err != nil {
 		p.messages.Put(m)
 		return answerSend(ctx, w, receipt.Counts{}, err)

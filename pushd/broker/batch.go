@@ -54,8 +54,10 @@ func (p *Broker) newBatch() *batch {
 }
 
 // begin starts a batch whose messages count as published now.
-func (b *batch) begin(r *receipt.Receipt) {
-	b.at, b.receipt, b.tally = b.p.Clock(), r, Counts{}
+func (b *batch) begin(r *receipt.Receipt) { b.beginAt(b.p.Clock(), r) }
+
+func (b *batch) beginAt(now int64, r *receipt.Receipt) {
+	b.at, b.receipt, b.tally = now, r, Counts{}
 }
 
 // add routes one parsed message to its users, its groups or everybody.

@@ -9,6 +9,7 @@ package broker
 import (
 	"context"
 	"errors"
+	"math"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -104,7 +105,9 @@ type Broker struct {
 	arrival arrival
 	clients clientQueue
 
-	relayWait *sync.Cond // see wakeRelay
+	relayWait *sync.Cond                  // see wakeRelay
+	entrance  chan struct{}               // see takeSlot
+	backlogs  [math.MaxUint8 + 1]backlogs // by the ID of an application
 
 	draining atomic.Bool
 	mu       sync.Mutex
@@ -122,7 +125,7 @@ func New(c Config) *Broker {
 		n = max(1, runtime.GOMAXPROCS(0)-c.Loops.Count()-1)
 	}
 	p := &Broker{Config: c, secret: keyed.New(), streams: map[*Stream]struct{}{}, slots: make(chan struct{}, n),
-		dedup: newDedup(int(c.Knobs.DedupEntries.Get())), relayWait: sync.NewCond(new(sync.Mutex))}
+		dedup: newDedup(int(c.Knobs.DedupEntries.Get())), relayWait: sync.NewCond(new(sync.Mutex)), entrance: make(chan struct{}, 1)}
 	c.Messages.Unheard = func(m *slab.Meta) { p.dedup.forget(m.ID, reactor.MS(m.At)) }
 	c.Router.Logs.Copied = p.rememberCopied
 	p.clients.added = make(chan struct{}, 1)
@@ -145,9 +148,7 @@ func (p *Broker) acquire() { p.acquireUnless(nil) }
 // acquireUnless is like acquire, but returns false if cancel is closed first.
 func (p *Broker) acquireUnless(cancel <-chan struct{}) bool {
 	for {
-		select {
-		case p.slots <- struct{}{}:
-		case <-cancel:
+		if !p.takeSlot(cancel) {
 			return false
 		}
 		h := p.paused.Load()
@@ -160,6 +161,26 @@ func (p *Broker) acquireUnless(cancel <-chan struct{}) bool {
 		case <-cancel:
 			return false
 		}
+	}
+}
+
+// takeSlot lets only one new batch at a time wait for a slot. The relay, which finishes accepted messages, would
+// otherwise queue behind all publishers for each frame.
+func (p *Broker) takeSlot(cancel <-chan struct{}) bool {
+	select {
+	case p.entrance <- struct{}{}:
+		defer func() { <-p.entrance }()
+	case <-cancel:
+		return false
+	}
+	if p.Receipts.Opened() >= backlogMin {
+		runtime.Gosched() // if CPU time is short, calls must queue here, where a backlog sees them, and not ahead of the links
+	}
+	select {
+	case p.slots <- struct{}{}:
+		return true
+	case <-cancel:
+		return false
 	}
 }
 

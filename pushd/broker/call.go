@@ -16,6 +16,8 @@ type Options struct {
 	Caller
 	Wait time.Duration // how long to wait for outcomes; later outcomes are reported as pending
 	Here bool          // deliver only to this node's connections
+	// MayRefuse allows ErrBusy under overload. It is for callers that pass the error on to a back end.
+	MayRefuse bool
 }
 
 // Publish sends messages as one batch, in order for each target, and returns the sum of their outcomes. The caller has
@@ -35,6 +37,7 @@ type Call struct {
 	receipt   *receipt.Receipt
 	until     int64 // end of the wait for outcomes, on the node's clock; 0 if there is no wait
 	weight    int
+	storing   waiter // zero if no outcome of the store is awaited
 	corked    bool
 	forwarded bool // some messages went to their owners
 	noMemory  bool // every message was dropped for lack of memory
@@ -56,23 +59,31 @@ func (p *Broker) start(ctx context.Context, o Options, corked bool, messages []*
 	if p.draining.Load() {
 		return Call{}, ErrDraining
 	}
+	now, queues, stores := p.Clock(), p.backlogsOf(messages), slices.ContainsFunc(messages, p.stores)
 	c := Call{p: p, corked: corked}
 	for _, m := range messages {
 		c.weight += m.Weight()
 		meterGroups(o.Meter, m)
 	}
 	o.Meter.Published(o.Token, c.weight)
-	if c.receipt = p.Receipts.Open(); c.receipt == nil {
-		return Call{}, ErrBusy
+	var err error
+	if o.MayRefuse {
+		err = p.enterUnlessBusy(ctx, queues, stores, now)
+	} else {
+		err = p.enter(ctx)
 	}
-	b := p.pool.Get().(*batch)
-	defer p.pool.Put(b)
-	b.here, b.meter, b.token, b.sole, b.corked = o.Here, o.Meter, o.Token, c.weight == 1, corked
-	b.begin(c.receipt)
-	if err := p.enter(ctx); err != nil {
-		c.receipt.Close()
+	if err != nil {
 		return Call{}, err
 	}
+	c.receipt = p.Receipts.Open()
+	if c.receipt == nil {
+		p.release()
+		return Call{}, ErrBusy
+	}
+	b := p.pool.Get().(*batch) // only now, or every waiting call would hold a batch
+	defer p.pool.Put(b)
+	b.here, b.meter, b.token, b.sole, b.corked = o.Here, o.Meter, o.Token, c.weight == 1, corked
+	b.beginAt(now, c.receipt)
 	for _, m := range messages {
 		b.add(m)
 	}
@@ -81,7 +92,8 @@ func (p *Broker) start(ctx context.Context, o Options, corked bool, messages []*
 	p.release()
 	c.noMemory = b.tally.Dropped[push.DropMemory] > 0 && b.tally.Published == 0
 	if o.Wait > 0 {
-		if slices.ContainsFunc(messages, p.stores) {
+		if stores {
+			c.storing = queues.store.join(p.Clock())
 			o.Wait = max(o.Wait, p.Inbox.Patience()+storeSlack)
 		}
 		c.until = p.Clock() + int64(o.Wait)
@@ -120,6 +132,9 @@ func (c *Call) Finish(ctx context.Context, messages ...*message.Message) (receip
 		_ = c.receipt.Wait(ctx) // the counts show what is still pending
 		cancel()
 		counts = c.receipt.Counts()
+	}
+	if c.storing.backlog != nil {
+		c.storing.leave(p.Clock, counts.Stored > 0)
 	}
 	if c.forwarded {
 		b := p.pool.Get().(*batch)

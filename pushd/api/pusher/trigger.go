@@ -161,7 +161,7 @@ func (a *API) publish(c *call, events ...*event) error {
 		return err
 	}
 	caller := broker.Caller{Token: callerName(c.app), Meter: traffic.From(c.ctx)}
-	counts, err := a.Broker.Publish(c.ctx, broker.Options{Caller: caller, Wait: a.Broker.Knobs.Wait.Get()}, all...)
+	counts, err := a.Broker.Publish(c.ctx, broker.Options{Caller: caller, Wait: a.Broker.Knobs.Wait.Get(), MayRefuse: true}, all...)
 	for _, why := range []push.DropReason{push.DropMemory, push.DropInboxFull, push.DropLinkFull} {
 		if err == nil && counts.Dropped[why] > 0 { // the response has no field for a partial result
 			err = &failure{http.StatusServiceUnavailable, why.String(), "the node is overloaded (" + why.String() + "), and some subscribers did not get the event"}

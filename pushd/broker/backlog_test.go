@@ -1,0 +1,97 @@
+package broker_test
+
+import (
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/pushd/broker"
+	"github.com/pushfleet/pushfleet/pushd/broker/brokertest"
+	"github.com/pushfleet/pushfleet/pushd/gateway/apps"
+	"github.com/pushfleet/pushfleet/pushd/message/receipt"
+	"github.com/pushfleet/pushfleet/pushd/store"
+)
+
+// slowStore stores 1,000 messages a second. With blocks, the publisher spends that time in its slot.
+type slowStore struct {
+	closedStore
+	broker *broker.Broker
+	blocks bool
+	freeAt time.Time
+}
+
+func (s *slowStore) Write(w *store.Write) bool {
+	ticket, stored := w.Ticket, make(chan struct{})
+	s.freeAt = time.Now().Add(max(time.Until(s.freeAt), 0) + time.Millisecond)
+	time.AfterFunc(time.Until(s.freeAt), func() {
+		s.broker.Stored(ticket, store.WriteResult{Seq: 1})
+		close(stored)
+	})
+	if s.blocks {
+		<-stored
+	}
+	return true
+}
+
+// slowBroker returns a function that publishes to a slowStore.
+func slowBroker(t *testing.T, blocks bool) (publish func(user string, mayRefuse bool) error) {
+	r, began := brokertest.New(t, "publish.concurrency", "1"), time.Now()
+	r.Broker.Clock = func() int64 { return int64(time.Since(began)) }
+	r.Broker.Receipts = receipt.NewTable(receipt.OpenMax)
+	r.Apps = apps.New(knob.NewRegistry(), []string{"quiet"})
+	r.Inbox = &slowStore{broker: r.Broker, blocks: blocks}
+	return func(user string, mayRefuse bool) error {
+		_, err := r.Publish(t.Context(), broker.Options{Wait: time.Second, MayRefuse: mayRefuse}, parse(t, `{"user":"`+user+`","data":1,"class":"stored"}`))
+		return err
+	}
+}
+
+func TestOverloadIsRefused(t *testing.T) {
+	f := func(blocks bool) {
+		t.Helper()
+		synctest.Test(t, func(t *testing.T) {
+			publish := slowBroker(t, blocks)
+			var timely, refused atomic.Int64
+			var publishers sync.WaitGroup
+			end := time.Now().Add(15 * time.Second)
+			for range 3000 {
+				publishers.Go(func() {
+					for at := time.Now(); at.Before(end); at = time.Now() {
+						if err := publish("bob", true); err == broker.ErrBusy {
+							refused.Add(1)
+						} else if err == nil && time.Since(at) < time.Second {
+							timely.Add(1)
+						}
+					}
+				})
+			}
+			time.Sleep(10 * time.Second)
+			timely.Store(0)
+			refused.Store(0)
+			for time.Now().Before(end) {
+				if publish("quiet:ann", true) != nil || publish("bob", false) != nil {
+					t.Error("a quiet application or an internal caller was refused")
+				}
+			}
+			if timely.Load() < 4500 || refused.Load() == 0 || refused.Load() > timely.Load() {
+				t.Errorf("blocks %v: %d calls were served in time and %d refused, in 5 s", blocks, timely.Load(), refused.Load())
+			}
+			publishers.Wait()
+
+			time.Sleep(5 * time.Second)
+			for range 900 {
+				publishers.Go(func() {
+					if err := publish("bob", true); err != nil {
+						t.Errorf("a burst after the overload: %v", err)
+					}
+				})
+			}
+			publishers.Wait()
+		})
+	}
+	f(true)
+	f(false)
+}
