@@ -2,10 +2,12 @@ package tlsconn
 
 import (
 	"crypto/tls"
+	"errors"
 	"io"
 	"iter"
 	"net"
 	"sync"
+	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
@@ -133,6 +135,10 @@ func (s *Server) enter(h *handshake) {
 func (h *handshake) compute() {
 	if h.step == nil {
 		h.began = h.conns.Loop.Clock.Now()
+		if err := h.reasonToSkip(); err != nil {
+			h.conns.Loop.Hand(func() { h.conns.finish(h, err) })
+			return
+		}
 		h.step, _ = iter.Pull(h.run)
 	}
 	for more := true; more; more = !h.rest() {
@@ -142,6 +148,30 @@ func (h *handshake) compute() {
 		}
 		h.send()
 	}
+}
+
+// A client is refused after it has waited waitMax for a processor, if crowdMin others wait behind it. Otherwise,
+// every handshake of an overloaded node would start just before its client gives up.
+const (
+	waitMax  = 2 * time.Second
+	crowdMin = 64
+)
+
+var errOverloaded = errors.New("the node has no CPU time for more handshakes")
+
+// reasonToSkip returns why a handshake that has not begun is not worth its CPU time, or nil. An idle node skips
+// nothing, because only the handshake can tell why a client has left.
+func (h *handshake) reasonToSkip() error {
+	s := h.conns.Server
+	if s.gate.waiting() < crowdMin {
+		return nil
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.gone || time.Duration(h.began-h.asked) > waitMax && s.Knobs.Rate.Get() == 0 { // a rate limit makes clients wait on purpose
+		return errOverloaded
+	}
+	return nil
 }
 
 // run is the coroutine. It ends by itself, or by leave.
@@ -364,6 +394,10 @@ func (t *Conns) finish(h *handshake, err error) {
 		return
 	}
 	delete(t.shaking, slot)
+	if err == errOverloaded {
+		t.fail(slot, failedBusy, err.Error())
+		return
+	}
 	if err != nil {
 		t.write(slot, h.written()) // an alert that says why
 		t.fail(slot, failureOf(err), err.Error())
