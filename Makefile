@@ -24,7 +24,7 @@ packages = $(shell $(GO) list ./... | grep -v '/e2e')
 
 gofmt = files=$$(gofmt -l $$(find . -name '*.go' -not -path '*/node_modules/*' -not -path './.*')); if [ -n "$$files" ]; then echo "gofmt -w $$files"; exit 1; fi
 
-.PHONY: release modules releases prepare quick all help build check lint test test-all test-rest test-kernels race js bench bench-million bench-peers bench-keeper fuzz e2e soak soak-keeper soak-fleet soak-health simulate run chat orders package image chart install clean deps gen gen-docs dashboards-png
+.PHONY: release modules releases prepare quick all help build check lint test test-all test-rest test-kernels race js bench bench-million bench-peers bench-overload bench-keeper fuzz e2e soak soak-keeper soak-fleet soak-health simulate run chat orders package image chart install clean deps gen gen-docs dashboards-png
 
 all: check test ## format check, vet, build and "make test"
 
@@ -130,6 +130,10 @@ bench-peers: build ## compare pushd with mosquitto, nginx, nats-server and Bun; 
 	$(GO) test -trimpath -c -o bin/bench.test ./pushctl/bench
 	$(GO) build -trimpath -o bin/peers/nats-server github.com/nats-io/nats-server/v2
 	PATH="$(CURDIR)/bin/peers:$$PATH" scripts/bench-peers.py $(PEERS)
+
+bench-overload: build ## overload three nodes in control groups, as root; OVERLOAD=--help lists the options
+	$(GO) build -trimpath -o bin/peers/nats-server github.com/nats-io/nats-server/v2
+	scripts/bench-overload.py $(OVERLOAD)
 
 test-kernels: ## test every probe on Debian's kernels in an emulator; about a minute each
 	@scripts/test-kernels.sh $(KERNELS)

@@ -5,7 +5,7 @@ namespace of its own. Prints a table in Markdown, and exits with 1 if a message 
   make bench-peers
   make bench-peers PEERS='--rows post,tls --rounds 7 --other /tmp/old/pushd'
 """
-import argparse, json, os, re, resource, signal, subprocess, sys, tempfile
+import argparse, json, os, sys, tempfile
 from pathlib import Path
 
 sys.dont_write_bytecode = True
@@ -13,6 +13,7 @@ root = Path(__file__).resolve().parent.parent
 sys.path.insert(0, str(root / "scripts/peers"))
 import report, rows, servers
 from bench_lib import turns
+from prepare import credentials, isolate, write
 
 
 def parse():
@@ -34,23 +35,6 @@ def parse():
     if options.rounds < 1 or not 1 <= options.conns <= 18000 or options.window < 0.01: p.error("--rounds, --conns or --window is out of range")
     if options.other and not os.access(options.other, os.X_OK): p.error("--other is not a program")
     return options
-
-
-def isolate():
-    if not os.environ.get("BENCH_ALONE"):
-        os.execvpe("unshare", ["unshare", "-rn", sys.executable, *sys.argv], dict(os.environ, BENCH_ALONE="1"))
-    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
-
-
-def credentials(work, options):
-    """Writes a certificate and an API token's hash, and returns the token."""
-    subprocess.run("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 1 -subj /CN=push.test "
-                   "-addext subjectAltName=DNS:push.test,IP:127.0.0.1 -keyout key.pem -out cert.pem".split(), cwd=work, check=True, capture_output=True)
-    out = subprocess.run([f"{options.bin}/pushctl", *"keeper tokens add bench --role publish --to tokens".split()],
-                         cwd=work, env={"HOME": work, "XDG_CONFIG_HOME": work}, check=True, capture_output=True).stdout
-    return max(re.findall(rb"[\w.-]+", out), key=len)
 
 
 def play(scene, names, arms, options, figures):
@@ -94,11 +78,6 @@ def measure(options):
         for scene in dict.fromkeys(rows.ROWS[row].scene for row in options.rows):
             play(scene, [row for row in options.rows if rows.ROWS[row].scene == scene], present, options, figures)
     return {"conns": options.conns, "rounds": options.rounds, "missing": [s.name for s in arms if s not in present], "rows": figures}
-
-
-def write(path, text):
-    path.parent.mkdir(parents=True, exist_ok=True)
-    path.write_text(text)
 
 
 options = parse()

@@ -7,6 +7,10 @@ fork = multiprocessing.get_context("fork")
 AT_ONCE = 100  # handshakes under way
 
 
+def pong(s, received):
+    if received[:1] == b"\x89" or b'"ping"' in received[:40]: s.send(b"\x8a\x80\0\0\0\0")
+
+
 class Crowd:
     """Users u-FIRST and following. A message has one "@"; a probe has its send time between two "^" instead."""
 
@@ -42,7 +46,7 @@ class Crowd:
             for fd, _ in poll.poll():
                 try:
                     b = sockets[fd].recv(1 << 16)
-                    if b[:1] == b"\x89" or b'"ping"' in b[:40]: sockets[fd].send(b"\x8a\x80\0\0\0\0")
+                    pong(sockets[fd], b)
                 except OSError:
                     b = b""
                 if not b: poll.unregister(fd)

@@ -62,6 +62,18 @@ def stream(server, crowd, options):
     return cost(server, crowd, count, 1e4, lambda: [crowd.stream.sendall(server.line(user(i, crowd), data)) for i in paced(count)])
 
 
+def stream_full(server, crowd, options):
+    size, ahead = 500, 8  # a limit on the batches under way keeps servers from dropping messages
+    batches = [b"".join(server.line(user(size * b + i, crowd), data) for i in range(size)) for b in range(math.ceil(options.window * 100))]
+
+    def publish():
+        for b, batch in enumerate(batches):
+            until("messages to arrive", lambda: crowd.got.value >= (b - ahead) * size, pause=0.001)
+            crowd.stream.sendall(batch)
+
+    return cost(server, crowd, size * len(batches), 1e4, publish)
+
+
 def calls(server, crowd, options):
     count, tls = int(options.window * RATE), server.scene == "tls"
     conns = [server.caller(tls) for _ in range(4)]
@@ -154,6 +166,7 @@ Row = collections.namedtuple("Row", "scene measure title unit")
 MESSAGES, DELIVERIES = "CPU-s per 10,000 messages", "CPU-s per million deliveries"
 ROWS = {
     "stream": Row("users", stream, "Publish stream, 1,000/s", MESSAGES),
+    "stream-full": Row("users", stream_full, "Publish stream, full rate", MESSAGES),
     "post": Row("users", calls, "POST, 1,000/s", MESSAGES),
     "pipelined": Row("users", pipelined, "POST, full rate, pipelined", MESSAGES),
     "tls": Row("tls", calls, "POST with TLS and a token, 1,000/s", MESSAGES),
@@ -162,4 +175,5 @@ ROWS = {
     "accept": Row("empty", accept, "Accepting WebSockets", "CPU-s per 10,000"),
     "hot": Row("hot", hot, "Hot group, 1,000/s", DELIVERIES),
     "fleet": Row("fleet", stream, "Three nodes, 1,000/s", MESSAGES),
+    "fleet-full": Row("fleet", stream_full, "Three nodes, full rate", MESSAGES),
 }

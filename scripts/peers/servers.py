@@ -6,14 +6,14 @@ NCHAN = "/usr/lib/nginx/modules/ngx_nchan_module.so"
 ports = itertools.count(2000, 20)  # below the clients' ports; each server gets 20
 
 
-def until(what, condition):
+def until(what, condition, pause=0.05):
     deadline = time.monotonic() + 60
     while time.monotonic() < deadline:
         try:
             if condition(): return
         except OSError:
             pass
-        time.sleep(0.05)
+        time.sleep(pause)
     raise TimeoutError("waited a minute for " + what)
 
 
@@ -42,9 +42,9 @@ class Server:
         self.launch()
         until(self.name + " to listen", lambda: dial(self.clients) and dial(self.api))
 
-    def spawn(self, *args, env={}, stdout=subprocess.DEVNULL):
+    def spawn(self, *args, env={}, stdout=subprocess.DEVNULL, **more):
         env = dict(os.environ, HOME=self.dir, OPENSSL_CONF="/dev/null", DO_NOT_TRACK="1", **env)
-        self.processes.append(subprocess.Popen([self.program, *map(str, args)], env=env, stdout=stdout, cwd=self.dir))
+        self.processes.append(subprocess.Popen([self.program, *map(str, args)], env=env, stdout=stdout, cwd=self.dir, **more))
 
     def configure(self, text):
         with open(self.dir + "/conf", "w") as f: f.write(text)
@@ -79,7 +79,7 @@ class Server:
 
 class Floor(Server):
     """The bare server of `pushctl bench floor`, which is part of that package's test program."""
-    rows = "accept", "stream", "broadcast", "p99"
+    rows = "accept", "stream", "stream-full", "broadcast", "p99"
 
     def launch(self):
         self.spawn(env={"BENCH_TEST_FLOOR": "1"}, stdout=subprocess.PIPE)
@@ -100,7 +100,7 @@ class Floor(Server):
 
 
 class Pushd(Floor):
-    rows = "accept", "stream", "post", "pipelined", "tls", "broadcast", "p99", "hot", "fleet"
+    rows = "accept", "stream", "stream-full", "post", "pipelined", "tls", "broadcast", "p99", "hot", "fleet", "fleet-full"
 
     def node(self, n, *flags):
         port, state = self.port + 4 * n, "%s/%d" % (self.dir, n)
@@ -118,11 +118,13 @@ class Pushd(Floor):
             self.node(0, "--fleet", at(3), "--keeper-api", at(16), "--keeper-raft", at(17))
             for n in 1, 2: self.node(n, "--fleet", at(4 * n + 3), "--keeper", at(16))
             self.clients = self.port + 4
-            direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-            links = lambda n: json.load(direct.open("http://%s/v1/stats" % at(4 * n + 1))).get("links", [])
-            until("the nodes to link", lambda: all(len(links(n)) == 2 for n in range(3)))
+            until("the nodes to link", lambda: all(len(self.links(n)) == 2 for n in range(3)))
         else:
             self.node(0, "--keeper", "off")
+
+    def links(self, n):
+        direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        return json.load(direct.open("http://127.0.0.1:%d/v1/stats" % (self.api + 4 * n))).get("links", [])
 
     def path(self, user, group):
         return b"/connect?user=" + user + (b"&group=" + group if self.scene == "hot" else b"")
@@ -169,7 +171,7 @@ class Nginx(Server):
 
 
 class Mosquitto(Server):
-    rows, answers = ("stream", "broadcast", "p99", "hot"), False
+    rows, answers = ("stream", "stream-full", "broadcast", "p99", "hot"), False
 
     def launch(self):
         self.spawn("-c", self.configure("listener %d 127.0.0.1\nallow_anonymous true\nuser root\nlog_type error\n"
@@ -201,7 +203,7 @@ class Mosquitto(Server):
 
 
 class Nats(Server):
-    rows, answers = ("stream", "broadcast", "p99", "hot", "fleet"), False
+    rows, answers = ("stream", "stream-full", "broadcast", "p99", "hot", "fleet", "fleet-full"), False
 
     def launch(self):
         conf = self.configure('ping_interval: "1h"\nlog_file: "%s/log"\n' % self.dir)
