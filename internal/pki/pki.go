@@ -146,7 +146,9 @@ func Bridge(previous, next keeperapi.CA, now time.Time) keeperapi.CA {
 		return next
 	}
 	bridged := next
-	if !next.Imported { // the self-signed certificate would end the chain for OpenSSL
+	// OpenSSL follows only the first path, which a self-signed certificate would end. An intermediate CA keeps its
+	// own path first, for clients that trust only its root.
+	if c.CheckSignatureFrom(c) == nil {
 		bridged.Chain, own = "", nil
 	}
 	bridged.Chain, bridged.Bridged = bridged.Chain+cross, true
@@ -216,6 +218,20 @@ func Issue(ca keeperapi.CA, host keeperapi.Applicant, part string, now time.Time
 		cert += encode("CERTIFICATE", c.Raw)
 	}
 	return cert, err
+}
+
+// Renew returns a certificate with the key, names, uses and lifetime of old, which ca must have issued.
+func Renew(ca keeperapi.CA, old *x509.Certificate, now time.Time) (string, error) {
+	if err := CheckTime(ca.Cert, now); err != nil {
+		return "", fmt.Errorf("the CA %w: correct the clock, or replace the CA", err)
+	}
+	parent, _ := Parse(ca.Cert) // CheckTime has parsed it
+	if old.CheckSignatureFrom(parent[0]) != nil {
+		return "", fmt.Errorf("the certificate is from another CA (%s): renew it there", old.Issuer)
+	}
+	start := now.Add(-backdate)
+	return sign(ca, &x509.Certificate{RawSubject: old.RawSubject, DNSNames: old.DNSNames, IPAddresses: old.IPAddresses, KeyUsage: old.KeyUsage, ExtKeyUsage: old.ExtKeyUsage,
+		NotBefore: start, NotAfter: start.Add(max(old.NotAfter.Sub(old.NotBefore), 2*backdate))}, old.PublicKey)
 }
 
 // sign issues a certificate that does not outlive its CA.

@@ -32,8 +32,12 @@ func Issuers(ca keeperapi.CA) string {
 	if err != nil || !ca.Imported {
 		return ""
 	}
+	own, err := Parse(ca.Cert) // the chain may begin with a cross-signed copy
+	if err != nil {
+		return ""
+	}
 	var text strings.Builder
-	for c := chain[0]; c.CheckSignatureFrom(c) != nil; {
+	for c := own[0]; c.CheckSignatureFrom(c) != nil; {
 		i := slices.IndexFunc(chain, func(parent *x509.Certificate) bool { return c.CheckSignatureFrom(parent) == nil })
 		if i < 0 {
 			break
