@@ -1,6 +1,7 @@
 package kubernetes
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -21,7 +22,7 @@ import (
 
 const accountDefault = "/var/run/secrets/kubernetes.io/serviceaccount"
 
-// cluster reads from the Kubernetes API with a pod's service account. One GET does not
+// cluster calls the Kubernetes API with a pod's service account. Three requests do not
 // justify client-go, which is larger than pushctl.
 type cluster struct {
 	address string // HOST:PORT
@@ -50,32 +51,66 @@ func (s statefulSet) dropped(pod string) bool {
 	return ok && err == nil && s.replicas > 0 && ordinal >= s.replicas
 }
 
-// scale reads the account's files on each call, because the kubelet replaces them.
 func (c cluster) scale(ctx context.Context, name string) (statefulSet, error) {
-	token, tokenErr := os.ReadFile(filepath.Join(c.account, "token"))
-	namespace, namespaceErr := os.ReadFile(filepath.Join(c.account, "namespace"))
-	roots, rootsErr := tlsfile.Client(filepath.Join(c.account, "ca.crt"))
-	if err := cmp.Or(tokenErr, namespaceErr, rootsErr); err != nil {
-		return statefulSet{}, fmt.Errorf("read the pod's service account: %w", err)
-	}
-	target := fmt.Sprintf("https://%s/apis/apps/v1/namespaces/%s/statefulsets/%s/scale", c.address, strings.TrimSpace(string(namespace)), url.PathEscape(name))
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, target, nil)
-	if err != nil {
-		return statefulSet{}, err
-	}
-	request.Header.Set("Authorization", "Bearer "+strings.TrimSpace(string(token)))
-	client := http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{TLSClientConfig: roots, DisableKeepAlives: true}}
-	response, err := client.Do(request)
-	if err != nil {
-		return statefulSet{}, fmt.Errorf("read the scale of StatefulSet %s: %w", name, err)
-	}
-	defer response.Body.Close()
-	if response.StatusCode != http.StatusOK {
-		return statefulSet{}, fmt.Errorf("read the scale of StatefulSet %s: %s; check its name, and that the service account may get statefulsets/scale", name, response.Status)
-	}
 	var scale struct{ Spec struct{ Replicas int } }
-	if err := json.NewDecoder(io.LimitReader(response.Body, 1<<20)).Decode(&scale); err != nil {
+	if err := c.call(ctx, http.MethodGet, "apis/apps/v1", "statefulsets/"+url.PathEscape(name)+"/scale", nil, &scale); err != nil {
 		return statefulSet{}, fmt.Errorf("read the scale of StatefulSet %s: %w", name, err)
 	}
 	return statefulSet{name, scale.Spec.Replicas}, nil
 }
+
+// secret is a part of a Secret. As a patch, it fails if the Secret has changed since it was read.
+type secret struct {
+	Metadata struct {
+		ResourceVersion string `json:"resourceVersion"`
+	} `json:"metadata"`
+	Data map[string][]byte `json:"data"`
+}
+
+func (c cluster) secret(ctx context.Context, name string) (*secret, error) {
+	s := &secret{}
+	return s, c.call(ctx, http.MethodGet, "api/v1", "secrets/"+url.PathEscape(name), nil, s)
+}
+
+func (c cluster) patchSecret(ctx context.Context, name string, s *secret) error {
+	patch, err := json.Marshal(s)
+	if err != nil {
+		return err
+	}
+	return c.call(ctx, http.MethodPatch, "api/v1", "secrets/"+url.PathEscape(name), patch, &secret{})
+}
+
+// call requests a resource of the pod's namespace. It reads the account's files each time, because the kubelet
+// replaces them.
+func (c cluster) call(ctx context.Context, method, group, resource string, patch []byte, result any) error {
+	token, tokenErr := os.ReadFile(filepath.Join(c.account, "token"))
+	namespace, namespaceErr := os.ReadFile(filepath.Join(c.account, "namespace"))
+	roots, rootsErr := tlsfile.Client(filepath.Join(c.account, "ca.crt"))
+	if err := cmp.Or(tokenErr, namespaceErr, rootsErr); err != nil {
+		return fmt.Errorf("read the pod's service account: %w", err)
+	}
+	target := fmt.Sprintf("https://%s/%s/namespaces/%s/%s", c.address, group, strings.TrimSpace(string(namespace)), resource)
+	request, err := http.NewRequestWithContext(ctx, method, target, bytes.NewReader(patch))
+	if err != nil {
+		return err
+	}
+	request.Header.Set("Authorization", "Bearer "+strings.TrimSpace(string(token)))
+	if patch != nil {
+		request.Header.Set("Content-Type", "application/merge-patch+json")
+	}
+	client := http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{TLSClientConfig: roots, DisableKeepAlives: true}}
+	response, err := client.Do(request)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	switch response.StatusCode {
+	case http.StatusOK:
+		return json.NewDecoder(io.LimitReader(response.Body, 1<<20)).Decode(result)
+	case http.StatusConflict:
+		return errChanged
+	}
+	return fmt.Errorf("%s; check its name, and that the service account may %s %s", response.Status, strings.ToLower(method), resource)
+}
+
+var errChanged = errors.New("the resource has changed since it was read")

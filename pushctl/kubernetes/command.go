@@ -5,6 +5,7 @@ package kubernetes
 import (
 	"context"
 	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -46,12 +47,14 @@ func clusterOf(e *app.Env, c *cli.Context, required ...string) (cluster, error) 
 func reconcileCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "reconcile", Usage: "sync the fleet's members with Kubernetes",
-		UsageText: "pushctl kubernetes reconcile --keepers NAME --nodes NAME --tokens DIR",
-		Description: `This command runs as a keeper's sidecar until it is interrupted. While that keeper is the leader, the sidecar removes keepers and nodes from the fleet after their StatefulSet has been scaled down. It also registers the API tokens that it finds in the files named "admin", "nodes", "backend" and "metrics".
+		UsageText: "pushctl kubernetes reconcile --keepers NAME --nodes NAME --tokens DIR …",
+		Description: `This command runs as a keeper's sidecar until it is interrupted. While that keeper is the leader, the sidecar removes keepers and nodes from the fleet after their StatefulSet has been scaled down. It also registers the API tokens that it finds in the files named "admin", "nodes", "backend" and "metrics". With --renew, every sidecar renews certificates that have a third of their life left.
 
   pushctl kubernetes reconcile --keepers keeper --nodes pushd --tokens /tokens`,
 		Flags: append(clusterFlags(),
 			&cli.StringFlag{Name: "nodes", Usage: "the `NAME` of the nodes' StatefulSet"},
+			&cli.StringSliceFlag{Name: "renew", Usage: "renew the certificate in the Secret `NAME`; repeatable"},
+			&cli.StringFlag{Name: "issuer", Usage: "with --renew: read the CA's tls.crt and tls.key from `DIR`"},
 			&cli.StringFlag{Name: "tokens", Usage: "read the API tokens from the files in `DIR`"}),
 		Action: e.OnFleet(0, 0, keeperapi.RoleAdmin, func(f *app.Fleet, c *cli.Context) error {
 			cluster, err := clusterOf(e, c, "keepers", "nodes", "tokens")
@@ -60,27 +63,35 @@ func reconcileCommand(e *app.Env) *cli.Command {
 			}
 			r := reconciler{keeper: f.Client, cluster: cluster, keepers: c.String("keepers"), nodes: c.String("nodes"), tokens: c.String("tokens"),
 				log: slog.New(slog.NewTextHandler(e.Err, nil))}
+			certificates := renewer{cluster: cluster, ca: c.String("issuer"), secrets: app.Several(c, "renew"), log: r.log}
+			if len(certificates.secrets) > 0 && certificates.ca == "" {
+				return app.Usagef("--renew needs --issuer DIR")
+			}
+			var renewing sync.WaitGroup
+			renewing.Go(func() { certificates.run(c.Context) }) // ends with the context
 			r.run(c.Context)
+			renewing.Wait()
 			return nil
 		}),
 	}
 }
 
 func stopKeeperCommand(e *app.Env) *cli.Command {
-	wait := &app.Span{D: 30 * time.Second}
+	wait, hold := &app.Span{D: 30 * time.Second}, &app.Span{}
 	return &cli.Command{
 		Name: "stop-keeper", Usage: "remove this pod's keeper when scaling down",
-		UsageText: "pushctl kubernetes stop-keeper --keepers NAME [--wait TIME]",
-		Description: `Removes the keeper that has this host's name from the cluster, if its StatefulSet no longer includes the pod. A restart or a scale to zero removes nothing.
+		UsageText: "pushctl kubernetes stop-keeper --keepers NAME [--wait TIME] [--hold TIME]",
+		Description: `Removes the keeper that has this host's name from the cluster, if its StatefulSet no longer includes the pod. A restart or a scale to zero removes nothing. With --hold, a restart waits while the other keepers need this one for their majority.
 
   pushctl kubernetes stop-keeper --keepers keeper`,
-		Flags: append(clusterFlags(), &cli.GenericFlag{Name: "wait", Usage: "give up after `TIME` (30s)", Value: wait}),
+		Flags: append(clusterFlags(), &cli.GenericFlag{Name: "wait", Usage: "give up after `TIME` (30s)", Value: wait},
+			&cli.GenericFlag{Name: "hold", Usage: "wait at most `TIME` for the other keepers to be healthy", Value: hold}),
 		Action: e.OnFleet(0, 0, keeperapi.RoleAdmin, func(f *app.Fleet, c *cli.Context) error {
 			cluster, err := clusterOf(e, c, "keepers")
 			if err != nil {
 				return err
 			}
-			return retry(c.Context, wait.D, func(ctx context.Context) error {
+			return holdKeeper(c.Context, wait.D, hold.D, func(ctx context.Context) error {
 				return leave(ctx, f.Client, cluster, c.String("keepers"), e.Hostname)
 			})
 		}),

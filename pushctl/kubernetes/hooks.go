@@ -13,13 +13,66 @@ import (
 )
 
 // leave removes a keeper that a scale-down has dropped, while it can still vote for its own
-// removal. A keeper that only restarts stays a member.
+// removal. A keeper that only restarts stays a member, and gets errNeeded while it should not stop.
 func leave(ctx context.Context, keepers *keeperapi.Client, c cluster, statefulSet, pod string) error {
 	set, err := c.scale(ctx, statefulSet)
-	if err != nil || !set.dropped(pod) {
+	if err != nil || set.replicas == 0 {
 		return err
 	}
-	return removeKeeper(ctx, keepers, pod)
+	if set.dropped(pod) {
+		return removeKeeper(ctx, keepers, pod)
+	}
+	status, err := keepers.Status(ctx)
+	if err != nil {
+		return err
+	}
+	return keepersCanSpare(status.Members, pod)
+}
+
+var errNeeded = errors.New("the other keepers have no majority without this one: repair the pods that are not ready")
+
+// keepersCanSpare returns errNeeded if the keepers would lose their majority without the pod. A rollout of a
+// StatefulSet with parallel pods does not wait for an unready pod with a lower number.
+func keepersCanSpare(members []keeperapi.Member, pod string) error {
+	voters, others := 0, 0
+	for _, m := range members {
+		if !m.Voter {
+			continue
+		}
+		if !m.Known && !m.Leader {
+			return errors.New("no leader has reported the health of the keepers")
+		}
+		voters++
+		if m.ID != pod && (m.OK || m.Leader) {
+			others++
+		}
+	}
+	if voters > 2 && 2*others <= voters { // fewer voters can never spare one
+		return errNeeded
+	}
+	return nil
+}
+
+// holdKeeper repeats step for up to hold while it returns errNeeded. Other errors end the wait after timeout, so that
+// a cluster without a leader can be restarted or uninstalled. Without a hold, errNeeded is ignored.
+func holdKeeper(ctx context.Context, timeout, hold time.Duration, step func(context.Context) error) error {
+	for end := time.Now().Add(hold); ; pause(ctx, time.Second) {
+		needed := false
+		err := retry(ctx, timeout, func(ctx context.Context) error {
+			err := step(ctx)
+			needed = errors.Is(err, errNeeded)
+			if needed {
+				return nil
+			}
+			return err
+		})
+		if !needed || hold == 0 {
+			return err
+		}
+		if !time.Now().Before(end) {
+			return fmt.Errorf("gave up after %s: %w", hold, errNeeded)
+		}
+	}
 }
 
 // foundFleet returns why a new node should get no clients yet. /readyz cannot say so: a node

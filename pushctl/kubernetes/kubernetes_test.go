@@ -31,13 +31,17 @@ func write(t *testing.T, dir, name, text string) {
 
 // fakeCluster serves the scale of the StatefulSet "keeper".
 func fakeCluster(t *testing.T, replicas *atomic.Int64) cluster {
-	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return serveCluster(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Authorization") != "Bearer account" || r.URL.Path != "/apis/apps/v1/namespaces/push/statefulsets/keeper/scale" {
 			w.WriteHeader(http.StatusForbidden)
 			return
 		}
 		fmt.Fprintf(w, `{"kind":"Scale","spec":{"replicas":%d},"status":{"replicas":1}}`, replicas.Load())
-	}))
+	})
+}
+
+func serveCluster(t *testing.T, handler http.HandlerFunc) cluster {
+	server := httptest.NewTLSServer(handler)
 	t.Cleanup(server.Close)
 	dir := t.TempDir()
 	write(t, dir, "token", "account\n")
@@ -195,4 +199,33 @@ func TestRetryReportsTheCause(t *testing.T) {
 			t.Error(err)
 		}
 	})
+}
+
+func TestRolloutWaitsForAnUnreadyKeeper(t *testing.T) {
+	// In f, a letter is a voter: healthy (h), down (d) or unknown (?). The last one stops, and all recover at 5 min.
+	f := func(before string, hold, want time.Duration, ok bool) {
+		t.Helper()
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			err := holdKeeper(t.Context(), 30*time.Second, hold, func(context.Context) error {
+				var members []keeperapi.Member
+				for i, state := range before {
+					members = append(members, keeperapi.Member{ID: fmt.Sprint(i), Voter: true, Known: state != '?', OK: state == 'h' || time.Since(began) >= 5*time.Minute})
+				}
+				return keepersCanSpare(members, fmt.Sprint(len(before)-1))
+			})
+			if got := time.Since(began); got != want || (err == nil) != ok {
+				t.Errorf("%s: %v after %s", before, err, got)
+			}
+		})
+	}
+	f("hhh", time.Hour, 0, true)
+	f("hhd", time.Hour, 0, true)
+	f("dhh", time.Hour, 5*time.Minute, true)
+	f("dhh", time.Minute, time.Minute, false)
+	f("dhh", 0, 0, true)
+	f("dhhhh", time.Hour, 0, true)
+	f("ddhhh", time.Hour, 5*time.Minute, true)
+	f("hh", time.Hour, 0, true)
+	f("???", time.Hour, 30*time.Second, false)
 }

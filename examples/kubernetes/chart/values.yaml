@@ -28,6 +28,7 @@ store:
 
 keeper:
   replicas: null # 3 or 5; null works as for pushd
+  waitSeconds: 600 # how long a stopping keeper waits while the others need it for a majority
   cpu: 100m
   memoryMiB: 512
   storage: 1Gi
@@ -52,7 +53,7 @@ clients:
 
 secrets:
   create: true # false: you provide the four Secrets, which Argo CD and "helm template" need
-  certificateDays: 3650
+  certificateDays: 365 # of new installations; renewed when a third is left
 
 spread:
   zones: ScheduleAnyway # DoNotSchedule leaves a pod pending rather than in a crowded zone

@@ -1,5 +1,6 @@
 {{- $part := list . "keeper" }}
 {{- $domain := include "pushfleet.domain" $part }}
+{{- $hold := .Values.keeper.waitSeconds | default 600 | int }}{{/* missing after helm upgrade --reuse-values */}}
 {{- if gt (len .Release.Name) 40 }}{{ fail "the release name is part of the pods' names: use at most 40 characters" }}{{ end }}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -15,7 +16,7 @@ spec:
     spec:
       {{- include "pushfleet.pod" $part | nindent 6 }}
       serviceAccountName: {{ .Release.Name }}-keeper
-      terminationGracePeriodSeconds: 60
+      terminationGracePeriodSeconds: {{ add $hold 60 }}
       containers:
         - name: keeper
           {{- include "pushfleet.container" . | nindent 10 }}
@@ -46,7 +47,7 @@ spec:
           readinessProbe: {httpGet: {path: /readyz, port: api, scheme: HTTPS}, periodSeconds: 2, timeoutSeconds: 5}
           livenessProbe: {httpGet: {path: /healthz, port: api, scheme: HTTPS}, timeoutSeconds: 5, failureThreshold: 6}
           lifecycle:
-            preStop: {exec: {command: [pushctl, kubernetes, stop-keeper, --keepers={{ .Release.Name }}-keeper]}}
+            preStop: {exec: {command: [pushctl, kubernetes, stop-keeper, --keepers={{ .Release.Name }}-keeper, --hold={{ $hold }}s]}}
           resources: {{- include "pushfleet.resources" .Values.keeper | nindent 12 }}
           volumeMounts: {{- include "pushfleet.mounts" . | nindent 12 }}
         - name: reconcile
@@ -57,13 +58,24 @@ spec:
             - --keepers={{ .Release.Name }}-keeper
             - --nodes={{ .Release.Name }}-pushd
             - --tokens=/etc/pushfleet/tokens
+            {{- if .Values.secrets.create }}
+            - --issuer=/etc/pushfleet/ca
+            - --renew={{ .Release.Name }}-keeper-tls
+            - --renew={{ .Release.Name }}-pushd-tls
+            {{- end }}
           resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 128Mi}}
           volumeMounts:
             - {name: run, mountPath: /run/pushfleet}
             - {name: tokens, mountPath: /etc/pushfleet/tokens, readOnly: true}
+            {{- if .Values.secrets.create }}
+            - {name: ca, mountPath: /etc/pushfleet/ca, readOnly: true}
+            {{- end }}
       volumes:
         {{- include "pushfleet.volumes" $part | nindent 8 }}
         - {name: tokens, secret: {secretName: {{ .Release.Name }}-tokens, defaultMode: 288}}
+        {{- if .Values.secrets.create }}
+        - {name: ca, secret: {secretName: {{ .Release.Name }}-ca, defaultMode: 288}}
+        {{- end }}
   volumeClaimTemplates: {{- include "pushfleet.claim" .Values.keeper | nindent 4 }}
 ---
 apiVersion: v1
@@ -78,6 +90,12 @@ rules:
     resources: [statefulsets/scale]
     resourceNames: [{{ .Release.Name }}-keeper, {{ .Release.Name }}-pushd]
     verbs: [get]
+  {{- if .Values.secrets.create }}
+  - apiGroups: [""]
+    resources: [secrets]
+    resourceNames: [{{ .Release.Name }}-keeper-tls, {{ .Release.Name }}-pushd-tls]
+    verbs: [get, patch]
+  {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -1,13 +1,14 @@
 {{- if .Values.secrets.create }}
-{{- /* An upgrade keeps the Secrets that exist. The CA's key is not stored anywhere. */}}
+{{- /* An upgrade keeps the Secrets that exist. The keepers' sidecars renew the certificates with the Secret "ca". */}}
 {{- $data := dict }}
-{{- range list "keeper-tls" "pushd-tls" "tokens" "clients" }}
+{{- range list "ca" "keeper-tls" "pushd-tls" "tokens" "clients" }}
 {{- $_ := lookup "v1" "Secret" $.Release.Namespace (printf "%s-%s" $.Release.Name .) | dig "data" dict | set $data . }}
 {{- end }}
 
 {{- if not (and (get $data "keeper-tls") (get $data "pushd-tls")) }}
 {{- $days := int .Values.secrets.certificateDays }}
-{{- $ca := genCAWithKey (printf "pushfleet %s" .Release.Name) $days (genPrivateKey "ecdsa") }}
+{{- $ca := genCAWithKey (printf "pushfleet %s" .Release.Name) (max $days 10950 | int) (genPrivateKey "ecdsa") }}
+{{- $_ := dict "tls.crt" (b64enc $ca.Cert) "tls.key" (b64enc $ca.Key) | set $data "ca" }}
 {{- $keepers := include "pushfleet.domain" (list . "keeper") }}
 {{- $api := printf "%s-api" .Release.Name }}
 {{- $names := dict
