@@ -98,7 +98,11 @@ func (e *Env) MoveKeeper(from, to string) error {
 		if i < 0 {
 			continue
 		}
-		if _, err := c.setKeepers(name, slices.Replace(slices.Clone(set.Keepers), i, i+1, to)); err != nil {
+		keepers := slices.Delete(slices.Clone(set.Keepers), i, i+1)
+		if !slices.Contains(keepers, to) {
+			keepers = slices.Insert(keepers, i, to)
+		}
+		if _, err := c.setKeepers(name, keepers); err != nil {
 			return err
 		}
 	}

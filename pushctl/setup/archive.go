@@ -34,7 +34,7 @@ type manifest struct {
 func readPassphrase(file string) (string, error) {
 	text, err := os.ReadFile(file)
 	if err != nil {
-		return "", fmt.Errorf("cannot read the passphrase: %w: give --passphrase-file FILE; for the first backup of a joined or upgraded host, run pushctl init there to create a passphrase", err)
+		return "", fmt.Errorf("cannot read the passphrase: %w: give --passphrase-file FILE; for the first backup of an upgraded host, run pushctl init there to create a passphrase", err)
 	}
 	passphrase := strings.TrimSpace(string(textfile.DecodeSecret(text)))
 	if len(passphrase) < passphraseMin {

@@ -36,7 +36,7 @@ func (h *host) detach(ctx context.Context, o *app.Options, r *recovery) error {
 			return err
 		}
 	}
-	if listens(h.keeperSocket()) || listens(cmp.Or(h.installed.Socket, h.adminSocket())) {
+	if h.runs(keeper) || h.runs(pushd) {
 		return errors.New("this host's programs are running, so nothing was changed: stop pushd and keeper, and repeat this command")
 	}
 	err := h.rewriteState(ctx, o, r)

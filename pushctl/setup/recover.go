@@ -101,6 +101,8 @@ func (r *recoverResult) lines() []string {
 	lines := []string{fmt.Sprintf("The fleet continues from this host. Stored messages recovered: %d.", r.Messages),
 		missing + " Clients get a gap, and may get acknowledged messages again.",
 		"Changes that had not reached this host are lost: repeat recent revocations, erasures and changes of settings.",
+		"Never start the lost hosts with their old disks: together they would run as a second fleet. Take them out of your DNS records and load balancers.",
+		"On other operators' machines, run pushctl trust update now, so that their contexts drop the lost keepers.",
 		"The old replica is in " + r.Kept + ". Delete it after the next backup."}
 	if r.AdminToken != "" {
 		lines = append(lines, "The admin token that pushctl init saved on a lost host still works. If others can read that disk, run pushctl keeper tokens remove "+r.AdminToken+".")
@@ -133,6 +135,11 @@ func recoverFleet(o *app.Options, c *cli.Context) error {
 	if !r.Detached {
 		if err := h.detach(c.Context, o, r); err != nil {
 			return err
+		}
+	}
+	for _, lost := range r.Lost { // if those keepers return, they accept commands that never reach this fleet
+		if err := o.MoveKeeper(lost, h.at(keeperapi.Port)); err != nil {
+			fmt.Fprintf(o.Err, "cannot update your contexts: %s; remove the keeper %s from them\n", err, lost)
 		}
 	}
 	if h.root != "" && !listens(h.keeperSocket()) {

@@ -23,6 +23,7 @@ func TestRepeatOnAUsedHost(t *testing.T) {
 		}
 	}
 	f("was not set up", 1, "readdress", "gw.test")
+	f("host that took the backup", 1, "init", "--address", "gw-1", "--restore", "fleet.age")
 	f("no node to adopt", 1, "init", "--adopt")
 	f("pushctl join pf1.", 0, "init", "--address", "gw-1")
 	f("pushctl readdress", 1, "init", "--address", "gw.test")

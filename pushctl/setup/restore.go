@@ -63,7 +63,11 @@ func (h *host) openBackup(o *app.Options, c *cli.Context) (err error) {
 			return app.Usagef("--restore takes the fleet's settings from the backup: leave out --%s", flag)
 		}
 	}
-	h.passphrase, err = readPassphrase(cmp.Or(c.String("passphrase-file"), h.passphraseFile()))
+	file := cmp.Or(c.String("passphrase-file"), h.passphraseFile())
+	if !exists(file) {
+		return fmt.Errorf("cannot find the passphrase in %s: give --passphrase-file with a copy of /etc/pushd/backup-passphrase from the host that took the backup", file)
+	}
+	h.passphrase, err = readPassphrase(file)
 	if err != nil {
 		return err
 	}
@@ -79,6 +83,8 @@ func (h *host) openBackup(o *app.Options, c *cli.Context) (err error) {
 	case m.isNamedIn(h.restoredFile()):
 		fmt.Fprintln(o.Err, "this backup was already restored here")
 		return nil
+	case exists(h.restoreFile()):
+		return errors.New("the restore of another backup has not finished here, so nothing was changed: repeat the command with that file, or restore this one on a new host")
 	default:
 		return errors.New("this host already belongs to a fleet, so nothing was changed: restore on a new host")
 	}

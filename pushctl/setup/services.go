@@ -112,7 +112,9 @@ func (h *host) start(ctx context.Context, o *app.Options, e *keeperapi.Enrolled,
 	progress := app.Progress{Options: o}
 	for _, program := range programs {
 		if h.root != "" {
-			r.Start = append(r.Start, h.startCommand(program))
+			if h.moving || !h.runs(program) {
+				r.Start = append(r.Start, h.startCommand(program))
+			}
 			continue
 		}
 		progress.Tell("starting " + program)
@@ -138,6 +140,13 @@ func (h *host) start(ctx context.Context, o *app.Options, e *keeperapi.Enrolled,
 		case <-time.After(200 * time.Millisecond):
 		}
 	}
+}
+
+func (h *host) runs(program string) bool {
+	if program == keeper {
+		return listens(h.keeperSocket())
+	}
+	return listens(cmp.Or(h.installed.Socket, h.adminSocket()))
 }
 
 func (h *host) startCommand(program string) string {

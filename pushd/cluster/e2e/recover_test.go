@@ -57,6 +57,9 @@ func TestRecoverFromSurvivor(t *testing.T) {
 	traced.wrapper = []string{"strace", "-f", "-o", "/dev/null", "-P", survivor.state + "/var/lib/pushd/inbox", "-e", "inject=mkdirat:signal=KILL"}
 	traced.refused("extract-replica failed", "n2", args...) // just after the replica was moved
 	j.refused("start these programs", "n2", args...)
+	if text := survivor.read(j.home + "/pushctl/config.toml"); strings.Count(text, ":7410") != 1 || !strings.Contains(text, j.lan.Addr("n2")) {
+		t.Errorf("the context does not have only the surviving keeper:\n%s", text)
+	}
 	j.refused("recovery has not finished", "n2", "backup", "--root", survivor.state)
 	j.boot(survivor, "n2")
 	j.says("restore has not finished", "--node", survivor.socket, "status", "-o", "json")
