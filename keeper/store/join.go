@@ -280,7 +280,10 @@ func (s *Store) answer(c call) reply {
 	case callFound:
 		err = s.foundWith(c)
 	case callJoin:
-		s.noteMove(c)
+		err = s.noteMove(c)
+		if err != nil {
+			break
+		}
 		ctx, cancel := context.WithTimeout(s.ctx, s.cfg.Timing.RPC)
 		defer cancel()
 		if err = s.letIn(ctx, c); err == nil {

@@ -100,11 +100,24 @@ func (s *Store) move(ctx context.Context, m Member, address string) error {
 
 // noteMove lets this member reach a caller at its new address until the configuration changes. Without the caller's
 // vote, there may never be a leader to record that address.
-func (s *Store) noteMove(c call) {
+// It refuses an address that does not lead to the caller. The caller would never learn that such an address was
+// recorded, and so would not announce its return to the old one.
+func (s *Store) noteMove(c call) error {
 	old, in := s.member(c.ID)
-	if in && !c.Fresh && c.Cluster == s.ident.cluster() && old.Address != c.Address {
-		s.link.moved.Store(old.Address, c.Address)
+	if !in || c.Fresh || c.Cluster != s.ident.cluster() || old.Address == c.Address {
+		return nil
 	}
+	ctx, cancel := context.WithTimeout(s.ctx, s.cfg.Timing.RPC)
+	defer cancel()
+	r, err := s.link.call(ctx, c.Address, call{Kind: callStatus, ID: s.cfg.ID, Address: s.link.advertise})
+	if err == nil && r.ID != c.ID {
+		err = fmt.Errorf("member %s already uses the address", r.ID)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot reach %s at its new address %s: %w; correct the address or the firewall", c.ID, c.Address, err)
+	}
+	s.link.moved.Store(old.Address, c.Address)
+	return nil
 }
 
 // configIndex is that of the last configuration which is known to be committed.

@@ -29,3 +29,19 @@ func TestNeededVoterChangesAddress(t *testing.T) {
 	f(2, func(*Config) {})
 	f(2, func(cfg *Config) { cfg.Timing.Heartbeat, cfg.Timing.Election = time.Hour, time.Hour }) // the other member must lead
 }
+
+func TestMemberReturnsFromAnUnreachableAddress(t *testing.T) {
+	t.Parallel()
+	c := foundCluster(t, 3, newPipeNet())
+	c.write("a")
+	c.agree("a")
+	c.kill("k1")
+	c.write("b")
+	leader := c.leader()
+	_, reads := leader.machine.machine.Versions()
+	if r := leader.answer(call{Kind: callJoin, ID: "k1", Address: "typo:1", Cluster: leader.ident.cluster(), Reads: reads}); r.Error == "" {
+		t.Error("the leader has recorded an address that it cannot reach")
+	}
+	c.start("k1")
+	c.agree("a", "b")
+}

@@ -27,7 +27,7 @@ func Readdress(e *app.Env) *cli.Command {
 
   pushctl readdress 10.0.0.51`,
 		Flags: []cli.Flag{
-			&cli.BoolFlag{Name: "force", Usage: "accept an IP address that no interface of this host has, as behind NAT"},
+			&cli.BoolFlag{Name: "force", Usage: "accept a name that this host cannot resolve, or an IP address that it lacks, as behind NAT"},
 			&cli.StringFlag{Name: "root", Usage: "change the files under `DIR`, and print the start commands instead of using systemd"}},
 		Action: e.Here(1, 1, readdress),
 	}
@@ -56,7 +56,7 @@ func readdress(o *app.Options, c *cli.Context) error {
 		return fmt.Errorf("another host of the fleet has the address %s: choose another address, or move or remove that host first", address)
 	}
 	if !c.Bool("force") {
-		if err := checkOwnAddress(address); err != nil {
+		if err := checkOwnAddress(c.Context, address); err != nil {
 			return err
 		}
 	}
@@ -79,11 +79,14 @@ func readdress(o *app.Options, c *cli.Context) error {
 	return o.Print(app.One(r, r.lines))
 }
 
-// checkOwnAddress refuses an IP address that this machine lacks. A DNS name passes, because other hosts may
-// resolve it differently.
-func checkOwnAddress(address string) error {
+// checkOwnAddress refuses an IP address that this machine lacks. A DNS name only has to exist, because other hosts
+// may resolve it differently.
+func checkOwnAddress(ctx context.Context, address string) error {
 	ip := net.ParseIP(address)
 	if ip == nil {
+		if _, err := net.DefaultResolver.LookupHost(ctx, address); err != nil {
+			return fmt.Errorf("cannot resolve %s, so nothing was changed: %s; correct the name, or add --force", address, err.Error())
+		}
 		return nil
 	}
 	all, err := net.InterfaceAddrs()

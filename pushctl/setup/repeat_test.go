@@ -29,6 +29,7 @@ func TestRepeatOnAUsedHost(t *testing.T) {
 	f("pushctl readdress", 1, "init", "--address", "gw.test")
 	f("loopback", 2, "readdress", "127.0.0.1")
 	f("does not have the address", 1, "readdress", "2001:db8::51")
+	f("cannot resolve", 1, "readdress", "typo-.invalid") // malformed, so no query is sent
 	f("already exists", 1, "backup", root+"/etc/pushd/pushd.toml")
 	for _, address := range []string{"fd00::1", "gw.test", "gw.test"} {
 		f("when you restart", 0, "readdress", address, "--force")
