@@ -112,6 +112,7 @@ soak-keeper: build releases ## inject faults into keepers of two releases for NE
 
 soak-fleet: build ## inject faults for NEMESIS (3m), then drain, restart and run a job with CLIENTS (30000); verifies every message
 	E2E_CLIENTS=$(CLIENTS) E2E_NEMESIS=$(NEMESIS) BIN=$(CURDIR)/bin $(GO) test -tags e2e -count=1 -timeout 0 -run 'TestFleet|TestOperator|TestRestless' -v ./pushd/cluster/e2e
+	E2E_DISASTER=1 BIN=$(CURDIR)/bin $(GO) test -tags e2e -count=1 -run TestOneHostGrowsToThree -v ./pushd/cluster/e2e
 
 soak-health: build ## 10 minutes of bad clients, a port scanner and an upgrade; fails if pushctl status reports a problem
 	scripts/soak-health.py bin

@@ -63,7 +63,7 @@ func (h *History) leftWithFailedNode(m *Message) bool {
 func (c *clientCheck) checkRepeat(earlier, later int, name Name) {
 	e := c.events[later]
 	m := &c.Messages[e.Message]
-	if c.OldRelease && m.retried() {
+	if (c.OldRelease || c.rolledBack(m)) && m.retried() { // a restored store has forgotten the IDs
 		return
 	}
 	lostPosition := slices.ContainsFunc(c.events[earlier:later], func(e event) bool { return c.reloads(&e, name) })

@@ -19,6 +19,8 @@ type History struct {
 	Clients  []Client
 	Failures []Failure
 
+	Rollbacks []Rollback
+
 	GapMax   time.Duration // how long after a message, or after the end of a failure, the gap may arrive
 	Offline  time.Duration // how long before the close of a connection its node assumes that the client was offline
 	DelayMax time.Duration // of a message whose own nodes work; 0 if the history's clock cannot show that

@@ -44,10 +44,10 @@ func (c *clientCheck) protected(m *Message) bool {
 	})
 }
 
-// checkStoredLoss accepts no gap. Only a client that has discarded its position can miss a stored message.
+// checkStoredLoss accepts a gap only for a rollback. Only a client that has discarded its position can miss a stored message.
 func (c *clientCheck) checkStoredLoss(number int) {
 	m := &c.Messages[number]
-	if m.Outcome == Success && !c.excused(number, func(e *event) bool { return e.start && c.reloads(e, Name{}) }) {
+	if m.Outcome == Success && !c.excused(number, func(e *event) bool { return (e.start || c.rolledBack(m)) && c.reloads(e, Name{}) }) {
 		c.messageProblem("stored message lost", number, m.Sent)
 	}
 }
@@ -124,7 +124,7 @@ func (k *checker) checkInboxes() {
 	for number := range k.Messages {
 		m := &k.Messages[number]
 		for _, name := range m.To {
-			if m.Stored && m.Outcome == Success && name.isUser() && !k.reached[delivery{number, name}] {
+			if m.Stored && m.Outcome == Success && name.isUser() && !k.rolledBack(m) && !k.reached[delivery{number, name}] {
 				k.report.problem("stored message lost", func() string { return fmt.Sprintf("message %d (%v) reached no client of %v", number, m, name) })
 			}
 		}

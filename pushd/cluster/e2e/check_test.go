@@ -41,6 +41,7 @@ func (c *crowd) record() *testdelivery.History {
 	for i := range c.h.sent {
 		h.Messages = append(h.Messages, c.h.sent[i].record())
 	}
+	h.Rollbacks = c.h.rollbacks
 	h.Failures = c.monitor.observed()
 	return h
 }

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -28,6 +29,7 @@ func (j *joined) says(text string, args ...string) {
 }
 
 // TestOneHostGrowsToThree adds two hosts under the checker, at first with closed ports. One then changes its address.
+// Under "make soak-fleet", all three are then lost.
 func TestOneHostGrowsToThree(t *testing.T) {
 	var j *joined
 	start := func(flags []string) *fleet {
@@ -36,7 +38,7 @@ func TestOneHostGrowsToThree(t *testing.T) {
 		testlan.Eventually(t, "one host stores messages", func() bool { return stores(t, j.nodes[0], "with-one") })
 		return j.fleet
 	}
-	underTrafficOf(t, false, start, func(c *crowd, _ *publisher) {
+	underTrafficOf(t, false, start, func(c *crowd, p *publisher) {
 		token := j.invite()
 		open := j.firewall("n1", "7411")
 		j.refused(j.lan.Addr("n1")+":7411", "n2", "join", token, "--name", "n2", "--root", t.TempDir())
@@ -70,5 +72,8 @@ func TestOneHostGrowsToThree(t *testing.T) {
 		})
 		j.voters()
 		c.whole(t)
+		if os.Getenv("E2E_DISASTER") != "" {
+			j.disaster(c, p, second, third)
+		}
 	})
 }

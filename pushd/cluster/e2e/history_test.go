@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testdelivery"
 )
 
 // history is all that was published and all that clients have seen. A message's
@@ -19,6 +20,7 @@ type history struct {
 
 	movedPrefix  string // of the users who were moved to another shard
 	oldRelease   bool   // some nodes run an earlier release
+	rollbacks    []testdelivery.Rollback
 	noBroadcasts atomic.Bool
 }
 
