@@ -43,6 +43,9 @@ func (m *Mailboxes) lastWritten(slot uint32, c *conn.Conn, p *framePosition) boo
 		p.inGroups = true
 		p.groups = g.sent
 		p.shard = g.shard
+		if g.sent == 0 && g.shard == b.shard && g.Came > store.CameFirst { // a restore gives each mailbox its own start
+			p.came = min(p.came, g.Came)
+		}
 	}
 	p.trim()
 	return true
