@@ -16,6 +16,7 @@ work = tempfile.mkdtemp(prefix="soak-")
 env = {"PATH": os.environ["PATH"], "HOME": work, "PUSHD_CONFIG": "/dev/null"}
 counts = collections.Counter()
 reserved = []
+handshakes = asyncio.Semaphore(16)  # on a busy machine, this script cannot finish hundreds before they time out
 
 
 def reserve_port():
@@ -71,10 +72,12 @@ async def dial(port, source, tls=None):
 
 async def session(i, node, kind):
     tls = {"distrusts": distrusting, "good": trusting if i % 2 else None}.get(kind)
-    async with dial(node.ports["listen-tls" if tls else "listen"], i, tls) as (reader, writer):
-        query = "token=" + token(f"u{i}", "wrong" if kind == "wrong key" else SECRET)
-        writer.write(f"GET /connect?{query} HTTP/1.1\r\nHost: x\r\n\r\n".encode())
-        await reader.read(4096)
+    async with contextlib.AsyncExitStack() as stack:
+        async with handshakes:
+            reader, writer = await stack.enter_async_context(dial(node.ports["listen-tls" if tls else "listen"], i, tls))
+            query = "token=" + token(f"u{i}", "wrong" if kind == "wrong key" else SECRET)
+            writer.write(f"GET /connect?{query} HTTP/1.1\r\nHost: x\r\n\r\n".encode())
+            await reader.read(4096)
         if kind == "stalls":
             await asyncio.sleep(90)
         while kind in ("good", "slow") and (data := await reader.read(4096)):
