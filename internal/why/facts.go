@@ -113,7 +113,7 @@ func (f *facts) loss() float64 { return max(lossScore(f.lost, f.s.Segments), f.r
 
 // recentLoss looks further back, because a connection with little traffic may lose nothing while it is watched.
 func (f *facts) recentLoss() float64 {
-	if tcp := f.w.Conn.TCP; tcp != nil && f.socket && f.s.Segments < 100 && f.silent() == 0 {
+	if tcp := f.w.Conn.TCP; tcp != nil && f.socket && f.s.Segments < 100 && (f.s.AckedBytes > 0 || f.silent() == 0) {
 		return lossScore(tcp.RecentLost, tcp.RecentSegments)
 	}
 	return 0

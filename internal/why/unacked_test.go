@@ -25,7 +25,7 @@ func TestDelayOutsideTheQueue(t *testing.T) {
 func TestLossOnAQuietConnection(t *testing.T) {
 	f := func(resent uint32, tcp pushdapi.TCP, cause string) {
 		t.Helper()
-		w := &pushdapi.Watched{OverSeconds: 5, Offered: 5, Delivered: 5, Socket: &pushdapi.WatchedSocket{Segments: 5 + resent, Resent: resent}}
+		w := &pushdapi.Watched{OverSeconds: 5, Offered: 5, Delivered: 5, Socket: &pushdapi.WatchedSocket{Segments: 5 + resent, Resent: resent, AckedBytes: 500, SilentMax: 1}}
 		w.Conn.TCP = &tcp
 		if v := Judge(Evidence{Seen: w}); v.Cause != cause {
 			t.Errorf("%s: %s; want %q", v.Cause, v.Sentence, cause)
