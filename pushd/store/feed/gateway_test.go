@@ -105,6 +105,18 @@ func TestGatewayWithoutAReceiverGetsNoBytes(t *testing.T) {
 	})
 }
 
+func TestGatewayGetsTheStoresTime(t *testing.T) {
+	f := newFleet(t, "f", "gateway")
+	x, gateway := f.open("f"), f.open("gateway").awaitFeed()
+	gateway.subscribe(false, "u")
+	f.send(x, false, "u", "1")
+	x.heardOf("u", "1")
+	gateway.heardOf("u", "1")
+	if got, want := gateway.Times(), x.Times(); !slices.Equal(got, want) || want[0] < 1e12 {
+		t.Errorf("got %v, want %v in milliseconds", got, want)
+	}
+}
+
 // heardOf waits until exactly these messages have arrived for a name.
 func (x *member) heardOf(name string, want ...string) {
 	x.T.Helper()

@@ -41,6 +41,7 @@ type Node struct {
 	mu      sync.Mutex
 	results map[uint32]store.WriteResult
 	arrived []string
+	times   []int64
 	newest  uint64
 }
 
@@ -123,6 +124,7 @@ func (x *Node) noteArrival(m *store.Message) {
 		x.T.Errorf("%d (%s) arrives after %d; so far %q", m.Seq, m.Data, x.newest, x.arrived)
 	}
 	x.newest = m.Seq
+	x.times = append(x.times, m.Time)
 	x.arrived = append(x.arrived, fmt.Sprintf("%s %s", m.To, m.Data))
 }
 
@@ -131,6 +133,13 @@ func (x *Node) Arrivals() []string {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	return slices.Clone(x.arrived)
+}
+
+// Times returns the Time of each message that has arrived.
+func (x *Node) Times() []int64 {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return slices.Clone(x.times)
 }
 
 // AwaitArrivals waits until Arrivals returns want.
