@@ -57,3 +57,17 @@ func TestOverflowReachesOnlyTheHangingHandler(t *testing.T) {
 		same(t, append(slow.all(), w.Pos()), "overflow", "e-0-1-2000")
 	})
 }
+
+func TestGapOfTheInboxWaitsForAClientWithAHandler(t *testing.T) {
+	f := func(gap frame, want string) {
+		t.Helper()
+		c := New("", Options{Pos: "e-0-1"})
+		for _, next := range []frame{gap, {Type: "position", Pos: "e-0-5"}} {
+			c.finish(c.begin(&next))
+		}
+		same(t, []string{c.Pos()}, want)
+	}
+	f(frame{Type: "gap", Gap: Gap{Reason: "ttl"}}, "e-0-1")
+	f(frame{Type: "gap", After: "e-0-1", Pos: "e-0-5"}, "e-0-1")
+	f(frame{Type: "gap", After: "old-3-1", Pos: "e-0-1"}, "e-0-5")
+}

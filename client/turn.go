@@ -14,7 +14,7 @@ type turn struct {
 	pending int             // listeners that have not finished the frame
 	hasPos  bool
 	seen    bool // a handler has completed the frame, or the frame needs none
-	lost    bool // a listener without OnGap has dropped the frame
+	lost    bool // the frame must come again, even if some handler has completed it
 	urgent  bool // the back end waits for the acknowledgement
 	counts  bool // no earlier frame was known to be skipped when the turn began
 }
@@ -27,6 +27,10 @@ type groupPosition struct {
 // begin opens the turn of a frame that has left the inbox.
 func (c *Client) begin(f *frame) *turn {
 	t := &turn{before: c.passed, hasPos: f.Pos != "", seen: f.Type != "", urgent: f.AckTimeout > 0, counts: !c.skipped}
+	if c.options.OnMessage == nil && concernsInbox(f) { // a client that handles the user's messages must get this gap
+		t.hasPos = coversStore(c.newest)
+		t.lost = true
+	}
 	t.element = c.open.PushBack(t)
 	c.passed = cmp.Or(f.Pos, c.passed)
 	for _, g := range f.to {

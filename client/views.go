@@ -26,6 +26,7 @@ func (s *Subscription) mergeHistory() {
 	m := &merger{subscription: s, options: s.options}
 	s.options.OnMessage, s.options.OnGap = m.deliver, m.catchUp
 	s.behind = true
+	s.stored = "history-0-0-0" // until the history is handled, resuming from Pos gives a gap
 }
 
 func (m *merger) deliver(ctx context.Context, message Message) error {

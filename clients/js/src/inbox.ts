@@ -91,6 +91,10 @@ export class Inbox {
       // An overflow drops the user's messages too, so only the connection's handlers can make up for it.
       const seen = frame.reason === "overflow" ? !!own?.onGap && !!own.onMessage : !!frame.type;
       const turn: Turn = { before: this.passed, pending: 1, hasPos: !!frame.pos, seen, failed: false, urgent: !!frame.ack_timeout };
+      if (!own?.onMessage && concernsInbox(frame)) { // a page that shows the user's messages must get this gap
+        turn.hasPos = coversStore(this.newest);
+        turn.failed = true;
+      }
       if (!this.#stuck) this.#open.add(turn);
       for (const listener of listeners) {
         if (this.#closed) return;
@@ -158,6 +162,11 @@ export class Inbox {
     this.pos = oldest?.before ?? this.passed;
     this.#ack(turn.urgent);
   }
+}
+
+/** Reports whether a frame is a gap that may stand for stored messages to the user: the third part of a position. */
+function concernsInbox({ type, reason, after, pos }: Frame): boolean {
+  return type === "gap" && (reason === "ttl" || !!after && !!pos && after.split("-")[2] !== pos.split("-")[2]);
 }
 
 /** Keeps a listener's position before a frame that it has not handled. */

@@ -1,5 +1,5 @@
 // Subscriptions that combine live messages with earlier state.
-import { unhandled } from "./errors.js";
+import { rethrow, unhandled } from "./errors.js";
 import type { Frame } from "./lines.js";
 import type { Gap, Message, PushError, Subscription, SubscriptionOptions } from "./api.js";
 
@@ -27,6 +27,7 @@ function inTurn(): (task: () => Promise<void>) => Promise<void> {
 export function withHistory<T extends WithHistory>(subscribe: (handlers: SubscriptionOptions) => T, options: SubscriptionOptions, disconnected: () => boolean): T {
   const turn = inTurn(), seen = new Set<number | string>();
   let after = 0, current = false, closed = false;
+  let failedAfter: number | undefined; // the position before the first message of the history whose handler has failed
   const stopped = (): boolean => closed || disconnected();
 
   async function deliver(message: Message): Promise<void> {
@@ -47,7 +48,13 @@ export function withHistory<T extends WithHistory>(subscribe: (handlers: Subscri
       if (!page) continue;
       if (page.missed && gap && !stopped()) await options.onGap?.(gap);
       for (const message of page.messages) {
-        await deliver({ ...message, storeSeq: message.seq });
+        if (stopped()) return;
+        try {
+          await deliver({ ...message, storeSeq: message.seq });
+        } catch (error) {
+          failedAfter ??= after;
+          rethrow(error);
+        }
         after = message.seq;
       }
       current = !page.more;
@@ -56,19 +63,24 @@ export function withHistory<T extends WithHistory>(subscribe: (handlers: Subscri
 
   const room: T = subscribe({
     async onMessage(message) {
-      await room.ready.catch(() => undefined); // the history comes first
+      await ready.catch(() => undefined); // the history comes first
       return stopped() ? unhandled : deliver(message);
     },
     onGap: gap => turn(() => catchUp(gap)).catch(() => stopped() ? unhandled : options.onGap?.(gap)),
   });
-  const { close } = room;
-  return Object.assign(room, {
-    ready: room.ready.then(() => turn(() => catchUp())),
+  const ready: Promise<void> = room.ready.then(() => turn(() => catchUp()));
+  return {
+    ...room,
+    ready,
+    get pos() { // the connection's position is past the history, so it applies only once the history is handled
+      if (current && failedAfter === undefined) return room.pos;
+      return `${room.pos.replace(/~.*/, "")}~history-0-0-${failedAfter ?? after}`;
+    },
     close() {
       closed = true;
-      close();
+      room.close();
     },
-  });
+  };
 }
 
 /** The stored messages that a subscription has missed. */
@@ -100,6 +112,7 @@ function readInTime(read: () => Promise<Page>): Promise<Page | undefined> {
 /** Subscribes with handlers that first get the missed stored messages, or a gap if the history cannot supply them. */
 export function withMissed<T extends Subscription>(subscribe: (handlers: SubscriptionOptions) => T, options: SubscriptionOptions, disconnected: () => boolean, missed: Missed): T {
   let started = false, complete = false, closed = false, last: Stored | undefined;
+  const failed = new Set<number>();
   const stopped = (): boolean => closed || disconnected();
 
   async function fill(): Promise<void> {
@@ -111,7 +124,12 @@ export function withMissed<T extends Subscription>(subscribe: (handlers: Subscri
       if (!page) return;
       for (const message of page.messages) {
         if (stopped()) return;
-        if (!missed.isOwn(message)) await options.onMessage?.({ ...message, storeSeq: message.seq });
+        try {
+          if (!missed.isOwn(message)) await options.onMessage?.({ ...message, storeSeq: message.seq });
+        } catch (error) {
+          failed.add(message.seq);
+          rethrow(error);
+        }
         last = message;
       }
       whole &&= !page.missed;
@@ -122,18 +140,19 @@ export function withMissed<T extends Subscription>(subscribe: (handlers: Subscri
 
   const afterFill = (then: () => unknown): unknown => started ? then() : fill().then(() => stopped() ? unhandled : then());
   // The time tells a duplicate from a new message in a store that was set back.
-  const isRepeat = ({ storeSeq, time = 0 }: Message): boolean => !!last && !!storeSeq && storeSeq <= last.seq && time <= (last.time ?? 0);
+  const isRepeat = ({ storeSeq, time = 0 }: Message): boolean => !!last && !!storeSeq && storeSeq <= last.seq && !failed.has(storeSeq) && time <= (last.time ?? 0);
   const room = subscribe({
     onMessage: message => afterFill(() => isRepeat(message) || (options.onMessage ? options.onMessage(message) : unhandled)),
     onGap: gap => afterFill(() => complete && (gap as Frame).onlyStored ? undefined : options.onGap?.(gap)),
   });
-  const { close } = room;
-  return Object.assign(room, {
+  return {
+    ...room,
+    get pos() { return failed.size ? options.pos ?? "" : room.pos; },
     close() {
       closed = true;
-      close();
+      room.close();
     },
-  });
+  };
 }
 
 /** A text with the position after it. */

@@ -1,0 +1,37 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { withHistory, withMissed } from "../src/views.js";
+import { inWorld, settle } from "./world.js";
+import type { Message, SubscriptionOptions } from "../src/index.js";
+
+const page = { messages: [1, 2, 3].map(seq => ({ seq, data: seq })), more: false, missed: false };
+const room = { ready: Promise.resolve(), pos: "g~e-0-0-9", close: () => undefined, history: () => Promise.resolve(page) };
+
+test("a room's position stays before a line of the history whose handler is running", async () => {
+  const view = withHistory(() => room, { onMessage: m => m.data === 2 ? new Promise(() => undefined) : undefined }, () => false);
+  await settle();
+  assert.equal(view.pos, "g~history-0-0-1");
+});
+
+test("a failed line holds the position, and the later lines arrive", async t => {
+  const uncaught = t.mock.method(globalThis, "queueMicrotask", () => undefined), seen: unknown[] = [];
+  const onMessage = (m: Message): void => {
+    if (m.data === 2) throw new Error("failed");
+    seen.push(m.data);
+  };
+  const view = withHistory(() => room, { onMessage }, () => false);
+  await view.ready;
+  let handlers: SubscriptionOptions = {};
+  const resumed = withMissed(wrappers => { handlers = wrappers; return room; }, { pos: "saved", onMessage }, () => false, { after: 0, read: room.history, isOwn: () => false });
+  await handlers.onMessage?.({ data: 4 });
+  assert.deepEqual([seen, view.pos, resumed.pos, uncaught.mock.callCount()], [[1, 3, 1, 3, 4], "g~history-0-0-1", "saved", 2]);
+});
+
+for (const gap of [{ reason: "ttl" }, { reason: "replay", after: "e-0-1", pos: "e-0-5" }]) {
+  test(`a page without onMessage does not acknowledge the inbox's gap ${gap.reason}`, inWorld(async w => {
+    await w.connect({ onMessage: undefined }).clock.pass(0);
+    w.socket.hello({ pos: "e-0-1" });
+    w.socket.say({ type: "gap", ...gap }, { type: "ping", pos: "e-0-5" });
+    assert.equal(w.push.pos, "e-0-1");
+  }));
+}
