@@ -194,6 +194,7 @@ func (r *Reader) countAttempt(user string, cursor acks.Cursor, got *store.Batch)
 		old++
 	}
 	got.Messages, got.From = got.Messages[old:], cursor.Top
+	got.Missed = true // a handler that hangs on one message has never seen the later ones
 	r.count.parked.Add(uint64(old))
 	r.cursors.Set(user, acks.Cursor{Seq: cursor.Top, Parked: cursor.Parked + int64(old)})
 }

@@ -42,8 +42,13 @@ func TestUnacknowledgedMessagesAreParked(t *testing.T) {
 		x.Expect(x.Fetch("alice", -1), "1", "2")
 	}
 	x.Store("alice", "", "3")
-	x.Expect(x.Fetch("alice", -1), "3")
-	x.Expect(x.Fetch("alice", -1), "3")
+	for _, gap := range []bool{true, false} {
+		got := x.Fetch("alice", -1)
+		x.Expect(got, "3")
+		if got.Missed != gap {
+			t.Errorf("gap: %t, want %t", got.Missed, gap)
+		}
+	}
 	if n := x.Figures().Parked; n != 2 {
 		t.Errorf("%d messages count as parked, want 2", n)
 	}
