@@ -179,7 +179,11 @@ func TestClientCAFromTheKeepers(t *testing.T) {
 func TestLongListsFromTheKeepers(t *testing.T) {
 	c := startConfigured(t, func(*testnode.Config) {})
 	var long strings.Builder
-	for i := range 50_000 {
+	entries := 50_000
+	if testing.Short() { // the race detector needs several CPU-seconds for the full list
+		entries = 5_000
+	}
+	for i := range entries {
 		fmt.Fprintf(&long, "10.%d.%d.7\n", i/256, i%256)
 	}
 	f := func(address string, want int) {
@@ -189,17 +193,17 @@ func TestLongListsFromTheKeepers(t *testing.T) {
 		}
 	}
 	c.set("deny", long.String())
-	f("10.100.3.7", 403)
-	f("10.100.3.8", 200)
+	f("10.10.3.7", 403)
+	f("10.10.3.8", 200)
 	c.set("allow", "10.0.0.0/8 # the office")
-	f("10.100.3.7", 403)
-	f("10.100.3.8", 200)
+	f("10.10.3.7", 403)
+	f("10.10.3.8", 200)
 	f("192.0.2.1", 403)
 	if err := c.assign(keeperapi.Assign{Knob: "conns.allow", Value: "192.0.2.1"}); err != nil {
 		t.Fatal(err)
 	}
 	f("192.0.2.1", 200)
-	f("10.100.3.8", 200)
+	f("10.10.3.8", 200)
 }
 
 // hooks is a back end that keeps the requests which are signed with its secret.
