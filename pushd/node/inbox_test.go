@@ -168,6 +168,7 @@ func TestSlowClientsGetWhatIsStored(t *testing.T) {
 		}
 	}
 	last := ""
+	_ = c.conn.SetDeadline(time.Now().Add(30 * time.Second)) // limits the wait for one message, not the whole test
 	for next := 0; next < all; {
 		if !c.body.Scan() {
 			t.Fatalf("the connection ends before message %d: %v", next, c.body.Err())
@@ -182,6 +183,7 @@ func TestSlowClientsGetWhatIsStored(t *testing.T) {
 			}
 			next++
 			last = f.Pos
+			_ = c.conn.SetDeadline(time.Now().Add(30 * time.Second))
 		}
 	}
 	c.leave(n)
