@@ -62,6 +62,7 @@ func (p *peers) met(peer *keeperapi.Peer, id, epoch, secret string) {
 		p.changed = p.changed || p.secret != secret
 		p.secret, p.brought = secret, true
 	}
+	delete(p.gone, id) // its new lease is committed later, and it reports again only after a change
 	now := *peer
 	now.ID, now.Epoch, now.SecretStep = id, epoch, 0
 	if len(now.Settings) > settingsMax {

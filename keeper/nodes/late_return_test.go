@@ -1,0 +1,29 @@
+package nodes
+
+import (
+	"testing"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+)
+
+func TestNodeThatReturnsJustBeforeItsRemovalStaysListed(t *testing.T) {
+	var p peers
+	p.lead()
+	start := time.Now()
+	hello := func() { p.met(&keeperapi.Peer{Address: "a:7405"}, "a", "1", "secret") }
+	f := func(at time.Duration, leases map[string]bool, want bool) {
+		t.Helper()
+		p.look(leases, func(string) bool { return true }, start.Add(at))
+		if _, listed := p.all["a"]; listed != want {
+			t.Fatalf("listed after %v: %t, want %t", at, listed, want)
+		}
+	}
+	hello()
+	f(0, nil, true)
+	hello()
+	f(upgradeMax+time.Millisecond, nil, true) // the new lease is not committed yet
+	f(2*upgradeMax, map[string]bool{"a": true}, true)
+	f(3*upgradeMax, nil, true)
+	f(5*upgradeMax, nil, false)
+}
