@@ -103,12 +103,17 @@ func (d *drill) names(component, code, where string) {
 func TestStatusDrillInProcess(t *testing.T) {
 	t.Parallel()
 	var all sync.WaitGroup
+	running := make(chan struct{}, 5) // more fleets in one process can starve the keepers' elections
 	for name, incident := range map[string]func(*drill){
 		"connection limit": drillConnectionLimit, "stalled reader": drillStalledReader, "back end": drillBackEnd, "state directory": drillStateDirectory,
 		"certificate": drillCertificate, "keeper failures": drillKeeperFailures, "keeper host": drillKeeperHost, "keeper link": drillKeeperLink,
 		"knob drift": drillKnobDrift, "cloned node": drillClonedNode, "second store": drillSecondStore, "full store": drillFullStore, "external NATS": drillExternalNATS,
 	} {
-		all.Go(func() { t.Run(name, func(t *testing.T) { incident(&drill{T: t}) }) })
+		all.Go(func() {
+			running <- struct{}{}
+			defer func() { <-running }()
+			t.Run(name, func(t *testing.T) { incident(&drill{T: t}) })
+		})
 	}
 	all.Wait()
 }
