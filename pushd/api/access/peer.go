@@ -8,10 +8,8 @@ import (
 	"github.com/pushfleet/pushfleet/internal/localuser"
 )
 
-// Loopback is the ConnContext of a listener that everybody on this machine
-// reaches by TCP. They may publish and look. What changes the node is for those
-// whom the mode of its admin socket lets in; by TCP that can be told of root and
-// of the node's own user only.
+// Loopback is the ConnContext of a TCP listener that every local user can reach. All users may publish and read.
+// Only root and the node's own user may change the node; other users need the admin socket.
 func Loopback(ctx context.Context, c net.Conn) context.Context {
 	p := &peer{conn: c}
 	return context.WithValue(ctx, grantKey{}, &Grant{holds: context.Background(), peer: p})
