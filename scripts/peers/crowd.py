@@ -8,7 +8,7 @@ AT_ONCE = 100  # handshakes under way
 
 
 def pong(s, received):
-    if received[:1] == b"\x89" or b'"ping"' in received[:40]: s.send(b"\x8a\x80\0\0\0\0")
+    if b"\x89" in received or b'"ping"' in received: s.send(b"\x8a\x80\0\0\0\0")
 
 
 class Crowd:
