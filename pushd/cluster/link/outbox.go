@@ -2,6 +2,7 @@ package link
 
 import (
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/backoff"
@@ -24,18 +25,22 @@ type outbox struct {
 	sealedAt   time.Time // limits a busy link to about one frame per millisecond
 
 	writing *byte // the first byte of the frame in Config.Send, whose buffer must not be reused
-	spare   []byte
 	stats   Stats
 	clock   clock
 }
 
 type frame struct {
 	b       []byte
+	pooled  *[]byte // from buffers
 	seq     uint64
 	records uint32
 	at      time.Time // of the first record
 	urgent  bool
 }
+
+// buffers are those of acknowledged frames. Records are added under the routing lock, so allocations there
+// limit the throughput of the node.
+var buffers = sync.Pool{New: func() any { return new(make([]byte, 1<<10)) }}
 
 func (o *outbox) size() int64 { return o.bytes }
 
@@ -46,8 +51,8 @@ func (o *outbox) add(record []byte, urgent bool, now time.Time) (wake bool) {
 	}
 	before := len(o.open.b)
 	if before == 0 {
-		o.open = frame{b: slices.Grow(o.spare[:0], 1<<10)[:headSize], at: now}
-		o.spare = nil
+		pooled := buffers.Get().(*[]byte)
+		o.open = frame{b: (*pooled)[:headSize], pooled: pooled, at: now}
 	}
 	wake = before == 0 || urgent && !o.open.urgent
 	o.open.b = codec.AppendBytes(o.open.b, record)
@@ -145,8 +150,9 @@ func (o *outbox) acknowledge(h *head, now time.Time) (wake bool) {
 		}
 		o.stats.Out += uint64(f.records)
 		o.count(now, 0, f.records, uint32(len(f.b)))
-		if o.spare == nil && cap(f.b) <= 2*frameSize && &f.b[0] != o.writing {
-			o.spare = f.b
+		if cap(f.b) <= 2*frameSize && &f.b[0] != o.writing {
+			*f.pooled = f.b
+			buffers.Put(f.pooled)
 		}
 	}
 	if n > 0 {
