@@ -49,6 +49,30 @@ func TestBeginContinuesAsSoonAsTheQueueHasRoom(t *testing.T) {
 	f((*broker.Relay).Close)
 }
 
+func TestOnlyDifferentLanesRunInParallel(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		relay, began := brokertest.New(t).NewRelay(), time.Now()
+		lanes := []int{1, 1, 2, 3, 0, 0, 2, 1, 2}
+		want := []int{0, 1, 0, 0, 2, 3, 4, 4, 5} // the second in which each task starts
+		got := make([]atomic.Int64, len(lanes))
+		for i, lane := range lanes {
+			relay.AddToLane(lane, func() {
+				got[i].Store(int64(time.Since(began)/time.Second) + 1)
+				time.Sleep(time.Second)
+			})
+		}
+		for range 70 {
+			go relay.Run()
+			time.Sleep(100 * time.Millisecond)
+		}
+		for i := range got {
+			if second := int(got[i].Load()) - 1; second != want[i] {
+				t.Errorf("task %d started in second %d, want %d", i, second, want[i])
+			}
+		}
+	})
+}
+
 type busyFleet struct {
 	brokertest.Fleet
 	busy atomic.Bool

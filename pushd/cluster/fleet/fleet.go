@@ -24,6 +24,7 @@ type Gateway interface {
 	Begin() bool
 	End()
 	Add(task func())
+	AddToLane(lane int, task func())
 	Run()
 	Start()
 	Full() bool

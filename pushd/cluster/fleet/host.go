@@ -31,11 +31,11 @@ func (h host) Limits() routing.Limits {
 }
 
 func (h host) Deliver(t routing.Ticket, messages []routing.Message) {
-	bodies := make([][]byte, len(messages))
-	for i := range messages {
-		bodies[i] = messages[i].Body
-	}
-	h.gateway.Add(func() {
+	h.gateway.AddToLane(t.Lane, func() {
+		bodies := make([][]byte, len(messages))
+		for i := range messages {
+			bodies[i] = messages[i].Body
+		}
 		h.gateway.Deliver(bodies, t.Source, func(results []message.Outcome, counts *routing.Counts) {
 			h.doSoon(func() { h.core.Delivered(t, results, counts) })
 		})

@@ -207,7 +207,9 @@ func (modelGateway) Run()              {}
 func (modelGateway) Start()            {}
 func (modelGateway) Full() bool        { return false }
 func (g modelGateway) Add(task func()) { g.tasks <- task }
-func (g modelGateway) Close()          { close(g.tasks) }
+
+func (g modelGateway) AddToLane(_ int, task func()) { g.Add(task) }
+func (g modelGateway) Close()                       { close(g.tasks) }
 
 func (modelGateway) Finished(uint32, []message.Outcome, *routing.Counts) {}
 

@@ -8,8 +8,8 @@ import (
 	"github.com/pushfleet/pushfleet/internal/keyed"
 )
 
-// ID is the number of a partition.
-type ID uint16
+// ID is the number of a partition. It needs only 16 bits, but maps are faster with 32-bit keys.
+type ID uint32
 
 // Everyone stands for broadcasts. It has no owner.
 const Everyone ID = Count

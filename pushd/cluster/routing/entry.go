@@ -111,7 +111,7 @@ func (en *entry) mustHold(m *Message) bool {
 
 // forward sends messages to their owners, or holds them.
 func (en *entry) forward(p *publication, messages []Message) {
-	var out grouping[Message]
+	out := grouping[Message]{size: en.shareOf(len(messages))}
 	for _, m := range messages {
 		if en.mustHold(&m) {
 			m.Body = bytes.Clone(m.Body)

@@ -19,6 +19,7 @@ type gateway struct {
 	unsent  []*peer   // owners with subscriptions to send
 	meeting []*waiter // until no member is expected or unmet
 	repeats repeats
+	lanesAt uint64 // the revision at the last delivery
 
 	lastToGroup map[partition.ID]GroupMessage  // as far as this node knows
 	troubleAt   map[partition.ID]time.Duration // a loss, or a message that went around the owner
@@ -303,6 +304,7 @@ func (gw *gateway) onDeliver(from *peer, r *reader) {
 		return
 	}
 	t, now := Ticket{Source: Source{b.origin == gw.origin, b.sent, b.routed}, from: from, serial: b.Serial, patient: b.Patient}, gw.host.Now()
+	t.Lane = gw.laneOf(from, b.Messages)
 	messages, seen := b.Messages[:0], gw.repeats.of(b.origin, b.floor, now)
 	for i, m := range b.Messages {
 		if seen.covers(&m) {
@@ -319,6 +321,21 @@ func (gw *gateway) onDeliver(from *peer, r *reader) {
 		gw.noteGroupMessage(b.origin, &m, now)
 	}
 	gw.host.Deliver(t, messages)
+}
+
+// laneOf gives the partitions of each owner a lane. A delivery in lane 0 separates the deliveries before a
+// change of owners from those after it.
+func (gw *gateway) laneOf(from *peer, messages []Message) int {
+	if gw.lanesAt != gw.revision {
+		gw.lanesAt = gw.revision
+		return 0
+	}
+	for i := range messages {
+		if to := messages[i].To; to == 0 || gw.routes.ownerOf(to.Partition()) != from {
+			return 0
+		}
+	}
+	return 1 + int(from.slot)
 }
 
 // resultOfRepeat cannot count connections: that answer went to the owner that has failed.

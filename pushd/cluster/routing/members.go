@@ -123,6 +123,7 @@ func (n *Node) membersChanged() {
 func (n *Node) classify(p *peer) {
 	n.gateways.put(p.slot, !p.state.Left())
 	n.live.put(p.slot, !p.state.Left() && !p.state.Down())
+	n.revision++
 	n.previous.noteRelease(p)
 	n.routes.markStale()
 	n.host.Wake()

@@ -90,7 +90,11 @@ func (b *Batch) record(kind byte) []byte {
 	for i := range b.Messages {
 		size += 32 + len(b.Messages[i].Body)
 	}
-	w := append(make(writer, 0, size), kind)
+	return b.appendRecord(make(writer, 0, size), kind)
+}
+
+func (b *Batch) appendRecord(w writer, kind byte) []byte {
+	w = append(w, kind)
 	w.uint(b.Serial)
 	w.bool(b.Patient)
 	w.uint(b.origin)
@@ -129,6 +133,7 @@ func readBatch(kind byte, r *reader) Batch {
 	if kind == kindDeliver {
 		b.routed = r.Fixed64()
 	}
+	size := min(r.size, batchBytes)
 	for r.More() {
 		flags := r.Uint()
 		m := Message{number: r.Uint(), To: r.name(), rerouted: flags&flagRerouted != 0, Everywhere: flags&flagEverywhere != 0}
@@ -139,6 +144,9 @@ func readBatch(kind byte, r *reader) Batch {
 			b.floor, b.drained = m.number+1-distance, flags&flagDrained != 0
 		}
 		m.Body = r.Bytes()
+		if b.Messages == nil { // the other messages are often about as long
+			b.Messages = make([]Message, 0, 1+size/(len(m.Body)+10))
+		}
 		b.Messages = append(b.Messages, m)
 	}
 	return b

@@ -78,6 +78,7 @@ func (rt *routes) reroute() {
 			continue
 		}
 		rt.owners[id] = to.slot
+		rt.revision++
 		from.owned--
 		to.owned++
 		if rt.moveOf(id) == nil {
@@ -217,7 +218,11 @@ func (n *Node) Released() bool {
 type grouping[T any] struct {
 	groups []group[T]
 	index  map[*peer]int // only for more than a few groups
+	size   int           // the initial capacity of a group
 }
+
+// shareOf is a capacity that usually holds one member's part of n messages.
+func (ps *peers) shareOf(n int) int { return min(n, 1+n*5/4/len(ps.sorted)) }
 
 type group[T any] struct {
 	peer  *peer
@@ -232,7 +237,7 @@ func (g *grouping[T]) add(p *peer, item T) {
 		found = i >= 0
 	}
 	if !found {
-		i, g.groups = len(g.groups), append(g.groups, group[T]{peer: p})
+		i, g.groups = len(g.groups), append(g.groups, group[T]{p, make([]T, 0, g.size)})
 		if i == few {
 			g.index = map[*peer]int{}
 			for k := range i {

@@ -35,7 +35,7 @@ type Link interface {
 }
 
 // Host is the rest of the process. It must do the work for Deliver, Missed, ReadReplay and the
-// callbacks of a Recall in the order of the calls.
+// callbacks of a Recall in the order of the calls, except as Ticket.Lane allows.
 type Host interface {
 	Now() time.Duration // monotonic and positive
 	Wall() time.Time

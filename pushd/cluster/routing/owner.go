@@ -25,7 +25,14 @@ type owner struct {
 	serving   int                    // requests that this role has not answered
 	postponed []*fanOut              // see order.go
 	routed    uint64
-	targets   []slot // scratch
+	names     int    // in all parts
+	flooded   int    // see Stats
+	floodedAt uint64 // the revision at which flooded was counted
+
+	// Buffers that are reused.
+	targets []slot
+	picked  []Message
+	record  []byte
 }
 
 func (ow *owner) part(id partition.ID) *part { return ow.parts[id] }
@@ -49,6 +56,7 @@ type part struct {
 	first     map[partition.Name]slot
 	others    map[partition.Name][]slot
 	rooms     map[string]*room
+	names     *int // see owner
 }
 
 func (p *part) subscribe(name partition.Name, s slot) {
@@ -58,6 +66,7 @@ func (p *part) subscribe(name partition.Name, s slot) {
 			p.first = map[partition.Name]slot{}
 		}
 		p.first[name] = s
+		*p.names++
 	case first != s && !slices.Contains(p.others[name], s):
 		if p.others == nil {
 			p.others = map[partition.Name][]slot{}
@@ -76,6 +85,7 @@ func (p *part) unsubscribe(name partition.Name, s slot) {
 		others = slices.DeleteFunc(others, func(other slot) bool { return other == s })
 	case len(others) == 0:
 		delete(p.first, name)
+		*p.names--
 	default:
 		p.first[name], others = others[0], others[1:]
 	}
@@ -131,6 +141,7 @@ func (ow *owner) onFollow(from *peer, r *reader) {
 	serial := r.Uint()
 	now := ow.host.Now()
 	from.follows = true
+	ow.revision++
 	for r.More() {
 		id := r.partition()
 		if id == partition.Everyone {
@@ -139,7 +150,7 @@ func (ow *owner) onFollow(from *peer, r *reader) {
 		}
 		p := ow.parts[id]
 		if p == nil {
-			p = &part{openedAt: now}
+			p = &part{openedAt: now, names: &ow.names}
 			ow.parts[id] = p
 		}
 		p.purge(from.slot)
@@ -176,9 +187,12 @@ func (ow *owner) unfollow(id partition.ID, gateway *peer) {
 	}
 	p.followers.put(gateway.slot, false)
 	p.outdated.put(gateway.slot, true)
+	ow.revision++
 	ow.rooms.leaveRoomsOf(p, gateway)
 	if !p.followers.intersects(ow.live) {
 		delete(ow.parts, id)
+		ow.names -= len(p.first)
+		p.first = nil
 	}
 }
 
@@ -265,7 +279,7 @@ func (ow *owner) fanOut(f *fanOut) {
 	}
 	now := ow.host.Now()
 	trusting := ow.steadyFor(now) >= ow.host.Limits().Silence // otherwise gateways may have subscribed elsewhere
-	var out grouping[int]
+	out := grouping[int]{size: ow.shareOf(len(f.batch.Messages))}
 	for i := range f.batch.Messages {
 		m := &f.batch.Messages[i]
 		if ow.ids.has(m.ID) {
@@ -308,7 +322,6 @@ func (ow *owner) targetsOf(m *Message, trusting bool, now time.Duration) []slot 
 // deliverAt sends some of the messages, given by their indexes, to one gateway.
 func (ow *owner) deliverAt(gateway *peer, f *fanOut, which []int) {
 	b := f.batch
-	b.Messages = pick(b.Messages, which)
 	done := func(a *Answer) {
 		defer ow.partDone(f)
 		switch {
@@ -329,14 +342,29 @@ func (ow *owner) deliverAt(gateway *peer, f *fanOut, which []int) {
 	case gateway.state.Down() || b.floor != 0 && f.from.bypassed.has(gateway.slot):
 		done(nil)
 	case gateway != ow.self && gateway.Link.Full():
-		ow.losses.markLost(gateway, b.Messages)
+		ow.losses.markLost(gateway, pick(b.Messages, which))
 		a := &Answer{Results: slices.Repeat([]message.Outcome{message.Routed}, len(which))}
 		a.Counts[push.DropLinkFull] = uint64(len(which))
 		done(a)
 	default:
 		b.Serial = ow.requests.ask(gateway, nil, done)
-		ow.send(gateway, b.record(kindDeliver), true)
+		ow.sendPart(gateway, b, which)
 	}
+}
+
+func (ow *owner) sendPart(gateway *peer, b Batch, which []int) {
+	ow.picked = ow.picked[:0]
+	for _, i := range which {
+		ow.picked = append(ow.picked, b.Messages[i])
+	}
+	b.Messages = ow.picked
+	if gateway == ow.self {
+		ow.send(gateway, b.record(kindDeliver), true)
+	} else { // a link copies the record
+		ow.record = b.appendRecord(ow.record[:0], kindDeliver)
+		ow.send(gateway, ow.record, true)
+	}
+	clear(ow.picked)
 }
 
 func (ow *owner) partDone(f *fanOut) {

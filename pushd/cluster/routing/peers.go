@@ -63,6 +63,7 @@ type peers struct {
 	serial      uint64 // of the last request or confirmed record
 	firstSerial uint64
 	loopback    [][]byte // records from this node to itself
+	revision    uint64   // changes with the state of a member, and with the owner or the followers of a partition
 
 	// Only the Node changes these.
 	self       *peer
@@ -83,7 +84,7 @@ func (ps *peers) nextSerial() uint64 {
 	return ps.serial
 }
 
-// send takes over the record.
+// send keeps a record for this node, and copies any other.
 func (ps *peers) send(to *peer, record []byte, urgent bool) {
 	switch {
 	case to == ps.self:

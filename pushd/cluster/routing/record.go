@@ -69,9 +69,12 @@ func (w *writer) bool(v bool) {
 }
 
 // reader adds the types of this package to codec.Reader.
-type reader struct{ codec.Reader }
+type reader struct {
+	codec.Reader
+	size int
+}
 
-func newReader(b []byte) *reader { return &reader{codec.NewReader(b)} }
+func newReader(b []byte) *reader { return &reader{codec.NewReader(b), len(b)} }
 
 func (r *reader) partition() partition.ID {
 	return partition.ID(r.UintUpTo(uint64(partition.Last)))

@@ -48,6 +48,9 @@ type Source struct {
 // Ticket identifies work that the Host does for another node or for this one.
 type Ticket struct {
 	Source
+	// Lane is a set of partitions. Deliveries in different lanes have no partition in common, so the Host
+	// may make them in parallel. Lane 0 has all partitions.
+	Lane int
 
 	from    *peer
 	serial  uint64

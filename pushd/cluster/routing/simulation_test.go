@@ -76,6 +76,7 @@ func TestFaults(t *testing.T) {
 				w.traffic(time.Second, 200, 10)
 				end := w.fault(w.rand.IntN(faultKinds))
 				w.traffic(time.Duration(4100+w.rand.IntN(3000))*time.Millisecond, 200, 10)
+				w.checkCounters()
 				end()
 			}
 			w.run(10 * time.Second)
@@ -84,6 +85,36 @@ func TestFaults(t *testing.T) {
 			}
 			w.checkAtRest()
 		})
+	}
+}
+
+// checkCounters compares the cached statistics with a new count.
+func (w *world) checkCounters() {
+	w.t.Helper()
+	for _, n := range w.nodes {
+		names := 0
+		for _, p := range n.owner.parts {
+			names += len(p.first)
+		}
+		if s, flooded := n.Stats(), n.owner.countFlooded(); s.Names != names || s.Flooded != flooded {
+			w.t.Errorf("%s: %+v, want %d names and %d flooded partitions", n.name, s, names, flooded)
+		}
+	}
+}
+
+func TestEachOwnerHasALane(t *testing.T) {
+	w := newWorld(t, 1, 3)
+	gateway := w.nodes[0]
+	for range 2 { // the first delivery after a change is in lane 0
+		for _, owner := range w.nodes {
+			gateway.connect(ownedBy(owner))
+			w.run(time.Second)
+			w.nodes[1].send(ownedBy(owner), 0)
+		}
+	}
+	w.run(time.Second)
+	if lanes := slices.Sorted(maps.Values(gateway.lanes)); !slices.Equal(lanes, []int{1, 2, 3}) {
+		t.Errorf("lanes %v", lanes)
 	}
 }
 

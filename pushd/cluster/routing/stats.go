@@ -26,13 +26,19 @@ func (n *Node) Stats() (s Stats) {
 func (en *entry) report(s *Stats) { s.Buffered, s.Resent = en.buffered, en.resent }
 
 func (ow *owner) report(s *Stats) {
-	s.Messages = ow.routed
+	if ow.floodedAt != ow.revision { // counting takes a millisecond, during which no message is routed
+		ow.flooded, ow.floodedAt = ow.countFlooded(), ow.revision
+	}
+	s.Messages, s.Names, s.Flooded = ow.routed, ow.names, ow.flooded
+}
+
+func (ow *owner) countFlooded() (n int) {
 	for id, p := range ow.parts {
-		s.Names += len(p.first)
 		if ow.routes.ownerOf(id) == ow.self && !ow.settled(p) {
-			s.Flooded++
+			n++
 		}
 	}
+	return n
 }
 
 func (rt *routes) report(s *Stats) {

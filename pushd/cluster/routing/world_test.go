@@ -147,6 +147,7 @@ type simNode struct {
 	keeperless bool
 	full       bool // the links to it
 	waking     bool
+	lanes      map[partition.ID]int
 	deferred   []func() // while it is stalled
 
 	clients map[partition.Name]*client
@@ -229,7 +230,23 @@ func (n *simNode) Wake() {
 	}
 }
 
+// checkLane requires a delivery in lane 0 between deliveries of one partition in different lanes.
+func (n *simNode) checkLane(lane int, messages []Message) {
+	if lane == 0 {
+		n.lanes = map[partition.ID]int{}
+		return
+	}
+	for _, m := range messages {
+		id := m.To.Partition()
+		if before, used := n.lanes[id]; used && before != lane || id == partition.Everyone {
+			n.w.t.Errorf("%s: partition %d is in the lanes %d and %d", n.name, id, before, lane)
+		}
+		n.lanes[id] = lane
+	}
+}
+
 func (n *simNode) Deliver(t Ticket, messages []Message) {
+	n.checkLane(t.Lane, messages)
 	results, counts := make([]message.Outcome, len(messages)), &Counts{}
 	for i, m := range messages {
 		if c := n.clients[m.To]; c != nil {
