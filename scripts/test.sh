@@ -71,7 +71,7 @@ for stage; do
 	case $stage in
 	quick) gotest -p 4 $(unit_packages | grep -vE "$slow") ;;
 	unit) gotest -count=1 -p 4 $(unit_packages) ;;
-	race) (export CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 && gotest -count=1 -p 4 -race -short $(unit_packages | matching "$concurrency")) ;;
+	race) (export CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 && gotest -count=1 -p 4 -race -short $(unit_packages | grep -v /internal/house | matching "$concurrency")) ;;
 	kernels) kernels ;;
 	js) js ;;
 	e2e) gotest -count=1 -p 4 -tags e2e $(packages | grep '/e2e$' | sort -r) ;;

@@ -90,6 +90,9 @@ func TestExtremesKeepTheirForm(t *testing.T) {
 // TestDamageCostsOneKeyAtMost flips each byte of a file in turn: everything
 // before the damage and everything from the next key on is read as it was.
 func TestDamageCostsOneKeyAtMost(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow, and has no concurrency for the race detector")
+	}
 	s := testSchema()
 	e := NewEncoder(s)
 	b, err := e.Header(nil)

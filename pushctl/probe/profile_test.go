@@ -32,6 +32,9 @@ func someStacks() []Weighted {
 }
 
 func TestProfileIsReadByPprof(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow, and has no concurrency for the race detector")
+	}
 	var b bytes.Buffer
 	if err := WriteProfile(&b, someStacks(), "contentions", time.Unix(100, 0), 10*time.Second); err != nil {
 		t.Fatal(err)

@@ -35,7 +35,8 @@ func TestGoInstall(t *testing.T) {
 		t.Setenv(name, value)
 	}
 	at := "@" + output("git", "rev-parse", "HEAD")
-	if err := command(dir, "go", "install", module+"/pushd"+at, module+"/pushctl"+at); err != nil {
+	unoptimized := "-gcflags=" + module + "/...=-N -l" // compiles faster
+	if err := command(dir, "go", "install", unoptimized, module+"/pushd"+at, module+"/pushctl"+at); err != nil {
 		t.Fatal(err)
 	}
 	n := testprogram.Start(t, programs, "")

@@ -37,6 +37,9 @@ func payloadOf(t *testing.T, frame []byte) []byte {
 
 // A frame inflates to the uncompressed frame, and does not depend on what was compressed before it.
 func TestDeflatedFrames(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow, and has no concurrency for the race detector")
+	}
 	r := rand.New(rand.NewPCG(1, 2))
 	var used Deflater
 	var inflater Inflater
