@@ -52,6 +52,7 @@ func BenchmarkMessage(b *testing.B) {
 			for i := range names {
 				names[i] = user(i)
 				w.nodes[i%3].connect(names[i])
+				w.run(time.Millisecond)
 			}
 			w.run(10 * time.Second)
 			sent, finished := 0, 0
