@@ -24,7 +24,7 @@ packages = $(shell $(GO) list ./... | grep -v '/e2e')
 
 gofmt = files=$$(gofmt -l $$(find . -name '*.go' -not -path '*/node_modules/*' -not -path './.*')); if [ -n "$$files" ]; then echo "gofmt -w $$files"; exit 1; fi
 
-.PHONY: release modules releases prepare quick all help build check lint test test-all test-rest test-kernels race js bench bench-million bench-peers bench-overload bench-keeper fuzz e2e soak soak-keeper soak-fleet soak-health simulate run chat orders package image chart install clean deps gen gen-docs dashboards-png
+.PHONY: release modules releases prepare quick all help build check lint test test-all test-rest test-kernels race js bench bench-million bench-peers bench-overload bench-keeper fuzz e2e soak soak-keeper soak-fleet soak-memory soak-health simulate run chat orders package image chart install clean deps gen gen-docs dashboards-png
 
 all: check test ## format check, vet, build and "make test"
 
@@ -114,6 +114,9 @@ soak-fleet: build ## inject faults for NEMESIS (3m), then drain, restart and run
 	E2E_CLIENTS=$(CLIENTS) E2E_NEMESIS=$(NEMESIS) BIN=$(CURDIR)/bin $(GO) test -tags e2e -count=1 -timeout 0 -run 'TestFleet|TestOperator|TestRestless' -v ./pushd/cluster/e2e
 	E2E_DISASTER=1 BIN=$(CURDIR)/bin $(GO) test -tags e2e -count=1 -run TestOneHostGrowsToThree -v ./pushd/cluster/e2e
 
+soak-memory: build ## three nodes with reconnects, rooms and stored messages for two hours; fails if memory grows
+	BIN=$(CURDIR)/bin $(GO) test -timeout 0 -run '^$$' -bench Endurance -benchtime 1x -v ./pushd/cluster/e2e
+
 soak-health: build ## 10 minutes of bad clients, a port scanner and an upgrade; fails if pushctl status reports a problem
 	scripts/soak-health.py bin
 
@@ -124,8 +127,8 @@ bench: build ## Go benchmarks, then 200,000 connections to one node
 	$(GO) test -run '^$$' -bench . -benchmem $(packages)
 	scripts/bench-conns.sh 200000
 
-bench-million: build ## 900,000 connections to one node
-	scripts/bench-conns.sh 900000
+bench-million: build ## a million connections to one node
+	scripts/bench-conns.sh 1000000
 
 bench-peers: build ## compare pushd with mosquitto, nginx, nats-server and Bun; PEERS=--help lists the options
 	$(GO) test -trimpath -c -o bin/bench.test ./pushctl/bench

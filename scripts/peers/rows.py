@@ -12,7 +12,7 @@ def used(server):
 
 
 def members(scene, options):
-    return min(1000, options.conns) if scene in ("hot", "fleet", "tls") else options.conns
+    return min({"hot": 1000, "tls": 1000, "fleet": 3000}.get(scene, options.conns), options.conns)
 
 
 def user(i, crowd):
