@@ -149,7 +149,7 @@ type Batch struct {
 	Messages []Message // oldest first; the receiver may keep them
 	Upto     uint64    // without More: no message up to this position is left to be read
 	Waiting  int64     // the number of messages after From
-	Parked   int64     // with Ask.Look and Ask.Floor: the number of messages that were parked since the last acknowledgement
+	Parked   int64     // with Ask.Floor: the number of messages that were parked since the last acknowledgement
 	More     bool      // there may be messages after the last one
 	Missed   bool      // a message after From may have been deleted
 	Rewound  bool      // the store ends before Ask.After: it was lost or restored. Only From is set, to where to continue

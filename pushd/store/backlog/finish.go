@@ -60,13 +60,15 @@ func (r *Reader) finish(ctx context.Context, q *request, l limits) error {
 			got.Upto = max(q.upto, got.Messages[n-1].Seq)
 		}
 	}
+	got.Parked = q.cursor.Parked
 	if q.Look {
-		got.Parked = q.cursor.Parked
 		return nil
 	}
 	if q.Floor && (!q.Uncounted || len(got.Messages) == 0) { // an empty read only advances an old cursor
 		r.countAttempt(q.To, q.cursor, got)
 	}
+	// A handler that hangs on one message has never seen the later ones. The gap repeats until it is acknowledged.
+	got.Missed = got.Missed || got.Parked > 0
 	r.count.read.Add(uint64(len(got.Messages)))
 	return nil
 }
@@ -176,7 +178,7 @@ func (r *Reader) countAttempt(user string, cursor acks.Cursor, got *store.Batch)
 	n := len(got.Messages)
 	switch {
 	case n == 0:
-		if cursor.Seq > 0 && got.Upto > cursor.Seq+cursorLagMax {
+		if cursor.Seq > 0 && cursor.Parked == 0 && got.Upto > cursor.Seq+cursorLagMax {
 			r.cursors.Set(user, acks.Cursor{Seq: got.Upto})
 		}
 		return
@@ -194,7 +196,7 @@ func (r *Reader) countAttempt(user string, cursor acks.Cursor, got *store.Batch)
 		old++
 	}
 	got.Messages, got.From = got.Messages[old:], cursor.Top
-	got.Missed = true // a handler that hangs on one message has never seen the later ones
+	got.Parked += int64(old)
 	r.count.parked.Add(uint64(old))
-	r.cursors.Set(user, acks.Cursor{Seq: cursor.Top, Parked: cursor.Parked + int64(old)})
+	r.cursors.Set(user, acks.Cursor{Seq: cursor.Top, Parked: got.Parked})
 }

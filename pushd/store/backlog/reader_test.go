@@ -42,13 +42,18 @@ func TestUnacknowledgedMessagesAreParked(t *testing.T) {
 		x.Expect(x.Fetch("alice", -1), "1", "2")
 	}
 	x.Store("alice", "", "3")
-	for _, gap := range []bool{true, false} {
+	f := func(gap bool) uint64 {
+		t.Helper()
 		got := x.Fetch("alice", -1)
 		x.Expect(got, "3")
 		if got.Missed != gap {
 			t.Errorf("gap: %t, want %t", got.Missed, gap)
 		}
+		return got.From
 	}
+	f(true)
+	x.Acks.Ack("alice", f(true))
+	f(false)
 	if n := x.Figures().Parked; n != 2 {
 		t.Errorf("%d messages count as parked, want 2", n)
 	}
