@@ -29,7 +29,10 @@ type Dropped struct {
 }
 
 // Gap says that messages after a position may be missing. Pos is the position after them.
-type Gap struct{ After, Pos string }
+type Gap struct {
+	After, Pos string
+	Reason     string // "" stands for "replay"
+}
 
 // GroupGap says that messages to one group may be missing.
 type GroupGap struct{ Reason, Group, GroupPos string }
@@ -66,6 +69,7 @@ type Lost struct {
 type Refused struct {
 	Ref           json.RawMessage
 	Code, Message string
+	Reason        string // a more exact cause than Code
 }
 
 // Pong answers a ping command.

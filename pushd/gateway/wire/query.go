@@ -50,10 +50,30 @@ func readQuery(r *Request, raw string) *HTTPError {
 	r.Client = clientOfQuery(q)
 	r.Guest = q.Get("guest") == "1"
 	r.NoTries = q.Get("tries") == "0"
+	r.LostOnly = q.Get("gaps") == "lost"
 	r.Reasons = q.Get("reasons") == "1"
 	r.NoAck = q.Get("ack") == "0"
 	r.Network, r.Region = network(q.Get("network")), q.Get("region")
-	return readPoll(r, q)
+	if e := readPoll(r, q); e != nil {
+		return e
+	}
+	return readHistory(r, q)
+}
+
+// readHistory ignores ?history= on all requests but plain streams with one subscription.
+func readHistory(r *Request, q url.Values) *HTTPError {
+	if !q.Has("history") || r.Proto != push.ProtoStream || r.Resume || len(r.Subscriptions) != 1 {
+		return nil
+	}
+	after, err := strconv.ParseUint(q.Get("history"), 10, 64)
+	if err != nil {
+		return bad("bad_query", "?history= must be 0 or the seq of a stored message")
+	}
+	r.History = true
+	r.HistoryAfter = after
+	r.HistoryResume = q.Get("history_resume") == "1"
+	r.NoTries = true
+	return nil
 }
 
 // network reads the words of navigator.connection.type.

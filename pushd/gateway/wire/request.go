@@ -31,9 +31,13 @@ type Request struct {
 	Resume bool       // frames carry positions; always on SSE and poll
 	Poll   time.Duration
 
-	NoTries    bool // ?tries=0: deliveries do not count towards inbox.tries_max
-	Reasons    bool // ?reasons=1: the hello says why subscriptions were refused
-	FromCookie bool // the session has taken Token from a cookie
+	LostOnly      bool   // ?gaps=lost: missed join and leave frames, and new subscriptions, cause no gap
+	History       bool   // ?history=: the stream ends with a page of the history of its only subscription
+	HistoryAfter  uint64 // the position after which that page begins
+	HistoryResume bool   // ?history_resume=1
+	NoTries       bool   // ?tries=0: deliveries do not count towards inbox.tries_max
+	Reasons       bool   // ?reasons=1: the hello says why subscriptions were refused
+	FromCookie    bool   // the session has taken Token from a cookie
 
 	Subscriptions []Subscription // ?subscribe=, each group once; at most NamesMax
 

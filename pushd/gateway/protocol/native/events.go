@@ -1,6 +1,7 @@
 package native
 
 import (
+	"cmp"
 	"encoding/json"
 	"strconv"
 
@@ -27,7 +28,7 @@ func Control(event protocol.Event) (typ, pos string, json []byte) {
 		o = begin(typ).number("from", int64(e.From)).number("to", int64(e.To)).number("count", int64(e.Count)).text("reason", e.Reason)
 	case protocol.Gap:
 		typ, pos = "gap", e.Pos
-		o = begin(typ).text("reason", "replay").text("after", e.After)
+		o = begin(typ).text("reason", cmp.Or(e.Reason, "replay")).text("after", e.After)
 	case protocol.GroupGap:
 		typ = "gap"
 		o = begin(typ).text("reason", e.Reason).text("group", e.Group).nonEmpty("gpos", e.GroupPos)
@@ -45,7 +46,7 @@ func Control(event protocol.Event) (typ, pos string, json []byte) {
 		o = begin(typ).ref(e.Ref).nonZero("ttl_ms", e.TTLMS).lost(e.Lost)
 	case protocol.Refused:
 		typ = wire.TypeError
-		o = begin(typ).ref(e.Ref).text("code", e.Code).text("message", e.Message)
+		o = begin(typ).ref(e.Ref).text("code", e.Code).nonEmpty("reason", e.Reason).text("message", e.Message)
 	case protocol.Pong:
 		typ = "pong"
 		o = begin(typ).ref(e.Ref)

@@ -92,7 +92,7 @@ func (c *Conn) State() State { return c.state }
 // Proto returns the transport, or push.ProtoNone during the handshake.
 func (c *Conn) Proto() push.Proto { return c.proto }
 
-// Opened returns the ms clock at which the socket was accepted. Any goroutine may call it.
+// Opened returns the ms clock at which the socket was accepted or last reused. Any goroutine may call it.
 func (c *Conn) Opened() uint32 { return atomic.LoadUint32(&c.opened) }
 
 // Receiving reports whether a connection can take messages.

@@ -2,6 +2,7 @@ package conn
 
 import (
 	"net/netip"
+	"sync/atomic"
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/meter/stats"
@@ -73,6 +74,7 @@ func (r *Records) Reuse(slot uint32) error {
 	r.Queues.Reset(&c.Queue, slot)
 	r.Cols.SetUnacked(slot, stats.Unacked{})
 	c.gen = c.nextGen()
+	atomic.StoreUint32(&c.opened, r.NowMS) // behind a proxy, the next request can be another client's
 	r.SetState(slot, StateHandshake)
 	return r.Rewatch(slot)
 }

@@ -36,3 +36,8 @@ func (s *Shared) CheckProtected(c *Conn, use protocol.Use, names ...string) erro
 	}
 	return nil
 }
+
+// HasHistory reports whether the members of a group may read all its stored messages.
+func (s *Shared) HasHistory(group string) bool {
+	return auth.MayBind(slices.Values(s.Knobs.HistoryGroups.Get()), group)
+}

@@ -69,6 +69,21 @@ func (h *Handshakes) welcome(slot uint32, r *wire.Request, id auth.Identity) {
 	h.heartbeat.WatchSilence(c)
 	h.tee.Sample(slot, c, id.Users, r.Poll)
 	h.conns.MarkDirty(slot)
+	if r.History {
+		h.readHistory(slot, c, r)
+	}
+}
+
+// readHistory executes ?history= as a command with the ref 1. The response ends with the result, so that it also
+// passes a proxy that buffers streams.
+func (h *Handshakes) readHistory(slot uint32, c *conn.Conn, r *wire.Request) {
+	cmd := protocol.Command{Ref: []byte("1"), Group: r.Subscriptions[0].Group, After: r.HistoryAfter, Resume: r.HistoryResume, Times: true}
+	code, err := h.members.History(slot, c, &cmd)
+	h.conns.CountResult(slot, c, pushdapi.RequestCommand, code, err)
+	if err != nil {
+		h.out.Event(slot, c, protocol.Refused{Ref: cmd.Ref, Code: code, Message: err.Error()})
+		h.out.End(slot, output.Graceful, push.ClosePollDone, "")
+	}
 }
 
 // greet queues the response head and the hello frame, after the users were

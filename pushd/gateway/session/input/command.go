@@ -63,6 +63,8 @@ func (s *commands) handle(slot uint32, c *conn.Conn, b []byte, binary bool) {
 	}
 	switch {
 	case c.State() != conn.StateOpen:
+	case err != nil && cmd.Type == protocol.CmdBind:
+		s.responses.send(slot, c, protocol.Refused{Ref: cmd.Ref, Code: code, Reason: s.members.RefusalReason(slot, cmd.Group, err), Message: err.Error()})
 	case err != nil:
 		s.responses.send(slot, c, protocol.Refused{Ref: cmd.Ref, Code: code, Message: err.Error()})
 	case cmd.Type == protocol.CmdPing:
@@ -102,10 +104,7 @@ func (s *commands) execute(slot uint32, c *conn.Conn, cmd *protocol.Command, los
 	case protocol.CmdPublish:
 		return s.members.Publish(slot, c, cmd)
 	case protocol.CmdHistory:
-		if !s.members.In(c, cmd.Group) {
-			return "forbidden", fmt.Errorf("this connection is not in group %q: join it before asking for its history", cmd.Group)
-		}
-		return s.rooms.History(slot, cmd)
+		return s.members.History(slot, c, cmd)
 	case protocol.CmdUnbind:
 		if cmd.KeepFollowed {
 			return "group", s.members.Release(slot, c, cmd.Group)

@@ -2,6 +2,7 @@
 package members
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -98,7 +99,7 @@ func (m *Set) BindAll(slot uint32, c *conn.Conn, groups []string, origin func(in
 }
 
 // SubscribeAll joins the groups of a request's ?subscribe=, as far as the token allows, and resumes them. It
-// returns an error code for each subscription, which is empty if the group was joined.
+// returns the reason or code of an error for each subscription, which is empty if the group was joined.
 func (m *Set) SubscribeAll(slot uint32, c *conn.Conn, subscriptions []wire.Subscription) (codes []string, _ error) {
 	failed, first := 0, error(nil)
 	for _, s := range subscriptions {
@@ -106,12 +107,16 @@ func (m *Set) SubscribeAll(slot uint32, c *conn.Conn, subscriptions []wire.Subsc
 		if s.Position != "" {
 			last = rooms.LastNever
 		}
+		assigned := m.In(c, s.Group)
 		refusal, err := m.join(slot, c, &protocol.Command{Group: s.Group, Token: s.Token, Members: s.Members}, last)
+		if err == nil && assigned && c.Protocol().Polled { // Bind has left it out
+			m.rooms.SendLast(slot, s.Group, last)
+		}
 		if refusal == "forbidden" && s.Token == "" && !m.node.Anonymous(c) {
 			err = errors.New("the token's groups or binds claim must include the group")
 		}
 		m.conns.CountResult(slot, c, pushdapi.RequestSubscribe, refusal, err)
-		codes = append(codes, refusal)
+		codes = append(codes, cmp.Or(m.RefusalReason(slot, s.Group, err), refusal))
 		m.positions.Logs().Subscribe(slot, c, s, refusal)
 		if err != nil {
 			failed++
@@ -124,6 +129,14 @@ func (m *Set) SubscribeAll(slot uint32, c *conn.Conn, subscriptions []wire.Subsc
 		return codes, fmt.Errorf("cannot join %d of %d groups; %w", failed, len(subscriptions), first)
 	}
 	return codes, nil
+}
+
+// RefusalReason returns "removed" if a join has failed with err and a back end keeps the user out, or else "".
+func (m *Set) RefusalReason(slot uint32, group string, err error) string {
+	if err != nil && m.node.Router.Orders.KeptOut(m.conns.Users(slot), group) {
+		return "removed"
+	}
+	return ""
 }
 
 // Bind joins a group, or adds a reason to a membership that exists.

@@ -220,6 +220,14 @@ func (m *Set) infoOf(slot uint32, user string) string {
 	return ""
 }
 
+// History executes the command of that name.
+func (m *Set) History(slot uint32, c *conn.Conn, cmd *protocol.Command) (code string, err error) {
+	if !m.In(c, cmd.Group) {
+		return "forbidden", fmt.Errorf("this connection is not in group %q: join it before asking for its history", cmd.Group)
+	}
+	return m.rooms.History(slot, cmd)
+}
+
 // Publish executes the command of that name.
 func (m *Set) Publish(slot uint32, c *conn.Conn, cmd *protocol.Command) (code string, err error) {
 	if err := m.node.CheckProtected(c, protocol.UsePublish, cmd.Group); err != nil {

@@ -9,7 +9,7 @@ import (
 
 // flushFirst tells whether what waits is still delivered before the goodbye.
 func flushFirst(why push.CloseReason) bool {
-	return why == push.CloseDrain || why == push.CloseKicked || why == push.CloseExpired
+	return why == push.CloseDrain || why == push.CloseKicked || why == push.CloseExpired || why == push.ClosePollDone
 }
 
 // Manner is how a connection ends.

@@ -5,6 +5,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
+	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
 // This file has one function for each kind of gap. The kinds differ in what happens to the client's position.
@@ -40,12 +41,25 @@ func (t *Tracker) checkReplay(slot uint32, c *conn.Conn, lacks bool, last, start
 }
 
 // jump calls move, which reports whether it has moved mailboxes past messages that the store has lost or deleted.
-// The gap then leads from the old position to the new one.
-func (m *Mailboxes) jump(slot uint32, c *conn.Conn, move func() bool) {
+// The gap then leads from the old position to the new one. reason is that of protocol.Gap.
+func (m *Mailboxes) jump(slot uint32, c *conn.Conn, reason string, move func() bool) {
 	before := m.position(slot, c)
 	if move() {
-		m.tracker.sendGap(slot, c, protocol.Gap{After: before, Pos: m.position(slot, c)})
+		m.tracker.sendGap(slot, c, protocol.Gap{Reason: reason, After: before, Pos: m.position(slot, c)})
 	}
+}
+
+// reasonOf returns the reason for the gap before a batch.
+func reasonOf(got *store.Batch) string {
+	if got.Parked > 0 {
+		return "parked"
+	}
+	return ""
+}
+
+// staleList notifies a poll that it may have missed join and leave frames of a group, but no message.
+func (t *Tracker) staleList(slot uint32, c *conn.Conn, group string) {
+	t.sendGap(slot, c, protocol.GroupGap{Reason: "presence", Group: group})
 }
 
 // restart sends a gap for one group, and continues with the messages that its log still has, if there is a log.

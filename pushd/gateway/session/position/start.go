@@ -107,6 +107,25 @@ func (s *Start) resumeHere(timeoutMS uint32, greet func(pos string)) {
 		greet(start)
 	}
 	t.replay(s.slot, s.conn, q, s.request.Last, start)
+	if q.Poll && q.HasPos && !q.Gap && s.request.LostOnly {
+		s.checkLists(timeoutMS)
+	}
+}
+
+// checkLists notifies a poll that must request its member lists again. Other transports do so with every request.
+func (s *Start) checkLists(timeoutMS uint32) {
+	t := s.tracker
+	q := *s.resume
+	for _, sub := range s.request.Subscriptions {
+		if sub.Members || !t.node.Router.Presence.Watches(sub.Group) || t.follows.origin(s.conn, sub.Group) == 0 {
+			continue
+		}
+		q.Groups = []string{sub.Group}
+		if t.node.Router.Activity.Missed(&q, timeoutMS) {
+			t.staleList(s.slot, s.conn, sub.Group)
+			return
+		}
+	}
 }
 
 func (s *Start) resumeFromPeer(p wire.Pos, timeoutMS uint32) {
@@ -145,13 +164,20 @@ func (s *Start) setGroups(followed []string) {
 	}
 	s.resume.Groups = s.groups
 	if len(s.request.Subscriptions) > 0 {
-		s.resume.Groups = slices.DeleteFunc(slices.Clone(s.groups), s.replaysFromLog)
+		s.resume.Groups = slices.DeleteFunc(slices.Clone(s.groups), s.needsNoGap)
 	}
 }
 
-// replaysFromLog reports whether a group's log has all that the client may have missed. Join and leave frames are
-// not logged, so that is never so for a presence group.
-func (s *Start) replaysFromLog(group string) bool {
-	hasPosition := func(sub wire.Subscription) bool { return sub.Group == group && sub.Position != "" }
-	return !s.tracker.node.Router.Presence.Watches(group) && slices.ContainsFunc(s.request.Subscriptions, hasPosition)
+// needsNoGap reports whether the client loses nothing by the frames that a group has had in its absence.
+func (s *Start) needsNoGap(group string) bool {
+	at := slices.IndexFunc(s.request.Subscriptions, func(sub wire.Subscription) bool { return sub.Group == group })
+	switch {
+	case at < 0:
+		return false
+	case s.request.Subscriptions[at].Position == "": // new, unless the client was in the group without a subscription
+		return s.request.LostOnly && !slices.Contains(s.assigned, group) && !slices.Contains(s.followed, group)
+	case s.tracker.node.Router.Presence.Watches(group): // its log lacks join and leave frames
+		return s.request.LostOnly && (!s.resume.Poll || s.resume.Epoch) // checkLists cannot cover a poll on another node
+	}
+	return true
 }

@@ -128,13 +128,13 @@ func (m *Mailboxes) fetched(h push.Handle, user uint64, got *store.Batch) {
 	case cursor.Fetch:
 		m.schedule(slot)
 	case cursor.Rewind:
-		m.jump(slot, c, func() bool { return m.relocate(slot, b, got) })
+		m.jump(slot, c, "", func() bool { return m.relocate(slot, b, got) })
 	default:
 		if b.unacked {
 			m.acknowledge(slot, b)
 		}
 		if action == cursor.Gap {
-			m.jump(slot, c, func() bool {
+			m.jump(slot, c, reasonOf(got), func() bool {
 				b.Skip(got)
 				return true
 			})
@@ -146,8 +146,9 @@ func (m *Mailboxes) fetched(h push.Handle, user uint64, got *store.Batch) {
 // offerAll queues the messages of a batch that the connection lacks, as far as they fit.
 func (m *Mailboxes) offerAll(slot uint32, c *conn.Conn, b *mailbox, got *store.Batch) {
 	from := b.At
-	for i := range got.Messages {
-		if one := &got.Messages[i]; !b.Has(one.Seq) && !m.offer(slot, c, b, one) {
+	messages := m.withhold(slot, c, b, got.Messages)
+	for i := range messages {
+		if one := &messages[i]; !b.Has(one.Seq) && !m.offer(slot, c, b, one) {
 			return // the rest is read again when the queue has space
 		}
 	}

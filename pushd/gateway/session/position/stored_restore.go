@@ -26,7 +26,7 @@ func (m *Mailboxes) Rewind(to uint64) {
 }
 
 func (m *Mailboxes) rewindTo(slot uint32, c *conn.Conn, shard store.Shard, end uint64) {
-	m.jump(slot, c, func() bool { return m.rewind(slot, shard, end, end+1) })
+	m.jump(slot, c, "", func() bool { return m.rewind(slot, shard, end, end+1) })
 }
 
 // relocate moves a mailbox whose position the store does not know, and reports whether any mailbox has moved.

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/output"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 	"github.com/pushfleet/pushfleet/pushd/store"
 )
@@ -60,7 +60,7 @@ func (s *Set) History(slot uint32, cmd *protocol.Command) (code string, err erro
 			own++
 		}
 	}
-	allowed := auth.MayBind(slices.Values(s.node.Knobs.HistoryGroups.Get()), r.group)
+	allowed := s.node.HasHistory(r.group)
 	resume := cmd.Resume
 	switch {
 	case !allowed && !resume:
@@ -117,6 +117,9 @@ func (s *Set) answer(r *read, got *store.Batch) {
 	c := s.conns.At(r.to)
 	if c == nil || c.State() != conn.StateOpen {
 		return
+	}
+	if !c.Protocol().Duplex { // the request was only for this page
+		defer s.out.End(r.to.Slot(), output.Graceful, push.ClosePollDone, "")
 	}
 	if got != nil {
 		tail := HistoryTail(r.ref, r.group, got, int(min(pageBytes, s.node.QueueKnobs.Bytes(c.Queue.App)/4)), r.times)
