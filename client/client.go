@@ -143,14 +143,15 @@ type Client struct {
 	recipient string    // the user of the messages so far
 	acked     string    // position up to which the node knows that messages were handled
 	groups    map[string]*group
-	ids       []string // of the latest connections, the newest last
-	line      *line    // nil while there is none
+	unheld    map[string]bool // groups whose messages have arrived without a subscription
+	ids       []string        // of the latest connections, the newest last
+	line      *line           // nil while there is none
 }
 
 // New returns a client of the node or balancer at url, such as https://push.example/connect.
 // With https://push.example/v1/dispatch the fleet is asked where to connect.
 func New(url string, o Options) *Client {
-	c := &Client{url: url, options: o, random: rand.N[time.Duration], newest: o.Pos, passed: o.Pos, handled: o.Pos, acked: o.Pos, groups: map[string]*group{}}
+	c := &Client{url: url, options: o, random: rand.N[time.Duration], newest: o.Pos, passed: o.Pos, handled: o.Pos, acked: o.Pos, groups: map[string]*group{}, unheld: map[string]bool{}}
 	c.changed.L = &c.mu
 	return c
 }

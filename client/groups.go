@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -125,6 +126,7 @@ func (c *Client) sortedGroups() []*group {
 func (c *Client) resumable() (values []string, groups []*group) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	clear(c.unheld)
 	left := resumeBytesMax
 	for _, g := range c.sortedGroups() {
 		g.offered = true
@@ -135,6 +137,18 @@ func (c *Client) resumable() (values []string, groups []*group) {
 		}
 	}
 	return values, groups
+}
+
+// wantsPresence reports whether a handler needs a gap for the join and leave frames that it has missed.
+func (c *Client) wantsPresence() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, g := range c.groups {
+		if slices.ContainsFunc(g.subscriptions, func(s *Subscription) bool { return s.options.OnPresence != nil }) {
+			return true
+		}
+	}
+	return c.options.OnPresence != nil
 }
 
 // rejoin acts on a hello: it joins the groups that the request has not resumed, and reports their gap.
@@ -232,7 +246,7 @@ func (c *Client) join(l *line, g *group) {
 	default:
 		delete(c.groups, g.name)
 		if g.settle(fmt.Errorf("%s: %w", g.name, answer.err())); g.known {
-			c.enqueue(groupGap(fmt.Sprint(answer.Code), g))
+			c.enqueue(groupGap(cmp.Or(answer.Reason, fmt.Sprint(answer.Code)), g))
 		}
 	}
 }
@@ -245,6 +259,10 @@ func (c *Client) bind(l *line, g *group) (_ frame, ok bool) {
 		l.membership.Unlock()
 		return frame{}, false
 	}
+	c.update(func() {
+		bind.Last = c.unheld[g.name] // the node sends a member the last value only on request
+		delete(c.unheld, g.name)
+	})
 	pending := c.post(l, bind)
 	l.membership.Unlock()
 	answer, err := l.await(pending)
@@ -293,6 +311,8 @@ func (c *Client) address(f *frame) bool {
 		if gap || f.GPos != "" {
 			g.received, f.moves = f.GPos, !g.missed // a stored position must not pass a gap that is still to come
 		}
+	} else if f.Group != "" && f.Type == "" {
+		c.unheld[f.Group] = true
 	}
 	return true
 }

@@ -83,6 +83,7 @@ type command struct {
 	Data    json.RawMessage `json:"data,omitempty"`
 
 	KeepFollowed bool `json:"keep_followed,omitempty"`
+	Last         bool `json:"last,omitempty"`
 	Times        bool `json:"times,omitempty"`
 }
 

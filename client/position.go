@@ -33,5 +33,5 @@ func groupsSeq(pos string) uint64 {
 // concernsInbox reports whether a frame is a gap that may stand for stored messages to the user.
 func concernsInbox(f *frame) bool {
 	userPart := func(pos string) string { return strings.Split(pos+"--", "-")[2] }
-	return f.Type == "gap" && (f.Reason == "ttl" || f.After != "" && f.Pos != "" && userPart(f.After) != userPart(f.Pos))
+	return f.Type == "gap" && (f.Reason == "ttl" || f.Reason == "parked" || f.After != "" && f.Pos != "" && userPart(f.After) != userPart(f.Pos))
 }

@@ -130,6 +130,9 @@ func (c *Client) attempt(ctx context.Context, handled <-chan struct{}) (time.Dur
 	}
 	var requested []*group
 	query["subscribe"], requested = c.resumable()
+	if len(requested) > 0 && !c.wantsPresence() {
+		query.Set("gaps", "lost")
+	}
 	c.addRooms(soon, query, requested)
 	u.RawQuery = query.Encode()
 	l, err := dial(soon, transport, u.String(), c.token)

@@ -99,3 +99,39 @@ func TestResumedRoomGetsItsStoredMessages(t *testing.T) {
 	f("user=ann", "room:1", "1", "2", "3")
 	f("guest=1", "room:2", "1", "2", "3")
 }
+
+func TestFirstViewOfAnAssignedGroupGetsTheLastValue(t *testing.T) {
+	n := testnode.Start(t, func(*testnode.Config) {})
+	if _, err := n.API.Send(t.Context(), pushdapi.Send{Group: "team", Retain: true, Data: []byte("1")}); err != nil {
+		t.Fatal(err)
+	}
+	var all, view recorder
+	c := client.New("http://"+n.Client()+"/connect?user=ann&group=team", client.Options{OnMessage: all.options("").OnMessage})
+	run(t, c)
+	until(t, "the login's value", func() bool { return len(all.all()) > 0 })
+	c.Subscribe("team", view.options(""))
+	until(t, "the view's value", func() bool { return slices.Contains(view.all(), "1") })
+}
+
+func TestPresenceRoomResumesWithoutAGap(t *testing.T) {
+	n := testnode.Start(t, func(c *testnode.Config) { c.Presence = []string{"room"} })
+	var r recorder
+	c := client.New("http://"+n.Client()+"/connect?user=ann", client.Options{OnGap: r.options("").OnGap})
+	pos := ""
+	run(t, c)
+	for _, data := range []string{"1", "2"} {
+		room := c.Subscribe("room", r.options(pos))
+		if err := room.Ready(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		until(t, "a position", func() bool { return room.Pos() != "" })
+		before := room.Pos()
+		if _, err := n.API.Send(t.Context(), pushdapi.Send{Group: "room", Data: []byte(data)}); err != nil {
+			t.Fatal(err)
+		}
+		until(t, "the message", func() bool { return room.Pos() != before })
+		room.Close()
+		pos = room.Pos()
+	}
+	same(t, r.all(), "1", "2")
+}

@@ -278,6 +278,7 @@ export class Client implements Connection {
     const own = { resume: 1, ping: "text", network, last: this.#pos, ...this.pos !== this.#pos && { ack: 0 }, ...poll && { poll } };
     const more = this.#groups.parameters(this.#byRequest, name => this.#options.defers?.(name));
     if (this.#byRequest && more.length) more.push("reasons=1");
+    if (more.length && !this.#groups.wantsPresence()) more.push("gaps=lost");
     if (!this.#options.onMessage) more.push("tries=0"); // messages that reach no handler must not be parked
     return this.#url(own, more);
   }

@@ -38,6 +38,7 @@ export class Groups {
   readonly #refresh: () => Promise<boolean>;
   readonly #reconnect: (newToken?: boolean) => void;
   #requested: Group[] = []; // by the current request, in its order
+  readonly #unheld = new Set<string>(); // groups whose messages have arrived without a subscription
   #closed = false;
 
   /**
@@ -93,6 +94,7 @@ export class Groups {
   parameters(byRequest: boolean, defers: (name: string) => boolean | undefined): string[] {
     const list: string[] = [];
     this.#requested = [];
+    this.#unheld.clear();
     for (const group of this.#groups.values()) {
       group.offered = byRequest;
       group.deferred = byRequest && defers(group.name);
@@ -109,6 +111,11 @@ export class Groups {
       this.#requested.push(group);
     }
     return list;
+  }
+
+  /** Reports whether a handler needs a gap for the join and leave frames that it has missed. */
+  wantsPresence(): boolean {
+    return this.#everybody().some(listener => listener.handlers?.onPresence);
   }
 
   /** Acts on a `hello`: joins the groups that the request has not joined, and reports those that it has not resumed. */
@@ -143,7 +150,7 @@ export class Groups {
         else this.#addTo([], { ...frame, groups: [name] });
         return;
       }
-      if (frame.reason !== "replay") return; // a refusal, which the hello has reported
+      if (frame.reason !== "replay") return; // a refusal, which the hello has reported, or a stale member list
       frame = { ...frame, groups: [name], gpos: frame.gpos ?? "" };
     }
     if (group) {
@@ -154,6 +161,7 @@ export class Groups {
       // A gap after the connection's position concerns no ordinary group messages, but may concern presence and stored messages.
       this.#add(frame, () => this.#everybody().filter(listener => !frame.after || coversStore(frame.after) || listener === this.#own || listener.handlers?.onPresence));
     } else {
+      if (name && !frame.type) this.#unheld.add(name);
       this.#addTo([], frame);
     }
   }
@@ -209,7 +217,8 @@ export class Groups {
 
   /** Resolves with the code of the error, if there is one. */
   async #join(group: Group): Promise<Frame["code"]> {
-    const bind = (): Promise<Frame> => this.#ask({ type: "bind", group: group.name, resume: true });
+    const last = this.#unheld.delete(group.name); // the node sends a member the last value only on request
+    const bind = (): Promise<Frame> => this.#ask({ type: "bind", group: group.name, resume: true, ...last && { last } });
     let answer = await bind();
     if (answer.code === "forbidden" && this.#wanted(group)) {
       group.missed ||= !!group.joined;
@@ -229,7 +238,7 @@ export class Groups {
       group.joined = true;
     } else if (code !== "no_websocket") { // without a WebSocket, a later connection may still join it
       this.#groups.delete(group.name);
-      if (group.joined) this.#gap(String(code), [group]);
+      if (group.joined) this.#gap(reason === "removed" ? reason : String(code), [group]);
     }
     finish(group, code ? Object.assign(failure(String(code), `${group.name}: ${message}`), { reason: reason ?? code }) : undefined);
   }

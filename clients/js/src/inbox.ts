@@ -166,7 +166,7 @@ export class Inbox {
 
 /** Reports whether a frame is a gap that may stand for stored messages to the user: the third part of a position. */
 function concernsInbox({ type, reason, after, pos }: Frame): boolean {
-  return type === "gap" && (reason === "ttl" || !!after && !!pos && after.split("-")[2] !== pos.split("-")[2]);
+  return type === "gap" && (reason === "ttl" || reason === "parked" || !!after && !!pos && after.split("-")[2] !== pos.split("-")[2]);
 }
 
 /** Keeps a listener's position before a frame that it has not handled. */

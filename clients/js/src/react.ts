@@ -46,7 +46,7 @@ export function useConnection(url: string | null, options: Partial<Options> = {}
       token: latest.current.token && (signal => latest.current.token?.(signal) ?? null),
       get onMessage() { return latest.current.onMessage; }, // without a handler, messages are not acknowledged
       onGap: gap => latest.current.onGap?.(gap),
-      onPresence: presence => latest.current.onPresence?.(presence),
+      get onPresence() { return latest.current.onPresence; }, // its absence spares the connection some gaps
       onError: error => { (latest.current.onError ?? console.error)(error); },
       onState(state, why) {
         opened.current ||= state === "open";

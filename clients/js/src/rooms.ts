@@ -1,5 +1,6 @@
 // Rooms on top of the core: subscription tokens, member lists, publishing, and the connection's ID.
 import { failure, rethrow } from "./errors.js";
+import { fetchPage, type PageRequest, type Template } from "./history.js";
 import { connect as connectCore, type Connection, type Message, type Options, type SocketClass, type Subscription, type SubscriptionOptions } from "./index.js";
 import type { Ask, Extension, Frame } from "./lines.js";
 import { withHistory, withMissed } from "./views.js";
@@ -135,6 +136,8 @@ class Rooms {
   reconnect!: () => void;
   /** Stands for the open WebSocket; undefined without one. */
   socket?: object;
+  /** The latest request without a WebSocket. */
+  template?: Template;
   #byRequest = false;
   #polls = false;
   readonly #turns = new Map<string, Promise<unknown>>(); // by group: its last bind or unbind, until that is sent
@@ -168,6 +171,20 @@ class Rooms {
     await this.#extras(name, wanted);
     group.deferred = false;
     if (wanted() && this.#byRequest) this.reconnect();
+  }
+
+  /** Reads a page of a group's history on any transport. */
+  async history(name: string, request: PageRequest): Promise<Frame> {
+    const answer = await this.ask({ type: "history", group: name, ...request, times: true });
+    const group = this.groups.get(name);
+    if (answer.code !== "no_websocket" || !this.template || !group) return answer;
+    const token = await tokenWithin(group, connectWaitMs).catch(() => group.token?.text);
+    return fetchPage(this.template, name, token, request);
+  }
+
+  /** Marks the lists as stale while the connection polls, so that the next poll requests them. */
+  expireLists(): void {
+    if (this.#polls) for (const group of this.groups.values()) group.complete = false;
   }
 
   /** Returns a value that changes when a bind or unbind of a group starts. */
@@ -216,8 +233,8 @@ class Rooms {
       this.socket = this.#byRequest ? undefined : {};
     } else if (frame.except && this.ids.includes(frame.except)) {
       frame.type = "position"; // no handler gets it, but its position counts
-    } else if (type === "gap" && this.#polls) {
-      for (const each of this.groups.values()) each.complete = false;
+    } else if (type === "gap") {
+      this.expireLists();
     } else if (type === "members" && group) {
       const members = group.members = frame.append && group.members ? group.members : new Map<string, Member>();
       for (const member of frame.members ?? []) members.set(member.user, member);
@@ -245,10 +262,19 @@ export function connect(url: string, options: Partial<Options> = {}): RoomConnec
   const extended: Partial<Options> & Extension = {
     ...options,
     get onMessage() { return options.onMessage; }, // a hook's handler can come and go
+    get onPresence() { return options.onPresence; },
     WebSocket: Socket && delayed(Socket, address => rooms.complete(address, false)),
-    fetch: async (address, init) => (options.fetch ?? fetch)(init?.keepalive ? address : await rooms.complete(address as string, true), init),
+    async fetch(address, init) {
+      const send = options.fetch ?? fetch, url = address as string;
+      if (init?.keepalive) return send(url, init); // an acknowledgement
+      rooms.template = { fetch: send, url, init };
+      return send(await rooms.complete(url, true), init);
+    },
     onState(state, why) {
-      if (state !== "open") rooms.socket = undefined;
+      if (state !== "open") {
+        rooms.socket = undefined;
+        rooms.expireLists(); // the gap for a list may have been lost
+      }
       if (state === "closed") rooms.groups.clear();
       options.onState?.(state, why);
     },
@@ -277,9 +303,9 @@ export function connect(url: string, options: Partial<Options> = {}): RoomConnec
     });
   }
 
-  async function read(name: string, request: { after?: number; resume?: boolean }): Promise<HistoryPage> {
+  async function read(name: string, request: PageRequest): Promise<HistoryPage> {
     if (core.state === "closed") throw failure("closed", `${name}: the connection is closed`);
-    const { code, message, messages, more, missed } = await rooms.ask({ type: "history", group: name, ...request, times: true });
+    const { code, message, messages, more, missed } = await rooms.history(name, request);
     if (code) throw failure(String(code), String(message));
     return { messages, more, missed } as HistoryPage;
   }

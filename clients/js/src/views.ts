@@ -5,6 +5,7 @@ import type { Gap, Message, PushError, Subscription, SubscriptionOptions } from 
 
 const seenMax = 1000; // messages that are remembered to drop duplicates
 const retryMs = 1000;
+const loadRetries = 5; // of a text, after 1, 2, 4, 8 and 16 s
 const fillMs = 10_000; // for a page of missed messages, before they are reported as a gap
 
 type Stored = Message & { seq: number };
@@ -165,23 +166,42 @@ export interface TextStream extends Pick<Subscription, "ready" | "close"> {
 
 export interface TextOptions {
   saved?: SavedText | null;
-  /** Fetches the text so far from your back end: after the join, and whenever chunks are missing. */
+  /** Fetches the text so far from your back end: after the join, and whenever chunks are missing. A failure is retried for 31 s. */
   load(): Promise<string>;
   /** Receives the whole text each time it has grown. */
   onText(text: string): void;
 }
 
 /** Follows a text that is published in chunks `{at, text}`, where `at` counts UTF-16 code units. */
-export function streamText(connection: { subscribe(group: string, options: SubscriptionOptions): Subscription }, group: string, options: TextOptions): TextStream {
+export function streamText(connection: { readonly state?: string; subscribe(group: string, options: SubscriptionOptions): Subscription }, group: string, options: TextOptions): TextStream {
   let text = "", closed = false, loaded = !!options.saved?.pos;
+  let loads = 0, retrying: Promise<void> | undefined;
   const extend = (longer: string): void => {
     if (closed || longer.length <= text.length) return;
     text = longer;
     options.onText(text);
   };
-  const load = async (): Promise<void> => {
-    extend(await options.load());
-    loaded = true;
+  const stopped = (): boolean => closed || connection.state === "closed";
+  const attempt = async (): Promise<void> => {
+    const mine = ++loads, whole = await options.load();
+    if (mine === loads) loaded = true; // an earlier load may lack the chunks that a later one is for
+    extend(whole);
+  };
+  const retry = async (error: unknown): Promise<void> => {
+    for (let tries = 0; !loaded; tries++) {
+      if (tries === loadRetries) throw error;
+      await new Promise(resolve => setTimeout(resolve, retryMs * 2 ** tries));
+      if (stopped()) return;
+      await attempt().catch((again: unknown) => { error = again; });
+    }
+  };
+  const shareRetries = (error: unknown): Promise<void> => retrying ??= retry(error).finally(() => { retrying = undefined; });
+  // The retries run outside the handler, which would hold up other subscriptions.
+  const load = (): Promise<void> => {
+    loaded = false;
+    return attempt().catch((error: unknown) => {
+      if (!retrying) shareRetries(error).catch(rethrow);
+    });
   };
   extend(options.saved?.text ?? "");
   const subscription = connection.subscribe(group, {
@@ -195,7 +215,7 @@ export function streamText(connection: { subscribe(group: string, options: Subsc
     },
   });
   return {
-    ready: loaded ? subscription.ready : subscription.ready.then(load),
+    ready: loaded ? subscription.ready : subscription.ready.then(() => attempt().catch(shareRetries)),
     save: () => ({ text, pos: loaded ? subscription.pos : "" }),
     close() {
       closed = true;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { withHistory, withMissed } from "../src/views.js";
+import { streamText, withHistory, withMissed } from "../src/views.js";
 import { inWorld, settle } from "./world.js";
 import type { Message, SubscriptionOptions } from "../src/index.js";
 
@@ -27,7 +27,7 @@ test("a failed line holds the position, and the later lines arrive", async t => 
   assert.deepEqual([seen, view.pos, resumed.pos, uncaught.mock.callCount()], [[1, 3, 1, 3, 4], "g~history-0-0-1", "saved", 2]);
 });
 
-for (const gap of [{ reason: "ttl" }, { reason: "replay", after: "e-0-1", pos: "e-0-5" }]) {
+for (const gap of [{ reason: "ttl" }, { reason: "parked" }, { reason: "replay", after: "e-0-1", pos: "e-0-5" }]) {
   test(`a page without onMessage does not acknowledge the inbox's gap ${gap.reason}`, inWorld(async w => {
     await w.connect({ onMessage: undefined }).clock.pass(0);
     w.socket.hello({ pos: "e-0-1" });
@@ -35,3 +35,19 @@ for (const gap of [{ reason: "ttl" }, { reason: "replay", after: "e-0-1", pos: "
     assert.equal(w.push.pos, "e-0-1");
   }));
 }
+
+test("streamText retries a failed load, and saves no position meanwhile", inWorld(async w => {
+  let failures = 2, whole = "a", handlers: SubscriptionOptions = {};
+  const load = (): Promise<string> => failures-- > 0 ? Promise.reject(new Error("down")) : Promise.resolve(whole);
+  const stream = streamText({ subscribe: (_, given) => { handlers = given; return room; } }, "answer", { load, onText: () => undefined });
+  await w.connect().clock.pass(0);
+  await w.clock.pass(3000);
+  assert.deepEqual(stream.save(), { text: "a", pos: room.pos });
+  await stream.ready;
+  failures = 1;
+  whole = "ab";
+  await handlers.onGap?.({ reason: "replay" });
+  assert.deepEqual(stream.save(), { text: "a", pos: "" });
+  await w.clock.pass(1000);
+  assert.deepEqual(stream.save(), { text: "ab", pos: room.pos });
+}));
