@@ -49,6 +49,7 @@ func run(args []string) int {
 		handover.Refuse(links, said.String())
 		return exit
 	}
+	cfg.PlaceAdminSocket(links != nil)
 	if os.Getenv("GOMAXPROCS") == "" {
 		runtime.GOMAXPROCS(tune.Processors(cfg.Loops, runtime.NumCPU(), runtime.GOMAXPROCS(0)))
 	}
