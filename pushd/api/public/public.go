@@ -21,6 +21,7 @@ import (
 
 // The only paths that need no credential. Reverb and Soketi use them for health checks.
 const (
+	pathRoot  = "/"
 	pathUp    = "/up"
 	pathReady = "/ready"
 )
@@ -65,7 +66,7 @@ func New(c Config) *Server {
 // Claims implements bridge.Server.
 func (*Server) Claims(path string) bool {
 	native := strings.HasPrefix(path, "/v1/") && path != wire.PathDispatch
-	return native || path == pathUp || path == pathReady || strings.Contains(path, "/apps/")
+	return native || path == pathRoot || path == pathUp || path == pathReady || strings.Contains(path, "/apps/")
 }
 
 // Serve implements bridge.Server.
@@ -85,7 +86,10 @@ func (s *Server) route(w http.ResponseWriter, r *http.Request) {
 	switch path := r.URL.Path; {
 	case path == pathReady && s.ready() != nil: // the reason is for operators only
 		http.Error(w, "not ready", http.StatusServiceUnavailable)
-	case path == pathUp || path == pathReady:
+	case path == pathRoot && (r.URL.RawQuery != "" || r.Method == http.MethodPost || r.Header.Get("Upgrade") != ""): // a wrong URL must not look like success
+		access.Refuse(w, &pushdapi.Error{Status: http.StatusNotFound, Code: "not_found",
+			Message: "the path / is only a health check: connect to /connect, or publish to /v1/send"})
+	case path == pathRoot || path == pathUp || path == pathReady:
 		_, _ = io.WriteString(w, "OK") // a failure means that the client is gone
 	default:
 		s.authenticated.ServeHTTP(w, r)

@@ -134,6 +134,8 @@ func TestClientPortNeedsCredentialsAndHasNoOperatorRoutes(t *testing.T) {
 		f(line, "admin", "", "404 *")
 	}
 	dialHTTP(t, r.Client(), 0).exchange("GET /up HTTP/1.0\r\n\r\n", "200 OK")
+	dialHTTP(t, r.Client(), 0).exchange("GET / HTTP/1.0\r\n\r\n", "200 OK")
+	dialHTTP(t, r.Client(), 0).exchange("GET /?user=ann HTTP/1.0\r\n\r\n", "404 *")
 
 	r = start(t, shop, nil)
 	f("GET /up", "", "", "404 *")
