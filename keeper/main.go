@@ -43,6 +43,15 @@ func run(args []string) int {
 	if err != nil {
 		log.Warn("cannot notify systemd", "err", err)
 	}
+	replaced := func(err error) {
+		log.Error("the keeper must not run", "err", err)
+		os.Exit(settings.ExitUsage) // which systemd does not restart
+	}
+	host := identity.Dir(cfg.IdentityDir)
+	if err := host.CheckReplaced(context.Background()); err != nil {
+		replaced(err)
+	}
+	go host.WatchReplaced(context.Background(), replaced) // ends with the process
 	m, err := open(&cfg, log)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "keeper:", err)

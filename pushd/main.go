@@ -15,6 +15,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/build"
 	"github.com/pushfleet/pushfleet/internal/daemon"
+	"github.com/pushfleet/pushfleet/internal/identity"
 	"github.com/pushfleet/pushfleet/internal/settings"
 	"github.com/pushfleet/pushfleet/pushd/control/config"
 	"github.com/pushfleet/pushfleet/pushd/control/tune"
@@ -56,6 +57,7 @@ func run(args []string) int {
 	cfg.MemoryLimit = conns.GroupMemoryLimit(os.DirFS("/"))
 	level := new(slog.LevelVar) // turned by the knob log.level
 	log := daemon.Log(os.Stderr, level, cfg.LogFormat, os.Getenv)
+	exitIfReplaced(identity.Dir(cfg.Keeper.IdentityDir), log, links != nil)
 	stays := links == nil && handover.MustStay()
 	n, err := newNode(cfg, log, links)
 	if err != nil {
@@ -86,6 +88,21 @@ func run(args []string) int {
 		return 1
 	}
 	return 0
+}
+
+// exitIfReplaced ends the process, now or later, if pushctl recover has replaced this host. There is no drain,
+// during which the node would confirm messages that the fleet never gets.
+func exitIfReplaced(host identity.Dir, log *slog.Logger, successor bool) {
+	exit := func(err error) {
+		log.Error("the node must not run", "err", err)
+		os.Exit(settings.ExitUsage) // which systemd does not restart
+	}
+	if !successor { // the old process has been checking
+		if err := host.CheckReplaced(context.Background()); err != nil {
+			exit(err)
+		}
+	}
+	go host.WatchReplaced(context.Background(), exit) // ends with the process
 }
 
 // restart is the cause of a stop after which this program starts.

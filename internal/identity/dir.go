@@ -28,6 +28,7 @@ const (
 	ItemsFile    = "items.json"    // of the first keeper, until it has set these configuration items
 	SettingsFile = "settings.toml" // of a new node, until the keepers have sent the item "settings"
 	AdoptFile    = "adopt"         // of the first keeper, until it has made a copied Raft log its own
+	ReplacedFile = "replaced"      // see ErrReplaced
 	stateFile    = "identity.json"
 )
 

@@ -158,6 +158,8 @@ type RemoveRequest struct {
 	Token string `json:"token,omitempty"` // the name of an API token to revoke with it
 	Why   string `json:"why,omitempty"`
 	Force bool   `json:"force,omitempty"` // even if it has the only replica of a shard
+	// Replaced makes the host's programs stop if they return. pushctl recover sets it.
+	Replaced bool `json:"replaced,omitempty"`
 }
 
 // Removal is the response to a RemoveRequest.
@@ -240,6 +242,23 @@ func (c *Client) Enroll(ctx context.Context, r EnrollRequest) (out *Enrolled, er
 func (c *Client) Renew(ctx context.Context, r RenewRequest) (out *Bundle, err error) {
 	err = c.call(ctx, request{method: http.MethodPost, path: "/v1/renew", in: r, out: &out})
 	return out, err
+}
+
+// ReplacedRequest asks whether pushctl recover has replaced a host.
+type ReplacedRequest struct {
+	Hash string `json:"hash"` // of the host's token
+}
+
+// ReplacedResponse is the response to a ReplacedRequest.
+type ReplacedResponse struct {
+	Replaced bool `json:"replaced"`
+}
+
+// Replaced reports whether the responding keeper knows that the host with this token hash was replaced.
+func (c *Client) Replaced(ctx context.Context, hash string) (bool, error) {
+	var out ReplacedResponse
+	err := c.call(ctx, request{method: http.MethodPost, path: "/v1/replaced", in: ReplacedRequest{hash}, out: &out})
+	return out.Replaced, err
 }
 
 // Rotate starts a rotation.

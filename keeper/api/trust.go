@@ -76,6 +76,15 @@ func (s *Server) renew(w http.ResponseWriter, r *http.Request, who identity) err
 	return writeJSON(w, out)
 }
 
+// replaced needs no leader, because a replacement is never undone.
+func (s *Server) replaced(w http.ResponseWriter, r *http.Request, _ identity) error {
+	b, err := anonymous[keeperapi.ReplacedRequest](w, r)
+	if err != nil {
+		return err
+	}
+	return writeJSON(w, keeperapi.ReplacedResponse{Replaced: slices.Contains(s.cfg.State.Trust().Replaced, b.Hash)})
+}
+
 func (s *Server) trust(*http.Request) (any, error) { return s.cfg.Trust.Status() }
 
 func (s *Server) invite(ctx context.Context, r *http.Request, who identity, b *keeperapi.Invitation) (any, error) {
@@ -119,7 +128,7 @@ func (s *Server) removeNode(ctx context.Context, r *http.Request, who identity, 
 			return nil, err
 		}
 	}
-	return s.cfg.Trust.Remove(ctx, trust.Caller{Who: who.Who, From: who.From, Why: b.Why}, id, b.Token)
+	return s.cfg.Trust.Remove(ctx, trust.Caller{Who: who.Who, From: who.From, Why: b.Why}, state.Removal{Node: id, Token: b.Token, Replaced: b.Replaced})
 }
 
 func (s *Server) isStopped(id string) bool {

@@ -139,7 +139,12 @@ func (c *Command) Needs() int {
 		return invitationsNeed(b.Invitations...)
 	case keeperapi.Invitation:
 		return invitationsNeed(b)
-	case Enrollment, Installed, Removal, Rotation, keeperapi.Document:
+	case Removal:
+		if b.Replaced {
+			return 6
+		}
+		return 5
+	case Enrollment, Installed, Rotation, keeperapi.Document:
 		return 5
 	case keeperapi.PlacementChange:
 		return 5

@@ -37,6 +37,8 @@ type Removal struct {
 	Node  string `json:"node"`
 	Token string `json:"token,omitempty"` // an API token to remove as well
 	Undo  bool   `json:"undo,omitempty"`  // accept the name again
+
+	Replaced bool `json:"replaced,omitempty"` // see keeperapi.RemoveRequest
 }
 
 // ErrNoCA refuses what only a fleet from pushctl init can do.
@@ -206,6 +208,9 @@ func (s *State) judgeRemoval(_ *command, b *Removal) (commit, *keeperapi.Error) 
 			return keeperapi.Result{}
 		}
 		t.audited("remove node " + b.Node)
+		if h := trust.Hosts[b.Node]; b.Replaced && h.Keeper {
+			trust.Replaced = keepLast(append(slices.Clone(trust.Replaced), h.Hash), revokedKeysMax)
+		}
 		trust.remove(b.Node, t.At)
 		for _, name := range []string{b.Token, keeperapi.HostAdmin(b.Node)} {
 			if token := s.tokens[name]; token != nil {

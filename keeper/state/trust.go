@@ -22,6 +22,7 @@ type Trust struct {
 	Invitations map[string]Invitation `json:"invitations,omitempty"`  // by hash
 	Removed     map[string]Removed    `json:"removed,omitempty"`      // by name
 	RevokedKeys [][]byte              `json:"revoked_keys,omitempty"` // of removed keepers
+	Replaced    []string              `json:"replaced,omitempty"`     // token hashes of replaced hosts; they outlast the reuse of a name
 }
 
 // Ring is a key, and during a rotation its successor or its predecessors.

@@ -11,10 +11,10 @@ import (
 
 // Remove locks a machine out. It may be repeated. The keeper of the machine leaves the cluster before
 // the removal is committed, and Run makes the new secrets only afterwards, so they never reach that keeper.
-func (s *Service) Remove(ctx context.Context, by Caller, name, token string) (*keeperapi.Removal, error) {
+func (s *Service) Remove(ctx context.Context, by Caller, body state.Removal) (*keeperapi.Removal, error) {
+	name, token := body.Node, body.Token
 	t, members := s.cfg.State.Trust(), s.cfg.Member.Status().Members
 	host, joined := t.Hosts[name]
-	body := state.Removal{Node: name, Token: token}
 	if err := s.check(state.Command{Op: state.OpRemove, Who: by.Who, Why: by.Why, Body: body}); err != nil {
 		return nil, err
 	}

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v2"
@@ -86,7 +87,7 @@ func newHost(o *app.Options, c *cli.Context, detect func() (string, error)) (*ho
 		return nil, err
 	}
 	if h.installed != nil {
-		return h, h.checkSame(c)
+		return h, cmp.Or(h.identity(pushd).CheckReplaced(c.Context), h.checkSame(c))
 	}
 	short, _, _ := strings.Cut(o.Hostname, ".")
 	if h.adopting {
@@ -147,7 +148,8 @@ func (h *host) checkUnused() error {
 	if _, err := os.Stat(filepath.Join(h.stateDir(pushd), "inbox")); err == nil {
 		found = append(found, h.stateDir(pushd))
 	}
-	if entries, _ := os.ReadDir(h.stateDir(keeper)); len(entries) > 1 || len(entries) == 1 && entries[0].Name() != "identity" {
+	entries, _ := os.ReadDir(h.stateDir(keeper))
+	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() != "identity" && !isSetAside(e) }) {
 		found = append(found, h.stateDir(keeper))
 	}
 	if len(found) > 0 {

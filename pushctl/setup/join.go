@@ -73,6 +73,13 @@ func enroll(ctx context.Context, o *app.Options, t joinToken, r keeperapi.Enroll
 }
 
 func joinHost(o *app.Options, c *cli.Context, t joinToken) error {
+	old, err := openHost(c)
+	if err != nil {
+		return err
+	}
+	if err := old.retireIfReplaced(c.Context, o); err != nil {
+		return fmt.Errorf("cannot set aside the files of this replaced host: %w; correct that, and repeat this command", err)
+	}
 	h, err := newHost(o, c, func() (string, error) { return addressTowards(t.keepers) })
 	if err != nil {
 		return err

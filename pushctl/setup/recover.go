@@ -101,7 +101,7 @@ func (r *recoverResult) lines() []string {
 	lines := []string{fmt.Sprintf("The fleet continues from this host. Stored messages recovered: %d.", r.Messages),
 		missing + " Clients get a gap, and may get acknowledged messages again.",
 		"Changes that had not reached this host are lost: repeat recent revocations, erasures and changes of settings.",
-		"Never start the lost hosts with their old disks: together they would run as a second fleet. Take them out of your DNS records and load balancers.",
+		"Take the lost hosts out of your DNS records and load balancers. If they return, they stop as soon as they reach this host, and pushctl join adds them again.",
 		"On other operators' machines, run pushctl trust update now, so that their contexts drop the lost keepers.",
 		"The old replica is in " + r.Kept + ". Delete it after the next backup."}
 	if r.AdminToken != "" {
@@ -123,6 +123,9 @@ func recoverFleet(o *app.Options, c *cli.Context) error {
 	}
 	if cmp.Or(h.installed.Shard, keeperapi.MainShard) != keeperapi.MainShard {
 		return errors.New("this host has no replica of the main shard: run keeper recover, and restore a backup of the store")
+	}
+	if err := h.identity(pushd).CheckReplaced(c.Context); err != nil {
+		return err
 	}
 	r, err := h.loadRecovery(o.Now())
 	if err != nil {
@@ -196,7 +199,7 @@ func (h *host) removeLostHosts(ctx context.Context, o *app.Options, r *recovery)
 		if err := h.saveAdminToken(ctx, f, other.Name, r); err != nil {
 			return err
 		}
-		removal, err := f.RemoveNode(ctx, other.Name, keeperapi.RemoveRequest{Why: "pushctl recover", Force: true})
+		removal, err := f.RemoveNode(ctx, other.Name, keeperapi.RemoveRequest{Why: "pushctl recover", Force: true, Replaced: true})
 		if err != nil {
 			return err
 		}
