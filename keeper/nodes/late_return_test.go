@@ -10,11 +10,11 @@ import (
 func TestNodeThatReturnsJustBeforeItsRemovalStaysListed(t *testing.T) {
 	var p peers
 	p.lead()
-	start := time.Now()
+	start, connected := time.Now(), false
 	hello := func() { p.met(&keeperapi.Peer{Address: "a:7405"}, "a", "1", "secret") }
 	f := func(at time.Duration, leases map[string]bool, want bool) {
 		t.Helper()
-		p.look(leases, func(string) bool { return true }, start.Add(at))
+		p.look(leases, func(string) bool { return connected }, func(string) bool { return true }, start.Add(at))
 		if _, listed := p.all["a"]; listed != want {
 			t.Fatalf("listed after %v: %t, want %t", at, listed, want)
 		}
@@ -26,4 +26,11 @@ func TestNodeThatReturnsJustBeforeItsRemovalStaysListed(t *testing.T) {
 	f(2*upgradeMax, map[string]bool{"a": true}, true)
 	f(3*upgradeMax, nil, true)
 	f(5*upgradeMax, nil, false)
+
+	hello()
+	connected = true
+	f(6*upgradeMax, nil, true)
+	f(20*upgradeMax, nil, true) // however long the commit takes
+	connected = false
+	f(21*upgradeMax, nil, false)
 }

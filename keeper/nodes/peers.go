@@ -122,9 +122,9 @@ func (p *peers) drop(id string) {
 }
 
 // look drops nodes that are gone, and tells all when something has changed. alive are
-// the nodes whose lease lasts; true for those that this leader has heard. trusted reports
-// whether a node has a session in which it gets the secret.
-func (p *peers) look(alive map[string]bool, trusted func(id string) bool, now time.Time) {
+// the nodes whose lease lasts; true for those that this leader has heard. connected reports
+// whether a node has a session, and trusted whether it gets the secret in that session.
+func (p *peers) look(alive map[string]bool, connected, trusted func(id string) bool, now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	partial := false
@@ -140,7 +140,7 @@ func (p *peers) look(alive map[string]bool, trusted func(id string) bool, now ti
 			delete(p.gone, id)
 		case !missed:
 			p.gone[id] = now
-		case now.Sub(since) > upgradeMax:
+		case now.Sub(since) > upgradeMax && !connected(id): // only a new session would list the node again
 			p.drop(id)
 		}
 	}
@@ -190,5 +190,6 @@ func (d *Sessions) lookAtPeers(now time.Time) {
 	}
 	d.peers.follow(d.cfg.State.Trust(), at)
 	d.peers.place(d.cfg.State.Placement())
-	d.peers.look(alive, func(id string) bool { s := d.session(id); return s != nil && s.mayKnowSecret() }, now)
+	connected := func(id string) bool { return d.session(id) != nil }
+	d.peers.look(alive, connected, func(id string) bool { s := d.session(id); return s != nil && s.mayKnowSecret() }, now)
 }

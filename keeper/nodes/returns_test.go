@@ -16,7 +16,7 @@ func TestNodeLearnsThatItWasDropped(t *testing.T) {
 			p.met(&keeperapi.Peer{}, id, "epoch", "secret")
 		}
 		for i, alive := range []map[string]bool{{"a": true, "b": true}, alive, alive} {
-			p.look(alive, func(string) bool { return true }, time.Now().Add(time.Duration(1+i)*time.Minute))
+			p.look(alive, func(string) bool { return false }, func(string) bool { return true }, time.Now().Add(time.Duration(1+i)*time.Minute))
 		}
 		p.met(&keeperapi.Peer{}, "b", "epoch", "secret")
 		p.met(&keeperapi.Peer{Linked: true}, "b", "epoch", "")
