@@ -1,6 +1,7 @@
 package app
 
 import (
+	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -79,12 +80,37 @@ func (e *Env) SaveContext(name string, keepers []string, roots, token string) (*
 		return nil, err
 	}
 	text := fmt.Sprintf("%s\n%s%s\nkeeper_ca = %q\ntoken_file = %q\n", old, contextHead(saved.Name), TOMLList(keepers), caFile, tokenFile)
-	if saved.Current = saved.Current && !regexp.MustCompile(`(?m)^\s*current\s*=`).Match(old); saved.Current {
+	if saved.Current = saved.Current && !currentLine.Match(old); saved.Current {
 		format := regexp.MustCompile(`^format\s*=.*\n`).FindString(text)
 		text = fmt.Sprintf("%scurrent = %q\n%s", format, saved.Name, text[len(format):])
 	}
 	return saved, WriteFile(c.path, Private, Content([]byte(text)))
 }
+
+// SupersedeContext makes saved the current context if the current one is of the same fleet before a restore: it
+// has the same CA, and its keepers are gone.
+func (e *Env) SupersedeContext(ctx context.Context, saved *SavedContext, roots string) error {
+	c, err := e.config()
+	if err != nil || saved.Current {
+		return err
+	}
+	old := c.Contexts[c.Current]
+	oldRoots, _ := os.ReadFile(old.KeeperCA) // a context need not have a CA
+	if len(old.Keepers) == 0 || !strings.Contains(string(oldRoots), roots) {
+		return nil
+	}
+	if _, err := findKeeper(ctx, old.Keepers); err == nil {
+		return nil
+	}
+	text, err := textfile.Read(c.path)
+	if err != nil {
+		return err
+	}
+	saved.Current = currentLine.Match(text)
+	return WriteFile(c.path, Private, Content(currentLine.ReplaceAllLiteral(text, fmt.Appendf(nil, "current = %q", saved.Name))))
+}
+
+var currentLine = regexp.MustCompile(`(?m)^[ \t]*current\s*=.*`)
 
 // isUnusedContextDir reports whether a directory has at most the temporary file of an interrupted SaveContext.
 func isUnusedContextDir(dir string) bool {

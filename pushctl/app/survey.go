@@ -23,6 +23,7 @@ type Survey struct {
 	follow  sync.Once
 	o       *Options
 	named   []string // the keepers that flags, environment or context name
+	access  keepers  // their credentials
 	keepers []*Fleet // one client for each address
 	clients map[[2]string]*pushdapi.Client
 
@@ -84,16 +85,28 @@ func (o *Options) Survey() (*Survey, error) {
 			addrs = []string{local}
 		}
 	}
-	for _, addr := range addrs {
-		k.addrs = []string{addr}
-		keeper, err := o.fleet(f.ctx, k)
-		if err != nil {
-			s.Close()
-			return nil, err
-		}
-		s.keepers = append(s.keepers, keeper)
+	s.access = k
+	if err := s.openKeepers(f.ctx, addrs); err != nil {
+		return nil, err
 	}
 	return s, nil
+}
+
+// openKeepers replaces the clients of the keepers.
+func (s *Survey) openKeepers(ctx context.Context, addrs []string) error {
+	var opened []*Fleet
+	for _, addr := range addrs {
+		keeper, err := s.o.fleet(ctx, keepers{addrs: []string{addr}, also: s.access.also}.or(s.access))
+		if err != nil {
+			return err
+		}
+		opened = append(opened, keeper)
+	}
+	for _, k := range s.keepers {
+		k.Close()
+	}
+	s.keepers = opened
+	return nil
 }
 
 // Close closes all connections.
@@ -107,15 +120,24 @@ func (s *Survey) Close() {
 }
 
 // followKeepers updates the context through a keeper that has a leader. The cache of nodes is indexed by the keepers.
-func (s *Survey) followKeepers(ctx context.Context, v *health.View, known []keeperapi.NodeInfo) {
+// It reports whether the survey now asks other addresses.
+func (s *Survey) followKeepers(ctx context.Context, v *health.View, known []keeperapi.NodeInfo) bool {
 	i := slices.IndexFunc(v.Keepers, func(k health.Keeper) bool { return k.Status.LeaderID != "" })
 	if i < 0 {
-		return
+		return false
 	}
+	c, name, saved := s.o.savedContext()
+	fromContext := saved && slices.Equal(s.named, c.Contexts[name].Keepers)
 	keepers := s.keepersUp[v.Keepers[i].Status.ID].followKeepers(ctx)
-	if keepers != nil {
-		s.o.rememberNodes(keepers, known)
+	if keepers == nil {
+		return false
 	}
+	s.o.rememberNodes(keepers, known)
+	if !fromContext || slices.Equal(keepers, s.named) || s.openKeepers(ctx, keepers) != nil {
+		return false
+	}
+	s.named = keepers
+	return true
 }
 
 // Look asks everybody once. It fails only if there is nobody to ask, or the token is refused.
@@ -139,7 +161,11 @@ func (s *Survey) Look(ctx context.Context) (*health.View, error) {
 		}
 	case s.named != nil:
 		s.o.rememberNodes(s.named, known)
-		s.follow.Do(func() { s.followKeepers(ctx, v, known) })
+		moved := false
+		s.follow.Do(func() { moved = s.followKeepers(ctx, v, known) })
+		if moved {
+			return s.Look(ctx)
+		}
 	}
 	if s.o.Named == nil && s.named == nil { // the node of this machine may have no address that the keepers know
 		addr, err := findNode(ctx, defaultNodes(s.o.Getenv, os.Geteuid()))

@@ -151,7 +151,16 @@ func joinOperator(o *app.Options, c *cli.Context, t joinToken) error {
 	if err != nil {
 		return err
 	}
-	e, err := enroll(c.Context, o, t, keeperapi.EnrollRequest{Applicant: keeperapi.Applicant{Name: name, Hash: keeperapi.HashToken(token)}})
+	hash := keeperapi.HashToken(token)
+	register := func() (*keeperapi.Enrolled, error) {
+		return enroll(c.Context, o, t, keeperapi.EnrollRequest{Applicant: keeperapi.Applicant{Name: name, Hash: hash}})
+	}
+	e, err := register()
+	// The default name is taken if this user has joined before. An interrupted join may have spent the token on the second name.
+	if no, ok := errors.AsType[*keeperapi.Error](err); ok && !c.IsSet("name") && (no.Code == keeperapi.CodeExists || no.Code == keeperapi.CodeInvitation) {
+		name += "-" + hash[:6]
+		e, err = register()
+	}
 	if no, ok := errors.AsType[*keeperapi.Error](err); ok && no.Code == keeperapi.CodeExists {
 		return fmt.Errorf("the fleet already has an API token called %s: repeat the command with another --name", name)
 	} else if err != nil {
@@ -159,6 +168,9 @@ func joinOperator(o *app.Options, c *cli.Context, t joinToken) error {
 	}
 	saved, err := o.SaveContext(cmp.Or(c.String("context"), e.Settings.Name), e.Node.Keepers, e.Node.Roots, token)
 	if err != nil {
+		return err
+	}
+	if err := o.SupersedeContext(c.Context, saved, e.Node.Roots); err != nil {
 		return err
 	}
 	return o.Print(app.One(map[string]any{"token_name": name, "context": saved}, func() []string {

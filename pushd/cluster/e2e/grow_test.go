@@ -71,6 +71,16 @@ func TestOneHostGrowsToThree(t *testing.T) {
 			return strings.Contains(third.read(j.home+"/pushctl/config.toml"), j.lan.Addr("n4"))
 		})
 		j.voters()
+		contexts := j.home + "/pushctl/config.toml"
+		j.file(contexts, strings.Replace(third.read(contexts), j.lan.Addr("n4"), j.lan.Addr("n3"), 1))
+		testlan.Eventually(t, "the context follows again", func() bool {
+			out, _ := j.try("", "status", "-o", "json")
+			followed := strings.Contains(third.read(contexts), j.lan.Addr("n4"))
+			if followed && strings.Contains(out, "keeper at "+j.lan.Addr("n3")) {
+				t.Errorf("status misses the keeper at its old address:\n%s", out)
+			}
+			return followed
+		})
 		c.whole(t)
 		if os.Getenv("E2E_DISASTER") != "" {
 			j.disaster(c, p, second, third)

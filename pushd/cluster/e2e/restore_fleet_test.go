@@ -24,6 +24,12 @@ func TestRestoreOnNewHost(t *testing.T) {
 	j.says("n1", "nodes")
 	client := j.do("", "token", "--sub", "erin", "--key", saved+"client-tokens.key")
 	backEnd := j.do("", "keeper", "tokens", "add", "shop", "--role", "publish")
+	operator := *j
+	operator.config = "operator"
+	operator.do("", "join", j.do("", "invite", "--operator", "admin"))
+	if out := operator.do("", "join", j.do("", "invite", "--operator", "read"), "-o", "json"); !strings.Contains(out, `"current": false`) {
+		t.Errorf("a working context was superseded: %s", out)
+	}
 	j.do("n1", "backup", "--root", old.state)
 	write(old.state+"/var/backups/pushfleet/fleet-20200101T000000Z.age", "")
 	j.do("n1", "backup", "--root", old.state, "--keep", "1")
@@ -78,6 +84,10 @@ func TestRestoreOnNewHost(t *testing.T) {
 	for _, token := range []string{backEnd, strings.TrimSpace(old.read(saved + "token"))} {
 		curl("delivered", "-H", "Authorization: Bearer "+token, "https://"+j.lan.Addr("n2")+":7403/v1/send", "-d", `{"user":"bob","data":1}`)
 	}
+	again := j.do("", "invite", "--operator", "admin")
+	operator.do("", "join", again)
+	operator.do("", "join", again) // as after an interruption
+	operator.says("n1", "nodes")
 	j.setUp("n3", "join", j.invite())
 	j.setUp("n4", "join", j.invite())
 	j.voters()
