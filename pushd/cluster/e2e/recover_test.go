@@ -91,9 +91,43 @@ func TestRecoverFromSurvivor(t *testing.T) {
 	}
 	receives(survivor)
 
-	j.setUp("n3", "join", j.invite(), "--name", "n5")
+	j.lostHostsReturn(j.nodes[0], j.nodes[2])
+	lost := j.nodes[2]
+	j.refused("was replaced", "n3", "recover", "--root", lost.state)
+	rejoin := []string{"join", j.invite(), "--name", "n3", "--root", lost.state}
+	j.killAt(lost.state+"/etc/keeper/keeper.toml", "n3", rejoin...) // after the data was set aside
+	j.do("n3", rejoin...)
+	kept, _ = filepath.Glob(lost.state + "/var/lib/pushd/replaced-*/inbox")
+	if len(kept) != 1 || !onDisk(kept[0]) {
+		t.Errorf("the replica of the replaced host was not kept: %v", kept)
+	}
+	j.boot(lost, "n3")
 	fresh := j.setUp("n4", "join", j.invite())
 	j.voters()
 	receives(fresh)
+	receives(lost)
 	testlan.Eventually(t, "a new host stores a message", func() bool { return stores(t, fresh, "later") })
+}
+
+// lostHostsReturn starts the replaced hosts, which must stop: first when they reach the survivor n2, and then on their own.
+func (j *joined) lostHostsReturn(lost ...*node) {
+	stops := func(n *node) {
+		for _, p := range []*testlan.Process{n.proc, j.keepers[n]} {
+			testlan.Eventually(j.t, n.id+" exits, and says how to rejoin", func() bool { return p.Logged("was replaced", "pushctl join") && !p.Running() })
+		}
+	}
+	for _, n := range lost {
+		j.lan.Cut(n.id, "n2")
+		j.boot(n, n.id)
+	}
+	for _, n := range lost {
+		testlan.Eventually(j.t, n.id+" runs", func() bool { return n.stats() != nil })
+		j.lan.Join(n.id, "n2")
+	}
+	for _, n := range lost {
+		stops(n)
+	}
+	j.lan.Cut(lost[0].id, "n2")
+	j.boot(lost[0], lost[0].id)
+	stops(lost[0])
 }
