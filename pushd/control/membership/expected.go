@@ -41,3 +41,16 @@ func (m *Member) StoreListed() bool {
 	others, _ := m.peers.Others()
 	return slices.ContainsFunc(others.List, func(p keeperapi.Peer) bool { return p.Inbox > 0 && m.canReach(p) })
 }
+
+// Known returns the names of the listed and the recently dropped nodes.
+func (m *Member) Known() []string {
+	if m.peers == nil {
+		return nil
+	}
+	nodes := m.Dropped()
+	others, _ := m.peers.Others()
+	for _, p := range others.List {
+		nodes = append(nodes, p.ID)
+	}
+	return nodes
+}

@@ -26,3 +26,16 @@ func TestReplicaInSync(t *testing.T) {
 		t.Errorf("a single server: %+v", s)
 	}
 }
+
+func TestReplicaThatNATSCannotName(t *testing.T) {
+	absent := &jetstream.PeerInfo{Name: "Server name unknown at this time (peerID: jHk2sdcY)"}
+	s := StateOf(&jetstream.StreamInfo{Cluster: &jetstream.ClusterInfo{Leader: "a", Replicas: []*jetstream.PeerInfo{absent}}}, 0)
+	f := func(want string, nodes ...string) {
+		t.Helper()
+		if got := WithNames(s, func() []string { return nodes }).Replicas[1].Node; got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+	f("gw-8", "gw-7", "gw-8")
+	f("unnamed-jHk2sdcY", "gw-7")
+}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/observe/figures"
+	"github.com/pushfleet/pushfleet/pushd/store/streams"
 )
 
 // Figures is the part of a sample that needs locks of the NATS server or its clients, which
@@ -33,7 +34,7 @@ func (r *Manager) readFigures() Figures {
 		return all
 	}
 	if b := r.now.Load(); b != nil {
-		all.Inbox.State, all.Inbox.Write = b.Log.State(), figures.Quantiles(b.Writer.WriteTimes())
+		all.Inbox.State, all.Inbox.Write = streams.WithNames(b.Log.State(), r.c.Member.Known), figures.Quantiles(b.Writer.WriteTimes())
 	}
 	return all
 }
