@@ -155,8 +155,10 @@ func statusLine(s keeperapi.Status, cfg *config.Config) string {
 		return fmt.Sprintf("waiting for %d keepers to bootstrap the cluster: %s", cfg.BootstrapExpect, strings.Join(cfg.Join, ", "))
 	case len(s.Members) == 0 && len(cfg.Join) > 0:
 		return "waiting to be admitted by " + strings.Join(cfg.Join, ", ")
+	case len(s.Members) == 0 && cfg.IdentityDir != "":
+		return "waiting for a leader; port " + keeperapi.RaftPort + " must be open between the keepers, in both directions"
 	case len(voters) == 0:
-		return "starts"
+		return "starting"
 	}
 	return fmt.Sprintf("no leader: waiting for a majority of %s and this keeper", others)
 }

@@ -115,8 +115,9 @@ func TestStatusLine(t *testing.T) {
 	f("leader of k2, k3, revision 7", keeperapi.Status{LeaderID: "k1", Members: voters("k1", "k2", "k3")}, config.Config{})
 	f("following k2, revision 7", keeperapi.Status{LeaderID: "k2", Members: voters("k1", "k2")}, config.Config{})
 	f("no leader: waiting for a majority of k2, k3 and this keeper", keeperapi.Status{Members: voters("k1", "k2", "k3")}, config.Config{})
-	f("starts", keeperapi.Status{Members: voters("k1")}, config.Config{})
-	f("starts", keeperapi.Status{}, config.Config{})
+	f("starting", keeperapi.Status{Members: voters("k1")}, config.Config{})
+	f("waiting for a leader; port 7411 must be open between the keepers, in both directions", keeperapi.Status{}, config.Config{IdentityDir: "identity"})
+	f("starting", keeperapi.Status{}, config.Config{})
 	f("waiting for 3 keepers to bootstrap the cluster: a:1, b:1, c:1", keeperapi.Status{}, config.Config{BootstrapExpect: 3, Join: []string{"a:1", "b:1", "c:1"}})
 	f("waiting to be admitted by a:1", keeperapi.Status{}, config.Config{Join: []string{"a:1"}})
 }

@@ -168,14 +168,19 @@ func keepersUnreachable(v *View) []Finding {
 	if v.KeepersErr == "" || slices.ContainsFunc(v.answered(), func(s *pushdapi.Stats) bool { return s.Follow.Connected }) {
 		return nil
 	}
-	return []Finding{finding(fmt.Sprintf("no keeper is responding (%s); messages flow, but knobs and tokens cannot be changed and nodes cannot join", v.KeepersErr))}
+	return []Finding{finding(fmt.Sprintf("no keeper is responding (%s); %s", v.KeepersErr, withoutKeepers(v)))}
 }
 
 func noLeader(v *View) []Finding {
 	if k := v.BestKeeper(); k == nil && !v.Leaderless || k != nil && k.LeaderID != "" {
 		return nil
 	}
-	return []Finding{finding("the keepers have no leader; messages flow, but knobs and tokens cannot be changed and nodes cannot join")}
+	return []Finding{finding("the keepers have no leader; " + withoutKeepers(v))}
+}
+
+// withoutKeepers claims that messages flow only if a node is ready.
+func withoutKeepers(v *View) string {
+	return when(slices.ContainsFunc(v.answered(), (*pushdapi.Stats).Ready), "messages flow, but ") + "knobs and tokens cannot be changed and nodes cannot join"
 }
 
 func keepersDown(v *View) []Finding {
@@ -184,10 +189,12 @@ func keepersDown(v *View) []Finding {
 		return nil
 	}
 	var f Finding
+	var addresses []string
 	voters, down := 0, 0
 	for _, m := range k.Members {
 		failing := m.Known && !m.OK
 		if failing {
+			addresses = append(addresses, m.Address)
 			f.Where, f.Since = append(f.Where, m.ID), v.Now.Add(m.SinceMS.Go().Sub(k.NowMS.Go()))
 		}
 		if failing && m.SinceMS == 0 {
@@ -202,7 +209,7 @@ func keepersDown(v *View) []Finding {
 	if f.Where == nil {
 		return nil
 	}
-	f.Message = "not responding to the leader" + when(down >= (voters-1)/2, "; one more failure loses the majority")
+	f.Message = "not responding to the leader (stopped, or " + Names(addresses) + " is blocked)" + when(down >= (voters-1)/2, "; one more failure loses the majority")
 	return []Finding{f}
 }
 

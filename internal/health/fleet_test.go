@@ -59,9 +59,13 @@ func TestFleetRules(t *testing.T) {
 	f("unknown", "gw-1: in the fleet, but not queried", func(v *View) { v.Nodes = v.Nodes[1:] })
 
 	f("unknown", "this machine does not (timeout)", func(v *View) { v.Keepers, v.KeepersErr = nil, "timeout" })
-	f("critical keepers_unreachable[]", "timeout", func(v *View) { v.Keepers, v.KeepersErr, v.Nodes = nil, "timeout", nil })
+	f("critical keepers_unreachable[]", "(timeout); knobs", func(v *View) { v.Keepers, v.KeepersErr, v.Nodes = nil, "timeout", nil })
 	f("critical no_leader[]", "cannot be changed", func(v *View) { v.Keepers = v.Keepers[:1]; v.Keepers[0].Status.LeaderID = "" })
 	f("ok", "", func(v *View) { v.Keepers[0].Status.LeaderID = "" })
+	f("warning keeper_down[k3]", "k3:7411 is blocked", func(v *View) {
+		m := &v.Keepers[1].Status.Members[2]
+		m.OK, m.Address = false, "k3:7411"
+	})
 	f("warning keeper_down[k3]", "one more failure", func(v *View) { v.Keepers[1].Status.Members[2].OK = false })
 	f("critical keeper_disk_low[k1]", "free", func(v *View) { v.Keepers[0].Status.DiskFree-- })
 	f("critical keeper_certificate_expired[k3]", "--raft-tls-cert", func(v *View) { v.Keepers[2].Status.Certificates[0].Expires = noon() })
