@@ -32,7 +32,11 @@ func (h *host) retireIfReplaced(ctx context.Context, o *app.Options) error {
 	}
 	name := replacedPrefix + marker.ModTime().UTC().Format("20060102T150405Z")
 	if h.root == "" { // the host may rejoin without a keeper
-		if err := runProgram(ctx, o, "systemctl", "disable", "--quiet", "--now", pushd, keeper, backupTimer); err != nil {
+		args := []string{"disable", "--quiet", "--now", pushd, keeper}
+		if exists(backupTimerUnit) {
+			args = append(args, backupTimer)
+		}
+		if err := runProgram(ctx, o, "systemctl", args...); err != nil {
 			return err
 		}
 	}

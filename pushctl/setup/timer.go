@@ -17,8 +17,9 @@ import (
 )
 
 const (
-	backupTimer = "pushfleet-backup.timer"
-	backupName  = "fleet-20060102T150405Z.age" // a time layout
+	backupTimer     = "pushfleet-backup.timer"
+	backupTimerUnit = "/lib/systemd/system/" + backupTimer
+	backupName      = "fleet-20060102T150405Z.age" // a time layout
 )
 
 func (h *host) backupDir() string      { return h.path("var/backups/pushfleet") }
@@ -38,7 +39,7 @@ func (h *host) scheduleBackups(ctx context.Context, r *hostResult) error {
 			return err
 		}
 	}
-	if h.root != "" || !exists("/lib/systemd/system/"+backupTimer) {
+	if h.root != "" || !exists(backupTimerUnit) {
 		return nil
 	}
 	out, err := exec.CommandContext(ctx, "systemctl", "enable", "--now", backupTimer).CombinedOutput()
