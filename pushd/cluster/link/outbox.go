@@ -24,7 +24,8 @@ type outbox struct {
 	progressAt time.Time // the last acknowledgement, or the first frame in flight
 	sealedAt   time.Time // limits a busy link to about one frame per millisecond
 
-	writing *byte // the first byte of the frame in Config.Send, whose buffer must not be reused
+	writing *byte     // the first byte of the frame in Config.Send, whose buffer must not be reused
+	buffers sync.Pool // of acknowledged frames; records are added under the routing lock, where allocating is costly
 	stats   Stats
 	clock   clock
 }
@@ -38,10 +39,6 @@ type frame struct {
 	urgent  bool
 }
 
-// buffers are those of acknowledged frames. Records are added under the routing lock, so allocations there
-// limit the throughput of the node.
-var buffers = sync.Pool{New: func() any { return new(make([]byte, 1<<10)) }}
-
 func (o *outbox) size() int64 { return o.bytes }
 
 // add queues a record, and reports whether a frame may now be due earlier.
@@ -51,7 +48,10 @@ func (o *outbox) add(record []byte, urgent bool, now time.Time) (wake bool) {
 	}
 	before := len(o.open.b)
 	if before == 0 {
-		pooled := buffers.Get().(*[]byte)
+		pooled, ok := o.buffers.Get().(*[]byte)
+		if !ok {
+			pooled = new(make([]byte, 1<<10))
+		}
 		o.open = frame{b: (*pooled)[:headSize], pooled: pooled, at: now}
 	}
 	wake = before == 0 || urgent && !o.open.urgent
@@ -152,7 +152,7 @@ func (o *outbox) acknowledge(h *head, now time.Time) (wake bool) {
 		o.count(now, 0, f.records, uint32(len(f.b)))
 		if cap(f.b) <= 2*frameSize && &f.b[0] != o.writing {
 			*f.pooled = f.b
-			buffers.Put(f.pooled)
+			o.buffers.Put(f.pooled)
 		}
 	}
 	if n > 0 {
