@@ -73,3 +73,11 @@ func TestClosedRowSaysAll(t *testing.T) {
 		t.Errorf("got  %+v\nwant %+v", got, want)
 	}
 }
+
+func TestEmptyTotalsOfAnUpgradeAreNoConnection(t *testing.T) {
+	c := NewClosed(1)
+	err := c.TakeOver(nil)
+	if rows := c.List(push.CloseNone, 0); err != nil || len(rows) > 0 {
+		t.Errorf("got %+v, %v", rows, err)
+	}
+}

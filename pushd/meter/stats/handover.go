@@ -140,6 +140,9 @@ func (c *ClosedConn) append(e *handover.Enc) {
 
 // TakeOver reads a record of HandOver.
 func (c *Closed) TakeOver(record []byte) error {
+	if len(record) == 0 { // the totals of a node that has closed no connection
+		return nil
+	}
 	var conn ClosedConn
 	f := handover.Read(record)
 	for f.Next() {
