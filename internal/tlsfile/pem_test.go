@@ -3,6 +3,7 @@ package tlsfile_test
 import (
 	"crypto/ed25519"
 	"crypto/rand"
+	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
@@ -125,4 +126,27 @@ func TestRefusedFilesAreTriedAgain(t *testing.T) {
 		f(make([]byte, len(good)), false)
 		f(good, true)
 	})
+}
+
+func TestMissingIntermediate(t *testing.T) {
+	_, middle, leaf, key := chain(t)
+	parse := func(text string) []tls.Certificate {
+		pair, err := tls.X509KeyPair([]byte(text), []byte(key))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return []tls.Certificate{pair}
+	}
+	f := func(inUse, next []tls.Certificate, refused bool) {
+		t.Helper()
+		if err := tlsfile.CheckIntermediates(inUse, next); (err != nil) != refused {
+			t.Errorf("got %v", err)
+		}
+	}
+	full, alone := parse(leaf+middle), parse(leaf)
+	f(full, alone, true)
+	f(full, full, false)
+	f(alone, alone, false)
+	alone[0].Leaf.Extensions = []pkix.Extension{{Id: []int{1, 3, 6, 1, 4, 1, 11129, 2, 4, 2}}}
+	f(nil, alone, true)
 }

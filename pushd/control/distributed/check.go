@@ -55,7 +55,8 @@ func (i *Items) checkDocument(item, id string, now time.Time) error {
 		return tlsfile.CheckRoots(content, now)
 	case item == configitem.Certificates:
 		pairs, err := tlsfile.ParseBundle(content)
-		return cmp.Or(err, tlsfile.CheckServing(pairs, i.c.TLSHosts, now))
+		inUse, _ := i.TLSInUse()
+		return cmp.Or(err, tlsfile.CheckServing(pairs, i.c.TLSHosts, now), tlsfile.CheckIntermediates(inUse, pairs))
 	}
 	return nil
 }
