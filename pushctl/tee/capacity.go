@@ -167,9 +167,25 @@ func (t *teeing) capacitySource(step time.Duration) (s trafficSource, err error)
 		return s, err
 	}
 	s.node, s.name, err = t.named("from", "no production node or recording given")
+	if err != nil {
+		return s, err
+	}
+	if !t.c.IsSet("sample") {
+		stats, err := s.node.Stats(t.c.Context)
+		if err != nil {
+			return s, fmt.Errorf("count the connections of %s: %w", s.name, err)
+		}
+		o.Query.Sample = max(o.Query.Sample, sampleFor(stats.Connections.Total))
+	}
 	o.Production = s.node
 	s.traffic = capacity.Live{Options: o}
-	return s, err
+	return s, nil
+}
+
+// sampleFor returns the percentage of a node's connections that is enough to represent it.
+func sampleFor(connections int64) float64 {
+	const enough = 200
+	return float64(100 * enough / max(connections, enough))
 }
 
 func (t *teeing) recordedSource(path string, step time.Duration) (s trafficSource, err error) {

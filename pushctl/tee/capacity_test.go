@@ -90,3 +90,11 @@ func TestCapacityOfALiveNode(t *testing.T) {
 		t.Errorf("progress %q, page %.2000s", errs, page)
 	}
 }
+
+func TestSmallNodeGetsALargerSample(t *testing.T) {
+	for connections, want := range map[int64]float64{0: 100, 24: 100, 1000: 20, 4000: 5} {
+		if got := sampleFor(connections); got != want {
+			t.Errorf("%d connections: got %v, want %v", connections, got, want)
+		}
+	}
+}

@@ -178,3 +178,15 @@ func TestThinEvidenceIsNoted(t *testing.T) {
 	f(Step{Copies: 20, Load: 1, Connections: 10_000, Timed: 100}, "")
 	f(Step{Copies: 20, Load: 1, Connections: 1000, Timed: 100}, "only 50 connections")
 }
+
+func TestCopiesStayWithinTheMaximum(t *testing.T) {
+	f := func(load, share float64, want int) {
+		t.Helper()
+		if got := copiesWithin(load, share); got != want {
+			t.Errorf("got %d, want %d", got, want)
+		}
+	}
+	f(4, 0.895, 4)
+	f(0.3, 0.1, 3)
+	f(0.5, 1, 1)
+}

@@ -69,13 +69,15 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 func (t *test) search(ctx context.Context) error {
 	r := &t.report
 	share := t.Traffic.Share()
-	copiesFor := func(load float64) int { return int(min(math.Ceil(load/share), copiesMax)) }
-	for copies := copiesFor(t.Start); copies > 0; copies = nextCopies(r.Steps, copiesFor(t.Max)) {
+	first := min(int(math.Ceil(t.Start/share)), copiesWithin(t.Max, share))
+	largest := 0.0 // the share of live traffic varies from step to step
+	for copies := first; copies > 0; copies = nextCopies(r.Steps, copiesWithin(t.Max, largest)) {
 		s, err := t.confirmedStep(ctx, copies, float64(copies)*share)
 		if err != nil {
 			return err
 		}
 		share = s.Load / float64(copies)
+		largest = max(largest, share)
 		r.Steps = append(r.Steps, s)
 		slices.SortFunc(r.Steps, func(a, b Step) int { return cmp.Compare(a.Copies, b.Copies) })
 	}

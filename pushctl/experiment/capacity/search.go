@@ -52,3 +52,9 @@ func projectMemory(steps []Step, copies int) float64 {
 	perCopy := ratio(last.memoryShare()-first.memoryShare(), float64(last.Copies-first.Copies))
 	return last.memoryShare() + max(perCopy, 0)*float64(copies-last.Copies)
 }
+
+// copiesWithin returns the most copies of a share of the traffic that do not exceed a load, and at least one.
+func copiesWithin(load, share float64) int {
+	const roundingError = 1e-9
+	return int(max(1, min(load/share+roundingError, copiesMax)))
+}
