@@ -62,6 +62,9 @@ With --pid or --unit, the command inspects any server on this host by reading th
 				return err
 			}
 			look := func(ctx context.Context) (*app.View, error) { return topLook(ctx, o, nodes, q) }
+			if filtered := q.Where != "" || !selected.All(); filtered && !c.IsSet("by") && o.ForPeople() {
+				look = func(ctx context.Context) (*app.View, error) { return matchesLook(ctx, o, nodes, q) }
+			}
 			if every.D > 0 && o.Terminal && o.ForPeople() {
 				return topLive(c.Context, o, nodes, q, every.D)
 			}
@@ -95,4 +98,14 @@ func topLook(ctx context.Context, o *app.Options, nodes []*pushdapi.Client, q pu
 	}
 	return &app.View{Docs: app.Anys(a.Vals), Rows: app.Anys(merged.Rows),
 		Lines: func() []string { return table.Top(merged, o.Wide(), o.Style) }}, a.Err()
+}
+
+// matchesLook lists the busiest connections that match a filter, if none of them is waiting.
+func matchesLook(ctx context.Context, o *app.Options, nodes []*pushdapi.Client, q pushdapi.TopQuery) (*app.View, error) {
+	v, err := topLook(ctx, o, nodes, q)
+	if err != nil || len(v.Rows) > 0 {
+		return v, err
+	}
+	q.By = "out"
+	return topLook(ctx, o, nodes, q)
 }

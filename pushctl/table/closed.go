@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/charmbracelet/x/ansi"
+
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/units"
 )
@@ -35,10 +37,26 @@ func Closed(rows []ClosedRow, several bool, reason string, now time.Time, wide b
 	title := fmt.Sprintf("%s closed, latest first", units.Plural(int64(len(rows)), "connection"))
 	lines := []string{st.Apply(Strong, title) + "  " + Fit(counts(by, " "), ", ", Columns-2-Width(title))}
 	lines = append(lines, g.Lines(st.Columns(wide), st)...)
+	lines = append(lines, cutDetails(rows, strings.Join(lines, "\n"))...)
 	if by["slow"] > 0 && reason == "" {
 		lines = append(lines, "", "slow clients were disconnected: pushctl closed --reason slow")
 	}
 	return lines
+}
+
+// cutDetails repeats the latest details that the table has cut, each with the address of its latest client.
+func cutDetails(rows []ClosedRow, shown string) (lines []string) {
+	const detailsMax = 5
+	for i := 0; i < len(rows) && len(lines) < detailsMax; i++ {
+		if detail := Safe(rows[i].Detail); !strings.Contains(shown, detail) {
+			lines = append(lines, detail+orNone(rows[i].Peer != "", " (last from "+Safe(rows[i].Peer)+")"))
+			shown += "\n" + detail
+		}
+	}
+	if lines == nil {
+		return nil
+	}
+	return strings.Split("\n"+ansi.Wrap(strings.Join(lines, "\n"), Columns, ""), "\n")
 }
 
 func closedGrid(showClient bool) *Grid {

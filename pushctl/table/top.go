@@ -290,6 +290,8 @@ func NoRows(v *TopView) string {
 		return "no connection matches"
 	case v.Matched != nil && v.By == "wait":
 		return "none of them is waiting. To list the busiest, add --by out"
+	case v.Matched != nil && v.By == "out":
+		return "none of them has received a message lately"
 	case v.Matched != nil:
 		return "none of them has a value for " + v.By
 	case v.WithQueue == 0 && slices.Contains([]string{"queued", "bytes", "wait", "drain"}, v.By):
