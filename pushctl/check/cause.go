@@ -30,6 +30,8 @@ var causes = map[string]struct {
 	"tls":                {advice: "The TLS handshake fails. Check that the port serves TLS."},
 	"tls_stalled":        {advice: "The server answers small packets, but the TLS handshake stalls. Check for an MTU hole, or a queue of handshakes."},
 	"proxy_limit":        {advice: "The proxy takes TCP connections but does not serve them. Check its connection limit (maxconn, worker_connections), and that it reaches the nodes."},
+	"proxy_full":         {advice: "The nodes still have clients, but this address takes no new connections. The proxy is probably at its connection limit (maxconn, worker_connections). Otherwise, a firewall drops new connections."},
+	"store":              {advice: "Back ends cannot publish stored messages. See pushctl store."},
 	"proxy_upstream":     {advice: "The proxy has no node for the request. Check its node addresses, its health checks and its limit for each server (maxconn)."},
 	"rate_limit":         {advice: "A proxy limits the rate of requests or the connections of an address. Raise that limit."},
 	"not_accepting":      {advice: "The node does not answer new connections. Check its file descriptor limit, its load and the accept.* knobs in pushctl status."},

@@ -16,6 +16,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/pushfleet/pushfleet/internal/health"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 )
@@ -68,6 +69,9 @@ func run(o *app.Options, c *cli.Context) error {
 	}
 	if public != nil {
 		targets = append([]*target{{url: public, api: targets[0].api, grant: grant, timeout: o.Timeout, idle: idle}}, targets...)
+		for _, node := range targets[1:] {
+			targets[0].clients += node.clients
+		}
 	}
 	for _, t := range targets {
 		t.origin = strings.TrimSuffix(c.String("origin"), "/")
@@ -116,6 +120,7 @@ func testAll(ctx context.Context, targets []*target) []address {
 		slots <- struct{}{}
 		running.Go(func() {
 			addresses[i] = t.test(ctx)
+			addresses[i].Tests = append(addresses[i].Tests, t.storeResults()...)
 			<-slots
 		})
 	}
@@ -145,6 +150,7 @@ func nodeTarget(ctx context.Context, node *pushdapi.Client, grant pushdapi.Check
 	}
 	// A node is dialed by an address that its certificate need not name.
 	t := &target{node: stats.Node, api: node, grant: grant, timeout: timeout, tls: &tls.Config{InsecureSkipVerify: true}}
+	t.problems, t.clients = health.Problems(stats), stats.Connections.Total-stats.Connections.Handshaking
 	if stats.Auth.Mode != "none" {
 		err = node.GrantCheck(ctx, grant)
 	}

@@ -241,3 +241,23 @@ func TestReach(t *testing.T) {
 	f("certificate", time.Minute, issue("self-signed", nil).Raw)
 	f("firewall", 0, leaf.Raw)
 }
+
+func TestUnavailableStoreFailsTheCheck(t *testing.T) {
+	node := &target{node: "a", skip: "no address", problems: []pushdapi.Problem{{Code: pushdapi.ProblemStoreUnavailable}}}
+	r := newReport(testAll(t.Context(), []*target{node}))
+	if r.State != stateFailed || !r.Addresses[0].has("store") || hasBadNode(r.Addresses) {
+		t.Errorf("got %+v", r)
+	}
+}
+
+func TestSilentAddressWithClientsIsAFullProxy(t *testing.T) {
+	f := func(at target, want string) {
+		t.Helper()
+		if got := at.unreached(context.DeadlineExceeded); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+	f(target{clients: 8}, "proxy_full")
+	f(target{}, "firewall")
+	f(target{node: "a", clients: 8}, "firewall")
+}

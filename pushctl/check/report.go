@@ -112,7 +112,7 @@ func hasBadNode(addresses []address) bool {
 		case a.Node == "":
 		case a.silent || a.has("dns", "port_closed", "firewall"):
 			unreached = true
-		case states[a.rank()] == stateFailed:
+		case slices.ContainsFunc(a.Tests, func(r result) bool { return r.State == stateFailed && r.Cause != "store" }):
 			return true
 		case a.URL != "":
 			reached = true

@@ -26,6 +26,19 @@ type target struct {
 	timeout time.Duration // of each step
 	idle    time.Duration
 	origin  string // of the web page that the test acts as; may be empty
+
+	problems []pushdapi.Problem // of the node
+	clients  int64              // of the node, or of all nodes for the public address
+}
+
+// storeResults takes the node's word, because a stored test message would stay in the store.
+func (t *target) storeResults() []result {
+	for _, p := range t.problems {
+		if p.Code == pushdapi.ProblemStoreUnavailable {
+			return []result{result{Name: "store"}.failed("store", p.Message)}
+		}
+	}
+	return nil
 }
 
 func (t *target) test(ctx context.Context) address {
@@ -54,7 +67,7 @@ func (t *target) reach(ctx context.Context) result {
 	start := time.Now()
 	socket, err := new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort(t.url.Hostname(), cmp.Or(t.url.Port(), t.url.Scheme)))
 	if err != nil {
-		return result{Name: "network"}.failed(dialCause(err), err.Error())
+		return result{Name: "network"}.failed(t.unreached(err), err.Error())
 	}
 	defer socket.Close()
 	if t.url.Scheme != "https" {
@@ -108,4 +121,13 @@ func (t *target) unanswered() string {
 		return "proxy_limit"
 	}
 	return "not_accepting"
+}
+
+// unreached is the cause of a failed dial. A proxy whose listen queue is full drops packets as a firewall does.
+func (t *target) unreached(err error) string {
+	cause := dialCause(err)
+	if cause == "firewall" && app.IsTimeout(err) && t.node == "" && t.clients > 0 {
+		return "proxy_full"
+	}
+	return cause
 }
