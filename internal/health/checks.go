@@ -18,6 +18,10 @@ func listenerFailing(s, _ *pushdapi.Stats) string {
 	return ""
 }
 
+func loginsUnconfirmed(s, _ *pushdapi.Stats) string {
+	return when(s.SilentOwner != "", "%s does not confirm test subscriptions in time, so logins wait and may miss messages", s.SilentOwner)
+}
+
 // verified reports whether each checked listener has delivered its last test message, to the node itself if no
 // other node has ever reached it.
 func verified(s *pushdapi.Stats) bool {

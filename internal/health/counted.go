@@ -140,7 +140,7 @@ func publishesRefused(s, before *pushdapi.Stats) string {
 	for _, o := range all {
 		if oftenRefused(&o) {
 			return fmt.Sprintf("%sthe server API recently refused %s and accepted %s (mostly %q%s)", when(o.App != "", "%s: ", o.App),
-				units.Plural(o.Refused, "request"), units.Plural(o.Succeeded, "message"), o.Reason, when(o.Source != "", ", for the token %s", o.Source))
+				units.Plural(o.Refused, "request"), units.Plural(o.Succeeded, "message"), o.Reason, when(o.Source != "", ", for the token %s", o.Source)) + adviceFor(pushdapi.RequestPublish, o.Reason)
 		}
 	}
 	return ""

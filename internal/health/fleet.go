@@ -39,6 +39,8 @@ type Node struct {
 	// Alive is set for a node without Stats that is known to run: the fault is on the observer's side.
 	Alive    bool
 	LastSeen time.Time // by the keepers; zero if not known
+	// ExhaustedQuota comes from the keepers, because a starved node sends heartbeats when it can no longer answer.
+	ExhaustedQuota float64
 }
 
 // Keeper is one keeper's response.
@@ -67,11 +69,16 @@ func (v *View) answered() (all []*pushdapi.Stats) {
 	return all
 }
 
-// relayed returns the problems of the nodes that did not answer, as far as other nodes know them.
+// relayed returns the problems of the nodes that did not answer, as far as other nodes or the keepers know them.
 func (v *View) relayed() (all []*pushdapi.Stats) {
 	silent := map[string]bool{}
 	for i := range v.Nodes {
-		silent[v.Nodes[i].Name] = v.Nodes[i].Stats == nil
+		n := &v.Nodes[i]
+		if n.Stats == nil && n.ExhaustedQuota > 0 {
+			all = append(all, &pushdapi.Stats{Node: n.Name, HealthInput: pushdapi.HealthInput{ExhaustedQuota: n.ExhaustedQuota}})
+			continue
+		}
+		silent[n.Name] = n.Stats == nil
 	}
 	for _, s := range v.answered() {
 		if n := s.Neighbor; n != nil && silent[n.Node] {

@@ -49,6 +49,11 @@ func TestFleetRules(t *testing.T) {
 	}
 	f("ok", "", func(*View) {})
 	f("critical node_down[gw-2]", "refused", func(v *View) { v.Nodes[1] = Node{Name: "gw-2", Err: "refused"} })
+	f("warning attempts_failing[gw-1]", "3 clients", func(v *View) {
+		rate, s := pushdapi.Windows{S10: 1, S100: 1}, v.Nodes[0].Stats
+		v.Nodes, s.Connections.Total = v.Nodes[:1], 10
+		s.Outcomes = []pushdapi.Outcome{{Request: "connect", Streak: []uint16{1, 2, 3}, Rate: rate, RefusedRate: rate}}
+	})
 	f("unknown", "gw-2: no route", func(v *View) { v.Nodes[1] = Node{Name: "gw-2", Err: "no route", Alive: true} })
 	f("critical descriptors_low[gw-2]", "relayed", func(v *View) {
 		v.Nodes[1] = Node{Name: "gw-2", Err: "timeout", Alive: true}
@@ -199,5 +204,12 @@ func TestComponentsThatAreStartingAreNotOK(t *testing.T) {
 		if (c.State == StateUnknown) != (c.Name == Nodes || c.Name == Store) {
 			t.Errorf("%+v", c)
 		}
+	}
+}
+
+func TestQuotaOfASilentNodeIsNamed(t *testing.T) {
+	got := findings(&View{Nodes: []Node{{Name: "gw-2", Alive: true, ExhaustedQuota: 0.01}}})
+	if len(got) != 1 || got[0].Code != "cpu_throttled" {
+		t.Errorf("got %+v", got)
 	}
 }

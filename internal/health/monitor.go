@@ -102,6 +102,11 @@ func Problems(s *pushdapi.Stats) []pushdapi.Problem {
 	return evaluate(Rules(), s, nil, func(*Rule, *pushdapi.Problem) bool { return true })
 }
 
+// Has reports whether a node has one of these problems.
+func Has(s *pushdapi.Stats, codes ...string) bool {
+	return slices.ContainsFunc(Problems(s), func(p pushdapi.Problem) bool { return slices.Contains(codes, p.Code) })
+}
+
 func evaluate(rules []Rule, s, before *pushdapi.Stats, report func(*Rule, *pushdapi.Problem) bool) (all []pushdapi.Problem) {
 	for i := range rules {
 		r := &rules[i]
@@ -113,6 +118,9 @@ func evaluate(rules []Rule, s, before *pushdapi.Stats, report func(*Rule, *pushd
 		}
 		if p.Message == "" {
 			continue
+		}
+		if r.cause != nil && r.cause(s) != "" {
+			p.Message = r.cause(s) + "; " + p.Message
 		}
 		if r.describe(&p); r.next != nil && before != nil {
 			p.Next = r.next(s, before)

@@ -73,6 +73,10 @@ func stalled(s, _ *pushdapi.Stats) string {
 		"the process did not run for %s of the time, and for up to %s at once, which delays messages", units.Percent(p.StandstillPercent), units.Seconds(p.StandstillMax))
 }
 
+func cpuThrottled(s, _ *pushdapi.Stats) string {
+	return when(s.ExhaustedQuota > 0, "the process is throttled by its CPU quota of %s of a core, which delays messages; raise CPUQuota or the container's CPU limit", units.Percent(100*s.ExhaustedQuota))
+}
+
 func cpuShort(s, _ *pushdapi.Stats) string {
 	return when(s.Process.SchedP99 > SchedulerMax.Seconds(), "goroutines wait %s for a CPU, which delays messages", units.Seconds(s.Process.SchedP99))
 }

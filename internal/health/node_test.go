@@ -129,6 +129,20 @@ func TestNodeRules(t *testing.T) {
 	f("descriptors_low", "cannot accept", func(s *stats) { s.Totals.AcceptErrors = 50 })
 	f("connections_full", "1,000 file descriptors", func(s *stats) { s.Connections.Max = 750 })
 	f("connections_full", "raise conns.max", func(s *stats) { s.Connections.Max = 100 })
+	f("logins_unconfirmed", "gw-1", func(s *stats) { s.SilentOwner = "gw-1" })
+	f("cpu_throttled", "CPU quota of 50", func(s *stats) { s.ExhaustedQuota = 0.5 })
+	f("connects_refused", "login service's clock", failing("connect", "expired", 300))
+	f("store_degraded", "too few", func(s *stats) { s.Inbox.State.Replicas[0].InSync, s.Inbox.State.Replicas[1].InSync = false, false })
+	f("store_degraded", "replica port of gw-1", func(s *stats) { s.Inbox.State.Replicas[0].InSync, s.UnreachableReplicas = false, []string{"gw-1"} })
+	denying := func(left int64) func(*stats) { // while other clients get in
+		return func(s *stats) {
+			failing("blocked", "denied", 300)(s)
+			s.Outcomes = append(s.Outcomes, pushdapi.Outcome{Request: "connect", Total: uint64(s.At.Second())})
+			s.Connections.Total = left
+		}
+	}
+	f("clients_blocked", "from 999 to 700", denying(700))
+	f("", "", denying(990))
 	f("", "", failing("invalid", "bad_request", 900))
 	f("requests_invalid", "990 clients", func(s *stats) {
 		failing("invalid", "bad_request", 1)(s)

@@ -48,7 +48,7 @@ func describeOutcomes(s *pushdapi.Stats, request string, fault func(*pushdapi.Ou
 			continue
 		}
 		if text := fault(&o); text != "" {
-			found = append(found, fmt.Sprintf("%s%s (mostly %q, last from %s)", when(o.App != "", "%s: ", o.App), text, o.Reason, o.Source))
+			found = append(found, fmt.Sprintf("%s%s (mostly %q, last from %s)%s", when(o.App != "", "%s: ", o.App), text, o.Reason, o.Source, adviceFor(request, o.Reason)))
 		}
 	}
 	return Names(found)
@@ -113,12 +113,18 @@ func apiHandshakesFailing(s, _ *pushdapi.Stats) string {
 	})
 }
 
-// clientsBlocked finds a block that is too wide. A block that lets other clients in is taken to be intended.
+// clientsBlocked finds a block that is too wide. A block is taken to be intended if it lets other clients in, and has
+// not cost the node many of its connections.
 func clientsBlocked(s, _ *pushdapi.Stats) string {
 	return describeOutcomes(s, pushdapi.RequestBlocked, func(o *pushdapi.Outcome) string {
 		clients := affected(s, o)
-		return when(!admitsClients(s) && refusesMany(s, o, requestsRefusedMax),
-			"about %s are blocked and none gets in; check conns.allow, conns.deny, bans and the PROXY settings", units.Plural(clients, "client"))
+		const check = "check conns.allow, conns.deny, bans and the PROXY settings"
+		if !admitsClients(s) && refusesMany(s, o, requestsRefusedMax) {
+			return fmt.Sprintf("about %s are blocked and none gets in; %s", units.Plural(clients, "client"), check)
+		}
+		open := s.Connections.Total - s.Connections.Handshaking
+		return when(refusesMany(s, o, spreadShareMin) && affectsMany(s, s.ConnectionsPeak-open, s.ConnectionsPeak, spreadShareMin),
+			"about %s are blocked, and connections fell from %s to %s; %s", units.Plural(clients, "client"), units.Count(s.ConnectionsPeak), units.Count(open), check)
 	})
 }
 

@@ -92,7 +92,7 @@ func successRates(v *View) (all []SuccessRate) {
 		r.Rate = r.Rate.Plus(o.Rate)
 		r.RefusedRate = r.RefusedRate.Plus(o.RefusedRate)
 	}
-	order := pushdapi.RatedRequests()
+	order := append(pushdapi.RatedRequests(), pushdapi.RequestBlocked)
 	for _, r := range rows {
 		if _, recent := r.Share(100); recent && slices.Contains(order, r.Request) {
 			all = append(all, *r)

@@ -74,6 +74,8 @@ type Rule struct {
 	node func(s, before *pushdapi.Stats) string
 	// next replaces Next if the command depends on the samples.
 	next func(s, before *pushdapi.Stats) string
+	// cause returns the evidence that leads the message, if there is any.
+	cause func(*pushdapi.Stats) string
 	// fleet returns the findings that only a view of several nodes or keepers shows.
 	fleet func(*View) []Finding
 }
@@ -112,16 +114,18 @@ func Rules() []Rule {
 		rule("reconnect_loop", Clients, warning, "clients reconnect", "pushctl closed", "NodeWarning").onNode(short, reconnectLoop),
 		rule(problemClientsGone, Clients, warning, "clients are gone", "pushctl closed", "NodeWarning").onNode(short, nil),
 		rule("commands_refused", Clients, warning, "refuses commands", "pushctl timeline", "NodeWarning").onNode(long, refusing(pushdapi.RequestCommand, requestsRefusedMax)),
+		rule("attempts_failing", Clients, warning, "attempts fail", "pushctl status -o wide", "").onFleet(attemptsFailing),
+		rule("cpu_throttled", Nodes, critical, "cpu throttled", "pushctl doctor", "NodeProblem").onNode(long, cpuThrottled),
 		rule("stalled", Nodes, critical, "stands still", "pushctl rec show --fields process.standstill,cpu.steal", "Standstill").onNode(0, stalled),
 		rule("handshake_backlog", Nodes, critical, "handshakes wait", "pushctl knob list tls", "NodeProblem").onNode(short, handshakeBacklog),
 		rule("cpu_short", Nodes, warning, "short of cpu", "pushctl pprof profile", "SchedulerLatency").onNode(0, cpuShort),
 
 		rule(pushdapi.ProblemNATSUnreachable, Links, critical, "no NATS", "pushctl stats", "NodeProblem"),
-		rule(pushdapi.ProblemStoreUnavailable, Store, critical, "no store", "pushctl store", "StoreUnavailable").onNode(0, storeNotReady),
+		rule(pushdapi.ProblemStoreUnavailable, Store, critical, "no store", "pushctl store", "StoreUnavailable").onNode(0, storeNotReady).withCause(replicasUnreachable),
 		rule("store_full", Store, critical, "store full", "pushctl inbox", "InboxFull").onNode(0, storeFull),
 		rule("store_disk_failed", Store, critical, "store disk full", "pushctl store", "StoreDiskFull").onNode(short, storeDiskFailed),
 		rule(pushdapi.ProblemStoreNotGrown, Store, warning, "one replica", "pushctl store", "NodeWarning"),
-		rule("store_degraded", Store, warning, "no spare replica", "pushctl store", "StoreNoSpareReplica").onNode(long, storeDegraded),
+		rule("store_degraded", Store, warning, "no spare replica", "pushctl store", "StoreNoSpareReplica").onNode(long, storeDegraded).withCause(replicasUnreachable),
 		rule("store_slow", Store, warning, "store slow", "pushctl store", "StoreNeedsAttention").onNode(short, storeSlow),
 		rule("store_delays", Store, warning, "stored messages late", "pushctl store", "SlowDelivery").onNode(0, arrivesLate(true)),
 		rule("store_disk_low", Store, warning, "store disk low", "pushctl store", "StoreNeedsAttention").onNode(0, storeDiskLow),
@@ -136,6 +140,7 @@ func Rules() []Rule {
 		rule("link_down", Links, critical, "link silent", "pushctl stats", "LinkSilent").onNode(short, linkDown),
 		rule("link_slow", Links, warning, "link slow", "pushctl stats", "NodeWarning").onNode(short, linkSlow),
 		rule("link_delays", Links, warning, "messages arrive late", "pushctl stats", "SlowDelivery").onNode(0, arrivesLate(false)),
+		rule("logins_unconfirmed", Check, warning, "logins wait", "pushctl check", "NodeWarning").onNode(long, loginsUnconfirmed),
 		rule("flooding", Partitions, warning, "floods messages", "pushctl nodes", "NodeWarning").onNode(floodingMax, flooding),
 		rule("dropping", Delivery, warning, "drops messages", "pushctl top --by drops", "Drops").onNode(short, dropping).withNext(droppingNext),
 		rule("delivery_slow", Delivery, warning, "delivers late", "pushctl top --by wait", "SlowDelivery").onNode(short, deliverySlow),
@@ -182,6 +187,11 @@ func (r Rule) onNode(hold time.Duration, check func(s, before *pushdapi.Stats) s
 
 func (r Rule) withNext(next func(s, before *pushdapi.Stats) string) Rule {
 	r.next = next
+	return r
+}
+
+func (r Rule) withCause(cause func(*pushdapi.Stats) string) Rule {
+	r.cause = cause
 	return r
 }
 

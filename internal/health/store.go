@@ -71,7 +71,15 @@ func storeDegraded(s, _ *pushdapi.Stats) string {
 			behind = append(behind, r.Node)
 		}
 	}
-	return when(behind != nil, "only %d of %d replicas are in sync (not %s), so one more failure stops the store", state.InSync(), len(state.Replicas), Names(behind))
+	effect := "so one more failure stops the store"
+	if 2*state.InSync() <= len(state.Replicas) {
+		effect = "which is too few to store messages"
+	}
+	return when(behind != nil, "only %d of %d replicas are in sync (not %s), %s", state.InSync(), len(state.Replicas), Names(behind), effect)
+}
+
+func replicasUnreachable(s *pushdapi.Stats) string {
+	return when(len(s.UnreachableReplicas) > 0, "%s cannot connect to the replica port of %s: check the firewall, and that the replica runs", s.Node, Names(s.UnreachableReplicas))
 }
 
 // storeSlow uses the median write, because the writes that wait for an election are no sign of a slow store.

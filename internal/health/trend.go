@@ -151,13 +151,22 @@ func (t trend) faultAfter(steady trend) string {
 func (t trend) clientsGone(clientsMin int64) string {
 	for i := len(t) - 3; i >= max(briefPeriods, len(t)-gonePeriods); i-- {
 		usual := min(t[i].connections, t[i-1].connections, t[i-2].connections)
-		gone := func(p traffic) bool { return usual-p.connections >= max(clientsMin, p.connections) }
-		if t[i+2:].every(gone) && gone(t[len(t)-2]) && !t[i:].sum().moved {
+		gone := func(p traffic) bool {
+			lost := usual - p.connections
+			return lost >= max(clientsMin, p.connections) && lost >= min(affectedMin, 2*p.connections) // a handful can halve by chance
+		}
+		if t[i+2:].every(gone) && gone(t[len(t)-2]) && !t[i:].sum().moved && !t[i+1:].recovering(usual) {
 			return fmt.Sprintf("connections fell from %s to %s, and the clients have not returned; check the load balancer, DNS and firewall with pushctl check URL",
 				units.Count(usual), units.Count(t[len(t)-1].connections))
 		}
 	}
 	return ""
+}
+
+// recovering reports whether clients are coming back. A load balancer need not give the node its former share.
+func (t trend) recovering(usual int64) bool {
+	lowest := slices.MinFunc(t, func(a, b traffic) int { return cmp.Compare(a.connections, b.connections) })
+	return 5*(t[len(t)-1].connections-lowest.connections) >= usual
 }
 
 // trends holds the trend of each application, and that of the node under "".

@@ -116,3 +116,21 @@ func TestRandomTrafficRaisesNothing(t *testing.T) {
 		}
 	}
 }
+
+func TestClientsAreNotGoneOnceTheyReturn(t *testing.T) {
+	f := func(want bool, connections ...int64) {
+		t.Helper()
+		var past trend
+		for _, n := range connections {
+			past = past.with(traffic{connections: n})
+		}
+		if got := past.clientsGone(spreadMin); (got != "") != want {
+			t.Errorf("%v: got %q", connections, got)
+		}
+	}
+	f(true, 5, 5, 5, 0, 0, 0)
+	f(false, 5, 5, 5, 0, 0, 2)
+	f(false, 5, 5, 5, 2, 2, 2)
+	f(true, 500, 500, 500, 200, 200, 210)
+	f(false, 500, 500, 500, 0, 0, 210)
+}

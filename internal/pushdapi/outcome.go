@@ -41,6 +41,10 @@ type Outcome struct {
 	Reason    string `json:"reason,omitempty"`        // the most frequent error code
 	Source    string `json:"source,omitempty"`        // a client address, page origin or API token name that was refused with that code
 
+	// Streak has a hash of up to 64 different users who were refused in the last minute, with no success since.
+	Streak       []uint16 `json:"streak,omitempty"`
+	StreakReason string   `json:"streak_reason,omitempty"` // the latest error code
+
 	Rate        Windows `json:"rate"` // requests per second
 	RefusedRate Windows `json:"refused_rate"`
 }
@@ -62,6 +66,9 @@ type HealthInput struct {
 	ExpiringTokens                 []string                     // in use and near their end, each with its name and time
 	AppDrops                       map[string]map[string]uint64 // by application and reason
 	CheckPublished, CheckDelivered uint64                       // this process's test messages, which Totals includes
+	SilentOwner                    string                       // the node that confirms no test subscription of this node
+	UnreachableReplicas            []string                     // each with its address and the error; tested only while the store has a problem
+	ExhaustedQuota                 float64                      // the CPU quota in cores, while it throttles the process
 	ConnectionsPeak                int64                        // in the last 2 to 4 minutes
 	LosingPeak                     int64                        // of Queued.Dropping and Queued.Abandoned, over the time that the rules compare
 }
@@ -85,3 +92,6 @@ func (p *PacketLoss) Add(o PacketLoss) {
 	p.Lossy += o.Lossy
 	p.Stuck += o.Stuck
 }
+
+// LoadExhaustedQuota is the name of HealthInput.ExhaustedQuota in the load that a node reports to the keepers.
+const LoadExhaustedQuota = "cpu.exhausted_quota"

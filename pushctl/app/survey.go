@@ -283,6 +283,9 @@ func (s *Survey) askNodes(ctx context.Context, known []keeperapi.NodeInfo, here 
 			}
 			*n = s.askNode(ctx, c, patience)
 			n.Alive, n.LastSeen = k.DeadForMS == 0 && (n.Alive || k.Connected), k.Seen.Go()
+			if k.DeadForMS == 0 {
+				n.ExhaustedQuota = k.Load[pushdapi.LoadExhaustedQuota]
+			}
 			if k.DeadForMS > 0 && !strings.Contains(k.Address, "://") {
 				n.Err = "the keepers have lost contact with the node"
 			}

@@ -78,6 +78,14 @@ func TestHandshakesAreCountedOnEveryListener(t *testing.T) {
 		d.must(tls.Client(dial(), &tls.Config{InsecureSkipVerify: true}).Handshake())
 		tls.Client(dial(), &tls.Config{ServerName: "a", RootCAs: x509.NewCertPool()}).Handshake()
 		counts(n, kind+"() 1/2")
+		if kind == "tls" {
+			likeNodeJS := dial()
+			tls.Client(likeNodeJS, &tls.Config{InsecureSkipVerify: true, MaxVersion: tls.VersionTLS12, VerifyConnection: func(tls.ConnectionState) error {
+				likeNodeJS.Write([]byte{21, 3, 3, 0, 2, 1, 0}) // close_notify
+				return io.EOF
+			}}).Handshake()
+			counts(n, "tls() 2/3")
+		}
 	}
 }
 

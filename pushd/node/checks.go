@@ -5,6 +5,7 @@ import (
 	"context"
 	"net"
 
+	"github.com/pushfleet/pushfleet/internal/health"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/observe/selfprobe"
@@ -12,7 +13,26 @@ import (
 
 func (n *Node) newChecker() *selfprobe.Checker {
 	return selfprobe.NewChecker(selfprobe.CheckerConfig{Node: n.cfg.NodeName, Interval: n.knobs.check.Get,
-		Listeners: n.checkedListeners, Expect: n.shared.Checks.Expect, Next: n.nextToCheck, Stats: n.currentStats})
+		Listeners: n.checkedListeners, Expect: n.shared.Checks.Expect, Next: n.nextToCheck, Stats: n.currentStats,
+		CheckOwner: n.checkOwner, Replicas: n.replicasToCheck})
+}
+
+func (n *Node) checkOwner(node string) bool { return n.fleet == nil || n.fleet.CheckOwner(node) }
+
+// replicasToCheck returns none on a node without a replica, which a firewall need not admit to the port.
+func (n *Node) replicasToCheck() map[string]string {
+	s, e := n.currentStats(), n.member.Engine()
+	if s == nil || e == nil || s.StoreDisk == nil || s.StoreDisk.Failed || !health.Has(s, pushdapi.ProblemStoreUnavailable, "store_degraded") {
+		return nil
+	}
+	replicas := map[string]string{}
+	peers, _ := e.Peers()
+	for _, p := range peers {
+		if p.Copies != "" && n.member.Reaches(p.ID) {
+			replicas[p.ID] = p.Copies
+		}
+	}
+	return replicas
 }
 
 func (n *Node) currentStats() *pushdapi.Stats {
@@ -55,7 +75,7 @@ func (n *Node) nextToCheck() (selfprobe.Target, bool) {
 	}
 	host, _, err := net.SplitHostPort(next.Address) // a node on an external NATS has no address
 	ask := func(ctx context.Context, question string) []byte { return n.asker.AskPeer(ctx, next, question) }
-	return selfprobe.Target{Host: host, Ask: ask}, err == nil
+	return selfprobe.Target{Node: next.ID, Host: host, Ask: ask}, err == nil
 }
 
 // reportPresence keeps the users of pushctl check from the back ends.

@@ -85,7 +85,8 @@ func (n *Node) buildKeeper() error {
 			}
 			return nil
 		},
-		Health: n.word, Vet: n.preflight, Documents: n.declareConfig(), Successor: n.heir != nil,
+		ExhaustedQuota: n.quota.Exhausted,
+		Health:         n.word, Vet: n.preflight, Documents: n.declareConfig(), Successor: n.heir != nil,
 	})
 	if err != nil {
 		return fmt.Errorf("%w; choose a writable directory with --state-dir, or run with --keeper off", err)

@@ -79,6 +79,7 @@ type Node struct {
 	api      *api.Server
 	tuner    *tune.Tuner
 	recorder *recorder.Recorder
+	quota    conns.QuotaGauge
 	memory   conns.MemoryGauge // used only while a sample is taken
 	timeline *timeline.Log
 	epoch    string // of this start

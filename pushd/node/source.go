@@ -36,6 +36,8 @@ func (n *Node) tell(ctx context.Context, s *figures.Sample) {
 	s.Recorder = n.recorder.Summary()
 	s.Outcomes = n.shared.Outcomes.Sample(s.Mono)
 	s.Checks, s.Neighbor = n.checker.Results(), n.checker.Neighbor()
+	s.SilentOwner, s.UnreachableReplicas = n.checker.SilentOwner(), n.checker.UnreachableReplicas()
+	s.ExhaustedQuota = n.quota.Exhausted()
 	s.Crashes = n.recentCrashes()
 	s.MemoryLimit = n.memory.Read()
 	s.Links = n.member.Links()

@@ -2,11 +2,13 @@ package pusher_test
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/gobwas/ws"
 
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 )
 
@@ -109,4 +111,14 @@ func TestSecretsRotateWithoutARestart(t *testing.T) {
 	r.write(strings.Replace(shop, secret, "the-old-secret-of-20', '"+secret, 1))
 	eventually(t, "the new secret is accepted", status("200"))
 	c.join("private-a")
+}
+
+func TestSignInsAreCounted(t *testing.T) {
+	r := start(t, shop, nil)
+	r.connect().signIn("eve").sendSignIn(`{"id":"ann"}`)
+	r.Eventually("one of two commands is refused", func(s *pushdapi.Stats) bool {
+		return slices.ContainsFunc(s.Outcomes, func(o pushdapi.Outcome) bool {
+			return o.Request == pushdapi.RequestCommand && o.Total == 2 && o.RefusedTotal == 1
+		})
+	})
 }

@@ -170,3 +170,12 @@ func (f *Fleet) Announce(users, groups []string, done func(confirmed bool)) (wai
 	})
 	return true
 }
+
+// CheckOwner is described at routing.Node. It passes while the nodes disagree on the member list.
+func (f *Fleet) CheckOwner(member string) bool {
+	confirmed := true
+	if f.linked.Load() {
+		f.do(func() { confirmed = !f.core.Agreed() || f.core.CheckOwner(member) })
+	}
+	return confirmed
+}

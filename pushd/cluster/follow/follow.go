@@ -39,6 +39,8 @@ type Config struct {
 	Health func() string
 	// Vet is agent.Config.Vet.
 	Vet func(values map[string]string, limited []string) error
+
+	ExhaustedQuota func() float64 // see pushdapi.HealthInput; may be nil
 }
 
 // Follower is one node's way to the keepers. Make it with New and run it once.
@@ -59,7 +61,7 @@ func New(c Config) (*Follower, error) {
 		Client: c.Client, Registry: c.Registry, Dir: c.Dir, Log: c.Log,
 		ID: c.ID, Epoch: c.Epoch, Address: c.Address, Version: c.Version, Labels: c.Labels, Tokens: c.Tokens, Peers: peers,
 		Figures: c.GuardFigures, OnRevert: c.OnRevert, Vet: c.Vet, Documents: c.Documents, Successor: c.Successor,
-		Status: func() (string, map[string]float64) { return c.Health(), load(c.Figures()) },
+		Status: c.status,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("start the session with the keepers: %w", err)
@@ -102,6 +104,14 @@ func (f *Follower) Announce(edit func(*keeperapi.Peer)) {
 
 // Session returns the state of the session with the keepers.
 func (f *Follower) Session() agent.State { return f.agent.State() }
+
+func (c *Config) status() (health string, figures map[string]float64) {
+	figures = load(c.Figures())
+	if c.ExhaustedQuota != nil && c.ExhaustedQuota() > 0 {
+		figures[pushdapi.LoadExhaustedQuota] = c.ExhaustedQuota()
+	}
+	return c.Health(), figures
+}
 
 // load sums a node up in a few figures, by the names that guards use.
 func load(figures map[string]float64) map[string]float64 {

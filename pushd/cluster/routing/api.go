@@ -38,6 +38,11 @@ func (n *Node) Await(names []partition.Name, done func(confirmed bool)) (waits b
 	return n.gateway.await(names, done)
 }
 
+// CheckOwner sends a member the record that a login waits for, and reports whether the member has confirmed that of
+// the previous call. The record has no names, because a new name would widen the gaps of its partition.
+// A member that is down passes.
+func (n *Node) CheckOwner(member string) (confirmed bool) { return n.gateway.checkOwner(member) }
+
 // Delivered answers a call of Host.Deliver, and takes over results.
 func (n *Node) Delivered(t Ticket, results []message.Outcome, counts *Counts) {
 	n.gateway.delivered(t, results, counts)

@@ -154,6 +154,16 @@ func (gw *gateway) askToConfirm(p *peer) uint64 {
 	return gw.serial
 }
 
+func (gw *gateway) checkOwner(member string) (confirmed bool) {
+	p := gw.byName[member]
+	if p == nil || p.state.Down() || p.state.Left() {
+		return true
+	}
+	confirmed = p.confirmed >= p.checked
+	p.checked = gw.askToConfirm(p)
+	return confirmed
+}
+
 func (gw *gateway) unsubscribe(name partition.Name) {
 	id := name.Partition()
 	s := gw.local[id]

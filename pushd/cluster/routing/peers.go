@@ -26,6 +26,8 @@ type peer struct {
 	peerStatus // statuses
 	peerLosses // losses
 
+	checked uint64 // the serial of the last Node.CheckOwner
+
 	// isolation
 	awaited       uint64 // the serial that it must confirm
 	reportedEpoch uint32 // see episode.strangers

@@ -72,6 +72,8 @@ type Client interface {
 	Execute(cmd Command) *CommandError
 	// CountSubscribe counts the outcome of a subscription. refusal is a fixed error code, or "" for a success.
 	CountSubscribe(refusal string)
+	// CountCommand is like CountSubscribe, for a login or a client event.
+	CountCommand(refusal string)
 	// Member reports whether the connection is in a group, and as which member.
 	Member(group string) (member string, joined bool)
 	// Close ends the connection. detail is for the list of closed connections.

@@ -186,6 +186,10 @@ func (h *handshake) run(pause func(struct{}) bool) {
 	if h.err != nil && len(h.alert) == alertLen && h.alert[recordHead] == alertFatal {
 		h.err = &net.OpError{Op: "remote error", Err: tls.AlertError(h.alert[recordHead+1])}
 	}
+	// Node.js rejects a certificate with the alert close_notify. A closed socket is io.ErrUnexpectedEOF instead.
+	if errors.Is(h.err, io.EOF) {
+		h.err = &net.OpError{Op: "remote error", Err: errors.New("the client ended the handshake, probably because it does not trust the certificate")}
+	}
 	h.state = h.tc.ConnectionState()
 }
 

@@ -29,6 +29,7 @@ type key struct{ request, app string }
 type row struct {
 	total, refused    uint64
 	previous, current period
+	streak            streak
 }
 
 type period struct {
@@ -60,12 +61,18 @@ func (m *Meter) count(k key) *row {
 func (m *Meter) Succeeded(request, app string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.count(key{request, app}).current.succeeded++
+	r := m.count(key{request, app})
+	r.current.succeeded++
+	r.streak = streak{}
 }
 
 // Refused counts a refused request.
 func (m *Meter) Refused(request, app, reason string, c Client) {
 	bit, userBit := c.bit(), Client{User: c.User}.bit()
+	fleetBit := userBit
+	if c.Anonymous {
+		fleetBit = Client{Addr: c.Addr}.bit()
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	r := m.count(key{request, app})
@@ -77,6 +84,7 @@ func (m *Meter) Refused(request, app, reason string, c Client) {
 	p.clients.add(bit)
 	if c.User != "" {
 		p.users.add(userBit)
+		r.streak.add(fleetBit, reason, m.rotated)
 	}
 	p.refused[reason] = refusals{p.refused[reason].count + 1, Client{Addr: c.Addr, Origin: c.Origin}}
 }
@@ -91,6 +99,7 @@ func (m *Meter) Sample(now time.Duration) (all []pushdapi.Outcome) {
 		m.rotated = now
 		for _, r := range m.rows {
 			r.previous, r.current = r.current, period{}
+			r.streak.expire(now)
 		}
 	}
 	for k, r := range m.rows {
@@ -104,6 +113,9 @@ func (m *Meter) Sample(now time.Duration) (all []pushdapi.Outcome) {
 
 func (r *row) describe(k key) pushdapi.Outcome {
 	o := pushdapi.Outcome{Request: k.request, App: k.app, Total: r.total, RefusedTotal: r.refused}
+	if len(r.streak.users) > 0 {
+		o.Streak, o.StreakReason = slices.Sorted(maps.Keys(r.streak.users)), r.streak.reason
+	}
 	byReason := map[string]refusals{}
 	for _, p := range []*period{&r.previous, &r.current} {
 		o.Succeeded += p.succeeded

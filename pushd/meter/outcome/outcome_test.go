@@ -2,6 +2,8 @@ package outcome
 
 import (
 	"net/netip"
+	"reflect"
+	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -20,12 +22,14 @@ func TestCountsExpire(t *testing.T) {
 	m.Sample(periodLength)
 	m.Refused("connect", "shop", "signature", user(2))
 	want := pushdapi.Outcome{Request: "connect", App: "shop", Total: 4, RefusedTotal: 3, Succeeded: 1, Refused: 3, Clients: 2, Users: 2, Reason: "signature", Source: "192.0.2.1"}
-	if got := m.Sample(periodLength)[0]; got != want {
+	want.Streak, want.StreakReason = []uint16{Client{User: "1"}.bit(), Client{User: "2"}.bit()}, "signature"
+	slices.Sort(want.Streak)
+	if got := m.Sample(periodLength)[0]; !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v", got)
 	}
 	m.Sample(2 * periodLength)
-	want = pushdapi.Outcome{Request: "connect", App: "shop", Total: 4, RefusedTotal: 3}
-	if got := m.Sample(3 * periodLength)[0]; got != want {
+	want = pushdapi.Outcome{Request: "connect", App: "shop", Total: 4, RefusedTotal: 3, Streak: want.Streak, StreakReason: "signature"}
+	if got := m.Sample(3 * periodLength)[0]; !reflect.DeepEqual(got, want) {
 		t.Errorf("after 20 s: %+v", got)
 	}
 	if n := testing.AllocsPerRun(10, func() { m.Succeeded("connect", "shop") }); n > 0 {

@@ -33,18 +33,21 @@ type Listener struct {
 
 // Target is a node to check.
 type Target struct {
+	Node string
 	Host string                                            // at which this node reaches it
 	Ask  func(ctx context.Context, question string) []byte // calls its Answer; nil is no answer
 }
 
 // CheckerConfig is what a Checker needs of its node.
 type CheckerConfig struct {
-	Node      string
-	Interval  func() time.Duration                      // 0 is off
-	Listeners func() []Listener                         // none while the node is not meant to accept clients
-	Expect    func(from netip.AddrPort, message string) // see conn.ExpectedChecks
-	Next      func() (Target, bool)                     // the one other node that this node checks
-	Stats     func() *pushdapi.Stats                    // the last sample, or nil
+	Node       string
+	Interval   func() time.Duration                      // 0 is off
+	Listeners  func() []Listener                         // none while the node is not meant to accept clients
+	Expect     func(from netip.AddrPort, message string) // see conn.ExpectedChecks
+	Next       func() (Target, bool)                     // the one other node that this node checks
+	Stats      func() *pushdapi.Stats                    // the last sample, or nil
+	CheckOwner func(node string) (confirmed bool)        // see routing.Node
+	Replicas   func() map[string]string                  // the addresses to test, by node; none while the store works
 }
 
 // Checker fetches test messages through the client listeners of the next node, and through those of its own node that
@@ -55,8 +58,10 @@ type Checker struct {
 	paused   atomic.Bool
 	neighbor atomic.Pointer[neighbor]
 
-	mu      sync.Mutex
-	results map[resultKey]result
+	mu          sync.Mutex
+	results     map[resultKey]result
+	owner       ownerCheck
+	unreachable []string // replicas
 }
 
 // NewChecker returns a checker without results.
@@ -72,18 +77,18 @@ func (c *Checker) Run(stop <-chan struct{}) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { c.repeat(ctx, c.c.Next, c.check) })
-	running.Go(func() { c.repeat(ctx, c.c.Next, c.askForProblems) })
-	running.Go(func() { c.repeat(ctx, c.self, c.check) })
+	running.Go(func() { c.repeat(ctx, c.c.Next, c.checkOwner, c.askForProblems) })
+	running.Go(func() { c.repeat(ctx, c.self, c.check, c.checkReplicas) })
 	<-stop
 	cancel()
 	running.Wait()
 }
 
 func (c *Checker) self() (Target, bool) {
-	return Target{"127.0.0.1", func(_ context.Context, question string) []byte { return c.Answer(question) }}, true
+	return Target{Node: c.c.Node, Host: "127.0.0.1", Ask: func(_ context.Context, question string) []byte { return c.Answer(question) }}, true
 }
 
-func (c *Checker) repeat(ctx context.Context, choose func() (Target, bool), visit func(context.Context, Target)) {
+func (c *Checker) repeat(ctx context.Context, choose func() (Target, bool), visits ...func(context.Context, Target)) {
 	timer := time.NewTimer(c.c.Interval() / 2)
 	defer timer.Stop()
 	for {
@@ -99,7 +104,9 @@ func (c *Checker) repeat(ctx context.Context, choose func() (Target, bool), visi
 		}
 		timer.Reset(max(interval, intervalMin))
 		if t, ok := choose(); ok {
-			visit(ctx, t)
+			for _, visit := range visits {
+				visit(ctx, t)
+			}
 		}
 	}
 }

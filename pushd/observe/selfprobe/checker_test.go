@@ -3,9 +3,11 @@ package selfprobe
 import (
 	"context"
 	"fmt"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -51,8 +53,8 @@ func TestCheckResults(t *testing.T) {
 			t.Errorf("results %q, want %q", got, want)
 		}
 	}
-	f("a", Target{target.Host, func(context.Context, string) []byte { return nil }}, "") // an earlier release
-	f("a", Target{"another-host.invalid", target.Ask}, "")                               // its loopback address is not dialed
+	f("a", Target{Host: target.Host, Ask: func(context.Context, string) []byte { return nil }}, "") // an earlier release
+	f("a", Target{Host: "another-host.invalid", Ask: target.Ask}, "")                               // its loopback address is not dialed
 	f("a", target, "a true 0;")
 	f("b", target, "a true 0;") // no need to check itself
 	works = false
@@ -88,4 +90,38 @@ func TestProblemsOfTheNeighborExpire(t *testing.T) {
 			t.Errorf("got the old report %+v", n)
 		}
 	})
+}
+
+func TestOwnerThatConfirmsNothingIsNamed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := checkerOf("a", netip.AddrPort{}, nil)
+		f := func(confirms bool, want string) {
+			t.Helper()
+			c.c.CheckOwner = func(string) bool { return confirms }
+			c.checkOwner(t.Context(), Target{Node: "b"})
+			if got := c.SilentOwner(); got != want {
+				t.Errorf("got %q, want %q", got, want)
+			}
+		}
+		f(true, "")
+		f(false, "")
+		f(false, "")
+		f(false, "b")
+		f(true, "")
+	})
+}
+
+func TestClosedReplicaPortIsNamed(t *testing.T) {
+	open, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer open.Close()
+	c := checkerOf("a", netip.AddrPort{}, nil)
+	c.timeout = time.Minute
+	c.c.Replicas = func() map[string]string { return map[string]string{"b": open.Addr().String(), "c": "127.0.0.1:0"} }
+	c.checkReplicas(t.Context(), Target{})
+	if got := c.UnreachableReplicas(); len(got) != 1 || !strings.HasPrefix(got[0], "c (") {
+		t.Errorf("got %q", got)
+	}
 }

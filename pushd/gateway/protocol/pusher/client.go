@@ -29,15 +29,20 @@ func (c client) execute(cmd *command) error {
 	case "pusher:unsubscribe":
 		run = c.unsubscribe
 	case "pusher:signin":
-		run = c.signIn
+		run = func(a arguments) error { return c.counted(c.signIn(a)) }
 	default:
-		return c.trigger(cmd)
+		return c.counted(c.trigger(cmd))
 	}
 	args, err := cmd.arguments()
 	if err != nil {
 		return err
 	}
 	return run(args)
+}
+
+func (c client) counted(err error) error {
+	c.CountCommand(refusalOf(err))
+	return err
 }
 
 const (

@@ -197,6 +197,7 @@ type guest struct {
 }
 
 func (guest) ID() protocol.ConnID          { return protocol.ConnID{} }
+func (guest) CountCommand(string)          {}
 func (guest) CountSubscribe(string)        {}
 func (guest) App() string                  { return "shop" }
 func (guest) User() (string, []byte)       { return "", nil }

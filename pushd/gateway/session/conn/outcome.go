@@ -25,7 +25,7 @@ func (r *Records) CountOutcome(slot uint32, c *Conn, request, refusal string) {
 	}
 	client := outcome.Client{Addr: r.PeerOf(c).Addr(), User: r.node.Router.First(r.Handle(slot), c.Users)}
 	if client.User == "" && c.State() == StateOpen {
-		client.User = strconv.Itoa(int(slot % anonymousMax))
+		client.User, client.Anonymous = strconv.Itoa(int(slot%anonymousMax)), true
 	}
 	r.node.Outcomes.Refused(request, r.AppName(c), refusal, client)
 }

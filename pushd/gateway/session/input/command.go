@@ -39,6 +39,7 @@ func (s *commands) handle(slot uint32, c *conn.Conn, b []byte, binary bool) {
 		if c.Is(conn.FlagsTee) {
 			s.tee.Received(slot, c, b, false)
 		}
+		s.conns.CountOutcome(slot, c, pushdapi.RequestCommand, "binary")
 		s.responses.send(slot, c, protocol.Refused{Code: "binary", Message: "binary messages are not supported; send JSON text"})
 		return
 	}
@@ -49,6 +50,7 @@ func (s *commands) handle(slot uint32, c *conn.Conn, b []byte, binary bool) {
 	if err != nil {
 		var bad *protocol.CommandError
 		if errors.As(err, &bad) {
+			s.conns.CountOutcome(slot, c, pushdapi.RequestCommand, bad.Code)
 			s.responses.send(slot, c, protocol.Refused{Ref: cmd.Ref, Code: bad.Code, Message: bad.Message})
 		}
 		return

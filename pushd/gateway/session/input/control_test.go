@@ -34,6 +34,9 @@ func TestAnswersToCommands(t *testing.T) {
 	f(`{"type":`, "error", "bad_json", "<nil>")
 	f(``, "error", "bad_json", "<nil>")
 	r.Do(func() {
+		if o := r.Node.Outcomes.Sample(0)[0]; o.Request != "command" || o.Reason != "bad_json" {
+			t.Errorf("invalid commands are not counted: %+v", o)
+		}
 		if n := r.Conns.Totals.UplinkNone; n != 1 {
 			t.Errorf("%d uplink frames counted, want 1", n)
 		}

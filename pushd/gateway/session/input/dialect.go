@@ -82,3 +82,9 @@ func (d *dialectClient) CountSubscribe(refusal string) {
 		d.s.conns.CountOutcome(d.slot, d.c, pushdapi.RequestSubscribe, refusal)
 	}
 }
+
+func (d *dialectClient) CountCommand(refusal string) {
+	if d.c.State() == conn.StateOpen {
+		d.s.conns.CountOutcome(d.slot, d.c, pushdapi.RequestCommand, refusal)
+	}
+}

@@ -1,0 +1,50 @@
+package health
+
+import "github.com/pushfleet/pushfleet/internal/pushdapi"
+
+// adviceFor says what to look at when requests are refused with an error code. The text continues a message.
+func adviceFor(request, reason string) string {
+	text := advice[request+" "+reason]
+	if text == "" && request != pushdapi.RequestLoop { // whose reasons are those of a close
+		text = advice[reason]
+	}
+	return when(text != "", "; %s", text)
+}
+
+// advice is keyed by an error code, or by a request and an error code.
+var advice = map[string]string{
+	"connect signature":    "the tokens are signed with a key that the nodes lack: compare the login service's key with the fleet's token keys",
+	"signature":            "the back end signs with a wrong secret: compare its Pusher key and secret with the application's",
+	"expired":              "the tokens have expired when they arrive: check the login service's clock, the tokens' lifetime, and that clients fetch new ones",
+	"algorithm":            "the nodes have no key for the tokens' algorithm: compare the login service's algorithm with the fleet's token keys",
+	"claims":               "a claim is missing or wrong: check the tokens' subject, audience, issuer and times",
+	"malformed":            "the token is missing or is not a JWT: check the login service, and that the proxy forwards the query and the Authorization header",
+	"keys":                 "the nodes cannot fetch the signing keys: check the URL of the key set",
+	"certificate":          "client certificates are missing or not accepted: check them against the client CA",
+	"connect cross_origin": "the page's origin is not allowed: add it to the allowed origins",
+	"address":              "one address has too many connections: check the limit for each address, and that the proxy passes on the clients' addresses",
+	"app_full":             "the application is at its connection limit: raise that limit",
+	"max_conns":            "the node is full: raise conns.max or add a node",
+	"denied":               "an address list keeps them out: check pushctl config get deny",
+	"barred":               "a back end has banned these users: check its bans",
+	"subscribe forbidden":  "the tokens do not allow these groups: check the binds claim and groups.open",
+	"command forbidden":    "the tokens do not allow this command: check their claims",
+	"group":                "a limit or a ban keeps the clients out of the group: check pushctl knob list groups",
+	"command rate":         "clients publish too fast: check client_publish.rate_max",
+	"command busy":         "the back end, the store or the node is overloaded: check pushctl stats",
+	"login":                "new tokens are refused on open connections: check the login service",
+	"no_uplink":            "no webhook takes the clients' messages: check --events-url",
+	"no_inbox":             "the fleet has no store: check --inbox",
+	"bad_json":             invalidCommands,
+	"command bad_field":    invalidCommands,
+	"missing_field":        invalidCommands,
+	"unknown_type":         invalidCommands,
+	"binary":               invalidCommands,
+	"publish token":        "the API token is unknown, revoked or expired: give the back end a valid one",
+	"publish scope":        "the API token may not address these names: compare its rights with the back end's requests",
+	"publish app_rate":     "the application publishes too fast: check its publish_rate_max",
+	"publish oversize":     "the messages are too large: compare them with message.bytes_max",
+	"publish store":        "the store does not take the messages: check pushctl store",
+}
+
+const invalidCommands = "the requests are invalid: check the latest release of their sender"
