@@ -55,7 +55,8 @@ const browser = await puppeteer.launch({
   args: ['--headless=new', '--no-sandbox', '--disable-gpu', '--disable-dev-shm-usage'],
 });
 mkdirSync(out, { recursive: true });
-const to = Math.floor(Date.now() / 2000) * 2 - 2, from = to - Number(seconds);
+// The range ends when this script started, because bundling can take longer than the last scene lasts.
+const to = Math.floor(performance.timeOrigin / 2000) * 2 - 2, from = to - Number(seconds);
 let failed = 0;
 for (const file of readdirSync(boards).filter((f) => f.endsWith('.json'))) {
   const name = file.slice(0, -5);
