@@ -14,7 +14,7 @@ func adviceFor(request, reason string) string {
 // advice is keyed by an error code, or by a request and an error code.
 var advice = map[string]string{
 	"connect signature":    "the tokens are signed with a key that the nodes lack: compare the login service's key with the fleet's token keys",
-	"signature":            "the back end signs with a wrong secret: compare its Pusher key and secret with the application's",
+	"signature":            "the back end signs with a wrong secret: compare its key and secret with the application's",
 	"expired":              "the tokens have expired when they arrive: check the login service's clock, the tokens' lifetime, and that clients fetch new ones",
 	"algorithm":            "the nodes have no key for the tokens' algorithm: compare the login service's algorithm with the fleet's token keys",
 	"claims":               "a claim is missing or wrong: check the tokens' subject, audience, issuer and times",

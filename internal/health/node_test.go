@@ -143,6 +143,10 @@ func TestNodeRules(t *testing.T) {
 	}
 	f("clients_blocked", "from 999 to 700", denying(700))
 	f("", "", denying(990))
+	f("clients_blocked", "300 users", func(s *stats) {
+		denying(990)(s)
+		s.Outcomes[0].Users = 300
+	})
 	f("", "", failing("invalid", "bad_request", 900))
 	f("requests_invalid", "990 clients", func(s *stats) {
 		failing("invalid", "bad_request", 1)(s)

@@ -114,7 +114,7 @@ func apiHandshakesFailing(s, _ *pushdapi.Stats) string {
 }
 
 // clientsBlocked finds a block that is too wide. A block is taken to be intended if it lets other clients in, and has
-// not cost the node many of its connections.
+// not cost the node many of its users.
 func clientsBlocked(s, _ *pushdapi.Stats) string {
 	return describeOutcomes(s, pushdapi.RequestBlocked, func(o *pushdapi.Outcome) string {
 		clients := affected(s, o)
@@ -123,6 +123,9 @@ func clientsBlocked(s, _ *pushdapi.Stats) string {
 			return fmt.Sprintf("about %s are blocked and none gets in; %s", units.Plural(clients, "client"), check)
 		}
 		open := s.Connections.Total - s.Connections.Handshaking
+		if affectsMany(s, o.Users, open, requestsRefusedMax) { // new clients can hide the loss
+			return fmt.Sprintf("about %s are blocked; %s", units.Plural(o.Users, "user"), check)
+		}
 		return when(refusesMany(s, o, spreadShareMin) && affectsMany(s, s.ConnectionsPeak-open, s.ConnectionsPeak, spreadShareMin),
 			"about %s are blocked, and connections fell from %s to %s; %s", units.Plural(clients, "client"), units.Count(s.ConnectionsPeak), units.Count(open), check)
 	})

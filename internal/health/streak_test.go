@@ -17,7 +17,7 @@ func TestRareAttemptsThatAllFail(t *testing.T) {
 			v.Nodes = append(v.Nodes, Node{Stats: &stats{Apps: []pushdapi.App{{Name: "shop", Connections: connections}}, Outcomes: []pushdapi.Outcome{o}}})
 		}
 		got := attemptsFailing(&v)
-		if (got != nil) != want || want && !strings.Contains(got[0].Message, "Pusher key and secret") {
+		if (got != nil) != want || want && !strings.Contains(got[0].Message, "key and secret") {
 			t.Errorf("got %+v", got)
 		}
 	}
