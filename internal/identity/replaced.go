@@ -28,24 +28,30 @@ var ErrReplaced = errors.New("this host was replaced by pushctl recover, and the
 
 // CheckReplaced returns ErrReplaced if a keeper says so within a second, or has ever said so. Otherwise, and for
 // an empty Dir, it returns nil.
-func (d Dir) CheckReplaced(ctx context.Context) error { return d.checkReplaced(ctx, startWait) }
+func (d Dir) CheckReplaced(ctx context.Context) error {
+	clients := keeperClients{}
+	defer clients.keepOnly(nil)
+	return d.checkReplaced(ctx, clients, startWait)
+}
 
 // WatchReplaced calls stop with ErrReplaced once the host is replaced. It returns then, or when ctx ends.
 func (d Dir) WatchReplaced(ctx context.Context, stop func(error)) {
+	clients := keeperClients{}
+	defer clients.keepOnly(nil)
 	for d != "" {
 		select {
 		case <-ctx.Done():
 			return
 		case <-time.After(replacedEvery):
 		}
-		if err := d.checkReplaced(ctx, replacedWait); err != nil {
+		if err := d.checkReplaced(ctx, clients, replacedWait); err != nil {
 			stop(err)
 			return
 		}
 	}
 }
 
-func (d Dir) checkReplaced(ctx context.Context, wait time.Duration) error {
+func (d Dir) checkReplaced(ctx context.Context, clients keeperClients, wait time.Duration) error {
 	if d == "" {
 		return nil
 	}
@@ -54,22 +60,50 @@ func (d Dir) checkReplaced(ctx context.Context, wait time.Duration) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	// Every keeper is asked, because a keeper that was replaced too knows nothing of the recovery.
-	others := d.otherKeepers()
-	responses := make(chan bool, len(others))
+	if !d.askKeepers(ctx, clients) {
+		return nil
+	}
+	if err := durable.WriteFile(d.Path(ReplacedFile), nil, 0o600); err != nil {
+		return fmt.Errorf("%w (cannot record this: %w)", ErrReplaced, err)
+	}
+	return ErrReplaced
+}
+
+// askKeepers asks every other keeper, because a keeper that was replaced too knows nothing of the recovery.
+func (d Dir) askKeepers(ctx context.Context, clients keeperClients) (replaced bool) {
+	token, err := os.ReadFile(d.Path(TokenFile))
+	if err != nil {
+		return false
+	}
+	type response struct {
+		address  string
+		replaced bool
+		err      error
+	}
+	others, hash := d.otherKeepers(), keeperapi.HashToken(strings.TrimSpace(string(token)))
+	responses := make(chan response, len(others))
 	for _, address := range others {
-		go func() { responses <- d.saysReplaced(ctx, address) }() // ends with ctx
+		c, err := clients.get(d, address)
+		if err != nil {
+			return false
+		}
+		go func() { // ends with ctx
+			replaced, err := c.Replaced(ctx, hash)
+			responses <- response{address, replaced, err}
+		}()
 	}
+	var working []string
 	for range others {
-		if !<-responses {
-			continue
+		switch r := <-responses; {
+		case r.err != nil:
+		case r.replaced:
+			return true
+		default:
+			working = append(working, r.address)
 		}
-		if err := durable.WriteFile(d.Path(ReplacedFile), nil, 0o600); err != nil {
-			return fmt.Errorf("%w (cannot record this: %w)", ErrReplaced, err)
-		}
-		return ErrReplaced
 	}
-	return nil
+	clients.keepOnly(working)
+	return false
 }
 
 // otherKeepers returns nothing on a host without a keeper, because a recovery replaces only hosts with keepers.
@@ -85,20 +119,28 @@ func (d Dir) otherKeepers() []string {
 	return others
 }
 
-// saysReplaced believes only a server that has a keeper's certificate from the host's CA. A recovery rotates
-// the CA, but the old CA signs the new one (pki.Bridge).
-func (d Dir) saysReplaced(ctx context.Context, address string) bool {
-	token, err := os.ReadFile(d.Path(TokenFile))
-	if err != nil {
-		return false
+// keeperClients has a client for each address, which saves a TLS handshake for every request.
+type keeperClients map[string]*keeperapi.Client
+
+// get returns a client that believes only a server with a keeper's certificate from the host's CA. A recovery
+// rotates the CA, but the old CA signs the new one (pki.Bridge).
+func (k keeperClients) get(d Dir, address string) (*keeperapi.Client, error) {
+	if k[address] == nil {
+		secure, err := tlsfile.Client(d.Path(CAFile))
+		if err != nil {
+			return nil, err
+		}
+		secure.ServerName = pki.KeeperName
+		k[address] = keeperapi.NewClient([]string{"https://" + address}, keeperapi.ClientOptions{TLS: secure})
 	}
-	secure, err := tlsfile.Client(d.Path(CAFile))
-	if err != nil {
-		return false
+	return k[address], nil
+}
+
+func (k keeperClients) keepOnly(addresses []string) {
+	for address, c := range k {
+		if !slices.Contains(addresses, address) {
+			c.Close()
+			delete(k, address)
+		}
 	}
-	secure.ServerName = pki.KeeperName
-	c := keeperapi.NewClient([]string{"https://" + address}, keeperapi.ClientOptions{TLS: secure})
-	defer c.Close()
-	replaced, err := c.Replaced(ctx, keeperapi.HashToken(strings.TrimSpace(string(token))))
-	return err == nil && replaced
 }

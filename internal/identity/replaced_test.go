@@ -37,7 +37,9 @@ func TestOnlyAKeeperOfTheFleetReplacesAHost(t *testing.T) {
 		if err := errors.Join(os.WriteFile(dir.Path(KeyFile), []byte(key), 0o600), os.WriteFile(dir.Path(TokenFile), []byte("t"), 0o600), dir.Install(bundle)); err != nil {
 			t.Fatal(err)
 		}
-		if err := dir.checkReplaced(t.Context(), time.Minute); !errors.Is(err, want) {
+		clients := keeperClients{}
+		defer clients.keepOnly(nil)
+		if err := dir.checkReplaced(t.Context(), clients, time.Minute); !errors.Is(err, want) {
 			t.Errorf("got %v, want %v", err, want)
 		}
 		if want == nil {
