@@ -6,7 +6,7 @@ import { FieldType, getDisplayProcessor, ThemeContext, toDataFrame, type DataFra
 import { BigValue, BigValueColorMode, BigValueGraphMode, BigValueTextMode, GlobalStyles, PanelChrome, Table, TimeSeries } from '@grafana/ui';
 import { configured, frames, theme, timeRange, type Series } from './fields';
 import { Heat } from './heat';
-import { instant, range } from './prometheus';
+import { instant, range, selectNodes } from './prometheus';
 
 const params = new URLSearchParams(location.search);
 const from = Number(params.get('from')), to = Number(params.get('to')), step = 2;
@@ -113,6 +113,7 @@ async function changed(board: any): Promise<number[]> {
 async function main() {
   await initPluginTranslations('pushfleet', []);
   const board = await (await fetch('/board/' + params.get('board') + '.json')).json();
+  await selectNodes(board.templating.list, from, to);
   const all = await Promise.all(board.panels.map(ask));
   const marks = await changed(board);
   createRoot(document.getElementById('root')!).render(
