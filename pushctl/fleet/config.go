@@ -151,7 +151,11 @@ func configSet(f *app.Fleet, c *cli.Context) error {
 			Guard: guard, IfRev: revision}, ask, c.Bool("no-wait"))
 	}
 	a, err := f.Txn(c.Context, keeperapi.TxnRequest{Txn: keeperapi.Txn{Changes: changes, IfRev: revision, NowAll: c.Bool("now")}, Ask: ask})
-	return answer(f, a, err, "")
+	err = answer(f, a, err, "")
+	if err == nil && d.Item == configitem.Settings && !c.Bool("dry-run") {
+		fmt.Fprintln(f.Err, "The settings are distributed, but not yet in force: the nodes switch one by one. pushctl status reports a node that fails to switch.")
+	}
+	return err
 }
 
 // mergeSettings adds the fleet's other settings to d, and returns the revision of their last change.

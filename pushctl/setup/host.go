@@ -111,6 +111,9 @@ func newHost(o *app.Options, c *cli.Context, detect func() (string, error)) (*ho
 	if err := pki.CheckAddress(h.Address); err != nil {
 		return nil, app.Usagef("--address: %w", err)
 	}
+	if ip := net.ParseIP(h.Address); ip != nil && checkOwnAddress(c.Context, h.Address) != nil {
+		fmt.Fprintf(o.Err, "warning: this host does not have the address %s; unless NAT forwards it here, correct it with pushctl readdress\n", ip)
+	}
 	if h.adopted != nil {
 		return h, nil
 	}

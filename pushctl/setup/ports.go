@@ -31,6 +31,11 @@ func dial(ctx context.Context, address string) error {
 	return c.Close()
 }
 
+// isBlocked is false if the host has responded. A node that closes its listener resets the connections in its queue.
+func isBlocked(err error) bool {
+	return err != nil && !errors.Is(err, syscall.ECONNREFUSED) && !errors.Is(err, syscall.ECONNRESET)
+}
+
 // checkFirewall names the blocked ports of the hosts in a join token. It skips a host whose keeper is down. A
 // refused connection passes, because a node opens its ports only when it needs them.
 func checkFirewall(ctx context.Context, t joinToken) error {
@@ -48,8 +53,7 @@ func checkFirewall(ctx context.Context, t joinToken) error {
 		host, _, _ := net.SplitHostPort(api)
 		address := net.JoinHostPort(host, ports[i%len(ports)])
 		tests.Go(func() { // ends after two dials
-			err := dial(ctx, address)
-			if err != nil && !errors.Is(err, syscall.ECONNREFUSED) && dial(ctx, api) == nil {
+			if isBlocked(dial(ctx, address)) && dial(ctx, api) == nil {
 				blocked[i] = address
 			}
 		})

@@ -91,6 +91,8 @@ type recoverResult struct {
 	AdminToken string    `json:"admin_token_name,omitempty"`
 	Backups    string    `json:"backups,omitempty"`
 	Passphrase string    `json:"passphrase_file,omitempty"`
+
+	sockets string // the flags that reach a host under --root
 }
 
 func (r *recoverResult) lines() []string {
@@ -109,6 +111,9 @@ func (r *recoverResult) lines() []string {
 	}
 	if r.Backups != "" {
 		lines = append(lines, backupsLine(r.Backups, r.Passphrase))
+	}
+	if r.sockets != "" {
+		lines = append(lines, "If this host has no context, add "+r.sockets+" to further commands.")
 	}
 	return append(lines, "Messages have one copy until two more hosts join. When pushctl trust shows no rotation in progress, run pushctl invite.")
 }
@@ -149,6 +154,9 @@ func recoverFleet(o *app.Options, c *cli.Context) error {
 		return app.Partial(fmt.Errorf("the recovery has not finished: start these programs, and repeat this command:\n  %s\n  %s", h.startCommand(keeper), h.startCommand(pushd)))
 	}
 	result := &recoverResult{Kept: filepath.Join(h.nodeState(), r.Dir)}
+	if h.root != "" {
+		result.sockets = "--node " + h.adminSocket() + " --keeper " + h.keeperSocket()
+	}
 	err = h.removeLostHosts(c.Context, o, r)
 	if err == nil {
 		err = h.restoreReplica(c.Context, o, r, result)

@@ -34,6 +34,19 @@ func FuzzParseToken(f *testing.F) {
 	})
 }
 
+func TestInitWarnsOfAnAddressThatTheHostLacks(t *testing.T) {
+	for address, want := range map[string]bool{"203.0.113.9": true, "gw-1.example": false} {
+		var out strings.Builder
+		e, home := app.Blank(), t.TempDir()
+		e.Out, e.Err, e.Hostname = &out, &out, "gw-1"
+		e.Getenv = func(name string) string { return map[string]string{"XDG_CONFIG_HOME": home}[name] }
+		code := app.Run([]string{"init", "--root", t.TempDir(), "--address", address}, e, Init)
+		if code != 0 || strings.Contains(out.String(), "does not have the address") != want {
+			t.Errorf("%s: exit %d\n%s", address, code, out.String())
+		}
+	}
+}
+
 // TestInit writes below a root, and contacts nothing.
 func TestInit(t *testing.T) {
 	home, root := t.TempDir(), t.TempDir()

@@ -163,7 +163,7 @@ func (s *Settings) report(err error) {
 		return
 	}
 	s.c.Log.Error("cannot apply the fleet's settings", "err", err)
-	action := "run pushctl restart, or pushctl config rollback settings"
+	action := "run pushctl restart --all, or pushctl config rollback settings"
 	if errors.Is(err, errListener) {
 		action = "free that address, or change it with pushctl config set settings"
 	}
