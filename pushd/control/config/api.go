@@ -62,7 +62,7 @@ func apiKeys() []key {
 			Value: settings.Text(func(c *Config) *string { return &c.API.Key })},
 		{Name: "api.tokens_file", Flag: "api-tokens-file", Group: groupAPI, Arg: "FILE", Help: `file of API tokens for a node that runs with "--keeper off", reloaded when it changes. Nodes that have keepers get their tokens from the keepers`,
 			Value: settings.Text(func(c *Config) *string { return &c.API.TokensFile })},
-		{Name: "api.on_client_port", Flag: "api-on-client-port", Group: groupAPI, Help: "also serve the API for back ends on the client addresses. Every request needs an API token or a Pusher signature, except /up and /ready. Routes for operators are not served there. Without TLS, use it only on a private network or behind a proxy",
+		{Name: "api.on_client_port", Flag: "api-on-client-port", Group: groupAPI, Help: "also serve the API for back ends on the client addresses. Every request needs an API token or a Pusher signature, except GET /, /up and /ready. Routes for operators are not served there. Without TLS, use it only on a private network or behind a proxy",
 			Value: settings.Toggle(func(c *Config) *bool { return &c.API.OnClientPort })},
 		{Name: "health", Flag: "health", Group: groupAPI, Arg: "IP:PORT", Help: "address for /healthz, /readyz and /metrics, without authentication; off by default",
 			Value: settings.Addr(func(c *Config) *string { return &c.Health })},

@@ -297,7 +297,7 @@ func checkHead(h *requestHead) *HTTPError {
 		return &HTTPError{Status: http.StatusHTTPVersionNotSupported, Code: "http_version",
 			Message: fmt.Sprintf("HTTP/%d.%d is not supported: use HTTP/1.1; configure any proxy to use it (nginx: proxy_http_version 1.1)", h.major, h.minor)}
 	case h.path != Path && h.path != PathDispatch:
-		return &HTTPError{Status: http.StatusNotFound, Code: "not_found", Message: "unknown path: clients use GET " + Path + "; the server API is on the private listener, and also here with --api-on-client-port"}
+		return &HTTPError{Status: http.StatusNotFound, Code: "not_found", Message: "unknown path: clients use GET " + Path + "; the server API is on the private listener, and also here with --api-on-client-port or the fleet setting api.on_client_port"}
 	case h.method != http.MethodGet && !preflight:
 		return &HTTPError{Status: http.StatusMethodNotAllowed, Code: "method", Message: "use GET " + Path}
 	case h.host == "":
