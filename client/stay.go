@@ -61,12 +61,13 @@ func (c *Client) stay(ctx context.Context, handled <-chan struct{}) error {
 
 // judge says when to come back after a connection that was open for so long, or never.
 func (c *Client) judge(opened time.Duration, why error) (retry time.Duration, final bool) {
+	if opened > steady {
+		c.tries, c.fresh = 0, false
+	}
 	if errors.Is(why, errResume) {
 		return 0, false
 	}
-	if opened > steady {
-		c.tries, c.fresh = 0, false
-	} else {
+	if opened <= steady {
 		c.route.failed()
 	}
 	code := 0

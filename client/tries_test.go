@@ -21,3 +21,12 @@ func TestDeliveriesWithoutAHandlerAreNotCounted(t *testing.T) {
 		t.Errorf("the query is %v, want tries=0", query)
 	}
 }
+
+func TestResumeAfterASteadyConnectionResetsTheBackoff(t *testing.T) {
+	c := New("http://127.0.0.1/connect", Options{})
+	c.tries = 6
+	c.judge(2*steady, errResume)
+	if c.tries != 0 {
+		t.Errorf("%d failed attempts still count", c.tries)
+	}
+}

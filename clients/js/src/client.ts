@@ -83,6 +83,7 @@ export class Client implements Connection {
   #shut = 0; // the last attempts were so many WebSockets that did not open
   #blocked = false; // a request got through since one did
   #buffered = false; // streams do not arrive before their end
+  #polled = false; // the last open connection used polls
 
   constructor(url: string, options: Partial<Options> & Extension) {
     // Only a relative URL needs the URL class, which is incomplete in React Native.
@@ -181,7 +182,12 @@ export class Client implements Connection {
     this.#send = undefined;
     for (const answer of this.#answers.values()) answer(unsent("no_connection"));
     this.#early = false;
+    if (this.#steady()) this.#tries = 0;
     this.#opened = 0;
+  }
+
+  #steady(): boolean {
+    return !!this.#opened && Date.now() - this.#opened > steadyMs;
   }
 
   /** Replaces the request, because its groups have changed. Calls in the same turn share the new request. */
@@ -199,11 +205,9 @@ export class Client implements Connection {
     this.#set("connecting");
     if (this.state === "closed") return; // by the handler
     // The longer it has failed, the more others wait for the same node.
-    this.#after("attempt", 10_000 + backoffMs(this.#tries), () => {
-      if (this.#byRequest) this.#buffered = !this.#buffered;
-      this.#lost(1006, "timed out");
-    });
+    this.#after("attempt", 10_000 + backoffMs(this.#tries), () => { this.#timedOut(); });
     try {
+      this.#byRequest = false; // a slow token says nothing about streams
       this.#fresh = false;
       if (!this.#options.token || this.#token || await this.#renew(signal)) this.#open(signal);
     } catch (error) {
@@ -211,6 +215,14 @@ export class Client implements Connection {
       this.#token = ""; // it may be what no line takes
       this.#lost(1006, String(error));
     }
+  }
+
+  /** A proxy may be buffering a stream that times out, so a poll follows at once. */
+  #timedOut(): void {
+    const stream = this.#byRequest && !this.#buffered, shut = this.#shut;
+    if (this.#byRequest) this.#buffered = stream || this.#polled;
+    this.#lost(1006, "timed out", stream ? 0 : undefined);
+    if (stream) this.#shut = shut;
   }
 
   /** Gets a new token; false if there is none or it comes too late. */
@@ -323,6 +335,7 @@ export class Client implements Connection {
     if (this.#byRequest && this.#socket && !this.#blocked) {
       this.#blocked = true; // unless the next WebSocket opens
       this.#shut = 0;
+      this.#tries = 0; // the node is reachable, so the failures were those of other transports
       void this.#attempt();
       return;
     }
@@ -336,6 +349,7 @@ export class Client implements Connection {
     this.#advice = retry_ms;
     this.#stop("attempt");
     this.#blocked &&= this.#byRequest;
+    this.#polled = this.#byRequest && this.#buffered;
     this.#listen();
     this.#renewIn(ttl_ms);
     this.#groups.connected(subscribed, refused);
@@ -464,12 +478,11 @@ export class Client implements Connection {
 
   /** The line has ended: comes back after a while, unless the node says not to. */
   #lost(code: number, reason: string, pause?: number): void {
-    const good = this.#opened && Date.now() - this.#opened > steadyMs;
+    const good = this.#steady();
     this.#shut = this.#opened || this.#byRequest ? 0 : this.#shut + 1;
-    if (this.#byRequest && !this.#opened) this.#blocked = false;
+    if (this.#blocked && this.#shut === 1 && code === 1006) pause ??= 0; // WebSockets are still blocked
     this.#hangUp();
     if (good) {
-      this.#tries = 0;
       this.#fresh = false;
       if (code === 1006 && reason !== "silence") pause ??= this.#advice;
     } else if (this.#urls[0] === this.#at) {

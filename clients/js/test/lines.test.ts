@@ -89,8 +89,8 @@ test("lines and letters split over chunks", byRequest(async (w, _, next) => {
 
 test("a proxy that keeps streams back lets polls through", byRequest(async (w, requests, next) => {
   await next(); // nothing comes back
-  await w.clock.pass(13_000);
   let r = await next();
+  assert.equal(w.sockets.length, 2);
   assert.equal(r.query.get("poll"), "1");
   await r.say(hello);
   r = await next();
@@ -103,6 +103,33 @@ test("a proxy that keeps streams back lets polls through", byRequest(async (w, r
   assert.deepEqual(w.seen, [1, 2]);
   w.push.close();
   assert.ok(r.init.signal?.aborted);
+}));
+
+test("the search for a transport adds no backoff", byRequest(async (w, _, next) => {
+  w.random = 1; // the longest waits
+  const after = async (ms: number, poll: string | null): Promise<Request> => {
+    const start = w.clock.now, r = await next();
+    assert.deepEqual([w.clock.now - start, r.query.get("poll")], [ms, poll]);
+    return r;
+  };
+  await after(3000, null);
+  await (await after(12_000, "1")).say(hello);
+  await (await after(0, "1")).say(hello, { type: "close", code: 1006 });
+  (await after(1000, "1")).fail(new TypeError("down"));
+  await after(2000, "1"); // real failures still back off
+  await after(12_000 + 4000, "1"); // a stalled node does not bring streams back
+}));
+
+test("a resume after a steady connection resets the backoff", inWorld(async w => {
+  await w.connect().clock.pass(0);
+  w.socket.end(4104);
+  await w.next();
+  w.socket.hello();
+  await w.clock.pass(6000);
+  w.push.subscribe("room", { pos: "0123456789abcdef" });
+  await w.next();
+  w.socket.end();
+  assert.equal(w.why?.retryMs, 500);
 }));
 
 test("refused by a status", async t => {
