@@ -139,6 +139,19 @@ func (c *Client) resumable() (values []string, groups []*group) {
 	return values, groups
 }
 
+// joining reports whether none of the groups relies on the connection's position, because each subscription has a gap
+// of its own.
+func (c *Client) joining(groups []*group) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, g := range groups {
+		if g.known || g.bound || slices.ContainsFunc(g.subscriptions, func(s *Subscription) bool { return !s.behind }) {
+			return false
+		}
+	}
+	return len(groups) > 0
+}
+
 // wantsPresence reports whether a handler needs a gap for the join and leave frames that it has missed.
 func (c *Client) wantsPresence() bool {
 	c.mu.Lock()

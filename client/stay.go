@@ -134,6 +134,9 @@ func (c *Client) attempt(ctx context.Context, handled <-chan struct{}) (time.Dur
 	if len(requested) > 0 && !c.wantsPresence() {
 		query.Set("gaps", "lost")
 	}
+	if c.joining(requested) {
+		query.Set("joining", "1")
+	}
 	c.addRooms(soon, query, requested)
 	u.RawQuery = query.Encode()
 	l, err := dial(soon, transport, u.String(), c.token)

@@ -138,3 +138,22 @@ func TestRequestStaysWithinItsLimits(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyARoomWithItsOwnGapWaivesTheNodesGap(t *testing.T) {
+	f := func(stored, want string) {
+		inWorld(t, Options{Pos: "e-0-5"}, func(w *world) {
+			w.line().hello("")
+			w.Subscribe("room", SubscriptionOptions{Pos: "0123456789abcdef" + stored})
+			first := w.line()
+			first.hello(`,"subscribed":[1]`)
+			first.close(0, "")
+			second, _ := w.next()
+			if first.query.Get("joining") != want || second.query.Has("joining") {
+				t.Errorf("%q: the queries are %v and %v", stored, first.query, second.query)
+			}
+		})
+	}
+	f("~e-0-1-1", "1")
+	f("~e-0-5", "")
+	f("", "")
+}

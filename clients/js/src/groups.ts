@@ -110,6 +110,7 @@ export class Groups {
       list.push(parameter);
       this.#requested.push(group);
     }
+    if (list.length && this.#requested.every(isJoining)) list.push("joining=1");
     return list;
   }
 
@@ -276,6 +277,11 @@ export class Groups {
   }
 
   readonly #everybody: Audience = () => this.#listeners([...this.#groups.values()]);
+}
+
+/** Reports whether a group does not rely on the connection's position: it is new, or each holder has a gap of its own. */
+function isJoining(group: Group): boolean {
+  return !group.joined && (!group.received || [...group.holders].every(holder => holder.behind && holder.gap));
 }
 
 function finish(group: Group, error?: Error): void {

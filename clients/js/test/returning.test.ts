@@ -80,6 +80,22 @@ test("returning clients", { ...needsNode, concurrency: true }, async t => {
         await until("the last message", () => seen.includes(3));
         assert.deepEqual([seen, gaps], [[1, 2, 3], []]);
       }),
+      t.test(`${transport}: a room that opens some time after a reload has no gap`, async t => {
+        const group = "room:later-" + transport, seen: unknown[] = [];
+        const store = (data: number): Promise<unknown> => send({ group, class: "stored", data });
+        const before = open(t, group), first = before.subscribe(group, into(seen));
+        await first.ready;
+        await store(1);
+        await until("the message", () => seen.includes(1) && first.pos.includes("~"));
+        before.close();
+        await store(2);
+        const push = open(t, group, { pos: before.pos, onGap: gap => seen.push(gap) });
+        await until("the connection", () => push.state === "open");
+        await push.subscribe(group, { ...into(seen), pos: first.pos }).ready;
+        await store(3);
+        await until("the last message", () => seen.includes(3));
+        assert.deepEqual(seen, [1, 2, 3]);
+      }),
       t.test(`${transport}: a private room has its history`, async t => {
         const group = "room:history-" + transport, seen: unknown[] = [], lines = [...Array(70).keys()];
         for (const data of lines) await send({ group, class: "stored", data });

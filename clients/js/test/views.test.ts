@@ -51,3 +51,15 @@ test("streamText retries a failed load, and saves no position meanwhile", inWorl
   await w.clock.pass(1000);
   assert.deepEqual(stream.save(), { text: "ab", pos: room.pos });
 }));
+
+for (const [pos, joining] of [["~e-0-1-1", "1"], ["~e-0-5", null], ["", null]]) {
+  test(`only a room with a gap of its own waives the node's gap: GPOS${pos}`, inWorld(async w => {
+    w.connect({ pos: "e-0-5" }).push.subscribe("room", { pos: `0123456789abcdef${pos}` });
+    await w.next();
+    assert.equal(w.socket.query.get("joining"), joining);
+    w.socket.hello({ subscribed: [1] });
+    w.socket.end();
+    await w.next();
+    assert.equal(w.socket.query.get("joining"), null);
+  }));
+}

@@ -51,6 +51,7 @@ func readQuery(r *Request, raw string) *HTTPError {
 	r.Guest = q.Get("guest") == "1"
 	r.NoTries = q.Get("tries") == "0"
 	r.LostOnly = q.Get("gaps") == "lost"
+	r.Joining = q.Get("joining") == "1"
 	r.Reasons = q.Get("reasons") == "1"
 	r.NoAck = q.Get("ack") == "0"
 	r.Network, r.Region = network(q.Get("network")), q.Get("region")

@@ -32,6 +32,7 @@ type Request struct {
 	Poll   time.Duration
 
 	LostOnly      bool   // ?gaps=lost: missed join and leave frames, and new subscriptions, cause no gap
+	Joining       bool   // ?joining=1: no subscription relies on Last for its stored messages
 	History       bool   // ?history=: the stream ends with a page of the history of its only subscription
 	HistoryAfter  uint64 // the position after which that page begins
 	HistoryResume bool   // ?history_resume=1

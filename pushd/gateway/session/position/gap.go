@@ -82,6 +82,10 @@ func (g *GroupLogs) restart(slot uint32, c *conn.Conn, r *groupReplay) {
 func (t *Tracker) Removed(slot uint32, c *conn.Conn, group string) {
 	if c.Is(conn.FlagResume) {
 		t.sendGap(slot, c, protocol.GroupGap{Reason: "removed", Group: group})
+		if c.Protocol().Polled { // a proxy may hold the gap back until the response ends
+			c.Set(conn.FlagAnswer)
+			t.conns.MarkDirty(slot)
+		}
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/sessiontest"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 )
@@ -57,4 +58,40 @@ func TestOnlyOneFileSendsGaps(t *testing.T) {
 	if !slices.Equal(found, []string{"../position/gap.go"}) {
 		t.Errorf("gap frames are built in %v: report the event to package position instead", found)
 	}
+}
+
+func TestRemovalEndsAPoll(t *testing.T) {
+	r := sessiontest.New(t)
+	c := r.Raw()
+	c.Ask("user=u&group=room")
+	r.Eventually("the poll waits", r.Waiting(1))
+	h := r.Node.Router.Sessions("u")[0]
+	r.Do(func() {
+		_, _ = r.Table.Move(h, "room", false)
+		if !r.Conns.At(h).Is(conn.FlagAnswer) {
+			t.Error("the poll waits for its timeout")
+		}
+	})
+	if frames, _ := c.Answer(); len(frames) != 1 || frames[0].Str("reason") != "removed" {
+		t.Errorf("got %v, want the removal", frames)
+	}
+}
+
+// unfollowedStore is a store whose users follow no group.
+type unfollowedStore struct{ sessiontest.FollowsStore }
+
+func (unfollowedStore) Follows(string) []string { return nil }
+
+func TestPositionFromOutsideAllGroups(t *testing.T) {
+	f := func(query string, wantGap bool) {
+		t.Helper()
+		r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Inbox = unfollowedStore{} })
+		c := r.WS("user=u&resume=1&subscribe=room&last=test1-0-100" + query)
+		if gap := c.Hello.Str("pos") == ""; gap != wantGap { // a gap takes the position from the hello
+			t.Errorf("%q: gap is %t, want %t", query, gap, wantGap)
+		}
+	}
+	f("", true)
+	f("&joining=1", false)
+	f("&joining=1&group=team", true)
 }

@@ -61,7 +61,8 @@ func (s *Start) LoggedIn() {
 	t := s.tracker
 	if s.resume != nil {
 		inGroups := len(s.assigned)+len(s.request.Subscriptions) > 0
-		s.incomplete = !t.stored.resume(s.slot, s.conn, s.users[0], s.last, inGroups, !s.request.NoAck)
+		complete := t.stored.resume(s.slot, s.conn, s.users[0], s.last, inGroups, !s.request.NoAck)
+		s.incomplete = !complete && !s.onlyNewGroups()
 	}
 	if followed := s.followedNow(); !slices.Equal(followed, s.followed) { // another goroutine loads them
 		s.setGroups(followed)
@@ -70,6 +71,11 @@ func (s *Start) LoggedIn() {
 		complete := t.follows.checkLogin(s)
 		s.incomplete = s.incomplete || !complete
 	}
+}
+
+// onlyNewGroups reports whether the client expects no earlier stored messages from any of its groups.
+func (s *Start) onlyNewGroups() bool {
+	return s.request.Joining && len(s.assigned) == 0 && s.conn.Groups == 0 && s.tracker.stored.box(s.slot, toGroups) != nil
 }
 
 // Finish calls greet with the position for the hello frame, and then replays the missed messages. timeoutMS is how
@@ -85,6 +91,7 @@ func (s *Start) Finish(timeoutMS uint32, greet func(pos string)) {
 		t.replay(s.slot, s.conn, &replay.Resume{Gap: s.request.Last != ""}, s.request.Last, "")
 	case p.Epoch != "" && p.Epoch != t.node.Epoch && t.node.Others != nil:
 		greet(s.last) // it stays valid until the client gets a position of this node
+		s.checkLists(timeoutMS)
 		s.resumeFromPeer(p, timeoutMS)
 		return
 	default:
@@ -107,7 +114,7 @@ func (s *Start) resumeHere(timeoutMS uint32, greet func(pos string)) {
 		greet(start)
 	}
 	t.replay(s.slot, s.conn, q, s.request.Last, start)
-	if q.Poll && q.HasPos && !q.Gap && s.request.LostOnly {
+	if q.HasPos && !q.Gap {
 		s.checkLists(timeoutMS)
 	}
 }
@@ -116,12 +123,15 @@ func (s *Start) resumeHere(timeoutMS uint32, greet func(pos string)) {
 func (s *Start) checkLists(timeoutMS uint32) {
 	t := s.tracker
 	q := *s.resume
+	if !q.Poll || !s.request.LostOnly {
+		return
+	}
 	for _, sub := range s.request.Subscriptions {
 		if sub.Members || !t.node.Router.Presence.Watches(sub.Group) || t.follows.origin(s.conn, sub.Group) == 0 {
 			continue
 		}
 		q.Groups = []string{sub.Group}
-		if t.node.Router.Activity.Missed(&q, timeoutMS) {
+		if !q.Epoch || t.node.Router.Activity.Missed(&q, timeoutMS) { // this node cannot tell what another node has sent
 			t.staleList(s.slot, s.conn, sub.Group)
 			return
 		}
@@ -177,7 +187,7 @@ func (s *Start) needsNoGap(group string) bool {
 	case s.request.Subscriptions[at].Position == "": // new, unless the client was in the group without a subscription
 		return s.request.LostOnly && !slices.Contains(s.assigned, group) && !slices.Contains(s.followed, group)
 	case s.tracker.node.Router.Presence.Watches(group): // its log lacks join and leave frames
-		return s.request.LostOnly && (!s.resume.Poll || s.resume.Epoch) // checkLists cannot cover a poll on another node
+		return s.request.LostOnly
 	}
 	return true
 }
