@@ -37,6 +37,9 @@ func (c *Client) renew(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if strings.HasPrefix(strings.TrimSpace(token), "<") {
+		return errors.New("the token function returned HTML: check the response of your token endpoint")
+	}
 	subject := subjectOf(token)
 	c.subject = cmp.Or(c.subject, subject)
 	if subject != "" && subject != c.subject {

@@ -100,3 +100,10 @@ func TestNewTokenInTime(t *testing.T) {
 		}
 	})
 }
+
+func TestHTMLInPlaceOfAToken(t *testing.T) {
+	page := func(context.Context) (string, error) { return "<!doctype html>\n", nil }
+	inWorld(t, Options{Token: page}, func(w *world) {
+		w.saw("lost: the token function returned HTML: check the response of your token endpoint")
+	})
+}

@@ -156,8 +156,8 @@ export class Client implements Connection {
     }
   }
 
-  #report({ code, message }: Frame): void {
-    const error = failure(String(code), String(message));
+  #report({ code, message, reason }: Frame): void {
+    const error = Object.assign(failure(String(code), String(message)), reason && { reason });
     try {
       if (this.#options.onError) this.#options.onError(error);
       else console.error(error);
@@ -233,6 +233,7 @@ export class Client implements Connection {
       this.#end({ reason: "no token" });
       return false;
     }
+    if (/^\s*</.test(token)) throw new Error("the token function returned HTML: check the response of your token endpoint");
     const subject = subjectOf(token);
     this.#subject ??= subject;
     if (subject && subject !== this.#subject) {

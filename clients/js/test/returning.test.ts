@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { WebSocket } from "ws";
 import { signSubscriptionToken } from "../src/backend.js";
-import type { Options, SocketClass, SubscriptionOptions } from "../src/index.js";
+import type { Options, PushError, SocketClass, SubscriptionOptions } from "../src/index.js";
 import { connect, type RoomConnection } from "../src/rooms.js";
 import { needsNode, Pushd, secret, sign, until } from "./pushd.js";
 
@@ -95,6 +95,16 @@ test("returning clients", { ...needsNode, concurrency: true }, async t => {
         await store(3);
         await until("the last message", () => seen.includes(3));
         assert.deepEqual(seen, [1, 2, 3]);
+      }),
+      t.test(`${transport}: errors name a missing token`, async t => {
+        const errors: PushError[] = [];
+        const push = open(t, "", { token: () => sign("refused-" + transport, 600, { binds: ["other"] }), onError: error => errors.push(error) });
+        const room = push.subscribe("room:closed", { pos: "0123456789abcdef", token: () => null });
+        await assert.rejects(room.ready, { reason: "forbidden", message: transport === "socket" ? /no subscription token/ : /see onError/ });
+        await until("the error", () => errors.length);
+        assert.equal(errors[0]?.reason, "forbidden");
+        assert.match(errors[0].message, /no subscription token/);
+        assert.match(await (await fetch(`http://${node.clients}/connect?poll=1`)).text(), /auth\.jwt\.cookie/);
       }),
       t.test(`${transport}: a private room has its history`, async t => {
         const group = "room:history-" + transport, seen: unknown[] = [], lines = [...Array(70).keys()];

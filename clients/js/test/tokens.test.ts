@@ -147,3 +147,11 @@ test("who has left meanwhile is closed", inWorld(async w => {
   assert.equal(w.push.state, "closed");
   assert.ok(w.socket.closed);
 }));
+
+test("HTML in place of a token is named, and retried", inWorld(async w => {
+  const source = tokens("<!doctype html>");
+  await w.connect({ token: () => source.token() }).clock.pass(0);
+  assert.match(w.why?.reason ?? "", /returned HTML/);
+  await w.next();
+  assert.equal(w.socket.token, "t2");
+}));

@@ -58,10 +58,11 @@ func (h *Handshakes) welcome(slot uint32, r *wire.Request, id auth.Identity) {
 		return router.ByBackEnd
 	})
 	codes, refused := h.members.SubscribeAll(slot, c, r.Subscriptions)
-	unbound = cmp.Or(unbound, refused)
 	start.Finish(h.heartbeat.TimeoutMS(slot, c), func(pos string) { h.greet(slot, c, r, pos, codes) })
 	if unbound != nil {
 		h.out.Event(slot, c, protocol.Refused{Code: "group", Message: unbound.Error()})
+	} else if refused != nil {
+		h.out.Event(slot, c, protocol.Refused{Code: "group", Message: refused.Error(), Reason: cmp.Or(codes...)})
 	}
 	if c.Protocol().Polled {
 		h.conns.Due(slot, conn.DuePoll, r.Poll)

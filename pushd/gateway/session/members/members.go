@@ -113,7 +113,7 @@ func (m *Set) SubscribeAll(slot uint32, c *conn.Conn, subscriptions []wire.Subsc
 			m.rooms.SendLast(slot, s.Group, last)
 		}
 		if refusal == "forbidden" && s.Token == "" && !m.node.Anonymous(c) {
-			err = errors.New("the token's groups or binds claim must include the group")
+			err = errors.New("no subscription token was sent, so the token's groups or binds claim must include the group")
 		}
 		m.conns.CountResult(slot, c, pushdapi.RequestSubscribe, refusal, err)
 		codes = append(codes, cmp.Or(m.RefusalReason(slot, s.Group, err), refusal))

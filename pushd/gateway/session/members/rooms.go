@@ -45,7 +45,7 @@ func (m *Set) join(slot uint32, c *conn.Conn, cmd *protocol.Command, usual rooms
 		if origin != 0 {
 			break
 		}
-		return "forbidden", fmt.Errorf("the token of this connection does not allow group %q: its binds claim must include the group", group)
+		return "forbidden", fmt.Errorf("no subscription token was sent, and the token of this connection does not allow group %q: its binds claim must include the group", group)
 	}
 	if cmd.Members && c.Is(conn.FlagGuest) {
 		return "forbidden", errors.New("guests get no member list: connect with a token")
