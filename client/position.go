@@ -5,6 +5,9 @@ import (
 	"strings"
 )
 
+// historyPosition, followed by a position in the store, replaces the connection's position during a history load.
+const historyPosition = "history-0-0-"
+
 // coversStore reports whether a connection's position also tracks stored messages, which the form EPOCH-N does not.
 func coversStore(pos string) bool {
 	_, rest, _ := strings.Cut(pos, "-")
@@ -14,7 +17,8 @@ func coversStore(pos string) bool {
 // joinPosition returns the position of a subscription. The group's position covers only ordinary messages, so
 // the connection's position is added for the stored messages.
 func joinPosition(group, connection string) string {
-	if group == "" || !coversStore(connection) {
+	inHistory := strings.HasPrefix(connection, historyPosition) && groupsSeq(connection) != 0
+	if group == "" && !inHistory || !coversStore(connection) {
 		return group
 	}
 	return group + "~" + connection

@@ -76,7 +76,7 @@ func (c *Client) subscribe(name string, o SubscriptionOptions, gapFirst bool) *S
 	case o.History:
 		s.mergeHistory()
 	case s.behind && groupsSeq(stored) != 0:
-		s.fillMissed(groupsSeq(stored), needsGap)
+		s.fillMissed(groupsSeq(stored), needsGap || pos == "") // only pos covers ordinary messages
 	}
 	g.subscriptions = append(g.subscriptions, s)
 	if g.known {

@@ -26,7 +26,7 @@ func (s *Subscription) mergeHistory() {
 	m := &merger{subscription: s, options: s.options}
 	s.options.OnMessage, s.options.OnGap = m.deliver, m.catchUp
 	s.behind = true
-	s.stored = "history-0-0-0" // until the history is handled, resuming from Pos gives a gap
+	s.stored = historyPosition + "0" // until the history is handled, resuming from Pos gives a gap
 }
 
 func (m *merger) deliver(ctx context.Context, message Message) error {
@@ -60,6 +60,9 @@ func (m *merger) catchUp(ctx context.Context, gap Gap) error {
 			if m.subscription.stopped() {
 				break
 			}
+			if !m.started {
+				m.subscription.holdBefore(stored.Seq)
+			}
 			if err := m.deliver(ctx, stored.Message); err != nil {
 				return err
 			}
@@ -72,6 +75,11 @@ func (m *merger) catchUp(ctx context.Context, gap Gap) error {
 		return m.options.OnGap(ctx, gap)
 	}
 	return nil
+}
+
+// holdBefore makes Pos resume with a message of the first history load.
+func (s *Subscription) holdBefore(seq uint64) {
+	s.client.update(func() { s.stored = historyPosition + strconv.FormatUint(seq-1, 10) })
 }
 
 // readPage returns a page of the history. It retries while the node is busy or the client reconnects.

@@ -2,6 +2,8 @@ package integration
 
 import (
 	"context"
+	"errors"
+	"io"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -134,4 +136,23 @@ func TestPresenceRoomResumesWithoutAGap(t *testing.T) {
 		pos = room.Pos()
 	}
 	same(t, r.all(), "1", "2")
+}
+
+func TestUnfinishedFirstLineOfTheHistoryComesAgain(t *testing.T) {
+	n := testnode.Start(t, func(c *testnode.Config) { c.Fleet.Inbox, c.Knobs["groups.history"] = 1, "room" })
+	if _, err := n.API.Send(t.Context(), pushdapi.Send{Group: "room", Class: "stored", Data: []byte("1")}); err != nil {
+		t.Fatal(err)
+	}
+	url := "http://" + n.Client() + "/connect?user=ann"
+	first, second := client.New(url, client.Options{}), client.New(url, client.Options{})
+	fail := func(context.Context, client.Message) error { return io.ErrClosedPipe }
+	room := first.Subscribe("room", client.SubscriptionOptions{History: true, OnMessage: fail})
+	if err := first.Run(t.Context()); !errors.Is(err, io.ErrClosedPipe) {
+		t.Fatal(err)
+	}
+	var r recorder
+	second.Subscribe("room", r.options(room.Pos()))
+	run(t, second)
+	until(t, "the line and the gap for ordinary messages", func() bool { return len(r.all()) > 1 })
+	same(t, r.all(), "1", "groups")
 }

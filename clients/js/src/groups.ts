@@ -72,7 +72,7 @@ export class Groups {
     // Positions have no order, so a group cannot be resumed from two of them.
     const elsewhere = !!pos && pos !== group.handed;
     const behind = elsewhere || !!stored && stored !== this.#inbox.newest;
-    const gap: Frame = { type: "gap", reason: "groups", groups: [name], ...!elsewhere && { onlyStored: true } };
+    const gap: Frame = { type: "gap", reason: "groups", groups: [name], ...!!pos && !elsewhere && { onlyStored: true } };
     const listener: Listener = { handlers, gap, gpos: pos || group.handed, behind, stored, jobs: [] }; // eslint-disable-line @typescript-eslint/prefer-nullish-coalescing -- "" is no position
     const storedPos = (): string => listener.handlers && !listener.behind ? listener.jobs[0]?.turn.before ?? this.#inbox.passed : listener.stored ?? "";
     const ready = this.#hold(group, listener);

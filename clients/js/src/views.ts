@@ -50,6 +50,7 @@ export function withHistory<T extends WithHistory>(subscribe: (handlers: Subscri
       if (page.missed && gap && !stopped()) await options.onGap?.(gap);
       for (const message of page.messages) {
         if (stopped()) return;
+        after ||= message.seq - 1; // a room cannot resume from 0, for which the store reports no expired messages
         try {
           await deliver({ ...message, storeSeq: message.seq });
         } catch (error) {

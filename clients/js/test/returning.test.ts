@@ -106,6 +106,16 @@ test("returning clients", { ...needsNode, concurrency: true }, async t => {
         assert.match(errors[0].message, /no subscription token/);
         assert.match(await (await fetch(`http://${node.clients}/connect?poll=1`)).text(), /auth\.jwt\.cookie/);
       }),
+      t.test(`${transport}: a truncated history says so, and its unfinished first line comes again`, async t => {
+        const group = "room:long-" + transport, seen: unknown[] = [], lines = [...Array(101).keys()];
+        for (const data of lines) await send({ group, class: "stored", data });
+        const first = open(t, group).subscribe(group, { history: true, onMessage: m => new Promise(() => seen.push(m.data)) });
+        await until("the first line", () => seen.length);
+        assert.equal((await first.history()).missed, true);
+        open(t, group).subscribe(group, { pos: first.pos, onMessage: m => seen.push(m.data) });
+        await until("the last line", () => seen.includes(100));
+        assert.deepEqual(seen, [1, ...lines.slice(1)]);
+      }),
       t.test(`${transport}: a private room has its history`, async t => {
         const group = "room:history-" + transport, seen: unknown[] = [], lines = [...Array(70).keys()];
         for (const data of lines) await send({ group, class: "stored", data });
