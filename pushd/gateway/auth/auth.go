@@ -118,7 +118,7 @@ func (v *JWT) Verify(token string, waited time.Duration) (Identity, error) {
 // verified returns the claims of a token that has a valid signature.
 func (v *JWT) verified(token string, waited time.Duration) (map[string]any, error) {
 	if token == "" {
-		return nil, refuse(CodeMalformed, "no token: send it as Authorization: Bearer, ?token= or a push.token. subprotocol, or in the cookie set by auth.jwt.cookie")
+		return nil, refuse(CodeMalformed, "no token: send it as Authorization: Bearer, ?token= or a push.token. subprotocol, or set auth.jwt.cookie")
 	}
 	if len(token) > TokenMax {
 		return nil, refuse(CodeMalformed, "the token is larger than 8 KiB")

@@ -58,3 +58,29 @@ func TestABindLeavesAFrameAloneThatIsPartlyWritten(t *testing.T) {
 		t.Error("the message has changed")
 	}
 }
+
+// recallingPeers record the requests for replay buffers.
+type recallingPeers struct {
+	confirmedPeers
+	requests chan replay.Request
+}
+
+func (p recallingPeers) Recall(q replay.Request, _ func(*replay.Request, *replay.Snapshot)) bool {
+	p.requests <- q
+	return false
+}
+
+func TestPollFromAnotherNodeLosesOnlyItsMemberList(t *testing.T) {
+	peers := recallingPeers{requests: make(chan replay.Request, 1)}
+	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Others = peers })
+	r.Node.Router.Presence.Watch("room")
+	c := r.Raw()
+	c.Ask("user=ann&last=other-1&gaps=lost&subscribe=room@0123456789abcdef")
+	if q := <-peers.requests; len(q.Groups) > 0 {
+		t.Errorf("any frame to %v would cause a full gap", q.Groups)
+	}
+	r.Send("ann", "1", slab.Meta{})
+	if frames, _ := c.Answer(); len(frames) == 0 || frames[0].Str("reason") != "presence" {
+		t.Errorf("got %v, want a gap for the list first", frames)
+	}
+}
