@@ -103,11 +103,11 @@ test("a token that throws, hangs or comes too late", inWorld(async w => {
 }));
 
 test("what no WebSocket takes is asked for again", inWorld(async w => {
-  const t = tokens("<html>");
+  const t = tokens("not a token");
   class Strict extends Socket {
     constructor(url: string, protocols: string[]) {
       super(url, protocols);
-      if (this.token === "<html>") throw new SyntaxError("bad protocol");
+      if (this.token === "not a token") throw new SyntaxError("bad protocol");
       w.sockets.push(this);
     }
   }
