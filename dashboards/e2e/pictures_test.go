@@ -52,6 +52,9 @@ func TestPictures(t *testing.T) {
 	f.applications()
 	f.experiment("a", "s")
 	f.life(end)
+	for _, p := range f.nodes { // rendering needs the processors
+		p.Kill()
+	}
 	shoot := exec.Command(tool(t, "node"), "shoot.mjs", prom.url, "..", out, "180")
 	shoot.Dir = filepath.Join("..", "render")
 	if b, err := shoot.CombinedOutput(); err != nil {
