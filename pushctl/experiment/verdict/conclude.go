@@ -37,6 +37,8 @@ func (v *Verdict) conclude() {
 		v.Result, v.Why = Pass, "better in "+list(better)+", worse in none"
 	case len(equal) == measured:
 		v.Result, v.Why = Pass, fmt.Sprintf("no significant difference in any of the %d metrics", measured)
+	case len(v.suspected()) > 0:
+		v.Result, v.Why = Inconclusive, "a difference in "+list(v.suspected())+" is possible, but not confirmed: run the experiment for longer"
 	default:
 		v.Result, v.Why = Inconclusive, "no difference was found, but the data cannot rule out a relevant difference"
 	}
@@ -60,6 +62,16 @@ func (v *Verdict) named(r Result) []string {
 		}
 	}
 	return out
+}
+
+// suspected lists the metrics whose own interval excludes zero, but which are not significant among all metrics.
+func (v *Verdict) suspected() (names []string) {
+	for i := range v.Effects {
+		if e := &v.Effects[i]; e.decides() && e.Result != Equal && (e.Low > 0 || e.High < 0) {
+			names = append(names, e.Metric.Title+" ("+e.Signed(e.Change)+")")
+		}
+	}
+	return names
 }
 
 func list(names []string) string { return strings.Join(names, ", ") }
