@@ -1,6 +1,10 @@
 package health
 
-import "github.com/pushfleet/pushfleet/internal/pushdapi"
+import (
+	"fmt"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+)
 
 // adviceFor says what to look at when requests are refused with an error code. The text continues a message.
 func adviceFor(request, reason string) string {
@@ -9,6 +13,18 @@ func adviceFor(request, reason string) string {
 		text = advice[reason]
 	}
 	return when(text != "", "; %s", text)
+}
+
+// explain prefers the node's own error message to advice, which has to guess among the causes of a code.
+func explain(request, reason, detail string) string {
+	if detail == "" {
+		return adviceFor(request, reason)
+	}
+	quote := fmt.Sprintf("; the latest error is %.200q", detail)
+	if reason == "claims" || request == pushdapi.RequestPublish {
+		return quote
+	}
+	return quote + adviceFor(request, reason)
 }
 
 // advice is keyed by an error code, or by a request and an error code.
@@ -23,6 +39,7 @@ var advice = map[string]string{
 	"certificate":          "client certificates are missing or not accepted: check them against the client CA",
 	"connect cross_origin": "the page's origin is not allowed: add it to the allowed origins",
 	"address":              "one address has too many connections: check the limit for each address, and that the proxy passes on the clients' addresses",
+	"unknown_app":          "clients use an app key that no application has: compare the front end's key with the application's",
 	"app_full":             "the application is at its connection limit: raise that limit",
 	"max_conns":            "the node is full: raise conns.max or add a node",
 	"denied":               "an address list keeps them out: check pushctl config get deny",

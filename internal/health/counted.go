@@ -140,7 +140,16 @@ func publishesRefused(s, before *pushdapi.Stats) string {
 	for _, o := range all {
 		if oftenRefused(&o) {
 			return fmt.Sprintf("%sthe server API recently refused %s and accepted %s (mostly %q%s)", when(o.App != "", "%s: ", o.App),
-				units.Plural(o.Refused, "request"), units.Plural(o.Succeeded, "message"), o.Reason, when(o.Source != "", ", for the token %s", o.Source)) + adviceFor(pushdapi.RequestPublish, o.Reason)
+				units.Plural(o.Refused, "request"), units.Plural(o.Succeeded, "message"), o.Reason, when(o.Source != "", ", for the token %s", o.Source)) + explain(pushdapi.RequestPublish, o.Reason, refusalDetail(s, &o))
+		}
+	}
+	return ""
+}
+
+func refusalDetail(s *pushdapi.Stats, o *pushdapi.Outcome) string {
+	for _, r := range s.APIRefusals {
+		if r.Name == o.Source && r.Code == o.Reason {
+			return r.Detail
 		}
 	}
 	return ""

@@ -121,6 +121,12 @@ func findings(v *View) []Finding {
 	at := map[string]int{}
 	for _, s := range append(v.answered(), v.relayed()...) {
 		for _, p := range Problems(s) {
+			if p.Code == problemClientsGone && clientsMoved(v, s) {
+				if s.Connections.Total > s.Connections.Handshaking {
+					continue
+				}
+				p.Message = "all clients have moved to other nodes without a drain; check that the load balancer reaches this node"
+			}
 			if !p.Since.IsZero() {
 				p.Since = v.Now.Add(p.Since.Sub(s.At))
 			}
@@ -169,6 +175,30 @@ func nodesDown(v *View) []Finding {
 		return nil
 	}
 	return []Finding{f}
+}
+
+// allDrained stays silent if a node that was not seen may take the clients.
+func allDrained(v *View) []Finding {
+	var drained []string
+	for _, s := range v.answered() {
+		if s.Shadow {
+			continue
+		}
+		if s.State != "draining" {
+			return nil
+		}
+		drained = append(drained, s.Node)
+	}
+	if drained == nil || !v.complete() {
+		return nil
+	}
+	return []Finding{finding("every node is drained, so no node is ready for clients", drained...)}
+}
+
+// complete reports whether all nodes have answered, including those that are known only from links.
+func (v *View) complete() bool {
+	all := v.answered()
+	return len(all) == len(v.Nodes) && !slices.ContainsFunc(all, func(s *pushdapi.Stats) bool { return len(s.Links) >= len(all) })
 }
 
 func keepersUnreachable(v *View) []Finding {

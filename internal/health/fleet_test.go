@@ -54,6 +54,36 @@ func TestFleetRules(t *testing.T) {
 		v.Nodes, s.Connections.Total = v.Nodes[:1], 10
 		s.Outcomes = []pushdapi.Outcome{{Request: "connect", Streak: []uint16{1, 2, 3}, Rate: rate, RefusedRate: rate}}
 	})
+	f("ok", "", func(v *View) { v.Nodes[0].Stats.State, v.Nodes[1].Stats.State = "draining", "draining" })
+	f("critical all_drained[gw-1 gw-2 gw-3]", "every node", func(v *View) {
+		for _, s := range v.answered() {
+			s.State = "draining"
+		}
+	})
+	shop := func(withWrongKey int64, past ...int64) func(*View) {
+		return func(v *View) {
+			for _, s := range v.answered() {
+				s.PastConnections = map[string][]int64{"shop": past}
+				s.Outcomes = []pushdapi.Outcome{{Request: "connect", Reason: "unknown_app", Refused: 10, Clients: withWrongKey}}
+			}
+		}
+	}
+	f("warning connections_falling[]", "from 60 to 15", shop(0, 20, 20, 20, 15, 8, 5))
+	f("ok", "", shop(0, 20, 20, 20, 20, 2, 2)) // too early to tell
+	f("ok", "", shop(0, 20, 20, 20, 1, 4, 9))  // they are returning
+	f("warning connections_falling[]", "app key", shop(4, 4, 4, 4, 3, 2))
+	f("ok", "", shop(1, 4, 4, 4, 3, 2))  // one bad client
+	f("ok", "", shop(50, 4, 4, 4, 4, 4)) // scanners
+	gone := func(onOthers int64) func(*View) {
+		return func(v *View) {
+			shop(0, 2, 2, 2, onOthers, onOthers)(v)
+			s := v.Nodes[0].Stats
+			s.Connections.Total, s.PastConnections["shop"] = 20, []int64{6, 6, 6, 2, 2}
+			s.Problems = []pushdapi.Problem{{Code: problemClientsGone, Severity: "warning"}}
+		}
+	}
+	f("ok", "", gone(4))
+	f("warning clients_gone[gw-1]", "", gone(2))
 	f("unknown", "gw-2: no route", func(v *View) { v.Nodes[1] = Node{Name: "gw-2", Err: "no route", Alive: true} })
 	f("critical descriptors_low[gw-2]", "relayed", func(v *View) {
 		v.Nodes[1] = Node{Name: "gw-2", Err: "timeout", Alive: true}

@@ -17,6 +17,7 @@ type Monitor struct {
 	since      map[string]time.Time
 	older, old *pushdapi.Stats
 	trends     trends
+	windows    int // that this process has added to trends
 	rates      outcomeRates
 	peaks      [2]int64 // of the connections, in the previous and the current peakPeriod
 	losing     [2]int64 // see LosingPeak; since older, and since old
@@ -63,6 +64,7 @@ func (m *Monitor) Check(s *pushdapi.Stats) {
 	if len(s.SilentLoop) == 0 && (m.old == nil || s.At.Sub(m.old.At) >= window) { // a silent loop's counters are missing
 		if m.old != nil {
 			m.trends = m.trends.with(trafficBetween(m.old, s))
+			m.windows++
 		}
 		m.older, m.old = m.old, s
 		m.losing = [2]int64{m.losing[1], 0}
@@ -81,6 +83,9 @@ func (m *Monitor) Check(s *pushdapi.Stats) {
 	m.restored = m.restored && s.ConnectionsPeak == 0 // a restart has moved the traffic to other nodes
 	if s.State == "serving" && representative(s) && !m.restored {
 		s.Problems = append(s.Problems, m.trends.problems(trafficBetween(m.old, s), nodeMin(s))...)
+	}
+	if m.old != nil && len(s.SilentLoop) == 0 {
+		s.PastConnections = m.trends.connections(trafficBetween(m.old, s), m.windows)
 	}
 	since := map[string]time.Time{}
 	s.Problems, s.Checked = evaluate(m.rules, s, before, func(r *Rule, p *pushdapi.Problem) bool {

@@ -181,7 +181,7 @@ func deliverySlow(s, _ *pushdapi.Stats) string {
 		return "" // a few slow readers account for the slowest percent
 	}
 	p99 := s.OwnLatency().P99
-	return when(p99 > LatencyMax.Seconds(), "messages take up to %s (p99) to reach their socket", units.Seconds(p99))
+	return when(p99 > LatencyMax.Seconds(), "messages take up to %s (p99) to reach their socket%s", units.Seconds(p99), whySlow(s))
 }
 
 // arrivesLate finds messages that keep reaching the node late, through the store or over links. The

@@ -48,7 +48,7 @@ func describeOutcomes(s *pushdapi.Stats, request string, fault func(*pushdapi.Ou
 			continue
 		}
 		if text := fault(&o); text != "" {
-			found = append(found, fmt.Sprintf("%s%s (mostly %q, last from %s)%s", when(o.App != "", "%s: ", o.App), text, o.Reason, o.Source, adviceFor(request, o.Reason)))
+			found = append(found, fmt.Sprintf("%s%s (mostly %q, last from %s)%s", when(o.App != "", "%s: ", o.App), text, o.Reason, o.Source, explain(request, o.Reason, o.Detail)))
 		}
 	}
 	return Names(found)
@@ -207,10 +207,14 @@ func connectionsOf(s *pushdapi.Stats, app string) int64 {
 
 func clientsLate(s, _ *pushdapi.Stats) string {
 	late, all := s.Queued.Late, s.Connections.Total
-	return when(affectsMany(s, late, all, lateShareMax), "%s of %s are more than 1 s behind", units.Count(late), units.Plural(all, "client"))
+	return when(affectsMany(s, late, all, lateShareMax), "%s of %s are more than 1 s behind; %s", units.Count(late), units.Plural(all, "client"), whyClientsLate(s))
 }
 
 func crashLoop(s, _ *pushdapi.Stats) string {
+	if s.Crashes > CrashesMax && s.OOMKills >= CrashesMax {
+		return fmt.Sprintf("crashed or was killed %d times in %g minutes, and its control group ran out of memory (%s); raise the memory limit of %s",
+			s.Crashes, CrashWindow.Minutes(), units.Plural(s.OOMKills, "OOM kill"), units.Bytes(s.MemoryLimit.MaxBytes))
+	}
 	return when(s.Crashes > CrashesMax, "crashed or was killed %d times in %g minutes, and lost its clients each time; check its log and the OOM killer", s.Crashes, CrashWindow.Minutes())
 }
 

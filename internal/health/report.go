@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/timeline"
 	"github.com/pushfleet/pushfleet/internal/tlsfile"
 	"github.com/pushfleet/pushfleet/internal/units"
 )
@@ -31,6 +32,8 @@ type Report struct {
 	Differences []Difference `json:"differences,omitempty"`
 
 	SuccessRates []SuccessRate `json:"success_rates,omitempty"`
+	// Changes are the latest events that may have caused the problems, the oldest first. Judge leaves them empty.
+	Changes []timeline.Entry `json:"changes,omitempty"`
 }
 
 // Component sums up one part of the fleet.

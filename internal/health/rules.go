@@ -90,6 +90,7 @@ func Rules() []Rule {
 	}
 	return []Rule{
 		rule("node_down", Nodes, critical, "down", "pushctl nodes", "NodeDown").onFleet(nodesDown),
+		rule("all_drained", Nodes, critical, "all drained", "pushctl undrain", "").onFleet(allDrained),
 		rule(pushdapi.ProblemNameTaken, Nodes, critical, "name taken", "pushctl nodes", "NodeNotReady"),
 		rule(pushdapi.ProblemFleetFull, Nodes, critical, "fleet full", "pushctl nodes", "NodeNotReady"),
 		rule(pushdapi.ProblemConfigMissing, Nodes, critical, "config missing", "pushctl config get", "NodeNotReady"),
@@ -115,6 +116,7 @@ func Rules() []Rule {
 		rule(problemClientsGone, Clients, warning, "clients are gone", "pushctl closed", "NodeWarning").onNode(short, nil),
 		rule("commands_refused", Clients, warning, "refuses commands", "pushctl timeline", "NodeWarning").onNode(long, refusing(pushdapi.RequestCommand, requestsRefusedMax)),
 		rule("attempts_failing", Clients, warning, "attempts fail", "pushctl status -o wide", "").onFleet(attemptsFailing),
+		rule("connections_falling", Clients, warning, "connections fall", "pushctl closed", "").onFleet(connectionsFalling),
 		rule("cpu_throttled", Nodes, critical, "cpu throttled", "pushctl doctor", "NodeProblem").onNode(long, cpuThrottled),
 		rule("stalled", Nodes, critical, "stands still", "pushctl rec show --fields process.standstill,cpu.steal", "Standstill").onNode(0, stalled),
 		rule("handshake_backlog", Nodes, critical, "handshakes wait", "pushctl knob list tls", "NodeProblem").onNode(short, handshakeBacklog),

@@ -27,7 +27,7 @@ func attemptsFailing(v *View) (all []Finding) {
 func streakOf(v *View, r row) (f Finding, ok bool) {
 	var users []uint16
 	var connections int64
-	var reason string
+	var reason, detail string
 	for _, s := range v.answered() {
 		if !representative(s) {
 			continue
@@ -36,12 +36,13 @@ func streakOf(v *View, r row) (f Finding, ok bool) {
 		for _, o := range s.Outcomes {
 			if (row{o.Request, o.App}) == r && len(o.Streak) > 0 {
 				users, reason, f.Where = append(users, o.Streak...), o.StreakReason, append(f.Where, s.Node)
+				detail = when(o.Reason == reason, "%s", o.Detail)
 			}
 		}
 	}
 	slices.Sort(users)
 	clients := len(slices.Compact(users))
 	f.Message = fmt.Sprintf("%smost %s requests are refused, for %s so far (%q)%s",
-		when(r.app != "", "%s: ", r.app), r.request, units.Plural(clients, "client"), reason, adviceFor(r.request, reason))
+		when(r.app != "", "%s: ", r.app), r.request, units.Plural(clients, "client"), reason, explain(r.request, reason, detail))
 	return f, clients >= spreadMin && connections >= spreadMin && float64(clients) > affectedShareMin*float64(connections)
 }

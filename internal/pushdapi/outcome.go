@@ -40,6 +40,7 @@ type Outcome struct {
 	Users     int64  `json:"refused_users,omitempty"` // the part of Clients that has a session or names a user, unlike scanners
 	Reason    string `json:"reason,omitempty"`        // the most frequent error code
 	Source    string `json:"source,omitempty"`        // a client address, page origin or API token name that was refused with that code
+	Detail    string `json:"detail,omitempty"`        // the latest error message for that code, if it holds nothing of the request
 
 	// Streak has a hash of up to 64 different users who were refused in the last minute, with no success since.
 	Streak       []uint16 `json:"streak,omitempty"`
@@ -61,6 +62,8 @@ func (w Windows) Plus(o Windows) Windows {
 
 // HealthInput is what a node's health rules need beyond its public statistics.
 type HealthInput struct {
+	BroadcastRate                  int64                        // the knob broadcast.rate_max
+	OOMKills                       int64                        // in the control group; read only after a crash
 	APIMessages, APIRefusals       []TrafficRow                 // by token
 	TokenApps                      map[string]string            // the application of each token that is limited to one
 	ExpiringTokens                 []string                     // in use and near their end, each with its name and time

@@ -30,6 +30,7 @@ type TrafficRow struct {
 	Rate    Windows `json:"rate"`              // per second
 	Total   uint64  `json:"total"`             // for a group, user or address, since the node began to track it
 	Members int64   `json:"members,omitempty"` // connections of a group
+	Detail  string  `json:"-"`                 // see Outcome.Detail
 }
 
 // Traffic returns all rows of one kind, in no particular order.

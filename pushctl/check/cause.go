@@ -44,8 +44,13 @@ var causes = map[string]struct {
 	"mtu":                {advice: "Small messages arrive but large ones do not, which suggests an MTU hole. Allow ICMP or clamp the TCP MSS."},
 	"refused":            {advice: "The server refuses or closes the connection. See pushctl closed, and the log of any proxy."},
 	"publish":            {advice: "The node does not accept the message. See pushctl status."},
-	"resume":             {advice: "A missed message was not replayed. Check the replay.* knobs and pushctl status."},
+	"resume":             {advice: "A missed message was not replayed. Check pushctl status, the replay.* knobs, and that any proxy forwards the query."},
 	"no_delivery":        {advice: "See pushctl status, and check that the address leads to this fleet."},
+	"proxy_protocol":     {advice: "The proxy sends the PROXY protocol to a node's plain port. Compare send-proxy or proxy_protocol with each node's listeners."},
+	"query_dropped":      {advice: "The nodes resume, but through this address they do not see ?resume=1. Let the proxy forward the query string."},
+	"resume_elsewhere":   {advice: "Each node resumes its own clients, but not through this address. See pushctl status, and check that the proxy forwards the whole query."},
+	"foreign_node":       {advice: "Every node has the check's token, but only some servers behind this address accept it. Look for a node of another fleet in the load balancer's pool."},
+	"partition":          {advice: "Some nodes cannot reach each other, so messages miss the clients of other nodes. See pushctl status."},
 	"credential":         {"The check's token was refused. Check all nodes, upgrade old ones, and forward the Authorization header.", true},
 	"client_certificate": {"The listener requires a client certificate, which the check does not have.", true},
 	"draining":           {"The node is draining. Check again after pushctl undrain.", true},
@@ -103,6 +108,8 @@ func (s *session) cause(step string, err error) string {
 		return "idle_closed"
 	case step == "resume" && !s.responded:
 		return s.unanswered()
+	case step == "resume" && s.pos == "" && s.node == "":
+		return "query_dropped"
 	case step == "resume":
 		return "resume"
 	case app.IsTimeout(err) && s.node == "" && (s.name == "sse" || s.name == "stream"):
@@ -114,11 +121,13 @@ func (s *session) cause(step string, err error) string {
 }
 
 func (s *session) refusalCause(refusal *client.StatusError) string {
-	var body struct{ Code string }
+	var body struct{ Code, Error string }
 	byProxy := json.Unmarshal(refusal.Body, &body) != nil && s.node == ""
 	switch {
 	case body.Code == "cross_origin":
 		return "cors"
+	case body.Code == "bad_head" && strings.Contains(body.Error, "PROXY"):
+		return "proxy_protocol"
 	case byProxy && refusal.Code >= http.StatusBadGateway:
 		return "proxy_upstream"
 	case byProxy && refusal.Code == http.StatusTooManyRequests:
@@ -133,7 +142,7 @@ func (s *session) refusalCause(refusal *client.StatusError) string {
 
 func describe(err error) string {
 	if refusal, ok := errors.AsType[*client.StatusError](err); ok {
-		return fmt.Sprintf("HTTP %d %.120s", refusal.Code, bytes.TrimSpace(refusal.Body))
+		return fmt.Sprintf("HTTP %d %.240s", refusal.Code, bytes.Join(bytes.Fields(refusal.Body), []byte(" ")))
 	}
 	if app.IsTimeout(err) && !errors.Is(err, errPublish) {
 		return "timed out"

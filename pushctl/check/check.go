@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -121,6 +122,8 @@ func testAll(ctx context.Context, targets []*target) []address {
 		running.Go(func() {
 			addresses[i] = t.test(ctx)
 			addresses[i].Tests = append(addresses[i].Tests, t.storeResults()...)
+			addresses[i].peers = len(t.links)
+			addresses[i].cutOff = slices.ContainsFunc(t.links, func(l pushdapi.Link) bool { return !l.Carries() })
 			<-slots
 		})
 	}
@@ -151,6 +154,7 @@ func nodeTarget(ctx context.Context, node *pushdapi.Client, grant pushdapi.Check
 	// A node is dialed by an address that its certificate need not name.
 	t := &target{node: stats.Node, api: node, grant: grant, timeout: timeout, tls: &tls.Config{InsecureSkipVerify: true}}
 	t.problems, t.clients = health.Problems(stats), stats.Connections.Total-stats.Connections.Handshaking
+	t.links = stats.Links
 	if stats.Auth.Mode != "none" {
 		err = node.GrantCheck(ctx, grant)
 	}
@@ -161,7 +165,7 @@ func nodeTarget(ctx context.Context, node *pushdapi.Client, grant pushdapi.Check
 	if err != nil {
 		return nil, err
 	}
-	addr, secure, err := app.GateOfStats(node, stats, false)
+	addr, secure, err := app.GateOfStats(node, preferPublic(*stats), false)
 	network, apiAddr, _ := pushdapi.Target(node.Addr())
 	switch {
 	case len(stats.Clients) == 0:
@@ -169,13 +173,22 @@ func nodeTarget(ctx context.Context, node *pushdapi.Client, grant pushdapi.Check
 	case err != nil:
 		t.skip = "the node accepts only the PROXY protocol, so only the proxy's URL can be tested"
 	case network == "tcp" && isLoopback(addr) && !isLoopback(apiAddr):
-		t.skip = "the node accepts clients only on loopback; run pushctl check on its host"
+		t.skip = "the node accepts clients only on loopback; run pushctl check --node SOCKET on its host"
 	case secure:
 		t.url = &url.URL{Scheme: "https", Host: addr, Path: "/connect"}
 	default:
 		t.url = &url.URL{Scheme: "http", Host: addr, Path: "/connect"}
 	}
 	return t, nil
+}
+
+// preferPublic removes the loopback listeners if another one can be tested.
+func preferPublic(s pushdapi.Stats) *pushdapi.Stats {
+	public := slices.DeleteFunc(slices.Clone(s.Clients), func(addr string) bool { return isLoopback(addr) || slices.Contains(s.ClientsProxy, addr) })
+	if len(public) > 0 {
+		s.Clients = public
+	}
+	return &s
 }
 
 func isLoopback(addr string) bool {

@@ -261,3 +261,38 @@ func TestSilentAddressWithClientsIsAFullProxy(t *testing.T) {
 	f(target{}, "firewall")
 	f(target{node: "a", clients: 8}, "firewall")
 }
+
+func TestNodesDecideThePublicCause(t *testing.T) {
+	works := result{State: stateOK, Steps: []timing{{Name: "connect"}, {Name: "deliver"}, {Name: "resume"}}}
+	f := func(guess, want string, node address) {
+		t.Helper()
+		node.Node, node.Tests = "gw", []result{works}
+		r := newReport([]address{{Tests: []result{result{}.failed(guess, ""), works}}, node})
+		if got := r.Addresses[0].Tests[0].Cause; got != want {
+			t.Errorf("cause %q, want %q", got, want)
+		}
+	}
+	f("credential", "foreign_node", address{})
+	f("credential", "credential", address{peers: 1}) // --node has left one out
+	f("buffering", "partition", address{cutOff: true})
+	f("resume", "resume_elsewhere", address{})
+	f((&session{target: &target{}, responded: true}).cause("resume", context.DeadlineExceeded), "query_dropped", address{})
+}
+
+func TestProxyProtocolOnAPlainPort(t *testing.T) {
+	socket := must(net.Dial("tcp", testnode.Start(t, nil).Client()))
+	defer socket.Close()
+	must(io.WriteString(socket, "PROXY TCP4 127.0.0.1 127.0.0.1 1 2\r\nGET /connect HTTP/1.1\r\nHost: a\r\n\r\n"))
+	_, body, _ := bytes.Cut(must(io.ReadAll(socket)), []byte("\r\n\r\n"))
+	s := &session{target: &target{}, name: "websocket"}
+	if got := s.refusalCause(&client.StatusError{Code: http.StatusBadRequest, Body: body}); got != "proxy_protocol" {
+		t.Errorf("cause %q for %s", got, body)
+	}
+}
+
+func TestPublicListenerIsPreferred(t *testing.T) {
+	got := preferPublic(pushdapi.Stats{Clients: []string{"127.0.0.1:7400", "[::]:443"}}).Clients
+	if got[0] != "[::]:443" {
+		t.Errorf("got %v", got)
+	}
+}

@@ -32,6 +32,8 @@ type address struct {
 	Tests []result `json:"tests"`
 
 	silent bool // the node's API did not respond
+	peers  int  // the node's links
+	cutOff bool // one of them carries no messages
 }
 
 type result struct {
@@ -99,8 +101,31 @@ func (a address) dropGuesses() {
 	if !a.passed("deliver") {
 		a.replace("no_delivery", "buffering", "upgrade_stripped", "idle_closed")
 	}
+	if a.has("no_delivery") { // buffering spares WebSockets and polls
+		a.replace("no_delivery", "buffering")
+	}
+	if a.has("refused") { // a missing Upgrade header spares the other transports
+		a.replace("refused", "upgrade_stripped")
+	}
 	if a.passed("60 KB message") {
 		a.replace("unreliable", "mtu")
+	}
+}
+
+// compareWithNodes corrects the causes at the public address by what the nodes show directly.
+func (a address) compareWithNodes(addresses []address) {
+	nodes := slices.DeleteFunc(slices.Clone(addresses), func(n address) bool { return n.Node == "" })
+	some := func(holds func(address) bool) bool { return slices.ContainsFunc(nodes, holds) }
+	if some(func(n address) bool { return n.cutOff }) && !some(func(n address) bool { return n.silent }) {
+		a.replace("partition", "buffering", "no_delivery", "resume", "unreliable")
+	}
+	if some(func(n address) bool { return !n.passed("resume") }) {
+		a.replace("resume", "query_dropped")
+		return
+	}
+	a.replace("resume_elsewhere", "resume")
+	if a.passed("connect") && !some(func(n address) bool { return n.peers >= len(nodes) }) {
+		a.replace("foreign_node", "credential")
 	}
 }
 
@@ -126,8 +151,11 @@ func newReport(addresses []address) report {
 	badNode := hasBadNode(addresses)
 	for _, a := range addresses {
 		a.dropGuesses()
+		if a.Node == "" {
+			a.compareWithNodes(addresses)
+		}
 		if a.Node == "" && badNode {
-			a.replace("node", "buffering", "idle_closed", "proxy_limit", "proxy_upstream", "unreliable", "no_delivery", "resume", "refused")
+			a.replace("node", "buffering", "idle_closed", "proxy_limit", "proxy_upstream", "unreliable", "no_delivery", "resume", "resume_elsewhere", "refused")
 		}
 	}
 	slices.SortStableFunc(addresses, func(a, b address) int { return a.rank() - b.rank() })

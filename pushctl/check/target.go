@@ -28,6 +28,7 @@ type target struct {
 	origin  string // of the web page that the test acts as; may be empty
 
 	problems []pushdapi.Problem // of the node
+	links    []pushdapi.Link    // of the node
 	clients  int64              // of the node, or of all nodes for the public address
 }
 

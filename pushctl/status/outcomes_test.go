@@ -119,6 +119,9 @@ func TestRefusedTokenIsListedUnderItsApplication(t *testing.T) {
 	})
 	encode := func(text string) string { return base64.RawURLEncoding.EncodeToString([]byte(text)) }
 	d.get("http://" + n.Client() + "/connect?token=" + encode(`{"alg":"HS256"}`) + "." + encode(`{"sub":"shop:ann"}`) + ".AAAA")
+	n.Eventually("the error message is kept", func(s *pushdapi.Stats) bool {
+		return slices.ContainsFunc(s.Outcomes, func(o pushdapi.Outcome) bool { return strings.Contains(o.Detail, "not signed") })
+	})
 	n.Eventually("the refusal is listed", func(*pushdapi.Stats) bool {
 		response, err := http.Get("http://" + n.PrivateAddr() + "/v1/closed?app=shop")
 		d.must(err)
@@ -172,4 +175,11 @@ func TestOriginThatBrowsersRejectIsNamed(t *testing.T) {
 	}
 	counts(n, "cors() 2/2")
 	d.shows(append(d.flags, "status"), "cors", "https://app.test")
+}
+
+func TestProblemComesWithRecentChanges(t *testing.T) {
+	d := &drill{T: t}
+	_, err := d.node("a", nil, nil).API.Drain(t.Context(), pushdapi.DrainOrder{})
+	d.must(err)
+	d.shows(append(d.flags, "status"), "every node is drained", "Recent changes", "drain started")
 }

@@ -28,8 +28,11 @@ The exit code is 0 for a healthy fleet, 1 if there is a problem, and 3 if no pro
   pushctl status -o json | jq .problems`,
 		Flags: []cli.Flag{app.WatchFlag(every)},
 		Action: e.On(0, 0, func(o *app.Options, c *cli.Context) error {
-			return show(c.Context, o, every.D, func(v *health.View) (*app.View, string) {
+			return show(c.Context, o, every.D, func(survey *app.Survey, v *health.View) (*app.View, string) {
 				r := health.Judge(v)
+				if len(r.Problems) > 0 {
+					r.Changes = recentChanges(c.Context, o, survey, v)
+				}
 				return app.One(r, func() []string { return table.Status(r, o.Wide(), o.Style) }), r.State
 			})
 		}),
@@ -38,7 +41,7 @@ The exit code is 0 for a healthy fleet, 1 if there is a problem, and 3 if no pro
 
 // show surveys the fleet once or repeatedly, and prints the result of judge. After a single survey
 // the state that judge returns decides the exit code.
-func show(ctx context.Context, o *app.Options, every time.Duration, judge func(*health.View) (view *app.View, state string)) error {
+func show(ctx context.Context, o *app.Options, every time.Duration, judge func(*app.Survey, *health.View) (view *app.View, state string)) error {
 	survey, err := o.Survey()
 	if err != nil {
 		return err
@@ -48,7 +51,7 @@ func show(ctx context.Context, o *app.Options, every time.Duration, judge func(*
 	err = o.Show(ctx, every, func(ctx context.Context) (view *app.View, err error) {
 		v, err := survey.Look(ctx)
 		if err == nil {
-			view, state = judge(v)
+			view, state = judge(survey, v)
 		}
 		return view, err
 	})

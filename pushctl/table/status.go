@@ -9,6 +9,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/health"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/timeline"
 	"github.com/pushfleet/pushfleet/internal/units"
 )
 
@@ -43,6 +44,10 @@ func Status(r *health.Report, wide bool, st Style) []string {
 	}
 	if len(r.Problems)+len(r.Unseen) > 0 {
 		lines = append(lines, "")
+	}
+	if len(r.Changes) > 0 {
+		lines = append(lines, "Recent changes (pushctl timeline shows all):")
+		lines = append(lines, Timeline(&timeline.Report{At: r.At, Events: r.Changes}, false, st)...)
 	}
 	lines = append(lines, statusRates(r.SuccessRates, wide)...)
 	for _, c := range r.Components {

@@ -33,6 +33,7 @@ func (n *Node) healthInput(now time.Time) pushdapi.HealthInput {
 		TokenApps:   map[string]string{},
 		AppDrops:    map[string]map[string]uint64{},
 	}
+	in.BroadcastRate = n.shared.Knobs.BroadcastRate.Get()
 	if n.bearers != nil {
 		in.ExpiringTokens = n.bearers.Expiring(now)
 		if len(in.APIRefusals) > 0 && n.shared.Apps.Any() {

@@ -39,6 +39,9 @@ func (n *Node) tell(ctx context.Context, s *figures.Sample) {
 	s.SilentOwner, s.UnreachableReplicas = n.checker.SilentOwner(), n.checker.UnreachableReplicas()
 	s.ExhaustedQuota = n.quota.Exhausted()
 	s.Crashes = n.recentCrashes()
+	if s.Crashes > 0 {
+		s.OOMKills = n.memory.OOMKills()
+	}
 	s.MemoryLimit = n.memory.Read()
 	s.Links = n.member.Links()
 	s.Delay = n.publish.Transit.Delay()

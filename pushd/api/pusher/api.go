@@ -144,6 +144,9 @@ func respond(w http.ResponseWriter, c *call, result any, err error) {
 		}
 		if c.app != nil {
 			traffic.From(c.ctx).Refused(callerName(c.app), f.code)
+			if f.code == "signature" && (c.query != nil || strings.HasPrefix(f.Error(), "auth_")) { // other messages may quote the request
+				traffic.From(c.ctx).Explain(callerName(c.app), f.code, f.Error())
+			}
 		}
 		if f.status == http.StatusServiceUnavailable || f.status == http.StatusTooManyRequests {
 			w.Header().Set("Retry-After", "1")

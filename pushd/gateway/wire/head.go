@@ -151,6 +151,9 @@ func parseAnyHead(head []byte, room fields) (h requestHead, _ *HTTPError) {
 	if !cleanLines(head) {
 		return h, bad("bad_head", "the request head has a folded line, a bare CR or LF, or a NUL: end each header with CRLF")
 	}
+	if bytes.HasPrefix(head, []byte("PROXY TCP")) {
+		return h, bad("bad_head", "this port does not expect the PROXY protocol: turn it off in the proxy")
+	}
 	if line, _, _ := bytes.Cut(head, []byte("\r\n")); bytes.Count(line, []byte(" ")) > 2 {
 		return h, bad("bad_head", "the request line has a space in its URL: percent-encode it")
 	}

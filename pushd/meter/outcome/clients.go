@@ -14,6 +14,7 @@ type Client struct {
 	Addr   netip.Addr
 	User   string
 	Origin string // of its web page, if that is the cause of a refusal; not part of the identity
+	Detail string // see pushdapi.Outcome.Detail; not part of the identity
 	// Anonymous is set if User only tells the sessions of one node apart.
 	Anonymous bool
 }

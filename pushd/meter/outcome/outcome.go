@@ -86,7 +86,7 @@ func (m *Meter) Refused(request, app, reason string, c Client) {
 		p.users.add(userBit)
 		r.streak.add(fleetBit, reason, m.rotated)
 	}
-	p.refused[reason] = refusals{p.refused[reason].count + 1, Client{Addr: c.Addr, Origin: c.Origin}}
+	p.refused[reason] = refusals{p.refused[reason].count + 1, Client{Addr: c.Addr, Origin: c.Origin, Detail: c.Detail}}
 }
 
 // Sample returns the counts, sorted by request and application. It also expires old counts, so
@@ -131,6 +131,7 @@ func (r *row) describe(k key) pushdapi.Outcome {
 		return cmp.Compare(byReason[a].count, byReason[b].count)
 	})
 	o.Source = byReason[o.Reason].last.source()
+	o.Detail = byReason[o.Reason].last.Detail
 	o.Clients = min(unionSize(r.previous.clients, r.current.clients), int64(o.Refused))
 	o.Users = min(unionSize(r.previous.users, r.current.users), o.Clients)
 	return o

@@ -31,6 +31,7 @@ type Meter struct {
 	mu       sync.Mutex
 	tokens   map[key]*counter
 	refusals map[key]*counter
+	details  map[key]string      // of some of the refusals
 	rankings map[string]*ranking // by kind; made on first use
 }
 
@@ -43,7 +44,7 @@ type counter struct {
 
 // New returns an empty meter.
 func New() *Meter {
-	return &Meter{began: time.Now(), seed: maphash.MakeSeed(), tokens: map[key]*counter{}, refusals: map[key]*counter{}, rankings: map[string]*ranking{}}
+	return &Meter{began: time.Now(), seed: maphash.MakeSeed(), tokens: map[key]*counter{}, refusals: map[key]*counter{}, details: map[key]string{}, rankings: map[string]*ranking{}}
 }
 
 type contextKey struct{}
@@ -77,6 +78,18 @@ func (m *Meter) Published(token string, n int) {
 func (m *Meter) Refused(token, code string) {
 	if m != nil {
 		m.add(m.refusals, key{token, code}, 1)
+	}
+}
+
+// Explain keeps the error message of a refusal that has been counted. The message must hold no secret.
+func (m *Meter) Explain(token, code, message string) {
+	if m == nil {
+		return
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if k := (key{token, code}); m.refusals[k] != nil {
+		m.details[k] = message
 	}
 }
 
@@ -163,7 +176,7 @@ func (m *Meter) Rows(of string) []pushdapi.TrafficRow {
 	now := m.now()
 	add := func(name, code string, c *counter) {
 		r := c.rate.Read(now)
-		rows = append(rows, pushdapi.TrafficRow{Name: name, Code: code, Rate: pushdapi.Windows{S1: r[0], S10: r[1], S100: r[2]}, Total: c.total})
+		rows = append(rows, pushdapi.TrafficRow{Name: name, Code: code, Rate: pushdapi.Windows{S1: r[0], S10: r[1], S100: r[2]}, Total: c.total, Detail: m.details[key{name, code}]})
 	}
 	for k, c := range map[string]map[key]*counter{pushdapi.TrafficTokens: m.tokens, pushdapi.TrafficRefusals: m.refusals}[of] {
 		add(k.token, k.code, c)

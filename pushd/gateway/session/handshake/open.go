@@ -291,7 +291,7 @@ func (h *Handshakes) identify(slot uint32, r *wire.Request, waited time.Duration
 // WebSocket for a dead network.
 func (h *Handshakes) reject(slot uint32, why push.CloseReason, e *wire.HTTPError, r *wire.Request) {
 	c, detail := h.conns.Conn(slot), e.Code+": "+e.Message
-	h.countRefusal(slot, why, e.Code, r)
+	h.countRefusal(slot, why, e, r)
 	if r != nil && r.Claimed != nil {
 		h.rejectDialect(slot, r, protocol.Rejected{Reason: why, Code: e.Code, Message: e.Message})
 		return

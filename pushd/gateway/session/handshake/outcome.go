@@ -1,6 +1,7 @@
 package handshake
 
 import (
+	"net/http"
 	"strings"
 
 	"github.com/pushfleet/pushfleet/internal/push"
@@ -12,18 +13,21 @@ import (
 
 // countRefusal counts a refused connect, and labels the connection with the application that it claims. It omits
 // invalid requests, such as those of scanners. r is nil if the request could not be read.
-func (h *Handshakes) countRefusal(slot uint32, why push.CloseReason, code string, r *wire.Request) {
+func (h *Handshakes) countRefusal(slot uint32, why push.CloseReason, e *wire.HTTPError, r *wire.Request) {
 	if r == nil || why == push.CloseBadRequest || why == push.CloseShadow {
 		return
 	}
 	client := h.claimedClient(slot, r)
-	if code == foreignPage.Code {
+	if e.Status == http.StatusUnauthorized { // other messages may quote the request
+		client.Detail = e.Message
+	}
+	if e.Code == foreignPage.Code {
 		client.Origin = r.Origin
 	}
 	if a := h.node.Apps.Of(client.User); a != nil {
 		h.out.SetRefusedApp(slot, a.Name)
 	}
-	h.node.Outcomes.Refused(refusedRequest(why), h.out.RefusedApp(slot), code, client)
+	h.node.Outcomes.Refused(refusedRequest(why), h.out.RefusedApp(slot), e.Code, client)
 }
 
 // refusedRequest keeps the clients that an operator has shut out from lowering the success rate.
