@@ -29,6 +29,7 @@ const (
 	SettingsFile = "settings.toml" // of a new node, until the keepers have sent the item "settings"
 	AdoptFile    = "adopt"         // of the first keeper, until it has made a copied Raft log its own
 	ReplacedFile = "replaced"      // see ErrReplaced
+	SurvivorFile = "survivor"      // the address of the only keeper to use, until pushctl recover has finished
 	stateFile    = "identity.json"
 )
 

@@ -72,7 +72,12 @@ func NewRenewer(cfg Config) (r *Renewer, err error) {
 }
 
 // Keepers returns the addresses of the keepers. Call it before Run.
-func (r *Renewer) Keepers() []string { return r.state.Keepers }
+func (r *Renewer) Keepers() []string {
+	if survivor, _ := os.ReadFile(r.cfg.Dir.Path(SurvivorFile)); len(survivor) > 0 {
+		return []string{string(survivor)}
+	}
+	return r.state.Keepers
+}
 
 // schedule returns when the installed certificate becomes valid and when it is due; zero times if it cannot be read.
 func (r *Renewer) schedule() (validFrom, renewAt time.Time) {
@@ -172,7 +177,7 @@ func (r *Renewer) renew(ctx context.Context, due bool) error {
 			r.moveTo = ""
 		}
 		if r.cfg.Installed != nil {
-			r.cfg.Installed(b.Keepers)
+			r.cfg.Installed(r.Keepers())
 		}
 		r.cfg.Log.Info("certificate renewed", "revision", b.Revision, "keepers", b.Keepers)
 	}
@@ -196,7 +201,7 @@ func (r *Renewer) ask(ctx context.Context, request *keeperapi.RenewRequest) (*ke
 		return nil, err
 	}
 	secure.ServerName = pki.KeeperName
-	others := slices.DeleteFunc(slices.Clone(r.state.Keepers), func(a string) bool { return a == r.cfg.Self })
+	others := slices.DeleteFunc(slices.Clone(r.Keepers()), func(a string) bool { return a == r.cfg.Self })
 	if r.moveTo != "" { // the host's own keeper has moved too
 		others = slices.DeleteFunc(others, func(a string) bool {
 			host, _, _ := net.SplitHostPort(a)

@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"sync"
 
+	"github.com/pushfleet/pushfleet/internal/durable"
+	"github.com/pushfleet/pushfleet/internal/identity"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 )
@@ -25,6 +27,12 @@ func (h *host) nodeState() string {
 // detach stops the host's programs, and changes their state so that they start without the lost hosts.
 func (h *host) detach(ctx context.Context, o *app.Options, r *recovery) error {
 	if address := firstResponding(ctx, r.Lost); address != "" {
+		if h.movedReplica(r) {
+			return fmt.Errorf("the recovery has not finished, and the host at %s still responds: stop that host, and repeat this command", address)
+		}
+		if err := h.cancelRecovery(); err != nil {
+			return err
+		}
 		return fmt.Errorf("the host at %s still responds, so nothing was changed: if only one host is lost, run pushctl nodes remove; otherwise stop that host first", address)
 	}
 	if h.root == "" {
@@ -41,17 +49,58 @@ func (h *host) detach(ctx context.Context, o *app.Options, r *recovery) error {
 	}
 	err := h.rewriteState(ctx, o, r)
 	if err == nil {
-		err = h.beginRestoring()
-	}
-	if err == nil {
 		r.Detached = true
 		return h.saveRecovery(r)
 	}
-	if ctx.Err() != nil || exists(filepath.Join(h.nodeState(), r.Dir, "inbox")) {
+	if ctx.Err() != nil || h.movedReplica(r) {
 		return fmt.Errorf("the recovery has not finished: %w; correct that, and repeat this command", err)
 	}
-	err = errors.Join(err, os.RemoveAll(h.recoveryFile()))
+	err = errors.Join(err, h.cancelRecovery())
 	return fmt.Errorf("%w; no data was changed, but pushd and keeper are stopped: correct that and repeat this command, or restore a backup", err)
+}
+
+func (h *host) movedReplica(r *recovery) bool {
+	return exists(filepath.Join(h.nodeState(), r.Dir, "inbox"))
+}
+
+// cancelRecovery undoes a recovery that has changed no data.
+func (h *host) cancelRecovery() error {
+	if !exists(h.recoveryFile()) {
+		return nil
+	}
+	if err := h.unfence(); err != nil {
+		return err
+	}
+	return os.Remove(h.recoveryFile())
+}
+
+// fence protects the host from lost hosts that return: its programs use no other keeper, and its store does not grow.
+func (h *host) fence() error {
+	self := h.at(keeperapi.Port)
+	return errors.Join(h.beginRestoring(), h.markIdentity(pushd, identity.SurvivorFile, self), h.markIdentity(keeper, identity.SurvivorFile, self))
+}
+
+func (h *host) unfence() (err error) {
+	for _, d := range []identity.Dir{h.identity(keeper), h.identity(pushd)} {
+		err = errors.Join(err, os.RemoveAll(d.Path(identity.SurvivorFile)), durable.SyncDir(string(d)))
+	}
+	return errors.Join(err, h.endRestoring())
+}
+
+// markIdentity writes a file that the program can read. Its user owns the directory, so no link may lead out of it.
+func (h *host) markIdentity(program, name, text string) error {
+	root, err := os.OpenRoot(h.stateDir(program))
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	dir := string(h.identity(program))
+	f, err := root.Create(filepath.Join(filepath.Base(dir), name))
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteString(text)
+	return errors.Join(err, f.Chmod(0o644), f.Sync(), f.Close(), durable.SyncDir(dir))
 }
 
 // rewriteState changes nothing before it knows that the keeper's state and the replica are readable.
@@ -61,6 +110,9 @@ func (h *host) rewriteState(ctx context.Context, o *app.Options, r *recovery) er
 		return err
 	}
 	if err := h.saveRecovery(r); err != nil {
+		return err
+	}
+	if err := h.fence(); err != nil {
 		return err
 	}
 	fmt.Fprintln(o.Err, "reading this host's replica")

@@ -104,7 +104,7 @@ func (r *recoverResult) lines() []string {
 		missing + " Clients get a gap, and may get acknowledged messages again.",
 		"Changes that had not reached this host are lost: repeat recent revocations, erasures and changes of settings.",
 		"Take the lost hosts out of your DNS records and load balancers. If they return, they stop as soon as they reach this host, and pushctl join adds them again.",
-		"On other operators' machines, run pushctl trust update now, so that their contexts drop the lost keepers.",
+		"On other operators' machines, run pushctl trust update now, so that their contexts drop the lost keepers. Repeat it on every machine with a context after new hosts have joined.",
 		"The old replica is in " + r.Kept + ". Delete it after the next backup."}
 	if r.AdminToken != "" {
 		lines = append(lines, "The admin token that pushctl init saved on a lost host still works. If others can read that disk, run pushctl keeper tokens remove "+r.AdminToken+".")
@@ -162,7 +162,7 @@ func recoverFleet(o *app.Options, c *cli.Context) error {
 		err = h.restoreReplica(c.Context, o, r, result)
 	}
 	if err == nil {
-		err = h.endRestoring()
+		err = h.unfence()
 	}
 	if err != nil {
 		return fmt.Errorf("the recovery has not finished: %w; correct that, and repeat this command", err)
@@ -264,11 +264,18 @@ func (h *host) restoreReplica(ctx context.Context, o *app.Options, r *recovery, 
 	if err != nil {
 		return err
 	}
+	f := h.localFleet(o)
+	defer f.Close()
+	trust, err := f.Client.Trust(ctx)
+	if err != nil {
+		return err
+	}
+	isLost := func(s pushdapi.Store) bool { return slices.Contains(trust.Removed, s.Node) } // the store could grow onto it
 	node, progress := h.localNode(o), app.Progress{Options: o}
 	defer node.Close()
 	err = h.startAndAwait(ctx, pushd, func() bool {
 		s, err := node.Stats(ctx)
-		if err != nil || !s.Follow.Connected || s.Inbox == nil {
+		if err != nil || !s.Follow.Connected || s.Inbox == nil || slices.ContainsFunc(s.Inbox.Stores, isLost) {
 			return false
 		}
 		// An interrupted upload leaves the store paused. A node that still listed the lost keepers would be recovered again.

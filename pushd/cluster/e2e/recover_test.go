@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
@@ -107,6 +108,40 @@ func TestRecoverFromSurvivor(t *testing.T) {
 	receives(fresh)
 	receives(lost)
 	testlan.Eventually(t, "a new host stores a message", func() bool { return stores(t, fresh, "later") })
+}
+
+func TestLostHostsReturnDuringRecovery(t *testing.T) {
+	j := startJoined(t, []string{"--knob", "inbox.bytes_max=64MB", "--knob", "drain.window=0s"})
+	survivor, lost := j.nodes[1], []*node{j.nodes[0], j.nodes[2]}
+	testlan.Eventually(t, "three hosts store a message", func() bool { return stores(t, survivor, "replicated-message") })
+	testlan.Eventually(t, "the survivor has it", func() bool {
+		return exec.Command("grep", "-rq", "--exclude-dir=$SYS", "replicated-message", survivor.state+"/var/lib/pushd/inbox").Run() == nil
+	})
+	for _, n := range j.nodes {
+		j.powerOff(n)
+	}
+	args := []string{"recover", "--root", survivor.state}
+	j.refused("start these programs", "n2", args...)
+	for _, group := range [][]*node{lost, {survivor}} {
+		for _, n := range group {
+			j.boot(n, n.id)
+		}
+		for _, n := range group {
+			testlan.Eventually(t, n.id+" follows a keeper", func() bool { s := n.stats(); return s != nil && s.Follow.Connected })
+		}
+	}
+	time.Sleep(2 * time.Second) // a node checks every second whether its store can grow
+	if out := j.do("n2", args...); strings.Contains(out, "recovered: 0") {
+		t.Errorf("no message was recovered:\n%s", out)
+	}
+	for _, n := range lost {
+		testlan.Eventually(t, n.id+" exits", func() bool { return !n.proc.Running() })
+	}
+	testlan.Eventually(t, "the survivor stores a message", func() bool { return stores(t, survivor, "later") })
+	j.delivers(survivor, "replicated-message")
+	if survivor.proc.Logged("the store grows") {
+		t.Error("the store grew onto the lost hosts")
+	}
 }
 
 // lostHostsReturn starts the replaced hosts, which must stop: first when they reach the survivor n2, and then on their own.

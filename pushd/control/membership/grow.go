@@ -3,6 +3,8 @@ package membership
 import (
 	"fmt"
 	"net"
+	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -35,6 +37,12 @@ func (m *Member) onlyHost() bool {
 	return err == nil && len(state.Keepers) == 1 && m.c.Node.Fleet.Shard == ""
 }
 
+// restoring reports an unfinished restore or recovery, during which other replicas may be those of lost hosts.
+func (m *Member) restoring() bool {
+	_, err := os.Stat(filepath.Join(m.c.Node.StateDir, pushdapi.RestoringFile))
+	return err == nil
+}
+
 // grow turns the single store into one of three replicas, which the next adjustEngine opens. The store is
 // unavailable until all three have its messages, so grow waits until it can connect to the other two.
 func (m *Member) grow(others []keeperapi.Peer) {
@@ -46,7 +54,7 @@ func (m *Member) grow(others []keeperapi.Peer) {
 		return
 	}
 	replicas := slices.DeleteFunc(slices.Clone(others), func(p keeperapi.Peer) bool { return p.Copies == "" || !m.Reaches(p.ID) })
-	if m.keepWith(replicas) < m.c.Node.Fleet.Inbox {
+	if m.keepWith(replicas) < m.c.Node.Fleet.Inbox || m.restoring() {
 		m.growth = growth{}
 		return
 	}
