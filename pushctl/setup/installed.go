@@ -99,11 +99,15 @@ func (h *host) resume(ctx context.Context, o *app.Options) (*hostResult, error) 
 
 // belongsTo reports whether the host has joined with the token, or trusts the token's CA.
 func (h *host) belongsTo(t joinToken) bool {
-	attempt, _ := os.ReadFile(h.identity(pushd).Path(attemptFile))
 	text, _ := os.ReadFile(h.identity(pushd).Path(identity.CAFile))
 	roots, _ := pki.Parse(string(text))
 	sameCA := slices.ContainsFunc(roots, func(c *x509.Certificate) bool { return pki.Pin(c) == t.pin })
-	return string(attempt) == keeperapi.HashToken(t.secret) || sameCA && t.shadow == h.installed.Shadow
+	return h.joinedWith(t) || sameCA && t.shadow == h.installed.Shadow
+}
+
+func (h *host) joinedWith(t joinToken) bool {
+	attempt, _ := os.ReadFile(h.identity(pushd).Path(attemptFile))
+	return string(attempt) == keeperapi.HashToken(t.secret)
 }
 
 func exists(path string) bool {

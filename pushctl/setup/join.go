@@ -77,6 +77,12 @@ func joinHost(o *app.Options, c *cli.Context, t joinToken) error {
 	if err != nil {
 		return err
 	}
+	if exists(old.restoreFile()) {
+		return errors.New("a restore has not finished on this host: repeat pushctl init --restore, and use the token on another host")
+	}
+	if err := old.checkMembership(c.Context, o, t); err != nil {
+		return err
+	}
 	if err := old.retireIfReplaced(c.Context, o); err != nil {
 		return fmt.Errorf("cannot set aside the files of this replaced host: %w; correct that, and repeat this command", err)
 	}
@@ -84,16 +90,10 @@ func joinHost(o *app.Options, c *cli.Context, t joinToken) error {
 	if err != nil {
 		return err
 	}
-	if exists(h.restoreFile()) {
-		return errors.New("a restore has not finished on this host: repeat pushctl init --restore, and use the token on another host")
-	}
 	if h.installed == nil {
-		err = h.join(c.Context, o, t)
-	} else if !h.belongsTo(t) {
-		err = fmt.Errorf("this host is already set up as %s, for another fleet or role, so nothing was changed: use the token on another host", h.Name)
-	}
-	if err != nil {
-		return err
+		if err := h.join(c.Context, o, t); err != nil {
+			return err
+		}
 	}
 	r, err := h.resume(c.Context, o)
 	if err != nil {

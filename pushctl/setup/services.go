@@ -83,7 +83,9 @@ type hostResult struct {
 
 func (r *hostResult) lines() []string {
 	runs := "a node"
-	if r.Keeper {
+	if r.Keeper && r.Keepers == keeperapi.FleetKeepers-1 {
+		runs = "a node and a keeper"
+	} else if r.Keeper {
 		runs = "a node, a keeper and a store replica"
 	}
 	lines := []string{fmt.Sprintf("%s (%s) is in the %s, with %s", r.Name, r.Address, strings.TrimSpace("fleet "+r.Fleet), runs)}

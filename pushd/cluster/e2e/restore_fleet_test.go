@@ -88,7 +88,20 @@ func TestRestoreOnNewHost(t *testing.T) {
 	operator.do("", "join", again)
 	operator.do("", "join", again) // as after an interruption
 	operator.says("n1", "nodes")
-	j.setUp("n3", "join", j.invite())
+
+	rejoin := []string{"join", j.invite(), "--name", "n3", "--root", old.state} // the old host has the same CA
+	j.boot(old, "n1")
+	testlan.Eventually(t, "the old host runs", func() bool { return old.stats() != nil })
+	j.refused("restored without this host", "n1", rejoin...)
+	j.powerOff(old)
+	if out := j.do("n1", rejoin...); strings.Contains(out, "store replica") {
+		t.Errorf("the second host claims a replica: %s", out)
+	}
+	j.do("n1", rejoin...)
+	if kept, _ := filepath.Glob(old.state + "/var/lib/pushd/replaced-*/inbox"); len(kept) != 1 {
+		t.Errorf("the old store was not kept once: %v", kept)
+	}
+	j.boot(old, "n1")
 	j.setUp("n4", "join", j.invite())
 	j.voters()
 }
