@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
@@ -130,7 +129,7 @@ func TestLostHostsReturnDuringRecovery(t *testing.T) {
 			testlan.Eventually(t, n.id+" follows a keeper", func() bool { s := n.stats(); return s != nil && s.Follow.Connected })
 		}
 	}
-	time.Sleep(2 * time.Second) // a node checks every second whether its store can grow
+	testlan.Eventually(t, "the new store opens", func() bool { s := survivor.stats(); return s != nil && s.Inbox != nil && s.Inbox.Ready })
 	if out := j.do("n2", args...); strings.Contains(out, "recovered: 0") {
 		t.Errorf("no message was recovered:\n%s", out)
 	}
