@@ -115,7 +115,7 @@ func (r *recoverResult) lines() []string {
 	if r.sockets != "" {
 		lines = append(lines, "If this host has no context, add "+r.sockets+" to further commands.")
 	}
-	return append(lines, "Messages have one copy until two more hosts join. When pushctl trust shows no rotation in progress, run pushctl invite.")
+	return append(lines, "Messages have one copy until two more hosts join. When pushctl trust shows no rotation in progress, run pushctl invite. Then run pushctl backup, because earlier backups lack the new CA.")
 }
 
 func recoverFleet(o *app.Options, c *cli.Context) error {
