@@ -13,7 +13,7 @@ import (
 
 // BenchmarkJoin reports the records that each existing node sends when one node joins.
 func BenchmarkJoin(b *testing.B) {
-	for _, size := range []int{10, 100, 1000} {
+	for _, size := range []int{10, 100, 300, 1000} {
 		b.Run(fmt.Sprint(size), func(b *testing.B) {
 			w := newWorld(b, 1, size)
 			w.run(10 * time.Second)

@@ -31,7 +31,7 @@ func (n *Node) updateExpecting() {
 // SetMembers replaces the list of the other nodes. A member with a new Link starts afresh.
 func (n *Node) SetMembers(members []Member) {
 	n.isolation.noticeAbsence()
-	first, changed := len(n.byName) == 1, false
+	first, changed, added := len(n.byName) == 1, false, 0
 	stays := map[*peer]bool{n.self: true}
 	for _, m := range members {
 		if p := n.byName[m.Name]; p != nil && p != n.self && p.Link == m.Link {
@@ -60,15 +60,18 @@ func (n *Node) SetMembers(members []Member) {
 			n.setUnmet(p, first)
 			n.isolation.noteNew(p)
 			n.losses.admit(p)
-			changed = true
+			added++
 		}
 	}
-	if !changed && len(gone) == 0 {
+	if !changed && added+len(gone) == 0 {
 		return
 	}
 	n.updateExpecting()
 	if first {
 		n.entry.holdUntilStarted()
+		n.statuses.noteOwnJoin()
+	} else if added == 1 && len(gone) == 0 {
+		n.statuses.awaitAgreement()
 	}
 	n.membersChanged()
 	n.routes.reroute()

@@ -171,6 +171,8 @@ func (n *Node) handle(from *peer, record []byte) error {
 		n.onHello(from, r)
 	case kindStatus:
 		n.onStatus(from, r)
+	case kindAgreed:
+		n.statuses.onAgreed(from, r)
 	case kindSuspect:
 		suspect := n.byName[r.Text()]
 		if suspect != nil && suspect != n.self {

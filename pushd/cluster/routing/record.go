@@ -15,6 +15,7 @@ import (
 const (
 	kindHello       byte = 'H' // see hello
 	kindStatus      byte = 'S' // flags, digest of the member list, optionally the members' hashes
+	kindAgreed      byte = '5' // the digest that all members have sent to a new node, and the age of its join
 	kindSuspect     byte = 'X' // a member that does not respond
 	kindMarkers     byte = '2' // see markers.write
 	kindBounce      byte = '3' // serial of a publish record, a gateway, whether it is reachable again, indexes of messages

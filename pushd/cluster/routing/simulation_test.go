@@ -121,6 +121,7 @@ func TestEachOwnerHasALane(t *testing.T) {
 // checkAtRest requires that the nodes agree on the owners again, and share the partitions evenly.
 func (w *world) checkAtRest() {
 	w.t.Helper()
+	w.checkAgreed()
 	total, mean := 0, float64(partition.Count)/float64(len(w.nodes))
 	for _, n := range w.nodes {
 		s := n.Stats()

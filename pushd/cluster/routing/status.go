@@ -15,6 +15,8 @@ type statuses struct {
 	digest uint32 // of this node's member list
 	due    bool
 	sentAt time.Duration
+
+	agreement
 }
 
 type peerStatus struct {
@@ -24,6 +26,8 @@ type peerStatus struct {
 	strangers []stranger    // the working nodes in that list that this node does not know
 	differs   time.Duration // since when the digests differ
 	listSent  []byte        // the last record with this node's list
+	statusAt  time.Duration // when its last status arrived
+	untold    bool          // only a new member has reported this node's digest to it
 }
 
 // stranger is a node in a member's list.
@@ -71,12 +75,15 @@ func (st *statuses) recordWithList() writer {
 }
 
 func (st *statuses) sendTo(p *peer) {
-	p.listSent = nil
+	p.listSent, p.untold = nil, false
 	st.send(p, st.record(), true)
 }
 
 func (st *statuses) broadcast() {
-	st.due, st.sentAt = false, st.host.Now()
+	st.due, st.awaited, st.sentAt = false, false, st.host.Now()
+	for _, p := range st.sorted {
+		p.untold = false
+	}
 	st.sendToOthers(st.record())
 }
 
@@ -107,6 +114,7 @@ func (st *statuses) sendDue(now time.Duration) {
 	if st.due && now-st.sentAt >= 2*st.pace() {
 		st.broadcast()
 	}
+	st.reportAgreement(now)
 	var list []byte
 	for _, p := range st.sorted {
 		if p.digest == st.digest || p.digest == 0 || p.state.Down() {
@@ -145,7 +153,10 @@ func (st *statuses) read(from *peer, r *reader) (changed bool) {
 	if members != nil || digest != from.digest {
 		from.members, from.strangers = members, st.unknown(active)
 	}
-	from.owning, from.digest = owning, digest
+	from.owning, from.digest, from.statusAt = owning, digest, st.host.Now()
+	if from.untold { // it may have missed the report
+		st.sendTo(from)
+	}
 	st.view.SetLeft(from.state, left)
 	return changed
 }
