@@ -63,8 +63,11 @@ func (h *Heartbeat) Tick() {
 	h.publishLate()
 }
 
-// sweep looks at a share of the connections per tick, so that it comes round
-// twice in the shortest heartbeat interval and pings are spread over it. It
+// sweepsPerInterval bounds how early a ping is sent. A connection is pinged if the next sweep would be too late, so
+// with only two sweeps, a loop that misses a few ticks would ping in every sweep, and fall further behind.
+const sweepsPerInterval = 4
+
+// sweep checks a share of the connections per tick, which spreads the pings over the heartbeat interval. It
 // reads a dense column; a timer per connection would cost more memory and
 // time than the rest of the heartbeat.
 func (h *Heartbeat) sweep() {
@@ -76,7 +79,7 @@ func (h *Heartbeat) sweep() {
 	for p := push.ProtoSSE; p < push.ProtoCount; p++ {
 		round = min(round, h.node.Knobs.Interval[p].Get())
 	}
-	ticks := max(1, uint32(round/2/h.loop.TickEvery()))
+	ticks := max(1, uint32(round/sweepsPerInterval/h.loop.TickEvery()))
 	n := high/ticks + 1
 	h.sweepTime = time.Duration((high-2)/n+1) * h.loop.TickEvery()
 	for ; n > 0; n-- {
@@ -96,7 +99,7 @@ func (h *Heartbeat) sweep() {
 
 // beat is one heartbeat's look at a connection.
 func (h *Heartbeat) beat(slot uint32, c *conn.Conn) {
-	if h.sweeps&1 == 0 && h.node.Knobs.SampleRTT.Get() {
+	if h.sweeps%sweepsPerInterval == 0 && h.node.Knobs.SampleRTT.Get() {
 		h.sampleRTT(slot, c) // before a ping is in flight
 	}
 	idle := time.Duration(h.conns.NowMS-h.states[slot].lastSeen)*time.Millisecond - h.longer(c.Proto(), h.states[slot].pace.step())
