@@ -49,6 +49,7 @@ type Writer struct {
 
 	queue        chan *pendingWrite
 	pauses       chan *nats.Msg // see pause.go
+	began        chan struct{}  // tells expire that a write is in flight
 	free         chan uint32    // slots of inFlight
 	bytes        atomic.Int64   // of the writes in queue and inFlight
 	reminders    atomic.Int32   // writes with a reminder that are not reported yet
@@ -77,7 +78,7 @@ type pendingWrite struct {
 func NewWriter(client *streams.Client, config WriterConfig) *Writer {
 	n := int(client.Knobs.Writes.Get())
 	w := &Writer{client: client, config: config, prefix: nats.NewInbox() + ".", queue: make(chan *pendingWrite, n),
-		pauses: make(chan *nats.Msg, 16), free: make(chan uint32, n), inFlight: make([]*pendingWrite, n)}
+		pauses: make(chan *nats.Msg, 16), began: make(chan struct{}, 1), free: make(chan uint32, n), inFlight: make([]*pendingWrite, n)}
 	w.stats.rates.began = time.Now()
 	for i := range n {
 		w.free <- uint32(i)
@@ -191,6 +192,10 @@ func (w *Writer) send(ctx context.Context) {
 		w.mu.Lock()
 		w.inFlight[slot] = p
 		w.mu.Unlock()
+		select {
+		case w.began <- struct{}{}:
+		default:
+		}
 		for !w.config.Ready() && !w.timedOut(p, time.Now()) && ctx.Err() == nil {
 			streams.Sleep(ctx, streams.ReadyPoll)
 		}
@@ -289,13 +294,14 @@ func (w *Writer) resend(slot, number uint32) {
 
 // expire fails the writes that have timed out, and all writes once ctx is done.
 func (w *Writer) expire(ctx context.Context) {
-	tick := time.NewTicker(100 * time.Millisecond)
-	defer tick.Stop()
 	for ctx.Err() == nil {
-		select {
-		case <-ctx.Done():
-		case <-tick.C:
+		if w.waiting() == 0 && w.sendingSince.Load() == 0 { // an idle node must not wake for this
+			select {
+			case <-ctx.Done():
+			case <-w.began:
+			}
 		}
+		streams.Sleep(ctx, 100*time.Millisecond)
 		now := time.Now()
 		for slot := range w.inFlight {
 			w.mu.Lock()
