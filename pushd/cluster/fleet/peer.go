@@ -165,15 +165,23 @@ func (p *peer) lost(age time.Duration) {
 // take handles the records of a frame; false if they are for the successor process.
 func (p *peer) take(_ uint32, records link.Records) bool {
 	f := p.f
+	decoded := make([]routing.Record, 0, 4)
+	for rest := records; ; {
+		r, ok := rest.Next()
+		if !ok {
+			break
+		}
+		decoded = append(decoded, routing.Decode(r))
+	}
 	if !needsGateway(records) {
-		f.do(func() { p.handle(records) })
+		f.do(func() { p.handle(records, decoded) })
 		return true
 	}
 	if !f.gateway.Begin() {
 		return false
 	}
 	defer f.gateway.End()
-	f.locked(func() { p.handle(records) })
+	f.locked(func() { p.handle(records, decoded) })
 	f.gateway.Run()
 	return true
 }
@@ -187,9 +195,10 @@ func needsGateway(records link.Records) bool {
 	return false
 }
 
-func (p *peer) handle(records link.Records) {
-	for r, ok := records.Next(); ok && p.member; r, ok = records.Next() {
-		if len(r) == 0 {
+func (p *peer) handle(records link.Records, decoded []routing.Record) {
+	for _, record := range decoded {
+		r, _ := records.Next()
+		if len(r) == 0 || !p.member {
 			continue
 		}
 		switch r[0] { // the compiler refuses two kinds with the same byte
@@ -202,7 +211,7 @@ func (p *peer) handle(records link.Records) {
 		case kindOffer, kindTaken:
 			p.onOffer(r)
 		default:
-			_ = p.f.core.Receive(p.node, r) // the sender's request fails in the end
+			_ = p.f.core.Receive(p.node, record) // the sender's request fails in the end
 		}
 	}
 }

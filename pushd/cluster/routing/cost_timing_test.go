@@ -34,6 +34,22 @@ type bareHost struct {
 	finished *int
 }
 
+// bareLink reuses its buffer like a real link, and leaves out the time for the work outside the lock.
+type bareLink struct {
+	*simLink
+	unlocked *time.Duration
+	frame    []byte
+}
+
+func (l *bareLink) Send(b []byte, _ bool) error {
+	l.frame = append(l.frame[:0], b...)
+	began := time.Now()
+	record := Decode(slices.Clone(l.frame))
+	l.to.later(func() { _ = l.to.Receive(l.from.name, record) })
+	*l.unlocked += time.Since(began)
+	return nil
+}
+
 func (h bareHost) Deliver(t Ticket, messages []Message) {
 	results := slices.Repeat([]message.Outcome{message.Routed}, len(messages))
 	h.w.after(0, func() { h.do(func() { h.Delivered(t, results, &Counts{}) }) })
@@ -55,9 +71,12 @@ func BenchmarkMessage(b *testing.B) {
 				w.run(time.Millisecond)
 			}
 			w.run(10 * time.Second)
-			sent, finished := 0, 0
+			sent, finished, unlocked := 0, 0, time.Duration(0)
 			for _, n := range w.nodes {
-				n.host, n.latency = bareHost{n, &finished}, time.Microsecond
+				n.host = bareHost{n, &finished}
+				for to, l := range n.links {
+					n.byName[to.name].Link = &bareLink{simLink: l, unlocked: &unlocked}
+				}
 			}
 			batch, body := make([]Message, size), bytes.Repeat([]byte{'x'}, 230)
 			b.ReportAllocs()
@@ -72,7 +91,7 @@ func BenchmarkMessage(b *testing.B) {
 			if w.run(time.Second); finished != b.N*size {
 				b.Fatalf("%d of %d messages have an outcome", finished, b.N*size)
 			}
-			b.ReportMetric(float64(b.Elapsed())/float64(sent), "ns/message")
+			b.ReportMetric(float64(b.Elapsed()-unlocked)/float64(sent), "ns/message")
 		})
 	}
 }

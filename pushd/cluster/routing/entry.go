@@ -60,11 +60,14 @@ func (en *entry) publish(from Publisher, messages []Message) (taken int) {
 	en.release()
 	limits := en.host.Limits()
 	free := min(limits.Window-en.unanswered[from.Receipt], limits.Buffer-en.buffered)
-	start, size := 0, 0
+	first, start, size := en.number, 0, 0
 	for ; taken < len(messages) && free > 0; taken++ {
 		m := &messages[taken]
-		if to := en.firstHop(m); to != en.self && to.Link.Full() {
-			break
+		if to := en.firstHop(m); to != en.self && to.roomAt <= first+uint64(start) { // once for each record
+			if to.Link.Full() {
+				break
+			}
+			to.roomAt = en.number + 1
 		}
 		en.number++
 		m.number = en.number
@@ -112,6 +115,7 @@ func (en *entry) mustHold(m *Message) bool {
 // forward sends messages to their owners, or holds them.
 func (en *entry) forward(p *publication, messages []Message) {
 	out := grouping[Message]{size: en.shareOf(len(messages))}
+	allLive := en.live.count() == len(en.sorted)
 	for _, m := range messages {
 		if en.mustHold(&m) {
 			m.Body = bytes.Clone(m.Body)
@@ -119,7 +123,7 @@ func (en *entry) forward(p *publication, messages []Message) {
 			continue
 		}
 		id := m.To.Partition()
-		m.rerouted = id != partition.Everyone && (m.rerouted || en.previous.wasAbandoned(id) || en.routes.homeOf(id).state.Down())
+		m.rerouted = id != partition.Everyone && (m.rerouted || en.previous.wasAbandoned(id) || !allLive && en.routes.homeOf(id).state.Down())
 		if m.needsOneOrder() {
 			en.routes.followArrivedNow()
 		}

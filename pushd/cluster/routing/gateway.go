@@ -308,11 +308,7 @@ func (gw *gateway) noteConfirmed(from *peer, serial uint64, r *reader) {
 	}
 }
 
-func (gw *gateway) onDeliver(from *peer, r *reader) {
-	b := readBatch(kindDeliver, r)
-	if r.Failed() {
-		return
-	}
+func (gw *gateway) onDeliver(from *peer, b *Batch) {
 	t, now := Ticket{Source: Source{b.origin == gw.origin, b.sent, b.routed}, from: from, serial: b.Serial, patient: b.Patient}, gw.host.Now()
 	t.Lane = gw.laneOf(from, b.Messages)
 	messages, seen := b.Messages[:0], gw.repeats.of(b.origin, b.floor, now)

@@ -19,9 +19,9 @@ type losses struct {
 	isolation *isolation
 	previous  *previousRelease
 
-	relied       map[partition.ID]*recentNames // messages that went only to the subscribed gateways
-	routedAt     time.Duration                 // the last message that this node has sent out or lost
-	servingSince time.Duration                 // no receiver on this node is older; 0 if there can be none yet
+	relied       table[recentNames] // messages that went only to the subscribed gateways
+	routedAt     time.Duration      // the last message that this node has sent out or lost
+	servingSince time.Duration      // no receiver on this node is older; 0 if there can be none yet
 	reported     uint64
 	hadPeers     bool
 	wasAlone     bool                  // since it last had members
@@ -89,12 +89,15 @@ func (ls *losses) noteRouted(to partition.Name, relied bool, now time.Duration) 
 	if !relied || to == 0 {
 		return
 	}
-	recent := ls.relied[to.Partition()]
-	if recent == nil {
-		recent = &recentNames{}
-		ls.relied[to.Partition()] = recent
+	ls.relied.add(to.Partition()).add(to, now)
+}
+
+// reliedAt returns when a message of a partition last went only to the subscribed gateways, or 0.
+func (ls *losses) reliedAt(id partition.ID) time.Duration {
+	if recent := ls.relied.find(id); recent != nil {
+		return recent[0].at
 	}
-	recent.add(to, now)
+	return 0
 }
 
 func (ls *losses) noteUnheard(name partition.Name) { ls.unheard.addName(name, ls.host.Now()) }
@@ -188,7 +191,7 @@ func (ls *losses) outdatedMarkers(gateway *peer) (m markers) {
 	if now-ls.view.SteadyFor(now) > from { // this owner has doubted itself, and so stopped relying early in the outage
 		from += silence / 2
 	}
-	for _, recent := range ls.relied {
+	for _, recent := range ls.relied.all {
 		recent.mark(&m, max(1, from), o.failedAt-silence)
 	}
 	return m

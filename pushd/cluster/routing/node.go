@@ -102,7 +102,7 @@ func New(name, epoch string, seed uint64, v *view.View, host Host) *Node {
 	n.entry = entry{peers: ps, routes: &n.routes, requests: &n.requests, losses: &n.losses, isolation: &n.isolation, ids: &n.ids, previous: &n.previous,
 		unanswered: map[uint32]int{}}
 	n.owner = owner{peers: ps, gateway: &n.gateway, routes: &n.routes, requests: &n.requests, losses: &n.losses, ids: &n.ids, rooms: &n.rooms, previous: &n.previous,
-		steadyFor: v.SteadyFor, parts: map[partition.ID]*part{}}
+		steadyFor: v.SteadyFor}
 	n.gateway = gateway{peers: ps, routes: &n.routes, losses: &n.losses,
 		repeats: repeats{}, local: map[partition.ID]*subscriptions{},
 		lastToGroup: map[partition.ID]GroupMessage{}, troubleAt: map[partition.ID]time.Duration{}}
@@ -111,7 +111,7 @@ func New(name, epoch string, seed uint64, v *view.View, host Host) *Node {
 	n.requests = requests{peers: ps, routes: &n.routes, open: map[uint64]*request{}}
 	n.statuses = statuses{peers: ps}
 	n.losses = losses{peers: ps, entry: &n.entry, gateway: &n.gateway, isolation: &n.isolation, previous: &n.previous,
-		relied: map[partition.ID]*recentNames{}, inherited: map[string]peerLosses{}}
+		inherited: map[string]peerLosses{}}
 	n.isolation = isolation{peers: ps, gateway: &n.gateway, routes: &n.routes, losses: &n.losses, previous: &n.previous}
 	n.ids = recentIDs{peers: ps, entry: &n.entry, routes: &n.routes,
 		seen: map[uint64]struct{}{}}
@@ -130,12 +130,12 @@ func New(name, epoch string, seed uint64, v *view.View, host Host) *Node {
 }
 
 // Receive handles a record from another node, and keeps it.
-func (n *Node) Receive(from string, record []byte) error {
+func (n *Node) Receive(from string, record Record) error {
 	p := n.byName[from]
-	if p == nil || len(record) == 0 {
+	if p == nil || record.kind == 0 {
 		return nil
 	}
-	if record[0] != kindSingle {
+	if record.kind != kindSingle {
 		n.previous.deliverSingles()
 	}
 	return n.handle(p, record)
@@ -164,9 +164,12 @@ func (n *Node) handleOwnRecords() {
 	}
 }
 
-func (n *Node) handle(from *peer, record []byte) error {
-	r := newReader(record[1:])
-	switch record[0] {
+func (n *Node) handle(from *peer, record Record) error {
+	if (record.kind == kindPublish || record.kind == kindDeliver) && record.batch == nil {
+		return ErrRecord
+	}
+	r := newReader(record.rest)
+	switch record.kind {
 	case kindHello:
 		n.onHello(from, r)
 	case kindStatus:
@@ -193,9 +196,9 @@ func (n *Node) handle(from *peer, record []byte) error {
 	case kindConfirm:
 		n.onConfirm(from, r)
 	case kindPublish:
-		n.owner.onPublish(from, r)
+		n.owner.onPublish(from, record.batch)
 	case kindDeliver:
-		n.gateway.onDeliver(from, r)
+		n.gateway.onDeliver(from, record.batch)
 	case kindAnswer:
 		n.requests.onAnswer(from, r)
 	case kindIDs:
@@ -215,7 +218,7 @@ func (n *Node) handle(from *peer, record []byte) error {
 	case kindRead:
 		n.host.ReadReplay(Ticket{from: from, serial: r.Uint()}, r.Bytes())
 	default:
-		n.previous.receive(record[0], from, r)
+		n.previous.receive(record.kind, from, r)
 	}
 	if r.Failed() {
 		return ErrRecord

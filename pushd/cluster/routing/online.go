@@ -226,7 +226,7 @@ func (ou *onlineUsers) onTurn(from *peer, r *reader) {
 
 // decide makes one change. An unreachable gateway keeps its users until its backup has lost it too.
 func (ow *owner) decide(name partition.Name, change uint64, from, failed *peer) message.Outcome {
-	p := ow.parts[name.Partition()]
+	p := ow.part(name.Partition())
 	if !ow.settled(p) || !p.followers.has(from.slot) {
 		return turnUndecided
 	}

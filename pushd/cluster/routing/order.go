@@ -15,7 +15,7 @@ func (m *Message) needsOneOrder() bool { return m.To != 0 && !m.To.IsUser() && !
 func (ow *owner) awaitsOldOwner(f *fanOut) bool {
 	for i := range f.batch.Messages {
 		if m := &f.batch.Messages[i]; m.needsOneOrder() {
-			p := ow.parts[m.To.Partition()]
+			p := ow.part(m.To.Partition())
 			if p != nil && p.openedAt != 0 && !ow.settled(p) && ow.host.Now()-p.openedAt < ow.orderWait() {
 				return true
 			}

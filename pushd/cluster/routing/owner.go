@@ -21,11 +21,12 @@ type owner struct {
 	previous  *previousRelease
 	steadyFor func(now time.Duration) time.Duration // see view.View
 
-	parts     map[partition.ID]*part // partitions that a gateway follows here
-	serving   int                    // requests that this role has not answered
-	postponed []*fanOut              // see order.go
+	parts     table[*part] // partitions that a gateway follows here
+	serving   int          // requests that this role has not answered
+	postponed []*fanOut    // see order.go
 	routed    uint64
 	names     int    // in all parts
+	preloaded int    // keeps the compiler from removing preload
 	flooded   int    // see Stats
 	floodedAt uint64 // the revision at which flooded was counted
 
@@ -35,11 +36,16 @@ type owner struct {
 	record  []byte
 }
 
-func (ow *owner) part(id partition.ID) *part { return ow.parts[id] }
+func (ow *owner) part(id partition.ID) *part {
+	if p := ow.parts.find(id); p != nil {
+		return *p
+	}
+	return nil
+}
 
 // unused reports whether no gateway follows here, and all requests are answered.
 func (ow *owner) unused() bool {
-	for _, p := range ow.parts {
+	for _, p := range ow.parts.all {
 		if p.followers.intersects(ow.live) {
 			return false
 		}
@@ -50,13 +56,14 @@ func (ow *owner) unused() bool {
 // part is what an owner knows of one partition. Most names have a single gateway, and their map
 // holds no pointers, so the garbage collector does not scan it.
 type part struct {
-	followers set           // gateways whose subscriptions are all here
-	outdated  set           // former followers whose subscriptions are not deleted yet
-	openedAt  time.Duration // when the first gateway followed; 0 once the partition has been settled
-	first     map[partition.Name]slot
-	others    map[partition.Name][]slot
-	rooms     map[string]*room
-	names     *int // see owner
+	followers    set       // gateways whose subscriptions are all here
+	fewFollowers [1]uint64 // the memory of followers for up to 64 nodes, in the same cache line
+	first        map[partition.Name]slot
+	others       map[partition.Name][]slot
+	outdated     set           // former followers whose subscriptions are not deleted yet
+	openedAt     time.Duration // when the first gateway followed; 0 once the partition has been settled
+	rooms        map[string]*room
+	names        *int // see owner
 }
 
 func (p *part) subscribe(name partition.Name, s slot) {
@@ -111,7 +118,7 @@ func (ow *owner) settled(p *part) bool { return p != nil && ow.live.within(p.fol
 
 // receivers returns the gateways that have or may have a receiver. The result is valid until the next call.
 func (ow *owner) receivers(name partition.Name) []slot {
-	p := ow.parts[name.Partition()]
+	p := ow.part(name.Partition())
 	if p == nil {
 		ow.targets = ow.gateways.appendExcept(ow.targets[:0], nil)
 		return ow.targets
@@ -148,10 +155,11 @@ func (ow *owner) onFollow(from *peer, r *reader) {
 			r.Fail()
 			break
 		}
-		p := ow.parts[id]
+		p := ow.part(id)
 		if p == nil {
 			p = &part{openedAt: now, names: &ow.names}
-			ow.parts[id] = p
+			p.followers = p.fewFollowers[:]
+			*ow.parts.add(id) = p
 		}
 		p.purge(from.slot)
 		for range r.Count() {
@@ -181,7 +189,7 @@ func (ow *owner) onUnfollow(from *peer, r *reader) {
 }
 
 func (ow *owner) unfollow(id partition.ID, gateway *peer) {
-	p := ow.parts[id]
+	p := ow.part(id)
 	if p == nil || !p.followers.has(gateway.slot) {
 		return
 	}
@@ -190,7 +198,7 @@ func (ow *owner) unfollow(id partition.ID, gateway *peer) {
 	ow.revision++
 	ow.rooms.leaveRoomsOf(p, gateway)
 	if !p.followers.intersects(ow.live) {
-		delete(ow.parts, id)
+		ow.parts.remove(id)
 		ow.names -= len(p.first)
 		p.first = nil
 	}
@@ -202,7 +210,7 @@ func (ow *owner) forgetGateway(gateway *peer) {
 		return
 	}
 	gateway.follows = false
-	for id, p := range ow.parts {
+	for id, p := range ow.parts.all {
 		ow.unfollow(id, gateway)
 		p.purge(gateway.slot)
 	}
@@ -213,7 +221,7 @@ func (ow *owner) onSubscribe(from *peer, r *reader) {
 	var groups []partition.ID
 	for r.More() {
 		name := r.name()
-		if p := ow.parts[name.Partition()]; p != nil && p.followers.has(from.slot) {
+		if p := ow.part(name.Partition()); p != nil && p.followers.has(from.slot) {
 			p.subscribe(name, from.slot)
 		}
 		if !name.IsUser() {
@@ -226,7 +234,7 @@ func (ow *owner) onSubscribe(from *peer, r *reader) {
 func (ow *owner) onUnsubscribe(from *peer, r *reader) {
 	for r.More() {
 		name := r.name()
-		if p := ow.parts[name.Partition()]; p != nil {
+		if p := ow.part(name.Partition()); p != nil {
 			p.unsubscribe(name, from.slot)
 		}
 	}
@@ -250,16 +258,13 @@ func (ow *owner) confirm(to *peer, serial uint64, groups []partition.ID) {
 // fanOut is a publish request while the gateways work on it.
 type fanOut struct {
 	from    *peer
-	batch   Batch
+	batch   *Batch
 	answer  Answer
 	waiting int
 }
 
-func (ow *owner) onPublish(from *peer, r *reader) {
-	f := &fanOut{from: from, batch: readBatch(kindPublish, r), waiting: 1}
-	if r.Failed() {
-		return
-	}
+func (ow *owner) onPublish(from *peer, b *Batch) {
+	f := &fanOut{from: from, batch: b, waiting: 1}
 	// An earlier flight may have been lost with this node's previous process, and must not be overtaken.
 	// An answer without results makes the entry node send both again.
 	from.inOrder = from.inOrder || f.batch.drained || ow.previous.mixed()
@@ -279,6 +284,7 @@ func (ow *owner) fanOut(f *fanOut) {
 	}
 	now := ow.host.Now()
 	trusting := ow.steadyFor(now) >= ow.host.Limits().Silence // otherwise gateways may have subscribed elsewhere
+	ow.preload(f.batch.Messages)
 	out := grouping[int]{size: ow.shareOf(len(f.batch.Messages))}
 	for i := range f.batch.Messages {
 		m := &f.batch.Messages[i]
@@ -296,6 +302,23 @@ func (ow *owner) fanOut(f *fanOut) {
 		ow.deliverAt(g.peer, f, g.items)
 	}
 	ow.partDone(f)
+}
+
+// preload reads the state that a batch needs. In so short a loop, the processor fetches the memory for many messages
+// at once, instead of waiting for each in turn.
+func (ow *owner) preload(messages []Message) {
+	for i := range messages {
+		id := messages[i].To.Partition()
+		if p := ow.part(id); p != nil {
+			ow.preloaded += len(p.first)
+		}
+		ow.preloaded += int(ow.losses.reliedAt(id))
+	}
+	for i := range messages {
+		if p := ow.part(messages[i].To.Partition()); p != nil {
+			ow.preloaded += int(p.first[messages[i].To])
+		}
+	}
 }
 
 // targetsOf returns the gateways for a message. The result is valid until the next call.
@@ -321,7 +344,7 @@ func (ow *owner) targetsOf(m *Message, trusting bool, now time.Duration) []slot 
 
 // deliverAt sends some of the messages, given by their indexes, to one gateway.
 func (ow *owner) deliverAt(gateway *peer, f *fanOut, which []int) {
-	b := f.batch
+	b := *f.batch
 	done := func(a *Answer) {
 		defer ow.partDone(f)
 		switch {
@@ -359,7 +382,7 @@ func (ow *owner) sendPart(gateway *peer, b Batch, which []int) {
 	}
 	b.Messages = ow.picked
 	if gateway == ow.self {
-		ow.send(gateway, b.record(kindDeliver), true)
+		ow.sendToSelf(kindDeliver, b)
 	} else { // a link copies the record
 		ow.record = b.appendRecord(ow.record[:0], kindDeliver)
 		ow.send(gateway, ow.record, true)

@@ -44,6 +44,7 @@ type peer struct {
 
 	// entry
 	flights       int
+	roomAt        uint64        // the number of the last message for which its link was found not to be full
 	drainingSince time.Duration // see drain
 
 	// routes
@@ -64,7 +65,7 @@ type peers struct {
 	origin      uint64 // identifies this process
 	serial      uint64 // of the last request or confirmed record
 	firstSerial uint64
-	loopback    [][]byte // records from this node to itself
+	loopback    []Record // records from this node to itself
 	revision    uint64   // changes with the state of a member, and with the owner or the followers of a partition
 
 	// Only the Node changes these.
@@ -90,10 +91,16 @@ func (ps *peers) nextSerial() uint64 {
 func (ps *peers) send(to *peer, record []byte, urgent bool) {
 	switch {
 	case to == ps.self:
-		ps.loopback = append(ps.loopback, record)
+		ps.loopback = append(ps.loopback, Decode(record))
 	case !to.state.Down():
 		_ = to.Link.Send(record, urgent) // Node.Down follows
 	}
+}
+
+// sendToSelf passes a batch to another role of this node without encoding it. The bodies must not change afterwards.
+func (ps *peers) sendToSelf(kind byte, b Batch) {
+	b.Messages = slices.Clone(b.Messages)
+	ps.loopback = append(ps.loopback, Record{kind: kind, batch: &b})
 }
 
 func (ps *peers) sendToOthers(record []byte) {

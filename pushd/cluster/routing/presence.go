@@ -232,7 +232,7 @@ func (rs *rooms) exitRoom(rm *room, user string, gateway *peer, hold bool) {
 
 // leaveRooms takes a gateway's users out of all rooms.
 func (ow *owner) leaveRooms(gateway *peer) {
-	for _, p := range ow.parts {
+	for _, p := range ow.parts.all {
 		ow.rooms.leaveRoomsOf(p, gateway)
 	}
 }

@@ -11,7 +11,7 @@ func TestSingleMessagesGetOneOutcomeForEachBatch(t *testing.T) {
 	sender, gateway := w.nodes[0], w.nodes[1]
 	gateway.do(func() {
 		for _, record := range []string{"m\x08\x05\x10\x01", "m\x08\x06\x10\x01", "m\x08\x09\x10\x02"} {
-			_ = gateway.Receive(sender.name, []byte(record))
+			_ = gateway.Receive(sender.name, Decode([]byte(record)))
 		}
 	})
 	w.run(0)

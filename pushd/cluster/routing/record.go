@@ -40,6 +40,28 @@ const (
 // ErrRecord is returned for a malformed record.
 var ErrRecord = errors.New("malformed record from another node")
 
+// Record is a record that Decode has prepared for Node.Receive.
+type Record struct {
+	kind  byte
+	rest  []byte
+	batch *Batch // of a valid publish or deliver record
+}
+
+// Decode does the work for a record that needs no state, so it may run outside the node's lock. It keeps b.
+func Decode(b []byte) Record {
+	if len(b) == 0 {
+		return Record{}
+	}
+	record := Record{kind: b[0], rest: b[1:]}
+	if record.kind == kindPublish || record.kind == kindDeliver {
+		r := newReader(record.rest)
+		if batch := readBatch(record.kind, r); !r.Failed() {
+			record.batch = &batch
+		}
+	}
+	return record
+}
+
 // NeedsGateway reports whether a record leads to work on connections or replay buffers. A process
 // that has handed those to its successor must leave such a record to the successor.
 func NeedsGateway(record []byte) bool {

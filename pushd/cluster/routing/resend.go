@@ -51,7 +51,12 @@ func (en *entry) launch(owner *peer, p *publication, messages []Message) {
 		}
 		en.endRequestOf(f)
 	}})
-	en.send(owner, b.record(kindPublish), true)
+	record := b.record(kindPublish) // also copies the bodies
+	if owner == en.self {
+		en.sendToSelf(kindPublish, b)
+	} else {
+		en.send(owner, record, true)
+	}
 }
 
 func (en *entry) batchOf(p *publication, messages []Message) Batch {

@@ -213,7 +213,7 @@ func (p *process) dial(to *machine) *link.Stepped {
 			for record, ok := records.Next(); ok; record, ok = records.Next() {
 				c.reach("bounce", record[0] == kindBounce)
 				c.reach("markers sent", record[0] == kindMarkers)
-				if err := p.Receive(to.name, record); err != nil {
+				if err := p.Receive(to.name, Decode(record)); err != nil {
 					c.problem("record %q: %v", record, err)
 				}
 			}

@@ -93,7 +93,7 @@ func (w *world) checkCounters() {
 	w.t.Helper()
 	for _, n := range w.nodes {
 		names := 0
-		for _, p := range n.owner.parts {
+		for _, p := range n.owner.parts.all {
 			names += len(p.first)
 		}
 		if s, flooded := n.Stats(), n.owner.countFlooded(); s.Names != names || s.Flooded != flooded {
@@ -437,7 +437,7 @@ func FuzzReceive(f *testing.F) {
 		n := &simNode{w: w}
 		n.Node = New("a", "", 0, newView("a", n), n)
 		n.SetMembers([]Member{{Name: "b", Link: &simLink{from: n, to: n}}})
-		_ = n.Receive("b", record)
+		_ = n.Receive("b", Decode(record))
 		_ = n.Import(record)
 		n.Flush()
 		n.Tick()
@@ -564,7 +564,7 @@ func TestLateCutOffRecordIsIgnored(t *testing.T) {
 	w.run(2 * silence)
 	clear(w.cuts)
 	w.run(2 * silence)
-	owner.do(func() { _ = owner.Receive(witness.name, late) })
+	owner.do(func() { _ = owner.Receive(witness.name, Decode(late)) })
 	w.run(time.Second)
 	w.checkAtRest()
 }

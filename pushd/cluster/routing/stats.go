@@ -33,7 +33,7 @@ func (ow *owner) report(s *Stats) {
 }
 
 func (ow *owner) countFlooded() (n int) {
-	for id, p := range ow.parts {
+	for id, p := range ow.parts.all {
 		if ow.routes.ownerOf(id) == ow.self && !ow.settled(p) {
 			n++
 		}

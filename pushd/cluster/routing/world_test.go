@@ -407,7 +407,7 @@ func (l *simLink) check() {
 	}
 	b.do(func() {
 		for _, record := range queue {
-			if err := b.Receive(a.name, record); err != nil {
+			if err := b.Receive(a.name, Decode(record)); err != nil {
 				w.t.Fatalf("%q: %v", record, err)
 			}
 		}
