@@ -98,3 +98,9 @@ func (p *PacketLoss) Add(o PacketLoss) {
 
 // LoadExhaustedQuota is the name of HealthInput.ExhaustedQuota in the load that a node reports to the keepers.
 const LoadExhaustedQuota = "cpu.exhausted_quota"
+
+// The progress of the item "settings", in the load that a node reports to the keepers.
+const (
+	LoadSettingsApplied = "settings.applied" // the last revision whose settings were in force
+	LoadSettingsFailed  = "settings.failed"  // the last revision whose settings could not be applied, if any
+)

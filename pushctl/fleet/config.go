@@ -86,7 +86,7 @@ func configSetCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "set", Usage: "distribute a new version of a configuration item",
 		UsageText: "pushctl config set ITEM FILE… [--on SCOPE] [--plan STEPS] [--soak TIME]\n[--guard EXPR] [--why TEXT] …",
-		Description: `Use "-" as FILE to read from standard input. For items in PEM format, you can give several files. All nodes check the item first, and if any node rejects it, nothing changes. Exit status 3 means that the change is committed, but some nodes have not applied it.
+		Description: `Use "-" as FILE to read from standard input. For items in PEM format, you can give several files. All nodes check the item first, and if any node rejects it, nothing changes. Exit status 3 means that the change is committed, but some nodes have not applied it. For "settings", the command waits up to 2m while the nodes switch one by one.
 
   pushctl config set deny blocked.txt --why 'connection flood'
   pushctl config set certificates fullchain.pem privkey.pem \
@@ -102,7 +102,7 @@ A guard is a health condition that you give with --guard. It is checked until th
 			&cli.BoolFlag{Name: "now", Usage: "make an emergency change without asking the nodes to check it, even if the item is frozen or being rolled out; requires --all and --why"},
 			&cli.BoolFlag{Name: "all", Usage: "with --now: change all nodes at once"},
 		}, changeFlags()...),
-		Action: e.OnFleet(2, -1, keeperapi.RoleAdmin, configSet),
+		Action: e.OnFleet(2, -1, keeperapi.RoleAdmin, awaitingSettings(configSet)),
 	}
 }
 
@@ -151,11 +151,7 @@ func configSet(f *app.Fleet, c *cli.Context) error {
 			Guard: guard, IfRev: revision}, ask, c.Bool("no-wait"))
 	}
 	a, err := f.Txn(c.Context, keeperapi.TxnRequest{Txn: keeperapi.Txn{Changes: changes, IfRev: revision, NowAll: c.Bool("now")}, Ask: ask})
-	err = answer(f, a, err, "")
-	if err == nil && d.Item == configitem.Settings && !c.Bool("dry-run") {
-		fmt.Fprintln(f.Err, "The settings are distributed, but not yet in force: the nodes switch one by one. pushctl status reports a node that fails to switch.")
-	}
-	return err
+	return answer(f, a, err, "")
 }
 
 // mergeSettings adds the fleet's other settings to d, and returns the revision of their last change.
@@ -191,14 +187,14 @@ func configUnsetCommand(e *app.Env) *cli.Command {
 		Name: "unset", Usage: "remove an item, so that each node uses its local setting",
 		UsageText: "pushctl config unset ITEM [--on SCOPE] [--why TEXT]", Description: "  pushctl config unset deny --why 'the flood is over'",
 		Flags: append([]cli.Flag{onFlag()}, changeFlags()...),
-		Action: e.OnFleet(1, 1, keeperapi.RoleAdmin, func(f *app.Fleet, c *cli.Context) error {
+		Action: e.OnFleet(1, 1, keeperapi.RoleAdmin, awaitingSettings(func(f *app.Fleet, c *cli.Context) error {
 			item, err := itemArg(c)
 			if err != nil {
 				return err
 			}
 			a, err := unset(f, c, []string{item.Knob()})
 			return unsetAnswer(c.Context, f, a, err, []string{item.Knob()})
-		}),
+		})),
 	}
 }
 
@@ -214,7 +210,7 @@ func configRollbackCommand(e *app.Env) *cli.Command {
 			&cli.BoolFlag{Name: "now", Usage: "make an emergency change without asking the nodes to check it, even if the item is frozen or being rolled out; requires --all and --why"},
 			&cli.BoolFlag{Name: "all", Usage: "with --now: change all nodes at once"},
 		}, changeFlags()...),
-		Action: e.OnFleet(1, 2, keeperapi.RoleAdmin, configRollback),
+		Action: e.OnFleet(1, 2, keeperapi.RoleAdmin, awaitingSettings(configRollback)),
 	}
 }
 

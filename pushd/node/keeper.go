@@ -86,6 +86,7 @@ func (n *Node) buildKeeper() error {
 			return nil
 		},
 		ExhaustedQuota: n.quota.Exhausted,
+		AddLoad:        func(load map[string]float64) { n.converge.AddProgress(load) },
 		Health:         n.word, Vet: n.preflight, Documents: n.declareConfig(), Successor: n.heir != nil,
 	})
 	if err != nil {

@@ -29,9 +29,12 @@ func (n *Node) buildSettings() {
 	}
 	n.converge = converge.New(converge.Config{Node: &n.cfg, Delay: n.settingsDelay, Log: n.log,
 		CheckListeners: func(next *config.Config) error { return n.checkListeners(next, nil) },
-		Item: func() ([]byte, bool) {
+		Item: func() ([]byte, uint64) {
 			session := n.keeper.follower.Session()
-			return n.config.Settings.Get(), session.Connected && session.Ack.Applied > 0 && n.state.Load() == stateServing
+			if !session.Connected || n.state.Load() != stateServing {
+				return nil, 0
+			}
+			return n.config.Settings.Get(), session.Ack.Applied
 		},
 		Upgrade: func() error {
 			_, err := n.Upgrade("the fleet's settings", func(string) {})

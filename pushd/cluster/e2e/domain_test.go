@@ -105,7 +105,7 @@ func TestDomainOfAnUpgradedFleet(t *testing.T) {
 	j.says("old.test", "config", "get", "settings")
 	origins := j.file(j.home+"/origins.toml", "cors.allow_origins = ['https://new.test']")
 	j.refused("needs a TLS listener", "", "config", "set", "settings", origins)
-	j.do("", "config", "set", "settings", origins, "--merge", "--no-wait")
+	j.do("", "config", "set", "settings", origins, "--merge", "--wait", "1m")
 	for _, host := range []string{"n1", "n2"} {
 		j.https(pebble, host, poll, "Allow-Origin: https://new.test", "-H", "Origin: https://new.test")
 	}

@@ -40,7 +40,8 @@ type Config struct {
 	// Vet is agent.Config.Vet.
 	Vet func(values map[string]string, limited []string) error
 
-	ExhaustedQuota func() float64 // see pushdapi.HealthInput; may be nil
+	ExhaustedQuota func() float64           // see pushdapi.HealthInput; may be nil
+	AddLoad        func(map[string]float64) // adds figures for the keepers; may be nil
 }
 
 // Follower is one node's way to the keepers. Make it with New and run it once.
@@ -109,6 +110,9 @@ func (c *Config) status() (health string, figures map[string]float64) {
 	figures = load(c.Figures())
 	if c.ExhaustedQuota != nil && c.ExhaustedQuota() > 0 {
 		figures[pushdapi.LoadExhaustedQuota] = c.ExhaustedQuota()
+	}
+	if c.AddLoad != nil {
+		c.AddLoad(figures)
 	}
 	return c.Health(), figures
 }

@@ -28,8 +28,8 @@ var errListener = errors.New("a listener is unavailable")
 // Config is what a Settings needs.
 type Config struct {
 	Node *config.Config // its FleetSettings.Reload must be set
-	// Item returns the item's content, or nil if it is unset. known is false without a session with the keepers.
-	Item func() (text []byte, known bool)
+	// Item returns the item's content, or nil if it is unset, as of a revision. That is 0 without a session with the keepers.
+	Item func() (text []byte, revision uint64)
 	// Delay returns how long this node waits after a change, so that the nodes take turns.
 	Delay func() time.Duration
 	// CheckListeners returns an error if even a restart could not bind the listeners of next.
@@ -39,10 +39,12 @@ type Config struct {
 	Log     *slog.Logger
 }
 
-// Settings keeps a node's start settings current. Problem may be called from any goroutine.
+// Settings keeps a node's start settings current. Problem and AddProgress may be called from any goroutine.
 type Settings struct {
 	c       Config
 	problem atomic.Pointer[pushdapi.Problem]
+
+	appliedAt, failedAt atomic.Uint64 // revisions
 
 	// These belong to Run.
 	initial         []byte // from pushctl init or join, until the item is set
@@ -67,6 +69,17 @@ func (s *Settings) Problem() *pushdapi.Problem {
 	return s.problem.Load()
 }
 
+// AddProgress adds to a node's load how far its settings have followed the keepers. s may be nil.
+func (s *Settings) AddProgress(load map[string]float64) {
+	if s == nil {
+		return
+	}
+	load[pushdapi.LoadSettingsApplied] = float64(s.appliedAt.Load())
+	if failed := s.failedAt.Load(); failed > s.appliedAt.Load() {
+		load[pushdapi.LoadSettingsFailed] = float64(failed)
+	}
+}
+
 // Run applies changes until stop is closed or another process has taken over. Call it once the node serves.
 func (s *Settings) Run(stop <-chan struct{}) {
 	s.report(s.keep(s.applied))
@@ -84,8 +97,8 @@ func (s *Settings) Run(stop <-chan struct{}) {
 }
 
 func (s *Settings) check() {
-	text, known := s.c.Item()
-	if !known {
+	text, revision := s.c.Item()
+	if revision == 0 {
 		return
 	}
 	if text == nil {
@@ -102,6 +115,11 @@ func (s *Settings) check() {
 	if !bytes.Equal(s.wanted, s.applied) && !time.Now().Before(s.dueAt) {
 		s.report(s.apply())
 		s.dueAt = time.Now().Add(retryAfter)
+	}
+	if bytes.Equal(s.wanted, s.applied) {
+		s.appliedAt.Store(revision)
+	} else if s.Problem() != nil {
+		s.failedAt.Store(revision)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/settings"
 	"github.com/pushfleet/pushfleet/pushd/control/config"
 )
@@ -21,6 +22,7 @@ func TestOnlyWorkingSettingsBecomePermanent(t *testing.T) {
 	}
 	var item []byte
 	var failure error
+	var revision uint64
 	upgrades := 0
 	start := func(want string) *Settings {
 		t.Helper()
@@ -31,7 +33,7 @@ func TestOnlyWorkingSettingsBecomePermanent(t *testing.T) {
 		}
 		return New(Config{Node: &cfg, Log: slog.New(slog.DiscardHandler), Delay: func() time.Duration { return 0 },
 			CheckListeners: func(*config.Config) error { return nil },
-			Item:           func() ([]byte, bool) { return item, true },
+			Item:           func() ([]byte, uint64) { return item, revision },
 			Upgrade: func() error {
 				upgrades++
 				return failure
@@ -40,7 +42,14 @@ func TestOnlyWorkingSettingsBecomePermanent(t *testing.T) {
 	f := func(s *Settings, text string, wantUpgrades int, problem bool) {
 		t.Helper()
 		item = []byte(text)
+		revision++
 		s.check()
+		load := map[string]float64{}
+		s.AddProgress(load)
+		applied, failed := load[pushdapi.LoadSettingsApplied] == float64(revision), load[pushdapi.LoadSettingsFailed] == float64(revision)
+		if applied != (!problem && !s.handedOver) || failed != problem { // only the successor can confirm an upgrade
+			t.Errorf("%s: progress %v at revision %d", text, load, revision)
+		}
 		if upgrades != wantUpgrades || (s.Problem() != nil) != problem {
 			t.Fatalf("%s: %d upgrades, problem %v", text, upgrades, s.Problem())
 		}

@@ -29,7 +29,7 @@ func TestNewHostStartsWithoutUnavailableListeners(t *testing.T) {
 			t.Fatalf("the node starts with %v and %v, want %v", cfg.Listen, cfg.Presence, want)
 		}
 		s := New(Config{Node: &cfg, Log: slog.New(slog.DiscardHandler), Delay: func() time.Duration { return 0 },
-			Item:           func() ([]byte, bool) { return item, true },
+			Item:           func() ([]byte, uint64) { return item, 1 },
 			CheckListeners: func(*config.Config) error { return errors.New("in use") }})
 		s.initial = item
 		return s

@@ -1,0 +1,86 @@
+package fleet
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/pushfleet/pushfleet/internal/configitem"
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushctl/app"
+)
+
+// settingsWait is how long a command waits by default for the nodes, which take turns, to switch to new settings.
+const settingsWait = 2 * time.Minute
+
+// awaitingSettings makes a change of the item "settings" return only when the nodes serve with it.
+func awaitingSettings(change func(*app.Fleet, *cli.Context) error) func(*app.Fleet, *cli.Context) error {
+	return func(f *app.Fleet, c *cli.Context) error {
+		wait := settingsWait
+		if c.IsSet("wait") {
+			wait = c.Duration("wait")
+		}
+		if err := change(f, c); err != nil || c.Args().First() != configitem.Settings || c.Bool("dry-run") || c.Bool("no-wait") || wait == 0 {
+			return err
+		}
+		return awaitSettings(c.Context, f, time.Now().Add(wait))
+	}
+}
+
+// switching has the revision that each node must still put in force.
+type switching map[string]uint64
+
+// update drops the nodes that have switched or do not use the item, and returns those that have failed.
+func (s switching) update(nodes []keeperapi.NodeInfo) (failed []string) {
+	for _, n := range nodes {
+		revision, waiting := s[n.ID]
+		switch applied, uses := n.Load[pushdapi.LoadSettingsApplied]; {
+		case !waiting || len(n.Load) == 0: // a new process has not reported yet
+		case !uses || applied >= float64(revision):
+			delete(s, n.ID)
+		case n.Load[pushdapi.LoadSettingsFailed] >= float64(revision):
+			failed = append(failed, n.ID)
+		}
+	}
+	return failed
+}
+
+func awaitSettings(ctx context.Context, f *app.Fleet, deadline time.Time) error {
+	nodes, err := f.Nodes(ctx, keeperapi.Read{})
+	if err != nil {
+		return app.Partial(fmt.Errorf("the settings are committed, but the nodes cannot be checked: %w; see pushctl status", err))
+	}
+	left, progress := switching{}, app.Progress{Options: f.Options}
+	for _, n := range nodes {
+		if n.DeadForMS == 0 {
+			left[n.ID] = cmp.Or(n.Knobs.Applied, 1)
+		}
+	}
+	for {
+		failed := left.update(nodes)
+		if len(left) == 0 {
+			fmt.Fprintln(f.Err, "the running nodes have switched")
+			return nil
+		}
+		names := someNames(slices.Sorted(maps.Keys(left)))
+		switch {
+		case len(failed) > 0:
+			return app.Partial(fmt.Errorf("the settings are committed, but %s cannot switch to them: see pushctl status", someNames(failed)))
+		case time.Now().After(deadline):
+			return app.Partial(fmt.Errorf("the settings are committed, but not yet in force on %s: see pushctl status", names))
+		}
+		progress.Tell("waiting for " + names + " to switch")
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(500 * time.Millisecond):
+		}
+		nodes, _ = f.Nodes(ctx, keeperapi.Read{}) // an embedded keeper restarts with its node
+	}
+}
