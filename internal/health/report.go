@@ -97,6 +97,15 @@ func unseen(v *View) []string {
 	if v.KeepersRefusal != "" {
 		all = append(all, "the keepers: "+v.KeepersRefusal)
 	}
+	var opening []string
+	for _, s := range v.answered() {
+		if opensStore(s) && !slices.ContainsFunc(Problems(s), func(p pushdapi.Problem) bool { return p.Component == Store }) {
+			opening = append(opening, s.Node)
+		}
+	}
+	if opening != nil {
+		all = append(all, "the store: it is not open yet on "+Names(opening))
+	}
 	hidden, others := map[string][]string{}, map[string]bool{}
 	for _, s := range v.answered() {
 		for i := range s.Links {

@@ -1,0 +1,19 @@
+package health
+
+import (
+	"testing"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+)
+
+func TestAnOpeningStoreIsNotHealthy(t *testing.T) {
+	f := func(ready bool, want string) {
+		t.Helper()
+		s := &pushdapi.Stats{Node: "gw-1", Checked: true, Inbox: &pushdapi.Inbox{Ready: ready}}
+		if r := Judge(&View{Nodes: []Node{{Name: s.Node, Stats: s}}}); r.State != want {
+			t.Errorf("store ready %t: %+v", ready, r)
+		}
+	}
+	f(true, StateOK)
+	f(false, StateUnknown)
+}
