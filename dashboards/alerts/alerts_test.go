@@ -89,7 +89,7 @@ func TestEveryAlertIsTested(t *testing.T) {
 
 // Every metric is one that pushd, the keeper or the scrape itself shows.
 func TestMetricsExist(t *testing.T) {
-	known := map[string]bool{"keeper_acme_failing": true} // only in a fleet with a domain
+	known := map[string]bool{"keeper_acme_failing": true, "keeper_second_fleet": true} // only with a domain, and after a restore
 	for _, file := range []string{"../../pushd/api/admin/testdata/metrics.txt", "../../keeper/api/testdata/metrics.txt"} {
 		for line := range strings.Lines(read(t, file)) {
 			name, _, _ := strings.Cut(strings.TrimSpace(line), "{")

@@ -33,6 +33,7 @@ func TestAlertsAgreeWithTheHealthRules(t *testing.T) {
 		"certificate_expiring": fmt.Sprintf("time() < %d * 86400", health.CertificateDays),
 		"token_keys_failing":   "pushd_token_keys_failing > 0",
 		"keepers_unreachable":  `up{job="keeper"} == 0`,
+		"second_fleet":         "keeper_second_fleet == 1",
 		"renewal_failing":      "keeper_acme_failing == 1",
 		"no_leader":            "keeper_has_leader == 0",
 		"keeper_disk_low":      "keeper_disk_free_bytes <",

@@ -263,6 +263,27 @@ tests:
       - alertname: PushfleetSnapshotsFail
         eval_time: 8m
         exp_alerts: []
+  - name: PushfleetSecondFleet fires
+    interval: 1m
+    input_series:
+      - {series: 'keeper_second_fleet{job="keeper", instance="k1:7410"}', values: '1x5'}
+    alert_rule_test:
+      - alertname: PushfleetSecondFleet
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: page, job: keeper, instance: "k1:7410"}
+            exp_annotations:
+              summary: "the keeper on k1:7410 sees a second fleet after a restore"
+              runbook: "pushctl status names the other hosts; stop one of the two fleets"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#keepers"
+  - name: PushfleetSecondFleet is silent
+    interval: 1m
+    input_series:
+      - {series: 'keeper_second_fleet{job="keeper", instance="k1:7410"}', values: '1 1 stale'}
+    alert_rule_test:
+      - alertname: PushfleetSecondFleet
+        eval_time: 3m
+        exp_alerts: []
   - name: PushfleetRenewalFailing fires
     interval: 1m
     input_series:

@@ -438,6 +438,14 @@ groups:
           summary: "the keeper on {{ $labels.instance }} cannot write to its disk, or the disk is nearly full"
           runbook: "pushctl keeper status shows the disk; free space in the state directory, and the keeper resumes by itself"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#keepers"
+      - alert: PushfleetSecondFleet
+        expr: keeper_second_fleet == 1
+        for: 30s
+        labels: {severity: page}
+        annotations:
+          summary: "the keeper on {{ $labels.instance }} sees a second fleet after a restore"
+          runbook: "pushctl status names the other hosts; stop one of the two fleets"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#keepers"
       - alert: PushfleetRenewalFailing
         expr: keeper_acme_failing == 1
         for: 10m

@@ -39,6 +39,7 @@ func notProvoked() map[string]string {
 		"PushfleetStoreNoSpareReplica": "takes three replicas; TestStatusDrill causes the problem",
 		"PushfleetStoreDiskFull":       "takes a replica with a full disk; TestStatusDrill causes the problem",
 		"PushfleetNodeWarning":         "takes a slow link, a slow back end or a drain of 15 minutes",
+		"PushfleetSecondFleet":         "takes a restore on another host",
 		"PushfleetRenewalFailing":      "takes a certificate authority that refuses",
 		"PushfleetClockSkew":           "takes a process with another clock",
 		"PushfleetSettingsDiffer":      "takes two linked nodes that were started differently",

@@ -132,6 +132,9 @@ func TestFleetRules(t *testing.T) {
 	f("warning mixed_versions[]", "release 0.3.0 first", func(v *View) {
 		v.Nodes[0].Stats.Version, v.Nodes[1].Stats.Version, v.Nodes[1].Stats.ProcessSeconds = "0.2.0-dev", "v0.4.0", 60
 	})
+	f("critical second_fleet[]", "gw-9 (10.0.0.9)", func(v *View) { v.Keepers[1].Status.FormerRunning = []string{"gw-9 (10.0.0.9)"} })
+	f("critical second_fleet[]", "running at 10.0.0.9", func(v *View) { v.Keepers[1].Status.RestoredAt = "10.0.0.9" })
+	f("warning node_missing[gw-9]", "start pushd", func(v *View) { v.BestKeeper().WithoutNode = []string{"gw-9", v.Nodes[0].Name} })
 	f("warning keeper_version[k2]", "the keeper runs 0.2.0", func(v *View) { v.Keepers[1].Status.Version, v.Keepers[1].Status.UptimeMS = "0.2.0", 1e9 })
 	f("ok", "", func(v *View) {
 		v.Keepers[1].Status.Version, v.Keepers[1].Status.UptimeMS, v.Nodes[1].Stats.ProcessSeconds = "0.2.0", 1e9, 60

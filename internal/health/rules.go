@@ -89,6 +89,7 @@ func Rules() []Rule {
 		return Rule{Code: code, Component: component, Severity: severity, Summary: summary, Next: next, Alert: alert}
 	}
 	return []Rule{
+		rule("second_fleet", Keepers, critical, "second fleet", "pushctl trust", "SecondFleet").onFleet(secondFleet),
 		rule("node_down", Nodes, critical, "down", "pushctl nodes", "NodeDown").onFleet(nodesDown),
 		rule("all_drained", Nodes, critical, "all drained", "pushctl undrain", "").onFleet(allDrained),
 		rule(pushdapi.ProblemNameTaken, Nodes, critical, "name taken", "pushctl nodes", "NodeNotReady"),
@@ -165,6 +166,7 @@ func Rules() []Rule {
 		rule("keeper_disk_low", Keepers, critical, "keeper disk full", "pushctl keeper status", "KeeperDisk").onFleet(keeperDiskLow),
 		rule("keeper_certificate_expired", Certificates, critical, "certificate expired", "", "").onFleet(onKeeperCertificates(expired)),
 		rule("keeper_certificate", Certificates, warning, "keeper certificate", "", "").onFleet(onKeeperCertificates(refused, expiring)),
+		rule("node_missing", Nodes, warning, "node missing", "pushctl trust", "").onFleet(nodesMissing),
 		rule("keeper_down", Keepers, warning, "keeper down", "pushctl keeper status", "KeeperDown").onFleet(keepersDown),
 		rule("keeper_lost", Keepers, warning, "keepers silent", "pushctl keeper status", "KeeperLost").onNode(0, keeperLost),
 

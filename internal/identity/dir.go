@@ -30,6 +30,7 @@ const (
 	AdoptFile    = "adopt"         // of the first keeper, until it has made a copied Raft log its own
 	ReplacedFile = "replaced"      // see ErrReplaced
 	SurvivorFile = "survivor"      // the address of the only keeper to use, until pushctl recover has finished
+	ReturnedFile = "returned"      // of a keeper that has stopped a lost host, until pushctl recover has reported it
 	stateFile    = "identity.json"
 )
 

@@ -12,6 +12,7 @@ type FleetExport struct {
 	Documents    []Document    `json:"documents"`
 	NodeSettings string        `json:"node_settings"` // the item "settings"
 	Tokens       []Token       `json:"tokens"`
+	Hosts        []FormerHost  `json:"hosts,omitempty"`
 }
 
 // Export reads a keeper's own copy of the state. Only its Unix socket serves this call.

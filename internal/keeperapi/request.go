@@ -256,6 +256,7 @@ type Status struct {
 
 	Certificates []tlsfile.Certificate `json:"certificates,omitempty"` // of this member
 	ACME         *ACMEStatus           `json:"acme,omitempty"`         // from the leader; nil without a domain
+	HostProblems
 }
 
 // DiskLow is the room in bytes below which a keeper may soon take no change: a

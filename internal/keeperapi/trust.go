@@ -29,6 +29,9 @@ type CA struct {
 	Imported bool `json:"imported,omitempty"`
 	// Bridged is set if its certificates also verify against the previous CA.
 	Bridged bool `json:"bridged,omitempty"`
+	// Retired has the certificates of the CAs that older backups hold, the newest first. A fleet that is restored
+	// from such a backup verifies against them, so the CA files of back ends include them. Hosts never trust them.
+	Retired string `json:"retired,omitempty"`
 }
 
 // FleetSettings is the configuration that all hosts of a fleet get when they join.
@@ -88,6 +91,7 @@ type Founding struct {
 	Host        Applicant     `json:"host"`
 	AdminHash   string        `json:"admin_hash"` // of the token that HostAdmin names
 	Invitations []Invitation  `json:"invitations"`
+	Former      []FormerHost  `json:"former,omitempty"` // after a restore
 }
 
 // HostAdmin is the name of the API token that pushctl init leaves on the first host. It is removed with that host.
@@ -110,6 +114,7 @@ type Enrolled struct {
 	NodeSettings string `json:"node_settings,omitempty"`
 	// HostSettings is the Peer.Settings of the oldest running host, for the new host's file.
 	HostSettings string `json:"host_settings,omitempty"`
+	Retired      string `json:"retired,omitempty"` // see CA.Retired
 }
 
 // The programs of a host that have a certificate.
@@ -201,6 +206,7 @@ type Trust struct {
 	Name      string     `json:"name,omitempty"`
 	Roots     string     `json:"roots,omitempty"`
 	Issuers   string     `json:"issuers,omitempty"` // above an imported CA; for back ends only
+	Retired   string     `json:"retired,omitempty"` // see CA.Retired
 	Pin       string     `json:"pin,omitempty"`     // SHA-256 of the signing CA's public key, hexadecimal
 	CAExpires Time       `json:"ca_expires_ms,omitempty"`
 	Keepers   []string   `json:"keepers,omitempty"`

@@ -97,7 +97,7 @@ func NewCA(fleet string, now time.Time) (keeperapi.CA, error) {
 	if err != nil {
 		return keeperapi.CA{}, err
 	}
-	t := &x509.Certificate{Subject: pkix.Name{Organization: []string{fleet}, CommonName: "pushfleet CA " + rand.Text()[:8]},
+	t := &x509.Certificate{Subject: pkix.Name{Organization: []string{fleet}, CommonName: generatedPrefix + rand.Text()[:8]},
 		NotBefore: now.Add(-backdate), NotAfter: now.Add(caLife), IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign}
 	der, err := x509.CreateCertificate(rand.Reader, t, t, key.Public(), key)
 	cert := encode("CERTIFICATE", der)

@@ -41,6 +41,7 @@ func (s *Server) status(w http.ResponseWriter, r *http.Request, _ identity) erro
 		var theirs keeperapi.Status
 		if !s.cfg.Member.Leads() && s.ask(ctx, "/v1/status?stale=1", &theirs) == nil {
 			st.Members, st.Nodes, st.ACME = theirs.Members, theirs.Nodes, theirs.ACME
+			st.RestoredAt = cmp.Or(st.RestoredAt, theirs.RestoredAt)
 		}
 	}
 	return writeJSON(w, st)

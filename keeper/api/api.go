@@ -171,6 +171,7 @@ func (s *Server) routes() []route {
 		{"POST", "/v1/enroll", "", s.enroll}, // a join token is in the body
 		{"POST", "/v1/renew", "", s.renew},   // a host's token is in the body
 		{"POST", "/v1/replaced", "", s.replaced},
+		{"POST", "/v1/restored", "", s.restored},
 		{"POST", "/v1/tokens", admin, taking(s, s.setToken)},
 		{"PUT", "/v1/limits", admin, taking(s, s.setLimits)},
 		{"GET", "/v1/export", admin, s.export},

@@ -105,7 +105,11 @@ func (s *Server) fleetMetrics(p *prom.Page) {
 		drift += len(n.Drift)
 	}
 	p.Gauge("keeper_drift_knobs", "Knobs that differ from their intended value, summed over the connected nodes.", float64(drift))
-	renewal := s.cfg.Member.Status().ACME
+	status := s.cfg.Member.Status()
+	if len(status.FormerRunning) > 0 || status.RestoredAt != "" {
+		p.Flag("keeper_second_fleet", "1 while a restored fleet and hosts from before the restore both run.", true)
+	}
+	renewal := status.ACME
 	if renewal != nil {
 		p.Flag("keeper_acme_failing", "1 if the last order of a certificate for the fleet's domain failed.", renewal.Error != "")
 	}

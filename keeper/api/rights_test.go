@@ -28,7 +28,7 @@ func (m *solo) setToken(t *testing.T, set keeperapi.TokenSet) {
 func TestRightsOfEveryRoute(t *testing.T) {
 	allowed := map[string][]string{}
 	for tokens, routes := range map[string][]string{
-		"unknown shop publish read operate admin": {"GET /healthz", "GET /readyz", "POST /v1/enroll", "POST /v1/renew", "POST /v1/replaced"},
+		"unknown shop publish read operate admin": {"GET /healthz", "GET /readyz", "POST /v1/enroll", "POST /v1/renew", "POST /v1/replaced", "POST /v1/restored"},
 		"read operate admin": {"GET /metrics", "GET /v1/status", "GET /v1/where", "GET /v1/whoami", "GET /v1/placement", "GET /v1/knobs", "GET /v1/knobs/{name}",
 			"GET /v1/knobs/{name}/history", "GET /v1/knobs/{name}/explain", "GET /v1/freezes", "GET /v1/rollouts", "GET /v1/rollouts/{id}",
 			"GET /v1/nodes", "GET /v1/stopped", "GET /v1/nodes/{id}/knobs", "GET /v1/audit", "GET /v1/timeline", "GET /v1/limits", "GET /v1/watch", "GET /v1/trust",

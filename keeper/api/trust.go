@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"net"
 	"net/http"
 	"slices"
 	"time"
@@ -82,7 +83,20 @@ func (s *Server) replaced(w http.ResponseWriter, r *http.Request, _ identity) er
 	if err != nil {
 		return err
 	}
-	return writeJSON(w, keeperapi.ReplacedResponse{Replaced: slices.Contains(s.cfg.State.Trust().Replaced, b.Hash)})
+	return writeJSON(w, keeperapi.ReplacedResponse{Replaced: s.cfg.Trust.Replaced(b.Hash)})
+}
+
+// restored needs no leader, because a single old host can already confirm messages.
+func (s *Server) restored(w http.ResponseWriter, r *http.Request, _ identity) error {
+	b, err := anonymous[keeperapi.RestoredNotice](w, r)
+	if err != nil {
+		return err
+	}
+	address, _, _ := net.SplitHostPort(r.RemoteAddr)
+	if err := s.cfg.Trust.NoteRestored(address, b); err != nil {
+		return err
+	}
+	return writeJSON(w, struct{}{})
 }
 
 func (s *Server) trust(*http.Request) (any, error) { return s.cfg.Trust.Status() }

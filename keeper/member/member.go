@@ -119,6 +119,7 @@ func Open(cfg Config) (*Member, error) {
 	m.work.Go(func() { m.watchChanges(ctx) })
 	if m.renewer != nil {
 		m.work.Go(func() { m.renewer.Run(ctx) })
+		m.work.Go(func() { m.trust.WatchFormer(ctx) })
 	}
 	return m, nil
 }
@@ -128,7 +129,7 @@ func (m *Member) build() {
 	m.nodes = nodes.New(nodes.Config{State: m.state, Hub: m.hub, Propose: m.Propose, Now: m.clock.Now, Member: id,
 		Cluster: func() string { return m.store.Stats().Cluster }, Log: m.log, Timing: m.cfg.Timing, Inside: m.cfg.Inside})
 	m.trust = trust.New(trust.Config{Member: m, State: m.state, Hub: m.hub, Sessions: m.nodes, Now: m.clock.Now, Log: m.log,
-		Seed: m.seedFile(), DropRevoked: m.store.DropRevoked})
+		Seed: m.seedFile(), Identity: m.cfg.Identity, DropRevoked: m.store.DropRevoked})
 	m.acme = m.newACME()
 	m.api = api.New(api.Config{Member: m, ACME: m.acme, Embedded: m.cfg.Inside != "", Trust: m.trust, Advertise: m.APIAddr(), State: m.state, Hub: m.hub, Sessions: m.nodes,
 		Now: m.clock.Now, Stats: m.store.Stats, Proposals: m.propose.Copy, Timeline: m.timeline, Log: m.log})
@@ -365,6 +366,7 @@ func (m *Member) Status() keeperapi.Status {
 		LeaderID: s.LeaderID, Term: s.Term, Revision: revision, ValuesRevision: values, LogIndex: s.LastIndex,
 		Committed: s.Committed, SnapshotIndex: s.SnapshotIndex, LogKind: "wal",
 		UptimeMS: time.Since(m.began).Milliseconds(), Members: []keeperapi.Member{}, DiskFree: s.DiskFree, Certificates: m.certificates()}
+	out.HostProblems = m.trust.HostProblems()
 	if m.Leads() {
 		out.ACME = m.acme.Status()
 	}

@@ -136,7 +136,15 @@ func (c *Command) Needs() int {
 	case Revocation, Readdress:
 		return 6
 	case keeperapi.Founding:
+		if len(b.Former) > 0 || b.CA.Retired != "" {
+			return 6
+		}
 		return invitationsNeed(b.Invitations...)
+	case Rotation:
+		if b.CA != nil && b.CA.Retired != "" {
+			return 6
+		}
+		return 5
 	case keeperapi.Invitation:
 		return invitationsNeed(b)
 	case Removal:
@@ -144,7 +152,7 @@ func (c *Command) Needs() int {
 			return 6
 		}
 		return 5
-	case Enrollment, Installed, Rotation, keeperapi.Document:
+	case Enrollment, Installed, keeperapi.Document:
 		return 5
 	case keeperapi.PlacementChange:
 		return 5

@@ -62,6 +62,7 @@ func (s *State) judgeFounding(_ *command, b *keeperapi.Founding) (commit, *keepe
 	return func(t *turn) keeperapi.Result {
 		trust := s.editTrust()
 		trust.Settings, trust.CA.Current, trust.Revision = &b.Settings, b.CA, 1
+		trust.Former = b.Former
 		if trust.Secret.Current == "" { // adopted keepers may have one
 			trust.Secret.Current, trust.Origin = b.Secret, b.Secret
 		}
@@ -166,9 +167,16 @@ func (s *State) judgeHost(b *keeperapi.Applicant) *keeperapi.Error {
 		return refuse(keeperapi.CodeTooMany, "the fleet has %d hosts, which is the limit: remove some with pushctl nodes remove", len(trust.Hosts))
 	}
 	for _, name := range slices.Sorted(maps.Keys(trust.Hosts)) {
-		if h := trust.Hosts[name]; name == b.Name || h.Address == b.Address || h.Hash == b.Hash {
-			return refuse(keeperapi.CodeExists, "the host %s at %s is already in the fleet: choose another name and address, or run pushctl nodes remove %s", name, h.Address, name)
+		h, action := trust.Hosts[name], "repeat the command with another --address"
+		if name == b.Name {
+			action = "repeat the command with another --name"
+		} else if h.Address != b.Address && h.Hash != b.Hash {
+			continue
 		}
+		if !h.Keeper || len(trust.Keepers()) > 1 {
+			action += "; if that host is permanently lost, first run pushctl nodes remove " + name
+		}
+		return refuse(keeperapi.CodeExists, "the host %s at %s is already in the fleet: %s", name, h.Address, action)
 	}
 	if s.nodes[b.Name] != nil {
 		return refuse(keeperapi.CodeExists, "the fleet already has a node named %s: choose another name, or run pushctl nodes remove %s", b.Name, b.Name)

@@ -23,6 +23,8 @@ type Trust struct {
 	Removed     map[string]Removed    `json:"removed,omitempty"`      // by name
 	RevokedKeys [][]byte              `json:"revoked_keys,omitempty"` // of removed keepers
 	Replaced    []string              `json:"replaced,omitempty"`     // token hashes of replaced hosts; they outlast the reuse of a name
+
+	Former []keeperapi.FormerHost `json:"former,omitempty"`
 }
 
 // Ring is a key, and during a rotation its successor or its predecessors.

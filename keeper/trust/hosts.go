@@ -49,3 +49,18 @@ func (s *Service) oldestSettings(t *state.Trust) string {
 	}
 	return ""
 }
+
+// withoutNode returns the hosts whose node has never started, or has left although the host has a keeper. Other
+// nodes may be stopped to shrink the fleet.
+func (s *Service) withoutNode() (names []string) {
+	for name, h := range s.cfg.State.Trust().Hosts {
+		if h.Shadow || !h.Keeper && h.NodeHas != 0 {
+			continue
+		}
+		if _, registered := s.cfg.State.Node(name); !registered {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}

@@ -44,6 +44,9 @@ func (s *Service) Remove(ctx context.Context, by Caller, body state.Removal) (*k
 	if host.Keeper && !s.cfg.State.Trust().CA.Due && (t.CA.Current.Imported || t.CA.Next != nil && t.CA.Next.Imported) {
 		warn("the disk of %s has the key of your CA: run pushctl rotate ca --ca-cert FILE --ca-key FILE with a new CA", name)
 	}
+	if host.Keeper && !t.CA.Current.Imported {
+		warn("if others can read the disk of %s, give your back ends the output of pushctl trust ca --current, and run pushctl backup", name)
+	}
 	if joined && t.Settings.Founder == name && t.Settings.JWTKeys != "" {
 		warn("if the private key for client tokens is still on %s, replace it", name)
 	}

@@ -13,6 +13,7 @@ import (
 	"slices"
 
 	"github.com/pushfleet/pushfleet/internal/configitem"
+	"github.com/pushfleet/pushfleet/internal/identity"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pki"
 	"github.com/pushfleet/pushfleet/keeper/nodes"
@@ -37,15 +38,20 @@ type Config struct {
 	Log      *slog.Logger
 	// Seed is the file in which pushctl init has left a keeperapi.Founding; it may be empty or missing.
 	Seed string
+	// Identity is empty unless pushctl init or join has set this keeper up.
+	Identity identity.Dir
 	// DropRevoked closes this keeper's connections to removed keepers.
 	DropRevoked func()
 }
 
-// Service is safe for concurrent use. Except for Renew, its methods are for the leader.
-type Service struct{ cfg Config }
+// Service is safe for concurrent use. The methods that change the state are for the leader.
+type Service struct {
+	cfg    Config
+	second secondFleet
+}
 
 // New returns a service; the leader calls Run.
-func New(cfg Config) *Service { return &Service{cfg} }
+func New(cfg Config) *Service { return &Service{cfg: cfg} }
 
 // Caller is for the audit log.
 type Caller struct{ Who, From, Why string }
@@ -101,7 +107,7 @@ func (s *Service) Enroll(ctx context.Context, from string, r *keeperapi.EnrollRe
 		return nil, err
 	}
 	t := s.cfg.State.Trust()
-	out := &keeperapi.Enrolled{Settings: *t.Settings, Node: bundle(t)}
+	out := &keeperapi.Enrolled{Settings: *t.Settings, Node: bundle(t), Retired: t.CA.Current.Retired}
 	host, isHost := t.HostByHash(r.Hash)
 	if !isHost || invitation.Role != "" {
 		return out, nil
@@ -193,7 +199,7 @@ func (s *Service) Status() (*keeperapi.Trust, error) {
 		return nil, err
 	}
 	out.Name, out.Roots, out.Keepers = t.Settings.Name, t.Roots(), t.Keepers()
-	out.Issuers = pki.Issuers(t.CA.Current)
+	out.Issuers, out.Retired = pki.Issuers(t.CA.Current), t.CA.Current.Retired
 	out.JoinTokens = len(t.JoinTokens(s.cfg.Now()))
 	out.Pin, out.CAExpires = pki.Pin(ca[0]), keeperapi.TimeOf(ca[0].NotAfter)
 	for _, name := range slices.Sorted(maps.Keys(t.Hosts)) {

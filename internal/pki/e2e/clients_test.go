@@ -61,13 +61,13 @@ func TestChainsVerifyInOtherLanguages(t *testing.T) {
 	var wants []bool
 	f := func(name string, server, trusted keeperapi.CA, want bool) {
 		file := filepath.Join(dir, name)
-		if err := os.WriteFile(file, []byte(trusted.Cert+pki.Issuers(trusted)), 0o600); err != nil { // as pushctl trust ca
+		if err := os.WriteFile(file, []byte(trusted.Cert+pki.Issuers(trusted)+trusted.Retired), 0o600); err != nil { // as pushctl trust ca
 			t.Fatal(err)
 		}
 		names, wants, args = append(names, name), append(wants, want), append(args, serve(t, server), file)
 	}
 	fresh := func() keeperapi.CA { return must(pki.NewCA("fleet", time.Now())) }
-	rotate := func(from, to keeperapi.CA) keeperapi.CA { return pki.Bridge(from, to, time.Now()) }
+	rotate := func(from, to keeperapi.CA) keeperapi.CA { return pki.Succeed(from, to, time.Now()) }
 	after := []keeperapi.CA{fresh()} // by the number of rotations
 	for i := range 20 {
 		after = append(after, rotate(after[i], fresh()))
@@ -79,6 +79,10 @@ func TestChainsVerifyInOtherLanguages(t *testing.T) {
 	f("8 rotations, old file", after[8], after[0], true)
 	f("20 rotations, current file", after[20], after[20], true)
 	f("20 rotations, file of the 12th", after[20], after[12], true)
+	f("restore of the first CA, newer file", rotate(after[0], fresh()), after[2], true)
+	f("restore of the 12th CA, file of the 20th", rotate(after[12], fresh()), after[20], true)
+	f("restore of the 12th CA, file of the 10th", rotate(after[12], fresh()), after[10], true)
+	f("retired CA, file of --current", after[19], keeperapi.CA{Cert: after[20].Cert}, false)
 	f("own CA", own, own, true)
 	f("own to own, old file", rotate(own, second), own, true)
 	f("own to own, current file", rotate(own, second), rotate(own, second), true)

@@ -1,0 +1,26 @@
+package state
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+)
+
+// formerMax limits the hosts that a restored fleet watches.
+const formerMax = 100
+
+// HostsForBackup returns the hosts that must not run beside a restored fleet: first those with keepers, then the
+// other nodes, and then the hosts from before an earlier restore.
+func (t *Trust) HostsForBackup() []keeperapi.FormerHost {
+	var keepers, nodes []keeperapi.FormerHost
+	for _, name := range slices.Sorted(maps.Keys(t.Hosts)) {
+		if h := t.Hosts[name]; h.Keeper {
+			keepers = append(keepers, h.Applicant)
+		} else if !h.Shadow {
+			nodes = append(nodes, h.Applicant)
+		}
+	}
+	all := slices.Concat(keepers, nodes, t.Former)
+	return all[:min(len(all), formerMax)]
+}
