@@ -40,6 +40,7 @@ var assumptions = map[string]assumed{
 	"keeper-api.md": {node: gw1 + " --label app=shop"},
 	"fleet.md": {sequels: []string{"backup.md", "rotation.md"}, prepare: startPebble, replace: []string{
 		"--domain push.example.com", "${PEBBLE_FLAGS:?}", "push.example.com", testacme.Domain, "curl ", "curl $CURL_FLAGS ",
+		"init --restore", "init --drill --restore", // the next page needs the old fleet
 	}},
 	"recovery.md": {replace: []string{"/run/keeper/keeper.sock", "/run/pushd/keeper.sock"}},
 	"load.md":     {replace: []string{"pushd --advertise", "pushd --node-name gw-1 --advertise"}},

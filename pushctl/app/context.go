@@ -3,17 +3,20 @@ package app
 import (
 	"context"
 	"crypto/rand"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/pushfleet/pushfleet/internal/durable"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/pki"
 	"github.com/pushfleet/pushfleet/internal/textfile"
 )
 
@@ -88,18 +91,14 @@ func (e *Env) SaveContext(name string, keepers []string, roots, token string) (*
 }
 
 // SupersedeContext makes saved the current context if the current one is of the same fleet before a restore: it
-// has the same CA, and its keepers are gone.
-func (e *Env) SupersedeContext(ctx context.Context, saved *SavedContext, roots string) error {
+// shares a current or retired CA with saved, and can no longer reach or verify any of its keepers.
+func (e *Env) SupersedeContext(ctx context.Context, saved *SavedContext) error {
 	c, err := e.config()
 	if err != nil || saved.Current {
 		return err
 	}
 	old := c.Contexts[c.Current]
-	oldRoots, _ := os.ReadFile(old.KeeperCA) // a context need not have a CA
-	if len(old.Keepers) == 0 || !strings.Contains(string(oldRoots), roots) {
-		return nil
-	}
-	if _, err := findKeeper(ctx, old.Keepers); err == nil {
+	if len(old.Keepers) == 0 || !pki.ShareKey(readCAs(old.KeeperCA), readCAs(filepath.Join(saved.Dir, "ca.pem"))) || reachesKeeper(ctx, old) {
 		return nil
 	}
 	text, err := textfile.Read(c.path)
@@ -108,6 +107,28 @@ func (e *Env) SupersedeContext(ctx context.Context, saved *SavedContext, roots s
 	}
 	saved.Current = currentLine.Match(text)
 	return WriteFile(c.path, Private, Content(currentLine.ReplaceAllLiteral(text, fmt.Appendf(nil, "current = %q", saved.Name))))
+}
+
+// readCAs returns nothing for a missing file, because a context need not have a CA.
+func readCAs(file string) []*x509.Certificate {
+	text, _ := os.ReadFile(file)
+	certs, _ := pki.Parse(string(text))
+	return certs
+}
+
+// reachesKeeper reports whether one of a context's keepers accepts connections, and is not from another CA.
+func reachesKeeper(ctx context.Context, set nodeSet) bool {
+	secure, _ := trust(set.KeeperCA, false) // the caller has read the file
+	return slices.ContainsFunc(set.Keepers, func(address string) bool {
+		if _, err := findKeeper(ctx, []string{address}); err != nil {
+			return false
+		}
+		client := keeperapi.NewClient([]string{address}, keeperapi.ClientOptions{TLS: secure})
+		defer client.Close()
+		_, err := client.Status(ctx)
+		_, foreign := errors.AsType[x509.UnknownAuthorityError](err)
+		return !foreign
+	})
 }
 
 var currentLine = regexp.MustCompile(`(?m)^[ \t]*current\s*=.*`)

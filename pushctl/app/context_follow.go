@@ -41,7 +41,7 @@ func (c *config) setTrust(name string, t *keeperapi.Trust) (bool, error) {
 	if !ok || err != nil {
 		return false, err
 	}
-	return true, replaceFile(c.Contexts[name].KeeperCA, t.Roots)
+	return true, replaceFile(c.Contexts[name].KeeperCA, ContextCA(t.Roots, t.Retired))
 }
 
 // replaceFile writes a file unless it already has the text.

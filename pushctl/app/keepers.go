@@ -1,6 +1,7 @@
 package app
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -137,6 +138,8 @@ type Fleet struct {
 	Need keeperapi.Role // that the command takes
 	name string         // of the command
 	ca   string         // the only CA file that verifies the keepers, if any
+
+	guessed bool // nobody named the keeper, which is in one of the default places
 }
 
 // Fleet makes ready to ask the keepers that the flags name.
@@ -167,7 +170,8 @@ func (o *Options) fleet(ctx context.Context, k keepers) (*Fleet, error) {
 	if err != nil {
 		return nil, err
 	}
-	if k.addrs == nil {
+	guessed := k.addrs == nil
+	if guessed {
 		addr, err := findKeeper(ctx, defaultKeepers(o.Getenv, os.Geteuid()))
 		if err != nil {
 			return nil, err
@@ -176,7 +180,7 @@ func (o *Options) fleet(ctx context.Context, k keepers) (*Fleet, error) {
 	}
 	client := keeperapi.NewClient(k.addrs, keeperapi.ClientOptions{
 		Timeout: o.Timeout, Token: token, TLS: tls, Who: o.who(), UserAgent: "pushctl"})
-	f := &Fleet{Options: o, Client: client}
+	f := &Fleet{Options: o, Client: client, guessed: guessed}
 	if !k.also {
 		f.ca = k.ca
 	}
@@ -245,13 +249,19 @@ func trust(caFile string, also bool) (*tls.Config, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot load the keeper CA: %w: give another file with --keeper-ca", err)
 	}
+	pem, err := os.ReadFile(caFile)
+	if err != nil {
+		return nil, fmt.Errorf("cannot load the keeper CA: %w", err)
+	}
+	pem, _, hasRetired := bytes.Cut(pem, []byte(retiredHead))
+	if hasRetired {
+		c.RootCAs = x509.NewCertPool()
+	}
 	if also {
-		roots, err := x509.SystemCertPool()
-		pem, rerr := os.ReadFile(caFile)
-		if err == nil && rerr == nil {
-			roots.AppendCertsFromPEM(tlsfile.Tidy(pem))
-			c.RootCAs = roots
+		if system, err := x509.SystemCertPool(); err == nil {
+			c.RootCAs = system
 		}
 	}
+	c.RootCAs.AppendCertsFromPEM(tlsfile.Tidy(pem))
 	return c, nil
 }

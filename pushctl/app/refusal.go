@@ -117,6 +117,11 @@ func unreachableHint(err error) string {
 
 // refused adds the next step to a keeper's refusal.
 func (f *Fleet) refused(ctx context.Context, err error, e *keeperapi.Error) error {
+	if f.guessed && wantsTLS(e) {
+		return Advise(errors.New("a keeper runs on this machine, but pushctl has no context for it and cannot find its socket"),
+			"  after --root DIR   pushctl --keeper DIR/run/keeper/keeper.sock …\n"+
+				"  get a context      pushctl join TOKEN, with a token from pushctl invite --operator admin")
+	}
 	hint := refusalHint(e, f.Need)
 	switch e.Code {
 	case keeperapi.CodeUnknownKnob:
@@ -144,13 +149,17 @@ func unsaid(hint, message string) string {
 	return strings.Join(lines, "\n")
 }
 
+func wantsTLS(e *keeperapi.Error) bool {
+	return strings.Contains(e.Error(), "HTTP request to an HTTPS server")
+}
+
 // refusalHint is the next step that follows from the code alone.
 func refusalHint(e *keeperapi.Error, need keeperapi.Role) string {
 	name := e.Knob
 	if name == "" {
 		name = "NAME"
 	}
-	if strings.Contains(e.Error(), "HTTP request to an HTTPS server") {
+	if wantsTLS(e) {
 		return "  the keeper uses TLS   put https:// before its address, or use a context: pushctl --context NAME …\n" +
 			"  query only one node   pushctl --node SOCKET …"
 	}

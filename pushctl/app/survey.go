@@ -100,6 +100,7 @@ func (s *Survey) openKeepers(ctx context.Context, addrs []string) error {
 		if err != nil {
 			return err
 		}
+		keeper.guessed = s.named == nil
 		opened = append(opened, keeper)
 	}
 	for _, k := range s.keepers {

@@ -30,14 +30,7 @@ func Trust(e *app.Env) *cli.Command {
 		UsageText:   "pushctl trust [ca|update]",
 		Description: "  pushctl trust\n  pushctl trust ca > ca.pem",
 		Subcommands: []*cli.Command{
-			{Name: "ca", Usage: "print the CA certificate that back ends need to trust", UsageText: "pushctl trust ca", Description: "  pushctl trust ca > ca.pem",
-				Action: withTrust(func(f *app.Fleet, t *keeperapi.Trust) error {
-					if t.Roots == "" {
-						return errors.New("the keepers have no CA, because the fleet was not created with pushctl init")
-					}
-					roots := t.Roots + t.Issuers
-					return f.Print(app.One(map[string]string{"roots": roots}, func() []string { return strings.Split(strings.TrimSpace(roots), "\n") }))
-				})},
+			trustCACommand(e),
 			{Name: "update", Usage: "refresh the CA and keeper addresses that pushctl has saved", UsageText: "pushctl trust update",
 				Description: "\"pushctl status\" and the commands for the keepers do this automatically. This command also reports why it fails.\n\n  pushctl trust update",
 				Action: withTrust(func(f *app.Fleet, t *keeperapi.Trust) error {
@@ -54,6 +47,31 @@ func Trust(e *app.Env) *cli.Command {
 		Action: app.OrUnknown("trust", withTrust(func(f *app.Fleet, t *keeperapi.Trust) error {
 			return f.Print(app.One(t, func() []string { return trustLines(f, t) }))
 		})),
+	}
+}
+
+func trustCACommand(e *app.Env) *cli.Command {
+	return &cli.Command{
+		Name: "ca", Usage: "print the CA certificates that back ends need to trust", UsageText: "pushctl trust ca [--current]",
+		Description: `After a rotation, the output includes the retired CAs, so that it still works if you restore an older backup. If someone else may have the key of a retired CA, use --current, and take a new backup.
+
+  pushctl trust ca > ca.pem`,
+		Flags: []cli.Flag{&cli.BoolFlag{Name: "current", Usage: "leave out the retired CAs"}},
+		Action: e.OnFleet(0, 0, keeperapi.RoleRead, func(f *app.Fleet, c *cli.Context) error {
+			t, err := f.Trust(c.Context)
+			if err != nil {
+				return err
+			}
+			if t.Roots == "" {
+				return errors.New("the keepers have no CA, because the fleet was not created with pushctl init")
+			}
+			roots := t.Roots + t.Issuers
+			if t.Retired != "" && !c.Bool("current") {
+				roots += t.Retired
+				fmt.Fprintln(f.Err, "This includes the retired CAs of older backups. If one of their keys may have leaked, add --current.")
+			}
+			return f.Print(app.One(map[string]string{"roots": roots}, func() []string { return strings.Split(strings.TrimSpace(roots), "\n") }))
+		}),
 	}
 }
 

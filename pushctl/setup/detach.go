@@ -44,8 +44,8 @@ func (h *host) detach(ctx context.Context, o *app.Options, r *recovery) error {
 			return err
 		}
 	}
-	if h.runs(keeper) || h.runs(pushd) {
-		return errors.New("this host's programs are running, so nothing was changed: stop pushd and keeper, and repeat this command")
+	if h.isRunning() {
+		return errRunning
 	}
 	err := h.rewriteState(ctx, o, r)
 	if err == nil {

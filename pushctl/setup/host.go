@@ -57,6 +57,7 @@ func hostFlags() []cli.Flag {
 		&cli.StringFlag{Name: "name", Usage: "use `NAME` for this machine (default: its host name)"},
 		&cli.StringFlag{Name: "address", Usage: "use `HOST`, an IP address or DNS name, as the address at which other machines reach this host (default: detected automatically)"},
 		&cli.BoolFlag{Name: "adopt", Usage: "keep the settings and data of this machine's stopped node and keeper, which were set up by hand"},
+		&cli.BoolFlag{Name: "replace", Usage: "for a join or restore on a stopped host of a fleet: set its data and settings aside, and start anew"},
 		&cli.StringFlag{Name: "root", Usage: "keep all files under `DIR`, and print the start commands instead of using systemd"},
 	}
 }

@@ -44,6 +44,7 @@ Without --auth-jwt-keys, it also creates a key for signing client tokens. The ho
 		Flags: slices.Concat(domainFlags(), hostFlags(), app.CAFlags(), []cli.Flag{
 			&cli.StringFlag{Name: "restore", Usage: "continue the fleet that pushctl backup saved in `FILE`"},
 			passphraseFlag(),
+			&cli.BoolFlag{Name: "drill", Usage: "with --restore: continue although hosts of the old fleet are running"},
 			&cli.StringFlag{Name: "fleet", Value: "fleet", Usage: "use `NAME` for the fleet and its contexts (default: fleet)"},
 			&cli.StringFlag{Name: "auth-jwt-keys", Usage: "verify client tokens with the public keys in `FILE`, or at an https:// URL"},
 			&cli.StringFlag{Name: "auth-jwt-audience", Usage: "require the \"aud\" claim of client tokens to be `NAME`"},
@@ -106,20 +107,25 @@ func expiryLine(subject string, t time.Time) string {
 }
 
 func initFleet(o *app.Options, c *cli.Context) error {
-	h, err := newHost(o, c, onlyAddress)
+	acme, err := readDomain(c)
 	if err != nil {
 		return err
 	}
-	h.acme, err = readDomain(c)
+	old, err := openHost(c)
 	if err != nil {
-		return err
-	}
-	if err := h.openBackup(o, c); err != nil {
 		return err
 	}
 	if err := o.PrepareContext(); err != nil {
 		return err
 	}
+	if err := old.openBackup(o, c); err != nil {
+		return err
+	}
+	h, err := newHost(o, c, onlyAddress)
+	if err != nil {
+		return err
+	}
+	h.acme, h.backup, h.passphrase = acme, old.backup, old.passphrase
 	if h.installed == nil {
 		err = h.found(o, c)
 	} else if !exists(h.pendingFile()) {
@@ -147,11 +153,14 @@ func (h *host) found(o *app.Options, c *cli.Context) error {
 	if err != nil {
 		return err
 	}
+	if h.backup != nil {
+		f.Settings.Name = h.backup.Fleet.Settings.Name
+	}
 	if f.CA, err = chooseCA(c, f.Settings.Name, o.Now()); err != nil {
 		return err
 	}
 	if h.backup != nil {
-		if err := h.foundFromBackup(c, f); err != nil {
+		if err := h.foundFromBackup(f, o.Now()); err != nil {
 			return err
 		}
 	}
@@ -180,7 +189,7 @@ func (h *host) found(o *app.Options, c *cli.Context) error {
 	if h.keepsAuth() || h.backup != nil {
 		signingKey = ""
 	}
-	if err := h.savePending(pendingInit{AdminToken: admin, SigningKey: signingKey, Result: *r}); err != nil {
+	if err := h.savePending(pendingInit{AdminToken: admin, SigningKey: signingKey, Retired: f.CA.Retired, Result: *r}); err != nil {
 		return err
 	}
 	_, err = h.install(enrolled)
@@ -192,6 +201,9 @@ func (h *host) finishInit(o *app.Options, c *cli.Context) error {
 	r, err := h.deliverPending(o)
 	if err == nil && h.backup != nil {
 		err = h.restore(o, c)
+	}
+	if err == nil && r.Context != nil && c.IsSet("restore") && !c.Bool("drill") {
+		err = o.SupersedeContext(c.Context, r.Context)
 	}
 	if err != nil {
 		return err

@@ -2,13 +2,11 @@ package setup
 
 import (
 	"context"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"io/fs"
 	"net"
 	"os"
-	"slices"
 	"strings"
 
 	tomlfile "github.com/BurntSushi/toml"
@@ -16,7 +14,6 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/identity"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
-	"github.com/pushfleet/pushfleet/internal/pki"
 	"github.com/pushfleet/pushfleet/internal/textfile"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 )
@@ -95,14 +92,6 @@ func (h *host) resume(ctx context.Context, o *app.Options) (*hostResult, error) 
 		return nil, err
 	}
 	return h.start(ctx, o, e, programs)
-}
-
-// belongsTo reports whether the host has joined with the token, or trusts the token's CA.
-func (h *host) belongsTo(t joinToken) bool {
-	text, _ := os.ReadFile(h.identity(pushd).Path(identity.CAFile))
-	roots, _ := pki.Parse(string(text))
-	sameCA := slices.ContainsFunc(roots, func(c *x509.Certificate) bool { return pki.Pin(c) == t.pin })
-	return h.joinedWith(t) || sameCA && t.shadow == h.installed.Shadow
 }
 
 func (h *host) joinedWith(t joinToken) bool {

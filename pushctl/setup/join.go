@@ -80,11 +80,11 @@ func joinHost(o *app.Options, c *cli.Context, t joinToken) error {
 	if exists(old.restoreFile()) {
 		return errors.New("a restore has not finished on this host: repeat pushctl init --restore, and use the token on another host")
 	}
-	if err := old.checkMembership(c.Context, o, t); err != nil {
+	if err := old.checkMembership(c.Context, o, t, c.Bool("replace")); err != nil {
 		return err
 	}
 	if err := old.retireIfReplaced(c.Context, o); err != nil {
-		return fmt.Errorf("cannot set aside the files of this replaced host: %w; correct that, and repeat this command", err)
+		return err
 	}
 	h, err := newHost(o, c, func() (string, error) { return addressTowards(t.keepers) })
 	if err != nil {
@@ -166,11 +166,11 @@ func joinOperator(o *app.Options, c *cli.Context, t joinToken) error {
 	} else if err != nil {
 		return err
 	}
-	saved, err := o.SaveContext(cmp.Or(c.String("context"), e.Settings.Name), e.Node.Keepers, e.Node.Roots, token)
+	saved, err := o.SaveContext(cmp.Or(c.String("context"), e.Settings.Name), e.Node.Keepers, app.ContextCA(e.Node.Roots, e.Retired), token)
 	if err != nil {
 		return err
 	}
-	if err := o.SupersedeContext(c.Context, saved, e.Node.Roots); err != nil {
+	if err := o.SupersedeContext(c.Context, saved); err != nil {
 		return err
 	}
 	return o.Print(app.One(map[string]any{"token_name": name, "context": saved}, func() []string {

@@ -16,6 +16,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/pushfleet/pushfleet/internal/durable"
+	"github.com/pushfleet/pushfleet/internal/identity"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/storebackup"
@@ -91,6 +92,7 @@ type recoverResult struct {
 	AdminToken string    `json:"admin_token_name,omitempty"`
 	Backups    string    `json:"backups,omitempty"`
 	Passphrase string    `json:"passphrase_file,omitempty"`
+	Returned   bool      `json:"lost_hosts_returned,omitempty"`
 
 	sockets string // the flags that reach a host under --root
 }
@@ -106,6 +108,9 @@ func (r *recoverResult) lines() []string {
 		"Take the lost hosts out of your DNS records and load balancers. If they return, they stop as soon as they reach this host, and pushctl join adds them again.",
 		"On other operators' machines, run pushctl trust update now, so that their contexts drop the lost keepers. Repeat it on every machine with a context after new hosts have joined.",
 		"The old replica is in " + r.Kept + ". Delete it after the next backup."}
+	if r.Returned {
+		lines = append(lines, "Warning: a lost host returned during the recovery, and was told to stop. This fleet lacks any messages and changes that it confirmed meanwhile.")
+	}
 	if r.AdminToken != "" {
 		lines = append(lines, "The admin token that pushctl init saved on a lost host still works. If others can read that disk, run pushctl keeper tokens remove "+r.AdminToken+".")
 	}
@@ -115,7 +120,7 @@ func (r *recoverResult) lines() []string {
 	if r.sockets != "" {
 		lines = append(lines, "If this host has no context, add "+r.sockets+" to further commands.")
 	}
-	return append(lines, "Messages have one copy until two more hosts join. When pushctl trust shows no rotation in progress, run pushctl invite. Then run pushctl backup, because earlier backups lack the new CA.")
+	return append(lines, "Messages have one copy until two more hosts join. When pushctl trust shows no rotation in progress, run pushctl invite.")
 }
 
 func recoverFleet(o *app.Options, c *cli.Context) error {
@@ -151,6 +156,9 @@ func recoverFleet(o *app.Options, c *cli.Context) error {
 		}
 	}
 	if h.root != "" && !listens(h.keeperSocket()) {
+		if address := firstResponding(c.Context, r.Lost); address != "" {
+			fmt.Fprintf(o.Err, "warning: the lost host at %s has returned, and may confirm messages that this fleet never gets; it stops when you start the keeper here\n", address)
+		}
 		return app.Partial(fmt.Errorf("the recovery has not finished: start these programs, and repeat this command:\n  %s\n  %s", h.startCommand(keeper), h.startCommand(pushd)))
 	}
 	result := &recoverResult{Kept: filepath.Join(h.nodeState(), r.Dir)}
@@ -175,10 +183,12 @@ func recoverFleet(o *app.Options, c *cli.Context) error {
 		return err
 	}
 	result.Backups, result.Passphrase = timer.Backups, timer.Passphrase
+	returned := h.identity(keeper).Path(identity.ReturnedFile)
+	result.Returned = exists(returned)
 	if err := o.Print(app.One(result, result.lines)); err != nil {
 		return err
 	}
-	return errors.Join(os.Remove(h.recoveryFile()), durable.SyncDir(filepath.Dir(h.recoveryFile())))
+	return errors.Join(os.RemoveAll(returned), os.Remove(h.recoveryFile()), durable.SyncDir(filepath.Dir(h.recoveryFile())))
 }
 
 // removeLostHosts locks out the hosts whose keepers are no longer members.

@@ -35,7 +35,7 @@ func TestRepeatOnAUsedHost(t *testing.T) {
 		f("when you restart", 0, "readdress", address, "--force")
 		f("gw-1 ("+address+")", 0, "init")
 	}
-	foreign, _ := newToken("", strings.Repeat("0", 64), []string{"other.test:7410"}, time.Time{})
+	foreign, _ := newToken("", strings.Repeat("0", 64), []string{"typo-.invalid:7410"}, time.Time{})
 	f("another fleet", 1, "join", foreign.String())
 	if err := os.RemoveAll(root + "/var"); err != nil { // as for a host that was removed from its fleet
 		t.Fatal(err)

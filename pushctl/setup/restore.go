@@ -50,8 +50,10 @@ func (m *manifest) isNamedIn(file string) bool {
 // openBackup verifies the whole file of --restore, and sets h.backup if any of the restore is left to do.
 func (h *host) openBackup(o *app.Options, c *cli.Context) (err error) {
 	if !c.IsSet("restore") {
-		if c.IsSet("passphrase-file") {
-			return app.Usagef("--passphrase-file is for a restore: add --restore FILE")
+		for _, flag := range []string{"passphrase-file", "drill", "replace"} {
+			if c.IsSet(flag) {
+				return app.Usagef("--%s is for a restore: add --restore FILE", flag)
+			}
 		}
 		if exists(h.restoreFile()) {
 			return errors.New("a restore has not finished: repeat it with --restore FILE")
@@ -72,34 +74,72 @@ func (h *host) openBackup(o *app.Options, c *cli.Context) (err error) {
 		return err
 	}
 	m, err := readArchive(c.String("restore"), h.passphrase, (*manifest).verify)
-	switch {
-	case err != nil:
+	if err != nil {
 		return fmt.Errorf("cannot restore %s: %w; nothing was changed: use a complete backup and its passphrase", c.String("restore"), err)
-	case h.installed == nil && !c.IsSet("ca-cert"):
-		if err := pki.CheckTime(m.Fleet.CA.Cert, o.Now()); err != nil {
-			return fmt.Errorf("the backup's CA %w: correct the clock, or add --ca-cert and --ca-key", err)
-		}
-	case h.installed == nil, m.isNamedIn(h.restoreFile()):
-	case m.isNamedIn(h.restoredFile()):
+	}
+	switch {
+	case h.installed == nil || exists(h.identity(pushd).Path(identity.ReplacedFile)):
+	case m.isNamedIn(h.restoreFile()):
+		h.backup = m
+		return nil
+	case m.isNamedIn(h.restoredFile()) && (!c.Bool("replace") || h.isRunning() || exists(h.pendingFile())):
 		fmt.Fprintln(o.Err, "this backup was already restored here")
 		return nil
+	case c.Bool("replace"):
 	case exists(h.restoreFile()):
-		return errors.New("the restore of another backup has not finished here, so nothing was changed: repeat the command with that file, or restore this one on a new host")
+		return errors.New("the restore of another backup has not finished here, so nothing was changed: repeat the command with that file, or " + replaceAdvice)
 	default:
-		return errors.New("this host already belongs to a fleet, so nothing was changed: restore on a new host")
+		return errors.New("this host already belongs to a fleet, so nothing was changed: restore on a new host, or " + replaceAdvice)
 	}
 	h.backup = m
+	return h.prepareRestore(o, c)
+}
+
+// prepareRestore checks that a new restore can begin, and then sets the host's old state aside, if it has any.
+func (h *host) prepareRestore(o *app.Options, c *cli.Context) error {
+	if err := pki.CheckTime(h.backup.Fleet.CA.Cert, o.Now()); err != nil && !c.IsSet("ca-cert") {
+		return fmt.Errorf("the backup's CA %w: correct the clock, or add --ca-cert and --ca-key", err)
+	}
+	if h.isRunning() {
+		return errRunning
+	}
+	if running := h.oldHostsRunning(c.Context); len(running) > 0 {
+		hosts := table.Safe(app.List(running, "and"))
+		if !c.Bool("drill") {
+			return fmt.Errorf("the old fleet still runs on %s, so nothing was changed: run systemctl disable --now pushd keeper there, or add --drill to test the backup beside that fleet", hosts)
+		}
+		fmt.Fprintf(o.Err, "warning: the old fleet keeps running on %s; keep clients away from this copy, and expect both fleets to report second_fleet until you stop it\n", hosts)
+	}
+	if h.installed != nil {
+		if err := h.markReplaced(); err != nil {
+			return err
+		}
+	}
+	return h.retireIfReplaced(c.Context, o)
+}
+
+// oldHostsRunning names the running hosts of the backup, or else one of this host's present fleet, which may be newer.
+func (h *host) oldHostsRunning(ctx context.Context) []string {
+	if running := identity.FormerRunning(ctx, h.backup.Fleet.Hosts); len(running) > 0 || h.installed == nil {
+		return running
+	}
+	state, _ := h.identity(pushd).State() // damaged state is a reason to restore
+	if address := firstResponding(ctx, state.Keepers); address != "" {
+		return []string{address}
+	}
 	return nil
 }
 
 // foundFromBackup gives a new fleet the identity of the old one, and unpacks the old host's files.
-func (h *host) foundFromBackup(c *cli.Context, f *keeperapi.Founding) error {
-	f.Settings = h.backup.Fleet.Settings
+func (h *host) foundFromBackup(f *keeperapi.Founding, now time.Time) error {
+	f.Settings, f.Former = h.backup.Fleet.Settings, h.backup.Fleet.Hosts
 	if keys := h.backup.Files[filepath.Base(h.jwtKeysFile())]; keys != nil { // the operator may have edited them
 		f.Settings.JWTKeys = string(keys)
 	}
-	if !c.IsSet("ca-cert") {
-		f.CA = h.backup.Fleet.CA
+	if old := h.backup.Fleet.CA; old.Imported && (!f.CA.Imported || f.CA.Cert == old.Cert) {
+		f.CA = old
+	} else { // the lost hosts have the old key, which may also have been retired since the backup
+		f.CA = pki.Succeed(old, f.CA, now)
 	}
 	dir := filepath.Dir(h.restoreFile())
 	if err := errors.Join(os.MkdirAll(filepath.Dir(dir), 0o755), os.MkdirAll(dir, 0o700)); err != nil {
@@ -115,7 +155,7 @@ func (h *host) foundFromBackup(c *cli.Context, f *keeperapi.Founding) error {
 
 // restore loads the backup into the host's programs. Each step can be repeated.
 func (h *host) restore(o *app.Options, c *cli.Context) error {
-	if h.root != "" && !exists(h.keeperSocket()) {
+	if h.root != "" && !h.runs(keeper) {
 		return app.Partial(fmt.Errorf("the restore has not finished: start these programs, and repeat this command:\n  %s\n  %s", h.startCommand(keeper), h.startCommand(pushd)))
 	}
 	// The keeper comes first, so that the node never runs without the fleet's settings.

@@ -130,11 +130,11 @@ func TestLostHostsReturnDuringRecovery(t *testing.T) {
 		}
 	}
 	testlan.Eventually(t, "the new store opens", func() bool { s := survivor.stats(); return s != nil && s.Inbox != nil && s.Inbox.Ready })
-	if out := j.do("n2", args...); strings.Contains(out, "recovered: 0") {
-		t.Errorf("no message was recovered:\n%s", out)
-	}
 	for _, n := range lost {
-		testlan.Eventually(t, n.id+" exits", func() bool { return !n.proc.Running() })
+		testlan.Eventually(t, n.id+" exits before the recovery continues", func() bool { return !n.proc.Running() })
+	}
+	if out := j.do("n2", args...); strings.Contains(out, "recovered: 0") || !strings.Contains(out, "a lost host returned") {
+		t.Errorf("no message was recovered, or the warning is missing:\n%s", out)
 	}
 	testlan.Eventually(t, "the survivor stores a message", func() bool { return stores(t, survivor, "later") })
 	j.delivers(survivor, "replicated-message")

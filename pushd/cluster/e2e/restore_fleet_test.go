@@ -41,7 +41,10 @@ func TestRestoreOnNewHost(t *testing.T) {
 		out, _ := j.try("", "status", "-o", "json")
 		return strings.Contains(out, "; backup ")
 	})
-	j.powerOff(old)
+	backupCA := j.do("", "trust", "ca")
+	j.do("", "rotate", "ca") // so the CA file, the operator's context and the old host are newer than the backup
+	operator.do("", "trust", "update")
+	oldFleet := *j
 
 	j.config = "new"
 	root, passphrase, whole := j.home+"/second", old.state+"/etc/pushd/backup-passphrase", old.read(files[0])
@@ -50,6 +53,8 @@ func TestRestoreOnNewHost(t *testing.T) {
 	}
 	j.refused("passphrase is wrong", "n2", restore(files[0], write(j.home+"/wrong", "another long passphrase"))...)
 	j.refused("truncated", "n2", restore(write(j.home+"/cut", whole[:len(whole)-1]), passphrase)...)
+	j.refused("old fleet still runs on n1", "n2", restore(files[0], passphrase)...)
+	j.powerOff(old)
 	if exists(root) {
 		t.Fatal("a refused restore wrote files")
 	}
@@ -72,6 +77,9 @@ func TestRestoreOnNewHost(t *testing.T) {
 	}
 	j.do("n2", args...)
 	testlan.Eventually(t, "the restored host is ready", ready)
+	if strings.Contains(n.read(root+"/var/lib/keeper/identity/ca.pem"), backupCA) {
+		t.Error("the restored fleet trusts the retired CA")
+	}
 
 	curl := func(want string, args ...string) {
 		t.Helper()
@@ -89,9 +97,12 @@ func TestRestoreOnNewHost(t *testing.T) {
 	operator.do("", "join", again) // as after an interruption
 	operator.says("n1", "nodes")
 
-	rejoin := []string{"join", j.invite(), "--name", "n3", "--root", old.state} // the old host has the same CA
+	rejoin := []string{"join", j.invite(), "--name", "n3", "--root", old.state}
 	j.boot(old, "n1")
 	testlan.Eventually(t, "the old host runs", func() bool { return old.stats() != nil })
+	j.says("hosts from before the restore are running: n1", "status", "-o", "json")
+	oldFleet.says("restored copy of this fleet is running at "+j.lan.Addr("n2"), "status", "-o", "json")
+	j.refused("token is from the older fleet", "n2", "join", oldFleet.invite(), "--root", root)
 	j.refused("restored without this host", "n1", rejoin...)
 	j.powerOff(old)
 	if out := j.do("n1", rejoin...); strings.Contains(out, "store replica") {
@@ -101,7 +112,31 @@ func TestRestoreOnNewHost(t *testing.T) {
 	if kept, _ := filepath.Glob(old.state + "/var/lib/pushd/replaced-*/inbox"); len(kept) != 1 {
 		t.Errorf("the old store was not kept once: %v", kept)
 	}
+	j.says("node_missing", "status", "-o", "json")
 	j.boot(old, "n1")
-	j.setUp("n4", "join", j.invite())
+	last := j.setUp("n4", "join", j.invite())
 	j.voters()
+	testlan.Eventually(t, "the rejoined host is no problem", func() bool {
+		out, _ := j.try("", "status", "-o", "json")
+		return strings.Contains(out, `"problems"`) && !strings.Contains(out, "second_fleet") && !strings.Contains(out, "node_missing")
+	})
+
+	root = last.state
+	j.refused("add --replace", "n4", restore(files[0], passphrase)...)
+	inPlace := append(restore(files[0], passphrase), "--replace")
+	j.refused("programs are running", "n4", inPlace...)
+	j.powerOff(last)
+	j.refused("old fleet still runs", "n4", inPlace...) // on hosts that the backup does not have
+	j.powerOff(old)
+	j.powerOff(n)
+	j.killAt(root+"/etc/keeper/keeper.toml", "n4", inPlace...) // after the data was set aside
+	j.refused("start these programs", "n4", inPlace...)
+	j.boot(last, "n4")
+	j.says("leader_id", "--keeper", root+"/run/keeper/keeper.sock", "keeper", "status", "-o", "json")
+	j.do("n4", inPlace...)
+	j.do("n4", inPlace...)
+	curl("kept", last.addr+"/connect?poll=5&token="+client)
+	if kept, _ := filepath.Glob(root + "/var/lib/pushd/replaced-*/inbox"); len(kept) != 1 {
+		t.Errorf("the replaced store was not kept once: %v", kept)
+	}
 }
