@@ -59,6 +59,7 @@ func TestConfigCommands(t *testing.T) {
 	f("config set apps --guard conns<9 --soak 0s "+second, 0, "done")
 	f("config diff apps", 0, "+ [chat]")
 	f("config history", 0, "launch")
+	f("config history", 0, "pushctl config rollback ITEM")
 	f("config get -o json", 0, `"[chat]"`)
 	f("config rollback apps --wait 1m", 0, "config.apps")
 	f("config diff apps "+first, 0, "no difference")

@@ -50,6 +50,9 @@ func History(rows []HistoryRow, floor uint64, several bool, now time.Time, wide 
 	if floor > 0 {
 		lines = append(lines, "", "history up to "+Rev(floor)+" was discarded")
 	}
+	if strings.HasPrefix(rows[0].Knob, keeperapi.ConfigPrefix) {
+		return append(lines, "", "restore an earlier version: pushctl config rollback ITEM REV")
+	}
 	return append(lines, "", "restore an earlier value: pushctl knob rollback REV NAME")
 }
 
