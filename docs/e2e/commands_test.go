@@ -29,7 +29,7 @@ func TestMain(m *testing.M) { os.Exit(testlan.Main(m)) }
 // TestCommands runs the commands of each page in order, with a fresh directory and
 // fresh nodes. A page that starts no node finds one running.
 func TestCommands(t *testing.T) {
-	ran := 0
+	ran, later := 0, readLaterSteps(t)
 	for _, path := range manualPages(t) {
 		name := filepath.Base(path)
 		if name == "README.md" { // several folders have one
@@ -40,11 +40,16 @@ func TestCommands(t *testing.T) {
 			continue
 		}
 		page := assumptions[name]
+		steps = append(steps, later[name]...)
+		delete(later, name)
 		for _, sequel := range page.sequels {
 			steps = append(steps, readSteps(t, filepath.Join(filepath.Dir(path), sequel))...)
 		}
 		ran += len(steps)
 		t.Run(name, func(t *testing.T) { newTerminal(t).follow(page, steps) })
+	}
+	if len(later) > 0 {
+		t.Errorf("no page has run these commands: %v", later)
 	}
 	if ran < 150 {
 		t.Errorf("only %d commands were found", ran)
@@ -57,8 +62,24 @@ type step struct {
 	hosts           []string // "" is the reader's own machine
 }
 
-func readSteps(t *testing.T, path string) (steps []step) {
-	for _, block := range readBlocks(t, path) {
+// readLaterSteps returns the commands of the blocks that are marked "sh after PAGE", by that page.
+func readLaterSteps(t *testing.T) map[string][]step {
+	later := map[string][]step{}
+	for _, path := range manualPages(t) {
+		for _, b := range readBlocks(t, path) {
+			if page, ok := strings.CutPrefix(b.language, "sh after "); ok {
+				b.language = "sh run"
+				later[page] = append(later[page], stepsOf(b)...)
+			}
+		}
+	}
+	return later
+}
+
+func readSteps(t *testing.T, path string) []step { return stepsOf(readBlocks(t, path)...) }
+
+func stepsOf(blocks ...block) (steps []step) {
+	for _, block := range blocks {
 		options, marked := strings.CutPrefix(block.language, "sh run")
 		if !marked && block.language != "" {
 			continue

@@ -38,7 +38,10 @@ var shortDemo = []string{"sudo bin/", "", "--soak 10s", "--soak 1s", "--node 127
 var assumptions = map[string]assumed{
 	"start.md":      {node: gw1},
 	"keeper-api.md": {node: gw1 + " --label app=shop"},
-	"fleet.md": {sequels: []string{"backup.md", "rotation.md"}, prepare: startPebble, replace: []string{
+	"fleet.md": {sequels: []string{"backup.md", "rotation.md"}, prepare: func(x *terminal) {
+		startPebble(x)
+		x.output(`printf '[shop]\nid = "1001"\nkey = "shop-key"\nsecrets = ["%s"]\n' "$(openssl rand -hex 20)" > pusher.toml`)
+	}, replace: []string{
 		"--domain push.example.com", "${PEBBLE_FLAGS:?}", "push.example.com", testacme.Domain, "curl ", "curl $CURL_FLAGS ",
 		"init --restore", "init --drill --restore", // the next page needs the old fleet
 	}},
@@ -142,7 +145,6 @@ var notRun = map[string]string{
 	"echo 'OPTIONS=":          "needs systemd; systemd/e2e runs the exporter's unit in a container",
 	"python3 -m http.server":  "only serves the page, which clients/js opens in a browser",
 	"$ systemctl start":       "needs systemd; systemd/e2e starts the unit in a container",
-	"pushctl config set push": "needs a fleet from pushctl init",
 	"make js":                 "builds the npm package, as scripts/test.sh does",
 	"make bench-peers":        "is a benchmark",
 }
