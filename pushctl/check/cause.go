@@ -28,6 +28,7 @@ var causes = map[string]struct {
 	"intermediate":       {advice: "The server sends no intermediate certificate. Serve the full chain (fullchain.pem), or set SSL_CERT_FILE for a private CA."},
 	"certificate":        {advice: "Serve a valid certificate for this name, or set SSL_CERT_FILE for a private CA."},
 	"tls":                {advice: "The TLS handshake fails. Check that the port serves TLS."},
+	"tls_version":        {advice: "TLS 1.3 works but TLS 1.2 does not, so older clients cannot connect. Enable TLS 1.2 in the proxy, or pass --tls13-only if this is intended."},
 	"tls_stalled":        {advice: "The server answers small packets, but the TLS handshake stalls. Check for an MTU hole, or a queue of handshakes."},
 	"proxy_limit":        {advice: "The proxy takes TCP connections but does not serve them. Check its connection limit (maxconn, worker_connections), and that it reaches the nodes."},
 	"proxy_full":         {advice: "The nodes still have clients, but this address takes no new connections. The proxy is probably at its connection limit (maxconn, worker_connections). Otherwise, a firewall drops new connections."},

@@ -31,7 +31,7 @@ const (
 func Check(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "check", Category: "inspect", Usage: "test from outside that clients receive messages",
-		UsageText: "pushctl check [URL] [--idle TIME] [--origin ORIGIN]",
+		UsageText: "pushctl check [URL] [--idle TIME] [--origin ORIGIN] [--tls13-only]",
 		Description: `This command connects to each node, and through the public URL if you give one. On every transport it receives a message, resumes, and receives a 60 KB message. Each step may take as long as --timeout. For a failed step, it names the likely cause, such as a firewall, a certificate or a proxy. It needs the right to operate and to publish, but no client token.
 
 The exit code is 0 if all tests pass, 1 if a test fails, and 3 if no test fails but some could not run.
@@ -42,6 +42,7 @@ The exit code is 0 if all tests pass, 1 if a test fails, and 3 if no test fails 
 		Flags: []cli.Flag{
 			&cli.DurationFlag{Name: "idle", Usage: "leave a connection to URL idle for `TIME`; 0 skips this test", Value: 30 * time.Second},
 			&cli.StringFlag{Name: "origin", Usage: "connect as a web page on `ORIGIN`, such as https://app.example.com, and test CORS"},
+			&cli.BoolFlag{Name: "tls13-only", Usage: "do not require that URL accepts TLS 1.2"},
 		},
 		Action: e.On(0, 1, run),
 	}
@@ -69,7 +70,7 @@ func run(o *app.Options, c *cli.Context) error {
 		return answers.Err()
 	}
 	if public != nil {
-		targets = append([]*target{{url: public, api: targets[0].api, grant: grant, timeout: o.Timeout, idle: idle}}, targets...)
+		targets = append([]*target{{url: public, api: targets[0].api, grant: grant, timeout: o.Timeout, idle: idle, tls12: !c.Bool("tls13-only")}}, targets...)
 		for _, node := range targets[1:] {
 			targets[0].clients += node.clients
 		}

@@ -296,3 +296,21 @@ func TestPublicListenerIsPreferred(t *testing.T) {
 		t.Errorf("got %v", got)
 	}
 }
+
+func TestAddressWithoutTLS12(t *testing.T) {
+	f := func(config *tls.Config, required, want bool) {
+		t.Helper()
+		server := httptest.NewUnstartedServer(nil)
+		server.TLS = config
+		server.StartTLS()
+		defer server.Close()
+		public := &target{url: must(parseURL(server.URL)), tls: &tls.Config{InsecureSkipVerify: true}, timeout: time.Minute, tls12: required}
+		if got := (address{Tests: public.olderTLS(t.Context())}); got.has("tls_version") != want {
+			t.Errorf("got %+v", got)
+		}
+	}
+	f(&tls.Config{}, true, false)
+	f(&tls.Config{ClientAuth: tls.RequireAnyClientCert}, true, false)
+	f(&tls.Config{MinVersion: tls.VersionTLS13}, true, true)
+	f(&tls.Config{MinVersion: tls.VersionTLS13}, false, false)
+}

@@ -26,6 +26,7 @@ type target struct {
 	timeout time.Duration // of each step
 	idle    time.Duration
 	origin  string // of the web page that the test acts as; may be empty
+	tls12   bool   // must be accepted
 
 	problems []pushdapi.Problem // of the node
 	links    []pushdapi.Link    // of the node
@@ -58,7 +59,32 @@ func (t *target) test(ctx context.Context) address {
 	}
 	running.Wait()
 	a.Tests = append(a.Tests, results...)
+	a.Tests = append(a.Tests, t.olderTLS(ctx)...)
 	return a
+}
+
+// olderTLS returns a failure if the address refuses clients that lack TLS 1.3.
+func (t *target) olderTLS(ctx context.Context) []result {
+	if !t.tls12 || t.url.Scheme != "https" {
+		return nil
+	}
+	older := *t
+	older.tls = cmp.Or(t.tls, &tls.Config{}).Clone()
+	older.tls.MaxVersion = tls.VersionTLS12
+	wantsCertificate := false // which fails a handshake of TLS 1.2, but not one of TLS 1.3
+	older.tls.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+		wantsCertificate = true
+		return &tls.Certificate{}, nil
+	}
+	r := older.reach(ctx)
+	if r.State == stateOK || wantsCertificate {
+		return nil
+	}
+	r.Name = "TLS 1.2"
+	if r.Cause == "tls" {
+		r = r.failed("tls_version", r.Detail)
+	}
+	return []result{r}
 }
 
 // reach tests what all transports need: a TCP connection, and the public certificate.
