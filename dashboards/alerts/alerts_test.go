@@ -89,7 +89,7 @@ func TestEveryAlertIsTested(t *testing.T) {
 
 // Every metric is one that pushd, the keeper or the scrape itself shows.
 func TestMetricsExist(t *testing.T) {
-	known := map[string]bool{"keeper_acme_failing": true, "keeper_second_fleet": true} // only with a domain, and after a restore
+	known := map[string]bool{"keeper_acme_failing": true, "keeper_second_fleet": true, "pushd_api_messages_total": true} // only with a domain, a restore or a publish
 	for _, file := range []string{"../../pushd/api/admin/testdata/metrics.txt", "../../keeper/api/testdata/metrics.txt"} {
 		for line := range strings.Lines(read(t, file)) {
 			name, _, _ := strings.Cut(strings.TrimSpace(line), "{")

@@ -154,3 +154,70 @@ tests:
       - alertname: PushfleetStoreDiskFull
         eval_time: 5m
         exp_alerts: []
+  - name: PushfleetAllDrained fires
+    interval: 10s
+    input_series:
+      - {series: 'pushd_draining{job="pushd", instance="gw-1:7401"}', values: '1x200'}
+      - {series: 'pushd_draining{job="pushd", instance="gw-2:7401"}', values: '1x200'}
+    alert_rule_test:
+      - alertname: PushfleetAllDrained
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: page, job: pushd}
+            exp_annotations:
+              summary: "every node is draining or drained, so clients cannot connect"
+              runbook: "pushctl undrain lets a node accept clients again"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
+  - name: PushfleetAllDrained is silent
+    interval: 10s
+    input_series:
+      - {series: 'pushd_draining{job="pushd", instance="gw-1:7401"}', values: '1x200'}
+      - {series: 'pushd_draining{job="pushd", instance="gw-2:7401"}', values: '0x200'}
+    alert_rule_test:
+      - alertname: PushfleetAllDrained
+        eval_time: 20m
+        exp_alerts: []
+  - name: PushfleetConnectionsFalling fires
+    interval: 10s
+    input_series:
+      - {series: 'pushd_connections{job="pushd", instance="gw-1:7401", proto="ws"}', values: '100x107 10x90'}
+    alert_rule_test:
+      - alertname: PushfleetConnectionsFalling
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: pushd}
+            exp_annotations:
+              summary: "the fleet has lost half of its connections within 3 minutes"
+              runbook: "pushctl closed shows why they ended; then test the public address with pushctl check URL"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
+  - name: PushfleetConnectionsFalling is silent
+    interval: 10s
+    input_series:
+      - {series: 'pushd_connections{job="pushd", instance="gw-1:7401", proto="ws"}', values: '100x107 10x90'}
+      - {series: 'pushd_connections{job="pushd", instance="gw-2:7401", proto="ws"}', values: '100x107 190x90'}
+    alert_rule_test:
+      - alertname: PushfleetConnectionsFalling
+        eval_time: 20m
+        exp_alerts: []
+  - name: PushfleetPublisherStopped fires
+    interval: 10s
+    input_series:
+      - {series: 'pushd_api_messages_total{job="pushd", instance="gw-1:7401", token="billing"}', values: '0+100x96 9600x90'}
+    alert_rule_test:
+      - alertname: PushfleetPublisherStopped
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: pushd, token: billing}
+            exp_annotations:
+              summary: "the steady publisher with the token billing has stopped"
+              runbook: "pushctl top tokens shows whether another token has taken over; otherwise check that back end"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
+  - name: PushfleetPublisherStopped is silent
+    interval: 10s
+    input_series:
+      - {series: 'pushd_api_messages_total{job="pushd", instance="gw-1:7401", token="billing"}', values: '0+100x96 9600x90'}
+      - {series: 'pushd_api_messages_total{job="pushd", instance="gw-2:7401", token="billing"}', values: '0x96 100+100x90'}
+    alert_rule_test:
+      - alertname: PushfleetPublisherStopped
+        eval_time: 20m
+        exp_alerts: []

@@ -17,6 +17,9 @@ func TestAlertsAgreeWithTheHealthRules(t *testing.T) {
 	conditions := map[string]string{
 		"node_down":            `up{job="pushd"} == 0`,
 		"crash_loop":           fmt.Sprintf("[%gm]) > %d\n", health.CrashWindow.Minutes(), health.CrashesMax),
+		"all_drained":          "pushd_draining unless",
+		"connections_falling":  "2 * sum by",
+		"traffic_stopped":      "4 * sum by",
 		"loop_silent":          "pushd_loops_silent > 0",
 		"descriptors_low":      fmt.Sprintf("pushd_fds > %g *", health.UsedShareMax),
 		"stalled":              fmt.Sprintf("rate(pushd_standstill_seconds_total[1m]) > %g\n", health.StallShareMax),

@@ -40,12 +40,36 @@ groups:
           runbook: "pushctl status describes the problem and suggests the next command"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
       - alert: PushfleetNodeWarning
-        expr: pushd_problem{reason=~"link_slow|flooding|backend_slow|proxied_without_auth|weak_secret|drain_forgotten|clients_late|traffic_changed|publishes_refused|clients_blocked|clients_gone|origin_refused|packet_loss|logins_unconfirmed|requests_invalid|reconnect_loop|commands_refused|webhooks_lost|token_expiring|backup_overdue|store_not_grown|settings_pending"} > 0
+        expr: pushd_problem{reason=~"link_slow|flooding|backend_slow|proxied_without_auth|weak_secret|drain_forgotten|clients_late|traffic_changed|failures_rising|publishes_refused|clients_blocked|clients_gone|origin_refused|packet_loss|logins_unconfirmed|requests_invalid|reconnect_loop|commands_refused|webhooks_lost|token_expiring|backup_overdue|store_not_grown|settings_pending"} > 0
         for: 2m
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} reports the problem {{ $labels.reason }}"
           runbook: "pushctl status describes the problem and suggests the next command"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
+      - alert: PushfleetAllDrained
+        expr: min by (job, group) (pushd_draining unless pushd_shadow == 1) == 1
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "every node is draining or drained, so clients cannot connect"
+          runbook: "pushctl undrain lets a node accept clients again"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
+      - alert: PushfleetConnectionsFalling
+        expr: 2 * sum by (job, group) (pushd_connections unless ignoring (proto) pushd_shadow == 1) <= (sum by (job, group) (min_over_time(pushd_connections[1m] offset 3m) unless ignoring (proto) pushd_shadow offset 3m == 1) >= 20)
+        for: 1m
+        labels: {severity: ticket}
+        annotations:
+          summary: "the fleet has lost half of its connections within 3 minutes"
+          runbook: "pushctl closed shows why they ended; then test the public address with pushctl check URL"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
+      - alert: PushfleetPublisherStopped
+        expr: 4 * sum by (job, group, token) (rate(pushd_api_messages_total[1m])) < (min_over_time((sum by (job, group, token) (rate(pushd_api_messages_total[1m])))[10m:1m] offset 5m) >= 1)
+        for: 2m
+        labels: {severity: ticket}
+        annotations:
+          summary: "the steady publisher with the token {{ $labels.token }} has stopped"
+          runbook: "pushctl top tokens shows whether another token has taken over; otherwise check that back end"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
       - alert: PushfleetNodeRestarts
         expr: changes(process_start_time_seconds{job=~"pushd|keeper"}[15m]) > 2

@@ -8,8 +8,11 @@ import (
 
 // adviceFor says what to look at when requests are refused with an error code. The text continues a message.
 func adviceFor(request, reason string) string {
+	if request == pushdapi.RequestLoop {
+		request = pushdapi.RequestClose
+	}
 	text := advice[request+" "+reason]
-	if text == "" && request != pushdapi.RequestLoop { // whose reasons are those of a close
+	if text == "" && request != pushdapi.RequestClose {
 		text = advice[reason]
 	}
 	return when(text != "", "; %s", text)
@@ -21,7 +24,7 @@ func explain(request, reason, detail string) string {
 		return adviceFor(request, reason)
 	}
 	quote := fmt.Sprintf("; the latest error is %.200q", detail)
-	if reason == "claims" || request == pushdapi.RequestPublish {
+	if reason == "claims" || request == pushdapi.RequestPublish || request == pushdapi.RequestCommand {
 		return quote
 	}
 	return quote + adviceFor(request, reason)
@@ -57,6 +60,19 @@ var advice = map[string]string{
 	"missing_field":        invalidCommands,
 	"unknown_type":         invalidCommands,
 	"binary":               invalidCommands,
+	"close gone":           "the other side ends them without a close frame: check whether a proxy keeps reloading or restarting, its timeouts, and whether the clients crash",
+	"close kicked":         "a back end or an operator keeps disconnecting users: check the callers of the kick API",
+	"close heartbeat":      "clients do not answer pings in time: check the heartbeat.* knobs, the network and the latest release of the clients",
+	"close expired":        "tokens expire on open connections: check their lifetime, and that clients renew them",
+	"close sessions":       "users have too many connections: check user.sessions_max",
+	"close oversize":       "clients send too large messages: check read.message_bytes_max",
+	"close read_rate":      "clients send too fast: check read.rate_max",
+	"close slow":           "clients read too slowly: check the queue.* and slow.* knobs",
+	"resume replay":        "the replay buffers lack them: check the replay.* knobs",
+	"resume group_log":     "the replay logs of their groups lack them: check the replay.* knobs",
+	"resume retention":     "the store has deleted them: check the inbox.* knobs",
+	"inbox.messages_max":   "these users' inboxes are full (the figures are from a sample): raise that knob, and check that the clients acknowledge",
+	"inbox.tries_max":      "clients receive them repeatedly and never acknowledge them: check that they send ack",
 	"publish token":        "the API token is unknown, revoked or expired: give the back end a valid one",
 	"publish scope":        "the API token may not address these names: compare its rights with the back end's requests",
 	"publish app_rate":     "the application publishes too fast: check its publish_rate_max",

@@ -84,29 +84,9 @@ func connectionsFalling(v *View) []Finding {
 		lost, recent := usual-now, past[len(past)-1-briefPeriods:]
 		lasts := 10*slices.Max(recent) <= 9*usual && 5*(now-slices.Min(recent)) < usual
 		text := fmt.Sprintf("%sthe fleet's connections fell from %s to %s", when(app != "", "%s: ", app), units.Count(usual), units.Count(now))
-		switch {
-		case lost >= max(spreadMin, usual/4) && usesUnknownKey(nodes, app):
-			return []Finding{finding(text + adviceFor(pushdapi.RequestConnect, "unknown_app"))}
-		case lasts && lost >= max(affectedMin, now) && !slices.ContainsFunc(nodes, reported):
+		if lasts && lost >= max(affectedMin, now) && !slices.ContainsFunc(nodes, reported) {
 			return []Finding{finding(text + "; test the certificate, DNS and load balancer with pushctl check URL")}
 		}
 	}
 	return nil
-}
-
-// usesUnknownKey reports whether nobody connects to an application, while several clients try a key that none has.
-func usesUnknownKey(nodes []*pushdapi.Stats, app string) bool {
-	var refused uint64
-	for _, s := range nodes {
-		for _, o := range s.Outcomes {
-			switch {
-			case o.Request != pushdapi.RequestConnect:
-			case o.App == app && o.Succeeded > 0:
-				return false
-			case o.Reason == "unknown_app" && o.Clients > 1:
-				refused += o.Refused
-			}
-		}
-	}
-	return refused >= affectedMin
 }

@@ -119,8 +119,12 @@ func Compare(v *View) (all []Finding) {
 func findings(v *View) []Finding {
 	all := Compare(v)
 	at := map[string]int{}
+	summed := slices.ContainsFunc(all, func(f Finding) bool { return f.Code == problemFailuresRising })
 	for _, s := range append(v.answered(), v.relayed()...) {
 		for _, p := range Problems(s) {
+			if p.Code == problemFailuresRising && summed {
+				continue
+			}
 			if p.Code == problemClientsGone && clientsMoved(v, s) {
 				if s.Connections.Total > s.Connections.Handshaking {
 					continue

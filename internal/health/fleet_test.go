@@ -2,6 +2,7 @@ package health
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -60,23 +61,29 @@ func TestFleetRules(t *testing.T) {
 			s.State = "draining"
 		}
 	})
-	shop := func(withWrongKey int64, past ...int64) func(*View) {
+	shop := func(past ...int64) func(*View) {
 		return func(v *View) {
 			for _, s := range v.answered() {
 				s.PastConnections = map[string][]int64{"shop": past}
-				s.Outcomes = []pushdapi.Outcome{{Request: "connect", Reason: "unknown_app", Refused: 10, Clients: withWrongKey}}
 			}
 		}
 	}
-	f("warning connections_falling[]", "from 60 to 15", shop(0, 20, 20, 20, 15, 8, 5))
-	f("ok", "", shop(0, 20, 20, 20, 20, 2, 2)) // too early to tell
-	f("ok", "", shop(0, 20, 20, 20, 1, 4, 9))  // they are returning
-	f("warning connections_falling[]", "app key", shop(4, 4, 4, 4, 3, 2))
-	f("ok", "", shop(1, 4, 4, 4, 3, 2))  // one bad client
-	f("ok", "", shop(50, 4, 4, 4, 4, 4)) // scanners
+	f("warning connections_falling[]", "from 60 to 15", shop(20, 20, 20, 15, 8, 5))
+	f("ok", "", shop(20, 20, 20, 20, 2, 2)) // too early to tell
+	f("ok", "", shop(20, 20, 20, 1, 4, 9))  // they are returning
+	steps := func(k seriesKey, usual, now uint32) func(*View) {
+		return func(v *View) {
+			for _, s := range v.answered() {
+				s.Series = []pushdapi.Series{{SeriesKey: seriesKey{Kind: kindConnections}, Counts: slices.Repeat([]uint32{50}, 16)},
+					{SeriesKey: k, Counts: append(slices.Repeat([]uint32{usual}, 12), now, now, now, now)}}
+			}
+		}
+	}
+	f("warning failures_rising[gw-1 gw-2 gw-3]", "inbox.age_max", steps(seriesKey{Kind: kindDiscard, Reason: "inbox.age_max"}, 0, 5))
+	f("warning traffic_stopped[]", "billing", steps(seriesKey{Kind: "publish", Part: "billing"}, 5, 0))
 	gone := func(onOthers int64) func(*View) {
 		return func(v *View) {
-			shop(0, 2, 2, 2, onOthers, onOthers)(v)
+			shop(2, 2, 2, onOthers, onOthers)(v)
 			s := v.Nodes[0].Stats
 			s.Connections.Total, s.PastConnections["shop"] = 20, []int64{6, 6, 6, 2, 2}
 			s.Problems = []pushdapi.Problem{{Code: problemClientsGone, Severity: "warning"}}

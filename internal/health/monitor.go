@@ -19,8 +19,11 @@ type Monitor struct {
 	trends     trends
 	windows    int // that this process has added to trends
 	rates      outcomeRates
-	peaks      [2]int64 // of the connections, in the previous and the current peakPeriod
-	losing     [2]int64 // see LosingPeak; since older, and since old
+	series     seriesRecorder
+	rises      []rise
+	reported   []pushdapi.Problem // in the last sample
+	peaks      [2]int64           // of the connections, in the previous and the current peakPeriod
+	losing     [2]int64           // see LosingPeak; since older, and since old
 	peakSince  time.Time
 	restored   bool // the trend began before this process, which has had no clients yet
 }
@@ -87,6 +90,7 @@ func (m *Monitor) Check(s *pushdapi.Stats) {
 	if m.old != nil && len(s.SilentLoop) == 0 {
 		s.PastConnections = m.trends.connections(trafficBetween(m.old, s), m.windows)
 	}
+	m.compareSeries(s)
 	since := map[string]time.Time{}
 	s.Problems, s.Checked = evaluate(m.rules, s, before, func(r *Rule, p *pushdapi.Problem) bool {
 		if p.Since = m.since[p.Code]; p.Since.IsZero() {
@@ -95,7 +99,18 @@ func (m *Monitor) Check(s *pushdapi.Stats) {
 		since[p.Code] = p.Since
 		return s.At.Sub(p.Since) >= r.Hold
 	}), true
-	m.since = since
+	m.since, m.reported = since, s.Problems
+}
+
+func (m *Monitor) compareSeries(s *pushdapi.Stats) {
+	stepped := m.series.record(s)
+	s.Series = m.series.series
+	if stepped {
+		m.rises = historyOf(s).rises()
+	}
+	if rises := unreported(m.rises, m.reported); len(rises) > 0 && representative(s) {
+		s.Problems = append(s.Problems, pushdapi.Problem{Code: problemFailuresRising, Message: rises[0].String()})
+	}
 }
 
 // Problems returns the problems of a node, the most serious first. For a node of an earlier

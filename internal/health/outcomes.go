@@ -211,8 +211,8 @@ func clientsLate(s, _ *pushdapi.Stats) string {
 }
 
 func crashLoop(s, _ *pushdapi.Stats) string {
-	if s.Crashes > CrashesMax && s.OOMKills >= CrashesMax {
-		return fmt.Sprintf("crashed or was killed %d times in %g minutes, and its control group ran out of memory (%s); raise the memory limit of %s",
+	if s.Crashes >= CrashesMax && s.OOMKills > 0 {
+		return fmt.Sprintf("crashed or was killed %d times in %g minutes, and probably ran out of memory (%s on the machine in between); raise the memory limit of %s",
 			s.Crashes, CrashWindow.Minutes(), units.Plural(s.OOMKills, "OOM kill"), units.Bytes(s.MemoryLimit.MaxBytes))
 	}
 	return when(s.Crashes > CrashesMax, "crashed or was killed %d times in %g minutes, and lost its clients each time; check its log and the OOM killer", s.Crashes, CrashWindow.Minutes())

@@ -224,7 +224,16 @@ func sumDelivery(v *View) string {
 	if dropped >= 0.005 {
 		drops = fmt.Sprintf("about %s", units.Plural(int64(dropped*100+0.5), "drop"))
 	}
+	if retentionDrops(v) {
+		drops = when(dropped >= 0.005, "%s, and ", drops) + "losses to retention limits"
+	}
 	return when(v.answered() != nil, "%s; %s in 100 s", latency, drops)
+}
+
+func retentionDrops(v *View) bool {
+	return slices.ContainsFunc(historyOf(v.answered()...).sorted(), func(s *series) bool {
+		return (s.Kind == kindDiscard || s.Kind == pushdapi.RequestStore) && s.counts.last(20).sum() > 0
+	})
 }
 
 func sumBackEnds(v *View) string {

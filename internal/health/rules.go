@@ -91,7 +91,7 @@ func Rules() []Rule {
 	return []Rule{
 		rule("second_fleet", Keepers, critical, "second fleet", "pushctl trust", "SecondFleet").onFleet(secondFleet),
 		rule("node_down", Nodes, critical, "down", "pushctl nodes", "NodeDown").onFleet(nodesDown),
-		rule("all_drained", Nodes, critical, "all drained", "pushctl undrain", "").onFleet(allDrained),
+		rule("all_drained", Nodes, critical, "all drained", "pushctl undrain", "AllDrained").onFleet(allDrained),
 		rule(pushdapi.ProblemNameTaken, Nodes, critical, "name taken", "pushctl nodes", "NodeNotReady"),
 		rule(pushdapi.ProblemFleetFull, Nodes, critical, "fleet full", "pushctl nodes", "NodeNotReady"),
 		rule(pushdapi.ProblemConfigMissing, Nodes, critical, "config missing", "pushctl config get", "NodeNotReady"),
@@ -109,6 +109,7 @@ func Rules() []Rule {
 		rule("subscribes_refused", Clients, critical, "refuses subscriptions", "pushctl timeline", "NodeProblem").onNode(short, refusing(pushdapi.RequestSubscribe, requestsRefusedMax)),
 		rule("handshakes_failing", Clients, critical, "TLS fails", "pushctl closed --reason tls", "NodeProblem").onNode(long, handshakesFailing),
 		rule("api_handshakes_failing", BackEnds, critical, "API TLS fails", "pushctl timeline", "NodeProblem").onNode(long, apiHandshakesFailing),
+		rule(problemFailuresRising, Clients, warning, "failures rise", "pushctl timeline", "NodeWarning").onFleet(failuresRising),
 		rule("origin_refused", Clients, warning, "origin not allowed", "pushctl status -o wide", "NodeWarning").onNode(short, originRefused),
 		rule("packet_loss", Clients, warning, "packet loss", "pushctl top --by wait", "NodeWarning").onNode(short, packetLoss),
 		rule("clients_blocked", Clients, warning, "blocks clients", "pushctl closed", "NodeWarning").onNode(long, clientsBlocked),
@@ -117,7 +118,7 @@ func Rules() []Rule {
 		rule(problemClientsGone, Clients, warning, "clients are gone", "pushctl closed", "NodeWarning").onNode(short, nil),
 		rule("commands_refused", Clients, warning, "refuses commands", "pushctl timeline", "NodeWarning").onNode(long, refusing(pushdapi.RequestCommand, requestsRefusedMax)),
 		rule("attempts_failing", Clients, warning, "attempts fail", "pushctl status -o wide", "").onFleet(attemptsFailing),
-		rule("connections_falling", Clients, warning, "connections fall", "pushctl closed", "").onFleet(connectionsFalling),
+		rule("connections_falling", Clients, warning, "connections fall", "pushctl closed", "ConnectionsFalling").onFleet(connectionsFalling),
 		rule("cpu_throttled", Nodes, critical, "cpu throttled", "pushctl doctor", "NodeProblem").onNode(long, cpuThrottled),
 		rule("stalled", Nodes, critical, "stands still", "pushctl rec show --fields process.standstill,cpu.steal", "Standstill").onNode(0, stalled),
 		rule("handshake_backlog", Nodes, critical, "handshakes wait", "pushctl knob list tls", "NodeProblem").onNode(short, handshakeBacklog),
@@ -149,6 +150,7 @@ func Rules() []Rule {
 		rule("delivery_slow", Delivery, warning, "delivers late", "pushctl top --by wait", "SlowDelivery").onNode(short, deliverySlow),
 		rule("clients_late", Delivery, warning, "clients are behind", "pushctl top --by wait", "NodeWarning").onNode(long, clientsLate),
 		rule(problemTrafficChanged, Delivery, warning, "traffic changed", "pushctl top tokens", "NodeWarning").onNode(short, nil),
+		rule("traffic_stopped", Delivery, warning, "traffic stopped", "pushctl top tokens", "PublisherStopped").onFleet(trafficStopped),
 		rule("publishes_refused", Delivery, warning, "refuses publishes", "pushctl top refusals", "NodeWarning").onNode(long, publishesRefused),
 		rule("backend_failing", BackEnds, warning, "back end fails", "pushctl stats", "BackEndFails").onNode(short, backEndFailing),
 		rule("backend_slow", BackEnds, warning, "back end slow", "pushctl stats", "NodeWarning").onNode(0, backEndSlow),
@@ -205,7 +207,7 @@ func (r Rule) onFleet(check func(*View) []Finding) Rule {
 }
 
 // OfNode reports whether a node evaluates the rule, and so exports it as pushd_problem.
-func (r *Rule) OfNode() bool { return r.fleet == nil }
+func (r *Rule) OfNode() bool { return r.fleet == nil || r.Code == problemFailuresRising }
 
 // describe fills in the fields of p that are the same for all problems of the rule.
 func (r *Rule) describe(p *pushdapi.Problem) {

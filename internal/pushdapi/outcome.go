@@ -16,6 +16,13 @@ const (
 	RequestInvalid = "invalid" // connections without a valid request, which mostly come from scanners
 	RequestBlocked = "blocked" // connections that an address list, a ban or a PROXY header kept out
 	RequestLoop    = "loop"    // short sessions of clients that keep reconnecting
+
+	// These have only a Series.
+	RequestClose      = "close"       // sessions that end without the client's wish
+	RequestResume     = "resume"      // gaps for clients that return
+	RequestStore      = "store"       // stored messages that are given up
+	RequestAck        = "ack"         // acknowledgements of stored messages
+	RequestAPIInvalid = "api_invalid" // see HealthInput.APIStrangers
 )
 
 // RatedRequests returns the requests that have a success rate, in the order of a client's life.
@@ -40,7 +47,7 @@ type Outcome struct {
 	Users     int64  `json:"refused_users,omitempty"` // the part of Clients that has a session or names a user, unlike scanners
 	Reason    string `json:"reason,omitempty"`        // the most frequent error code
 	Source    string `json:"source,omitempty"`        // a client address, page origin or API token name that was refused with that code
-	Detail    string `json:"detail,omitempty"`        // the latest error message for that code, if it holds nothing of the request
+	Detail    string `json:"detail,omitempty"`        // the latest error message for that code; see redact.Message
 
 	// Streak has a hash of up to 64 different users who were refused in the last minute, with no success since.
 	Streak       []uint16 `json:"streak,omitempty"`
@@ -63,8 +70,12 @@ func (w Windows) Plus(o Windows) Windows {
 // HealthInput is what a node's health rules need beyond its public statistics.
 type HealthInput struct {
 	BroadcastRate                  int64                        // the knob broadcast.rate_max
-	OOMKills                       int64                        // in the control group; read only after a crash
+	OOMKills                       int64                        // recent crashes that came with an OOM kill on the machine
 	APIMessages, APIRefusals       []TrafficRow                 // by token
+	APIStrangers                   []TrafficRow                 // refusals that scanners and queries also cause, which APIRefusals omits
+	Failures                       []Series                     // of clients, without Counts
+	GroupMessages                  uint64                       // that had a recipient on this node
+	Acks                           uint64                       // that the store has confirmed
 	TokenApps                      map[string]string            // the application of each token that is limited to one
 	ExpiringTokens                 []string                     // in use and near their end, each with its name and time
 	AppDrops                       map[string]map[string]uint64 // by application and reason

@@ -81,6 +81,8 @@ type Stats struct {
 	// current count is last. The key is an application, or "" for the node.
 	PastConnections map[string][]int64 `json:"past_connections,omitempty"`
 
+	Series []Series `json:"series,omitempty"` // since the last start, upgrade or drain, and for at most 10 minutes
+
 	Backup BackupAge `json:"backup,omitzero"`
 }
 

@@ -242,7 +242,7 @@ func answer(w http.ResponseWriter, status int, v any) {
 }
 
 func refuse(w http.ResponseWriter, status int, code, text string) {
-	w.Header().Set(access.CodeHeader, code)
+	access.MarkRefused(w, code, text)
 	answer(w, status, &pushdapi.Error{Code: code, Message: text})
 }
 

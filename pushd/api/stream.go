@@ -269,7 +269,7 @@ func (s *stream) endLine(line []byte) {
 }
 
 func (s *stream) refuse(number uint64, err error) {
-	s.meter.Refused(tokenName(s.grant), codeOf(err))
+	s.meter.Refused(tokenName(s.grant), codeOf(err), err.Error())
 	s.out.Reject(isOversize(err))
 	if s.results.each { // the batch is empty, and the result is written at once, which may block
 		s.out.End()

@@ -22,6 +22,6 @@ func tokenName(g *access.Grant) string {
 // countRefusal counts a call that has been answered, if the answer was a refusal.
 func countRefusal(ctx context.Context, w http.ResponseWriter) {
 	if code := w.Header()[access.CodeHeader]; len(code) > 0 {
-		traffic.From(ctx).Refused(tokenName(access.From(ctx)), code[0])
+		traffic.From(ctx).Refused(tokenName(access.From(ctx)), code[0], w.Header().Get(access.MessageHeader))
 	}
 }

@@ -139,6 +139,7 @@ func (b *batch) toMany(s *message.Message) {
 	msg, route := b.p.Router.SendLogged(s.Group.Val, msg, b.groupMark())
 	if b.toGroup(route, msg) == 0 {
 		o = message.Absent
+		b.p.Router.Activity.Discount()
 	}
 	b.found(nil, o)
 	b.recordRouted(s, nil, o)

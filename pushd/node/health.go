@@ -29,10 +29,13 @@ func (n *Node) newMonitor() *health.Monitor {
 func (n *Node) healthInput(now time.Time) pushdapi.HealthInput {
 	in := pushdapi.HealthInput{
 		APIMessages: n.shared.Traffic.Rows(pushdapi.TrafficTokens),
-		APIRefusals: n.shared.Traffic.BackEndRefusals(),
+		Failures:    n.shared.Outcomes.Failures(),
+		Acks:        n.acks.Load(),
 		TokenApps:   map[string]string{},
 		AppDrops:    map[string]map[string]uint64{},
 	}
+	in.APIRefusals, in.APIStrangers = n.shared.Traffic.Refusals()
+	in.GroupMessages = n.shared.Router.Activity.Reached()
 	in.BroadcastRate = n.shared.Knobs.BroadcastRate.Get()
 	if n.bearers != nil {
 		in.ExpiringTokens = n.bearers.Expiring(now)
@@ -54,6 +57,16 @@ func (n *Node) countAPIHandshake(peer net.Addr, err error) {
 	}
 	reason, counts := tlsconn.Reason(err)
 	if tcp, ok := peer.(*net.TCPAddr); ok && counts {
-		n.shared.Outcomes.Refused(pushdapi.RequestAPITLS, "", reason, outcome.Client{Addr: tcp.AddrPort().Addr()})
+		n.shared.Outcomes.Refused(pushdapi.RequestAPITLS, "", reason, outcome.Client{Addr: tcp.AddrPort().Addr(), Detail: err.Error()})
 	}
+}
+
+// reportAck gets the acknowledgements that the store has confirmed, which it writes in batches.
+func (n *Node) reportAck(user string, seq uint64) {
+	n.acks.Add(1)
+	n.events.Acked(user, seq)
+}
+
+func (n *Node) countStoreLoss(user, knob string) {
+	n.shared.Outcomes.Failed(pushdapi.RequestStore, "", knob, outcome.Client{User: user})
 }

@@ -51,6 +51,7 @@ func (n *Node) recordStored(data []byte, o store.WriteResult) {
 
 // recordParked records a stored message that a user is not sent again.
 func (n *Node) recordParked(user string, m *store.Message) {
+	n.countStoreLoss(user, "inbox.tries_max")
 	if e := (history.Entry{Kind: history.Parked, Seq: m.Seq}); e.ReadTail(m.Data) {
 		e.SetUser([]byte(strings.TrimPrefix(user, store.GroupsOf(""))), nil)
 		n.shared.History.Add(&e)

@@ -23,7 +23,8 @@ func (n *Node) joinInbox() {
 		Uptime: func() time.Duration { return n.figures.Mono(time.Now()) },
 		Hooks: manager.Hooks{
 			Events: store.Events{Settled: n.publish.Stored, Arrived: n.publish.Arrived, Followed: n.followsChanged},
-			Wrote:  n.recordStored, Parked: n.recordParked, Acked: n.events.Acked, Joined: n.publish.Joined,
+			Wrote:  n.recordStored, Parked: n.recordParked, Acked: n.reportAck, Joined: n.publish.Joined,
+			Evicted:   func(user string) { n.countStoreLoss(user, "inbox.messages_max") },
 			Found:     n.onAllLoops((*session.Table).MailCame),
 			Rewound:   func(to uint64) { n.onAllLoops(func(t *session.Table) { t.RewindMail(to) })() },
 			Restored:  n.onAllLoops((*session.Table).RefetchMail),

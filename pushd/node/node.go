@@ -53,6 +53,8 @@ import (
 
 // Node is one gateway. Make it with New, then Start and Stop it once.
 type Node struct {
+	acks atomic.Uint64 // see pushdapi.HealthInput
+
 	cfg      config.Config
 	log      *slog.Logger
 	knobs    knobs

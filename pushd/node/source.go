@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/build"
+	"github.com/pushfleet/pushfleet/internal/health"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/redact"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
@@ -38,10 +39,7 @@ func (n *Node) tell(ctx context.Context, s *figures.Sample) {
 	s.Checks, s.Neighbor = n.checker.Results(), n.checker.Neighbor()
 	s.SilentOwner, s.UnreachableReplicas = n.checker.SilentOwner(), n.checker.UnreachableReplicas()
 	s.ExhaustedQuota = n.quota.Exhausted()
-	s.Crashes = n.recentCrashes()
-	if s.Crashes > 0 {
-		s.OOMKills = n.memory.OOMKills()
-	}
+	s.Crashes, s.OOMKills = countCrashes(n.timeline.History(health.CrashWindow).Events)
 	s.MemoryLimit = n.memory.Read()
 	s.Links = n.member.Links()
 	s.Delay = n.publish.Transit.Delay()

@@ -2,12 +2,12 @@ package node
 
 import (
 	"github.com/pushfleet/pushfleet/internal/build"
-	"github.com/pushfleet/pushfleet/internal/health"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/record"
 	"github.com/pushfleet/pushfleet/internal/timeline"
 	"github.com/pushfleet/pushfleet/internal/units"
 	"github.com/pushfleet/pushfleet/pushd/observe/changes"
+	"github.com/pushfleet/pushfleet/pushd/observe/conns"
 )
 
 const textStopped = "stopped"
@@ -36,21 +36,9 @@ func (n *Node) openTimeline() {
 	}
 	e := timeline.Event{Kind: timeline.KindNode, Text: "started " + build.Version}
 	if last := n.timeline.Last(timeline.KindNode, timeline.KindUpgrade); last.Kind != "" && last.Text != textStopped {
-		e.Detail = detailCrashed
+		e.Detail = describeCrash(conns.OOMKills())
 	}
 	n.note(e)
-}
-
-const detailCrashed = "the previous process did not shut down cleanly"
-
-// recentCrashes counts the starts after a crash within health.CrashWindow.
-func (n *Node) recentCrashes() (count int) {
-	for _, e := range n.timeline.History(health.CrashWindow).Events {
-		if e.Detail == detailCrashed {
-			count++
-		}
-	}
-	return count
 }
 
 // watchChanges returns a function that turns the node's samples into events.

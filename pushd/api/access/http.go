@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
+	"strings"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
@@ -18,7 +19,7 @@ func (b *Book) Bearers(next http.Handler) http.Handler {
 		if err != nil {
 			b.log.Debug("request refused", "from", r.RemoteAddr, "path", r.URL.Path, "err", err)
 			Refuse(w, err)
-			traffic.From(r.Context()).Refused(b.nameOf(keeperapi.BearerOf(r.Header)), CodeToken)
+			traffic.From(r.Context()).Refused(b.nameOf(keeperapi.BearerOf(r.Header)), CodeToken, err.Error())
 			return
 		}
 		ctx, free := With(r.Context(), g)
@@ -32,6 +33,20 @@ func (b *Book) Bearers(next http.Handler) http.Handler {
 // and the logs of a proxy can see it.
 const CodeHeader = "Pushfleet-Error"
 
+// MessageHeader is like CodeHeader for the first 200 bytes of the error message, in printable ASCII.
+const MessageHeader = "Pushfleet-Error-Message"
+
+// MarkRefused sets CodeHeader and MessageHeader.
+func MarkRefused(w http.ResponseWriter, code, message string) {
+	w.Header().Set(CodeHeader, code)
+	w.Header().Set(MessageHeader, strings.Map(func(r rune) rune {
+		if r < ' ' || r > '~' {
+			return '?'
+		}
+		return r
+	}, message[:min(len(message), 200)]))
+}
+
 // Refuse answers with a refusal.
 func Refuse(w http.ResponseWriter, err error) {
 	e, ok := errors.AsType[*pushdapi.Error](err)
@@ -44,7 +59,7 @@ func Refuse(w http.ResponseWriter, err error) {
 	if e.Status == http.StatusTooManyRequests {
 		w.Header().Set("Retry-After", "1")
 	}
-	w.Header().Set(CodeHeader, e.Code)
+	MarkRefused(w, e.Code, e.Message)
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
 	w.WriteHeader(e.Status)

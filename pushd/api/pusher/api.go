@@ -135,6 +135,18 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, c *call) (result any
 // callerName stands for an API token in the history and in pushctl top.
 func callerName(app *pusher.App) string { return "(pusher " + app.Name + ")" }
 
+func countRefusal(c *call, f *failure) {
+	meter := traffic.From(c.ctx)
+	switch {
+	case c.app == nil:
+		meter.Refused(traffic.NoToken, "not_found", "the Pusher API has no such application ID or endpoint")
+	case f.code == "signature" && c.query == nil && !strings.HasPrefix(f.Error(), "auth_"): // it may quote the query
+		meter.Refused(callerName(c.app), f.code, "")
+	default:
+		meter.Refused(callerName(c.app), f.code, f.Error())
+	}
+}
+
 func respond(w http.ResponseWriter, c *call, result any, err error) {
 	w.Header().Set("Content-Type", "application/json")
 	if err != nil {
@@ -142,12 +154,7 @@ func respond(w http.ResponseWriter, c *call, result any, err error) {
 		if !ok {
 			f = &failure{http.StatusServiceUnavailable, "unavailable", err.Error()}
 		}
-		if c.app != nil {
-			traffic.From(c.ctx).Refused(callerName(c.app), f.code)
-			if f.code == "signature" && (c.query != nil || strings.HasPrefix(f.Error(), "auth_")) { // other messages may quote the request
-				traffic.From(c.ctx).Explain(callerName(c.app), f.code, f.Error())
-			}
-		}
+		countRefusal(c, f)
 		if f.status == http.StatusServiceUnavailable || f.status == http.StatusTooManyRequests {
 			w.Header().Set("Retry-After", "1")
 		}

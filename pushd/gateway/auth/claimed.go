@@ -3,6 +3,7 @@ package auth
 import (
 	"encoding/base64"
 	"encoding/json"
+	"regexp"
 	"strings"
 )
 
@@ -14,15 +15,14 @@ const claimedBytesMax = 2048
 func ClaimedUser(token string) string {
 	_, rest, _ := strings.Cut(token, ".")
 	payload, _, _ := strings.Cut(rest, ".")
-	if len(payload) > claimedBytesMax {
+	// The start of the payload is enough, so that a token which is too long or cut off still has a user.
+	text, _ := base64.RawURLEncoding.DecodeString(payload[:min(len(payload), claimedBytesMax)])
+	var user string
+	found := subjectClaim.FindSubmatch(text)
+	if found == nil || json.Unmarshal(found[1], &user) != nil {
 		return ""
 	}
-	var claims struct {
-		Sub string `json:"sub"`
-	}
-	text, err := base64.RawURLEncoding.DecodeString(payload)
-	if err != nil || json.Unmarshal(text, &claims) != nil {
-		return ""
-	}
-	return claims.Sub
+	return user
 }
+
+var subjectClaim = regexp.MustCompile(`"sub"\s*:\s*("(?:[^"\\]|\\.)*")`)

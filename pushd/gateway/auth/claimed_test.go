@@ -1,6 +1,10 @@
 package auth
 
-import "testing"
+import (
+	"encoding/base64"
+	"strings"
+	"testing"
+)
 
 func FuzzClaimedUser(f *testing.F) {
 	const ann = "e30.eyJzdWIiOiJhbm4ifQ.wrong"
@@ -12,4 +16,13 @@ func FuzzClaimedUser(f *testing.F) {
 			t.Errorf("got %q", got)
 		}
 	})
+}
+
+func TestLongTokenClaimsAUser(t *testing.T) {
+	token := "e30." + base64.RawURLEncoding.EncodeToString([]byte(`{"sub": "ann", "pad": "`+strings.Repeat("x", TokenMax)+`"}`))
+	for _, end := range []int{len(token), 101, 102} {
+		if got := ClaimedUser(token[:end]); got != "ann" {
+			t.Errorf("%d bytes: got %q", end, got)
+		}
+	}
 }

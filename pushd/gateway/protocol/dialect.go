@@ -70,10 +70,10 @@ type Client interface {
 	// Execute runs a command of the type CmdBind, CmdUnbind or CmdPublish, and sends no response. A bind needs a
 	// Pass. The dialect decides who may publish.
 	Execute(cmd Command) *CommandError
-	// CountSubscribe counts the outcome of a subscription. refusal is a fixed error code, or "" for a success.
-	CountSubscribe(refusal string)
+	// CountSubscribe counts the outcome of a subscription. refusal is the fixed code of err, which is nil for a success.
+	CountSubscribe(refusal string, err error)
 	// CountCommand is like CountSubscribe, for a login or a client event.
-	CountCommand(refusal string)
+	CountCommand(refusal string, err error)
 	// Member reports whether the connection is in a group, and as which member.
 	Member(group string) (member string, joined bool)
 	// Close ends the connection. detail is for the list of closed connections.

@@ -24,13 +24,26 @@ func (c Client) source() string {
 	if c.Origin != "" {
 		return fmt.Sprintf("%.100q", c.Origin)
 	}
+	if !c.Addr.IsValid() {
+		return ""
+	}
 	return c.Addr.Unmap().String()
 }
 
-func (c Client) bit() uint16 {
+func (c Client) bit() uint16 { return uint16(c.hash() >> 16) }
+
+// fleetHash is the same for a named user at all addresses.
+func (c Client) fleetHash() uint32 {
+	if c.User != "" && !c.Anonymous {
+		c.Addr = netip.Addr{}
+	}
+	return c.hash()
+}
+
+func (c Client) hash() uint32 {
 	addr := c.Addr.As16()
 	sum := sha256.Sum256(append(addr[:], c.User...))
-	return binary.BigEndian.Uint16(sum[:])
+	return binary.BigEndian.Uint32(sum[:])
 }
 
 const setBits = 1 << 16

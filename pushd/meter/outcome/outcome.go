@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/redact"
 )
 
 // periodLength is half the longest time that the recent counts cover.
@@ -22,6 +23,9 @@ type Meter struct {
 	rows    map[key]*row
 	rotated time.Duration
 	short   shortSessions
+
+	failures map[pushdapi.SeriesKey]*failure
+	admitted *addresses
 }
 
 type key struct{ request, app string }
@@ -69,7 +73,7 @@ func (m *Meter) Succeeded(request, app string) {
 // Refused counts a refused request.
 func (m *Meter) Refused(request, app, reason string, c Client) {
 	bit, userBit := c.bit(), Client{User: c.User}.bit()
-	fleetBit := userBit
+	fleetBit, hash := userBit, c.fleetHash()
 	if c.Anonymous {
 		fleetBit = Client{Addr: c.Addr}.bit()
 	}
@@ -77,6 +81,9 @@ func (m *Meter) Refused(request, app, reason string, c Client) {
 	defer m.mu.Unlock()
 	r := m.count(key{request, app})
 	r.refused++
+	if request != pushdapi.RequestLoop { // which repeats a close
+		m.fail(pushdapi.SeriesKey{Kind: request, App: app, Reason: reason}, c, hash)
+	}
 	p := &r.current
 	if p.clients == nil {
 		p.clients, p.users, p.refused = &clientSet{}, &clientSet{}, map[string]refusals{}
@@ -97,6 +104,9 @@ func (m *Meter) Sample(now time.Duration) (all []pushdapi.Outcome) {
 	m.short.age(now)
 	if now-m.rotated >= periodLength {
 		m.rotated = now
+		for _, f := range m.failures {
+			f.users = [...]pushdapi.Numbers{nil, f.users[0], f.users[1]}
+		}
 		for _, r := range m.rows {
 			r.previous, r.current = r.current, period{}
 			r.streak.expire(now)
@@ -131,7 +141,7 @@ func (r *row) describe(k key) pushdapi.Outcome {
 		return cmp.Compare(byReason[a].count, byReason[b].count)
 	})
 	o.Source = byReason[o.Reason].last.source()
-	o.Detail = byReason[o.Reason].last.Detail
+	o.Detail = redact.Message(byReason[o.Reason].last.Detail)
 	o.Clients = min(unionSize(r.previous.clients, r.current.clients), int64(o.Refused))
 	o.Users = min(unionSize(r.previous.users, r.current.users), o.Clients)
 	return o

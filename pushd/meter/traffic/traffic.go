@@ -5,12 +5,13 @@ import (
 	"context"
 	"hash/maphash"
 	"net/netip"
-	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/decay"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/redact"
 )
 
 // Names that stand in for a token's name. No token can have them.
@@ -23,6 +24,8 @@ const (
 // rowsMax limits the rows of tokens, and those of refusals. A fleet has up to 1,000 tokens.
 const rowsMax = 2048
 
+const detailMax = 300 // bytes
+
 // Meter holds the counts. It is safe for concurrent use, and a nil Meter counts nothing.
 type Meter struct {
 	began time.Time
@@ -31,7 +34,7 @@ type Meter struct {
 	mu       sync.Mutex
 	tokens   map[key]*counter
 	refusals map[key]*counter
-	details  map[key]string      // of some of the refusals
+	details  map[key]string      // of the refusals
 	rankings map[string]*ranking // by kind; made on first use
 }
 
@@ -74,22 +77,16 @@ func (m *Meter) Published(token string, n int) {
 	}
 }
 
-// Refused counts a call, or a line of a stream, that was refused with an error code.
-func (m *Meter) Refused(token, code string) {
-	if m != nil {
-		m.add(m.refusals, key{token, code}, 1)
-	}
-}
-
-// Explain keeps the error message of a refusal that has been counted. The message must hold no secret.
-func (m *Meter) Explain(token, code, message string) {
+// Refused counts a call, or a line of a stream, that was refused with an error code, and keeps the latest message.
+func (m *Meter) Refused(token, code, message string) {
 	if m == nil {
 		return
 	}
+	m.add(m.refusals, key{token, code}, 1)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if k := (key{token, code}); m.refusals[k] != nil {
-		m.details[k] = message
+		m.details[k] = strings.Clone(message[:min(len(message), detailMax)])
 	}
 }
 
@@ -157,12 +154,18 @@ func (m *Meter) rank(of string, name []byte, now uint32, n int) {
 	r.add(maphash.Bytes(m.seed, name), name, now, n)
 }
 
-// BackEndRefusals returns the refusals that show a fault of a back end. It omits what scanners
-// cause without a token, and queries for something that does not exist.
-func (m *Meter) BackEndRefusals() []pushdapi.TrafficRow {
-	return slices.DeleteFunc(m.Rows(pushdapi.TrafficRefusals), func(r pushdapi.TrafficRow) bool {
-		return r.Name == NoToken && (r.Code == "token" || r.Code == "method") || r.Code == "not_found"
-	})
+// Refusals separates the refusals that show a fault of a back end from those that scanners cause without a token,
+// and from queries for something that does not exist.
+func (m *Meter) Refusals() (backEnds, strangers []pushdapi.TrafficRow) {
+	for _, r := range m.Rows(pushdapi.TrafficRefusals) {
+		r.Detail = redact.Message(r.Detail)
+		if r.Name == NoToken && (r.Code == "token" || r.Code == "method") || r.Code == "not_found" {
+			strangers = append(strangers, r)
+		} else {
+			backEnds = append(backEnds, r)
+		}
+	}
+	return backEnds, strangers
 }
 
 // Rows returns the rows of one of pushdapi.TrafficKinds, in no particular order.

@@ -75,7 +75,7 @@ func TestCountingDoesNotAllocate(t *testing.T) {
 	if n := testing.AllocsPerRun(100, func() {
 		m.Published("shop", 1)
 		m.Group(name)
-		m.Refused("shop", "scope")
+		m.Refused("shop", "scope", "")
 		m.Sent(name, "shop", 1)
 		m.Closed("shop:ann", "shop", netip.IPv6Loopback())
 	}); n != 0 {

@@ -40,16 +40,9 @@ func (g *MemoryGauge) Read() pushdapi.MemoryLimit {
 	return g.last
 }
 
-// OOMKills counts the processes that the kernel has killed for lack of memory in the process's own control group.
-func (*MemoryGauge) OOMKills() int64 {
-	root := os.DirFS("/")
-	for _, dir := range controlGroups(root, "memory") {
-		if events := words(root, dir+"/memory.events", dir+"/memory.oom_control"); events != nil {
-			return sumOf(events, "oom_kill")
-		}
-	}
-	return 0
-}
+// OOMKills counts the processes on the machine that the kernel has killed for lack of memory. The count of a control
+// group would not do, because systemd and container runtimes make a new group for each restart.
+func OOMKills() int64 { return sumOf(words(os.DirFS("/"), "proc/vmstat"), "oom_kill") }
 
 // controlGroups lists the directories of the process's control group and of its ancestors, in both cgroup versions.
 func controlGroups(root fs.FS, controller string) (dirs []string) {

@@ -45,7 +45,8 @@ type expiry struct {
 	next    []expiring // oldest first
 	bytes   int        // of next
 	largest int        // of all messages so far; a full store may have this much space left
-	checked uint64     // the newest message that markIdle has finished with
+	evicted evictions
+	checked uint64 // the newest message that markIdle has finished with
 }
 
 // CountExpired counts the messages that were deleted since the last call. One node of the fleet should call it
@@ -71,6 +72,7 @@ func (r *Reader) watchExpiry(ctx context.Context) {
 
 // checkExpiry stops at an error of the store, and the next call continues.
 func (r *Reader) checkExpiry(ctx context.Context, e *expiry, info *jetstream.StreamInfo) {
+	e.evicted.sample(ctx, r, info)
 	if r.countDeleted(ctx, e, info) != nil || !mayExpire(info) {
 		return
 	}

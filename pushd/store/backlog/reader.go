@@ -32,6 +32,8 @@ const (
 type Config struct {
 	// Parked gets each message that has run out of delivery attempts. It must not wait.
 	Parked func(user string, m *store.Message)
+	// Evicted gets a sample of the users who lose unacknowledged messages to inbox.messages_max. It must not wait.
+	Evicted func(user string)
 	// Belongs is false for a user whose records have moved to another shard.
 	Belongs func(user string) bool
 }

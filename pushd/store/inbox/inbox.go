@@ -55,6 +55,7 @@ type Config struct {
 	// See acks.New and backlog.Config.
 	Acked   func(user string, seq uint64)
 	Parked  func(user string, m *store.Message)
+	Evicted func(user string)
 	Belongs func(user string) bool
 	// CountsExpired reports whether this is the one node that counts the messages which the store deletes.
 	CountsExpired func() bool
@@ -128,7 +129,7 @@ func assemble(c Config, gateway bool) (*Inbox, error) {
 	b.Log = msglog.New(client, b.Provisioner, msglog.Config{Arrived: c.Events.Arrived, From: c.From, Since: c.Since,
 		Rewound: b.rewound, Restored: b.restored, Damaged: c.Refetch, Polled: b.polled})
 	b.Acks = acks.New(client, b.Log, c.Acked)
-	b.Backlog = backlog.New(client, b.Log, b.Acks, backlog.Config{Parked: c.Parked, Belongs: c.Belongs})
+	b.Backlog = backlog.New(client, b.Log, b.Acks, backlog.Config{Parked: c.Parked, Evicted: c.Evicted, Belongs: c.Belongs})
 	b.Reminders = reminder.NewRecords(client, b.Acks, c.Belongs)
 	b.Writer = msglog.NewWriter(client, msglog.WriterConfig{Ready: b.Log.Ready, Wrote: c.Wrote, Settled: c.Events.Settled,
 		Remind: b.Reminders.Add, Peers: c.Peers, Gateway: gateway})

@@ -106,6 +106,7 @@ func Defaults(t testing.TB, conn *nats.Conn, knobs ...string) inbox.Config {
 		Wrote:         func([]byte, store.WriteResult) {},
 		Acked:         func(string, uint64) {},
 		Parked:        func(string, *store.Message) {},
+		Evicted:       func(string) {},
 		Belongs:       func(string) bool { return true },
 		CountsExpired: func() bool { return false },
 	}

@@ -47,6 +47,7 @@ type Config struct {
 type Hooks struct {
 	Events    store.Events
 	Wrote     func(data []byte, r store.WriteResult)
+	Evicted   func(user string)
 	Parked    func(user string, m *store.Message)
 	Joined    func(user string)
 	Rewound   func(to uint64)
@@ -154,7 +155,7 @@ func (r *Manager) open(ctx context.Context, e engine.Shard, evicted func()) (*in
 			Outgrown: func() bool { return copies == 1 && e.Together(conn) }},
 		Events: hooks.Events, Node: r.c.Node.NodeName, Peers: r.peers(e), Reaches: r.c.Member.Reaches, Joined: hooks.Joined,
 		From: r.last.Load(), Since: r.since, Rewound: hooks.Rewound, Refetch: hooks.Restored, Wrote: hooks.Wrote,
-		Acked: r.reportAck, Parked: hooks.Parked, Belongs: r.c.Belongs, CountsExpired: func() bool { return r.firstStore(e) },
+		Acked: r.reportAck, Parked: hooks.Parked, Evicted: hooks.Evicted, Belongs: r.c.Belongs, CountsExpired: func() bool { return r.firstStore(e) },
 	})
 	if err == nil {
 		err = b.Start()

@@ -35,13 +35,13 @@ func (c client) execute(cmd *command) error {
 	}
 	args, err := cmd.arguments()
 	if err != nil {
-		return err
+		return c.counted(err)
 	}
 	return run(args)
 }
 
 func (c client) counted(err error) error {
-	c.CountCommand(refusalOf(err))
+	c.CountCommand(refusalOf(err), err)
 	return err
 }
 
@@ -55,7 +55,7 @@ const (
 // reaches the channel's handlers in pusher-js and Echo.
 func (c client) subscribe(a arguments) error {
 	err := c.join(a)
-	c.CountSubscribe(refusalOf(err))
+	c.CountSubscribe(refusalOf(err), err)
 	if err != nil && len(a.Channel) <= len(userPrefix)+NameMax {
 		kind, status := "SubscriptionError", http.StatusBadRequest
 		if codeOf(err) == codeUnauthorized {

@@ -51,6 +51,9 @@ func (d *Dialect) Admit(r *wire.Request) (terms protocol.Admission, refusal *wir
 	key, _ := keyIn(r.Claimed.Path)
 	app := d.Apps.find(func(a *App) bool { return a.Key == key })
 	refuse := func(code, message string) (protocol.Admission, *wire.HTTPError) {
+		if app != nil {
+			terms.App = app.Name
+		}
 		return terms, &wire.HTTPError{Status: http.StatusForbidden, Code: code, Message: message}
 	}
 	switch version := r.Claimed.Query().Get("protocol"); {

@@ -197,8 +197,8 @@ type guest struct {
 }
 
 func (guest) ID() protocol.ConnID          { return protocol.ConnID{} }
-func (guest) CountCommand(string)          {}
-func (guest) CountSubscribe(string)        {}
+func (guest) CountCommand(string, error)   {}
+func (guest) CountSubscribe(string, error) {}
 func (guest) App() string                  { return "shop" }
 func (guest) User() (string, []byte)       { return "", nil }
 func (guest) Member(string) (string, bool) { return "", false }

@@ -14,32 +14,58 @@ import (
 // Their slots tell them apart, because a client that reconnects mostly gets its slot again.
 const anonymousMax = 16
 
-// CountOutcome counts a request of an open connection. refusal is the error code, or "" for a success.
-func (r *Records) CountOutcome(slot uint32, c *Conn, request, refusal string) {
+// CountOutcome counts a request of an open connection. refusal is the error code, or "" for a success, and detail is
+// the error message.
+func (r *Records) CountOutcome(slot uint32, c *Conn, request, refusal, detail string) {
 	if c.Is(FlagCheckUser) { // its successes would hide that real clients fail
 		return
 	}
-	if refusal == "" {
-		r.node.Outcomes.Succeeded(request, r.AppName(c))
+	if refusal != "" {
+		r.node.Outcomes.Refused(request, r.AppName(c), refusal, r.outcomeClient(slot, c, detail))
 		return
 	}
-	client := outcome.Client{Addr: r.PeerOf(c).Addr(), User: r.node.Router.First(r.Handle(slot), c.Users)}
+	r.node.Outcomes.Succeeded(request, r.AppName(c))
+}
+
+// CountConnect counts a successful connect.
+func (r *Records) CountConnect(slot uint32, c *Conn) {
+	r.CountOutcome(slot, c, pushdapi.RequestConnect, "", "")
+	if !c.Protocol().Polled { // a poll connects for each message
+		r.node.Outcomes.Admitted(r.PeerOf(c).Addr())
+	}
+}
+
+func (r *Records) outcomeClient(slot uint32, c *Conn, detail string) outcome.Client {
+	client := outcome.Client{Addr: r.PeerOf(c).Addr(), User: r.node.Router.First(r.Handle(slot), c.Users), Detail: detail}
 	if client.User == "" && c.State() == StateOpen {
 		client.User, client.Anonymous = strconv.Itoa(int(slot%anonymousMax)), true
 	}
-	r.node.Outcomes.Refused(request, r.AppName(c), refusal, client)
+	return client
 }
 
 // CountResult is CountOutcome for a command's result, whose code is valid only with an error.
 func (r *Records) CountResult(slot uint32, c *Conn, request, code string, err error) {
 	if err == nil {
-		code = ""
+		r.CountOutcome(slot, c, request, "", "")
+		return
 	}
-	r.CountOutcome(slot, c, request, code)
+	r.CountOutcome(slot, c, request, code, err.Error())
+}
+
+// CountJoinFailure counts a group that a token or a back end has assigned, and that the connection cannot join.
+func (r *Records) CountJoinFailure(slot uint32, c *Conn, err error) {
+	r.node.Outcomes.Failed(pushdapi.RequestSubscribe, r.AppName(c), "group", r.outcomeClient(slot, c, err.Error()))
+}
+
+// CountGap counts a client that cannot get the messages that it has missed. source says what lacks them.
+func (r *Records) CountGap(slot uint32, c *Conn, source string) {
+	if !c.Is(FlagCheckUser) {
+		r.node.Outcomes.Failed(pushdapi.RequestResume, r.AppName(c), source, r.outcomeClient(slot, c, ""))
+	}
 }
 
 func (r *Records) countHandshake(slot uint32, reason string) {
-	r.CountOutcome(slot, r.Conn(slot), pushdapi.RequestTLS, reason)
+	r.CountOutcome(slot, r.Conn(slot), pushdapi.RequestTLS, reason, "")
 }
 
 // A session is short if it ends before these times. Clients also leave by themselves, as from page to page.
@@ -50,15 +76,29 @@ const (
 
 // CountClose counts the outcomes that only the end of a connection shows.
 func (r *Records) CountClose(c *Conn, closed *stats.ClosedConn) {
-	client := outcome.Client{Addr: closed.Peer.Addr(), User: closed.User}
+	client := outcome.Client{Addr: closed.Peer.Addr(), User: closed.User, Detail: closed.Detail}
 	switch {
 	case c.Why == push.CloseProxy:
 		r.node.Outcomes.Refused(pushdapi.RequestBlocked, "", c.Why.String(), client)
-	case c.Why == push.CloseBadRequest || c.Why == push.CloseHandshakeTimeout || c.Why == push.CloseHandshakePressure || c.Why == push.CloseTLS:
+	case c.Why == push.CloseHandshakeTimeout || c.Why == push.CloseHandshakePressure || c.Why == push.CloseTLS:
 		r.node.Outcomes.Refused(pushdapi.RequestInvalid, "", c.Why.String(), client)
 	case closed.User == "" && c.Queue.App == 0: // it never had a session
-	case c.Protocol().Polled || c.Why == push.CloseDrain || c.Is(FlagCheckUser):
-	case closed.Age < shortVisit || closed.Age < shortSession && c.Why != push.CloseClient:
+	case c.Why == push.CloseDrain || c.Is(FlagCheckUser):
+	case c.Protocol().Polled && (c.Why == push.ClosePollDone || c.Why == push.CloseGone):
+	default:
+		r.countSessionEnd(c, closed, client)
+	}
+}
+
+func (r *Records) countSessionEnd(c *Conn, closed *stats.ClosedConn, client outcome.Client) {
+	if !c.Protocol().Polled && (closed.Age < shortVisit || closed.Age < shortSession && c.Why != push.CloseClient) {
 		r.node.Outcomes.ShortSession(r.AppName(c), c.Why.String(), client)
 	}
+	if c.Why == push.CloseClient {
+		return
+	}
+	if client.User == "" { // it counts as the same client if it gets its slot again
+		client.User, client.Anonymous = strconv.Itoa(int(closed.Handle.Slot())), true
+	}
+	r.node.Outcomes.Failed(pushdapi.RequestClose, r.AppName(c), c.Why.String(), client)
 }

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/output"
@@ -15,6 +14,9 @@ import (
 func (h *Handshakes) admitDialect(slot uint32, r *wire.Request) {
 	terms, refusal := h.node.Dialect.Admit(r)
 	if refusal != nil {
+		if terms.App != "" {
+			h.out.SetRefusedApp(slot, terms.App)
+		}
 		h.reject(slot, push.CloseAuth, refusal, r)
 		return
 	}
@@ -28,7 +30,7 @@ func (h *Handshakes) admitDialect(slot uint32, r *wire.Request) {
 	}
 	h.conns.EnterApp(c, terms.App+":")
 	h.conns.SetState(slot, conn.StateOpen)
-	h.conns.CountOutcome(slot, c, pushdapi.RequestConnect, "")
+	h.conns.CountConnect(slot, c)
 	h.out.QueueControl(slot, c.Protocol().Control(h.response(c, r), "", "", h.node.Dialect.Greeting(h.conns.DialectID(slot, c))))
 	if h.tee.Active() {
 		h.tee.Sample(slot, c, []string{h.conns.GuestName(slot, c)}, 0)

@@ -189,7 +189,7 @@ func (h *Handshakes) Proxied(slot uint32, b []byte) (n int) {
 func (h *Handshakes) Request(slot uint32, b []byte) (n int) {
 	n = h.parse(slot, b)
 	if n == 0 && len(b) >= HeadMax && h.conns.Conn(slot).State() == conn.StateHandshake {
-		h.reject(slot, push.CloseBadRequest, headTooLarge, nil)
+		h.rejectInvalid(slot, headTooLarge, nil, b)
 	}
 	return n
 }
@@ -210,7 +210,7 @@ func (h *Handshakes) parse(slot uint32, b []byte) (n int) {
 		h.relayRequest(slot, req, b[:n], b)
 		return len(b)
 	case errors.As(err, &bad):
-		h.reject(slot, push.CloseBadRequest, bad, req)
+		h.rejectInvalid(slot, bad, req, b)
 		return n
 	case n == 0:
 		return 0
@@ -323,7 +323,7 @@ var shadowOnly = &wire.HTTPError{Status: http.StatusServiceUnavailable, Code: "s
 func (h *Handshakes) dispatch(slot uint32, r *wire.Request, user string) {
 	where, no := h.node.Dispatch.Where(user, r.Region)
 	if no != nil {
-		h.reject(slot, push.CloseBadRequest, &wire.HTTPError{Status: no.Status, Code: no.Code, Message: no.Message, RetryAfter: h.retryAfter()}, r)
+		h.rejectInvalid(slot, &wire.HTTPError{Status: no.Status, Code: no.Code, Message: no.Message, RetryAfter: h.retryAfter()}, r, nil)
 		return
 	}
 	body, _ := json.Marshal(where) // strings and numbers

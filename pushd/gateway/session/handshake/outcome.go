@@ -1,7 +1,7 @@
 package handshake
 
 import (
-	"net/http"
+	"regexp"
 	"strings"
 
 	"github.com/pushfleet/pushfleet/internal/push"
@@ -11,16 +11,14 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/meter/outcome"
 )
 
-// countRefusal counts a refused connect, and labels the connection with the application that it claims. It omits
-// invalid requests, such as those of scanners. r is nil if the request could not be read.
+// countRefusal counts a refused connect, and labels the connection with the application that it claims. It leaves
+// invalid requests to rejectInvalid. r is nil if the request could not be read.
 func (h *Handshakes) countRefusal(slot uint32, why push.CloseReason, e *wire.HTTPError, r *wire.Request) {
 	if r == nil || why == push.CloseBadRequest || why == push.CloseShadow {
 		return
 	}
 	client := h.claimedClient(slot, r)
-	if e.Status == http.StatusUnauthorized { // other messages may quote the request
-		client.Detail = e.Message
-	}
+	client.Detail = e.Message
 	if e.Code == foreignPage.Code {
 		client.Origin = r.Origin
 	}
@@ -28,6 +26,20 @@ func (h *Handshakes) countRefusal(slot uint32, why push.CloseReason, e *wire.HTT
 		h.out.SetRefusedApp(slot, a.Name)
 	}
 	h.node.Outcomes.Refused(refusedRequest(why), h.out.RefusedApp(slot), e.Code, client)
+}
+
+// credential finds a token or user name in a request that cannot be parsed.
+var credential = regexp.MustCompile(`(?:[?&]token=|Bearer )([\w.-]+)|[?&]user=([^&\s]+)`)
+
+// rejectInvalid refuses and counts an invalid request. Unlike a scanner, a real client names a user in its head.
+func (h *Handshakes) rejectInvalid(slot uint32, e *wire.HTTPError, r *wire.Request, head []byte) {
+	const searchedMax = 2 << 10
+	client := outcome.Client{Addr: h.conns.PeerOf(h.conns.Conn(slot)).Addr(), Detail: e.Message}
+	if found := credential.FindSubmatch(head[:min(len(head), searchedMax)]); found != nil {
+		client.User = auth.ClaimedUser(string(found[1])) + string(found[2])
+	}
+	h.node.Outcomes.Refused(pushdapi.RequestInvalid, "", e.Code, client)
+	h.reject(slot, push.CloseBadRequest, e, r)
 }
 
 // refusedRequest keeps the clients that an operator has shut out from lowering the success rate.

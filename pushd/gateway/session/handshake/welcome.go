@@ -44,13 +44,13 @@ func (h *Handshakes) welcome(slot uint32, r *wire.Request, id auth.Identity) {
 		h.trace.Opened(slot, c, id.Users)
 	}
 	if err := h.members.LoginAll(slot, c, id.Users, start.Resume()); err != nil {
-		h.countRefusal(slot, whyRefused(err), &wire.HTTPError{Code: whyRefused(err).String()}, r)
+		h.countRefusal(slot, whyRefused(err), &wire.HTTPError{Code: whyRefused(err).String(), Message: err.Error()}, r)
 		h.greet(slot, c, r, "", nil) // the client keeps the position that it has
 		h.out.End(slot, output.Graceful, whyRefused(err), err.Error())
 		return
 	}
 	start.LoggedIn()
-	h.conns.CountOutcome(slot, c, pushdapi.RequestConnect, "")
+	h.conns.CountConnect(slot, c)
 	unbound := h.members.BindAll(slot, c, id.Groups, func(i int) router.Origin {
 		if i < claimed {
 			return router.ByToken

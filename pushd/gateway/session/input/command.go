@@ -39,8 +39,9 @@ func (s *commands) handle(slot uint32, c *conn.Conn, b []byte, binary bool) {
 		if c.Is(conn.FlagsTee) {
 			s.tee.Received(slot, c, b, false)
 		}
-		s.conns.CountOutcome(slot, c, pushdapi.RequestCommand, "binary")
-		s.responses.send(slot, c, protocol.Refused{Code: "binary", Message: "binary messages are not supported; send JSON text"})
+		const text = "binary messages are not supported; send JSON text"
+		s.conns.CountOutcome(slot, c, pushdapi.RequestCommand, "binary", text)
+		s.responses.send(slot, c, protocol.Refused{Code: "binary", Message: text})
 		return
 	}
 	cmd, err := c.Protocol().Decode(b)
@@ -50,7 +51,7 @@ func (s *commands) handle(slot uint32, c *conn.Conn, b []byte, binary bool) {
 	if err != nil {
 		var bad *protocol.CommandError
 		if errors.As(err, &bad) {
-			s.conns.CountOutcome(slot, c, pushdapi.RequestCommand, bad.Code)
+			s.conns.CountOutcome(slot, c, pushdapi.RequestCommand, bad.Code, bad.Message)
 			s.responses.send(slot, c, protocol.Refused{Ref: cmd.Ref, Code: bad.Code, Message: bad.Message})
 		}
 		return
@@ -90,6 +91,10 @@ func (s *commands) count(slot uint32, c *conn.Conn, cmd *protocol.Command, code 
 		s.conns.CountResult(slot, c, pushdapi.RequestSubscribe, code, err)
 	case protocol.CmdUp, protocol.CmdPublish, protocol.CmdLogin, protocol.CmdHistory:
 		s.conns.CountResult(slot, c, pushdapi.RequestCommand, code, err)
+	case protocol.CmdAck:
+		if err != nil {
+			s.conns.CountResult(slot, c, pushdapi.RequestCommand, code, err)
+		}
 	}
 }
 

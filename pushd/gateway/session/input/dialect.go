@@ -77,14 +77,14 @@ func (d *dialectClient) Member(group string) (string, bool) {
 	return d.s.rooms.Member(d.slot, group), d.s.members.In(d.c, group)
 }
 
-func (d *dialectClient) CountSubscribe(refusal string) {
+func (d *dialectClient) CountSubscribe(refusal string, err error) {
 	if d.c.State() == conn.StateOpen {
-		d.s.conns.CountOutcome(d.slot, d.c, pushdapi.RequestSubscribe, refusal)
+		d.s.conns.CountResult(d.slot, d.c, pushdapi.RequestSubscribe, refusal, err)
 	}
 }
 
-func (d *dialectClient) CountCommand(refusal string) {
+func (d *dialectClient) CountCommand(refusal string, err error) {
 	if d.c.State() == conn.StateOpen {
-		d.s.conns.CountOutcome(d.slot, d.c, pushdapi.RequestCommand, refusal)
+		d.s.conns.CountResult(d.slot, d.c, pushdapi.RequestCommand, refusal, err)
 	}
 }

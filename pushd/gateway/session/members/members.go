@@ -75,7 +75,9 @@ func (m *Set) login(slot uint32, c *conn.Conn, user, info string, resume *replay
 		m.positions.UserAdded(slot, c, user, further)
 	}
 	for _, g := range m.node.Router.Orders.Groups(user) {
-		_ = m.Bind(slot, c, g, router.ByBackEnd) // one that is in too many groups stays as it is
+		if err := m.Bind(slot, c, g, router.ByBackEnd); err != nil { // one that is in too many groups stays as it is
+			m.conns.CountJoinFailure(slot, c, err)
+		}
 	}
 	return nil
 }
@@ -86,6 +88,7 @@ func (m *Set) BindAll(slot uint32, c *conn.Conn, groups []string, origin func(in
 	failed, first := 0, error(nil)
 	for i, g := range groups {
 		if err := m.Bind(slot, c, g, origin(i)); err != nil {
+			m.conns.CountJoinFailure(slot, c, err)
 			failed++
 			if first == nil {
 				first = fmt.Errorf("group %q: %w", g, err)

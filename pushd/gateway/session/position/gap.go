@@ -34,6 +34,7 @@ func (t *Tracker) checkReplay(slot uint32, c *conn.Conn, lacks bool, last, start
 	if last == "" && start == "" {
 		last = t.bufferPosition(slot)
 	}
+	t.conns.CountGap(slot, c, "replay")
 	t.sendGap(slot, c, protocol.Gap{After: last, Pos: start})
 	if c.Protocol().Polled { // other transports get the last values when they join
 		c.Set(conn.FlagMissed)
@@ -45,6 +46,7 @@ func (t *Tracker) checkReplay(slot uint32, c *conn.Conn, lacks bool, last, start
 func (m *Mailboxes) jump(slot uint32, c *conn.Conn, reason string, move func() bool) {
 	before := m.position(slot, c)
 	if move() {
+		m.conns.CountGap(slot, c, "retention")
 		m.tracker.sendGap(slot, c, protocol.Gap{Reason: reason, After: before, Pos: m.position(slot, c)})
 	}
 }
@@ -75,6 +77,7 @@ func (g *GroupLogs) restart(slot uint32, c *conn.Conn, r *groupReplay) {
 		}
 		g.conns.MarkDirty(slot)
 	}
+	g.conns.CountGap(slot, c, "group_log")
 	g.tracker.sendGap(slot, c, gap)
 }
 

@@ -1,0 +1,32 @@
+package outcome
+
+import (
+	"fmt"
+	"math"
+	"net/netip"
+	"testing"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+)
+
+func TestFailuresCountUsersButNotStrangers(t *testing.T) {
+	var m Meter
+	addr := func(i int) netip.Addr { return netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}) }
+	f := func(want float64, client func(int) Client) {
+		t.Helper()
+		for range 3 { // the earlier users expire
+			m.Sample(m.rotated + periodLength)
+		}
+		for i := range 1000 {
+			m.Refused("connect", "", "signature", client(i))
+		}
+		if got := pushdapi.SketchCount(m.Failures()[0].Users); math.Abs(got-want) > 0.4*want {
+			t.Errorf("got %v users, want %v", got, want)
+		}
+	}
+	f(1000, func(i int) Client { return Client{User: fmt.Sprint(i)} })
+	f(1, func(i int) Client { return Client{User: "roams", Addr: addr(i)} })
+	f(0, func(i int) Client { return Client{Addr: addr(i)} })
+	m.Admitted(addr(7))
+	f(1, func(i int) Client { return Client{Addr: addr(i)} })
+}
