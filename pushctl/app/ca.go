@@ -31,15 +31,3 @@ func ReadCA(c *cli.Context) (cert, key string, err error) {
 	}
 	return texts[0], texts[1], nil
 }
-
-// retiredHead separates the retired CAs in a context's file, which people also copy to back ends. A removed
-// keeper has their keys, so pushctl does not send an operator's token to a server that they certify.
-const retiredHead = "# Retired CAs, for back ends after a restore. pushctl does not trust them.\n"
-
-// ContextCA returns the text of a context's CA file.
-func ContextCA(roots, retired string) string {
-	if retired == "" {
-		return roots
-	}
-	return roots + retiredHead + retired
-}

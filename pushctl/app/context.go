@@ -44,7 +44,7 @@ func (e *Env) PrepareContext() error {
 
 // SaveContext adds a context, and makes it the current one if there is none. If the name is taken,
 // a number is appended. A context that already has the token is kept. The rest of the file stays as it is.
-func (e *Env) SaveContext(name string, keepers []string, roots, token string) (*SavedContext, error) {
+func (e *Env) SaveContext(name string, keepers []string, roots, retired, token string) (*SavedContext, error) {
 	c, err := e.config()
 	if err != nil {
 		return nil, err
@@ -74,6 +74,9 @@ func (e *Env) SaveContext(name string, keepers []string, roots, token string) (*
 	}
 	if err == nil {
 		err = durable.WriteFile(caFile, []byte(roots), 0o644)
+	}
+	if err == nil {
+		err = saveRetiredCAs(caFile, retired)
 	}
 	if err != nil {
 		return nil, err
@@ -109,10 +112,16 @@ func (e *Env) SupersedeContext(ctx context.Context, saved *SavedContext) error {
 	return WriteFile(c.path, Private, Content(currentLine.ReplaceAllLiteral(text, fmt.Appendf(nil, "current = %q", saved.Name))))
 }
 
-// readCAs returns nothing for a missing file, because a context need not have a CA.
+// retiredSuffix names the file with a context's retired CAs. They identify the fleet after a restore, and are never trusted.
+const retiredSuffix = ".retired"
+
+func saveRetiredCAs(caFile, retired string) error { return replaceFile(caFile+retiredSuffix, retired) }
+
+// readCAs returns a context's current and retired CAs. A context need not have any.
 func readCAs(file string) []*x509.Certificate {
 	text, _ := os.ReadFile(file)
-	certs, _ := pki.Parse(string(text))
+	retired, _ := os.ReadFile(file + retiredSuffix)
+	certs, _ := pki.Parse(string(text) + string(retired))
 	return certs
 }
 

@@ -41,7 +41,11 @@ func (c *config) setTrust(name string, t *keeperapi.Trust) (bool, error) {
 	if !ok || err != nil {
 		return false, err
 	}
-	return true, replaceFile(c.Contexts[name].KeeperCA, ContextCA(t.Roots, t.Retired))
+	caFile := c.Contexts[name].KeeperCA
+	if err := replaceFile(caFile, t.Roots); err != nil {
+		return true, err
+	}
+	return true, saveRetiredCAs(caFile, t.Retired)
 }
 
 // replaceFile writes a file unless it already has the text.

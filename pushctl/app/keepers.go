@@ -1,7 +1,6 @@
 package app
 
 import (
-	"bytes"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -249,19 +248,13 @@ func trust(caFile string, also bool) (*tls.Config, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot load the keeper CA: %w: give another file with --keeper-ca", err)
 	}
-	pem, err := os.ReadFile(caFile)
-	if err != nil {
-		return nil, fmt.Errorf("cannot load the keeper CA: %w", err)
-	}
-	pem, _, hasRetired := bytes.Cut(pem, []byte(retiredHead))
-	if hasRetired {
-		c.RootCAs = x509.NewCertPool()
-	}
 	if also {
-		if system, err := x509.SystemCertPool(); err == nil {
-			c.RootCAs = system
+		roots, err := x509.SystemCertPool()
+		pem, rerr := os.ReadFile(caFile)
+		if err == nil && rerr == nil {
+			roots.AppendCertsFromPEM(tlsfile.Tidy(pem))
+			c.RootCAs = roots
 		}
 	}
-	c.RootCAs.AppendCertsFromPEM(tlsfile.Tidy(pem))
 	return c, nil
 }

@@ -52,11 +52,11 @@ func Trust(e *app.Env) *cli.Command {
 
 func trustCACommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "ca", Usage: "print the CA certificates that back ends need to trust", UsageText: "pushctl trust ca [--current]",
-		Description: `After a rotation, the output includes the retired CAs, so that it still works if you restore an older backup. If someone else may have the key of a retired CA, use --current, and take a new backup.
+		Name: "ca", Usage: "print the CA certificates that back ends need to trust", UsageText: "pushctl trust ca [--retired]",
+		Description: `With --retired, the file also works after you restore a backup from before a rotation. Do not use that flag if someone else may have the key of a retired CA.
 
   pushctl trust ca > ca.pem`,
-		Flags: []cli.Flag{&cli.BoolFlag{Name: "current", Usage: "leave out the retired CAs"}},
+		Flags: []cli.Flag{&cli.BoolFlag{Name: "retired", Usage: "include the retired CAs"}},
 		Action: e.OnFleet(0, 0, keeperapi.RoleRead, func(f *app.Fleet, c *cli.Context) error {
 			t, err := f.Trust(c.Context)
 			if err != nil {
@@ -66,9 +66,10 @@ func trustCACommand(e *app.Env) *cli.Command {
 				return errors.New("the keepers have no CA, because the fleet was not created with pushctl init")
 			}
 			roots := t.Roots + t.Issuers
-			if t.Retired != "" && !c.Bool("current") {
+			if c.Bool("retired") {
 				roots += t.Retired
-				fmt.Fprintln(f.Err, "This includes the retired CAs of older backups. If one of their keys may have leaked, add --current.")
+			} else if t.Retired != "" {
+				fmt.Fprintln(f.Err, "This file does not trust the CA in backups from before the last rotation. Run pushctl backup now, or add --retired.")
 			}
 			return f.Print(app.One(map[string]string{"roots": roots}, func() []string { return strings.Split(strings.TrimSpace(roots), "\n") }))
 		}),

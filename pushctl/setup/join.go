@@ -166,7 +166,7 @@ func joinOperator(o *app.Options, c *cli.Context, t joinToken) error {
 	} else if err != nil {
 		return err
 	}
-	saved, err := o.SaveContext(cmp.Or(c.String("context"), e.Settings.Name), e.Node.Keepers, app.ContextCA(e.Node.Roots, e.Retired), token)
+	saved, err := o.SaveContext(cmp.Or(c.String("context"), e.Settings.Name), e.Node.Keepers, e.Node.Roots, e.Retired, token)
 	if err != nil {
 		return err
 	}

@@ -60,7 +60,7 @@ func (h *host) deliverPending(o *app.Options) (*initResult, error) {
 	if o.Now().After(r.Expires) {
 		r.HostTokens, r.OperatorToken = nil, ""
 	}
-	r.Context, err = o.SaveContext(e.Settings.Name, e.Node.Keepers, app.ContextCA(e.Node.Roots, p.Retired), p.AdminToken)
+	r.Context, err = o.SaveContext(e.Settings.Name, e.Node.Keepers, e.Node.Roots, p.Retired, p.AdminToken)
 	if err != nil || p.SigningKey == "" {
 		return r, err
 	}

@@ -120,7 +120,7 @@ func (r *recoverResult) lines() []string {
 	if r.sockets != "" {
 		lines = append(lines, "If this host has no context, add "+r.sockets+" to further commands.")
 	}
-	return append(lines, "Messages have one copy until two more hosts join. When pushctl trust shows no rotation in progress, run pushctl invite.")
+	return append(lines, "Messages have one copy until two more hosts join. When pushctl trust shows no rotation in progress, run pushctl invite and pushctl backup.")
 }
 
 func recoverFleet(o *app.Options, c *cli.Context) error {

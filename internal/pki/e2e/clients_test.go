@@ -61,7 +61,7 @@ func TestChainsVerifyInOtherLanguages(t *testing.T) {
 	var wants []bool
 	f := func(name string, server, trusted keeperapi.CA, want bool) {
 		file := filepath.Join(dir, name)
-		if err := os.WriteFile(file, []byte(trusted.Cert+pki.Issuers(trusted)+trusted.Retired), 0o600); err != nil { // as pushctl trust ca
+		if err := os.WriteFile(file, []byte(trusted.Cert+pki.Issuers(trusted)+trusted.Retired), 0o600); err != nil { // as pushctl trust ca --retired
 			t.Fatal(err)
 		}
 		names, wants, args = append(names, name), append(wants, want), append(args, serve(t, server), file)
@@ -82,7 +82,7 @@ func TestChainsVerifyInOtherLanguages(t *testing.T) {
 	f("restore of the first CA, newer file", rotate(after[0], fresh()), after[2], true)
 	f("restore of the 12th CA, file of the 20th", rotate(after[12], fresh()), after[20], true)
 	f("restore of the 12th CA, file of the 10th", rotate(after[12], fresh()), after[10], true)
-	f("retired CA, file of --current", after[19], keeperapi.CA{Cert: after[20].Cert}, false)
+	f("retired CA, file without --retired", after[19], keeperapi.CA{Cert: after[20].Cert}, false)
 	f("own CA", own, own, true)
 	f("own to own, old file", rotate(own, second), own, true)
 	f("own to own, current file", rotate(own, second), rotate(own, second), true)

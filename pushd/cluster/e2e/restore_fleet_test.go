@@ -44,6 +44,10 @@ func TestRestoreOnNewHost(t *testing.T) {
 	backupCA := j.do("", "trust", "ca")
 	j.do("", "rotate", "ca") // so the CA file, the operator's context and the old host are newer than the backup
 	operator.do("", "trust", "update")
+	if strings.Contains(j.do("", "trust", "ca")+old.read(saved+"ca.pem"), backupCA) {
+		t.Error("a CA file trusts the retired CA without --retired")
+	}
+	caFiles := []string{write(j.home+"/before.pem", backupCA), write(j.home+"/after.pem", j.do("", "trust", "ca", "--retired"))}
 	oldFleet := *j
 
 	j.config = "new"
@@ -83,10 +87,12 @@ func TestRestoreOnNewHost(t *testing.T) {
 
 	curl := func(want string, args ...string) {
 		t.Helper()
-		testlan.Eventually(t, "the response has "+want, func() bool {
-			body, _ := exec.Command("curl", append([]string{"-fs", "--noproxy", "*", "--cacert", saved + "ca.pem"}, args...)...).Output()
-			return strings.Contains(string(body), want)
-		})
+		for _, caFile := range caFiles {
+			testlan.Eventually(t, "the response has "+want, func() bool {
+				body, _ := exec.Command("curl", append([]string{"-fs", "--noproxy", "*", "--cacert", caFile}, args...)...).Output()
+				return strings.Contains(string(body), want)
+			})
+		}
 	}
 	curl("kept", n.addr+"/connect?poll=5&token="+client)
 	for _, token := range []string{backEnd, strings.TrimSpace(old.read(saved + "token"))} {
