@@ -76,6 +76,7 @@ var advice = map[string]string{
 	"publish token":        "the API token is unknown, revoked or expired: give the back end a valid one",
 	"publish scope":        "the API token may not address these names: compare its rights with the back end's requests",
 	"publish app_rate":     "the application publishes too fast: check its publish_rate_max",
+	"tls_busy":             "the node is overloaded and sheds TLS handshakes: add CPU or nodes, or raise reconnect.spread",
 	"publish oversize":     "the messages are too large: compare them with message.bytes_max",
 	"publish store":        "the store does not take the messages: check pushctl store",
 }

@@ -76,6 +76,13 @@ func TestRepeatedSends(t *testing.T) {
 	if int(calls.Load()) == len(requests) {
 		t.Error("each request went through the handler")
 	}
+	for r := p.Receipts.Open(); r != nil; r = p.Receipts.Open() {
+		defer r.Close()
+	}
+	want = responsesTo(t, plain.Listener.Addr().String(), requests[:3])
+	if got := responsesTo(t, direct, requests[:3]); got != want || strings.Count(got, "429") != 3 {
+		t.Errorf("a busy node answers\n%s\nwant\n%s", got, want)
+	}
 	p.Drain()
 	if got := responsesTo(t, direct, requests[:3]); strings.Count(got, "503") != 3 {
 		t.Errorf("a node that drains answers\n%s", got)

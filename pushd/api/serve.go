@@ -48,7 +48,13 @@ func (p *Server) repeatSends(w *httpconn.Response, r *http.Request, all bool) {
 	ctx := context.WithoutCancel(r.Context())
 	grant := access.From(ctx)
 	var sequence broker.Sequence
-	w.Repeat(func(body []byte) bool {
+	var used time.Time
+	w.Repeat(func(now time.Time, body []byte) bool {
+		if now.Sub(used) >= time.Second {
+			if used = now; grant.Use(now, r.RemoteAddr) != nil {
+				return false
+			}
+		}
 		if grant.Err() != nil || int64(len(body)) > p.broker.Knobs.BodyBytes.Get() {
 			return false
 		}
@@ -133,10 +139,12 @@ func answerSend(ctx context.Context, w http.ResponseWriter, counts receipt.Count
 	switch err {
 	case nil:
 		if direct, ok := w.(*httpconn.Response); ok && counts == (receipt.Counts{Delivered: 1}) {
-			direct.WriteJSON(deliveredOnce)
+			direct.WriteJSON("", deliveredOnce)
 		} else {
 			answer(w, http.StatusOK, broker.Result(counts))
 		}
+	case broker.ErrBusy:
+		refuseBusy(ctx, w)
 	case broker.ErrMoved:
 		return true
 	case ctx.Err(): // the token has ended or the client has left, before anything was published
@@ -246,6 +254,24 @@ func refuse(w http.ResponseWriter, status int, code, text string) {
 	answer(w, status, &pushdapi.Error{Code: code, Message: text})
 }
 
+const (
+	busyCode    = "busy"
+	busyMessage = "the node is overloaded: too many responses are pending; retry later or use one POST /v1/publish stream"
+)
+
+// refuseBusy responds to broker.ErrBusy without allocating, because an overloaded node does that most of the time.
+func refuseBusy(ctx context.Context, w http.ResponseWriter) {
+	direct, ok := w.(*httpconn.Response)
+	if !ok {
+		refusePublish(w, broker.ErrBusy)
+		return
+	}
+	direct.WriteHeader(http.StatusTooManyRequests)
+	direct.WriteJSON(access.CodeHeader+": "+busyCode+"\r\n"+access.MessageHeader+": "+busyMessage+"\r\nRetry-After: 1\r\n",
+		`{"code":"`+busyCode+`","error":"`+busyMessage+`"}`+"\n")
+	traffic.From(ctx).Refused(tokenName(access.From(ctx)), busyCode, busyMessage) // countRefusal does not see these lines
+}
+
 // refusePublish responds to an error of the broker.
 func refusePublish(w http.ResponseWriter, err error) {
 	switch err {
@@ -255,7 +281,7 @@ func refusePublish(w http.ResponseWriter, err error) {
 		refuse(w, http.StatusTooManyRequests, "streams", err.Error())
 	case broker.ErrBusy:
 		w.Header().Set("Retry-After", "1")
-		refuse(w, http.StatusTooManyRequests, "busy", err.Error()+"; retry later or use one POST /v1/publish stream")
+		refuse(w, http.StatusTooManyRequests, busyCode, busyMessage)
 	case broker.ErrNoMemory:
 		w.Header().Set("Retry-After", "1")
 		refuse(w, http.StatusServiceUnavailable, push.DropMemory.String(), err.Error())

@@ -12,6 +12,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/broker/brokertest"
 	"github.com/pushfleet/pushfleet/pushd/gateway/apps"
 	"github.com/pushfleet/pushfleet/pushd/message/receipt"
+	"github.com/pushfleet/pushfleet/pushd/meter/overload"
 	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
@@ -39,6 +40,9 @@ func (s *slowStore) Write(w *store.Write) bool {
 // slowBroker returns a function that publishes to a slowStore.
 func slowBroker(t *testing.T, blocks bool) (publish func(user string, mayRefuse bool) error) {
 	r, began := brokertest.New(t, "publish.concurrency", "1"), time.Now()
+	config := r.Broker.Config
+	config.CPU = &overload.CPU{Limit: func() float64 { return 0.07 }, Spent: func() time.Duration { return time.Since(began) }}
+	r.Broker = broker.New(config)
 	r.Broker.Clock = func() int64 { return int64(time.Since(began)) }
 	r.Broker.Receipts = receipt.NewTable(receipt.OpenMax)
 	r.Apps = apps.New(knob.NewRegistry(), []string{"quiet"})

@@ -26,6 +26,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/message"
 	"github.com/pushfleet/pushfleet/pushd/message/receipt"
 	"github.com/pushfleet/pushfleet/pushd/meter/history"
+	"github.com/pushfleet/pushfleet/pushd/meter/overload"
 )
 
 // Loops are the event loops of the node. Post copies items into the queue of a loop, and returns how many of them,
@@ -76,6 +77,7 @@ type Config struct {
 	Knobs    Knobs
 	Clock    func() int64   // ns of the node's clock, as reactor.Clock.Now
 	Transit  *transit.Meter // may be nil
+	CPU      *overload.CPU  // may be nil
 	Tap      *tap.Tap       // nil: no messages are mirrored
 	Inbox    Inbox          // nil: there is no store; may be set until the first message
 	Fleet    Fleet          // nil: there are no other nodes
@@ -105,8 +107,9 @@ type Broker struct {
 	arrival arrival
 	clients clientQueue
 
-	relayWait *sync.Cond                  // see wakeRelay
-	entrance  chan struct{}               // see takeSlot
+	relayWait *sync.Cond    // see wakeRelay
+	entrance  chan struct{} // see takeSlot
+	pacer     overload.Pacer
 	backlogs  [math.MaxUint8 + 1]backlogs // by the ID of an application
 
 	draining atomic.Bool
@@ -128,6 +131,10 @@ func New(c Config) *Broker {
 		dedup: newDedup(int(c.Knobs.DedupEntries.Get())), relayWait: sync.NewCond(new(sync.Mutex)), entrance: make(chan struct{}, 1)}
 	c.Messages.Unheard = func(m *slab.Meta) { p.dedup.forget(m.ID, reactor.MS(m.At)) }
 	c.Router.Logs.Copied = p.rememberCopied
+	p.pacer.CPU = c.CPU
+	for i := range p.backlogs {
+		p.backlogs[i] = newBacklogs(c.CPU)
+	}
 	p.clients.added = make(chan struct{}, 1)
 	p.pool.New = func() any { return p.newBatch() }
 	return p
@@ -172,9 +179,6 @@ func (p *Broker) takeSlot(cancel <-chan struct{}) bool {
 		defer func() { <-p.entrance }()
 	case <-cancel:
 		return false
-	}
-	if p.Receipts.Opened() >= backlogMin {
-		runtime.Gosched() // if CPU time is short, calls must queue here, where a backlog sees them, and not ahead of the links
 	}
 	select {
 	case p.slots <- struct{}{}:

@@ -8,6 +8,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/message"
 	"github.com/pushfleet/pushfleet/pushd/message/receipt"
+	"github.com/pushfleet/pushfleet/pushd/meter/overload"
 	"github.com/pushfleet/pushfleet/pushd/meter/traffic"
 )
 
@@ -37,7 +38,8 @@ type Call struct {
 	receipt   *receipt.Receipt
 	until     int64 // end of the wait for outcomes, on the node's clock; 0 if there is no wait
 	weight    int
-	storing   waiter // zero if no outcome of the store is awaited
+	storing   overload.Entry   // zero if no outcome of the store is awaited
+	window    *overload.Window // nil if the call has no place in one
 	corked    bool
 	forwarded bool // some messages went to their owners
 	noMemory  bool // every message was dropped for lack of memory
@@ -68,17 +70,12 @@ func (p *Broker) start(ctx context.Context, o Options, corked bool, messages []*
 	o.Meter.Published(o.Token, c.weight)
 	var err error
 	if o.MayRefuse {
-		err = p.enterUnlessBusy(ctx, queues, stores, now)
+		err = c.openUnlessBusy(ctx, queues, stores, stores && o.Wait > 0, now)
 	} else {
-		err = p.enter(ctx)
+		err = c.open(ctx)
 	}
 	if err != nil {
 		return Call{}, err
-	}
-	c.receipt = p.Receipts.Open()
-	if c.receipt == nil {
-		p.release()
-		return Call{}, ErrBusy
 	}
 	b := p.pool.Get().(*batch) // only now, or every waiting call would hold a batch
 	defer p.pool.Put(b)
@@ -93,7 +90,6 @@ func (p *Broker) start(ctx context.Context, o Options, corked bool, messages []*
 	c.noMemory = b.tally.Dropped[push.DropMemory] > 0 && b.tally.Published == 0
 	if o.Wait > 0 {
 		if stores {
-			c.storing = queues.store.join(p.Clock())
 			o.Wait = max(o.Wait, p.Inbox.Patience()+storeSlack)
 		}
 		c.until = p.Clock() + int64(o.Wait)
@@ -101,8 +97,9 @@ func (p *Broker) start(ctx context.Context, o Options, corked bool, messages []*
 	return c, nil
 }
 
-// enter takes a slot of publish.concurrency for a call, unless it returns an error.
-func (p *Broker) enter(ctx context.Context) error {
+// open takes a slot of publish.concurrency and a receipt, unless it returns an error.
+func (c *Call) open(ctx context.Context) error {
+	p := c.p
 	switch {
 	case !p.acquireUnless(ctx.Done()):
 		return ctx.Err()
@@ -112,6 +109,10 @@ func (p *Broker) enter(ctx context.Context) error {
 	case p.draining.Load(): // the node's last Hold may be over, and its links about to close
 		p.release()
 		return ErrDraining
+	}
+	if c.receipt = p.Receipts.Open(); c.receipt == nil {
+		p.release()
+		return ErrBusy
 	}
 	return nil
 }
@@ -133,8 +134,11 @@ func (c *Call) Finish(ctx context.Context, messages ...*message.Message) (receip
 		cancel()
 		counts = c.receipt.Counts()
 	}
-	if c.storing.backlog != nil {
-		c.storing.leave(p.Clock, counts.Stored > 0)
+	c.window.Leave()
+	if counts.Stored > 0 {
+		c.storing.Done(p.Clock)
+	} else {
+		c.storing.Cancel()
 	}
 	if c.forwarded {
 		b := p.pool.Get().(*batch)

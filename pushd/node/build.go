@@ -21,6 +21,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/tlsconn"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 	"github.com/pushfleet/pushfleet/pushd/message/receipt"
+	"github.com/pushfleet/pushfleet/pushd/meter/overload"
 	"github.com/pushfleet/pushfleet/pushd/meter/stats"
 	"github.com/pushfleet/pushfleet/pushd/meter/trace"
 	"github.com/pushfleet/pushfleet/pushd/meter/traffic"
@@ -121,6 +122,7 @@ func (n *Node) build() error {
 	}
 	parts.Transit = transit.New(n.cfg.NodeName, n.epoch, clock.Now)
 	n.conns.Delay, n.conns.Unreachable = parts.Transit.Delay, n.unreachable
+	parts.CPU = &overload.CPU{Limit: conns.UsableCores, Spent: overload.ProcessTime}
 	n.publish = broker.New(parts)
 	n.api = api.New(n.publish)
 	n.attachFleet()
@@ -132,7 +134,7 @@ func (n *Node) build() error {
 	n.buildDrainer()
 	n.checker = n.newChecker()
 	n.buildPublicAPI()
-	n.tuner = tune.New(tune.Config{Knobs: n.knobs.tune, Registry: n.knobs.registry, Backlog: n.backlog})
+	n.tuner = tune.New(tune.Config{Knobs: n.knobs.tune, Registry: n.knobs.registry, Backlog: n.backlog, CPU: n.publish.CPU})
 	n.workers.Shared, n.workers.Publisher = n.shared, n.publish
 	n.figures = figures.New(figures.Config{Node: n.tell, Check: n.newMonitor().Check})
 	n.conns.Node, n.conns.Loops, n.conns.Standstill = n.cfg.NodeName, &n.workers, n.figures.Standstill

@@ -104,15 +104,22 @@ func (b *Book) Bearer(secret, from string) (*Grant, error) {
 	if g == nil {
 		return nil, refuse(CodeToken, "the token is unknown: it was removed, never existed, or belongs to another fleet; create a new token (pushctl keeper tokens add)")
 	}
-	if g.holds.Err() != nil {
-		return nil, context.Cause(g.holds)
+	if err := g.Use(time.Now(), from); err != nil {
+		return nil, err
 	}
-	now := time.Now()
+	return g, nil
+}
+
+// Use records that the token was used from an address, or returns why it is no longer valid.
+func (g *Grant) Use(now time.Time, from string) error {
+	if err := g.Err(); err != nil || g == nil || g.peer != nil {
+		return err
+	}
 	if e := g.token.Expires; e != 0 && e <= keeperapi.TimeOf(now) { // the clock was set
-		return nil, errExpired
+		return errExpired
 	}
 	g.used.note(keeperapi.TimeOf(now), from)
-	return g, nil
+	return nil
 }
 
 // nameOf returns the name of the token with a secret, even if it has expired or was recently removed.

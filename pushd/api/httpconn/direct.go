@@ -8,9 +8,6 @@ import (
 	"time"
 )
 
-// repeatFor is how long a function of Response.Repeat is used before the handler sees a request again.
-const repeatFor = time.Second
-
 // Response is the http.ResponseWriter of a request that is answered directly.
 type Response struct {
 	c      *conn
@@ -18,6 +15,7 @@ type Response struct {
 	status int
 	body   []byte
 	json   bool   // see WriteJSON
+	lines  string // see WriteJSON
 	back   bool   // see PutBack
 	more   bool   // bytes of a further request follow
 	later  func() // see Defer
@@ -37,14 +35,15 @@ func (w *Response) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// WriteJSON is a cheaper way to write a JSON body with Content-Type and Cache-Control.
-func (w *Response) WriteJSON(body string) { w.json, w.body = true, append(w.body, body...) }
-
-// Repeat has f answer the connection's next requests in place of the handler, for a second and while their head
-// differs only in Content-Length. f writes to w. If f returns false without writing, the handler gets the request.
-func (w *Response) Repeat(f func(body []byte) bool) {
-	w.c.head.repeat, w.c.head.repeatUntil = f, w.now.Add(repeatFor)
+// WriteJSON is a cheaper way to write a JSON body with Content-Type and Cache-Control. lines are further
+// header lines, each with its CR LF.
+func (w *Response) WriteJSON(lines, body string) {
+	w.json, w.lines, w.body = true, lines, append(w.body, body...)
 }
+
+// Repeat has f answer the connection's next requests in place of the handler, while their head differs only in
+// Content-Length. f writes to w. If f returns false without writing, the handler gets the request.
+func (w *Response) Repeat(f func(now time.Time, body []byte) bool) { w.c.head.repeat = f }
 
 // deferredMax limits the pipelined requests of a connection that are in progress together.
 const deferredMax = 64
@@ -73,7 +72,7 @@ func (c *conn) answer(size int) bool {
 	w.reset()
 	w.now, w.more = time.Now(), len(c.unread) > size
 	body := c.unread[h.size:size:size]
-	if h.repeat == nil || w.now.After(h.repeatUntil) || c.server.give.Load() != nil || c.server.closing() || !h.repeat(body) {
+	if h.repeat == nil || c.server.give.Load() != nil || c.server.closing() || !h.repeat(w.now, body) {
 		h.repeat = nil
 		c.finishDeferred()
 		r := h.request.WithContext(c.ctx)
@@ -123,6 +122,7 @@ func (w *Response) appendTo(b []byte) []byte {
 	b = append(append(append(b, ' '), http.StatusText(w.status)...), "\r\n"...)
 	if w.json {
 		b = append(b, "Cache-Control: no-store\r\nContent-Type: application/json\r\n"...)
+		b = append(b, w.lines...)
 	}
 	if len(w.header) > 0 {
 		lines := bytes.NewBuffer(b)

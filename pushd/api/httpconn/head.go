@@ -16,9 +16,8 @@ type head struct {
 	size    int           // of the current head
 	// The text before and after the value of Content-Length.
 	before, after []byte
-	// repeat answers requests with this head until a time; see Response.Repeat.
-	repeat      func(body []byte) bool
-	repeatUntil time.Time
+	// repeat answers requests with this head; see Response.Repeat.
+	repeat func(now time.Time, body []byte) bool
 
 	source bytes.Reader
 	reader *bufio.Reader

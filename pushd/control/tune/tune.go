@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/pushd/meter/overload"
 )
 
 // Config is what a Tuner needs.
@@ -24,6 +25,7 @@ type Config struct {
 	// Backlog is the number of messages waiting on the node; it is asked every
 	// 50 ms while gc.hold_while_backlog is on.
 	Backlog func() int64
+	CPU     *overload.CPU // may be nil
 }
 
 // Tuner obeys the knobs from Start to Close.
@@ -225,6 +227,7 @@ func (b *burst) over(allocs, heap uint64) bool {
 // Trim lets a small heap grow during a burst, and returns it to the machine when that
 // has ended, once. Call it each second, from one goroutine.
 func (t *Tuner) Trim() {
+	busy := t.c.CPU.Busy() // with a small CPU quota, even an overloaded node allocates so little that it seems quiet
 	if t.Held() {
 		return
 	}
@@ -232,7 +235,7 @@ func (t *Tuner) Trim() {
 	if hasty := allocs-t.burst.allocs >= hastyAllocs && live <= hastyLive; t.hasty.Swap(hasty) != hasty {
 		t.turn()
 	}
-	if t.burst.over(allocs, heap) {
+	if t.burst.over(allocs, heap) && !busy {
 		debug.FreeOSMemory()
 		_, _, t.burst.kept = heapInUse()
 	}

@@ -42,13 +42,6 @@ func (g *gate) leave() *handshake {
 	return h
 }
 
-// waiting returns the length of the line.
-func (g *gate) waiting() int {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return len(g.line)
-}
-
 // take counts places. It needs the lock.
 func (g *gate) take(n int) {
 	now := time.Now()

@@ -7,10 +7,10 @@ import (
 	"iter"
 	"net"
 	"sync"
-	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
+	"github.com/pushfleet/pushfleet/pushd/meter/overload"
 )
 
 // handshake is one under way. crypto/tls computes it in a coroutine, which pauses
@@ -24,6 +24,7 @@ type handshake struct {
 	stalled bool                    // the loop has stopped reading; see ReadLimit
 	asked   int64                   // ns clock of the loop when the first record was whole
 	began   int64                   // likewise, when there was a processor for it
+	entry   overload.Entry          // in Server.backlog, from the gate until it begins
 	certs   bool                    // the client is asked for a certificate
 	step    func() (struct{}, bool) // goes on until the next pause; false when it is over
 	pause   func(struct{}) bool
@@ -148,30 +149,6 @@ func (h *handshake) compute() {
 		}
 		h.send()
 	}
-}
-
-// A client is refused after it has waited waitMax for a processor, if crowdMin others wait behind it. Otherwise,
-// every handshake of an overloaded node would start just before its client gives up.
-const (
-	waitMax  = 2 * time.Second
-	crowdMin = 64
-)
-
-var errOverloaded = errors.New("the node has no CPU time for more handshakes")
-
-// reasonToSkip returns why a handshake that has not begun is not worth its CPU time, or nil. An idle node skips
-// nothing, because only the handshake can tell why a client has left.
-func (h *handshake) reasonToSkip() error {
-	s := h.conns.Server
-	if s.gate.waiting() < crowdMin {
-		return nil
-	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.gone || time.Duration(h.began-h.asked) > waitMax && s.Knobs.Rate.Get() == 0 { // a rate limit makes clients wait on purpose
-		return errOverloaded
-	}
-	return nil
 }
 
 // run is the coroutine. It ends by itself, or by leave.
@@ -365,6 +342,7 @@ func (t *Conns) ticket() bool {
 func (t *Conns) begin(h *handshake) {
 	h.running = true
 	t.running++
+	h.entry = t.Server.backlog.Join(h.asked)
 	t.Server.enter(h)
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/tlsfile"
 	"github.com/pushfleet/pushfleet/pushd/gateway/tlsrecord"
+	"github.com/pushfleet/pushfleet/pushd/meter/overload"
 )
 
 // Files name what a Server reads, again when it changes.
@@ -33,8 +34,9 @@ type Server struct {
 	files   *tlsfile.Source
 	tickets *tlsfile.Tickets
 	gate    *gate
-	running sync.WaitGroup // goroutines of handshakes
-	broken  error          // why no connection can have tls.own_records
+	backlog *overload.Queue // of the handshakes that wait at the gate to begin
+	running sync.WaitGroup  // goroutines of handshakes
+	broken  error           // why no connection can have tls.own_records
 	log     *slog.Logger
 	own     atomic.Int64  // connections with tls.own_records
 	fallen  atomic.Uint64 // that should have them
@@ -101,7 +103,7 @@ func NewServer(f Files, k Knobs, log *slog.Logger) (*Server, error) {
 	}
 	// Half of the processors: clients that are connected need the others.
 	return &Server{Knobs: k, files: files, tickets: t, gate: &gate{most: max(1, min(runtime.NumCPU(), runtime.GOMAXPROCS(0))/2)},
-		broken: tlsrecord.SelfTest(), log: log}, nil
+		backlog: newBacklog(), broken: tlsrecord.SelfTest(), log: log}, nil
 }
 
 // OwnRecords counts the connections that have tls.own_records now, and those since

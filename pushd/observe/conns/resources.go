@@ -25,6 +25,12 @@ func Resources() pushdapi.Resources {
 	return r
 }
 
+// UsableCores returns the CPU time that the process may use, in cores. It reads several files.
+func UsableCores() float64 {
+	all := float64(max(1, cores()))
+	return min(all, cmp.Or(cpuQuota(os.DirFS("/")), all))
+}
+
 // MemoryGauge caches the memory limit, which takes many files to read. It is not safe for concurrent use.
 type MemoryGauge struct {
 	last pushdapi.MemoryLimit

@@ -68,6 +68,10 @@ func (h *Handshakes) Accept(fd int, peer netip.AddrPort, from *reactor.Listener)
 		h.refuse(fd, peer, push.CloseDenied)
 		return 0, false
 	}
+	if from.TLS && h.conns.TLSConns.Refuses(fd, h.loop.Now()) {
+		h.refuse(fd, peer, push.CloseTLSBusy)
+		return 0, false
+	}
 	state := conn.StateHandshake
 	if from.Proxy {
 		state = conn.StateProxy

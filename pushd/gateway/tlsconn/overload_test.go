@@ -11,13 +11,26 @@ func TestHandshakesAreSkippedOnlyUnderOverload(t *testing.T) {
 	f := func(behind int, waited time.Duration, gone bool, rate string, want error) {
 		t.Helper()
 		r, conns := knob.NewRegistry(), &Conns{}
-		conns.Server = &Server{Knobs: NewKnobs(r), gate: &gate{line: make([]*handshake, behind)}}
+		conns.Server = &Server{Knobs: NewKnobs(r), backlog: newBacklog()}
 		if _, err := r.Set("tls.handshake_rate_max", rate, "test", ""); err != nil {
 			t.Fatal(err)
 		}
-		h := &handshake{conns: conns, began: int64(waited), gone: gone}
-		if got := h.reasonToSkip(); got != want {
+		backlog := conns.Server.backlog
+		for range behind {
+			backlog.Join(0)
+		}
+		var got error
+		now := int64(time.Hour)
+		for range 100 { // for a second
+			now += int64(10 * time.Millisecond)
+			h := &handshake{conns: conns, began: now, entry: backlog.Join(now - int64(waited)), gone: gone}
+			got = h.reasonToSkip()
+		}
+		if got != want {
 			t.Errorf("got %v, want %v", got, want)
+		}
+		if refuses := conns.Refuses(-1, now); refuses != (want != nil && !gone) || refuses != (conns.totals.Failed[failedBusy] == 1) {
+			t.Errorf("a new socket: refused %v, counted %d", refuses, conns.totals.Failed[failedBusy])
 		}
 	}
 	f(1000, time.Second, false, "0", nil)

@@ -1,0 +1,72 @@
+package overload
+
+import (
+	"runtime"
+	"sync"
+	"syscall"
+	"time"
+)
+
+const (
+	cpuWindow = 250 * time.Millisecond // several periods of a CPU quota
+	busyFor   = time.Second            // a busy node also pauses, while it waits for another node
+	limitAge  = 2 * time.Second
+)
+
+// CPU compares the CPU time of the process with its limit. A nil CPU has the whole machine, and is never busy.
+// Its methods may be called from any goroutine.
+type CPU struct {
+	Limit func() float64       // in cores; the result is cached
+	Spent func() time.Duration // such as ProcessTime
+
+	mu      sync.Mutex
+	cores   float64
+	coresAt time.Time
+	spent   time.Duration
+	spentAt time.Time
+	busyAt  time.Time
+}
+
+// ProcessTime returns the CPU time that the process has used.
+func ProcessTime() time.Duration {
+	var u syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u) // fails only with invalid arguments
+	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
+}
+
+// Cores returns the limit.
+func (c *CPU) Cores() float64 {
+	if c == nil {
+		return float64(runtime.NumCPU())
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.limit()
+}
+
+func (c *CPU) limit() float64 {
+	if time.Since(c.coresAt) >= limitAge {
+		c.cores, c.coresAt = c.Limit(), time.Now()
+	}
+	return c.cores
+}
+
+// Busy reports whether the process has recently used more than half of its limit. It measures between calls, so
+// some goroutine must call it every second.
+func (c *CPU) Busy() bool {
+	if c == nil {
+		return false
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if elapsed := time.Since(c.spentAt); elapsed >= cpuWindow {
+		const idle = 0.02 // cores; an idle process need not read its limit
+		spent := c.Spent()
+		used := float64(spent-c.spent) / float64(elapsed)
+		c.spent, c.spentAt = spent, time.Now()
+		if used > idle && used > c.limit()/2 {
+			c.busyAt = c.spentAt
+		}
+	}
+	return time.Since(c.busyAt) < busyFor
+}

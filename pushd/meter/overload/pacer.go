@@ -1,0 +1,40 @@
+package overload
+
+import (
+	"sync"
+	"time"
+)
+
+const (
+	// Refusals per second and core. The first rate is enough for twice the load that a node sustains. Once the delay
+	// exceeds floodDelay, refusals cannot be quick anyway, and the second rate leaves more time for accepted work.
+	refusalRate = 12_000
+	floodRate   = 4_000
+	floodDelay  = time.Second
+	// pacerBurst is the time for which unused refusals are saved up.
+	pacerBurst = 2 * time.Second
+	// delayStep lets delayed refusals share a wake-up.
+	delayStep = 10 * time.Millisecond
+)
+
+// Pacer limits the CPU time that refusals take. Callers that retry at once would otherwise leave none for the
+// accepted work, or for the links between nodes. Its methods may be called from any goroutine.
+type Pacer struct {
+	CPU *CPU
+
+	mu   sync.Mutex
+	next int64 // when the last refusal is due
+}
+
+// Delay returns how long a refusal must wait: 0 within the rate, and at most 5 s. now is in ns of a monotonic clock.
+func (p *Pacer) Delay(now int64) time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	rate := float64(refusalRate)
+	if p.next-now > int64(floodDelay) {
+		rate = floodRate
+	}
+	interval := int64(float64(time.Second) / (rate * p.CPU.Cores()))
+	p.next = min(max(p.next, now-int64(pacerBurst))+interval, now+int64(hold))
+	return max(0, time.Duration(p.next).Truncate(delayStep)-time.Duration(now))
+}

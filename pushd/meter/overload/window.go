@@ -1,0 +1,62 @@
+package overload
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+)
+
+// The size of a Window is about the publishes that a fleet completes in 300 ms.
+const (
+	windowPerCore = 2560
+	windowMin     = 256
+	// windowPause lets the places of several calls become free, so that the next calls share their writes.
+	windowPause = 2 * time.Millisecond
+)
+
+// Window limits the calls in progress while the CPU is busy. The excess then waits here, where a Queue can see it
+// and it can still be refused, and not in the links between nodes. With CPU time to spare there is no limit,
+// because the calls are then waiting for a slow or distant receiver. Its methods may be called from any goroutine.
+type Window struct {
+	cpu    *CPU
+	most   int64
+	active atomic.Int64
+	first  chan struct{} // held by the call that has waited longest
+}
+
+// NewWindow returns a Window with at most so many places, however many cores there are.
+func NewWindow(cpu *CPU, most int64) *Window {
+	return &Window{cpu: cpu, most: most, first: make(chan struct{}, 1)}
+}
+
+// Enter waits for a place. Leave must follow, unless it returns the error of ctx.
+func (w *Window) Enter(ctx context.Context) error {
+	if len(w.first) > 0 || w.full() {
+		select {
+		case w.first <- struct{}{}:
+			defer func() { <-w.first }()
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		for w.full() {
+			if err := ctx.Err(); err != nil {
+				return err
+			}
+			time.Sleep(windowPause)
+		}
+	}
+	w.active.Add(1)
+	return nil
+}
+
+// Leave frees a place. It ignores a nil Window.
+func (w *Window) Leave() {
+	if w != nil {
+		w.active.Add(-1)
+	}
+}
+
+func (w *Window) full() bool {
+	n := w.active.Load()
+	return n >= windowMin && n >= min(w.most, int64(windowPerCore*w.cpu.Cores())) && w.cpu.Busy()
+}
