@@ -12,6 +12,7 @@ sys.dont_write_bytecode = True
 root = Path(__file__).resolve().parent.parent
 sys.path.insert(0, str(root / "scripts/peers"))
 import overload, overload_report as report
+from confine import preferred
 from prepare import credentials, isolate, write
 
 
@@ -20,8 +21,8 @@ def parse():
     names = lambda text: text.split(",")
     p.add_argument("--workloads", type=names, default=list(report.TITLES), help="some of " + ",".join(report.TITLES))
     p.add_argument("--servers", type=names, default=list(report.COLOURS), help="some of " + ",".join(report.COLOURS))
-    p.add_argument("--times", type=lambda text: [float(t) for t in names(text)], default=[0.5, 2, 10], help="multiples of the sustained rate (0.5,2,10)")
-    p.add_argument("--window", type=float, default=5, help="seconds for which each rate is measured (5)")
+    p.add_argument("--times", type=lambda text: [float(t) for t in names(text)], default=[0.5, 2, 10], help="multiples of the peak rate (0.5,2,10)")
+    p.add_argument("--window", type=float, default=10, help="seconds for which each rate is measured (10)")
     p.add_argument("--cores", type=float, default=0.1, help="CPU quota of each node, at least 0.02 (0.1)")
     p.add_argument("--memory", type=int, default=512, help="memory limit of each node in MiB (512)")
     p.add_argument("--pool", type=int, default=2000, help="connections of publishers to each node (2000)")
@@ -41,7 +42,7 @@ def measure(options):
     """Writes the results, and returns whether every server lasted to the end."""
     isolate()
     results, complete = {}, True
-    with tempfile.TemporaryDirectory() as work:
+    with tempfile.TemporaryDirectory() as work, preferred():
         credentials(work, options)
         for workload in options.workloads:
             arms = [(overload.Pushd, "pushd", f"{options.bin}/pushd"), (overload.Pushd, "other", options.other)]

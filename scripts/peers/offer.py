@@ -3,6 +3,7 @@ import collections, select, socket, ssl, time
 
 DEADLINE = 3  # seconds after which a result is of no use
 USERS = 300
+IP_BIND_ADDRESS_NO_PORT = 24
 
 
 def stamped():
@@ -92,6 +93,8 @@ class Reconnects(Load):
         s = socket.socket()
         s.setblocking(False)
         s.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        s.setsockopt(socket.IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, 1)
+        s.bind(("127.0.%d.%d" % (1 + self.started % 199, 1 + self.started % 200), 0))  # a node takes a few addresses for scanners
         s.connect_ex(("127.0.0.1", self.server.secure))
         try:
             s.getpeername()

@@ -1,5 +1,5 @@
 """Three confined servers, and the measurement of one workload at rising rates."""
-import contextlib, math, re, subprocess, threading, time
+import contextlib, math, re, statistics, subprocess, threading, time
 import servers
 from bench_lib import dial, post
 from confine import Group
@@ -33,7 +33,8 @@ class Confined:
 class Pushd(Confined, servers.Pushd):
     def node(self, n, *flags):
         self.secure = self.port + 6
-        if self.workload == "stored": flags += "--inbox", "3", "--fleet-replica", "127.0.0.1:%d" % (self.port + 12 + n)
+        if self.workload == "stored":  # a full inbox costs more, so the inboxes must fill before the first measurement
+            flags += "--inbox", "3", "--knob", "inbox.messages_max=10", "--fleet-replica", "127.0.0.1:%d" % (self.port + 12 + n)
         if self.workload == "tls" and n == 1:
             flags += "--listen-tls", "127.0.0.1:%d" % self.secure, "--tls-cert", self.work + "/cert.pem", "--tls-key", self.work + "/key.pem"
         # The cost of recording a slowdown is fixed, and would take much of a small quota.
@@ -59,6 +60,10 @@ class Pushd(Confined, servers.Pushd):
     def lost(self):
         """Records that links have dropped because they took another node for dead."""
         return sum(link.get("lost", 0) for n in range(3) for link in self.links(n))
+
+    def problems(self):
+        """The codes of the problems that say that the node is overloaded."""
+        return " ".join(p["code"] for p in self.stats(1).get("problems", []) if "overloaded" in p["message"]) or None
 
     def inspect(self):
         """The seconds that pushctl needs for a node's statistics, or None if it fails."""
@@ -88,7 +93,7 @@ class Nats(Confined, servers.Nats):
     def lost(self):
         return None
 
-    inspect = lost
+    inspect = problems = lost
 
 
 def p99(values):
@@ -140,7 +145,7 @@ def step(server, load, crowds, rate, seconds):
     quiet, row = Quiet(server), {"offered": rate}
     inspector = threading.Thread(target=lambda: row.update(pushctl=server.inspect()))
     inspector.start()
-    begin = time.monotonic()
+    begin, spent = time.monotonic(), time.thread_time()
     unsent = load.offer(seconds, rate)
     end = time.monotonic()
     seconds, refused = end - begin, load.outcomes["refused"]
@@ -148,8 +153,10 @@ def step(server, load, crowds, rate, seconds):
     arrived = sum(c.probes.value for c in crowds) or len(delays)  # a crowd keeps only its latest delays
     timely = sum(d < DEADLINE * 1e3 for d in delays) / max(1, len(delays))
     row.update(useful=arrived * timely / seconds, p99=p99(delays), refused=len(refused) / seconds, refused_p99=p99(refused),
-               failed=len(load.outcomes["failed"]) / seconds, unsent=unsent / seconds)
+               refused_p50=statistics.median(refused) if refused else None,
+               failed=len(load.outcomes["failed"]) / seconds, unsent=unsent / seconds, generator=(time.thread_time() - spent) / seconds)
     quiet.done.set()
+    row.update(problems=server.problems())
     load.finish()
     quiet.stop()
     servers.until("normal latency", lambda: all(probe(server, quiet.s) < NORMAL for _ in range(3)))
@@ -158,8 +165,19 @@ def step(server, load, crowds, rate, seconds):
     return dict(row, resident=server.resident(), lost=server.lost())
 
 
+def peak(load, at_once, seconds):
+    """The rate that the servers sustain with enough clients to keep them busy."""
+    load.offer(2, at_once=at_once)
+    load.outcomes.clear()
+    load.offer(seconds, at_once=at_once)
+    rate = len(load.outcomes["ok"]) / seconds
+    load.finish()
+    if not rate: raise OSError("no operation succeeded")
+    return rate
+
+
 def measure(server, options):
-    """Yields a row for each multiple of the rate that the servers sustain with a moderate number of clients."""
+    """Yields a row for each multiple of the peak rate."""
     crowds = []
     try:
         server.start("fleet")
@@ -170,17 +188,15 @@ def measure(server, options):
         receiver.sendall(server.greet(QUIET, None)[0])
         threading.Thread(target=listen, args=(receiver,), daemon=True).start()
         for port in server.apis(): servers.until("a first message", lambda: probe(server, server.publisher(port)) < math.inf)
-        load, at_once = (Reconnects(server), 60) if server.workload == "tls" else (Publishes(server, options.pool), 600)
+        load, at_once = (Reconnects(server), 60) if server.workload == "tls" else (Publishes(server, options.pool), int(7500 * options.cores))
         time.sleep(1)
         for group in server.groups: group.limit(options.cores)
-        load.offer(3, at_once=at_once)
-        load.outcomes.clear()
-        load.offer(4, at_once=at_once)
-        sustained = len(load.outcomes["ok"]) / 4
-        load.finish()
-        if not sustained: raise OSError("no operation succeeded")
+        before = peak(load, at_once, options.window)
         for times in options.times:
-            yield dict(step(server, load, crowds, times * sustained, options.window), times=times)
+            row = step(server, load, crowds, times * before, options.window)
+            after = peak(load, at_once, options.window)
+            yield dict(row, times=times, peak=(before + after) / 2)  # the speed of a shared machine drifts
+            before = after
     finally:
         for crowd in crowds: crowd.stop()
         server.stop()

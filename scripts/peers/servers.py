@@ -122,9 +122,12 @@ class Pushd(Floor):
         else:
             self.node(0, "--keeper", "off")
 
-    def links(self, n):
+    def stats(self, n):
         direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        return json.load(direct.open("http://127.0.0.1:%d/v1/stats" % (self.api + 4 * n))).get("links", [])
+        return json.load(direct.open("http://127.0.0.1:%d/v1/stats" % (self.api + 4 * n)))
+
+    def links(self, n):
+        return self.stats(n).get("links", [])
 
     def path(self, user, group):
         return b"/connect?user=" + user + (b"&group=" + group if self.scene == "hot" else b"")
