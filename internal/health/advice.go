@@ -68,7 +68,7 @@ var advice = map[string]string{
 	"close oversize":       "clients send too large messages: check read.message_bytes_max",
 	"close read_rate":      "clients send too fast: check read.rate_max",
 	"close slow":           "clients read too slowly: check the queue.* and slow.* knobs",
-	"resume replay":        "the replay buffers lack them: check the replay.* knobs",
+	"resume replay":        "the clients return under other user names, or the replay buffers lack the messages: check the tokens, and the replay.* knobs",
 	"resume group_log":     "the replay logs of their groups lack them: check the replay.* knobs",
 	"resume retention":     "the store has deleted them: check the inbox.* knobs",
 	"inbox.messages_max":   "these users' inboxes are full (the figures are from a sample): raise that knob, and check that the clients acknowledge",

@@ -192,7 +192,8 @@ func arrivesLate(stored bool) func(s, _ *pushdapi.Stats) string {
 		if d == nil || (d.Stage == pushdapi.StageStore) != stored || d.ForSeconds < lateFor.Seconds() || d.AgoSeconds > lateFor.Seconds() {
 			return ""
 		}
-		return when(min(s.Latency.P99, 2*d.Seconds) > LatencyMax.Seconds(), "messages take up to %s (p99) to reach their socket, and wait %s", units.Seconds(s.Latency.P99), d.Where())
+		return when(min(s.Latency.P99, 2*d.Seconds) > LatencyMax.Seconds(), "messages take up to %s (p99) to reach their socket, and wait %s%s", units.Seconds(s.Latency.P99), d.Where(),
+			when(d.Stage == pushdapi.StageLink, "; check for packet loss and CPU shortage on both hosts"))
 	}
 }
 

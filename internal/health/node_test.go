@@ -131,6 +131,9 @@ func TestNodeRules(t *testing.T) {
 	f("connections_full", "raise conns.max", func(s *stats) { s.Connections.Max = 100 })
 	f("logins_unconfirmed", "gw-1", func(s *stats) { s.SilentOwner = "gw-1" })
 	f("cpu_throttled", "CPU quota of 50", func(s *stats) { s.ExhaustedQuota = 0.5 })
+	f("connects_refused", "sheds TLS handshakes", func(s *stats) {
+		s.Outcomes = []pushdapi.Outcome{{Request: "connect", Succeeded: 900, Refused: 900, Clients: 300, Reason: "tls_busy"}}
+	})
 	f("connects_refused", "login service's clock", failing("connect", "expired", 300))
 	f("store_degraded", "too few", func(s *stats) { s.Inbox.State.Replicas[0].InSync, s.Inbox.State.Replicas[1].InSync = false, false })
 	f("store_degraded", "replica port of gw-1", func(s *stats) { s.Inbox.State.Replicas[0].InSync, s.UnreachableReplicas = false, []string{"gw-1"} })

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/units"
 )
@@ -59,7 +60,8 @@ func refusing(request string, shareMax float64) func(s, _ *pushdapi.Stats) strin
 	return func(s, _ *pushdapi.Stats) string {
 		return describeOutcomes(s, request, func(o *pushdapi.Outcome) string {
 			clients := affected(s, o)
-			return when(refusedShare(o) > shareMax && refusesMany(s, o, affectedShareMin),
+			shedding := o.Reason == push.CloseTLSBusy.String() && refusedShare(o) > requestsRefusedMax // never the client's fault
+			return when((shedding || refusedShare(o) > shareMax) && refusesMany(s, o, affectedShareMin),
 				"%s of %s requests are refused for about %s", units.Percent(100*refusedShare(o)), request, units.Plural(clients, "client"))
 		})
 	}

@@ -83,14 +83,15 @@ func (h *history) describeStop(s *series, p stop) string {
 		refused := slices.ContainsFunc(h.rises(), func(r rise) bool {
 			return slices.Contains([]string{pushdapi.RequestPublish, pushdapi.RequestAPIInvalid, pushdapi.RequestAPITLS}, r.Kind) && max(r.onset-p.onset, p.onset-r.onset) <= 2
 		})
-		return when(!tests && !refused && !h.takenOver(s, p), "messages of the publisher with the token %s %s; check whether that back end hangs, or cannot reach the server API", s.Part, fell)
+		return when(!tests && !refused && !h.takenOver(s, p), "messages of the publisher with the token %s %s; check whether that back end hangs, or a proxy or firewall blocks its requests", s.Part, fell)
 	case kindEntry:
 		return when(continues && fewer && shortfall(p.before(published), published[p.onset+1:]) > 3,
 			"messages published through %s %s, and have not moved to other nodes; check whether a publisher hangs, or cannot reach that node", s.Part, fell)
 	case kindGroup:
 		return when(continues, "group messages that reach a subscriber %s, while other messages flow; compare the group names of the back end (pushctl top groups) with those of the clients (pushctl top groups --by members)", fell)
 	case kindStored:
-		return when(continues, "stored messages %s, while other messages flow; check their publisher, and the class that it sets", fell)
+		refused := slices.ContainsFunc(h.rises(), func(r rise) bool { return r.Kind == pushdapi.RequestPublish && r.Reason == "store" })
+		return when(continues && !refused, "stored messages %s, while other messages flow; check pushctl store, their publisher, and the class that it sets", fell)
 	case pushdapi.RequestAck:
 		return when(p.spares(h.of(seriesKey{Kind: kindStored})), "acknowledgements of stored messages %s, although messages are still stored; check that the clients send ack, and the user names in pushctl inbox", fell)
 	case pushdapi.RequestCommand:

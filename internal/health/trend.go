@@ -156,7 +156,7 @@ func (t trend) clientsGone(clientsMin int64) string {
 			return lost >= max(clientsMin, p.connections) && lost >= min(affectedMin, 2*p.connections) // a handful can halve by chance
 		}
 		if t[i+2:].every(gone) && gone(t[len(t)-2]) && !t[i:].sum().moved && !t[i+1:].recovering(usual) {
-			return fmt.Sprintf("connections fell from %s to %s, and the clients have not returned to this node; check the load balancer, DNS and firewall with pushctl check URL",
+			return fmt.Sprintf("connections fell from %s to %s, and the clients have not returned to this node; check the load balancer's connection limit, and test DNS and the firewall with pushctl check URL",
 				units.Count(usual), units.Count(t[len(t)-1].connections))
 		}
 	}
