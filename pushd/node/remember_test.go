@@ -44,12 +44,16 @@ func TestWhoComesBackGetsWhatItsGroupsWereSent(t *testing.T) {
 	}
 	store(t, n, "u", "mine too")
 	c = read(t, n, me+pos, 0)
-	for len(want) > 0 {
+	for gotOwn := false; len(want) > 0 || !gotOwn; { // the user and the groups have separate orders
 		if !c.body.Scan() {
 			t.Fatal(c.body.Err())
 		}
-		if strings.Contains(c.body.Text(), "mine too") {
+		if !gotOwn && strings.Contains(c.body.Text(), "mine too") {
+			gotOwn, pos = true, c.pos()
 			continue
+		}
+		if len(want) == 0 {
+			t.Fatalf("%s; want the user's message", c.body.Text())
 		}
 		if !regexp.MustCompile(want[0]).MatchString(c.body.Text()) {
 			t.Fatalf("%s; want %s", c.body.Text(), want[0])
