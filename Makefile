@@ -127,8 +127,8 @@ bench: build ## Go benchmarks, then 200,000 connections to one node
 	$(GO) test -run '^$$' -bench . -benchmem $(packages)
 	scripts/bench-conns.sh 200000
 
-bench-million: build ## a million connections to one node
-	scripts/bench-conns.sh 1000000
+bench-million: build ## a million connections to one node, with a heartbeat every PING_SECONDS (120)
+	PING_SECONDS=$(or $(PING_SECONDS),120) scripts/bench-conns.sh 1000000
 
 bench-peers: build ## compare pushd with mosquitto, nginx, nats-server and Bun; PEERS=--help lists the options
 	$(GO) test -trimpath -c -o bin/bench.test ./pushctl/bench

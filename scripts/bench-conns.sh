@@ -1,7 +1,7 @@
 #!/bin/sh
 # bench-conns.sh N: one node with N WebSockets from this machine, which then get
 # 1000 messages per second for FOR (30s). Beyond the descriptor limit the node
-# gives each loop a file table of its own. Reports go to bin/.
+# gives each loop a file table of its own. Reports go to bin/. PING_SECONDS changes the heartbeat interval.
 #
 # With TLS=on they are wss://. A storm, as after a restart, with 200 clients beside it
 # who are connected already and get 500 messages a second:
@@ -43,6 +43,9 @@ stop() {
 }
 trap stop INT TERM EXIT
 
+heartbeat=
+[ -z "${PING_SECONDS:-}" ] || heartbeat="--knob heartbeat.ws.timeout=$((3 * PING_SECONDS))s --knob heartbeat.ws.interval=${PING_SECONDS}s"
+
 listen="--listen 127.0.0.1:17400"
 tls=
 if [ -n "${TLS:-}" ]; then
@@ -54,7 +57,7 @@ fi
 
 bin/pushd --auth none $listen --private 127.0.0.1:17401 \
 	--admin-socket "$dir/admin.sock" --state-dir "$dir" --keeper off --log-level warn \
-	--loops "$loops" $unshare --knob conns.max="$((conns + 1000))" &
+	--loops "$loops" $unshare $heartbeat --knob conns.max="$((conns + 1000))" &
 node=$!
 tries=0
 until bin/pushctl --node "$dir/admin.sock" stats >/dev/null 2>&1; do
