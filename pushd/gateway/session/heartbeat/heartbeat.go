@@ -33,6 +33,7 @@ type Heartbeat struct {
 
 	cursor     uint32 // of the sweep
 	sweeps     uint32
+	sweptAt    uint32        // the time in ms up to which ticks have been counted
 	sweepTime  time.Duration // until a connection is looked at again
 	timeouts   timeouts      // that sockets have
 	reviewTo   uint32        // of sweeps: until then connections are given them anew
@@ -63,11 +64,26 @@ func (h *Heartbeat) Tick() {
 	h.publishLate()
 }
 
-// sweepsPerInterval bounds how early a ping is sent. A connection is pinged if the next sweep would be too late, so
-// with only two sweeps, a loop that misses a few ticks would ping in every sweep, and fall further behind.
-const sweepsPerInterval = 4
+// A connection is pinged if the next sweep would be too late. A sweep that takes more than half an interval therefore
+// doubles the pings, just when the loop is short of time. So sweeps keep a margin, and make up for missed ticks.
+const (
+	sweepPercent = 48 // of the interval
+	ticksDueMax  = 3
+)
 
-// sweep checks a share of the connections per tick, which spreads the pings over the heartbeat interval. It
+// ticksDue counts the current tick, and those that the loop has missed.
+func (h *Heartbeat) ticksDue() uint32 {
+	tick := uint32(h.loop.TickEvery().Milliseconds())
+	due := (h.conns.NowMS - h.sweptAt) / tick
+	h.sweptAt += due * tick
+	if due == 0 {
+		h.sweptAt = h.conns.NowMS
+	}
+	return min(max(1, due), ticksDueMax)
+}
+
+// sweep looks at a share of the connections per tick, so that it comes round
+// twice in the shortest heartbeat interval and pings are spread over it. It
 // reads a dense column; a timer per connection would cost more memory and
 // time than the rest of the heartbeat.
 func (h *Heartbeat) sweep() {
@@ -79,10 +95,10 @@ func (h *Heartbeat) sweep() {
 	for p := push.ProtoSSE; p < push.ProtoCount; p++ {
 		round = min(round, h.node.Knobs.Interval[p].Get())
 	}
-	ticks := max(1, uint32(round/sweepsPerInterval/h.loop.TickEvery()))
+	ticks := max(1, uint32(round*sweepPercent/100/h.loop.TickEvery()))
 	n := high/ticks + 1
 	h.sweepTime = time.Duration((high-2)/n+1) * h.loop.TickEvery()
-	for ; n > 0; n-- {
+	for n = min(n*h.ticksDue(), max(n, high-1)); n > 0; n-- {
 		h.cursor++
 		if h.cursor >= high {
 			h.cursor = 1
@@ -99,7 +115,7 @@ func (h *Heartbeat) sweep() {
 
 // beat is one heartbeat's look at a connection.
 func (h *Heartbeat) beat(slot uint32, c *conn.Conn) {
-	if h.sweeps%sweepsPerInterval == 0 && h.node.Knobs.SampleRTT.Get() {
+	if h.sweeps&1 == 0 && h.node.Knobs.SampleRTT.Get() {
 		h.sampleRTT(slot, c) // before a ping is in flight
 	}
 	idle := time.Duration(h.conns.NowMS-h.states[slot].lastSeen)*time.Millisecond - h.longer(c.Proto(), h.states[slot].pace.step())

@@ -8,7 +8,7 @@ import (
 )
 
 func TestLateTicksDoNotDoubleThePings(t *testing.T) {
-	const conns, intervals, intervalMS = 120, 20, 25_000
+	const conns, intervals, intervalMS = 118, 20, 25_000
 	r := sessiontest.New(t)
 	for i := range conns {
 		r.RawWS(fmt.Sprint("user=u", i))
@@ -16,7 +16,7 @@ func TestLateTicksDoNotDoubleThePings(t *testing.T) {
 	r.Do(func() {
 		h, begin, before := r.Heartbeat, r.Conns.NowMS, r.Conns.Totals.Pings
 		for r.Conns.NowMS-begin < intervals*intervalMS {
-			r.Conns.NowMS += 110 // instead of 100
+			r.Conns.NowMS += 150 // instead of 100
 			h.Sweep()
 			for s := uint32(1); s <= conns; s++ {
 				if h.Pinged(s) {
@@ -26,7 +26,7 @@ func TestLateTicksDoNotDoubleThePings(t *testing.T) {
 				}
 			}
 		}
-		if each := float64(r.Conns.Totals.Pings-before) / conns / intervals; each < 0.95 || each > 1.34 {
+		if each := float64(r.Conns.Totals.Pings-before) / conns / intervals; each < 0.95 || each > 1.1 {
 			t.Errorf("%.2f pings per connection and interval", each)
 		}
 		r.Conns.NowMS = begin
