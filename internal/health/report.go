@@ -69,7 +69,7 @@ func Judge(v *View) *Report {
 			state = r.Problems[i].Severity
 		} else if c.name == Nodes && (len(v.answered()) < max(1, len(v.Nodes)) || slices.ContainsFunc(v.answered(), notYetReady)) {
 			state = StateUnknown
-		} else if c.name == Store && slices.ContainsFunc(v.answered(), opensStore) {
+		} else if c.name == Store && (slices.ContainsFunc(v.answered(), opensStore) || storeOf(v).lacksReplica()) {
 			state = StateUnknown
 		} else if c.name == Check && unverified(v) != nil {
 			state = StateUnknown

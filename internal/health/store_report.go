@@ -87,6 +87,11 @@ func storeOf(v *View) *StoreReport {
 	return r
 }
 
+// lacksReplica reports whether a shard's leader has a replica that is not in sync. That is a problem only if it lasts.
+func (r *StoreReport) lacksReplica() bool {
+	return r.Leader != "" && r.InSync < len(r.Replicas) || slices.ContainsFunc(r.Shards, (*StoreReport).lacksReplica)
+}
+
 // summary describes all shards in one line.
 func (r *StoreReport) summary() string {
 	if r.Shards == nil {

@@ -20,6 +20,22 @@ func TestStoreReportShowsACopyAndASpare(t *testing.T) {
 	}
 }
 
+func TestStoreIsNotOKWithoutAReplica(t *testing.T) {
+	f := func(inSync bool, want string) {
+		t.Helper()
+		v := soundFleet(3)
+		for _, s := range v.answered() {
+			s.Inbox = &pushdapi.Inbox{Ready: true, State: &pushdapi.StoreState{Leader: "gw-1",
+				Replicas: []pushdapi.ReplicaState{{Node: "gw-1", InSync: true}, {Node: "gw-2", InSync: true}, {Node: "gw-3", InSync: inSync}}}}
+		}
+		if all := Judge(v).Components; !slices.ContainsFunc(all, func(c Component) bool { return c.Name == Store && c.State == want }) {
+			t.Errorf("the store is not %s: %+v", want, all)
+		}
+	}
+	f(true, StateOK)
+	f(false, StateUnknown) // no node reports store_degraded yet
+}
+
 func TestStoreReportShowsEachShard(t *testing.T) {
 	v, shards := soundFleet(3), []pushdapi.ShardAccess{{Name: "main"}, {Name: "eu"}, {Name: "lost"}}
 	for i, s := range v.answered() {
