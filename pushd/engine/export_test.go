@@ -12,3 +12,13 @@ func (e *Engine) Reopen() error { return e.reopen(func() {}) }
 const CheckpointFile = checkpointFile
 
 func (e *Engine) SaveCheckpoint() { e.saveCheckpoint() }
+
+// Routes returns the addresses at which the server looks for replicas.
+func (e *Engine) Routes() (all []string) {
+	e.reloads.Lock()
+	defer e.reloads.Unlock()
+	for _, route := range e.running.Routes {
+		all = append(all, route.Host)
+	}
+	return all
+}

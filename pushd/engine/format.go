@@ -11,6 +11,7 @@ import (
 type Format interface {
 	StreamsDir(root string) string
 	StreamConfigs(root string) []jetstream.StreamConfig
+	HasClusterState(root string) bool
 	MakeStandalone(root string) error
 	FindDamage(root string, replica bool, proceed func() bool) map[string]error
 	Salvage(root, stream string) error

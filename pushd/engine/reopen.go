@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net/url"
-	"reflect"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -37,19 +36,6 @@ func (e *Engine) report(o *server.JSzOptions) (*server.JSInfo, error) {
 	e.isolation.reports.RLock()
 	defer e.isolation.reports.RUnlock()
 	return e.server.Jsz(o)
-}
-
-// setRoutes changes the addresses at which the server looks for the other replicas.
-func (e *Engine) setRoutes(routes []*url.URL) error {
-	e.reloads.Lock()
-	defer e.reloads.Unlock()
-	if reflect.DeepEqual(routes, e.running.Routes) {
-		return nil
-	}
-	if e.running.Routes = routes; e.reopening {
-		return nil // a reload would open the streams too early; reopen applies the routes
-	}
-	return e.server.ReloadOptions(e.running.Clone())
 }
 
 // reopen closes all streams, calls whileClosed, and opens them again. Connections of clients stay open.
@@ -96,5 +82,3 @@ func (e *Engine) openIsolated() error {
 	}
 	return e.server.ReloadOptions(o)
 }
-
-func routeTo(address string) *url.URL { return &url.URL{Scheme: "nats-route", Host: address} }

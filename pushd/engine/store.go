@@ -6,18 +6,13 @@ import (
 	"fmt"
 	"io/fs"
 	"net"
-	"net/url"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 	"golang.org/x/sys/unix"
-
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
 )
 
 // Where streams are below Store.Dir.
@@ -138,39 +133,6 @@ func (e *Engine) keep(o *server.Options) (err error) {
 		return fmt.Errorf("the store needs exactly %d nodes with --inbox %d, and this node is not one of them", copies, copies)
 	}
 	return nil
-}
-
-// routes lead to all who keep the same streams, this node included; nil while they are
-// not known. Of more than there should be, all new nodes take the same ones. A node that has
-// streams takes all: one of them may be a replaced node that has returned.
-func (e *Engine) routes(peers []keeperapi.Peer) (all []*url.URL) {
-	with := slices.DeleteFunc(slices.Clone(peers), func(p keeperapi.Peer) bool { return p.Copies == "" })
-	with = append(with, keeperapi.Peer{ID: e.cfg.Node, Copies: e.cfg.Store.Copies})
-	slices.SortFunc(with, func(a, b keeperapi.Peer) int { return strings.Compare(a.ID, b.ID) })
-	if !exists(e.cfg.Store.Format.StreamsDir(filepath.Join(e.cfg.Store.Dir, dirTogether))) {
-		with = with[:min(len(with), copies)]
-	}
-	if len(with) < copies || !slices.ContainsFunc(with, func(p keeperapi.Peer) bool { return p.ID == e.cfg.Node }) {
-		return nil
-	}
-	for _, p := range with {
-		all = append(all, routeTo(p.Copies))
-	}
-	// A reload sorts the server's current routes in place while it reads them, unless they are in this order.
-	slices.SortFunc(all, func(a, b *url.URL) int { return strings.Compare(a.String(), b.String()) })
-	return all
-}
-
-// follow has the server find peers that have moved.
-func (e *Engine) follow(peers []keeperapi.Peer) {
-	if e.server == nil || e.cfg.Store == nil || e.cfg.Store.Copies == "" {
-		return
-	}
-	if routes := e.routes(peers); routes != nil { // else somebody is away
-		if err := e.setRoutes(routes); err != nil {
-			e.cfg.Log.Error("cannot replicate stored messages to a node whose address changed: restart this node", "err", err)
-		}
-	}
 }
 
 // settle forces to disk that there are streams, which the server does not by itself,

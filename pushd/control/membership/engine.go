@@ -160,7 +160,7 @@ func (m *Member) adjustEngine(others *keeperapi.Peers, waited bool) error {
 			return err
 		}
 	}
-	want := wanted{linked, m.store != nil && (m.Replicas() == 1 || m.keepWith(others.List) >= f.Inbox)}
+	want := wanted{linked, m.store != nil && (m.Replicas() == 1 || m.store.CanStartReplica(others.List))}
 	if m.open.Load() != nil {
 		if m.with == want || !want.store && m.with.linked == want.linked { // one that keeps messages is away
 			return nil

@@ -9,6 +9,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"hash"
+	"os"
 	"path/filepath"
 
 	"github.com/minio/highwayhash"
@@ -37,6 +38,12 @@ func (Format) StreamsDir(root string) string {
 func systemDir(root string) string { return filepath.Join(root, "jetstream", "$SYS") }
 
 func raftDir(root, group string) string { return filepath.Join(systemDir(root), "_js_", group) }
+
+// HasClusterState reports whether the server has saved the members of its cluster. Without them, it starts a new cluster.
+func (Format) HasClusterState(root string) bool {
+	info, err := os.Stat(filepath.Join(raftDir(root, "_meta_"), "peers.idx"))
+	return err == nil && info.Size() > 0
+}
 
 // newHash returns the server's checksum function for a key.
 func newHash(key string) hash.Hash64 {

@@ -25,6 +25,7 @@ func TestServerVersion(t *testing.T) {
 - filestore.go: a block with only a tombstone sets the last sequence, and a stream's bytes are the sizes of its records (missing.go)
 - filestore.go: loadMsgsWithLock reads a block again after its warning, and a block may skip positions (salvage.go)
 - jetstream.go and jetstream_cluster.go: the folders of streams and Raft groups, and the stream configuration (config.go)
+- raft.go: the file of members, without which the server starts a new cluster (natsformat.go)
 - the texts in texts.go, and that every write error is logged
 - reload.go: a reload closes routes before it enables JetStream (pushd/engine/reopen.go)`, server.VERSION, checkedVersion)
 	}

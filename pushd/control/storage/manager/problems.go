@@ -86,12 +86,22 @@ func (r *Manager) openingStore() bool {
 func (r *Manager) storeFault() error {
 	if b := r.now.Load(); b != nil {
 		if err := b.Fault(); err != nil {
-			return fmt.Errorf("%w; check the nodes with --inbox, or the NATS servers, and their disks", err)
+			return fmt.Errorf("%w; %s", err, cmp.Or(r.missingReplicas(), "check the nodes with --inbox, or the NATS servers, and their disks"))
 		}
 		return nil
 	}
 	if f := r.figures(); f != nil && slices.ContainsFunc(f.Stores, func(s pushdapi.Store) bool { return s.Brings }) {
 		return errGrowing
 	}
-	return *cmp.Or(r.refusal.Load(), new(errors.New("the store is not open; check that the nodes with --inbox are running")))
+	return *cmp.Or(r.refusal.Load(), new(errors.New("the store is not open; "+cmp.Or(r.missingReplicas(), "check that the nodes with --inbox are running"))))
+}
+
+// missingReplicas returns advice if the fleet lists fewer nodes than its embedded store has replicas, and otherwise "".
+func (r *Manager) missingReplicas() string {
+	f := r.figures()
+	if f == nil || r.c.Node.Fleet.NATS != "" || len(f.Stores) == 0 || slices.ContainsFunc(f.Stores, func(s pushdapi.Store) bool { return s.Copies <= len(f.Stores) }) {
+		return ""
+	}
+	return fmt.Sprintf("the fleet has only %d of its 3 store nodes, and the store needs either all three or two with working replicas: "+
+		"start pushd on the missing hosts; if two replicas are permanently lost, see pushctl recover --help", len(f.Stores))
 }

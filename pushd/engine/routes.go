@@ -1,0 +1,88 @@
+package engine
+
+import (
+	"net/url"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+)
+
+// majority is how many replicas can elect a leader.
+const majority = copies/2 + 1
+
+// CanStartReplica reports whether enough of the other nodes have a replica for this node to start its own.
+//
+// A member of an existing cluster needs only a majority, because Raft elects a replica that has all confirmed
+// messages. An empty replica needs all three: it could help to elect an outdated replica, or to create a second
+// store. Two replicas also stay closed beside a single store, which has replaced them or is being copied to them.
+func (s *Store) CanStartReplica(others []keeperapi.Peer) bool {
+	if known := 1 + len(withReplica(others)); known != majority {
+		return known > majority
+	}
+	single := s.Brings() || brings(others) || slices.ContainsFunc(others, func(p keeperapi.Peer) bool { return p.Inbox == 1 })
+	dir := filepath.Join(s.Dir, dirTogether)
+	return !single && s.Format.HasClusterState(dir) && len(s.Format.StreamConfigs(dir)) > 0
+}
+
+func withReplica(peers []keeperapi.Peer) []keeperapi.Peer {
+	return slices.DeleteFunc(slices.Clone(peers), func(p keeperapi.Peer) bool { return p.Copies == "" })
+}
+
+// routes returns the addresses of the replicas, including this node's, or nil if this one cannot start.
+// If there are more than three, all new nodes choose the same ones. A node that has streams takes all,
+// because one of them may be a replaced node that has returned.
+func (e *Engine) routes(peers []keeperapi.Peer) (all []*url.URL) {
+	s := e.cfg.Store
+	with := append(withReplica(peers), keeperapi.Peer{ID: e.cfg.Node, Copies: s.Copies})
+	slices.SortFunc(with, func(a, b keeperapi.Peer) int { return strings.Compare(a.ID, b.ID) })
+	if !exists(s.Format.StreamsDir(filepath.Join(s.Dir, dirTogether))) {
+		with = with[:min(len(with), copies)]
+	}
+	if !s.CanStartReplica(peers) || !slices.ContainsFunc(with, func(p keeperapi.Peer) bool { return p.ID == e.cfg.Node }) {
+		return nil
+	}
+	for _, p := range with {
+		all = append(all, routeTo(p.Copies))
+	}
+	return sortRoutes(all)
+}
+
+// sortRoutes prevents a data race: a reload sorts the server's current routes in place while it reads them.
+func sortRoutes(routes []*url.URL) []*url.URL {
+	slices.SortFunc(routes, func(a, b *url.URL) int { return strings.Compare(a.String(), b.String()) })
+	return routes
+}
+
+// follow lets the server find replicas that have moved or returned.
+func (e *Engine) follow(peers []keeperapi.Peer) {
+	if e.server == nil || e.cfg.Store == nil || e.cfg.Store.Copies == "" {
+		return
+	}
+	if routes := e.routes(peers); routes != nil {
+		if err := e.setRoutes(routes); err != nil {
+			e.cfg.Log.Error("cannot replicate stored messages to a node whose address changed: restart this node", "err", err)
+		}
+	}
+}
+
+// setRoutes changes the addresses at which the server looks for the other replicas. An incomplete list removes
+// no address, because a replica that has only lost the keepers still works.
+func (e *Engine) setRoutes(routes []*url.URL) error {
+	e.reloads.Lock()
+	defer e.reloads.Unlock()
+	if len(routes) < copies {
+		routes = slices.CompactFunc(sortRoutes(slices.Concat(routes, e.running.Routes)), func(a, b *url.URL) bool { return a.Host == b.Host })
+	}
+	if reflect.DeepEqual(routes, e.running.Routes) {
+		return nil
+	}
+	if e.running.Routes = routes; e.reopening {
+		return nil // a reload would open the streams too early; reopen applies the routes
+	}
+	return e.server.ReloadOptions(e.running.Clone())
+}
+
+func routeTo(address string) *url.URL { return &url.URL{Scheme: "nats-route", Host: address} }
