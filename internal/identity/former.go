@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"net"
 	"slices"
@@ -11,25 +12,36 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/pki"
 )
 
 // formerWait limits one exchange with a former host.
 const formerWait = 3 * time.Second
 
-// FormerRunning returns "NAME (ADDRESS)" for each host whose keeper or node responds. It recognizes them by their
-// keys, which outlast rotations of the CA, and which another machine at the same address does not have.
-func FormerRunning(ctx context.Context, hosts []keeperapi.FormerHost) []string {
+// FormerRunning returns "NAME (ADDRESS)" for each host at whose address another line of the fleet runs. That is a
+// server with the host's key, or with a generated CA of ca's lineage and none of this line's own keys.
+func FormerRunning(ctx context.Context, hosts []keeperapi.FormerHost, ca keeperapi.CA, own [][]byte) []string {
+	if len(hosts) == 0 {
+		return nil
+	}
+	lineage := pki.Lineage("", ca.Cert+pki.Issuers(ca)+ca.Retired)
+	runs := func(host, port string, key []byte) bool {
+		chain := chainAt(ctx, net.JoinHostPort(host, port))
+		holds := func(key []byte) bool { return bytes.Equal(chain[0].RawSubjectPublicKeyInfo, key) }
+		return len(chain) > 0 && (holds(key) || pki.ShareKey(lineage, chain) && !slices.ContainsFunc(own, holds))
+	}
 	running := make([]string, len(hosts))
 	var probes sync.WaitGroup
 	for i, h := range hosts {
 		probes.Go(func() { // ends after two handshakes
-			if holdsKey(ctx, net.JoinHostPort(h.Address, keeperapi.Port), h.KeeperKey) || holdsKey(ctx, net.JoinHostPort(h.Address, keeperapi.NodeAPIPort), h.NodeKey) {
+			if runs(h.Address, keeperapi.Port, h.KeeperKey) || runs(h.Address, keeperapi.NodeAPIPort, h.NodeKey) {
 				running[i] = h.Name + " (" + h.Address + ")"
 			}
 		})
 	}
 	probes.Wait()
-	return slices.DeleteFunc(running, func(name string) bool { return name == "" })
+	slices.Sort(running) // a host can be listed once for each restore
+	return slices.DeleteFunc(slices.Compact(running), func(name string) bool { return name == "" })
 }
 
 // NotifyFormer tells the running keepers of the hosts that a restored copy of their fleet runs here.
@@ -47,17 +59,15 @@ func NotifyFormer(ctx context.Context, hosts []keeperapi.FormerHost) {
 	requests.Wait()
 }
 
-// holdsKey completes the handshake even with another key, so that a new host at the address logs no errors.
-func holdsKey(ctx context.Context, address string, key []byte) bool {
-	secure := onlyKey(key)
-	verify := secure.VerifyConnection
-	secure.VerifyConnection = nil
+// chainAt returns a server's unverified certificates, or nil. It completes the handshake, so the server logs no errors.
+func chainAt(ctx context.Context, address string) []*x509.Certificate {
+	secure := &tls.Config{MinVersion: tls.VersionTLS13, InsecureSkipVerify: true} // nothing is sent
 	c, err := (&tls.Dialer{NetDialer: &net.Dialer{Timeout: formerWait}, Config: secure}).DialContext(ctx, "tcp", address)
 	if err != nil {
-		return false
+		return nil
 	}
 	defer c.Close()
-	return verify(c.(*tls.Conn).ConnectionState()) == nil
+	return c.(*tls.Conn).ConnectionState().PeerCertificates
 }
 
 func onlyKey(key []byte) *tls.Config {

@@ -67,7 +67,7 @@ func (s *Server) pass(w http.ResponseWriter, r *http.Request, who identity) erro
 		return refuse(keeperapi.CodeNotLeader, "this keeper is no longer the leader; try again")
 	}
 	if s.cfg.Member.Status().LeaderID == "" {
-		return refuse(keeperapi.CodeNoLeader, "the keepers have no leader: a majority of the keepers must be running; start the missing keepers")
+		return refuse(keeperapi.CodeNoLeader, "the keepers have no leader: a majority of the keepers must be running; start the missing keepers, or see pushctl recover --help if their hosts are permanently lost")
 	}
 	b, err := json.Marshal(who)
 	if err != nil {

@@ -24,3 +24,16 @@ func (t *Trust) HostsForBackup() []keeperapi.FormerHost {
 	all := slices.Concat(keepers, nodes, t.Former)
 	return all[:min(len(all), formerMax)]
 }
+
+// replace records that a recovery continues without a host, which is watched from now on. Nodes without a keeper
+// may still follow that host, so they count as never connected until they report again.
+func (t *Trust) replace(lost keeperapi.FormerHost) {
+	t.Replaced = keepLast(append(slices.Clone(t.Replaced), lost.Hash), revokedKeysMax)
+	t.Former = slices.Concat([]keeperapi.FormerHost{lost}, t.Former[:min(len(t.Former), formerMax-1)])
+	for name, h := range t.Hosts {
+		if !h.Keeper && !h.Shadow {
+			h.NodeHas = 0
+			t.Hosts[name] = h
+		}
+	}
+}

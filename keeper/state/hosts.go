@@ -217,7 +217,7 @@ func (s *State) judgeRemoval(_ *command, b *Removal) (commit, *keeperapi.Error) 
 		}
 		t.audited("remove node " + b.Node)
 		if h := trust.Hosts[b.Node]; b.Replaced && h.Keeper {
-			trust.Replaced = keepLast(append(slices.Clone(trust.Replaced), h.Hash), revokedKeysMax)
+			trust.replace(h.Applicant)
 		}
 		trust.remove(b.Node, t.At)
 		for _, name := range []string{b.Token, keeperapi.HostAdmin(b.Node)} {

@@ -45,7 +45,7 @@ func (s *Service) Remove(ctx context.Context, by Caller, body state.Removal) (*k
 		warn("the disk of %s has the key of your CA: run pushctl rotate ca --ca-cert FILE --ca-key FILE with a new CA", name)
 	}
 	if host.Keeper && !t.CA.Current.Imported {
-		warn("if others can read the disk of %s, give your back ends the output of pushctl trust ca --current, and run pushctl backup", name)
+		warn("if others can read the disk of %s, give your back ends the output of pushctl trust ca, and run pushctl backup", name)
 	}
 	if joined && t.Settings.Founder == name && t.Settings.JWTKeys != "" {
 		warn("if the private key for client tokens is still on %s, replace it", name)

@@ -26,7 +26,7 @@ type secondFleet struct {
 	noticed    time.Time
 }
 
-// WatchFormer looks for the hosts from before a restore, and tells them of this fleet, until ctx ends.
+// WatchFormer looks for the hosts from before a restore or recovery, and tells them of this fleet, until ctx ends.
 func (s *Service) WatchFormer(ctx context.Context) {
 	for {
 		select {
@@ -34,8 +34,12 @@ func (s *Service) WatchFormer(ctx context.Context) {
 			return
 		case <-time.After(formerEvery):
 		}
-		hosts := s.cfg.State.Trust().Former
-		running := identity.FormerRunning(ctx, hosts)
+		t := s.cfg.State.Trust()
+		var own [][]byte
+		for _, h := range t.Hosts {
+			own = append(own, h.KeeperKey, h.NodeKey)
+		}
+		running := identity.FormerRunning(ctx, t.Former, t.CA.Current, own)
 		s.second.mu.Lock()
 		before := s.second.former
 		s.second.former = running
@@ -44,9 +48,9 @@ func (s *Service) WatchFormer(ctx context.Context) {
 			continue
 		}
 		if !slices.Equal(before, running) {
-			s.cfg.Log.Error("hosts from before the restore run as a second fleet: see pushctl status", "hosts", running)
+			s.cfg.Log.Error("hosts from before the restore or recovery run as a second fleet: see pushctl status", "hosts", running)
 		}
-		identity.NotifyFormer(ctx, hosts)
+		identity.NotifyFormer(ctx, t.Former)
 	}
 }
 

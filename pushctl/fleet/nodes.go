@@ -46,7 +46,9 @@ func nodesLook(f *app.Fleet, c *cli.Context) error {
 	for _, n := range gone {
 		ns = append(ns, keeperapi.NodeInfo{Node: keeperapi.Node{ID: n.ID, Version: n.Version, Health: keeperapi.HealthStopped, Seen: n.At}})
 	}
-	if name := cmp.Or(c.Args().First(), strings.Join(app.Several(c, "node"), ",")); name != "" {
+	isAddress := func(node string) bool { return strings.ContainsAny(node, "/:") }
+	named := slices.DeleteFunc(slices.Clone(app.Several(c, "node")), isAddress)
+	if name := cmp.Or(c.Args().First(), strings.Join(named, ",")); name != "" {
 		return nodeLook(f, ns, name)
 	}
 	return f.Print(app.Rows(ns, func() []string { return table.Nodes(ns, f.Now(), f.Wide(), f.Style) }))

@@ -27,7 +27,7 @@ func (h *host) checkMembership(ctx context.Context, o *app.Options, t joinToken,
 	related := pki.ShareKey(ours, theirs) && t.shadow == h.installed.Shadow
 	if related {
 		if err = h.authenticate(ctx, o, t, ours); err == nil {
-			return nil
+			return h.checkKnown(t, theirs, replace)
 		}
 	}
 	switch no, refused := errors.AsType[*keeperapi.Error](err); {
@@ -44,6 +44,21 @@ func (h *host) checkMembership(ctx context.Context, o *app.Options, t joinToken,
 		return fmt.Errorf("the fleet at %s was restored without this host or has removed it, but the host is running, so nothing was changed: if that is the fleet to keep, stop pushd and keeper here, and repeat this command", at)
 	}
 	return h.markReplaced()
+}
+
+// checkKnown refuses a join that would leave a listed host as it is, although the host has to start anew.
+func (h *host) checkKnown(t joinToken, theirs []*x509.Certificate, replace bool) error {
+	advice := "so nothing was changed: stop pushd and keeper here, run pushctl nodes remove " + h.Name + " in the fleet, and join with a new token"
+	roots, err := os.ReadFile(h.identity(pushd).Path(identity.CAFile))
+	switch {
+	case err != nil:
+		return err
+	case replace && !h.joinedWith(t):
+		return errors.New("--replace cannot replace a host that the fleet still lists, " + advice)
+	case !pki.ShareKey(pki.Lineage(string(roots), ""), theirs):
+		return errors.New("the fleet lists this host, but has continued with a CA that the host does not trust, " + advice)
+	}
+	return nil
 }
 
 // lineage returns the host's current CA, and then the earlier ones; nothing if its files are unreadable.

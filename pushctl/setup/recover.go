@@ -105,7 +105,8 @@ func (r *recoverResult) lines() []string {
 	lines := []string{fmt.Sprintf("The fleet continues from this host. Stored messages recovered: %d.", r.Messages),
 		missing + " Clients get a gap, and may get acknowledged messages again.",
 		"Changes that had not reached this host are lost: repeat recent revocations, erasures and changes of settings.",
-		"Take the lost hosts out of your DNS records and load balancers. If they return, they stop as soon as they reach this host, and pushctl join adds them again.",
+		"Take the lost hosts out of your DNS records and load balancers. Keep their programs stopped until pushctl join adds them again: they may not stop by themselves, and pushctl status reports second_fleet only if it can reach them.",
+		"If pushctl trust keeps showing a host without a keeper as behind, stop its node, run pushctl nodes remove for it, and join it again.",
 		"On other operators' machines, run pushctl trust update now, so that their contexts drop the lost keepers. Repeat it on every machine with a context after new hosts have joined.",
 		"The old replica is in " + r.Kept + ". Delete it after the next backup."}
 	if r.Returned {
@@ -157,7 +158,7 @@ func recoverFleet(o *app.Options, c *cli.Context) error {
 	}
 	if h.root != "" && !listens(h.keeperSocket()) {
 		if address := firstResponding(c.Context, r.Lost); address != "" {
-			fmt.Fprintf(o.Err, "warning: the lost host at %s has returned, and may confirm messages that this fleet never gets; it stops when you start the keeper here\n", address)
+			fmt.Fprintf(o.Err, "warning: the lost host at %s has returned, and may confirm messages that this fleet never gets; stop pushd and keeper there\n", address)
 		}
 		return app.Partial(fmt.Errorf("the recovery has not finished: start these programs, and repeat this command:\n  %s\n  %s", h.startCommand(keeper), h.startCommand(pushd)))
 	}

@@ -120,7 +120,7 @@ func (h *host) prepareRestore(o *app.Options, c *cli.Context) error {
 
 // oldHostsRunning names the running hosts of the backup, or else one of this host's present fleet, which may be newer.
 func (h *host) oldHostsRunning(ctx context.Context) []string {
-	if running := identity.FormerRunning(ctx, h.backup.Fleet.Hosts); len(running) > 0 || h.installed == nil {
+	if running := identity.FormerRunning(ctx, h.backup.Fleet.Hosts, h.backup.Fleet.CA, nil); len(running) > 0 || h.installed == nil {
 		return running
 	}
 	state, _ := h.identity(pushd).State() // damaged state is a reason to restore

@@ -106,7 +106,7 @@ func TestRestoreOnNewHost(t *testing.T) {
 	rejoin := []string{"join", j.invite(), "--name", "n3", "--root", old.state}
 	j.boot(old, "n1")
 	testlan.Eventually(t, "the old host runs", func() bool { return old.stats() != nil })
-	j.says("hosts from before the restore are running: n1", "status", "-o", "json")
+	j.says("hosts from before the restore or recovery are running: n1", "status", "-o", "json")
 	oldFleet.says("restored copy of this fleet is running at "+j.lan.Addr("n2"), "status", "-o", "json")
 	j.refused("token is from the older fleet", "n2", "join", oldFleet.invite(), "--root", root)
 	j.refused("restored without this host", "n1", rejoin...)
@@ -126,6 +126,11 @@ func TestRestoreOnNewHost(t *testing.T) {
 		out, _ := j.try("", "status", "-o", "json")
 		return strings.Contains(out, `"problems"`) && !strings.Contains(out, "second_fleet") && !strings.Contains(out, "node_missing")
 	})
+
+	j.refused("fleet still lists", "n4", "join", j.invite(), "--root", last.state, "--replace")
+	j.says("n3", "nodes", "--node", last.socket)
+	root = j.home + "/third"
+	j.refused("old fleet still runs on n1", "n3", restore(files[0], passphrase)...) // which has new keys
 
 	root = last.state
 	j.refused("add --replace", "n4", restore(files[0], passphrase)...)
