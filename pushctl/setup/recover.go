@@ -119,7 +119,7 @@ func (r *recoverResult) lines() []string {
 		lines = append(lines, backupsLine(r.Backups, r.Passphrase))
 	}
 	if r.sockets != "" {
-		lines = append(lines, "If this host has no context, add "+r.sockets+" to further commands.")
+		lines = append(lines, "If this host has no context, add "+r.sockets+" to further commands. Leave out --node to see the status of all hosts.")
 	}
 	return append(lines, "Messages have one copy until two more hosts join. When pushctl trust shows no rotation in progress, run pushctl invite and pushctl backup.")
 }
