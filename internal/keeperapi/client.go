@@ -389,6 +389,10 @@ func (x *exchange) giveUp(ctx context.Context) error {
 // what came before the time was over (a certificate, say) before that.
 func worst(a, b error) error {
 	_, own := errors.AsType[*Error](a)
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](a)
+	if untrusted && dialError(b) { // a running keeper says more than a stopped one
+		return a
+	}
 	if a == nil || !own && !errors.Is(b, context.DeadlineExceeded) {
 		return b
 	}
