@@ -89,6 +89,7 @@ func (n *Node) build() error {
 	}
 	if n.fleet != nil {
 		n.shared.Others = n.fleet
+		n.shared.DedupWindow = n.knobs.publish.DedupWindow.Get
 	}
 	switch {
 	case n.tokens != nil:

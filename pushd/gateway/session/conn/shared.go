@@ -64,6 +64,8 @@ type Shared struct {
 	Apps           apps.Set
 	Dialect        protocol.Dialect // nil: clients speak only the native protocol
 	Bridge         *bridge.Bridge   // nil: the client listeners serve no API
+	// DedupWindow returns the knob dedup.window; nil if there are no other nodes.
+	DedupWindow func() time.Duration
 	// ProxiedAt is when the last client came through a proxy while Verifier is nil, in ns of Clock; 0 for never.
 	ProxiedAt atomic.Int64
 	// Doubt has Table.Doubt called for a connection of any loop, and does not wait; or nil.

@@ -27,7 +27,7 @@ func (t *Tracker) ToUser(slot uint32, c *conn.Conn, msg slab.Ref, pos uint32) pu
 			return push.DropNone
 		}
 	}
-	return t.out.Offer(slot, c, msg, pos)
+	return t.offerOnce(slot, c, msg, pos)
 }
 
 // NumberForPoll returns the position that a group message has for a poll, or 0. With that position, the next poll
@@ -69,7 +69,7 @@ func (t *Tracker) advance(slot uint32, c *conn.Conn, pos uint32) bool {
 		missed, lacks := t.node.Router.Missed(t.conns.Handle(slot), c.Users, t.queued[slot], pos)
 		t.checkReplay(slot, c, lacks, "", "")
 		for _, m := range missed {
-			t.out.Offer(slot, c, m.Msg, m.Pos)
+			t.offerOnce(slot, c, m.Msg, m.Pos)
 		}
 	}
 	t.queued[slot] = pos
@@ -99,7 +99,7 @@ func (t *Tracker) replay(slot uint32, c *conn.Conn, q *replay.Resume, last, star
 			t.replaying[slot] = true
 			return
 		}
-		t.out.Offer(slot, c, m.Msg, m.Pos)
+		t.offerOnce(slot, c, m.Msg, m.Pos)
 		t.queued[slot] = m.Pos
 	}
 	delete(t.replaying, slot)

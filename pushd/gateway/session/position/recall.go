@@ -57,6 +57,7 @@ func (t *Tracker) finishRecall(h push.Handle, query *replay.Request, buffer *rep
 	if !q.Gap && len(q.Messages) == 0 {
 		t.out.Event(slot, c, protocol.Ping{Pos: start})
 	}
+	t.retries.watch(slot, q.Messages)
 	t.replay(slot, c, q, r.last, start)
 	t.stored.schedule(slot)
 	t.conns.MarkDirty(slot)

@@ -29,6 +29,7 @@ type Tracker struct {
 	logs     *GroupLogs
 	follows  *follows
 	departed departures
+	retries  retries
 
 	queued    []uint32                // by slot: the position in the replay buffer of the last queued message
 	replaying map[uint32]bool         // slots whose replay continues as their queue drains
@@ -56,6 +57,7 @@ func New(r *conn.Records, out *output.Writer, groups *router.Members, record *in
 	t.stored = stored
 	t.follows = &follows{conns: r, node: r.Node(), tracker: t, stored: stored, late: map[uint32]*lateJoin{}}
 	t.departed = departures{node: t.node, until: map[string]int64{}}
+	t.retries = retries{node: t.node, bySlot: map[uint32]map[messageID]*firstAttempt{}}
 	t.logs = &GroupLogs{
 		conns: r, node: r.Node(), loop: r.Loop, queues: r.Queues, tracker: t, out: out,
 		starting: map[push.Handle][]*groupReplay{},
@@ -125,6 +127,7 @@ func (t *Tracker) Leave(slot uint32, c *conn.Conn) {
 	t.logs.leave(slot, "")
 	delete(t.replaying, slot)
 	delete(t.resends, slot)
+	delete(t.retries.bySlot, slot)
 }
 
 // Announce pauses a connection's output until the other nodes route the messages of these users and groups to this
@@ -165,6 +168,7 @@ func (t *Tracker) Refill(slot uint32, c *conn.Conn, empty bool) bool {
 func (t *Tracker) Tick() {
 	t.stored.retry()
 	t.departed.expire(t.loop.Now())
+	t.retries.expire(t.loop.Now())
 }
 
 // Due handles the deadlines conn.DueStore and conn.DueReplay.
