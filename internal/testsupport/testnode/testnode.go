@@ -4,6 +4,7 @@ package testnode
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testwait"
 	"github.com/pushfleet/pushfleet/pushd/control/config"
 	"github.com/pushfleet/pushfleet/pushd/node"
 )
@@ -133,22 +135,12 @@ func (n *Node) Stats() (s *pushdapi.Stats) {
 // Eventually waits until the node's figures, of all loops, fulfil a condition.
 func (n *Node) Eventually(what string, f func(*pushdapi.Stats) bool) {
 	n.t.Helper()
-	deadline := time.NewTimer(patience)
-	defer deadline.Stop()
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		s, err := n.API.Stats(context.Background())
-		if err != nil {
+	var s *pushdapi.Stats
+	testwait.For(patience).Every(20*time.Millisecond).Until(n.t, what, func() bool {
+		var err error
+		if s, err = n.API.Stats(context.Background()); err != nil {
 			n.t.Fatal(err)
 		}
-		if len(s.SilentLoop) == 0 && f(s) {
-			return
-		}
-		select {
-		case <-deadline.C:
-			n.t.Fatalf("did not happen: %s; last figures %+v", what, *s)
-		case <-tick.C:
-		}
-	}
+		return len(s.SilentLoop) == 0 && f(s)
+	}, func() string { return fmt.Sprintf("last figures %+v", *s) })
 }

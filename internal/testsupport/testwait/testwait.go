@@ -12,6 +12,13 @@ import (
 // attemptMax is the most that one attempt counts towards the timeout, so that a stalled machine does not fail a test.
 const attemptMax = 5 * time.Second
 
+// A Poller rests for restFactor times as long as an attempt took, up to restMax. On a slow machine, it would
+// otherwise take the processor from the work that it waits for.
+const (
+	restFactor = 10
+	restMax    = 200 * time.Millisecond
+)
+
 // Poller says how long and how often a condition is checked.
 type Poller struct {
 	timeout      time.Duration
@@ -44,8 +51,12 @@ func (p Poller) Reached(ok func() bool) bool {
 		if waited >= p.timeout {
 			return false
 		}
+		interval := backoff.Delay(retries, p.first, p.limit)
+		if interval > 0 {
+			interval = max(interval, min(restFactor*time.Since(last), restMax))
+		}
 		runtime.Gosched()
-		time.Sleep(backoff.Delay(retries, p.first, p.limit))
+		time.Sleep(interval)
 		now := time.Now()
 		waited += min(now.Sub(last), attemptMax)
 		last = now
