@@ -120,7 +120,8 @@ soak-memory: build ## three nodes with reconnects, rooms and stored messages for
 soak-health: build ## 10 minutes of bad clients, a port scanner and an upgrade; fails if pushctl status reports a problem
 	scripts/soak-health.py bin
 
-simulate: ## check delivery under random faults on a simulated network, with SEEDS (100000) seeds
+simulate: ## check delivery under random faults on a simulated network, with 1,000 nodes and with SEEDS (100000) seeds
+	$(GO) test -count=1 -timeout 0 -run TestLargeFleet -v ./pushd/cluster/routing -sim.nodes 1000
 	$(GO) test -tags fewpartitions -count=1 -timeout 0 -run TestSimulatedSeeds -v ./pushd/cluster/routing -sim.seeds $(or $(SEEDS),100000)
 
 bench: build ## Go benchmarks, then 200,000 connections to one node

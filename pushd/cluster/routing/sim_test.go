@@ -14,6 +14,7 @@ import (
 var (
 	simFirst = flag.Uint64("sim.first", 0, "the first seed of TestSimulatedSeeds")
 	simBug   = flag.String("sim.bug", "", "a bug to plant in TestSimulatedSeeds")
+	simNodes = flag.Int("sim.nodes", 200, "the number of nodes of TestLargeFleet")
 	simSeeds = flag.Uint64("sim.seeds", 24, "the number of seeds of TestSimulatedSeeds")
 )
 

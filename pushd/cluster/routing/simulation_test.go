@@ -134,8 +134,8 @@ func (w *world) checkAtRest() {
 	}
 }
 
-func TestThousandNodes(t *testing.T) {
-	size := 1000
+func TestLargeFleet(t *testing.T) {
+	size := *simNodes
 	if testing.Short() {
 		size = 30
 	}
