@@ -180,8 +180,16 @@ func (e *Engine) Local() (*nats.Conn, error) {
 // when it is there. It tries again for ever; what is published while there is nobody
 // fails and is not kept.
 func (e *Engine) Dial(p keeperapi.Peer) (*nats.Conn, error) {
-	return e.dial("nats://"+p.Address, nats.PingInterval(idlePingEvery))
+	options := []nats.Option{nats.PingInterval(idlePingEvery)}
+	if e.server != nil {
+		options = append(options, nats.SyncQueueLen(replyQueue))
+	}
+	return e.dial("nats://"+p.Address, options...)
 }
+
+// replyQueue is the capacity of a subscription for a peer's reply, which an embedded server passes as one message.
+// The library's default allocates 512 KiB for each question.
+const replyQueue = 64
 
 func (e *Engine) dial(url string, more ...nats.Option) (*nats.Conn, error) {
 	if e.server == nil {
