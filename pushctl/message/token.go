@@ -115,6 +115,9 @@ func secretOfNode(ctx context.Context, o *app.Options, claims jwt.MapClaims) (fi
 		return "", fmt.Errorf("%w; to sign without a node, use --key", err)
 	}
 	s, err := nodes[0].Stats(ctx)
+	if app.IsTimeout(err) {
+		return "", fmt.Errorf("the node did not respond within %s: raise --timeout, or sign without a node with --key", o.Timeout)
+	}
 	if err != nil {
 		return "", err
 	}
