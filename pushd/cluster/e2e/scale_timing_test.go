@@ -55,6 +55,7 @@ func startOnOneHost(b *testing.B, size int, apart bool) *fleet {
 		if size > 50 { // these nodes must take turns at two processors
 			n.args = append(n.args, "--knob", "recorder.before=0s")
 		}
+		n.args = append(n.args, strings.Fields(os.Getenv("E2E_FLAGS"))...)
 		if i == 0 {
 			n.args = append(n.args, "--inbox", "1")
 		}
@@ -120,7 +121,7 @@ func (s *stream) next(t testing.TB, want string) {
 
 // BenchmarkScale reports the traffic between nodes per operation, without the idle traffic, and the
 // cost of an idle node. Operations are 25 ms apart, so that they do not share frames or acknowledgements.
-// E2E_NODES adds a fleet size.
+// E2E_NODES adds a fleet size, and E2E_FLAGS adds flags to every node.
 func BenchmarkScale(b *testing.B) {
 	sizes := []int{6, 24}
 	if more, err := strconv.Atoi(os.Getenv("E2E_NODES")); err == nil {
