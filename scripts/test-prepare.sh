@@ -3,7 +3,7 @@
 # "make prepare" runs this script after it has installed the system packages and built the programs.
 set -eu
 cd "$(dirname "$0")/.."
-export CGO_ENABLED=0 GOFLAGS="$(go env GOFLAGS) -trimpath"
+export CGO_ENABLED=0 GOFLAGS="$(go env GOFLAGS) -trimpath '-toolexec=\"$PWD/scripts/go-tool.sh\"'"
 
 go mod download
 scripts/test-prepare-systemd.sh

@@ -29,7 +29,7 @@ else
 fi
 go mod download
 # No test may download a module. With -trimpath, the builds inside tests share compiled packages with "make build".
-export GOPROXY=off GOFLAGS="$(go env GOFLAGS) -trimpath"
+export GOPROXY=off GOFLAGS="$(go env GOFLAGS) -trimpath '-toolexec=\"$PWD/scripts/go-tool.sh\"'"
 go build -o "$work/report" ./internal/testsupport/testreport
 
 # packages prints the folders with Go tests. The slow ones come first, so that the others run while they wait.
@@ -52,6 +52,12 @@ gotest() {
 	{ go test -json -vet=off -timeout "${TIMEOUT:-20m}" "$@" || touch "$work/failed"; } | "$work/report" watch "$results"
 }
 
+# The tests of pushctl starve and measure the processors, so only the light tests of the keeper run beside them.
+e2e() {
+	gotest -count=1 -p 2 -tags e2e ./pushctl/e2e ./keeper/e2e
+	gotest -count=1 -p 3 -tags e2e $(packages | grep '/e2e$' | grep -vE '/(pushctl|keeper)/' | sort -r)
+}
+
 js() {
 	(cd clients/js && mkdir -p ../../dist && npm pack --silent --pack-destination ../../dist && npm test --silent) >"$work/js" 2>&1 && action=pass || action=fail
 	cat "$work/js"
@@ -71,10 +77,10 @@ for stage; do
 	case $stage in
 	quick) gotest -p 4 $(unit_packages | grep -vE "$slow") ;;
 	unit) gotest -count=1 -p 4 $(unit_packages) ;;
-	race) (export CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 && gotest -count=1 -p 4 -race -short $(unit_packages | grep -v /internal/house | matching "$concurrency")) ;;
+	race) (export CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 && gotest -count=1 -p 3 -race -short $(unit_packages | grep -v /internal/house | matching "$concurrency")) ;;
 	kernels) kernels ;;
 	js) js ;;
-	e2e) gotest -count=1 -p 4 -tags e2e $(packages | grep '/e2e$' | sort -r) ;;
+	e2e) e2e ;;
 	*) echo "scripts/test.sh: there is no stage $stage; see the top of this file" >&2 && exit 2 ;;
 	esac
 	echo "== $stage took $(($(date +%s) - began)) s"

@@ -10,6 +10,9 @@ import (
 )
 
 func TestChangesOfTraffic(t *testing.T) {
+	if testing.Short() {
+		t.Skip("computes in one goroutine, where the race detector has nothing to find")
+	}
 	type counts struct{ published, delivered, absent, duplicate, refused uint64 }
 	f := func(steadySeconds, changedSeconds int, changed counts, want string) {
 		t.Helper()
@@ -58,6 +61,9 @@ func send(s *stats, delivered, absent uint64) {
 }
 
 func TestSmallNodeWithAMinuteOfHistory(t *testing.T) {
+	if testing.Short() {
+		t.Skip("computes in one goroutine, where the race detector has nothing to find")
+	}
 	steady := func(s *stats) {
 		send(s, 4, 0)
 		s.Apps = []pushdapi.App{{Name: "shop", Connections: 4, Published: uint64(s.At.Unix()) * 2}}
@@ -100,6 +106,9 @@ func TestSmallNodeWithAMinuteOfHistory(t *testing.T) {
 }
 
 func TestRandomTrafficRaisesNothing(t *testing.T) {
+	if testing.Short() {
+		t.Skip("computes in one goroutine, where the race detector has nothing to find")
+	}
 	random := rand.New(rand.NewPCG(1, 2))
 	for _, rate := range []float64{0.3, 1, 2, 5, 20} {
 		arrivals := func() (n uint64) {

@@ -27,7 +27,7 @@ func TestGoInstall(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, value := range map[string]string{
-		"GOBIN": programs, "GOPRIVATE": module, "GOFLAGS": "-modcacherw -trimpath", "GOMODCACHE": filepath.Join(dir, "mod"),
+		"GOBIN": programs, "GOPRIVATE": module, "GOFLAGS": output("go", "env", "GOFLAGS") + " -modcacherw -trimpath", "GOMODCACHE": filepath.Join(dir, "mod"),
 		// What the module needs is here already.
 		"GOPROXY": "file://" + output("go", "env", "GOMODCACHE") + "/cache/download", "GONOSUMDB": "*",
 		"GIT_CONFIG_COUNT": "1", "GIT_CONFIG_KEY_0": "url." + mirror + ".insteadOf", "GIT_CONFIG_VALUE_0": "https://" + module,

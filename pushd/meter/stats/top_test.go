@@ -50,6 +50,9 @@ func bruteForce(q Query, nowMs uint64, srcs []Source) (scores []uint64) {
 }
 
 func TestTopAgreesWithBruteForce(t *testing.T) {
+	if testing.Short() {
+		t.Skip("computes in one goroutine, where the race detector has nothing to find")
+	}
 	const now = uint64(1)<<33 + 500_000
 	where := mustWhere(t, `queued > 3 and (proto == "ws" or in > 0.5 or user endsWith "7")`)
 	rng := rand.New(rand.NewPCG(42, 43))
