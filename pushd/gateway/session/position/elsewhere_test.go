@@ -84,3 +84,13 @@ func TestPollFromAnotherNodeLosesOnlyItsMemberList(t *testing.T) {
 		t.Errorf("got %v, want a gap for the list first", frames)
 	}
 }
+
+func TestHelloWaitsForTheRecall(t *testing.T) {
+	peers := waitingPeers{finish: make(chan func(), 1)}
+	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Others = peers })
+	began := time.Now()
+	r.WS("user=ann&resume=1&last=other-1") // returns with the hello, although the other node never responds
+	if waited := time.Since(began); waited < time.Second/2 {
+		t.Errorf("the hello came after %v", waited)
+	}
+}

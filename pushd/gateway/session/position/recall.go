@@ -1,6 +1,8 @@
 package position
 
 import (
+	"time"
+
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
@@ -11,10 +13,30 @@ import (
 // recall is a request for the replay buffer of a client's previous node. Until the response arrives, new messages
 // with a position wait in this node's replay buffer.
 type recall struct {
-	query      replay.Request
-	last       string // the position that the client has sent
-	incomplete bool   // see Start
-	timeoutMS  uint32 // see Start.Finish
+	query       replay.Request
+	last        string // the position that the client has sent
+	incomplete  bool   // see Start
+	timeoutMS   uint32 // see Start.Finish
+	pausedUntil int64  // 0 if the output is not paused
+}
+
+// The hello waits for the recall, because only then do the owners route the client's groups to this node.
+// helloWaitMax keeps a failed previous node from delaying the client further; a gap covers the remaining time.
+const helloWaitMax = time.Second
+
+func (t *Tracker) endPause(h push.Handle, r *recall) {
+	if r != nil && r.pausedUntil != 0 {
+		r.pausedUntil = 0
+		t.out.Unpause(h)
+	}
+}
+
+func (t *Tracker) endOverduePauses() {
+	for h, r := range t.recalls {
+		if t.loop.Now() >= r.pausedUntil {
+			t.endPause(h, r)
+		}
+	}
 }
 
 func (t *Tracker) recalling(slot uint32) bool {
@@ -25,6 +47,8 @@ func (t *Tracker) recalling(slot uint32) bool {
 func (t *Tracker) startRecall(slot uint32, r *recall) {
 	h := t.conns.Handle(slot)
 	t.recalls[h] = r
+	r.pausedUntil = t.loop.Now() + int64(helloWaitMax)
+	t.out.Pause(h)
 	done := func(query *replay.Request, buffer *replay.Snapshot) {
 		running := t.loop.Call(func() { t.finishRecall(h, query, buffer) })
 		if !running {
@@ -42,6 +66,7 @@ func (t *Tracker) startRecall(slot uint32, r *recall) {
 func (t *Tracker) finishRecall(h push.Handle, query *replay.Request, buffer *replay.Snapshot) {
 	r := t.recalls[h]
 	delete(t.recalls, h)
+	t.endPause(h, r)
 	c := t.conns.At(h)
 	if r == nil || c == nil || !c.Receiving() {
 		buffer.Release()

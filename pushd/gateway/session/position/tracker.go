@@ -168,6 +168,7 @@ func (t *Tracker) Refill(slot uint32, c *conn.Conn, empty bool) bool {
 func (t *Tracker) Tick() {
 	t.stored.retry()
 	t.departed.expire(t.loop.Now())
+	t.endOverduePauses()
 	t.retries.expire(t.loop.Now())
 }
 
