@@ -137,3 +137,23 @@ func TestResetBeginsAnew(t *testing.T) {
 		t.Error("an empty queue has an oldest message")
 	}
 }
+
+// Together, the queues may hold more than the node's 64 MiB.
+func TestStalledQueuesLeaveMemoryForOthers(t *testing.T) {
+	b := newBench(t, 2000, "queue.bytes_max", "32MiB")
+	defer b.close()
+	var queues [slots]Q
+	for i := range uint32(2000) {
+		b.set.Offer(&queues[i%slots], i%slots, b.message(60_000, slab.Meta{}), 0, 0)
+		b.set.Bin().Flush()
+		if dropped := b.set.Dropped[push.DropOverflow]; i == 900 && dropped > 0 {
+			t.Errorf("%d messages were dropped while there was memory", dropped)
+		}
+	}
+	for i := range queues {
+		if seqs := b.seqs(&queues[i]); seqs[len(seqs)-1] != queues[i].Seq {
+			t.Errorf("queue %d lacks its newest message", i)
+		}
+		b.set.Discard(&queues[i], uint32(i), push.DropClosed)
+	}
+}

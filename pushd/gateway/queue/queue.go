@@ -137,7 +137,13 @@ func (s *Set) grow(q *Q, n int, bytes int64) {
 }
 
 func (s *Set) fits(q *Q, n uint32) bool {
-	return int64(q.Count) < s.Knobs.MessagesMax.Get() && int64(q.Bytes)+int64(n) <= s.Knobs.Bytes(q.App)
+	return int64(q.Count) < s.Knobs.MessagesMax.Get() && int64(q.Bytes)+int64(n) <= s.Knobs.Bytes(q.App) && !s.mustYield(q)
+}
+
+// mustYield reports whether a long queue counts as full because the node's memory for messages is nearly used up.
+// A few stalled clients would otherwise stop the messages to all clients.
+func (s *Set) mustYield(q *Q) bool {
+	return q.Count > 0 && int64(q.Bytes) >= s.Knobs.Bytes(q.App)/8 && s.msgs.Bytes() >= s.msgs.Max()/16*15
 }
 
 func (s *Set) policy(m *slab.Meta) push.Policy {
@@ -146,7 +152,7 @@ func (s *Set) policy(m *slab.Meta) push.Policy {
 
 // Room tells whether a message of n bytes would fit into the first half of a queue.
 func (s *Set) Room(q *Q, n int) bool {
-	return q.Count == 0 || int64(q.Count) < s.Knobs.MessagesMax.Get()/2 && int64(q.Bytes)+int64(n) <= s.Knobs.Bytes(q.App)/2
+	return q.Count == 0 || int64(q.Count) < s.Knobs.MessagesMax.Get()/2 && int64(q.Bytes)+int64(n) <= s.Knobs.Bytes(q.App)/2 && !s.mustYield(q)
 }
 
 // makeRoom applies the class's policy to a full queue. What the inbox has is not for
