@@ -33,7 +33,7 @@ func (p *Server) serveSend(w http.ResponseWriter, r *http.Request, all bool) {
 		p.repeatSends(direct, r, all)
 	}
 	limit := p.broker.Knobs.BodyBytes.Get()
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, limit))
+	body, err := readSend(w, r, limit)
 	if err != nil {
 		refuseBody(w, err, limit)
 		return
@@ -41,6 +41,13 @@ func (p *Server) serveSend(w http.ResponseWriter, r *http.Request, all bool) {
 	if p.takeSend(r.Context(), w, body, all, r.URL.Query().Get("here") == "1", wait) {
 		httpconn.PutBack(w, r, body)
 	}
+}
+
+func readSend(w http.ResponseWriter, r *http.Request, limit int64) ([]byte, error) {
+	if direct, ok := w.(*httpconn.Response); ok && r.ContentLength <= limit {
+		return direct.RequestBody(), nil
+	}
+	return io.ReadAll(http.MaxBytesReader(w, r.Body, limit))
 }
 
 // repeatSends answers the next requests with the same head without routing them or looking up their token again.

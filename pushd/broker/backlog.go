@@ -3,6 +3,7 @@ package broker
 import (
 	"cmp"
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/pushfleet/pushfleet/pushd/message"
@@ -13,6 +14,11 @@ import (
 const (
 	backlogWait = time.Second // a longer wait is a sign of overload
 	backlogMin  = 256         // calls that may always wait
+
+	// A call is large from placeBytes of data, and takes another place in the window for each placeBytes.
+	placeBytes = 4 << 10
+	// The large calls of an application may hold a quarter of memory.message_bytes_max, but at least largeMin.
+	largeMin = 16 << 20
 )
 
 // backlogs are those of one application, so that a busy application does not cause refusals for a quiet one.
@@ -21,6 +27,7 @@ type backlogs struct {
 	window *overload.Window
 	slot   overload.Queue // the calls that wait for the window or for a slot of publish.concurrency
 	store  overload.Queue // the calls whose messages are not stored yet
+	large  atomic.Int64   // bytes of the large calls in progress
 }
 
 func newBacklogs(cpu *overload.CPU) backlogs {
@@ -52,6 +59,9 @@ func (p *Broker) backlogsOf(messages []*message.Message) *backlogs {
 // openUnlessBusy is open for a call that may be refused under overload. awaitsStore says that Finish will wait
 // for the store.
 func (c *Call) openUnlessBusy(ctx context.Context, q *backlogs, stores, awaitsStore bool, now int64) error {
+	if !c.reserveMemory(q) { // without a delay, during which the request would keep its memory
+		return ErrBusy
+	}
 	err := ErrBusy
 	if !q.slot.Refuses(now) && !(stores && q.store.Refuses(now)) {
 		if awaitsStore { // before the slot, or the calls that wait for it would exceed the store's limit together
@@ -61,19 +71,41 @@ func (c *Call) openUnlessBusy(ctx context.Context, q *backlogs, stores, awaitsSt
 			return nil
 		}
 		c.storing.Cancel()
-		c.window.Leave()
+		c.window.Leave(c.places())
 	}
 	if err == ErrBusy {
 		time.Sleep(c.p.pacer.Delay(c.p.Clock()))
 	}
+	c.freeMemory()
 	return err
+}
+
+func (c *Call) places() int64 { return 1 + c.bytes/placeBytes }
+
+// reserveMemory returns false if the application's large calls already hold all their memory.
+func (c *Call) reserveMemory(q *backlogs) bool {
+	if c.bytes < placeBytes {
+		return true
+	}
+	if q.large.Load() >= max(c.p.Messages.Max()/4, largeMin) {
+		return false
+	}
+	c.reserved = &q.large
+	c.reserved.Add(c.bytes)
+	return true
+}
+
+func (c *Call) freeMemory() {
+	if c.reserved != nil {
+		c.reserved.Add(-c.bytes)
+	}
 }
 
 // awaitTurn passes the window and opens the call. It returns ErrBusy if that took too long.
 func (c *Call) awaitTurn(ctx context.Context, q *backlogs, now int64) error {
 	entry := q.slot.Join(now)
 	if !c.corked { // the caller of Start would wait for its own calls; MayOverlap limits them
-		if err := q.window.Enter(ctx); err != nil {
+		if err := q.window.Enter(ctx, c.places()); err != nil {
 			entry.Cancel()
 			return err
 		}

@@ -1,6 +1,7 @@
 package broker_test
 
 import (
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -98,4 +99,35 @@ func TestOverloadIsRefused(t *testing.T) {
 	}
 	f(true)
 	f(false)
+}
+
+func TestLargeCallsAreLimitedByMemory(t *testing.T) {
+	r := brokertest.New(t)
+	r.Broker.Receipts = receipt.NewTable(receipt.OpenMax)
+	r.Apps = apps.New(knob.NewRegistry(), []string{"quiet"})
+	var calls []broker.Call
+	start := func(user string, size int) error {
+		call, err := r.Start(t.Context(), broker.Options{MayRefuse: true}, parse(t, `{"user":"`+user+`","data":"`+strings.Repeat("x", size)+`"}`))
+		if err == nil {
+			calls = append(calls, call)
+		}
+		return err
+	}
+	for range 2 { // finished and refused calls free their memory
+		for range 400 {
+			if err := start("bob", 60_000); err != nil && err != broker.ErrBusy {
+				t.Fatal(err)
+			}
+		}
+		if want := (16 << 20) / 60_000; len(calls) < want || len(calls) > want+1 {
+			t.Errorf("%d calls are in progress, want %d", len(calls), want)
+		}
+		if start("bob", 100) != nil || start("quiet:ann", 60_000) != nil {
+			t.Error("a small call or another application was refused")
+		}
+		for i := range calls {
+			_, _ = calls[i].Finish(t.Context())
+		}
+		calls = nil
+	}
 }

@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
@@ -38,6 +39,8 @@ type Call struct {
 	receipt   *receipt.Receipt
 	until     int64 // end of the wait for outcomes, on the node's clock; 0 if there is no wait
 	weight    int
+	bytes     int64            // of the messages' data
+	reserved  *atomic.Int64    // nil unless bytes are counted there
 	storing   overload.Entry   // zero if no outcome of the store is awaited
 	window    *overload.Window // nil if the call has no place in one
 	corked    bool
@@ -65,6 +68,7 @@ func (p *Broker) start(ctx context.Context, o Options, corked bool, messages []*
 	c := Call{p: p, corked: corked}
 	for _, m := range messages {
 		c.weight += m.Weight()
+		c.bytes += int64(len(m.Data))
 		meterGroups(o.Meter, m)
 	}
 	o.Meter.Published(o.Token, c.weight)
@@ -134,7 +138,8 @@ func (c *Call) Finish(ctx context.Context, messages ...*message.Message) (receip
 		cancel()
 		counts = c.receipt.Counts()
 	}
-	c.window.Leave()
+	c.window.Leave(c.places())
+	c.freeMemory()
 	if counts.Stored > 0 {
 		c.storing.Done(p.Clock)
 	} else {

@@ -49,6 +49,8 @@ type conn struct {
 	responses []byte   // not written yet
 	deferred  []func() // see Response.Defer
 
+	reserved      reservation
+	keepsLarge    bool      // see trimBuffer
 	writeDeadline time.Time // zero if it is not known
 	bodyErr       error     // why the current body is incomplete; further reads return it
 
@@ -88,6 +90,8 @@ func (c *conn) secure() bool { return c.stream != c.socket }
 // serve handles requests until the connection ends.
 func (c *conn) serve() {
 	hijacked := false
+	defer c.releaseLarge()
+	defer c.reserved.end()
 	defer func() {
 		if problem := recover(); problem != nil {
 			c.server.logf("panic serving %s: %v\n%s", c.remote, problem, debug.Stack())
@@ -110,6 +114,9 @@ func (c *conn) serve() {
 		case size == 0 || size > len(c.unread):
 			if c.flush() != nil {
 				return
+			}
+			if size > len(c.buf) {
+				c.growFor(size)
 			}
 			if began.IsZero() && len(c.unread) > 0 {
 				began = time.Now()
@@ -149,6 +156,9 @@ func (c *conn) skipLineEnds() {
 // nil without new bytes if the connection is to move.
 func (c *conn) receive(began time.Time, hasHead bool) error {
 	idle := began.IsZero()
+	if idle {
+		c.trimBuffer()
+	}
 	switch {
 	case idle && c.server.closing():
 		return net.ErrClosed

@@ -10,18 +10,19 @@ import (
 
 // Response is the http.ResponseWriter of a request that is answered directly.
 type Response struct {
-	c      *conn
-	header http.Header
-	status int
-	body   []byte
-	json   bool   // see WriteJSON
-	lines  string // see WriteJSON
-	back   bool   // see PutBack
-	more   bool   // bytes of a further request follow
-	later  func() // see Defer
-	now    time.Time
-	date   []byte
-	dated  int64 // the Unix time in date
+	c       *conn
+	header  http.Header
+	status  int
+	body    []byte
+	json    bool   // see WriteJSON
+	lines   string // see WriteJSON
+	back    bool   // see PutBack
+	more    bool   // bytes of a further request follow
+	later   func() // see Defer
+	now     time.Time
+	date    []byte
+	request []byte // see RequestBody
+	dated   int64  // the Unix time in date
 }
 
 // Header implements http.ResponseWriter.
@@ -40,6 +41,9 @@ func (w *Response) Write(b []byte) (int, error) {
 func (w *Response) WriteJSON(lines, body string) {
 	w.json, w.lines, w.body = true, lines, append(w.body, body...)
 }
+
+// RequestBody returns the body of the request without copying it. It is valid until the handler returns.
+func (w *Response) RequestBody() []byte { return w.request }
 
 // Repeat has f answer the connection's next requests in place of the handler, while their head differs only in
 // Content-Length. f writes to w. If f returns false without writing, the handler gets the request.
@@ -65,6 +69,8 @@ func (w *Response) reset() {
 
 // answer handles the request of a size at the start of the buffer. It returns false if the connection must end.
 func (c *conn) answer(size int) bool {
+	c.reserved.received()
+	defer c.reserved.end()
 	h, w := &c.head, &c.response
 	if w.header == nil {
 		w.c, w.header = c, http.Header{}
@@ -79,7 +85,9 @@ func (c *conn) answer(size int) bool {
 		r.Header, r.URL = r.Header.Clone(), new(*r.URL) // the handler may change them
 		r.Header["Content-Length"] = []string{strconv.Itoa(len(body))}
 		r.RemoteAddr, r.ContentLength, r.Body = c.remote, int64(len(body)), io.NopCloser(bytes.NewReader(body))
+		w.request = body
 		c.server.serveRequest(w, r)
+		w.request = nil
 	}
 	if w.back {
 		c.moved()

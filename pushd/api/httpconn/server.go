@@ -14,6 +14,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/pushfleet/pushfleet/internal/httplimit"
 )
 
@@ -21,6 +23,8 @@ import (
 type Server struct {
 	// OnHandshake, if set before Serve, gets the result of each TLS handshake.
 	OnHandshake func(peer net.Addr, err error)
+	// Buffers, if set before Serve, limits the bytes of the buffers that grow for direct requests. It needs at least 64 KiB.
+	Buffers *semaphore.Weighted
 
 	http    *http.Server
 	handler http.Handler // the original Handler
@@ -33,6 +37,8 @@ type Server struct {
 	stop    func()
 	give    atomic.Pointer[giver] // set by Begin
 	changes sync.RWMutex          // held for reading by each PUT and DELETE request
+
+	largeIdle atomic.Int64 // see conn.trimBuffer
 
 	mu    sync.Mutex
 	conns map[*conn]struct{}

@@ -105,7 +105,7 @@ func TestWindowLimitsOnlyWhileTheCPUIsBusy(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), patience)
 			defer cancel()
 			for range calls {
-				if err := w.Enter(ctx); err != want {
+				if err := w.Enter(ctx, 1); err != want {
 					t.Fatalf("got %v, want %v", err, want)
 				}
 			}
@@ -113,8 +113,11 @@ func TestWindowLimitsOnlyWhileTheCPUIsBusy(t *testing.T) {
 		time.Sleep(time.Second)
 		f(windowMin, time.Second, nil)
 		f(1, time.Second, context.DeadlineExceeded)
-		time.AfterFunc(time.Second/2, w.Leave)
+		time.AfterFunc(time.Second/2, func() { w.Leave(1) })
 		f(1, time.Second, nil)
+		w.Leave(10)
+		_ = w.Enter(t.Context(), 10)
+		f(1, time.Second, context.DeadlineExceeded)
 		f(5000, 10*time.Second, nil)
 	})
 }

@@ -29,8 +29,8 @@ func NewWindow(cpu *CPU, most int64) *Window {
 	return &Window{cpu: cpu, most: most, first: make(chan struct{}, 1)}
 }
 
-// Enter waits for a place. Leave must follow, unless it returns the error of ctx.
-func (w *Window) Enter(ctx context.Context) error {
+// Enter waits until the window is not full, and takes a number of places. Leave must follow, unless it returns the error of ctx.
+func (w *Window) Enter(ctx context.Context, places int64) error {
 	if len(w.first) > 0 || w.full() {
 		select {
 		case w.first <- struct{}{}:
@@ -45,14 +45,14 @@ func (w *Window) Enter(ctx context.Context) error {
 			time.Sleep(windowPause)
 		}
 	}
-	w.active.Add(1)
+	w.active.Add(places)
 	return nil
 }
 
-// Leave frees a place. It ignores a nil Window.
-func (w *Window) Leave() {
+// Leave frees the places. It ignores a nil Window.
+func (w *Window) Leave(places int64) {
 	if w != nil {
-		w.active.Add(-1)
+		w.active.Add(-places)
 	}
 }
 
