@@ -22,7 +22,7 @@ func secureCause(err error) string {
 			begins, ends, time.Now().Format(time.DateTime))
 	}
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
-		return "certificate signed by unknown authority: give the fleet's CA with pushctl --keeper-ca FILE, or keeper_ca in the context; after a restore or recovery, join again as an operator"
+		return "certificate signed by unknown authority: give the fleet's CA with pushctl --keeper-ca FILE, or keeper_ca in the context; on a joined host or after a restore or recovery, join again as an operator"
 	}
 	_, record := errors.AsType[tls.RecordHeaderError](err)
 	switch {
