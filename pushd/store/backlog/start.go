@@ -2,7 +2,6 @@ package backlog
 
 import (
 	"context"
-	"time"
 
 	"github.com/pushfleet/pushfleet/pushd/store"
 	"github.com/pushfleet/pushfleet/pushd/store/acks"
@@ -101,29 +100,17 @@ func (r *Reader) addParts(q *request) {
 	}
 }
 
-// answerPastEnd takes over a request whose position lies past the end of the stream. A leader can be a
-// moment behind the replica that the position came from, so a replicated store is asked twice.
+// answerPastEnd takes over a request whose position lies past the end of the stream.
 func (r *Reader) answerPastEnd(a store.Ask) bool {
 	switch stored, err := r.log.Reaches(a.After); {
 	case stored:
 		return false
 	case err != nil:
 		a.Got(&store.Batch{Err: err})
-	case r.client.Replicas > 1:
-		time.AfterFunc(streams.RetryDelay, func() { r.recheckEnd(a) })
 	default:
 		a.Got(&store.Batch{Rewound: true, From: r.log.Began()})
 	}
 	return true
-}
-
-func (r *Reader) recheckEnd(a store.Ask) {
-	switch stored, err := r.log.Reaches(a.After); {
-	case err == nil && !stored:
-		a.Got(&store.Batch{Rewound: true, From: r.log.Began()})
-	case err != nil || !r.Read(a):
-		a.Got(&store.Batch{Err: store.ErrUnavailable})
-	}
 }
 
 // missedImport reports whether a position of the main shard may need a restore that the node has not noticed yet.
@@ -134,7 +121,7 @@ func (r *Reader) missedImport(ctx context.Context, position uint64) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, streams.RequestTimeout)
 	defer cancel()
-	s, err := r.client.LeaderStream(ctx)
+	s, err := r.client.LeaderStream(ctx, streams.Messages)
 	return err != nil || streams.RestoredOf(s.CachedInfo()) != streams.RestoredSpan{}
 }
 

@@ -73,7 +73,7 @@ func (n *node) startGroupCursor(ctx context.Context, user string) error {
 	if err != nil || cursors[to].Seq != 0 {
 		return err
 	}
-	s, err := n.client.LeaderStream(ctx) // this node may not have read the newest messages yet
+	s, err := n.client.LeaderStream(ctx, streams.Messages) // this node may not have read the newest messages yet
 	if err != nil {
 		return errors.Join(store.ErrUnavailable, err)
 	}

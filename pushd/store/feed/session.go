@@ -137,9 +137,9 @@ func (s *session) CatchUp(at forward.Position) error {
 	if err != nil {
 		return err
 	}
-	records, err := s.client.JS.Stream(ctx, streams.Follows)
+	records, err := s.client.StreamUpto(ctx, streams.Follows, lastRecord)
 	if err == nil && (common < last || records.CachedInfo().State.LastSeq < lastRecord || !s.records.current()) {
-		err = streams.ErrRewound // or the leader is a moment behind a replica
+		err = streams.ErrRewound
 	}
 	return err
 }

@@ -19,7 +19,7 @@ func (l *Log) Reaches(seq uint64) (bool, error) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), streams.RequestTimeout)
 	defer cancel()
-	s, err := l.client.LeaderStream(ctx)
+	s, err := l.client.StreamUpto(ctx, streams.Messages, seq)
 	if err != nil {
 		return false, errors.Join(store.ErrUnavailable, err)
 	}
@@ -48,10 +48,6 @@ func (l *Log) LeaderHas(ctx context.Context, seq uint64) bool {
 func (l *Log) checkHistory(ctx context.Context) error {
 	last := l.last.Load()
 	common, err := l.CommonHistory(ctx, last)
-	if err == nil && common < last && l.client.Replicas > 1 { // the leader may be a moment behind the replica that was read
-		streams.Sleep(ctx, streams.RetryDelay)
-		common, err = l.CommonHistory(ctx, last)
-	}
 	if err != nil || common == last {
 		return err
 	}
@@ -70,7 +66,7 @@ func (l *Log) checkHistory(ctx context.Context) error {
 func (l *Log) CommonHistory(ctx context.Context, last uint64) (uint64, error) {
 	ctx, cancel := context.WithTimeout(ctx, streams.RequestTimeout)
 	defer cancel()
-	s, err := l.client.LeaderStream(ctx)
+	s, err := l.client.StreamUpto(ctx, streams.Messages, last)
 	if err != nil {
 		return 0, err
 	}

@@ -115,10 +115,10 @@ func (c *Client) Purge(ctx context.Context, stream, subject string, upto uint64)
 	})
 }
 
-// LeaderStream returns the stream of messages with its state as the leader has it.
-func (c *Client) LeaderStream(ctx context.Context) (jetstream.Stream, error) {
-	s, err := c.JS.Stream(ctx, Messages)
-	if err == nil && c.Replicas > 1 && s.CachedInfo().Cluster != nil && s.CachedInfo().Cluster.Leader == "" {
+// LeaderStream returns a stream with its state as the leader has it. A follower may be ahead; see StreamUpto.
+func (c *Client) LeaderStream(ctx context.Context, stream string) (jetstream.Stream, error) {
+	s, err := c.JS.Stream(ctx, stream)
+	if err == nil && !HasLeader(s.CachedInfo()) {
 		err = store.ErrUnavailable
 	}
 	return s, err

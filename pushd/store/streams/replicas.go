@@ -73,6 +73,11 @@ func peerID(node string) (id string) {
 }
 
 // HasLeader reports whether a description comes from the stream's leader. Any other may be out of date.
+// A follower that answers can name a leader too, but lists it among the other replicas.
 func HasLeader(info *jetstream.StreamInfo) bool {
-	return info.Cluster == nil || info.Config.Replicas <= 1 || info.Cluster.Leader != ""
+	c := info.Cluster
+	if c == nil || info.Config.Replicas <= 1 {
+		return true
+	}
+	return c.Leader != "" && !slices.ContainsFunc(c.Replicas, func(p *jetstream.PeerInfo) bool { return p.Name == c.Leader })
 }
