@@ -16,7 +16,7 @@ const (
 	backlogMin  = 256         // calls that may always wait
 
 	// A call is large from placeBytes of data, and takes another place in the window for each placeBytes.
-	placeBytes = 4 << 10
+	placeBytes = overload.PlaceBytes
 	// The large calls of an application may hold a quarter of memory.message_bytes_max, but at least largeMin.
 	largeMin = 16 << 20
 )

@@ -38,8 +38,8 @@ func (s *slowStore) Write(w *store.Write) bool {
 	return true
 }
 
-// slowBroker returns a function that publishes to a slowStore.
-func slowBroker(t *testing.T, blocks bool) (publish func(user string, mayRefuse bool) error) {
+// busyBroker returns a broker with a busy CPU and a slowStore.
+func busyBroker(t *testing.T, blocks bool) *broker.Broker {
 	r, began := brokertest.New(t, "publish.concurrency", "1"), time.Now()
 	config := r.Broker.Config
 	config.CPU = &overload.CPU{Limit: func() float64 { return 0.07 }, Spent: func() time.Duration { return time.Since(began) }}
@@ -48,6 +48,12 @@ func slowBroker(t *testing.T, blocks bool) (publish func(user string, mayRefuse 
 	r.Broker.Receipts = receipt.NewTable(receipt.OpenMax)
 	r.Apps = apps.New(knob.NewRegistry(), []string{"quiet"})
 	r.Inbox = &slowStore{broker: r.Broker, blocks: blocks}
+	return r.Broker
+}
+
+// slowBroker returns a function that publishes to a busyBroker.
+func slowBroker(t *testing.T, blocks bool) (publish func(user string, mayRefuse bool) error) {
+	r := busyBroker(t, blocks)
 	return func(user string, mayRefuse bool) error {
 		_, err := r.Publish(t.Context(), broker.Options{Wait: time.Second, MayRefuse: mayRefuse}, parse(t, `{"user":"`+user+`","data":1,"class":"stored"}`))
 		return err
@@ -130,4 +136,44 @@ func TestLargeCallsAreLimitedByMemory(t *testing.T) {
 		}
 		calls = nil
 	}
+}
+
+func TestStreamsSlowDownBeforeOtherApplicationsSuffer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := busyBroker(t, false)
+		b.CPU.Busy() // begins the measurement
+		time.Sleep(time.Second)
+		const streams, each = 8, 1000
+		began := time.Now()
+		var flood sync.WaitGroup
+		for range streams {
+			m := parse(t, `{"user":"bob","class":"stored","data":"`+strings.Repeat("x", 8000)+`"}`)
+			s, err := b.OpenStream(broker.Caller{}, true)
+			if err != nil {
+				t.Fatal(err)
+			}
+			flood.Go(func() {
+				defer s.Close()
+				for range each {
+					s.Begin()
+					s.Add(m)
+					s.End()
+				}
+				if _ = s.Receipt.Wait(t.Context()); s.Receipt.Counts().Stored != each {
+					t.Errorf("a stream has the outcomes %+v", s.Receipt.Counts())
+				}
+			})
+		}
+		for _, user := range []string{"quiet:ann", "bob"} {
+			time.Sleep(time.Second)
+			at := time.Now()
+			counts, err := b.Publish(t.Context(), broker.Options{Wait: time.Second, MayRefuse: true}, parse(t, `{"user":"`+user+`","data":1,"class":"stored"}`))
+			if counts.Stored != 1 || time.Since(at) > 250*time.Millisecond {
+				t.Errorf("%s: %+v, %v after %v", user, counts, err, time.Since(at))
+			}
+		}
+		if flood.Wait(); time.Since(began) > (streams*each+10)*time.Millisecond {
+			t.Errorf("the flood took %v, so the store was not kept busy", time.Since(began))
+		}
+	})
 }

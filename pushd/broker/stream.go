@@ -8,7 +8,11 @@ import (
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/message"
 	"github.com/pushfleet/pushfleet/pushd/message/receipt"
+	"github.com/pushfleet/pushfleet/pushd/meter/overload"
 )
+
+// streamedOverhead is added to the size of a streamed message, for the work that does not depend on its data.
+const streamedOverhead = 256
 
 // Stream publishes many messages in batches, and collects all outcomes in one receipt. Each batch is a Begin, any
 // number of Add, and an End. A Stream belongs to one goroutine and does not allocate per message.
@@ -20,6 +24,13 @@ type Stream struct {
 	conn      net.Conn // guarded by the broker's mutex; nil before Track
 	begun     bool     // the stream holds a slot of publish.concurrency
 	unmetered int      // messages of this batch; counting each would lock the meter for every message
+
+	window  *overload.Window // of the application that the last batch began with; nil before the first batch
+	bytes   int64            // of the last batch
+	entered *overload.Window // in which this batch holds places; or nil
+	places  int64
+	ctx     context.Context // done when the stream is interrupted
+	cancel  context.CancelFunc
 }
 
 // OpenStream returns a Stream, which must be closed. If the caller does not wait for each outcome, lazy lets other
@@ -38,6 +49,7 @@ func (p *Broker) OpenStream(c Caller, lazy bool) (*Stream, error) {
 		return nil, ErrBusy
 	}
 	s.b.patient, s.b.token, s.b.meter = lazy, c.Token, c.Meter
+	s.ctx, s.cancel = context.WithCancel(context.Background())
 	p.streams[s] = struct{}{}
 	p.running.Add(1)
 	return s, nil
@@ -55,25 +67,40 @@ func (s *Stream) Track(c net.Conn) {
 }
 
 func (s *Stream) interrupt() {
+	s.cancel()
 	if s.conn != nil {
 		_ = s.conn.SetReadDeadline(time.Unix(1, 0))
 	}
 }
 
-// Begin starts a batch, and waits for a slot of publish.concurrency. The caller must not block until End.
-// If the successor process has taken over, Begin returns false and nothing may be added.
+// Begin starts a batch, and waits for its application's window and a slot of publish.concurrency. The caller must
+// not block until End. If the successor process has taken over, Begin returns false and nothing may be added.
 func (s *Stream) Begin() bool {
 	p := s.b.p
 	s.b.begin(s.Receipt) // before waiting, which is part of the latency
+	// The batch is not parsed yet, so the last batch serves as an estimate.
+	if s.places = s.bytes / placeBytes; s.window != nil && s.window.Enter(s.ctx, s.places) == nil {
+		s.entered = s.window
+	}
 	p.acquire()
 	if s.begun = !p.moved.Load(); !s.begun {
-		p.release()
+		s.release()
 	}
 	return s.begun
 }
 
+func (s *Stream) release() {
+	s.entered.Leave(s.places)
+	s.entered = nil
+	s.b.p.release()
+}
+
 // Add routes a message that has passed Check and Admit. The caller may reuse it afterwards.
 func (s *Stream) Add(m *message.Message) {
+	if s.b.tally.Lines == 0 {
+		s.window, s.bytes = s.b.p.backlogsOf([]*message.Message{m}).window, 0
+	}
+	s.bytes += int64(m.Weight()) * int64(len(m.Data)+streamedOverhead)
 	s.unmetered += m.Weight()
 	meterGroups(s.b.meter, m)
 	s.b.tally.Lines++
@@ -93,11 +120,12 @@ func (s *Stream) End() (added uint64) {
 		return 0
 	}
 	b := s.b
-	defer b.p.release()
+	defer s.release()
 	b.meter.Published(b.token, s.unmetered)
 	s.begun, s.unmetered = false, 0
 	if added = b.tally.Lines; added > 0 {
 		b.post(b.p.Knobs.InboxWait.Get())
+		s.Receipt.Charge(&s.window.Streamed, s.bytes)
 	}
 	return added
 }
@@ -105,6 +133,7 @@ func (s *Stream) End() (added uint64) {
 // Close closes the stream and its receipt. It must be called once.
 func (s *Stream) Close() {
 	p := s.b.p
+	s.cancel()
 	s.Receipt.Close()
 	p.mu.Lock()
 	delete(p.streams, s)

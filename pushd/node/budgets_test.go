@@ -27,6 +27,6 @@ func TestBudgetsFitTheMemoryLimit(t *testing.T) {
 	}
 	f(0, "")
 	f(2<<30, "gc=1GiB")
-	f(1<<30, "conns=128MiB gc=512MiB history=8MiB inbox=64MiB link=8MiB memory=256MiB replay=32MiB replay=32MiB")
-	f(1, "conns=8MiB gc=64MiB history=1MiB inbox=4MiB link=4MiB memory=16MiB replay=2MiB replay=2MiB")
+	f(1<<30, "conns=128MiB gc=512MiB history=8MiB inbox=64MiB inbox=8MiB link=8MiB memory=256MiB replay=32MiB replay=32MiB")
+	f(1, "conns=8MiB gc=64MiB history=1MiB inbox=4MiB inbox=2MiB link=4MiB memory=16MiB replay=2MiB replay=2MiB")
 }

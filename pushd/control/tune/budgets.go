@@ -30,6 +30,7 @@ func FitMemory(r *knob.Registry, limit int64) error {
 		values["replay.bytes_max"] = share(32, 2)
 		values["replay.group_bytes_max"] = share(32, 2)
 		values["history.bytes_max"] = share(128, 1)
+		values["inbox.write_bytes_max"] = share(128, 2)
 		values["link.bytes_max"] = share(128, 4)
 	}
 	_, err := r.SetMany(values, "memory limit", fmt.Sprintf("the control group allows %dMiB", limit>>20))

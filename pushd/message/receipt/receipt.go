@@ -7,6 +7,7 @@ package receipt
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/message"
@@ -63,7 +64,9 @@ type Receipt struct {
 	pending uint64
 	counts  [outcomes]uint64
 	seq     uint64
-	then    func() // see Then
+	then    func()        // see Then
+	budget  *atomic.Int64 // see Charge
+	charged int64
 }
 
 // Counts is a receipt at one moment.
@@ -148,6 +151,9 @@ func (r *Receipt) add(reason push.DropReason, n, done uint32) {
 	r.counts[reason] += uint64(n)
 	var then func()
 	if done > 0 && r.pending > 0 {
+		if r.charged > 0 {
+			r.refund(r.charged * int64(min(r.pending, uint64(done))) / int64(r.pending))
+		}
 		if r.pending -= min(r.pending, uint64(done)); r.pending == 0 {
 			then, r.then = r.then, nil
 			select {
@@ -159,6 +165,30 @@ func (r *Receipt) add(reason push.DropReason, n, done uint32) {
 	r.mu.Unlock()
 	if then != nil {
 		then()
+	}
+}
+
+// Charge adds an amount to a budget while items are pending. Each settled item refunds an equal share, and Close
+// refunds the rest. What remains of earlier charges moves to this budget.
+func (r *Receipt) Charge(budget *atomic.Int64, amount int64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.pending == 0 {
+		return
+	}
+	if budget != r.budget {
+		amount += r.charged
+		r.refund(r.charged)
+		r.budget = budget
+	}
+	r.charged += amount
+	budget.Add(amount)
+}
+
+func (r *Receipt) refund(amount int64) {
+	if amount > 0 {
+		r.charged -= amount
+		r.budget.Add(-amount)
 	}
 }
 
@@ -238,5 +268,8 @@ func (r *Receipt) Close() {
 		r.t.mu.Lock()
 		delete(r.t.open, r.id)
 		r.t.mu.Unlock()
+		r.mu.Lock()
+		r.refund(r.charged)
+		r.mu.Unlock()
 	}
 }

@@ -10,6 +10,8 @@ import (
 const (
 	windowPerCore = 2560
 	windowMin     = 256
+	// PlaceBytes of data take one place.
+	PlaceBytes = 4 << 10
 	// windowPause lets the places of several calls become free, so that the next calls share their writes.
 	windowPause = 2 * time.Millisecond
 )
@@ -18,6 +20,10 @@ const (
 // and it can still be refused, and not in the links between nodes. With CPU time to spare there is no limit,
 // because the calls are then waiting for a slow or distant receiver. Its methods may be called from any goroutine.
 type Window struct {
+	// Streamed is the size of the streamed messages without an outcome. They take places too, but no call waits
+	// for them.
+	Streamed atomic.Int64
+
 	cpu    *CPU
 	most   int64
 	active atomic.Int64
@@ -57,6 +63,6 @@ func (w *Window) Leave(places int64) {
 }
 
 func (w *Window) full() bool {
-	n := w.active.Load()
+	n := w.active.Load() + w.Streamed.Load()/PlaceBytes
 	return n >= windowMin && n >= min(w.most, int64(windowPerCore*w.cpu.Cores())) && w.cpu.Busy()
 }

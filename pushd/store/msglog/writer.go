@@ -19,11 +19,8 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
 )
 
-// Limits of the writes in progress, besides inbox.writes_max.
-const (
-	bytesMax     = 64 << 20
-	remindersMax = 1024 // writes with a reminder
-)
+// remindersMax limits the writes in progress that have a reminder.
+const remindersMax = 1024
 
 // WriterConfig is the input of NewWriter. All functions are required, and must not wait.
 type WriterConfig struct {
@@ -114,7 +111,10 @@ func (w *Writer) waiting() int64 { return int64(len(w.queue) + cap(w.free) - len
 // Write implements store.Writer.
 func (w *Writer) Write(m *store.Write) bool {
 	size := int64(len(m.Data))
-	if w.bytes.Load()+size > bytesMax || m.RemindAt != 0 && w.reminders.Load() >= remindersMax {
+	if used := w.bytes.Load(); used > 0 && used+size > w.client.Knobs.WriteBytes.Get() {
+		return false
+	}
+	if m.RemindAt != 0 && w.reminders.Load() >= remindersMax {
 		return false
 	}
 	p := &pendingWrite{size: len(m.Data), ticket: m.Ticket, since: time.Now(), remindAt: m.RemindAt}

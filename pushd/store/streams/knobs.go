@@ -8,15 +8,16 @@ import (
 
 // Knobs are the settings of the store.
 type Knobs struct {
-	Messages *knob.Int // of one user or group
-	Each     *knob.Int // bytes of one user or group
-	Age      *knob.Duration
-	Bytes    *knob.Int // of the whole store
-	Trim     *knob.Int // messages that lowering Messages, Age or Bytes may delete
-	Tries    *knob.Int
-	Timeout  *knob.Duration
-	Writes   *knob.Int
-	Cache    *knob.Int
+	Messages   *knob.Int // of one user or group
+	Each       *knob.Int // bytes of one user or group
+	Age        *knob.Duration
+	Bytes      *knob.Int // of the whole store
+	Trim       *knob.Int // messages that lowering Messages, Age or Bytes may delete
+	Tries      *knob.Int
+	Timeout    *knob.Duration
+	Writes     *knob.Int
+	WriteBytes *knob.Int
+	Cache      *knob.Int
 }
 
 // NewKnobs declares the knobs in r.
@@ -39,6 +40,8 @@ func NewKnobs(r *knob.Registry) Knobs {
 			5*time.Second, 10*time.Millisecond, 30*time.Second),
 		Writes: r.Int(knob.Spec{Name: "inbox.writes_max", Unit: "messages", Risk: knob.Low, Acts: knob.Restart,
 			Help: "Maximum number of concurrent writes to the message store. Beyond this limit, publishers wait."}, 4096, 16, 1<<20),
+		WriteBytes: r.Bytes(knob.Spec{Name: "inbox.write_bytes_max", Risk: knob.Low,
+			Help: "Maximum total size of a node's concurrent writes to the message store. Beyond this limit, publishers wait. Each replica holds several copies of a write in progress."}, 64<<20, 1<<20, 1<<30),
 		Cache: r.Bytes(knob.Spec{Name: "inbox.cache_bytes_max", Risk: knob.Low,
 			Help: "Memory limit for the cache of stored messages, which holds them for 5 to 30 s when many clients reconnect at once. Messages that do not fit are read from the store again."}, 128<<20, 0, 1<<36),
 	}
