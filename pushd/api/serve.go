@@ -44,7 +44,7 @@ func (p *Server) serveSend(w http.ResponseWriter, r *http.Request, all bool) {
 }
 
 func readSend(w http.ResponseWriter, r *http.Request, limit int64) ([]byte, error) {
-	if direct, ok := w.(*httpconn.Response); ok && r.ContentLength <= limit {
+	if direct, ok := w.(*httpconn.Response); ok && direct.RequestBody() != nil && r.ContentLength <= limit {
 		return direct.RequestBody(), nil
 	}
 	return io.ReadAll(http.MaxBytesReader(w, r.Body, limit))
@@ -299,6 +299,11 @@ func refusePublish(w http.ResponseWriter, err error) {
 }
 
 func refuseBody(w http.ResponseWriter, err error, limit int64) {
+	if errors.Is(err, httpconn.ErrBusy) {
+		w.Header().Set("Retry-After", "1")
+		refuse(w, http.StatusTooManyRequests, busyCode, err.Error())
+		return
+	}
 	var big *http.MaxBytesError
 	if errors.As(err, &big) {
 		refuse(w, http.StatusRequestEntityTooLarge, push.DropOversize.String(),

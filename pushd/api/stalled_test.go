@@ -7,7 +7,18 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
+
+	"github.com/pushfleet/pushfleet/pushd/api/httpconn"
 )
+
+func TestBodyWithoutMemoryIsBusy(t *testing.T) {
+	w, mux := httptest.NewRecorder(), http.NewServeMux()
+	newRig(t).api.Handle(mux)
+	mux.ServeHTTP(w, httptest.NewRequest("POST", "/v1/send", iotest.ErrReader(httpconn.ErrBusy)))
+	if w.Code != http.StatusTooManyRequests || w.Header().Get("Retry-After") != "1" || !strings.Contains(w.Body.String(), `"busy"`) {
+		t.Errorf("%d %v %s", w.Code, w.Header(), w.Body)
+	}
+}
 
 func TestStalledBodyIsTheCallersFault(t *testing.T) {
 	r := newRig(t)

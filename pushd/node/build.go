@@ -6,11 +6,10 @@ import (
 	"path/filepath"
 	"slices"
 
-	"golang.org/x/sync/semaphore"
-
 	"github.com/pushfleet/pushfleet/internal/build"
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/api"
+	"github.com/pushfleet/pushfleet/pushd/api/httpconn"
 	"github.com/pushfleet/pushfleet/pushd/api/private"
 	"github.com/pushfleet/pushfleet/pushd/broker"
 	"github.com/pushfleet/pushfleet/pushd/cluster/transit"
@@ -103,7 +102,7 @@ func (n *Node) build() error {
 	}
 	n.private.Servers = private.New(n.shared.Traffic, n.log)
 	n.private.OnHandshake = n.countAPIHandshake
-	n.private.Buffers = semaphore.NewWeighted(max(n.shared.Messages.Max()/8, 4<<20))
+	n.private.Uploads = httpconn.NewUploads(max(n.shared.Messages.Max()/8, 4<<20))
 	n.tap = n.newTap()
 	n.shared.Tap = n.tap
 	n.listen = listeners(&n.cfg)

@@ -1,12 +1,6 @@
 package httpconn
 
-import (
-	"testing"
-	"testing/synctest"
-	"time"
-
-	"golang.org/x/sync/semaphore"
-)
+import "testing"
 
 func TestFewIdleConnectionsKeepLargeBuffers(t *testing.T) {
 	server := &Server{}
@@ -28,26 +22,4 @@ func TestFewIdleConnectionsKeepLargeBuffers(t *testing.T) {
 	idle(bufferMin)
 	first.releaseLarge()
 	idle(bufferMax)
-}
-
-func TestLargeRequestsTakeTurns(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		server, began := &Server{Buffers: semaphore.NewWeighted(bufferMax)}, time.Now()
-		grow := func(after time.Duration) *conn {
-			t.Helper()
-			c := &conn{server: server, unread: []byte("POST")}
-			c.growFor(60_000)
-			if time.Since(began) != after || len(c.buf) < 60_000 || string(c.unread) != "POST" {
-				t.Fatalf("got %d bytes with %q after %v", len(c.buf), c.unread, time.Since(began))
-			}
-			return c
-		}
-		grow(0).reserved.end()
-		stalled := grow(0)
-		served := grow(receiveMax)
-		served.reserved.received()
-		stalled.reserved.end() // must not free the other request's memory
-		time.AfterFunc(time.Minute, served.reserved.end)
-		grow(receiveMax + time.Minute)
-	})
 }

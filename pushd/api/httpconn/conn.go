@@ -115,13 +115,13 @@ func (c *conn) serve() {
 			if c.flush() != nil {
 				return
 			}
-			if size > len(c.buf) {
-				c.growFor(size)
-			}
 			if began.IsZero() && len(c.unread) > 0 {
 				began = time.Now()
 			}
-			err := c.receive(began, size > 0)
+			err := c.receive(began, size)
+			if err == ErrBusy && c.refuse(size) {
+				break
+			}
 			if size > 0 && (err == io.EOF || errors.Is(err, os.ErrDeadlineExceeded)) { // the handler explains that the body is incomplete
 				c.bodyErr = err
 				_, hijacked = c.lend()
@@ -153,8 +153,8 @@ func (c *conn) skipLineEnds() {
 }
 
 // receive waits for more of a request that began at a time, or for a new request if that is zero. It returns
-// nil without new bytes if the connection is to move.
-func (c *conn) receive(began time.Time, hasHead bool) error {
+// nil without new bytes if the connection is to move. size is 0 until the head is complete.
+func (c *conn) receive(began time.Time, size int) error {
 	idle := began.IsZero()
 	if idle {
 		c.trimBuffer()
@@ -164,13 +164,13 @@ func (c *conn) receive(began time.Time, hasHead bool) error {
 		return net.ErrClosed
 	case idle && c.served:
 		c.expire(time.Now(), httplimit.Idle)
-	case hasHead:
+	case size > 0:
 		c.expire(began, httplimit.Body)
 	default:
 		c.expire(cmp.Or(began, time.Now()), httplimit.Head)
 	}
 	c.setWaits(idle)
-	err := c.fill()
+	err := c.fillFor(size)
 	c.setWaits(false)
 	if e, ok := errors.AsType[tls.RecordHeaderError](err); ok && e.Conn != nil {
 		_, _ = io.WriteString(e.Conn, "HTTP/1.0 400 Bad Request\r\n\r\nThis is HTTPS: use https://\n")

@@ -43,6 +43,7 @@ func (w *Response) WriteJSON(lines, body string) {
 }
 
 // RequestBody returns the body of the request without copying it. It is valid until the handler returns.
+// It is nil if reading the body would fail.
 func (w *Response) RequestBody() []byte { return w.request }
 
 // Repeat has f answer the connection's next requests in place of the handler, while their head differs only in
@@ -67,26 +68,36 @@ func (w *Response) reset() {
 	w.status, w.body, w.json, w.back, w.later = http.StatusOK, w.body[:0], false, false, nil
 }
 
-// answer handles the request of a size at the start of the buffer. It returns false if the connection must end.
-func (c *conn) answer(size int) bool {
-	c.reserved.received()
-	defer c.reserved.end()
-	h, w := &c.head, &c.response
+func (c *conn) newResponse() *Response {
+	w := &c.response
 	if w.header == nil {
 		w.c, w.header = c, http.Header{}
 	}
 	w.reset()
-	w.now, w.more = time.Now(), len(c.unread) > size
+	w.now = time.Now()
+	return w
+}
+
+// newRequest returns a request with the current head.
+func (c *conn) newRequest(body io.Reader, length int) *http.Request {
+	r := c.head.request.WithContext(c.ctx)
+	r.Header, r.URL = r.Header.Clone(), new(*r.URL) // the handler may change them
+	r.Header["Content-Length"] = []string{strconv.Itoa(length)}
+	r.RemoteAddr, r.ContentLength, r.Body = c.remote, int64(length), io.NopCloser(body)
+	return r
+}
+
+// answer handles the request of a size at the start of the buffer. It returns false if the connection must end.
+func (c *conn) answer(size int) bool {
+	defer c.reserved.end()
+	h, w := &c.head, c.newResponse()
+	w.more = len(c.unread) > size
 	body := c.unread[h.size:size:size]
 	if h.repeat == nil || c.server.give.Load() != nil || c.server.closing() || !h.repeat(w.now, body) {
 		h.repeat = nil
 		c.finishDeferred()
-		r := h.request.WithContext(c.ctx)
-		r.Header, r.URL = r.Header.Clone(), new(*r.URL) // the handler may change them
-		r.Header["Content-Length"] = []string{strconv.Itoa(len(body))}
-		r.RemoteAddr, r.ContentLength, r.Body = c.remote, int64(len(body)), io.NopCloser(bytes.NewReader(body))
 		w.request = body
-		c.server.serveRequest(w, r)
+		c.server.serveRequest(w, c.newRequest(bytes.NewReader(body), len(body)))
 		w.request = nil
 	}
 	if w.back {

@@ -97,6 +97,7 @@ func (h *head) parse(text []byte) bool {
 	}
 	h.reader.Reset(&h.source)
 	r, err := http.ReadRequest(h.reader)
+	h.source.Reset(nil) // or it would keep a replaced buffer alive
 	if err != nil || !onlyCRLF(text) || !plainHost(r.Host) || r.Close || r.TransferEncoding != nil || r.ContentLength <= 0 || r.ContentLength > bufferMax {
 		return false
 	}

@@ -14,8 +14,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/semaphore"
-
 	"github.com/pushfleet/pushfleet/internal/httplimit"
 )
 
@@ -23,8 +21,8 @@ import (
 type Server struct {
 	// OnHandshake, if set before Serve, gets the result of each TLS handshake.
 	OnHandshake func(peer net.Addr, err error)
-	// Buffers, if set before Serve, limits the bytes of the buffers that grow for direct requests. It needs at least 64 KiB.
-	Buffers *semaphore.Weighted
+	// Uploads, if set before Serve, limits the memory of large direct requests.
+	Uploads *Uploads
 
 	http    *http.Server
 	handler http.Handler // the original Handler

@@ -12,8 +12,6 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sync/semaphore"
-
 	"github.com/pushfleet/pushfleet/internal/daemon"
 	"github.com/pushfleet/pushfleet/pushd/api/httpconn"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
@@ -30,8 +28,8 @@ type Servers struct {
 	Direct func(path string) bool
 	// OnHandshake is described at httpconn.Server. Set it before listening.
 	OnHandshake func(peer net.Addr, err error)
-	// Buffers is described at httpconn.Server. All listeners share it.
-	Buffers *semaphore.Weighted
+	// Uploads is described at httpconn.Server. All listeners share it.
+	Uploads *httpconn.Uploads
 
 	log     *slog.Logger
 	traffic *traffic.Meter
@@ -74,7 +72,7 @@ func (p *Servers) serve(name, asked string, l net.Listener, secure *tls.Config, 
 	s.ErrorLog = slog.NewLogLogger(p.log.Handler(), slog.LevelDebug)
 	callers := httpconn.New(s, p.Direct)
 	callers.OnHandshake = p.OnHandshake
-	callers.Buffers = p.Buffers
+	callers.Uploads = p.Uploads
 	closed := make(chan struct{})
 	p.open[name] = &socket{l, asked, callers, closed}
 	p.running.Go(func() { // ended by Close or Leave

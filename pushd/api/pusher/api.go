@@ -115,6 +115,9 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, c *call) (result any
 	}
 	limit := a.Broker.Knobs.BodyBytes.Get()
 	if c.body, err = io.ReadAll(http.MaxBytesReader(w, r.Body, limit)); err != nil {
+		if errors.Is(err, httpconn.ErrBusy) {
+			return nil, err
+		}
 		if _, large := errors.AsType[*http.MaxBytesError](err); large {
 			return nil, &failure{http.StatusRequestEntityTooLarge, "oversize", fmt.Sprintf("the body is larger than %d bytes; send less or raise the knob send.body_bytes_max", limit)}
 		}
