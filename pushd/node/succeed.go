@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"os"
+	"slices"
 
 	"github.com/pushfleet/pushfleet/pushd/control/config"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
@@ -41,6 +42,10 @@ func (n *Node) addresses(h *upgrade.Predecessor) {
 			n.inherit(reactor.Listener{Proxy: had.Proxy, TLS: had.TLS}, had.FD)
 			continue
 		}
+		kept := func(l *reactor.Listener) bool { return n.asked[l] == had.Asked }
+		for _, l := range n.listen {
+			l.Replaces = l.Replaces || overlap(l.Addr, at) && !slices.ContainsFunc(n.listen, kept)
+		}
 		for _, l := range n.listen {
 			if !l.Taken && l.Proxy == had.Proxy && l.TLS == had.TLS && n.asked[l] == had.Asked {
 				l.Addr, l.Taken = at, true
@@ -48,6 +53,11 @@ func (n *Node) addresses(h *upgrade.Predecessor) {
 			}
 		}
 	}
+}
+
+// overlap reports whether two addresses differ, but one of them covers all interfaces on the port of the other.
+func overlap(a, b netip.AddrPort) bool {
+	return a != b && a.Port() == b.Port() && (a.Addr().IsUnspecified() || b.Addr().IsUnspecified())
 }
 
 // succeed takes over from the predecessor. If it fails, the predecessor continues unchanged.

@@ -23,6 +23,8 @@ type Listener struct {
 
 	// Taken says that a predecessor has the address, and passes on its sockets.
 	Taken bool
+	// Replaces says that a predecessor listens on a wider or narrower address with this port until the handover.
+	Replaces bool
 
 	claim net.Listener // see Claim
 }
@@ -100,7 +102,7 @@ func (l *Listener) Resolve() (func(), error) {
 	case l.Taken:
 		return func() {}, nil
 	}
-	if l.Addr.Port() != 0 && !l.Share {
+	if l.Addr.Port() != 0 && !l.Share && !l.Replaces {
 		alone, err := l.bind(false)
 		if err != nil {
 			return nil, err
