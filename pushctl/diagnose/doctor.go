@@ -62,7 +62,7 @@ func stopped(n int, conns int64) error {
 	if n > 1 {
 		what = fmt.Sprintf("%d limits prevent", n)
 	}
-	return fmt.Errorf("%s this machine from holding %s connections; the settings to change are listed above", what, units.Count(conns))
+	return fmt.Errorf("%s this machine from holding %s; the settings to change are listed above", what, units.Plural(conns, "connection"))
 }
 
 // parsePlan reads 100000, 100,000, 200k and 1m.

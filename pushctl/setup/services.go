@@ -88,12 +88,16 @@ func (r *hostResult) lines() []string {
 	} else if r.Keeper {
 		runs = "a node, a keeper and a store replica"
 	}
-	lines := []string{fmt.Sprintf("%s (%s) is in the %s, with %s", r.Name, r.Address, strings.TrimSpace("fleet "+r.Fleet), runs)}
+	fleet := "fleet"
+	if r.Fleet != "" && r.Fleet != fleet { // the default name would repeat the word
+		fleet += " " + r.Fleet
+	}
+	lines := []string{fmt.Sprintf("%s (%s) is in the %s, with %s", r.Name, r.Address, fleet, runs)}
 	if r.Keepers < keeperapi.FleetKeepers {
 		lines = append(lines, fmt.Sprintf("stored messages have one copy until the fleet has %d hosts; it has %d", keeperapi.FleetKeepers, r.Keepers))
 	}
 	if r.Shadow {
-		lines = []string{fmt.Sprintf("%s (%s) is a shadow of the fleet %s; it cannot reach real users", r.Name, r.Address, r.Fleet),
+		lines = []string{fmt.Sprintf("%s (%s) is a shadow of the %s; it cannot reach real users", r.Name, r.Address, fleet),
 			"Mirror traffic to it: pushctl tee start --from NODE --to " + r.Name}
 	}
 	if r.Backups != "" {

@@ -121,7 +121,7 @@ func progressLine(p *experiment.Progress) string {
 	head := ""
 	switch p.Stage {
 	case "join":
-		return fmt.Sprintf("connecting: the shadow has %s connections", units.Count(p.Open))
+		return fmt.Sprintf("connecting: the shadow has %s", units.Plural(p.Open, "connection"))
 	case "aa":
 		head = "A/A"
 	case "ab":

@@ -295,7 +295,7 @@ func TestAPortForRootIsExplained(t *testing.T) {
 func TestStatusLine(t *testing.T) {
 	p := startProbed(t, nil)
 	p.serves()
-	got, want := p.StatusLine(), "serving on "+p.ClientAddrs()[0]+", 1 connections, "
+	got, want := p.StatusLine(), "serving on "+p.ClientAddrs()[0]+", 1 connection, "
 	if !strings.HasPrefix(got, want) || !strings.Contains(got, "knobs r") {
 		t.Errorf("status %q, want it to begin with %q", got, want)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/prom"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/record"
+	"github.com/pushfleet/pushfleet/internal/units"
 	"github.com/pushfleet/pushfleet/pushd/gateway/tlsconn"
 )
 
@@ -229,7 +230,7 @@ func (s *Sample) Line() string {
 		state += " as a shadow"
 	}
 	parts := []string{state + " on " + strings.Join(s.Clients, " "),
-		fmt.Sprintf("%d connections", s.Connections.Total), fmt.Sprintf("%.0f messages/s", s.Published.S10)}
+		units.Plural(s.Connections.Total, "connection"), fmt.Sprintf("%.0f messages/s", s.Published.S10)}
 	if s.Queued.Messages > 0 {
 		parts = append(parts, fmt.Sprintf("%d queued", s.Queued.Messages))
 	}
