@@ -47,6 +47,12 @@ type State struct {
 	Revision uint64 // of the last change of this knob; 0 if there was none
 }
 
+// Bytes returns the value of a knob of the type bytes.
+func (s State) Bytes() int64 {
+	n, _ := parseBytes(s.Value) // the registry has formatted it
+	return n
+}
+
 // Get returns one knob. An unknown name is an *Error with a suggestion.
 func (r *Registry) Get(name string) (State, error) {
 	r.mu.Lock()

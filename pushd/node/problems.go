@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushd/control/tune"
 )
 
 // problems lists the faults that the node detects directly; package health adds those that show in
@@ -26,6 +27,9 @@ func (n *Node) problems() (all []pushdapi.Problem) {
 		all = append(all, *p)
 	}
 	if p := n.pusher.problem(); p != nil {
+		all = append(all, *p)
+	}
+	if p := tune.BudgetProblem(n.knobs.registry, n.cfg.MemoryLimit); p != nil {
 		all = append(all, *p)
 	}
 	if why := n.recorder.Summary().Paused; why != "" {
