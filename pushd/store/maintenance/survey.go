@@ -51,7 +51,7 @@ func (op *Operator) Survey(ctx context.Context, from SurveyPosition, limit int) 
 	}
 	var messages []surveyed
 	moreMessages, err := op.scanPage(ctx, streams.Messages, streams.UserPrefix, &page.Next.Messages, limit, func(user string, r *streams.Record) {
-		messages = append(messages, surveyed{user, r.Seq, r.Size(), r.Time})
+		messages = append(messages, surveyed{user, r.Seq, r.Size(), streams.FirstStored(r.Header, r.Time)})
 	})
 	if err == nil && (moreAcks || from.Acks > 0) {
 		err = op.addMissingCursors(ctx, cursors, messages)

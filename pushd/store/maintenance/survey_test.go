@@ -1,6 +1,7 @@
 package maintenance_test
 
 import (
+	"bytes"
 	"fmt"
 	"maps"
 	"slices"
@@ -55,5 +56,27 @@ func TestPagesOfASurveyAddUp(t *testing.T) {
 		if pages != wantPages || all.Users != 11 || all.Waiting != 18 || all.Bytes != 32 || all.Parked != 2 || all.Top[0].User != "6" || rows["5"].Tries != 1 {
 			t.Errorf("%d pages of %d: %+v", pages, limit, all)
 		}
+	}
+}
+
+func TestSurveyShowsTheAgeFromBeforeARestore(t *testing.T) {
+	t.Parallel()
+	old, x := inboxtest.Open(t, inboxtest.NewServer(t)), inboxtest.Open(t, inboxtest.NewServer(t))
+	old.Store("ann", "", "waiting")
+	var backup bytes.Buffer
+	if err := old.Maintenance.Backup(t.Context(), &backup); err != nil {
+		t.Fatal(err)
+	}
+	if err := restore(t.Context(), x, backup.Bytes(), func(string) {}); err != nil {
+		t.Fatal(err)
+	}
+	x.Await("the restored store", func() bool { return x.Log.Restored().Upto > 0 && x.Ready() })
+	before, err := old.Maintenance.Survey(t.Context(), maintenance.SurveyPosition{}, 100)
+	if err != nil {
+		t.Fatal(err)
+	}
+	after, err := x.Maintenance.Survey(t.Context(), maintenance.SurveyPosition{}, 100)
+	if err != nil || len(after.Rows) != 1 || !after.Rows[0].Oldest.Equal(before.Rows[0].Oldest) {
+		t.Errorf("got %+v, %v; want %+v", after, err, before)
 	}
 }

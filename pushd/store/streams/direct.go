@@ -55,10 +55,7 @@ func directOf(m *nats.Msg) Direct {
 
 // Message decodes a record of the message stream. A blank is a message to a group without a name.
 func (d Direct) Message() store.Message {
-	m := store.Message{Seq: d.Seq, Time: max(0, d.Time().UnixMilli())}
-	if origin, restored := OriginOf(d.Header); restored && origin.Time > 0 {
-		m.Time = origin.Time / 1e6
-	}
+	m := store.Message{Seq: d.Seq, Time: max(0, FirstStored(d.Header, d.Time()).UnixMilli())}
 	ReadMessage(&m, d.Subject, d.Header, d.Data)
 	return m
 }

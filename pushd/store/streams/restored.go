@@ -3,6 +3,7 @@ package streams
 import (
 	"fmt"
 	"strconv"
+	"time"
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
@@ -65,6 +66,14 @@ func OriginOf(h nats.Header) (o Origin, ok bool) {
 	}
 	_, err := fmt.Sscanf(v[0], originFormat, &o.Seq, &o.ID, &o.Time)
 	return o, err == nil
+}
+
+// FirstStored returns the original time of a restored message, and recordTime for any other message.
+func FirstStored(h nats.Header, recordTime time.Time) time.Time {
+	if origin, restored := OriginOf(h); restored && origin.Time > 0 {
+		return time.Unix(0, origin.Time)
+	}
+	return recordTime
 }
 
 // Replaces reports whether a position is from before the restore.
