@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -31,9 +32,11 @@ func (e *Engine) serve() error {
 	failed := make(chan error, 1)
 	s.SetLoggerV2(&logger{&e.cfg, failed, &e.writeError}, false, false, false)
 	ready := make(chan bool, 1)
+	starting, cancel := context.WithCancel(context.Background())
+	defer cancel()
 	go func() { // ends with the start
 		s.Start()
-		ready <- s.ReadyForConnections(startMax)
+		ready <- awaitReady(starting, s)
 	}()
 	select {
 	case err = <-failed:
@@ -70,6 +73,19 @@ func (e *Engine) serve() error {
 	}
 	s.Shutdown()
 	return fmt.Errorf("engine: %w", err)
+}
+
+// awaitReady waits until a server accepts connections, for at most startMax. ReadyForConnections cannot be
+// cancelled, so a single call would keep polling a server that has failed to start.
+func awaitReady(ctx context.Context, s *server.Server) bool {
+	ctx, cancel := context.WithTimeout(ctx, startMax)
+	defer cancel()
+	for ctx.Err() == nil {
+		if s.ReadyForConnections(100 * time.Millisecond) {
+			return true
+		}
+	}
+	return false
 }
 
 func (e *Engine) options() (*server.Options, error) {
