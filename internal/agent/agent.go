@@ -19,6 +19,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/pulse"
 )
 
 // Config is what an agent needs. ID and Registry must be given.
@@ -248,7 +249,7 @@ func (a *Agent) tick(now time.Time) time.Duration {
 		_ = a.save(now) // was logged, and is tried again
 	}
 	a.finish(now)
-	again := a.cfg.GuardEvery
+	again := pulse.Until(a.cfg.GuardEvery)
 	if next := a.book.next(now); !next.IsZero() {
 		again = min(again, next.Sub(now))
 	}

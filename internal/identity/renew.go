@@ -15,6 +15,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/backoff"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pki"
+	"github.com/pushfleet/pushfleet/internal/pulse"
 	"github.com/pushfleet/pushfleet/internal/tlsfile"
 )
 
@@ -109,8 +110,6 @@ func (r *Renewer) endsWithCA(end time.Time) bool {
 
 // Run renews until ctx ends.
 func (r *Renewer) Run(ctx context.Context) {
-	tick := time.NewTicker(checkEvery)
-	defer tick.Stop()
 	var asked time.Time
 	var seen uint64
 	for failures := 0; ; {
@@ -141,7 +140,7 @@ func (r *Renewer) Run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-tick.C:
+		case <-pulse.After(checkEvery):
 		}
 	}
 }

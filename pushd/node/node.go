@@ -18,6 +18,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/build"
 	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/pulse"
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/timeline"
@@ -345,15 +346,13 @@ func (n *Node) Ready() error {
 // housekeep does what nobody waits for.
 func (n *Node) housekeep() {
 	defer n.running.Done()
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
 	observe := n.watchChanges()
 	for {
 		observe(&n.figures.Second(context.Background()).Stats)
 		select {
 		case <-n.stop:
 			return
-		case <-tick.C:
+		case <-pulse.After(time.Second):
 			n.shared.Router.Expire(reactor.MS(n.shared.Clock.Now()))
 			n.tuner.Trim()
 			n.pusher.hooks.Expire()

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/pulse"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/cluster/link"
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
@@ -149,7 +150,7 @@ func (f *Fleet) wake() {
 
 func (f *Fleet) tick() {
 	f.do(func() {
-		f.timer.Reset(routing.TickEvery)
+		f.timer.Reset(pulse.Until(routing.TickEvery))
 		f.soon.Store(false)
 		f.applyChanges()
 		f.expireGroups()

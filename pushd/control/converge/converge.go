@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/durable"
+	"github.com/pushfleet/pushfleet/internal/pulse"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/control/config"
 )
@@ -83,14 +84,12 @@ func (s *Settings) AddProgress(load map[string]float64) {
 // Run applies changes until stop is closed or another process has taken over. Call it once the node serves.
 func (s *Settings) Run(stop <-chan struct{}) {
 	s.report(s.keep(s.applied))
-	tick := time.NewTicker(checkEvery)
-	defer tick.Stop()
-	for !s.handedOver {
+	for due := time.After(checkEvery); !s.handedOver; due = pulse.After(checkEvery) {
 		select {
 		case <-stop:
 			s.leaveForRestart()
 			return
-		case <-tick.C:
+		case <-due:
 			s.check()
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/pulse"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/cluster/address"
 	"github.com/pushfleet/pushfleet/pushd/cluster/follow"
@@ -100,8 +101,6 @@ func (m *Member) runEngine(ctx context.Context) {
 	if m.c.Successor && m.peers != nil && m.store != nil { // the predecessor may have finished a migration since New
 		m.follower.Announce(func(me *keeperapi.Peer) { me.Brings = m.store.Brings() })
 	}
-	check := time.NewTicker(engineCheck)
-	defer check.Stop()
 	begin, failed := time.Now(), error(nil)
 	for retryAt := begin; ctx.Err() == nil; {
 		others, changed := &keeperapi.Peers{}, (<-chan struct{})(nil)
@@ -142,7 +141,7 @@ func (m *Member) runEngine(ctx context.Context) {
 		case <-ctx.Done():
 		case <-changed:
 			retryAt = begin
-		case <-check.C:
+		case <-pulse.After(engineCheck):
 		}
 	}
 }

@@ -19,6 +19,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/pushfleet/pushfleet/internal/pulse"
 	"github.com/pushfleet/pushfleet/internal/rawsys"
 )
 
@@ -290,7 +291,8 @@ func (l *Loop) startTimer() error {
 	}
 	l.timer = fd
 	every := unix.NsecToTimespec(int64(l.TickEvery()))
-	if err := unix.TimerfdSettime(fd, 0, &unix.ItimerSpec{Interval: every, Value: every}, nil); err != nil {
+	first := unix.NsecToTimespec(int64(pulse.Until(l.TickEvery())))
+	if err := unix.TimerfdSettime(fd, 0, &unix.ItimerSpec{Interval: every, Value: first}, nil); err != nil {
 		return fmt.Errorf("timerfd: %w", err)
 	}
 	return l.poller.Add(fd, unix.EPOLLIN|unix.EPOLLET, kindTimer<<kindShift)

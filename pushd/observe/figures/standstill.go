@@ -1,8 +1,11 @@
 package figures
 
 import (
+	"math/rand/v2"
 	"sync"
 	"time"
+
+	"github.com/pushfleet/pushfleet/internal/pulse"
 )
 
 // standstill is the time in which the process did not run though it had to: it
@@ -28,15 +31,18 @@ const (
 	wakeEvery = 100 * time.Millisecond
 	// wakeLate is how late a goroutine may be woken on a machine that is well.
 	wakeLate = 20 * time.Millisecond
+	// randomEvery is the number of waits of which one has a random length.
+	randomEvery = 10
 )
 
 // Watch measures until stop is closed how long the process stands still.
 func (t *Taker) Watch(stop <-chan struct{}) {
 	timer := time.NewTimer(wakeEvery)
 	defer timer.Stop()
-	for {
-		due := time.Now().Add(wakeEvery)
-		timer.Reset(wakeEvery)
+	for round := 1; ; round++ {
+		wait := t.still.nextWait(round)
+		due := time.Now().Add(wait)
+		timer.Reset(wait)
 		select {
 		case <-stop:
 			return
@@ -44,6 +50,19 @@ func (t *Taker) Watch(stop <-chan struct{}) {
 			t.still.note(time.Now(), time.Since(due))
 		}
 	}
+}
+
+// nextWait shares the wake-ups of the event loops while there are no stalls. At fixed instants, stalls with the
+// same period, such as those of a CPU quota, would be seen always or never. Some waits are therefore random,
+// and the instants are not fixed after a stall.
+func (s *standstill) nextWait(round int) time.Duration {
+	if _, longest, _ := s.read(); longest > 0 {
+		return wakeEvery
+	}
+	if round%randomEvery == 0 {
+		return rand.N(wakeEvery)
+	}
+	return pulse.Until(wakeEvery)
 }
 
 func (s *standstill) note(now time.Time, late time.Duration) {

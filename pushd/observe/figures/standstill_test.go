@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -93,4 +94,27 @@ func TestStandstillPercent(t *testing.T) {
 	f(68*time.Second, 43*time.Second, 43, 43./53*100)
 	f(81*time.Second, 0, 43, 43./56*100) // a stall counts for as long as it is the longest
 	f(91*time.Second, 0, 0, 0)
+}
+
+func TestWaitsCoverEveryPhase(t *testing.T) {
+	var s standstill
+	synctest.Test(t, func(t *testing.T) { // where the shared instants are always a whole period away
+		quarters := map[time.Duration]bool{}
+		for round := range 1000 * randomEvery {
+			if wait := s.nextWait(round); wait > wakeEvery {
+				t.Fatalf("a wait of %s", wait)
+			} else if wait < wakeEvery {
+				quarters[4*wait/wakeEvery] = true
+			}
+		}
+		if len(quarters) != 4 {
+			t.Errorf("waits end only in these quarters of the period: %v", quarters)
+		}
+	})
+	s.note(time.Now(), wakeLate)
+	for round := range randomEvery {
+		if wait := s.nextWait(round); wait != wakeEvery {
+			t.Errorf("a wait of %s after a stall", wait)
+		}
+	}
 }
