@@ -96,6 +96,7 @@ func (l *Loop) Adopt(fd int, data uint64) error {
 // predecessor had, by address, which become the loop's, and with new ones where it
 // had none. Call it on the loop.
 func (l *Loop) Listen(had map[netip.AddrPort]int, dropped uint64) error {
+	l.now = l.Clock.Now() // the turn began before the handover, so inherited timestamps would lie in its future
 	l.Later, l.had, l.dropped = false, had, dropped
 	err := l.listen()
 	for _, fd := range l.had {

@@ -82,3 +82,14 @@ func TestLeaveReleasesSocketsOneByOne(t *testing.T) {
 		t.Errorf("the socket is still open: %d, %v", n, err)
 	}
 }
+
+// A handover is one long call. The rest of its turn must not use a time that precedes the inherited timestamps.
+func TestListenUpdatesTheClock(t *testing.T) {
+	r := start(t, Config{Loops: 1, Later: true})
+	r.do(func() {
+		inherited := r.loop.Clock.Now()
+		if err := r.loop.Listen(nil, 0); err != nil || r.loop.Now() < inherited {
+			t.Errorf("the time is %d, want at least %d; %v", r.loop.Now(), inherited, err)
+		}
+	})
+}
