@@ -53,6 +53,7 @@ type stream struct {
 // servePublish takes the connection over from net/http, so that it can be read
 // with raw calls while results are written.
 func (p *Server) servePublish(w http.ResponseWriter, r *http.Request) {
+	w.Header().Set("Connection", "close") // or net/http would wait for the body before it sends a refusal
 	wait, err := p.waitFor(r)
 	if err != nil {
 		refuse(w, http.StatusBadRequest, "bad_wait", err.Error())

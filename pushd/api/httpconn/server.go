@@ -21,7 +21,7 @@ import (
 type Server struct {
 	// OnHandshake, if set before Serve, gets the result of each TLS handshake.
 	OnHandshake func(peer net.Addr, err error)
-	// Uploads, if set before Serve, limits the memory of large direct requests.
+	// Uploads, if set before Serve, limits the memory of large POST requests to the direct paths.
 	Uploads *Uploads
 
 	http    *http.Server
@@ -75,7 +75,13 @@ func (p *Server) serveLoan(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel = p.outliveClient(ctx)
 		defer cancel()
 	}
-	p.serveRequest(w, r.Clone(ctx)) // the handler may change its request, and PutBack needs the original
+	r = r.Clone(ctx) // the handler may change its request, and PutBack needs the original
+	if p.Uploads != nil && p.direct != nil && r.Method == http.MethodPost && p.direct(r.URL.Path) && !l.c.reserved.held() {
+		body := &budgetedBody{ReadCloser: r.Body, uploads: p.Uploads, request: l.request}
+		defer body.reserved.end()
+		r.Body = body
+	}
+	p.serveRequest(w, r)
 	l.handled = true
 }
 

@@ -1,94 +1,58 @@
 package httpconn
 
 import (
-	"context"
 	"errors"
-	"hash/maphash"
 	"io"
 	"math/bits"
+	"net/http"
 	"os"
-	"sync/atomic"
 	"time"
-
-	"golang.org/x/sync/semaphore"
 
 	"github.com/pushfleet/pushfleet/internal/httplimit"
 )
 
 const (
-	// A request waits for memory for waitMin, plus waitStep for each request ahead of it. Without that step, a large
-	// crowd that retries would use all CPU time for its refusals.
-	waitMin  = time.Second
-	waitStep = 2 * time.Millisecond
-	waitMax  = 5 * time.Second
-	// While others wait, an upload loses its memory after silenceMax without a byte, or after receiveMax in all.
-	silenceMax = 100 * time.Millisecond
-	receiveMax = time.Second
+	// While others wait, a direct request loses its memory after silenceMax without a byte, or after receiveMax in all.
+	silenceMax = 500 * time.Millisecond
+	receiveMax = waitMax
+
+	chunkedEstimate = 256 << 10 // bytes reserved for a large body of unknown length
+	skipMax         = 64 << 20  // bytes of a refused body that are read, so that its sender gets to read the response
 )
 
-// ErrBusy is the error of a request body for which there is no memory. The handler should ask the client to retry.
-var ErrBusy = errors.New("the node is overloaded: too many large requests are in progress; retry later")
-
-// Uploads limits the buffers that grow for direct requests.
-type Uploads struct {
-	bytes   *semaphore.Weighted
-	waiting atomic.Int64
-	// Each caller has one spare buffer, so that a quiet caller does not wait behind a flood. Callers are not
-	// authenticated yet, so they are hashed into a fixed table.
-	spareUsed [64]atomic.Bool
-	seed      maphash.Seed
+// budgetedBody applies Server.Uploads to a request that net/http has read. Its first bufferMin bytes are free.
+type budgetedBody struct {
+	io.ReadCloser
+	uploads  *Uploads
+	request  *http.Request
+	read     int
+	reserved reservation
+	err      error
 }
 
-// NewUploads returns a limit in bytes, which must be at least 64 KiB. Spare buffers add up to 4 MiB.
-func NewUploads(bytes int64) *Uploads {
-	return &Uploads{bytes: semaphore.NewWeighted(bytes), seed: maphash.MakeSeed()}
-}
-
-// spareOf identifies a caller by its token and its path, which may name an application.
-func (u *Uploads) spareOf(path, authorization string) *atomic.Bool {
-	return &u.spareUsed[maphash.Comparable(u.seed, [2]string{path, authorization})%uint64(len(u.spareUsed))]
-}
-
-// reserve waits for memory, and returns the function that frees it, or ErrBusy.
-func (u *Uploads) reserve(bytes int64, spare *atomic.Bool) (release func(), err error) {
-	if !u.bytes.TryAcquire(bytes) {
-		if spare.CompareAndSwap(false, true) {
-			return func() { spare.Store(false) }, nil
+func (b *budgetedBody) Read(p []byte) (int, error) {
+	if b.err == nil && b.read > bufferMin && !b.reserved.held() {
+		size := b.request.ContentLength
+		if size < 0 {
+			size = chunkedEstimate
 		}
-		ahead := u.waiting.Add(1) - 1
-		defer u.waiting.Add(-1)
-		ctx, cancel := context.WithTimeout(context.Background(), min(waitMin+time.Duration(ahead)*waitStep, waitMax))
-		defer cancel()
-		if u.bytes.Acquire(ctx, bytes) != nil {
-			return nil, ErrBusy
+		if b.reserved, b.err = b.uploads.reserve(b.request, size); b.err != nil {
+			_, _ = io.CopyN(io.Discard, b.ReadCloser, skipMax) // net/http closes the connection if anything is left
 		}
 	}
-	return func() { u.bytes.Release(bytes) }, nil
-}
-
-// reservation is a request's share of Server.Uploads. The zero value is none.
-type reservation struct {
-	release func()
-	since   time.Time
-}
-
-func (r *reservation) end() {
-	if r.release != nil {
-		r.release()
-		*r = reservation{}
+	if b.err != nil {
+		return 0, b.err
 	}
+	n, err := b.ReadCloser.Read(p)
+	b.read += n
+	return n, err
 }
 
-// growFor enlarges the buffer for a request of a size, or returns ErrBusy. While the request waits for memory, it
-// stays in the socket, which slows its sender.
-func (c *conn) growFor(size int) error {
+// growFor enlarges the buffer for a request of a size, or returns ErrBusy.
+func (c *conn) growFor(size int) (err error) {
 	capacity := int64(min(1<<bits.Len(uint(size)), bufferMax))
-	if u, r := c.server.Uploads, c.head.request; u != nil {
-		release, err := u.reserve(capacity, u.spareOf(r.URL.Path, r.Header.Get("Authorization")))
-		if err != nil {
-			return err
-		}
-		c.reserved = reservation{release, time.Now()}
+	if c.reserved, err = c.server.Uploads.reserve(c.head.request, capacity); err != nil {
+		return err
 	}
 	c.buf = make([]byte, capacity)
 	c.unread = c.buf[:copy(c.buf, c.unread)]
@@ -102,7 +66,7 @@ func (c *conn) fillFor(size int) error {
 			return err
 		}
 	}
-	if c.reserved.release == nil {
+	if !c.reserved.held() {
 		return c.fill()
 	}
 	for deadline := c.deadline; ; {
@@ -113,7 +77,7 @@ func (c *conn) fillFor(size int) error {
 		switch {
 		case len(c.unread) < size && time.Now().After(deadline):
 			return os.ErrDeadlineExceeded
-		case (silent || slow) && c.server.Uploads.waiting.Load() > 0:
+		case (silent || slow) && c.reserved.wanted():
 			return ErrBusy
 		case !silent:
 			return err

@@ -22,7 +22,7 @@ func TestLargeRequestsShareMemory(t *testing.T) {
 				<-proceed
 			}
 		})}, isSend)
-		p.Uploads = NewUploads(bufferMax)
+		p.Uploads = NewUploads(4 * bufferMax)
 		defer p.Shutdown(t.Context())
 		head := func(query, token string) string {
 			return "POST /v1/send?" + query + " HTTP/1.1\r\nHost: a\r\nAuthorization: " + token + "\r\nContent-Length: 60000\r\n\r\n"
@@ -43,16 +43,15 @@ func TestLargeRequestsShareMemory(t *testing.T) {
 				t.Fatalf("got %v, %v after %v, want %d", r, err, time.Since(began), status)
 			}
 		}
-		quiet := "quiet"
-		for p.Uploads.spareOf("/v1/send", quiet) == p.Uploads.spareOf("/v1/send", "busy") {
-			quiet += "x"
-		}
 		request := head("", "busy") + body
 
 		announced, stalled := start(request[:100]), start(request[:10_000])
-		spare := start(head("hold", "busy") + body)
+		// net/http reads these two.
+		huge := strings.Replace(head("hold", "busy"), "60000", "600000", 1) + strings.Repeat(body, 10)
+		chunked := strings.Replace(head("hold", "busy"), "Content-Length: 60000", "Transfer-Encoding: chunked", 1) + "ea60\r\n" + body + "\r\n0\r\n\r\n"
+		heldHuge, heldChunked := start(huge), start(chunked)
 		time.Sleep(5 * time.Second) // nobody waits, so the upload keeps its memory
-		if p.Uploads.bytes.TryAcquire(1) {
+		if p.Uploads.all.bytes.TryAcquire(bufferMax + 1) {
 			t.Fatal("a stalled upload is not counted")
 		}
 		want(start(request), 200, silenceMax)
@@ -63,12 +62,18 @@ func TestLargeRequestsShareMemory(t *testing.T) {
 		want(announced, 200, 0)
 
 		held := start(head("hold", "busy") + body)
-		want(start(request), 429, waitMin)
-		want(start(head("", quiet)+body), 200, 0)
+		quiet := start(head("", "quiet") + body[:10_000]) // may pause while the other caller waits
+		for _, excess := range []string{request, huge, chunked} {
+			want(start(excess), 429, waitMin)
+		}
+		io.WriteString(quiet, body[10_000:])
+		want(quiet, 200, 0)
 		close(proceed)
 		want(held, 200, 0)
-		want(spare, 200, 0)
-		if !p.Uploads.bytes.TryAcquire(bufferMax) {
+		want(heldHuge, 200, 0)
+		want(heldChunked, 200, 0)
+		synctest.Wait()
+		if !p.Uploads.all.bytes.TryAcquire(4*bufferMax) || len(p.Uploads.callers) > 0 {
 			t.Error("memory is still reserved")
 		}
 	})
