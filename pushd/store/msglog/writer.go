@@ -56,6 +56,7 @@ type Writer struct {
 	mu       sync.Mutex
 	inFlight []*pendingWrite
 
+	pacer pacer
 	stats writeStats
 }
 
@@ -76,6 +77,7 @@ func NewWriter(client *streams.Client, config WriterConfig) *Writer {
 	n := int(client.Knobs.Writes.Get())
 	w := &Writer{client: client, config: config, prefix: nats.NewInbox() + ".", queue: make(chan *pendingWrite, n),
 		pauses: make(chan *nats.Msg, 16), began: make(chan struct{}, 1), free: make(chan uint32, n), inFlight: make([]*pendingWrite, n)}
+	w.pacer.heap = runtimeHeap
 	w.stats.rates.began = time.Now()
 	for i := range n {
 		w.free <- uint32(i)
@@ -117,7 +119,11 @@ func (w *Writer) Write(m *store.Write) bool {
 	if m.RemindAt != 0 && w.reminders.Load() >= remindersMax {
 		return false
 	}
-	p := &pendingWrite{size: len(m.Data), ticket: m.Ticket, since: time.Now(), remindAt: m.RemindAt}
+	now := time.Now()
+	if !w.pacer.admit(now, size) {
+		return false
+	}
+	p := &pendingWrite{size: len(m.Data), ticket: m.Ticket, since: now, remindAt: m.RemindAt}
 	p.msg.Subject, p.msg.Data = streams.MessageSubject(m.Group, m.To), streams.WithStamp(m.Data, m.Stamp)
 	if len(m.ID) > 0 || m.Until != 0 {
 		p.msg.Header = nats.Header{}
