@@ -8,6 +8,7 @@ import (
 
 const (
 	paceDivisor    = 32 // of the memory limit, which gives bytes per second
+	halvingsMax    = 4  // the rate halves for each eighth by which the heap exceeds the limit
 	paceBurst      = 250 * time.Millisecond
 	heapCheckEvery = 10 * time.Millisecond
 )
@@ -15,8 +16,8 @@ const (
 // pacer slows writes down while the live heap exceeds three quarters of the runtime's memory limit.
 //
 // The NATS file store keeps each block in the heap for 10 s after its last use, and has no setting to limit that.
-// Paced writes add less than a third of the limit in that time. They never stop, because the heap may be full for
-// another reason.
+// Paced writes add less than a third of the limit in that time. A write that displaces an old message also loads that
+// block, so the rate falls further above the limit. Writes never stop, because the heap may be full for another reason.
 type pacer struct {
 	heap func() (live, limit uint64)
 
@@ -33,7 +34,8 @@ func (p *pacer) admit(now time.Time, size int64) bool {
 	if now.Sub(p.checked) >= heapCheckEvery {
 		p.checked, p.rate = now, 0
 		if live, limit := p.heap(); live > limit/4*3 {
-			p.rate = float64(limit / paceDivisor)
+			eighthsAbove := 8 * (max(live, limit) - limit) / max(limit, 1)
+			p.rate = float64(limit / paceDivisor >> min(eighthsAbove, halvingsMax))
 		}
 	}
 	if p.rate == 0 {

@@ -32,7 +32,9 @@ func TestWritesSlowDownWhileTheHeapIsFull(t *testing.T) {
 		f(1<<40, math.MaxInt64, 32<<10, 200)
 		f(25<<20, 32<<20, 32<<10, 71) // 1 MiB/s and the burst
 		f(25<<20, 32<<20, 100, 200)
-		f(64<<20, 32<<20, 1<<20, 2) // larger than the burst
+		f(25<<20, 32<<20, 1<<20, 2) // larger than the burst
 		f(24<<20, 32<<20, 32<<10, 200)
+		f(36<<20, 32<<20, 32<<10, 35) // half the rate
+		f(1<<30, 32<<20, 32<<10, 4)   // the lowest rate
 	})
 }
