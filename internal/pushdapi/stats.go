@@ -97,6 +97,8 @@ type Inbox struct {
 	Dropped    uint64 `json:"dropped"`    // that a user missed, since they were over a bound
 	Parked     uint64 `json:"parked"`     // given up: sent inbox.tries_max times, and never acknowledged
 
+	Paced uint64 `json:"paced,omitempty"` // writes at a limited rate, because the heap was nearly full
+
 	// With several shards, the totals are those of all shards. The other fields describe Shard, which is that of
 	// the node's replica; "" is the main shard.
 	Shard  string        `json:"shard,omitempty"`

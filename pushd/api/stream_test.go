@@ -345,8 +345,9 @@ func TestStreamBoundAndDrain(t *testing.T) {
 	srv := r.server(t)
 	s := dialRaw(t, "tcp", srv.Listener.Addr().String(), "Transfer-Encoding: chunked\r\n")
 	sc := s.response()
-	resp, err := http.Post(srv.URL+"/v1/publish", "", strings.NewReader(""))
-	if err != nil || resp.StatusCode != http.StatusTooManyRequests {
+	excess := dialRaw(t, "tcp", srv.Listener.Addr().String(), "Transfer-Encoding: chunked\r\n") // awaits the response first
+	resp, err := http.ReadResponse(bufio.NewReader(excess), nil)
+	if excess.Close(); err != nil || resp.StatusCode != http.StatusTooManyRequests {
 		t.Fatal(resp, err)
 	}
 	resp.Body.Close()

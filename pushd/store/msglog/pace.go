@@ -3,6 +3,7 @@ package msglog
 import (
 	"runtime/metrics"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -19,7 +20,8 @@ const (
 // Paced writes add less than a third of the limit in that time. A write that displaces an old message also loads that
 // block, so the rate falls further above the limit. Writes never stop, because the heap may be full for another reason.
 type pacer struct {
-	heap func() (live, limit uint64)
+	heap  func() (live, limit uint64)
+	paced atomic.Uint64 // writes that were admitted at a limited rate
 
 	mu      sync.Mutex
 	checked time.Time
@@ -47,6 +49,7 @@ func (p *pacer) admit(now time.Time, size int64) bool {
 		return false
 	}
 	p.paidAt = now.Add(owed + cost)
+	p.paced.Add(1)
 	return true
 }
 

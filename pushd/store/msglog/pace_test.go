@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/store"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
 )
@@ -36,5 +37,9 @@ func TestWritesSlowDownWhileTheHeapIsFull(t *testing.T) {
 		f(24<<20, 32<<20, 32<<10, 200)
 		f(36<<20, 32<<20, 32<<10, 35) // half the rate
 		f(1<<30, 32<<20, 32<<10, 4)   // the lowest rate
+		var figures pushdapi.Inbox
+		if w.Report(&figures); figures.Paced != 71+200+2+35+4 {
+			t.Errorf("%d writes count as paced", figures.Paced)
+		}
 	})
 }

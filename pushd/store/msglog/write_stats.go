@@ -67,6 +67,7 @@ func (w *Writer) Report(f *pushdapi.Inbox) {
 	f.Stored = w.stats.stored.Load()
 	f.Duplicates = w.stats.duplicates.Load()
 	f.Refused = w.stats.refused.Load()
+	f.Paced = w.pacer.paced.Load()
 	w.stats.rates.read(f)
 }
 
