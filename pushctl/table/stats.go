@@ -131,7 +131,7 @@ func statsInbox(b *pushdapi.Inbox) []string {
 	}
 	some := func(n uint64, what string) string { return orNone(n > 0, units.Count(n)+" "+what) }
 	lines := []string{join("stored", []string{units.Count(b.Stored) + " since start", some(uint64(b.Waiting), "being written"),
-		some(b.Refused, "refused"), some(b.Dropped, "missed"), some(b.Parked, "parked")})}
+		some(b.Refused, "refused"), some(b.Dropped, "missed"), some(b.Parked, "parked"), some(b.Paced, "slowed by low memory")})}
 	if b.Out != (pushdapi.Windows{}) {
 		lines = append(lines, windows("  writes", units.Count(b.Waiting), b.Out, units.Rate, latency(b.Write, false)))
 	}

@@ -346,7 +346,6 @@ func inbox() []Figure {
 		total("inbox.stored", "pushd_inbox_stored_total", "", "Messages that this node has stored.", func(s *Sample) uint64 { return of(s).Stored }),
 		total("", "pushd_inbox_duplicates_total", "", "Messages that the store recognized as duplicates.", func(s *Sample) uint64 { return of(s).Duplicates }),
 		total("inbox.refused", "pushd_inbox_refused_total", "", "Messages that the store refused or did not confirm.", func(s *Sample) uint64 { return of(s).Refused }),
-		total("", "pushd_inbox_paced_total", "", "Messages that were written at a limited rate, because the heap was close to gc.memory_limit.", func(s *Sample) uint64 { return of(s).Paced }),
 		total("", "pushd_inbox_read_total", "", "Stored messages read for users who were offline or behind.", func(s *Sample) uint64 { return of(s).Read }),
 		total("inbox.dropped", "pushd_inbox_dropped_total", "", "Stored messages that a user missed because of a retention limit.", func(s *Sample) uint64 { return of(s).Dropped }),
 		total("inbox.parked", "pushd_inbox_parked_total", "", "Stored messages that are no longer delivered, after inbox.tries_max deliveries without an acknowledgement.", func(s *Sample) uint64 { return of(s).Parked }),
