@@ -26,6 +26,7 @@ import (
 const (
 	lineExtra = 4 << 10  // what a line may hold beside its data
 	readSize  = 64 << 10 // free space offered to each read
+	readFirst = 4 << 10  // reads begin small, because the broker estimates each batch from the one before
 )
 
 // movedText ends a stream after an upgrade.
@@ -153,8 +154,8 @@ func linger(c net.Conn) {
 // run reads lines until the end of the body. If it stops earlier, it returns the reason.
 func (s *stream) run() (failure string) {
 	s.buf, s.line = make([]byte, s.lineMax+readSize), 1
-	for {
-		n, err := s.in.Read(s.buf[s.end : s.end+readSize])
+	for size := readFirst; ; size = min(2*size, readSize) {
+		n, err := s.in.Read(s.buf[s.end : s.end+size])
 		if s.end += n; n > 0 {
 			s.take()
 			s.results.relieve()

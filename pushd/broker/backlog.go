@@ -15,7 +15,13 @@ const (
 	backlogWait = time.Second // a longer wait is a sign of overload
 	backlogMin  = 256         // calls that may always wait
 
-	// A call is large from placeBytes of data, and takes another place in the window for each placeBytes.
+	// heavyWaitMax limits the wait of a call that takes several places. A few such calls are no crowd, but can be
+	// minutes of work.
+	heavyWaitMax = 5 * time.Second
+	routingCost  = 256  // see costOf
+	bulkMax      = 3072 // places; less than the default of inbox.writes_max
+
+	// A call is large from placeBytes of data.
 	placeBytes = overload.PlaceBytes
 	// The large calls of an application may hold a quarter of memory.message_bytes_max, but at least largeMin.
 	largeMin = 16 << 20
@@ -25,17 +31,26 @@ const (
 // The wait for other nodes and for clients has no queue, because one failed receiver would refuse all publishers.
 type backlogs struct {
 	window *overload.Window
-	slot   overload.Queue // the calls that wait for the window or for a slot of publish.concurrency
-	store  overload.Queue // the calls whose messages are not stored yet
-	large  atomic.Int64   // bytes of the large calls in progress
+	bulk   *overload.Window // replaces window for streams and heavy calls that store, which could fill the store's queue
+	slot   overload.Queue   // the calls that wait for the window or for a slot of publish.concurrency
+	store  overload.Queue   // the calls whose messages are not stored yet
+	large  atomic.Int64     // bytes of the large calls in progress
 }
 
 func newBacklogs(cpu *overload.CPU) backlogs {
 	return backlogs{
 		window: overload.NewWindow(cpu, receipt.OpenMax*3/4), // leaves receipts for other applications
+		bulk:   overload.NewStrictWindow(cpu, bulkMax),
 		slot:   overload.Queue{Patience: backlogWait, Crowd: backlogMin},
 		store:  overload.Queue{Patience: backlogWait, Crowd: backlogMin},
 	}
+}
+
+func (q *backlogs) windowFor(bulk bool) *overload.Window {
+	if bulk {
+		return q.bulk
+	}
+	return q.window
 }
 
 // backlogsOf returns the backlogs for the first target of a call.
@@ -67,7 +82,7 @@ func (c *Call) openUnlessBusy(ctx context.Context, q *backlogs, stores, awaitsSt
 		if awaitsStore { // before the slot, or the calls that wait for it would exceed the store's limit together
 			c.storing = q.store.Join(now)
 		}
-		if err = c.awaitTurn(ctx, q, now); err == nil {
+		if err = c.awaitTurn(ctx, q, q.windowFor(stores && c.places() > 1), now); err == nil {
 			return nil
 		}
 		c.storing.Cancel()
@@ -80,7 +95,29 @@ func (c *Call) openUnlessBusy(ctx context.Context, q *backlogs, stores, awaitsSt
 	return err
 }
 
-func (c *Call) places() int64 { return 1 + c.bytes/placeBytes }
+// costOf estimates the work for a message, in bytes of a window. Each stored copy takes at least one place.
+func (p *Broker) costOf(m *message.Message) int64 {
+	fixed := routingCost
+	if p.stores(m) {
+		fixed = placeBytes
+	}
+	return int64(m.Weight()) * int64(len(m.Data)+fixed)
+}
+
+func (c *Call) places() int64 { return max(1, c.cost/placeBytes) }
+
+// enter takes the call's places in a window. The error is ErrBusy or that of ctx.
+func (c *Call) enter(ctx context.Context, w *overload.Window) error {
+	if c.places() == 1 {
+		return w.Enter(ctx, 1)
+	}
+	limited, cancel := context.WithTimeout(ctx, heavyWaitMax)
+	defer cancel()
+	if w.Enter(limited, c.places()) != nil {
+		return cmp.Or(ctx.Err(), ErrBusy)
+	}
+	return nil
+}
 
 // reserveMemory returns false if the application's large calls already hold all their memory.
 func (c *Call) reserveMemory(q *backlogs) bool {
@@ -102,14 +139,14 @@ func (c *Call) freeMemory() {
 }
 
 // awaitTurn passes the window and opens the call. It returns ErrBusy if that took too long.
-func (c *Call) awaitTurn(ctx context.Context, q *backlogs, now int64) error {
+func (c *Call) awaitTurn(ctx context.Context, q *backlogs, window *overload.Window, now int64) error {
 	entry := q.slot.Join(now)
 	if !c.corked { // the caller of Start would wait for its own calls; MayOverlap limits them
-		if err := q.window.Enter(ctx, c.places()); err != nil {
+		if err := c.enter(ctx, window); err != nil {
 			entry.Cancel()
 			return err
 		}
-		c.window = q.window
+		c.window = window
 	}
 	if err := c.open(ctx); err != nil {
 		entry.Cancel()

@@ -177,3 +177,27 @@ func TestStreamsSlowDownBeforeOtherApplicationsSuffer(t *testing.T) {
 		}
 	})
 }
+
+func TestCallsWithManyUsersCountAsMany(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := busyBroker(t, false)
+		b.CPU.Spent = func() time.Duration { return 0 } // the disk is the limit
+		began, options := time.Now(), broker.Options{Wait: time.Second, MayRefuse: true}
+		var flood sync.WaitGroup
+		for range 100 {
+			m := parse(t, `{"users":[`+strings.Repeat(`"bob",`, 299)+`"bob"],"class":"stored","data":1}`)
+			flood.Go(func() {
+				if counts, err := b.Publish(t.Context(), options, m); err != broker.ErrBusy && counts.Stored != 300 {
+					t.Errorf("neither refused nor stored: %+v, %v", counts, err)
+				}
+			})
+			synctest.Wait()
+		}
+		if counts, err := b.Publish(t.Context(), options, parse(t, `{"user":"quiet:ann","data":1,"class":"stored"}`)); counts.Stored != 1 {
+			t.Errorf("the quiet application got %+v, %v", counts, err)
+		}
+		if flood.Wait(); time.Since(began) > 6*time.Second {
+			t.Errorf("the backlog lasted %v", time.Since(began))
+		}
+	})
+}

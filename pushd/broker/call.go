@@ -40,6 +40,7 @@ type Call struct {
 	until     int64 // end of the wait for outcomes, on the node's clock; 0 if there is no wait
 	weight    int
 	bytes     int64            // of the messages' data
+	cost      int64            // see costOf
 	reserved  *atomic.Int64    // nil unless bytes are counted there
 	storing   overload.Entry   // zero if no outcome of the store is awaited
 	window    *overload.Window // nil if the call has no place in one
@@ -68,6 +69,7 @@ func (p *Broker) start(ctx context.Context, o Options, corked bool, messages []*
 	c := Call{p: p, corked: corked}
 	for _, m := range messages {
 		c.weight += m.Weight()
+		c.cost += p.costOf(m)
 		c.bytes += int64(len(m.Data))
 		meterGroups(o.Meter, m)
 	}

@@ -11,9 +11,6 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/meter/overload"
 )
 
-// streamedOverhead is added to the size of a streamed message, for the work that does not depend on its data.
-const streamedOverhead = 256
-
 // Stream publishes many messages in batches, and collects all outcomes in one receipt. Each batch is a Begin, any
 // number of Add, and an End. A Stream belongs to one goroutine and does not allocate per message.
 type Stream struct {
@@ -26,7 +23,7 @@ type Stream struct {
 	unmetered int      // messages of this batch; counting each would lock the meter for every message
 
 	window  *overload.Window // of the application that the last batch began with; nil before the first batch
-	bytes   int64            // of the last batch
+	cost    int64            // of the last batch; see costOf
 	entered *overload.Window // in which this batch holds places; or nil
 	places  int64
 	ctx     context.Context // done when the stream is interrupted
@@ -79,7 +76,7 @@ func (s *Stream) Begin() bool {
 	p := s.b.p
 	s.b.begin(s.Receipt) // before waiting, which is part of the latency
 	// The batch is not parsed yet, so the last batch serves as an estimate.
-	if s.places = s.bytes / placeBytes; s.window != nil && s.window.Enter(s.ctx, s.places) == nil {
+	if s.places = s.cost / placeBytes; s.window != nil && s.window.Enter(s.ctx, s.places) == nil {
 		s.entered = s.window
 	}
 	p.acquire()
@@ -98,9 +95,9 @@ func (s *Stream) release() {
 // Add routes a message that has passed Check and Admit. The caller may reuse it afterwards.
 func (s *Stream) Add(m *message.Message) {
 	if s.b.tally.Lines == 0 {
-		s.window, s.bytes = s.b.p.backlogsOf([]*message.Message{m}).window, 0
+		s.window, s.cost = s.b.p.backlogsOf([]*message.Message{m}).windowFor(s.b.p.stores(m)), 0
 	}
-	s.bytes += int64(m.Weight()) * int64(len(m.Data)+streamedOverhead)
+	s.cost += s.b.p.costOf(m)
 	s.unmetered += m.Weight()
 	meterGroups(s.b.meter, m)
 	s.b.tally.Lines++
@@ -125,7 +122,7 @@ func (s *Stream) End() (added uint64) {
 	s.begun, s.unmetered = false, 0
 	if added = b.tally.Lines; added > 0 {
 		b.post(b.p.Knobs.InboxWait.Get())
-		s.Receipt.Charge(&s.window.Streamed, s.bytes)
+		s.Receipt.Charge(&s.window.Streamed, s.cost)
 	}
 	return added
 }

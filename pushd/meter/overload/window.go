@@ -26,6 +26,7 @@ type Window struct {
 
 	cpu    *CPU
 	most   int64
+	strict bool
 	active atomic.Int64
 	first  chan struct{} // held by the call that has waited longest
 }
@@ -33,6 +34,13 @@ type Window struct {
 // NewWindow returns a Window with at most so many places, however many cores there are.
 func NewWindow(cpu *CPU, most int64) *Window {
 	return &Window{cpu: cpu, most: most, first: make(chan struct{}, 1)}
+}
+
+// NewStrictWindow is NewWindow for a receiver that all callers share. Its limit also holds with CPU time to spare.
+func NewStrictWindow(cpu *CPU, most int64) *Window {
+	w := NewWindow(cpu, most)
+	w.strict = true
+	return w
 }
 
 // Enter waits until the window is not full, and takes a number of places. Leave must follow, unless it returns the error of ctx.
@@ -64,5 +72,5 @@ func (w *Window) Leave(places int64) {
 
 func (w *Window) full() bool {
 	n := w.active.Load() + w.Streamed.Load()/PlaceBytes
-	return n >= windowMin && n >= min(w.most, int64(windowPerCore*w.cpu.Cores())) && w.cpu.Busy()
+	return n >= windowMin && n >= min(w.most, int64(windowPerCore*w.cpu.Cores())) && (w.strict || w.cpu.Busy())
 }
