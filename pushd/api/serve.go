@@ -110,7 +110,14 @@ func (p *Server) startSend(ctx context.Context, w *httpconn.Response, sequence *
 	if p.broker.MayOvertake(sequence, m) {
 		w.FinishDeferred()
 	}
-	call, err := p.broker.Start(ctx, broker.Options{Caller: callerOf(ctx), Wait: wait, MayRefuse: true}, m)
+	o := broker.Options{Caller: callerOf(ctx), Wait: wait, MayRefuse: true}
+	if p.broker.IsHeavy(m) {
+		defer p.messages.Put(m)
+		w.FinishDeferred()
+		counts, err := p.broker.Publish(ctx, o, m)
+		return answerSend(ctx, w, counts, err)
+	}
+	call, err := p.broker.Start(ctx, o, m)
 	if err != nil {
 		p.messages.Put(m)
 		return answerSend(ctx, w, receipt.Counts{}, err)

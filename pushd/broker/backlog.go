@@ -31,7 +31,7 @@ const (
 // The wait for other nodes and for clients has no queue, because one failed receiver would refuse all publishers.
 type backlogs struct {
 	window *overload.Window
-	bulk   *overload.Window // replaces window for streams and heavy calls that store, which could fill the store's queue
+	bulk   *overload.Window // replaces window for stored messages whose publisher does not await each in turn
 	slot   overload.Queue   // the calls that wait for the window or for a slot of publish.concurrency
 	store  overload.Queue   // the calls whose messages are not stored yet
 	large  atomic.Int64     // bytes of the large calls in progress
@@ -82,7 +82,7 @@ func (c *Call) openUnlessBusy(ctx context.Context, q *backlogs, stores, awaitsSt
 		if awaitsStore { // before the slot, or the calls that wait for it would exceed the store's limit together
 			c.storing = q.store.Join(now)
 		}
-		if err = c.awaitTurn(ctx, q, q.windowFor(stores && c.places() > 1), now); err == nil {
+		if err = c.awaitTurn(ctx, q, q.windowFor(stores && (c.places() > 1 || !awaitsStore)), now); err == nil {
 			return nil
 		}
 		c.storing.Cancel()
@@ -105,6 +105,22 @@ func (p *Broker) costOf(m *message.Message) int64 {
 }
 
 func (c *Call) places() int64 { return max(1, c.cost/placeBytes) }
+
+// IsHeavy reports whether a message is too much work for Start, which does not wait for a window.
+func (p *Broker) IsHeavy(m *message.Message) bool { return p.costOf(m) >= 2*placeBytes }
+
+// closeWhenStored keeps the places of a call that did not wait, until the store has done its work.
+func (c Call) closeWhenStored() {
+	ctx, cancel := context.WithTimeout(context.Background(), c.p.Inbox.Patience()+storeSlack)
+	defer cancel()
+	_ = c.receipt.Wait(ctx) // no publisher gets the outcomes
+	c.close()
+}
+
+func (c *Call) close() {
+	c.window.Leave(c.places())
+	c.receipt.Close()
+}
 
 // enter takes the call's places in a window. The error is ErrBusy or that of ctx.
 func (c *Call) enter(ctx context.Context, w *overload.Window) error {

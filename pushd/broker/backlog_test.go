@@ -201,3 +201,20 @@ func TestCallsWithManyUsersCountAsMany(t *testing.T) {
 		}
 	})
 }
+
+func TestCallsThatDoNotWaitCannotFillTheStore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := busyBroker(t, false)
+		for range 5000 {
+			if _, err := b.Publish(t.Context(), broker.Options{MayRefuse: true}, parse(t, `{"user":"bob","data":1,"class":"stored"}`)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if counts, err := b.Publish(t.Context(), broker.Options{Wait: time.Second}, parse(t, `{"user":"quiet:ann","data":1,"class":"stored"}`)); counts.Stored != 1 {
+			t.Errorf("the quiet application got %+v, %v", counts, err)
+		}
+		if synctest.Wait(); b.Receipts.Opened() > 0 {
+			t.Errorf("%d receipts are still open", b.Receipts.Opened())
+		}
+	})
+}

@@ -45,6 +45,7 @@ type Call struct {
 	storing   overload.Entry   // zero if no outcome of the store is awaited
 	window    *overload.Window // nil if the call has no place in one
 	corked    bool
+	stores    bool // some messages go to the store
 	forwarded bool // some messages went to their owners
 	noMemory  bool // every message was dropped for lack of memory
 }
@@ -66,14 +67,13 @@ func (p *Broker) start(ctx context.Context, o Options, corked bool, messages []*
 		return Call{}, ErrDraining
 	}
 	now, queues, stores := p.Clock(), p.backlogsOf(messages), slices.ContainsFunc(messages, p.stores)
-	c := Call{p: p, corked: corked}
+	c := Call{p: p, corked: corked, stores: stores}
 	for _, m := range messages {
 		c.weight += m.Weight()
 		c.cost += p.costOf(m)
 		c.bytes += int64(len(m.Data))
 		meterGroups(o.Meter, m)
 	}
-	o.Meter.Published(o.Token, c.weight)
 	var err error
 	if o.MayRefuse {
 		err = c.openUnlessBusy(ctx, queues, stores, stores && o.Wait > 0, now)
@@ -81,8 +81,10 @@ func (p *Broker) start(ctx context.Context, o Options, corked bool, messages []*
 		err = c.open(ctx)
 	}
 	if err != nil {
+		o.Meter.Published(o.Token, 1) // as the refusal is counted, or a long list of users would look like successes
 		return Call{}, err
 	}
+	o.Meter.Published(o.Token, c.weight)
 	b := p.pool.Get().(*batch) // only now, or every waiting call would hold a batch
 	defer p.pool.Put(b)
 	b.here, b.meter, b.token, b.sole, b.corked = o.Here, o.Meter, o.Token, c.weight == 1, corked
@@ -127,7 +129,13 @@ func (c *Call) open(ctx context.Context) error {
 // The error is ErrNoMemory or ErrNotStored.
 func (c *Call) Finish(ctx context.Context, messages ...*message.Message) (receipt.Counts, error) {
 	p := c.p
-	defer c.receipt.Close()
+	defer func() {
+		if c.stores && c.until == 0 && c.window != nil && c.receipt.Pending() > 0 {
+			go c.closeWhenStored() // ends within the store's timeout
+		} else {
+			c.close()
+		}
+	}()
 	if c.corked && c.receipt.Pending() > 0 {
 		for loop := range p.Loops.Count() {
 			p.Loops.Flush(loop)
@@ -140,7 +148,6 @@ func (c *Call) Finish(ctx context.Context, messages ...*message.Message) (receip
 		cancel()
 		counts = c.receipt.Counts()
 	}
-	c.window.Leave(c.places())
 	c.freeMemory()
 	if counts.Stored > 0 {
 		c.storing.Done(p.Clock)
