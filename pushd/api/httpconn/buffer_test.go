@@ -1,6 +1,9 @@
 package httpconn
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestFewIdleConnectionsKeepLargeBuffers(t *testing.T) {
 	server := &Server{}
@@ -22,4 +25,20 @@ func TestFewIdleConnectionsKeepLargeBuffers(t *testing.T) {
 	idle(bufferMin)
 	first.releaseLarge()
 	idle(bufferMax)
+}
+
+func TestFewConnectionsReadAhead(t *testing.T) {
+	server, requests, grown := &Server{}, strings.Repeat("x", bufferMax), 0
+	for range 2 * largeIdleMax {
+		c := &conn{server: server, buf: make([]byte, bufferMin), in: strings.NewReader(requests)}
+		for c.unread = c.buf[:0]; c.fill() == nil; {
+			c.unread = c.unread[len(c.unread)-1:] // all but the start of the next request is handled
+		}
+		if len(c.buf) > bufferMin {
+			grown++
+		}
+	}
+	if grown != largeIdleMax {
+		t.Errorf("%d buffers have grown, want %d", grown, largeIdleMax)
+	}
 }

@@ -213,7 +213,7 @@ func (c *conn) fill() error {
 	if c.bodyErr != nil {
 		return c.bodyErr
 	}
-	if cap(c.unread) == len(c.unread) && len(c.buf) < bufferMax || len(c.unread) == len(c.buf) { // the last read filled it
+	if cap(c.unread) == len(c.unread) && len(c.buf) < bufferMax && c.mayKeepLarge() || len(c.unread) == len(c.buf) { // the last read filled it
 		c.buf = make([]byte, 2*len(c.buf))
 	}
 	had := copy(c.buf, c.unread)
