@@ -15,11 +15,8 @@ const (
 	backlogWait = time.Second // a longer wait is a sign of overload
 	backlogMin  = 256         // calls that may always wait
 
-	// heavyWaitMax limits the wait of a call that takes several places. A few such calls are no crowd, but can be
-	// minutes of work.
-	heavyWaitMax = 5 * time.Second
-	routingCost  = 256  // see costOf
-	bulkMax      = 3072 // places; less than the default of inbox.writes_max
+	routingCost = 256  // see costOf
+	bulkMax     = 3072 // places; less than the default of inbox.writes_max
 
 	// A call is large from placeBytes of data.
 	placeBytes = overload.PlaceBytes
@@ -127,9 +124,7 @@ func (c *Call) enter(ctx context.Context, w *overload.Window) error {
 	if c.places() == 1 {
 		return w.Enter(ctx, 1)
 	}
-	limited, cancel := context.WithTimeout(ctx, heavyWaitMax)
-	defer cancel()
-	if w.Enter(limited, c.places()) != nil {
+	if !w.EnterHeavy(ctx, c.places()) {
 		return cmp.Or(ctx.Err(), ErrBusy)
 	}
 	return nil

@@ -218,3 +218,20 @@ func TestCallsThatDoNotWaitCannotFillTheStore(t *testing.T) {
 		}
 	})
 }
+
+func TestBurstOfCallsWithManyUsersIsNotRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := busyBroker(t, false)
+		var burst sync.WaitGroup
+		for range 60 { // 18 s of work
+			m := parse(t, `{"users":[`+strings.Repeat(`"bob",`, 299)+`"bob"],"class":"stored","data":1}`)
+			burst.Go(func() {
+				if counts, err := b.Publish(t.Context(), broker.Options{Wait: time.Second, MayRefuse: true}, m); counts.Stored != 300 {
+					t.Errorf("got %+v, %v", counts, err)
+				}
+			})
+			synctest.Wait()
+		}
+		burst.Wait()
+	})
+}

@@ -14,6 +14,10 @@ const (
 	PlaceBytes = 4 << 10
 	// windowPause lets the places of several calls become free, so that the next calls share their writes.
 	windowPause = 2 * time.Millisecond
+
+	// After heavyPatience, a heavy call keeps waiting only if all waiting heavy calls can enter within heavyDrain.
+	heavyPatience = 5 * time.Second
+	heavyDrain    = 3 * heavyPatience
 )
 
 // Window limits the calls in progress while the CPU is busy. The excess then waits here, where a Queue can see it
@@ -29,6 +33,9 @@ type Window struct {
 	strict bool
 	active atomic.Int64
 	first  chan struct{} // held by the call that has waited longest
+
+	heavyWaiting, heavyEntered atomic.Int64 // places
+	gaveUp                     atomic.Int64 // heavy calls
 }
 
 // NewWindow returns a Window with at most so many places, however many cores there are.
@@ -61,6 +68,29 @@ func (w *Window) Enter(ctx context.Context, places int64) error {
 	}
 	w.active.Add(places)
 	return nil
+}
+
+// EnterHeavy is Enter for a call that takes several places. A few such calls are no crowd for a Queue, but can be
+// minutes of work. It lets a burst pass, and returns false in a flood or when ctx ends.
+func (w *Window) EnterHeavy(ctx context.Context, places int64) bool {
+	ctx, cancel := context.WithTimeout(ctx, heavyPatience+heavyDrain)
+	defer cancel()
+	w.heavyWaiting.Add(places)
+	defer w.heavyWaiting.Add(-places)
+	entered, gaveUp := w.heavyEntered.Load(), w.gaveUp.Load()
+	review := time.AfterFunc(heavyPatience, func() {
+		capacity := (w.heavyEntered.Load() - entered) * int64(heavyDrain/heavyPatience)
+		if w.heavyWaiting.Load() > capacity || w.gaveUp.Load() > gaveUp { // the calls that gave up will be retried
+			w.gaveUp.Add(1)
+			cancel()
+		}
+	})
+	defer review.Stop()
+	if w.Enter(ctx, places) != nil {
+		return false
+	}
+	w.heavyEntered.Add(places)
+	return true
 }
 
 // Leave frees the places. It ignores a nil Window.
