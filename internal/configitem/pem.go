@@ -26,6 +26,20 @@ func describeCertificates(content []byte) (lines []Line, err error) {
 	return lines, err
 }
 
+// DroppedNames returns the DNS names that one version of the item Certificates covers, and the next does not.
+func DroppedNames(before, after []byte) (names []string) {
+	old, _ := tlsfile.ParseBundle(before) // Describe reports damaged documents
+	next, _ := tlsfile.ParseBundle(after)
+	for _, p := range old {
+		names = append(names, p.Leaf.DNSNames...)
+	}
+	for _, p := range next {
+		names = slices.DeleteFunc(names, func(name string) bool { return p.Leaf.VerifyHostname(name) == nil })
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
 func describeCA(content []byte) (lines []Line, err error) {
 	if bytes.Contains(content, []byte("PRIVATE KEY")) {
 		return nil, errors.New("the document contains a private key, which nodes do not need: provide only the CA certificates")

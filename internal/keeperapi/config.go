@@ -78,6 +78,8 @@ type DocumentInfo struct {
 	Against string   `json:"against,omitempty"`
 	Removed []string `json:"removed,omitempty"`
 	Added   []string `json:"added,omitempty"`
+	// DroppedNames are the DNS names that only the certificates in Against cover.
+	DroppedNames []string `json:"dropped_names,omitempty"`
 }
 
 // SealedDocuments are all documents of the keepers, encrypted with a passphrase.

@@ -62,6 +62,9 @@ func (s *Server) describe(d *keeperapi.Document, against string) (*keeperapi.Doc
 		return nil, refuse(keeperapi.CodeMalformed, "%s is not a version of %s: see pushctl config history %s", against, d.Item, d.Item)
 	}
 	info.Removed, info.Added = configitem.Diff(before, lines)
+	if d.Item == configitem.Certificates {
+		info.DroppedNames = configitem.DroppedNames(old.Content, d.Content)
+	}
 	return info, nil
 }
 

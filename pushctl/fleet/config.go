@@ -142,6 +142,11 @@ func configSet(f *app.Fleet, c *cli.Context) error {
 	if f.ForPeople() {
 		fmt.Fprintln(f.Out, strings.Join(table.Document(info, f.Wide()), "\n"))
 	}
+	if item.Name == configitem.Certificates {
+		if err := warnOfDroppedNames(f, c, info.ID, where); err != nil {
+			fmt.Fprintln(f.Err, "warning: cannot compare the names with those of the current certificates:", table.Safe(err.Error()))
+		}
+	}
 	var changes []keeperapi.Assign
 	for _, scope := range where {
 		changes = append(changes, keeperapi.Assign{Knob: item.Knob(), Scope: scope, Value: info.ID})
@@ -152,6 +157,31 @@ func configSet(f *app.Fleet, c *cli.Context) error {
 	}
 	a, err := f.Txn(c.Context, keeperapi.TxnRequest{Txn: keeperapi.Txn{Changes: changes, IfRev: revision, NowAll: c.Bool("now")}, Ask: ask})
 	return answer(f, a, err, "")
+}
+
+// warnOfDroppedNames compares certificates with those that they replace. A guard can miss a wrong name, because some
+// clients check it only after the handshake.
+func warnOfDroppedNames(f *app.Fleet, c *cli.Context, id string, where []keeperapi.Scope) error {
+	items, err := namedItems(f, c)
+	if err != nil || len(items) == 0 {
+		return err
+	}
+	item := &items[0]
+	for _, scope := range where {
+		current := cmp.Or(table.At(item, scope), table.At(item, keeperapi.Fleet))
+		if current == nil || !keeperapi.IsDocument(item.Name, current.Value.Value) {
+			continue
+		}
+		info, err := f.Document(c.Context, id, current.Value.Value, f.Read)
+		if err != nil {
+			return err
+		}
+		if len(info.DroppedNames) > 0 {
+			fmt.Fprintf(f.Err, "warning: the new certificates for %s no longer cover %s; if clients still connect there, run pushctl config rollback certificates\n",
+				scope, table.Safe(strings.Join(info.DroppedNames, ", ")))
+		}
+	}
+	return nil
 }
 
 // mergeSettings adds the fleet's other settings to d, and returns the revision of their last change.

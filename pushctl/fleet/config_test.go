@@ -8,6 +8,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/tlstest"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 )
 
@@ -94,4 +95,15 @@ func TestConfigCommands(t *testing.T) {
 	f("keeper restore "+sealed+" --passphrase-file "+first, app.ExitFailed, "passphrase is wrong")
 	f("keeper restore --wait 1m "+sealed+passphrase, 0, "config.apps")
 	n.Eventually("the new node has the application", func(s *pushdapi.Stats) bool { return len(s.Apps) == 1 && s.Apps[0].Events != nil })
+
+	setCertificate := func(name, want string) string {
+		pair := tlstest.New(t).Issue(t.TempDir(), name)
+		return f("config set certificates --wait 1m "+pair.Cert+" "+pair.Key, 0, want)
+	}
+	for _, name := range []string{"push.a.example", "*.a.example", "*.a.example"} {
+		if strings.Contains(setCertificate(name, name), "warning") {
+			t.Errorf("%s covers the earlier names, but got a warning", name)
+		}
+	}
+	setCertificate("push.b.example", "no longer cover *.a.example;")
 }
