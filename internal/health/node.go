@@ -239,12 +239,15 @@ func proxiedWithoutAuth(s, _ *pushdapi.Stats) string {
 	return when(age > 0 && age < proxiedFor.Seconds(), "clients come through a proxy, but the node runs with --auth none, so anyone who reaches the proxy can connect under a user name of their choice; set --auth jwt")
 }
 
+// clientCertificate names the certificate of the client listener, also if it is a configuration item.
+const clientCertificate = "--tls-cert"
+
 // CertificatesOf returns all certificates that a node serves.
 func CertificatesOf(s *pushdapi.Stats) []tlsfile.Certificate {
 	if s.TLS == nil || s.TLS.Expires.IsZero() { // without a certificate, the node reports config_missing
 		return s.Certificates
 	}
-	return append([]tlsfile.Certificate{{Flag: "--tls-cert", Expires: s.TLS.Expires, Failing: s.TLS.Failing}}, s.Certificates...)
+	return append([]tlsfile.Certificate{{Flag: clientCertificate, Expires: s.TLS.Expires, Failing: s.TLS.Failing}}, s.Certificates...)
 }
 
 // certificateCheck returns the message if a certificate has a problem at the time now.
@@ -262,6 +265,9 @@ func expiring(c *tlsfile.Certificate, now time.Time) string {
 func renewalAdvice(c *tlsfile.Certificate) string {
 	if c.EndsWithCA {
 		return "the fleet's CA ends at the same time: run pushctl rotate ca --ca-cert FILE --ca-key FILE"
+	}
+	if c.Flag == clientCertificate {
+		return "replace the file, or run pushctl config set certificates if the keepers distribute it"
 	}
 	return "replace the file"
 }

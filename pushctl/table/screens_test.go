@@ -50,7 +50,7 @@ func TestAdvice(t *testing.T) {
 		"cannot load the keys for client tokens, so the old keys stay in use: key file k is empty")
 	now := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 	f(pushdapi.Stats{At: now, TLS: &pushdapi.TLS{Expires: now.AddDate(0, 0, 13)}}, nil,
-		"the certificate of --tls-cert expires on 2026-03-14; replace the file")
+		"the certificate of --tls-cert expires on 2026-03-14; replace the file, or run pushctl config set certificates if the keepers distribute it")
 	f(pushdapi.Stats{At: now, TLS: &pushdapi.TLS{Expires: now.AddDate(0, 0, 15), Failing: "key k is empty"}}, nil,
 		"cannot load the new certificate of --tls-cert, so the old one stays in use: key k is empty")
 }
