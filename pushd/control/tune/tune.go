@@ -214,13 +214,14 @@ const (
 	quietAllocs = 2 << 20
 )
 
-// over tells that a burst has ended whose heap is worth returning: it is more than
-// twice what stayed last time. Ask each second, with all that was allocated so far.
+// over tells that a burst has ended whose heap is worth returning: it is a quarter larger than what stayed
+// last time. With a wider margin, a quiet node with a store doubles its memory, because the pooled buffers of NATS
+// outlive a collection and raise the next goal. Ask each second, with all that was allocated so far.
 func (b *burst) over(allocs, heap uint64) bool {
 	quiet := allocs-b.allocs < quietAllocs
 	b.allocs, b.kept = allocs, min(b.kept, heap)
 	was := b.high
-	b.high = heap > b.kept+max(b.kept, bigHeap)
+	b.high = heap > b.kept+max(b.kept/4, bigHeap)
 	return was && b.high && quiet
 }
 

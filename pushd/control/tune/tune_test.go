@@ -243,8 +243,12 @@ func TestTheHeapOfABurstIsReturnedOnce(t *testing.T) {
 	b.kept = 30 << 20 // is live
 	for range 5 {
 		f(1, 31, false)
-		f(1, 55, false)
+		f(1, 38, false)
 	}
+	b.kept = 60 << 20
+	f(1, 74, false)
+	f(1, 76, false)
+	f(1, 77, true) // garbage that has built up slowly
 	f(50, 90, false)
 	f(1, 90, true)
 	b.kept = 4 << 20 // most has gone
