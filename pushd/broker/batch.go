@@ -66,7 +66,11 @@ func (b *batch) add(s *message.Message) {
 	case s.User.Given():
 		b.toUser(s, &s.User)
 	case len(s.Users) > 0:
+		before := b.receipt.Counts()
 		for i := range s.Users {
+			if (i+1)%storeStep == 0 && b.p.stores(s) {
+				b.keepPaceWithStore(&before)
+			}
 			b.toUser(s, &s.Users[i])
 		}
 	case len(s.Groups) > 0:

@@ -82,6 +82,23 @@ func (b *batch) store(s *message.Message, user *message.Text) {
 	b.record(s, user, history.Accepted, push.DropNone)
 }
 
+// storeStep is the number of users between two calls of keepPaceWithStore.
+const storeStep = 128
+
+// keepPaceWithStore limits the pending writes of one message to a window. A long list of users would otherwise fill the
+// store's queue, where its own writes and those of other applications time out. before has the counts at the start of
+// the message. The limit ends when the store fails or the node must finish its publishes.
+func (b *batch) keepPaceWithStore(before *receipt.Counts) {
+	p := b.p
+	limit := before.Pending + uint64(p.backlogs[0].bulk.Size())
+	for !p.draining.Load() && p.paused.Load() == nil {
+		if now := b.receipt.Counts(); now.Pending <= limit || now.Dropped[push.DropStore] > before.Dropped[push.DropStore] {
+			return
+		}
+		p.rest(time.Millisecond)
+	}
+}
+
 // awaitStored waits until the stored messages to a group reach this node.
 func (p *Broker) awaitStored(group string) {
 	ready := make(chan struct{})

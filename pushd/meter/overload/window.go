@@ -100,7 +100,10 @@ func (w *Window) Leave(places int64) {
 	}
 }
 
+// Size returns the number of places.
+func (w *Window) Size() int64 { return max(windowMin, min(w.most, int64(windowPerCore*w.cpu.Cores()))) }
+
 func (w *Window) full() bool {
 	n := w.active.Load() + w.Streamed.Load()/PlaceBytes
-	return n >= windowMin && n >= min(w.most, int64(windowPerCore*w.cpu.Cores())) && (w.strict || w.cpu.Busy())
+	return n >= windowMin && n >= w.Size() && (w.strict || w.cpu.Busy())
 }
