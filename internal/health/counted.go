@@ -46,7 +46,7 @@ func publishes(s *pushdapi.Stats, accepted uint64, include func(pushdapi.Traffic
 	t := tally{accepted, map[failure]uint64{}}
 	for _, r := range s.APIRefusals {
 		if include(r) {
-			t.failed[failure{r.Code, r.Name}] = r.Total
+			t.failed[failure{r.Code, r.Name}] = r.Total + r.Extra
 		}
 	}
 	return t
@@ -116,7 +116,7 @@ func byToken(s *pushdapi.Stats) map[string]tally {
 	}
 	for _, r := range s.APIRefusals {
 		if t, ok := all[r.Name]; ok {
-			t.failed[failure{r.Code, r.Name}] = r.Total
+			t.failed[failure{r.Code, r.Name}] = r.Total + r.Extra
 		}
 	}
 	return all
@@ -139,7 +139,7 @@ func publishesRefused(s, before *pushdapi.Stats) string {
 	}
 	for _, o := range all {
 		if oftenRefused(&o) {
-			return fmt.Sprintf("%sthe server API recently refused %s and accepted %s (mostly %q%s)", when(o.App != "", "%s: ", o.App),
+			return fmt.Sprintf("%sthe server API recently refused %s or messages, and accepted %s (mostly %q%s)", when(o.App != "", "%s: ", o.App),
 				units.Plural(o.Refused, "request"), units.Plural(o.Succeeded, "message"), o.Reason, when(o.Source != "", ", for the token %s", o.Source)) + explain(pushdapi.RequestPublish, o.Reason, refusalDetail(s, &o))
 		}
 	}

@@ -17,7 +17,7 @@ func TestRatesByApplicationAndWindow(t *testing.T) {
 		s = &stats{At: noon().Add(time.Duration(second) * time.Second)}
 		s.Apps = []pushdapi.App{{Name: "chat", Published: second}, {Name: "shop", Published: good, Delivered: good, Webhooks: &pushdapi.Events{Sent: good, Retries: bad}}}
 		s.TokenApps = map[string]string{"web": "shop"}
-		s.APIRefusals = []pushdapi.TrafficRow{{Name: "web", Code: "scope", Total: bad}}
+		s.APIRefusals = []pushdapi.TrafficRow{{Name: "web", Code: "scope", Total: bad / 100, Extra: bad / 100 * 99}}
 		s.AppDrops = map[string]map[string]uint64{"shop": {"ttl": bad, "coalesced": good}}
 		m.Check(s)
 	}

@@ -31,6 +31,7 @@ type TrafficRow struct {
 	Total   uint64  `json:"total"`             // for a group, user or address, since the node began to track it
 	Members int64   `json:"members,omitempty"` // connections of a group
 	Detail  string  `json:"-"`                 // see Outcome.Detail
+	Extra   uint64  `json:"-"`                 // the messages of refused calls, beyond one for each call
 }
 
 // Traffic returns all rows of one kind, in no particular order.

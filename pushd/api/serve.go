@@ -143,6 +143,7 @@ func (p *Server) acceptSend(ctx context.Context, w http.ResponseWriter, body []b
 	}
 	err := p.accept(access.From(ctx), body, m, all)
 	if err != nil {
+		traffic.From(ctx).WeighRefusal(tokenName(access.From(ctx)), m.Weight())
 		p.refuseMessage(w, err)
 	}
 	return err == nil

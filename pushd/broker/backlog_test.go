@@ -14,6 +14,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/apps"
 	"github.com/pushfleet/pushfleet/pushd/message/receipt"
 	"github.com/pushfleet/pushfleet/pushd/meter/overload"
+	"github.com/pushfleet/pushfleet/pushd/meter/traffic"
 	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
@@ -233,5 +234,51 @@ func TestBurstOfCallsWithManyUsersIsNotRefused(t *testing.T) {
 			synctest.Wait()
 		}
 		burst.Wait()
+	})
+}
+
+func TestLongListOfUsersDoesNotFillTheStore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, options := busyBroker(t, false), broker.Options{Wait: time.Second, MayRefuse: true}
+		var bulk sync.WaitGroup
+		defer bulk.Wait()
+		bulk.Go(func() {
+			m := parse(t, `{"users":[`+strings.Repeat(`"bob",`, 9999)+`"bob"],"class":"stored","data":1}`)
+			if counts, err := b.Publish(t.Context(), options, m); counts.Stored != 10000 {
+				t.Errorf("the long list got %+v, %v", counts, err)
+			}
+		})
+		synctest.Wait()
+		began := time.Now()
+		counts, err := b.Publish(t.Context(), options, parse(t, `{"user":"quiet:ann","data":1,"class":"stored"}`))
+		if counts.Stored != 1 || time.Since(began) > 500*time.Millisecond {
+			t.Errorf("the quiet application got %+v, %v after %v", counts, err, time.Since(began))
+		}
+	})
+}
+
+func TestRefusedMessagesAreNotCountedAsPublished(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, meter := busyBroker(t, false), traffic.New()
+		options := broker.Options{Caller: broker.Caller{Token: "web", Meter: meter}, Wait: time.Second, MayRefuse: true}
+		var flood sync.WaitGroup
+		var stored atomic.Uint64
+		for range 100 {
+			m := parse(t, `{"users":[`+strings.Repeat(`"quiet:bob",`, 299)+`"quiet:bob"],"class":"stored","data":1}`)
+			flood.Go(func() {
+				_ = b.Admit(m) // there is no rate limit
+				counts, err := b.Publish(t.Context(), options, m)
+				if stored.Add(counts.Stored); err != nil {
+					meter.Refused("web", "busy", "")
+				}
+			})
+			synctest.Wait()
+		}
+		flood.Wait()
+		refusals, _ := meter.Refusals()
+		published, refused := b.Apps.At(1).Figures(0).Published, refusals[0].Total+refusals[0].Extra
+		if published != stored.Load() || published+refused != 30000 {
+			t.Errorf("%d of 30000 were stored, but %d count as published and %d as refused", stored.Load(), published, refused)
+		}
 	})
 }

@@ -80,8 +80,10 @@ func (p *Broker) start(ctx context.Context, o Options, corked bool, messages []*
 	} else {
 		err = c.open(ctx)
 	}
+	if err == ErrBusy {
+		o.Meter.WeighRefusal(o.Token, c.weight)
+	}
 	if err != nil {
-		o.Meter.Published(o.Token, 1) // as the refusal is counted, or a long list of users would look like successes
 		return Call{}, err
 	}
 	o.Meter.Published(o.Token, c.weight)
@@ -90,6 +92,7 @@ func (p *Broker) start(ctx context.Context, o Options, corked bool, messages []*
 	b.here, b.meter, b.token, b.sole, b.corked = o.Here, o.Meter, o.Token, c.weight == 1, corked
 	b.beginAt(now, c.receipt)
 	for _, m := range messages {
+		p.countAccepted(m)
 		b.add(m)
 	}
 	c.forwarded = len(b.passed) > 0

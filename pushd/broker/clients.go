@@ -92,6 +92,7 @@ func (p *Broker) FromClient(sender push.Handle, m *message.Message) (code string
 	if !added {
 		return "busy", errors.New("too many client messages are queued on this node; try again later")
 	}
+	p.countAccepted(m)
 	return "", nil
 }
 

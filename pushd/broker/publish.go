@@ -3,8 +3,10 @@ package broker
 import (
 	"errors"
 	"fmt"
+	"iter"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/apps"
 	"github.com/pushfleet/pushfleet/pushd/message"
 	"github.com/pushfleet/pushfleet/pushd/meter/traffic"
 )
@@ -54,23 +56,42 @@ func (p *Broker) Admit(m *message.Message) error {
 	if !p.Apps.Any() {
 		return nil
 	}
-	to, now := m.Users, p.Clock()
-	if len(m.Groups) > 0 {
-		to = m.Groups
-	} else if len(to) == 0 {
-		to = []message.Text{m.User, m.Group}
-	}
-	for i := range to {
-		if a := p.Apps.Of(to[i].View()); a != nil && !a.Publish.Open(now) {
+	now := p.Clock()
+	for a := range p.appsOf(m) {
+		if !a.Publish.Open(now) {
 			return &RateError{App: a.Name, Knob: a.Publish.Max.Name()}
 		}
 	}
-	for i := range to {
-		if a := p.Apps.Of(to[i].View()); a != nil {
-			a.Publish.Take()
-		}
+	for a := range p.appsOf(m) {
+		a.Publish.Take()
 	}
 	return nil
+}
+
+// countAccepted counts a message for its applications, once it can no longer be refused.
+func (p *Broker) countAccepted(m *message.Message) {
+	if p.Apps.Any() {
+		for a := range p.appsOf(m) {
+			a.Published.Add(1)
+		}
+	}
+}
+
+// appsOf yields the application of each receiver that has one.
+func (p *Broker) appsOf(m *message.Message) iter.Seq[*apps.App] {
+	return func(yield func(*apps.App) bool) {
+		to := m.Users
+		if len(m.Groups) > 0 {
+			to = m.Groups
+		} else if len(to) == 0 {
+			to = []message.Text{m.User, m.Group}
+		}
+		for i := range to {
+			if a := p.Apps.Of(to[i].View()); a != nil && !yield(a) {
+				return
+			}
+		}
+	}
 }
 
 // RateError is the error of Admit.

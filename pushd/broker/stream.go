@@ -101,6 +101,7 @@ func (s *Stream) Add(m *message.Message) {
 	s.unmetered += m.Weight()
 	meterGroups(s.b.meter, m)
 	s.b.tally.Lines++
+	s.b.p.countAccepted(m)
 	s.b.add(m)
 }
 

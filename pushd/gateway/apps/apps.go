@@ -41,6 +41,7 @@ type App struct {
 	Publish, Up Pace
 
 	Conns           atomic.Int64
+	Published       atomic.Uint64 // unlike the charges of Publish, without the messages that were refused later
 	Delivered, Full atomic.Uint64
 	droppedBy       [push.DropReasonCount]atomic.Uint64
 
@@ -178,7 +179,7 @@ func (a *App) Figures(now uint32) pushdapi.App {
 	for why := range a.droppedBy {
 		dropped += a.droppedBy[why].Load()
 	}
-	return pushdapi.App{Name: a.Name, Connections: a.Conns.Load(), Published: a.Publish.taken.Load(), Up: a.Up.taken.Load(),
+	return pushdapi.App{Name: a.Name, Connections: a.Conns.Load(), Published: a.Published.Load(), Up: a.Up.taken.Load(),
 		Delivered: delivered, Out: pushdapi.Windows{S1: out[0], S10: out[1], S100: out[2]}, Dropped: dropped,
 		RefusedBy: map[string]uint64{"conns_max": a.Full.Load(), "publish_rate_max": a.Publish.refused.Load(), "up_rate_max": a.Up.refused.Load()}}
 }

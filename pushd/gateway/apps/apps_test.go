@@ -21,7 +21,7 @@ func TestPace(t *testing.T) {
 				}
 			}
 		}
-		if got := a.Figures(1).Published; got != want {
+		if got := a.Publish.taken.Load(); got != want {
 			t.Errorf("%d at a time: %d in 10 s, want %d", each, got, want)
 		}
 	}

@@ -35,6 +35,7 @@ type Meter struct {
 	tokens   map[key]*counter
 	refusals map[key]*counter
 	details  map[key]string      // of the refusals
+	extra    map[string]uint64   // by token; see WeighRefusal
 	rankings map[string]*ranking // by kind; made on first use
 }
 
@@ -43,11 +44,13 @@ type key struct{ token, code string }
 type counter struct {
 	rate  decay.Rate
 	total uint64
+	extra uint64 // see pushdapi.TrafficRow
 }
 
 // New returns an empty meter.
 func New() *Meter {
-	return &Meter{began: time.Now(), seed: maphash.MakeSeed(), tokens: map[key]*counter{}, refusals: map[key]*counter{}, details: map[key]string{}, rankings: map[string]*ranking{}}
+	return &Meter{began: time.Now(), seed: maphash.MakeSeed(), tokens: map[key]*counter{}, refusals: map[key]*counter{}, details: map[key]string{},
+		extra: map[string]uint64{}, rankings: map[string]*ranking{}}
 }
 
 type contextKey struct{}
@@ -87,6 +90,18 @@ func (m *Meter) Refused(token, code, message string) {
 	defer m.mu.Unlock()
 	if k := (key{token, code}); m.refusals[k] != nil {
 		m.details[k] = strings.Clone(message[:min(len(message), detailMax)])
+		m.refusals[k].extra += m.extra[token]
+	}
+	delete(m.extra, token)
+}
+
+// WeighRefusal says that a call that is about to be Refused has n messages. Success rates count accepted messages,
+// so they must count refused messages too.
+func (m *Meter) WeighRefusal(token string, n int) {
+	if m != nil && n > 1 {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		m.extra[token] += uint64(n - 1)
 	}
 }
 
@@ -179,7 +194,7 @@ func (m *Meter) Rows(of string) []pushdapi.TrafficRow {
 	now := m.now()
 	add := func(name, code string, c *counter) {
 		r := c.rate.Read(now)
-		rows = append(rows, pushdapi.TrafficRow{Name: name, Code: code, Rate: pushdapi.Windows{S1: r[0], S10: r[1], S100: r[2]}, Total: c.total, Detail: m.details[key{name, code}]})
+		rows = append(rows, pushdapi.TrafficRow{Name: name, Code: code, Rate: pushdapi.Windows{S1: r[0], S10: r[1], S100: r[2]}, Total: c.total, Extra: c.extra, Detail: m.details[key{name, code}]})
 	}
 	for k, c := range map[string]map[key]*counter{pushdapi.TrafficTokens: m.tokens, pushdapi.TrafficRefusals: m.refusals}[of] {
 		add(k.token, k.code, c)
