@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -237,15 +238,25 @@ func retentionDrops(v *View) bool {
 }
 
 func sumBackEnds(v *View) string {
-	failing, oldest := map[string]bool{}, 0.0
+	failing, answered, oldest := map[string]bool{}, map[string]bool{}, 0.0
 	for _, s := range v.answered() {
 		for _, e := range backEnds(s) {
 			failing[e.To], oldest = failing[e.To] || e.Failing != "", max(oldest, e.WaitSeconds)
+			answered[e.To] = answered[e.To] || e.Sent > 0
 		}
 	}
-	all := len(failing)
-	maps.DeleteFunc(failing, func(_ string, fails bool) bool { return !fails })
-	return when(all > 0, "%d of %d responding", all-len(failing), all) + when(oldest > 0, ", oldest event %s", units.Seconds(oldest))
+	responding, unproven := 0, 0
+	for to, fails := range failing {
+		switch {
+		case fails:
+		case answered[to]:
+			responding++
+		default:
+			unproven++
+		}
+	}
+	return when(len(failing) > 0, "%d of %d responding", responding, len(failing)) + when(unproven > 0, ", %d without an accepted event so far", unproven) +
+		when(oldest > 0, ", oldest event %s", units.Seconds(oldest))
 }
 
 func sumTokenKeys(v *View) string {
@@ -272,7 +283,7 @@ func sumCertificates(v *View) (text string) {
 			if left := c.Expires.Sub(v.Now); left > 0 {
 				text = "the first expires in " + units.Seconds(left.Seconds())
 			}
-			text += fmt.Sprintf(" (%s of %s)", c.Flag, owner)
+			text += fmt.Sprintf(" (%s of %s)", cmp.Or(when(c.Flag == clientCertificate, "client port"), c.Flag), owner)
 		}
 	}
 	for _, s := range v.answered() {
