@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/BurntSushi/toml"
 
@@ -52,21 +53,23 @@ func decodeTOML(content []byte, into any) error {
 	return nil
 }
 
-// describeTOML knows no fields, and treats all texts but url as secrets.
-func describeTOML(content []byte) ([]Line, error) {
-	var table map[string]any
-	if err := decodeTOML(content, &table); err != nil {
-		return nil, err
+// describeTOML treats all texts as secrets, except url and the public fields of an application's table.
+func describeTOML(public ...string) func([]byte) ([]Line, error) {
+	return func(content []byte) ([]Line, error) {
+		var table map[string]any
+		if err := decodeTOML(content, &table); err != nil {
+			return nil, err
+		}
+		return describeTable("", table, public), nil
 	}
-	return describeTable("", table), nil
 }
 
-func describeTable(prefix string, table map[string]any) (lines []Line) {
+func describeTable(prefix string, table map[string]any, public []string) (lines []Line) {
 	for _, name := range slices.Sorted(maps.Keys(table)) {
 		shown := redact.Mask
 		switch v := table[name].(type) {
 		case map[string]any:
-			lines = append(append(lines, Line{Text: "[" + prefix + name + "]"}), describeTable(prefix+name+".", v)...)
+			lines = append(append(lines, Line{Text: "[" + prefix + name + "]"}), describeTable(prefix+name+".", v, public)...)
 			continue
 		case []any:
 			shown = fmt.Sprint(slices.Repeat([]string{redact.Mask}, len(v)))
@@ -76,6 +79,9 @@ func describeTable(prefix string, table map[string]any) (lines []Line) {
 			if name == "url" {
 				shown = redact.URL(v)
 			}
+		}
+		if _, field, _ := strings.Cut(prefix+name, "."); slices.Contains(public, field) {
+			shown = fmt.Sprint(table[name])
 		}
 		lines = append(lines, Line{prefix + name + " = " + shown, fmt.Sprintf("%#v", table[name])})
 	}

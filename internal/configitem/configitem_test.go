@@ -49,6 +49,7 @@ func TestDescribe(t *testing.T) {
 	f(Webhook, `url = "https://ann:hunter2@b.example/in?key=hunter2"`+"\nsecrets = ['hunter2', 'hunter3']", "secrets = [xxxxx xxxxx] url = https://ann:xxxxx@b.example/in?key=xxxxx")
 	f(Webhook, "\nsecrets = hunter2", "line 2 is not valid TOML")
 	f(Apps, "[shop]\nlater_field = 'hunter2'\n[shop.more]\nkey = 'hunter2'", "[shop] shop.later_field = xxxxx [shop.more] shop.more.key = xxxxx")
+	f(Pusher, "[shop]\nkey = 'web'\nsecrets = ['hunter2']\nwebhook_headers = {key = 'hunter2'}", "shop.key = web shop.secrets = [xxxxx]")
 	f(Deny, "10.0.0.9/8, 10.1.1.1 ::ffff:192.0.2.1", "[10.0.0.0/8 192.0.2.1/32]")
 	f(Deny, "\ufeff10.0.0.1\r\n", "[10.0.0.1/32]")
 	f(Deny, "10.0.0.1\nhunter2", "line 2 is not an address")

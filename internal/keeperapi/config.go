@@ -78,7 +78,7 @@ type DocumentInfo struct {
 	Against string   `json:"against,omitempty"`
 	Removed []string `json:"removed,omitempty"`
 	Added   []string `json:"added,omitempty"`
-	// DroppedNames are the DNS names that only the certificates in Against cover.
+	// DroppedNames are the names and addresses that only the certificates in Against cover.
 	DroppedNames []string `json:"dropped_names,omitempty"`
 }
 
