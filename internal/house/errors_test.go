@@ -120,7 +120,7 @@ func errorsPage(rows []codeRow) string {
 
 Every API error, close reason, drop reason and problem code, in alphabetical order. Codes are stable, so branch on the code and not on the message.
 The status is the HTTP status of an error, the WebSocket close code of a close reason, or the severity of a problem.
-A close reason marked † appears only in the node's metrics.
+A close reason marked † appears only in the node's metrics. Pusher clients have [further codes](../protocol/pusher.md#differences-from-pusher), such as unknown_app for a wrong key.
 
 | Code | Kind | Status | Cause |
 |---|---|---|---|
