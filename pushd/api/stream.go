@@ -210,12 +210,14 @@ func (s *stream) work(f func()) {
 	if !s.out.Begin() {
 		return // the lines in buf get no result, and run ends
 	}
-	defer func() {
-		if lines := s.out.End(); lines > 0 {
-			s.results.add(lines)
-		}
-	}()
+	defer s.endBatch()
 	f()
+}
+
+func (s *stream) endBatch() {
+	if lines := s.out.End(); lines > 0 {
+		s.results.add(lines)
+	}
 }
 
 // split handles the complete lines and moves the rest to the front.
@@ -264,6 +266,11 @@ func (s *stream) endLine(line []byte) {
 	if err := s.p.accept(s.grant, line, m, false); err != nil {
 		s.refuse(number, err)
 		return
+	}
+	if s.out.NeedsOwnTurn(m) {
+		if s.endBatch(); !s.out.BeginWith(m) {
+			return // as in work
+		}
 	}
 	if s.out.Add(m); s.results.each {
 		s.answer(number, string(m.ID.Val))

@@ -249,11 +249,7 @@ func TestLongListOfUsersDoesNotFillTheStore(t *testing.T) {
 			}
 		})
 		synctest.Wait()
-		began := time.Now()
-		counts, err := b.Publish(t.Context(), options, parse(t, `{"user":"quiet:ann","data":1,"class":"stored"}`))
-		if counts.Stored != 1 || time.Since(began) > 500*time.Millisecond {
-			t.Errorf("the quiet application got %+v, %v after %v", counts, err, time.Since(began))
-		}
+		expectQuietApplicationWorks(t, b)
 	})
 }
 
@@ -281,4 +277,37 @@ func TestRefusedMessagesAreNotCountedAsPublished(t *testing.T) {
 			t.Errorf("%d of 30000 were stored, but %d count as published and %d as refused", stored.Load(), published, refused)
 		}
 	})
+}
+
+func TestStreamedListsOfUsersWaitForTheirTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := busyBroker(t, false)
+		var flood sync.WaitGroup
+		defer flood.Wait()
+		for range 30 {
+			m := parse(t, `{"users":[`+strings.Repeat(`"bob",`, 99)+`"bob"],"class":"stored","data":1}`)
+			s, err := b.OpenStream(broker.Caller{}, true)
+			if err != nil || !s.NeedsOwnTurn(m) {
+				t.Fatal("the message would not wait:", err)
+			}
+			flood.Go(func() {
+				defer s.Close()
+				s.BeginWith(m)
+				s.Add(m)
+				s.End()
+				_ = s.Receipt.Wait(t.Context())
+			})
+			synctest.Wait()
+		}
+		expectQuietApplicationWorks(t, b)
+	})
+}
+
+func expectQuietApplicationWorks(t *testing.T, b *broker.Broker) {
+	t.Helper()
+	began := time.Now()
+	counts, err := b.Publish(t.Context(), broker.Options{Wait: time.Second, MayRefuse: true}, parse(t, `{"user":"quiet:ann","data":1,"class":"stored"}`))
+	if counts.Stored != 1 || time.Since(began) > 500*time.Millisecond {
+		t.Errorf("the quiet application got %+v, %v after %v", counts, err, time.Since(began))
+	}
 }

@@ -86,6 +86,23 @@ func (s *Stream) Begin() bool {
 	return s.begun
 }
 
+// NeedsOwnTurn reports whether a message has so many receivers that the estimate of Begin does not cover it. The
+// caller must then End the batch, and call BeginWith.
+func (s *Stream) NeedsOwnTurn(m *message.Message) bool {
+	const manyReceivers = 128
+	return m.Weight() >= manyReceivers || m.Weight() > 1 && s.b.p.stores(m)
+}
+
+// BeginWith is Begin for a batch whose first message is known.
+func (s *Stream) BeginWith(m *message.Message) bool {
+	s.window, s.cost = s.windowOf(m), s.b.p.costOf(m)
+	return s.Begin()
+}
+
+func (s *Stream) windowOf(m *message.Message) *overload.Window {
+	return s.b.p.backlogsOf([]*message.Message{m}).windowFor(s.b.p.stores(m))
+}
+
 func (s *Stream) release() {
 	s.entered.Leave(s.places)
 	s.entered = nil
@@ -95,7 +112,7 @@ func (s *Stream) release() {
 // Add routes a message that has passed Check and Admit. The caller may reuse it afterwards.
 func (s *Stream) Add(m *message.Message) {
 	if s.b.tally.Lines == 0 {
-		s.window, s.cost = s.b.p.backlogsOf([]*message.Message{m}).windowFor(s.b.p.stores(m)), 0
+		s.window, s.cost = s.windowOf(m), 0
 	}
 	s.cost += s.b.p.costOf(m)
 	s.unmetered += m.Weight()
