@@ -13,7 +13,7 @@ cd "$(dirname "$0")/.."
 step=${STEP:-10s} goal=0.25 # p99, in seconds
 dir=$(mktemp -d)
 bin=${BIN:-$dir} out=${OUT:-$dir}
-export XDG_STATE_HOME="$dir" # for the journals of pushctl tee
+export XDG_STATE_HOME="$dir/journals" # for the journals of pushctl tee
 production= traffic= limited= group= status=0
 
 end() { for pid in "$@"; do kill -9 "$pid" 2>/dev/null && wait "$pid" 2>/dev/null || true; done; }
