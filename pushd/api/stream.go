@@ -269,7 +269,7 @@ func (s *stream) endLine(line []byte) {
 	}
 	if s.out.NeedsOwnTurn(m) {
 		if s.endBatch(); !s.out.BeginWith(m) {
-			return // as in work
+			return // the node was upgraded, so this line gets no result
 		}
 	}
 	if s.out.Add(m); s.results.each {
