@@ -3,7 +3,6 @@ package publish
 import (
 	"bufio"
 	"bytes"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -27,7 +26,7 @@ func (p *Publisher) run() {
 		if batch[0] != first {
 			first, tries = batch[0], 0 // some were answered
 		}
-		err := p.post(p.nodes[p.node], batch)
+		err := p.post(p.nodes[p.node], batch, tries)
 		if err == nil {
 			continue
 		}
@@ -82,8 +81,8 @@ func (p *Publisher) settle(m *message, r Result, err error) {
 }
 
 // post sends messages and settles those that are answered. An error is worth another try.
-func (p *Publisher) post(node string, batch []*message) error {
-	ctx, cancel := context.WithTimeout(context.Background(), patience/3)
+func (p *Publisher) post(node string, batch []*message, tries int) error {
+	ctx, cancel := attemptContext(tries)
 	defer cancel()
 	var body bytes.Buffer
 	for _, m := range batch {

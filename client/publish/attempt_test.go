@@ -1,0 +1,47 @@
+package publish
+
+import (
+	"context"
+	"net/http"
+	"net/http/httptrace"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// slowHosts is a transport whose hosts take some time for the TCP handshake and for the response.
+type slowHosts map[string]struct{ connect, respond time.Duration }
+
+func (s slowHosts) RoundTrip(r *http.Request) (*http.Response, error) {
+	wait := func(d time.Duration) error {
+		select {
+		case <-r.Context().Done():
+		case <-time.After(d):
+		}
+		return context.Cause(r.Context())
+	}
+	trace := httptrace.ContextClientTrace(r.Context())
+	trace.ConnectStart("tcp", r.Host)
+	trace.ConnectDone("tcp", r.Host, wait(s[r.Host].connect))
+	if err := wait(s[r.Host].respond); err != nil {
+		return nil, err
+	}
+	return (&script{{200, `{"line":1,"delivered":1}`}}).RoundTrip(r)
+}
+
+func TestConnectTimeout(t *testing.T) {
+	f := func(name string, hosts slowHosts, want time.Duration) {
+		t.Helper()
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			got, err := New([]string{"http://a", "http://b"}, Options{Transport: hosts}).Send(t.Context(), Message{User: "ann"})
+			if took := time.Since(began).Truncate(time.Second); err != nil || got.Delivered != 1 || took != want {
+				t.Errorf("%s: %+v, %v after %v; want a delivery after %v", name, got, err, took, want)
+			}
+		})
+	}
+	f("a host is gone", slowHosts{"a": {connect: time.Hour}}, 2*time.Second)
+	f("a slow network", slowHosts{"a": {connect: 5 * time.Second}, "b": {connect: 5 * time.Second}}, (2+4+5)*time.Second)
+	f("a slow response", slowHosts{"a": {respond: 10 * time.Second}}, 10*time.Second)
+	f("no response", slowHosts{"a": {respond: time.Hour}}, 15*time.Second)
+}
