@@ -3,6 +3,7 @@ package rawsys
 import (
 	"fmt"
 	"os"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,8 +23,25 @@ func StartNetpoll() error {
 	return w.Close()
 }
 
-// UnshareFiles gives the calling thread, which must be locked to its goroutine
-// for good, a descriptor table of its own; StartNetpoll must have been called.
+// RunOnOwnThread runs f on a thread that ends with it, and waits for f. It avoids the main thread, which
+// never ends, and whose descriptors /proc reports as those of the process.
+func RunOnOwnThread(f func()) {
+	done := make(chan struct{})
+	go func() { // ends with f
+		defer close(done)
+		runtime.LockOSThread()
+		if unix.Gettid() != unix.Getpid() {
+			f()
+			return
+		}
+		defer runtime.UnlockOSThread()
+		RunOnOwnThread(f) // the main thread is taken now
+	}()
+	<-done
+}
+
+// UnshareFiles gives the calling thread a descriptor table of its own. Call it
+// within RunOnOwnThread, and after StartNetpoll.
 // The table begins as a copy. Sockets in it are closed, or they would stay open
 // for as long as the thread lives after their owners closed them; other
 // descriptors cost numbers only, and the runtime needs some of them. The sockets

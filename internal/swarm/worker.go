@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -134,15 +133,20 @@ func (w *worker) free() {
 // run is the loop. It ends when the swarm halts.
 func (w *worker) run() {
 	defer w.swarm.done.Done()
-	if w.swarm.opts.Unshare {
-		// Never unlocked: the thread dies with the goroutine and its
-		// descriptor table with it.
-		runtime.LockOSThread()
+	if !w.swarm.opts.Unshare {
+		w.loop()
+		return
+	}
+	rawsys.RunOnOwnThread(func() {
 		if err := rawsys.UnshareFiles(); err != nil {
 			w.swarm.halt(fmt.Errorf("worker %d: %w", w.index, err))
 			return
 		}
-	}
+		w.loop()
+	})
+}
+
+func (w *worker) loop() {
 	w.dialAt = w.clock.Now() + int64(float64(w.index)*w.interval/float64(w.swarm.plan.Workers))
 	w.poll.Wake()
 	for !w.stopping.Load() {

@@ -161,7 +161,6 @@ func TestUpgradeMany(t *testing.T) {
 			end.Connections, end.SilenceSeconds*1e3, end.Seconds, gone.Seconds(), late.Seconds()*1e3, calm.Seconds()*1e3, last)
 	}
 	c.wantWhole(t)
-	first.fds += first.fds / 50 // with a table of each loop, it is that of one
 	if !last.within(first) {
 		t.Errorf("the node has grown: %+v, then %+v", first, last)
 	}

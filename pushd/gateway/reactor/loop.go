@@ -13,7 +13,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
-	"runtime"
 	"sync"
 	"time"
 
@@ -93,6 +92,8 @@ type Loop struct {
 	// AcceptErrors counts accept calls that failed for want of descriptors or memory.
 	AcceptErrors uint64
 	dropped      uint64 // by listeners that are closed
+
+	onOwnThread bool // see Run
 }
 
 type listening struct {
@@ -207,6 +208,11 @@ var ErrEnded = errors.New("the event loop has stopped")
 // Run runs the loop until Stop. started is called once, with the error if
 // the loop could not start.
 func (l *Loop) Run(h Handler, started func(error)) {
+	if l.Unshare && !l.onOwnThread {
+		l.onOwnThread = true
+		rawsys.RunOnOwnThread(func() { l.Run(h, started) }) // pushctl why looks for Run on a loop's stack
+		return
+	}
 	l.owner.Lock()
 	defer l.owner.Unlock()
 	defer l.sender.close()
@@ -264,9 +270,6 @@ func (l *Loop) setup() (err error) {
 	l.now = l.Clock.Now()
 	l.refill = l.now
 	if l.Unshare {
-		// Never unlocked: the thread must end with the goroutine, since no
-		// other goroutine may meet its descriptor table.
-		runtime.LockOSThread()
 		if err := rawsys.UnshareFiles(l.inherited()...); err != nil {
 			return err
 		}

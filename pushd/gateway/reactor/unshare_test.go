@@ -3,20 +3,17 @@ package reactor
 import (
 	"fmt"
 	"os"
-	"runtime"
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/pushfleet/pushfleet/internal/rawsys"
 )
 
 // mayUnshare tries it on a thread that ends with the goroutine.
-func mayUnshare() error {
-	done := make(chan error)
-	go func() {
-		runtime.LockOSThread()
-		done <- unix.Unshare(unix.CLONE_FILES)
-	}()
-	return <-done
+func mayUnshare() (err error) {
+	rawsys.RunOnOwnThread(func() { err = unix.Unshare(unix.CLONE_FILES) })
+	return err
 }
 
 func descriptors(t *testing.T, tid int) int {
@@ -35,10 +32,7 @@ func TestUnsharedLoopHoldsConnectionsInItsOwnTable(t *testing.T) {
 		t.Skipf("unshare(CLONE_FILES) is not permitted here: %v", err)
 	}
 	r := start(t, Config{Loops: 1, Unshare: true})
-	// Not os.Getpid: the loop may well be locked to the process's first thread.
-	runtime.LockOSThread()
-	defer runtime.UnlockOSThread()
-	ours := unix.Gettid()
+	ours := os.Getpid()
 	tid, before, main := 0, 0, 0
 	r.do(func() {
 		tid = unix.Gettid()
