@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/http/httptrace"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -44,4 +45,21 @@ func TestConnectTimeout(t *testing.T) {
 	f("a slow network", slowHosts{"a": {connect: 5 * time.Second}, "b": {connect: 5 * time.Second}}, (2+4+5)*time.Second)
 	f("a slow response", slowHosts{"a": {respond: 10 * time.Second}}, 10*time.Second)
 	f("no response", slowHosts{"a": {respond: time.Hour}}, 15*time.Second)
+}
+
+func TestExpiredMessageDoesNotResetConnectTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := New([]string{"http://a"}, Options{Transport: slowHosts{"a": {connect: time.Hour}}})
+		done := func(_ Result, err error) {
+			if err == nil || strings.Contains(err.Error(), "within 2s") {
+				t.Errorf("got %v; want the error of a longer attempt", err)
+			}
+		}
+		tick := time.Tick(time.Second)
+		for range 60 {
+			p.Queue(t.Context(), Message{User: "ann"}, done)
+			<-tick
+		}
+		p.Flush(t.Context())
+	})
 }

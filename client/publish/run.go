@@ -18,6 +18,7 @@ import (
 // run makes one request after the other, which keeps the order; what comes meanwhile goes with the next.
 func (p *Publisher) run() {
 	var first *message
+	failures := 0 // requests in a row; unlike tries, it keeps counting when messages expire
 	for tries := 0; ; tries++ {
 		batch := p.batch()
 		if len(batch) == 0 {
@@ -26,10 +27,12 @@ func (p *Publisher) run() {
 		if batch[0] != first {
 			first, tries = batch[0], 0 // some were answered
 		}
-		err := p.post(p.nodes[p.node], batch, tries)
+		err := p.post(p.nodes[p.node], batch, failures)
 		if err == nil {
+			failures = 0
 			continue
 		}
+		failures++
 		for _, m := range batch {
 			m.again = true
 		}
@@ -81,8 +84,8 @@ func (p *Publisher) settle(m *message, r Result, err error) {
 }
 
 // post sends messages and settles those that are answered. An error is worth another try.
-func (p *Publisher) post(node string, batch []*message, tries int) error {
-	ctx, cancel := attemptContext(tries)
+func (p *Publisher) post(node string, batch []*message, failures int) error {
+	ctx, cancel := attemptContext(failures)
 	defer cancel()
 	var body bytes.Buffer
 	for _, m := range batch {
