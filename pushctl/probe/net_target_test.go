@@ -80,14 +80,10 @@ func (s *server) obey(command string, n int) any {
 				}
 			}
 		}
-	case "retransmits": // of all connections, by the kernel
-		var n uint32
-		for _, fd := range s.conns {
-			info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO)
-			s.must(err)
-			n += info.Total_retrans
-		}
-		return n
+	case "retransmits":
+		return s.sum(func(info *unix.TCPInfo) uint32 { return info.Total_retrans })
+	case "unacked":
+		return s.sum(func(info *unix.TCPInfo) uint32 { return info.Unacked })
 	case "unshare": // gives the connections to a thread with a table of its own
 		done := make(chan error)
 		go func() {
@@ -101,6 +97,16 @@ func (s *server) obey(command string, n int) any {
 		}
 	}
 	return len(s.conns)
+}
+
+// sum adds up one of the kernel's counters over all connections.
+func (s *server) sum(counter func(*unix.TCPInfo) uint32) (n uint32) {
+	for _, fd := range s.conns {
+		info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO)
+		s.must(err)
+		n += counter(info)
+	}
+	return n
 }
 
 func (s *server) write(fd int, b []byte) {
@@ -212,6 +218,12 @@ func (p *peer) read(n int) {
 			have += got
 		}
 	}
+}
+
+// awaitAcks returns when the server has no segment left that it could retransmit.
+func (p *peer) awaitAcks() {
+	p.t.Helper()
+	until(p.t, "acknowledgements", func() bool { return p.do("unacked") == 0 })
 }
 
 // ownNet puts this test's thread into a network of its own, with a loopback,

@@ -132,6 +132,8 @@ func TestNetFindsLoss(t *testing.T) {
 				twin.do("write 2000")
 				twin.read(2000)
 			}
+			p.awaitAcks()
+			twin.awaitAcks()
 		})
 	})
 	want := uint64(p.do("retransmits"))
@@ -147,6 +149,43 @@ func TestNetFindsLoss(t *testing.T) {
 	// A processor that stood still may have sent something again by itself.
 	if n := uint64(twin.do("retransmits")); quiet.Totals.Retransmits != n || quiet.Totals.Open != 2 || n == 0 && (quiet.Totals.Unwell != 0 || quiet.Hits != 0) {
 		t.Errorf("%d retransmits of the quiet twin %+v", n, quiet)
+	}
+}
+
+// TestNetCountsRetransmitsWithoutTheTracepoint covers the events that the tracepoint misses, such as those
+// just before the last sample.
+func TestNetCountsRetransmitsWithoutTheTracepoint(t *testing.T) {
+	allowedNet(t)
+	p := serve(t, 16)
+	p.dial(2)
+	p.do("accept 2")
+	lossy(t, p.port)
+	target, err := FindAny(p.cmd.Process.Pid)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer target.Close()
+	w, err := watchNet(target, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer w.objs.Close()
+	if err := w.look(); err != nil {
+		t.Fatal(err)
+	}
+	for p.do("retransmits") == 0 {
+		p.do("write 20000")
+		p.read(20000)
+	}
+	p.awaitAcks()
+	for range 2 { // the second sample must not count them again
+		if err := w.look(); err != nil {
+			t.Fatal(err)
+		}
+		peers, err := w.peers()
+		if want := uint64(p.do("retransmits")); err != nil || len(peers) != 1 || peers[0].Retransmits != want {
+			t.Errorf("%d retransmits, reported %+v, %v", want, peers, err)
+		}
 	}
 }
 
