@@ -90,9 +90,12 @@ type message struct {
 	done  func(Result, error)
 }
 
-// New returns a publisher to nodes such as http://127.0.0.1:7401. Of several of one fleet the next is
-// taken when one does not answer.
+// New returns a publisher to the nodes of one fleet, such as http://127.0.0.1:7401. It switches to the next URL
+// when a node does not respond, or when a URL is wrong.
 func New(nodes []string, o Options) *Publisher {
+	if len(nodes) == 0 {
+		nodes = []string{""} // messages fail as for any invalid URL
+	}
 	return &Publisher{nodes: nodes, options: o, name: rand.Text()[:12], room: make(chan struct{}, unansweredMax)}
 }
 

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -18,8 +19,9 @@ import (
 // run makes one request after the other, which keeps the order; what comes meanwhile goes with the next.
 func (p *Publisher) run() {
 	var first *message
-	failures := 0 // requests in a row; unlike tries, it keeps counting when messages expire
-	for tries := 0; ; tries++ {
+	failures := 0  // requests in a row; unlike tries, it keeps counting when messages expire
+	wrongURLs := 0 // in a row
+	for tries := 0; ; {
 		batch := p.batch()
 		if len(batch) == 0 {
 			return
@@ -28,6 +30,15 @@ func (p *Publisher) run() {
 			first, tries = batch[0], 0 // some were answered
 		}
 		err := p.post(p.nodes[p.node], batch, failures)
+		if wrong, ok := errors.AsType[wrongURL](err); ok {
+			p.node = (p.node + 1) % len(p.nodes)
+			if wrongURLs++; wrongURLs == len(p.nodes) {
+				wrongURLs = 0
+				p.reject(batch, wrong.cause)
+			}
+			continue
+		}
+		wrongURLs = 0
 		if err == nil {
 			failures = 0
 			continue
@@ -39,8 +50,15 @@ func (p *Publisher) run() {
 		p.giveUp(err)
 		p.node = (p.node + 1) % len(p.nodes)
 		time.Sleep(backoff.Between(0, backoff.Delay(tries, 200*time.Millisecond, 5*time.Second)))
+		tries++
 	}
 }
+
+// wrongURL is the error for a URL that cannot have the publish API. Messages fail with its cause only if
+// all URLs are wrong.
+type wrongURL struct{ cause *Error }
+
+func (e wrongURL) Error() string { return e.cause.Error() }
 
 // batch returns the first messages that wait. If there are none, the next one starts another run.
 func (p *Publisher) batch() []*message {
@@ -62,8 +80,12 @@ func (p *Publisher) giveUp(why error) {
 	}
 	old := slices.Clone(p.waiting[:n])
 	p.mu.Unlock()
-	for _, m := range old {
-		p.settle(m, Result{}, &Error{"unreachable", fmt.Sprintf("no node accepted the message within %v: %v", patience, why)})
+	p.reject(old, &Error{"unreachable", fmt.Sprintf("no node accepted the message within %v: %v", patience, why)})
+}
+
+func (p *Publisher) reject(messages []*message, e *Error) {
+	for _, m := range messages {
+		p.settle(m, Result{}, e)
 	}
 }
 
@@ -92,8 +114,8 @@ func (p *Publisher) post(node string, batch []*message, failures int) error {
 		body.Write(m.line)
 	}
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, strings.TrimRight(node, "/")+"/v1/publish?results=each", &body)
-	if err != nil {
-		return err
+	if err != nil || p.options.Transport == nil && !isHTTP(request.URL) { // another transport may have its own schemes
+		return wrongURL{&Error{"unreachable", "invalid node URL: write it like http://127.0.0.1:7401"}}
 	}
 	if p.options.Token != nil {
 		token, err := p.options.Token(ctx)
@@ -107,18 +129,22 @@ func (p *Publisher) post(node string, batch []*message, failures int) error {
 		return err
 	}
 	defer response.Body.Close()
-	if response.StatusCode != http.StatusOK {
-		err := refusal(response)
-		if e, ok := errors.AsType[*Error](err); ok && response.StatusCode != http.StatusTooManyRequests && response.StatusCode != http.StatusServiceUnavailable {
-			for _, m := range batch {
-				p.settle(m, Result{}, e)
-			}
-			return nil
-		}
-		return err
+	if response.StatusCode == http.StatusOK {
+		return p.answers(response.Body, batch)
 	}
-	return p.answers(response.Body, batch)
+	err = refusal(response)
+	e, fromNode := errors.AsType[*Error](err)
+	switch status := response.StatusCode; {
+	case !fromNode || status == http.StatusTooManyRequests || status == http.StatusServiceUnavailable:
+		return err
+	case status == http.StatusNotFound || status == http.StatusMethodNotAllowed:
+		return wrongURL{e}
+	}
+	p.reject(batch, e)
+	return nil
 }
+
+func isHTTP(u *url.URL) bool { return (u.Scheme == "http" || u.Scheme == "https") && u.Host != "" }
 
 func refusal(response *http.Response) error {
 	var body struct{ Code, Error string }

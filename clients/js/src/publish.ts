@@ -80,8 +80,8 @@ const uniqueName = (): string =>
   (globalThis as { crypto?: Partial<Crypto> }).crypto?.randomUUID?.().slice(0, 13) ?? Date.now().toString(36) + Math.random().toString(36).slice(2);
 
 /**
- * @param nodes addresses of the server API, such as `http://127.0.0.1:7401`. Of several of one fleet the next
- * is taken when one does not answer.
+ * @param nodes addresses of the server API, such as `http://127.0.0.1:7401`. The publisher switches to the next
+ * address when a node does not respond, or when an address has no publish API.
  */
 export function publisher(nodes: string | string[], options: Options = {}): Publisher {
   const sender = new Sender([nodes].flat().map(node => node.replace(/\/+$/, "")), options);
@@ -95,6 +95,7 @@ class Sender {
   #atOnce = atOnce; // less after a proxy has refused a request as too large
   #sent = 0;
   #node = 0;
+  #wrongAddresses = 0; // in a row
   #running = false;
 
   constructor(readonly nodes: string[], readonly options: Options) {}
@@ -131,6 +132,7 @@ class Sender {
         tries = 0;
       } catch (error) {
         for (const message of batch) message.again = true;
+        this.#wrongAddresses = 0;
         this.#node = (this.#node + 1) % this.nodes.length;
         for (const message of this.#waiting) {
           if (message.until < Date.now()) this.#settle(message, failure("unreachable", `no node accepted the message within ${patienceMs / 1000} s: ${error}`));
@@ -155,6 +157,7 @@ class Sender {
       await this.#refused(batch, answer);
       return;
     }
+    this.#wrongAddresses = 0;
     let end = "the response ended unexpectedly";
     await eachLine(answer, text => {
       const { line, id, code, error, ...result } = JSON.parse(text) as Answer;
@@ -177,6 +180,11 @@ class Sender {
     const refused = await refusal(answer) ?? (status === 413 ? { code: "oversize", error: "a proxy rejected the message as too large" } : undefined);
     if (!refused) throw new Error(`HTTP ${status} from a proxy`);
     if (status === 429 || status === 503) throw failure(refused.code, refused.error);
+    if (status === 404 || status === 405) { // a wrong port or path, which is final only if all addresses are wrong
+      this.#node = (this.#node + 1) % this.nodes.length;
+      if (++this.#wrongAddresses < this.nodes.length) return;
+    }
+    this.#wrongAddresses = 0;
     for (const message of batch) this.#settle(message, failure(refused.code, refused.error));
   }
 
