@@ -32,7 +32,7 @@ type batch struct {
 
 	mark    uint64            // fleet-wide ID of the last message
 	passed  []routing.Message // for the owners
-	bodies  []byte            // of the messages in passed
+	body    []byte            // for encoding a message in passed
 	relay   *relayed          // set if the messages come from an owner
 	here    bool              // the messages are for this node only
 	corked  bool              // see Broker.Start

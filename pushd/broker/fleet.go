@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"bytes"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/keyed"
@@ -18,7 +19,7 @@ type Fleet interface {
 	// Any reports whether messages must go through Publish.
 	Any() bool
 	// Publish sends messages to their owners, and returns how many of them, from the first, it has
-	// taken. It keeps nothing of them, and reports their outcomes to Relay.Finished. The caller must
+	// taken. It keeps their bodies, and reports their outcomes to Relay.Finished. The caller must
 	// hold a slot of publish.concurrency.
 	Publish(from routing.Publisher, messages []routing.Message) int
 	// NameOf returns the value for routing.Message.To.
@@ -79,7 +80,7 @@ func (b *batch) pass(s *message.Message, user *message.Text) {
 	if b.mirrors() && !b.hasReceiver(s, user) { // else it is mirrored when it comes back
 		b.mirror(s, user)
 	}
-	start, e, to := len(b.bodies), handover.Enc(b.bodies), &s.Group
+	e, to := handover.Enc(b.body[:0]), &s.Group
 	if user != nil {
 		to = user
 		e.Bytes(fieldUser, user.Raw)
@@ -107,12 +108,12 @@ func (b *batch) pass(s *message.Message, user *message.Text) {
 	if s.Retain {
 		e.Int(fieldRetained, time.Now().UnixMicro())
 	}
-	m := routing.Message{To: b.p.Fleet.NameOf(user == nil, to.Val), Everywhere: s.Retain, Body: e[start:len(e):len(e)]}
+	m := routing.Message{To: b.p.Fleet.NameOf(user == nil, to.Val), Everywhere: s.Retain, Body: bytes.Clone(e)}
 	if s.ID.Given() && b.p.Knobs.DedupWindow.Get() > 0 {
 		key := keyed.Key{0: uint64(m.To)}
 		m.ID = max(1, key.Sum(s.ID.Val))
 	}
-	b.bodies, b.passed = e, append(b.passed, m)
+	b.body, b.passed = e, append(b.passed, m)
 }
 
 func (b *batch) hasReceiver(s *message.Message, user *message.Text) bool {
@@ -138,5 +139,6 @@ func (b *batch) refusePassed(m []routing.Message) {
 		b.receipt.Settle(push.DropLinkFull, n)
 		b.tally.Dropped[push.DropLinkFull] += uint64(n)
 	}
-	b.passed, b.bodies = b.passed[:0], b.bodies[:0]
+	clear(b.passed)
+	b.passed = b.passed[:0]
 }

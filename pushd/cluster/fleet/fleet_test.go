@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/pushfleet/pushfleet/pushd/cluster/link"
-	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
 )
 
 // handedOver is the gateway of a process whose successor has taken over.
@@ -29,6 +28,6 @@ func TestOldProcessLeavesResumeRequestsToSuccessor(t *testing.T) {
 	for _, kind := range "RWODPm" {
 		f([]byte{byte(kind)}, false)
 	}
-	f((&routing.Answer{}).Record(), true)
+	f([]byte{'A', 0, 0, 0}, true)
 	f([]byte("o"), true)
 }

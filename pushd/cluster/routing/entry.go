@@ -1,7 +1,6 @@
 package routing
 
 import (
-	"bytes"
 	"cmp"
 	"container/list"
 	"slices"
@@ -118,7 +117,6 @@ func (en *entry) forward(p *publication, messages []Message) {
 	allLive := en.live.count() == len(en.sorted)
 	for _, m := range messages {
 		if en.mustHold(&m) {
-			m.Body = bytes.Clone(m.Body)
 			en.held = append(en.held, heldMessage{m, p})
 			continue
 		}

@@ -361,7 +361,7 @@ func (gw *gateway) delivered(t Ticket, results []message.Outcome, counts *Counts
 		results = slices.Insert(results, s.index, s.result)
 	}
 	a := Answer{Serial: t.serial, Results: results, Counts: *counts}
-	gw.send(t.from, a.Record(), !t.patient)
+	gw.sendAnswer(t.from, &a, !t.patient)
 }
 
 func (gw *gateway) lastGroupMessages(groups []partition.Name) []GroupMessage {

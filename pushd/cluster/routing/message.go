@@ -1,6 +1,9 @@
 package routing
 
 import (
+	"cmp"
+	"iter"
+
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 	"github.com/pushfleet/pushfleet/pushd/message"
@@ -10,13 +13,13 @@ import (
 type Message struct {
 	To   partition.Name
 	ID   uint64 // hash of the target and the publisher's ID; 0 if there is none
-	Body []byte // opaque here
+	Body []byte // opaque here; Node.Publish keeps it until the message has an outcome
 
 	Everywhere bool // the owner also sends it to the reachable gateways without a receiver
 
-	number   uint64          // counts the messages of the entry node
 	rerouted bool            // an earlier message of the partition may still be under way through another owner
 	result   message.Outcome // on the entry node: of the gateways for which an owner has bounced it
+	number   uint64          // counts the messages of the entry node
 }
 
 // pick returns the messages with the given indexes, which ascend.
@@ -73,9 +76,9 @@ const (
 	floorShift = 5 // the bits from here on are 1 + the distance from the floor to the message's number
 )
 
-func (b *Batch) flags() (flags uint64) {
+func (b *Batch) flags(first *Message) (flags uint64) {
 	if b.floor != 0 {
-		flags = (1 + b.Messages[0].number - b.floor) << floorShift
+		flags = (1 + first.number - b.floor) << floorShift
 	}
 	if b.drained {
 		flags |= flagDrained
@@ -83,17 +86,21 @@ func (b *Batch) flags() (flags uint64) {
 	return flags
 }
 
-// record encodes the batch. A publish record serves as the resend buffer, so afterwards the messages
-// refer to its copy of their bodies.
-func (b *Batch) record(kind byte) []byte {
-	size := 56
-	for i := range b.Messages {
-		size += 32 + len(b.Messages[i].Body)
+// selected yields the messages with the given indexes, or all if which is nil.
+func (b *Batch) selected(which []int) iter.Seq[*Message] {
+	return func(yield func(*Message) bool) {
+		for i := range cmp.Or(len(which), len(b.Messages)) {
+			if which != nil {
+				i = which[i]
+			}
+			if !yield(&b.Messages[i]) {
+				return
+			}
+		}
 	}
-	return b.appendRecord(make(writer, 0, size), kind)
 }
 
-func (b *Batch) appendRecord(w writer, kind byte) []byte {
+func (b *Batch) appendRecord(w writer, kind byte, which []int) []byte {
 	w = append(w, kind)
 	w.uint(b.Serial)
 	w.bool(b.Patient)
@@ -101,10 +108,11 @@ func (b *Batch) appendRecord(w writer, kind byte) []byte {
 	if w.hash(b.sent); kind == kindDeliver {
 		w.hash(b.routed)
 	}
-	for i := range b.Messages {
-		m, flags := &b.Messages[i], uint64(0)
-		if i == 0 {
-			flags = b.flags()
+	first := true
+	for m := range b.selected(which) {
+		flags := uint64(0)
+		if first {
+			flags, first = b.flags(m), false
 		}
 		if m.ID != 0 && kind == kindPublish {
 			flags |= flagID
@@ -121,9 +129,6 @@ func (b *Batch) appendRecord(w writer, kind byte) []byte {
 			w.hash(m.ID)
 		}
 		w.bytes(m.Body)
-		if kind == kindPublish {
-			m.Body = w[len(w)-len(m.Body):]
-		}
 	}
 	return w
 }
@@ -161,9 +166,8 @@ type Answer struct {
 	payloads [][]byte // replay buffers
 }
 
-// Record encodes the answer.
-func (a *Answer) Record() []byte {
-	w := append(make(writer, 0, 24+len(a.Results)), kindAnswer)
+func (a *Answer) appendRecord(w writer) []byte {
+	w = append(w, kindAnswer)
 	w.uint(a.Serial)
 	w.uint(uint64(len(a.Results)))
 	for _, result := range a.Results {

@@ -165,7 +165,7 @@ func (n *Node) handleOwnRecords() {
 }
 
 func (n *Node) handle(from *peer, record Record) error {
-	if (record.kind == kindPublish || record.kind == kindDeliver) && record.batch == nil {
+	if (record.kind == kindPublish || record.kind == kindDeliver) && record.batch == nil || record.kind == kindAnswer && record.answer == nil {
 		return ErrRecord
 	}
 	r := newReader(record.rest)
@@ -200,7 +200,7 @@ func (n *Node) handle(from *peer, record Record) error {
 	case kindDeliver:
 		n.gateway.onDeliver(from, record.batch)
 	case kindAnswer:
-		n.requests.onAnswer(from, r)
+		n.requests.onAnswer(from, record.answer)
 	case kindIDs:
 		n.ids.onIDs(r)
 	case kindAttend:

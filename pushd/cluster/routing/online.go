@@ -221,7 +221,7 @@ func (ou *onlineUsers) onTurn(from *peer, r *reader) {
 	var order writer
 	order.uint(ou.order)
 	a.payloads = [][]byte{order}
-	ou.send(from, a.Record(), true)
+	ou.sendAnswer(from, &a, true)
 }
 
 // decide makes one change. An unreachable gateway keeps its users until its backup has lost it too.
@@ -231,8 +231,8 @@ func (ow *owner) decide(name partition.Name, change uint64, from, failed *peer) 
 		return turnUndecided
 	}
 	others := 0
-	for _, s := range p.subscribers(name) {
-		switch {
+	for _, subscriber := range slices.Clone(p.subscribers.of(name)) {
+		switch s := subscriber.gateway; {
 		case !p.followers.has(s), s == from.slot && change != turnCheck:
 		case failed == nil || s != failed.slot:
 			others++
@@ -252,11 +252,4 @@ func (ow *owner) decide(name partition.Name, change uint64, from, failed *peer) 
 		return turnShared
 	}
 	return turnSole
-}
-
-func (p *part) subscribers(name partition.Name) []slot {
-	if first, ok := p.first[name]; ok {
-		return append([]slot{first}, p.others[name]...)
-	}
-	return nil
 }

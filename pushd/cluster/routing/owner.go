@@ -30,10 +30,7 @@ type owner struct {
 	flooded   int    // see Stats
 	floodedAt uint64 // the revision at which flooded was counted
 
-	// Buffers that are reused.
-	targets []slot
-	picked  []Message
-	record  []byte
+	targets []slot // is reused
 }
 
 func (ow *owner) part(id partition.ID) *part {
@@ -53,62 +50,24 @@ func (ow *owner) unused() bool {
 	return ow.serving == 0
 }
 
-// part is what an owner knows of one partition. Most names have a single gateway, and their map
-// holds no pointers, so the garbage collector does not scan it.
+// part is what an owner knows of one partition. The fields that a message needs come first, in one cache line.
 type part struct {
 	followers    set       // gateways whose subscriptions are all here
-	fewFollowers [1]uint64 // the memory of followers for up to 64 nodes, in the same cache line
-	first        map[partition.Name]slot
-	others       map[partition.Name][]slot
-	outdated     set           // former followers whose subscriptions are not deleted yet
+	fewFollowers [1]uint64 // the memory of followers for up to 64 nodes
+	subscribers  subscribers
 	openedAt     time.Duration // when the first gateway followed; 0 once the partition has been settled
+	outdated     set           // former followers whose subscriptions are not deleted yet
 	rooms        map[string]*room
 	names        *int // see owner
 }
 
-func (p *part) subscribe(name partition.Name, s slot) {
-	switch first, ok := p.first[name]; {
-	case !ok:
-		if p.first == nil {
-			p.first = map[partition.Name]slot{}
-		}
-		p.first[name] = s
-		*p.names++
-	case first != s && !slices.Contains(p.others[name], s):
-		if p.others == nil {
-			p.others = map[partition.Name][]slot{}
-		}
-		p.others[name] = append(p.others[name], s)
-	}
-}
-
-func (p *part) unsubscribe(name partition.Name, s slot) {
-	first, ok := p.first[name]
-	others := p.others[name]
-	switch {
-	case !ok:
-		return
-	case first != s:
-		others = slices.DeleteFunc(others, func(other slot) bool { return other == s })
-	case len(others) == 0:
-		delete(p.first, name)
-		*p.names--
-	default:
-		p.first[name], others = others[0], others[1:]
-	}
-	if len(others) == 0 {
-		delete(p.others, name)
-	} else {
-		p.others[name] = others
-	}
-}
+func (p *part) subscribe(name partition.Name, s slot)   { *p.names += p.subscribers.add(name, s) }
+func (p *part) unsubscribe(name partition.Name, s slot) { *p.names += p.subscribers.remove(name, s) }
 
 func (p *part) purge(s slot) {
 	if p.outdated.has(s) {
 		p.outdated.put(s, false)
-		for name := range p.first {
-			p.unsubscribe(name, s)
-		}
+		*p.names += p.subscribers.removeGateway(s)
 	}
 }
 
@@ -124,12 +83,9 @@ func (ow *owner) receivers(name partition.Name) []slot {
 		return ow.targets
 	}
 	ow.targets = ow.gateways.appendExcept(ow.targets[:0], p.followers)
-	if first, ok := p.first[name]; ok && p.followers.has(first) {
-		ow.targets = append(ow.targets, first)
-	}
-	for _, s := range p.others[name] {
-		if p.followers.has(s) {
-			ow.targets = append(ow.targets, s)
+	for _, s := range p.subscribers.of(name) {
+		if p.followers.has(s.gateway) {
+			ow.targets = append(ow.targets, s.gateway)
 		}
 	}
 	return ow.targets
@@ -199,8 +155,8 @@ func (ow *owner) unfollow(id partition.ID, gateway *peer) {
 	ow.rooms.leaveRoomsOf(p, gateway)
 	if !p.followers.intersects(ow.live) {
 		ow.parts.remove(id)
-		ow.names -= len(p.first)
-		p.first = nil
+		ow.names -= p.subscribers.names()
+		p.subscribers = nil
 	}
 }
 
@@ -269,7 +225,7 @@ func (ow *owner) onPublish(from *peer, b *Batch) {
 	// An answer without results makes the entry node send both again.
 	from.inOrder = from.inOrder || f.batch.drained || ow.previous.mixed()
 	if !from.inOrder && f.batch.floor != 0 {
-		ow.send(from, (&Answer{Serial: f.batch.Serial}).Record(), true)
+		ow.sendAnswer(from, &Answer{Serial: f.batch.Serial}, true)
 		return
 	}
 	f.answer = Answer{Serial: f.batch.Serial, Results: make([]message.Outcome, len(f.batch.Messages))}
@@ -310,13 +266,13 @@ func (ow *owner) preload(messages []Message) {
 	for i := range messages {
 		id := messages[i].To.Partition()
 		if p := ow.part(id); p != nil {
-			ow.preloaded += len(p.first)
+			ow.preloaded += len(p.subscribers)
 		}
 		ow.preloaded += int(ow.losses.reliedAt(id))
 	}
 	for i := range messages {
-		if p := ow.part(messages[i].To.Partition()); p != nil {
-			ow.preloaded += int(p.first[messages[i].To])
+		if p := ow.part(messages[i].To.Partition()); p != nil && len(p.subscribers) > 0 {
+			ow.preloaded += int(p.subscribers[p.subscribers.guess(keyOf(messages[i].To))].gateway)
 		}
 	}
 }
@@ -344,7 +300,6 @@ func (ow *owner) targetsOf(m *Message, trusting bool, now time.Duration) []slot 
 
 // deliverAt sends some of the messages, given by their indexes, to one gateway.
 func (ow *owner) deliverAt(gateway *peer, f *fanOut, which []int) {
-	b := *f.batch
 	done := func(a *Answer) {
 		defer ow.partDone(f)
 		switch {
@@ -362,32 +317,18 @@ func (ow *owner) deliverAt(gateway *peer, f *fanOut, which []int) {
 	}
 	f.waiting++
 	switch {
-	case gateway.state.Down() || b.floor != 0 && f.from.bypassed.has(gateway.slot):
+	case gateway.state.Down() || f.batch.floor != 0 && f.from.bypassed.has(gateway.slot):
 		done(nil)
 	case gateway != ow.self && gateway.Link.Full():
-		ow.losses.markLost(gateway, pick(b.Messages, which))
+		ow.losses.markLost(gateway, pick(f.batch.Messages, which))
 		a := &Answer{Results: slices.Repeat([]message.Outcome{message.Routed}, len(which))}
 		a.Counts[push.DropLinkFull] = uint64(len(which))
 		done(a)
 	default:
+		b := *f.batch
 		b.Serial = ow.requests.ask(gateway, nil, done)
-		ow.sendPart(gateway, b, which)
+		ow.sendBatch(gateway, kindDeliver, &b, which)
 	}
-}
-
-func (ow *owner) sendPart(gateway *peer, b Batch, which []int) {
-	ow.picked = ow.picked[:0]
-	for _, i := range which {
-		ow.picked = append(ow.picked, b.Messages[i])
-	}
-	b.Messages = ow.picked
-	if gateway == ow.self {
-		ow.sendToSelf(kindDeliver, b)
-	} else { // a link copies the record
-		ow.record = b.appendRecord(ow.record[:0], kindDeliver)
-		ow.send(gateway, ow.record, true)
-	}
-	clear(ow.picked)
 }
 
 func (ow *owner) partDone(f *fanOut) {
@@ -397,5 +338,5 @@ func (ow *owner) partDone(f *fanOut) {
 	}
 	ow.serving--
 	ow.ids.remember(f)
-	ow.send(f.from, f.answer.Record(), !f.batch.Patient)
+	ow.sendAnswer(f.from, &f.answer, !f.batch.Patient)
 }

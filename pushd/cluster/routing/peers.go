@@ -1,6 +1,7 @@
 package routing
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -66,6 +67,7 @@ type peers struct {
 	serial      uint64 // of the last request or confirmed record
 	firstSerial uint64
 	loopback    []Record // records from this node to itself
+	record      []byte   // is reused for encoding
 	revision    uint64   // changes with the state of a member, and with the owner or the followers of a partition
 
 	// Only the Node changes these.
@@ -97,10 +99,30 @@ func (ps *peers) send(to *peer, record []byte, urgent bool) {
 	}
 }
 
-// sendToSelf passes a batch to another role of this node without encoding it. The bodies must not change afterwards.
-func (ps *peers) sendToSelf(kind byte, b Batch) {
-	b.Messages = slices.Clone(b.Messages)
-	ps.loopback = append(ps.loopback, Record{kind: kind, batch: &b})
+// sendBatch sends some messages of a batch, given by their indexes, or all if which is nil. Another role of this
+// node gets them without encoding, so the bodies must not change afterwards.
+func (ps *peers) sendBatch(to *peer, kind byte, b *Batch, which []int) {
+	if to != ps.self {
+		ps.record = b.appendRecord(ps.record[:0], kind, which)
+		ps.send(to, ps.record, true)
+		return
+	}
+	own := *b
+	own.Messages = make([]Message, 0, cmp.Or(len(which), len(b.Messages)))
+	for m := range b.selected(which) {
+		own.Messages = append(own.Messages, *m)
+	}
+	ps.loopback = append(ps.loopback, Record{kind: kind, batch: &own})
+}
+
+// sendAnswer takes over the answer.
+func (ps *peers) sendAnswer(to *peer, a *Answer, urgent bool) {
+	if to == ps.self {
+		ps.loopback = append(ps.loopback, Record{kind: kindAnswer, answer: a})
+		return
+	}
+	ps.record = a.appendRecord(ps.record[:0])
+	ps.send(to, ps.record, urgent)
 }
 
 func (ps *peers) sendToOthers(record []byte) {

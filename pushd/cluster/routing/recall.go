@@ -127,7 +127,7 @@ func (ow *owner) onRecall(from *peer, r *reader) {
 				answer.payloads = nil
 			}
 			ow.serving--
-			ow.send(from, answer.Record(), true)
+			ow.sendAnswer(from, &answer, true)
 		}
 	}
 	defer finish()
@@ -182,5 +182,5 @@ func (rc *recalls) replayRead(t Ticket, buffer []byte) {
 	default:
 		a.payloads = [][]byte{buffer}
 	}
-	rc.send(t.from, a.Record(), true)
+	rc.sendAnswer(t.from, &a, true)
 }

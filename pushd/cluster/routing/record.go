@@ -42,9 +42,10 @@ var ErrRecord = errors.New("malformed record from another node")
 
 // Record is a record that Decode has prepared for Node.Receive.
 type Record struct {
-	kind  byte
-	rest  []byte
-	batch *Batch // of a valid publish or deliver record
+	kind   byte
+	rest   []byte
+	batch  *Batch  // of a valid publish or deliver record
+	answer *Answer // of a valid answer record
 }
 
 // Decode does the work for a record that needs no state, so it may run outside the node's lock. It keeps b.
@@ -53,10 +54,14 @@ func Decode(b []byte) Record {
 		return Record{}
 	}
 	record := Record{kind: b[0], rest: b[1:]}
-	if record.kind == kindPublish || record.kind == kindDeliver {
-		r := newReader(record.rest)
+	switch r := newReader(record.rest); record.kind {
+	case kindPublish, kindDeliver:
 		if batch := readBatch(record.kind, r); !r.Failed() {
 			record.batch = &batch
+		}
+	case kindAnswer:
+		if answer := readAnswer(r); !r.Failed() {
+			record.answer = answer
 		}
 	}
 	return record

@@ -78,9 +78,8 @@ func (rq *requests) register(q *request) uint64 {
 	return serial
 }
 
-func (rq *requests) onAnswer(from *peer, r *reader) {
-	a := readAnswer(r)
-	if q := rq.open[a.Serial]; q != nil && q.to == from && !r.Failed() {
+func (rq *requests) onAnswer(from *peer, a *Answer) {
+	if q := rq.open[a.Serial]; q != nil && q.to == from {
 		rq.finish(a.Serial, q, a)
 		if len(q.moves) > 0 {
 			rq.routes.advanceMoves()

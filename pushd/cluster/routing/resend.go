@@ -22,7 +22,7 @@ import (
 type flight struct {
 	of         *publication
 	owner      *peer
-	messages   []Message // the bodies are parts of the publish record
+	messages   []Message
 	partitions []partition.ID
 	resendable bool // all gateways will recognize a repeat
 
@@ -51,12 +51,7 @@ func (en *entry) launch(owner *peer, p *publication, messages []Message) {
 		}
 		en.endRequestOf(f)
 	}})
-	record := b.record(kindPublish) // also copies the bodies
-	if owner == en.self {
-		en.sendToSelf(kindPublish, b)
-	} else {
-		en.send(owner, record, true)
-	}
+	en.sendBatch(owner, kindPublish, &b, nil)
 }
 
 func (en *entry) batchOf(p *publication, messages []Message) Batch {
@@ -172,7 +167,7 @@ func (en *entry) sendDirectly(f *flight, gateway *peer, which []int) {
 	en.resent += uint64(len(which))
 	b.routed = b.sent
 	b.Serial = en.requests.ask(gateway, f.partitions, done)
-	en.send(gateway, b.record(kindDeliver), true)
+	en.sendBatch(gateway, kindDeliver, &b, nil)
 }
 
 // expireDrains stops waiting for answers that take much longer than a failing link would.

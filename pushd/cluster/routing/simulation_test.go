@@ -94,7 +94,7 @@ func (w *world) checkCounters() {
 	for _, n := range w.nodes {
 		names := 0
 		for _, p := range n.owner.parts.all {
-			names += len(p.first)
+			names += p.subscribers.names()
 		}
 		if s, flooded := n.Stats(), n.owner.countFlooded(); s.Names != names || s.Flooded != flooded {
 			w.t.Errorf("%s: %+v, want %d names and %d flooded partitions", n.name, s, names, flooded)
@@ -396,7 +396,7 @@ func TestRoomsAgreeAfterFaults(t *testing.T) {
 
 func TestAnswerKeepsItsCounts(t *testing.T) {
 	want := Answer{Serial: 9, Results: []message.Outcome{message.Routed, 0}, Counts: Counts{0: 3, 2: 1, CountKept: 2}}
-	if got := readAnswer(newReader(want.Record()[1:])); got.Counts != want.Counts || !slices.Equal(got.Results, want.Results) {
+	if got := readAnswer(newReader(want.appendRecord(nil)[1:])); got.Counts != want.Counts || !slices.Equal(got.Results, want.Results) {
 		t.Errorf("got %+v", got)
 	}
 }
@@ -430,7 +430,7 @@ func FuzzReceive(f *testing.F) {
 	for _, kind := range "HSXMFUBNKPDAIJLRCWEYG123m" {
 		f.Add([]byte{byte(kind), 1, 1, 1, 0, 1, 2, 3, 4, 5, 6, 7, 8, 0, 0})
 	}
-	f.Add((&Batch{Messages: []Message{{To: 1, ID: 2, Body: []byte("body")}}}).record(kindPublish))
+	f.Add((&Batch{Messages: []Message{{To: 1, ID: 2, Body: []byte("body")}}}).appendRecord(nil, kindPublish, nil))
 	f.Add(rosterRecord("room", rosterComplete, map[string]string{"ann": "{}"}))
 	f.Fuzz(func(t *testing.T, record []byte) {
 		w := &world{t: t, now: time.Hour, limits: Limits{Silence: silence}}
