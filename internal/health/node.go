@@ -67,6 +67,12 @@ func messageMemoryLow(s, _ *pushdapi.Stats) string {
 	return when(nearlyAll(m.MessageBytes, m.MessageBytesMax), "queued messages use %s of %s; messages are dropped at that limit", units.Bytes(m.MessageBytes), units.Bytes(m.MessageBytesMax))
 }
 
+// streamBehind covers a delay that no latency shows, because the lines wait before the node reads them.
+func streamBehind(s, _ *pushdapi.Stats) string {
+	return when(s.StreamBusyPercent >= streamBusyMax, "a publish stream keeps the node busy for %s of the time, so its lines wait unread in the socket; publish less, use several streams, or add CPU",
+		units.Percent(s.StreamBusyPercent))
+}
+
 func stalled(s, _ *pushdapi.Stats) string {
 	p := &s.Process
 	return when(p.StandstillPercent >= 100*StallShareMax || p.StandstillMax >= stallMax.Seconds(),

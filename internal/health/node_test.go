@@ -85,6 +85,8 @@ func TestNodeRules(t *testing.T) {
 		s.Apps = []pushdapi.App{{Name: "shop", Connections: 12}}
 		s.Outcomes = []pushdapi.Outcome{{Request: "subscribe", App: "shop", Succeeded: 12, Refused: 12, Clients: 12}}
 	})
+	f("stream_behind", "95 %", func(s *stats) { s.StreamBusyPercent = 95 })
+	f("", "", func(s *stats) { s.StreamBusyPercent = 70 })
 	f("publishes_refused", "50 requests", func(s *stats) { s.APIRefusals = []pushdapi.TrafficRow{{Name: "shop", Code: "scope", Total: 50}} })
 	f("listener_failing", "to gw-1: timeout", func(s *stats) {
 		s.Checks = []pushdapi.ListenerCheck{{By: "gw-1", Verified: noon(), Failures: 3, Error: "timeout"}}
@@ -224,6 +226,7 @@ func TestNodeRules(t *testing.T) {
 	f("", "", func(s *stats) { s.StoreDisk.FreeBytes, s.StoreDisk.TotalBytes = 100<<20, 1000<<20 })
 	f("store_slow", "fsync", func(s *stats) { s.StoreDisk.SyncSeconds = 2 })
 	f("store_slow", "median", func(s *stats) { s.Inbox.Write.P50 = 2 })
+	f("store_slow", "gc.memory_limit", func(s *stats) { s.Inbox.Paced++ })
 	f("store_slow", "4 s", func(s *stats) { s.StaleSeconds = 4 })
 	f("store_not_forwarded", "reads every stored message", func(s *stats) { s.Inbox.Stores = []pushdapi.Store{{Node: "gw-1"}} })
 	f("store_refusing", "refused", func(s *stats) { s.Inbox.Refused++ })

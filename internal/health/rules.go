@@ -45,6 +45,7 @@ const (
 	closingMax        = 15 * time.Second
 	stallMax          = time.Second
 	handshakeQueueMax = 100
+	streamBusyMax     = 80 // percent; a stream that is always busy reaches it after 16 s
 	floodingMax       = 30 * time.Second
 	unforwardedMax    = 12 * time.Second
 	lateFor           = 5 * time.Second
@@ -152,6 +153,7 @@ func Rules() []Rule {
 		rule(problemTrafficChanged, Delivery, warning, "traffic changed", "pushctl top tokens", "NodeWarning").onNode(short, nil),
 		rule("traffic_stopped", Delivery, warning, "traffic stopped", "pushctl top tokens", "PublisherStopped").onFleet(trafficStopped),
 		rule("publishes_refused", Delivery, warning, "refuses publishes", "pushctl top refusals", "NodeWarning").onNode(long, publishesRefused),
+		rule("stream_behind", Delivery, warning, "stream is behind", "pushctl top tokens", "NodeWarning").onNode(0, streamBehind),
 		rule("backend_failing", BackEnds, warning, "back end fails", "pushctl stats", "BackEndFails").onNode(short, backEndFailing),
 		rule("backend_slow", BackEnds, warning, "back end slow", "pushctl stats", "NodeWarning").onNode(0, backEndSlow),
 		rule("webhooks_lost", BackEnds, warning, "events are lost", "pushctl stats", "NodeWarning").onNode(long, webhooksLost),

@@ -83,10 +83,12 @@ func replicasUnreachable(s *pushdapi.Stats) string {
 }
 
 // storeSlow uses the median write, because the writes that wait for an election are no sign of a slow store.
-func storeSlow(s, _ *pushdapi.Stats) string {
+func storeSlow(s, before *pushdapi.Stats) string {
 	switch {
 	case s.StoreDisk != nil && s.StoreDisk.SyncSeconds > storeWaitMax.Seconds():
 		return "an fsync on the replica's disk takes " + units.Seconds(s.StoreDisk.SyncSeconds) + ", which delays stored messages"
+	case s.Inbox != nil && before != nil && before.Inbox != nil && s.Inbox.Paced > before.Inbox.Paced:
+		return "the heap is close to gc.memory_limit, so the node limits the rate of stored messages; give it more memory"
 	case s.Inbox != nil && s.Inbox.Ready && s.Inbox.Write.P50 > storeWaitMax.Seconds():
 		return "storing a message takes " + units.Seconds(s.Inbox.Write.P50) + " (median)"
 	}

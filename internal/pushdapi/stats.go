@@ -77,6 +77,10 @@ type Stats struct {
 	MemoryLimit MemoryLimit     `json:"memory_limit,omitzero"`
 	HealthInput `json:"-"`
 
+	// StreamBusyPercent is the share of time, decayed over 10 s, in which the busiest open publish stream does not
+	// read, because the node is publishing its earlier lines.
+	StreamBusyPercent float64 `json:"stream_busy_percent,omitempty"`
+
 	// PastConnections has a count for every 10 s of the last minutes, but none from before a drain or restart. The
 	// current count is last. The key is an application, or "" for the node.
 	PastConnections map[string][]int64 `json:"past_connections,omitempty"`

@@ -311,3 +311,34 @@ func expectQuietApplicationWorks(t *testing.T, b *broker.Broker) {
 		t.Errorf("the quiet application got %+v, %v after %v", counts, err, time.Since(began))
 	}
 }
+
+func TestSnapshotHasTheBusiestStream(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := busyBroker(t, false)
+		f := func(streams []*broker.Stream, busy, reading time.Duration, want float64) {
+			t.Helper()
+			for began := time.Now(); time.Since(began) < time.Minute; time.Sleep(reading) {
+				for _, s := range streams {
+					s.Begin()
+					time.Sleep(busy)
+					s.End()
+				}
+			}
+			if got := b.Snapshot().StreamBusy; got < want-0.02 || got > want+0.02 {
+				t.Errorf("%d streams, busy for %v, reading for %v: share %.2f, want %.2f", len(streams), busy, reading, got, want)
+			}
+		}
+		var streams []*broker.Stream
+		for range 2 {
+			s, err := b.OpenStream(broker.Caller{}, true)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer s.Close()
+			streams = append(streams, s)
+		}
+		f(streams[:1], 90*time.Millisecond, 10*time.Millisecond, 0.9)
+		f(streams, 20*time.Millisecond, 60*time.Millisecond, 0.2)
+		f(nil, 0, time.Minute, 0)
+	})
+}

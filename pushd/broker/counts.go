@@ -5,6 +5,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/message/receipt"
 )
 
@@ -18,7 +19,9 @@ type Counts struct {
 	Absent    uint64 // users without a connection
 	Kept      uint64 // of them, held in a replay ring
 	Dropped   [push.DropReasonCount]uint64
-	Streams   int64 // open now
+
+	Streams    int64   // open now
+	StreamBusy float64 // the highest share of time, decayed over 10 s, that an open stream spends between Begin and End
 }
 
 // refusals counts, by user, the messages that were dropped before routing and so appear in no connection
@@ -76,7 +79,10 @@ func byReason(counts *[push.DropReasonCount]uint64) (by map[string]uint64) {
 func (p *Broker) Snapshot() Counts {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.total.Streams = int64(len(p.streams))
+	p.total.Streams, p.total.StreamBusy = int64(len(p.streams)), 0
+	for s := range p.streams {
+		p.total.StreamBusy = max(p.total.StreamBusy, min(1, s.busy.Read(reactor.MS(p.Clock()))[1]/1e9))
+	}
 	return p.total
 }
 

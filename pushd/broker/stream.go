@@ -5,7 +5,9 @@ import (
 	"net"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/decay"
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/message"
 	"github.com/pushfleet/pushfleet/pushd/message/receipt"
 	"github.com/pushfleet/pushfleet/pushd/meter/overload"
@@ -18,9 +20,10 @@ type Stream struct {
 	Receipt *receipt.Receipt
 
 	b         *batch
-	conn      net.Conn // guarded by the broker's mutex; nil before Track
-	begun     bool     // the stream holds a slot of publish.concurrency
-	unmetered int      // messages of this batch; counting each would lock the meter for every message
+	conn      net.Conn   // guarded by the broker's mutex; nil before Track
+	busy      decay.Rate // ns between Begin and End; guarded by the broker's mutex
+	begun     bool       // the stream holds a slot of publish.concurrency
+	unmetered int        // messages of this batch; counting each would lock the meter for every message
 
 	window  *overload.Window // of the application that the last batch began with; nil before the first batch
 	cost    int64            // of the last batch; see costOf
@@ -142,7 +145,16 @@ func (s *Stream) End() (added uint64) {
 		b.post(b.p.Knobs.InboxWait.Get())
 		s.Receipt.Charge(&s.window.Streamed, s.cost)
 	}
+	s.noteBusy()
 	return added
+}
+
+func (s *Stream) noteBusy() {
+	p := s.b.p
+	now := p.Clock()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	s.busy.Spread(reactor.MS(now), uint64(now-s.b.at))
 }
 
 // Close closes the stream and its receipt. It must be called once.

@@ -134,6 +134,7 @@ func (l *Loops) total(s *Sample, t *stats.Totals) {
 		Delivered: t.Delivered, BytesOut: t.BytesOut, Received: t.Received, Pings: t.Pings, Writes: t.Writes, WouldWait: t.WouldWait,
 		PingsSaved: t.PingsSaved, DeadSeconds: float64(t.DeadMS) / 1e3,
 		UplinkNo: t.UplinkNone, Upgrades: t.Upgrades, Offered: t.Offered, BytesIn: t.BytesIn, AcceptErrors: s.Totals.AcceptErrors}
+	s.StreamBusyPercent = 100 * c.StreamBusy
 	s.CheckPublished, s.CheckDelivered = c.Probes, l.Shared.CheckDelivered.Load()
 	s.DroppedBy, s.ClosedBy = t.DroppedBy(), t.ClosedBy()
 	s.Queued.Messages, s.Queued.Bytes = t.Queued, t.QueuedBytes
