@@ -34,9 +34,11 @@ fi
 dir=$(mktemp -d)
 node=
 beside=
+sampler=
 failed=0
 stop() {
 	trap - INT TERM EXIT
+	[ -n "$sampler" ] && kill "$sampler" 2>/dev/null
 	[ -n "$beside" ] && kill "$beside" 2>/dev/null && wait "$beside"
 	[ -n "$node" ] && kill "$node" 2>/dev/null && wait "$node"
 	rm -rf "$dir"
@@ -72,8 +74,15 @@ if [ -n "${BESIDE:-}" ]; then
 	beside=$!
 	sleep 5
 fi
+slab() { awk '/^Slab:/ { print $2 }' /proc/meminfo; }
+slab >"$dir/slab"
+while sleep 1; do slab; done >>"$dir/slab" &
+sampler=$!
 bin/pushctl --node "$dir/admin.sock" bench soak --addr 127.0.0.1:17400 $tls \
 	--conns "$conns" ${FLAGS:-} --ramp "${RAMP:-10000/s}" --rate "${RATE:-1000/s}" --for "$for" --report "bin/conns-$conns" || failed=1
+# Both ends of each connection are on this machine.
+awk -v sockets=$((2 * conns)) 'NR == 1 { first = $1 } $1 > most { most = $1 }
+	END { printf "kernel memory per socket: %d B (peak growth of the slab, for the whole machine)\n", (most - first) * 1024 / sockets }' "$dir/slab"
 if [ -n "$beside" ]; then
 	kill "$beside"
 	wait "$beside" || true
