@@ -304,7 +304,8 @@ const keeperLostAfter = 10 * time.Second
 func keeperLost(s, _ *pushdapi.Stats) string {
 	f := &s.Follow
 	follows := f.Mode == pushdapi.FollowKeepers || f.Mode == pushdapi.FollowEmbedded
-	return when(follows && !f.Connected && f.Since > keeperLostAfter.Seconds(), "no session with the keepers, so changes to knobs, tokens and nodes do not arrive")
+	return when(follows && !f.Connected && f.Since > keeperLostAfter.Seconds(), "no session with the keepers, so changes to knobs, tokens and nodes do not arrive%s",
+		when(f.Error != "", ": %s", f.Error))
 }
 
 func knobDrift(s, _ *pushdapi.Stats) string {

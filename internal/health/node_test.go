@@ -211,6 +211,9 @@ func TestNodeRules(t *testing.T) {
 	f("certificate_refused", "no key", func(s *stats) { s.Certificates[0].Failing = "no key" })
 	f("token_keys_failing", "404", func(s *stats) { s.Auth.Failing = []string{"jwks: 404"} })
 	f("proxied_without_auth", "--auth jwt", func(s *stats) { s.Auth.ProxiedSeconds = 5 })
+	f("keeper_lost", "arrive: a token is needed", func(s *stats) {
+		s.Follow.Connected, s.Follow.Since, s.Follow.Error = false, 11, "a token is needed"
+	})
 	f("keeper_lost", "no session", func(s *stats) { s.Follow.Connected, s.Follow.Since = false, 11 })
 	f("", "", func(s *stats) { s.Follow.Connected, s.Follow.Since = false, 9 })
 	f("", "", func(s *stats) { s.Follow = pushdapi.Follow{Mode: pushdapi.FollowOff, Since: 99} })

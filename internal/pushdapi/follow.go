@@ -14,6 +14,8 @@ type Follow struct {
 	Connected bool    `json:"connected"`
 	Leader    string  `json:"leader,omitempty"` // name of the member, the last known one if not connected
 	Since     float64 `json:"since_seconds"`    // for how long Connected has been as it is
+	// Error is why the node has no session; it may be empty.
+	Error string `json:"error,omitempty"`
 	// Drift are knobs that differ from what the keepers want.
 	Drift []KnobDrift `json:"drift,omitempty"`
 }

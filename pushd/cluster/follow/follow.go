@@ -133,6 +133,9 @@ func (f *Follower) State() pushdapi.Follow {
 	s := f.agent.State()
 	out := pushdapi.Follow{Mode: f.c.Mode, Revision: s.Ack.Applied, Connected: s.Connected, Leader: s.Leader,
 		Since: time.Since(s.Since).Seconds()}
+	if s.Err != nil && !s.Connected {
+		out.Error = s.Err.Error()
+	}
 	for _, d := range s.Drift {
 		out.Drift = append(out.Drift, pushdapi.KnobDrift{Knob: d.Knob, Want: d.Want, Have: d.Have, Reason: d.Reason})
 	}

@@ -130,7 +130,7 @@ func (m *Member) isolation(others []keeperapi.Peer) *pushdapi.Problem {
 	})
 	switch isolation {
 	case view.NoNetwork:
-		return notReady(pushdapi.ProblemIsolated, "this node has lost all other nodes at once, and the keepers too: check its network; if the other hosts are down, restart this node to make it ready; if they are permanently lost, see pushctl recover --help")
+		return notReady(pushdapi.ProblemIsolated, "this node has lost all other nodes at once, and the keepers too: check its network and its keeper token; if the other hosts are down, restart this node to make it ready; if they are permanently lost, see pushctl recover --help")
 	case view.Unlinked:
 		return notReady(pushdapi.ProblemIsolated, "the other nodes can reach each other, but not this node: check --fleet, --nats and the firewall")
 	}
