@@ -26,7 +26,7 @@ const (
 const (
 	ProblemNameTaken        = "name_taken"        // another process is connected to the keepers under the node's name
 	ProblemFleetFull        = "fleet_full"        // the fleet has as many nodes as can be linked
-	ProblemCannotJoin       = "cannot_join"       // the embedded NATS server does not start
+	ProblemCannotJoin       = "cannot_join"       // the embedded NATS server does not start, or a new node cannot reach the keepers
 	ProblemIsolated         = "isolated"          // the other nodes are linked, and this node reaches none of them
 	ProblemSecondStore      = "second_store"      // the node has --inbox 1 in a fleet that has a store already
 	ProblemNATSUnreachable  = "nats_unreachable"  // no connection to the external NATS

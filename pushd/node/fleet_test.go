@@ -195,3 +195,30 @@ func TestStoppingNodeLosesNoAcceptedMessage(t *testing.T) {
 		return len(s.Links) == 1
 	})
 }
+
+func TestNewNodeReportsNoSuccessBeforeItKnowsTheFleet(t *testing.T) {
+	keepers := testkeeper.Start(t, 1, nil)
+	start := func(name string) *testnode.Node {
+		return testnode.Start(t, func(c *testnode.Config) {
+			c.NodeName, c.Keeper.Addresses, c.Fleet.Listen = name, keepers.Addresses(), "127.0.0.1:0"
+			c.Knobs["publish.wait"] = "10s"
+		})
+	}
+	old := start("old")
+	connected(t, old, keepers.Client())
+	waitFor(t, "the first node knows that it is alone", func() bool {
+		r, err := old.API.Send(t.Context(), pushdapi.Send{User: "u", Data: []byte("0")})
+		return err == nil && r.Absent == 1
+	})
+	client := read(t, old, "user=u&resume=1", 0)
+	keepers.Stop(0)
+	joining := start("new")
+	expectSend(t, joining, pushdapi.Send{User: "u"}, pushdapi.Result{Dropped: map[string]uint64{"unreachable": 1}})
+	cannotJoin := func(s *pushdapi.Stats) bool {
+		return slices.ContainsFunc(s.Problems, func(p pushdapi.Problem) bool { return p.Code == pushdapi.ProblemCannotJoin && p.NotReady })
+	}
+	joining.Eventually("the new node is not ready", cannotJoin)
+	keepers.Run(0)
+	client.afterGap()
+	joining.Eventually("the new node is ready", func(s *pushdapi.Stats) bool { return !cannotJoin(s) })
+}

@@ -47,6 +47,14 @@ func (m *Member) exclusion(others []keeperapi.Peer) *pushdapi.Problem {
 	return nil
 }
 
+// unjoined returns a problem if the node has never learned who the other nodes are, and cannot ask the keepers.
+func (m *Member) unjoined(others *keeperapi.Peers) *pushdapi.Problem {
+	if session := m.Keepers(); m.peers == nil || !m.awaitsList(others) || session.Connected || session.Since < meetMax.Seconds() {
+		return nil
+	}
+	return notReady(pushdapi.ProblemCannotJoin, "this node has never had a session with the keepers, so it knows no other node: check --keeper and --keeper-token-file")
+}
+
 // secondStore returns a problem if the node has --inbox 1 and another store is the fleet's.
 func (m *Member) secondStore(others []keeperapi.Peer) *pushdapi.Problem {
 	if m.peers == nil || m.store == nil || m.Replicas() != 1 {

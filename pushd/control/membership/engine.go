@@ -133,7 +133,7 @@ func (m *Member) runEngine(ctx context.Context) {
 			e.HoldStore(second != nil || slices.ContainsFunc(others.List, func(p keeperapi.Peer) bool { return p.Brings }))
 			e.SetPeers(m.reachable(others.List))
 		}
-		problem = cmp.Or(problem, second, m.isolation(others.List), m.growth.problem)
+		problem = cmp.Or(problem, second, m.unjoined(others), m.isolation(others.List), m.growth.problem)
 		if old := m.problem.Swap(problem); problem != nil && (old == nil || old.Code != problem.Code) {
 			m.c.Log.Error(problem.Message, "problem", problem.Code)
 		}
@@ -171,12 +171,6 @@ func (m *Member) adjustEngine(others *keeperapi.Peers, waited bool) error {
 		return nil
 	}
 	return m.openEngine(want, others)
-}
-
-// Apart reports whether receivers may be on other nodes. A host that has joined a fleet assumes so
-// until the keepers have sent their first list.
-func (m *Member) Apart(others *keeperapi.Peers) bool {
-	return len(others.List) > 0 || others.Secret == "" && m.c.Node.Keeper.IdentityDir != "" && !m.c.Node.Shadow
 }
 
 // applySecrets passes a rotation of the fleet's secret to the engine, and confirms it to the keepers.

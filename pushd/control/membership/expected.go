@@ -2,7 +2,6 @@ package membership
 
 import (
 	"slices"
-	"time"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 )
@@ -24,13 +23,20 @@ func (m *Member) Expected() (nodes []string, wait bool) {
 	return nodes, !leaving
 }
 
+// Apart reports whether receivers may be on other nodes. The node must not stand alone.
+func (m *Member) Apart(others *keeperapi.Peers) bool {
+	return len(others.List) > 0 || m.awaitsList(others)
+}
+
 // awaitsList reports whether the keepers may still name other nodes for the first time. If they are connected and
-// send no list within meetMax, the node is alone. So is a node whose embedded keeper starts a new fleet.
+// send no list within meetMax, a node that has not joined with pushctl is alone. So is a node with an embedded keeper.
 func (m *Member) awaitsList(others *keeperapi.Peers) bool {
-	if others.Secret != "" {
+	k := &m.c.Node.Keeper
+	if others.Secret != "" || k.Embedded() {
 		return false
 	}
-	return m.Apart(others) || !m.c.Node.Keeper.Embedded() && (time.Since(m.began) < meetMax || !m.Keepers().Connected)
+	session := m.Keepers()
+	return k.IdentityDir != "" || !session.Connected || session.Since < meetMax.Seconds()
 }
 
 // StoreListed reports whether the last known list of nodes has a store node, whether or not the engine is open.

@@ -26,7 +26,7 @@ func (m *Member) Expect() {
 	}
 	m.peers.Read()
 	others, _ := m.peers.Others()
-	m.c.Fleet.SetApart(len(others.List) > 0)
+	m.c.Fleet.SetApart(m.Apart(others))
 	m.meet(context.Background(), others.List)
 }
 

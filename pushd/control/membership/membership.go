@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/cluster/address"
@@ -32,7 +31,6 @@ type Config struct {
 // any goroutine.
 type Member struct {
 	c        Config
-	began    time.Time
 	follower *follow.Follower // nil without keepers
 	joining  sync.Mutex       // orders StopExpecting and join
 	peers    *follow.Peers    // nil without keepers
@@ -61,7 +59,7 @@ type User func(*engine.Engine) (end func(context.Context))
 
 // New checks the store's directory and reads the last known peers. It opens nothing.
 func New(c Config) (*Member, error) {
-	m := &Member{c: c, began: time.Now()}
+	m := &Member{c: c}
 	if err := m.buildEngine(); err != nil {
 		return nil, err
 	}
