@@ -15,7 +15,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/rawsys"
 	"github.com/pushfleet/pushfleet/pushd/api/access"
 	"github.com/pushfleet/pushfleet/pushd/api/httpconn"
 	"github.com/pushfleet/pushfleet/pushd/broker"
@@ -84,7 +83,7 @@ func (p *Server) servePublish(w http.ResponseWriter, r *http.Request) {
 	defer conn.Close()
 	_ = conn.SetDeadline(time.Time{}) // net/http's
 	out.Track(conn)
-	in, _ := rawsys.Sides(conn)
+	in, _ := httpconn.Sides(conn)
 	if len(early) > 0 {
 		in = io.MultiReader(bytes.NewReader(early), in)
 	}
@@ -189,7 +188,7 @@ func ended(err error) string {
 	if errors.Is(err, io.ErrUnexpectedEOF) {
 		return "the body ended early: " + err.Error()
 	}
-	if _, ok := errors.AsType[net.Error](err); ok {
+	if _, ok := errors.AsType[net.Error](err); ok || errors.Is(err, httpconn.ErrStale) {
 		return "read: " + err.Error()
 	}
 	return "malformed chunked encoding: " + err.Error() + "; end the stream properly or use Content-Length"

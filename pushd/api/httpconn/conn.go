@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/httplimit"
-	"github.com/pushfleet/pushfleet/internal/rawsys"
 )
 
 const (
@@ -72,7 +71,7 @@ func newConn(p *Server, socket net.Conn, secure *tls.Config, early []byte) *conn
 	c := &conn{server: p, socket: socket, stream: socket, ctx: context.Background(), remote: socket.RemoteAddr().String(), opened: time.Now()}
 	c.buf = make([]byte, max(bufferMin, len(early)))
 	c.unread = c.buf[:copy(c.buf, early)]
-	if c.in, c.out = rawsys.Sides(socket); secure != nil {
+	if c.in, c.out = Sides(socket); secure != nil {
 		stream := tls.Server(rawConn{socket, c.in, c.out}, secure)
 		c.stream, c.in, c.out = stream, &handshakeReader{stream, p.OnHandshake}, stream
 	}
@@ -220,6 +219,9 @@ func (c *conn) fill() error {
 	n, err := c.in.Read(c.buf[had:])
 	if c.unread = c.buf[:had+n]; n > 0 {
 		return nil
+	}
+	if errors.Is(err, ErrStale) {
+		c.server.logf("discarded the requests of %s: %v", c.remote, err)
 	}
 	return err
 }
