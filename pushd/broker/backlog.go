@@ -86,7 +86,11 @@ func (c *Call) openUnlessBusy(ctx context.Context, q *backlogs, stores, awaitsSt
 		c.window.Leave(c.places())
 	}
 	if err == ErrBusy {
-		time.Sleep(c.p.pacer.Delay(c.p.Clock()))
+		queue := &q.slot
+		if awaitsStore {
+			queue = &q.store
+		}
+		time.Sleep(c.p.pacer.Delay(c.p.Clock(), queue.Rate()))
 	}
 	c.freeMemory()
 	return err

@@ -57,6 +57,9 @@ func (q *Queue) RefusesStale(now int64, waited func() time.Duration) bool {
 	return true
 }
 
+// Rate returns the entries that were served per second when the queue was last crowded.
+func (q *Queue) Rate() float64 { return float64(q.limit.Load()) / target.Seconds() }
+
 // Crowded reports whether at least Crowd entries wait.
 func (q *Queue) Crowded() bool { return q.waiting.Load() >= q.Crowd }
 
