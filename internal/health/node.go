@@ -69,7 +69,7 @@ func messageMemoryLow(s, _ *pushdapi.Stats) string {
 
 // streamBehind covers a delay that no latency shows, because the lines wait before the node reads them.
 func streamBehind(s, _ *pushdapi.Stats) string {
-	return when(s.StreamBusyPercent >= streamBusyMax, "a publish stream keeps the node busy for %s of the time, so its lines wait unread in the socket; publish less, use several streams, or add CPU",
+	return when(s.StreamBusyPercent >= streamBusyMax, "a publish stream keeps the node busy for %s of the time, so its further lines wait; publish less, or check the CPU and the store",
 		units.Percent(s.StreamBusyPercent))
 }
 

@@ -291,7 +291,7 @@ func (s *stream) refuse(number uint64, err error) {
 func (s *stream) answer(number uint64, id string) {
 	s.out.End()
 	ctx, cancel := context.WithTimeout(context.Background(), s.wait)
-	_ = s.out.Receipt.Wait(ctx)
+	s.out.Await(ctx)
 	cancel()
 	s.results.line(number, id) // blocks while the publisher does not read
 	s.out.Begin()              // endLine notices a failure

@@ -1,6 +1,7 @@
 package broker_test
 
 import (
+	"context"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -340,5 +341,12 @@ func TestSnapshotHasTheBusiestStream(t *testing.T) {
 		f(streams[:1], 90*time.Millisecond, 10*time.Millisecond, 0.9)
 		f(streams, 20*time.Millisecond, 60*time.Millisecond, 0.2)
 		f(nil, 0, time.Minute, 0)
+
+		streams[0].Receipt.Expect(1) // an outcome that does not come
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if streams[0].Await(ctx); b.Snapshot().StreamBusy < 0.45 {
+			t.Errorf("share %.2f after a minute of reading and a minute of waiting", b.Snapshot().StreamBusy)
+		}
 	})
 }

@@ -21,7 +21,7 @@ type Counts struct {
 	Dropped   [push.DropReasonCount]uint64
 
 	Streams    int64   // open now
-	StreamBusy float64 // the highest share of time, decayed over 10 s, that an open stream spends between Begin and End
+	StreamBusy float64 // the highest share of time, decayed over 10 s, that an open stream spends in batches and in Await
 }
 
 // refusals counts, by user, the messages that were dropped before routing and so appear in no connection

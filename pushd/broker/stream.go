@@ -21,7 +21,7 @@ type Stream struct {
 
 	b         *batch
 	conn      net.Conn   // guarded by the broker's mutex; nil before Track
-	busy      decay.Rate // ns between Begin and End; guarded by the broker's mutex
+	busy      decay.Rate // ns in batches and in Await; guarded by the broker's mutex
 	begun     bool       // the stream holds a slot of publish.concurrency
 	unmetered int        // messages of this batch; counting each would lock the meter for every message
 
@@ -145,16 +145,22 @@ func (s *Stream) End() (added uint64) {
 		b.post(b.p.Knobs.InboxWait.Get())
 		s.Receipt.Charge(&s.window.Streamed, s.cost)
 	}
-	s.noteBusy()
+	s.noteBusy(b.at)
 	return added
 }
 
-func (s *Stream) noteBusy() {
+// Await waits between two batches until all messages have an outcome, or until ctx is done.
+func (s *Stream) Await(ctx context.Context) {
+	defer s.noteBusy(s.b.p.Clock())
+	_ = s.Receipt.Wait(ctx) // the receipt shows what is still pending
+}
+
+func (s *Stream) noteBusy(since int64) {
 	p := s.b.p
 	now := p.Clock()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	s.busy.Spread(reactor.MS(now), uint64(now-s.b.at))
+	s.busy.Spread(reactor.MS(now), uint64(now-since))
 }
 
 // Close closes the stream and its receipt. It must be called once.
