@@ -60,6 +60,7 @@ export interface Publisher {
   readonly flush: (atMost?: number) => Promise<void>;
 }
 
+const invalid = /^[\w.-]+:\d+\/*$|^wss?:|,https?:/; // without a scheme, for WebSockets, or several in one string
 const most = 10_000; // messages unanswered
 const atOnce = 500; // in one request
 const patienceMs = 45_000; // nodes know an id for a minute
@@ -84,7 +85,7 @@ const uniqueName = (): string =>
  * address when a node does not respond, or when an address has no publish API.
  */
 export function publisher(nodes: string | string[], options: Options = {}): Publisher {
-  const sender = new Sender([nodes].flat().map(node => node.replace(/\/+$/, "")), options);
+  const sender = new Sender([nodes].flat().filter(node => !invalid.test(node)).map(node => node.replace(/\/+$/, "")), options);
   return { send: message => sender.send(message), flush: atMost => sender.flush(atMost) };
 }
 
@@ -102,9 +103,7 @@ class Sender {
 
   async send(message: Message): Promise<Result> {
     if (this.#waiting.size >= most) throw failure("busy", `${most} messages are awaiting a response: await flush(${most / 2}) before you publish more`);
-    if (!this.nodes.length || this.nodes.some(node => /^[\w.-]+:\d+$/.test(node))) {
-      throw failure("unreachable", "the publisher needs at least one address, and each must start with http:// or https://");
-    }
+    if (!this.nodes.length) throw failure("unreachable", "the publisher needs at least one address that starts with http:// or https://");
     let line: string;
     try {
       line = JSON.stringify({ ...message, id: message.id ?? `${this.#name}:${++this.#sent}` }) + "\n";
@@ -134,8 +133,9 @@ class Sender {
         for (const message of batch) message.again = true;
         this.#wrongAddresses = 0;
         this.#node = (this.#node + 1) % this.nodes.length;
+        const cause = error instanceof Error && error.cause instanceof Error ? ` (${error.cause.message})` : ""; // fetch says only "fetch failed"
         for (const message of this.#waiting) {
-          if (message.until < Date.now()) this.#settle(message, failure("unreachable", `no node accepted the message within ${patienceMs / 1000} s: ${error}`));
+          if (message.until < Date.now()) this.#settle(message, failure("unreachable", `no node accepted the message within ${patienceMs / 1000} s: ${error}${cause}`));
         }
         await new Promise(resolve => setTimeout(resolve, Math.random() * Math.min(5000, 100 * 2 ** ++tries)));
       }

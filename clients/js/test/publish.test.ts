@@ -85,7 +85,7 @@ test("an address without the publish API is skipped, unless all are wrong", asyn
   const fetch = async (url: unknown) => String(url).startsWith("http://good")
     ? new Response('{"line":1,"delivered":1}\n')
     : new Response('{"code":"not_found","error":"no such route"}', { status: 404 });
-  const mixed = publisher(["http://wrong-1", "http://wrong-2", "http://good"], { fetch });
+  const mixed = publisher(["127.0.0.1:7401", "ws://good", "http://wrong-1", "http://wrong-2", "http://good"], { fetch });
   const wrong = publisher(["http://wrong-1", "http://wrong-2"], { fetch });
   for (let i = 0; i < 2; i++) {
     assert.deepEqual(await mixed.send({ user: "ann", data: i }), { delivered: 1 });
