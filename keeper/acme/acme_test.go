@@ -22,7 +22,6 @@ import (
 type fakeFleet struct {
 	items  sync.Map
 	frozen bool // the item "certificates"
-	proofs int
 }
 
 func (f *fakeFleet) item(name string) []byte {
@@ -34,9 +33,6 @@ func (f *fakeFleet) item(name string) []byte {
 func (f *fakeFleet) set(_ context.Context, items map[string][]byte) error {
 	if f.frozen && items[configitem.Certificates] != nil {
 		return errors.New("frozen")
-	}
-	if items[configitem.ACMEChallenge] != nil {
-		f.proofs++
 	}
 	for name, content := range items {
 		f.items.Store(name, content)
@@ -90,8 +86,8 @@ func TestRenewal(t *testing.T) {
 	f(time.Minute, false, frozen, 1)
 	fleet.frozen = false
 	f(retryMax, true, "", 1)
-	if m.Status().Serial == first || fleet.proofs != 2 {
-		t.Errorf("after %d challenges, the serial has gone from %s to %s", fleet.proofs, first, m.Status().Serial)
+	if m.Status().Serial == first || pebble.Issued.Load() != 2 {
+		t.Errorf("after %d orders, the serial has gone from %s to %s", pebble.Issued.Load(), first, m.Status().Serial)
 	}
 	f(time.Minute, false, "", 1) // by this clock, the new certificate is due already
 	want("other.test")

@@ -13,6 +13,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -34,6 +35,7 @@ type Server struct {
 	CAFile    string // verifies Directory
 	RootFile  string // verifies the issued certificates, which last 90 days
 	Issuer    *x509.Certificate
+	Issued    atomic.Int64 // requests to finalize an order
 
 	target atomic.Pointer[string]
 }
@@ -43,7 +45,7 @@ func Start(t testing.TB, ip string, tlsPort int) *Server {
 	t.Helper()
 	t.Setenv("PEBBLE_VA_NOSLEEP", "1")
 	t.Setenv("PEBBLE_WFE_NONCEREJECT", "0")
-	t.Setenv("PEBBLE_AUTHZREUSE", "0")
+	t.Setenv("PEBBLE_AUTHZREUSE", "0") // Pebble still reuses 1 % of the authorizations, so do not count challenges
 	dir := t.TempDir()
 	files := tlstest.New(t).Issue(dir, ip)
 	s := &Server{CAFile: files.CA, RootFile: filepath.Join(dir, "pebble-root.pem")}
@@ -57,7 +59,14 @@ func Start(t testing.TB, ip string, tlsPort int) *Server {
 	if err := errors.Join(err, os.WriteFile(s.RootFile, authority.GetRootCert(0).PEM(), 0o644)); err != nil {
 		t.Fatal(err)
 	}
-	server := &httptest.Server{Listener: listen(t, ip), Config: &http.Server{Handler: front.Handler(), ErrorLog: quiet},
+	routes := front.Handler()
+	counted := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasPrefix(r.URL.Path, "/finalize-order/") {
+			s.Issued.Add(1)
+		}
+		routes.ServeHTTP(w, r)
+	})
+	server := &httptest.Server{Listener: listen(t, ip), Config: &http.Server{Handler: counted, ErrorLog: quiet},
 		TLS: &tls.Config{Certificates: []tls.Certificate{pair}}}
 	server.StartTLS()
 	t.Cleanup(server.Close)
