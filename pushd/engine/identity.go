@@ -256,8 +256,8 @@ func (e *Engine) closeStale(members map[string]bool) {
 // members. The server does not reveal their keys, and closes a route only when its URL leaves the configuration.
 func (e *Engine) redialRoutes(members map[string]bool) error {
 	e.reloads.Lock()
+	defer e.reloads.Unlock()
 	routes := e.running.Routes
-	e.reloads.Unlock()
 	kept := slices.DeleteFunc(slices.Clone(routes), func(u *url.URL) bool { return !members[u.Host] && u.Host != e.cfg.Store.Copies })
 	if len(kept) == len(routes) {
 		return nil

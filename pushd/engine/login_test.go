@@ -100,17 +100,20 @@ func TestRetiredSecretEndsRoutes(t *testing.T) {
 	for _, id := range []string{"a", "b", "gone"} {
 		peers = append(peers, keeperapi.Peer{ID: id, Inbox: 3, Copies: testmachine.Address(t)})
 	}
-	var engines []*engine.Engine
-	for i, p := range peers {
-		engines = append(engines, open(t, engine.Config{Node: p.ID, Listen: "127.0.0.1:0", Secret: []byte("secret"), Peers: slices.Concat(peers[:i:i], peers[i+1:]),
-			Store: &engine.Store{Format: natsformat.Format{}, Dir: t.TempDir(), Max: 1 << 30, Sync: time.Second, Copies: p.Copies}}))
+	start := func(p keeperapi.Peer, others ...keeperapi.Peer) *engine.Engine {
+		e := open(t, engine.Config{Node: p.ID, Listen: "127.0.0.1:0", Secret: []byte("secret"), Peers: others,
+			Store: &engine.Store{Format: natsformat.Format{}, Dir: t.TempDir(), Max: 1 << 30, Sync: time.Second, Copies: p.Copies}})
+		must(must(e.Local()).Subscribe(p.ID, func(m *nats.Msg) { _ = m.Respond(nil) }))
+		return e
 	}
+	// "gone" has wrong addresses, so "a" is the side that dials, and must close that route too.
+	start(peers[2], keeperapi.Peer{ID: "a", Inbox: 3, Copies: testmachine.Address(t)}, keeperapi.Peer{ID: "b", Inbox: 3, Copies: testmachine.Address(t)})
+	engines := []*engine.Engine{start(peers[0], peers[1], peers[2])}
 	from := must(engines[0].Local())
-	for i, e := range engines[1:] {
-		must(must(e.Local()).Subscribe(peers[i+1].ID, func(m *nats.Msg) { _ = m.Respond(nil) }))
-	}
 	ask := func(id string) error { _, err := from.Request(id, nil, time.Second); return err }
-	until(t, "the replicas have routes", func() bool { return ask("b") == nil && ask("gone") == nil })
+	until(t, "the first route works", func() bool { return ask("gone") == nil })
+	engines = append(engines, start(peers[1], peers[0], peers[2]))
+	until(t, "the second route works", func() bool { return ask("b") == nil })
 	members := slices.Clone(peers[:2])
 	members[0].Key, members[1].Key = engines[0].Key(), engines[1].Key()
 	for _, step := range [][]string{{"secret", "next"}, {"next", "secret"}, {"next"}} {

@@ -56,26 +56,28 @@ func sortRoutes(routes []*url.URL) []*url.URL {
 	return routes
 }
 
-// follow lets the server find replicas that have moved or returned.
+// follow lets the server find replicas that have moved or returned. An incomplete list removes no address, because
+// a replica that has only lost the keepers still works.
 func (e *Engine) follow(peers []keeperapi.Peer) {
 	if e.server == nil || e.cfg.Store == nil || e.cfg.Store.Copies == "" {
 		return
 	}
-	if routes := e.routes(peers); routes != nil {
-		if err := e.setRoutes(routes); err != nil {
-			e.cfg.Log.Error("cannot replicate stored messages to a node whose address changed: restart this node", "err", err)
-		}
+	routes := e.routes(peers)
+	if routes == nil {
+		return
 	}
-}
-
-// setRoutes changes the addresses at which the server looks for the other replicas. An incomplete list removes
-// no address, because a replica that has only lost the keepers still works.
-func (e *Engine) setRoutes(routes []*url.URL) error {
 	e.reloads.Lock()
 	defer e.reloads.Unlock()
 	if len(routes) < copies {
 		routes = slices.CompactFunc(sortRoutes(slices.Concat(routes, e.running.Routes)), func(a, b *url.URL) bool { return a.Host == b.Host })
 	}
+	if err := e.setRoutes(routes); err != nil {
+		e.cfg.Log.Error("cannot replicate stored messages to a node whose address changed: restart this node", "err", err)
+	}
+}
+
+// setRoutes changes the addresses at which the server looks for the other replicas. The caller holds e.reloads.
+func (e *Engine) setRoutes(routes []*url.URL) error {
 	if reflect.DeepEqual(routes, e.running.Routes) {
 		return nil
 	}
