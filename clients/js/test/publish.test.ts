@@ -82,9 +82,9 @@ test("too many messages are refused, old ones given up", async t => {
 });
 
 test("an address without the publish API is skipped, unless all are wrong", async () => {
-  const fetch = async (url: unknown) => String(url).startsWith("http://good")
+  const fetch = (url: unknown) => Promise.resolve(String(url).startsWith("http://good")
     ? new Response('{"line":1,"delivered":1}\n')
-    : new Response('{"code":"not_found","error":"no such route"}', { status: 404 });
+    : new Response('{"code":"not_found","error":"no such route"}', { status: 404 }));
   const mixed = publisher(["127.0.0.1:7401", "ws://good", "http://wrong-1", "http://wrong-2", "http://good"], { fetch });
   const wrong = publisher(["http://wrong-1", "http://wrong-2"], { fetch });
   for (let i = 0; i < 2; i++) {
