@@ -1,7 +1,7 @@
-# What bench-probes.sh and bench-tee.sh share, which source it: a node under
-# load, arms that take turns in rounds, and how they compare. They set name,
-# idle (the arm that the others are held against; "IDLE, again" is the same once
-# more), rounds, window, conns and jobs, and define turns and measure.
+# Shared by the benchmarks that source it: a temporary folder with the programs, a node under
+# load, and arms that take turns in rounds. Each sets name. To use run, a benchmark also sets
+# idle (the arm that the others are compared with; "IDLE, again" repeats it), rounds, window,
+# conns and jobs, and defines turns and measure.
 dir=$(mktemp -d)
 pids=
 stop() {
