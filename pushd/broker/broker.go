@@ -84,8 +84,8 @@ type Config struct {
 
 	// HasWebhook reports whether a user's events reach a back end. It may be nil, and may be set until the first message.
 	HasWebhook func(user string) bool
-	// StoreListed reports whether another node is known to hold the store. It may be nil.
-	StoreListed func() bool
+	// ExpectsStore reports whether another node holds the store, or may hold it. It may be nil.
+	ExpectsStore func() bool
 
 	History *history.Log // nil: no history is recorded
 	Apps    apps.Set

@@ -116,9 +116,10 @@ func (p *Broker) Members(ctx context.Context, group string) (map[string]int, err
 	return p.Sessions.Members(ctx, group)
 }
 
-// HasStore reports whether the fleet has a message store, even if this node has not reached it yet.
+// HasStore reports whether the fleet has a message store. It is true while this node cannot know, and before it has
+// reached the store.
 func (p *Broker) HasStore() bool {
-	return p.Inbox != nil && (p.Inbox.Keeps() || p.StoreListed != nil && p.StoreListed())
+	return p.Inbox != nil && (p.Inbox.Keeps() || p.ExpectsStore != nil && p.ExpectsStore())
 }
 
 // Follow adds a durable subscription or removes it, and returns all groups that the user follows. It needs a store.

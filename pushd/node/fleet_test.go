@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -221,4 +222,29 @@ func TestNewNodeReportsNoSuccessBeforeItKnowsTheFleet(t *testing.T) {
 	keepers.Run(0)
 	client.afterGap()
 	joining.Eventually("the new node is ready", func(s *pushdapi.Stats) bool { return !cannotJoin(s) })
+}
+
+func TestNewNodeDoesNotAssumeThatTheFleetHasNoStore(t *testing.T) {
+	keepers := testkeeper.Start(t, 1, nil)
+	start := func(name string, inbox int) *testnode.Node {
+		return testnode.Start(t, func(c *testnode.Config) {
+			c.NodeName, c.Keeper.Addresses, c.Fleet.Listen, c.Fleet.Inbox = name, keepers.Addresses(), "127.0.0.1:0", inbox
+		})
+	}
+	connected(t, start("store", 1), keepers.Client())
+	keepers.Stop(0)
+	joining := start("new", 0)
+	stored := pushdapi.Send{User: "u", Class: "stored", ID: "1", Data: []byte("0")}
+	r, err := joining.API.Send(t.Context(), stored)
+	if refusal, ok := errors.AsType[*pushdapi.Error](err); !ok || refusal.Code != "store" {
+		t.Fatalf("the result is %+v, %v; want the error store", r, err)
+	}
+	keepers.Run(0)
+	waitFor(t, "a retry is stored", func() bool {
+		r, err := joining.API.Send(t.Context(), stored)
+		if err == nil && r.Stored != 1 {
+			t.Fatalf("the message was accepted, but not stored: %+v", r)
+		}
+		return err == nil
+	})
 }

@@ -33,7 +33,7 @@ func (n *Node) joinInbox() {
 			WhileOpen: func(ctx context.Context) { n.api.Jobs.Run(ctx) },
 		}})
 	n.shared.Inbox, n.publish.Inbox = n.inbox, n.inbox
-	n.publish.StoreListed = n.member.StoreListed
+	n.publish.ExpectsStore = n.member.ExpectsStore
 	n.publish.HasWebhook = func(user string) bool { return n.events.Of(user) != nil }
 	n.shared.Layout = func() store.Layout { return n.inbox.Layout() }
 	n.followPlacement()

@@ -39,13 +39,14 @@ func (m *Member) awaitsList(others *keeperapi.Peers) bool {
 	return k.IdentityDir != "" || !session.Connected || session.Since < meetMax.Seconds()
 }
 
-// StoreListed reports whether the last known list of nodes has a store node, whether or not the engine is open.
-func (m *Member) StoreListed() bool {
+// ExpectsStore reports whether the last known list of nodes has a store node, whether or not the engine is open.
+// Until the first list, the node must assume so.
+func (m *Member) ExpectsStore() bool {
 	if m.peers == nil {
 		return false
 	}
 	others, _ := m.peers.Others()
-	return slices.ContainsFunc(others.List, func(p keeperapi.Peer) bool { return p.Inbox > 0 && m.canReach(p) })
+	return m.awaitsList(others) || slices.ContainsFunc(others.List, func(p keeperapi.Peer) bool { return p.Inbox > 0 && m.canReach(p) })
 }
 
 // Known returns the names of the listed and the recently dropped nodes.

@@ -98,7 +98,7 @@ func (s *Store) Own() *manager.Manager {
 // Names returns the names of the shards, with "" for the main shard. It returns none for a fleet without
 // a store, and for a nil Store.
 func (s *Store) Names() []string {
-	if s == nil || !s.Keeps() && !s.c.Member.StoreListed() {
+	if s == nil || !s.Keeps() && !s.c.Member.ExpectsStore() {
 		return nil
 	}
 	return append([]string{""}, s.Layout().placement.Shards...)
