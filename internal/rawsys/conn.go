@@ -66,7 +66,10 @@ func (w *rawWriter) Write(p []byte) (int, error) {
 }
 
 // Sides returns the cheapest way to read and to write c. Each side is for one goroutine at a time.
-func Sides(c net.Conn) (io.Reader, io.Writer) {
+func Sides(c net.Conn) (io.Reader, io.Writer) { return SidesWith(c, (*Budget).Recv) }
+
+// SidesWith is Sides with a replacement for Budget.Recv.
+func SidesWith(c net.Conn, recv func(b *Budget, fd int, p []byte) (int, error)) (io.Reader, io.Writer) {
 	sc, ok := c.(syscall.Conn)
 	if !ok {
 		return c, c
@@ -75,7 +78,7 @@ func Sides(c net.Conn) (io.Reader, io.Writer) {
 	if err != nil {
 		return c, c
 	}
-	r := &rawReader{rawSide{wait: rc.Read, call: (*Budget).Recv}}
+	r := &rawReader{rawSide{wait: rc.Read, call: recv}}
 	w := &rawWriter{rawSide{wait: rc.Write, call: (*Budget).Send}}
 	r.try, w.try = r.ready, w.ready
 	return r, w

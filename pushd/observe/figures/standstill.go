@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pulse"
+	"github.com/pushfleet/pushfleet/pushd/meter/stall"
 )
 
 // standstill is the time in which the process did not run though it had to: it
@@ -39,6 +40,7 @@ const (
 func (t *Taker) Watch(stop <-chan struct{}) {
 	timer := time.NewTimer(wakeEvery)
 	defer timer.Stop()
+	stall.Running()
 	for round := 1; ; round++ {
 		wait := t.still.nextWait(round)
 		due := time.Now().Add(wait)
@@ -48,6 +50,7 @@ func (t *Taker) Watch(stop <-chan struct{}) {
 			return
 		case <-timer.C:
 			t.still.note(time.Now(), time.Since(due))
+			stall.Running()
 		}
 	}
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/rooms"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire/ws"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
+	"github.com/pushfleet/pushfleet/pushd/meter/stall"
 )
 
 // readsPerTurn bounds how long one talkative client holds the loop.
@@ -78,6 +79,10 @@ func (in *Reader) ReadOn() {
 // end of the stream may be behind it.
 func (in *Reader) Readable(slot uint32, end bool) {
 	c := in.conns.Conn(slot)
+	if in.relay.MayReceive(c) && stall.Stale(c.FD()) {
+		in.out.End(slot, output.Abort, push.CloseHandshakeTimeout, "the request has waited too long while the node was stalled")
+		return
+	}
 	for range readsPerTurn {
 		buf := in.buf[:in.conns.TLSConns.ReadLimit(slot, len(in.buf))]
 		if len(buf) == 0 || c.Is(conn.FlagRelayed) && in.relay.Throttle(slot) {

@@ -39,6 +39,11 @@ func New(r *conn.Records, out *output.Writer, next func(slot uint32, c *conn.Con
 	return &Requests{conns: r, node: r.Node(), out: out, next: next, bySlot: map[uint32]*request{}, buf: make([]byte, tlsconn.RecordMax)}
 }
 
+// MayReceive reports whether the next input of a connection may be for the API.
+func (q *Requests) MayReceive(c *conn.Conn) bool {
+	return q.node.Bridge != nil && (c.State() == conn.StateHandshake || c.State() == conn.StateProxy)
+}
+
 // Begin relays the request at the start of input. It returns false if the loop has too many requests.
 func (q *Requests) Begin(slot uint32, c *conn.Conn, input []byte) bool {
 	share := q.node.Knobs.BuffersMax.Get() / int64(max(1, q.conns.Loop.Loops))
