@@ -559,3 +559,29 @@ func TestIdleLinkIsQuiet(t *testing.T) {
 		}
 	})
 }
+
+func TestTimeoutRepeatsOneFrameUnlessMoreAreMissing(t *testing.T) {
+	const frames = 10
+	f := func(lost bool, againMin, againMax uint64) {
+		t.Helper()
+		synctest.Test(t, func(t *testing.T) {
+			ab := &wire{}
+			a, b := pair(ab, &wire{})
+			defer a.close(t, b)
+			time.Sleep(time.Second)
+			ab.set(lost, !lost)
+			for i := range uint64(frames) {
+				a.Put(number(i, 60_000))
+			}
+			time.Sleep(time.Second)
+			ab.set(false, false)
+			time.Sleep(time.Second)
+			got, _, failures := b.told()
+			if s := a.Stats(); len(got) != frames || failures+int(s.Lost) > 0 || s.Again < againMin || s.Again > againMax {
+				t.Errorf("frames lost %t: got %v, with %+v", lost, got, s)
+			}
+		})
+	}
+	f(false, 1, 3)
+	f(true, frames, frames+3)
+}

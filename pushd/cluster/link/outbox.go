@@ -92,7 +92,7 @@ func (o *outbox) next(now time.Time, timeout, ackIn time.Duration) (f *frame, wa
 		wait = left
 	case !o.peerBusy:
 		o.retries++
-		o.rewind(now)
+		o.repeatLast(now)
 	}
 	if o.sent == len(o.frames) && o.open.b != nil && o.fits(&o.open) {
 		if delay := o.batchDelay(now, ackIn); delay > 0 {
@@ -168,6 +168,15 @@ func (o *outbox) acknowledge(h *head, now time.Time) (wake bool) {
 		o.rewind(now)
 	}
 	return len(o.frames) > o.sent || n > 0 && o.open.b != nil
+}
+
+// repeatLast makes the newest frame in flight due again. A peer that lacks earlier frames then asks for them. A late
+// acknowledgement usually means that a node is overloaded, and repeating all frames would multiply its work.
+func (o *outbox) repeatLast(now time.Time) {
+	o.stats.Again++
+	o.sent--
+	o.inFlight -= int64(len(o.frames[o.sent].b))
+	o.progressAt = now
 }
 
 // rewind makes the frames in flight due again.
