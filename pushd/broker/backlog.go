@@ -15,6 +15,9 @@ const (
 	backlogWait = time.Second // a longer wait is a sign of overload
 	backlogMin  = 256         // calls that may always wait
 
+	// settleMax only guards against an outcome that never comes. The store and the links have their own timeouts.
+	settleMax = time.Minute
+
 	routingCost = 256  // see costOf
 	bulkMax     = 3072 // places; less than the default of inbox.writes_max
 
@@ -90,7 +93,7 @@ func (c *Call) openUnlessBusy(ctx context.Context, q *backlogs, stores, awaitsSt
 		if awaitsStore {
 			queue = &q.store
 		}
-		time.Sleep(c.p.pacer.Delay(c.p.Clock(), queue.Rate()))
+		time.Sleep(c.p.pacer.Delay(c.p.Clock(), queue.Rate(), c.bytes))
 	}
 	c.freeMemory()
 	return err
@@ -110,9 +113,17 @@ func (c *Call) places() int64 { return max(1, c.cost/placeBytes) }
 // IsHeavy reports whether a message is too much work for Start, which does not wait for a window.
 func (p *Broker) IsHeavy(m *message.Message) bool { return p.costOf(m) >= 2*placeBytes }
 
-// closeWhenStored keeps the places of a call that did not wait, until the store has done its work.
-func (c Call) closeWhenStored() {
-	ctx, cancel := context.WithTimeout(context.Background(), c.p.Inbox.Patience()+storeSlack)
+// leavesWork reports whether a call ends while the store or the links still have much work for it. If it gave up its
+// places then, a window would admit the more work, the further they fall behind.
+func (c *Call) leavesWork() bool {
+	unawaited := c.stores && c.until == 0
+	heavy := c.forwarded && c.places() > 1 && c.p.MayOverlap() // a failed node must not use up the receipts
+	return c.window != nil && (unawaited || heavy) && c.receipt.Pending() > 0
+}
+
+// closeWhenSettled keeps the places of a call until all its messages have an outcome.
+func (c Call) closeWhenSettled() {
+	ctx, cancel := context.WithTimeout(context.Background(), settleMax)
 	defer cancel()
 	_ = c.receipt.Wait(ctx) // no publisher gets the outcomes
 	c.close()

@@ -350,3 +350,23 @@ func TestSnapshotHasTheBusiestStream(t *testing.T) {
 		}
 	})
 }
+
+func TestLargeCallsKeepTheirPlacesUntilOtherNodesRespond(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, others := busyBroker(t, false), &brokertest.Fleet{Room: 1000}
+		b.Fleet = others
+		b.CPU.Busy() // begins the measurement
+		time.Sleep(time.Second)
+		const size = 16 * overload.PlaceBytes
+		for range 100 {
+			m := parse(t, `{"user":"bob","data":"`+strings.Repeat("x", size-2)+`"}`)
+			if _, err := b.Publish(t.Context(), broker.Options{Wait: 100 * time.Millisecond, MayRefuse: true}, m); err != nil {
+				break
+			}
+		}
+		if want := 256 / 16; len(others.Got) != want {
+			t.Errorf("%d messages were sent to nodes that do not respond, want %d", len(others.Got), want)
+		}
+		time.Sleep(time.Minute) // until the calls are closed
+	})
+}

@@ -133,8 +133,8 @@ func (c *Call) open(ctx context.Context) error {
 func (c *Call) Finish(ctx context.Context, messages ...*message.Message) (receipt.Counts, error) {
 	p := c.p
 	defer func() {
-		if c.stores && c.until == 0 && c.window != nil && c.receipt.Pending() > 0 {
-			go c.closeWhenStored() // ends within the store's timeout
+		if c.leavesWork() {
+			go c.closeWhenSettled() // ends within settleMax
 		} else {
 			c.close()
 		}

@@ -83,20 +83,21 @@ func tenthOfACore(busy time.Duration) *CPU {
 }
 
 func TestOnlyFrequentRefusalsAreDelayed(t *testing.T) {
-	f := func(perSecond int64, served float64, want time.Duration) {
+	f := func(perSecond int64, served float64, bytes int64, want time.Duration) {
 		t.Helper()
 		p, longest := Pacer{CPU: tenthOfACore(0)}, time.Duration(0)
 		for i := range 10 * perSecond {
-			longest = max(longest, p.Delay(i*int64(time.Second)/perSecond, served))
+			longest = max(longest, p.Delay(i*int64(time.Second)/perSecond, served, bytes))
 		}
 		if longest != want {
 			t.Errorf("the longest delay is %v, want %v", longest, want)
 		}
 	}
-	f(1000, 800, 0)
-	f(1000, 400, hold)
-	f(300, 0, 0)
-	f(10_000, 800, hold)
+	f(1000, 800, 200, 0)
+	f(1000, 400, 200, hold)
+	f(300, 0, 200, 0)
+	f(300, 0, 60_000, hold)
+	f(10_000, 800, 200, hold)
 }
 
 func TestWindowLimitsOnlyWhileTheCPUIsBusy(t *testing.T) {

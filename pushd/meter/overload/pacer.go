@@ -29,11 +29,12 @@ type Pacer struct {
 }
 
 // Delay returns how long a refusal must wait: 0 within the rate, and at most 5 s. now is in ns of a monotonic clock,
-// and served is the number of accepted calls per second.
-func (p *Pacer) Delay(now int64, served float64) time.Duration {
+// and served is the number of accepted calls per second. A refusal counts once for each PlaceBytes of its data,
+// because the node has had to read and parse them.
+func (p *Pacer) Delay(now int64, served float64, bytes int64) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	rate := floodRate * p.CPU.Cores()
+	rate := floodRate * p.CPU.Cores() / float64(max(1, bytes/PlaceBytes))
 	if p.next-now <= int64(floodDelay) {
 		rate = max(rate, refusalsPerServed*served)
 	}
