@@ -89,6 +89,7 @@ func TestAnotherLoopTakesWhatAFullOneCannot(t *testing.T) {
 	for i := range 6 {
 		a.dial()
 		a.eventually("accepted by either", func() bool { return a.count()+b.count() == i+1 })
+		b.do(func() {}) // a loop that has become full resets a connection that arrives before it has stopped listening
 	}
 	if a.count() != 3 || b.count() != 3 {
 		t.Errorf("%d and %d connections, want 3 and 3", a.count(), b.count())
