@@ -54,10 +54,12 @@ func TestRequestsThatOutlastALongStallAreNotPublished(t *testing.T) {
 	}
 	listeners := []string{n.private, n.client[0]}
 	later := map[net.Conn]string{}
+	var trickling []net.Conn
 	for _, addr := range listeners {
 		later[accepted(dial(addr, send(0)))] = send(0)
 		later[accepted(dial(addr, send(0)))] = send(500_000)
 		later[accepted(dial(addr, "POST /v1/publish"+head+"Transfer-Encoding: chunked\r\n\r\n"+line))] = strings.Repeat(line, 20_000)
+		trickling = append(trickling, accepted(dial(addr, send(0))))
 	}
 	eventually(t, "the first messages are published", func() bool { return stats(t, n).Totals.Published == published })
 
@@ -75,7 +77,13 @@ func TestRequestsThatOutlastALongStallAreNotPublished(t *testing.T) {
 	for _, addr := range listeners {
 		stale = append(stale, dial(addr, send(0)), dial(addr, send(500_000)))
 	}
-	<-time.After(stall.Long + 5*time.Second)
+	for range 2 {
+		for _, c := range trickling {
+			io.WriteString(c, send(0))
+		}
+		<-time.After(stall.Long/2 + 2*time.Second)
+	}
+	stale = append(stale, trickling...)
 	for _, addr := range listeners {
 		recent = append(recent, dial(addr, send(0)))
 	}

@@ -29,7 +29,7 @@ var (
 // Running notes that the process runs. Call it about once a second, or more often.
 func Running() { process.running(int64(time.Since(origin))) }
 
-// Stale reports whether a long stall has just ended, and the unread input of a TCP socket is at least as old as Long.
+// Stale reports whether a long stall has just ended, and the unread input of a TCP socket may be as old as Long.
 // Call it before a read, because a read makes room for newer input.
 func Stale(fd int) bool {
 	return process.stalledLately(int64(time.Since(origin))) && unreadFor(fd) >= Long
@@ -56,7 +56,8 @@ func (h *history) stalledLately(now int64) bool {
 	return at != 0 && now-at < int64(Long)
 }
 
-// unreadFor returns the age of a socket's newest input, or 0 if no input is unread.
+// unreadFor estimates the age of a socket's oldest unread input, or returns 0 if there is none. The kernel knows only
+// the age of the newest input, so all input since the last response, or since the handshake, counts as that old.
 func unreadFor(fd int) time.Duration {
 	if unread, err := unix.IoctlGetInt(fd, unix.SIOCINQ); err != nil || unread == 0 {
 		return 0
@@ -65,5 +66,5 @@ func unreadFor(fd int) time.Duration {
 	if err != nil {
 		return 0
 	}
-	return time.Duration(info.Last_data_recv) * time.Millisecond
+	return time.Duration(max(info.Last_data_recv, info.Last_data_sent)) * time.Millisecond
 }
