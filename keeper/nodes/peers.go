@@ -108,6 +108,10 @@ func (p *peers) follow(t *state.Trust, now keeperapi.Time) {
 		if _, listed := p.all[name]; listed {
 			p.drop(name)
 		}
+		if _, stored := p.replicas[name]; stored {
+			delete(p.replicas, name)
+			p.changed = true
+		}
 	}
 	p.changed = p.changed || keys.Secret != p.keys.Secret || keys.SecretStep != p.keys.SecretStep || keys.TrustRevision != p.keys.TrustRevision
 	p.keys = keys
@@ -153,7 +157,7 @@ func (p *peers) look(alive map[string]bool, connected, trusted func(id string) b
 		return
 	}
 	f := new(p.keys)
-	f.Placement = p.placement
+	f.Placement, f.HasStore = p.placement, len(p.replicas) > 0
 	f.Secret, f.List, f.Partial = p.secret, make([]keeperapi.Peer, 0, len(p.all)), partial
 	for _, id := range slices.Sorted(maps.Keys(p.all)) {
 		peer := p.all[id]

@@ -201,7 +201,7 @@ func (p *Peers) publish(now keeperapi.Peers) {
 	})
 	old, _ := p.told.Get()
 	same := now.Placement == old.Placement && now.Secret == old.Secret && now.SecretStep == old.SecretStep &&
-		now.TrustRevision == old.TrustRevision && slices.Equal(now.List, old.List)
+		now.TrustRevision == old.TrustRevision && now.HasStore == old.HasStore && slices.Equal(now.List, old.List)
 	if !same || len(dropped) != len(p.dropped) {
 		p.dropped = dropped
 		p.save(&now)

@@ -39,14 +39,15 @@ func (m *Member) awaitsList(others *keeperapi.Peers) bool {
 	return k.IdentityDir != "" || !session.Connected || session.Since < meetMax.Seconds()
 }
 
-// ExpectsStore reports whether the last known list of nodes has a store node, whether or not the engine is open.
-// Until the first list, the node must assume so.
+// ExpectsStore reports whether the fleet has a store node, even one that is down. Until the first list of nodes, the
+// node must assume so.
 func (m *Member) ExpectsStore() bool {
 	if m.peers == nil {
 		return false
 	}
 	others, _ := m.peers.Others()
-	return m.awaitsList(others) || slices.ContainsFunc(others.List, func(p keeperapi.Peer) bool { return p.Inbox > 0 && m.canReach(p) })
+	return others.HasStore || m.awaitsList(others) ||
+		slices.ContainsFunc(others.List, func(p keeperapi.Peer) bool { return p.Inbox > 0 && m.canReach(p) }) // older keepers do not set HasStore
 }
 
 // Known returns the names of the listed and the recently dropped nodes.
