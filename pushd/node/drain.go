@@ -22,7 +22,7 @@ type guardedDrainer struct {
 
 func (d guardedDrainer) Drain(by string, o pushdapi.DrainOrder) (pushdapi.Drain, error) {
 	n := d.n
-	if !n.upgrading.TryLock() { // a successor would know nothing of it
+	if !n.tryLockUpgrades() { // a successor would know nothing of it
 		return pushdapi.Drain{}, &pushdapi.Error{Status: http.StatusConflict, Code: "upgrade", Message: "an upgrade is in progress: try again when it has finished"}
 	}
 	defer n.upgrading.Unlock()

@@ -104,17 +104,18 @@ type Node struct {
 
 	stop chan struct{} // closed when housekeeping is to end
 
-	asked     map[*reactor.Listener]string // its address as configured
-	heir      *upgrade.Predecessor         // nil but for a successor
-	upgrading sync.Mutex
-	onLeave   func(pid int)
-	left      chan struct{} // closed when a successor has taken over
-	farewell  chan struct{} // closed when this process is of no more use
-	drainer   *drain.Drainer
-	checker   *selfprobe.Checker
-	nodeInfo  *nodeinfo.Exchange
-	restart   chan string
-	probeUser string // as whom the node connects to itself; "" if it does not
+	asked      map[*reactor.Listener]string // its address as configured
+	heir       *upgrade.Predecessor         // nil but for a successor
+	upgrading  sync.Mutex
+	succeeding sync.RWMutex // held while a successor starts
+	onLeave    func(pid int)
+	left       chan struct{} // closed when a successor has taken over
+	farewell   chan struct{} // closed when this process is of no more use
+	drainer    *drain.Drainer
+	checker    *selfprobe.Checker
+	nodeInfo   *nodeinfo.Exchange
+	restart    chan string
+	probeUser  string // as whom the node connects to itself; "" if it does not
 }
 
 // States of a node.
@@ -206,6 +207,8 @@ func fdLimit() (int64, error) {
 func (n *Node) Start(ctx context.Context) error {
 	open := n.open
 	if n.heir != nil {
+		n.succeeding.Lock()
+		defer n.succeeding.Unlock()
 		open = n.succeed
 	}
 	if err := open(); err != nil {
@@ -332,9 +335,9 @@ func (n *Node) AdminSocket() string { return n.cfg.AdminSocket }
 // KeeperSocket is the path of the socket of the keeper inside.
 func (n *Node) KeeperSocket() string { return n.cfg.KeeperSocket() }
 
-// Ready tells whether the node takes clients; the error says why not.
+// Ready tells whether the node takes clients; the error says why not. A successor takes them before Start returns.
 func (n *Node) Ready() error {
-	if s := n.state.Load(); s != stateServing {
+	if s := n.state.Load(); s != stateServing && (s != stateNew || n.heir == nil) {
 		return errors.New("node is " + stateNames[s])
 	}
 	if n.drainer.All() {

@@ -19,7 +19,7 @@ func (n *Node) Restart(ctx context.Context, by string, dry bool) error {
 	no := func(text string) error {
 		return &pushdapi.Error{Status: http.StatusConflict, Code: "restart", Message: text}
 	}
-	if !n.upgrading.TryLock() {
+	if !n.tryLockUpgrades() {
 		return no("an upgrade is in progress: try again when it has finished")
 	}
 	defer n.upgrading.Unlock()

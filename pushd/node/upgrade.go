@@ -19,7 +19,7 @@ import (
 // with each step, and by names the caller in the timeline. After an error the node continues unchanged. Otherwise
 // the channel of Left is closed.
 func (n *Node) Upgrade(by string, tell func(step string)) (u pushdapi.UpgradeStep, err error) {
-	if !n.upgrading.TryLock() {
+	if !n.tryLockUpgrades() {
 		return u, errors.New("an upgrade is in progress: wait for it to finish")
 	}
 	defer n.upgrading.Unlock()
@@ -51,6 +51,14 @@ func (n *Node) Upgrade(by string, tell func(step string)) (u pushdapi.UpgradeSte
 	u.Seconds = time.Since(begin).Seconds()
 	n.log.Info("handed over to the new process", "pid", u.PID, "connections", u.Connections, "silence_s", u.SilenceSeconds, "took_s", u.Seconds)
 	return u, nil
+}
+
+// tryLockUpgrades locks n.upgrading unless an upgrade is in progress. It first waits for Start of a successor, whose
+// predecessor may already have reported success.
+func (n *Node) tryLockUpgrades() bool {
+	n.succeeding.RLock()
+	defer n.succeeding.RUnlock()
+	return n.upgrading.TryLock()
 }
 
 // Left is closed when another process has taken over. This process should then call Stop and exit.
