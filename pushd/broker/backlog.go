@@ -114,7 +114,7 @@ func (c *Call) places() int64 { return max(1, c.cost/placeBytes) }
 func (p *Broker) IsHeavy(m *message.Message) bool { return p.costOf(m) >= 2*placeBytes }
 
 // leavesWork reports whether a call ends while the store or the links still have much work for it. If it gave up its
-// places then, a window would admit the more work, the further they fall behind.
+// places then, a window would keep admitting calls while the backlog grows.
 func (c *Call) leavesWork() bool {
 	unawaited := c.stores && c.until == 0
 	heavy := c.forwarded && c.places() > 1 && c.p.MayOverlap() // a failed node must not use up the receipts
