@@ -126,7 +126,8 @@ func (h *Heartbeat) beat(slot uint32, c *conn.Conn) {
 	case h.node.Denied(h.conns.PeerOf(c).Addr()):
 		h.out.End(slot, output.Graceful, push.CloseDenied, "")
 		return
-	case idle >= h.node.Knobs.Timeout[c.Proto()].Get() && (c.Protocol().Duplex || c.Is(conn.FlagBlocked)):
+	// A node that was stalled has sent no ping, so the client's silence proves nothing.
+	case idle >= h.node.Knobs.Timeout[c.Proto()].Get() && (h.states[slot].unanswered > 0 || c.Is(conn.FlagBlocked)):
 		if c.Is(conn.FlagBlocked) {
 			h.out.End(slot, output.Abort, push.CloseHeartbeat, "")
 		} else {

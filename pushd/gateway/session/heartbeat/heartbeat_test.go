@@ -89,6 +89,20 @@ func TestSilentClientIsClosed(t *testing.T) {
 	r.Eventually("closed", r.Closed(push.CloseHeartbeat))
 }
 
+func TestClientIsPingedBeforeItIsClosedAfterAStall(t *testing.T) {
+	r := sessiontest.New(t)
+	c := r.RawWS("user=u")
+	r.Do(func() {
+		now := r.Conns.NowMS
+		r.Conns.NowMS -= 100_000
+		r.Heartbeat.Received(1)
+		r.Conns.NowMS = now
+	})
+	if f := c.Frame(); f.Op != wstest.PingOp {
+		t.Fatalf("the first frame after the stall is %d %q, want a ping", f.Op, f.Payload)
+	}
+}
+
 func TestClientsWithAFullSocketAreClosed(t *testing.T) {
 	for _, p := range sessiontest.Protos[:3] {
 		t.Run(p.String(), func(t *testing.T) {
