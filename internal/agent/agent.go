@@ -87,6 +87,7 @@ type Tokens interface {
 // are called from the goroutine of the session.
 type Peers interface {
 	Known() (me keeperapi.Peer, secret string) // see keeperapi.Hello
+	Stores() map[string]string                 // likewise
 	Take(keeperapi.Peers)
 }
 

@@ -32,7 +32,7 @@ func (h handler) Hello(definition bool) keeperapi.Hello {
 	}
 	if c.Peers != nil {
 		me, secret := c.Peers.Known()
-		hello.Peer, hello.Secret = &me, secret
+		hello.Peer, hello.Secret, hello.Stores = &me, secret, c.Peers.Stores()
 	}
 	return hello
 }

@@ -54,8 +54,8 @@ type Peers struct {
 	Removed []string `json:"removed,omitempty"`
 	// TrustRevision is the Bundle.Revision that a host should have.
 	TrustRevision uint64 `json:"trust_revision,omitempty"`
-	// HasStore is set if the leader has met a store node, even if that node is down and no longer in List.
-	HasStore bool `json:"has_store,omitempty"`
+	// Stores has the shard of each store node, including those that are down and no longer in List.
+	Stores map[string]string `json:"stores,omitempty"`
 	// Placement is nil in a fleet that has neither added a shard nor pinned a prefix.
 	Placement *Placement `json:"placement,omitempty"`
 }

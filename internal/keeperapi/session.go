@@ -38,8 +38,9 @@ type Hello struct {
 	Tokens string `json:"tokens,omitempty"`
 	// Peer is how others reach the node; nil if it wants nothing to do with them.
 	Peer *Peer `json:"peer,omitempty"`
-	// Secret is that of the Peers which the node was told last.
-	Secret string `json:"secret,omitempty"`
+	// Secret and Stores are those of the last Peers that the node has received.
+	Secret string            `json:"secret,omitempty"`
+	Stores map[string]string `json:"stores,omitempty"`
 }
 
 // Beat is a sign of life. Figures are what guards may ask for, by name as in

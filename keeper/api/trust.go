@@ -130,15 +130,15 @@ func (s *Server) rotate(ctx context.Context, _ *http.Request, who identity, b *k
 func (s *Server) removeNode(ctx context.Context, r *http.Request, who identity, b *keeperapi.RemoveRequest) (any, error) {
 	id, t := r.PathValue("id"), s.cfg.State.Trust()
 	_, joined := t.Hosts[id]
-	if _, known := s.cfg.State.Node(id); !known && !joined && !s.isStopped(id) && t.Refuses(id) == nil {
+	shard, isReplica := s.cfg.Sessions.ReplicaOf(id)
+	if _, known := s.cfg.State.Node(id); !known && !joined && !isReplica && !s.isStopped(id) && t.Refuses(id) == nil {
 		return nil, s.noNode(id)
 	}
 	if who.Token != "" && (who.Token == b.Token || who.Token == keeperapi.HostAdmin(id)) {
 		return nil, refuse(keeperapi.CodeRole, "removing %s revokes the token %s, which you are using: first get your own token with pushctl invite --operator admin and pushctl join", id, who.Token)
 	}
 	if !b.Force && t.Refuses(id) == nil {
-		shard, known := s.cfg.Sessions.ReplicaOf(id)
-		if err := checkRemoval(s.cfg.Sessions.Placement(), id, shard, known); err != nil {
+		if err := checkRemoval(s.cfg.Sessions.Placement(), id, shard, isReplica); err != nil {
 			return nil, err
 		}
 	}

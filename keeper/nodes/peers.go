@@ -33,7 +33,7 @@ type peers struct {
 	ledAt   time.Time
 
 	placement *keeperapi.Placement // from the replicated state
-	replicas  map[string]string    // the shard of each store node that this leader has met, even if it is gone
+	replicas  map[string]string    // the shard of each store node, even if it is gone
 }
 
 // upgradeMax is how long a node may be away that goes on with another program: the
@@ -157,7 +157,7 @@ func (p *peers) look(alive map[string]bool, connected, trusted func(id string) b
 		return
 	}
 	f := new(p.keys)
-	f.Placement, f.HasStore = p.placement, len(p.replicas) > 0
+	f.Placement, f.Stores = p.placement, p.replicas
 	f.Secret, f.List, f.Partial = p.secret, make([]keeperapi.Peer, 0, len(p.all)), partial
 	for _, id := range slices.Sorted(maps.Keys(p.all)) {
 		peer := p.all[id]

@@ -37,7 +37,27 @@ func (d *Sessions) Placement() *keeperapi.PlacementStatus {
 	return s
 }
 
-// ReplicaOf returns the shard of a store node. It also knows a node that has stopped since this keeper became the leader.
+// learnStores takes the store nodes that a node knows from earlier leaders. They are not in the replicated state, because
+// a new command would prevent a downgrade of the keepers. secret shows that the node's knowledge is about this fleet.
+func (p *peers) learnStores(stores map[string]string, secret string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if secret == "" || secret != p.secret {
+		return
+	}
+	for id, shard := range stores {
+		_, listed := p.all[id] // a listed node has described itself
+		_, known := p.replicas[id]
+		if !listed && !known && len(p.replicas) < keeperapi.PeersMax && len(id)+len(shard) <= storeNameMax {
+			p.replicas[id], p.changed = shard, true
+		}
+	}
+}
+
+// storeNameMax is the length of the longest node name plus that of the longest shard name.
+const storeNameMax = 128 + 32
+
+// ReplicaOf returns the shard of a store node. It also knows a node that has stopped.
 func (d *Sessions) ReplicaOf(id string) (shard string, known bool) {
 	d.peers.mu.Lock()
 	defer d.peers.mu.Unlock()

@@ -129,6 +129,7 @@ func (s *session) admit(ctx context.Context, in *bufio.Reader, h *keeperapi.Hell
 		s.all.informed.Store(s.by, true)
 	}
 	s.all.peers.met(h.Peer, h.ID, h.Epoch, h.Secret)
+	s.all.peers.learnStores(h.Stores, h.Secret)
 	s.met.Store(true)
 	s.all.wake()
 	return s.send(&keeperapi.KeeperFrame{NowMS: s.all.cfg.Now(), Welcome: &keeperapi.Welcome{

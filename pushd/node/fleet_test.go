@@ -248,24 +248,3 @@ func TestNewNodeDoesNotAssumeThatTheFleetHasNoStore(t *testing.T) {
 		return err == nil
 	})
 }
-
-func TestNodeThatStartsWhileTheStoreIsDownRefusesStoredMessages(t *testing.T) {
-	keepers := testkeeper.Start(t, 1, nil)
-	start := func(name string, inbox int) *testnode.Node {
-		n := testnode.Start(t, func(c *testnode.Config) {
-			c.NodeName, c.Keeper.Addresses, c.Fleet.Listen, c.Fleet.Inbox = name, keepers.Addresses(), "127.0.0.1:0", inbox
-		})
-		connected(t, n, keepers.Client())
-		return n
-	}
-	store, witness := start("store", 1), start("witness", 0)
-	waitFor(t, "the nodes are linked", func() bool { return linked(witness) == 1 })
-	store.Stop()
-	witness.Eventually("the store node has left the fleet", func(s *pushdapi.Stats) bool { return len(s.Links) == 0 })
-	late := start("late", 0)
-	waitFor(t, "the late node has the list of nodes", func() bool { return linked(late) == 1 })
-	r, err := late.API.Send(t.Context(), pushdapi.Send{User: "u", Class: "stored", Data: []byte("0")})
-	if refusal, ok := errors.AsType[*pushdapi.Error](err); !ok || refusal.Code != "store" {
-		t.Fatalf("the result is %+v, %v; want the error store", r, err)
-	}
-}

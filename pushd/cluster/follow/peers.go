@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io/fs"
 	"log/slog"
+	"maps"
 	"os"
 	"reflect"
 	"slices"
@@ -26,6 +27,7 @@ type Peers struct {
 	view   func(func(*view.View))     // decides which nodes are in the list
 	placed func(*keeperapi.Placement) // see OnPlacement
 	behind atomic.Bool                // see KeepersBehind
+	unsure atomic.Bool                // see OnlyPartial
 
 	file string
 	log  *slog.Logger
@@ -108,6 +110,15 @@ func (p *Peers) OnPlacement(apply func(*keeperapi.Placement)) {
 // KeepersBehind reports whether the keepers lack a part of the placement that this node has, and keeps.
 func (p *Peers) KeepersBehind() bool { return p.behind.Load() }
 
+// OnlyPartial reports whether all lists so far have come from a new leader that had not heard from every node yet.
+func (p *Peers) OnlyPartial() bool { return p.unsure.Load() }
+
+// Stores returns keeperapi.Peers.Stores, which must not be changed.
+func (p *Peers) Stores() map[string]string {
+	told, _ := p.told.Get()
+	return told.Stores
+}
+
 // forKeepers implements agent.Peers.
 type forKeepers struct{ *Peers }
 
@@ -177,6 +188,10 @@ func (p *Peers) Take(now keeperapi.Peers) {
 	if p.behind.Load() || reflect.DeepEqual(now.Placement, old.Placement) {
 		now.Placement = old.Placement
 	}
+	p.unsure.Store(now.Partial && (old.Secret == "" || p.unsure.Load()))
+	if now.Partial && len(now.Stores) == 0 {
+		now.Stores = old.Stores
+	}
 	now.Partial, now.Removed = false, nil
 	p.publish(now)
 }
@@ -201,7 +216,7 @@ func (p *Peers) publish(now keeperapi.Peers) {
 	})
 	old, _ := p.told.Get()
 	same := now.Placement == old.Placement && now.Secret == old.Secret && now.SecretStep == old.SecretStep &&
-		now.TrustRevision == old.TrustRevision && now.HasStore == old.HasStore && slices.Equal(now.List, old.List)
+		now.TrustRevision == old.TrustRevision && maps.Equal(now.Stores, old.Stores) && slices.Equal(now.List, old.List)
 	if !same || len(dropped) != len(p.dropped) {
 		p.dropped = dropped
 		p.save(&now)

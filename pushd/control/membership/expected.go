@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
@@ -39,15 +40,28 @@ func (m *Member) awaitsList(others *keeperapi.Peers) bool {
 	return k.IdentityDir != "" || !session.Connected || session.Since < meetMax.Seconds()
 }
 
-// ExpectsStore reports whether the fleet has a store node, even one that is down. Until the first list of nodes, the
-// node must assume so.
+// ExpectsStore reports whether the fleet has a store node, even one that is down. Until the first complete list of
+// nodes, the node must assume so.
 func (m *Member) ExpectsStore() bool {
 	if m.peers == nil {
 		return false
 	}
 	others, _ := m.peers.Others()
-	return others.HasStore || m.awaitsList(others) ||
-		slices.ContainsFunc(others.List, func(p keeperapi.Peer) bool { return p.Inbox > 0 && m.canReach(p) }) // older keepers do not set HasStore
+	return len(others.Stores) > 0 || m.awaitsList(others) || m.peers.OnlyPartial() ||
+		slices.ContainsFunc(others.List, func(p keeperapi.Peer) bool { return p.Inbox > 0 && m.canReach(p) }) // older keepers do not set Stores
+}
+
+// AbsentStores returns the names of the fleet's store nodes if none of them is running.
+func (m *Member) AbsentStores() []string {
+	if m.peers == nil {
+		return nil
+	}
+	others, _ := m.peers.Others()
+	absent := slices.Sorted(maps.Keys(others.Stores))
+	if slices.Contains(absent, m.c.Node.NodeName) || slices.ContainsFunc(others.List, func(p keeperapi.Peer) bool { return slices.Contains(absent, p.ID) }) {
+		return nil
+	}
+	return absent
 }
 
 // Known returns the names of the listed and the recently dropped nodes.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
@@ -27,6 +28,9 @@ func (r *Manager) storeProblems() (all []pushdapi.Problem) {
 		}
 	}
 	if !r.Keeps() {
+		if absent := r.c.Member.AbsentStores(); len(absent) > 0 {
+			add(pushdapi.ProblemStoreUnavailable, "stored messages are refused: no store node is running; start %s, or run pushctl nodes remove NAME --force for a node that is permanently lost", strings.Join(absent, ", "))
+		}
 		return all
 	}
 	switch err := r.storeFault(); {

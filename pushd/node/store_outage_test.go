@@ -1,0 +1,56 @@
+package node_test
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/pushfleet/pushfleet/internal/health"
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testkeeper"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
+)
+
+func TestNodeThatStartsWhileTheStoreIsDownRefusesStoredMessages(t *testing.T) {
+	keepers := testkeeper.Start(t, 1, nil)
+	start := func(name string, inbox int) *testnode.Node {
+		n := testnode.Start(t, func(c *testnode.Config) {
+			c.NodeName, c.Keeper.Addresses, c.Fleet.Listen, c.Fleet.Inbox = name, keepers.Addresses(), "127.0.0.1:0", inbox
+		})
+		connected(t, n, keepers.Client())
+		return n
+	}
+	send := func(n *testnode.Node) error {
+		_, err := n.API.Send(t.Context(), pushdapi.Send{User: "u", Class: "stored", Data: []byte("0")})
+		return err
+	}
+	reportsOutage := func(s *pushdapi.Stats) bool { return health.Has(s, pushdapi.ProblemStoreUnavailable) }
+	startLate := func(name string) *testnode.Node {
+		n := start(name, 0)
+		n.Eventually(name+" reports the outage", reportsOutage)
+		err := send(n)
+		if refusal, ok := errors.AsType[*pushdapi.Error](err); !ok || refusal.Code != "store" {
+			t.Fatalf("%s: the error is %v, want the code store", name, err)
+		}
+		return n
+	}
+	store, witness := start("store", 1), start("witness", 0)
+	waitFor(t, "the nodes are linked", func() bool { return linked(witness) == 1 })
+	store.Stop()
+	witness.Eventually("the store node has left the fleet", func(s *pushdapi.Stats) bool { return len(s.Links) == 0 })
+	startLate("late")
+
+	keepers.Stop(0)
+	keepers.Run(0)
+	keepers.Leader()
+	last := startLate("after-election")
+
+	if _, err := keepers.Client().RemoveNode(t.Context(), "store", keeperapi.RemoveRequest{}); err == nil {
+		t.Fatal("the only store node was removed without force")
+	}
+	if _, err := keepers.Client().RemoveNode(t.Context(), "store", keeperapi.RemoveRequest{Force: true}); err != nil {
+		t.Fatal(err)
+	}
+	last.Eventually("the outage has ended with the removal", func(s *pushdapi.Stats) bool { return !reportsOutage(s) })
+	waitFor(t, "the node accepts stored messages again", func() bool { return send(last) == nil })
+}
