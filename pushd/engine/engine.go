@@ -228,9 +228,22 @@ func storeURLs(peers []keeperapi.Peer) (urls []string) {
 
 // UpdateStore lets a connection of Store fail over to the store nodes that are known now.
 func (e *Engine) UpdateStore(c *nats.Conn) {
-	peers, _ := e.Peers()
-	if urls := storeURLs(peers); e.server != nil && e.cfg.Store == nil && len(urls) > 0 {
-		_ = c.SetServerPool(urls) // fails only for a closed connection
+	if peers, _ := e.Peers(); e.server != nil && e.cfg.Store == nil {
+		followStore(c, peers)
+	}
+}
+
+// followStore also moves a connection away from a former store node that now runs as a gateway, because that node
+// accepts the connection and never responds. The library's calls fail only for a closed connection.
+func followStore(c *nats.Conn, peers []keeperapi.Peer) {
+	urls := storeURLs(peers)
+	if len(urls) == 0 {
+		return
+	}
+	current := c.ConnectedUrl() // SetServerPool changes this result without reconnecting
+	_ = c.SetServerPool(urls)
+	if slices.ContainsFunc(peers, func(p keeperapi.Peer) bool { return p.Inbox == 0 && "nats://"+p.Address == current }) {
+		_ = c.ForceReconnect()
 	}
 }
 

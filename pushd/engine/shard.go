@@ -54,9 +54,8 @@ func (s otherShard) Store() (*nats.Conn, error) {
 }
 
 func (s otherShard) UpdateStore(c *nats.Conn) {
-	if peers, _ := s.Peers(); len(storeURLs(peers)) > 0 {
-		_ = c.SetServerPool(storeURLs(peers)) // fails only for a closed connection
-	}
+	peers, _ := s.Peers()
+	followStore(c, peers)
 }
 
 func (s otherShard) Copies() (most int) {
