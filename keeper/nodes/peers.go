@@ -17,7 +17,7 @@ import (
 // they may. The leader has the nodes in memory only, and the secret too until the replicated
 // state has one: nodes bring them to the next leader.
 type peers struct {
-	told signal.Signal[*[]byte] // the frame for all who want it; nil before there is one
+	told signal.Signal[*[]byte] // the frame for all who want it; nil while there is none
 
 	mu      sync.Mutex
 	secret  string

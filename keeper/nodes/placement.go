@@ -50,6 +50,7 @@ func (p *peers) learnStores(stores map[string]string, secret string) {
 		_, known := p.replicas[id]
 		if !listed && !known && len(p.replicas) < keeperapi.PeersMax && len(id)+len(shard) <= storeNameMax {
 			p.replicas[id], p.changed = shard, true
+			p.told.Set(nil) // the current frame would make this node forget the store
 		}
 	}
 }
