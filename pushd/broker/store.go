@@ -70,7 +70,8 @@ func (b *batch) store(s *message.Message, user *message.Text) {
 		if until.IsZero() {
 			until = time.Now().Add(b.p.Inbox.Patience())
 		}
-		if !time.Now().Before(until) || b.p.draining.Load() || b.p.holdOverdue() {
+		// A new node may learn meanwhile that the fleet has no store.
+		if !time.Now().Before(until) || b.p.draining.Load() || b.p.holdOverdue() || !b.p.HasStore() {
 			b.record(s, user, history.Dropped, push.DropStore)
 			b.tally.Dropped[push.DropStore]++
 			b.receipt.Settle(push.DropStore, 1)

@@ -8,18 +8,40 @@ import (
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testkeeper"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testmachine"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 )
 
+// startIn starts a node of a fleet, which listens for other nodes at the given address.
+func startIn(t *testing.T, keepers *testkeeper.Cluster, name, address string, inbox int) *testnode.Node {
+	n := testnode.Start(t, func(c *testnode.Config) {
+		c.NodeName, c.Keeper.Addresses, c.Fleet.Listen, c.Fleet.Inbox = name, keepers.Addresses(), address, inbox
+	})
+	connected(t, n, keepers.Client())
+	return n
+}
+
+func TestGatewayLeavesAFormerStoreNode(t *testing.T) {
+	keepers, address := testkeeper.Start(t, 1, nil), testmachine.Address(t)
+	first, gateway := startIn(t, keepers, "first", address, 1), startIn(t, keepers, "gateway", "127.0.0.1:0", 0)
+	stores := func() bool {
+		r, err := gateway.API.Send(t.Context(), pushdapi.Send{User: "u", Class: "stored", Data: []byte("0")})
+		return err == nil && r.Stored == 1
+	}
+	waitFor(t, "the first store works", stores)
+	first.Stop()
+	first = startIn(t, keepers, "first", address, 0)
+	waitFor(t, "the former store node is linked", func() bool { return linked(first) == 1 })
+	if stores() { // by the end of this attempt, the gateway has reconnected to the old address
+		t.Fatal("a message was stored without a store")
+	}
+	startIn(t, keepers, "second", "127.0.0.1:0", 1)
+	waitFor(t, "the second store works", stores)
+}
+
 func TestNodeThatStartsWhileTheStoreIsDownRefusesStoredMessages(t *testing.T) {
 	keepers := testkeeper.Start(t, 1, nil)
-	start := func(name string, inbox int) *testnode.Node {
-		n := testnode.Start(t, func(c *testnode.Config) {
-			c.NodeName, c.Keeper.Addresses, c.Fleet.Listen, c.Fleet.Inbox = name, keepers.Addresses(), "127.0.0.1:0", inbox
-		})
-		connected(t, n, keepers.Client())
-		return n
-	}
+	start := func(name string, inbox int) *testnode.Node { return startIn(t, keepers, name, "127.0.0.1:0", inbox) }
 	send := func(n *testnode.Node) error {
 		_, err := n.API.Send(t.Context(), pushdapi.Send{User: "u", Class: "stored", Data: []byte("0")})
 		return err

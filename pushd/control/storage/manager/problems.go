@@ -28,8 +28,8 @@ func (r *Manager) storeProblems() (all []pushdapi.Problem) {
 		}
 	}
 	if !r.Keeps() {
-		if absent := r.c.Member.AbsentStores(); len(absent) > 0 {
-			add(pushdapi.ProblemStoreUnavailable, "stored messages are refused: no store node is running; start %s, or run pushctl nodes remove NAME --force for a node that is permanently lost", strings.Join(absent, ", "))
+		if advice := r.missingStore(); advice != "" {
+			add(pushdapi.ProblemStoreUnavailable, "stored messages are refused: %s", advice)
 		}
 		return all
 	}
@@ -90,14 +90,23 @@ func (r *Manager) openingStore() bool {
 func (r *Manager) storeFault() error {
 	if b := r.now.Load(); b != nil {
 		if err := b.Fault(); err != nil {
-			return fmt.Errorf("%w; %s", err, cmp.Or(r.missingReplicas(), "check the nodes with --inbox, or the NATS servers, and their disks"))
+			return fmt.Errorf("%w; %s", err, cmp.Or(r.missingStore(), r.missingReplicas(), "check the nodes with --inbox, or the NATS servers, and their disks"))
 		}
 		return nil
 	}
 	if f := r.figures(); f != nil && slices.ContainsFunc(f.Stores, func(s pushdapi.Store) bool { return s.Brings }) {
 		return errGrowing
 	}
-	return *cmp.Or(r.refusal.Load(), new(errors.New("the store is not open; "+cmp.Or(r.missingReplicas(), "check that the nodes with --inbox are running"))))
+	return *cmp.Or(r.refusal.Load(), new(errors.New("the store is not open; "+cmp.Or(r.missingStore(), r.missingReplicas(), "check that the nodes with --inbox are running"))))
+}
+
+// missingStore returns advice if no store node is running, and otherwise "".
+func (r *Manager) missingStore() string {
+	absent := r.c.Member.AbsentStores()
+	if len(absent) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("no store node is running: start %s; if the store is permanently lost, start a new node with --inbox", strings.Join(absent, ", "))
 }
 
 // missingReplicas returns advice if the fleet lists fewer nodes than its embedded store has replicas, and otherwise "".
