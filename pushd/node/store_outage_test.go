@@ -1,7 +1,11 @@
 package node_test
 
 import (
+	"bytes"
 	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/health"
@@ -10,6 +14,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/testsupport/testkeeper"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testmachine"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
+	"github.com/pushfleet/pushfleet/pushd/node"
 )
 
 // startIn starts a node of a fleet, which listens for other nodes at the given address.
@@ -75,4 +80,25 @@ func TestNodeThatStartsWhileTheStoreIsDownRefusesStoredMessages(t *testing.T) {
 	}
 	last.Eventually("the outage has ended with the removal", func(s *pushdapi.Stats) bool { return !reportsOutage(s) })
 	waitFor(t, "the node accepts stored messages again", func() bool { return send(last) == nil })
+}
+
+func TestNodeWarnsOfAStoreThatItDoesNotUse(t *testing.T) {
+	var cfg testnode.Config
+	testnode.Start(t, func(c *testnode.Config) { c.Fleet.Inbox = 1; cfg = *c }).Stop()
+	cfg.Fleet.Inbox = 0
+	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer log.Close()
+	n, err := node.New(cfg, slog.New(slog.NewTextHandler(log, nil)))
+	if err == nil {
+		err = errors.Join(n.Start(t.Context()), n.Stop(t.Context()))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	if text, _ := os.ReadFile(log.Name()); !bytes.Contains(text, []byte("runs without --inbox")) {
+		t.Errorf("the log has no warning:\n%s", text)
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -43,8 +44,9 @@ func (m *Member) buildEngine() error {
 	f, me := &m.c.Node.Fleet, keeperapi.Peer{ID: m.c.Node.NodeName, Epoch: m.c.Epoch, Inbox: m.c.Node.Fleet.Inbox, SecretStep: 1, Placed: 1}
 	me.Settings = m.c.Node.OwnSettings()
 	me.Shard, me.Region = f.Shard, m.c.Node.Keeper.LabelMap()["region"]
+	dir := filepath.Join(m.c.Node.StateDir, "inbox")
 	if f.Inbox > 0 && f.NATS == "" {
-		s := &engine.Store{Format: natsformat.Format{}, Node: m.c.Node.NodeName, Dir: filepath.Join(m.c.Node.StateDir, "inbox"), Sync: m.c.Node.InboxSync(), Blanks: streams.Blanks(), Resumed: m.c.Successor}
+		s := &engine.Store{Format: natsformat.Format{}, Node: m.c.Node.NodeName, Dir: dir, Sync: m.c.Node.InboxSync(), Blanks: streams.Blanks(), Resumed: m.c.Successor}
 		s.Brought = func() { m.follower.Brought() }
 		m.single.Store(f.Inbox > 1 && m.c.Node.Keeper.IdentityDir != "" && s.RunsAlone(m.onlyHost()))
 		me.Inbox = m.Replicas()
@@ -63,6 +65,8 @@ func (m *Member) buildEngine() error {
 		}
 	} else if f.Inbox > 0 {
 		m.c.Log.Warn("--inbox-sync has no effect on an external NATS: a power failure loses acknowledged messages unless that server has sync_interval: always")
+	} else if _, err := os.Stat(dir); err == nil && m.c.Node.StateDir != "" {
+		m.c.Log.Warn("this node has a message store on disk, but runs without --inbox; unless another node holds the store, stored messages are not saved: add --inbox, or delete the folder", "folder", dir)
 	}
 	if !m.c.Node.StandsAlone() {
 		m.peers = follow.NewPeers(filepath.Join(m.c.Node.StateDir, "fleet.json"), me, m.c.Fleet.View, m.c.Log)
