@@ -156,6 +156,7 @@ func (p *peers) look(alive map[string]bool, connected, trusted func(id string) b
 	if p.secret == "" || !p.changed && partial == p.partial || now.Before(p.next) {
 		return
 	}
+	p.forgetReplacedStores()
 	f := new(p.keys)
 	f.Placement, f.Stores = p.placement, p.replicas
 	f.Secret, f.List, f.Partial = p.secret, make([]keeperapi.Peer, 0, len(p.all)), partial

@@ -55,6 +55,22 @@ func (p *peers) learnStores(stores map[string]string, secret string) {
 	}
 }
 
+// forgetReplacedStores forgets the stopped store nodes of each shard that has all its replicas without them. Starting
+// such a node again could bring back an outdated store. It needs the lock.
+func (p *peers) forgetReplacedStores() {
+	listed, complete := map[string]int{}, map[string]bool{}
+	for _, peer := range p.all {
+		if replicas := peer.SeenFrom(peer.Shard).Inbox; replicas > 0 {
+			listed[peer.Shard]++
+			complete[peer.Shard] = complete[peer.Shard] || listed[peer.Shard] >= replicas
+		}
+	}
+	maps.DeleteFunc(p.replicas, func(id, shard string) bool {
+		_, running := p.all[id]
+		return !running && complete[shard]
+	})
+}
+
 // storeNameMax is the length of the longest node name plus that of the longest shard name.
 const storeNameMax = 128 + 32
 

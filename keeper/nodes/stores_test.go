@@ -9,7 +9,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 )
 
-func TestLeaderLearnsStoppedStoreNodesFromNodes(t *testing.T) {
+func TestLeaderKnowsStoppedStoreNodesUntilTheyAreReplaced(t *testing.T) {
 	var p peers
 	p.lead()
 	now, yes := time.Now(), func(string) bool { return true }
@@ -33,4 +33,11 @@ func TestLeaderLearnsStoppedStoreNodesFromNodes(t *testing.T) {
 		t.Fatalf("the node would get the outdated frame %s", *frame)
 	}
 	wantStores(map[string]string{"stopped": "eu"})
+
+	p.met(&keeperapi.Peer{Inbox: 1}, "main", "1", "")
+	p.met(&keeperapi.Peer{Inbox: 3, Shard: "eu"}, "a", "1", "")
+	p.met(&keeperapi.Peer{Inbox: 3, Shard: "eu"}, "b", "1", "")
+	wantStores(map[string]string{"main": "", "a": "eu", "b": "eu", "stopped": "eu"})
+	p.met(&keeperapi.Peer{Inbox: 3, Shard: "eu"}, "replacement", "1", "")
+	wantStores(map[string]string{"main": "", "a": "eu", "b": "eu", "replacement": "eu"})
 }
