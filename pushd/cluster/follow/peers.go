@@ -27,7 +27,6 @@ type Peers struct {
 	view   func(func(*view.View))     // decides which nodes are in the list
 	placed func(*keeperapi.Placement) // see OnPlacement
 	behind atomic.Bool                // see KeepersBehind
-	unsure atomic.Bool                // see OnlyPartial
 
 	file string
 	log  *slog.Logger
@@ -110,9 +109,6 @@ func (p *Peers) OnPlacement(apply func(*keeperapi.Placement)) {
 // KeepersBehind reports whether the keepers lack a part of the placement that this node has, and keeps.
 func (p *Peers) KeepersBehind() bool { return p.behind.Load() }
 
-// OnlyPartial reports whether all lists so far have come from a new leader that had not heard from every node yet.
-func (p *Peers) OnlyPartial() bool { return p.unsure.Load() }
-
 // Stores returns keeperapi.Peers.Stores, which must not be changed.
 func (p *Peers) Stores() map[string]string {
 	told, _ := p.told.Get()
@@ -128,7 +124,7 @@ func (k forKeepers) Known() (me keeperapi.Peer, secret string) {
 }
 
 // Others returns the secret and the other nodes, and a channel that is closed when
-// either changes. They must not be changed.
+// either changes. They must not be changed. Partial is set only if the node has never had a complete list.
 func (p *Peers) Others() (*keeperapi.Peers, <-chan struct{}) { return p.told.Get() }
 
 // Known returns this node and the secret. Like Others, it is seen from the node's own shard.
@@ -188,11 +184,11 @@ func (p *Peers) Take(now keeperapi.Peers) {
 	if p.behind.Load() || reflect.DeepEqual(now.Placement, old.Placement) {
 		now.Placement = old.Placement
 	}
-	p.unsure.Store(now.Partial && (old.Secret == "" || p.unsure.Load()))
 	if now.Partial && len(now.Stores) == 0 {
 		now.Stores = old.Stores
 	}
-	now.Partial, now.Removed = false, nil
+	now.Partial = now.Partial && (old.Secret == "" || old.Partial)
+	now.Removed = nil
 	p.publish(now)
 }
 
@@ -216,7 +212,7 @@ func (p *Peers) publish(now keeperapi.Peers) {
 	})
 	old, _ := p.told.Get()
 	same := now.Placement == old.Placement && now.Secret == old.Secret && now.SecretStep == old.SecretStep &&
-		now.TrustRevision == old.TrustRevision && maps.Equal(now.Stores, old.Stores) && slices.Equal(now.List, old.List)
+		now.TrustRevision == old.TrustRevision && now.Partial == old.Partial && maps.Equal(now.Stores, old.Stores) && slices.Equal(now.List, old.List)
 	if !same || len(dropped) != len(p.dropped) {
 		p.dropped = dropped
 		p.save(&now)

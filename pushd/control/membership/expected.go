@@ -47,7 +47,7 @@ func (m *Member) ExpectsStore() bool {
 		return false
 	}
 	others, _ := m.peers.Others()
-	return len(others.Stores) > 0 || m.awaitsList(others) || m.peers.OnlyPartial() ||
+	return len(others.Stores) > 0 || m.awaitsList(others) || others.Partial ||
 		slices.ContainsFunc(others.List, func(p keeperapi.Peer) bool { return p.Inbox > 0 && m.canReach(p) }) // older keepers do not set Stores
 }
 
