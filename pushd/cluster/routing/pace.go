@@ -21,11 +21,12 @@ type pacing struct {
 const (
 	unpacedMembers = 10
 	pacePerMember  = 20 * time.Millisecond
-	paceMax        = 1500 * time.Millisecond // two paces and compareAfter must end before a new node stops waiting for agreement
+	paceMax        = 1500 * time.Millisecond // by default, two paces and compareAfter end before a new node stops waiting for agreement
 	pacesMax       = 20                      // after which partitions move although the members keep changing
 )
 
-// pace is how long the members must stay unchanged before partitions move to a new owner.
+// pace is how long the members must stay unchanged before partitions move to a new owner. While the members' lists
+// differ, the partitions wait for up to Limits.Silence.
 func (ps *peers) pace() time.Duration {
 	return min(time.Duration(max(0, len(ps.sorted)-unpacedMembers))*pacePerMember, paceMax)
 }
@@ -42,7 +43,9 @@ func (rt *routes) markStale() {
 func (rt *routes) rerouteDue() bool {
 	now, pace := rt.host.Now(), rt.pace()
 	switch {
-	case now-rt.changedAt >= pace || now-rt.staleSince >= pacesMax*pace:
+	case now-rt.staleSince >= pacesMax*pace || now-rt.changedAt >= max(pace, rt.host.Limits().Silence):
+		return true
+	case now-rt.changedAt >= pace && rt.statuses.agreed(): // otherwise further changes are on their way
 		return true
 	case !rt.started && rt.unmet == 0: // a new node has met all members
 		return true

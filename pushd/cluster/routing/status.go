@@ -45,9 +45,11 @@ const (
 
 	flagInactive = 1 << 32 // beside a member's hash: it does not respond, or the keepers do not list it
 	epochShift   = 33      // beside the hash of an active member: the hash of its epoch
-
-	compareAfter = time.Second // member lists differ briefly after each change
 )
+
+// compareAfter is how long member lists may differ after a change. A member that still lacks a node then loses its
+// partitions, so in a slow fleet a shorter time would move them back and forth.
+func (st *statuses) compareAfter() time.Duration { return max(time.Second, st.host.Limits().Silence/3) }
 
 func (st *statuses) record() writer {
 	w, flags := writer{kindStatus}, uint64(0)
@@ -122,7 +124,7 @@ func (st *statuses) sendDue(now time.Duration) {
 			continue
 		}
 		p.differs = cmp.Or(p.differs, now)
-		if now-max(p.differs, st.listAt+2*st.pace()) < compareAfter && !st.view.Unlisted(p.Name) {
+		if now-max(p.differs, st.listAt+2*st.pace()) < st.compareAfter() && !st.view.Unlisted(p.Name) {
 			continue
 		}
 		if list == nil {

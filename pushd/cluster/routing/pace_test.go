@@ -1,0 +1,74 @@
+package routing
+
+import (
+	"slices"
+	"testing"
+	"time"
+)
+
+// countReroutes runs the world, and returns how often a node has changed the owners of its partitions.
+func (w *world) countReroutes(n *simNode, d time.Duration) (count int) {
+	for end := w.now + d; w.now < end; {
+		before := slices.Clone(n.routes.owners)
+		w.run(50 * time.Millisecond)
+		if !slices.Equal(before, n.routes.owners) {
+			count++
+		}
+	}
+	return count
+}
+
+// The first node hears of three joins one by one, more slowly than the pace of the fleet.
+func TestPartitionsMoveOnceTheListsAgree(t *testing.T) {
+	w := newWorld(t, 1, 20)
+	w.run(10 * time.Second)
+	late := w.nodes[0]
+	for range 3 {
+		w.add()
+	}
+	for _, n := range w.nodes[1:] {
+		n.learn(w.nodes)
+	}
+	reroutes := 0
+	for known := 21; known <= 23; known++ {
+		late.learn(w.nodes[:known])
+		reroutes += w.countReroutes(late, 400*time.Millisecond)
+	}
+	reroutes += w.countReroutes(late, 10*time.Second)
+	if reroutes != 1 {
+		t.Errorf("partitions have moved %d times", reroutes)
+	}
+	w.checkAtRest()
+}
+
+func TestPartitionsMoveAlthoughAListStaysOld(t *testing.T) {
+	w := newWorld(t, 1, 40)
+	w.run(10 * time.Second)
+	joined := w.add()
+	for _, n := range w.nodes[1:] {
+		n.learn(w.nodes)
+	}
+	w.run(silence + 2*TickEvery)
+	if n := w.nodes[1]; n.Agreed() || n.byName[joined.name].owned == 0 {
+		t.Errorf("agreed: %t; the new node owns %d partitions", n.Agreed(), n.byName[joined.name].owned)
+	}
+}
+
+func TestRaisedSilenceGivesASlowMemberTimeForTheList(t *testing.T) {
+	w := newWorld(t, 1, 5)
+	w.limits.Silence = time.Minute
+	w.run(10 * time.Second)
+	w.add()
+	for _, n := range w.nodes[1:] {
+		n.learn(w.nodes)
+	}
+	slow := w.nodes[1].byName[w.nodes[0].name]
+	w.run(15 * time.Second)
+	if slow.owned == 0 {
+		t.Error("the member has lost its partitions early")
+	}
+	w.run(10 * time.Second)
+	if slow.owned != 0 {
+		t.Error("a member with an old list keeps its partitions")
+	}
+}
