@@ -131,3 +131,21 @@ func TestDetoursMakeNoMajorityWhileAMemberIsMissing(t *testing.T) {
 	x.LinkDown(x.members[3])
 	f(Minority)
 }
+
+func TestProbesFollowTheLimitOfSilence(t *testing.T) {
+	f := func(silence time.Duration, want int) {
+		t.Helper()
+		x := newFixture(3)
+		x.c.Silence = func() time.Duration { return silence }
+		for range time.Minute / TickEvery {
+			x.now += TickEvery
+			x.Tick()
+		}
+		if got := x.links[0].probes + x.links[1].probes + x.links[2].probes; got != want {
+			t.Errorf("silence %s: %d probes in a minute, want %d", silence, got, want)
+		}
+	}
+	f(time.Second, 150)
+	f(3*time.Second, 150)
+	f(30*time.Second, 15)
+}

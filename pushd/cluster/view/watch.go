@@ -6,7 +6,7 @@ import "time"
 // If that member does not respond, the node also probes the member after it, and so on. Each node
 // also probes all members slowly in turn, to find a broken link that is not in use.
 const (
-	probeEvery = 500 * time.Millisecond
+	probeEvery = 500 * time.Millisecond // at least; see probeInterval
 	sweepEvery = 4 // rounds of probes
 
 	// LateAfter is the shortest wait for a response after which a member counts as late.
@@ -33,15 +33,19 @@ func (v *View) Tick() (suspects []string) {
 		}
 	}
 	next, _ := v.search(v.c.Self)
-	return v.watch.tick(v.members, next, now, lateAfter(silence))
+	return v.watch.tick(v.members, next, now, silence)
 }
 
 func lateAfter(silence time.Duration) time.Duration { return max(LateAfter, silence/5) }
 
-func (w *watch) tick(members []*Member, next int, now, lateAfter time.Duration) (suspects []string) {
+// probeInterval grows with a raised limit of silence, so probes add the same share to the time that a failure takes to show.
+func probeInterval(silence time.Duration) time.Duration { return max(probeEvery, silence/6) }
+
+func (w *watch) tick(members []*Member, next int, now, silence time.Duration) (suspects []string) {
+	lateAfter := lateAfter(silence)
 	punctual := now-w.tickedAt < LateAfter // a node whose own tick is late cannot tell whether a member is
 	w.tickedAt = now
-	probe := len(members) > 0 && now-w.probedAt >= probeEvery-TickEvery/2
+	probe := len(members) > 0 && now-w.probedAt >= probeInterval(silence)-TickEvery/2
 	if probe {
 		w.probedAt = now
 		w.rounds++
