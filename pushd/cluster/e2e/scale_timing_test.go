@@ -34,6 +34,7 @@ func startOnOneHost(b *testing.B, size int, apart bool) *fleet {
 	timing := nodes.DefaultTiming()
 	if size > 50 { // a node may wait longer than a lease for its turn at a processor
 		timing.Beat, timing.Lease, timing.Renew, timing.Write = 20*time.Second, 5*time.Minute, time.Minute, time.Minute
+		b.Setenv("GOMAXPROCS", "1")
 	}
 	keepers, ca := startKeeper(b, home, timing)
 	keeper := keepers.Configs[0].API[0]
@@ -53,7 +54,7 @@ func startOnOneHost(b *testing.B, size int, apart bool) *fleet {
 			"--auth", "jwt", "--auth-jwt-hs256-secret-file", key,
 			"--knob", "recorder.trigger_sched=0"} // so many starts on one machine would make every node record in detail
 		if size > 50 { // these nodes must take turns at two processors
-			n.args = append(n.args, "--knob", "recorder.before=0s")
+			n.args = append(n.args, "--knob", "recorder.before=0s", "--knob", "link.silence_max=1m")
 		}
 		n.args = append(n.args, strings.Fields(os.Getenv("E2E_FLAGS"))...)
 		if i == 0 {
@@ -121,7 +122,7 @@ func (s *stream) next(t testing.TB, want string) {
 
 // BenchmarkScale reports the traffic between nodes per operation, without the idle traffic, and the
 // cost of an idle node. Operations are 25 ms apart, so that they do not share frames or acknowledgements.
-// E2E_NODES adds a fleet size, and E2E_FLAGS adds flags to every node.
+// E2E_NODES adds a fleet size, and E2E_FLAGS adds flags to every node. Above 50 nodes, the timeouts are longer.
 func BenchmarkScale(b *testing.B) {
 	sizes := []int{6, 24}
 	if more, err := strconv.Atoi(os.Getenv("E2E_NODES")); err == nil {
