@@ -31,6 +31,7 @@ const (
 	ProblemSecondStore      = "second_store"      // the node has --inbox 1 in a fleet that has a store already
 	ProblemNATSUnreachable  = "nats_unreachable"  // no connection to the external NATS
 	ProblemStoreUnavailable = "store_unavailable" // stored messages cannot be written or read
+	ProblemStoreUnused      = "store_unused"      // the node has a store on disk, but the fleet runs without a store
 	ProblemStoreDamaged     = "store_damaged"     // the node's copy of the store fails its checksums
 	ProblemEraseFailed      = "erase_failed"      // the data of an erased user cannot be overwritten on the node's disk
 	ProblemNATSPayload      = "nats_payload"      // the external NATS cannot store the largest allowed message

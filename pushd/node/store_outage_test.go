@@ -1,9 +1,7 @@
 package node_test
 
 import (
-	"bytes"
 	"errors"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"testing"
@@ -14,7 +12,6 @@ import (
 	"github.com/pushfleet/pushfleet/internal/testsupport/testkeeper"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testmachine"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
-	"github.com/pushfleet/pushfleet/pushd/node"
 )
 
 // startIn starts a node of a fleet, which listens for other nodes at the given address.
@@ -82,23 +79,29 @@ func TestNodeThatStartsWhileTheStoreIsDownRefusesStoredMessages(t *testing.T) {
 	waitFor(t, "the node accepts stored messages again", func() bool { return send(last) == nil })
 }
 
-func TestNodeWarnsOfAStoreThatItDoesNotUse(t *testing.T) {
-	var cfg testnode.Config
-	testnode.Start(t, func(c *testnode.Config) { c.Fleet.Inbox = 1; cfg = *c }).Stop()
-	cfg.Fleet.Inbox = 0
-	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
-	if err != nil {
+func TestNodeReportsAStoreThatItDoesNotUse(t *testing.T) {
+	dir, keepers := t.TempDir(), testkeeper.Start(t, 1, nil)
+	start := func(inbox int, keepers ...string) *testnode.Node {
+		return testnode.Start(t, func(c *testnode.Config) {
+			c.NodeName, c.StateDir, c.Keeper.Addresses, c.Fleet.Listen, c.Fleet.Inbox = "first", dir, keepers, "127.0.0.1:0", inbox
+		})
+	}
+	reported := func(s *pushdapi.Stats) bool { return health.Has(s, pushdapi.ProblemStoreUnused) }
+	ended := func(s *pushdapi.Stats) bool { return !reported(s) }
+	start(1).Stop()
+
+	member := start(0, keepers.Addresses()...)
+	member.Eventually("a node of a fleet reports its store", reported)
+	startIn(t, keepers, "second", "127.0.0.1:0", 1)
+	member.Eventually("another store has ended the problem", ended)
+	member.Stop()
+
+	dir = t.TempDir()
+	start(1).Stop()
+	alone := start(0)
+	alone.Eventually("a single node reports its store", reported)
+	if err := os.RemoveAll(filepath.Join(dir, "inbox")); err != nil {
 		t.Fatal(err)
 	}
-	defer log.Close()
-	n, err := node.New(cfg, slog.New(slog.NewTextHandler(log, nil)))
-	if err == nil {
-		err = errors.Join(n.Start(t.Context()), n.Stop(t.Context()))
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	if text, _ := os.ReadFile(log.Name()); !bytes.Contains(text, []byte("runs without --inbox")) {
-		t.Errorf("the log has no warning:\n%s", text)
-	}
+	alone.Eventually("deleting the folder has ended the problem", ended)
 }

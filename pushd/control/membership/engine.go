@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -44,9 +43,8 @@ func (m *Member) buildEngine() error {
 	f, me := &m.c.Node.Fleet, keeperapi.Peer{ID: m.c.Node.NodeName, Epoch: m.c.Epoch, Inbox: m.c.Node.Fleet.Inbox, SecretStep: 1, Placed: 1}
 	me.Settings = m.c.Node.OwnSettings()
 	me.Shard, me.Region = f.Shard, m.c.Node.Keeper.LabelMap()["region"]
-	dir := filepath.Join(m.c.Node.StateDir, "inbox")
 	if f.Inbox > 0 && f.NATS == "" {
-		s := &engine.Store{Format: natsformat.Format{}, Node: m.c.Node.NodeName, Dir: dir, Sync: m.c.Node.InboxSync(), Blanks: streams.Blanks(), Resumed: m.c.Successor}
+		s := &engine.Store{Format: natsformat.Format{}, Node: m.c.Node.NodeName, Dir: m.storeDir(), Sync: m.c.Node.InboxSync(), Blanks: streams.Blanks(), Resumed: m.c.Successor}
 		s.Brought = func() { m.follower.Brought() }
 		m.single.Store(f.Inbox > 1 && m.c.Node.Keeper.IdentityDir != "" && s.RunsAlone(m.onlyHost()))
 		me.Inbox = m.Replicas()
@@ -65,14 +63,14 @@ func (m *Member) buildEngine() error {
 		}
 	} else if f.Inbox > 0 {
 		m.c.Log.Warn("--inbox-sync has no effect on an external NATS: a power failure loses acknowledged messages unless that server has sync_interval: always")
-	} else if _, err := os.Stat(dir); err == nil && m.c.Node.StateDir != "" {
-		m.c.Log.Warn("this node has a message store on disk, but runs without --inbox; unless another node holds the store, stored messages are not saved: add --inbox, or delete the folder", "folder", dir)
 	}
 	if !m.c.Node.StandsAlone() {
 		m.peers = follow.NewPeers(filepath.Join(m.c.Node.StateDir, "fleet.json"), me, m.c.Fleet.View, m.c.Log)
 	}
 	return nil
 }
+
+func (m *Member) storeDir() string { return filepath.Join(m.c.Node.StateDir, "inbox") }
 
 // Start opens the engine whenever the node needs one, until Close. Only one process may have it open.
 func (m *Member) Start() {

@@ -2,6 +2,7 @@ package membership
 
 import (
 	"maps"
+	"os"
 	"slices"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
@@ -49,6 +50,17 @@ func (m *Member) ExpectsStore() bool {
 	others, _ := m.peers.Others()
 	return len(others.Stores) > 0 || m.awaitsList(others) || others.Partial ||
 		slices.ContainsFunc(others.List, func(p keeperapi.Peer) bool { return p.Inbox > 0 && m.canReach(p) }) // older keepers do not set Stores
+}
+
+// UnusedStore returns the folder of a store on this node's disk if the fleet runs without a store, and otherwise "".
+func (m *Member) UnusedStore() string {
+	if m.c.Node.StateDir == "" || m.c.Node.Fleet.Inbox > 0 || m.ExpectsStore() {
+		return ""
+	}
+	if _, err := os.Stat(m.storeDir()); err != nil {
+		return ""
+	}
+	return m.storeDir()
 }
 
 // AbsentStores returns the names of the fleet's store nodes if none of them is running.

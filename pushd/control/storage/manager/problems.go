@@ -31,6 +31,9 @@ func (r *Manager) storeProblems() (all []pushdapi.Problem) {
 		if advice := r.missingStore(); advice != "" {
 			add(pushdapi.ProblemStoreUnavailable, "stored messages are refused: %s", advice)
 		}
+		if dir := r.c.Member.UnusedStore(); dir != "" {
+			add(pushdapi.ProblemStoreUnused, "stored messages are not saved: this node has a store in %s, but runs without --inbox; restart it with --inbox, or delete that folder", dir)
+		}
 		return all
 	}
 	switch err := r.storeFault(); {
