@@ -24,7 +24,7 @@ const (
 	retryMax  = 2 * time.Second
 
 	// When many nodes start together, each has hundreds of handshakes to do, and giving up on one wastes the
-	// work of both sides. So a handshake gets more time for each connection that the node has, up to a limit.
+	// work of both sides. So a handshake gets more time for each connection that the node has or will have, up to a limit.
 	handshakeEach = 200 * time.Millisecond
 	handshakeMax  = 20 * time.Second
 
@@ -40,9 +40,10 @@ func (e *Engine) connect(url string, more ...nats.Option) (*nats.Conn, error) {
 		return nil, errClosed
 	}
 	d := newDialer()
+	peers, _ := e.Peers()
 	o := []nats.Option{
 		nats.Name(e.cfg.Node), nats.PingInterval(pingEvery), nats.MaxPingsOutstanding(pingsOut), nats.FlusherTimeout(writeMax),
-		nats.Timeout(min(dialMax+time.Duration(len(e.conns))*handshakeEach, handshakeMax)),
+		nats.Timeout(min(dialMax+time.Duration(max(len(peers), len(e.conns)))*handshakeEach, handshakeMax)),
 		nats.MaxReconnects(-1), nats.CustomReconnectDelay(d.delay), nats.RetryOnFailedConnect(true), nats.ReconnectBufSize(-1),
 		nats.IgnoreAuthErrorAbort(), // without it, a password that is refused twice closes the connection for good
 		nats.NoCallbacksAfterClientClose(), nats.ErrorHandler(e.complain), nats.ReconnectErrHandler(e.unreached(url)),
