@@ -41,9 +41,9 @@ func (rt *routes) markStale() {
 
 // rerouteDue reports whether stale owners are to be computed now.
 func (rt *routes) rerouteDue() bool {
-	now, pace := rt.host.Now(), rt.pace()
+	now, pace, silence := rt.host.Now(), rt.pace(), rt.host.Limits().Silence
 	switch {
-	case now-rt.staleSince >= pacesMax*pace || now-rt.changedAt >= max(pace, rt.host.Limits().Silence):
+	case pace == 0 || now-rt.changedAt >= max(pace, silence) || now-rt.staleSince >= max(pacesMax*pace, silence):
 		return true
 	case now-rt.changedAt >= pace && rt.statuses.agreed(): // otherwise further changes are on their way
 		return true

@@ -72,3 +72,28 @@ func TestRaisedSilenceGivesASlowMemberTimeForTheList(t *testing.T) {
 		t.Error("a member with an old list keeps its partitions")
 	}
 }
+
+func TestLateMemberGetsNoFurtherLists(t *testing.T) {
+	w := newWorld(t, 1, 5)
+	w.limits.Silence = time.Minute
+	w.run(10 * time.Second)
+	w.add()
+	for _, n := range w.nodes[1:] {
+		n.learn(w.nodes)
+	}
+	w.run(25 * time.Second)
+	late, n := w.nodes[0], w.nodes[1]
+	late.stalled = true
+	n.do(func() { n.CheckOwner(late.name) })
+	w.run(time.Second)
+	n.learn(w.nodes[:4:4]) // the list changes
+	w.run(25 * time.Second)
+	if slices.ContainsFunc(n.links[late].queue, func(record []byte) bool { return record[0] == kindStatus && len(record) > 8 }) {
+		t.Error("a list waits for the late member")
+	}
+	late.resume()
+	w.run(time.Second)
+	if got := len(late.byName[n.name].members); got != 4 {
+		t.Errorf("the member has got a list of %d nodes, want 4", got)
+	}
+}

@@ -127,6 +127,9 @@ func (st *statuses) sendDue(now time.Duration) {
 		if now-max(p.differs, st.listAt+2*st.pace()) < st.compareAfter() && !st.view.Unlisted(p.Name) {
 			continue
 		}
+		if p.listSent != nil && p.state.Unresponsive() { // further lists would keep a slow member from catching up
+			continue
+		}
 		if list == nil {
 			list = st.recordWithList()
 		}

@@ -383,7 +383,7 @@ func (l *simLink) check() {
 		return
 	}
 	renewed := l.back != nil && b.links[a] != nil && l.back != b.links[a]
-	if !a.stalled && !l.lost && (l.Waiting() > silence || renewed) {
+	if !a.stalled && !l.lost && (l.Waiting() > w.limits.Silence || renewed) {
 		l.queue, l.up, l.lost = nil, false, true
 		a.do(func() { a.Down(b.name, l.Waiting()) })
 	}
