@@ -31,10 +31,12 @@ import (
 func startOnOneHost(b *testing.B, size int, apart bool) *fleet {
 	const together = 10
 	f, home := &fleet{t: b, lan: testlan.New(b)}, testlan.ShortDir(b)
-	timing := nodes.DefaultTiming()
-	if size > 50 { // a node may wait longer than a lease for its turn at a processor
+	timing, command := nodes.DefaultTiming(), []string{testlan.Program("pushd")}
+	crowded := size > 24
+	if crowded { // a node may wait longer than a lease for its turn at a processor
 		timing.Beat, timing.Lease, timing.Renew, timing.Write = 20*time.Second, 5*time.Minute, time.Minute, time.Minute
-		b.Setenv("GOMAXPROCS", "1")
+		// One thread and coarse timers spare the host most of the context switches of the idle nodes.
+		command = slices.Insert(command, 0, "sh", "-c", `echo 5000000 >/proc/self/timerslack_ns && GOMAXPROCS=1 exec "$@"`, "sh")
 	}
 	keepers, ca := startKeeper(b, home, timing)
 	keeper := keepers.Configs[0].API[0]
@@ -53,14 +55,14 @@ func startOnOneHost(b *testing.B, size int, apart bool) *fleet {
 			"--admin-socket", n.socket, "--state-dir", filepath.Join(home, n.id), "--keeper", keeper, "--keeper-ca", ca, "--keeper-token-file", bearer, "--loops", "1",
 			"--auth", "jwt", "--auth-jwt-hs256-secret-file", key,
 			"--knob", "recorder.trigger_sched=0"} // so many starts on one machine would make every node record in detail
-		if size > 50 { // these nodes must take turns at two processors
+		if crowded { // these nodes must take turns at two processors
 			n.args = append(n.args, "--knob", "recorder.before=0s", "--knob", "link.silence_max=1m")
 		}
 		n.args = append(n.args, strings.Fields(os.Getenv("E2E_FLAGS"))...)
 		if i == 0 {
 			n.args = append(n.args, "--inbox", "1")
 		}
-		n.api, n.proc = pushdapi.New(n.socket, pushdapi.Options{Timeout: testlan.Patience}), testlan.Spawn(b, on, "pushd", n.args...)
+		n.api, n.proc = pushdapi.New(n.socket, pushdapi.Options{Timeout: testlan.Patience}), testlan.Launch(b, on, slices.Concat(command, n.args)...)
 		b.Cleanup(n.end)
 		if f.nodes = append(f.nodes, n); len(f.nodes)%together == 0 || len(f.nodes) == size {
 			f.settled(f.nodes[i/together*together:])
@@ -114,7 +116,11 @@ func (n *node) connect(user int, last string) *stream {
 
 func (s *stream) next(t testing.TB, want string) {
 	var frame struct{ Type, Pos string }
-	if !s.lines.Scan() || json.Unmarshal(s.lines.Bytes(), &frame) != nil || frame.Type != want {
+	read := s.lines.Scan()
+	for read && want != "ping" && s.lines.Text() == `{"type":"ping"}` { // a heartbeat
+		read = s.lines.Scan()
+	}
+	if !read || json.Unmarshal(s.lines.Bytes(), &frame) != nil || frame.Type != want {
 		t.Fatalf("frame %s, want the type %q", s.lines.Text(), want)
 	}
 	s.pos = frame.Pos
@@ -122,7 +128,7 @@ func (s *stream) next(t testing.TB, want string) {
 
 // BenchmarkScale reports the traffic between nodes per operation, without the idle traffic, and the
 // cost of an idle node. Operations are 25 ms apart, so that they do not share frames or acknowledgements.
-// E2E_NODES adds a fleet size, and E2E_FLAGS adds flags to every node. Above 50 nodes, the timeouts are longer.
+// E2E_NODES adds a fleet size, and E2E_FLAGS adds flags to every node. Above 24 nodes, the settings are not the defaults.
 func BenchmarkScale(b *testing.B) {
 	sizes := []int{6, 24}
 	if more, err := strconv.Atoi(os.Getenv("E2E_NODES")); err == nil {
