@@ -50,11 +50,17 @@ func TestFleetRules(t *testing.T) {
 	}
 	f("ok", "", func(*View) {})
 	f("critical node_down[gw-2]", "refused", func(v *View) { v.Nodes[1] = Node{Name: "gw-2", Err: "refused"} })
-	f("warning attempts_failing[gw-1]", "3 clients", func(v *View) {
-		rate, s := pushdapi.Windows{S10: 1, S100: 1}, v.Nodes[0].Stats
-		v.Nodes, s.Connections.Total = v.Nodes[:1], 10
-		s.Outcomes = []pushdapi.Outcome{{Request: "connect", Streak: []uint16{1, 2, 3}, Rate: rate, RefusedRate: rate}}
-	})
+	refused := func(connections int64, users ...uint16) func(*View) {
+		return func(v *View) {
+			rate, s := pushdapi.Windows{S10: 1, S100: 1}, v.Nodes[0].Stats
+			v.Nodes, s.Connections.Total = v.Nodes[:1], connections
+			s.Outcomes = []pushdapi.Outcome{{Request: "connect", Streak: users, Rate: rate, RefusedRate: rate}}
+		}
+	}
+	f("warning attempts_failing[gw-1]", "3 clients", refused(10, 1, 2, 3))
+	f("warning attempts_failing[gw-1]", "3 clients", refused(0, 1, 2, 3)) // nobody gets in
+	f("ok", "", refused(0, 1, 2))
+	f("ok", "", refused(100, 1, 2, 3))
 	f("ok", "", func(v *View) { v.Nodes[0].Stats.State, v.Nodes[1].Stats.State = "draining", "draining" })
 	f("critical all_drained[gw-1 gw-2 gw-3]", "every node", func(v *View) {
 		for _, s := range v.answered() {

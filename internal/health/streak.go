@@ -44,5 +44,5 @@ func streakOf(v *View, r row) (f Finding, ok bool) {
 	clients := len(slices.Compact(users))
 	f.Message = fmt.Sprintf("%smost %s requests are refused, for %s so far (%q)%s",
 		when(r.app != "", "%s: ", r.app), r.request, units.Plural(clients, "client"), reason, explain(r.request, reason, detail))
-	return f, clients >= spreadMin && connections >= spreadMin && float64(clients) > affectedShareMin*float64(connections)
+	return f, clients >= spreadMin && float64(clients) > affectedShareMin*float64(connections)
 }
