@@ -18,15 +18,23 @@ var (
 	simSeeds = flag.Uint64("sim.seeds", 24, "the number of seeds of TestSimulatedSeeds")
 )
 
-func TestSimulatedSeeds(t *testing.T) {
-	seeds := *simSeeds
+func TestSimulatedSeeds(t *testing.T) { checkSeeds(t, *simSeeds, 0) }
+
+// Fleets of more than unpacedMembers nodes collect changes before they move partitions.
+func TestSimulatedSeedsInAPacedFleet(t *testing.T) {
+	checkSeeds(t, max(1, *simSeeds/20), unpacedMembers+2)
+}
+
+func checkSeeds(t *testing.T, seeds uint64, moreNodes int) {
 	if testing.Short() {
 		seeds = 1
 	}
 	bug := plantedBugs()[*simBug]
 	reached, failures := map[string]int{}, 0
 	for seed := *simFirst; seed < *simFirst+seeds && failures < 10; seed++ {
-		c := drawScript(seed).simulate(bug)
+		drawn := drawScript(seed)
+		drawn.nodes += moreNodes
+		c := drawn.simulate(bug)
 		for state := range c.reached {
 			reached[state]++
 		}
