@@ -55,8 +55,25 @@ func (e *Engine) connect(url string, more ...nats.Option) (*nats.Conn, error) {
 	if err != nil { // it may quote the URL
 		return nil, errors.New(redact.Text(err.Error()))
 	}
-	e.conns = append(slices.DeleteFunc(e.conns, outbound.IsClosed), outbound{c, key})
+	e.conns = append(e.conns, outbound{c, key})
+	go e.forgetClosed() // ends within handshakeMax for each connection
 	return c, nil
+}
+
+// forgetClosed must not delay a caller or hold e.mu while it asks the connections: IsClosed waits for a handshake, and
+// the handshake with a frozen node lasts until its timeout.
+func (e *Engine) forgetClosed() {
+	if !e.forgetting.TryLock() {
+		return
+	}
+	defer e.forgetting.Unlock()
+	e.mu.Lock()
+	conns := slices.Clone(e.conns)
+	e.mu.Unlock()
+	closed := slices.DeleteFunc(conns, func(c outbound) bool { return !c.IsClosed() })
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.conns = slices.DeleteFunc(e.conns, func(c outbound) bool { return slices.Contains(closed, c) })
 }
 
 // outbound is a connection that the engine has dialled.

@@ -98,6 +98,8 @@ type Engine struct {
 	unreachable atomic.Pointer[error] // why a connection last failed
 	tag         atomic.Uint32         // see Tag
 
+	forgetting sync.Mutex // held by forgetClosed
+
 	mu     sync.Mutex
 	conns  []outbound // to end with the engine
 	closed bool
