@@ -26,7 +26,7 @@ const (
 )
 
 // pace is how long the members must stay unchanged before partitions move to a new owner. While the members' lists
-// differ, the partitions wait for up to Limits.Silence.
+// differ, further changes are on their way, so the partitions wait for up to Limits.Silence.
 func (ps *peers) pace() time.Duration {
 	return min(time.Duration(max(0, len(ps.sorted)-unpacedMembers))*pacePerMember, paceMax)
 }
@@ -45,7 +45,7 @@ func (rt *routes) rerouteDue() bool {
 	switch {
 	case pace == 0 || now-rt.changedAt >= max(pace, silence) || now-rt.staleSince >= max(pacesMax*pace, silence):
 		return true
-	case now-rt.changedAt >= pace && rt.statuses.agreed(): // otherwise further changes are on their way
+	case now-rt.changedAt >= pace && (rt.statuses.agreed() || !rt.started): // a new node owns all partitions until it moves them
 		return true
 	case !rt.started && rt.unmet == 0: // a new node has met all members
 		return true

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 )
 
 // countReroutes runs the world, and returns how often a node has changed the owners of its partitions.
@@ -95,5 +97,17 @@ func TestLateMemberGetsNoFurtherLists(t *testing.T) {
 	w.run(time.Second)
 	if got := len(late.byName[n.name].members); got != 4 {
 		t.Errorf("the member has got a list of %d nodes, want 4", got)
+	}
+}
+
+func TestNewNodeDoesNotWaitForAFrozenMember(t *testing.T) {
+	w := newWorld(t, 1, 12)
+	w.run(10 * time.Second)
+	w.nodes[0].stalled = true
+	joined := w.add()
+	w.announce(0)
+	w.run(time.Second)
+	if owned := joined.Stats().Owned; owned > partition.Count/6 {
+		t.Errorf("the new node routes %d partitions itself", owned)
 	}
 }
