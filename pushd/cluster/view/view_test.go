@@ -147,5 +147,6 @@ func TestProbesFollowTheLimitOfSilence(t *testing.T) {
 	}
 	f(time.Second, 150)
 	f(3*time.Second, 150)
-	f(30*time.Second, 15)
+	f(10*time.Second, 150)
+	f(time.Minute, 25)
 }

@@ -38,8 +38,8 @@ func (v *View) Tick() (suspects []string) {
 
 func lateAfter(silence time.Duration) time.Duration { return max(LateAfter, silence/5) }
 
-// probeInterval grows with a raised limit of silence, so probes add the same share to the time that a failure takes to show.
-func probeInterval(silence time.Duration) time.Duration { return max(probeEvery, silence/6) }
+// probeInterval grows with a high limit of silence, and then delays the detection of a failure by at most 5 %.
+func probeInterval(silence time.Duration) time.Duration { return max(probeEvery, silence/20) }
 
 func (w *watch) tick(members []*Member, next int, now, silence time.Duration) (suspects []string) {
 	lateAfter := lateAfter(silence)
