@@ -32,7 +32,7 @@ func (r *Manager) storeProblems() (all []pushdapi.Problem) {
 			add(pushdapi.ProblemStoreUnavailable, "stored messages are refused: %s", advice)
 		}
 		if dir := r.c.Member.UnusedStore(); dir != "" {
-			add(pushdapi.ProblemStoreUnused, "stored messages are not saved: this node has a store in %s, but runs without --inbox; restart it with --inbox, or delete that folder", dir)
+			add(pushdapi.ProblemStoreUnused, "stored messages are not saved: this node has a store in %s, but runs without --inbox; restart it with its former --inbox; to run without a store, delete that folder and restart the other nodes", dir)
 		}
 		return all
 	}
