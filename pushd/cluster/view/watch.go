@@ -7,7 +7,7 @@ import "time"
 // also probes all members slowly in turn, to find a broken link that is not in use.
 const (
 	probeEvery = 500 * time.Millisecond // at least; see probeInterval
-	sweepEvery = 4 // rounds of probes
+	sweepEvery = 4                      // rounds of probes
 
 	// LateAfter is the shortest wait for a response after which a member counts as late.
 	LateAfter = 700 * time.Millisecond
