@@ -177,8 +177,8 @@ var (
 
 // identity reads the claims; the error names the one that does not fit.
 func (v *JWT) identity(m map[string]any) (Identity, error) {
-	m = v.rename(m)
-	c := claims{m, nil}
+	c := v.mapping.apply(m)
+	m = c.all
 	sub, _ := m["sub"].(string)
 	id := Identity{Users: []string{sub}, Groups: c.names("groups", push.GroupIDMax, GroupsMax),
 		Logins: c.names("logins", push.UserIDMax, LoginsMax), Publishes: c.names("publishes", push.GroupIDMax, GroupsMax), Info: c.info()}

@@ -57,7 +57,7 @@ type JWT struct {
 	JWTOptions
 	keys      atomic.Pointer[[]key]
 	audiences []string
-	renamed   map[string]string // see JWTOptions.Claims
+	mapping   claimMapping
 
 	mu     sync.Mutex // held while files are read, never while the URL is asked
 	files  []*source
@@ -101,9 +101,12 @@ func NewJWT(o JWTOptions) (*JWT, error) {
 	add(o.Ed25519PublicKeyFile, decoded(parseFirst("EdDSA", "Ed25519")))
 	add(o.RS256PublicKeyFile, decoded(parseFirst("RS256", "RSA")))
 	var problems []error
-	if err := v.configureClaims(); err != nil {
+	v.audiences = slices.DeleteFunc(append([]string{o.Audience}, o.Audiences...), func(name string) bool { return name == "" })
+	mapping, err := parseClaimMapping(o.Claims)
+	if err != nil {
 		problems = append(problems, err)
 	}
+	v.mapping = mapping
 	if strings.Contains(o.Keys, "://") {
 		if err := v.open(o.Keys); err != nil {
 			problems = append(problems, err)

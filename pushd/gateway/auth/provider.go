@@ -5,10 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"net/netip"
 	"net/url"
-	"slices"
 	"strings"
 )
 
@@ -46,32 +44,4 @@ func (v *JWT) getKeys(ctx context.Context) ([]byte, error) {
 		return nil, fmt.Errorf("jwks_uri of %s: %w", address, err)
 	}
 	return v.get(ctx, metadata.Keys)
-}
-
-func (v *JWT) configureClaims() error {
-	v.audiences = slices.DeleteFunc(append([]string{v.Audience}, v.Audiences...), func(name string) bool { return name == "" })
-	v.renamed = map[string]string{}
-	for _, text := range v.Claims {
-		name, claim, ok := strings.Cut(text, "=")
-		if _, twice := v.renamed[name]; !ok || twice || text == "sub=" || !slices.Contains([]string{"sub", "groups", "binds", "logins"}, name) {
-			return fmt.Errorf("auth.jwt.claims: invalid entry %q: write NAME=CLAIM, where NAME is sub, groups, binds or logins, and use each NAME only once", text)
-		}
-		v.renamed[name] = claim
-	}
-	return nil
-}
-
-// rename returns the claims under the names that this package uses.
-func (v *JWT) rename(claims map[string]any) map[string]any {
-	if len(v.renamed) == 0 {
-		return claims
-	}
-	out := maps.Clone(claims)
-	for name, from := range v.renamed {
-		delete(out, name)
-		if value, ok := claims[from]; ok && from != "" {
-			out[name] = value
-		}
-	}
-	return out
 }

@@ -33,7 +33,7 @@ func (v *JWT) VerifySubscription(token string, waited time.Duration) (Subscripti
 		return Subscription{}, err
 	}
 	c := claims{all, nil}
-	if v.rename(all)["sub"] != nil || all["sub"] != nil {
+	if v.mapping.apply(all).all["sub"] != nil || all["sub"] != nil {
 		c.refuse("sub", "is not allowed in a subscription token, which uses the claims \"join\" and \"for\" instead")
 	}
 	s := Subscription{Group: c.name("join", push.GroupIDMax, true), User: c.name("for", push.UserIDMax, true),

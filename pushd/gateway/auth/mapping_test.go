@@ -1,0 +1,55 @@
+package auth
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/golang-jwt/jwt/v5"
+)
+
+func TestNestedAndDottedClaims(t *testing.T) {
+	b := newBench(t)
+	f := func(mapping, payload, want string) {
+		t.Helper()
+		var edits jwt.MapClaims
+		if err := json.Unmarshal([]byte(payload), &edits); err != nil {
+			t.Fatal(err)
+		}
+		o := b.options()
+		o.Claims = strings.Fields(mapping)
+		id, err := b.verifier(t, o).Verify(b.sign(t, jwt.SigningMethodHS256, b.secret, b.good(edits)), 0)
+		got := fmt.Sprint(id.Users, id.Groups, id.Binds)
+		if id.Binds == nil {
+			got += " unlimited"
+		}
+		if err != nil {
+			got = string(codeOf(id, err))
+		}
+		if got != want {
+			t.Errorf("%s with %s: got %s (%v), want %s", mapping, payload, got, err, want)
+		}
+	}
+	f("binds=app.channels", `{"app":{"channels":["news"]}}`, "[u-1] [] [news]")
+	f("binds=app.channels", `{"app.channels":["news"]}`, "[u-1] [] [news]")
+	f("binds=app.channels", `{"app.channels":["news"],"app":{"channels":["*"]}}`, "[u-1] [] [news]")
+	f("binds=https://a.example/push.v1.channels", `{"https://a.example/push":{"v1.channels":["news"]}}`, "[u-1] [] [news]")
+	f("binds=a.b.c", `{"a.b":{},"a":{"b":{"c":["news"]}}}`, "[u-1] [] [news]")
+	f("sub=user.id groups=realm.access.roles", `{"user":{"id":"u7"},"realm":{"access":{"roles":["staff"]}}}`, "[u7] [staff] [] unlimited")
+	f("binds=app.channels", `{"app":{"channels":null}}`, "[u-1] [] []")
+	f("binds=app.channels", `{"app":{}}`, "[u-1] [] [] unlimited")
+	f("binds=app.push.channels", `{"app":{"push":null}}`, "[u-1] [] []")
+	f("binds=app.channels", `{"app":"{\"channels\":[\"news\"]}"}`, "claims")
+	f("binds=app.push.channels", `{"app":{"push":[{"channels":["news"]}]}}`, "claims")
+	f("binds=app.channels", `{"app":{"channels":"news"}}`, "claims")
+}
+
+func TestOtherPathSyntaxesAreRefused(t *testing.T) {
+	for _, path := range []string{"$.app.channels", "/app/channels", ".app.channels", "app[channels]", `a\.b.channels`, `"a.b".channels`, "app.", "app..channels"} {
+		_, err := parseClaimMapping([]string{"binds=" + path})
+		if err == nil || !strings.Contains(err.Error(), "auth.jwt.claims") {
+			t.Errorf("binds=%s: got %v, want an error that names the setting", path, err)
+		}
+	}
+}
