@@ -5,12 +5,10 @@
 package testlan
 
 import (
-	"errors"
 	"flag"
 	"fmt"
 	"os"
 	"os/exec"
-	"os/signal"
 	"path/filepath"
 	"syscall"
 	"testing"
@@ -26,8 +24,8 @@ const (
 // Program is the file of one of our programs, for tests that Main runs.
 func Program(name string) string { return filepath.Join(os.Getenv(binEnv), name) }
 
-// Main runs a package's tests in a process with namespaces of its own, and returns
-// its exit code. It builds the programs unless BIN names a folder that has them.
+// Main runs each test of a package in a process with its own namespaces, as many at once as the flag -parallel
+// allows, and returns the exit code. It builds the programs unless BIN names a folder that has them.
 func Main(m *testing.M) int {
 	flag.Parse()
 	if testing.Short() {
@@ -59,7 +57,7 @@ func Main(m *testing.M) int {
 		}
 		bin = dir
 	}
-	return again(bin)
+	return runIsolated(bin)
 }
 
 // impossible says why there can be no hosts here, "" if there can.
@@ -102,24 +100,6 @@ func build(dir string) error {
 // process in them: nothing is left behind, however the tests end.
 func apart() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWNS, Pdeathsig: syscall.SIGKILL}
-}
-
-// again runs the tests in a process apart.
-func again(bin string) int {
-	cmd := exec.Command("/proc/self/exe", os.Args[1:]...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
-	cmd.Env = append(os.Environ(), insideEnv+"=1", binEnv+"="+bin)
-	cmd.SysProcAttr = apart()
-	signal.Ignore(syscall.SIGINT) // the process apart gets it too, and ends in its own time
-	err := cmd.Run()
-	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
-		return max(exit.ExitCode(), 1)
-	}
-	if err != nil {
-		fmt.Fprintln(os.Stderr, "testlan:", err)
-		return 1
-	}
-	return 0
 }
 
 // prepare makes the place for named namespaces, which others do not see.
