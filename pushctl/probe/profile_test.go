@@ -4,9 +4,6 @@ import (
 	"bytes"
 	"encoding/xml"
 	"io"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -32,18 +29,11 @@ func someStacks() []Weighted {
 }
 
 func TestProfileIsReadByPprof(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow, and has no concurrency for the race detector")
-	}
 	var b bytes.Buffer
 	if err := WriteProfile(&b, someStacks(), "contentions", time.Unix(100, 0), 10*time.Second); err != nil {
 		t.Fatal(err)
 	}
-	file := filepath.Join(t.TempDir(), "lock.pb.gz")
-	if err := os.WriteFile(file, b.Bytes(), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	p, err := profile.Parse(&b)
+	p, err := profile.Parse(&b) // the parser of "go tool pprof"
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -53,9 +43,11 @@ func TestProfileIsReadByPprof(t *testing.T) {
 	if len(p.Function) != 4 {
 		t.Errorf("%d functions, want 4", len(p.Function))
 	}
-	out, err := exec.Command("go", "tool", "pprof", "-top", file).CombinedOutput()
-	if err != nil || !strings.Contains(string(out), "Type: delay") || !strings.Contains(string(out), "take[...]") {
-		t.Errorf("go tool pprof: %v\n%s", err, out)
+	if p.DefaultSampleType != "delay" || p.SampleType[1].Type != "delay" {
+		t.Errorf("pprof would not show the delay first: %v", p)
+	}
+	if got := p.Sample[0].Location[1].Line[0].Function; got.Name != "take[...]" {
+		t.Errorf("the second frame is %+v", got)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 )
@@ -39,6 +40,9 @@ func main() {
 // build makes the program above; it skips where the linker lacks something.
 func build(t *testing.T, env string, strip bool, args ...string) string {
 	t.Helper()
+	if !known(runtime.Version()) {
+		t.Skipf("the probes support %s, and not %s", Tested, runtime.Version())
+	}
 	dir := t.TempDir()
 	src, out := filepath.Join(dir, "main.go"), filepath.Join(dir, "program")
 	if strings.Contains(env, "CGO_ENABLED=1") {
