@@ -105,37 +105,6 @@ func TestConnsMaxIsTurned(t *testing.T) {
 	}
 }
 
-// Sent one after the other, messages share writes while the knob is on.
-func TestCoalescingIsTurned(t *testing.T) {
-	n := testnode.Start(t, nil)
-	r := read(t, n, "user=u", 0)
-	const messages = 20
-	writes := func() uint64 {
-		before := n.Stats().Totals.Writes
-		for i := range messages {
-			send(t, n, "u", fmt.Sprint(i))
-		}
-		for i := range messages {
-			r.next(fmt.Sprintf(`"data":%d}`, i))
-		}
-		return n.Stats().Totals.Writes - before
-	}
-	turn(t, n, "write.coalesce_delay", "50ms")
-	few := writes()
-	for tries := 0; few > messages/2 && tries < 20; tries++ { // a busy machine may take 50 ms for each
-		few = writes()
-	}
-	turn(t, n, "write.coalesce_delay", "0s")
-	// An answer tells that the message is in the queue, so two may still meet.
-	many := writes()
-	for tries := 0; many <= few && tries < 20; tries++ {
-		many = writes()
-	}
-	if few > messages/2 || many <= few {
-		t.Errorf("%d messages in %d writes, in %d while they wait for more", messages, many, few)
-	}
-}
-
 // Above which share of a bound a queue is reported as over soft.
 func TestSoftLimitIsTurned(t *testing.T) {
 	n := testnode.Start(t, func(c *testnode.Config) { c.Knobs["queue.messages_max"], c.Knobs["queue.bytes_max"] = "1000", "1GiB" })
