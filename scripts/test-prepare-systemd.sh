@@ -22,17 +22,19 @@ trap 'wait; rm -r "$work"' EXIT
 
 root_file_system() {
 	root=$cache/$suite
-	[ ! -d "$root" ] || return 0
+	packages=systemd,systemd-sysv,dbus,iproute2,procps,libnss-systemd,ca-certificates
+	[ "$(cat "$root.packages" 2>/dev/null)" != $packages ] || [ ! -d "$root" ] || return 0
 	say "creating $root"
-	rm -rf --one-file-system "$root.part"
+	rm -rf --one-file-system "$root.part" "$root"
 	# Without a mirror from apt, debootstrap uses its default.
 	mirror=$(apt-get indextargets --format '$(REPO_URI)' "Codename: $suite" | head -n 1)
-	debootstrap --variant=minbase --include=systemd,systemd-sysv,dbus,iproute2,procps,libnss-systemd \
+	debootstrap --variant=minbase --include=$packages \
 		$suite "$root.part" ${mirror:+"$mirror"} >"$work/debootstrap" 2>&1 || {
 		tail "$work/debootstrap" >&2
 		return 1
 	}
 	mv "$root.part" "$root"
+	echo $packages >"$root.packages"
 }
 
 # released_package COMMIT VERSION runs the release's own package.sh. A stand-in for go supplies the programs that
@@ -86,5 +88,6 @@ current_packages
 current_images
 released_package d0b9e33 0.1.0
 released_package 4e5daec9 0.3.0
+released_package 7759d291 0.4.0
 GOARCH=arm64 CGO_ENABLED=0 go list -deps ./pushd ./keeper ./pushctl >/dev/null # downloads the modules for the type check
 wait $download

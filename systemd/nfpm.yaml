@@ -24,6 +24,7 @@ license: Apache-2.0
 depends:
   - systemd
   - passwd
+  - ca-certificates # to verify an ACME server, webhook receivers and key URLs
 suggests:
   - bash-completion
 scripts:
@@ -75,4 +76,4 @@ deb:
   compression: gzip
 overrides:
   rpm:
-    depends: [systemd]
+    depends: [systemd, ca-certificates]

@@ -19,6 +19,14 @@ func TestLintianHasNothingToSay(t *testing.T) {
 	}
 }
 
+// A minimal system has no CA certificates, and could not verify an ACME server.
+func TestPackageDependsOnCACertificates(t *testing.T) {
+	needs(t)
+	if _, err := sh(`dpkg-deb --field "$1" Depends | grep -w ca-certificates`, built(t, "pushfleet.deb")); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestPackageHasManualAlertsAndDashboards(t *testing.T) {
 	needs(t)
 	const script = `

@@ -66,6 +66,7 @@ func TestSupervisionAfterAnUpgrade(t *testing.T) {
 	}
 	f("current", "[ -e /usr/bin/pushd ] || dpkg -i /mnt/old.deb", "systemctl reload pushd")
 	f("0.3.0", "dpkg -i /srv/0.3.0.deb", "dpkg -i /mnt/new.deb")
+	f("0.4.0", "dpkg -i /srv/0.4.0.deb", "dpkg -i /mnt/new.deb")
 }
 
 func TestSupervisionWhileTheOldProcessRuns(t *testing.T) {

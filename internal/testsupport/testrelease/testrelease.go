@@ -14,7 +14,11 @@ const (
 	FirstHandover = "862e398"  // the first build that can upgrade in place
 	V020          = "1cec2dc"  // release 0.2.0
 	V030          = "4e5daec9" // release 0.3.0
+	V040          = "7759d291" // release 0.4.0
 )
+
+// All returns the commits of the releases, oldest first.
+func All() []string { return []string{V010, V020, V030, V040} }
 
 // Programs returns a folder with pushd, pushctl and keeper of a commit. Tests must not change the
 // folder. The test is skipped if the commit has not been built.
