@@ -189,6 +189,8 @@ func TestOldRelease(t *testing.T) {
 	old := func(h *History) { h.OldRelease = true }
 	f("0 1 gap@31 3 5 4 gap", "", old)
 	f("0 1 3 4 5", "silent loss", old)
+	f("0 1 3 4 5", "", old, down(bystander))
+	f("0 1 3 4 5", "silent loss", old, fails(Failure{Node: bystander, From: 40, To: 70}))
 	f("0 1 2 2 3 4 5", "duplicate", old)
 	f("0 1 2 2 3 4 5", "", old, func(h *History) { h.Messages[2].Entries = []int{entry, spare} })
 }

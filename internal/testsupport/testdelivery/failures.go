@@ -50,6 +50,9 @@ func (h *History) deadline(r *Request) time.Duration {
 
 // binding reports whether the fleet has promised to carry out a request, or to report its loss.
 func (h *History) binding(r *Request) bool {
+	if h.OldRelease && slices.ContainsFunc(h.Failures, func(f Failure) bool { return f.overlaps(r.Sent, r.Answered) }) {
+		return false
+	}
 	if r.Outcome != Partial {
 		return r.Outcome == Success
 	}

@@ -26,7 +26,7 @@ type History struct {
 	DelayMax time.Duration // of a message whose own nodes work; 0 if the history's clock cannot show that
 
 	// OldRelease says that some nodes run release 0.3.0 or earlier. Such a fleet can send extra gaps, deliver a retry
-	// again, and reorder the ordinary messages of a group.
+	// again, reorder the ordinary messages of a group, and lose one in silence while a node fails.
 	OldRelease bool
 }
 

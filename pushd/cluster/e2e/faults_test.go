@@ -12,6 +12,11 @@ import (
 	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
 )
 
+const (
+	isolationTimeout = 18 * time.Second // an isolated node sends a gap
+	resendTimeout    = 30 * time.Second // an entry node stops resending
+)
+
 // timeouts are the default timeouts that a fault can outlast, in ascending order.
 func timeouts() []time.Duration {
 	return []time.Duration{
@@ -22,8 +27,8 @@ func timeouts() []time.Duration {
 		5 * time.Second,  // inbox.timeout
 		7 * time.Second,  // the members of a failed node leave
 		10 * time.Second, // the lease
-		18 * time.Second, // an isolated node sends a gap
-		30 * time.Second, // an entry node stops resending
+		isolationTimeout,
+		resendTimeout,
 	}
 }
 

@@ -23,7 +23,6 @@ func startForLatency(t testing.TB) (f *fleet, user string, client *stream) {
 // The nodes' clocks count from their starts, so no two of them agree.
 func TestLatencyIncludesTheLink(t *testing.T) {
 	f, user, client := startForLatency(t)
-	f.assumeNoStalls()
 	entry, gateway := f.nodes[0], f.nodes[1]
 	const held = 700 * time.Millisecond // the link must not fail
 	if _, err := entry.api.SetKnob(t.Context(), "publish.wait", pushdapi.KnobSet{Value: held.String()}); err != nil {
@@ -33,19 +32,19 @@ func TestLatencyIncludesTheLink(t *testing.T) {
 	f.lan.Cut("n1", "n3") // or the message would take a detour
 	sent := time.Now()
 	if r, err := entry.api.Send(t.Context(), pushdapi.Send{User: user, Data: []byte("1")}); err != nil || r.Pending != 1 {
-		f.t.Fatalf("%+v, %v; want a pending result", r, err)
+		t.Fatalf("%+v, %v; want a pending result", r, err)
 	}
 	f.lan.Join("n1", "n2")
 	f.lan.Join("n1", "n3")
-	client.next(f.t, "")
+	client.next(t, "")
 	took := time.Since(sent)
 
 	var s *pushdapi.Stats
 	testlan.Eventually(t, "the message is counted", func() bool { s = gateway.stats(); return s != nil && s.Totals.Delivered > 0 })
 	if got := s.Latency.Max; got < held.Seconds()/2 || got > 1.5*took.Seconds() || s.OwnLatency().Max >= got {
-		f.t.Errorf("latency %+v, on the node itself %+v; the message took %s to %s", s.Latency, s.OwnLatency(), held, took)
+		t.Errorf("latency %+v, on the node itself %+v; the message took %s to %s", s.Latency, s.OwnLatency(), held, took)
 	}
 	if d := s.Delay; d == nil || d.Stage != pushdapi.StageLink || d.From != "n1" || d.To != "n2" {
-		f.t.Errorf("delay %+v, want the link from n1 to n2", d)
+		t.Errorf("delay %+v, want the link from n1 to n2", d)
 	}
 }

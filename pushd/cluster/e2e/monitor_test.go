@@ -2,11 +2,8 @@ package e2e
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"sync"
-	"sync/atomic"
-	"testing"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
@@ -180,56 +177,4 @@ func extendCause(failures []testdelivery.Failure, b brokenLink) bool {
 		cause.To = max(cause.To, b.to)
 	}
 	return cause != nil
-}
-
-// stalled reports whether a running node has been silent for so long that the others may have given it up.
-func (m *monitor) stalled() bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.now()-slices.Min(m.seen) >= stallMin || slices.ContainsFunc(m.failures, func(f testdelivery.Failure) bool { return !f.Stopped })
-}
-
-// stallFree is for a test whose expectations hold only while no node fails. If the test fails after an observed stall,
-// it has shown nothing, and is skipped. CI reruns a skipped test on its own, and does not accept a second skip.
-type stallFree struct {
-	testing.TB
-	monitor *monitor
-	void    atomic.Bool
-}
-
-// assumeNoStalls makes f.t a stallFree.
-func (f *fleet) assumeNoStalls() {
-	t := &stallFree{TB: f.t, monitor: newMonitor(f, time.Now())}
-	t.Cleanup(func() {
-		if t.void.Load() && !t.Skipped() {
-			t.skip()
-		}
-	})
-	f.t = t
-}
-
-func (t *stallFree) skip() { t.Skipf("a node has stalled: %+v", t.monitor.observed()) }
-
-func (t *stallFree) Error(args ...any) {
-	t.Helper()
-	t.Log(args...)
-	if t.monitor.stalled() {
-		t.void.Store(true)
-	} else {
-		t.Fail()
-	}
-}
-
-func (t *stallFree) Errorf(format string, args ...any) {
-	t.Helper()
-	t.Error(fmt.Sprintf(format, args...))
-}
-
-func (t *stallFree) Fatalf(format string, args ...any) {
-	t.Helper()
-	t.Errorf(format, args...)
-	if t.Failed() {
-		t.FailNow()
-	}
-	t.skip()
 }

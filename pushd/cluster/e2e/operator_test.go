@@ -37,9 +37,9 @@ func TestOperator(t *testing.T) {
 	underTraffic(t, true, func(c *crowd, check *publisher) {
 		c.trace(t, check)
 		c.drain(t)
-		out, _ := c.fleet.command("restart", "--all", "--soak", "0s", "--rate", "1000/s").CombinedOutput() // in the end a busy machine may make one worse off
-		if t.Logf("%s", out); strings.Count(string(out), "was back after") != 3 {
-			t.FailNow()
+		out, err := c.fleet.command("restart", "--all", "--soak", "0s", "--rate", "1000/s").CombinedOutput()
+		if err != nil || strings.Count(string(out), "was back after") != 3 {
+			t.Fatalf("pushctl restart --all: %v\n%s", err, out)
 		}
 		c.fleet.healthy()
 		c.whole(t)

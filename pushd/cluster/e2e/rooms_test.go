@@ -140,7 +140,6 @@ var patient = []string{"--knob", "publish.wait=30s"}
 func TestRoomsAcrossUpgrades(t *testing.T) {
 	f := startFleetOn(t, 3, func(*node) {}, append(patient, "--presence-groups", "room:*", "--knob", "groups.open=off",
 		"--knob", "client_publish.rate_max=10000", "--knob", "read.rate_max=0")...)
-	f.assumeNoStalls()
 	f.balanced()
 	f.deliver(2, pushdapi.Send{Group: "room:1", Event: "topic", Retain: true, Data: []byte(`"old"`)}, 0)
 	f.deliver(1, pushdapi.Send{Group: "room:1", Event: "topic", Retain: true, Data: []byte(`"new"`)}, 0)
@@ -218,15 +217,14 @@ func TestRoomsAcrossUpgrades(t *testing.T) {
 	})
 }
 
-// TestRoomsWithLastRelease has a node of release 0.3.0 in the fleet, and then upgrades it with its clients.
-func TestRoomsWithLastRelease(t *testing.T) {
+// TestRoomsWithRelease030 has a node of release 0.3.0 in the fleet, and then upgrades it with its clients.
+func TestRoomsWithRelease030(t *testing.T) {
 	f := startFleetOn(t, 2, func(n *node) {
 		if n.id == "n2" {
 			n.program = filepath.Join(t.TempDir(), "pushd")
 			n.install(filepath.Join(testrelease.Programs(t, testrelease.V030), "pushd"))
 		}
 	}, append(patient, "--presence-groups", "room:*")...)
-	f.assumeNoStalls()
 	old := f.open(1, claims{"sub": "old", "groups": []string{"chat", "room:1"}}, "")
 	old.next(`"join"`)
 	testlan.Eventually(t, "the nodes are linked", func() bool {

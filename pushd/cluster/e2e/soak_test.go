@@ -19,12 +19,8 @@ import (
 // TestFleet publishes and changes shared state during random faults, with the default timeouts of nodes and keepers.
 // E2E_SEED repeats the faults of a run. E2E_CLIENTS and E2E_NEMESIS make it large and long, as "make soak-fleet" does.
 func TestFleet(t *testing.T) {
-	underTrafficOf(t, false, func(flags []string) *fleet {
-		return startFleetWith(t, nodes.DefaultTiming(), 3, func(n *node) { testlan.NewDisk(t, n.state, "512m") },
-			append(flags, "--inbox", "3", "--presence-groups", "room:*")...)
-	}, func(c *crowd, check *publisher) {
+	underDefaultTimeouts(t, func(c *crowd, check *publisher) {
 		length := testlan.RageFor(t, 15*time.Second)
-		c.monitor.strict = true
 		dice := rand.New(rand.NewPCG(check.rand.Uint64(), 0)) // used for nothing that depends on timing
 		for i, end := 0, time.Now().Add(length); time.Now().Before(end) && !t.Failed(); i++ {
 			r := drawRound(dice, len(c.fleet.nodes), length)
@@ -34,18 +30,34 @@ func TestFleet(t *testing.T) {
 			if i > 0 && r.length() > time.Until(end)+length/4 {
 				break
 			}
-			c.h.noBroadcasts.Store(!r.broadcasts)
-			state := newSharedState(c, i)
-			c.inject(r, state.change)
-			c.fleet.healthy()
-			c.fleet.linked()
-			c.whole(t)
-			state.converge()
-			state.end()
-			c.census(t, check)
+			c.runRound(t, check, i, r)
 		}
 		t.Logf("users were found after %s at most", c.foundAfter.Round(time.Millisecond))
 	})
+}
+
+// underDefaultTimeouts is underTraffic with the keepers' default timing, and with the checker at its strictest.
+func underDefaultTimeouts(t testing.TB, do func(*crowd, *publisher)) {
+	underTrafficOf(t, false, func(flags []string) *fleet {
+		return startFleetWith(t, nodes.DefaultTiming(), 3, func(n *node) { testlan.NewDisk(t, n.state, "512m") },
+			append(flags, "--inbox", "3", "--presence-groups", "room:*")...)
+	}, func(c *crowd, check *publisher) {
+		c.monitor.strict = true
+		do(c, check)
+	})
+}
+
+// runRound injects the faults of a round, and waits until the fleet has recovered and agrees on its shared state.
+func (c *crowd) runRound(t testing.TB, check *publisher, number int, r round) {
+	c.h.noBroadcasts.Store(!r.broadcasts)
+	state := newSharedState(c, number)
+	c.inject(r, state.change)
+	c.fleet.healthy()
+	c.fleet.linked()
+	c.whole(t)
+	state.converge()
+	state.end()
+	c.census(t, check)
 }
 
 // crowdSize is what E2E_CLIENTS says, else usually.
@@ -107,7 +119,7 @@ func underTrafficOf(t testing.TB, together bool, start func(flags []string) *fle
 		}
 	}
 	t.Logf("retries: %v", retries)
-	c.check(f.t)
+	c.check(t)
 	for i, s := range c.swarms {
 		if n := s.Snapshot(); n.Lost+n.OutOfOrder+n.Malformed > 0 {
 			t.Errorf("%s counts wrongly on single connections: %+v", f.nodes[i].id, n)

@@ -27,6 +27,10 @@ func (n *node) install(program string) {
 }
 
 func TestUpgradeFromLastRelease(t *testing.T) {
+	rollFleet(t, testrelease.V040, []int{0, 1, 0, 0, 2})
+}
+
+func TestUpgradeFromRelease030(t *testing.T) {
 	rollFleet(t, testrelease.V030, []int{0, 1, 0, 0, 2})
 }
 
@@ -41,8 +45,7 @@ func rollFleet(t *testing.T, release string, order []int) {
 			n.install(old)
 		}, slices.Concat(flags, []string{"--inbox", "3"})...)
 	}, func(c *crowd, check *publisher) {
-		c.h.oldRelease = true
-		c.fleet.assumeNoStalls() // the earlier releases do not report every loss of a failed node
+		c.h.oldRelease = release == testrelease.V030
 		var upgraded [3]bool
 		for _, i := range order {
 			program := testlan.Program("pushd")
@@ -76,7 +79,6 @@ func (h *history) count() int {
 // TestUpgradeCostsNoGap publishes through each node to a client on each node while all are upgraded.
 func TestUpgradeCostsNoGap(t *testing.T) {
 	f := startFleet(t, 3, patient...)
-	f.assumeNoStalls()
 	ctx, stop := context.WithCancel(t.Context())
 	var work sync.WaitGroup
 	defer work.Wait()
@@ -96,12 +98,12 @@ func TestUpgradeCostsNoGap(t *testing.T) {
 					continue
 				}
 				if r.Delivered != 1 {
-					f.t.Errorf("message %d to %s: %+v", k, n.id, r)
+					t.Errorf("message %d to %s: %+v", k, n.id, r)
 					return
 				}
 				for client.lines.Scan() && !strings.Contains(client.lines.Text(), fmt.Sprintf(`"id":"%d"`, k)) {
 					if strings.Contains(client.lines.Text(), `"gap"`) {
-						f.t.Errorf("the client of %s gets %s", n.id, client.lines.Text())
+						t.Errorf("the client of %s gets %s", n.id, client.lines.Text())
 						return
 					}
 				}
