@@ -119,12 +119,8 @@ func (l list) metrics(page string) {
 // wait for the latter.
 func connectClients(n *testprogram.Node) {
 	n.T.Helper()
-	var stats struct{ Clients []string }
-	if err := json.Unmarshal([]byte(n.Get("/v1/stats")), &stats); err != nil || len(stats.Clients) == 0 {
-		n.T.Fatal("where clients connect to: ", err)
-	}
 	for _, user := range []string{"reads", "stopped"} {
-		c, err := net.Dial("tcp", stats.Clients[0])
+		c, err := net.Dial("tcp", n.ClientAddress())
 		if err != nil {
 			n.T.Fatal(err)
 		}
@@ -236,7 +232,7 @@ func TestPromises(t *testing.T) {
 
 // TestOldAndNew lets the programs of each release work together with today's.
 func TestOldAndNew(t *testing.T) {
-	for _, release := range []string{testrelease.V010, testrelease.V020, testrelease.V030} {
+	for _, release := range testrelease.All() {
 		old := testrelease.Programs(t, release)
 		promised := read(t, "../testdata/"+release+"/promises.txt")
 		for name, programs := range map[string][2]string{"old pushctl, new node": {old, bin}, "new pushctl, old node": {bin, old}} {

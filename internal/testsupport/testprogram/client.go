@@ -2,6 +2,7 @@ package testprogram
 
 import (
 	"encoding/json"
+	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -49,14 +50,20 @@ type Client struct {
 	Frames []string
 }
 
-// Dial connects a resumable client, and reads its hello frame.
-func (n *Node) Dial(query string) *Client {
+// ClientAddress returns the address to which clients connect.
+func (n *Node) ClientAddress() string {
 	n.T.Helper()
 	var stats struct{ Clients []string }
 	if err := json.Unmarshal([]byte(n.Get("/v1/stats")), &stats); err != nil || len(stats.Clients) == 0 {
 		n.T.Fatal("where clients connect to: ", err)
 	}
-	conn, buffered, _, err := ws.Dial(n.T.Context(), "ws://"+stats.Clients[0]+"/connect?resume=1&"+query)
+	return stats.Clients[0]
+}
+
+// Dial connects a resumable client, and reads its hello frame.
+func (n *Node) Dial(query string) *Client {
+	n.T.Helper()
+	conn, buffered, _, err := ws.Dial(n.T.Context(), "ws://"+n.ClientAddress()+"/connect?resume=1&"+query)
 	if err != nil {
 		n.T.Fatal(err)
 	}
@@ -83,12 +90,15 @@ func (s *Client) Send(command string) {
 	}
 }
 
-// Until reads until a frame contains the text, and returns that frame.
+// Until reads until a frame contains the text, and returns that frame. A close has the type websocket_close.
 func (s *Client) Until(text string) string {
 	s.n.T.Helper()
 	s.conn.SetReadDeadline(time.Now().Add(timeout))
 	for {
 		frame, err := wsutil.ReadServerText(s.in)
+		if closed, ok := errors.AsType[wsutil.ClosedError](err); ok {
+			frame, err = json.Marshal(map[string]any{"type": "websocket_close", "code": closed.Code, "reason": closed.Reason})
+		}
 		if err != nil {
 			s.n.T.Fatalf("no frame with %s: %v, after %q", text, err, s.Frames)
 		}

@@ -1,0 +1,97 @@
+package e2e
+
+import (
+	"bufio"
+	"net/http"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testprogram"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testrelease"
+)
+
+// The sample of release 0.4.0 is a host that "pushctl init" made below sampleRoot, and a backup of that host.
+const (
+	sampleFiles   = "../../../internal/compat/testdata/" + testrelease.V040
+	sampleRoot    = "/srv/sample"
+	sampleAddress = "10.78.0.1"
+)
+
+// unpackSample puts the sample's files where its configuration expects them.
+func unpackSample(t *testing.T) {
+	testlan.NewDisk(t, filepath.Dir(sampleRoot), "512m")
+	out, err := exec.Command("tar", "-xJf", sampleFiles+"/host.tar.xz", "-C", filepath.Dir(sampleRoot), "--one-top-level="+filepath.Base(sampleRoot)).CombinedOutput()
+	if err != nil {
+		t.Fatalf("unpack the sample: %v\n%s", err, out)
+	}
+}
+
+func TestHostOfRelease040Opens(t *testing.T) {
+	unpackSample(t)
+	j := newJoined(t, nil)
+	j.flags = nil // the sample has its own key for client tokens
+	j.home = sampleRoot
+	j.config = ".config"
+	j.lan.IP("-n", "n1", "addr", "add", sampleAddress+"/32", "dev", "eth0")
+	j.lan.IP("route", "add", sampleAddress, "via", j.lan.Addr("n1"))
+	j.checkSample(j.bootRoot("n1", sampleRoot), sampleAddress, "a3 a4 a5")
+}
+
+func TestBackupOfRelease040Restores(t *testing.T) {
+	unpackSample(t)
+	j := newJoined(t, nil)
+	j.flags = nil
+	root := j.home + "/restored"
+	restore := []string{"init", "--name", "gw-1", "--root", root, "--restore", sampleFiles + "/fleet.age", "--passphrase-file", sampleRoot + "/etc/pushd/backup-passphrase"}
+	j.refused("start these programs", "n1", restore...)
+	n := j.bootRoot("n1", root)
+	j.says("gw-1", "nodes")
+	j.do("n1", restore...)
+	// After a restore, a client gets a gap and all messages that were unacknowledged in the backup.
+	j.checkSample(n, j.lan.Addr("n1"), "a1 a2 a3 a4 a5")
+}
+
+func (j *joined) checkSample(n *node, address, forAlice string) {
+	j.says("8760h", "knob", "export")
+	j.says("https://shop.example", "config", "get", "settings")
+	curl := func(args ...string) string {
+		out, _ := exec.Command("curl", append([]string{"-fs", "--noproxy", "*", "--cacert", sampleRoot + "/.config/pushctl/fleet/ca.pem"}, args...)...).Output()
+		return string(out)
+	}
+	testlan.Eventually(j.t, "the back end's token works", func() bool {
+		return strings.Contains(curl("-H", "Authorization: Bearer URL2MPCYTYYOR62KP6QZ5WICDU", "https://"+address+":7403/v1/send", "-d", `{"user":"carol","class":"stored","data":1}`), `"seq"`)
+	})
+	// The sample's messages expire after a year. TestStoreWrittenByReleases does not age.
+	if time.Now().After(time.Date(2027, 12, 29, 0, 0, 0, 0, time.UTC)) {
+		return
+	}
+	expect := func(user, query, want string) {
+		token := j.do("", "token", "--sub", user, "--key", sampleRoot+"/.config/pushctl/fleet/client-tokens.key")
+		if got := messageIDs(j.t, n.addr+"/connect?token="+token+query, want[len(want)-2:]); got != want {
+			j.t.Errorf("%s got %q, want %q", user, got, want)
+		}
+	}
+	expect("alice", "&last=rthbz5ezqhc0241p-0-1798561135798113", forAlice)
+	expect("bob", "", "n1 n2 n3")
+}
+
+// messageIDs reads an HTTP stream up to the message last.
+func messageIDs(t testing.TB, address, last string) string {
+	response, err := (&http.Client{Transport: &http.Transport{}, Timeout: testlan.Patience}).Get("http://" + address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	var ids []string
+	for lines := bufio.NewScanner(response.Body); !slices.Contains(ids, last) && lines.Scan(); {
+		if id := testprogram.ParseFrame(lines.Text()).ID; id != "" {
+			ids = append(ids, id)
+		}
+	}
+	return strings.Join(ids, " ")
+}
