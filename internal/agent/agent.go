@@ -20,6 +20,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/internal/pulse"
+	"github.com/pushfleet/pushfleet/internal/quantity"
 )
 
 // Config is what an agent needs. ID and Registry must be given.
@@ -43,6 +44,8 @@ type Config struct {
 	// in seconds, shares in percent. It is called often, from several
 	// goroutines, and must be quick; it may call State.
 	Figures func() map[string]float64
+	// Dimension says which units a new guard may use for a figure; nil allows all units.
+	Dimension func(figure string) quantity.Dimension
 	// Status is how the node feels, in one word, and its load, at most 32
 	// figures, for lists of nodes; nil for "serving".
 	Status func() (health string, load map[string]float64)

@@ -407,6 +407,7 @@ func TestCheck(t *testing.T) {
 		f("", map[string]string{messages: "x", ping: "2h"}, "heartbeat.ping heartbeat.ping", "queue.messages_max queue.messages_max")
 		f("conns < 1k", nil)
 		f("conns <", nil, "guard, column 8")
+		f("drops.10s < 50%", nil, "is a percentage, not a rate")
 		f("drop.10s < 5/s", nil, "did you mean drops.10s?")
 		f("drops.10s < 5/s", map[string]string{ping: "10s"}, "the guard already fails before the change: drops.10s 6.1/s, allowed < 5/s")
 		n.holds(messages, "1024 fleet r1")

@@ -13,6 +13,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
 )
 
 // wire is the other end of a session, driven by a test.
@@ -138,7 +139,7 @@ func someKnobs() *knob.Registry {
 func fresh(t *testing.T) *node {
 	n := &node{t: t, figures: &gauges{values: map[string]float64{"drops.10s": 0.2, "conns": 100}}, log: &journal{}}
 	n.cfg = Config{ID: "gw-1", Epoch: "e1", Dir: quickDir(t), Log: slog.New(slog.NewTextHandler(n.log, nil)),
-		Figures: n.figures.read}
+		Figures: n.figures.read, Dimension: pushdapi.FigureDimension}
 	return n
 }
 

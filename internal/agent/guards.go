@@ -178,6 +178,11 @@ func (a *Agent) judgeGuard(text string) string {
 	if err := e.Check(slices.Collect(maps.Keys(figures))); err != nil {
 		return reasonOf(err)
 	}
+	if a.cfg.Dimension != nil {
+		if err := e.CheckUnits(a.cfg.Dimension); err != nil {
+			return reasonOf(err)
+		}
+	}
 	if o := e.Eval(figures); !o.Holds {
 		return "the guard already fails before the change: " + o.Figures
 	}

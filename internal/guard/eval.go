@@ -1,10 +1,13 @@
 package guard
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
 	"strings"
+
+	"github.com/pushfleet/pushfleet/internal/quantity"
 )
 
 // Outcome is what an expression says about figures.
@@ -106,16 +109,18 @@ func (j *junction) judge(figures map[string]float64) verdict {
 
 // comparison is NAME OP QUANTITY.
 type comparison struct {
-	name  string
-	op    op
-	limit quantity
+	name    string
+	op      op
+	written token // the limit in the text
+	limit   quantity.Quantity
+	value   float64 // of limit
 }
 
 func (c *comparison) judge(figures map[string]float64) verdict {
 	v := verdict{truth: open, by: []*comparison{c}}
 	if f, ok := figures[c.name]; ok && !math.IsNaN(f) {
 		v.truth = no
-		if c.op.allows(side(f, c.limit.value)) {
+		if c.op.allows(cmp.Compare(f, c.value)) {
 			v.truth = yes
 		}
 	}
@@ -128,9 +133,9 @@ func (c *comparison) say(figures map[string]float64, t truth) string {
 	if !ok || math.IsNaN(f) {
 		return c.name + " unknown"
 	}
-	s := c.name + " " + c.limit.show(f)
+	s := c.name + " " + quantity.FormatLike(c.limit, f)
 	if t == no {
-		s += ", allowed " + c.op.String() + " " + c.limit.text
+		s += ", allowed " + c.op.String() + " " + c.limit.String()
 	}
 	return s
 }

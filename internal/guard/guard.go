@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/quantity"
 )
 
 // Bounds of an expression.
@@ -25,6 +26,8 @@ type Expr struct {
 	text string
 	root node
 	uses map[string]int // name → column where it stands first
+	// comparisons are in the order of the text.
+	comparisons []*comparison
 }
 
 // Error says what is wrong with an expression and where. Column counts bytes
@@ -38,14 +41,18 @@ func (e *Error) Error() string { return fmt.Sprintf("guard, column %d: %s", e.Co
 
 // Parse reads comparisons NAME OP QUANTITY, joined by &&, ||, ! (or and, or, not)
 // and parentheses; && binds closer than ||. A name is dotted: drops.10s. The
-// operators are < <= > >= == !=. A quantity is a number with an optional unit:
-// 5/s, 2s, 250ms, 1m30s, 5%, 64KiB, 10k. Times compare in seconds, percentages
-// in percent points, sizes in bytes. Errors are *Error.
-func Parse(text string) (*Expr, error) {
+// operators are < <= > >= == !=. Times compare in seconds, percentages in
+// percentage points, sizes in bytes. Errors are *Error.
+func Parse(text string) (*Expr, error) { return parse(text, quantity.Parse) }
+
+// ParseStored is Parse for a guard that the keepers already hold. It accepts what any release has accepted.
+func ParseStored(text string) (*Expr, error) { return parse(text, quantity.ParseStored) }
+
+func parse(text string, read limitReader) (*Expr, error) {
 	if len(text) > BytesMax {
 		return nil, &Error{BytesMax + 1, fmt.Sprintf("is %d bytes long, but the limit is %d: shorten it", len(text), BytesMax)}
 	}
-	p := &parser{scanner: scanner{text: text}, uses: map[string]int{}}
+	p := &parser{scanner: scanner{text: text}, read: read, uses: map[string]int{}}
 	p.next()
 	root, err := p.expression(0, false)
 	if err == nil && p.tok.kind != tokEnd {
@@ -54,11 +61,33 @@ func Parse(text string) (*Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Expr{text: strings.TrimSpace(text), root: root, uses: p.uses}, nil
+	return &Expr{text: text, root: root, uses: p.uses, comparisons: p.comparisons}, nil
 }
 
 // String returns the text that was parsed.
-func (e *Expr) String() string { return e.text }
+func (e *Expr) String() string { return strings.TrimSpace(e.text) }
+
+// Portable returns the text with every limit in a spelling that nodes of earlier releases accept.
+func (e *Expr) Portable() string {
+	var b strings.Builder
+	done := 0
+	for _, c := range e.comparisons {
+		start := c.written.column - 1
+		b.WriteString(e.text[done:start] + c.limit.String())
+		done = start + len(c.written.text)
+	}
+	return strings.TrimSpace(b.String() + e.text[done:])
+}
+
+// CheckUnits returns an *Error for the first limit whose unit does not fit the dimension of its metric.
+func (e *Expr) CheckUnits(dimensionOf func(name string) quantity.Dimension) error {
+	for _, c := range e.comparisons {
+		if err := c.limit.Check(dimensionOf(c.name)); err != nil {
+			return &Error{c.written.column, fmt.Sprintf("%s: %q %v", c.name, c.written.text, err)}
+		}
+	}
+	return nil
+}
 
 // Names returns the figures that are asked for, each once, sorted.
 func (e *Expr) Names() []string { return slices.Sorted(maps.Keys(e.uses)) }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/pushfleet/pushfleet/internal/quantity"
 )
 
 var figures = map[string]float64{
@@ -107,7 +109,7 @@ func TestRefused(t *testing.T) {
 	f("a < 5%/s", 5, "is not a quantity")
 	f("a < 5ms/s", 5, "is not a quantity")
 	f("a < 5parsec", 5, "is not a quantity: write it like")
-	f("a < 1,000", 5, `"1,000"`, "is not a quantity")
+	f("a < 1,5", 5, `"1,5"`, "misplaced thousands separator")
 	f("a < 1.2.3", 5, "is not a quantity")
 	f("a < 10.000/s", 5, "is ambiguous: write 10000 or 10")
 	f("a < -", 5, "is not a quantity")
@@ -176,6 +178,9 @@ func FuzzParse(f *testing.F) {
 				t.Errorf("%q and its negation agree", text)
 			}
 		}
+		if portable, err := Parse(e.Portable()); len(text) < 500 && (err != nil || portable.Eval(figures).Figures != o.Figures) {
+			t.Errorf("%q differs from its portable form %q: %v", text, e.Portable(), err)
+		}
 		if again, err := Parse(e.String()); err != nil || again.Eval(figures).Figures != o.Figures {
 			t.Errorf("%q does not read back: %v", e, err)
 		}
@@ -203,27 +208,54 @@ func TestTrue(t *testing.T) {
 	f("nowhere > 0 && zero == 0", false)
 }
 
-func TestQuantity(t *testing.T) {
-	f := func(text string, want float64, length int) {
+func TestUnitsMustFitTheMetric(t *testing.T) {
+	dimensions := map[string]quantity.Dimension{"drops": quantity.Rate, "rss": quantity.Size, "wait": quantity.Time, "own": quantity.Any}
+	f := func(text, want string) {
 		t.Helper()
-		v, n, err := Quantity(text)
-		if v != want || n != length || (err != nil) != (length == 0) && length > 0 {
-			t.Errorf("%q: %v, %d, %v; want %v, %d", text, v, n, err, want, length)
+		e, err := Parse(text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := ""
+		if err := e.CheckUnits(func(name string) quantity.Dimension { return dimensions[name] }); err != nil {
+			got = err.Error()
+		}
+		if got != want {
+			t.Errorf("%s: got %q, want %q", text, got, want)
 		}
 	}
-	f("5", 5, 1)
-	f("5/s and x", 5, 3)
-	f("5/size", 5, 1)
-	f("1m30s)", 90, 5)
-	f("64KiB*in", 65536, 5)
-	f("10k", 10_000, 3)
-	f("1_000-2", 1000, 5)
-	f("1e-3 <", 0.001, 4)
-	f("1e3-2", 1000, 3)
-	f("5 % 2", 5, 1)
-	f("1..2", 1, 1)
-	f("250ms", 0.25, 5)
-	if _, _, err := Quantity("5parsec"); err == nil {
-		t.Error("parsecs")
+	f("drops < 5/s && drops < 5 && rss < 512Mi && rss < 1G && wait < 2m && own < 5%", "")
+	f("drops < 5%", `guard, column 9: drops: "5%" is a percentage, not a rate: write it like 5/s or 10k/s`)
+	f("rss < 1GB || !(rss > 512m)", `guard, column 22: rss: "512m" is a duration, not a size: write it like 64KiB or 500MB`)
+}
+
+func TestPortable(t *testing.T) {
+	e, err := Parse(" drops<1,000/s and (rss < 512 Mi or !(age > 2h 11m)) && wait < 5 seconds ")
+	if err != nil {
+		t.Fatal(err)
 	}
+	if got, want := e.Portable(), "drops<1000/s and (rss < 512MiB or !(age > 2h11m)) && wait < 5s"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestStoredGuardsKeepTheirMeaning(t *testing.T) {
+	f := func(limit string, want float64) {
+		t.Helper()
+		e, err := ParseStored("a == " + limit)
+		if err != nil || !e.True(map[string]float64{"a": want}) {
+			t.Errorf("%s is not read as %v: %v", limit, want, err)
+		}
+	}
+	f("5%", 5)
+	f("5 percent", 5)
+	f("512m", 512*60)
+	f("10.000/s", 10)
+	f("1.125h", 4050)
+	f("+5.", 5)
+	f(".5K", 500)
+	f("2kB/s", 2000)
+	f("1e3μs", 0.001)
+	f("-1m30s", -90)
+	f("1d12h", 129600)
 }

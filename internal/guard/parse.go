@@ -1,14 +1,22 @@
 package guard
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/pushfleet/pushfleet/internal/quantity"
+)
 
 // parser is a recursive descent. Negations are carried down to the comparisons
 // (a broken "!(drops.10s > 5/s)" then reads "allowed <= 5/s"), so that the tree
 // knows only and, or and comparisons.
 type parser struct {
 	scanner
-	uses map[string]int
+	read        limitReader
+	uses        map[string]int
+	comparisons []*comparison
 }
+
+type limitReader func(string, quantity.Dimension) (quantity.Quantity, error)
 
 // expression reads operands joined by ||.
 func (p *parser) expression(depth int, negated bool) (node, error) {
@@ -81,10 +89,12 @@ func (p *parser) comparison(negated bool) (node, error) {
 	if p.next(); p.tok.kind != tokQuantity {
 		return nil, p.expected("a quantity such as 5/s, 2s, 5% or 64KiB")
 	}
-	var err error
-	if c.limit, err = readQuantity(p.tok.text); err != nil {
+	limit, err := p.read(p.tok.text, quantity.Any)
+	if err != nil {
 		return nil, &Error{p.tok.column, fmt.Sprintf("%q %v", p.tok.text, err)}
 	}
+	c.written, c.limit, c.value = p.tok, limit, limit.Float()
+	p.comparisons = append(p.comparisons, c)
 	p.next()
 	return c, nil
 }

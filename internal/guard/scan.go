@@ -3,6 +3,8 @@ package guard
 import (
 	"strings"
 	"unicode/utf8"
+
+	"github.com/pushfleet/pushfleet/internal/quantity"
 )
 
 type tokenKind uint8
@@ -43,9 +45,8 @@ var signs = []struct {
 const (
 	digits  = "0123456789"
 	letters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ_"
-	plain   = digits + "."          // a number without sign
-	unitful = letters + "%/µμ"      // a unit
-	measure = plain + unitful + "," // a quantity: 1m30s, 64KiB/s
+	// attached characters belong to a quantity, so that an error can quote the whole of a mistyped one.
+	attached = digits + letters + ".,%/µμ-+"
 )
 
 // next moves on to the following token.
@@ -66,8 +67,9 @@ func (s *scanner) next() {
 	case strings.IndexByte(letters, c) >= 0:
 		n := span(rest, letters+digits+".")
 		s.take(wordKind(rest[:n]), n)
-	case strings.IndexByte(digits+".-+", c) >= 0:
-		s.quantity(rest)
+	case strings.IndexByte(".-+", c) >= 0 || quantity.Length(rest) > 0:
+		n := quantity.Length(rest)
+		s.take(tokQuantity, n+span(rest[n:], attached))
 	default:
 		_, n := utf8.DecodeRuneInString(rest)
 		s.take(tokBad, n)
@@ -85,42 +87,6 @@ func wordKind(word string) tokenKind {
 		return tokNot
 	}
 	return tokName
-}
-
-// quantity takes a number with its unit, which may stand apart: 64 KiB. After a
-// quantity nothing can follow that looks like a unit, so this is not ambiguous.
-func (s *scanner) quantity(rest string) {
-	n := 1 + span(rest[1:], measure)
-	bare := span(rest[1:n], plain) == n-1
-	if e := exponent(rest); e > 0 {
-		n = e + span(rest[e:], unitful)
-		bare = n == e
-	}
-	if bare {
-		gap := span(rest[n:], " \t")
-		unit := span(rest[n+gap:], unitful)
-		if gap == 0 && unit > 0 || wordKind(rest[n+gap:n+gap+unit]) == tokName && unit > 0 {
-			n += gap + unit
-		}
-	}
-	s.take(tokQuantity, n)
-}
-
-// exponent returns the length of a number such as 1e5 or 2.5e-3, 0 if the text
-// begins with none.
-func exponent(text string) int {
-	n := span(text, plain+"-+")
-	if n == 0 || n == len(text) || text[n]|0x20 != 'e' {
-		return 0
-	}
-	e := n + 1
-	if e < len(text) && (text[e] == '-' || text[e] == '+') {
-		e++
-	}
-	if d := span(text[e:], digits); d > 0 {
-		return e + d
-	}
-	return 0
 }
 
 func (s *scanner) take(kind tokenKind, n int) {

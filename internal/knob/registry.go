@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/pushfleet/pushfleet/internal/quantity"
 )
 
 // Registry holds the knobs of one node. Its methods may be called from any
@@ -49,7 +51,7 @@ type State struct {
 
 // Bytes returns the value of a knob of the type bytes.
 func (s State) Bytes() int64 {
-	n, _ := parseBytes(s.Value) // the registry has formatted it
+	n, _ := quantity.Whole(s.Value, quantity.Size) // the registry has formatted it
 	return n
 }
 

@@ -9,8 +9,8 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
-	"strings"
 
+	"github.com/pushfleet/pushfleet/internal/quantity"
 	"github.com/pushfleet/pushfleet/internal/teewire"
 )
 
@@ -39,8 +39,8 @@ func TeeParameters() []string { return []string{teeSample, teeRedact} }
 // sample must be.
 func ParseTeeQuery(v url.Values) (q TeeQuery, err error) {
 	text := v.Get(teeSample)
-	q.Sample, err = strconv.ParseFloat(strings.TrimSuffix(text, "%"), 64)
-	if err != nil || !(q.Sample >= 0.01 && q.Sample <= 100) {
+	q.Sample, err = quantity.Between(text, quantity.Percent, 0.01, 100)
+	if err != nil {
 		return q, fmt.Errorf("sample=%q: expected the percentage of users to mirror, 0.01 to 100", text)
 	}
 	if text = v.Get(teeRedact); text != "" {

@@ -2,11 +2,13 @@ package record
 
 import (
 	"cmp"
+	"maps"
 	"math"
 	"slices"
 	"strings"
 
 	"github.com/pushfleet/pushfleet/internal/guard"
+	"github.com/pushfleet/pushfleet/internal/quantity"
 )
 
 // Stretch is a time during which a condition held without a break.
@@ -48,9 +50,17 @@ func NewFinder(text string, most int) (*Finder, error) {
 // Names are the fields that the condition asks for, as they stand in it.
 func (f *Finder) Names() []string { return f.names }
 
-// Check refuses names that are not among the known ones, with what was
-// probably meant.
-func (f *Finder) Check(known []string) error { return f.expr.Check(known) }
+// Check refuses a name that is not among the fields, and a unit that does not fit its field.
+func (f *Finder) Check(fields []Field) error {
+	dimensions := map[string]quantity.Dimension{}
+	for i := range fields {
+		dimensions[fields[i].Name] = fields[i].Dimension()
+	}
+	if err := f.expr.Check(slices.Collect(maps.Keys(dimensions))); err != nil {
+		return err
+	}
+	return f.expr.CheckUnits(func(name string) quantity.Dimension { return dimensions[name] })
+}
 
 // Add judges the record that figures hold now.
 func (f *Finder) Add(g *View) {

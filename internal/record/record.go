@@ -8,6 +8,8 @@ package record
 import (
 	"math"
 	"time"
+
+	"github.com/pushfleet/pushfleet/internal/quantity"
 )
 
 // Kind says how the numbers of a field are to be read.
@@ -38,6 +40,23 @@ func (f *Field) Shown(v float64) float64 {
 		return v
 	}
 	return v * f.Scale
+}
+
+// Dimension returns the dimension of the field's values in a View.
+func (f *Field) Dimension() quantity.Dimension {
+	switch {
+	case f.Unit == "%":
+		return quantity.Percent
+	case f.Unit == "B" && f.Kind == Counter:
+		return quantity.ByteRate
+	case f.Unit == "B":
+		return quantity.Size
+	case f.Unit == "s":
+		return quantity.Time
+	case f.Kind == Counter:
+		return quantity.Rate
+	}
+	return quantity.Count
 }
 
 // Missing stands for a number that could not be had.

@@ -92,6 +92,17 @@ func TestFinder(t *testing.T) {
 	f("!(nowhere < 5)")
 }
 
+func TestFinderChecksUnits(t *testing.T) {
+	fields := []Field{{Name: "rss", Unit: "B", Kind: Gauge}, {Name: "drops", Kind: Counter}, {Name: "steal", Unit: "%", Kind: Counter}}
+	for text, valid := range map[string]bool{"rss > 512m": false, "drops > 5%": false, "steal > 5/s": false, "rss > 512Mi && drops > 5/s && steal > 5%": true} {
+		find, err := NewFinder(text, 1)
+		must(t, err)
+		if err := find.Check(fields); (err == nil) != valid {
+			t.Errorf("%s: got error %v, want valid = %v", text, err, valid)
+		}
+	}
+}
+
 func TestFinderStopsAtItsBound(t *testing.T) {
 	find, err := NewFinder("queued == 100", 3)
 	must(t, err)

@@ -154,7 +154,7 @@ func TestProblemsAreSaidAllAtOnce(t *testing.T) {
 	f("OVEN_TRAYS=many", "every = 5", "--mode gril --fan=maybe --door x --doors y --timer egg",
 		"every: \"5\" has no unit: write 5s or 5ms", "trays: \"many\" is not a whole number (from env OVEN_TRAYS)",
 		"did you mean grill?", "neither true nor false", "door: \"x\" is not an address", "doors: \"y\" is not an address", "timers: \"egg\" is not an assignment")
-	f("", "trays = 2.000", "--every 10.000s", "trays: \"2.000\" is not a whole number", "every: \"10.000s\" is ambiguous: write 10000 or 10")
+	f("", "trays = 2.000", "--every 10.000s", "trays: \"2.000\" is ambiguous", "every: \"10.000s\" is ambiguous: write 10000 or 10")
 	f("", "name = [\"a\", \"b\"]", "", "one value, not 2")
 	f("", "", "--trays 10", "trays: 10 is too many", "it is hot")
 	f("", "", "--name x --trays 10 --fan=maybe", "fan", "trays: 10", "it is hot")

@@ -14,6 +14,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/internal/origin"
+	"github.com/pushfleet/pushfleet/internal/quantity"
 )
 
 // Value moves texts into a C and out.
@@ -82,11 +83,11 @@ func Choice[C any, S ~string](field func(*C) *S, words ...S) Value[C] {
 // Int is a whole number; Check holds it to its range.
 func Int[C any](field func(*C) *int) Value[C] {
 	return single(func(c *C, s string) error {
-		n, err := strconv.Atoi(s)
+		n, err := quantity.Whole(s, quantity.Count)
 		if err != nil {
-			return fmt.Errorf("%q is not a whole number", s)
+			return fmt.Errorf("%q %w", s, err)
 		}
-		*field(c) = n
+		*field(c) = int(n)
 		return nil
 	}, func(c *C) string { return strconv.Itoa(*field(c)) })
 }
@@ -108,7 +109,7 @@ func Toggle[C any](field func(*C) *bool) Value[C] {
 // Duration is a time with its unit, such as 10s.
 func Duration[C any](field func(*C) *time.Duration) Value[C] {
 	return single(func(c *C, s string) error {
-		d, err := knob.ParseDuration(s)
+		d, err := quantity.Duration(s)
 		if err != nil {
 			return fmt.Errorf("%q %w", s, err)
 		}

@@ -3,8 +3,9 @@ package swarm
 import (
 	"fmt"
 	"math"
-	"strconv"
 	"strings"
+
+	"github.com/pushfleet/pushfleet/internal/quantity"
 )
 
 // Profile is the way a client behaves after its handshake.
@@ -62,8 +63,9 @@ func ParseMix[T any](s string, parse func(string) (T, error)) (Mix[T], error) {
 		}
 		part := -1.0
 		if has {
-			if part, err = parseShare(share); err != nil {
-				return nil, fmt.Errorf("share of %s: %w", name, err)
+			part, err = quantity.Share(share)
+			if err != nil {
+				return nil, fmt.Errorf("share of %s: %q %w", name, share, err)
 			}
 			left -= part
 		} else {
@@ -83,21 +85,6 @@ func ParseMix[T any](s string, parse func(string) (T, error)) (Mix[T], error) {
 		}
 	}
 	return m, nil
-}
-
-func parseShare(s string) (float64, error) {
-	num, percent := strings.CutSuffix(strings.TrimSpace(s), "%")
-	v, err := strconv.ParseFloat(strings.TrimSpace(num), 64)
-	if err != nil {
-		return 0, fmt.Errorf("%q is not a share such as 1%% or 0.01", s)
-	}
-	if percent {
-		v /= 100
-	}
-	if !(v >= 0 && v <= 1) {
-		return 0, fmt.Errorf("%q is not between 0 and 100 %%", s)
-	}
-	return v, nil
 }
 
 // pick chooses for connection i. Multiples of an irrational step fill the unit

@@ -65,6 +65,9 @@ func (s *Server) txn(ctx context.Context, r *http.Request, who identity, b *keep
 	if err := mayChange(who, knobsOf(b.Changes)...); err != nil {
 		return nil, err
 	}
+	if b.Guard, err = portableGuard(b.Guard); err != nil {
+		return nil, err
+	}
 	c := newChange(r, who, state.OpTxn, b.Ask, b.Txn)
 	c.want, c.all = b.Changes, b.NowAll
 	if none := s.orphansOf(b.Changes); len(none) > 0 && !s.cfg.State.Answered(c.ID) {
@@ -118,6 +121,9 @@ func (s *Server) startRollout(ctx context.Context, r *http.Request, who identity
 	if err := mayChange(who, knobsOf(b.Changes)...); err != nil {
 		return nil, err
 	}
+	if b.Guard, err = portableGuard(b.Guard); err != nil {
+		return nil, err
+	}
 	c := newChange(r, who, state.OpRolloutStart, b.Ask, b.RolloutStart)
 	c.want = b.Changes
 	return s.commit(ctx, c, b.Guard)
@@ -140,16 +146,23 @@ func (s *Server) moveRollout(op state.Op) func(context.Context, *http.Request, i
 	}
 }
 
+// portableGuard returns a proposed guard in the spelling to store, which nodes of earlier releases can read.
+func portableGuard(text string) (string, error) {
+	if text == "" {
+		return "", nil
+	}
+	expr, err := guard.Parse(text)
+	if err != nil {
+		return "", refuse(keeperapi.CodeGuard, "%s", err)
+	}
+	return expr.Portable(), nil
+}
+
 // commit takes a change from its check to the nodes having applied it.
 func (s *Server) commit(ctx context.Context, c *change, guarded string) (*keeperapi.Answer, error) {
 	began := time.Now()
 	if c.ask.WaitMS < 0 || c.ask.WaitMS > keeperapi.WaitMaxMS {
 		return nil, refuse(keeperapi.CodeMalformed, "cannot wait %d ms for nodes: the wait must be 0 to %d ms", c.ask.WaitMS, keeperapi.WaitMaxMS)
-	}
-	if guarded != "" {
-		if _, err := guard.Parse(guarded); err != nil {
-			return nil, refuse(keeperapi.CodeGuard, "%s", err)
-		}
 	}
 	out := &keeperapi.Answer{DryRun: c.ask.DryRun}
 	// A change that was made before only asks for its answer again.

@@ -266,7 +266,7 @@ func (s *Server) rollout(r *http.Request) (any, error) {
 	}
 	out := keeperapi.RolloutInfo{Rollout: ro, NowMS: s.cfg.Now()}
 	seen := s.cfg.Sessions.Seen()
-	expr, err := guard.Parse(ro.Guard)
+	expr, err := guard.ParseStored(ro.Guard)
 	if ro.Guard == "" || err != nil {
 		expr = nil
 	}

@@ -2,10 +2,10 @@ package app
 
 import (
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/quantity"
 	"github.com/urfave/cli/v2"
 )
 
@@ -60,11 +60,7 @@ func isFlag(arg string) bool {
 	if len(arg) < 2 || arg[0] != '-' {
 		return false
 	}
-	if arg[1] >= '0' && arg[1] <= '9' {
-		return false
-	}
-	_, err := strconv.ParseFloat(arg, 64)
-	return err != nil
+	return quantity.Length(arg) == 0
 }
 
 // flag files one flag and returns how many of the following words it used.
@@ -102,17 +98,13 @@ func (l *line) flag(app *cli.App, arg string, rest []string) (int, error) {
 	return 1, l.value(level, f, name, next)
 }
 
-// value files a flag that has one. The parser would read times in a way of its
-// own; here they are read as knobs are.
+// value files a flag that has one.
 func (l *line) value(level int, f cli.Flag, name, text string) error {
-	if _, ok := f.(*cli.DurationFlag); ok {
-		d, err := knob.ParseDuration(text)
-		if err != nil {
-			return Usagef("%s%s %s: %w", l.prefix(), dashed(name), text, err)
-		}
-		text = d.String()
+	plain, err := plainValue(f, text)
+	if err != nil {
+		return Usagef("%s%s %s: %w", l.prefix(), dashed(name), text, err)
 	}
-	l.flags[level] = append(l.flags[level], dashed(name)+"="+text)
+	l.flags[level] = append(l.flags[level], dashed(name)+"="+plain)
 	return nil
 }
 

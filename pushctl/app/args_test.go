@@ -15,7 +15,7 @@ func toys() []*cli.Command {
 		{Name: "stats", Flags: []cli.Flag{WatchFlag(&Seconds{})}, Action: act},
 		{Name: "top", Flags: []cli.Flag{text("by"), text("n"), WatchFlag(&Seconds{})}, Action: act},
 		{Name: "conn", Flags: []cli.Flag{WatchFlag(&Seconds{})}, Action: act},
-		{Name: "send", Flags: []cli.Flag{&cli.DurationFlag{Name: "ttl"}}, Action: act},
+		{Name: "send", Flags: []cli.Flag{&cli.DurationFlag{Name: "ttl"}, &cli.Uint64Flag{Name: "count"}, SizeFlag("size", "", 0)}, Action: act},
 		{Name: "own", Flags: []cli.Flag{text("node")}, Action: act},
 		{Name: "knob", Subcommands: []*cli.Command{{Name: "set", Action: act, Flags: []cli.Flag{text("why"), &cli.BoolFlag{Name: "dry-run"}}}}},
 	}
@@ -50,6 +50,7 @@ func TestArrange(t *testing.T) {
 	f("send u -- --ttl", "send -- u --ttl")
 	f("send u x --ttl 5s", "send --ttl=5s -- u x")
 	f("send u x --ttl=1d12h", "send --ttl=36h0m0s -- u x")
+	f("send --count 10,000 --count 010 --count 0xff --size 4Ki", "send --count=10000 --count=10 --count=0xff --size=4096")
 	// -w may stand without its value.
 	f("stats -w", "stats -w=1")
 	f("stats -w 2", "stats -w=2")

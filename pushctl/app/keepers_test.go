@@ -135,7 +135,7 @@ func TestSpan(t *testing.T) {
 	f("10m", 10*time.Minute)
 	f("90d", 90*24*time.Hour)
 	f("1d12h", 36*time.Hour)
-	for _, bad := range []string{"", "0s", "-5m", "d", "5", "1.5d", "-1d", "99999999999d", "106751d24h", "1d-2h"} {
+	for _, bad := range []string{"", "0s", "-5m", "d", "5", "1.500d", "-1d", "99999999999d", "106751d24h", "1d-2h"} {
 		f(bad, 0)
 	}
 }

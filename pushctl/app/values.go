@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/quantity"
 	"github.com/urfave/cli/v2"
 )
 
@@ -60,17 +61,15 @@ type Seconds struct{ D time.Duration }
 
 // Set reads 2, 0.5 or 500ms.
 func (s *Seconds) Set(text string) error {
-	d, err := parseSeconds(text)
-	switch {
-	case err != nil:
-		err = errors.New("expected seconds, such as 2, 0.5 or 500ms")
-	case d < 100*time.Millisecond:
-		err = errors.New("expected at least 0.1 seconds")
-	default:
-		err = knob.OneMeaning(text, d.String())
+	d, err := quantity.Seconds(text)
+	if err != nil {
+		return err
+	}
+	if d < 100*time.Millisecond {
+		return errors.New("expected at least 0.1 seconds")
 	}
 	s.D = d
-	return err
+	return nil
 }
 
 func (s *Seconds) String() string {
@@ -82,15 +81,7 @@ func (s *Seconds) String() string {
 
 // Missing implements optional.
 func (s *Seconds) Missing(next string) (string, bool) {
-	_, err := parseSeconds(next)
-	return "1", err != nil
-}
-
-func parseSeconds(text string) (time.Duration, error) {
-	if v, err := strconv.ParseFloat(text, 64); err == nil {
-		return time.Duration(v * float64(time.Second)), nil
-	}
-	return time.ParseDuration(text)
+	return "1", next == "" || quantity.Length(next) < len(next)
 }
 
 // Span is the value of a flag that is a time above zero: 90d, 1d12h, 10m.
@@ -98,7 +89,7 @@ type Span struct{ D time.Duration }
 
 // Set reads what knobs do.
 func (s *Span) Set(text string) error {
-	d, err := knob.ParseDuration(text)
+	d, err := quantity.Duration(text)
 	if err != nil {
 		return err
 	}
@@ -157,43 +148,69 @@ func FlagOf(c *cli.Context, name string) cli.Flag {
 
 // wanted is the form of a flag's value.
 func wanted(f cli.Flag) string {
-	switch f.(type) {
-	case *cli.IntFlag, *cli.Int64Flag:
-		return "expected a whole number"
-	case *cli.UintFlag, *cli.Uint64Flag:
+	if _, ok := f.(*cli.Uint64Flag); ok {
 		return "expected a whole number, 0 or greater"
-	case *cli.Float64Flag:
-		return "expected a number"
 	}
 	return "invalid value: see --help"
 }
 
-// ParseRate reads 1000/s, 1000, 2.5k/s or max (which is 0), in events per second.
-func ParseRate(s string) (float64, error) {
-	if s == "max" {
+// WholeFlag is an integer flag that takes the units of a dimension, such as 64KiB.
+type WholeFlag struct {
+	*cli.IntFlag
+	Dimension quantity.Dimension
+}
+
+// SizeFlag is a WholeFlag for a number of bytes.
+func SizeFlag(name, usage string, value int) cli.Flag {
+	return WholeFlag{&cli.IntFlag{Name: name, Usage: usage, Value: value}, quantity.Size}
+}
+
+// plainValue reads the value of a numeric flag as a quantity, and returns it in the form that package flag reads.
+func plainValue(f cli.Flag, text string) (string, error) {
+	switch f := f.(type) {
+	case *cli.DurationFlag:
+		d, err := quantity.Duration(text)
+		return d.String(), err
+	case WholeFlag:
+		return plainWhole(text, f.Dimension)
+	case *cli.IntFlag, *cli.Int64Flag, *cli.Uint64Flag:
+		return plainWhole(text, quantity.Count)
+	}
+	return text, nil
+}
+
+func plainWhole(text string, d quantity.Dimension) (string, error) {
+	n, err := quantity.Whole(text, d)
+	if err == nil {
+		return strconv.FormatInt(n, 10), nil
+	}
+	if _, notGo := strconv.ParseUint(text, 0, 64); notGo == nil { // A seed may be hexadecimal, or have 64 bits.
+		return text, nil
+	}
+	return "", err
+}
+
+// ParseRate reads a rate in events per second. The word max is 0.
+func ParseRate(text string) (float64, error) {
+	if text == "max" {
 		return 0, nil
 	}
-	text := strings.TrimSuffix(strings.TrimSpace(s), "/s")
-	scale := 1.0
-	if n, ok := strings.CutSuffix(text, "k"); ok {
-		text, scale = n, 1000
+	q, err := quantity.Parse(text, quantity.Rate)
+	if err != nil {
+		return 0, fmt.Errorf("rate %q %w", text, err)
 	}
-	v, err := strconv.ParseFloat(text, 64)
-	if err != nil || !(v > 0 && v < 1e9) {
-		return 0, fmt.Errorf("rate %q: expected a number per second such as 1000/s", s)
+	rate := q.Float()
+	if rate <= 0 || rate >= 1e12 {
+		return 0, fmt.Errorf("rate %q is out of range: expected a positive rate such as 1000/s", text)
 	}
-	return v * scale, nil
+	return rate, nil
 }
 
 // ParseMaxCPU reads the value of --max-cpu (2%, 2 % or 0.02) as a share of 0 to 1.
 func ParseMaxCPU(text string) (float64, error) {
-	s, percent := strings.CutSuffix(strings.TrimSpace(text), "%")
-	v, err := strconv.ParseFloat(strings.TrimSpace(s), 64)
-	if percent {
-		v /= 100
-	}
-	if err != nil || !(v >= 0 && v <= 1) {
+	share, err := quantity.Share(text)
+	if err != nil {
 		return 0, Usagef("--max-cpu %s: expected 0%% to 100%%, for example 2%%", text)
 	}
-	return v, nil
+	return share, nil
 }

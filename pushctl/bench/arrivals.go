@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"strconv"
 	"strings"
+
+	"github.com/pushfleet/pushfleet/internal/quantity"
 )
 
 // schedule gives the distance of one arrival from the one before, in ns.
@@ -39,7 +41,8 @@ func newChooser(name string, n int, rng *rand.Rand) (chooser, error) {
 		s := 1.1
 		if has {
 			var err error
-			if s, err = strconv.ParseFloat(exp, 64); err != nil || !(s > 1 && s < 100) {
+			s, err = quantity.Between(exp, quantity.Count, 1, 100)
+			if err != nil || s == 1 {
 				return nil, fmt.Errorf("users %q: the exponent must be above 1, as in zipf=1.2", name)
 			}
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/quantity"
 	"github.com/pushfleet/pushfleet/internal/swarm"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/urfave/cli/v2"
@@ -113,7 +114,7 @@ func benchBroadcast(e *app.Env) *cli.Command {
 
   pushctl bench broadcast --conns 10000 --bytes 256`,
 		Flags: app.Flags(clientFlags(10_000), reportFlag(""), allowFlags(),
-			&cli.IntFlag{Name: "bytes", Usage: "send `N` bytes of data in each broadcast", Value: 256},
+			app.SizeFlag("bytes", "send `N` bytes of data in each broadcast", 256),
 			&cli.IntFlag{Name: "rounds", Usage: "send `N` broadcasts of each kind", Value: 10},
 			&cli.StringFlag{Name: "rate", Usage: "also send `R` unicast messages per second", Value: "2000/s"}),
 		Action: benchAction(e, func(b *benchRun) (*Report, error) {
@@ -140,8 +141,8 @@ func benchFloor(e *app.Env, p peers) *cli.Command {
   pushctl bench floor --conns 9000 --rates 100/s,1000/s,10000/s --rounds 6`,
 		Flags: app.Flags(clientFlags(9_000), reportFlag(""), allowFlags(),
 			&cli.StringFlag{Name: "rates", Usage: "measure at the rates `R,R,…`, in messages per second", Value: "1000/s"},
-			&cli.IntFlag{Name: "size", Usage: "send `N` bytes of data in each message", Value: 200},
-			&cli.IntFlag{Name: "bytes", Usage: "send `N` bytes of data in each broadcast; 0 skips broadcasts", Value: 256},
+			app.SizeFlag("size", "send `N` bytes of data in each message", 200),
+			app.SizeFlag("bytes", "send `N` bytes of data in each broadcast; 0 skips broadcasts", 256),
 			&cli.IntFlag{Name: "rounds", Usage: "run `N` rounds with each server", Value: 6},
 			&cli.DurationFlag{Name: "phase", Usage: "run each phase for `TIME`", Value: 4 * time.Second}),
 		Action: benchAction(e, func(b *benchRun) (*Report, error) {
@@ -151,7 +152,7 @@ func benchFloor(e *app.Env, p peers) *cli.Command {
 			}
 			f := Floor{Clients: cl, Size: b.Int("size"), Cast: b.Int("bytes"), Rounds: b.Int("rounds"),
 				Phase: b.Duration("phase"), Report: b.String("report")}
-			for _, s := range strings.Split(b.String("rates"), ",") {
+			for _, s := range splitRates(b.String("rates")) {
 				rate, err := app.ParseRate(s)
 				if err != nil || rate == 0 {
 					return nil, app.Usagef("--rates %s: expected rates such as 100/s,1000/s (full speed is always measured)", b.String("rates"))
@@ -222,7 +223,7 @@ func clientFlags(conns int) []cli.Flag {
 		&cli.BoolFlag{Name: "tls", Usage: "connect with wss:// or https://, without verifying the certificate; this is the default if the node has only TLS listeners"},
 		&cli.StringFlag{Name: "proto", Usage: "use this `MIX` of transports, such as \"ws,sse=10%\"; the transports are ws, sse, stream and poll", Value: "ws"},
 		&cli.StringFlag{Name: "profile", Usage: "use this `MIX` of client behaviours, such as \"fast,slow=1%\"; the behaviours are fast, slow, stalled, half-open, silent and churn", Value: "fast"},
-		&cli.IntFlag{Name: "slow-bytes", Usage: "make slow clients read `N` bytes per second", Value: 200},
+		app.WholeFlag{IntFlag: &cli.IntFlag{Name: "slow-bytes", Usage: "make slow clients read `N` bytes per second", Value: 200}, Dimension: quantity.ByteRate},
 		&cli.DurationFlag{Name: "churn", Usage: "make clients with the \"churn\" behaviour reconnect after `TIME` on average", Value: 10 * time.Second},
 		&cli.BoolFlag{Name: "reconnect", Usage: "reconnect after the node closes a connection"},
 		&cli.StringFlag{Name: "unshare", Usage: "give each worker its own descriptor table: auto, on or off", Value: "auto"},
@@ -235,7 +236,7 @@ func publishFlags(rate string) []cli.Flag {
 		&cli.StringFlag{Name: "rate", Usage: "publish `R` messages per second; \"max\" publishes as fast as possible", Value: rate},
 		&cli.StringFlag{Name: "arrivals", Usage: "choose how the `GAPS` between messages are distributed: \"constant\" or \"poisson\"", Value: "constant"},
 		&cli.StringFlag{Name: "choice", Usage: "pick users with this `DISTRIBUTION`: \"uniform\", \"zipf\", or zipf with an exponent, as in \"zipf=1.2\"", Value: "uniform"},
-		&cli.IntFlag{Name: "size", Usage: "send `N` bytes of data in each message", Value: 200},
+		app.SizeFlag("size", "send `N` bytes of data in each message", 200),
 		&cli.IntFlag{Name: "window", Usage: "with --rate max, keep `N` messages in flight; 0 chooses the number automatically"},
 	}
 }
@@ -342,4 +343,17 @@ func (b *benchRun) publish() (Publish, error) {
 	}
 	return Publish{Rate: rate, Arrivals: b.String("arrivals"), Choice: b.String("choice"),
 		Size: b.Int("size"), Window: b.Int("window"), Seed: 1}, nil
+}
+
+// splitRates splits a list of rates at its commas. A comma inside a rate with a unit, as in 1,500/s, groups thousands.
+func splitRates(list string) (rates []string) {
+	for _, part := range strings.SplitAfter(list, "/s,") {
+		part = strings.TrimSuffix(part, ",")
+		if _, err := app.ParseRate(part); err == nil && strings.HasSuffix(part, "/s") {
+			rates = append(rates, part)
+		} else {
+			rates = append(rates, strings.Split(part, ",")...)
+		}
+	}
+	return rates
 }

@@ -2,9 +2,9 @@ package bench
 
 import (
 	"fmt"
-	"strconv"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/quantity"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/urfave/cli/v2"
 )
@@ -37,11 +37,11 @@ func benchKeeper(e *app.Env, p peers) *cli.Command {
 			}
 			k := Keeper{Sets: c.Int("sets"), Writers: c.Int("writers"), For: c.Duration("for"), Etcd: app.Several(c, "etcd"), peer: p.etcd}
 			for _, w := range app.SplitList(c.String("watchers")) {
-				n, err := strconv.Atoi(w)
+				n, err := quantity.Whole(w, quantity.Count)
 				if err != nil || n < 1 || n > 20_000 {
 					return app.Usagef("bench keeper: --watchers %q: expected numbers from 1 to 20000", w)
 				}
-				k.Watchers = append(k.Watchers, n)
+				k.Watchers = append(k.Watchers, int(n))
 			}
 			if k.Sets < 1 || k.Writers < 1 {
 				return app.Usagef("bench keeper: --sets and --writers must be above 0")

@@ -39,6 +39,14 @@ func TestTargetIsThisMachine(t *testing.T) {
 	f("7400", "127.0.0.1:7401", "--addr")
 }
 
+func TestSplitRates(t *testing.T) {
+	for list, want := range map[string]string{"100/s,1,500/s": "100/s 1,500/s", "100,200": "100 200", "10,20/s,1k/s": "10 20/s 1k/s"} {
+		if got := strings.Join(splitRates(list), " "); got != want {
+			t.Errorf("%s: got %s, want %s", list, got, want)
+		}
+	}
+}
+
 func TestParseRate(t *testing.T) {
 	f := func(s string, want float64) {
 		t.Helper()
@@ -49,8 +57,10 @@ func TestParseRate(t *testing.T) {
 	f("1000/s", 1000)
 	f("1000", 1000)
 	f("2.5k/s", 2500)
+	f("1,000/s", 1000)
+	f("1.2M/s", 1.2e6)
 	f("max", 0)
-	for _, s := range []string{"", "0", "-1", "x/s", "NaN", "1e12"} {
+	for _, s := range []string{"", "0", "-1", "x/s", "NaN", "1e12", "1.000/s", "5%"} {
 		if v, err := app.ParseRate(s); err == nil {
 			t.Errorf("ParseRate(%q) = %g", s, v)
 		}

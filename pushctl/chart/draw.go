@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/quantity"
 	"golang.org/x/image/font"
 	"gonum.org/v1/plot"
 	"gonum.org/v1/plot/text"
@@ -95,7 +95,7 @@ func (s *Sheet) draw(c *Chart, on draw.Canvas) {
 		d.write(d.Min.X-5, d.y(v)-3, value(v), 8.5, dim, text.XRight)
 	}
 	for _, v := range s.seconds() {
-		label := knob.FormatDuration(time.Duration(v) * time.Second)
+		label := quantity.FormatDuration(time.Duration(v) * time.Second)
 		if s.XUnit != "" {
 			label = number(v) + s.XUnit
 		}

@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/quantity"
 	"github.com/pushfleet/pushfleet/internal/units"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/doctor"
@@ -67,15 +67,8 @@ func stopped(n int, conns int64) error {
 
 // parsePlan reads 100000, 100,000, 200k and 1m.
 func parsePlan(text string) (int64, error) {
-	s, times := strings.ToLower(strings.ReplaceAll(text, ",", "")), int64(1)
-	switch {
-	case strings.HasSuffix(s, "k"):
-		s, times = s[:len(s)-1], 1e3
-	case strings.HasSuffix(s, "m"):
-		s, times = s[:len(s)-1], 1e6
-	}
-	v, err := strconv.ParseFloat(s, 64)
-	if n := v * float64(times); err == nil && n >= 1 && n <= plannedMax {
+	n, err := quantity.Between(strings.ToUpper(text), quantity.Count, 1, plannedMax)
+	if err == nil {
 		return int64(n), nil
 	}
 	return 0, app.Usagef("doctor: --conns %s: expected a number from 1 to %s, for example 200k", text, units.Count(plannedMax))

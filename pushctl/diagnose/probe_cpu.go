@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/pushfleet/pushfleet/internal/quantity"
 	"github.com/pushfleet/pushfleet/internal/units"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/probe"
@@ -29,7 +30,7 @@ func probeCPUCommand(e *app.Env) *cli.Command {
   pushctl probe cpu --node gw-2 --flame cpu.svg
   pushctl probe cpu --pid 4711 --pprof cpu.pb.gz --duration 30s`,
 		Flags: probeFlags(false, append(stackFlags(),
-			&cli.IntFlag{Name: "hertz", Value: probeHertz, Usage: "take `N` samples per second (default: 99)"},
+			app.WholeFlag{IntFlag: &cli.IntFlag{Name: "hertz", Value: probeHertz, Usage: "take `N` samples per second (default: 99)"}, Dimension: quantity.Rate},
 			&cli.IntFlag{Name: "top", Value: cpuTop, Usage: "show `N` functions (default: 20)"})...),
 		Action: func(c *cli.Context) error {
 			if n := c.Int("hertz"); n < 1 || n > probe.HertzMax {

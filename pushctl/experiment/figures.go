@@ -4,8 +4,10 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/quantity"
 )
 
 // shadowPrefix begins the names of a shadow's figures.
@@ -45,6 +47,14 @@ func ofTee(c *charge, tap *pushdapi.Tap) map[string]float64 {
 		f["tap.cpu"], f["tap.torn"], f["tap.buffer_bytes"] = tap.CPUPercent, float64(tap.Torn), float64(tap.BufferBytes)
 	}
 	return f
+}
+
+// stopDimension returns the dimension of one of the StopNames.
+func stopDimension(name string) quantity.Dimension {
+	if slices.Contains([]string{"cpu.rise", "p99.rise", "drops.share", "tap.cpu"}, name) {
+		return quantity.Percent
+	}
+	return pushdapi.FigureDimension(strings.TrimPrefix(name, shadowPrefix))
 }
 
 // StopNames lists what conditions may ask for.

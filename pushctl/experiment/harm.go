@@ -227,5 +227,8 @@ func ParseStop(text string) (*guard.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	return e, e.Check(StopNames())
+	if err := e.Check(StopNames()); err != nil {
+		return nil, err
+	}
+	return e, e.CheckUnits(stopDimension)
 }

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/quantity"
 	"github.com/pushfleet/pushfleet/pushctl/experiment/verdict"
 )
 
@@ -115,5 +115,5 @@ func short(d time.Duration) string {
 	if d >= time.Second {
 		d = d.Round(time.Second)
 	}
-	return knob.FormatDuration(d)
+	return quantity.FormatDuration(d)
 }

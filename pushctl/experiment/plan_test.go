@@ -143,8 +143,18 @@ func TestSettings(t *testing.T) {
 	sweep("queue.messages_max=64,256,1024", 3)
 	sweep("queue.messages_max=64, 256", 2)
 	sweep("queue.messages_max=64", 0)
+	sweep("queue.messages_max=512,1,024", 0)
 	sweep("queue.messages_max=64,64", 0)
 	sweep("queue.messages_max=64,,65", 0)
 	sweep("queue.messages_max", 0)
 	sweep("q="+strings.Repeat("1,", SweepMax)+"2", 0)
+}
+
+func TestStopConditionsCheckUnits(t *testing.T) {
+	for text, valid := range map[string]bool{"drops.10s > 5%": false, "shadow.memory.bytes > 512m": false, "cpu.rise > 5ms": false,
+		"drops.share > 5% || shadow.wait.p99 > 1s || tap.buffer_bytes > 1Mi || gc.10s > 9% || sched.p99 > 1ms": true} {
+		if _, err := ParseStop(text); (err == nil) != valid {
+			t.Errorf("%s: got error %v, want valid = %v", text, err, valid)
+		}
+	}
 }

@@ -42,6 +42,8 @@ func ParseSweep(text string) ([]Setting, error) {
 		switch {
 		case one.Value == "":
 			return nil, fmt.Errorf("--sweep %s: there is an empty value between the commas", text)
+		case strings.HasPrefix(one.Value, "0") && len(one.Value)-len(strings.TrimLeft(one.Value, "0123456789")) == 3:
+			return nil, fmt.Errorf("--sweep %s: commas separate the values: write them without thousands separators", text)
 		case slices.Contains(out, one):
 			return nil, fmt.Errorf("--sweep %s: the value %s is given twice", text, one.Value)
 		}

@@ -8,13 +8,13 @@ import (
 	"io/fs"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/quantity"
 	"github.com/pushfleet/pushfleet/internal/textfile"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/table"
@@ -277,13 +277,13 @@ func changeLimit(l *keeperapi.Limits, name, value string) error {
 		l.ForgetMS = s.D.Milliseconds()
 		return nil
 	}
-	n, err := strconv.Atoi(value)
+	n, err := quantity.Whole(value, quantity.Count)
 	if err != nil {
 		return app.Usagef("keeper limits set %s %s: expected a whole number", name, value)
 	}
 	for _, x := range countLimits(l) {
 		if x.name == name {
-			*x.n = n
+			*x.n = int(n)
 			return nil
 		}
 	}

@@ -99,7 +99,8 @@ func shareNodes(steps []table.Step, i *keeperapi.RolloutInfo, reached []string) 
 	for k := range steps {
 		to := len(reached)
 		if k < len(steps)-1 {
-			to = min(to, max(from, table.StepSize(i.Steps[k], i.Of)))
+			size, _ := keeperapi.StepSize(i.Steps[k], i.Of) // the keepers have accepted the step
+			to = min(to, max(from, size))
 		}
 		steps[k].Nodes = reached[from:to]
 		from = to

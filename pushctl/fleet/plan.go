@@ -49,11 +49,6 @@ func readPlan(o *app.Options, c *cli.Context) (u *plan, err error) {
 	case len(u.steps) == 0:
 		u.steps = []string{keeperapi.StepAll}
 	}
-	for _, s := range u.steps {
-		if _, ok := keeperapi.StepSize(s, 1); !ok {
-			return nil, app.Usagef(c.Command.Name+": --plan: step %q is not a number of nodes, a percentage such as 10%%, or all", s)
-		}
-	}
 	if err := checkPlan(u.steps); err != nil {
 		return nil, err
 	}
@@ -116,6 +111,9 @@ func (u *plan) next(ctx context.Context) error {
 	}
 	if u.guard != nil {
 		if err := u.guard.Check(slices.Collect(maps.Keys(was.Figures))); err != nil {
+			return app.Misuse(err)
+		}
+		if err := u.guard.CheckUnits(pushdapi.FigureDimension); err != nil {
 			return app.Misuse(err)
 		}
 	}

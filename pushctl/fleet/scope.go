@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -88,16 +87,18 @@ func somebodyIn(f *app.Fleet, s keeperapi.Scope, nodes []keeperapi.NodeInfo) err
 
 // checkPlan refuses steps that reach nobody new.
 func checkPlan(steps []string) error {
-	last := map[bool]string{true: "0", false: "0"}
+	const manyNodes = 1_000_000 // enough to tell any two valid steps apart
+	last := map[bool]int{}
 	for i, step := range steps {
-		size, share := strings.CutSuffix(step, "%")
-		v, err := strconv.ParseFloat(size, 64)
-		before, _ := strconv.ParseFloat(last[share], 64)
+		share := strings.HasSuffix(step, "%")
+		size, valid := keeperapi.StepSize(step, manyNodes)
 		switch {
 		case step == "all" && i < len(steps)-1:
 			return app.Usagef("--plan %s: all must be the last step", strings.Join(steps, ","))
-		case err != nil: // keepers say what a step is
-		case v <= before:
+		case step == "all":
+		case !valid:
+			return app.Usagef("--plan: step %q is not a number of nodes, a percentage such as 10%%, or all", step)
+		case size <= last[share]:
 			return app.Usagef("--plan %s: step %s adds no nodes: each step must be larger than the previous step", strings.Join(steps, ","), step)
 		default:
 			last[share] = size

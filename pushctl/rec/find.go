@@ -66,7 +66,7 @@ func findNames(ctx context.Context, expr string, ms []memory) ([]string, error) 
 	if err != nil {
 		return nil, badCondition(err)
 	}
-	known := fieldNames(ctx, ms)
+	known := allFields(ctx, ms)
 	if len(known) == 0 {
 		return f.Names(), nil
 	}

@@ -151,14 +151,22 @@ func knownFields(ctx context.Context, ms []memory, names []string) error {
 	return nil
 }
 
-// fieldNames are those that any memory has, each once. One that does not answer
+// allFields returns the fields of every memory. One that does not answer
 // is named as silent when it is asked for records.
-func fieldNames(ctx context.Context, ms []memory) (names []string) {
+func allFields(ctx context.Context, ms []memory) (all []record.Field) {
 	for _, m := range ms {
 		fields, _ := m.fields(ctx)
 		for _, f := range fields {
-			names = append(names, f.Name)
+			all = append(all, record.Field{Name: f.Name, Unit: f.Unit, Kind: record.Kind(f.Kind)})
 		}
+	}
+	return all
+}
+
+// fieldNames returns the names of allFields, each once.
+func fieldNames(ctx context.Context, ms []memory) (names []string) {
+	for _, f := range allFields(ctx, ms) {
+		names = append(names, f.Name)
 	}
 	slices.Sort(names)
 	return slices.Compact(names)

@@ -9,6 +9,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/quantity"
 	"github.com/pushfleet/pushfleet/internal/timeline"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/table"
@@ -108,7 +109,7 @@ func parseFilter(c *cli.Context, now time.Time) (f filter, err error) {
 		return f, app.Usagef("-n %d: expected a positive number, or 0 for all events", f.limit)
 	}
 	moment := func(flag string) (time.Time, error) {
-		if d, err := knob.ParseDuration(c.String(flag)); err == nil && d >= 0 {
+		if d, err := quantity.Duration(c.String(flag)); err == nil && d >= 0 {
 			return now.Add(-d), nil
 		}
 		return app.ParseWhen(c.String(flag), now)

@@ -172,23 +172,6 @@ func (w *wildFleet) rollout() *keeperapi.RolloutInfo {
 		Reached: []keeperapi.RolloutNode{{Node: w.node(), Applied: w.IntN(2) == 0, OK: w.IntN(2) == 0, Figures: wildText(w.Rand)}}[:w.IntN(2)]}
 }
 
-func TestStepSize(t *testing.T) {
-	f := func(step string, of, want int) {
-		t.Helper()
-		if got := StepSize(step, of); got != want {
-			t.Errorf("StepSize(%q, %d) = %d, want %d", step, of, got, want)
-		}
-	}
-	f("1", 12, 1)
-	f("20", 12, 12)
-	f("5%", 12, 1) // never nobody
-	f("25%", 12, 3)
-	f("0.5%", 1000, 5)
-	f("all", 12, 12)
-	f("5%", 0, 0)
-	f("x", 12, 0)
-}
-
 func TestAgo(t *testing.T) {
 	now := time.Date(2026, 11, 21, 14, 3, 7, 0, time.UTC)
 	f := func(d time.Duration, want string) {

@@ -75,26 +75,6 @@ func stepName(step string) string {
 	return Safe(step)
 }
 
-// StepSize is how many of a number of nodes a step reaches in all: a share is
-// rounded down, but never to nobody.
-func StepSize(step string, of int) int {
-	if step == "all" {
-		return of
-	}
-	if share, ok := strings.CutSuffix(step, "%"); ok {
-		v, err := strconv.ParseFloat(share, 64)
-		if err != nil {
-			return 0
-		}
-		return min(of, max(1, int(float64(of)*v/100)))
-	}
-	n, err := strconv.Atoi(step)
-	if err != nil {
-		return 0
-	}
-	return min(of, n)
-}
-
 // RolloutTerms says what was asked beside the values.
 func RolloutTerms(id string, r *keeperapi.RolloutStart, now time.Time) string {
 	s := "plan " + Safe(strings.Join(r.Steps, ",")) + ", soak " + Span(time.Duration(r.SoakMS)*time.Millisecond)

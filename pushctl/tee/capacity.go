@@ -5,13 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/quantity"
 	"github.com/pushfleet/pushfleet/internal/teewire"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/experiment/capacity"
@@ -126,8 +126,8 @@ func (t *teeing) capacityOptions() (o capacity.Options, err error) {
 
 func (t *teeing) load(flag string) (float64, error) {
 	text := t.c.String(flag)
-	v, err := strconv.ParseFloat(strings.TrimSuffix(text, "x"), 64)
-	if err != nil || !(v >= 0.01 && v <= loadMax) {
+	v, err := quantity.Between(text, quantity.Factor, 0.01, loadMax)
+	if err != nil {
 		return 0, app.Usagef("--%s %s: expected 0.01x to %dx, for example 4x", flag, text, loadMax)
 	}
 	return v, nil

@@ -4,10 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/quantity"
 	"github.com/pushfleet/pushfleet/internal/teewire"
 	"github.com/pushfleet/pushfleet/internal/units"
 	"github.com/pushfleet/pushfleet/pushctl/app"
@@ -104,24 +104,10 @@ func teeRecord(t *teeing) error {
 	return stopped
 }
 
-// parseSize reads 10GiB, 500MB or 1e9.
+// parseSize reads 10GiB, 500MB or 1e9, and drops a fraction of a byte.
 func parseSize(text string) (int64, error) {
-	units := []struct {
-		name  string
-		bytes float64
-	}{{"KiB", 1 << 10}, {"MiB", 1 << 20}, {"GiB", 1 << 30}, {"TiB", 1 << 40}, {"KB", 1e3}, {"MB", 1e6}, {"GB", 1e9}, {"TB", 1e12}, {"B", 1}}
-	number, times := strings.TrimSpace(text), 1.0
-	for _, u := range units {
-		if n, ok := strings.CutSuffix(number, u.name); ok {
-			number, times = strings.TrimSpace(n), u.bytes
-			break
-		}
-	}
-	v, err := strconv.ParseFloat(number, 64)
-	if v *= times; err != nil || !(v >= 1 && v < 1<<62) {
-		return 0, errors.New("expected a size such as 10GiB or 500MB")
-	}
-	return int64(v), nil
+	v, err := quantity.Between(text, quantity.Size, 1, 1<<62)
+	return int64(v), err
 }
 
 func (r *recorded) lines(why []string) []string {

@@ -2,10 +2,10 @@ package tee
 
 import (
 	"fmt"
-	"strconv"
 	"strings"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/quantity"
 	"github.com/pushfleet/pushfleet/internal/teewire"
 	"github.com/pushfleet/pushfleet/internal/units"
 	"github.com/pushfleet/pushfleet/pushctl/app"
@@ -108,8 +108,8 @@ type replayed struct {
 
 // parseSpeed reads 2x, 0.5x or 2.
 func parseSpeed(text string) (float64, error) {
-	v, err := strconv.ParseFloat(strings.TrimSuffix(strings.TrimSpace(text), "x"), 64)
-	if err != nil || !(v >= 0.1 && v <= 100) {
+	v, err := quantity.Between(text, quantity.Factor, 0.1, 100)
+	if err != nil {
 		return 0, app.Usagef("--speed %s: expected 0.1x to 100x, for example 2x", text)
 	}
 	return v, nil

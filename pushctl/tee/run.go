@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -115,7 +116,7 @@ func (t *teeing) experiment() (experiment.Options, error) {
 			return o, app.Usagef("--sweep cannot be combined with --control: remove one of them")
 		}
 	}
-	for _, text := range app.Several(c, "stop-if") {
+	for _, text := range splitConditions(c.StringSlice("stop-if")) {
 		x, err := experiment.ParseStop(text)
 		if err != nil {
 			return o, app.Usagef("--stop-if %s: %w", text, err)
@@ -135,6 +136,17 @@ func (t *teeing) experiment() (experiment.Options, error) {
 		return o, app.Misuse(err)
 	}
 	return o, nil
+}
+
+// condition matches up to the next comma that is not a thousands separator.
+var condition = regexp.MustCompile(`(?:[^,]|,\d)+`)
+
+// splitConditions returns the conditions of a repeatable flag whose values may be lists.
+func splitConditions(values []string) (all []string) {
+	for _, v := range values {
+		all = append(all, condition.FindAllString(strings.Trim(v, ", "), -1)...)
+	}
+	return all
 }
 
 // reportFile is the name of the page, "" for none. That it can be written is

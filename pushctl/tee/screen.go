@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/charmbracelet/x/ansi"
-	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/quantity"
 	"github.com/pushfleet/pushfleet/internal/units"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/experiment"
@@ -173,7 +173,7 @@ func teeBarOf(p *experiment.Progress) string {
 }
 
 // teeTime writes whole seconds: 48s, 2m, 9m12s, 1h20m.
-func teeTime(d time.Duration) string { return knob.FormatDuration(d.Round(time.Second)) }
+func teeTime(d time.Duration) string { return quantity.FormatDuration(d.Round(time.Second)) }
 
 // teeSecond is one look as data.
 type teeSecond struct {

@@ -2,6 +2,7 @@ package tee
 
 import (
 	"math"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -32,6 +33,13 @@ func TestSizes(t *testing.T) {
 	f("NaN", 0)
 	f("9e30TiB", 0)
 	f("10 apples", 0)
+}
+
+func TestSplitConditions(t *testing.T) {
+	got := splitConditions([]string{"drops.10s > 1,000/s,conns > 5", "queued > 1"})
+	if want := []string{"drops.10s > 1,000/s", "conns > 5", "queued > 1"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
 }
 
 func TestSpeeds(t *testing.T) {

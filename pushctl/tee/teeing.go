@@ -14,6 +14,7 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/quantity"
 	"github.com/pushfleet/pushfleet/internal/teewire"
 	"github.com/pushfleet/pushfleet/internal/textfile"
 	"github.com/pushfleet/pushfleet/pushctl/app"
@@ -86,9 +87,8 @@ func (t *teeing) allowed() ([]string, error) {
 
 // query is what to mirror.
 func (t *teeing) query() (q pushdapi.TeeQuery, err error) {
-	text := strings.TrimSpace(strings.TrimSuffix(strings.TrimSpace(t.c.String("sample")), "%"))
-	q.Sample, err = strconv.ParseFloat(text, 64)
-	if err != nil || !(q.Sample >= 0.01 && q.Sample <= 100) {
+	q.Sample, err = quantity.Between(t.c.String("sample"), quantity.Percent, 0.01, 100)
+	if err != nil {
 		return q, app.Usagef("--sample %s: expected a share of users in percent, 0.01%% to 100%%", t.c.String("sample"))
 	}
 	r, ok := teewire.ParseRedact(t.c.String("redact"))

@@ -55,6 +55,14 @@ func TestLimitIsNamed(t *testing.T) {
 	f(LimitNetwork, func(s *Step) { s.NodeP99 = 0.001 })
 }
 
+func TestGoalChecksUnits(t *testing.T) {
+	for _, text := range []string{"drops < 5/s", "latency.p99 < 5%"} {
+		if _, err := ParseGoal(text); err == nil {
+			t.Errorf("%s was accepted", text)
+		}
+	}
+}
+
 func TestGoal(t *testing.T) {
 	f := func(text, want string, change func(*Step)) {
 		t.Helper()

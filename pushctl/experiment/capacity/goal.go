@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/pushfleet/pushfleet/internal/guard"
+	"github.com/pushfleet/pushfleet/internal/quantity"
 	"github.com/pushfleet/pushfleet/internal/units"
 )
 
@@ -30,10 +31,20 @@ func ParseGoal(text string) (*guard.Expr, error) {
 			return nil, fmt.Errorf("unknown metric %q: use one of %s", name, strings.Join(names, ", "))
 		}
 	}
+	if err := goal.CheckUnits(goalDimension); err != nil {
+		return nil, err
+	}
 	if slices.Contains(goal.Names(), "drops") {
 		return goal, nil
 	}
 	return guard.Parse("(" + text + ") && drops < 0.1%")
+}
+
+func goalDimension(name string) quantity.Dimension {
+	if name == "drops" {
+		return quantity.Percent
+	}
+	return quantity.Time
 }
 
 func (s *Step) metrics() map[string]float64 {

@@ -61,7 +61,7 @@ func New(c Config) (*Follower, error) {
 	f.agent, err = agent.New(agent.Config{
 		Client: c.Client, Registry: c.Registry, Dir: c.Dir, Log: c.Log,
 		ID: c.ID, Epoch: c.Epoch, Address: c.Address, Version: c.Version, Labels: c.Labels, Tokens: c.Tokens, Peers: peers,
-		Figures: c.GuardFigures, OnRevert: c.OnRevert, Vet: c.Vet, Documents: c.Documents, Successor: c.Successor,
+		Figures: c.GuardFigures, Dimension: pushdapi.FigureDimension, OnRevert: c.OnRevert, Vet: c.Vet, Documents: c.Documents, Successor: c.Successor,
 		Status: c.status,
 	})
 	if err != nil {

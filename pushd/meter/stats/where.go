@@ -4,8 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"regexp"
-	"strconv"
 	"strings"
 	"sync"
 
@@ -14,7 +12,6 @@ import (
 	"github.com/expr-lang/expr/parser"
 	"github.com/expr-lang/expr/vm"
 
-	"github.com/pushfleet/pushfleet/internal/guard"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 )
 
@@ -59,8 +56,8 @@ type whereEnv struct {
 //
 //	queued > 100 and (wait > 5s or drops > 0) and user startsWith "u-"
 //
-// Numbers may carry a unit of time (ms s m h d, as in 1m30s) or size (B KB MB
-// GB, KiB MiB GiB). An error says what is wrong and which fields there are.
+// A number may have a unit, which must fit the field that it is compared with.
+// An error says what is wrong and which fields there are.
 func ParseWhere(text string) (*Where, error) {
 	refuse := func(err error) (*Where, error) {
 		return nil, fmt.Errorf("where %q: %w; fields are %s, for example: queued > 100 and wait > 5s", shorten(text), err, WhereFields)
@@ -68,7 +65,7 @@ func ParseWhere(text string) (*Where, error) {
 	if len(text) > WhereLenMax {
 		return refuse(fmt.Errorf("longer than %d bytes", WhereLenMax))
 	}
-	plain, err := plainNumbers(text)
+	plain, numbers, err := plainNumbers(text)
 	if err != nil {
 		return refuse(err)
 	}
@@ -76,7 +73,7 @@ func ParseWhere(text string) (*Where, error) {
 	if err != nil {
 		return refuse(firstLine(err))
 	}
-	check := checker{fields: map[string]bool{}}
+	check := checker{fields: map[string]bool{}, numbers: numbers}
 	ast.Walk(&tree.Node, &check)
 	if check.err != nil {
 		return refuse(check.err)
@@ -124,8 +121,9 @@ func seconds(e pushdapi.Estimate) float64 {
 // checker walks an expression, refuses what could take long or much memory, and
 // notes the fields.
 type checker struct {
-	err    error
-	fields map[string]bool
+	err     error
+	fields  map[string]bool
+	numbers writtenNumbers
 }
 
 // Visit implements ast.Visitor.
@@ -139,6 +137,7 @@ func (c *checker) Visit(n *ast.Node) {
 	case *ast.IntegerNode, *ast.FloatNode, *ast.BoolNode, *ast.StringNode,
 		*ast.UnaryNode, *ast.ConditionalNode, *ast.ArrayNode, *ast.ConstantNode:
 	case *ast.BinaryNode:
+		c.err = c.numbers.checkUnits(n)
 		if n.Operator == ".." {
 			c.err = errors.New("ranges are not allowed")
 		}
@@ -163,44 +162,3 @@ func shorten(s string) string {
 	}
 	return s
 }
-
-// operatorsBefore are the words after which a field may stand, not an operator.
-var operatorsBefore = map[string]bool{
-	"and": true, "or": true, "not": true, "in": true,
-	"contains": true, "matches": true, "startsWith": true, "endsWith": true,
-}
-
-// word is a string, a number with its unit, a name, or a single character.
-var word = regexp.MustCompile("(?s)`[^`]*`?|\"(?:\\\\.|[^\"\\\\])*\"?|'(?:\\\\.|[^'\\\\])*'?|[0-9](?:[\\w\\x{80}-\\x{10FFFF}]|\\.[0-9])*(?:/s\\b)?|[\\w\\x{80}-\\x{10FFFF}]+|.")
-
-// plainNumbers rewrites numbers with units as seconds and bytes, and the field
-// in, where it stands as an operand, as in_rate. Strings stay as they are.
-func plainNumbers(text string) (string, error) {
-	var out strings.Builder
-	operand := false // what came last was one, so an operator follows
-	negated := false // "not" after an operand: "x not in y"
-	for _, w := range word.FindAllString(text, -1) {
-		switch c := w[0]; {
-		case strings.TrimSpace(w) == "":
-		case isDigit(c):
-			v, n, err := guard.Quantity(w)
-			if err != nil || n < len(w) {
-				return "", fmt.Errorf("cannot read the number %q; write it like 250ms, 1m30s, 64KiB, 5/s or 5000", w)
-			}
-			w, operand = strconv.FormatFloat(v, 'f', -1, 64), true
-		case c == '_' || c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= 0x80:
-			isField := w == "in" && !operand && !negated
-			negated = w == "not" && operand
-			operand = isField || !operatorsBefore[w]
-			if isField {
-				w = "in_rate"
-			}
-		default:
-			operand = len(w) > 1 || c == ')' || c == ']' // a string, or the end of an operand
-		}
-		out.WriteString(w)
-	}
-	return out.String(), nil
-}
-
-func isDigit(c byte) bool { return c >= '0' && c <= '9' }

@@ -41,6 +41,9 @@ func TestWhereMatches(t *testing.T) {
 	f("in > 25/s && !(out > 10/s) && bytes < 10M", true) // as guards are written
 	f("drain > 1d", true)                                // growing
 	f("peak == 1024 ? drops > 300 : false", true)
+	f("queued == 1,024 and bytes == 214 KB and bytes < 1Mi and age == 2h 1m and rtt == 212 ms", true)
+	f("queued in [1,1024] and drops in [1,311]", true)
+	f("bytes / queued < 1KB and queued == 1_0_2_4 and 7 % 4 == 3", true)
 	row.Drain.State = "unsure"
 	f("drain > 0 or drain <= 0", false)
 	row.User = "(" // a pattern that does not compile cannot match
@@ -66,7 +69,12 @@ func TestWhereRefuses(t *testing.T) {
 	f(`queued > "x"`, "invalid operation")
 	f("queued > 5 and", "")
 	f("queued > 5x", `"5x"`)
-	f("wait > 5 s", "")
+	f("bytes > 512m", `bytes: "512m" is a duration, not a size`)
+	f(`user != "jörg" and 5% < drops`, "is a percentage, not a number")
+	f("drops > 5/s", "is a rate, not a number")
+	f("in + out > 1MB", "is a size, not a rate")
+	f("age not in [5s, -1KB]", "is a size, not a duration")
+	f("queued > 1.000", "is ambiguous")
 	f("len(user) > 5", "functions")
 	f(`user in map(1..1000000, "a")`, "")
 	f("queued in 1..1000000", "ranges")

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/quantity"
 	"github.com/pushfleet/pushfleet/internal/record"
 )
 
@@ -122,9 +123,9 @@ func (t *trigger) judge(r *record.Record) string {
 	}
 	why := ""
 	if ms := r.V[t.oldest]; over(t.knobs.Wait, time.Duration(ms)*time.Millisecond, ms) {
-		why = fmt.Sprintf("a message has waited %s in its queue (%s is %s)", time.Duration(ms)*time.Millisecond, t.knobs.Wait.Name(), knob.FormatDuration(t.knobs.Wait.Get()))
+		why = fmt.Sprintf("a message has waited %s in its queue (%s is %s)", time.Duration(ms)*time.Millisecond, t.knobs.Wait.Name(), quantity.FormatDuration(t.knobs.Wait.Get()))
 	} else if ns := r.V[t.sched]; waits >= schedMin && over(t.knobs.Sched, time.Duration(ns), ns) {
-		why = fmt.Sprintf("goroutines waited %s for a CPU, at p99 over one second (%s is %s)", time.Duration(ns).Round(10*time.Microsecond), t.knobs.Sched.Name(), knob.FormatDuration(t.knobs.Sched.Get()))
+		why = fmt.Sprintf("goroutines waited %s for a CPU, at p99 over one second (%s is %s)", time.Duration(ns).Round(10*time.Microsecond), t.knobs.Sched.Name(), quantity.FormatDuration(t.knobs.Sched.Get()))
 	}
 	if why != "" {
 		t.fired, t.last = true, r.Mono
