@@ -25,12 +25,17 @@ func main() { os.Exit(run(os.Args[1:])) }
 
 func run(args []string) int {
 	daemon.HonourCoreLimit()
-	w := settings.World{Getenv: os.Getenv, ReadFile: os.ReadFile, Stdout: os.Stdout, Stderr: os.Stderr, Version: build.String()}
+	var warnings settings.Warnings
+	w := settings.World{Getenv: os.Getenv, Environ: os.Environ(), Warn: warnings.Add, ReadFile: os.ReadFile,
+		Stdout: os.Stdout, Stderr: os.Stderr, Version: build.String()}
 	if len(args) > 0 && args[0] == "recover" {
-		return recoverState(args[1:], w)
+		exit := recoverState(args[1:], w)
+		warnings.Print(os.Stderr, "keeper")
+		return exit
 	}
 	cfg, serve, exit := config.Command(args, w)
 	if !serve {
+		warnings.Print(os.Stderr, "keeper")
 		return exit
 	}
 	level, err := daemon.ParseLevel(cfg.LogLevel)
@@ -39,6 +44,7 @@ func run(args []string) int {
 		return settings.ExitUsage
 	}
 	log := daemon.Log(os.Stderr, level, cfg.LogFormat, os.Getenv)
+	warnings.Log(log)
 	notify, err := daemon.NewNotifier(os.Getenv)
 	if err != nil {
 		log.Warn("cannot notify systemd", "err", err)

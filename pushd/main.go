@@ -44,9 +44,11 @@ func run(args []string) int {
 		return 1
 	}
 	var said bytes.Buffer // for who waits for a successor
-	cfg, start, exit := config.Command(args, settings.World{Getenv: os.Getenv, ReadFile: os.ReadFile, Stdout: os.Stdout, Stderr: io.MultiWriter(os.Stderr, &said),
-		Version: build.String()}, node.Knobs())
+	var warnings settings.Warnings
+	cfg, start, exit := config.Command(args, settings.World{Getenv: os.Getenv, Environ: os.Environ(), Warn: warnings.Add, ReadFile: os.ReadFile,
+		Stdout: os.Stdout, Stderr: io.MultiWriter(os.Stderr, &said), Version: build.String()}, node.Knobs())
 	if !start {
+		warnings.Print(os.Stderr, "pushd")
 		handover.Refuse(links, said.String())
 		return exit
 	}
@@ -57,6 +59,7 @@ func run(args []string) int {
 	cfg.MemoryLimit = conns.GroupMemoryLimit(os.DirFS("/"))
 	level := new(slog.LevelVar) // turned by the knob log.level
 	log := daemon.Log(os.Stderr, level, cfg.LogFormat, os.Getenv)
+	warnings.Log(log)
 	exitIfReplaced(identity.Dir(cfg.Keeper.IdentityDir), log, links != nil)
 	stays := links == nil && handover.MustStay()
 	n, err := newNode(cfg, log, links)

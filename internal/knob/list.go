@@ -5,6 +5,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
+	"regexp"
+	"slices"
 	"strings"
 	"unicode"
 )
@@ -57,7 +60,7 @@ func (k *declared) isList() bool {
 // parseList takes blanks and line ends for commas. Who has the declaration only does not
 // judge the items.
 func (k *declared) parseList(text string) (edit, error) {
-	words := strings.FieldsFunc(text, func(c rune) bool { return c == ',' || unicode.IsSpace(c) })
+	words := listItems(text)
 	l := &list{text: strings.Join(words, ",")}
 	var err error
 	switch {
@@ -78,4 +81,29 @@ func (k *declared) parseList(text string) (edit, error) {
 	}
 	sum := sha256.Sum256([]byte(l.text))
 	return edit{k, int64(binary.LittleEndian.Uint64(sum[:])), l}, nil
+}
+
+func listItems(text string) []string {
+	return strings.FieldsFunc(text, func(c rune) bool { return c == ',' || unicode.IsSpace(c) })
+}
+
+var spacedEquals = regexp.MustCompile(`\s+=`)
+
+// checkItems refuses a list that has swallowed a comment or the next knob. It needs r.mu.
+func (r *Registry) checkItems(k *declared, text string) error {
+	names := WithCurrentNames(slices.Collect(maps.Keys(r.knobs)))
+	for _, item := range listItems(spacedEquals.ReplaceAllString(text, "=")) {
+		if item == "#" {
+			return k.refuse(CodeSyntax, text, "contains a comment: remove the # and the text after it")
+		}
+		name, _, assigns := strings.Cut(item, "=")
+		if i := strings.LastIndexByte(name, ';'); i >= 0 {
+			name = name[i+1:]
+		}
+		resembles := func(known string) bool { return distance(name, known) <= 2 }
+		if assigns && slices.ContainsFunc(names, resembles) {
+			return k.refuse(CodeSyntax, text, "contains the knob "+name+": set each knob separately, or separate knobs with semicolons in a variable")
+		}
+	}
+	return nil
 }

@@ -32,3 +32,24 @@ func TestList(t *testing.T) {
 		t.Errorf("%d changes, want 2", r.Revision())
 	}
 }
+
+func TestProposedListHasNoCommentOrOtherKnob(t *testing.T) {
+	r := NewRegistry()
+	NewList(r, Spec{Name: "groups.public"}, "GROUP", func(s string) (string, error) { return s, nil })
+	r.Bool(Spec{Name: "groups.open"}, true)
+	f := func(text string, accepted bool) {
+		t.Helper()
+		set := map[string]string{"groups.public": text}
+		if _, err := r.Apply(Txn{Set: set, Proposed: true}); (err == nil) != accepted {
+			t.Errorf("%q: got %v, want accepted = %v", text, err, accepted)
+		}
+		if _, err := r.Apply(Txn{Set: set}); err != nil {
+			t.Errorf("%q as a stored value: %v", text, err)
+		}
+	}
+	f("news,#general,tenant.id=7,groups.open", true)
+	f("news # not staff", false)
+	f("news,groups.open=off", false)
+	f("news groups.opn = off", false)
+	f("news;groups.open=off", false)
+}

@@ -147,6 +147,8 @@ type Txn struct {
 	Origins map[string]Origin
 	IfRev   uint64 // refuse unless the registry is at this revision; 0 = do not ask
 	DryRun  bool   // check everything, change nothing
+	// Proposed marks values that a person has just written. They get checks that a stored value might fail.
+	Proposed bool
 }
 
 // Origin is where a value comes from.
@@ -271,6 +273,9 @@ func (r *Registry) check(t Txn) ([]edit, error) {
 			continue
 		}
 		e, err := k.edit(t.Set[name])
+		if err == nil && t.Proposed && k.isList() {
+			err = r.checkItems(k, t.Set[name])
+		}
 		if err != nil {
 			problems = append(problems, err)
 			continue

@@ -79,7 +79,7 @@ func wrap(s string, width int) []string {
 func (p *Program[C]) Sample(w io.Writer, getenv func(string) string, env bool) {
 	fmt.Fprintf(w, "# %s\n#\n", p.about())
 	if env {
-		fmt.Fprintf(w, "# Environment for the systemd units. Variables override %s; lists use\n# commas. Every variable is shown with its default.\n", p.File)
+		fmt.Fprintf(w, "# Environment for the systemd units. Variables override %s; lists use\n# commas. Put comments on their own lines. Every variable is shown with its default.\n", p.File)
 	} else {
 		fmt.Fprintf(w, "# Every key is shown with its default. Remove the # before a key to change\n"+
 			"# it, and check the result with: %s check-config\n"+

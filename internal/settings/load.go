@@ -29,7 +29,7 @@ var ErrHelp = flag.ErrHelp
 // holds what could be understood.
 func (p *Program[C]) Load(args []string, getenv func(string) string, readFile func(string) ([]byte, error)) (C, error) {
 	l := &loader[C]{Program: p, cfg: p.Default(getenv), readFile: readFile,
-		getenv: func(name string) string { return clean(getenv(name)) }}
+		getenv: func(name string) string { return variableValue(name, getenv(name)) }}
 	l.sources = p.Sources(&l.cfg)
 	flags, err := p.parseFlags(args)
 	if errors.Is(err, flag.ErrHelp) {
@@ -120,6 +120,10 @@ func (l *loader[C]) flags(given map[string][]string) {
 		var all []string
 		for _, t := range texts {
 			all = append(all, k.Value.split(t)...)
+		}
+		if k.Value.list && slices.Contains(all, "#") {
+			l.problem(k.Name, "a flag cannot contain a comment: remove the # and the text after it", "flag "+dashes(k.Flag))
+			continue
 		}
 		l.set(k, all, "flag "+dashes(k.Flag))
 	}

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"maps"
 	"slices"
 	"strings"
@@ -32,6 +33,8 @@ type Program[C any] struct {
 	Sources func(*C) Sources
 	Keys    []Key[C]
 	Pairs   *Pairs[C] // nil: the program takes no NAME=VALUE
+	// OtherVariables have the program's prefix and a meaning, but are not settings.
+	OtherVariables []string
 	// Shown tells which keys the help lists; nil = all.
 	Shown func(*Key[C]) bool
 	// Check returns what is wrong with the whole. Keys whose text could not be
@@ -71,9 +74,31 @@ type Pairs[C any] struct {
 // World is what the command line needs of the outside.
 type World struct {
 	Getenv         func(string) string
+	Environ        []string          // NAME=VALUE, to find mistakes in variables
+	Warn           func(text string) // gets the mistakes in Environ that do not prevent a start
 	ReadFile       func(string) ([]byte, error)
 	Stdout, Stderr io.Writer
 	Version        string // printed by the command version
+}
+
+// Warnings collects the texts of World.Warn until the program has a log.
+type Warnings []string
+
+// Add is a World.Warn.
+func (w *Warnings) Add(text string) { *w = append(*w, text) }
+
+// Log writes the warnings to a log.
+func (w Warnings) Log(log *slog.Logger) {
+	for _, text := range w {
+		log.Warn(text)
+	}
+}
+
+// Print writes the warnings of a command that ends without a log.
+func (w Warnings) Print(out io.Writer, program string) {
+	for _, text := range w {
+		fmt.Fprintf(out, "%s: warning: %s\n", program, text)
+	}
 }
 
 // Env returns the name of the key's environment variable.
@@ -164,6 +189,7 @@ func (p *Program[C]) Understand(args []string, w World) (cfg C, ok bool, exit in
 		return cfg, false, ExitFine
 	}
 	problems, _ := errors.AsType[Problems](err)
+	problems = append(problems, p.checkEnvironment(w)...)
 	if p.Also != nil {
 		problems = append(problems, p.Also(&cfg)...)
 	}

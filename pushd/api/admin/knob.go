@@ -54,7 +54,7 @@ func (a *API) setKnob(r *http.Request, _ url.Values) (any, error) {
 			return nil, refuse(http.StatusConflict, "retention", "%s", err)
 		}
 	}
-	changes, err := a.c.Knobs.Apply(knob.Txn{Set: map[string]string{name: s.Value},
+	changes, err := a.c.Knobs.Apply(knob.Txn{Set: map[string]string{name: s.Value}, Proposed: true,
 		Source: "admin", Why: s.Why, IfRev: s.IfRev, DryRun: s.DryRun})
 	if err != nil {
 		return nil, knobError(err)

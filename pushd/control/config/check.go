@@ -137,7 +137,7 @@ func (c *Config) Verifier(readFile func(string) ([]byte, error), log *slog.Logge
 
 // CheckKnobs returns what the registry would refuse of the start values.
 func (c *Config) CheckKnobs(r *knob.Registry) settings.Problems {
-	_, err := r.Apply(knob.Txn{Set: c.Knobs, Source: "config", DryRun: true})
+	_, err := r.Apply(knob.Txn{Set: c.Knobs, Source: "config", DryRun: true, Proposed: true})
 	if err == nil {
 		return nil
 	}

@@ -13,6 +13,7 @@ import (
 func registry() *knob.Registry {
 	r := knob.NewRegistry()
 	r.Int(knob.Spec{Name: "queue.messages_max", Unit: "messages"}, 512, 16, 65536)
+	knob.NewList(r, knob.Spec{Name: "groups.public"}, "GROUP", func(s string) (string, error) { return s, nil })
 	return r
 }
 
@@ -42,6 +43,7 @@ func TestCommand(t *testing.T) {
 	f("help", false, settings.ExitFine, "usage: pushd", "")
 	f("check-config --loops 2", false, settings.ExitFine, "flag --loops\n", "")
 	f("check-config --knob queue.mesages_max=1", false, settings.ExitUsage, "", "did you mean queue.messages_max? (from flag --knob)")
+	f("--knob groups.public=news,queue.messages_max=64", false, settings.ExitUsage, "", "contains the knob queue.messages_max")
 	f("--knob queue.messages_max=1", false, settings.ExitUsage, "", "16 to 65536 messages")
 	f("--loops x --listen :1", false, settings.ExitUsage, "", "2 problems")
 }

@@ -169,5 +169,7 @@ func program() *settings.Program[Config] {
 		Keys:    keys(),
 		Pairs:   &settings.Pairs[Config]{Flag: "knob", Table: "knobs", Key: knob.ReleasedName, Map: func(c *Config) map[string]string { return c.Knobs }},
 		Check:   (*Config).Check,
+		// Upgrades and the builds that inject faults use these.
+		OtherVariables: []string{"PUSHD_HANDOVER", "PUSHD_SUPERVISOR", "PUSHD_PLANT", "PUSHD_PLANT_DEATH"},
 	}
 }
