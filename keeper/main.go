@@ -16,6 +16,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/identity"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/settings"
+	"github.com/pushfleet/pushfleet/internal/textfile"
 	"github.com/pushfleet/pushfleet/internal/tlsfile"
 	"github.com/pushfleet/pushfleet/keeper/config"
 	"github.com/pushfleet/pushfleet/keeper/member"
@@ -26,7 +27,7 @@ func main() { os.Exit(run(os.Args[1:])) }
 func run(args []string) int {
 	daemon.HonourCoreLimit()
 	var warnings settings.Warnings
-	w := settings.World{Getenv: os.Getenv, Environ: os.Environ(), Warn: warnings.Add, ReadFile: os.ReadFile,
+	w := settings.World{Getenv: os.Getenv, Environ: os.Environ(), Warn: warnings.Add, ReadFile: textfile.ReadRaw,
 		Stdout: os.Stdout, Stderr: os.Stderr, Version: build.String()}
 	if len(args) > 0 && args[0] == "recover" {
 		exit := recoverState(args[1:], w)

@@ -17,6 +17,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/daemon"
 	"github.com/pushfleet/pushfleet/internal/identity"
 	"github.com/pushfleet/pushfleet/internal/settings"
+	"github.com/pushfleet/pushfleet/internal/textfile"
 	"github.com/pushfleet/pushfleet/pushd/control/config"
 	"github.com/pushfleet/pushfleet/pushd/control/tune"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
@@ -45,7 +46,7 @@ func run(args []string) int {
 	}
 	var said bytes.Buffer // for who waits for a successor
 	var warnings settings.Warnings
-	cfg, start, exit := config.Command(args, settings.World{Getenv: os.Getenv, Environ: os.Environ(), Warn: warnings.Add, ReadFile: os.ReadFile,
+	cfg, start, exit := config.Command(args, settings.World{Getenv: os.Getenv, Environ: os.Environ(), Warn: warnings.Add, ReadFile: textfile.ReadRaw,
 		Stdout: os.Stdout, Stderr: io.MultiWriter(os.Stderr, &said), Version: build.String()}, node.Knobs())
 	if !start {
 		warnings.Print(os.Stderr, "pushd")

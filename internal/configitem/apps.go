@@ -10,6 +10,7 @@ import (
 	"github.com/BurntSushi/toml"
 
 	"github.com/pushfleet/pushfleet/internal/redact"
+	"github.com/pushfleet/pushfleet/internal/tomltext"
 )
 
 // BackEnd is the document of the item Webhook, and an application's table in the item Apps.
@@ -40,7 +41,10 @@ func TableNames(content []byte) ([]string, error) {
 
 // decodeTOML replaces the library's errors, which may quote a secret.
 func decodeTOML(content []byte, into any) error {
-	meta, err := toml.Decode(string(content), into)
+	meta, err := tomltext.Decode(content, into)
+	if errors.Is(err, tomltext.ErrLimit) {
+		return err
+	}
 	if syntax, ok := errors.AsType[toml.ParseError](err); ok {
 		return fmt.Errorf("line %d is not valid TOML: write NAME = \"TEXT\", NAME = [\"TEXT\"] or [APPLICATION]", syntax.Position.Line)
 	}

@@ -93,7 +93,7 @@ type Line struct {
 
 // Decode converts a file of an item from the encoding in which it was saved; see package textfile.
 func Decode(name string, content []byte) ([]byte, error) {
-	if len(content) > keeperapi.DocumentBytesMax { // before decoding, because the reader may have cut the file off
+	if len(content) > keeperapi.DocumentBytesMax {
 		return nil, fmt.Errorf("the document is larger than %d bytes: shorten it", keeperapi.DocumentBytesMax)
 	}
 	if name == TokenSecret {

@@ -1,6 +1,7 @@
 package configitem
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"reflect"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/testsupport/tlstest"
+	"github.com/pushfleet/pushfleet/internal/tomltext"
 )
 
 func join(t testing.TB, files ...string) (all string) {
@@ -100,4 +102,13 @@ func FuzzDescribe(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestDeepTOMLIsRefused(t *testing.T) {
+	deep := []byte("a = " + strings.Repeat("{a=", 100) + "1" + strings.Repeat("}", 100))
+	for _, item := range []string{Webhook, Apps, Settings} {
+		if _, err := Check(item, deep); !errors.Is(err, tomltext.ErrLimit) {
+			t.Errorf("%s: got %v, want the limit of depth", item, err)
+		}
+	}
 }

@@ -3,6 +3,7 @@ package settings
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/internal/textfile"
+	"github.com/pushfleet/pushfleet/internal/tomltext"
 )
 
 // ErrHelp is returned by Load when --help was given; print Help.
@@ -230,6 +232,9 @@ func (p *Program[C]) unknownFlag(name string, names []string) error {
 	return fmt.Errorf("%s; %s lists all flags", msg, p.hint())
 }
 
+// keysMax is far above the number of settings. It limits the time that suggestions for unknown keys can take.
+const keysMax = 10_000
+
 // file reads the TOML file. Only the default file may be absent.
 func (l *loader[C]) file(path string, optional bool) {
 	data, err := textfile.ReadWith(l.readFile, path)
@@ -240,7 +245,7 @@ func (l *loader[C]) file(path string, optional bool) {
 		return
 	}
 	var tree map[string]any
-	if err := toml.Unmarshal(data, &tree); err != nil {
+	if _, err := tomltext.Decode(data, &tree); err != nil {
 		l.problem("", tomlError(err), path)
 		return
 	}
@@ -251,12 +256,17 @@ func (l *loader[C]) file(path string, optional bool) {
 	delete(tree, "format")
 	leaves := map[string]any{}
 	flatten(leaves, "", tree)
+	if len(leaves) > keysMax {
+		l.problem("", fmt.Sprintf("the file has more than %d keys", keysMax), path)
+		return
+	}
+	lines := keyLines(data)
 	for _, name := range slices.Sorted(maps.Keys(leaves)) {
 		v := leaves[name]
 		if number, ok := v.(float64); ok {
 			v = written(data, name, number)
 		}
-		l.leaf(name, v, fmt.Sprintf("%s:%d", path, lineOf(data, name)))
+		l.leaf(name, v, fmt.Sprintf("%s:%d", path, lines[name]))
 	}
 }
 
@@ -267,7 +277,7 @@ func (l *loader[C]) overlay() {
 	}
 	text, source := l.Overlay(&l.cfg, l.readFile)
 	var tree map[string]any
-	if err := toml.Unmarshal(text, &tree); err != nil {
+	if _, err := tomltext.Decode(text, &tree); err != nil {
 		l.problem("", tomlError(err), source)
 		return
 	}
@@ -385,9 +395,10 @@ func written(data []byte, name string, number float64) string {
 	return fmt.Sprint(number)
 }
 
-// lineOf finds the line that sets a dotted name; 0 if it is written in a way
+// keyLines finds the line that sets each dotted name. It omits keys written in a way
 // that this simple reader does not follow (multi-line and inline tables).
-func lineOf(data []byte, name string) int {
+func keyLines(data []byte) map[string]int {
+	found := map[string]int{}
 	table := ""
 	lines := bufio.NewScanner(bytes.NewReader(data))
 	for n := 1; lines.Scan(); n++ {
@@ -397,11 +408,12 @@ func lineOf(data []byte, name string) int {
 			table = dotted(head) + "."
 			continue
 		}
-		if left, _, ok := strings.Cut(line, "="); ok && strings.TrimPrefix(table+dotted(left), ".") == name {
-			return n
+		if left, _, ok := strings.Cut(line, "="); ok {
+			name := strings.TrimPrefix(table+dotted(left), ".")
+			found[name] = cmp.Or(found[name], n)
 		}
 	}
-	return 0
+	return found
 }
 
 // dotted removes the blanks and quotes of a TOML key.

@@ -254,8 +254,8 @@ func TestLineOf(t *testing.T) {
 	const file = "# c\nlisten = []\n\n[auth]\n  mode = \"jwt\"\n[ auth.jwt ]\nissuer=\"x\"\n[knobs]\n\"queue.bytes_max\" = 1\nqueue.policy = 2\n"
 	f := func(name string, want int) {
 		t.Helper()
-		if got := lineOf([]byte(file), name); got != want {
-			t.Errorf("lineOf(%s) = %d, want %d", name, got, want)
+		if got := keyLines([]byte(file))[name]; got != want {
+			t.Errorf("the line of %s is %d, want %d", name, got, want)
 		}
 	}
 	f("listen", 2)

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"unicode"
 	"unicode/utf16"
@@ -17,10 +16,10 @@ import (
 
 const byteOrderMark = "\ufeff"
 
-// Read reads and decodes a file.
-func Read(path string) ([]byte, error) { return ReadWith(os.ReadFile, path) }
+// Read reads and decodes a file of at most BytesMax.
+func Read(path string) ([]byte, error) { return ReadWith(ReadRaw, path) }
 
-// ReadWith is Read with another function in place of os.ReadFile.
+// ReadWith is Read with another function in place of ReadRaw.
 func ReadWith(readFile func(string) ([]byte, error), path string) ([]byte, error) {
 	data, err := readFile(path)
 	if err != nil {
@@ -33,9 +32,9 @@ func ReadWith(readFile func(string) ([]byte, error), path string) ([]byte, error
 	return text, nil
 }
 
-// ReadAll reads and decodes a stream.
-func ReadAll(r io.Reader) ([]byte, error) {
-	return ReadWith(func(string) ([]byte, error) { return io.ReadAll(r) }, "the input")
+// ReadTextArgument is ReadArgument followed by Decode.
+func ReadTextArgument(path string, stdin io.Reader, limit int) ([]byte, error) {
+	return ReadWith(func(string) ([]byte, error) { return ReadArgument(path, stdin, limit) }, path)
 }
 
 // Decode is ToUTF8 with line feeds as line ends. It also removes the byte order marks of joined files and

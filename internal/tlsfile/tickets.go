@@ -7,7 +7,6 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"log/slog"
-	"os"
 	"sync"
 	"time"
 
@@ -60,7 +59,7 @@ func CheckSecret(text []byte) error {
 }
 
 func (t *Tickets) read() error {
-	text, err := os.ReadFile(t.path)
+	text, err := textfile.ReadRaw(t.path)
 	if err != nil {
 		return fmt.Errorf("session ticket secret: %w", err)
 	}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/osfile"
+	"github.com/pushfleet/pushfleet/internal/textfile"
 )
 
 // Files name PEM files; an empty CA means that nobody's certificate is asked
@@ -109,11 +110,11 @@ func identity(i os.FileInfo) [3]uint64 {
 const retryEvery = 5 * time.Second
 
 func (p Pair) load() (tls.Certificate, error) {
-	cert, err := os.ReadFile(p.Cert)
+	cert, err := textfile.ReadRaw(p.Cert)
 	if err != nil {
 		return tls.Certificate{}, fmt.Errorf("certificate: %w", err)
 	}
-	key, err := os.ReadFile(p.Key)
+	key, err := textfile.ReadRaw(p.Key)
 	if err != nil {
 		return tls.Certificate{}, fmt.Errorf("key: %w", err)
 	}
@@ -149,7 +150,7 @@ func (s *Source) read() error {
 }
 
 func pool(file string) (*x509.CertPool, []byte, error) {
-	pem, err := os.ReadFile(file)
+	pem, err := textfile.ReadRaw(file)
 	if err != nil {
 		return nil, nil, fmt.Errorf("CA: %w", err)
 	}

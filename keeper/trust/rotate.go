@@ -14,6 +14,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pki"
+	"github.com/pushfleet/pushfleet/internal/textfile"
 	"github.com/pushfleet/pushfleet/keeper/state"
 )
 
@@ -106,7 +107,7 @@ func (s *Service) Run(ctx context.Context) {
 
 // found commits the fleet that pushctl init has prepared, and deletes the file.
 func (s *Service) found(ctx context.Context) error {
-	text, err := os.ReadFile(s.cfg.Seed)
+	text, err := textfile.ReadRaw(s.cfg.Seed)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

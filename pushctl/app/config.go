@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/BurntSushi/toml"
 	"github.com/pushfleet/pushfleet/internal/settings"
 	"github.com/pushfleet/pushfleet/internal/textfile"
+	"github.com/pushfleet/pushfleet/internal/tomltext"
 )
 
 // config is ~/.config/pushctl/config.toml.
@@ -50,13 +50,13 @@ func readConfig(path string) (*config, error) {
 		return nil, err
 	}
 	var head struct{ Format any }
-	if _, err := toml.Decode(string(b), &head); err != nil {
+	if _, err := tomltext.Decode(b, &head); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	if err := settings.CheckFormat(head.Format); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	meta, err := toml.Decode(string(b), c)
+	meta, err := tomltext.Decode(b, c)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}

@@ -99,7 +99,7 @@ func (k keepers) secret() (string, error) {
 	if k.token != "" || k.tokenFile == "" {
 		return k.token, nil
 	}
-	token, err := textfile.ReadToken(os.ReadFile, k.tokenFile)
+	token, err := textfile.ReadToken(textfile.ReadRaw, k.tokenFile)
 	if err != nil {
 		return "", fmt.Errorf("cannot read the token: %w: give another file with --token-file", err)
 	}
@@ -250,7 +250,7 @@ func trust(caFile string, also bool) (*tls.Config, error) {
 	}
 	if also {
 		roots, err := x509.SystemCertPool()
-		pem, rerr := os.ReadFile(caFile)
+		pem, rerr := textfile.ReadRaw(caFile)
 		if err == nil && rerr == nil {
 			roots.AppendCertsFromPEM(tlsfile.Tidy(pem))
 			c.RootCAs = roots

@@ -153,7 +153,7 @@ func (r *Report) WriteJSON(w io.Writer) error {
 
 // ReadReport reads a report from a file.
 func ReadReport(path string) (*Report, error) {
-	b, err := textfile.Read(path)
+	b, err := textfile.ReadWith(func(string) ([]byte, error) { return textfile.ReadRawLimit(path, reportBytesMax) }, path)
 	if err != nil {
 		return nil, err
 	}
@@ -185,3 +185,6 @@ func (r *Report) Write(base string) (names []string, err error) {
 	}
 	return names, nil
 }
+
+// reportBytesMax limits a report that is read back.
+const reportBytesMax = 64 << 20

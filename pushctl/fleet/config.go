@@ -16,6 +16,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/configitem"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/textfile"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/table"
 )
@@ -53,7 +54,7 @@ func readDocument(f *app.Fleet, item configitem.Item, files []string) (keeperapi
 		return d, app.Usagef("%s takes one file, not %d", item.Name, len(files))
 	}
 	for i, name := range files {
-		content, err := readLimited(f.In, name, keeperapi.DocumentBytesMax+1)
+		content, err := readItemFile(f.In, name)
 		if err == nil {
 			content, err = configitem.Decode(item.Name, content)
 		}
@@ -69,17 +70,13 @@ func readDocument(f *app.Fleet, item configitem.Item, files []string) (keeperapi
 	return d, err
 }
 
-// readLimited leaves the name out of its errors, because a user may have given a secret in its place.
-func readLimited(stdin io.Reader, name string, limit int64) ([]byte, error) {
-	if name == "-" {
-		return io.ReadAll(io.LimitReader(stdin, limit))
-	}
-	file, err := os.Open(name)
-	if path, ok := err.(*os.PathError); ok {
+// readItemFile leaves the name out of its errors, because a user may have given a secret in its place.
+func readItemFile(stdin io.Reader, name string) ([]byte, error) {
+	content, err := textfile.ReadArgument(name, stdin, textfile.BytesMax)
+	if path, ok := errors.AsType[*os.PathError](err); ok {
 		return nil, path.Err
 	}
-	defer file.Close()
-	return io.ReadAll(io.LimitReader(file, limit))
+	return content, err
 }
 
 func configSetCommand(e *app.Env) *cli.Command {

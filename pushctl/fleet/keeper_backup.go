@@ -13,6 +13,9 @@ import (
 	"github.com/urfave/cli/v2"
 )
 
+// backupBytesMax fits the largest state that keepers restore, and all documents, which are encoded as base64 twice.
+const backupBytesMax = 128 << 20
+
 func keeperBackupCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "backup", Usage: "back up the keepers' state to a file", UsageText: "pushctl keeper backup FILE|- [--passphrase-file FILE]",
@@ -74,12 +77,7 @@ func keeperRestore(f *app.Fleet, c *cli.Context) error {
 	if c.IsSet("if-rev") {
 		return app.Usagef("keeper restore: --if-rev is not supported; preview the restore with --dry-run")
 	}
-	var text []byte
-	if name := c.Args().First(); name == "-" {
-		text, err = textfile.ReadAll(f.In)
-	} else {
-		text, err = textfile.Read(name)
-	}
+	text, err := textfile.ReadTextArgument(c.Args().First(), f.In, backupBytesMax)
 	var file backupFile
 	if err == nil {
 		err = json.Unmarshal(text, &file)

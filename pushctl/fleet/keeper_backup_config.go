@@ -3,7 +3,6 @@ package fleet
 import (
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 
@@ -23,7 +22,7 @@ type backupFile struct {
 
 // readPassphrase also returns the passphrase without decoding, as release 0.3.0 used it.
 func readPassphrase(c *cli.Context) (passphrase, raw string, err error) {
-	text, err := os.ReadFile(c.String("passphrase-file"))
+	text, err := textfile.ReadRaw(c.String("passphrase-file"))
 	if err != nil {
 		return "", "", fmt.Errorf("--passphrase-file: %w", err)
 	}

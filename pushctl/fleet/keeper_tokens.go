@@ -117,7 +117,7 @@ func tokensAddTo(e *app.Env, c *cli.Context) error {
 // addToFile adds a line to a file of tokens. One that cannot be read as such is
 // left alone.
 func addToFile(path string, tok *keeperapi.Token) error {
-	saved, err := os.ReadFile(path)
+	saved, err := textfile.ReadRaw(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/internal/settings"
 	"github.com/pushfleet/pushfleet/internal/textfile"
+	"github.com/pushfleet/pushfleet/internal/tomltext"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/urfave/cli/v2"
 )
@@ -147,7 +148,7 @@ func quote(s string) string {
 // decodeKnobs reads a file. Names may be dotted, quoted or tables.
 func decodeKnobs(text string) (knobFile, error) {
 	var raw map[string]any
-	if _, err := toml.Decode(text, &raw); err != nil {
+	if _, err := tomltext.Decode([]byte(text), &raw); err != nil {
 		if p, ok := err.(toml.ParseError); ok {
 			return nil, fmt.Errorf("line %d: %s", p.Position.Line, p.Message)
 		}
@@ -320,13 +321,7 @@ func knobImport(f *app.Fleet, c *cli.Context) error {
 
 // readKnobs reads a file, or standard input for a dash.
 func readKnobs(f *app.Fleet, name string) (knobFile, error) {
-	var b []byte
-	var err error
-	if name == "-" {
-		b, err = textfile.ReadAll(f.In)
-	} else {
-		b, err = textfile.Read(name)
-	}
+	b, err := textfile.ReadTextArgument(name, f.In, textfile.BytesMax)
 	if err != nil {
 		return nil, fmt.Errorf("knob import: %w: use a file written by pushctl knob export", err)
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -75,7 +74,7 @@ func (r *reconciler) addTokens(ctx context.Context) error {
 }
 
 func (r *reconciler) addToken(ctx context.Context, file string, role keeperapi.Role, known []keeperapi.Token) error {
-	secret, err := textfile.ReadToken(os.ReadFile, filepath.Join(r.tokens, file))
+	secret, err := textfile.ReadToken(textfile.ReadRaw, filepath.Join(r.tokens, file))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	} else if err != nil {

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pki"
+	"github.com/pushfleet/pushfleet/internal/textfile"
 )
 
 const renewEvery = time.Minute
@@ -49,8 +49,8 @@ func (r *renewer) renew(ctx context.Context, name string, now time.Time) error {
 	if !now.Before(old.NotBefore) && old.NotAfter.Sub(now) > old.NotAfter.Sub(old.NotBefore)/3 {
 		return nil
 	}
-	cert, certErr := os.ReadFile(filepath.Join(r.ca, "tls.crt"))
-	key, keyErr := os.ReadFile(filepath.Join(r.ca, "tls.key"))
+	cert, certErr := textfile.ReadRaw(filepath.Join(r.ca, "tls.crt"))
+	key, keyErr := textfile.ReadRaw(filepath.Join(r.ca, "tls.key"))
 	if errors.Is(keyErr, fs.ErrNotExist) {
 		return errors.New("the CA's key is missing: delete the two TLS Secrets, run helm upgrade, and restart all pods")
 	}

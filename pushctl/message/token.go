@@ -12,7 +12,6 @@ import (
 	"encoding/json"
 	"encoding/pem"
 	"fmt"
-	"os"
 	"strings"
 	"time"
 
@@ -142,7 +141,7 @@ func secretOfNode(ctx context.Context, o *app.Options, claims jwt.MapClaims) (fi
 
 // readKey reads a private key in PEM, or a shared secret.
 func readKey(file string) (jwt.SigningMethod, any, error) {
-	data, err := os.ReadFile(file)
+	data, err := textfile.ReadRaw(file)
 	if err != nil {
 		return nil, nil, fmt.Errorf("key: %w", err)
 	}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"net"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/configitem"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/textfile"
 )
 
 // adoption is a node that was set up by hand, and becomes a host.
@@ -43,7 +43,7 @@ func (h *host) readAdoption() error {
 	}
 	for _, program := range []string{pushd, keeper} {
 		path := h.path("etc/default", program)
-		text, _ := os.ReadFile(path)
+		text, _ := textfile.ReadRaw(path)
 		if variable.Match(text) {
 			return fmt.Errorf("the variables in %s would override the new configuration: move them into %s first", path, h.config(program))
 		}
@@ -62,7 +62,7 @@ func (h *host) readAdoption() error {
 	if !exists(a.stateDir) {
 		return fmt.Errorf("there is no node to adopt in %s: set state_dir in %s, or leave out --adopt", a.stateDir, h.config(pushd))
 	}
-	text, _ := os.ReadFile(filepath.Join(a.stateDir, "fleet.json"))
+	text, _ := textfile.ReadRaw(filepath.Join(a.stateDir, "fleet.json"))
 	_ = json.Unmarshal(text, &a.fleet) // a node without keepers has none
 	h.adopted = a
 	return nil
@@ -94,7 +94,7 @@ func (h *host) adoptFleet(f *keeperapi.Founding, items map[string][]byte) error 
 		if path == "" || item == configitem.TokenKeys && f.Settings.JWTKeysURL != "" { // the item would replace the URL
 			continue
 		}
-		content, err := os.ReadFile(path)
+		content, err := textfile.ReadRaw(path)
 		if err == nil {
 			items[item], err = configitem.Check(item, append(items[item], content...))
 		}

@@ -32,7 +32,7 @@ type manifest struct {
 }
 
 func readPassphrase(file string) (string, error) {
-	text, err := os.ReadFile(file)
+	text, err := textfile.ReadRaw(file)
 	if err != nil {
 		return "", fmt.Errorf("cannot read the passphrase: %w: give --passphrase-file FILE; for the first backup of an upgraded host, run pushctl init there to create a passphrase", err)
 	}

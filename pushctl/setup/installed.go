@@ -9,12 +9,12 @@ import (
 	"os"
 	"strings"
 
-	tomlfile "github.com/BurntSushi/toml"
 	"github.com/urfave/cli/v2"
 
 	"github.com/pushfleet/pushfleet/internal/identity"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/textfile"
+	"github.com/pushfleet/pushfleet/internal/tomltext"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 )
 
@@ -40,7 +40,7 @@ func (h *host) readInstallation() error {
 	}
 	var found installation
 	if err == nil {
-		err = tomlfile.Unmarshal(text, &found)
+		_, err = tomltext.Decode(text, &found)
 	}
 	if err != nil {
 		return fmt.Errorf("cannot read %s: %w; correct the file", h.config(pushd), err)

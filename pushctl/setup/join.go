@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"strings"
 	"time"
@@ -36,7 +35,7 @@ The token contains the addresses of the keepers and identifies their CA. If TOKE
 		Action: e.Here(1, 1, func(o *app.Options, c *cli.Context) error {
 			text := c.Args().First()
 			if text == "-" {
-				b, err := textfile.ReadAll(io.LimitReader(o.In, 4096))
+				b, err := textfile.ReadTextArgument("-", o.In, textfile.BytesMax)
 				if err != nil {
 					return err
 				}

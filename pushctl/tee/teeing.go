@@ -254,7 +254,7 @@ func (t *teeing) secret(shadow *pushdapi.Client) ([]byte, error) {
 	if name == "" {
 		return joinedSecret(t.c.Context, shadow)
 	}
-	secret, err := os.ReadFile(name)
+	secret, err := textfile.ReadRaw(name)
 	if err == nil {
 		secret, err = textfile.SharedSecret(secret)
 	}

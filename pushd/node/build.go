@@ -2,12 +2,12 @@ package node
 
 import (
 	"context"
-	"os"
 	"path/filepath"
 	"slices"
 
 	"github.com/pushfleet/pushfleet/internal/build"
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/textfile"
 	"github.com/pushfleet/pushfleet/pushd/api"
 	"github.com/pushfleet/pushfleet/pushd/api/httpconn"
 	"github.com/pushfleet/pushfleet/pushd/api/private"
@@ -56,7 +56,7 @@ func (n *Node) build() error {
 	if err != nil {
 		return err
 	}
-	if n.tokens, err = n.cfg.Verifier(os.ReadFile, n.log); err != nil {
+	if n.tokens, err = n.cfg.Verifier(textfile.ReadRaw, n.log); err != nil {
 		return err
 	}
 	past, err := n.newHistory(clock)

@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"fmt"
-	"os"
 	"strings"
 	"sync"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/prom"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/textfile"
 	"github.com/pushfleet/pushfleet/keeper/member"
 	"github.com/pushfleet/pushfleet/keeper/store"
 	"github.com/pushfleet/pushfleet/pushd/cluster/follow"
@@ -46,7 +46,7 @@ func (n *Node) buildKeeper() error {
 		addresses, mode = []string{n.cfg.KeeperSocket()}, pushdapi.FollowEmbedded
 		n.keeper.inside = follow.NewInside(n.openMember, n.log)
 	}
-	o, err := n.cfg.KeeperClient(os.ReadFile)
+	o, err := n.cfg.KeeperClient(textfile.ReadRaw)
 	if err != nil {
 		return err
 	}

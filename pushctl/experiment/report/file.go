@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"os"
 
 	"github.com/pushfleet/pushfleet/internal/textfile"
 )
@@ -26,12 +25,7 @@ const reportMax = 64 << 20
 
 // Read reads a report from a file.
 func Read(path string) (*Report, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, fmt.Errorf("read report: %w", err)
-	}
-	defer f.Close()
-	data, err := io.ReadAll(io.LimitReader(f, reportMax))
+	data, err := textfile.ReadRawLimit(path, reportMax)
 	if err != nil {
 		return nil, fmt.Errorf("read report: %w", err)
 	}

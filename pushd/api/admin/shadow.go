@@ -4,16 +4,16 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"os"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/textfile"
 )
 
 func (a *API) teeSecret(*http.Request, url.Values) (any, error) {
 	if a.c.TeeSecretFile == "" {
 		return nil, refuse(http.StatusNotFound, "not_found", "%s was not set up with pushctl invite --shadow, so it has no secret for mirrored clients; pass --secret-file to pushctl tee", a.nodeName())
 	}
-	secret, err := os.ReadFile(a.c.TeeSecretFile)
+	secret, err := textfile.ReadRaw(a.c.TeeSecretFile)
 	if err != nil {
 		return nil, fmt.Errorf("read the secret for mirrored clients: %w", err)
 	}

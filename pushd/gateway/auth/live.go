@@ -35,7 +35,7 @@ type JWTOptions struct {
 	Leeway               time.Duration
 	KeysLater            bool // no key is needed at the start; see Replace
 
-	ReadFile func(string) ([]byte, error) // nil = os.ReadFile
+	ReadFile func(string) ([]byte, error) // nil = textfile.ReadRaw
 	Client   *http.Client                 // nil = one that trusts the system's roots
 	Log      *slog.Logger                 // nil = none
 	Now      func() time.Time             // nil = time.Now
@@ -83,7 +83,7 @@ type source struct {
 // is asked by Watch only.
 func NewJWT(o JWTOptions) (*JWT, error) {
 	if o.ReadFile == nil {
-		o.ReadFile = os.ReadFile
+		o.ReadFile = textfile.ReadRaw
 	}
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)

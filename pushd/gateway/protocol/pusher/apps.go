@@ -17,6 +17,7 @@ import (
 	"github.com/BurntSushi/toml"
 
 	"github.com/pushfleet/pushfleet/internal/origin"
+	"github.com/pushfleet/pushfleet/internal/tomltext"
 	"github.com/pushfleet/pushfleet/internal/webhook"
 )
 
@@ -80,7 +81,7 @@ var idForm = regexp.MustCompile(`^[A-Za-z0-9_.-]{1,128}$`)
 // error quotes a secret.
 func ParseApps(text []byte, declared []string) ([]*App, error) {
 	var tables map[string]*App
-	meta, err := toml.Decode(string(text), &tables)
+	meta, err := tomltext.Decode(text, &tables)
 	if syntax, ok := errors.AsType[toml.ParseError](err); ok {
 		return nil, fmt.Errorf("line %d is not valid TOML, or its value has the wrong type", syntax.Position.Line)
 	} else if err != nil {
