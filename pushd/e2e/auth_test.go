@@ -74,6 +74,7 @@ func sign(t *testing.T, m jwt.SigningMethod, key any, user string, life time.Dur
 // TestAuthTokens lets in who has a token of a key that the node knows, by each
 // way to present it, and nobody else.
 func TestAuthTokens(t *testing.T) {
+	t.Parallel()
 	k := makeKeys(t)
 	n := startPushd(t, append(k.flags, "--auth", "jwt")...)
 	base := "http://" + n.client[0] + "/connect"
@@ -154,6 +155,7 @@ func refused(t *testing.T, url, token string) (code, body string) {
 // TestAuthWebSocketSubprotocol: a browser cannot set a header on a WebSocket,
 // so the token comes as a subprotocol, which must not be selected.
 func TestAuthWebSocketSubprotocol(t *testing.T) {
+	t.Parallel()
 	k := makeKeys(t)
 	d := npmClients(t)
 	n := startPushd(t, append(k.flags, "--auth", "jwt")...)
@@ -177,6 +179,7 @@ func TestAuthWebSocketSubprotocol(t *testing.T) {
 
 // TestAuthExpiryEndsConnection: a connection does not outlive its token.
 func TestAuthExpiryEndsConnection(t *testing.T) {
+	t.Parallel()
 	k := makeKeys(t)
 	d := npmClients(t)
 	n := startPushd(t, append(k.flags, "--auth", "jwt", "--auth-jwt-leeway", "0s", "--knob", "heartbeat.ws.interval=1s")...)
@@ -200,6 +203,7 @@ func TestAuthExpiryEndsConnection(t *testing.T) {
 // TestAuthNoneStaysOnLoopback: an open gateway for everybody is refused in a
 // sentence that says what to do.
 func TestAuthNoneStaysOnLoopback(t *testing.T) {
+	t.Parallel()
 	f := func(flag, addr string) {
 		t.Helper()
 		p := launch(t, flag, addr, "--auth", "none")

@@ -10,6 +10,7 @@ import (
 // TestBrowser has one page of another origin hold a WebSocket, an EventSource
 // and a fetch stream at once.
 func TestBrowser(t *testing.T) {
+	t.Parallel()
 	d := openBrowser(t)
 	n := startPushd(t, "--cors-allow-origins", d.site)
 	d.do(map[string]any{"go": d.site + "/page.html?node=" + n.client[0]})
@@ -83,6 +84,7 @@ func browserCloses(t *testing.T, n *process, d *driver) {
 // TestBrowserOfUnknownOrigin is the counterpart: an origin that is not listed
 // may not read.
 func TestBrowserOfUnknownOrigin(t *testing.T) {
+	t.Parallel()
 	n := startPushd(t, "--cors-allow-origins", "https://shop.example")
 	f := func(origin, want string, status int) {
 		t.Helper()

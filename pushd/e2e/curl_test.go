@@ -66,6 +66,7 @@ func line(t *testing.T, lines <-chan string, prefix string) string {
 
 // TestCurlSSE reads each message before the next is sent: nothing is held back.
 func TestCurlSSE(t *testing.T) {
+	t.Parallel()
 	n := startPushd(t)
 	lines := curl(t, "-H", "Accept: text/event-stream", "http://"+n.client[0]+"/connect?user=a")
 	line(t, lines, "event: hello")
@@ -91,6 +92,7 @@ func TestCurlSSE(t *testing.T) {
 }
 
 func TestCurlStream(t *testing.T) {
+	t.Parallel()
 	n := startPushd(t)
 	lines := curl(t, "http://"+n.client[0]+"/connect?user=a&user=b")
 	line(t, lines, `{"type":"hello"`)
@@ -110,6 +112,7 @@ func TestCurlStream(t *testing.T) {
 // TestCurlPoll has one curl poll again and again over one connection. What is
 // sent between two polls is not lost, because each names its position.
 func TestCurlPoll(t *testing.T) {
+	t.Parallel()
 	n := startPushd(t)
 	base := "http://" + n.client[0] + "/connect?user=a&poll=30"
 	first := curl(t, base)
@@ -157,6 +160,7 @@ func wantLine(t *testing.T, lines <-chan string, prefix, want string) {
 
 // TestCurlPollTimesOut: a poll that gets nothing ends by itself.
 func TestCurlPollTimesOut(t *testing.T) {
+	t.Parallel()
 	n := startPushd(t)
 	lines := curl(t, "-w", "status %{http_code}\\n", "http://"+n.client[0]+"/connect?user=a&poll=1")
 	line(t, lines, `{"type":"hello"`)
@@ -167,6 +171,7 @@ func TestCurlPollTimesOut(t *testing.T) {
 
 // TestCurlServerAPI sends as the page for servers shows it.
 func TestCurlServerAPI(t *testing.T) {
+	t.Parallel()
 	n := startPushd(t)
 	lines := curl(t, "http://"+n.client[0]+"/connect?user=alice")
 	line(t, lines, `{"type":"hello"`)

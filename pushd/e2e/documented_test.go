@@ -10,6 +10,7 @@ import (
 // TestDocumentedClient runs the client of docs/protocol/clients.md: one whose token ends comes
 // back with a new one, and one that a full node keeps out backs off.
 func TestDocumentedClient(t *testing.T) {
+	t.Parallel()
 	node := tool(t, "node")
 	modules(t)
 	k := makeKeys(t)

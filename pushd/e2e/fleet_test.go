@@ -18,6 +18,7 @@ import (
 // TestUpgradeKeepsTheEngine where it is, so that other nodes are back after a moment, and
 // what is published meanwhile reaches their users.
 func TestUpgradeKeepsTheEngine(t *testing.T) {
+	t.Parallel()
 	keepers := testkeeper.Start(t, 1, nil)
 	b := newBuilds(t)
 	start := func(name, program string, more ...string) (*process, string) {

@@ -132,6 +132,7 @@ func certify(t *testing.T, dir string, key crypto.Signer) (ca, pair string) {
 // TestHAProxyWebSocket connects wss:// clients from an address of their own
 // through both frontends. The node must name that address, not the proxy's.
 func TestHAProxyWebSocket(t *testing.T) {
+	t.Parallel()
 	h := startHAProxy(t)
 	d := npmClients(t, "CA="+h.ca)
 	f := func(client, addr, source string) {
@@ -172,6 +173,7 @@ func wantPeer(t *testing.T, n *process, user, ip string) {
 // TestHAProxyIsNotBuffering reads each message before the next is sent, over
 // HTTP/1.1 and HTTP/2.
 func TestHAProxyIsNotBuffering(t *testing.T) {
+	t.Parallel()
 	h := startHAProxy(t)
 	f := func(user, addr, version, source string, header ...string) {
 		t.Helper()
@@ -206,6 +208,7 @@ func TestHAProxyIsNotBuffering(t *testing.T) {
 // TestHAProxyPassesOnThatTheNodeIsFull: what a node says before it has read the request
 // is lost, and HAProxy makes a 502 of it.
 func TestHAProxyPassesOnThatTheNodeIsFull(t *testing.T) {
+	t.Parallel()
 	h := startHAProxy(t)
 	if _, err := h.node.API.SetKnob(t.Context(), "conns.max", pushdapi.KnobSet{Value: "1", Why: "test"}); err != nil {
 		t.Fatal(err)
@@ -222,6 +225,7 @@ func TestHAProxyPassesOnThatTheNodeIsFull(t *testing.T) {
 // TestHAProxyEndsRequestsByAnEmptyFrame: some HTTP/2 clients say in a frame of its
 // own that a GET has no body, and HAProxy makes that a chunked body of nothing.
 func TestHAProxyEndsRequestsByAnEmptyFrame(t *testing.T) {
+	t.Parallel()
 	h := startHAProxy(t)
 	ca, err := os.ReadFile(h.ca)
 	if err != nil {
@@ -250,6 +254,7 @@ func TestHAProxyEndsRequestsByAnEmptyFrame(t *testing.T) {
 // TestProxyHeaderIsDemanded: who connects to the proxy's listener directly is
 // turned away, and a header from an address that is not trusted too.
 func TestProxyHeaderIsDemanded(t *testing.T) {
+	t.Parallel()
 	n := startPushd(t, "--listen-proxy", "127.0.0.1:0", "--proxy-trusted", "127.0.0.77")
 	f := func(source, first string) {
 		t.Helper()

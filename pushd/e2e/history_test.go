@@ -8,6 +8,7 @@ import (
 )
 
 func TestMessageHistorySurvivesAnUpgrade(t *testing.T) {
+	t.Parallel()
 	p := startPushd(t)
 	dial(t, p, "user=ann").opened()
 	if _, err := p.API.Send(t.Context(), pushdapi.Send{Users: []string{"ann", "bob"}, ID: "order-9", Data: []byte(`"paid"`)}); err != nil {

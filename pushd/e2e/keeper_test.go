@@ -15,6 +15,7 @@ import (
 // restarts the program in both ways: after an orderly stop the knob is as it
 // was, after a death right behind the change it is as before that.
 func TestKeeperInside(t *testing.T) {
+	t.Parallel()
 	dir := shortDir(t)
 	start := func() (*process, *keeperapi.Client) {
 		t.Helper()
@@ -77,6 +78,7 @@ func TestKeeperInside(t *testing.T) {
 // TestStartWithDeadKeepers has the program serve although nobody answers where
 // its keepers should be.
 func TestStartWithDeadKeepers(t *testing.T) {
+	t.Parallel()
 	p := startPushd(t, "--keeper", "127.0.0.1:1", "--keeper", "127.0.0.1:2")
 	if f := follows(t, p); f.Connected || f.Mode != pushdapi.FollowKeepers {
 		t.Errorf("follows %+v", f)

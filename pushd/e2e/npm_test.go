@@ -28,6 +28,7 @@ func openWS(d *driver, client, url string) {
 
 // TestNpmWS checks the WebSocket side of the protocol with the ws module.
 func TestNpmWS(t *testing.T) {
+	t.Parallel()
 	d := npmClients(t)
 	n := startPushd(t, "--knob", "heartbeat.ws.interval=1s")
 	url := "ws://" + n.client[0] + "/connect?user=a"
@@ -72,6 +73,7 @@ func TestNpmWS(t *testing.T) {
 
 // TestNpmWSCloseCodes checks what the module is told when the node hangs up.
 func TestNpmWSCloseCodes(t *testing.T) {
+	t.Parallel()
 	d := npmClients(t)
 	n := startPushd(t)
 	f := func(client string, command map[string]any, code int, text string) {
@@ -103,6 +105,7 @@ func TestNpmWSCloseCodes(t *testing.T) {
 // TestNpmWSBinary: commands are text; a binary one is refused in words and the
 // connection lives on.
 func TestNpmWSBinary(t *testing.T) {
+	t.Parallel()
 	d := npmClients(t)
 	n := startPushd(t)
 	openWS(d, "a", "ws://"+n.client[0]+"/connect?user=a")
@@ -118,6 +121,7 @@ func TestNpmWSBinary(t *testing.T) {
 
 // TestNpmWSResume comes back with ?last= as docs/protocol.md shows it.
 func TestNpmWSResume(t *testing.T) {
+	t.Parallel()
 	d := npmClients(t)
 	n := startPushd(t)
 	url := "ws://" + n.client[0] + "/connect?user=a&resume=1"
@@ -146,6 +150,7 @@ func TestNpmWSResume(t *testing.T) {
 
 // TestNpmEventSource is cut off twice and misses nothing.
 func TestNpmEventSource(t *testing.T) {
+	t.Parallel()
 	d := npmClients(t)
 	n := startPushd(t)
 	d.do(map[string]any{"do": "sse", "client": "es", "url": "http://" + n.client[0] + "/connect?user=a"})

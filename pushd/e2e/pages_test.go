@@ -50,6 +50,7 @@ func (b *browser) told(client string, want ...string) {
 // TestPagesLearnWhatHappened: whatever goes wrong, a page is told so by what a
 // browser lets it see.
 func TestPagesLearnWhatHappened(t *testing.T) {
+	t.Parallel()
 	b := openBrowser(t)
 	k := makeKeys(t)
 	n := startPushd(t, append(k.flags, "--auth", "jwt", "--cors-allow-origins", b.site)...)
@@ -88,6 +89,7 @@ func TestPagesLearnWhatHappened(t *testing.T) {
 // TestSleepingPage: the machine of a page sleeps for longer than the node waits. Once
 // awake the page learns that its connection has ended, and then what it has missed.
 func TestSleepingPage(t *testing.T) {
+	t.Parallel()
 	b := openBrowser(t)
 	n := startPushd(t, "--knob", "heartbeat.ws.interval=1s", "--knob", "heartbeat.ws.timeout=3s")
 	url := "ws://" + n.client[0] + "/connect?user=ann&ping=text&resume=1&last="

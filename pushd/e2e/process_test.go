@@ -67,6 +67,11 @@ func launch(t testing.TB, flags ...string) *process {
 
 func launchAt(t testing.TB, program string, flags ...string) *process {
 	t.Helper()
+	return launchWithEnv(t, nil, program, flags...)
+}
+
+func launchWithEnv(t testing.TB, env []string, program string, flags ...string) *process {
+	t.Helper()
 	dir := shortDir(t)
 	all := append([]string{"--listen", "127.0.0.1:0", "--private", "127.0.0.1:0", "--admin-socket", filepath.Join(dir, "admin.sock"),
 		"--state-dir", dir, "--node-name", "e2e", "--log-format", "json", "--knob", "drain.window=0s",
@@ -75,7 +80,7 @@ func launchAt(t testing.TB, program string, flags ...string) *process {
 		all = append(all, "--keeper", "off") // several nodes share this machine
 	}
 	cmd := exec.Command(program, all...)
-	cmd.Env = append(os.Environ(), "PUSHD_CONFIG=/dev/null")
+	cmd.Env = slices.Concat(os.Environ(), env, []string{"PUSHD_CONFIG=/dev/null"})
 	p := &process{Process: testprogram.Spawn(t, cmd), t: t}
 	t.Cleanup(p.stop)
 	return p

@@ -50,6 +50,7 @@ func follow(t *testing.T, args ...string) (lines <-chan string, end func(interru
 
 // TestPushctlListen receives over each transport, through a break.
 func TestPushctlListen(t *testing.T) {
+	t.Parallel()
 	n := startPushd(t)
 	for _, proto := range []string{"ws", "sse", "stream", "poll"} {
 		t.Run(proto, func(t *testing.T) {
@@ -84,6 +85,7 @@ func TestPushctlListen(t *testing.T) {
 
 // TestPushctlListenKicked: who is kicked does not come back, and says so.
 func TestPushctlListenKicked(t *testing.T) {
+	t.Parallel()
 	n := startPushd(t)
 	_, end := follow(t, "listen", "a", "--addr", n.client[0], "-o", "ndjson")
 	online(t, n.API, "a")
@@ -96,6 +98,7 @@ func TestPushctlListenKicked(t *testing.T) {
 
 // TestPushctlTrace sees one message from the offer to the socket.
 func TestPushctlTrace(t *testing.T) {
+	t.Parallel()
 	n := startPushd(t)
 	lines := curl(t, "http://"+n.client[0]+"/connect?user=a")
 	line(t, lines, `{"type":"hello"`)

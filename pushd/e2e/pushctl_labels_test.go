@@ -14,6 +14,7 @@ import (
 )
 
 func TestLabelsSurviveAnUpgradeAndReachTheBundle(t *testing.T) {
+	t.Parallel()
 	n := startPushd(t)
 	open := func(version string) io.Closer {
 		response, err := http.Get("http://" + n.client[0] + "/connect?user=u&group=news&network=wifi&client=shop&version=" + version)

@@ -49,6 +49,7 @@ func wantText(t testing.TB, what, text string, parts ...string) {
 // read and has a backlog. top shows it first, conn says that it is the client,
 // and closed still knows it after a kick.
 func TestPushctlFindsTheSlowReader(t *testing.T) {
+	t.Parallel()
 	const conns = 200
 	n := startPushd(t)
 	startHerd(t, n.client[0], swarm.Options{Conns: conns, Protos: evenly(push.ProtoWS, push.ProtoSSE, push.ProtoStream)})
@@ -125,6 +126,7 @@ func TestPushctlFindsTheSlowReader(t *testing.T) {
 
 // TestPushctlKnob turns a knob and sees that it acts on connections that exist.
 func TestPushctlKnob(t *testing.T) {
+	t.Parallel()
 	n := startPushd(t)
 	startHerd(t, n.client[0], swarm.Options{Conns: 1, Profiles: swarm.Mix[swarm.Profile]{{What: swarm.Stalled, Part: 1}},
 		User: func(int) string { return "sleeper" }})
@@ -176,6 +178,7 @@ func TestPushctlKnob(t *testing.T) {
 
 // TestPushctlByHand sends, broadcasts, kicks and fetches what is inside.
 func TestPushctlByHand(t *testing.T) {
+	t.Parallel()
 	n := startPushd(t)
 	lines := curl(t, "http://"+n.client[0]+"/connect?user=alice&group=ops")
 	line(t, lines, `{"type":"hello"`)
@@ -251,6 +254,7 @@ func exitCode(t testing.TB, err error) int {
 
 // TestPushctlExitCodes: 0 fine, 1 failed, 2 wrong usage, 3 some nodes silent.
 func TestPushctlExitCodes(t *testing.T) {
+	t.Parallel()
 	n := startPushd(t)
 	down := startPushd(t)
 	down.signal(9)

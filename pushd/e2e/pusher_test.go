@@ -32,6 +32,7 @@ func pusherApps(t testing.TB, more string) []string {
 // TestPusherSDKs runs pusher.mjs, which uses the unmodified packages pusher-js, laravel-echo and pusher, against
 // three nodes. The script reads the webhooks, upgrades nodes and kills a node through a server of this test.
 func TestPusherSDKs(t *testing.T) {
+	t.Parallel()
 	node := tool(t, "node")
 	modules(t)
 	var (

@@ -70,6 +70,7 @@ func (i *issuer) token(conn int) string {
 // TestKeyRotation lets 10,000 clients in while the keys of their tokens change
 // again and again, each used the moment it is published. Not one is refused.
 func TestKeyRotation(t *testing.T) {
+	t.Parallel()
 	f := func(keys string, rotations int, i *issuer) {
 		t.Helper()
 		i.t = t

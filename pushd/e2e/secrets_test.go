@@ -26,6 +26,7 @@ import (
 // TestSecretsStaySecret plants tokens and a key, uses them rightly and wrongly, and
 // looks for them in all that a node tells, writes and records.
 func TestSecretsStaySecret(t *testing.T) {
+	t.Parallel()
 	k, dir, token := makeKeys(t), shortDir(t), rand.Text()
 	tokens := filepath.Join(t.TempDir(), "tokens")
 	if err := os.WriteFile(tokens, keeperapi.FormatTokens([]keeperapi.Token{{Name: "shop", Role: keeperapi.RoleOperate, Hash: keeperapi.HashToken(token)}}), 0o600); err != nil {

@@ -41,6 +41,7 @@ type soakReport struct {
 // second for a minute. Not one may be lost, doubled or out of order, and the
 // node may not grow. How fast it was is only told: this machine may be busy.
 func TestClassicJob(t *testing.T) {
+	t.Parallel()
 	if raceBuild {
 		t.Skip("the race detector changes nothing in the programs that run here, and the test process only watches")
 	}

@@ -82,6 +82,7 @@ func (f *farewells) hooks() swarm.Hooks {
 // TestStopSaysGoodbye: SIGTERM lets 2,000 clients go, each with a drain frame
 // and then close 1012, within the window, and nothing that was sent is lost.
 func TestStopSaysGoodbye(t *testing.T) {
+	t.Parallel()
 	const conns = 2000
 	n := startPushd(t, "--knob", "drain.window=2s")
 	var f farewells
@@ -131,6 +132,7 @@ func TestStopSaysGoodbye(t *testing.T) {
 
 // TestSecondSignalEndsAtOnce: whoever asks twice does not want to wait.
 func TestSecondSignalEndsAtOnce(t *testing.T) {
+	t.Parallel()
 	n := startPushd(t, "--knob", "drain.window=10m")
 	startHerd(t, n.client[0], swarm.Options{Conns: 50})
 	n.signal(syscall.SIGTERM)
@@ -147,6 +149,7 @@ func TestSecondSignalEndsAtOnce(t *testing.T) {
 // TestKilledNodeLeavesNothingInTheWay: the admin socket of a dead node is
 // taken over, that of a living one is not, nor are its ports.
 func TestKilledNodeLeavesNothingInTheWay(t *testing.T) {
+	t.Parallel()
 	dead := startPushd(t)
 	dead.signal(syscall.SIGKILL)
 	dead.exit()
@@ -178,6 +181,7 @@ func TestKilledNodeLeavesNothingInTheWay(t *testing.T) {
 // The log of a running process tells more, and less, as soon as its knob is
 // turned. The setting --log-level is where it begins.
 func TestLogLevelIsTurned(t *testing.T) {
+	t.Parallel()
 	p := startPushd(t, "--log-level", "info")
 	set := func(name, value, why string) { // logged as info, with why
 		t.Helper()

@@ -119,6 +119,7 @@ func (l *follower) take(text []byte) {
 // TestStoredMessagesArrive ends the node in every way while messages are stored: each
 // comes to its user at least once, and in order.
 func TestStoredMessagesArrive(t *testing.T) {
+	t.Parallel()
 	b := newBuilds(t)
 	dir := shortDir(t)
 	flags := []string{"--inbox", "1", "--state-dir", dir, "--auth", "none", "--knob", "inbox.messages_max=1000"} // a client may be behind by all

@@ -49,6 +49,7 @@ func startTLSBoth(t *testing.T, flags ...string) (n *process, ca string) {
 // TestTLSClients has programs that use other libraries read a stream, each message
 // before the next is sent.
 func TestTLSClients(t *testing.T) {
+	t.Parallel()
 	for _, own := range ownRecords {
 		n, ca := startTLSBoth(t, "--knob", "tls.own_records="+own)
 		for name, read := range map[string]func(t *testing.T, ca, version, url string) <-chan string{
@@ -124,6 +125,7 @@ func readByGo(t *testing.T, ca, version, url string) <-chan string {
 // TestTLSWithOpenSSLPolls polls again and again on one connection, by TLS as it is
 // and as it was, and changes keys in between where there is a way to.
 func TestTLSWithOpenSSLPolls(t *testing.T) {
+	t.Parallel()
 	for _, own := range ownRecords {
 		n, ca := startTLSBoth(t, "--knob", "tls.own_records="+own)
 		f := func(name, signed string, newKeys []string, args ...string) {
@@ -154,6 +156,7 @@ func TestTLSWithOpenSSLPolls(t *testing.T) {
 // TestTLSTellsTheEnd: a client that asks for nothing, or for nothing more, is told that
 // the node ends the connection, not somebody who has cut the line.
 func TestTLSTellsTheEnd(t *testing.T) {
+	t.Parallel()
 	for _, own := range ownRecords {
 		_, ca, addr := startTLS(t, "--knob", "tls.own_records="+own, "--knob", "handshake.timeout=1s")
 		for _, request := range []string{"", "GET /connect?user=a&poll=1 HTTP/1.1\r\nHost: push.test\r\n\r\n"} {
@@ -180,6 +183,7 @@ func openssl(t *testing.T, addr, ca string, args ...string) (in io.Writer, lines
 // TestTLSKeepsItsPlace: who has begun to shake hands does not give way to those who come
 // later, or a storm would let nobody in.
 func TestTLSKeepsItsPlace(t *testing.T) {
+	t.Parallel()
 	n, _, addr := startTLS(t, "--loops", "1", "--knob", "handshake.pending_max=16", "--knob", "handshake.timeout=1m")
 	c, err := tls.Dial("tcp", addr, &tls.Config{InsecureSkipVerify: true})
 	if err != nil {
@@ -202,6 +206,7 @@ func TestTLSKeepsItsPlace(t *testing.T) {
 
 // TestTLSWithManyClients has pushctl open them all at once.
 func TestTLSWithManyClients(t *testing.T) {
+	t.Parallel()
 	for _, own := range ownRecords {
 		n, _, addr := startTLS(t, "--knob", "tls.own_records="+own)
 		out := ctl(t, n, "bench", "soak", "--addr", addr, "--tls", "--ramp", "max", "--conns", "200", "--proto", "ws,sse,stream",
@@ -212,6 +217,7 @@ func TestTLSWithManyClients(t *testing.T) {
 
 // TestTLSWithABrowser has a page hold each sort of connection by TLS.
 func TestTLSWithABrowser(t *testing.T) {
+	t.Parallel()
 	b := openBrowser(t)
 	for _, own := range ownRecords {
 		n, _ := startTLSBoth(t, "--knob", "tls.own_records="+own, "--cors-allow-origins", b.site)
@@ -243,6 +249,7 @@ func TestTLSWithABrowser(t *testing.T) {
 // node's are full and its queue has dropped. It then gets each message or is told that
 // it does not.
 func TestTLSSlowClient(t *testing.T) {
+	t.Parallel()
 	for _, own := range ownRecords {
 		n, ca, addr := startTLS(t, "--knob", "tls.own_records="+own, "--knob", "queue.messages_max=100")
 		d := npmClients(t, "CA="+ca)

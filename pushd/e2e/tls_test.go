@@ -18,6 +18,7 @@ func startTLS(t *testing.T, flags ...string) (n *process, ca, addr string) {
 }
 
 func TestTLSWithCurl(t *testing.T) {
+	t.Parallel()
 	n, ca, addr := startTLS(t)
 	for i, version := range [][]string{{"--tls-max", "1.2"}, {"--tlsv1.3"}} {
 		f := func(user, query string, header ...string) <-chan string {
@@ -45,6 +46,7 @@ func TestTLSWithCurl(t *testing.T) {
 // TestTLSWithOpenSSL asks on one connection after the other with a session that
 // the first was given.
 func TestTLSWithOpenSSL(t *testing.T) {
+	t.Parallel()
 	_, ca, addr := startTLS(t)
 	session := shortDir(t) + "/session"
 	f := func(want string, args ...string) {

@@ -19,6 +19,7 @@ import (
 // TestTwoNodesShareNothing has two nodes in this process, each with clients of
 // the same names.
 func TestTwoNodesShareNothing(t *testing.T) {
+	t.Parallel()
 	start := func(name string) *testnode.Node {
 		return testnode.Start(t, func(c *config.Config) { c.NodeName = name })
 	}

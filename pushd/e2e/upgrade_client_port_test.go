@@ -21,6 +21,7 @@ import (
 
 // Back ends keep their connections to the client port through upgrades, and each request is published once.
 func TestUpgradeKeepsRequestsOnTheClientPort(t *testing.T) {
+	t.Parallel()
 	_, pair := certificate(t, shortDir(t))
 	tokens := filepath.Join(t.TempDir(), "tokens")
 	err := os.WriteFile(tokens, keeperapi.FormatTokens([]keeperapi.Token{{Name: "shop", Hash: keeperapi.HashToken("shop"), Role: keeperapi.RolePublish}}), 0o600)

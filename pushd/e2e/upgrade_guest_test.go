@@ -9,6 +9,7 @@ import (
 )
 
 func TestGuestStaysAGuestAfterAnUpgrade(t *testing.T) {
+	t.Parallel()
 	p := startPushd(t, "--knob", "groups.public=news")
 	guest := dialWS(t, p, "guest=1&subscribe=news")
 	p.upgradeAndWait()

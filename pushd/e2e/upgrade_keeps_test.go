@@ -117,6 +117,7 @@ func (p *process) send(user, id, data string) *pushdapi.Result {
 // TestUpgradeKeeps looks at what is in an odd state when the program changes, to another
 // build, from an earlier release, and back to it.
 func TestUpgradeKeeps(t *testing.T) {
+	t.Parallel()
 	b := newBuilds(t)
 	t.Run("build", func(t *testing.T) { upgradeKeeps(t, b, b.versions[0], b.versions[1]) })
 	t.Run("group log", func(t *testing.T) { upgradeKeepsGroupLog(t, b) })
@@ -256,6 +257,7 @@ func conn(t *testing.T, hello string) string {
 // TestUpgradeRefused changes to a program that cannot go on with some clients, here since
 // its configuration has no TLS any more. The one before tells them to come back.
 func TestUpgradeRefused(t *testing.T) {
+	t.Parallel()
 	dir := shortDir(t)
 	_, pair := certificate(t, dir)
 	file := filepath.Join(dir, "pushd.toml")

@@ -18,6 +18,7 @@ import (
 // record of TLS that a socket has taken in part, what is sealed behind it and what is
 // not go on where they were.
 func TestUpgradeSlowClient(t *testing.T) {
+	t.Parallel()
 	_, pair := certificate(t, shortDir(t))
 	b := newBuilds(t)
 	p := serving(t, launchAt(t, b.installed, "--listen-tls", "127.0.0.1:0", "--tls-cert", pair, "--tls-key", pair,

@@ -189,6 +189,7 @@ func secure(p *process) func(*swarm.Options) {
 // TestUpgradeUnderTraffic goes to and fro between two builds: no client notices, no
 // message is lost, doubled or out of order, and every back end has its answer.
 func TestUpgradeUnderTraffic(t *testing.T) {
+	t.Parallel()
 	_, pair := certificate(t, shortDir(t))
 	for _, kind := range []struct {
 		name  string
@@ -244,6 +245,7 @@ func wantUpgradeInTimeline(t *testing.T, p *process) {
 // stay with one that lives, or are told that it is over; nothing comes twice, and
 // whoever lives serves.
 func TestUpgradeKilled(t *testing.T) {
+	t.Parallel()
 	b := newBuilds(t, "plant")
 	for _, c := range []struct {
 		die   string
@@ -263,8 +265,7 @@ func TestUpgradeKilled(t *testing.T) {
 		{"old-told,new-took", false, false},
 	} {
 		t.Run(c.die, func(t *testing.T) {
-			t.Setenv("PUSHD_PLANT_DEATH", c.die)
-			p := serving(t, launchAt(t, b.installed, "--loops", "2"))
+			p := serving(t, launchWithEnv(t, []string{"PUSHD_PLANT_DEATH=" + c.die}, b.installed, "--loops", "2"))
 			p.killed = true
 			f := startTraffic(t, p, 200, 1000)
 			eventually(t, "traffic flows", func() bool { return f.delivered.Load() > 50 })

@@ -9,6 +9,7 @@ import (
 
 // TestWakeExample runs the test of examples/wake, which starts its own node and stand-ins for the push services.
 func TestWakeExample(t *testing.T) {
+	t.Parallel()
 	cmd := exec.CommandContext(t.Context(), tool(t, "node"), "--test-reporter=spec", "test/wake.test.mjs")
 	cmd.Dir = "../../examples/wake"
 	if _, err := os.Stat(filepath.Join(cmd.Dir, "node_modules", "web-push")); err != nil {

@@ -22,10 +22,12 @@ func (f importerFunc) Import(path string) (*types.Package, error) { return f(pat
 // TestProgramsTypeCheckForArm64 finds what would break ARCH=arm64, such as a system call that only
 // amd64 has. It skips the function bodies of libraries, and takes seconds where a cross build takes minutes.
 func TestProgramsTypeCheckForArm64(t *testing.T) {
+	t.Parallel()
 	typeCheck(t, "linux", "internal/rawsys", "./pushd", "./keeper", "./pushctl")
 }
 
 func TestPushctlTypeChecksForLaptops(t *testing.T) {
+	t.Parallel()
 	typeCheck(t, "darwin", "internal/osfile", "./pushctl")
 	typeCheck(t, "windows", "internal/osfile", "./pushctl")
 }

@@ -7,6 +7,7 @@ import (
 )
 
 func TestTimerBackupRestoresAfterPurge(t *testing.T) {
+	t.Parallel()
 	m := install(t)
 	m.run(`test -z "$(dpkg-query -W -f '${Conffiles}' pushfleet)" && pushfleetd --help`)
 	m.run("ip addr add 10.99.0.1/32 dev lo")

@@ -19,6 +19,7 @@ import (
 )
 
 func TestImageIsReproducible(t *testing.T) {
+	t.Parallel()
 	if _, err := sh(`cmp "$1" "$2"`, built(t, "image.tar"), built(t, "image-again.tar")); err != nil {
 		t.Error(err)
 	}
@@ -27,6 +28,7 @@ func TestImageIsReproducible(t *testing.T) {
 // TestImage starts the image as a careful cluster does: as nobody, without any
 // capability, on a root that cannot be written. runsc brings a kernel of its own.
 func TestImage(t *testing.T) {
+	t.Parallel()
 	if os.Geteuid() != 0 {
 		t.Skip("containers need root")
 	}

@@ -9,6 +9,7 @@ import (
 )
 
 func TestInstalledPackageStartsWhenAsked(t *testing.T) {
+	t.Parallel()
 	m := install(t)
 	if s, _ := m.try("systemctl is-active pushd keeper"); strings.Contains(s, "\nactive") || strings.HasPrefix(s, "active") {
 		t.Errorf("started without being asked: %s", s)
@@ -49,6 +50,7 @@ func testJournalHasFieldsAndPriorities(t *testing.T, m *machine) {
 }
 
 func TestWrongConfigurationIsSaidOnceAndNotTriedAgain(t *testing.T) {
+	t.Parallel()
 	m := install(t)
 	m.run(`echo 'listen = ["0.0.0.0:7400"]' >>/etc/pushd/pushd.toml`)
 	if out, err := m.try("systemctl start pushd"); err == nil {
@@ -62,6 +64,7 @@ func TestWrongConfigurationIsSaidOnceAndNotTriedAgain(t *testing.T) {
 }
 
 func TestConfigurationOutlivesAnUpgradeAndNothingAPurge(t *testing.T) {
+	t.Parallel()
 	m := install(t)
 	m.run(`systemctl enable --now pushd
 systemctl enable pushd@2
@@ -108,6 +111,7 @@ sed -i 's/^#node_name = .*/node_name = "mine"/' /etc/pushd/pushd.toml`)
 // TestUpgradeOfAReleaseThatCannotHandOver upgrades with a client connected, first
 // as an administrator who has set nothing and then as one who wants restarts.
 func TestUpgradeOfAReleaseThatCannotHandOver(t *testing.T) {
+	t.Parallel()
 	needsRelease(t, "0.1.0")
 	m := boot(t)
 	m.says(shortDrain+`dpkg -i /srv/0.1.0.deb

@@ -9,6 +9,7 @@ import (
 )
 
 func TestThreeInstancesShareAPortAndAKeeper(t *testing.T) {
+	t.Parallel()
 	m := install(t)
 	m.run("systemctl start keeper && systemctl start pushd@1 pushd@2 pushd@3")
 	m.says("systemctl is-active pushd@1 pushd@2 pushd@3 keeper", "active\nactive\nactive\nactive")
@@ -41,6 +42,7 @@ func TestThreeInstancesShareAPortAndAKeeper(t *testing.T) {
 }
 
 func TestInstanceDoesNotTakeUsersFromAPushdThatSharesNothing(t *testing.T) {
+	t.Parallel()
 	m := install(t)
 	m.run("systemctl start pushd")
 	if out, err := m.try("timeout 5 systemctl start pushd@1"); err == nil {

@@ -25,6 +25,7 @@ func (m *machine) open(flags string) int {
 }
 
 func TestClientsComeBackAfterARestartAndAnUpgrade(t *testing.T) {
+	t.Parallel()
 	m := install(t)
 	m.run(`echo 'PUSHD_KNOB=drain.window=500ms' >>/etc/default/pushd; systemctl enable --now pushd.socket; systemctl start pushd`)
 	load := m.command("exec pushctl bench flood --conns 300 --reconnect --for 10m")

@@ -8,6 +8,7 @@ import (
 )
 
 func TestLintianHasNothingToSay(t *testing.T) {
+	t.Parallel()
 	needs(t)
 	lintian, err := exec.LookPath("lintian")
 	if err != nil {
@@ -21,6 +22,7 @@ func TestLintianHasNothingToSay(t *testing.T) {
 
 // A minimal system has no CA certificates, and could not verify an ACME server.
 func TestPackageDependsOnCACertificates(t *testing.T) {
+	t.Parallel()
 	needs(t)
 	if _, err := sh(`dpkg-deb --field "$1" Depends | grep -w ca-certificates`, built(t, "pushfleet.deb")); err != nil {
 		t.Error(err)
@@ -28,6 +30,7 @@ func TestPackageDependsOnCACertificates(t *testing.T) {
 }
 
 func TestPackageHasManualAlertsAndDashboards(t *testing.T) {
+	t.Parallel()
 	needs(t)
 	const script = `
 dpkg-deb -x "$1" "$2"

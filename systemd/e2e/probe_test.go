@@ -9,6 +9,7 @@ import (
 
 // The container has its own process IDs, which rules out cpu, sched and kernel locks. pushctl/e2e covers those.
 func TestProbeService(t *testing.T) {
+	t.Parallel()
 	m := boot(t, "--capability=CAP_BPF,CAP_PERFMON", "--system-call-filter=bpf perf_event_open")
 	m.run("dpkg -i /mnt/old.deb; systemctl start pushd")
 	if out, err := m.try("systemd-analyze verify --man=no pushctl-probe.socket pushctl-probe@1.service"); err != nil || out != "" {

@@ -7,6 +7,7 @@ import (
 )
 
 func TestReloadReadsTheEnvironmentFile(t *testing.T) {
+	t.Parallel()
 	m := install(t)
 	m.run("echo PUSHD_HOST=old.example >/etc/default/pushd; systemctl start pushd")
 	m.run("echo PUSHD_HEALTH=127.0.0.1:7404 >/etc/default/pushd; chmod 600 /etc/default/pushd; systemctl reload pushd")

@@ -24,6 +24,7 @@ func (m *machine) serving() bool {
 }
 
 func TestSocketStartsPushdAndOutlivesIt(t *testing.T) {
+	t.Parallel()
 	m := install(t)
 	m.run("systemctl enable --now pushd.socket")
 	if s := m.show("pushd", "ActiveState"); s != "inactive" {
@@ -57,6 +58,7 @@ wait`)
 }
 
 func TestPublicSocketNeedsAuth(t *testing.T) {
+	t.Parallel()
 	m := install(t)
 	// As the unit says how to change the address.
 	m.run(`mkdir -p /etc/systemd/system/pushd.socket.d

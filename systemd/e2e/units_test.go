@@ -13,6 +13,7 @@ const exposureMax = 1.6
 
 // TestUnits runs the tests that can share one container. Only the last one changes the configuration of pushd.
 func TestUnits(t *testing.T) {
+	t.Parallel()
 	m := install(t)
 	f := func(name string, test func(*testing.T, *machine)) {
 		t.Run(name, func(sub *testing.T) {

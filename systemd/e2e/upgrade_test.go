@@ -70,6 +70,7 @@ func TestSupervisionAfterAnUpgrade(t *testing.T) {
 }
 
 func TestSupervisionWhileTheOldProcessRuns(t *testing.T) {
+	t.Parallel()
 	m := install(t)
 	m.run(shortDrain + "systemctl daemon-reload; systemctl start pushd")
 	m.drains(reloadSlowly + "systemctl stop --no-block pushd; exec 4>&-; systemctl stop pushd")
@@ -82,6 +83,7 @@ while ps -Lo state= -p $new | grep -v Z; do :; done`)
 }
 
 func TestPackageUpgradesANodeThatIsStillStarting(t *testing.T) {
+	t.Parallel()
 	m := install(t)
 	m.run(`mkdir /etc/systemd/system/pushd.service.d
 printf '[Service]\nExecStartPost=+/bin/sh -c "until test -e /run/proceed; do sleep 0.1; done"\n' >/etc/systemd/system/pushd.service.d/slow.conf
@@ -91,6 +93,7 @@ systemctl daemon-reload; systemctl start --no-block pushd`)
 }
 
 func TestUpgradeClosesAnonymousClientsOfAPusherApplication(t *testing.T) {
+	t.Parallel()
 	needsRelease(t, "0.3.0")
 	m := boot(t)
 	m.run(`dpkg -i /srv/0.3.0.deb

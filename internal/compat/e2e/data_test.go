@@ -14,6 +14,7 @@ import (
 
 // TestStoredData starts today's node on what a node of the first release left behind.
 func TestStoredData(t *testing.T) {
+	t.Parallel()
 	data, err := filepath.Abs("../testdata/" + testrelease.V010)
 	if err != nil {
 		t.Fatal(err)

@@ -213,6 +213,7 @@ func (l list) use(t *testing.T, pushctl, pushd string) {
 
 // TestPromises holds today's programs to the lists of all releases.
 func TestPromises(t *testing.T) {
+	t.Parallel()
 	now := list{}
 	now.flags(t, bin)
 	now.use(t, bin, bin)
@@ -232,6 +233,7 @@ func TestPromises(t *testing.T) {
 
 // TestOldAndNew lets the programs of each release work together with today's.
 func TestOldAndNew(t *testing.T) {
+	t.Parallel()
 	for _, release := range testrelease.All() {
 		old := testrelease.Programs(t, release)
 		promised := read(t, "../testdata/"+release+"/promises.txt")

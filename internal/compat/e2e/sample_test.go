@@ -55,6 +55,7 @@ func openSample(t *testing.T, release string, restoreFlags ...string) (opened, r
 }
 
 func TestSampleOfRelease020(t *testing.T) {
+	t.Parallel()
 	opened, restored := openSample(t, testrelease.V020)
 	expectOutput(opened, "shop:*", "keeper", "tokens")
 	expectOutput(restored, "shop:*", "keeper", "tokens")
@@ -65,6 +66,7 @@ func TestSampleOfRelease020(t *testing.T) {
 }
 
 func TestSampleOfRelease030(t *testing.T) {
+	t.Parallel()
 	passphrase := filepath.Join(t.TempDir(), "passphrase")
 	if err := os.WriteFile(passphrase, []byte("sample passphrase 4e5daec9\n"), 0o600); err != nil {
 		t.Fatal(err)
