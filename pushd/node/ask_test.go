@@ -76,6 +76,7 @@ func call(t *testing.T, n *testnode.Node, method, path string, v any) {
 
 // TestServerAPIAnswersForTheFleet, whichever node is asked.
 func TestServerAPIAnswersForTheFleet(t *testing.T) {
+	t.Parallel()
 	nodes := startFleet(t, "a", "b", "c")
 	come(t, nodes[0], "ann", "news")
 	come(t, nodes[1], "ann", "news")

@@ -8,6 +8,7 @@ import (
 )
 
 func TestAwaitKeepersReturnsWhenTheyHaveAnsweredOrAreSilent(t *testing.T) {
+	t.Parallel()
 	inside := testnode.Start(t, testnode.Embedded)
 	if err := inside.AwaitKeepers(t.Context()); err != nil || !inside.Stats().Follow.Connected {
 		t.Errorf("await: %v, %+v", err, inside.Stats().Follow)

@@ -60,6 +60,7 @@ func (c *configured) awaitDrift(reason string) {
 }
 
 func TestOnlyAnUnsetRemovesAnItem(t *testing.T) {
+	t.Parallel()
 	c := startConfigured(t, func(*testnode.Config) {})
 	f := func(after string, want int) {
 		t.Helper()
@@ -99,6 +100,7 @@ func TestOnlyAnUnsetRemovesAnItem(t *testing.T) {
 }
 
 func TestNoChangeBringsBackAnExpiredCertificate(t *testing.T) {
+	t.Parallel()
 	ca := tlstest.New(t)
 	valid := ca.Issue(t.TempDir(), "push.example")
 	ca.Ago = 2 * time.Hour

@@ -147,6 +147,7 @@ func TestTokenKeysFromTheKeepers(t *testing.T) {
 }
 
 func TestClientCAFromTheKeepers(t *testing.T) {
+	t.Parallel()
 	ca := tlstest.New(t)
 	server, user := ca.Issue(t.TempDir(), "push.example"), ca.Issue(t.TempDir(), "ann")
 	c := startConfigured(t, func(cfg *testnode.Config) {
@@ -177,12 +178,10 @@ func TestClientCAFromTheKeepers(t *testing.T) {
 }
 
 func TestLongListsFromTheKeepers(t *testing.T) {
+	t.Parallel()
 	c := startConfigured(t, func(*testnode.Config) {})
 	var long strings.Builder
-	entries := 50_000
-	if testing.Short() { // the race detector needs several CPU-seconds for the full list
-		entries = 5_000
-	}
+	const entries = 50_000
 	for i := range entries {
 		fmt.Fprintf(&long, "10.%d.%d.7\n", i/256, i%256)
 	}
@@ -284,6 +283,7 @@ func TestWebhooksAndApplicationsFromTheKeepers(t *testing.T) {
 }
 
 func TestPusherApplicationsFromTheKeepers(t *testing.T) {
+	t.Parallel()
 	c := startConfigured(t, func(*testnode.Config) {})
 	document := func(secret string) string { return fmt.Sprintf("[shop]\nid = '1'\nkey = 'k'\nsecrets = [%q]", secret) }
 	if err := c.try("pusher", document("")); err == nil || !strings.Contains(err.Error(), "must not be empty") {

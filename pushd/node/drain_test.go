@@ -117,6 +117,7 @@ func ignoreDone(ctx context.Context, err error) error {
 // A node sends its clients away at a pace, while messages go on: nothing that is stored is
 // lost, who is not asked stays after an end, and a second drain changes nothing.
 func TestDrainUnderTraffic(t *testing.T) {
+	t.Parallel()
 	size := crowdSize(t)
 	rate := max(20, float64(size)/40)
 	keepers := testkeeper.Start(t, 1, nil)
@@ -236,6 +237,7 @@ func TestDrainUnderTraffic(t *testing.T) {
 
 // A node that has too many clients gives some away, and takes others meanwhile.
 func TestSomeAreSentAway(t *testing.T) {
+	t.Parallel()
 	n := testnode.Start(t, nil)
 	for i := range 12 {
 		read(t, n, fmt.Sprint("user=u", i), 0)

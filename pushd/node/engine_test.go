@@ -67,6 +67,7 @@ func reach(t *testing.T, nodes ...*testnode.Node) {
 }
 
 func TestNodesFindEachOther(t *testing.T) {
+	t.Parallel()
 	keepers := testkeeper.Start(t, 3, nil)
 	dirs := map[string]string{}
 	start := func(name string) *testnode.Node {

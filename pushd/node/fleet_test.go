@@ -41,6 +41,7 @@ func linked(n *testnode.Node) (up int) {
 
 // A message reaches whom it is for wherever he is, and the answer counts all of them.
 func TestSendReachesAllNodes(t *testing.T) {
+	t.Parallel()
 	nodes := fleetOf(t, "a", "b", "c")
 	a, b, c := nodes[0], nodes[1], nodes[2]
 	none := pushdapi.Result{Absent: 1}
@@ -98,6 +99,7 @@ func TestSendReachesAllNodes(t *testing.T) {
 // Who comes back to a room is told that he missed something, also if it was said on
 // another node when nobody was left in the room on his.
 func TestWhoMissesARoomIsToldByAllNodes(t *testing.T) {
+	t.Parallel()
 	nodes := fleetOf(t, "a", "b")
 	a, b := nodes[0], nodes[1]
 	read(t, a, "user=v&group=room", 0)
@@ -154,6 +156,7 @@ func TestPresenceCoversTheFleet(t *testing.T) {
 }
 
 func TestRetryIsDroppedAfterTheUserHasMoved(t *testing.T) {
+	t.Parallel()
 	nodes := fleetOf(t, "a", "b", "c")
 	waitFor(t, "the nodes agree on the owners", func() bool {
 		return !slices.ContainsFunc(nodes, func(n *testnode.Node) bool {
@@ -170,6 +173,7 @@ func TestRetryIsDroppedAfterTheUserHasMoved(t *testing.T) {
 
 // A message that a stopping node accepts must arrive; later ones must be refused.
 func TestStoppingNodeLosesNoAcceptedMessage(t *testing.T) {
+	t.Parallel()
 	nodes := fleetOf(t, "a", "b", "c")
 	a, b := nodes[0], nodes[1]
 	r := read(t, b, "user=u", 0)
@@ -198,6 +202,7 @@ func TestStoppingNodeLosesNoAcceptedMessage(t *testing.T) {
 }
 
 func TestNewNodeReportsNoSuccessBeforeItKnowsTheFleet(t *testing.T) {
+	t.Parallel()
 	keepers := testkeeper.Start(t, 1, nil)
 	start := func(name string) *testnode.Node {
 		return testnode.Start(t, func(c *testnode.Config) {
@@ -225,6 +230,7 @@ func TestNewNodeReportsNoSuccessBeforeItKnowsTheFleet(t *testing.T) {
 }
 
 func TestNewNodeDoesNotAssumeThatTheFleetHasNoStore(t *testing.T) {
+	t.Parallel()
 	keepers := testkeeper.Start(t, 1, nil)
 	start := func(name string, inbox int) *testnode.Node {
 		return testnode.Start(t, func(c *testnode.Config) {

@@ -33,6 +33,7 @@ func follows(t *testing.T, n *testnode.Node, method, path string) (status int, a
 
 // Who follows a group gets what it is sent wherever he is, and when he comes back.
 func TestFollowers(t *testing.T) {
+	t.Parallel()
 	keepers := testkeeper.Start(t, 1, nil)
 	start := func(name string, inbox int) *testnode.Node {
 		return testnode.Start(t, func(c *testnode.Config) {

@@ -56,6 +56,7 @@ func TestGroupResumesOnALoneNode(t *testing.T) {
 
 // A position outlives its node, even if the group had members only there.
 func TestStoppedNodeHandsOnItsGroupLogs(t *testing.T) {
+	t.Parallel()
 	nodes := fleetOf(t, "a", "b", "c")
 	r := read(t, nodes[0], "user=u&subscribe=room", 0)
 	r.next(`"position"`)
@@ -74,6 +75,7 @@ func TestStoppedNodeHandsOnItsGroupLogs(t *testing.T) {
 
 // A member that resumes needs no gap for the connection, unlike a member without a group position.
 func TestGroupPositionSparesTheGap(t *testing.T) {
+	t.Parallel()
 	nodes := fleetOf(t, "a", "b")
 	for i, to := range nodes {
 		r := read(t, nodes[0], fmt.Sprintf("user=u%d&resume=1&subscribe=room", i), 0)
@@ -97,6 +99,7 @@ func TestGroupPositionSparesTheGap(t *testing.T) {
 
 // A message for one node makes the logs differ. It must still come once, and the positions must stay usable.
 func TestGroupResumesAfterAMessageForOneNode(t *testing.T) {
+	t.Parallel()
 	nodes := fleetOf(t, "a", "b")
 	a, b := nodes[0], nodes[1]
 	r := read(t, a, "user=u&subscribe=room", 0)

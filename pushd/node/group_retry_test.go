@@ -11,6 +11,7 @@ import (
 // The owner does not know the first attempt, as when that attempt has missed a failed gateway. A client then moves
 // to node b, which copies the message from the log of node a.
 func TestRetryIsDroppedAfterAMemberHasMoved(t *testing.T) {
+	t.Parallel()
 	nodes := fleetOf(t, "a", "b")
 	a, b := nodes[0], nodes[1]
 	waitFor(t, "the nodes agree on the owners", func() bool {

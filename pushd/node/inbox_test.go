@@ -151,6 +151,7 @@ func TestAGroupRemembers(t *testing.T) {
 // A client that is slow gets all that is stored, though its queue has no room for it, and
 // frames that are partly written stay whole while more is known of its inbox.
 func TestSlowClientsGetWhatIsStored(t *testing.T) {
+	t.Parallel()
 	n := testnode.Start(t, func(c *testnode.Config) {
 		withInbox(c)
 		c.Knobs["inbox.messages_max"], c.Knobs["queue.messages_max"], c.Knobs["queue.stored.policy"] = "1000", "20", "disconnect"

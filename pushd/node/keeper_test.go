@@ -60,6 +60,7 @@ func value(t *testing.T, n *testnode.Node, name string) *pushdapi.Knob {
 }
 
 func TestKnobSetThroughTheKeeperInside(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	edit := func(c *testnode.Config) {
 		testnode.Embedded(c)
@@ -99,6 +100,7 @@ func TestKnobSetThroughTheKeeperInside(t *testing.T) {
 }
 
 func TestStopTakesLeave(t *testing.T) {
+	t.Parallel()
 	keepers := testkeeper.Start(t, 1, nil)
 	client := keepers.Client()
 	n := testnode.Start(t, func(c *testnode.Config) { c.Keeper.Addresses = keepers.Addresses() })
@@ -111,6 +113,7 @@ func TestStopTakesLeave(t *testing.T) {
 }
 
 func TestStartWithDeadKeepers(t *testing.T) {
+	t.Parallel()
 	keepers := testkeeper.Start(t, 1, nil)
 	dir := t.TempDir()
 	edit := func(c *testnode.Config) { c.StateDir, c.Keeper.Addresses = dir, keepers.Addresses() }
@@ -148,6 +151,7 @@ func TestStartWithDeadKeepers(t *testing.T) {
 }
 
 func TestDeadlineIsKeptWithoutKeepers(t *testing.T) {
+	t.Parallel()
 	keepers := testkeeper.Start(t, 1, nil)
 	n := testnode.Start(t, func(c *testnode.Config) { c.Keeper.Addresses = keepers.Addresses() })
 	client := keepers.Client()
@@ -177,6 +181,7 @@ func TestDeadlineIsKeptWithoutKeepers(t *testing.T) {
 }
 
 func TestGuardIsKeptWithoutKeepers(t *testing.T) {
+	t.Parallel()
 	keepers := testkeeper.Start(t, 1, nil)
 	n := testnode.Start(t, func(c *testnode.Config) { c.Keeper.Addresses = keepers.Addresses() })
 	client := keepers.Client()
@@ -217,6 +222,7 @@ func listen(t *testing.T, n *testnode.Node) {
 }
 
 func TestNodesOnOneMachineNeedOneKeeper(t *testing.T) {
+	t.Parallel()
 	n := testnode.Start(t, testnode.Embedded)
 	connected(t, n, n.Keeper())
 	status, err := n.Keeper().Status(t.Context())
@@ -236,6 +242,7 @@ func TestNodesOnOneMachineNeedOneKeeper(t *testing.T) {
 }
 
 func TestDamagedStateOfTheKeeperInside(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	edit := func(c *testnode.Config) { testnode.Embedded(c); c.StateDir = dir }
 	n := testnode.Start(t, edit)

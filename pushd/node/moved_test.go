@@ -13,6 +13,7 @@ import (
 
 // A position is good on each node while the one that gave it lives.
 func TestPositionOfAnotherNode(t *testing.T) {
+	t.Parallel()
 	nodes := fleetOf(t, "a", "b", "c")
 	a, b, c := nodes[0], nodes[1], nodes[2]
 	r := read(t, a, "user=u&resume=1", 0)
@@ -45,6 +46,7 @@ func TestPositionOfAnotherNode(t *testing.T) {
 // Nothing is lost, doubled or told as a gap however often a client moves to another node
 // in the middle of what all of them are told to send it.
 func TestMovingIsExact(t *testing.T) {
+	t.Parallel()
 	const n = 1500 // messages from each node
 	nodes := fleetOf(t, "a", "b", "c")
 	for _, on := range nodes {
@@ -107,6 +109,7 @@ func TestMovingIsExact(t *testing.T) {
 // What was sent to a room, or to all, while somebody was on his way from one node to
 // another is told as a gap; nothing is when nothing was sent.
 func TestMovingTellsOfMissedRooms(t *testing.T) {
+	t.Parallel()
 	nodes := fleetOf(t, "a", "b")
 	a, b := nodes[0], nodes[1]
 	f := func(user, query string, missed func()) (first string) {
@@ -139,6 +142,7 @@ func TestMovingTellsOfMissedRooms(t *testing.T) {
 
 // What a node holds outlives it: others have it when it stops, and what comes later.
 func TestStoppedNodeHandsOnWhatItHolds(t *testing.T) {
+	t.Parallel()
 	nodes := fleetOf(t, "a", "b", "c")
 	a, b, c := nodes[0], nodes[1], nodes[2]
 	const users = 40
@@ -169,6 +173,7 @@ func TestStoppedNodeHandsOnWhatItHolds(t *testing.T) {
 
 // Who has moved does not get again, when his old node stops, what only that one had.
 func TestHandingOnDoublesNothing(t *testing.T) {
+	t.Parallel()
 	nodes := fleetOf(t, "a", "b")
 	a, b := nodes[0], nodes[1]
 	read(t, b, "user=u&resume=1", 0).leave(b)

@@ -10,6 +10,7 @@ import (
 )
 
 func TestPipelinedRequestsKeepTheirOrder(t *testing.T) {
+	t.Parallel()
 	f := func(t *testing.T, nodes ...*testnode.Node) {
 		var readers []*reader
 		for _, n := range nodes {

@@ -21,6 +21,7 @@ import (
 // one with tls.own_records, and both the same random traffic, both ways: what
 // they read must be the same, whole and in order.
 func TestOwnRecords(t *testing.T) {
+	t.Parallel()
 	const users, messages = 10, 200
 	n, trust := startTLS(t, func(c *testnode.Config) {
 		c.Knobs["queue.messages_max"], c.Knobs["queue.bytes_max"] = "65536", "1GiB"

@@ -9,6 +9,7 @@ import (
 )
 
 func TestNewPusherApplicationClosesAnonymousClients(t *testing.T) {
+	t.Parallel()
 	c := startConfigured(t, func(*testnode.Config) {})
 	for _, query := range []string{"user=shop:7", "user=eve&group=shop:private-a", "user=ann&group=shop:news"} {
 		response, err := http.Get("http://" + c.Client() + "/connect?" + query)

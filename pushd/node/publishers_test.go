@@ -139,6 +139,7 @@ func TestSlowPublishersHoldNoLoop(t *testing.T) {
 
 // The second write reaches the store before its replicas have committed the first.
 func TestPipelinedDuplicateOfAStoredMessage(t *testing.T) {
+	t.Parallel()
 	f := &sharded{t: t, keepers: testkeeper.Start(t, 1, nil)}
 	n := f.start("a", 3, "", "")
 	f.start("b", 3, "", "")

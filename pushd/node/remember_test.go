@@ -119,6 +119,7 @@ func TestAnswersTellThePlaceOfAMessage(t *testing.T) {
 
 // Who has most waiting comes first; what was acknowledged does not count.
 func TestSurveyOfInboxes(t *testing.T) {
+	t.Parallel()
 	n := testnode.Start(t, func(c *testnode.Config) {
 		withInbox(c)
 		c.Knobs["inbox.tries_max"] = "1"

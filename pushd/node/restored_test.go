@@ -10,6 +10,7 @@ import (
 
 // The restored store has grown past the client's position by the time the client returns.
 func TestRestoredStoreSkipsNoNewMessage(t *testing.T) {
+	t.Parallel()
 	start := func(dir string) *testnode.Node {
 		return testnode.Start(t, func(c *testnode.Config) { withInbox(c); c.StateDir = dir })
 	}

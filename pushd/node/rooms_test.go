@@ -129,6 +129,7 @@ func TestSubscriptionTokens(t *testing.T) {
 }
 
 func TestClientsPublishWithinLimits(t *testing.T) {
+	t.Parallel()
 	n := roomNode(t, "client_publish.rate_max", "2", "message.bytes_max", "1KiB", "read.rate_max", "0")
 	ann := visit(t, n, claims{"sub": "ann", "groups": []string{"a1", "b"}, "publishes": []string{"a*"}})
 	ann.ask("join it before", `"type":"publish","group":"a2","data":1`)

@@ -13,6 +13,7 @@ import (
 )
 
 func TestSecretsAndListsAsPeopleSaveThem(t *testing.T) {
+	t.Parallel()
 	inUTF16 := func(text string) string { return "\xff\xfe" + strings.Join(strings.Split(text, ""), "\x00") + "\x00" }
 	own, secret, binary := strings.Repeat("a", 32), strings.Repeat("b", 32), "\xff\xfe"+strings.Repeat("\n\x90", 16)
 	file := filepath.Join(t.TempDir(), "secret")

@@ -15,7 +15,6 @@ import (
 )
 
 // sharded is a fleet with a node for the main shard, one for the shard eu, and a gateway.
-// Its tests do not run in parallel: under the race detector, several such fleets starve each other.
 type sharded struct {
 	t                 *testing.T
 	keepers           *testkeeper.Cluster
@@ -214,6 +213,7 @@ func TestBackupNamesAShardThatIsDown(t *testing.T) {
 }
 
 func TestRemovingTheOnlyReplicaNeedsForce(t *testing.T) {
+	t.Parallel()
 	f := startSharded(t)
 	keeper := f.keepers.Client()
 	refused := func(node string) {
@@ -233,6 +233,7 @@ func TestRemovingTheOnlyReplicaNeedsForce(t *testing.T) {
 
 // A node that was stopped during a move starts while no keeper answers, and writes to the main shard.
 func TestNodeWithAnOldPlacementLosesNothing(t *testing.T) {
+	t.Parallel()
 	f, dir := startSharded(t), t.TempDir()
 	late := f.start("late", 0, "", dir)
 	f.ready(late)
@@ -244,6 +245,7 @@ func TestNodeWithAnOldPlacementLosesNothing(t *testing.T) {
 }
 
 func TestAReplicaKeepsItsShard(t *testing.T) {
+	t.Parallel()
 	keepers, dir := testkeeper.Start(t, 1, nil), t.TempDir()
 	config := func(shard string) func(*testnode.Config) {
 		return func(c *testnode.Config) {

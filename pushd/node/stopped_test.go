@@ -9,6 +9,7 @@ import (
 )
 
 func TestKeepersRememberWhoStopped(t *testing.T) {
+	t.Parallel()
 	keepers := testkeeper.Start(t, 1, nil)
 	client := keepers.Client()
 	defer client.Close()

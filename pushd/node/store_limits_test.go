@@ -14,6 +14,7 @@ import (
 )
 
 func TestRestoreLimitsItsUpload(t *testing.T) {
+	t.Parallel()
 	n := testnode.Start(t, func(c *testnode.Config) { withInbox(c); c.Knobs["inbox.bytes_max"] = "1MiB" })
 	store(t, n, "bob", "before")
 	from, to := io.Pipe()

@@ -24,6 +24,7 @@ func startIn(t *testing.T, keepers *testkeeper.Cluster, name, address string, in
 }
 
 func TestGatewayLeavesAFormerStoreNode(t *testing.T) {
+	t.Parallel()
 	keepers, address := testkeeper.Start(t, 1, nil), testmachine.Address(t)
 	first, gateway := startIn(t, keepers, "first", address, 1), startIn(t, keepers, "gateway", "127.0.0.1:0", 0)
 	stores := func() bool {
@@ -42,6 +43,7 @@ func TestGatewayLeavesAFormerStoreNode(t *testing.T) {
 }
 
 func TestNodeThatStartsWhileTheStoreIsDownRefusesStoredMessages(t *testing.T) {
+	t.Parallel()
 	keepers := testkeeper.Start(t, 1, nil)
 	start := func(name string, inbox int) *testnode.Node { return startIn(t, keepers, name, "127.0.0.1:0", inbox) }
 	send := func(n *testnode.Node) error {
@@ -80,6 +82,7 @@ func TestNodeThatStartsWhileTheStoreIsDownRefusesStoredMessages(t *testing.T) {
 }
 
 func TestNodeReportsAStoreThatItDoesNotUse(t *testing.T) {
+	t.Parallel()
 	dir, keepers := t.TempDir(), testkeeper.Start(t, 1, nil)
 	start := func(inbox int, keepers ...string) *testnode.Node {
 		return testnode.Start(t, func(c *testnode.Config) {

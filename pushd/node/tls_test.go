@@ -241,6 +241,7 @@ func TestTLSDropsNothingSealed(t *testing.T) {
 }
 
 func TestTLSBehindAProxy(t *testing.T) {
+	t.Parallel()
 	n, trust := startTLS(t, func(c *testnode.Config) { c.ListenTLS, c.ListenBoth = []string{}, []string{"127.0.0.1:0"} })
 	const header = "PROXY TCP4 192.0.2.7 198.51.100.1 5555 443\r\n"
 	f := func(user string, alone int) {
@@ -293,6 +294,7 @@ func only(t *testing.T, n *testnode.Node, user string) *pushdapi.Conn {
 // for none or another the first; new files hold for further clients within a second,
 // and those who are connected stay.
 func TestTLSCertificatesByName(t *testing.T) {
+	t.Parallel()
 	ca := tlstest.New(t)
 	push, chat := ca.Issue(t.TempDir(), "push.example"), ca.Issue(t.TempDir(), "chat.example")
 	n, _ := startTLS(t, func(c *testnode.Config) {
@@ -411,6 +413,7 @@ func TestTLSClientCertificates(t *testing.T) {
 // TestTLSFigures: what became of handshakes is told by reason, and a connection
 // tells what it has agreed on.
 func TestTLSFigures(t *testing.T) {
+	t.Parallel()
 	n, trust := startTLS(t, nil)
 	trust.ClientSessionCache = tls.NewLRUClientSessionCache(1)
 	for range 2 {

@@ -15,6 +15,7 @@ import (
 // when all keepers are dead, after a restart too, and ends one that is revoked
 // together with its streams.
 func TestTokensOutliveKeepers(t *testing.T) {
+	t.Parallel()
 	keepers := testkeeper.Start(t, 1, nil)
 	admin := keeperapi.NewClient([]string{keepers.Configs[0].Socket}, keeperapi.ClientOptions{})
 	defer admin.Close()

@@ -15,6 +15,7 @@ import (
 // Of two messages in a row a poll often ends with the first. Then the next one has the second or a gap,
 // on whichever node; and after a single message there is no gap.
 func TestPollsMissNothingUnawares(t *testing.T) {
+	t.Parallel()
 	nodes, last := fleetOf(t, "a", "b"), ""
 	client := &http.Client{Transport: &http.Transport{}}
 	defer client.CloseIdleConnections()
@@ -73,6 +74,7 @@ func TestPollsMissNothingUnawares(t *testing.T) {
 }
 
 func TestAHelloMeansReachable(t *testing.T) {
+	t.Parallel()
 	nodes := fleetOf(t, "a", "b")
 	for i := range 100 {
 		m := pushdapi.Send{Group: fmt.Sprint("room", i)}

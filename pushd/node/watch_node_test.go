@@ -15,6 +15,7 @@ import (
 
 // TestWatch watches a client that has stopped to read beside one that reads.
 func TestWatch(t *testing.T) {
+	t.Parallel()
 	n := testnode.Start(t, nil)
 	slow, fast := read(t, n, "user=slow", 4096), read(t, n, "user=fast", 0)
 	defer slow.conn.Close()
@@ -95,6 +96,7 @@ func TestAWatchedConnectionThatEnds(t *testing.T) {
 // TestALateReaderIsSeenEverywhere has a client read nothing that still fits the
 // kernel's buffers: no message is queued on the node.
 func TestALateReaderIsSeenEverywhere(t *testing.T) {
+	t.Parallel()
 	n := testnode.Start(t, nil)
 	conn, err := net.Dial("tcp", n.Client())
 	if err != nil {
