@@ -1,7 +1,7 @@
 // Command testreport turns the output of "go test -json" into the report of "make test".
 //
 //	go test -json ./... | testreport watch RESULTS   print packages and failures, and append to RESULTS
-//	testreport undecided RESULTS ALLOWED             print the package and name of each skip that is not allowed
+//	testreport undecided RESULTS ALLOWED             print the packages and names of the skips that are not allowed
 //	testreport summary RESULTS ALLOWED               list failures and skips, and exit with 1 if the run has failed
 //	testreport strict RESULTS ALLOWED                like summary, but a skip fails the run unless ALLOWED lists it
 package main

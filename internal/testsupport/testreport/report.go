@@ -53,13 +53,17 @@ func (r *report) allows(key string) bool {
 	})
 }
 
-// undecided prints the skipped tests that are not allowed, each as its package and a pattern for -run.
+// undecided prints each package that has skipped tests which are not allowed, and a pattern of those tests for -run.
 func (r *report) undecided(w io.Writer) {
+	tests := map[string][]string{}
 	for _, key := range r.keys("skip") {
 		if one := r.results[key]; one.Test != "" && !r.allows(key) {
 			top, _, _ := strings.Cut(one.Test, "/") // subtests may depend on the ones before them
-			fmt.Fprintf(w, "%s ^%s$\n", one.Package, top)
+			tests[one.Package] = append(tests[one.Package], top)
 		}
+	}
+	for _, pkg := range slices.Sorted(maps.Keys(tests)) {
+		fmt.Fprintf(w, "%s ^(%s)$\n", pkg, strings.Join(slices.Compact(tests[pkg]), "|"))
 	}
 }
 

@@ -34,7 +34,7 @@ func TestReport(t *testing.T) {
 		}
 	}
 	skip := []string{"output TestA/b a_test.go:7: needs root", "skip TestA/b", "pass TestA", "pass -"}
-	f(skip, false, true, "p TestA/b\n\ta_test.go:7: needs root", "p ^TestA$", "2 passed, 0 failed, 1 skipped")
+	f(skip, false, true, "p TestA/b\n\ta_test.go:7: needs root", "p ^(TestA)$", "2 passed, 0 failed, 1 skipped")
 	f(skip, true, false, "not allowed in CI: p TestA/b")
 	f(append(skip, "pass TestA/b"), true, true, "0 skipped")
 	f([]string{"skip TestListed/x", "pass -"}, true, true, "skipped: p TestListed/x")

@@ -28,7 +28,7 @@ import (
 // replaced. From its hello on each client gets each message once and in the order of its node. With rings
 // that are large enough there is no gap; with small ones none is missing without one.
 func TestClientsThatMove(t *testing.T) {
-	for seed := range seeds(40) {
+	for seed := range seeds(t, 40) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := &world{t: t, rand: rand.New(rand.NewPCG(seed, 1)), ring: []int{1000, 8}[seed%2]}
@@ -335,9 +335,10 @@ func (c *modelClient) finish() {
 	}
 }
 
-// seeds is how many seeds to try: fewer with -short, as under the race detector.
-func seeds(all uint64) uint64 {
+// seeds is how many seeds to try. With -short, as under the race detector, the test tries a few and ends as skipped.
+func seeds(t *testing.T, all uint64) uint64 {
 	if testing.Short() {
+		t.Cleanup(func() { t.Skip("the other seeds are too slow under the race detector") })
 		return 4
 	}
 	return all

@@ -168,7 +168,7 @@ var await = testwait.For(100 * time.Second).Every(10 * time.Millisecond).Until
 
 // Whatever the wire does for less than the silence, all arrives once and in order.
 func TestInOrderOnce(t *testing.T) {
-	for seed := range seeds(10) {
+	for seed := range uint64(10) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				bad := func(n uint64) *wire {
@@ -216,7 +216,7 @@ func TestInOrderOnce(t *testing.T) {
 // Over a wire that fails for any time nothing comes twice or out of order, and
 // nothing is missing without both sides being told.
 func TestNoSilentLoss(t *testing.T) {
-	for seed := range seeds(10) {
+	for seed := range uint64(10) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				rng := rand.New(rand.NewPCG(seed, 0))
@@ -438,7 +438,7 @@ func TestClose(t *testing.T) {
 
 // A process that goes on in the place of another gets what that has not taken.
 func TestHeir(t *testing.T) {
-	for seed := range seeds(10) {
+	for seed := range uint64(10) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				rng := rand.New(rand.NewPCG(seed, 0))
@@ -514,14 +514,6 @@ func FuzzReceive(f *testing.F) {
 		_ = l.Receive(b)
 		_ = l.Receive(b)
 	})
-}
-
-// seeds is how many seeds to try: fewer with -short, as under the race detector.
-func seeds(all uint64) uint64 {
-	if testing.Short() {
-		return 1
-	}
-	return all
 }
 
 func TestIdleLinkIsQuiet(t *testing.T) {

@@ -75,9 +75,6 @@ func TestOnlineEvents(t *testing.T) {
 // A back end that keeps the event with the highest order ends up with the truth.
 func TestOnlineEventsAfterFaults(t *testing.T) {
 	seeds := uint64(12)
-	if testing.Short() {
-		seeds = 2
-	}
 	for seed := range seeds {
 		w, at := newWorld(t, seed, 3+int(seed%4)*3), map[*simNode]map[string]bool{}
 		churn := func(steps int) {

@@ -26,9 +26,6 @@ func TestSimulatedSeedsInAPacedFleet(t *testing.T) {
 }
 
 func checkSeeds(t *testing.T, seeds uint64, moreNodes int) {
-	if testing.Short() {
-		seeds = 1
-	}
 	bug := plantedBugs()[*simBug]
 	reached, failures := map[string]int{}, 0
 	for seed := *simFirst; seed < *simFirst+seeds && failures < 10; seed++ {
@@ -65,9 +62,6 @@ func TestSimulatedScripts(t *testing.T) {
 	files, _ := filepath.Glob("testdata/*.txt")
 	if len(files) == 0 {
 		t.Fatal("no scripts")
-	}
-	if testing.Short() {
-		files = files[:1]
 	}
 	for _, file := range files {
 		t.Run(filepath.Base(file), func(t *testing.T) {
@@ -117,9 +111,6 @@ func plantedBugs() map[string]func(*Node) {
 // The checker must find each bug, in the same way on each run.
 func TestSimulatorFindsPlantedBugs(t *testing.T) {
 	for name, bug := range plantedBugs() {
-		if testing.Short() && name != "resend" {
-			continue
-		}
 		s := readScript(t, "testdata/"+name+".txt")
 		found := s.simulate(bug).problems
 		if len(found) == 0 {

@@ -66,9 +66,6 @@ const faultKinds = 7
 
 func TestFaults(t *testing.T) {
 	seeds := uint64(16)
-	if testing.Short() {
-		seeds = 2
-	}
 	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			w := newWorld(t, seed, []int{3, 14, 4, 5, 6, 8, 10, 30}[seed%8]) // above 10, changes are paced
@@ -136,9 +133,6 @@ func (w *world) checkAtRest() {
 
 func TestLargeFleet(t *testing.T) {
 	size := *simNodes
-	if testing.Short() {
-		size = 30
-	}
 	w := newWorld(t, 1, size)
 	for i := range 5 * size {
 		w.anyNode().connect(user(i))
@@ -226,9 +220,6 @@ func TestRecordsDoNotGrowWithTheFleet(t *testing.T) {
 // Without pacing, every join makes every pair of nodes exchange several records.
 func TestManyJoinsAreCollected(t *testing.T) {
 	size := 100
-	if testing.Short() {
-		size = 40
-	}
 	w := newWorld(t, 1, 2)
 	for len(w.nodes) < size {
 		w.add()

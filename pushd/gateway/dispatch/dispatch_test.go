@@ -1,6 +1,7 @@
 package dispatch
 
 import (
+	"flag"
 	"maps"
 	"math"
 	"slices"
@@ -15,13 +16,16 @@ func card(name, region string, weight float64) Card {
 	return Card{Node: name, URLs: []string{name}, Region: region, Weight: weight}
 }
 
-// 10 million clients on 1,000 nodes in 5 regions; every hundredth node has twice or three
+var simNodes = flag.Int("sim.nodes", 200, "the number of nodes of TestSimulation, a multiple of 200")
+
+// Each node has 10,000 clients and is in one of 5 regions; every hundredth node has twice or three
 // times the weight.
 func TestSimulation(t *testing.T) {
 	if testing.Short() {
-		t.Skip("computes for 20 s in one goroutine")
+		t.Skip("computes in one goroutine, where the race detector has nothing to find")
 	}
-	const nodes, regions, clients = 1000, 5, 10_000_000
+	const regions = 5
+	nodes, clients := *simNodes, *simNodes*10_000
 	var cards []Card
 	weights := map[string]float64{}
 	for i := range nodes {
@@ -49,7 +53,7 @@ func TestSimulation(t *testing.T) {
 	}
 	worst := 0.0
 	for _, e := range b {
-		worst = max(worst, math.Abs(got[e.Card]/(clients/regions*e.Weight/weights[e.Region])-1))
+		worst = max(worst, math.Abs(got[e.Card]/(float64(clients/regions)*e.Weight/weights[e.Region])-1))
 	}
 	if t.Logf("the worst node is %.1f %% off its weight", 100*worst); worst > 0.05 {
 		t.Fail()
