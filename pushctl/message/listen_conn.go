@@ -1,6 +1,7 @@
 package message
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -14,11 +15,13 @@ import (
 
 	"github.com/pushfleet/pushfleet/client"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushctl/app"
 )
 
 // refusal is an HTTP answer in place of a connection.
 type refusal struct {
 	status     int
+	code       string // empty if the response is not from a node
 	message    string
 	retryAfter time.Duration
 }
@@ -29,7 +32,7 @@ func newRefusal(status int, header string, body []byte) *refusal {
 	r := &refusal{status: status, message: http.StatusText(status)}
 	var e pushdapi.Error
 	if json.Unmarshal(body, &e) == nil && e.Message != "" {
-		r.message = e.Message
+		r.code, r.message = e.Code, e.Message
 	} else if text, _, _ := strings.Cut(strings.TrimSpace(string(body)), "\n"); text != "" {
 		r.message = text
 	}
@@ -43,13 +46,31 @@ func newRefusal(status int, header string, body []byte) *refusal {
 func (l *listener) receive(ctx context.Context) ending {
 	conn, err := l.dial(ctx)
 	if e, ok := errors.AsType[*client.StatusError](err); ok {
-		err = newRefusal(e.Code, e.Header.Get("Retry-After"), e.Body)
+		refused := newRefusal(e.Code, e.Header.Get("Retry-After"), e.Body)
+		err = cmp.Or(l.printRefusal(refused), error(refused))
 	}
 	if err != nil {
 		return ending{err: err}
 	}
 	defer conn.Close()
 	return l.readFrames(conn)
+}
+
+// printRefusal gives programs the error frame that a browser gets. A node sends that frame only on a WebSocket without
+// a bearer token, and scripts expect it in the same case.
+func (l *listener) printRefusal(r *refusal) error {
+	if l.ForPeople() || l.proto != "ws" || l.token != "" || r.code == "" {
+		return nil
+	}
+	text, err := json.Marshal(struct {
+		Type    string `json:"type"`
+		Code    string `json:"code"`
+		Message string `json:"message"`
+	}{"error", r.code, r.message})
+	if err != nil {
+		return err
+	}
+	return l.print(app.One(json.RawMessage(text), nil))
 }
 
 func (l *listener) dial(ctx context.Context) (*client.Conn, error) {
