@@ -3,7 +3,9 @@ package pushdapi
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
+	"math"
 	"net/url"
 	"slices"
 	"strconv"
@@ -12,27 +14,42 @@ import (
 // InboxRowsMax is the most users that one page of GET /v1/inbox can have.
 const InboxRowsMax = 100_000
 
-// Inbox returns the totals of the unacknowledged messages, and the n users who have the most. It reads all pages.
+// Inbox returns the totals of the unacknowledged messages, and the n users who have the most. It reads the pages
+// itself, so that the timeout applies to each page.
 func (c *Client) Inbox(ctx context.Context, n int) (*Inboxes, error) {
-	query := url.Values{"n": {strconv.Itoa(n)}}
-	page, err := fetch[Inboxes](ctx, c, "/v1/inbox", query)
-	if err != nil || page.Next == "" {
-		return page, err
+	page := func(after string, rows int) (*Inboxes, error) {
+		return fetch[Inboxes](ctx, c, "/v1/inbox", url.Values{"n": {strconv.Itoa(rows)}, "after": {after}})
 	}
-	// A user can occur on several pages, so the result needs all rows of all pages.
-	query.Set("n", strconv.Itoa(InboxRowsMax))
+	first, err := page("", n)
+	if err != nil || first.Next == "" {
+		return first, err
+	}
+	return SumInboxPages(page, n, math.MaxInt)
+}
+
+// ErrTooManyUsers is the error of SumInboxPages at its limit.
+var ErrTooManyUsers = errors.New("too many users have unacknowledged messages")
+
+// SumInboxPages returns the totals of all pages, and the top n users. A user can occur on several pages, so it holds
+// a row for each of up to usersMax users.
+func SumInboxPages(page func(after string, rows int) (*Inboxes, error), n, usersMax int) (*Inboxes, error) {
 	rows := map[string]InboxRow{}
-	for page.Next != "" {
-		page, err = fetch[Inboxes](ctx, c, "/v1/inbox", query)
+	for after := ""; ; {
+		p, err := page(after, InboxRowsMax)
 		if err != nil {
 			return nil, err
 		}
-		for _, row := range page.Top {
+		for _, row := range p.Top {
 			rows[row.User] = rows[row.User].Merge(row)
 		}
-		query.Set("after", page.Next)
+		if len(rows) > usersMax {
+			return nil, ErrTooManyUsers
+		}
+		if p.Next == "" {
+			return SumInboxes(slices.Collect(maps.Values(rows)), n), nil
+		}
+		after = p.Next
 	}
-	return SumInboxes(slices.Collect(maps.Values(rows)), n), nil
 }
 
 // Merge combines r, which may be zero, with a row for later messages of the same user.

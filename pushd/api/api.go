@@ -21,7 +21,8 @@ type Server struct {
 	Dispatch *dispatch.Dispatcher // nil if no node is named to clients
 
 	broker   *broker.Broker
-	messages sync.Pool // of *message.Message
+	messages sync.Pool  // of *message.Message
+	summing  sync.Mutex // held by sumInbox, to limit its memory
 }
 
 // New returns the API of a broker.

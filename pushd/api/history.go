@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -56,7 +57,13 @@ func (p *Server) serveInbox(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	after := r.URL.Query().Get("after")
-	all, err := p.broker.Inbox.Survey(r.Context(), after, n)
+	var all *pushdapi.Inboxes
+	var err error
+	if r.URL.Query().Has("after") {
+		all, err = p.broker.Inbox.Survey(r.Context(), after, n)
+	} else {
+		all, err = p.sumInbox(r.Context(), n)
+	}
 	if errors.Is(err, store.ErrPageToken) {
 		refuse(w, http.StatusBadRequest, "bad_field", fmt.Sprintf("after=%.40s: %v", after, err))
 		return
@@ -66,6 +73,27 @@ func (p *Server) serveInbox(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	answer(w, http.StatusOK, all)
+}
+
+// inboxUsersMax limits the memory for the totals of the whole store to about 200 MB.
+const inboxUsersMax = 1_000_000
+
+// sumInbox returns the totals of the whole store, or the first page if there are too many users.
+func (p *Server) sumInbox(ctx context.Context, n int) (*pushdapi.Inboxes, error) {
+	p.summing.Lock()
+	defer p.summing.Unlock()
+	usersMax := inboxUsersMax
+	if n == pushdapi.InboxRowsMax { // This caller may add up the rows of all pages, so it must not miss a user.
+		usersMax = n
+	}
+	page := func(after string, rows int) (*pushdapi.Inboxes, error) {
+		return p.broker.Inbox.Survey(ctx, after, rows)
+	}
+	all, err := pushdapi.SumInboxPages(page, n, usersMax)
+	if errors.Is(err, pushdapi.ErrTooManyUsers) {
+		return page("", n)
+	}
+	return all, err
 }
 
 // keeps reports whether there is a store. If not, it responds with an error.
