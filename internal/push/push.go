@@ -23,6 +23,23 @@ const (
 // ProbeUser begins the name by which a node connects to itself.
 const ProbeUser = "pushd-probe-"
 
+// CheckUser begins the user names of pushctl check. No token or certificate may name such a user.
+const CheckUser = ProbeUser + "check-"
+
+// ProbeRandomLen is the number of base32 characters that follow ProbeUser.
+const ProbeRandomLen = 8
+
+// IsTestUser reports whether a user is a node's probe or a check. It does not allocate.
+func IsTestUser[T string | []byte](user T) bool {
+	if len(user) < len(ProbeUser) || string(user[:len(ProbeUser)]) != ProbeUser {
+		return false
+	}
+	if len(user) >= len(CheckUser) && string(user[:len(CheckUser)]) == CheckUser {
+		return true
+	}
+	return len(user) == len(ProbeUser)+ProbeRandomLen && strings.Trim(string(user[len(ProbeUser):]), "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567") == ""
+}
+
 // Handle names one connection: node (16 bits), loop (8), slot (24),
 // generation (16). The generation grows each time a slot is used again, so an
 // old handle never reaches a new connection until it has wrapped after 65,536

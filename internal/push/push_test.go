@@ -44,3 +44,11 @@ func TestNamesAreCompleteAndParse(t *testing.T) {
 		t.Error("ParseClass took a class that does not exist")
 	}
 }
+
+func TestIsTestUser(t *testing.T) {
+	for user, want := range map[string]bool{"pushd-probe-A2B3C4D5": true, "pushd-probe-check-00ff": true, "pushd-probe-fanclubs": false, "pushd-probe-": false, "ann": false} {
+		if IsTestUser(user) != want || IsTestUser([]byte(user)) != want {
+			t.Errorf("IsTestUser(%q) is not %v", user, want)
+		}
+	}
+}

@@ -17,7 +17,7 @@ const CheckLifetime = 15 * time.Minute
 const CheckTokenPrefix = "check."
 
 // CheckUserPrefix begins the user names of a check.
-const CheckUserPrefix = push.ProbeUser + "check-"
+const CheckUserPrefix = push.CheckUser
 
 // CheckGrant is the body of POST /v1/check/grants. The caller chooses the secret, so that
 // one token works on whichever node a load balancer picks.

@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"bytes"
 	"cmp"
 	"math/rand/v2"
 	"time"
@@ -85,7 +84,7 @@ func (b *batch) add(s *message.Message) {
 
 func (b *batch) toUser(s *message.Message, user *message.Text) {
 	b.measure(user, &message.Text{})
-	if b.relay == nil && bytes.HasPrefix(user.Val, []byte(push.ProbeUser)) {
+	if b.relay == nil && push.IsTestUser(user.Val) {
 		b.tally.Probes++
 	}
 	if b.p.stores(s) {

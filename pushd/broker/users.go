@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
@@ -38,7 +37,7 @@ func (p *Broker) User(u string) pushdapi.UserInfo {
 // after the last.
 func (p *Broker) Users(prefix string, cursor uint64) (users []string, next uint64) {
 	users, next = p.Router.Roll(prefix, cursor)
-	return slices.DeleteFunc(users, func(user string) bool { return strings.HasPrefix(user, push.ProbeUser) }), next
+	return slices.DeleteFunc(users, push.IsTestUser), next
 }
 
 // Kick closes a user's connections.

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"iter"
 	"math"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -75,8 +76,20 @@ func Open(users, groups []string) (Identity, error) {
 			return Identity{}, refuse(CodeClaims, fmt.Sprintf("each %s must have 1 to %d bytes without control characters, and at most %d are allowed", l.what, l.bytesMax, l.count))
 		}
 	}
+	// pushctl check names its own user on a node without authentication.
+	if slices.ContainsFunc(users, func(user string) bool { return isReserved(user) && !checkUserForm.MatchString(user) }) {
+		return Identity{}, refuse(CodeClaims, "the user "+whyReserved)
+	}
 	return Identity{Users: users, Groups: groups, AnyLogin: true}, nil
 }
+
+const whyReserved = "has a reserved name: choose a name that does not begin with " + push.CheckUser
+
+// checkUserForm matches the results of pushdapi.CheckUser.
+var checkUserForm = regexp.MustCompile(`^` + push.CheckUser + `[0-9a-f]{16}$`)
+
+// isReserved reports whether the node would treat a user as a check, which gets no broadcasts and is not counted.
+func isReserved(user string) bool { return strings.HasPrefix(user, push.CheckUser) }
 
 // Code is why a token was refused, one stable word that also goes to the
 // client and the metrics.
@@ -190,6 +203,9 @@ func (v *JWT) identity(m map[string]any) (Identity, error) {
 	}
 	if id.Expires = v.validate(&c); !push.GoodName(sub, push.UserIDMax) {
 		c.refuse("sub", fmt.Sprintf("must name the user: a string of 1 to %d bytes without control characters", push.UserIDMax))
+	}
+	if isReserved(sub) || slices.ContainsFunc(id.Logins, isReserved) {
+		c.refuse("user", whyReserved)
 	}
 	if c.err != nil {
 		return Identity{}, c.err

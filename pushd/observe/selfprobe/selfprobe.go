@@ -64,7 +64,7 @@ const (
 
 // New returns a probe. Its node must know it by Verifier.
 func New(c Config) *Probe {
-	return &Probe{Config: c, user: push.ProbeUser + rand.Text()[:8], token: rand.Text()}
+	return &Probe{Config: c, user: push.ProbeUser + rand.Text()[:push.ProbeRandomLen], token: rand.Text()}
 }
 
 // User is whom the probe's connection is logged in as.
