@@ -5,6 +5,7 @@ package pushdapi
 
 import (
 	"encoding/json"
+	"fmt"
 	"time"
 )
 
@@ -99,6 +100,9 @@ func (d *Duration) UnmarshalJSON(b []byte) error {
 		return err
 	}
 	v, err := time.ParseDuration(s)
+	if err != nil {
+		return fmt.Errorf("%.40s is not a duration such as \"30s\" or a number of seconds", b)
+	}
 	*d = Duration(v)
-	return err
+	return nil
 }

@@ -19,6 +19,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/badjson"
 	"github.com/pushfleet/pushfleet/internal/hist"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/prom"
@@ -387,7 +388,7 @@ func body[T any](r *http.Request) (*T, error) {
 	d := json.NewDecoder(bytes.NewReader(b))
 	d.DisallowUnknownFields()
 	if err := d.Decode(v); err != nil {
-		return nil, refuse(keeperapi.CodeMalformed, "the body is not valid for %s: %s", r.URL.Path, err)
+		return nil, refuse(keeperapi.CodeMalformed, "the body is not valid for %s: %s", r.URL.Path, badjson.Explain(err))
 	}
 	if _, err := d.Token(); err != io.EOF {
 		return nil, refuse(keeperapi.CodeMalformed, "there is data after the JSON object; send one object only")

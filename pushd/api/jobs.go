@@ -11,6 +11,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/pushfleet/pushfleet/internal/badjson"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/api/access"
 	"github.com/pushfleet/pushfleet/pushd/broker/jobs"
@@ -80,7 +81,7 @@ func readJSON(r *http.Request, into any) error {
 	d := json.NewDecoder(bytes.NewReader(body))
 	d.DisallowUnknownFields()
 	if err := d.Decode(into); err != nil {
-		return message.BadField("%.200s; GET /v1/openapi.json lists the valid fields", err.Error())
+		return message.BadField("%.200s; GET /v1/openapi.json lists the valid fields", badjson.Explain(err))
 	}
 	return nil
 }

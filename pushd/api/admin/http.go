@@ -15,6 +15,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/pushfleet/pushfleet/internal/badjson"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
@@ -385,8 +386,8 @@ func body(r *http.Request, v any) error {
 }
 
 func badJSON(err error, v any) error {
-	if t, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		return badBody("field %q cannot be a %s; expected a %s", t.Field, t.Value, t.Type)
+	if _, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		return badBody("%s", badjson.Explain(err))
 	}
 	if name, ok := strings.CutPrefix(err.Error(), "json: unknown field "); ok {
 		return badBody("unknown field %s; valid fields are %s", name, strings.Join(fields(v), ", "))
