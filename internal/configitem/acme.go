@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/pushfleet/pushfleet/internal/hostname"
 	"github.com/pushfleet/pushfleet/internal/redact"
 	"github.com/pushfleet/pushfleet/internal/tlsfile"
 )
@@ -35,6 +36,9 @@ func ParseACME(content []byte) (*ACMEConfig, error) {
 		return nil, fmt.Errorf("there are %d domains: list 1 to %d", len(c.Domains), domainsMax)
 	}
 	for i, name := range c.Domains {
+		if ascii := hostname.ToASCII(name); ascii != name && domainForm.MatchString(ascii) { // keepers of earlier releases read only ASCII
+			return nil, fmt.Errorf("domain %d is an international name: write it as %s", i+1, ascii)
+		}
 		if len(name) > 253 || !domainForm.MatchString(name) || slices.Contains(c.Domains[:i], name) {
 			return nil, fmt.Errorf("domain %d is invalid or repeated: write a DNS name in lower case, such as push.example.com, without a scheme, port or wildcard", i+1)
 		}

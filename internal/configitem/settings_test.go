@@ -20,6 +20,7 @@ func TestSettingsAndACMEAreChecked(t *testing.T) {
 	f(Settings, "[[listen]]", "wrong type")
 	const directory = "directory = 'https://ca.test/dir'\n"
 	f(ACME, directory+"domains = ['a.test']", "")
+	f(ACME, directory+"domains = ['bücher.test']", "write it as xn--bcher-kva.test")
 	f(ACME, directory+"domains = ['*.a.test']", "wildcard")
 	f(ACME, directory+"domains = ['10.0.0.1']", "DNS name")
 	f(ACME, directory+"domains = ['a.test', 'a.test']", "repeated")

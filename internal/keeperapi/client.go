@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/backoff"
+	"github.com/pushfleet/pushfleet/internal/dialaddr"
 )
 
 // Port is the port of a keeper's API when an address names none.
@@ -121,11 +122,12 @@ func Target(addr string) (network, target, base string) {
 	if rest, ok := strings.CutPrefix(addr, "unix:"); ok {
 		return "unix", strings.TrimPrefix(rest, "//"), "http://keeper"
 	}
-	scheme, host := "", addr
-	if before, after, ok := strings.Cut(addr, "://"); ok {
-		scheme, host = before, strings.TrimRight(after, "/")
-	} else if strings.ContainsRune(addr, '/') || strings.HasPrefix(addr, "@") {
+	if dialaddr.IsSocket(addr) {
 		return "unix", addr, "http://keeper"
+	}
+	scheme, host := "", dialaddr.Normalize(addr)
+	if before, after, ok := strings.Cut(host, "://"); ok {
+		scheme, host = before, after
 	}
 	if _, _, err := net.SplitHostPort(host); err != nil {
 		host = net.JoinHostPort(strings.Trim(host, "[]"), Port)

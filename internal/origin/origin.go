@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/pushfleet/pushfleet/internal/hostname"
 )
 
 // Any is the entry that allows every origin.
@@ -24,7 +26,7 @@ func Parse(entry string) (string, error) {
 	if entry == Any {
 		return entry, nil
 	}
-	u, err := url.Parse(strings.ToLower(entry))
+	u, err := url.Parse(strings.ToLower(hostname.ToASCII(entry)))
 	if err != nil || u.Scheme == "" || u.Host == "" || u.User != nil || strings.Trim(u.Path, "/")+u.RawQuery+u.Fragment != "" {
 		return "", fmt.Errorf("%q is not an origin: write https://shop.example or https://*.shop.example without a path, or * for any origin", entry)
 	}
@@ -34,7 +36,7 @@ func Parse(entry string) (string, error) {
 	case ip.Is6() && ip.Zone() == "":
 		host = "[" + ip.String() + "]"
 	case !hostForm.MatchString(host):
-		return "", fmt.Errorf("%q is not an origin: write the host in ASCII (punycode), without * in its last two labels, or * for any origin", entry)
+		return "", fmt.Errorf("%q is not an origin: write a valid host name without * in its last two labels, or * for any origin", entry)
 	}
 	if u.Port() != "" {
 		port, err := strconv.ParseUint(u.Port(), 10, 16)

@@ -21,12 +21,13 @@ func TestOriginsAsPeopleWriteThem(t *testing.T) {
 	f("https://*.app.example", "https://eu.app.example:8443", false)
 	f("https://*.app.example", "https://otherapp.example", false)
 	f("https://*.app.example", "https://eu.app.example.test", false)
+	f("https://*.Bücher.example", "https://eu.xn--bcher-kva.example", true)
 	f("*", "null", false)
 }
 
 func TestUnusableEntriesAreRefused(t *testing.T) {
 	for _, entry := range []string{"", "null", "app.example", "//app.example", "https://app.example/a", "https://u@app.example",
-		"https://app.example?a", "https://bücher.example", "https://*", "https://app.*", "http://localhost:*", "http://a:70000"} {
+		"https://app.example?a", "https://bü_cher.example", "https://*", "https://app.*", "http://localhost:*", "http://a:70000"} {
 		if _, err := Parse(entry); err == nil {
 			t.Errorf("%q was accepted", entry)
 		}

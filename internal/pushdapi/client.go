@@ -13,6 +13,8 @@ import (
 	"net/url"
 	"strings"
 	"time"
+
+	"github.com/pushfleet/pushfleet/internal/dialaddr"
 )
 
 // Ports of an address that names none: of a node's private listener, and of its API
@@ -61,7 +63,7 @@ type Client struct {
 }
 
 // New returns a client of the node at addr: the path of its admin socket
-// (anything with a slash, or unix:PATH, or @NAME for an abstract one), a
+// (see dialaddr.IsSocket), a
 // private address HOST:PORT, a bare HOST (port 7401) or a URL, https for a node's
 // API (port 7403). It connects on the first request.
 func New(addr string, o Options) *Client {
@@ -99,19 +101,20 @@ func Target(addr string) (network, target, base string) {
 	if rest, ok := strings.CutPrefix(addr, "unix:"); ok {
 		return "unix", strings.TrimPrefix(rest, "//"), "http://pushd"
 	}
-	scheme, port := "http://", PrivatePort
-	if rest, ok := strings.CutPrefix(addr, "https://"); ok {
-		scheme, port, addr = "https://", APIPort, strings.TrimRight(rest, "/")
-	} else if rest, ok := strings.CutPrefix(addr, scheme); ok {
-		addr = strings.TrimRight(rest, "/")
-	}
-	if strings.ContainsRune(addr, '/') || strings.HasPrefix(addr, "@") {
+	if dialaddr.IsSocket(addr) {
 		return "unix", addr, "http://pushd"
 	}
-	if _, _, err := net.SplitHostPort(addr); err != nil {
-		addr = net.JoinHostPort(strings.Trim(addr, "[]"), port)
+	scheme, port := "http://", PrivatePort
+	addr = strings.TrimPrefix(dialaddr.Normalize(addr), scheme)
+	if rest, ok := strings.CutPrefix(addr, "https://"); ok {
+		scheme, port, addr = "https://", APIPort, rest
 	}
-	return "tcp", addr, scheme + addr
+	host, _, _ := strings.Cut(addr, "/")
+	path := addr[len(host):]
+	if _, _, err := net.SplitHostPort(host); err != nil {
+		host = net.JoinHostPort(strings.Trim(host, "[]"), port)
+	}
+	return "tcp", host, scheme + host + path
 }
 
 // Addr returns the address the client was made with.

@@ -34,6 +34,8 @@ func TestTarget(t *testing.T) {
 	f("::1", "tcp", "[::1]:7401", "http://[::1]:7401")
 	f("[::1]", "tcp", "[::1]:7401", "http://[::1]:7401")
 	f("http://gw-1:99/", "tcp", "gw-1:99", "http://gw-1:99")
+	f("gw-1:7401/", "tcp", "gw-1:7401", "http://gw-1:7401")
+	f("HTTPS://gw-1/push/", "tcp", "gw-1:7403", "https://gw-1:7403/push")
 	f("https://gw-1/", "tcp", "gw-1:7403", "https://gw-1:7403")
 }
 

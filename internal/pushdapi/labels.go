@@ -7,6 +7,8 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+
+	"github.com/pushfleet/pushfleet/internal/netlist"
 )
 
 // Labels are the properties by which connections are selected and grouped, apart from their groups and address.
@@ -41,12 +43,8 @@ func ParseSelection(get func(name string) string) (Selection, error) {
 		s.Network = network
 		return s, nil
 	}
-	addr, err := netip.ParseAddr(network)
-	if err == nil {
-		s.Subnet = netip.PrefixFrom(addr, addr.BitLen())
-		return s, nil
-	}
-	s.Subnet, err = netip.ParsePrefix(network)
+	var err error
+	s.Subnet, err = netlist.ParseNetwork(network)
 	if err != nil {
 		return s, fmt.Errorf("unknown network %.60q; give wifi, cellular, other, an address or a range such as 10.1.0.0/16", network)
 	}

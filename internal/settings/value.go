@@ -13,7 +13,9 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/pushfleet/pushfleet/internal/hostname"
 	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/netlist"
 	"github.com/pushfleet/pushfleet/internal/origin"
 	"github.com/pushfleet/pushfleet/internal/quantity"
 )
@@ -140,6 +142,23 @@ func List[C any](field func(*C) *[]string) Value[C] {
 	return many(field, func(s string) (string, error) { return s, nil }, func(s string) string { return s })
 }
 
+// Host is a host name, HOST:PORT, or URLs that are separated by commas. An international name becomes punycode.
+func Host[C any](field func(*C) *string) Value[C] {
+	return single(func(c *C, s string) error {
+		addresses := strings.Split(s, ",")
+		for i := range addresses {
+			addresses[i] = hostname.ToASCII(addresses[i])
+		}
+		*field(c) = strings.Join(addresses, ",")
+		return nil
+	}, func(c *C) string { return *field(c) })
+}
+
+// Hosts is any number of values like Host.
+func Hosts[C any](field func(*C) *[]string) Value[C] {
+	return many(field, func(s string) (string, error) { return hostname.ToASCII(s), nil }, func(s string) string { return s })
+}
+
 // Addrs is any number of addresses to listen on.
 func Addrs[C any](field func(*C) *[]string) Value[C] {
 	return many(field, func(s string) (string, error) {
@@ -159,10 +178,7 @@ func Origins[C any](field func(*C) *[]string) Value[C] {
 }
 
 func parsePrefix(s string) (netip.Prefix, error) {
-	if a, err := netip.ParseAddr(s); err == nil {
-		return netip.PrefixFrom(a, a.BitLen()), nil
-	}
-	p, err := netip.ParsePrefix(s)
+	p, err := netlist.ParseNetwork(s)
 	if err != nil {
 		return p, fmt.Errorf("%q is not a network: write 10.0.0.0/8 or one address", s)
 	}

@@ -13,6 +13,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/dialaddr"
+	"github.com/pushfleet/pushfleet/internal/hostname"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/urfave/cli/v2"
@@ -115,6 +117,7 @@ func (o *Options) shown(k keepers) (pushdapi.Options, error) {
 
 // Client asks the node at an address, or the one that keepers know by that name.
 func (o *Options) Client(addr string) *pushdapi.Client {
+	addr = dialaddr.Normalize(hostname.ToASCII(addr))
 	f := o.find
 	if f == nil {
 		return pushdapi.New(addr, pushdapi.Options{Timeout: o.Timeout})

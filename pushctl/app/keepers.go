@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/hostname"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/textfile"
 	"github.com/pushfleet/pushfleet/internal/tlsfile"
@@ -177,7 +178,11 @@ func (o *Options) fleet(ctx context.Context, k keepers) (*Fleet, error) {
 		}
 		k.addrs = []string{addr}
 	}
-	client := keeperapi.NewClient(k.addrs, keeperapi.ClientOptions{
+	var addrs []string
+	for _, addr := range k.addrs {
+		addrs = append(addrs, hostname.ToASCII(addr))
+	}
+	client := keeperapi.NewClient(addrs, keeperapi.ClientOptions{
 		Timeout: o.Timeout, Token: token, TLS: tls, Who: o.who(), UserAgent: "pushctl"})
 	f := &Fleet{Options: o, Client: client, guessed: guessed}
 	if !k.also {

@@ -154,3 +154,17 @@ func TestToldOnce(t *testing.T) {
 		t.Errorf("told twice: %s", b.String())
 	}
 }
+
+func TestInternationalAddresses(t *testing.T) {
+	o := &Options{Env: Blank()}
+	if got, want := o.Client("https://bücher.example:7403/").Addr(), "https://xn--bcher-kva.example:7403"; got != want {
+		t.Errorf("the node's address is %s, want %s", got, want)
+	}
+	f, err := o.fleet(t.Context(), keepers{addrs: []string{"bücher.example"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, want := f.Addresses()[0], "xn--bcher-kva.example"; got != want {
+		t.Errorf("the keeper's address is %s, want %s", got, want)
+	}
+}

@@ -17,7 +17,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/pushfleet/pushfleet/internal/dialaddr"
 	"github.com/pushfleet/pushfleet/internal/health"
+	"github.com/pushfleet/pushfleet/internal/hostname"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 )
@@ -76,7 +78,7 @@ func run(o *app.Options, c *cli.Context) error {
 		}
 	}
 	for _, t := range targets {
-		t.origin = strings.TrimSuffix(c.String("origin"), "/")
+		t.origin = dialaddr.Normalize(hostname.ToASCII(c.String("origin")))
 	}
 	addresses := testAll(c.Context, targets)
 	if c.Context.Err() != nil {
@@ -138,7 +140,7 @@ func parseURL(text string) (*url.URL, error) {
 		return nil, nil
 	}
 	schemes := map[string]string{"http": "http", "ws": "http", "https": "https", "wss": "https"}
-	u, err := url.Parse(text)
+	u, err := url.Parse(hostname.ToASCII(text))
 	if err != nil || u.Hostname() == "" || schemes[u.Scheme] == "" {
 		return nil, app.Usagef("%s: expected a URL such as https://push.example.com", text)
 	}

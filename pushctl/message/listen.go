@@ -15,6 +15,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/pushfleet/pushfleet/internal/backoff"
+	"github.com/pushfleet/pushfleet/internal/dialaddr"
+	"github.com/pushfleet/pushfleet/internal/hostname"
 	"github.com/pushfleet/pushfleet/internal/units"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/table"
@@ -78,11 +80,11 @@ func frameColumns() []string {
 
 // clientAddr takes a scheme off an address.
 func clientAddr(addr string) (base string, secure bool, err error) {
+	addr = dialaddr.Normalize(hostname.ToASCII(addr))
 	scheme, rest, ok := strings.Cut(addr, "://")
 	if !ok {
 		return addr, false, nil
 	}
-	rest = strings.TrimSuffix(rest, "/")
 	switch scheme {
 	case "http", "ws":
 		return rest, false, nil

@@ -15,6 +15,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/configitem"
 	"github.com/pushfleet/pushfleet/internal/durable"
+	"github.com/pushfleet/pushfleet/internal/hostname"
 	"github.com/pushfleet/pushfleet/internal/identity"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/textfile"
@@ -64,7 +65,17 @@ func readDomain(c *cli.Context) ([]byte, error) {
 	return text, nil
 }
 
-func domainsOf(c *cli.Context) []string { return app.SplitList(strings.ToLower(c.String("domain"))) }
+func domainsOf(c *cli.Context) (domains []string) {
+	for _, name := range app.SplitList(c.String("domain")) {
+		domains = append(domains, canonicalHost(name))
+	}
+	return domains
+}
+
+// canonicalHost returns a DNS name or an IP address as certificates spell it.
+func canonicalHost(name string) string {
+	return strings.TrimSuffix(strings.ToLower(hostname.ToASCII(name)), ".")
+}
 
 // addHTTPS makes settings serve clients and back ends on port 443. local has the values of pushd.toml.
 func addHTTPS(values, local configitem.Values) {

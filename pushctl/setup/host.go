@@ -100,7 +100,7 @@ func newHost(o *app.Options, c *cli.Context, detect func() (string, error)) (*ho
 			return nil, app.Usagef("an adopted node keeps its name, %s: leave out --name", short)
 		}
 	}
-	h.Name, h.Address = cmp.Or(c.String("name"), short), strings.ToLower(c.String("address"))
+	h.Name, h.Address = cmp.Or(c.String("name"), short), canonicalHost(c.String("address"))
 	if !hostName.MatchString(h.Name) {
 		return nil, app.Usagef("%q is not a valid name: set --name to at most 63 characters (letters, digits, dots, underscores or hyphens)", h.Name)
 	}

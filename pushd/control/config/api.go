@@ -55,7 +55,7 @@ func apiKeys() []key {
 		{Name: "api.listen", Flag: "api", Group: groupAPI, Arg: "IP:PORT", Help: `address at which other machines reach the server API and run pushctl commands, using a token. ":7403" listens on all interfaces, which requires TLS; off by default`,
 			Value: settings.Addr(func(c *Config) *string { return &c.API.Listen })},
 		{Name: "api.advertise", Flag: "api-advertise", Group: groupAPI, Arg: "HOST:PORT", Help: "address that other machines use, if different from --api; the certificate must contain this name",
-			Value: settings.Text(func(c *Config) *string { return &c.API.Advertise })},
+			Value: settings.Host(func(c *Config) *string { return &c.API.Advertise })},
 		{Name: "api.tls_cert", Flag: "api-tls-cert", Group: groupAPI, Arg: "FILE", Help: "PEM certificate of the API, reloaded when it changes",
 			Value: settings.Text(func(c *Config) *string { return &c.API.Cert })},
 		{Name: "api.tls_key", Flag: "api-tls-key", Group: groupAPI, Arg: "FILE", Help: "PEM private key of that certificate",
@@ -67,7 +67,7 @@ func apiKeys() []key {
 		{Name: "health", Flag: "health", Group: groupAPI, Arg: "IP:PORT", Help: "address for /healthz, /readyz and /metrics, without authentication; off by default",
 			Value: settings.Addr(func(c *Config) *string { return &c.Health })},
 		{Name: "hosts", Flag: "host", Group: groupAPI, Arg: "NAME", Help: "additional DNS name that --private and --health accept, besides IP addresses and local names; repeatable",
-			Value: settings.List(func(c *Config) *[]string { return &c.Hosts })},
+			Value: settings.Hosts(func(c *Config) *[]string { return &c.Hosts })},
 	}
 }
 

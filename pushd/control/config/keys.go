@@ -34,7 +34,7 @@ func clientKeys() []key {
 		{Name: "listen_proxy", Flag: "listen-proxy", Group: groupClients, Arg: "IP:PORT", Help: "address on which to listen for clients that connect through a proxy using the PROXY protocol; repeatable",
 			Value: settings.Addrs(func(c *Config) *[]string { return &c.ListenProxy })},
 		{Name: "advertise", Flag: "advertise", Group: groupClients, Arg: "URL", Help: "public URL of this node, such as https://gw-1.example. Clients are given this URL by GET /v1/dispatch and when another node is drained; repeatable",
-			Value: settings.List(func(c *Config) *[]string { return &c.Advertise })},
+			Value: settings.Hosts(func(c *Config) *[]string { return &c.Advertise })},
 		{Name: "share_port", Flag: "share-port", Group: groupClients, Arg: "", Help: "let other pushd processes of the same user listen on the same client addresses. The connections are divided among the processes. Processes with the same keepers form a fleet, so you can publish to any of them",
 			Value: settings.Toggle(func(c *Config) *bool { return &c.SharePort })},
 		{Name: "proxy_trusted", Flag: "proxy-trusted", Group: groupClients, Arg: "CIDR", Help: "proxies that are trusted to report the client's address in a PROXY header, X-Forwarded-For or Forwarded; repeatable",
@@ -94,7 +94,7 @@ func nodeKeys() []key {
 func keeperKeys() []key {
 	return []key{
 		{Name: "keeper", Flag: "keeper", Group: groupKeeper, Arg: "ADDR", Help: `address of a keeper, as HOST:PORT or a socket path; repeatable. By default, pushd runs an embedded keeper. With "off", it uses no keeper`,
-			Value: settings.List(func(c *Config) *[]string { return &c.Keeper.Addresses })},
+			Value: settings.Hosts(func(c *Config) *[]string { return &c.Keeper.Addresses })},
 		{Name: "keeper_token_file", Flag: "keeper-token-file", Group: groupKeeper, Arg: "FILE", Help: "file with this node's token for the keepers",
 			Value: settings.Text(func(c *Config) *string { return &c.Keeper.TokenFile })},
 		{Name: "keeper_ca", Flag: "keeper-ca", Group: groupKeeper, Arg: "FILE", Help: "PEM CA certificates for verifying keepers; defaults to the system's CA certificates",

@@ -2,6 +2,7 @@ package config
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"net/netip"
 	"reflect"
@@ -94,6 +95,8 @@ func TestValuesInEveryForm(t *testing.T) {
 	f("--listen localhost:1 --listen [::1]:2", listen, []string{"127.0.0.1:1", "[::1]:2"})
 	f("--listen 127.0.0.1:0 --listen 127.0.0.1:0", listen, []string{"127.0.0.1:0", "127.0.0.1:0"})
 	f("--listen= --listen-proxy 127.0.0.1:1", listen, []string{})
+	f("--proxy-trusted ::ffff:127.0.0.1,::ffff:10.0.0.0/104", func(c Config) any { return fmt.Sprint(c.ProxyTrusted) }, "[127.0.0.1/32 10.0.0.0/8]")
+	f("--host bücher.example", func(c Config) any { return c.Hosts }, []string{"xn--bcher-kva.example"})
 	f("--proxy-trusted 10.1.2.3,fd00::1/16", func(c Config) any { return c.ProxyTrusted },
 		[]netip.Prefix{netip.MustParsePrefix("10.1.2.3/32"), netip.MustParsePrefix("fd00::/16")})
 	f("--unshare-files", func(c Config) any { return c.UnshareFiles }, true)
