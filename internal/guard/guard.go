@@ -37,7 +37,10 @@ type Error struct {
 	Message string
 }
 
-func (e *Error) Error() string { return fmt.Sprintf("guard, column %d: %s", e.Column, e.Message) }
+// ErrorPrefix begins the text of an Error. Keepers recognize it in the refusals of nodes.
+const ErrorPrefix = "guard, column "
+
+func (e *Error) Error() string { return fmt.Sprintf("%s%d: %s", ErrorPrefix, e.Column, e.Message) }
 
 // Parse reads comparisons NAME OP QUANTITY, joined by &&, ||, ! (or and, or, not)
 // and parentheses; && binds closer than ||. A name is dotted: drops.10s. The

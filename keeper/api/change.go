@@ -22,7 +22,7 @@ type change struct {
 	state.Command
 	ask  keeperapi.Ask
 	want []keeperapi.Assign // of transactions and rollouts
-	all  bool               // break-glass: no node is asked
+	all  bool               // break-glass: no node is asked about the values
 	// refresh updates a Body that depends on the current values; it may be nil.
 	refresh func() error
 }
@@ -240,8 +240,11 @@ func (s *Server) foresee(ctx context.Context, c *change, guarded string, out *ke
 		return r.Error
 	}
 	ask, err := s.questions(c, text, guarded, out)
-	if err != nil || c.all {
+	if err != nil {
 		return err
+	}
+	if c.all {
+		return s.checkEmergencyGuard(ctx, ask, guarded)
 	}
 	p := s.cfg.Sessions.Check(ctx, ask)
 	out.Checked = &p
@@ -250,6 +253,27 @@ func (s *Server) foresee(ctx context.Context, c *change, guarded string, out *ke
 	}
 	first := p.Refused[0]
 	return &keeperapi.Error{Code: keeperapi.CodePreflight, Knob: first.Knob, Node: first.Node, Refused: p.Refused, Message: sentence(&p)}
+}
+
+// checkEmergencyGuard refuses a guard with a metric or a unit that a node does not understand. Silent nodes, and a
+// guard that fails already, do not stop an emergency change.
+func (s *Server) checkEmergencyGuard(ctx context.Context, ask func(string, map[string]string) *nodes.Question, guarded string) error {
+	if guarded == "" {
+		return nil
+	}
+	onlyGuard := &nodes.Question{Guard: guarded}
+	p := s.cfg.Sessions.Check(ctx, func(id string, labels map[string]string) *nodes.Question {
+		if ask(id, labels) == nil {
+			return nil
+		}
+		return onlyGuard
+	})
+	for _, r := range p.Refused {
+		if strings.HasPrefix(r.Reason, guard.ErrorPrefix) {
+			return refuse(keeperapi.CodeGuard, "%s: %s", r.Node, r.Reason)
+		}
+	}
+	return nil
 }
 
 func sentence(p *keeperapi.Preflight) string {

@@ -16,14 +16,21 @@ func TestProposedGuardIsCheckedAndStoredPortably(t *testing.T) {
 	connected(t, n, client)
 	txn := fleet(knobName, "77")
 	txn.Guard = "drops.10s < 5%"
-	_, err := client.Txn(t.Context(), keeperapi.TxnRequest{Txn: txn})
-	if err == nil || !strings.Contains(err.Error(), "is a percentage, not a rate") {
-		t.Fatalf("got %v, want a refusal of the unit", err)
+	for _, emergency := range []bool{false, true} {
+		txn.NowAll = emergency
+		_, err := client.Txn(t.Context(), keeperapi.TxnRequest{Txn: txn, Ask: keeperapi.Ask{Why: "test"}})
+		if err == nil || !strings.Contains(err.Error(), "is a percentage, not a rate") {
+			t.Fatalf("emergency = %v: got %v, want a refusal of the unit", emergency, err)
+		}
 	}
 	txn.Guard = "drops.10s < 1,000/s"
 	set(t, client, txn)
 	info, err := client.Knob(t.Context(), knobName, keeperapi.Read{})
 	if err != nil || len(info.Values) != 1 || info.Values[0].Guard != "drops.10s < 1000/s" {
 		t.Errorf("got %+v, %v; want a guard without the thousands separator", info, err)
+	}
+	txn.Guard = "conns > 1000"
+	if _, err := client.Txn(t.Context(), keeperapi.TxnRequest{Txn: txn, Ask: keeperapi.Ask{Why: "test"}}); err != nil {
+		t.Errorf("a guard that fails already stopped an emergency change: %v", err)
 	}
 }
