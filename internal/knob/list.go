@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -89,20 +88,22 @@ func listItems(text string) []string {
 
 var spacedEquals = regexp.MustCompile(`\s+=`)
 
-// checkItems refuses a list that has swallowed a comment or the next knob. It needs r.mu.
-func (r *Registry) checkItems(k *declared, text string) error {
-	names := WithCurrentNames(slices.Collect(maps.Keys(r.knobs)))
+// CheckNewList refuses the text of a list that has swallowed a comment, or an assignment to one of the known knobs.
+// It is for new values only, because a stored value must keep working.
+func CheckNewList(knob, text string, known []string) error {
+	invalid := func(reason string) error {
+		return &Error{CodeSyntax, knob, fmt.Sprintf("%s: %.200q %s", BothNames(knob), text, reason)}
+	}
+	known = WithCurrentNames(known)
 	for _, item := range listItems(spacedEquals.ReplaceAllString(text, "=")) {
 		if item == "#" {
-			return k.refuse(CodeSyntax, text, "contains a comment: remove the # and the text after it")
+			return invalid("contains a comment: remove the # and the text after it")
 		}
 		name, _, assigns := strings.Cut(item, "=")
-		if i := strings.LastIndexByte(name, ';'); i >= 0 {
-			name = name[i+1:]
-		}
-		resembles := func(known string) bool { return distance(name, known) <= 2 }
-		if assigns && slices.ContainsFunc(names, resembles) {
-			return k.refuse(CodeSyntax, text, "contains the knob "+name+": set each knob separately, or separate knobs with semicolons in a variable")
+		name = name[strings.LastIndexByte(name, ';')+1:]
+		resembles := func(other string) bool { return distance(name, other) <= 2 }
+		if assigns && slices.ContainsFunc(known, resembles) {
+			return invalid("contains the knob " + name + ": set each knob separately, or separate knobs with semicolons in a variable")
 		}
 	}
 	return nil

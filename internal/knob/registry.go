@@ -147,7 +147,7 @@ type Txn struct {
 	Origins map[string]Origin
 	IfRev   uint64 // refuse unless the registry is at this revision; 0 = do not ask
 	DryRun  bool   // check everything, change nothing
-	// Proposed marks values that a person has just written. They get checks that a stored value might fail.
+	// Proposed marks values that a person has just written, to which CheckNewList applies.
 	Proposed bool
 }
 
@@ -274,7 +274,7 @@ func (r *Registry) check(t Txn) ([]edit, error) {
 		}
 		e, err := k.edit(t.Set[name])
 		if err == nil && t.Proposed && k.isList() {
-			err = r.checkItems(k, t.Set[name])
+			err = CheckNewList(name, t.Set[name], slices.Collect(maps.Keys(r.knobs)))
 		}
 		if err != nil {
 			problems = append(problems, err)

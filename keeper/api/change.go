@@ -468,6 +468,12 @@ func (s *Server) canonical(changes []keeperapi.Assign) ([]keeperapi.Assign, erro
 		if out[i].Value, err = canonicalFor(decls, a); err != nil {
 			return nil, err
 		}
+		if !out[i].List {
+			continue
+		}
+		if err := knob.CheckNewList(a.Knob, a.Value, s.cfg.State.Knobs()); err != nil {
+			return nil, &keeperapi.Error{Code: keeperapi.CodeSyntax, Knob: a.Knob, Message: err.Error()}
+		}
 	}
 	return out, nil
 }

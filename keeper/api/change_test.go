@@ -240,3 +240,18 @@ func empty(t *testing.T) []byte {
 	}
 	return b
 }
+
+func TestNewListHasNoCommentOrOtherKnob(t *testing.T) {
+	m, s := newSolo(t, func() keeperapi.Time { return 1000 })
+	schema := keeperapi.Schema{{Name: "groups.public", Type: "enum", Default: "none", Values: []string{"none", "PATTERN,…"}, Acts: "live"}}
+	r, err := m.Propose(t.Context(), state.Command{Op: state.OpJoin, Body: keeperapi.Join{ID: "n2", Schema: schema.Hash(), Definition: schema, LeaseMS: 10_000}})
+	if err != nil || r.Error != nil {
+		t.Fatal(err, r.Error)
+	}
+	for value, accepted := range map[string]bool{"news,#general": true, "news # not staff": false, "news,a.max=5": false} {
+		_, err := s.canonical([]keeperapi.Assign{{Knob: "groups.public", Scope: keeperapi.Fleet, Value: value}})
+		if (err == nil) != accepted {
+			t.Errorf("%q: got %v, want accepted = %v", value, err, accepted)
+		}
+	}
+}
