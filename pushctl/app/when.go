@@ -52,10 +52,13 @@ func parseEpoch(text string) (time.Time, bool) {
 // zoneForm matches a time of day with an offset, a zone name or both: 14:03+0100, 14:03:07 UTC, 14:03:07 +0100 CET.
 var zoneForm = regexp.MustCompile(`^(.*?:\d\d(?::\d\d(?:[.,]\d+)?)?|\d{8}T\d{6}) ?(?:([-+](?:[01]\d|2[0-3])):?([0-5]\d)?)? ?([A-Za-z]*)$`)
 
+// clockRange matches 09:00-10:00, which is more likely a period than a time with an offset.
+var clockRange = regexp.MustCompile(`^[^-]+-\d\d:\d\d$`)
+
 // cutZone removes the zone from a moment. Of the names, it knows UTC and the local ones, because others are ambiguous.
 func cutZone(text string, now time.Time) (string, *time.Location) {
 	m := zoneForm.FindStringSubmatch(text)
-	if m == nil {
+	if m == nil || clockRange.MatchString(text) {
 		return text, now.Location()
 	}
 	moment, hours, minutes, name := m[1], m[2], m[3], strings.ToUpper(m[4])

@@ -44,7 +44,7 @@ func TestParseWhen(t *testing.T) {
 	now = now.In(time.FixedZone("CET", 3600))
 	f("2026-11-28 14:03:07 CET", "11-28 13:03:07")
 	f("14:03 UTC", "11-28 14:03:00")
-	for _, bad := range []string{"20261128", "14:03 PST", "2:03 pm", "", "soon", "-5", "--5m", "25:00", "14:3:7:9", "-5x", "yesterday noon"} {
+	for _, bad := range []string{"20261128", "14:03 PST", "09:00-10:00", "2:03 pm", "", "soon", "-5", "--5m", "25:00", "14:3:7:9", "-5x", "yesterday noon"} {
 		f(bad, "")
 	}
 }
