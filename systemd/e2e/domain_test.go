@@ -27,11 +27,11 @@ const leaderEnv = "E2E_CONTAINER_LEADER"
 // TestInitWithDomain goes from the package to a stored message in a browser with one command. The test runs itself
 // again in the container's network, which has no route to anywhere else, and starts Pebble and Chromium there.
 func TestInitWithDomain(t *testing.T) {
-	t.Parallel()
 	if leader := os.Getenv(leaderEnv); leader != "" {
 		testInitWithDomain(t, &machine{t: t, leader: leader})
 		return
 	}
+	t.Parallel()
 	if _, err := exec.LookPath("chromium"); err != nil {
 		t.Skip("chromium is not installed: run scripts/test-deps.sh")
 	}

@@ -72,7 +72,7 @@ func (j *joined) checkSample(n *node, address, forAlice string) {
 	}
 	expect := func(user, query, want string) {
 		token := j.do("", "token", "--sub", user, "--key", sampleRoot+"/.config/pushctl/fleet/client-tokens.key")
-		if got := messageIDs(j.t, n.addr+"/connect?token="+token+query, want[len(want)-2:]); got != want {
+		if got := messageIDs(j.t, n.addr+"/connect?resume=1&token="+token+query, want[len(want)-2:]); got != want {
 			j.t.Errorf("%s got %q, want %q", user, got, want)
 		}
 	}
