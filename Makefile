@@ -7,6 +7,7 @@ export TIMEOUT ?= 20m
 SOAK     ?= 30m
 NEMESIS  ?= 3m
 CLIENTS  ?= 30000
+LONG     ?= soak-fleet soak-keeper simulate fuzz
 GO       ?= go
 VERSION  ?= $(shell git describe --tags --dirty 2>/dev/null)
 LDFLAGS  ?= $(if $(VERSION),-X github.com/pushfleet/pushfleet/internal/build.Version=$(VERSION))
@@ -24,7 +25,7 @@ packages = $(shell $(GO) list ./... | grep -v '/e2e')
 
 gofmt = files=$$(gofmt -l $$(find . -name '*.go' -not -path '*/node_modules/*' -not -path './.*')); if [ -n "$$files" ]; then echo "gofmt -w $$files"; exit 1; fi
 
-.PHONY: release modules releases prepare quick all help build check lint test test-all test-rest test-kernels race js bench bench-million bench-peers bench-overload bench-keeper fuzz e2e soak soak-keeper soak-fleet soak-memory soak-health simulate run chat orders package image chart install clean deps gen gen-docs dashboards-png
+.PHONY: release modules releases prepare quick all help build check lint test test-all test-rest test-long test-kernels race fleet js bench bench-million bench-peers bench-overload bench-keeper fuzz e2e soak soak-keeper soak-fleet soak-memory soak-health simulate run chat orders package image chart install clean deps gen gen-docs dashboards-png
 
 all: check test ## format check, vet, build and "make test"
 
@@ -61,8 +62,8 @@ check: ## gofmt, go vet, sh -n, and a check for committed binaries
 # does the same thing twice (SA4000).
 lint: export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath
 lint: modules ## staticcheck, deadcode, tsc and eslint on all code, including tests
-	$(GO) run honnef.co/go/tools/cmd/staticcheck@v0.8.2 -tags e2e -checks inherit,-SA4000 ./...
-	@dead=$$($(GO) run golang.org/x/tools/cmd/deadcode@v0.54.0 -test -tags e2e,plant ./...) || exit 1; \
+	$(GO) run honnef.co/go/tools/cmd/staticcheck@v0.8.2 -tags e2e,long -checks inherit,-SA4000 ./...
+	@dead=$$($(GO) run golang.org/x/tools/cmd/deadcode@v0.54.0 -test -tags e2e,long,plant ./...) || exit 1; \
 		if [ -n "$$dead" ]; then echo "$$dead"; exit 1; fi
 	cd $(RENDER) && node_modules/.bin/tsc
 	cd $(JS) && npm run --silent lint
@@ -82,37 +83,44 @@ releases: ## build the earlier releases that tests compare with
 prepare: deps modules build releases ## fetch and build everything that "make test-all" needs
 	@scripts/test-prepare.sh
 
-quick: ## for quick iteration: format check and the fast Go tests, cached where nothing has changed
+quick: build ## the format check, and the unit tests that your changes since BASE (the upstream branch) can reach
 	@$(gofmt)
 	@scripts/test.sh quick
 
-test: build ## unit tests and a short run on three nodes; needs only Go, and no root
-	@scripts/test.sh unit
+test: build ## unit tests and a short run on three nodes; needs only Go, and no root. RACE=1 adds the race detector
+	@scripts/test.sh $(if $(RACE),race,unit)
 	@echo '"make test-all" adds the race detector, the JavaScript client, browsers, systemd, containers, kernels and earlier releases.'
 	@echo 'It also runs the skipped tests that need root or another program, and it installs Debian packages.'
 
-test-all: prepare ## all tests; needs root on Debian, and installs what the tests need
-	@$(MAKE) --no-print-directory -k -j1 test test-rest
+test-all: prepare ## all tests but the long ones; needs root on Debian, and installs what the tests need
+	@$(MAKE) --no-print-directory -k -j1 test test-rest RACE=1
 
-# The second half of test-all. Its summary includes the results of the preceding "make test".
+# The second half of test-all.
 test-rest:
-	@scripts/test.sh --continue e2e js race kernels
+	@scripts/test.sh fleet e2e js kernels
 
-race: ## Go tests under the race detector
+test-long: deps ## the tests that take hours, as root: soak-fleet, soak-keeper, simulate and fuzz, or those in LONG
+	@$(MAKE) --no-print-directory -k -j1 $(LONG)
+
+race: build ## the same as "make test RACE=1"
 	@scripts/test.sh race
 
-e2e: prepare ## tests of the built programs with real browsers, proxies and kernels
+fleet: deps build releases ## tests of fleets of nodes and keepers in network namespaces
+	@scripts/test.sh fleet
+
+e2e: prepare ## tests of the built programs with real browsers, proxies and containers
 	@scripts/test.sh e2e
 
 js: build $(JS)/node_modules/.package-lock.json ## dist/pushfleet-VERSION.tgz, the JavaScript client, and its tests
 	@scripts/test.sh js
 
 soak-keeper: build releases ## inject faults into keepers of two releases for NEMESIS (3m), and check linearizability with Porcupine
-	E2E_NEMESIS=$(NEMESIS) BIN=$(CURDIR)/bin $(GO) test -tags e2e -count=1 -timeout 0 -run Linearizable -v ./keeper/e2e
+	E2E_NEMESIS=$(NEMESIS) BIN=$(CURDIR)/bin $(GO) test -trimpath -tags e2e -count=1 -timeout 0 -run Linearizable -v ./keeper/e2e
 
-soak-fleet: build ## inject faults for NEMESIS (3m), then drain, restart and run a job with CLIENTS (30000); verifies every message
-	E2E_CLIENTS=$(CLIENTS) E2E_NEMESIS=$(NEMESIS) BIN=$(CURDIR)/bin $(GO) test -tags e2e -count=1 -timeout 0 -run 'TestFleet|TestOperator|TestRestless' -v ./pushd/cluster/e2e
-	E2E_DISASTER=1 BIN=$(CURDIR)/bin $(GO) test -tags e2e -count=1 -run TestOneHostGrowsToThree -v ./pushd/cluster/e2e
+soak-fleet: build ## long faults, a disaster, and random faults for NEMESIS (3m) with CLIENTS (30000); verifies every message
+	BIN=$(CURDIR)/bin $(GO) test -trimpath -tags e2e,long -count=1 -timeout 0 -run TestFaultsOutlast -v ./pushd/cluster/e2e
+	E2E_DISASTER=1 BIN=$(CURDIR)/bin $(GO) test -trimpath -tags e2e -count=1 -run TestOneHostGrowsToThree -v ./pushd/cluster/e2e
+	E2E_CLIENTS=$(CLIENTS) E2E_NEMESIS=$(NEMESIS) BIN=$(CURDIR)/bin $(GO) test -trimpath -tags e2e -count=1 -timeout 0 -parallel 1 -run 'TestFleet|TestOperator|TestRestless' -v ./pushd/cluster/e2e
 
 soak-memory: build ## three nodes with reconnects, rooms and stored messages for two hours; fails if memory grows
 	BIN=$(CURDIR)/bin $(GO) test -timeout 0 -run '^$$' -bench Endurance -benchtime 1x -v ./pushd/cluster/e2e
@@ -121,8 +129,8 @@ soak-health: build ## 10 minutes of bad clients, a port scanner and an upgrade; 
 	scripts/soak-health.py bin
 
 simulate: ## check delivery under random faults on a simulated network, with 1,000 nodes and with SEEDS (100000) seeds
-	$(GO) test -count=1 -timeout 0 -run TestLargeFleet -v ./pushd/cluster/routing -sim.nodes 1000
-	$(GO) test -tags fewpartitions -count=1 -timeout 0 -run TestSimulatedSeeds -v ./pushd/cluster/routing -sim.seeds $(or $(SEEDS),100000)
+	$(GO) test -trimpath -count=1 -timeout 0 -run 'TestLargeFleet|TestSimulation' -v ./pushd/cluster/routing ./pushd/gateway/dispatch -sim.nodes 1000
+	$(GO) test -trimpath -tags fewpartitions -count=1 -timeout 0 -run TestSimulatedSeeds -v ./pushd/cluster/routing -sim.seeds $(or $(SEEDS),100000)
 
 bench: build ## Go benchmarks, then 200,000 connections to one node
 	$(GO) test -run '^$$' -bench . -benchmem $(packages)

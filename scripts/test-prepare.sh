@@ -8,8 +8,7 @@ export CGO_ENABLED=0 GOFLAGS="$(go env GOFLAGS) -trimpath '-toolexec=\"$PWD/scri
 go mod download
 scripts/test-prepare-systemd.sh
 scripts/test-kernels.sh --fetch stable
-echo "test-prepare: compiling the tests"
+echo "test-prepare: compiling the end-to-end tests"
 go -C examples/kubernetes/e2e/testdata/check list -export -deps . >/dev/null
 go list -tags plant -export -deps ./pushd >/dev/null
-go list -tags e2e -export -test -deps ./... >/dev/null
-CGO_ENABLED=1 go list -race -export -test -deps $(go list ./... | grep -v /e2e) >/dev/null
+go list -tags e2e -export -test -deps ./.../e2e >/dev/null

@@ -1,17 +1,17 @@
 #!/bin/sh
 # Runs stages of tests, then lists the tests that failed or were skipped.
 #
-#   scripts/test.sh [--continue] STAGE...
+#   scripts/test.sh STAGE...
 #
-#   quick    Go tests that take a few seconds per package, with Go's test cache
+#   quick    the unit tests that the changes since BASE can reach; BASE is the upstream branch, or HEAD
 #   unit     all Go tests outside e2e folders
-#   race     the same under the race detector, for every package with concurrency
+#   race     the same tests, under the race detector in every package with concurrency
+#   fleet    fleets of nodes and keepers, in network namespaces
+#   e2e      the built programs, with browsers, proxies, containers and earlier releases
 #   js       the JavaScript client
-#   e2e      the built programs, with browsers, proxies, namespaces and containers
 #   kernels  the probes on Debian's stable kernels, in an emulator
 #
-# --continue completes the previous run, and reports on both. If CI is set, a test that was
-# skipped in every stage then fails the run, unless .ci/skips lists it.
+# If STRICT is set, a skipped test fails the run, unless .ci/skips lists it.
 # Lists of packages are passed without quotes on purpose.
 set -eu
 cd "$(dirname "$0")/.."
@@ -19,43 +19,71 @@ export BIN="$PWD/bin" CGO_ENABLED=0
 work=$(mktemp -d)
 trap 'rm -r "$work"' EXIT
 mkdir -p bin
-results=$BIN/test-results.json
-summary=summary
-if [ "${1:-}" = --continue ]; then
-	shift
-	[ -z "${CI:-}" ] || summary=strict
-else
-	: >"$results"
-fi
+results=$BIN/test-results-$1.json
+: >"$results"
 go mod download
 # No test may download a module. With -trimpath, the builds inside tests share compiled packages with "make build".
 export GOPROXY=off GOFLAGS="$(go env GOFLAGS) -trimpath '-toolexec=\"$PWD/scripts/go-tool.sh\"'"
 go build -o "$work/report" ./internal/testsupport/testreport
 
-# packages prints the folders with Go tests. The slow ones come first, so that the others run while they wait.
-packages() {
-	go list -tags e2e -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./... | sed "s,^$(go list -m),.," >"$work/packages"
-	grep -E "$slow" "$work/packages" | sort -r
-	grep -vE "$slow" "$work/packages"
-}
-unit_packages() { packages | grep -v '/e2e$'; }
-
-# matching PATTERN filters folders by their Go source.
-matching() { while read -r dir; do if grep -qE "$1" "$dir"/*.go; then echo "$dir"; fi; done; }
-concurrency='^\s*go (func|[A-Za-z_.]+\()|"sync(/atomic)?"|\.Go\(|"net/http/httptest"|/testsupport/test(node|keeper)"'
-
-# These packages take more than a few seconds, mostly waiting for real servers.
-slow='/(keeper/(store|member)|pushd/(node|gateway/session(/(heartbeat|members|output|instrument|handshake))?|engine|store/(inbox|streams|provision|acks|msglog|backlog|feed|maintenance|reminder)|gateway/dispatch|cluster/routing|smoke)|pushctl/(probe|probe/gobin|bench|experiment|experiment/drive)|dashboards/alerts)$'
+# These packages take longest. They start first, so that the others run while they wait.
+slow='/(keeper/(store|member)|pushd/(node|engine|cluster/(routing|fleet)|store/maintenance|e2e)|pushctl/probe|(docs|systemd)/e2e)$'
+go list -tags e2e -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./... | sed "s,^$(go list -m),.," >"$work/listed"
+{ grep -E "$slow" "$work/listed" | sort -r && grep -vE "$slow" "$work/listed"; } >"$work/packages"
+grep -v '/e2e$' "$work/packages" >"$work/unit"
 
 # gotest FLAG... PACKAGE... runs tests.
+priority=0
 gotest() {
-	{ go test -json -vet=off -timeout "${TIMEOUT:-20m}" "$@" || touch "$work/failed"; } | "$work/report" watch "$results"
+	{ nice -n $priority go test -json -vet=off -timeout "${TIMEOUT:-20m}" "$@" || touch "$work/failed"; } | "$work/report" watch "$results"
 }
 
-# The tests of pushctl starve and measure the processors, so only the light tests of the keeper run beside them.
+# run_skipped runs the tests that have only been skipped so far, one package at a time.
+run_skipped() {
+	"$work/report" undecided "$results" .ci/skips >"$work/undecided"
+	while read -r package tests; do
+		echo "== $1: $package $tests"
+		gotest -count=1 -tags e2e -run "$tests" "./$package" </dev/null
+	done <"$work/undecided"
+}
+
+quick() {
+	base=$(git merge-base HEAD "${BASE:-@{upstream\}}" 2>/dev/null || git rev-parse --verify "${BASE:-HEAD}")
+	{ git diff --name-only --no-renames "$base" && git ls-files --others --exclude-standard; } >"$work/changed"
+	go run ./internal/testsupport/testreach <"$work/changed" >"$work/reached"
+	unit $(cat "$work/reached")
+	if grep -q ^clients/js/ "$work/changed"; then js; fi
+}
+
+# Most tests wait more than they compute, so more run at once than there are processors.
+unit() { gotest -p 5 -parallel 6 "$@"; }
+
+# With -short, a test skips if it is too slow for the race detector.
+race() {
+	concurrency='^\s*go (func|[A-Za-z_.]+\()|"sync(/atomic)?"|\.Go\(|"net/http/httptest"|/testsupport/test(node|keeper)"'
+	for dir in $(grep -v /internal/house "$work/unit"); do
+		if grep -qE "$concurrency" "$dir"/*.go; then echo "$dir"; fi
+	done >"$work/concurrent"
+	(export CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 && gotest -count=1 -p 3 -parallel 3 -race -short $(cat "$work/concurrent"))
+	unit -count=1 $(grep -vxFf "$work/concurrent" "$work/unit")
+	run_skipped "without the race detector"
+}
+
+# Real nodes give up a peer that stalls for 3 s, so they get priority over the machine's other work.
+take_priority() { [ "$(id -u)" != 0 ] || priority=-10; }
+
+fleet() {
+	take_priority
+	gotest -count=1 -p 1 -parallel 4 -tags e2e ./pushd/cluster/e2e ./keeper/e2e
+}
+
+# The tests of pushctl starve and measure the processors, so nothing runs beside them.
 e2e() {
-	gotest -count=1 -p 2 -tags e2e ./pushctl/e2e ./keeper/e2e
-	gotest -count=1 -p 3 -tags e2e $(packages | grep '/e2e$' | grep -vE '/(pushctl|keeper)/' | sort -r)
+	take_priority
+	gotest -count=1 -p 3 -parallel 3 -tags e2e $(grep '/e2e$' "$work/packages" | grep -vE '/(pushctl|keeper|cluster)/')
+	gotest -count=1 -tags e2e ./pushctl/e2e
+	# A test of a diagnosis skips if the machine itself was in trouble.
+	[ -z "${STRICT:-}" ] || run_skipped "again, alone"
 }
 
 js() {
@@ -70,31 +98,19 @@ kernels() {
 	printf '{"Package":"scripts/test-kernels.sh","Action":"%s"}\n' $action >>"$results"
 }
 
-# Most tests wait more than they compute, so more packages run at once than there are processors.
 for stage; do
 	echo "== $stage"
 	began=$(date +%s)
 	case $stage in
-	quick) gotest -p 4 $(unit_packages | grep -vE "$slow") ;;
-	unit) gotest -count=1 -p 4 $(unit_packages) ;;
-	race) (export CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 && gotest -count=1 -p 3 -race -short $(unit_packages | grep -v /internal/house | matching "$concurrency")) ;;
-	kernels) kernels ;;
-	js) js ;;
-	e2e) e2e ;;
+	unit) unit -count=1 $(cat "$work/unit") ;;
+	quick | race | fleet | e2e | js | kernels) $stage ;;
 	*) echo "scripts/test.sh: there is no stage $stage; see the top of this file" >&2 && exit 2 ;;
 	esac
 	echo "== $stage took $(($(date +%s) - began)) s"
 done
 
-# A test that cannot reach a verdict on a busy machine skips. It gets the machine to itself now.
-"$work/report" undecided "$results" .ci/skips | sort -u >"$work/undecided"
-if [ $summary = strict ]; then
-	while read -r package test; do
-		echo "== again, alone: $package $test"
-		gotest -count=1 -tags e2e -run "$test" "./$package" </dev/null
-	done <"$work/undecided"
-fi
-
 echo "== summary"
+summary=summary
+[ -z "${STRICT:-}" ] || summary=strict
 "$work/report" $summary "$results" .ci/skips
 [ ! -e "$work/failed" ]

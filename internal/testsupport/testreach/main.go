@@ -1,0 +1,85 @@
+// Command testreach prints the packages whose unit tests a change can affect, for "make quick".
+// It runs in the root of the checkout, and reads the changed files from standard input.
+package main
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"os/exec"
+	"path"
+	"slices"
+	"strings"
+)
+
+const modulePrefix = "github.com/pushfleet/pushfleet/"
+
+func main() {
+	if err := run(); err != nil {
+		fmt.Fprintln(os.Stderr, "testreach:", err)
+		os.Exit(1)
+	}
+}
+
+func run() error {
+	changed, err := io.ReadAll(os.Stdin)
+	if err != nil {
+		return err
+	}
+	list := exec.Command("go", "list", "-e", "-test", "-f", `{{.ImportPath}} {{join .Deps " "}}`, "./...")
+	list.Stderr = os.Stderr
+	packages, err := list.Output()
+	if err != nil {
+		return fmt.Errorf("go list: %w", err)
+	}
+	for _, dir := range parseGraph(string(packages)).reached(strings.Split(strings.TrimSpace(string(changed)), "\n")) {
+		fmt.Println("./" + dir)
+	}
+	return nil
+}
+
+// graph has the direct and indirect dependencies of each folder's package, and of its tests.
+type graph struct{ code, tests map[string][]string }
+
+func parseGraph(list string) graph {
+	g := graph{code: map[string][]string{}, tests: map[string][]string{}}
+	for line := range strings.Lines(strings.ReplaceAll(list, modulePrefix, "")) {
+		words := strings.Fields(line)
+		if dir, ok := strings.CutSuffix(words[0], ".test"); ok {
+			g.tests[dir] = words[1:]
+		} else if len(words) == 1 || !strings.HasPrefix(words[1], "[") { // not a variant that is built for a test
+			g.code[words[0]] = words[1:]
+		}
+	}
+	// The smoke test runs two programs, and imports neither.
+	g.tests["pushd/smoke"] = slices.Concat(g.tests["pushd/smoke"], g.code["pushd"], g.code["pushctl"], []string{"pushd", "pushctl"})
+	return g
+}
+
+// reached returns the folders to test, in order.
+func (g graph) reached(files []string) []string {
+	dirs := map[string]bool{"internal/house": true} // its tests read every source file and page
+	for _, file := range files {
+		owner := g.owner(file)
+		forTests := strings.HasSuffix(file, "_test.go") || strings.Contains(file, "/testdata/")
+		for dir, imports := range g.tests {
+			if file == "go.mod" || file == "go.sum" || dir == owner || !forTests && slices.Contains(imports, owner) {
+				dirs[dir] = true
+			}
+		}
+	}
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(dirs)), func(dir string) bool { return path.Base(dir) == "e2e" })
+}
+
+// owner returns the folder of the nearest package above a file, which may embed or read that file.
+func (g graph) owner(file string) string {
+	dir := path.Dir(file)
+	for dir != "." {
+		if _, ok := g.code[dir]; ok {
+			break
+		}
+		dir = path.Dir(dir)
+	}
+	return dir
+}

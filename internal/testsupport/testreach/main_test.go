@@ -1,0 +1,37 @@
+package main
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestReached(t *testing.T) {
+	g := parseGraph(`units
+units [units.test] testing
+units.test units [units.test] testing
+queue units
+queue.test queue [queue.test] units
+table
+table.test table [table.test] harness
+harness
+pushd queue units
+pushd/smoke
+pushd/smoke.test
+pushd/e2e
+pushd/e2e.test units
+`)
+	f := func(files, want string) {
+		t.Helper()
+		got := strings.Join(g.reached(strings.Fields(files)), " ")
+		if got != want {
+			t.Errorf("%s reaches %q, want %q", files, got, want)
+		}
+	}
+	f("docs/start.md", "internal/house")
+	f("units/parse.go", "internal/house pushd/smoke queue units")
+	f("units/parse_test.go", "internal/house units")
+	f("units/testdata/fuzz/1", "internal/house units")
+	f("queue/embedded/page.html", "internal/house pushd/smoke queue")
+	f("harness/start.go pushd/main.go", "internal/house pushd/smoke table")
+	f("go.mod", "internal/house pushd/smoke queue table units")
+}
