@@ -4,18 +4,19 @@ on:
   push:
     branches: [main]
   pull_request:
-  schedule:
-    - cron: "17 5 * * 1" # finds new vulnerabilities in unchanged code
 
 permissions:
   contents: read
 
 jobs:
   test:
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [lint, unit, fleet, e2e, js, kernels]
     runs-on: ubuntu-latest
-    timeout-minutes: 90
-    # The tests install Debian packages, and need root for network namespaces,
-    # eBPF and containers.
+    timeout-minutes: 60
+    # The tests install Debian packages, and need root for network namespaces, eBPF and containers.
     container:
       image: golang:1.26-bookworm
       options: --privileged
@@ -23,17 +24,34 @@ jobs:
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0 # compatibility tests build earlier releases
-      - uses: actions/setup-node@v4
+      - uses: ./.github/actions/setup
         with:
-          node-version: 22
-      - run: git config --global --add safe.directory "$PWD"
-      - run: .ci/run
+          cache: ${{ matrix.part }}
+      - run: .ci/run ${{ matrix.part }}
+
+  # The README's command, as an ordinary user, with go.mod's release of Go and with the newest one.
+  make-test:
+    strategy:
+      fail-fast: false
+      matrix:
+        go: ["1.26.x", "1.27.x"]
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-go@v5
+        with:
+          go-version: ${{ matrix.go }}
+          check-latest: true
+      - run: make test
 
   vulnerabilities:
     runs-on: ubuntu-latest
     timeout-minutes: 15
-    container: golang:1.26-bookworm
     steps:
       - uses: actions/checkout@v4
-      - run: git config --global --add safe.directory "$PWD"
-      - run: go run golang.org/x/vuln/cmd/govulncheck@v1.10.0 ./...
+      - uses: actions/setup-go@v5
+        with:
+          go-version: 1.26.x
+          check-latest: true
+      - run: scripts/scan.sh

@@ -1,0 +1,46 @@
+name: Long tests
+
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  test:
+    strategy:
+      fail-fast: false
+      matrix:
+        target: [soak-fleet, soak-keeper, simulate, fuzz] # the parts of "make test-long"
+    runs-on: ubuntu-latest
+    timeout-minutes: 300
+    container:
+      image: golang:1.26-bookworm
+      options: --privileged
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
+      - uses: ./.github/actions/setup
+        with:
+          cache: ${{ matrix.target }}
+      - run: make test-long LONG=${{ matrix.target }}
+      - uses: actions/upload-artifact@v4
+        if: failure() && matrix.target == 'fuzz'
+        with:
+          name: fuzz-inputs
+          path: "**/testdata/fuzz"
+
+  # Finds new advisories for unchanged code.
+  vulnerabilities:
+    runs-on: ubuntu-latest
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-go@v5
+        with:
+          go-version: 1.26.x
+          check-latest: true
+      - run: scripts/scan.sh
