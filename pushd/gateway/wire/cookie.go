@@ -15,8 +15,11 @@ func (r *Request) Cookie(name string) string {
 // PageOrigins returns the origins that the requesting page may have. Browsers send no Origin header with a GET to the
 // page's own origin, whose scheme a node behind a proxy does not know.
 func (r *Request) PageOrigins() []string {
-	if r.Origin == "" && r.sameOrigin {
+	switch {
+	case r.Origin != "":
+		return []string{r.Origin}
+	case r.sameOrigin:
 		return []string{"https://" + r.Host, "http://" + r.Host}
 	}
-	return []string{r.Origin}
+	return nil
 }

@@ -1,14 +1,12 @@
 package handshake
 
 import (
+	"fmt"
 	"net/http"
 	"slices"
 
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 )
-
-var foreignCookie = &wire.HTTPError{Status: http.StatusForbidden, Code: "cross_origin",
-	Message: "a token in a cookie is accepted only from a web page with an allowed origin: list the origin in pushd --cors-allow-origins"}
 
 // useCookie takes the token from the configured cookie, unless the request has its own token. A browser adds the
 // cookie for any page, so the origin is what proves that the application makes the request.
@@ -18,9 +16,21 @@ func (h *Handshakes) useCookie(r *wire.Request) *wire.HTTPError {
 	}
 	token := r.Cookie(h.node.TokenCookie)
 	if token != "" && !slices.ContainsFunc(r.PageOrigins(), h.node.AllowOrigins.Names) {
-		return foreignCookie
+		return &wire.HTTPError{Status: http.StatusForbidden, Code: foreignPage.Code, Message: "the token cookie is refused, because " + whyForeign(r)}
 	}
 	r.Token = token
 	r.FromCookie = token != ""
 	return nil
+}
+
+// whyForeign explains why a request does not prove an allowed origin.
+func whyForeign(r *wire.Request) string {
+	switch {
+	case r.Origin != "":
+		return fmt.Sprintf("the origin %.100q is not allowed: list it in pushd --cors-allow-origins, where * does not count for cookies", r.Origin)
+	case len(r.PageOrigins()) > 0:
+		return fmt.Sprintf("the Host header %.100q is not the host of an origin in pushd --cors-allow-origins: "+
+			"have the proxy pass on the page's Host (nginx: proxy_set_header Host $http_host), or list the page's origin", r.Host)
+	}
+	return "the request has neither Origin nor Sec-Fetch-Site: same-origin: serve the page over HTTPS, or send an Origin that pushd --cors-allow-origins lists"
 }

@@ -1,0 +1,30 @@
+package handshake_test
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/sessiontest"
+)
+
+func TestRefusedCookieNamesTheCause(t *testing.T) {
+	r := sessiontest.StartWith(t, false, func(s *conn.Shared) {
+		s.Verifier, s.TokenCookie, s.AllowOrigins = sessiontest.Tokens{}, "push", []string{"https://shop.example", "*"}
+	})
+	f := func(header, want string) {
+		t.Helper()
+		c := r.Raw()
+		c.Send(sessiontest.Request(push.ProtoStream, "", "Cookie: push=u", header))
+		var body sessiontest.Frame
+		err := json.NewDecoder(c.Response(403).Body).Decode(&body)
+		if err != nil || body.Str("code") != "cross_origin" || !strings.Contains(body.Str("error"), want) {
+			t.Errorf("%s: got %v, %v, want %q", header, body, err, want)
+		}
+	}
+	f("Origin: https://other.example", `the origin "https://other.example" is not allowed`)
+	f("Sec-Fetch-Site: same-origin", `the Host header "push.example"`)
+	f("Sec-Fetch-Site: cross-site", "neither Origin nor")
+}
