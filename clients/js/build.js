@@ -11,13 +11,20 @@ buildSync({ ...common, format: "esm", target: "es2022", external: ["react", "./i
 buildSync({ ...common, format: "cjs", target: "es2019", external: ["react"], outExtension: { ".js": ".cjs" } });
 for (const name of [...names, "api", "views"]) writeFileSync(`dist/${name}.d.cts`, readFileSync(`dist/${name}.d.ts`, "utf8").replace(/(from "\.\/\w+)\.js"/g, '$1.cjs"'));
 
+// Fields that only the client's own classes use. No frame or option may have one of these names.
+const internal = [
+  "name", "holders", "waiting", "received", "handed", "joined", "owesGap", "offered", "deferred", "removed", "parameters", "connected", "receive", "recheck", "wantsPresence",
+  "ask", "refresh", "reconnect",
+  "handlers", "behind", "stored", "gap", "hasMissed", "jobs", "retries", "frame", "end", "turn", "failures",
+  "before", "pending", "hasPos", "seen", "failed", "urgent", "newest", "passed", "hold",
+];
+
 // A second minifier keeps the core within its 7 KB.
 const core = await minify(readFileSync("dist/index.js", "utf8"), {
   module: true,
   ecma: 2022,
-  compress: { passes: 2 },
-  // Fields that only the client's own classes use. No frame or option may have one of these names.
-  mangle: { properties: { builtins: true, regex: /^(holders|waiting|received|handed|joined|missed|offered|handlers|behind|parameters|connected|receive|recheck)$/ } },
+  compress: { passes: 2, hoist_funs: true, pure_getters: true, unsafe: true, unsafe_arrows: true },
+  mangle: { properties: { builtins: true, regex: new RegExp(`^(${internal.join("|")})$`) } },
   sourceMap: { content: readFileSync("dist/index.js.map", "utf8"), includeSources: true, url: "index.js.map" },
 });
 writeFileSync("dist/index.js", core.code);

@@ -72,7 +72,7 @@ export interface PushError extends Error {
  * Handlers are called one after the other. If a handler returns a promise, up to 1,000 messages wait
  * until it settles; beyond them there is a gap. An error that a handler throws is uncaught, as with
  * any event, and the next message comes. The failed message is not acknowledged: `pos` stays before it.
- * The same holds for a message that no `onMessage` receives.
+ * The same holds for a message that no `onMessage` receives. A failed `onGap` is called again until it succeeds.
  */
 export interface Options {
   /**
@@ -80,6 +80,12 @@ export interface Options {
    * What it throws is tried again later; `null` means that there will be none: the user has left.
    */
   token?(signal: AbortSignal): string | null | Promise<string | null>;
+  /**
+   * Takes the place of `token` if the token is in a cookie. It has your back end set a new cookie, before the first
+   * connection and whenever the node has refused the last one. What it throws is tried again later; `false` means
+   * that the user has left.
+   */
+  refreshCookie?(signal: AbortSignal): unknown;
   /** Receives all messages of the connection, including those that subscriptions receive. */
   onMessage(message: Message): unknown;
   onGap?(gap: Gap): unknown;

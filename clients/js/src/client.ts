@@ -1,19 +1,19 @@
+import { backoffMs } from "./backoff.js";
 import { failure, rethrow } from "./errors.js";
 import { Groups } from "./groups.js";
-import { coversStore, Inbox } from "./inbox.js";
+import { Inbox } from "./inbox.js";
 import type { Connection, Options, State, Subscription, SubscriptionOptions, Why } from "./api.js";
 import { openSocket, request, type Ask, type Events, type Extension, type Frame } from "./lines.js";
+import { coversStore } from "./position.js";
 
 const steadyMs = 5000; // open for so long, a connection counts as good
 const answerMs = 5000; // for a line to show that it is alive
 const refreshMs = 10_000; // for a new token that a refused bind waits for
+const requestMs = 10_000; // for a request in place of a command
 const offlineMs = 60_000; // between attempts of a machine that says it is offline: it errs
 const drainMs = 900_000; // for which the addresses of a drain are good
 const ackMs = 1000; // for further messages to share an acknowledgement
 const foreverMs = 2 ** 31 - 1; // the longest timer
-
-/** The longest wait after so many attempts in a row. */
-const backoffMs = (tries: number): number => Math.min(30_000, 500 * 2 ** tries);
 
 /** A token whose `nbf` is still ahead will work later, while a new token would be just as early. */
 const early = (reason = ""): boolean => /\bnbf\b/.test(reason);
@@ -41,7 +41,7 @@ type Window = Partial<Pick<EventTarget, "addEventListener">> & {
 };
 const page = globalThis as Window;
 
-type Timer = "attempt" | "silence" | "answer" | "token" | "refresh" | "ack";
+const enum Timer { attempt, silence, answer, token, refresh, ack }
 
 export class Client implements Connection {
   state: State = "connecting";
@@ -70,7 +70,7 @@ export class Client implements Connection {
 
   #pos: string; // of the newest frame
   #acked: string; // position up to which the node knows that messages were handled
-  #token = "";
+  #token?: string; // empty if it is in a cookie that refreshCookie has set
   #subject: unknown; // of the first token
   #recipient?: string; // the user of the messages so far
   #fresh = false; // the token has not served yet
@@ -80,10 +80,11 @@ export class Client implements Connection {
 
   // WebSocket is for those whom it reaches. If it fails where a request gets through, requests do.
   #byRequest = false; // the present attempt
-  #shut = 0; // the last attempts were so many WebSockets that did not open
+  #shut = 0; // the last attempts were so many WebSockets that did not reach a node
   #blocked = false; // a request got through since one did
   #buffered = false; // streams do not arrive before their end
   #polled = false; // the last open connection used polls
+  #bySocket = false; // or a WebSocket
 
   constructor(url: string, options: Partial<Options> & Extension) {
     // Only a relative URL needs the URL class, which is incomplete in React Native.
@@ -96,10 +97,15 @@ export class Client implements Connection {
     this.#acked = this.#pos = options.pos ?? "";
     this.#inbox = new Inbox(this.#pos, !!options.concurrent, urgent => { this.#ackSoon(urgent); });
     const ask: Ask = command => this.#ask(command);
-    const membership = options.extend?.(ask, () => { this.#reconnect(); }) ?? ask;
-    this.#groups = new Groups(this.#inbox, options, membership, () => this.#refresh(), newToken => { this.#reconnect(newToken); });
+    const reconnect = (newToken?: boolean): void => { this.#reconnect(newToken); };
+    this.#groups = new Groups(this.#inbox, options, {
+      ask: options.extend?.(ask, reconnect) ?? ask,
+      refresh: () => this.#refresh(),
+      reconnect,
+      hasMissed: this.#hasMissed,
+    });
     for (const sign of signs) page.addEventListener?.(sign, this.#sign, { signal: this.#life.signal });
-    this.#after("attempt", 0, () => this.#attempt()); // the caller has no connection yet
+    this.#after(Timer.attempt, 0, () => this.#attempt()); // the caller has no connection yet
   }
 
   get pos(): string {
@@ -142,7 +148,7 @@ export class Client implements Connection {
     } else if (this.state === "open") {
       this.#probe();
     } else if (type === "online" || this.state === "waiting" && type !== "offline") {
-      this.#after("attempt", Math.random() * 1000, () => this.#attempt()); // others are woken too
+      this.#after(Timer.attempt, Math.random() * 1000, () => this.#attempt()); // others are woken too
     }
   };
 
@@ -193,9 +199,9 @@ export class Client implements Connection {
   /** Replaces the request, because its groups have changed. Calls in the same turn share the new request. */
   #reconnect(newToken?: boolean): void {
     if (this.state !== "open" && this.state !== "connecting") return;
-    if (newToken) this.#token = "";
+    if (newToken) this.#token = undefined;
     this.#hangUp();
-    this.#after("attempt", 0, () => this.#attempt());
+    this.#after(Timer.attempt, 0, () => this.#attempt());
     this.#set("connecting");
   }
 
@@ -205,14 +211,15 @@ export class Client implements Connection {
     this.#set("connecting");
     if (this.state === "closed") return; // by the handler
     // The longer it has failed, the more others wait for the same node.
-    this.#after("attempt", 10_000 + backoffMs(this.#tries), () => { this.#timedOut(); });
+    this.#after(Timer.attempt, 10_000 + backoffMs(this.#tries), () => { this.#timedOut(); });
     try {
       this.#byRequest = false; // a slow token says nothing about streams
       this.#fresh = false;
-      if (!this.#options.token || this.#token || await this.#renew(signal)) this.#open(signal);
+      const renews = this.#token === undefined && (this.#options.token ?? this.#options.refreshCookie);
+      if (!renews || await this.#renew(signal)) this.#open(signal);
     } catch (error) {
       if (signal.aborted) return;
-      this.#token = ""; // it may be what no line takes
+      this.#token = undefined; // it may be what no line takes
       this.#lost(1006, String(error));
     }
   }
@@ -225,11 +232,12 @@ export class Client implements Connection {
     if (stream) this.#shut = shut;
   }
 
-  /** Gets a new token; false if there is none or it comes too late. */
+  /** Gets a new token or cookie; false if there is none or it comes too late. */
   async #renew(signal: AbortSignal): Promise<boolean> {
-    const token = await this.#options.token?.(signal);
+    const token = await this.#options.token?.(signal) ?? "";
+    const loggedIn = this.#options.token ? token : await this.#options.refreshCookie?.(signal) !== false;
     if (signal.aborted) return false;
-    if (!token) {
+    if (!loggedIn) {
       this.#end({ reason: "no token" });
       return false;
     }
@@ -319,7 +327,7 @@ export class Client implements Connection {
     if (frame.store_seq) frame.storeSeq = frame.store_seq;
     this.#options.onFrame?.(frame);
     this.#quiet = false;
-    this.#stop("answer");
+    this.#stop(Timer.answer);
     this.#pos = frame.pos ?? this.#pos;
     this.#pingMs = frame.ping_ms ?? this.#pingMs;
     if (frame.ref) this.#answers.get(frame.ref)?.(frame);
@@ -348,9 +356,10 @@ export class Client implements Connection {
     }
     this.#opened = Date.now();
     this.#advice = retry_ms;
-    this.#stop("attempt");
+    this.#stop(Timer.attempt);
     this.#blocked &&= this.#byRequest;
     this.#polled = this.#byRequest && this.#buffered;
+    this.#bySocket = !this.#byRequest;
     this.#listen();
     this.#renewIn(ttl_ms);
     this.#groups.connected(subscribed, refused);
@@ -360,7 +369,7 @@ export class Client implements Connection {
   /** Sees to it that something is heard; a timer that is late has slept. */
   #listen(): void {
     const due = Date.now() + this.#pingMs;
-    this.#after("silence", this.#pingMs, () => {
+    this.#after(Timer.silence, this.#pingMs, () => {
       if (this.#quiet || Date.now() > due + answerMs) this.#probe();
       this.#quiet = true;
       this.#ack();
@@ -373,50 +382,64 @@ export class Client implements Connection {
     if (!this.#opened || this.pos === this.#acked) return;
     this.#acked = this.pos;
     if (!this.#token && this.#query.includes("guest=1")) return; // the node keeps nothing for a guest
-    if (this.#send) this.#send({ type: "ack", pos: this.pos });
-    else if (coversStore(this.pos)) void this.#ackByRequest();
+    if (this.#send) {
+      this.#send({ type: "ack", pos: this.pos });
+    } else if (coversStore(this.pos)) { // the position of a short poll is an acknowledgement
+      void this.#askByRequest({ last: this.pos, poll: 1 }).then(({ code }) => {
+        if (code) this.#acked = ""; // the next heartbeat tries again
+      });
+    }
   }
 
   #ackSoon(urgent: boolean): void {
     if (urgent && this.#send) this.#ack();
-    if (!this.#opened || this.pos === this.#acked || !coversStore(this.pos) || this.#timers.has("ack")) return;
-    this.#after("ack", ackMs, () => {
-      this.#stop("ack");
+    if (!this.#opened || this.pos === this.#acked || !coversStore(this.pos) || this.#timers.has(Timer.ack)) return;
+    this.#after(Timer.ack, ackMs, () => {
+      this.#stop(Timer.ack);
       this.#ack();
     });
   }
 
-  /** A stream takes no commands, but the position of a short poll is an acknowledgement. The poll outlives the page. */
-  async #ackByRequest(): Promise<void> {
-    const url = this.#url({ last: this.pos, poll: 1, tries: 0 });
-    await request((address, init) => this.#fetch(address, { ...init, keepalive: true }), url, this.#token, new AbortController().signal, {
-      frame: () => undefined,
-      end: () => { this.#acked = ""; }, // the next heartbeat tries again
+  /** Makes a request in place of a command, and resolves like `#ask`. The request outlives the page. */
+  async #askByRequest(parameters: Record<string, string | number>): Promise<Frame> {
+    let answer: Frame = {};
+    const limit = (AbortSignal as Partial<typeof AbortSignal>).timeout?.(requestMs); // React Native may lack it
+    await request((address, init) => this.#fetch(address, { ...init, keepalive: true }), this.#url({ ...parameters, tries: 0 }), this.#token, limit, {
+      frame: frame => { if (frame.ref) answer = frame; },
+      end: code => { answer = { code }; },
     });
+    return answer;
   }
+
+  readonly #hasMissed = async (group: string, after: number): Promise<boolean> => {
+    const { messages, missed } = await (this.#send
+      ? this.#ask({ type: "history", group, after, resume: true })
+      : this.#askByRequest({ subscribe: group + "@", history: after, history_resume: 1 }));
+    return messages?.length !== 0 || !!missed;
+  };
 
   /** Ends the connection unless the node answers a ping. */
   #probe(again = true): void {
-    if (this.#timers.has("answer")) return;
+    if (this.#timers.has(Timer.answer)) return;
     this.#send?.({ type: "ping" });
     const due = Date.now() + answerMs;
-    this.#after("answer", answerMs, () => {
-      this.#stop("answer");
+    this.#after(Timer.answer, answerMs, () => {
+      this.#stop(Timer.answer);
       // After a sleep the answer may be unread. In a throttled tab every timer is late, so ask only once more.
       if (again && Date.now() > due + 1000) this.#probe(false);
       else this.#lost(1006, "silence");
     });
   }
 
-  /** Has the line go on with a new token before the present one ends. */
+  /** Logs in with a new token before the present one expires. Only a new request can show a new cookie or certificate. */
   #renewIn(ttl?: number): void {
-    if (!ttl || !this.#send) return;
+    if (!ttl || !this.#send || !this.#options.token) return;
     const margin = Math.min(ttl / 2, 30_000 * (1 + Math.random()));
     const attempt = (): void => {
-      this.#after("token", 5000, attempt); // unless this login succeeds
+      this.#after(Timer.token, 5000, attempt); // unless this login succeeds
       void this.#login();
     };
-    this.#after("token", Math.min(ttl - margin, foreverMs), attempt);
+    this.#after(Timer.token, Math.min(ttl - margin, foreverMs), attempt);
   }
 
   /** Logs in with a new token, which may have more rights. Callers at the same time share the token. */
@@ -424,7 +447,7 @@ export class Client implements Connection {
     if (!this.#options.token) return false;
     await (this.#refreshing ??= new Promise<void>(resolve => {
       const done = this.#await(++this.#commands, () => { resolve(); });
-      this.#after("refresh", refreshMs, done);
+      this.#after(Timer.refresh, refreshMs, done);
       void this.#login().then(done);
     }).then(() => { this.#refreshing = undefined; }));
     return true;
@@ -445,7 +468,7 @@ export class Client implements Connection {
       this.#report(answer);
       return;
     }
-    this.#stop("token");
+    this.#stop(Timer.token);
     this.#renewIn(answer.ttl_ms);
     this.#groups.recheck(answer);
   }
@@ -479,8 +502,8 @@ export class Client implements Connection {
 
   /** The line has ended: comes back after a while, unless the node says not to. */
   #lost(code: number, reason: string, pause?: number): void {
-    const good = this.#steady();
-    this.#shut = this.#opened || this.#byRequest ? 0 : this.#shut + 1;
+    const good = this.#steady(), fallback = this.#byRequest && !!this.#socket && !this.#opened;
+    this.#shut = this.#opened || this.#byRequest || code >= 4000 ? 0 : this.#shut + 1;
     if (this.#blocked && this.#shut === 1 && code === 1006) pause ??= 0; // WebSockets are still blocked
     this.#hangUp();
     if (good) {
@@ -490,20 +513,24 @@ export class Client implements Connection {
       this.#urls.shift();
     }
     if (code === 4000 && early(reason)) code = 1006;
-    const refused = this.#token && (code === 4000 || code === 4201);
-    if (refused) this.#token = "";
+    const refused = this.#token !== undefined && (code === 4000 || code === 4201);
+    if (refused) this.#token = undefined;
     if (refused && !this.#fresh) {
       void this.#attempt(); // with a new token
       return;
     }
-    if (code >= 4000 && code < 4100) {
+    // A request carries its origin and credentials in other headers than a WebSocket, which the node may still accept.
+    if (fallback && (code === 4000 || code === 4002) && (this.#bySocket || !this.#blocked)) {
+      if (!this.#blocked) pause = 0;
+      this.#blocked = true; // unless the next WebSocket opens
+    } else if (code >= 4000 && code < 4100) {
       this.#end({ code, reason });
       return;
     }
     if (code >= 4100 && code < 4200) this.#tries = Math.max(this.#tries, 3);
     const offline = page.navigator?.onLine === false && offlineMs;
     const retryMs = Math.round(pause ?? (offline || Math.random() * backoffMs(++this.#tries)));
-    this.#after("attempt", retryMs, () => this.#attempt());
+    this.#after(Timer.attempt, retryMs, () => this.#attempt());
     this.#set("waiting", { code, reason, retryMs });
   }
 

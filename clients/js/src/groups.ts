@@ -1,7 +1,8 @@
 import { failure } from "./errors.js";
-import { coversStore, type Audience, type Inbox, type Listener } from "./inbox.js";
+import { isCurrent, type Audience, type Inbox, type Listener } from "./inbox.js";
 import type { Subscription, SubscriptionOptions } from "./api.js";
-import type { Frame } from "./lines.js";
+import type { Ask, Filling, Frame } from "./lines.js";
+import { coversStore, missedAfter } from "./position.js";
 
 const groupsMax = 64; // in one request
 const bytesMax = 6000; // of their parameters: a node reads 16 KiB of head, and proxies often 8 KiB of URL
@@ -22,36 +23,41 @@ interface Group {
   /** The node has confirmed the group on some connection. */
   joined?: boolean;
   /** Messages are missing, and the gap is still to be reported. */
-  missed: boolean;
+  owesGap: boolean;
   /** A request without WebSocket has had the chance to join the group. */
   offered?: boolean;
   /** The current request leaves the group out, because its subscription token is not available. */
   deferred?: boolean;
+  /** A back end has removed the connection, and the node has not confirmed the group since. */
+  removed?: boolean;
+}
+
+/** What the groups need from the connection. */
+interface Link {
+  ask: Ask;
+  /** Tries to give the connection a new token, and resolves with whether to ask again. */
+  refresh(): Promise<boolean>;
+  /** Replaces the connection's request. */
+  reconnect(newToken?: boolean): void;
+  /** Resolves with false only if the node confirms that a group has no stored messages after a position. */
+  hasMissed(group: string, after: number): Promise<boolean>;
 }
 
 /** The groups that the application wants to be in, whatever happens to the connection, and their listeners. */
 export class Groups {
   readonly #groups = new Map<string, Group>();
+  readonly #removed = new Map<string, Group>(); // they return with their next message, if a back end adds the user again
   readonly #inbox: Inbox;
   readonly #own: Listener; // of the connection
-  readonly #ask: (command: object) => Promise<Frame>;
-  readonly #refresh: () => Promise<boolean>;
-  readonly #reconnect: (newToken?: boolean) => void;
+  readonly #link: Link;
   #requested: Group[] = []; // by the current request, in its order
   readonly #unheld = new Set<string>(); // groups whose messages have arrived without a subscription
   #closed = false;
 
-  /**
-   * @param ask sends a command and resolves with its answer
-   * @param refresh tries to give the connection a new token, and resolves with whether to ask again
-   * @param reconnect replaces the connection's request
-   */
-  constructor(inbox: Inbox, handlers: SubscriptionOptions, ask: (command: object) => Promise<Frame>, refresh: () => Promise<boolean>, reconnect: (newToken?: boolean) => void) {
+  constructor(inbox: Inbox, handlers: SubscriptionOptions, link: Link) {
     this.#inbox = inbox;
-    this.#own = { handlers, jobs: [] };
-    this.#ask = ask;
-    this.#refresh = refresh;
-    this.#reconnect = reconnect;
+    this.#own = { handlers, jobs: [], retries: new Set() };
+    this.#link = link;
   }
 
   bind(name: string): Promise<void> {
@@ -59,22 +65,24 @@ export class Groups {
   }
 
   unbind(name: string): void {
-    this.#release(this.#group(name), this.#own);
+    this.#release(this.#removed.get(name) ?? this.#group(name), this.#own);
   }
 
-  subscribe(name: string, handlers: SubscriptionOptions): Subscription {
+  subscribe(name: string, handlers: SubscriptionOptions & Filling): Subscription {
     // A group's position covers only ordinary messages, so the connection's position follows it for stored messages.
     const group = this.#group(name), [pos, stored] = (handlers.pos ?? "").split("~");
     if (pos && !group.joined && !group.received) {
       group.received = group.handed = pos;
-      this.#reconnect(); // only a request resumes
+      this.#link.reconnect(); // only a request resumes
     }
     // Positions have no order, so a group cannot be resumed from two of them.
     const elsewhere = !!pos && pos !== group.handed;
-    const behind = elsewhere || !!stored && stored !== this.#inbox.newest;
+    const behind = elsewhere || !!stored && stored !== this.#inbox.hold(this.#inbox.newest);
     const gap: Frame = { type: "gap", reason: "groups", groups: [name], ...!!pos && !elsewhere && { onlyStored: true } };
-    const listener: Listener = { handlers, gap, gpos: pos || group.handed, behind, stored, jobs: [] }; // eslint-disable-line @typescript-eslint/prefer-nullish-coalescing -- "" is no position
-    const storedPos = (): string => listener.handlers && !listener.behind ? listener.jobs[0]?.turn.before ?? this.#inbox.passed : listener.stored ?? "";
+    const listener: Listener = { handlers, gap, gpos: pos || group.handed, behind, stored, jobs: [], retries: new Set() }; // eslint-disable-line @typescript-eslint/prefer-nullish-coalescing -- "" is no position
+    const after = missedAfter(stored);
+    if (after && handlers.onGap && !handlers.fills) listener.hasMissed = () => this.#link.hasMissed(name, after);
+    const storedPos = (): string => listener.handlers && isCurrent(listener) ? listener.jobs[0]?.turn.before ?? this.#inbox.passed : listener.stored ?? "";
     const ready = this.#hold(group, listener);
     if (listener.behind) ready.then(() => {
       this.#add(Object.assign(gap, { gpos: group.received }), () => [listener]);
@@ -99,7 +107,7 @@ export class Groups {
       group.offered = byRequest;
       group.deferred = byRequest && defers(group.name);
       if (group.deferred) {
-        group.missed ||= group.joined ?? !!group.received; // the connection's position passes its stored messages
+        group.owesGap ||= group.joined ?? !!group.received; // the connection's position passes its stored messages
         continue;
       }
       const value = `${group.name}@${group.received}`;
@@ -128,7 +136,7 @@ export class Groups {
       const reason = Object.keys(refused).find(each => refused[each]?.includes(index)) ?? "group";
       if (nextPoll && joined === undefined && !group.received) continue; // reported at an earlier poll
       if (!joined || !group.received) {
-        group.missed ||= group.joined ?? !!group.received;
+        group.owesGap ||= group.joined ?? !!group.received;
         group.received = "";
       }
       if (joined) this.#settle(group, {});
@@ -144,10 +152,15 @@ export class Groups {
 
   /** Notes the group position of a frame, and queues the frame for its listeners. */
   receive(frame: Frame): void {
-    const name = frame.group, group = this.#groups.get(name ?? "");
+    const name = frame.group ?? "", removed = this.#removed.get(name);
+    if (removed && !frame.type) {
+      this.#removed.delete(name);
+      this.#groups.set(name, removed);
+    }
+    const group = this.#groups.get(name);
     if (frame.type === "gap" && name) {
       if (frame.reason === "removed") {
-        if (group?.joined) this.#settle(group, { code: "removed" });
+        if (group?.joined) this.#settle(group, { ...frame, code: "removed" });
         else this.#addTo([], { ...frame, groups: [name] });
         return;
       }
@@ -156,7 +169,7 @@ export class Groups {
     }
     if (group) {
       group.received = frame.gpos ?? group.received;
-      if (group.missed) delete frame.gpos; // a stored position must not pass the gap
+      if (group.owesGap) delete frame.gpos; // a stored position must not pass the gap
       this.#addTo([group], frame);
     } else if (frame.type === "gap" && !name) {
       // A gap after the connection's position concerns no ordinary group messages, but may concern presence and stored messages.
@@ -180,7 +193,7 @@ export class Groups {
   }
 
   #group(name: string): Group {
-    return this.#groups.get(name) ?? { name, holders: new Set(), waiting: [], received: "", handed: "", missed: false };
+    return this.#groups.get(name) ?? { name, holders: new Set(), waiting: [], received: "", handed: "", owesGap: false };
   }
 
   #needsToken(group: Group): boolean {
@@ -193,7 +206,8 @@ export class Groups {
 
   #hold(group: Group, holder: Listener): Promise<void> {
     group.holders.add(holder);
-    if (group.joined && !this.#closed) return Promise.resolve();
+    if (group.joined && !group.removed && !this.#closed) return Promise.resolve();
+    this.#removed.delete(group.name); // the new holder replaces the subscriptions that the removal has ended
     this.#groups.set(group.name, group);
     const promise = new Promise<void>((resolve, reject) => group.waiting.push(error => {
       // Only a refusal may count as an unhandled rejection: many callers do not wait for bind.
@@ -208,26 +222,28 @@ export class Groups {
 
   #release(group: Group, holder: Listener): void {
     group.holders.delete(holder);
-    if (group.holders.size || !this.#wanted(group)) return;
+    if (group.holders.size) return;
+    if (group.removed) this.#removed.delete(group.name);
+    if (!this.#wanted(group)) return;
     finish(group);
     this.#groups.delete(group.name);
-    void this.#ask({ type: "unbind", group: group.name, keep_followed: true }).then(({ code }) => {
-      if (String(code).startsWith("no_") && this.#requested.includes(group)) this.#reconnect(); // the request holds the group
+    void this.#link.ask({ type: "unbind", group: group.name, keep_followed: true }).then(({ code }) => {
+      if (String(code).startsWith("no_") && this.#requested.includes(group)) this.#link.reconnect(); // the request holds the group
     });
   }
 
   /** Resolves with the code of the error, if there is one. */
   async #join(group: Group): Promise<Frame["code"]> {
     const last = this.#unheld.delete(group.name); // the node sends a member the last value only on request
-    const bind = (): Promise<Frame> => this.#ask({ type: "bind", group: group.name, resume: true, ...last && { last } });
+    const bind = (): Promise<Frame> => this.#link.ask({ type: "bind", group: group.name, resume: true, ...last && { last } });
     let answer = await bind();
     if (answer.code === "forbidden" && this.#wanted(group)) {
-      group.missed ||= !!group.joined;
-      if (await this.#refresh() && this.#wanted(group)) answer = await bind();
+      group.owesGap ||= !!group.joined;
+      if (await this.#link.refresh() && this.#wanted(group)) answer = await bind();
     }
     if (answer.code === "no_connection" || !this.#wanted(group)) return answer.code;
     if (answer.code === "no_websocket" && !group.offered) {
-      this.#reconnect(true); // a request cannot ask twice, so it takes a new token at once
+      this.#link.reconnect(true); // a request cannot ask twice, so it takes a new token at once
       return "no_connection";
     }
     this.#settle(group, answer);
@@ -237,8 +253,14 @@ export class Groups {
   #settle(group: Group, { code, reason, message }: Frame): void {
     if (!code) {
       group.joined = true;
+      group.removed = false;
     } else if (code !== "no_websocket") { // without a WebSocket, a later connection may still join it
       this.#groups.delete(group.name);
+      if (group.joined && reason === "removed") {
+        group.removed = true;
+        group.received = ""; // a replay from this position would include the time outside the group
+        this.#removed.set(group.name, group);
+      }
       if (group.joined) this.#gap(reason === "removed" ? reason : String(code), [group]);
     }
     finish(group, code ? Object.assign(failure(String(code), `${group.name}: ${message}`), { reason: reason ?? code }) : undefined);
@@ -247,12 +269,12 @@ export class Groups {
   /** Reports one gap after the joins, so that a state that its handler fetches is not older than they are. */
   async #reportMissed(joins: Promise<Frame["code"]>[], groups: Group[]): Promise<void> {
     const codes = await Promise.all(joins);
-    const missed = groups.filter(group => group.missed && this.#wanted(group));
+    const missed = groups.filter(group => group.owesGap && this.#wanted(group));
     // After "no_connection" the next connection reports the gap.
     if (!missed.length || codes.includes("no_connection")) return;
     this.#gap(codes.includes("no_websocket") ? "no_websocket" : "groups", missed);
     for (const group of missed) {
-      group.missed = false;
+      group.owesGap = false;
       this.#addTo([group], { type: "position", gpos: group.received });
     }
   }

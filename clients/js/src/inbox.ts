@@ -1,11 +1,10 @@
+import { backoffMs } from "./backoff.js";
 import { rethrow, unhandled } from "./errors.js";
 import type { Gap, Message, Presence, SubscriptionOptions } from "./api.js";
 import type { Frame } from "./lines.js";
+import { concernsInbox, coversStore, holdUser } from "./position.js";
 
 const most = 1000; // that wait for a handler
-
-/** Reports whether a connection's position also tracks stored messages, which the form EPOCH-N does not. */
-export const coversStore = (pos: string): boolean => /-\d*\D/.test(pos);
 
 /** The handlers of the connection or of a subscription. */
 export interface Listener {
@@ -15,13 +14,20 @@ export interface Listener {
   gpos?: string;
   /** The listener has not handled some earlier frame, so its position must not advance. */
   behind?: boolean;
-  /** The connection's position up to which the listener is complete, while it is behind or closed. */
+  /** The connection's position up to which the listener is complete, while it is not current, or closed. */
   stored?: string;
   /** The gap that ends `behind`, once the handlers have finished it. */
   gap?: Frame;
+  /** Asks the node whether a gap that concerns only stored messages stands for any. */
+  hasMissed?(): Promise<boolean>;
   /** The frames that the handlers have not finished, the running one first. */
   jobs: Job[];
+  /** The gaps whose handler has failed and will be called again, oldest first. They hold the positions. */
+  retries: Set<Job>;
 }
+
+/** Reports whether a listener has handled all frames before its jobs. */
+export const isCurrent = (listener: Listener): boolean => !listener.behind && !listener.retries.size;
 
 /** A frame on its way through its listeners. */
 interface Turn {
@@ -39,6 +45,7 @@ interface Turn {
 interface Job {
   frame: Frame;
   turn: Turn;
+  failures: number;
 }
 
 /** Returns the listeners of a frame when its turn has come. */
@@ -47,27 +54,35 @@ export type Audience = () => Listener[];
 /** Hands frames out in order. A promise holds up the later frames of its listener, or of all listeners. */
 export class Inbox {
   #waiting: [Frame, Audience][] = [];
+  readonly #due: [Listener, Job][] = []; // retries whose time has come
   #busy = false;
   #closed = false;
   readonly #open = new Set<Turn>(); // the turns that pos must not pass, oldest first
   #stuck = false; // one of them stays for good, because its handler has failed or was missing
+  #held?: string; // the position before the first frame for the user that had no onMessage
+  /** The position after the last frame that was handled. */
+  declare pos: string;
   /** The position of the newest frame. */
-  newest: string;
-  /** The position of the last frame that was handed out, whether it was handled or not. */
-  passed: string;
+  declare newest: string;
+  /** The position of the last frame that was handed out, whether it was handled or not; see `hold`. */
+  declare passed: string;
 
   readonly #concurrent: boolean;
   readonly #ack: (urgent: boolean) => void;
 
   /**
-   * @param pos behind the last frame that was handled
    * @param concurrent lets listeners pass each other
    * @param ack is called when pos may have moved
    */
-  constructor(public pos: string, concurrent: boolean, ack: (urgent: boolean) => void) {
+  constructor(pos: string, concurrent: boolean, ack: (urgent: boolean) => void) {
     this.#concurrent = concurrent;
     this.#ack = ack;
-    this.newest = this.passed = pos;
+    this.pos = this.newest = this.passed = pos;
+  }
+
+  /** Keeps a position before the user's messages that have reached no handler. Its part for groups still moves. */
+  hold(pos: string): string {
+    return this.#held === undefined ? pos : holdUser(this.#held, pos);
   }
 
   /** @param everybody gets the gap if too many frames wait */
@@ -85,39 +100,55 @@ export class Inbox {
 
   async #work(): Promise<void> {
     this.#busy = true;
-    for (let next; (next = this.#waiting.shift());) {
+    while (!this.#closed) {
+      for (let retry; (retry = this.#due.shift());) await this.#hand(...retry);
+      const next = this.#waiting.shift();
+      if (!next) break;
       const [frame, audience] = next;
-      const listeners = audience(), own = listeners[0]?.handlers;
-      // An overflow drops the user's messages too, so only the connection's handlers can make up for it.
-      const seen = frame.reason === "overflow" ? !!own?.onGap && !!own.onMessage : !!frame.type;
-      const turn: Turn = { before: this.passed, pending: 1, hasPos: !!frame.pos, seen, failed: false, urgent: !!frame.ack_timeout };
-      if (!own?.onMessage && concernsInbox(frame)) { // a page that shows the user's messages must get this gap
-        turn.hasPos = coversStore(this.newest);
-        turn.failed = true;
-      }
-      if (!this.#stuck) this.#open.add(turn);
+      const listeners = audience(), turn = this.#begin(frame, listeners[0]?.handlers);
       for (const listener of listeners) {
-        if (this.#closed) return;
-        if (listener.jobs.length > most) this.#overflow(listener);
         turn.pending++;
-        listener.jobs.push({ frame, turn });
-        if (listener.jobs.length > 1) continue;
-        const drained = this.#drain(listener);
-        if (listener.jobs.length && !this.#concurrent) await drained; // what comes at once is handled at once
+        const running = this.#hand(listener, { frame, turn, failures: 0 });
+        if (running) await running; // what comes at once is handled at once
       }
-      this.passed = frame.pos ?? this.passed;
+      this.passed = this.hold(frame.pos ?? this.passed);
       this.#finish(turn);
     }
     this.#busy = false;
   }
 
+  /** @param own the connection's handlers */
+  #begin(frame: Frame, own?: SubscriptionOptions): Turn {
+    const forUser = frame.type ? concernsInbox(frame) && coversStore(this.newest) : !!frame.pos && !frame.group;
+    const skipped = forUser && !own?.onMessage; // it waits for a page that shows the user's messages
+    if (skipped) this.#held ??= this.passed;
+    // An overflow drops the user's messages too, so only the connection's handlers can make up for it.
+    const seen = frame.reason === "overflow" ? !!own?.onGap && !!own.onMessage : !!frame.type || skipped;
+    const turn: Turn = { before: this.passed, pending: 1, hasPos: !!frame.pos, seen, failed: false, urgent: !!frame.ack_timeout };
+    if (!this.#stuck) this.#open.add(turn);
+    return turn;
+  }
+
+  /** Gives a listener a job. Returns a promise if the other listeners must wait for the job. */
+  #hand(listener: Listener, job: Job): Promise<void> | undefined {
+    if (listener.jobs.length > most) this.#overflow(listener);
+    listener.jobs.push(job);
+    if (listener.jobs.length > 1) return undefined;
+    const drained = this.#drain(listener);
+    return listener.jobs.length && !this.#concurrent ? drained : undefined;
+  }
+
   async #drain(listener: Listener): Promise<void> {
-    for (let job; !this.#closed && (job = listener.jobs[0]);) {
-      const { frame, turn } = job, { handlers } = listener;
+    for (let job; (job = listener.jobs[0]);) {
+      const { frame, turn } = job;
+      const needless = frame.onlyStored && await listener.hasMissed?.() === false;
+      if (this.#closed) return;
+      const { handlers } = listener;
       try {
         const receives = !frame.type && !!handlers?.onMessage;
-        let result = handlers ? call(handlers, frame) : unhandled;
+        let result = handlers ? !needless && call(handlers, frame) : unhandled;
         if ((result as Partial<Promise<unknown>> | undefined)?.then) result = await result;
+        listener.retries.delete(job);
         if (result === unhandled) {
           fallBehind(listener, turn);
         } else {
@@ -125,21 +156,41 @@ export class Inbox {
           if (frame === listener.gap) listener.behind = false;
         }
       } catch (error) {
-        turn.failed = true;
-        if (frame.gpos ?? turn.hasPos) fallBehind(listener, turn);
+        if (frame.type === "gap") {
+          this.#retryLater(listener, job);
+        } else {
+          turn.failed = true;
+          if (frame.gpos ?? turn.hasPos) fallBehind(listener, turn);
+        }
         rethrow(error);
       }
-      if (!listener.behind) listener.gpos = frame.gpos ?? listener.gpos;
       listener.jobs.shift();
+      if (isCurrent(listener)) listener.gpos = frame.gpos ?? listener.gpos;
       this.#finish(turn);
     }
+  }
+
+  /** Schedules another call for a gap, unless the retry of an equal gap covers it. */
+  #retryLater(listener: Listener, job: Job): void {
+    if ([...listener.retries].some(other => other !== job && kindOf(other) === kindOf(job))) return;
+    if (isCurrent(listener)) listener.stored = job.turn.before;
+    listener.retries.add(job);
+    job.turn.pending++;
+    job.failures++;
+    const timer: unknown = setTimeout(() => {
+      this.#due.push([listener, job]);
+      if (!this.#busy) void this.#work();
+    }, Math.random() * backoffMs(job.failures));
+    (timer as { unref?(): void }).unref?.(); // a closed connection must not keep Node running
   }
 
   /** Replaces the frames that wait for one listener with a gap, which takes the turn of the first. */
   #overflow(listener: Listener): void {
     const { handlers, jobs } = listener, gap: Frame = { type: "gap", reason: "overflow" };
     let first: Turn | undefined;
-    for (const { frame, turn } of jobs.splice(1)) {
+    for (const job of jobs.splice(1)) {
+      const { frame, turn } = job;
+      listener.retries.delete(job);
       first ??= turn;
       first.hasPos ||= turn.hasPos;
       gap.gpos = frame.gpos ?? gap.gpos;
@@ -148,7 +199,7 @@ export class Inbox {
         turn.seen = true;
         turn.failed ||= !handlers.onGap;
       }
-      if (turn === first) jobs.push({ frame: gap, turn });
+      if (turn === first) jobs.push({ frame: gap, turn, failures: 0 });
       else this.#finish(turn);
     }
   }
@@ -164,14 +215,11 @@ export class Inbox {
   }
 }
 
-/** Reports whether a frame is a gap that may stand for stored messages to the user: the third part of a position. */
-function concernsInbox({ type, reason, after, pos }: Frame): boolean {
-  return type === "gap" && (reason === "ttl" || reason === "parked" || !!after && !!pos && after.split("-")[2] !== pos.split("-")[2]);
-}
+const kindOf = ({ frame }: Job): string => String([frame.reason, frame.groups]);
 
 /** Keeps a listener's position before a frame that it has not handled. */
 function fallBehind(listener: Listener, turn: Turn): void {
-  if (listener.handlers && !listener.behind) listener.stored = turn.before;
+  if (listener.handlers && isCurrent(listener)) listener.stored = turn.before;
   listener.behind = true;
   listener.gap = undefined;
 }

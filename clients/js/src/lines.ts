@@ -55,13 +55,19 @@ export interface Extension {
   defers?(group: string): boolean;
 }
 
+/** The subscription option through which `pushfleet/rooms` extends the core. It is not public. */
+export interface Filling {
+  /** The handlers fetch the missed stored messages themselves. */
+  fills?: boolean;
+}
+
 export interface Events {
   frame(frame: Frame): void;
   end(code: number, reason: string): void;
 }
 
 /** Opens a WebSocket until the signal; returns how to send a command. */
-export function openSocket(Socket: SocketClass, url: string, token: string, signal: AbortSignal, on: Events): (command: object) => void {
+export function openSocket(Socket: SocketClass, url: string, token: string | undefined, signal: AbortSignal, on: Events): (command: object) => void {
   const socket = new Socket(url.replace(/^http/, "ws"), token ? ["push.v1", "push.token." + token] : ["push.v1"]);
   socket.onmessage = (event: { data: string }) => {
     try {
@@ -77,7 +83,7 @@ export function openSocket(Socket: SocketClass, url: string, token: string, sign
 }
 
 /** Reads the answer to a request until its end or the signal. */
-export async function request(fetch: typeof globalThis.fetch, url: string, token: string, signal: AbortSignal, on: Events): Promise<void> {
+export async function request(fetch: typeof globalThis.fetch, url: string, token: string | undefined, signal: AbortSignal | undefined, on: Events): Promise<void> {
   try {
     const answer = await fetch(url, { signal, headers: token ? { authorization: "Bearer " + token } : {} });
     if (answer.ok) {
@@ -112,11 +118,7 @@ export async function eachLine(response: Response, f: (line: string) => void): P
 
 /** The code with which a WebSocket would have been closed. */
 function closeCode(status: number, code: string): number {
-  if (code === "expired") return 4201;
-  if (code === "shadow") return 4004;
-  if (code === "barred") return 4001;
-  if (code === "denied") return 4110;
-  if (status === 429) return code === "app_full" ? 4111 : 4109;
-  if (status >= 500) return 1006;
-  return status === 401 ? 4000 : 4002;
+  return { expired: 4201, shadow: 4004, barred: 4001, denied: 4110, app_full: 4111 }[code]
+    ?? { 401: 4000, 429: 4109 }[status]
+    ?? (status >= 500 ? 1006 : 4002);
 }

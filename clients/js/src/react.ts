@@ -10,6 +10,11 @@ function useLatest<T>(value: T): { readonly current: T } {
   return ref;
 }
 
+async function isLoggedIn(options: Partial<Options>, signal: AbortSignal): Promise<boolean> {
+  if (options.token) return !!await options.token(signal);
+  return !!options.refreshCookie && await options.refreshCookie(signal) !== false;
+}
+
 export interface ConnectionStatus {
   /** Undefined before the first effect, on the server, and without a URL. */
   connection?: RoomConnection;
@@ -26,13 +31,13 @@ export function useConnection(url: string | null, options: Partial<Options> = {}
   const [status, setStatus] = useState<ConnectionStatus & { url: string }>();
   const [logins, setLogins] = useState(0);
   const opened = useRef(false);
-  const hasToken = !!options.token;
+  const hasToken = !!options.token || !!options.refreshCookie;
   // Before the first login, each render asks whether there is a token now.
   useEffect(() => {
     if (opened.current || status?.why?.reason !== "no token") return undefined;
     const render = new AbortController();
-    Promise.resolve().then(() => latest.current.token?.(render.signal)).then(token => {
-      if (token && !render.signal.aborted) setLogins(logins + 1);
+    isLoggedIn(latest.current, render.signal).then(loggedIn => {
+      if (loggedIn && !render.signal.aborted) setLogins(logins + 1);
     }, () => {
       if (!render.signal.aborted) setLogins(logins + 1); // the connection retries, and reports the cause
     });
@@ -44,6 +49,7 @@ export function useConnection(url: string | null, options: Partial<Options> = {}
     const connection = connect(url, {
       ...latest.current,
       token: latest.current.token && (signal => latest.current.token?.(signal) ?? null),
+      refreshCookie: latest.current.refreshCookie && (signal => latest.current.refreshCookie?.(signal)),
       get onMessage() { return latest.current.onMessage; }, // without a handler, messages are not acknowledged
       onGap: gap => latest.current.onGap?.(gap),
       get onPresence() { return latest.current.onPresence; }, // its absence spares the connection some gaps

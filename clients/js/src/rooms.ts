@@ -2,7 +2,7 @@
 import { failure, rethrow } from "./errors.js";
 import { fetchPage, type PageRequest, type Template } from "./history.js";
 import { connect as connectCore, type Connection, type Message, type Options, type SocketClass, type Subscription, type SubscriptionOptions } from "./index.js";
-import type { Ask, Extension, Frame } from "./lines.js";
+import type { Ask, Extension, Filling, Frame } from "./lines.js";
 import { withHistory, withMissed } from "./views.js";
 
 export { streamText, type SavedText, type TextOptions, type TextStream } from "./views.js";
@@ -32,7 +32,8 @@ export interface RoomOptions extends SubscriptionOptions {
   onMembers?(members: Member[], crowded: boolean): void;
   /**
    * Gives `onMessage` the group's stored messages before the live messages, and the missed ones after a gap. `onGap` is
-   * then called only if the history cannot fill the gap. `ready` waits for the history, and rejects like `history`.
+   * still called if other messages may be missing, or the history is incomplete.
+   * `ready` waits for the history, and rejects like `history`.
    */
   history?: boolean;
 }
@@ -266,7 +267,7 @@ export function connect(url: string, options: Partial<Options> = {}): RoomConnec
     WebSocket: Socket && delayed(Socket, address => rooms.complete(address, false)),
     async fetch(address, init) {
       const send = options.fetch ?? fetch, url = address as string;
-      if (init?.keepalive) return send(url, init); // an acknowledgement
+      if (init?.keepalive) return send(url, init); // in place of a command
       rooms.template = { fetch: send, url, init };
       return send(await rooms.complete(url, true), init);
     },
@@ -291,7 +292,9 @@ export function connect(url: string, options: Partial<Options> = {}): RoomConnec
 
   function subscribe(name: string, handlers: RoomOptions): Room {
     if (!handlers.onMessage) return join(name, handlers);
-    const wrapped = (wrappers: SubscriptionOptions): Room => join(name, { ...handlers, ...wrappers });
+    // A view that was closed before it had a group position has missed nothing that its history lacks.
+    const pos = handlers.history && handlers.pos?.startsWith("~") ? undefined : handlers.pos;
+    const wrapped = (wrappers: SubscriptionOptions): Room => join(name, { ...handlers, ...wrappers, pos, fills: true });
     if (handlers.history) return withHistory(wrapped, handlers, () => closed);
     // The part after "~" is the connection's position, EPOCH-N-USER-GROUPS.
     const storeSeq = Number(handlers.pos?.split("~")[1]?.split("-")[3]);
@@ -310,7 +313,7 @@ export function connect(url: string, options: Partial<Options> = {}): RoomConnec
     return { messages, more, missed } as HistoryPage;
   }
 
-  function join(name: string, handlers: RoomOptions): Room {
+  function join(name: string, handlers: RoomOptions & Filling): Room {
     const group = rooms.groups.get(name) ?? { subscribers: new Set() }, subscriber = { options: handlers };
     rooms.groups.set(name, group);
     group.subscribers.add(subscriber);

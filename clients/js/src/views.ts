@@ -24,43 +24,107 @@ function inTurn(): (task: () => Promise<void>) => Promise<void> {
   return task => last = last.then(task, task);
 }
 
+/** Recognizes the messages that a view has delivered, from the history or live. */
+class Delivered {
+  readonly #recent = new Map<number | string, Pick<Message, "storeSeq" | "time">>();
+  #time = 0; // of the message at `after`
+  /** The position in the store up to which all lines were delivered. Later lines are among the recent messages. */
+  after = 0;
+
+  isRecent({ id, storeSeq }: Message): boolean {
+    return this.#recent.has(id ?? storeSeq ?? 0);
+  }
+
+  /** The time tells a duplicate from a new message in a store that was set back. */
+  isEarlier({ storeSeq, time = 0 }: Message): boolean {
+    return !!storeSeq && storeSeq <= this.after && time <= this.#time;
+  }
+
+  add({ id, storeSeq, time }: Message): void {
+    const key = id ?? storeSeq;
+    if (key) this.#recent.set(key, { storeSeq, time });
+    for (const [oldest, message] of this.#recent) {
+      if (this.#recent.size <= seenMax) break;
+      this.#recent.delete(oldest);
+      this.advance(message);
+    }
+  }
+
+  advance({ storeSeq = 0, time = 0 }: Pick<Message, "storeSeq" | "time">): void {
+    if (storeSeq <= this.after) return;
+    this.after = storeSeq;
+    this.#time = time;
+  }
+}
+
 /** Subscribes with handlers that get the group's history first, and the missed part of it after each gap. */
 export function withHistory<T extends WithHistory>(subscribe: (handlers: SubscriptionOptions) => T, options: SubscriptionOptions, disconnected: () => boolean): T {
-  const turn = inTurn(), seen = new Set<number | string>();
-  let after = 0, current = false, closed = false;
+  const turn = inTurn(), delivered = new Delivered(), failed = new Set<number | undefined>();
+  const owed = new WeakSet<Gap>(); // gaps whose report has failed, which a retry could not tell from the history
+  let current = false, closed = false;
   let failedAfter: number | undefined; // the position before the first message of the history whose handler has failed
   const stopped = (): boolean => closed || disconnected();
 
   async function deliver(message: Message): Promise<void> {
-    const key = message.id ?? message.storeSeq;
-    if (stopped() || key && seen.has(key)) return;
+    if (stopped() || delivered.isRecent(message) || delivered.isEarlier(message) && !failed.has(message.storeSeq)) return;
     await options.onMessage?.(message);
-    if (key) seen.add(key);
-    for (const oldest of seen) {
-      if (seen.size <= seenMax) break;
-      seen.delete(oldest);
+    delivered.add(message);
+  }
+
+  async function readPage(): Promise<Page | undefined> {
+    let page: Page | undefined;
+    while (!page && !stopped()) page = await room.history(delivered.after).catch(awaitRetry);
+    return page;
+  }
+
+  async function deliverPage(page: Page): Promise<void> {
+    for (const stored of page.messages) {
+      if (stopped()) return;
+      const message = { ...stored, storeSeq: stored.seq };
+      delivered.after ||= stored.seq - 1; // a room cannot resume from 0, for which the store reports no expired messages
+      try {
+        await deliver(message);
+      } catch (error) {
+        failedAfter ??= delivered.after;
+        failed.add(stored.seq);
+        rethrow(error);
+      }
+      delivered.advance(message);
+    }
+    current = !page.more;
+  }
+
+  async function load(): Promise<void> {
+    while (!current && !stopped()) {
+      const page = await readPage();
+      if (page) await deliverPage(page);
     }
   }
 
-  async function catchUp(gap?: Gap): Promise<void> {
-    if (gap) current = false;
-    while (!current && !stopped()) {
-      const page = await room.history(after).catch(awaitRetry);
-      if (!page) continue;
-      if (page.missed && gap && !stopped()) await options.onGap?.(gap);
-      for (const message of page.messages) {
-        if (stopped()) return;
-        after ||= message.seq - 1; // a room cannot resume from 0, for which the store reports no expired messages
-        try {
-          await deliver({ ...message, storeSeq: message.seq });
-        } catch (error) {
-          failedAfter ??= after;
-          rethrow(error);
-        }
-        after = message.seq;
+  /** Reports whether the store has deleted lines before the view got them. It deletes the oldest lines first. */
+  function lacksLines({ missed, messages: [oldest] }: Page): boolean {
+    return missed && !(oldest && delivered.isRecent({ ...oldest, storeSeq: oldest.seq }));
+  }
+
+  /** Delivers the missed lines. Before them, it reports the gap once, unless the lines are all that is missing. */
+  async function fill(gap: Gap & Frame): Promise<void> {
+    // A gap after the connection's position concerns no ordinary group messages, but may concern presence.
+    const onlyStored = !!gap.onlyStored || !!gap.after && !options.onPresence;
+    let report: Promise<unknown> | undefined;
+    current = false;
+    for (let more = true; more;) {
+      const page = await readPage().catch(() => undefined);
+      if (stopped()) return;
+      if (!report && (!onlyStored || owed.has(gap) || !page || lacksLines(page))) {
+        report = new Promise(resolve => { resolve(options.onGap?.(gap)); });
+        await report.catch(() => undefined); // a failure must not keep the lines back
       }
-      current = !page.more;
+      if (page) await deliverPage(page);
+      more = !!page?.more;
     }
+    owed.add(gap);
+    await report;
+    owed.delete(gap);
   }
 
   const room: T = subscribe({
@@ -68,15 +132,15 @@ export function withHistory<T extends WithHistory>(subscribe: (handlers: Subscri
       await ready.catch(() => undefined); // the history comes first
       return stopped() ? unhandled : deliver(message);
     },
-    onGap: gap => turn(() => catchUp(gap)).catch(() => stopped() ? unhandled : options.onGap?.(gap)),
+    onGap: gap => turn(() => fill(gap)).then(() => stopped() ? unhandled : undefined),
   });
-  const ready: Promise<void> = room.ready.then(() => turn(() => catchUp()));
+  const ready: Promise<void> = room.ready.then(() => turn(load));
   return {
     ...room,
     ready,
     get pos() { // the connection's position is past the history, so it applies only once the history is handled
       if (current && failedAfter === undefined) return room.pos;
-      return `${room.pos.replace(/~.*/, "")}~history-0-0-${failedAfter ?? after}`;
+      return `${room.pos.replace(/~.*/, "")}~history-0-0-${failedAfter ?? delivered.after}`;
     },
     close() {
       closed = true;

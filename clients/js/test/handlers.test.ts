@@ -118,3 +118,53 @@ test("on a concurrent connection, a hanging handler holds up only itself and the
   await settle();
   assert.equal(w.push.pos, "e-0-1-2001");
 }));
+
+test("a failed onGap is called again, and then acknowledgements continue", t => inWorld(async w => {
+  const uncaught = t.mock.method(globalThis, "queueMicrotask", () => undefined), start = w.clock.now, calls: number[] = [];
+  await w.connect({ onGap: () => { if (calls.push(w.clock.now - start) < 4) throw new Error("502"); } }).clock.pass(0);
+  w.socket.hello({ pos: "e-0-1" });
+  w.socket.say({ type: "gap", reason: "replay", after: "e-0-1", pos: "e-4-1" }, { pos: "e-4-2", data: 1 });
+  await w.clock.pass(3000);
+  assert.deepEqual([w.seen, w.push.pos, w.socket.sent], [[1], "e-0-1", []]);
+  await w.clock.pass(2000);
+  assert.deepEqual([calls, uncaught.mock.callCount()], [[0, 500, 1500, 3500], 3]);
+  assert.deepEqual(w.socket.sent, [{ type: "ack", pos: "e-4-2" }]);
+})());
+
+test("equal gaps share their retries, which hold a subscription's position and end with the connection", t => inWorld(async w => {
+  t.mock.method(globalThis, "queueMicrotask", () => undefined);
+  const gpos = (n: number): string => String(n).repeat(16), gap = { type: "gap", reason: "replay", group: "g", gpos: gpos(2) };
+  let calls = 0, failing = true;
+  const room = w.connect().push.subscribe("g", { pos: gpos(1), onMessage: () => undefined, onGap: () => { calls++; if (failing) throw new Error("502"); } });
+  await w.clock.pass(0);
+  w.socket.hello({ subscribed: [1] });
+  w.socket.say(gap, gap, gap, { group: "g", gpos: gpos(3), data: 1 });
+  assert.equal(room.pos, gpos(1));
+  failing = false;
+  await w.clock.pass(10_000);
+  w.socket.say({ group: "g", gpos: gpos(4), data: 2 });
+  assert.deepEqual([calls, room.pos], [4, gpos(4)]);
+  failing = true;
+  w.socket.say(gap);
+  w.push.close();
+  await w.clock.pass(60_000);
+  assert.equal(calls, 5);
+})());
+
+test("a message without a handler holds only the user's part of the position", async t => {
+  const f = (start: string, skipped: string, line: string, want: string): Promise<void> => t.test(start, inWorld(async w => {
+    w.connect({ onMessage: undefined }).push.subscribe("g", { onMessage: () => undefined });
+    await w.clock.pass(0);
+    w.socket.hello({ pos: start });
+    w.socket.say({ user: "ann", pos: skipped, data: 1 });
+    assert.equal(w.push.pos, start);
+    w.socket.say({ group: "g", pos: line, data: 2 });
+    assert.equal(w.push.pos, want);
+  }));
+  await f("e-0-5-5", "e-1-5-5", "e-1-5-9", "e-0-5-9");
+  await f("e-0-5", "e-0-6", "e-0-6-9", "e-0-5-9");
+  await f("e-0-0-0-5", "e-0-6-0-5", "e-0-6-9", "e-0-0-9-5");
+  await f("e-0-6-0-5", "e-0-7-0-5", "e-0-7-9", "e-0-6-9");
+  await f("e-3", "e-4", "etag-4-6-9", "etag-3-0-9");
+  await f("old-3-5", "old-3-6", "new-1-6-9", "new-1-5-9");
+});

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { streamText, withHistory, withMissed } from "../src/views.js";
 import { inWorld, settle } from "./world.js";
-import type { Message, SubscriptionOptions } from "../src/index.js";
+import type { Gap, Message, SubscriptionOptions } from "../src/index.js";
 
 const page = { messages: [1, 2, 3].map(seq => ({ seq, data: seq })), more: false, missed: false };
 const room = { ready: Promise.resolve(), pos: "g~e-0-0-9", close: () => undefined, history: () => Promise.resolve(page) };
@@ -63,3 +63,61 @@ for (const [pos, joining] of [["~e-0-1-1", "1"], ["~e-0-5", null], ["", null]]) 
     assert.equal(w.socket.query.get("joining"), null);
   }));
 }
+
+/** A view with history on a store that keeps so many lines. */
+async function historyView(kept: number, options: SubscriptionOptions = {}): Promise<{ lines: number[]; seen: unknown[]; live: Required<SubscriptionOptions> }> {
+  const lines = [1], seen: unknown[] = [];
+  let live!: Required<SubscriptionOptions>;
+  const history = (after = 0): Promise<typeof page> => {
+    const later = lines.filter(seq => seq > after);
+    return Promise.resolve({ messages: later.slice(-kept).map(seq => ({ seq, data: seq })), more: false, missed: later.length > kept });
+  };
+  const subscribe = (handlers: SubscriptionOptions): typeof room => {
+    live = handlers as Required<SubscriptionOptions>;
+    return { ...room, history };
+  };
+  await withHistory(subscribe, { onMessage: m => { if (m.storeSeq) seen.push(m.data); }, onGap: gap => seen.push(gap.reason), ...options }, () => false).ready;
+  return { lines, seen, live };
+}
+const storedGap = { reason: "replay", after: "e-0-1-1" };
+
+test("the history hides only a gap that it fills", async () => {
+  const f = async (gap: Gap, want: unknown[], kept = 100, options: SubscriptionOptions = {}): Promise<void> => {
+    const { lines, seen, live } = await historyView(kept, options);
+    lines.push(2, 3);
+    await live.onGap(gap);
+    assert.deepEqual(seen, want);
+  };
+  await f({ reason: "replay", groups: ["g"] }, [1, "replay", 2, 3]);
+  await f({ reason: "groups", groups: ["g"] }, [1, "groups", 2, 3]);
+  await f({ reason: "overflow" }, [1, "overflow", 2, 3]);
+  await f(storedGap, [1, 2, 3]);
+  await f(storedGap, [1, "replay", 3], 1);
+  await f(storedGap, [1, "replay", 2, 3], 100, { onPresence: () => undefined });
+});
+
+test("a failed onGap keeps no line back, and its retry reaches the handler", async () => {
+  let calls = 0;
+  const { lines, seen, live } = await historyView(1, { onGap: () => { if (!calls++) throw new Error("502"); } });
+  lines.push(2, 3);
+  await assert.rejects(live.onGap(storedGap) as Promise<void>, /502/);
+  assert.deepEqual(seen, [1, 3]);
+  await live.onGap(storedGap);
+  assert.deepEqual([seen, calls], [[1, 3], 2]);
+});
+
+test("each line comes once, however many messages surround a gap", async () => {
+  const f = async (kept: number, before: number, ordinary: number, missed: number): Promise<void> => {
+    const { lines, seen, live } = await historyView(kept);
+    const store = (count: number): number[] => Array.from({ length: count }, () => lines.push(lines.length + 1));
+    for (const seq of store(before)) await live.onMessage({ storeSeq: seq, data: seq });
+    for (let n = 0; n < ordinary; n++) await live.onMessage({ id: `typing-${n}`, data: 0 });
+    const replayed = store(missed);
+    await live.onGap(storedGap);
+    for (const seq of replayed) await live.onMessage({ storeSeq: seq, data: seq });
+    assert.deepEqual(seen, lines);
+  };
+  await f(100, 5, 1000, 1);
+  await f(100, 500, 0, 1);
+  await f(5000, 1500, 0, 1500);
+});

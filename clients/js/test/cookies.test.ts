@@ -1,0 +1,40 @@
+// Logins whose token the client never sees.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { inWorld, settle } from "./world.js";
+
+test("without a token function, a connection lasts until the node ends it, and then comes back", inWorld(async w => {
+  await w.connect().clock.pass(0);
+  w.socket.hello({ ttl_ms: 60_000, ping_ms: 1e9 });
+  await w.clock.pass(70_000);
+  assert.deepEqual([w.push.state, w.socket.sent], ["open", []]);
+  w.socket.end(4201, "expired");
+  assert.ok(await w.next() <= 1000);
+}));
+
+test("a cookie is refreshed before the first attempt and after a refusal, but not after an outage", inWorld(async w => {
+  let refreshes = 0;
+  await w.connect({ refreshCookie: () => { refreshes++; } }).clock.pass(0);
+  assert.deepEqual([refreshes, w.socket.protocols], [1, ["push.v1"]]);
+  w.socket.hello({ ttl_ms: 10_000 });
+  await w.clock.pass(10_000);
+  w.socket.end(4201, "expired");
+  await settle();
+  assert.deepEqual([refreshes, w.sockets.length], [2, 2]); // at once
+  w.socket.end();
+  await w.next();
+  assert.equal(refreshes, 2);
+  w.socket.end(4000, "auth"); // the browser has deleted the cookie meanwhile
+  await settle();
+  assert.deepEqual([refreshes, w.sockets.length], [3, 4]);
+  w.socket.end(4000, "auth");
+  assert.equal(w.push.state, "closed");
+}));
+
+test("a failed refresh is retried, and false ends the connection", inWorld(async w => {
+  let refreshes = 0;
+  await w.connect({ refreshCookie: () => refreshes++ ? false : Promise.reject(new Error("502")) }).clock.pass(0);
+  assert.deepEqual([w.push.state, w.why?.reason], ["waiting", "Error: 502"]);
+  await w.clock.pass(1000);
+  assert.deepEqual([w.push.state, w.why?.reason, w.sockets.length], ["closed", "no token", 0]);
+}));
