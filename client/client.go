@@ -108,6 +108,9 @@ type Options struct {
 	// The node accepts a cookie only if its --cors-allow-origins lists that origin.
 	Jar    http.CookieJar
 	Origin string
+	// RefreshCookie takes the place of Token. It puts a new cookie into Jar, before the first connection and whenever
+	// the node has refused the last one. An error is tried again later; if the user has left, Run returns nil.
+	RefreshCookie func(context.Context) (loggedIn bool, err error)
 
 	// Pos is where to go on: what Pos returned to an earlier client of the same user.
 	Pos string
@@ -126,6 +129,7 @@ type Client struct {
 	// Of Run alone.
 	token   string
 	subject string // of the first token
+	valid   bool   // the token or cookie has been fetched, and not refused since
 	fresh   bool   // the token has not served yet
 	tries   int    // since a connection was good
 	route   route
@@ -140,18 +144,21 @@ type Client struct {
 	passed    string    // position of the last frame that has left the inbox, with or without a handler
 	open      list.List // of *turn: the frames that handled must not pass, oldest first
 	skipped   bool      // one of them has reached no handler, and stays
+	held      *string   // the position before the first frame for the user that had no OnMessage
 	recipient string    // the user of the messages so far
 	acked     string    // position up to which the node knows that messages were handled
 	groups    map[string]*group
-	unheld    map[string]bool // groups whose messages have arrived without a subscription
-	ids       []string        // of the latest connections, the newest last
-	line      *line           // nil while there is none
+	removed   map[string]*group // by a back end; they return with their next message
+	unheld    map[string]bool   // groups whose messages have arrived without a subscription
+	ids       []string          // of the latest connections, the newest last
+	line      *line             // nil while there is none
 }
 
 // New returns a client of the node or balancer at url, such as https://push.example/connect.
 // With https://push.example/v1/dispatch the fleet is asked where to connect.
 func New(url string, o Options) *Client {
-	c := &Client{url: url, options: o, random: rand.N[time.Duration], newest: o.Pos, passed: o.Pos, handled: o.Pos, acked: o.Pos, groups: map[string]*group{}, unheld: map[string]bool{}}
+	c := &Client{url: url, options: o, random: rand.N[time.Duration], newest: o.Pos, passed: o.Pos, handled: o.Pos, acked: o.Pos,
+		groups: map[string]*group{}, removed: map[string]*group{}, unheld: map[string]bool{}}
 	c.changed.L = &c.mu
 	return c
 }
@@ -165,7 +172,7 @@ func (c *Client) Pos() string {
 
 // Run connects and stays connected until ctx ends, a handler returns an error, or the node says not to
 // come back, which is a *CloseError with a code of 4000 to 4099. No handler runs any more when it returns. It may
-// then be called again, and goes on behind the last message that was handled.
+// then be called again, and goes on behind the last message or gap that was handled.
 func (c *Client) Run(ctx context.Context) error {
 	c.update(c.rewind)
 	ctx, fail := context.WithCancelCause(ctx)

@@ -372,3 +372,31 @@ func TestUp(t *testing.T) {
 		f(func() { l.close(0, "") }, "connection lost: EOF")
 	})
 }
+
+func TestNextRunRepeatsAFailedGap(t *testing.T) {
+	var reasons []string
+	failed := errors.New("502")
+	onGap := func(_ context.Context, g Gap) error {
+		reasons = append(reasons, g.Reason)
+		if len(reasons) == 1 {
+			return failed
+		}
+		return nil
+	}
+	inWorld(t, Options{OnGap: onGap}, func(w *world) {
+		w.line().hello(`,"pos":"e-0-1"`)
+		w.line().say(`{"type":"gap","reason":"replay"}`) // it has no position, so the node does not repeat it
+		if err := <-w.ended; !errors.Is(err, failed) {
+			t.Fatalf("Run returned %v", err)
+		}
+		w.run()
+		l := w.line()
+		l.hello(`,"pos":"e-0-1"`)
+		l.say(`{"pos":"e-0-2","data":1}`)
+		time.Sleep(2 * ackDelay)
+		same(t, reasons, "replay", "replay")
+		if sent := l.commands(); !slices.Contains(sent, `{"type":"ack","pos":"e-0-2"}`) {
+			t.Errorf("sent %q", sent)
+		}
+	})
+}

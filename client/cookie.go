@@ -1,6 +1,22 @@
 package client
 
-import "net/http"
+import (
+	"context"
+	"net/http"
+)
+
+// refreshCookie has the application put a new cookie into the jar.
+func (c *Client) refreshCookie(ctx context.Context) error {
+	loggedIn, err := c.options.RefreshCookie(ctx)
+	if err != nil {
+		return err
+	}
+	if !loggedIn {
+		return errNoToken
+	}
+	c.valid, c.fresh = true, true
+	return nil
+}
 
 // cookieTransport adds Options.Jar and Options.Origin to requests.
 type cookieTransport struct {

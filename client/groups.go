@@ -34,6 +34,7 @@ type group struct {
 	handed   string // of the last frame that was given to handlers; a new subscription starts here
 	offered  bool   // a request has had the chance to resume the group
 	missed   bool   // messages are missing, and the gap is still to be queued
+	removed  bool   // by a back end, and the node has not confirmed the group since
 
 	known   bool          // messages to it have arrived before
 	settled chan struct{} // closed once it is known, or refused with err
@@ -71,7 +72,7 @@ func (c *Client) Bind(ctx context.Context, name string) error {
 func (c *Client) Unbind(name string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if g := c.groups[name]; g != nil {
+	if g := cmp.Or(c.groups[name], c.removed[name]); g != nil {
 		g.bound = false
 		c.release(g)
 	}
@@ -80,19 +81,27 @@ func (c *Client) Unbind(name string) {
 // hold returns a group, and starts to join it if it is new. The caller holds c.mu.
 func (c *Client) hold(name string) *group {
 	g := c.groups[name]
-	if g == nil {
+	isNew := g == nil
+	if isNew {
 		g = &group{name: name, settled: make(chan struct{})}
 		c.groups[name] = g
-		if l := c.line; l != nil {
-			l.tasks.Go(func() { c.join(l, g) }) // ends with the line
-		}
+		delete(c.removed, name) // the new holder replaces the subscriptions that the removal has ended
+	}
+	if l := c.line; l != nil && (isNew || g.removed) {
+		l.tasks.Go(func() { c.join(l, g) }) // ends with the line
 	}
 	return g
 }
 
 // release leaves a group that nothing holds any more. The caller holds c.mu.
 func (c *Client) release(g *group) {
-	if g.bound || len(g.subscriptions) > 0 || c.groups[g.name] != g {
+	if g.bound || len(g.subscriptions) > 0 {
+		return
+	}
+	if c.removed[g.name] == g {
+		delete(c.removed, g.name)
+	}
+	if c.groups[g.name] != g {
 		return
 	}
 	delete(c.groups, g.name)
@@ -258,10 +267,22 @@ func (c *Client) join(l *line, g *group) {
 		c.confirm(g)
 	default:
 		delete(c.groups, g.name)
-		if g.settle(fmt.Errorf("%s: %w", g.name, answer.err())); g.known {
+		g.settle(fmt.Errorf("%s: %w", g.name, answer.err()))
+		if g.known && answer.Reason == "removed" {
+			c.setAside(g)
+		}
+		if g.known {
 			c.enqueue(groupGap(cmp.Or(answer.Reason, fmt.Sprint(answer.Code)), g))
 		}
 	}
+}
+
+// setAside keeps a group from which a back end has removed the user, in case it adds them again. The caller holds c.mu.
+func (c *Client) setAside(g *group) {
+	delete(c.groups, g.name)
+	c.removed[g.name] = g
+	g.removed = true
+	g.received = "" // a replay from this position would include the time outside the group
 }
 
 // bind sends the command if the group is still wanted, and reports whether the node has answered.
@@ -285,7 +306,7 @@ func (c *Client) bind(l *line, g *group) (_ frame, ok bool) {
 // confirm notes that the connection is in a group. The caller holds c.mu.
 func (c *Client) confirm(g *group) {
 	g.settle(nil)
-	g.known = true
+	g.known, g.removed = true, false
 	c.wakeBehind(g)
 }
 
@@ -311,13 +332,16 @@ func (c *Client) address(f *frame) bool {
 		f.Groups = []string{f.Group}
 		if g := c.groups[f.Group]; g != nil && g.known {
 			f.to = []*group{g}
-			delete(c.groups, g.name)
+			c.setAside(g)
 		}
 		return true
 	case gap && f.Reason != "replay":
 		return false // a refusal, which the hello has reported
 	case gap:
 		f.Groups = []string{f.Group}
+	case f.Type == "" && c.removed[f.Group] != nil:
+		c.groups[f.Group] = c.removed[f.Group]
+		delete(c.removed, f.Group)
 	}
 	if g := c.groups[f.Group]; g != nil && f.Group != "" {
 		f.to = []*group{g}

@@ -25,6 +25,27 @@ func (s *Subscription) fillMissed(after uint64, needsGap bool) {
 	s.options.OnMessage, s.options.OnGap = f.message, f.gap
 }
 
+// checkMissed omits the first gap of a new subscription if the group has no stored messages after a position.
+func (s *Subscription) checkMissed(after uint64) {
+	onGap, checked := s.options.OnGap, false
+	s.options.OnGap = func(ctx context.Context, gap Gap) error {
+		if checked {
+			return onGap(ctx, gap)
+		}
+		soon, cancel := context.WithTimeout(ctx, fillWait)
+		defer cancel()
+		page, err := s.readPage(soon, command{After: after, Resume: true})
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		checked = true
+		if err == nil && !page.Missed && len(page.Messages) == 0 {
+			return nil
+		}
+		return onGap(ctx, gap)
+	}
+}
+
 func (f *filler) message(ctx context.Context, m Message) error {
 	// The time tells a duplicate from a new message in a store that was set back.
 	if m.StoreSeq != 0 && m.StoreSeq <= f.last.StoreSeq && m.Time <= f.last.Time {

@@ -1,6 +1,8 @@
 package client
 
 import (
+	"cmp"
+	"fmt"
 	"strconv"
 	"strings"
 )
@@ -26,16 +28,51 @@ func joinPosition(group, connection string) string {
 
 // groupsSeq returns the part for stored group messages of a position EPOCH-N-USER-GROUPS, or 0.
 func groupsSeq(pos string) uint64 {
-	parts := strings.Split(pos, "-")
-	if len(parts) < 4 {
-		return 0
+	return parsePosition(pos).groups
+}
+
+// position is the parts of EPOCH-N-USER-GROUPS-CAME. N counts the ordinary messages to the user. The later parts are
+// positions in the store, and are left out at the end if they are 0.
+type position struct {
+	epoch                     string
+	count, user, groups, came uint64
+}
+
+func parsePosition(text string) position {
+	parts := strings.Split(text+"----", "-")
+	number := func(i int) uint64 {
+		n, _ := strconv.ParseUint(parts[i], 10, 64) // a missing part is 0
+		return n
 	}
-	seq, _ := strconv.ParseUint(parts[3], 10, 64)
-	return seq
+	return position{parts[0], number(1), number(2), number(3), number(4)}
+}
+
+// missedAfter returns a position in the store after which a group's missed messages lie, or 0.
+func missedAfter(pos string) uint64 {
+	p := parsePosition(pos)
+	return cmp.Or(p.groups, p.came, p.user)
+}
+
+// holdUser returns a position that is at held for the user's messages, and at pos for the groups' messages.
+func holdUser(held, pos string) string {
+	h, p := parsePosition(held), parsePosition(pos)
+	if held == "" || p.groups == 0 {
+		return held
+	}
+	// A count has no meaning in another epoch. The epoch ends with the user's tag once the position covers the store.
+	if strings.HasPrefix(p.epoch, h.epoch) {
+		p.count = h.count
+	}
+	text := fmt.Sprintf("%s-%d-%d-%d", p.epoch, p.count, h.user, p.groups)
+	// CAME stands in for an unknown USER. With all three parts, a position would be longer than a node accepts.
+	if h.user == 0 && h.came != 0 {
+		text += fmt.Sprint("-", h.came)
+	}
+	return text
 }
 
 // concernsInbox reports whether a frame is a gap that may stand for stored messages to the user.
 func concernsInbox(f *frame) bool {
-	userPart := func(pos string) string { return strings.Split(pos+"--", "-")[2] }
-	return f.Type == "gap" && (f.Reason == "ttl" || f.Reason == "parked" || f.After != "" && f.Pos != "" && userPart(f.After) != userPart(f.Pos))
+	skipsUser := f.After != "" && f.Pos != "" && parsePosition(f.After).user != parsePosition(f.Pos).user
+	return f.Type == "gap" && (f.Reason == "ttl" || f.Reason == "parked" || skipsUser)
 }

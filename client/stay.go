@@ -74,8 +74,8 @@ func (c *Client) judge(opened time.Duration, why error) (retry time.Duration, fi
 	if e, ok := errors.AsType[*CloseError](why); ok && (e.Code != 4000 || !tooEarly(e.Reason)) {
 		code = e.Code
 	}
-	if c.token != "" && (code == 4000 || code == 4201) {
-		c.token = ""
+	if c.valid && (code == 4000 || code == 4201) {
+		c.valid = false
 		if !c.fresh {
 			return 0, false // with a new one
 		}
@@ -104,10 +104,8 @@ func (c *Client) attempt(ctx context.Context, handled <-chan struct{}) (time.Dur
 	soon, cancel := context.WithTimeoutCause(ctx, helloWait+retryLimit(c.tries), errors.New("timed out waiting for the server"))
 	defer cancel()
 	c.fresh = false
-	if c.options.Token != nil && c.token == "" {
-		if err := c.renew(soon); err != nil {
-			return 0, err
-		}
+	if err := c.fetchCredentials(soon); err != nil {
+		return 0, err
 	}
 	transport := c.options.Transport
 	if transport == nil {

@@ -26,7 +26,8 @@ type SubscriptionOptions struct {
 	Pos string
 
 	// History gives OnMessage the group's stored messages before the live messages, and the missed ones after a gap.
-	// OnGap is then called only if the history cannot fill the gap. The knob groups.history must include the group.
+	// OnGap is still called if other messages may be missing, or the history is incomplete. The knob groups.history must
+	// include the group.
 	History bool
 }
 
@@ -35,6 +36,7 @@ type Subscription struct {
 	client  *Client
 	group   *group
 	options SubscriptionOptions
+	merger  *merger // with History; it gets the gaps in place of OnGap
 
 	// Guarded by Client.mu.
 	listener listener
@@ -70,13 +72,15 @@ func (c *Client) subscribe(name string, o SubscriptionOptions, gapFirst bool) *S
 	s := &Subscription{client: c, group: g, options: o, pos: cmp.Or(pos, g.handed), stored: stored}
 	s.listener = listener{handlers: &o, call: s.handle}
 	needsGap := gapFirst || pos != "" && pos != g.handed
-	s.behind = needsGap || stored != "" && stored != c.newest
+	s.behind = needsGap || stored != "" && stored != c.holding(c.newest)
 	switch {
-	case o.OnMessage == nil:
-	case o.History:
-		s.mergeHistory()
-	case s.behind && groupsSeq(stored) != 0:
+	case o.History && o.OnMessage != nil:
+		s.mergeHistory(needsGap)
+	case !s.behind:
+	case groupsSeq(stored) != 0 && o.OnMessage != nil:
 		s.fillMissed(groupsSeq(stored), needsGap || pos == "") // only pos covers ordinary messages
+	case missedAfter(stored) != 0 && o.OnGap != nil && pos != "" && !needsGap:
+		s.checkMissed(missedAfter(stored))
 	}
 	g.subscriptions = append(g.subscriptions, s)
 	if g.known {
@@ -137,15 +141,23 @@ func (s *Subscription) handle(ctx context.Context, j *job) (called bool, _ error
 		return false, nil
 	}
 	if behind {
-		if err := s.options.call(ctx, groupGap("groups", s.group)); err != nil {
+		if err := s.call(ctx, groupGap("groups", s.group)); err != nil {
 			return false, err
 		}
 		c.update(func() { s.behind = false })
 		return s.handle(ctx, j)
 	}
-	if err := s.options.call(ctx, f); err != nil {
+	if err := s.call(ctx, f); err != nil {
 		return false, err
 	}
 	c.update(func() { s.pos = j.gpos })
 	return true, nil
+}
+
+func (s *Subscription) call(ctx context.Context, f frame) error {
+	err := s.options.call(ctx, f)
+	if err == nil && f.Type == "gap" && s.merger != nil {
+		return s.merger.catchUp(ctx, f)
+	}
+	return err
 }

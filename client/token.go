@@ -28,6 +28,18 @@ func subjectOf(token string) string {
 // token will work later, while a new token would be just as early.
 func tooEarly(reason string) bool { return strings.Contains(reason, "nbf") }
 
+// fetchCredentials gets a token or cookie for an attempt, unless the last one still serves.
+func (c *Client) fetchCredentials(ctx context.Context) error {
+	switch {
+	case c.valid:
+	case c.options.Token != nil:
+		return c.renew(ctx)
+	case c.options.RefreshCookie != nil:
+		return c.refreshCookie(ctx)
+	}
+	return nil
+}
+
 // renew gets a new token.
 func (c *Client) renew(ctx context.Context) error {
 	token, err := c.options.Token(ctx)
@@ -45,7 +57,7 @@ func (c *Client) renew(ctx context.Context) error {
 	if subject != "" && subject != c.subject {
 		return ErrUserChanged
 	}
-	c.token, c.fresh = token, true
+	c.token, c.valid, c.fresh = token, true, true
 	return nil
 }
 

@@ -107,3 +107,35 @@ func TestHTMLInPlaceOfAToken(t *testing.T) {
 		w.saw("lost: the token function returned HTML: check the response of your token endpoint")
 	})
 }
+
+func TestCookieIsRefreshedAfterARefusal(t *testing.T) {
+	var asked atomic.Int64
+	refresh := func(context.Context) (bool, error) {
+		n := asked.Add(1)
+		if n == 1 {
+			return false, errors.New("502")
+		}
+		return n < 4, nil
+	}
+	inWorld(t, Options{RefreshCookie: refresh}, func(w *world) {
+		f := func(refreshes int64, lines int) {
+			t.Helper()
+			if asked.Load() != refreshes || w.count() != lines {
+				t.Errorf("%d refreshes and %d connections, want %d and %d", asked.Load(), w.count(), refreshes, lines)
+			}
+		}
+		w.saw("lost: 502")
+		l, _ := w.next()
+		f(2, 1)
+		l.hello(`,"ttl_ms":10000`)
+		time.Sleep(10 * time.Second)
+		l.close(4201, "expired")
+		f(3, 2) // at once
+		l = w.reconnect()
+		f(3, 3)               // an outage spares the back end
+		l.close(4000, "auth") // the jar has dropped the cookie, and the user has left
+		if err := <-w.ended; err != nil {
+			t.Errorf("Run returned %v", err)
+		}
+	})
+}

@@ -12,6 +12,7 @@ type turn struct {
 	before  string          // the connection's position before the frame
 	groups  []groupPosition // before the frame, of the groups that it moves
 	pending int             // listeners that have not finished the frame
+	gap     *frame          // the frame, if it is a gap that a new connection would not repeat
 	hasPos  bool
 	seen    bool // a handler has completed the frame, or the frame needs none
 	lost    bool // the frame must come again, even if some handler has completed it
@@ -27,12 +28,16 @@ type groupPosition struct {
 // begin opens the turn of a frame that has left the inbox.
 func (c *Client) begin(f *frame) *turn {
 	t := &turn{before: c.passed, hasPos: f.Pos != "", seen: f.Type != "", urgent: f.AckTimeout > 0, counts: !c.skipped}
-	if c.options.OnMessage == nil && concernsInbox(f) { // a client that handles the user's messages must get this gap
-		t.hasPos = coversStore(c.newest)
-		t.lost = true
+	forUser := f.Type == "" && f.Pos != "" && f.Group == "" || concernsInbox(f) && coversStore(c.newest)
+	if forUser && c.options.OnMessage == nil { // it waits for a client that handles the user's messages
+		c.held = cmp.Or(c.held, &t.before)
+		t.seen = true
+	}
+	if f.isFleetingGap() {
+		t.gap = new(*f)
 	}
 	t.element = c.open.PushBack(t)
-	c.passed = cmp.Or(f.Pos, c.passed)
+	c.passed = c.holding(cmp.Or(f.Pos, c.passed))
 	for _, g := range f.to {
 		if f.moves {
 			t.groups = append(t.groups, groupPosition{g, g.handed})
@@ -40,6 +45,19 @@ func (c *Client) begin(f *frame) *turn {
 		}
 	}
 	return t
+}
+
+// holding keeps a position before the user's messages that have reached no handler. Its part for groups still moves.
+func (c *Client) holding(pos string) string {
+	if c.held == nil {
+		return pos
+	}
+	return holdUser(*c.held, pos)
+}
+
+// isFleetingGap reports whether a frame is a gap that does not follow from any position.
+func (f *frame) isFleetingGap() bool {
+	return f.Type == "gap" && f.Pos == "" && !f.moves && f.Reason != "groups"
 }
 
 // cover makes a rewind to t repeat a later frame too.
@@ -59,7 +77,7 @@ func (c *Client) finish(t *turn) {
 	}
 	if t.counts && t.hasPos && (t.lost || !t.seen) {
 		c.skipped = true
-		t.groups = nil
+		t.groups, t.gap = nil, nil
 	} else {
 		c.open.Remove(t.element)
 	}
@@ -73,19 +91,36 @@ func (c *Client) finish(t *turn) {
 	}
 }
 
-// rewind makes the next connection repeat the frames that the previous Run has not finished.
+// rewind repeats the frames that the previous Run has not finished. The next connection brings most of them again.
 func (c *Client) rewind() {
+	c.inbox = slices.DeleteFunc(c.inbox, func(f frame) bool { return !f.isFleetingGap() })
 	for c.open.Len() > 0 {
-		for _, p := range c.open.Remove(c.open.Back()).(*turn).groups {
+		t := c.open.Remove(c.open.Back()).(*turn)
+		for _, p := range t.groups {
 			p.group.handed = p.pos
 		}
+		if t.gap != nil {
+			c.inbox = slices.Insert(c.inbox, 0, *t.gap)
+		}
 	}
-	c.inbox, c.last, c.skipped = nil, false, false
+	c.last, c.skipped, c.held = false, false, nil
 	c.newest, c.passed = c.handled, c.handled
 	for _, g := range c.groups {
 		g.received = g.handed
-		for _, s := range g.subscriptions {
-			s.listener.jobs = nil
+		g.dropJobs()
+	}
+	for _, g := range c.removed {
+		g.dropJobs()
+	}
+	for _, f := range c.inbox {
+		for _, g := range f.to { // the node may have refused the group
+			g.dropJobs()
 		}
+	}
+}
+
+func (g *group) dropJobs() {
+	for _, s := range g.subscriptions {
+		s.listener.jobs = nil
 	}
 }

@@ -16,46 +16,73 @@ const seenMax = 1000 // messages that a merger remembers to drop duplicates
 type merger struct {
 	subscription *Subscription
 	options      SubscriptionOptions // the application's
-	after        uint64
+	needsGap     bool                // the application is still owed a call of OnGap
 	started      bool
-	seen         []string
+	complete     delivered   // all lines up to this one were delivered
+	recent       []delivered // the latest delivered messages, which include all later lines
+}
+
+// delivered identifies a delivered message.
+type delivered struct {
+	id   string
+	seq  uint64
+	time int64
 }
 
 // mergeHistory wraps the handlers of a new subscription, and schedules a gap, which starts the first read.
-func (s *Subscription) mergeHistory() {
-	m := &merger{subscription: s, options: s.options}
-	s.options.OnMessage, s.options.OnGap = m.deliver, m.catchUp
+func (s *Subscription) mergeHistory(needsGap bool) {
+	s.merger = &merger{subscription: s, options: s.options, needsGap: needsGap}
+	s.options.OnMessage, s.options.OnGap = s.merger.deliver, nil
 	s.behind = true
 	s.stored = historyPosition + "0" // until the history is handled, resuming from Pos gives a gap
 }
 
-func (m *merger) deliver(ctx context.Context, message Message) error {
-	key := message.ID
-	if key == "" && message.StoreSeq != 0 {
-		key = "\n" + strconv.FormatUint(message.StoreSeq, 10)
+func (m *merger) isRecent(message Message) bool {
+	return slices.ContainsFunc(m.recent, func(d delivered) bool {
+		return d.id == message.ID && (d.id != "" || d.seq == message.StoreSeq)
+	})
+}
+
+func (m *merger) advance(to delivered) {
+	if to.seq > m.complete.seq {
+		m.complete = to
 	}
-	if slices.Contains(m.seen, key) {
+}
+
+func (m *merger) deliver(ctx context.Context, message Message) error {
+	// The time tells a duplicate from a new message in a store that was set back.
+	earlier := message.StoreSeq != 0 && message.StoreSeq <= m.complete.seq && message.Time <= m.complete.time
+	if earlier || m.isRecent(message) {
 		return nil
 	}
 	err := m.options.OnMessage(ctx, message)
-	if err == nil && key != "" {
-		m.seen = append(m.seen[max(0, len(m.seen)-seenMax+1):], key)
+	if err != nil || message.ID == "" && message.StoreSeq == 0 {
+		return err
 	}
-	return err
+	m.recent = append(m.recent, delivered{message.ID, message.StoreSeq, message.Time})
+	if len(m.recent) > seenMax {
+		m.advance(m.recent[0])
+		m.recent = m.recent[1:]
+	}
+	return nil
 }
 
-// catchUp delivers the history that is new, and passes the gap on if the history cannot fill it.
-func (m *merger) catchUp(ctx context.Context, gap Gap) error {
-	missed := false
+// catchUp delivers the history that is new, and passes the gap on unless the history is all that was missing.
+func (m *merger) catchUp(ctx context.Context, gap frame) error {
+	missed := m.needsGap
+	if m.started {
+		// A gap after the connection's position concerns no ordinary group messages, but may concern presence.
+		missed = missed || gap.After == "" || m.options.OnPresence != nil
+	}
 	for more := true; more; {
-		page, err := m.subscription.readPage(ctx, command{After: m.after})
+		page, err := m.subscription.readPage(ctx, command{After: m.complete.seq})
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
 		if err != nil {
 			m.subscription.client.report(err)
 		}
-		missed = missed || err != nil || page.Missed && m.started
+		missed = missed || err != nil || m.started && m.lacksLines(page)
 		for _, stored := range page.Messages {
 			if m.subscription.stopped() {
 				break
@@ -64,17 +91,27 @@ func (m *merger) catchUp(ctx context.Context, gap Gap) error {
 				m.subscription.holdBefore(stored.Seq)
 			}
 			if err := m.deliver(ctx, stored.Message); err != nil {
+				m.needsGap = missed
 				return err
 			}
-			m.after = stored.Seq
+			m.advance(delivered{seq: stored.Seq, time: stored.Time})
 		}
 		more = page.More && !m.subscription.stopped()
 	}
 	m.started = true
 	if missed && m.options.OnGap != nil {
-		return m.options.OnGap(ctx, gap)
+		if err := m.options.OnGap(ctx, gap.Gap); err != nil {
+			m.needsGap = true
+			return err
+		}
 	}
+	m.needsGap = false
 	return nil
+}
+
+// lacksLines reports whether the store has deleted lines before they were delivered. It deletes the oldest lines first.
+func (m *merger) lacksLines(page frame) bool {
+	return page.Missed && (len(page.Messages) == 0 || !m.isRecent(page.Messages[0].Message))
 }
 
 // holdBefore makes Pos resume with a message of the first history load.

@@ -1,0 +1,101 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+const storedGap = `{"type":"gap","reason":"replay","after":"e-0-1-1"}`
+
+// historyRoom is a subscription with History, and the node's side of it.
+type historyRoom struct {
+	recorder
+	line  *end
+	lines int // that were stored
+	kept  int // the store keeps so many
+}
+
+func openHistoryRoom(w *world, kept int) *historyRoom {
+	r := &historyRoom{line: w.line(), lines: 1, kept: kept}
+	r.line.hello("")
+	o := r.options("")
+	note := o.OnMessage
+	o.History = true
+	o.OnMessage = func(ctx context.Context, m Message) error {
+		if m.StoreSeq == 0 {
+			return nil
+		}
+		return note(ctx, m)
+	}
+	w.Subscribe("room", o)
+	r.line.answer()
+	r.serve()
+	return r
+}
+
+// serve answers the requests for the history.
+func (r *historyRoom) serve() {
+	for _, text := range r.line.commands() {
+		var c command
+		json.Unmarshal([]byte(text), &c)
+		first := max(int(c.After), r.lines-r.kept) + 1
+		var messages []string
+		for seq := first; seq <= r.lines; seq++ {
+			messages = append(messages, fmt.Sprintf(`{"seq":%d,"data":%d}`, seq, seq))
+		}
+		r.line.say(fmt.Sprintf(`{"type":"history","ref":%d,"messages":[%s],"missed":%t}`, c.Ref, strings.Join(messages, ","), first > int(c.After)+1))
+	}
+}
+
+func (r *historyRoom) sendLive(first int) {
+	for seq := first; seq <= r.lines; seq++ {
+		r.line.say(fmt.Sprintf(`{"group":"room","store_seq":%d,"data":%d}`, seq, seq))
+	}
+}
+
+func TestHistoryHidesOnlyAGapThatItFills(t *testing.T) {
+	f := func(gap string, kept int, want ...string) {
+		t.Helper()
+		inWorld(t, Options{}, func(w *world) {
+			r := openHistoryRoom(w, kept)
+			r.lines = 3
+			r.line.say(gap)
+			r.serve()
+			same(t, r.all(), want...)
+		})
+	}
+	f(`{"type":"gap","reason":"replay","group":"room"}`, 100, "1", "2", "3", "replay")
+	f(`{"type":"gap","reason":"overflow"}`, 100, "1", "2", "3", "overflow")
+	f(storedGap, 100, "1", "2", "3")
+	f(storedGap, 1, "1", "3", "replay")
+}
+
+func TestHistoryGivesEachLineOnce(t *testing.T) {
+	f := func(kept, before, ordinary, missed int) {
+		t.Helper()
+		inWorld(t, Options{}, func(w *world) {
+			r := openHistoryRoom(w, kept)
+			r.lines += before
+			r.sendLive(2)
+			for n := range ordinary {
+				r.line.say(fmt.Sprintf(`{"group":"room","id":"typing-%d","data":0}`, n))
+			}
+			r.lines += missed
+			r.line.say(storedGap)
+			r.serve()
+			r.sendLive(before + 2)
+			var want []string
+			for seq := range r.lines {
+				want = append(want, strconv.Itoa(seq+1))
+			}
+			same(t, r.all(), want...)
+		})
+	}
+	f(100, 5, 1000, 1)
+	f(100, 500, 0, 1)
+	f(5000, 1500, 0, 1500)
+}
