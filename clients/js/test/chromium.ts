@@ -1,5 +1,5 @@
 import { execFileSync } from "node:child_process";
-import { launch, type Browser } from "puppeteer-core";
+import { launch, type Browser, type LaunchOptions } from "puppeteer-core";
 
 function chromium(): string {
   try {
@@ -12,5 +12,5 @@ function chromium(): string {
 /** For tests that need a browser. */
 export const needsBrowser = chromium() ? {} : { skip: "no chromium: make deps" };
 
-export const openBrowser = (): Promise<Browser> =>
-  launch({ executablePath: chromium(), args: ["--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage"], ignoreDefaultArgs: ["--disable-back-forward-cache"] });
+export const openBrowser = (options: LaunchOptions = {}): Promise<Browser> =>
+  launch({ ...options, executablePath: chromium(), args: ["--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage"], ignoreDefaultArgs: ["--disable-back-forward-cache"] });

@@ -23,7 +23,7 @@ export function sign(sub: string, seconds: number, claims: object = {}): string 
 }
 
 /** Reserves an address for a minute: the kernel gives no other test a port that is in TIME_WAIT. */
-async function freeAddress(): Promise<string> {
+export async function freeAddress(): Promise<string> {
   const server = createServer(socket => socket.end());
   await new Promise<void>(resolve => server.listen(0, "127.0.0.1", resolve));
   const { port } = server.address() as AddressInfo;
@@ -36,20 +36,17 @@ export class Pushd {
   clients = ""; // host:port of the client listener
   private = ""; // of the server API
 
+  process!: ChildProcess;
   #pid?: number; // another one after an upgrade, none after the end
 
-  constructor(readonly process: ChildProcess) {
-    this.#pid = process.pid;
-    process.once("close", () => { this.#pid = undefined; });
-  }
+  constructor(readonly flags: string[]) {}
 
   /** Runs a node until the end of the test. */
   static async start(t: TestContext, ...flags: string[]): Promise<Pushd> {
     const dir = mkdtempSync(join(tmpdir(), "pushd-"));
     writeFileSync(join(dir, "secret"), secret);
-    const node = new Pushd(spawn(program, ["--listen", "127.0.0.1:0", "--private", "127.0.0.1:0", "--admin-socket", join(dir, "admin.sock"), "--state-dir", dir,
-      "--log-format", "json", ...flags.some(flag => flag.startsWith("--keeper")) ? [] : ["--keeper", "off"], "--knob", "drain.window=0s", ...flags.map(flag => flag.replace("SECRET", join(dir, "secret")))],
-    { stdio: ["ignore", "ignore", "pipe"], env: { ...process.env, PUSHD_CONFIG: "/dev/null" } }));
+    const node = new Pushd([...flags.includes("--listen") ? [] : ["--listen", "127.0.0.1:0"], "--private", "127.0.0.1:0", "--admin-socket", join(dir, "admin.sock"), "--state-dir", dir,
+      "--log-format", "json", ...flags.some(flag => flag.startsWith("--keeper")) ? [] : ["--keeper", "off"], "--knob", "drain.window=0s", ...flags.map(flag => flag.replace("SECRET", join(dir, "secret")))]);
     const kill = (): void => { void node.stop("SIGKILL"); };
     process.once("exit", kill);
     t.after(async () => {
@@ -57,7 +54,7 @@ export class Pushd {
       await node.stop();
       rmSync(dir, { recursive: true });
     });
-    await node.#serves();
+    await node.#run();
     return node;
   }
 
@@ -73,7 +70,18 @@ export class Pushd {
     return [a, b];
   }
 
-  #serves(): Promise<void> {
+  /** Stops the node, and starts it with the same state. Its clients find it again if `--listen` names a port. */
+  async restart(): Promise<void> {
+    await this.stop();
+    await this.#run();
+  }
+
+  /** Resolves when the node serves. */
+  #run(): Promise<void> {
+    this.process = spawn(program, this.flags, { stdio: ["ignore", "ignore", "pipe"], env: { ...process.env, PUSHD_CONFIG: "/dev/null" } });
+    this.process.once("close", () => { this.#pid = undefined; });
+    this.#pid = this.process.pid;
+    this.clients = this.private = "";
     return new Promise((resolve, reject) => {
       let log = "";
       createInterface({ input: this.process.stderr! }).on("line", line => {
@@ -112,6 +120,10 @@ export class Pushd {
 export class Wire {
   readonly #lines = new Set<Socket>();
   cuts = 0;
+  /** So many of the next connections fail. */
+  failures = 0;
+  /** Replaces the Host header of each request, as a proxy does. */
+  host?: string;
 
   /** @param length how many bytes from the node get through a line before it breaks */
   constructor(readonly server: Server, public to: string, readonly length: () => number) {}
@@ -138,6 +150,11 @@ export class Wire {
   }
 
   #pass(client: Socket): void {
+    if (this.failures > 0) {
+      this.failures--;
+      client.destroy();
+      return;
+    }
     const [host, port] = this.to.split(":");
     const node = dial(Number(port), host);
     let left = this.length();
@@ -145,7 +162,8 @@ export class Wire {
       this.#lines.add(from);
       from.on("error", () => undefined).on("close", () => { this.#lines.delete(from); into.destroy(); });
     }
-    client.pipe(node);
+    if (this.host) client.on("data", bytes => node.write(bytes.toString("latin1").replace(/\r\nhost: .*/i, `\r\nHost: ${this.host}`), "latin1"));
+    else client.pipe(node);
     node.on("data", bytes => {
       const part = bytes.subarray(0, left);
       left -= part.length;

@@ -3,19 +3,26 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
+	"net/http"
+	"net/http/cookiejar"
+	"net/url"
 	"os"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/pushfleet/pushfleet/client"
 )
 
 type command struct {
-	Op, URL, Token, Group, Pos string
-	Handler, Concurrent        bool
+	Op, URL, Token, Group, Pos   string
+	Login                        string
+	First                        string // a token to use before Token
+	Handler, Concurrent, History bool
 }
 
 type event map[string]any
@@ -32,7 +39,9 @@ type agent struct {
 	running context.Context
 }
 
-func (a *agent) handler(view string) func(context.Context, client.Message) error {
+// handler reports repeated messages if once is set.
+func (a *agent) handler(view string, once bool) func(context.Context, client.Message) error {
+	handled := map[string]bool{}
 	return func(ctx context.Context, m client.Message) error {
 		if m.Group != view && !strings.HasPrefix(m.Group, "feed:") {
 			return nil
@@ -44,18 +53,47 @@ func (a *agent) handler(view string) func(context.Context, client.Message) error
 		if a.failing.Load() {
 			return errors.New("the handler failed")
 		}
-		emit(event{"handled": m.ID, "user": m.User})
+		emit(event{"handled": m.ID, "user": m.User, "repeated": handled[m.ID]})
+		handled[m.ID] = once
 		return nil
 	}
+}
+
+// logIn returns the options for a command's way to log in.
+func (a *agent) logIn(c command) client.Options {
+	nextToken := func(context.Context) (string, error) {
+		next := cmp.Or(c.First, a.token.Load().(string))
+		c.First = ""
+		return next, nil
+	}
+	if c.Login == "token" {
+		return client.Options{Token: nextToken}
+	}
+	jar, _ := cookiejar.New(nil)
+	address, _ := url.Parse(c.URL)
+	refresh := func(ctx context.Context) (bool, error) {
+		token, err := nextToken(ctx)
+		jar.SetCookies(address, []*http.Cookie{{Name: "push", Value: token}})
+		return true, err
+	}
+	o := client.Options{Jar: jar, Origin: "https://shop.example"}
+	if c.Login == "refreshed cookie" {
+		o.RefreshCookie = refresh
+		return o
+	}
+	_, _ = refresh(context.Background())
+	o.OnLost = func(error, time.Duration) { _, _ = refresh(context.Background()) } // the program renews its cookie by itself
+	return o
 }
 
 func (a *agent) open(c command) {
 	a.token.Store(c.Token)
 	a.failing.Store(false)
 	a.hanging.Store(false)
-	o := client.Options{Pos: c.Pos, Concurrent: c.Concurrent, Token: func(context.Context) (string, error) { return a.token.Load().(string), nil }}
+	o := a.logIn(c)
+	o.Pos, o.Concurrent = c.Pos, c.Concurrent
 	if c.Handler {
-		o.OnMessage = a.handler("")
+		o.OnMessage = a.handler("", false)
 	}
 	a.client = client.New(c.URL, o)
 	ctx, stop := context.WithCancel(context.Background())
@@ -80,7 +118,7 @@ func (a *agent) execute(c command) (pos string) {
 			emit(event{"gap": c.Group})
 			return nil
 		}
-		a.views[c.Group] = a.client.Subscribe(c.Group, client.SubscriptionOptions{Pos: c.Pos, OnMessage: a.handler(c.Group), OnGap: onGap})
+		a.views[c.Group] = a.client.Subscribe(c.Group, client.SubscriptionOptions{Pos: c.Pos, History: c.History, OnMessage: a.handler(c.Group, c.History), OnGap: onGap})
 		_ = a.views[c.Group].Ready(a.running)
 	case "close":
 		a.views[c.Group].Close()
