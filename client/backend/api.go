@@ -48,6 +48,12 @@ func (a *API) Ban(ctx context.Context, user string, d time.Duration) (Kicked, er
 	return call[Kicked](ctx, a, request{method: http.MethodDelete, path: []string{"users", user, "sessions"}, query: url.Values{"bar": {d.String()}}})
 }
 
+// EndLogin closes the connections whose token has a Claims.SID, and refuses such tokens for a time, which should be
+// their TTL. The user's other logins continue. A duration of 0 lifts the ban.
+func (a *API) EndLogin(ctx context.Context, user, sid string, d time.Duration) (Kicked, error) {
+	return call[Kicked](ctx, a, request{method: http.MethodDelete, path: []string{"users", user, "logins", sid}, query: url.Values{"bar": {d.String()}}})
+}
+
 // Members lists up to 1,000 users of a group whose names sort after a name, which may be empty.
 func (a *API) Members(ctx context.Context, group, after string) (Members, error) {
 	return call[Members](ctx, a, request{path: []string{"groups", group, "members"}, query: url.Values{"after": {after}}})

@@ -25,6 +25,8 @@ type Claims struct {
 
 	Publishes []string // names or prefixes of the groups to which the client may publish; none by default
 	Info      any      // at most 1 KiB of JSON that the members of presence groups see
+
+	SID string // the same in all tokens of one login, which API.EndLogin can then end
 }
 
 // SignToken returns a token for a client. The secret is a P-256 private key in PKCS #8 PEM, as pushctl init creates it
@@ -40,7 +42,8 @@ func SignToken(secret []byte, c Claims) (string, error) {
 		Binds     []string `json:"binds"` // never absent, which could allow every group
 		Logins    []string `json:"logins,omitempty"`
 		Publishes []string `json:"publishes,omitempty"`
-	}{c.User, common{expiry(c.TTL), c.Info, c.Audience, c.Issuer}, c.Groups, append([]string{}, c.Binds...), c.Logins, c.Publishes})
+		SID       string   `json:"sid,omitempty"`
+	}{c.User, common{expiry(c.TTL), c.Info, c.Audience, c.Issuer}, c.Groups, append([]string{}, c.Binds...), c.Logins, c.Publishes, c.SID})
 }
 
 // SubscriptionClaims say which user may join which group.

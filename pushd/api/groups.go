@@ -99,14 +99,24 @@ func wantsConnected(r *http.Request) bool { return r.URL.Query().Get("connected"
 // barMax limits ?bar=.
 const barMax = 7 * 24 * time.Hour
 
-// serveBan bans the user for the duration in ?bar=, and closes the user's connections.
-func (p *Server) serveBan(w http.ResponseWriter, r *http.Request, user string) {
+// serveEndLogin bans one login of a user. Unlike a parameter of the user's ban, which an older node would ignore, its
+// own route cannot ban the user's other logins.
+func (p *Server) serveEndLogin(w http.ResponseWriter, r *http.Request, n names) {
+	if r.URL.Query().Get("bar") == "" {
+		refuse(w, http.StatusBadRequest, "bad_field", "bar is missing: give the lifetime of the login's tokens, as in ?bar=1h")
+		return
+	}
+	p.serveBan(w, r, router.LoginBan(n.user, push.LoginOf(n.id)))
+}
+
+// serveBan gives a ban the duration in ?bar=, and closes the connections that it covers.
+func (p *Server) serveBan(w http.ResponseWriter, r *http.Request, o router.Order) {
 	length, err := duration(r.URL.Query().Get("bar"), barMax)
 	if err != nil {
 		refuse(w, http.StatusBadRequest, "bad_field", "bar="+err.Error())
 		return
 	}
-	o := router.Order{User: user, Left: length}
+	o.Left = length
 	r = p.giveOrder(w, r, &o)
 	if r == nil {
 		return

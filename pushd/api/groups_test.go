@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/pushfleet/pushfleet/internal/push"
 )
 
 func TestGroupsAPI(t *testing.T) {
@@ -61,4 +63,26 @@ func TestBar(t *testing.T) {
 	f("?bar=10m", 200, `{"kicked":1}`, true)
 	f("?bar=60", 200, `{"kicked":1}`, true)
 	f("?bar=0", 200, `{"kicked":1}`, false)
+}
+
+func TestEndLogin(t *testing.T) {
+	r := newRig(t)
+	f := func(query string, status int, want string, ended bool) {
+		t.Helper()
+		if code, got := r.call("DELETE", "/v1/users/bob/logins/a%2Fb"+query, ""); code != status || !strings.HasPrefix(got, want) {
+			t.Errorf("%s: %d %s, want %d %s", query, code, got, status, want)
+		}
+		r.Router.Erase("bob") // a ban outlasts an erasure
+		orders := &r.Router.Orders
+		if got := orders.LoginEnded("bob", push.LoginOf("a/b")); got != ended {
+			t.Errorf("%s: ended %v, want %v", query, got, ended)
+		}
+		if orders.Barred("bob") || orders.LoginEnded("bob", push.LoginOf("other")) || orders.LoginEnded("ann", push.LoginOf("a/b")) {
+			t.Errorf("%s: the ban covers another login", query)
+		}
+	}
+	f("", 400, `{"code":"bad_field","error":"bar is missing`, false)
+	f("?bar=200h", 400, `{"code":"bad_field"`, false)
+	f("?bar=1h", 200, `{"kicked":1}`, true)
+	f("?bar=0", 200, `{"kicked":`, false)
 }

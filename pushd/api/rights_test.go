@@ -120,6 +120,7 @@ func TestRightsOfEveryRoute(t *testing.T) {
 		{"GET /v1/messages/{id}", "?user=shop:ann", "", "read only-users shop shop-users"},
 		{"GET /v1/users/{user}/messages", "", "", "only-users shop shop-users"},
 		{"DELETE /v1/users/{user}/sessions", "", "", "only-kick shop shop-users"},
+		{"DELETE /v1/users/{user}/logins/{id}", "?bar=1h", "", "only-kick shop shop-users"},
 		{"GET /v1/users/{user}/groups", "", "", "read only-users shop shop-users"},
 		{"PUT /v1/users/{user}/groups/{group}", "", "", "only-groups shop"},
 		{"DELETE /v1/users/{user}/groups/{group}", "", "", "only-groups shop"},

@@ -11,6 +11,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/api/access"
+	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 )
 
 // described is the OpenAPI document.
@@ -52,11 +53,12 @@ func (p *Server) routes() []route {
 		{"GET", "/v1/users/{user}/messages", keeperapi.CallUsers, func(w http.ResponseWriter, r *http.Request, n names) { p.serveHistory(w, r, n.user, false) }},
 		{"DELETE", "/v1/users/{user}/sessions", keeperapi.CallKick, func(w http.ResponseWriter, r *http.Request, n names) {
 			if r.URL.Query().Get("bar") != "" {
-				p.serveBan(w, r, n.user)
+				p.serveBan(w, r, router.Order{User: n.user})
 			} else {
 				p.serveKick(w, r, n.user)
 			}
 		}},
+		{"DELETE", "/v1/users/{user}/logins/{id}", keeperapi.CallKick, p.serveEndLogin},
 		{"GET", "/v1/users/{user}/groups", keeperapi.CallUsers, func(w http.ResponseWriter, r *http.Request, n names) { p.serveFollows(w, r, n.user) }},
 		{"PUT", "/v1/users/{user}/groups/{group}", keeperapi.CallGroups, func(w http.ResponseWriter, r *http.Request, n names) { p.follow(w, r, n.user, n.group) }},
 		{"DELETE", "/v1/users/{user}/groups/{group}", keeperapi.CallGroups, func(w http.ResponseWriter, r *http.Request, n names) { p.follow(w, r, n.user, n.group) }},

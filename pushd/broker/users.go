@@ -42,11 +42,16 @@ func (p *Broker) Users(prefix string, cursor uint64) (users []string, next uint6
 
 // Kick closes a user's connections.
 func (p *Broker) Kick(user string) pushdapi.Kicked {
+	return p.kickEach(user, func(h push.Handle) error { return p.Sessions.Kick(h, push.CloseKicked) })
+}
+
+// kickEach calls kick with each connection of a user, and counts the results.
+func (p *Broker) kickEach(user string, kick func(push.Handle) error) pushdapi.Kicked {
 	var k pushdapi.Kicked
 	for _, h := range p.Router.Connections(user) {
 		err := ErrGone
 		if p.Sessions != nil {
-			err = p.Sessions.Kick(h, push.CloseKicked)
+			err = kick(h)
 		}
 		switch {
 		case err == nil:
@@ -65,12 +70,15 @@ func (p *Broker) SendOrder(o router.Order, unanswered []string) {
 	}
 }
 
-// ApplyBan closes the connections of a ban's user, unless a later order has replaced the ban.
+// ApplyBan closes the connections of a ban's user or login, unless a later order has replaced the ban.
 func (p *Broker) ApplyBan(o router.Order) pushdapi.Kicked {
 	if p.Router.Orders.Superseded(o) {
 		return pushdapi.Kicked{}
 	}
-	return p.Kick(o.User)
+	if o.Group == "" {
+		return p.Kick(o.User)
+	}
+	return p.kickEach(o.User, func(h push.Handle) error { return p.Sessions.KickIfLoginEnded(h) })
 }
 
 // ApplyOverride adds a user's connections to a group or removes them, unless a later order has replaced the override.

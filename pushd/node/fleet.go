@@ -23,7 +23,7 @@ func (n *Node) buildFleet() {
 }
 
 func (n *Node) applyOrder(o router.Order) {
-	if o.Group == "" {
+	if o.IsBan() {
 		n.publish.ApplyBan(o)
 	} else {
 		n.publish.ApplyOverride(o)

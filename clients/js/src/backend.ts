@@ -31,13 +31,15 @@ export interface Claims {
   publishes?: string[];
   /** At most 1 KiB of JSON that the members of presence groups see. */
   info?: unknown;
+  /** The same in all tokens of one login, which `endLogin` can then end. */
+  sid?: string;
   audience?: string;
   issuer?: string;
 }
 
 /** Returns a token for a client. `secret` is the private key from `pushctl init` (ES256), or the content of `--auth-jwt-hs256-secret-file` (HS256). */
-export function signToken(secret: string, { groups, binds, logins, publishes, ...common }: Claims): Promise<string> {
-  return sign(secret, common, { sub: common.user, groups, binds: binds ?? [], logins, publishes });
+export function signToken(secret: string, { groups, binds, logins, publishes, sid, ...common }: Claims): Promise<string> {
+  return sign(secret, common, { sub: common.user, groups, binds: binds ?? [], logins, publishes, sid });
 }
 
 export interface SubscriptionClaims extends Pick<Claims, "user" | "info" | "audience" | "issuer"> {
@@ -162,6 +164,8 @@ export interface ServerApi {
   readonly kick: (user: string) => Promise<Kicked>;
   /** Closes a user's connections and refuses new connections for a time such as `"10m"`. `"0s"` lifts the ban. */
   readonly ban: (user: string, duration: string) => Promise<Kicked>;
+  /** Like `ban`, but only for the tokens with a `sid`. The duration should be their lifetime. */
+  readonly endLogin: (user: string, sid: string, duration: string) => Promise<Kicked>;
   /** Lists up to 1,000 users whose names sort after a name. */
   readonly members: (group: string, after?: string) => Promise<Members>;
   readonly addMember: (group: string, user: string) => Promise<Moved>;
@@ -214,6 +218,7 @@ export function serverApi(node: string, options: Options = {}): ServerApi {
     user: user => call("GET", ["users", user]),
     kick: user => call("DELETE", ["users", user, "sessions"]),
     ban: (user, bar) => bar ? call("DELETE", ["users", user, "sessions"], { bar }) : Promise.reject(failure("bad_field", 'a ban needs a duration such as "10m"')),
+    endLogin: (user, sid, bar) => call("DELETE", ["users", user, "logins", sid], { bar }),
     members: (group, after) => call("GET", ["groups", group, "members"], { after }),
     addMember: (group, user) => call("PUT", ["groups", group, "members", user]),
     removeMember: (group, user) => call("DELETE", ["groups", group, "members", user]),

@@ -1,6 +1,10 @@
-// Logins whose token the client never sees.
+// Logins with a cookie, and their end.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { WebSocket } from "ws";
+import { serverApi, signToken } from "../src/backend.js";
+import { connect, type Connection, type Message, type Options, type SocketClass } from "../src/index.js";
+import { needsNode, Pushd, secret, until } from "./pushd.js";
 import { inWorld, settle } from "./world.js";
 
 test("without a token function, a connection lasts until the node ends it, and then comes back", inWorld(async w => {
@@ -38,3 +42,21 @@ test("a failed refresh is retried, and false ends the connection", inWorld(async
   await w.clock.pass(1000);
   assert.deepEqual([w.push.state, w.why?.reason, w.sockets.length], ["closed", "no token", 0]);
 }));
+
+test("after a logout, that login's tab is closed and acknowledges nothing", needsNode, async t => {
+  const node = await Pushd.start(t, "--inbox", "1", "--auth", "jwt", "--auth-jwt-hs256-secret-file", "SECRET");
+  const api = serverApi(`http://${node.private}`), seen: unknown[] = [];
+  const open = (sid: string, options: Partial<Options>): Connection => {
+    const push = connect(`http://${node.clients}/connect`, { token: () => signToken(secret, { user: "ann", ttl: 600, sid }), ...options });
+    t.after(push.close);
+    return push;
+  };
+  const handler = { onMessage: (m: Message) => seen.push(m.data) }, noSocket = false as unknown as SocketClass;
+  const tabs = [open("laptop", { ...handler, WebSocket }), open("laptop", { ...handler, WebSocket: noSocket })], phone = open("phone", { WebSocket });
+  await until("the connections", () => [...tabs, phone].every(push => push.state === "open"));
+  await api.endLogin("ann", "laptop", "10m");
+  await node.api("POST", "send", { user: "ann", class: "stored", data: 1 });
+  tabs.push(open("laptop", { ...handler, WebSocket }));
+  await until("the end of the tabs", () => tabs.every(push => push.state === "closed"));
+  assert.deepEqual([seen, phone.state, (await api.userMessages("ann")).count], [[], "open", 1]);
+});

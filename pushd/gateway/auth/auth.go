@@ -11,6 +11,7 @@ import (
 	"math"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -36,14 +37,15 @@ type Verifier interface {
 
 // Identity is what a client may act as.
 type Identity struct {
-	Users     []string  // at least one; the first is the subject
-	Groups    []string  // to bind at once
-	Logins    []string  // further users that the client may log in
-	AnyLogin  bool      // it may log in any user
-	Binds     []string  // groups that the client may join, also as PREFIX*; nil: the token does not say
-	Publishes []string  // groups to which the client may publish, like Binds
-	Info      string    // JSON that the members of presence groups see; may be empty
-	Expires   time.Time // when the connection must end; zero = never
+	Users     []string   // at least one; the first is the subject
+	Groups    []string   // to bind at once
+	Logins    []string   // further users that the client may log in
+	AnyLogin  bool       // it may log in any user
+	Binds     []string   // groups that the client may join, also as PREFIX*; nil: the token does not say
+	Publishes []string   // groups to which the client may publish, like Binds
+	Info      string     // JSON that the members of presence groups see; may be empty
+	Login     push.Login // from the sid claim
+	Expires   time.Time  // when the connection must end; zero = never
 }
 
 // MayLogin tells whether the client may add the user to its session.
@@ -194,7 +196,7 @@ func (v *JWT) identity(m map[string]any) (Identity, error) {
 	m = c.all
 	sub, _ := m["sub"].(string)
 	id := Identity{Users: []string{sub}, Groups: c.names("groups", push.GroupIDMax, GroupsMax),
-		Logins: c.names("logins", push.UserIDMax, LoginsMax), Publishes: c.names("publishes", push.GroupIDMax, GroupsMax), Info: c.info()}
+		Logins: c.names("logins", push.UserIDMax, LoginsMax), Publishes: c.names("publishes", push.GroupIDMax, GroupsMax), Info: c.info(), Login: c.login()}
 	if slices.Equal(id.Logins, []string{"*"}) {
 		id.Logins, id.AnyLogin = nil, true
 	}
@@ -248,6 +250,17 @@ func (c *claims) refuse(name, why string) {
 	if c.err == nil {
 		c.err = refuse(CodeClaims, "the token's "+name+" "+why)
 	}
+}
+
+// login reads the sid claim. It ignores values other than strings and numbers, which earlier releases accept too.
+func (c *claims) login() push.Login {
+	switch sid := c.all["sid"].(type) {
+	case string:
+		return push.LoginOf(sid)
+	case float64:
+		return push.LoginOf(strconv.FormatFloat(sid, 'f', -1, 64))
+	}
+	return 0
 }
 
 // names reads an array of names, which may be missing.

@@ -30,7 +30,7 @@ type JWTOptions struct {
 	Saved                string   // file for the last good keys of the URL
 	Audience             string   // aud must hold it; empty = any, but with Keys only tokens without aud
 	Audiences            []string // further names, of which aud may hold one instead
-	Claims               []string // NAME=CLAIM reads sub, groups, binds or logins from another claim; NAME= ignores it
+	Claims               []string // NAME=CLAIM reads sub, groups, binds, logins or sid from another claim; NAME= ignores it
 	Issuer               string   // iss must be it; empty = any
 	Leeway               time.Duration
 	KeysLater            bool // no key is needed at the start; see Replace

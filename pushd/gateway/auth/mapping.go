@@ -17,7 +17,7 @@ var otherPathSyntax = regexp.MustCompile(`^\$\.|^[/.]|\.$|\.\.|[\[\]\\"']`)
 
 // parseClaimMapping reads the entries of JWTOptions.Claims.
 func parseClaimMapping(entries []string) (claimMapping, error) {
-	names := []string{"sub", "groups", "binds", "logins"}
+	names := []string{"sub", "groups", "binds", "logins", "sid"}
 	mapping := claimMapping{}
 	for _, entry := range entries {
 		name, path, ok := strings.Cut(entry, "=")

@@ -5,7 +5,7 @@ import "github.com/pushfleet/pushfleet/pushd/gateway/replay"
 // Erase drops a user's replay buffer and membership overrides. A ban stays in force.
 func (r *Router) Erase(user string) {
 	r.Orders.mu.Lock()
-	r.Orders.keep(user, func(e order) bool { return e.group == "" })
+	r.Orders.keep(user, func(e order) bool { return isBan(e.group) })
 	r.Orders.versions.erase(user, r.knobs.OrdersTTL.Get())
 	r.Orders.mu.Unlock()
 	s, _ := r.lookup([]byte(user))

@@ -16,7 +16,7 @@ type versions struct {
 	swept  time.Time
 }
 
-// subject has no group for a ban.
+// subject has no group for the ban of a user.
 type subject struct{ user, group string }
 
 type version struct {
@@ -26,7 +26,7 @@ type version struct {
 
 func (v *versions) stampOf(s subject) int64 {
 	stamp := v.of[s].stamp
-	if s.group != "" && len(v.erased) > 0 {
+	if !isBan(s.group) && len(v.erased) > 0 {
 		stamp = max(stamp, v.erased[maphash.String(v.seed, s.user)].stamp)
 	}
 	return stamp
@@ -48,7 +48,7 @@ func (v *versions) erase(user string, ttl time.Duration) {
 		v.erased, v.seed = map[uint64]version{}, maphash.MakeSeed()
 	}
 	now := time.Now()
-	maps.DeleteFunc(v.of, func(s subject, _ version) bool { return s.user == user && s.group != "" })
+	maps.DeleteFunc(v.of, func(s subject, _ version) bool { return s.user == user && !isBan(s.group) })
 	maps.DeleteFunc(v.erased, func(_ uint64, old version) bool { return now.After(old.until) })
 	v.erased[maphash.String(v.seed, user)] = version{now.UnixMicro(), now.Add(ttl)}
 }

@@ -57,7 +57,7 @@ func (o *Orders) KeptOut(users []string, group string) bool {
 	})
 }
 
-// Order is a ban, or with a Group a membership override, as nodes pass it on.
+// Order is a ban, or with a Group a membership override, as nodes pass it on. See also LoginBan.
 type Order struct {
 	User  string        `json:"user"`
 	Group string        `json:"group,omitempty"`
@@ -76,7 +76,7 @@ func (o *Orders) Give(given *Order) error {
 	if given.Stamp == 0 {
 		given.Stamp = max(time.Now().UnixMicro(), known+1)
 	}
-	if given.Group != "" {
+	if !given.IsBan() {
 		given.Left = o.knobs.OrdersTTL.Get()
 	}
 	if !o.wins(given) {

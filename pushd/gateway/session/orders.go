@@ -27,6 +27,12 @@ func (t *Table) Move(h push.Handle, group string, in bool) (err error, ok bool) 
 	return err, true
 }
 
+// KickIfLoginEnded closes a connection that has a token of a banned login, and reports whether it did. Call it on the loop.
+func (t *Table) KickIfLoginEnded(h push.Handle) bool {
+	c := t.conns.At(h)
+	return c != nil && t.members.LoginEnded(h.Slot(), c) && t.Kick(h, push.CloseKicked)
+}
+
 // removeMember takes a connection out of a group for a back end, and notifies a client that keeps positions.
 func (t *Table) removeMember(slot uint32, c *conn.Conn, group string) error {
 	err := t.members.Unbind(slot, c, group)

@@ -39,9 +39,10 @@ type Conn struct {
 	Binds   *string  // groups that its token lets it join, one a line; nil: the token does not say
 	Logins  []string // further users that its token lets it log in
 	AnyUser bool     // or all
+	SID     uint64   // the push.Login of its token; builds up to 0.4.0 skip it
 	Origins []byte   // why it is in each of Groups: 1 token, 2 client, 4 back end, 8 pass; older builds send none
 	Seats   []byte   // its passes and member lists, in fields of package rooms
-	Grants  []Grant  // by token, unless it has one token and one user; they replace Binds, Logins and AnyUser
+	Grants  []Grant  // by token, unless it has one token and one user; they replace Binds, Logins, AnyUser and SID
 
 	Seq, Sent, Accounted uint32 // numbers of messages: offered, heard of, in the windows
 	HeadOff              uint32 // bytes of the first message's frame, behind Sealed, that the socket has taken
@@ -191,6 +192,7 @@ func (c *Conn) Append(e *Enc) {
 	if c.AnyUser {
 		e.Uint(connAnyUser, 1)
 	}
+	e.Uint(connSID, c.SID)
 	e.Bytes(connOrigins, c.Origins)
 	e.Bytes(connSeats, c.Seats)
 	for i := range c.Grants {
@@ -324,6 +326,8 @@ func (c *Conn) field(f *Fields) {
 		c.Logins = append(c.Logins, f.Text())
 	case connAnyUser:
 		c.AnyUser = f.Uint != 0
+	case connSID:
+		c.SID = f.Uint
 	case connSeats:
 		c.Seats = f.Raw
 	case connOrigins:

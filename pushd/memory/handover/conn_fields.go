@@ -56,6 +56,7 @@ const (
 	connProfile   = 71
 	connClient    = 72
 	connNetwork   = 73
+	connSID       = 74
 	connTLS       = Must
 	connDeflate   = Must + 1
 	connDialect   = Must + 10

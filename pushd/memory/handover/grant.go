@@ -12,6 +12,7 @@ type Grant struct {
 
 	Publishes *string // like Binds
 	Info      string  // JSON
+	SID       uint64  // as in Conn
 }
 
 // Fields of a Grant.
@@ -25,6 +26,7 @@ const (
 	grantExpires   = 7
 	grantPublishes = 8
 	grantInfo      = 9
+	grantSID       = 10
 )
 
 func (g *Grant) record() (e Enc) {
@@ -49,6 +51,7 @@ func (g *Grant) record() (e Enc) {
 		e.Text(grantPublishes, *g.Publishes)
 	}
 	e.Bytes(grantInfo, []byte(g.Info))
+	e.Uint(grantSID, g.SID)
 	return e
 }
 
@@ -74,6 +77,8 @@ func readGrant(record []byte) (g Grant, err error) {
 			g.Publishes = new(f.Text())
 		case grantInfo:
 			g.Info = f.Text()
+		case grantSID:
+			g.SID = f.Uint
 		default:
 			f.Skip()
 		}

@@ -123,6 +123,14 @@ func (b Brief) Kick(h push.Handle, why push.CloseReason) error {
 	return b.Conns.Kick(ctx, h, why)
 }
 
+// KickIfLoginEnded ends a connection that has a token of a banned login, or returns ErrNotFound.
+func (b Brief) KickIfLoginEnded(h push.Handle) error {
+	ctx, cancel := context.WithTimeout(context.Background(), briefly)
+	defer cancel()
+	_, err := ask(ctx, b.Conns, h, func(t *session.Table) (struct{}, bool) { return struct{}{}, t.KickIfLoginEnded(h) })
+	return err
+}
+
 // Describe asks for a connection without any comparison.
 func (b Brief) Describe(h push.Handle) (pushdapi.UserConn, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), briefly)

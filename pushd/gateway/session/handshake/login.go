@@ -146,6 +146,8 @@ func (h *Handshakes) authenticate(slot uint32, r *wire.Request) loginState {
 		h.reject(slot, why, bad, r)
 	case slices.ContainsFunc(id.Users, h.node.Router.Orders.Barred):
 		h.reject(slot, push.CloseKicked, barred, r)
+	case h.node.Router.Orders.LoginEnded(id.Users[0], id.Login):
+		h.reject(slot, push.CloseKicked, loginEnded, r)
 	case r.Dispatch:
 		h.dispatch(slot, r, id.Users[0])
 	default:

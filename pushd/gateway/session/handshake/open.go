@@ -318,6 +318,9 @@ var foreignPage = &wire.HTTPError{Status: http.StatusForbidden, Code: "cross_ori
 // barred answers a user whom a back end has sent away for a time.
 var barred = &wire.HTTPError{Status: http.StatusForbidden, Code: "barred", Message: router.ErrBarred.Error()}
 
+// loginEnded answers a token of a banned login.
+var loginEnded = &wire.HTTPError{Status: http.StatusForbidden, Code: barred.Code, Message: router.ErrLoginEnded.Error()}
+
 // shadowOnly answers a client of its own on a node that is a shadow. What a
 // shadow is sent was sent by another node already, so it must reach nobody.
 var shadowOnly = &wire.HTTPError{Status: http.StatusServiceUnavailable, Code: "shadow",

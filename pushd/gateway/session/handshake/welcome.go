@@ -125,7 +125,7 @@ func whyRefused(err error) push.CloseReason {
 		return push.CloseSessions
 	case errors.Is(err, router.ErrFull):
 		return push.CloseMaxConns
-	case errors.Is(err, router.ErrBarred):
+	case errors.Is(err, router.ErrBarred), errors.Is(err, router.ErrLoginEnded):
 		return push.CloseKicked
 	}
 	return push.CloseAuth

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"unique"
 
+	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
@@ -15,7 +16,7 @@ import (
 // add up to a right that neither has. The connection ends when its earliest grant expires.
 //
 // Most connections have one token and one user, and neither info nor the right to publish. No grant is stored for them: grantsOf
-// derives it from the record, the user, the binds claim and the origins of the memberships.
+// derives it from the record, the user, the binds and sid claims and the origins of the memberships.
 type grant struct {
 	subject   string
 	users     []string // logged in with this token
@@ -25,6 +26,7 @@ type grant struct {
 	info      string // of the subject
 	logins    []string
 	anyLogin  bool
+	sid       push.Login
 	expires   uint32 // s of the clock, or never
 }
 
@@ -46,7 +48,7 @@ func (g *grant) mayLogin(user string) bool {
 func (m *Set) newGrant(id auth.Identity, users []string) grant {
 	return grant{subject: id.Users[0], users: users, groups: slices.Clone(id.Groups), binds: patternsOf(id.Binds),
 		publishes: patternsOf(id.Publishes), info: id.Info,
-		logins: slices.Concat(id.Users[1:], id.Logins), anyLogin: id.AnyLogin, expires: m.conns.Deadline(id.Expires)}
+		logins: slices.Concat(id.Users[1:], id.Logins), anyLogin: id.AnyLogin, sid: id.Login, expires: m.conns.Deadline(id.Expires)}
 }
 
 // Permit records the rights of the token that opens a connection.
@@ -59,9 +61,28 @@ func (m *Set) Permit(slot uint32, c *conn.Conn, id auth.Identity) {
 	switch {
 	case len(id.Users) > 1 || len(id.Logins) > 0 || id.AnyLogin || id.Publishes != nil || id.Info != "":
 		m.grants[slot] = []grant{m.newGrant(id, slices.Clone(id.Users))}
-	case id.Binds != nil:
-		m.binds[slot] = patternsOf(id.Binds)
+	default:
+		m.storeClaims(slot, patternsOf(id.Binds), id.Login)
 	}
+}
+
+// storeClaims keeps the claims that grantsOf cannot derive, for a connection without stored grants.
+func (m *Set) storeClaims(slot uint32, binds patterns, sid push.Login) {
+	if binds != (patterns{}) {
+		m.binds[slot] = binds
+	}
+	if sid != 0 {
+		m.sids[slot] = sid
+	}
+}
+
+// LoginEnded reports whether a token of the connection belongs to a banned login.
+func (m *Set) LoginEnded(slot uint32, c *conn.Conn) bool {
+	orders := &m.node.Router.Orders
+	if !orders.Any() || m.sids[slot] == 0 && m.grants[slot] == nil {
+		return false
+	}
+	return slices.ContainsFunc(m.grantsOf(slot, c), func(g grant) bool { return orders.LoginEnded(g.subject, g.sid) })
 }
 
 // grantsOf returns the grants of a connection, oldest first. Changes go through setGrants.
@@ -69,7 +90,7 @@ func (m *Set) grantsOf(slot uint32, c *conn.Conn) []grant {
 	if stored, ok := m.grants[slot]; ok {
 		return stored
 	}
-	g := grant{users: m.conns.Users(slot), binds: m.binds[slot], expires: c.Expiry()}
+	g := grant{users: m.conns.Users(slot), binds: m.binds[slot], sid: m.sids[slot], expires: c.Expiry()}
 	if len(g.users) > 0 {
 		g.subject = g.users[0]
 	}
@@ -85,6 +106,7 @@ func (m *Set) grantsOf(slot uint32, c *conn.Conn) []grant {
 func (m *Set) storeGrants(slot uint32, grants []grant) {
 	m.grants[slot] = grants
 	delete(m.binds, slot)
+	delete(m.sids, slot)
 	m.conns.Changed(slot)
 }
 
@@ -105,9 +127,7 @@ func (m *Set) setGrants(slot uint32, c *conn.Conn, grants []grant) {
 		return
 	}
 	delete(m.grants, slot)
-	if g.binds != (patterns{}) {
-		m.binds[slot] = g.binds
-	}
+	m.storeClaims(slot, g.binds, g.sid)
 }
 
 // mayBind reports whether a token of the connection lets the client join a group by itself.

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"unique"
 
+	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
@@ -22,9 +23,10 @@ func (m *Set) HandOver(slot uint32, c *conn.Conn, d *handover.Conn) {
 	slices.Reverse(d.Groups)
 	slices.Reverse(d.Origins)
 	d.Binds, d.Seats = textOf(m.binds[slot]), m.rooms.HandOver(slot)
+	d.SID = uint64(m.sids[slot])
 	for i, g := range m.grants[slot] {
 		d.Grants = append(d.Grants, handover.Grant{Subject: g.subject, Users: g.users, Groups: g.groups, Binds: textOf(g.binds),
-			Logins: g.logins, AnyUser: g.anyLogin, Expires: g.expires, Publishes: textOf(g.publishes), Info: g.info})
+			Logins: g.logins, AnyUser: g.anyLogin, Expires: g.expires, Publishes: textOf(g.publishes), Info: g.info, SID: uint64(g.sid)})
 		if i == 0 {
 			d.Binds, d.Logins, d.AnyUser = textOf(g.binds), append([]string{g.subject}, g.logins...), g.anyLogin
 		}
@@ -53,12 +55,12 @@ func (m *Set) takeOverRights(slot uint32, c *conn.Conn, d *handover.Conn) {
 	case len(d.Grants) > 0:
 		for _, g := range d.Grants {
 			m.grants[slot] = append(m.grants[slot], grant{subject: g.Subject, users: g.Users, groups: g.Groups, binds: patternsIn(g.Binds),
-				logins: g.Logins, anyLogin: g.AnyUser, expires: g.Expires, publishes: patternsIn(g.Publishes), info: g.Info})
+				logins: g.Logins, anyLogin: g.AnyUser, expires: g.Expires, publishes: patternsIn(g.Publishes), info: g.Info, sid: push.Login(g.SID)})
 		}
 	case len(d.Users) > 1 || len(d.Logins) > 0 || d.AnyUser:
 		m.grants[slot] = splitRights(d, c.Expiry())
-	case d.Binds != nil:
-		m.binds[slot] = patternsIn(d.Binds)
+	default:
+		m.storeClaims(slot, patternsIn(d.Binds), push.Login(d.SID))
 	}
 	if len(d.Origins) == len(d.Groups) {
 		return

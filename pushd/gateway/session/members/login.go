@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
@@ -45,6 +46,9 @@ func (s *Logins) Login(slot uint32, c *conn.Conn, cmd *protocol.Command) (lost p
 		lost, err = s.loginByName(slot, c, cmd.User)
 	default:
 		lost, err = s.loginWithToken(slot, c, cmd)
+	}
+	if err == nil && s.members.LoginEnded(slot, c) { // the ban came before the user had this connection
+		s.out.End(slot, output.Graceful, push.CloseKicked, router.ErrLoginEnded.Error())
 	}
 	return lost, err
 }
@@ -87,6 +91,9 @@ func (s *Logins) loginWithToken(slot uint32, c *conn.Conn, cmd *protocol.Command
 		return lost, err
 	}
 	user := id.Users[0]
+	if s.node.Router.Orders.LoginEnded(user, id.Login) {
+		return lost, router.ErrLoginEnded
+	}
 	if cmd.User != "" {
 		user = cmd.User
 		if !id.MayLogin(user) {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
@@ -28,8 +29,9 @@ type Set struct {
 	verify    SubscriptionVerifier // nil if the node has no keys
 	groups    *router.Members
 	rooms     *rooms.Set
-	grants    map[uint32][]grant  // of connections with several tokens or users; see grant
-	binds     map[uint32]patterns // of the others, if their token has the claim
+	grants    map[uint32][]grant    // of connections with several tokens or users; see grant
+	binds     map[uint32]patterns   // of the others, if their token has the claim
+	sids      map[uint32]push.Login // likewise
 }
 
 // SubscriptionVerifier checks a subscription token that has waited some time for its keys.
@@ -37,18 +39,23 @@ type SubscriptionVerifier func(token string, waited time.Duration) (auth.Subscri
 
 // New returns the users, groups and rights of a loop's connections.
 func New(r *conn.Records, groups *router.Members, positions *position.Tracker, features *rooms.Set) *Set {
-	return &Set{conns: r, node: r.Node(), loop: r.Loop, groups: groups, rooms: features, positions: positions, grants: map[uint32][]grant{}, binds: map[uint32]patterns{}}
+	return &Set{conns: r, node: r.Node(), loop: r.Loop, groups: groups, rooms: features, positions: positions, grants: map[uint32][]grant{},
+		binds: map[uint32]patterns{}, sids: map[uint32]push.Login{}}
 }
 
 // SetVerifier enables subscription tokens. Call it before the loop runs.
 func (m *Set) SetVerifier(verify SubscriptionVerifier) { m.verify = verify }
 
-// LoginAll logs users in, and stops at the first that is refused.
+// LoginAll logs users in, and stops at the first that is refused. It then refuses a token of a banned login. In this
+// order, a concurrent ban either is seen here or finds the connection.
 func (m *Set) LoginAll(slot uint32, c *conn.Conn, users []string, resume *replay.Resume) error {
 	for _, user := range users {
 		if err := m.login(slot, c, user, "", resume); err != nil {
 			return err
 		}
+	}
+	if m.LoginEnded(slot, c) {
+		return router.ErrLoginEnded
 	}
 	return nil
 }
@@ -240,6 +247,7 @@ func (m *Set) Leave(slot uint32, c *conn.Conn) {
 	c.Users = 0
 	delete(m.grants, slot)
 	delete(m.binds, slot)
+	delete(m.sids, slot)
 	m.groups.DropAll(slot, c.Groups, func(g uint32) { m.node.Router.GroupLeave(g, m.loop.Index) })
 	c.Groups = 0
 }

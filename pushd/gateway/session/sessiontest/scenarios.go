@@ -88,6 +88,8 @@ func (claimTokens) Verify(token string, _ time.Duration) (auth.Identity, error) 
 			id.Binds = list
 		case "logins":
 			id.Logins = list
+		case "sid":
+			id.Login = push.LoginOf(value)
 		case "ttl":
 			ttl, _ := time.ParseDuration(value)
 			id.Expires = time.Now().Add(ttl)

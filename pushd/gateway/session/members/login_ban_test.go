@@ -1,0 +1,54 @@
+package members_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/router"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/sessiontest"
+)
+
+func TestLoginBanClosesOnlyThatLogin(t *testing.T) {
+	withAndWithoutUpgrades(t, func(t *testing.T, r *sessiontest.Rig, connect func(string) *holder) {
+		open := func(first string, later ...string) *holder {
+			c := connect(first)
+			for _, token := range later {
+				c.login(token)
+			}
+			c.command("bind", "group", "news", "")
+			return c
+		}
+		closes := map[*holder]bool{
+			open("ann sid=a"):              true,
+			open("ann sid=a logins=bob"):   true,
+			open("ann sid=b", "ann sid=a"): true,
+			open("bob sid=b", "ann sid=a"): true,
+			open("ann sid=a", "ann sid=b"): false,
+			open("ann sid=b"):              false,
+			open("ann"):                    false,
+			open("bob sid=a"):              false,
+			open("bob sid=a", "ann sid=b"): false,
+		}
+		ban := router.LoginBan("ann", push.LoginOf("a"))
+		ban.Left = time.Hour
+		if err := r.Node.Router.Orders.Give(&ban); err != nil {
+			t.Fatal(err)
+		}
+		for c, want := range closes {
+			var closed bool
+			r.Do(func() { closed = r.Table.KickIfLoginEnded(c.h) })
+			if closed != want {
+				t.Errorf("connection %v: closed %v, want %v", c.h, closed, want)
+			}
+			if !closed {
+				c.command("login", "token", "ann sid=a", "login")
+			}
+		}
+		for _, p := range sessiontest.Protos {
+			c := r.Raw()
+			c.Send(sessiontest.Request(p, "token=ann%20sid%3Da"))
+			c.Response(403)
+		}
+	})
+}
