@@ -5,8 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"regexp"
-	"slices"
 	"strings"
 	"unicode"
 )
@@ -84,27 +82,4 @@ func (k *declared) parseList(text string) (edit, error) {
 
 func listItems(text string) []string {
 	return strings.FieldsFunc(text, func(c rune) bool { return c == ',' || unicode.IsSpace(c) })
-}
-
-var spacedEquals = regexp.MustCompile(`\s+=`)
-
-// CheckNewList refuses the text of a list that has swallowed a comment, or an assignment to one of the known knobs.
-// It is for new values only, because a stored value must keep working.
-func CheckNewList(knob, text string, known []string) error {
-	invalid := func(reason string) error {
-		return &Error{CodeSyntax, knob, fmt.Sprintf("%s: %.200q %s", BothNames(knob), text, reason)}
-	}
-	known = WithCurrentNames(known)
-	for _, item := range listItems(spacedEquals.ReplaceAllString(text, "=")) {
-		if item == "#" {
-			return invalid("contains a comment: remove the # and the text after it")
-		}
-		name, _, assigns := strings.Cut(item, "=")
-		name = name[strings.LastIndexByte(name, ';')+1:]
-		resembles := func(other string) bool { return distance(name, other) <= 2 }
-		if assigns && slices.ContainsFunc(known, resembles) {
-			return invalid("contains the knob " + name + ": set each knob separately, or separate knobs with semicolons in a variable")
-		}
-	}
-	return nil
 }

@@ -48,7 +48,13 @@ func TestProposedListHasNoCommentOrOtherKnob(t *testing.T) {
 		}
 	}
 	f("news,#general,tenant.id=7,groups.open", true)
+	f("#a, #b", true)
+	f("news, #random", true)
 	f("news # not staff", false)
+	f("news #staff", false)
+	f("news# not staff", false)
+	f("news // was news,secret", false)
+	f("news,//,secret", false)
 	f("news,groups.open=off", false)
 	f("news groups.opn = off", false)
 	f("news;groups.open=off", false)

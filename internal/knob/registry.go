@@ -1,6 +1,7 @@
 package knob
 
 import (
+	"cmp"
 	"errors"
 	"maps"
 	"slices"
@@ -147,7 +148,7 @@ type Txn struct {
 	Origins map[string]Origin
 	IfRev   uint64 // refuse unless the registry is at this revision; 0 = do not ask
 	DryRun  bool   // check everything, change nothing
-	// Proposed marks values that a person has just written, to which CheckNewList applies.
+	// Proposed marks values that a person has just written, to which CheckNewValue applies.
 	Proposed bool
 }
 
@@ -273,8 +274,8 @@ func (r *Registry) check(t Txn) ([]edit, error) {
 			continue
 		}
 		e, err := k.edit(t.Set[name])
-		if err == nil && t.Proposed && k.isList() {
-			err = CheckNewList(name, t.Set[name], slices.Collect(maps.Keys(r.knobs)))
+		if t.Proposed {
+			err = cmp.Or(CheckNewValue(name, t.Set[name], slices.Collect(maps.Keys(r.knobs))), err)
 		}
 		if err != nil {
 			problems = append(problems, err)

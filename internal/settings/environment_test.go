@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// understand starts the oven with some variables, and returns its lists and everything that it reported.
+// understand starts the oven with some variables, and returns its name, its lists and everything that it reported.
 func understand(args []string, environ ...string) (values, said string, ok bool) {
 	var out strings.Builder
 	c, ok, _ := program().Understand(args, World{Environ: environ, Stderr: &out,
@@ -21,7 +21,7 @@ func understand(args []string, environ ...string) (values, said string, ok bool)
 			}
 			return ""
 		}})
-	return fmt.Sprint(c.Racks, c.Timers), out.String(), ok
+	return fmt.Sprintf("%s %v %v", c.Name, c.Racks, c.Timers), out.String(), ok
 }
 
 func TestCommentsInVariables(t *testing.T) {
@@ -35,15 +35,49 @@ func TestCommentsInVariables(t *testing.T) {
 			t.Errorf("%q: got %s and %q, want %s and %q", entry, got, said, want, says)
 		}
 	}
-	f("OVEN_RACKS=top # not bottom", "[top] map[]", "warning: the text from # on in the variable OVEN_RACKS")
-	f("OVEN_RACKS=\"top\"\t#bottom", "[top] map[]", "OVEN_RACKS")
-	f("OVEN_RACKS=top # first\nbottom", "[top bottom] map[]", "OVEN_RACKS")
-	f("OVEN_TIMER=a=1; b=news # not staff", "[] map[a:1 b:news]", "OVEN_TIMER")
-	f("OVEN_RACKS=#top,c#, rack#2", "[#top c# rack#2] map[]", "")
-	f("OVEN_RACKS=top# not bottom", "refused", "unclear whether the # in OVEN_RACKS")
-	f("OVEN_RACKS=top#not bottom", "refused", "OVEN_RACKS")
-	f("OVEN_RACKS=# not bottom", "refused", "OVEN_RACKS")
-	f("OVEN_TIMER=a=1 # short; b=2", "refused", "OVEN_TIMER")
+	f("OVEN_NAME=/data/disk #2", "/data/disk #2 [] map[]", "warning: the variable OVEN_NAME")
+	f("OVEN_NAME= # todo", "# todo [] map[]", "warning: the variable OVEN_NAME")
+	f("OVEN_NAME=https://a.example/#b", "https://a.example/#b [] map[]", "")
+	f("OVEN_RACKS=#a, #b", "o [#a #b] map[]", "")
+	f("OVEN_RACKS=#top,c#, rack#2", "o [#top c# rack#2] map[]", "")
+	f("OVEN_TIMER=a=news, #random; b=2", "o [] map[a:news, #random b:2]", "")
+	f("OVEN_TRAYS=2 # small", "refused", `trays: "2 # small"`)
+	f("OVEN_MODE=grill# hot", "refused", `mode.main: "grill# hot"`)
+	f("OVEN_RACKS=top # not bottom", "refused", `racks: contains the comment "# not bottom"`)
+	for _, list := range []string{"\"top\"\t#bottom", "top # first\nbottom", "top# not bottom", "top#not bottom", "# not bottom", "top // was a,b"} {
+		f("OVEN_RACKS="+list, "refused", "(from env OVEN_RACKS)")
+	}
+}
+
+func TestCommentsInTheListsOfAFile(t *testing.T) {
+	for value, accepted := range map[string]bool{`"top # not bottom"`: false, `["top", "//"]`: false, `["#a", "#b"]`: true, `"/disk #2/cert.pem"`: true} {
+		_, err := load("", "racks = "+value, "")
+		if (err == nil) != accepted {
+			t.Errorf("%s: got %v, want accepted = %v", value, err, accepted)
+		}
+	}
+}
+
+func TestStoredListIsNotCheckedForComments(t *testing.T) {
+	p := program()
+	p.Overlay = func(*oven, func(string) ([]byte, error)) ([]byte, string) { return []byte(`racks = ["#"]`), "keepers" }
+	c, err := p.Load(nil, func(string) string { return "" }, func(string) ([]byte, error) { return nil, fs.ErrNotExist })
+	if err != nil || len(c.Racks) != 1 {
+		t.Errorf("got %q and %v, want the stored list", c.Racks, err)
+	}
+}
+
+func TestSlashAfterAnAddress(t *testing.T) {
+	one, several := Host(func(c *oven) *string { return &c.Name }), Hosts(func(c *oven) *[]string { return &c.Racks })
+	for text, want := range map[string]string{"k1:7411/": "k1:7411", "[::1]:7/": "[::1]:7", "k1/": "k1", "https://a/b/": "https://a/b/", "/run/k.sock": "/run/k.sock"} {
+		for _, v := range []Value[oven]{one, several} {
+			var c oven
+			err := v.set(&c, []string{text})
+			if err != nil || v.get(&c) != want {
+				t.Errorf("%s: got %s and %v, want %s", text, v.get(&c), err, want)
+			}
+		}
+	}
 }
 
 func TestCommentInAFlagIsRefused(t *testing.T) {
@@ -65,7 +99,7 @@ func TestUnknownVariables(t *testing.T) {
 	f(false, "did you mean OVEN_MODE?", "OVEN_MODE_MAIN=grill")
 	f(true, "warning: the variable OVEN_TIMERS", "OVEN_TIMERS=a=1", "OVEN_TIMER=a=1")
 	f(true, "warning: the variable OVEN_VERSION", "OVEN_VERSION=1")
-	f(true, "warning: the variable OVEN_FUN", "OVEN_FUN=1")
+	f(false, "did you mean OVEN_FAN?", "OVEN_FUN=1")
 	f(true, "warning: the variable OVEN_N", "OVEN_N=true")
 	f(true, "", "OVEN_CONFIG=", "OVEN_RAKCS=", "OVENS=2", "HOME=/root")
 	f(true, "", "OVEN_SERVICE_HOST=10.0.0.1", "OVEN_SERVICE_PORT=80", "OVEN_SERVICE_PORT_HTTP=80", "OVEN_PORT=tcp://10.0.0.1:80",

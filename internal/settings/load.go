@@ -95,7 +95,7 @@ func (l *loader[C]) environment() {
 	for i := range l.Keys {
 		k := &l.Keys[i]
 		if s := l.getenv(l.Env(k)); s != "" && !k.FlagOnly {
-			l.set(k, k.Value.split(s), "env "+l.Env(k))
+			l.splitAndSet(k, []string{s}, "env "+l.Env(k))
 		}
 	}
 	if l.Pairs == nil {
@@ -119,15 +119,7 @@ func (l *loader[C]) flags(given map[string][]string) {
 		if !k.Value.list {
 			texts = texts[len(texts)-1:] // the last one wins, as everywhere
 		}
-		var all []string
-		for _, t := range texts {
-			all = append(all, k.Value.split(t)...)
-		}
-		if k.Value.list && slices.Contains(all, "#") {
-			l.problem(k.Name, "a flag cannot contain a comment: remove the # and the text after it", "flag "+dashes(k.Flag))
-			continue
-		}
-		l.set(k, all, "flag "+dashes(k.Flag))
+		l.splitAndSet(k, texts, "flag "+dashes(k.Flag))
 	}
 	if l.Pairs == nil {
 		return
@@ -135,6 +127,19 @@ func (l *loader[C]) flags(given map[string][]string) {
 	for _, s := range given[l.Pairs.Flag] {
 		l.assignment(s, "flag --"+l.Pairs.Flag)
 	}
+}
+
+// splitAndSet applies the texts of a variable or a flag, each of which may hold several entries of a list.
+func (l *loader[C]) splitAndSet(k *Key[C], texts []string, source string) {
+	var entries []string
+	for _, text := range texts {
+		if err := k.Value.checkComment(text); err != nil {
+			l.problem(k.Name, err.Error(), source)
+			return
+		}
+		entries = append(entries, k.Value.split(text)...)
+	}
+	l.set(k, entries, source)
 }
 
 func (l *loader[C]) set(k *Key[C], texts []string, source string) {
@@ -268,6 +273,18 @@ func (l *loader[C]) file(path string, optional bool) {
 		}
 		l.leaf(name, v, fmt.Sprintf("%s:%d", path, lines[name]))
 	}
+	l.checkFileLists()
+}
+
+// checkFileLists refuses comments in the lists that the file has set. Quotes delimit an entry there, so its blanks
+// separate nothing: "/disk #2/cert.pem" is one path.
+func (l *loader[C]) checkFileLists() {
+	for _, k := range l.Keys {
+		words := k.Value.split(k.Value.get(&l.cfg))
+		if err := k.Value.checkComment(strings.Join(words, ",")); err != nil {
+			l.problem(k.Name, err.Error(), l.sources.Source(k.Name))
+		}
+	}
 }
 
 // overlay applies Program.Overlay to the keys that no variable or flag has set.
@@ -284,7 +301,7 @@ func (l *loader[C]) overlay() {
 	leaves := map[string]any{}
 	flatten(leaves, "", tree)
 	for _, name := range slices.Sorted(maps.Keys(leaves)) {
-		if given := l.sources[name]; !strings.HasPrefix(given, "flag ") && !strings.HasPrefix(given, "env ") {
+		if !l.sources.overridesFile(name) {
 			l.leaf(name, leaves[name], source)
 		}
 	}

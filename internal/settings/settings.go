@@ -62,13 +62,14 @@ type Key[C any] struct {
 	Sample string
 }
 
-// Pairs are settings whose names are not known here: a repeatable flag
+// Pairs are settings that the program checks itself: a repeatable flag
 // NAME=VALUE, a table of the file, a variable with semicolons.
 type Pairs[C any] struct {
 	Flag  string                     // "knob"
 	Table string                     // "knobs"
 	Map   func(*C) map[string]string // made by Default
 	Key   func(name string) string   // maps the aliases of a name to one key; nil if there are none
+	Names []string                   // to recognize a pair that is written as its own variable; may be nil
 }
 
 // World is what the command line needs of the outside.
@@ -104,9 +105,11 @@ func (w Warnings) Print(out io.Writer, program string) {
 // Env returns the name of the key's environment variable.
 func (p *Program[C]) Env(k *Key[C]) string { return p.env(k.Flag) }
 
-func (p *Program[C]) env(flag string) string {
-	return strings.ToUpper(p.Name + "_" + strings.ReplaceAll(flag, "-", "_"))
-}
+func (p *Program[C]) env(flag string) string { return variableForm(p.Name + "_" + flag) }
+
+var underscores = strings.NewReplacer("-", "_", ".", "_")
+
+func variableForm(name string) string { return strings.ToUpper(underscores.Replace(name)) }
 
 // hint is where all flags are listed.
 func (p *Program[C]) hint() string {
@@ -126,6 +129,11 @@ func (s Sources) Source(key string) string {
 		return v
 	}
 	return "default"
+}
+
+// overridesFile reports whether a variable or a flag has set a key.
+func (s Sources) overridesFile(key string) bool {
+	return strings.HasPrefix(s[key], "flag ") || strings.HasPrefix(s[key], "env ")
 }
 
 // Exit codes of a process.
@@ -189,7 +197,7 @@ func (p *Program[C]) Understand(args []string, w World) (cfg C, ok bool, exit in
 		return cfg, false, ExitFine
 	}
 	problems, _ := errors.AsType[Problems](err)
-	problems = append(problems, p.checkEnvironment(w)...)
+	problems = append(problems, p.checkEnvironment(&cfg, w)...)
 	if p.Also != nil {
 		problems = append(problems, p.Also(&cfg)...)
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/pushfleet/pushfleet/internal/dialaddr"
 	"github.com/pushfleet/pushfleet/internal/hostname"
 	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/internal/netlist"
@@ -147,7 +148,7 @@ func Host[C any](field func(*C) *string) Value[C] {
 	return single(func(c *C, s string) error {
 		addresses := strings.Split(s, ",")
 		for i := range addresses {
-			addresses[i] = hostname.ToASCII(addresses[i])
+			addresses[i] = normalizeHost(addresses[i])
 		}
 		*field(c) = strings.Join(addresses, ",")
 		return nil
@@ -156,7 +157,15 @@ func Host[C any](field func(*C) *string) Value[C] {
 
 // Hosts is any number of values like Host.
 func Hosts[C any](field func(*C) *[]string) Value[C] {
-	return many(field, func(s string) (string, error) { return hostname.ToASCII(s), nil }, func(s string) string { return s })
+	return many(field, func(s string) (string, error) { return normalizeHost(s), nil }, func(s string) string { return s })
+}
+
+// normalizeHost removes the slash after HOST:PORT. In a URL, that slash is part of the path, and stays.
+func normalizeHost(address string) string {
+	if !strings.Contains(address, "://") {
+		address = dialaddr.Normalize(address)
+	}
+	return hostname.ToASCII(address)
 }
 
 // Addrs is any number of addresses to listen on.
@@ -215,6 +224,14 @@ func (v *Value[C]) split(s string) []string {
 		return []string{s}
 	}
 	return strings.FieldsFunc(s, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
+}
+
+// checkComment refuses a comment in a list. A single value is never searched for one.
+func (v *Value[C]) checkComment(text string) error {
+	if !v.list {
+		return nil
+	}
+	return knob.CheckComment(text)
 }
 
 // Within makes the keys of a C those of a D that holds one.

@@ -464,15 +464,12 @@ func (s *Server) canonical(changes []keeperapi.Assign) ([]keeperapi.Assign, erro
 		if err != nil {
 			return nil, err
 		}
+		if err := knob.CheckNewValue(a.Knob, a.Value, s.cfg.State.Knobs()); err != nil {
+			return nil, &keeperapi.Error{Code: keeperapi.CodeSyntax, Knob: a.Knob, Message: err.Error()}
+		}
 		out[i].List = decls[0].List()
 		if out[i].Value, err = canonicalFor(decls, a); err != nil {
 			return nil, err
-		}
-		if !out[i].List {
-			continue
-		}
-		if err := knob.CheckNewList(a.Knob, a.Value, s.cfg.State.Knobs()); err != nil {
-			return nil, &keeperapi.Error{Code: keeperapi.CodeSyntax, Knob: a.Knob, Message: err.Error()}
 		}
 	}
 	return out, nil

@@ -148,6 +148,10 @@ func Command(args []string, w settings.World, knobs *knob.Registry) (cfg Config,
 	p := program()
 	p.Overlay = (*Config).readFleetSettings
 	if knobs != nil {
+		for _, k := range knobs.List() {
+			p.Pairs.Names = append(p.Pairs.Names, k.Name)
+		}
+		p.Pairs.Names = knob.WithCurrentNames(p.Pairs.Names)
 		p.Also = func(c *Config) settings.Problems {
 			if apps.Check(c.AppNames()) == nil {
 				apps.New(knobs, c.AppNames())
