@@ -15,14 +15,31 @@ type claimMapping map[string]string
 // binds claim that is never found would leave every token without limits.
 var otherPathSyntax = regexp.MustCompile(`^\$\.|^[/.]|\.$|\.\.|[\[\]\\"']`)
 
+// nextMapping matches the blanks or commas before a further NAME=CLAIM. Other blanks belong to a claim's name.
+var nextMapping = regexp.MustCompile(`[\s,]+(\w+\s*=)`)
+
+// splitMappings returns each NAME=CLAIM, also where semicolons, commas or blanks join several in one entry.
+func splitMappings(entries []string) []string {
+	var mappings []string
+	for text := range strings.SplitSeq(nextMapping.ReplaceAllString(strings.Join(entries, ";"), ";$1"), ";") {
+		text = strings.Trim(text, ", \t\r\n")
+		if text != "" {
+			mappings = append(mappings, text)
+		}
+	}
+	return mappings
+}
+
 // parseClaimMapping reads the entries of JWTOptions.Claims.
 func parseClaimMapping(entries []string) (claimMapping, error) {
 	names := []string{"sub", "groups", "binds", "logins", "sid"}
 	mapping := claimMapping{}
-	for _, entry := range entries {
+	for _, entry := range splitMappings(entries) {
 		name, path, ok := strings.Cut(entry, "=")
+		path = strings.TrimSpace(path)
+		joined := slices.ContainsFunc(names, func(other string) bool { return strings.Contains(path, other+"=") })
 		_, twice := mapping[name]
-		if !ok || twice || entry == "sub=" || !slices.Contains(names, name) {
+		if !ok || twice || joined || entry == "sub=" || !slices.Contains(names, name) {
 			return nil, fmt.Errorf("auth.jwt.claims: invalid entry %q: write NAME=CLAIM, where NAME is one of %s, and use each NAME only once", entry, strings.Join(names, ", "))
 		}
 		if otherPathSyntax.MatchString(path) {

@@ -53,3 +53,25 @@ func TestOtherPathSyntaxesAreRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestSeveralMappingsInOneEntry(t *testing.T) {
+	f := func(want string, entries ...string) {
+		t.Helper()
+		mapping, err := parseClaimMapping(entries)
+		got := fmt.Sprint(mapping)
+		if err != nil {
+			got = "refused"
+		}
+		if got != want {
+			t.Errorf("%q: got %s (%v), want %s", entries, got, err, want)
+		}
+	}
+	for _, separator := range []string{";", "; ", " ", "\t", ",", " , "} {
+		f("map[binds:app.channels groups:]", "binds=app.channels"+separator+"groups=")
+		f("refused", "binds=app.channels"+separator+"gruops=")
+	}
+	f("map[binds:app.channels groups:]", "binds=app.channels;", "groups=")
+	f("map[binds:my channels]", "binds= my channels")
+	f("refused", "binds=app.channels;roles")
+	f("refused", "binds=app.channels&groups=")
+}
