@@ -7,6 +7,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"time"
+
+	"github.com/pushfleet/pushfleet/internal/quantity"
 )
 
 // Windows is one quantity decayed over 1, 10 and 100 s.
@@ -88,7 +90,7 @@ type Duration time.Duration
 // MarshalJSON writes the duration as a string.
 func (d Duration) MarshalJSON() ([]byte, error) { return json.Marshal(time.Duration(d).String()) }
 
-// UnmarshalJSON reads a string as time.ParseDuration does, or seconds.
+// UnmarshalJSON reads a string as quantity.APIDuration does, or seconds.
 func (d *Duration) UnmarshalJSON(b []byte) error {
 	var seconds float64
 	if err := json.Unmarshal(b, &seconds); err == nil {
@@ -99,7 +101,7 @@ func (d *Duration) UnmarshalJSON(b []byte) error {
 	if err := json.Unmarshal(b, &s); err != nil {
 		return err
 	}
-	v, err := time.ParseDuration(s)
+	v, err := quantity.APIDuration(s)
 	if err != nil {
 		return fmt.Errorf("%.40s is not a duration such as \"30s\" or a number of seconds", b)
 	}

@@ -82,6 +82,16 @@ func Duration(text string) (time.Duration, error) {
 	return q.duration()
 }
 
+// APIDuration is Duration for the HTTP APIs, where every text that time.ParseDuration accepts, such as 1.000s, keeps
+// its value. It does not allocate for such a text.
+func APIDuration(text string) (time.Duration, error) {
+	d, err := time.ParseDuration(text)
+	if err != nil {
+		return Duration(text)
+	}
+	return d, nil
+}
+
 // Seconds is like Duration, but reads a plain number as seconds.
 func Seconds(text string) (time.Duration, error) {
 	q, err := read(text, Time)

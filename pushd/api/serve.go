@@ -13,6 +13,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/quantity"
 	"github.com/pushfleet/pushfleet/pushd/api/access"
 	"github.com/pushfleet/pushfleet/pushd/api/httpconn"
 	"github.com/pushfleet/pushfleet/pushd/broker"
@@ -202,7 +203,7 @@ func (p *Server) waitFor(r *http.Request) (time.Duration, error) {
 
 // duration parses a duration or a number of seconds.
 func duration(text string, most time.Duration) (time.Duration, error) {
-	d, err := time.ParseDuration(text)
+	d, err := quantity.APIDuration(text)
 	if seconds, ferr := strconv.ParseFloat(text, 64); ferr == nil && seconds <= most.Seconds() {
 		d, err = time.Duration(seconds*float64(time.Second)), nil
 	}

@@ -11,6 +11,7 @@ import (
 	"unsafe"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/quantity"
 )
 
 // Parse reads one message: a JSON object as pushdapi.Send describes it. All of it, data included, must be strict
@@ -218,7 +219,7 @@ func (m *Message) duration(sc *scanner, field string, most time.Duration, to *ti
 		if raw, err = sc.string(); err != nil {
 			return err
 		}
-		*to, err = time.ParseDuration(view(m.text(raw).Val))
+		*to, err = quantity.APIDuration(view(m.text(raw).Val))
 	default:
 		if sc.number() != nil {
 			return BadField("%s must be a duration such as \"30s\", or a number of seconds", field)

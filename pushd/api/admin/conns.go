@@ -11,6 +11,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/quantity"
 	"github.com/pushfleet/pushfleet/pushd/meter/stats"
 )
 
@@ -171,7 +172,7 @@ func watchTime(r *http.Request) (time.Duration, error) {
 	if text == "" {
 		return watchDefault, nil
 	}
-	d, err := time.ParseDuration(text)
+	d, err := quantity.APIDuration(text)
 	if err != nil || d < watchMin || d > pushdapi.WatchMax {
 		return 0, badQuery("for=%q: expected a duration from %s to %s, as in ?for=5s", text, watchMin, pushdapi.WatchMax)
 	}
