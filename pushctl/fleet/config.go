@@ -149,7 +149,7 @@ func configSet(f *app.Fleet, c *cli.Context) error {
 		changes = append(changes, keeperapi.Assign{Knob: item.Knob(), Scope: scope, Value: info.ID})
 	}
 	if plan != "" {
-		return startRollout(f, c.Context, keeperapi.RolloutStart{Changes: changes, Steps: app.SplitList(plan), SoakMS: c.Duration("soak").Milliseconds(),
+		return startRollout(f, c.Context, keeperapi.RolloutStart{Changes: changes, Steps: planSteps(plan), SoakMS: c.Duration("soak").Milliseconds(),
 			Guard: guard, IfRev: revision}, ask, c.Bool("no-wait"))
 	}
 	a, err := f.Txn(c.Context, keeperapi.TxnRequest{Txn: keeperapi.Txn{Changes: changes, IfRev: revision, NowAll: c.Bool("now")}, Ask: ask})

@@ -128,8 +128,8 @@ func checkSet(c *cli.Context, steps string) error {
 		return app.Usagef("%s: --plan cannot be combined with --now --all: remove one of them", command)
 	case c.IsSet("soak") && !plan:
 		return app.Usagef("%s: --soak is the time between the steps of a plan: add --plan 1,5%%,25%%,all", command)
-	case plan && checkPlan(app.SplitList(steps)) != nil:
-		return checkPlan(app.SplitList(steps))
+	case plan && checkPlan(planSteps(steps)) != nil:
+		return checkPlan(planSteps(steps))
 	case c.Duration("soak") < 0:
 		return app.Usagef("%s: --soak %s: expected a duration, for example 1m", command, c.Duration("soak"))
 	}
@@ -155,7 +155,7 @@ func fleetKnobSet(f *app.Fleet, c *cli.Context) error {
 	}
 	last, guard := c.Generic("for").(*app.Span).D, strings.TrimSpace(c.String("guard"))
 	if plan := c.String("plan"); plan != "" {
-		return startRollout(f, c.Context, keeperapi.RolloutStart{Changes: as, Steps: app.SplitList(plan), SoakMS: c.Duration("soak").Milliseconds(),
+		return startRollout(f, c.Context, keeperapi.RolloutStart{Changes: as, Steps: planSteps(plan), SoakMS: c.Duration("soak").Milliseconds(),
 			Guard: guard, ForMS: last.Milliseconds(), IfRev: ifRev(c)}, ask, c.Bool("no-wait"))
 	}
 	t := keeperapi.Txn{Changes: as, ForMS: last.Milliseconds(), Guard: guard, IfRev: ifRev(c), NowAll: c.Bool("now")}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -38,8 +39,20 @@ type plan struct {
 	were   []*pushdapi.Stats // what those that have it were before
 }
 
+// planSteps splits the value of --plan. It writes "50 %", which pushctl prints, as "50%", which keepers accept.
+func planSteps(text string) []string {
+	steps := app.SplitList(text)
+	for i, step := range steps {
+		number, isShare := strings.CutSuffix(step, "%")
+		if isShare {
+			steps[i] = strings.TrimSpace(number) + "%"
+		}
+	}
+	return steps
+}
+
 func readPlan(o *app.Options, c *cli.Context) (u *plan, err error) {
-	u = &plan{Options: o, soak: c.Duration("soak"), steps: app.SplitList(c.String("plan"))}
+	u = &plan{Options: o, soak: c.Duration("soak"), steps: planSteps(c.String("plan"))}
 	all := c.Bool("all")
 	switch {
 	case all && c.NArg() > 0:
