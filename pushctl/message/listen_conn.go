@@ -56,10 +56,10 @@ func (l *listener) receive(ctx context.Context) ending {
 	return l.readFrames(conn)
 }
 
-// printRefusal gives programs the error frame that a browser gets. A node sends that frame only on a WebSocket without
-// a bearer token, and scripts expect it in the same case.
+// printRefusal gives programs the error frame that a browser gets on a WebSocket, whatever the transport. A node
+// sends no such frame to a client with a bearer token.
 func (l *listener) printRefusal(r *refusal) error {
-	if l.ForPeople() || l.proto != "ws" || l.token != "" || r.code == "" {
+	if l.ForPeople() || l.token != "" || r.code == "" {
 		return nil
 	}
 	text, err := json.Marshal(struct {

@@ -28,7 +28,8 @@ func TestBannedUserGetsAnErrorFrame(t *testing.T) {
 			t.Errorf("%s over %s: got %q and %v, want %q and the status", format, proto, out.String(), err, want)
 		}
 	}
-	f("ndjson", "ws", `{"type":"error","code":"barred","message":"the user is banned"}`+"\n")
-	f("ndjson", "sse", "")
+	for _, proto := range []string{"ws", "sse", "stream", "poll"} {
+		f("ndjson", proto, `{"type":"error","code":"barred","message":"the user is banned"}`+"\n")
+	}
 	f("table", "ws", "")
 }
