@@ -103,6 +103,13 @@ func claimsOf(c *cli.Context) (jwt.MapClaims, error) {
 		}
 		claims[name] = v
 	}
+	logins, _ := claims["logins"].([]any)
+	for _, user := range append([]any{claims["sub"], claims["for"]}, logins...) {
+		name, _ := user.(string)
+		if strings.HasPrefix(name, pushdapi.CheckUserPrefix) {
+			return nil, app.Usagef("token: the user %s has a reserved name: choose a name that does not begin with %s", name, pushdapi.CheckUserPrefix)
+		}
+	}
 	return claims, nil
 }
 

@@ -110,3 +110,12 @@ func TestTokenOpensTheNode(t *testing.T) {
 	one := testnode.Start(t, func(c *testnode.Config) { c.Auth, c.JWT.Keys = "jwt", keys })
 	g("only public keys", app.ExitFailed, "--sub", "a", "--node", one.PrivateAddr())
 }
+
+func TestTokenRefusesReservedNames(t *testing.T) {
+	for _, args := range [][]string{{"--sub", "pushd-probe-check-a"}, {"--sub", "ann", "--claim", `logins=["pushd-probe-check-a"]`}} {
+		said, refused := token(2, append(args, "--key", os.DevNull)...)
+		if !refused || !strings.Contains(said, "reserved name") {
+			t.Errorf("%q: got %q, want a usage error about the name", args, said)
+		}
+	}
+}

@@ -50,7 +50,7 @@ type Identity struct {
 
 // MayLogin tells whether the client may add the user to its session.
 func (id Identity) MayLogin(user string) bool {
-	return id.AnyLogin || slices.Contains(id.Users, user) || slices.Contains(id.Logins, user)
+	return id.AnyLogin && !isReserved(user) || slices.Contains(id.Users, user) || slices.Contains(id.Logins, user)
 }
 
 // MayBind tells whether patterns, as in Identity.Binds, allow to join a group.

@@ -31,3 +31,10 @@ func TestNamesOfChecksAreReserved(t *testing.T) {
 	f("pushd-probe-check-ann", false, false)
 	f(pushdapi.CheckUser("token"), false, true)
 }
+
+func TestAnyLoginExcludesReservedNames(t *testing.T) {
+	id := Identity{Users: []string{"ann"}, AnyLogin: true}
+	if !id.MayLogin("bob") || id.MayLogin(pushdapi.CheckUser("token")) {
+		t.Error(`logins ["*"] must allow every user except the reserved ones`)
+	}
+}
