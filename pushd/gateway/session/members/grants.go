@@ -42,7 +42,10 @@ func patternsOf(binds []string) (p patterns) {
 }
 
 func (g *grant) mayLogin(user string) bool {
-	return g.anyLogin || user == g.subject || slices.Contains(g.logins, user)
+	if user == g.subject || slices.Contains(g.logins, user) {
+		return true
+	}
+	return g.anyLogin && !strings.HasPrefix(user, push.CheckUser)
 }
 
 func (m *Set) newGrant(id auth.Identity, users []string) grant {

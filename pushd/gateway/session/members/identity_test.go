@@ -25,6 +25,7 @@ func TestLoginAndLogoutOfFurtherUsers(t *testing.T) {
 		}
 	}
 	f("b", 0)
+	c.Ask(`{"type":"login","user":"pushd-probe-check-1"}`, "error", "login") // a reserved name
 	c.Ask(`{"type":"login","user":"b","ref":1}`, "ok", "")
 	f("a", 1)
 	f("b", 1)
