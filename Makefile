@@ -97,7 +97,7 @@ test-all: prepare ## all tests but the long ones; needs root on Debian, and inst
 
 # The second half of test-all.
 test-rest:
-	@scripts/test.sh fleet e2e js kernels
+	@scripts/test.sh fleet e2e js+kernels
 
 test-long: deps ## the tests that take hours, as root: soak-fleet, soak-keeper, simulate and fuzz, or those in LONG
 	@$(MAKE) --no-print-directory -k -j1 $(LONG)

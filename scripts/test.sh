@@ -1,7 +1,7 @@
 #!/bin/sh
 # Runs stages of tests, then lists the tests that failed or were skipped.
 #
-#   scripts/test.sh STAGE...
+#   scripts/test.sh STAGE...      stages that are joined by + run side by side
 #
 #   quick    the unit tests that the changes since BASE can reach; BASE is the upstream branch, or HEAD
 #   unit     all Go tests outside e2e folders
@@ -64,7 +64,7 @@ race() {
 	for dir in $(grep -v /internal/house "$work/unit"); do
 		if grep -qE "$concurrency" "$dir"/*.go; then echo "$dir"; fi
 	done >"$work/concurrent"
-	(export CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 && gotest -count=1 -p 3 -parallel 3 -race -short $(cat "$work/concurrent"))
+	(export CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 && gotest -count=1 -p 4 -parallel 3 -race -short $(cat "$work/concurrent"))
 	unit -count=1 $(grep -vxFf "$work/concurrent" "$work/unit")
 	run_skipped "without the race detector"
 }
@@ -98,14 +98,23 @@ kernels() {
 	printf '{"Package":"scripts/test-kernels.sh","Action":"%s"}\n' $action >>"$results"
 }
 
+run_stage() {
+	case $1 in
+	*+*)
+		run_stage "${1#*+}" &
+		run_stage "${1%%+*}"
+		wait $!
+		;;
+	unit) unit -count=1 $(cat "$work/unit") ;;
+	quick | race | fleet | e2e | js | kernels) $1 ;;
+	*) echo "scripts/test.sh: there is no stage $1; see the top of this file" >&2 && exit 2 ;;
+	esac
+}
+
 for stage; do
 	echo "== $stage"
 	began=$(date +%s)
-	case $stage in
-	unit) unit -count=1 $(cat "$work/unit") ;;
-	quick | race | fleet | e2e | js | kernels) $stage ;;
-	*) echo "scripts/test.sh: there is no stage $stage; see the top of this file" >&2 && exit 2 ;;
-	esac
+	run_stage "$stage"
 	echo "== $stage took $(($(date +%s) - began)) s"
 done
 

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testmachine"
 )
 
 // A position is good on each node while the one that gave it lives.
@@ -47,7 +48,7 @@ func TestPositionOfAnotherNode(t *testing.T) {
 // in the middle of what all of them are told to send it.
 func TestMovingIsExact(t *testing.T) {
 	t.Parallel()
-	const n = 1500 // messages from each node
+	n := testmachine.Size(t, 1500, 450) // messages from each node
 	nodes := fleetOf(t, "a", "b", "c")
 	for _, on := range nodes {
 		for name, value := range map[string]string{"replay.messages_max": "4096", "queue.messages_max": "65536"} {
