@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/knob"
@@ -52,4 +53,26 @@ func TestRunSaysWhyItCannotFollow(t *testing.T) {
 			t.Errorf("log:\n%s", log.String())
 		}
 	})
+}
+
+func TestAwaitGivesUpSilentKeepers(t *testing.T) {
+	f := func(mode string, want time.Duration) {
+		t.Helper()
+		synctest.Test(t, func(t *testing.T) {
+			c := config()
+			c.Mode = mode
+			c.Client = keeperapi.NewClient(nil, keeperapi.ClientOptions{})
+			follower, err := New(c)
+			if err != nil {
+				t.Fatal(err)
+			}
+			began := time.Now()
+			follower.Await(t.Context())
+			if waited := time.Since(began); waited != want {
+				t.Errorf("mode %s: waited %s, want %s", mode, waited, want)
+			}
+		})
+	}
+	f(pushdapi.FollowKeepers, time.Second)
+	f(pushdapi.FollowEmbedded, 10*time.Second)
 }
