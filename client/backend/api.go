@@ -48,8 +48,8 @@ func (a *API) Ban(ctx context.Context, user string, d time.Duration) (Kicked, er
 	return call[Kicked](ctx, a, request{method: http.MethodDelete, path: []string{"users", user, "sessions"}, query: url.Values{"bar": {d.String()}}})
 }
 
-// EndLogin closes the connections whose token has a Claims.SID, and refuses such tokens for a time, which should be
-// their TTL. The user's other logins continue. A duration of 0 lifts the ban.
+// EndLogin closes the connections whose token has a Claims.SID, and refuses such tokens until they have expired.
+// d is their TTL; the nodes add a margin for clock skew. The user's other logins continue. A duration of 0 lifts the ban.
 func (a *API) EndLogin(ctx context.Context, user, sid string, d time.Duration) (Kicked, error) {
 	return call[Kicked](ctx, a, request{method: http.MethodDelete, path: []string{"users", user, "logins", sid}, query: url.Values{"bar": {d.String()}}})
 }

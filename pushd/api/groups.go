@@ -12,6 +12,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/api/access"
+	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 )
 
@@ -99,6 +100,10 @@ func wantsConnected(r *http.Request) bool { return r.URL.Query().Get("connected"
 // barMax limits ?bar=.
 const barMax = 7 * 24 * time.Hour
 
+// loginBanMargin is how long a token can outlive its lifetime on any node: the issuer's clock may be ahead by the
+// leeway, and the node accepts the token for the leeway after exp.
+const loginBanMargin = 2 * auth.LeewayMax
+
 // serveEndLogin bans one login of a user. Unlike a parameter of the user's ban, which an older node would ignore, its
 // own route cannot ban the user's other logins.
 func (p *Server) serveEndLogin(w http.ResponseWriter, r *http.Request, n names) {
@@ -106,17 +111,20 @@ func (p *Server) serveEndLogin(w http.ResponseWriter, r *http.Request, n names) 
 		refuse(w, http.StatusBadRequest, "bad_field", "bar is missing: give the lifetime of the login's tokens, as in ?bar=1h")
 		return
 	}
-	p.serveBan(w, r, router.LoginBan(n.user, push.LoginOf(n.id)))
+	p.serveBan(w, r, router.LoginBan(n.user, push.LoginOf(n.id)), loginBanMargin)
 }
 
-// serveBan gives a ban the duration in ?bar=, and closes the connections that it covers.
-func (p *Server) serveBan(w http.ResponseWriter, r *http.Request, o router.Order) {
+// serveBan gives a ban the duration in ?bar= plus a margin, and closes the connections that it covers. A duration of 0
+// lifts the ban.
+func (p *Server) serveBan(w http.ResponseWriter, r *http.Request, o router.Order, margin time.Duration) {
 	length, err := duration(r.URL.Query().Get("bar"), barMax)
 	if err != nil {
 		refuse(w, http.StatusBadRequest, "bad_field", "bar="+err.Error())
 		return
 	}
-	o.Left = length
+	if length > 0 {
+		o.Left = length + margin
+	}
 	r = p.giveOrder(w, r, &o)
 	if r == nil {
 		return

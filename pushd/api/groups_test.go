@@ -4,8 +4,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
 )
 
 func TestGroupsAPI(t *testing.T) {
@@ -85,4 +87,20 @@ func TestEndLogin(t *testing.T) {
 	f("?bar=200h", 400, `{"code":"bad_field"`, false)
 	f("?bar=1h", 200, `{"kicked":1}`, true)
 	f("?bar=0", 200, `{"kicked":`, false)
+}
+
+func TestLoginBanOutlastsTheLeeway(t *testing.T) {
+	f := func(path string, want time.Duration) {
+		t.Helper()
+		r := newRig(t)
+		r.call("DELETE", "/v1/users/bob/"+path, "")
+		orders := r.Router.Orders.All()
+		if len(orders) != 1 || orders[0].Left > want || orders[0].Left < want-time.Minute {
+			t.Errorf("%s: got %v, want one ban of %v", path, orders, want)
+		}
+	}
+	f("logins/a?bar=1s", time.Second+2*auth.LeewayMax)
+	f("logins/a?bar=168h", 168*time.Hour+2*auth.LeewayMax)
+	f("logins/a?bar=0", 0)
+	f("sessions?bar=1h", time.Hour)
 }

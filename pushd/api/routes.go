@@ -53,7 +53,7 @@ func (p *Server) routes() []route {
 		{"GET", "/v1/users/{user}/messages", keeperapi.CallUsers, func(w http.ResponseWriter, r *http.Request, n names) { p.serveHistory(w, r, n.user, false) }},
 		{"DELETE", "/v1/users/{user}/sessions", keeperapi.CallKick, func(w http.ResponseWriter, r *http.Request, n names) {
 			if r.URL.Query().Get("bar") != "" {
-				p.serveBan(w, r, router.Order{User: n.user})
+				p.serveBan(w, r, router.Order{User: n.user}, 0)
 			} else {
 				p.serveKick(w, r, n.user)
 			}

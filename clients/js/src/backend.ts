@@ -164,7 +164,7 @@ export interface ServerApi {
   readonly kick: (user: string) => Promise<Kicked>;
   /** Closes a user's connections and refuses new connections for a time such as `"10m"`. `"0s"` lifts the ban. */
   readonly ban: (user: string, duration: string) => Promise<Kicked>;
-  /** Like `ban`, but only for the tokens with a `sid`. The duration should be their lifetime. */
+  /** Like `ban`, but only for the tokens with a `sid`. The duration is their lifetime; the nodes add a margin for clock skew. */
   readonly endLogin: (user: string, sid: string, duration: string) => Promise<Kicked>;
   /** Lists up to 1,000 users whose names sort after a name. */
   readonly members: (group: string, after?: string) => Promise<Members>;

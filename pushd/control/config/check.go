@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/pushfleet/pushfleet/internal/configitem"
 	"github.com/pushfleet/pushfleet/internal/knob"
@@ -19,8 +18,7 @@ import (
 )
 
 const (
-	loopsMax     = 256             // push.LoopMax + 1, the loop part of a handle
-	leewayMax    = 5 * time.Minute // more would make exp meaningless
+	loopsMax     = 256 // push.LoopMax + 1, the loop part of a handle
 	publicAdvice = "set --auth jwt with a key (pushd --help), or listen on 127.0.0.1 behind a proxy that authenticates clients"
 )
 
@@ -95,8 +93,8 @@ func (c *Config) checkNode(add settings.Adder) {
 	settings.CheckName(add, "node_name", c.NodeName)
 	settings.CheckSocket(add, "admin_socket", c.AdminSocket)
 	settings.CheckPath(add, "state_dir", c.StateDir)
-	if c.JWT.Leeway < 0 || c.JWT.Leeway > leewayMax {
-		add("auth.jwt.leeway", "%s is outside the range 0s to %s", c.JWT.Leeway, leewayMax)
+	if c.JWT.Leeway < 0 || c.JWT.Leeway > auth.LeewayMax {
+		add("auth.jwt.leeway", "%s is outside the range 0s to %s", c.JWT.Leeway, auth.LeewayMax)
 	}
 }
 

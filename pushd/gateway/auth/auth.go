@@ -93,6 +93,9 @@ var checkUserForm = regexp.MustCompile(`^` + push.CheckUser + `[0-9a-f]{16}$`)
 // isReserved reports whether the node would treat a user as a check, which gets no broadcasts and is not counted.
 func isReserved(user string) bool { return strings.HasPrefix(user, push.CheckUser) }
 
+// LeewayMax limits JWTOptions.Leeway. More would make exp meaningless.
+const LeewayMax = 5 * time.Minute
+
 // Code is why a token was refused, one stable word that also goes to the
 // client and the metrics.
 type Code string
