@@ -48,9 +48,14 @@ func (s *Logins) Login(slot uint32, c *conn.Conn, cmd *protocol.Command) (lost p
 		lost, err = s.loginWithToken(slot, c, cmd)
 	}
 	if err == nil && s.members.LoginEnded(slot, c) { // the ban came before the user had this connection
-		s.out.End(slot, output.Graceful, push.CloseKicked, router.ErrLoginEnded.Error())
+		s.closeEnded(slot)
 	}
 	return lost, err
+}
+
+// closeEnded closes a connection whose login the back end has ended.
+func (s *Logins) closeEnded(slot uint32) {
+	s.out.End(slot, output.Graceful, push.CloseKicked, router.ErrLoginEnded.Error())
 }
 
 func (s *Logins) addUser(slot uint32, c *conn.Conn, user, info string) error {
@@ -91,7 +96,12 @@ func (s *Logins) loginWithToken(slot uint32, c *conn.Conn, cmd *protocol.Command
 		return lost, err
 	}
 	user := id.Users[0]
+	grants := s.members.grantsOf(slot, c)
+	renews := func(g grant) bool { return g.subject == id.Users[0] }
 	if s.node.Router.Orders.LoginEnded(user, id.Login) {
+		if slices.ContainsFunc(grants, renews) { // the ban misses a connection whose earlier token has no known sid
+			s.closeEnded(slot)
+		}
 		return lost, router.ErrLoginEnded
 	}
 	if cmd.User != "" {
@@ -103,7 +113,6 @@ func (s *Logins) loginWithToken(slot uint32, c *conn.Conn, cmd *protocol.Command
 	if c.Is(conn.FlagsTee) {
 		s.tee.Login(slot, c, cmd.Ref, []string{user})
 	}
-	grants := s.members.grantsOf(slot, c)
 	info := ""
 	if user == id.Users[0] {
 		info = id.Info
@@ -117,7 +126,7 @@ func (s *Logins) loginWithToken(slot uint32, c *conn.Conn, cmd *protocol.Command
 	}
 	grants = withoutUsers(grants, user)
 	fresh := s.members.newGrant(id, []string{user})
-	at := slices.IndexFunc(grants, func(g grant) bool { return g.subject == fresh.subject })
+	at := slices.IndexFunc(grants, renews)
 	if at < 0 {
 		idle := slices.ContainsFunc(grants, func(g grant) bool { return len(g.users) == 0 && g.subject != user })
 		return s.apply(slot, c, append(grants, fresh), nil, idle), nil

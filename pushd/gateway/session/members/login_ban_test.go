@@ -1,12 +1,14 @@
 package members_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/sessiontest"
+	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 )
 
 func TestLoginBanClosesOnlyThatLogin(t *testing.T) {
@@ -42,7 +44,7 @@ func TestLoginBanClosesOnlyThatLogin(t *testing.T) {
 				t.Errorf("connection %v: closed %v, want %v", c.h, closed, want)
 			}
 			if !closed {
-				c.command("login", "token", "ann sid=a", "login")
+				c.command("bind", "group", "sport", "")
 			}
 		}
 		for _, p := range sessiontest.Protos {
@@ -51,4 +53,29 @@ func TestLoginBanClosesOnlyThatLogin(t *testing.T) {
 			c.Response(403)
 		}
 	})
+}
+
+func TestRenewalWithAnEndedLoginClosesTheConnection(t *testing.T) {
+	r := sessiontest.TokenRig(t)
+	inherited := newHolder(r, "ann sid=a", func(c *handover.Conn) { c.SID = 0 }) // as 0.4.0 hands it over
+	inherited.restore()
+	second := newHolder(r, "bob", nil)
+	second.login("ann")
+	other := newHolder(r, "bob sid=a", nil)
+	ban := router.LoginBan("ann", push.LoginOf("a"))
+	ban.Left = time.Hour
+	if err := r.Node.Router.Orders.Give(&ban); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []*holder{inherited, second} {
+		c.command("bind", "group", "news", "")
+		c.Say(`{"type":"login","token":"ann sid=a"}`)
+		f, err := c.TryRead()
+		if err == nil || !strings.Contains(err.Error(), "4001 kicked") {
+			t.Errorf("got %v and %v, want close code 4001", f, err)
+		}
+	}
+	other.command("login", "token", "ann sid=a", "login") // a further user, not a renewal
+	other.command("bind", "group", "news", "")
+	other.has("bob", "news")
 }
