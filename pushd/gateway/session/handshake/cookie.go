@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 )
 
@@ -15,11 +16,15 @@ func (h *Handshakes) useCookie(r *wire.Request) *wire.HTTPError {
 		return nil
 	}
 	token := r.Cookie(h.node.TokenCookie)
-	if token != "" && !slices.ContainsFunc(r.PageOrigins(), h.node.AllowOrigins.Names) {
+	if token == "" {
+		return &wire.HTTPError{Status: http.StatusUnauthorized, Code: string(auth.CodeMalformed),
+			Message: fmt.Sprintf("no token: the cookie %q is missing or empty: log in, or check the cookie's Domain, Path and SameSite", h.node.TokenCookie)}
+	}
+	if !slices.ContainsFunc(r.PageOrigins(), h.node.AllowOrigins.Names) {
 		return &wire.HTTPError{Status: http.StatusForbidden, Code: foreignPage.Code, Message: "the token cookie is refused, because " + whyForeign(r)}
 	}
 	r.Token = token
-	r.FromCookie = token != ""
+	r.FromCookie = true
 	return nil
 }
 

@@ -28,3 +28,16 @@ func TestRefusedCookieNamesTheCause(t *testing.T) {
 	f("Sec-Fetch-Site: same-origin", `the Host header "push.example"`)
 	f("Sec-Fetch-Site: cross-site", "neither Origin nor")
 }
+
+func TestMissingCookieIsNamed(t *testing.T) {
+	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Verifier, s.TokenCookie = sessiontest.Tokens{}, "push" })
+	for _, header := range []string{"Accept: */*", "Cookie: other=u", "Cookie: push="} {
+		c := r.Raw()
+		c.Send(sessiontest.Request(push.ProtoStream, "", header))
+		var body sessiontest.Frame
+		err := json.NewDecoder(c.Response(401).Body).Decode(&body)
+		if err != nil || body.Str("code") != "malformed" || !strings.Contains(body.Str("error"), `the cookie "push" is missing`) {
+			t.Errorf("%s: got %v, %v, want the name of the cookie", header, body, err)
+		}
+	}
+}
