@@ -45,6 +45,10 @@ func parseClaimMapping(entries []string) (claimMapping, error) {
 		if otherPathSyntax.MatchString(path) {
 			return nil, fmt.Errorf("auth.jwt.claims: invalid entry %q: join the names of nested claims with dots, without quotes or escapes, as in binds=app_metadata.channels", entry)
 		}
+		beforeHash, _, hasHash := strings.Cut(path, "#")
+		if hasHash && !strings.Contains(beforeHash, "://") {
+			return nil, fmt.Errorf("auth.jwt.claims: invalid entry %q: remove the comment; a claim's name may contain # only if it is a URL", entry)
+		}
 		mapping[name] = path
 	}
 	return mapping, nil

@@ -75,3 +75,18 @@ func TestSeveralMappingsInOneEntry(t *testing.T) {
 	f("refused", "binds=app.channels;roles")
 	f("refused", "binds=app.channels&groups=")
 }
+
+func TestOnlyAURLClaimMayContainAHash(t *testing.T) {
+	for path, accepted := range map[string]bool{
+		"app.channels#rooms":            false,
+		"app.channels#":                 false,
+		"#rooms":                        false,
+		"channels#https://wiki.example": false,
+		"https://a.example/push#rooms":  true,
+	} {
+		_, err := parseClaimMapping([]string{"binds=" + path})
+		if (err == nil) != accepted {
+			t.Errorf("binds=%s: got %v, want accepted = %v", path, err, accepted)
+		}
+	}
+}
