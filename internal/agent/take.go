@@ -240,6 +240,10 @@ func (a *Agent) apply(set map[string]target) error {
 			a.changes = append(a.changes, c)
 			said = append(said, c.Name+" "+c.Old+" → "+c.New)
 		}
+		if c.Old != c.New && knob.HasStoredComment(c.New) {
+			a.cfg.Log.Warn("a list seems to contain a comment, whose words count as entries; set the knob again without the comment",
+				"knob", c.Name, "value", c.New)
+		}
 	}
 	if len(said) > 0 {
 		a.cfg.Log.Info("knobs changed", "revision", a.book.revision, "knobs", shortList(said))

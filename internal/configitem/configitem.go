@@ -118,7 +118,7 @@ func Check(name string, content []byte) ([]byte, error) {
 	case name == TokenSecret:
 		err = textfile.CheckNewSecret(text)
 	case name == Allow, name == Deny:
-		err = netlist.CheckSemicolons(text)
+		err = netlist.CheckNew(text)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)

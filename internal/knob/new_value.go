@@ -5,21 +5,33 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/pushfleet/pushfleet/internal/netlist"
+)
+
+const (
+	// mark matches a punctuation mark other than the comma and the wildcard *.
+	mark = `(?:[^\PP,*]|[$+<=>^|~])`
+	// punctuation matches a word that consists only of punctuation, such as ; or -- or /*.
+	punctuation = `\**` + mark + `(?:\*|` + mark + `)*`
 )
 
 var (
 	// commentForm matches from the start of a comment to the end of the text.
 	commentForm = regexp.MustCompile(`(?s)` +
 		`(?:^|,)\s*((?:#+|//+)\s*(?:,.*)?$)` + // a marker that is a whole entry
-		`|[^\s,]\s+((?:#|//).*)` + // a marker after a blank, with no comma before it
+		`|(?:^|[\s,])(` + punctuation + `\s+[^\s,].*)` + // punctuation that only blanks separate from the next word
+		`|(;[^\s,]*\s+[^\s,=]+(?:[\s,].*)?$)` + // a ; whose word is followed by another, unless that is NAME=VALUE
+		`|[^\s,]\s+((?:#|//|;).*)` + // a marker after a blank, with no comma before it
 		`|(?:^|[^:/])((?:#|//)[^\s,]*\s+[^\s,].*)` + // a marker whose word is followed by another, with no comma between
 		`|[:/](#[^\s,]*\s+[^\s,].*)`) // the same after : or /, where // belongs to a URL
-	spacedEquals = regexp.MustCompile(`\s+=`)
+	punctuationEntry = regexp.MustCompile(`(?:^|,)` + punctuation + `,`)
+	spacedEquals     = regexp.MustCompile(`\s+=`)
 )
 
-// FindComment returns the part of a list that looks like a comment, or "". A # or // belongs to a name if commas
-// separate that name from its neighbours, as in "#a, #b". The marker need not begin a word, because systemd turns
-// VARIABLE="a" # b into "a# b".
+// FindComment returns the part of a list that looks like a comment, or "". Punctuation belongs to a name if commas
+// separate that name from its neighbours, as in "#a, #b". The markers #, // and ; need not be words of their own,
+// because systemd turns VARIABLE="a" # b into "a# b".
 func FindComment(list string) string {
 	m := commentForm.FindStringSubmatch(list)
 	if m == nil {
@@ -28,23 +40,29 @@ func FindComment(list string) string {
 	return strings.Join(m[1:], "")
 }
 
-// CheckComment returns an error if a list contains a comment. The error is a predicate whose subject is the list.
-func CheckComment(list string) error {
-	comment := FindComment(list)
-	if comment == "" {
-		return nil
+// HasStoredComment reports whether a stored list seems to contain the words of a comment, as in "news,#,not,staff".
+// Releases up to 0.4.0 accepted comments, and stored commas in place of their blanks.
+func HasStoredComment(list string) bool { return punctuationEntry.MatchString(list) }
+
+// CheckNewList returns an error if a list contains a comment, or a network that would be misread. The error is a
+// predicate whose subject is the list.
+func CheckNewList(list string) error {
+	if comment := FindComment(list); comment != "" {
+		return fmt.Errorf("contains the comment %.200q: remove it, or separate the entries with commas if they are names", comment)
 	}
-	return fmt.Errorf("contains the comment %.200q: remove it, or separate the entries with commas if they are names", comment)
+	for _, item := range listItems(list) {
+		if err := netlist.CheckMapped(item); err != nil {
+			return fmt.Errorf("contains %q, which %w", item, err)
+		}
+	}
+	return nil
 }
 
-// CheckNewValue refuses a text that contains a comment, or an assignment to one of the known knobs. It is for new
+// CheckNewValue refuses an assignment to one of the known knobs, and whatever CheckNewList refuses. It is for new
 // values only, because a stored value must keep working.
 func CheckNewValue(knob, text string, known []string) error {
 	invalid := func(reason string) error {
 		return &Error{CodeSyntax, knob, fmt.Sprintf("%s: %.200q %s", BothNames(knob), text, reason)}
-	}
-	if err := CheckComment(text); err != nil {
-		return invalid(err.Error())
 	}
 	known = WithCurrentNames(known)
 	for _, item := range listItems(spacedEquals.ReplaceAllString(text, "=")) {
@@ -54,6 +72,9 @@ func CheckNewValue(knob, text string, known []string) error {
 		if assigns && slices.ContainsFunc(known, resembles) {
 			return invalid("contains the knob " + name + ": set each knob separately, or separate knobs with semicolons in a variable")
 		}
+	}
+	if err := CheckNewList(text); err != nil {
+		return invalid(err.Error())
 	}
 	return nil
 }

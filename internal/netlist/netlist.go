@@ -26,6 +26,16 @@ func ParseNetwork(text string) (netip.Prefix, error) {
 	return p, nil
 }
 
+// CheckMapped refuses an IPv4-mapped network with an IPv4 prefix length: ::ffff:10.0.0.0/8 means ::/8. ParseNetwork
+// accepts it, because stored lists must keep working. The error follows the text in a sentence.
+func CheckMapped(text string) error {
+	p, err := netip.ParsePrefix(text)
+	if err == nil && p.Addr().Is4In6() && p.Bits() < 96 {
+		return errors.New("is an IPv4-mapped network with a prefix shorter than 96 bits: write it in IPv4 form, such as 10.0.0.0/8")
+	}
+	return nil
+}
+
 // List is a sorted list of networks that do not overlap.
 type List []netip.Prefix
 
@@ -60,11 +70,17 @@ func Parse(text []byte) (List, error) {
 
 func isSeparator(c rune) bool { return c == ',' || c == ';' || unicode.IsSpace(c) }
 
-// CheckSemicolons refuses a semicolon between two networks, after which Parse ignores the second network.
-func CheckSemicolons(text []byte) error {
+// CheckNew refuses what Parse would misread in a new list: a semicolon between two networks, after which Parse ignores
+// the second network, and whatever CheckMapped refuses.
+func CheckNew(text []byte) error {
 	for i, line := range strings.Split(string(text), "\n") {
 		line, _, _ = strings.Cut(line, "#")
 		entries, comment, _ := strings.Cut(line, ";")
+		for entry := range strings.FieldsFuncSeq(entries, isSeparator) {
+			if err := CheckMapped(entry); err != nil {
+				return fmt.Errorf("the entry on line %d %w", i+1, err)
+			}
+		}
 		words := strings.FieldsFunc(comment, isSeparator)
 		if strings.TrimSpace(entries) == "" || len(words) == 0 {
 			continue

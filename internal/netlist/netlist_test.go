@@ -36,3 +36,19 @@ func TestContainsAgreesWithASearchOfAllNetworks(t *testing.T) {
 		}
 	}
 }
+
+func TestShortMappedNetworkIsRefusedOnlyInANewList(t *testing.T) {
+	for text, accepted := range map[string]bool{
+		"::1\n::ffff:10.0.0.0/8":             false,
+		"::ffff:10.0.0.0/95":                 false,
+		"::ffff:0.0.0.0/96, ::/8":            true,
+		"10.0.0.0/8 ; was ::ffff:10.0.0.0/8": true,
+	} {
+		if err := CheckNew([]byte(text)); (err == nil) != accepted {
+			t.Errorf("%q: got %v, want accepted = %v", text, err, accepted)
+		}
+		if _, err := Parse([]byte(text)); err != nil {
+			t.Errorf("%q as a stored list: %v", text, err)
+		}
+	}
+}

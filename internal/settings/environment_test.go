@@ -3,6 +3,7 @@ package settings
 import (
 	"fmt"
 	"io/fs"
+	"net/netip"
 	"strings"
 	"testing"
 )
@@ -44,7 +45,7 @@ func TestCommentsInVariables(t *testing.T) {
 	f("OVEN_TRAYS=2 # small", "refused", `trays: "2 # small"`)
 	f("OVEN_MODE=grill# hot", "refused", `mode.main: "grill# hot"`)
 	f("OVEN_RACKS=top # not bottom", "refused", `racks: contains the comment "# not bottom"`)
-	for _, list := range []string{"\"top\"\t#bottom", "top # first\nbottom", "top# not bottom", "top#not bottom", "# not bottom", "top // was a,b"} {
+	for _, list := range []string{"\"top\"\t#bottom", "top # first\nbottom", "top# not bottom", "top#not bottom", "# not bottom", "top // was a,b", "top ; not bottom", "top -- not bottom"} {
 		f("OVEN_RACKS="+list, "refused", "(from env OVEN_RACKS)")
 	}
 }
@@ -104,4 +105,31 @@ func TestUnknownVariables(t *testing.T) {
 	f(true, "", "OVEN_CONFIG=", "OVEN_RAKCS=", "OVENS=2", "HOME=/root")
 	f(true, "", "OVEN_SERVICE_HOST=10.0.0.1", "OVEN_SERVICE_PORT=80", "OVEN_SERVICE_PORT_HTTP=80", "OVEN_PORT=tcp://10.0.0.1:80",
 		"OVEN_DOOR_PORT=tcp://10.0.0.2:80", "OVEN_PORT_80_TCP=tcp://10.0.0.1:80", "OVEN_PORT_80_TCP_ADDR=10.0.0.1")
+}
+
+func TestShortMappedNetworkIsRefusedUnlessStored(t *testing.T) {
+	const network = "::ffff:10.0.0.0/8"
+	p := Program[[]netip.Prefix]{Name: "oven",
+		Default: func(func(string) string) []netip.Prefix { return nil },
+		Sources: func(*[]netip.Prefix) Sources { return Sources{} },
+		Check:   func(*[]netip.Prefix, func(string) ([]byte, error)) Problems { return nil },
+		Keys:    []Key[[]netip.Prefix]{{Name: "trusted", Flag: "trusted", Value: Prefixes(func(c *[]netip.Prefix) *[]netip.Prefix { return c })}}}
+	document := []byte(`trusted = ["` + network + `"]`)
+	f := func(refused bool, args ...string) {
+		t.Helper()
+		_, err := p.Load(args, func(string) string { return "" }, func(path string) ([]byte, error) {
+			if path != "oven.toml" {
+				return nil, fs.ErrNotExist
+			}
+			return document, nil
+		})
+		if (err != nil) != refused || refused && !strings.Contains(err.Error(), "IPv4-mapped") {
+			t.Errorf("%q: got %v, want refused = %v", args, err, refused)
+		}
+	}
+	f(true, "--trusted", network)
+	f(true, "--config", "oven.toml")
+	f(false, "--trusted", "::ffff:10.0.0.0/104")
+	p.Overlay = func(*[]netip.Prefix, func(string) ([]byte, error)) ([]byte, string) { return document, "keepers" }
+	f(false)
 }

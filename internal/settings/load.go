@@ -133,7 +133,7 @@ func (l *loader[C]) flags(given map[string][]string) {
 func (l *loader[C]) splitAndSet(k *Key[C], texts []string, source string) {
 	var entries []string
 	for _, text := range texts {
-		if err := k.Value.checkComment(text); err != nil {
+		if err := k.Value.checkList(text); err != nil {
 			l.problem(k.Name, err.Error(), source)
 			return
 		}
@@ -273,15 +273,16 @@ func (l *loader[C]) file(path string, optional bool) {
 		}
 		l.leaf(name, v, fmt.Sprintf("%s:%d", path, lines[name]))
 	}
-	l.checkFileLists()
+	l.checkFileLists(leaves)
 }
 
-// checkFileLists refuses comments in the lists that the file has set. Quotes delimit an entry there, so its blanks
+// checkFileLists checks the lists of a file as they were written. Quotes delimit an entry there, so its blanks
 // separate nothing: "/disk #2/cert.pem" is one path.
-func (l *loader[C]) checkFileLists() {
+func (l *loader[C]) checkFileLists(leaves map[string]any) {
 	for _, k := range l.Keys {
-		words := k.Value.split(k.Value.get(&l.cfg))
-		if err := k.Value.checkComment(strings.Join(words, ",")); err != nil {
+		texts, _ := textsOf(leaves[k.Name]) // leaf has reported a value of the wrong type
+		words := k.Value.split(strings.Join(texts, ","))
+		if err := k.Value.checkList(strings.Join(words, ",")); err != nil {
 			l.problem(k.Name, err.Error(), l.sources.Source(k.Name))
 		}
 	}

@@ -226,12 +226,12 @@ func (v *Value[C]) split(s string) []string {
 	return strings.FieldsFunc(s, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
 }
 
-// checkComment refuses a comment in a list. A single value is never searched for one.
-func (v *Value[C]) checkComment(text string) error {
+// checkList refuses a list that would be misread. A single value is never searched for a comment.
+func (v *Value[C]) checkList(text string) error {
 	if !v.list {
 		return nil
 	}
-	return knob.CheckComment(text)
+	return knob.CheckNewList(text)
 }
 
 // Within makes the keys of a C those of a D that holds one.
