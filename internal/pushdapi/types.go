@@ -103,7 +103,7 @@ func (d *Duration) UnmarshalJSON(b []byte) error {
 	}
 	v, err := quantity.APIDuration(s)
 	if err != nil {
-		return fmt.Errorf("%.40s is not a duration such as \"30s\" or a number of seconds", b)
+		return fmt.Errorf("%.40s is not a duration such as \"30s\" or a number of seconds without quotes", b)
 	}
 	*d = Duration(v)
 	return nil

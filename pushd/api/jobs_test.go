@@ -65,6 +65,7 @@ func TestJobs(t *testing.T) {
 	start(`,"users":[]`, 200, `"users":0,`)
 	start(`,"users":[1,2]`, 400, "has a number where a string in double quotes is expected")
 	start(`,"ttl":"soon"`, 400, "is not a duration such as")
+	start(`,"ttl":"3600"`, 400, "seconds without quotes")
 	start(`,"users":null`, 400, "specify a target")
 	start(`,"group":""`, 400, "specify a target")
 	start(`,"app":"shpo"`, 400, "no application")

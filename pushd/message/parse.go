@@ -232,7 +232,7 @@ func (m *Message) duration(sc *scanner, field string, most time.Duration, to *ti
 		*to = time.Duration(seconds * float64(time.Second))
 	}
 	if err != nil || *to < 0 || *to > most {
-		return BadField("%s %.40s is not valid: use a duration such as \"30s\" or a number of seconds, at most %v", field, sc.b[start:sc.i], most)
+		return BadField("%s %.40s is not valid: use a duration with a unit, such as \"30s\", or a number of seconds without quotes, at most %v", field, sc.b[start:sc.i], most)
 	}
 	return nil
 }

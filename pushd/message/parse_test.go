@@ -61,6 +61,7 @@ func TestParseRefuses(t *testing.T) {
 	f(`{"users":["a",7],"data":1}`, "bad_field", "array of strings")
 	f(`{"user":"u","class":"urgent","data":1}`, "bad_field", "urgent")
 	f(`{"user":"u","ttl":"soon","data":1}`, "bad_field", "soon")
+	f(`{"user":"u","ttl":"3600","data":1}`, "bad_field", "seconds without quotes")
 	f(`{"user":"u","ttl":-1,"data":1}`, "bad_field", "-1")
 	f(`{"user":"u","ttl":1e300,"data":1}`, "bad_field", "at most")
 	f(`{"user":"u","data":01}`, "bad_json", "byte 21")
