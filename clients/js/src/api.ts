@@ -3,7 +3,7 @@
 /**
  * - `connecting`: on the way, `open`: messages arrive,
  * - `waiting`: for the next attempt, which comes by itself,
- * - `closed`: for good, since the node has said so, there is no token, or the user has changed.
+ * - `closed`: for good, since the node has said so, there is no token or cookie, or the user has changed.
  */
 export type State = "connecting" | "open" | "waiting" | "closed";
 

@@ -95,17 +95,15 @@ export class Client implements Connection {
     this.#options = options;
     this.#socket = options.WebSocket ?? page.WebSocket;
     this.#acked = this.#pos = options.pos ?? "";
-    this.#inbox = new Inbox(this.#pos, !!options.concurrent, urgent => { this.#ackSoon(urgent); });
-    const ask: Ask = command => this.#ask(command);
-    const reconnect = (newToken?: boolean): void => { this.#reconnect(newToken); };
+    this.#inbox = new Inbox(this.#pos, !!options.concurrent, this.#ackSoon);
     this.#groups = new Groups(this.#inbox, options, {
-      ask: options.extend?.(ask, reconnect) ?? ask,
-      refresh: () => this.#refresh(),
-      reconnect,
+      ask: options.extend?.(this.#ask, this.#reconnect) ?? this.#ask,
+      refresh: this.#refresh,
+      reconnect: this.#reconnect,
       hasMissed: this.#hasMissed,
     });
     for (const sign of signs) page.addEventListener?.(sign, this.#sign, { signal: this.#life.signal });
-    this.#after(Timer.attempt, 0, () => this.#attempt()); // the caller has no connection yet
+    this.#after(Timer.attempt, 0, this.#attempt); // the caller has no connection yet
   }
 
   get pos(): string {
@@ -148,7 +146,7 @@ export class Client implements Connection {
     } else if (this.state === "open") {
       this.#probe();
     } else if (type === "online" || this.state === "waiting" && type !== "offline") {
-      this.#after(Timer.attempt, Math.random() * 1000, () => this.#attempt()); // others are woken too
+      this.#after(Timer.attempt, Math.random() * 1000, this.#attempt); // others are woken too
     }
   };
 
@@ -197,21 +195,21 @@ export class Client implements Connection {
   }
 
   /** Replaces the request, because its groups have changed. Calls in the same turn share the new request. */
-  #reconnect(newToken?: boolean): void {
+  readonly #reconnect = (newToken?: boolean): void => {
     if (this.state !== "open" && this.state !== "connecting") return;
     if (newToken) this.#token = undefined;
     this.#hangUp();
-    this.#after(Timer.attempt, 0, () => this.#attempt());
+    this.#after(Timer.attempt, 0, this.#attempt);
     this.#set("connecting");
-  }
+  };
 
-  async #attempt(): Promise<void> {
+  readonly #attempt = async (): Promise<void> => {
     this.#hangUp();
     const { signal } = this.#line = new AbortController();
     this.#set("connecting");
     if (this.state === "closed") return; // by the handler
     // The longer it has failed, the more others wait for the same node.
-    this.#after(Timer.attempt, 10_000 + backoffMs(this.#tries), () => { this.#timedOut(); });
+    this.#after(Timer.attempt, 10_000 + backoffMs(this.#tries), this.#timedOut);
     try {
       this.#byRequest = false; // a slow token says nothing about streams
       this.#fresh = false;
@@ -222,15 +220,15 @@ export class Client implements Connection {
       this.#token = undefined; // it may be what no line takes
       this.#lost(1006, String(error));
     }
-  }
+  };
 
   /** A proxy may be buffering a stream that times out, so a poll follows at once. */
-  #timedOut(): void {
+  readonly #timedOut = (): void => {
     const stream = this.#byRequest && !this.#buffered, shut = this.#shut;
     if (this.#byRequest) this.#buffered = stream || this.#polled;
     this.#lost(1006, "timed out", stream ? 0 : undefined);
     if (stream) this.#shut = shut;
-  }
+  };
 
   /** Gets a new token or cookie; false if there is none or it comes too late. */
   async #renew(signal: AbortSignal): Promise<boolean> {
@@ -238,7 +236,7 @@ export class Client implements Connection {
     const loggedIn = this.#options.token ? token : await this.#options.refreshCookie?.(signal) !== false;
     if (signal.aborted) return false;
     if (!loggedIn) {
-      this.#end({ reason: "no token" });
+      this.#end({ reason: this.#options.token ? "no token" : "no cookie" });
       return false;
     }
     if (/^\s*</.test(token)) throw new Error("the token function returned HTML: check the response of your token endpoint");
@@ -297,9 +295,7 @@ export class Client implements Connection {
     const network = page.navigator?.connection?.type ?? "other";
     // A position acknowledges the messages before it, so say when handlers have not finished them.
     const own = { resume: 1, ping: "text", network, last: this.#pos, ...this.pos !== this.#pos && { ack: 0 }, ...poll && { poll } };
-    const more = this.#groups.parameters(this.#byRequest, name => this.#options.defers?.(name));
-    if (this.#byRequest && more.length) more.push("reasons=1");
-    if (more.length && !this.#groups.wantsPresence()) more.push("gaps=lost");
+    const more = this.#groups.parameters(this.#byRequest);
     if (!this.#options.onMessage) more.push("tries=0"); // messages that reach no handler must not be parked
     return this.#url(own, more);
   }
@@ -391,14 +387,14 @@ export class Client implements Connection {
     }
   }
 
-  #ackSoon(urgent: boolean): void {
+  readonly #ackSoon = (urgent: boolean): void => {
     if (urgent && this.#send) this.#ack();
     if (!this.#opened || this.pos === this.#acked || !coversStore(this.pos) || this.#timers.has(Timer.ack)) return;
     this.#after(Timer.ack, ackMs, () => {
       this.#stop(Timer.ack);
       this.#ack();
     });
-  }
+  };
 
   /** Makes a request in place of a command, and resolves like `#ask`. The request outlives the page. */
   async #askByRequest(parameters: Record<string, string | number>): Promise<Frame> {
@@ -443,7 +439,7 @@ export class Client implements Connection {
   }
 
   /** Logs in with a new token, which may have more rights. Callers at the same time share the token. */
-  async #refresh(): Promise<boolean> {
+  readonly #refresh = async (): Promise<boolean> => {
     if (!this.#options.token) return false;
     await (this.#refreshing ??= new Promise<void>(resolve => {
       const done = this.#await(++this.#commands, () => { resolve(); });
@@ -451,7 +447,7 @@ export class Client implements Connection {
       void this.#login().then(done);
     }).then(() => { this.#refreshing = undefined; }));
     return true;
-  }
+  };
 
   async #login(): Promise<void> {
     const { signal } = this.#line;
@@ -474,7 +470,7 @@ export class Client implements Connection {
   }
 
   /** Sends a command. Always resolves: with the node's answer, or with an error of the client. */
-  #ask(command: object): Promise<Frame> {
+  readonly #ask: Ask = command => {
     return new Promise(resolve => {
       if (!this.#opened || !this.#send) {
         resolve(unsent(this.#opened ? "no_websocket" : "no_connection"));
@@ -488,7 +484,7 @@ export class Client implements Connection {
         resolve({ code: "bad_json", message: String(error) });
       }
     });
-  }
+  };
 
   /** Calls f with the answer to a command, or when the connection ends. Returns a function that ends the wait. */
   #await(ref: number, f: (answer: Frame) => void): () => void {
@@ -497,7 +493,7 @@ export class Client implements Connection {
       f(answer);
     };
     this.#answers.set(ref, done);
-    return () => { done(); };
+    return done;
   }
 
   /** The line has ended: comes back after a while, unless the node says not to. */
@@ -513,6 +509,8 @@ export class Client implements Connection {
       this.#urls.shift();
     }
     if (code === 4000 && early(reason)) code = 1006;
+    // A browser deletes a cookie at its Max-Age, so a client that has had a hello takes a missing cookie for an expired one.
+    if (code === 4000 && reason.startsWith("malformed") && !this.#options.token && this.#pingMs) code = 4201;
     const refused = this.#token !== undefined && (code === 4000 || code === 4201);
     if (refused) this.#token = undefined;
     if (refused && !this.#fresh) {
@@ -530,7 +528,7 @@ export class Client implements Connection {
     if (code >= 4100 && code < 4200) this.#tries = Math.max(this.#tries, 3);
     const offline = page.navigator?.onLine === false && offlineMs;
     const retryMs = Math.round(pause ?? (offline || Math.random() * backoffMs(++this.#tries)));
-    this.#after(Timer.attempt, retryMs, () => this.#attempt());
+    this.#after(Timer.attempt, retryMs, this.#attempt);
     this.#set("waiting", { code, reason, retryMs });
   }
 

@@ -1,7 +1,7 @@
 import { failure } from "./errors.js";
 import { isCurrent, type Audience, type Inbox, type Listener } from "./inbox.js";
 import type { Subscription, SubscriptionOptions } from "./api.js";
-import type { Ask, Filling, Frame } from "./lines.js";
+import type { Ask, Extension, Filling, Frame } from "./lines.js";
 import { coversStore, missedAfter } from "./position.js";
 
 const groupsMax = 64; // in one request
@@ -46,18 +46,20 @@ interface Link {
 /** The groups that the application wants to be in, whatever happens to the connection, and their listeners. */
 export class Groups {
   readonly #groups = new Map<string, Group>();
-  readonly #removed = new Map<string, Group>(); // they return with their next message, if a back end adds the user again
+  readonly #removed = new Map<string, Group>(); // they return with a gap and their next message, if a back end adds the user again
   readonly #inbox: Inbox;
   readonly #own: Listener; // of the connection
   readonly #link: Link;
+  readonly #rooms: Extension;
   #requested: Group[] = []; // by the current request, in its order
   readonly #unheld = new Set<string>(); // groups whose messages have arrived without a subscription
   #closed = false;
 
-  constructor(inbox: Inbox, handlers: SubscriptionOptions, link: Link) {
+  constructor(inbox: Inbox, handlers: SubscriptionOptions & Extension, link: Link) {
     this.#inbox = inbox;
     this.#own = { handlers, jobs: [], retries: new Set() };
     this.#link = link;
+    this.#rooms = handlers;
   }
 
   bind(name: string): Promise<void> {
@@ -98,14 +100,14 @@ export class Groups {
     };
   }
 
-  /** Returns the `subscribe` parameters of a new request. A WebSocket joins groups without a position by `bind`. */
-  parameters(byRequest: boolean, defers: (name: string) => boolean | undefined): string[] {
+  /** Returns the parameters of a new request that concern groups. A WebSocket joins groups without a position by `bind`. */
+  parameters(byRequest: boolean): string[] {
     const list: string[] = [];
     this.#requested = [];
     this.#unheld.clear();
     for (const group of this.#groups.values()) {
       group.offered = byRequest;
-      group.deferred = byRequest && defers(group.name);
+      group.deferred = byRequest && this.#rooms.defers?.(group.name);
       if (group.deferred) {
         group.owesGap ||= group.joined ?? !!group.received; // the connection's position passes its stored messages
         continue;
@@ -118,13 +120,12 @@ export class Groups {
       list.push(parameter);
       this.#requested.push(group);
     }
-    if (list.length && this.#requested.every(isJoining)) list.push("joining=1");
+    if (!list.length) return list;
+    if (this.#requested.every(isJoining)) list.push("joining=1");
+    if (byRequest) list.push("reasons=1");
+    // Only onPresence needs a gap for missed join and leave frames.
+    if (!this.#everybody().some(listener => listener.handlers?.onPresence)) list.push("gaps=lost");
     return list;
-  }
-
-  /** Reports whether a handler needs a gap for the join and leave frames that it has missed. */
-  wantsPresence(): boolean {
-    return this.#everybody().some(listener => listener.handlers?.onPresence);
   }
 
   /** Acts on a `hello`: joins the groups that the request has not joined, and reports those that it has not resumed. */
@@ -141,7 +142,7 @@ export class Groups {
       }
       if (joined) this.#settle(group, {});
       else if (joined === 0 && group.offered) this.#settle(group, { code: "group", reason, message: `the node refused the group (${reason}); see onError for the cause` });
-      else if (!this.#needsToken(group)) joins.push(this.#join(group));
+      else if (!this.#rooms.needsToken?.(group.name)) joins.push(this.#join(group));
       else { // a subscription token can take any time, so this group gets a gap of its own
         together.delete(group);
         void this.#reportMissed([this.#join(group)], [group]);
@@ -156,6 +157,8 @@ export class Groups {
     if (removed && !frame.type) {
       this.#removed.delete(name);
       this.#groups.set(name, removed);
+      removed.owesGap = false;
+      this.#gap("groups", [removed]);
     }
     const group = this.#groups.get(name);
     if (frame.type === "gap" && name) {
@@ -196,10 +199,6 @@ export class Groups {
     return this.#groups.get(name) ?? { name, holders: new Set(), waiting: [], received: "", handed: "", owesGap: false };
   }
 
-  #needsToken(group: Group): boolean {
-    return [...group.holders].some(holder => holder !== this.#own && (holder.handlers as { token?: unknown } | undefined)?.token);
-  }
-
   #wanted(group: Group): boolean {
     return !this.#closed && this.#groups.get(group.name) === group;
   }
@@ -223,7 +222,7 @@ export class Groups {
   #release(group: Group, holder: Listener): void {
     group.holders.delete(holder);
     if (group.holders.size) return;
-    if (group.removed) this.#removed.delete(group.name);
+    if (this.#removed.get(group.name) === group) this.#removed.delete(group.name);
     if (!this.#wanted(group)) return;
     finish(group);
     this.#groups.delete(group.name);

@@ -53,6 +53,8 @@ export interface Extension {
   extend?(ask: Ask, reconnect: () => void): Ask;
   /** Reports whether a request without WebSocket must leave a group out for now. */
   defers?(group: string): boolean;
+  /** Reports whether a join of a group waits for a subscription token. */
+  needsToken?(group: string): boolean;
 }
 
 /** The subscription option through which `pushfleet/rooms` extends the core. It is not public. */

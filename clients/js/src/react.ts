@@ -34,7 +34,7 @@ export function useConnection(url: string | null, options: Partial<Options> = {}
   const hasToken = !!options.token || !!options.refreshCookie;
   // Before the first login, each render asks whether there is a token now.
   useEffect(() => {
-    if (opened.current || status?.why?.reason !== "no token") return undefined;
+    if (opened.current || !["no token", "no cookie"].includes(status?.why?.reason ?? "")) return undefined;
     const render = new AbortController();
     isLoggedIn(latest.current, render.signal).then(loggedIn => {
       if (loggedIn && !render.signal.aborted) setLogins(logins + 1);

@@ -281,6 +281,7 @@ export function connect(url: string, options: Partial<Options> = {}): RoomConnec
     },
     onFrame: rooms.frame,
     defers: name => !!rooms.groups.get(name)?.deferred,
+    needsToken: name => [...rooms.groups.get(name)?.subscribers ?? []].some(({ options }) => !!options.token),
     extend(ask, reconnect) {
       rooms.reconnect = reconnect;
       rooms.ask = ask;

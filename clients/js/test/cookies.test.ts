@@ -35,12 +35,32 @@ test("a cookie is refreshed before the first attempt and after a refusal, but no
   assert.equal(w.push.state, "closed");
 }));
 
+test("a missing cookie counts as expired, but only after a connection and without a token function", async () => {
+  const f = (options: Partial<Options>, connected: boolean, want: string): Promise<void> => inWorld(async w => {
+    await w.connect(options).clock.pass(0);
+    if (connected) w.socket.hello();
+    for (let refusals = 0; refusals < 3 && w.push.state !== "closed"; refusals++) {
+      w.socket.end(4201, "expired");
+      await w.next();
+      w.socket.say({ type: "error", code: "malformed", message: "no token" });
+      w.socket.end(4000, "auth");
+      if (want === "open") await w.next();
+    }
+    w.socket.hello();
+    assert.equal(w.push.state, want);
+  })();
+  await f({}, true, "open");
+  await f({ refreshCookie: () => true }, true, "open");
+  await f({}, false, "closed");
+  await f({ token: () => "t" }, true, "closed");
+});
+
 test("a failed refresh is retried, and false ends the connection", inWorld(async w => {
   let refreshes = 0;
   await w.connect({ refreshCookie: () => refreshes++ ? false : Promise.reject(new Error("502")) }).clock.pass(0);
   assert.deepEqual([w.push.state, w.why?.reason], ["waiting", "Error: 502"]);
   await w.clock.pass(1000);
-  assert.deepEqual([w.push.state, w.why?.reason, w.sockets.length], ["closed", "no token", 0]);
+  assert.deepEqual([w.push.state, w.why?.reason, w.sockets.length], ["closed", "no cookie", 0]);
 }));
 
 test("after a logout, that login's tab is closed and acknowledges nothing", needsNode, async t => {

@@ -45,3 +45,45 @@ test("groups are joined again, and what they were sent meanwhile is missing", in
   await answer(w, "b"); // the new token does not allow it
   assert.deepEqual(w.seen, ["groups", "forbidden", "groups"]);
 }));
+
+test("a removed subscription is not joined again, and continues only after a further gap", async () => {
+  for (const removal of ["online", "offline"]) await inWorld(async w => {
+    const seen: unknown[] = [];
+    const reconnect = async (): Promise<void> => {
+      w.socket.end();
+      await w.next();
+      w.socket.hello();
+    };
+    await w.connect().clock.pass(0);
+    w.socket.hello();
+    const room = w.push.subscribe("room", { onMessage: m => seen.push(m.data), onGap: gap => seen.push(gap.reason) });
+    await answer(w);
+    if (removal === "online") {
+      w.socket.say({ type: "gap", reason: "removed", group: "room" });
+    } else {
+      await reconnect();
+      w.socket.say({ type: "error", ref: w.socket.sent[0]?.["ref"], code: "group", reason: "removed" });
+    }
+    await reconnect();
+    assert.deepEqual([w.socket.query.getAll("subscribe"), await answer(w)], [[], []]);
+    w.socket.say({ group: "room", data: 1 }, { group: "room", gpos: "0000000000000002", data: 2 });
+    await settle();
+    assert.deepEqual([seen, room.pos], [["removed", "groups", 1, 2], "0000000000000002"], removal);
+  })();
+});
+
+test("closing a replaced subscription does not end the one that has replaced it", inWorld(async w => {
+  const seen: unknown[] = [], removed = { type: "gap", reason: "removed", group: "room" };
+  await w.connect().clock.pass(0);
+  w.socket.hello();
+  const replaced = w.push.subscribe("room", {});
+  await answer(w);
+  w.socket.say(removed);
+  w.push.subscribe("room", { onMessage: m => seen.push(m.data) });
+  await answer(w);
+  w.socket.say(removed);
+  replaced.close();
+  w.socket.say({ group: "room", data: 1 });
+  await settle();
+  assert.deepEqual(seen, [1]);
+}));

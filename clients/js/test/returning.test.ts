@@ -132,6 +132,18 @@ test("returning clients", { ...needsNode, concurrency: true }, async t => {
         push.subscribe("other", { pos: "0123456789abcdef", token: remove }); // the reconnect waits for the token
         await until("the removal", () => seen.includes("removed"));
       }),
+      t.test(`${transport}: a member that is added again gets a gap, and the history in order`, async t => {
+        const group = "room:again-" + transport, member = `groups/${group}/members/${group}`, seen: unknown[] = [];
+        await send({ group, class: "stored", data: 1 });
+        await open(t, group).subscribe(group, { ...into(seen), history: true }).ready;
+        await node.api("DELETE", member);
+        await until("the removal", () => seen.includes("removed"));
+        await send({ group, class: "stored", data: 2 });
+        await node.api("PUT", member);
+        await send({ group, class: "stored", data: 3 });
+        await until("the last line", () => seen.includes(3));
+        assert.deepEqual(seen, [1, "removed", "groups", 2, 3]);
+      }),
       t.test(`${transport}: a follower's first view gets the last value`, async t => {
         const group = "followed-" + transport, all: unknown[] = [], seen: unknown[] = [];
         await node.api("PUT", `users/${group}/groups/${group}`);

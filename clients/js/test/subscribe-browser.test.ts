@@ -84,6 +84,23 @@ test("subscriptions in a browser", { ...needsNode, ...needsBrowser }, async t =>
     await shows(tab, "open");
   });
 
+  await t.test("useConnection connects once refreshCookie finds a login", async t => {
+    const tab = await open(t, browser, `
+      import { useState } from "react";
+      import { createRoot } from "react-dom/client";
+      import { useConnection } from "pushfleet/react";
+      function App() {
+        const [loggedIn, login] = useState(false);
+        window.login = login;
+        const { state, why } = useConnection("http://${node.clients}/connect?user=cy", { refreshCookie: () => loggedIn });
+        return why?.reason ?? state;
+      }
+      createRoot(document.querySelector("main")).render(<App />);`, () => "");
+    await shows(tab, "no cookie");
+    await tab.evaluate("login(true)");
+    await shows(tab, "open");
+  });
+
   await t.test("hooks under StrictMode", async t => {
     const wire = await Wire.start(t, node.clients);
     const join = async (user: string): Promise<() => void> => {
