@@ -148,7 +148,7 @@ type Client struct {
 	recipient string    // the user of the messages so far
 	acked     string    // position up to which the node knows that messages were handled
 	groups    map[string]*group
-	removed   map[string]*group // by a back end; they return with their next message
+	removed   map[string]*group // by a back end; they return with a gap and their next message
 	unheld    map[string]bool   // groups whose messages have arrived without a subscription
 	ids       []string          // of the latest connections, the newest last
 	line      *line             // nil while there is none

@@ -285,6 +285,14 @@ func (c *Client) setAside(g *group) {
 	g.received = "" // a replay from this position would include the time outside the group
 }
 
+// restore undoes setAside, and queues a gap for the messages since the removal. The caller holds c.mu.
+func (c *Client) restore(g *group) {
+	delete(c.removed, g.name)
+	c.groups[g.name] = g
+	g.missed = false
+	c.enqueue(groupGap("groups", g))
+}
+
 // bind sends the command if the group is still wanted, and reports whether the node has answered.
 func (c *Client) bind(l *line, g *group) (_ frame, ok bool) {
 	bind, ok := c.bindCommand(l, g)
@@ -340,8 +348,7 @@ func (c *Client) address(f *frame) bool {
 	case gap:
 		f.Groups = []string{f.Group}
 	case f.Type == "" && c.removed[f.Group] != nil:
-		c.groups[f.Group] = c.removed[f.Group]
-		delete(c.removed, f.Group)
+		c.restore(c.removed[f.Group])
 	}
 	if g := c.groups[f.Group]; g != nil && f.Group != "" {
 		f.to = []*group{g}

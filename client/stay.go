@@ -74,6 +74,9 @@ func (c *Client) judge(opened time.Duration, why error) (retry time.Duration, fi
 	if e, ok := errors.AsType[*CloseError](why); ok && (e.Code != 4000 || !tooEarly(e.Reason)) {
 		code = e.Code
 	}
+	if c.cookieExpired(why) {
+		code = 4201
+	}
 	if c.valid && (code == 4000 || code == 4201) {
 		c.valid = false
 		if !c.fresh {

@@ -157,3 +157,30 @@ func TestOnlyARoomWithItsOwnGapWaivesTheNodesGap(t *testing.T) {
 	f("~e-0-5", "")
 	f("", "")
 }
+
+func TestRemovedSubscriptionContinuesOnlyAfterAGap(t *testing.T) {
+	f := func(remove func(*world)) {
+		t.Helper()
+		inWorld(t, Options{}, func(w *world) {
+			var r recorder
+			w.line().hello("")
+			s := w.Subscribe("room", r.options(""))
+			w.line().answer()
+			remove(w)
+			l := w.reconnect()
+			l.hello("")
+			same(t, append(l.answer(), l.query["subscribe"]...))
+			l.say(`{"group":"room","data":1}`, groupMessage("room", 2))
+			same(t, r.all(), "removed", "groups", "1", "2")
+			if s.Pos() != gpos(2) {
+				t.Errorf("the position is %q, want %q", s.Pos(), gpos(2))
+			}
+		})
+	}
+	f(func(w *world) { w.line().say(`{"type":"gap","reason":"removed","group":"room"}`) })
+	f(func(w *world) { // while the client is offline
+		l := w.reconnect()
+		l.hello("")
+		l.say(`{"type":"error","ref":1,"code":"group","reason":"removed"}`)
+	})
+}

@@ -139,3 +139,33 @@ func TestCookieIsRefreshedAfterARefusal(t *testing.T) {
 		}
 	})
 }
+
+func TestMissingCookieCountsAsExpiredAfterAConnection(t *testing.T) {
+	f := func(o Options, connected, wantEnd bool) {
+		t.Helper()
+		inWorld(t, o, func(w *world) {
+			if connected {
+				w.line().hello("")
+			}
+			w.mu.Lock()
+			w.refuse = func() (int, string) { return 401, `{"code":"malformed","error":"no token"}` }
+			w.mu.Unlock()
+			w.line().close(4201, "expired")
+			time.Sleep(time.Minute)
+			if ended := len(w.ended) > 0; ended != wantEnd {
+				t.Fatalf("Run has ended: %t, want %t", ended, wantEnd)
+			}
+			if !wantEnd {
+				w.mu.Lock()
+				w.refuse = nil
+				w.mu.Unlock()
+				w.next()
+			}
+		})
+	}
+	var asked atomic.Int64
+	f(Options{}, true, false)
+	f(Options{RefreshCookie: func(context.Context) (bool, error) { return true, nil }}, true, false)
+	f(Options{}, false, true)
+	f(Options{Token: tokens(&asked, nil)}, true, true)
+}

@@ -99,3 +99,15 @@ func TestHistoryGivesEachLineOnce(t *testing.T) {
 	f(100, 500, 0, 1)
 	f(5000, 1500, 0, 1500)
 }
+
+func TestHistoryStaysInOrderAfterARemoval(t *testing.T) {
+	inWorld(t, Options{}, func(w *world) {
+		r := openHistoryRoom(w, 100)
+		r.line.say(`{"type":"gap","reason":"removed","group":"room"}`)
+		r.serve()
+		r.lines = 3
+		r.sendLive(3)
+		r.serve()
+		same(t, r.all(), "1", "removed", "2", "3", "groups")
+	})
+}
