@@ -103,9 +103,13 @@ func (p *Process) Stands() bool {
 	return time.Since(p.still) >= 5*time.Millisecond
 }
 
-// Pause stops the process in its tracks; Resume lets it go on and not know.
-func (p *Process) Pause() { p.signal(syscall.SIGSTOP) }
+// Pause stops the process, and waits until it has stopped. On a busy machine, its threads can run on after the signal.
+func (p *Process) Pause() {
+	p.signal(syscall.SIGSTOP)
+	testwait.For(Patience).Reached(func() bool { return p.PID() == 0 || Stopped(p.PID()) || !p.Running() })
+}
 
+// Resume continues a paused process.
 func (p *Process) Resume() { p.signal(syscall.SIGCONT) }
 
 func (p *Process) signal(s syscall.Signal) {
