@@ -2,7 +2,6 @@ package released
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"sync"
 	"testing"
@@ -30,9 +29,18 @@ type gateway struct {
 
 type programs map[string]func(*gateway)
 
-// runPrograms runs programs side by side on one node.
+// runPrograms gives each program its own node, because a message to another program's group can cause a gap.
 func runPrograms(t *testing.T, all programs) {
 	t.Parallel()
+	for name, program := range all {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			program(startGateway(t))
+		})
+	}
+}
+
+func startGateway(t *testing.T) *gateway {
 	n := testnode.Start(t, func(c *testnode.Config) {
 		c.Fleet.Inbox, c.Presence, c.Knobs["groups.history"] = 1, []string{"room:*"}, "room:*"
 	})
@@ -41,15 +49,7 @@ func runPrograms(t *testing.T, all programs) {
 	if _, err := publisher.Send(t.Context(), publish.Message{User: "nobody", Class: "stored", Data: 0}); err != nil { // the store is open
 		t.Fatal(err)
 	}
-	count := 0
-	for name, program := range all {
-		count++
-		user, group := fmt.Sprint("user-", count), fmt.Sprint("group-", count)
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			program(&gateway{T: t, url: "http://" + n.Client() + "/connect?user=" + user, api: api, user: user, group: group, publisher: publisher})
-		})
-	}
+	return &gateway{T: t, url: "http://" + n.Client() + "/connect?user=ann", api: api, user: "ann", group: "news", publisher: publisher}
 }
 
 // run runs a client until stop is called or the program ends.

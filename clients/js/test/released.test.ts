@@ -20,15 +20,16 @@ const transports = [
   { transport: "stream", Socket: false, releases: Object.entries(anyTransport) },
 ];
 
-test("programs of earlier releases", { ...needsNode, concurrency: true }, async t => {
-  const node = await Pushd.start(t, "--inbox", "1", "--auth", "jwt", "--auth-jwt-hs256-secret-file", "SECRET", "--presence-groups", "room:*", "--knob", "groups.history=room:*");
-  await node.api("POST", "send", { user: "nobody", class: "stored", data: 0 }); // the store is open
+// Each program has its own node, because a message to another program's group can cause a gap.
+test("programs of earlier releases", { ...needsNode, concurrency: 4 }, async t => {
   const runs: Promise<void>[] = [];
   for (const { transport, Socket, releases } of transports) {
     for (const [release, programs] of releases) {
       for (const [name, program] of Object.entries(programs)) {
         const user = `user-${runs.length}`, group = `group-${runs.length}`;
         runs.push(t.test(`${release}, ${transport}: ${name}`, async t => {
+          const node = await Pushd.start(t, "--inbox", "1", "--auth", "jwt", "--auth-jwt-hs256-secret-file", "SECRET", "--presence-groups", "room:*", "--knob", "groups.history=room:*");
+          await node.api("POST", "send", { user: "nobody", class: "stored", data: 0 }); // the store is open
           const wire = await Wire.start(t, node.clients);
           await program({
             url: `http://${wire.address}/connect`, api: `http://${node.private}`, secret, user, group, until,
