@@ -14,6 +14,20 @@ if [ $# = 0 ]; then
 	scan -C "$(dirname "$0")/.." ./...
 	exit
 fi
+
+# A released program has no symbol table, so govulncheck reports the vulnerable packages of every module that the
+# program uses. The table of function names, which Go keeps for stack traces, shows which of them are linked.
+scan_program() {
+	scan -mode binary -format json "$1" >"$work/report"
+	for package in $(sed -n 's/^ *"package": "\([^"]*\)".*/\1/p' "$work/report" | sort -u); do
+		prefix=${package%"${package##*/}"}$(echo "${package##*/}" | sed 's/\./%2e/g'). # as the linker escapes it
+		if grep -aqF "$prefix" "$1"; then
+			echo "it contains the vulnerable package $package; govulncheck -mode binary has the details"
+			status=1
+		fi
+	done
+}
+
 status=0
 for archive; do
 	mkdir "$work/files"
@@ -22,7 +36,7 @@ for archive; do
 	[ -n "$programs" ] || { echo "scan: $archive contains no program" >&2 && exit 1; }
 	for program in $programs; do
 		echo "== $archive: ${program##*/}"
-		scan -mode binary "$program" || status=1
+		scan_program "$program"
 	done
 	rm -r "$work/files"
 done
