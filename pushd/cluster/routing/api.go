@@ -58,7 +58,13 @@ func (n *Node) LastGroupMessages(groups []partition.Name) []GroupMessage {
 
 // SetRegions names this node's region, and all regions that have partitions, by number. The list only grows.
 // The members of a region own its partitions. While none of them can, any member does.
-func (n *Node) SetRegions(own string, regions []string) { n.routes.setRegions(own, regions) }
+func (n *Node) SetRegions(own string, regions []string) {
+	added := n.routes.setRegions(own, regions)
+	if len(added) > 0 && n.routes.hasStarted() {
+		n.gateway.follow(n.self, added)
+	}
+	n.reroute()
+}
 
 // Homes returns a function that names the node which owns a user or group when all members work.
 // The function keeps the current list of members, and is safe for concurrent use.

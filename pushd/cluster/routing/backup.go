@@ -49,14 +49,12 @@ func (bk *backups) restartAt(p *peer) {
 	}
 }
 
-func (bk *backups) backUp(user string) {
-	if bk.backup != nil {
-		bk.unbacked = append(bk.unbacked, user)
-	}
-}
-
 // sendBackup brings the backup's copy up to date, as far as the link has room.
 func (bk *backups) sendBackup() {
+	changed := bk.online.takeChanged()
+	if bk.backup != nil {
+		bk.unbacked = append(bk.unbacked, changed...)
+	}
 	if bk.backup == nil && bk.online.empty() {
 		return
 	}

@@ -12,7 +12,6 @@ import (
 // message goes out again, and the gateways that already have it drop it themselves.
 type recentIDs struct {
 	*peers
-	entry  *entry
 	routes *routes
 
 	seen  map[uint64]struct{}
@@ -70,7 +69,7 @@ func (dd *recentIDs) keepCopies(messages []Message, results []message.Outcome, c
 		return
 	}
 	for i := range messages {
-		if m := &messages[i]; m.needsNoRetry(results[i]) && dd.entry.firstHop(m) != dd.self {
+		if m := &messages[i]; m.needsNoRetry(results[i]) && dd.routes.firstHop(m) != dd.self {
 			dd.copies = append(dd.copies, recentID{m.ID, at, m.To.Partition()})
 		}
 	}

@@ -17,6 +17,7 @@ type entry struct {
 	statuses  *statuses
 	routes    *routes
 	requests  *requests
+	gateway   *gateway
 	losses    *losses
 	isolation *isolation
 	ids       *recentIDs
@@ -63,7 +64,7 @@ func (en *entry) publish(from Publisher, messages []Message) (taken int) {
 	first, start, size := en.number, 0, 0
 	for ; taken < len(messages) && free > 0; taken++ {
 		m := &messages[taken]
-		if to := en.firstHop(m); to != en.self && to.roomAt <= first+uint64(start) { // once for each record
+		if to := en.routes.firstHop(m); to != en.self && to.roomAt <= first+uint64(start) { // once for each record
 			if to.Link.Full() {
 				break
 			}
@@ -99,17 +100,9 @@ func (en *entry) idle() bool { return en.buffered == 0 }
 // floor returns a number below which all messages have an outcome. The node must not be idle.
 func (en *entry) floor() uint64 { return en.publications.Front().Value.(*publication).first }
 
-// firstHop is the owner of a message's target. The entry node sends a broadcast out itself.
-func (en *entry) firstHop(m *Message) *peer {
-	if m.To == 0 {
-		return en.self
-	}
-	return en.routes.ownerOf(m.To.Partition())
-}
-
 // mustHold reports whether a message could overtake an earlier one if it were sent now.
 func (en *entry) mustHold(m *Message) bool {
-	return en.starting || en.routes.moveOf(m.To.Partition()) != nil || en.firstHop(m).drainingSince != 0
+	return en.starting || en.routes.moveOf(m.To.Partition()) != nil || en.routes.firstHop(m).drainingSince != 0
 }
 
 // forward sends messages to their owners, or holds them.
@@ -124,9 +117,9 @@ func (en *entry) forward(p *publication, messages []Message) {
 		id := m.To.Partition()
 		m.rerouted = id != partition.Everyone && (m.rerouted || en.previous.wasAbandoned(id) || !allLive && en.routes.homeOf(id).state.Down())
 		if m.needsOneOrder() {
-			en.routes.followArrivedNow()
+			en.gateway.followArrivedNow()
 		}
-		out.add(en.firstHop(&m), m)
+		out.add(en.routes.firstHop(&m), m)
 	}
 	for _, g := range out.groups {
 		en.launch(g.peer, p, g.items)

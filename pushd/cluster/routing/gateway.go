@@ -13,7 +13,6 @@ import (
 type gateway struct {
 	*peers
 	routes *routes
-	losses *losses
 
 	local   map[partition.ID]*subscriptions
 	unsent  []*peer   // owners with subscriptions to send
@@ -21,9 +20,14 @@ type gateway struct {
 	repeats repeats
 	lanesAt uint64 // the revision at the last delivery
 
+	arrived   []partition.ID // their moves have ended, but this node does not follow them yet
+	arrivedAt time.Duration  // of the first
+
 	lastToGroup map[partition.ID]GroupMessage  // as far as this node knows
 	troubleAt   map[partition.ID]time.Duration // a loss
 	detours     map[partition.ID]lastArrival   // of messages that may have gone around the owner of a later recall
+
+	gaps
 }
 
 // lastArrival describes the last records of some kind. The zero value stands for none.
@@ -160,7 +164,7 @@ func (gw *gateway) subscribe(name partition.Name) {
 	}
 	s.names, s.addedAt, s.addedAfter = append(s.names, name), gw.host.Now(), gw.serial
 	if len(gw.byName) == 1 && !gw.expecting { // the receiver may be older than this state machine
-		gw.losses.beginServing(1)
+		gw.beginServing(1)
 	}
 	if gw.routes.moveOf(id) != nil {
 		return
@@ -275,7 +279,7 @@ func (gw *gateway) await(names []partition.Name, done func(confirmed bool)) (wai
 // serveUnheard arranges a gap for receivers that cannot wait any longer for the expected members.
 func (gw *gateway) serveUnheard(names []partition.Name) {
 	for _, name := range names {
-		gw.losses.noteUnheard(name)
+		gw.unheard.addName(name, gw.host.Now())
 	}
 }
 
@@ -371,7 +375,7 @@ func (gw *gateway) onDeliver(from *peer, b *Batch) {
 		messages = append(messages, m)
 		gw.noteGroupMessage(b.origin, &m, now)
 	}
-	gw.losses.applyMarkers(missed)
+	gw.applyMarkers(missed)
 	gw.host.Deliver(t, messages)
 }
 

@@ -17,29 +17,37 @@ func (en *entry) markEndangered(m *markers, gateway *peer) {
 	}
 }
 
-func (ls *losses) export() (records [][]byte) {
-	now := ls.host.Now()
-	for _, p := range ls.sorted {
-		m := ls.pending(p)
-		ls.entry.markEndangered(&m, p)
-		if p != ls.self && !p.state.Left() && (p.state.Down() || m.count() > 0) {
-			w := writer{kindMissed} // for release 0.3.0; the next record replaces it
-			w.text(p.Name)
-			w.text(p.Epoch)
-			records = append(records, w)
-		}
-		w := writer{kindMarkers}
+func (n *Node) exportLosses() (records [][]byte) {
+	for _, p := range n.sorted {
+		m := n.losses.pending(p)
+		n.entry.markEndangered(&m, p)
+		records = append(records, n.losses.exportMarkers(p, m)...)
+	}
+	return append(records, n.losses.exportStatus(n.isolation.active()))
+}
+
+func (ls *losses) exportMarkers(p *peer, m markers) (records [][]byte) {
+	if p != ls.self && !p.state.Left() && (p.state.Down() || m.count() > 0) {
+		w := writer{kindMissed} // for release 0.3.0; the next record replaces it
 		w.text(p.Name)
-		w.time(p.outage.failedAt, now)
-		w.time(p.outage.downAt, now)
-		m.write(&w, now)
+		w.text(p.Epoch)
 		records = append(records, w)
 	}
-	w := writer{kindStatus}
-	w.time(ls.routedAt, now)
-	w.bool(ls.wasAlone || ls.hadPeers && len(ls.sorted) == 1)
-	w.bool(ls.isolation.active())
+	now := ls.host.Now()
+	w := writer{kindMarkers}
+	w.text(p.Name)
+	w.time(p.outage.failedAt, now)
+	w.time(p.outage.downAt, now)
+	m.write(&w, now)
 	return append(records, w)
+}
+
+func (ls *losses) exportStatus(isolated bool) []byte {
+	w := writer{kindStatus}
+	w.time(ls.routedAt, ls.host.Now())
+	w.bool(ls.wasAlone || ls.hadPeers && len(ls.sorted) == 1)
+	w.bool(isolated)
+	return w
 }
 
 func (all repeats) export() (records [][]byte) {
@@ -83,7 +91,7 @@ func (ou *onlineUsers) export() (records [][]byte) {
 // Export returns records with the state that a successor process cannot rebuild: markers, the numbers of
 // received messages, the gateway's copies of the rooms, and undecided changes of online users.
 func (n *Node) Export() [][]byte {
-	return slices.Concat(n.losses.export(), n.gateway.export(), n.online.export())
+	return slices.Concat(n.exportLosses(), n.gateway.export(), n.online.export())
 }
 
 // Import reads a record of Export. Call it before SetMembers.
@@ -93,8 +101,15 @@ func (n *Node) Import(record []byte) error {
 	}
 	r := newReader(record[1:])
 	switch record[0] {
-	case kindMissed, kindMarkers, kindStatus:
-		n.losses.restore(record[0], r)
+	case kindMissed:
+		n.losses.importMissed(r)
+	case kindMarkers:
+		n.losses.importMarkers(r)
+	case kindStatus:
+		isolated := n.losses.importStatus(r)
+		if isolated {
+			n.isolation.inherit()
+		}
 	case kindDeliver:
 		n.gateway.importRepeats(r)
 	case kindTurn:
@@ -108,27 +123,32 @@ func (n *Node) Import(record []byte) error {
 	return nil
 }
 
-func (ls *losses) restore(kind byte, r *reader) {
-	switch now := ls.host.Now(); kind {
-	case kindMissed: // the names are not known, so all its clients get a gap
-		state := peerLosses{outage: outage{now, now}}
-		state.markers.addName(0, now)
-		ls.inherited[r.Text()] = state
-	case kindMarkers:
-		name, state := r.Text(), peerLosses{outage: outage{r.time(now), r.time(now)}, markers: readMarkers(r, now)}
-		if name == ls.self.Name {
-			ls.unheard = state.markers
-		} else {
-			ls.inherited[name] = state
-		}
-	case kindStatus:
-		ls.routedAt, ls.wasAlone = r.time(now), r.Bool()
-		isolated := r.Bool()
-		if isolated {
-			ls.isolation.inherit()
-		}
+// importMissed marks all receivers of a gateway, because the record has no names.
+func (ls *losses) importMissed(r *reader) {
+	now := ls.host.Now()
+	state := peerLosses{outage: outage{now, now}}
+	state.markers.addName(0, now)
+	ls.inherited[r.Text()] = state
+}
+
+func (ls *losses) importMarkers(r *reader) {
+	now := ls.host.Now()
+	name := r.Text()
+	state := peerLosses{outage: outage{r.time(now), r.time(now)}, markers: readMarkers(r, now)}
+	if name == ls.self.Name {
+		ls.gateway.importUnheard(state.markers)
+	} else {
+		ls.inherited[name] = state
 	}
 }
+
+func (ls *losses) importStatus(r *reader) (isolated bool) {
+	ls.routedAt = r.time(ls.host.Now())
+	ls.wasAlone = r.Bool()
+	return r.Bool()
+}
+
+func (gw *gateway) importUnheard(m markers) { gw.unheard = m }
 
 func (gw *gateway) importRepeats(r *reader) {
 	seen := gw.repeats.of(r.Uint(), r.Uint(), gw.host.Now())

@@ -86,7 +86,7 @@ func (n *Node) onHello(from *peer, r *reader) {
 
 	// Answers, confirmations and subscriptions from the member may be lost.
 	if failed && !from.state.Down() {
-		n.requests.fail(func(q *request) bool { return q.to == from })
+		n.failRequests(func(q *request) bool { return q.to == from })
 		n.greet(from)
 	}
 }
@@ -101,6 +101,6 @@ func (n *Node) onConfirm(from *peer, r *reader) {
 	if from.firstHello != 0 && serial >= from.firstHello {
 		n.setUnmet(from, false)
 	}
-	n.routes.advanceMoves()
+	n.advanceMoves()
 	n.gateway.recheck(&from.waiters)
 }

@@ -18,7 +18,6 @@ type isolation struct {
 	*peers
 	gateway  *gateway
 	routes   *routes
-	losses   *losses
 	previous *previousRelease
 
 	episode     *episode      // nil while no confirmations are needed
@@ -311,5 +310,5 @@ func (is *isolation) gapIn(ids []partition.ID, since time.Duration) {
 			m.addPartition(id, since, is.host.Now())
 		}
 	}
-	is.losses.applyMarkers(m)
+	is.gateway.applyMarkers(m)
 }

@@ -1,7 +1,6 @@
 package routing
 
 import (
-	"maps"
 	"slices"
 	"time"
 
@@ -10,29 +9,21 @@ import (
 )
 
 // A message that cannot reach a gateway is replaced by a marker. The marker is kept and sent again
-// until the gateway has confirmed it, and becomes a gap there.
+// until the gateway has confirmed it, and becomes a gap there (gaps.go).
 
-// losses is the node's state for markers. The markers themselves belong to their gateway's peer.
+// losses creates and sends the markers for gateways. The markers themselves belong to their gateway's peer.
 type losses struct {
 	*peers
-	entry     *entry
-	gateway   *gateway
-	isolation *isolation
-	previous  *previousRelease
+	gateway  *gateway
+	previous *previousRelease
 
-	relied       table[recentNames] // messages that went only to the subscribed gateways
-	routedAt     time.Duration      // the last message that this node has sent out or lost
-	servingSince time.Duration      // no receiver on this node is older; 0 if there can be none yet
-	gapForAllAt  time.Duration      // the last gap for all receivers, which covers every earlier loss
-	reported     uint64
-	hadPeers     bool
-	wasAlone     bool                  // since it last had members
-	inherited    map[string]peerLosses // by name, for members that get a new link
-	dropped      droppedMembers
-
-	// From the time when this node expected members, but had none yet.
-	alone   markers // the messages that reached only this node
-	unheard markers // the receivers that no owner knew of
+	relied    table[recentNames] // messages that went only to the subscribed gateways
+	routedAt  time.Duration      // the last message that this node has sent out or lost
+	hadPeers  bool
+	wasAlone  bool                  // since it last had members
+	inherited map[string]peerLosses // by name, for members that get a new link
+	dropped   droppedMembers
+	alone     markers // the messages that reached only this node, while it expected members but had none yet
 }
 
 // outage is a failure of a link. The zero value is none.
@@ -102,17 +93,6 @@ func (ls *losses) reliedAt(id partition.ID) time.Duration {
 		return recent[0].at
 	}
 	return 0
-}
-
-func (ls *losses) noteUnheard(name partition.Name) { ls.unheard.addName(name, ls.host.Now()) }
-
-// reportUnheard gives the early receivers a gap, once the owners know of them.
-func (ls *losses) reportUnheard() {
-	if ls.unheard.count() > 0 && !ls.expecting && ls.unmet == 0 {
-		ls.beginServing(ls.unheard.newest)
-		ls.applyMarkers(ls.unheard)
-		ls.unheard = markers{}
-	}
 }
 
 // markLost replaces messages for a gateway with markers. A nil gateway is not a member, and is
@@ -245,51 +225,6 @@ func (ls *losses) sendMarkers(to *peer) {
 	}
 	to.sentMarkers = append(to.sentMarkers, sentMarkers{m, ls.gateway.askToConfirm(to)})
 }
-
-// onMarkers spares the subscriptions that the sender knew before the outage. Its outdatedMarkers come
-// before it confirms the hello that ends the outage.
-func (ls *losses) onMarkers(from *peer, r *reader) {
-	m := readMarkers(r, ls.host.Now())
-	if from.firstHello != 0 && from.confirmed >= from.firstHello {
-		known := func(id partition.ID, since time.Duration) bool {
-			return since != always && ls.gateway.subscribedBefore(id, from.confirmed)
-		}
-		maps.DeleteFunc(m.partitions, known)
-		maps.DeleteFunc(m.names, func(name partition.Name, since time.Duration) bool { return known(name.Partition(), since) })
-	}
-	ls.applyMarkers(m)
-}
-
-// applyMarkers is the only source of gaps in this package.
-func (ls *losses) applyMarkers(m markers) {
-	if ls.servingSince == 0 || m.newest < ls.servingSince {
-		return
-	}
-	names, partitions := map[partition.Name]bool{}, map[partition.ID]bool{}
-	for name, since := range m.names {
-		if ls.gateway.subscribed(name) && ls.gateway.subscribedSince(name.Partition(), since) {
-			names[name] = true
-		}
-	}
-	for id, since := range m.partitions {
-		if ls.gateway.subscribedSince(id, since) {
-			partitions[id] = true
-		}
-	}
-	for _, id := range m.allPartitions() {
-		ls.gateway.noteTrouble(id)
-	}
-	if len(names)+len(partitions) > 0 && m.newest >= ls.gapForAllAt {
-		if partitions[partition.Everyone] {
-			ls.gapForAllAt = ls.host.Now()
-		}
-		ls.reported++
-		ls.host.Missed(func(name partition.Name) bool { return names[name] || partitions[name.Partition()] })
-	}
-}
-
-// beginServing notes that this node may have receivers from the given time on.
-func (ls *losses) beginServing(at time.Duration) { ls.servingSince = earliest(ls.servingSince, at) }
 
 // earliest returns the earlier of two times, of which 0 stands for never.
 func earliest(a, b time.Duration) time.Duration {

@@ -23,7 +23,7 @@ func (n *Node) ExpectMembers(expect bool) {
 func (n *Node) updateExpecting() {
 	before := n.expecting
 	n.expecting = n.expected && len(n.byName) == 1
-	if n.expecting && !before && n.losses.servingSince != 0 { // a starting node has waited before it accepted clients
+	if n.expecting && !before && n.gateway.serving() { // a starting node has waited before it accepted clients
 		n.expectedBy = n.host.Now() + 2*n.host.Limits().Silence
 	}
 }
@@ -74,7 +74,7 @@ func (n *Node) SetMembers(members []Member) {
 	}
 	n.updateExpecting()
 	n.membersChanged()
-	n.routes.reroute()
+	n.reroute()
 	for _, p := range gone { // only now does no partition refer to the slot
 		n.bySlot[p.slot] = nil
 		n.fail(p)
@@ -144,7 +144,7 @@ func (n *Node) setUnmet(p *peer, unmet bool) {
 	}
 	n.unmet--
 	if n.unmet == 0 {
-		n.losses.beginServing(n.host.Now())
+		n.gateway.beginServing(n.host.Now())
 		n.host.Wake()
 		n.gateway.allMet()
 	}
@@ -178,15 +178,15 @@ func (n *Node) Down(name string, age time.Duration) {
 		n.isolation.noteDown(p)
 		n.previous.reportCutOff(p)
 		n.owner.leaveRooms(p)
-		n.routes.reroute()
+		n.reroute()
 		n.fail(p)
 	}
 }
 
 // fail ends all waiting for a member that is down.
 func (n *Node) fail(p *peer) {
-	n.requests.fail(func(r *request) bool { return r.to == p })
-	n.routes.advanceMoves()
+	n.failRequests(func(r *request) bool { return r.to == p })
+	n.advanceMoves()
 	n.setUnmet(p, false)
 	n.gateway.recheck(&p.waiters)
 }
@@ -196,14 +196,14 @@ func (n *Node) SetOwning(owning bool) {
 	n.self.owning = owning
 	n.routes.markStale()
 	n.statuses.broadcast()
-	n.routes.reroute()
+	n.reroute()
 }
 
 // Leave tells the members that this node has no receivers any more. It reports the messages without
 // an outcome as lost, because it could not do that later.
 func (n *Node) Leave() {
 	n.abandonAll()
-	n.routes.advanceMoves()
+	n.advanceMoves()
 	n.previous.tellWitnesses()
 	n.view.SetLeft(n.self.state, true)
 	n.statuses.broadcast()
@@ -212,9 +212,9 @@ func (n *Node) Leave() {
 // abandonAll gives up the messages that still depend on another node.
 func (n *Node) abandonAll() {
 	remote := func(q *request) bool { return q.to != n.self }
-	n.requests.end(remote)
+	n.endRequests(remote)
 	n.handleOwnRecords() // bounces
-	n.requests.end(remote)
+	n.endRequests(remote)
 	n.entry.abandonHeld()
 }
 

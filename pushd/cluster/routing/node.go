@@ -73,24 +73,26 @@ type Limits struct {
 // TickEvery is how often Tick must be called.
 const TickEvery = view.TickEvery
 
-// Node is the routing state of one process. It passes records, ticks and changes of the members to its
-// parts. A part uses only the methods of the other parts.
+// Node is the routing state of one process. It passes records, ticks and changes of the members to its parts.
+//
+// Calls go one way: a part calls only the parts that are listed after it here, and never the Node. If its work
+// concerns an earlier part, it returns a result, and the Node acts on that. docs/architecture.md has a picture.
 type Node struct {
-	*peers
 	entry     entry
 	owner     owner
-	gateway   gateway
-	routes    routes
-	requests  requests
-	statuses  statuses
-	losses    losses
-	isolation isolation
-	ids       recentIDs
-	rooms     rooms
-	recalls   recalls
-	online    onlineUsers
 	backups   backups
+	online    onlineUsers
+	recalls   recalls
+	isolation isolation
+	losses    losses
+	gateway   gateway
+	requests  requests
+	ids       recentIDs
+	routes    routes
+	statuses  statuses
+	rooms     rooms
 	previous  previousRelease
+	*peers
 }
 
 // New returns a node without peers, which reports the events of its links to v. seed must be random: it
@@ -99,30 +101,25 @@ func New(name, epoch string, seed uint64, v *view.View, host Host) *Node {
 	serial := seed & (1<<27 - 1)
 	ps := &peers{host: host, view: v, origin: seed >> 8, serial: serial, firstSerial: serial, byName: map[string]*peer{}}
 	n := &Node{peers: ps}
-	n.entry = entry{peers: ps, statuses: &n.statuses, routes: &n.routes, requests: &n.requests, losses: &n.losses, isolation: &n.isolation, ids: &n.ids, previous: &n.previous,
-		unanswered: map[uint32]int{}}
-	n.owner = owner{peers: ps, gateway: &n.gateway, routes: &n.routes, requests: &n.requests, losses: &n.losses, ids: &n.ids, rooms: &n.rooms, previous: &n.previous,
-		steadyFor: v.SteadyFor}
-	n.gateway = gateway{peers: ps, routes: &n.routes, losses: &n.losses,
-		repeats: repeats{}, local: map[partition.ID]*subscriptions{},
-		lastToGroup: map[partition.ID]GroupMessage{}, troubleAt: map[partition.ID]time.Duration{}, detours: map[partition.ID]lastArrival{}}
-	n.routes = routes{peers: ps, entry: &n.entry, gateway: &n.gateway, requests: &n.requests, statuses: &n.statuses, ids: &n.ids,
-		owners: make([]slot, partition.Count)}
-	n.requests = requests{peers: ps, routes: &n.routes, open: map[uint64]*request{}}
-	n.statuses = statuses{peers: ps}
-	n.losses = losses{peers: ps, entry: &n.entry, gateway: &n.gateway, isolation: &n.isolation, previous: &n.previous,
-		inherited: map[string]peerLosses{}}
-	n.isolation = isolation{peers: ps, gateway: &n.gateway, routes: &n.routes, losses: &n.losses, previous: &n.previous}
-	n.ids = recentIDs{peers: ps, entry: &n.entry, routes: &n.routes,
-		seen: map[uint64]struct{}{}}
-	n.rooms = rooms{peers: ps, owner: &n.owner, dirty: map[*room]bool{}}
-	n.recalls = recalls{peers: ps, gateway: &n.gateway, routes: &n.routes, requests: &n.requests, isolation: &n.isolation,
-		active: map[uint64]*Recall{}, uncut: map[partition.Name][]*Recall{}}
-	n.online = onlineUsers{peers: ps, owner: &n.owner, gateway: &n.gateway, routes: &n.routes, requests: &n.requests, backups: &n.backups,
-		online: map[string]struct{}{}, turns: map[string]*turn{}}
+	n.entry = entry{peers: ps, isolation: &n.isolation, losses: &n.losses, gateway: &n.gateway, requests: &n.requests, ids: &n.ids,
+		routes: &n.routes, statuses: &n.statuses, previous: &n.previous, unanswered: map[uint32]int{}}
+	n.owner = owner{peers: ps, losses: &n.losses, gateway: &n.gateway, requests: &n.requests, ids: &n.ids,
+		routes: &n.routes, rooms: &n.rooms, previous: &n.previous, steadyFor: v.SteadyFor}
 	n.backups = backups{peers: ps, online: &n.online, copies: map[string]*userCopy{}}
-	n.previous = previousRelease{peers: ps, owner: &n.owner, losses: &n.losses,
-		abandonedAt: map[partition.ID]time.Duration{}}
+	n.online = onlineUsers{peers: ps, gateway: &n.gateway, requests: &n.requests, routes: &n.routes,
+		online: map[string]struct{}{}, turns: map[string]*turn{}}
+	n.recalls = recalls{peers: ps, isolation: &n.isolation, gateway: &n.gateway, requests: &n.requests, routes: &n.routes,
+		active: map[uint64]*Recall{}, uncut: map[partition.Name][]*Recall{}}
+	n.isolation = isolation{peers: ps, gateway: &n.gateway, routes: &n.routes, previous: &n.previous}
+	n.losses = losses{peers: ps, gateway: &n.gateway, previous: &n.previous, inherited: map[string]peerLosses{}}
+	n.gateway = gateway{peers: ps, routes: &n.routes, repeats: repeats{}, local: map[partition.ID]*subscriptions{},
+		lastToGroup: map[partition.ID]GroupMessage{}, troubleAt: map[partition.ID]time.Duration{}, detours: map[partition.ID]lastArrival{}}
+	n.requests = requests{peers: ps, routes: &n.routes, open: map[uint64]*request{}}
+	n.ids = recentIDs{peers: ps, routes: &n.routes, seen: map[uint64]struct{}{}}
+	n.routes = routes{peers: ps, statuses: &n.statuses, owners: make([]slot, partition.Count)}
+	n.statuses = statuses{peers: ps}
+	n.rooms = rooms{peers: ps, dirty: map[*room]bool{}}
+	n.previous = previousRelease{peers: ps, abandonedAt: map[partition.ID]time.Duration{}}
 	n.self = n.addPeer(Member{Name: name, Epoch: epoch}, &view.Member{})
 	n.self.current, n.self.owning, n.self.owned = true, true, partition.Count
 	n.membersChanged()
@@ -162,98 +159,4 @@ func (n *Node) handleOwnRecords() {
 			_ = n.handle(n.self, record) // this node wrote it
 		}
 	}
-}
-
-func (n *Node) handle(from *peer, record Record) error {
-	if (record.kind == kindPublish || record.kind == kindDeliver) && record.batch == nil || record.kind == kindAnswer && record.answer == nil {
-		return ErrRecord
-	}
-	r := newReader(record.rest)
-	switch record.kind {
-	case kindHello:
-		n.onHello(from, r)
-	case kindStatus:
-		n.onStatus(from, r)
-	case kindAgreed:
-		n.statuses.onAgreed(from, r)
-	case kindSuspect:
-		suspect := n.byName[r.Text()]
-		if suspect != nil && suspect != n.self {
-			suspect.Link.Probe()
-		}
-	case kindMarkers:
-		n.losses.onMarkers(from, r)
-	case kindBounce:
-		n.entry.onBounce(from, r)
-	case kindFollow:
-		n.owner.onFollow(from, r)
-	case kindUnfollow:
-		n.owner.onUnfollow(from, r)
-	case kindSubscribe:
-		n.owner.onSubscribe(from, r)
-	case kindUnsubscribe:
-		n.owner.onUnsubscribe(from, r)
-	case kindConfirm:
-		n.onConfirm(from, r)
-	case kindPublish:
-		n.owner.onPublish(from, record.batch)
-	case kindDeliver:
-		n.recalls.noteDelivery(from, record.batch.Messages)
-		n.gateway.onDeliver(from, record.batch)
-	case kindAnswer:
-		n.requests.onAnswer(from, record.answer)
-	case kindIDs:
-		n.ids.onIDs(r)
-	case kindAttend:
-		n.rooms.onAttend(from, r)
-	case kindRoster:
-		n.gateway.onRoster(from, r)
-	case kindRecall:
-		n.owner.onRecall(from, r)
-	case kindCut:
-		n.recalls.onCut(r)
-	case kindTurn:
-		n.online.onTurn(from, r)
-	case kindBackup:
-		n.backups.onBackup(from, r)
-	case kindRead:
-		n.host.ReadReplay(Ticket{from: from, serial: r.Uint()}, r.Bytes())
-	default:
-		n.previous.receive(record.kind, from, r)
-	}
-	if r.Failed() {
-		return ErrRecord
-	}
-	return nil
-}
-
-// Tick does the work that depends on time or that is worth collecting.
-func (n *Node) Tick() {
-	now, limits := n.host.Now(), n.host.Limits()
-	n.isolation.noticeAbsence()
-	for _, name := range n.view.Tick() {
-		w := writer{kindSuspect}
-		w.text(name)
-		n.sendToOthers(w)
-	}
-	n.isolation.check(now, limits.Silence)
-	n.statuses.sendDue(now)
-	n.routes.reroute()
-	n.routes.followSelf()
-	n.routes.followArrived()
-	n.entry.endStart(now)
-	n.owner.resumePostponed()
-	n.requests.expire(now, limits.Silence)
-	n.routes.expireMoves(now, limits.Silence)
-	n.gateway.expire(now, limits.Silence)
-	n.entry.expireDrains(now, limits.Silence)
-	n.previous.tick(now)
-	n.losses.reportUnheard()
-	n.losses.dropped.expire(now)
-	n.ids.expire(now, limits)
-	n.rooms.reconcile()
-	n.recalls.start()
-	n.backups.sendBackup()
-	n.online.askTurns(now)
-	n.backups.checkCopies(now)
 }

@@ -18,11 +18,9 @@ import (
 // onlineUsers is the gateway's side.
 type onlineUsers struct {
 	*peers
-	owner    *owner
 	gateway  *gateway
 	routes   *routes
 	requests *requests
-	backups  *backups
 
 	online  map[string]struct{} // subscribed
 	turns   map[string]*turn    // changes without a decision
@@ -31,8 +29,7 @@ type onlineUsers struct {
 	retryAt time.Duration
 	cutOff  bool
 	gone    [2][]string // the backup keeps these users for one or two more retries, until their webhook is sent
-
-	order uint64 // of this node's last decision as an owner
+	changed []string    // see takeChanged
 }
 
 type turn struct {
@@ -67,6 +64,13 @@ func (ou *onlineUsers) users() []string {
 	return slices.AppendSeq(slices.Collect(maps.Keys(ou.online)), maps.Keys(ou.turns))
 }
 
+// takeChanged returns the users for whom includes may have changed since the previous call.
+func (ou *onlineUsers) takeChanged() []string {
+	changed := ou.changed
+	ou.changed = nil
+	return changed
+}
+
 func (ou *onlineUsers) empty() bool { return len(ou.online)+len(ou.turns) == 0 }
 
 func (ou *onlineUsers) includes(user string) bool {
@@ -89,13 +93,13 @@ func (ou *onlineUsers) setOnline(user string, online bool) {
 		ou.turns[user], ou.due = t, append(ou.due, t)
 	}
 	t.online, t.again = online, true
-	ou.backups.backUp(user)
+	ou.changed = append(ou.changed, user)
 }
 
 func (ou *onlineUsers) knownOnline(user string) {
 	ou.online[user] = struct{}{}
 	ou.gateway.subscribe(onlineName(user))
-	ou.backups.backUp(user)
+	ou.changed = append(ou.changed, user)
 }
 
 // announceAgain reports all users of this node after an absence, in which they may have been reported as offline.
@@ -113,9 +117,7 @@ func (ou *onlineUsers) askTurns(now time.Duration) {
 	}
 	if now >= ou.retryAt {
 		ou.due, ou.retries, ou.retryAt = append(ou.due, ou.retries...), nil, now+turnRetry
-		for _, user := range ou.gone[0] {
-			ou.backups.backUp(user)
-		}
+		ou.changed = append(ou.changed, ou.gone[0]...)
 		ou.gone = [2][]string{ou.gone[1]}
 	}
 	var out grouping[*turn]
@@ -203,31 +205,31 @@ func (ou *onlineUsers) sendTurns(owner *peer, failed Member, users []string, cha
 	ou.send(owner, append(w, body...), true)
 }
 
-func (ou *onlineUsers) onTurn(from *peer, r *reader) {
-	a, failed, epoch := Answer{Serial: r.Uint()}, ou.byName[r.Text()], r.Text()
+func (ow *owner) onTurn(from *peer, r *reader) {
+	a, failed, epoch := Answer{Serial: r.Uint()}, ow.byName[r.Text()], r.Text()
 	if failed != nil && failed.Epoch != epoch {
 		failed = nil
 	}
 	// While this node was cut off or stalled, its peers used other owners. They do not all return at once.
-	informed := ou.view.SteadyFor(ou.host.Now()) >= reconnectGrace
+	informed := ow.view.SteadyFor(ow.host.Now()) >= reconnectGrace
 	for r.More() {
 		name, change, result := r.name(), r.Uint(), turnUndecided
 		if informed {
-			result = ou.owner.decide(name, change, from, failed)
+			result = ow.decide(name, change, from, failed)
 		}
 		a.Results = append(a.Results, result)
 	}
-	ou.order = max(ou.order+1, uint64(ou.host.Wall().UnixMicro()))
+	ow.turnOrder = max(ow.turnOrder+1, uint64(ow.host.Wall().UnixMicro()))
 	var order writer
-	order.uint(ou.order)
+	order.uint(ow.turnOrder)
 	a.payloads = [][]byte{order}
-	ou.sendAnswer(from, &a, true)
+	ow.sendAnswer(from, &a, true)
 }
 
 // decide makes one change. An unreachable gateway keeps its users until its backup has lost it too.
 func (ow *owner) decide(name partition.Name, change uint64, from, failed *peer) message.Outcome {
 	p := ow.part(name.Partition())
-	if !ow.settled(p) || !p.followers.has(from.slot) {
+	if !p.settled(ow.live) || !p.followers.has(from.slot) {
 		return turnUndecided
 	}
 	others := 0

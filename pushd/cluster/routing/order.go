@@ -16,7 +16,7 @@ func (ow *owner) awaitsOldOwner(f *fanOut) bool {
 	for i := range f.batch.Messages {
 		if m := &f.batch.Messages[i]; m.needsOneOrder() {
 			p := ow.part(m.To.Partition())
-			if p != nil && p.openedAt != 0 && !ow.settled(p) && ow.host.Now()-p.openedAt < ow.orderWait() {
+			if p != nil && p.openedAt != 0 && !p.settled(ow.live) && ow.host.Now()-p.openedAt < ow.orderWait() {
 				return true
 			}
 		}

@@ -25,6 +25,7 @@ type owner struct {
 	serving   int          // requests that this role has not answered
 	postponed []*fanOut    // see order.go
 	routed    uint64
+	turnOrder uint64 // of the last decision about online users
 	names     int    // in all parts
 	preloaded int    // keeps the compiler from removing preload
 	flooded   int    // see Stats
@@ -73,7 +74,7 @@ func (p *part) purge(s slot) {
 
 // settled reports whether all reachable gateways follow the partition here. Then no message of the
 // partition is under way through another owner.
-func (ow *owner) settled(p *part) bool { return p != nil && ow.live.within(p.followers) }
+func (p *part) settled(live set) bool { return p != nil && live.within(p.followers) }
 
 // receivers returns the gateways that have or may have a receiver. The result is valid until the next call.
 func (ow *owner) receivers(name partition.Name) []slot {
@@ -128,7 +129,7 @@ func (ow *owner) onFollow(from *peer, r *reader) {
 			}
 		}
 		p.followers.put(from.slot, true)
-		if ow.settled(p) {
+		if p.settled(ow.live) {
 			p.openedAt = 0
 		}
 	}

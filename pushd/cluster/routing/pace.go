@@ -13,9 +13,6 @@ import (
 type pacing struct {
 	changedAt  time.Duration // the last change that may move partitions
 	staleSince time.Duration // the first such change that is not applied yet
-
-	arrived   []partition.ID // their moves have ended, but this node does not follow them yet
-	arrivedAt time.Duration  // of the first
 }
 
 const (
@@ -55,30 +52,30 @@ func (rt *routes) rerouteDue() bool {
 
 // followSoon follows partitions at their new owners, together with those of the other current
 // moves. Until then, the owners send this node all messages of these partitions.
-func (rt *routes) followSoon(ids []partition.ID) {
-	if len(rt.arrived) == 0 {
-		rt.arrivedAt = rt.host.Now()
+func (gw *gateway) followSoon(ids []partition.ID) {
+	if len(gw.arrived) == 0 {
+		gw.arrivedAt = gw.host.Now()
 	}
-	rt.arrived = append(rt.arrived, ids...)
-	rt.followArrived()
+	gw.arrived = append(gw.arrived, ids...)
+	gw.followArrived()
 }
 
-func (rt *routes) followArrived() {
-	if len(rt.arrived) == 0 || len(rt.moves) > 0 && rt.host.Now()-rt.arrivedAt < rt.pace() {
+func (gw *gateway) followArrived() {
+	if len(gw.arrived) == 0 || gw.routes.isMoving() && gw.host.Now()-gw.arrivedAt < gw.pace() {
 		return
 	}
-	rt.followArrivedNow()
+	gw.followArrivedNow()
 }
 
-func (rt *routes) followArrivedNow() {
+func (gw *gateway) followArrivedNow() {
 	var arriving grouping[partition.ID]
-	for _, id := range rt.arrived {
-		if rt.moveOf(id) == nil {
-			arriving.add(rt.ownerOf(id), id)
+	for _, id := range gw.arrived {
+		if gw.routes.moveOf(id) == nil {
+			arriving.add(gw.routes.ownerOf(id), id)
 		}
 	}
-	rt.arrived = nil
+	gw.arrived = nil
 	for _, g := range arriving.groups {
-		rt.gateway.follow(g.peer, g.items)
+		gw.follow(g.peer, g.items)
 	}
 }

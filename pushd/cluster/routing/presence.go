@@ -19,7 +19,6 @@ import (
 // rooms is the owner's side.
 type rooms struct {
 	*peers
-	owner *owner
 
 	dirty map[*room]bool // to reconcile
 }
@@ -159,15 +158,15 @@ func (gw *gateway) onRoster(from *peer, r *reader) {
 	gw.reportUsers(group, v) // the limit may have been raised
 }
 
-func (rs *rooms) onAttend(from *peer, r *reader) {
+func (ow *owner) onAttend(from *peer, r *reader) {
 	group, user, present, info := r.Text(), r.Text(), r.Bool(), r.Text()
-	p := rs.owner.part(groupPartition(group))
+	p := ow.part(groupPartition(group))
 	switch {
 	case p == nil || !p.followers.has(from.slot):
 	case present:
-		rs.enterRoom(p, group, user, info, from)
+		ow.rooms.enterRoom(p, group, user, info, from)
 	case p.rooms[group] != nil:
-		rs.exitRoom(p.rooms[group], user, from, false)
+		ow.rooms.exitRoom(p.rooms[group], user, from, false)
 	}
 }
 
@@ -193,7 +192,7 @@ func (rs *rooms) enterRoom(p *part, group, user, info string, gateway *peer) {
 
 // enterGateway counts a further user of a gateway, and sends the list with its first.
 func (rs *rooms) enterGateway(rm *room, gateway *peer) {
-	if !rs.owner.settled(rm.part) {
+	if !rm.part.settled(rs.live) {
 		rs.dirty[rm] = true
 	}
 	switch rm.gateways[gateway.slot]++; {
@@ -221,7 +220,7 @@ func (rs *rooms) exitRoom(rm *room, user string, gateway *peer, hold bool) {
 	case len(rm.users[user]) > 0:
 	case hold:
 		rs.dirty[rm], rm.holdUntil = true, rs.host.Now()+reconnectGrace
-	case rs.owner.settled(rm.part):
+	case rm.part.settled(rs.live):
 		delete(rm.users, user)
 		delete(rm.info, user)
 		rs.announce(rm, rosterLeft, user)
@@ -278,7 +277,7 @@ func (rs *rooms) sendToRoom(rm *room, record []byte) {
 func (rs *rooms) reconcile() {
 	var ready []*room
 	for rm := range rs.dirty {
-		if rs.owner.settled(rm.part) && rs.host.Now() >= rm.holdUntil {
+		if rm.part.settled(rs.live) && rs.host.Now() >= rm.holdUntil {
 			ready = append(ready, rm)
 		}
 	}

@@ -24,8 +24,6 @@ const witnessEvery = time.Second
 
 type previousRelease struct {
 	*peers
-	owner  *owner
-	losses *losses
 
 	running     set // the members that run it
 	unwitnessed set // gateways with markers that no witness has
@@ -47,16 +45,21 @@ func (pv *previousRelease) wasAbandoned(id partition.ID) bool {
 	return ok && pv.mixed() && pv.host.Now()-at < lateMax
 }
 
-func (pv *previousRelease) receive(kind byte, from *peer, r *reader) {
+func (n *Node) handlePrevious(kind byte, from *peer, r *reader) {
 	switch kind {
 	case kindMissed:
-		pv.losses.applyMarkers(readMissed(r, pv.self, pv.host.Now()))
+		n.gateway.applyMarkers(readMissed(r, n.self, n.host.Now()))
 	case kindOwed:
-		pv.onOwed(r)
+		n.losses.onOwed(r)
 	case kindCutOff:
-		pv.onCutOff(from, r)
+		gateway := n.previous.onCutOff(from, r)
+		if gateway != nil {
+			since := n.host.Now() - n.host.Limits().Silence
+			n.losses.markOutdated(gateway, outage{since, since})
+			n.owner.forgetGateway(gateway)
+		}
 	case kindSingle:
-		pv.onSingle(from, r.Rest())
+		n.previous.onSingle(from, r.Rest())
 	}
 }
 
@@ -110,12 +113,12 @@ func (pv *previousRelease) witness() *peer {
 	return pv.nextLive(func(p *peer) bool { return !p.state.Unresponsive() })
 }
 
-func (pv *previousRelease) onOwed(r *reader) {
-	pv.losses.noteRouted(0, false, pv.host.Now())
-	gateway := pv.byName[r.Text()]
+func (ls *losses) onOwed(r *reader) {
+	ls.noteRouted(0, false, ls.host.Now())
+	gateway := ls.byName[r.Text()]
 	if gateway != nil {
-		gateway.markers.merge(readMissed(r, gateway, pv.host.Now()))
-		pv.losses.sendMarkers(gateway)
+		gateway.markers.merge(readMissed(r, gateway, ls.host.Now()))
+		ls.sendMarkers(gateway)
 	}
 }
 
@@ -139,8 +142,9 @@ func cutOffRecord(owner, gateway, epoch string, hello uint64) []byte {
 	return w
 }
 
-// onCutOff is the part of the witness and of the owner.
-func (pv *previousRelease) onCutOff(from *peer, r *reader) {
+// onCutOff is the part of the witness and of the owner. It returns a gateway on whose subscriptions this owner
+// must no longer rely, or nil.
+func (pv *previousRelease) onCutOff(from *peer, r *reader) *peer {
 	owner, name, epoch, hello := pv.byName[r.Text()], r.Text(), r.Text(), r.Uint()
 	gateway := pv.byName[name]
 	switch {
@@ -153,11 +157,10 @@ func (pv *previousRelease) onCutOff(from *peer, r *reader) {
 		pv.view.Heard(name)
 		// A record about an earlier hello is late: the gateway has followed again since.
 		if gateway != nil && epoch == gateway.Epoch && (gateway.state.Down() || hello == gateway.helloReceived) {
-			since := pv.host.Now() - pv.host.Limits().Silence
-			pv.losses.markOutdated(gateway, outage{since, since})
-			pv.owner.forgetGateway(gateway)
+			return gateway
 		}
 	}
+	return nil
 }
 
 // The fields of single messages and their outcomes. The fields of a message's body follow.

@@ -144,7 +144,7 @@ func (ow *owner) onRecall(from *peer, r *reader) {
 		answer.Results[0] = max(answer.Results[0], to)
 	}
 	check := func() {
-		if !ow.settled(ow.part(name.Partition())) || from != ow.self && from.Link.Full() || ow.bypassesOwner(name) {
+		if !ow.part(name.Partition()).settled(ow.live) || from != ow.self && from.Link.Full() || ow.bypassesOwner(name) {
 			worsen(recallRetry)
 		}
 	}

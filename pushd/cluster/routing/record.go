@@ -1,14 +1,6 @@
 package routing
 
-import (
-	"cmp"
-	"encoding/binary"
-	"errors"
-	"time"
-
-	"github.com/pushfleet/pushfleet/internal/codec"
-	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
-)
+import "errors"
 
 // A record is its kind, followed by the listed values. Numbers are uvarints, names 8 bytes, and a
 // text has its length in front. A receiver skips unknown kinds. previous.go has further kinds.
@@ -77,47 +69,66 @@ func NeedsGateway(record []byte) bool {
 	return false
 }
 
-type writer []byte
-
-func (w *writer) uint(v uint64)            { *w = binary.AppendUvarint(*w, v) }
-func (w *writer) hash(v uint64)            { *w = binary.LittleEndian.AppendUint64(*w, v) }
-func (w *writer) age(d time.Duration)      { w.uint(uint64(max(0, d) / time.Millisecond)) }
-func (w *writer) bytes(b []byte)           { *w = codec.AppendBytes(*w, b) }
-func (w *writer) text(s string)            { *w = codec.AppendBytes(*w, s) }
-func (w *writer) partition(p partition.ID) { w.uint(uint64(p)) }
-
-// time writes a time, or 0 for none, in a form that does not depend on this node's clock.
-func (w *writer) time(t, now time.Duration) {
-	w.bool(t != 0)
-	w.age(now - cmp.Or(t, now))
-}
-
-func (w *writer) bool(v bool) {
-	w.uint(codec.Bit(v))
-}
-
-// reader adds the types of this package to codec.Reader.
-type reader struct {
-	codec.Reader
-	size int
-}
-
-func newReader(b []byte) *reader { return &reader{codec.NewReader(b), len(b)} }
-
-func (r *reader) partition() partition.ID {
-	return partition.ID(r.UintUpTo(uint64(partition.Last)))
-}
-
-func (r *reader) name() partition.Name { return partition.Name(r.Fixed64()) }
-
-func (r *reader) age() time.Duration {
-	return time.Duration(min(r.Uint(), 1<<40)) * time.Millisecond
-}
-
-func (r *reader) time(now time.Duration) time.Duration {
-	set, age := r.Bool(), r.age()
-	if !set {
-		return 0
+// handle passes a record to the part that reads it.
+func (n *Node) handle(from *peer, record Record) error {
+	if (record.kind == kindPublish || record.kind == kindDeliver) && record.batch == nil || record.kind == kindAnswer && record.answer == nil {
+		return ErrRecord
 	}
-	return max(1, now-age)
+	r := newReader(record.rest)
+	switch record.kind {
+	case kindHello:
+		n.onHello(from, r)
+	case kindStatus:
+		n.onStatus(from, r)
+	case kindAgreed:
+		n.statuses.onAgreed(from, r)
+	case kindSuspect:
+		suspect := n.byName[r.Text()]
+		if suspect != nil && suspect != n.self {
+			suspect.Link.Probe()
+		}
+	case kindMarkers:
+		n.gateway.onMarkers(from, r)
+	case kindBounce:
+		n.entry.onBounce(from, r)
+	case kindFollow:
+		n.owner.onFollow(from, r)
+	case kindUnfollow:
+		n.owner.onUnfollow(from, r)
+	case kindSubscribe:
+		n.owner.onSubscribe(from, r)
+	case kindUnsubscribe:
+		n.owner.onUnsubscribe(from, r)
+	case kindConfirm:
+		n.onConfirm(from, r)
+	case kindPublish:
+		n.owner.onPublish(from, record.batch)
+	case kindDeliver:
+		n.recalls.noteDelivery(from, record.batch.Messages)
+		n.gateway.onDeliver(from, record.batch)
+	case kindAnswer:
+		n.onAnswer(from, record.answer)
+	case kindIDs:
+		n.ids.onIDs(r)
+	case kindAttend:
+		n.owner.onAttend(from, r)
+	case kindRoster:
+		n.gateway.onRoster(from, r)
+	case kindRecall:
+		n.owner.onRecall(from, r)
+	case kindCut:
+		n.recalls.onCut(r)
+	case kindTurn:
+		n.owner.onTurn(from, r)
+	case kindBackup:
+		n.backups.onBackup(from, r)
+	case kindRead:
+		n.host.ReadReplay(Ticket{from: from, serial: r.Uint()}, r.Bytes())
+	default:
+		n.handlePrevious(record.kind, from, r)
+	}
+	if r.Failed() {
+		return ErrRecord
+	}
+	return nil
 }

@@ -6,22 +6,19 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 )
 
-func (rt *routes) setRegions(own string, regions []string) {
+// setRegions returns the new partitions, which this node owns until it moves them.
+func (rt *routes) setRegions(own string, regions []string) (added []partition.ID) {
 	rt.self.Region, rt.regions = own, regions
-	var added []partition.ID
 	for id := max(partition.ID(len(rt.owners)), partition.Everyone+1); id < partition.Region(len(regions)).First(); id++ {
 		added = append(added, id)
 	}
 	if len(added) > 0 {
 		rt.owners = append(rt.owners, slices.Repeat([]slot{rt.self.slot}, int(added[len(added)-1])+1-len(rt.owners))...)
 		rt.self.owned += len(added)
-		if rt.started {
-			rt.gateway.follow(rt.self, added)
-		}
 	}
 	rt.findResidents()
 	rt.markStale()
-	rt.reroute()
+	return added
 }
 
 // PinChanged reports that messages have begun to use the partitions of a region for further names. What these

@@ -20,7 +20,7 @@ type request struct {
 	done       func(*Answer) // with nil if the request has failed
 }
 
-// requests matches answers to requests, and fails the requests that will get none.
+// requests keeps the open requests. It returns those that have ended, and only the Node calls their done functions.
 type requests struct {
 	*peers
 	routes *routes
@@ -74,49 +74,44 @@ func (rq *requests) register(q *request) uint64 {
 	serial := rq.nextSerial()
 	q.at = rq.host.Now()
 	rq.open[serial] = q
-	rq.routes.delayMoves(q)
+	rq.delayMoves(q)
 	return serial
 }
 
-func (rq *requests) onAnswer(from *peer, a *Answer) {
-	if q := rq.open[a.Serial]; q != nil && q.to == from {
-		rq.finish(a.Serial, q, a)
-		if len(q.moves) > 0 {
-			rq.routes.advanceMoves()
+// delayMoves makes the moves of a request's partitions wait for its answer.
+func (rq *requests) delayMoves(q *request) {
+	for _, id := range q.partitions {
+		if m := rq.routes.moveOf(id); m != nil && !slices.Contains(q.moves, m) {
+			q.moves = append(q.moves, m)
+			m.requests++
 		}
 	}
 }
 
-func (rq *requests) finish(serial uint64, q *request, a *Answer) {
+// take removes and returns an open request if it matches, or returns nil.
+func (rq *requests) take(serial uint64, match func(*request) bool) *request {
+	q := rq.open[serial]
+	if q == nil || !match(q) {
+		return nil
+	}
 	delete(rq.open, serial)
 	for _, m := range q.moves {
 		m.requests--
 	}
-	q.done(a)
+	return q
 }
 
-// fail ends the matching requests, and the moves that have waited for them.
-func (rq *requests) fail(match func(*request) bool) {
-	rq.end(match)
-	rq.routes.advanceMoves()
-}
+// serials returns the serials of the open requests, the oldest first.
+func (rq *requests) serials() []uint64 { return slices.Sorted(maps.Keys(rq.open)) }
 
-// end keeps the order of the requests, so that messages bounce in order.
-func (rq *requests) end(match func(*request) bool) {
-	for _, serial := range slices.Sorted(maps.Keys(rq.open)) {
-		if q := rq.open[serial]; q != nil && match(q) {
-			rq.finish(serial, q, nil)
-		}
-	}
-}
-
-// expire probes the members that owe an answer, because an idle link does not notice a crash.
-func (rq *requests) expire(now, silence time.Duration) {
+// check returns the members whose requests have expired. It probes the members that owe an answer, because an idle
+// link does not notice a crash.
+func (rq *requests) check(now, silence time.Duration) (expired set) {
 	if now-rq.checkedAt < requestCheckEvery {
-		return
+		return nil
 	}
 	rq.checkedAt = now
-	var slow, expired set
+	var slow set
 	for _, q := range rq.open {
 		if q.to != rq.self && now-q.at > silence/3 {
 			slow.put(q.to.slot, true)
@@ -129,7 +124,32 @@ func (rq *requests) expire(now, silence time.Duration) {
 	for _, s := range slow.appendExcept(nil, nil) {
 		rq.bySlot[s].Link.Probe()
 	}
-	if expired.count() > 0 { // a member's requests end together, which keeps the repeats in order
-		rq.fail(func(q *request) bool { return expired.has(q.to.slot) })
+	return expired
+}
+
+func (n *Node) onAnswer(from *peer, a *Answer) {
+	q := n.requests.take(a.Serial, func(q *request) bool { return q.to == from })
+	if q == nil {
+		return
+	}
+	q.done(a)
+	if len(q.moves) > 0 {
+		n.advanceMoves()
+	}
+}
+
+// failRequests ends the matching requests, and the moves that have waited for them.
+func (n *Node) failRequests(match func(*request) bool) {
+	n.endRequests(match)
+	n.advanceMoves()
+}
+
+// endRequests keeps the order of the requests, so that messages bounce in order.
+func (n *Node) endRequests(match func(*request) bool) {
+	for _, serial := range n.requests.serials() {
+		q := n.requests.take(serial, match)
+		if q != nil {
+			q.done(nil)
+		}
 	}
 }

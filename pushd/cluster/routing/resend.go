@@ -171,12 +171,13 @@ func (en *entry) sendDirectly(f *flight, gateway *peer, which []int) {
 	en.sendBatch(gateway, kindDeliver, &b, nil)
 }
 
-// expireDrains stops waiting for answers that take much longer than a failing link would.
-func (en *entry) expireDrains(now, silence time.Duration) {
+// stalledOwners returns the owners whose drain takes much longer than a failing link would. Their flights must fail.
+func (en *entry) stalledOwners(now, silence time.Duration) (stalled []*peer) {
 	for _, p := range en.sorted {
 		if p.drainingSince != 0 && now-p.drainingSince > 2*silence {
 			p.drainingSince = now
-			en.requests.fail(func(q *request) bool { return q.to == p && q.flight != nil })
+			stalled = append(stalled, p)
 		}
 	}
+	return stalled
 }

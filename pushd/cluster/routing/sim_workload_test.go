@@ -62,7 +62,7 @@ func (p *process) View() *view.View                    { return p.view }
 
 // Ready reports whether a process has met the other nodes, and is not stalled or about to stop.
 func (p *process) Ready() bool {
-	return p.losses.servingSince != 0 && !p.leaving && !p.c.has("stall", p.run.machine)
+	return p.gateway.serving() && !p.leaving && !p.c.has("stall", p.run.machine)
 }
 
 // ReachesStore puts the store beside the keepers.

@@ -20,6 +20,7 @@ func (n *Node) Stats() (s Stats) {
 	n.owner.report(&s)
 	n.routes.report(&s)
 	n.losses.report(&s)
+	n.gateway.report(&s)
 	return s
 }
 
@@ -34,7 +35,7 @@ func (ow *owner) report(s *Stats) {
 
 func (ow *owner) countFlooded() (n int) {
 	for id, p := range ow.parts.all {
-		if ow.routes.ownerOf(id) == ow.self && !ow.settled(p) {
+		if ow.routes.ownerOf(id) == ow.self && !p.settled(ow.live) {
 			n++
 		}
 	}
@@ -49,8 +50,9 @@ func (rt *routes) report(s *Stats) {
 }
 
 func (ls *losses) report(s *Stats) {
-	s.Losses = ls.reported
 	for _, p := range ls.sorted {
 		s.Markers += p.markers.count()
 	}
 }
+
+func (gw *gateway) report(s *Stats) { s.Losses = gw.reported }
