@@ -25,7 +25,7 @@ packages = $(shell $(GO) list ./... | grep -v '/e2e')
 
 gofmt = files=$$(gofmt -l $$(find . -name '*.go' -not -path '*/node_modules/*' -not -path './.*')); if [ -n "$$files" ]; then echo "gofmt -w $$files"; exit 1; fi
 
-.PHONY: release modules releases prepare quick all help build check lint test test-all test-rest test-long test-kernels test-arm64 race fleet js bench bench-million bench-peers bench-overload bench-keeper fuzz e2e soak soak-keeper soak-fleet soak-experiments soak-memory soak-health simulate run chat orders package image chart install clean deps gen gen-docs probe-release dashboards-png
+.PHONY: release modules releases prepare quick all help build check lint test test-all test-rest test-long test-kernels test-arm64 race fleet js bench bench-million bench-peers bench-overload bench-keeper fuzz e2e soak soak-keeper soak-fleet soak-experiments soak-memory soak-health record-drills simulate run chat orders package image chart install clean deps gen gen-docs probe-release dashboards-png
 
 all: check test ## format check, vet, build and "make test"
 
@@ -130,6 +130,10 @@ soak-memory: build ## three nodes with reconnects, rooms and stored messages for
 
 soak-health: build ## 10 minutes of bad clients, a port scanner and an upgrade; fails if pushctl status reports a problem
 	scripts/soak-health.py bin
+
+record-drills: ## record incidents on real nodes for the tests of internal/impact, and replay them; takes 4 minutes
+	$(GO) test -trimpath -count=1 -tags long ./internal/impact/drills
+	$(GO) test -trimpath -count=1 ./internal/impact
 
 simulate: ## check delivery under random faults on a simulated network, with 1,000 nodes and with SEEDS (100000) seeds
 	$(GO) test -trimpath -count=1 -timeout 0 -run 'TestLargeFleet|TestSimulation' -v ./pushd/cluster/routing ./pushd/gateway/dispatch -sim.nodes 1000

@@ -18,11 +18,17 @@ const (
 	RequestLoop    = "loop"    // short sessions of clients that keep reconnecting
 
 	// These have only a Series.
-	RequestClose      = "close"       // sessions that end without the client's wish
-	RequestResume     = "resume"      // gaps for clients that return
-	RequestStore      = "store"       // stored messages that are given up
-	RequestAck        = "ack"         // acknowledgements of stored messages
-	RequestAPIInvalid = "api_invalid" // see HealthInput.APIStrangers
+	RequestClose       = "close"        // sessions that end without the client's wish
+	RequestResume      = "resume"       // gaps for clients that return
+	RequestStore       = "store"        // stored messages that are given up
+	RequestAck         = "ack"          // acknowledgements of stored messages
+	RequestAPIInvalid  = "api_invalid"  // see HealthInput.APIStrangers
+	RequestAPISilent   = "api_silent"   // open connections of back ends that answer no TCP keepalive probe
+	RequestSlowLogin   = "slow_login"   // logins that take over 2 s, or are abandoned
+	RequestSlowPublish = "slow_publish" // likewise, requests of back ends
+	RequestDelay       = "delay"        // clients that are written a message over 1 s after it was published
+	RequestLate        = "late"         // clients that do not read or answer in time
+	RequestTest        = "test"         // the nodes' own test messages and logins; see TestRoute
 )
 
 // RatedRequests returns the requests that have a success rate, in the order of a client's life.
@@ -83,8 +89,8 @@ type HealthInput struct {
 	SilentOwner                    string                       // the node that confirms no test subscription of this node
 	UnreachableReplicas            []string                     // each with its address and the error; tested only while the store has a problem
 	ExhaustedQuota                 float64                      // the CPU quota in cores, while it throttles the process
-	ConnectionsPeak                int64                        // in the last 2 to 4 minutes
-	LosingPeak                     int64                        // of Queued.Dropping and Queued.Abandoned, over the time that the rules compare
+	Unheard                        uint64                       // group messages without a member, which Totals.Absent omits on a node without peers
+	ConnectionsPeak, LosingPeak    int64
 }
 
 // MemoryLimit is the memory of the machine or of a control group, whichever has the least left.

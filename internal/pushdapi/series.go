@@ -9,7 +9,7 @@ import (
 
 // SeriesKey says what a Series counts.
 type SeriesKey struct {
-	Kind   string `json:"kind"` // a request, or another kind that package health defines
+	Kind   string `json:"kind"` // a request, or another kind that package impact defines
 	App    string `json:"app,omitempty"`
 	Part   string `json:"part,omitempty"`   // an API token, a node or a transport
 	Reason string `json:"reason,omitempty"` // of a failure; empty for successes
@@ -52,9 +52,9 @@ func (n *Numbers) UnmarshalText(text []byte) error {
 	return nil
 }
 
-const sketchSize = 32
+const sketchSize = 64
 
-// AddToSketch keeps the 32 lowest of all hashes, sorted. Sketches of several nodes can be added to each other, and
+// AddToSketch keeps the 64 lowest of all hashes, sorted. Sketches of several nodes can be added to each other, and
 // then count a user once.
 func AddToSketch(sketch Numbers, hashes ...uint32) Numbers {
 	for _, hash := range hashes {
@@ -65,7 +65,7 @@ func AddToSketch(sketch Numbers, hashes ...uint32) Numbers {
 	return sketch
 }
 
-// SketchCount returns how many different hashes were added. From 32 on, the typical error is 18 %.
+// SketchCount returns how many different hashes were added. From 64 on, the typical error is 13 %.
 func SketchCount(sketch Numbers) float64 {
 	if len(sketch) < sketchSize {
 		return float64(len(sketch))

@@ -82,13 +82,39 @@ type Stats struct {
 	// read, because the node is publishing its earlier lines.
 	StreamBusyPercent float64 `json:"stream_busy_percent,omitempty"`
 
-	// PastConnections has a count for every 10 s of the last minutes, but none from before a drain or restart. The
-	// current count is last. The key is an application, or "" for the node.
+	// PastConnections repeats the connections in Series, with a count for every 10 s of the last minutes. The
+	// newest count is last. The key is an application, or "" for the node.
 	PastConnections map[string][]int64 `json:"past_connections,omitempty"`
 
-	Series []Series `json:"series,omitempty"` // since the last start, upgrade or drain, and for at most 10 minutes
+	Series []Series `json:"series,omitempty"` // since the last start or upgrade, and for at most 10 minutes
 
 	Backup BackupAge `json:"backup,omitzero"`
+
+	Impact *Impact `json:"impact,omitempty" added:"5"` // of the whole fleet; nil before the first assessment
+	// Fleet says whether the node is set up to exchange messages with other nodes: FleetOn or FleetOff. Releases up
+	// to 0.4.0 omit it.
+	Fleet string `json:"fleet,omitempty" added:"5"`
+}
+
+// The values of Stats.Fleet.
+const (
+	FleetOn  = "on"
+	FleetOff = "off"
+)
+
+// BackEnds returns the event queues of the node and of its applications.
+func (s *Stats) BackEnds() (all []*Events) {
+	if s.Events != nil {
+		all = append(all, s.Events)
+	}
+	for i := range s.Apps {
+		for _, e := range []*Events{s.Apps[i].Events, s.Apps[i].Webhooks} {
+			if e != nil {
+				all = append(all, e)
+			}
+		}
+	}
+	return all
 }
 
 // Inbox is what a node does with stored messages; totals are since its start.

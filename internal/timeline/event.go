@@ -23,11 +23,12 @@ const (
 	KindCertificate = "certificate"
 	KindClock       = "clock"
 	KindProbe       = "probe"
+	KindIncident    = "incident" // harm to users: its start, its end, and acknowledgements
 )
 
 // Kinds lists all kinds of events.
 func Kinds() []string {
-	return []string{KindNode, KindUpgrade, KindDrain, KindKnob, KindToken, KindKeeper, KindStore, KindLink, KindPartitions, KindCertificate, KindClock, KindProbe}
+	return []string{KindNode, KindUpgrade, KindDrain, KindKnob, KindToken, KindKeeper, KindStore, KindLink, KindPartitions, KindCertificate, KindClock, KindProbe, KindIncident}
 }
 
 // Event is one change.

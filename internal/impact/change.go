@@ -1,0 +1,62 @@
+package impact
+
+import (
+	"math"
+	"slices"
+)
+
+// This file has the only two tests that compare counts with their usual level.
+
+const (
+	lastingSteps = 3 // that a change must cover, so that an election or a restart is none
+	quietSteps   = 4 // without a failure, after which it has stopped
+	riseFactor   = 2
+	fallShare    = 0.15
+	usersMin     = 3
+)
+
+// rise returns for how many steps a failure has been more frequent than usual, or 0. A lasting rise covers three
+// steps, over more than 10 s.
+func rise(c counts, usual float64, lasting bool) (steps int) {
+	recent := c.last(recentSteps)
+	if !lasting {
+		recent = c.last(quietSteps)
+	}
+	var ages []int // of the high steps, the oldest first
+	for i, n := range recent {
+		if n > riseFactor*usual {
+			ages = append(ages, len(recent)-i)
+		}
+	}
+	if len(ages) == 0 {
+		return 0
+	}
+	steps, newest := ages[0], ages[len(ages)-1]
+	if lasting && (len(ages) < lastingSteps || steps-newest < lastingSteps || newest > lastingSteps) {
+		return 0
+	}
+	expected := usual * float64(steps)
+	if c.last(steps).sum() <= riseFactor*expected+3*math.Sqrt(expected) {
+		return 0
+	}
+	for steps < len(c) && c[len(c)-steps-1] > riseFactor*usual {
+		steps++
+	}
+	return steps
+}
+
+// fall returns for how many steps the counts have been clearly below the usual count, or 0. spread is how far
+// one count usually is from that.
+func fall(c counts, usual, spread float64, isLevel bool) (steps int) {
+	for steps = len(c); steps >= lastingSteps; steps-- {
+		low := c.last(steps)
+		deviation := max(math.Sqrt(usual), spread) / math.Sqrt(float64(steps)) // of the mean; random arrivals have the first
+		if isLevel {                                                           // whose steps are not independent
+			deviation = max(math.Sqrt(usual/7), spread*0.75)
+		}
+		if slices.Max(low) <= (1-fallShare)*usual && usual-low.mean() > 4*deviation {
+			return steps
+		}
+	}
+	return 0
+}

@@ -1,0 +1,268 @@
+package impact
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/units"
+)
+
+const (
+	requestsMin    = 10 // failures without users that an incident needs
+	routineRepeats = 2  // of a routine failure, for each user in 20 s
+	proofsMax      = 10 // successes that prove a recovery, however many users were hurt
+)
+
+// harm is the extent of some failures.
+type harm struct {
+	failed, of float64 // users, or requests of one part
+	enough     bool    // there are too many for chance
+	share      float64 // of the application's users, or of all requests
+}
+
+func (h harm) exceeds(share float64) bool { return h.enough && h.failed > share*h.of }
+
+// measure counts the users or requests that the failures of one kind, application and part have hurt in the last steps.
+func (a *assessment) measure(e *effect, failures []*series, steps int) (h harm) {
+	if e.requests != "" {
+		return a.measureRequests(e, failures, min(steps, recentSteps))
+	}
+	var users pushdapi.Numbers
+	for _, s := range failures {
+		if !routine(s.key) || s.counts.last(quietSteps).sum() >= max(requestsMin, routineRepeats*pushdapi.SketchCount(s.users)) {
+			users = pushdapi.AddToSketch(users, s.users...)
+		}
+	}
+	app := failures[0].App
+	h.failed = math.Round(pushdapi.SketchCount(users))
+	connected := a.connected(app)
+	h.of = max(connected, h.failed, 1)
+	h.enough = h.failed >= min(usersMin, h.of)
+	if e.beforeLogin || e.chronic { // these users need not be connected
+		h.of = max(connected+h.failed, 1)
+		h.enough = h.failed >= usersMin
+		if usual := math.Round(a.usualOf(key{Kind: kindConnections, App: app})); usual >= max(connected, h.failed) {
+			h.of = min(h.of, max(usual, 1))
+		}
+	}
+	h.share = h.failed / h.of
+	return h
+}
+
+func (a *assessment) measureRequests(e *effect, failures []*series, steps int) (h harm) {
+	id := failures[0].key
+	for _, s := range failures {
+		h.failed += s.counts.last(steps).sum()
+	}
+	total := func(part string) float64 {
+		succeeded := a.successes(e.of, "", part).last(steps).sum()
+		if e.within || id.Reason == "store" { // which a node reports after it has accepted the message
+			return max(succeeded, h.failed, 1)
+		}
+		return max(succeeded+h.failed, 1)
+	}
+	h.of, h.share, h.enough = total(id.Part), h.failed/total(""), h.failed >= requestsMin
+	switch {
+	case id.Kind == pushdapi.RequestTest:
+		// A firewall may always keep the nodes from the public address and from each other's API.
+		inside := id.Part == pushdapi.TestRoute || id.Part == pushdapi.TestStore
+		h.share = h.failed / h.of
+		h.enough = inside || a.usualOf(key{Kind: id.Kind, Part: id.Part}) > 0
+	case e.anonymous || id.Part == unknownToken:
+		rejected := id.Part == unknownToken || id.Kind == pushdapi.RequestAPITLS && (id.Reason == "refused" || id.Reason == "left")
+		h.enough = h.enough && rejected && a.successes(e.of, "", "").sum() == 0
+	}
+	return h
+}
+
+// assessFailures opens and updates the incidents that failures show.
+func (a *assessment) assessFailures() {
+	groups := map[key][]*series{}
+	for _, e := range a.open {
+		for _, k := range e.Failures {
+			a.at(k)
+		}
+	}
+	for _, s := range a.sorted() {
+		if s.Reason != "" && effectOf(s.Kind) != nil {
+			id := key{Kind: s.Kind, App: s.App, Part: s.Part}
+			groups[id] = append(groups[id], s)
+		}
+	}
+	for _, id := range slices.SortedFunc(maps.Keys(groups), compareKeys) {
+		a.assessFailure(id, effectOf(id.Kind), groups[id])
+	}
+}
+
+// assessFailure judges the failures of one kind, application and part. An open incident needs less to continue.
+func (a *assessment) assessFailure(id key, e *effect, failures []*series) {
+	open, shareMin := a.entry(id), e.shareMin
+	if open != nil {
+		shareMin /= 2
+		open.Quiet = open.Quiet || a.covered >= quietSteps
+		a.countProofs(open, e)
+	}
+	var risen []*series
+	steps := 0
+	for _, s := range failures {
+		if n := rise(s.counts, a.usualOf(s.key), open == nil && !e.sudden); n > 0 {
+			risen, steps = append(risen, s), max(steps, n)
+		}
+	}
+	if risen == nil || e.chronic && a.young {
+		return
+	}
+	h, displaced := a.measure(e, risen, steps), a.displaced(id, e, steps)
+	if !h.exceeds(shareMin) && displaced == nil {
+		a.noticeUntested(id, risen)
+		return
+	}
+	if open == nil {
+		open = a.begin(id, e.code, steps)
+	}
+	open.Quiet = false
+	for _, s := range risen {
+		open.Failures = include(open.Failures, s.key)
+	}
+	if e.proof != "" {
+		open.Needed = max(open.Needed, min(proofsMax, max(1, h.failed/2)))
+	}
+	if !h.exceeds(shareMin) {
+		h = a.shortfall(e, displaced)
+	}
+	open.Awaited = include(open.Awaited, slices.DeleteFunc(displaced, func(k key) bool { return k.Kind == pushdapi.RequestConnect })...)
+	if token := (key{Kind: pushdapi.RequestPublish, Part: id.Part}); id.Kind == token.Kind && a.falls[token] > 0 {
+		open.Awaited = include(open.Awaited, token)
+	}
+	if e.beforeLogin {
+		a.absorbMissing(open)
+	}
+	if !e.sudden || h.share >= open.Share { // the users of its first burst are still affected
+		describeFailure(open, e, h, risen, steps)
+	}
+}
+
+// absorbMissing replaces the incidents of missing users with the failure that explains them.
+func (a *assessment) absorbMissing(open *entry) {
+	a.open = slices.DeleteFunc(a.open, func(e *entry) bool {
+		explained := e.ID.Kind == kindUsers && (open.App == "" || open.App == e.App) && !e.Since.Before(open.Since.Add(-abruptTime))
+		if explained {
+			open.Awaited = include(open.Awaited, e.ID)
+		}
+		return explained
+	})
+}
+
+// displaced returns the successes that fell when a failure began, if the failure names no user or token. Scanners do
+// not cause such a fall.
+func (a *assessment) displaced(id key, e *effect, steps int) (fallen []key) {
+	began := a.ago(steps + 2)
+	if open := a.entry(id); open != nil {
+		began = open.Since.Add(-2 * Step)
+	}
+	if id.Kind == pushdapi.RequestAPISilent { // which the kernel finds only after 15 s without traffic
+		began = began.Add(-quietSteps * Step)
+	}
+	for _, k := range a.fallen() {
+		logins := e.beforeLogin && (id.App == "" || id.App == k.App) && (k.Kind == kindUsers || k.Kind == pushdapi.RequestConnect && a.falls[key{Kind: kindUsers, App: k.App}] == 0 && a.isShrinking(k.App))
+		messages := (e.anonymous || id.Part == unknownToken) && k.Kind == pushdapi.RequestPublish && !a.takenOver(k)
+		if (logins || messages) && !a.usual[k].Fell.Before(began) && !(logins && a.left(k.App)) {
+			fallen = append(fallen, k)
+		}
+	}
+	return fallen
+}
+
+// isShrinking reports whether an application has fewer connections than a minute ago. Connects that fill a fleet end
+// by themselves.
+func (a *assessment) isShrinking(app string) bool {
+	c := a.of(key{Kind: kindUsers, App: app}).last(a.known)
+	return c.now() <= c[0]-usersMin
+}
+
+// shortfall is the harm of a failure that only the fall of other series shows.
+func (a *assessment) shortfall(e *effect, fallen []key) (h harm) {
+	for _, k := range fallen {
+		if k.Kind == pushdapi.RequestConnect {
+			k.Kind = kindUsers
+		}
+		h.failed += max(0, a.usualOf(k)-a.of(k).last(lastingSteps).mean())
+		h.of += a.usualOf(k)
+	}
+	if e.requests != "" {
+		h.of = h.failed + a.successes(e.of, "", "").last(lastingSteps).mean()
+	}
+	h.share = h.failed / max(h.of, countMin)
+	return h
+}
+
+// countProofs counts the successes since the last failure of an incident, and those in the step of that failure.
+func (a *assessment) countProofs(open *entry, e *effect) {
+	if e.proof == "" {
+		return
+	}
+	successes := a.successes(e.proof, open.ID.App, open.ID.Part)
+	if e.proof == pushdapi.RequestSubscribe { // a refusal lasts only as long as its connection
+		successes.add(a.successes(pushdapi.RequestConnect, open.ID.App, ""), 1)
+	}
+	for age := 1; age <= windowSteps; age++ {
+		if slices.ContainsFunc(open.Failures, func(k key) bool { return a.of(k)[windowSteps-age] > riseFactor*a.usualOf(k) }) {
+			open.Proven = successes.last(age).sum()
+			return
+		}
+	}
+	open.Proven += successes.now()
+}
+
+// noticeUntested reports a test login that has never passed.
+func (a *assessment) noticeUntested(id key, risen []*series) {
+	if id.Kind == pushdapi.RequestTest && id.Part != pushdapi.TestAPI && a.successes(id.Kind, "", id.Part).sum() == 0 {
+		a.notices = append(a.notices, pushdapi.Incident{Code: effectOf(id.Kind).code, Message: testSubject(id.Part) + " have never passed, so that address is not watched",
+			Evidence: risen[0].detail, Next: "pushctl check https://" + id.Part})
+	}
+}
+
+func describeFailure(open *entry, e *effect, h harm, risen []*series, steps int) {
+	open.Share, open.Users, open.Next, open.Nodes = min(1, h.share), 0, e.next, nil
+	if e.requests == "" {
+		open.Users = int64(math.Round(h.failed))
+		open.Message = fmt.Sprintf("about %s of %s %s", units.Count(open.Users), units.Plural(int64(math.Round(h.of)), "user"), e.text)
+	} else {
+		open.Message = fmt.Sprintf("%s of the %s %s", percent(h.failed/h.of), e.subject(open.ID.Kind, open.ID.Part), e.text)
+	}
+	for _, s := range risen {
+		open.Nodes = append(open.Nodes, s.nodes...)
+	}
+	slices.Sort(open.Nodes)
+	open.Nodes = slices.Compact(open.Nodes)
+
+	steps = min(steps, recentSteps)
+	top := slices.MaxFunc(risen, func(a, b *series) int { return cmp.Compare(a.counts.last(steps).sum(), b.counts.last(steps).sum()) })
+	open.Symptom = e.symptom || isSymptom(top.Reason)
+	if top.Kind == pushdapi.RequestTest {
+		open.Evidence, open.Nodes = top.detail+adviceFor(top.Kind, top.Reason), nil // the nodes that test are not at fault
+		if top.Reason == "login" {
+			open.Next += " https://" + top.Part
+		}
+		return
+	}
+	from := ""
+	if top.source != "" {
+		from = ", last from " + top.source
+	}
+	open.Evidence = fmt.Sprintf("%s with the reason %q (%s%s)%s", e.counted, top.Reason, perSecond(top.counts.last(steps).mean()), from, explain(top.Kind, top.Reason, top.detail))
+}
+
+func percent(share float64) string { return fmt.Sprintf("%.0f %%", math.Ceil(100*min(1, share)-0.001)) }
+
+// perSecond returns the rate of a count in one step. In a sentence, the dash of units.Rate would not read as 0.
+func perSecond(count float64) string {
+	if count == 0 {
+		return "0/s"
+	}
+	return units.Rate(count / Step.Seconds())
+}

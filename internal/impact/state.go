@@ -1,0 +1,174 @@
+// Package impact measures which users of a fleet are not served, and since when. Each node keeps one History of
+// its counts. State.Next adds up the last minute of all nodes, and compares it with the usual levels.
+//
+// A failure that rises and hurts enough users opens an incident. So does a fall of the traffic, but only with
+// evidence of harm; without that it is a notice. An incident ends with evidence of recovery or with an
+// acknowledgement, and the levels that it concerns are not learned while it lasts.
+//
+// The package does no I/O and reads no clock.
+package impact
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+)
+
+// Format is the version of State, on disk and between nodes.
+const Format = 1
+
+// staleAfter is the pause after which the usual levels of a fleet without incidents are learned again.
+const staleAfter = time.Hour
+
+// State is all that an assessment remembers. The zero value is a new fleet. Its methods do not change it.
+type State struct {
+	Format  int                 `json:"format"`
+	Round   uint64              `json:"round"` // counts the assessments of the fleet, by whichever node
+	At      time.Time           `json:"at"`
+	By      string              `json:"by"`
+	Nodes   int                 `json:"nodes"`
+	Usual   []level             `json:"usual,omitempty"`
+	Open    []entry             `json:"open,omitempty"`
+	Notices []pushdapi.Incident `json:"notices,omitempty"`
+}
+
+// entry is an open incident.
+type entry struct {
+	pushdapi.Incident
+	ID           key     `json:"id"`                 // that of its series, without a reason
+	Failures     []key   `json:"failures,omitempty"` // that have risen
+	Awaited      []key   `json:"awaited,omitempty"`  // successes that have fallen, and must return
+	Needed       float64 `json:"needed,omitempty"`   // successes that would prove a recovery
+	Proven       float64 `json:"proven,omitempty"`   // successes since the last failure
+	Quiet        bool    `json:"quiet,omitempty"`    // the failures have stopped
+	Acknowledged bool    `json:"acknowledged,omitempty"`
+}
+
+// assessment is one run of State.Next.
+type assessment struct {
+	*window
+	now     time.Time
+	young   bool // the fleet has had no time to learn its chronic failures
+	usual   map[key]*level
+	falls   map[key]int // the result of fall for each success that has fallen
+	open    []*entry
+	notices []pushdapi.Incident
+}
+
+// Next returns the state after one more step. by is the node that assesses, and complete says that every node that it
+// can reach has given a reading.
+func (s *State) Next(now time.Time, by string, readings []Reading, complete bool) *State {
+	a := &assessment{window: windowOf(readings, complete), now: now, young: s.Round < windowSteps, usual: map[key]*level{}, falls: map[key]int{}}
+	for _, l := range s.Usual {
+		if len(s.Open) > 0 || l.Reason != "" || now.Sub(s.At) < staleAfter {
+			a.usual[l.key] = &l
+		}
+	}
+	for _, e := range s.Open {
+		e.Failures, e.Awaited = slices.Clone(e.Failures), slices.Clone(e.Awaited)
+		if e.Acknowledged && a.covered >= lastingSteps {
+			a.accept(&e)
+		} else {
+			a.open = append(a.open, &e)
+		}
+	}
+	a.findFalls()
+	a.assessFailures()
+	a.assessFalls()
+	a.open = slices.DeleteFunc(a.open, a.recovered)
+	a.learn()
+
+	next := &State{Format: Format, Round: s.Round + 1, At: now, By: by, Nodes: len(readings), Usual: a.levels(), Notices: a.notices}
+	for _, e := range a.open {
+		a.describeMissing(e)
+		next.Open = append(next.Open, *e)
+	}
+	slices.SortStableFunc(next.Open, func(a, b entry) int { return cmp.Compare(b.Share, a.Share) })
+	return next
+}
+
+// Acknowledge returns the state without some incidents, and these incidents.
+func (s *State) Acknowledge(ack pushdapi.Acknowledgement) (next *State, ended []pushdapi.Incident) {
+	next = new(*s)
+	next.Open = slices.Clone(s.Open)
+	for i := range next.Open {
+		if e := &next.Open[i]; !e.Acknowledged && ack.Covers(&e.Incident) {
+			e.Acknowledged = true
+			ended = append(ended, e.incident())
+		}
+	}
+	return next, ended
+}
+
+// Impact returns the public part of the state, or nil before the first assessment.
+func (s *State) Impact() *pushdapi.Impact {
+	if s.Round == 0 {
+		return nil
+	}
+	impact := &pushdapi.Impact{At: s.At, By: s.By, Nodes: s.Nodes, Notices: s.Notices}
+	for i := range s.Open {
+		if !s.Open[i].Acknowledged {
+			impact.Incidents = append(impact.Incidents, s.Open[i].incident())
+		}
+	}
+	return impact
+}
+
+// Changes returns the incidents that have begun since an earlier state, and those that have recovered.
+func (s *State) Changes(before *State) (begun, recovered []pushdapi.Incident) {
+	only := func(in, notIn *State) (all []pushdapi.Incident) {
+		for _, e := range in.Open {
+			if !e.Acknowledged && !slices.ContainsFunc(notIn.Open, func(other entry) bool { return other.ID == e.ID && !other.Acknowledged }) {
+				all = append(all, e.Incident)
+			}
+		}
+		return all
+	}
+	return only(s, before), only(before, s)
+}
+
+func (e *entry) incident() pushdapi.Incident {
+	i := e.Incident
+	i.Severity = pushdapi.SeverityWarning
+	if i.Share >= CriticalShare {
+		i.Severity = pushdapi.SeverityCritical
+	}
+	if e.Quiet {
+		i.Evidence += "; these failures have stopped, but nothing shows a recovery yet"
+	}
+	return i
+}
+
+// entry returns the open incident with an ID, or nil.
+func (a *assessment) entry(id key) *entry {
+	for _, e := range a.open {
+		if e.ID == id {
+			return e
+		}
+	}
+	return nil
+}
+
+// begin opens an incident that has lasted for some steps.
+func (a *assessment) begin(id key, code string, steps int) *entry {
+	e := &entry{ID: id, Incident: pushdapi.Incident{Code: code, App: id.App, Since: a.ago(steps)}}
+	a.open = append(a.open, e)
+	return e
+}
+
+// ago returns the start of the last steps.
+func (a *assessment) ago(steps int) time.Time {
+	return a.now.Truncate(Step).Add(-time.Duration(steps) * Step)
+}
+
+// include adds keys to a set.
+func include(set []key, keys ...key) []key {
+	for _, k := range keys {
+		if !slices.Contains(set, k) {
+			set = append(set, k)
+		}
+	}
+	return set
+}

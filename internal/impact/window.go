@@ -1,0 +1,167 @@
+package impact
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+)
+
+const (
+	windowSteps = 12
+	recentSteps = 6 // about the time that the sketches of users cover
+)
+
+// Reading is the last minute of one node's history.
+type Reading struct {
+	Node   string            `json:"node"`
+	Series []pushdapi.Series `json:"series"`
+}
+
+// ReadingOf returns the reading in a sample that has passed History.Record.
+func ReadingOf(s *pushdapi.Stats) Reading {
+	r := Reading{Node: s.Node}
+	for _, one := range s.Series {
+		one.Counts = one.Counts[max(0, len(one.Counts)-windowSteps):]
+		if slices.Max(one.Counts) > 0 || one.SeriesKey == (key{Kind: kindConnections}) {
+			r.Series = append(r.Series, one)
+		}
+	}
+	return r
+}
+
+// counts has a value for each step, the newest last.
+type counts []float64
+
+func (c counts) sum() (sum float64) {
+	for _, n := range c {
+		sum += n
+	}
+	return sum
+}
+
+func (c counts) mean() float64 { return c.sum() / float64(max(1, len(c))) }
+
+func (c counts) last(n int) counts { return c[max(0, len(c)-n):] }
+
+func (c counts) now() float64 { return c.last(1).sum() }
+
+func (c counts) median() float64 {
+	sorted := counts(slices.Sorted(slices.Values(c)))
+	return sorted[(len(c)-1)/2 : len(c)/2+1].mean()
+}
+
+// spread estimates the standard deviation from the differences between steps. Their median ignores a jump.
+func (c counts) spread() float64 {
+	const normal = 1.05 // the ratio of the two for a normal distribution
+	differences := make(counts, len(c)-2)
+	for i := range differences {
+		differences[i] = math.Abs(c[i+2] - c[i])
+	}
+	return normal * differences.median()
+}
+
+func (c counts) add(other counts, factor float64) {
+	for i, n := range other {
+		c[i] = max(0, c[i]+factor*n)
+	}
+}
+
+// series is the sum of the series with one key on all nodes.
+type series struct {
+	key
+	counts         counts // of windowSteps
+	users          pushdapi.Numbers
+	source, detail string
+	nodes          []string // that have counted something recently
+}
+
+// window is the last minute of a fleet.
+type window struct {
+	series map[key]*series
+	// covered is the number of steps that some node knows, and known the number that all nodes know. A failure counts
+	// in any step, but a low count of successes means something only in a known step.
+	covered, known int
+}
+
+// windowOf adds up readings. complete says that every node that can be reached has given one.
+func windowOf(readings []Reading, complete bool) *window {
+	w := &window{series: map[key]*series{}}
+	if complete {
+		w.known = windowSteps
+	}
+	for _, r := range readings {
+		steps := 0
+		for i := range r.Series {
+			steps = max(steps, min(len(r.Series[i].Counts), windowSteps))
+			w.add(r.Node, &r.Series[i])
+		}
+		w.covered, w.known = max(w.covered, steps), min(w.known, steps)
+	}
+	w.known = min(w.known, w.covered)
+	w.separateApps()
+	return w
+}
+
+func (w *window) at(k key) *series {
+	if w.series[k] == nil {
+		w.series[k] = &series{key: k, counts: make(counts, windowSteps)}
+	}
+	return w.series[k]
+}
+
+func (w *window) add(node string, one *pushdapi.Series) {
+	sum := w.at(one.SeriesKey)
+	before := sum.counts.last(recentSteps).sum()
+	for age := 1; age <= min(windowSteps, len(one.Counts)); age++ {
+		sum.counts[windowSteps-age] += float64(one.Counts[len(one.Counts)-age])
+	}
+	if sum.counts.last(recentSteps).sum() > before {
+		sum.nodes, sum.source, sum.detail = append(sum.nodes, node), one.Source, one.Detail
+		sum.users = pushdapi.AddToSketch(sum.users, one.Users...)
+	}
+}
+
+// separateApps takes the applications out of the rows without an application, which are totals on a node.
+func (w *window) separateApps() {
+	for _, s := range w.sorted() {
+		if s.Kind == kindConnections && s.Part == "" {
+			w.at(key{Kind: kindUsers, App: s.App}).counts.add(s.counts, 1)
+		}
+	}
+	for _, s := range w.sorted() {
+		if s.App != "" && (s.Kind == kindUsers || s.Kind == kindPublished || s.Kind == kindDelivered) {
+			w.at(key{Kind: s.Kind}).counts.add(s.counts, -1)
+		}
+	}
+}
+
+// of returns zeros for a series that does not exist.
+func (w *window) of(k key) counts {
+	if s := w.series[k]; s != nil {
+		return s.counts
+	}
+	return make(counts, windowSteps)
+}
+
+// successes adds up the series of a kind that count no failures. An empty app or part selects all.
+func (w *window) successes(kind, app, part string) counts {
+	sum := make(counts, windowSteps)
+	for k, s := range w.series {
+		if k.Kind == kind && k.Reason == "" && (app == "" || k.App == app) && (part == "" || k.Part == part) {
+			sum.add(s.counts, 1)
+		}
+	}
+	return sum
+}
+
+// sorted returns all series in the order of their keys.
+func (w *window) sorted() []*series {
+	return slices.SortedFunc(maps.Values(w.series), func(a, b *series) int { return compareKeys(a.key, b.key) })
+}
+
+func compareKeys(a, b key) int {
+	return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.App, b.App), cmp.Compare(a.Part, b.Part), cmp.Compare(a.Reason, b.Reason))
+}

@@ -1,0 +1,57 @@
+package pushdapi
+
+import (
+	"context"
+	"net/http"
+	"time"
+)
+
+// Impact says which users of a fleet are not served. One node assesses it for the whole fleet, and all nodes report it.
+type Impact struct {
+	At        time.Time  `json:"at"`
+	By        string     `json:"by"`                  // the node that has assessed it
+	Nodes     int        `json:"nodes"`               // whose counts it includes
+	Incidents []Incident `json:"incidents,omitempty"` // the largest share first
+	Notices   []Incident `json:"notices,omitempty"`   // changes without evidence of harm
+}
+
+// Incident is one way in which the users of one application are not served.
+type Incident struct {
+	Code     string    `json:"code"` // as in Problem
+	App      string    `json:"app,omitempty"`
+	Severity string    `json:"severity,omitempty"` // as in Problem; a notice has none
+	Since    time.Time `json:"since"`
+	Users    int64     `json:"users"` // an estimate; 0 if only messages can be counted
+	Share    float64   `json:"share"` // of the users, or else of the messages; from 0 to 1
+	Message  string    `json:"message"`
+	Evidence string    `json:"evidence,omitempty"` // what the nodes have counted, and what to check
+	// Symptom is set if Evidence does not name a cause, so that a problem of a component explains more.
+	Symptom bool     `json:"symptom,omitempty"`
+	Next    string   `json:"next,omitempty"`  // the command to run next
+	Nodes   []string `json:"nodes,omitempty"` // that have counted the failures; empty for the fleet as a whole
+}
+
+// Acknowledgement is the body of POST /v1/impact/ack.
+type Acknowledgement struct {
+	App    string `json:"app,omitempty"`  // "" is every application
+	Code   string `json:"code,omitempty"` // "" is every code
+	Reason string `json:"reason,omitempty"`
+}
+
+// Covers reports whether an acknowledgement applies to an incident.
+func (a Acknowledgement) Covers(i *Incident) bool {
+	return (a.App == "" || a.App == i.App) && (a.Code == "" || a.Code == i.Code)
+}
+
+// Acknowledge ends incidents in the whole fleet, and returns them. The current traffic becomes the usual level.
+func (c *Client) Acknowledge(ctx context.Context, a Acknowledgement) (ended []Incident, err error) {
+	err = c.do(ctx, http.MethodPost, "/v1/impact/ack", nil, a, &ended)
+	return ended, err
+}
+
+// The paths that test messages take, as in SeriesKey.Part. A test login has the name of its domain there.
+const (
+	TestRoute = "route" // from one node through an owner to another node
+	TestStore = "store" // from one node through the store to another node
+	TestAPI   = "api"   // a connection to the API listener of another node
+)
