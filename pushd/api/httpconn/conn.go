@@ -48,6 +48,8 @@ type conn struct {
 	responses []byte   // not written yet
 	deferred  []func() // see Response.Defer
 
+	timing timing
+
 	reserved      reservation
 	keepsLarge    bool      // see trimBuffer
 	writeDeadline time.Time // zero if it is not known
@@ -121,6 +123,9 @@ func (c *conn) serve() {
 			if err == ErrBusy && c.refuse(size) {
 				break
 			}
+			if err != nil {
+				c.abandoned(began, size)
+			}
 			if size > 0 && (err == io.EOF || errors.Is(err, os.ErrDeadlineExceeded)) { // the handler explains that the body is incomplete
 				c.bodyErr = err
 				_, hijacked = c.lend()
@@ -129,7 +134,7 @@ func (c *conn) serve() {
 				return
 			}
 			continue
-		case !c.answer(size):
+		case !c.answer(size, began):
 			_ = c.flush() // the connection ends either way
 			return
 		}
@@ -234,8 +239,10 @@ func (c *conn) flush() error {
 	if len(c.responses) == 0 {
 		return nil
 	}
-	if time.Until(c.writeDeadline) < httplimit.Response-httplimit.Response/16 { // as in expire
-		c.writeDeadline = time.Now().Add(httplimit.Response)
+	now := time.Now()
+	c.responding(now)
+	if c.writeDeadline.Sub(now) < httplimit.Response-httplimit.Response/16 { // as in expire
+		c.writeDeadline = now.Add(httplimit.Response)
 		_ = c.socket.SetWriteDeadline(c.writeDeadline) // the write reports a closed socket
 	}
 	_, err := c.out.Write(c.responses)

@@ -88,9 +88,11 @@ func (c *conn) newRequest(body io.Reader, length int) *http.Request {
 }
 
 // answer handles the request of a size at the start of the buffer. It returns false if the connection must end.
-func (c *conn) answer(size int) bool {
+// began is as in conn.received.
+func (c *conn) answer(size int, began time.Time) bool {
 	defer c.reserved.end()
 	h, w := &c.head, c.newResponse()
+	c.received(began, w.now)
 	w.more = len(c.unread) > size
 	body := c.unread[h.size:size:size]
 	if h.repeat == nil || c.server.give.Load() != nil || c.server.closing() || !h.repeat(w.now, body) {

@@ -21,6 +21,8 @@ import (
 type Server struct {
 	// OnHandshake, if set before Serve, gets the result of each TLS handshake.
 	OnHandshake func(peer net.Addr, err error)
+	// OnSlow, if set before Serve, is called for each direct request that hangs; see SlowUpload.
+	OnSlow func(peer net.Addr, reason string)
 	// Uploads, if set before Serve, limits the memory of large POST requests to the direct paths.
 	Uploads *Uploads
 

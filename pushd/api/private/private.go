@@ -28,6 +28,8 @@ type Servers struct {
 	Direct func(path string) bool
 	// OnHandshake is described at httpconn.Server. Set it before listening.
 	OnHandshake func(peer net.Addr, err error)
+	// OnSlow is described at httpconn.Server. Set it before listening.
+	OnSlow func(peer net.Addr, reason string)
 	// Uploads is described at httpconn.Server. All listeners share it.
 	Uploads *httpconn.Uploads
 
@@ -72,6 +74,7 @@ func (p *Servers) serve(name, asked string, l net.Listener, secure *tls.Config, 
 	s.ErrorLog = slog.NewLogLogger(p.log.Handler(), slog.LevelDebug)
 	callers := httpconn.New(s, p.Direct)
 	callers.OnHandshake = p.OnHandshake
+	callers.OnSlow = p.OnSlow
 	callers.Uploads = p.Uploads
 	closed := make(chan struct{})
 	p.open[name] = &socket{l, asked, callers, closed}
@@ -91,6 +94,14 @@ func (p *Servers) ListenUnix(path string, s *http.Server) (err error) {
 	}
 	p.serve(Admin, path, l, nil, s)
 	return nil
+}
+
+// Silent is httpconn.Server.Silent for all listeners.
+func (p *Servers) Silent() (peers []net.Addr) {
+	for _, s := range p.open {
+		peers = append(peers, s.callers.Silent()...)
+	}
+	return peers
 }
 
 // Close shuts all servers down. Each gives its running requests a second, unless ctx ends earlier.

@@ -15,6 +15,7 @@ type Resume struct {
 
 	Messages []Message // oldest first; the caller owns one reference to each
 	Gap      bool      // Messages may be incomplete
+	Overflow bool      // they are incomplete for certain, because a buffer was too small
 	Pos      uint32    // the newest position; live messages have later positions
 
 	from    uint32 // the position before Messages
@@ -112,7 +113,8 @@ func (b Buffer) StartLive(q *Resume) {
 func (b Buffer) Replay(after uint32, q *Resume) {
 	messages, expired, holes := b.read(after, b.pos)
 	q.Messages = messages
-	q.Gap = expired || holes || b.hasDropped(after)
+	q.Overflow = b.hasDropped(after)
+	q.Gap = expired || holes || q.Overflow
 	if len(messages) > 0 {
 		q.from = messages[0].Pos - 1
 	}

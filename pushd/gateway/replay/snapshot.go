@@ -214,6 +214,7 @@ func (b Buffer) ResumeFrom(q *Request, s *Snapshot, out *Resume) {
 	}
 	b.Replay(after, out)
 	out.Gap = out.Gap || gap
+	out.Overflow = out.Overflow || gap && s != nil
 }
 
 // newerThan returns the messages since the login that a snapshot lacks, after a hole if some are gone.

@@ -60,7 +60,9 @@ func (t *Table) release(slot uint32, c *conn.Conn) {
 	why := c.Why
 	t.heartbeat.Ended(slot, c)
 	closed := t.epitaph(slot, c, t.out.TakeEnding(slot))
-	t.node.Closed.Add(closed)
+	if !c.Is(conn.FlagCheckUser) { // the test logins would displace the real clients
+		t.node.Closed.Add(closed)
+	}
 	t.conns.CountClose(c, &closed)
 	if c.Is(conn.FlagTraced) {
 		t.instruments.Trace.Event(slot, c, pushdapi.TraceEvent{Event: "close", Note: why.String()})

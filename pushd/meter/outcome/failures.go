@@ -1,9 +1,6 @@
 package outcome
 
 import (
-	"hash/maphash"
-	"net/netip"
-
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/redact"
 )
@@ -17,13 +14,20 @@ type failure struct {
 
 // Failed counts a failure that is not part of a success rate.
 func (m *Meter) Failed(kind, app, reason string, c Client) {
-	hash := c.fleetHash()
+	hash := hashesOf(c)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.fail(pushdapi.SeriesKey{Kind: kind, App: app, Reason: reason}, c, hash)
 }
 
-func (m *Meter) fail(k pushdapi.SeriesKey, c Client, hash uint32) {
+// Tested counts a test message or a test login on a path. reason is empty for a success.
+func (m *Meter) Tested(path, reason, detail string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.fail(pushdapi.SeriesKey{Kind: pushdapi.RequestTest, Part: path, Reason: reason}, Client{Detail: detail}, hashes{})
+}
+
+func (m *Meter) fail(k pushdapi.SeriesKey, c Client, h hashes) {
 	if m.failures == nil {
 		m.failures = map[pushdapi.SeriesKey]*failure{}
 	}
@@ -34,7 +38,7 @@ func (m *Meter) fail(k pushdapi.SeriesKey, c Client, hash uint32) {
 	}
 	f.total++
 	f.last = Client{Addr: c.Addr, Origin: c.Origin, Detail: c.Detail}
-	if c.User != "" || m.admitted.has(c.Addr) {
+	if hash, isUser := m.identify(k, c, h); isUser {
 		f.users[0] = pushdapi.AddToSketch(f.users[0], hash)
 	}
 }
@@ -54,35 +58,4 @@ func (m *Meter) Failures() (all []pushdapi.Series) {
 		all[i].Detail = redact.Message(all[i].Detail)
 	}
 	return all
-}
-
-// Admitted notes that a client has connected from an address. Later failures from there count as those of one user,
-// even if they name none.
-func (m *Meter) Admitted(addr netip.Addr) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.admitted == nil {
-		m.admitted = &addresses{seed: maphash.MakeSeed()}
-	}
-	slot, tag := m.admitted.find(addr)
-	*slot = tag
-}
-
-// addresses remembers recent addresses in 32 KiB. A new address may displace an old one.
-type addresses struct {
-	seed maphash.Seed
-	tags [1 << 14]uint16
-}
-
-func (a *addresses) find(addr netip.Addr) (slot *uint16, tag uint16) {
-	hash := maphash.Comparable(a.seed, addr.As16())
-	return &a.tags[hash%uint64(len(a.tags))], uint16(hash>>48) | 1
-}
-
-func (a *addresses) has(addr netip.Addr) bool {
-	if a == nil {
-		return false
-	}
-	slot, tag := a.find(addr)
-	return *slot == tag
 }

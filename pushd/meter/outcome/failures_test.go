@@ -27,6 +27,13 @@ func TestFailuresCountUsersButNotStrangers(t *testing.T) {
 	f(1000, func(i int) Client { return Client{User: fmt.Sprint(i)} })
 	f(1, func(i int) Client { return Client{User: "roams", Addr: addr(i)} })
 	f(0, func(i int) Client { return Client{Addr: addr(i)} })
-	m.Admitted(addr(7))
+	m.Admitted(addr(7), "0")
 	f(1, func(i int) Client { return Client{Addr: addr(i)} })
+	f(1, func(i int) Client { return Client{User: fmt.Sprint("forged", i), Addr: addr(9)} })
+	f(256, func(i int) Client { return Client{User: fmt.Sprint("new", i), Addr: addr(i)} })
+	for i := range 1000 {
+		m.Admitted(addr(7), fmt.Sprint(i))
+	}
+	f(1000, func(i int) Client { return Client{User: fmt.Sprint(i), Addr: addr(7)} }) // behind a proxy
+	f(1, func(i int) Client { return Client{User: fmt.Sprint("forged", i), Addr: addr(7)} })
 }

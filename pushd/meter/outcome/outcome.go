@@ -25,7 +25,7 @@ type Meter struct {
 	short   shortSessions
 
 	failures map[pushdapi.SeriesKey]*failure
-	admitted *addresses
+	admitted *logins
 }
 
 type key struct{ request, app string }
@@ -73,7 +73,7 @@ func (m *Meter) Succeeded(request, app string) {
 // Refused counts a refused request.
 func (m *Meter) Refused(request, app, reason string, c Client) {
 	bit, userBit := c.bit(), Client{User: c.User}.bit()
-	fleetBit, hash := userBit, c.fleetHash()
+	fleetBit, hash := userBit, hashesOf(c)
 	if c.Anonymous {
 		fleetBit = Client{Addr: c.Addr}.bit()
 	}
@@ -81,9 +81,7 @@ func (m *Meter) Refused(request, app, reason string, c Client) {
 	defer m.mu.Unlock()
 	r := m.count(key{request, app})
 	r.refused++
-	if request != pushdapi.RequestLoop { // which repeats a close
-		m.fail(pushdapi.SeriesKey{Kind: request, App: app, Reason: reason}, c, hash)
-	}
+	m.fail(pushdapi.SeriesKey{Kind: request, App: app, Reason: reason}, c, hash)
 	p := &r.current
 	if p.clients == nil {
 		p.clients, p.users, p.refused = &clientSet{}, &clientSet{}, map[string]refusals{}

@@ -6,9 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"testing"
-	"time"
 
-	"github.com/pushfleet/pushfleet/internal/health"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 )
 
@@ -45,34 +43,4 @@ func TestManyClientsAreEstimated(t *testing.T) {
 	if n := unionSize(&s, nil); n < 98_000 || n > 102_000 {
 		t.Errorf("got %d, want about 100,000", n)
 	}
-}
-
-// A node with 1,000 connections runs for ten virtual minutes, and is upgraded after five.
-func TestOnlyWidespreadRefusalsAreAProblem(t *testing.T) {
-	f := func(name string, clients, refusals, successes int, want bool) {
-		t.Helper()
-		m, monitor := new(Meter), new(health.Monitor)
-		for second := range 600 {
-			if second == 300 {
-				m, monitor = new(Meter), new(health.Monitor)
-			}
-			for i := range refusals {
-				m.Refused("connect", "", "signature", user((second*refusals+i)%clients))
-			}
-			for range successes {
-				m.Succeeded("connect", "")
-			}
-			s := &pushdapi.Stats{State: "serving", At: time.Unix(int64(second), 0), Outcomes: m.Sample(time.Duration(second%300) * time.Second)}
-			s.Connections.Total = 1000
-			monitor.Check(s)
-			got := len(s.Problems) > 0
-			if !s.Ready() || got && !want || want && !got && second%300 >= 30 {
-				t.Fatalf("%s, after %d s: %+v", name, second, s.Problems)
-			}
-		}
-	}
-	f("one client retries fast", 1, 100, 0, false)
-	f("2 % are bad, and nobody else connects", 20, 40, 0, false)
-	f("all renew an expired token", 1000, 10, 10, false)
-	f("a wrong key", 1000, 10, 1, true)
 }

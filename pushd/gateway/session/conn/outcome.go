@@ -30,9 +30,26 @@ func (r *Records) CountOutcome(slot uint32, c *Conn, request, refusal, detail st
 // CountConnect counts a successful connect.
 func (r *Records) CountConnect(slot uint32, c *Conn) {
 	r.CountOutcome(slot, c, pushdapi.RequestConnect, "", "")
-	if !c.Protocol().Polled { // a poll connects for each message
-		r.node.Outcomes.Admitted(r.PeerOf(c).Addr())
+	if c.Protocol().Polled { // it connects for each message, and may have waited on an open socket
+		return
 	}
+	client := r.outcomeClient(slot, c, "")
+	if push.IsTestUser(client.User) {
+		return
+	}
+	r.node.Outcomes.Admitted(client.Addr, client.User)
+	if time.Duration(r.NowMS-c.Opened())*time.Millisecond > slowLogin {
+		r.node.Outcomes.Failed(pushdapi.RequestSlowLogin, r.AppName(c), "slow", client)
+	}
+}
+
+// sessionClient tells all sessions without a user apart, which suits failures that do not end a session.
+func (r *Records) sessionClient(slot uint32, c *Conn) outcome.Client {
+	client := r.outcomeClient(slot, c, "")
+	if client.Anonymous {
+		client.User = strconv.Itoa(int(slot))
+	}
+	return client
 }
 
 func (r *Records) outcomeClient(slot uint32, c *Conn, detail string) outcome.Client {
@@ -57,7 +74,7 @@ func (r *Records) CountJoinFailure(slot uint32, c *Conn, err error) {
 	r.node.Outcomes.Failed(pushdapi.RequestSubscribe, r.AppName(c), "group", r.outcomeClient(slot, c, err.Error()))
 }
 
-// CountGap counts a client that cannot get the messages that it has missed. source says what lacks them.
+// CountGap counts a client that has certainly missed messages and cannot get them. source says what lacks them.
 func (r *Records) CountGap(slot uint32, c *Conn, source string) {
 	if !c.Is(FlagCheckUser) {
 		r.node.Outcomes.Failed(pushdapi.RequestResume, r.AppName(c), source, r.outcomeClient(slot, c, ""))
@@ -74,6 +91,9 @@ const (
 	shortVisit   = 2 * time.Second
 )
 
+// slowLogin is the time from the accept to the hello, or to the end of the connection, that counts as a failure.
+const slowLogin = 2 * time.Second
+
 // CountClose counts the outcomes that only the end of a connection shows.
 func (r *Records) CountClose(c *Conn, closed *stats.ClosedConn) {
 	client := outcome.Client{Addr: closed.Peer.Addr(), User: closed.User, Detail: closed.Detail}
@@ -82,6 +102,8 @@ func (r *Records) CountClose(c *Conn, closed *stats.ClosedConn) {
 		r.node.Outcomes.Refused(pushdapi.RequestBlocked, "", c.Why.String(), client)
 	case c.Why == push.CloseHandshakeTimeout || c.Why == push.CloseHandshakePressure || c.Why == push.CloseTLS:
 		r.node.Outcomes.Refused(pushdapi.RequestInvalid, "", c.Why.String(), client)
+	case c.Why == push.CloseGone && c.Proto() == push.ProtoNone && closed.Age > slowLogin:
+		r.node.Outcomes.Failed(pushdapi.RequestSlowLogin, "", "abandoned", client)
 	case closed.User == "" && c.Queue.App == 0: // it never had a session
 	case c.Why == push.CloseDrain || c.Is(FlagCheckUser):
 	case c.Protocol().Polled && (c.Why == push.ClosePollDone || c.Why == push.CloseGone):

@@ -30,6 +30,7 @@ type Records struct {
 	Totals stats.Totals // each part adds to its own counters
 
 	checks   map[uint32]string // the test messages of open listener checks, by slot
+	hurt     [hurtKinds]hurtSlots
 	node     *Shared
 	mapping  *slab.Mapping
 	conns    []Conn

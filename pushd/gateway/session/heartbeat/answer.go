@@ -87,8 +87,16 @@ func (h *Heartbeat) readsLate(slot uint32, c *conn.Conn) bool {
 
 // Unanswered begins to track a client that owes an answer for long.
 func (h *Heartbeat) Unanswered(slot uint32, c *conn.Conn) {
+	h.countUnanswered(slot)
 	if len(h.late) < lateMax && !slices.Contains(h.late, slot) && h.readsLate(slot, c) {
 		h.late = append(h.late, slot)
+	}
+}
+
+// countUnanswered counts a client that has owed an answer for over a second, however few messages it gets.
+func (h *Heartbeat) countUnanswered(slot uint32) {
+	if since := h.states[slot].pingedAt; since != 0 && h.conns.NowMS-since >= lateLeast {
+		h.conns.CountHurt(slot, conn.HurtLate, "ping")
 	}
 }
 
@@ -109,6 +117,7 @@ func (h *Heartbeat) publishLate() {
 		if !h.readsLate(slot, c) {
 			return true
 		}
+		h.conns.CountHurt(slot, conn.HurtLate, "ping")
 		page = append(page, stats.Late{Slot: slot, Since: h.conns.NowMS - h.LateBy(slot)})
 		if h.states[slot].pingedAt == 0 {
 			h.sendPing(slot, c)

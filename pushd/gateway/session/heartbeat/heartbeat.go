@@ -118,6 +118,7 @@ func (h *Heartbeat) beat(slot uint32, c *conn.Conn) {
 	if h.sweeps&1 == 0 && h.node.Knobs.SampleRTT.Get() {
 		h.sampleRTT(slot, c) // before a ping is in flight
 	}
+	h.countUnanswered(slot)
 	idle := time.Duration(h.conns.NowMS-h.states[slot].lastSeen)*time.Millisecond - h.longer(c.Proto(), h.states[slot].pace.step())
 	switch {
 	case uint32(h.loop.Now()/1e9) >= c.Expiry():

@@ -167,5 +167,6 @@ func (h *Heartbeat) checkSocket(f *flight) (late bool) {
 		h.sockets.credit += samplesPerFind
 	}
 	h.conns.Cols.SetUnacked(slot, u)
+	h.conns.CountHurt(slot, conn.HurtLate, "socket")
 	return true
 }

@@ -63,20 +63,28 @@ func (m *Meter) Dropped(slot uint32, why push.DropReason) {
 		m.abandoned.Add(slot, m.conns.Conn(slot).Gen())
 	case push.DropOverflow, push.DropTTL, push.DropDisconnect:
 		m.dropping.Add(slot, m.conns.Conn(slot).Gen())
+		m.conns.CountHurt(slot, conn.HurtDrop, why.String())
 	}
 }
 
-// Delivered counts the latency of a message that is now in a connection's socket.
-func (m *Meter) Delivered(slot, openedMS uint32, meta *slab.Meta, now int64) {
+// Delivered counts the latency of a message that is now in a connection's socket. If that is over a second, it returns
+// where the message was delayed.
+func (m *Meter) Delivered(slot, openedMS uint32, meta *slab.Meta, now int64) (delayedIn string) {
 	wait := sinceConnected(openedMS, now-meta.At, now)
 	m.local.Record(wait)
 	if wait > int64(time.Second) {
 		m.delayed.Add(slot, uint16(openedMS))
+		delayedIn = "queue"
 	}
-	m.latency.Record(wait + int64(meta.Transit.Duration()))
+	latency := wait + int64(meta.Transit.Duration())
+	m.latency.Record(latency)
+	if latency > int64(time.Second) && delayedIn == "" {
+		delayedIn = "transit"
+	}
 	if meta.Transit != 0 && len(m.transits) > 0 {
 		m.transits.count(slot, meta.Transit)
 	}
+	return delayedIn
 }
 
 // sinceConnected limits a message's wait to the age of its connection, both in ns. The time that a

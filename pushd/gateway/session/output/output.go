@@ -393,7 +393,10 @@ func (o *Writer) wrote(slot uint32, c *conn.Conn, n int) (out, bytes uint32) {
 // written removes the first message, which is now wholly in the socket.
 func (o *Writer) written(slot uint32, c *conn.Conn, now int64) {
 	n := o.queues.Head(&c.Queue)
-	o.meter.Delivered(slot, c.Opened(), o.node.Messages.Meta(n.Msg), now)
+	delayedIn := o.meter.Delivered(slot, c.Opened(), o.node.Messages.Meta(n.Msg), now)
+	if delayedIn != "" {
+		o.conns.CountHurt(slot, conn.HurtDelay, delayedIn)
+	}
 	o.history.Written(o.conns.Handle(slot), n.Msg, now)
 	if c.Is(conn.FlagTraced) {
 		o.trace.Written(slot, c, n)

@@ -1,8 +1,11 @@
 package position
 
 import (
+	"time"
+
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
+	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 	"github.com/pushfleet/pushfleet/pushd/store"
@@ -42,6 +45,20 @@ func (t *Tracker) joinedLate(slot uint32, c *conn.Conn) {
 	t.sendGap(slot, c, gap)
 }
 
+// reconnectTime is how long a client may need to return after a lost connection.
+const reconnectTime = 10 * time.Second
+
+// countGap counts the gap of a replay if the client has lost messages against the operator's intent. Most gaps only
+// say that the node cannot tell, as after a broadcast, or that the client was away for longer than replay.ttl.
+func (t *Tracker) countGap(slot uint32, c *conn.Conn, q *replay.Resume) {
+	switch {
+	case q.Gap && t.node.RouterKnobs.ReplayTTL.Get() < reconnectTime:
+		t.conns.CountGap(slot, c, "replay.ttl")
+	case q.Overflow:
+		t.conns.CountGap(slot, c, "replay")
+	}
+}
+
 // checkReplay sends a gap if the replay buffer lacks messages. The gap leads from the position that the client has
 // sent to start. For a connection that has caught up before, both are empty.
 func (t *Tracker) checkReplay(slot uint32, c *conn.Conn, lacks bool, last, start string) {
@@ -51,7 +68,6 @@ func (t *Tracker) checkReplay(slot uint32, c *conn.Conn, lacks bool, last, start
 	if last == "" && start == "" {
 		last = t.bufferPosition(slot)
 	}
-	t.conns.CountGap(slot, c, "replay")
 	t.sendGap(slot, c, protocol.Gap{After: last, Pos: start})
 	if c.Protocol().Polled { // other transports get the last values when they join
 		c.Set(conn.FlagMissed)

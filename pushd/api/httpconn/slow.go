@@ -1,0 +1,107 @@
+package httpconn
+
+import (
+	"net"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// The reasons for Server.OnSlow.
+const (
+	SlowUpload    = "upload"    // the request took over a second to arrive
+	SlowResponse  = "response"  // the response took longer than a publisher waits for outcomes by default
+	SlowAbandoned = "abandoned" // the connection ended after waiting for the rest of a request
+)
+
+const (
+	uploadMax   = time.Second
+	responseMax = 2500 * time.Millisecond
+	silentMax   = 64 // connections that one call of Silent examines
+)
+
+// timing is what a connection knows about the delays of its direct requests.
+type timing struct {
+	oldest    time.Time // when the first unanswered request was complete
+	waiting   int       // requests since then
+	rttAt     time.Time
+	congested bool // as of rttAt
+}
+
+// received times a complete request. began is when its first byte arrived, or zero if it arrived at once. A request
+// that fits one packet shows its delay only in the round-trip time.
+func (c *conn) received(began, now time.Time) {
+	t := &c.timing
+	if now.Sub(t.rttAt) >= time.Second {
+		info := tcpInfo(c.socket)
+		t.rttAt, t.congested = now, info != nil && time.Duration(info.Rtt)*time.Microsecond > uploadMax
+	}
+	if t.congested || !began.IsZero() && now.Sub(began) > uploadMax {
+		c.slow(SlowUpload, 1)
+		return
+	}
+	if t.waiting == 0 {
+		t.oldest = now
+	}
+	t.waiting++
+}
+
+// responding times the responses that are about to be written.
+func (c *conn) responding(now time.Time) {
+	if c.timing.waiting > 0 && now.Sub(c.timing.oldest) > responseMax {
+		c.slow(SlowResponse, c.timing.waiting)
+	}
+	c.timing.waiting = 0
+}
+
+// abandoned notes a connection that ends within a request. size is 0 if the head is incomplete, as with a scanner.
+func (c *conn) abandoned(began time.Time, size int) {
+	if !began.IsZero() && (c.served || size > 0) && time.Since(began) > uploadMax {
+		c.slow(SlowAbandoned, 1)
+	}
+}
+
+func (c *conn) slow(reason string, requests int) {
+	if report := c.server.OnSlow; report != nil {
+		for range requests {
+			report(c.socket.RemoteAddr(), reason)
+		}
+	}
+}
+
+// Silent returns the peers of some idle connections that no longer acknowledge anything, not even the kernel's
+// keepalive probes. A back end that merely has nothing to send does acknowledge them.
+func (p *Server) Silent() (peers []net.Addr) {
+	var idle []net.Conn
+	p.each(func(c *conn) {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if len(idle) < silentMax && c.waits && c.served { // served does not change during a wait
+			idle = append(idle, c.socket)
+		}
+	})
+	for _, socket := range idle {
+		if info := tcpInfo(socket); info != nil && (info.Probes > 0 || info.Retransmits > 2) {
+			peers = append(peers, socket.RemoteAddr())
+		}
+	}
+	return peers
+}
+
+// tcpInfo returns nil unless the socket is an open TCP socket.
+func tcpInfo(socket net.Conn) (info *unix.TCPInfo) {
+	withFD, ok := socket.(syscall.Conn)
+	if !ok {
+		return nil
+	}
+	raw, err := withFD.SyscallConn()
+	if err != nil {
+		return nil
+	}
+	closed := raw.Control(func(fd uintptr) { info, err = unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO) })
+	if closed != nil || err != nil {
+		return nil
+	}
+	return info
+}

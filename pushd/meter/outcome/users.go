@@ -1,0 +1,88 @@
+package outcome
+
+import (
+	"hash/maphash"
+	"net/netip"
+	"slices"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+)
+
+// Before its login, a client can claim any name. It therefore counts by its address, unless several users share that
+// address and this user has logged in from there. Requests without a name from unknown addresses are those of scanners.
+
+// Admitted notes that a user has logged in from an address.
+func (m *Meter) Admitted(addr netip.Addr, user string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.admitted == nil {
+		m.admitted = &logins{seed: maphash.MakeSeed()}
+	}
+	address, pair := login{addr: addr.As16()}, login{addr: addr.As16(), user: user}
+	if m.admitted.has(address) && !m.admitted.has(pair) {
+		m.admitted.add(login{addr: addr.As16(), shared: true})
+	}
+	m.admitted.add(address)
+	m.admitted.add(pair)
+}
+
+// hashes are the two ways in which a client can count, the same on all nodes.
+type hashes struct{ name, address uint32 }
+
+func hashesOf(c Client) hashes { return hashes{c.fleetHash(), Client{Addr: c.Addr}.hash()} }
+
+// identify returns the hash under which a failure counts a user. The caller holds m.mu.
+func (m *Meter) identify(k pushdapi.SeriesKey, c Client, h hashes) (hash uint32, isUser bool) {
+	addr := c.Addr.As16()
+	switch {
+	case !isBeforeLogin(k.Kind):
+		return h.name, c.User != ""
+	case c.User == "":
+		return h.address, m.admitted.has(login{addr: addr}) || isOfRealClients(k.Reason)
+	case m.admitted == nil: // nobody has got in yet
+		return h.name, true
+	case m.admitted.has(login{addr: addr, shared: true}) && m.admitted.has(login{addr: addr, user: c.User}):
+		return h.name, true
+	}
+	return h.address, true
+}
+
+func isBeforeLogin(kind string) bool {
+	return slices.Contains([]string{pushdapi.RequestConnect, pushdapi.RequestTLS, pushdapi.RequestCORS, pushdapi.RequestInvalid, pushdapi.RequestBlocked, pushdapi.RequestSlowLogin}, kind)
+}
+
+// isOfRealClients reports whether scanners rarely cause a reason, although it comes without a user's name.
+func isOfRealClients(reason string) bool {
+	return slices.Contains([]string{"refused", "max_conns", "tls_busy", "app_full", "unknown_app", "cross_origin"}, reason)
+}
+
+// login is a fact about an address: that it has logged in, as a user, or as several users.
+type login struct {
+	addr   [16]byte
+	user   string
+	shared bool
+}
+
+// logins remembers recent logins in 128 KiB. A new login may displace an old one.
+type logins struct {
+	seed maphash.Seed
+	tags [1 << 16]uint16
+}
+
+func (l *logins) find(fact login) (slot *uint16, tag uint16) {
+	hash := maphash.Comparable(l.seed, fact)
+	return &l.tags[hash%uint64(len(l.tags))], uint16(hash>>48) | 1
+}
+
+func (l *logins) add(fact login) {
+	slot, tag := l.find(fact)
+	*slot = tag
+}
+
+func (l *logins) has(fact login) bool {
+	if l == nil {
+		return false
+	}
+	slot, tag := l.find(fact)
+	return *slot == tag
+}
