@@ -2,12 +2,9 @@ package health
 
 import (
 	"cmp"
-	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/units"
 )
 
 // failure is an error code, and the API token that got it, if any.
@@ -27,7 +24,7 @@ func tallies(s *pushdapi.Stats) map[row]tally {
 	all := map[row]tally{
 		{pushdapi.RequestPublish, ""}: publishes(s, s.Totals.Published, func(pushdapi.TrafficRow) bool { return true }),
 		{pushdapi.RequestDeliver, ""}: deliveries(s.Totals.Delivered, s.DroppedBy),
-		{pushdapi.RequestWebhook, ""}: webhooks(backEnds(s)...),
+		{pushdapi.RequestWebhook, ""}: webhooks(s.BackEnds()...),
 	}
 	const overRate = "app_rate" // the application counts these itself, whatever the token
 	for _, a := range s.Apps {
@@ -106,63 +103,6 @@ func (t tally) since(before tally) pushdapi.Outcome {
 	}
 	o.Total = t.succeeded + o.RefusedTotal
 	return o
-}
-
-// byToken tallies the publishes of each token that has published before, which excludes scanners.
-func byToken(s *pushdapi.Stats) map[string]tally {
-	all := map[string]tally{}
-	for _, r := range s.APIMessages {
-		all[r.Name] = tally{r.Total, map[failure]uint64{}}
-	}
-	for _, r := range s.APIRefusals {
-		if t, ok := all[r.Name]; ok {
-			t.failed[failure{r.Code, r.Name}] = r.Total + r.Extra
-		}
-	}
-	return all
-}
-
-func oftenRefused(o *pushdapi.Outcome) bool {
-	return o.Refused >= affectedMin && refusedShare(o) > requestsRefusedMax
-}
-
-// publishesRefused also looks at each application and token, so that a busy back end cannot hide a failing one.
-func publishesRefused(s, before *pushdapi.Stats) string {
-	if before == nil || !representative(s) {
-		return ""
-	}
-	all := slices.DeleteFunc(slices.Clone(s.Outcomes), func(o pushdapi.Outcome) bool { return o.Request != pushdapi.RequestPublish })
-	slices.Reverse(all) // applications before the total
-	now, then := byToken(s), byToken(before)
-	for _, token := range slices.Sorted(maps.Keys(now)) {
-		all = append(all, now[token].since(then[token]))
-	}
-	for _, o := range all {
-		if oftenRefused(&o) {
-			return fmt.Sprintf("%sthe server API recently refused %s or messages, and accepted %s (mostly %q%s)", when(o.App != "", "%s: ", o.App),
-				units.Plural(o.Refused, "request"), units.Plural(o.Succeeded, "message"), o.Reason, when(o.Source != "", ", for the token %s", o.Source)) + explain(pushdapi.RequestPublish, o.Reason, refusalDetail(s, &o))
-		}
-	}
-	return ""
-}
-
-func refusalDetail(s *pushdapi.Stats, o *pushdapi.Outcome) string {
-	for _, r := range s.APIRefusals {
-		if r.Name == o.Source && r.Code == o.Reason {
-			return r.Detail
-		}
-	}
-	return ""
-}
-
-// webhooksLost finds a back end that responds, but rejects its events or cannot keep up with them.
-func webhooksLost(s, _ *pushdapi.Stats) string {
-	for _, o := range s.Outcomes {
-		if o.Request == pushdapi.RequestWebhook && o.Reason != "retried" && oftenRefused(&o) {
-			return fmt.Sprintf("%s of the events for %s are lost (mostly %q)", units.Percent(100*refusedShare(&o)), o.Source, o.Reason)
-		}
-	}
-	return ""
 }
 
 func tokensExpiring(s, _ *pushdapi.Stats) string {

@@ -11,6 +11,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/build"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/timeline"
 	"github.com/pushfleet/pushfleet/internal/units"
 )
 
@@ -55,6 +56,11 @@ type Keeper struct {
 type Finding struct {
 	pushdapi.Problem
 	Where []string `json:"where,omitempty"`
+
+	Effect   bool   `json:"effect,omitempty" added:"5"`    // it is an effect on users, and part of an Impact
+	CausedBy string `json:"caused_by,omitempty" added:"5"` // the code of the problem that it likely follows from
+	// Changes are the events that may have caused it, the most likely first. Judge leaves them empty.
+	Changes []timeline.Entry `json:"changes,omitempty" added:"5"`
 }
 
 func finding(message string, where ...string) Finding {
@@ -103,8 +109,7 @@ func (v *View) listedAsDead() (all []*pushdapi.Stats) {
 			continue
 		}
 		lost := pushdapi.Problem{Code: problemKeeperLost, Message: "the node responds, but the keepers get no heartbeat from it, so changes to knobs, tokens and nodes may not arrive"}
-		rules := Rules()
-		rules[slices.IndexFunc(rules, func(r Rule) bool { return r.Code == lost.Code })].describe(&lost)
+		ruleOf(Rules(), lost.Code).describe(&lost)
 		all = append(all, &pushdapi.Stats{Node: n.Stats.Node, Problems: []pushdapi.Problem{lost}, Checked: true})
 	}
 	return all
@@ -138,19 +143,14 @@ func Compare(v *View) (all []Finding) {
 // findings returns all problems of the fleet. Nodes with the same problem share one finding, and
 // start times are converted to the observer's clock.
 func findings(v *View) []Finding {
-	all := Compare(v)
+	all, rules := append(incidentFindings(v), Compare(v)...), Rules()
 	at := map[string]int{}
-	summed := slices.ContainsFunc(all, func(f Finding) bool { return f.Code == problemFailuresRising })
+	assessed := v.assessed() != nil
 	for _, s := range slices.Concat(v.answered(), v.relayed(), v.listedAsDead()) {
 		for _, p := range Problems(s) {
-			if p.Code == problemFailuresRising && summed {
+			// A node repeats the fleet's incidents, unless it is of an earlier release.
+			if r := ruleOf(rules, p.Code); r != nil && r.OfImpact() && assessed && (s.Impact != nil || s.Version == "") {
 				continue
-			}
-			if p.Code == problemClientsGone && clientsMoved(v, s) {
-				if s.Connections.Total > s.Connections.Handshaking {
-					continue
-				}
-				p.Message = "all clients have moved to other nodes without a drain; check that the load balancer reaches this node"
 			}
 			if !p.Since.IsZero() {
 				p.Since = v.Now.Add(p.Since.Sub(s.At))
@@ -173,6 +173,7 @@ func findings(v *View) []Finding {
 		}
 	}
 	sortBySeverity(all, func(f *Finding) *pushdapi.Problem { return &f.Problem })
+	markCauses(all)
 	return all
 }
 
@@ -180,6 +181,20 @@ func findings(v *View) []Finding {
 func asksOneNode(command string) bool {
 	words := strings.Fields(command)
 	return len(words) > 1 && slices.Contains([]string{"stats", "top", "pprof", "rec", "undrain", "tee"}, words[1])
+}
+
+// outsideFleet finds the nodes that the keepers have recorded, but that take no part in the fleet's messages.
+func outsideFleet(v *View) []Finding {
+	byFleet := map[string][]string{}
+	for _, s := range v.answered() {
+		if !s.Shadow && s.Follow.Mode == pushdapi.FollowKeepers {
+			byFleet[s.Fleet] = append(byFleet[s.Fleet], s.Node)
+		}
+	}
+	if byFleet[pushdapi.FleetOn] == nil || byFleet[pushdapi.FleetOff] == nil {
+		return nil
+	}
+	return []Finding{finding("the node is recorded in the fleet, but runs with --fleet off, so it exchanges no messages with the other nodes; remove that setting and restart it", byFleet[pushdapi.FleetOff]...)}
 }
 
 func nodesDown(v *View) []Finding {

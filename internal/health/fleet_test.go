@@ -2,7 +2,6 @@ package health
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -50,53 +49,23 @@ func TestFleetRules(t *testing.T) {
 	}
 	f("ok", "", func(*View) {})
 	f("critical node_down[gw-2]", "refused", func(v *View) { v.Nodes[1] = Node{Name: "gw-2", Err: "refused"} })
-	refused := func(connections int64, users ...uint16) func(*View) {
-		return func(v *View) {
-			rate, s := pushdapi.Windows{S10: 1, S100: 1}, v.Nodes[0].Stats
-			v.Nodes, s.Connections.Total = v.Nodes[:1], connections
-			s.Outcomes = []pushdapi.Outcome{{Request: "connect", Streak: users, Rate: rate, RefusedRate: rate}}
-		}
-	}
-	f("warning attempts_failing[gw-1]", "3 clients", refused(10, 1, 2, 3))
-	f("warning attempts_failing[gw-1]", "3 clients", refused(0, 1, 2, 3)) // nobody gets in
-	f("ok", "", refused(0, 1, 2))
-	f("ok", "", refused(100, 1, 2, 3))
 	f("ok", "", func(v *View) { v.Nodes[0].Stats.State, v.Nodes[1].Stats.State = "draining", "draining" })
 	f("critical all_drained[gw-1 gw-2 gw-3]", "every node", func(v *View) {
 		for _, s := range v.answered() {
 			s.State = "draining"
 		}
 	})
-	shop := func(past ...int64) func(*View) {
+	standsAlone := func(nodes int) func(*View) {
 		return func(v *View) {
-			for _, s := range v.answered() {
-				s.PastConnections = map[string][]int64{"shop": past}
+			for i, s := range v.answered() {
+				if s.Fleet = pushdapi.FleetOn; i < nodes {
+					s.Fleet = pushdapi.FleetOff
+				}
 			}
 		}
 	}
-	f("warning connections_falling[]", "from 60 to 15", shop(20, 20, 20, 15, 8, 5))
-	f("ok", "", shop(20, 20, 20, 20, 2, 2)) // too early to tell
-	f("ok", "", shop(20, 20, 20, 1, 4, 9))  // they are returning
-	steps := func(k seriesKey, usual, now uint32) func(*View) {
-		return func(v *View) {
-			for _, s := range v.answered() {
-				s.Series = []pushdapi.Series{{SeriesKey: seriesKey{Kind: kindConnections}, Counts: slices.Repeat([]uint32{50}, 16)},
-					{SeriesKey: k, Counts: append(slices.Repeat([]uint32{usual}, 12), now, now, now, now)}}
-			}
-		}
-	}
-	f("warning failures_rising[gw-1 gw-2 gw-3]", "inbox.age_max", steps(seriesKey{Kind: kindDiscard, Reason: "inbox.age_max"}, 0, 5))
-	f("warning traffic_stopped[]", "billing", steps(seriesKey{Kind: "publish", Part: "billing"}, 5, 0))
-	gone := func(onOthers int64) func(*View) {
-		return func(v *View) {
-			shop(2, 2, 2, onOthers, onOthers)(v)
-			s := v.Nodes[0].Stats
-			s.Connections.Total, s.PastConnections["shop"] = 20, []int64{6, 6, 6, 2, 2}
-			s.Problems = []pushdapi.Problem{{Code: problemClientsGone, Severity: "warning"}}
-		}
-	}
-	f("ok", "", gone(4))
-	f("warning clients_gone[gw-1]", "", gone(2))
+	f("critical isolated[gw-1]", "--fleet off", standsAlone(1))
+	f("ok", "", standsAlone(3)) // they share only their knobs
 	f("unknown", "gw-2: no route", func(v *View) { v.Nodes[1] = Node{Name: "gw-2", Err: "no route", Alive: true} })
 	f("critical descriptors_low[gw-2]", "relayed", func(v *View) {
 		v.Nodes[1] = Node{Name: "gw-2", Err: "timeout", Alive: true}

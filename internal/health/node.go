@@ -30,6 +30,8 @@ func rate(now, then uint64, s, before *pushdapi.Stats) float64 {
 	return growth(now, then) / max(window, s.At.Sub(before.At)).Seconds()
 }
 
+func growth(now, then uint64) float64 { return float64(now - min(now, then)) }
+
 // Names lists up to three names, and counts the rest.
 func Names(all []string) string {
 	if len(all) > 4 {
@@ -47,7 +49,7 @@ func loopSilent(s, _ *pushdapi.Stats) string {
 
 func descriptorsLow(s, before *pushdapi.Stats) string {
 	p := &s.Process
-	if before != nil && s.Totals.AcceptErrors >= before.Totals.AcceptErrors+affectedMin {
+	if before != nil && s.Totals.AcceptErrors >= before.Totals.AcceptErrors+acceptErrorsMax {
 		return fmt.Sprintf("cannot accept connections for lack of file descriptors (the limit is %s) or kernel memory; raise LimitNOFILE", units.Count(p.FDMax))
 	}
 	return when(nearlyAll(p.FDs, p.FDMax), "%s of %s file descriptors are used; raise LimitNOFILE before new clients are refused", units.Count(p.FDs), units.Count(p.FDMax))
@@ -134,30 +136,6 @@ func IntendedDrops() []string { return []string{"coalesced", "duplicate", "gone"
 // QueueDrops are the reasons for a drop that a slow client causes while it is connected.
 func QueueDrops() []string { return []string{"overflow", "ttl", "disconnect"} }
 
-func dropping(s, before *pushdapi.Stats) string {
-	if before == nil {
-		return ""
-	}
-	var rates []string
-	for _, reason := range slices.Sorted(maps.Keys(s.DroppedBy)) {
-		if (reason == "closed" || slices.Contains(QueueDrops(), reason)) && dropsAreIsolated(s) {
-			continue
-		}
-		if r := rate(s.DroppedBy[reason], before.DroppedBy[reason], s, before); r > DropRateMax && !slices.Contains(IntendedDrops(), reason) {
-			rates = append(rates, reason+" "+units.Rate(r))
-		}
-	}
-	return when(len(rates) > 0, "messages are dropped (%s)", strings.Join(rates, ", "))
-}
-
-func droppingNext(s, before *pushdapi.Stats) string {
-	recent := map[string]uint64{}
-	for reason, n := range s.DroppedBy {
-		recent[reason] = n - min(n, before.DroppedBy[reason])
-	}
-	return DropsCommand(recent)
-}
-
 // DropsCommand returns the command that shows the cause of the most frequent unintended drops.
 // pushctl top --by drops lists only the drops that an open connection has counted.
 func DropsCommand(byReason map[string]uint64) string {
@@ -182,14 +160,6 @@ func DropsCommand(byReason map[string]uint64) string {
 	return "pushctl top --by drops"
 }
 
-func deliverySlow(s, _ *pushdapi.Stats) string {
-	if onlyAFew(s.Queued.Delayed, s) && s.OwnLatency().P50 < LatencyMax.Seconds() {
-		return "" // a few slow readers account for the slowest percent
-	}
-	p99 := s.OwnLatency().P99
-	return when(p99 > LatencyMax.Seconds(), "messages take up to %s (p99) to reach their socket%s", units.Seconds(p99), whySlow(s))
-}
-
 // arrivesLate finds messages that keep reaching the node late, through the store or over links. The
 // single burst after an upgrade or an election does not count.
 func arrivesLate(stored bool) func(s, _ *pushdapi.Stats) string {
@@ -203,23 +173,8 @@ func arrivesLate(stored bool) func(s, _ *pushdapi.Stats) string {
 	}
 }
 
-// backEnds returns the event queues of the node and of its applications.
-func backEnds(s *pushdapi.Stats) (all []*pushdapi.Events) {
-	if s.Events != nil {
-		all = append(all, s.Events)
-	}
-	for i := range s.Apps {
-		for _, e := range []*pushdapi.Events{s.Apps[i].Events, s.Apps[i].Webhooks} {
-			if e != nil {
-				all = append(all, e)
-			}
-		}
-	}
-	return all
-}
-
 func backEndFailing(s, _ *pushdapi.Stats) string {
-	for _, e := range backEnds(s) {
+	for _, e := range s.BackEnds() {
 		if e.Failing != "" {
 			return fmt.Sprintf("%s is not accepting events (%s); %s queued", e.To, e.Failing, units.Count(e.Queued))
 		}
@@ -228,7 +183,7 @@ func backEndFailing(s, _ *pushdapi.Stats) string {
 }
 
 func backEndSlow(s, _ *pushdapi.Stats) string {
-	for _, e := range backEnds(s) {
+	for _, e := range s.BackEnds() {
 		if e.Failing == "" && e.WaitSeconds > eventWaitMax.Seconds() {
 			return fmt.Sprintf("%s is %s behind, with %s queued", e.To, units.Seconds(e.WaitSeconds), units.Plural(e.Queued, "event"))
 		}

@@ -76,37 +76,12 @@ func TestNodeRules(t *testing.T) {
 	f("memory_low", "95 B of 100 B", func(s *stats) {
 		s.MemoryLimit, s.Memory.RSSBytes = pushdapi.MemoryLimit{UsedBytes: 95, MaxBytes: 100}, 80
 	})
-	f("", "", func(s *stats) { s.Queued.Late = 20 })
-	f("clients_late", "500 of 999", func(s *stats) { s.Queued.Late = 500 })
-	f("connects_refused", `"signature", last from 192.0.2.1`, func(s *stats) {
-		s.Outcomes = []pushdapi.Outcome{{Request: "connect", Refused: 90, Clients: 60, Reason: "signature", Source: "192.0.2.1"}}
-	})
-	f("subscribes_refused", "shop: 50", func(s *stats) { // a small application on a large node
-		s.Apps = []pushdapi.App{{Name: "shop", Connections: 12}}
-		s.Outcomes = []pushdapi.Outcome{{Request: "subscribe", App: "shop", Succeeded: 12, Refused: 12, Clients: 12}}
-	})
 	f("stream_behind", "95 %", func(s *stats) { s.StreamBusyPercent = 95 })
 	f("", "", func(s *stats) { s.StreamBusyPercent = 70 })
-	f("publishes_refused", "50 requests", func(s *stats) { s.APIRefusals = []pushdapi.TrafficRow{{Name: "shop", Code: "scope", Total: 50}} })
 	f("listener_failing", "to gw-1: timeout", func(s *stats) {
 		s.Checks = []pushdapi.ListenerCheck{{By: "gw-1", Verified: noon(), Failures: 3, Error: "timeout"}}
 	})
 	f("", "", func(s *stats) { s.Checks = []pushdapi.ListenerCheck{{Verified: noon(), Failures: 2}, {Failures: 9}} })
-	failing := func(request, reason string, clients int64) func(*stats) {
-		return func(s *stats) {
-			s.Totals.Published = 1
-			s.Outcomes = []pushdapi.Outcome{{Request: request, Refused: 900, Clients: clients, Reason: reason}}
-		}
-	}
-	for request, code := range map[string]string{"tls": "handshakes_failing", "blocked": "clients_blocked", "loop": "reconnect_loop", "command": "commands_refused", "cors": "origin_refused"} {
-		f(code, "300 clients", failing(request, "refused", 300))
-		f("", "", failing(request, "refused", 20))
-	}
-	f("", "", failing("tls", "left", 5000))                 // scanners
-	f("handshakes_failing", "990 clients", func(s *stats) { // behind one proxy
-		failing("tls", "refused", 1)(s)
-		s.Connections.Total = 9
-	})
 	small := func(fault func(*stats)) func(*stats) { // one of three nodes
 		return func(s *stats) {
 			s.Links = make([]pushdapi.Link, 2)
@@ -114,17 +89,6 @@ func TestNodeRules(t *testing.T) {
 			fault(s)
 		}
 	}
-	few := func(request string, refused uint64, clients, users int64) func(*stats) {
-		return small(func(s *stats) {
-			s.Outcomes = []pushdapi.Outcome{{Request: request, Refused: refused, Clients: clients, Users: users}}
-		})
-	}
-	f("subscribes_refused", "4 clients", few("subscribe", 4, 4, 4))
-	f("", "", few("subscribe", 90, 2, 2))
-	f("", "", few("connect", 90, 9, 1)) // scanners
-	f("reconnect_loop", "3 clients", few("loop", 90, 3, 3))
-	f("", "", few("loop", 3, 3, 3))
-	f("", "", small(func(s *stats) { s.DroppedBy["overflow"], s.Queued.Dropping = 9000, 1 }))
 	f("packet_loss", "5 of 15", small(func(s *stats) { s.PacketLoss = pushdapi.PacketLoss{Sampled: 15, Lossy: 5} }))
 	f("packet_loss", "MTU", func(s *stats) { s.PacketLoss = pushdapi.PacketLoss{Sampled: 64, Lossy: 40, Stuck: 30} })
 	f("", "", func(s *stats) { s.PacketLoss = pushdapi.PacketLoss{Sampled: 64, Lossy: 12} })
@@ -133,50 +97,11 @@ func TestNodeRules(t *testing.T) {
 	f("connections_full", "raise conns.max", func(s *stats) { s.Connections.Max = 100 })
 	f("logins_unconfirmed", "gw-1", func(s *stats) { s.SilentOwner = "gw-1" })
 	f("cpu_throttled", "CPU quota of 50", func(s *stats) { s.ExhaustedQuota = 0.5 })
-	f("connects_refused", "sheds TLS handshakes", func(s *stats) {
-		s.Outcomes = []pushdapi.Outcome{{Request: "connect", Succeeded: 900, Refused: 900, Clients: 300, Reason: "tls_busy"}}
-	})
-	f("connects_refused", "login service's clock", failing("connect", "expired", 300))
 	f("store_degraded", "too few", func(s *stats) { s.Inbox.State.Replicas[0].InSync, s.Inbox.State.Replicas[1].InSync = false, false })
 	f("store_degraded", "replica port of gw-1", func(s *stats) { s.Inbox.State.Replicas[0].InSync, s.UnreachableReplicas = false, []string{"gw-1"} })
-	denying := func(left int64) func(*stats) { // while other clients get in
-		return func(s *stats) {
-			failing("blocked", "denied", 300)(s)
-			s.Outcomes = append(s.Outcomes, pushdapi.Outcome{Request: "connect", Total: uint64(s.At.Second())})
-			s.Connections.Total = left
-		}
-	}
-	f("clients_blocked", "from 999 to 700", denying(700))
-	f("", "", denying(990))
-	f("clients_blocked", "300 users", func(s *stats) {
-		denying(990)(s)
-		s.Outcomes[0].Users = 300
-	})
-	f("", "", failing("invalid", "bad_request", 900))
-	f("requests_invalid", "990 clients", func(s *stats) {
-		failing("invalid", "bad_request", 1)(s)
-		s.Connections.Total = 9
-	})
-	f("dropping", "overflow", func(s *stats) { // all clients of a small application
-		s.DroppedBy["overflow"], s.Queued.Dropping = 9000, 20
-		s.Apps, s.AppDrops = []pushdapi.App{{Name: "shop", Connections: 20}}, map[string]map[string]uint64{"shop": {"overflow": 4000}}
-	})
-	f("api_handshakes_failing", "--api-tls-cert", failing("api_tls", "refused", 1))
-	f("", "", failing("api_tls", "no_match", 1))
-	f("webhooks_lost", "https://shop/events", func(s *stats) { s.Events.DroppedBy = map[string]uint64{"refused": 50} })
 	f("backup_failed", "no space", func(s *stats) { s.Backup = pushdapi.BackupAge{FailedSeconds: 1, Error: "no space"} })
 	f("backup_overdue", "no backup", func(s *stats) { s.Backup.ScheduledSeconds = 2e5 })
 	f("token_expiring", "shop at noon", func(s *stats) { s.ExpiringTokens = []string{"shop at noon"} })
-	f("publishes_refused", "token small", func(s *stats) {
-		s.Totals.Published = 1e6
-		s.APIMessages = []pushdapi.TrafficRow{{Name: "small", Total: 1}}
-		s.APIRefusals = []pushdapi.TrafficRow{{Name: "small", Code: "token", Total: 50}}
-	})
-	f("", "", func(s *stats) { s.DroppedBy["overflow"], s.Queued.Dropping = 9000, 20 })
-	f("dropping", "overflow", func(s *stats) { s.DroppedBy["overflow"], s.Queued.Dropping = 9000, 60 })
-	f("dropping", "memory", func(s *stats) { s.DroppedBy["memory"], s.Queued.Dropping = 9000, 20 })
-	f("", "", func(s *stats) { s.Latency.P99, s.Queued.Delayed = 3, 20 })
-	f("delivery_slow", "3 s", func(s *stats) { s.Latency.P99, s.Queued.Delayed = 3, 60 })
 	f("descriptors_low", "901 of 1,000", func(s *stats) { s.Process.FDs++ })
 	f("connections_full", "1,000 connections", func(s *stats) { s.Connections.Total++ })
 	f("message_memory_low", "91 B of 100 B", func(s *stats) { s.Memory.MessageBytes++ })
@@ -187,11 +112,6 @@ func TestNodeRules(t *testing.T) {
 	f("link_down", "gw-1", func(s *stats) { s.Links[0].Silent = true })
 	f("flooding", "12 partitions", func(s *stats) { s.Partitions = &pushdapi.Partitions{Flooded: 12} })
 	f("link_slow", "gw-1 wait up to 1.6 s", func(s *stats) { s.Links[0].WaitSeconds = 1.6 })
-	f("dropping", "overflow 6/s", func(s *stats) { s.DroppedBy["overflow"] += 60 })
-	f("", "", func(s *stats) { s.DroppedBy["overflow"] += 10 })
-	f("", "", func(s *stats) { s.DroppedBy["coalesced"] += 9000 })
-	f("", "", func(s *stats) { s.DroppedBy["overflow"] = 0 })
-	f("delivery_slow", "3 s", func(s *stats) { s.Latency.P99 = 3 })
 	f("backend_failing", "https://shop/events is not accepting events (500)", func(s *stats) { s.Events.Failing, s.Events.WaitSeconds = "500", 60 })
 	f("backend_failing", "https://chat", func(s *stats) {
 		s.Apps = []pushdapi.App{{}, {Events: &pushdapi.Events{To: "https://chat", Failing: "500"}}}
@@ -311,16 +231,8 @@ func TestNodeOfAnEarlierReleaseIsJudgedByTheObserver(t *testing.T) {
 func TestDropsLeadToACommandThatShowsThem(t *testing.T) {
 	for reason, want := range map[string]string{"overflow": "pushctl top --by drops", "unreachable": "pushctl stats", "link_full": "pushctl stats",
 		"store": "pushctl store", "disconnect": "pushctl closed"} {
-		var m Monitor
-		var s *stats
-		for second := range 10 {
-			s = sound("gw-2", noon().Add(time.Duration(second)*time.Second)) // it has many old overflows
-			s.DroppedBy[reason] += uint64(50 * second)
-			s.DroppedBy["coalesced"] += uint64(900 * second)
-			m.Check(s)
-		}
-		if len(s.Problems) != 1 || s.Problems[0].Next != want {
-			t.Errorf("%s: got %+v, want %s", reason, s.Problems, want)
+		if got := DropsCommand(map[string]uint64{reason: 50, "coalesced": 900}); got != want {
+			t.Errorf("%s: got %s, want %s", reason, got, want)
 		}
 	}
 }

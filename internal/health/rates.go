@@ -73,7 +73,7 @@ func (r *SuccessRate) Share(seconds int) (share float64, ok bool) {
 
 // successRates returns the rates that have recent requests, those with the most refusals first.
 func successRates(v *View) (all []SuccessRate) {
-	outcomes := disguised(v)
+	var outcomes []pushdapi.Outcome
 	for _, s := range v.answered() {
 		if !s.Shadow {
 			outcomes = append(outcomes, s.Outcomes...)

@@ -33,10 +33,14 @@ type Report struct {
 	Differences []Difference `json:"differences,omitempty"`
 
 	SuccessRates []SuccessRate `json:"success_rates,omitempty"`
-	// Changes are the latest events that may have caused the problems, the oldest first. Judge leaves them empty.
+	// Changes are the events that may have caused the problems, the oldest first. Judge leaves them empty.
 	Changes []timeline.Entry `json:"changes,omitempty"`
 	// Risks deserve attention, but do not change the state.
 	Risks []string `json:"risks,omitempty" added:"5"`
+	// Impacts have the applications whose users are not served, the worst first. Problems has their effects too.
+	Impacts []Impact `json:"impacts,omitempty" added:"5"`
+	// Notices are changes without evidence of harm. They do not change the state.
+	Notices []pushdapi.Incident `json:"notices,omitempty" added:"5"`
 }
 
 // Component sums up one part of the fleet.
@@ -51,6 +55,10 @@ func Judge(v *View) *Report {
 	r := &Report{At: v.Now, State: StateOK, Nodes: len(v.Nodes), Problems: append([]Finding{}, findings(v)...), Unseen: unseen(v), Differences: differences(v)}
 	r.SuccessRates = successRates(v)
 	r.Risks = withoutBackup(v)
+	r.Impacts = impacts(v, r.Problems)
+	if assessed := v.assessed(); assessed != nil {
+		r.Notices = assessed.Notices
+	}
 	if k := v.BestKeeper(); k != nil {
 		r.Fleet = k.Cluster
 	}
@@ -94,7 +102,7 @@ func notYetReady(s *pushdapi.Stats) bool { return s.State != "draining" && !s.Re
 func opensStore(s *pushdapi.Stats) bool { return s.Inbox != nil && !s.Inbox.Ready }
 
 func unseen(v *View) []string {
-	all := append([]string{}, v.Unseen...)
+	all := append(append([]string{}, v.Unseen...), staleAssessment(v)...)
 	if v.KeepersErr != "" && keepersUnreachable(v) == nil {
 		all = append(all, fmt.Sprintf("the keepers: the nodes reach them, but this machine does not (%s)", v.KeepersErr))
 	}
@@ -234,22 +242,24 @@ func sumDelivery(v *View) string {
 	if dropped >= 0.005 {
 		drops = fmt.Sprintf("about %s", units.Plural(int64(dropped*100+0.5), "drop"))
 	}
-	if retentionDrops(v) {
+	if slices.ContainsFunc(v.answered(), retentionDrops) {
 		drops = when(dropped >= 0.005, "%s, and ", drops) + "losses to retention limits"
 	}
 	return when(v.answered() != nil, "%s; %s in 100 s", latency, drops)
 }
 
-func retentionDrops(v *View) bool {
-	return slices.ContainsFunc(historyOf(v.answered()...).sorted(), func(s *series) bool {
-		return (s.Kind == kindDiscard || s.Kind == pushdapi.RequestStore) && s.counts.last(20).sum() > 0
+// retentionDrops reports whether a node has counted losses to a retention limit in the last 100 s.
+func retentionDrops(s *pushdapi.Stats) bool {
+	return slices.ContainsFunc(s.Series, func(one pushdapi.Series) bool {
+		recent := one.Counts[max(0, len(one.Counts)-20):]
+		return (one.Kind == "discard" || one.Kind == pushdapi.RequestStore) && slices.ContainsFunc(recent, func(n uint32) bool { return n > 0 })
 	})
 }
 
 func sumBackEnds(v *View) string {
 	failing, answered, oldest := map[string]bool{}, map[string]bool{}, 0.0
 	for _, s := range v.answered() {
-		for _, e := range backEnds(s) {
+		for _, e := range s.BackEnds() {
 			failing[e.To], oldest = failing[e.To] || e.Failing != "", max(oldest, e.WaitSeconds)
 			answered[e.To] = answered[e.To] || e.Sent > 0
 		}

@@ -1,7 +1,7 @@
 // Package health holds the rules that decide what is wrong with a node or a fleet. A node evaluates
 // the node rules on each sample; pushctl adds the rules that compare nodes and keepers. pushctl
 // status, the verdict of pushctl stats, /readyz and the metric pushd_problem all show the result.
-// The package does no I/O and reads no clock.
+// Package impact finds the harm to users, which these problems explain. The package does no I/O and reads no clock.
 package health
 
 import (
@@ -36,7 +36,6 @@ const (
 	StallShareMax   = 0.05
 	SchedulerMax    = 100 * time.Millisecond
 	CertificateDays = 14
-	DropRateMax     = 1 // per second and reason
 	LatencyMax      = time.Second
 	TeeMax          = time.Hour
 	SkewMax         = 5 * time.Second
@@ -45,6 +44,7 @@ const (
 	closingMax        = 15 * time.Second
 	stallMax          = time.Second
 	handshakeQueueMax = 100
+	acceptErrorsMax   = 10
 	streamBusyMax     = 80 // percent; a stream that is always busy reaches it after 16 s
 	floodingMax       = 30 * time.Second
 	unforwardedMax    = 12 * time.Second
@@ -57,6 +57,9 @@ const (
 	drainMax          = 15 * time.Minute
 	proxiedFor        = time.Hour
 )
+
+// ByShare is the Severity of a rule whose problem is critical or a warning by the share of users that it affects.
+const ByShare = "by share"
 
 // Rule describes one kind of problem.
 type Rule struct {
@@ -73,8 +76,6 @@ type Rule struct {
 	// node returns the message if the node has the problem. before is a sample that is 10 to 20 s
 	// older, or younger on a node that has just started; it may be nil.
 	node func(s, before *pushdapi.Stats) string
-	// next replaces Next if the command depends on the samples.
-	next func(s, before *pushdapi.Stats) string
 	// cause returns the evidence that leads the message, if there is any.
 	cause func(*pushdapi.Stats) string
 	// fleet returns the findings that only a view of several nodes or keepers shows.
@@ -89,6 +90,9 @@ func Rules() []Rule {
 	rule := func(code, component, severity, summary, next, alert string) Rule {
 		return Rule{Code: code, Component: component, Severity: severity, Summary: summary, Next: next, Alert: alert}
 	}
+	effect := func(code, component, summary string) Rule {
+		return Rule{Code: code, Component: component, Severity: ByShare, Summary: summary, Alert: "UsersAffected"}
+	}
 	return []Rule{
 		rule("second_fleet", Keepers, critical, "second fleet", "pushctl trust", "SecondFleet").onFleet(secondFleet),
 		rule("node_down", Nodes, critical, "down", "pushctl nodes", "NodeDown").onFleet(nodesDown),
@@ -97,7 +101,7 @@ func Rules() []Rule {
 		rule(pushdapi.ProblemFleetFull, Nodes, critical, "fleet full", "pushctl nodes", "NodeNotReady"),
 		rule(pushdapi.ProblemConfigMissing, Nodes, critical, "config missing", "pushctl config get", "NodeNotReady"),
 		rule(pushdapi.ProblemCannotJoin, Nodes, critical, "cannot join", "pushctl doctor", "NodeNotReady"),
-		rule(pushdapi.ProblemIsolated, Links, critical, "isolated", "pushctl nodes", "NodeNotReady"),
+		rule(pushdapi.ProblemIsolated, Links, critical, "isolated", "pushctl nodes", "NodeNotReady").onFleet(outsideFleet),
 		rule(pushdapi.ProblemSecondStore, Store, critical, "second store", "pushctl store", "NodeProblem"),
 		rule("loop_silent", Nodes, critical, "loop silent", "pushctl pprof goroutine", "LoopSilent").onNode(0, loopSilent),
 		rule("descriptors_low", Nodes, critical, "few fds left", "pushctl doctor", "Descriptors").onNode(0, descriptorsLow),
@@ -106,20 +110,7 @@ func Rules() []Rule {
 		rule("memory_low", Nodes, critical, "memory low", "pushctl stats", "NodeProblem").onNode(0, memoryLow),
 		rule("crash_loop", Nodes, critical, "crash loop", "pushctl timeline --kind node", "NodeRestarts").onNode(0, crashLoop),
 		rule("listener_failing", Check, critical, "client port fails", "pushctl check", "NodeProblem").onNode(0, listenerFailing),
-		rule("connects_refused", Clients, critical, "refuses clients", "pushctl closed", "NodeProblem").onNode(long, refusing(pushdapi.RequestConnect, connectRefusedMax)),
-		rule("subscribes_refused", Clients, critical, "refuses subscriptions", "pushctl timeline", "NodeProblem").onNode(short, refusing(pushdapi.RequestSubscribe, requestsRefusedMax)),
-		rule("handshakes_failing", Clients, critical, "TLS fails", "pushctl closed --reason tls", "NodeProblem").onNode(long, handshakesFailing),
-		rule("api_handshakes_failing", BackEnds, critical, "API TLS fails", "pushctl timeline", "NodeProblem").onNode(long, apiHandshakesFailing),
-		rule(problemFailuresRising, Clients, warning, "failures rise", "pushctl timeline", "NodeWarning").onFleet(failuresRising),
-		rule("origin_refused", Clients, warning, "origin not allowed", "pushctl status -o wide", "NodeWarning").onNode(short, originRefused),
 		rule("packet_loss", Clients, warning, "packet loss", "pushctl top --by wait", "NodeWarning").onNode(short, packetLoss),
-		rule("clients_blocked", Clients, warning, "blocks clients", "pushctl closed", "NodeWarning").onNode(long, clientsBlocked),
-		rule("requests_invalid", Clients, warning, "invalid requests", "pushctl closed", "NodeWarning").onNode(long, requestsInvalid),
-		rule("reconnect_loop", Clients, warning, "clients reconnect", "pushctl closed", "NodeWarning").onNode(short, reconnectLoop),
-		rule(problemClientsGone, Clients, warning, "clients are gone", "pushctl closed", "NodeWarning").onNode(short, nil),
-		rule("commands_refused", Clients, warning, "refuses commands", "pushctl timeline", "NodeWarning").onNode(long, refusing(pushdapi.RequestCommand, requestsRefusedMax)),
-		rule("attempts_failing", Clients, warning, "attempts fail", "pushctl status -o wide", "").onFleet(attemptsFailing),
-		rule("connections_falling", Clients, warning, "connections fall", "pushctl closed", "ConnectionsFalling").onFleet(connectionsFalling),
 		rule("cpu_throttled", Nodes, critical, "cpu throttled", "pushctl doctor", "NodeProblem").onNode(long, cpuThrottled),
 		rule("stalled", Nodes, critical, "stands still", "pushctl rec show --fields process.standstill,cpu.steal", "Standstill").onNode(0, stalled),
 		rule("handshake_backlog", Nodes, critical, "handshakes wait", "pushctl knob list tls", "NodeProblem").onNode(short, handshakeBacklog),
@@ -151,16 +142,9 @@ func Rules() []Rule {
 		rule("link_delays", Links, warning, "messages arrive late", "pushctl stats", "SlowDelivery").onNode(0, arrivesLate(false)),
 		rule("logins_unconfirmed", Check, warning, "logins wait", "pushctl check", "NodeWarning").onNode(long, loginsUnconfirmed),
 		rule("flooding", Partitions, warning, "floods messages", "pushctl nodes", "NodeWarning").onNode(floodingMax, flooding),
-		rule("dropping", Delivery, warning, "drops messages", "pushctl top --by drops", "Drops").onNode(short, dropping).withNext(droppingNext),
-		rule("delivery_slow", Delivery, warning, "delivers late", "pushctl top --by wait", "SlowDelivery").onNode(short, deliverySlow),
-		rule("clients_late", Delivery, warning, "clients are behind", "pushctl top --by wait", "NodeWarning").onNode(long, clientsLate),
-		rule(problemTrafficChanged, Delivery, warning, "traffic changed", "pushctl top tokens", "NodeWarning").onNode(short, nil),
-		rule("traffic_stopped", Delivery, warning, "traffic stopped", "pushctl top tokens", "PublisherStopped").onFleet(trafficStopped),
-		rule("publishes_refused", Delivery, warning, "refuses publishes", "pushctl top refusals", "NodeWarning").onNode(long, publishesRefused),
 		rule("stream_behind", Delivery, warning, "stream is behind", "pushctl top tokens", "NodeWarning").onNode(0, streamBehind),
 		rule("backend_failing", BackEnds, warning, "back end fails", "pushctl stats", "BackEndFails").onNode(short, backEndFailing),
 		rule("backend_slow", BackEnds, warning, "back end slow", "pushctl stats", "NodeWarning").onNode(0, backEndSlow),
-		rule("webhooks_lost", BackEnds, warning, "events are lost", "pushctl stats", "NodeWarning").onNode(long, webhooksLost),
 		rule("token_expiring", BackEnds, warning, "token expires", "pushctl keeper tokens", "NodeWarning").onNode(0, tokensExpiring),
 
 		rule("certificate_expired", Certificates, critical, "certificate expired", "", "NodeProblem").onNode(0, onCertificates(expired)),
@@ -193,16 +177,32 @@ func Rules() []Rule {
 		rule("tee_forgotten", Operations, warning, "still mirrored", "pushctl tee status", "TeeForgotten").onNode(0, teeForgotten),
 		rule(pushdapi.ProblemRecorderPaused, Operations, warning, "recorder paused", "pushctl rec status", "RecorderPaused"),
 		rule(pushdapi.ProblemLogBlocked, Operations, warning, "log blocked", "", "NodeWarning"),
+
+		effect("connects_refused", Clients, "refuses clients"),
+		effect("subscribes_refused", Clients, "refuses subscriptions"),
+		effect("handshakes_failing", Clients, "TLS fails"),
+		effect("api_handshakes_failing", BackEnds, "API TLS fails"),
+		effect("failures_rising", Clients, "failures rise"),
+		effect("origin_refused", Clients, "origin not allowed"),
+		effect("clients_blocked", Clients, "blocks clients"),
+		effect("requests_invalid", Clients, "invalid requests"),
+		effect("reconnect_loop", Clients, "clients reconnect"),
+		effect("clients_gone", Clients, "clients are gone"),
+		effect("commands_refused", Clients, "refuses commands"),
+		effect("attempts_failing", Clients, "attempts fail"),
+		effect("dropping", Delivery, "drops messages"),
+		effect("delivery_slow", Delivery, "delivers late"),
+		effect("clients_late", Delivery, "clients are behind"),
+		effect("traffic_changed", Delivery, "traffic changed"),
+		effect("traffic_stopped", Delivery, "traffic stopped"),
+		effect("publishes_refused", Delivery, "refuses publishes"),
+		effect("webhooks_lost", BackEnds, "events are lost"),
+		effect("tests_failing", Check, "tests fail"),
 	}
 }
 
 func (r Rule) onNode(hold time.Duration, check func(s, before *pushdapi.Stats) string) Rule {
 	r.Hold, r.node = hold, check
-	return r
-}
-
-func (r Rule) withNext(next func(s, before *pushdapi.Stats) string) Rule {
-	r.next = next
 	return r
 }
 
@@ -217,11 +217,27 @@ func (r Rule) onFleet(check func(*View) []Finding) Rule {
 }
 
 // OfNode reports whether a node evaluates the rule, and so exports it as pushd_problem.
-func (r *Rule) OfNode() bool { return r.fleet == nil || r.Code == problemFailuresRising }
+func (r *Rule) OfNode() bool { return r.fleet == nil || r.Code == pushdapi.ProblemIsolated }
+
+// OfImpact reports whether the code is that of an incident, which package impact finds. It has no check here.
+func (r *Rule) OfImpact() bool { return r.Severity == ByShare }
+
+// ruleOf returns nil for a code of a later release.
+func ruleOf(rules []Rule, code string) *Rule {
+	for i := range rules {
+		if rules[i].Code == code {
+			return &rules[i]
+		}
+	}
+	return nil
+}
 
 // describe fills in the fields of p that are the same for all problems of the rule.
 func (r *Rule) describe(p *pushdapi.Problem) {
-	p.Code, p.Component, p.Severity, p.Summary, p.Next = r.Code, r.Component, r.Severity, r.Summary, r.Next
+	p.Code, p.Component, p.Summary = r.Code, r.Component, r.Summary
+	if !r.OfImpact() {
+		p.Severity, p.Next = r.Severity, r.Next
+	}
 }
 
 // sortBySeverity puts problems that fail readiness first, then the other critical ones, and keeps the order otherwise.

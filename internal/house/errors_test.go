@@ -88,7 +88,7 @@ func TestErrorReference(t *testing.T) {
 
 var (
 	// codeLine matches "| status | `code`, `code` | cause |"; the status may also be second or absent.
-	codeLine = regexp.MustCompile("(?m)^\\| (?:([0-9, ]+) \\| )?(`[^|]+`) \\| (?:(critical|warning) \\| )?(.+) \\|$")
+	codeLine = regexp.MustCompile("(?m)^\\| (?:([0-9, ]+) \\| )?(`[^|]+`) \\| (?:(critical|warning|by share) \\| )?(.+) \\|$")
 	pageLink = regexp.MustCompile(`\[([^\]]+)\]\([^)]+\)`)
 )
 

@@ -26,6 +26,9 @@ const ProbeUser = "pushd-probe-"
 // CheckUser begins the user names of pushctl check. No token or certificate may name such a user.
 const CheckUser = ProbeUser + "check-"
 
+// PathUser begins the names to which the nodes send each other test messages. They are reserved like CheckUser.
+const PathUser = CheckUser + "path-"
+
 // ProbeRandomLen is the number of base32 characters that follow ProbeUser.
 const ProbeRandomLen = 8
 

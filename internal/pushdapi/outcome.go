@@ -90,7 +90,6 @@ type HealthInput struct {
 	UnreachableReplicas            []string                     // each with its address and the error; tested only while the store has a problem
 	ExhaustedQuota                 float64                      // the CPU quota in cores, while it throttles the process
 	Unheard                        uint64                       // group messages without a member, which Totals.Absent omits on a node without peers
-	ConnectionsPeak, LosingPeak    int64
 }
 
 // MemoryLimit is the memory of the machine or of a control group, whichever has the least left.

@@ -1,7 +1,9 @@
 package status
 
 import (
+	"fmt"
 	"net/netip"
+	"slices"
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
@@ -58,4 +60,32 @@ func TestStatusSaysThatDeliveryIsUnverified(t *testing.T) {
 	d := &drill{T: t}
 	d.node("a", nil, func(c *testnode.Config) { c.Knobs["check.interval"] = "0s" })
 	d.shows(append(d.flags, "status"), "?? check 0 of 1", "delivery is unverified on a")
+}
+
+func TestTestMessagesPassOwnersAndTheStore(t *testing.T) {
+	t.Parallel()
+	d := &drill{T: t}
+	k := d.keepers(1, nil)
+	a := d.node("a", k, func(c *testnode.Config) { checksOften(c); withStore(c) })
+	b := d.node("b", k, checksOften)
+	passed := func(n *testnode.Node, path string) {
+		n.Eventually("a test passes on the path "+path, func(s *pushdapi.Stats) bool {
+			return slices.ContainsFunc(s.Series, func(one pushdapi.Series) bool {
+				return one.SeriesKey == pushdapi.SeriesKey{Kind: pushdapi.RequestTest, Part: path}
+			})
+		})
+	}
+	a.Eventually("the store is ready", storeIsReady)
+	b.Eventually("the store is ready", storeIsReady)
+	passed(a, pushdapi.TestRoute)
+	d.checkedBy(b, "a") // which also finds no trace of the test messages
+	_, err := a.API.Send(t.Context(), pushdapi.Send{User: "u", Class: "stored", Data: []byte("1")})
+	d.must(err)
+	passed(a, pushdapi.TestStore)
+	eventually(t, func() string {
+		if inboxes, err := a.API.Inbox(t.Context(), 10); err != nil || inboxes.Users != 1 || inboxes.Top[0].User != "u" {
+			return fmt.Sprintf("the test messages are a backlog: %+v, %v", inboxes, err)
+		}
+		return ""
+	})
 }

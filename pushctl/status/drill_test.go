@@ -3,6 +3,7 @@ package status
 import (
 	"encoding/json"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -130,6 +131,15 @@ func drillStalledReader(d *drill) {
 	d.connect(n, "u")
 	d.publish(n, "")
 	d.names(health.Delivery, "dropping", "a")
+	d.shows(append(d.flags, "status"), "CRITICAL users since", "about 1 of 1 user", "likely cause their queues drop messages")
+	response, err := http.Get("http://" + n.PrivateAddr() + "/metrics")
+	d.must(err)
+	defer response.Body.Close()
+	if page, _ := io.ReadAll(response.Body); !strings.Contains(string(page), `pushd_impact_users{application=""} 1`+"\n") || !strings.Contains(string(page), `pushd_impact_ratio{application=""} 1`+"\n") {
+		d.Errorf("the metrics lack the incident:\n%s", page)
+	}
+	d.shows(append(d.flags, "status", "ack", "--reason", "a drill"), "ended about 1 of 1 user")
+	d.shows(append(d.flags, "timeline"), "incident began: dropping", "incident acknowledged: dropping, reason: a drill")
 }
 
 func drillBackEnd(d *drill) {

@@ -181,5 +181,5 @@ func TestProblemComesWithRecentChanges(t *testing.T) {
 	d := &drill{T: t}
 	_, err := d.node("a", nil, nil).API.Drain(t.Context(), pushdapi.DrainOrder{})
 	d.must(err)
-	d.shows(append(d.flags, "status"), "every node is drained", "Recent changes", "drain started")
+	d.shows(append(d.flags, "status"), "every node is drained", "changed", "drain started")
 }

@@ -17,21 +17,22 @@ import (
 func Status(e *app.Env) *cli.Command {
 	every := &app.Seconds{}
 	return &cli.Command{
-		Name: "status", Category: "everyday", Usage: "show the fleet's problems and suggest commands to run",
-		UsageText: "pushctl status [-w [SECONDS]]",
-		Description: `This command queries the keepers (the control plane) and all registered nodes. On a host of the fleet, root needs no context. With --node, it queries only the given nodes. Problems are listed first, each with its start time, its effect and a command to run next. If the keepers are unreachable, pushctl uses the last cached node list.
+		Name: "status", Category: "everyday", Usage: "show who is affected by the fleet's problems, and why",
+		UsageText: "pushctl status [-w [SECONDS]]\npushctl status ack [APP]",
+		Description: `This command queries the keepers (the control plane) and all registered nodes. On a host of the fleet, root needs no context. With --node, it queries only the given nodes. It first says which users are not served, since when and why, and then lists the other problems. A change without evidence of harm is a notice. If the keepers are unreachable, pushctl uses the last cached node list.
 
 The exit code is 0 for a healthy fleet, 1 if there is a problem, and 3 if no problem was found but part of the fleet could not be checked.
 
   pushctl status
   pushctl status -w 5
   pushctl status -o json | jq .problems`,
-		Flags: []cli.Flag{app.WatchFlag(every), &cli.StringFlag{Name: "root", Usage: "use the host that was set up with --root `DIR`"}},
+		Flags:       []cli.Flag{app.WatchFlag(every), &cli.StringFlag{Name: "root", Usage: "use the host that was set up with --root `DIR`"}},
+		Subcommands: []*cli.Command{ack(e)},
 		Action: e.On(0, 0, func(o *app.Options, c *cli.Context) error {
 			return show(c.Context, o, c.String("root"), every.D, func(survey *app.Survey, v *health.View) (*app.View, string) {
 				r := health.Judge(v)
 				if len(r.Problems) > 0 {
-					r.Changes = recentChanges(c.Context, o, survey, v)
+					addChanges(c.Context, o, survey, v, r)
 				}
 				return app.One(r, func() []string { return table.Status(r, o.Wide(), o.Style) }), r.State
 			})

@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/health"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/timeline"
 	"github.com/pushfleet/pushfleet/internal/units"
 )
 
@@ -20,37 +20,34 @@ const (
 	statusProblems  = 10
 )
 
-// Status renders the verdict on a fleet: problems, what could not be seen, and a line per component.
+// Status renders the verdict on a fleet: the harm to users, other problems, what could not be seen, and a line per component.
 func Status(r *health.Report, wide bool, st Style) []string {
 	left := fmt.Sprintf("%s  %s  %s messages/s", units.Plural(r.Nodes, "node"), units.Plural(r.Connections, "connection"), units.Count(int64(r.Published+0.5)))
-	verdict := "healthy"
-	if len(r.Problems) > 0 {
-		verdict = units.Plural(len(r.Problems), "problem")
+	verdict, entries := "healthy", statusEntries(r, wide, st)
+	if len(entries) > 0 {
+		verdict = units.Plural(len(entries), "problem")
 	} else if r.State == health.StateUnknown {
 		verdict = "incomplete view"
 	}
 	head := Sides(left, verdict)
 	lines := []string{st.Apply(Strong, left) + head[len(left):len(head)-len(verdict)] + st.Apply(stateMark(r.State), verdict), ""}
-	for i := range r.Problems {
+	for i, entry := range entries {
 		if i == statusProblems && !wide {
-			lines = append(lines, fmt.Sprintf("and %d more: pushctl status -o wide", len(r.Problems)-i))
+			lines = append(lines, fmt.Sprintf("and %d more: pushctl status -o wide", len(entries)-i))
 			break
 		}
-		lines = append(lines, statusProblem(&r.Problems[i], r.At, wide, st)...)
+		lines = append(lines, entry...)
 	}
 	for _, text := range r.Unseen {
 		block := hang("NOT SEEN", Safe(text), statusSeverity)
 		lines = append(append(lines, st.Apply(Warn, block[0][:statusSeverity])+block[0][statusSeverity:]), block[1:]...)
 	}
+	lines = append(lines, statusNotices(r)...)
 	for _, text := range r.Risks {
 		lines = append(lines, hang("risk", Safe(text), statusSeverity)...)
 	}
-	if len(r.Problems)+len(r.Unseen)+len(r.Risks) > 0 {
+	if len(r.Problems)+len(r.Unseen)+len(r.Notices)+len(r.Risks) > 0 {
 		lines = append(lines, "")
-	}
-	if len(r.Changes) > 0 {
-		lines = append(lines, "Recent changes (pushctl timeline shows all):")
-		lines = append(lines, Timeline(&timeline.Report{At: r.At, Events: r.Changes}, false, st)...)
 	}
 	lines = append(lines, statusRates(r.SuccessRates, wide)...)
 	for _, c := range r.Components {
@@ -113,7 +110,8 @@ func stateMark(state string) Mark {
 	return Warn
 }
 
-func statusProblem(f *health.Finding, now time.Time, wide bool, st Style) []string {
+// statusProblem renders a problem with the problems that follow from it, and the changes that may have caused it.
+func statusProblem(f *health.Finding, now time.Time, wide bool, st Style, also, changes []string) []string {
 	title := []string{Safe(f.Component)}
 	if wide && len(f.Where) > 0 {
 		title = append(title, Safe(strings.Join(f.Where, ", ")))
@@ -121,7 +119,7 @@ func statusProblem(f *health.Finding, now time.Time, wide bool, st Style) []stri
 		title = append(title, Safe(health.Names(f.Where)))
 	}
 	if !f.Since.IsZero() {
-		title = append(title, fmt.Sprintf("since %s (%s)", clock(f.Since, now), units.Seconds(max(1, round(now.Sub(f.Since).Seconds())))))
+		title = append(title, sinceText(f.Since, now))
 	}
 	indent := strings.Repeat(" ", statusSeverity)
 	lines := []string{st.Apply(stateMark(f.Severity), Pad(strings.ToUpper(Safe(f.Severity)), statusSeverity, false)) + strings.Join(title, "  ")}
@@ -129,7 +127,7 @@ func statusProblem(f *health.Finding, now time.Time, wide bool, st Style) []stri
 	if f.Next != "" {
 		lines = append(lines, indent+st.Apply(Strong, Safe(f.Next)))
 	}
-	return lines
+	return slices.Concat(lines, labelled("also", also...), labelled("changed", changes...))
 }
 
 func statusDifferences(all []health.Difference, st Style) []string {

@@ -25,7 +25,7 @@ func Store(r *health.StoreReport, now time.Time, wide bool, st Style) []string {
 		if f.Next == "pushctl store" {
 			f.Next = ""
 		}
-		lines = append(lines, statusProblem(&f, now, wide, st)...)
+		lines = append(lines, statusProblem(&f, now, wide, st, nil, nil)...)
 	}
 	return lines
 }

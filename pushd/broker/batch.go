@@ -164,6 +164,8 @@ func (b *batch) found(user *message.Text, o message.Outcome) {
 		b.relay.results = append(b.relay.results, o)
 	case user != nil:
 		b.absent(o)
+	case o == message.Absent:
+		b.tally.Unheard++
 	}
 }
 

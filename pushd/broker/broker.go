@@ -85,6 +85,9 @@ type Config struct {
 
 	// HasWebhook reports whether a user's events reach a back end. It may be nil, and may be set until the first message.
 	HasWebhook func(user string) bool
+	// TestArrived gets the text of each test message for this node, and its position if it was stored. It must not
+	// wait, and may be nil.
+	TestArrived func(user, text string, seq uint64)
 	// ExpectsStore reports whether another node holds the store, or may hold it. It may be nil.
 	ExpectsStore func() bool
 

@@ -18,6 +18,7 @@ type Counts struct {
 	BadLines  uint64 // lines and bodies without a valid message
 	Absent    uint64 // users without a connection
 	Kept      uint64 // of them, held in a replay ring
+	Unheard   uint64 // group messages and broadcasts without a recipient, on a node without peers
 	Unstored  uint64 // stored messages to a user or group that were sent as ordinary ones, for lack of a store
 	Dropped   [push.DropReasonCount]uint64
 
@@ -97,6 +98,7 @@ func (p *Broker) count(c *Counts) {
 	t.BadLines += c.BadLines
 	t.Absent += c.Absent
 	t.Kept += c.Kept
+	t.Unheard += c.Unheard
 	t.Unstored += c.Unstored
 	for i, n := range c.Dropped {
 		t.Dropped[i] += n

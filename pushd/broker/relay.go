@@ -190,6 +190,9 @@ func (b *batch) addRelayed(body []byte) bool {
 	if f.Err != nil || len(s.Data) == 0 {
 		return false
 	}
+	if b.p.takeTest(s.User.Val, s.Data, 0) {
+		return true
+	}
 	b.transit = slab.AgeOf(b.p.Transit.Arrived(way, b.at))
 	b.add(s)
 	return true

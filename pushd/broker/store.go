@@ -172,6 +172,9 @@ func (p *Broker) Arrived(m *store.Message) {
 		}
 		return
 	}
+	if p.takeTest(m.To, m.Data, m.Seq) {
+		return
+	}
 	a.to = p.Router.Find(m.To, a.to[:0])
 	if t := p.trace.Load(); t != nil && len(a.to) > 0 {
 		var s message.Message

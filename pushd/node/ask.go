@@ -8,6 +8,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/control/storage/erase"
 	"github.com/pushfleet/pushfleet/pushd/control/storage/maintain"
 	"github.com/pushfleet/pushfleet/pushd/engine"
+	"github.com/pushfleet/pushfleet/pushd/observe/assess"
 	"github.com/pushfleet/pushfleet/pushd/observe/selfprobe"
 )
 
@@ -45,7 +46,10 @@ func (n *Node) answer(ctx context.Context, question string) []byte {
 		return maintain.AnswerSoleReplica(n.member.Engine())
 	}
 	if strings.HasPrefix(question, selfprobe.Question) {
-		return n.checker.Answer(question)
+		return n.checker.Answer(ctx, question)
+	}
+	if strings.HasPrefix(question, assess.Question) {
+		return n.assessor.Answer(question)
 	}
 	if strings.HasPrefix(question, erase.Question) {
 		return n.eraser.Answer(question)

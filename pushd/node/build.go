@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/pushfleet/pushfleet/internal/build"
+	"github.com/pushfleet/pushfleet/internal/health"
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/api"
 	"github.com/pushfleet/pushfleet/pushd/api/httpconn"
@@ -99,6 +100,7 @@ func (n *Node) build() error {
 	}
 	n.private.Servers = private.New(n.shared.Traffic, n.log)
 	n.private.OnHandshake = n.countAPIHandshake
+	n.private.OnSlow = n.countSlowPublish
 	n.private.Uploads = httpconn.NewUploads(max(n.shared.Messages.Max()/8, 4<<20))
 	n.tap = n.newTap()
 	n.shared.Tap = n.tap
@@ -116,7 +118,7 @@ func (n *Node) build() error {
 		n.addresses(n.heir)
 	}
 	parts := broker.Config{Loops: n, Router: rt, Messages: msgs, Receipts: n.shared.Receipts,
-		Sessions: conns.Brief{Conns: &n.conns}, Knobs: n.knobs.publish, Clock: clock.Now, Tap: n.tap, History: past, Apps: n.shared.Apps}
+		Sessions: conns.Brief{Conns: &n.conns}, Knobs: n.knobs.publish, Clock: clock.Now, Tap: n.tap, History: past, Apps: n.shared.Apps, TestArrived: n.testArrived}
 	if n.fleet != nil {
 		parts.Fleet = n.fleet
 	}
@@ -132,11 +134,12 @@ func (n *Node) build() error {
 	n.eraser = n.newEraser()
 	n.buildDispatch()
 	n.buildDrainer()
+	n.assessor = n.newAssessor()
 	n.checker = n.newChecker()
 	n.buildPublicAPI()
 	n.tuner = tune.New(tune.Config{Knobs: n.knobs.tune, Registry: n.knobs.registry, Backlog: n.backlog, CPU: n.publish.CPU})
 	n.workers.Shared, n.workers.Publisher = n.shared, n.publish
-	n.figures = figures.New(figures.Config{Node: n.tell, Check: n.newMonitor().Check})
+	n.figures = figures.New(figures.Config{Node: n.tell, Check: new(health.Monitor).Check})
 	n.conns.Node, n.conns.Loops, n.conns.Standstill = n.cfg.NodeName, &n.workers, n.figures.Standstill
 	n.recorder = recorder.New(recorder.Config{
 		Dir: filepath.Join(n.cfg.StateDir, "recorder"), Node: n.cfg.NodeName, Version: build.Version,

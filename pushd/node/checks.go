@@ -14,7 +14,7 @@ import (
 func (n *Node) newChecker() *selfprobe.Checker {
 	return selfprobe.NewChecker(selfprobe.CheckerConfig{Node: n.cfg.NodeName, Interval: n.knobs.check.Get,
 		Listeners: n.checkedListeners, Expect: n.shared.Checks.Expect, Next: n.nextToCheck, Stats: n.currentStats,
-		CheckOwner: n.checkOwner, Replicas: n.replicasToCheck})
+		CheckOwner: n.checkOwner, Replicas: n.replicasToCheck, Paths: n.testPaths(), Domains: n.testDomains(), Also: n.countSilentBackEnds})
 }
 
 func (n *Node) checkOwner(node string) bool { return n.fleet == nil || n.fleet.CheckOwner(node) }

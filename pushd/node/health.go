@@ -2,29 +2,15 @@ package node
 
 import (
 	"net"
-	"os"
-	"path/filepath"
+	"strings"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/health"
+	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/api/pusher"
 	"github.com/pushfleet/pushfleet/pushd/gateway/tlsconn"
 	"github.com/pushfleet/pushfleet/pushd/meter/outcome"
-	"github.com/pushfleet/pushfleet/pushd/observe/recorder"
 )
-
-// newMonitor returns a monitor that knows the traffic from before a restart or upgrade.
-func (n *Node) newMonitor() *health.Monitor {
-	now := time.Now()
-	past, err := recorder.Traffic(os.DirFS(filepath.Join(n.cfg.StateDir, "recorder")), now.Add(-health.TrendLength), now)
-	if err != nil {
-		n.log.Debug("cannot read the recorded traffic", "err", err)
-	}
-	m := new(health.Monitor)
-	m.Restore(past, now)
-	return m
-}
 
 func (n *Node) healthInput(now time.Time) pushdapi.HealthInput {
 	in := pushdapi.HealthInput{
@@ -61,8 +47,29 @@ func (n *Node) countAPIHandshake(peer net.Addr, err error) {
 	}
 }
 
+func (n *Node) countSlowPublish(peer net.Addr, reason string) {
+	n.countBackEnd(pushdapi.RequestSlowPublish, reason, peer)
+}
+
+func (n *Node) countSilentBackEnds() {
+	for _, peer := range n.private.Silent() {
+		n.countBackEnd(pushdapi.RequestAPISilent, "timeout", peer)
+	}
+}
+
+func (n *Node) countBackEnd(kind, reason string, peer net.Addr) {
+	var client outcome.Client
+	if tcp, ok := peer.(*net.TCPAddr); ok {
+		client.Addr = tcp.AddrPort().Addr()
+	}
+	n.shared.Outcomes.Failed(kind, "", reason, client)
+}
+
 // reportAck gets the acknowledgements that the store has confirmed, which it writes in batches.
 func (n *Node) reportAck(user string, seq uint64) {
+	if strings.HasPrefix(user, push.PathUser) {
+		return
+	}
 	n.acks.Add(1)
 	n.events.Acked(user, seq)
 }

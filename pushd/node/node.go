@@ -45,6 +45,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/handshake"
 	"github.com/pushfleet/pushfleet/pushd/gateway/tap"
+	"github.com/pushfleet/pushfleet/pushd/observe/assess"
 	"github.com/pushfleet/pushfleet/pushd/observe/conns"
 	"github.com/pushfleet/pushfleet/pushd/observe/figures"
 	"github.com/pushfleet/pushfleet/pushd/observe/recorder"
@@ -113,6 +114,7 @@ type Node struct {
 	farewell   chan struct{} // closed when this process is of no more use
 	drainer    *drain.Drainer
 	checker    *selfprobe.Checker
+	assessor   *assess.Assessor
 	nodeInfo   *nodeinfo.Exchange
 	restart    chan string
 	probeUser  string // as whom the node connects to itself; "" if it does not
@@ -252,6 +254,7 @@ func (n *Node) Start(ctx context.Context) error {
 	}
 	n.state.Store(stateServing)
 	n.running.Go(func() { n.checker.Run(n.stop) })
+	n.running.Go(func() { n.assessor.Run(n.stop) })
 	n.running.Go(n.nodeInfo.Start(n.stop))
 	if n.converge != nil {
 		n.running.Go(func() { n.converge.Run(n.stop) })
@@ -280,6 +283,7 @@ func (n *Node) open() error {
 // startAlone begins what only one process can do with the state on disk.
 func (n *Node) startAlone() {
 	n.openTimeline()
+	n.assessor.Open()
 	n.recorder.Start()
 	if n.heir != nil {
 		n.member.Inherit()
@@ -422,6 +426,7 @@ func (n *Node) shutDown(ctx context.Context) error {
 	n.running.Wait()
 	n.state.Store(stateStopped)
 	n.note(timeline.Event{Kind: timeline.KindNode, Text: textStopped})
+	n.assessor.Close()
 	n.timeline.Close()
 	n.log.Info("stopped", "connections", conns, "cut_off", left, "took", time.Since(begin).Round(time.Millisecond).String())
 	return n.close()

@@ -26,7 +26,7 @@ type privateSide struct {
 func (n *Node) startPrivate() error {
 	mux, health := http.NewServeMux(), http.NewServeMux()
 	a := admin.New(admin.Config{Traffic: n.shared.Traffic, GroupSizes: n.shared.Router.GroupSizes, Source: source{&n.conns, n}, Figures: n.figures, Knobs: n.knobs.registry, Closed: n.shared.Closed, Version: n.version(), Epoch: n.epoch,
-		Ready: n.readiness, Settings: n.explainSettings, VetKnob: n.vetLocalKnob, Recorder: n.recorder, Tap: mirror{n.tap}, TeeSecretFile: n.teeSecretFile(), Resources: conns.Resources, GrantCheck: n.private.checks.Add,
+		Ready: n.readiness, Settings: n.explainSettings, VetKnob: n.vetLocalKnob, Recorder: n.recorder, Tap: mirror{n.tap}, TeeSecretFile: n.teeSecretFile(), Resources: conns.Resources, GrantCheck: n.private.checks.Add, Acknowledge: n.assessor.Acknowledge,
 		BySocketID: n.conns.BySocketID, Watcher: &n.conns, Keeper: n.keeperMetrics(), Upgrade: n.Upgrade, Drainer: guardedDrainer{n.drainer, n}, Timeline: n.timeline, Restart: n.Restart, Store: n.storeMaintenance(), Erase: n.eraser.Erase, ProbeSocket: n.cfg.ProbeSocket, Log: n.log, Limits: n.knobs.admin})
 	n.private.admin = a
 	a.Register(mux)

@@ -41,6 +41,10 @@ func (n *Node) tell(ctx context.Context, s *figures.Sample) {
 	s.Outcomes = n.shared.Outcomes.Sample(s.Mono)
 	s.Checks, s.Neighbor = n.checker.Results(), n.checker.Neighbor()
 	s.SilentOwner, s.UnreachableReplicas = n.checker.SilentOwner(), n.checker.UnreachableReplicas()
+	s.Impact, s.Fleet = n.assessor.Impact(), pushdapi.FleetOn
+	if n.cfg.StandsAlone() {
+		s.Fleet = pushdapi.FleetOff
+	}
 	s.ExhaustedQuota = n.quota.Exhausted()
 	s.Crashes, s.OOMKills = countCrashes(n.timeline.History(health.CrashWindow).Events)
 	s.MemoryLimit = n.memory.Read()

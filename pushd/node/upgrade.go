@@ -125,6 +125,7 @@ func (n *Node) closeState(ctx context.Context) {
 	n.tap.Stop(tap.EndDrain)
 	n.tuner.Close()
 	n.recorder.Close("handed over to a new process in an upgrade")
+	n.assessor.Close()
 	n.timeline.Close()
 	n.member.Close()
 	n.endKeeper(ctx)

@@ -90,6 +90,8 @@ type Config struct {
 	Erase func(ctx context.Context, user string) (pushdapi.Erased, error)
 	// GrantCheck lets the clients of a check connect; it may be nil.
 	GrantCheck func(secret string) error
+	// Acknowledge ends incidents in the fleet; it may be nil.
+	Acknowledge func(by string, ack pushdapi.Acknowledgement) []pushdapi.Incident
 	// ProbeSocket is the path of the host's probe service.
 	ProbeSocket string
 	// Limits bound the work; the zero value is the defaults.

@@ -62,6 +62,7 @@ func (a *API) routes() []route {
 		{"POST", "/v1/upgrade", operate, a.handle(a.upgrade)},
 		{"POST", "/v1/restart", operate, a.answer(a.restart)},
 		{"POST", "/v1/check/grants", operate, a.answer(a.grantCheck)},
+		{"POST", "/v1/impact/ack", operate, a.answer(a.acknowledge)},
 		{"POST", "/v1/drain", operate, a.answer(a.drain)},
 		{"GET", "/v1/drain", read, a.answer(a.draining)},
 		{"DELETE", "/v1/drain", operate, a.answer(a.undrain)},

@@ -22,7 +22,7 @@ func TestRightsOfEveryRoute(t *testing.T) {
 		allowed[route] = []string{"read", "operate", "admin"}
 	}
 	for _, route := range []string{"DELETE /v1/conns/{id}", "PUT /v1/knobs/{name}", "POST /v1/upgrade", "POST /v1/restart",
-		"POST /v1/check/grants", "POST /v1/drain", "DELETE /v1/drain", "GET /v1/tee", "GET /v1/tee/secret", "DELETE /v1/tee"} {
+		"POST /v1/check/grants", "POST /v1/impact/ack", "POST /v1/drain", "DELETE /v1/drain", "GET /v1/tee", "GET /v1/tee/secret", "DELETE /v1/tee"} {
 		allowed[route] = []string{"operate", "admin"}
 	}
 	for _, route := range []string{"GET /v1/store/backup", "POST /v1/store/restore", "POST /v1/store/import", "POST /v1/store/resume", "POST /v1/store/shrink", "POST /v1/erase", "POST /v1/probe"} {

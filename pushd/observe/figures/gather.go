@@ -136,6 +136,7 @@ func (l *Loops) total(s *Sample, t *stats.Totals) {
 		UplinkNo: t.UplinkNone, Upgrades: t.Upgrades, Offered: t.Offered, BytesIn: t.BytesIn, AcceptErrors: s.Totals.AcceptErrors}
 	s.StreamBusyPercent = 100 * c.StreamBusy
 	s.CheckPublished, s.CheckDelivered = c.Probes, l.Shared.CheckDelivered.Load()
+	s.Unheard = c.Unheard
 	s.DroppedBy, s.ClosedBy = t.DroppedBy(), t.ClosedBy()
 	s.Queued.Messages, s.Queued.Bytes = t.Queued, t.QueuedBytes
 	published, dropped := l.Publisher.Rates()

@@ -1,12 +1,15 @@
 package figures
 
 import (
+	"cmp"
 	"encoding/json"
 	"hash/crc32"
+	"maps"
 	"math"
 	"slices"
 
 	"github.com/pushfleet/pushfleet/internal/health"
+	"github.com/pushfleet/pushfleet/internal/prom"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 )
 
@@ -24,6 +27,24 @@ func problems() (all []Figure) {
 		}))
 	}
 	return live(all...)
+}
+
+// incidents writes the worst incident of each application. All nodes of a fleet have the same values.
+func incidents(p *prom.Page, impact *pushdapi.Impact) {
+	impact = cmp.Or(impact, &pushdapi.Impact{})
+	family := func(name, help string, get func(*pushdapi.Incident) float64) {
+		worst := map[string]float64{}
+		for _, i := range impact.Incidents {
+			worst[i.App] = max(worst[i.App], get(&i))
+		}
+		p.Family(name, "gauge", help)
+		for _, app := range slices.Sorted(maps.Keys(worst)) {
+			p.Sample(prom.Series(name, "application", app), worst[app])
+		}
+	}
+	family("pushd_impact_users", "Users of the application that an incident affects in the whole fleet, as in pushctl status; absent without an incident.",
+		func(i *pushdapi.Incident) float64 { return float64(i.Users) })
+	family("pushd_impact_ratio", "The share of the application's users or messages that the incident affects.", func(i *pushdapi.Incident) float64 { return i.Share })
 }
 
 // fleetWide are the values that alerts compare between nodes. A node without peers has none.

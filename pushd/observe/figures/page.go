@@ -51,6 +51,7 @@ func (t *Taker) Write(p *prom.Page, s *Sample) {
 	loops(p, &s.Stats)
 	applications(p, s.Apps)
 	applicationOutcomes(p, s.Outcomes)
+	incidents(p, s.Impact)
 	p.Go(s.Go)
 }
 

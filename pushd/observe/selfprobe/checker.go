@@ -48,6 +48,10 @@ type CheckerConfig struct {
 	Stats      func() *pushdapi.Stats                    // the last sample, or nil
 	CheckOwner func(node string) (confirmed bool)        // see routing.Node
 	Replicas   func() map[string]string                  // the addresses to test, by node; none while the store works
+	Paths      Paths
+	Domains    Domains
+	// Also is called after each check of this node, for tests that need nothing of the Checker.
+	Also func()
 }
 
 // Checker fetches test messages through the client listeners of the next node, and through those of its own node that
@@ -57,16 +61,19 @@ type Checker struct {
 	timeout  time.Duration
 	paused   atomic.Bool
 	neighbor atomic.Pointer[neighbor]
+	paths    pathState
 
 	mu          sync.Mutex
 	results     map[resultKey]result
 	owner       ownerCheck
-	unreachable []string // replicas
+	unreachable []string      // replicas
+	arrivals    []string      // the last test messages to this node
+	arrived     chan struct{} // closed and replaced for each
 }
 
 // NewChecker returns a checker without results.
 func NewChecker(c CheckerConfig) *Checker {
-	return &Checker{c: c, timeout: checkTimeout, results: map[resultKey]result{}}
+	return &Checker{c: c, timeout: checkTimeout, results: map[resultKey]result{}, arrived: make(chan struct{})}
 }
 
 // Pause stops or resumes the checks of this node's listeners.
@@ -79,13 +86,15 @@ func (c *Checker) Run(stop <-chan struct{}) {
 	running.Go(func() { c.repeat(ctx, c.c.Next, c.check) })
 	running.Go(func() { c.repeat(ctx, c.c.Next, c.checkOwner, c.askForProblems) })
 	running.Go(func() { c.repeat(ctx, c.self, c.check, c.checkReplicas) })
+	running.Go(func() { c.repeat(ctx, c.self, c.checkPaths) })
+	running.Go(func() { c.repeat(ctx, c.self, c.checkDomains, func(context.Context, Target) { c.c.Also() }) })
 	<-stop
 	cancel()
 	running.Wait()
 }
 
 func (c *Checker) self() (Target, bool) {
-	return Target{Node: c.c.Node, Host: "127.0.0.1", Ask: func(_ context.Context, question string) []byte { return c.Answer(question) }}, true
+	return Target{Node: c.c.Node, Host: "127.0.0.1", Ask: c.Answer}, true
 }
 
 func (c *Checker) repeat(ctx context.Context, choose func() (Target, bool), visits ...func(context.Context, Target)) {

@@ -21,6 +21,7 @@ func checkerOf(node string, addr netip.AddrPort, expect func(netip.AddrPort, str
 		Stats: func() *pushdapi.Stats {
 			return &pushdapi.Stats{At: time.Now(), Problems: []pushdapi.Problem{{Code: "descriptors_low"}}}
 		},
+		Paths:     Paths{Subscribe: func(context.Context, string, bool) bool { return true }, API: func() (none netip.AddrPort) { return none }},
 		Listeners: func() []Listener { return []Listener{{Addr: addr}} }})
 	c.timeout = time.Minute
 	return c
@@ -71,7 +72,7 @@ func FuzzAnswer(f *testing.F) {
 	f.Add(`{"Step":"report","By":"a","Addr":"127.0.0.1:1","Text":"x"}`)
 	c := checkerOf("b", netip.MustParseAddrPort("127.0.0.1:1"), func(netip.AddrPort, string) {})
 	f.Fuzz(func(t *testing.T, text string) {
-		if c.Answer(Question+text) == nil || len(c.results) > 2 {
+		if c.Answer(t.Context(), Question+text) == nil || len(c.results) > 2 {
 			t.Errorf("no answer, or too many results: %v", c.results)
 		}
 	})

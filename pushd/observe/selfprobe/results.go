@@ -1,6 +1,7 @@
 package selfprobe
 
 import (
+	"context"
 	"encoding/json"
 	"net/netip"
 	"slices"
@@ -20,7 +21,11 @@ const (
 	stepReport   = "report"   // the error for the listener Addr in Text, which is empty for a success
 	stepProblems = "problems" // returns a pushdapi.Neighbor
 
-	accepted = "true"
+	stepPath    = "path"    // subscribes to test messages with the number Name, and returns a pathOffer
+	stepArrived = "arrived" // waits for the test message with Text
+
+	accepted   = "true"
+	notArrived = "false"
 )
 
 // closedRetry is the time between the checks of a listener that has never been open to the other node.
@@ -31,6 +36,8 @@ type request struct {
 	Addr     netip.AddrPort
 	Text     string
 	Small    bool `json:",omitempty"` // the message of stepExpect has no padding
+	Name     int  `json:",omitempty"`
+	Stored   bool `json:",omitempty"` // the test message of stepPath comes through the store
 }
 
 type resultKey struct {
@@ -64,7 +71,7 @@ func (c *Checker) listeners() []Listener {
 }
 
 // Answer responds to a Question of this or another node.
-func (c *Checker) Answer(question string) []byte {
+func (c *Checker) Answer(ctx context.Context, question string) []byte {
 	var r request
 	err := json.Unmarshal([]byte(strings.TrimPrefix(question, Question)), &r)
 	if r.Step == stepProblems {
@@ -73,6 +80,12 @@ func (c *Checker) Answer(question string) []byte {
 	listeners := c.listeners()
 	if len(listeners) == 0 || err != nil {
 		return []byte("null")
+	}
+	switch r.Step {
+	case stepPath:
+		return c.offerPath(ctx, r)
+	case stepArrived:
+		return c.awaitArrival(ctx, r.Text)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()

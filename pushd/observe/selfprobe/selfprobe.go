@@ -1,6 +1,6 @@
 // Package selfprobe is a client of the node inside the node, which a watchdog
 // asks whether the node still serves. It also has the checks that nodes make of each
-// other's client listeners.
+// other's client listeners, and of the paths of messages and logins.
 package selfprobe
 
 import (

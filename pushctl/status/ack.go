@@ -1,0 +1,70 @@
+package status
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushctl/app"
+	"github.com/pushfleet/pushfleet/pushctl/table"
+)
+
+func ack(e *app.Env) *cli.Command {
+	return &cli.Command{
+		Name: "ack", Usage: "end incidents that are intended or cannot recover",
+		UsageText: "pushctl status ack [APP] [--code CODE] [--reason TEXT]",
+		Description: `An incident stays in "pushctl status" until there is evidence that the users are served again. This command ends the incidents of the application APP, or all incidents, and makes the current traffic the usual level. An incident returns if it gets twice as bad, or recurs after it has stopped. The timeline records who has acknowledged it. Problems of components, such as a node that is down, cannot be acknowledged. The command needs the right to operate.
+
+The exit code is 1 if no incident matches.
+
+  pushctl status ack --reason "the old app is switched off"
+  pushctl status ack shop --code clients_blocked`,
+		Flags: []cli.Flag{
+			&cli.StringFlag{Name: "code", Usage: "end only the incidents with this problem `CODE`"},
+			&cli.StringFlag{Name: "reason", Usage: "record `TEXT` in the timeline"},
+		},
+		Action: e.On(0, 1, acknowledge),
+	}
+}
+
+func acknowledge(o *app.Options, c *cli.Context) error {
+	survey, err := o.Survey()
+	if err != nil {
+		return err
+	}
+	defer survey.Close()
+	view, err := survey.Look(c.Context)
+	if err != nil {
+		return err
+	}
+	order := pushdapi.Acknowledgement{App: c.Args().First(), Code: c.String("code"), Reason: c.String("reason")}
+	nodes, _ := survey.Responders()
+	if len(nodes) == 0 {
+		return errors.New("no node is responding: see pushctl status")
+	}
+	// A node passes the acknowledgement on to the nodes that it reaches, so only separate nodes have more to end.
+	ended := []pushdapi.Incident{}
+	for _, assessorsOnly := range []bool{true, false} {
+		for _, n := range view.Nodes {
+			s := n.Stats
+			if s == nil || s.Impact == nil || assessorsOnly != (s.Impact.By == s.Node) || !assessorsOnly && len(ended) > 0 ||
+				!slices.ContainsFunc(s.Impact.Incidents, func(i pushdapi.Incident) bool { return order.Covers(&i) }) {
+				continue
+			}
+			node := nodes[slices.IndexFunc(nodes, func(r app.Responder) bool { return r.Name == n.Name })]
+			more, err := node.Client.Acknowledge(c.Context, order)
+			if err != nil {
+				return err
+			}
+			ended = append(ended, more...)
+		}
+	}
+	if len(ended) == 0 {
+		return errors.New("no incident matches: pushctl status -o json lists them under impacts, and problems of components cannot be acknowledged")
+	}
+	out := app.One(ended, func() []string { return table.Acknowledged(ended) })
+	out.Rows = app.Anys(ended)
+	return o.Print(out)
+}

@@ -1,0 +1,31 @@
+package status
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/timeline"
+)
+
+func TestGuiltyChangeComesFirst(t *testing.T) {
+	began := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
+	event := func(secondsBefore int, kind, source, text string) timeline.Entry {
+		return timeline.Entry{Event: timeline.Event{At: began.Add(-time.Duration(secondsBefore) * time.Second), Kind: kind, Text: text}, Sources: []string{source}}
+	}
+	f := func(s suspicion, guilty timeline.Entry, others ...timeline.Entry) {
+		t.Helper()
+		for i := range 11 {
+			others = append(others, event(i, timeline.KindNode, "gw-3", fmt.Sprint("started ", i)), event(i, timeline.KindKeeper, "k1", "k2 now leads the keepers"))
+		}
+		s.since = began
+		if got := suspects(append(others, guilty), s); len(got) == 0 || len(got) > changesMax || got[0].Event != guilty.Event {
+			t.Errorf("got %+v, want %q first", got, guilty.Text)
+		}
+	}
+	routine := event(5, timeline.KindKnob, sharedSource, "set log.level = debug")
+	f(suspicion{}, event(40, timeline.KindKnob, sharedSource, "set queue.messages_max = 1"), event(-60, timeline.KindKnob, sharedSource, "set log.level = debug"))
+	f(suspicion{text: "check the queue.* knobs"}, event(90, timeline.KindKnob, sharedSource, "set queue.messages_max = 1"), routine)
+	f(suspicion{nodes: []string{"gw-2"}}, event(10, timeline.KindUpgrade, "gw-2", "upgraded to 0.5.0"), event(5, timeline.KindUpgrade, "gw-1", "upgraded to 0.5.0"))
+	f(suspicion{text: "messages of the token billing are refused"}, event(20, timeline.KindToken, sharedSource, "remove token billing"), routine)
+}

@@ -1,0 +1,120 @@
+package table
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/health"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/timeline"
+	"github.com/pushfleet/pushfleet/internal/units"
+)
+
+// statusLabel is the width of the labels under an entry, such as "likely cause".
+const statusLabel = 16
+
+// statusEntries returns one block of lines for each application that is not served, and then one for each problem
+// that nothing else explains.
+func statusEntries(r *health.Report, wide bool, st Style) (entries [][]string) {
+	shown := map[string]bool{}
+	for i := range r.Impacts {
+		entry := &r.Impacts[i]
+		entries = append(entries, statusImpact(r, entry, !shown[entry.CauseCode], wide, st))
+		shown[entry.CauseCode] = true
+	}
+	for i := range r.Problems {
+		if f := &r.Problems[i]; !f.Effect && f.CausedBy == "" && !shown[f.Code] {
+			entries = append(entries, statusProblem(f, r.At, wide, st, consequences(r, f.Code, wide), changeLines(f.Changes, r.At)))
+		}
+	}
+	return entries
+}
+
+func statusImpact(r *health.Report, entry *health.Impact, withConsequences, wide bool, st Style) []string {
+	title := Safe(cmp.Or(entry.App, "users")) + "  " + sinceText(entry.Since, r.At)
+	lines := []string{st.Apply(stateMark(entry.Severity), Pad(strings.ToUpper(Safe(entry.Severity)), statusSeverity, false)) + title}
+	indent := strings.Repeat(" ", statusSeverity)
+	effects := slices.SortedStableFunc(slices.Values(entry.Effects), func(a, b pushdapi.Incident) int { return cmp.Compare(b.Users, a.Users) })
+	for _, effect := range effects {
+		lines = append(lines, Block(Safe(effect.Message+onNodes(effect.Nodes, r.Nodes)), indent)...)
+	}
+	lines = append(lines, labelled("likely cause", knobText(entry.Cause))...)
+	var also []string
+	for _, effect := range entry.Effects {
+		if effect.Evidence != entry.Cause && !slices.Contains(also, knobText(effect.Evidence)) && (wide || len(also) < 2) {
+			also = append(also, knobText(effect.Evidence))
+		}
+	}
+	if entry.CauseCode != "" && withConsequences {
+		also = append(also, consequences(r, entry.CauseCode, wide)...)
+	}
+	lines = slices.Concat(lines, labelled("also", also...), labelled("changed", changeLines(entry.Changes, r.At)...))
+	return append(lines, labelled("next", Safe(entry.Next), "if this is intended: "+strings.TrimSpace("pushctl status ack "+Safe(entry.App)))...)
+}
+
+// onNodes names the nodes of an effect that not all nodes have.
+func onNodes(nodes []string, all int) string {
+	if len(nodes) == 0 || len(nodes) >= all {
+		return ""
+	}
+	return " (on " + health.Names(nodes) + ")"
+}
+
+// consequences describes the problems that follow from another.
+func consequences(r *health.Report, code string, wide bool) (texts []string) {
+	for _, f := range r.Problems {
+		switch {
+		case f.CausedBy != code:
+		case wide:
+			texts = append(texts, Safe(strings.TrimSpace(f.Component+" "+strings.Join(f.Where, ", ")))+": "+knobText(f.Message))
+		default:
+			texts = append(texts, Safe(strings.TrimSpace(f.Component+" "+health.Names(f.Where)))+": "+knobText(f.Message))
+		}
+	}
+	return texts
+}
+
+func changeLines(changes []timeline.Entry, now time.Time) (texts []string) {
+	for _, e := range changes {
+		texts = append(texts, clock(e.At, now)+" "+Safe(e.Sources[0])+": "+knobText(e.String()))
+	}
+	return texts
+}
+
+// labelled puts a label before the first of some texts, and aligns them all behind it.
+func labelled(label string, texts ...string) (lines []string) {
+	for _, text := range texts {
+		if text != "" {
+			lines = append(lines, hang("  "+label, text, statusLabel)...)
+			label = ""
+		}
+	}
+	return lines
+}
+
+func sinceText(since, now time.Time) string {
+	return fmt.Sprintf("since %s (%s)", clock(since, now), units.Seconds(max(1, round(now.Sub(since).Seconds()))))
+}
+
+// statusNotices renders the changes without evidence of harm.
+func statusNotices(r *health.Report) (lines []string) {
+	for _, n := range r.Notices {
+		text := orNone(n.App != "", n.App+": ") + n.Message + orNone(n.Evidence != "", ": "+n.Evidence)
+		if !n.Since.IsZero() {
+			text += " " + sinceText(n.Since, r.At)
+		}
+		lines = append(lines, hang("notice", Safe(text+orNone(n.Next != "", "; if that is unexpected, run "+n.Next)), statusSeverity)...)
+	}
+	return lines
+}
+
+// Acknowledged renders the result of pushctl status ack.
+func Acknowledged(ended []pushdapi.Incident) (lines []string) {
+	for _, i := range ended {
+		lines = append(lines, hang("ended", Safe(fmt.Sprintf("%s%s (%s)", orNone(i.App != "", i.App+": "), i.Message, i.Code)), statusSeverity)...)
+	}
+	return append(lines, "The current traffic is now the usual level.")
+}

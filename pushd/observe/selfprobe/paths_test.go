@@ -1,0 +1,81 @@
+package selfprobe
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+)
+
+func TestPairsAndOwnersRotate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, peers := checkerOf("a", netip.AddrPort{}, nil), map[string]*Checker{}
+		var targets []Target
+		for _, name := range []string{"b", "c"} {
+			peers[name] = checkerOf(name, netip.AddrPort{}, nil)
+			target, _ := peers[name].self()
+			targets = append(targets, target)
+		}
+		inbox, sent, results := &pushdapi.Inbox{Ready: true}, map[string]int{}, map[string]int{}
+		a.timeout = checkTimeout
+		a.c.Stats = func() *pushdapi.Stats { return &pushdapi.Stats{Inbox: inbox} }
+		a.c.Paths.Peers = func() []Target { return targets }
+		a.c.Paths.Report = func(path, reason, _ string) { results[path+" "+reason]++ }
+		a.c.Paths.Send = func(_ context.Context, user string, data []byte, stored bool) bool {
+			sent[user]++
+			if !strings.HasSuffix(user, "2-c") { // whose owner loses it
+				time.AfterFunc(time.Second, func() { peers[user[len(user)-1:]].Arrived(string(data)) })
+			}
+			return true
+		}
+		f := func(want string) {
+			t.Helper()
+			clear(results)
+			for range storeEvery {
+				a.checkPaths(t.Context(), Target{})
+			}
+			if got := fmt.Sprint(results); got != want {
+				t.Errorf("got %s, want %s", got, want)
+			}
+		}
+		f("map[route :10 route missing:2]")
+		if len(sent) != 2*pathNames {
+			t.Errorf("sent to %v", sent)
+		}
+		inbox.Stored = 5
+		f("map[route :10 route missing:2 store :1]")
+		inbox.Stored++ // by the test itself
+		peers["c"].Pause(true)
+		f("map[route :6]")
+	})
+}
+
+func TestLoginThroughADomain(t *testing.T) {
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) }))
+	defer server.Close()
+	f := func(domain string, own []tls.Certificate, want string) {
+		t.Helper()
+		c, got := checkerOf("a", netip.AddrPort{}, nil), ""
+		c.c.Paths.Report = func(path, reason, detail string) { got = path + " " + reason + ": " + detail }
+		c.c.Domains = Domains{Names: func() []string { return []string{domain} }, Token: func() string { return "token" }, Certificates: func() []tls.Certificate { return own },
+			Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
+				return new(net.Dialer).DialContext(ctx, network, server.Listener.Addr().String())
+			}}
+		c.checkDomains(t.Context(), Target{})
+		if !strings.HasPrefix(got, domain+" login") || !strings.Contains(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+	f("example.com", server.TLS.Certificates, "502")
+	f("example.com", nil, "unknown authority")
+	f("other.test", server.TLS.Certificates, "not other.test")
+}
