@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/health"
+	"github.com/pushfleet/pushfleet/internal/impact"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 )
 
@@ -18,8 +19,6 @@ func TestAlertsAgreeWithTheHealthRules(t *testing.T) {
 		"node_down":            `up{job="pushd"} == 0`,
 		"crash_loop":           fmt.Sprintf("[%gm]) > %d\n", health.CrashWindow.Minutes(), health.CrashesMax),
 		"all_drained":          "pushd_draining unless",
-		"connections_falling":  "2 * sum by",
-		"traffic_stopped":      "4 * sum by",
 		"loop_silent":          "pushd_loops_silent > 0",
 		"descriptors_low":      fmt.Sprintf("pushd_fds > %g *", health.UsedShareMax),
 		"stalled":              fmt.Sprintf("rate(pushd_standstill_seconds_total[1m]) > %g\n", health.StallShareMax),
@@ -27,8 +26,6 @@ func TestAlertsAgreeWithTheHealthRules(t *testing.T) {
 		"store_full":           `increase(pushd_inbox_missed_total{reason="disk"}[10m]) > 0`,
 		"store_refusing":       "rate(pushd_inbox_refused_total[1m]) > 0",
 		"link_down":            "pushd_links_silent > 0",
-		"dropping":             fmt.Sprintf(`{reason!~"%s"}[1m])) > %d`+"\n", strings.Join(health.IntendedDrops(), "|"), health.DropRateMax),
-		"delivery_slow":        fmt.Sprintf(`le=~"%g|`, health.LatencyMax.Seconds()),
 		"link_delays":          fmt.Sprintf(`le=~"%g|`, health.LatencyMax.Seconds()),
 		"store_delays":         fmt.Sprintf(`le=~"%g|`, health.LatencyMax.Seconds()),
 		"backend_failing":      "pushd_events_failing > 0",
@@ -62,6 +59,9 @@ func TestAlertsAgreeWithTheHealthRules(t *testing.T) {
 			continue
 		}
 		text, want := alerts["Pushfleet"+r.Alert], conditions[r.Code]
+		if r.OfImpact() {
+			want = fmt.Sprintf("(pushd_impact_ratio) >= %g\n", impact.CriticalShare)
+		}
 		if r.Alert == "NodeNotReady" {
 			want = "pushd_ready == 0"
 		}

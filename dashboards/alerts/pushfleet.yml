@@ -5,6 +5,24 @@
 #
 # The jobs are called pushd and keeper, as in ../provisioning/prometheus.yml.
 groups:
+  - name: pushfleet-users
+    rules:
+      - alert: PushfleetUsersAffected
+        expr: max by (job, group, application) (pushd_impact_ratio) >= 0.25
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the users or messages{{ with $labels.application }} of {{ . }}{{ end }} are not served"
+          runbook: "pushctl status says how they are affected, since when, and the likely cause"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#users-are-affected"
+      - alert: PushfleetSomeUsersAffected
+        expr: max by (job, group, application) (pushd_impact_ratio) < 0.25
+        for: 1m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the users or messages{{ with $labels.application }} of {{ . }}{{ end }} are not served"
+          runbook: "pushctl status says how they are affected, since when, and the likely cause"
+          runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#users-are-affected"
+
   - name: pushfleet-nodes
     rules:
       - alert: PushfleetNodeDown

@@ -8,6 +8,8 @@ func fleetBoard() *board {
 	const ready, total = `(sum(pushd_ready$S) or vector(0))`, `count(up$S and on (job) last_over_time(pushd_build_info$G[1h]))`
 	const requests = `sum by (kind) (rate(pushd_requests_total$S[$__rate_interval]))`
 	const refused = `sum by (kind) (rate(pushd_requests_failed_total$S[$__rate_interval]))`
+	b.add(12, height, graph("Affected users", look{unit: "short", soft: 1, about: "By application, as in pushctl status, which also names the likely cause."}, affected("pushd_impact_users")))
+	b.add(12, height, graph("Affected share of users or messages", look{unit: "percentunit", soft: 0.25, about: "By application. An incident is critical from 25 %."}, affected("pushd_impact_ratio")))
 	b.add(12, height, graph("Success rates", look{unit: "percentunit", percent: true, about: "Includes retries, and is 100 % without requests. pushctl status shows each application and its top error."},
 		line{`1 - ` + refused + ` / clamp_min(` + requests + `, 1e-9)`, "{{kind}}"}))
 	b.add(12, height, graph("Nodes with each problem", look{unit: "short", soft: 1, stack: true, about: "pushctl status describes the problems."},
@@ -68,6 +70,12 @@ func fleetBoard() *board {
 		column{`sum by (instance) (pushd_knob_drift$S)`, "drift", ""},
 		column{`sum by (instance) (pushd_uptime_seconds$S)`, "uptime", "s"}))
 	return b
+}
+
+// affected is a line for each application. Every node reports the figures of the whole fleet.
+func affected(metric string) line {
+	byApp := `label_replace(max by (application) (` + metric + `$S), "application", "users", "application", "")`
+	return line{byApp + ` or on () label_replace(vector(0), "application", "no incident", "", "")`, "{{application}}"}
 }
 
 // dropped and closed are lines per reason, of those that occur and of the most

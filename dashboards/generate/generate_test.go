@@ -138,9 +138,9 @@ func golden(t *testing.T) (names []string) {
 			names = append(names, name)
 		}
 	}
-	reference, err := os.ReadFile("../../docs/reference/metrics.md") // the golden node has no applications
+	reference, err := os.ReadFile("../../docs/reference/metrics.md") // the golden node has no applications or incidents
 	if err != nil {
 		t.Fatal(err)
 	}
-	return append(names, regexp.MustCompile(`\bpushd_app_\w+`).FindAllString(string(reference), -1)...)
+	return append(names, regexp.MustCompile(`\bpushd_(app|impact)_\w+`).FindAllString(string(reference), -1)...)
 }

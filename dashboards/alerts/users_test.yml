@@ -1,0 +1,45 @@
+rule_files: [pushfleet.yml]
+evaluation_interval: 15s
+tests:
+  - name: PushfleetUsersAffected fires
+    interval: 15s
+    input_series:
+      - {series: 'pushd_impact_ratio{job="pushd",instance="a",application="shop"}', values: "0.6x8"}
+      - {series: 'pushd_impact_ratio{job="pushd",instance="b",application="shop"}', values: "0.6x8"}
+    alert_rule_test:
+      - eval_time: 90s
+        alertname: PushfleetUsersAffected
+        exp_alerts:
+          - exp_labels: {severity: page, job: pushd, application: shop}
+            exp_annotations:
+              summary: "60% of the users or messages of shop are not served"
+              runbook: "pushctl status says how they are affected, since when, and the likely cause"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#users-are-affected"
+  - name: PushfleetUsersAffected is silent
+    interval: 15s
+    input_series:
+      - {series: 'pushd_impact_ratio{job="pushd",instance="a",application="shop"}', values: "0.24x8"}
+      - {series: 'pushd_impact_ratio{job="pushd",instance="b",application="shop"}', values: "0.24x8"}
+    alert_rule_test:
+      - {eval_time: 90s, alertname: PushfleetUsersAffected, exp_alerts: []}
+  - name: PushfleetSomeUsersAffected fires
+    interval: 15s
+    input_series:
+      - {series: 'pushd_impact_ratio{job="pushd",instance="a",application="shop"}', values: "0.1x8"}
+      - {series: 'pushd_impact_ratio{job="pushd",instance="b",application="shop"}', values: "0.1x8"}
+    alert_rule_test:
+      - eval_time: 90s
+        alertname: PushfleetSomeUsersAffected
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: pushd, application: shop}
+            exp_annotations:
+              summary: "10% of the users or messages of shop are not served"
+              runbook: "pushctl status says how they are affected, since when, and the likely cause"
+              runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#users-are-affected"
+  - name: PushfleetSomeUsersAffected is silent
+    interval: 15s
+    input_series:
+      - {series: 'pushd_impact_ratio{job="pushd",instance="a",application="shop"}', values: "0.25x8"}
+      - {series: 'pushd_impact_ratio{job="pushd",instance="b",application="shop"}', values: "0.25x8"}
+    alert_rule_test:
+      - {eval_time: 90s, alertname: PushfleetSomeUsersAffected, exp_alerts: []}
