@@ -48,6 +48,8 @@ type Options struct {
 	Name string
 	// Closed is why the node cannot be asked at all: every request gives it.
 	Closed error
+	// Wrap, if set, can replace each new connection.
+	Wrap func(net.Conn) net.Conn
 }
 
 // Client asks one node. It is safe for concurrent use.
@@ -80,7 +82,11 @@ func New(addr string, o Options) *Client {
 			if o.Closed != nil {
 				return nil, o.Closed
 			}
-			return dialer.DialContext(ctx, network, target)
+			conn, err := dialer.DialContext(ctx, network, target)
+			if err == nil && o.Wrap != nil {
+				conn = o.Wrap(conn)
+			}
+			return conn, err
 		},
 		TLSClientConfig:     o.TLS,
 		TLSHandshakeTimeout: o.Timeout,

@@ -3,12 +3,14 @@ package bench
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/hist"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/swarm"
 	"github.com/pushfleet/pushfleet/internal/units"
+	"github.com/pushfleet/pushfleet/pushctl/stats"
 )
 
 // Broadcast sends to everyone, first alone, then over unicast traffic.
@@ -93,14 +95,14 @@ func (r *Report) castFigures(quiet, busy *cast) {
 
 func (r *Report) castLast(name string, c *cast) {
 	if len(c.last) > 0 {
-		r.figure(name+"_p50", median(c.last), "s", Lower)
-		r.figure(name+"_max", maxOf(c.last), "s", Lower)
+		r.figure(name+"_p50", stats.Median(c.last), "s", Lower)
+		r.figure(name+"_max", slices.Max(c.last), "s", Lower)
 	}
 }
 
 // busyCasts repeats the broadcasts while a publisher runs.
 func (r *run) busyCasts(ctx context.Context, b Broadcast) (*cast, error) {
-	pub, err := NewPublisher(ctx, Publish{Node: r.target.Node.Addr(), Rate: b.Rate, Users: b.Conns, Size: b.Size, Seed: 1})
+	pub, err := NewPublisher(Publish{Node: r.target.Node.Addr(), Rate: b.Rate, Users: b.Conns, Size: b.Size, Seed: 1})
 	if err != nil {
 		return nil, err
 	}

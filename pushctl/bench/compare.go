@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"github.com/pushfleet/pushfleet/internal/units"
+	"github.com/pushfleet/pushfleet/pushctl/stats"
 )
 
 // Comparison is two reports side by side.
@@ -31,9 +32,18 @@ type Ratio struct {
 	Improved bool     `json:"improved,omitempty"` // the interval says so
 }
 
-// blockSeconds is the length of a bootstrap block: neighbouring seconds share
-// their garbage collections and the machine's moods.
-const blockSeconds = 5
+// secondsMin is how many samples of each run an interval needs.
+const secondsMin = 20
+
+// ratioInterval returns a 95 % interval of mean(b)/mean(a) for the seconds of two separate runs.
+func ratioInterval(a, b []float64) (low, high float64, ok bool) {
+	if min(len(a), len(b)) < secondsMin {
+		return 0, 0, false
+	}
+	x, y := stats.Serial(a), stats.Serial(b)
+	factor := math.Exp(math.Hypot(x.Margin()/x.Mean, y.Margin()/y.Mean))
+	return y.Mean / x.Mean / factor, y.Mean / x.Mean * factor, !units.Bad(factor)
+}
 
 // Compare puts two reports side by side.
 func Compare(nameA string, a *Report, nameB string, b *Report) *Comparison {
@@ -64,7 +74,7 @@ func Compare(nameA string, a *Report, nameB string, b *Report) *Comparison {
 		if f.Value != 0 && f.Unit != "share" {
 			row.Ratio = v / f.Value
 		}
-		if low, high, ok := ratioInterval(perSecond(a, f.Name), perSecond(b, f.Name), blockSeconds); ok {
+		if low, high, ok := ratioInterval(perSecond(a, f.Name), perSecond(b, f.Name)); ok {
 			row.decide(low, high)
 		}
 		c.Rows = append(c.Rows, row)

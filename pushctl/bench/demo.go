@@ -65,7 +65,7 @@ func RunDemo(ctx context.Context, out *Out, t *Target, d Demo) error {
 }
 
 func demoPublish(ctx context.Context, t *Target, users int, rate float64) error {
-	p, err := NewPublisher(ctx, Publish{Node: t.Node.Addr(), Rate: rate, Arrivals: "poisson",
+	p, err := NewPublisher(Publish{Node: t.Node.Addr(), Rate: rate, Arrivals: "poisson",
 		Users: users, Choice: "zipf", Size: 200})
 	if err != nil {
 		return err

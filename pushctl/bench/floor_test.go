@@ -17,6 +17,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/swarm"
 	"github.com/pushfleet/pushfleet/internal/units"
+	"github.com/pushfleet/pushfleet/pushctl/stats"
 )
 
 // side is one of the two servers.
@@ -142,7 +143,7 @@ const warm = 300 * time.Millisecond
 
 // phaseAt publishes for one phase; rate 0 is as fast as possible.
 func (s *side) phaseAt(ctx context.Context, f *Floor, rate float64) error {
-	p, err := NewPublisher(ctx, Publish{Node: s.target.Node.Addr(), Rate: rate, Users: f.Conns, Size: f.Size,
+	p, err := NewPublisher(Publish{Node: s.target.Node.Addr(), Rate: rate, Users: f.Conns, Size: f.Size,
 		Arrivals: "poisson", Received: s.swarm.Received, Seed: 1})
 	if err != nil {
 		return err
@@ -201,7 +202,7 @@ func (s *side) castPhase(ctx context.Context, f *Floor) error {
 		}
 	}
 	s.ratio("broadcast_cpu_per_million", "s", Lower, sum.cpu*1e6, float64(sum.deliveries))
-	s.ratio("broadcast_last_receipt", "s", Lower, median(sum.last), 1)
+	s.ratio("broadcast_last_receipt", "s", Lower, stats.Median(sum.last), 1)
 	if sum.missing > 0 && s.name == "node" {
 		s.report.wrong("%s of broadcasts did not arrive", units.Plural(sum.missing, "delivery"))
 	}
@@ -236,7 +237,7 @@ func (t *turns) value() float64 {
 	if t.lat != nil {
 		return float64(t.lat.Quantile(t.quantile)) / 1e9
 	}
-	return mean(t.over) / mean(t.under)
+	return stats.Mean(t.over) / stats.Mean(t.under)
 }
 
 // rounds are the figure of each round.
@@ -246,6 +247,16 @@ func (t *turns) rounds() []float64 {
 		v[i] = t.over[i] / t.under[i]
 	}
 	return v
+}
+
+// pairedInterval returns a 95 % interval of b/a over rounds, in each of which both were measured.
+func pairedInterval(a, b []float64) (low, high float64, ok bool) {
+	var logs []float64
+	for i := range min(len(a), len(b)) {
+		logs = append(logs, math.Log(b[i]/a[i]))
+	}
+	s := stats.Independent(logs)
+	return math.Exp(s.Mean - s.Margin()), math.Exp(s.Mean + s.Margin()), len(logs) >= 4 && !math.IsNaN(s.Margin())
 }
 
 // floorTable prints both columns and files the figures.

@@ -61,7 +61,7 @@ func (m mark) until(end mark) interval {
 // publish runs one publisher for d (0: until its Count) while each second's
 // line is printed. It returns when the node has answered.
 func (r *run) publish(ctx context.Context, o Publish, d time.Duration) error {
-	pub, err := NewPublisher(ctx, o)
+	pub, err := NewPublisher(o)
 	if err != nil {
 		return err
 	}

@@ -3,14 +3,13 @@ package bench
 import (
 	"bytes"
 	"encoding/json"
-	"errors"
-	"fmt"
 	"io"
 	"math"
 	"math/rand/v2"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"os"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -147,50 +146,61 @@ func TestPayloadHasItsSizeAndParses(t *testing.T) {
 	f(256, 1)
 }
 
-func TestAnswersOfTheNode(t *testing.T) {
-	// hear returns what a Publisher makes of an answer that comes in pieces.
-	hear := func(in string, size int) (Published, error) {
-		node, conn := net.Pipe()
-		go func() { // ended by the last piece, or by conn's end
-			defer node.Close()
-			for piece := range slices.Chunk([]byte(in), size) {
-				if _, err := node.Write(piece); err != nil {
-					return
-				}
-			}
-		}()
-		defer conn.Close()
-		p := Publisher{conn: conn}
-		err := p.answers()
-		return p.sum, err
+func TestResultsOfTheNodeAddUp(t *testing.T) {
+	var p Publisher
+	p.record(pushdapi.PublishResult{Lines: 5, Result: pushdapi.Result{Delivered: 4, Dropped: map[string]uint64{"ttl": 1}}})
+	p.record(pushdapi.PublishResult{Lines: 2, Result: pushdapi.Result{Delivered: 2}})
+	p.record(pushdapi.PublishResult{Line: 9, Error: "bad user"})
+	if sum := p.Snapshot(); sum.Lines != 7 || sum.Result.Delivered != 6 || sum.Result.Dropped["ttl"] != 1 || sum.Errors != 1 || sum.Error != "line 9: bad user" || sum.Done {
+		t.Errorf("%+v", sum)
 	}
-	const head = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"
-	in := head
-	for _, chunk := range []string{
-		`{"lines":5,"delivered":4,"dropped":{"ttl":1}`, "}\n{", `"lines":2,"delivered":2}` + "\n",
-		`{"line":9,"error":"bad user"}`, "\n",
-	} {
-		in += fmt.Sprintf("%x\r\n%s\r\n", len(chunk), chunk)
+	p.record(pushdapi.PublishResult{Lines: 8, Done: true})
+	if sum := p.Snapshot(); !sum.Done || sum.Lines != 8 {
+		t.Errorf("with the last result: %+v", sum)
 	}
-	for _, size := range []int{1, 7, len(in)} {
-		sum, err := hear(in, size)
-		if !errors.Is(err, io.ErrUnexpectedEOF) || sum.Lines != 7 || sum.Result.Delivered != 6 || sum.Result.Dropped["ttl"] != 1 ||
-			sum.Errors != 1 || sum.Error != "line 9: bad user" || sum.Done {
-			t.Errorf("pieces of %d: %+v, %v", size, sum, err)
+}
+
+func TestPublisherReportsAFailedStream(t *testing.T) {
+	f := func(status int, body, want string) {
+		t.Helper()
+		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			_, _ = io.Copy(io.Discard, r.Body)
+			w.WriteHeader(status)
+			_, _ = io.WriteString(w, body)
+		}))
+		defer node.Close()
+		p, err := NewPublisher(Publish{Node: node.URL, Rate: 1000, Count: 1, Users: 1, Size: 100})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer p.Close()
+		if err := p.Run(t.Context()); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want an error with %q", err, want)
 		}
 	}
-	const last = `{"lines":8,"delivered":6,"done":true}` + "\n"
-	if sum, err := hear(in+fmt.Sprintf("%x\r\n%s\r\n0\r\n\r\n", len(last), last), 9); err != nil || !sum.Done || sum.Lines != 8 {
-		t.Errorf("with the last result: %+v, %v", sum, err)
+	f(http.StatusOK, `{"lines":1}`, "before the last result")
+	f(http.StatusForbidden, `{"error":"no way"}`, "no way")
+}
+
+func TestFullSocketCountsAsBlocked(t *testing.T) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
 	}
-	for in, want := range map[string]string{
-		head + "0\r\n\r\n": "before the last result",
-		head + "zz\r\n":    "before the last result",
-		"HTTP/1.1 403 Forbidden\r\n\r\n{\"error\":\"no\"}": `"403 Forbidden": {"error":"no"}`,
-	} {
-		if _, err := hear(in, len(in)); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%q: error %v, want one with %q", in, err, want)
-		}
+	defer listener.Close()
+	conn, err := net.Dial("tcp", listener.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	var p Publisher
+	watched := p.watchBlocking(conn)
+	if _, err := watched.Write([]byte("x")); err != nil || p.behind {
+		t.Errorf("a small write: %v, blocked for %v", err, p.sum.Blocked)
+	}
+	_ = conn.SetWriteDeadline(time.Now().Add(10 * time.Millisecond))
+	if _, err := watched.Write(make([]byte, 32<<20)); err == nil || !p.behind || p.sum.Blocked == 0 {
+		t.Errorf("a write that is never read: %v, blocked for %v", err, p.sum.Blocked)
 	}
 }
 
@@ -226,7 +236,7 @@ func TestRatioInterval(t *testing.T) {
 	}
 	f := func(a, b float64, contains bool) {
 		t.Helper()
-		low, high, ok := ratioInterval(series(a), series(b), 5)
+		low, high, ok := ratioInterval(series(a), series(b))
 		if !ok || low > high || (low <= b/a && b/a <= high) != true || (low <= 1 && 1 <= high) != contains {
 			t.Errorf("%g against %g: %g…%g, %v", a, b, low, high, ok)
 		}
@@ -234,7 +244,7 @@ func TestRatioInterval(t *testing.T) {
 	f(1, 1, true)
 	f(1, 1.5, false)
 	f(2, 1, false)
-	if _, _, ok := ratioInterval([]float64{1, 2}, []float64{1, 2}, 5); ok {
+	if _, _, ok := ratioInterval([]float64{1, 2}, []float64{1, 2}); ok {
 		t.Error("two seconds decided")
 	}
 }

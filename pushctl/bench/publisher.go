@@ -1,18 +1,12 @@
 package bench
 
 import (
-	"bufio"
 	"cmp"
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"math/rand/v2"
 	"net"
-	"net/http"
-	"os"
 	"sync"
 	"syscall"
 	"time"
@@ -67,35 +61,33 @@ const (
 	answerWindow  = 32 << 10
 )
 
-// batchMax is the number of messages in one write.
-const batchMax = 512
+// batchBytes ends a batch. It keeps a batch within one chunk of the request, which the floor server relies on.
+const batchBytes = 16 << 10
 
-// Publisher publishes on one connection, open loop: each message has a time at
-// which it is due, fixed in advance, which goes into its payload. One goroutine
-// sends, with a microsecond timer, and one reads the few answers.
+// Publisher generates an open-loop load: each message is due at a time that is fixed in advance, and which goes
+// into its payload. One goroutine writes the messages to a pushdapi.Publisher, with a microsecond timer.
 type Publisher struct {
 	o        Publish
 	clock    swarm.Clock
 	poll     *rawsys.Poller // of the timer alone
 	timer    *rawsys.Timer
-	conn     net.Conn
-	raw      syscall.RawConn // of conn
+	node     *pushdapi.Client
 	gap      schedule
 	choose   chooser
 	payload  *payload
-	out      []byte  // a chunk, built and not written
+	out      []byte  // a batch, built and not written
 	due      float64 // ns, of the next message
 	count    int64
-	behind   bool  // the schedule has not caught up with a node that took nothing
 	begin    int64 // ns, when the run began
 	received int64 // Received then
 
-	mu  sync.Mutex
-	sum Published
+	mu     sync.Mutex
+	sum    Published
+	behind bool // the schedule has not caught up with a node that took nothing
 }
 
-// NewPublisher connects and sends the request head. ctx bounds the connecting.
-func NewPublisher(ctx context.Context, o Publish) (*Publisher, error) {
+// NewPublisher checks the options. The caller must call Close.
+func NewPublisher(o Publish) (*Publisher, error) {
 	if o.Size < PayloadMin {
 		return nil, fmt.Errorf("message size %d is too small: the timestamp needs at least %d bytes", o.Size, PayloadMin)
 	}
@@ -116,41 +108,27 @@ func NewPublisher(ctx context.Context, o Publish) (*Publisher, error) {
 			p.o.Window = answerWindow
 		}
 	}
-	if err := p.connect(ctx); err != nil {
+	p.node = pushdapi.New(o.Node, pushdapi.Options{UserAgent: "pushctl-bench", Wrap: p.watchBlocking})
+	if err := p.startTimer(); err != nil {
+		p.Close()
 		return nil, err
 	}
 	return p, nil
 }
 
-func (p *Publisher) connect(ctx context.Context) (err error) {
-	network, target, _ := pushdapi.Target(p.o.Node)
-	d := net.Dialer{Timeout: 5 * time.Second}
-	if p.conn, err = d.DialContext(ctx, network, target); err != nil {
-		return fmt.Errorf("publish: %w", err)
-	}
-	defer func() {
-		if err != nil {
-			p.Close()
-		}
-	}()
-	const head = "POST /v1/publish HTTP/1.1\r\nHost: pushd\r\nUser-Agent: pushctl-bench\r\n" +
-		"Content-Type: application/x-ndjson\r\nTransfer-Encoding: chunked\r\n\r\n"
-	if _, err = p.conn.Write([]byte(head)); err != nil {
-		return fmt.Errorf("publish: %w", err)
-	}
-	if p.raw, err = p.conn.(syscall.Conn).SyscallConn(); err != nil {
+func (p *Publisher) startTimer() (err error) {
+	p.poll, err = rawsys.NewPoller(1)
+	if err != nil {
 		return err
 	}
-	if p.poll, err = rawsys.NewPoller(1); err != nil {
-		return err
-	}
-	if p.timer, err = rawsys.NewTimer(); err != nil {
+	p.timer, err = rawsys.NewTimer()
+	if err != nil {
 		return err
 	}
 	return p.poll.Add(p.timer.FD(), unix.EPOLLIN|unix.EPOLLET, 0)
 }
 
-// Close frees the connection; call it after Run.
+// Close frees the timer and the connection; call it after Run.
 func (p *Publisher) Close() {
 	if p.poll != nil {
 		p.poll.Close()
@@ -158,7 +136,7 @@ func (p *Publisher) Close() {
 	if p.timer != nil {
 		p.timer.Close()
 	}
-	p.conn.Close()
+	p.node.Close()
 }
 
 // Snapshot returns what was done so far.
@@ -174,24 +152,34 @@ const drainMax = 10 * time.Second
 // Run publishes until ctx ends or Count is reached, then ends the stream and
 // waits for the node's last answer, at most drainMax.
 func (p *Publisher) Run(ctx context.Context) error {
+	streaming, abort := context.WithCancel(context.WithoutCancel(ctx))
+	defer abort()
 	ctx, stop := context.WithCancel(ctx)
-	defer context.AfterFunc(ctx, func() {
-		_ = p.conn.SetDeadline(time.Now().Add(drainMax))
+	defer stop()
+	woken := make(chan struct{})
+	context.AfterFunc(ctx, func() {
+		time.AfterFunc(drainMax, abort)
 		p.poll.Wake()
-	})()
-	answered := make(chan error, 1)
-	go func() { // ended by the node, at the latest by drainMax after stop
-		answered <- p.answers()
-		p.conn.Close() // or a write could wait for a node that has given up
-		stop()
-	}()
-	err := p.send(ctx)
+		close(woken)
+	})
+	stream := p.node.Publish(streaming, false, p.record)
+	sendErr := p.send(ctx, stream)
 	stop()
-	return cmp.Or(<-answered, err)
+	<-woken // Close must not free the poller earlier
+	_, err := stream.Close()
+	err = cmp.Or(err, sendErr)
+	sum := p.Snapshot()
+	switch {
+	case err == nil:
+		return nil
+	case streaming.Err() != nil:
+		return fmt.Errorf("publish: the node confirmed only %d of %d messages within %v", sum.Lines, sum.Sent, drainMax)
+	}
+	return fmt.Errorf("publish: %w; the node confirmed %d messages: see its log", err, sum.Lines)
 }
 
-// send writes what is due when it is due, and the end of the stream.
-func (p *Publisher) send(ctx context.Context) error {
+// send writes what is due when it is due.
+func (p *Publisher) send(ctx context.Context, stream *pushdapi.Publisher) error {
 	if p.o.Received != nil {
 		p.received = p.o.Received()
 	}
@@ -200,7 +188,7 @@ func (p *Publisher) send(ctx context.Context) error {
 	for ctx.Err() == nil && (p.o.Count == 0 || p.count < p.o.Count) {
 		now := p.clock.Now()
 		if p.build(now) > 0 {
-			if err := p.write(); err != nil {
+			if err := p.write(stream); err != nil {
 				return err
 			}
 			continue
@@ -210,27 +198,22 @@ func (p *Publisher) send(ctx context.Context) error {
 			next = int64(p.due)
 		}
 		if err := p.timer.Set(&p.poll.Budget, next); err != nil {
-			return fmt.Errorf("publish: %w", err)
+			return err
 		}
 		if _, err := p.poll.Wait(); err != nil {
-			return fmt.Errorf("publish: %w", err)
+			return err
 		}
 	}
-	p.out = append(p.out[:0], "0\r\n\r\n"...)
-	return p.write()
+	return nil
 }
 
-// chunkHead is the size line of a chunk whose size is filled in afterwards.
-const chunkHead = "00000000\r\n"
-
-// build makes one chunk of all messages due, at most batchMax, and returns
-// their number.
+// build makes a batch of the messages that are due, and returns the number of arrivals in it.
 func (p *Publisher) build(now int64) int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.out = append(p.out[:0], chunkHead...)
+	p.out = p.out[:0]
 	n := 0
-	for ; n < batchMax && p.next(now); n++ {
+	for ; len(p.out) < batchBytes && p.next(now); n++ {
 		for range p.o.Burst {
 			t := now
 			if p.o.Rate > 0 {
@@ -244,14 +227,6 @@ func (p *Publisher) build(now int64) int {
 			p.due += p.gap()
 		}
 	}
-	if n == 0 {
-		return 0
-	}
-	const digits = "0123456789abcdef"
-	for i, size := 7, len(p.out)-len(chunkHead); i >= 0; i, size = i-1, size>>4 {
-		p.out[i] = digits[size&15]
-	}
-	p.out = append(p.out, "\r\n"...)
 	return n
 }
 
@@ -273,95 +248,76 @@ func (p *Publisher) next(now int64) bool {
 // lag files how late a message is: the generator's doing, or the node's that
 // took no more.
 func (p *Publisher) lag(d int64) {
-	if p.behind = p.behind && d >= int64(time.Millisecond); p.behind {
+	p.behind = p.behind && d >= int64(time.Millisecond)
+	if p.behind {
 		p.sum.Held.Record(d)
 		return
 	}
 	p.sum.Lag.Record(d)
 }
 
-// write writes p.out and notes how long the node took nothing.
-func (p *Publisher) write() error {
-	var stuck int64 // ns, since when; 0: it does
-	var blocked time.Duration
-	var failed error
-	err := p.raw.Write(func(fd uintptr) bool {
-		if stuck != 0 {
-			blocked += time.Duration(p.clock.Now() - stuck)
-			stuck = 0
-		}
-		for len(p.out) > 0 && failed == nil {
-			n, err := p.poll.Budget.Send(int(fd), p.out)
-			if err == unix.EAGAIN {
-				stuck, p.behind = p.clock.Now(), true
-				return false
-			}
-			p.out, failed = p.out[max(n, 0):], err
-		}
-		return true
-	})
-	if err = cmp.Or(err, failed); err != nil {
-		return fmt.Errorf("publish: %w; see the node's log for why it closed the connection", err)
+func (p *Publisher) write(stream *pushdapi.Publisher) error {
+	err := cmp.Or(stream.SendLine(p.out[:len(p.out)-1]), stream.Flush())
+	if err != nil {
+		return err
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.sum.Blocked += blocked
-	if p.sum.Sent != p.count {
-		p.sum.Sent = p.count
-		p.sum.Sending = time.Duration(p.clock.Now() - p.begin)
-	}
+	p.sum.Sent = p.count
+	p.sum.Sending = time.Duration(p.clock.Now() - p.begin)
 	return nil
 }
 
-// answers adds up what the node says, until it has answered all.
-func (p *Publisher) answers() error {
-	resp, err := http.ReadResponse(bufio.NewReader(p.conn), nil)
-	if err != nil {
-		return p.unanswered(err)
-	}
-	in := bufio.NewScanner(resp.Body) // which ends with the connection
-	in.Buffer(nil, pushdapi.LineMax)
-	if resp.StatusCode != http.StatusOK {
-		in.Scan()
-		return fmt.Errorf("publish: the node responded with %q: %s", resp.Status, in.Bytes())
-	}
-	for in.Scan() {
+// watchedConn reports how long its socket is full, which tells a slow node from a slow generator.
+type watchedConn struct {
+	net.Conn
+	blocked func(time.Duration)
+}
+
+func (p *Publisher) watchBlocking(conn net.Conn) net.Conn {
+	return watchedConn{conn, func(d time.Duration) {
 		p.mu.Lock()
-		err := p.sum.add(in.Bytes())
-		done := p.sum.Done
-		p.mu.Unlock()
-		if err != nil || done {
-			return err
-		}
-	}
-	return p.unanswered(cmp.Or(in.Err(), io.ErrUnexpectedEOF))
+		defer p.mu.Unlock()
+		p.sum.Blocked += d
+		p.behind = true
+	}}
 }
 
-func (p *Publisher) unanswered(err error) error {
-	sum := p.Snapshot()
-	if errors.Is(err, os.ErrDeadlineExceeded) {
-		return fmt.Errorf("publish: the node confirmed only %d of %d messages within %v", sum.Lines, sum.Sent, drainMax)
+// Write first tries to write without waiting.
+func (c watchedConn) Write(b []byte) (int, error) {
+	raw, err := c.Conn.(syscall.Conn).SyscallConn()
+	if err != nil {
+		return 0, err
 	}
-	return fmt.Errorf("publish: %w: the node ended its response after %d messages, before the last result; see the node's log", err, sum.Lines)
+	written := 0
+	err = raw.Control(func(fd uintptr) {
+		n, _ := unix.Write(int(fd), b) // an error occurs again below
+		written = max(n, 0)
+	})
+	if err != nil || written == len(b) {
+		return written, err
+	}
+	begin := time.Now()
+	rest, err := c.Conn.Write(b[written:])
+	c.blocked(time.Since(begin))
+	return written + rest, err
 }
 
-// add adds one result line. The last one repeats the whole stream's counts and
-// replaces the sum.
-func (sum *Published) add(line []byte) error {
-	var r pushdapi.PublishResult
-	if err := json.Unmarshal(line, &r); err != nil {
-		return fmt.Errorf("publish: result %q: %w", line, err)
-	}
+// record adds one result line. The last line repeats the counts of the whole stream, and replaces the sum.
+func (p *Publisher) record(r pushdapi.PublishResult) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	sum := &p.sum
 	if r.Error != "" && !r.Done {
 		sum.Errors++
 		if sum.Error == "" {
 			sum.Error = fmt.Sprintf("line %d: %s", r.Line, r.Error)
 		}
-		return nil
+		return
 	}
 	if r.Done {
 		sum.Done, sum.Lines, sum.Result = true, r.Lines, r.Result
-		return nil
+		return
 	}
 	sum.Lines += r.Lines
 	// The map is shared with snapshots already handed out.
@@ -377,5 +333,4 @@ func (sum *Published) add(line []byte) error {
 	sum.Result.Absent += r.Absent
 	sum.Result.Kept += r.Kept
 	sum.Result.Pending = r.Pending
-	return nil
 }
