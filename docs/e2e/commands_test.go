@@ -201,7 +201,7 @@ func (x *terminal) tryExperiment(command string) {
 	measured := false
 	lines := bufio.NewScanner(io.TeeReader(out, &log))
 	for lines.Scan() {
-		if !measured && strings.HasPrefix(lines.Text(), "A/A ") {
+		if !measured && strings.HasPrefix(lines.Text(), "A/B ") {
 			measured = true
 			_ = cmd.Process.Signal(os.Interrupt)
 		}

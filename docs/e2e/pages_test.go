@@ -52,18 +52,10 @@ var assumptions = map[string]assumed{
 		"--conns 200k", "--conns 100",
 		"--conns 10000 --rate 1000/s --for 60s", "--conns 100 --rate 100/s --for 1s --allow-invalid",
 	}},
-	"README.md": {
-		node: demoNode,
-		prepare: func(x *terminal) {
-			x.leave("", "pushd --shadow --node-name shadow --keeper off --listen 127.0.0.1:7600 --private 127.0.0.1:7601 "+
-				"--admin-socket $PWD/shadow.sock --state-dir $PWD/shadow\n")()
-		},
-		replace: shortDemo,
-	},
+	"README.md": {node: demoNode, replace: shortDemo},
 	"ten-minutes.md": {
 		node: demoNode,
 		prepare: func(x *terminal) {
-			x.t.Setenv("TMPDIR", "/run") // for mktemp; the test has its own /run
 			x.leave("", "pushctl bench demo\n")()
 			x.await("pushctl top --by wait | grep -q ' u-1 '")
 		},
@@ -91,7 +83,7 @@ var assumptions = map[string]assumed{
 			x.await("pushctl top --by wait | grep -q ' u-1 '")
 		},
 		replace: []string{
-			"--from gw-1 --to lab-1", "--from 127.0.0.1:7401 --to 127.0.0.1:7601 --sample 100%",
+			"--from gw-1", "--from 127.0.0.1:7401", "--to lab-1", "--to 127.0.0.1:7601",
 			"< 250ms'", "< 1h && drops <= 100%' --max 1x --step 200ms",
 		},
 	},

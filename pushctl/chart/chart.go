@@ -22,6 +22,16 @@ type Sheet struct {
 	Areas  []Area // behind the lines
 	Charts []Chart
 	Facts  []Fact // below the charts of a page
+	// Results stand above the charts of a page, and Details at its end. Tables without rows are left out.
+	Results, Details []Table
+}
+
+// Table is a section of a page. Without Head, it is a list of names and texts.
+type Table struct {
+	Title string
+	Head  []string
+	Rows  [][]string
+	Notes []string
 }
 
 // Text is a sentence about the sheet.

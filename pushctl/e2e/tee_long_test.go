@@ -3,15 +3,18 @@
 package e2e
 
 import (
-	"maps"
+	"encoding/json"
+	"slices"
+	"strings"
 	"testing"
 	"time"
+
+	"github.com/pushfleet/pushfleet/internal/testsupport/testwait"
 )
 
 // The tests in this file measure the CPU time of real nodes, which needs a quiet machine: "make soak-experiments".
 
-// A shadow that computes a fifth more than the one beside it is told from it,
-// and one that does not is not.
+// A shadow that computes a fifth more than the one beside it is told from it.
 func TestTeeHandicapIsFound(t *testing.T) {
 	plant := planter(t)
 	from := production(t, nodeOptions{})
@@ -22,7 +25,7 @@ func TestTeeHandicapIsFound(t *testing.T) {
 		missed, denied, busy := "", 0, ""
 		for range steadyTries {
 			stop := watchMachine(t)
-			r := tries(t, from, to, control, 40*time.Second)
+			r := tries(t, from, to, control, 2*time.Minute)
 			busy = stop()
 			cpu := r.effect(t, "cpu_per_message")
 			switch {
@@ -42,34 +45,60 @@ func TestTeeHandicapIsFound(t *testing.T) {
 		}
 		t.Skipf("%s; this machine is too busy: %s", missed, busy)
 	})
-	// Now and then an experiment claims a difference where there is none, more
-	// often so on a busy machine. Three that claim the same of different nodes are
-	// no chance.
-	t.Run("alike", func(t *testing.T) {
-		claimed := differ(t, from)
-		for again := 0; again < 2 && len(claimed) > 0; again++ {
-			t.Logf("of two that are alike %v; once more", claimed)
-			now := differ(t, from)
-			maps.DeleteFunc(claimed, func(metric, result string) bool { return now[metric] != result })
-		}
-		if len(claimed) > 0 {
-			t.Errorf("of two that are alike, three times: %v", claimed)
-		}
-	})
 }
 
-// differ compares two new shadows that are alike and returns the metrics in
-// which they are said to differ. Memory is none of them: of so few connections
-// most of it is what each process's collector happens to have left.
-func differ(t *testing.T, from *node) map[string]string {
-	t.Helper()
-	control, to := shadow(t, nodeOptions{name: "control"}), shadow(t, nodeOptions{})
-	r := tries(t, from, to, control, 40*time.Second)
-	out := map[string]string{}
-	for _, e := range r.Trials[0].Verdict.Effects {
-		if e.Metric.Name != "memory_per_conn" && !e.Metric.Watch && (e.Result == "worse" || e.Result == "better") {
-			out[e.Metric.Name] = e.Result
+// TestTeeOnTheDemo repeats the experiments of docs/ten-minutes.md, and an experiment without a change, on nodes
+// with the traffic of "make run".
+func TestTeeOnTheDemo(t *testing.T) {
+	const nodes, limit = 5, 90 * time.Second
+	experiments := []struct {
+		args           string
+		each, wrongMax int // runs on each node, and wrong verdicts on all of them
+		isRight        func(*testing.T, *report) bool
+	}{
+		{"--set write.coalesce_delay=20ms", 2, 1, func(t *testing.T, r *report) bool {
+			return r.Result == "fail" && r.effect(t, "deliver_p50").Result == "worse" && !r.Trials[0].Verdict.TradeOff
+		}},
+		{"--set queue.messages_max=64", 2, 1, func(t *testing.T, r *report) bool {
+			return r.Trials[0].Verdict.TradeOff && r.effect(t, "queue_wait").Result == "better" && r.effect(t, "drops").Result == "worse"
+		}},
+		{"--for 2m", 4, 1, func(_ *testing.T, r *report) bool {
+			return !slices.ContainsFunc(r.Trials[0].Verdict.Effects, func(e effect) bool { return e.Result == "better" || e.Result == "worse" })
+		}},
+	}
+	var demos []*node
+	for range nodes {
+		n := startNode(t, nodeOptions{name: "demo", flags: []string{"--inbox", "1"}})
+		begin(t, "--node", n.admin, "bench", "demo")
+		demos = append(demos, n)
+	}
+	testwait.For(3*time.Minute).Every(time.Second).Until(t, "the demo has run for as long as the page asks", func() bool {
+		return demos[nodes-1].stats(t).UptimeSeconds >= 90
+	})
+	for _, x := range experiments {
+		wrong := 0
+		for range x.each {
+			var running []*command
+			for _, n := range demos {
+				running = append(running, begin(t, append([]string{"tee", "run", "--from", n.admin, "--report", "none", "-o", "json"}, strings.Fields(x.args)...)...))
+			}
+			for _, c := range running {
+				c.wait(t, 11*time.Minute)
+				var r report
+				if err := json.Unmarshal([]byte(c.out.String()), &r); err != nil || len(r.Trials) == 0 {
+					t.Fatalf("%v in\n%s%s", err, c.out.String(), c.err.String())
+				}
+				took := r.End.Sub(r.Begin)
+				right := x.isRight(t, &r) && r.Stopped == nil && (took <= limit || !strings.HasPrefix(x.args, "--set"))
+				if !right {
+					wrong++
+				}
+				t.Logf("%s: right: %v; %s after %.0f s: %s; stopped: %+v", x.args, right, r.Result, took.Seconds(), r.Why, r.Stopped)
+			}
+		}
+		t.Logf("%s: %d of %d verdicts are wrong or late", x.args, wrong, nodes*x.each)
+		if wrong > x.wrongMax {
+			t.Fail()
 		}
 	}
-	return out
 }

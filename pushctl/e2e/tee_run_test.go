@@ -18,15 +18,16 @@ type command struct {
 	*testprogram.Process
 	out, err testprogram.Log
 	state    string // folder of its journals
+	tmp      string // folder of its temporary shadows
 }
 
 // begin starts pushctl, which sees nothing of this machine's configuration. It
 // is killed with the test.
 func begin(t *testing.T, args ...string) *command {
 	t.Helper()
-	c := &command{state: t.TempDir()}
+	c := &command{state: t.TempDir(), tmp: testprogram.ShortDir(t)}
 	cmd := exec.Command(filepath.Join(bin, "pushctl"), args...)
-	cmd.Env = append(os.Environ(), "HOME=/nonexistent", "XDG_CONFIG_HOME=/nonexistent", "XDG_STATE_HOME="+c.state, "PUSHCTL_NODE=", "NO_COLOR=1")
+	cmd.Env = append(os.Environ(), "HOME=/nonexistent", "XDG_CONFIG_HOME=/nonexistent", "XDG_STATE_HOME="+c.state, "TMPDIR="+c.tmp, "PUSHCTL_NODE=", "NO_COLOR=1")
 	cmd.Stdout, cmd.Stderr = &c.out, &c.err
 	c.Process = testprogram.Run(t, cmd)
 	return c
@@ -44,13 +45,20 @@ func (c *command) wait(t *testing.T, most time.Duration) int {
 // report is what an experiment found, as far as tests look at it.
 type report struct {
 	Result, Why string
+	Begin, End  time.Time
 	From, To    struct{ Name, Version string }
-	Trials      []struct{ Verdict struct{ Effects []effect } }
-	Tap         *pushdapi.Tap
-	Driver      *books
-	Beside      *books `json:"driver_control"`
-	Stopped     *struct{ Reason, Detail string }
-	Notes       []string
+	Trials      []struct {
+		Verdict struct {
+			Effects  []effect
+			TradeOff bool `json:"trade_off"`
+		}
+	}
+	Tap      *pushdapi.Tap
+	Driver   *books
+	Beside   *books `json:"driver_control"`
+	Stopped  *struct{ Reason, Detail string }
+	Notes    []string
+	Settings struct{ Method string }
 }
 
 type effect struct {
@@ -107,7 +115,7 @@ func tries(t *testing.T, from, to, control *node, takes time.Duration) *report {
 	t.Helper()
 	page := filepath.Join(t.TempDir(), "tee.html")
 	c := begin(t, "tee", "run", "--from", from.admin, "--to", to.admin, "--control", control.admin, "--sample", "100%",
-		"--for", takes.String(), "--window", "5s", "--report", page, "-o", "json",
+		"--for", takes.String(), "--report", page, "-o", "json",
 		// Others use this machine too: what they do to it is not what is tested.
 		"--allow", "cpu", "--allow", "p99", "--allow", "drops", "--allow", "driver")
 	code := c.wait(t, takes+2*patience)
@@ -150,7 +158,7 @@ func TestTeeOldAndNew(t *testing.T) {
 	from.crowd(t, "u-", 100, "fast", "ws,sse=20%")
 	from.tell(t, 200, tells{"u-", 100, 500})
 	control, to := shadow(t, nodeOptions{pushd: old, name: "control"}), shadow(t, nodeOptions{})
-	r := tries(t, from, to, control, 30*time.Second)
+	r := tries(t, from, to, control, 20*time.Second)
 	if d := r.Driver; d.Joined != 100 || d.Frames == 0 || r.Beside.Joined != 100 || r.Beside.Frames == 0 {
 		t.Errorf("driven: %+v and %+v", d, r.Beside)
 	}

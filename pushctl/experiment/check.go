@@ -19,17 +19,12 @@ func (e *experiment) check(ctx context.Context) error {
 	e.stage(report.Stretch{Phase: "check"})
 	e.o.Tell(Progress{Stage: "check", Left: e.o.Plan.Total()})
 	e.production = newSide(e.o.Production, e.begin)
-	if !e.o.listens() {
-		e.to = newSide(e.o.To, e.begin)
+	err := e.production.look(ctx)
+	if err != nil {
+		return fmt.Errorf("--from %s: %w", e.o.Production.Addr(), err)
 	}
-	if e.o.Control != nil {
-		e.control = newSide(e.o.Control, e.begin)
-	}
-	names := []string{"--from", "--to", "--control"}
-	for i, s := range e.sides() {
-		if err := s.look(ctx); err != nil {
-			return fmt.Errorf("%s %s: %w", names[i], s.node.Addr(), err)
-		}
+	if err := e.reachShadows(ctx); err != nil {
+		return err
 	}
 	if err := e.apart(); err != nil {
 		return err
@@ -46,22 +41,70 @@ func (e *experiment) check(ctx context.Context) error {
 	if e.o.listens() {
 		return nil
 	}
-	to := e.to.state().last
-	journal := NewJournal(e.o.Journals, e.o.To.Addr(), to.Node, e.o.Production.Addr(), e.begin)
-	e.knobs = &knobs{node: e.o.To, journal: journal}
-	if err := e.leftovers(ctx); err != nil {
-		return err
+	return e.planKnobs(ctx)
+}
+
+// reachShadows creates a side for each shadow.
+func (e *experiment) reachShadows(ctx context.Context) error {
+	if e.o.listens() {
+		return nil
 	}
-	for _, set := range e.trials() {
-		same, err := e.knobs.look(ctx, set)
+	for _, shadow := range e.shadows() {
+		s, flag := newSide(shadow, e.begin), "--to"
+		s.knobs = &knobs{node: shadow}
+		if shadow == e.o.Control {
+			e.control, flag = s, "--control"
+		} else {
+			e.tried = append(e.tried, s)
+		}
+		if err := s.look(ctx); err != nil {
+			return fmt.Errorf("%s %s: %w", flag, shadow.Addr(), err)
+		}
+		if !shadow.Temporary {
+			s.knobs.journal = NewJournal(e.o.Journals, shadow.Addr(), s.state().last.Node, e.o.Production.Addr(), e.begin)
+		}
+	}
+	e.to = e.tried[0]
+	return nil
+}
+
+// planKnobs decides which knobs each shadow gets, and writes the journals.
+func (e *experiment) planKnobs(ctx context.Context) error {
+	production, err := e.o.Production.Knobs(ctx)
+	if err != nil {
+		return fmt.Errorf("read the knobs of %s: %w", e.o.Production.Addr(), err)
+	}
+	shadows := e.sides()[1:]
+	for _, s := range shadows {
+		if err := e.leftovers(ctx, s); err != nil {
+			return err
+		}
+		sameRelease := s.state().last.Version == e.production.state().last.Version
+		if err := s.knobs.planCopy(ctx, production, sameRelease); err != nil {
+			return err
+		}
+	}
+	for i, set := range e.trials() {
+		same, err := e.sideOfTrial(i).knobs.look(ctx, set, e.o.Plan.setsAtStart())
 		if err != nil {
 			return err
 		}
-		if same && !e.o.Mirror && e.o.Control == nil {
+		if same && !e.o.Mirror && (e.o.Control == nil || e.o.To.Temporary) {
 			e.note("%s", alikeText(set))
 		}
 	}
-	return e.knobs.begin()
+	if e.o.Control == nil && ChangesQueues(slices.Concat(e.o.Set, e.o.Sweep)) {
+		e.note("queues carry over between the windows of one shadow, which hides their effect: omit --to, or add --control")
+	}
+	for i, s := range shadows {
+		if err := s.knobs.begin(); err != nil {
+			for _, earlier := range shadows[:i] {
+				_, _ = earlier.knobs.back(ctx) // only removes the journal, as nothing was changed
+			}
+			return err
+		}
+	}
+	return nil
 }
 
 // unmirrored lists what production delivers from its store without its tap seeing it.
@@ -102,9 +145,9 @@ func (e *experiment) noteCompression(ctx context.Context) {
 // alikeText says that there is nothing to be found out by a trial but noise:
 // allowed, because that is worth knowing, but hardly what was meant.
 func alikeText(set []Setting) string {
-	why := "no --set, --sweep or --control was given"
+	why := "no --set or --sweep was given"
 	if len(set) > 0 {
-		why = "the shadow already has " + trialName(set)
+		why = "the control already has " + trialName(set)
 	}
 	return why + ": A and B are identical, so the result shows only the noise between these nodes"
 }
@@ -153,9 +196,12 @@ func Busy(dir, addr, node string) error {
 func (e *Entry) of(addr, node string) bool { return e.Shadow == addr || e.Node == node }
 
 // leftovers puts the shadow back if an experiment on it was killed.
-func (e *experiment) leftovers(ctx context.Context) error {
-	node := e.to.state().last.Node
-	if err := Busy(e.o.Journals, e.o.To.Addr(), node); err != nil {
+func (e *experiment) leftovers(ctx context.Context, s *side) error {
+	if s.knobs.journal == nil {
+		return nil
+	}
+	node := s.state().last.Node
+	if err := Busy(e.o.Journals, s.node.Addr(), node); err != nil {
 		return err
 	}
 	all, err := Journals(e.o.Journals)
@@ -164,10 +210,10 @@ func (e *experiment) leftovers(ctx context.Context) error {
 	}
 	for _, j := range all {
 		entry := j.Entry()
-		if !entry.of(e.o.To.Addr(), node) {
+		if !entry.of(s.node.Addr(), node) {
 			continue
 		}
-		back, err := j.PutBack(ctx, e.o.To)
+		back, err := j.PutBack(ctx, s.node)
 		if err != nil {
 			return fmt.Errorf("an earlier experiment (started at %s) was killed, and the original settings of %s could not be restored: %w", entry.Begun.Format(time.DateTime), entry.Node, err)
 		}

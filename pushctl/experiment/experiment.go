@@ -1,6 +1,6 @@
 // Package experiment tries something on a shadow that is fed with the live
-// traffic of a node: it mirrors, takes turns between two settings, watches that
-// production is not harmed, puts the shadow back and judges.
+// traffic of a node. It copies production's knobs, compares two settings until the verdict is certain,
+// watches that production is not harmed, and restores the shadows.
 package experiment
 
 import (
@@ -16,6 +16,7 @@ import (
 type Node interface {
 	Addr() string
 	Stats(ctx context.Context) (*pushdapi.Stats, error)
+	Knobs(ctx context.Context) ([]pushdapi.Knob, error)
 	Knob(ctx context.Context, name string) (*pushdapi.Knob, error)
 	SetKnob(ctx context.Context, name string, s pushdapi.KnobSet) (*pushdapi.KnobChange, error)
 	Rec(ctx context.Context, q pushdapi.RecQuery) (io.ReadCloser, error)
@@ -39,4 +40,5 @@ type Driver interface {
 type Shadow struct {
 	Node
 	Driver
+	Temporary bool // it was started for this experiment, and is not restored
 }

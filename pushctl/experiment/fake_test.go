@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math"
 	"math/rand/v2"
 	"net/http"
@@ -56,7 +57,11 @@ func newFakeNode(name string) *fakeNode {
 			"queue.messages_max": {Name: "queue.messages_max", Value: "1024", Source: "admin", Acts: "live"},
 			"conns.max":          {Name: "conns.max", Value: "1000", Acts: "new connections"},
 			"dedup.entries_max":  {Name: "dedup.entries_max", Value: "1000", Acts: "restart"},
+			"conns.deny":         {Name: "conns.deny", Value: "none", Acts: "live"},
 		}}
+	for _, k := range n.knobs {
+		k.Default = k.Value
+	}
 	return n
 }
 
@@ -94,6 +99,15 @@ func (n *fakeNode) Stats(context.Context) (*pushdapi.Stats, error) {
 	s.Memory.PSSBytes = 1 << 20
 	s.Dropped.S10 = n.drops * n.rate
 	return s, nil
+}
+
+func (n *fakeNode) Knobs(context.Context) (list []pushdapi.Knob, err error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, name := range slices.Sorted(maps.Keys(n.knobs)) {
+		list = append(list, *n.knobs[name])
+	}
+	return list, n.dead
 }
 
 func (n *fakeNode) Knob(_ context.Context, name string) (*pushdapi.Knob, error) {
@@ -292,10 +306,20 @@ type pair struct {
 func newPair(t *testing.T) *pair {
 	p := &pair{t: t, production: newFakeProduction(), shadow: newFakeNode("gw-shadow"), driver: newFakeDriver()}
 	p.shadow.conns = 0
-	p.o = Options{Production: p.production, To: Shadow{p.shadow, p.driver}, Query: pushdapi.TeeQuery{Sample: 5},
+	p.o = Options{Production: p.production, To: Shadow{Node: p.shadow, Driver: p.driver}, Query: pushdapi.TeeQuery{Sample: 5},
 		Plan: NewPlan(2*time.Minute, 0, 0, 1, false, 1), Set: []Setting{{"gc.percent", "400"}}, Journals: t.TempDir(),
 		Tell: func(g Progress) { p.told = append(p.told, g) }}
 	return p
+}
+
+// withControl adds a second shadow, and returns it.
+func (p *pair) withControl(temporary bool) *fakeNode {
+	control := newFakeNode("gw-old")
+	control.conns = 0
+	p.o.Control = &Shadow{Node: control, Driver: newFakeDriver(), Temporary: temporary}
+	p.o.To.Temporary = temporary
+	p.o.Plan = NewPlan(10*time.Minute, 0, 0, 1, true, 1)
+	return control
 }
 
 // stages lists what was told, each once.

@@ -1,12 +1,13 @@
 package experiment
 
 import (
+	"cmp"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/pushctl/experiment/drive"
 	"github.com/pushfleet/pushfleet/pushctl/experiment/report"
 	"github.com/pushfleet/pushfleet/pushctl/experiment/verdict"
 )
@@ -17,7 +18,10 @@ func (e *experiment) newReport() *report.Report {
 	r := &report.Report{Form: report.Form, Begin: e.begin, Settings: report.Settings{
 		Sample: e.o.Query.Sample, Redact: e.o.Query.Redact.String(),
 		For: p.Total().Seconds(), AA: p.AA.Seconds(), Window: p.Window.Seconds(), Settle: p.Settle.Seconds(),
-		Alpha: verdict.DefaultAlpha, Seed: p.Seed}}
+		Alpha: verdict.Alpha, Seed: p.Seed}}
+	if !e.o.Mirror {
+		r.Settings.Method = e.method()
+	}
 	for _, c := range e.o.StopIf {
 		r.Settings.StopIf = append(r.Settings.StopIf, c.String())
 	}
@@ -54,33 +58,36 @@ func (e *experiment) finish() {
 	}
 	counts := e.o.To.Counts()
 	r.Driver = &counts
-	r.Excluded = append(r.Excluded, e.excluded(counts)...)
 	if e.o.Control != nil {
 		c := e.o.Control.Counts()
 		r.Beside = &c
-		r.Excluded = append(r.Excluded, e.excluded(c)...)
 		r.Control.Connections = sideOf(e.control).Connections
 	}
-	likeMemory(e.sides()) // nobody follows any more
+	likeMemory(e.sides())
 	r.Cost = e.cost()
 	r.Plots = e.plots()
-	if e.o.Mirror || len(e.slots) == 0 {
-		return
+	if !e.o.Mirror && !e.arms.IsZero() {
+		e.conclude()
 	}
-	trials := e.trials()
-	var in []verdict.Input
-	for i := range trials {
-		in = append(in, e.input(i))
+	r.Excluded = e.excluded()
+}
+
+// conclude adds the verdicts. A verdict that stopped the experiment is not evaluated again.
+func (e *experiment) conclude() {
+	if e.verdicts == nil {
+		e.verdicts = e.judge(e.measured)
 	}
-	judged := verdict.JudgeAll(in)
-	for i, set := range trials {
-		t := report.Trial{Name: trialName(set), Verdict: judged[i]}
+	for i, set := range e.trials() {
+		t := report.Trial{Name: trialName(set), Verdict: e.verdicts[i]}
 		for _, s := range set {
-			t.Set = append(t.Set, report.Knob{Name: s.Name, Before: e.knobs.was(s.Name), Value: s.Value})
+			t.Set = append(t.Set, report.Knob{Name: s.Name, Before: e.sideOfTrial(i).knobs.was(s.Name), Value: s.Value})
 		}
-		r.Trials = append(r.Trials, t)
+		e.r.Trials = append(e.r.Trials, t)
 	}
-	r.Finish()
+	e.r.Finish()
+	if t := e.r.Recommended(); t != nil {
+		e.r.Rollout = rollout(t, e.production.state().last, e.o.Production.Addr())
+	}
 }
 
 // trialName is what a trial is called: its settings.
@@ -92,57 +99,53 @@ func trialName(set []Setting) string {
 	return strings.Join(parts, " ")
 }
 
-// was is a knob's value before the experiment.
-func (k *knobs) was(name string) string {
-	for _, kept := range k.kept {
-		if kept.Name == name {
-			return kept.Value
+// excluded lists the spans that do not count, in seconds of the experiment. It leaves out the shutdown.
+func (e *experiment) excluded() []verdict.Span {
+	out := slices.Clone(e.r.Excluded)
+	for _, shadow := range e.shadows() {
+		for _, s := range shadow.Counts().Excluded {
+			span := verdict.Span{From: s.From.Sub(e.begin).Seconds(), To: s.To.Sub(e.begin).Seconds(), Why: s.Why}
+			if e.measured == 0 || s.From.Before(e.arms.Add(e.measured)) {
+				out = append(out, span)
+			}
 		}
-	}
-	return ""
-}
-
-// excluded are the driver's spans, in seconds of the experiment. What comes
-// behind the last slot, when all is taken down, is none of its seconds.
-func (e *experiment) excluded(c drive.Counts) (out []verdict.Span) {
-	for _, s := range c.Excluded {
-		if len(e.slots) > 0 && s.From.After(e.arms.Add(e.o.Plan.Total())) {
-			continue
-		}
-		out = append(out, verdict.Span{From: s.From.Sub(e.begin).Seconds(), To: s.To.Sub(e.begin).Seconds(), Why: s.Why})
 	}
 	return out
 }
 
-// input is a trial as the verdict wants it: seconds count from the first slot.
-func (e *experiment) input(trial int) verdict.Input {
+func (e *experiment) method() verdict.Method {
+	switch {
+	case e.o.Control == nil:
+		return verdict.Alternating
+	case e.o.Control.Temporary != e.o.To.Temporary:
+		return verdict.QueuesOnly
+	}
+	return verdict.SideBySide
+}
+
+// judge evaluates the windows that have ended by a time since the first slot.
+func (e *experiment) judge(until time.Duration) []verdict.Verdict {
+	likeMemory(e.sides())
 	begin := e.arms.Sub(e.begin).Seconds()
-	in := verdict.Input{Window: e.o.Plan.Window.Seconds(), Settle: e.o.Plan.Settle.Seconds(), Seed: e.o.Plan.Seed, Alpha: e.r.Settings.Alpha}
-	turn := func(s Slot) verdict.Arm { return s.Arm }
-	always := func(a verdict.Arm) func(Slot) verdict.Arm { return func(Slot) verdict.Arm { return a } }
-	for _, m := range verdict.Metrics() {
-		of := func(s *side, arm func(Slot) verdict.Arm) []verdict.Point {
-			readings, rows := s.all()
-			return labelled(amounts(m.Name, readings, rows), e.slots, begin, trial, arm)
-		}
-		s := verdict.Series{Metric: m}
-		if e.control == nil {
-			s.Production, s.Shadow = of(e.production, turn), of(e.to, turn)
-		} else {
-			s.Production, s.Shadow, s.Control = of(e.production, always(verdict.Control)), of(e.to, always(verdict.Treatment)), of(e.control, always(verdict.Control))
-		}
-		in.Series = append(in.Series, s)
+	var exclude []verdict.Span
+	for _, s := range e.excluded() {
+		exclude = append(exclude, verdict.Span{From: s.From - begin, To: s.To - begin, Why: s.Why})
 	}
-	for _, x := range e.r.Excluded {
-		in.Exclude = append(in.Exclude, verdict.Span{From: x.From - begin, To: x.To - begin, Why: x.Why})
-	}
-	for i, s := range e.slots {
-		// The arm before was another trial's, which the series does not show.
-		if i > 0 && s.Phase == verdict.PhaseAB && s.Trial == trial && e.slots[i-1].Trial != trial {
-			in.Exclude = append(in.Exclude, verdict.Span{From: s.From.Seconds(), To: (s.From + e.o.Plan.Settle).Seconds(), Why: "settling"})
+	var inputs []verdict.Input
+	for trial, set := range e.trials() {
+		tried := e.sideOfTrial(trial)
+		series := func(m verdict.Metric) verdict.Series {
+			return verdict.Series{Metric: m, Production: e.production.points(m.Name, begin),
+				Shadow: tried.points(m.Name, begin), Control: cmp.Or(e.control, tried).points(m.Name, begin)}
 		}
+		in := verdict.Input{Method: e.method(), Pairs: e.o.Plan.pairs(trial, until), Exclude: exclude,
+			Queued: series(verdict.Metric{Name: queuedSeries}), QueueKnob: ChangesQueues(set)}
+		for _, m := range verdict.Metrics() {
+			in.Series = append(in.Series, series(m))
+		}
+		inputs = append(inputs, in)
 	}
-	return in
+	return verdict.Judge(inputs...)
 }
 
 // plotPoints is how many points a line of the report has at most.

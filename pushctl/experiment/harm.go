@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/pushfleet/pushfleet/internal/guard"
+	"github.com/pushfleet/pushfleet/pushctl/stats"
 )
 
 // The times over which production is compared with what it was before, in
@@ -46,8 +47,8 @@ func compare(late, before []float64) rise {
 	if len(a) < rowsLeast/blockSeconds || len(b) < rowsLeast/blockSeconds {
 		return rise{}
 	}
-	ma, sa := middle(a)
-	mb, sb := middle(b)
+	ma, sa := stats.Median(a), stats.MedianError(a)
+	mb, sb := stats.Median(b), stats.MedianError(b)
 	if !(ma > 0) {
 		return rise{}
 	}
@@ -72,26 +73,6 @@ func blocks(v []float64) (out []float64) {
 		}
 	}
 	return out
-}
-
-// middle is the median and its standard error, by the median of deviations.
-func middle(v []float64) (median, err float64) {
-	median = medianOf(v)
-	dev := make([]float64, len(v))
-	for i, x := range v {
-		dev[i] = math.Abs(x - median)
-	}
-	const toSigma, ofMedian = 1.4826, 1.2533 // of a normal distribution
-	return median, toSigma * ofMedian * medianOf(dev) / math.Sqrt(float64(len(v)))
-}
-
-func medianOf(v []float64) float64 {
-	if len(v) == 0 {
-		return math.NaN()
-	}
-	s := slices.Sorted(slices.Values(v))
-	n := len(s)
-	return (s[(n-1)/2] + s[n/2]) / 2
 }
 
 // charge is what the tee costs production, as far as can be seen.
@@ -133,7 +114,7 @@ func load(rows []row) float64 {
 			all = append(all, r.delivered)
 		}
 	}
-	return medianOf(all)
+	return stats.Median(all)
 }
 
 // alike are the seconds with about the load that others have.
@@ -163,14 +144,8 @@ func moreDrops(late, before []row) (share, dropped float64) {
 	if len(was) == 0 {
 		return share, dropped
 	}
-	mean, square := 0.0, 0.0
-	for _, s := range was {
-		mean += s / float64(len(was))
-	}
-	for _, s := range was {
-		square += (s - mean) * (s - mean) / float64(len(was))
-	}
-	return share - mean - sigmas*math.Sqrt(square/dropBlocks), dropped
+	usual := stats.Independent(was)
+	return share - usual.Mean - sigmas*math.Sqrt(usual.Variance/dropBlocks), dropped
 }
 
 func dropShare(rows []row) (share, dropped float64) {

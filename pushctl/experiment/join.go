@@ -20,8 +20,11 @@ func (e *experiment) mirror(inner context.Context) error {
 		body.Close()
 	})
 	e.tee = body.ID
-	if e.knobs != nil {
-		if err := e.knobs.journal.Teed(body.ID); err != nil {
+	for _, s := range e.sides()[1:] {
+		if s.knobs.journal == nil {
+			continue
+		}
+		if err := s.knobs.journal.Teed(body.ID); err != nil {
 			e.note("cannot record the ID of this tee, so pushctl tee stop will stop any tee on %s: %v", e.o.Production.Addr(), err)
 		}
 	}
@@ -30,9 +33,12 @@ func (e *experiment) mirror(inner context.Context) error {
 		streams[0] = k.Through(streams[0])
 	}
 	if e.o.Control != nil {
-		f := newFan(streams[0], 2)
+		f := newFan(streams[0], len(e.shadows()))
 		e.beside.Go(func() { f.run(inner) }) // ends with the stream
-		streams = []teewire.Batches{f.branch(0), f.branch(1)}
+		streams = nil
+		for i := range e.shadows() {
+			streams = append(streams, f.branch(i))
+		}
 	}
 	e.driving = len(streams)
 	for i, s := range e.shadows() {

@@ -87,6 +87,12 @@ func (j *Journal) Teed(id string) error {
 	return j.write()
 }
 
+// abandon leaves the restoring to the next experiment, even if this process runs it.
+func (j *Journal) abandon() error {
+	j.entry.Start = ""
+	return j.write()
+}
+
 func (j *Journal) write() error {
 	b, err := json.MarshalIndent(&j.entry, "", "  ")
 	if err != nil {

@@ -106,7 +106,7 @@ func exact(t *testing.T, c *drive.Counts) {
 func TestAgainstNodes(t *testing.T) {
 	l := newLive(t)
 	held := int64(0)
-	r, err := Run(t.Context(), Options{Production: l.production.API, To: Shadow{l.shadow.API, l.driver(l.production.API, 1)},
+	r, err := Run(t.Context(), Options{Production: l.production.API, To: Shadow{Node: l.shadow.API, Driver: l.driver(l.production.API, 1)},
 		Query: pushdapi.TeeQuery{Sample: 100}, Set: []Setting{{"queue.messages_max", "64"}}, Journals: t.TempDir(),
 		Plan:  Plan{AA: 2 * time.Second, AB: 4 * time.Second, Window: time.Second, Settle: 200 * time.Millisecond, Tries: 1, Seed: 1},
 		Allow: Allowable(), Tell: func(p Progress) { held = max(held, p.Open) }})
@@ -170,7 +170,7 @@ func TestRecordAndReplay(t *testing.T) {
 			t.Errorf("%s: %d in the files, %d read", kind, n, r.Driver.Read[kind])
 		}
 	}
-	back, err := Replay(t.Context(), ReplayOptions{To: Shadow{l.shadow.API, l.driver(nil, 2)}, From: files, Allow: Allowable()})
+	back, err := Replay(t.Context(), ReplayOptions{To: Shadow{Node: l.shadow.API, Driver: l.driver(nil, 2)}, From: files, Allow: Allowable()})
 	if err != nil || back.Ended != "" || back.Shadow != "shadow" {
 		t.Fatalf("%+v, %v", back, err)
 	}
@@ -213,7 +213,7 @@ func TestTheShadowDies(t *testing.T) {
 	l := newLive(t)
 	d := l.driver(l.production.API, 1)
 	stopped := false
-	r, err := Run(t.Context(), Options{Production: l.production.API, To: Shadow{l.shadow.API, d}, Mirror: true,
+	r, err := Run(t.Context(), Options{Production: l.production.API, To: Shadow{Node: l.shadow.API, Driver: d}, Mirror: true,
 		Query: pushdapi.TeeQuery{Sample: 100}, Plan: Plan{AB: time.Minute}, Journals: t.TempDir(), Allow: Allowable(),
 		Tell: func(p Progress) {
 			if p.Stage == "mirror" && !stopped {

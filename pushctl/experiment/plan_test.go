@@ -85,7 +85,7 @@ func TestSweepsTakeTurns(t *testing.T) {
 }
 
 func TestBesideNothingSwitches(t *testing.T) {
-	p := NewPlan(10*time.Minute, 0, 0, 1, true, 1)
+	p := NewPlan(10*time.Minute, 2*time.Minute, 0, 1, true, 1)
 	ab := 0
 	for _, s := range p.Slots() {
 		if s.Phase == verdict.PhaseAB {
@@ -98,7 +98,7 @@ func TestBesideNothingSwitches(t *testing.T) {
 	if ab != 1 {
 		t.Errorf("%d slots", ab)
 	}
-	p = NewPlan(10*time.Minute, -1, 0, 1, true, 1) // they differ from the beginning
+	p = NewPlan(10*time.Minute, 0, 0, 1, true, 1)
 	if s := p.Slots(); len(s) != 1 || s[0].To != 10*time.Minute || p.Check() != nil {
 		t.Errorf("%+v, %v", s, p.Check())
 	}

@@ -24,6 +24,7 @@ type reading struct {
 	pss       float64 // bytes
 	own       float64 // of them, without pages of files; 0: not known
 	conns     float64
+	polls     float64 // of conns; they close with every response
 	queued    float64 // mean of the last second
 }
 
@@ -32,7 +33,7 @@ func readingOf(s *pushdapi.Stats, at float64) reading {
 		cpu:       s.Process.CPUUserSeconds + s.Process.CPUSystemSeconds,
 		delivered: float64(s.Totals.Delivered), writes: float64(s.Totals.Writes), wouldWait: float64(s.Totals.WouldWait),
 		switches: float64(s.Process.VoluntarySwitch), cycles: float64(s.Process.GCCycles), paused: float64(s.Process.GCPaused) / 1e9,
-		pss: float64(s.Memory.PSSBytes), own: float64(s.Memory.OwnBytes), conns: float64(s.Connections.Total), queued: s.Queued.Level.S1}
+		pss: float64(s.Memory.PSSBytes), own: float64(s.Memory.OwnBytes), conns: float64(s.Connections.Total), polls: float64(s.Connections.ByProto["poll"]), queued: s.Queued.Level.S1}
 	for _, n := range s.DroppedBy {
 		r.dropped += float64(n)
 	}
@@ -46,13 +47,19 @@ func readingOf(s *pushdapi.Stats, at float64) reading {
 // not tell what is its own.
 func likeMemory(sides []*side) {
 	lacks := func(r reading) bool { return r.own == 0 && r.pss > 0 }
-	if !slices.ContainsFunc(sides, func(s *side) bool { return slices.ContainsFunc(s.readings, lacks) }) {
+	someLack := slices.ContainsFunc(sides, func(s *side) bool {
+		readings, _ := s.all()
+		return slices.ContainsFunc(readings, lacks)
+	})
+	if !someLack {
 		return
 	}
 	for _, s := range sides {
+		s.mu.Lock()
 		for i := range s.readings {
 			s.readings[i].own = s.readings[i].pss
 		}
+		s.mu.Unlock()
 	}
 }
 

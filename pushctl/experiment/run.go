@@ -19,7 +19,8 @@ import (
 type Options struct {
 	Production Production
 	To         Shadow
-	Control    *Shadow // fed with the same at the same time, and left as it is
+	Control    *Shadow  // fed with the same at the same time, and left as it is
+	More       []Shadow // with Control and Sweep: the shadows of the second and later values
 	Query      pushdapi.TeeQuery
 	Plan       Plan
 	Set        []Setting     // tried together
@@ -27,6 +28,7 @@ type Options struct {
 	StopIf     []*guard.Expr // conditions of StopNames that end it when they hold
 	Allow      []string      // words of Allowable that do not end it
 	Journals   string        // folder for what a killed experiment leaves behind
+	Notes      []string      // that the report begins with
 	Tell       func(Progress)
 	Mirror     bool // no arms and no verdict: until ctx ends, or for Plan.AB if that is set
 }
@@ -38,6 +40,7 @@ func (o *Options) listens() bool { return o.To.Node == nil }
 type Progress struct {
 	Stage    string        // check, join, aa, ab, mirror, restore
 	Arm      verdict.Arm   // aa and ab
+	Beside   bool          // the arms run side by side
 	Trial    string        // what is tried, in words
 	Since    time.Duration // in this stage
 	Of       time.Duration // that the stage takes; 0: not known
@@ -70,15 +73,16 @@ func (s *stop) Unwrap() error { return s.err }
 
 // experiment is one under way. One goroutine runs it; others fill its sides.
 type experiment struct {
-	o     Options
-	begin time.Time
-	arms  time.Time // when the slots began
-	slots []Slot
-	r     *report.Report
+	o        Options
+	begin    time.Time
+	arms     time.Time     // when the slots began
+	measured time.Duration // how long the slots ran
+	r        *report.Report
 
 	production, to, control *side
-	knobs                   *knobs
-	before                  []row // of production
+	tried                   []*side           // to, and the sides of Options.More
+	verdicts                []verdict.Verdict // once they are certain
+	before                  []row             // of production
 	joined                  float64
 	end                     context.CancelCauseFunc // of what runs beside
 	beside                  sync.WaitGroup
@@ -98,13 +102,16 @@ func Run(ctx context.Context, o Options) (*report.Report, error) {
 	if o.Tell == nil {
 		o.Tell = func(Progress) {}
 	}
-	e := &experiment{o: o, begin: time.Now(), ended: make(chan error, 2), strikes: map[string]int{}}
+	e := &experiment{o: o, begin: time.Now(), ended: make(chan error, 2+len(o.More)), strikes: map[string]int{}}
 	e.r = e.newReport()
 	// What runs beside outlasts ctx: who interrupts wants an orderly end.
 	inner, end := context.WithCancelCause(context.WithoutCancel(ctx))
 	e.end = end
 	defer e.beside.Wait()
 	defer end(nil)
+	for _, note := range o.Notes {
+		e.note("%s", note)
+	}
 	if err := e.check(ctx); err != nil {
 		return nil, err
 	}
@@ -156,21 +163,26 @@ func (e *experiment) note(format string, args ...any) {
 
 // sides are all of them, production first.
 func (e *experiment) sides() []*side {
-	out := []*side{e.production}
-	for _, s := range []*side{e.to, e.control} {
-		if s != nil {
-			out = append(out, s)
-		}
+	out := append([]*side{e.production}, e.tried...)
+	if e.control != nil {
+		out = append(out, e.control)
 	}
 	return out
 }
 
+// sideOfTrial is the shadow that runs a trial's settings.
+func (e *experiment) sideOfTrial(trial int) *side { return e.tried[min(trial, len(e.tried)-1)] }
+
 // shadows are what is driven.
 func (e *experiment) shadows() []*Shadow {
-	if e.o.Control == nil {
-		return []*Shadow{&e.o.To}
+	out := []*Shadow{&e.o.To}
+	for i := range e.o.More {
+		out = append(out, &e.o.More[i])
 	}
-	return []*Shadow{&e.o.To, e.o.Control}
+	if e.o.Control != nil {
+		out = append(out, e.o.Control)
+	}
+	return out
 }
 
 // trials are the settings of each treatment.
@@ -188,6 +200,9 @@ func (e *experiment) trials() [][]Setting {
 // work mirrors and takes turns. Its error is a *stop when something ended it.
 func (e *experiment) work(ctx, inner context.Context) error {
 	e.stage(report.Stretch{Phase: "join"})
+	if err := e.prepareShadows(ctx); err != nil {
+		return err
+	}
 	if err := e.mirror(inner); err != nil {
 		return err
 	}
@@ -202,38 +217,28 @@ func (e *experiment) work(ctx, inner context.Context) error {
 		return e.hold(ctx)
 	}
 	err := e.turns(ctx)
-	e.slots = cut(e.slots, time.Since(e.arms))
-	return err
-}
-
-// cut leaves the slots that have been, as far as they went.
-func cut(slots []Slot, end time.Duration) (out []Slot) {
-	for _, s := range slots {
-		if s.From < end {
-			s.To = min(s.To, end)
-			out = append(out, s)
-		}
+	if e.verdicts == nil {
+		e.measured = min(time.Since(e.arms), e.o.Plan.Total())
 	}
-	return out
+	return err
 }
 
 // restore puts the shadow back, whatever happened.
 func (e *experiment) restore(ctx context.Context) {
 	e.stage(report.Stretch{Phase: "restore"})
 	e.o.Tell(Progress{Stage: "restore"})
-	if e.knobs == nil {
-		return
-	}
-	back, err := e.knobs.back(ctx)
-	for _, b := range back {
-		k := report.Knob{Name: b.Name, Value: b.Value, Failed: b.Note}
-		if i := slices.IndexFunc(e.knobs.kept, func(k Kept) bool { return k.Name == b.Name }); i >= 0 {
-			k.Before = e.knobs.kept[i].Value
+	for _, s := range e.sides()[1:] {
+		back, err := s.knobs.back(ctx)
+		if err != nil {
+			e.note("%v", err)
 		}
-		e.r.Restored = append(e.r.Restored, k)
-	}
-	if err != nil {
-		e.note("%v", err)
+		if s != e.to {
+			continue
+		}
+		for _, b := range back {
+			i := slices.IndexFunc(s.knobs.kept, func(k Kept) bool { return k.Name == b.Name })
+			e.r.Restored = append(e.r.Restored, report.Knob{Name: b.Name, Before: s.knobs.kept[i].Value, Value: b.Value, Failed: b.Note})
+		}
 	}
 }
 

@@ -236,7 +236,7 @@ func TestWhatCannotBegin(t *testing.T) {
 	set := func(s ...Setting) func(*pair) { return func(p *pair) { p.o.Set = s } }
 	f("no such knob", set(Setting{"gc.percnet", "400"}), "no knob gc.percnet")
 	f("bad value", set(Setting{"gc.percent", "bad"}), "cannot set gc.percent to bad: gc.percent bad: want 1% to 100000%")
-	f("restart", set(Setting{"dedup.entries_max", "5"}), "takes effect only after a restart: start a second shadow")
+	f("restart", set(Setting{"dedup.entries_max", "5"}), "takes effect only after a restart: omit --to")
 	f("new connections", set(Setting{"conns.max", "5"}), "affects only new connections")
 	f("busy", func(p *pair) {
 		p.production.busy = &pushdapi.Error{Code: "busy", Message: "a tee to desk runs since 14:03", Status: 409}
@@ -304,7 +304,7 @@ func TestTheShadowThatLacksConnectionsIsNamed(t *testing.T) {
 		p := newPair(t)
 		control, d := newFakeNode("gw-old"), newFakeDriver()
 		control.conns, d.counts.Open = 0, 10
-		p.o.Control, p.o.Set = &Shadow{control, d}, nil
+		p.o.Control, p.o.Set = &Shadow{Node: control, Driver: d}, nil
 		r := p.run(t.Context())
 		if r.Stopped == nil || r.Stopped.Reason != StopShadow || !strings.Contains(r.Stopped.Detail, "gw-old:7401 (control) has only 10 of 50 mirrored connections") {
 			t.Errorf("stopped by %+v", r.Stopped)
@@ -407,7 +407,7 @@ func TestASecondShadow(t *testing.T) {
 		p := newPair(t)
 		control := newFakeNode("gw-old")
 		control.conns = 0
-		p.o.Control = &Shadow{control, newFakeDriver()}
+		p.o.Control = &Shadow{Node: control, Driver: newFakeDriver()}
 		p.o.Set = nil
 		p.o.Plan = NewPlan(2*time.Minute, 0, 0, 1, true, 1)
 		r := p.run(t.Context())
@@ -456,8 +456,8 @@ func TestNothingIsTried(t *testing.T) {
 			}
 		})
 	}
-	f(nil, "--control was given: A and B are identical")
-	f([]Setting{{"gc.percent", "200"}}, "the shadow already has gc.percent=200: A and B are identical")
+	f(nil, "--sweep was given: A and B are identical")
+	f([]Setting{{"gc.percent", "200"}}, "the control already has gc.percent=200: A and B are identical")
 }
 
 func TestWithoutARecorder(t *testing.T) {

@@ -21,7 +21,12 @@ func ofReadings() map[string]func(a, b *reading) amount {
 			return amount{b.own, b.conns}
 		},
 		verdict.QueueWait: func(a, b *reading) amount { return amount{b.queued * (b.at - a.at), b.delivered - a.delivered} },
-		verdict.Drops:     func(a, b *reading) amount { return amount{b.dropped - a.dropped, b.delivered - a.delivered} },
+		verdict.Drops: func(a, b *reading) amount {
+			dropped := b.dropped - a.dropped
+			return amount{dropped, dropped + b.delivered - a.delivered}
+		},
+		verdict.Connections: func(_, b *reading) amount { return amount{num: b.conns - b.polls} },
+		queuedSeries:        func(_, b *reading) amount { return amount{num: b.queued} },
 		verdict.GCPause: func(a, b *reading) amount {
 			if b.cycles == a.cycles {
 				return amount{num: math.NaN()} // nothing stood, which is not the same as for no time
@@ -78,23 +83,14 @@ func (a amount) ratio() float64 {
 	return a.num / a.den
 }
 
-// labelled gives the seconds within the slots of a trial their arm. Slots count
-// from begin.
-func labelled(in []timed, slots []Slot, begin float64, trial int, arm func(Slot) verdict.Arm) (out []verdict.Point) {
-	i := 0
-	for _, t := range in {
-		at := t.at - begin
-		for i < len(slots) && at > slots[i].To.Seconds() {
-			i++
-		}
-		if i == len(slots) {
-			break
-		}
-		s := slots[i]
-		if at <= s.From.Seconds() || s.Phase == verdict.PhaseAB && s.Trial != trial {
-			continue
-		}
-		out = append(out, verdict.Point{At: at, Phase: s.Phase, Arm: arm(s), Num: t.num, Den: t.den})
+// queuedSeries names the number of queued messages, which is no metric of the verdict.
+const queuedSeries = "queued"
+
+// points is a metric on one side, in seconds since begin.
+func (s *side) points(metric string, begin float64) (out []verdict.Point) {
+	readings, rows := s.all()
+	for _, t := range amounts(metric, readings, rows) {
+		out = append(out, verdict.Point{At: t.at - begin, Num: t.num, Den: t.den})
 	}
 	return out
 }

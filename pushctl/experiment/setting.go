@@ -1,6 +1,7 @@
 package experiment
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -64,60 +65,97 @@ const (
 	whyBack = "tee experiment is over"
 )
 
-// knobs are those of one shadow during an experiment: what they were, and
-// what is tried. Not safe for concurrent use.
-type knobs struct {
-	node    Node
-	journal *Journal
-	kept    []Kept
+// ChangesQueues reports whether a setting changes how the queues of slow clients fill.
+func ChangesQueues(settings []Setting) bool {
+	return slices.ContainsFunc(settings, func(s Setting) bool {
+		return strings.HasPrefix(s.Name, "queue.") || strings.HasSuffix(s.Name, ".queue_bytes_max") ||
+			s.Name == "slow.wait_max" || s.Name == "memory.message_bytes_max"
+	})
 }
 
-// look reads what the settings' knobs are and has the node check each value,
-// without changing anything; same tells that they are all so already. Knobs that do not act at once are refused: with
-// them a second shadow is compared.
-func (k *knobs) look(ctx context.Context, all []Setting) (same bool, err error) {
+// knobs manages the knobs of one shadow during an experiment. It is not safe for concurrent use.
+type knobs struct {
+	node    Node
+	journal *Journal // nil for a temporary shadow
+	kept    []Kept   // the original values of all knobs that are changed
+
+	production map[string]pushdapi.Knob
+	copies     []Setting // of production's values
+	control    []Setting // the value in arm A of each knob that is tried
+}
+
+// look has the node check the settings, without changing anything. same reports whether arm A has them already.
+// atStart says that they are set before the first connection opens.
+func (k *knobs) look(ctx context.Context, all []Setting, atStart bool) (same bool, err error) {
 	same = true
 	for _, s := range all {
-		knob, err := k.node.Knob(ctx, s.Name)
+		current, err := k.node.Knob(ctx, s.Name)
 		if err != nil {
-			return false, fmt.Errorf("knob %s of %s: %w", s.Name, k.node.Addr(), err)
+			return false, fmt.Errorf("knob %s: %w", s.Name, err)
 		}
 		switch {
-		case knob.Acts == "restart":
-			return false, fmt.Errorf("%s takes effect only after a restart: start a second shadow with the new value, then compare the two with --to NEW --control OLD", s.Name)
-		case knob.Acts != "live":
-			return false, fmt.Errorf("a change to %s affects only %s, but mirrored connections stay open: set the knob on a second shadow, then compare the two with --to NEW --control OLD", s.Name, knob.Acts)
+		case current.Acts == actsAtRestart && k.journal == nil && atStart: // see StartKnobs
+			same = same && current.Value == k.production[s.Name].Value
+			continue
+		case current.Acts == actsAtRestart:
+			return false, fmt.Errorf("%s takes effect only after a restart: omit --to and --aa, so that pushctl starts a shadow with the new value", s.Name)
+		case current.Acts != "live" && !atStart:
+			return false, fmt.Errorf("a change to %s affects only %s, but mirrored connections stay open: omit --to and --aa, so that pushctl starts a shadow with the new value", s.Name, current.Acts)
 		}
 		change, err := k.node.SetKnob(ctx, s.Name, pushdapi.KnobSet{Value: s.Value, DryRun: true})
 		if err != nil {
 			return false, fmt.Errorf("cannot set %s to %s: %w", s.Name, s.Value, err)
 		}
-		same = same && change.New == knob.Value
-		i := slices.IndexFunc(k.kept, func(o Kept) bool { return o.Name == s.Name })
-		if i < 0 {
-			i = len(k.kept)
-			k.kept = append(k.kept, Kept{Name: s.Name, Value: knob.Value, Source: knob.Source})
+		k.keep(current, change.New)
+		if valueOf(k.control, s.Name) == "" {
+			k.control = append(k.control, Setting{s.Name, cmp.Or(valueOf(k.copies, s.Name), current.Value)})
 		}
-		k.kept[i].Tried = append(k.kept[i].Tried, change.New)
+		same = same && change.New == valueOf(k.control, s.Name)
 	}
 	return same, nil
 }
 
-// begin writes the journal, before the first change. It is there without one
-// too: who asks what runs on this machine looks at journals.
-func (k *knobs) begin() error { return k.journal.Write(k.kept) }
-
-// set makes the knobs be what they were, with the settings on top. Each call
-// sets every knob that takes part, also to what it is: the act itself must not
-// tell the arms apart.
-func (k *knobs) set(ctx context.Context, s []Setting) error {
-	for _, kept := range k.kept {
-		value := kept.Value
-		if i := slices.IndexFunc(s, func(o Setting) bool { return o.Name == kept.Name }); i >= 0 {
-			value = s[i].Value
+// valueOf returns "" if the knob is not among the settings.
+func valueOf(settings []Setting, name string) string {
+	for _, s := range settings {
+		if s.Name == name {
+			return s.Value
 		}
-		if _, err := k.node.SetKnob(ctx, kept.Name, pushdapi.KnobSet{Value: value, Why: whyTry}); err != nil {
-			return fmt.Errorf("set %s to %s on %s: %w", kept.Name, value, k.node.Addr(), err)
+	}
+	return ""
+}
+
+// keep records a knob's original value, and a value that the experiment will set.
+func (k *knobs) keep(original *pushdapi.Knob, value string) {
+	i := slices.IndexFunc(k.kept, func(kept Kept) bool { return kept.Name == original.Name })
+	if i < 0 {
+		i = len(k.kept)
+		k.kept = append(k.kept, Kept{Name: original.Name, Value: original.Value, Source: original.Source})
+	}
+	k.kept[i].Tried = append(k.kept[i].Tried, value)
+}
+
+// was is a tried knob's value in arm A.
+func (k *knobs) was(name string) string {
+	return cmp.Or(valueOf(k.control, name), k.production[name].Value)
+}
+
+// begin writes the journal before the first change. It also does so without changes, because the journals are the
+// list of this machine's experiments.
+func (k *knobs) begin() error {
+	if k.journal == nil {
+		return nil
+	}
+	return k.journal.Write(k.kept)
+}
+
+// set gives the tried knobs the values of arm A, with the settings on top. It also sets knobs that do not change,
+// so that switching costs the same in both arms.
+func (k *knobs) set(ctx context.Context, settings []Setting) error {
+	for _, s := range k.control {
+		value := cmp.Or(valueOf(settings, s.Name), s.Value)
+		if _, err := k.node.SetKnob(ctx, s.Name, pushdapi.KnobSet{Value: value, Why: whyTry}); err != nil {
+			return fmt.Errorf("set %s to %s on %s: %w", s.Name, value, k.node.Addr(), err)
 		}
 	}
 	return nil
@@ -137,10 +175,14 @@ const backWithin = 10 * time.Second
 // back puts the knobs back to what they were and forgets the journal. It goes
 // on when ctx has ended.
 func (k *knobs) back(ctx context.Context) ([]Restored, error) {
+	if k.journal == nil {
+		return nil, nil
+	}
 	ctx, stop := context.WithTimeout(context.WithoutCancel(ctx), backWithin)
 	defer stop()
 	out, err := putBack(ctx, k.node, k.kept)
 	if err != nil {
+		err = errors.Join(err, k.journal.abandon())
 		return out, fmt.Errorf("cannot restore the shadow's settings: %w; run pushctl tee stop when the shadow is reachable again", err)
 	}
 	return out, k.journal.Remove()

@@ -20,6 +20,7 @@ const (
 // side is one node of an experiment: what it said of each second.
 type side struct {
 	node  Node
+	knobs *knobs    // nil for production
 	begin time.Time // what at of readings and rows counts from
 
 	mu       sync.Mutex
@@ -165,7 +166,7 @@ func (s *side) lately(since float64) []row {
 	return s.rows[i:len(s.rows):len(s.rows)]
 }
 
-// all returns what was gathered, when nobody follows any more.
+// all returns what was gathered so far.
 func (s *side) all() ([]reading, []row) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

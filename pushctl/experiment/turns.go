@@ -3,6 +3,7 @@ package experiment
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
@@ -28,19 +29,14 @@ func (e *experiment) hold(ctx context.Context) error {
 	}
 }
 
-// turns goes through the slots.
+// turns goes through the slots, until they end or the verdict is certain.
 func (e *experiment) turns(ctx context.Context) error {
-	e.slots = e.o.Plan.Slots()
 	e.arms = time.Now()
 	tick := time.NewTicker(lookEvery)
 	defer tick.Stop()
-	trials := e.trials()
-	for _, s := range e.slots {
-		var set []Setting
-		if s.Phase == verdict.PhaseAB && s.Arm == verdict.Treatment {
-			set = trials[s.Trial]
-		}
-		if err := e.switchTo(ctx, tick.C, s, set); err != nil {
+	var nextJudgement time.Duration
+	for _, s := range e.o.Plan.Slots() {
+		if err := e.switchTo(ctx, tick.C, s); err != nil {
 			return err
 		}
 		for time.Since(e.arms) < s.To {
@@ -48,6 +44,33 @@ func (e *experiment) turns(ctx context.Context) error {
 				return err
 			}
 			e.tellSlot(s)
+			since := time.Since(e.arms)
+			if s.Phase != verdict.PhaseAB || since < nextJudgement {
+				continue
+			}
+			nextJudgement = since + max(e.o.Plan.Window-lookEvery/2, since/50) // the cost of a judgement grows with the time
+			verdicts := e.judge(since)
+			if !slices.ContainsFunc(verdicts, func(v verdict.Verdict) bool { return !v.Certain }) {
+				e.verdicts, e.measured = verdicts, since
+				return nil
+			}
+		}
+	}
+	return nil
+}
+
+// apply gives the shadows the knob values of a slot.
+func (e *experiment) apply(ctx context.Context, s Slot) error {
+	trials := e.trials()
+	if s.Arm == verdict.Control || s.Phase == verdict.PhaseAA {
+		trials = make([][]Setting, len(trials))
+	}
+	if !e.o.Plan.Beside {
+		return e.to.knobs.set(ctx, trials[s.Trial])
+	}
+	for i, shadow := range e.tried {
+		if err := shadow.knobs.set(ctx, trials[i]); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -55,10 +78,10 @@ func (e *experiment) turns(ctx context.Context) error {
 
 // switchTo begins a slot. A shadow that does not answer is asked again, until
 // it counts as dead; what goes by meanwhile is no part of the slot.
-func (e *experiment) switchTo(ctx context.Context, tick <-chan time.Time, s Slot, set []Setting) error {
+func (e *experiment) switchTo(ctx context.Context, tick <-chan time.Time, s Slot) error {
 	from := e.now()
 	for {
-		err := e.knobs.set(ctx, set)
+		err := e.apply(ctx, s)
 		if err == nil {
 			break
 		}
@@ -99,7 +122,7 @@ func (e *experiment) tellSlot(s Slot) {
 // tell says how far things are.
 func (e *experiment) tell(stage string, arm verdict.Arm, trial string, since, of, left time.Duration) {
 	c := e.o.To.Counts()
-	p := Progress{Stage: stage, Arm: arm, Trial: trial, Since: since, Of: of, Left: max(left, 0),
+	p := Progress{Stage: stage, Arm: arm, Beside: e.o.Plan.Beside && stage == "ab", Trial: trial, Since: since, Of: of, Left: max(left, 0),
 		Open: c.Open, Sampled: e.tapConns(), Torn: c.Torn, Late: c.LateP99}
 	p.Read, p.Dropped = drive.Sum(c.Read), c.LeftOut()
 	if s := e.production.state().last; s != nil {

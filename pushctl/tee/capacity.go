@@ -1,7 +1,6 @@
 package tee
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -14,6 +13,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/quantity"
 	"github.com/pushfleet/pushfleet/internal/teewire"
 	"github.com/pushfleet/pushfleet/pushctl/app"
+	"github.com/pushfleet/pushfleet/pushctl/experiment"
 	"github.com/pushfleet/pushfleet/pushctl/experiment/capacity"
 	"github.com/pushfleet/pushfleet/pushctl/experiment/drive"
 )
@@ -28,7 +28,7 @@ func teeCapacityCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "capacity", Usage: "find out how much more traffic a node can take",
 		UsageText: "pushctl tee capacity --from ADDR --to ADDR [--goal CONDITION]\npushctl tee capacity RECORDING --to ADDR [--goal CONDITION]",
-		Description: `This command multiplies live or recorded traffic on a shadow (test) node. It doubles the load until the goal is missed, and then narrows the limit down to 10%, or to one copy of the sample. It reports the headroom, the resource that ran out, and the findings of the lock, GC and CPU probes. A load of 1x is the whole traffic of the mirrored node, whatever the sample is.
+		Description: `This command multiplies live or recorded traffic on a shadow (test) node. It doubles the load until the goal is missed, and then narrows the limit down to 10%, or to one copy of the sample. It reports the headroom, the resource that ran out, and the findings of the lock, GC and CPU probes. A load of 1x is the whole traffic of the mirrored node, whatever the sample is. With live traffic, the shadow runs with the knobs of the mirrored node.
 
 A goal can use latency.p50, latency.p99, latency.p999 and drops. Unless it names drops, it includes "drops < 0.1%". A step also fails if the memory is 98% full, or if over 1% of the connections fail. The shadow may be killed for lack of memory, so keep it off production machines.
 
@@ -47,7 +47,7 @@ The exit status is 0 if the shadow holds at least 1x, and 1 if it does not or th
 			&cli.StringFlag{Name: "report", Usage: "write the plots to `FILE`, which ends in .html or .png; \"none\" writes no file", Value: "capacity.html"},
 			allowFlag("cpu, p99 or drops (of the production node)")),
 		Action: e.Here(0, 1, func(o *app.Options, c *cli.Context) error {
-			return teeCapacity(&teeing{o, c, map[string]*pushdapi.Version{}})
+			return teeCapacity(&teeing{Options: o, c: c, versions: map[string]*pushdapi.Version{}})
 		}),
 	}
 }
@@ -70,13 +70,11 @@ func teeCapacity(t *teeing) error {
 	if err != nil {
 		return err
 	}
-	notes := knobNotes(t.c.Context, source.node, o.Shadow)
 	r, err := capacity.Run(t.c.Context, o)
 	if err != nil {
 		return t.hint(err)
 	}
 	r.Source, r.Shadow, r.Recorded = source.name, shadow, source.node == nil
-	r.Notes = append(notes, r.Notes...)
 	err = t.Print(app.One(r, func() []string { return r.Lines(t.Style) }))
 	if err != nil {
 		return err
@@ -170,16 +168,25 @@ func (t *teeing) capacitySource(step time.Duration) (s trafficSource, err error)
 	if err != nil {
 		return s, err
 	}
-	if !t.c.IsSet("sample") {
-		stats, err := s.node.Stats(t.c.Context)
-		if err != nil {
-			return s, fmt.Errorf("count the connections of %s: %w", s.name, err)
-		}
-		o.Query.Sample = max(o.Query.Sample, sampleFor(stats.Connections.Total))
+	if err := t.widenSample(&o, s.node); err != nil {
+		return s, err
 	}
 	o.Production = s.node
 	s.traffic = capacity.Live{Options: o}
 	return s, nil
+}
+
+// widenSample raises the default sample of a small node.
+func (t *teeing) widenSample(o *experiment.Options, from *pushdapi.Client) error {
+	if t.c.IsSet("sample") {
+		return nil
+	}
+	stats, err := from.Stats(t.c.Context)
+	if err != nil {
+		return fmt.Errorf("count the connections of %s: %w", from.Addr(), err)
+	}
+	o.Query.Sample = max(o.Query.Sample, sampleFor(stats.Connections.Total))
+	return nil
 }
 
 // sampleFor returns the percentage of a node's connections that is enough to represent it.
@@ -224,7 +231,7 @@ func (t *teeing) capacityShadow(o *capacity.Options, production *pushdapi.Client
 	if refusal, ok := errors.AsType[*pushdapi.Error](err); ok && refusal.Status == 404 {
 		return "", fmt.Errorf("%s does not report its CPU and memory limits: upgrade the shadow to release 0.4.0 or later", name)
 	}
-	place := t.versions[t.c.String("to")].Place
+	place := t.versions[node.Addr()].Place
 	o.Shadow = node
 	o.SameHost = place != nil && place.SameHost(pushdapi.Here())
 	o.Driver = func(copies int) (*drive.Driver, error) {
@@ -233,29 +240,4 @@ func (t *teeing) capacityShadow(o *capacity.Options, production *pushdapi.Client
 	}
 	o.Probe = !t.c.Bool("no-probe")
 	return name, err
-}
-
-// knobNotes names the knobs that were changed in production and differ on the shadow. production may be nil.
-func knobNotes(ctx context.Context, production, shadow *pushdapi.Client) []string {
-	if production == nil {
-		return nil
-	}
-	want, wantErr := production.Knobs(ctx)
-	have, haveErr := shadow.Knobs(ctx)
-	if err := errors.Join(wantErr, haveErr); err != nil {
-		return []string{"cannot compare the knobs of the two nodes: " + app.Cause(err)}
-	}
-	var differing []string
-	for _, w := range want {
-		if w.Value == w.Default || w.Name == "groups.open" || strings.HasPrefix(w.Name, "tap.") { // mirroring needs these to differ
-			continue
-		}
-		if slices.ContainsFunc(have, func(h pushdapi.Knob) bool { return h.Name == w.Name && h.Value != w.Value }) {
-			differing = append(differing, w.Name+"="+w.Value)
-		}
-	}
-	if differing == nil {
-		return nil
-	}
-	return []string{"the shadow lacks these settings of the production node: " + strings.Join(differing, ", ")}
 }

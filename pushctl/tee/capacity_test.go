@@ -49,15 +49,15 @@ func TestCapacityExitStatus(t *testing.T) {
 	f(6, capacity.LimitNone, "interrupted", app.ExitPartial)
 }
 
-// The limit is a number of connections, so the result does not depend on the speed of the machine.
+// The limit is production's conns.max, so the result does not depend on the speed of the machine.
 func TestCapacityOfALiveNode(t *testing.T) {
 	production := testnode.Start(t, func(c *testnode.Config) {
-		c.Knobs = map[string]string{"websocket.deflate": "on", "drain.window": "0s"}
+		c.Knobs = map[string]string{"conns.max": "3", "dedup.entries_max": "4096", "websocket.deflate": "on", "drain.window": "0s"}
 	})
 	shadow := testnode.Start(t, func(c *testnode.Config) {
 		c.NodeName, c.Shadow = "lab", true
 		c.Loops = 1 // so that the last copy is the one that is refused
-		c.Knobs = map[string]string{"conns.max": "3", "drain.window": "0s"}
+		c.Knobs = map[string]string{"drain.window": "0s"}
 	})
 	client, err := http.Get("http://" + production.Client() + "/connect?user=ann")
 	if err != nil {
@@ -82,7 +82,7 @@ func TestCapacityOfALiveNode(t *testing.T) {
 	if err != nil || code != app.ExitFine || r.Holds != 3 || r.Misses != 4 || r.Limit != capacity.LimitConnections {
 		t.Fatalf("exit %d, %v:\n%s%s", code, err, out, errs)
 	}
-	if notes := strings.Join(r.Notes, "\n"); !strings.Contains(notes, "websocket.deflate=on") || !strings.Contains(notes, "--redact off") {
+	if notes := strings.Join(r.Notes, "\n"); len(r.Differing) != 1 || !strings.Contains(notes, "dedup.entries_max is 131072 instead of 4096") || !strings.Contains(notes, "--redact off") {
 		t.Errorf("want notes on the differing knob and on redacted payloads, got:\n%s", notes)
 	}
 	page, _ := os.ReadFile(plot)

@@ -22,36 +22,33 @@ import (
 	"github.com/urfave/cli/v2"
 )
 
-// teeFor is how long an experiment lasts if nobody says, for each thing that is
-// tried.
+// teeFor is the default time limit of an experiment.
 const teeFor = 10 * time.Minute
 
 func teeRunCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "run", Usage: "run an A/B experiment on a shadow (test) node",
-		UsageText: "pushctl tee run --from ADDR --to ADDR --set KNOB=VALUE [--for TIME]\npushctl tee run --from ADDR --to ADDR --sweep KNOB=VALUE,VALUE\npushctl tee run --from ADDR --to NEW --control OLD",
-		Description: `A shadow node is a test node that receives a copy of live traffic. The shadow node first runs with unchanged settings (the A/A phase) to measure the normal variation on these machines. Then the new settings (B) and the original settings (A) alternate in random order. Settings are changed only on the shadow node, and are restored at the end or after Ctrl-C. If pushctl is killed, the settings are restored when you run "pushctl tee stop" or start the next experiment.
+		Name: "run", Usage: "try a setting on mirrored traffic, and get a verdict",
+		UsageText: "pushctl tee run --from ADDR --set KNOB=VALUE [--to ADDR]\npushctl tee run --from ADDR --sweep KNOB=VALUE,VALUE\npushctl tee run --from ADDR --to NEW --control OLD",
+		Description: `This command starts two temporary shadows (test nodes) on this machine with the production node's knobs, changes the setting on one of them, and sends both the same mirrored traffic. It stops when the verdict is certain, usually after a minute, and prints the command that rolls the change out. At most 1 in 100 experiments reports a difference that does not exist. Without --sample, it mirrors 5 % of the users, or about 200 connections if that is more.
 
-With --control, a second shadow node with unchanged settings gets the same traffic at the same time. Use this to compare two builds on machines of the same kind.
+With --to, it uses your own shadow, which alternates between the old and the new value. Queues carry over between such windows, so a queue setting is compared with a temporary control instead. With --to and --control, two shadows of yours run side by side, for example with different builds. Your shadows get their knobs back at the end. If pushctl is killed, run "pushctl tee stop" to restore them.
 
-The experiment stops early if the production node performs clearly and persistently worse than before. That is the case if its p99 latency rises by 5 %, or its dropped messages rise by 0.1 %. It is also the case if its CPU time per message rises by 3 % and its total CPU use rises by 3 % of a core. The experiment also stops if a node dies, if this machine cannot keep up, or if the --stop-if condition is true.
+The experiment stops early if production clearly and persistently degrades: if its p99 latency rises by 5 %, its dropped messages by 0.1 %, or its CPU time per message by 3 % and by 3 % of a core in total. It also stops if a node dies, if this machine cannot keep up, or if the --stop-if condition is true. That condition can use the metrics of "pushctl knob set --help", the same metrics with the prefix "shadow.", and "cpu.rise", "p99.rise", "drops.share", "tap.cpu" and "tap.torn".
 
-The --stop-if condition can use the metrics listed in "pushctl knob set --help". To refer to a metric of the shadow node, add the prefix "shadow." to its name. The condition can also use "cpu.rise", "p99.rise", "drops.share", "tap.cpu" and "tap.torn".
+The exit status is 0 if nothing got worse, and 3 if the result is inconclusive. It is 1 if something got worse, also in a trade-off, or if the experiment had to stop.
 
-The exit status is 0 if nothing got worse, 1 if something got worse or the experiment had to stop, and 3 if the result is inconclusive.
-
-  pushctl tee run --from gw-1 --to gw-9 --sample 5% --set gc.percent=400
-  pushctl tee run --from gw-1 --to gw-9 --sweep queue.messages_max=64,256,1024
+  pushctl tee run --from gw-1 --set gc.percent=400
+  pushctl tee run --from gw-1 --sweep queue.messages_max=64,256,4096
   pushctl tee run --from gw-1 --to gw-new --control gw-old --amplify 3
-  pushctl tee run --from gw-1 --to gw-9 --stop-if 'cpu.10s > 90%'`,
+  pushctl tee run --from gw-1 --to lab-1 --stop-if 'cpu.10s > 90%'`,
 		Flags: app.Flags(mirrorFlags(), shadowFlags(),
 			&cli.StringSliceFlag{Name: "set", Usage: "try `KNOB=VALUE` on the shadow node; repeat the flag to try several settings together"},
 			&cli.StringFlag{Name: "sweep", Usage: "try several values of one setting in turn, given as `KNOB=VALUE,VALUE,…`"},
 			&cli.StringFlag{Name: "control", Usage: "compare with a second shadow node at `ADDR`, which gets the same traffic"},
 			&cli.StringFlag{Name: "control-clients", Usage: "connect clients to the second shadow node at `ADDR`"},
-			&cli.GenericFlag{Name: "for", Usage: "run for `TIME` in total (default: 10m, or 10m per value with --sweep)", Value: new(app.Span)},
-			&cli.GenericFlag{Name: "aa", Usage: "spend `TIME` on the initial phase with unchanged settings (default: a fifth of the total time)", Value: new(app.Span)},
-			&cli.GenericFlag{Name: "window", Usage: "switch between A and B every `TIME` (default: 10s)", Value: new(app.Span)},
+			&cli.GenericFlag{Name: "for", Usage: "run for at most `TIME` (default: 10m, or 10m per value with --sweep and --to)", Value: new(app.Span)},
+			&cli.GenericFlag{Name: "aa", Usage: "spend `TIME` on the initial phase with unchanged settings (default: a fifth of the time if one shadow alternates, otherwise none)", Value: new(app.Span)},
+			&cli.GenericFlag{Name: "window", Usage: "compare A and B in windows of `TIME` (default: 10s if one shadow alternates, otherwise 2s)", Value: new(app.Span)},
 			&cli.StringSliceFlag{Name: "stop-if", Usage: "stop when `EXPR` is true, such as 'drops.10s > 5/s'; repeatable"},
 			allowFlag("cpu, p99, drops or driver (this machine is too slow)"),
 			&cli.Uint64Flag{Name: "seed", Usage: "use `N` as the seed for the order of A and B", Value: 1},
@@ -71,12 +68,7 @@ func teeRun(t *teeing) error {
 	if err != nil {
 		return err
 	}
-	unused, err := t.sides(&o)
-	if err != nil {
-		return err
-	}
-	defer unused()
-	r, err := t.run(o)
+	r, err := t.runOnShadows(o)
 	if err != nil {
 		return err
 	}
@@ -86,6 +78,40 @@ func teeRun(t *teeing) error {
 		t.identify(side)
 	}
 	return t.finish(r, name)
+}
+
+// runOnShadows runs the experiment on the named shadows, and on temporary shadows where those are missing.
+func (t *teeing) runOnShadows(o experiment.Options) (*tee.Report, error) {
+	from, err := t.node("from", "no production node given")
+	if err != nil {
+		return nil, err
+	}
+	o.Production = from
+	err = t.widenSample(&o, from)
+	if err == nil && t.c.String("to") != "" {
+		err = t.addNamedShadows(&o, from)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if !o.Plan.Beside || o.Control != nil {
+		return t.run(o)
+	}
+	group, err := t.startShadows(&o, from)
+	if err != nil {
+		return nil, err
+	}
+	defer group.Close()
+	r, err := t.run(o)
+	failure := group.Err()
+	switch {
+	case failure == nil:
+	case err != nil:
+		err = failure
+	case r.Stopped != nil:
+		r.Stopped.Detail = failure.Error()
+	}
+	return r, err
 }
 
 // experiment is what the flags ask for, without its nodes.
@@ -123,15 +149,20 @@ func (t *teeing) experiment() (experiment.Options, error) {
 		}
 		o.StopIf = append(o.StopIf, x)
 	}
-	tries, beside := max(len(o.Sweep), 1), c.String("control") != ""
-	aa := t.span("aa", 0)
-	if beside && len(o.Set) == 0 {
-		if aa > 0 {
-			return o, app.Usagef("--aa does not apply when two different shadows are compared, because there is no A/A phase: remove --aa, or test a knob with --set")
+	for _, flag := range []string{"control", "control-clients", "clients", "secret-file", "audience", "issuer"} {
+		if c.String(flag) != "" && c.String("to") == "" {
+			return o, app.Usagef("--%s applies only to your own shadows: add --to ADDR, or remove it", flag)
 		}
-		aa = -1
 	}
-	o.Mirror, o.Plan = false, experiment.NewPlan(t.span("for", teeFor*time.Duration(tries)), aa, t.span("window", 0), tries, beside, c.Uint64("seed"))
+	if c.String("control") != "" && len(o.Set) == 0 && c.IsSet("aa") {
+		return o, app.Usagef("--aa does not apply when two different shadows are compared, because there is no A/A phase: remove --aa, or test a knob with --set")
+	}
+	beside := c.String("to") == "" || c.String("control") != "" || t.needsTemporaryControl(&o)
+	tries := max(len(o.Sweep), 1)
+	if beside {
+		tries = 1 // all values run at once
+	}
+	o.Mirror, o.Plan = false, experiment.NewPlan(t.span("for", teeFor*time.Duration(tries)), t.span("aa", 0), t.span("window", 0), tries, beside, c.Uint64("seed"))
 	if err := o.Plan.Check(); err != nil {
 		return o, app.Misuse(err)
 	}
@@ -194,7 +225,11 @@ func (t *teeing) finish(r *tee.Report, name string) error {
 			fmt.Fprintf(t.Err, "pushctl: the report could not be written: %v\n", err)
 		}
 	}
-	if err := printTee(t.Options, r, name); err != nil {
+	shown := *r
+	if t.ForPeople() {
+		shown.Notes = nil // they were printed as they came
+	}
+	if err := printTee(t.Options, &shown, name); err != nil {
 		return err
 	}
 	return teeResult(r)
@@ -307,7 +342,10 @@ func printTee(o *app.Options, r *tee.Report, name string) error {
 		return err
 	}
 	if name != "" {
-		fmt.Fprintf(o.Out, "report %s\n", name)
+		fmt.Fprintf(o.Out, "Report: %s\n", name)
+	}
+	if r.Rollout != "" { // on one line, so that it can be copied
+		fmt.Fprintf(o.Out, "Roll out: %s\n", table.Safe(r.Rollout))
 	}
 	return nil
 }

@@ -132,13 +132,16 @@ func progressLine(p *experiment.Progress) string {
 		return ""
 	}
 	parts := []string{head + "   " + teeBarOf(p) + teeTime(p.Since)}
-	if p.Of > 0 {
+	switch {
+	case p.Beside:
+		parts[0] += " of at most " + teeTime(p.Of)
+	case p.Of > 0:
 		parts[0] += " of " + teeTime(p.Of)
 	}
-	if p.Left > 0 && p.Stage != "mirror" {
+	if p.Left > 0 && p.Stage != "mirror" && !p.Beside {
 		parts = append(parts, teeTime(p.Left)+" left")
 	}
-	if p.Stage == "ab" {
+	if p.Stage == "ab" && !p.Beside {
 		parts = append(parts, armText(p))
 	}
 	parts = append(parts, units.Count(p.Open)+" conns")

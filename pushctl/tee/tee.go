@@ -22,7 +22,7 @@ func Tee(e *app.Env) *cli.Command {
 		UsageText: "pushctl tee run|capacity|start|stop|status|record|replay|inspect|report",
 		Description: `A tee is a traffic mirror. It selects a share of a production node's users and copies everything that their connections send and receive to a shadow node. A shadow node is a test node without real clients, set up with "pushctl invite --shadow" or started with "pushd --shadow". The production node never waits for the shadow node.
 
-  pushctl tee run --from gw-1 --to gw-shadow --sample 5% --set gc.percent=400
+  pushctl tee run --from gw-1 --set queue.messages_max=64
   pushctl tee capacity --from gw-1 --to gw-shadow
   pushctl tee status
   pushctl tee stop`,
@@ -76,6 +76,10 @@ func typedTee(t *app.Typing) (out []app.Candidate) {
 		return app.PlainWords(experiment.StopNames())
 	case "set", "sweep": // what can be tried on the shadow that the line names
 		to := t.Given("to")
+		named := len(to) > 0
+		if !named { // temporary shadows have the knobs of production
+			to = t.Given("from")
+		}
 		if len(to) == 0 {
 			return nil
 		}
@@ -84,7 +88,7 @@ func typedTee(t *app.Typing) (out []app.Candidate) {
 			return nil
 		}
 		for _, k := range ks {
-			if k.Acts == "live" {
+			if k.Acts == "live" || !named {
 				out = append(out, app.Candidate{Word: k.Name + "=", Text: k.Help})
 			}
 		}
@@ -111,11 +115,14 @@ func teeStart(t *teeing) error {
 	if err != nil {
 		return err
 	}
-	unused, err := t.sides(&o)
+	from, err := t.node("from", "no production node given")
 	if err != nil {
 		return err
 	}
-	defer unused()
+	o.Production = from
+	if err := t.addNamedShadows(&o, from); err != nil {
+		return err
+	}
 	r, err := t.run(o)
 	if err != nil {
 		return err

@@ -30,11 +30,24 @@ type teeing struct {
 	*app.Options
 	c        *cli.Context
 	versions map[string]*pushdapi.Version // by address
+	drivers  []*drive.Driver              // that close releases
+	notes    []string                     // for the report
 }
 
 // onTee is the action of a command that names its nodes itself.
 func onTee(e *app.Env, args int, f func(*teeing) error) cli.ActionFunc {
-	return e.Here(args, args, func(o *app.Options, c *cli.Context) error { return f(&teeing{o, c, map[string]*pushdapi.Version{}}) })
+	return e.Here(args, args, func(o *app.Options, c *cli.Context) error {
+		t := &teeing{Options: o, c: c, versions: map[string]*pushdapi.Version{}}
+		defer t.close()
+		return f(t)
+	})
+}
+
+// close releases the drivers that were not run.
+func (t *teeing) close() {
+	for _, d := range t.drivers {
+		_ = d.Close()
+	}
 }
 
 // node is the client of the node that a flag names.
@@ -60,7 +73,7 @@ func (t *teeing) named(flag, what string) (n *pushdapi.Client, name string, err 
 		s := app.Silence("--"+flag+" "+addr, err)
 		return nil, "", app.Advise(s, strings.ReplaceAll(app.Next(s), "pushctl --node", "pushctl "+app.Short(t.c.Command)+" --"+flag))
 	}
-	t.versions[addr] = v
+	t.versions[n.Addr()] = v
 	return n, v.Node, nil
 }
 
@@ -116,10 +129,10 @@ func (t *teeing) shadow(flag, clients string, production *pushdapi.Client, o dri
 		}
 	}
 	if o.Amplify == 0 {
-		o.Amplify = t.c.Int("amplify")
-		if o.Amplify < 1 || o.Amplify > amplifyMax {
-			return experiment.Shadow{}, nil, app.Usagef("--amplify %d: expected 1 to %d", o.Amplify, amplifyMax)
-		}
+		o.Amplify, err = t.amplify()
+	}
+	if err != nil {
+		return experiment.Shadow{}, nil, err
 	}
 	if o.Token, err = t.tokens(n); err != nil {
 		return experiment.Shadow{}, nil, err
@@ -138,6 +151,14 @@ func (t *teeing) shadow(flag, clients string, production *pushdapi.Client, o dri
 // amplifyMax bounds --amplify.
 const amplifyMax = 1000
 
+func (t *teeing) amplify() (int, error) {
+	n := t.c.Int("amplify")
+	if n < 1 || n > amplifyMax {
+		return 0, app.Usagef("--amplify %d: expected 1 to %d", n, amplifyMax)
+	}
+	return n, nil
+}
+
 // span is the value of a flag that is a time, def if it is not given.
 func (t *teeing) span(flag string, def time.Duration) time.Duration {
 	if s, ok := t.c.Generic(flag).(*app.Span); ok && s.D > 0 {
@@ -146,41 +167,28 @@ func (t *teeing) span(flag string, def time.Duration) time.Duration {
 	return def
 }
 
-// sides reaches the nodes of a tee and prepares to drive its shadows. What it
-// returns gives up drivers that were not run.
-func (t *teeing) sides(o *experiment.Options) (unused func(), err error) {
-	var ready []*drive.Driver
-	unused = func() {
-		for _, d := range ready {
-			_ = d.Close() // of a driver that has run nothing is left
-		}
-	}
-	from, err := t.node("from", "no production node given")
-	if err != nil {
-		return unused, err
-	}
-	o.Production = from
+// addNamedShadows adds the shadows of --to and --control to o.
+func (t *teeing) addNamedShadows(o *experiment.Options, from *pushdapi.Client) error {
 	to, d, err := t.shadow("to", "clients", from, drive.Options{})
 	if err != nil {
-		return unused, err
+		return err
 	}
-	o.To, ready = to, append(ready, d)
+	o.To, t.drivers = to, append(t.drivers, d)
 	if t.c.String("control") == "" {
-		return unused, nil
+		return nil
 	}
 	control, d, err := t.shadow("control", "control-clients", from, drive.Options{})
 	if err != nil {
-		unused()
-		return func() {}, err
+		return err
 	}
-	o.Control, ready = &control, append(ready, d)
-	return unused, nil
+	o.Control, t.drivers = &control, append(t.drivers, d)
+	return nil
 }
 
 // run makes an experiment and shows how far it is.
 func (t *teeing) run(o experiment.Options) (*tee.Report, error) {
 	show := newTeeScreen(t.Options)
-	o.Tell = show.tell
+	o.Tell, o.Notes = show.tell, t.notes
 	r, err := experiment.Run(t.c.Context, o)
 	show.close()
 	return r, t.hint(err)

@@ -2,6 +2,8 @@
 // resource that ran out. run.go, traffic.go and probes.go do the I/O. The search and the verdict are pure functions of the steps.
 package capacity
 
+import "github.com/pushfleet/pushfleet/pushctl/experiment/report"
+
 // Step is the measurement at one load. Figures in cores are seconds per second.
 type Step struct {
 	Copies  int     `json:"copies"`            // of each sampled connection
@@ -79,6 +81,8 @@ type Report struct {
 	Steps   []Step   `json:"steps"`             // the lowest load first
 	Stopped string   `json:"stopped,omitempty"` // why the search ended early
 	Notes   []string `json:"notes,omitempty"`
+
+	Differing []report.Difference `json:"differing_knobs,omitempty" added:"5"`
 }
 
 func (s *Step) memoryShare() float64 { return ratio(s.Memory, s.MemoryLimit) }

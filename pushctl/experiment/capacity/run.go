@@ -129,6 +129,9 @@ func (t *test) step(ctx context.Context, copies int, load float64) (Step, error)
 	played := <-done
 	s.Load = float64(copies) * played.Share
 	t.note(played.Notes...)
+	if played.Differing != nil {
+		t.report.Differing = played.Differing
+	}
 	counts := d.Counts()
 	failure, failed := errors.AsType[shadowError](err)
 	switch {

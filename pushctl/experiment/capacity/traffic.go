@@ -9,6 +9,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/teewire"
 	"github.com/pushfleet/pushfleet/pushctl/experiment"
+	"github.com/pushfleet/pushfleet/pushctl/experiment/report"
 )
 
 // Traffic is the source of the load.
@@ -21,8 +22,9 @@ type Traffic interface {
 
 // Played describes the traffic of one step.
 type Played struct {
-	Share float64 // of the source node's traffic, from 0 to 1
-	Notes []string
+	Share     float64 // of the source node's traffic, from 0 to 1
+	Notes     []string
+	Differing []report.Difference
 }
 
 // shadowError is a failure of the shadow, which the load may have caused.
@@ -49,7 +51,7 @@ func (l Live) Play(ctx context.Context, to experiment.Shadow) (Played, error) {
 	if err != nil {
 		return played, err
 	}
-	played.Notes = r.Notes
+	played.Notes, played.Differing = r.Notes, r.Differing
 	switch {
 	case r.Stopped == nil || r.Stopped.Reason == experiment.StopInterrupted:
 		return played, nil

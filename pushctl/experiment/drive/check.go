@@ -34,7 +34,7 @@ func (d *Driver) check() error {
 	if !s.Shadow {
 		return fmt.Errorf("%s was not started with --shadow, so mirrored messages could reach real users, their stored messages and the back end; start a node with pushd --shadow and use it as the shadow", s.Node)
 	}
-	d.between = bufferBytes(d.unsent(ctx), d.opts.Window)
+	d.readBuffers(ctx)
 	d.target, d.secure, err = clientAddr(s, d.opts.Shadow.Addr(), d.opts.Clients)
 	return err
 }
@@ -45,6 +45,14 @@ const (
 	unsentKnob    = "socket.unsent_bytes_max"
 	unsentDefault = 32 << 10
 )
+
+// readBuffers estimates the buffers between the shadow and a client.
+func (d *Driver) readBuffers(ctx context.Context) {
+	between := bufferBytes(d.unsent(ctx), d.opts.Window)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.between = between
+}
 
 // unsent asks how much the shadow's sockets take beyond what they may send.
 func (d *Driver) unsent(ctx context.Context) int64 {

@@ -147,6 +147,7 @@ func (d *Driver) Close() error { return d.swarm.Close() }
 func (d *Driver) Run(ctx context.Context, r *teewire.Reader) error {
 	own, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
+	d.readBuffers(ctx) // an experiment sets the shadow's knobs after New
 	d.swarm.Start(own)
 	var wg sync.WaitGroup
 	wg.Go(func() { d.messages.run(own) }) // ended by messages.close or stop

@@ -1,15 +1,11 @@
 package report
 
 import (
-	"fmt"
-	"html/template"
 	"image/color"
 	"math"
 	"slices"
-	"strings"
 
 	"github.com/pushfleet/pushfleet/pushctl/chart"
-	"github.com/pushfleet/pushfleet/pushctl/experiment/verdict"
 )
 
 // The colours of an experiment: of its nodes, of the shadow's windows as it is and
@@ -23,13 +19,13 @@ var (
 	shadeExcluded = color.NRGBA{0xb3, 0x26, 0x1e, 50}
 )
 
-// charts are the time lines of all metrics that have one.
-func (r *Report) charts() []template.HTML {
+// charts returns a sheet with a chart for each metric that was measured.
+func (r *Report) charts() *chart.Sheet {
 	s := &chart.Sheet{}
 	last := ""
 	for _, x := range r.Stretches {
 		s.Seconds = max(s.Seconds, x.To)
-		if x.Phase == "ab" && x.Arm == "B" {
+		if x.Phase == "ab" && x.Arm == "B" && r.Control == nil {
 			s.Areas = append(s.Areas, chart.Area{From: x.From, To: x.To, Colour: shadeTried})
 		}
 		if name := map[string]string{"aa": "A/A", "ab": "A/B"}[x.Phase]; name != "" && x.Phase != last {
@@ -49,7 +45,7 @@ func (r *Report) charts() []template.HTML {
 			s.Charts = append(s.Charts, r.chart(p, top))
 		}
 	}
-	return s.SVG()
+	return s
 }
 
 // top is what to draw up to, the 99.5th of a hundred: one second may stand far out.
@@ -67,11 +63,15 @@ func (p *Plot) top() float64 {
 // window in the colour of its arm.
 func (r *Report) chart(p *Plot, top float64) chart.Chart {
 	c := chart.Chart{Title: p.Metric.Title, Value: p.Metric.Value}
+	shadow := grey
+	if r.Control != nil {
+		shadow = orange
+	}
 	for _, l := range []struct {
 		name   string
 		colour color.Color
 		values Values
-	}{{"production", purple, p.Production}, {"shadow", grey, p.Shadow}, {"control", blue, p.Control}} {
+	}{{"production", purple, p.Production}, {"shadow", shadow, p.Shadow}, {"control", blue, p.Control}} {
 		if len(l.values) > 0 {
 			y := slices.Clone(l.values)
 			for i := range y {
@@ -81,7 +81,7 @@ func (r *Report) chart(p *Plot, top float64) chart.Chart {
 		}
 	}
 	for _, s := range r.Stretches {
-		if s.Phase != "aa" && s.Phase != "ab" {
+		if r.Control != nil || s.Phase != "aa" && s.Phase != "ab" {
 			continue
 		}
 		sum, n := 0.0, 0
@@ -100,30 +100,4 @@ func (r *Report) chart(p *Plot, top float64) chart.Chart {
 		c.Lines = append(c.Lines, l)
 	}
 	return c
-}
-
-// Size of an interval's picture.
-const barW, barH = 150, 22
-
-// bar draws the 95 % interval of an effect over what does not matter (a band)
-// and what this pair of machines calls a difference (a line below).
-func bar(e *verdict.Effect) template.HTML {
-	matters := e.Metric.Least(e.Control)
-	span := max(math.Abs(e.Low), math.Abs(e.High), matters, min(e.Noise, 3*matters)) * 1.15
-	if e.Windows < 2 || !(span > 0) {
-		return ""
-	}
-	x := func(v float64) float64 { return barW/2 + min(max(v/span, -1), 1)*barW/2 }
-	var b strings.Builder
-	fmt.Fprintf(&b, `<svg class="bar" viewBox="0 0 %d %d" role="img" aria-label="interval %s">`, barW, barH, e.Interval())
-	fmt.Fprintf(&b, `<rect class="same" x="%.1f" y="2" width="%.1f" height="%d"><title>negligible: ±%s</title></rect>`,
-		x(-matters), x(matters)-x(-matters), barH-4, e.Size(matters))
-	fmt.Fprintf(&b, `<line class="zero" x1="%d" x2="%d" y1="0" y2="%d"/>`, barW/2, barW/2, barH)
-	if e.Noise > 0 {
-		fmt.Fprintf(&b, `<line class="noise" x1="%.1f" x2="%.1f" y1="%d" y2="%d"><title>A/A noise: ±%s</title></line>`,
-			x(-e.Noise), x(e.Noise), barH-3, barH-3, e.Size(e.Noise))
-	}
-	fmt.Fprintf(&b, `<line class="i %s" x1="%.1f" x2="%.1f" y1="%d" y2="%d"><title>%s</title></line><circle class="i %s" cx="%.1f" cy="%d" r="4"/></svg>`,
-		look(e).class, x(e.Low), max(x(e.High), x(e.Low)+1), barH/2, barH/2, e.Interval(), look(e).class, x(e.Change), barH/2)
-	return template.HTML(b.String())
 }

@@ -3,6 +3,7 @@ package report
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/pushfleet/pushfleet/pushctl/experiment/verdict"
@@ -44,11 +45,11 @@ func (r *Report) sweep() (verdict.Result, string) {
 	}
 	switch {
 	case n[verdict.Fail] == len(r.Trials):
-		return verdict.Fail, "every value is worse; " + strings.Join(why, "; ")
+		return verdict.Fail, "every value is worse in something; " + strings.Join(why, "; ")
 	case n[verdict.Pass] == len(r.Trials):
 		return verdict.Pass, fmt.Sprintf("all %d values perform the same as the control", len(r.Trials))
 	case len(why) > 0:
-		return verdict.Inconclusive, "no value is measurably better; " + strings.Join(why, "; ")
+		return verdict.Inconclusive, "no value is better without a cost; " + strings.Join(why, "; ")
 	}
 	return verdict.Inconclusive, "no value differs measurably from the control; " + r.Trials[0].Verdict.Why
 }
@@ -73,4 +74,39 @@ func (r *Report) Best() int {
 		}
 	}
 	return best
+}
+
+// Recommended is the trial to roll out, or nil. A trade-off qualifies, because only the operator can weigh it.
+func (r *Report) Recommended() *Trial {
+	best := r.Best()
+	if len(r.Trials) == 1 && (r.Result == verdict.Pass || r.isTradeOff()) {
+		best = 0
+	}
+	if best < 0 || r.Stopped != nil || !slices.ContainsFunc(r.Trials[best].Set, func(k Knob) bool { return k.Value != k.Before }) {
+		return nil
+	}
+	return &r.Trials[best]
+}
+
+func (r *Report) isTradeOff() bool { return len(r.Trials) == 1 && r.Trials[0].Verdict.TradeOff }
+
+// conclusion is the result in one sentence.
+func (r *Report) conclusion() string {
+	heading := strings.ToUpper(string(r.Result))
+	if r.isTradeOff() {
+		heading = "TRADE-OFF"
+	}
+	text := heading + " after " + length(r.length("aa")+r.length("ab")) + ": " + r.Why
+	if r.Result == verdict.Inconclusive && r.Stopped == nil && r.Settings.Method != "" {
+		text += "; try a longer --for or a larger --sample"
+	}
+	return text
+}
+
+// trialResult is the word for a trial of a sweep.
+func trialResult(v *verdict.Verdict) string {
+	if v.TradeOff {
+		return "trade-off"
+	}
+	return string(v.Result)
 }

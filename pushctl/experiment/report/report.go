@@ -48,6 +48,17 @@ type Report struct {
 	Stopped  *Stop    `json:"stopped,omitempty"` // nil when it ran to its end
 	Restored []Knob   `json:"restored,omitempty"`
 	Notes    []string `json:"notes,omitempty"`
+
+	Differing []Difference `json:"differing_knobs,omitempty" added:"5"`
+	Rollout   string       `json:"rollout,omitempty" added:"5"` // the command that applies the recommended trial
+}
+
+// Difference is a knob in which a shadow differs from production, although it is not being tried.
+type Difference struct {
+	Shadow     string `json:"shadow"`
+	Name       string `json:"name"`
+	Value      string `json:"value"` // empty if the shadow lacks the knob
+	Production string `json:"production"`
 }
 
 // Side is a node that took part.
@@ -74,6 +85,8 @@ type Settings struct {
 	StopIf  []string `json:"stop_if,omitempty"`
 	File    string   `json:"file,omitempty"`  // replayed, instead of a node
 	Speed   float64  `json:"speed,omitempty"` // of a file
+
+	Method verdict.Method `json:"method,omitempty" added:"5"` // empty before release 0.5.0
 }
 
 // Knob is a setting of the shadow.

@@ -33,6 +33,8 @@ func level(name string) (v, noise float64) {
 		return 0.002, 0.2
 	case verdict.Drops:
 		return 0, 0
+	case verdict.Connections:
+		return 2410, 0
 	case verdict.GCPause:
 		return 41e-6, 0.2
 	case verdict.SchedWait:
@@ -56,7 +58,7 @@ func sample(trials ...map[string]float64) *Report {
 		From:    Side{Name: "gw-1", Address: "127.0.0.1:7401", Version: "v1.4.0", Go: "go1.26.1", Connections: 48210},
 		To:      Side{Name: "gw-shadow", Address: "127.0.0.1:8401", Version: "v1.4.0", Go: "go1.26.1", Shadow: true, Connections: 2410},
 		Settings: Settings{Sample: 5, Amplify: 1, Redact: "payload", For: sampleAA + sampleAB, AA: sampleAA,
-			Window: verdict.DefaultWindow, Settle: verdict.DefaultSettle, Alpha: verdict.DefaultAlpha, Seed: 7},
+			Window: verdict.DefaultWindow, Settle: verdict.DefaultSettle, Alpha: verdict.Alpha, Seed: 7, Method: verdict.Alternating},
 		Excluded: []verdict.Span{{From: 300, To: 304, Why: "torn"}},
 		Tap: &pushdapi.Tap{Connections: 2410, Joined: 2400, Torn: 1, Sample: 5, Bytes: 81 << 20,
 			Dropped: map[string]uint64{"out": 12}, Sent: map[string]uint64{"out": 1_240_000}, Seen: map[string]uint64{"out": 1_240_012}},
@@ -70,8 +72,22 @@ func sample(trials ...map[string]float64) *Report {
 	arms := verdict.Schedule((sampleAA+sampleAB)/verdict.DefaultWindow, 7)
 	out.Stretches = stretches(arms, len(trials))
 	inputs := make([]verdict.Input, len(trials))
-	for i := range trials {
-		inputs[i].Window = verdict.DefaultWindow
+	for i := 2; i+2 < len(out.Stretches); i += 2 { // without check, join and restore
+		var windows [2]verdict.Span
+		for k := i; k < i+2; k++ {
+			s := out.Stretches[k]
+			windows[arms[k-2]] = verdict.Span{From: s.From - sampleBegin + verdict.DefaultSettle, To: s.To - sampleBegin}
+		}
+		pair := verdict.Pair{Phase: verdict.PhaseAB, Control: windows[verdict.Control], Treatment: windows[verdict.Treatment]}
+		if out.Stretches[i].Phase == "aa" {
+			pair.Phase = verdict.PhaseAA
+		}
+		for trial := range inputs {
+			inputs[trial].Method = verdict.Alternating
+			if pair.Phase == verdict.PhaseAA || out.Stretches[i].Trial == trial {
+				inputs[trial].Pairs = append(inputs[trial].Pairs, pair)
+			}
+		}
 	}
 	for _, m := range verdict.Metrics() {
 		plot := Plot{Metric: m}
@@ -82,12 +98,15 @@ func sample(trials ...map[string]float64) *Report {
 		for s := range sampleAA + sampleAB {
 			window := s / verdict.DefaultWindow
 			trial := window / 2 % max(1, len(trials))
-			p := verdict.Point{At: float64(s), Arm: arms[window], Den: 2000}
-			if s >= sampleAA {
-				p.Phase = verdict.PhaseAB
+			p := verdict.Point{At: float64(s), Den: 2000}
+			if m.Gauge {
+				p.Den = 1
 			}
 			v, noise := level(m.Name)
 			common := 1 + 0.2*math.Sin(float64(s)/50)
+			if m.Name == verdict.Connections {
+				common = 1
+			}
 			make1 := func(by float64) verdict.Point {
 				q := p
 				value := v * common * math.Exp(noise*r.NormFloat64())
@@ -101,12 +120,12 @@ func sample(trials ...map[string]float64) *Report {
 			}
 			production := make1(0)
 			by := 0.0
-			if len(trials) > 0 && p.Phase == verdict.PhaseAB && p.Arm == verdict.Treatment {
+			if len(trials) > 0 && s >= sampleAA && arms[window] == verdict.Treatment {
 				by = trials[trial][m.Name]
 			}
 			shadow := make1(by)
 			for i := range whole {
-				if p.Phase == verdict.PhaseAA || i == trial {
+				if s < sampleAA || i == trial {
 					whole[i].Production, whole[i].Shadow = append(whole[i].Production, production), append(whole[i].Shadow, shadow)
 				}
 			}
@@ -119,11 +138,12 @@ func sample(trials ...map[string]float64) *Report {
 		}
 		out.Plots = append(out.Plots, plot)
 		for i := range inputs {
+			whole[i].Control = whole[i].Shadow
 			inputs[i].Series = append(inputs[i].Series, whole[i])
 		}
 	}
 	if len(inputs) > 0 {
-		for i, v := range verdict.JudgeAll(inputs) {
+		for i, v := range verdict.Judge(inputs...) {
 			t := Trial{Verdict: v, Set: []Knob{{Name: "gc.percent", Before: "100", Value: "400"}}}
 			if len(trials) > 1 {
 				value := [...]string{"64", "256", "1024", "4096"}[i]

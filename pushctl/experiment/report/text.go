@@ -64,14 +64,16 @@ func (r *Report) mirrored() []string {
 		}
 		out = append(out, s+fmt.Sprintf(" (%s of users), %s incomplete", percent(r.Settings.Sample), units.Count(t.Torn)))
 	}
-	if r.Driver != nil {
+	if r.Driver != nil && (len(r.Trials) == 0 || incomplete(r.Driver)) {
 		out = append(out, table.Wrap(replayed(r.Driver, "replayed"), "  ", table.Columns)...)
 	}
-	if r.Beside != nil {
+	if r.Beside != nil && incomplete(r.Beside) {
 		out = append(out, table.Wrap(replayed(r.Beside, "control: replayed"), "  ", table.Columns)...)
 	}
 	return out
 }
+
+func incomplete(c *drive.Counts) bool { return c.LeftOut()+c.Failed+c.Lost > 0 }
 
 func percent(v float64) string {
 	return strings.TrimRight(strings.TrimRight(fmt.Sprintf("%.2f", v), "0"), ".") + " %"
@@ -92,10 +94,10 @@ func (r *Report) tried() string {
 	switch {
 	case len(parts) > 0:
 		return "tried " + strings.Join(parts, ", ")
-	case r.Control != nil:
+	case r.Control != nil && r.Control.Version != r.To.Version:
 		return "tried " + table.Safe(r.To.Version) + " against " + table.Safe(r.Control.Version)
 	case len(r.Trials) > 0:
-		return "no change was tested: A and B were identical"
+		return "no knob was changed"
 	}
 	return ""
 }
@@ -183,9 +185,12 @@ func (r *Report) cost() string {
 func (r *Report) effectLines(v *verdict.Verdict, width int, st table.Style) []string {
 	g := table.Grid{Columns: []table.Column{{Head: ""}, {Head: "production", Right: true, Wide: true},
 		{Head: "control", Right: true}, {Head: "tried", Right: true}, {Head: "change", Right: true},
-		{Head: "95 %", Right: true}, {Head: "verdict"}, {Head: "detectable", Right: true, Wide: true}}}
+		{Head: r.confidence(), Right: true}, {Head: "verdict"}, {Head: "detectable", Right: true, Wide: true}}}
 	seen, why := measured(v.Effects)
 	for _, e := range seen {
+		if e.Metric.Watch && width > 0 && e.Result != verdict.Better && e.Result != verdict.Worse {
+			continue
+		}
 		g.Rows = append(g.Rows, effectRow(e))
 		if e.Why != "" && !e.Metric.Watch {
 			why = append(why, e.Metric.Title+": "+e.Why)
@@ -199,6 +204,32 @@ func (r *Report) effectLines(v *verdict.Verdict, width int, st table.Style) []st
 		out = append(out, table.Wrap(table.Safe(s), "  ", table.Columns)...)
 	}
 	return out
+}
+
+// confidence is the level of the intervals.
+func (r *Report) confidence() string {
+	if r.Settings.Method == "" {
+		return "95 %"
+	}
+	return percent(100 * (1 - r.Settings.Alpha))
+}
+
+// measured returns the effects that have enough windows, the deciding effects first. silent explains the deciding
+// effects that do not.
+func measured(all []verdict.Effect) (seen []*verdict.Effect, silent []string) {
+	for _, watch := range []bool{false, true} {
+		for i := range all {
+			e := &all[i]
+			switch {
+			case e.Metric.Watch != watch:
+			case e.Windows > 1:
+				seen = append(seen, e)
+			case !watch:
+				silent = append(silent, e.Metric.Title+": "+e.Why)
+			}
+		}
+	}
+	return seen, silent
 }
 
 func effectRow(e *verdict.Effect) []table.Text {
@@ -217,42 +248,41 @@ func effectRow(e *verdict.Effect) []table.Text {
 
 // word is the result; in parentheses where it has no say.
 func word(e *verdict.Effect) string {
-	if e.Metric.Watch {
-		return table.Safe("(" + string(e.Result) + ")")
+	text := table.Safe(string(e.Result))
+	if e.Result == verdict.NoEvidence {
+		text = "unsure"
 	}
-	return table.Safe(string(e.Result))
+	if e.Metric.Watch {
+		return "(" + text + ")"
+	}
+	return text
 }
 
-// appearance is how a result looks: on a terminal, on the page, and beside a
-// change.
+// appearance is how a result looks on a terminal, and beside a change.
 type appearance struct {
-	mark        table.Mark
-	class, sign string
+	mark table.Mark
+	sign string
 }
 
 func lookOf(r verdict.Result) appearance {
 	switch r {
-	case verdict.Better:
-		return appearance{table.Good, "better", " ✓"}
-	case verdict.Worse:
-		return appearance{table.Bad, "worse", " ✗"}
+	case verdict.Better, verdict.Pass:
+		return appearance{table.Good, " ✓"}
+	case verdict.Worse, verdict.Fail:
+		return appearance{table.Bad, " ✗"}
 	case verdict.Equal:
-		return appearance{table.Plain, "equal", " ="}
-	case verdict.Pass:
-		return appearance{table.Good, "better", ""}
-	case verdict.Fail:
-		return appearance{table.Bad, "worse", ""}
+		return appearance{table.Plain, " ="}
 	case verdict.Inconclusive:
-		return appearance{table.Warn, "unsure", ""}
+		return appearance{table.Warn, " ?"}
 	}
-	return appearance{table.Plain, "none", " ?"}
+	return appearance{table.Plain, " ?"}
 }
 
 // look is that of an effect; what has no say stands back.
 func look(e *verdict.Effect) appearance {
 	a := lookOf(e.Result)
 	if e.Metric.Watch {
-		a.mark, a.class = table.Faint, "none"
+		a.mark = table.Faint
 	}
 	return a
 }

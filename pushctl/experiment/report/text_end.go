@@ -36,7 +36,7 @@ func (r *Report) ending(st table.Style) []string {
 		}
 	}
 	if r.Result != "" {
-		add(lookOf(r.Result).mark, table.Safe(strings.ToUpper(string(r.Result))+": "+r.Why))
+		add(lookOf(r.Result).mark, table.Safe(r.conclusion()))
 	}
 	return out
 }
@@ -114,8 +114,8 @@ const sweepMetrics = 4
 func (r *Report) sweepLines(width int, st table.Style) []string {
 	shown := r.sweepShown()
 	g := table.Grid{Columns: []table.Column{{Head: "tried"}}}
-	for _, k := range shown {
-		g.Columns = append(g.Columns, table.Column{Head: table.Safe(r.Trials[0].Verdict.Effects[k].Metric.Title), Right: true, Spare: k >= 2})
+	for i, k := range shown {
+		g.Columns = append(g.Columns, table.Column{Head: table.Safe(r.Trials[0].Verdict.Effects[k].Metric.Title), Right: true, Spare: i >= 2})
 	}
 	g.Columns = append(g.Columns, table.Column{Head: "verdict"})
 	best := r.Best()
@@ -133,9 +133,9 @@ func (r *Report) sweepLines(width int, st table.Style) []string {
 			}
 			row = append(row, cell)
 		}
-		g.Rows = append(g.Rows, append(row, table.Text{S: table.Safe(string(t.Verdict.Result)), Mark: lookOf(t.Verdict.Result).mark}))
+		g.Rows = append(g.Rows, append(row, table.Text{S: table.Safe(trialResult(&t.Verdict)), Mark: lookOf(t.Verdict.Result).mark}))
 	}
-	return append(g.Lines(width, st), st.Apply(table.Faint, "✓ better  ✗ worse  = equal  ? no evidence"))
+	return append(g.Lines(width, st), st.Apply(table.Faint, "✓ better  ✗ worse  = equal  ? unsure"))
 }
 
 // sweepShown are the metrics to show, those that differ in any trial first.

@@ -74,7 +74,7 @@ func TestTextOfWhatWentWrong(t *testing.T) {
 		"stopped after 5m30s (production_cpu): production took 4.1 % more CPU",
 		"NOT RESTORED: gc.percent on gw-shadow",
 		"gw-shadow was not started with --shadow",
-		"FAIL: worse in cpu per message",
+		"FAIL after 10m: worse in cpu per message",
 	} {
 		if !strings.Contains(s, want) {
 			t.Errorf("no %q in\n%s", want, s)
@@ -109,6 +109,17 @@ func TestTextIsSafe(t *testing.T) {
 	r.Finish()
 	if s := text(t, r); strings.Contains(s, "\x1b") {
 		t.Errorf("%q", s)
+	}
+}
+
+func TestTradeOffIsNamed(t *testing.T) {
+	r := sample(map[string]float64{verdict.CPUPerMessage: -0.2, verdict.Drops: 0.01})
+	if s := text(t, r); !strings.Contains(s, "TRADE-OFF after 10m: better in cpu per message") || r.Result != verdict.Fail || r.Recommended() == nil {
+		t.Errorf("%s: %s", r.Result, s)
+	}
+	r.Stopped = &Stop{Reason: "interrupted"}
+	if r.Recommended() != nil || sample(worse()).Recommended() != nil {
+		t.Error("an unfinished or failed experiment recommends a rollout")
 	}
 }
 
@@ -153,7 +164,7 @@ func TestFinish(t *testing.T) {
 	f(true, verdict.Inconclusive, "the experiment was stopped early (user); result so far: why a; more", trial("a", verdict.Pass, -1))
 	f(false, verdict.Pass, "b: why b; more", trial("a", verdict.Pass, -0.1), trial("b", verdict.Pass, -0.2), trial("c", verdict.Fail, 0))
 	f(false, verdict.Pass, "all 2 values perform the same as the control", trial("a", verdict.Pass, 0), trial("b", verdict.Pass, 0))
-	f(false, verdict.Fail, "every value is worse; a: why a; b: why b", trial("a", verdict.Fail, 0), trial("b", verdict.Fail, 0))
-	f(false, verdict.Inconclusive, "no value is measurably better; a: why a", trial("a", verdict.Fail, 0), trial("b", verdict.Inconclusive, 0))
+	f(false, verdict.Fail, "every value is worse in something; a: why a; b: why b", trial("a", verdict.Fail, 0), trial("b", verdict.Fail, 0))
+	f(false, verdict.Inconclusive, "no value is better without a cost; a: why a", trial("a", verdict.Fail, 0), trial("b", verdict.Inconclusive, 0))
 	f(false, verdict.Inconclusive, "no value differs measurably from the control; why a; more", trial("a", verdict.Inconclusive, 0), trial("b", verdict.Pass, 0))
 }

@@ -2,98 +2,97 @@ package verdict
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
-// conclude judges the whole by its effects.
-func (v *Verdict) conclude() {
-	for _, e := range v.AA {
-		v.AAClean = v.AAClean || e.decides() && e.Windows > 1
-	}
+// conclude derives the result from the effects.
+func (v *Verdict) conclude(method Method) {
 	for _, e := range v.AA {
 		if e.decides() && (e.Result == Better || e.Result == Worse) {
-			v.AAClean = false
 			v.Result = Inconclusive
 			v.Why = fmt.Sprintf("%s differs by %s even with identical settings, so these machines are not comparable",
 				e.Metric.Title, e.Signed(e.Change))
 			return
 		}
 	}
-	better, worse, equal, measured := v.named(Better), v.named(Worse), v.named(Equal), 0
-	for _, e := range v.Effects {
-		if e.decides() && e.Windows > 1 {
-			measured++
-		}
-	}
+	v.AAClean = len(v.AA) > 0
+	better, worse, equal, unsure := v.with(Better), v.with(Worse), v.with(Equal), v.with(NoEvidence)
 	switch {
-	case measured == 0:
-		v.Result, v.Why = Inconclusive, "no metric was measured in enough windows of both A and B: "+v.reason()
+	case len(worse) > 0 && len(better) > 0:
+		v.Result, v.TradeOff, v.Why = Fail, true, tradeOff(better, worse)
 	case len(worse) > 0:
-		v.Result, v.Why = Fail, "worse in "+list(worse)
-		if len(better) > 0 {
-			v.Why += ", better in " + list(better)
-		}
+		v.Result, v.Why = Fail, "worse in "+changes(worse)
 	case len(better) > 0:
-		v.Result, v.Why = Pass, "better in "+list(better)+", worse in none"
-	case len(equal) == measured:
-		v.Result, v.Why = Pass, fmt.Sprintf("no significant difference in any of the %d metrics", measured)
-	case len(v.suspected()) > 0:
-		v.Result, v.Why = Inconclusive, "a difference in "+list(v.suspected())+" is possible, but not confirmed: run the experiment for longer"
+		v.Result, v.Why = Pass, "better in "+changes(better)+", worse in none"
+		if len(unsure) > 0 {
+			v.Why += "; unsure about " + titles(unsure)
+		}
+	case len(unsure) > 0:
+		v.Result, v.Why = Inconclusive, "no difference was found, but one is still possible in "+titles(unsure)
+	case len(equal) > 0 && method == QueuesOnly:
+		v.Result, v.Why = Pass, "no relevant difference in "+titles(equal)
+	case len(equal) > 0:
+		v.Result, v.Why = Pass, fmt.Sprintf("no relevant difference in any of the %d metrics", len(equal))
 	default:
-		v.Result, v.Why = Inconclusive, "no difference was found, but the data cannot rule out a relevant difference"
-	}
-	if seen := v.Smallest(); seen != "" {
-		v.Why += "; the smallest detectable change is " + seen
-	}
-	if !v.AAClean && measured > 0 {
-		v.Why += "; there was no A/A phase, so the machines are assumed to be identical"
+		v.Result, v.Why = Inconclusive, "no metric was measured in enough windows of both A and B"
 	}
 }
 
-// decides tells whether the metric has a say.
-func (e *Effect) decides() bool { return !e.Metric.Watch }
-
-// named lists the deciding metrics with a result, and how much they changed.
-func (v *Verdict) named(r Result) []string {
-	var out []string
-	for i := range v.Effects {
-		if e := &v.Effects[i]; e.decides() && e.Result == r {
-			out = append(out, e.Metric.Title+" ("+e.Signed(e.Change)+")")
-		}
+// certain reports whether the result is established. A pass must rule out harm in every metric.
+func (v *Verdict) certain(elapsed float64) bool {
+	unsure := v.with(NoEvidence)
+	complete := v.Settled && elapsed >= fillSeconds
+	switch v.Result {
+	case Fail:
+		return elapsed >= decideSeconds || complete && len(unsure) == 0
+	case Pass:
+		return complete && !slices.ContainsFunc(unsure, (*Effect).mayBeWorse)
 	}
-	return out
+	return false
 }
 
-// suspected lists the metrics whose own interval excludes zero, but which are not significant among all metrics.
-func (v *Verdict) suspected() (names []string) {
-	for i := range v.Effects {
-		if e := &v.Effects[i]; e.decides() && e.Result != Equal && (e.Low > 0 || e.High < 0) {
-			names = append(names, e.Metric.Title+" ("+e.Signed(e.Change)+")")
-		}
+func (e *Effect) mayBeWorse() bool {
+	if e.Metric.Better > 0 {
+		return e.Why != "" || e.Low <= -e.Threshold
 	}
-	return names
+	return e.Why != "" || e.High >= e.Threshold
 }
 
-func list(names []string) string { return strings.Join(names, ", ") }
+// decides reports whether the metric was measured and affects the result.
+func (e *Effect) decides() bool { return !e.Metric.Watch && e.Windows > 1 }
 
-// reason is the first that an effect has for saying nothing.
-func (v *Verdict) reason() string {
-	for _, e := range v.Effects {
-		if e.Why != "" {
-			return e.Why
-		}
-	}
-	return "no metrics"
-}
-
-// Smallest names the smallest change of the first metric that would have been
-// found, "" if that is not known.
-func (v *Verdict) Smallest() string {
+// with lists the deciding effects that have a result.
+func (v *Verdict) with(r Result) (effects []*Effect) {
 	for i := range v.Effects {
 		e := &v.Effects[i]
-		if e.decides() && e.Detectable > 0 {
-			return strings.TrimPrefix(e.Signed(e.Detectable), "+") + " in " + e.Metric.Title
+		if e.decides() && e.Result == r {
+			effects = append(effects, e)
 		}
 	}
-	return ""
+	return effects
+}
+
+// tradeOff explains the most common trade-off in words, and lists the metrics of any other.
+func tradeOff(better, worse []*Effect) string {
+	if len(better) == 1 && len(worse) == 1 && better[0].Metric.Name == QueueWait && worse[0].Metric.Name == Drops {
+		return "slow clients get fresher messages, and lose more of them"
+	}
+	return "better in " + changes(better) + ", but worse in " + changes(worse)
+}
+
+func changes(effects []*Effect) string {
+	var parts []string
+	for _, e := range effects {
+		parts = append(parts, e.Metric.Title+" ("+e.Signed(e.Change)+")")
+	}
+	return strings.Join(parts, ", ")
+}
+
+func titles(effects []*Effect) string {
+	var parts []string
+	for _, e := range effects {
+		parts = append(parts, e.Metric.Title)
+	}
+	return strings.Join(parts, ", ")
 }

@@ -1,280 +1,220 @@
 package verdict
 
 import (
-	"fmt"
+	"cmp"
 	"math"
 	"slices"
+
+	"github.com/pushfleet/pushfleet/pushctl/stats"
 )
 
-// Judge judges an experiment. Its cost grows with the seconds; some minutes of
-// a dozen metrics take milliseconds. To judge again and again and to stop when
-// the result pleases makes false alarms likely: judge once, at the end.
-func Judge(in Input) Verdict { return JudgeAll([]Input{in})[0] }
+// unbounded stands for an infinite limit of an interval, which JSON cannot express.
+const unbounded = 1e9
 
-// JudgeAll judges the trials of a sweep: false alarms are bounded over all of
-// them together by the first one's Alpha.
-func JudgeAll(trials []Input) []Verdict {
-	out := make([]Verdict, len(trials))
-	var all []*found
-	alpha := 0.0
+// independentMin limits the correction for correlated pairs, so that a drifting machine cannot hide a huge effect.
+// With so few values, an effect must exceed about six standard deviations.
+const independentMin = 8
+
+// Judge evaluates the trials of an experiment. It may be called as often as new pairs arrive: Alpha covers all
+// calls, all metrics and all trials together.
+func Judge(trials ...Input) []Verdict {
+	weights := 0.0
+	for _, in := range trials {
+		for _, s := range in.Series {
+			weights += s.weight()
+		}
+	}
+	verdicts := make([]Verdict, len(trials))
 	for i := range trials {
-		in := trials[i].defaults()
-		if i == 0 {
-			alpha = in.Alpha
+		verdicts[i] = judge(&trials[i], weights)
+	}
+	return verdicts
+}
+
+func (m *Metric) weight() float64 { return cmp.Or(m.Weight, 1) }
+
+func judge(in *Input, weights float64) Verdict {
+	queues := in.settling()
+	v := Verdict{Effects: []Effect{}, Settled: queues.settled}
+	for _, span := range in.Exclude {
+		v.Excluded += span.To - span.From
+	}
+	for i := range in.Series {
+		c := comparison{Series: &in.Series[i], in: in, queues: queues, share: in.Series[i].weight() / weights}
+		e, _ := c.effect(PhaseAB)
+		same, sample := c.effect(PhaseAA)
+		if same.Windows > 1 {
+			v.AA = append(v.AA, same)
+			e.Noise = c.natural(2 * sample.Error())
 		}
-		v := &out[i]
-		v.Excluded = excluded(&in)
-		v.Effects = make([]Effect, len(in.Series))
-		var same []*found
-		for k := range in.Series {
-			c := newCompare(&in.Series[k], &in)
-			aa := c.found(PhaseAA)
-			if aa.n > 0 {
-				v.AA = append(v.AA, Effect{})
-				same = append(same, aa)
-			}
-			all = append(all, c.against(aa, &v.Effects[k]))
-		}
-		for k, f := range same {
-			f.effect = &v.AA[k]
-		}
-		settle(same, alpha)
+		v.Effects = append(v.Effects, e)
 	}
-	settle(all, alpha)
-	for i := range out {
-		out[i].conclude()
-	}
-	return out
-}
-
-func (in Input) defaults() Input {
-	if in.Window <= 0 {
-		in.Window = DefaultWindow
-	}
-	in.Window = max(in.Window, 1)
-	if in.Settle == 0 {
-		in.Settle = DefaultSettle
-	}
-	in.Settle = max(0, in.Settle)
-	if in.Alpha <= 0 || in.Alpha >= 1 {
-		in.Alpha = DefaultAlpha
-	}
-	return in
-}
-
-// excluded counts the seconds of both phases that Exclude takes out.
-func excluded(in *Input) float64 {
-	n := 0
-	if len(in.Series) > 0 {
-		for _, p := range in.Series[0].Shadow {
-			if slices.ContainsFunc(in.Exclude, func(e Span) bool { return p.At >= e.From && p.At < e.To }) {
-				n++
-			}
-		}
-	}
-	return float64(n)
-}
-
-// found is an estimate on its way to become an effect.
-type found struct {
-	estimate
-	c      *compare
-	phase  Phase
-	noise  float64
-	effect *Effect
-}
-
-func (c *compare) found(phase Phase) *found {
-	return &found{estimate: c.estimate(phase), c: c, phase: phase}
-}
-
-// against is the comparison of the arms, with what the A/A phase says of its
-// noise.
-func (c *compare) against(aa *found, e *Effect) *found {
-	f := c.found(PhaseAB)
-	f.effect = e
-	if aa.n > 1 {
-		f.noise = 2 * aa.se
-	}
-	return f
-}
-
-// settle adjusts the probabilities over all that decide, and apart from them
-// over all that only explain, and says what each means.
-func settle(all []*found, alpha float64) {
-	for _, watch := range []bool{false, true} {
-		var family []*found
-		weights := 0.0
-		for _, f := range all {
-			if f.c.metric.Watch == watch && f.n > 1 {
-				family = append(family, f)
-				weights += weight(f.c.metric)
-			}
-		}
-		holm(family)
-		for _, f := range all {
-			if f.c.metric.Watch == watch {
-				f.say(alpha, alpha*weight(f.c.metric)/max(weights, weight(f.c.metric)))
-			}
-		}
-	}
-}
-
-func weight(m *Metric) float64 {
-	if m.Weight > 0 {
-		return m.Weight
-	}
-	return 1
-}
-
-// holm adjusts probabilities so that among all of a family, whatever of it is
-// true, one below alpha comes by chance with at most alpha (Holm's steps, with
-// weights).
-func holm(family []*found) {
-	left := 0.0
-	for _, f := range family {
-		left += weight(f.c.metric)
-	}
-	slices.SortStableFunc(family, func(a, b *found) int {
-		switch x, y := a.p/weight(a.c.metric), b.p/weight(b.c.metric); {
-		case x < y:
-			return -1
-		case x > y:
-			return 1
-		}
-		return 0
-	})
-	least := 0.0
-	for _, f := range family {
-		w := weight(f.c.metric)
-		least = max(least, min(1, f.p*left/w))
-		f.p = least
-		left -= w
-	}
-}
-
-// say fills the effect in. share is the part of alpha that the metric has when
-// no other has been found.
-func (f *found) say(alpha, share float64) {
-	e, m := f.effect, f.c.metric
-	*e = Effect{Metric: *m, Result: NoEvidence, P: 1, Windows: f.n}
-	e.Control, e.Treatment, e.Production = f.c.levels(f.phase)
-	if f.n < 2 {
-		e.Why = f.c.tooFew(f.phase)
-		return
-	}
-	e.P = f.p
-	e.Change, e.Low, e.High = f.c.natural(f.shift), f.c.natural(f.low), f.c.natural(f.high)
-	e.Noise = f.c.natural(f.noise)
-	least := m.Least(e.Control)
-	e.Detectable = f.detectable(share, least)
-	switch {
-	case e.P <= alpha && math.Abs(e.Change) >= least:
-		e.Result = Worse
-		if (e.Change > 0) == (m.Better > 0) {
-			e.Result = Better
-		}
-	case e.Low > -least && e.High < least:
-		e.Result = Equal
-	case e.P <= alpha:
-		e.Why = "the change is measurable, but negligible"
-	case f.fewest > share:
-		e.Why = fmt.Sprintf("too few windows: %d pairs cannot show a difference of any size; run the experiment for longer", f.n)
-	}
-}
-
-// mostChange bounds relative changes: what is farther off is noise of two or
-// three windows.
-const mostChange = 100
-
-// natural turns a shift into what users see: a relative change, or a
-// difference in the metric's unit.
-func (c *compare) natural(v float64) float64 {
-	if c.metric.Absolute {
-		return v
-	}
-	return min(math.Expm1(v), mostChange)
-}
-
-// Least is the smallest change that matters, at the control's level.
-func (m *Metric) Least(control float64) float64 {
-	if m.Absolute {
-		return max(m.Min, m.Floor)
-	}
-	if control > 0 {
-		return max(m.Min, m.Floor/control)
-	}
-	return m.Min
-}
-
-// detectable is the smallest change that would have been found 9 times of 10.
-func (f *found) detectable(share, least float64) float64 {
-	if f.fewest > share {
-		return 0
-	}
-	most := tQuantile(0.9, f.free)
-	v := max(f.c.natural((tQuantile(1-share/2, f.free)+most)*f.se), least+most*f.c.natural(f.se))
-	if !f.c.metric.Absolute && v >= mostChange || !finite(v) {
-		return 0
-	}
+	v.conclude(in.Method)
+	v.Certain = v.certain(queues.elapsed)
 	return v
 }
 
-// levels are the metric in both arms and in production, over the windows that
-// count, as it was measured.
-func (c *compare) levels(phase Phase) (control, treatment, production float64) {
-	a, b, p := total{ratio: c.shadow.ratio}, total{ratio: c.shadow.ratio}, total{ratio: c.production.ratio}
-	windows := c.windows(phase)
-	shadow, prod, beside := newSide(c.raw.Shadow), newSide(c.raw.Production), newSide(c.raw.Control)
-	for i := range windows {
-		w := &windows[i]
-		prod.sum(w, c.in.Exclude, &p)
-		switch {
-		case c.beside():
-			beside.sum(w, c.in.Exclude, &a)
-			shadow.sum(w, c.in.Exclude, &b)
-		case w.arm == Control:
-			shadow.sum(w, c.in.Exclude, &a)
-		default:
-			shadow.sum(w, c.in.Exclude, &b)
+// comparison evaluates one metric.
+type comparison struct {
+	*Series
+	in     *Input
+	queues settling
+	share  float64 // of Alpha
+}
+
+// paired holds a value of each arm for every usable pair. Values of relative metrics are logarithms, so the
+// mean difference is exactly the change between the two means.
+type paired struct {
+	control, treatment, production, differences []float64
+	denominators                                []float64 // of the control, per second
+}
+
+func (c *comparison) collect(phase Phase) (p paired) {
+	for _, pair := range c.in.Pairs {
+		waits := c.Level && c.in.Method != Alternating && pair.Control.From < c.queues.levelsFrom
+		if pair.Phase != phase || waits {
+			continue
+		}
+		control, denominator := c.value(c.Control, pair.Control)
+		treatment, _ := c.value(c.Shadow, pair.Treatment)
+		if !finite(control) || !finite(treatment) {
+			continue
+		}
+		p.control = append(p.control, control)
+		p.treatment = append(p.treatment, treatment)
+		p.differences = append(p.differences, treatment-control)
+		p.denominators = append(p.denominators, denominator)
+		production, _ := c.value(c.Production, pair.Control)
+		if finite(production) {
+			p.production = append(p.production, production)
 		}
 	}
-	return known(a.value()), known(b.value()), known(p.value())
+	return p
 }
 
-// known is 0 for what is not: JSON has no word for it.
-func known(v float64) float64 {
-	if finite(v) {
-		return v
+// value is the metric in a window, on the scale of paired. It is not finite if it is unknown.
+func (c *comparison) value(points []Point, window Span) (value, denominator float64) {
+	if c.in.Method == Alternating {
+		window.From += c.Lag
 	}
-	return 0
+	numerator, denominator := means(points, window, c.in.Exclude)
+	if !c.Gauge {
+		numerator /= denominator
+	}
+	if c.Absolute {
+		return numerator, denominator
+	}
+	return math.Log(numerator), denominator
 }
 
-// tooFew says why there is nothing to compare.
-func (c *compare) tooFew(phase Phase) string {
-	m := c.metric
-	need := c.in.Settle + m.Lag + pointsMin
-	windows := c.windows(phase)
+// means averages the points in a window. The results are NaN if it has none.
+func means(points []Point, window Span, exclude []Span) (num, den float64) {
+	first, _ := slices.BinarySearchFunc(points, window.From, func(p Point, at float64) int { return cmp.Compare(p.At, at) })
+	n := 0.0
+	for _, p := range points[first:] {
+		if p.At >= window.To {
+			break
+		}
+		excluded := slices.ContainsFunc(exclude, func(s Span) bool { return p.At >= s.From && p.At < s.To })
+		if finite(p.Num) && finite(p.Den) && !excluded {
+			num, den, n = num+p.Num, den+p.Den, n+1
+		}
+	}
+	return num / n, den / n
+}
+
+func finite(v float64) bool { return math.Abs(v) < 1e100 }
+
+func (c *comparison) effect(phase Phase) (Effect, stats.Sample) {
+	e := Effect{Metric: c.Metric, Result: NoEvidence, P: 1}
+	if c.in.Method == QueuesOnly && !c.Exact {
+		e.Why = "not compared, because the shadows are not alike"
+		return e, stats.Sample{}
+	}
+	p := c.collect(phase)
+	e.Windows = len(p.differences)
+	if e.Windows < 2 {
+		e.Why = "measured in too few windows"
+		return e, stats.Sample{}
+	}
+	e.Control, e.Treatment, e.Production = c.level(p.control), c.level(p.treatment), c.level(p.production)
+
+	// The random order makes alternating pairs independent. In an exact metric, a slow change is the effect itself.
+	sample := stats.Independent(p.differences)
+	if c.in.Method != Alternating && !c.Exact {
+		sample = stats.Serial(p.differences)
+		sample.N = max(sample.N, min(float64(e.Windows), independentMin))
+	}
+	radius := sample.Radius(Alpha * c.share)
+	bias := c.bias(e.Control, stats.Mean(p.denominators))
+	e.Change, e.Low, e.High = c.natural(sample.Mean), c.natural(sample.Mean-radius), c.natural(sample.Mean+radius)
+	e.P = min(1, sample.P(math.Abs(sample.Mean)-bias)/c.share)
+	e.Threshold = max(c.least(e.Control), c.natural(bias))
+	if finite(radius) {
+		const ninetyPercent = 1.28 // quantile of the normal distribution
+		e.Detectable = max(e.Threshold, c.natural(bias+radius+ninetyPercent*sample.Error()))
+	}
+	c.classify(&e)
+	return e, sample
+}
+
+func (c *comparison) classify(e *Effect) {
 	switch {
-	case len(c.shadow.points) == 0:
-		return "not measured"
-	case len(windows) < 4:
-		return "the experiment ended too early"
-	case c.in.Window < need && !c.beside():
-		return fmt.Sprintf("this metric lags, so it needs windows of at least %g s", math.Ceil(need))
-	case !m.Absolute && c.zero(windows):
-		return "zero most of the time"
+	case e.P <= Alpha && math.Abs(e.Change) >= c.least(e.Control):
+		e.Result = Worse
+		if (e.Change > 0) == (c.Better > 0) {
+			e.Result = Better
+		}
+	case e.Low <= -e.Threshold || e.High >= e.Threshold || e.Detectable == 0:
+	case (c.Level || c.Exact) && c.in.Method == Alternating && c.in.QueueKnob:
+		e.Why = "queues carry over between the windows of one shadow"
+	case c.Exact && c.in.QueueKnob && c.queues.missed:
+		e.Why = "production has slow clients, but the sample has none"
+	case (c.Level || c.Exact) && !c.queues.settled:
+		e.Why = "equal so far, but the queues have not settled"
+	default:
+		e.Result = Equal
 	}
-	return "measured in too few windows"
 }
 
-// zero tells whether the metric is mostly zero on the shadow.
-func (c *compare) zero(windows []slot) bool {
-	n := 0
-	for i := range windows {
-		if c.shadow.within(&windows[i], c.in.Exclude) == 0 {
-			n++
-		}
+// level is the arithmetic mean of an absolute metric, and the geometric mean of a relative metric.
+func (c *comparison) level(values []float64) float64 {
+	switch {
+	case len(values) == 0:
+		return 0
+	case c.Absolute:
+		return stats.Mean(values)
 	}
-	return 2*n > len(windows)
+	return math.Exp(stats.Mean(values))
+}
+
+// bias is the lasting difference that two identical shadows can show, on the scale of paired.
+func (c *comparison) bias(control, denominator float64) float64 {
+	if c.in.Method == Alternating {
+		return 0
+	}
+	slack := c.Slack
+	if !c.Gauge {
+		slack /= denominator
+	}
+	if c.Absolute {
+		return c.Unlike*control + slack
+	}
+	return math.Log1p(c.Unlike + slack/control)
+}
+
+// natural converts a difference to a relative change, or leaves it in the metric's unit.
+func (c *comparison) natural(difference float64) float64 {
+	if c.Absolute {
+		return min(max(difference, -unbounded), unbounded)
+	}
+	return min(math.Expm1(difference), unbounded)
+}
+
+// least is the smallest change that matters, at the control's level.
+func (m *Metric) least(control float64) float64 {
+	if m.Absolute {
+		return m.Min
+	}
+	return max(m.Min, m.Floor/control)
 }

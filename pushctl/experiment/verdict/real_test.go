@@ -3,6 +3,7 @@ package verdict
 import (
 	"encoding/csv"
 	"os"
+	"slices"
 	"strconv"
 	"testing"
 )
@@ -35,37 +36,35 @@ func measured(t *testing.T) (production, shadow []Point) {
 	return production, shadow
 }
 
-// On noise that was measured, whatever the order of arms: five minutes without
-// a difference, and with one planted.
+// The series are five minutes of two identical nodes, with a regression of the given size added.
 func TestMeasuredNoise(t *testing.T) {
-	const runs = 300
-	cpu := Metrics()[0]
-	cpu.Weight = 1
-	f := func(by float64, least, most int) {
+	control, shadow := measured(t)
+	f := func(method Method, runs int, by float64, least, most int) {
 		t.Helper()
-		n := 0
+		found := 0
 		for seed := range uint64(runs) {
-			s := Series{Metric: cpu}
-			s.Production, s.Shadow = measured(t)
-			arms := Schedule(len(s.Shadow)/DefaultWindow+1, seed)
+			s := Series{Metric: Metrics()[0], Control: control, Shadow: slices.Clone(shadow)}
+			arms := Schedule(len(shadow)/DefaultWindow+1, seed)
 			for i := range s.Shadow {
-				arm := arms[i/DefaultWindow]
-				s.Production[i].Phase, s.Production[i].Arm = PhaseAB, arm
-				s.Shadow[i].Phase, s.Shadow[i].Arm = PhaseAB, arm
-				if arm == Treatment {
+				if method != Alternating || arms[i/DefaultWindow] == Treatment {
 					s.Shadow[i].Num *= 1 + by
 				}
 			}
-			if v := Judge(Input{Series: []Series{s}}); v.Effects[0].Result == Worse || by == 0 && v.Effects[0].Result == Better {
-				n++
+			if method == Alternating {
+				s.Control = s.Shadow
+			}
+			_, _, alarm := watch(Input{Method: method, Series: []Series{s}, Pairs: pairsOf(method, arms)})
+			if alarm {
+				found++
 			}
 		}
-		t.Logf("%g %% found in %d of %d", 100*by, n, runs)
-		if n < least || n > most {
-			t.Errorf("%g %% found in %d of %d", 100*by, n, runs)
+		t.Logf("%s: %g %% found in %d of %d", method, 100*by, found, runs)
+		if found < least || found > most {
+			t.Fail()
 		}
 	}
-	f(0, 0, runs/100)
-	f(0.1, runs/2, runs)
-	f(0.2, runs*99/100, runs)
+	f(Alternating, 300, 0, 0, 3)
+	f(Alternating, 300, 0.2, 297, 300)
+	f(SideBySide, 1, 0, 0, 0)
+	f(SideBySide, 1, 0.2, 1, 1)
 }

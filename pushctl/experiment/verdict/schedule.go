@@ -2,11 +2,13 @@ package verdict
 
 import "math/rand/v2"
 
+// Alpha is the share of experiments without a real difference that may report one.
+const Alpha = 0.01
+
 // Defaults of an experiment with one shadow, in seconds.
 const (
 	DefaultWindow = 10
 	DefaultSettle = 2
-	DefaultAlpha  = 0.01
 )
 
 // Schedule returns the arms of windows that follow one another: pairs of both

@@ -1,218 +1,238 @@
 package verdict
 
 import (
+	"flag"
 	"math"
 	"math/rand/v2"
+	"slices"
+	"testing"
 )
 
-// noise is how two nodes on shared machines disturb what is measured, second
-// by second. Sizes are standard deviations of logarithms.
-type noise struct {
-	white   float64 // of each second alone
-	own     float64 // of what a node carries along
-	rho     float64 // how much of it stays for the next second
-	common  float64 // of what both have in common: neighbours, frequency
-	drift   float64 // of a node over the whole run, at most
-	spikes  float64 // chance per second that one begins
-	spike   float64 // mean size of spikes
-	swing   float64 // of the load, common
-	lasting int     // seconds of a spike, at most
-}
-
-// usual is what was measured of two alike servers on one shared machine: means
-// of 3 s lie within ±15 to 20 %.
-func usual() noise {
-	return noise{white: 0.035, own: 0.03, rho: 0.7, common: 0.04, drift: 0.1, spikes: 0.01, spike: 0.4, swing: 0.2, lasting: 4}
-}
-
-// quiet is a machine with little else to do.
-func quiet() noise {
-	z := usual()
-	z.white, z.own, z.common, z.spikes = 0.02, 0.015, 0.02, 0.003
-	return z
-}
-
-// busy is what was measured of two nodes on two cores with ten runnable
-// threads: 8 % from second to second, 7 % in means of 3 s, and seldom more.
-func busy() noise {
-	z := usual()
-	z.white, z.own, z.common, z.spikes = 0.065, 0.05, 0.05, 0.005
-	return z
-}
-
-// simulation makes the figures of an experiment.
+// simulation makes the seconds of an experiment on a noisy machine, with slow clients.
 type simulation struct {
-	r      *rand.Rand
-	noise  noise
-	aa, ab int // seconds
-	window int
-	beside bool               // a second shadow instead of turns
-	effect map[string]float64 // relative change with treatment; absolute for absolute metrics
-	tilt   float64            // by which the shadow is slower than production, always
-	pair   float64            // by which the shadow is slower than the one beside it, always
+	method  Method
+	seconds int
+	factors map[string]float64 // by which the treatment multiplies a metric
+	slow    int                // clients that get 24 messages per second and read none
+	limit   float64            // of the treatment's queues; the control's limit is 1,024
 }
 
-// walk is noise in which neighbours are alike.
-func (s *simulation) walk(n int, rho, sd float64) []float64 {
-	out := make([]float64, n)
-	v := s.r.NormFloat64() * sd
-	for i := range out {
-		v = rho*v + math.Sqrt(1-rho*rho)*sd*s.r.NormFloat64()
-		out[i] = v
-	}
-	return out
-}
+var simulated = flag.Int("runs", 100, "experiments without a change, for each method")
 
-// disturb is the logarithm of one node's noise; loud scales it.
-func (s *simulation) disturb(common []float64, loud float64) []float64 {
-	n, z := len(common), &s.noise
-	out := s.walk(n, z.rho, z.own*loud)
-	drift := (2*s.r.Float64() - 1) * z.drift
-	left, size := 0, 0.0
-	for i := range out {
-		if left == 0 && s.r.Float64() < z.spikes {
-			left, size = 1+s.r.IntN(z.lasting), s.r.ExpFloat64()*z.spike*loud
+const simulatedRate = 200 // messages per second
+
+// noise returns autocorrelated noise with rare spikes, as logarithms.
+func noise(rng *rand.Rand, seconds int, size float64) []float64 {
+	values := make([]float64, seconds)
+	level := 0.0
+	for i := range values {
+		level = 0.8*level + 0.3*size*rng.NormFloat64()
+		values[i] = level + size*rng.NormFloat64()
+		if rng.IntN(50) == 0 {
+			values[i] += 5 * size * rng.ExpFloat64()
 		}
-		if left > 0 {
-			left--
-			out[i] += size
+	}
+	return values
+}
+
+// queues returns the queued and dropped messages and the open connections of each second. A shadow closes its
+// slow clients after 75 s, give or take a few seconds.
+func (s simulation) queues(rng *rand.Rand, limit float64) (queued, dropped, open []float64) {
+	closed := 75 + rng.IntN(8)
+	for i := range s.seconds {
+		slow, backlog := float64(s.slow), 24*max(float64(i)-12, 0)
+		if i >= closed {
+			slow = 0
 		}
-		out[i] += common[i] + z.white*loud*s.r.NormFloat64() + drift*float64(i)/float64(n)
+		queued = append(queued, slow*min(backlog, limit))
+		dropped = append(dropped, slow*min(max(backlog-limit, 0), 24))
+		open = append(open, 48+slow)
 	}
-	return out
+	return queued, dropped, open
 }
 
-// load is frames per second, the same on both sides.
-func (s *simulation) load(n int) []float64 {
-	out := s.walk(n, 0.98, s.noise.swing)
-	phase := s.r.Float64() * 6
-	for i := range out {
-		out[i] = 2000 * math.Exp(out[i]+s.noise.swing*math.Sin(phase+float64(i)/70))
+func (s simulation) input(seed uint64) Input {
+	rng := rand.New(rand.NewPCG(seed, 59))
+	in := Input{Method: s.method}
+	arms := Schedule(s.seconds/DefaultWindow, seed)
+	in.Pairs = pairsOf(s.method, arms)
+	machine := noise(rng, s.seconds, 0.1)
+	node := func(m Metric, limit float64, treated func(second int) bool) (points, queues []Point) {
+		queued, dropped, open := s.queues(rng, limit)
+		own := noise(rng, s.seconds, 0.05)
+		offset := math.Log1p(m.Unlike) * (rng.Float64() - 0.5) // two processes differ by up to Unlike
+		for i := range s.seconds {
+			p := Point{At: float64(i), Num: 0.01 * math.Exp(machine[i]+own[i]+offset), Den: 1}
+			switch m.Name {
+			case QueueWait:
+				p.Num, p.Den = queued[i], simulatedRate*math.Exp(own[i]/10)
+			case Drops:
+				p.Num, p.Den = dropped[i], simulatedRate*math.Exp(own[i]/10)
+			case Connections:
+				p.Num = open[i]
+			case MemoryPerConn:
+				p.Num, p.Den = p.Num*1e11, 1e5
+			}
+			if factor := s.factors[m.Name]; factor != 0 && treated(i) {
+				p.Num *= factor
+			}
+			points, queues = append(points, p), append(queues, Point{At: p.At, Num: queued[i]})
+		}
+		return points, queues
 	}
-	return out
-}
-
-// input makes the figures of both phases, with all that decides.
-func (s *simulation) input() Input {
-	n := s.aa + s.ab
-	plan := s.plan(n)
-	load := s.load(n)
-	common := s.walk(n, 0.95, s.noise.common)
-	in := Input{Window: float64(s.window), Seed: s.r.Uint64()}
 	for _, m := range Metrics() {
-		if m.Watch {
-			continue
+		series := Series{Metric: m}
+		if s.method == Alternating {
+			series.Shadow, in.Queued.Shadow = node(m, 1024, func(i int) bool { return arms[i/DefaultWindow] == Treatment })
+			series.Control = series.Shadow
+		} else {
+			series.Shadow, in.Queued.Shadow = node(m, s.limit, func(int) bool { return true })
+			series.Control, in.Queued.Control = node(m, 1024, func(int) bool { return false })
 		}
-		one := Series{Metric: m}
-		one.Production = s.side(&m, plan, load, common, Control, 0, false)
-		one.Shadow = s.side(&m, plan, load, common, Treatment, s.tilt+s.pair, true)
-		if s.beside {
-			one.Control = s.side(&m, plan, load, common, Control, s.tilt, false)
-		}
-		in.Series = append(in.Series, one)
+		in.Series = append(in.Series, series)
+	}
+	in.Queued.Production = slices.Clone(in.Queued.Shadow)
+	for i := range in.Queued.Production {
+		in.Queued.Production[i].Num = 1024 * float64(s.slow)
 	}
 	return in
 }
 
-// plan is phase and arm of each second.
-func (s *simulation) plan(n int) []Point {
-	var out []Point
-	for phase, length := range []int{s.aa, s.ab} {
-		arms := Schedule(length/s.window+1, s.r.Uint64())
-		for i := range length {
-			p := Point{At: float64(len(out)), Phase: Phase(phase), Arm: arms[i/s.window]}
-			if s.beside {
-				p.Arm = Treatment
+func pairsOf(method Method, arms []Arm) (pairs []Pair) {
+	if method != Alternating {
+		for at := 0.0; at < float64(len(arms)*DefaultWindow); at += 2 {
+			window := Span{From: at, To: at + 2}
+			pairs = append(pairs, Pair{Phase: PhaseAB, Control: window, Treatment: window})
+		}
+		return pairs
+	}
+	for i := 0; i+1 < len(arms); i += 2 {
+		var windows [2]Span
+		for k := i; k < i+2; k++ {
+			windows[arms[k]] = Span{From: float64(k*DefaultWindow + DefaultSettle), To: float64((k + 1) * DefaultWindow)}
+		}
+		pairs = append(pairs, Pair{Phase: PhaseAB, Control: windows[Control], Treatment: windows[Treatment]})
+	}
+	return pairs
+}
+
+// watch evaluates after every pair until the verdict is certain. alarm reports whether any metric, even one that
+// does not decide, was ever better or worse.
+func watch(in Input) (v Verdict, seconds float64, alarm bool) {
+	all := in.Pairs
+	for n := 1; n <= len(all) && !v.Certain; n++ {
+		in.Pairs = all[:n]
+		v, seconds = Judge(in)[0], max(all[n-1].Control.To, all[n-1].Treatment.To)
+		alarm = alarm || slices.ContainsFunc(v.Effects, func(e Effect) bool { return e.Result == Better || e.Result == Worse })
+	}
+	return v, seconds, alarm
+}
+
+func TestEarlyStoppingKeepsTheFalseAlarmRate(t *testing.T) {
+	runs := *simulated
+	f := func(name string, s simulation) {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			alarms := 0
+			for seed := range uint64(runs) {
+				_, _, alarm := watch(s.input(seed))
+				if alarm {
+					alarms++
+				}
 			}
-			out = append(out, p)
-		}
-	}
-	return out[:n]
-}
-
-// side makes the figures of one node. tried is the node that treatment acts on.
-func (s *simulation) side(m *Metric, plan []Point, load, common []float64, _ Arm, slower float64, tried bool) []Point {
-	shape := s.shape(m, load, common)
-	out := make([]Point, len(plan))
-	for i, p := range plan {
-		by := 0.0
-		if tried && p.Phase == PhaseAB && p.Arm == Treatment {
-			by = s.effect[m.Name]
-		}
-		out[i] = p
-		out[i].Num, out[i].Den = shape(i, by, slower)
-	}
-	return out
-}
-
-// shape is how a metric comes about: numerator and denominator of a second.
-func (s *simulation) shape(m *Metric, load, common []float64) func(i int, by, slower float64) (float64, float64) {
-	n := len(load)
-	quiet := s.disturb(common, 1)
-	loud := s.disturb(common, 4)
-	lumps := s.walk(n, 0.9, 0.3)
-	cached := 0.0
-	switch m.Name {
-	case CPUPerMessage: // cheaper at high load, where writes are joined
-		return func(i int, by, slower float64) (float64, float64) {
-			return load[i] * 10e-6 * math.Pow(load[i]/2000, -0.3) * math.Exp(quiet[i]+slower) * (1 + by), load[i]
-		}
-	case MemoryPerConn: // read every five seconds
-		return func(i int, by, slower float64) (float64, float64) {
-			if i%5 == 0 {
-				cached = 3e6 * math.Exp(quiet[i]/10) * (1 + by)
+			t.Logf("%d false alarms in %d experiments", alarms, runs)
+			if alarms > int(float64(runs)*Alpha) {
+				t.Fail()
 			}
-			return cached, 10_000
-		}
-	case GCCPU: // a collection now and then
-		return func(i int, by, _ float64) (float64, float64) {
-			cpu := load[i] * 10e-6
-			gc := 0.0
-			if s.r.Float64() < 0.3 {
-				gc = cpu * 0.01 * math.Exp(quiet[i])
+		})
+	}
+	f("side by side", simulation{method: SideBySide, seconds: 120, limit: 1024})
+	f("side by side with slow clients", simulation{method: SideBySide, seconds: 120, limit: 1024, slow: 2})
+	f("alternating", simulation{method: Alternating, seconds: 480})
+}
+
+func TestEffectsAreFoundEarly(t *testing.T) {
+	const runs = 30
+	f := func(s simulation, within float64, want Result, wantTradeOff bool) {
+		t.Helper()
+		right := 0
+		for seed := range uint64(runs) {
+			v, seconds, _ := watch(s.input(seed))
+			if v.Certain && seconds <= within && v.Result == want && v.TradeOff == wantTradeOff {
+				right++
 			}
-			return gc + cpu*by, cpu
 		}
-	case DeliverP50:
-		return func(i int, by, slower float64) (float64, float64) {
-			return 100e-6 * math.Exp(loud[i]+slower) * (1 + by), 0
-		}
-	case DeliverP99:
-		return func(i int, by, slower float64) (float64, float64) {
-			return 1e-3 * math.Exp(loud[i]+slower) * (1 + by), 0
-		}
-	case QueueWait: // some stalled clients come and go
-		return func(i int, by, _ float64) (float64, float64) {
-			return load[i] * (2e-3*math.Exp(lumps[i]) + by), load[i]
+		t.Logf("%+v: %d of %d", s, right, runs)
+		if right < runs*9/10 {
+			t.Errorf("%+v: %s within %v s in only %d of %d runs", s, want, within, right, runs)
 		}
 	}
-	return func(i int, by, _ float64) (float64, float64) { // drops in bursts
-		burst := 0.0
-		if s.r.Float64() < 0.03 {
-			burst = s.r.ExpFloat64() * 0.01
+	cpu := func(factor float64) map[string]float64 { return map[string]float64{CPUPerMessage: factor} }
+	f(simulation{method: SideBySide, seconds: 100, slow: 1, limit: 64}, 70, Fail, true)
+	f(simulation{method: QueuesOnly, seconds: 100, slow: 1, limit: 64}, 70, Fail, true)
+	f(simulation{method: SideBySide, seconds: 100, slow: 1, limit: 1024, factors: map[string]float64{DeliverP50: 400}}, 70, Fail, false)
+	f(simulation{method: SideBySide, seconds: 300, limit: 1024, factors: cpu(1.2)}, 300, Fail, false)
+	f(simulation{method: Alternating, seconds: 480, factors: cpu(1.2)}, 480, Fail, false)
+}
+
+func TestChangeAgreesWithItsColumns(t *testing.T) {
+	for _, method := range []Method{SideBySide, Alternating} {
+		s := simulation{method: method, seconds: 120, slow: 2, limit: 64, factors: map[string]float64{DeliverP50: 400, CPUPerMessage: 0.7}}
+		for _, e := range Judge(s.input(1))[0].Effects {
+			want := e.Treatment - e.Control
+			if !e.Metric.Absolute {
+				want = e.Treatment/e.Control - 1
+			}
+			if e.Windows < 2 || math.Abs(e.Change-want) > 1e-9 || e.Low > e.Change || e.High < e.Change {
+				t.Errorf("%s: want a change of %v: %+v", method, want, e)
+			}
 		}
-		return load[i] * (burst + by), load[i]
 	}
 }
 
-// seen are standard deviations of CPU per message, production's own, of 1 s
-// and of means of 3 s.
-func (s *simulation) seen(n int) (one, three float64) {
-	x := s.disturb(make([]float64, n), 1)
-	var y []float64
-	for i := 0; i+3 <= n; i += 3 {
-		y = append(y, (x[i]+x[i+1]+x[i+2])/3)
+// A longer queue changes nothing until the control's queue is full.
+func TestNothingIsEqualWhileQueuesGrow(t *testing.T) {
+	in := simulation{method: QueuesOnly, seconds: 40, slow: 1, limit: 4096}.input(1)
+	v, _, _ := watch(in)
+	if v.Certain || v.Settled || v.Result != Inconclusive {
+		t.Errorf("%+v", v)
 	}
-	return deviation(x), deviation(y)
+	v, seconds, _ := watch(simulation{method: QueuesOnly, seconds: 100, limit: 4096}.input(1))
+	if !v.Certain || v.Result != Pass || seconds != fillSeconds {
+		t.Errorf("without slow clients, after %v s: %+v", seconds, v)
+	}
 }
 
-func deviation(x []float64) float64 {
-	var mean, sum float64
-	for _, v := range x {
-		mean += v / float64(len(x))
+func TestSampleWithoutSlowClientsCannotClearAQueueKnob(t *testing.T) {
+	in := simulation{method: QueuesOnly, seconds: 100, limit: 64}.input(1)
+	in.QueueKnob, in.Queued.Production = true, []Point{{At: 99, Num: 1024}}
+	if v := Judge(in)[0]; v.Result != Inconclusive {
+		t.Errorf("%+v", v)
 	}
-	for _, v := range x {
-		sum += (v - mean) * (v - mean)
+}
+
+func TestOneShadowCannotClearAQueueKnob(t *testing.T) {
+	in := simulation{method: Alternating, seconds: 480}.input(1)
+	in.QueueKnob = true
+	if v := Judge(in)[0]; v.Result != Inconclusive || slices.ContainsFunc(v.with(Equal), func(e *Effect) bool { return e.Metric.Exact }) {
+		t.Errorf("%+v", v)
 	}
-	return math.Sqrt(sum / float64(len(x)))
+}
+
+func TestDifferenceInTheAAPhaseVoidsTheResult(t *testing.T) {
+	in := simulation{method: SideBySide, seconds: 120, limit: 1024, factors: map[string]float64{CPUPerMessage: 3}}.input(1)
+	for i := range 30 {
+		in.Pairs[i].Phase = PhaseAA
+	}
+	if v := Judge(in)[0]; v.Result != Inconclusive || v.AAClean {
+		t.Errorf("%+v", v)
+	}
+}
+
+func TestExcludedSecondsDoNotCount(t *testing.T) {
+	in := simulation{method: SideBySide, seconds: 60, limit: 1024}.input(1)
+	in.Exclude = []Span{{From: 10, To: 30}}
+	if v := Judge(in)[0]; v.Effects[0].Windows != 20 || v.Excluded != 20 {
+		t.Errorf("%+v", v)
+	}
 }

@@ -1,6 +1,5 @@
-// Package verdict judges experiments: is there a difference between two
-// settings or builds, how large, and how sure is that on machines as noisy as
-// these. It is pure: series in, judgements out.
+// Package verdict compares two settings or builds pair by pair, with a sequential test. It does no I/O.
+// DESIGN.md explains the method.
 package verdict
 
 // Arm is what the shadow ran with in a second.
@@ -52,9 +51,16 @@ type Metric struct {
 	// Lag is how many seconds a value looks back: those behind a switch say
 	// nothing yet, beside what settling takes.
 	Lag float64 `json:"lag_seconds,omitempty"`
-	// Unlike is the standard deviation by which two processes that are alike
-	// differ all the same; 0 is ¾ of Min.
+	// Unlike is the share by which two identical processes can differ for a whole run.
 	Unlike float64 `json:"unlike,omitempty"`
+	// Slack is added to Unlike. It is an amount of Point.Num that does not grow with the load.
+	Slack float64 `json:"-"`
+	// Gauge marks a metric without a denominator.
+	Gauge bool `json:"-"`
+	// Level marks a metric that builds up from the start, and counts once the queues have settled.
+	Level bool `json:"-"`
+	// Exact marks a metric that follows from the traffic and the knobs, and not from the speed of the machine.
+	Exact bool `json:"-"`
 	// Absolute compares differences instead of ratios: for what is often zero.
 	Absolute bool `json:"absolute,omitempty"`
 	// Weight is the metric's share of Alpha against that of the others: of two
@@ -65,18 +71,15 @@ type Metric struct {
 }
 
 // Point is one second. A metric is Num/Den summed over a window (such as CPU
-// seconds over messages), or the mean of Num where Den is 0 throughout. NaN in
+// seconds over messages), or the mean of Num for a Gauge. NaN in
 // Num: not known.
 type Point struct {
-	At    float64 // seconds since the experiment began
-	Phase Phase
-	Arm   Arm // of the shadow that Shadow is of
-	Num   float64
-	Den   float64
+	At  float64 // seconds since the first window began
+	Num float64
+	Den float64
 }
 
-// Series is one metric on the sides of an experiment. Control is there only
-// when a second shadow ran beside; then Shadow is of the treatment throughout.
+// Series is one metric on the nodes of an experiment, in order of time. With one shadow, Control is the same as Shadow.
 type Series struct {
 	Metric
 	Production []Point
@@ -91,14 +94,31 @@ type Span struct {
 	Why  string  `json:"why"`
 }
 
+// Pair is a window of each arm. Side by side, both windows are the same.
+type Pair struct {
+	Phase              Phase
+	Control, Treatment Span
+}
+
+// Method is how the arms are compared.
+type Method string
+
+// The methods.
+const (
+	Alternating Method = "alternating"  // one shadow switches between the arms in random order
+	SideBySide  Method = "side_by_side" // two shadows get the same traffic from a common start
+	// QueuesOnly is SideBySide with shadows on different machines, on which only Exact metrics are comparable.
+	QueuesOnly Method = "queues_only"
+)
+
 // Input is all that a verdict needs.
 type Input struct {
-	Series  []Series
-	Window  float64 // seconds of an arm in the schedule; 0 is DefaultWindow
-	Settle  float64 // seconds behind a switch that do not count; below 0 none, 0 is DefaultSettle
-	Exclude []Span  // do not count: torn, stalled
-	Alpha   float64 // of false alarms over all metrics; 0 is DefaultAlpha
-	Seed    uint64  // of the A/A schedule, when its seconds do not tell the arms apart
+	Method    Method
+	Series    []Series
+	Queued    Series // messages in all queues
+	Pairs     []Pair // that are complete, in order
+	Exclude   []Span // do not count: torn, stalled
+	QueueKnob bool   // the treatment changes how queues fill
 }
 
 // Effect is the judgement of one metric. Changes are relative (0.05 is 5 %),
@@ -109,14 +129,15 @@ type Effect struct {
 	Control    float64 `json:"control"` // in the metric's unit
 	Treatment  float64 `json:"treatment"`
 	Production float64 `json:"production"`
-	Change     float64 `json:"change"`
-	Low        float64 `json:"low"` // 95 % interval of Change
+	Change     float64 `json:"change"` // from Control to Treatment
+	Low        float64 `json:"low"`    // the intervals of all metrics hold together with probability 1-Alpha
 	High       float64 `json:"high"`
-	P          float64 `json:"p"`          // adjusted over all metrics (Holm)
+	P          float64 `json:"p"`          // valid at any time, and adjusted over all metrics
 	Noise      float64 `json:"noise"`      // two standard errors of the A/A difference: what this pair calls one; 0: not known
 	Detectable float64 `json:"detectable"` // smallest change that would have been found 9 times of 10; 0: none, however large
 	Windows    int     `json:"windows"`    // that count, of each arm
 	Why        string  `json:"why,omitempty"`
+	Threshold  float64 `json:"threshold,omitempty"` // smallest change that matters
 }
 
 // Verdict is the judgement of an experiment.
@@ -127,4 +148,7 @@ type Verdict struct {
 	AA       []Effect `json:"aa"`       // the same of the A/A phase
 	AAClean  bool     `json:"aa_clean"` // there was an A/A phase, and it showed no difference
 	Excluded float64  `json:"excluded_seconds"`
+	TradeOff bool     `json:"trade_off,omitempty"` // Result is Fail, but another metric is better
+	Settled  bool     `json:"settled,omitempty"`   // the queues have stopped growing
+	Certain  bool     `json:"certain,omitempty"`   // the experiment can stop
 }

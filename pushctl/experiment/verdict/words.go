@@ -9,28 +9,36 @@ import (
 // Minus is what stands before negative changes; it is as wide as a plus.
 const Minus = "−"
 
-// Signed writes a change of the effect's metric with its sign: +3.1 %, −0.03 ms.
-func (e *Effect) Signed(v float64) string { return e.bound(v) + e.scale(v).signed(v) }
+// factorFrom is the relative change from which a factor is easier to read than a percentage.
+const factorFrom = 9
 
-// Size writes how large a change is: 3.1 %, 0.03 ms.
-func (e *Effect) Size(v float64) string { return e.bound(v) + e.scale(v).write(math.Abs(v)) }
+// cappedChange is the largest relative change in the reports of release 0.4.0 and earlier.
+const cappedChange = 100
 
-// Interval writes the 95 % interval of the change in one unit: −11.0…−7.4 %.
-func (e *Effect) Interval() string {
-	s := e.scale(max(math.Abs(e.Low), math.Abs(e.High)))
-	low, high := s.signed(e.Low), e.bound(e.High)+s.signed(e.High)
-	if e.bound(e.Low) != "" {
-		return high
+// Signed writes a change of the effect's metric with its sign, or as a factor: +3.1 %, −0.03 ms, ×650.
+func (e *Effect) Signed(v float64) string {
+	switch {
+	case e.Metric.Absolute || v < factorFrom:
+		return e.scale(v).signed(v)
+	case v == cappedChange:
+		return ">×100"
 	}
-	return strings.TrimSuffix(low, s.suffix) + "…" + high
+	return "×" + scaleOf(Count, 1+v).write(1+v)
 }
 
-// bound returns the mark for a change that was capped at mostChange.
-func (e *Effect) bound(v float64) string {
-	if !e.Metric.Absolute && v == mostChange {
-		return ">"
+// Size writes how large a change is: 3.1 %, 0.03 ms.
+func (e *Effect) Size(v float64) string { return strings.TrimPrefix(e.Signed(math.Abs(v)), "+") }
+
+// Interval writes the interval of the change: −11.0…−7.4 %. It is a dash if there are too few windows.
+func (e *Effect) Interval() string {
+	switch {
+	case e.High == unbounded:
+		return "–"
+	case !e.Metric.Absolute && e.High >= factorFrom:
+		return e.Signed(e.Low) + "…" + e.Signed(e.High)
 	}
-	return ""
+	s := e.scale(max(math.Abs(e.Low), math.Abs(e.High)))
+	return strings.TrimSuffix(s.signed(e.Low), s.suffix) + "…" + s.signed(e.High)
 }
 
 // scale is what changes of the metric are written in. Differences of shares
