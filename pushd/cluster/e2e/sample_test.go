@@ -66,6 +66,10 @@ func (j *joined) checkSample(n *node, address, forAlice string) {
 	testlan.Eventually(j.t, "the back end's token works", func() bool {
 		return strings.Contains(curl("-H", "Authorization: Bearer URL2MPCYTYYOR62KP6QZ5WICDU", "https://"+address+":7403/v1/send", "-d", `{"user":"carol","class":"stored","data":1}`), `"seq"`)
 	})
+	testlan.Eventually(j.t, "the node accepts clients", func() bool {
+		s := n.stats()
+		return s != nil && s.Ready()
+	})
 	// The sample's messages expire after a year. TestStoreWrittenByReleases does not age.
 	if time.Now().After(time.Date(2027, 12, 29, 0, 0, 0, 0, time.UTC)) {
 		return
