@@ -151,7 +151,7 @@ func (g *Group) run(ctx context.Context, program, base string, spec Spec) error 
 		return fmt.Errorf("cannot start: %w", err)
 	}
 	g.running.Go(func() { g.limitMemory(ctx, cmd.Process.Pid, kill) }) // ends with ctx
-	err = cmd.Wait()
+	_ = cmd.Wait() // every exit is a failure, and cmd.ProcessState describes it
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
